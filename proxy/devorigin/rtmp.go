@@ -119,7 +119,7 @@ func (c *session) command(ctx context.Context, command wire.Command) error {
 		object, _ := command.Object.(wire.Object)
 		app, _, _ := strings.Cut(object.Text("app"), "?")
 		c.app = strings.TrimSuffix(app, "/_definst_")
-		if err := c.Announce(true); err != nil {
+		if err := errors.Join(c.Announce(true), c.UseLargeChunks()); err != nil {
 			return err
 		}
 		return c.answer(command, info("status", "NetConnection.Connect.Success", "welcome"))

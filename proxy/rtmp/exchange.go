@@ -74,7 +74,8 @@ func (x *exchange) settle() error {
 		}
 		pass, err := x.fromOrigin(m)
 		if err == nil && pass {
-			err = failedWrite(client.Send(m))
+			// A peer as the origin announces its final chunk size only now.
+			err = failedWrite(errors.Join(client.MatchChunkSize(origin), client.Send(m)))
 		}
 		if err != nil {
 			return x.endOfOrigin(err)
@@ -91,6 +92,13 @@ func (x *exchange) settle() error {
 // when both directions have stopped.
 func (x *exchange) carry() error {
 	client, origin := x.client.conn, x.up.conn
+	if x.start.publish {
+		if err := origin.UseLargeChunks(); err != nil {
+			return x.endOfClient(failedWrite(err))
+		}
+	} else if err := client.UseLargeChunks(); err != nil {
+		return x.endOfOrigin(failedWrite(err))
+	}
 	ended := make(chan error, 2) // the first is why, the other follows from it
 	var upwards sync.WaitGroup
 	upwards.Go(func() {

@@ -19,7 +19,7 @@ func (c *client) watch(ctx context.Context, session proxy.Session, s start) {
 		session.End(err)
 		return
 	}
-	if err = c.conn.Send(Beginning(s.command)...); err != nil {
+	if err = errors.Join(c.conn.UseLargeChunks(), c.conn.Send(Beginning(s.command)...)); err != nil {
 		watcher.Close()
 		session.End(nil) // the player has left
 		return

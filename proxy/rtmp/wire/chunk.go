@@ -221,7 +221,7 @@ func (w *Writer) Write(m *Message) error {
 }
 
 // AppendChunks appends the message with a full header, in chunks of the size that
-// [Conn.Announce] says.
+// [Conn.UseLargeChunks] announces.
 func (m *Message) AppendChunks(b []byte) []byte {
 	b = m.appendHeader(b)
 	for body := m.Body; ; b = m.appendRepeated(b) {

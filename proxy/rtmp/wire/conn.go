@@ -58,6 +58,10 @@ const (
 	bufferSize = 4 << 10 // bytes: the handshake, or a frame's first chunk header; the rest of a frame bypasses it
 )
 
+// answerChunkSize holds each answer of a server to a command, in bytes: go-oryx-lib cannot
+// read a message of several chunks.
+const answerChunkSize = 512
+
 // Conn is an RTMP connection after its handshake. One goroutine may read and
 // any number may write. Chunk sizes, acknowledgements and pings are dealt with
 // in ReadMessage.
@@ -325,8 +329,9 @@ func (c *Conn) Send(messages ...*Message) error {
 	return c.flush()
 }
 
-// Announce sends this side's window and chunk size, and, as a server does, the
-// bandwidth that it grants.
+// Announce buffers this side's window. A server adds the bandwidth that it grants and
+// its chunk size. The chunk size is small, so that it only has to grow later;
+// see [Conn.MatchChunkSize].
 func (c *Conn) Announce(server bool) error { //nolint:revive // the two sides of a connection
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -337,11 +342,12 @@ func (c *Conn) Announce(server bool) error { //nolint:revive // the two sides of
 		bandwidth.Body = append(bandwidth.Body, dynamic)
 		messages = append(messages, bandwidth)
 	}
-	messages = append(messages, controlMessage(TypeSetChunkSize, chunkSize))
 	if err := c.write(messages); err != nil {
 		return err
 	}
-	c.writer.SetChunkSize(chunkSize)
 	c.window = windowSize
+	if server {
+		return c.growChunks(answerChunkSize)
+	}
 	return nil
 }

@@ -49,17 +49,49 @@ func (c *Conn) noteControl(m *Message) {
 	}
 }
 
+// MatchChunkSize raises the size of the chunks that c writes to the size that from reads.
+//
+// A connection never lowers its chunk size. nginx-rtmp drops the bytes that it has read
+// ahead when they do not fit the smaller buffer. That holds towards clients too: ffmpeg
+// echoes each size that it gets, and the echo reaches the origin with the first media.
+func (c *Conn) MatchChunkSize(from *Conn) error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return c.growChunks(from.reader.chunks.size)
+}
+
+// UseLargeChunks raises the chunk size to one that holds most frames. It is for connections
+// on which this side makes the chunks of the media.
+func (c *Conn) UseLargeChunks() error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return c.growChunks(chunkSize)
+}
+
+// growChunks buffers Set Chunk Size (RTMP 1.0 section 5.4.1) if size is larger than the
+// present one. c.writing is held.
+func (c *Conn) growChunks(size int) error {
+	if size <= c.writer.chunkSize {
+		return nil
+	}
+	if err := c.write([]*Message{controlMessage(TypeSetChunkSize, uint32(size))}); err != nil {
+		return err
+	}
+	c.writer.SetChunkSize(size)
+	return nil
+}
+
 // Expect prepares the peer of c for the very chunks that the peer of from sends from
 // now on, by messages that Flush sends. ok is false when it would not understand them.
 // Whatever is read and written in between may change that: it can be asked again.
 func (c *Conn) Expect(from *Conn) (ok bool, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if size := from.reader.chunks.size; size != c.writer.chunkSize {
-		if err := c.write([]*Message{controlMessage(TypeSetChunkSize, uint32(size))}); err != nil {
-			return false, err
-		}
-		c.writer.SetChunkSize(size)
+	if err := c.growChunks(from.reader.chunks.size); err != nil {
+		return false, err
+	}
+	if c.writer.chunkSize != from.reader.chunks.size {
+		return false, nil
 	}
 	if window := from.ackWindow; window != 0 && window != c.window {
 		if err := c.write([]*Message{controlMessage(TypeWindowAckSize, uint32(window))}); err != nil {
