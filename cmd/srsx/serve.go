@@ -212,7 +212,7 @@ func (a *agent) serveControl(ctx context.Context) {
 	}
 	if ln := a.control["api"]; ln != nil {
 		mux := http.NewServeMux()
-		mux.Handle("GET /api/v1/versions", a.admin.Versions())
+		mux.Handle("/api/v1/versions", a.admin.Versions())
 		mux.Handle("/api/v1/", a.admin.SRS())
 		if signalling := a.webrtc.Load(); signalling != nil {
 			mux.Handle("/", signalling)

@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"path"
 	"reflect"
 	"strconv"
@@ -151,6 +150,7 @@ func (s *Server) routes() {
 	s.mux.Handle("POST /api/v1/srs/register", open(s.registerOrSay))
 	s.mux.Handle("POST /api/v1/srs/register/{token}", open(s.registerOrSay))
 	s.mux.Handle("GET /api/v1/versions", s.Versions())
+	s.mux.Handle("POST /api/v1/versions", s.Versions())
 	s.mux.Handle("GET /livez", open(s.livez))
 	s.mux.Handle("GET /readyz", open(s.readyz))
 	s.mux.Handle("GET /metrics", promhttp.HandlerFor(s.config.Gatherer, promhttp.HandlerOpts{}))
@@ -432,16 +432,6 @@ func jsonName(kind reflect.Kind) string {
 	default:
 		return "number"
 	}
-}
-
-// Versions answers GET /api/v1/versions, on any port.
-func (s *Server) Versions() http.Handler {
-	return s.open(func(*http.Request) (map[string]any, error) {
-		return map[string]any{
-			"server": "srsx", "pid": strconv.Itoa(os.Getpid()),
-			"data": map[string]any{"name": "srsx", "version": s.config.Version},
-		}, nil
-	})
 }
 
 func (s *Server) livez(*http.Request) (map[string]any, error) { return nil, nil }

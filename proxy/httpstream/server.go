@@ -189,6 +189,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) handle(w *reply, r *http.Request) {
 	allowEverywhere(w.Header())
+	if r.URL.Path == "/api/v1/versions" && s.config.Versions != nil && r.Method != http.MethodOptions {
+		if r.ContentLength != 0 || !r.ProtoAtLeast(1, 1) {
+			w.Header().Set("Connection", "close") // as below
+		}
+		s.config.Versions.ServeHTTP(w, r)
+		return
+	}
 	if r.ContentLength != 0 {
 		// Nothing here takes a body: an unread one would hide that the client
 		// left, and the shapes that smuggle requests all need one.
@@ -215,10 +222,6 @@ func (s *Server) handle(w *reply, r *http.Request) {
 const methods = "GET, HEAD, OPTIONS"
 
 func (s *Server) serve(w *reply, r *http.Request) {
-	if r.URL.Path == "/api/v1/versions" && s.config.Versions != nil {
-		s.config.Versions.ServeHTTP(w, r)
-		return
-	}
 	if s.config.Challenges != nil && strings.HasPrefix(r.URL.Path, "/.well-known/acme-challenge/") {
 		s.config.Challenges.ServeHTTP(w, r)
 		return

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -135,47 +134,6 @@ func (c *client) answer(s said) error {
 }
 
 func (s said) creates() bool { return s.command.Name == "createStream" }
-
-// answerConnect accepts the connection. The origin is not known before publish
-// or play names the stream, so its own answer cannot be had: this one promises
-// every codec, since none is looked at here, and no reconnect.
-func (c *client) answerConnect(command wire.Command) error {
-	object, _ := command.Object.(wire.Object)
-	c.connect = command
-	c.app, c.tcURL = strings.Clone(object.Text("app")), strings.Clone(object.Text("tcUrl")) // the rest of it goes
-	if c.app == "" && c.tcURL == "" {
-		return fmt.Errorf("%w: connect names no app", proxy.ErrStreamName)
-	}
-	encoding, ok := object.Get("objectEncoding").(float64)
-	if !ok {
-		encoding = 0
-	}
-	if err := c.conn.Announce(true); err != nil {
-		return err
-	}
-	result := wire.Command{
-		Name: "_result", Transaction: command.Transaction,
-		Object: wire.Object{Props: []wire.Property{
-			{Name: "fmsVer", Value: "FMS/3,5,3,888"},
-			{Name: "capabilities", Value: 127.0},
-			{Name: "mode", Value: 1.0},
-			{Name: "fourCcList", Value: wire.StrictArray{"*"}},
-		}},
-		Args: []any{wire.Object{Props: []wire.Property{
-			{Name: "level", Value: "status"},
-			{Name: "code", Value: "NetConnection.Connect.Success"},
-			{Name: "description", Value: "Connection succeeded"},
-			{Name: "objectEncoding", Value: encoding},
-		}}},
-	}
-	return c.conn.WriteCommand(result, wire.CSIDCommand)
-}
-
-// connectObject is the command object of connect.
-func (c *client) connectObject() wire.Object {
-	object, _ := c.connect.Object.(wire.Object)
-	return object
-}
 
 // identify tells which stream a publish or play is about.
 func (c *client) identify(command wire.Command) (proxy.Target, error) {

@@ -98,6 +98,7 @@ func readMedia(d *sdp.MediaDescription) media {
 			if of != text && of != "*" {
 				continue
 			}
+			value = strings.TrimSpace(value) // pion 3 writes "nack " with a space
 			switch a.Key {
 			case "rtpmap":
 				f.rtpmap = value

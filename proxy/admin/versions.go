@@ -1,0 +1,27 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// Versions answers /api/v1/versions in the form of SRS, on any port.
+func (s *Server) Versions() http.Handler {
+	numbers := versionNumbers(s.config.Version)
+	return s.open(func(*http.Request) (map[string]any, error) {
+		return s.identity(data(map[string]any{
+			"name": "srsx", "version": s.config.Version, "major": numbers[0], "minor": numbers[1], "revision": numbers[2],
+		})), nil
+	})
+}
+
+// versionNumbers returns major, minor and revision of a version such as v1.2.3-4-gabcdef.
+// A build without a tag counts as 0.1.0: SRS's clients take 0.0 for an invalid answer.
+func versionNumbers(version string) (n [3]int) {
+	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &n[0], &n[1], &n[2])
+	if err != nil || n == [3]int{} {
+		return [3]int{0, 1, 0}
+	}
+	return n
+}

@@ -1,0 +1,67 @@
+package rtmp
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"srsx/proxy"
+	"srsx/proxy/rtmp/wire"
+)
+
+// answerConnect accepts the connection. The origin is not known before publish or play
+// names the stream, so this peer answers in its place.
+func (c *client) answerConnect(command wire.Command) error {
+	c.connect = command
+	object := c.connectObject()
+	c.app, c.tcURL = strings.Clone(object.Text("app")), strings.Clone(object.Text("tcUrl")) // they outlive the message
+	if c.app == "" && c.tcURL == "" {
+		return fmt.Errorf("%w: connect names no app", proxy.ErrStreamName)
+	}
+	if err := c.conn.Announce(true); err != nil {
+		return err
+	}
+	return c.conn.WriteCommand(connectResult(command.Transaction, object), wire.CSIDCommand)
+}
+
+// connectObject is the command object of connect.
+func (c *client) connectObject() wire.Object {
+	object, _ := c.connect.Object.(wire.Object)
+	return object
+}
+
+// connectResult is SRS's answer to connect, with our name in it. A client of enhanced RTMP
+// is also promised every codec, since a peer decodes none. Other clients must not get that
+// array: the AMF0 reader of go-oryx-lib fails on it.
+func connectResult(transaction float64, offer wire.Object) wire.Command {
+	const fmsVersion = "3,5,3,888"
+	properties := wire.Object{Props: []wire.Property{
+		{Name: "fmsVer", Value: "FMS/" + fmsVersion},
+		{Name: "capabilities", Value: 127.0},
+		{Name: "mode", Value: 1.0},
+	}}
+	if slices.ContainsFunc(offer.Props, isEnhanced) {
+		properties.Set("fourCcList", wire.StrictArray{"*"})
+	}
+	encoding, _ := offer.Get("objectEncoding").(float64)
+	return wire.Command{
+		Name: "_result", Transaction: transaction, Object: properties,
+		Args: []any{wire.Object{Props: []wire.Property{
+			{Name: "level", Value: "status"},
+			{Name: "code", Value: "NetConnection.Connect.Success"},
+			{Name: "description", Value: "Connection succeeded"},
+			{Name: "objectEncoding", Value: encoding},
+			{Name: "data", Value: wire.ECMAArray{{Name: "version", Value: fmsVersion}, {Name: "srs_server", Value: "srsx"}}},
+		}}},
+	}
+}
+
+// isEnhanced reports whether a property of connect belongs to enhanced RTMP.
+func isEnhanced(p wire.Property) bool {
+	switch p.Name {
+	case "fourCcList", "videoFourCcInfoMap", "audioFourCcInfoMap", "capsEx":
+		return true
+	default:
+		return false
+	}
+}
