@@ -46,15 +46,15 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 			"192.0.2.1:0",
 			[5]string{"192.0.2.1, 127.0.0.1", "192.0.2.1", "", "cdn.example.com", "https"},
 		},
-		"a trusted proxy behind others": {
+		"a trusted proxy behind untrusted ones": {
 			"127.0.0.1", get + "X-Forwarded-For: 2001:db8::1, 192.0.2.2\r\nX-Forwarded-For: 192.0.2.3\r\nForwarded: for=192.0.2.1\r\n",
-			"[2001:db8::1]:0",
-			[5]string{"2001:db8::1, 192.0.2.2, 192.0.2.3, 127.0.0.1", "2001:db8::1", "for=192.0.2.1, for=127.0.0.1", "h", "http"},
+			"192.0.2.3:0",
+			[5]string{"192.0.2.3, 127.0.0.1", "192.0.2.3", "for=192.0.2.3, for=127.0.0.1", "h", "http"},
 		},
 		"a trusted proxy that adds the port": {
 			"127.0.0.1", get + "X-Forwarded-For: [2001:db8::1]:4711\r\n",
 			"[2001:db8::1]:0",
-			[5]string{"[2001:db8::1]:4711, 127.0.0.1", "2001:db8::1", "", "h", "http"},
+			[5]string{"2001:db8::1, 127.0.0.1", "2001:db8::1", "", "h", "http"},
 		},
 		"a trusted proxy that says X-Real-IP": {
 			"127.0.0.1", get + "X-Real-IP: 192.0.2.1\r\n",
@@ -65,7 +65,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 			"127.0.0.1", get, "127.0.0.1:", [5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
 		},
 		"a trusted proxy that talks nonsense": {
-			"127.0.0.1", get + "X-Forwarded-For: unknown\r\n", "127.0.0.1:", [5]string{"unknown, 127.0.0.1", "127.0.0.1", "", "h", "http"},
+			"127.0.0.1", get + "X-Forwarded-For: unknown\r\n", "127.0.0.1:", [5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
 		},
 		"PROXY protocol 1": {
 			"127.0.0.1", v1 + get, "203.0.113.7:5555", [5]string{"203.0.113.7", "203.0.113.7", "", "h", "http"},

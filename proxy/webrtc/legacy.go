@@ -41,7 +41,8 @@ func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, c call) err
 	if s.pulls != nil && !c.publish {
 		return s.playLegacy(w, r, c, target, asked, ours)
 	}
-	if asked.text("clientip") == "" || !s.config.Trusted.Contains(proxy.PeerOf(r).Addr()) {
+	// A proxy passes the body on as the client wrote it.
+	if asked.text("clientip") == "" || proxy.IsForwarded(r) || !s.config.Trusted.Contains(proxy.PeerOf(r).Addr()) {
 		asked.set("clientip", s.config.Trusted.ClientOf(r).Addr().String())
 	}
 	asked.set("sdp", string(sdp.WithoutAddresses([]byte(asked.text("sdp")))))
