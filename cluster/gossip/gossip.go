@@ -53,7 +53,7 @@ type Config struct {
 
 	// Advertise is the host by which others reach this peer, a name or an
 	// address. Gossip resolves a name when it starts; the default is the address
-	// listened on, or the first private one.
+	// listened on, if that is a single one.
 	Advertise string
 
 	// Seeds are joined again and again for ever, however long nobody answers:

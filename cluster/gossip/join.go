@@ -231,6 +231,18 @@ func (g *Gossip) resolve(ctx context.Context, seeds []string) ([]netip.AddrPort,
 	return addrs, errors.Join(errs...)
 }
 
+// ResolveSeeds returns the addresses of the hosts that seeds name, IPv4 first, and an error
+// for those that are not found within 5 s.
+func ResolveSeeds(ctx context.Context, seeds []string) ([]netip.Addr, error) {
+	found, err := (&Gossip{lookup: lookupHost}).resolve(ctx, seeds)
+	addrs := make([]netip.Addr, len(found))
+	for i, seed := range found {
+		addrs[i] = seed.Addr()
+	}
+	slices.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
+	return addrs, err
+}
+
 // splitSeed reads host, host:port, an IPv6 address with or without brackets, and
 // one in brackets with a port.
 func splitSeed(seed string, defaultPort uint16) (host string, port uint16, err error) {
@@ -284,34 +296,7 @@ func advertised(ctx context.Context, cfg Config) (netip.Addr, error) {
 	if addr, err := netip.ParseAddr(host); err == nil && !addr.IsUnspecified() {
 		return addr.Unmap(), nil
 	}
-	return firstAddress()
-}
-
-// firstAddress returns the first private address of this host, else the first
-// other one, else loopback.
-func firstAddress() (netip.Addr, error) {
-	found, err := net.InterfaceAddrs()
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("addresses of this host: %w", err)
-	}
-	var private, global []netip.Addr
-	for _, a := range found {
-		prefix, err := netip.ParsePrefix(a.String())
-		switch {
-		case err != nil:
-		case prefix.Addr().IsPrivate():
-			private = append(private, prefix.Addr())
-		case prefix.Addr().IsGlobalUnicast():
-			global = append(global, prefix.Addr())
-		}
-	}
-	if len(private) > 0 {
-		return preferIPv4(private), nil
-	}
-	if len(global) > 0 {
-		return preferIPv4(global), nil
-	}
-	return netip.AddrFrom4([4]byte{127, 0, 0, 1}), nil
+	return netip.Addr{}, fmt.Errorf("%s is every address of this host: -advertise has to say which one others use", cfg.Listen)
 }
 
 func preferIPv4(addrs []netip.Addr) netip.Addr {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"unicode"
@@ -29,9 +30,15 @@ type Meta struct {
 	NonVoter    bool   `json:"non_voter,omitempty"`
 	Leaving     bool   `json:"leaving,omitempty"` // leaves for good: set by Leave
 	Media       Ports  `json:"media,omitzero"`    // where edges get streams from it; zero: they do not
+	MediaHosts  Hosts  `json:"media_hosts,omitzero"`
 }
 
-// Ports are those of media, at the host of the cluster port; 0: not served.
+// Hosts are the addresses of [Ports]; zero: the host of the cluster port.
+type Hosts struct{ RTMP, HTTP, API, SRT netip.Addr }
+
+func (h *Hosts) all() []*netip.Addr { return []*netip.Addr{&h.RTMP, &h.HTTP, &h.API, &h.SRT} }
+
+// Ports are those of media; 0: not served.
 type Ports struct{ RTMP, HTTP, API, SRT uint16 }
 
 func (p *Ports) all() []*uint16 { return []*uint16{&p.RTMP, &p.HTTP, &p.API, &p.SRT} }
@@ -51,9 +58,10 @@ const metaLayout = 1
 const (
 	flagNonVoter = 1 << iota
 	flagLeaving
-	flagCluster  // a cluster id follows the peer's id
-	flagSameHost // the system API is on the host of the cluster port: its port alone follows
-	flagMedia    // ports of media follow the system address
+	flagCluster    // a cluster id follows the peer's id
+	flagSameHost   // the system API is on the host of the cluster port: its port alone follows
+	flagMedia      // ports of media follow the system address
+	flagMediaHosts // their addresses follow
 )
 
 var errMetaShort = errors.New("description of a peer is cut short")
@@ -66,6 +74,7 @@ var errMetaShort = errors.New("description of a peer is cut short")
 //	name, cluster address, version, system address or port
 //	                       length in one byte or two, then the bytes
 //	ports of media         uvarint each, only where flagged
+//	hosts of media         length (0, 4 or 16) and bytes each, only where flagged
 func (m Meta) encode() ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, err
@@ -83,6 +92,9 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if m.Media != (Ports{}) {
 		flags |= flagMedia
+	}
+	if m.MediaHosts != (Hosts{}) {
+		flags |= flagMediaHosts
 	}
 	system := m.SystemAddr
 	clusterHost, _, _ := net.SplitHostPort(m.ClusterAddr) // check has split both
@@ -105,6 +117,11 @@ func (m Meta) encode() ([]byte, error) {
 	if flags&flagMedia != 0 {
 		for _, port := range m.Media.all() {
 			b = binary.AppendUvarint(b, uint64(*port))
+		}
+	}
+	if flags&flagMediaHosts != 0 {
+		for _, host := range m.MediaHosts.all() {
+			b = append(append(b, byte(host.BitLen()/8)), host.AsSlice()...)
 		}
 	}
 	if len(b) > memberlist.MetaMaxSize {
@@ -142,6 +159,11 @@ func decodeMeta(b []byte) (Meta, error) {
 	if flags&flagMedia != 0 {
 		for _, port := range m.Media.all() {
 			*port = r.uint16()
+		}
+	}
+	if flags&flagMediaHosts != 0 {
+		for _, host := range m.MediaHosts.all() {
+			*host, _ = netip.AddrFromSlice(r.take(r.uvarint()))
 		}
 	}
 	if r.failed {

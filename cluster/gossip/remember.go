@@ -20,19 +20,24 @@ func (g *Gossip) remembered() []Member {
 	if g.peersFile == "" {
 		return nil
 	}
-	data, err := os.ReadFile(g.peersFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	var members []Member
-	if err == nil {
-		err = json.Unmarshal(data, &members)
-	}
+	members, err := ReadMembers(g.peersFile)
 	if err != nil {
 		g.log.Warn("known peers are forgotten", "file", g.peersFile, "err", err)
 		return nil
 	}
 	return members
+}
+
+// ReadMembers reads a [Config.PeersFile]. A missing file has no members.
+func ReadMembers(file string) (members []Member, err error) {
+	data, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &members)
+	}
+	return members, err
 }
 
 // rememberMembers keeps the file of known peers, and the list itself from growing,

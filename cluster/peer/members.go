@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"encoding/json"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -56,11 +57,11 @@ func (p *Peer) Members(ctx context.Context) []Member {
 func (p *Peer) Known() []gossip.Member { return p.gossip.Members() }
 
 // Alive returns the other peers that are there, by what gossip knows.
-func (p *Peer) Alive() []gossip.Meta {
-	var alive []gossip.Meta
+func (p *Peer) Alive() []gossip.Member {
+	var alive []gossip.Member
 	for _, m := range p.gossip.Members() {
 		if m.ID != p.id && m.State == gossip.Alive {
-			alive = append(alive, m.Meta)
+			alive = append(alive, m)
 		}
 	}
 	return alive
@@ -97,4 +98,18 @@ func (p *Peer) find(name string) (gossip.Member, error) {
 		err = ErrItself
 	}
 	return m, err
+}
+
+// peersFile is where gossip keeps the members for the next start.
+const peersFile = "peers"
+
+// RememberedAddrs returns the addresses of the other members as an earlier run knew them.
+func RememberedAddrs(dir *cluster.DataDir) (addrs []netip.Addr) {
+	members, _ := gossip.ReadMembers(dir.Path(peersFile)) // gossip reports it when it opens
+	for _, m := range members {
+		if m.ID != dir.NodeID() && m.State != gossip.Left && m.Gossip.IsValid() {
+			addrs = append(addrs, m.Gossip.Addr())
+		}
+	}
+	return addrs
 }

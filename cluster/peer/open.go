@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,10 +131,10 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 			ID: p.id, Name: p.config.Name, Cluster: clusterID, ClusterAddr: addr, SystemAddr: p.config.SystemAddr,
 			Version: p.config.Version, Epoch: p.config.Epoch, Commands: p.config.reads,
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
-			Media: p.config.Serves,
+			Media: p.config.Serves, MediaHosts: p.config.MediaHosts,
 		},
-		Label: p.config.ClusterName, Listen: p.config.GossipListen, Keyring: p.ring.Gossip(), Advertise: p.config.Advertise,
-		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path("peers"), OnMessage: p.founding.Deliver, Log: p.log,
+		Label: p.config.ClusterName, Listen: p.config.GossipListen, Keyring: p.ring.Gossip(), Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
+		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founding.Deliver, Log: p.log,
 	})
 	if err != nil {
 		return fmt.Errorf("-gossip: %w", err)

@@ -31,11 +31,13 @@ type Config struct {
 	Version     string           // of the build
 	Epoch       uint64           // of this run
 
-	Listen       string       // host:port of the cluster port; required
-	GossipListen string       // host:port of gossip; required
-	Advertise    string       // host by which others reach both; default: the one of Listen
-	SystemAddr   string       // of the system API, for others to show; required
-	Serves       gossip.Ports // where edges get streams from this peer; zero: they do not
+	Listen          string       // host:port of the cluster port; required
+	GossipListen    string       // host:port of gossip; required
+	Advertise       string       // host by which others reach the cluster port; default: the one of Listen
+	GossipAdvertise string       // the same for the gossip port; default: Advertise
+	SystemAddr      string       // of the system API, for others to show; required
+	Serves          gossip.Ports // where edges get streams from this peer; zero: they do not
+	MediaHosts      gossip.Hosts // of the ports in Serves
 
 	Join        []string      // seeds of which one has to answer, unless this peer is a member already
 	JoinTimeout time.Duration // of Join; default 30 s: they may be started at the same time

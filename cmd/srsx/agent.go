@@ -33,6 +33,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/handover"
 	"srsx/proxy/hook"
+	"srsx/proxy/hostnet"
 	"srsx/proxy/httpstream"
 	"srsx/proxy/otlp"
 	"srsx/proxy/socket"
@@ -45,6 +46,7 @@ type agent struct {
 	config   config
 	from     source // of the configuration, to read it again
 	node     string
+	address  string // host at which other peers reach this one
 	version  string
 	level    *slog.LevelVar
 	log      *slog.Logger
@@ -105,6 +107,9 @@ func runAgent(ctx context.Context, from source, c config, p process) (err error)
 	}
 	defer a.dir.Close() //nolint:errcheck // the lock goes with the process at the latest
 	if a.node, err = keepNode(a.dir.Path(nodeNameFile), c.node); err != nil {
+		return err
+	}
+	if a.address, err = a.chooseAddress(ctx); err != nil {
 		return err
 	}
 	a.guarded.Store(!a.accessOf(&c).AnybodyRegisters())
@@ -315,13 +320,19 @@ func (a *agent) mediaPorts() console.Ports {
 	if a.srt != nil {
 		ports.SRT = strconv.Itoa(int(a.srt.Addr().Port()))
 	}
+	ports.Hosts = make(map[string]netip.Addr)
+	for flag, listener := range map[string]string{"rtmp": a.config.rtmp, "http": a.config.http, "api": a.config.api, "srt": a.config.srt} {
+		if addr, ok := hostnet.Bound(listener); ok {
+			ports.Hosts[flag] = addr
+		}
+	}
 	return ports
 }
 
 // originRules are those for origins at this peer, whose ports are open.
 func (a *agent) originRules() admin.OriginRules {
 	rules := admin.OriginRules{
-		Allow: a.config.originAllow, Overrides: a.config.overrides(), OwnNames: []string{a.node, a.address()},
+		Allow: a.config.originAllow, Overrides: a.config.overrides(), OwnNames: []string{a.node, a.address},
 	}
 	if name, err := os.Hostname(); err == nil {
 		rules.OwnNames = append(rules.OwnNames, name)
@@ -335,21 +346,4 @@ func (a *agent) originRules() admin.OriginRules {
 		rules.Own = append(rules.Own, a.srt.Addr())
 	}
 	return rules
-}
-
-// address is how others reach this peer, as far as it knows.
-func (a *agent) address() string {
-	if a.config.advertise != "" {
-		return a.config.advertise
-	}
-	known, err := net.InterfaceAddrs()
-	if err != nil {
-		return ""
-	}
-	for _, k := range known {
-		if prefix, err := netip.ParsePrefix(k.String()); err == nil && prefix.Addr().IsPrivate() {
-			return prefix.Addr().String()
-		}
-	}
-	return "127.0.0.1"
 }

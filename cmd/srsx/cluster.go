@@ -5,10 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -23,7 +20,6 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/raftlb"
-	"srsx/proxy"
 	"srsx/proxy/admin"
 )
 
@@ -51,7 +47,8 @@ func (a *agent) joinCluster(ctx context.Context) error {
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
 		Dir: a.dir, Name: a.node, ClusterName: c.clusterName, Version: a.version, Epoch: uint64(now.UnixMilli()), //nolint:gosec // after 1970
 
-		Listen: c.cluster, GossipListen: c.gossip, Advertise: a.clusterHost(), SystemAddr: a.systemAddress(), Serves: a.servesEdges(),
+		Listen: c.cluster, GossipListen: c.gossip, Advertise: a.advertisedHost(c.cluster), GossipAdvertise: a.advertisedHost(c.gossip),
+		SystemAddr: a.systemAddress(), Serves: a.servesEdges(), MediaHosts: a.mediaHosts(),
 		Join: c.join, RetryJoin: c.retryJoin, Expect: c.bootstrapExpect, NonVoter: c.nonVoter,
 		Key: c.encrypt, Certificates: c.clusterCertificates(), Multiplier: c.raftMultiplier,
 		Observer: b, Answer: b.Answer, Witness: b.Witness, OnLeadership: func(l cluster.Leadership) { b.Lead(l.Established) },
@@ -151,25 +148,6 @@ func (a *agent) register(ctx context.Context, serving *errgroup.Group, known fun
 	return nil
 }
 
-// clusterHost is where other peers reach this one: where its port is, if that is at one
-// address only.
-func (a *agent) clusterHost() string {
-	host, _, _ := net.SplitHostPort(a.config.cluster)
-	if ip, err := netip.ParseAddr(host); err == nil && !ip.IsUnspecified() && a.config.advertise == "" {
-		return host
-	}
-	return a.address()
-}
-
-// systemAddress is where others reach the system API of this peer.
-func (a *agent) systemAddress() string {
-	ln := a.control["system-api"]
-	if ln == nil {
-		return ""
-	}
-	return net.JoinHostPort(a.address(), strconv.Itoa(int(proxy.AddrPortOf(ln.Addr()).Port())))
-}
-
 func (c *config) clusterCertificates() clusterport.CertificateFiles {
 	return clusterport.CertificateFiles{CA: c.tlsCA, Cert: c.tlsCert, Key: c.tlsKey}
 }
@@ -195,7 +173,7 @@ func (a *agent) members() []admin.Member {
 	if a.member == nil {
 		v := a.vitals()
 		return []admin.Member{{
-			Name: a.node, Addr: a.address(), State: "alive", Role: "leader", Version: a.version,
+			Name: a.node, Addr: a.address, State: "alive", Role: "leader", Version: a.version,
 			Leader: true, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
 		}}
 	}

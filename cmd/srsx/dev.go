@@ -1,16 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 
 	"golang.org/x/sync/errgroup"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/devorigin"
+	"srsx/proxy/hostnet"
 )
 
 // startDev runs the small origin on loopback and returns what it registers as.
@@ -34,23 +37,25 @@ func (a *agent) startDev(ctx context.Context, serving *errgroup.Group) (lb.Regis
 
 // announceDev says what to open and what to type.
 func (a *agent) announceDev(w io.Writer) {
-	port := func(flag string) uint16 {
-		if ln := a.media[flag]; ln != nil {
-			return proxy.AddrPortOf(ln.Addr()).Port()
+	at := func(flag string) netip.AddrPort {
+		ln := a.media[flag]
+		if ln == nil {
+			return netip.AddrPortFrom(hostnet.Loopback(), 0)
 		}
-		return 0
+		bound, _ := hostnet.Bound(ln.Addr().String())
+		return netip.AddrPortFrom(cmp.Or(bound, hostnet.Loopback()), proxy.AddrPortOf(ln.Addr()).Port())
 	}
-	rtmp, http := port("rtmp"), port("http")
+	rtmp, http := at("rtmp"), at("http")
 	_, _ = fmt.Fprintf(w, `
 srsx is running: one peer, with a small origin inside and a test clip at live/demo.
 
-  watch     http://127.0.0.1:%[2]d/
-  RTMP      rtmp://127.0.0.1:%[1]d/live/demo
-  HTTP-FLV  http://127.0.0.1:%[2]d/live/demo.flv
-  HLS       http://127.0.0.1:%[2]d/live/demo.m3u8
-  publish   rtmp://127.0.0.1:%[1]d/live/mine
+  watch     http://%[2]s/
+  RTMP      rtmp://%[1]s/live/demo
+  HTTP-FLV  http://%[2]s/live/demo.flv
+  HLS       http://%[2]s/live/demo.m3u8
+  publish   rtmp://%[1]s/live/mine
 
-  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440 -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv rtmp://127.0.0.1:%[1]d/live/mine
+  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440 -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv rtmp://%[1]s/live/mine
 
   srsx origin list        who serves
   srsx placement list     what is where

@@ -20,6 +20,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
+	"srsx/proxy/hostnet"
 )
 
 // edgeSettings are those of a peer that fetches a stream once for all its viewers.
@@ -162,15 +163,19 @@ func (m *member) upstreams() []edge.Peer {
 		if err != nil || other.Media == (gossip.Ports{}) {
 			continue
 		}
-		at := func(port uint16) []string {
-			if port == 0 {
+		at := func(bound netip.Addr, port uint16) []string {
+			switch {
+			case port == 0, bound.IsLoopback() && !hostnet.Has(other.Gossip.Addr()):
 				return nil
+			case bound.IsValid():
+				return []string{netip.AddrPortFrom(bound, port).String()}
+			default:
+				return []string{net.JoinHostPort(host, strconv.Itoa(int(port)))}
 			}
-			return []string{net.JoinHostPort(host, strconv.Itoa(int(port)))}
 		}
-		ports := other.Media
+		hosts, ports := other.MediaHosts, other.Media
 		peers = append(peers, edge.Peer{Name: other.Name, Endpoints: lb.Endpoints{
-			RTMP: at(ports.RTMP), HTTP: at(ports.HTTP), API: at(ports.API), SRT: at(ports.SRT),
+			RTMP: at(hosts.RTMP, ports.RTMP), HTTP: at(hosts.HTTP, ports.HTTP), API: at(hosts.API, ports.API), SRT: at(hosts.SRT, ports.SRT),
 		}})
 	}
 	return peers

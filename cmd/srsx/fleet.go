@@ -64,7 +64,7 @@ func (a *agent) startFleet(ctx context.Context) {
 func (a *agent) introduction() redislb.Peer {
 	v := a.vitals()
 	return redislb.Peer{
-		Name: a.node, Addr: a.address(), Version: a.version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
+		Name: a.node, Addr: a.address, Version: a.version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
 	}
 }
 

@@ -104,10 +104,10 @@ func settings() []setting {
 			c.node = value
 			return checkNode(value)
 		}},
-		text("advertise", "PROXY_ADVERTISE", "", "how others reach this peer (default: the address of -cluster if it is one, else the first private address)", func(c *config) *string { return &c.advertise }),
+		text("advertise", "PROXY_ADVERTISE", "", "how others reach this peer (default: the address of -cluster if it is one, else the one that leads to the other peers)", func(c *config) *string { return &c.advertise }),
 		{
 			name: "rtc-candidate", env: "PROXY_RTC_CANDIDATE", emptyCounts: true,
-			usage: "where WebRTC clients reach -rtc: addresses or names, separated by commas, each with :port if that differs (default: -advertise, else the first private address)",
+			usage: "where WebRTC clients reach -rtc: addresses or names, separated by commas, each with :port if that differs (default: -advertise, else the address that the client used and those of this host)",
 			set:   setCandidates,
 		},
 		text("data-dir", "PROXY_DATA_DIR", "./srsx-data", "where identity and keys are kept", func(c *config) *string { return &c.dataDir }),

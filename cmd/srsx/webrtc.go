@@ -10,6 +10,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/hostnet"
 	"srsx/proxy/webrtc"
 )
 
@@ -49,13 +50,11 @@ func (a *agent) serveWebRTC(ctx context.Context, serving *errgroup.Group, vhosts
 	if a.rtc == nil {
 		return nil
 	}
-	candidates := a.config.rtcCandidates
-	if len(candidates) == 0 {
-		candidates = []string{a.address()}
-	}
+	bound, _ := hostnet.Bound(a.config.rtc)
 	config := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: vhosts, Trusted: a.config.trusted, NodeID: a.dir.NodeID(),
-		Candidates: candidates, Port: a.rtc.Addr().Port(), PathsOf: a.config.whipPaths, Log: a.log, Board: &a.board, UpstreamQuery: a.config.upstreamQuery,
+		Candidates: a.config.candidates(), Bound: bound, Port: a.rtc.Addr().Port(),
+		PathsOf: a.config.whipPaths, Log: a.log, Board: &a.board, UpstreamQuery: a.config.upstreamQuery,
 	}
 	if a.company != nil {
 		config.Ask = a.company.AskMedia

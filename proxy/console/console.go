@@ -7,12 +7,14 @@ import (
 	"embed"
 	"encoding/json"
 	"io/fs"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
 	"regexp"
 	"strings"
 
+	"srsx/proxy/hostnet"
 	"srsx/proxy/player"
 )
 
@@ -30,6 +32,21 @@ type Ports struct {
 	SRT  string `json:"srt"`
 
 	TLSOnly []string `json:"tls_only"` // which of them take encrypted clients alone
+
+	// Hosts are the addresses of the listeners that are bound to one, by the names above.
+	Hosts map[string]netip.Addr `json:"hosts,omitempty"`
+}
+
+// seenBy leaves out the hosts that the browser reaches by the name of the page itself. That
+// name may be needed for a certificate, or lead through NAT or a proxy.
+func (p Ports) seenBy(r *http.Request) Ports {
+	var local netip.Addr
+	if addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
+		local, _ = hostnet.Bound(addr.String())
+	}
+	p.Hosts = maps.Clone(p.Hosts)
+	maps.DeleteFunc(p.Hosts, func(_ string, host netip.Addr) bool { return host == local || host.IsLoopback() && !local.IsLoopback() })
+	return p
 }
 
 // Handler serves the page to anybody: what it shows is the system API's to guard.
@@ -41,14 +58,14 @@ func Handler(ports Ports) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET "+Root, http.StripPrefix(Root, http.FileServerFS(page)))
 	mux.Handle("GET "+Root+"player/", http.StripPrefix(Root+"player/", http.FileServerFS(player.FS())))
-	mux.HandleFunc("GET "+Root+"ports.json", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("GET "+Root+"ports.json", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(ports)
+		_ = json.NewEncoder(w).Encode(ports.seenBy(r))
 	})
 	mux.Handle("GET /", http.RedirectHandler(Root, http.StatusFound))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy(r.Host, ports))
+		h.Set("Content-Security-Policy", policy(r.Host, ports.seenBy(r)))
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-cache") // a new release has a new page
 		mux.ServeHTTP(w, r)
@@ -58,11 +75,13 @@ func Handler(ports Ports) http.Handler {
 // policy lets the page load its own files only, and talk to this peer only.
 func policy(host string, ports Ports) string {
 	own := []string{"'self'"}
-	if name := hostname(host); name != "" {
-		for _, port := range []string{ports.HTTP, ports.API} {
-			if port != "" {
-				own = append(own, name+":"+port)
-			}
+	for _, listener := range []struct{ name, port string }{{"http", ports.HTTP}, {"api", ports.API}} {
+		name := hostname(host)
+		if bound, ok := ports.Hosts[listener.name]; ok {
+			name = hostname(bound.String())
+		}
+		if name != "" && listener.port != "" {
+			own = append(own, name+":"+listener.port)
 		}
 	}
 	from := strings.Join(own, " ")

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"srsx/proxy/hostnet"
 )
 
 // Level says how much a [Finding] matters.
@@ -226,6 +228,10 @@ func clock(ctx context.Context, p Peer) Finding {
 	check := "clock of " + p.Name
 	if p.System == "" {
 		return Finding{Check: check, Level: Unknown, What: "its system API is off"}
+	}
+	system, _ := hostnet.Bound(p.System)
+	if host, known := hostnet.Bound(p.Gossip); known && system.IsLoopback() && !hostnet.Has(host) {
+		return Finding{Check: check, Level: Unknown, What: "its system API listens on loopback only"}
 	}
 	theirs, ours, err := timeAt(ctx, p.System)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -24,12 +25,14 @@ var errCandidates = errors.New("addresses of this peer are not known")
 // candidates are where clients reach the media port of this peer.
 type candidates struct {
 	hosts []hostPort
+	port  uint16
 	tcp   bool
 	// resolve looks a name up.
 	resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	mu    sync.Mutex
 	names map[string]resolved // guarded by mu
+	own   resolved            // guarded by mu; the addresses of this host
 }
 
 type hostPort struct {
@@ -82,7 +85,7 @@ func usable(addr netip.Addr) error {
 
 // newCandidates takes texts that ParseCandidate does.
 func newCandidates(texts []string, port uint16, tcp bool) *candidates {
-	c := &candidates{tcp: tcp, names: make(map[string]resolved), resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
+	c := &candidates{port: port, tcp: tcp, names: make(map[string]resolved), resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}}
 	for _, text := range texts {
@@ -103,7 +106,7 @@ func newCandidates(texts []string, port uint16, tcp bool) *candidates {
 func (c *candidates) list(ctx context.Context) ([]sdp.Candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
-	var list []sdp.Candidate
+	var list []netip.AddrPort
 	var failed []error
 	for _, h := range c.hosts {
 		addrs, err := c.addrs(ctx, h.host)
@@ -111,18 +114,28 @@ func (c *candidates) list(ctx context.Context) ([]sdp.Candidate, error) {
 			failed = append(failed, err)
 		}
 		for _, addr := range addrs {
-			list = append(list, sdp.Candidate{Addr: netip.AddrPortFrom(addr.Unmap(), h.port)})
+			list = append(list, netip.AddrPortFrom(addr.Unmap(), h.port))
 		}
 	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%w: %w", errCandidates, errors.Join(failed...))
+	}
+	return c.byTransport(list), nil
+}
+
+// byTransport returns each address once for UDP, and then once for TCP.
+func (c *candidates) byTransport(addrs []netip.AddrPort) (list []sdp.Candidate) {
+	for i, addr := range addrs {
+		if !slices.Contains(addrs[:i], addr) {
+			list = append(list, sdp.Candidate{Addr: addr})
+		}
 	}
 	if c.tcp {
 		for _, udp := range list {
 			list = append(list, sdp.Candidate{Addr: udp.Addr, TCP: true})
 		}
 	}
-	return list, nil
+	return list
 }
 
 // addrs returns the addresses of a host. Those of a name are kept for a while,
@@ -142,8 +155,16 @@ func (c *candidates) addrs(ctx context.Context, host string) ([]netip.Addr, erro
 	if err != nil {
 		return known.addrs, err
 	}
-	c.mu.Lock()
-	c.names[host] = resolved{addrs, now.Add(resolvedTime)}
-	c.mu.Unlock()
+	c.remember(host, addrs)
 	return addrs, nil
+}
+
+func (c *candidates) remember(host string, addrs []netip.Addr) {
+	const maxNames = 1024 // clients choose them
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.names) >= maxNames {
+		clear(c.names)
+	}
+	c.names[host] = resolved{addrs, time.Now().Add(resolvedTime)}
 }

@@ -34,7 +34,7 @@ func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, c call) err
 	if err != nil {
 		return err
 	}
-	ours, err := s.candidates.list(r.Context())
+	ours, err := s.candidatesFor(r)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	if err != nil {
 		return err
 	}
-	ours, err := s.candidates.list(r.Context())
+	ours, err := s.candidatesFor(r)
 	if err != nil {
 		return err
 	}

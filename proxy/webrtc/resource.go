@@ -64,7 +64,7 @@ func (s *Server) restarted(r *http.Request, fragment []byte, res resource, c cal
 	if !ok {
 		return sdp.WithoutAddresses(fragment), nil
 	}
-	ours, err := s.candidates.list(r.Context())
+	ours, err := s.candidatesFor(r)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -36,9 +37,11 @@ type Config struct {
 	NodeID  string         // of this peer, in the hop mark
 
 	// Candidates are where clients reach the media port of this peer: addresses
-	// or host names, each with a port if it is another than Port; required.
+	// or host names, each with a port if it is another than Port. Default: the address that
+	// the client used, and those of this host.
 	Candidates []string
-	Port       uint16 // of media, UDP and, unless NoTCP is set, TCP
+	Bound      netip.Addr // the one address of the media port; zero: it listens on all
+	Port       uint16     // of media, UDP and, unless NoTCP is set, TCP
 	NoTCP      bool
 
 	// PathsOf returns where an origin takes WHIP and WHEP. Default: as SRS.

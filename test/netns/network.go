@@ -150,6 +150,21 @@ func (h *Host) Move(tb testing.TB) {
 	configure(tb, h.space, "ip", "address", "add", h.ip+"/24", "dev", device)
 }
 
+// Configure runs ip at the host, once for each line of arguments. $DEV is its Ethernet.
+func (h *Host) Configure(tb testing.TB, lines ...string) {
+	tb.Helper()
+	for _, line := range lines {
+		configure(tb, h.space, "ip", strings.Fields(strings.ReplaceAll(line, "$DEV", device))...)
+	}
+}
+
+// SetIP gives the host an address of a /24 in place of all that it has.
+func (h *Host) SetIP(tb testing.TB, ip string) {
+	tb.Helper()
+	h.Configure(tb, "addr flush dev $DEV", "addr add "+ip+"/24 dev $DEV")
+	h.ip = ip
+}
+
 // IP returns the address of the host.
 func (h *Host) IP() string { return h.ip }
 

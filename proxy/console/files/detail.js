@@ -51,19 +51,20 @@ async function showMedia(stream) {
 
 function addresses(stream) {
   const { path, app, name, vhost, query } = address(stream);
-  const at = (scheme, port) => `${scheme}://${location.hostname}:${port}`;
+  const host = (bound) => (bound?.includes(':') ? `[${bound}]` : bound ?? location.hostname);
+  const at = (scheme, kind) => `${scheme}://${host(ports.hosts?.[kind])}:${ports[kind]}`;
   const only = (kind) => ports.tls_only?.includes(kind);
   const web = (kind) => (location.protocol === 'https:' || only(kind) ? 'https' : 'http');
   const list = [];
-  if (ports.rtmp) list.push(['RTMP', `${at(only('rtmp') ? 'rtmps' : 'rtmp', ports.rtmp)}/${path}${query}`]);
+  if (ports.rtmp) list.push(['RTMP', `${at(only('rtmp') ? 'rtmps' : 'rtmp', 'rtmp')}/${path}${query}`]);
   if (ports.http) {
-    for (const [kind, end] of [['FLV', 'flv'], ['HLS', 'm3u8'], ['TS', 'ts']]) list.push([kind, `${at(web('http'), ports.http)}/${path}.${end}${query}`]);
+    for (const [kind, end] of [['FLV', 'flv'], ['HLS', 'm3u8'], ['TS', 'ts']]) list.push([kind, `${at(web('http'), 'http')}/${path}.${end}${query}`]);
   }
   if (ports.api) {
     const more = query && `&${query.slice(1)}`;
-    list.push(['WHEP', `${at(web('api'), ports.api)}/rtc/v1/whep/?app=${encodeURIComponent(app)}&stream=${encodeURIComponent(name)}${more}`]);
+    list.push(['WHEP', `${at(web('api'), 'api')}/rtc/v1/whep/?app=${encodeURIComponent(app)}&stream=${encodeURIComponent(name)}${more}`]);
   }
-  if (ports.srt) list.push(['SRT', `${at('srt', ports.srt)}?streamid=#!::${vhost && `h=${vhost},`}r=${path},m=request`]);
+  if (ports.srt) list.push(['SRT', `${at('srt', 'srt')}?streamid=#!::${vhost && `h=${vhost},`}r=${path},m=request`]);
   return list;
 }
 

@@ -1,0 +1,79 @@
+// Package hostnet knows the addresses of this host, and which of them leads where. It sends
+// no packet.
+package hostnet
+
+import (
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+)
+
+// Loopback is the address of a host without a network.
+func Loopback() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 1}) }
+
+// Addrs returns the addresses at which other hosts may reach this one, IPv4 first. Those of
+// the bridges that Docker and its like make are separate: each host has the same, and only
+// its own containers reach them.
+func Addrs() (external, bridges []netip.Addr) {
+	interfaces, _ := net.Interfaces() // a failure leaves none
+	for _, i := range interfaces {
+		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagLoopback != 0 {
+			continue
+		}
+		assigned, _ := i.Addrs() // the interface may be gone
+		addrs := slices.DeleteFunc(parse(assigned), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+		if localBridge.MatchString(i.Name) {
+			bridges = append(bridges, addrs...)
+		} else {
+			external = append(external, addrs...)
+		}
+	}
+	slices.SortStableFunc(external, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
+	return external, bridges
+}
+
+var localBridge = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman|cni|virbr|lx[cd]br|incusbr|kube-)`)
+
+// Has reports whether addr is an address of this host.
+func Has(addr netip.Addr) bool {
+	if addr.IsLoopback() {
+		return true
+	}
+	assigned, _ := net.InterfaceAddrs() // a failure leaves none
+	return slices.Contains(parse(assigned), addr.Unmap())
+}
+
+func parse(assigned []net.Addr) (addrs []netip.Addr) {
+	for _, a := range assigned {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			addrs = append(addrs, prefix.Addr().Unmap())
+		}
+	}
+	return addrs
+}
+
+// SourceTo returns the address from which the kernel would send to another. ok is false
+// without a route.
+func SourceTo(to netip.Addr) (source netip.Addr, ok bool) {
+	const anyPort = 9
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, anyPort)))
+	if err != nil {
+		return netip.Addr{}, false
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return Bound(conn.LocalAddr().String())
+}
+
+// Bound returns the one address of a listener at host:port. ok is false if it listens on all.
+func Bound(listener string) (addr netip.Addr, ok bool) {
+	host, _, _ := net.SplitHostPort(listener)
+	if host == "localhost" {
+		return Loopback(), true
+	}
+	addr, err := netip.ParseAddr(host)
+	if err != nil || addr.IsUnspecified() {
+		return netip.Addr{}, false
+	}
+	return addr.Unmap(), true
+}
