@@ -43,40 +43,41 @@ import (
 
 // agent is one running peer.
 type agent struct {
-	config   config
-	from     source // of the configuration, to read it again
-	node     string
-	address  string // host at which other peers reach this one
-	version  string
-	level    *slog.LevelVar
-	log      *slog.Logger
-	recent   *lastLines // of log
-	dir      *cluster.DataDir
-	registry *prometheus.Registry
-	balancer backend
-	company  company     // nil: this peer is alone
-	member   *member     // nil: this peer is not one of a cluster
-	fleet    *fleet      // nil: this peer shares nothing over Redis
-	keyless  bool        // one of a cluster that anybody may join
-	guarded  atomic.Bool // who registers an origin needs a token
-	router   *proxy.Router
-	hooks    *hook.Hooks
-	certs    *certs.Store // for clients; nil: none
-	acme     *certs.ACME  // nil: it gets none
-	admin    *admin.Server
-	media    map[string]net.Listener // by flag
-	control  map[string]net.Listener // by flag: stay open while sessions run out
-	board    edge.Board              // what this peer fetches for those who share it
-	srt      *datagram.Socket        // nil: off; its server closes it, since sessions need it until they end
-	rtc      *datagram.Socket        // media of WebRTC; nil: off. TCP is in media. Open while sessions run out
-	webrtc   atomic.Pointer[webrtc.Server]
-	players  *httpstream.Server // nil: off
-	closing  atomic.Bool        // the media listeners are being closed
-	dead     chan error         // the first listener that stopped by itself
-	process  process
-	serving  *errgroup.Group // all that has to end with the process
-	clients  sync.WaitGroup  // the servers that clients connect to, until the last has gone
-	answered chan struct{}   // closed when the system API has answered its last request
+	config    config
+	from      source // of the configuration, to read it again
+	node      string
+	address   string // host at which other peers reach this one
+	version   string
+	level     *slog.LevelVar
+	log       *slog.Logger
+	recent    *lastLines // of log
+	dir       *cluster.DataDir
+	registry  *prometheus.Registry
+	balancer  backend
+	company   company     // nil: this peer is alone
+	member    *member     // nil: this peer is not one of a cluster
+	fleet     *fleet      // nil: this peer shares nothing over Redis
+	keyless   bool        // one of a cluster that anybody may join
+	guarded   atomic.Bool // who registers an origin needs a token
+	router    *proxy.Router
+	hooks     *hook.Hooks
+	certs     *certs.Store // for clients; nil: none
+	acme      *certs.ACME  // nil: it gets none
+	admin     *admin.Server
+	media     map[string]net.Listener // by flag
+	control   map[string]net.Listener // by flag: stay open while sessions run out
+	board     edge.Board              // what this peer fetches for those who share it
+	srt       *datagram.Socket        // nil: off; its server closes it, since sessions need it until they end
+	rtc       *datagram.Socket        // media of WebRTC; nil: off. TCP is in media. Open while sessions run out
+	webrtc    atomic.Pointer[webrtc.Server]
+	answerers atomic.Pointer[[]func(question []byte) []byte] // to other peers, once the servers exist
+	players   *httpstream.Server                             // nil: off
+	closing   atomic.Bool                                    // the media listeners are being closed
+	dead      chan error                                     // the first listener that stopped by itself
+	process   process
+	serving   *errgroup.Group // all that has to end with the process
+	clients   sync.WaitGroup  // the servers that clients connect to, until the last has gone
+	answered  chan struct{}   // closed when the system API has answered its last request
 
 	// A process of this peer may take the place of the one before; see docs/adr/0024.
 	inherited   inheritance

@@ -54,7 +54,7 @@ func (o operator) originCommands() []*cli.Command {
 		}
 	}
 	return []*cli.Command{
-		o.list("list", "list the origins", "origins", "/api/v1/origins", columns{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}),
+		o.call("list", "list the origins", "", nil, o.listOrigins),
 		o.call("inspect", "show one origin", "ID", nil, func(c *cli.Context, api *admin.Client) error {
 			return o.show(c, api, admin.OriginPath(c.Args().First()))
 		}),
@@ -131,4 +131,19 @@ func (o operator) placementCommands() []*cli.Command {
 		})),
 		o.call("watch", "follow what happens to streams and origins", "", nil, o.watch),
 	}
+}
+
+// listOrigins prints the origins. Refused registrations go to standard error, so that
+// scripts read the table alone.
+func (o operator) listOrigins(c *cli.Context, api *admin.Client) error {
+	cols := columns{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
+	if err := o.rows(c, api, "/api/v1/origins", "origins", cols); err != nil {
+		return err
+	}
+	var answer struct{ Refused []admin.RefusedRegistration }
+	_ = api.Get(c.Context, "/api/v1/registrations/refused", &answer) // an older peer has no such path
+	for _, r := range answer.Refused {
+		_, _ = fmt.Fprintf(o.p.stderr, "%s\n  to allow it: %s\n", r, r.Remedy)
+	}
+	return nil
 }

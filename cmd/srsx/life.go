@@ -80,6 +80,7 @@ func (a *agent) run(ctx context.Context, p process) error {
 	}
 	a.serveControl(ctx)
 	a.serveMedia(ctx, serving, vhosts, a.hintKey(key), static)
+	a.answerers.Store(&[]func([]byte) []byte{a.admin.AnswerRefused})
 	a.serveACME(ctx)
 	a.followPredecessor(ctx)
 	a.announce(ctx, p.stdout)

@@ -83,6 +83,13 @@ func (a *agent) answerMedia(question []byte) []byte {
 	if a.router == nil {
 		return nil
 	}
+	if answerers := a.answerers.Load(); answerers != nil {
+		for _, answerer := range *answerers {
+			if answer := answerer(question); answer != nil {
+				return answer
+			}
+		}
+	}
 	if answer := admin.AnswerPeer(a.node, a.router, question); answer != nil {
 		return answer
 	}

@@ -154,16 +154,14 @@ func equal(given, want string) bool {
 	return want != "" && subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 
-// fromThisHost reports whether the caller itself is on this host. What a proxy
-// on this host forwards is not, whatever its headers claim.
-func fromThisHost(r *http.Request) bool {
-	for _, header := range []string{"X-Forwarded-For", "X-Real-Ip", "Forwarded", "X-Forwarded-Host"} {
-		if r.Header.Get(header) != "" {
-			return false
-		}
-	}
+// fromThisHost reports whether the caller itself came by loopback.
+func fromThisHost(r *http.Request) bool { return comesFrom(r, netip.Addr.IsLoopback) }
+
+// comesFrom reports whether both the caller and its connection have a matching address. A
+// request that a proxy forwards never does, whatever its headers claim.
+func comesFrom(r *http.Request, matches func(netip.Addr) bool) bool {
 	peer, known := r.Context().Value(peerKey{}).(netip.Addr)
-	return addrOf(r).IsLoopback() && (!known || peer.IsLoopback())
+	return !proxy.IsForwarded(r) && matches(addrOf(r)) && (!known || matches(peer))
 }
 
 // peerKey is where [withPeer] keeps the address that connected.

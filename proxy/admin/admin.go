@@ -109,6 +109,7 @@ type Server struct {
 	refusals *rate.Limiter // of log lines about refused registrations
 	trail    *slog.Logger  // of changes, at any level
 	callers  callers
+	refused  refusedRegistrations
 	rules    atomic.Pointer[Access] // of who may what
 	srs      *originAPIs
 	timeline *timeline
@@ -147,8 +148,8 @@ func (s *Server) SetAccess(a Access) { s.rules.Store(&a) }
 // routes is the whole API. The guard stands beside each path.
 func (s *Server) routes() {
 	open, guarded := s.open, s.guarded
-	s.mux.Handle("POST /api/v1/srs/register", open(s.registerOrSay))
-	s.mux.Handle("POST /api/v1/srs/register/{token}", open(s.registerOrSay))
+	s.mux.Handle("POST /api/v1/srs/register", open(s.serveRegistration))
+	s.mux.Handle("POST /api/v1/srs/register/{token}", open(s.serveRegistration))
 	s.mux.Handle("GET /api/v1/versions", s.Versions())
 	s.mux.Handle("POST /api/v1/versions", s.Versions())
 	s.mux.Handle("GET /livez", open(s.livez))
@@ -160,6 +161,7 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/origins/{id}/plan", guarded(s.planDrain))
 	s.mux.Handle("PUT /api/v1/origins/{id}/{verb}", guarded(s.changeOrigin))
 	s.mux.Handle("DELETE /api/v1/origins/{id}", guarded(s.removeOrigin))
+	s.mux.Handle("GET /api/v1/registrations/refused", guarded(s.listRefused))
 	s.mux.Handle("GET /api/v1/placements", guarded(s.orConsistent(s.placements)))
 	s.mux.Handle("GET /api/v1/placements/{vhost}/{app}/{name}", guarded(s.orConsistent(s.placement)))
 	s.mux.Handle("GET /api/v1/placements/{vhost}/{app}/{name}/explain", guarded(s.explain))
@@ -228,6 +230,11 @@ func (s *Server) reaches(w http.ResponseWriter, r *http.Request) bool {
 	err := &apiError{http.StatusForbidden, "this API does not serve your address"}
 	if writes(r) {
 		s.audit(r, "", true, &audited{err: err})
+	}
+	if r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, registerPath) && s.rates.allow(addrOf(r)) {
+		var beat Heartbeat
+		_ = decode(r, &beat) // only to name the origin
+		s.reportRefusal(r, beat, withRemedy(err, "add "+addrOf(r).String()+" to -system-allow"))
 	}
 	reply(w, nil, err)
 	return false
@@ -362,7 +369,7 @@ func (s *Server) audit(r *http.Request, by string, refused bool, written *audite
 
 // withoutToken is a path for the log: origins that register have a token in theirs.
 func withoutToken(asked string) string {
-	const register = "/api/v1/srs/register/"
+	const register = registerPath + "/"
 	if strings.HasPrefix(path.Clean(asked), register) {
 		return register + "..."
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 func (s *Server) examine(r *http.Request) (map[string]any, error) {
-	return data(map[string]any{"findings": s.config.Examine(r.Context())}), nil
+	return data(map[string]any{"findings": append(s.config.Examine(r.Context()), s.refusalFindings(r.Context())...)}), nil
 }
 
 // bundle writes files into an archive until one cannot be written.

@@ -34,7 +34,7 @@ const (
 // peerQuestion is what peers ask each other for this API. Ask says which of the
 // others counts.
 type peerQuestion struct {
-	Ask    string `json:"ask"`              // traffic, sessions, count or kick
+	Ask    string `json:"ask"`              // traffic, sessions, count, kick or refused
 	Stream string `json:"stream,omitempty"` // sessions, or count those, of this one only
 	Prefix string `json:"prefix,omitempty"` // count those of the streams that [begins] finds
 	Peer   string `json:"peer,omitempty"`   // whose session is to end; empty: whoever has it
@@ -60,6 +60,8 @@ type peerAnswer struct {
 	Listed   []sessionView   `json:"listed,omitempty"`
 	Counts   map[string]int  `json:"counts,omitempty"` // sessions by stream
 	Kicked   bool            `json:"kicked,omitempty"`
+
+	Refused []RefusedRegistration `json:"refused,omitempty"`
 }
 
 // sessionView is a session as the API shows it.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/hostnet"
 )
 
 // Heartbeat is the body of a registration as SRS sends it.
@@ -88,34 +90,39 @@ const registerTimeout = time.Second
 // refusalBurst is how many refusals are logged at once, and then one a second.
 const refusalBurst = 20
 
-// registerOrSay logs a refusal: SRS looks at no answer, so that nobody else
-// would say why an origin does not appear.
-func (s *Server) registerOrSay(r *http.Request) (map[string]any, error) {
-	answer, err := s.register(r)
-	if err != nil && s.refusals.Allow() {
-		s.config.Log.WarnContext(r.Context(), "registration refused", "client", r.RemoteAddr, "err", err)
+// registerPath is where origins register, with a token as one more part of the path.
+const registerPath = "/api/v1/srs/register"
+
+// serveRegistration registers an origin, or reports why not: SRS ignores the answer.
+func (s *Server) serveRegistration(r *http.Request) (map[string]any, error) {
+	var beat Heartbeat
+	answer, err := s.register(r, &beat)
+	if err != nil {
+		s.reportRefusal(r, beat, err)
+		return nil, err
 	}
-	return answer, err
+	s.refused.forget(refusalKeyOf(r, beat))
+	return answer, nil
 }
 
-func (s *Server) register(r *http.Request) (map[string]any, error) {
+// register reads the heartbeat into beat first, so that each refusal can name the origin.
+func (s *Server) register(r *http.Request, beat *Heartbeat) (map[string]any, error) {
 	caller := addrOf(r)
 	if !s.rates.allow(caller) {
-		return nil, &apiError{http.StatusTooManyRequests, "too many registrations from this address"}
+		return nil, withRemedy(&apiError{http.StatusTooManyRequests, "too many registrations from this address"},
+			"raise heartbeat.interval in srs.conf")
 	}
+	malformed := decode(r, beat)
 	by, proved, err := s.mayRegister(r)
+	if err = cmp.Or(err, malformed); err != nil {
+		return nil, err
+	}
+	registration, err := s.config.Origins.Registration(*beat)
 	if err != nil {
 		return nil, err
 	}
-	var beat Heartbeat
-	if err = decode(r, &beat); err != nil {
-		return nil, err
-	}
-	registration, err := s.config.Origins.Registration(beat)
-	if err != nil {
-		return nil, err
-	}
-	if err = s.config.Origins.admit(registration.Origin, caller, s.config.Origins.overrideOf(beat).Address); err != nil {
+	from := registrant{addr: caller, local: comesFrom(r, hostnet.Has)}
+	if err = s.config.Origins.admit(registration.Origin, from, s.config.Origins.overrideOf(*beat).Address); err != nil {
 		return nil, err
 	}
 	repeats, err := s.mayChange(registration.Origin, caller)
@@ -142,7 +149,7 @@ func (s *Server) register(r *http.Request) (map[string]any, error) {
 func (s *Server) mayRegister(r *http.Request) (by string, proved bool, err error) {
 	access := s.rules.Load()
 	if by, proved, err = access.registration(r); err != nil {
-		return by, false, err
+		return by, false, withRemedy(err, "end heartbeat.url in srs.conf with a slash and the value of -register-token")
 	}
 	if r.Header.Get("Origin") != "" && !access.ownOrigin(r) {
 		return by, false, &apiError{http.StatusForbidden, "request comes from a page of another site"}

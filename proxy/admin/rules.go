@@ -13,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/hostnet"
 )
 
 // OriginRules say which origins may register and what is known of them beside
@@ -164,10 +165,18 @@ func parseEndpoint(text, ip, host, scheme string) (string, error) {
 	return endpoint, nil
 }
 
+// registrant is the sender of a registration.
+type registrant struct {
+	addr  netip.Addr
+	local bool // it runs on this host
+}
+
+const setAddress = "set its address under origins in the configuration file"
+
 // admit checks that an origin lives where it may: an address that the API hands
 // to every peer to connect to must not be a way to reach what they can reach.
 // own is the address that the configuration gives the origin, if it does.
-func (o OriginRules) admit(origin lb.Origin, caller netip.Addr, own string) error {
+func (o OriginRules) admit(origin lb.Origin, caller registrant, own string) error {
 	if err := o.admitHost("ip", origin.IP, caller, own); err != nil {
 		return err
 	}
@@ -179,26 +188,27 @@ func (o OriginRules) admit(origin lb.Origin, caller netip.Addr, own string) erro
 			return err
 		}
 	}
-	return o.RefuseOwn(origin)
+	return withRemedy(o.RefuseOwn(origin), "give the origin other ports than this peer has")
 }
 
-func (o OriginRules) admitHost(field, host string, caller netip.Addr, own string) error {
+func (o OriginRules) admitHost(field, host string, caller registrant, own string) error {
 	if own != "" && host == own {
 		return nil
 	}
 	addr, err := netip.ParseAddr(host)
 	if err != nil {
-		return badField(field, "is not an IP address; a name needs an entry in the configuration")
+		return withRemedy(badField(field, "is not an IP address; a name needs an entry in the configuration"), setAddress)
 	}
 	zone := addr.Zone()
 	addr = addr.Unmap()
 	switch {
 	case addr.IsUnspecified(), addr.IsMulticast(), addr.IsLinkLocalUnicast(), zone != "", addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return &apiError{http.StatusForbidden, "field " + field + " is an address at which no origin may live"}
-	case addr == caller, o.Allow.Contains(addr):
+		return withRemedy(&apiError{http.StatusForbidden, "field " + field + " is an address at which no origin may live"}, setAddress)
+	case addr == caller.addr, o.Allow.Contains(addr), caller.local && hostnet.Has(addr):
 		return nil
 	default:
-		return &apiError{http.StatusForbidden, "field " + field + " is neither the caller's address nor in -origin-allow"}
+		return withRemedy(&apiError{http.StatusForbidden, "field " + field + " is neither the caller's address nor in -origin-allow"},
+			"add "+addr.String()+" to -origin-allow")
 	}
 }
 
@@ -251,7 +261,7 @@ func (o OriginRules) isOwn(host, port string) bool {
 		if uint64(own.Port()) != n {
 			continue
 		}
-		if o.isOwnName(host) || err == nil && (own.Addr().Unmap() == addr || own.Addr().IsUnspecified() && isLocal(addr)) {
+		if o.isOwnName(host) || err == nil && (own.Addr().Unmap() == addr || own.Addr().IsUnspecified() && hostnet.Has(addr)) {
 			return true
 		}
 	}
@@ -264,19 +274,5 @@ func (o OriginRules) isOwnName(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || slices.ContainsFunc(o.OwnNames, func(name string) bool {
 		return strings.EqualFold(strings.TrimSuffix(name, "."), host)
-	})
-}
-
-func isLocal(addr netip.Addr) bool {
-	if addr.IsLoopback() {
-		return true
-	}
-	known, err := net.InterfaceAddrs()
-	if err != nil {
-		return false
-	}
-	return slices.ContainsFunc(known, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && prefix.Addr().Unmap() == addr
 	})
 }

@@ -21,6 +21,7 @@ function problem() {
   if (!model.connected) return 'This peer does not answer. What you see is as old as that.';
   if (model.undecided) return `New streams are refused, and nothing can be changed: ${model.undecided}. Known streams go on.`;
   if (model.silent.length) return `No figures from ${model.silent.join(', ')}: sums are without them.`;
+  if (model.refusedOrigins.length) return 'The registration of an origin was refused. The page Origins says why.';
   return null;
 }
 

@@ -32,7 +32,17 @@ export function origins(page) {
     ['', 'action', (o) => model.write && (o.state === 'draining'
       ? h('button', { id: `ready-${o.id}`, onclick: () => steer(o.id, 'ready', {}) }, 'Take back')
       : h('button', { id: `drain-${o.id}`, disabled: o.state === 'down', onclick: () => confirmDrain(o.id) }, 'Drain…'))],
-  ], model.origins));
+  ], model.origins), ...refusedOrigins());
+}
+
+function refusedOrigins() {
+  if (!model.refusedOrigins.length) return [];
+  return [h('h2', null, 'Refused registrations'), table('Refused registrations', [
+    ['Origin', 'name', (r) => [r.device_id || r.server || 'unnamed', h('small', null, r.ip || r.client)]],
+    ['Reason', 'sentence', (r) => r.reason],
+    ['To allow it', 'sentence', (r) => r.remedy],
+    ['Refused', 'soft', (r) => `by ${r.peer}, ${ago(r.at)}`],
+  ], model.refusedOrigins)];
 }
 
 async function steer(id, verb, body) {

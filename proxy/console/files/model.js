@@ -10,6 +10,7 @@ export const model = {
   leader: '',
   undecided: '', // why no new stream is placed
   origins: [],
+  refusedOrigins: [], // registrations that a peer has refused
   streams: new Map(), // stream -> placement
   traffic: new Map(), // stream -> {sessions, in, out}
   peers: new Map(), // name -> {sessions, in, out}
@@ -38,8 +39,8 @@ export const totals = () => {
 
 // refresh asks for all but the streams. What cannot be had stays as it was.
 export async function refresh() {
-  const [access, members, leader, origins, traffic] = await Promise.allSettled(
-    ['access', 'members', 'status/leader', 'origins', 'traffic'].map(api.get));
+  const [access, members, leader, origins, traffic, registrations] = await Promise.allSettled(
+    ['access', 'members', 'status/leader', 'origins', 'traffic', 'registrations/refused'].map(api.get));
   const refusal = access.status === 'rejected' ? access.reason : null;
   model.refused = refusal instanceof api.Refusal ? refusal : null;
   model.connected = !refusal;
@@ -50,6 +51,7 @@ export async function refresh() {
     model.undecided = leader.value.undecided ?? '';
   }
   if (origins.value) model.origins = origins.value.origins;
+  if (registrations.value) model.refusedOrigins = registrations.value.refused;
   if (traffic.value) {
     model.traffic = new Map(traffic.value.streams.map((t) => [t.stream, t]));
     model.peers = new Map(traffic.value.peers.map((p) => [p.name, p]));
