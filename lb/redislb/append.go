@@ -19,7 +19,7 @@ type answer struct {
 
 // append runs append.lua; b may be empty.
 func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte) (a answer, err error) {
-	reply, err := redis.NewScript(appendScript).Run(ctx, l.redis, []string{l.keys.log, l.keys.base},
+	reply, err := redis.NewScript(appendScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
 		last.String(), nonce, b, keepFor.Milliseconds(), l.keys.news, maxEntries).Slice()
 	if err != nil {
 		return a, l.explain(err)

@@ -74,6 +74,7 @@ func (n *Node) attend(ctx context.Context) {
 	for {
 		began := time.Now()
 		leader, length, err := n.sayPresent(ctx, gone)
+		n.noteWrite(ctx, err)
 		if err == nil {
 			heard = began
 		}
@@ -113,7 +114,7 @@ func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, leng
 	reads := !errors.Is(n.Log.Decisive(), fsm.ErrVersion) // else it can decide nothing, and leaves that to others
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
-	reply, err := redis.NewScript(attendScript).Run(ctx, n.redis, []string{
+	reply, err := redis.NewScript(attendScript).Run(ctx, n.client(), []string{
 		n.keys.peers, n.keys.leader, n.keys.log, n.keys.base, n.keys.peer + n.config.ID,
 	}, n.config.ID, about, lease.Milliseconds(), keepFor.Milliseconds(), gone, n.presence.run, reads).Slice()
 	if err != nil {
@@ -149,5 +150,5 @@ func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, leng
 func (n *Node) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = n.redis.HDel(ctx, n.keys.peers, n.config.ID).Err() // else the lease ends it
+	_ = n.client().HDel(ctx, n.keys.peers, n.config.ID).Err() // else the lease ends it
 }

@@ -72,7 +72,7 @@ func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
 		return err
 	}
 	nonce := rand.Uint64() //nolint:gosec // a name
-	known, err := redis.NewScript(replaceScript).Run(ctx, l.redis, []string{l.keys.log, l.keys.base},
+	known, err := redis.NewScript(replaceScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
 		last.String(), base, nonce, keepFor.Milliseconds()).Bool()
 	if err == nil && !known {
 		err = errMoved

@@ -116,7 +116,7 @@ func (n *Node) send(ctx context.Context, to string, m message) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return redis.NewScript(publishScript).Run(ctx, n.redis, []string{n.keys.peer + to}, b).Int64()
+	return redis.NewScript(publishScript).Run(ctx, n.client(), []string{n.keys.peer + to}, b).Int64()
 }
 
 // Ask has the balancer of the peer that leads answer a question.
@@ -214,7 +214,7 @@ func (n *Node) askAll(ctx context.Context, peers []Peer, ask func(context.Contex
 // subscribe returns when this peer hears the others, or Redis does not answer. The
 // client subscribes again by itself whenever it has lost Redis.
 func (n *Node) subscribe(ctx context.Context) *redis.PubSub {
-	subscription := n.redis.Subscribe(ctx, n.keys.peer+n.config.ID, n.keys.news)
+	subscription := n.client().Subscribe(ctx, n.keys.peer+n.config.ID, n.keys.news)
 	_, _ = subscription.ReceiveTimeout(ctx, dialTimeout)
 	return subscription
 }
@@ -227,15 +227,22 @@ func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 	var answering sync.WaitGroup
 	defer answering.Wait()
 	messages := subscription.Channel()
+	resubscribe := func() {
+		next := n.subscribe(ctx)
+		_ = subscription.Close()
+		subscription, messages = next, next.Channel()
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.presence.unheard:
-			next := n.subscribe(ctx)
-			_ = subscription.Close()
-			subscription, messages = next, next.Channel()
-		case heard := <-messages:
+			resubscribe()
+		case heard, open := <-messages:
+			if !open { // see reconnect
+				resubscribe()
+				continue
+			}
 			if heard.Channel == n.keys.news {
 				select {
 				case n.grown <- struct{}{}:

@@ -100,6 +100,16 @@ func (s Server) client() redis.UniversalClient {
 	return redis.NewUniversalClient(&o)
 }
 
+func (l *Log) client() redis.UniversalClient { return *l.redis.Load() }
+
+// reconnect replaces all connections. Calls that are under way on the old ones fail.
+func (l *Log) reconnect() {
+	next := l.config.Server.client()
+	if old := l.redis.Swap(&next); old != nil {
+		_ = (*old).Close()
+	}
+}
+
 // greet finds out what keeps this peer out for good, such as a wrong password.
 func (l *Log) greet(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)

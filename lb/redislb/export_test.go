@@ -9,4 +9,4 @@ var Backoff = backoff
 func (l *Log) Rebase() { l.long.Store(true) }
 
 // Hook has h see what the peer says to Redis from now on.
-func (l *Log) Hook(h redis.Hook) { l.redis.AddHook(h) }
+func (l *Log) Hook(h redis.Hook) { l.client().AddHook(h) }

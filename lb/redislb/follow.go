@@ -85,7 +85,7 @@ func (l *Log) follow(ctx context.Context) {
 		}
 		if err == nil {
 			pause = 0
-			if l.contact.made() {
+			if l.contact.made() && l.refusal.Load() == nil {
 				l.config.Log.InfoContext(ctx, "Redis is in reach", "log", l.keys.log)
 			}
 			continue
@@ -99,7 +99,7 @@ func (l *Log) follow(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if l.contact.lost(err) {
+		if l.contact.lost(err) && l.refusal.Load() == nil { // a refusal has its own line
 			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, known ones go on", "err", err)
 		}
 		l.empty = time.Time{}

@@ -5,6 +5,7 @@ import (
 	"context"
 	_ "embed"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -45,7 +46,7 @@ type LogConfig struct {
 // methods are safe for concurrent use.
 type Log struct {
 	config LogConfig
-	redis  redis.UniversalClient
+	redis  atomic.Pointer[redis.UniversalClient] // see reconnect
 	keys   keys
 
 	proposals chan *proposal
@@ -55,6 +56,7 @@ type Log struct {
 	empty     time.Time     // of the goroutine that follows: since when it knows the log to be
 	long      atomic.Bool   // the log has to get a new base, by this peer
 	contact   contact
+	refusal   atomic.Pointer[error] // why Redis takes no writes; nil: it does
 	conflicts atomic.Int64
 
 	mu       sync.RWMutex // guards what follows, and what the observer keeps
@@ -85,10 +87,11 @@ func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 	config.Patience = cmp.Or(config.Patience, maxPause+500*time.Millisecond)
 	config.Sweep = cmp.Or(config.Sweep, time.Second)
 	l := &Log{
-		config: config, redis: config.Server.client(), keys: keysOf(config.Fleet),
+		config: config, keys: keysOf(config.Fleet),
 		proposals: make(chan *proposal), grown: make(chan struct{}, 1),
 		state: fsm.NewState(), moved: make(chan struct{}),
 	}
+	l.reconnect()
 	l.grown <- struct{}{} // for all that this peer knows
 	l.contact.lost(errors.New("not asked yet"))
 	if err := l.greet(ctx); err != nil {
@@ -104,7 +107,7 @@ func (l *Log) Run(ctx context.Context) {
 	l.follow(ctx)
 }
 
-func (l *Log) close() { _ = l.redis.Close() }
+func (l *Log) close() { _ = l.client().Close() }
 
 // Conflicts returns how many streams of this peer were found on another origin
 // after Redis had lost placements.
@@ -142,5 +145,10 @@ func (l *Log) Await(ctx context.Context, index uint64) error {
 	}
 }
 
-// Decisive returns nil when Redis is in reach, else why not.
-func (l *Log) Decisive() error { return l.contact.err() }
+// Decisive returns nil when Redis is in reach and takes writes, else why not.
+func (l *Log) Decisive() error {
+	if refusal := l.refusal.Load(); refusal != nil {
+		return fmt.Errorf("redis refuses writes: %w", *refusal)
+	}
+	return l.contact.err()
+}

@@ -50,7 +50,7 @@ func (l *Log) rebase(ctx context.Context, newest position) (kept bool, err error
 		return false, err
 	}
 	const slack = 4096 // entries for peers that are slow
-	kept, err = redis.NewScript(keepScript).Run(ctx, l.redis, []string{l.keys.log, l.keys.base},
+	kept, err = redis.NewScript(keepScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
 		l.position.String(), base, newest.String(), slack, keepFor.Milliseconds()).Bool()
 	return kept, l.explain(err)
 }
@@ -144,7 +144,7 @@ type contents struct {
 
 // load reads the log from its base on.
 func (l *Log) load(ctx context.Context) (found contents, err error) {
-	base, err := l.redis.HMGet(ctx, l.keys.base, "id", "state").Result()
+	base, err := l.client().HMGet(ctx, l.keys.base, "id", "state").Result()
 	if err != nil {
 		return found, l.explain(err)
 	}

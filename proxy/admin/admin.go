@@ -441,27 +441,6 @@ func jsonName(kind reflect.Kind) string {
 	}
 }
 
-func (s *Server) livez(*http.Request) (map[string]any, error) { return nil, nil }
-
-func (s *Server) readyz(*http.Request) (map[string]any, error) {
-	if s.draining.Load() > 0 {
-		return nil, &apiError{http.StatusServiceUnavailable, "peer is draining"}
-	}
-	s.lastLook.Store(s.look.Swap(time.Now().UnixNano()))
-	err := s.config.Sessions.Decisive()
-	if err == nil {
-		s.unsure.Store(0)
-		return map[string]any{"ready": true}, nil
-	}
-	now := time.Now()
-	s.unsure.CompareAndSwap(0, now.UnixNano())
-	grace := s.config.ReadyGrace
-	if !errors.Is(err, lb.ErrClosed) && (grace == 0 || now.Sub(time.Unix(0, s.unsure.Load())) < grace) {
-		return map[string]any{"ready": true}, nil // an election is not an outage
-	}
-	return nil, &apiError{http.StatusServiceUnavailable, err.Error()}
-}
-
 // addrOf returns the address a request came from.
 func addrOf(r *http.Request) netip.Addr {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)

@@ -363,3 +363,16 @@ func TestLogHasNoRegisterToken(t *testing.T) {
 		t.Errorf("log of refused registrations:\n%s", log.String())
 	}
 }
+
+func TestReadyGraceCountsFromTheOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, func(c *admin.Config) {
+			c.Balancer, c.ReadyGrace = &undecided{c.Balancer, lb.ErrUndecided}, 3*time.Second
+		})
+		a.remember(t)
+		time.Sleep(5 * time.Second) // of the bubble
+		if status, _ := a.call("GET", "/readyz", "", "9.9.9.9"); status != http.StatusServiceUnavailable {
+			t.Errorf("the first health check after the grace time gets %d; want 503", status)
+		}
+	})
+}

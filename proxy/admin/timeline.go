@@ -155,6 +155,7 @@ func (s *Server) Run(ctx context.Context) error {
 			}
 			events = nil // we were too slow, or the balancer closes
 		case <-ticker.C:
+			_, _ = s.undecidedFor()
 			s.timeline.look(s.config.Leader(), s.config.States())
 			if events == nil {
 				cancel()

@@ -55,6 +55,14 @@ func (a *Address) LeadTo(s *Server) {
 	clear(a.conns)
 }
 
+// Resolve has new connections lead to another Redis, as a changed DNS name does. Open ones
+// stay where they are.
+func (a *Address) Resolve(s *Server) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.server = s
+}
+
 // carry carries bytes both ways until a side ends.
 func (a *Address) carry(client net.Conn) {
 	defer client.Close()
