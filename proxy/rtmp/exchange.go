@@ -96,8 +96,6 @@ func (x *exchange) carry() error {
 		if err := origin.UseLargeChunks(); err != nil {
 			return x.endOfClient(failedWrite(err))
 		}
-	} else if err := client.UseLargeChunks(); err != nil {
-		return x.endOfOrigin(failedWrite(err))
 	}
 	ended := make(chan error, 2) // the first is why, the other follows from it
 	var upwards sync.WaitGroup

@@ -79,9 +79,10 @@ type Conn struct {
 	deadline sync.Mutex // guards stop
 	stop     time.Time  // when reading ends for good; zero: never
 
-	writing sync.Mutex // guards writer and window
+	writing sync.Mutex // guards what follows
 	writer  *Writer
 	window  uint64 // that this side has announced
+	server  bool   // the other side is a client
 }
 
 // Those of connections whose chunks are followed by now: each session needs two of both,
@@ -347,7 +348,8 @@ func (c *Conn) Announce(server bool) error { //nolint:revive // the two sides of
 	}
 	c.window = windowSize
 	if server {
-		return c.growChunks(answerChunkSize)
+		c.server = true
+		return c.resizeChunks(answerChunkSize)
 	}
 	return nil
 }

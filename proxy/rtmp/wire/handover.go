@@ -49,15 +49,15 @@ func (c *Conn) noteControl(m *Message) {
 	}
 }
 
-// MatchChunkSize raises the size of the chunks that c writes to the size that from reads.
+// MatchChunkSize sets the size of the chunks that c writes to the size that from reads.
 //
-// A connection never lowers its chunk size. nginx-rtmp drops the bytes that it has read
-// ahead when they do not fit the smaller buffer. That holds towards clients too: ffmpeg
-// echoes each size that it gets, and the echo reaches the origin with the first media.
+// It never lowers the size towards an origin: nginx-rtmp drops the bytes that it has read
+// ahead when they do not fit the smaller buffer. Nor does it towards a client that echoes each
+// size, as ffmpeg does: the echo would reach the origin with the first media.
 func (c *Conn) MatchChunkSize(from *Conn) error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.growChunks(from.reader.chunks.size)
+	return c.resizeChunks(from.reader.chunks.size)
 }
 
 // UseLargeChunks raises the chunk size to one that holds most frames. It is for connections
@@ -65,13 +65,14 @@ func (c *Conn) MatchChunkSize(from *Conn) error {
 func (c *Conn) UseLargeChunks() error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.growChunks(chunkSize)
+	return c.resizeChunks(max(chunkSize, c.writer.chunkSize))
 }
 
-// growChunks buffers Set Chunk Size (RTMP 1.0 section 5.4.1) if size is larger than the
-// present one. c.writing is held.
-func (c *Conn) growChunks(size int) error {
-	if size <= c.writer.chunkSize {
+// resizeChunks buffers Set Chunk Size (RTMP 1.0 section 5.4.1) where [Conn.MatchChunkSize]
+// allows it. c.writing is held.
+func (c *Conn) resizeChunks(size int) error {
+	mayShrink := c.server && c.reader.chunks.size != answerChunkSize
+	if size == c.writer.chunkSize || size < c.writer.chunkSize && !mayShrink {
 		return nil
 	}
 	if err := c.write([]*Message{controlMessage(TypeSetChunkSize, uint32(size))}); err != nil {
@@ -87,7 +88,7 @@ func (c *Conn) growChunks(size int) error {
 func (c *Conn) Expect(from *Conn) (ok bool, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if err := c.growChunks(from.reader.chunks.size); err != nil {
+	if err := c.resizeChunks(from.reader.chunks.size); err != nil {
 		return false, err
 	}
 	if c.writer.chunkSize != from.reader.chunks.size {
