@@ -2,15 +2,18 @@ package proxy
 
 import (
 	"container/list"
+	"context"
 	"net/netip"
 	"sync"
+	"time"
 
 	"golang.org/x/time/rate"
 )
 
 // Limits bounds what clients may ask of this peer. A client is an IPv4
 // address or an IPv6 /64, behind PROXY protocol or a trusted header. Zero
-// means the default, a negative value no limit.
+// means the default, a negative value no limit. A client over a rate waits for its turn,
+// and is refused if that would come too late.
 type Limits struct {
 	Sessions          int // at once; default 100000
 	SessionsPerClient int // at once; default 10000: a NAT may hide many viewers
@@ -22,7 +25,11 @@ type Limits struct {
 	// New streams, those not placed yet, each second, with bursts of ten
 	// seconds' worth. They cost the cluster an agreement each.
 	PlacementRate          float64 // default 1000
-	PlacementRatePerClient float64 // default 50
+	PlacementRatePerClient float64 // default 200: a studio behind NAT reconnects at once
+
+	// Exempt reports whether an address speaks for many clients, as a load balancer or
+	// another peer does. Only the totals limit it. Default: none does.
+	Exempt func(netip.Addr) bool
 }
 
 const (
@@ -40,7 +47,8 @@ func (l Limits) withDefaults() Limits {
 		SessionRate:            orDefault(l.SessionRate, 5000),
 		SessionRatePerClient:   orDefault(l.SessionRatePerClient, 500),
 		PlacementRate:          orDefault(l.PlacementRate, 1000),
-		PlacementRatePerClient: orDefault(l.PlacementRatePerClient, 50),
+		PlacementRatePerClient: orDefault(l.PlacementRatePerClient, 200),
+		Exempt:                 l.Exempt,
 	}
 }
 
@@ -104,12 +112,18 @@ func newBuckets(perSecond, burstSeconds float64) *buckets {
 
 // allow takes one out of the client's bucket, if there is one.
 func (b *buckets) allow(client netip.Prefix) bool {
+	bucket := b.of(client)
+	return bucket == nil || bucket.Allow()
+}
+
+// of returns the client's bucket; nil: there is no limit.
+func (b *buckets) of(client netip.Prefix) *rate.Limiter {
 	if b.perSecond < 0 {
-		return true
+		return nil
 	}
 	if element, ok := b.known[client]; ok {
 		b.order.MoveToFront(element)
-		return element.Value.(*clientBucket).Allow() //nolint:errcheck // the list holds nothing else
+		return element.Value.(*clientBucket).Limiter //nolint:errcheck // the list holds nothing else
 	}
 	if b.order.Len() >= maxClients {
 		oldest := b.order.Remove(b.order.Back()).(*clientBucket) //nolint:errcheck // the list holds nothing else
@@ -117,31 +131,72 @@ func (b *buckets) allow(client netip.Prefix) bool {
 	}
 	fresh := &clientBucket{client, newBucket(b.perSecond, b.burstSeconds)}
 	b.known[client] = b.order.PushFront(fresh)
-	return fresh.Allow()
+	return fresh.Limiter
 }
 
-// admit counts one more session of a client, or says which limit forbids it.
-// leave must follow. The client's own bucket is asked before the common one,
-// so that a flood from one address leaves the others their share.
-func (l *limiter) admit(addr netip.Addr) error {
-	client := ClientOf(addr)
+// admit counts one more session of a client, or says which limit forbids it. leave must
+// follow. A client counts while it waits, so the limits on sessions bound the queue too.
+func (l *limiter) admit(ctx context.Context, addr netip.Addr) error {
+	if err := l.enter(addr); err != nil {
+		return err
+	}
+	err := l.pace(ctx, addr, l.clientSessions, l.sessions, "rate of sessions")
+	if err != nil {
+		l.leave(addr)
+	}
+	return err
+}
+
+func (l *limiter) enter(addr netip.Addr) error {
+	client, exempt := ClientOf(addr), l.isExempt(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if exceeds(l.open, l.limits.Sessions) {
 		return &LimitError{Limit: "sessions"}
 	}
-	if exceeds(l.count[client], l.limits.SessionsPerClient) {
+	if !exempt && exceeds(l.count[client], l.limits.SessionsPerClient) {
 		return &LimitError{Limit: "sessions per address"}
-	}
-	if !l.clientSessions.allow(client) {
-		return &LimitError{Limit: "rate of sessions per address"}
-	}
-	if !l.sessions.Allow() {
-		return &LimitError{Limit: "rate of sessions"}
 	}
 	l.open++
 	l.count[client]++
 	return nil
+}
+
+func (l *limiter) isExempt(addr netip.Addr) bool {
+	return l.limits.Exempt != nil && l.limits.Exempt(addr)
+}
+
+// pace takes a token of the client's own bucket and then one of the total. In that order a
+// flood from one address leaves the others their share.
+func (l *limiter) pace(ctx context.Context, addr netip.Addr, clients *buckets, total *rate.Limiter, name string) error {
+	if !l.isExempt(addr) {
+		l.mu.Lock()
+		own := clients.of(ClientOf(addr))
+		l.mu.Unlock()
+		if own != nil && !awaitToken(ctx, own) {
+			return &LimitError{Limit: name + " per address"}
+		}
+	}
+	if !awaitToken(ctx, total) {
+		return &LimitError{Limit: name}
+	}
+	return nil
+}
+
+// awaitToken waits for a token, and leaves a tenth of the time until the deadline of ctx for
+// placing the stream. It reports false at once if the token would come later, or if it would
+// have to wait without a deadline.
+func awaitToken(ctx context.Context, bucket *rate.Limiter) bool {
+	if bucket.Allow() {
+		return true
+	}
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return false
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/10))
+	defer cancel()
+	return bucket.Wait(ctx) == nil
 }
 
 // join counts a session that another process of this peer admitted. leave must follow.
@@ -153,16 +208,8 @@ func (l *limiter) join(addr netip.Addr) {
 }
 
 // admitPlacement asks for one more new stream.
-func (l *limiter) admitPlacement(addr netip.Addr) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.clientPlacements.allow(ClientOf(addr)) {
-		return &LimitError{Limit: "rate of new streams per address"}
-	}
-	if !l.placements.Allow() {
-		return &LimitError{Limit: "rate of new streams"}
-	}
-	return nil
+func (l *limiter) admitPlacement(ctx context.Context, addr netip.Addr) error {
+	return l.pace(ctx, addr, l.clientPlacements, l.placements, "rate of new streams")
 }
 
 func (l *limiter) leave(addr netip.Addr) {

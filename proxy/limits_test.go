@@ -1,9 +1,12 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,10 +38,10 @@ func TestTablesOfClientsAreBounded(t *testing.T) {
 	limits.SessionRatePerClient, limits.PlacementRatePerClient = 1e9, 1e9
 	l := newLimiter(limits)
 	for n := range uint32(3 * maxClients) {
-		if err := l.admit(addr(n)); err != nil {
+		if err := l.admit(t.Context(), addr(n)); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.admitPlacement(addr(n)); err != nil {
+		if err := l.admitPlacement(t.Context(), addr(n)); err != nil {
 			t.Fatal(err)
 		}
 		l.leave(addr(n))
@@ -58,14 +61,14 @@ func TestSessionsAreLimitedAtOnceAndPerClient(t *testing.T) {
 	limits.Sessions, limits.SessionsPerClient = 3, 2
 	l := newLimiter(limits)
 	for _, client := range []uint32{1, 1, 2} {
-		if err := l.admit(addr(client)); err != nil {
+		if err := l.admit(t.Context(), addr(client)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	requireLimit(t, l.admit(addr(3)), "sessions")
+	requireLimit(t, l.admit(t.Context(), addr(3)), "sessions")
 	l.leave(addr(2))
-	requireLimit(t, l.admit(addr(1)), "sessions per address")
-	if err := l.admit(addr(3)); err != nil {
+	requireLimit(t, l.admit(t.Context(), addr(1)), "sessions per address")
+	if err := l.admit(t.Context(), addr(3)); err != nil {
 		t.Errorf("another client: %v; want it admitted", err)
 	}
 }
@@ -79,10 +82,10 @@ func TestFloodFromOneAddressLeavesTheOthersTheirShare(t *testing.T) {
 		l := newLimiter(limits)
 		admitted, placed := 0, 0
 		for range 10_000 {
-			if l.admit(addr(1)) == nil {
+			if l.admit(t.Context(), addr(1)) == nil {
 				admitted++
 			}
-			if l.admitPlacement(addr(1)) == nil {
+			if l.admitPlacement(t.Context(), addr(1)) == nil {
 				placed++
 			}
 		}
@@ -90,17 +93,17 @@ func TestFloodFromOneAddressLeavesTheOthersTheirShare(t *testing.T) {
 			t.Errorf("%d sessions and %d new streams of one address; want its bursts of 10", admitted, placed)
 		}
 		for range 5 {
-			if err := errors.Join(l.admit(addr(2)), l.admitPlacement(addr(2))); err != nil {
+			if err := errors.Join(l.admit(t.Context(), addr(2)), l.admitPlacement(t.Context(), addr(2))); err != nil {
 				t.Errorf("another address: %v; want it admitted", err)
 			}
 		}
 		time.Sleep(3 * time.Second)
 		for range 6 {
-			if err := l.admit(addr(1)); err != nil {
+			if err := l.admit(t.Context(), addr(1)); err != nil {
 				t.Errorf("after 3 s: %v; want two a second again", err)
 			}
 		}
-		requireLimit(t, l.admit(addr(1)), "rate of sessions per address")
+		requireLimit(t, l.admit(t.Context(), addr(1)), "rate of sessions per address")
 	})
 }
 
@@ -110,12 +113,12 @@ func TestRatesInTotal(t *testing.T) {
 		limits.SessionRate, limits.PlacementRate = 2, 1 // bursts of ten each
 		l := newLimiter(limits)
 		for n := range uint32(10) {
-			if err := errors.Join(l.admit(addr(n)), l.admitPlacement(addr(n))); err != nil {
+			if err := errors.Join(l.admit(t.Context(), addr(n)), l.admitPlacement(t.Context(), addr(n))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		requireLimit(t, l.admit(addr(11)), "rate of sessions")
-		requireLimit(t, l.admitPlacement(addr(11)), "rate of new streams")
+		requireLimit(t, l.admit(t.Context(), addr(11)), "rate of sessions")
+		requireLimit(t, l.admitPlacement(t.Context(), addr(11)), "rate of new streams")
 		if l.open != 10 {
 			t.Errorf("%d sessions count as open; want the 10 admitted", l.open)
 		}
@@ -128,19 +131,50 @@ func TestClientOfIPv6IsItsNetwork(t *testing.T) {
 	limits.SessionsPerClient = 1
 	l := newLimiter(limits)
 	at := netip.MustParseAddr("2001:db8::1").As16()
-	if err := l.admit(netip.AddrFrom16(at)); err != nil {
+	if err := l.admit(t.Context(), netip.AddrFrom16(at)); err != nil {
 		t.Fatal(err)
 	}
 	for range 100 {
 		at[15], at[8] = byte(rand.Uint32()), byte(rand.Uint32())
-		requireLimit(t, l.admit(netip.AddrFrom16(at)), "sessions per address")
+		requireLimit(t, l.admit(t.Context(), netip.AddrFrom16(at)), "sessions per address")
 	}
 	at[7] = 1
-	if err := l.admit(netip.AddrFrom16(at)); err != nil {
+	if err := l.admit(t.Context(), netip.AddrFrom16(at)); err != nil {
 		t.Errorf("another network: %v; want it admitted", err)
 	}
-	if err := l.admit(netip.MustParseAddr("192.0.2.1")); err != nil {
+	if err := l.admit(t.Context(), netip.MustParseAddr("192.0.2.1")); err != nil {
 		t.Fatal(err)
 	}
-	requireLimit(t, l.admit(netip.MustParseAddr("::ffff:192.0.2.1")), "sessions per address")
+	requireLimit(t, l.admit(t.Context(), netip.MustParseAddr("::ffff:192.0.2.1")), "sessions per address")
+}
+
+func TestCrowdBehindOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		exempt            bool
+		clients, admitted int
+	}{
+		"a studio":              {false, 1500, 1500},
+		"more than both bursts": {false, 2800, 2800},
+		"a flood":               {false, 7000, 2900},
+		"a load balancer":       {true, 7000, 7000},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLimiter(Limits{Exempt: func(netip.Addr) bool { return c.exempt }})
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			var admitted atomic.Int64
+			var crowd sync.WaitGroup
+			for range c.clients {
+				crowd.Go(func() {
+					if l.admit(ctx, addr(1)) == nil && l.admitPlacement(ctx, addr(1)) == nil {
+						admitted.Add(1)
+					}
+				})
+			}
+			crowd.Wait()
+			if got := int(admitted.Load()); got < c.admitted || got > c.admitted+100 || ctx.Err() != nil {
+				t.Errorf("%s: %d of %d admitted (%v); want about %d before the deadline", name, got, c.clients, ctx.Err(), c.admitted)
+			}
+		})
+	}
 }

@@ -37,6 +37,8 @@ type ListenConfig struct {
 	// New ones each second, with bursts of five seconds' worth; default 20000, and
 	// 2000 for each address, trusted ones aside.
 	ConnRate, ConnRatePerAddr float64
+	// Exempt names more addresses that speak for many clients; see [Limits]. Default: none.
+	Exempt func(netip.Addr) bool
 
 	// HeaderTimeout is how long a trusted peer may take for the first byte and
 	// the header, and with TLS any client for the first byte; default 10 s. A trusted
@@ -151,8 +153,8 @@ type listener struct {
 	// mu guards what follows.
 	mu     sync.Mutex
 	open   int
-	byAddr map[netip.Addr]int // untrusted ones only
-	rates  *buckets           // likewise
+	byAddr map[netip.Addr]int // without the exempt ones
+	rates  *buckets           // without the exempt ones
 }
 
 // maxAcceptPause bounds the pause after an error that will pass, such as being
@@ -209,14 +211,15 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 	}
 	from := AddrPortOf(tcp.RemoteAddr()).Addr()
 	trusted := l.config.Trusted.Contains(from)
-	if limit := l.enter(from, trusted); limit != "" {
+	exempt := trusted || l.config.Exempt != nil && l.config.Exempt(from)
+	if limit := l.enter(from, exempt); limit != "" {
 		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, limit).Inc()
 		// No lingering: what a flood leaves behind is the kernel's memory.
 		_ = tcp.SetLinger(0)
 		_ = tcp.Close()
 		return nil
 	}
-	conn := &clientConn{TCPConn: tcp, place: &Place{listener: l, from: from, trusted: trusted}}
+	conn := &clientConn{TCPConn: tcp, place: &Place{listener: l, from: from, exempt: exempt}}
 	if !trusted {
 		return conn
 	}
@@ -226,22 +229,22 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 }
 
 // enter counts a connection, or returns the name of the limit that forbids it.
-func (l *listener) enter(from netip.Addr, trusted bool) string { //nolint:revive // trusted is a fact of the peer, not a mode
+func (l *listener) enter(from netip.Addr, exempt bool) string { //nolint:revive // exempt is a fact of the peer, not a mode
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if exceeds(l.open, l.config.MaxConns) {
 		return "total"
 	}
-	if !trusted && exceeds(l.byAddr[from], l.config.MaxConnsPerAddr) {
+	if !exempt && exceeds(l.byAddr[from], l.config.MaxConnsPerAddr) {
 		return "address"
 	}
-	if !trusted && !l.rates.allow(ClientOf(from)) {
+	if !exempt && !l.rates.allow(ClientOf(from)) {
 		return "rate of address"
 	}
 	if !l.rate.Allow() {
 		return "rate"
 	}
-	if !trusted {
+	if !exempt {
 		l.byAddr[from]++
 	}
 	l.open++
@@ -253,7 +256,7 @@ func (l *listener) enter(from netip.Addr, trusted bool) string { //nolint:revive
 type Place struct {
 	listener *listener
 	from     netip.Addr
-	trusted  bool
+	exempt   bool
 	left     atomic.Bool
 }
 
@@ -267,7 +270,7 @@ func (p *Place) Leave() {
 	defer l.mu.Unlock()
 	l.open--
 	l.config.Metrics.openConns.WithLabelValues(l.config.Name).Dec()
-	if p.trusted {
+	if p.exempt {
 		return
 	}
 	l.byAddr[p.from]--

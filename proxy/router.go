@@ -132,15 +132,15 @@ func (r *Router) open(ctx context.Context, id uint64, req Request) (*session, er
 	if r.sessions.isClosed() {
 		return nil, ErrShutdown
 	}
-	if err := r.limiter.admit(req.Client.Addr()); err != nil {
-		return nil, err
-	}
 	wait := r.placeTimeout
 	if req.MaxWait > 0 {
 		wait = min(wait, req.MaxWait)
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+	if err := r.limiter.admit(waitCtx, req.Client.Addr()); err != nil {
+		return nil, err
+	}
 	if r.isAsked(req) {
 		asked := req.trail.step("hooks")
 		err := r.admission.Admit(waitCtx, id, req)
@@ -180,7 +180,7 @@ func (r *Router) place(ctx, wait context.Context, id uint64, req Request) (*sess
 		return s, nil
 	}
 	if _, _, placed := r.Balancer().Lookup(req.Stream); !placed {
-		if err := r.limiter.admitPlacement(req.Client.Addr()); err != nil {
+		if err := r.limiter.admitPlacement(wait, req.Client.Addr()); err != nil {
 			return nil, err
 		}
 	}

@@ -54,9 +54,10 @@ type agent struct {
 	dir       *cluster.DataDir
 	registry  *prometheus.Registry
 	balancer  backend
-	company   company     // nil: this peer is alone
-	member    *member     // nil: this peer is not one of a cluster
-	fleet     *fleet      // nil: this peer shares nothing over Redis
+	company   company // nil: this peer is alone
+	member    *member // nil: this peer is not one of a cluster
+	fleet     *fleet  // nil: this peer shares nothing over Redis
+	peerAddrs peerAddrs
 	keyless   bool        // one of a cluster that anybody may join
 	guarded   atomic.Bool // who registers an origin needs a token
 	router    *proxy.Router
@@ -139,6 +140,7 @@ func runAgent(ctx context.Context, from source, c config, p process) (err error)
 		return err
 	}
 	defer a.closeBackend(ctx)
+	a.peerAddrs.open.Store(true)
 	a.hooks = hook.New(a.node, a.log, a.registry)
 	a.hooks.Configure(c.sections.Hooks.config())
 	traces, err := otlp.Open(ctx, a.version, p.env)
@@ -150,8 +152,10 @@ func runAgent(ctx context.Context, from source, c config, p process) (err error)
 		defer a.closeTraces(ctx, traces)
 		tracer = traces
 	}
+	limits := c.sections.Limits.clients()
+	limits.Exempt = a.speaksForMany
 	a.router = proxy.NewRouter(a.balancer, proxy.RouterConfig{
-		Log: a.log, Metrics: metrics, PlaceTimeout: c.placeTimeout, Limits: c.sections.Limits.clients(), Admission: a.hooks,
+		Log: a.log, Metrics: metrics, PlaceTimeout: c.placeTimeout, Limits: limits, Admission: a.hooks,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer,
 	})

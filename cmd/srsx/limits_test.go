@@ -103,7 +103,7 @@ func TestNewSessionsAndStreamsHaveRates(t *testing.T) {
 		"new streams in total":    {"placement_rate: 0.3", 3, "rate of new streams", eachStream, eachClient},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := limited(t, test.limits)
+			p := limited(t, test.limits, "-place-timeout", "700ms") // too short for the next token
 			began := time.Now()
 			for i := range test.burst {
 				requireLimit(t, "within the burst", p.playAs(t, test.client(i), test.stream(i)), "")
@@ -131,7 +131,7 @@ func eachClient(i int) string { return fmt.Sprint("203.0.113.", i+1) }
 
 // A scanner that asks for names without end fills no memory, over any protocol.
 func TestAScannerFillsNoMemory(t *testing.T) {
-	p := limited(t, "placement_rate_per_client: 1, placements: 40")
+	p := limited(t, "placement_rate_per_client: 0.1, placements: 40")
 	refused := 0
 	for i := range 200 {
 		r, err := http.NewRequest(http.MethodGet, fmt.Sprintf("http://%s/live/scan%d.flv", p.http, i), nil)

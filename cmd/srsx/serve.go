@@ -61,7 +61,7 @@ func (a *agent) listen(ctx context.Context, metrics *proxy.Metrics) error {
 func (a *agent) listenConfig(flag string, metrics *proxy.Metrics) proxy.ListenConfig {
 	l := a.config.sections.Limits
 	return proxy.ListenConfig{
-		Name: flag, Trusted: a.config.trusted, Log: a.log, Metrics: metrics, Open: a.opener(flag),
+		Name: flag, Trusted: a.config.trusted, Exempt: a.speaksForMany, Log: a.log, Metrics: metrics, Open: a.opener(flag),
 		MaxConns: l.Connections, MaxConnsPerAddr: l.ConnectionsPerAddress,
 		ConnRate: l.ConnectionRate, ConnRatePerAddr: l.ConnectionRatePerAddress,
 	}
@@ -163,7 +163,7 @@ func (a *agent) serveMedia(ctx context.Context, serving *errgroup.Group, vhosts 
 	}
 	if a.srt != nil {
 		server := srt.NewServer(a.srt, srt.Config{
-			Opener: a.router, VHosts: vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry),
+			Opener: a.router, VHosts: vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry), Exempt: a.speaksForMany,
 			Edge: a.startEdge(ctx, serving, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
 		})
 		serving.Go(func() error {

@@ -40,6 +40,7 @@ type flow struct {
 	client  datagram.Way
 	request proxy.Request
 	hops    string        // the mark with which it came
+	exempt  bool          // from the limit per client
 	session proxy.Session // set before the origin is asked
 
 	hello      wire.Handshake // the client's conclusion

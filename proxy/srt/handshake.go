@@ -93,6 +93,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.
 	return &flow{
 		server: s, who: caller{from.Remote, h.SocketID}, client: from,
 		hello: h, conclusion: append([]byte(nil), p...), arrived: at, hops: hops,
+		exempt: s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
 		request: proxy.Request{
 			Stream: target.Stream, Protocol: lb.SRT, Kind: "srt", Publish: id.Publish, Client: from.Remote, Came: at,
 			MaxWait: s.config.Patience, Host: target.Host, Query: target.Query, Shared: shared,

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -44,9 +45,11 @@ type Config struct {
 	// after 5 s unless it is configured otherwise.
 	IdleTimeout time.Duration
 
-	// Handshakes that may wait for an origin: default 10000, and 500 for each
+	// Handshakes that may wait for an origin: default 10000, and 3000 for each
 	// IPv4 address or IPv6 /64.
 	HalfOpen, HalfOpenPerClient int
+	// Exempt names the addresses that only HalfOpen limits; see proxy.Limits. Default: none.
+	Exempt func(netip.Addr) bool
 }
 
 func (c Config) withDefaults() Config {
@@ -67,7 +70,7 @@ func (c Config) withDefaults() Config {
 		c.HalfOpen = 10_000
 	}
 	if c.HalfOpenPerClient <= 0 {
-		c.HalfOpenPerClient = 500
+		c.HalfOpenPerClient = 3000
 	}
 	return c
 }

@@ -63,7 +63,7 @@ func (t *table) begin(f *flow) bool {
 	from := proxy.ClientOf(f.who.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.opening >= t.limit || t.openedBy[from] >= t.limitPerClient {
+	if t.opening >= t.limit || !f.exempt && t.openedBy[from] >= t.limitPerClient {
 		return false
 	}
 	t.opening++
