@@ -62,7 +62,7 @@ func TestFailOverByNameLeavesTheFormerMaster(t *testing.T) {
 	a, b := two(t, name.Addr)
 	replica.AwaitSame(t, master)
 	replica.Promote(t)
-	do(t, master, "config set min-replicas-to-write 1")
+	do(t, master, "config set maxmemory 1")
 	awaitRefusal(t, a, b)
 	name.Resolve(replica)
 	awaitReached(t, a, b)
