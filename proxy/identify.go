@@ -37,6 +37,8 @@ type Target struct {
 	// Ext is the media extension of an HTTP path in lower case with its dot,
 	// or empty.
 	Ext string
+	// Aliases are other streams that an origin may take the request for; nearly always none.
+	Aliases []lb.Stream
 }
 
 // VHosts is the set of virtual hosts that are their own. Any other host
@@ -76,6 +78,15 @@ func (v VHosts) Of(host string) string {
 // extension stay part of the name, as they do in SRS. app is used when tcURL
 // names none. Errors are [ErrStreamName].
 func (v VHosts) IdentifyRTMP(tcURL, app, name string) (Target, error) {
+	t, err := v.identifyRTMP(tcURL, app, name)
+	if err == nil {
+		v.AddURLAlias(&t, tcURL, name)
+		t.addAppAlias(app, name)
+	}
+	return t, err
+}
+
+func (v VHosts) identifyRTMP(tcURL, app, name string) (Target, error) {
 	if len(tcURL)+len(app)+len(name) > maxIdentify {
 		return Target{}, fmt.Errorf("%w: longer than %d bytes", ErrStreamName, maxIdentify)
 	}
@@ -133,7 +144,11 @@ func (v VHosts) IdentifyHTTP(host string, u *url.URL) (Target, error) {
 	if app == "" {
 		return Target{}, fmt.Errorf("%w: want /app/name", ErrStreamName)
 	}
-	return v.target(host, u.RawQuery, app, name, ext)
+	t, err := v.target(host, u.RawQuery, app, name, ext)
+	if err == nil {
+		v.AddHTTPAlias(&t)
+	}
+	return t, err
 }
 
 // IdentifyNames makes the key from parts that a protocol carries apart: SRT's

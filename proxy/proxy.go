@@ -48,6 +48,10 @@ type Request struct {
 	Host  string // that it used, without port
 	Query string // raw parameters, without a question mark
 	Page  string // URL of the page in which a player is
+	// Aliases are those of the [Target]. MayPlay tells that an origin may take this publisher
+	// for a player. The [Admission] is asked about each such reading as well.
+	Aliases []lb.Stream
+	MayPlay bool
 	// Admitted tells that a peer has asked about this client before, and the
 	// client has proved it; or that there is none, but those whom another session
 	// serves.

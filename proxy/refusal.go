@@ -94,6 +94,7 @@ func refusals() []refusal {
 	unavailable := Refusal{Status: http.StatusServiceUnavailable, Retryable: true}
 	return []refusal{
 		{ErrStreamName, Refusal{Status: http.StatusNotFound}},
+		{ErrAmbiguous, Refusal{Status: http.StatusBadRequest}},
 		{ErrLoop, Refusal{Status: http.StatusLoopDetected}},
 		{ErrForbidden, Refusal{Status: http.StatusForbidden}},
 		{ErrUnanswered, unavailable},

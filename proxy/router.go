@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -138,17 +139,8 @@ func (r *Router) open(ctx context.Context, id uint64, req Request) (*session, er
 	}
 	waitCtx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if err := r.limiter.admit(waitCtx, req.Client.Addr()); err != nil {
+	if err := r.admit(waitCtx, id, &req); err != nil {
 		return nil, err
-	}
-	if r.isAsked(req) {
-		asked := req.trail.step("hooks")
-		err := r.admission.Admit(waitCtx, id, req)
-		asked(err)
-		if err != nil {
-			r.limiter.leave(req.Client.Addr())
-			return nil, err
-		}
 	}
 	s, err := r.place(ctx, waitCtx, id, req)
 	if err != nil {
@@ -156,17 +148,6 @@ func (r *Router) open(ctx context.Context, id uint64, req Request) (*session, er
 		return nil, err
 	}
 	return s, nil
-}
-
-// isAsked reports whether the admission is concerned with a client.
-func (r *Router) isAsked(req Request) bool { return r.admission != nil && !req.Admitted }
-
-// left gives back what an admitted client had besides its stream.
-func (r *Router) left(id uint64, req Request) {
-	if r.isAsked(req) {
-		r.admission.Left(id, req)
-	}
-	r.limiter.leave(req.Client.Addr())
 }
 
 // place acquires, within wait, and registers.
@@ -179,7 +160,7 @@ func (r *Router) place(ctx, wait context.Context, id uint64, req Request) (*sess
 		}
 		return s, nil
 	}
-	if _, _, placed := r.Balancer().Lookup(req.Stream); !placed {
+	if r.isNew(req.Stream) || slices.ContainsFunc(req.Aliases, r.isNew) {
 		if err := r.limiter.admitPlacement(wait, req.Client.Addr()); err != nil {
 			return nil, err
 		}

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"time"
 
+	"srsx/proxy"
 	"srsx/proxy/hook"
 )
 
@@ -42,4 +44,12 @@ func (h hookEntry) config() hook.Config {
 		OnPublish: h.OnPublish, OnPlay: h.OnPlay, OnUnpublish: h.OnUnpublish, OnStop: h.OnStop,
 		Timeout: h.Timeout, Cache: h.Cache, FailOpen: h.Fail == "open",
 	}
+}
+
+// authorizePlayer asks on_play, if there is such a hook, about a request within a session.
+func (a *agent) authorizePlayer(ctx context.Context, r proxy.Request) error {
+	if !a.hooks.AsksPlayers() {
+		return nil
+	}
+	return a.router.Authorize(ctx, r)
 }

@@ -152,7 +152,7 @@ func (a *agent) serveMedia(ctx context.Context, serving *errgroup.Group, vhosts 
 			Opener: a.router, Finder: a.balancer, VHosts: vhosts, Trusted: a.config.trusted, NodeID: a.dir.NodeID(),
 			HintKey: key, Static: static, Versions: a.admin.Versions(), Challenges: a.challenges(), Log: a.log, Engine: engine,
 			Cache: a.config.cacheSize(), CacheDir: a.config.edgeCacheDir, Metrics: httpstream.NewMetrics(a.registry),
-			Upstream: a.upstreamOpener(), UpstreamQuery: a.config.upstreamQuery,
+			Upstream: a.upstreamOpener(), UpstreamQuery: a.config.upstreamQuery, Authorize: a.authorizePlayer,
 		}
 		overHTTP.Edges = map[string]*edge.Edge{
 			".flv": overRTMP.Edge, ".ts": a.startEdge(ctx, serving, lb.HTTP, "ts", httpstream.NewSource(overHTTP)),

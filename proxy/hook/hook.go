@@ -115,6 +115,9 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 	return err
 }
 
+// AsksPlayers reports whether an on_play hook is configured.
+func (h *Hooks) AsksPlayers() bool { return len(h.config.Load().OnPlay) > 0 }
+
 // mayPlay asks about a player unless the answer is known.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
 	c, q := h.callOf("on_play", id, r), question{stream: r.Stream, client: r.Client.Addr(), query: r.Query}

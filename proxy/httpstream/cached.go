@@ -73,6 +73,11 @@ func (s *Server) serveSegmentCached(w *reply, r *http.Request, want wanted) erro
 	}
 	body := item.Read(r.Context())
 	s.viewing(w, r, want, func(v *viewer) error {
+		if what.unsized {
+			if err := s.checkEndless(r, v); err != nil {
+				return err
+			}
+		}
 		what.tell(w.Header())
 		w.Header().Set("X-Cache", s.config.Metrics.answered(found))
 		defer func() { v.session.Count(0, body.Taken()) }()
@@ -126,6 +131,11 @@ func (s *Server) sendUnshared(w *reply, r *http.Request, want wanted, v *viewer)
 		return err
 	}
 	defer response.Body.Close()
+	if response.ContentLength < 0 {
+		if err = s.checkEndless(r, v); err != nil {
+			return err
+		}
+	}
 	s.config.Metrics.passed.Inc()
 	w.Header().Set("X-Cache", "BYPASS")
 	return s.passOn(w, response, v.session)

@@ -142,7 +142,7 @@ func readStatus(t *testing.T, reader *bufio.Reader) int {
 
 // Limits count clients, not the balancer that they come through.
 func TestLimitsCountTheRealClient(t *testing.T) {
-	p := startTrusting(t, "127.0.0.1", proxy.Limits{SessionRatePerClient: 0.1}) // a burst of one
+	p := startTrusting(t, "127.0.0.1", proxy.Limits{SessionRatePerClient: 0.001}) // a burst of one, and no token to wait for
 	for _, c := range []struct {
 		client string
 		want   int

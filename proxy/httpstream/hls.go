@@ -47,6 +47,11 @@ func (s *Server) serveSegment(w *reply, r *http.Request) {
 	}
 	s.serveViewer(w, r, proxy.Request{Stream: stream}, func(v *viewer) error {
 		return s.passAnswer(w, r, hinted, v, func(w *reply, a answer) error {
+			if a.ContentLength < 0 {
+				if err := s.checkEndless(r, v); err != nil {
+					return err
+				}
+			}
 			if hinted != nil {
 				s.rememberSegment(a)
 			}
@@ -65,11 +70,7 @@ type answer struct {
 // serveViewer makes one request of an HLS viewer, who holds the stream by it unless it is
 // shared.
 func (s *Server) serveViewer(w *reply, r *http.Request, ask proxy.Request, serve func(*viewer) error) {
-	ask.Protocol, ask.Kind, ask.Client = lb.HTTP, "hls", s.config.Trusted.ClientOf(r)
-	ask.Host, ask.Query, ask.Page, ask.Admitted = r.Host, r.URL.RawQuery, r.Referer(), s.invited(r)
-	viewer, err := s.viewers.enter(r.Context(), viewerKey{stream: ask.Stream, client: ask.Client.Addr()},
-		func(o lb.Origin) bool { return ask.Shared || s.holds(ask.Stream, o) },
-		func(ctx context.Context) (proxy.Session, error) { return s.config.Opener.Open(ctx, ask) })
+	viewer, err := s.enter(r, ask)
 	if err != nil {
 		s.turnAway(w, r, err)
 		return
@@ -81,6 +82,30 @@ func (s *Server) serveViewer(w *reply, r *http.Request, ask proxy.Request, serve
 	}
 	s.viewers.drop(viewer, err)
 	w.fail(refusalOf(err))
+}
+
+// enter admits a request to the session of its viewer, which it opens if need be. Of ask it
+// takes Stream and Shared. s.viewers.leave must follow unless it fails.
+func (s *Server) enter(r *http.Request, ask proxy.Request) (*viewer, error) {
+	request, asked := s.viewerRequest(r, ask.Stream), false
+	v, err := s.viewers.enter(r.Context(), viewerKey{stream: ask.Stream, client: request.Client.Addr()},
+		func(o lb.Origin) bool { return ask.Shared || s.holds(ask.Stream, o) },
+		func(ctx context.Context) (proxy.Session, error) {
+			request.Shared, request.Admitted = ask.Shared, s.invited(r)
+			asked = !request.Admitted
+			return s.config.Opener.Open(ctx, request)
+		})
+	if err != nil {
+		return nil, err
+	}
+	if asked {
+		v.grants.add(grant{ask.Stream, ownQuery(r.URL.RawQuery)})
+	}
+	if err = s.checkAccess(r, v); err != nil {
+		s.viewers.leave(v)
+		return nil, err
+	}
+	return v, nil
 }
 
 // passAnswer asks the origin and passes on what it says. The hinted origin, if any, is
@@ -197,10 +222,12 @@ func uncompressed(response *http.Response) (io.Reader, error) {
 // first piece: until then the playlist may still turn out to be unusable.
 func (s *Server) rewrite(w *reply, a answer, lines *bufio.Reader) error {
 	describeRewritten(a.Header)
+	key, stream := s.config.HintKey(), a.viewer.key.stream
 	edit := &rewrite{
-		base: &url.URL{Path: a.Request.URL.Path},
-		own:  append([]string{a.Request.Host}, a.origin.Endpoints.HTTP...),
-		hint: func(dir string) string { return a.viewer.hintTo(s.config.HintKey(), a.origin, dir) },
+		base:  &url.URL{Path: a.Request.URL.Path},
+		own:   append([]string{a.Request.Host}, a.origin.Endpoints.HTTP...),
+		hint:  func(dir string) string { return a.viewer.hintTo(key, a.origin, dir) },
+		prove: func(hint, file string) string { return key.withProof(hint, stream, file) },
 	}
 	out := &playlistWriter{to: w, header: make(http.Header)}
 	s.passHeader(out.header, a.Response)

@@ -27,7 +27,7 @@ func (s *Server) serveLive(w *reply, r *http.Request) {
 	present := context.AfterFunc(r.Context(), end)
 	session, err := s.config.Opener.Open(ctx, proxy.Request{ //nolint:contextcheck // see above
 		Stream: target.Stream, Protocol: lb.HTTP, Kind: strings.TrimPrefix(target.Ext, "."), Client: s.config.Trusted.ClientOf(r),
-		Host: target.Host, Query: target.Query, Page: r.Referer(),
+		Host: target.Host, Query: target.Query, Page: r.Referer(), Aliases: target.Aliases,
 	})
 	if err != nil {
 		end()

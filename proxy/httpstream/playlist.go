@@ -20,14 +20,17 @@ type rewrite struct {
 	base *url.URL // path of the playlist, as the client asked for it
 	own  []string // hosts whose absolute URIs mean this origin
 	hint func(dir string) string
+	// prove completes the hint for a file; see [HintKey.withProof]. nil: it stays as it is.
+	prove func(hint, file string) string
 
 	// seal, at an edge, makes the hint of one URI, which takes the place of the
 	// query that the origin wrote; more is what each URI has behind it.
 	seal func(uri, query string) string
 	more string
 
-	beside string            // parameter and hint for what lies beside the playlist, once made
-	hinted map[string]string // the same for the last other directories
+	beside string            // parameter and hint for the last file beside the playlist
+	last   string            // the name of that file
+	hinted map[string]string // hints of the last directories
 	target time.Duration     // EXT-X-TARGETDURATION, once it has been read
 }
 
@@ -127,8 +130,9 @@ func (r *rewrite) uri(to, text []byte) []byte {
 	if r.seal != nil || !isPlain(text) {
 		return append(to, r.resolve(string(text))...)
 	}
-	if r.beside == "" {
-		r.beside = hintParameter + "=" + r.hint(path.Dir(r.base.Path))
+	if name := nameAt(text); seriesOf(string(name)) != seriesOf(r.last) {
+		r.last = string(name)
+		r.beside = hintParameter + "=" + r.hintFor(path.Join(path.Dir(r.base.Path), r.last))
 	}
 	to = append(append(to, text...), joint(text))
 	return append(to, r.beside...)
@@ -196,12 +200,21 @@ func (r *rewrite) resolve(text string) string {
 		text, _, _ = strings.Cut(text, "?")
 		text += "?" + hintParameter + "=" + r.seal(where, u.RawQuery) + r.more
 	} else {
-		text += string(joint(text)) + hintParameter + "=" + r.hintOf(path.Dir(where))
+		text += string(joint(text)) + hintParameter + "=" + r.hintFor(where)
 	}
 	if hasFragment {
 		text += "#" + fragment
 	}
 	return text
+}
+
+// hintFor returns the hint for the path of a file.
+func (r *rewrite) hintFor(file string) string {
+	hint := r.hintOf(path.Dir(file))
+	if r.prove == nil {
+		return hint
+	}
+	return r.prove(hint, file)
 }
 
 // hintOf returns the hint for a directory, made now if it is not known.

@@ -144,10 +144,11 @@ func (s *Server) pull(ctx context.Context, want *wanted, by *viewer, query strin
 
 // answered is what an edge knows of something that it keeps.
 type answered struct {
-	stream lb.Stream
-	status int         // other than 200: there is no body
-	header http.Header // for viewers
-	at     time.Time   // when upstream said so
+	stream  lb.Stream
+	status  int         // other than 200: there is no body
+	header  http.Header // for viewers
+	at      time.Time   // when upstream said so
+	unsized bool        // it came without a length
 
 	media media
 	run   string   // see sealed
@@ -185,6 +186,7 @@ func (s *Server) fetchSegment(want wanted) cache.Fetch[answered] {
 		}
 		defer response.Body.Close()
 		what := answered{stream: want.stream, status: response.StatusCode, header: make(http.Header), at: saidAt(response), own: want.own}
+		what.unsized = response.ContentLength < 0
 		switch {
 		case what.status >= http.StatusBadRequest:
 			return item.Begin(what, 0, errorLife)

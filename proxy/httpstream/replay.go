@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"net/http"
 	"path"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -84,8 +83,8 @@ func (s *Server) rememberPlaylist(a answer, edit *rewrite) {
 	client.playlist = p
 }
 
-// rememberSegment has requests replayed that are like that for a segment but for its name. Its
-// hint is for the whole folder, and says all that the name could.
+// rememberSegment has requests replayed that are like that for a segment but for its number.
+// Another name may be that of another stream.
 func (s *Server) rememberSegment(a answer) {
 	if a.StatusCode != http.StatusOK || a.ContentLength < 0 || a.Request.Method != http.MethodGet {
 		return
@@ -124,7 +123,7 @@ func (p *replay) question(b []byte) (asked []byte, size int) {
 	rest, ok := bytes.CutPrefix(b, p.said[:p.name])
 	name, last := nameAt(rest), nameAt(p.said[p.name:])
 	after := p.said[p.name+len(last):]
-	if !ok || !strings.EqualFold(path.Ext(string(name)), path.Ext(string(last))) || !bytes.HasPrefix(rest[len(name):], after) {
+	if !ok || seriesOf(string(name)) != seriesOf(string(last)) || !bytes.HasPrefix(rest[len(name):], after) {
 		return nil, 0
 	}
 	return bytes.Join([][]byte{p.asked[:p.name], name, p.asked[p.name+len(last):]}, nil), p.name + len(name) + len(after)

@@ -45,6 +45,9 @@ type Config struct {
 	Log        *slog.Logger  // default: none
 	Engine     *relay.Engine // passes live bodies on; default: one without a tick
 	Metrics    *Metrics      // default: registered nowhere
+	// Authorize decides about a request that an HLS session was not admitted for; see
+	// [proxy.Router.Authorize]. Default: each may go on.
+	Authorize func(context.Context, proxy.Request) error
 	// Edges serve live bodies, by the extension of their path. Default: each player has
 	// a connection to the origin.
 	Edges map[string]*edge.Edge
@@ -95,6 +98,9 @@ func NewServer(config Config) *Server {
 	}
 	if config.Metrics == nil {
 		config.Metrics = NewMetrics(nil)
+	}
+	if config.Authorize == nil {
+		config.Authorize = func(context.Context, proxy.Request) error { return nil }
 	}
 	if config.Upstream == nil {
 		config.Upstream = config.Opener

@@ -44,7 +44,8 @@ type viewer struct {
 	err     error // why there is no session
 
 	hint    atomic.Pointer[hint] // the last that was made for a playlist
-	guesses *rate.Limiter        // names asked for that no playlist had told, and were wrong
+	grants  grants
+	guesses *rate.Limiter // names asked for that no playlist had told, and were wrong
 
 	// Guarded by viewers.mu.
 	since    time.Time

@@ -22,7 +22,7 @@ func (s *Server) watch(w *reply, r *http.Request, target proxy.Target, e *edge.E
 	client := s.config.Trusted.ClientOf(r)
 	session, err := s.config.Opener.Open(ctx, proxy.Request{ //nolint:contextcheck // see above
 		Stream: target.Stream, Protocol: lb.HTTP, Kind: strings.TrimPrefix(target.Ext, "."), Client: client, Shared: true,
-		Host: r.Host, Query: r.URL.RawQuery, Page: r.Referer(),
+		Host: r.Host, Query: r.URL.RawQuery, Page: r.Referer(), Aliases: target.Aliases,
 	})
 	if err != nil {
 		end()

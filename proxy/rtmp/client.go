@@ -77,6 +77,9 @@ func (c *client) command(ctx context.Context, end time.Time) error {
 		if err != nil {
 			return err
 		}
+		if wire.IsDisguised(m) {
+			return wire.ErrDisguised
+		}
 		if c.connected() && isStart(command.Name) {
 			return c.begin(ctx, said{command, m}) // nothing is read from the client until the origin has it
 		}
@@ -166,9 +169,13 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	if s.target, err = c.identify(s.command); err != nil {
 		return nil, err
 	}
+	if !c.namesAppOnce() {
+		return nil, proxy.ErrAmbiguous
+	}
+	c.restrictPrelude(*s)
 	return c.server.config.Opener.Open(ctx, proxy.Request{
 		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Came: c.came, Shared: c.isShared(*s),
-		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"),
+		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases,
 	})
 }
 

@@ -52,6 +52,7 @@ func (x *exchange) join(ctx context.Context) {
 	client, origin := relay.Side{Conn: x.client.conn.Conn}, relay.Side{Conn: x.up.conn.Conn}
 	x.place = proxy.PlaceOf(client.Conn)
 	x.chunks.up, client.Ahead = x.client.conn.Follow(x.fromClient)
+	x.chunks.up.Guard()
 	x.chunks.down, origin.Ahead = x.up.conn.Follow(x.fromOrigin)
 	x.reply = func(m *wire.Message) error {
 		x.chunks.unsaid = m
@@ -66,7 +67,7 @@ func (x *exchange) forget() {
 	c, s := x.client, &x.start
 	c.conn, c.prelude, c.connect = nil, nil, wire.Command{}
 	s.said = said{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
-	s.target = proxy.Target{Stream: s.target.Stream}
+	s.target = proxy.Target{Stream: s.target.Stream, Aliases: s.target.Aliases}
 	x.up = upstream{unanswered: slices.Clone(x.up.unanswered)}
 }
 

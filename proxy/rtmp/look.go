@@ -15,6 +15,9 @@ const maxOthers = 16
 
 // fromClient looks at a message on its way to the origin.
 func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
+	if wire.IsDisguised(m) {
+		return false, wire.ErrDisguised
+	}
 	pass = true
 	switch m.Type {
 	case wire.TypeAudio, wire.TypeVideo, wire.TypeAggregate, wire.TypeData, wire.TypeDataAMF3:
@@ -30,7 +33,7 @@ func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
 
 func (x *exchange) commandOfClient(m *wire.Message) (pass bool, err error) {
 	name := wire.CommandName(m)
-	if !isStart(name) && name != "createStream" && name != "deleteStream" {
+	if !isStart(name) && !isAnnouncement(name) && name != "play2" && name != "createStream" && name != "deleteStream" {
 		return true, nil
 	}
 	command, err := wire.ParseCommand(m)
@@ -44,8 +47,9 @@ func (x *exchange) commandOfClient(m *wire.Message) (pass bool, err error) {
 		x.deleteStream(m, command)
 		return true, nil
 	default:
-		if x.continues(command) {
-			return true, nil
+		admitted := x.client.isAdmitted(x.start, command)
+		if admitted || isAnnouncement(name) {
+			return admitted, nil
 		}
 		return false, x.refuseOther(command)
 	}
@@ -59,15 +63,6 @@ func (x *exchange) deleteStream(m *wire.Message, command wire.Command) {
 		m.Body = command.Message(m.CSID).Body
 	}
 	x.streams.remove(id)
-}
-
-// continues reports whether a command starts the session's stream again.
-func (x *exchange) continues(command wire.Command) bool {
-	if (command.Name == "publish") != x.start.publish {
-		return false
-	}
-	target, err := x.client.identify(command)
-	return err == nil && target.Stream == x.start.target.Stream
 }
 
 // refuseOther refuses the start of anything but the session's stream: nobody

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +27,13 @@ func NewSource(config Config) *Source { return &Source{server: NewServer(config)
 // Open implements edge.Source.
 func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (edge.Feed, error) {
 	player, play := s.player(session.Origin(), ask)
+	// A name that a viewer has escaped must not turn into another one upstream.
+	target, err := player.identify(play.command)
+	if err != nil || slices.ContainsFunc(append(target.Aliases, target.Stream), func(read lb.Stream) bool {
+		return read.App != ask.Stream.App || read.Name != ask.Stream.Name
+	}) {
+		return nil, proxy.ErrAmbiguous
+	}
 	up, err := player.openUpstream(ctx, session, play)
 	if err != nil {
 		return nil, err
@@ -65,7 +73,7 @@ func (s *Source) player(origin lb.Origin, ask edge.Ask) (*client, start) {
 	create := wire.Command{Name: "createStream", Transaction: 2}
 	play := wire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
 	player := &client{
-		server: s.server, addr: ask.Client, highest: play.Transaction,
+		server: s.server, addr: ask.Client, highest: play.Transaction, app: ask.Stream.App, tcURL: connect.Text("tcUrl"),
 		connect: wire.Command{Name: "connect", Transaction: 1, Object: connect},
 		prelude: []said{{create, create.Message(wire.CSIDCommand)}},
 	}

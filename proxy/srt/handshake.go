@@ -2,10 +2,8 @@ package srt
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/srt/wire"
@@ -76,28 +74,21 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.
 	if err != nil {
 		return nil, err
 	}
-	id, err := wire.ParseStreamID(text)
+	request, hops, err := identify(s.config.VHosts, text)
 	if err != nil {
 		return nil, err
 	}
-	hops, query := markOf(id.Query)
 	if err = proxy.CheckHops(hops, s.config.NodeID); err != nil {
 		return nil, err
 	}
-	target, err := s.config.VHosts.IdentifyNames(id.Host, "", id.Path, query)
-	if err != nil {
-		return nil, fmt.Errorf("stream id: %w", err)
-	}
+	request.Client, request.Came, request.MaxWait = from.Remote, at, s.config.Patience
 	// What is encrypted only the two ends of it can read: it passes as at any proxy.
-	shared := s.inner != nil && !id.Publish && !h.Encrypted()
+	request.Shared = s.inner != nil && !request.Publish && !h.Encrypted()
 	return &flow{
 		server: s, who: caller{from.Remote, h.SocketID}, client: from,
 		hello: h, conclusion: append([]byte(nil), p...), arrived: at, hops: hops,
-		exempt: s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
-		request: proxy.Request{
-			Stream: target.Stream, Protocol: lb.SRT, Kind: "srt", Publish: id.Publish, Client: from.Remote, Came: at,
-			MaxWait: s.config.Patience, Host: target.Host, Query: target.Query, Shared: shared,
-		},
+		exempt:  s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
+		request: request,
 	}, nil
 }
 

@@ -29,6 +29,9 @@ var _ edge.Source = Source{}
 
 // Open implements edge.Source.
 func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (edge.Feed, error) {
+	if !playsOnly(s.streamIDOf(ask), ask.Stream) {
+		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
+	}
 	for {
 		conn, err := s.call(ctx, session.Origin(), ask)
 		switch {

@@ -27,7 +27,7 @@ func TestBadRequestsGetOneClearError(t *testing.T) {
 		"nothing":               {http.MethodPost, whip, "", http.StatusBadRequest},
 		"no JSON":               {http.MethodPost, "/rtc/v1/publish/", "[1", http.StatusBadRequest},
 		"JSON of another kind":  {http.MethodPost, "/rtc/v1/publish/", `{"sdp":1,"streamurl":{}}`, http.StatusBadRequest},
-		"no stream":             {http.MethodPost, "/rtc/v1/whip/", offer, http.StatusNotFound},
+		"no stream":             {http.MethodPost, "/rtc/v1/whip/?stream=..", offer, http.StatusNotFound},
 		"GET":                   {http.MethodGet, whip, "", http.StatusMethodNotAllowed},
 		"another path":          {http.MethodPost, "/rtc/v1/nack/", offer, http.StatusNotFound},
 		"DELETE without a hint": {http.MethodDelete, "/live/cam/whip", "", http.StatusMethodNotAllowed},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -98,6 +99,11 @@ func (s *Server) readLegacy(w http.ResponseWriter, r *http.Request) (asked envel
 	}
 	if json.Unmarshal(body, &asked) != nil {
 		return nil, target, errJSON
+	}
+	for name := range asked {
+		if strings.ContainsRune(name, 0) { // SRS stops there, and may find a second streamurl
+			return nil, target, errJSON
+		}
 	}
 	if err = sdp.Check([]byte(asked.text("sdp"))); err != nil {
 		return nil, target, err

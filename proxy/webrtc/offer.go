@@ -41,7 +41,10 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	offer = sdp.WithoutAddresses(offer)
 	a, origin, err := s.askOf(r, session, func(o lb.Origin) (path, query string, body []byte, err error) {
 		path, query = s.routedURI(r, c, stream, o)
-		return path, query, offer, nil
+		if s.isSRS(o, c) {
+			err = checkSRSQuery(path, query, wanted.Query, c, stream)
+		}
+		return path, query, offer, err
 	})
 	if err != nil {
 		session.End(err)
@@ -92,7 +95,7 @@ func (s *Server) routedURI(r *http.Request, c call, stream lb.Stream, o lb.Origi
 func (s *Server) open(r *http.Request, c call, target proxy.Target) (proxy.Session, error) {
 	return s.config.Opener.Open(context.WithoutCancel(r.Context()), proxy.Request{
 		Stream: target.Stream, Protocol: lb.RTC, Kind: c.kind(), Publish: c.publish, Client: s.config.Trusted.ClientOf(r), Came: c.came,
-		Host: target.Host, Query: target.Query, Page: r.Referer(), Shared: s.pulls != nil && !c.publish,
+		Host: target.Host, Query: target.Query, Page: r.Referer(), Aliases: target.Aliases, Shared: s.pulls != nil && !c.publish,
 	})
 }
 

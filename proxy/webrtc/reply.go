@@ -18,6 +18,7 @@ var (
 	errTooLong    = fmt.Errorf("body of more than %d bytes", maxBody)
 	errBody       = errors.New("body not read")
 	errJSON       = errors.New("not a JSON object with streamurl and sdp")
+	errPatchOffer = errors.New("PATCH takes ICE candidates and credentials, not an offer")
 	errNoResource = errors.New("no such resource")
 )
 
@@ -45,7 +46,7 @@ func refusalOf(err error) proxy.Refusal {
 	for known, status := range map[error]int{
 		errTooLong: http.StatusRequestEntityTooLarge, errBody: http.StatusBadRequest, errJSON: http.StatusBadRequest,
 		sdp.ErrNotSDP: http.StatusBadRequest, errNoResource: http.StatusNotFound, errMethod: http.StatusMethodNotAllowed,
-		errAnswer: http.StatusBadGateway, errElsewhere: http.StatusConflict,
+		errAnswer: http.StatusBadGateway, errElsewhere: http.StatusConflict, errPatchOffer: http.StatusUnprocessableEntity,
 		fanout.ErrOffer: http.StatusBadRequest, fanout.ErrCodec: http.StatusNotAcceptable, fanout.ErrAnswer: http.StatusBadGateway,
 	} {
 		if errors.Is(err, known) {

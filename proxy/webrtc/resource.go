@@ -1,6 +1,7 @@
 package webrtc
 
 import (
+	"bytes"
 	"net/http"
 	"strings"
 	"time"
@@ -34,6 +35,10 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 		return errNoResource
 	}
 	path, query, _ := strings.Cut(target, "?")
+	// SRS knows no PATCH. It answers an offer at the URL of a session with a new one that plays.
+	if r.Method == http.MethodPatch && proxy.SRSQuery(query)["action"] != "" && bytes.Contains(body, []byte("rtpmap")) {
+		return errPatchOffer
+	}
 	a, err := s.ask(r.Context(), r, origin, path, query, sdp.WithoutAddresses(body))
 	if err != nil {
 		if isDialError(err) {

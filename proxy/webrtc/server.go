@@ -146,6 +146,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 		return s.serveResource(w, r)
 	}
 	c, ok := callOf(r.URL.Path)
+	if c.publish && !c.legacy && c.general == "" {
+		c.publish = publishesAtSRS(proxy.SRSQuery(r.URL.RawQuery))
+	}
 	c.came = time.Now()
 	switch {
 	case !ok:

@@ -40,7 +40,7 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 			return fill(template, ask.Stream), ask.Query, offer, nil
 		}
 		path, query = pathOfSRS("whep", ask.Stream, ask.Query)
-		return path, query, offer, nil
+		return path, query, offer, checkSRSQuery(path, query, ask.Query, call{}, ask.Stream)
 	})
 	if err != nil {
 		return nil, "", err

@@ -1,6 +1,8 @@
 package webrtc
 
 import (
+	"cmp"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -56,9 +58,36 @@ func (s *Server) targetOf(r *http.Request, c call) (proxy.Target, error) {
 	app, name := "", c.general
 	if c.general == "" {
 		q := r.URL.Query()
-		app, name = q.Get("app"), q.Get("stream")
+		app, name = q.Get("app"), cmp.Or(q.Get("stream"), defaultStream)
 	}
-	return s.config.VHosts.IdentifyNames(r.Host, app, name, r.URL.RawQuery)
+	target, err := s.config.VHosts.IdentifyNames(r.Host, app, name, r.URL.RawQuery)
+	if err == nil {
+		s.config.VHosts.AddHTTPAlias(&target)
+	}
+	return target, err
+}
+
+// defaultStream is the name that SRS gives a stream if WHIP or WHEP has none.
+const defaultStream = "livestream"
+
+// publishesAtSRS reads the parameters of SRS's WHIP path, where any other action plays.
+func publishesAtSRS(query map[string]string) bool {
+	return cmp.Or(query["action"], "publish") == "publish"
+}
+
+// checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find the admitted stream and
+// direction in the query that is about to go to it, and the vhost of the client's own query.
+func checkSRSQuery(path, query, own string, c call, stream lb.Stream) error {
+	pairs, ownPairs := proxy.SRSQuery(query), proxy.SRSQuery(own)
+	app, appErr := url.QueryUnescape(pairs["app"])
+	name, nameErr := url.QueryUnescape(cmp.Or(pairs["stream"], defaultStream))
+	read, err := proxy.VHosts{}.IdentifyNames("", app, name, "")
+	publishes := strings.TrimSuffix(path, "/") == "/rtc/v1/whip" && publishesAtSRS(pairs)
+	if errors.Join(appErr, nameErr, err) != nil || read.Stream.App != stream.App || read.Stream.Name != stream.Name ||
+		publishes != c.publish || pairs["vhost"] != ownPairs["vhost"] || pairs["domain"] != ownPairs["domain"] {
+		return proxy.ErrAmbiguous
+	}
+	return nil
 }
 
 // targetOfURL tells which stream a URL of SRS's JSON API means, such as
@@ -68,7 +97,12 @@ func (s *Server) targetOfURL(text string) (proxy.Target, error) {
 	if err != nil || u.Host == "" {
 		return proxy.Target{}, proxy.ErrStreamName
 	}
-	return s.config.VHosts.IdentifyNames(u.Host, u.Path, "", u.RawQuery)
+	target, err := s.config.VHosts.IdentifyNames(u.Host, u.Path, "", u.RawQuery)
+	if err == nil {
+		last := strings.LastIndexByte(text, '/')
+		s.config.VHosts.AddURLAlias(&target, text[:last], text[last+1:])
+	}
+	return target, err
 }
 
 // uriOf is the path and query at an origin that a client's request becomes,

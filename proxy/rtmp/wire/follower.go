@@ -24,11 +24,14 @@ type Follower struct {
 
 	open int // messages that are held back
 	seen int // bytes that were held back and will be shown again
+
+	guards bool // see Guard
+	copied int  // bytes announced for the messages that are copied for that while they pass
 }
 
 // Follow looks at what comes next and returns how much of it may pass. It wants to
-// see the rest again, with more. Errors are those of [Reader.Read], of look, and
-// [ErrScattered].
+// see the rest again, with more. Errors are those of [Reader.Read], of look,
+// [ErrScattered] and [ErrDisguised].
 func (f *Follower) Follow(b []byte) (pass int, err error) {
 	start, next := 0, f.seen // of what is held back, and of what is new
 	for err == nil && next < len(b) {
@@ -42,12 +45,17 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 				start = next
 			}
 			next += n
-			f.begin(cs, next-start)
+			if f.begin(cs, next-start); f.copied > MaxMessage {
+				return start, ErrMessageSize
+			}
 		}
 		n := min(f.left, len(b)-next)
 		f.take(b[next : next+n])
 		next += n
 		if f.left == 0 && f.at.have == f.at.length {
+			if f.guards && IsDisguised(&f.at.message) {
+				return start, ErrDisguised
+			}
 			err = f.complete(b[start:])
 		}
 	}
@@ -64,11 +72,31 @@ func (f *Follower) begin(cs *chunkStream, offset int) {
 	if cs.have > 0 {
 		return
 	}
-	switch cs.message.Type {
-	case TypeSetChunkSize, TypeAbort, TypeCommand, TypeCommandAMF3:
+	switch {
+	case isHeld(cs.message.Type):
 		cs.message.Body, cs.offset = []byte{}, offset
 		f.open++
+	case f.guards && mayDisguise(cs.message.Type):
+		cs.message.Body = []byte{}
+		f.copied += cs.length
 	}
+}
+
+// isHeld reports whether messages of a type pass only once they are whole.
+func isHeld(kind uint8) bool {
+	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeCommand || kind == TypeCommandAMF3
+}
+
+// release forgets the message that a chunk stream has begun.
+func (f *Follower) release(cs *chunkStream) {
+	switch {
+	case cs.message.Body == nil:
+	case isHeld(cs.message.Type):
+		f.open--
+	default:
+		f.copied -= cs.length
+	}
+	cs.have, cs.message.Body = 0, nil
 }
 
 // take notes payload.
@@ -85,13 +113,12 @@ func (f *Follower) take(b []byte) {
 
 // complete looks at a message, if it was held back.
 func (f *Follower) complete(held []byte) error {
-	f.at.have = 0
-	if f.at.message.Body == nil {
+	if !isHeld(f.at.message.Type) {
+		f.release(f.at)
 		return nil
 	}
 	m := f.at.message
-	f.at.message.Body = nil
-	f.open--
+	f.release(f.at)
 	switch {
 	case m.Type == TypeCommand || m.Type == TypeCommandAMF3:
 		pass, err := f.look(&m)
@@ -111,14 +138,9 @@ func (f *Follower) complete(held []byte) error {
 
 // abort forgets the partial message of a chunk stream.
 func (f *Follower) abort(csid uint32) {
-	cs := f.chunks.find(csid)
-	if cs == nil {
-		return
+	if cs := f.chunks.find(csid); cs != nil {
+		f.release(cs)
 	}
-	if cs.message.Body != nil {
-		f.open--
-	}
-	cs.have, cs.message.Body = 0, nil
 }
 
 // unname makes a command in chunks one that nobody knows. If it were taken out, the

@@ -1,0 +1,58 @@
+package srt
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/srt/wire"
+)
+
+// identify reads a stream id into a request, and returns its hop mark.
+func identify(vhosts proxy.VHosts, text string) (r proxy.Request, hops string, err error) {
+	id, err := wire.ParseStreamID(text)
+	if err != nil {
+		return r, "", err
+	}
+	hops, query := markOf(id.Query)
+	target, err := vhosts.IdentifyNames(id.Host, "", id.Path, query)
+	if err != nil {
+		return r, "", fmt.Errorf("stream id: %w", err)
+	}
+	srs := readAsSRS(text)
+	if srs.Publish && !id.Publish || strings.ContainsRune(text, 0) { // libsrt stops at a zero byte
+		return r, "", fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
+	}
+	if !strings.Contains(srs.Path, "/") {
+		srs.Path = "live/" + srs.Path
+	}
+	target.AddAlias(vhosts.OfSRS(srs.Host), srs.Path)
+	return proxy.Request{
+		Stream: target.Stream, Protocol: lb.SRT, Kind: "srt", Publish: id.Publish,
+		Host: target.Host, Query: target.Query, Aliases: target.Aliases, MayPlay: id.Publish && !srs.Publish,
+	}, hops, nil
+}
+
+// readAsSRS returns the stream and direction that SRS finds in a stream id; zero if SRS
+// refuses it. A key without a value, or a value with an equals sign, shifts all that follows.
+func readAsSRS(text string) wire.StreamID {
+	if keys, ok := strings.CutPrefix(text, "#!::"); ok {
+		pairs := proxy.SRSPairs(strings.ReplaceAll(keys, "?", ","))
+		text = "#!::h=" + pairs["h"] + ",r=" + pairs["r"] + ",m=" + cmp.Or(pairs["m"], "request")
+	}
+	id, _ := wire.ParseStreamID(text) // an error leaves zero
+	return id
+}
+
+// playsOnly reports whether each reading of a stream id plays the stream. A viewer's name or
+// parameters may have keys of a stream id in them.
+func playsOnly(text string, stream lb.Stream) bool {
+	vhosts, err := proxy.NewVHosts(stream.VHost)
+	if err != nil {
+		return false
+	}
+	r, _, err := identify(vhosts, text)
+	return err == nil && !r.Publish && r.Stream == stream && len(r.Aliases) == 0 && cmp.Or(readAsSRS(text).Host, lb.DefaultVHost) == stream.VHost
+}
