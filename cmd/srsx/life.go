@@ -80,7 +80,11 @@ func (a *agent) run(ctx context.Context, p process) error {
 	}
 	a.serveControl(ctx)
 	a.serveMedia(ctx, serving, vhosts, a.hintKey(key), static)
-	a.answerers.Store(&[]func([]byte) []byte{a.admin.AnswerRefused})
+	answerers := []func([]byte) []byte{a.admin.AnswerRefused}
+	if a.players != nil {
+		answerers = append(answerers, a.players.Playlists().Answer)
+	}
+	a.answerers.Store(&answerers)
 	a.serveACME(ctx)
 	a.followPredecessor(ctx)
 	a.announce(ctx, p.stdout)

@@ -199,6 +199,9 @@ func (a *agent) giveWay(ctx context.Context, next *successor) (over <-chan struc
 		estate.State = state.Bytes()
 	}
 	estate.Sessions = a.router.Running()
+	if a.players != nil {
+		estate.Playlists = a.players.Playlists().Save()
+	}
 	giving, cancel := context.WithTimeout(ctx, handoverPatience)
 	defer cancel()
 	if err = next.Give(giving, estate); err != nil {

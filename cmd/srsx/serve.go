@@ -157,7 +157,11 @@ func (a *agent) serveMedia(ctx context.Context, serving *errgroup.Group, vhosts 
 		overHTTP.Edges = map[string]*edge.Edge{
 			".flv": overRTMP.Edge, ".ts": a.startEdge(ctx, serving, lb.HTTP, "ts", httpstream.NewSource(overHTTP)),
 		}
+		if a.company != nil && a.config.role != "edge" { // an edge has the numbers of its upstream
+			overHTTP.AskPeers = a.company.AskEach
+		}
 		a.players = httpstream.NewServer(overHTTP)
+		a.players.Playlists().Load(a.estate.Playlists)
 		a.board.Show(a.players.Pulls)
 		a.serveClients(func() error { return a.players.Serve(ctx, a.watch(ctx, "-http", ln)) })
 	}

@@ -24,6 +24,8 @@ type Estate struct {
 	// State is what a peer alone knew; see memlb.Balancer.SaveState.
 	State    []byte          `json:"state,omitempty"`
 	Sessions []proxy.Running `json:"sessions,omitempty"`
+	// Playlists is the numbering of HLS; see continuity.Tracker.Save.
+	Playlists []byte `json:"playlists,omitempty"`
 }
 
 // message is what the two say to each other, a line of JSON each. One of its fields is

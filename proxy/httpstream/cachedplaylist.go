@@ -12,8 +12,9 @@ import (
 	"strconv"
 	"time"
 
-	"srsx/proxy"
+	"srsx/lb"
 	"srsx/proxy/httpstream/cache"
+	"srsx/proxy/httpstream/continuity"
 )
 
 // The delivery directives of low latency (rfc8216bis section 6.2.5).
@@ -38,26 +39,22 @@ func (s *Server) fetchPlaylist(want wanted, known answered, reload *position) ca
 		if errors.Is(err, errAnswer) && ctx.Err() == nil { // the connection died: upstream may have, and be elsewhere now
 			err = s.fetchEdition(ctx, item, want, &known, reload)
 		}
-		// What players know already lets them wait: an upstream that is replaced within
-		// that time is not missed.
-		if err != nil && was != nil && ctx.Err() == nil && time.Since(known.at) < 3*known.media.target {
-			return again(ctx, item, was, known)
+		if sections := s.standIn(ctx, want.tracked(), lb.Origin{}, 0, err); sections != nil {
+			return s.keepSections(item, want, &known, upstreamEdition{sections: sections, header: madeHeader(), at: time.Now()})
 		}
 		return err
 	}
 }
 
-// again answers once more with the edition before.
-func again(ctx context.Context, item, was *cache.Item[answered], what answered) error {
-	text, err := was.Read(ctx).ReadAll()
-	if err != nil {
-		return err
-	}
-	if err = item.Begin(what, int64(len(text)), errorLife); err != nil {
-		return err
-	}
-	_, err = item.Write(text)
-	return err
+// tracked describes the request by which a playlist is fetched for all viewers.
+func (w *wanted) tracked() continuity.Request { return tracked(w.stream, &w.path, w.of) }
+
+// upstreamEdition is a playlist before it has its hints.
+type upstreamEdition struct {
+	sections []continuity.Section
+	header   http.Header
+	at       time.Time
+	own      []string // hosts by which it was fetched
 }
 
 // fetchEdition fetches an edition and keeps it.
@@ -67,45 +64,65 @@ func (s *Server) fetchEdition(ctx context.Context, item *cache.Item[answered], w
 		return err
 	}
 	defer s.pulls.leave(by)
-	response, text, err := s.pullPlaylist(ctx, &want, by, reload) //nolint:bodyclose // readPlaylist does
+	request := want.tracked()
+	a, text, err := s.pullPlaylist(ctx, &want, by, reload)
 	if err != nil {
-		if ctx.Err() == nil { // else nobody wants it any more
+		if ctx.Err() == nil { // else no viewer wants it any more
 			s.pulls.drop(by, err)
 		}
 		return err
 	}
-	what := answered{stream: want.stream, status: response.StatusCode, header: make(http.Header), at: saidAt(response), query: want.query, own: want.own, run: anyRun}
-	if what.status != http.StatusOK {
-		s.pulls.drop(by, refusedBy(what.status)) // nothing is there to hold
-		return item.Begin(what, 0, errorLife)
+	e := upstreamEdition{header: make(http.Header), at: saidAt(a.Response), own: append([]string{a.Request.Host}, a.origin.Endpoints.HTTP...)}
+	if a.StatusCode == http.StatusOK {
+		s.passHeader(e.header, a.Response)
+		s.pulls.lengthen(by, readMedia(text).target)
+		if e.sections = s.playlists.Continue(ctx, request, fingerprintOf(a.origin), text); e.sections == nil {
+			e.sections = []continuity.Section{{Text: text, Origin: fingerprintOf(a.origin)}}
+		}
+	} else if e.sections = s.standIn(ctx, request, a.origin, a.StatusCode, nil); e.sections == nil {
+		s.pulls.drop(by, refusedBy(a.StatusCode)) // nothing is there to hold
+		return item.Begin(answered{stream: want.stream, status: a.StatusCode, at: e.at, query: want.query, own: want.own}, 0, errorLife)
 	}
-	s.passHeader(what.header, response)
+	return s.keepSections(item, want, known, e)
+}
+
+// keepSections puts the hints into an edition and keeps it.
+func (s *Server) keepSections(item *cache.Item[answered], want wanted, known *answered, e upstreamEdition) error {
+	what := answered{stream: want.stream, status: http.StatusOK, header: e.header, at: e.at, query: want.query, own: want.own, run: anyRun}
 	for _, name := range ofOriginal {
 		what.header.Del(name)
 	}
 	want.describe(what.header)
-	what.media = readMedia(text)
-	s.pulls.lengthen(by, what.media.target)
-	if what.media.target > 0 {
-		what.run = runOf(known, &what.media)
-		what.announced = announcedIn(text, want, what.run)
+	var text []byte
+	for _, section := range e.sections {
+		text = append(text, section.Text...)
 	}
-	key, origin := s.config.HintKey(), by.session.Origin()
-	edit := &rewrite{
-		base: &url.URL{Path: want.path.Path}, own: append([]string{response.Request.Host}, origin.Endpoints.HTTP...),
-		seal: func(uri, query string) string {
-			return key.seal(proxy.FingerprintOf(origin.ID, origin.Incarnation), want.stream, sealed{run: what.run, query: query}, uri, time.Now())
-		},
+	last := e.sections[len(e.sections)-1]
+	if what.media = readMedia(text); what.media.target > 0 {
+		what.run = runOf(known, &what.media)
+		what.announced = announcedIn(last, want, what.run)
+	}
+	key, run := s.config.HintKey(), what.run
+	sealing := func(section continuity.Section) *rewrite {
+		edit, origin := s.rewriteOf(section, want.path.Path, e.own), section.Origin
+		edit.seal = func(uri, query string) string {
+			return key.seal(origin, want.stream, sealed{run: run, query: query}, uri, time.Now())
+		}
+		return edit
 	}
 	switch {
 	case !hasMagic(text): // another page, or a manifest of DASH
 	case isMaster(text):
-		what.edit = edit // each viewer gets it with a query of its own
+		what.edit = sealing(last) // each viewer gets it with a query of its own
 	default:
-		text, err = edit.all(text)
-	}
-	if err != nil {
-		return err
+		text = text[:0]
+		for _, section := range e.sections {
+			hinted, err := sealing(section).all(section.Text)
+			if err != nil {
+				return err
+			}
+			text = append(text, hinted...)
+		}
 	}
 	defer item.Rename(want.name())
 	return keepEdition(item, what, text)
@@ -135,20 +152,20 @@ func keepEdition(item *cache.Item[answered], what answered, text []byte) error {
 // pullPlaylist asks upstream for a playlist. SRS gives each client a context, by a master
 // that leads back to the same playlist: that context is ours, and what viewers want is what
 // it leads to. want.query is then the one to ask with.
-func (s *Server) pullPlaylist(ctx context.Context, want *wanted, by *viewer, reload *position) (*http.Response, []byte, error) {
+func (s *Server) pullPlaylist(ctx context.Context, want *wanted, by *viewer, reload *position) (answer, []byte, error) {
 	const tries = 3
 	for try := 1; ; try++ {
-		response, _, err := s.pull(ctx, want, by, reload.in(want.query), 0)
+		response, origin, err := s.pull(ctx, want, by, s.originQuery(want.tracked(), by.session.Origin(), reload.in(want.query)), 0)
 		if err != nil {
-			return nil, nil, err
+			return answer{}, nil, err
 		}
 		text, err := readPlaylist(response)
 		if err != nil {
-			return nil, nil, err
+			return answer{}, nil, err
 		}
 		query, ok := contextOf(text, want.path.Path)
 		if !ok || try == tries {
-			return response, text, nil
+			return answer{Response: response, origin: origin, viewer: by}, text, nil
 		}
 		want.query = query
 	}
@@ -232,8 +249,8 @@ func runOf(before *answered, now *media) string {
 }
 
 // announcedIn returns the name in the cache of the part that a playlist announces.
-func announcedIn(text []byte, of wanted, run string) string {
-	_, hint, ok := bytes.Cut(text, []byte("\n#EXT-X-PRELOAD-HINT:TYPE=PART,"))
+func announcedIn(last continuity.Section, of wanted, run string) string {
+	_, hint, ok := bytes.Cut(last.Text, []byte("\n#EXT-X-PRELOAD-HINT:TYPE=PART,"))
 	if !ok {
 		return ""
 	}
@@ -244,7 +261,7 @@ func announcedIn(text []byte, of wanted, run string) string {
 	if err != nil {
 		return ""
 	}
-	of.path, of.of, of.run = url.URL{Path: u.Path}, ofResource(u.RawQuery), run
+	of.path, of.of, of.run = url.URL{Path: u.Path}, ofResource(withRun(u.RawQuery, last.Run)), run
 	return of.name()
 }
 

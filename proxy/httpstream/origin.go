@@ -37,6 +37,9 @@ func (s *Server) ask(ctx context.Context, r *http.Request, o lb.Origin) (*http.R
 		Scheme: "http", Host: o.Endpoints.HTTP[0], Path: r.URL.Path, RawPath: r.URL.RawPath,
 		RawQuery: r.URL.RawQuery,
 	}
+	if strings.Contains(r.URL.RawQuery, runParameter) {
+		out.URL.RawQuery = without(r.URL.RawQuery, func(part string) bool { return strings.HasPrefix(part, runParameter+"=") })
+	}
 	out.Host = r.Host
 	out.Header = r.Header.Clone()
 	proxy.DropHopByHop(out.Header)
@@ -58,7 +61,10 @@ func (s *Server) ask(ctx context.Context, r *http.Request, o lb.Origin) (*http.R
 // withoutOurs returns a client's request without our hint. What an edge asks for keeps the
 // one that it has from the peer before it.
 func withoutOurs(r *http.Request) *http.Request {
-	query := withoutHint(r.URL.RawQuery)
+	return withQuery(r, withoutHint(r.URL.RawQuery))
+}
+
+func withQuery(r *http.Request, query string) *http.Request {
 	if query == r.URL.RawQuery {
 		return r
 	}

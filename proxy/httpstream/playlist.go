@@ -19,6 +19,7 @@ import (
 type rewrite struct {
 	base *url.URL // path of the playlist, as the client asked for it
 	own  []string // hosts whose absolute URIs mean this origin
+	run  int      // see runParameter
 	hint func(dir string) string
 	// prove completes the hint for a file; see [HintKey.withProof]. nil: it stays as it is.
 	prove func(hint, file string) string
@@ -198,7 +199,7 @@ func (r *rewrite) resolve(text string) string {
 	where := r.base.ResolveReference(&url.URL{Path: u.Path}).Path
 	if r.seal != nil {
 		text, _, _ = strings.Cut(text, "?")
-		text += "?" + hintParameter + "=" + r.seal(where, u.RawQuery) + r.more
+		text += "?" + hintParameter + "=" + r.seal(where, withRun(u.RawQuery, r.run)) + r.more
 	} else {
 		text += string(joint(text)) + hintParameter + "=" + r.hintFor(where)
 	}
@@ -214,7 +215,7 @@ func (r *rewrite) hintFor(file string) string {
 	if r.prove == nil {
 		return hint
 	}
-	return r.prove(hint, file)
+	return withRun(r.prove(hint, file), r.run)
 }
 
 // hintOf returns the hint for a directory, made now if it is not known.

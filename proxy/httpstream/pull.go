@@ -27,15 +27,16 @@ import (
 // want the same.
 type wanted struct {
 	stream lb.Stream
-	client netip.AddrPort // who wants it first: its limits hold for a stream that is new here
-	hops   string         // that it came through
-	path   url.URL        // and nothing else of it
-	own    string         // the viewer's own query: upstream sees that of who asks first, or Config.UpstreamQuery
-	query  string         // for upstream
-	of     string         // of the query what is of the resource, and no viewer's or pull's
-	run    string         // of the stream; empty: no playlist of ours names it
-	guess  bool           // the stream is that which the name looks like
-	origin *lb.Origin     // that wrote it, if it is known
+	client netip.AddrPort    // who wants it first: its limits hold for a stream that is new here
+	hops   string            // that it came through
+	path   url.URL           // and nothing else of it
+	own    string            // the viewer's own query: upstream sees that of who asks first, or Config.UpstreamQuery
+	query  string            // for upstream
+	of     string            // of the query what is of the resource, and no viewer's or pull's
+	run    string            // of the stream; empty: no playlist of ours names it
+	guess  bool              // the stream is that which the name looks like
+	origin *lb.Origin        // that wrote it, if it is known
+	wrote  proxy.Fingerprint // of that origin, also when it is gone; zero: no hint tells
 }
 
 // wantedBy reads a request.
@@ -48,7 +49,7 @@ func (s *Server) wantedBy(r *http.Request, k kind) (wanted, error) {
 	if ok {
 		w.stream, w.run, w.query, w.of = said.stream, said.sealed.run, said.sealed.query, ofResource(said.sealed.query)
 		if k != playlist {
-			w.origin = origin
+			w.origin, w.wrote = origin, said.origin
 		}
 		return w, nil
 	}
@@ -180,7 +181,7 @@ func (s *Server) fetchSegment(want wanted) cache.Fetch[answered] {
 		}
 		defer s.pulls.leave(by)
 		defer item.Rename(want.name())
-		response, _, err := s.pull(ctx, &want, by, want.query, 0)
+		response, origin, err := s.pull(ctx, &want, by, want.query, 0)
 		if err != nil {
 			return err
 		}
@@ -188,6 +189,8 @@ func (s *Server) fetchSegment(want wanted) cache.Fetch[answered] {
 		what := answered{stream: want.stream, status: response.StatusCode, header: make(http.Header), at: saidAt(response), own: want.own}
 		what.unsized = response.ContentLength < 0
 		switch {
+		case isLost(want.wrote, origin, what.status):
+			return errSegmentLost
 		case what.status >= http.StatusBadRequest:
 			return item.Begin(what, 0, errorLife)
 		case what.status != http.StatusOK, isPrivate(response.Header):

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/httpstream/continuity"
 )
 
 // replay is a request that a connection made, for a playlist or for a segment. Players make
@@ -29,8 +30,12 @@ type replay struct {
 	viewer viewerKey
 	origin lb.Incarnation
 	key    HintKey
-	edit   rewrite // of a playlist
 	until  time.Time
+
+	// Of a playlist.
+	edit    rewrite
+	tracked continuity.Request
+	print   proxy.Fingerprint // of the origin
 }
 
 const (
@@ -72,14 +77,12 @@ func (s *Server) replayOf(a answer) (*replay, *clientConn) {
 }
 
 // rememberPlaylist has the request that a playlist answers replayed when it is made again.
-func (s *Server) rememberPlaylist(a answer, edit *rewrite) {
+func (s *Server) rememberPlaylist(a answer, edit *rewrite, tracked continuity.Request) {
 	p, client := s.replayOf(a)
 	if p == nil {
 		return
 	}
-	key, origin, stream := p.key, proxy.FingerprintOf(a.origin.ID, a.origin.Incarnation), p.viewer.stream
-	p.edit = *edit
-	p.edit.hint = func(dir string) string { return key.sign(origin, stream, dir, time.Now()) }
+	p.edit, p.tracked, p.print = *edit, tracked, fingerprintOf(a.origin)
 	client.playlist = p
 }
 

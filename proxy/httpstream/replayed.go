@@ -77,6 +77,7 @@ func (s *Server) replayPlaylist(c *clientConn, p *replay, conn *originConn, v *v
 	in, out := s.pools.buffer(), s.pools.buffer()
 	defer s.pools.putBuffer(in)
 	defer s.pools.putBuffer(out)
+	p.tracked.Sent = time.Now()
 	text := s.askAgain(conn, p.asked, *in)
 	if text == nil {
 		return false, nil
@@ -86,7 +87,7 @@ func (s *Server) replayPlaylist(c *clientConn, p *replay, conn *originConn, v *v
 		n, _ := io.ReadFull(conn, (*in)[len(text):size]) // net/http finds out what is wrong
 		text = (*in)[:len(text)+n]
 	}
-	if head > 0 && len(text) == head+length {
+	if head > 0 && len(text) == head+length && s.passesUnchanged(c, p, text[head:]) {
 		answer, length = p.edited(answer, text[head:])
 	} else {
 		length = 0
@@ -101,6 +102,11 @@ func (s *Server) replayPlaylist(c *clientConn, p *replay, conn *originConn, v *v
 	s.viewers.lengthen(v, p.edit.target)
 	s.endIfSlow(v, err)
 	return true, err
+}
+
+// passesUnchanged reports whether a playlist needs nothing but its hints.
+func (s *Server) passesUnchanged(c *clientConn, p *replay, text []byte) bool {
+	return (p.tracked.Context == "" || !isMaster(text)) && s.playlists.Continue(c.serving, p.tracked, p.print, text) == nil
 }
 
 // endIfSlow ends the session of a viewer that has stopped reading.

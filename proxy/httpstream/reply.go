@@ -53,6 +53,8 @@ func refusalOf(err error) proxy.Refusal {
 		return proxy.Refusal{Status: http.StatusBadRequest, Reason: errWebSocket.Error()}
 	case errors.Is(err, errNoSegment):
 		return proxy.Refusal{Status: http.StatusNotFound, Reason: errNoSegment.Error()}
+	case errors.Is(err, errSegmentLost):
+		return proxy.Refusal{Status: http.StatusBadGateway, Reason: errSegmentLost.Error()}
 	case errors.Is(err, errSilent):
 		return proxy.Refusal{Status: http.StatusGatewayTimeout, Retryable: true, Reason: errSilent.Error()}
 	case errors.Is(err, errAnswer), errors.Is(err, errPlaylist), errors.Is(err, errCutShort):

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,10 +15,13 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/httpstream/cache"
+	"srsx/proxy/httpstream/continuity"
 	"srsx/proxy/relay"
 )
 
@@ -48,6 +52,8 @@ type Config struct {
 	// Authorize decides about a request that an HLS session was not admitted for; see
 	// [proxy.Router.Authorize]. Default: each may go on.
 	Authorize func(context.Context, proxy.Request) error
+	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
+	AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
 	// Edges serve live bodies, by the extension of their path. Default: each player has
 	// a connection to the origin.
 	Edges map[string]*edge.Edge
@@ -76,16 +82,18 @@ type Config struct {
 
 // Server serves HTTP on one listener.
 type Server struct {
-	config   Config
-	clients  sync.WaitGroup // connections
-	kept     kept
-	viewers  *viewers
-	cache    *cache.Cache[answered] // nil: none
-	pulls    *viewers               // by which a stream is fetched into the cache
-	repeats  repeats
-	prints   proxy.Prints
-	pools    pools
-	refusals *proxy.RefusalLog
+	config    Config
+	clients   sync.WaitGroup // connections
+	kept      kept
+	viewers   *viewers
+	cache     *cache.Cache[answered] // nil: none
+	pulls     *viewers               // by which a stream is fetched into the cache
+	repeats   repeats
+	playlists *continuity.Tracker
+	long      *semaphore.Weighted // see longPlaylists
+	prints    proxy.Prints
+	pools     pools
+	refusals  *proxy.RefusalLog
 }
 
 // NewServer returns a server.
@@ -119,8 +127,9 @@ func NewServer(config Config) *Server {
 	}
 	s := &Server{
 		config: config, viewers: newViewers(config.HoldTime), pulls: newViewers(config.HoldTime),
-		refusals: proxy.NewRefusalLog(config.Log, "http"),
+		refusals: proxy.NewRefusalLog(config.Log, "http"), long: semaphore.NewWeighted(longPlaylists),
 	}
+	s.playlists = continuity.New(continuity.Config{Hold: config.HoldTime, Serves: s.isUp, AskPeers: config.AskPeers})
 	if config.Cache > 0 {
 		s.cache = cache.New[answered](cache.Config{Size: config.Cache, Dir: config.CacheDir})
 		config.Metrics.cache.Store(s.cache)
@@ -162,6 +171,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	sweeping.Go(func() { s.viewers.sweep(sweep) })
 	sweeping.Go(func() { s.pulls.sweep(sweep) })
 	sweeping.Go(func() { s.kept.sweep(sweep) })
+	sweeping.Go(func() { s.playlists.Run(sweep) })
 	closing := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer func() {
 		server.SetKeepAlivesEnabled(false) // ends the idle ones

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -43,7 +42,6 @@ type viewer struct {
 	end     context.CancelFunc
 	err     error // why there is no session
 
-	hint    atomic.Pointer[hint] // the last that was made for a playlist
 	grants  grants
 	guesses *rate.Limiter // names asked for that no playlist had told, and were wrong
 
@@ -54,33 +52,6 @@ type viewer struct {
 	requests int           // under way
 	until    time.Time     // when it is over, while there is no request
 	hold     time.Duration // after the last request
-}
-
-// hint is what a viewer's playlists tell of an origin, and what that depends on.
-type hint struct {
-	from hintSource
-	text string
-}
-
-type hintSource struct {
-	key         HintKey
-	origin      lb.OriginID
-	incarnation lb.Incarnation
-	dir         string
-	step        int64 // of the expiry
-}
-
-// hintTo returns the hint for what an origin has in a directory. It is the same for
-// hours, so most playlists have that of the one before.
-func (w *viewer) hintTo(key HintKey, o lb.Origin, dir string) string {
-	now := time.Now()
-	from := hintSource{key, o.ID, o.Incarnation, dir, now.Truncate(hintLife).Unix()}
-	if last := w.hint.Load(); last != nil && last.from == from {
-		return last.text
-	}
-	made := &hint{from, key.sign(proxy.FingerprintOf(o.ID, o.Incarnation), w.key.stream, dir, now)}
-	w.hint.Store(made)
-	return made.text
 }
 
 func newViewers(hold time.Duration) *viewers {
