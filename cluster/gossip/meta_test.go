@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -31,6 +32,7 @@ func TestMetaIsReadAsWritten(t *testing.T) {
 	newcomer.Media = Ports{}
 	elsewhere := sampleMeta()
 	elsewhere.SystemAddr = "[fd00::1]:12025"
+	elsewhere.MediaHosts = Hosts{HTTP: netip.MustParseAddr("fd00::2"), SRT: netip.MustParseAddr("10.0.0.2")}
 	for _, want := range []Meta{sampleMeta(), newcomer, elsewhere} {
 		b, err := want.encode()
 		if err != nil {

@@ -209,3 +209,11 @@ func isServed(t *testing.T, conn net.Conn) bool {
 	}
 	return err == nil
 }
+
+func TestTrustedAddressIsLimitedByTheTotalsOnly(t *testing.T) {
+	p := limited(t, "sessions: 3, sessions_per_client: 1, session_rate_per_client: 0.01, placement_rate_per_client: 0.01")
+	for i, limit := range []string{"", "", "", "limit reached: sessions"} {
+		_, err := p.tryPublish(t, eachStream(i))
+		requireLimit(t, eachStream(i), err, limit)
+	}
+}

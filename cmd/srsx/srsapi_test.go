@@ -64,3 +64,16 @@ func TestSRSsAPIIsServedOnItsPort(t *testing.T) {
 		}
 	}
 }
+
+func TestVersionsAreAnsweredAsBySRS(t *testing.T) {
+	p := startPeer(t, options{})
+	for _, addr := range []string{p.api, p.http, p.system} {
+		for _, method := range []string{http.MethodGet, http.MethodPost} {
+			var answer struct{ Data struct{ Major, Minor int } }
+			text := requireHTTP(t, http.StatusOK, method, addr+"/api/v1/versions", "")
+			if json.Unmarshal([]byte(text), &answer) != nil || answer.Data.Major+answer.Data.Minor == 0 || !strings.Contains(text, `"revision":`) {
+				t.Errorf("%s at %s: %s", method, addr, text)
+			}
+		}
+	}
+}

@@ -2,6 +2,7 @@ package webrtc_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -210,5 +211,14 @@ func TestOtherOriginsHaveTheirOwnPaths(t *testing.T) {
 		if seen := o.last(t); seen.uri != want {
 			t.Errorf("POST %s came as %s; want %s", target, seen.uri, want)
 		}
+	}
+}
+
+func TestClientIPFromBehindAProxyIsReplaced(t *testing.T) {
+	o := startOrigin(t, "o")
+	asked := fmt.Sprintf(`{"streamurl": "webrtc://h/live/cam", "sdp": %q, "clientip": "203.0.113.5"}`, offer)
+	serve(t, nil, o).call(t, http.MethodPost, "/rtc/v1/play/", asked, "X-Forwarded-For", "192.0.2.44")
+	if got := o.last(t).body; !strings.Contains(got, `"clientip":"192.0.2.44"`) {
+		t.Errorf("the origin got %s", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"srsx/test/origintest"
 	"srsx/test/peertest"
 	"srsx/test/redistest"
 	"srsx/test/rtctest"
@@ -170,4 +171,15 @@ func TestConsoleTellsThatRedisIsDead(t *testing.T) {
 	awaitTrue(t, ctx, "a banner tells of the dead Redis", "!document.getElementById('banner').hidden && document.getElementById('banner').innerText.includes('redis is out of reach')")
 	server.Again(t)
 	awaitTrue(t, ctx, "the banner goes when Redis is back", quiet)
+}
+
+func TestConsoleShowsARefusedRegistration(t *testing.T) {
+	t.Parallel()
+	peer := peertest.Start(t, peertest.Options{})
+	origintest.Start(t, origintest.Config{DeviceID: "<b>origin-a", IP: "203.0.113.5", Register: peer.Register()})
+	ctx := browser(t)
+	openConsole(t, ctx, peer, "origins")
+	awaitTrue(t, ctx, "the refusal and its remedy",
+		"['<b>origin-a', 'add 203.0.113.5 to -origin-allow'].every((text) => document.body.innerText.includes(text))")
+	screenshot(t, ctx, "console-refused.png")
 }

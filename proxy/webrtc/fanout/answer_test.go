@@ -122,3 +122,10 @@ func FuzzOffer(f *testing.F) {
 		_, _ = Agreed(offer, []byte(a.answer))
 	})
 }
+
+func TestFeedbackMayEndWithASpace(t *testing.T) {
+	a, err := accept(offerOf(sound, strings.Replace(picture, "* nack", "* nack ", 1)), sourceCodecs(), us, "FF")
+	if err != nil || !strings.Contains(a.answer, " nack\r\n") {
+		t.Errorf("answer without nack: %s, %v", a.answer, err)
+	}
+}

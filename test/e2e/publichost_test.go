@@ -1,0 +1,82 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/test/mediatest"
+	"srsx/test/netns"
+	"srsx/test/origintest"
+	"srsx/test/peertest"
+)
+
+// rented returns a host with a public address, and the bridge of Docker before it.
+func rented(t *testing.T, lan *netns.Network, n int) *netns.Host {
+	t.Helper()
+	h := lan.Host(t)
+	h.SetIP(t, fmt.Sprint("203.0.113.", n))
+	h.Configure(t, "link add docker0 up type bridge", "addr add 172.17.0.1/16 dev docker0")
+	return h
+}
+
+func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
+	t.Parallel()
+	lan := netns.New(t)
+	hosts := []*netns.Host{rented(t, lan, 1), rented(t, lan, 2), rented(t, lan, 3)}
+	hosts[1].Configure(t, "link add storage up type bridge", "addr add 10.99.0.2/24 dev storage") // leads to no peer
+	hosts[0].Configure(t, "addr add 203.0.113.101/24 dev $DEV")
+	f := &fleet{}
+	for i, flags := range [][]string{
+		{"-bootstrap-expect", "1", "-rtmp", "203.0.113.101:11935"},
+		{"-retry-join", hosts[0].IP(), "-role", "edge"},
+		{"-retry-join", hosts[0].IP(), "-role", "edge"},
+	} {
+		f.peers = append(f.peers, peertest.Start(t, peertest.Options{
+			Node: fmt.Sprint("peer", i+1), Host: hosts[i], Flags: flags, Config: map[bool]string{true: "limits: {sessions_per_client: 1}"}[i == 0],
+		}))
+	}
+	f.awaitMembers(t, 3)
+
+	// The heartbeat of the README goes to loopback and names the public address.
+	origintest.Start(t, origintest.Config{Host: hosts[0], Register: "http://127.0.0.1:12025/api/v1/srs/register", Interval: time.Second})
+	f.peers[1].AwaitOrigins(t, 1)
+
+	// An edge finds the listener at the address it is bound to, and is not limited as one client.
+	for _, name := range []string{"one", "two", "three"} {
+		to := live(f.peers[1].RTMP)
+		to.From = hosts[2]
+		c, err := mediatest.Dial(t.Context(), to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(c.Close)
+		if err = c.Play(name); err != nil {
+			t.Fatalf("play %s at the edge: %v", name, err)
+		}
+	}
+	if got := f.peers[0].Metric(t, "srsx_sessions", `kind="rtmp"`); got != 3 {
+		t.Errorf("the proxy carries %v sessions of the edge; want 3", got)
+	}
+
+	// Another host may not register this one's address, and any peer says so.
+	origintest.Start(t, origintest.Config{Host: hosts[2], IP: hosts[0].IP(), DeviceID: "stray", Register: f.peers[0].Register(), Interval: time.Second})
+	peertest.Eventually(t, 30*time.Second, "the refusal is shown", func() bool {
+		_, answer := f.peers[1].Call(t, http.MethodGet, "/api/v1/registrations/refused", nil)
+		return strings.Contains(answer, "stray") && strings.Contains(answer, "add 203.0.113.1 to -origin-allow")
+	})
+}
+
+func TestPeerWithoutAWayToItsSeedsNamesTheFlag(t *testing.T) {
+	t.Parallel()
+	host := rented(t, netns.New(t), 1)
+	host.Configure(t, "addr flush dev $DEV")
+	p := peertest.Start(t, peertest.Options{Host: host, Flags: []string{"-retry-join", "203.0.113.2"}, NotReady: true})
+	if code := p.Code(t, 30*time.Second); code == 0 || !strings.Contains(p.Output(), "set -advertise") {
+		t.Errorf("exit code %d; want a failure that names -advertise", code)
+	}
+}
