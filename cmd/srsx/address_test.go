@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -18,8 +17,8 @@ func TestListenersAreNamedAtTheAddressThatReachesThem(t *testing.T) {
 		}
 		answer, _ := io.ReadAll(response.Body)
 		_ = response.Body.Close()
-		if first := regexp.MustCompile(`a=candidate.*`).Find(answer); !bytes.Contains(first, []byte(want)) {
-			t.Errorf("-rtc %s: the first candidate is %q; want%s", rtc, first, want)
+		if !bytes.Contains(answer, []byte(want)) {
+			t.Errorf("-rtc %s: the answer is %q; want a candidate at%s", rtc, answer, want)
 		}
 		if ports := requireHTTP(t, http.StatusOK, http.MethodGet, p.system+"/console/ports.json", ""); !strings.Contains(ports, `"hosts":{"api":"127.0.0.3"}`) {
 			t.Errorf("the console is told %s", ports)

@@ -21,13 +21,13 @@ const maxDiscovered = 8
 
 // candidatesFor returns the candidates for the answer to a request: the configured ones, else
 // the address that the client used and those of this host, as SRS offers them.
-func (s *Server) candidatesFor(r *http.Request) ([]sdp.Candidate, error) {
+func (s *Server) candidatesFor(ctx context.Context, r *http.Request) ([]sdp.Candidate, error) {
 	c := s.candidates
 	if len(c.hosts) > 0 {
-		return c.list(r.Context())
+		return c.list(ctx)
 	}
 	var list []netip.AddrPort
-	for _, addr := range s.discover(r) {
+	for _, addr := range s.discover(ctx, r) {
 		list = append(list, netip.AddrPortFrom(addr, c.port))
 	}
 	if len(list) == 0 {
@@ -37,20 +37,23 @@ func (s *Server) candidatesFor(r *http.Request) ([]sdp.Candidate, error) {
 }
 
 // discover returns where a client may reach the media port, the most likely address first.
-func (s *Server) discover(r *http.Request) []netip.Addr {
+// An address may come twice.
+func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 	bound, client := s.config.Bound, s.config.Trusted.ClientOf(r).Addr()
 	if bound.IsLoopback() {
 		return []netip.Addr{bound}
 	}
-	addrs := s.candidates.ofHostHeader(r.Context(), r.Host, client)
+	addrs := s.candidates.ofHostHeader(ctx, r.Host, client)
 	if bound.IsValid() { // an address that this host lacks may lead to it through NAT
 		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
 	}
-	conn, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
 	if local := proxy.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || local.IsLoopback() && client.IsLoopback() {
 		addrs = append(addrs, local)
 	}
-	return append(addrs, s.candidates.ofThisHost()...)
+	addrs = append(addrs, s.candidates.ofThisHost()...)
+	// Loopback goes last: srs-bench tries the first candidate only, and cannot reach loopback.
+	return append(slices.DeleteFunc(slices.Clone(addrs), netip.Addr.IsLoopback), addrs...)
 }
 
 // ofHostHeader returns the addresses that a Host header means. A name that does not resolve

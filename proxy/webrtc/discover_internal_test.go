@@ -20,6 +20,7 @@ func TestClientIsOfferedTheAddressThatItUsed(t *testing.T) {
 		{"internal.example", visitor, "", own},
 		{"unknown.example", visitor, "", own},
 		{"0.0.0.0", visitor, "", own},
+		{"127.0.0.1:1985", "172.17.0.1", "", own + " 127.0.0.1"},
 		{own, visitor, "", own},
 		{"", visitor, "", own},
 		{"live.example", visitor, "127.0.0.2", "127.0.0.2"},
@@ -33,7 +34,7 @@ func TestClientIsOfferedTheAddressThatItUsed(t *testing.T) {
 			addr, err := netip.ParseAddr(names[host])
 			return []netip.Addr{addr}, err
 		}
-		list, err := s.candidatesFor(&http.Request{Host: c.host, RemoteAddr: c.client + ":4000"})
+		list, err := s.candidatesFor(t.Context(), &http.Request{Host: c.host, RemoteAddr: c.client + ":4000"})
 		var got []string
 		for _, candidate := range list {
 			got = append(got, candidate.Addr.Addr().String())

@@ -35,7 +35,7 @@ func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, c call) err
 	if err != nil {
 		return err
 	}
-	ours, err := s.candidatesFor(r)
+	ours, err := s.candidatesFor(r.Context(), r)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	if err != nil {
 		return err
 	}
-	ours, err := s.candidatesFor(r)
+	ours, err := s.candidatesFor(r.Context(), r)
 	if err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func (s *Server) restarted(r *http.Request, fragment []byte, res resource, c cal
 	if !ok {
 		return sdp.WithoutAddresses(fragment), nil
 	}
-	ours, err := s.candidatesFor(r)
+	ours, err := s.candidatesFor(r.Context(), r)
 	if err != nil {
 		return nil, err
 	}

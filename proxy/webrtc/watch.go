@@ -104,7 +104,7 @@ func (s *Server) serveOwnResource(w http.ResponseWriter, r *http.Request, res re
 		w.WriteHeader(http.StatusNoContent) // we learn where the client is by its checks
 		return nil
 	}
-	ours, err := s.candidatesFor(r)
+	ours, err := s.candidatesFor(r.Context(), r)
 	if err != nil {
 		return err
 	}
