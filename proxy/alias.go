@@ -82,8 +82,8 @@ func (v VHosts) AddHTTPAlias(t *Target) {
 func (v VHosts) AddURLAlias(t *Target, tcURL, name string) {
 	host, rest := splitTcURL(strings.ReplaceAll(tcURL, "...vhost...", "?vhost="))
 	path, query := splitQuery(rest + "/" + name)
-	if before, last, found := cutLast(query, "/"); found { // SRS takes the name from behind the last slash
-		last, lastQuery := splitQuery(last)
+	if before, behind, found := cutLast(query, "/"); found { // SRS takes the name from behind the last slash
+		last, lastQuery := splitQuery(behind)
 		if query = before; lastQuery != "" {
 			query = lastQuery + "?" + before
 		}

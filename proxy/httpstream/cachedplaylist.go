@@ -76,7 +76,7 @@ func (s *Server) fetchEdition(ctx context.Context, item *cache.Item[answered], w
 	if a.StatusCode == http.StatusOK {
 		s.passHeader(e.header, a.Response)
 		s.pulls.lengthen(by, readMedia(text).target)
-		if e.sections = s.playlists.Continue(ctx, request, fingerprintOf(a.origin), text); e.sections == nil {
+		if e.sections = s.playlists.Continue(ctx, request, a.origin.ID, fingerprintOf(a.origin), text); e.sections == nil {
 			e.sections = []continuity.Section{{Text: text, Origin: fingerprintOf(a.origin)}}
 		}
 	} else if e.sections = s.standIn(ctx, request, a.origin, a.StatusCode, nil); e.sections == nil {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -37,25 +38,26 @@ func (s *Server) servePlaylist(w *reply, r *http.Request) {
 		s.turnAway(w, r, err)
 		return
 	}
+	ctx := r.Context()
 	c := playlistCall{server: s, w: w, r: r, stream: stream, tracked: trackedViewer(stream, r)}
 	if c.viewer, err = s.enter(r, proxy.Request{Stream: stream}); err != nil {
-		if !c.standIn(lb.Origin{}, 0, err) {
+		if !c.standIn(ctx, lb.Origin{}, 0, err) {
 			s.turnAway(w, r, err)
 		}
 		return
 	}
 	defer s.viewers.leave(c.viewer)
-	if err = c.fetch(); err != nil && !c.standIn(lb.Origin{}, 0, err) {
+	if err = c.fetch(ctx); err != nil && !c.standIn(ctx, lb.Origin{}, 0, err) {
 		s.finish(w, r, c.viewer, err)
 	}
 }
 
 // standIn reports whether the viewer has got the last playlist; see [Server.standIn].
-func (c *playlistCall) standIn(origin lb.Origin, status int, err error) bool {
+func (c *playlistCall) standIn(ctx context.Context, origin lb.Origin, status int, err error) bool {
 	if c.w.begun {
 		return false
 	}
-	sections := c.server.standIn(c.r.Context(), c.tracked, origin, status, err)
+	sections := c.server.standIn(ctx, c.tracked, origin, status, err)
 	if sections != nil {
 		c.header = madeHeader()
 		_ = c.sendSections(sections) // only writing fails, and that ends the connection
@@ -71,16 +73,16 @@ func madeHeader() http.Header {
 // errNewContext means that SRS did not know the viewer's hls_ctx. It knows it now.
 var errNewContext = errors.New("origin answers a context with a master playlist")
 
-func (c *playlistCall) fetch() error {
-	err := c.fetchOnce()
+func (c *playlistCall) fetch(ctx context.Context) error {
+	err := c.fetchOnce(ctx)
 	if errors.Is(err, errNewContext) {
 		c.retried = true
-		err = c.fetchOnce()
+		err = c.fetchOnce(ctx)
 	}
 	return err
 }
 
-func (c *playlistCall) fetchOnce() error {
+func (c *playlistCall) fetchOnce(ctx context.Context) error {
 	s, v := c.server, c.viewer
 	r := withQuery(c.r, s.originQuery(c.tracked, v.session.Origin(), withoutHint(c.r.URL.RawQuery)))
 	response, origin, err := s.fetch(r, v.session, nil, s.patience(r, v))
@@ -89,7 +91,7 @@ func (c *playlistCall) fetchOnce() error {
 	}
 	defer response.Body.Close()
 	switch status := response.StatusCode; {
-	case c.standIn(origin, status, nil):
+	case c.standIn(ctx, origin, status, nil):
 		return nil
 	case status >= http.StatusBadRequest:
 		s.viewers.drop(v, refusedBy(status)) // nothing is there to hold
@@ -101,7 +103,7 @@ func (c *playlistCall) fetchOnce() error {
 		describeRewritten(response.Header)
 		return s.passOn(c.w, response, v.session)
 	default:
-		return c.pass(answer{Response: response, origin: origin, viewer: v})
+		return c.pass(ctx, answer{Response: response, origin: origin, viewer: v})
 	}
 }
 
@@ -113,7 +115,7 @@ var errPlaylist = errors.New("playlist too long")
 const maxPlaylist = 4 << 20 // bytes
 
 // pass sends the body of an origin's answer on.
-func (c *playlistCall) pass(a answer) error {
+func (c *playlistCall) pass(ctx context.Context, a answer) error {
 	s := c.server
 	if a.ContentLength > maxPlaylist {
 		return errPlaylist
@@ -136,11 +138,11 @@ func (c *playlistCall) pass(a answer) error {
 	text, err := lines.Peek(lines.Size())
 	switch {
 	case errors.Is(err, io.EOF):
-		return c.passWhole(a, text)
+		return c.passWhole(ctx, a, text)
 	case err != nil:
 		return cutShort(err)
 	}
-	if err = c.passLong(a, lines); limited.N == 0 && !errors.Is(err, proxy.ErrSlow) {
+	if err = c.passLong(ctx, a, lines); limited.N == 0 && !errors.Is(err, proxy.ErrSlow) {
 		return errPlaylist
 	}
 	return err
@@ -151,16 +153,16 @@ const longPlaylists = 6 << 20
 
 // passLong sends a playlist that does not fit a buffer. It is read whole if it needs other
 // numbers, or if there is room. Else it passes line by line, and other requests keep track of it.
-func (c *playlistCall) passLong(a answer, body io.Reader) error {
+func (c *playlistCall) passLong(ctx context.Context, a answer, body io.Reader) error {
 	s, origin, size := c.server, fingerprintOf(a.origin), a.ContentLength
 	if size < 0 {
 		size = maxPlaylist
 	}
-	whole := false
-	if _, renumbered, known := s.playlists.Offset(c.tracked, origin); renumbered || !known {
-		whole = true
-	} else if whole = s.long.TryAcquire(size); whole {
+	_, renumbered, known := s.playlists.Offset(c.tracked, origin)
+	whole := renumbered || !known
+	if !whole && s.long.TryAcquire(size) {
 		defer s.long.Release(size)
+		whole = true
 	}
 	if whole {
 		text, err := io.ReadAll(body)
@@ -168,19 +170,19 @@ func (c *playlistCall) passLong(a answer, body io.Reader) error {
 			return cutShort(err)
 		}
 		if len(text) <= maxPlaylist {
-			return c.passWhole(a, text)
+			return c.passWhole(ctx, a, text)
 		}
 		body = bytes.NewReader(text)
 	}
 	return c.send(piece{body, c.rewriteOf(continuity.Section{Origin: origin})})
 }
 
-func (c *playlistCall) passWhole(a answer, text []byte) error {
+func (c *playlistCall) passWhole(ctx context.Context, a answer, text []byte) error {
 	if _, isContext := contextOf(text, c.r.URL.Path); isContext && c.tracked.Context != "" && !c.retried {
 		return errNewContext // a player takes no master in place of a media playlist
 	}
 	origin := fingerprintOf(a.origin)
-	if sections := c.server.playlists.Continue(c.r.Context(), c.tracked, origin, text); sections != nil {
+	if sections := c.server.playlists.Continue(ctx, c.tracked, a.origin.ID, origin, text); sections != nil {
 		c.header.Del("Etag")
 		c.header.Del("Last-Modified")
 		return c.sendSections(sections)

@@ -35,6 +35,7 @@ type replay struct {
 	// Of a playlist.
 	edit    rewrite
 	tracked continuity.Request
+	server  lb.OriginID
 	print   proxy.Fingerprint // of the origin
 }
 
@@ -82,7 +83,7 @@ func (s *Server) rememberPlaylist(a answer, edit *rewrite, tracked continuity.Re
 	if p == nil {
 		return
 	}
-	p.edit, p.tracked, p.print = *edit, tracked, fingerprintOf(a.origin)
+	p.edit, p.tracked, p.server, p.print = *edit, tracked, a.origin.ID, fingerprintOf(a.origin)
 	client.playlist = p
 }
 

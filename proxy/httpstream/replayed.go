@@ -106,7 +106,7 @@ func (s *Server) replayPlaylist(c *clientConn, p *replay, conn *originConn, v *v
 
 // passesUnchanged reports whether a playlist needs nothing but its hints.
 func (s *Server) passesUnchanged(c *clientConn, p *replay, text []byte) bool {
-	return (p.tracked.Context == "" || !isMaster(text)) && s.playlists.Continue(c.serving, p.tracked, p.print, text) == nil
+	return (p.tracked.Context == "" || !isMaster(text)) && s.playlists.Continue(c.serving, p.tracked, p.server, p.print, text) == nil
 }
 
 // endIfSlow ends the session of a viewer that has stopped reading.

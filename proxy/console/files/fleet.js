@@ -37,11 +37,12 @@ export function origins(page) {
 
 function refusedOrigins() {
   if (!model.refusedOrigins.length) return [];
-  return [h('h2', null, 'Refused registrations'), table('Refused registrations', [
+  return [h('h2', { class: 'next' }, 'Refused registrations'), table('Refused registrations', [
     ['Origin', 'name', (r) => [r.device_id || r.server || 'unnamed', h('small', null, r.ip || r.client)]],
     ['Reason', 'sentence', (r) => r.reason],
     ['To allow it', 'sentence', (r) => r.remedy],
-    ['Refused', 'soft', (r) => `by ${r.peer}, ${ago(r.at)}`],
+    ['Peer', 'soft', (r) => r.peer],
+    ['Heard', 'number', (r) => ago(r.at)],
   ], model.refusedOrigins)];
 }
 

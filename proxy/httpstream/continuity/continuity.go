@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"srsx/lb"
 	"srsx/proxy"
 )
 
@@ -79,9 +80,9 @@ func New(config Config) *Tracker {
 	return &Tracker{config: config, questions: rate.NewLimiter(questionRate, questionBurst), playlists: make(map[string]*playlist)}
 }
 
-// Continue takes the playlist with which an origin has answered, and returns what the viewer
+// Continue takes the playlist with which an incarnation of a server has answered, and returns what the viewer
 // gets in its place. It returns nil if that is the text as it is.
-func (t *Tracker) Continue(ctx context.Context, r Request, origin proxy.Fingerprint, text []byte) []Section {
+func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin proxy.Fingerprint, text []byte) []Section {
 	p := t.find(r.Playlist)
 	if p != nil && p.isUnchanged(r, origin, text) {
 		return nil
@@ -104,7 +105,7 @@ func (t *Tracker) Continue(ctx context.Context, r Request, origin proxy.Fingerpr
 		v := p.views[r.Audience]
 		return time.Since(p.seen) > fresh.targets(3) || v != nil && v.next() < p.Start || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
 	})
-	if w := t.advance(p, r, fresh); w != nil {
+	if w := t.advance(p, r, server, fresh); w != nil {
 		return w.render(r.Context)
 	}
 	return nil
@@ -123,17 +124,17 @@ func (p *playlist) isUnchanged(r Request, origin proxy.Fingerprint, text []byte)
 }
 
 // advance stores a playlist and returns the window to serve; nil: the origin's own.
-func (t *Tracker) advance(p *playlist, r Request, fresh *view) *window {
+func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *view) *window {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now, origin, before := time.Now(), fresh.last().Origin, p.views[r.Audience]
 	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
-		if p.isLate(r, origin) || !p.restart(fresh.window) {
+		if p.isLate(r, origin) || !p.restart(fresh.window, server) {
 			return before.stored()
 		}
 		p.began = now
 	}
-	p.Origin, p.Relayed, p.seen = origin, fresh.isRelayed(), now
+	p.Origin, p.Server, p.Relayed, p.seen = origin, server, fresh.isRelayed(), now
 	p.renumber(fresh.window)
 	fresh.seen, fresh.advanced = now, now
 	switch {

@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/httpstream/continuity"
 )
@@ -38,15 +39,16 @@ func playlist(name string, first, next int) string {
 type peer struct {
 	*continuity.Tracker
 
+	t       rapid.TB
 	request continuity.Request
 	dead    proxy.Fingerprint
 }
 
 // cluster returns peers that ask each other.
-func cluster(n int) []*peer {
+func cluster(t rapid.TB, n int) []*peer {
 	peers := make([]*peer, n)
 	for i := range peers {
-		p := &peer{request: continuity.Request{Playlist: "cam", Audience: "all"}}
+		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
 		p.Tracker, peers[i] = continuity.New(continuity.Config{
 			Hold: 30 * time.Second, Serves: func(origin proxy.Fingerprint) bool { return origin != p.dead },
 			AskPeers: func(_ context.Context, question []byte) iter.Seq2[string, []byte] {
@@ -70,7 +72,7 @@ func (p *peer) get(origin proxy.Fingerprint, text string) string {
 	if text == "" {
 		return joined(p.Missing(context.Background(), p.request, origin))
 	}
-	return cmp.Or(joined(p.Continue(context.Background(), p.request, origin, []byte(text))), text)
+	return cmp.Or(joined(p.Continue(context.Background(), p.request, lb.OriginID(origin[:1]), origin, []byte(text))), text)
 }
 
 func joined(sections []continuity.Section) string {
@@ -92,69 +94,75 @@ func outline(text string) string {
 	return strings.Join(words, " ")
 }
 
-func (p *peer) require(t *testing.T, origin proxy.Fingerprint, text, want string, lines ...string) {
-	t.Helper()
+func (p *peer) require(origin proxy.Fingerprint, text, want string, lines ...string) {
+	p.t.Helper()
 	got := p.get(origin, text)
 	if outline(got) != want || slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(got, line) }) {
-		t.Errorf("got\n%s\nwant %q with %q", got, want, lines)
+		p.t.Errorf("got\n%s\nwant %q with %q", got, want, lines)
 	}
 }
 
 func TestPlaylistGoesOn(t *testing.T) {
-	for name, steps := range map[string]func(*testing.T, *peer){
-		"there and back": func(t *testing.T, p *peer) {
-			p.require(t, b, "", "7 a7 a8 a9")
-			p.require(t, b, head, "7 a7 a8 a9")
-			p.require(t, b, playlist("b", 0, 1), "8 a8 a9 | b0")
-			p.require(t, b, playlist("b", 0, 3), "10 | b0 b1 b2")
-			p.require(t, b, playlist("b", 1, 4), "11 b1 b2 b3", "DISCONTINUITY-SEQUENCE:1\n")
-			p.require(t, a, playlist("a", 7, 10), "11 b1 b2 b3")
-			p.require(t, a, playlist("a", 8, 11), "12 b2 b3 | a10", "DISCONTINUITY-SEQUENCE:1\n")
+	for name, steps := range map[string]func(*peer){
+		"there and back": func(p *peer) {
+			p.require(b, "", "7 a7 a8 a9")
+			p.require(b, head, "7 a7 a8 a9")
+			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
+			p.require(b, playlist("b", 0, 3), "10 | b0 b1 b2")
+			p.require(b, playlist("b", 1, 4), "11 b1 b2 b3", "DISCONTINUITY-SEQUENCE:1\n")
+			p.require(a, playlist("a", 7, 10), "11 b1 b2 b3")
+			p.require(a, playlist("a", 8, 11), "12 b2 b3 | a10", "DISCONTINUITY-SEQUENCE:1\n")
 		},
-		"to higher numbers": func(t *testing.T, p *peer) { p.require(t, b, playlist("b", 500, 501), "8 a8 a9 | b500") },
-		"from a dead origin": func(t *testing.T, p *peer) {
+		"to higher numbers": func(p *peer) { p.require(b, playlist("b", 500, 501), "8 a8 a9 | b500") },
+		"from a dead origin": func(p *peer) {
 			p.dead = a
-			p.require(t, b, playlist("b", 0, 1), "10 | b0")
+			p.require(b, playlist("b", 0, 1), "10 | b0")
 		},
-		"at the same origin": func(t *testing.T, p *peer) { p.require(t, a, playlist("a", 0, 1), "10 | a0") },
-		"behind a cache that lags": func(t *testing.T, p *peer) {
-			p.require(t, a, playlist("a", 6, 9), "6 a6 a7 a8")
-			p.require(t, a, playlist("a", 8, 11), "8 a8 a9 a10")
+		"at the same origin": func(p *peer) { p.require(a, playlist("a", 0, 1), "10 | a0") },
+		"at an origin that has restarted with its files": func(p *peer) {
+			again := proxy.Fingerprint{'a', 2}
+			p.dead = a
+			p.require(again, playlist("a", 7, 10), "7 a7 a8 a9")
+			p.require(again, playlist("a", 0, 1), "10 | a0")
 		},
-		"but not when it has ended": func(t *testing.T, p *peer) { p.require(t, a, "", "") },
-		"but not for ever": func(t *testing.T, p *peer) {
+		"behind a cache that lags": func(p *peer) {
+			p.require(a, playlist("a", 6, 9), "6 a6 a7 a8")
+			p.require(a, playlist("a", 8, 11), "8 a8 a9 a10")
+		},
+		"but not when it has ended": func(p *peer) { p.require(a, "", "") },
+		"but not for ever": func(p *peer) {
 			time.Sleep(30 * time.Second) // of the bubble
-			p.require(t, b, "", "")
+			p.require(b, "", "")
 		},
-		"without the segments of another token": func(t *testing.T, p *peer) {
+		"without the segments of another token": func(p *peer) {
 			p.request.Audience = "another"
-			p.require(t, b, "", "")
-			p.require(t, b, playlist("b", 0, 1), "10 | b0")
+			p.require(b, "", "")
+			p.require(b, playlist("b", 0, 1), "10 | b0")
 		},
-		"in the next process": func(t *testing.T, p *peer) {
+		"in the next process": func(p *peer) {
 			p.get(b, playlist("b", 0, 1))
-			next := cluster(1)[0]
+			next := cluster(p.t, 1)[0]
 			next.Load(p.Save())
-			next.require(t, b, playlist("b", 1, 3), "11 b1 b2")
+			next.require(b, playlist("b", 1, 3), "11 b1 b2")
 		},
-		"with keys, maps and ranges": func(t *testing.T, p *peer) {
+		"with keys, maps and ranges": func(p *peer) {
 			const key = `#EXT-X-KEY:METHOD=AES-128,URI="k"`
-			p.require(t, b, head+key+"\n#EXTINF:2,\n#EXT-X-BYTERANGE:5@0\nb.ts\n#EXTINF:2,\n#EXT-X-BYTERANGE:7\nb.ts\n", "9 a9 | b b",
+			p.require(b, head+key+"\n#EXTINF:2,\n#EXT-X-BYTERANGE:5@0\nb.ts\n#EXTINF:2,\n#EXT-X-BYTERANGE:7\nb.ts\n", "9 a9 | b b",
 				key+",IV=0x00000000000000000000000000000001\n#EXT-X-BYTERANGE:7@5\n")
-			p.require(t, proxy.Fingerprint{'c'}, head+"#EXT-X-MAP:URI=\"i\"\n#EXTINF:2,\nc0\n#EXTINF:2,\nc1\n", "11 b | c0 c1", key+"\n", "METHOD=NONE")
-			p.require(t, proxy.Fingerprint{'d'}, playlist("d", 0, 1), "14 | d0")
+			p.require(proxy.Fingerprint{'c'}, head+"#EXT-X-MAP:URI=\"i\"\n#EXTINF:2,\nc0\n#EXTINF:2,\nc1\n", "11 b | c0 c1", key+"\n", "METHOD=NONE")
+			p.require(proxy.Fingerprint{'d'}, playlist("d", 0, 1), "14 | d0")
 		},
-		"with low latency": func(t *testing.T, p *peer) {
+		"with low latency": func(p *peer) {
 			p.get(a, head+"#EXT-X-MEDIA-SEQUENCE:8\n#EXT-X-SKIP:SKIPPED-SEGMENTS=2\n#EXTINF:2,\na10.ts\n#EXT-X-PART:DURATION=1,URI=\"p\"\n")
-			p.require(t, b, "", "8 a8 a9 a10")
-			p.require(t, b, playlist("b", 0, 1), "12 | b0")
+			p.require(b, "", "8 a8 a9 a10")
+			p.require(b, playlist("b", 0, 1), "12 | b0")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := cluster(1)[0]
-				p.require(t, a, playlist("a", 7, 10), "7 a7 a8 a9", playlist("a", 7, 10))
-				steps(t, p)
+				p := cluster(t, 1)[0]
+				p.require(a, playlist("a", 7, 10), "7 a7 a8 a9", playlist("a", 7, 10))
+				steps(p)
 			})
 		})
 	}
@@ -164,7 +172,7 @@ func TestPlaylistGoesOn(t *testing.T) {
 func TestPeersAgreeOnTheNumbers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
-			peers, named := cluster(3), make(map[int]string)
+			peers, named := cluster(t, 3), make(map[int]string)
 			origin, next, sequence := byte(1), 5, 0
 			for step := range 25 {
 				if next++; step > 0 && rapid.IntRange(0, 5).Draw(t, "move") == 5 {
@@ -193,12 +201,12 @@ func TestPeersAgreeOnTheNumbers(t *testing.T) {
 
 func TestPlaylistsAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := cluster(1)[0]
+		p := cluster(t, 1)[0]
 		go p.Run(t.Context())
 		p.get(a, playlist("a", 7, 10))
 		p.get(b, playlist("b", 0, 1))
 		time.Sleep(10 * time.Minute) // of the bubble
-		p.require(t, b, playlist("b", 300, 301), "310 b300")
+		p.require(b, playlist("b", 300, 301), "310 b300")
 		time.Sleep(2 * time.Hour) // of the bubble
 		if saved := string(p.Save()); saved != "{}" {
 			t.Errorf("still known: %s", saved)
@@ -211,7 +219,7 @@ func FuzzContinue(f *testing.F) {
 	f.Add(head+"#EXT-X-KEY:METHOD=AES-128\n#EXT-X-BYTERANGE:1\na\n#EXT-X-PART:\n", head+"#EXT-X-SKIP:SKIPPED-SEGMENTS=3\nb\r\n#EXT-X-ENDLIST")
 	f.Fuzz(func(t *testing.T, one, two string) {
 		synctest.Test(t, func(t *testing.T) {
-			p := cluster(1)[0]
+			p := cluster(t, 1)[0]
 			for i, text := range []string{one, two, one, two, two, one} {
 				if got := p.get(proxy.Fingerprint{byte(1 + i/2%2)}, text); got != text && !strings.Contains(got, "#EXTM3U") {
 					t.Fatalf("%q became %q", text, got)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"srsx/lb"
 	"srsx/proxy"
 )
 
@@ -14,6 +15,7 @@ import (
 type numbering struct {
 	Run    int               `json:"run"` // 0: the first, whose numbers stay as they are
 	Origin proxy.Fingerprint `json:"origin"`
+	Server lb.OriginID       `json:"server"` // of Origin; it stays when that restarts
 	// Relayed tells that Origin is a peer. Peers have the same numbers, whichever is asked.
 	Relayed bool `json:"relayed"`
 
@@ -29,9 +31,10 @@ type numbering struct {
 }
 
 // formerRun is where an origin was left. It may still list those segments when the stream
-// comes back.
+// comes back, or when it has restarted.
 type formerRun struct {
 	Origin proxy.Fingerprint `json:"origin"`
+	Server lb.OriginID       `json:"server"`
 	Next   int               `json:"next"` // in its own numbers
 }
 
@@ -41,12 +44,13 @@ func (n numbering) isAhead(other numbering) bool {
 }
 
 // restart begins a run with the segments of w. It reports false if w has none that is new.
-func (n *numbering) restart(w *window) bool {
+func (n *numbering) restart(w *window, server lb.OriginID) bool {
 	const remembered = 8
 	origin, first := w.last().Origin, w.first()
-	at := slices.IndexFunc(n.Former, func(f formerRun) bool { return f.Origin == origin })
-	if at >= 0 && origin != n.Origin && w.next() >= n.Former[at].Next {
-		first = max(first, n.Former[at].Next)
+	former := append([]formerRun{{n.Origin, n.Server, n.Next - n.Offset}}, n.Former[:min(len(n.Former), remembered)]...)
+	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
+	if at >= 0 && origin != n.Origin && w.next() >= former[at].Next {
+		first = max(first, former[at].Next)
 	}
 	if first == w.next() {
 		return false
@@ -54,7 +58,7 @@ func (n *numbering) restart(w *window) bool {
 	*n = numbering{
 		Run: n.Run + 1, Origin: origin, Start: n.Next, Offset: n.Next - first, Next: n.Next,
 		FirstDiscontinuity: n.LastDiscontinuity + 1, LastDiscontinuity: n.LastDiscontinuity + 1,
-		Former: append([]formerRun{{n.Origin, n.Next - n.Offset}}, n.Former[:min(len(n.Former), remembered)]...),
+		Former: former,
 	}
 	return true
 }
