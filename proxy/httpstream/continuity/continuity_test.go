@@ -110,8 +110,8 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
 			p.require(b, playlist("b", 0, 3), "10 | b0 b1 b2")
 			p.require(b, playlist("b", 1, 4), "11 b1 b2 b3", "DISCONTINUITY-SEQUENCE:1\n")
-			p.require(a, playlist("a", 7, 10), "11 b1 b2 b3")
-			p.require(a, playlist("a", 8, 11), "12 b2 b3 | a10", "DISCONTINUITY-SEQUENCE:1\n")
+			p.require(a, playlist("a", 8, 11), "11 b1 b2 b3")
+			p.require(a, playlist("a", 9, 12), "12 b2 b3 | a11", "DISCONTINUITY-SEQUENCE:1\n")
 		},
 		"to higher numbers": func(p *peer) { p.require(b, playlist("b", 500, 501), "8 a8 a9 | b500") },
 		"from a dead origin": func(p *peer) {

@@ -51,6 +51,10 @@ func (n *numbering) restart(w *window, server lb.OriginID) bool {
 	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
 	if at >= 0 && origin != n.Origin && w.next() >= former[at].Next {
 		first = max(first, former[at].Next)
+		// The origin closed one more segment when the publisher left. A new one would be marked.
+		if old := w.between(former[at].Next, former[at].Next+1); len(old) > 0 && !old[0].Marked {
+			first++
+		}
 	}
 	if first == w.next() {
 		return false
