@@ -111,7 +111,7 @@ func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, leng
 	if err != nil {
 		return "", 0, err
 	}
-	reads := !errors.Is(n.Log.Decisive(), fsm.ErrVersion) // else it can decide nothing, and leaves that to others
+	reads := !errors.Is(n.contact.err(), fsm.ErrVersion) // else it can decide nothing, and leaves that to others
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
 	reply, err := redis.NewScript(attendScript).Run(ctx, n.client(), []string{
