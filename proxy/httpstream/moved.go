@@ -19,7 +19,7 @@ import (
 
 // runParameter keeps the URIs of a stream's runs apart; see [continuity.Section]. No origin
 // gets it.
-const runParameter = "srsx_run"
+const runParameter = "srsxrun"
 
 // Playlists returns what keeps playlists going when their streams move.
 func (s *Server) Playlists() *continuity.Tracker { return s.playlists }
