@@ -182,9 +182,9 @@ func TestEdgeForgetsHundredThousandNamesThatDoNotExist(t *testing.T) {
 	t.Parallel()
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{RefusePlay: missing}})
-	edge := edgeAt(t, origin, "")
+	edge := edgeAt(t, origin, "trusted: 192.0.2.1\nlimits: {placement_rate_per_client: 50, session_rate: -1, session_rate_per_client: -1}\n")
 	footprint := edge.Footprint(t)
-	const names, askers = 100_000, 16
+	const names, askers = 100_000, 256 // some more than can wait for their turn
 	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: askers}}
 	began := time.Now()
 	var left atomic.Int64

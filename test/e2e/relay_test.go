@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/bluenviron/gortmplib/pkg/amf0"
+
 	"srsx/proxy"
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
@@ -84,6 +86,16 @@ func (tap *tap) messages() []mediatest.Message {
 	}
 }
 
+// grantInLargeChunks answers publish and raises the chunk size, as real origins do. An origin
+// that stays at 128 bytes gets ffmpeg's media message by message.
+func grantInLargeChunks(conn net.Conn, _ string) {
+	c := mediatest.NewConn(conn)
+	c.Stream = 1
+	if c.AnnounceChunkSize() == nil { // else the encoder sends no media, which fails the test
+		_ = c.WriteCommand(true, "onStatus", 0.0, nil, amf0.Object{{Key: "level", Value: "status"}, {Key: "code", Value: "NetStream.Publish.Start"}})
+	}
+}
+
 // What a real encoder says to a peer is what its origin hears, message for
 // message, however long the peer collects it.
 func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
@@ -96,7 +108,7 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 		"OBS Studio":            func(t *testing.T, url string) *peertest.Process { return obs(t, url, "cam?token=t0psecret") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			origin := mediatest.Record(t, nil)
+			origin := mediatest.Record(t, grantInLargeChunks)
 			var tick []string // else that of the run, or the default
 			if own, ok := ticks[name]; ok && os.Getenv("TEST_PROXY_RELAY_TICK") == "" {
 				tick = []string{"PROXY_RELAY_TICK=" + own}
