@@ -4,13 +4,13 @@ import (
 	"errors"
 	"testing"
 
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 )
 
 // After a hot restart the sessions of the former process are this peer's as before.
 func TestSessionsOfTheFormerProcessKeepTheirIDAndCount(t *testing.T) {
-	b := memlb.New(memlb.Config{Peer: "p"})
+	b := local.New(local.Config{Peer: "p"})
 	defer b.Close() //nolint:errcheck // it has nothing to lose
 	register(t, b, "a")
 	former, next := proxy.NewRouter(b, proxy.RouterConfig{}), proxy.NewRouter(b, proxy.RouterConfig{Limits: proxy.Limits{Sessions: 1}})
@@ -33,7 +33,7 @@ func TestSessionsOfTheFormerProcessKeepTheirIDAndCount(t *testing.T) {
 
 // Viewers of HLS come by new connections, all of them to the new process at once.
 func TestViewersOfHLSAreNotCountedTwiceAfterAHotRestart(t *testing.T) {
-	b := memlb.New(memlb.Config{Peer: "p"})
+	b := local.New(local.Config{Peer: "p"})
 	defer b.Close() //nolint:errcheck // it has nothing to lose
 	register(t, b, "a")
 	former, next := proxy.NewRouter(b, proxy.RouterConfig{}), proxy.NewRouter(b, proxy.RouterConfig{Limits: proxy.Limits{Sessions: 1}})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/test/proxytest"
 )
@@ -41,7 +41,7 @@ func TestLostEndingsAreFoundByReading(t *testing.T) {
 		"drained before": {drain, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := memlb.New(memlb.Config{Peer: "p"})
+			b := local.New(local.Config{Peer: "p"})
 			defer b.Close() //nolint:errcheck // it has nothing to lose
 			do := func(step func(lb.Balancer) error) {
 				if step == nil {
@@ -81,7 +81,7 @@ func TestSessionsOnWhatABackupBroughtBackGoOn(t *testing.T) {
 		"moved": lb.StreamMoved, "forgotten": lb.StreamForgotten, "removed": lb.OriginRemoved, "drained": lb.OriginDrained,
 	} {
 		t.Run(name, func(t *testing.T) {
-			own := memlb.New(memlb.Config{Peer: "p"})
+			own := local.New(local.Config{Peer: "p"})
 			defer own.Close() //nolint:errcheck // it has nothing to lose
 			b := &restored{Balancer: own}
 			r := proxy.NewRouter(b, proxy.RouterConfig{})

@@ -19,7 +19,7 @@ import (
 	"srsx/cluster/quorum"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/raftlb"
+	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 )
 
@@ -33,7 +33,7 @@ type backend interface {
 type member struct {
 	*clusterpeer.Peer
 
-	balancer *raftlb.Balancer
+	balancer *replicated.Balancer
 }
 
 // joinCluster opens this peer's part in the cluster; startCluster follows.
@@ -41,7 +41,7 @@ func (a *agent) joinCluster(ctx context.Context) error {
 	c := &a.config
 	a.keyless = a.withoutKey()
 	now := time.Now()
-	b := raftlb.New(raftlb.Config{
+	b := replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.epoch(now)}, Policy: c.policy(), Limits: c.sections.Limits.decisions(), TTL: c.originTTL,
 	})
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/lb/redislb"
+	"srsx/cluster/redislog"
 )
 
 // contract is every setting that users may rely on: flag, environment, default.
@@ -141,7 +141,7 @@ func TestRedisIsWhereTheEnvironmentSays(t *testing.T) {
 	c, err := source{env: environment(map[string]string{
 		"PROXY_LOAD_BALANCER_TYPE": "redis", "PROXY_REDIS_HOST": "10.0.0.9", "PROXY_REDIS_PORT": "7", "PROXY_REDIS_PASSWORD": "p", "PROXY_REDIS_DB": "3",
 	})}.load()
-	if want := redislb.At("10.0.0.9:7", "p", 3); err != nil || !reflect.DeepEqual(c.redisServer, want) {
+	if want := redislog.At("10.0.0.9:7", "p", 3); err != nil || !reflect.DeepEqual(c.redisServer, want) {
 		t.Errorf("Redis = %+v, %v; want %+v", c.redisServer, err, want)
 	}
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/redis/go-redis/v9/logging"
 
+	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/raftlb"
-	"srsx/lb/redislb"
+	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 )
 
 // fleet is this peer's part in what peers share over Redis.
 type fleet struct {
-	*redislb.Node
+	*redislog.Node
 
-	balancer *raftlb.Balancer
+	balancer *replicated.Balancer
 }
 
 // joinFleet opens this peer's part in a fleet; startFleet follows. The balancer is
@@ -29,11 +29,11 @@ type fleet struct {
 func (a *agent) joinFleet(ctx context.Context) error {
 	c := &a.config
 	logging.Disable() // the client's own lines, for each attempt to dial: the node says what matters
-	b := raftlb.New(raftlb.Config{
+	b := replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.epoch(time.Now())}, Policy: c.policy(), Limits: c.sections.Limits.decisions(), TTL: c.originTTL,
 	})
-	node, err := redislb.Open(ctx, redislb.Config{
-		LogConfig: redislb.LogConfig{
+	node, err := redislog.Open(ctx, redislog.Config{
+		LogConfig: redislog.LogConfig{
 			Server: c.redisServer, Fleet: c.clusterName, ID: a.dir.NodeID(), Log: a.log,
 		},
 		Balancer: b, Self: a.introduction, Media: a.answerMedia,
@@ -61,9 +61,9 @@ func (a *agent) startFleet(ctx context.Context) {
 }
 
 // introduction is what this peer tells the others of itself.
-func (a *agent) introduction() redislb.Peer {
+func (a *agent) introduction() redislog.Peer {
 	v := a.vitals()
-	return redislb.Peer{
+	return redislog.Peer{
 		Name: a.node, Addr: a.address, Version: a.version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
 	}
 }
@@ -104,7 +104,7 @@ func (s sharedOverRedis) Freshness() admin.Freshness {
 
 // undecided puts the want of Redis into the words of a balancer.
 func undecided(err error) error {
-	if errors.Is(err, redislb.ErrOutOfReach) || errors.Is(err, context.DeadlineExceeded) {
+	if errors.Is(err, redislog.ErrOutOfReach) || errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 	}
 	return err

@@ -15,7 +15,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/handover"
@@ -165,7 +165,7 @@ func (a *agent) epoch(now time.Time) uint64 {
 // openAlone opens the backend of a peer that is alone.
 func (a *agent) openAlone() error {
 	c := &a.config
-	config := memlb.Config{Peer: a.node, Policy: c.policy(), TTL: c.originTTL, Limits: c.sections.Limits.decisions()}
+	config := local.Config{Peer: a.node, Policy: c.policy(), TTL: c.originTTL, Limits: c.sections.Limits.decisions()}
 	if len(a.estate.State) > 0 {
 		var err error
 		if config.Former, err = fsm.Restore(bytes.NewReader(a.estate.State)); err != nil {
@@ -177,7 +177,7 @@ func (a *agent) openAlone() error {
 			}
 		}
 	}
-	a.balancer = memlb.New(config)
+	a.balancer = local.New(config)
 	a.estate.State = nil
 	return nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 	"github.com/urfave/cli/v2"
 
+	"srsx/cluster/redislog"
 	"srsx/fsm"
-	"srsx/lb/redislb"
 	"srsx/proxy/admin"
 )
 
@@ -54,7 +54,7 @@ func (s clusterSide) learn(ctx context.Context, others *fsm.State) (learnt admin
 }
 
 // redisSide is a fleet over Redis, by its log there: no peer of it has to run.
-type redisSide struct{ log *redislb.Log }
+type redisSide struct{ log *redislog.Log }
 
 func (s redisSide) state(ctx context.Context) (*fsm.State, error) {
 	if err := s.log.Barrier(ctx); err != nil {
@@ -123,7 +123,7 @@ func (o operator) migrate(c *cli.Context, api *admin.Client) error {
 }
 
 // openRedis opens the log of a fleet by the settings that its peers have.
-func (o operator) openRedis(c *cli.Context) (*redislb.Log, error) {
+func (o operator) openRedis(c *cli.Context) (*redislog.Log, error) {
 	given := givenFlags(c)
 	for _, own := range []string{"addr", "token", "format", "from", "to", "once", "config"} {
 		delete(given, own)
@@ -133,7 +133,7 @@ func (o operator) openRedis(c *cli.Context) (*redislb.Log, error) {
 		return nil, err
 	}
 	logging.Disable() // as in joinFleet
-	return redislb.OpenLog(c.Context, redislb.LogConfig{
+	return redislog.OpenLog(c.Context, redislog.LogConfig{
 		Server: agent.redisServer, Fleet: agent.clusterName, Observer: deaf{}, Log: slog.New(slog.DiscardHandler),
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"net"
 	"strconv"
 
-	"srsx/lb/redislb"
+	"srsx/cluster/redislog"
 )
 
 // redisConfig is where Redis is, in SRS's words or as a URL.
@@ -34,10 +34,10 @@ func (c *config) validateRedis() (err error) {
 		return errors.New("lb redis and the settings that form a cluster (join, retry-join, bootstrap-expect) exclude each other")
 	}
 	if c.redis.url == "" {
-		c.redisServer = redislb.At(net.JoinHostPort(c.redis.host, strconv.Itoa(c.redis.port)), c.redis.password, c.redis.db)
+		c.redisServer = redislog.At(net.JoinHostPort(c.redis.host, strconv.Itoa(c.redis.port)), c.redis.password, c.redis.db)
 		return nil
 	}
-	if c.redisServer, err = redislb.ParseURL(c.redis.url); err != nil {
+	if c.redisServer, err = redislog.ParseURL(c.redis.url); err != nil {
 		return fmt.Errorf("redis-url: %w", err)
 	}
 	return nil

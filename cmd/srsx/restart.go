@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/handover"
@@ -191,7 +191,7 @@ func (a *agent) giveWay(ctx context.Context, next *successor) (over <-chan struc
 	a.cease()
 	a.closeBackend(ctx)
 	estate := handover.Estate{Epoch: a.estate.Epoch}
-	if alone, ok := former.(*memlb.Balancer); ok {
+	if alone, ok := former.(*local.Balancer); ok {
 		var state bytes.Buffer
 		if err = alone.SaveState(&state); err != nil {
 			return nil, err

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"srsx/lb/redislb"
+	"srsx/cluster/redislog"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/webrtc"
@@ -45,7 +45,7 @@ type config struct {
 	edgeMerge              time.Duration
 	lb                     string // memory, redis or raft
 	redis                  redisConfig
-	redisServer            redislb.Server
+	redisServer            redislog.Server
 	clusterName, encrypt   string
 	join, retryJoin        []string
 	bootstrapExpect        int

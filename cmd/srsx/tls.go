@@ -37,7 +37,7 @@ func tlsCommand(p process) *cli.Command {
 			Flags: []cli.Flag{
 				&cli.StringFlag{Name: "name", Value: "srsx CA", Usage: "to tell it from another one"}, days(caDays), out,
 			},
-			Action: local(func(c *cli.Context) error { return createCA(c, p) }),
+			Action: createAction(func(c *cli.Context) error { return createCA(c, p) }),
 		}}},
 		{Name: "cert", Usage: "the certificates of peers", Subcommands: []*cli.Command{{
 			Name: "create", Usage: "make the certificate of a peer: NODE.pem and NODE-key.pem",
@@ -49,7 +49,7 @@ func tlsCommand(p process) *cli.Command {
 				&cli.StringSliceFlag{Name: "san", Usage: "one more DNS name below .srsx, such as that of a second NODE.CLUSTER.srsx"},
 				days(certDays), out,
 			},
-			Action: local(func(c *cli.Context) error { return createCertificate(c, p) }),
+			Action: createAction(func(c *cli.Context) error { return createCertificate(c, p) }),
 		}}},
 		{
 			Name: "inspect", Usage: "say what certificates a file holds", ArgsUsage: "FILE",
@@ -58,8 +58,8 @@ func tlsCommand(p process) *cli.Command {
 	}}
 }
 
-// local checks what both create commands have in common.
-func local(do cli.ActionFunc) cli.ActionFunc {
+// createAction checks what both create commands have in common.
+func createAction(do cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if err := noArguments(c); err != nil {
 			return err

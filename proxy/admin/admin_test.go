@@ -19,7 +19,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/liveness"
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/test/proxytest"
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 type api struct {
 	*admin.Server
 	handler  http.Handler
-	balancer *memlb.Balancer
+	balancer *local.Balancer
 }
 
 // start serves an API before whose balancer every origin is alive: the addresses
@@ -42,7 +42,7 @@ func start(t *testing.T, change func(*admin.Config)) api {
 
 func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) api {
 	t.Helper()
-	b := memlb.New(memlb.Config{Peer: "p", Probe: probe})
+	b := local.New(local.Config{Peer: "p", Probe: probe})
 	t.Cleanup(func() { _ = b.Close() })
 	allow, err := proxy.ParseNetworks("127.0.0.0/8", "::1", "10.0.0.0/8")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/handover"
 	"srsx/test/proxytest"
@@ -22,14 +22,14 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 // process is one of a peer.
 type process struct {
-	balancer     *memlb.Balancer
+	balancer     *local.Balancer
 	router       *proxy.Router
 	beforeEstate func() // nil: nothing
 }
 
 func start(t *testing.T, former []byte) process {
 	t.Helper()
-	config := memlb.Config{Peer: "p", TTL: time.Hour}
+	config := local.Config{Peer: "p", TTL: time.Hour}
 	if former != nil {
 		state, err := fsm.Restore(bytes.NewReader(former))
 		if err != nil {
@@ -37,7 +37,7 @@ func start(t *testing.T, former []byte) process {
 		}
 		config.Former = state
 	}
-	b := memlb.New(config)
+	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })
 	return process{balancer: b, router: proxy.NewRouter(b, proxy.RouterConfig{PlaceTimeout: 20 * time.Second})}
 }

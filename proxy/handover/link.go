@@ -21,7 +21,7 @@ import (
 type Estate struct {
 	// Epoch is the run of the peer as its cluster knows it, which goes on. 0: there is none.
 	Epoch uint64 `json:"epoch,omitempty"`
-	// State is what a peer alone knew; see memlb.Balancer.SaveState.
+	// State is what a peer alone knew; see local.Balancer.SaveState.
 	State    []byte          `json:"state,omitempty"`
 	Sessions []proxy.Running `json:"sessions,omitempty"`
 	// Playlists is the numbering of HLS; see continuity.Tracker.Save.

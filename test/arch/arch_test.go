@@ -1,6 +1,6 @@
 // Package arch holds the import arrows of the house as a test:
 //
-//	cmd -> proxy -> lb -> fsm,  lb/raftlb -> cluster -> fsm
+//	cmd -> proxy -> lb -> fsm,  lb/replicated -> cluster -> fsm
 //
 // It parses the sources itself: a test that asks the go tool is cached and
 // would miss a new violation.
@@ -58,7 +58,7 @@ func rules() []rule {
 		{from: "fsm", deny: denies(module), why: "fsm is pure and imports nothing of ours"},
 		{from: "cluster", deny: denies("srsx/lb", "srsx/proxy", "srsx/cmd"), why: "cluster lies below lb and proxy"},
 		{from: "lb", deny: denies("srsx/proxy", "srsx/cmd"), why: "lb lies below proxy"},
-		{from: "lb", except: []string{"lb/raftlb"}, deny: denies("srsx/cluster"), why: "only raftlb knows the cluster"},
+		{from: "lb", except: []string{"lb/replicated"}, deny: denies("srsx/cluster"), why: "only replicated knows the cluster"},
 		{from: "lb", deny: otherBackend, why: "backends do not import each other, nor the root a backend"},
 		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm", "srsx/cmd"), why: "the proxy knows only lb"},
 		{from: "proxy", deny: isBackend, why: "the proxy knows the Balancer, not a backend"},
@@ -71,7 +71,7 @@ func rules() []rule {
 }
 
 func backend(dir string) string {
-	for _, b := range []string{"lb/memlb", "lb/redislb", "lb/raftlb"} {
+	for _, b := range []string{"lb/local", "lb/replicated"} {
 		if within(dir, b) {
 			return b
 		}
@@ -190,13 +190,13 @@ func TestWrongArrowsAreFound(t *testing.T) {
 	for _, f := range []file{
 		{name: "fsm/x.go", dir: "fsm", imports: []string{"srsx/lb"}},
 		{name: "cluster/x.go", dir: "cluster", imports: []string{"srsx/lb"}},
-		{name: "lb/memlb/x.go", dir: "lb/memlb", imports: []string{"srsx/cluster"}},
-		{name: "lb/redislb/x.go", dir: "lb/redislb", imports: []string{"srsx/lb/memlb"}},
-		{name: "lb/x.go", dir: "lb", imports: []string{"srsx/lb/memlb"}},
+		{name: "lb/local/x.go", dir: "lb/local", imports: []string{"srsx/cluster"}},
+		{name: "cluster/redislog/x.go", dir: "cluster/redislog", imports: []string{"srsx/lb/local"}},
+		{name: "lb/x.go", dir: "lb", imports: []string{"srsx/lb/local"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/fsm"}},
 		{name: "proxy/rtmp/x.go", dir: "proxy/rtmp", imports: []string{"srsx/proxy/srt"}},
 		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},
-		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/memlb"}},
+		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/local"}},
 		{name: "lb/x.go", dir: "lb", imports: []string{"github.com/hashicorp/raft"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/test/origintest"}},
 	} {
@@ -204,7 +204,7 @@ func TestWrongArrowsAreFound(t *testing.T) {
 			t.Errorf("%s may import %v; want it refused", f.name, f.imports)
 		}
 	}
-	allowed := file{name: "cmd/srsx/x.go", dir: "cmd/srsx", imports: []string{"srsx/lb/memlb", "srsx/proxy/rtmp", "srsx/cluster"}}
+	allowed := file{name: "cmd/srsx/x.go", dir: "cmd/srsx", imports: []string{"srsx/lb/local", "srsx/proxy/rtmp", "srsx/cluster"}}
 	if v := violations([]file{allowed}); len(v) != 0 {
 		t.Errorf("violations = %v; want none: cmd wires everything", v)
 	}

@@ -11,14 +11,14 @@ import (
 	clusterpeer "srsx/cluster/peer"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/raftlb"
+	"srsx/lb/replicated"
 )
 
 // batched is a peer as cmd/srsx wires it, without its media.
 type batched struct {
 	log      *slog.Logger
 	peer     *clusterpeer.Peer
-	balancer *raftlb.Balancer
+	balancer *replicated.Balancer
 }
 
 // leaseTTL is longer than any benchmark: who fills a cluster with a million
@@ -31,7 +31,7 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 		return Server{}, err
 	}
 	epoch := uint64(time.Now().UnixMilli())
-	b.balancer = raftlb.New(raftlb.Config{
+	b.balancer = replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: dir.NodeID(), Epoch: epoch}, LeaseTTL: leaseTTL,
 		Probe: func(context.Context, lb.Origin) error { return nil }, // nothing is relayed
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/console"
@@ -28,13 +28,13 @@ import (
 // any number of streams, without anybody who publishes them.
 type page struct {
 	address  string
-	balancer *memlb.Balancer
+	balancer *local.Balancer
 }
 
 // servePage has two origins and n streams. Whoever asks is on another host, if there are tokens.
 func servePage(t *testing.T, n int, access admin.Access) *page {
 	t.Helper()
-	b := memlb.New(memlb.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
+	b := local.New(local.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
 	t.Cleanup(func() { _ = b.Close() })
 	for _, id := range []lb.OriginID{"vid-1", "vid-2"} {
 		origin := lb.Origin{

@@ -43,11 +43,11 @@ func mutations() map[string]mutation {
 			simulated(), "consistent read at ",
 		},
 		released: {
-			"lb/raftlb/upkeep.go", "case !held && agreed && !b.upkeep.isAcquiring(s):", "case false:",
+			"lb/replicated/upkeep.go", "case !held && agreed && !b.upkeep.isAcquiring(s):", "case false:",
 			simulated(), "everybody has gone, ",
 		},
 		"a sign of life is heard": {
-			"lb/raftlb/leases.go", "l.until[h] = now.Add(l.ttl)\n\tfor other", "for other",
+			"lb/replicated/leases.go", "l.until[h] = now.Add(l.ttl)\n\tfor other", "for other",
 			simulated(), " though a session is on it: peer lost",
 		},
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/memlb"
+	"srsx/lb/local"
 	"srsx/proxy"
 )
 
@@ -55,7 +55,7 @@ func (l *Log) Lines(texts ...string) []string {
 
 // Fixture is a balancer and a router that know some origins.
 type Fixture struct {
-	Balancer *memlb.Balancer
+	Balancer *local.Balancer
 	Router   *proxy.Router
 	Log      *Log
 	Logger   *slog.Logger // writes to Log
@@ -64,7 +64,7 @@ type Fixture struct {
 // New runs a router over origins until the test ends.
 func New(tb testing.TB, config proxy.RouterConfig, origins ...lb.Origin) *Fixture {
 	tb.Helper()
-	f := &Fixture{Log: &Log{}, Balancer: memlb.New(memlb.Config{Peer: "p"})}
+	f := &Fixture{Log: &Log{}, Balancer: local.New(local.Config{Peer: "p"})}
 	f.Logger = slog.New(slog.NewTextHandler(f.Log, nil))
 	for _, o := range origins {
 		if err := f.Balancer.Register(context.Background(), lb.Registration{Origin: o}); err != nil {

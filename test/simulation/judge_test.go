@@ -11,7 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/raftlb"
+	"srsx/lb/replicated"
 )
 
 // judge knows what was agreed, from the first peer to apply each entry, and
@@ -92,7 +92,7 @@ func (j *judge) blame(format string, args ...any) {
 
 // witness sees what one peer applies, beside its balancer.
 type witness struct {
-	*raftlb.Balancer
+	*replicated.Balancer
 	judge *judge
 	peer  string
 }
@@ -205,7 +205,7 @@ func (j *judge) checkHolders(c fsm.Change, left []fsm.Holder) {
 
 // audited is a balancer of which the judge sees what it promises.
 type audited struct {
-	*raftlb.Balancer
+	*replicated.Balancer
 	judge *judge
 	run   *run
 }

@@ -10,7 +10,7 @@ import (
 	"srsx/cluster"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/raftlb"
+	"srsx/lb/replicated"
 	"srsx/proxy"
 )
 
@@ -48,7 +48,7 @@ type run struct {
 	holder   fsm.Holder
 	host     *host
 	node     *cluster.Node
-	balancer *raftlb.Balancer
+	balancer *replicated.Balancer
 	router   *proxy.Router
 	stop     context.CancelFunc
 	running  sync.WaitGroup
@@ -73,7 +73,7 @@ func (p *peer) start() {
 	w := p.world
 	p.epoch++
 	r := &run{peer: p, holder: fsm.Holder{Peer: p.id, Epoch: p.epoch}, host: w.net.start(p.id)}
-	r.balancer = raftlb.New(raftlb.Config{
+	r.balancer = replicated.New(replicated.Config{
 		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL,
 		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.answer(ctx, p.id, o.Incarnation) },
 	})

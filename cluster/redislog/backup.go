@@ -1,0 +1,81 @@
+package redislog
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"srsx/fsm"
+)
+
+// Barrier waits until this peer has all that anybody was told before.
+func (l *Log) Barrier(ctx context.Context) error {
+	_, err := l.Propose(ctx)
+	return err
+}
+
+// LastContact returns when Redis last answered; zero: never.
+func (l *Log) LastContact() time.Time {
+	if last := l.contact.last.Load(); last != 0 {
+		return time.Unix(0, last)
+	}
+	return time.Time{}
+}
+
+// SaveSnapshot writes the state as this peer has it, as a backup.
+func (l *Log) SaveSnapshot(w io.Writer) error {
+	_, err := l.capture().WriteTo(w)
+	return err
+}
+
+func (l *Log) capture() *fsm.Snapshot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state.Snapshot()
+}
+
+// RestoreSnapshot replaces the state of the whole fleet by a backup, all but the
+// fleet's own identity. It makes the backup the base of another log; all peers,
+// this one too, then find that the log does not have what they know, and that it
+// is newer.
+func (l *Log) RestoreSnapshot(ctx context.Context, r io.Reader) error {
+	state, err := fsm.Restore(r)
+	if err != nil {
+		return err
+	}
+	if err := l.Barrier(ctx); err != nil {
+		return err
+	}
+	var last position
+	l.View(func(now *fsm.State) {
+		state.Succeed(now)
+		last = l.position
+	})
+	if err := l.replace(ctx, last, state); err != nil {
+		return fmt.Errorf("%w: %w", ErrOutOfReach, err)
+	}
+	return l.Barrier(ctx)
+}
+
+//go:embed replace.lua
+var replaceScript string
+
+// replace has the log begin anew with a state, and go on with what came after last.
+func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
+	base, err := baseOf(by.Snapshot())
+	if err != nil {
+		return err
+	}
+	nonce := rand.Uint64() //nolint:gosec // a name
+	known, err := redis.NewScript(replaceScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
+		last.String(), base, nonce, keepFor.Milliseconds()).Bool()
+	if err == nil && !known {
+		err = errMoved
+	}
+	return l.explain(err)
+}

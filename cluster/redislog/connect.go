@@ -1,0 +1,188 @@
+package redislog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"srsx/fsm"
+)
+
+// Server says where Redis is and how to get in.
+type Server struct{ options *redis.UniversalOptions }
+
+// String hides the password from logs and errors.
+func (s Server) String() string {
+	if s.options == nil {
+		return "none"
+	}
+	return strings.Join(s.options.Addrs, ",")
+}
+
+// At is a single Redis at host:port.
+func At(addr, password string, db int) Server {
+	return Server{&redis.UniversalOptions{Addrs: []string{addr}, Password: password, DB: db}}
+}
+
+var errURL = errors.New("is not redis://[user:password@]host[:port][/db]; what is special in a password is written %XX")
+
+// ParseURL reads where Redis is:
+//
+//	redis://user:password@host:6379/0
+//	rediss://...                                          over TLS
+//	redis://host:26379?master=NAME&addr=host2:26379&...   Sentinels that know NAME
+//	redis://host:6379?cluster=true&addr=host2:6379&...    Redis Cluster
+//
+// The sentinels themselves may want sentinel_user and sentinel_password. Errors
+// repeat nothing of the URL: a password with a slash in it may be anywhere.
+func ParseURL(text string) (Server, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Fragment != "" {
+		return Server{}, errURL
+	}
+	query := u.Query()
+	take := func(name string) []string {
+		values := query[name]
+		delete(query, name)
+		return values
+	}
+	one := func(name string) string { return strings.Join(take(name), "") }
+	more, master, cluster := take("addr"), one("master"), one("cluster")
+	sentinelUser, sentinelPassword := one("sentinel_user"), one("sentinel_password")
+	for name := range query {
+		if name != "skip_verify" {
+			return Server{}, errors.New("has an unknown option; allowed: addr, cluster, master, sentinel_user, sentinel_password, skip_verify")
+		}
+	}
+	u.RawQuery = query.Encode()
+	o, err := redis.ParseURL(u.String())
+	if err != nil {
+		return Server{}, errURL
+	}
+	switch {
+	case cluster != "" && cluster != "true":
+		return Server{}, errors.New("cluster is not true")
+	case cluster != "" && (master != "" || o.DB != 0):
+		return Server{}, errors.New("a Redis Cluster has neither a master's name nor databases")
+	case len(more) > 0 && master == "" && cluster == "":
+		return Server{}, errors.New("several addresses need master=NAME or cluster=true")
+	}
+	return Server{&redis.UniversalOptions{
+		Addrs: append([]string{o.Addr}, more...), Username: o.Username, Password: o.Password, DB: o.DB, TLSConfig: o.TLSConfig,
+		MasterName: master, SentinelUsername: sentinelUser, SentinelPassword: sentinelPassword, IsClusterMode: cluster != "",
+	}}, nil
+}
+
+const (
+	dialTimeout = 2 * time.Second
+	// callTimeout is how long Redis may think: a base of a million placements has
+	// 45 MB.
+	callTimeout = 5 * time.Second
+)
+
+func (s Server) client() redis.UniversalClient {
+	o := *s.options
+	if o.TLSConfig != nil {
+		o.TLSConfig = o.TLSConfig.Clone()
+		o.TLSConfig.ServerName = "" // each server's own
+	}
+	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = dialTimeout, callTimeout, callTimeout
+	o.MaxRetries = -1 // who asks knows what may be said twice
+	o.ContextTimeoutEnabled = true
+	o.ClientName = "srsx"
+	return redis.NewUniversalClient(&o)
+}
+
+func (l *Log) client() redis.UniversalClient { return *l.redis.Load() }
+
+// reconnect replaces all connections. Calls that are under way on the old ones fail.
+func (l *Log) reconnect() {
+	next := l.config.Server.client()
+	if old := l.redis.Swap(&next); old != nil {
+		_ = (*old).Close()
+	}
+}
+
+// greet finds out what keeps this peer out for good, such as a wrong password.
+func (l *Log) greet(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	_, err := l.append(ctx, position{}, 0, nil)
+	var said redis.Error
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &said) && !passes(said) || errors.Is(err, errForeign):
+		return fmt.Errorf("redis at %s refuses: %w", l.config.Server, err)
+	default:
+		l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait for it", "server", l.config.Server.String(), "err", err)
+		return nil
+	}
+}
+
+// passes reports whether a refusal of Redis is one that time may end.
+func passes(err error) bool {
+	return redis.IsLoadingError(err) || redis.IsReadOnlyError(err) || redis.IsClusterDownError(err) ||
+		redis.IsTryAgainError(err) || redis.IsMasterDownError(err) || redis.IsMaxClientsError(err) || redis.IsOOMError(err)
+}
+
+// explain adds the way out where our keys hold what is not ours.
+func (l *Log) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, fsm.ErrVersion) {
+		return fmt.Errorf("%s: %w: upgrade this peer", l.keys.log, err)
+	}
+	if errors.Is(err, errForeign) || errors.Is(err, fsm.ErrCorrupt) ||
+		redis.HasErrorPrefix(err, "WRONGTYPE") {
+		return fmt.Errorf("%w: delete the keys %s and %s, and peers put back what they know: %w",
+			errForeign, l.keys.log, l.keys.base, err)
+	}
+	return err
+}
+
+// ErrOutOfReach means that Redis does not answer, or not as it should. What was
+// proposed may or may not be in the log.
+var ErrOutOfReach = errors.New("redis is out of reach")
+
+// contact remembers whether Redis answers.
+type contact struct {
+	reason atomic.Pointer[error]
+	last   atomic.Int64 // unix ns
+}
+
+func (c *contact) err() error {
+	if reason := c.reason.Load(); reason != nil {
+		return fmt.Errorf("%w: %w", ErrOutOfReach, *reason)
+	}
+	return nil
+}
+
+// lost reports whether Redis answered before.
+func (c *contact) lost(reason error) bool { return c.reason.Swap(&reason) == nil }
+
+// made reports whether Redis did not answer before.
+func (c *contact) made() bool {
+	c.last.Store(time.Now().UnixNano())
+	return c.reason.Swap(nil) != nil
+}
+
+// The pauses between attempts while Redis does not answer.
+const (
+	minPause = 50 * time.Millisecond
+	maxPause = 2 * time.Second
+)
+
+// backoff doubles a pause; the randomness keeps peers from coming all at once.
+func backoff(pause time.Duration) time.Duration {
+	pause = min(max(2*pause, minPause), maxPause)
+	return pause/2 + rand.N(pause/2) //nolint:gosec // no secret
+}

@@ -1,0 +1,476 @@
+package redislog_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/lbtest"
+	"srsx/test/proxytest"
+	"srsx/test/redistest"
+)
+
+func want(name string) lb.Want {
+	return lb.Want{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name}, Protocol: lb.RTMP}
+}
+
+// two starts two peers that know each other and origins o1 and o2.
+func two(t *testing.T, addrs ...string) (a, b *peer) {
+	t.Helper()
+	a, b = join(t, redislog.At(addrs[0], "", 0), "a"), join(t, redislog.At(addrs[len(addrs)-1], "", 0), "b")
+	a.awaitReady(t)
+	b.awaitReady(t)
+	registered(t, a, "o1")
+	registered(t, a, "o2")
+	proxytest.Eventually(t, "both know both origins", func() bool { return len(b.Origins()) == 2 && len(a.Origins()) == 2 })
+	return a, b
+}
+
+// registered registers an origin that is alive until the test ends.
+func registered(t *testing.T, p *peer, id string) lb.OriginID {
+	t.Helper()
+	o, _ := lbtest.Origin(t, id)
+	if err := p.Register(t.Context(), lb.Registration{Origin: o}); err != nil {
+		t.Fatal(err)
+	}
+	return o.ID
+}
+
+func (p *peer) acquire(t *testing.T, w lb.Want) lb.Lease {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+	defer cancel()
+	l, err := p.Acquire(ctx, w)
+	if err != nil {
+		t.Fatalf("Acquire(%s): %v", w.Stream, err)
+	}
+	return l
+}
+
+// requireUndecided wants a new stream to be refused for want of Redis, and soon.
+func (p *peer) requireUndecided(t *testing.T, name string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	if _, err := p.Acquire(ctx, want(name)); !errors.Is(err, lb.ErrUndecided) {
+		t.Errorf("new stream without Redis = %v; want ErrUndecided", err)
+	}
+}
+
+// awaitOn waits until both peers have a stream on an origin, held by so many.
+func awaitOn(t *testing.T, origin lb.OriginID, holders int, name string, peers ...*peer) {
+	t.Helper()
+	for _, p := range peers {
+		proxytest.Eventually(t, fmt.Sprintf("%s is on %s, held by %d", name, origin, holders), func() bool {
+			placed, o, ok := p.Lookup(want(name).Stream)
+			return ok && o.ID == origin && len(placed.Holders) == holders
+		})
+	}
+}
+
+func awaitReached(t *testing.T, peers ...*peer) {
+	t.Helper()
+	for _, p := range peers {
+		proxytest.Eventually(t, "Redis is in reach", func() bool { return p.Decisive() == nil })
+	}
+}
+
+func killed(t *testing.T, s *redistest.Server) (repair func()) {
+	t.Helper()
+	s.Kill()
+	return func() { s.Again(t) }
+}
+
+func hanging(t *testing.T, s *redistest.Server) (repair func()) {
+	t.Helper()
+	s.Hang(t)
+	return func() { s.Resume(t) }
+}
+
+// Whatever happens to Redis, what is known goes on, and what was known is there
+// when it is back: with nothing, with what it had long ago, or as it was.
+func TestRedisGoesAndComesBack(t *testing.T) {
+	t.Parallel()
+	for name, fail := range map[string]func(*testing.T, *redistest.Server) (repair func()){
+		"empty": killed, "as it was long ago": killed, "after hanging": hanging, // one has saved before
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := redistest.Start(t)
+			a, b := two(t, s.Addr)
+			gone := a.acquire(t, want("gone"))
+			if name == "as it was long ago" {
+				s.Save(t)
+			}
+			a.Release(gone)
+			held := a.acquire(t, want("held"))
+			if err := b.SetWeight(t.Context(), "o1", 7); err != nil {
+				t.Fatal(err)
+			}
+			awaitOn(t, held.Origin.ID, 1, "held", a, b)
+
+			repair := fail(t, s)
+			if l := b.acquire(t, want("held")); l.Origin.ID != held.Origin.ID {
+				t.Errorf("known stream without Redis is on %s; want %s", l.Origin.ID, held.Origin.ID)
+			}
+			proxytest.Eventually(t, "the peers say that Redis is out of reach", func() bool {
+				return errors.Is(a.Decisive(), lb.ErrUndecided) && errors.Is(b.Decisive(), redislog.ErrOutOfReach)
+			})
+			a.requireUndecided(t, "new")
+
+			repair()
+			awaitReached(t, a, b)
+			awaitOn(t, held.Origin.ID, 2, "held", a, b)
+			if l := a.acquire(t, want("new")); l.Origin.ID != b.acquire(t, want("new")).Origin.ID {
+				t.Error("the peers disagree on a new stream")
+			}
+			for _, p := range []*peer{a, b} {
+				proxytest.Eventually(t, "the weight is as it was set before", func() bool {
+					o, _ := p.Origin("o1")
+					return o.Weight == 7
+				})
+				proxytest.Eventually(t, "what was released is gone", func() bool {
+					_, _, ok := p.Lookup(want("gone").Stream)
+					return !ok
+				})
+			}
+		})
+	}
+}
+
+// A replica is promoted that lacks a placement. Somebody who did not know of it
+// placed the stream elsewhere: the older placement wins, and nobody's session ends.
+func TestLostPlacementIsClaimedAgain(t *testing.T) {
+	t.Parallel()
+	master, replica := redistest.Start(t), redistest.Start(t)
+	toA, toB, link := redistest.AddressOf(t, master), redistest.AddressOf(t, master), redistest.AddressOf(t, master)
+	a, b := two(t, toA.Addr, toB.Addr)
+	replica.Follow(t, master, link.Addr)
+
+	toB.LeadTo(nil)
+	link.LeadTo(nil)
+	first := want("s")
+	first.Avoid = []lb.OriginID{"o2"}
+	mine := a.acquire(t, first)
+	alone := a.acquire(t, want("alone")) // nobody else wants it meanwhile
+	master.Kill()
+	toA.LeadTo(nil)
+	replica.Promote(t)
+
+	toB.LeadTo(replica)
+	second := want("s")
+	second.Avoid = []lb.OriginID{"o1"}
+	theirs := b.acquire(t, second)
+	if mine.Origin.ID != "o1" || theirs.Origin.ID != "o2" {
+		t.Fatalf("placed on %s and %s; want o1, then o2 by who knows nothing of it", mine.Origin.ID, theirs.Origin.ID)
+	}
+	events, cancel := b.Events()
+	defer cancel()
+	toA.LeadTo(replica)
+	awaitOn(t, "o1", 1, "s", a, b)
+	awaitOn(t, alone.Origin.ID, 1, "alone", a, b)
+	if n := a.Conflicts(); n != 1 {
+		t.Errorf("%d conflicts counted; want 1", n)
+	}
+	for len(events) > 0 {
+		if e := <-events; e.Kind == lb.StreamMoved || e.Kind == lb.StreamForgotten || e.Kind == lb.OriginRemoved {
+			t.Errorf("event %s ends sessions", e.Kind)
+		}
+	}
+	b.Release(theirs)
+	a.Release(mine)
+	proxytest.Eventually(t, "the stream is gone when nobody holds it", func() bool {
+		_, _, ok := b.Lookup(first.Stream)
+		return !ok
+	})
+}
+
+// Redis comes back empty, and the first peer that asks is not the one that knows most.
+func TestWhoeverKnowsMoreSaysItAgain(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
+	a, b := two(t, toA.Addr, toB.Addr)
+	weigh := func(p *peer, id lb.OriginID, weight uint32) {
+		t.Helper()
+		awaitReached(t, p)
+		if err := p.SetWeight(t.Context(), id, weight); err != nil {
+			t.Fatal(err)
+		}
+	}
+	toA.LeadTo(nil)
+	weigh(b, "o1", 7)
+	s.Kill()
+	toB.LeadTo(nil)
+	s.Again(t)
+	toA.LeadTo(s)
+	weigh(a, "o2", 9)
+	toB.LeadTo(s)
+	for _, p := range []*peer{a, b} {
+		proxytest.Eventually(t, "both weights are known", func() bool {
+			o1, _ := p.Origin("o1")
+			o2, _ := p.Origin("o2")
+			return o1.Weight == 7 && o2.Weight == 9
+		})
+	}
+}
+
+// Redis has lost all or most, and the first peer to reach it knows nothing: it lets an
+// origin register, and places streams. What the others knew counts once they are back.
+func TestPeerWithoutStateComesFirst(t *testing.T) {
+	t.Parallel()
+	for _, saved := range []bool{false, true} {
+		t.Run(map[bool]string{false: "empty", true: "as it was long ago"}[saved], func(t *testing.T) {
+			t.Parallel()
+			s := redistest.Start(t)
+			toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
+			a, b := two(t, toA.Addr, toB.Addr)
+			if saved {
+				s.Save(t)
+				a.restoreOwn(t) // no peer remembers an entry of before
+			}
+			only := want("held")
+			only.Avoid = []lb.OriginID{"o2"}
+			held, plain := a.acquire(t, only), b.acquire(t, want("plain"))
+			for _, err := range []error{a.SetWeight(t.Context(), "o1", 7), a.Drain(t.Context(), "o2", time.Time{})} {
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			awaitOn(t, "o1", 1, "held", a, b)
+			awaitOn(t, plain.Origin.ID, 1, "plain", a, b)
+			s.Kill()
+			toA.LeadTo(nil)
+			toB.LeadTo(nil)
+			s.Again(t)
+
+			c := join(t, redislog.At(s.Addr, "", 0), "c")
+			c.awaitReady(t)
+			for _, id := range []lb.OriginID{"o1", "o2"} { // their heartbeats
+				o, _ := a.Origin(id)
+				o.Weight = 1
+				if err := c.Register(t.Context(), lb.Registration{Origin: o.Origin}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			other := want("held")
+			other.Avoid = []lb.OriginID{"o1"}
+			if l := c.acquire(t, other); l.Origin.ID != "o2" {
+				t.Fatalf("placed on %s by who knows nothing of it; want o2", l.Origin.ID)
+			}
+			toA.LeadTo(s)
+			toB.LeadTo(s)
+
+			awaitOn(t, held.Origin.ID, 1, "held", a, b, c)
+			awaitOn(t, plain.Origin.ID, 1, "plain", a, b, c)
+			for _, p := range []*peer{a, b, c} {
+				proxytest.Eventually(t, "weight and drain are known", func() bool {
+					o1, _ := p.Origin("o1")
+					o2, _ := p.Origin("o2")
+					return o1.Weight == 7 && o2.State == lb.Draining
+				})
+			}
+			if n := a.Conflicts(); n != 1 {
+				t.Errorf("%d conflicts counted; want 1", n)
+			}
+			name := a.cluster()
+			proxytest.Eventually(t, "all have one name and secret", func() bool {
+				return name.ID != "" && b.cluster() == name && c.cluster() == name
+			})
+		})
+	}
+}
+
+// A peer without state finds Redis empty. It leaves the log to those who know what was
+// in it, so that no stream is placed twice and the fleet keeps its secret.
+func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
+	a, b := two(t, toA.Addr, toB.Addr)
+	held, name := a.acquire(t, want("held")), a.cluster()
+	awaitOn(t, held.Origin.ID, 1, "held", a, b)
+	s.Kill()
+	toA.LeadTo(nil)
+	toB.LeadTo(nil)
+	s.Again(t)
+
+	patient := config(redislog.At(s.Addr, "", 0), "c", nil)
+	patient.Patience = time.Hour
+	c := joinBy(t, patient)
+	proxytest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("go first")) > 0 })
+	placed := make(chan lb.OriginID, 1)
+	go func() { // somebody wants the stream meanwhile
+		ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+		defer cancel()
+		l, _ := c.Acquire(ctx, want("held"))
+		placed <- l.Origin.ID
+	}()
+	toA.LeadTo(s)
+	toB.LeadTo(s)
+	if id := <-placed; id != held.Origin.ID {
+		t.Errorf("placed on %q by who waited; want %s, where it is", id, held.Origin.ID)
+	}
+	awaitOn(t, held.Origin.ID, 2, "held", a, b, c)
+	if c.cluster() != name || a.cluster() != name {
+		t.Errorf("the fleet is %v at a and %v at c; want %v as before", a.cluster().ID, c.cluster().ID, name.ID)
+	}
+}
+
+// An origin that drains, or is full, takes no stream back: the stream stays where
+// somebody has placed it since.
+func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	toA := redistest.AddressOf(t, s)
+	a, b := two(t, toA.Addr, s.Addr)
+	s.Save(t)
+	first := want("s")
+	first.Avoid = []lb.OriginID{"o2"}
+	a.acquire(t, first)
+	toA.LeadTo(nil)
+	s.Kill()
+	_ = b.Close()
+	s.Again(t)
+
+	c := join(t, redislog.At(s.Addr, "", 0), "c")
+	c.awaitReady(t)
+	if err := c.Drain(t.Context(), "o1", time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	if l := c.acquire(t, want("s")); l.Origin.ID != "o2" {
+		t.Fatalf("placed on %s; want o2, the only one that does not drain", l.Origin.ID)
+	}
+	events, cancel := c.Events()
+	defer cancel()
+	toA.LeadTo(s)
+	proxytest.Eventually(t, "the conflict is counted", func() bool { return a.Conflicts() == 1 })
+	for _, p := range []*peer{a, a, c} { // what a says again is in the log after the next exchange
+		if err := p.Barrier(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitOn(t, "o2", 1, "s", a, c)
+	for len(events) > 0 {
+		if e := <-events; e.Kind == lb.StreamReleased {
+			t.Error("the stream was released; want it left where it is")
+		}
+	}
+}
+
+func (p *peer) cluster() (c fsm.Cluster) {
+	p.View(func(s *fsm.State) { c, _ = s.Cluster() })
+	return c
+}
+
+func TestWrongPasswordEndsTheStart(t *testing.T) {
+	t.Parallel()
+	const password = "open-sesame"
+	s := redistest.Start(t, "--requirepass", "secret")
+	_, err := redislog.Open(t.Context(), config(redislog.At(s.Addr, password, 0), "a", nil))
+	if err == nil || !strings.Contains(err.Error(), "WRONGPASS") || strings.Contains(err.Error(), password) {
+		t.Errorf("Open with a wrong password = %v; want Redis's reason and no password", err)
+	}
+	join(t, redislog.At(s.Addr, "secret", 0), "a").awaitReady(t)
+}
+
+// What others wrote into our keys is neither believed nor removed by us.
+func TestForeignDataInOurKeys(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	log := "srsx:{test}:log"
+	ctx := t.Context()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(s.Set(ctx, log, "x", 0).Err())
+	if _, err := redislog.Open(ctx, config(redislog.At(s.Addr, "", 0), "a", nil)); err == nil || !strings.Contains(err.Error(), log) {
+		t.Errorf("Open = %v; want an error that names %s", err, log)
+	}
+	must(s.Del(ctx, log).Err())
+	a, b := two(t, s.Addr)
+	held := a.acquire(t, want("held"))
+	awaitOn(t, held.Origin.ID, 1, "held", a, b)
+	for name, spoil := range map[string]func(){
+		"another type": func() { must(s.Set(ctx, log, "x", 0).Err()) },
+		"a bad entry":  func() { must(s.Do(ctx, "XADD", log, "9000000000000000-1", "b", "garbage").Err()) },
+		"a bad base": func() {
+			must(s.Del(ctx, log).Err())
+			must(s.HSet(ctx, "srsx:{test}:base", "id", "9000000000000000-1", "state", "x").Err())
+		},
+		"no id at all":  func() { must(s.Del(ctx, log).Err()); must(s.HSet(ctx, "srsx:{test}:base", "id", "x").Err()) },
+		"another field": func() { must(s.Do(ctx, "XADD", log, "9000000000000000-1", "c", "d").Err()) },
+	} {
+		spoil()
+		proxytest.Eventually(t, name+" is noticed", func() bool {
+			err := b.Decisive()
+			return err != nil && strings.Contains(err.Error(), log)
+		})
+		if l := b.acquire(t, want("held")); l.Origin.ID != held.Origin.ID {
+			t.Errorf("%s: known stream is on %s; want %s", name, l.Origin.ID, held.Origin.ID)
+		}
+		must(s.Del(ctx, log, "srsx:{test}:base").Err())
+		awaitReached(t, a, b)
+		awaitOn(t, held.Origin.ID, 2, "held", a, b)
+	}
+}
+
+// A newer srsx may write what this one cannot read. It says so, takes no part in
+// decisions, and leaves the log alone.
+func TestNewerVersionIsRefused(t *testing.T) {
+	t.Parallel()
+	const newer, id = "\xfa", "9000000000000000-1"
+	ctx := t.Context()
+	s := redistest.Start(t)
+	a, b := two(t, s.Addr)
+	held := a.acquire(t, want("held"))
+	awaitOn(t, held.Origin.ID, 1, "held", a, b)
+	a.Rebase()
+	var base string
+	proxytest.Eventually(t, "there is a base", func() bool {
+		base = s.HGet(ctx, "srsx:{test}:base", "state").Val()
+		return base != ""
+	})
+	const version = len("srsxsnap") // where it stands in a snapshot
+	if base[version] != fsm.FirstVersion {
+		t.Errorf("the base is of version %d; want %d, which all can read", base[version], fsm.FirstVersion)
+	}
+	for name, write := range map[string]func() error{
+		"an entry": func() error { return s.Do(ctx, "XADD", "srsx:{test}:log", id, "b", newer).Err() },
+		"a base": func() error {
+			return errors.Join(s.Del(ctx, "srsx:{test}:log").Err(),
+				s.HSet(ctx, "srsx:{test}:base", "id", id, "state", base[:version]+newer+base[version+1:]).Err())
+		},
+	} {
+		if err := write(); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range []*peer{a, b} {
+			proxytest.Eventually(t, name+" is refused", func() bool {
+				err := p.Decisive()
+				return err != nil && strings.Contains(err.Error(), "srsx:{test}:log") && strings.Contains(err.Error(), "upgrade this peer")
+			})
+			if l := p.acquire(t, want("held")); l.Origin.ID != held.Origin.ID {
+				t.Errorf("%s: known stream is on %s; want %s", name, l.Origin.ID, held.Origin.ID)
+			}
+		}
+		proxytest.Eventually(t, "the lead is left to others", func() bool { return s.Exists(ctx, "srsx:{test}:leader").Val() == 0 })
+		if base := s.HGet(ctx, "srsx:{test}:base", "id").Val(); name == "a base" && base != id {
+			t.Errorf("the base is %s; want %s, as it was written", base, id)
+		}
+		if err := s.Del(ctx, "srsx:{test}:log", "srsx:{test}:base").Err(); err != nil {
+			t.Fatal(err)
+		}
+		awaitReached(t, a, b)
+		a.acquire(t, want("after "+name))
+	}
+}

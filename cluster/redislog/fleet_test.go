@@ -1,0 +1,449 @@
+package redislog_test
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/test/peertest"
+	"srsx/test/proxytest"
+	"srsx/test/redistest"
+)
+
+func TestPeersRaceAndAgree(t *testing.T) {
+	t.Parallel()
+	const streams, callers = 10_000, 32
+	a, b := two(t, redistest.Start(t).Addr)
+	var racing sync.WaitGroup
+	got := make(map[*peer][]lb.OriginID)
+	for _, p := range []*peer{a, b} {
+		placed := make([]lb.OriginID, streams)
+		got[p] = placed
+		for c := range callers {
+			racing.Go(func() {
+				for i := c; i < streams; i += callers {
+					l, err := p.Acquire(t.Context(), want(strconv.Itoa(i)))
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					placed[i] = l.Origin.ID
+				}
+			})
+		}
+	}
+	racing.Wait()
+	differ := 0
+	for i, origin := range got[a] {
+		if got[b][i] != origin {
+			differ++
+		}
+	}
+	if differ > 0 {
+		t.Errorf("the peers disagree on %d of %d streams", differ, streams)
+	}
+}
+
+// A newcomer starts from the base, and one that was away for long does so again.
+func TestLogGetsANewBase(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	toB := redistest.AddressOf(t, s)
+	a, b := two(t, s.Addr, toB.Addr)
+	held := a.acquire(t, want("held"))
+	toB.LeadTo(nil)
+	if err := a.SetWeight(t.Context(), "o1", 7); err != nil {
+		t.Fatal(err)
+	}
+	a.Rebase()
+	proxytest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
+	if err := s.XTrimMaxLen(t.Context(), "srsx:{test}:log", 0).Err(); err != nil {
+		t.Fatal(err)
+	}
+	toB.LeadTo(s)
+	for _, p := range []*peer{b, join(t, redislog.At(s.Addr, "", 0), "c")} {
+		awaitReached(t, p)
+		awaitOn(t, held.Origin.ID, 1, "held", p)
+		proxytest.Eventually(t, "the weight is known", func() bool {
+			o, _ := p.Origin("o1")
+			return o.Weight == 7
+		})
+	}
+	if n := b.Conflicts(); n != 0 {
+		t.Errorf("%d conflicts; want none: nothing was lost", n)
+	}
+}
+
+// The database may be that of SRS's own proxy. Nothing of ours stays for ever.
+func TestOthersKeysAreLeftAlone(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	others := map[string]string{"srs-proxy-all-servers": "[]", "srs-proxy-server:vid-1": "{}", "srs-proxy-url:__defaultVhost__/live/s": "vid-1"}
+	for key, value := range others {
+		if err := s.Set(t.Context(), key, value, 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a, _ := two(t, s.Addr)
+	a.acquire(t, want("s"))
+	a.Rebase()
+	proxytest.Eventually(t, "all keys are there", func() bool { return s.DBSize(t.Context()).Val() == int64(len(others))+4 })
+	for _, key := range s.Keys(t.Context(), "*").Val() {
+		if value, other := others[key]; other {
+			if now := s.Get(t.Context(), key).Val(); now != value {
+				t.Errorf("%s = %q; want %q as before", key, now, value)
+			}
+			continue
+		}
+		proxytest.Eventually(t, key+" expires", func() bool { return s.PTTL(t.Context(), key).Val() > 0 })
+		if !strings.HasPrefix(key, "srsx:{test}:") {
+			t.Errorf("key %s is not under our prefix", key)
+		}
+	}
+}
+
+// What a fleet has in Redis would expire a day after it began if nobody renewed it.
+func TestKeysAreRenewed(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	a := join(t, redislog.At(s.Addr, "", 0), "a")
+	a.awaitReady(t)
+	a.Rebase()
+	for _, key := range []string{"srsx:{test}:log", "srsx:{test}:base", "srsx:{test}:peers"} {
+		proxytest.Eventually(t, "there is "+key, func() bool { return s.Expire(t.Context(), key, time.Hour).Val() })
+	}
+	for _, key := range []string{"srsx:{test}:log", "srsx:{test}:base", "srsx:{test}:peers"} {
+		proxytest.Eventually(t, key+" is renewed", func() bool { return s.TTL(t.Context(), key).Val() > 2*time.Hour })
+	}
+}
+
+// A change reaches the others because Redis tells them: here they never look by themselves.
+func TestChangesReachOthersByEvents(t *testing.T) {
+	t.Parallel()
+	server := redislog.At(redistest.Start(t).Addr, "", 0)
+	var peers []*peer
+	for _, id := range []string{"a", "b"} {
+		c := config(server, id, nil)
+		c.Sweep = time.Hour
+		p := joinBy(t, c)
+		p.awaitReady(t)
+		peers = append(peers, p)
+	}
+	registered(t, peers[0], "o1")
+	placed := peers[0].acquire(t, want("s"))
+	awaitOn(t, placed.Origin.ID, 1, "s", peers...)
+}
+
+// Redis forgets to tell: what is in the log is found all the same.
+func TestChangesReachOthersWithoutEvents(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	a, b := two(t, s.Addr)
+	silent := fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, []fsm.Command{fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}})
+	now, err := s.Time(t.Context()).Result()
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := strconv.FormatInt(now.Add(time.Minute).UnixMicro(), 10) + "-1" // later than what the peers add meanwhile
+	if err := s.Do(t.Context(), "XADD", "srsx:{test}:log", id, "b", silent).Err(); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range []*peer{a, b} {
+		proxytest.Eventually(t, "the peer has looked by itself", func() bool { _, known := p.Origin("o3"); return known })
+	}
+}
+
+func TestFleetIsInItsDatabase(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	byURL, err := redislog.ParseURL("redis://" + s.Addr + "/3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := join(t, redislog.At(s.Addr, "", 3), "a"), join(t, byURL, "b")
+	requireFleet(t, a, b)
+	if space := s.Info(t.Context(), "keyspace").Val(); !strings.Contains(space, "db3:") || strings.Contains(space, "db0:") {
+		t.Errorf("databases in use = %s; want db3 alone", space)
+	}
+}
+
+// Peers look for a dead Redis ever less often, but always every two seconds.
+func TestPausesGrowWhileRedisIsAway(t *testing.T) {
+	const most = 2 * time.Second
+	var pause time.Duration
+	for range 1000 {
+		next := redislog.Backoff(pause)
+		if next <= 0 || next < min(pause, most/2) || next > min(max(2*pause, most/40), most) {
+			t.Fatalf("pause after %s = %s; want up to twice as long", pause, next)
+		}
+		pause = next
+	}
+	if pause < most/2 {
+		t.Errorf("pause in the end = %s; want more than %s", pause, most/2)
+	}
+}
+
+// One master keeps all that a fleet has. What its peers say to each other, and who has
+// ended, may not depend on which master a client happens to ask.
+func TestRedisClusterOfThreeMasters(t *testing.T) {
+	t.Parallel()
+	masters := redistest.StartCluster(t, 3)
+	for _, s := range masters {
+		admitUser(t, s)
+	}
+	server, err := redislog.ParseURL("redis://srsx:PASSWORD@" + masters[0].Addr + "?cluster=true&addr=" + masters[1].Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := join(t, server, "a"), join(t, server, "b")
+	requireFleet(t, a, b)
+	for range 20 {
+		if answer := string(a.AskMedia(t.Context(), []byte("hi"))); answer != "b heard hi" {
+			t.Fatalf("AskMedia = %q; want the other peer's answer each time", answer)
+		}
+	}
+	for _, s := range masters {
+		requireNothingRefused(t, s)
+	}
+}
+
+// A master gives our keys to its replica, as for an upgrade, and lives on. Peers that went on
+// listening there would take each other for gone.
+func TestRedisClusterGivesOurKeysToAnotherNode(t *testing.T) {
+	t.Parallel()
+	masters := redistest.StartCluster(t, 3)
+	server, err := redislog.ParseURL("redis://" + masters[0].Addr + "?cluster=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := join(t, server, "a"), join(t, server, "b")
+	requireFleet(t, a, b)
+	for _, s := range masters {
+		if s.Exists(t.Context(), "srsx:{test}:log").Val() == 1 { // the others refuse to say
+			s.Relieve(t)
+		}
+	}
+	awaitHeard(t, a, b)
+	for p, other := range map[*peer]string{a: "b", b: "a"} {
+		p.acquire(t, want("new at "+other))
+	}
+}
+
+// awaitHeard waits until the peers called a and b answer each other.
+func awaitHeard(t *testing.T, a, b *peer) {
+	t.Helper()
+	for p, other := range map[*peer]string{a: "b", b: "a"} {
+		proxytest.Eventually(t, other+" is heard again", func() bool {
+			return string(p.AskMedia(t.Context(), []byte("hi"))) == other+" heard hi"
+		})
+	}
+}
+
+// requireFleet wants two peers to place, to ask each other, and to see each other.
+func requireFleet(t *testing.T, a, b *peer) {
+	t.Helper()
+	a.awaitReady(t)
+	b.awaitReady(t)
+	proxytest.Eventually(t, "the peers see each other", func() bool { return len(a.Peers()) == 2 && len(b.Peers()) == 2 })
+	o := registered(t, a, "o1")
+	if l := b.acquire(t, want("s")); l.Origin.ID != o {
+		t.Errorf("placed on %s; want %s", l.Origin.ID, o)
+	}
+	if answer := string(a.AskMedia(t.Context(), []byte("hi"))); answer != "b heard hi" {
+		t.Errorf("AskMedia = %q; want the other peer's answer", answer)
+	}
+}
+
+// Over TLS, by a user who may do no more than docs/operations says.
+func TestUserOverTLS(t *testing.T) {
+	t.Parallel()
+	port, dir := peertest.FreePort(t), t.TempDir()
+	cert, key := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	writeCertificate(t, cert, key)
+	s := redistest.Start(t, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
+	admitUser(t, s)
+	server, err := redislog.ParseURL("rediss://srsx:PASSWORD@localhost:" + port + "?skip_verify=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := join(t, server, "a"), join(t, server, "b")
+	requireFleet(t, a, b)
+	a.Rebase()
+	proxytest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
+	requireNothingRefused(t, s)
+}
+
+// admitUser has a Redis know the user of docs/operations, with the password PASSWORD.
+func admitUser(t *testing.T, s *redistest.Server) {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/operations.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rule, found := strings.Cut(string(text), "ACL SETUSER ")
+	rule, _, _ = strings.Cut(rule, "\n")
+	if !found {
+		t.Fatal("docs/operations.md has no ACL SETUSER")
+	}
+	command := []any{"ACL", "SETUSER"}
+	for word := range strings.FieldsSeq(rule) {
+		command = append(command, word)
+	}
+	if err = s.Do(t.Context(), command...).Err(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func requireNothingRefused(t *testing.T, s *redistest.Server) {
+	t.Helper()
+	if log := s.Do(t.Context(), "ACL", "LOG").Val(); fmt.Sprint(log) != "[]" {
+		t.Errorf("Redis refused the user something: %v", log)
+	}
+}
+
+// writeCertificate writes one that has signed itself.
+func writeCertificate(t *testing.T, cert, key string) {
+	t.Helper()
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
+	signed, err := x509.CreateCertificate(rand.Reader, &template, &template, &private.PublicKey, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	secret, err := x509.MarshalPKCS8PrivateKey(private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: signed}, key: {Type: "PRIVATE KEY", Bytes: secret}} {
+		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestSentinelLeadsToTheNextMaster(t *testing.T) {
+	t.Parallel()
+	master, replica := redistest.Start(t), redistest.Start(t)
+	replica.Follow(t, master, master.Addr)
+	server, err := redislog.ParseURL("redis://" + startSentinel(t, master.Addr) + "?master=media")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := join(t, server, "a"), join(t, server, "b")
+	requireFleet(t, a, b)
+	held := a.acquire(t, want("s"))
+	replica.AwaitSame(t, master)
+	master.Kill()
+	proxytest.Eventually(t, "a replica is master", func() bool {
+		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "role:master")
+	})
+	if l := b.acquire(t, want("after")); l.Origin.ID != held.Origin.ID {
+		t.Errorf("placed on %s; want %s, the only one", l.Origin.ID, held.Origin.ID)
+	}
+	awaitOn(t, held.Origin.ID, 2, "s", a, b)
+	awaitHeard(t, a, b) // a client that is closed while it looks for the master leaves goroutines behind
+}
+
+// startSentinel runs a Sentinel that watches a master under the name media.
+func startSentinel(t *testing.T, master string) (addr string) {
+	t.Helper()
+	host, masterPort, _ := strings.Cut(master, ":")
+	port := peertest.FreePort(t)
+	file := filepath.Join(t.TempDir(), "sentinel.conf")
+	text := fmt.Sprintf("port %s\nbind 127.0.0.1\nsentinel monitor media %s %s 1\n"+
+		"sentinel down-after-milliseconds media 5000\nsentinel failover-timeout media 5000\n", port, host, masterPort)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	peertest.Run(t, peertest.Command{Path: redistest.Binary(t), Args: []string{file, "--sentinel"}})
+	addr = "127.0.0.1:" + port
+	proxytest.Eventually(t, "the sentinel knows the replica", func() bool {
+		return redistest.Replicas(t, addr, "media") == 1
+	})
+	return addr
+}
+
+func TestURLs(t *testing.T) {
+	for text, want := range map[string]string{
+		"redis://h":                                 "h:6379",
+		"rediss://u:p@h:1/2":                        "h:1",
+		"redis://h:1?master=m&addr=i:2&addr=j:3":    "h:1,i:2,j:3",
+		"redis://:p@h:1?cluster=true&addr=i:2":      "h:1,i:2",
+		"redis://h:1?master=m&sentinel_password=pp": "h:1",
+	} {
+		s, err := redislog.ParseURL(text)
+		if err != nil || s.String() != want {
+			t.Errorf("ParseURL(%s) = %s, %v; want %s", text, s, err, want)
+		}
+	}
+	const password = "open-sesame"
+	for _, text := range []string{
+		"http://u:" + password + "@h", "redis://u:" + password + "@h:port", "redis://u:" + password + "@h/db", "redis://u:" + password + "@h?no=1",
+		"redis://u:" + password + "@h?addr=i:1", "redis://u:" + password + "@h/1?cluster=true", "redis://u:" + password + "@h?cluster=yes",
+		"redis://u:" + password + "@h\x01", "redis://u:/" + password + "@h", "redis://u:?" + password + "@h", "redis://u:#" + password + "@h", password + ":h",
+	} {
+		if s, err := redislog.ParseURL(text); err == nil || strings.Contains(err.Error(), password) {
+			t.Errorf("ParseURL(%s) = %s, %v; want an error without the password", text, s, err)
+		}
+	}
+}
+
+func TestLeaderIsSucceeded(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	a, b := two(t, s.Addr)
+	leads := func(p *peer) bool {
+		for _, other := range p.Peers() {
+			if other.Leads {
+				return other.Name == map[*peer]string{a: "a", b: "b"}[p]
+			}
+		}
+		return false
+	}
+	first, next := a, b
+	if leads(b) {
+		first, next = b, a
+	}
+	_ = first.Close()
+	began := time.Now()
+	next.acquire(t, want("s"))
+	t.Logf("placed %s after the leader had ended", time.Since(began))
+	if !leads(next) {
+		t.Error("the peer that is left does not lead")
+	}
+}
+
+// Two processes with one identity would end what the other holds.
+func TestCopiedIdentityIsRefused(t *testing.T) {
+	t.Parallel()
+	server := redislog.At(redistest.Start(t).Addr, "", 0)
+	first := join(t, server, "a")
+	first.awaitReady(t)
+	second := join(t, server, "a")
+	proxytest.Eventually(t, "the second is refused", func() bool {
+		err := second.Decisive()
+		return err != nil && strings.Contains(err.Error(), "data directory copied")
+	})
+	if err := first.Decisive(); err != nil {
+		t.Errorf("the first one = %v; want it undisturbed", err)
+	}
+	_ = first.Close()
+	proxytest.Eventually(t, "the second takes part once the first has ended", func() bool { return second.Decisive() == nil })
+}

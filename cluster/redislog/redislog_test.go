@@ -1,0 +1,114 @@
+package redislog_test
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9/logging"
+
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/lbtest"
+	"srsx/lb/replicated"
+	"srsx/test/proxytest"
+	"srsx/test/redistest"
+)
+
+func TestMain(m *testing.M) {
+	logging.Disable() // what a client says of a dead Redis
+	proxytest.VerifyMain(m)
+}
+
+// peer is one peer of a fleet, without a proxy.
+type peer struct {
+	*replicated.Balancer
+	*redislog.Node
+
+	log  *proxytest.Log
+	stop func()
+}
+
+// Close ends the peer; both parts have such an end.
+func (p *peer) Close() error {
+	err := p.Balancer.Close()
+	p.stop()
+	return err
+}
+
+// Decisive is the balancer's, as the proxy sees it.
+func (p *peer) Decisive() error { return p.Balancer.Decisive() }
+
+func config(server redislog.Server, id string, b redislog.Balancer) redislog.Config {
+	return redislog.Config{
+		LogConfig: redislog.LogConfig{
+			Server: server, Fleet: "test", ID: id, Log: slog.New(slog.DiscardHandler),
+			Patience: time.Nanosecond, // nobody else knows more
+		},
+		Balancer: b,
+		Self:     func() redislog.Peer { return redislog.Peer{Name: id} },
+		Media:    func(question []byte) []byte { return append([]byte(id+" heard "), question...) },
+	}
+}
+
+// join starts a peer, which stops when the test ends.
+func join(t *testing.T, server redislog.Server, id string) *peer {
+	t.Helper()
+	return joinBy(t, config(server, id, nil))
+}
+
+// joinBy is join with a configuration, but for its balancer and its log.
+func joinBy(t *testing.T, c redislog.Config) *peer {
+	t.Helper()
+	p := &peer{log: &proxytest.Log{}}
+	epoch := uint64(time.Now().UnixMilli())
+	p.Balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second})
+	var err error
+	c.Balancer, c.Log = p.Balancer, slog.New(slog.NewTextHandler(p.log, nil))
+	if p.Node, err = redislog.Open(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { p.Node.Run(ctx) })
+	running.Go(func() { p.Balancer.Run(ctx, p.Node) })
+	p.stop = func() { cancel(); running.Wait() }
+	t.Cleanup(func() {
+		_ = p.Close()
+		if t.Failed() {
+			t.Logf("log of %s:\n%s", c.ID, p.log)
+		}
+	})
+	return p
+}
+
+func (p *peer) awaitReady(t *testing.T) {
+	t.Helper()
+	proxytest.Eventually(t, "the leader answers the peer", func() bool {
+		_, err := p.Ask(t.Context(), []byte("\x02{}")) // to explain nothing
+		return err == nil && p.Decisive() == nil
+	})
+}
+
+func TestContract(t *testing.T) {
+	lbtest.Run(t, func(t *testing.T) lb.Balancer {
+		t.Helper()
+		p := join(t, redislog.At(redistest.Start(t).Addr, "", 0), "a")
+		p.awaitReady(t)
+		return p
+	})
+}
+
+func TestContractAtAPeerThatDoesNotLead(t *testing.T) {
+	lbtest.Run(t, func(t *testing.T) lb.Balancer {
+		t.Helper()
+		server := redislog.At(redistest.Start(t).Addr, "", 0)
+		join(t, server, "a").awaitReady(t)
+		p := join(t, server, "b")
+		p.awaitReady(t)
+		return p
+	})
+}

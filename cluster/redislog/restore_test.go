@@ -1,0 +1,117 @@
+package redislog_test
+
+import (
+	"bytes"
+	"context"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/test/redistest"
+)
+
+// restoreOwn has the fleet start anew from what it is.
+func (p *peer) restoreOwn(t *testing.T) {
+	t.Helper()
+	var backup bytes.Buffer
+	if err := p.SaveSnapshot(&backup); err != nil {
+		t.Fatal(err)
+	}
+	if err := p.RestoreSnapshot(t.Context(), &backup); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// What others agree on while a backup is being restored comes after the backup.
+func TestRestoreLosesNothingThatComesMeanwhile(t *testing.T) {
+	t.Parallel()
+	const streams = 1_000 // to write them takes longer than to agree on an origin
+	a, b := two(t, redistest.Start(t).Addr)
+	o1, _ := b.Origin("o1")
+	var places []fsm.Command
+	for i := range streams {
+		s := want(strconv.Itoa(i)).Stream
+		places = append(places, fsm.Place{Stream: s, Origin: o1.ID, Incarnation: o1.Incarnation, Holder: fsm.Holder{Peer: "c"}})
+	}
+	if _, err := b.Propose(t.Context(), places...); err != nil {
+		t.Fatal(err)
+	}
+	id := func(i int) lb.OriginID { return lb.OriginID("new" + strconv.Itoa(i)) }
+	restored, agreed := make(chan struct{}), make(chan int)
+	go func() {
+		n := 0
+		defer func() { agreed <- n }()
+		for ; ; n++ {
+			select {
+			case <-restored:
+				return
+			default:
+			}
+			if _, err := b.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: id(n)}}); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	}()
+	for range 5 {
+		a.restoreOwn(t)
+	}
+	close(restored)
+	n := <-agreed
+	for _, p := range []*peer{a, b} {
+		if err := p.Barrier(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		lost := 0
+		for i := range n {
+			if _, known := p.Origin(id(i)); !known {
+				lost++
+			}
+		}
+		if lost > 0 {
+			t.Errorf("%d of %d origins are gone that came while a backup was restored", lost, n)
+		}
+	}
+}
+
+// afterBase does something once a peer has read the base of the log, and before it
+// reads on.
+type afterBase struct {
+	once sync.Once
+	do   func()
+}
+
+func (*afterBase) DialHook(next redis.DialHook) redis.DialHook { return next }
+func (*afterBase) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (h *afterBase) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, c redis.Cmder) error {
+		err := next(ctx, c)
+		if c.Name() == "hmget" {
+			h.once.Do(h.do)
+		}
+		return err
+	}
+}
+
+// It is no fault of Redis: who wants something new meanwhile gets it.
+func TestLogIsReadAnewWhenItChangesMeanwhile(t *testing.T) {
+	t.Parallel()
+	a, b := two(t, redistest.Start(t).Addr)
+	changed := make(chan struct{})
+	b.Hook(&afterBase{do: func() { a.restoreOwn(t); close(changed) }})
+	a.restoreOwn(t)
+	if _, err := b.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "new"}}); err != nil {
+		t.Errorf("Propose = %v", err)
+	}
+	<-changed
+	if lines := b.log.Lines("out of reach"); len(lines) > 0 {
+		t.Errorf("the peer complains of Redis: %s", lines)
+	}
+}

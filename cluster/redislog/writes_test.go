@@ -1,0 +1,71 @@
+package redislog_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+	"srsx/test/proxytest"
+	"srsx/test/redistest"
+)
+
+func do(t *testing.T, s *redistest.Server, command string) {
+	t.Helper()
+	var args []any
+	for word := range strings.FieldsSeq(command) {
+		args = append(args, word)
+	}
+	if err := s.Do(t.Context(), args...).Err(); err != nil {
+		t.Fatalf("%s: %v", command, err)
+	}
+}
+
+func awaitRefusal(t *testing.T, peers ...*peer) {
+	t.Helper()
+	for _, p := range peers {
+		proxytest.Eventually(t, "the peer says that Redis refuses writes", func() bool {
+			return strings.Contains(fmt.Sprint(p.Decisive()), "refuses writes")
+		})
+	}
+}
+
+func TestRefusedWritesAreNoticedAndHeal(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ fail, heal string }{
+		"full":        {"config set maxmemory 1", "config set maxmemory 0"},
+		"no replicas": {"config set min-replicas-to-write 1", "config set min-replicas-to-write 0"},
+		"read-only":   {"replicaof 127.0.0.1 " + peertest.FreePort(t), "replicaof no one"},
+		"no right":    {"acl setuser default -@write", "acl setuser default +@all"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := redistest.Start(t)
+			a, b := two(t, s.Addr)
+			awaitOn(t, a.acquire(t, want("before")).Origin.ID, 1, "before", a, b)
+			do(t, s, c.fail)
+			awaitRefusal(t, a, b)
+			b.acquire(t, want("before"))
+			do(t, s, c.heal)
+			awaitReached(t, a, b)
+			awaitOn(t, b.acquire(t, want("after")).Origin.ID, 1, "after", a, b)
+		})
+	}
+}
+
+// The former master lives on and keeps its connections. Its refusal does not begin with
+// READONLY, as none does that Redis 6.2 gives to a script.
+func TestFailOverByNameLeavesTheFormerMaster(t *testing.T) {
+	master, replica := redistest.Start(t), redistest.Start(t)
+	replica.Follow(t, master, master.Addr)
+	name := redistest.AddressOf(t, master)
+	a, b := two(t, name.Addr)
+	replica.AwaitSame(t, master)
+	replica.Promote(t)
+	do(t, master, "config set maxmemory 1")
+	awaitRefusal(t, a, b)
+	name.Resolve(replica)
+	awaitReached(t, a, b)
+	a.acquire(t, want("after"))
+	awaitOn(t, b.acquire(t, want("after")).Origin.ID, 2, "after", a, b)
+}

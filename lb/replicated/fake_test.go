@@ -1,0 +1,244 @@
+package replicated_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/replicated"
+)
+
+// log is a cluster without a network: an entry is applied by every peer before
+// Propose returns, peer 0 leads.
+type log struct {
+	mu      sync.Mutex // guards what follows
+	entries []entry
+	peers   []*peer
+}
+
+type entry struct {
+	at       time.Time
+	commands []fsm.Command
+}
+
+// peer is one peer's state and balancer.
+type peer struct {
+	*replicated.Balancer
+
+	log     *log
+	mu      sync.Mutex // guards state
+	state   *fsm.State
+	cut     bool         // from the others; guarded by log.mu
+	mute    atomic.Bool  // its questions get no answer
+	refused atomic.Int64 // of its questions for endings
+}
+
+var errCut = errors.New("no leader in reach")
+
+// peers runs n balancers until the test ends.
+func peers(t *testing.T, n int, tune ...func(i int, c *replicated.Config)) []*peer {
+	t.Helper()
+	l := &log{}
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	t.Cleanup(func() { cancel(); running.Wait() })
+	for i := range n {
+		config := replicated.Config{Holder: fsm.Holder{Peer: string(rune('a' + i)), Epoch: 1}, LeaseTTL: 3 * time.Second}
+		for _, f := range tune {
+			f(i, &config)
+		}
+		p := &peer{log: l, state: fsm.NewState(), Balancer: replicated.New(config)}
+		p.Lead(i == 0)
+		l.peers = append(l.peers, p)
+	}
+	for _, p := range l.peers {
+		running.Go(func() { p.Run(ctx, p) })
+	}
+	for _, p := range l.peers {
+		p.awaitReady(t)
+	}
+	return l.peers
+}
+
+// awaitReady waits until the peer runs and its leader answers.
+func (p *peer) awaitReady(t *testing.T) {
+	t.Helper()
+	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+		_, err := p.Ask(t.Context(), []byte("\x02{}"))
+		if err == nil && p.Balancer.Decisive() == nil {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("peer not ready: %v", err)
+		}
+	}
+}
+
+func (p *peer) Propose(_ context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	if p.cut {
+		return nil, errCut
+	}
+	p.log.entries = append(p.log.entries, entry{time.Now(), commands})
+	for _, other := range p.log.peers {
+		if other != p && !other.cut {
+			other.catchUp()
+		}
+	}
+	return p.catchUp(), nil
+}
+
+// len returns how many entries were agreed.
+func (l *log) len() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.entries)
+}
+
+// since returns the commands of the entries after the first n.
+func (l *log) since(n int) (commands []fsm.Command) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range l.entries[n:] {
+		commands = append(commands, e.commands...)
+	}
+	return commands
+}
+
+// hasPlace reports whether an entry after the first n places a stream.
+func (l *log) hasPlace(n int, s lb.Stream) bool {
+	return slices.ContainsFunc(l.since(n), func(c fsm.Command) bool { p, ok := c.(fsm.Place); return ok && p.Stream == s })
+}
+
+// catchUp applies what the log has more, and returns what its last entry did.
+func (p *peer) catchUp() (results []fsm.Result) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := p.state.Index(); i < uint64(len(p.log.entries)); i++ {
+		results = p.state.Apply(i+1, p.log.entries[i].at, p.log.entries[i].commands...)
+		p.Applied(p.state, time.Now(), results)
+	}
+	return results
+}
+
+func (p *peer) Ask(ctx context.Context, question []byte) ([]byte, error) {
+	if p.isCut() {
+		return nil, errCut
+	}
+	if p.mute.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	answer, err := p.log.peers[0].Answer(ctx, "", question)
+	if question[0] == 6 && err != nil {
+		p.refused.Add(1)
+	}
+	return answer, err
+}
+
+func (p *peer) Majority(ctx context.Context, question []byte) error {
+	yes := 0
+	for _, voter := range p.log.peers {
+		if (voter == p || !voter.isCut() && !p.isCut()) && voter.Witness(ctx, "", question) {
+			yes++
+		}
+	}
+	if yes <= len(p.log.peers)/2 {
+		return errCut
+	}
+	return nil
+}
+
+func (p *peer) isCut() bool {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	return p.cut
+}
+
+func (p *peer) Await(context.Context, uint64) error { return nil }
+
+func (p *peer) View(look func(*fsm.State)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	look(p.state)
+}
+
+func (p *peer) Now() time.Time { return time.Now() }
+
+func (p *peer) Decisive() error {
+	if p.isCut() {
+		return errCut
+	}
+	return nil
+}
+
+// leave cuts a peer off from the others.
+func (p *peer) leave() {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	p.cut = true
+}
+
+// comeBack ends leave: the peer learns what it missed.
+func (p *peer) comeBack() {
+	p.comeBackBehind()
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	p.catchUp()
+}
+
+// comeBackByASnapshot ends leave: the log no longer has what the peer missed.
+func (p *peer) comeBackByASnapshot(t *testing.T) {
+	t.Helper()
+	p.comeBackBehind()
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	var image bytes.Buffer
+	if _, err := p.log.peers[0].state.Snapshot().WriteTo(&image); err != nil {
+		t.Fatal(err)
+	}
+	state, err := fsm.Restore(&image)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state = state
+	p.Restored(state)
+}
+
+// restore has all peers go on from a backup.
+func (l *log) restore(t *testing.T, backup []byte) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	mark := entry{at: time.Now()}
+	l.entries = append(l.entries, mark)
+	for _, p := range l.peers {
+		state, err := fsm.Restore(bytes.NewReader(backup))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.mu.Lock()
+		state.Succeed(p.state)
+		state.Apply(uint64(len(l.entries)), mark.at)
+		p.state = state
+		p.Restored(state)
+		p.mu.Unlock()
+	}
+}
+
+// comeBackBehind ends leave, and the peer learns what it missed with the next entry.
+func (p *peer) comeBackBehind() {
+	p.log.mu.Lock()
+	defer p.log.mu.Unlock()
+	p.cut = false
+}

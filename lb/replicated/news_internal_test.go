@@ -1,0 +1,26 @@
+package replicated
+
+import (
+	"testing"
+	"time"
+
+	"srsx/lb"
+)
+
+// An answer that took long makes what it tells look later than it is.
+func TestLateAnswersHideNoLaterHeartbeat(t *testing.T) {
+	var s softState
+	load := func(cpu float64) *lb.Load { return &lb.Load{CPUPercent: cpu} }
+	requireLoad := func(want float64) {
+		t.Helper()
+		if got := s.of("x").load; got == nil || got.CPUPercent != want {
+			t.Errorf("the load is %+v; want %v %%", got, want)
+		}
+	}
+	s.learn(map[lb.OriginID]beat{"x": {0, load(1)}})
+	s.learn(map[lb.OriginID]beat{"x": {time.Second, load(2)}})
+	requireLoad(2)
+	s.heard(lb.Registration{Origin: lb.Origin{ID: "x"}, Load: load(3)})
+	s.learn(map[lb.OriginID]beat{"x": {0, load(2)}}) // asked before that
+	requireLoad(3)
+}

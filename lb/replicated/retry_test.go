@@ -1,0 +1,84 @@
+package replicated_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+)
+
+func TestStreamWaitsLittleLongerThanTheElection(t *testing.T) {
+	for outage, most := range map[time.Duration]time.Duration{
+		time.Millisecond:      5 * time.Millisecond,
+		20 * time.Millisecond: 40 * time.Millisecond,
+		time.Second:           1070 * time.Millisecond,
+	} {
+		watched(t, 3, func(w *watch) {
+			asking := w.peers[1]
+			asking.leave()
+			time.AfterFunc(outage, asking.comeBack)
+			began := time.Now()
+			acquire(w.T, asking, want("new"))
+			if took := time.Since(began); took > most {
+				w.Errorf("placed after %v, without a leader for %v; want %v at most", took, outage, most)
+			}
+		})
+	}
+}
+
+// An origin that registers right after an election would otherwise be turned away, and
+// come again with its next heartbeat.
+func TestLeaderThatIsAboutToBeginAnswersThen(t *testing.T) {
+	watched(t, 3, func(w *watch) {
+		next := w.peers[0]
+		next.Lead(false)
+		synctest.Wait()
+		registered := make(chan error, 1)
+		go func() {
+			o := lb.Origin{ID: "y", Incarnation: lb.Incarnation{Server: "y"}, IP: "10.0.0.2", Weight: lb.DefaultWeight}
+			registered <- w.peers[1].Register(w.Context(), lb.Registration{Origin: o})
+		}()
+		synctest.Wait()
+		next.Lead(true)
+		if err := <-registered; err != nil {
+			w.Errorf("Register = %v; want it to wait for the leader", err)
+		}
+	})
+}
+
+func TestOriginRegistersThoughTheLeaderIsLostMeanwhile(t *testing.T) {
+	watched(t, 3, func(w *watch) {
+		asked := w.peers[1]
+		asked.leave()
+		time.AfterFunc(500*time.Millisecond, asked.comeBack)
+		o := lb.Origin{ID: "y", Incarnation: lb.Incarnation{Server: "y"}, IP: "10.0.0.2", Weight: lb.DefaultWeight}
+		if err := asked.Register(w.Context(), lb.Registration{Origin: o}); err != nil {
+			w.Errorf("Register = %v; want it repeated", err)
+		}
+	})
+}
+
+// A client who waits for an origin until its time is over is told what was missing, also
+// when the leader has just been asked again.
+func TestTheLastAnswerCountsWhenTimeIsOver(t *testing.T) {
+	watched(t, 3, func(w *watch) {
+		asking := w.peers[1]
+		if err := asking.Drain(w.Context(), "x", time.Time{}); err != nil {
+			w.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(w.Context(), time.Second)
+		defer cancel()
+		time.AfterFunc(900*time.Millisecond, func() {
+			asking.mute.Store(true)
+			if err := w.peers[0].Ready(w.Context(), "x"); err != nil {
+				w.Error(err)
+			}
+		})
+		if _, err := asking.Acquire(ctx, want("new")); !errors.Is(err, lb.ErrNoOrigin) {
+			w.Errorf("Acquire = %v; want that there was no origin", err)
+		}
+	})
+}
