@@ -40,8 +40,8 @@ type Request struct {
 	// MaxWait is how long the client waits for an origin or a decision, where
 	// that is less than the place timeout; 0: it is not.
 	MaxWait time.Duration
-	// Came is when the client connected, for traces; zero: just now.
-	Came time.Time
+	// Connected is when the client connected, for traces; zero: just now.
+	Connected time.Time
 
 	// What the client said beside the stream, for [Admission]. Query may hold
 	// secrets, so it is never logged.
@@ -57,7 +57,7 @@ type Request struct {
 	// serves.
 	Admitted bool
 
-	trail *trail // of the session that comes of it; nil: it is not traced
+	Trace *Trace // of the session that comes of it; nil: it is not traced
 }
 
 // Admission decides who may publish and play, beside the origin. It is asked
@@ -111,9 +111,10 @@ type Session interface {
 	End(err error)
 }
 
-// Refusal is an error in terms that each protocol can translate.
-type Refusal struct {
-	Status    int    // HTTP status: 503, 429, 404, 502, 508
-	Retryable bool   // the same request may succeed later
-	Reason    string // for the client: names no address of an origin
+// Direction returns "publish" or "play", as metrics and traces name it.
+func (r Request) Direction() string {
+	if r.Publish {
+		return "publish"
+	}
+	return "play"
 }

@@ -4,7 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"net"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strconv"
 
 	"srsx/lb"
@@ -25,7 +29,7 @@ var (
 // Errors of an [Admission].
 var (
 	ErrForbidden  = errors.New("not allowed")
-	ErrUnanswered = errors.New("nobody can say whether this is allowed")
+	ErrNoDecision = errors.New("nobody can say whether this is allowed")
 )
 
 // LimitError says which admission limit refused a client. It matches
@@ -40,10 +44,36 @@ func (e *LimitError) Error() string { return "limit reached: " + e.Limit }
 // Unwrap makes errors.Is(err, lb.ErrLimit) true.
 func (e *LimitError) Unwrap() error { return lb.ErrLimit }
 
-// RefusedFor returns the error that [RefusalOf] turns into a reason, nil for any other
-// text: peers refuse each other in these words too.
-func RefusedFor(reason string) error {
-	for _, known := range refusals() {
+// Refusal is an error as a client is told it. HTTP uses the status as it is, and the other
+// protocols derive their codes from it. A protocol declares its own errors as Refusal values.
+type Refusal struct { //nolint:errname // also the reply that is written
+	Status    int    // HTTP status
+	Retryable bool   // the same request may succeed later
+	Reason    string // fixed words: no origin address and no secret
+}
+
+// Error returns the reason.
+func (r Refusal) Error() string { return r.Reason }
+
+// RefusalOf translates any error for a client. The first [Refusal] that err wraps wins.
+func RefusalOf(err error) Refusal {
+	if refusal, ok := errors.AsType[Refusal](err); ok {
+		return refusal
+	}
+	if limit, ok := errors.AsType[*LimitError](err); ok {
+		return Refusal{Status: http.StatusTooManyRequests, Retryable: true, Reason: limit.Error()}
+	}
+	for _, known := range knownErrors {
+		if errors.Is(err, known.err) {
+			return Refusal{Status: known.status, Retryable: known.retryable, Reason: known.err.Error()}
+		}
+	}
+	return Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin failed"}
+}
+
+// ParseRefusal returns the error for a reason that another peer sent, or nil if it is unknown.
+func ParseRefusal(reason string) error {
+	for _, known := range knownErrors {
 		if known.err.Error() == reason {
 			return known.err
 		}
@@ -51,24 +81,27 @@ func RefusedFor(reason string) error {
 	return nil
 }
 
-// RefusalOf puts an error of [Opener.Open], of [Session] or of an Identify
-// function into terms that each protocol can translate. The reason is made of
-// fixed words, so that no address of an origin and no secret gets out.
-func RefusalOf(err error) Refusal {
-	if limit := (*LimitError)(nil); errors.As(err, &limit) {
-		return Refusal{Status: http.StatusTooManyRequests, Retryable: true, Reason: limit.Error()}
+// ReasonClass returns the metric label for why a session ended.
+func ReasonClass(err error) string {
+	if err == nil || errors.Is(err, io.EOF) {
+		return "done"
 	}
-	for _, known := range refusals() {
-		if errors.Is(err, known.err) {
-			known.Reason = known.err.Error()
-			return known.Refusal
+	if errors.Is(err, ErrUnreachable) {
+		return "origin" // also when no other origin was found afterwards
+	}
+	for _, known := range knownErrors {
+		if known.class != "" && errors.Is(err, known.err) {
+			return known.class
 		}
 	}
-	return Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin failed"}
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+		return "timeout"
+	}
+	return "error"
 }
 
-// Answer writes the refusal as JSON, and when to try again where that may help.
-func (r Refusal) Answer(w http.ResponseWriter) {
+// Write writes the refusal as JSON, and when to try again where that may help.
+func (r Refusal) Write(w http.ResponseWriter) {
 	body, err := json.Marshal(map[string]any{"code": r.Status, "error": r.Reason})
 	if err != nil {
 		body = nil // two plain values always marshal
@@ -83,38 +116,57 @@ func (r Refusal) Answer(w http.ResponseWriter) {
 	_, _ = w.Write(body)
 }
 
-type refusal struct {
-	err error
-	Refusal
+// knownErrors translates the errors that all protocols share. An error may wrap several of them,
+// and the first row wins. Their texts are metric labels and travel between peers: do not change them.
+var knownErrors = []struct { //nolint:gochecknoglobals // a constant table
+	err       error
+	status    int
+	retryable bool
+	class     string // see ReasonClass
+}{
+	{ErrStreamName, http.StatusNotFound, false, ""},
+	{ErrAmbiguous, http.StatusBadRequest, false, ""},
+	{ErrLoop, http.StatusLoopDetected, false, ""},
+	{ErrForbidden, http.StatusForbidden, false, ""},
+	{ErrNoDecision, http.StatusServiceUnavailable, true, ""},
+	{ErrShutdown, http.StatusServiceUnavailable, true, "shutdown"},
+	{ErrMoved, http.StatusServiceUnavailable, true, "moved"},
+	{ErrForgotten, http.StatusServiceUnavailable, true, "forgotten"},
+	{ErrDrained, http.StatusServiceUnavailable, true, "drained"},
+	{ErrRemoved, http.StatusServiceUnavailable, true, "removed"},
+	{ErrKicked, http.StatusServiceUnavailable, true, "kicked"},
+	{ErrSlow, http.StatusServiceUnavailable, true, "slow"},
+	{ErrNotServed, http.StatusBadGateway, false, "origin"},
+	{ErrRefused, http.StatusForbidden, false, ""},
+	{lb.ErrUndecided, http.StatusServiceUnavailable, true, "unplaced"},
+	{lb.ErrNoOrigin, http.StatusServiceUnavailable, true, "unplaced"},
+	{lb.ErrLimit, http.StatusServiceUnavailable, true, ""},
+	{lb.ErrNotFound, http.StatusNotFound, true, ""},
+	{lb.ErrConflict, http.StatusServiceUnavailable, true, ""},
+	{lb.ErrClosed, http.StatusServiceUnavailable, true, ""},
+	{ErrUnreachable, http.StatusBadGateway, true, "origin"},
+	{context.DeadlineExceeded, http.StatusServiceUnavailable, true, ""},
+	{context.Canceled, http.StatusServiceUnavailable, true, ""},
 }
 
-// refusals is ordered: an error may wrap several, and the first is the one
-// that tells the client most.
-func refusals() []refusal {
-	unavailable := Refusal{Status: http.StatusServiceUnavailable, Retryable: true}
-	return []refusal{
-		{ErrStreamName, Refusal{Status: http.StatusNotFound}},
-		{ErrAmbiguous, Refusal{Status: http.StatusBadRequest}},
-		{ErrLoop, Refusal{Status: http.StatusLoopDetected}},
-		{ErrForbidden, Refusal{Status: http.StatusForbidden}},
-		{ErrUnanswered, unavailable},
-		{ErrShutdown, unavailable},
-		{ErrMoved, unavailable},
-		{ErrForgotten, unavailable},
-		{ErrDrained, unavailable},
-		{ErrRemoved, unavailable},
-		{ErrKicked, unavailable},
-		{ErrSlow, unavailable},
-		{ErrNotServed, Refusal{Status: http.StatusBadGateway}},
-		{ErrRefused, Refusal{Status: http.StatusForbidden}},
-		{lb.ErrUndecided, unavailable},
-		{lb.ErrNoOrigin, unavailable},
-		{lb.ErrLimit, unavailable},
-		{lb.ErrNotFound, Refusal{Status: http.StatusNotFound, Retryable: true}},
-		{lb.ErrConflict, unavailable},
-		{lb.ErrClosed, unavailable},
-		{ErrUnreachable, Refusal{Status: http.StatusBadGateway, Retryable: true}},
-		{context.DeadlineExceeded, unavailable},
-		{context.Canceled, unavailable},
+// urlQuery matches the parameters of URLs inside error texts.
+var urlQuery = regexp.MustCompile(`\?[^\s"]*`)
+
+// ReasonText is the reason as logged: without the parameters of any URL, as
+// they hold tokens.
+func ReasonText(err error) string {
+	if err == nil || errors.Is(err, io.EOF) {
+		return "client done"
 	}
+	if urlErr := (*url.Error)(nil); errors.As(err, &urlErr) {
+		err = urlErr.Err
+	}
+	return urlQuery.ReplaceAllString(err.Error(), "?...")
 }
+
+// ErrStreamName is the error of every Identify function for input that names
+// no stream; its text says why.
+var ErrStreamName = errors.New("not a stream name")
+
+// ErrAmbiguous refuses a request that an origin would take for another than the admitted one.
+var ErrAmbiguous = errors.New("ambiguous request: name the stream and the direction once")

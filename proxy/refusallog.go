@@ -22,17 +22,17 @@ type RefusalLog struct {
 	unlogged atomic.Int64 // since the last line
 }
 
-// openError is why a client came to no session. The id is what hooks were told, and the
+// OpenError is why a client came to no session. The id is what hooks were told, and the
 // log of a session would have.
-type openError struct {
-	id     uint64
-	stream lb.Stream
-	err    error
+type OpenError struct {
+	ID     uint64
+	Stream lb.Stream
+	Err    error
 }
 
-func (e *openError) Error() string { return fmt.Sprintf("open %s: %v", e.stream, e.err) }
+func (e *OpenError) Error() string { return fmt.Sprintf("open %s: %v", e.Stream, e.Err) }
 
-func (e *openError) Unwrap() error { return e.err }
+func (e *OpenError) Unwrap() error { return e.Err }
 
 // NewRefusalLog returns one for a kind of clients: http, srt, ...
 func NewRefusalLog(log *slog.Logger, kind string) *RefusalLog {
@@ -40,15 +40,15 @@ func NewRefusalLog(log *slog.Logger, kind string) *RefusalLog {
 	return &RefusalLog{log: log, kind: kind, limiter: rate.NewLimiter(perSecond, burst)}
 }
 
-// Note logs one refusal, or counts it for the next line.
-func (r *RefusalLog) Note(client netip.AddrPort, err error) {
+// Log logs one refusal, or counts it for the next line.
+func (r *RefusalLog) Log(client netip.AddrPort, err error) {
 	if !r.limiter.Allow() {
 		r.unlogged.Add(1)
 		return
 	}
 	log := r.log
-	if refused, ok := errors.AsType[*openError](err); ok {
-		log = log.With("id", refused.id)
+	if refused, ok := errors.AsType[*OpenError](err); ok {
+		log = log.With("id", refused.ID)
 	}
 	log.Info("client refused", "kind", r.kind, "client", client, "err", err, "unlogged", r.unlogged.Swap(0))
 }

@@ -112,7 +112,7 @@ func (r *running) end(t *testing.T, how func() error) {
 	r.stop()
 	select {
 	case r.served = <-r.ended:
-	case <-time.After(proxytest.Patience):
+	case <-time.After(proxytest.Timeout):
 		t.Errorf("%s serves on", r.config.Name)
 	}
 	_ = r.dir.Close()
@@ -208,7 +208,7 @@ func (r *running) knows(name string) (placed bool) {
 // place puts a stream on an origin.
 func place(t *testing.T, p *running, name string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()
 	incarnation := fsm.Incarnation{Server: "s", Service: "1"}
 	_, err := p.Propose(ctx,

@@ -23,7 +23,7 @@ func TestJoinThatFailsFoundsNothing(t *testing.T) {
 	select {
 	case err = <-p.ended:
 		p.ended <- err // for the end of the test
-	case <-time.After(proxytest.Patience):
+	case <-time.After(proxytest.Timeout):
 		t.Fatal("it serves, and nobody has answered")
 	}
 	if err == nil || !strings.Contains(err.Error(), "-join") {
@@ -127,7 +127,7 @@ func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	b := start(t, "b", newer)
 	start(t, "c", newer)
 	eventually(t, "all vote", b.votes("a", "b", "c"))
-	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()
 	if err := b.TransferLeadership(ctx, "b"); err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func registered(t *testing.T, p *peer, id string) lb.OriginID {
 
 func (p *peer) acquire(t *testing.T, w lb.Want) lb.Lease {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()
 	l, err := p.Acquire(ctx, w)
 	if err != nil {
@@ -307,7 +307,7 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	proxytest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("go first")) > 0 })
 	placed := make(chan lb.OriginID, 1)
 	go func() { // somebody wants the stream meanwhile
-		ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 		defer cancel()
 		l, _ := c.Acquire(ctx, want("held"))
 		placed <- l.Origin.ID

@@ -10,8 +10,8 @@ import (
 
 	"srsx/cluster/gossip"
 	clusterpeer "srsx/cluster/peer"
-	"srsx/proxy"
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 )
 
 // chooseAddress returns the host at which other peers reach the listeners that are open on
@@ -76,7 +76,7 @@ func (a *agent) systemAddress() string {
 	if ln == nil {
 		return ""
 	}
-	return net.JoinHostPort(a.advertisedHost(a.config.systemAPI), strconv.Itoa(int(proxy.AddrPortOf(ln.Addr()).Port())))
+	return net.JoinHostPort(a.advertisedHost(a.config.systemAPI), strconv.Itoa(int(identify.AddrPortOf(ln.Addr()).Port())))
 }
 
 // mediaHosts are the media listeners that edges do not find at the host of the cluster port.

@@ -25,7 +25,6 @@ import (
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb"
 	"srsx/lb/replica"
-	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/certs"
 	"srsx/proxy/console"
@@ -35,7 +34,10 @@ import (
 	"srsx/proxy/hook"
 	"srsx/proxy/hostnet"
 	"srsx/proxy/httpstream"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 	"srsx/proxy/otlp"
+	"srsx/proxy/routing"
 	"srsx/proxy/socket"
 	"srsx/proxy/srt"
 	"srsx/proxy/webrtc"
@@ -60,7 +62,7 @@ type agent struct {
 	peerAddrs peerAddrs
 	keyless   bool        // one of a cluster that anybody may join
 	guarded   atomic.Bool // who registers an origin needs a token
-	router    *proxy.Router
+	router    *routing.Router
 	hooks     *hook.Hooks
 	certs     *certs.Store // for clients; nil: none
 	acme      *certs.ACME  // nil: it gets none
@@ -116,7 +118,7 @@ func runAgent(ctx context.Context, from source, c config, p process) (err error)
 	}
 	a.guarded.Store(!a.accessOf(&c).AnybodyRegisters())
 	a.registry = newRegistry(a.version)
-	metrics := proxy.NewMetrics(a.registry)
+	metrics := listen.NewMetrics(a.registry)
 	if err = a.openCertificates(); err != nil {
 		return err
 	}
@@ -154,8 +156,8 @@ func runAgent(ctx context.Context, from source, c config, p process) (err error)
 	}
 	limits := c.sections.Limits.clients()
 	limits.Exempt = a.speaksForMany
-	a.router = proxy.NewRouter(a.balancer, proxy.RouterConfig{
-		Log: a.log, Metrics: metrics, PlaceTimeout: c.placeTimeout, Limits: limits, Admission: a.hooks,
+	a.router = routing.New(a.balancer, routing.Config{
+		Log: a.log, Metrics: a.registry, PlaceTimeout: c.placeTimeout, Limits: limits, Admission: a.hooks,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer,
 	})
@@ -319,7 +321,7 @@ func (a *agent) mediaPorts() console.Ports {
 		if ln == nil {
 			return ""
 		}
-		return strconv.Itoa(int(proxy.AddrPortOf(ln.Addr()).Port()))
+		return strconv.Itoa(int(identify.AddrPortOf(ln.Addr()).Port()))
 	}
 	ports := console.Ports{RTMP: port(a.media["rtmp"]), HTTP: port(a.media["http"]), API: port(a.control["api"]), TLSOnly: a.config.tlsOnly}
 	if a.srt != nil {
@@ -344,7 +346,7 @@ func (a *agent) originRules() admin.OriginRules {
 	}
 	for _, listeners := range []map[string]net.Listener{a.media, a.control} {
 		for _, ln := range listeners {
-			rules.Own = append(rules.Own, proxy.AddrPortOf(ln.Addr()))
+			rules.Own = append(rules.Own, identify.AddrPortOf(ln.Addr()))
 		}
 	}
 	if a.srt != nil {

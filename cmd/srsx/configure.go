@@ -10,8 +10,8 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc"
 )
 
@@ -84,7 +84,7 @@ func (c *config) validate() error {
 			return fmt.Errorf("rules[%d]: %w", i, err)
 		}
 	}
-	if _, err := proxy.NewVHosts(c.sections.VHosts...); err != nil {
+	if _, err := identify.NewVHosts(c.sections.VHosts...); err != nil {
 		return fmt.Errorf("vhosts: %w", err)
 	}
 	if c.static != "" {

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/devorigin"
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 )
 
 // startDev runs the small origin on loopback and returns what it registers as.
@@ -43,7 +43,7 @@ func (a *agent) announceDev(w io.Writer) {
 			return netip.AddrPortFrom(hostnet.Loopback(), 0)
 		}
 		bound, _ := hostnet.Bound(ln.Addr().String())
-		return netip.AddrPortFrom(cmp.Or(bound, hostnet.Loopback()), proxy.AddrPortOf(ln.Addr()).Port())
+		return netip.AddrPortFrom(cmp.Or(bound, hostnet.Loopback()), identify.AddrPortOf(ln.Addr()).Port())
 	}
 	rtmp, http := at("rtmp"), at("http")
 	_, _ = fmt.Fprintf(w, `

@@ -21,6 +21,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 )
 
 // edgeSettings are those of a peer that fetches a stream once for all its viewers.
@@ -190,7 +191,7 @@ func (a *agent) servesEdges() gossip.Ports {
 		if ln == nil {
 			return 0
 		}
-		return proxy.AddrPortOf(ln.Addr()).Port()
+		return identify.AddrPortOf(ln.Addr()).Port()
 	}
 	ports := gossip.Ports{RTMP: port(a.media["rtmp"]), HTTP: port(a.media["http"]), API: port(a.control["api"])}
 	if a.srt != nil {

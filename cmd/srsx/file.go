@@ -15,7 +15,7 @@ import (
 	"github.com/goccy/go-yaml/parser"
 
 	"srsx/lb/decide"
-	"srsx/proxy"
+	"srsx/proxy/ratelimit"
 )
 
 // sections are the keys of the file that have no flag.
@@ -94,8 +94,8 @@ func (l limitEntry) decisions() decide.Limits {
 }
 
 // clients is what of the limits the router keeps.
-func (l limitEntry) clients() proxy.Limits {
-	return proxy.Limits{
+func (l limitEntry) clients() ratelimit.Limits {
+	return ratelimit.Limits{
 		Sessions: l.Sessions, SessionsPerClient: l.SessionsPerClient,
 		SessionRate: l.SessionRate, SessionRatePerClient: l.SessionRatePerClient,
 		PlacementRate: l.PlacementRate, PlacementRatePerClient: l.PlacementRatePerClient,

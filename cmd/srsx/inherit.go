@@ -16,9 +16,9 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/local"
-	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/handover"
+	"srsx/proxy/listen"
 )
 
 // inheritedVar names, in the environment of a process that takes another's place, the
@@ -75,7 +75,7 @@ func (a *agent) opener(flag string) func(context.Context, string) (net.Listener,
 			defer f.Close() //nolint:errcheck // the listener has a copy
 			ln, err = net.FileListener(f)
 		} else {
-			ln, err = proxy.OpenTCP(ctx, addr)
+			ln, err = listen.OpenTCP(ctx, addr)
 		}
 		if err != nil {
 			return nil, err

@@ -7,13 +7,13 @@ import (
 	"net/netip"
 	"os"
 
-	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // insecurities are what strangers may do at this peer, each as a warning.
 func (a *agent) insecurities() []string {
 	var warnings []string
-	if ln := a.control["system-api"]; ln != nil && !a.guarded.Load() && !proxy.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
+	if ln := a.control["system-api"]; ln != nil && !a.guarded.Load() && !identify.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
 		warnings = append(warnings, "the system API listens beyond this host and -register-token is not set: "+
 			"anybody who reaches it may register an origin in -origin-allow and get streams")
 	}

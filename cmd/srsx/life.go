@@ -17,6 +17,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/httpstream"
+	"srsx/proxy/identify"
 )
 
 // Why a process that was told to stop ended.
@@ -35,7 +36,7 @@ const (
 
 // run serves until a signal, a dead listener or ctx ends it.
 func (a *agent) run(ctx context.Context, p process) error {
-	vhosts, err := proxy.NewVHosts(a.config.sections.VHosts...)
+	vhosts, err := identify.NewVHosts(a.config.sections.VHosts...)
 	if err != nil {
 		return fmt.Errorf("vhosts: %w", err)
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 // patience is how long anything may take on a busy machine.
-const patience = proxytest.Patience
+const patience = proxytest.Timeout
 
 func noEnv(string) (string, bool) { return "", false }
 

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/lb/local"
-	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/handover"
+	"srsx/proxy/listen"
 )
 
 // successorPatience is how long a new process may take to read its configuration and to
@@ -187,7 +187,7 @@ func (a *agent) giveWay(ctx context.Context, next *successor) (over <-chan struc
 	retire(a.media)
 	a.handOver(ctx)
 	former := a.balancer
-	a.router.Follow(next.Balancer(former))
+	a.router.SetBalancer(next.Balancer(former))
 	a.cease()
 	a.closeBackend(ctx)
 	estate := handover.Estate{Epoch: a.estate.Epoch}
@@ -224,7 +224,7 @@ func (a *agent) giveWay(ctx context.Context, next *successor) (over <-chan struc
 
 func retire(listeners map[string]net.Listener) {
 	for _, ln := range listeners {
-		_ = proxy.Retire(ln)
+		_ = listen.StopAccepting(ln)
 	}
 }
 

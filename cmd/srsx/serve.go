@@ -13,9 +13,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/httpstream"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 	"srsx/proxy/player"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp"
@@ -23,7 +24,7 @@ import (
 )
 
 // listen opens every listener, or says which flag's port is taken.
-func (a *agent) listen(ctx context.Context, metrics *proxy.Metrics) error {
+func (a *agent) listen(ctx context.Context, metrics *listen.Metrics) error {
 	c := &a.config
 	for _, one := range []struct {
 		flag, addr string
@@ -38,7 +39,7 @@ func (a *agent) listen(ctx context.Context, metrics *proxy.Metrics) error {
 		if a.certs != nil {
 			config.TLS, config.OnlyTLS = a.certs.TLS(), slices.Contains(c.tlsOnly, one.flag)
 		}
-		ln, err := proxy.Listen(ctx, one.addr, config)
+		ln, err := listen.TCP(ctx, one.addr, config)
 		if err != nil {
 			return fmt.Errorf("-%s: %w", one.flag, err)
 		}
@@ -58,9 +59,9 @@ func (a *agent) listen(ctx context.Context, metrics *proxy.Metrics) error {
 }
 
 // listenConfig is what the TCP listeners have in common.
-func (a *agent) listenConfig(flag string, metrics *proxy.Metrics) proxy.ListenConfig {
+func (a *agent) listenConfig(flag string, metrics *listen.Metrics) listen.Config {
 	l := a.config.sections.Limits
-	return proxy.ListenConfig{
+	return listen.Config{
 		Name: flag, Trusted: a.config.trusted, Exempt: a.speaksForMany, Log: a.log, Metrics: metrics, Open: a.opener(flag),
 		MaxConns: l.Connections, MaxConnsPerAddr: l.ConnectionsPerAddress,
 		ConnRate: l.ConnectionRate, ConnRatePerAddr: l.ConnectionRatePerAddress,
@@ -136,7 +137,7 @@ func (a *agent) awaitDeath(ctx context.Context) error {
 
 // serveMedia serves what sessions come through. The servers end with their
 // listeners, and when the last session has.
-func (a *agent) serveMedia(ctx context.Context, serving *errgroup.Group, vhosts proxy.VHosts, key func() httpstream.HintKey, static fs.FS) {
+func (a *agent) serveMedia(ctx context.Context, serving *errgroup.Group, vhosts identify.VHosts, key func() httpstream.HintKey, static fs.FS) {
 	engine := relay.New(a.config.relayTick)
 	overRTMP := rtmp.Config{
 		Opener: a.router, VHosts: vhosts, Trusted: a.config.trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.registered,
@@ -234,5 +235,5 @@ func (a *agent) serveControl(ctx context.Context) {
 
 func serveHTTP(ctx context.Context, ln net.Listener, handler http.Handler) error {
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
-	return proxy.ServeHTTP(ctx, ln, server)
+	return listen.ServeHTTP(ctx, ln, server)
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"srsx/cluster/redislog"
-	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc"
 )
 
@@ -25,8 +25,8 @@ type config struct {
 	rtcCandidates              []string
 	systemAPI, cluster, gossip string
 	node, advertise, dataDir   string
-	originAllow, trusted       proxy.Networks
-	systemAllow                proxy.Networks
+	originAllow, trusted       identify.Networks
+	systemAllow                identify.Networks
 	tokens                     []admin.Token // of the file
 	token, registerToken       string
 	readyGrace, originTTL      time.Duration
@@ -112,12 +112,12 @@ func settings() []setting {
 		},
 		text("data-dir", "PROXY_DATA_DIR", "./srsx-data", "where identity and keys are kept", func(c *config) *string { return &c.dataDir }),
 		networks("origin-allow", "PROXY_ORIGIN_ALLOW", "127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7",
-			"networks in which a registered origin may live", func(c *config) *proxy.Networks { return &c.originAllow }),
+			"networks in which a registered origin may live", func(c *config) *identify.Networks { return &c.originAllow }),
 		networks("trusted", "PROXY_TRUSTED", "127.0.0.0/8,::1",
-			"networks whose PROXY protocol, X-Forwarded-For and F3 header are believed", func(c *config) *proxy.Networks { return &c.trusted }),
+			"networks whose PROXY protocol, X-Forwarded-For and F3 header are believed", func(c *config) *identify.Networks { return &c.trusted }),
 		secret("token", "PROXY_TOKEN", "bearer token of the system API", func(c *config) *string { return &c.token }),
 		secret("register-token", "PROXY_REGISTER_TOKEN", "token that origins have in their registration path", func(c *config) *string { return &c.registerToken }),
-		networks("system-allow", "PROXY_SYSTEM_ALLOW", "", "networks that reach the system API, beside this host (default: all)", func(c *config) *proxy.Networks { return &c.systemAllow }),
+		networks("system-allow", "PROXY_SYSTEM_ALLOW", "", "networks that reach the system API, beside this host (default: all)", func(c *config) *identify.Networks { return &c.systemAllow }),
 		duration("ready-grace", "PROXY_READY_GRACE", "15s", "how long a backend may be undecided before /readyz says so; 0: it never does", func(c *config) *time.Duration { return &c.readyGrace }),
 		positive("origin-ttl", "PROXY_ORIGIN_SERVER_TTL", "30s", "silence after which an origin is probed, and down if that fails", func(c *config) *time.Duration { return &c.originTTL }),
 		text("static", "PROXY_STATIC_FILES", "", "folder served by -http (default: built-in player page)", func(c *config) *string { return &c.static }),
@@ -260,9 +260,9 @@ func positive(name, env, standard, usage string, field func(*config) *time.Durat
 	return s
 }
 
-func networks(name, env, standard, usage string, field func(*config) *proxy.Networks) setting {
+func networks(name, env, standard, usage string, field func(*config) *identify.Networks) setting {
 	return setting{name: name, env: env, standard: standard, usage: usage, set: func(c *config, value string) error {
-		parsed, err := proxy.ParseNetworks(strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })...)
+		parsed, err := identify.ParseNetworks(strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })...)
 		if err != nil {
 			return err
 		}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/identify"
 )
 
 // tokenEntry is a token of the system API that has a name and a role.
@@ -28,7 +28,7 @@ func (e tokenEntry) read() (token admin.Token, err error) {
 	case e.Token == "":
 		return token, errors.New("token is missing")
 	}
-	if token.From, err = proxy.ParseNetworks(e.From...); err != nil {
+	if token.From, err = identify.ParseNetworks(e.From...); err != nil {
 		return token, fmt.Errorf("from: %w", err)
 	}
 	if token.Secret, err = readSecret(e.Token); err != nil {

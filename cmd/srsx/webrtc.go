@@ -8,14 +8,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 	"srsx/proxy/webrtc"
 )
 
 // listenRTC opens UDP and TCP on the same port: media of WebRTC.
-func (a *agent) listenRTC(ctx context.Context, metrics *proxy.Metrics) error {
+func (a *agent) listenRTC(ctx context.Context, metrics *listen.Metrics) error {
 	if a.config.rtc == "" {
 		return nil
 	}
@@ -29,14 +30,14 @@ func (a *agent) listenRTC(ctx context.Context, metrics *proxy.Metrics) error {
 	}
 }
 
-func (a *agent) tryListenRTC(ctx context.Context, metrics *proxy.Metrics) error {
+func (a *agent) tryListenRTC(ctx context.Context, metrics *listen.Metrics) error {
 	c := &a.config
 	udp, err := a.openUDP(ctx, c.rtc, "rtc")
 	if err != nil {
 		return err
 	}
 	host, _, _ := net.SplitHostPort(c.rtc)
-	tcp, err := proxy.Listen(ctx, net.JoinHostPort(host, strconv.Itoa(int(udp.Addr().Port()))), a.listenConfig("rtc", metrics))
+	tcp, err := listen.TCP(ctx, net.JoinHostPort(host, strconv.Itoa(int(udp.Addr().Port()))), a.listenConfig("rtc", metrics))
 	if err != nil {
 		_ = udp.Close()
 		return fmt.Errorf("-rtc: %w", err)
@@ -46,7 +47,7 @@ func (a *agent) tryListenRTC(ctx context.Context, metrics *proxy.Metrics) error 
 }
 
 // serveWebRTC serves signalling and media; the port of the HTTP API comes later.
-func (a *agent) serveWebRTC(ctx context.Context, serving *errgroup.Group, vhosts proxy.VHosts, secret func() webrtc.Secret) (err error) {
+func (a *agent) serveWebRTC(ctx context.Context, serving *errgroup.Group, vhosts identify.VHosts, secret func() webrtc.Secret) (err error) {
 	if a.rtc == nil {
 		return nil
 	}

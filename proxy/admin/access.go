@@ -16,16 +16,17 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 )
 
 // Access says who may use the API.
 type Access struct {
-	Token         string         // bearer of everything; empty: none
-	RegisterToken string         // that origins have in their path; empty: none needed
-	Tokens        []Token        // more of both, by name
-	Hosts         []string       // names by which the API may be addressed, beside localhost and addresses
-	From          proxy.Networks // those who reach it at all, beside this host; empty: everybody
+	Token         string            // bearer of everything; empty: none
+	RegisterToken string            // that origins have in their path; empty: none needed
+	Tokens        []Token           // more of both, by name
+	Hosts         []string          // names by which the API may be addressed, beside localhost and addresses
+	From          identify.Networks // those who reach it at all, beside this host; empty: everybody
 }
 
 // Token is a secret that somebody has, for some of the API.
@@ -33,7 +34,7 @@ type Token struct {
 	Name   string // for the log; while a token is changed, both have it
 	Role   Role
 	Secret string
-	From   proxy.Networks // where it is good; empty: everywhere
+	From   identify.Networks // where it is good; empty: everywhere
 }
 
 // Role is what a token is for.
@@ -161,7 +162,7 @@ func fromThisHost(r *http.Request) bool { return comesFrom(r, netip.Addr.IsLoopb
 // request that a proxy forwards never does, whatever its headers claim.
 func comesFrom(r *http.Request, matches func(netip.Addr) bool) bool {
 	peer, known := r.Context().Value(peerKey{}).(netip.Addr)
-	return !proxy.IsForwarded(r) && matches(addrOf(r)) && (!known || matches(peer))
+	return !identify.IsForwarded(r) && matches(addrOf(r)) && (!known || matches(peer))
 }
 
 // peerKey is where [withPeer] keeps the address that connected.
@@ -170,8 +171,8 @@ type peerKey struct{}
 // withPeer keeps who connected, whatever a PROXY protocol header says: one that
 // claims loopback is believed only from loopback.
 func withPeer(ctx context.Context, conn net.Conn) context.Context {
-	if tcp, ok := proxy.TCPConn(conn); ok {
-		return context.WithValue(ctx, peerKey{}, proxy.AddrPortOf(tcp.RemoteAddr()).Addr())
+	if tcp, ok := listen.TCPConn(conn); ok {
+		return context.WithValue(ctx, peerKey{}, identify.AddrPortOf(tcp.RemoteAddr()).Addr())
 	}
 	return ctx
 }

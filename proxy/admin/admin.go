@@ -24,15 +24,16 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/doctor"
+	"srsx/proxy/listen"
+	"srsx/proxy/routing"
 )
 
 // Sessions is what this package needs of the router.
 type Sessions interface {
-	Sessions() []proxy.SessionInfo
+	Sessions() []routing.SessionInfo
 	StreamSessions(s lb.Stream) int
-	Traffic() []proxy.StreamTraffic
+	Traffic() []routing.StreamTraffic
 	Counts() (total int, byOrigin map[lb.OriginID]int)
 	Kick(id uint64) bool
 	Ejected() []lb.OriginID
@@ -181,7 +182,7 @@ func (s *Server) routes() {
 	s.clusterRoutes()
 }
 
-// Serve serves until ln is closed or ctx ends, as [proxy.ServeHTTP] does.
+// Serve serves until ln is closed or ctx ends, as [listen.ServeHTTP] does.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	server := &http.Server{
 		Handler:           s,
@@ -192,7 +193,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 		ConnContext:       withPeer,
 		ErrorLog:          slog.NewLogLogger(s.config.Log.Handler(), slog.LevelDebug),
 	}
-	return proxy.ServeHTTP(ctx, ln, server)
+	return listen.ServeHTTP(ctx, ln, server)
 }
 
 // ServeHTTP serves one request, unknown paths and methods included: they get

@@ -20,8 +20,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/liveness"
 	"srsx/lb/local"
-	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/identify"
+	"srsx/proxy/routing"
 	"srsx/test/proxytest"
 )
 
@@ -44,7 +45,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 	t.Helper()
 	b := local.New(local.Config{Peer: "p", Probe: probe})
 	t.Cleanup(func() { _ = b.Close() })
-	allow, err := proxy.ParseNetworks("127.0.0.0/8", "::1", "10.0.0.0/8")
+	allow, err := identify.ParseNetworks("127.0.0.0/8", "::1", "10.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +63,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 		change(&config)
 	}
 	if config.Sessions == nil {
-		config.Sessions = proxy.NewRouter(config.Balancer, proxy.RouterConfig{})
+		config.Sessions = routing.New(config.Balancer, routing.Config{})
 	}
 	server := admin.NewServer(config)
 	return api{server, server, b}
@@ -349,7 +350,7 @@ func TestLogHasNoRegisterToken(t *testing.T) {
 	var log bytes.Buffer
 	a := start(t, func(c *admin.Config) {
 		c.Log = slog.New(slog.NewTextHandler(&log, nil))
-		c.Access = admin.Access{RegisterToken: "hidden", From: proxy.Networks{netip.MustParsePrefix("10.0.0.0/8")}}
+		c.Access = admin.Access{RegisterToken: "hidden", From: identify.Networks{netip.MustParsePrefix("10.0.0.0/8")}}
 	})
 	srs := api{a.Server, a.SRS(), a.balancer}
 	for _, path := range []string{"/hidden", "//hidden", "/hidden/"} {

@@ -77,7 +77,7 @@ func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
 	asked := 0
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked++ }))
 	defer server.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()
 	err := admin.NewClient(server.URL, "", nil).Events(ctx, func([]byte) error { return nil })
 	if !errors.Is(err, io.ErrUnexpectedEOF) || asked != 1 {

@@ -6,6 +6,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/routing"
 )
 
 // cutOff is the cluster of a peer that has no leader in reach.
@@ -14,9 +15,9 @@ type cutOff struct{ admin.Shared }
 func (cutOff) Freshness() admin.Freshness { return admin.Freshness{Applied: 7, Stale: true} }
 
 func TestEveryAnswerOfACutOffPeerSaysThatItMayBeOld(t *testing.T) {
-	var router *proxy.Router
+	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
-		router = proxy.NewRouter(c.Balancer, proxy.RouterConfig{})
+		router = routing.New(c.Balancer, routing.Config{})
 		c.Sessions, c.Shared = router, cutOff{}
 	})
 	a.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/routing"
 )
 
 // Whichever peer is asked about media answers for all of them: it asks the others,
@@ -134,7 +134,7 @@ func countOwn(sessions Sessions, q peerQuestion) map[string]int {
 	return counts
 }
 
-func viewSession(i proxy.SessionInfo) sessionView {
+func viewSession(i routing.SessionInfo) sessionView {
 	return sessionView{
 		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
 		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,

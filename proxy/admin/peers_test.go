@@ -21,16 +21,17 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/routing"
 )
 
 // twoPeers are p and q, of which each has a session of live/cam, and r, which does
 // not answer.
 func twoPeers(t *testing.T) (p api, sessions map[string]proxy.Session) {
 	t.Helper()
-	routers := make(map[string]*proxy.Router)
+	routers := make(map[string]*routing.Router)
 	p = start(t, func(c *admin.Config) {
-		routers["p"] = proxy.NewRouter(c.Balancer, proxy.RouterConfig{})
-		routers["q"] = proxy.NewRouter(c.Balancer, proxy.RouterConfig{})
+		routers["p"] = routing.New(c.Balancer, routing.Config{})
+		routers["q"] = routing.New(c.Balancer, routing.Config{})
 		c.Node, c.Sessions = "p", routers["p"]
 		c.AskPeers = func(_ context.Context, question []byte) iter.Seq2[string, []byte] {
 			return func(yield func(string, []byte) bool) {
@@ -244,14 +245,14 @@ func TestEachEventComesOnce(t *testing.T) {
 }
 
 // crowd is a peer's sessions of very many streams.
-type crowd struct{ *proxy.Router }
+type crowd struct{ *routing.Router }
 
-func (crowd) Traffic() []proxy.StreamTraffic {
-	return slices.Repeat([]proxy.StreamTraffic{{Stream: lb.Stream{VHost: "v", App: "a", Name: "s"}, Sessions: 1}}, 50_003)
+func (crowd) Traffic() []routing.StreamTraffic {
+	return slices.Repeat([]routing.StreamTraffic{{Stream: lb.Stream{VHost: "v", App: "a", Name: "s"}, Sessions: 1}}, 50_003)
 }
 
 func TestTrafficSaysHowManyStreamsItLeavesOut(t *testing.T) {
-	a := start(t, func(c *admin.Config) { c.Sessions = crowd{proxy.NewRouter(c.Balancer, proxy.RouterConfig{})} })
+	a := start(t, func(c *admin.Config) { c.Sessions = crowd{routing.New(c.Balancer, routing.Config{})} })
 	_, body := a.call("GET", "/api/v1/traffic", "", "127.0.0.1")
 	if got, _ := body["data"].(map[string]any); got["unlisted"] != 3.0 {
 		t.Errorf("unlisted = %v; want 3", got["unlisted"])

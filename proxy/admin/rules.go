@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 )
 
 // OriginRules say which origins may register and what is known of them beside
 // what they say.
 type OriginRules struct {
-	Allow     proxy.Networks      // where a registered origin may live
+	Allow     identify.Networks   // where a registered origin may live
 	Own       []netip.AddrPort    // listeners of this peer; an unspecified address: on all of its own
 	OwnNames  []string            // names and addresses that lead to this peer, beside localhost
 	Overrides map[string]Override // by server id or device id

@@ -12,6 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/routing"
 )
 
 // srsAPI answers as SRS does, for one stream and its publisher.
@@ -150,9 +151,9 @@ func TestSilentOriginCostsOthersNothing(t *testing.T) {
 }
 
 func TestClientsOfThisPeerCanBeKickedBySRSsAPI(t *testing.T) {
-	var router *proxy.Router
+	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
-		router = proxy.NewRouter(c.Balancer, proxy.RouterConfig{})
+		router = routing.New(c.Balancer, routing.Config{})
 		c.Sessions = router
 	})
 	a.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")

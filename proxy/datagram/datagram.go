@@ -15,7 +15,7 @@ import (
 	"net/netip"
 	"syscall"
 
-	"srsx/proxy"
+	"srsx/proxy/listen"
 )
 
 const (
@@ -43,9 +43,9 @@ type Way struct {
 // be changed, but not lengthened.
 type Take func(b []byte, from Way, out *Sender)
 
-// Listen opens a port for clients; see [proxy.ListenUDP].
+// Listen opens a port for clients; see [listen.ListenUDP].
 func Listen(ctx context.Context, addr, name string) (*Socket, error) {
-	conn, err := proxy.ListenUDP(ctx, addr, name)
+	conn, err := listen.UDP(ctx, addr, name)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 
 // A run that the way does not take in one piece goes datagram by datagram.
 func TestRunThatCannotBeCutByTheKernel(t *testing.T) {
-	sink := listen(t, "[::1]:0")
+	sink := listenUDP(t, "[::1]:0")
 	got := received(t, sink)
 	s := dial(t, sink.Addr(), nil)
 	const least = 1280 // bytes, of IPv6
@@ -99,7 +99,7 @@ func TestFullSocketIsWaitedForOnce(t *testing.T) {
 }
 
 func TestSmallBuffersAreKnown(t *testing.T) {
-	s := listen(t, "127.0.0.1:0")
+	s := listenUDP(t, "127.0.0.1:0")
 	const small = 100_000
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, small); err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestSmallBuffersAreKnown(t *testing.T) {
 func TestEachSocketHasItsTurn(t *testing.T) {
 	defer func(n int) { most = n }(most)
 	most = 1 // a loop for all
-	busy, flooded, quiet := listen(t, "127.0.0.1:0"), listen(t, "127.0.0.1:0"), listen(t, "127.0.0.1:0")
+	busy, flooded, quiet := listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0")
 	send := func(to *Socket, times int) {
 		t.Helper()
 		from := dial(t, loopback(to), nil)

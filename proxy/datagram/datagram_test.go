@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 const patience = 10 * time.Second
 
-func listen(t *testing.T, addr string) *Socket {
+func listenUDP(t *testing.T, addr string) *Socket {
 	t.Helper()
 	s, err := Listen(t.Context(), addr, "test")
 	if err != nil {
@@ -80,7 +80,7 @@ func numbered(n, length int) []byte {
 // relay is a socket whose datagrams are sent on by another, each as it is.
 func relay(t *testing.T, addr string, to netip.AddrPort) *Socket {
 	t.Helper()
-	front, upstream := listen(t, addr), dial(t, to, nil)
+	front, upstream := listenUDP(t, addr), dial(t, to, nil)
 	start(t, front, func(b []byte, _ Way, out *Sender) { out.Queue(upstream, b, Way{}) })
 	return front
 }
@@ -105,7 +105,7 @@ func lengthsOf(random *rand.Rand) []int {
 // shorter, however often it was put together and cut.
 func TestDatagramsKeepTheirBoundsAndOrder(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1:0", "[::1]:0", ":0"} {
-		sink := listen(t, addr)
+		sink := listenUDP(t, addr)
 		got := received(t, sink)
 		second := relay(t, addr, loopback(sink))
 		first := relay(t, addr, loopback(second))
@@ -153,7 +153,7 @@ func TestAnswersTakeTheWayBack(t *testing.T) {
 		":0":        {"127.0.0.1", "127.0.0.3", "::1"},
 		"[::]:0":    {"::1"},
 	} {
-		server := listen(t, listens)
+		server := listenUDP(t, listens)
 		start(t, server, func(b []byte, from Way, out *Sender) { out.Queue(server, b, from) })
 		for _, host := range at {
 			// Connected, so what comes from another address does not arrive.
@@ -174,11 +174,11 @@ func TestAnswersTakeTheWayBack(t *testing.T) {
 // Datagrams for several sockets and ways, in turns, all arrive, in the order of
 // each.
 func TestManyWaysOfOneSender(t *testing.T) {
-	front := listen(t, "127.0.0.1:0")
+	front := listenUDP(t, "127.0.0.1:0")
 	var clients [3]<-chan []byte
 	var ways [3]Way
 	for i := range clients {
-		client := listen(t, "127.0.0.1:0")
+		client := listenUDP(t, "127.0.0.1:0")
 		clients[i], ways[i] = received(t, client), Way{Remote: client.Addr()}
 	}
 	var out Sender
@@ -195,7 +195,7 @@ func TestManyWaysOfOneSender(t *testing.T) {
 }
 
 func TestClosedPortIsLearntAndServingGoesOn(t *testing.T) {
-	gone := listen(t, "127.0.0.1:0")
+	gone := listenUDP(t, "127.0.0.1:0")
 	addr := gone.Addr()
 	_ = gone.Close()
 	var refusals atomic.Int64
@@ -224,7 +224,7 @@ func TestClosedPortIsLearntAndServingGoesOn(t *testing.T) {
 
 func TestSocketEndsWhateverItDoes(t *testing.T) {
 	t.Run("never started", func(t *testing.T) {
-		s := listen(t, "127.0.0.1:0")
+		s := listenUDP(t, "127.0.0.1:0")
 		_ = s.Close()
 		if err := s.Start(nil); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("Start = %v; want net.ErrClosed", err)
@@ -232,13 +232,13 @@ func TestSocketEndsWhateverItDoes(t *testing.T) {
 		requireClosed(t, s)
 	})
 	t.Run("while it waits", func(t *testing.T) {
-		s := listen(t, "127.0.0.1:0")
+		s := listenUDP(t, "127.0.0.1:0")
 		start(t, s, nil)
 		_ = s.Close()
 		requireClosed(t, s)
 	})
 	t.Run("by what it serves", func(t *testing.T) {
-		s := listen(t, "127.0.0.1:0")
+		s := listenUDP(t, "127.0.0.1:0")
 		start(t, s, func([]byte, Way, *Sender) { _ = s.Close() })
 		if err := s.Send([]byte("x"), Way{Remote: s.Addr()}); err != nil {
 			t.Fatal(err)
@@ -246,10 +246,10 @@ func TestSocketEndsWhateverItDoes(t *testing.T) {
 		requireClosed(t, s)
 	})
 	t.Run("stopped", func(t *testing.T) {
-		s := listen(t, "127.0.0.1:0")
+		s := listenUDP(t, "127.0.0.1:0")
 		start(t, s, func([]byte, Way, *Sender) { t.Error("a datagram came after Stop") })
 		s.Stop()
-		other := listen(t, "127.0.0.1:0")
+		other := listenUDP(t, "127.0.0.1:0")
 		got := received(t, other)
 		for _, to := range []*Socket{s, other} {
 			if err := s.Send([]byte("x"), Way{Remote: to.Addr()}); err != nil {
@@ -264,7 +264,7 @@ func TestSocketEndsWhateverItDoes(t *testing.T) {
 
 // Whoever stops a socket may take apart what its datagrams needed.
 func TestStopWaitsForTheLast(t *testing.T) {
-	s := listen(t, "127.0.0.1:0")
+	s := listenUDP(t, "127.0.0.1:0")
 	began, end := make(chan struct{}), make(chan struct{})
 	var ended atomic.Bool
 	start(t, s, func([]byte, Way, *Sender) {
@@ -319,7 +319,7 @@ func TestManySocketsComeAndGo(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for n := range 50 {
-				echo := listen(t, "127.0.0.1:0")
+				echo := listenUDP(t, "127.0.0.1:0")
 				start(t, echo, func(b []byte, from Way, out *Sender) { out.Queue(echo, b, from) })
 				client := dial(t, echo.Addr(), nil)
 				got := make(chan []byte, 1)
@@ -344,7 +344,7 @@ func TestManySocketsComeAndGo(t *testing.T) {
 }
 
 func TestPortInUseIsNamed(t *testing.T) {
-	s := listen(t, "127.0.0.1:0")
+	s := listenUDP(t, "127.0.0.1:0")
 	_, err := Listen(t.Context(), s.Addr().String(), "test")
 	if want := "listen test " + s.Addr().String() + ": address already in use"; err == nil || err.Error() != want {
 		t.Errorf("Listen = %v; want %s", err, want)
@@ -353,10 +353,10 @@ func TestPortInUseIsNamed(t *testing.T) {
 
 // Neither a datagram nor a run of them costs memory.
 func TestRelayDoesNotAllocate(t *testing.T) {
-	sink := listen(t, "127.0.0.1:0")
+	sink := listenUDP(t, "127.0.0.1:0")
 	arrived := make(chan struct{}, 6)
 	start(t, sink, func([]byte, Way, *Sender) { arrived <- struct{}{} })
-	front := listen(t, "127.0.0.1:0")
+	front := listenUDP(t, "127.0.0.1:0")
 	to := Way{Remote: sink.Addr()}
 	start(t, front, func(b []byte, _ Way, out *Sender) { out.Queue(front, b, to) })
 	source := dial(t, front.Addr(), nil)

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // Socket is a UDP socket. Its methods are safe for concurrent use.
@@ -48,7 +48,7 @@ func (s *Socket) Control(use func(fd uintptr)) error {
 }
 
 // Addr returns the socket's own address.
-func (s *Socket) Addr() netip.AddrPort { return proxy.AddrPortOf(s.conn.LocalAddr()) }
+func (s *Socket) Addr() netip.AddrPort { return identify.AddrPortOf(s.conn.LocalAddr()) }
 
 // Start hands what comes to take from now on. It may be called once.
 func (s *Socket) Start(take Take) error {

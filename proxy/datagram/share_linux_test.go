@@ -49,7 +49,7 @@ func TestFlowsOfFormerProcessesGoOn(t *testing.T) {
 			}
 		}
 	}
-	first := listen(t, "0.0.0.0:0")
+	first := listenUDP(t, "0.0.0.0:0")
 	start(t, first, serve(first, "first"))
 	last := first
 	for _, flow := range []string{"second", "third"} {

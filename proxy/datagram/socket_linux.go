@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // Socket is a UDP socket. Its methods are safe for concurrent use.
@@ -47,7 +47,7 @@ func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 		return nil, err
 	}
 	s := &Socket{
-		addr: proxy.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
+		addr: identify.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
 		refused: refused, done: make(chan struct{}), started: make(chan struct{}),
 	}
 	var dupErr error

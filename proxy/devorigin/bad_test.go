@@ -28,7 +28,7 @@ func (r *running) raw(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(proxytest.Patience))
+	_ = conn.SetDeadline(time.Now().Add(proxytest.Timeout))
 	return conn
 }
 
@@ -37,7 +37,7 @@ func awaitEnd(t *testing.T, conn net.Conn) {
 	t.Helper()
 	var timeout net.Error
 	if _, err := io.Copy(io.Discard, conn); errors.As(err, &timeout) && timeout.Timeout() {
-		t.Errorf("still connected after %s", proxytest.Patience)
+		t.Errorf("still connected after %s", proxytest.Timeout)
 	}
 	_ = conn.Close()
 }

@@ -30,7 +30,7 @@ type running struct {
 
 func serve(t *testing.T, change func(*patience)) *running {
 	t.Helper()
-	r := &running{log: &proxytest.Log{}, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Patience}}
+	r := &running{log: &proxytest.Log{}, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Timeout}}
 	r.Origin = New(slog.New(slog.NewTextHandler(r.log, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	if change != nil {
 		change(&r.patience)
@@ -62,7 +62,7 @@ func (r *running) dial(t *testing.T, app string) *mediatest.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	_ = c.SetDeadline(time.Now().Add(proxytest.Patience))
+	_ = c.SetDeadline(time.Now().Add(proxytest.Timeout))
 	return c
 }
 

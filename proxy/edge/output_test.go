@@ -68,7 +68,7 @@ func (s *stand) pair() (mine *net.TCPConn, theirs net.Conn) {
 	if err != nil {
 		s.Fatal(err)
 	}
-	_ = conn.SetDeadline(time.Now().Add(proxytest.Patience))
+	_ = conn.SetDeadline(time.Now().Add(proxytest.Timeout))
 	s.Cleanup(func() { _ = conn.Close() })
 	return conn.(*net.TCPConn), s.hide(accepted) //nolint:errcheck // it is what was dialed
 }
@@ -107,8 +107,8 @@ func (w *watcher) requireEnd(t *testing.T, want error) {
 		if !errors.Is(err, want) {
 			t.Errorf("ended with %v; want %v", err, want)
 		}
-	case <-time.After(proxytest.Patience):
-		t.Fatalf("has not ended within %s", proxytest.Patience)
+	case <-time.After(proxytest.Timeout):
+		t.Fatalf("has not ended within %s", proxytest.Timeout)
 	}
 }
 
@@ -225,7 +225,7 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 func TestSlowViewersHurtNobody(t *testing.T) {
 	contract(t, func(s *stand) {
 		p := publish(s.T, s.hub)
-		patient := func(o *edge.Output) { o.Patience = proxytest.Patience }
+		patient := func(o *edge.Output) { o.Patience = proxytest.Timeout }
 		idle, slow := s.watch(func(o *edge.Output) { o.Patience = 300 * time.Millisecond }), s.watch(patient)
 		good := s.watch(patient)
 		_, _ = idle.SetReadBuffer(4096), slow.SetReadBuffer(4096)
@@ -244,7 +244,7 @@ func TestSlowViewersHurtNobody(t *testing.T) {
 		cut := 0
 		for n := 0; cut < 2; n++ {
 			p.Write(summed(n, 100<<10))
-			_ = good.SetDeadline(time.Now().Add(proxytest.Patience)) // for each: there are many
+			_ = good.SetDeadline(time.Now().Add(proxytest.Timeout)) // for each: there are many
 			if got, _, err := (plain{}).nextFrame(good); err != nil || got != n {
 				s.Fatalf("the good viewer got frame %d, %v; want %d", got, err, n)
 			}

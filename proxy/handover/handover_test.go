@@ -15,6 +15,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/handover"
+	"srsx/proxy/routing"
 	"srsx/test/proxytest"
 )
 
@@ -23,7 +24,7 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 // process is one of a peer.
 type process struct {
 	balancer     *local.Balancer
-	router       *proxy.Router
+	router       *routing.Router
 	beforeEstate func() // nil: nothing
 }
 
@@ -39,7 +40,7 @@ func start(t *testing.T, former []byte) process {
 	}
 	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })
-	return process{balancer: b, router: proxy.NewRouter(b, proxy.RouterConfig{PlaceTimeout: 20 * time.Second})}
+	return process{balancer: b, router: routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second})}
 }
 
 func (p process) open(t *testing.T, name string, publish bool) proxy.Session {
@@ -67,7 +68,7 @@ func succeed(t *testing.T, old process) process {
 			t.Error(err)
 			return
 		}
-		old.router.Follow(successor.Balancer(old.balancer))
+		old.router.SetBalancer(successor.Balancer(old.balancer))
 		_ = old.balancer.Close()
 		if old.beforeEstate != nil {
 			old.beforeEstate()

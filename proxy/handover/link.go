@@ -15,6 +15,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/routing"
 )
 
 // Estate is what a predecessor leaves.
@@ -22,8 +23,8 @@ type Estate struct {
 	// Epoch is the run of the peer as its cluster knows it, which goes on. 0: there is none.
 	Epoch uint64 `json:"epoch,omitempty"`
 	// State is what a peer alone knew; see local.Balancer.SaveState.
-	State    []byte          `json:"state,omitempty"`
-	Sessions []proxy.Running `json:"sessions,omitempty"`
+	State    []byte            `json:"state,omitempty"`
+	Sessions []routing.Running `json:"sessions,omitempty"`
 	// Playlists is the numbering of HLS; see continuity.Tracker.Save.
 	Playlists []byte `json:"playlists,omitempty"`
 }
@@ -47,7 +48,7 @@ type message struct {
 
 // news is what has become of the predecessor's sessions.
 type news struct {
-	Begun   []proxy.Running     `json:"begun,omitempty"`
+	Begun   []routing.Running   `json:"begun,omitempty"`
 	Carried map[uint64][2]int64 `json:"carried,omitempty"` // bytes in and out since the last news, by id
 	Ended   []uint64            `json:"ended,omitempty"`
 }

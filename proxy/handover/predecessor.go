@@ -7,19 +7,19 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/routing"
 )
 
 // Predecessor is the process whose place this one takes. Ready, Mirror, TakeOver, Reading
 // and Run are called in this order.
 type Predecessor struct {
 	link
-	mirrors map[uint64]*proxy.Mirror // by the predecessor's id of the session
+	mirrors map[uint64]*routing.Mirror // by the predecessor's id of the session
 }
 
 // NewPredecessor returns the predecessor at the other end of a connection.
 func NewPredecessor(conn net.Conn) *Predecessor {
-	return &Predecessor{link: newLink(conn), mirrors: make(map[uint64]*proxy.Mirror)}
+	return &Predecessor{link: newLink(conn), mirrors: make(map[uint64]*routing.Mirror)}
 }
 
 // Ready tells that this process can begin, and returns what it gets.
@@ -47,7 +47,7 @@ func (p *Predecessor) TakeOver(ctx context.Context) error {
 func (p *Predecessor) Reading() error { return p.send(message{Reading: true}) }
 
 // Mirror has sessions of the predecessor held, shown and ended here.
-func (p *Predecessor) Mirror(router *proxy.Router, sessions []proxy.Running) {
+func (p *Predecessor) Mirror(router *routing.Router, sessions []routing.Running) {
 	for _, running := range sessions {
 		mirror, err := router.Mirror(running)
 		if err != nil { // this process is ending, too
@@ -64,14 +64,14 @@ func (p *Predecessor) Mirror(router *proxy.Router, sessions []proxy.Running) {
 }
 
 // Run follows the predecessor until it ends, or ctx does.
-func (p *Predecessor) Run(ctx context.Context, router *proxy.Router) {
+func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 	ctx, cancel := context.WithCancel(ctx)
 	var answering sync.WaitGroup
 	defer answering.Wait()
 	defer cancel()
 	defer func() {
 		for _, mirror := range p.mirrors {
-			mirror.Gone()
+			mirror.Close()
 		}
 	}()
 	for {
@@ -88,7 +88,7 @@ func (p *Predecessor) Run(ctx context.Context, router *proxy.Router) {
 	}
 }
 
-func (p *Predecessor) learn(router *proxy.Router, n *news) {
+func (p *Predecessor) learn(router *routing.Router, n *news) {
 	p.Mirror(router, n.Begun)
 	for id, bytes := range n.Carried {
 		if mirror := p.mirrors[id]; mirror != nil {
@@ -97,7 +97,7 @@ func (p *Predecessor) learn(router *proxy.Router, n *news) {
 	}
 	for _, id := range n.Ended {
 		if mirror := p.mirrors[id]; mirror != nil {
-			mirror.Gone()
+			mirror.Close()
 			delete(p.mirrors, id)
 		}
 	}
@@ -105,7 +105,7 @@ func (p *Predecessor) learn(router *proxy.Router, n *news) {
 
 // answer finds the origin of a client who is at the predecessor, and holds the stream until
 // its session is known.
-func (p *Predecessor) answer(ctx context.Context, router *proxy.Router, w *want) {
+func (p *Predecessor) answer(ctx context.Context, router *routing.Router, w *want) {
 	wait, cancel := context.WithTimeout(ctx, w.Wait)
 	defer cancel()
 	lease, err := router.Balancer().Acquire(wait, w.Want)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/routing"
 )
 
 // Successor is the process that takes the place of this one. Await, Give, Leave and Run
@@ -61,7 +61,7 @@ const newsPace = 250 * time.Millisecond
 
 // Run tells the successor of the sessions here and ends those that it wants ended, until
 // ctx ends or the successor does. The sessions go on then.
-func (s *Successor) Run(ctx context.Context, router *proxy.Router) {
+func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 	ctx, cancel := context.WithCancel(ctx)
 	var telling sync.WaitGroup
 	defer telling.Wait()
@@ -86,7 +86,7 @@ func (s *Successor) Run(ctx context.Context, router *proxy.Router) {
 	}
 }
 
-func (s *Successor) tell(ctx context.Context, router *proxy.Router) {
+func (s *Successor) tell(ctx context.Context, router *routing.Router) {
 	pace := time.NewTicker(newsPace)
 	defer pace.Stop()
 	for {
@@ -102,7 +102,7 @@ func (s *Successor) tell(ctx context.Context, router *proxy.Router) {
 }
 
 // news compares what runs with what the successor knows.
-func (s *Successor) news(sessions []proxy.Running) news {
+func (s *Successor) news(sessions []routing.Running) news {
 	n := news{Carried: make(map[uint64][2]int64)}
 	now := make(map[uint64][2]int64, len(sessions))
 	for _, running := range sessions {

@@ -71,7 +71,7 @@ func (h *Hooks) ask(ctx context.Context, timeout time.Duration, to string, c cal
 		result = "no"
 	case err != nil:
 		result = "failed"
-		err = fmt.Errorf("%w: %w", proxy.ErrUnanswered, err)
+		err = fmt.Errorf("%w: %w", proxy.ErrNoDecision, err)
 	}
 	h.took.WithLabelValues(c.Action, result).Observe(time.Since(started).Seconds())
 	return err

@@ -109,7 +109,7 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 	case !r.Publish && len(config.OnPlay) > 0:
 		err = h.mayPlay(ctx, config, id, r)
 	}
-	if errors.Is(err, proxy.ErrUnanswered) && config.FailOpen {
+	if errors.Is(err, proxy.ErrNoDecision) && config.FailOpen {
 		return nil
 	}
 	return err
@@ -128,7 +128,7 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 	if known {
 		return err
 	}
-	if err = h.askAll(ctx, config, config.OnPlay, c); !errors.Is(err, proxy.ErrUnanswered) {
+	if err = h.askAll(ctx, config, config.OnPlay, c); !errors.Is(err, proxy.ErrNoDecision) {
 		h.answers.keep(q, err, config.Cache)
 	}
 	return err
@@ -139,7 +139,7 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c call) (unanswered error) {
 	for _, url := range urls {
 		err := h.ask(ctx, config.Timeout, url, c)
-		missing := errors.Is(err, proxy.ErrUnanswered)
+		missing := errors.Is(err, proxy.ErrNoDecision)
 		if missing && !errors.Is(ctx.Err(), context.Canceled) {
 			h.complain(c, err)
 		}

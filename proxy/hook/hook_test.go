@@ -70,7 +70,7 @@ func says(status int, body string) http.HandlerFunc {
 func open(t *testing.T, config hook.Config) *hook.Hooks {
 	t.Helper()
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
-	config.Timeout = cmp.Or(config.Timeout, proxytest.Patience) // a busy machine is no silent hook
+	config.Timeout = cmp.Or(config.Timeout, proxytest.Timeout) // a busy machine is no silent hook
 	h.Configure(config)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -126,12 +126,12 @@ func TestAnswers(t *testing.T) {
 		{200, `{"code": 403}`, proxy.ErrForbidden},
 		{401, "", proxy.ErrForbidden},
 		{403, "0", proxy.ErrForbidden},
-		{200, "", proxy.ErrUnanswered},
-		{200, "null", proxy.ErrUnanswered},
-		{200, "{}", proxy.ErrUnanswered},
-		{200, "<html>", proxy.ErrUnanswered},
-		{302, "0", proxy.ErrUnanswered},
-		{500, "0", proxy.ErrUnanswered},
+		{200, "", proxy.ErrNoDecision},
+		{200, "null", proxy.ErrNoDecision},
+		{200, "{}", proxy.ErrNoDecision},
+		{200, "<html>", proxy.ErrNoDecision},
+		{302, "0", proxy.ErrNoDecision},
+		{500, "0", proxy.ErrNoDecision},
 	} {
 		s := newServer(t, says(c.status, c.body))
 		h := open(t, hook.Config{OnPublish: []string{s.URL}})
@@ -159,7 +159,7 @@ func TestSilentHookRefusesOrAdmitsByChoice(t *testing.T) {
 		{true, open(t, hook.Config{OnPlay: []string{s.URL}, Timeout: 20 * time.Millisecond, FailOpen: true})},
 	} {
 		err := open.hooks.Admit(t.Context(), 1, request(nil))
-		if admitted := err == nil; admitted != open.choice || !admitted && !errors.Is(err, proxy.ErrUnanswered) {
+		if admitted := err == nil; admitted != open.choice || !admitted && !errors.Is(err, proxy.ErrNoDecision) {
 			t.Errorf("FailOpen %t: Admit = %v", open.choice, err)
 		}
 	}
@@ -211,7 +211,7 @@ func TestAnswerToPlayIsKept(t *testing.T) {
 func TestLastClientsAreToldOfAtTheEnd(t *testing.T) {
 	s := newServer(t, says(200, "0"))
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
-	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Patience})
+	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Timeout})
 	const clients = 100
 	publisher := request(func(r *proxy.Request) { r.Publish = true })
 	for range clients {
@@ -234,7 +234,7 @@ func TestLastClientsAreToldOfAtTheEnd(t *testing.T) {
 func TestWhoLeavesWithTheProcessIsToldOf(t *testing.T) {
 	s := newServer(t, says(200, "0"))
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
-	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Patience})
+	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Timeout})
 	publisher := request(func(r *proxy.Request) { r.Publish = true })
 	if err := h.Admit(t.Context(), 1, publisher); err != nil {
 		t.Fatal(err)

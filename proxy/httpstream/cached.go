@@ -68,7 +68,7 @@ func (s *Server) serveSegmentCached(w *reply, r *http.Request, want wanted) erro
 		return err
 	}
 	if what.status != http.StatusOK {
-		refusedUpstream(what.status).Answer(w)
+		refusedUpstream(what.status).Write(w)
 		return nil
 	}
 	body := item.Read(r.Context())
@@ -168,7 +168,7 @@ func (s *Server) servePlaylistCached(w *reply, r *http.Request, want wanted) err
 		return err
 	}
 	if what.status != http.StatusOK {
-		refusedUpstream(what.status).Answer(w)
+		refusedUpstream(what.status).Write(w)
 		return nil
 	}
 	text, err := item.Read(r.Context()).ReadAll()

@@ -9,7 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 )
 
 var (
@@ -80,7 +81,7 @@ func isWrapped(conn net.Conn) bool {
 
 // rawConn returns what there is of a TCP connection for calls of the system.
 func rawConn(conn net.Conn) (syscall.RawConn, error) {
-	tcp, ok := proxy.TCPConn(conn)
+	tcp, ok := listen.TCPConn(conn)
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}
@@ -154,7 +155,7 @@ func (c *clientConn) Close() error {
 		return nil
 	}
 	if c.unserved.Swap(false) {
-		c.server.refusals.Note(proxy.AddrPortOf(c.RemoteAddr()), errRequest)
+		c.server.refusals.Log(identify.AddrPortOf(c.RemoteAddr()), errRequest)
 	}
 	return c.Conn.Close()
 }

@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"testing"
 
-	"srsx/proxy"
 	"srsx/proxy/httpstream"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
+	"srsx/proxy/ratelimit"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
 )
@@ -86,7 +88,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := startTrusting(t, c.trusted, proxy.Limits{})
+			p := startTrusting(t, c.trusted, ratelimit.Limits{})
 			if status := p.status(t, c.sent+"Connection: close\r\n\r\n"); status != http.StatusOK {
 				t.Fatalf("status %d", status)
 			}
@@ -104,18 +106,18 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 }
 
 // startTrusting runs a peer that believes one network, and its balancers.
-func startTrusting(t *testing.T, network string, limits proxy.Limits) *peer {
+func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *peer {
 	t.Helper()
-	var trusted proxy.Networks
+	var trusted identify.Networks
 	if network != "" {
 		var err error
-		if trusted, err = proxy.ParseNetworks(network); err != nil {
+		if trusted, err = identify.ParseNetworks(network); err != nil {
 			t.Fatal(err)
 		}
 	}
 	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) })})
 	return startWith(t, setup{
-		origins: []*origintest.Origin{origin}, limits: limits, listen: proxy.ListenConfig{Trusted: trusted},
+		origins: []*origintest.Origin{origin}, limits: limits, listen: listen.Config{Trusted: trusted},
 		change: func(c *httpstream.Config) { c.Trusted = trusted },
 	})
 }
@@ -142,7 +144,7 @@ func readStatus(t *testing.T, reader *bufio.Reader) int {
 
 // Limits count clients, not the balancer that they come through.
 func TestLimitsCountTheRealClient(t *testing.T) {
-	p := startTrusting(t, "127.0.0.1", proxy.Limits{SessionRatePerClient: 0.001}) // a burst of one, and no token to wait for
+	p := startTrusting(t, "127.0.0.1", ratelimit.Limits{SessionRatePerClient: 0.001}) // a burst of one, and no token to wait for
 	for _, c := range []struct {
 		client string
 		want   int
@@ -158,7 +160,7 @@ func TestLimitsCountTheRealClient(t *testing.T) {
 
 // Viewers are told apart by the same address.
 func TestViewersBehindATrustedProxyAreSessionsOfTheirOwn(t *testing.T) {
-	p := startTrusting(t, "127.0.0.1", proxy.Limits{})
+	p := startTrusting(t, "127.0.0.1", ratelimit.Limits{})
 	for _, client := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.1"} {
 		p.status(t, "GET /live/s.m3u8 HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: "+client+"\r\n\r\n")
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // passHeader moves the header of an origin's answer to that for the client, without
@@ -16,7 +16,7 @@ import (
 func (s *Server) passHeader(to http.Header, response *http.Response) {
 	origin := response.Request.URL.Host
 	from := response.Header
-	proxy.DropHopByHop(from)
+	identify.DropHopByHop(from)
 	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc"} {
 		from.Del(name)
 	}
@@ -31,7 +31,7 @@ func (s *Server) passHeader(to http.Header, response *http.Response) {
 		if strings.HasPrefix(name, "Access-Control-") {
 			continue // ours say the same for every origin
 		}
-		if slices.ContainsFunc(values, func(v string) bool { return proxy.TellsAddress(v, origin) }) {
+		if slices.ContainsFunc(values, func(v string) bool { return identify.RevealsAddress(v, origin) }) {
 			continue
 		}
 		to[name] = values

@@ -31,7 +31,7 @@ func (s *Server) serveSegment(w *reply, r *http.Request) {
 		defer response.Body.Close()
 		switch {
 		case isLost(said.origin, origin, response.StatusCode):
-			refusalOf(errSegmentLost).Answer(w)
+			refusalOf(errSegmentLost).Write(w)
 			return nil
 		case response.StatusCode >= http.StatusBadRequest:
 			s.passError(w, response)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/listen"
 	"srsx/proxy/relay"
 )
 
@@ -38,11 +39,11 @@ func (s *Server) join(w *reply, response *http.Response, origin *originConn, ses
 	// If the client is gone the engine finds out.
 	_ = below.SetWriteDeadline(time.Now().Add(s.config.WriteTimeout))
 	_, _ = below.Write(liveHeader(w, response))
-	ctx, place := session.Context(), proxy.PlaceOf(below)
+	ctx, place := session.Context(), listen.SlotOf(below)
 	body := &liveBody{chunked: len(response.TransferEncoding) > 0, session: session}
 	ended := func(end relay.End) {
 		defer s.clients.Done()
-		defer place.Leave()
+		defer place.Release()
 		session.End(body.reason(ctx, end))
 	}
 	moving := s.config.Engine.Join(

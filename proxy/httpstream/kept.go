@@ -18,6 +18,7 @@ import (
 
 	"srsx/lb/ticks"
 	"srsx/proxy"
+	"srsx/proxy/listen"
 )
 
 const (
@@ -183,7 +184,7 @@ func (k *kept) take(addr string) *originConn {
 // waits reports whether a connection is open and has brought nothing: nobody has
 // been asked.
 func (c *originConn) waits() (quiet bool) {
-	tcp, ok := proxy.TCPConn(c.Conn)
+	tcp, ok := listen.TCPConn(c.Conn)
 	if !ok {
 		return false
 	}

@@ -89,7 +89,7 @@ func refuseLive(w *reply, r *http.Request, session proxy.Session, err error) err
 	if ctx := session.Context(); ctx.Err() != nil && r.Context().Err() == nil {
 		err = context.Cause(ctx) //nolint:contextcheck // the session's own
 	}
-	refusalOf(err).Answer(w)
+	refusalOf(err).Write(w)
 	return err
 }
 

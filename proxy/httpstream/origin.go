@@ -13,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // What an origin may do wrong once it is connected.
@@ -42,9 +43,9 @@ func (s *Server) ask(ctx context.Context, r *http.Request, o lb.Origin) (*http.R
 	}
 	out.Host = r.Host
 	out.Header = r.Header.Clone()
-	proxy.DropHopByHop(out.Header)
+	identify.DropHopByHop(out.Header)
 	if r.RemoteAddr != "" { // else it is our own, for many
-		s.config.Trusted.TellClient(out.Header, r)
+		s.config.Trusted.SetForwarded(out.Header, r)
 	}
 	if out.Header.Get("User-Agent") == "" {
 		out.Header.Set("User-Agent", "") // else net/http names itself

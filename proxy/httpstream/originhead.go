@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // plainHead is the header of an answer, as a client gets it of a playlist.
@@ -57,7 +57,7 @@ func appendPlainHead(to, b, secret []byte, body change) (_ []byte, size, length 
 
 // secretOf is what [proxy.TellsAddress] looks for in a text.
 func secretOf(origin string) []byte {
-	if host, _, err := net.SplitHostPort(origin); err == nil && proxy.TellsAddress(host, origin) {
+	if host, _, err := net.SplitHostPort(origin); err == nil && identify.RevealsAddress(host, origin) {
 		return []byte(host)
 	}
 	return []byte(origin)

@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/httpstream"
+	"srsx/proxy/listen"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/routing"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
@@ -23,14 +25,14 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = proxytest.Patience
+const patience = proxytest.Timeout
 
 // setup is how a peer differs from that of most tests.
 type setup struct {
 	key     string        // file of the hint key; empty: a new one
 	place   time.Duration // timeout; 0: none that a test could wait for
-	listen  proxy.ListenConfig
-	limits  proxy.Limits
+	listen  listen.Config
+	limits  ratelimit.Limits
 	change  func(*httpstream.Config)
 	origins []*origintest.Origin
 }
@@ -72,7 +74,7 @@ func startWith(t *testing.T, with setup) *peer {
 		with.place = patience
 	}
 	p := &peer{
-		Fixture: proxytest.New(t, proxy.RouterConfig{PlaceTimeout: with.place, Limits: with.limits}, origins...),
+		Fixture: proxytest.New(t, routing.Config{PlaceTimeout: with.place, Limits: with.limits}, origins...),
 		origin:  with.origins[0], client: &http.Client{Transport: &http.Transport{}, Timeout: patience},
 	}
 	config := httpstream.Config{

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // repeats are requests that were answered from the cache. Of a thousand viewers all but the
@@ -76,7 +76,7 @@ func (s *Server) answerRepeat(c *clientConn, b []byte) (size int, err error) {
 	if err != nil || what.status != http.StatusOK || what.edit != nil || s.isOutdated(what) {
 		return 0, nil
 	}
-	v := s.viewers.visit(viewerKey{stream: known.stream, client: proxy.AddrPortOf(c.RemoteAddr()).Addr()})
+	v := s.viewers.visit(viewerKey{stream: known.stream, client: identify.AddrPortOf(c.RemoteAddr()).Addr()})
 	if v == nil {
 		return 0, nil
 	}

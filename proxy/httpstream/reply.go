@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // reply is what a client gets. It knows whether it has begun: until then an
@@ -39,7 +40,7 @@ func (w *reply) fail(r proxy.Refusal) {
 	if w.begun {
 		panic(http.ErrAbortHandler)
 	}
-	r.Answer(w)
+	r.Write(w)
 }
 
 // refusalOf adds to the router's refusals those that only HTTP has.
@@ -144,8 +145,8 @@ func writeFailed(err error) error {
 func (s *Server) passError(w *reply, response *http.Response) {
 	const longest = 64 << 10 // bytes of an error page
 	body, err := io.ReadAll(io.LimitReader(response.Body, longest+1))
-	if err != nil || len(body) > longest || proxy.TellsAddress(string(body), response.Request.URL.Host) {
-		refusedUpstream(response.StatusCode).Answer(w)
+	if err != nil || len(body) > longest || identify.RevealsAddress(string(body), response.Request.URL.Host) {
+		refusedUpstream(response.StatusCode).Write(w)
 		return
 	}
 	s.passHeader(w.Header(), response)

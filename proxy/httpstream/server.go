@@ -22,6 +22,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/httpstream/cache"
 	"srsx/proxy/httpstream/continuity"
+	"srsx/proxy/identify"
 	"srsx/proxy/relay"
 )
 
@@ -37,12 +38,12 @@ type Finder interface {
 type Config struct {
 	Opener   proxy.Opener // required
 	Finder   Finder       // required
-	VHosts   proxy.VHosts
-	Trusted  proxy.Networks // whose X-Forwarded-For is believed
-	NodeID   string         // of this peer, in the hop mark
-	HintKey  func() HintKey // required: signs where segments are; may change once the peer is in its cluster
-	Static   fs.FS          // default: none
-	Versions http.Handler   // answers /api/v1/versions; default: none
+	VHosts   identify.VHosts
+	Trusted  identify.Networks // whose X-Forwarded-For is believed
+	NodeID   string            // of this peer, in the hop mark
+	HintKey  func() HintKey    // required: signs where segments are; may change once the peer is in its cluster
+	Static   fs.FS             // default: none
+	Versions http.Handler      // answers /api/v1/versions; default: none
 	// Challenges answers below /.well-known/acme-challenge/, where a CA finds out whose a
 	// name is; default: none.
 	Challenges http.Handler
@@ -50,7 +51,7 @@ type Config struct {
 	Engine     *relay.Engine // passes live bodies on; default: one without a tick
 	Metrics    *Metrics      // default: registered nowhere
 	// Authorize decides about a request that an HLS session was not admitted for; see
-	// [proxy.Router.Authorize]. Default: each may go on.
+	// [routing.Router.Authorize]. Default: each may go on.
 	Authorize func(context.Context, proxy.Request) error
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
@@ -91,7 +92,7 @@ type Server struct {
 	repeats   repeats
 	playlists *continuity.Tracker
 	long      *semaphore.Weighted // see longPlaylists
-	prints    proxy.Prints
+	prints    proxy.OriginIndex
 	pools     pools
 	refusals  *proxy.RefusalLog
 }
@@ -231,7 +232,7 @@ func (s *Server) handle(w *reply, r *http.Request) {
 		preflight(w, r)
 	default:
 		w.Header().Set("Allow", methods)
-		proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "only " + methods + " are served here"}.Answer(w)
+		proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "only " + methods + " are served here"}.Write(w)
 	}
 }
 
@@ -284,11 +285,11 @@ func (s *Server) turnAway(w *reply, r *http.Request, err error) {
 	if r.Context().Err() != nil {
 		return // nobody is there to hear it
 	}
-	s.refusals.Note(s.config.Trusted.ClientOf(r), err)
+	s.refusals.Log(s.config.Trusted.ClientOf(r), err)
 	if errors.Is(err, proxy.ErrShutdown) {
 		w.Header().Set("Connection", "close") // a load balancer may lead the next one to another peer
 	}
-	refusalOf(err).Answer(w)
+	refusalOf(err).Write(w)
 }
 
 // allowEverywhere lets pages of any site play: there are no cookies here that

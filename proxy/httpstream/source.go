@@ -115,7 +115,7 @@ func (e refusedError) Error() string { return fmt.Sprintf("origin answers %d %s"
 
 // Unwrap returns what that means to clients of any protocol.
 func (e refusedError) Unwrap() error {
-	if known := proxy.RefusedFor(e.reason); known != nil {
+	if known := proxy.ParseRefusal(e.reason); known != nil {
 		return known
 	}
 	switch {

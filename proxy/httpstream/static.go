@@ -43,7 +43,7 @@ func (s *Server) serveStatic(w *reply, r *http.Request) {
 	// A path with dots or empty parts in it is no file's own.
 	if s.config.Static == nil || !fs.ValidPath(name) ||
 		!isFile(s.config.Static, name) && !isFile(s.config.Static, path.Join(name, "index.html")) {
-		proxy.Refusal{Status: http.StatusNotFound, Reason: "no such stream or file"}.Answer(w)
+		proxy.Refusal{Status: http.StatusNotFound, Reason: "no such stream or file"}.Write(w)
 		return
 	}
 	http.FileServerFS(s.config.Static).ServeHTTP(w, r)

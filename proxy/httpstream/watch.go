@@ -12,10 +12,11 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 )
 
 // watch serves one viewer of a live body from the edge, over a WebSocket if it likes.
-func (s *Server) watch(w *reply, r *http.Request, target proxy.Target, e *edge.Edge) {
+func (s *Server) watch(w *reply, r *http.Request, target identify.Target, e *edge.Edge) {
 	// The session may outlast its request, which is over once the edge has the connection.
 	ctx, end := context.WithCancel(servingOf(r))
 	present := context.AfterFunc(r.Context(), end)

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/listen"
 )
 
 // pumps is a relay of two goroutines, one for each direction.
@@ -138,7 +138,7 @@ func (p *pumps) depart(from int, err error) {
 	}
 	if half, ok := p.sides[1-from].Conn.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite()
-	} else if tcp, ok := proxy.TCPConn(p.sides[1-from].Conn); ok {
+	} else if tcp, ok := listen.TCPConn(p.sides[1-from].Conn); ok {
 		_ = tcp.CloseWrite()
 	}
 }
@@ -182,7 +182,7 @@ func (p *pumps) close(ended func(End)) {
 		if taken[i] {
 			continue
 		}
-		if tcp, ok := proxy.TCPConn(side.Conn); ok && errors.As(p.end.Err, &reset) {
+		if tcp, ok := listen.TCPConn(side.Conn); ok && errors.As(p.end.Err, &reset) {
 			_ = tcp.SetLinger(0)
 		}
 		_ = side.Conn.Close()

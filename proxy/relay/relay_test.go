@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = proxytest.Patience
+const patience = proxytest.Timeout
 
 // layered is a connection upon another, as one of TLS is: goroutines serve its relay.
 type layered struct{ net.Conn }

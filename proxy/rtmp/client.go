@@ -12,6 +12,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -45,7 +47,7 @@ type start struct {
 	said
 	publish bool
 	relayed bool // an edge plays it, for others
-	target  proxy.Target
+	target  identify.Target
 }
 
 var (
@@ -139,7 +141,7 @@ func (c *client) answer(s said) error {
 func (s said) creates() bool { return s.command.Name == "createStream" }
 
 // identify tells which stream a publish or play is about.
-func (c *client) identify(command wire.Command) (proxy.Target, error) {
+func (c *client) identify(command wire.Command) (identify.Target, error) {
 	return c.server.config.VHosts.IdentifyRTMP(c.tcURL, c.app, command.Text(0))
 }
 
@@ -174,7 +176,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	}
 	c.restrictPrelude(*s)
 	return c.server.config.Opener.Open(ctx, proxy.Request{
-		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Came: c.came, Shared: c.isShared(*s),
+		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.came, Shared: c.isShared(*s),
 		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases,
 	})
 }
@@ -240,7 +242,7 @@ func (c *client) linger() {
 		patience = 2 * time.Second
 		most     = 1 << 20 // bytes that an encoder may have sent meanwhile
 	)
-	tcp, ok := proxy.TCPConn(c.conn.Conn)
+	tcp, ok := listen.TCPConn(c.conn.Conn)
 	if !ok || tcp.CloseWrite() != nil || tcp.SetReadDeadline(time.Now().Add(patience)) != nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/listen"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -38,7 +39,7 @@ type exchange struct {
 	streams streams
 	reply   func(*wire.Message) error // to the client
 	chunks  chunks                    // once an engine moves them
-	place   *proxy.Place              // of the client's connection, which is that engine's then
+	place   *listen.Slot              // of the client's connection, which is that engine's then
 
 	// Belongs to the direction from the client.
 	others int // starts of other streams that were refused
@@ -254,7 +255,7 @@ func isTimeout(err error) bool {
 }
 
 func closeWrite(conn *wire.Conn) {
-	if tcp, ok := proxy.TCPConn(conn.Conn); ok {
+	if tcp, ok := listen.TCPConn(conn.Conn); ok {
 		_ = tcp.CloseWrite()
 	}
 }

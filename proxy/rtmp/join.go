@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -50,7 +52,7 @@ func (x *exchange) join(ctx context.Context) {
 	}
 	sender.Await(firstMedia)
 	client, origin := relay.Side{Conn: x.client.conn.Conn}, relay.Side{Conn: x.up.conn.Conn}
-	x.place = proxy.PlaceOf(client.Conn)
+	x.place = listen.SlotOf(client.Conn)
 	x.chunks.up, client.Ahead = x.client.conn.Follow(x.fromClient)
 	x.chunks.up.Guard()
 	x.chunks.down, origin.Ahead = x.up.conn.Follow(x.fromOrigin)
@@ -67,7 +69,7 @@ func (x *exchange) forget() {
 	c, s := x.client, &x.start
 	c.conn, c.prelude, c.connect = nil, nil, wire.Command{}
 	s.said = said{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
-	s.target = proxy.Target{Stream: s.target.Stream, Aliases: s.target.Aliases}
+	s.target = identify.Target{Stream: s.target.Stream, Aliases: s.target.Aliases}
 	x.up = upstream{unanswered: slices.Clone(x.up.unanswered)}
 }
 
@@ -112,7 +114,7 @@ func (x *exchange) moved(end relay.End) {
 		}
 	}
 	x.part(err)
-	x.place.Leave()
+	x.place.Release()
 	x.client.left()
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtmp/wire"
 	"srsx/test/mediatest"
@@ -281,13 +282,13 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 }
 
 func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
-	trusted, err := proxy.ParseNetworks("127.0.0.0/8")
+	trusted, err := identify.ParseNetworks("127.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
 	}
 	tell := func(lb.Origin) bool { return true }
 	for name, test := range map[string]struct {
-		trusted proxy.Networks
+		trusted identify.Networks
 		prefix  []byte
 		want    string
 	}{

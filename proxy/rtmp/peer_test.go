@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/listen"
+	"srsx/proxy/routing"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtmp/wire"
 	"srsx/test/mediatest"
@@ -19,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = proxytest.Patience
+const patience = proxytest.Timeout
 
 // peer is a server in front of origins.
 type peer struct {
@@ -47,7 +48,7 @@ func before(t *testing.T, change func(*rtmp.Config), origins ...lb.Origin) *peer
 // within is before with a time for placing and dialing.
 func within(t *testing.T, place time.Duration, change func(*rtmp.Config), origins ...lb.Origin) *peer {
 	t.Helper()
-	p := &peer{Fixture: proxytest.New(t, proxy.RouterConfig{PlaceTimeout: place}, origins...)}
+	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: place}, origins...)}
 	config := rtmp.Config{
 		Opener: p.Router, Log: p.Logger, NodeID: "n1", StepTimeout: patience, WriteTimeout: patience,
 		Registered: func(addr string) (lb.Origin, bool) {
@@ -62,7 +63,7 @@ func within(t *testing.T, place time.Duration, change func(*rtmp.Config), origin
 	if change != nil {
 		change(&config)
 	}
-	p.addr = p.Serve(t, proxy.ListenConfig{Name: "rtmp"}, rtmp.NewServer(config).Serve)
+	p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, rtmp.NewServer(config).Serve)
 	return p
 }
 

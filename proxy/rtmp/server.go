@@ -16,20 +16,21 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
 
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
-	Opener  proxy.Opener   // finds origins; required
-	VHosts  proxy.VHosts   // the virtual hosts that are their own
-	Trusted proxy.Networks // whose F3 client address is believed
-	NodeID  string         // of this peer, in the hop mark
-	Log     *slog.Logger   // default: none
-	Engine  *relay.Engine  // moves the media; default: one without a tick
-	Metrics *Metrics       // default: registered nowhere
-	Edge    *edge.Edge     // serves who plays; default: each player has a connection to the origin
+	Opener  proxy.Opener      // finds origins; required
+	VHosts  identify.VHosts   // the virtual hosts that are their own
+	Trusted identify.Networks // whose F3 client address is believed
+	NodeID  string            // of this peer, in the hop mark
+	Log     *slog.Logger      // default: none
+	Engine  *relay.Engine     // moves the media; default: one without a tick
+	Metrics *Metrics          // default: registered nowhere
+	Edge    *edge.Edge        // serves who plays; default: each player has a connection to the origin
 
 	// Registered returns the origin that serves RTMP at an address to which
 	// another redirects; ok is false for any other address. Default: none is.
@@ -134,7 +135,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, left func()) {
 		return
 	}
 	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
-		s.refusals.Note(proxy.AddrPortOf(conn.RemoteAddr()), err)
+		s.refusals.Log(identify.AddrPortOf(conn.RemoteAddr()), err)
 	}
 	_ = conn.Close()
 	left()
@@ -145,7 +146,7 @@ func (s *Server) accept(conn net.Conn, end time.Time) (*client, error) {
 	if err := conn.SetDeadline(earlier(time.Now().Add(s.config.StepTimeout), end)); err != nil {
 		return nil, err
 	}
-	c := &client{server: s, conn: wire.NewConn(conn, s.config.WriteTimeout), addr: proxy.AddrPortOf(conn.RemoteAddr()), came: time.Now()}
+	c := &client{server: s, conn: wire.NewConn(conn, s.config.WriteTimeout), addr: identify.AddrPortOf(conn.RemoteAddr()), came: time.Now()}
 	told, rw, err := readClientAddress(c.conn.BeforeMessages())
 	if err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func (e refusedError) Error() string {
 
 // Unwrap returns what that means to clients of any protocol.
 func (e refusedError) Unwrap() error {
-	if known := proxy.RefusedFor(e.info.Text("description")); known != nil {
+	if known := proxy.ParseRefusal(e.info.Text("description")); known != nil {
 		return known // another peer's
 	}
 	if strings.Contains(e.info.Text("code"), "NotFound") {

@@ -26,7 +26,7 @@ func (c *client) watch(ctx context.Context, session proxy.Session, s start) {
 	}
 	c.joined = true
 	play, left, conn := start{said: said{command: s.command}}, c.left, c.conn.Conn
-	ears := listen(c.conn)
+	ears := readCommands(c.conn)
 	ended := func(reason error) {
 		if errors.Is(reason, errClientLeft) {
 			reason = nil
@@ -55,8 +55,8 @@ type ears struct {
 	held     []byte // the beginning of a command
 }
 
-// listen takes over what is read from a connection.
-func listen(conn *wire.Conn) *ears {
+// readCommands takes over what is read from a connection.
+func readCommands(conn *wire.Conn) *ears {
 	e := &ears{}
 	e.follower, e.held = conn.Follow(func(m *wire.Message) (pass bool, err error) {
 		switch wire.CommandName(m) {

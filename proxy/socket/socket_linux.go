@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/proxy"
+	"srsx/proxy/listen"
 )
 
 // Detach returns the descriptors of TCP connections, which belong to the caller. Whoever
@@ -20,7 +20,7 @@ func Detach(conns ...net.Conn) (fds []int32, ok bool) {
 		if _, encrypted := conn.(interface{ NetConn() net.Conn }); encrypted {
 			return nil, false
 		}
-		if tcp[i], ok = proxy.TCPConn(conn); !ok {
+		if tcp[i], ok = listen.TCPConn(conn); !ok {
 			return nil, false
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"srsx/proxy"
+	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestRelayingAllocatesNothing(t *testing.T) {
 	for _, listen := range []string{"127.0.0.1:0", ":0"} {
 		o := startOrigin(t, script{})
-		s := serve(t, listen, proxy.RouterConfig{}, srt.Config{}, o)
+		s := serve(t, listen, routing.Config{}, srt.Config{}, o)
 		c := call(t, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port()), 7).connect("live/cam")
 		from := o.conclusion().from
 		_ = o.conn.Close() // the test reads itself what its origin gets

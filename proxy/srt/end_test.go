@@ -10,6 +10,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
@@ -18,7 +19,7 @@ import (
 // requireShutdown checks that the client was told of the end.
 func (c *testCaller) requireShutdown() {
 	c.tb.Helper()
-	if p, _ := c.next(proxytest.Patience); !bytes.Equal(p, wire.AppendShutdown(nil, c.id)) {
+	if p, _ := c.next(proxytest.Timeout); !bytes.Equal(p, wire.AppendShutdown(nil, c.id)) {
 		c.tb.Errorf("client got %x; want a shutdown", p)
 	}
 }
@@ -33,7 +34,7 @@ func (o *testOrigin) requireShutdown(of *testCaller) {
 
 func TestShutdownEndsTheFlowAtOnce(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	byClient := call(t, s.addr, 1).connect("live/cam")
 	byOrigin := call(t, s.addr, 2).connect("live/cam")
 	bystander := call(t, s.addr, 3).connect("live/cam")
@@ -61,7 +62,7 @@ func TestShutdownEndsTheFlowAtOnce(t *testing.T) {
 
 func TestPeerThatEndsASessionTellsBothEnds(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	kicked := call(t, s.addr, 1).connect("live/cam")
 	if !s.Router.Kick(s.Router.Sessions()[0].ID) {
 		t.Fatal("no such session")
@@ -84,7 +85,7 @@ func TestPeerThatEndsASessionTellsBothEnds(t *testing.T) {
 
 func TestServeEndsWhateverIsUnderWay(t *testing.T) {
 	o, hung := startOrigin(t, script{}), startOrigin(t, script{hangs: true})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 1).connect("live/cam")
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: hung.origin()}); err != nil {
 		t.Fatal(err)
@@ -104,7 +105,7 @@ func TestServeEndsWhateverIsUnderWay(t *testing.T) {
 }
 
 func TestPortThatIsTakenAwayEndsServe(t *testing.T) {
-	f := proxytest.New(t, proxy.RouterConfig{})
+	f := proxytest.New(t, routing.Config{})
 	port, err := datagram.Listen(t.Context(), "127.0.0.1:0", "srt")
 	if err != nil {
 		t.Fatal(err)
@@ -124,7 +125,7 @@ func TestPortThatIsTakenAwayEndsServe(t *testing.T) {
 
 func TestSilentEndsAreGivenUp(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{IdleTimeout: 2 * time.Second}, o) // longer than the lively pause on a busy machine
+	s := serve(t, "", routing.Config{}, srt.Config{IdleTimeout: 2 * time.Second}, o) // longer than the lively pause on a busy machine
 	silentClient := call(t, s.addr, 1).connect("live/a")
 	silentOrigin := call(t, s.addr, 2).connect("live/b")
 	lively := call(t, s.addr, 3).connect("live/c")
@@ -153,7 +154,7 @@ func TestSilentEndsAreGivenUp(t *testing.T) {
 // is closed: flows at a good one go on, and new streams go there in time.
 func TestBadOriginsHoldUpOnlyTheirOwn(t *testing.T) {
 	good := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, usual(), good)
+	s := serve(t, "", routing.Config{}, usual(), good)
 	c := call(t, s.addr, 1).connect("live/first")
 	for _, bad := range []*testOrigin{startOrigin(t, script{silent: true}), closedOrigin(t)} {
 		if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: bad.origin()}); err != nil {
@@ -201,7 +202,7 @@ func closedOrigin(t *testing.T) *testOrigin {
 // answers, so that the stream stays and its callers are refused, in time.
 func TestPlacedStreamStaysWithItsSilentOrigin(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, usual(), o)
+	s := serve(t, "", routing.Config{}, usual(), o)
 	c := call(t, s.addr, 1).connect("live/cam")
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: startOrigin(t, script{}).origin()}); err != nil {
 		t.Fatal(err)
@@ -220,7 +221,7 @@ func TestPlacedStreamStaysWithItsSilentOrigin(t *testing.T) {
 
 func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 	doomed, other := startOrigin(t, script{}), startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, doomed, other)
+	s := serve(t, "", routing.Config{}, srt.Config{}, doomed, other)
 	flows := make(map[lb.OriginID][]*testCaller)
 	for n := range uint32(10) {
 		c := call(t, s.addr, 1+n).connect("live/s" + string('a'+rune(n)))
@@ -258,7 +259,7 @@ func TestOriginThatAnswersNonsenseIsRefused(t *testing.T) {
 		}(),
 	} {
 		o := startOrigin(t, script{garbage: garbage})
-		s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+		s := serve(t, "", routing.Config{}, srt.Config{}, o)
 		c := call(t, s.addr, 7)
 		if reason := c.rejected(c.ask("live/cam")); reason != wire.BadGateway {
 			t.Errorf("%s: refused for %s; want %s", name, reason, wire.BadGateway)
@@ -273,7 +274,7 @@ func TestProbeAsksInSRT(t *testing.T) {
 		defer cancel()
 		return srt.Probe(ctx, "udp://"+o.addr().String())
 	}
-	if err := probe(good, proxytest.Patience); err != nil {
+	if err := probe(good, proxytest.Timeout); err != nil {
 		t.Errorf("Probe of one that lives = %v", err)
 	}
 	for name, bad := range map[string]*testOrigin{"silent": startOrigin(t, script{silent: true}), "closed": closedOrigin(t), "garbage": startOrigin(t, script{garbage: []byte("HTTP/1.1 400")})} {

@@ -7,7 +7,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"srsx/proxy"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
@@ -16,7 +17,7 @@ import (
 // Sockets and ports that are made up cost nothing that stays.
 func TestStrangersLeaveNothingBehind(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	before := proxytest.Measure(t)
 	const sockets, ids = 200, 500
@@ -43,7 +44,7 @@ func TestStrangersLeaveNothingBehind(t *testing.T) {
 
 func TestCallersThatComeAndGoLeaveNothingBehind(t *testing.T) {
 	good := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{Limits: proxy.Limits{SessionRate: -1, SessionRatePerClient: -1, PlacementRate: -1, PlacementRatePerClient: -1}}, srt.Config{}, good)
+	s := serve(t, "", routing.Config{Limits: ratelimit.Limits{SessionRate: -1, SessionRatePerClient: -1, PlacementRate: -1, PlacementRatePerClient: -1}}, srt.Config{}, good)
 	c := call(t, s.addr, 7)
 	c.connect("live/cam")
 	before := proxytest.Measure(t)
@@ -97,7 +98,7 @@ func (o *testOrigin) drain() (shutdowns int) {
 // A client that floods its own flow with garbage, and an origin that does.
 func TestGarbageWithinAFlowHarmsNobody(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	noisy, other := call(t, s.addr, 1).connect("live/a"), call(t, s.addr, 2).connect("live/b")
 	from := o.conclusion().from
 	random := rand.NewChaCha8([32]byte{2})

@@ -146,7 +146,7 @@ func (f *flow) open(ctx context.Context) {
 	defer s.table.settle(f)
 	session, err := s.config.Opener.Open(ctx, f.request)
 	if err != nil {
-		s.refusals.Note(f.request.Client, err)
+		s.refusals.Log(f.request.Client, err)
 		f.refuse(err)
 		return
 	}

@@ -54,7 +54,7 @@ func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from 
 	}
 	f, err := s.newFlow(p, h, from, now)
 	if err != nil {
-		s.refusals.Note(from.Remote, err)
+		s.refusals.Log(from.Remote, err)
 		s.reject(h, from, reasonOf(err))
 		return
 	}
@@ -74,14 +74,14 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.
 	if err != nil {
 		return nil, err
 	}
-	request, hops, err := identify(s.config.VHosts, text)
+	request, hops, err := identifyCaller(s.config.VHosts, text)
 	if err != nil {
 		return nil, err
 	}
 	if err = proxy.CheckHops(hops, s.config.NodeID); err != nil {
 		return nil, err
 	}
-	request.Client, request.Came, request.MaxWait = from.Remote, at, s.config.Patience
+	request.Client, request.Connected, request.MaxWait = from.Remote, at, s.config.Patience
 	// What is encrypted only the two ends of it can read: it passes as at any proxy.
 	request.Shared = s.inner != nil && !request.Publish && !h.Encrypted()
 	return &flow{

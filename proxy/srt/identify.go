@@ -7,11 +7,12 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/srt/wire"
 )
 
-// identify reads a stream id into a request, and returns its hop mark.
-func identify(vhosts proxy.VHosts, text string) (r proxy.Request, hops string, err error) {
+// identifyCaller reads a stream id into a request, and returns its hop mark.
+func identifyCaller(vhosts identify.VHosts, text string) (r proxy.Request, hops string, err error) {
 	id, err := wire.ParseStreamID(text)
 	if err != nil {
 		return r, "", err
@@ -39,7 +40,7 @@ func identify(vhosts proxy.VHosts, text string) (r proxy.Request, hops string, e
 // refuses it. A key without a value, or a value with an equals sign, shifts all that follows.
 func readAsSRS(text string) wire.StreamID {
 	if keys, ok := strings.CutPrefix(text, "#!::"); ok {
-		pairs := proxy.SRSPairs(strings.ReplaceAll(keys, "?", ","))
+		pairs := identify.SRSPairs(strings.ReplaceAll(keys, "?", ","))
 		text = "#!::h=" + pairs["h"] + ",r=" + pairs["r"] + ",m=" + cmp.Or(pairs["m"], "request")
 	}
 	id, _ := wire.ParseStreamID(text) // an error leaves zero
@@ -49,10 +50,10 @@ func readAsSRS(text string) wire.StreamID {
 // playsOnly reports whether each reading of a stream id plays the stream. A viewer's name or
 // parameters may have keys of a stream id in them.
 func playsOnly(text string, stream lb.Stream) bool {
-	vhosts, err := proxy.NewVHosts(stream.VHost)
+	vhosts, err := identify.NewVHosts(stream.VHost)
 	if err != nil {
 		return false
 	}
-	r, _, err := identify(vhosts, text)
+	r, _, err := identifyCaller(vhosts, text)
 	return err == nil && !r.Publish && r.Stream == stream && len(r.Aliases) == 0 && cmp.Or(readAsSRS(text).Host, lb.DefaultVHost) == stream.VHost
 }

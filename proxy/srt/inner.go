@@ -10,8 +10,8 @@ import (
 
 	gosrt "github.com/datarhei/gosrt"
 
-	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 )
 
 const (
@@ -36,7 +36,7 @@ func (s *Server) listenInner() (*inner, error) {
 	if err != nil {
 		return nil, fmt.Errorf("SRT for an edge's viewers: %w", err)
 	}
-	return &inner{server: s, listener: listener, addr: proxy.AddrPortOf(listener.Addr())}, nil
+	return &inner{server: s, listener: listener, addr: identify.AddrPortOf(listener.Addr())}, nil
 }
 
 // serve serves flows until ctx ends.
@@ -49,7 +49,7 @@ func (i *inner) serve(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		f := i.server.origins.find(i.addr, proxy.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
+		f := i.server.origins.find(i.addr, identify.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
 		if f == nil {
 			request.Reject(gosrt.REJ_PEER) // some other process of this host
 			continue

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/identify"
 	"srsx/proxy/srt/wire"
 )
 
@@ -122,7 +122,7 @@ func FuzzPort(f *testing.F) {
 		_ = port.Close()
 		_ = heard.Close()
 	})
-	from := datagram.Way{Remote: proxy.AddrPortOf(heard.LocalAddr())}
+	from := datagram.Way{Remote: identify.AddrPortOf(heard.LocalAddr())}
 	s := NewServer(port, Config{})
 	hello := wire.Handshake{Version: 5, Extension: 5, FirstPacket: 1, MTU: 1500, Window: 8192, Kind: wire.Conclusion, SocketID: 7}
 	valid := s.cookies.of(caller{from.Remote, 7}, period(time.Now()))

@@ -17,8 +17,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/identify"
+	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
@@ -47,7 +48,7 @@ type stand struct {
 // serve runs a server until the test ends. The port is that of loopback unless
 // listen says otherwise. Origins have all the time that a caller waits: a busy one
 // is not silent.
-func serve(tb testing.TB, listen string, router proxy.RouterConfig, config srt.Config, origins ...*testOrigin) *stand {
+func serve(tb testing.TB, listen string, router routing.Config, config srt.Config, origins ...*testOrigin) *stand {
 	tb.Helper()
 	s := &stand{registry: prometheus.NewRegistry()}
 	list := make([]lb.Origin, 0, len(origins))
@@ -64,10 +65,10 @@ func serve(tb testing.TB, listen string, router proxy.RouterConfig, config srt.C
 	}
 	s.addr = port.Addr()
 	if config.OriginTimeout == 0 {
-		config.OriginTimeout = proxytest.Patience
+		config.OriginTimeout = proxytest.Timeout
 	}
 	if config.Patience == 0 {
-		config.Patience = proxytest.Patience
+		config.Patience = proxytest.Timeout
 	}
 	config.Opener, config.Log, config.Metrics = s.Router, s.Logger, srt.NewMetrics(s.registry)
 	server := srt.NewServer(port, config)
@@ -117,7 +118,7 @@ type udp struct {
 	conn *net.UDPConn
 }
 
-func (u udp) addr() netip.AddrPort { return proxy.AddrPortOf(u.conn.LocalAddr()) }
+func (u udp) addr() netip.AddrPort { return identify.AddrPortOf(u.conn.LocalAddr()) }
 
 // next returns the next datagram, nil when there is none in time.
 func (u udp) next(within time.Duration) ([]byte, netip.AddrPort) {
@@ -182,7 +183,7 @@ func (c *testCaller) hello(kind wire.Kind, cookie uint32) wire.Handshake {
 func (c *testCaller) await() (wire.Handshake, []byte) {
 	c.tb.Helper()
 	for {
-		p, _ := c.next(proxytest.Patience)
+		p, _ := c.next(proxytest.Timeout)
 		if p == nil {
 			c.tb.Fatal("no answer to the handshake")
 		}
@@ -271,7 +272,7 @@ func requirePasses(tb testing.TB, c *testCaller, o *testOrigin) {
 		tb.Fatalf("origin got %x; want %x", got.p, up)
 	}
 	o.send(down, got.from)
-	if p, _ := c.next(proxytest.Patience); !bytes.Equal(p, down) {
+	if p, _ := c.next(proxytest.Timeout); !bytes.Equal(p, down) {
 		tb.Fatalf("client got %x; want %x", p, down)
 	}
 }
@@ -402,7 +403,7 @@ func receive(tb testing.TB, from chan arrival, what string) arrival {
 	select {
 	case a := <-from:
 		return a
-	case <-time.After(proxytest.Patience):
+	case <-time.After(proxytest.Timeout):
 		tb.Fatalf("%s has not come", what)
 		return arrival{}
 	}

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
@@ -16,7 +17,7 @@ import (
 
 func TestCallersLearnWhyTheyAreRefused(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	for name, test := range map[string]struct {
 		streamID string
 		change   func(p []byte) []byte
@@ -62,7 +63,7 @@ func TestCallersLearnWhyTheyAreRefused(t *testing.T) {
 }
 
 func TestRendezvousIsRefused(t *testing.T) {
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{})
+	s := serve(t, "", routing.Config{}, srt.Config{})
 	for _, kind := range []wire.Kind{wire.Wave, wire.Agreement, wire.Done} {
 		c := call(t, s.addr, 7)
 		c.send(c.hello(kind, 0).Append(nil))
@@ -74,7 +75,7 @@ func TestRendezvousIsRefused(t *testing.T) {
 }
 
 func TestNoOriginIsSaidWhileTheCallerListens(t *testing.T) {
-	s := serve(t, "", proxy.RouterConfig{PlaceTimeout: time.Minute}, usual())
+	s := serve(t, "", routing.Config{PlaceTimeout: time.Minute}, usual())
 	c := call(t, s.addr, 7)
 	cookie, started := c.induce(), time.Now()
 	c.send(c.conclusion(cookie, "live/cam"))
@@ -89,7 +90,7 @@ func TestNoOriginIsSaidWhileTheCallerListens(t *testing.T) {
 
 func TestPeerThatShutsDownSaysSo(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	s.Router.Close()
 	if reason := c.rejected(call(t, s.addr, 8).ask("live/cam")); reason != wire.Down {
@@ -100,7 +101,7 @@ func TestPeerThatShutsDownSaysSo(t *testing.T) {
 
 func TestLimitOfSessionsIsOverload(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{Limits: proxy.Limits{Sessions: 1}}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{Limits: ratelimit.Limits{Sessions: 1}}, srt.Config{}, o)
 	call(t, s.addr, 7).connect("live/cam")
 	if reason := call(t, s.addr, 8); reason.rejected(reason.ask("live/cam")) != wire.Overload {
 		t.Error("the second session was not refused as overload")
@@ -110,7 +111,7 @@ func TestLimitOfSessionsIsOverload(t *testing.T) {
 func TestOriginsReasonReachesTheCaller(t *testing.T) {
 	for _, kind := range []wire.Kind{1000, 1002, 1010, 1403, 2409, 3077} {
 		o := startOrigin(t, script{reject: kind})
-		s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+		s := serve(t, "", routing.Config{}, srt.Config{}, o)
 		c := call(t, s.addr, 7)
 		if h := c.ask("live/cam"); h.Kind != kind {
 			t.Errorf("caller was told %d; want the origin's %d", h.Kind, kind)
@@ -128,7 +129,7 @@ func TestOriginsReasonReachesTheCaller(t *testing.T) {
 
 func TestConclusionWithoutProofIsNotAnswered(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
 	cookie := c.induce()
 	for name, p := range map[string][]byte{
@@ -154,7 +155,7 @@ func TestConclusionWithoutProofIsNotAnswered(t *testing.T) {
 
 func TestHalfOpenHandshakesAreLimitedPerAddressAndInAll(t *testing.T) {
 	o := startOrigin(t, script{hangs: true})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{HalfOpen: 5, HalfOpenPerClient: 3, Patience: soon}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{HalfOpen: 5, HalfOpenPerClient: 3, Patience: soon}, o)
 	second := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port())
 	waiting := 0.0
 	open := func(from string, taken, refused uint32) {
@@ -193,7 +194,7 @@ func (c *testCaller) answers() (all [][]byte) {
 	last := c.other(0x7fffffff)
 	last.send(last.hello(wire.Induction, 0).Inducing().Append(nil))
 	for {
-		p, _ := c.next(proxytest.Patience)
+		p, _ := c.next(proxytest.Timeout)
 		if p == nil {
 			c.tb.Fatal("no answer to the induction")
 		}
@@ -207,7 +208,7 @@ func (c *testCaller) answers() (all [][]byte) {
 // What an address that proved nothing sends is answered by no more bytes.
 func TestNoAnswerIsLongerThanItsQuestion(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	connected := call(t, s.addr, 7).connect("live/cam")
 	c := call(t, s.addr, 8)
 	var questions [][]byte
@@ -236,7 +237,7 @@ func TestNoAnswerIsLongerThanItsQuestion(t *testing.T) {
 
 func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	stranger := call(t, s.addr, 8)
 	stranger.send(data(c.peer, 1, 'x'))
@@ -262,7 +263,7 @@ func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 
 func TestLateCopiesAreAnsweredAlikeAndStartNothing(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
 	p := c.conclusion(c.induce(), "live/cam")
 	c.send(p)

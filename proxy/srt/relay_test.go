@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
@@ -20,7 +21,7 @@ import (
 // Whatever a packet holds, ciphertext or what no version of SRT has yet.
 func TestPacketsPassByteForByte(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("#!::r=live/cam,m=publish")
 	from := o.conclusion().from
 	random := rand.NewChaCha8([32]byte{1})
@@ -39,7 +40,7 @@ func TestPacketsPassByteForByte(t *testing.T) {
 				got = o.packet().p
 			} else {
 				o.send(p, from)
-				got, _ = c.next(proxytest.Patience)
+				got, _ = c.next(proxytest.Timeout)
 			}
 			if !bytes.Equal(got, p) {
 				t.Fatalf("%s got %x; want %x", to, got, p)
@@ -50,7 +51,7 @@ func TestPacketsPassByteForByte(t *testing.T) {
 
 func TestHandshakePassesButForCookieAddressAndTime(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
 	cookie := c.induce()
 	said := c.conclusion(cookie, "#!::r=live/cam,m=publish,token=t0")
@@ -82,7 +83,7 @@ func TestHandshakePassesButForCookieAddressAndTime(t *testing.T) {
 // comes: what it waited for an origin must not become latency.
 func TestConclusionThatWaitedSaysSo(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{})
+	s := serve(t, "", routing.Config{}, srt.Config{})
 	c := call(t, s.addr, 7)
 	cookie := c.induce()
 	sent := time.Now()
@@ -104,12 +105,12 @@ func TestConclusionThatWaitedSaysSo(t *testing.T) {
 }
 
 func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
-	vhosts, err := proxy.NewVHosts("own.example.com")
+	vhosts, err := identify.NewVHosts("own.example.com")
 	if err != nil {
 		t.Fatal(err)
 	}
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{VHosts: vhosts}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{VHosts: vhosts}, o)
 	for i, test := range []struct {
 		id, stream string
 		publish    bool
@@ -149,7 +150,7 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 
 func TestBytesAreCountedInTheirDirection(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	requirePasses(t, c, o) // "up" and "down"
 	c.send(append(wire.AppendControl(nil, 2, 0, c.peer), 1, 2, 3, 4))
@@ -164,11 +165,11 @@ func TestBytesAreCountedInTheirDirection(t *testing.T) {
 func TestMediaRightBehindTheConsentPasses(t *testing.T) {
 	first, second := data(0, 1, 'a'), data(0, 2, 'b')
 	o := startOrigin(t, script{greets: [][]byte{first, second}})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	for id := range uint32(50) {
 		c := call(t, s.addr, 100+id).connect("live/cam")
 		for n, payload := range []byte("ab") {
-			if p, _ := c.next(proxytest.Patience); len(p) != 17 || p[16] != payload {
+			if p, _ := c.next(proxytest.Timeout); len(p) != 17 || p[16] != payload {
 				t.Fatalf("packet %d behind the consent = %x; want %q", n+1, p, payload)
 			}
 		}
@@ -177,7 +178,7 @@ func TestMediaRightBehindTheConsentPasses(t *testing.T) {
 
 func TestFlowsShareASocketUnlessTheirIDsCollide(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	var flows []*testCaller
 	sockets := make(map[netip.AddrPort]int)
 	for _, id := range []uint32{1, 2, 3, 3, 3} {
@@ -194,7 +195,7 @@ func TestFlowsShareASocketUnlessTheirIDsCollide(t *testing.T) {
 
 func TestOriginsThatChooseTheSameID(t *testing.T) {
 	a, b := startOrigin(t, script{id: 99}), startOrigin(t, script{id: 99})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, a, b)
+	s := serve(t, "", routing.Config{}, srt.Config{}, a, b)
 	flows := make(map[lb.OriginID]*testCaller)
 	for n := range uint32(8) {
 		c := call(t, s.addr, 10+n).connect("live/s" + string('a'+rune(n)))
@@ -210,7 +211,7 @@ func TestOriginsThatChooseTheSameID(t *testing.T) {
 // Two flows of one address to sockets of one id could not be told apart.
 func TestOneAddressAndOneIDTwiceIsRefused(t *testing.T) {
 	a, b := startOrigin(t, script{id: 99}), startOrigin(t, script{id: 99})
-	s := serve(t, "", proxy.RouterConfig{}, srt.Config{}, a)
+	s := serve(t, "", routing.Config{}, srt.Config{}, a)
 	c := call(t, s.addr, 1).connect("live/a")
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: b.origin()}); err != nil {
 		t.Fatal(err)
@@ -234,7 +235,7 @@ func TestOneAddressAndOneIDTwiceIsRefused(t *testing.T) {
 
 func TestIPv6OnBothSides(t *testing.T) {
 	o := startOriginAt(t, "::1", script{})
-	s := serve(t, "[::1]:0", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, "[::1]:0", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	if h, _ := wire.ParseHandshake(o.conclusion().p); h.Told != wire.Told(netip.IPv6Loopback()) {
 		t.Errorf("the origin was told the address %x", h.Told)
@@ -246,7 +247,7 @@ func TestIPv6OnBothSides(t *testing.T) {
 // and IPv6 at one port.
 func TestAnswersComeFromTheAddressThatWasAsked(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, ":0", proxy.RouterConfig{}, srt.Config{}, o)
+	s := serve(t, ":0", routing.Config{}, srt.Config{}, o)
 	for i, ip := range []string{"127.0.0.1", "127.0.0.2", "127.9.9.9", "::1"} {
 		// The socket is connected: it takes nothing from another address.
 		c := call(t, netip.AddrPortFrom(netip.MustParseAddr(ip), s.addr.Port()), uint32(10+i)).connect("live/cam")

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 	"srsx/proxy/srt/wire"
 )
 
@@ -27,12 +28,12 @@ const maxDatagram = 9000
 
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
-	Opener  proxy.Opener // finds origins; required
-	VHosts  proxy.VHosts // the virtual hosts that are their own
-	NodeID  string       // of this peer, in the hop mark
-	Log     *slog.Logger // default: none
-	Metrics *Metrics     // default: registered nowhere
-	Edge    *edge.Edge   // of MPEG-TS, serves who plays; default: each player has a connection to the origin
+	Opener  proxy.Opener    // finds origins; required
+	VHosts  identify.VHosts // the virtual hosts that are their own
+	NodeID  string          // of this peer, in the hop mark
+	Log     *slog.Logger    // default: none
+	Metrics *Metrics        // default: registered nowhere
+	Edge    *edge.Edge      // of MPEG-TS, serves who plays; default: each player has a connection to the origin
 
 	// Patience is how long a caller waits for its answer; default 2.5 s, since
 	// libsrt's give up after 3 s.
@@ -48,7 +49,7 @@ type Config struct {
 	// Handshakes that may wait for an origin: default 10000, and 3000 for each
 	// IPv4 address or IPv6 /64.
 	HalfOpen, HalfOpenPerClient int
-	// Exempt names the addresses that only HalfOpen limits; see proxy.Limits. Default: none.
+	// Exempt names the addresses that only HalfOpen limits; see ratelimit.Limits. Default: none.
 	Exempt func(netip.Addr) bool
 }
 

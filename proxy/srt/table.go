@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"srsx/proxy"
+	"srsx/proxy/ratelimit"
 )
 
 // table holds the flows of a port. It is bounded: half-open ones by its own
@@ -60,7 +60,7 @@ func (t *table) of(who caller, at time.Time) (f *flow, how refusal, known bool) 
 
 // begin adds a half-open flow, unless there are too many. settle must follow.
 func (t *table) begin(f *flow) bool {
-	from := proxy.ClientOf(f.who.addr.Addr())
+	from := ratelimit.ClientOf(f.who.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.opening >= t.limit || !f.exempt && t.openedBy[from] >= t.limitPerClient {
@@ -75,7 +75,7 @@ func (t *table) begin(f *flow) bool {
 
 // settle counts a flow as half-open no more.
 func (t *table) settle(f *flow) {
-	from := proxy.ClientOf(f.who.addr.Addr())
+	from := ratelimit.ClientOf(f.who.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.opening--

@@ -104,7 +104,7 @@ func TestBadOriginsGetOneClearError(t *testing.T) {
 		o := startOrigin(t, "o")
 		o.behave(c.script)
 		s := serve(t, func(c *webrtc.Config) {
-			if c.AnswerTimeout = proxytest.Patience; what == "hangs" {
+			if c.AnswerTimeout = proxytest.Timeout; what == "hangs" {
 				c.AnswerTimeout = 300 * time.Millisecond
 			}
 		}, o)

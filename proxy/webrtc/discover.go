@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -48,7 +48,7 @@ func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
 	}
 	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
-	if local := proxy.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || local.IsLoopback() && client.IsLoopback() {
+	if local := identify.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || local.IsLoopback() && client.IsLoopback() {
 		addrs = append(addrs, local)
 	}
 	addrs = append(addrs, s.candidates.ofThisHost()...)

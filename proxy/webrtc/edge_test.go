@@ -16,6 +16,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/routing"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 	"srsx/test/rtctest"
@@ -37,7 +38,7 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 		list[i] = proxytest.StaticOrigin(lb.OriginID(o.Server()), o.API(), "")
 		list[i].Endpoints.API, list[i].Endpoints.RTC = []string{o.API()}, []string{o.RTC()}
 	}
-	f := proxytest.New(t, proxy.RouterConfig{}, list...)
+	f := proxytest.New(t, routing.Config{}, list...)
 	udp, err := datagram.Listen(t.Context(), "127.0.0.1:0", "rtc")
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +217,7 @@ func TestViewerWithoutTheCodecIsRefused(t *testing.T) {
 	}
 	// The pull goes with the refused if no media had come by then, and else a little later.
 	proxytest.Eventually(t, "no session of the refused", func() bool {
-		return !slices.ContainsFunc(edge.Router.Sessions(), func(s proxy.SessionInfo) bool { return s.Kind == "whep" })
+		return !slices.ContainsFunc(edge.Router.Sessions(), func(s routing.SessionInfo) bool { return s.Kind == "whep" })
 	})
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -43,7 +43,7 @@ func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, c call) err
 		return s.playLegacy(w, r, c, target, asked, ours)
 	}
 	// A proxy passes the body on as the client wrote it.
-	if asked.text("clientip") == "" || proxy.IsForwarded(r) || !s.config.Trusted.Contains(proxy.PeerOf(r).Addr()) {
+	if asked.text("clientip") == "" || identify.IsForwarded(r) || !s.config.Trusted.Contains(identify.PeerOf(r).Addr()) {
 		asked.set("clientip", s.config.Trusted.ClientOf(r).Addr().String())
 	}
 	asked.set("sdp", string(sdp.WithoutAddresses([]byte(asked.text("sdp")))))
@@ -92,7 +92,7 @@ func (s *Server) serveLegacy(w http.ResponseWriter, r *http.Request, c call) err
 }
 
 // readLegacy reads a message that has an offer, and for which stream it is.
-func (s *Server) readLegacy(w http.ResponseWriter, r *http.Request) (asked envelope, target proxy.Target, err error) {
+func (s *Server) readLegacy(w http.ResponseWriter, r *http.Request) (asked envelope, target identify.Target, err error) {
 	body, err := s.readBody(w, r)
 	if err != nil {
 		return nil, target, err
@@ -113,7 +113,7 @@ func (s *Server) readLegacy(w http.ResponseWriter, r *http.Request) (asked envel
 }
 
 // playLegacy serves a viewer by this peer itself.
-func (s *Server) playLegacy(w http.ResponseWriter, r *http.Request, c call, target proxy.Target, asked envelope, ours []sdp.Candidate) error {
+func (s *Server) playLegacy(w http.ResponseWriter, r *http.Request, c call, target identify.Target, asked envelope, ours []sdp.Candidate) error {
 	answer, id, err := s.watch(r, c, target, []byte(asked.text("sdp")), ours)
 	if err != nil {
 		return err

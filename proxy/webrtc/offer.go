@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 	"srsx/proxy/webrtc/ufrag"
@@ -92,9 +93,9 @@ func (s *Server) routedURI(r *http.Request, c call, stream lb.Stream, o lb.Origi
 
 // open admits the client and finds the origin of its stream, unless it shares what this
 // peer fetches. The session outlives the request.
-func (s *Server) open(r *http.Request, c call, target proxy.Target) (proxy.Session, error) {
+func (s *Server) open(r *http.Request, c call, target identify.Target) (proxy.Session, error) {
 	return s.config.Opener.Open(context.WithoutCancel(r.Context()), proxy.Request{
-		Stream: target.Stream, Protocol: lb.RTC, Kind: c.kind(), Publish: c.publish, Client: s.config.Trusted.ClientOf(r), Came: c.came,
+		Stream: target.Stream, Protocol: lb.RTC, Kind: c.kind(), Publish: c.publish, Client: s.config.Trusted.ClientOf(r), Connected: c.came,
 		Host: target.Host, Query: target.Query, Page: r.Referer(), Aliases: target.Aliases, Shared: s.pulls != nil && !c.publish,
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -74,10 +75,10 @@ func (s *Server) ask(ctx context.Context, r *http.Request, o lb.Origin, path, qu
 	out.URL = &url.URL{Scheme: "http", Host: o.Endpoints.API[0], Path: plain, RawPath: path, RawQuery: query}
 	out.Host = r.Host
 	out.Header = r.Header.Clone()
-	proxy.DropHopByHop(out.Header)
+	identify.DropHopByHop(out.Header)
 	out.Header.Del("Content-Length")
 	out.Header.Del("Expect")
-	s.config.Trusted.TellClient(out.Header, r)
+	s.config.Trusted.SetForwarded(out.Header, r)
 	if out.Header.Get("User-Agent") == "" {
 		out.Header.Set("User-Agent", "") // else net/http names itself
 	}
@@ -145,7 +146,7 @@ func silentIfTimeout(err error) error {
 // connection or tells where the origin is. Location is the caller's.
 func passHeader(to http.Header, a *answer) {
 	from := a.header.Clone()
-	proxy.DropHopByHop(from)
+	identify.DropHopByHop(from)
 	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Content-Length", "Location", "Content-Location"} {
 		from.Del(name)
 	}
@@ -163,7 +164,7 @@ func passHeader(to http.Header, a *answer) {
 
 func tells(values []string, origin string) bool {
 	for _, value := range values {
-		if proxy.TellsAddress(value, origin) {
+		if identify.RevealsAddress(value, origin) {
 			return true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -82,9 +83,9 @@ func passError(w http.ResponseWriter, a *answer) {
 	reason := "the origin refused: " + http.StatusText(a.status)
 	switch {
 	case a.status < http.StatusBadRequest: // a redirect leads past us
-		proxy.Refusal{Status: http.StatusBadGateway, Reason: reason}.Answer(w)
-	case proxy.TellsAddress(string(a.body), a.request.URL.Host):
-		proxy.Refusal{Status: a.status, Reason: reason}.Answer(w)
+		proxy.Refusal{Status: http.StatusBadGateway, Reason: reason}.Write(w)
+	case identify.RevealsAddress(string(a.body), a.request.URL.Host):
+		proxy.Refusal{Status: a.status, Reason: reason}.Write(w)
 	default:
 		pass(w, a, a.body)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -36,7 +37,7 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 	}
 	path, query, _ := strings.Cut(target, "?")
 	// SRS knows no PATCH. It answers an offer at the URL of a session with a new one that plays.
-	if r.Method == http.MethodPatch && proxy.SRSQuery(query)["action"] != "" && bytes.Contains(body, []byte("rtpmap")) {
+	if r.Method == http.MethodPatch && identify.SRSQuery(query)["action"] != "" && bytes.Contains(body, []byte("rtpmap")) {
 		return errPatchOffer
 	}
 	a, err := s.ask(r.Context(), r, origin, path, query, sdp.WithoutAddresses(body))

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/ufrag"
 )
@@ -32,9 +33,9 @@ type Config struct {
 	Opener  proxy.Opener  // required
 	Finder  relay.Finder  // required
 	Secret  func() Secret // required; may change once the peer is in its cluster
-	VHosts  proxy.VHosts
-	Trusted proxy.Networks // whose X-Forwarded-For and clientip are believed
-	NodeID  string         // of this peer, in the hop mark
+	VHosts  identify.VHosts
+	Trusted identify.Networks // whose X-Forwarded-For and clientip are believed
+	NodeID  string            // of this peer, in the hop mark
 
 	// Candidates are where clients reach the media port of this peer: addresses
 	// or host names, each with a port if it is another than Port. Default: the address that
@@ -71,7 +72,7 @@ type Server struct {
 	config     Config
 	transport  *http.Transport
 	candidates *candidates
-	prints     proxy.Prints
+	prints     proxy.OriginIndex
 	refusals   *proxy.RefusalLog
 
 	pulls *edge.Pulls[*fetched] // nil: players have sessions at the origin
@@ -135,8 +136,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	// net/http takes a body that does not come for a client that has gone.
 	if err != nil && (r.Context().Err() == nil || errors.Is(err, errBody)) {
-		s.refusals.Note(s.config.Trusted.ClientOf(r), err)
-		refusalOf(err).Answer(w)
+		s.refusals.Log(s.config.Trusted.ClientOf(r), err)
+		refusalOf(err).Write(w)
 	}
 }
 
@@ -147,7 +148,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	c, ok := callOf(r.URL.Path)
 	if c.publish && !c.legacy && c.general == "" {
-		c.publish = publishesAtSRS(proxy.SRSQuery(r.URL.RawQuery))
+		c.publish = publishesAtSRS(identify.SRSQuery(r.URL.RawQuery))
 	}
 	c.came = time.Now()
 	switch {

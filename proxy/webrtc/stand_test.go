@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/routing"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 )
@@ -111,18 +112,18 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *stand
 	for i, o := range origins {
 		list[i] = o.Origin
 	}
-	place := proxytest.Patience
+	place := proxytest.Timeout
 	if len(list) == 0 { // it is waited for in vain
 		place = 200 * time.Millisecond
 	}
-	f := proxytest.New(t, proxy.RouterConfig{PlaceTimeout: place}, list...)
-	trusted, err := proxy.ParseNetworks("127.0.0.1/32")
+	f := proxytest.New(t, routing.Config{PlaceTimeout: place}, list...)
+	trusted, err := identify.ParseNetworks("127.0.0.1/32")
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := webrtc.Config{
 		Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} }, Trusted: trusted,
-		NodeID: "this-peer", Candidates: []string{"203.0.113.9", "2001:db8::9"}, Port: 18000, BodyTimeout: proxytest.Patience, Log: f.Logger,
+		NodeID: "this-peer", Candidates: []string{"203.0.113.9", "2001:db8::9"}, Port: 18000, BodyTimeout: proxytest.Timeout, Log: f.Logger,
 	}
 	if change != nil {
 		change(&config)
@@ -156,7 +157,7 @@ func (s *stand) call(t *testing.T, method, target, body string, header ...string
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Patience}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Timeout}
 	response, err := client.Do(r)
 	if err != nil {
 		t.Fatal(err)

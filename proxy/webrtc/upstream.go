@@ -11,11 +11,12 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/sdp"
 )
 
 // askOfViewer reads what a viewer asks for.
-func (s *Server) askOfViewer(r *http.Request, target proxy.Target) edge.Ask {
+func (s *Server) askOfViewer(r *http.Request, target identify.Target) edge.Ask {
 	return edge.Ask{
 		Stream: target.Stream, Client: s.config.Trusted.ClientOf(r), Hops: r.Header.Get(proxy.HopHeader),
 		Query:         without(target.Query, "app", "stream", "ice-ufrag", "ice-pwd", hintParameter, layerParameter),

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
@@ -46,7 +47,7 @@ func (w watching) Close() {
 
 // watch has a viewer share what this peer fetches. It returns the answer to its offer
 // and what names its session.
-func (s *Server) watch(r *http.Request, c call, target proxy.Target, offer []byte, ours []sdp.Candidate) (answer []byte, id string, err error) {
+func (s *Server) watch(r *http.Request, c call, target identify.Target, offer []byte, ours []sdp.Candidate) (answer []byte, id string, err error) {
 	session, err := s.open(r, c, target)
 	if err != nil {
 		return nil, "", err
@@ -71,7 +72,7 @@ func (s *Server) watch(r *http.Request, c call, target proxy.Target, offer []byt
 }
 
 // serveViewer answers a WHEP offer by this peer itself.
-func (s *Server) serveViewer(w http.ResponseWriter, r *http.Request, c call, wanted proxy.Target, offer []byte, ours []sdp.Candidate) error {
+func (s *Server) serveViewer(w http.ResponseWriter, r *http.Request, c call, wanted identify.Target, offer []byte, ours []sdp.Candidate) error {
 	answer, id, err := s.watch(r, c, wanted, offer, ours)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // call is what a path asks for.
@@ -54,7 +55,7 @@ func callOf(path string) (call, bool) {
 }
 
 // targetOf tells which stream a WHIP or WHEP request means.
-func (s *Server) targetOf(r *http.Request, c call) (proxy.Target, error) {
+func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
 	app, name := "", c.general
 	if c.general == "" {
 		q := r.URL.Query()
@@ -78,10 +79,10 @@ func publishesAtSRS(query map[string]string) bool {
 // checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find the admitted stream and
 // direction in the query that is about to go to it, and the vhost of the client's own query.
 func checkSRSQuery(path, query, own string, c call, stream lb.Stream) error {
-	pairs, ownPairs := proxy.SRSQuery(query), proxy.SRSQuery(own)
+	pairs, ownPairs := identify.SRSQuery(query), identify.SRSQuery(own)
 	app, appErr := url.QueryUnescape(pairs["app"])
 	name, nameErr := url.QueryUnescape(cmp.Or(pairs["stream"], defaultStream))
-	read, err := proxy.VHosts{}.IdentifyNames("", app, name, "")
+	read, err := identify.VHosts{}.IdentifyNames("", app, name, "")
 	publishes := strings.TrimSuffix(path, "/") == "/rtc/v1/whip" && publishesAtSRS(pairs)
 	if errors.Join(appErr, nameErr, err) != nil || read.Stream.App != stream.App || read.Stream.Name != stream.Name ||
 		publishes != c.publish || pairs["vhost"] != ownPairs["vhost"] || pairs["domain"] != ownPairs["domain"] {
@@ -92,10 +93,10 @@ func checkSRSQuery(path, query, own string, c call, stream lb.Stream) error {
 
 // targetOfURL tells which stream a URL of SRS's JSON API means, such as
 // webrtc://host:1985/live/cam?token=x.
-func (s *Server) targetOfURL(text string) (proxy.Target, error) {
+func (s *Server) targetOfURL(text string) (identify.Target, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {
-		return proxy.Target{}, proxy.ErrStreamName
+		return identify.Target{}, proxy.ErrStreamName
 	}
 	target, err := s.config.VHosts.IdentifyNames(u.Host, u.Path, "", u.RawQuery)
 	if err == nil {

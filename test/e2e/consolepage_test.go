@@ -18,9 +18,9 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/local"
-	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/console"
+	"srsx/proxy/routing"
 	"srsx/test/peertest"
 )
 
@@ -48,7 +48,7 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 	p := &page{balancer: b}
 	p.fill(t, n)
 	api := admin.NewServer(admin.Config{
-		Balancer: b, Sessions: proxy.NewRouter(b, proxy.RouterConfig{}), Gatherer: prometheus.NewRegistry(), Access: access,
+		Balancer: b, Sessions: routing.New(b, routing.Config{}), Gatherer: prometheus.NewRegistry(), Access: access,
 		Leader: func() string { return "peer1" }, Node: "peer1",
 		Members: func() []admin.Member {
 			return []admin.Member{{Name: "peer1", Addr: "10.0.0.1:12026", State: "alive", Role: "leader", Leader: true, Version: "v1"}}

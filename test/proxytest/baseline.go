@@ -35,7 +35,7 @@ func Measure(tb testing.TB) Baseline {
 func (b Baseline) Require(tb testing.TB) {
 	tb.Helper()
 	var now Baseline
-	for end := time.Now().Add(Patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(Timeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		now = Measure(tb)
 		if now.Goroutines <= b.Goroutines && now.Descriptors <= b.Descriptors && now.Heap <= b.Heap+heapSlack {
 			return
@@ -48,7 +48,7 @@ func (b Baseline) Require(tb testing.TB) {
 // Eventually fails the test unless holds becomes true in time.
 func Eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Helper()
-	Within(tb, Patience, what, holds)
+	Within(tb, Timeout, what, holds)
 }
 
 // Within is [Eventually] with a time of its own.

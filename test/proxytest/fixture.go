@@ -17,10 +17,12 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
+	"srsx/proxy/listen"
+	"srsx/proxy/routing"
 )
 
-// Patience bounds every wait of a test: a busy machine is no failure.
-const Patience = 30 * time.Second
+// Timeout bounds every wait of a test: a busy machine is no failure.
+const Timeout = 30 * time.Second
 
 // Log collects what was logged. It is safe for concurrent use.
 type Log struct {
@@ -56,13 +58,13 @@ func (l *Log) Lines(texts ...string) []string {
 // Fixture is a balancer and a router that know some origins.
 type Fixture struct {
 	Balancer *local.Balancer
-	Router   *proxy.Router
+	Router   *routing.Router
 	Log      *Log
 	Logger   *slog.Logger // writes to Log
 }
 
 // New runs a router over origins until the test ends.
-func New(tb testing.TB, config proxy.RouterConfig, origins ...lb.Origin) *Fixture {
+func New(tb testing.TB, config routing.Config, origins ...lb.Origin) *Fixture {
 	tb.Helper()
 	f := &Fixture{Log: &Log{}, Balancer: local.New(local.Config{Peer: "p"})}
 	f.Logger = slog.New(slog.NewTextHandler(f.Log, nil))
@@ -72,7 +74,7 @@ func New(tb testing.TB, config proxy.RouterConfig, origins ...lb.Origin) *Fixtur
 		}
 	}
 	config.Log = f.Logger
-	f.Router = proxy.NewRouter(f.Balancer, config)
+	f.Router = routing.New(f.Balancer, config)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = f.Router.Run(ctx) })
@@ -101,9 +103,9 @@ func StaticOrigin(id lb.OriginID, rtmp, http string) lb.Origin {
 
 // Serve serves a protocol on a free port until the test ends, and returns its
 // address. Then all sessions are closed.
-func (f *Fixture) Serve(tb testing.TB, config proxy.ListenConfig, serve func(context.Context, net.Listener) error) string {
+func (f *Fixture) Serve(tb testing.TB, config listen.Config, serve func(context.Context, net.Listener) error) string {
 	tb.Helper()
-	ln, err := proxy.Listen(context.Background(), "127.0.0.1:0", config)
+	ln, err := listen.TCP(context.Background(), "127.0.0.1:0", config)
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -11,7 +11,8 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
-	"srsx/proxy"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/routing"
 )
 
 // disk is what a peer keeps over restarts.
@@ -49,7 +50,7 @@ type run struct {
 	host     *host
 	node     *cluster.Node
 	balancer *replicated.Balancer
-	router   *proxy.Router
+	router   *routing.Router
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 }
@@ -91,9 +92,9 @@ func (p *peer) start() {
 		return
 	}
 	r.node = node
-	r.router = proxy.NewRouter(&audited{r.balancer, w.judge, r}, proxy.RouterConfig{
+	r.router = routing.New(&audited{r.balancer, w.judge, r}, routing.Config{
 		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout,
-		Limits: proxy.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
+		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"srsx/proxy"
+	"srsx/proxy/ratelimit"
 )
 
 // What strangers can make us do: each question goes to every peer.
@@ -69,7 +69,7 @@ func (a *asker) mayAsk(name []byte, from netip.Addr, now time.Time) bool {
 			}
 		}
 	}
-	network := proxy.ClientOf(from)
+	network := ratelimit.ClientOf(from)
 	if len(a.unknown) >= maxUnknown || a.byAddr[network] >= questionsPerAddr || !a.limiter.AllowN(now, 1) {
 		return false
 	}

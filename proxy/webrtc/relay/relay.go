@@ -77,7 +77,7 @@ type Relay struct {
 	// clock is the time in nanoseconds, as of the last tick: a datagram has no
 	// time to ask for a better one.
 	clock  atomic.Int64
-	prints proxy.Prints
+	prints proxy.OriginIndex
 	asking asker
 	naming naming
 	// holding has a place for each flow that is getting its session.

@@ -12,6 +12,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/ufrag"
 )
 
@@ -56,7 +57,7 @@ func strange(t *testing.T, ticket Ticket) map[string][]byte {
 		forged.Ufrag = "b" + ticket.Ufrag[1:]
 	}
 	elsewhere := ticket
-	name, password := key.Make(ufrag.Route{Origin: proxy.ShortPrint{9}}, time.Now().Add(time.Hour))
+	name, password := key.Make(ufrag.Route{Origin: proxy.ShortFingerprint{9}}, time.Now().Add(time.Hour))
 	elsewhere.Ufrag, elsewhere.Password = name, password
 	expired := ticket
 	expired.Ufrag, expired.Password = key.Make(ufrag.Route{
@@ -233,7 +234,7 @@ func TestOriginsPortMayCloseForAMoment(t *testing.T) {
 	b := newBench(t, "127.0.0.1:0", Config{})
 	c := b.client(t)
 	at := b.join(t, c, b.ticket(true))
-	addr := net.UDPAddrFromAddrPort(proxy.AddrPortOf(b.origin.LocalAddr()))
+	addr := net.UDPAddrFromAddrPort(identify.AddrPortOf(b.origin.LocalAddr()))
 	_ = b.origin.Close()
 	for range 20 { // each is refused by ICMP
 		c.send(media(1))

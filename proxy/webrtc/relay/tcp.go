@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/identify"
 )
 
 const (
@@ -142,7 +142,7 @@ func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
 	if conn.SetReadDeadline(time.Now().Add(firstCheckTime)) != nil {
 		return
 	}
-	from := source{conn: frames, way: datagram.Way{Remote: proxy.AddrPortOf(conn.RemoteAddr())}}
+	from := source{conn: frames, way: datagram.Way{Remote: identify.AddrPortOf(conn.RemoteAddr())}}
 	var known *path
 	defer func() {
 		if known != nil {

@@ -15,8 +15,8 @@ import (
 
 	pion "github.com/pion/stun/v4"
 
-	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/stun"
 )
 
@@ -197,7 +197,7 @@ func fromOnePort(tb testing.TB, addr string) (*framed, *net.UDPConn) {
 	tb.Helper()
 	for {
 		c := dial(tb, addr)
-		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(proxy.AddrPortOf(c.LocalAddr())))
+		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(identify.AddrPortOf(c.LocalAddr())))
 		if err == nil {
 			tb.Cleanup(func() { _ = conn.Close() })
 			return c, conn

@@ -43,7 +43,7 @@ type Key [32]byte
 
 // Route is what a ufrag says.
 type Route struct {
-	Origin  proxy.ShortPrint // of the incarnation that has the session
+	Origin  proxy.ShortFingerprint // of the incarnation that has the session
 	Stream  StreamHash
 	Publish bool
 }
@@ -93,7 +93,7 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 		return Route{}, "", false
 	}
 	return Route{
-		Origin: proxy.ShortPrint(b[atOrigin:]), Stream: StreamHash(b[atStream:]), Publish: b[0]&publishBit != 0,
+		Origin: proxy.ShortFingerprint(b[atOrigin:]), Stream: StreamHash(b[atStream:]), Publish: b[0]&publishBit != 0,
 	}, password32(sum), true
 }
 

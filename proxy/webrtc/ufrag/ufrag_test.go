@@ -14,7 +14,7 @@ var (
 	key    = ufrag.Key{1, 2, 3}
 	now    = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	stream = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
-	route  = ufrag.Route{Origin: proxy.ShortPrint{1, 2, 3, 4, 5}, Stream: ufrag.HashStream(stream), Publish: true}
+	route  = ufrag.Route{Origin: proxy.ShortFingerprint{1, 2, 3, 4, 5}, Stream: ufrag.HashStream(stream), Publish: true}
 )
 
 func TestRouteIsReadBackUntilItExpires(t *testing.T) {

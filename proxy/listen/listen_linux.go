@@ -1,0 +1,38 @@
+package listen
+
+import (
+	"errors"
+	"net"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// userTimeout is how long sent bytes may stay unacknowledged before a client counts as
+// vanished, in milliseconds.
+const userTimeout = 30_000
+
+// noticing returns how to listen so that the kernel notices clients that vanish: keepalive
+// while nothing is sent, TCP_USER_TIMEOUT (RFC 5482) while something is. Connections have
+// it from their listener, which saves five calls for each.
+func noticing() net.ListenConfig {
+	alive := KeepAlive()
+	options := []struct{ level, name, value int }{
+		{unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1},
+		{unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(alive.Idle.Seconds())},
+		{unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(alive.Interval.Seconds())},
+		{unix.IPPROTO_TCP, unix.TCP_KEEPCNT, alive.Count},
+		{unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, userTimeout},
+	}
+	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error {
+		var failed error
+		err := raw.Control(func(fd uintptr) {
+			for _, o := range options {
+				failed = errors.Join(failed, unix.SetsockoptInt(int(fd), o.level, o.name, o.value))
+			}
+		})
+		return errors.Join(err, failed)
+	}}
+	config.SetMultipathTCP(false) // it does not know TCP_USER_TIMEOUT
+	return config
+}

@@ -1,0 +1,48 @@
+package listen_test
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+
+	"srsx/proxy/listen"
+	"srsx/test/proxytest"
+)
+
+// `srsx leave` is such a request.
+func TestRequestThatEndsTheProcessIsAnswered(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, end := context.WithCancel(t.Context())
+	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		end()
+		<-r.Context().Done()
+		proxytest.Within(t, 10*time.Second, "nobody else can connect", func() bool {
+			conn, refused := net.Dial("tcp", ln.Addr().String())
+			if refused == nil {
+				_ = conn.Close()
+			}
+			return refused != nil
+		})
+		_, _ = io.WriteString(w, "done")
+	})}
+	served := make(chan error, 1)
+	go func() { served <- listen.ServeHTTP(ctx, ln, server) }()
+	response, err := http.Get("http://" + ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if body, err := io.ReadAll(response.Body); string(body) != "done" {
+		t.Errorf("the answer is %q, %v; want it whole", body, err)
+	}
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+}

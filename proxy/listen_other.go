@@ -1,9 +1,0 @@
-//go:build !linux
-
-package proxy
-
-import "net"
-
-// noticing returns how to listen so that the kernel notices clients that vanish. A timeout
-// of unacknowledged bytes is not portable.
-func noticing() net.ListenConfig { return net.ListenConfig{KeepAliveConfig: keepAlive()} }
