@@ -175,6 +175,10 @@ type Balancer interface {
 	// Placements yields the placements in the order of their stream's text.
 	Placements() iter.Seq[PlacementStatus]
 
+	// List returns one page of placements, ordered by stream, and the number of
+	// matches on all pages.
+	List(q ListQuery) (page []Placement, total int)
+
 	// Register takes a heartbeat: a new origin, a new incarnation (whose old
 	// placements go), or a sign of life. ErrDuplicateOrigin refuses a second
 	// live incarnation, ErrLimit too many origins.

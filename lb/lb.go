@@ -26,6 +26,8 @@ type (
 	Placement = fsm.Placement
 	// Shift is a stream and where it would go; see [fsm.Shift].
 	Shift = fsm.Shift
+	// ListQuery selects a page of placements; see [fsm.ListQuery].
+	ListQuery = fsm.ListQuery
 	// Holder is one run of a peer; see [fsm.Holder].
 	Holder = fsm.Holder
 )

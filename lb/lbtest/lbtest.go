@@ -43,6 +43,7 @@ func Run(t *testing.T, open func(t *testing.T) lb.Balancer) {
 		"LiveServerIDIsNotTakenOver":       liveServerIDIsNotTakenOver,
 		"DrainTakesNoNewStreams":           drainTakesNoNewStreams,
 		"MoveAndForgetAreReported":         moveAndForgetAreReported,
+		"ListReturnsPages":                 listReturnsPages,
 		"CapsHold":                         capsHold,
 		"PlanAgreesWithDrain":              planAgreesWithDrain,
 		"ExplainAgreesWithAcquire":         explainAgreesWithAcquire,
@@ -351,5 +352,20 @@ func abandonUndoesOnlyWhatNobodyHolds(t *testing.T, b lb.Balancer) {
 	}
 	if p, _, ok := b.Lookup(stream("shared")); !ok || p.Generation != second.Placement.Generation {
 		t.Error("an abandoned placement that another session holds is gone")
+	}
+}
+
+func listReturnsPages(t *testing.T, b lb.Balancer) {
+	three(t, b)
+	for _, name := range []string{"b2", "c", "b1", "a", "b3", "b4"} {
+		acquire(t, b, want(name))
+	}
+	page, total := b.List(lb.ListQuery{Prefix: "live/b", Start: 1, Count: 2})
+	if total != 4 || len(page) != 2 || page[0].Stream.Name != "b2" || page[1].Stream.Name != "b3" {
+		t.Errorf("List by prefix = %+v of %d; want b2 and b3 of 4", page, total)
+	}
+	page, total = b.List(lb.ListQuery{Origin: "c", Count: 1})
+	if total != 2 || len(page) != 1 || page[0].Origin != "c" {
+		t.Errorf("List by origin = %+v of %d; want one of the 2 on c", page, total)
 	}
 }

@@ -100,3 +100,16 @@ func (f Front) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error {
 func (f Front) Forget(ctx context.Context, s lb.Stream) error {
 	return f.operate(ctx, fsm.Forget{Stream: s})
 }
+
+// List implements lb.Balancer.
+func (f Front) List(q lb.ListQuery) (page []lb.Placement, total int) {
+	for p := range f.replica.index.Placements() {
+		if q.Origin != "" && p.Origin != q.Origin || !p.Stream.HasPrefix(q.Prefix) {
+			continue
+		}
+		if total++; total > q.Start && len(page) < q.Count {
+			page = append(page, p)
+		}
+	}
+	return page, total
+}
