@@ -14,9 +14,7 @@ import (
 	"srsx/cluster/clustertest"
 )
 
-// BenchmarkPropose measures new placements in a cluster of three with durable
-// logs, in one process. "plain" is the same with one entry a placement and no
-// batching, as a reference.
+// BenchmarkPropose measures new placements in three durable nodes in one process.
 func BenchmarkPropose(b *testing.B) {
 	for _, design := range []struct {
 		name string

@@ -52,8 +52,8 @@ func TestDamagedIdentityIsNeverReplaced(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), file) {
 			t.Errorf("OpenDataDir with node id %q = %v; want an error naming the file", damaged, err)
 		}
-		if kept, _ := os.ReadFile(file); string(kept) != damaged {
-			t.Errorf("node id became %q; want it untouched", kept)
+		if got, _ := os.ReadFile(file); string(got) != damaged {
+			t.Errorf("node id became %q; want it untouched", got)
 		}
 	}
 }
@@ -85,7 +85,7 @@ func TestALockIsInherited(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := cluster.OpenDataDir(path); !errors.Is(err, cluster.ErrLocked) {
-		t.Errorf("OpenDataDir beside the heir = %v; want ErrLocked", err)
+		t.Errorf("OpenDataDir while the successor holds the lock = %v; want ErrLocked", err)
 	}
 	if err := second.Close(); err != nil {
 		t.Fatal(err)
@@ -101,6 +101,6 @@ func TestOnlyTheLockedDirectoryIsInherited(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := cluster.InheritDataDir(other, os.NewFile(uintptr(fd), "lock")); err == nil {
-		t.Error("a directory was inherited that somebody else has locked")
+		t.Error("InheritDataDir accepted the lock of another directory")
 	}
 }

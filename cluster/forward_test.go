@@ -21,7 +21,7 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 		}
 		again, err := decodeProposals(encodeProposals(proposals))
 		if err != nil || len(again) != len(proposals) {
-			t.Fatalf("what was read cannot be read again: %v", err)
+			t.Fatalf("round trip failed: %v", err)
 		}
 		commands := 0
 		for i, p := range proposals {
@@ -29,7 +29,7 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 				t.Fatalf("proposal %d is %+v, then %+v", i, p, again[i])
 			}
 		}
-		// It may enter the log: all peers can read it.
+		// Every peer must be able to decode an accepted proposal.
 		if _, read, err := fsm.DecodeBatch(encodeEntry(fsm.BatchVersion, time.UnixMilli(1), proposals)); err != nil || len(read) != commands {
 			t.Fatalf("DecodeBatch = %d commands, %v; want %d", len(read), err, commands)
 		}

@@ -22,170 +22,185 @@ func serverOf(p *clustertest.Peer, id string) (cluster.Server, bool) {
 }
 
 func TestPeerJoinsIsPromotedAndLeaves(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	names := placeMany(t, c.Leader(), "before", 10)
-	caller := c.Followers()[0]
-	joiner := c.NewPeer()
-	if has, err := joiner.Node.HasState(); has || err != nil {
-		t.Errorf("HasState of a new peer = %t, %v; want false", has, err)
-	}
-	if err := caller.Node.AddNonvoter(soon(t), joiner.ID, joiner.ID); err != nil {
-		t.Fatal(err)
-	}
-	c.WaitLeader()
-	c.RequireSame()
-	if s, ok := serverOf(joiner, joiner.ID); !ok || s.Voter {
-		t.Errorf("the joiner is %+v, %t; want a replica", s, ok)
-	}
-	if got := known(joiner, names...); got != len(names) {
-		t.Errorf("the joiner knows %d of %d", got, len(names))
-	}
-	for _, step := range []struct {
-		do    func() error
-		voter bool
-	}{
-		{func() error { return caller.Node.Promote(soon(t), joiner.ID) }, true},
-		{func() error { return caller.Node.Promote(soon(t), joiner.ID) }, true},
-		{func() error { return caller.Node.AddNonvoter(soon(t), joiner.ID, joiner.ID) }, true},
-		{func() error { return caller.Node.Demote(soon(t), joiner.ID) }, false},
-	} {
-		if err := step.do(); err != nil {
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		names := placeMany(t, c.Leader(), "before", 10)
+		caller := c.Followers()[0]
+		joiner := c.NewPeer()
+		if has, err := joiner.Node.HasState(); has || err != nil {
+			t.Errorf("HasState of a new peer = %t, %v; want false", has, err)
+		}
+		if err := caller.Node.AddNonvoter(testContext(t), joiner.ID, joiner.ID); err != nil {
 			t.Fatal(err)
 		}
-		if s, ok := serverOf(c.Leader(), joiner.ID); !ok || s.Voter != step.voter {
-			t.Errorf("the joiner is %+v, %t; want voter %t", s, ok, step.voter)
+		c.WaitLeader()
+		c.RequireSame()
+		if s, ok := serverOf(joiner, joiner.ID); !ok || s.Voter {
+			t.Errorf("the joiner is %+v, %t; want a replica", s, ok)
 		}
-	}
-	if err := caller.Node.Remove(soon(t), joiner.ID); err != nil {
-		t.Fatal(err)
-	}
-	if _, ok := serverOf(c.Leader(), joiner.ID); ok {
-		t.Error("the peer is still a member")
-	}
-	if err := caller.Node.Remove(soon(t), joiner.ID); !errors.Is(err, cluster.ErrUnknownMember) {
-		t.Errorf("Remove of a stranger = %v; want ErrUnknownMember", err)
-	}
-	self := []cluster.Server{{ID: caller.ID, Addr: caller.ID, Voter: true}}
-	if err := caller.Node.Bootstrap(soon(t), self); !errors.Is(err, cluster.ErrHasState) {
-		t.Errorf("Bootstrap over a cluster = %v; want ErrHasState", err)
-	}
+		if got := known(joiner, names...); got != len(names) {
+			t.Errorf("the joiner knows %d of %d", got, len(names))
+		}
+		for _, step := range []struct {
+			do    func() error
+			voter bool
+		}{
+			{func() error { return caller.Node.Promote(testContext(t), joiner.ID) }, true},
+			{func() error { return caller.Node.Promote(testContext(t), joiner.ID) }, true},
+			{func() error { return caller.Node.AddNonvoter(testContext(t), joiner.ID, joiner.ID) }, true},
+			{func() error { return caller.Node.Demote(testContext(t), joiner.ID) }, false},
+		} {
+			if err := step.do(); err != nil {
+				t.Fatal(err)
+			}
+			if s, ok := serverOf(c.Leader(), joiner.ID); !ok || s.Voter != step.voter {
+				t.Errorf("the joiner is %+v, %t; want voter %t", s, ok, step.voter)
+			}
+		}
+		if err := caller.Node.Remove(testContext(t), joiner.ID); err != nil {
+			t.Fatal(err)
+		}
+		if _, ok := serverOf(c.Leader(), joiner.ID); ok {
+			t.Error("the peer is still a member")
+		}
+		if err := caller.Node.Remove(testContext(t), joiner.ID); !errors.Is(err, cluster.ErrUnknownMember) {
+			t.Errorf("Remove of an unknown peer = %v; want ErrUnknownMember", err)
+		}
+		self := []cluster.Server{{ID: caller.ID, Addr: caller.ID, Voter: true}}
+		if err := caller.Node.Bootstrap(testContext(t), self); !errors.Is(err, cluster.ErrHasState) {
+			t.Errorf("Bootstrap over a cluster = %v; want ErrHasState", err)
+		}
+	})
 }
 
 func TestLeaderRemovesItself(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	old := c.Leader()
-	if err := old.Node.Remove(soon(t), old.ID); err != nil {
-		t.Fatal(err)
-	}
-	c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != old })
-	propose(t, c.Leader(), place("after", "peer"))
-	if known(old, "after") != 0 {
-		t.Error("a removed peer is told of new placements")
-	}
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		old := c.Leader()
+		if err := old.Node.Remove(testContext(t), old.ID); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != old })
+		propose(t, c.Leader(), place("after", "peer"))
+		if known(old, "after") != 0 {
+			t.Error("a removed peer receives new placements")
+		}
+	})
 }
 
 func TestLeadershipMovesToAFreshPeerOnly(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
-	propose(t, c.Leader(), putOrigin())
-	old, to := c.Leader(), c.Followers()[0]
-	if to.ID == c.Peer(3).ID {
-		to = c.Followers()[1]
-	}
-	term := old.Node.Status().Term
-	if err := old.Node.TransferLeadership(soon(t), c.Peer(3).ID); !errors.Is(err, cluster.ErrNotFresh) {
-		t.Errorf("TransferLeadership to a replica = %v; want ErrNotFresh", err)
-	}
-	if err := old.Node.TransferLeadership(soon(t), "nobody"); !errors.Is(err, cluster.ErrUnknownMember) {
-		t.Errorf("TransferLeadership to a stranger = %v; want ErrUnknownMember", err)
-	}
-	to.Kill()
-	if err := old.Node.TransferLeadership(soon(t), to.ID); !errors.Is(err, cluster.ErrNotFresh) {
-		t.Errorf("TransferLeadership to a dead peer = %v; want ErrNotFresh", err)
-	}
-	if s := old.Node.Status(); s.Term != term || !s.Established {
-		t.Errorf("refused transfers left %+v; want term %d", s, term)
-	}
-	propose(t, old, place("meanwhile", old.ID))
-	to.Start()
-	c.WaitLeader()
-	c.RequireSame()
-	if err := c.Peer(3).Node.TransferLeadership(soon(t), to.ID); err != nil {
-		t.Fatal(err)
-	}
-	c.Eventually("have the given one lead", func() bool { return c.WaitLeader() == to })
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
+		propose(t, c.Leader(), putOrigin())
+		old, to := c.Leader(), c.Followers()[0]
+		if to.ID == c.Peer(3).ID {
+			to = c.Followers()[1]
+		}
+		term := old.Node.Status().Term
+		if err := old.Node.TransferLeadership(testContext(t), c.Peer(3).ID); !errors.Is(err, cluster.ErrNotFresh) {
+			t.Errorf("TransferLeadership to a replica = %v; want ErrNotFresh", err)
+		}
+		if err := old.Node.TransferLeadership(testContext(t), "unknown"); !errors.Is(err, cluster.ErrUnknownMember) {
+			t.Errorf("TransferLeadership to an unknown peer = %v; want ErrUnknownMember", err)
+		}
+		to.Kill()
+		if err := old.Node.TransferLeadership(testContext(t), to.ID); !errors.Is(err, cluster.ErrNotFresh) {
+			t.Errorf("TransferLeadership to a dead peer = %v; want ErrNotFresh", err)
+		}
+		if s := old.Node.Status(); s.Term != term || !s.Established {
+			t.Errorf("refused transfers left %+v; want term %d", s, term)
+		}
+		propose(t, old, place("meanwhile", old.ID))
+		to.Start()
+		c.WaitLeader()
+		c.RequireSame()
+		if err := c.Peer(3).Node.TransferLeadership(testContext(t), to.ID); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("elect the target", func() bool { return c.WaitLeader() == to })
+	})
 }
 
 func TestShutdownHandsOver(t *testing.T) {
-	log := &proxytest.Log{}
-	c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
-		longTimeouts(p, c)
-		c.Processes = nil // nobody sees that the leader is gone
-		c.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	}})
-	propose(t, c.Leader(), putOrigin())
-	old, follower := c.Leader(), c.Followers()[0]
-	missed := func() int { return len(log.Lines("heartbeat timeout reached")) }
-	before := missed()
-	old.Stop()
-	propose(t, follower, place("after", follower.ID))
-	if missed() > before {
-		t.Error("the others had to miss the leader first")
-	}
-	if _, ok := serverOf(follower, old.ID); !ok {
-		t.Error("a stopped peer is not a member any more")
-	}
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		log := &proxytest.Log{}
+		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+			longTimeouts(p, c)
+			c.Processes = nil // disables fast failover
+			c.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		}})
+		propose(t, c.Leader(), putOrigin())
+		old, follower := c.Leader(), c.Followers()[0]
+		missed := func() int { return len(log.Lines("heartbeat timeout reached")) }
+		before := missed()
+		old.Stop()
+		propose(t, follower, place("after", follower.ID))
+		if missed() > before {
+			t.Error("a follower reached its heartbeat timeout")
+		}
+		if _, ok := serverOf(follower, old.ID); !ok {
+			t.Error("a stopped peer is not a member any more")
+		}
+	})
 }
 
 func TestChurn(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 5})
-	propose(t, c.Leader(), putOrigin())
-	var acked []string
-	for round := range 4 {
-		steady := c.Followers()[0]
-		l := startLoad(t, steady, 4)
-		leaver := c.Leader()
-		joiner := c.NewPeer()
-		if err := steady.Node.AddNonvoter(soon(t), joiner.ID, joiner.ID); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 5})
+		propose(t, c.Leader(), putOrigin())
+		var acked []string
+		for round := range 4 {
+			steady := c.Followers()[0]
+			l := startLoad(t, steady, 4)
+			leaver := c.Leader()
+			joiner := c.NewPeer()
+			if err := steady.Node.AddNonvoter(testContext(t), joiner.ID, joiner.ID); err != nil {
+				t.Fatal(err)
+			}
+			if err := steady.Node.Promote(testContext(t), joiner.ID); err != nil {
+				t.Fatal(err)
+			}
+			if round%2 == 0 {
+				leaver.Kill()
+			}
+			remove(t, c, steady, leaver.ID)
+			if leaver.Node != nil {
+				leaver.Stop()
+			}
+			awaitProgress(c, []*load{l})
+			l.end()
+			l.requireOnly(t, "unknown", "refused")
+			acked = append(acked, l.acked...)
+			c.WaitLeader()
+			c.RequireSame()
 		}
-		if err := steady.Node.Promote(soon(t), joiner.ID); err != nil {
-			t.Fatal(err)
+		for _, p := range c.Peers() {
+			if got := known(p, acked...); got != len(acked) {
+				t.Errorf("%s knows %d of %d acknowledged placements", p.ID, got, len(acked))
+			}
+			if s := p.Node.Servers(); len(s) != 5 {
+				t.Errorf("%s knows members %v; want five", p.ID, s)
+			}
 		}
-		if round%2 == 0 {
-			leaver.Kill()
+		for _, p := range c.Peers()[:2] {
+			p.Kill()
 		}
-		remove(t, c, steady, leaver.ID)
-		if leaver.Node != nil {
-			leaver.Stop()
-		}
-		grow(c, []*load{l})
-		l.end()
-		l.requireOnly(t, "unknown", "refused")
-		acked = append(acked, l.acked...)
-		c.WaitLeader()
-		c.RequireSame()
-	}
-	for _, p := range c.Peers() {
-		if got := known(p, acked...); got != len(acked) {
-			t.Errorf("%s knows %d of %d acknowledged placements", p.ID, got, len(acked))
-		}
-		if s := p.Node.Servers(); len(s) != 5 {
-			t.Errorf("%s knows members %v; want five", p.ID, s)
-		}
-	}
-	for _, p := range c.Peers()[:2] {
-		p.Kill()
-	}
-	propose(t, c.Followers()[0], place(fmt.Sprint("quorum of ", len(acked)), "peer"))
+		propose(t, c.Followers()[0], place(fmt.Sprint("quorum of ", len(acked)), "peer"))
+	})
 }
 
-// remove repeats what has an unknown outcome, as its caller would.
+// remove retries until the member is removed.
 func remove(t *testing.T, c *clustertest.Cluster, by *clustertest.Peer, id string) {
 	t.Helper()
 	c.Eventually("remove "+id, func() bool {
-		err := by.Node.Remove(soon(t), id)
+		err := by.Node.Remove(testContext(t), id)
 		if err != nil && !errors.Is(err, cluster.ErrUnknownOutcome) && !errors.Is(err, cluster.ErrUnknownMember) {
 			t.Fatal(err)
 		}

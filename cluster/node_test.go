@@ -15,7 +15,7 @@ import (
 
 const origin = fsm.OriginID("origin-1")
 
-// heartbeat is how long a follower does without the leader.
+// heartbeat is raft's heartbeat timeout before Config.Multiplier applies.
 const heartbeat = 500 * time.Millisecond
 
 func incarnation() fsm.Incarnation {
@@ -37,7 +37,7 @@ func place(name, peer string) fsm.Command {
 	}
 }
 
-func soon(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Patience)
 	t.Cleanup(cancel)
@@ -46,7 +46,7 @@ func soon(t *testing.T) context.Context {
 
 func propose(t *testing.T, p *clustertest.Peer, commands ...fsm.Command) []fsm.Result {
 	t.Helper()
-	results, err := p.Node.Propose(soon(t), commands...)
+	results, err := p.Node.Propose(testContext(t), commands...)
 	if err != nil {
 		t.Fatalf("Propose at %s: %v", p.ID, err)
 	}
@@ -92,7 +92,6 @@ type load struct {
 	mu    sync.Mutex
 	acked []string       // names of placements that were acknowledged
 	seen  map[string]int // errors by kind
-	gaps  []time.Duration
 }
 
 func startLoad(t *testing.T, p *clustertest.Peer, callers int) *load {
@@ -107,6 +106,7 @@ func startLoad(t *testing.T, p *clustertest.Peer, callers int) *load {
 				if !l.placeOne(ctx, node, id, fmt.Sprintf("%s-%d-%d", id, caller, i)) {
 					return
 				}
+				time.Sleep(time.Millisecond) // lets the fake clock advance
 			}
 		})
 	}
@@ -116,14 +116,12 @@ func startLoad(t *testing.T, p *clustertest.Peer, callers int) *load {
 
 // placeOne reports whether the node is open.
 func (l *load) placeOne(ctx context.Context, node *cluster.Node, id, name string) bool {
-	began := time.Now()
 	results, err := node.Propose(ctx, place(name, id))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case err == nil && results[0].Err == nil && results[0].Placement.Stream == stream(name):
 		l.acked = append(l.acked, name)
-		l.gaps = append(l.gaps, time.Since(began))
 	case errors.Is(err, cluster.ErrUnknownOutcome):
 		l.seen["unknown"]++
 	case errors.Is(err, cluster.ErrClosed), errors.Is(err, cluster.ErrNoLeader), ctx.Err() != nil:
@@ -145,7 +143,7 @@ func (l *load) count() int {
 	return len(l.acked)
 }
 
-// requireOnly fails the test when the load met other errors than those.
+// requireOnly fails the test if the load saw any other kind of error.
 func (l *load) requireOnly(t *testing.T, allowed ...string) {
 	t.Helper()
 	l.mu.Lock()
@@ -154,7 +152,7 @@ func (l *load) requireOnly(t *testing.T, allowed ...string) {
 		delete(l.seen, a)
 	}
 	if len(l.seen) > 0 {
-		t.Errorf("load met %v", l.seen)
+		t.Errorf("unexpected errors: %v", l.seen)
 	}
 }
 

@@ -19,15 +19,15 @@ import (
 	"srsx/fsm"
 )
 
-// ledger is an observer that counts what it is told.
-type ledger struct {
+// countingObserver counts placements and checks the order of entries.
+type countingObserver struct {
 	mu     sync.Mutex
 	index  uint64
 	wrong  []string
 	placed map[string]int
 }
 
-func (l *ledger) Applied(state *fsm.State, _ time.Time, results []fsm.Result) {
+func (l *countingObserver) Applied(state *fsm.State, _ time.Time, results []fsm.Result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if state.Index() <= l.index {
@@ -43,7 +43,7 @@ func (l *ledger) Applied(state *fsm.State, _ time.Time, results []fsm.Result) {
 	}
 }
 
-func (l *ledger) Restored(state *fsm.State) {
+func (l *countingObserver) Restored(state *fsm.State) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.index = state.Index()
@@ -53,15 +53,15 @@ func (l *ledger) Restored(state *fsm.State) {
 	}
 }
 
-// ledgers gives each peer one.
-func ledgers() (byPeer func(id string) *ledger, tune func(*clustertest.Peer, *cluster.Config)) {
+// observers gives each peer a countingObserver.
+func observers() (byPeer func(id string) *countingObserver, tune func(*clustertest.Peer, *cluster.Config)) {
 	var mu sync.Mutex
-	all := make(map[string]*ledger)
-	byPeer = func(id string) *ledger {
+	all := make(map[string]*countingObserver)
+	byPeer = func(id string) *countingObserver {
 		mu.Lock()
 		defer mu.Unlock()
 		if all[id] == nil {
-			all[id] = &ledger{placed: make(map[string]int)}
+			all[id] = &countingObserver{placed: make(map[string]int)}
 		}
 		return all[id]
 	}
@@ -69,162 +69,177 @@ func ledgers() (byPeer func(id string) *ledger, tune func(*clustertest.Peer, *cl
 }
 
 func TestConcurrentProposalsAreAppliedOnceEverywhere(t *testing.T) {
-	ledgerOf, tune := ledgers()
-	c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: tune})
-	propose(t, c.Leader(), putOrigin())
-	const callers, each = 8, 50
-	var running sync.WaitGroup
-	for _, p := range c.Peers() {
-		for caller := range callers {
-			running.Go(func() {
-				for i := range each {
-					name := fmt.Sprintf("%s-%d-%d", p.ID, caller, i)
-					results, err := p.Node.Propose(t.Context(), place(name, p.ID))
-					if err != nil || !results[0].Created || results[0].Placement.Stream.Name != name {
-						t.Errorf("Propose(%s) at %s = %+v, %v; want it created", name, p.ID, results, err)
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		observerOf, tune := observers()
+		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: tune})
+		propose(t, c.Leader(), putOrigin())
+		const callers, each = 8, 50
+		var running sync.WaitGroup
+		for _, p := range c.Peers() {
+			for caller := range callers {
+				running.Go(func() {
+					for i := range each {
+						name := fmt.Sprintf("%s-%d-%d", p.ID, caller, i)
+						results, err := p.Node.Propose(t.Context(), place(name, p.ID))
+						if err != nil || !results[0].Created || results[0].Placement.Stream.Name != name {
+							t.Errorf("Propose(%s) at %s = %+v, %v; want it created", name, p.ID, results, err)
+						}
+						if known(p, name) != 1 {
+							t.Errorf("%s was acknowledged at %s before it was applied there", name, p.ID)
+						}
 					}
-					if known(p, name) != 1 {
-						t.Errorf("%s was acknowledged at %s before it was applied there", name, p.ID)
-					}
-				}
-			})
-		}
-	}
-	running.Wait()
-	c.RequireSame()
-	for _, p := range c.Peers() {
-		l := ledgerOf(p.ID)
-		if len(l.wrong) > 0 {
-			t.Errorf("%s was told %v", p.ID, l.wrong)
-		}
-		if want := callers * each * len(c.Peers()); len(l.placed) != want {
-			t.Errorf("%s was told of %d placements; want %d", p.ID, len(l.placed), want)
-		}
-		for name, times := range l.placed {
-			if times != 1 {
-				t.Errorf("%s was told %d times of %s", p.ID, times, name)
+				})
 			}
 		}
-	}
+		running.Wait()
+		c.RequireSame()
+		for _, p := range c.Peers() {
+			l := observerOf(p.ID)
+			if len(l.wrong) > 0 {
+				t.Errorf("%s observed %v", p.ID, l.wrong)
+			}
+			if want := callers * each * len(c.Peers()); len(l.placed) != want {
+				t.Errorf("%s observed %d placements; want %d", p.ID, len(l.placed), want)
+			}
+			for name, times := range l.placed {
+				if times != 1 {
+					t.Errorf("%s observed %d placements of %s", p.ID, times, name)
+				}
+			}
+		}
+	})
 }
 
 func TestRacingPlacementsHaveOneWinner(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	const streams = 100
-	var mu sync.Mutex
-	winners := make(map[string]int)
-	generations := make(map[string][]uint64)
-	var running sync.WaitGroup
-	for _, p := range c.Peers() {
-		running.Go(func() {
-			for i := range streams {
-				name := fmt.Sprintf("contested-%d", i)
-				results, err := p.Node.Propose(t.Context(), place(name, p.ID))
-				if err != nil || results[0].Err != nil {
-					t.Errorf("Propose at %s = %+v, %v", p.ID, results, err)
-					return
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		const streams = 100
+		var mu sync.Mutex
+		winners := make(map[string]int)
+		generations := make(map[string][]uint64)
+		var running sync.WaitGroup
+		for _, p := range c.Peers() {
+			running.Go(func() {
+				for i := range streams {
+					name := fmt.Sprintf("contested-%d", i)
+					results, err := p.Node.Propose(t.Context(), place(name, p.ID))
+					if err != nil || results[0].Err != nil {
+						t.Errorf("Propose at %s = %+v, %v", p.ID, results, err)
+						return
+					}
+					mu.Lock()
+					if results[0].Created {
+						winners[name]++
+					}
+					generations[name] = append(generations[name], results[0].Placement.Generation)
+					mu.Unlock()
 				}
-				mu.Lock()
-				if results[0].Created {
-					winners[name]++
-				}
-				generations[name] = append(generations[name], results[0].Placement.Generation)
-				mu.Unlock()
-			}
-		})
-	}
-	running.Wait()
-	for name, g := range generations {
-		if winners[name] != 1 || len(slices.Compact(g)) != 1 {
-			t.Errorf("%s has %d winners and generations %v; want one", name, winners[name], g)
+			})
 		}
-	}
-	c.RequireSame()
+		running.Wait()
+		for name, g := range generations {
+			if winners[name] != 1 || len(slices.Compact(g)) != 1 {
+				t.Errorf("%s has %d winners and generations %v; want one", name, winners[name], g)
+			}
+		}
+		c.RequireSame()
+	})
 }
 
 func TestEachCommandGetsItsOwnResult(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	for _, p := range c.Peers() {
-		results, err := p.Node.Propose(soon(t),
-			place("first-"+p.ID, p.ID),
-			fsm.Forget{Stream: stream("unknown")},
-			place("second-"+p.ID, p.ID),
-			fsm.Ready{ID: "nobody"},
-		)
-		if err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		for _, p := range c.Peers() {
+			results, err := p.Node.Propose(testContext(t),
+				place("first-"+p.ID, p.ID),
+				fsm.Forget{Stream: stream("unknown")},
+				place("second-"+p.ID, p.ID),
+				fsm.Ready{ID: "unknown"},
+			)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r := results[0]; r.Err != nil || r.Placement.Stream.Name != "first-"+p.ID {
+				t.Errorf("at %s the first result is %+v", p.ID, r)
+			}
+			if r := results[1]; !errors.Is(r.Err, fsm.ErrUnknownStream) {
+				t.Errorf("at %s the second result is %+v; want ErrUnknownStream", p.ID, r)
+			}
+			if r := results[2]; r.Err != nil || r.Placement.Stream.Name != "second-"+p.ID {
+				t.Errorf("at %s the third result is %+v", p.ID, r)
+			}
+			if r := results[3]; !errors.Is(r.Err, fsm.ErrUnknownOrigin) {
+				t.Errorf("at %s the fourth result is %+v; want ErrUnknownOrigin", p.ID, r)
+			}
 		}
-		if r := results[0]; r.Err != nil || r.Placement.Stream.Name != "first-"+p.ID {
-			t.Errorf("at %s the first result is %+v", p.ID, r)
-		}
-		if r := results[1]; !errors.Is(r.Err, fsm.ErrUnknownStream) {
-			t.Errorf("at %s the second result is %+v; want ErrUnknownStream", p.ID, r)
-		}
-		if r := results[2]; r.Err != nil || r.Placement.Stream.Name != "second-"+p.ID {
-			t.Errorf("at %s the third result is %+v", p.ID, r)
-		}
-		if r := results[3]; !errors.Is(r.Err, fsm.ErrUnknownOrigin) {
-			t.Errorf("at %s the fourth result is %+v; want ErrUnknownOrigin", p.ID, r)
-		}
-	}
+	})
 }
 
 func TestCallLargerThanAnEntryIsSplit(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{
-		Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) { c.EntrySize = 1 << 10 },
-	})
-	propose(t, c.Leader(), putOrigin())
-	for _, p := range c.Peers() {
-		names := placeMany(t, p, "many-"+p.ID, 500)
-		if got := known(p, names...); got != len(names) {
-			t.Errorf("%s knows %d of %d", p.ID, got, len(names))
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{
+			Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) { c.EntrySize = 1 << 10 },
+		})
+		propose(t, c.Leader(), putOrigin())
+		for _, p := range c.Peers() {
+			names := placeMany(t, p, "many-"+p.ID, 500)
+			if got := known(p, names...); got != len(names) {
+				t.Errorf("%s knows %d of %d", p.ID, got, len(names))
+			}
+			propose(t, p, place(strings.Repeat("x", fsm.MaxPart), p.ID))
 		}
-		propose(t, p, place(strings.Repeat("x", fsm.MaxPart), p.ID))
-	}
-	c.RequireSame()
+		c.RequireSame()
+	})
 }
 
 func TestLeaderDeathLosesNothingAcknowledged(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	for range 3 {
-		leader := c.WaitLeader()
-		var loads []*load
-		for _, p := range c.Peers() {
-			loads = append(loads, startLoad(t, p, 4))
-		}
-		grow(c, loads)
-		leader.Kill()
-		c.ElectAnew()
-		grow(c, loads[:0], survivors(c, loads)...)
-		var acked []string
-		for _, l := range loads {
-			l.end()
-			l.requireOnly(t, "unknown", "refused")
-			acked = append(acked, l.acked...)
-		}
-		leader.Start()
-		c.WaitLeader()
-		c.RequireSame()
-		for _, p := range c.Peers() {
-			if got := known(p, acked...); got != len(acked) {
-				t.Errorf("%s knows %d of %d acknowledged placements", p.ID, got, len(acked))
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		for range 3 {
+			leader := c.WaitLeader()
+			var loads []*load
+			for _, p := range c.Peers() {
+				loads = append(loads, startLoad(t, p, 4))
+			}
+			awaitProgress(c, loads)
+			leader.Kill()
+			c.ElectFreshest()
+			awaitProgress(c, loads[:0], survivors(c, loads)...)
+			var acked []string
+			for _, l := range loads {
+				l.end()
+				l.requireOnly(t, "unknown", "refused")
+				acked = append(acked, l.acked...)
+			}
+			leader.Start()
+			c.WaitLeader()
+			c.RequireSame()
+			for _, p := range c.Peers() {
+				if got := known(p, acked...); got != len(acked) {
+					t.Errorf("%s knows %d of %d acknowledged placements", p.ID, got, len(acked))
+				}
 			}
 		}
-	}
+	})
 }
 
-// grow waits until each load has had more acknowledged.
-func grow(c *clustertest.Cluster, loads []*load, more ...*load) {
+// awaitProgress waits until each load has more placements acknowledged.
+func awaitProgress(c *clustertest.Cluster, loads []*load, more ...*load) {
 	for _, l := range append(loads, more...) {
 		before := l.count()
 		c.Eventually("acknowledge more", func() bool { return l.count() > before+50 })
 	}
 }
 
-// survivors returns the loads at peers that run.
+// survivors returns the loads of running peers.
 func survivors(c *clustertest.Cluster, loads []*load) []*load {
 	var alive []*load
 	for i, l := range loads {
@@ -236,103 +251,115 @@ func survivors(c *clustertest.Cluster, loads []*load) []*load {
 }
 
 func TestMinorityRefusesAndHeals(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	names := placeMany(t, c.Leader(), "before", 10)
-	leader := c.Leader()
-	c.Partition(leader)
-	others := slices.DeleteFunc(c.Peers(), func(p *clustertest.Peer) bool { return p == leader })
-	c.WaitLeader(others...)
-	names = append(names, placeMany(t, others[0], "majority", 10)...)
-	c.Eventually("miss the majority", func() bool { return leader.Node.Status().Leader == "" })
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		names := placeMany(t, c.Leader(), "before", 10)
+		leader := c.Leader()
+		c.Partition(leader)
+		others := slices.DeleteFunc(c.Peers(), func(p *clustertest.Peer) bool { return p == leader })
+		c.WaitLeader(others...)
+		names = append(names, placeMany(t, others[0], "majority", 10)...)
+		c.Eventually("lose the leader", func() bool { return leader.Node.Status().Leader == "" })
 
-	ctx, cancel := contextFor(t, 300*time.Millisecond)
-	defer cancel()
-	_, err := leader.Node.Propose(ctx, place("minority", leader.ID))
-	if !errors.Is(err, cluster.ErrNoLeader) {
-		t.Errorf("Propose in a minority = %v; want ErrNoLeader", err)
-	}
-	if err := leader.Node.Barrier(ctx); !errors.Is(err, cluster.ErrNoLeader) {
-		t.Errorf("Barrier in a minority = %v; want ErrNoLeader", err)
-	}
-	if got := known(leader, "before-3"); got != 1 {
-		t.Error("the minority does not serve what was placed before")
-	}
-	if s := leader.Node.Status(); s.LeaderlessSince.IsZero() || s.Leader != "" {
-		t.Errorf("Status in a minority = %+v; want no leader, and since when", s)
-	}
+		ctx, cancel := contextFor(t, 300*time.Millisecond)
+		defer cancel()
+		_, err := leader.Node.Propose(ctx, place("minority", leader.ID))
+		if !errors.Is(err, cluster.ErrNoLeader) {
+			t.Errorf("Propose in a minority = %v; want ErrNoLeader", err)
+		}
+		if err := leader.Node.Barrier(ctx); !errors.Is(err, cluster.ErrNoLeader) {
+			t.Errorf("Barrier in a minority = %v; want ErrNoLeader", err)
+		}
+		if got := known(leader, "before-3"); got != 1 {
+			t.Error("the minority does not serve what was placed before")
+		}
+		if s := leader.Node.Status(); s.LeaderlessSince.IsZero() || s.Leader != "" {
+			t.Errorf("Status in a minority = %+v; want no leader, and since when", s)
+		}
 
-	c.Heal()
-	c.WaitLeader()
-	c.RequireSame()
-	if got := known(leader, names...); got != len(names) {
-		t.Errorf("the minority knows %d of %d after healing", got, len(names))
-	}
-	if known(leader, "minority") != 0 {
-		t.Error("what was refused was applied")
-	}
+		c.Heal()
+		c.WaitLeader()
+		c.RequireSame()
+		if got := known(leader, names...); got != len(names) {
+			t.Errorf("the minority knows %d of %d after healing", got, len(names))
+		}
+		if known(leader, "minority") != 0 {
+			t.Error("a refused proposal was applied")
+		}
+	})
 }
 
 func TestNewerCommandsWaitForEveryMember(t *testing.T) {
-	var version uint8
-	c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-		c.Understood = func() uint8 { return version }
-	}})
-	if _, err := c.Leader().Node.Propose(soon(t), putOrigin()); !errors.Is(err, cluster.ErrMixedVersions) {
-		t.Errorf("Propose what a member does not read = %v; want ErrMixedVersions", err)
-	}
-	version = fsm.BatchVersion
-	propose(t, c.Leader(), putOrigin())
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		var version uint8
+		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+			c.Understood = func() uint8 { return version }
+		}})
+		if _, err := c.Leader().Node.Propose(testContext(t), putOrigin()); !errors.Is(err, cluster.ErrMixedVersions) {
+			t.Errorf("Propose without a common version = %v; want ErrMixedVersions", err)
+		}
+		version = fsm.BatchVersion
+		propose(t, c.Leader(), putOrigin())
+	})
 }
 
-func TestLogIsWrittenAsEveryMemberReadsIt(t *testing.T) {
-	version := uint8(fsm.FirstVersion)
-	var logs raft.LogStore
-	c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-		c.Understood, logs = func() uint8 { return version }, c.Logs
-	}})
-	propose(t, c.Leader(), putOrigin())
-	for ; version <= fsm.BatchVersion; version++ {
-		commands := []fsm.Command{place(fmt.Sprint("a", version), "p"), place(fmt.Sprint("b", version), "p")}
-		propose(t, c.Leader(), commands...)
-		last, err := logs.LastIndex()
-		if err != nil {
-			t.Fatal(err)
+func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		version := uint8(fsm.FirstVersion)
+		var logs raft.LogStore
+		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+			c.Understood, logs = func() uint8 { return version }, c.Logs
+		}})
+		propose(t, c.Leader(), putOrigin())
+		for ; version <= fsm.BatchVersion; version++ {
+			commands := []fsm.Command{place(fmt.Sprint("a", version), "p"), place(fmt.Sprint("b", version), "p")}
+			propose(t, c.Leader(), commands...)
+			last, err := logs.LastIndex()
+			if err != nil {
+				t.Fatal(err)
+			}
+			var entry raft.Log
+			if err = logs.GetLog(last, &entry); err != nil {
+				t.Fatal(err)
+			}
+			at, _, err := fsm.DecodeBatch(entry.Data)
+			if want := fsm.AppendBatch(nil, version, at, commands); err != nil || !bytes.Equal(entry.Data, want) {
+				t.Errorf("with version %d in use the log has %x, %v; want %x", version, entry.Data, err, want)
+			}
 		}
-		var entry raft.Log
-		if err = logs.GetLog(last, &entry); err != nil {
-			t.Fatal(err)
-		}
-		at, _, err := fsm.DecodeBatch(entry.Data)
-		if want := fsm.AppendBatch(nil, version, at, commands); err != nil || !bytes.Equal(entry.Data, want) {
-			t.Errorf("with version %d in use the log has %x, %v; want %x", version, entry.Data, err, want)
-		}
-	}
+	})
 }
 
-// Raft sends them to members that are behind, of older releases too.
-func TestSnapshotsAreWrittenAsEveryMemberReadsThem(t *testing.T) {
-	version := uint8(fsm.FirstVersion)
-	var snapshots raft.SnapshotStore
-	c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-		c.Understood, snapshots = func() uint8 { return version }, c.Snapshots
-	}})
-	propose(t, c.Leader(), putOrigin())
-	for ; version <= fsm.BatchVersion; version++ {
-		node := c.Leader().Node
-		propose(t, c.Leader(), place(fmt.Sprint("s", version), "p"))
-		if err := node.SnapshotNow(soon(t)); err != nil {
-			t.Fatal(err)
+// Raft sends snapshots to lagging members, which may run an older release.
+func TestSnapshotsUseTheVersionThatAllMembersRead(t *testing.T) {
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		version := uint8(fsm.FirstVersion)
+		var snapshots raft.SnapshotStore
+		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+			c.Understood, snapshots = func() uint8 { return version }, c.Snapshots
+		}})
+		propose(t, c.Leader(), putOrigin())
+		for ; version <= fsm.BatchVersion; version++ {
+			node := c.Leader().Node
+			propose(t, c.Leader(), place(fmt.Sprint("s", version), "p"))
+			if err := node.SnapshotNow(testContext(t)); err != nil {
+				t.Fatal(err)
+			}
+			taken := newestSnapshot(t, snapshots)
+			if err := node.RestoreSnapshot(testContext(t), bytes.NewReader(save(t, c.Leader()))); err != nil {
+				t.Fatal(err)
+			}
+			restored := newestSnapshot(t, snapshots)
+			if want := min(version, fsm.SnapshotVersion); taken != want || restored != want {
+				t.Errorf("with version %d in use snapshots are of version %d, restored ones of %d; want %d", version, taken, restored, want)
+			}
 		}
-		taken := newestSnapshot(t, snapshots)
-		if err := node.RestoreSnapshot(soon(t), bytes.NewReader(save(t, c.Leader()))); err != nil {
-			t.Fatal(err)
-		}
-		restored := newestSnapshot(t, snapshots)
-		if want := min(version, fsm.SnapshotVersion); taken != want || restored != want {
-			t.Errorf("with version %d in use snapshots are of version %d, restored ones of %d; want %d", version, taken, restored, want)
-		}
-	}
+	})
 }
 
 // newestSnapshot returns the version of the snapshot that raft would send.
@@ -355,48 +382,51 @@ func newestSnapshot(t *testing.T, snapshots raft.SnapshotStore) uint8 {
 }
 
 func TestUnreadableEntryHalts(t *testing.T) {
-	c := clustertest.Start(t, clustertest.Config{Voters: 3})
-	propose(t, c.Leader(), putOrigin())
-	names := placeMany(t, c.Leader(), "before", 10)
-	if err := c.Leader().Node.AppendRaw([]byte{fsm.BatchVersion + 1, 0, 0}); err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range c.Peers() {
-		c.Eventually("halt", func() bool { return p.Node.Status().Halted != nil })
-		if err := p.Node.Status().Halted; !errors.Is(err, cluster.ErrHalted) || !errors.Is(err, fsm.ErrVersion) {
-			t.Errorf("%s halted by %v; want ErrHalted for ErrVersion", p.ID, err)
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		names := placeMany(t, c.Leader(), "before", 10)
+		if err := c.Leader().Node.AppendRaw([]byte{fsm.BatchVersion + 1, 0, 0}); err != nil {
+			t.Fatal(err)
 		}
-		if _, err := p.Node.Propose(soon(t), place("after", p.ID)); !errors.Is(err, cluster.ErrHalted) {
-			t.Errorf("Propose at a halted peer = %v; want ErrHalted", err)
+		for _, p := range c.Peers() {
+			c.Eventually("halt", func() bool { return p.Node.Status().Halted != nil })
+			if err := p.Node.Status().Halted; !errors.Is(err, cluster.ErrHalted) || !errors.Is(err, fsm.ErrVersion) {
+				t.Errorf("%s halted by %v; want ErrHalted for ErrVersion", p.ID, err)
+			}
+			if _, err := p.Node.Propose(testContext(t), place("after", p.ID)); !errors.Is(err, cluster.ErrHalted) {
+				t.Errorf("Propose at a halted peer = %v; want ErrHalted", err)
+			}
+			if err := p.Node.Barrier(testContext(t)); !errors.Is(err, cluster.ErrHalted) {
+				t.Errorf("Barrier at a halted peer = %v; want ErrHalted", err)
+			}
+			if err := p.Node.SnapshotNow(testContext(t)); err == nil {
+				t.Error("a halted peer took a snapshot")
+			}
+			if got := known(p, names...); got != len(names) {
+				t.Errorf("%s knows %d of %d placements made before", p.ID, got, len(names))
+			}
 		}
-		if err := p.Node.Barrier(soon(t)); !errors.Is(err, cluster.ErrHalted) {
-			t.Errorf("Barrier at a halted peer = %v; want ErrHalted", err)
-		}
-		if err := p.Node.SnapshotNow(soon(t)); err == nil {
-			t.Error("a halted peer took a snapshot")
-		}
+		c.RequireSame()
+		// The peer halts again after a restart.
+		p := c.Followers()[0]
+		p.Kill()
+		p.Start()
+		c.Eventually("halt again", func() bool { return p.Node.Status().Halted != nil })
 		if got := known(p, names...); got != len(names) {
-			t.Errorf("%s knows %d of %d placements made before", p.ID, got, len(names))
+			t.Errorf("%s knows %d of %d placements after a restart", p.ID, got, len(names))
 		}
-	}
-	c.RequireSame()
-	// It is no different after a restart.
-	p := c.Followers()[0]
-	p.Kill()
-	p.Start()
-	c.Eventually("halt again", func() bool { return p.Node.Status().Halted != nil })
-	if got := known(p, names...); got != len(names) {
-		t.Errorf("%s knows %d of %d placements after a restart", p.ID, got, len(names))
-	}
+	})
 }
 
-// misread is a log that gives some peer other bytes than were stored.
-type misread struct {
+// corruptingLog returns unreadable commands from an index on.
+type corruptingLog struct {
 	raft.LogStore
 	from atomic.Uint64 // index; 0: none
 }
 
-func (m *misread) GetLog(index uint64, entry *raft.Log) error {
+func (m *corruptingLog) GetLog(index uint64, entry *raft.Log) error {
 	err := m.LogStore.GetLog(index, entry)
 	if from := m.from.Load(); from > 0 && index >= from && entry.Type == raft.LogCommand {
 		entry.Data = []byte{fsm.BatchVersion + 1}
@@ -405,26 +435,29 @@ func (m *misread) GetLog(index uint64, entry *raft.Log) error {
 }
 
 func TestHaltedPeerDoesNotLead(t *testing.T) {
-	var logs misread
-	c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
-		if p.ID == "peer-2" {
-			logs.LogStore = c.Logs
-			c.Logs = &logs
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		var logs corruptingLog
+		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+			if p.ID == "peer-2" {
+				logs.LogStore = c.Logs
+				c.Logs = &logs
+			}
+		}})
+		propose(t, c.Leader(), putOrigin())
+		c.RequireSame()
+		halted := c.Peer(2)
+		logs.from.Store(1)
+		propose(t, c.Leader(), place("unreadable", "peer"))
+		c.Eventually("halt", func() bool { return halted.Node.Status().Halted != nil })
+		if err := c.Leader().Node.TransferLeadership(testContext(t), halted.ID); !errors.Is(err, cluster.ErrNotFresh) {
+			t.Errorf("TransferLeadership to a halted peer = %v; want ErrNotFresh", err)
 		}
-	}})
-	propose(t, c.Leader(), putOrigin())
-	c.RequireSame()
-	halted := c.Peer(2)
-	logs.from.Store(1)
-	propose(t, c.Leader(), place("unreadable", "peer"))
-	c.Eventually("halt", func() bool { return halted.Node.Status().Halted != nil })
-	if err := c.Leader().Node.TransferLeadership(soon(t), halted.ID); !errors.Is(err, cluster.ErrNotFresh) {
-		t.Errorf("TransferLeadership to a halted peer = %v; want ErrNotFresh", err)
-	}
-	c.Elect(halted)
-	c.Eventually("hand leadership to a peer that can answer", func() bool {
-		l := c.Leader()
-		return l != nil && l != halted
+		c.Elect(halted)
+		c.Eventually("hand leadership to a peer that can answer", func() bool {
+			l := c.Leader()
+			return l != nil && l != halted
+		})
+		propose(t, c.Leader(), place("after", "peer"))
 	})
-	propose(t, c.Leader(), place("after", "peer"))
 }

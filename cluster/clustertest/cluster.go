@@ -1,3 +1,5 @@
+// Package clustertest runs clusters in one process, on an in-memory network and disks that a test
+// can break. Inside [Run], a cluster runs on a fake clock.
 package clustertest
 
 import (
@@ -5,12 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -19,36 +20,33 @@ import (
 	"srsx/cluster"
 )
 
-// Patience is how long what must happen may take, on a slow machine.
+// Patience bounds each wait of a test. It allows for a slow machine.
 const Patience = 30 * time.Second
 
-// patient is the multiplier of raft's timeouts: where many tests share few cores,
-// a leader may not get to run for as long as its lease is otherwise.
-const patient = 4
+// multiplier stretches raft's timeouts. On the real clock, a leader that shares few cores with many
+// tests may not run for the length of the default lease.
+const multiplier = 4
 
-// Config of a [Cluster].
+// Config configures a [Cluster].
 type Config struct {
 	Voters, Replicas int
 	// Tune changes the configuration of a peer before each start.
 	Tune func(p *Peer, c *cluster.Config)
-	// Verbose prints the peers' logs.
-	Verbose bool
 }
 
-// Cluster is a number of peers. Its methods fail the test when they cannot do
-// what they say.
+// Cluster is a group of peers. Its methods fail the test on error.
 type Cluster struct {
 	t      testing.TB
 	config Config
 	dir    string
-	net    *Network
+	net    *network
 	peers  []*Peer
 }
 
-// Peer is one peer, whether it runs or not.
+// Peer is one peer, running or stopped.
 type Peer struct {
 	ID   string
-	Node *cluster.Node // nil while it does not run
+	Node *cluster.Node // nil while the peer is stopped
 
 	cluster *Cluster
 	host    *host
@@ -58,8 +56,16 @@ type Peer struct {
 	tune      func(*cluster.Config) // for the next start
 }
 
-// Start founds a cluster and waits until somebody leads it. It is closed at the
-// end of the test.
+// Run runs test in a synctest bubble. The fake clock advances only while all goroutines block, so
+// a loop that generates load must sleep.
+func Run(t *testing.T, test func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
+		test(t)
+	})
+}
+
+// Start bootstraps a cluster and waits for a leader. The cluster stops at the end of the test.
 func Start(t testing.TB, config Config) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, config: config, dir: t.TempDir(), net: newNetwork()}
@@ -76,7 +82,7 @@ func Start(t testing.TB, config Config) *Cluster {
 	return c
 }
 
-// NewPeer starts one more peer, that is no member yet.
+// NewPeer starts a peer that is not yet a member.
 func (c *Cluster) NewPeer() *Peer {
 	c.t.Helper()
 	p := &Peer{ID: fmt.Sprintf("peer-%d", len(c.peers)), cluster: c}
@@ -85,7 +91,7 @@ func (c *Cluster) NewPeer() *Peer {
 	return p
 }
 
-// Start starts a peer on the disk that it had before.
+// Start starts the peer on its existing disk.
 func (p *Peer) Start() {
 	p.cluster.t.Helper()
 	if err := p.TryStart(); err != nil {
@@ -96,33 +102,28 @@ func (p *Peer) Start() {
 // TuneNext changes the configuration for the next start only.
 func (p *Peer) TuneNext(tune func(*cluster.Config)) { p.tune = tune }
 
-// Disk returns the disk of a peer that runs.
+// Disk returns the disk of a running peer.
 func (p *Peer) Disk() *Disk { return p.disk }
 
-// Dir returns where the peer's disk is.
+// Dir returns the peer's data directory.
 func (p *Peer) Dir() string { return filepath.Join(p.cluster.dir, p.ID) }
 
-// TryStart is Start for a peer that may not be able to.
+// TryStart is like Start but returns the error.
 func (p *Peer) TryStart() error {
-	if err := os.MkdirAll(p.Dir(), 0o700); err != nil {
-		return err
-	}
 	disk, err := openDisk(p.Dir())
 	if err != nil {
 		return err
 	}
-	p.disk, p.host = disk, p.cluster.net.start(p.ID)
-	log := p.cluster.log().With("peer", p.ID)
+	p.disk, p.host = disk, startHost(p.cluster.net, p.ID)
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: p.host.layer, MaxPool: 3, Timeout: 2 * time.Second, MsgpackUseNewTimeFormat: true,
+		Stream: p.host, MaxPool: 3, Timeout: 2 * time.Second, MsgpackUseNewTimeFormat: true,
 		Logger: hclog.NewNullLogger(),
 	})
 	p.transport = transport
-	id, net := p.ID, p.cluster.net
 	config := cluster.Config{
-		ID: id, RecoveryDir: p.Dir(), Logs: disk, Stable: disk, Snapshots: disk.Snapshots(),
-		Transport: transport, RPC: rpc{net, p.host}, Log: log,
-		Multiplier: patient, Stalled: disk.stalls, Fence: p.host.fence, Processes: processes{net, id},
+		ID: p.ID, RecoveryDir: p.Dir(), Logs: disk, Stable: disk, Snapshots: disk.Snapshots(),
+		Transport: transport, RPC: p.host, Processes: p.host,
+		Multiplier: multiplier, Stalled: disk.stalls, Fence: p.host.fence,
 	}
 	if p.cluster.config.Tune != nil {
 		p.cluster.config.Tune(p, &config)
@@ -133,35 +134,27 @@ func (p *Peer) TryStart() error {
 	}
 	p.Node, err = cluster.Open(context.Background(), config)
 	if err != nil {
-		net.kill(p.host)
+		p.host.kill()
 		err = errors.Join(err, transport.Close(), disk.Close())
 	}
 	return err
 }
 
-func (c *Cluster) log() *slog.Logger {
-	if !c.config.Verbose {
-		return slog.New(slog.DiscardHandler)
-	}
-	return slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
-}
-
-// Kill ends a peer as kill -9 does: its connections end, and what it was about to
-// send is lost.
+// Kill stops the peer as kill -9 does: its connections close first.
 func (p *Peer) Kill() {
 	p.cluster.t.Helper()
 	if p.Node == nil {
 		return
 	}
-	p.cluster.net.kill(p.host)
+	p.host.kill()
 	p.end(p.Node.Close())
 }
 
-// Stop ends a peer as SIGTERM does.
+// Stop stops the peer as SIGTERM does.
 func (p *Peer) Stop() {
 	p.cluster.t.Helper()
 	err := p.Node.Shutdown(p.cluster.t.Context())
-	p.cluster.net.kill(p.host)
+	p.host.kill()
 	p.end(err)
 }
 
@@ -183,22 +176,15 @@ func (c *Cluster) close() {
 	}
 }
 
-// Peers returns the peers that run.
+// Peers returns the running peers.
 func (c *Cluster) Peers() []*Peer {
-	var running []*Peer
-	for _, p := range c.peers {
-		if p.Node != nil {
-			running = append(running, p)
-		}
-	}
-	return running
+	return slices.DeleteFunc(slices.Clone(c.peers), func(p *Peer) bool { return p.Node == nil })
 }
 
 // Peer returns a peer by its number, from 0.
 func (c *Cluster) Peer(i int) *Peer { return c.peers[i] }
 
-// Leader returns the peer that leads, or nil. While the network is cut there may
-// be more; it is the one of the latest term then.
+// Leader returns the established leader with the highest term, or nil.
 func (c *Cluster) Leader() *Peer {
 	var leader *Peer
 	latest := uint64(0)
@@ -210,8 +196,7 @@ func (c *Cluster) Leader() *Peer {
 	return leader
 }
 
-// WaitLeader waits until all running peers, or those given, agree on a leader that
-// runs, and returns it.
+// WaitLeader waits until the given peers, by default all running ones, agree on a leader.
 func (c *Cluster) WaitLeader(among ...*Peer) *Peer {
 	c.t.Helper()
 	if len(among) == 0 {
@@ -248,9 +233,8 @@ func (c *Cluster) Elect(p *Peer) {
 	c.Eventually("elect "+p.ID, func() bool { return c.WaitLeader().Node.Status().Term > before })
 }
 
-// ElectAnew elects the running peer that is furthest: after all were restarted,
-// that need not wait for the timeout.
-func (c *Cluster) ElectAnew() {
+// ElectFreshest elects the running voter with the longest log, without an election timeout.
+func (c *Cluster) ElectFreshest() {
 	c.t.Helper()
 	var best *Peer
 	for _, p := range c.Peers() {
@@ -269,13 +253,7 @@ func (c *Cluster) ElectAnew() {
 // Followers returns the running peers other than the leader.
 func (c *Cluster) Followers() []*Peer {
 	leader := c.WaitLeader()
-	var others []*Peer
-	for _, p := range c.Peers() {
-		if p != leader {
-			others = append(others, p)
-		}
-	}
-	return others
+	return slices.DeleteFunc(c.Peers(), func(p *Peer) bool { return p == leader })
 }
 
 // Partition cuts the network between the given peers and all others.
@@ -283,21 +261,23 @@ func (c *Cluster) Partition(side ...*Peer) {
 	for _, a := range c.peers {
 		for _, b := range c.peers {
 			if slices.Contains(side, a) != slices.Contains(side, b) {
-				c.net.cut(a.ID, b.ID, true)
+				c.Cut(a, b)
 			}
 		}
 	}
 }
 
 // Cut holds back what one peer sends to another.
-func (c *Cluster) Cut(from, to *Peer) { c.net.cut(from.ID, to.ID, true) }
+func (c *Cluster) Cut(from, to *Peer) {
+	c.net.update(func() { c.net.cut[link{from.ID, to.ID}] = true })
+}
 
-// Reset puts a firewall between two peers that answers in the place of to, which
-// so looks dead to from, cut off or not.
-func (c *Cluster) Reset(from, to *Peer) { c.net.reset(from.ID, to.ID, true) }
+// Reset makes a firewall refuse connections from one peer to another, which then looks dead.
+func (c *Cluster) Reset(from, to *Peer) {
+	c.net.update(func() { c.net.reset[link{from.ID, to.ID}] = true })
+}
 
-// Mute ends a peer's connections for raft and takes no new ones. Other requests
-// pass.
+// Mute closes and refuses a peer's raft connections. RPCs still pass.
 func (c *Cluster) Mute(p *Peer) { p.host.fence(true) }
 
 // Heal undoes all Partition, Cut, Reset and Mute.
@@ -326,7 +306,7 @@ func (c *Cluster) RequireSame() {
 	})
 }
 
-// State returns what identifies the peer's state: its index and hash.
+// State returns the index and hash of the peer's state.
 func (p *Peer) State() string {
 	p.cluster.t.Helper()
 	_, state := p.state()
@@ -346,12 +326,12 @@ func (p *Peer) state() (index uint64, state string) {
 // Eventually waits until ok returns true.
 func (c *Cluster) Eventually(what string, ok func() bool) {
 	c.t.Helper()
-	deadline := time.Now().Add(Patience)
+	began := time.Now()
 	for !ok() {
-		if time.Now().After(deadline) {
+		if time.Since(began) > Patience {
 			c.t.Fatalf("peers did not %s within %s:\n%s", what, Patience, c.statuses())
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond + time.Since(began)/50)
 	}
 }
 

@@ -9,18 +9,17 @@ import (
 	"srsx/cluster/store"
 )
 
-// Disk is what a peer keeps over restarts. Its writes can be made to hang, or to
-// fail.
+// Disk is a peer's store. A test can make its writes hang or fail.
 type Disk struct {
 	*store.Store
 	stalls chan bool
 
 	mu   sync.Mutex
-	hung chan struct{} // closed when writes go on; nil: they do
+	hung chan struct{} // closed when writes resume; nil if they do not hang
 	fail error
 }
 
-// stallLimit is how long a write may take in tests before a peer is fenced off.
+// stallLimit is how long a write may hang before the peer is fenced.
 const stallLimit = 200 * time.Millisecond
 
 func openDisk(dir string) (*Disk, error) {
@@ -30,7 +29,7 @@ func openDisk(dir string) (*Disk, error) {
 	return d, err
 }
 
-// Hang makes the writes of entries hang until the function that it returns is called.
+// Hang blocks writes of entries until release is called.
 func (d *Disk) Hang() (release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -87,13 +86,10 @@ func (d *Disk) failure() error {
 	return d.fail
 }
 
-// hang stands in for a write that does not return, and for the watchdog that
-// notices.
+// hang simulates a blocked write and the watchdog that reports it.
 func (d *Disk) hang(until <-chan struct{}) {
-	limit := time.NewTimer(stallLimit)
-	defer limit.Stop()
 	select {
-	case <-limit.C:
+	case <-time.After(stallLimit):
 		d.stalls <- true
 		<-until
 		d.stalls <- false
