@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -32,7 +33,7 @@ type installed struct {
 func install(t *testing.T, o peertest.Options) *installed {
 	t.Helper()
 	p := &installed{dir: t.TempDir()}
-	p.replace(t, peertest.Binary())
+	p.replace(t, cmp.Or(o.Binary, peertest.Binary()))
 	o.Binary = filepath.Join(p.dir, "start")
 	writeScript(t, o.Binary, fmt.Sprintf("exec %s/srsx \"$@\" >>%s/log 2>&1", p.dir, p.dir))
 	t.Cleanup(func() {

@@ -1,0 +1,187 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"srsx/test/peertest"
+	"srsx/test/redistest"
+	"srsx/test/rtctest"
+	"srsx/test/srttest"
+)
+
+// oldFleet is a fleet that starts on the first release, built from the git history.
+type oldFleet struct {
+	*fleet
+
+	binary    string       // of the peers that start from now on
+	installed []*installed // in the order of their start
+}
+
+// startOldFleet runs three peers, or one if the backend is memory.
+func startOldFleet(t *testing.T, backend string) *oldFleet {
+	t.Helper()
+	f := &oldFleet{binary: peertest.BuildCommit(t, peertest.FirstRelease)}
+	f.fleet = &fleet{begin: func(t *testing.T, o peertest.Options) *peertest.Peer {
+		t.Helper()
+		o.Binary = f.binary
+		p := install(t, o)
+		f.installed = append(f.installed, p)
+		return p.Peer
+	}}
+	switch backend {
+	case "raft":
+		f.fleet = startFleetOf(t, 3, *f.fleet)
+	case "redis":
+		f.flags = []string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}
+		for _, node := range []string{"peer1", "peer2", "peer3"} {
+			f.peers = append(f.peers, f.start(t, peertest.Options{Node: node}))
+		}
+		f.awaitMembers(t, 3)
+	default:
+		f.peers = append(f.peers, f.start(t, peertest.Options{}))
+	}
+	register(t, f.fleet, "o1", "o2")
+	return f
+}
+
+// upgrade replaces the binary with the current one and restarts the peer by SIGUSR2.
+func (p *installed) upgrade(t *testing.T) {
+	t.Helper()
+	p.replace(t, peertest.Binary())
+	p.restart(t)
+	p.AwaitReady(t)
+	if running, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.pid)); running != peertest.Binary() {
+		t.Fatalf("%s runs %q, %v; want the current binary", p.Node, running, err)
+	}
+}
+
+// requirePlacements checks that every peer has the streams on the same origins, in the same epochs.
+func (f *oldFleet) requirePlacements(t *testing.T, want map[string]peertest.PlacementState) {
+	t.Helper()
+	if len(want) == 0 {
+		t.Fatal("no placements to compare")
+	}
+	for _, p := range f.peers {
+		got := p.Placements(t)
+		for name, was := range want {
+			if now := got[name]; now.Origin != was.Origin || now.Epoch != was.Epoch {
+				t.Errorf("%s at %s = %+v; want %+v", name, p.Node, now, was)
+			}
+		}
+	}
+}
+
+// requireNewStreams publishes a new stream at each peer and plays it at the next.
+func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
+	t.Helper()
+	for i, p := range f.peers {
+		awaitPublishing(t, startEncoders(t, live(p.RTMP), prefix+p.Node, 1))
+		requireWhole(t, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), prefix+p.Node, 1), 5)
+	}
+}
+
+func requireCommand(t *testing.T, p *peertest.Peer, args ...string) {
+	t.Helper()
+	if _, stderr, code := p.CLI(t, args...); code != 0 {
+		t.Fatalf("srsx %v at %s: exit code %d: %s", args, p.Node, code, stderr)
+	}
+}
+
+func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
+	for _, backend := range []string{"memory", "raft", "redis"} {
+		t.Run(backend, func(t *testing.T) {
+			f := startOldFleet(t, backend)
+			var encoders []*encoder
+			var viewers []*viewer
+			for i, p := range f.installed {
+				published, played := p.startFlows(t, p.Node+"-", 4)
+				encoders = append(encoders, published...)
+				viewers = slices.Concat(viewers, played, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), p.Node+"-", 4))
+			}
+			requireWhole(t, viewers, 10)
+			placements := f.peers[0].Placements(t)
+			master := "http://" + f.peers[0].HTTP + "/live/peer1-000.m3u8"
+			awaitOK(t, master)
+			playlist := lastOf(t, master) // carries a hint that the old release signed
+
+			for _, p := range f.installed {
+				clients := p.call(t, p.Node+"-new")
+				p.upgrade(t)
+				clients.awaitMore(t)
+				clients.requireServed(t)
+				f.requireNewStreams(t, "after-"+p.Node)
+				f.requirePlacements(t, placements)
+				requireWhole(t, viewers, 10)
+			}
+			requireUncut(t, encoders)
+			if len(get(t, lastOf(t, playlist))) == 0 {
+				t.Error("the segment of an HLS player from before the upgrade is empty")
+			}
+		})
+	}
+}
+
+func TestUpgradeFromFirstReleaseKeepsUDPFlows(t *testing.T) {
+	p := install(t, peertest.Options{
+		Binary: peertest.BuildCommit(t, peertest.FirstRelease),
+		Config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{})),
+	})
+	rtctest.Start(t, rtctest.Config{Register: p.Register()})
+	p.AwaitOrigins(t, 2)
+	flows := startUDPFlows(t, p.Peer, p.Peer)
+	p.upgrade(t)
+	requireAllFlowing(t, startWebRTCFlows(t, p.Peer, p.Peer, "late", 1), 20)
+	flows.requireWhole(t)
+}
+
+func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
+	f := startOldFleet(t, "raft")
+	f.installed[0].upgrade(t)
+	f.awaitMembers(t, 3)
+	requireWebRTCAtThreePeers(t, f.fleet)
+	for i, leader := range f.peers[:2] {
+		if f.leader(t, i) != i {
+			requireCommand(t, leader, "raft", "transfer-leader", "-to", leader.Node)
+		}
+		peertest.Eventually(t, 30*time.Second, leader.Node+" leads", func() bool { return f.leader(t, i) == i })
+		f.requireNewStreams(t, "under-"+leader.Node)
+
+		// Each release restores the other's backup, which the followers then load as a snapshot.
+		placements, backup := leader.Placements(t), filepath.Join(t.TempDir(), "backup")
+		requireCommand(t, f.peers[1-i], "snapshot", "save", backup)
+		requireCommand(t, leader, "snapshot", "restore", backup)
+		f.requireNewStreams(t, "restored-"+leader.Node)
+		f.requirePlacements(t, placements)
+	}
+}
+
+// All peers are killed, so the state can only come from the files of the other release.
+func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
+	f := startOldFleet(t, "raft")
+	for i, binary := range []string{peertest.Binary(), f.binary} {
+		weight := 7 + i
+		requireCommand(t, f.peers[0], "origin", "weight", "o1", strconv.Itoa(weight))
+		f.requireNewStreams(t, fmt.Sprintf("before%d-", i))
+		placements := f.peers[0].Placements(t)
+		for _, p := range f.peers {
+			p.Kill()
+		}
+		f.binary = binary
+		f.allAgain(t)
+		f.requireNewStreams(t, fmt.Sprintf("after%d-", i))
+		f.requirePlacements(t, placements)
+		for _, p := range f.peers {
+			if got := p.Origins(t)["o1"].Weight; got != weight {
+				t.Errorf("weight of o1 at %s = %d; want %d", p.Node, got, weight)
+			}
+		}
+	}
+}
