@@ -85,7 +85,7 @@ func TestCosts(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) {
 			row := udpRow{kind: kind, to: up, flows: costSessions}
 			l := &lane{row: row, relay: ourselves, origin: startUDPOrigin(t, kind.answer)}
-			p, at := row.startPeer(t, l.origin)
+			p, at := row.startPeer(t, peertest.Binary(), l.origin)
 			idle, before := allocations(t, p), inUse(t, p)
 			openLane(t, l, at, kind.joins(t, p, up))
 			got := costs{held: (inUse(t, p) - before) / costSessions / 1000}

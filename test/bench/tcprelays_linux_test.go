@@ -94,8 +94,13 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 // once.
 func startPeerBefore(tb testing.TB, d *loadtest.Driver, flags ...string) *peertest.Peer {
 	tb.Helper()
+	return startBinaryBefore(tb, peertest.Binary(), d, flags...)
+}
+
+func startBinaryBefore(tb testing.TB, binary string, d *loadtest.Driver, flags ...string) *peertest.Peer {
+	tb.Helper()
 	peer := peertest.Start(tb, peertest.Options{
-		Flags: flags,
+		Binary: binary, Flags: flags,
 		Config: fmt.Sprintf("origins: [{id: origin, rtmp: [%q], http: [%q]}]\n", d.RTMP, d.HTTP) +
 			"limits: {session_rate: -1, session_rate_per_client: -1, placement_rate: -1, placement_rate_per_client: -1}\n",
 	})

@@ -126,7 +126,7 @@ func (w udpRow) open(b *testing.B) (lanes []*lane) {
 		openLane(b, l, at, join)
 		lanes = append(lanes, l)
 	}
-	peer, at := w.startPeer(b, origin)
+	peer, at := w.startPeer(b, peertest.Binary(), origin)
 	add(ourselves, peer.PID(), at, w.kind.joins(b, peer, w.to))
 	for _, role := range []string{roleUDPMmsg, roleUDPPlain} {
 		relay, at := startRelay(b, role, origin.addr)
@@ -138,10 +138,10 @@ func (w udpRow) open(b *testing.B) (lanes []*lane) {
 
 // startPeer starts srsx, whose ports are those of all addresses as they are by
 // default, and returns where clients reach it.
-func (w udpRow) startPeer(b testing.TB, origin *udpOrigin) (*peertest.Peer, netip.AddrPort) {
+func (w udpRow) startPeer(b testing.TB, binary string, origin *udpOrigin) (*peertest.Peer, netip.AddrPort) {
 	ports, api := peertest.FreePorts(b), startAPI(b)
 	peer := peertest.Start(b, peertest.Options{
-		Ports: ports, Flags: []string{"-srt", portOf(ports.SRT), "-rtc", portOf(ports.RTC)},
+		Binary: binary, Ports: ports, Flags: []string{"-srt", portOf(ports.SRT), "-rtc", portOf(ports.RTC)},
 		// All clients are one, and come at once.
 		Config: fmt.Sprintf("origins: [{id: origin, rtmp: [%q], api: [%q], srt: [%q], rtc: [%q]}]\n", api, api, origin.addr, origin.addr) +
 			"limits: {session_rate: -1, session_rate_per_client: -1, placement_rate: -1, placement_rate_per_client: -1}\n",

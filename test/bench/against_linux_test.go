@@ -1,0 +1,89 @@
+package bench
+
+import (
+	"flag"
+	"slices"
+	"testing"
+
+	"srsx/test/loadtest"
+	"srsx/test/peertest"
+)
+
+var (
+	against = flag.String("against", peertest.FirstRelease, "commit that BenchmarkAgainst compares with")
+	pairs   = flag.Int("pairs", 10, "pairs of measurements for each load of BenchmarkAgainst")
+)
+
+// BenchmarkAgainst compares the processor time for media with that of another commit.
+func BenchmarkAgainst(b *testing.B) {
+	live := loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60}
+	fan := tcpRow{load: live, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
+		return d.Fan(tb, loadtest.Clients{Kind: loadtest.Play, Addr: relay.addr, Count: 1000, AtOnce: fanAtOnce})
+	}}
+	for _, load := range []struct {
+		name, role string
+		protocol   protocol
+		row        tcpRow
+		cost       func(tcpReading) float64
+	}{
+		{"publish", "proxy", overRTMP, liveRows(loadtest.Publish)[1], perGigabyte},
+		{"play", "proxy", overRTMP, liveRows(loadtest.Play)[1], perGigabyte},
+		{"flv", "proxy", overFLV, liveRows(loadtest.FLV)[1], perGigabyte},
+		{"fan", "edge", overRTMP, fan, perGigabyte},
+		{"playlists", "proxy", overHLS, hlsRows()[0], perAnswer},
+		{"segments", "proxy", overHLS, hlsRows()[2], perGigabyte},
+		{"cached-playlists", "edge", fromCache, cachedRows()[0], perAnswer},
+		{"cached-segments", "edge", fromCache, cachedRows()[2], perGigabyte},
+	} {
+		b.Run(load.name, func(b *testing.B) {
+			d := loadtest.Start(b)
+			compareBuilds(b, func(binary string) func() float64 {
+				peer := startBinaryBefore(b, binary, d, "-role", load.role)
+				relay := &tcpRelay{name: binary, pid: peer.PID(), addr: load.protocol.pick(peer.RTMP, peer.HTTP)}
+				l := &tcpLane{tcpRelay: relay, traffic: load.row.open(b, d, relay)}
+				return func() float64 {
+					if l.measure(b, load.row.load, tcpWindow); l.lost > 0 {
+						b.Fatalf("%s lost %d frames", binary, l.lost)
+					}
+					return load.cost(l.rounds[len(l.rounds)-1])
+				}
+			})
+		})
+	}
+	for _, kind := range udpKinds() {
+		b.Run(kind.name, func(b *testing.B) {
+			row, origin := udpRow{kind, down, 100}, startUDPOrigin(b, kind.answer)
+			compareBuilds(b, func(binary string) func() float64 {
+				peer, addr := row.startPeer(b, binary, origin)
+				l := &lane{row: row, relay: binary, pid: peer.PID(), origin: origin}
+				openLane(b, l, addr, kind.joins(b, peer, row.to))
+				return func() float64 {
+					var r readings
+					r.add(b, l, l.measure(b, udpWindow))
+					return r.each[0]
+				}
+			})
+		})
+	}
+}
+
+// compareBuilds measures both builds in turns and reports the median and the quartiles of their
+// ratio. The order alternates, so that a drift of the machine favors neither.
+func compareBuilds(b *testing.B, start func(binary string) (measure func() float64)) {
+	b.Helper()
+	builds := [2]func() float64{start(peertest.BuildCommit(b, *against)), start(peertest.Binary())}
+	ratios := make([]float64, max(1, *pairs))
+	for i := range ratios {
+		var cost [2]float64
+		for _, build := range []int{i % 2, 1 - i%2} {
+			cost[build] = builds[build]()
+		}
+		ratios[i] = cost[1] / cost[0]
+	}
+	slices.Sort(ratios)
+	n := len(ratios)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric((ratios[(n-1)/2]+ratios[n/2])/2, "new/old")
+	b.ReportMetric(ratios[n/4], "p25")
+	b.ReportMetric(ratios[n-1-n/4], "p75")
+}
