@@ -63,16 +63,10 @@ func appendSegment(b []byte, size int) []byte {
 func appendControl(b []byte, level, kind int32, size int) (whole, data []byte) {
 	start := len(b)
 	b = append(b, make([]byte, unix.CmsgSpace(size))...)
-	header := b[start:]
-	if unsafe.Sizeof(uintptr(0)) == 8 { // cmsg_len is a size_t
-		binary.NativeEndian.PutUint64(header, uint64(unix.CmsgLen(size))) //nolint:gosec // a small constant
-	} else {
-		binary.NativeEndian.PutUint32(header, uint32(unix.CmsgLen(size))) //nolint:gosec // a small constant
-	}
-	at := unix.CmsgLen(0) - 8
-	binary.NativeEndian.PutUint32(header[at:], uint32(level))  //nolint:gosec // a small constant
-	binary.NativeEndian.PutUint32(header[at+4:], uint32(kind)) //nolint:gosec // a small constant
-	return b, header[unix.CmsgLen(0):][:size]
+	header := (*unix.Cmsghdr)(unsafe.Pointer(&b[start]))
+	header.Level, header.Type = level, kind
+	header.SetLen(unix.CmsgLen(size))
+	return b, b[start+unix.CmsgLen(0):][:size]
 }
 
 // addressOf reads a struct sockaddr of either family. The zone of a link-local

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"srsx/proxy/netloop"
 )
 
 // A run that the way does not take in one piece goes datagram by datagram.
@@ -111,8 +113,8 @@ func TestSmallBuffersAreKnown(t *testing.T) {
 
 // However much comes to one socket, others are read in between.
 func TestEachSocketHasItsTurn(t *testing.T) {
-	defer func(n int) { most = n }(most)
-	most = 1 // a loop for all
+	defer func(g *netloop.Group[*receiver]) { loops = g }(loops)
+	loops = &netloop.Group[*receiver]{NewState: newReceiver, Size: func(int) int { return 1 }}
 	busy, flooded, quiet := listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0")
 	send := func(to *Socket, times int) {
 		t.Helper()

@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"srsx/proxy/netloop"
 )
 
 const (
@@ -15,6 +17,21 @@ const (
 	// address and the size of the segments.
 	controlSize = 128
 )
+
+var loops = &netloop.Group[*receiver]{ //nolint:gochecknoglobals // one for the process, like Go's poller
+	NewState: newReceiver,
+	Size:     func(int) int { return netloop.DatagramLoops() },
+}
+
+// reader is the [netloop.Handler] of a socket.
+type reader struct {
+	socket   *Socket
+	receiver *receiver
+}
+
+func (r reader) Ready(uint32, time.Time) { r.receiver.serve(r.socket) }
+
+func (reader) Sweep(time.Time) {}
 
 // message is struct mmsghdr (recvmmsg(2)).
 type message struct {

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"os"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/identify"
+	"srsx/proxy/netloop"
 )
 
 // Socket is a UDP socket. Its methods are safe for concurrent use.
@@ -32,7 +32,7 @@ type Socket struct {
 	mu   sync.RWMutex
 	fd   int // -1: closed
 	take Take
-	loop *loop // nil: not started, or stopped
+	loop *netloop.Loop[*receiver] // nil: not started, or stopped
 }
 
 // New returns a socket that is made of a connection, which is closed then; refused
@@ -42,18 +42,13 @@ func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 	// What the system allows of it: see Buffers.
 	_ = conn.SetReadBuffer(SocketBuffer)
 	_ = conn.SetWriteBuffer(SocketBuffer)
-	raw, err := conn.SyscallConn()
+	fd, err := netloop.Dup(conn)
 	if err != nil {
 		return nil, err
 	}
 	s := &Socket{
-		addr: identify.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
+		fd: fd, addr: identify.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
 		refused: refused, done: make(chan struct{}), started: make(chan struct{}),
-	}
-	var dupErr error
-	err = raw.Control(func(fd uintptr) { s.fd, dupErr = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
-	if err = errors.Join(err, os.NewSyscallError("dup", dupErr)); err != nil {
-		return nil, err
 	}
 	s.prepare()
 	return s, nil
@@ -111,10 +106,11 @@ func (s *Socket) Start(take Take) (err error) {
 		return net.ErrClosed
 	}
 	s.take = take
-	if s.loop, err = loops.join(); err != nil {
+	if s.loop, err = loops.Acquire(); err != nil {
 		return err
 	}
-	if err = s.loop.add(s); err != nil {
+	s.loop.Register(int32(s.fd), reader{s, s.loop.State})
+	if err = s.loop.Watch(int32(s.fd), 0, unix.EPOLLIN); err != nil {
 		s.stopLocked()
 		return err
 	}
@@ -136,8 +132,8 @@ func (s *Socket) stopLocked() {
 	if s.loop == nil {
 		return
 	}
-	s.loop.remove(s)
-	loops.leave(s.loop)
+	s.loop.Unregister(int32(s.fd))
+	s.loop.Release()
 	s.loop = nil
 }
 

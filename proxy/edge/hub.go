@@ -31,7 +31,7 @@ const (
 // Hub is a set of streams by name. It is safe for concurrent use.
 type Hub struct {
 	merge time.Duration
-	loops loops
+	loops *loopGroup
 
 	mu      sync.Mutex
 	streams map[string]*stream // guarded by mu
@@ -40,7 +40,7 @@ type Hub struct {
 // New returns an empty hub. Viewers get in one go what has come in the time of merge, which
 // costs much less than a write for each message. With 0 they get it as it comes.
 func New(merge time.Duration) *Hub {
-	return &Hub{merge: merge, streams: make(map[string]*stream)}
+	return &Hub{merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
 }
 
 // Published reports whether a stream has a publisher.

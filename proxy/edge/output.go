@@ -55,7 +55,7 @@ func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	if out.Sent == nil {
 		out.Sent = func(int) {}
 	}
-	if v.stream.hub.loops.serve(ctx, v, out, ended) {
+	if v.serveOnLoop(ctx, out, ended) {
 		return
 	}
 	go func() {

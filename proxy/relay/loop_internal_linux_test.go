@@ -10,21 +10,6 @@ import (
 	"time"
 )
 
-// A loop that helps others takes relays whose times are theirs: by a clock of its own it would
-// find all of them silent.
-func TestLoopKnowsTheTimeOfTheOthers(t *testing.T) {
-	others := loops{began: time.Now().Add(-time.Hour)}
-	l, err := others.start(time.Millisecond)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.now < time.Hour {
-		t.Errorf("it is %v since they began; want an hour", l.now)
-	}
-}
-
 // Relays lose nothing when loops hand them to each other, however often.
 func TestRelaysMoveBetweenLoops(t *testing.T) {
 	e := New(time.Millisecond)
@@ -45,19 +30,29 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 		_ = mine.SetDeadline(time.Now().Add(30 * time.Second))
 		return mine, theirs
 	}
+	e.loops.Size = func(int) int { return 2 }
+	e.loops.Move = nil // only the test moves relays
+	var loops [2]*loop
+	for i := range loops {
+		if loops[i], err = e.loops.Acquire(); err != nil {
+			t.Fatal(err)
+		}
+		defer loops[i].Release()
+	}
 	var talking, ended sync.WaitGroup
 	for seed := range byte(8) {
 		client, c := pair()
 		origin, o := pair()
 		ended.Add(1)
-		e.Join(Side{Conn: c}, Side{Conn: o}, func(End) { ended.Done() })
-		content := make([]byte, 4<<20)
+		r, _ := e.Join(Side{Conn: c, Silence: time.Minute}, Side{Conn: o}, func(End) { ended.Done() }).(*loopRelay)
+		content := make([]byte, 4_000_000)
 		_, _ = rand.NewChaCha8([32]byte{seed}).Read(content)
 		talking.Go(func() {
 			for rest := content; len(rest) > 0; {
 				n := min(len(rest), 20_000)
 				_, _ = client.Write(rest[:n])
 				rest = rest[n:]
+				swapLoop(t, r, loops) // 200 times, so it ends on the loop that it has acquired
 			}
 			_ = client.Close()
 		})
@@ -68,25 +63,20 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 			_ = origin.Close()
 		})
 	}
-	over := make(chan struct{})
-	var moving sync.WaitGroup
-	moving.Go(func() {
-		for {
-			select {
-			case <-over:
-				return
-			default:
-			}
-			e.loops.mu.Lock()
-			all := append([]*loop(nil), e.loops.list...)
-			e.loops.mu.Unlock()
-			for _, l := range all {
-				l.relieve()
-			}
-		}
-	})
 	talking.Wait()
-	close(over)
-	moving.Wait()
 	ended.Wait()
+}
+
+// swapLoop moves a relay to the other of two loops.
+func swapLoop(t *testing.T, r *loopRelay, loops [2]*loop) {
+	t.Helper()
+	from, to := loops[0], loops[1]
+	if r.loop == to {
+		from, to = to, from
+	}
+	moved := make(chan bool)
+	from.Post(func() { moved <- move(&r.sides[Client], to) && !move(&r.sides[Origin], to) })
+	if !<-moved {
+		t.Error("the relay did not move exactly once")
+	}
 }

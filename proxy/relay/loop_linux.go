@@ -1,208 +1,281 @@
 package relay
 
 import (
-	"cmp"
-	"runtime"
-	"slices"
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"os"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"srsx/proxy/socket"
+	"srsx/proxy/netloop"
 )
 
 const (
-	// roomSize is what one read takes, in bytes.
-	roomSize = 256 << 10
-	// bulk is what a read brings when more is on its way, in bytes. To sleep then would
-	// bound the throughput.
-	bulk = 64 << 10
-	// maxEvents is how many connections one turn serves.
-	maxEvents = 512
-	// pulse is how often deadlines are looked at, and how long a loop without relays
-	// waits for the next.
-	pulse = 200 * time.Millisecond
-	// full is the share of a pulse after which a loop needs another beside it.
-	full = 0.8
+	readSize = 256 << 10 // bytes
+	bulkRead = 64 << 10  // bytes; after such a read more is coming, and the tick would cap throughput
 )
 
-// loops are those of one engine.
-type loops struct {
-	mu    sync.Mutex // guards what follows
-	began time.Time
-	list  []*loop
+// The relays of a loop share one read buffer.
+type (
+	loop      = netloop.Loop[[]byte]
+	loopGroup = netloop.Group[[]byte]
+)
+
+func newLoopGroup(tick time.Duration) *loopGroup {
+	return &loopGroup{
+		NewState:   func() []byte { return make([]byte, readSize) },
+		Size:       func(int) int { return 1 }, // more start on overload
+		Tick:       tick,
+		SweepEvery: 200 * time.Millisecond,
+		Move:       move,
+	}
 }
 
-// loop serves relays, one after the other.
-type loop struct {
-	owner *loops
-	tick  time.Duration
-	poll  *socket.Poller
-	count int // of relays; guarded by loops.mu
-	began time.Time
+// loopRelay is a relay that runs on an event loop.
+type loopRelay struct {
+	mu    sync.Mutex // guards the relay and its endpoints
+	loop  *loop
+	now   time.Time // of the current turn
+	ended func(End) // nil once the relay has ended
+	sides [2]endpoint
 
-	// mu guards what follows, and the relays of the loop. It is free between two of them,
-	// and while the loop waits.
-	mu    sync.Mutex
-	sides map[int32]*half // by descriptor
-	room  []byte
-	now   time.Duration // since it began
-	more  bool          // a read of this turn brought bulk
+	halfClosed *endpoint // has sent EOF while the other side may continue
+	closeAt    time.Time // deadline of the other side
 }
 
-// enter returns the loop that is to serve one more relay. leave must follow.
-func (o *loops) enter(tick time.Duration) (*loop, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.list) == 0 {
-		o.began = time.Now()
-		if _, err := o.start(tick); err != nil {
-			return nil, err
+// endpoint is one connection of a loopRelay, and its [netloop.Handler].
+type endpoint struct {
+	Side // without Conn and Ahead
+
+	relay  *loopRelay
+	index  int    // Client or Origin
+	fd     int32  // -1 after End.Take
+	events uint32 // watched by the loop
+
+	held      []byte // read from this side and held back by its filter
+	readErr   error  // why reading has stopped
+	lastRead  time.Time
+	unsent    []byte // waits until this side is writable
+	lastWrite time.Time
+}
+
+// joinOnLoop returns nil if a loop cannot serve the connections.
+func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
+	l, fds := loops.Adopt(sides[Client].Conn, sides[Origin].Conn)
+	if l == nil {
+		return nil
+	}
+	r := &loopRelay{loop: l, now: time.Now(), ended: ended}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, side := range sides {
+		side.Conn, side.Ahead = nil, nil
+		r.sides[i] = endpoint{Side: side, relay: r, index: i, fd: fds[i], lastRead: r.now}
+		l.Register(fds[i], &r.sides[i])
+	}
+	for i, side := range sides {
+		if len(side.Ahead) > 0 && r.ended != nil {
+			r.sides[i].forward(side.Ahead)
 		}
 	}
-	l := slices.MinFunc(o.list, func(a, b *loop) int { return cmp.Compare(a.count, b.count) })
-	l.count++
-	return l, nil
+	r.update()
+	return r
 }
 
-// start adds a loop. The lock is held.
-func (o *loops) start(tick time.Duration) (*loop, error) {
-	poll, err := socket.NewPoller(0)
-	if err != nil {
-		return nil, err
-	}
-	l := &loop{
-		owner: o, tick: tick, poll: poll, began: o.began,
-		sides: make(map[int32]*half), room: make([]byte, roomSize), now: time.Since(o.began),
-	}
-	o.list = append(o.list, l)
-	go l.run()
-	return l, nil
-}
-
-// share returns a loop that is to take relays of another, and how many; nil if that
-// would help nobody. It has them counted already; shared must follow.
-func (o *loops) share(l *loop) (to *loop, relays int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if l.count < 2 {
-		return nil, 0
-	}
-	if len(o.list) < runtime.NumCPU() {
-		_, _ = o.start(l.tick) // or another takes them
-	}
-	to = slices.MinFunc(o.list, func(a, b *loop) int { return cmp.Compare(a.count, b.count) })
-	relays = (l.count - to.count) / 2
-	if relays <= 0 {
-		return nil, 0
-	}
-	to.count += relays
-	return to, relays
-}
-
-// shared takes those off the count that have moved, or that have not.
-func (o *loops) shared(l, to *loop, moved, left int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	l.count -= moved
-	to.count -= left
-}
-
-func (o *loops) leave(l *loop) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	l.count--
-}
-
-// retire ends a loop that serves nobody, and reports whether it did.
-func (o *loops) retire(l *loop) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if l.count > 0 {
+// move moves a relay, with both its endpoints, to another loop.
+func move(h netloop.Handler, to *loop) bool {
+	r := h.(*endpoint).relay //nolint:errcheck // the group has no other handlers
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.ended == nil || r.loop == to {
 		return false
 	}
-	o.list = slices.DeleteFunc(o.list, func(other *loop) bool { return other == l })
+	for i := range r.sides {
+		e := &r.sides[i]
+		r.loop.Unregister(e.fd)
+		to.Register(e.fd, e)
+		e.events = 0
+	}
+	r.loop = to
+	r.update()
 	return true
 }
 
-// run serves until there is no relay any more.
-func (l *loop) run() {
-	defer l.poll.Close()
-	events := make([]unix.EpollEvent, maxEvents)
-	looked, worked := l.now, time.Duration(0)
-	for {
-		rest := l.now + l.tick - time.Since(l.began)
-		if l.more {
-			rest = 0
+func (e *endpoint) other() *endpoint { return &e.relay.sides[1-e.index] }
+
+func (e *endpoint) Ready(events uint32, now time.Time) {
+	r := e.relay
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.now = now
+	// Errors and hang-ups count as both writable and readable.
+	if r.ended != nil && len(e.unsent) > 0 && events&^unix.EPOLLIN != 0 {
+		e.flush()
+	}
+	if r.ended != nil && e.events&unix.EPOLLIN != 0 && events&^unix.EPOLLOUT != 0 {
+		e.read()
+	}
+	r.update()
+}
+
+// read reads only once: other relays are waiting, and a second read rarely finds data.
+func (e *endpoint) read() {
+	r, buf := e.relay, e.relay.loop.State
+	held := copy(buf, e.held)
+	switch n, errno := netloop.Read(e.fd, buf[held:]); {
+	case n > 0:
+		if n >= bulkRead {
+			r.loop.SkipTick()
 		}
-		n := l.poll.Wait(events, rest, pulse)
-		l.turn(events[:n])
-		worked += time.Since(l.began) - l.now
-		if l.now-looked < pulse {
-			continue
-		}
-		if worked > time.Duration(full*float64(l.now-looked)) {
-			l.relieve()
-		}
-		looked, worked = l.now, 0
-		l.expire()
-		if n == 0 && l.owner.retire(l) {
-			return
-		}
+		e.lastRead = r.now
+		e.forward(buf[:held+n])
+	case errno == 0:
+		e.readErr = io.EOF
+	case netloop.IsFatal(errno):
+		r.finish(End{Side: e.index, Err: errno})
 	}
 }
 
-// turn serves those connections.
-func (l *loop) turn(events []unix.EpollEvent) {
-	now := time.Since(l.began)
-	l.mu.Lock()
-	l.now, l.more = now, false
-	l.mu.Unlock()
-	for _, event := range events {
-		l.mu.Lock()
-		if h := l.sides[event.Fd]; h != nil { // else its relay has ended in this turn
-			h.serve(event.Events)
-		}
-		l.mu.Unlock()
-	}
-}
-
-// relieve hands half of the relays to another loop, which another processor may run.
-func (l *loop) relieve() {
-	to, relays := l.owner.share(l)
-	if to == nil {
+// forward filters bytes from e and writes them to the other side.
+func (e *endpoint) forward(b []byte) {
+	var pass int
+	pass, e.readErr = e.filter(b)
+	e.held = append([]byte(nil), b[pass:]...)
+	if pass == 0 {
 		return
 	}
-	moving := make([]*joined, 0, relays)
-	l.mu.Lock()
-	for _, h := range l.sides {
-		if len(moving) == relays {
-			break
-		}
-		if h.number() == Client {
-			moving = append(moving, h.relay)
-			h.relay.quit(l)
-			h.relay.loop.Store(to)
+	to := e.other()
+	if n := to.write(b[:pass]); n < pass {
+		to.unsent, to.lastWrite = bytes.Clone(b[n:pass]), e.relay.now
+	}
+}
+
+func (e *endpoint) flush() {
+	if n := e.write(e.unsent); n > 0 {
+		e.unsent, e.lastWrite = e.unsent[n:], e.relay.now
+	}
+	if len(e.unsent) == 0 {
+		e.unsent = nil
+		e.other().lastRead = e.relay.now // reading was paused, so restart its timeout
+	}
+}
+
+func (e *endpoint) write(b []byte) int {
+	n, errno := netloop.Write(e.fd, b)
+	if netloop.IsFatal(errno) {
+		e.relay.finish(End{Side: e.index, Taking: true, Err: errno})
+	}
+	return n
+}
+
+// update advances the relay's state after reads and writes.
+func (r *loopRelay) update() {
+	for i := range r.sides {
+		if e := &r.sides[i]; r.ended != nil && e.readErr != nil && len(e.other().unsent) == 0 {
+			r.closeSide(e)
 		}
 	}
-	l.mu.Unlock()
-	l.owner.shared(l, to, len(moving), relays-len(moving)) // some may have ended
-	to.mu.Lock()
-	defer to.mu.Unlock()
-	for _, r := range moving {
-		if r.ended != nil { // else it was stopped on the way
-			r.enter(to)
-			r.settle()
+	for i := range r.sides {
+		if r.ended != nil {
+			r.sides[i].watch()
 		}
 	}
 }
 
-// expire ends the relays of which a deadline has passed.
-func (l *loop) expire() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, h := range l.sides {
-		h.expire()
+// closeSide half-closes or ends the relay, once e's last byte is delivered.
+func (r *loopRelay) closeSide(e *endpoint) {
+	switch other := e.other(); {
+	case !errors.Is(e.readErr, io.EOF) || e.Parting == 0 || other.readErr != nil && len(e.unsent) == 0:
+		r.finish(End{Side: e.index, Err: e.readErr})
+	case r.halfClosed == nil:
+		r.halfClosed, r.closeAt = e, r.now.Add(e.Parting)
+		_ = unix.Shutdown(int(other.fd), unix.SHUT_WR) // the next read reports a failure
 	}
+}
+
+// watch applies back-pressure: a side is not read while its earlier bytes are unsent.
+func (e *endpoint) watch() {
+	old := e.events
+	e.events = 0
+	if e.readErr == nil && len(e.other().unsent) == 0 {
+		e.events |= unix.EPOLLIN
+	}
+	if len(e.unsent) > 0 {
+		e.events |= unix.EPOLLOUT
+	}
+	if err := e.relay.loop.Watch(e.fd, old, e.events); err != nil {
+		e.relay.finish(End{Side: e.index, Err: err})
+	}
+}
+
+func (e *endpoint) Sweep(now time.Time) {
+	r := e.relay
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case len(e.unsent) > 0 && now.Sub(e.lastWrite) > e.Patience:
+		if other := e.other(); len(other.unsent) > 0 && other.lastWrite.Before(e.lastWrite) {
+			e = other // blame the side that stalled first
+		}
+		r.finish(End{Side: e.index, Taking: true, Err: os.ErrDeadlineExceeded})
+	case e.Silence > 0 && e.events&unix.EPOLLIN != 0 && now.Sub(e.lastRead) > e.Silence,
+		r.halfClosed != nil && now.After(r.closeAt):
+		r.finish(End{Side: e.index, Err: os.ErrDeadlineExceeded})
+	}
+}
+
+func (r *loopRelay) Stop(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.halfClosed = nil
+	r.finish(End{Err: reason})
+}
+
+// finish ends the relay. After a half-close the reason is always that EOF.
+func (r *loopRelay) finish(end End) {
+	ended := r.ended
+	if ended == nil {
+		return
+	}
+	r.ended = nil
+	if r.halfClosed != nil {
+		end = End{Side: r.halfClosed.index, Err: io.EOF}
+	}
+	for i := range r.sides {
+		e := &r.sides[i]
+		r.loop.Unregister(e.fd)
+		end.rest[i] = rest{held: e.held, owed: e.unsent, take: e.take}
+	}
+	go func() {
+		defer r.loop.Release()
+		ended(end)
+		for i := range r.sides {
+			r.sides[i].close(end)
+		}
+	}()
+}
+
+// take turns the descriptor back into an ordinary connection.
+func (e *endpoint) take() (net.Conn, error) {
+	if e.fd < 0 {
+		return nil, net.ErrClosed
+	}
+	file := os.NewFile(uintptr(e.fd), "tcp")
+	e.fd = -1
+	defer file.Close() //nolint:errcheck // the connection has its own copy
+	return net.FileConn(file)
+}
+
+func (e *endpoint) close(end End) {
+	if e.fd < 0 {
+		return
+	}
+	if end.isReset() {
+		netloop.ResetOnClose(e.fd)
+	}
+	_ = unix.Close(int(e.fd))
 }

@@ -4,7 +4,8 @@ package relay
 
 import "time"
 
-// loops are none here.
-type loops struct{}
+type loopGroup struct{}
 
-func (*loops) join(time.Duration, [2]Side, func(End)) Relay { return nil }
+func newLoopGroup(time.Duration) *loopGroup { return nil }
+
+func joinOnLoop(*loopGroup, [2]Side, func(End)) Relay { return nil }

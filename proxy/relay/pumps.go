@@ -6,8 +6,8 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"srsx/proxy/listen"
@@ -47,7 +47,9 @@ func (p *pumps) pump(from int) {
 	side, to := &p.sides[from], &p.sides[1-from]
 	b := append(make([]byte, 0, size), side.Ahead...)
 	for {
-		pass, err := p.look(side, b)
+		p.looking.Lock()
+		pass, err := side.filter(b)
+		p.looking.Unlock()
 		if pass > 0 {
 			n, writeErr := p.write(to, b[:pass])
 			if writeErr != nil {
@@ -58,9 +60,6 @@ func (p *pumps) pump(from int) {
 		}
 		b = append(b[:0], b[pass:]...)
 		p.held[from] = b
-		if len(b) > maxHeld {
-			err = ErrHeld
-		}
 		if err == nil {
 			b, err = p.read(side, b)
 		}
@@ -69,15 +68,6 @@ func (p *pumps) pump(from int) {
 			return
 		}
 	}
-}
-
-func (p *pumps) look(side *Side, b []byte) (pass int, err error) {
-	if side.Look == nil || len(b) == 0 {
-		return len(b), nil
-	}
-	p.looking.Lock()
-	defer p.looking.Unlock()
-	return side.Look(b)
 }
 
 // write writes to a side, but nothing once the relay is over: a write of TLS that fails
@@ -95,7 +85,7 @@ func (p *pumps) read(side *Side, b []byte) ([]byte, error) {
 		return b, err
 	}
 	if cap(b)-len(b) < 4<<10 {
-		b = append(b, make([]byte, len(b))...)[:len(b)]
+		b = slices.Grow(b, len(b))
 	}
 	n, err := side.Conn.Read(b[len(b):cap(b)])
 	if n > 0 {
@@ -177,12 +167,11 @@ func (p *pumps) close(ended func(End)) {
 		}}
 	}
 	ended(p.end)
-	reset := syscall.Errno(0)
 	for i, side := range p.sides {
 		if taken[i] {
 			continue
 		}
-		if tcp, ok := listen.TCPConn(side.Conn); ok && errors.As(p.end.Err, &reset) {
+		if tcp, ok := listen.TCPConn(side.Conn); ok && p.end.isReset() {
 			_ = tcp.SetLinger(0)
 		}
 		_ = side.Conn.Close()

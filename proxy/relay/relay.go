@@ -8,8 +8,10 @@
 package relay
 
 import (
+	"cmp"
 	"errors"
 	"net"
+	"syscall"
 	"time"
 )
 
@@ -47,6 +49,16 @@ const maxHeld = 128 << 10
 // ErrHeld means that a Look held back more than it may.
 var ErrHeld = errors.New("relay holds back too much")
 
+func (s *Side) filter(b []byte) (pass int, err error) {
+	if s.Look == nil || len(b) == 0 {
+		return len(b), nil
+	}
+	if pass, err = s.Look(b); len(b)-pass > maxHeld {
+		err = ErrHeld
+	}
+	return pass, err
+}
+
 // End tells how a relay ended.
 type End struct {
 	Side   int  // whose connection ended it
@@ -64,6 +76,9 @@ type rest struct {
 	owed []byte // the other sent, and it has not taken
 	take func() (net.Conn, error)
 }
+
+// isReset reports whether a connection broke. The other one is then reset too.
+func (e End) isReset() bool { return errors.As(e.Err, new(syscall.Errno)) }
 
 // Held returns what a side had sent and its Look held back.
 func (e End) Held(side int) []byte { return e.rest[side].held }
@@ -85,26 +100,22 @@ type Relay interface {
 // Engine moves the bytes of relays. It is safe for concurrent use, and runs nothing while
 // there are none.
 type Engine struct {
-	tick  time.Duration
-	loops loops
+	loops *loopGroup
 }
 
 // New returns an engine. For the time of a tick what arrives is collected before it is
 // moved: a turn costs much the same whether it serves one relay or hundreds. With 0 it is
 // moved at once.
-func New(tick time.Duration) *Engine { return &Engine{tick: tick} }
+func New(tick time.Duration) *Engine { return &Engine{loops: newLoopGroup(tick)} }
 
 const defaultPatience = 10 * time.Second
 
 // Join starts a relay. ended is called once, in a goroutine of its own.
 func (e *Engine) Join(client, origin Side, ended func(End)) Relay {
+	client.Patience = cmp.Or(client.Patience, defaultPatience)
+	origin.Patience = cmp.Or(origin.Patience, defaultPatience)
 	sides := [2]Side{client, origin}
-	for i := range sides {
-		if sides[i].Patience <= 0 {
-			sides[i].Patience = defaultPatience
-		}
-	}
-	if r := e.loops.join(e.tick, sides, ended); r != nil {
+	if r := joinOnLoop(e.loops, sides, ended); r != nil {
 		return r
 	}
 	return startPumps(sides, ended)

@@ -1,0 +1,149 @@
+package edge
+
+import (
+	"math"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"srsx/proxy/netloop"
+)
+
+type (
+	loop      = netloop.Loop[*loopState]
+	loopGroup = netloop.Group[*loopState]
+)
+
+func newLoopGroup() *loopGroup {
+	const viewersPerLoop = 2000
+	return &loopGroup{
+		NewState:   func() *loopState { return &loopState{fanouts: make(map[fanoutKey]*fanout)} },
+		Size:       func(viewers int) int { return min(1+viewers/viewersPerLoop, runtime.GOMAXPROCS(0)) },
+		ParkAfter:  100 * time.Millisecond, // longer than the usual gap between segments (ADR 0027)
+		SweepEvery: time.Second,
+	}
+}
+
+// loopState is shared by the outputs of one loop.
+type loopState struct {
+	mu      sync.Mutex // also guards the fanouts and outputs; lock it before a stream
+	fanouts map[fanoutKey]*fanout
+	readBuf [4 << 10]byte
+	steps   []step // of the current write
+	iovecs  []unix.Iovec
+}
+
+type fanoutKey struct {
+	stream *stream
+	format Format
+}
+
+// fanout is the viewers on one loop that get identical bytes.
+type fanout struct {
+	fanoutKey
+
+	loop   *loop
+	task   func()      // broadcast, allocated once
+	posted atomic.Bool // task is waiting to run
+	slots  []slot
+}
+
+// slot is the fast path for a viewer that keeps up. Slots are contiguous because the outputs of
+// a thousand viewers leave the CPU cache between two segments, which would cost 10 % more.
+type slot struct {
+	output *output
+	at     *segment // last one written; nil: the viewer is behind, and the output has its cursor
+	fd     int32
+	sent   int // bytes not yet reported
+}
+
+// joinFanout takes over the viewer's cursor. The caller holds the loop state's lock.
+func (o *output) joinFanout() {
+	s := o.viewer.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := fanoutKey{s, o.Format}
+	f := o.loop.State.fanouts[key]
+	if f == nil {
+		f = &fanout{fanoutKey: key, loop: o.loop}
+		f.task = f.broadcast
+		o.loop.State.fanouts[key] = f
+		s.listeners[f] = struct{}{}
+	}
+	o.fanout, o.index = f, len(f.slots)
+	f.slots = append(f.slots, slot{output: o, fd: o.fd})
+	o.place, o.viewer.place = o.viewer.place, cursor{}
+	delete(s.listeners, o.viewer)
+}
+
+// remove replaces slot i with the last one. The caller holds the loop state's lock.
+func (f *fanout) remove(i int) {
+	last := len(f.slots) - 1
+	f.slots[i] = f.slots[last]
+	f.slots[i].output.index = i
+	if f.slots = slices.Delete(f.slots, last, last+1); last > 0 {
+		return
+	}
+	delete(f.loop.State.fanouts, f.fanoutKey)
+	f.stream.mu.Lock()
+	defer f.stream.mu.Unlock()
+	delete(f.stream.listeners, f)
+}
+
+func (f *fanout) tell() {
+	if !f.posted.Swap(true) {
+		f.loop.Post(f.task)
+	}
+}
+
+// broadcast writes the new segments to all viewers.
+func (f *fanout) broadcast() {
+	f.posted.Store(false)
+	f.stream.mu.Lock()
+	bounds := f.stream.bounds()
+	f.stream.mu.Unlock()
+	data, mu := bounds.latest.in(f.format), &f.loop.State.mu
+	// Viewers may come and go between two writes. Going backwards misses none: the last slot
+	// fills a gap, and new viewers at the end are up to date.
+	for i := math.MaxInt; i > 0; i-- {
+		mu.Lock()
+		if i = min(i, len(f.slots)); i > 0 {
+			if s := &f.slots[i-1]; !s.write(bounds.latest, data) {
+				s.leaveFastPath()
+				s.output.catchUp(bounds)
+			}
+		}
+		mu.Unlock()
+	}
+}
+
+// write writes next if the viewer lacks nothing else, and reports whether all of it went out.
+func (s *slot) write(next *segment, data []byte) bool {
+	if s.at == nil || s.at.next.Load() != next || len(data) == 0 {
+		return false
+	}
+	n, _ := netloop.Write(s.fd, data) // the slow path gets the error again
+	s.sent += n
+	s.at = next
+	if n < len(data) {
+		s.output.unsent = data[n:]
+	}
+	return n == len(data)
+}
+
+func (s *slot) leaveFastPath() {
+	if s.at != nil {
+		s.output.place, s.at = cursor{at: s.at, heads: s.at.heads}, nil
+	}
+}
+
+func (s *slot) reportSent() {
+	if s.sent > 0 {
+		s.output.Sent(s.sent)
+		s.sent = 0
+	}
+}

@@ -1,0 +1,235 @@
+package edge
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"srsx/proxy"
+	"srsx/proxy/netloop"
+)
+
+// output is a viewer's connection on an event loop, and its [netloop.Handler].
+type output struct {
+	Output // without Conn and Head
+
+	viewer      *Viewer
+	loop        *loop
+	fanout      *fanout
+	index       int // in fanout.slots
+	fd          int32
+	events      uint32      // watched by the loop
+	ended       func(error) // nil once the output has ended
+	stopContext func() bool
+
+	place     cursor // unused while the slot is on the fast path
+	unsent    []byte // the rest of a partial write
+	reply     []byte // goes out after unsent
+	lastWrite time.Time
+}
+
+// step is one buffer of a vectored write, and the viewer's cursor after it.
+type step struct {
+	data  []byte
+	place cursor
+}
+
+// maxSteps bounds one write. It usually holds a group of pictures.
+const maxSteps = 64
+
+// serveOnLoop returns false if a loop cannot serve the connection.
+func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error)) bool {
+	l, fds := v.stream.hub.loops.Adopt(out.Conn)
+	if l == nil {
+		return false
+	}
+	o := &output{Output: out, viewer: v, loop: l, fd: fds[0], ended: ended, unsent: out.Head}
+	o.Conn, o.Head = nil, nil
+	l.State.mu.Lock()
+	defer l.State.mu.Unlock()
+	l.Register(o.fd, o)
+	o.joinFanout()
+	o.stopContext = context.AfterFunc(ctx, func() {
+		l.State.mu.Lock()
+		defer l.State.mu.Unlock()
+		o.finish(context.Cause(ctx))
+	})
+	o.write()
+	return true
+}
+
+func (o *output) slot() *slot { return &o.fanout.slots[o.index] }
+
+// blocked reports whether the socket's send buffer is full.
+func (o *output) blocked() bool { return o.events&unix.EPOLLOUT != 0 }
+
+func (o *output) Ready(events uint32, _ time.Time) {
+	o.loop.State.mu.Lock()
+	defer o.loop.State.mu.Unlock()
+	if events&unix.EPOLLOUT != 0 && o.blocked() {
+		o.write()
+	}
+	if events&^unix.EPOLLOUT != 0 && o.ended != nil {
+		o.read()
+	}
+}
+
+func (o *output) Sweep(now time.Time) {
+	o.loop.State.mu.Lock()
+	defer o.loop.State.mu.Unlock()
+	if o.blocked() && now.Sub(o.lastWrite) > o.Patience {
+		o.finish(proxy.ErrSlow)
+	} else if o.ended != nil {
+		o.slot().reportSent()
+	}
+}
+
+func (o *output) read() {
+	buf := o.loop.State.readBuf[:]
+	switch n, errno := netloop.Read(o.fd, buf); {
+	case n > 0:
+		if reply, err := o.Heard(buf[:n]); err != nil {
+			o.finish(err)
+		} else if len(reply) > 0 {
+			o.reply = reply
+			o.slot().leaveFastPath()
+			if !o.blocked() {
+				o.write()
+			}
+		}
+	case errno == 0:
+		o.finish(nil)
+	case netloop.IsFatal(errno):
+		o.finish(errno)
+	}
+}
+
+// catchUp is the slow path for new segments.
+func (o *output) catchUp(b bounds) {
+	if !b.hold(&o.place) {
+		o.finish(proxy.ErrSlow)
+	} else if !o.blocked() {
+		o.write()
+	}
+}
+
+// write writes until the viewer is up to date or the socket is full.
+func (o *output) write() {
+	for o.ended != nil {
+		size := o.gather()
+		if size == 0 {
+			o.caughtUp()
+			return
+		}
+		n, errno := netloop.WriteVectors(o.fd, o.loop.State.iovecs)
+		o.consume(n)
+		if netloop.IsFatal(errno) {
+			o.finish(errno)
+			return
+		}
+		if n > 0 || !o.blocked() {
+			o.lastWrite = time.Now()
+		}
+		if n < size {
+			o.watch(unix.EPOLLIN | unix.EPOLLOUT)
+			return
+		}
+	}
+}
+
+// caughtUp returns the viewer to the fast path, or ends the output with the stream.
+func (o *output) caughtUp() {
+	if o.place.at.last {
+		o.finish(io.EOF)
+		return
+	}
+	if !o.place.waiting {
+		o.slot().at, o.place = o.place.at, cursor{}
+	}
+	o.watch(unix.EPOLLIN)
+}
+
+// gather collects the buffers of the next write and returns their size.
+func (o *output) gather() (size int) {
+	state, place := o.loop.State, o.place
+	state.steps, state.iovecs = state.steps[:0], state.iovecs[:0]
+	if len(o.unsent) == 0 {
+		o.unsent, o.reply = o.reply, nil
+	}
+	add := func(b []byte) {
+		if len(b) > 0 {
+			size += len(b)
+			iovec := unix.Iovec{Base: &b[0]}
+			iovec.SetLen(len(b))
+			state.steps, state.iovecs = append(state.steps, step{b, place}), append(state.iovecs, iovec)
+		} else if size == 0 {
+			o.place = place
+		}
+	}
+	add(o.unsent)
+	for len(state.steps) < maxSteps {
+		switch s := place.next(); {
+		case s == nil:
+			return size
+		case s.last:
+			add(o.Last(io.EOF))
+		default:
+			add(s.in(o.Format))
+		}
+	}
+	return size
+}
+
+// consume advances the cursor past n written bytes.
+func (o *output) consume(n int) {
+	defer clear(o.loop.State.steps) // a cursor pins all later segments in memory
+	o.Sent(n)
+	o.unsent = nil
+	for _, s := range o.loop.State.steps {
+		o.place = s.place
+		if n < len(s.data) {
+			o.unsent = s.data[n:]
+			return
+		}
+		n -= len(s.data)
+	}
+}
+
+func (o *output) watch(events uint32) {
+	if err := o.loop.Watch(o.fd, o.events, events); err != nil {
+		o.finish(err)
+	}
+	o.events = events
+}
+
+func (o *output) finish(reason error) {
+	ended := o.ended
+	if ended == nil {
+		return
+	}
+	if isTold(reason) && !errors.Is(reason, io.EOF) && !o.blocked() && len(o.unsent) == 0 {
+		if b := o.Last(reason); len(b) > 0 {
+			_, _ = netloop.Write(o.fd, b) // best effort
+		}
+	}
+	o.slot().reportSent()
+	o.ended, o.place, o.unsent = nil, cursor{}, nil
+	o.fanout.remove(o.index)
+	o.loop.Unregister(o.fd)
+	o.stopContext()
+	if errors.Is(reason, proxy.ErrSlow) {
+		netloop.ResetOnClose(o.fd) // frees the kernel's buffer
+	}
+	if reason != nil {
+		_, _ = netloop.Read(o.fd, o.loop.State.readBuf[:]) // closing with unread bytes would lose the last write
+	}
+	_ = unix.Close(int(o.fd))
+	go func() {
+		o.viewer.Close()
+		o.loop.Release()
+		ended(reasonOf(reason))
+	}()
+}

@@ -1,0 +1,82 @@
+package netloop
+
+import (
+	"math/rand/v2"
+	"runtime"
+	"testing"
+	"time"
+
+	"srsx/test/proxytest"
+)
+
+func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
+
+func receive[T any](t *testing.T, from <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-from:
+	case <-time.After(proxytest.Timeout):
+		t.Fatal("the loop did not wake up")
+	}
+	return value
+}
+
+// startPoller waits a number of times, and reports the number of events each time.
+func startPoller(t *testing.T, times int, pause, timeout time.Duration) (*poller, <-chan int) {
+	t.Helper()
+	p, err := newPoller(5 * time.Millisecond)
+	if err != nil {
+		t.Fatal(err)
+	}
+	counts := make(chan int)
+	go func() {
+		defer p.close()
+		for range times {
+			counts <- len(p.wait(pause, timeout))
+		}
+	}()
+	return p, counts
+}
+
+// Gaps of 0 to 10 ms cover both ways to sleep.
+func TestEventsAreFoundAfterAnyGap(t *testing.T) {
+	t.Parallel()
+	const times = 300
+	for _, pause := range []time.Duration{0, time.Millisecond} {
+		p, counts := startPoller(t, times, pause, 0)
+		for i := range times {
+			time.Sleep(time.Duration(i%100) * 100 * time.Microsecond)
+			p.wake()
+			if n := receive(t, counts); n != 1 {
+				t.Fatalf("%d events; want 1", n)
+			}
+		}
+	}
+}
+
+func TestWaitTimesOut(t *testing.T) {
+	if _, counts := startPoller(t, 1, 0, 20*time.Millisecond); receive(t, counts) != 0 {
+		t.Error("got an event; want none")
+	}
+}
+
+func TestRawSleepDoesNotBlockGarbageCollection(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8)) // a poller never takes the last processor
+	p, counts := startPoller(t, 1, time.Minute, 0)
+	runtime.GC()
+	p.wake()
+	receive(t, counts)
+}
+
+func TestEventWhileParkingIsNotLost(t *testing.T) {
+	const times, others = 20_000, 1000
+	rawSleepers.Add(others) // forces the poller to park each time
+	defer rawSleepers.Add(-others)
+	p, counts := startPoller(t, times, 0, 0)
+	for range times {
+		for began, pause := time.Now(), rand.N(20*time.Microsecond); time.Since(began) < pause; {
+		}
+		p.wake()
+		receive(t, counts)
+	}
+}
