@@ -9,8 +9,7 @@ import (
 	"srsx/lb"
 )
 
-// Fingerprint names an incarnation of an origin in a routing hint: short, and
-// nothing to a stranger. See [Prints].
+// Fingerprint is a short, opaque name for an origin's incarnation, used in routing hints.
 type Fingerprint [8]byte
 
 // ShortFingerprint is the start of a [Fingerprint], for hints that have little room.
@@ -25,15 +24,14 @@ func FingerprintOf(id lb.OriginID, inc lb.Incarnation) Fingerprint {
 // Short returns the start of f.
 func (f Fingerprint) Short() ShortFingerprint { return ShortFingerprint(f[:]) }
 
-// Origins is what [Prints] looks for origins in.
+// Origins lists the registered origins.
 type Origins interface {
 	Origin(id lb.OriginID) (lb.OriginStatus, bool)
 	Origins() []lb.OriginStatus
 }
 
-// OriginIndex finds the registered origins by their fingerprints. It forgets those
-// that are gone each time it lists them anew. The zero value is ready, and safe
-// for concurrent use.
+// OriginIndex finds registered origins by fingerprint. The zero value is ready, and safe for
+// concurrent use.
 type OriginIndex struct {
 	mu     sync.Mutex
 	ids    map[ShortFingerprint]lb.OriginID // guarded by mu
@@ -46,14 +44,13 @@ func (p *OriginIndex) Find(f Fingerprint, from Origins, now time.Time) (lb.Origi
 	return o, found && FingerprintOf(o.ID, o.Incarnation) == f
 }
 
-// FindShort returns the origin whose fingerprint starts so. When it does not
-// know one it lists the origins, but not again within a pace: hints of origins
-// that are gone stay in use for hours.
+// FindShort returns the origin whose fingerprint starts with f. A miss rebuilds the index, at a
+// limited rate: clients keep sending hints for removed origins for hours.
 func (p *OriginIndex) FindShort(f ShortFingerprint, from Origins, now time.Time) (lb.Origin, bool) {
-	const pace = 200 * time.Millisecond
+	const rebuildInterval = 200 * time.Millisecond
 	p.mu.Lock()
 	id, known := p.ids[f]
-	if !known && now.Sub(p.listed) >= pace {
+	if !known && now.Sub(p.listed) >= rebuildInterval {
 		p.listed = now
 		p.ids = make(map[ShortFingerprint]lb.OriginID)
 		for _, o := range from.Origins() {

@@ -8,7 +8,7 @@ import (
 	"srsx/lb"
 )
 
-// origins are some that count how often they are listed.
+// origins counts how often it is listed.
 type origins struct {
 	list   []lb.OriginStatus
 	listed int
@@ -33,7 +33,7 @@ func TestOriginsAreFoundByFingerprintAndForgottenWhenGone(t *testing.T) {
 	finder := &origins{list: make([]lb.OriginStatus, 1)}
 	now := time.Now()
 	incarnation := func(n int) lb.Incarnation { return lb.Incarnation{Server: "o", PID: strconv.Itoa(n)} }
-	for n := range 1000 { // as many restarts of the one origin
+	for n := range 1000 { // restarts of one origin
 		finder.list[0].Origin = lb.Origin{ID: "o", Incarnation: incarnation(n)}
 		now = now.Add(time.Minute)
 		if o, ok := p.Find(FingerprintOf("o", incarnation(n)), finder, now); !ok || o.Incarnation != incarnation(n) {

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// A stream that is relayed through peers carries the names of those it passed,
-// so that a ring of peers is noticed instead of feeding itself.
+// A relayed request lists the peers that it has passed, to detect loops.
 const (
 	HopHeader   = "X-Srsx-Hop" // of an HTTP request
 	HopProperty = "srsxHop"    // of an RTMP connect's command object
@@ -20,9 +19,8 @@ const (
 // ErrLoop refuses a request that has already been here, or at too many peers.
 var ErrLoop = errors.New("relay loop")
 
-// CheckHops reads a hop mark as received, names of peers separated by commas,
-// and returns [ErrLoop] when self is among them or when they are too many. An
-// empty mark is a client's own request.
+// CheckHops returns [ErrLoop] if mark, a comma-separated list of peer names, contains self or is
+// too long. A request straight from a client has an empty mark.
 func CheckHops(mark, self string) error {
 	if len(mark) > maxHopMark {
 		return fmt.Errorf("%w: mark of %d bytes", ErrLoop, len(mark))
@@ -37,7 +35,7 @@ func CheckHops(mark, self string) error {
 	return nil
 }
 
-// AppendHop returns the mark to send on: the received one and self.
+// AppendHop returns the mark to send upstream.
 func AppendHop(mark, self string) string {
 	return strings.Join(append(splitHops(mark), self), ",")
 }

@@ -12,9 +12,8 @@ import (
 	"srsx/lb"
 )
 
-// RefusalLog logs clients that came to no session, a line for each as long as
-// they are few: who asks for nonsense a thousand times a second must not fill
-// the disk. It is safe for concurrent use.
+// RefusalLog logs refused clients at a limited rate, so that a flood cannot fill the disk. It is
+// safe for concurrent use.
 type RefusalLog struct {
 	log      *slog.Logger
 	kind     string
@@ -22,8 +21,7 @@ type RefusalLog struct {
 	unlogged atomic.Int64 // since the last line
 }
 
-// OpenError is why a client came to no session. The id is what hooks were told, and the
-// log of a session would have.
+// OpenError is the error of [Opener.Open]. ID is the session id that the hooks were given.
 type OpenError struct {
 	ID     uint64
 	Stream lb.Stream
@@ -34,7 +32,7 @@ func (e *OpenError) Error() string { return fmt.Sprintf("open %s: %v", e.Stream,
 
 func (e *OpenError) Unwrap() error { return e.Err }
 
-// NewRefusalLog returns one for a kind of clients: http, srt, ...
+// NewRefusalLog returns a log for one kind of client, such as "http".
 func NewRefusalLog(log *slog.Logger, kind string) *RefusalLog {
 	const perSecond, burst = 10, 100
 	return &RefusalLog{log: log, kind: kind, limiter: rate.NewLimiter(perSecond, burst)}

@@ -20,24 +20,24 @@ import (
 	"srsx/proxy/listen"
 )
 
-// Access says who may use the API.
+// Access holds the API's access rules.
 type Access struct {
-	Token         string            // bearer of everything; empty: none
-	RegisterToken string            // that origins have in their path; empty: none needed
-	Tokens        []Token           // more of both, by name
-	Hosts         []string          // names by which the API may be addressed, beside localhost and addresses
-	From          identify.Networks // those who reach it at all, beside this host; empty: everybody
+	Token         string            // has the role Write; may be empty
+	RegisterToken string            // has the role Register; may be empty
+	Tokens        []Token           // further, named tokens
+	Hosts         []string          // allowed Host names, besides localhost and IP addresses
+	From          identify.Networks // allowed callers, besides this host; empty: all
 }
 
-// Token is a secret that somebody has, for some of the API.
+// Token is a secret that grants a role.
 type Token struct {
-	Name   string // for the log; while a token is changed, both have it
+	Name   string // for the log; two tokens share it during rotation
 	Role   Role
 	Secret string
-	From   identify.Networks // where it is good; empty: everywhere
+	From   identify.Networks // allowed callers; empty: all
 }
 
-// Role is what a token is for.
+// Role is the permission that a token grants.
 type Role string
 
 // The roles. Write includes the others.
@@ -47,20 +47,19 @@ const (
 	Register Role = "register"
 )
 
-// thisHost is who makes a request without a token.
+// thisHost names a local caller without a token in the audit log.
 const thisHost = "this host"
 
-// snapshotPath is where the state of the cluster is, with the secrets in it.
+// snapshotPath needs the role Write even for GET, because a snapshot contains secrets.
 const snapshotPath = "/api/v1/snapshot"
 
-// admit lets in a caller on this host, or one with a token for what is asked, and
-// returns its name. It refuses what a browser was made to send: a page of another site,
-// also one whose name was pointed at this address.
+// admit authorizes a request and returns the caller's name. It refuses cross-site requests and DNS
+// rebinding.
 func (a Access) admit(r *http.Request) (by string, err error) {
-	if by, err = a.identify(r); err != nil {
+	if by, err = a.authenticate(r); err != nil {
 		return by, err
 	}
-	if !a.ownOrigin(r) {
+	if !a.sameOrigin(r) {
 		return by, &apiError{http.StatusForbidden, "request comes from a page of another site"}
 	}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
@@ -71,8 +70,8 @@ func (a Access) admit(r *http.Request) (by string, err error) {
 	return by, nil
 }
 
-// identify returns who a caller is that may ask for this.
-func (a Access) identify(r *http.Request) (by string, err error) {
+// authenticate accepts a caller on this host, or a token with a sufficient role.
+func (a Access) authenticate(r *http.Request) (by string, err error) {
 	secret := bearer(r)
 	if secret == "" {
 		switch {
@@ -98,10 +97,9 @@ func (a Access) identify(r *http.Request) (by string, err error) {
 // writes reports whether a request may change something.
 func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
-// find returns the token that a caller has.
 func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	all := append([]Token{{Name: "token", Role: Write, Secret: a.Token}, {Name: "register-token", Role: Register, Secret: a.RegisterToken}}, a.Tokens...)
-	for _, token := range all { // to the end, whichever it is
+	for _, token := range all { // no early exit, so that the time is constant
 		if equal(secret, token.Secret) && (len(token.From) == 0 || token.From.Contains(caller)) && !ok {
 			found, ok = token, true
 		}
@@ -109,8 +107,8 @@ func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	return found, ok
 }
 
-// registration returns who registers, and whether a token says so.
-func (a Access) registration(r *http.Request) (by string, proved bool, err error) {
+// registration authenticates a registration and returns the caller's name.
+func (a Access) registration(r *http.Request) (by string, hasToken bool, err error) {
 	for _, secret := range []string{r.PathValue("token"), bearer(r)} {
 		if token, ok := a.find(secret, addrOf(r)); ok && token.Role != Read {
 			return token.Name, true, nil
@@ -127,12 +125,11 @@ func (a Access) AnybodyRegisters() bool {
 	return a.RegisterToken == "" && !slices.ContainsFunc(a.Tokens, func(t Token) bool { return t.Role == Register })
 }
 
-// reaches reports whether a caller may ask anything at all.
-func (a Access) reaches(r *http.Request) bool {
+func (a Access) allowsAddr(r *http.Request) bool {
 	return len(a.From) == 0 || a.From.Contains(addrOf(r)) || fromThisHost(r)
 }
 
-// access tells a caller what else it may do here: whether it could write.
+// access reports whether the caller may write.
 func (s *Server) access(r *http.Request) (map[string]any, error) {
 	write := r.Clone(r.Context())
 	write.Method = http.MethodPut
@@ -149,13 +146,12 @@ func bearer(r *http.Request) string {
 	return strings.TrimSpace(token)
 }
 
-// equal compares secrets in the same time whatever they are. No secret: never.
+// equal compares secrets in constant time. An empty secret never matches.
 func equal(given, want string) bool {
 	a, b := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(want))
 	return want != "" && subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 
-// fromThisHost reports whether the caller itself came by loopback.
 func fromThisHost(r *http.Request) bool { return comesFrom(r, netip.Addr.IsLoopback) }
 
 // comesFrom reports whether both the caller and its connection have a matching address. A
@@ -168,8 +164,7 @@ func comesFrom(r *http.Request, matches func(netip.Addr) bool) bool {
 // peerKey is where [withPeer] keeps the address that connected.
 type peerKey struct{}
 
-// withPeer keeps who connected, whatever a PROXY protocol header says: one that
-// claims loopback is believed only from loopback.
+// withPeer stores the TCP peer's address. A PROXY header may claim loopback only from loopback.
 func withPeer(ctx context.Context, conn net.Conn) context.Context {
 	if tcp, ok := listen.TCPConn(conn); ok {
 		return context.WithValue(ctx, peerKey{}, identify.AddrPortOf(tcp.RemoteAddr()).Addr())
@@ -189,10 +184,10 @@ func (a Access) knownHost(host string) bool {
 	return strings.EqualFold(name, "localhost") || slices.ContainsFunc(a.Hosts, func(h string) bool { return strings.EqualFold(h, name) })
 }
 
-func (a Access) ownOrigin(r *http.Request) bool {
+func (a Access) sameOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	if origin == "" {
-		return true // no browser, or its own page's GET
+		return true // not a browser, or a same-origin GET
 	}
 	u, err := url.Parse(origin)
 	return err == nil && strings.EqualFold(u.Host, r.Host) && a.knownHost(u.Host)

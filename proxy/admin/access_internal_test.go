@@ -11,9 +11,8 @@ import (
 	"srsx/lb"
 )
 
-// What a header says of the client's address is not who connected: a load
-// balancer elsewhere that names loopback is not this host.
-func TestClaimedLoopbackIsBelievedOnlyFromLoopback(t *testing.T) {
+// A remote load balancer may claim loopback in its PROXY header.
+func TestClaimedLoopbackIsTrustedOnlyFromLoopback(t *testing.T) {
 	for peer, want := range map[string]bool{"127.0.0.1": true, "::1": true, "10.0.0.9": false} {
 		r := httptest.NewRequest(http.MethodGet, "/api/v1/origins", nil)
 		r.RemoteAddr = "127.0.0.1:5000"

@@ -1,5 +1,3 @@
-// Package admin is the system API: origins register here, operators look and
-// steer, monitoring reads. It has the Go client of the same API.
 package admin
 
 import (
@@ -29,7 +27,7 @@ import (
 	"srsx/proxy/routing"
 )
 
-// Sessions is what this package needs of the router.
+// Sessions is the part of the router that the API uses.
 type Sessions interface {
 	Sessions() []routing.SessionInfo
 	StreamSessions(s lb.Stream) int
@@ -37,7 +35,7 @@ type Sessions interface {
 	Counts() (total int, byOrigin map[lb.OriginID]int)
 	Kick(id uint64) bool
 	Ejected() []lb.OriginID
-	// Decisive is nil while new streams can be placed, by whoever decides for this peer now.
+	// Decisive returns nil while new streams can be placed.
 	Decisive() error
 }
 
@@ -56,68 +54,65 @@ type Member struct {
 	Insecure bool   `json:"insecure"` // reachable from elsewhere without tokens
 }
 
-// Pull is a stream that this peer fetches once for all who watch it.
+// Pull is a stream that this peer fetches once for all its viewers.
 type Pull struct {
 	Stream   string      `json:"stream"`
-	Kind     string      `json:"kind"` // of what is fetched: flv, ts, webrtc
+	Kind     string      `json:"kind"` // flv, ts or webrtc
 	From     lb.OriginID `json:"from"`
 	Viewers  int         `json:"viewers"`
-	HitRatio float64     `json:"hit_ratio"` // share of its viewers for whom nothing had to be fetched
-	Buffer   int64       `json:"buffer"`    // bytes kept for who comes late
+	HitRatio float64     `json:"hit_ratio"` // share of viewers that needed no new fetch
+	Buffer   int64       `json:"buffer"`    // bytes buffered for new viewers
 	Started  time.Time   `json:"started"`
 }
 
-// Config of a [Server]. Zero values mean the defaults.
+// Config configures a [Server]. Zero values mean the defaults.
 type Config struct {
 	Balancer lb.Balancer     // required
 	Sessions Sessions        // required
 	Members  func() []Member // required
-	Pulls    func() []Pull   // default: there are none
-	Leader   func() string   // name of the one that leads, empty for none; required
-	// States are those of the peers by their names, without asking them; default: none.
+	Pulls    func() []Pull   // default: none
+	Leader   func() string   // the leader's name, or ""; required
+	// States returns each peer's state by name, from local knowledge; default: none.
 	States   func() map[string]string
-	Node     string              // name of this peer among them
+	Node     string              // this peer's name
 	AskPeers AskPeers            // nil: this peer is alone
 	Shared   Shared              // nil: this peer is alone
-	Cluster  Cluster             // nil: this peer is not one of a cluster
+	Cluster  Cluster             // nil: no Raft cluster
 	Gatherer prometheus.Gatherer // behind /metrics; required
-	Console  http.Handler        // the page for people; nil: none
+	Console  http.Handler        // nil: no web console
 	Access   Access
 	Origins  OriginRules
-	// OriginTTL is how long an origin is silent until it counts as gone for who registers
-	// in its place; default 30 s.
+	// OriginTTL is the heartbeat timeout after which an origin may be replaced; default 30 s.
 	OriginTTL time.Duration
 	Version   string
 	Log       *slog.Logger // default: none
 
-	// Examine looks at what this peer needs, Notes are the files of the debug
-	// bundle that only its process can write, by name and without secrets; both
-	// are required.
+	// Examine runs the doctor's checks. Notes returns more files for the debug bundle, by name and
+	// without secrets. Both are required.
 	Examine func(ctx context.Context) []doctor.Finding
 	Notes   func() map[string][]byte
 
-	// ReadyGrace is how long the backend may be unable to decide before
-	// /readyz says so; 0: it never does.
+	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration
 }
 
 // Server serves the system API on one listener.
 type Server struct {
-	config   Config
-	mux      *http.ServeMux
-	rates    *rates
-	started  time.Time
-	refusals *rate.Limiter // of log lines about refused registrations
-	trail    *slog.Logger  // of changes, at any level
-	callers  callers
-	refused  refusedRegistrations
-	rules    atomic.Pointer[Access] // of who may what
-	srs      *originAPIs
-	timeline *timeline
-	draining atomic.Int32 // reasons to
-	unsure   atomic.Int64 // unix ns since when the backend cannot decide; 0: it can
-	look     atomic.Int64 // unix ns when /readyz was last found well, as the next
-	lastLook atomic.Int64 // the time before that
+	config         Config
+	mux            *http.ServeMux
+	rates          *rates
+	started        time.Time
+	logLimit       *rate.Limiter // for refused requests
+	auditLog       *slog.Logger  // ignores the log level
+	callers        callers
+	refused        refusedRegistrations
+	rules          atomic.Pointer[Access]
+	srs            *originAPIs
+	timeline       *timeline
+	draining       atomic.Int32 // calls of Drain that are not undone
+	undecidedSince atomic.Int64 // Unix ns; 0 while streams can be placed
+	lastCheck      atomic.Int64 // Unix ns of the last /readyz
+	previousCheck  atomic.Int64 // and of the one before
 }
 
 // NewServer returns a server.
@@ -135,18 +130,17 @@ func NewServer(config Config) *Server {
 		config.States = func() map[string]string { return nil }
 	}
 	s := &Server{
-		config: config, started: time.Now(), mux: http.NewServeMux(), rates: newRates(), refusals: rate.NewLimiter(1, refusalBurst),
-		srs: newOriginAPIs(), timeline: newTimeline(), trail: slog.New(always{config.Log.Handler()}),
+		config: config, started: time.Now(), mux: http.NewServeMux(), rates: newRates(), logLimit: rate.NewLimiter(1, refusalBurst),
+		srs: newOriginAPIs(), timeline: newTimeline(), auditLog: slog.New(anyLevel{config.Log.Handler()}),
 	}
 	s.SetAccess(config.Access)
 	s.routes()
 	return s
 }
 
-// SetAccess has other rules count from the next request on.
+// SetAccess replaces the access rules.
 func (s *Server) SetAccess(a Access) { s.rules.Store(&a) }
 
-// routes is the whole API. The guard stands beside each path.
 func (s *Server) routes() {
 	open, guarded := s.open, s.guarded
 	s.mux.Handle("POST /api/v1/srs/register", open(s.serveRegistration))
@@ -196,11 +190,10 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	return listen.ServeHTTP(ctx, ln, server)
 }
 
-// ServeHTTP serves one request, unknown paths and methods included: they get
-// JSON as everything does.
+// ServeHTTP serves one request. Unknown paths and methods get a JSON error too.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if !s.reaches(w, r) {
+	if !s.checkAddr(w, r) {
 		return
 	}
 	escaped := r.URL.EscapedPath()
@@ -223,14 +216,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// reaches reports whether a caller may ask anything at all, and else refuses it.
-func (s *Server) reaches(w http.ResponseWriter, r *http.Request) bool {
-	if s.rules.Load().reaches(r) {
+// checkAddr enforces Access.From. If it returns false, it has sent the refusal.
+func (s *Server) checkAddr(w http.ResponseWriter, r *http.Request) bool {
+	if s.rules.Load().allowsAddr(r) {
 		return true
 	}
 	err := &apiError{http.StatusForbidden, "this API does not serve your address"}
 	if writes(r) {
-		s.audit(r, "", true, &audited{err: err})
+		s.audit(r, "", true, &auditWriter{err: err})
 	}
 	if r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, registerPath) && s.rates.allow(addrOf(r)) {
 		var beat Heartbeat
@@ -241,7 +234,7 @@ func (s *Server) reaches(w http.ResponseWriter, r *http.Request) bool {
 	return false
 }
 
-// methods lists those that the path of a request has.
+// methods lists the methods that the request's path supports.
 func (s *Server) methods(r *http.Request) (allowed []string) {
 	probe := r.Clone(r.Context())
 	for _, probe.Method = range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
@@ -252,18 +245,16 @@ func (s *Server) methods(r *http.Request) (allowed []string) {
 	return allowed
 }
 
-// IsWatched reports whether somebody asks /readyz at least once a minute, as load balancers
-// do: the last time but one was within two.
+// IsWatched reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
 func (s *Server) IsWatched() bool {
 	const often = time.Minute
-	return time.Since(time.Unix(0, s.lastLook.Load())) < 2*often
+	return time.Since(time.Unix(0, s.previousCheck.Load())) < 2*often
 }
 
-// GiveWay ends the streams of events, so that [Server.Serve] can return: who follows them finds
-// the process that takes the place of this one.
+// GiveWay ends all event streams for a hot restart. Their clients reconnect to the new process.
 func (s *Server) GiveWay() { s.timeline.end() }
 
-// Drain makes /readyz fail from now on, until it is undone.
+// Drain makes /readyz fail until undo is called.
 func (s *Server) Drain() (undo func()) {
 	s.draining.Add(1)
 	return func() { s.draining.Add(-1) }
@@ -296,9 +287,9 @@ func statusOf(err error) int {
 	}
 }
 
-// reply sends the one answer of a request: {"code":0, ...body} or an error.
+// reply sends {"code":0, ...body}, or the error.
 func reply(w http.ResponseWriter, body map[string]any, err error) {
-	if a, ok := w.(*audited); ok {
+	if a, ok := w.(*auditWriter); ok {
 		a.err = err
 	}
 	status := http.StatusOK
@@ -321,7 +312,7 @@ func reply(w http.ResponseWriter, body map[string]any, err error) {
 	_, _ = w.Write(append(text, '\n'))
 }
 
-// action is one API call: it returns the body of the answer or the error.
+// action handles an API call and returns the response body.
 type action func(r *http.Request) (map[string]any, error)
 
 func (s *Server) open(do action) http.Handler {
@@ -338,14 +329,14 @@ func (s *Server) guarded(do action) http.Handler {
 	})
 }
 
-// guard lets in who may use the guarded part of the API, and logs each write.
+// guard enforces the access rules and audits each write.
 func (s *Server) guard(handle http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		by, err := s.rules.Load().admit(r)
 		if writes(r) {
-			written := &audited{ResponseWriter: w}
+			written := &auditWriter{ResponseWriter: w}
 			defer s.audit(r, by, err != nil, written)
-			w, r = written, r.WithContext(context.WithValue(r.Context(), auditedKey{}, written))
+			w, r = written, r.WithContext(context.WithValue(r.Context(), auditKey{}, written))
 		}
 		if err != nil {
 			reply(w, nil, err)
@@ -355,54 +346,52 @@ func (s *Server) guard(handle http.HandlerFunc) http.Handler {
 	})
 }
 
-// audit logs a write once it has been answered. Those that are refused are logged as long
-// as they are few.
-func (s *Server) audit(r *http.Request, by string, refused bool, written *audited) {
-	what := append([]any{"method", r.Method, "path", withoutToken(r.URL.Path), "client", r.RemoteAddr, "by", by, "err", written.err}, written.details...)
+// audit logs a finished write. Refused writes are logged at a limited rate.
+func (s *Server) audit(r *http.Request, by string, refused bool, written *auditWriter) {
+	attrs := append([]any{"method", r.Method, "path", withoutToken(r.URL.Path), "client", r.RemoteAddr, "by", by, "err", written.err}, written.details...)
 	switch {
 	case !refused:
-		s.trail.InfoContext(r.Context(), "changed by API", what...)
-	case s.refusals.Allow():
-		s.trail.WarnContext(r.Context(), "change refused by API", what...)
+		s.auditLog.InfoContext(r.Context(), "changed by API", attrs...)
+	case s.logLimit.Allow():
+		s.auditLog.WarnContext(r.Context(), "change refused by API", attrs...)
 	default:
 	}
 }
 
-// withoutToken is a path for the log: origins that register have a token in theirs.
-func withoutToken(asked string) string {
+// withoutToken removes the register token from a path, for the log.
+func withoutToken(urlPath string) string {
 	const register = registerPath + "/"
-	if strings.HasPrefix(path.Clean(asked), register) {
+	if strings.HasPrefix(path.Clean(urlPath), register) {
 		return register + "..."
 	}
-	return asked
+	return urlPath
 }
 
-// audited is the answer to a write, of which the log tells.
-type audited struct {
+// auditWriter records the outcome of a write for the audit log.
+type auditWriter struct {
 	http.ResponseWriter
-	err     error // that was replied
+	err     error
 	details []any // keys and values for the log
 }
 
-// auditedKey is where [Server.guard] keeps the *audited of a write.
-type auditedKey struct{}
+// auditKey is the context key of a request's *auditWriter.
+type auditKey struct{}
 
-// detail adds what the path of a write does not say to its line in the log. It is never a
-// secret.
+// detail adds a key and value to the audit log line. Never pass a secret.
 func detail(r *http.Request, key string, value any) {
-	if written, ok := r.Context().Value(auditedKey{}).(*audited); ok {
+	if written, ok := r.Context().Value(auditKey{}).(*auditWriter); ok {
 		written.details = append(written.details, key, value)
 	}
 }
 
-// always logs whatever the level is that the log is set to, but for what is logged by its With.
-type always struct{ slog.Handler }
+// anyLevel is a handler that ignores the log level. Loggers derived by With do not.
+type anyLevel struct{ slog.Handler }
 
 // Enabled implements slog.Handler.
-func (always) Enabled(context.Context, slog.Level) bool { return true }
+func (anyLevel) Enabled(context.Context, slog.Level) bool { return true }
 
 // Unwrap is for http.ResponseController.
-func (a *audited) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *auditWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 const maxBody = 64 << 10 // bytes: SRS sends one or two kilobytes
 
@@ -428,7 +417,7 @@ func decode(r *http.Request, into any) error {
 	return nil
 }
 
-// jsonName is what JSON calls the values of a kind.
+// jsonName returns the JSON term for a kind.
 func jsonName(kind reflect.Kind) string {
 	switch kind {
 	case reflect.String:

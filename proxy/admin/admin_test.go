@@ -34,8 +34,7 @@ type api struct {
 	balancer *local.Balancer
 }
 
-// start serves an API before whose balancer every origin is alive: the addresses
-// of these tests are not to be dialed.
+// start returns an API whose probes always succeed, so that no test address is dialed.
 func start(t *testing.T, change func(*admin.Config)) api {
 	t.Helper()
 	return startWith(t, func(context.Context, lb.Origin) error { return nil }, change)
@@ -69,13 +68,13 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 	return api{server, server, b}
 }
 
-// remember has the API know what happens, as a peer does that serves, until the test ends.
-func (a api) remember(t *testing.T) {
+// runInBackground records events until the test ends.
+func (a api) runInBackground(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(ctx) }()
-	t.Cleanup(func() { cancel(); <-ended }) //nolint:errcheck // it ends as it was told
+	t.Cleanup(func() { cancel(); <-ended }) //nolint:errcheck // canceled
 }
 
 // call sends a request as from an address and returns status and body.
@@ -105,7 +104,7 @@ func (a api) call(method, path, body, from string, header ...string) (int, map[s
 	return w.Code, decoded
 }
 
-func TestWhoMayDoWhat(t *testing.T) {
+func TestAccessRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) { c.Access = admin.Access{Token: "secret"} })
 	for _, test := range []struct {
 		name, method, path, from string
@@ -138,7 +137,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	}
 }
 
-func TestRegisterTokenStandsInThePath(t *testing.T) {
+func TestRegisterTokenInThePath(t *testing.T) {
 	a := start(t, func(c *admin.Config) { c.Access = admin.Access{RegisterToken: "t0"} })
 	beat := heartbeat("vid-1", "1", "10.0.0.5", "1935")
 	for path, want := range map[string]int{
@@ -150,7 +149,7 @@ func TestRegisterTokenStandsInThePath(t *testing.T) {
 	}
 }
 
-func TestOperatorsSteerByAPI(t *testing.T) {
+func TestOperatorRoutes(t *testing.T) {
 	a := start(t, nil)
 	for _, id := range []string{"a", "b"} {
 		a.call("POST", "/api/v1/srs/register", heartbeat(id, "1", "10.0.0.5", "1935"), "10.0.0.5")
@@ -172,7 +171,7 @@ func TestOperatorsSteerByAPI(t *testing.T) {
 		{"GET", path + "/explain", "", 200},
 		{"GET", path + "/explain?protocol=nonsense", "", 400},
 		{"PUT", path, `{"origin":"` + to + `"}`, 200},
-		{"PUT", path, `{"origin":"nobody"}`, 404},
+		{"PUT", path, `{"origin":"unknown"}`, 404},
 		{"GET", path + "/history", "", 200},
 		{"DELETE", path, "", 200},
 		{"GET", path, "", 404},
@@ -206,7 +205,7 @@ func TestDrainingPeerIsNotReady(t *testing.T) {
 
 func TestEventsReachTheClientLive(t *testing.T) {
 	a := start(t, nil)
-	a.remember(t)
+	a.runInBackground(t)
 	server := httptest.NewServer(a)
 	defer server.Close()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -215,7 +214,7 @@ func TestEventsReachTheClientLive(t *testing.T) {
 	done := make(chan error, 1)
 	go func() {
 		done <- admin.NewClient(server.URL, "", nil).Events(ctx, func(event []byte) error {
-			if strings.Contains(string(event), `"kind":"origin-up"`) { // else it says who leads
+			if strings.Contains(string(event), `"kind":"origin-up"`) { // skip leader events
 				select {
 				case seen <- struct{}{}:
 				default:
@@ -225,7 +224,7 @@ func TestEventsReachTheClientLive(t *testing.T) {
 		})
 	}()
 	n := 0
-	proxytest.Eventually(t, "an origin that registers is told of", func() bool { // once the subscription stands
+	proxytest.Eventually(t, "an origin-up event", func() bool { // repeat until the client has subscribed
 		n++
 		a.call("POST", "/api/v1/srs/register", heartbeat(fmt.Sprint("vid-", n), "1", "10.0.0.5", "1935"), "10.0.0.5")
 		return len(seen) > 0
@@ -236,7 +235,7 @@ func TestEventsReachTheClientLive(t *testing.T) {
 	}
 }
 
-// undecided is a balancer whose backend has no say.
+// undecided is a balancer whose Decisive returns err.
 type undecided struct {
 	lb.Balancer
 	err error
@@ -263,14 +262,14 @@ func TestAnElectionIsNotAnOutage(t *testing.T) {
 			}{
 				{lb.ErrUndecided, 0, 200},
 				{lb.ErrUndecided, 14 * time.Second, 200},
-				{nil, 0, 200}, // which starts the time anew
+				{nil, 0, 200}, // resets the grace time
 				{lb.ErrUndecided, 0, 200},
 				{lb.ErrUndecided, 14 * time.Second, 200},
 				{lb.ErrUndecided, 2 * time.Second, map[bool]int{true: 200, false: 503}[grace == 0]},
 				{nil, 0, 200},
 				{lb.ErrClosed, 0, 503},
 			} {
-				time.Sleep(step.after) // of the bubble
+				time.Sleep(step.after)
 				backend.err = step.err
 				if got := ready(); got != step.want {
 					t.Errorf("grace %s, %v after %s: readyz = %d; want %d", grace, step.err, step.after, got, step.want)
@@ -281,20 +280,20 @@ func TestAnElectionIsNotAnOutage(t *testing.T) {
 	})
 }
 
-// Some load balancers look twice a minute.
+// Some load balancers check only twice a minute.
 func TestSlowHealthChecksAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, nil)
-		look := func() { a.call("GET", "/readyz", "", "9.9.9.9") }
-		if look(); a.IsWatched() {
-			t.Error("one look, as by who starts the peer, counts as a load balancer's")
+		check := func() { a.call("GET", "/readyz", "", "9.9.9.9") }
+		if check(); a.IsWatched() {
+			t.Error("a single check counts as a load balancer")
 		}
 		for range 3 {
 			time.Sleep(30 * time.Second)
-			look()
+			check()
 			time.Sleep(29 * time.Second)
 			if !a.IsWatched() {
-				t.Error("looks at an interval of up to a minute do not count")
+				t.Error("checks at an interval of up to a minute do not count")
 			}
 		}
 		if time.Sleep(3 * time.Minute); a.IsWatched() {
@@ -370,8 +369,8 @@ func TestReadyGraceCountsFromTheOutage(t *testing.T) {
 		a := start(t, func(c *admin.Config) {
 			c.Balancer, c.ReadyGrace = &undecided{c.Balancer, lb.ErrUndecided}, 3*time.Second
 		})
-		a.remember(t)
-		time.Sleep(5 * time.Second) // of the bubble
+		a.runInBackground(t)
+		time.Sleep(5 * time.Second)
 		if status, _ := a.call("GET", "/readyz", "", "9.9.9.9"); status != http.StatusServiceUnavailable {
 			t.Errorf("the first health check after the grace time gets %d; want 503", status)
 		}

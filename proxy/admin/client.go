@@ -25,21 +25,19 @@ type Client struct {
 	http  http.Client
 }
 
-// NewClient returns a client for the API at base, such as
-// http://127.0.0.1:12025. The token may be empty. For https, trust says whom to believe;
-// nil: whom the system does.
+// NewClient returns a client for the API at base, such as http://127.0.0.1:12025. token may be
+// empty. trust configures https; nil means the system's roots.
 func NewClient(base, token string, trust *tls.Config) *Client {
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
-	// A command makes one call or few: it keeps no connection to the peer, and
-	// no proxy stands between the two.
+	// Commands make few calls, so keep no idle connections. Ignore HTTP_PROXY.
 	return &Client{base: strings.TrimRight(base, "/"), token: token, http: http.Client{
 		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trust},
 	}}
 }
 
-// CallError is a refusal of the API in its own words.
+// CallError is an error response of the API.
 type CallError struct {
 	Status int
 	Text   string
@@ -53,12 +51,12 @@ const (
 	maxAnswer   = 1 << 30 // bytes: a million placements have some 200 MB
 )
 
-// Call sends one request, with body as JSON unless it is nil or an io.Reader,
-// which is sent as it is, and returns the answer's own bytes. A refusal is a [CallError].
+// Call sends a request and returns the response body. An io.Reader body is sent as it is, and any
+// other non-nil body as JSON. An error response becomes a *[CallError].
 func (c *Client) Call(ctx context.Context, method, path string, body any) ([]byte, error) {
 	timeout := callTimeout
 	if _, file := body.(io.Reader); file {
-		timeout = snapshotTime
+		timeout = snapshotTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -77,8 +75,7 @@ func (c *Client) Call(ctx context.Context, method, path string, body any) ([]byt
 	return answer, nil
 }
 
-// Get decodes the data of what the peer answers at path into a value, a number
-// whose type is left open as a json.Number.
+// Get decodes the "data" of the response into a value. Untyped numbers become json.Number.
 func (c *Client) Get(ctx context.Context, path string, into any) error {
 	answer, err := c.Call(ctx, http.MethodGet, path, nil)
 	if err != nil {
@@ -93,16 +90,16 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 }
 
 func callError(status int, answer []byte) error {
-	var said struct {
+	var body struct {
 		Error string `json:"error"`
 	}
-	if json.Unmarshal(answer, &said) != nil || said.Error == "" {
-		said.Error = fmt.Sprintf("peer answered %d %s", status, http.StatusText(status))
+	if json.Unmarshal(answer, &body) != nil || body.Error == "" {
+		body.Error = fmt.Sprintf("peer answered %d %s", status, http.StatusText(status))
 		if text := strings.TrimSpace(string(answer)); text != "" && len(text) < 100 && !strings.Contains(text, "\n") {
-			said.Error += ": " + text // such as that it wants https
+			body.Error += ": " + text // for example, that the port needs https
 		}
 	}
-	return &CallError{Status: status, Text: said.Error}
+	return &CallError{Status: status, Text: body.Error}
 }
 
 func (c *Client) send(ctx context.Context, method, path string, body any) (*http.Response, error) {
@@ -129,14 +126,14 @@ func (c *Client) send(ctx context.Context, method, path string, body any) (*http
 	response, err := c.http.Do(request)
 	if err != nil {
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
-			err = urlErr.Err // without the path: the base says enough
+			err = urlErr.Err // drop the URL
 		}
 		return nil, fmt.Errorf("no peer at %s: %w", c.base, err)
 	}
 	return response, nil
 }
 
-// Save copies what a GET of path answers, of any length, to w.
+// Save copies the response to a GET of path to w, without a limit on size or time.
 func (c *Client) Save(ctx context.Context, path string, w io.Writer) error {
 	response, err := c.send(ctx, http.MethodGet, path, nil)
 	if err != nil {
@@ -153,9 +150,8 @@ func (c *Client) Save(ctx context.Context, path string, w io.Writer) error {
 	return nil
 }
 
-// Events calls each for every event, as the JSON object it came as, until ctx ends or the
-// peer does. Where another process takes the peer over the events go on with those of the
-// meantime.
+// Events calls each with the JSON of every new event, until ctx ends or the peer stops. After a hot
+// restart it reconnects and delivers the events that it missed.
 func (c *Client) Events(ctx context.Context, each func(event []byte) error) error {
 	f := follower{each: each}
 	for {
@@ -163,14 +159,14 @@ func (c *Client) Events(ctx context.Context, each func(event []byte) error) erro
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // the caller ended it
-		case !f.live, !errors.Is(err, io.ErrUnexpectedEOF): // or it would be asked without end
+		case !f.live, !errors.Is(err, io.ErrUnexpectedEOF): // do not retry a stream that never started
 			return err
 		default:
 		}
 	}
 }
 
-// follow follows one stream of events. At its end the error matches io.ErrUnexpectedEOF.
+// follow reads one event stream. It returns io.ErrUnexpectedEOF when the peer ends it.
 func (c *Client) follow(ctx context.Context, f *follower) error {
 	f.live, f.recent = false, nil
 	response, err := c.send(ctx, http.MethodGet, "/api/v1/events?recent", nil)
@@ -194,21 +190,20 @@ func (c *Client) follow(ctx context.Context, f *follower) error {
 	return io.ErrUnexpectedEOF
 }
 
-// follower tells events from those that it has told.
+// follower delivers each event once across reconnects.
 type follower struct {
-	each   func(event []byte) error
-	began  bool     // it has followed a stream before
-	last   []byte   // event; what comes after it is news
-	live   bool     // what comes is news
-	recent [][]byte // what came until then, oldest first
+	each    func(event []byte) error
+	started bool     // false until the first stream is live
+	last    []byte   // the last event seen
+	live    bool     // the current stream has passed its ": live" marker
+	recent  [][]byte // events before the marker, oldest first
 }
 
-// read takes one line of a stream.
 func (f *follower) read(line []byte) error {
 	event, ok := bytes.CutPrefix(line, []byte("data: "))
 	switch {
 	case ok && f.live:
-		return f.tell(event)
+		return f.deliver(event)
 	case ok:
 		f.recent = append(f.recent, bytes.Clone(event))
 	case string(line) == ": live":
@@ -219,10 +214,10 @@ func (f *follower) read(line []byte) error {
 	return nil
 }
 
-// catchUp tells what has happened since the stream before this one.
+// catchUp delivers the events that were missed between two streams.
 func (f *follower) catchUp() error {
-	if !f.began { // nobody has asked for what was before
-		f.began = true
+	if !f.started { // the caller wants no events from before its call
+		f.started = true
 		if n := len(f.recent); n > 0 {
 			f.last = f.recent[n-1]
 		}
@@ -230,14 +225,14 @@ func (f *follower) catchUp() error {
 	}
 	known := slices.IndexFunc(f.recent, func(event []byte) bool { return bytes.Equal(event, f.last) })
 	for _, event := range f.recent[known+1:] {
-		if err := f.tell(event); err != nil {
+		if err := f.deliver(event); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *follower) tell(event []byte) error {
+func (f *follower) deliver(event []byte) error {
 	f.last = bytes.Clone(event)
 	return f.each(event)
 }

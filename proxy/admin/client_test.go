@@ -17,22 +17,21 @@ import (
 	"srsx/test/proxytest"
 )
 
-// Another process may take the peer over: who follows events gets each once, those of the
-// meantime as well.
-func TestEventsGoOnInTheNextProcess(t *testing.T) {
+// Across a hot restart the client gets each event once, including those between its connections.
+func TestEventsContinueAfterHotRestart(t *testing.T) {
 	former, next := start(t, nil), start(t, nil)
-	former.remember(t)
-	next.remember(t)
+	former.runInBackground(t)
+	next.runInBackground(t)
 	var serving atomic.Pointer[api]
 	serving.Store(&former)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serving.Load().ServeHTTP(w, r) }))
 	defer server.Close()
 	var mu sync.Mutex
-	var up []string // guarded by mu; origins in the order in which they were told of
+	var up []string // guarded by mu; in the order of their events
 	follow := func(event []byte) error {
 		var e struct{ Kind, Origin string }
 		err := json.Unmarshal(event, &e)
-		if e.Kind == "origin-up" { // else it says who leads
+		if e.Kind == "origin-up" { // skip leader events
 			mu.Lock()
 			defer mu.Unlock()
 			up = append(up, e.Origin)
@@ -51,7 +50,7 @@ func TestEventsGoOnInTheNextProcess(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- admin.NewClient(server.URL, "", nil).Events(ctx, follow) }()
 	n := 0
-	proxytest.Eventually(t, "the subscription stands", func() bool {
+	proxytest.Eventually(t, "the client has subscribed", func() bool {
 		n++
 		register(former, fmt.Sprint("early-", n))
 		return knows(fmt.Sprint("early-", n-1))
@@ -59,7 +58,7 @@ func TestEventsGoOnInTheNextProcess(t *testing.T) {
 	register(former, "last")
 	proxytest.Eventually(t, "the last one", func() bool { return knows("last") })
 	serving.Store(&next)
-	register(next, "meanwhile")
+	register(next, "between")
 	former.GiveWay()
 	register(next, "after")
 	proxytest.Eventually(t, "those of the next process", func() bool { return knows("after") })
@@ -67,12 +66,12 @@ func TestEventsGoOnInTheNextProcess(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Errorf("Events = %v; want nil after the end of ctx", err)
 	}
-	if told := up[slices.Index(up, "last")+1:]; !slices.Equal(told, []string{"meanwhile", "after"}) {
-		t.Errorf("after the last one came %q; want each of the next process once", told)
+	if got := up[slices.Index(up, "last")+1:]; !slices.Equal(got, []string{"between", "after"}) {
+		t.Errorf("after the last one came %q; want each of the next process once", got)
 	}
 }
 
-// Such as a load balancer before a peer that is not there.
+// A load balancer without a live peer may answer like this.
 func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
 	asked := 0
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked++ }))
@@ -81,6 +80,6 @@ func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
 	defer cancel()
 	err := admin.NewClient(server.URL, "", nil).Events(ctx, func([]byte) error { return nil })
 	if !errors.Is(err, io.ErrUnexpectedEOF) || asked != 1 {
-		t.Errorf("Events = %v after %d questions; want an error after one", err, asked)
+		t.Errorf("Events = %v after %d requests; want an error after one", err, asked)
 	}
 }

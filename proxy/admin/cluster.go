@@ -8,45 +8,42 @@ import (
 	"time"
 )
 
-// Shared is what this package needs of a peer that shares its state with others,
-// however they agree.
+// Shared is the state that peers share, by Raft or Redis.
 type Shared interface {
-	// SaveSnapshot writes the state, RestoreSnapshot replaces that of all peers.
-	// Learn adds what a snapshot of other peers knows and these do not.
+	// SaveSnapshot writes the state. RestoreSnapshot replaces it on all peers. Learn merges in the
+	// missing entries from another cluster's snapshot.
 	SaveSnapshot(ctx context.Context, w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 	Learn(ctx context.Context, r io.Reader) (Learnt, error)
 
-	// Freshness says how new the state is that this peer answers from. Barrier
-	// waits, for a limited time, until it has all that anybody was told before.
+	// Freshness describes this peer's copy of the state. Barrier waits, with a timeout, until the
+	// copy has all acknowledged changes.
 	Freshness() Freshness
 	Barrier(ctx context.Context) error
 }
 
-// Learnt is what came of [Shared.Learn].
+// Learnt is the result of [Shared.Learn].
 type Learnt struct {
 	Changes   int `json:"changes"`
-	Conflicts int `json:"conflicts"` // streams that are on another origin there: they stay where they are
+	Conflicts int `json:"conflicts"` // streams that the snapshot places elsewhere; they do not move
 }
 
-// Cluster is what this package needs of a peer of a Raft cluster.
+// Cluster manages a Raft cluster.
 type Cluster interface {
-	// Join meets the peers at addresses of gossip.
+	// Join contacts peers at their gossip addresses.
 	Join(ctx context.Context, addrs ...string) error
-	// Leave takes this peer out of the cluster for good, and ends its process
-	// when that is agreed.
+	// Leave removes this peer permanently, then stops its process.
 	Leave(ctx context.Context) error
-	// ForceLeave declares another peer gone for good.
+	// ForceLeave removes another peer permanently.
 	ForceLeave(ctx context.Context, name string) error
 
-	// Servers are the members of Raft. RemoveServer takes one out, by name or
-	// id; TransferLeadership has it lead, or the best one if name is empty.
+	// Servers lists the Raft members. RemoveServer and TransferLeadership take a name or an id.
+	// With an empty name, TransferLeadership picks the best voter.
 	Servers() []RaftServer
 	RemoveServer(ctx context.Context, name string) error
 	TransferLeadership(ctx context.Context, name string) error
 
-	// Keys are the cluster keys by fingerprint, at every peer in reach. The
-	// others change the ring of all of them.
+	// The keyring methods act on every reachable peer.
 	Keys(ctx context.Context) ([]KeyStatus, error)
 	InstallKey(ctx context.Context, key string) error
 	UseKey(ctx context.Context, fingerprint string) error
@@ -62,7 +59,7 @@ type RaftServer struct {
 	Leader bool   `json:"leader"`
 }
 
-// KeyStatus is one cluster key and who has it.
+// KeyStatus counts the peers that have a cluster key.
 type KeyStatus struct {
 	Fingerprint string `json:"fingerprint"`
 	Primary     int    `json:"primary"` // peers that use it
@@ -70,11 +67,11 @@ type KeyStatus struct {
 	Total       int    `json:"total"`   // peers asked
 }
 
-// Freshness is how new the state is that a peer answers from.
+// Freshness describes how current a peer's copy of the state is.
 type Freshness struct {
 	Applied     uint64        `json:"applied"`         // index of the log
-	LastContact time.Duration `json:"last_contact_ms"` // since the leader was heard, in ms as JSON; 0: it is us
-	Stale       bool          `json:"stale"`           // no leader is in reach: newer decisions may not be known
+	LastContact time.Duration `json:"last_contact_ms"` // with the leader, in ms as JSON; 0 on the leader
+	Stale       bool          `json:"stale"`           // no leader is reachable, so the copy may be behind
 }
 
 // MarshalJSON writes LastContact in milliseconds.
@@ -101,7 +98,7 @@ func (s *Server) clusterRoutes() {
 
 var (
 	errAlone     = &apiError{http.StatusConflict, "this peer is alone: it was started without a cluster"}
-	errNoCluster = &apiError{http.StatusConflict, "this peer shares Redis with others, and there is no cluster to steer"}
+	errNoCluster = &apiError{http.StatusConflict, "this peer shares Redis with others, and there is no cluster to manage"}
 )
 
 func (s *Server) guardedCluster(do action) http.Handler {
@@ -116,7 +113,7 @@ func (s *Server) guardedCluster(do action) http.Handler {
 	})
 }
 
-// freshness is how new an answer is; nil where that can only be now.
+// freshness returns nil for a single peer, whose state is always current.
 func (s *Server) freshness() *Freshness {
 	if s.config.Shared == nil {
 		return nil
@@ -132,8 +129,7 @@ func (s *Server) withFreshness(body map[string]any) map[string]any {
 	return body
 }
 
-// orConsistent has do answer from what this peer knows or, where the request
-// says ?consistent, only once it knows all that anybody was told before.
+// orConsistent runs a read barrier before do if the request has ?consistent.
 func (s *Server) orConsistent(do action) action {
 	return func(r *http.Request) (map[string]any, error) {
 		if s.config.Shared != nil && r.URL.Query().Has("consistent") {
@@ -199,19 +195,19 @@ func (s *Server) transferLeader(r *http.Request) (map[string]any, error) {
 	return nil, s.config.Cluster.TransferLeadership(r.Context(), name)
 }
 
-// snapshotTime bounds how long a snapshot may take over a slow line.
-const snapshotTime = 10 * time.Minute
+// snapshotTimeout allows for a slow link.
+const snapshotTimeout = 10 * time.Minute
 
 func (s *Server) saveSnapshot(w http.ResponseWriter, r *http.Request) {
 	if s.config.Shared == nil {
 		reply(w, nil, errAlone)
 		return
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(snapshotTime))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(snapshotTimeout))
 	w.Header().Set("Content-Type", snapshotType)
 	if err := s.config.Shared.SaveSnapshot(r.Context(), w); err != nil {
-		s.config.Log.WarnContext(r.Context(), "snapshot not sent whole", "client", r.RemoteAddr, "err", err)
-		panic(http.ErrAbortHandler) // the file has to be seen to be cut short
+		s.config.Log.WarnContext(r.Context(), "snapshot download failed", "client", r.RemoteAddr, "err", err)
+		panic(http.ErrAbortHandler) // the client must see that the file is truncated
 	}
 }
 
@@ -222,7 +218,7 @@ func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 		reply(w, nil, errAlone)
 		return
 	}
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(snapshotTime))
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(snapshotTimeout))
 	err := s.config.Shared.RestoreSnapshot(r.Context(), r.Body)
 	s.config.Log.WarnContext(r.Context(), "state restored by API", "client", r.RemoteAddr, "err", err)
 	reply(w, nil, err)
@@ -233,7 +229,7 @@ func (s *Server) learn(w http.ResponseWriter, r *http.Request) {
 		reply(w, nil, errAlone)
 		return
 	}
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(snapshotTime))
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(snapshotTimeout))
 	learnt, err := s.config.Shared.Learn(r.Context(), r.Body)
 	reply(w, data(learnt), err)
 }

@@ -95,7 +95,7 @@ func (s *Server) describe(r *http.Request, b *bundle) {
 	}))
 }
 
-// summary counts placements by origin; streams may be named after people.
+// summary counts placements by origin. It omits stream names, which may be personal data.
 func (s *Server) summary(*http.Request) (map[string]any, error) {
 	type counts struct {
 		Streams    int `json:"streams"`
@@ -137,7 +137,7 @@ func profile(ctx context.Context, b *bundle, long time.Duration) {
 	b.add("goroutines.txt", capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }))
 }
 
-// capture returns what is written, with the error as its last line.
+// capture returns the output of write, followed by its error if it fails.
 func capture(write func(io.Writer) error) []byte {
 	var content bytes.Buffer
 	if err := write(&content); err != nil {

@@ -9,16 +9,16 @@ import (
 	"srsx/proxy/routing"
 )
 
-// cutOff is the cluster of a peer that has no leader in reach.
-type cutOff struct{ admin.Shared }
+// partitioned is the state of a peer that cannot reach a leader.
+type partitioned struct{ admin.Shared }
 
-func (cutOff) Freshness() admin.Freshness { return admin.Freshness{Applied: 7, Stale: true} }
+func (partitioned) Freshness() admin.Freshness { return admin.Freshness{Applied: 7, Stale: true} }
 
-func TestEveryAnswerOfACutOffPeerSaysThatItMayBeOld(t *testing.T) {
+func TestPartitionedPeerMarksResponsesStale(t *testing.T) {
 	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
-		c.Sessions, c.Shared = router, cutOff{}
+		c.Sessions, c.Shared = router, partitioned{}
 	})
 	a.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
 	session, err := router.Open(t.Context(), proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}})

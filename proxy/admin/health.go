@@ -15,7 +15,7 @@ func (s *Server) readyz(*http.Request) (map[string]any, error) {
 	if s.draining.Load() > 0 {
 		return nil, &apiError{http.StatusServiceUnavailable, "peer is draining"}
 	}
-	s.lastLook.Store(s.look.Swap(time.Now().UnixNano()))
+	s.previousCheck.Store(s.lastCheck.Swap(time.Now().UnixNano()))
 	lasted, err := s.undecidedFor()
 	grace := s.config.ReadyGrace
 	if err == nil || !errors.Is(err, lb.ErrClosed) && (grace == 0 || lasted < grace) {
@@ -29,10 +29,10 @@ func (s *Server) readyz(*http.Request) (map[string]any, error) {
 func (s *Server) undecidedFor() (time.Duration, error) {
 	err := s.config.Sessions.Decisive()
 	if err == nil {
-		s.unsure.Store(0)
+		s.undecidedSince.Store(0)
 		return 0, nil
 	}
 	now := time.Now().UnixNano()
-	s.unsure.CompareAndSwap(0, now)
-	return time.Duration(now - cmp.Or(s.unsure.Load(), now)), err
+	s.undecidedSince.CompareAndSwap(0, now)
+	return time.Duration(now - cmp.Or(s.undecidedSince.Load(), now)), err
 }

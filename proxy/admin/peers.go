@@ -17,31 +17,27 @@ import (
 	"srsx/proxy/routing"
 )
 
-// Whichever peer is asked about media answers for all of them: it asks the others,
-// for they alone know their sessions.
-
-// AskPeers puts a question, which [AnswerPeer] answers there, to all other peers
-// and yields their names and answers: nil of one that did not answer in time.
+// AskPeers sends a query to [Server.AnswerPeer] of all other peers, since each knows only its own
+// sessions. It yields their names and answers. The answer is nil after a timeout.
 type AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
 
 const (
-	peerAnswerTime = time.Second
-	// What one peer tells of, at most: some 5 MB.
-	maxTrafficTold  = 50_000 // streams, the busiest
-	maxSessionsTold = 20_000 // sessions, the oldest
+	peerTimeout = time.Second
+	// These limits keep an answer at about 5 MB.
+	maxTrafficListed  = 50_000 // streams, the busiest
+	maxSessionsListed = 20_000 // sessions, the oldest
 )
 
-// peerQuestion is what peers ask each other for this API. Ask says which of the
-// others counts.
-type peerQuestion struct {
+// peerQuery is the message of [AskPeers]. Ask selects which other fields apply.
+type peerQuery struct {
 	Ask    string `json:"ask"`              // traffic, sessions, count, kick or refused
-	Stream string `json:"stream,omitempty"` // sessions, or count those, of this one only
-	Prefix string `json:"prefix,omitempty"` // count those of the streams that [begins] finds
-	Peer   string `json:"peer,omitempty"`   // whose session is to end; empty: whoever has it
-	ID     uint64 `json:"id,omitempty"`     // of that session
+	Stream string `json:"stream,omitempty"` // sessions, count: only this stream
+	Prefix string `json:"prefix,omitempty"` // count: see hasPrefix
+	Peer   string `json:"peer,omitempty"`   // kick: only at this peer; empty: at any
+	ID     uint64 `json:"id,omitempty"`     // kick: the session
 }
 
-// streamTraffic is what the sessions of one stream carry, in bytes a second.
+// streamTraffic is the rate of one stream, in bytes a second.
 type streamTraffic struct {
 	Stream   string `json:"stream"`
 	Sessions int    `json:"sessions"`
@@ -49,14 +45,13 @@ type streamTraffic struct {
 	Out      int64  `json:"out"`
 }
 
-// peerAnswer is the answer to a [peerQuestion].
 type peerAnswer struct {
-	Peer     string          `json:"peer,omitempty"` // filled in by who asked
+	Peer     string          `json:"peer,omitempty"` // set by the receiver
 	Sessions int             `json:"sessions"`       // open, whether listed or not
 	In       int64           `json:"in"`             // bytes a second
 	Out      int64           `json:"out"`
 	Traffic  []streamTraffic `json:"traffic,omitempty"`
-	Unlisted int             `json:"unlisted,omitempty"` // streams that Traffic is without
+	Unlisted int             `json:"unlisted,omitempty"` // streams omitted from Traffic
 	Listed   []sessionView   `json:"listed,omitempty"`
 	Counts   map[string]int  `json:"counts,omitempty"` // sessions by stream
 	Kicked   bool            `json:"kicked,omitempty"`
@@ -81,7 +76,7 @@ type sessionView struct {
 // AnswerPeer answers another peer's question about the sessions of this node; nil
 // for a question that is none of this API's.
 func AnswerPeer(node string, sessions Sessions, question []byte) []byte {
-	var q peerQuestion
+	var q peerQuery
 	if json.Unmarshal(question, &q) != nil || q.Ask == "" {
 		return nil
 	}
@@ -92,12 +87,12 @@ func AnswerPeer(node string, sessions Sessions, question []byte) []byte {
 	return answer
 }
 
-func answerPeer(node string, sessions Sessions, q peerQuestion) (a peerAnswer) {
+func answerPeer(node string, sessions Sessions, q peerQuery) (a peerAnswer) {
 	switch q.Ask {
 	case "traffic":
 		for _, t := range sessions.Traffic() {
 			a.Sessions, a.In, a.Out = a.Sessions+t.Sessions, a.In+t.In, a.Out+t.Out
-			if len(a.Traffic) < maxTrafficTold {
+			if len(a.Traffic) < maxTrafficListed {
 				a.Traffic = append(a.Traffic, streamTraffic{t.Stream.String(), t.Sessions, t.In, t.Out})
 			} else {
 				a.Unlisted++
@@ -108,7 +103,7 @@ func answerPeer(node string, sessions Sessions, q peerQuestion) (a peerAnswer) {
 			if q.Stream != "" && i.Stream.String() != q.Stream {
 				continue
 			}
-			if a.Sessions++; len(a.Listed) < maxSessionsTold {
+			if a.Sessions++; len(a.Listed) < maxSessionsListed {
 				a.Listed = append(a.Listed, viewSession(i))
 			}
 		}
@@ -120,14 +115,14 @@ func answerPeer(node string, sessions Sessions, q peerQuestion) (a peerAnswer) {
 	return a
 }
 
-// countOwn counts the sessions of one stream, or of those that a prefix finds.
-func countOwn(sessions Sessions, q peerQuestion) map[string]int {
+// countOwn counts this peer's sessions of one stream, or of the streams with a prefix.
+func countOwn(sessions Sessions, q peerQuery) map[string]int {
 	if stream, err := lb.ParseStream(q.Stream); err == nil {
 		return map[string]int{q.Stream: sessions.StreamSessions(stream)}
 	}
 	counts := make(map[string]int)
 	for _, i := range sessions.Sessions() {
-		if name := i.Stream.String(); begins(name, q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficTold) {
+		if name := i.Stream.String(); hasPrefix(name, q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficListed) {
 			counts[name]++
 		}
 	}
@@ -141,9 +136,8 @@ func viewSession(i routing.SessionInfo) sessionView {
 	}
 }
 
-// askPeers has every peer answer, this one included and first. Silent are the names
-// of those that did not.
-func (s *Server) askPeers(ctx context.Context, q peerQuestion) (answers []peerAnswer, silent []string) {
+// askPeers queries all peers. This peer's answer is first. silent names those that did not answer.
+func (s *Server) askPeers(ctx context.Context, q peerQuery) (answers []peerAnswer, silent []string) {
 	own := answerPeer(s.config.Node, s.config.Sessions, q)
 	own.Peer = s.config.Node
 	answers, silent = append(answers, own), []string{}
@@ -154,11 +148,11 @@ func (s *Server) askPeers(ctx context.Context, q peerQuestion) (answers []peerAn
 	if err != nil {
 		return answers, silent // texts and a number always marshal
 	}
-	ctx, cancel := context.WithTimeout(ctx, peerAnswerTime)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	for name, said := range s.config.AskPeers(ctx, question) {
+	for name, raw := range s.config.AskPeers(ctx, question) {
 		var a peerAnswer
-		if json.Unmarshal(said, &a) != nil {
+		if json.Unmarshal(raw, &a) != nil {
 			silent = append(silent, name)
 			continue
 		}
@@ -170,8 +164,8 @@ func (s *Server) askPeers(ctx context.Context, q peerQuestion) (answers []peerAn
 	return answers, silent
 }
 
-// countSessions returns how many sessions streams have at all peers that answer.
-func (s *Server) countSessions(ctx context.Context, of peerQuestion) map[string]int {
+// countSessions sums the sessions of each stream over all peers that answer.
+func (s *Server) countSessions(ctx context.Context, of peerQuery) map[string]int {
 	of.Ask = "count"
 	answers, _ := s.askPeers(ctx, of)
 	sum := answers[0].Counts
@@ -183,9 +177,9 @@ func (s *Server) countSessions(ctx context.Context, of peerQuestion) map[string]
 	return sum
 }
 
-// traffic says what is carried now, by peer and by stream, in bytes a second.
+// traffic returns the current rates by peer and by stream.
 func (s *Server) traffic(r *http.Request) (map[string]any, error) {
-	answers, silent := s.askPeers(r.Context(), peerQuestion{Ask: "traffic"})
+	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "traffic"})
 	byStream := make(map[string]streamTraffic)
 	peers := make([]map[string]any, 0, len(answers))
 	unlisted := 0
@@ -207,7 +201,7 @@ func (s *Server) traffic(r *http.Request) (map[string]any, error) {
 	return data(map[string]any{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
 }
 
-// sessions lists those of all peers, or of one stream by ?stream=.
+// sessions lists the sessions of all peers, optionally filtered by ?stream=.
 func (s *Server) sessions(r *http.Request) (map[string]any, error) {
 	wanted := r.URL.Query().Get("stream")
 	if wanted != "" {
@@ -217,7 +211,7 @@ func (s *Server) sessions(r *http.Request) (map[string]any, error) {
 		}
 		wanted = stream.String()
 	}
-	answers, silent := s.askPeers(r.Context(), peerQuestion{Ask: "sessions", Stream: wanted})
+	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "sessions", Stream: wanted})
 	total, views := 0, []sessionView{}
 	for _, a := range answers {
 		total += a.Sessions
@@ -229,13 +223,13 @@ func (s *Server) sessions(r *http.Request) (map[string]any, error) {
 	return data(map[string]any{"total": total, "sessions": views, "silent": silent}), nil
 }
 
-// kick ends a session, whichever peer has it; ?peer= names the only one that may.
+// kick ends a session at any peer, or only at ?peer=.
 func (s *Server) kick(r *http.Request) (map[string]any, error) {
 	text, peer := r.PathValue("id"), r.URL.Query().Get("peer")
 	detail(r, "peer", peer)
 	silent := ""
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
-		answers, others := s.askPeers(r.Context(), peerQuestion{Ask: "kick", Peer: peer, ID: id})
+		answers, others := s.askPeers(r.Context(), peerQuery{Ask: "kick", Peer: peer, ID: id})
 		if slices.ContainsFunc(answers, func(a peerAnswer) bool { return a.Kicked }) {
 			return nil, nil
 		}

@@ -24,8 +24,7 @@ import (
 	"srsx/proxy/routing"
 )
 
-// twoPeers are p and q, of which each has a session of live/cam, and r, which does
-// not answer.
+// twoPeers sets up p and q with one session of live/cam each. A third peer, r, never answers.
 func twoPeers(t *testing.T) (p api, sessions map[string]proxy.Session) {
 	t.Helper()
 	routers := make(map[string]*routing.Router)
@@ -54,7 +53,7 @@ func twoPeers(t *testing.T) (p api, sessions map[string]proxy.Session) {
 }
 
 func TestAnyPeerAnswersForTheSessionsOfAll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // bytes a second are those of the first one
+	synctest.Test(t, func(t *testing.T) { // the fake clock makes the rates exact
 		p, _ := twoPeers(t)
 		_, body := p.call("GET", "/api/v1/traffic", "", "127.0.0.1")
 		want := "map[peers:[map[in:0 name:p out:1000 sessions:1] map[in:0 name:q out:1000 sessions:1]] silent:[r] " +
@@ -71,7 +70,7 @@ func TestAnyPeerAnswersForTheSessionsOfAll(t *testing.T) {
 	})
 }
 
-// Otherwise a stream that others carry looks as if nobody played it.
+// Otherwise a stream on other peers would look unused.
 func TestPlacementsCountTheSessionsOfAllPeers(t *testing.T) {
 	p, _ := twoPeers(t)
 	for _, path := range []string{
@@ -84,8 +83,7 @@ func TestPlacementsCountTheSessionsOfAllPeers(t *testing.T) {
 	}
 }
 
-// An id stands for one session in the cluster, so that it is enough to end it.
-func TestKickEndsTheSessionOfThatIDWhereverItIs(t *testing.T) {
+func TestKickFindsTheSessionOnAnyPeer(t *testing.T) {
 	p, sessions := twoPeers(t)
 	ids := make(map[string]string) // by peer
 	_, body := p.call("GET", "/api/v1/sessions", "", "127.0.0.1")
@@ -118,7 +116,7 @@ func TestKickEndsTheSessionOfThatIDWhereverItIs(t *testing.T) {
 	}
 }
 
-func TestEventsTellOfPeersAndWhatHappenedLately(t *testing.T) {
+func TestPeerEventsAreSentLiveAndAsRecent(t *testing.T) {
 	var leader atomic.Pointer[string]
 	first, second := "a", "b"
 	leader.Store(&first)
@@ -131,7 +129,7 @@ func TestEventsTellOfPeersAndWhatHappenedLately(t *testing.T) {
 			return map[string]string{"a": "failed", "b": "alive", "new": "alive"}
 		}
 	})
-	a.remember(t)
+	a.runInBackground(t)
 	server := httptest.NewServer(a)
 	defer server.Close()
 	// read returns the events until one that has want in it.
@@ -162,8 +160,7 @@ func TestEventsTellOfPeersAndWhatHappenedLately(t *testing.T) {
 	}
 }
 
-// readEvents reads lines of events, past ones first, until one is the last that is wanted, and
-// reports whether that came.
+// readEvents reads recent and live events until last returns true, and reports whether it did.
 func readEvents(t *testing.T, client *http.Client, server *httptest.Server, last func(line string) bool) bool {
 	t.Helper()
 	response, err := client.Get(server.URL + "/api/v1/events?recent")
@@ -179,33 +176,33 @@ func readEvents(t *testing.T, client *http.Client, server *httptest.Server, last
 	return false
 }
 
-// The process that takes the place of this one waits for the last answer.
-func TestEventsEndWhenTheServerGivesWay(t *testing.T) {
+// A hot restart waits for the old process to finish its responses.
+func TestEventStreamsEndOnHotRestart(t *testing.T) {
 	a := start(t, nil)
-	a.remember(t)
+	a.runInBackground(t)
 	server := httptest.NewServer(a)
 	defer server.Close()
 	client := &http.Client{Timeout: 30 * time.Second}
-	for _, when := range []string{"who follows", "who comes after"} {
+	for _, when := range []string{"a current subscriber", "a later subscriber"} {
 		if readEvents(t, client, server, func(line string) bool {
 			if line == ": live" {
 				a.GiveWay()
 			}
 			return strings.HasPrefix(line, ": quiet")
 		}) {
-			t.Errorf("%s is not sent away", when)
+			t.Errorf("%s is not disconnected", when)
 		}
 	}
 }
 
-// Who asks for what happened lately gets what happens meanwhile once, whichever of both it is.
+// An event during the subscription is either recent or live, never both or neither.
 func TestEachEventComesOnce(t *testing.T) {
 	const rounds, each = 100, 20
 	a := start(t, nil)
-	a.remember(t)
+	a.runInBackground(t)
 	server := httptest.NewServer(a)
 	defer server.Close()
-	client := &http.Client{Timeout: 30 * time.Second} // for all of an answer: an event that is missing is waited for
+	client := &http.Client{Timeout: 30 * time.Second} // fails the test if an event is missing
 	follow := func(until string) (origins []int) {
 		t.Helper()
 		found := readEvents(t, client, server, func(line string) bool {
@@ -222,7 +219,7 @@ func TestEachEventComesOnce(t *testing.T) {
 		}
 		return origins
 	}
-	follow(`"kind":"leader"`) // by when it is remembered what happens
+	follow(`"kind":"leader"`) // Run has subscribed by now
 	var working sync.WaitGroup
 	defer working.Wait()
 	for round := range rounds {
@@ -244,15 +241,15 @@ func TestEachEventComesOnce(t *testing.T) {
 	}
 }
 
-// crowd is a peer's sessions of very many streams.
-type crowd struct{ *routing.Router }
+// busyRouter reports more streams than a peer lists.
+type busyRouter struct{ *routing.Router }
 
-func (crowd) Traffic() []routing.StreamTraffic {
+func (busyRouter) Traffic() []routing.StreamTraffic {
 	return slices.Repeat([]routing.StreamTraffic{{Stream: lb.Stream{VHost: "v", App: "a", Name: "s"}, Sessions: 1}}, 50_003)
 }
 
 func TestTrafficSaysHowManyStreamsItLeavesOut(t *testing.T) {
-	a := start(t, func(c *admin.Config) { c.Sessions = crowd{routing.New(c.Balancer, routing.Config{})} })
+	a := start(t, func(c *admin.Config) { c.Sessions = busyRouter{routing.New(c.Balancer, routing.Config{})} })
 	_, body := a.call("GET", "/api/v1/traffic", "", "127.0.0.1")
 	if got, _ := body["data"].(map[string]any); got["unlisted"] != 3.0 {
 		t.Errorf("unlisted = %v; want 3", got["unlisted"])

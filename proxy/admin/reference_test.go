@@ -15,21 +15,21 @@ import (
 	"srsx/proxy/doctor"
 )
 
-// rows returns what the API's reference says of each route: who may use it.
+// rows returns the documented access level of each route.
 func rows(t *testing.T) map[string]string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	who := make(map[string]string)
+	access := make(map[string]string)
 	for _, row := range regexp.MustCompile("(?m)^\\| `([A-Z]+ /[^`]*)`[^|]*\\| (\\w+) \\|").FindAllStringSubmatch(string(page), -1) {
-		if _, twice := who[row[1]]; twice {
+		if _, twice := access[row[1]]; twice {
 			t.Errorf("%s has two rows", row[1])
 		}
-		who[row[1]] = row[2]
+		access[row[1]] = row[2]
 	}
-	return who
+	return access
 }
 
 func TestReferenceHasEveryRoute(t *testing.T) {
@@ -52,9 +52,7 @@ func TestReferenceHasEveryRoute(t *testing.T) {
 	}
 }
 
-// Who may is what the page says: a stranger, and one with a token for reading, are
-// refused where it says so and nowhere else.
-func TestReferenceSaysWhoMay(t *testing.T) {
+func TestReferenceMatchesAccessRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}}}
 		c.Examine = func(context.Context) []doctor.Finding { return nil }
@@ -63,7 +61,7 @@ func TestReferenceSaysWhoMay(t *testing.T) {
 	ask := func(route, token string) int {
 		method, path, _ := strings.Cut(route, " ")
 		gone, leave := context.WithCancel(t.Context())
-		leave() // nobody waits for events and profiles
+		leave() // do not wait for events and profiles
 		r := httptest.NewRequestWithContext(gone, method, regexp.MustCompile(`\{\w+\}`).ReplaceAllString(path, "x"), strings.NewReader("{}"))
 		r.Header.Set("Content-Type", "application/json")
 		if token != "" {
@@ -73,12 +71,12 @@ func TestReferenceSaysWhoMay(t *testing.T) {
 		a.ServeHTTP(w, r)
 		return w.Code
 	}
-	for route, who := range rows(t) {
-		if refused := ask(route, "") == http.StatusUnauthorized; refused != (who != "anybody") {
-			t.Errorf("%s is for %s, and a stranger is refused: %t", route, who, refused)
+	for route, access := range rows(t) {
+		if refused := ask(route, "") == http.StatusUnauthorized; refused != (access != "public") {
+			t.Errorf("%s is for %s, and a caller without a token is refused: %t", route, access, refused)
 		}
-		if refused := ask(route, "r") == http.StatusForbidden; refused != (who == "write") {
-			t.Errorf("%s is for %s, and a reader is refused: %t", route, who, refused)
+		if refused := ask(route, "r") == http.StatusForbidden; refused != (access == "write") {
+			t.Errorf("%s is for %s, and a reader is refused: %t", route, access, refused)
 		}
 	}
 }

@@ -21,11 +21,11 @@ import (
 
 // RefusedRegistration is the last refusal of an origin that has not registered since.
 type RefusedRegistration struct {
-	Peer     string     `json:"peer"` // that refused it
+	Peer     string     `json:"peer"` // the peer that refused
 	DeviceID string     `json:"device_id"`
 	Server   string     `json:"server"`
-	IP       string     `json:"ip"`     // that the heartbeat names
-	Client   netip.Addr `json:"client"` // that it came from
+	IP       string     `json:"ip"`     // as given in the heartbeat
+	Client   netip.Addr `json:"client"` // the heartbeat's source address
 	Reason   string     `json:"reason"`
 	Remedy   string     `json:"remedy"` // names the setting that would allow it
 	At       time.Time  `json:"at"`
@@ -37,7 +37,7 @@ func (r RefusedRegistration) String() string {
 		r.Peer, cmp.Or(r.DeviceID, r.Server, "an origin"), cmp.Or(r.IP, r.Client.String()), r.Reason)
 }
 
-// remedyError is a refusal with what the operator can do about it.
+// remedyError adds advice for the operator to an error.
 type remedyError struct {
 	error
 
@@ -77,7 +77,7 @@ func (s *Server) reportRefusal(r *http.Request, beat Heartbeat, err error) {
 		Client: addrOf(r), Reason: printable(err.Error()), Remedy: remedyOf(err), At: time.Now(),
 	}
 	s.refused.keep(refusalKeyOf(r, beat), refusal)
-	if s.refusals.Allow() {
+	if s.logLimit.Allow() {
 		s.config.Log.WarnContext(r.Context(), "registration refused", "client", r.RemoteAddr, "err", refusal.Reason,
 			"device_id", refusal.DeviceID, "server", refusal.Server, "ip", refusal.IP, "remedy", refusal.Remedy)
 	}
@@ -93,7 +93,7 @@ func printable(text string) string {
 	}, strings.Clone(text[:min(len(text), maxField)]))
 }
 
-// refusalKey tells origins apart, also across a restart that gives one a new server id.
+// refusalKey identifies an origin, also across a restart that changes its server id.
 type refusalKey struct {
 	client netip.Addr
 	name   string
@@ -104,8 +104,8 @@ func refusalKeyOf(r *http.Request, beat Heartbeat) refusalKey {
 }
 
 const (
-	maxRefused  = 100
-	refusedLife = 2 * time.Minute // SRS repeats its heartbeat every 10 s
+	maxRefused = 100
+	refusedTTL = 2 * time.Minute // SRS repeats its heartbeat every 10 s
 )
 
 // refusedRegistrations keeps the newest refusals. It is safe for concurrent use.
@@ -136,17 +136,17 @@ func (t *refusedRegistrations) forget(key refusalKey) {
 func (t *refusedRegistrations) list() []RefusedRegistration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.last, func(_ refusalKey, r RefusedRegistration) bool { return time.Since(r.At) > refusedLife })
+	maps.DeleteFunc(t.last, func(_ refusalKey, r RefusedRegistration) bool { return time.Since(r.At) > refusedTTL })
 	return slices.Collect(maps.Values(t.last))
 }
 
-// askRefused is the [peerQuestion] that [Server.AnswerRefused] answers.
+// askRefused is the [peerQuery] that [Server.AnswerRefused] answers.
 const askRefused = "refused"
 
 // AnswerRefused tells another peer which registrations this one has refused. It returns nil
 // for any other question.
 func (s *Server) AnswerRefused(question []byte) []byte {
-	var q peerQuestion
+	var q peerQuery
 	if json.Unmarshal(question, &q) != nil || q.Ask != askRefused {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (s *Server) AnswerRefused(question []byte) []byte {
 // allRefused returns the refusals of all peers that answer: a heartbeat goes to one of them.
 func (s *Server) allRefused(ctx context.Context) []RefusedRegistration {
 	all := append([]RefusedRegistration{}, s.refused.list()...)
-	answers, _ := s.askPeers(ctx, peerQuestion{Ask: askRefused})
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: askRefused})
 	for _, a := range answers {
 		all = append(all, a.Refused...)
 	}
@@ -172,7 +172,7 @@ func (s *Server) listRefused(r *http.Request) (map[string]any, error) {
 	return data(map[string]any{"refused": s.allRefused(r.Context())}), nil
 }
 
-// refusalFindings are warnings: a stranger can cause them, and must not make doctor fail.
+// refusalFindings are only warnings: an unauthenticated caller must not make doctor fail.
 func (s *Server) refusalFindings(ctx context.Context) (findings []doctor.Finding) {
 	for _, r := range s.allRefused(ctx) {
 		findings = append(findings, doctor.Finding{Check: "registration", Level: doctor.Warn, What: r.String(), Do: r.Remedy})

@@ -47,9 +47,7 @@ func (t *text) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*string)(t))
 }
 
-// summaries is SRS's report of itself, as far as placement uses it. It is
-// optional, and its form differs between versions: what does not fit is as if
-// it were not there.
+// summaries is SRS's optional load report. Its format varies by version.
 type summaries struct {
 	CPUPercent  float64
 	Connections int64
@@ -71,26 +69,25 @@ func (s *summaries) UnmarshalJSON(b []byte) error {
 		} `json:"data"`
 	}
 	if errors.Join(json.Unmarshal(b, &flat), json.Unmarshal(b, &deep)) != nil {
-		return nil //nolint:nilerr // a report that cannot be read refuses no origin
+		return nil //nolint:nilerr // an unreadable report must not refuse the origin
 	}
 	if flat.CPUPercent == nil {
 		flat = deep.Data.System
 	}
 	if flat.CPUPercent != nil {
-		// SRS counts in parts of one.
+		// SRS reports a fraction, despite the name.
 		*s = summaries{CPUPercent: *flat.CPUPercent * 100, Connections: flat.Connections, SendBytes: flat.SendBytes, ok: true}
 	}
 	return nil
 }
 
-// registerTimeout bounds a registration. SRS's timer loop waits for the answer,
-// so a probe of the incarnation before that hangs must not take long.
+// registerTimeout is short, because SRS's timer loop blocks until the response arrives.
 const registerTimeout = time.Second
 
 // refusalBurst is how many refusals are logged at once, and then one a second.
 const refusalBurst = 20
 
-// registerPath is where origins register, with a token as one more part of the path.
+// registerPath may be followed by a token.
 const registerPath = "/api/v1/srs/register"
 
 // serveRegistration registers an origin, or reports why not: SRS ignores the answer.
@@ -113,7 +110,7 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (map[string]any, err
 			"raise heartbeat.interval in srs.conf")
 	}
 	malformed := decode(r, beat)
-	by, proved, err := s.mayRegister(r)
+	by, hasToken, err := s.mayRegister(r)
 	if err = cmp.Or(err, malformed); err != nil {
 		return nil, err
 	}
@@ -125,8 +122,8 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (map[string]any, err
 	if err = s.config.Origins.admit(registration.Origin, from, s.config.Origins.overrideOf(*beat).Address); err != nil {
 		return nil, err
 	}
-	repeats, err := s.mayChange(registration.Origin, caller)
-	isOwner := err == nil || proved
+	unchanged, err := s.mayChange(registration.Origin, caller)
+	isOwner := err == nil || hasToken
 	if !isOwner && !s.isBack(registration.Origin) {
 		return nil, err
 	}
@@ -135,59 +132,56 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (map[string]any, err
 	if err = s.config.Balancer.Register(ctx, registration); err != nil {
 		return nil, fmt.Errorf("register %s: %w", beat.Server, err)
 	}
-	if !repeats {
-		s.trail.InfoContext(ctx, "origin registered", "origin", registration.Origin.ID, "ip", registration.Origin.IP, "client", r.RemoteAddr, "by", by)
+	if !unchanged {
+		s.auditLog.InfoContext(ctx, "origin registered", "origin", registration.Origin.ID, "ip", registration.Origin.IP, "client", r.RemoteAddr, "by", by)
 	}
-	if !repeats && isOwner {
+	if !unchanged && isOwner {
 		s.callers.remember(registration.Origin.ID, caller, s.knows)
 	}
 	return map[string]any{"pid": strconv.Itoa(os.Getpid())}, nil
 }
 
-// mayRegister checks the token in the path, and what a browser would send.
-// proved is true when the caller had a token, whose name is by.
-func (s *Server) mayRegister(r *http.Request) (by string, proved bool, err error) {
+// mayRegister checks the token and refuses cross-site requests.
+func (s *Server) mayRegister(r *http.Request) (by string, hasToken bool, err error) {
 	access := s.rules.Load()
-	if by, proved, err = access.registration(r); err != nil {
+	if by, hasToken, err = access.registration(r); err != nil {
 		return by, false, withRemedy(err, "end heartbeat.url in srs.conf with a slash and the value of -register-token")
 	}
-	if r.Header.Get("Origin") != "" && !access.ownOrigin(r) {
+	if !access.sameOrigin(r) {
 		return by, false, &apiError{http.StatusForbidden, "request comes from a page of another site"}
 	}
-	return by, proved, nil
+	return by, hasToken, nil
 }
 
-// mayChange refuses that a caller takes over a live origin from elsewhere: by
-// another incarnation, or by the same one with other endpoints. The address
-// that an origin first registered from is its own, as is the one it lives at.
-// repeats is true when the origin says what is known.
-func (s *Server) mayChange(said lb.Origin, caller netip.Addr) (repeats bool, err error) {
-	known, ok := s.config.Balancer.Origin(said.ID)
+// mayChange stops a caller from changing the incarnation or endpoints of a live origin, unless it
+// calls from the origin's IP or from the address that registered the origin.
+func (s *Server) mayChange(claimed lb.Origin, caller netip.Addr) (unchanged bool, err error) {
+	known, ok := s.config.Balancer.Origin(claimed.ID)
 	switch {
 	case !ok:
 		return false, nil
 	case known.Static:
-		return false, fmt.Errorf("%w: %s is a static origin of the configuration", lb.ErrDuplicateOrigin, said.ID)
-	case known.Incarnation == said.Incarnation && known.IP == said.IP && reflect.DeepEqual(known.Endpoints, said.Endpoints):
+		return false, fmt.Errorf("%w: %s is a static origin of the configuration", lb.ErrDuplicateOrigin, claimed.ID)
+	case known.Incarnation == claimed.Incarnation && known.IP == claimed.IP && reflect.DeepEqual(known.Endpoints, claimed.Endpoints):
 		return true, nil
-	case known.State == lb.Down, known.IP == caller.String(), s.callers.of(said.ID) == caller:
+	case known.State == lb.Down, known.IP == caller.String(), s.callers.of(claimed.ID) == caller:
 		return false, nil
 	default:
-		return false, fmt.Errorf("%w: %s lives at another address", lb.ErrDuplicateOrigin, said.ID)
+		return false, fmt.Errorf("%w: %s is registered from another address", lb.ErrDuplicateOrigin, claimed.ID)
 	}
 }
 
-// isBack reports whether an origin that has been silent for its TTL is back at the endpoints
-// that it had. From which address it registered only the process knows that it did with, and
-// its new run answers the probes of the old one. Whoever says so in its place gains no stream.
-func (s *Server) isBack(said lb.Origin) bool {
-	known, ok := s.config.Balancer.Origin(said.ID)
-	heard := known.LastSeen
-	if heard.Before(s.started) { // it may have been heard since, by the process before
-		heard = s.started
+// isBack reports whether an origin that was silent for its TTL has returned at the same endpoints.
+// Behind NAT it could not register otherwise: only one process knew its source address, and its new
+// incarnation answers the probes for the old one. An impostor gains no stream by this.
+func (s *Server) isBack(claimed lb.Origin) bool {
+	known, ok := s.config.Balancer.Origin(claimed.ID)
+	lastSeen := known.LastSeen
+	if lastSeen.Before(s.started) { // the previous process may have had later heartbeats
+		lastSeen = s.started
 	}
-	return ok && !known.Static && known.IP == said.IP && reflect.DeepEqual(known.Endpoints, said.Endpoints) &&
-		time.Since(heard) > s.config.OriginTTL
+	return ok && !known.Static && known.IP == claimed.IP && reflect.DeepEqual(known.Endpoints, claimed.Endpoints) &&
+		time.Since(lastSeen) > s.config.OriginTTL
 }
 
 func (s *Server) knows(id lb.OriginID) bool {
@@ -195,12 +189,11 @@ func (s *Server) knows(id lb.OriginID) bool {
 	return ok
 }
 
-// callers remembers from which address each origin registered: behind NAT and
-// in containers it is not the one at which it lives.
+// callers remembers each origin's source address, which differs from its IP behind NAT.
 type callers struct {
-	mu    sync.Mutex
-	known map[lb.OriginID]netip.Addr // guarded by mu
-	room  int                        // guarded by mu; then those that are gone are looked for
+	mu      sync.Mutex
+	known   map[lb.OriginID]netip.Addr // guarded by mu
+	pruneAt int                        // guarded by mu; the size at which removed origins are dropped
 }
 
 func (c *callers) of(id lb.OriginID) netip.Addr {
@@ -213,11 +206,11 @@ func (c *callers) remember(id lb.OriginID, addr netip.Addr, known func(lb.Origin
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil {
-		c.known, c.room = make(map[lb.OriginID]netip.Addr), 64
+		c.known, c.pruneAt = make(map[lb.OriginID]netip.Addr), 64
 	}
-	if len(c.known) >= c.room {
+	if len(c.known) >= c.pruneAt {
 		maps.DeleteFunc(c.known, func(id lb.OriginID, _ netip.Addr) bool { return !known(id) })
-		c.room = max(c.room, 2*len(c.known))
+		c.pruneAt = max(c.pruneAt, 2*len(c.known))
 	}
 	c.known[id] = addr
 }

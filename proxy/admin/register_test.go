@@ -117,12 +117,12 @@ func TestBadRegistrationsGetOneClearError(t *testing.T) {
 		t.Errorf("a control character in the id = %d %q; want it refused", status, text)
 	}
 	if n := len(a.balancer.Origins()); n != 0 {
-		t.Errorf("%d origins came of it; want none", n)
+		t.Errorf("%d origins were registered; want none", n)
 	}
 }
 
-// SRS looks at no answer: the log is where an operator finds out.
-func TestARefusedRegistrationIsLoggedButNotWithoutEnd(t *testing.T) {
+// SRS ignores the response, so the operator needs the log.
+func TestRefusedRegistrationsAreLoggedAtALimitedRate(t *testing.T) {
 	var log bytes.Buffer
 	a := start(t, func(c *admin.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	for range 200 {
@@ -134,7 +134,7 @@ func TestARefusedRegistrationIsLoggedButNotWithoutEnd(t *testing.T) {
 	}
 }
 
-func TestUnknownFieldsAndNumbersAreTaken(t *testing.T) {
+func TestUnknownFieldsAndNumericPIDAreAccepted(t *testing.T) {
 	a := start(t, nil)
 	status, text := a.register(`{"ip":"10.0.0.5","server":"v","service":"s","pid":22366,"rtmp":["1935"],"later":{"a":[1,null]},"summaries":"odd"}`, "10.0.0.5")
 	if status != 200 {
@@ -149,29 +149,29 @@ func TestUnknownFieldsAndNumbersAreTaken(t *testing.T) {
 	}
 }
 
-func TestAnOriginLivesOnlyWhereItMay(t *testing.T) {
+func TestOriginAddressRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		c.Origins.Own = append(c.Origins.Own, netip.MustParseAddrPort("[::]:18080"), netip.MustParseAddrPort("127.0.0.1:12025"))
 		c.Origins.OwnNames = []string{"peer1", "10.9.9.9"}
 		c.Origins.Overrides = map[string]admin.Override{"named": {Address: "media.internal"}, "loop": {Address: "Peer1."}, "local": {Address: "localhost"}}
 	})
 	for _, test := range []struct {
-		name, server, ip, rtmp, want string // want empty: taken
+		name, server, ip, rtmp, want string // empty want: accepted
 	}{
 		{"a private network", "v", "10.0.0.5", "1935", ""},
 		{"the caller's own address", "v", "203.0.113.9", "1935", ""},
 		{"the caller's own, mapped", "w", "::ffff:203.0.113.9", "1935", ""},
 		{"elsewhere", "x", "8.8.8.8", "1935", "origin-allow"},
 		{"elsewhere by its endpoint", "x", "10.0.0.5", "8.8.8.8:1935", "origin-allow"},
-		{"link-local", "x", "169.254.169.254", "1935", "no origin may live"},
-		{"link-local, mapped", "x", "::ffff:169.254.169.254", "1935", "no origin may live"},
-		{"link-local IPv6", "x", "fe80::1", "1935", "no origin may live"},
-		{"a zone", "x", "fe80::1%eth0", "1935", "no origin may live"},
-		{"multicast", "x", "224.0.0.1", "1935", "no origin may live"},
-		{"multicast IPv6", "x", "ff02::1", "1935", "no origin may live"},
-		{"unspecified", "x", "0.0.0.0", "1935", "no origin may live"},
-		{"unspecified IPv6", "x", "::", "1935", "no origin may live"},
-		{"broadcast", "x", "255.255.255.255", "1935", "no origin may live"},
+		{"link-local", "x", "169.254.169.254", "1935", "not a valid origin address"},
+		{"link-local, mapped", "x", "::ffff:169.254.169.254", "1935", "not a valid origin address"},
+		{"link-local IPv6", "x", "fe80::1", "1935", "not a valid origin address"},
+		{"a zone", "x", "fe80::1%eth0", "1935", "not a valid origin address"},
+		{"multicast", "x", "224.0.0.1", "1935", "not a valid origin address"},
+		{"multicast IPv6", "x", "ff02::1", "1935", "not a valid origin address"},
+		{"unspecified", "x", "0.0.0.0", "1935", "not a valid origin address"},
+		{"unspecified IPv6", "x", "::", "1935", "not a valid origin address"},
+		{"broadcast", "x", "255.255.255.255", "1935", "not a valid origin address"},
 		{"a name", "x", "example.com", "1935", "not an IP address"},
 		{"a name by its endpoint", "x", "10.0.0.5", "example.com:1935", "not an IP address"},
 		{"an old form of a number", "x", "127.1", "1935", "not an IP address"},
@@ -220,7 +220,7 @@ func TestAddressOverrideReplacesTheInnerAddress(t *testing.T) {
 }
 
 func TestALiveOriginIsNotTakenOverFromElsewhere(t *testing.T) {
-	const home, stranger, ip = "203.0.113.5", "203.0.113.66", "10.0.0.5" // the origin is behind NAT
+	const natAddr, stranger, ip = "203.0.113.5", "203.0.113.66", "10.0.0.5" // the origin is behind NAT
 	dead := func(context.Context, lb.Origin) error { return context.DeadlineExceeded }
 	a := startWith(t, dead, func(c *admin.Config) { c.Access.Token = "operator" })
 	beat := func(pid, port string) string { return heartbeat("v", pid, ip, port) }
@@ -229,13 +229,13 @@ func TestALiveOriginIsNotTakenOverFromElsewhere(t *testing.T) {
 		header           []string
 		want             int
 	}{
-		{"the first", beat("1", "1935"), home, nil, 200},
+		{"the first", beat("1", "1935"), natAddr, nil, 200},
 		{"another run from elsewhere", beat("2", "1936"), stranger, nil, 409},
 		{"the same run with other endpoints from elsewhere", beat("1", "1936"), stranger, nil, 409},
 		{"a repetition from elsewhere", beat("1", "1935"), stranger, nil, 200},
 		{"which gives no right to more", beat("2", "1936"), stranger, nil, 409},
-		{"another run from where the first came from", beat("2", "1936"), home, nil, 200},
-		{"from the address at which it lives", beat("3", "1937"), ip, nil, 200},
+		{"another run from where the first came from", beat("2", "1936"), natAddr, nil, 200},
+		{"from the origin's IP", beat("3", "1937"), ip, nil, 200},
 		{"from elsewhere with the token", beat("4", "1938"), stranger, []string{"Authorization", "Bearer operator"}, 200},
 	} {
 		if status, reply := a.call("POST", registerPath, step.body, step.from, step.header...); status != step.want {
@@ -244,10 +244,10 @@ func TestALiveOriginIsNotTakenOverFromElsewhere(t *testing.T) {
 	}
 }
 
-// The process that knew from where an origin behind NAT registers is not the one that runs now,
-// and the new run of the origin answers the probes for the old one.
+// This process never saw the origin's source address, and the new incarnation answers the probes
+// for the old one.
 func TestAnOriginBehindNATComesBackAfterAWhile(t *testing.T) {
-	const home, ip = "203.0.113.5", "10.0.0.5"
+	const natAddr, ip = "203.0.113.5", "10.0.0.5"
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, nil)
 		var beat admin.Heartbeat
@@ -274,7 +274,7 @@ func TestAnOriginBehindNATComesBackAfterAWhile(t *testing.T) {
 			{"with another port then", heartbeat("v", "2", ip, "1936"), 0, 409},
 		} {
 			time.Sleep(step.after)
-			if status, text := a.register(step.body, home); status != step.want {
+			if status, text := a.register(step.body, natAddr); status != step.want {
 				t.Errorf("%s: %d %s; want %d", step.name, status, text, step.want)
 			}
 		}
@@ -285,13 +285,13 @@ func TestAStaticOriginIsNotTakenOver(t *testing.T) {
 	a := start(t, nil)
 	r, err := admin.OriginRules{}.Static(admin.Heartbeat{Server: "v", Service: "static", PID: "0", RTMP: []string{"10.0.0.5:1935"}})
 	if err != nil || r.Origin.IP != "10.0.0.5" {
-		t.Fatalf("Static = %+v, %v; want it to live at its endpoint", r, err)
+		t.Fatalf("Static = %+v, %v; want the IP of its endpoint", r, err)
 	}
 	if err := a.balancer.Register(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
 	if status, text := a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5"); status != http.StatusConflict || !strings.Contains(text, "static") {
-		t.Errorf("register = %d %s; want it refused: the configuration has the word", status, text)
+		t.Errorf("register = %d %s; want it refused: the origin is static", status, text)
 	}
 }
 

@@ -27,11 +27,11 @@ type originView struct {
 	Static     bool         `json:"static"`
 	Streams    int          `json:"streams"`
 	Endpoints  lb.Endpoints `json:"endpoints"`
-	LastSeen   *time.Time   `json:"last_seen"` // null: it sends no heartbeat
+	LastSeen   *time.Time   `json:"last_seen"` // null: no heartbeats
 	UpSince    time.Time    `json:"up_since"`
 	DrainUntil *time.Time   `json:"drain_until,omitempty"`
 	Load       *lb.Load     `json:"load,omitempty"`
-	Freshness  *Freshness   `json:"freshness,omitempty"` // where it is the whole answer
+	Freshness  *Freshness   `json:"freshness,omitempty"` // omitted in lists
 }
 
 func viewOrigin(o lb.OriginStatus) originView {
@@ -76,8 +76,7 @@ func (s *Server) origin(r *http.Request) (map[string]any, error) {
 // MaxWeight is the highest weight of an origin.
 const MaxWeight = 10000
 
-// changeOrigin is PUT .../drain {"deadline":"10m"}, .../ready {}, .../weight
-// {"weight":N}.
+// changeOrigin serves drain, ready and weight.
 func (s *Server) changeOrigin(r *http.Request) (map[string]any, error) {
 	id := lb.OriginID(r.PathValue("id"))
 	var body struct {
@@ -101,7 +100,7 @@ func (s *Server) changeOrigin(r *http.Request) (map[string]any, error) {
 		detail(r, "weight", *body.Weight)
 		err = s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
 	default:
-		return nil, &apiError{http.StatusNotFound, "no such path: drain, ready and weight are"}
+		return nil, &apiError{http.StatusNotFound, "no such path: want drain, ready or weight"}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("origin %q: %w", id, err)
@@ -109,7 +108,7 @@ func (s *Server) changeOrigin(r *http.Request) (map[string]any, error) {
 	return nil, nil
 }
 
-// drain ends what is left on the origin after a time, if one is given.
+// drain ends the origin's remaining sessions after the given duration, if there is one.
 func (s *Server) drain(r *http.Request, id lb.OriginID, after string) error {
 	var deadline time.Time
 	if after != "" {
@@ -122,7 +121,7 @@ func (s *Server) drain(r *http.Request, id lb.OriginID, after string) error {
 	return s.config.Balancer.Drain(r.Context(), id, deadline)
 }
 
-// maxPlan is how many streams a plan has: nothing else is decided while it is made.
+// maxPlan bounds the streams in a drain plan, because planning blocks other decisions.
 const maxPlan = 10000
 
 // planDrain says where the streams of an origin would go, and changes nothing.
@@ -137,10 +136,10 @@ func (s *Server) planDrain(r *http.Request) (map[string]any, error) {
 		streams = append(streams, map[string]any{"stream": shift.Stream.String(), "to": shift.To, "reason": shift.Reason})
 		takers[shift.To]++
 	}
-	homeless := takers[""]
+	unplaceable := takers[""]
 	delete(takers, "")
 	o, _ := s.config.Balancer.Origin(id)
-	return data(map[string]any{"origin": id, "total": o.Streams, "takers": takers, "homeless": homeless, "streams": streams}), nil
+	return data(map[string]any{"origin": id, "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams}), nil
 }
 
 func (s *Server) removeOrigin(r *http.Request) (map[string]any, error) {
@@ -161,7 +160,7 @@ type placementView struct {
 	PlacedAt   time.Time   `json:"placed_at"`
 	Publishing bool        `json:"publishing"`
 	Sessions   int         `json:"sessions"`
-	Freshness  *Freshness  `json:"freshness,omitempty"` // where it is the whole answer
+	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
 }
 
 func viewPlacement(p lb.Placement, sessions int) placementView {
@@ -184,11 +183,11 @@ func (s *Server) placements(r *http.Request) (map[string]any, error) {
 		return nil, badField("count", err.Error())
 	}
 	prefix, origin := query.Get("prefix"), lb.OriginID(query.Get("origin"))
-	sessions := s.countSessions(r.Context(), peerQuestion{Prefix: prefix})
+	sessions := s.countSessions(r.Context(), peerQuery{Prefix: prefix})
 	views, total := []placementView{}, 0
 	for p := range s.config.Balancer.Placements() {
 		name := p.Stream.String()
-		if origin != "" && p.Origin != origin || !begins(name, prefix) {
+		if origin != "" && p.Origin != origin || !hasPrefix(name, prefix) {
 			continue
 		}
 		if total++; total > start && len(views) < count {
@@ -198,8 +197,8 @@ func (s *Server) placements(r *http.Request) (map[string]any, error) {
 	return data(s.withFreshness(map[string]any{"total": total, "placements": views})), nil
 }
 
-// begins reports whether the text of a stream begins so, with or without its vhost.
-func begins(stream, prefix string) bool {
+// hasPrefix matches a stream's text with or without the default vhost.
+func hasPrefix(stream, prefix string) bool {
 	return strings.HasPrefix(stream, prefix) || strings.HasPrefix(strings.TrimPrefix(stream, lb.DefaultVHost+"/"), prefix)
 }
 
@@ -225,7 +224,7 @@ func unplaced(s lb.Stream) error { return fmt.Errorf("placement of %s: %w", s, l
 
 func (s *Server) placement(r *http.Request) (map[string]any, error) {
 	name := stream(r).String()
-	sessions := s.countSessions(r.Context(), peerQuestion{Stream: name})[name]
+	sessions := s.countSessions(r.Context(), peerQuery{Stream: name})[name]
 	p, _, ok := s.config.Balancer.Lookup(stream(r))
 	if !ok {
 		return nil, unplaced(stream(r))
@@ -235,8 +234,7 @@ func (s *Server) placement(r *http.Request) (map[string]any, error) {
 	return data(view), nil
 }
 
-// explain is for the protocol in ?protocol= (default rtmp), from this peer: an
-// origin that it cannot connect to is passed over.
+// explain takes this peer's view: it skips ejected origins.
 func (s *Server) explain(r *http.Request) (map[string]any, error) {
 	want := lb.Want{Stream: stream(r), Avoid: s.config.Sessions.Ejected()}
 	switch p := r.URL.Query().Get("protocol"); p {
@@ -263,7 +261,7 @@ func (s *Server) explain(r *http.Request) (map[string]any, error) {
 	}
 	if e.Placed != nil {
 		name := e.Stream.String()
-		body["placed"] = viewPlacement(*e.Placed, s.countSessions(r.Context(), peerQuestion{Stream: name})[name])
+		body["placed"] = viewPlacement(*e.Placed, s.countSessions(r.Context(), peerQuery{Stream: name})[name])
 	}
 	return data(body), nil
 }
@@ -275,7 +273,7 @@ type eventView struct {
 	Stream string      `json:"stream,omitempty"`
 	Origin lb.OriginID `json:"origin,omitempty"`
 	From   lb.OriginID `json:"from,omitempty"`
-	Peer   string      `json:"peer,omitempty"` // that leads, came, failed or left
+	Peer   string      `json:"peer,omitempty"` // for leader and peer events
 	Epoch  uint64      `json:"epoch,omitempty"`
 	Reason string      `json:"reason,omitempty"`
 }
@@ -329,7 +327,7 @@ func (s *Server) members(*http.Request) (map[string]any, error) {
 	return data(map[string]any{"members": s.config.Members()}), nil
 }
 
-// leader also says why nothing can be decided, where that is so.
+// leader also reports why no stream can be placed, if so.
 func (s *Server) leader(*http.Request) (map[string]any, error) {
 	body := map[string]any{"leader": s.config.Leader()}
 	if err := s.config.Sessions.Decisive(); err != nil {
@@ -338,9 +336,8 @@ func (s *Server) leader(*http.Request) (map[string]any, error) {
 	return data(body), nil
 }
 
-// events streams what happens as server-sent events, one JSON object each,
-// until the client leaves; with ?recent what happened lately first. A client too
-// slow to follow is cut: it has to read the state again anyway.
+// events sends server-sent events until the client leaves. ?recent adds past events first. A slow
+// client is disconnected, since it must read the state again anyway.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
@@ -353,12 +350,12 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("recent") {
 		text = appendEvents(nil, recent...)
 	}
-	text = append(text, ": live\n\n"...) // what follows happens now
-	const quiet, slow = 15 * time.Second, 10 * time.Second
-	beat := time.NewTicker(quiet)
+	text = append(text, ": live\n\n"...)
+	const keepAlive, writeTimeout = 15 * time.Second, 10 * time.Second
+	beat := time.NewTicker(keepAlive)
 	defer beat.Stop()
 	for {
-		_ = control.SetWriteDeadline(time.Now().Add(slow))
+		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if _, err := w.Write(text); err != nil || control.Flush() != nil {
 			return
 		}

@@ -16,18 +16,17 @@ import (
 	"srsx/proxy/identify"
 )
 
-// OriginRules say which origins may register and what is known of them beside
-// what they say.
+// OriginRules restrict and complete the registrations of origins.
 type OriginRules struct {
-	Allow     identify.Networks   // where a registered origin may live
-	Own       []netip.AddrPort    // listeners of this peer; an unspecified address: on all of its own
-	OwnNames  []string            // names and addresses that lead to this peer, beside localhost
+	Allow     identify.Networks   // allowed origin addresses
+	Own       []netip.AddrPort    // this peer's listeners
+	OwnNames  []string            // this peer's names and addresses, besides localhost
 	Overrides map[string]Override // by server id or device id
 }
 
-// Override is what the configuration knows better than an origin's heartbeat.
+// Override holds configured values that replace or extend an origin's heartbeat.
 type Override struct {
-	Address    string // instead of ip: for origins that register an inner address
+	Address    string // replaces ip, for origins that register an internal address
 	Weight     *uint32
 	MaxStreams uint32
 	Labels     []string
@@ -38,8 +37,7 @@ const (
 	maxEndpoints = 32  // of one protocol
 )
 
-// Registration turns a heartbeat into what the balancer takes. Errors name the
-// field.
+// Registration validates and converts a heartbeat. Errors name the field.
 func (o OriginRules) Registration(b Heartbeat) (lb.Registration, error) {
 	for _, field := range []struct{ name, value string }{
 		{"ip", b.IP}, {"server", b.Server}, {"service", b.Service}, {"pid", string(b.PID)},
@@ -54,8 +52,7 @@ func (o OriginRules) Registration(b Heartbeat) (lb.Registration, error) {
 	return o.complete(b, cmp.Or(o.overrideOf(b).Address, b.IP))
 }
 
-// Static turns an entry of the configuration, in the form of a heartbeat, into
-// what the balancer takes. It needs no ip where each endpoint has its host.
+// Static converts a configured origin. It needs no IP if every endpoint has a host.
 func (o OriginRules) Static(b Heartbeat) (lb.Registration, error) {
 	if len(b.RTMP) == 0 {
 		return lb.Registration{}, badField("rtmp", "is missing: an origin without RTMP is not served")
@@ -78,7 +75,7 @@ func (o OriginRules) overrideOf(b Heartbeat) Override {
 	return o.Overrides[b.DeviceID]
 }
 
-// complete builds the registration of an origin that lives at host.
+// complete builds the registration of an origin at host.
 func (o OriginRules) complete(b Heartbeat, host string) (lb.Registration, error) {
 	for _, field := range []struct{ name, value string }{
 		{"ip", b.IP}, {"server", b.Server}, {"service", b.Service}, {"pid", string(b.PID)}, {"device_id", b.DeviceID},
@@ -130,10 +127,9 @@ func badField(name, what string) error {
 	return &apiError{http.StatusBadRequest, "field " + name + " " + what}
 }
 
-// parseEndpoint completes 1935, :1935, tcp://:1935, udp://0.0.0.0:8000 and
-// host:port. Where it names no host, an unspecified one or that of the
-// heartbeat's ip, it gets host. The result has a scheme where the protocol may
-// have two: scheme is then the usual one.
+// parseEndpoint completes 1935, :1935, tcp://:1935, udp://0.0.0.0:8000 or host:port. host replaces
+// a host that is missing, unspecified or equal to ip. scheme is the default for protocols that run
+// over UDP or TCP; only their results have a scheme.
 func parseEndpoint(text, ip, host, scheme string) (string, error) {
 	given, rest, ok := strings.Cut(text, "://")
 	if !ok {
@@ -173,9 +169,8 @@ type registrant struct {
 
 const setAddress = "set its address under origins in the configuration file"
 
-// admit checks that an origin lives where it may: an address that the API hands
-// to every peer to connect to must not be a way to reach what they can reach.
-// own is the address that the configuration gives the origin, if it does.
+// admit checks an origin's addresses. Every peer will connect to them, so they could be used for
+// server-side request forgery. own is the origin's configured address, or "".
 func (o OriginRules) admit(origin lb.Origin, caller registrant, own string) error {
 	if err := o.admitHost("ip", origin.IP, caller, own); err != nil {
 		return err
@@ -203,7 +198,7 @@ func (o OriginRules) admitHost(field, host string, caller registrant, own string
 	addr = addr.Unmap()
 	switch {
 	case addr.IsUnspecified(), addr.IsMulticast(), addr.IsLinkLocalUnicast(), zone != "", addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return withRemedy(&apiError{http.StatusForbidden, "field " + field + " is an address at which no origin may live"}, setAddress)
+		return withRemedy(&apiError{http.StatusForbidden, "field " + field + " is not a valid origin address"}, setAddress)
 	case addr == caller.addr, o.Allow.Contains(addr), caller.local && hostnet.Has(addr):
 		return nil
 	default:
@@ -212,8 +207,7 @@ func (o OriginRules) admitHost(field, host string, caller registrant, own string
 	}
 }
 
-// RefuseOwn returns an error when an endpoint is a listener of this peer: it
-// would relay to itself.
+// RefuseOwn returns an error if an endpoint is one of this peer's listeners.
 func (o OriginRules) RefuseOwn(origin lb.Origin) error {
 	for i, list := range origin.Endpoints.Lists() {
 		for _, endpoint := range list {
@@ -268,8 +262,7 @@ func (o OriginRules) isOwn(host, port string) bool {
 	return false
 }
 
-// isOwnName reports whether a host name leads to this peer. It asks no
-// resolver: whoever answers that could also change the answer later.
+// isOwnName reports whether host names this peer. It does not use DNS, whose answer could change.
 func (o OriginRules) isOwnName(host string) bool {
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || slices.ContainsFunc(o.OwnNames, func(name string) bool {

@@ -17,8 +17,7 @@ import (
 	"srsx/lb"
 )
 
-// SRS returns SRS's own HTTP API about streams, clients, vhosts and load, for the
-// port where SRS has it. It is answered by the origins, all of them as one.
+// SRS returns a handler for SRS's own HTTP API. It merges the responses of all origins.
 func (s *Server) SRS() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /api/v1/vhosts", s.guarded(s.vhosts))
@@ -27,7 +26,7 @@ func (s *Server) SRS() http.Handler {
 	for _, list := range []struct{ many, one string }{{"streams", "stream"}, {"clients", "client"}} {
 		all := s.guarded(func(r *http.Request) (map[string]any, error) { return s.listOfOrigins(r, list.many) })
 		mux.Handle("GET /api/v1/"+list.many, all)
-		mux.Handle("GET /api/v1/"+list.many+"/{$}", all) // where SRS has it, and leads others to
+		mux.Handle("GET /api/v1/"+list.many+"/{$}", all) // SRS's canonical path
 		mux.Handle("GET /api/v1/"+list.many+"/{id}", s.guarded(func(r *http.Request) (map[string]any, error) {
 			return s.fromOneOrigin(r, list.one)
 		}))
@@ -35,21 +34,21 @@ func (s *Server) SRS() http.Handler {
 	mux.Handle("DELETE /api/v1/clients/{id}", s.guarded(s.kickClient))
 	mux.Handle("GET /api/v1/summaries", s.guarded(s.summaries))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.reaches(w, r) { // by this port as well
+		if s.checkAddr(w, r) {
 			mux.ServeHTTP(w, r)
 		}
 	})
 }
 
 const (
-	originAnswerTime = 2 * time.Second
-	maxOriginAnswer  = 64 << 20 // bytes
-	// silentTime is how long an origin that did not answer is not asked again:
-	// only the first of many requests waits for it.
-	silentTime = 10 * time.Second
+	originTimeout   = 2 * time.Second
+	maxOriginAnswer = 64 << 20 // bytes
+	// timeoutBackoff is how long an origin is skipped after a timeout, so that only one request
+	// waits.
+	timeoutBackoff = 10 * time.Second
 )
 
-// srsAnswer is what one origin said to a request.
+// srsAnswer is one origin's response.
 type srsAnswer struct {
 	origin lb.OriginID
 	body   map[string]any
@@ -76,7 +75,7 @@ func newOriginAPIs() *originAPIs {
 	}
 }
 
-var errSilent = errors.New("did not answer in time")
+var errOriginTimeout = errors.New("did not answer in time")
 
 func (o *originAPIs) isSilent(id lb.OriginID) bool {
 	o.mu.Lock()
@@ -87,15 +86,14 @@ func (o *originAPIs) isSilent(id lb.OriginID) bool {
 func (o *originAPIs) setSilent(id lb.OriginID) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.silent[id] = time.Now().Add(silentTime)
+	o.silent[id] = time.Now().Add(timeoutBackoff)
 }
 
-// askOrigins puts a request to all origins at once and returns what they say in
-// the order of their ids.
+// askOrigins sends a request to all origins concurrently. The answers are ordered by origin id.
 func (s *Server) askOrigins(ctx context.Context, method, path string) []srsAnswer {
 	origins := s.config.Balancer.Origins()
 	answers := make([]srsAnswer, len(origins))
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, o := range origins {
 		answers[i].origin = o.ID
 		switch {
@@ -104,23 +102,23 @@ func (s *Server) askOrigins(ctx context.Context, method, path string) []srsAnswe
 		case len(o.Endpoints.API) == 0:
 			answers[i].err = errors.New("has no HTTP API")
 		case s.srs.isSilent(o.ID):
-			answers[i].err = errSilent
+			answers[i].err = errOriginTimeout
 		default:
-			asking.Go(func() { answers[i].body, answers[i].err = s.srs.ask(ctx, o.Origin, method, path) })
+			wg.Go(func() { answers[i].body, answers[i].err = s.srs.ask(ctx, o.Origin, method, path) })
 		}
 	}
-	asking.Wait()
+	wg.Wait()
 	return answers
 }
 
-// ask returns the JSON that an origin answers with code 0.
+// ask returns an origin's response, which must be JSON with code 0.
 func (o *originAPIs) ask(ctx context.Context, origin lb.Origin, method, path string) (map[string]any, error) {
-	ctx, cancel := context.WithTimeout(ctx, originAnswerTime)
+	ctx, cancel := context.WithTimeout(ctx, originTimeout)
 	defer cancel()
 	status, text, err := o.do(ctx, method, "http://"+origin.Endpoints.API[0]+path)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		o.setSilent(origin.ID)
-		return nil, errSilent
+		return nil, errOriginTimeout
 	}
 	if err != nil {
 		return nil, errors.New("is out of reach")
@@ -149,7 +147,7 @@ func (o *originAPIs) do(ctx context.Context, method, address string) (status int
 	return response.StatusCode, body, err
 }
 
-// missing says whose part an answer lacks.
+// missing lists the origins that failed.
 func missing(answers []srsAnswer) []map[string]any {
 	list := []map[string]any{}
 	for _, a := range answers {
@@ -160,7 +158,7 @@ func missing(answers []srsAnswer) []map[string]any {
 	return list
 }
 
-// identity is what every answer of SRS begins with.
+// identity adds the fields that every SRS response has.
 func (s *Server) identity(more map[string]any) map[string]any {
 	more["server"], more["service"], more["pid"] = "srsx", "srsx", strconv.Itoa(os.Getpid())
 	return more
@@ -186,7 +184,7 @@ func (w window) of(all []map[string]any) []map[string]any {
 	return all[:min(w.count, len(all))]
 }
 
-// entriesOf puts the lists of the origins behind each other, each entry with its origin.
+// entriesOf concatenates the origins' lists and tags each entry with its origin.
 func entriesOf(answers []srsAnswer, name string) []map[string]any {
 	all := []map[string]any{}
 	for _, a := range answers {
@@ -201,7 +199,6 @@ func entriesOf(answers []srsAnswer, name string) []map[string]any {
 	return all
 }
 
-// listOfOrigins joins the lists of the origins.
 func (s *Server) listOfOrigins(r *http.Request, name string) (map[string]any, error) {
 	part, err := windowOf(r)
 	if err != nil {
@@ -211,8 +208,7 @@ func (s *Server) listOfOrigins(r *http.Request, name string) (map[string]any, er
 	return s.identity(map[string]any{name: part.of(entriesOf(answers, name)), "missing": missing(answers)}), nil
 }
 
-// askVHosts returns the vhosts of all origins, and what these said. Origins have the
-// same ones: each is there once, with the ids it has anywhere as keys of byID.
+// askVHosts merges the origins' vhosts by name. byID finds a vhost by its id on any origin.
 func (s *Server) askVHosts(ctx context.Context) (merged []map[string]any, byID map[string]map[string]any, answers []srsAnswer) {
 	answers = s.askOrigins(ctx, http.MethodGet, "/api/v1/vhosts/?start=0&count=10000")
 	merged, byID = []map[string]any{}, make(map[string]map[string]any)
@@ -255,7 +251,7 @@ func (s *Server) vhost(r *http.Request) (map[string]any, error) {
 	return s.identity(map[string]any{"vhost": entry}), nil
 }
 
-// fromOneOrigin returns an entry by its id, which the origin has made that has it.
+// fromOneOrigin returns an entry from the origin that knows its id.
 func (s *Server) fromOneOrigin(r *http.Request, name string) (map[string]any, error) {
 	path := "/api/v1/" + name + "s/" + url.PathEscape(r.PathValue("id"))
 	for _, a := range s.askOrigins(r.Context(), http.MethodGet, path) {
@@ -267,8 +263,8 @@ func (s *Server) fromOneOrigin(r *http.Request, name string) (map[string]any, er
 	return nil, fmt.Errorf("%s %q: %w", name, r.PathValue("id"), lb.ErrNotFound)
 }
 
-// kickClient ends a session of this peer or a client of an origin: by the ids of
-// either. Those of SRS have eight characters, and may be digits.
+// kickClient ends a session of this peer or a client of an origin. SRS's ids have eight characters,
+// which may all be digits.
 func (s *Server) kickClient(r *http.Request) (map[string]any, error) {
 	id := r.PathValue("id")
 	if own, err := strconv.ParseUint(id, 10, 64); err == nil && strconv.FormatUint(own, 10) == id && s.config.Sessions.Kick(own) {
@@ -282,22 +278,22 @@ func (s *Server) kickClient(r *http.Request) (map[string]any, error) {
 	return nil, fmt.Errorf("client %q: %w", id, lb.ErrNotFound)
 }
 
-// summaries adds up what the origins say of their load.
+// summaries merges the origins' load reports.
 func (s *Server) summaries(r *http.Request) (map[string]any, error) {
 	answers := s.askOrigins(r.Context(), http.MethodGet, "/api/v1/summaries")
 	sum := map[string]any{"ok": true, "now_ms": time.Now().UnixMilli()}
-	heard := 0
+	count := 0
 	for _, a := range answers {
-		if said, ok := a.body["data"].(map[string]any); ok {
-			heard++
-			addUp(sum, said, heard)
+		if report, ok := a.body["data"].(map[string]any); ok {
+			count++
+			addUp(sum, report, count)
 		}
 	}
 	return s.identity(map[string]any{"data": sum, "missing": missing(answers)}), nil
 }
 
-// addUp adds the figures of the nth origin to those of the others: amounts as
-// their sum, shares and loads as their mean. Of all else the first is kept.
+// addUp merges the nth origin's figures into sum. Amounts are added, percentages and loads are
+// averaged, and other fields keep their first value.
 func addUp(sum, more map[string]any, nth int) {
 	for name, value := range more {
 		before, known := sum[name]

@@ -44,8 +44,7 @@ func srsAPI(t *testing.T, name string, kicked chan<- string) string {
 	return strings.TrimPrefix(server.URL, "http://")
 }
 
-// mergedAPI is the API on the port where SRS has it, before origins of these ids
-// and addresses.
+// mergedAPI serves SRS's API for origins, given as API addresses by id.
 func mergedAPI(t *testing.T, origins map[string]string) func(method, path string) (int, map[string]any) {
 	t.Helper()
 	a := start(t, func(c *admin.Config) { c.Access = admin.Access{Token: "secret"} })
@@ -73,7 +72,7 @@ func idsOf(body map[string]any, list string) (ids []string) {
 	return ids
 }
 
-func TestOriginsAnswerSRSsAPIAsOne(t *testing.T) {
+func TestSRSAPIMergesOrigins(t *testing.T) {
 	kicked := make(chan string, 10)
 	call := mergedAPI(t, map[string]string{"a": srsAPI(t, "a", kicked), "b": srsAPI(t, "b", kicked), "gone": "127.0.0.1:1"})
 	for path, want := range map[string][]string{
@@ -102,12 +101,11 @@ func TestOriginsAnswerSRSsAPIAsOne(t *testing.T) {
 	if status, _ := call("DELETE", "/api/v1/clients/c-b"); status != 200 || <-kicked != "/api/v1/clients/c-b" {
 		t.Errorf("kick of b's client = %d; want it passed on", status)
 	}
-	if status, _ := call("DELETE", "/api/v1/clients/nobody"); status != 404 {
-		t.Errorf("kick of nobody = %d; want 404", status)
+	if status, _ := call("DELETE", "/api/v1/clients/unknown"); status != 404 {
+		t.Errorf("kick of an unknown client = %d; want 404", status)
 	}
 }
 
-// Origins have the same vhosts, so each is there once.
 func TestVHostsAreMerged(t *testing.T) {
 	call := mergedAPI(t, map[string]string{"a": srsAPI(t, "a", nil), "b": srsAPI(t, "b", nil)})
 	_, body := call("GET", "/api/v1/vhosts")
@@ -131,7 +129,7 @@ func TestVHostsAreMerged(t *testing.T) {
 }
 
 // An origin whose API hangs delays the first answer, and no other.
-func TestSilentOriginCostsOthersNothing(t *testing.T) {
+func TestOriginIsSkippedAfterATimeout(t *testing.T) {
 	release := make(chan struct{})
 	var asked atomic.Int32
 	hangs := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1); <-release }))

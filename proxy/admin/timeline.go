@@ -116,7 +116,7 @@ func (t *timeline) look(leader string, peers map[string]string) {
 	}
 }
 
-// peerEvents tells what became of peers, whose states these are by their names.
+// peerEvents compares two maps of peer states.
 func peerEvents(before, now map[string]string) (events []eventView) {
 	for _, name := range slices.Sorted(maps.Keys(now)) {
 		if now[name] != before[name] {

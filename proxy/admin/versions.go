@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Versions answers /api/v1/versions in the form of SRS, on any port.
+// Versions serves /api/v1/versions in SRS's format.
 func (s *Server) Versions() http.Handler {
 	numbers := versionNumbers(s.config.Version)
 	return s.open(func(*http.Request) (map[string]any, error) {

@@ -16,24 +16,24 @@ import (
 	"golang.org/x/crypto/acme/autocert"
 )
 
-// ACMEConfig says which certificates to get, and from whom (RFC 8555).
+// ACMEConfig configures certificates from an ACME CA (RFC 8555).
 type ACMEConfig struct {
 	Names     []string // at least one
 	Directory string   // URL of the CA; default: Let's Encrypt
-	Email     string   // to which it may write; may be empty
-	Folder    string   // keeps keys and certificates; peers behind the same names may share it
+	Email     string   // optional contact address
+	Folder    string   // stores keys and certificates; peers with the same names may share it
 	Log       *slog.Logger
 }
 
-// ACME gets certificates from a CA, and renews them. [ACME.Run] must run beside it.
+// ACME obtains and renews certificates. It needs [ACME.Run].
 type ACME struct {
-	names   []string
-	manager *autocert.Manager
-	log     *slog.Logger
-	asking  atomic.Int32 // calls of the manager for a certificate
+	names    []string
+	manager  *autocert.Manager
+	log      *slog.Logger
+	inFlight atomic.Int32 // calls of the manager
 }
 
-// NewACME asks nobody yet.
+// NewACME returns a client. It does not contact the CA.
 func NewACME(config ACMEConfig) *ACME {
 	return &ACME{
 		names: config.Names, log: config.Log,
@@ -46,34 +46,32 @@ func NewACME(config ACMEConfig) *ACME {
 	}
 }
 
-// Challenges proves to the CA that the names are ours (http-01): it answers below
-// /.well-known/acme-challenge/ on port 80.
+// Challenges answers http-01 challenges below /.well-known/acme-challenge/.
 func (a *ACME) Challenges() http.Handler {
 	answer := a.manager.HTTPHandler(http.NotFoundHandler())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked := r.Clone(r.Context())
+		clone := r.Clone(r.Context())
 		if host, _, err := net.SplitHostPort(r.Host); err == nil {
-			asked.Host = host // a CA of one's own may come to another port, which the library takes for another name
+			clone.Host = host // a private CA may use another port, which autocert takes as part of the name
 		}
-		answer.ServeHTTP(w, asked)
+		answer.ServeHTTP(w, clone)
 	})
 }
 
 const (
-	acmePace  = 12 * time.Hour   // between two looks at each certificate
-	acmeRetry = 15 * time.Minute // after a failure: a CA allows a few an hour
+	acmeInterval = 12 * time.Hour
+	acmeRetry    = 15 * time.Minute // a CA allows only a few failures an hour
 
-	keepTime = time.Second // for what comes in while it ends
-	keepPace = 5 * time.Millisecond
+	flushTimeout = time.Second // see flush
+	flushPoll    = 5 * time.Millisecond
 )
 
-// Run gets the certificates before a client asks for them, and says so when one cannot be
-// had, until ctx ends.
+// Run obtains the certificates ahead of the first client and logs failures, until ctx ends.
 func (a *ACME) Run(ctx context.Context) error {
-	defer a.awaitKept()
+	defer a.flush()
 	until := make(map[string]time.Time)
 	for {
-		wait := acmePace
+		wait := acmeInterval
 		for _, name := range a.names {
 			cert, err := a.get(ctx, name)
 			if ctx.Err() != nil {
@@ -97,13 +95,14 @@ func (a *ACME) Run(ctx context.Context) error {
 	}
 }
 
-// get waits for a certificate until ctx ends. The library goes on then, for minutes at most.
+// get waits for a certificate until ctx ends. autocert cannot be canceled, but times out in
+// minutes.
 func (a *ACME) get(ctx context.Context, name string) (*tls.Certificate, error) {
 	var cert *tls.Certificate
 	got := make(chan error, 1)
 	go func() {
 		var err error
-		cert, err = a.ask(helloFor(name))
+		cert, err = a.obtain(helloFor(name))
 		got <- err
 	}()
 	select {
@@ -114,7 +113,7 @@ func (a *ACME) get(ctx context.Context, name string) (*tls.Certificate, error) {
 	}
 }
 
-// helloFor is what a client of today says that asks for a name.
+// helloFor returns the hello of a modern client.
 func helloFor(name string) *tls.ClientHelloInfo {
 	return &tls.ClientHelloInfo{
 		ServerName: name, SupportedVersions: []uint16{tls.VersionTLS13},
@@ -128,31 +127,31 @@ func (a *ACME) has(name string) bool {
 	return slices.ContainsFunc(a.names, func(own string) bool { return strings.EqualFold(own, name) })
 }
 
-// certificate is the one asked for, else that of the first name.
+// certificate returns the certificate for the requested name, or else for the first name.
 func (a *ACME) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if !a.has(hello.ServerName) {
 		other := *hello
 		other.ServerName = a.names[0]
 		hello = &other
 	}
-	return a.ask(hello)
+	return a.obtain(hello)
 }
 
-func (a *ACME) ask(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	a.asking.Add(1)
-	defer a.asking.Add(-1)
+func (a *ACME) obtain(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	a.inFlight.Add(1)
+	defer a.inFlight.Add(-1)
 	return a.manager.GetCertificate(hello)
 }
 
-// awaitKept gives those who ask time to keep what they got: the library shows a certificate to
-// others before it writes it to the folder, and the next process would have to get another.
-func (a *ACME) awaitKept() {
-	for end := time.Now().Add(keepTime); a.asking.Load() > 0 && time.Now().Before(end); {
-		time.Sleep(keepPace)
+// flush waits for calls in flight. autocert serves a new certificate before it stores it, and the
+// next process would have to order another.
+func (a *ACME) flush() {
+	for end := time.Now().Add(flushTimeout); a.inFlight.Load() > 0 && time.Now().Before(end); {
+		time.Sleep(flushPoll)
 	}
 }
 
-// CheckName reports whether a CA could give a certificate for a name.
+// CheckName returns an error if a CA cannot issue a certificate for name.
 func CheckName(name string) error {
 	if strings.ContainsAny(name, "*/: ") || !strings.Contains(strings.Trim(name, "."), ".") {
 		return fmt.Errorf("%q is not a whole name such as media.example.com", name)

@@ -1,5 +1,4 @@
-// Package certs has the certificates that this peer shows to clients: those of files,
-// which are read again when they change, and those that it gets itself by ACME.
+// Package certs provides the TLS certificates for clients, from files or by ACME.
 package certs
 
 import (
@@ -23,41 +22,39 @@ type File struct {
 	Key  string // may be the same file
 }
 
-// Store chooses a certificate for each client by the name that the client asks for. It
-// is safe for concurrent use.
+// Store picks a certificate by server name (SNI). It is safe for concurrent use.
 type Store struct {
 	files []File
 	acme  *ACME // nil: none
 	log   *slog.Logger
 
 	mu        sync.Mutex // guards what follows
-	loaded    []loaded   // as files
-	complaint string     // the last one logged: each handshake tries again
+	loaded    []loaded   // in the order of files
+	lastError string     // logged once, although each handshake retries
 }
 
 type loaded struct {
 	stamps [2]stamp
-	young  bool // a file had just been written, and may be again within one tick of its clock
+	recent bool // just written: another write may get the same modification time
 	cert   *tls.Certificate
 }
 
-// stamp tells one state of a file from the next.
+// stamp identifies a version of a file.
 type stamp struct {
 	modified time.Time
 	size     int64
 }
 
-// Open reads the files, and fails when a certificate and its key do not fit together. getter
-// is asked about names that the files have no certificate for; it may be nil.
-func Open(files []File, getter *ACME, log *slog.Logger) (*Store, error) {
-	s := &Store{files: files, acme: getter, log: log, loaded: make([]loaded, len(files))}
+// Open loads the files. issuer, which may be nil, serves names that the files do not cover.
+func Open(files []File, issuer *ACME, log *slog.Logger) (*Store, error) {
+	s := &Store{files: files, acme: issuer, log: log, loaded: make([]loaded, len(files))}
 	for i, file := range files {
 		fresh, _, err := file.load(loaded{})
 		if err != nil {
 			return nil, err
 		}
 		s.loaded[i] = fresh
-		s.tell(fresh.cert)
+		s.logLoaded(fresh.cert)
 	}
 	return s, nil
 }
@@ -71,8 +68,7 @@ func (s *Store) TLS() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: protocols, GetCertificate: s.certificate}
 }
 
-// certificate chooses that of the name asked for, else the first: clients that care will
-// refuse it, and say why.
+// certificate falls back to the first certificate, so that the client can report the mismatch.
 func (s *Store) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	s.Reload()
 	s.mu.Lock()
@@ -91,8 +87,7 @@ func (s *Store) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	}
 }
 
-// Reload reads the files that have changed. While they are damaged, or half replaced, what
-// was read before goes on. Each handshake does the same.
+// Reload reads changed files, as each handshake does. A broken file leaves the old one in use.
 func (s *Store) Reload() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,20 +100,20 @@ func (s *Store) Reload() {
 		}
 		s.loaded[i] = fresh
 		if changed {
-			s.tell(fresh.cert)
+			s.logLoaded(fresh.cert)
 		}
 	}
-	complaint := ""
+	lastError := ""
 	if failed != nil {
-		complaint = failed.Error()
+		lastError = failed.Error()
 	}
-	if complaint != s.complaint && failed != nil {
+	if lastError != s.lastError && failed != nil {
 		s.log.Warn("changed certificate does not load; the old one stays in use", "err", failed)
 	}
-	s.complaint = complaint
+	s.lastError = lastError
 }
 
-func (s *Store) tell(cert *tls.Certificate) {
+func (s *Store) logLoaded(cert *tls.Certificate) {
 	s.log.Info("certificate for clients", "names", namesOf(cert), "until", cert.Leaf.NotAfter, "issuer", cert.Leaf.Issuer.CommonName)
 }
 
@@ -130,19 +125,18 @@ func namesOf(cert *tls.Certificate) []string {
 	return names
 }
 
-// load reads the files if they may not be as they were, and reports whether they hold
-// another certificate.
+// load reads the files if they may have changed, and reports whether the certificate did.
 func (f File) load(before loaded) (fresh loaded, changed bool, err error) {
-	const youth = 100 * time.Millisecond
+	const mtimeResolution = 100 * time.Millisecond
 	for i, name := range []string{f.Cert, f.Key} {
 		var info os.FileInfo
 		if info, err = os.Stat(name); err != nil {
 			return before, false, fmt.Errorf("certificate: %w", err)
 		}
 		fresh.stamps[i] = stamp{info.ModTime(), info.Size()}
-		fresh.young = fresh.young || time.Since(info.ModTime()) < youth
+		fresh.recent = fresh.recent || time.Since(info.ModTime()) < mtimeResolution
 	}
-	if before.cert != nil && !before.young && fresh.stamps == before.stamps {
+	if before.cert != nil && !before.recent && fresh.stamps == before.stamps {
 		return before, false, nil
 	}
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
@@ -166,5 +160,5 @@ func (s *Store) Collect(metrics chan<- prometheus.Metric) {
 }
 
 func expiry() *prometheus.Desc {
-	return prometheus.NewDesc("srsx_certificate_expiry_seconds", "Unix time at which a certificate for clients ends, by its file.", []string{"file"}, nil)
+	return prometheus.NewDesc("srsx_certificate_expiry_seconds", "Unix time at which a certificate for clients expires, by file.", []string{"file"}, nil)
 }

@@ -13,8 +13,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-// shown returns the common name of the certificate that a client gets who asks for a name,
-// or why there is none.
+// shown returns the common name of the server's certificate, or the handshake error.
 func shown(t *testing.T, config *tls.Config, client *tls.Config) string {
 	t.Helper()
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", config)
@@ -26,7 +25,7 @@ func shown(t *testing.T, config *tls.Config, client *tls.Config) string {
 		defer close(done)
 		server, failed := ln.Accept()
 		if failed == nil {
-			_, _ = server.Read(make([]byte, 1)) // until the client has what it needs
+			_, _ = server.Read(make([]byte, 1)) // runs the handshake
 			_ = server.Close()
 		}
 	}()
@@ -52,10 +51,10 @@ func TestNameChoosesTheCertificate(t *testing.T) {
 		"one.example.com":   "one.example.com",
 		"a.two.example.com": "*.two.example.com",
 		"127.0.0.1":         "one.example.com",
-		"three.example.com": "not three.example.com", // the client's own words
+		"three.example.com": "not three.example.com", // the client's error
 	} {
 		if got := shown(t, store.TLS(), ca.Trust(name)); !strings.Contains(got, want) {
-			t.Errorf("who asks for %s gets %q; want %q", name, got, want)
+			t.Errorf("server name %s gets %q; want %q", name, got, want)
 		}
 	}
 	old := ca.Trust("one.example.com")
@@ -65,7 +64,7 @@ func TestNameChoosesTheCertificate(t *testing.T) {
 	}
 }
 
-func TestChangedFileCountsAndADamagedOneDoesNot(t *testing.T) {
+func TestChangedFileIsReloadedUnlessDamaged(t *testing.T) {
 	ca, file, log := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem"), &proxytest.Log{}
 	ca.Issue(t, file, "first.example.com", "media.example.com")
 	store, err := certs.Open([]certs.File{{Cert: file, Key: file}}, nil, slog.New(slog.NewTextHandler(log, nil)))
@@ -88,13 +87,13 @@ func TestChangedFileCountsAndADamagedOneDoesNot(t *testing.T) {
 	requireShown("second.example.com")
 	requireShown("second.example.com")
 	if n := len(log.Lines("the old one stays in use")); n != 1 {
-		t.Errorf("a damaged file is told of %d times; want once", n)
+		t.Errorf("a damaged file is logged %d times; want once", n)
 	}
 	ca.Issue(t, file, "third.example.com", "media.example.com")
 	requireShown("third.example.com")
 }
 
-func TestMissingKeyEndsTheStart(t *testing.T) {
+func TestOpenFailsOnAMissingFile(t *testing.T) {
 	_, err := certs.Open([]certs.File{{Cert: "nowhere.pem", Key: "nowhere.pem"}}, nil, slog.New(slog.DiscardHandler))
 	if err == nil || !strings.Contains(err.Error(), "nowhere.pem") {
 		t.Errorf("Open = %v; want the name of the file", err)

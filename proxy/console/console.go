@@ -1,6 +1,5 @@
-// Package console is the web page on the system API's port, from which people see
-// and steer a peer and its cluster. It needs no build and no network: all it shows
-// comes from the system API, and its players from package player.
+// Package console serves the operator's web page on the system API's port. The page is a set of
+// embedded files without a build step, and gets its data from the system API.
 package console
 
 import (
@@ -21,17 +20,17 @@ import (
 //go:embed files
 var files embed.FS
 
-// Root is the path below which the page lives.
+// Root is the URL path of the page.
 const Root = "/console/"
 
-// Ports are where this peer serves media, for the page to play it; empty: nowhere.
+// Ports are this peer's media ports, for the page's player. An empty port is disabled.
 type Ports struct {
 	RTMP string `json:"rtmp"`
 	HTTP string `json:"http"`
 	API  string `json:"api"` // WebRTC signalling
 	SRT  string `json:"srt"`
 
-	TLSOnly []string `json:"tls_only"` // which of them take encrypted clients alone
+	TLSOnly []string `json:"tls_only"` // listeners that refuse plain clients
 
 	// Hosts are the addresses of the listeners that are bound to one, by the names above.
 	Hosts map[string]netip.Addr `json:"hosts,omitempty"`
@@ -49,7 +48,7 @@ func (p Ports) seenBy(r *http.Request) Ports {
 	return p
 }
 
-// Handler serves the page to anybody: what it shows is the system API's to guard.
+// Handler serves the page without authentication. The system API guards the data.
 func Handler(ports Ports) http.Handler {
 	page, err := fs.Sub(files, "files")
 	if err != nil {
@@ -91,8 +90,7 @@ func policy(host string, ports Ports) string {
 
 var plainName = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 
-// hostname is the part of a Host header that names the peer, in the form of a URL;
-// empty for what is no name, as it becomes part of the policy.
+// hostname returns the host in URL form, or "" if it is unsafe to put into the policy.
 func hostname(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name

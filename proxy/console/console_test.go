@@ -21,7 +21,7 @@ func get(host, target string) *httptest.ResponseRecorder {
 	return w
 }
 
-// The page needs no network: whatever its files name is served beside them.
+// Every file that the page refers to is embedded.
 func TestPageIsComplete(t *testing.T) {
 	files := os.DirFS("files")
 	names, err := fs.Glob(files, "*")
@@ -53,7 +53,7 @@ func TestRootLeadsToThePage(t *testing.T) {
 	}
 }
 
-// The page may talk to the peer that served it, and a Host header adds nobody.
+// A forged Host header must not extend the policy.
 func TestPolicyNamesThisPeerOnly(t *testing.T) {
 	for host, want := range map[string]string{
 		"10.0.0.1:12025":      "connect-src 'self' 10.0.0.1:18080 10.0.0.1:11985;",

@@ -16,12 +16,12 @@ import (
 	"srsx/proxy"
 )
 
-// call is what a hook is sent, in SRS's words.
+// call is the body of a callback, in SRS's format.
 type call struct {
 	ServerID  string `json:"server_id"`
-	ServiceID string `json:"service_id"` // another after each start
+	ServiceID string `json:"service_id"` // changes with each start
 	Action    string `json:"action"`
-	ClientID  string `json:"client_id"` // as `srsx session list` has it
+	ClientID  string `json:"client_id"` // the session id
 	IP        string `json:"ip"`
 	VHost     string `json:"vhost"`
 	App       string `json:"app"`
@@ -56,11 +56,11 @@ func scheme(p lb.Protocol) string {
 	return p.String()
 }
 
-const maxAnswer = 64 << 10 // bytes; a code has a few
+const maxResponse = 64 << 10 // bytes
 
-// ask sends one call and judges the answer: nil, or an error that wraps
-// [proxy.ErrForbidden] or [proxy.ErrUnanswered] and holds no parameter of the URL.
-func (h *Hooks) ask(ctx context.Context, timeout time.Duration, to string, c call) error {
+// send posts one call. Errors wrap [proxy.ErrForbidden] or [proxy.ErrNoDecision], and never contain
+// the URL's query.
+func (h *Hooks) send(ctx context.Context, timeout time.Duration, to string, c call) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	started := time.Now()
@@ -84,7 +84,7 @@ func (h *Hooks) post(ctx context.Context, to string, c call) error {
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("hook has no valid URL") // the library's error holds all of it
+		return errors.New("hook has no valid URL") // err would reveal the query
 	}
 	request.Header.Set("Content-Type", "application/json")
 	name := request.URL.Host + request.URL.Path
@@ -93,20 +93,19 @@ func (h *Hooks) post(ctx context.Context, to string, c call) error {
 		if urlErr, ok := errors.AsType[*url.Error](err); ok {
 			err = urlErr.Err
 		}
-		return fmt.Errorf("ask %s: %w", name, err)
+		return fmt.Errorf("call %s: %w", name, err)
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer))
+	answer, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
 	if err != nil {
-		return fmt.Errorf("ask %s: %w", name, err)
+		return fmt.Errorf("call %s: %w", name, err)
 	}
-	return judge(name, response.StatusCode, answer)
+	return parseResponse(name, response.StatusCode, answer)
 }
 
-// judge reads an answer as SRS does: status 200 and 0, alone or as the code of an
-// object, mean yes. Another code, and a status that blames the client, mean no; all
-// else is none.
-func judge(name string, status int, answer []byte) error {
+// parseResponse reads a response as SRS does. Status 200 with 0 or {"code": 0} allows. Another
+// code, or a 4xx status, denies. Anything else is no decision.
+func parseResponse(name string, status int, answer []byte) error {
 	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
 		return fmt.Errorf("%w: %s answers status %d", proxy.ErrForbidden, name, status)
 	}

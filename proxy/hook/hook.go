@@ -1,11 +1,5 @@
-// Package hook asks a web server of the operator's who may publish and play, and
-// tells it who has stopped: SRS's HTTP callbacks on_publish, on_play, on_unpublish
-// and on_stop.
-//
-// [Hooks] is a [proxy.Admission], and that is all there is to know of it: Admit is
-// called once for each publisher and each viewer, and Left once that one has gone. The
-// router does so for its sessions; who serves viewers that are no sessions of the router
-// does so for those.
+// Package hook implements [proxy.Admission] with SRS's HTTP callbacks. on_publish and on_play ask
+// the operator's web server for permission. on_unpublish and on_stop notify it afterwards.
 package hook
 
 import (
@@ -25,50 +19,46 @@ import (
 	"srsx/proxy"
 )
 
-// Config says whom to ask and what to make of the answer. Zero values mean the
-// defaults.
+// Config configures the callbacks. Zero values mean the defaults.
 type Config struct {
-	// URLs, http or https. Those of one action are asked in turn, and all have to
-	// agree. An action without any is allowed, or told to nobody.
+	// The URLs of an action are called in order, and all must agree. No URL means allowed.
 	OnPublish, OnPlay, OnUnpublish, OnStop []string
 
-	Timeout time.Duration // for each answer; default 2 s
-	// Cache is how long an answer to on_play holds for the same address, stream and
-	// parameters. Default: not at all.
+	Timeout time.Duration // for each call; default 2 s
+	// Cache is how long an on_play decision holds for one address, stream and query; default 0.
 	Cache time.Duration
-	// FailOpen admits clients about whom a hook gives no answer.
+	// FailOpen admits a client when a hook gives no decision.
 	FailOpen bool
 }
 
 const defaultTimeout = 2 * time.Second
 
-// Hooks asks and tells. It is safe for concurrent use; [Hooks.Run] must run beside it.
+// Hooks makes the callbacks. It is safe for concurrent use, and needs [Hooks.Run].
 type Hooks struct {
 	server, service string
 	log             *slog.Logger
-	complaints      *rate.Limiter // of log lines about hooks that give no answer
+	logLimit        *rate.Limiter // for failed calls
 	client          http.Client
 	took            *prometheus.HistogramVec // action, result
 	config          atomic.Pointer[Config]
 	answers         answers
-	partings        chan call
-	inside          atomic.Int64 // clients who were let in and have not left
+	queue           chan call
+	active          atomic.Int64 // admitted clients that have not left
 }
 
 var _ proxy.Admission = (*Hooks)(nil)
 
 const (
-	maxPartings = 10_000 // that wait to be told
-	tellers     = 16     // at once
-	maxConns    = 256    // to one hook server
+	maxQueued = 10_000 // notifications
+	workers   = 16     // send notifications concurrently
+	maxConns  = 256    // to one hook server
 )
 
-// New returns hooks that ask nobody before [Hooks.Configure]. server is the name of this
-// peer as hooks are told it; the metrics are registered at registerer unless that is nil.
+// New returns hooks without URLs. server is sent as server_id. registerer may be nil.
 func New(server string, log *slog.Logger, registerer prometheus.Registerer) *Hooks {
 	h := &Hooks{
 		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36), log: log,
-		complaints: rate.NewLimiter(1, 10),
+		logLimit: rate.NewLimiter(1, 10),
 		client: http.Client{
 			Transport:     &http.Transport{MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns / 4, IdleConnTimeout: time.Minute},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -77,7 +67,7 @@ func New(server string, log *slog.Logger, registerer prometheus.Registerer) *Hoo
 			Name: "srsx_hook_seconds", Help: "Time that hooks took to answer, by action and result.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 3, 8), // 1 ms to 2 s
 		}, []string{"action", "result"}),
-		partings: make(chan call, maxPartings),
+		queue: make(chan call, maxQueued),
 	}
 	if registerer != nil {
 		registerer.MustRegister(h.took)
@@ -86,7 +76,7 @@ func New(server string, log *slog.Logger, registerer prometheus.Registerer) *Hoo
 	return h
 }
 
-// Configure has another configuration count from the next client on.
+// Configure replaces the configuration and clears the cache.
 func (h *Hooks) Configure(config Config) {
 	if config.Timeout <= 0 {
 		config.Timeout = defaultTimeout
@@ -99,7 +89,7 @@ func (h *Hooks) Configure(config Config) {
 func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err error) {
 	defer func() {
 		if err == nil {
-			h.inside.Add(1)
+			h.active.Add(1)
 		}
 	}()
 	config := h.config.Load()
@@ -118,7 +108,7 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 // AsksPlayers reports whether an on_play hook is configured.
 func (h *Hooks) AsksPlayers() bool { return len(h.config.Load().OnPlay) > 0 }
 
-// mayPlay asks about a player unless the answer is known.
+// mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
 	c, q := h.callOf("on_play", id, r), question{stream: r.Stream, client: r.Client.Addr(), query: r.Query}
 	if config.Cache <= 0 {
@@ -134,14 +124,14 @@ func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.
 	return err
 }
 
-// askAll returns nil when all agree, else what the first says that does not. Where no answer
-// lets a client in, the others are asked all the same: one may say no.
+// askAll returns the first denial or failure. With FailOpen it continues after a failure, because a
+// later hook may deny.
 func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c call) (unanswered error) {
 	for _, url := range urls {
-		err := h.ask(ctx, config.Timeout, url, c)
+		err := h.send(ctx, config.Timeout, url, c)
 		missing := errors.Is(err, proxy.ErrNoDecision)
 		if missing && !errors.Is(ctx.Err(), context.Canceled) {
-			h.complain(c, err)
+			h.logFailure(c, err)
 		}
 		switch {
 		case err == nil:
@@ -154,9 +144,9 @@ func (h *Hooks) askAll(ctx context.Context, config *Config, urls []string, c cal
 	return unanswered
 }
 
-// Left implements [proxy.Admission]: the hooks are told later that the client has gone.
+// Left implements [proxy.Admission]. It queues the notification.
 func (h *Hooks) Left(id uint64, r proxy.Request) {
-	defer h.inside.Add(-1) // once it waits to be told
+	defer h.active.Add(-1) // after queueing, so that Run cannot miss the notification
 	action := "on_stop"
 	if r.Publish {
 		action = "on_unpublish"
@@ -166,80 +156,78 @@ func (h *Hooks) Left(id uint64, r proxy.Request) {
 	}
 	c := h.callOf(action, id, r)
 	select {
-	case h.partings <- c:
+	case h.queue <- c:
 	default:
 		h.took.WithLabelValues(c.Action, "dropped").Observe(0)
-		h.complain(c, fmt.Errorf("%d others wait to be told", maxPartings))
+		h.logFailure(c, fmt.Errorf("queue of %d notifications is full", maxQueued))
 	}
 }
 
-func (h *Hooks) urlsOf(parting string) []string {
-	if parting == "on_unpublish" {
+func (h *Hooks) urlsOf(action string) []string {
+	if action == "on_unpublish" {
 		return h.config.Load().OnUnpublish
 	}
 	return h.config.Load().OnStop
 }
 
-// Run tells of those who have gone until ctx ends, and then of those that are left and of
-// those who go with it, for as long as one answer may take.
+// Run sends notifications until ctx ends. It then continues for up to one timeout, for the rest of
+// the queue and for sessions that end with the process.
 func (h *Hooks) Run(ctx context.Context) error {
-	calls, cut := context.WithCancel(context.WithoutCancel(ctx))
-	defer cut()
-	coming, empty := context.WithCancel(calls)
-	defer empty()
+	calls, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	accepting, drain := context.WithCancel(calls)
+	defer drain()
 	defer context.AfterFunc(ctx, func() {
-		time.AfterFunc(h.config.Load().Timeout, cut)
+		time.AfterFunc(h.config.Load().Timeout, abort)
 		h.awaitLast(calls)
-		empty()
+		drain()
 	})()
-	var telling sync.WaitGroup
-	for range tellers {
-		telling.Go(func() {
-			for c, ok := h.next(coming); ok; c, ok = h.next(coming) {
-				h.tell(calls, c)
+	var wg sync.WaitGroup
+	for range workers {
+		wg.Go(func() {
+			for c, ok := h.next(accepting); ok; c, ok = h.next(accepting) {
+				h.notify(calls, c)
 			}
 		})
 	}
-	telling.Wait()
+	wg.Wait()
 	h.client.CloseIdleConnections()
 	return nil
 }
 
-// awaitLast returns when all have left, if anybody is to be told of it, or ctx has ended.
+// awaitLast waits until no admitted client can cause a notification, or ctx ends.
 func (h *Hooks) awaitLast(ctx context.Context) {
-	const pace = 5 * time.Millisecond
-	for h.inside.Load() > 0 && len(h.urlsOf("on_unpublish"))+len(h.urlsOf("on_stop")) > 0 && ctx.Err() == nil {
-		time.Sleep(pace)
+	const pollInterval = 5 * time.Millisecond
+	for h.active.Load() > 0 && len(h.urlsOf("on_unpublish"))+len(h.urlsOf("on_stop")) > 0 && ctx.Err() == nil {
+		time.Sleep(pollInterval)
 	}
 }
 
-// next waits for a client to be told of. After the end of ctx it waits no more.
+// next returns the next notification. After ctx ends it only drains the queue.
 func (h *Hooks) next(ctx context.Context) (c call, ok bool) {
 	select {
-	case c = <-h.partings:
+	case c = <-h.queue:
 		return c, true
 	case <-ctx.Done():
 	}
 	select {
-	case c = <-h.partings:
+	case c = <-h.queue:
 		return c, true
 	default:
 		return call{}, false
 	}
 }
 
-// tell sends what needs no answer: one that comes is only looked at for the log.
-func (h *Hooks) tell(ctx context.Context, c call) {
+func (h *Hooks) notify(ctx context.Context, c call) {
 	for _, url := range h.urlsOf(c.Action) {
-		if err := h.ask(ctx, h.config.Load().Timeout, url, c); err != nil {
-			h.complain(c, err)
+		if err := h.send(ctx, h.config.Load().Timeout, url, c); err != nil {
+			h.logFailure(c, err)
 		}
 	}
 }
 
-// complain logs that a hook does not do its part, ten times and then once a second.
-func (h *Hooks) complain(c call, err error) {
-	if h.complaints.Allow() {
+func (h *Hooks) logFailure(c call, err error) {
+	if h.logLimit.Allow() {
 		h.log.Warn("hook failed", "action", c.Action, "client_id", c.ClientID, "stream", c.StreamURL, "err", err)
 	}
 }

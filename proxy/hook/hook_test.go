@@ -23,24 +23,24 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-// server is a hook server that answers as it is told and keeps what it was sent.
+// server is a hook server that records its calls.
 type server struct {
 	*httptest.Server
-	mu     sync.Mutex
-	answer http.HandlerFunc
-	heard  []map[string]string
+	mu       sync.Mutex
+	answer   http.HandlerFunc
+	received []map[string]string
 }
 
 func newServer(t *testing.T, answer http.HandlerFunc) *server {
 	t.Helper()
 	s := &server{answer: answer}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var said map[string]string
-		if err := json.NewDecoder(r.Body).Decode(&said); err != nil || r.Method != http.MethodPost {
+		var body map[string]string
+		if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.Method != http.MethodPost {
 			t.Errorf("%s with %v; want a POST of strings", r.Method, err)
 		}
 		s.mu.Lock()
-		s.heard = append(s.heard, said)
+		s.received = append(s.received, body)
 		s.mu.Unlock()
 		s.answer(w, r)
 	}))
@@ -51,7 +51,7 @@ func newServer(t *testing.T, answer http.HandlerFunc) *server {
 func (s *server) calls(action string) (calls []map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, call := range s.heard {
+	for _, call := range s.received {
 		if call["action"] == action {
 			calls = append(calls, call)
 		}
@@ -59,7 +59,7 @@ func (s *server) calls(action string) (calls []map[string]string) {
 	return calls
 }
 
-func says(status int, body string) http.HandlerFunc {
+func respond(status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, body)
@@ -70,7 +70,7 @@ func says(status int, body string) http.HandlerFunc {
 func open(t *testing.T, config hook.Config) *hook.Hooks {
 	t.Helper()
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
-	config.Timeout = cmp.Or(config.Timeout, proxytest.Timeout) // a busy machine is no silent hook
+	config.Timeout = cmp.Or(config.Timeout, proxytest.Timeout) // allow for a busy machine
 	h.Configure(config)
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -93,14 +93,14 @@ func request(change func(*proxy.Request)) proxy.Request {
 	return r
 }
 
-func TestCallsAreSRS(t *testing.T) {
-	s := newServer(t, says(200, "0"))
+func TestCallsHaveSRSFormat(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
 	h := open(t, hook.Config{OnPlay: []string{s.URL}, OnStop: []string{s.URL}})
 	if err := h.Admit(t.Context(), 41, request(nil)); err != nil {
 		t.Fatal(err)
 	}
 	h.Left(41, request(nil))
-	proxytest.Eventually(t, "the hook hears that the player has gone", func() bool { return len(s.calls("on_stop")) == 1 })
+	proxytest.Eventually(t, "on_stop is called", func() bool { return len(s.calls("on_stop")) == 1 })
 	for _, action := range []string{"on_play", "on_stop"} {
 		got := s.calls(action)[0]
 		want := map[string]string{
@@ -133,7 +133,7 @@ func TestAnswers(t *testing.T) {
 		{302, "0", proxy.ErrNoDecision},
 		{500, "0", proxy.ErrNoDecision},
 	} {
-		s := newServer(t, says(c.status, c.body))
+		s := newServer(t, respond(c.status, c.body))
 		h := open(t, hook.Config{OnPublish: []string{s.URL}})
 		if err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, c.want) || c.want == nil && err != nil {
 			t.Errorf("Admit after %d %q = %v; want %v", c.status, c.body, err, c.want)
@@ -142,14 +142,14 @@ func TestAnswers(t *testing.T) {
 }
 
 func TestAllHooksHaveToAgree(t *testing.T) {
-	yes, no := newServer(t, says(200, "0")), newServer(t, says(200, "7"))
+	yes, no := newServer(t, respond(200, "0")), newServer(t, respond(200, "7"))
 	h := open(t, hook.Config{OnPlay: []string{yes.URL, no.URL}})
 	if err := h.Admit(t.Context(), 1, request(nil)); !errors.Is(err, proxy.ErrForbidden) {
 		t.Errorf("Admit = %v; want what the second says", err)
 	}
 }
 
-func TestSilentHookRefusesOrAdmitsByChoice(t *testing.T) {
+func TestTimeoutAdmitsOnlyWithFailOpen(t *testing.T) {
 	s := newServer(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	for _, open := range []struct {
 		choice bool
@@ -165,9 +165,8 @@ func TestSilentHookRefusesOrAdmitsByChoice(t *testing.T) {
 	}
 }
 
-// With fail: open a hook that is dead lets nobody past the one that says no.
-func TestDeadHookDoesNotSpeakForTheOthers(t *testing.T) {
-	dead, no, yes := newServer(t, says(500, "")), newServer(t, says(200, "1")), newServer(t, says(200, "0"))
+func TestFailOpenStillCallsTheOtherHooks(t *testing.T) {
+	dead, no, yes := newServer(t, respond(500, "")), newServer(t, respond(200, "1")), newServer(t, respond(200, "0"))
 	for _, cached := range []time.Duration{0, time.Hour} {
 		h := open(t, hook.Config{OnPublish: []string{dead.URL, no.URL}, OnPlay: []string{dead.URL, yes.URL}, Cache: cached, FailOpen: true})
 		if err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, proxy.ErrForbidden) {
@@ -179,9 +178,9 @@ func TestDeadHookDoesNotSpeakForTheOthers(t *testing.T) {
 	}
 }
 
-func TestAnswerToPlayIsKept(t *testing.T) {
+func TestPlayDecisionIsCached(t *testing.T) {
 	for _, answer := range []string{"0", "1"} {
-		s := newServer(t, says(200, answer))
+		s := newServer(t, respond(200, answer))
 		h := open(t, hook.Config{OnPlay: []string{s.URL}, OnPublish: []string{s.URL}, Cache: time.Hour})
 		ask := func(change func(*proxy.Request)) {
 			if err := h.Admit(t.Context(), 1, request(change)); (err == nil) != (answer == "0") {
@@ -208,8 +207,8 @@ func TestAnswerToPlayIsKept(t *testing.T) {
 	}
 }
 
-func TestLastClientsAreToldOfAtTheEnd(t *testing.T) {
-	s := newServer(t, says(200, "0"))
+func TestQueueIsDrainedAtShutdown(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
 	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Timeout})
 	const clients = 100
@@ -226,13 +225,13 @@ func TestLastClientsAreToldOfAtTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := len(s.calls("on_unpublish")); n != clients {
-		t.Errorf("the hook heard of %d clients; want all %d", n, clients)
+		t.Errorf("the hook was notified of %d clients; want all %d", n, clients)
 	}
 }
 
-// Sessions end with the process, a little later than it is told to.
-func TestWhoLeavesWithTheProcessIsToldOf(t *testing.T) {
-	s := newServer(t, says(200, "0"))
+// Sessions end shortly after the context of Run.
+func TestSessionsEndingAtShutdownAreNotified(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
 	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Timeout})
 	publisher := request(func(r *proxy.Request) { r.Publish = true })
@@ -245,14 +244,14 @@ func TestWhoLeavesWithTheProcessIsToldOf(t *testing.T) {
 	go func() { ended <- h.Run(ctx) }()
 	select {
 	case err := <-ended:
-		t.Fatalf("Run = %v; want it to wait for who is still here", err)
-	case <-time.After(20 * time.Millisecond): // it waits, as a rule
+		t.Fatalf("Run = %v; want it to wait for the open session", err)
+	case <-time.After(20 * time.Millisecond):
 	}
 	h.Left(1, publisher)
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
 	if n := len(s.calls("on_unpublish")); n != 1 {
-		t.Errorf("the hook heard of %d clients; want the one", n)
+		t.Errorf("the hook was notified of %d clients; want the one", n)
 	}
 }

@@ -1,5 +1,4 @@
-// Package hostnet knows the addresses of this host, and which of them leads where. It sends
-// no packet.
+// Package hostnet looks up this host's addresses and routes. It sends no packets.
 package hostnet
 
 import (
@@ -12,9 +11,8 @@ import (
 // Loopback is the address of a host without a network.
 func Loopback() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 1}) }
 
-// Addrs returns the addresses at which other hosts may reach this one, IPv4 first. Those of
-// the bridges that Docker and its like make are separate: each host has the same, and only
-// its own containers reach them.
+// Addrs returns this host's addresses, IPv4 first. Container bridges are listed separately, because
+// other hosts cannot reach them.
 func Addrs() (external, bridges []netip.Addr) {
 	interfaces, _ := net.Interfaces() // a failure leaves none
 	for _, i := range interfaces {
@@ -53,8 +51,7 @@ func parse(assigned []net.Addr) (addrs []netip.Addr) {
 	return addrs
 }
 
-// SourceTo returns the address from which the kernel would send to another. ok is false
-// without a route.
+// SourceTo returns the kernel's source address for a destination. ok is false without a route.
 func SourceTo(to netip.Addr) (source netip.Addr, ok bool) {
 	const anyPort = 9
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, anyPort)))

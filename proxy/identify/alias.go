@@ -45,7 +45,7 @@ func SRSQuery(query string) map[string]string {
 	return SRSPairs(query)
 }
 
-// OfSRS returns the vhost that SRS takes a host for: it compares byte for byte.
+// OfSRS returns the vhost that SRS picks for a host. SRS compares byte for byte.
 func (v VHosts) OfSRS(host string) string {
 	if name := v.Of(host); name == host {
 		return name
@@ -53,8 +53,7 @@ func (v VHosts) OfSRS(host string) string {
 	return lb.DefaultVHost
 }
 
-// AddAlias notes another reading of the request: a vhost and app/name. It ignores our own
-// reading, and a path that names no stream.
+// AddAlias adds the stream at path, app/name, unless it is invalid or the target itself.
 func (t *Target) AddAlias(vhost, path string) {
 	app, name, err := splitStream(path)
 	alias := lb.Stream{VHost: vhost, App: app, Name: name}
@@ -79,13 +78,13 @@ func (v VHosts) AddHTTPAlias(t *Target) {
 func (v VHosts) AddURLAlias(t *Target, tcURL, name string) {
 	host, rest := splitTcURL(strings.ReplaceAll(tcURL, "...vhost...", "?vhost="))
 	path, query := splitQuery(rest + "/" + name)
-	if before, behind, found := cutLast(query, "/"); found { // SRS takes the name from behind the last slash
+	if before, behind, found := cutLast(query, "/"); found { // SRS reads the name after the last slash
 		last, lastQuery := splitQuery(behind)
 		if query = before; lastQuery != "" {
 			query = lastQuery + "?" + before
 		}
 		if app, own, _ := splitStream(unescape(path)); app != t.Stream.App || own != t.Stream.Name {
-			path += "/" + last // else it may be a slash in a token: see possibleAliases
+			path += "/" + last // otherwise the slash may be part of a token: see PossibleAliases
 		}
 	}
 	if _, after, found := strings.Cut(query, "?"); found {

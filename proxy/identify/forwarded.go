@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// PeerOf is who connected to us: behind the PROXY protocol already the client.
+// PeerOf returns the remote address of a request, after any PROXY header.
 func PeerOf(r *http.Request) netip.AddrPort {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
@@ -21,16 +21,16 @@ func PeerOf(r *http.Request) netip.AddrPort {
 // request. n are the trusted proxies. The port is 0 if a header named the client.
 func (n Networks) ClientOf(r *http.Request) netip.AddrPort {
 	peer := PeerOf(r)
-	if hops := n.believedHops(r.Header, peer.Addr()); len(hops) > 0 {
+	if hops := n.trustedHops(r.Header, peer.Addr()); len(hops) > 0 {
 		return netip.AddrPortFrom(hops[0], 0)
 	}
 	return peer
 }
 
-// believedHops returns the client and the trusted proxies between it and peer, the address
+// trustedHops returns the client and the trusted proxies between it and peer, the address
 // that connected. Each proxy appends to the header, so it is read from the right up to the
 // first address that is not trusted. The client may have written all that is left of it.
-func (n Networks) believedHops(h http.Header, peer netip.Addr) (hops []netip.Addr) {
+func (n Networks) trustedHops(h http.Header, peer netip.Addr) (hops []netip.Addr) {
 	if !n.Contains(peer) {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (n Networks) SetForwarded(h http.Header, r *http.Request) {
 		h.Del("X-Forwarded-Host")
 		h.Del("X-Forwarded-Proto")
 	}
-	hops := append(n.believedHops(r.Header, peer), peer)
+	hops := append(n.trustedHops(r.Header, peer), peer)
 	h.Set("X-Real-Ip", hops[0].String())
 	h.Set("X-Forwarded-For", joinHops(hops, netip.Addr.String))
 	if len(h["Forwarded"]) > 0 {
@@ -138,7 +138,7 @@ func setDefault(h http.Header, name, value string) {
 	}
 }
 
-// forwardedNode is an address as RFC 7239 section 6 has it.
+// forwardedNode formats an address as in RFC 7239 section 6.
 func forwardedNode(addr netip.Addr) string {
 	if addr.Is4() {
 		return addr.String()
@@ -164,9 +164,8 @@ func DropHopByHop(h http.Header) {
 	}
 }
 
-// RevealsAddress reports whether a text holds the address of an origin, host:port. Its
-// bare host counts as well, unless it is a loopback address or a plain word,
-// which tell nothing.
+// RevealsAddress reports whether text contains origin, a host:port. The host alone also counts,
+// unless it is a loopback address or a name without dots.
 func RevealsAddress(text, origin string) bool {
 	if strings.Contains(text, origin) {
 		return true

@@ -19,26 +19,22 @@ const (
 	instanceApp   = "_definst_" // Flash Media Server's name of an application's only instance
 )
 
-// Target is what a client asked for, in terms of the cluster.
+// Target is a client's request in canonical form.
 type Target struct {
 	Stream lb.Stream
-	// Host is the host the client used, without port or brackets; empty when
-	// it named none. The origin is to see it; it is no part of the key unless
-	// it is a configured vhost.
+	// Host is the host that the client used, without port or brackets. It may be empty.
 	Host string
-	// Query holds the raw parameters, without a leading question mark. For
-	// RTMP those of the name come before those of the tcUrl. It may hold
-	// secrets, so it is never logged.
+	// Query holds the raw parameters, without the question mark. For RTMP, those of the name come
+	// before those of the tcUrl. It may hold secrets, so never log it.
 	Query string
-	// Ext is the media extension of an HTTP path in lower case with its dot,
-	// or empty.
+	// Ext is the media extension of an HTTP path, such as ".flv", in lower case. It may be empty.
 	Ext string
-	// Aliases are other streams that an origin may take the request for; nearly always none.
+	// Aliases are other streams that an origin may read the request as. They are rare.
 	Aliases []lb.Stream
 }
 
-// VHosts is the set of virtual hosts that are their own. Any other host
-// belongs to the default one, as in SRS. The zero value has none.
+// VHosts is the set of configured virtual hosts. Any other host belongs to the default vhost, as in
+// SRS. The zero value is empty.
 type VHosts struct {
 	byHost map[string]string // canonical host to the configured spelling
 }
@@ -65,14 +61,12 @@ func (v VHosts) Of(host string) string {
 	return lb.DefaultVHost
 }
 
-// IdentifyRTMP tells which stream the tcUrl and app of a connect command and
-// the name of its publish or play mean. Like SRS it joins tcUrl and name and
-// takes what follows the last slash for the name, so that app/a plus b is app
-// plus a/b; it finds parameters behind the app and behind the name
-// (rtmp://host/app?k=v/name), the vhost in ?vhost=, ?domain=, app...vhost...V
-// or the host, and drops /_definst_. A flash prefix as in mp4:name and an
-// extension stay part of the name, as they do in SRS. app is used when tcURL
-// names none. Errors are [proxy.ErrStreamName].
+// IdentifyRTMP finds the stream from the tcUrl of connect and the name of publish or play. app is
+// used only if tcURL has none. Errors wrap [proxy.ErrStreamName].
+//
+// Like SRS, it joins tcURL and name and splits them at the last slash. Parameters may follow the
+// app or the name. The vhost comes from ?vhost=, ?domain=, app...vhost...V or the host. A prefix
+// such as mp4: and an extension stay part of the name.
 func (v VHosts) IdentifyRTMP(tcURL, app, name string) (Target, error) {
 	t, err := v.identifyRTMP(tcURL, app, name)
 	if err == nil {
@@ -94,16 +88,14 @@ func (v VHosts) identifyRTMP(tcURL, app, name string) (Target, error) {
 	appPath, appQuery := splitQuery(rest)
 	namePath, nameQuery := splitQuery(name)
 	if strings.Trim(namePath, "/ ") == "" {
-		// A whole URL may arrive as the tcUrl, its name behind the parameters
-		// of the app.
+		// The tcUrl may be a whole URL: rtmp://host/app?k=v/name.
 		query, last, found := cutLast(appQuery, "/")
 		if !found {
 			return Target{}, fmt.Errorf("%w: no name after the app", proxy.ErrStreamName)
 		}
 		appQuery, namePath = query, last
 	}
-	// rtmp://host/app?k=v/more with a name: a part of the path behind the
-	// parameters can only be part of the app, unless it belongs to a value.
+	// Any other slash after the app's parameters is part of a value.
 	query := joinQuery(nameQuery, strings.TrimRight(appQuery, "/"))
 	app, name, err := splitStream(unescape(appPath) + "/" + unescape(namePath))
 	if err != nil {
@@ -115,11 +107,8 @@ func (v VHosts) identifyRTMP(tcURL, app, name string) (Target, error) {
 	return v.target(host, query, app, name, "")
 }
 
-// IdentifyHTTP tells which stream an HTTP request means: host as in the Host
-// header, u its path and query. /app/name.flv has the extension .flv; an
-// extension that is not one of live media stays part of the name and leaves
-// Ext empty. A path without an app names no stream. Errors are
-// [proxy.ErrStreamName].
+// IdentifyHTTP finds the stream from the Host header and a URL such as /app/name.flv. An unknown
+// extension stays part of the name. Errors wrap [proxy.ErrStreamName].
 func (v VHosts) IdentifyHTTP(host string, u *url.URL) (Target, error) {
 	if len(host)+len(u.Path)+len(u.RawQuery) > maxIdentify {
 		return Target{}, fmt.Errorf("%w: longer than %d bytes", proxy.ErrStreamName, maxIdentify)
@@ -147,9 +136,7 @@ func (v VHosts) IdentifyHTTP(host string, u *url.URL) (Target, error) {
 	return t, err
 }
 
-// IdentifyNames makes the key from parts that a protocol carries apart: SRT's
-// streamid (h, r) and the app and stream parameters of WHIP and WHEP. host is
-// what the protocol takes the vhost from, query may override it.
+// IdentifyNames finds the stream from separate parts, as in SRT's streamid or WHIP's parameters.
 func (v VHosts) IdentifyNames(host, app, name, query string) (Target, error) {
 	if len(host)+len(app)+len(name)+len(query) > maxIdentify {
 		return Target{}, fmt.Errorf("%w: longer than %d bytes", proxy.ErrStreamName, maxIdentify)
@@ -164,7 +151,7 @@ func (v VHosts) IdentifyNames(host, app, name, query string) (Target, error) {
 	return v.target(host, query, app, name, "")
 }
 
-// target completes a Target: the vhost is what the query says, else the host.
+// target checks the parts and picks the vhost. The query overrides the host.
 func (v VHosts) target(host, query, app, name, ext string) (Target, error) {
 	if len(app)+len(name) > maxStreamName {
 		return Target{}, fmt.Errorf("%w: longer than %d bytes", proxy.ErrStreamName, maxStreamName)
@@ -185,8 +172,8 @@ func (v VHosts) target(host, query, app, name, ext string) (Target, error) {
 	}, nil
 }
 
-// splitStream splits an unescaped path at its last slash. Empty parts,
-// _definst_ and spaces go, as SRS removes them; app may come out empty.
+// splitStream splits an unescaped path at its last slash. Like SRS, it drops empty parts, _definst_
+// and spaces. app may be empty.
 func splitStream(text string) (app, name string, err error) {
 	text = strings.ReplaceAll(text, " ", "")
 	if hasControl(text) {
@@ -198,14 +185,13 @@ func splitStream(text string) (app, name string, err error) {
 		return "", "", fmt.Errorf("%w: empty", proxy.ErrStreamName)
 	}
 	if slices.Contains(parts, "..") || slices.Contains(parts, ".") {
-		return "", "", fmt.Errorf("%w: dots for a part of it", proxy.ErrStreamName)
+		return "", "", fmt.Errorf("%w: has a . or .. segment", proxy.ErrStreamName)
 	}
 	last := len(parts) - 1
 	return strings.Join(parts[:last], "/"), parts[last], nil
 }
 
-// splitTcURL splits rtmp://user@host:port/rest. Text without a scheme is all
-// rest.
+// splitTcURL splits rtmp://user@host:port/rest. Text without a scheme is all rest.
 func splitTcURL(tcURL string) (host, rest string) {
 	_, after, found := strings.Cut(tcURL, "://")
 	if !found {
@@ -237,8 +223,8 @@ func joinQuery(a, b string) string {
 	return a + "&" + b
 }
 
-// queryVHost returns the first vhost or else domain parameter. A second
-// question mark separates as well: that is how joined URLs look.
+// queryVHost returns the first vhost parameter, or else the first domain parameter. A question mark
+// also separates parameters, because joined URLs have two.
 func queryVHost(query string) string {
 	domain := ""
 	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == '?' || r == '#' }) {
@@ -257,8 +243,7 @@ func queryVHost(query string) string {
 	return domain
 }
 
-// unescape decodes percent escapes where they are valid: RTMP does not demand
-// that a name is escaped, so a bare percent sign is one.
+// unescape decodes percent escapes if they are valid. RTMP allows a literal percent sign.
 func unescape(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain
@@ -274,7 +259,7 @@ func bareHost(host string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 }
 
-// canonicalHost is how hosts compare: DNS ignores case and a final dot.
+// canonicalHost normalizes a host for comparison: DNS ignores case and a final dot.
 func canonicalHost(host string) string {
 	return strings.ToLower(strings.TrimSuffix(bareHost(host), "."))
 }
@@ -290,8 +275,7 @@ func hasControl(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return r < 0x20 || r == 0x7f })
 }
 
-// isMediaExt reports whether ext, in lower case, is one that an origin serves
-// live media or its playlists and keys under.
+// isMediaExt reports whether ext, in lower case, names live media, a playlist or a key.
 func isMediaExt(ext string) bool {
 	switch ext {
 	case ".flv", ".ts", ".mp3", ".aac", ".m3u8", ".m4s", ".mp4", ".m4a", ".m4v", ".key", ".mpd", ".vtt":

@@ -38,8 +38,7 @@ func TestPublishAndPlayByTwoNamesIsOneStream(t *testing.T) {
 	}
 }
 
-// One key for one stream, whichever protocol and host name: only a configured
-// vhost is one of its own, however it is named.
+// Only a configured vhost changes the key, in any spelling.
 func TestOneKeyByEveryProtocolAndHost(t *testing.T) {
 	v := vhosts(t, "own.example.com", "192.0.2.7")
 	for vhost, hosts := range map[string][]string{
@@ -64,8 +63,7 @@ func TestOneKeyByEveryProtocolAndHost(t *testing.T) {
 	}
 }
 
-// requireKey publishes and plays one stream in every way that a host and
-// parameters can be said.
+// requireKey checks every way to spell a host and parameters.
 func requireKey(t *testing.T, v identify.VHosts, host, parameters string, want lb.Stream) {
 	t.Helper()
 	mark := ""
@@ -84,7 +82,7 @@ func requireKey(t *testing.T, v identify.VHosts, host, parameters string, want l
 	}
 	got, err := v.IdentifyRTMP("rtmp://"+host+"/live"+mark+parameters, "live"+mark+parameters, "cam")
 	check("RTMP, parameters of the app", got, err)
-	if parameters != "" { // else nothing tells where the name begins
+	if parameters != "" { // without them the start of the name is ambiguous
 		got, err = v.IdentifyRTMP("rtmp://"+host+"/live?"+parameters+"/cam", "", "")
 		check("RTMP, name behind the parameters", got, err)
 	}
@@ -194,7 +192,7 @@ func TestIdentifyHTTP(t *testing.T) {
 	}
 }
 
-func TestIdentifyRefusesWhatNamesNoStream(t *testing.T) {
+func TestIdentifyRefusesInvalidNames(t *testing.T) {
 	v := vhosts(t)
 	for _, tc := range [][3]string{
 		{"rtmp://h/live", "", ""},
@@ -220,7 +218,7 @@ func TestIdentifyRefusesWhatNamesNoStream(t *testing.T) {
 	}
 }
 
-func TestVHostsRefuseWhatIsNoHost(t *testing.T) {
+func TestVHostsRefuseInvalidHosts(t *testing.T) {
 	for _, name := range []string{"", "a/b", "a b", "a?b", "a\x00"} {
 		if _, err := identify.NewVHosts(name); err == nil {
 			t.Errorf("NewVHosts(%q) succeeded", name)
@@ -234,7 +232,7 @@ func FuzzIdentify(f *testing.F) {
 	f.Add("rtmp://h/app?k=v/stream", "app", "")
 	f.Add("rtmp://h/app", "app", "100%2541")
 	f.Add("://@", "%2F", "%00")
-	f.Add("rtmp://h", "", strings.Repeat("n", 512)) // and the app that it gets by default
+	f.Add("rtmp://h", "", strings.Repeat("n", 512)) // too long with the default app
 	v := vhosts(f, "own.example.com")
 	f.Fuzz(func(t *testing.T, tcURL, app, name string) {
 		target, err := v.IdentifyRTMP(tcURL, app, name)

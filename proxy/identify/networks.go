@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// Networks is a set of address ranges, such as those whose word about a
-// client's address is believed. The zero value holds none.
+// Networks is a set of address ranges, such as the trusted proxies.
 type Networks []netip.Prefix
 
 // ParseNetworks reads ranges (10.0.0.0/8) and single addresses (::1).
@@ -40,8 +39,7 @@ func parseNetwork(text string) (netip.Prefix, error) {
 	return netip.PrefixFrom(addr, addr.BitLen()), nil
 }
 
-// Contains reports whether addr is in one of the networks. An IPv4 address
-// mapped into IPv6 is the IPv4 address.
+// Contains reports whether addr is in one of the networks. IPv4-mapped addresses count as IPv4.
 func (n Networks) Contains(addr netip.Addr) bool {
 	addr = addr.Unmap().WithZone("")
 	for _, prefix := range n {
@@ -52,8 +50,7 @@ func (n Networks) Contains(addr netip.Addr) bool {
 	return false
 }
 
-// AddrPortOf returns a connection's address in comparable form, IPv4 unmapped;
-// the zero value when it is not an address of IP.
+// AddrPortOf converts a TCP or UDP address and unmaps IPv4. Other addresses give the zero value.
 func AddrPortOf(addr net.Addr) netip.AddrPort {
 	var ap netip.AddrPort
 	switch a := addr.(type) {

@@ -23,32 +23,27 @@ import (
 	"srsx/proxy/ratelimit"
 )
 
-// Config says whom a listener serves. Zero values mean the defaults, a
-// negative limit none.
+// Config configures a listener. Zero values mean the defaults, and a negative limit means none.
 type Config struct {
 	Name    string            // in errors, logs and metrics: rtmp, http, ...
 	Trusted identify.Networks // may send a PROXY protocol header, version 1 or 2
 
-	// TLS lets clients encrypt: Accept returns a *tls.Conn for one that does, before its
-	// handshake. nil: none can.
+	// TLS, if set, allows TLS clients. Accept returns their *tls.Conn before the handshake.
 	TLS     *tls.Config
-	OnlyTLS bool // each has to
+	OnlyTLS bool // refuse plain clients
 
 	MaxConns int // open at once; default 50000
-	// MaxConnsPerAddr is for each address that connects to us; default 10000.
-	// It does not hold for trusted ones: they speak for many clients.
+	// MaxConnsPerAddr limits each address that is neither trusted nor exempt; default 10000.
 	MaxConnsPerAddr int
-	// New ones each second, with bursts of five seconds' worth; default 20000, and
-	// 2000 for each address, trusted ones aside.
+	// New connections a second, with bursts of five seconds' worth; default 20000 and 2000.
 	ConnRate, ConnRatePerAddr float64
-	// Exempt names more addresses that speak for many clients; see [ratelimit.Limits]. Default: none.
+	// Exempt, if set, names addresses that only the totals limit.
 	Exempt func(netip.Addr) bool
 
-	// HeaderTimeout is how long a trusted peer may take for the first byte and
-	// the header, and with TLS any client for the first byte; default 10 s. A trusted
-	// one that sends no header is a client itself.
+	// HeaderTimeout bounds the wait for a PROXY header, and for the byte that identifies TLS;
+	// default 10 s. A trusted address that sends no header is treated as the client.
 	HeaderTimeout time.Duration
-	// Open opens the socket at host:port; default: a new one.
+	// Open opens or inherits the socket; default: [OpenTCP].
 	Open func(ctx context.Context, addr string) (net.Listener, error)
 
 	Log     *slog.Logger // default: none
@@ -75,17 +70,16 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// OpenTCP opens a port as [Listen] does.
+// OpenTCP opens a listening socket that detects dead clients.
 func OpenTCP(ctx context.Context, addr string) (net.Listener, error) {
-	config := noticing()
+	config := listenConfig()
 	return config.Listen(ctx, "tcp", addr)
 }
 
-// TCP opens a TCP listener for clients. addr is host:port or a port alone.
-// Its connections' RemoteAddr is the real client; from a trusted network it
-// may wait for the PROXY header, so ask in the connection's own goroutine.
-// Accept returns an error only when the listener is closed or the system
-// took it away. The error of Listen reads "listen rtmp 0.0.0.0:1935: address already in use".
+// TCP opens a listener for clients at host:port or a bare port. Accept retries temporary errors.
+//
+// RemoteAddr of a connection is the real client. It may block until the PROXY header arrives, so
+// call it in the connection's own goroutine.
 func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) {
 	config = config.withDefaults()
 	if !strings.Contains(addr, ":") {
@@ -109,11 +103,11 @@ func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) 
 	case config.OnlyTLS:
 		return encrypted{ln, config.TLS}, nil
 	default:
-		return newMixed(ln, config.TLS, config.HeaderTimeout), nil
+		return newSniffer(ln, config.TLS, config.HeaderTimeout), nil
 	}
 }
 
-// UDP opens a UDP port for clients; addr and the error are as for Listen.
+// UDP opens a UDP socket for clients at host:port or a bare port.
 func UDP(ctx context.Context, addr, name string) (*net.UDPConn, error) {
 	if !strings.Contains(addr, ":") {
 		addr = ":" + addr
@@ -141,8 +135,7 @@ func bareError(err error) error {
 	return err
 }
 
-// KeepAlive finds a peer that vanished while nothing is sent to it, such as a
-// publisher: 15 s of silence, then three probes.
+// KeepAlive returns the settings that detect a dead connection on which we only receive.
 func KeepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
 }
@@ -161,8 +154,7 @@ type listener struct {
 	rates  *ratelimit.Buckets // without the exempt ones
 }
 
-// maxAcceptPause bounds the pause after an error that will pass, such as being
-// out of descriptors.
+// maxAcceptPause bounds the backoff after a temporary error, such as running out of descriptors.
 const maxAcceptPause = time.Second
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -175,7 +167,7 @@ func (l *listener) Accept() (net.Conn, error) {
 			}
 			continue
 		}
-		if !passes(err) {
+		if !isTemporary(err) {
 			return nil, err
 		}
 		l.config.Metrics.acceptErrors.WithLabelValues(l.config.Name).Inc()
@@ -189,11 +181,10 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// passes reports whether accepting may succeed again: not when the socket is
-// closed or listens no more (accept(2)).
-func passes(err error) bool {
-	for _, last := range []error{net.ErrClosed, syscall.EINVAL, syscall.EBADF, syscall.ENOTSOCK, syscall.EOPNOTSUPP} {
-		if errors.Is(err, last) {
+// isTemporary reports whether accept(2) may succeed again.
+func isTemporary(err error) bool {
+	for _, fatal := range []error{net.ErrClosed, syscall.EINVAL, syscall.EBADF, syscall.ENOTSOCK, syscall.EOPNOTSUPP} {
+		if errors.Is(err, fatal) {
 			return false
 		}
 	}
@@ -205,8 +196,7 @@ func (l *listener) Close() error {
 	return l.Listener.Close()
 }
 
-// admit counts and prepares a connection. Over a limit it closes it and
-// returns nil.
+// admit counts and wraps a connection. Over a limit it closes the connection and returns nil.
 func (l *listener) admit(raw net.Conn) net.Conn {
 	tcp, ok := raw.(*net.TCPConn)
 	if !ok {
@@ -218,7 +208,7 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 	exempt := trusted || l.config.Exempt != nil && l.config.Exempt(from)
 	if limit := l.enter(from, exempt); limit != "" {
 		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, limit).Inc()
-		// No lingering: what a flood leaves behind is the kernel's memory.
+		// Reset, so that a flood leaves no sockets in TIME_WAIT.
 		_ = tcp.SetLinger(0)
 		_ = tcp.Close()
 		return nil
@@ -283,8 +273,7 @@ func (p *Slot) Release() {
 	}
 }
 
-// clientConn gives its place back when closed. The TCP connection is embedded
-// as such, so that its ReadFrom and WriteTo stay in reach.
+// clientConn releases its slot when closed. It embeds *net.TCPConn to keep ReadFrom and WriteTo.
 type clientConn struct {
 	*net.TCPConn
 	place *Slot
@@ -295,22 +284,20 @@ func (c *clientConn) Close() error {
 	return c.TCPConn.Close()
 }
 
-// SlotOf returns the place of a connection that [Listen] accepted, nil when it has
-// none. It is what remains of one whose socket is served by other means.
+// SlotOf returns the slot of an accepted connection, or nil. An event loop that takes over the
+// socket must release the slot.
 func SlotOf(conn net.Conn) *Slot {
-	if client, ok := acceptedBelow(conn).(*clientConn); ok {
+	if client, ok := unwrap(conn).(*clientConn); ok {
 		return client.place
 	}
 	return nil
 }
 
-// TCPConn returns the TCP connection below one that [Listen] accepted, below
-// TLS, or one that is such itself; false when there is none. Close the outer
-// one. Bytes that the outer one read ahead, at most a PROXY header's buffer,
-// come only from its Read: below TLS never read, and else not before the
-// protocol's handshake has been read through the outer one.
+// TCPConn returns the TCP connection under any PROXY and TLS wrappers. Always close the outer
+// connection. Wrappers read ahead, so read the protocol's handshake through the outer one first.
+// Never read below TLS.
 func TCPConn(conn net.Conn) (*net.TCPConn, bool) {
-	switch c := acceptedBelow(conn).(type) {
+	switch c := unwrap(conn).(type) {
 	case *net.TCPConn:
 		return c, true
 	case *clientConn:
@@ -320,13 +307,12 @@ func TCPConn(conn net.Conn) (*net.TCPConn, bool) {
 	}
 }
 
-// acceptedBelow takes off what is around a connection since it was accepted.
-func acceptedBelow(conn net.Conn) net.Conn {
+func unwrap(conn net.Conn) net.Conn {
 	for {
 		switch c := conn.(type) {
 		case *proxyproto.Conn:
 			conn = c.Raw()
-		case *begun:
+		case *peekedConn:
 			conn = c.Conn
 		case interface{ NetConn() net.Conn }:
 			conn = c.NetConn()

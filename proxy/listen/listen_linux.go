@@ -8,14 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// userTimeout is how long sent bytes may stay unacknowledged before a client counts as
-// vanished, in milliseconds.
+// userTimeout is how long sent bytes may stay unacknowledged, in milliseconds.
 const userTimeout = 30_000
 
-// noticing returns how to listen so that the kernel notices clients that vanish: keepalive
-// while nothing is sent, TCP_USER_TIMEOUT (RFC 5482) while something is. Connections have
-// it from their listener, which saves five calls for each.
-func noticing() net.ListenConfig {
+// listenConfig detects dead clients by keepalive while idle, and by TCP_USER_TIMEOUT (RFC 5482)
+// while sending. Connections inherit these options, which saves five system calls each.
+func listenConfig() net.ListenConfig {
 	alive := KeepAlive()
 	options := []struct{ level, name, value int }{
 		{unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1},
@@ -33,6 +31,6 @@ func noticing() net.ListenConfig {
 		})
 		return errors.Join(err, failed)
 	}}
-	config.SetMultipathTCP(false) // it does not know TCP_USER_TIMEOUT
+	config.SetMultipathTCP(false) // MPTCP does not support TCP_USER_TIMEOUT
 	return config
 }

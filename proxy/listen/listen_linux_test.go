@@ -8,7 +8,7 @@ import (
 	"srsx/proxy/listen"
 )
 
-func TestClientsThatVanishAreNoticed(t *testing.T) {
+func TestConnectionsInheritKeepAliveAndUserTimeout(t *testing.T) {
 	_, server := connect(t, newListener(t, listen.Config{}), "hello")
 	tcp, ok := listen.TCPConn(server)
 	if !ok {

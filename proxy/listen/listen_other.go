@@ -4,6 +4,5 @@ package listen
 
 import "net"
 
-// noticing returns how to listen so that the kernel notices clients that vanish. A timeout
-// of unacknowledged bytes is not portable.
-func noticing() net.ListenConfig { return net.ListenConfig{KeepAliveConfig: keepAlive()} }
+// listenConfig detects dead clients by keepalive only: TCP_USER_TIMEOUT is not portable.
+func listenConfig() net.ListenConfig { return net.ListenConfig{KeepAliveConfig: KeepAlive()} }

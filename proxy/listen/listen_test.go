@@ -85,7 +85,7 @@ func TestTrustedPeerMaySendNoHeader(t *testing.T) {
 	expect(t, conn, "hello")
 }
 
-func TestHeaderOfUntrustedPeerIsItsOwnBytes(t *testing.T) {
+func TestHeaderFromUntrustedPeerIsPlainData(t *testing.T) {
 	ln := newListener(t, listen.Config{Trusted: networks(t, "10.0.0.0/8")})
 	client, conn := connect(t, ln, headerV1)
 	if conn.RemoteAddr().String() != client.LocalAddr().String() {
@@ -123,7 +123,7 @@ func TestBadHeaderEndsOnlyItsConnection(t *testing.T) {
 	expect(t, conn, "hello")
 }
 
-func TestSilentTrustedPeerIsWaitedForOnlySoLong(t *testing.T) {
+func TestHeaderTimeout(t *testing.T) {
 	ln := newListener(t, listen.Config{Trusted: networks(t, "127.0.0.1"), HeaderTimeout: 30 * time.Millisecond})
 	for _, sent := range []string{"", "PRO"} {
 		client, conn := connect(t, ln, sent)
@@ -141,7 +141,7 @@ func TestSilentTrustedPeerIsWaitedForOnlySoLong(t *testing.T) {
 	}
 }
 
-func TestFloodIsClosedAtOnceAndLeavesRoomAfterwards(t *testing.T) {
+func TestConnectionsOverTheLimitAreClosed(t *testing.T) {
 	ln := newListener(t, listen.Config{MaxConnsPerAddr: 2})
 	accepted := make(chan net.Conn, 100)
 	done := make(chan struct{})
@@ -193,7 +193,7 @@ func TestFloodIsClosedAtOnceAndLeavesRoomAfterwards(t *testing.T) {
 	}
 }
 
-func TestTakenPortSaysSo(t *testing.T) {
+func TestPortInUseError(t *testing.T) {
 	ln := newListener(t, listen.Config{})
 	_, err := listen.TCP(context.Background(), ln.Addr().String(), listen.Config{Name: "rtmp"})
 	want := "listen rtmp " + ln.Addr().String() + ": address already in use"
@@ -227,7 +227,7 @@ func TestNetworks(t *testing.T) {
 	}
 }
 
-func TestNewConnectionsHaveARate(t *testing.T) {
+func TestConnectionRateLimit(t *testing.T) {
 	for name, config := range map[string]listen.Config{
 		"in total":    {ConnRate: 0.01, Trusted: networks(t, "127.0.0.1")}, // a burst of one
 		"per address": {ConnRatePerAddr: 0.01},
@@ -244,7 +244,7 @@ func TestNewConnectionsHaveARate(t *testing.T) {
 			}
 		}()
 		served := 0
-		for range 5 { // within the minute in which nothing comes back
+		for range 5 { // the next token takes 100 s
 			conn, err := net.Dial("tcp", ln.Addr().String())
 			if err != nil {
 				continue

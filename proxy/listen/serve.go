@@ -9,13 +9,12 @@ import (
 	"time"
 )
 
-// answerTime is what a request under way gets when the process ends.
-const answerTime = time.Second
+// shutdownTimeout is how long a request in flight may take after the context ends.
+const shutdownTimeout = time.Second
 
-// ServeHTTP serves until ln is closed, and returns when whoever has connected has the answer
-// to his request. The server's own Shutdown drops requests that it has just read. When ctx
-// ends so do the contexts of the requests, and after a second their connections: the request
-// that ends the process is answered as well.
+// ServeHTTP serves until ln is closed, then waits until every connected client has its response.
+// (http.Server.Shutdown would drop requests that it has just read.) When ctx ends, requests are
+// canceled and get one more second, so that the request that stops the process is answered too.
 func ServeHTTP(ctx context.Context, ln net.Listener, server *http.Server) error {
 	var clients sync.WaitGroup
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -29,15 +28,15 @@ func ServeHTTP(ctx context.Context, ln net.Listener, server *http.Server) error 
 	}
 	server.BaseContext = func(net.Listener) context.Context { return ctx }
 	defer context.AfterFunc(ctx, func() {
-		answering, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTime)
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		defer cancel()
-		_ = server.Shutdown(answering)
+		_ = server.Shutdown(grace)
 		_ = server.Close()
 	})()
 	if err := server.Serve(ln); !errors.Is(err, net.ErrClosed) && !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
-	server.SetKeepAlivesEnabled(false) // ends the idle ones
+	server.SetKeepAlivesEnabled(false) // closes idle connections
 	clients.Wait()
 	return nil
 }

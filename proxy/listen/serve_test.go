@@ -23,7 +23,7 @@ func TestRequestThatEndsTheProcessIsAnswered(t *testing.T) {
 	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		end()
 		<-r.Context().Done()
-		proxytest.Within(t, 10*time.Second, "nobody else can connect", func() bool {
+		proxytest.Within(t, 10*time.Second, "the port is closed", func() bool {
 			conn, refused := net.Dial("tcp", ln.Addr().String())
 			if refused == nil {
 				_ = conn.Close()

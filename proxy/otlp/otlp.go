@@ -1,6 +1,5 @@
-// Package otlp sends traces to a collector of OpenTelemetry, as OTLP's JSON over HTTP.
-// The exporter that the project itself has brings gRPC along, which every peer would
-// carry for a part that most never use.
+// Package otlp exports traces as OTLP JSON over HTTP. OpenTelemetry's own exporter would link gRPC
+// into every peer.
 package otlp
 
 import (
@@ -22,16 +21,14 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Traces makes spans and sends them in batches. Its Tracer may be used by any number
-// of goroutines.
+// Traces is a tracer that sends its spans in batches. It is safe for concurrent use.
 type Traces struct {
 	trace.Tracer
 	provider *sdk.TracerProvider
 }
 
-// Open returns what traces by the standard variables of OpenTelemetry, which env
-// looks up; nil if they name no collector. What they say of service, sampler and
-// batches the SDK reads by itself.
+// Open configures tracing from the standard OTEL_ variables, and returns nil if they name no
+// collector. The SDK itself reads the variables for service, sampler and batching.
 func Open(ctx context.Context, version string, env func(string) (string, bool)) (*Traces, error) {
 	get := func(name string) string { value, _ := env(name); return value }
 	endpoint := get("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
@@ -46,7 +43,7 @@ func Open(ctx context.Context, version string, env func(string) (string, bool)) 
 	}
 	for _, name := range []string{"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"} {
 		if get(name) == "grpc" {
-			return nil, fmt.Errorf("%s: traces are sent over http only, to port 4318 as a rule", name)
+			return nil, fmt.Errorf("%s: traces are sent over http only, usually to port 4318", name)
 		}
 	}
 	e := &exporter{endpoint: endpoint, header: make(http.Header)}
@@ -58,16 +55,16 @@ func Open(ctx context.Context, version string, env func(string) (string, bool)) 
 			e.header.Set(strings.TrimSpace(name), strings.TrimSpace(value))
 		}
 	}
-	about, err := resource.New(ctx, resource.WithAttributes(
+	res, err := resource.New(ctx, resource.WithAttributes(
 		attribute.String("service.name", "srsx"), attribute.String("service.version", version)), resource.WithHost(), resource.WithFromEnv())
 	if err != nil {
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
-	provider := sdk.NewTracerProvider(sdk.WithBatcher(e), sdk.WithResource(about))
+	provider := sdk.NewTracerProvider(sdk.WithBatcher(e), sdk.WithResource(res))
 	return &Traces{Tracer: provider.Tracer("srsx"), provider: provider}, nil
 }
 
-// Close sends what is left.
+// Close flushes the remaining spans.
 func (t *Traces) Close(ctx context.Context) error { return t.provider.Shutdown(ctx) }
 
 // exporter posts batches of spans.
@@ -106,22 +103,22 @@ func (e *exporter) Shutdown(context.Context) error {
 	return nil
 }
 
-// object is one of JSON. Names are those of OTLP's protobuf in lowerCamelCase, ids are
-// hexadecimal, and 64-bit numbers are texts (OTLP 1.0, JSON Protobuf Encoding).
+// object is a JSON object. Names are lowerCamelCase, ids are hexadecimal, and 64-bit numbers are
+// strings (OTLP 1.0, JSON Protobuf Encoding).
 type object map[string]any
 
-// encode makes one request of spans, which all are of this process.
+// encode builds an export request. All spans share one resource.
 func encode(spans []sdk.ReadOnlySpan) object {
 	list := make([]object, 0, len(spans))
 	for _, s := range spans {
 		list = append(list, encodeSpan(s))
 	}
-	about := object{}
+	res := object{}
 	if len(spans) > 0 {
-		about["attributes"] = attributes(spans[0].Resource().Attributes())
+		res["attributes"] = attributes(spans[0].Resource().Attributes())
 	}
 	return object{"resourceSpans": []object{{
-		"resource": about, "scopeSpans": []object{{"scope": object{"name": "srsx"}, "spans": list}},
+		"resource": res, "scopeSpans": []object{{"scope": object{"name": "srsx"}, "spans": list}},
 	}}}
 }
 
@@ -140,7 +137,7 @@ func encodeSpan(s sdk.ReadOnlySpan) object {
 	}
 	span["events"] = events
 	if status := s.Status(); status.Code == codes.Error {
-		const failed = 2 // STATUS_CODE_ERROR; the SDK's own number is another
+		const failed = 2 // STATUS_CODE_ERROR, which differs from codes.Error
 		span["status"] = object{"code": failed, "message": status.Description}
 	}
 	return span

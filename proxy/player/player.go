@@ -1,7 +1,5 @@
-// Package player is the page that the -http port serves when no folder is
-// configured: it plays a stream through this peer. It needs no build and no
-// network: mpegts.js 1.8.2 (Apache 2.0) and hls.js 1.7.4 (Apache 2.0) lie
-// beside it with their licences.
+// Package player embeds the player page that -http serves when no folder is configured. It includes
+// mpegts.js 1.8.2 and hls.js 1.7.4 (both Apache 2.0) with their licences.
 package player
 
 import (

@@ -9,7 +9,7 @@ import (
 	"srsx/proxy/player"
 )
 
-// The page needs no network: all that it names lies beside it.
+// Every file that the page refers to is embedded.
 func TestPageIsComplete(t *testing.T) {
 	files := player.FS()
 	page, err := fs.ReadFile(files, "index.html")

@@ -15,7 +15,6 @@ import (
 	"srsx/proxy"
 )
 
-// unlimited but for what a test sets.
 func unlimited() Limits {
 	return Limits{Sessions: -1, SessionsPerClient: -1, SessionRate: -1, SessionRatePerClient: -1, PlacementRate: -1, PlacementRatePerClient: -1}
 }
@@ -32,8 +31,6 @@ func requireLimit(t *testing.T, err error, name string) {
 	}
 }
 
-// A scanner that comes from everywhere fills no table, and neither does one who
-// comes and goes.
 func TestTablesOfClientsAreBounded(t *testing.T) {
 	limits := unlimited()
 	limits.SessionRatePerClient, limits.PlacementRatePerClient = 1e9, 1e9
@@ -74,8 +71,7 @@ func TestSessionsAreLimitedAtOnceAndPerClient(t *testing.T) {
 	}
 }
 
-// One address that floods uses up its own share and nobody else's.
-func TestFloodFromOneAddressLeavesTheOthersTheirShare(t *testing.T) {
+func TestFloodFromOneAddressDoesNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := unlimited()
 		limits.SessionRate, limits.SessionRatePerClient = 10, 2 // bursts of 50 and 10
@@ -149,7 +145,7 @@ func TestClientOfIPv6IsItsNetwork(t *testing.T) {
 	requireLimit(t, l.Admit(t.Context(), netip.MustParseAddr("::ffff:192.0.2.1")), "sessions per address")
 }
 
-func TestCrowdBehindOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
+func TestBurstFromOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		exempt            bool
 		clients, admitted int

@@ -8,22 +8,22 @@ import (
 	"srsx/proxy/routing"
 )
 
-// farewells notes how many sessions are open when the end of one is told.
-type farewells struct {
+// leaveRecorder records how many sessions are open when Left is called.
+type leaveRecorder struct {
 	router *routing.Router
 	open   int
 }
 
-func (*farewells) Admit(context.Context, uint64, proxy.Request) error { return nil }
+func (*leaveRecorder) Admit(context.Context, uint64, proxy.Request) error { return nil }
 
-func (f *farewells) Left(uint64, proxy.Request) { f.open, _ = f.router.Counts() }
+func (f *leaveRecorder) Left(uint64, proxy.Request) { f.open, _ = f.router.Counts() }
 
-// A process ends with its last session: nobody would hear of a client whose end is told later.
-func TestSessionIsOpenUntilItsEndIsTold(t *testing.T) {
-	told := &farewells{}
-	told.router = run(t, newFake(liveOrigin(t, "a")), routing.Config{Admission: told})
-	open(t, told.router).End(nil)
-	if told.open != 1 {
-		t.Errorf("%d sessions are open when the end of one is told; want that one", told.open)
+// A draining process exits with its last session, so a later notification would be lost.
+func TestSessionStaysListedUntilAdmissionIsNotified(t *testing.T) {
+	recorder := &leaveRecorder{}
+	recorder.router = run(t, newFake(liveOrigin(t, "a")), routing.Config{Admission: recorder})
+	open(t, recorder.router).End(nil)
+	if recorder.open != 1 {
+		t.Errorf("%d sessions are open during Left; want 1", recorder.open)
 	}
 }

@@ -22,7 +22,7 @@ var stream = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
 
 // fakeBalancer places streams on the first origin that is up and not avoided.
 type fakeBalancer struct {
-	lb.Balancer // what the router must not call panics
+	lb.Balancer // nil: unexpected calls panic
 
 	mu         sync.Mutex
 	generation uint64
@@ -215,7 +215,7 @@ func liveOrigin(t *testing.T, id lb.OriginID) lb.Origin {
 	return lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{ln.Addr().String()}}}
 }
 
-// deadOrigin is one that refuses: at a port that no other test can be given.
+// deadOrigin refuses connections. The kernel never assigns its port to another test.
 func deadOrigin(id lb.OriginID) lb.Origin {
 	return lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1"}}}
 }

@@ -10,10 +10,9 @@ import (
 	"srsx/proxy/routing"
 )
 
-// After a hot restart the sessions of the former process are this peer's as before.
-func TestSessionsOfTheFormerProcessKeepTheirIDAndCount(t *testing.T) {
+func TestMirroredSessionKeepsItsIDAndCountsAgainstLimits(t *testing.T) {
 	b := local.New(local.Config{Peer: "p"})
-	defer b.Close() //nolint:errcheck // it has nothing to lose
+	defer b.Close() //nolint:errcheck // in memory
 	register(t, b, "a")
 	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
 	s := open(t, former)
@@ -33,10 +32,10 @@ func TestSessionsOfTheFormerProcessKeepTheirIDAndCount(t *testing.T) {
 	open(t, next).End(nil)
 }
 
-// Viewers of HLS come by new connections, all of them to the new process at once.
+// HLS viewers reconnect to the new process at once.
 func TestViewersOfHLSAreNotCountedTwiceAfterAHotRestart(t *testing.T) {
 	b := local.New(local.Config{Peer: "p"})
-	defer b.Close() //nolint:errcheck // it has nothing to lose
+	defer b.Close() //nolint:errcheck // in memory
 	register(t, b, "a")
 	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
 	viewer := request()

@@ -23,17 +23,16 @@ func register(t *testing.T, b lb.Balancer, id lb.OriginID) {
 	}
 }
 
-// The router did not follow when an operator's word was carried out, as when the peer
-// was cut off, or events were lost.
-func TestLostEndingsAreFoundByReading(t *testing.T) {
+// The router misses an operator's command, as during a partition.
+func TestResyncEndsSessionsOfMissedEvents(t *testing.T) {
 	drain := func(b lb.Balancer) error {
 		err := b.Drain(t.Context(), "a", time.Now())
 		proxytest.Eventually(t, "end of the drain", func() bool { _, _, placed := b.Lookup(stream); return !placed })
 		return errors.Join(err, b.Ready(t.Context(), "a"))
 	}
 	for name, tc := range map[string]struct {
-		before, after func(b lb.Balancer) error // the session began; nil: nothing
-		want          error                     // nil: it goes on
+		before, after func(b lb.Balancer) error // run before and after Open; may be nil
+		want          error                     // nil: the session continues
 	}{
 		"moved":          {nil, func(b lb.Balancer) error { return b.Move(t.Context(), stream, "b") }, proxy.ErrMoved},
 		"forgotten":      {nil, func(b lb.Balancer) error { return b.Forget(t.Context(), stream) }, proxy.ErrForgotten},
@@ -43,7 +42,7 @@ func TestLostEndingsAreFoundByReading(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := local.New(local.Config{Peer: "p"})
-			defer b.Close() //nolint:errcheck // it has nothing to lose
+			defer b.Close() //nolint:errcheck // in memory
 			do := func(step func(lb.Balancer) error) {
 				if step == nil {
 					return
@@ -67,8 +66,8 @@ func TestLostEndingsAreFoundByReading(t *testing.T) {
 	}
 }
 
-// restored is a balancer whose streams were ended, and then came back with a backup: as
-// they were, under the generations that they had.
+// restored is a balancer whose ended placements were restored from a backup, with their old
+// generations.
 type restored struct {
 	lb.Balancer
 
@@ -77,13 +76,13 @@ type restored struct {
 
 func (b *restored) Endings() []lb.Event { return append(b.endings, b.Balancer.Endings()...) }
 
-func TestSessionsOnWhatABackupBroughtBackGoOn(t *testing.T) {
+func TestResyncKeepsSessionsOnRestoredPlacements(t *testing.T) {
 	for name, kind := range map[string]lb.EventKind{
 		"moved": lb.StreamMoved, "forgotten": lb.StreamForgotten, "removed": lb.OriginRemoved, "drained": lb.OriginDrained,
 	} {
 		t.Run(name, func(t *testing.T) {
 			own := local.New(local.Config{Peer: "p"})
-			defer own.Close() //nolint:errcheck // it has nothing to lose
+			defer own.Close() //nolint:errcheck // in memory
 			b := &restored{Balancer: own}
 			r := routing.New(b, routing.Config{})
 			register(t, b, "a")
@@ -107,8 +106,7 @@ func TestSessionsOnWhatABackupBroughtBackGoOn(t *testing.T) {
 	}
 }
 
-// follow runs the router until the test ends. It returns when what was lost before has
-// been found.
+// follow runs the router until the test ends. It returns after the first resync.
 func follow(t *testing.T, r *routing.Router, b lb.Balancer) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -126,10 +124,10 @@ func follow(t *testing.T, r *routing.Router, b lb.Balancer) {
 		}
 		if name == "before" {
 			go func() { done <- r.Run(ctx) }()
-			t.Cleanup(func() { cancel(); <-done }) //nolint:errcheck // it ends as it was told
+			t.Cleanup(func() { cancel(); <-done }) //nolint:errcheck // canceled
 		}
 		<-s.Context().Done()
 	}
-	forget("before") // found by reading, so that the next one comes as an event, after all that was read
+	forget("before") // found by resync, so the next one arrives as an event after it
 	forget("event")
 }

@@ -34,7 +34,7 @@ func TestNewStreamGoesElsewhereWhenItsOriginRefuses(t *testing.T) {
 		t.Errorf("origin = %s; want live", got)
 	}
 	if !slices.Contains(f.suspected, "dead") {
-		t.Error("the backend was not told")
+		t.Error("the origin was not reported to the balancer")
 	}
 	s.End(nil)
 	if f.holds() != 0 {
@@ -53,8 +53,8 @@ func TestNewStreamGoesElsewhereWhenItsOriginRefuses(t *testing.T) {
 	}
 }
 
-// aMoment is for what is in vain: what is not has the time that it takes.
-func aMoment(t *testing.T) context.Context {
+// shortContext is for calls that are expected to time out.
+func shortContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	t.Cleanup(cancel)
@@ -64,11 +64,11 @@ func aMoment(t *testing.T) context.Context {
 func TestPlacedStreamStaysUntilTheBackendSaysDown(t *testing.T) {
 	f := newFake(deadOrigin("dead"), liveOrigin(t, "live"))
 	r := run(t, f, routing.Config{})
-	first := open(t, r) // somebody else relies on the placement
+	first := open(t, r) // another session relies on the placement
 	defer first.End(nil)
 
 	second := open(t, r)
-	_, err := second.Dial(aMoment(t))
+	_, err := second.Dial(shortContext(t))
 	if !errors.Is(err, proxy.ErrUnreachable) {
 		t.Fatalf("Dial = %v; want ErrUnreachable", err)
 	}
@@ -86,7 +86,7 @@ func TestPlacedStreamStaysUntilTheBackendSaysDown(t *testing.T) {
 	}
 }
 
-func TestUnreachableFollowsTheVerdict(t *testing.T) {
+func TestUnreachableFailsOverOnlyBeforeMedia(t *testing.T) {
 	f := newFake(deadOrigin("dead"), liveOrigin(t, "live"))
 	r := run(t, f, routing.Config{})
 	s := open(t, r)
@@ -108,7 +108,7 @@ func TestEjectedOriginComesBackByProbe(t *testing.T) {
 	f := newFake(origin)
 	r := run(t, f, routing.Config{PlaceTimeout: 200 * time.Millisecond})
 	s := open(t, r)
-	// It looked dead for a moment; the only origin is avoided now.
+	// This ejects the only origin.
 	if err := s.Unreachable(t.Context(), errors.New("timeout")); err == nil {
 		t.Fatal("Unreachable found another origin; want none")
 	}
@@ -123,9 +123,8 @@ func TestEjectedOriginComesBackByProbe(t *testing.T) {
 	})
 }
 
-// An origin whose UDP port is dead serves TCP as before, and is probed by what
-// speaks the protocol.
-func TestEjectionByOneProtocolIsNotOneByAnother(t *testing.T) {
+// An origin with a dead UDP port still serves TCP, and needs a probe for that protocol.
+func TestSRTEjectionDoesNotAffectTCP(t *testing.T) {
 	var srtWorks atomic.Bool
 	f := newFake(liveOrigin(t, "a"))
 	r := run(t, f, routing.Config{Probes: map[lb.Protocol]func(context.Context, string) error{
@@ -142,11 +141,11 @@ func TestEjectionByOneProtocolIsNotOneByAnother(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.End(s.Unreachable(aMoment(t), errors.New("silent")))
+	s.End(s.Unreachable(shortContext(t), errors.New("silent")))
 	if got := r.Ejected(); !slices.Equal(got, []lb.OriginID{"a"}) {
 		t.Errorf("Ejected = %v; want a", got)
 	}
-	if s, err = r.Open(aMoment(t), bySRT); err == nil {
+	if s, err = r.Open(shortContext(t), bySRT); err == nil {
 		t.Error("a new SRT stream was placed where SRT is dead")
 		s.End(nil)
 	}
@@ -154,7 +153,7 @@ func TestEjectionByOneProtocolIsNotOneByAnother(t *testing.T) {
 	mustDial(t, byRTMP)
 	byRTMP.End(nil)
 	if len(r.Ejected()) == 0 {
-		t.Error("a TCP connection took the origin back for SRT")
+		t.Error("a TCP connection readmitted the origin for SRT")
 	}
 	srtWorks.Store(true)
 	proxytest.Eventually(t, "return of the origin", func() bool { return len(r.Ejected()) == 0 })
@@ -206,7 +205,7 @@ func TestEventsEndTheSessionsTheyConcern(t *testing.T) {
 	}
 }
 
-func TestLimitsNameThemselvesAndGiveBack(t *testing.T) {
+func TestLimitsAreNamedAndReleased(t *testing.T) {
 	f := newFake(liveOrigin(t, "a"))
 	r := run(t, f, routing.Config{Limits: ratelimit.Limits{SessionsPerClient: 1, PlacementRatePerClient: 0.05}})
 	s := open(t, r)
@@ -232,13 +231,13 @@ func TestOpenWaitsOnlyThePlaceTimeout(t *testing.T) {
 	}
 }
 
-func TestClientWhoWaitsLessIsRefusedEarlier(t *testing.T) {
+func TestMaxWaitShortensThePlaceTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := routing.New(newFake(), routing.Config{PlaceTimeout: time.Minute})
-		hasty := request()
-		hasty.MaxWait = 2500 * time.Millisecond
+		req := request()
+		req.MaxWait = 2500 * time.Millisecond
 		started := time.Now()
-		if _, err := r.Open(t.Context(), hasty); !errors.Is(err, lb.ErrNoOrigin) {
+		if _, err := r.Open(t.Context(), req); !errors.Is(err, lb.ErrNoOrigin) {
 			t.Errorf("Open = %v; want no origin", err)
 		}
 		if waited := time.Since(started); waited > 3*time.Second {
@@ -247,27 +246,27 @@ func TestClientWhoWaitsLessIsRefusedEarlier(t *testing.T) {
 	})
 }
 
-// asked is a balancer of which only this is asked.
-type asked struct {
+// decisiveStub implements only Decisive.
+type decisiveStub struct {
 	lb.Balancer
 	decisive func() error
 }
 
-func (a *asked) Decisive() error { return a.decisive() }
+func (a *decisiveStub) Decisive() error { return a.decisive() }
 
-// A load balancer may ask the process whose place another takes.
-func TestWhoFollowsIsDecisive(t *testing.T) {
-	former := &asked{decisive: func() error { return lb.ErrClosed }}
+// A health check may reach the old process during a hot restart.
+func TestDecisiveRetriesWithTheNewBalancer(t *testing.T) {
+	former := &decisiveStub{decisive: func() error { return lb.ErrClosed }}
 	r := routing.New(former, routing.Config{})
 	if err := r.Decisive(); !errors.Is(err, lb.ErrClosed) {
-		t.Errorf("Decisive = %v; want that nobody decides any more", err)
+		t.Errorf("Decisive = %v; want ErrClosed", err)
 	}
-	former.decisive = func() error { // the other follows in this moment
-		r.SetBalancer(&asked{decisive: func() error { return nil }})
+	former.decisive = func() error { // the balancer is replaced during the call
+		r.SetBalancer(&decisiveStub{decisive: func() error { return nil }})
 		return lb.ErrClosed
 	}
 	if err := r.Decisive(); err != nil {
-		t.Errorf("Decisive = %v; want nil: another decides", err)
+		t.Errorf("Decisive = %v; want nil from the new balancer", err)
 	}
 }
 
@@ -343,7 +342,7 @@ func TestSessionsAreListedCountedAndKicked(t *testing.T) {
 	}
 }
 
-func TestEndOfAStreamReachesWhoIsLeftOnIt(t *testing.T) {
+func TestStreamEventEndsTheRemainingSessions(t *testing.T) {
 	for _, leaves := range [][]int{{0, 1, 2}, {1, 0, 2}, {2, 1, 0}, {1, 2, 0}} {
 		f := newFake(liveOrigin(t, "a"))
 		r := run(t, f, routing.Config{})
@@ -405,8 +404,7 @@ func TestLoopsAreRefused(t *testing.T) {
 	}
 }
 
-// One session fetches a stream for those that share it: only its placement counts, and
-// what becomes of that ends it alone.
+// Only the pull holds the placement, and placement events end only the pull.
 func TestSharingSessionsHoldNoPlacement(t *testing.T) {
 	f := newFake(liveOrigin(t, "o"))
 	r := run(t, f, routing.Config{Limits: ratelimit.Limits{Sessions: 2}})
@@ -437,22 +435,22 @@ func TestSharingSessionsHoldNoPlacement(t *testing.T) {
 	}
 }
 
-// admission admits whom the test lets in, and counts those who are there.
+// admission returns err, and counts the admitted clients.
 type admission struct {
-	id    uint64 // that it was asked about last
-	err   error
-	there atomic.Int32
+	id     uint64 // of the last call
+	err    error
+	active atomic.Int32
 }
 
 func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) error {
 	a.id = id
 	if a.err == nil {
-		a.there.Add(1)
+		a.active.Add(1)
 	}
 	return a.err
 }
 
-func (a *admission) Left(uint64, proxy.Request) { a.there.Add(-1) }
+func (a *admission) Left(uint64, proxy.Request) { a.active.Add(-1) }
 
 func TestAdmissionComesBeforePlacement(t *testing.T) {
 	f, a := newFake(liveOrigin(t, "o")), &admission{err: proxy.ErrForbidden}
@@ -467,7 +465,7 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 	_, err := r.Open(t.Context(), request())
 	proxy.NewRefusalLog(slog.New(slog.NewTextHandler(&log, nil)), "rtmp").Log(netip.AddrPort{}, err)
 	if !strings.Contains(log.String(), fmt.Sprintf("id=%d ", a.id)) || a.id == 0 {
-		t.Errorf("log = %s; want the id %d that the admission was told", &log, a.id)
+		t.Errorf("log = %s; want the id %d that the admission was given", &log, a.id)
 	}
 	known := request()
 	known.Admitted = true
@@ -479,8 +477,8 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 
 	a.err = nil
 	s = open(t, r)
-	if n := a.there.Load(); n != 1 {
-		t.Errorf("%d clients are there; want 1", n)
+	if n := a.active.Load(); n != 1 {
+		t.Errorf("%d clients are active; want 1", n)
 	}
 	s.End(nil)
 	s.End(nil)
@@ -488,7 +486,7 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 	if _, err = r.Open(t.Context(), request()); err == nil {
 		t.Error("Open without an origin succeeds")
 	}
-	if n := a.there.Load(); n != 0 {
-		t.Errorf("%d clients are there after all have gone; want none", n)
+	if n := a.active.Load(); n != 0 {
+		t.Errorf("%d clients are active after all have gone; want none", n)
 	}
 }

@@ -8,20 +8,19 @@ import (
 	"time"
 )
 
-// Baseline is what the process takes of the machine.
+// Baseline is the resource usage of the process.
 type Baseline struct {
 	Goroutines, Descriptors int
 	Heap                    uint64 // bytes in use after a collection
 }
 
-// heapSlack is what pools and tables that stay warm may take.
+// heapSlack allows for pools and caches.
 const heapSlack = 4 << 20 // bytes
 
-// Measure collects garbage and measures. Call it when all that the test itself
-// needs is running.
+// Measure collects garbage and returns the usage. Call it after the test's set-up.
 func Measure(tb testing.TB) Baseline {
 	tb.Helper()
-	debug.FreeOSMemory() // collects twice over, so that finalizers have run
+	debug.FreeOSMemory() // forces a collection
 	files, err := os.ReadDir("/proc/self/fd")
 	if err != nil && runtime.GOOS == "linux" { // elsewhere descriptors are not counted
 		tb.Fatal(err)
@@ -31,7 +30,7 @@ func Measure(tb testing.TB) Baseline {
 	return Baseline{Goroutines: runtime.NumGoroutine(), Descriptors: len(files), Heap: memory.HeapAlloc}
 }
 
-// Require waits until the process takes no more than before.
+// Require waits until the usage is back at the baseline.
 func (b Baseline) Require(tb testing.TB) {
 	tb.Helper()
 	var now Baseline
@@ -42,7 +41,7 @@ func (b Baseline) Require(tb testing.TB) {
 		}
 	}
 	stacks := make([]byte, 64<<10)
-	tb.Errorf("takes %+v; before %+v\n%s", now, b, stacks[:runtime.Stack(stacks, true)])
+	tb.Errorf("usage is %+v; baseline %+v\n%s", now, b, stacks[:runtime.Stack(stacks, true)])
 }
 
 // Eventually fails the test unless holds becomes true in time.
@@ -51,7 +50,7 @@ func Eventually(tb testing.TB, what string, holds func() bool) {
 	Within(tb, Timeout, what, holds)
 }
 
-// Within is [Eventually] with a time of its own.
+// Within is [Eventually] with the given timeout.
 func Within(tb testing.TB, limit time.Duration, what string, holds func() bool) {
 	tb.Helper()
 	for end := time.Now().Add(limit); !holds(); time.Sleep(5 * time.Millisecond) {

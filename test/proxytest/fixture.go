@@ -1,6 +1,5 @@
-// Package proxytest stands a protocol's server before origins for its tests,
-// in memory mode and in the test's own process, and tells whether what comes
-// and goes leaves anything behind.
+// Package proxytest runs a protocol server in the test's process, with a router and a local
+// balancer, and checks for leaks.
 package proxytest
 
 import (
@@ -21,7 +20,7 @@ import (
 	"srsx/proxy/routing"
 )
 
-// Timeout bounds every wait of a test: a busy machine is no failure.
+// Timeout bounds every wait of a test. It is long, so that tests pass on a busy machine.
 const Timeout = 30 * time.Second
 
 // Log collects what was logged. It is safe for concurrent use.
@@ -30,7 +29,7 @@ type Log struct {
 	text bytes.Buffer // guarded by mu
 }
 
-// Write keeps p.
+// Write implements io.Writer.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -44,7 +43,7 @@ func (l *Log) String() string {
 	return l.text.String()
 }
 
-// Lines returns the lines logged so far that hold all texts.
+// Lines returns the logged lines that contain all texts.
 func (l *Log) Lines(texts ...string) []string {
 	var found []string
 	for line := range strings.Lines(l.String()) {
@@ -89,7 +88,7 @@ func New(tb testing.TB, config routing.Config, origins ...lb.Origin) *Fixture {
 	return f
 }
 
-// StaticOrigin is an origin as from a configuration; http may be empty.
+// StaticOrigin returns a static origin. http may be empty.
 func StaticOrigin(id lb.OriginID, rtmp, http string) lb.Origin {
 	o := lb.Origin{
 		ID: id, Incarnation: lb.Incarnation{Server: string(id)}, Static: true, Weight: lb.DefaultWeight,

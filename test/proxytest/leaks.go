@@ -7,22 +7,20 @@ import (
 	"go.uber.org/goleak"
 )
 
-// VerifyMain runs the tests of a package, and fails if goroutines are left behind.
-//
-// Loops that serve sessions end some time after the last of these, which is longer than
-// goleak waits: which tests came last, and how fast, would decide.
+// VerifyMain runs a package's tests and fails if they leak goroutines. It waits longer than goleak
+// does, because event loops outlive their last session for a while.
 func VerifyMain(m *testing.M, options ...goleak.Option) {
-	goleak.VerifyTestMain(patient{m, options}, options...)
+	goleak.VerifyTestMain(settlingMain{m, options}, options...)
 }
 
-type patient struct {
+type settlingMain struct {
 	*testing.M
 
 	options []goleak.Option
 }
 
 // Run implements goleak.TestingM.
-func (p patient) Run() int {
+func (p settlingMain) Run() int {
 	code := p.M.Run()
 	for end := time.Now().Add(10 * time.Second); goleak.Find(p.options...) != nil && time.Now().Before(end); {
 	}

@@ -4,7 +4,7 @@ const tokenKey = 'srsx-token'; // until the tab is closed
 
 export const setToken = (token) => sessionStorage.setItem(tokenKey, token);
 
-// Refusal is an answer of the API that is none: its text is the API's own.
+// Refusal is an error response of the API.
 export class Refusal extends Error {
   constructor(status, text) {
     super(text);
@@ -33,15 +33,15 @@ export async function put(path, body) { await request(path, { method: 'PUT', bod
 
 export async function remove(path) { await request(path, { method: 'DELETE' }); }
 
-// events calls each for what happened lately, then live, then each for what happens.
-// It returns or throws when the connection ends, or when nothing has come for longer than
-// patience, in ms: the peer says something every 15 s. (EventSource cannot send a token.)
-export async function events(each, live, signal, patience = 40000) {
+// events calls each for the recent events, then live, then each for every new event. It returns or
+// throws when the connection ends or is idle for timeout ms. The peer sends a keepalive every 15 s.
+// (EventSource cannot send a token.)
+export async function events(each, live, signal, timeout = 40000) {
   const silence = new AbortController();
   let watchdog;
   const heard = () => {
     clearTimeout(watchdog);
-    watchdog = setTimeout(() => silence.abort(new Error('no event, and no sign of life')), patience);
+    watchdog = setTimeout(() => silence.abort(new Error('no event, and no sign of life')), timeout);
   };
   heard();
   try {

@@ -10,7 +10,7 @@ import { streams, focusFilter } from './streams.js';
 const $ = (id) => document.getElementById(id);
 const pages = { overview, peers, origins, streams, events };
 
-// place is what the address names: a page and, after a slash, a stream.
+// place parses the address: a page and, after a slash, a stream.
 function place() {
   const [page, ...stream] = location.hash.slice(1).split('/');
   return { page: pages[page] ? page : 'overview', stream: stream.join('/') };
@@ -76,5 +76,5 @@ addEventListener('keydown', (event) => {
   } else if (event.key === 'Escape' && place().stream) location.hash = place().page;
 });
 onChange(draw);
-window.srsx = { model, refresh }; // for tests and the curious
+window.srsx = { model, refresh }; // for tests and debugging
 start();

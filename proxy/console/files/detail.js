@@ -1,5 +1,4 @@
-// One stream: its way through the cluster, why it is where it is, its addresses, a
-// player, its history.
+// The panel of one stream: route, placement, URLs, player and history.
 import { get } from './api.js';
 import { h, show, state, table } from './dom.js';
 import { model } from './model.js';
@@ -7,7 +6,7 @@ import { closePlayer, player } from './player.js';
 import { address, clock, number, rate, saying, title } from './words.js';
 
 const aside = document.getElementById('detail');
-const pause = 4000; // ms between two looks
+const pause = 4000; // ms between refreshes
 let shown = '';
 let timer = 0;
 let ports;
@@ -25,7 +24,7 @@ export function closeDetail() {
   if (held) (link || document.getElementById('page')).focus({ preventScroll: true });
 }
 
-// detail shows a stream until closeDetail; close is what its button does.
+// detail shows a stream until closeDetail. close handles its close button.
 export function detail(stream, close) {
   if (shown === stream) return;
   closeDetail();
@@ -69,7 +68,7 @@ function addresses(stream) {
 }
 
 async function copy(button, text) {
-  // navigator.clipboard is there for pages over https and on this host only.
+  // navigator.clipboard exists only on https and localhost.
   if (navigator.clipboard) await navigator.clipboard.writeText(text);
   else {
     getSelection().selectAllChildren(button.previousSibling);

@@ -1,4 +1,4 @@
-// Small tools to make and renew elements.
+// Helpers that create and update elements.
 
 // h makes an element: h('td', {class: 'number'}, 'text', child). Properties that
 // begin with "on" are listeners.
@@ -21,9 +21,9 @@ function fill(element, properties, children) {
   return element;
 }
 
-// show has an element hold these children. What is the same stays, with the focus and
-// the selection in it. If a link or button with the focus goes, the nearest of those that
-// do the same has it, else the one in its place.
+// show replaces an element's children. Unchanged nodes stay, with their focus and selection. If the
+// focused link or button is removed, the focus moves to the nearest equivalent one, or else to the
+// one in its position.
 export function show(element, ...children) {
   const next = element.cloneNode(false);
   next.append(...children.flat(Infinity).filter((child) => child != null && child !== false));
@@ -39,7 +39,7 @@ export function show(element, ...children) {
 const targets = (element) => [...element.querySelectorAll('a, button')];
 const does = (target) => target.id || target.getAttribute('href');
 
-// renew makes an element what next is, which is used up.
+// renew updates an element to match next, and consumes next.
 function renew(element, next) {
   if (element.isEqualNode(next)) return;
   const shell = (node) => node.cloneNode(false);

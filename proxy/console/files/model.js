@@ -1,11 +1,11 @@
-// What the page knows of the cluster, and how it stays up to date: streams by events,
-// figures by asking every other second, and the rest by asking when an event tells of it.
+// The page's copy of the cluster state. Events update the streams, rates are polled every two
+// seconds, and the rest is fetched after a related event.
 import * as api from './api.js';
 
 export const model = {
   write: false,
   connected: false,
-  refused: null, // why the API does not let us in
+  refused: null, // why the API denies access
   members: [],
   leader: '',
   undecided: '', // why no new stream is placed
@@ -14,8 +14,8 @@ export const model = {
   streams: new Map(), // stream -> placement
   traffic: new Map(), // stream -> {sessions, in, out}
   peers: new Map(), // name -> {sessions, in, out}
-  silent: [], // peers that did not say what they carry
-  unlisted: 0, // streams that traffic is without
+  silent: [], // peers that did not report their traffic
+  unlisted: 0, // streams omitted from traffic
   events: [], // newest first
   rates: [], // {at, in, out} of the last minutes
 };
@@ -37,7 +37,7 @@ export const totals = () => {
   return sum;
 };
 
-// refresh asks for all but the streams. What cannot be had stays as it was.
+// refresh fetches everything but the streams. A failed request keeps the old value.
 export async function refresh() {
   const [access, members, leader, origins, traffic, registrations] = await Promise.allSettled(
     ['access', 'members', 'status/leader', 'origins', 'traffic', 'registrations/refused'].map(api.get));
@@ -71,12 +71,12 @@ async function poll() {
     const started = performance.now();
     const told = new Promise((ask) => { askNow = ask; });
     await refresh();
-    const patience = Math.max(pause, 10 * (performance.now() - started)); // a large cluster is asked less often
-    await Promise.race([sleep(patience), told]);
+    const interval = Math.max(pause, 10 * (performance.now() - started)); // a large cluster is asked less often
+    await Promise.race([sleep(interval), told]);
   }
 }
 
-// apply takes over what happened to a stream.
+// apply applies a stream event.
 function apply(event) {
   const placement = model.streams.get(event.stream);
   switch (event.kind) {
@@ -94,18 +94,18 @@ function apply(event) {
   }
 }
 
-// follow reads the streams whenever events may have been lost, and then takes over
-// those that came meanwhile.
+// follow reloads the streams whenever events may have been lost, then applies the events that
+// arrived during the reload.
 async function follow() {
   for (;;) {
-    let happens = null; // what to do with an event of a stream: nothing with those of the past
+    let onStreamEvent = null; // handles stream events; null while past events arrive
     const load = async () => {
       const early = [];
-      happens = (event) => early.push(event);
+      onStreamEvent = (event) => early.push(event);
       const { placements } = await api.get('placements');
       model.streams = new Map(placements.map((p) => [p.stream, p]));
       early.forEach(apply);
-      happens = apply;
+      onStreamEvent = apply;
       tell();
     };
     const connection = new AbortController();
@@ -114,11 +114,11 @@ async function follow() {
       await api.events((event) => {
         model.events.unshift(event);
         model.events.length = Math.min(model.events.length, eventsKept);
-        if (event.stream) happens?.(event);
-        else if (happens) askNow();
+        if (event.stream) onStreamEvent?.(event);
+        else if (onStreamEvent) askNow();
         soon();
       }, () => load().catch(() => connection.abort()), connection.signal);
-    } catch { /* the peer went, or does not let us in: refresh tells which */ }
+    } catch { /* the peer is down or denies access: refresh reports which */ }
     await sleep(pause);
   }
 }

@@ -1,4 +1,4 @@
-// The first page, and what happened.
+// The overview and the event list.
 import { h, show, svg, table } from './dom.js';
 import { model, totals } from './model.js';
 import { clock, number, rate, saying, title } from './words.js';

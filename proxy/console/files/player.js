@@ -10,8 +10,8 @@ export function closePlayer() {
   stop = () => {};
 }
 
-// player shows tabs for those of the urls that it can play. It plays on request
-// only: a look at a stream shall not be a viewer.
+// player shows a tab for each playable URL. It plays only on request, so that inspecting a stream
+// adds no viewer.
 export function player(element, urls) {
   const video = h('video', { muted: true, controls: true, playsinline: true });
   const said = h('p', { class: 'soft', role: 'status' }, 'Choose how to play it.');

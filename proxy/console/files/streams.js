@@ -1,13 +1,13 @@
-// All streams: a list of any length, of which only the rows in sight exist.
+// The stream list. Only the visible rows are rendered.
 import { h } from './dom.js';
 import { model } from './model.js';
 import { ago, known, number, rate, title } from './words.js';
 
 const rowHeight = 30; // px, as in the style sheet
-const spare = 10; // rows above and below those in sight
+const spare = 10; // rows rendered above and below the visible ones
 
 const traffic = (p) => model.traffic.get(p.stream);
-// carried shows a figure, or that it is not known: peers tell of their busiest streams only.
+// carried shows a figure, which may be unknown: peers report only their busiest streams.
 const carried = (show, name) => (p) => known(show, traffic(p)?.[name], model.unlisted);
 const columns = [
   { name: 'Stream', key: (p) => p.stream, text: (p) => title(p.stream) },
@@ -23,18 +23,17 @@ const view = { filter: '', column: 0, down: false, rows: [], at: 0, made: null }
 
 export const focusFilter = () => document.getElementById('filter')?.focus();
 
-// arrange filters and sorts: for every look at a few streams, and at many every
-// three seconds, as their figures move all the time.
+// arrange filters and sorts the rows. A long list is sorted at most every three seconds.
 function arrange() {
   const made = `${view.filter}\n${view.column}\n${view.down}`;
-  const patience = view.rows.length > 5000 ? 3000 : 0; // ms
-  if (view.made === made && Date.now() - view.at < patience) return;
+  const interval = view.rows.length > 5000 ? 3000 : 0; // ms
+  if (view.made === made && Date.now() - view.at < interval) return;
   const wanted = view.filter.toLowerCase().split(/\s+/).filter(Boolean);
   const { key } = columns[view.column];
   const rows = [];
   for (const p of model.streams.values()) {
     if (wanted.length) {
-      p.text ??= `${title(p.stream)} ${p.origin}`.toLowerCase(); // once for all keys pressed
+      p.text ??= `${title(p.stream)} ${p.origin}`.toLowerCase(); // cached across keystrokes
       if (!wanted.every((word) => p.text.includes(word))) continue;
     }
     rows.push([key(p), p]);

@@ -1,13 +1,13 @@
-// How figures and names read.
+// Formatting of figures and names.
 
 const count = new Intl.NumberFormat('en');
 
 export const number = (n) => count.format(n ?? 0);
 
-// known is a figure that may be missing, which nothing is to be taken for.
+// known formats a figure that may be missing. A missing figure must not look like zero.
 export const known = (show, value, missing) => (value == null && missing ? '–' : show(value));
 
-// rate reads bytes a second as bits, as network people do.
+// rate formats bytes a second as bits a second.
 export function rate(bytes) {
   let bits = 8 * (bytes ?? 0);
   if (bits < 1) return '0';
@@ -44,7 +44,7 @@ export function address(stream) {
 }
 
 const sayings = {
-  'placed': 'placed', 'moved': 'moved by an operator', 'replaced': 'placed anew', 'forgotten': 'forgotten by an operator',
+  'placed': 'placed', 'moved': 'moved by an operator', 'replaced': 'placed again', 'forgotten': 'forgotten by an operator',
   'released': 'released', 'published': 'publisher came', 'unpublished': 'publisher left',
   'origin-up': 'origin up', 'origin-down': 'origin down', 'origin-draining': 'origin draining',
   'origin-drained': 'origin drained', 'origin-removed': 'origin removed', 'leader': 'leads', 'leader-lost': 'no leader',

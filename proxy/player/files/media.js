@@ -1,5 +1,5 @@
-// Ways to play a url in a video element. Each returns what stops it, and calls
-// failed with the reason if it cannot go on.
+// Players for a URL in a video element. Each returns a stop function, and calls failed on a fatal
+// error.
 
 export function playFLV(video, url, failed) {
   const player = mpegts.createPlayer({ type: 'flv', isLive: true, url }, { liveBufferLatencyChasing: true });
@@ -14,7 +14,7 @@ export function playHLS(video, url, failed) {
     video.src = url;
     return () => video.removeAttribute('src');
   }
-  const hls = new Hls({ enableWorker: false }); // a worker from a blob needs a laxer policy of the page
+  const hls = new Hls({ enableWorker: false }); // a blob worker would need a weaker Content-Security-Policy
   hls.on(Hls.Events.ERROR, (_, e) => { if (e.fatal) failed(`${e.type}: ${e.details}`); });
   hls.loadSource(url);
   hls.attachMedia(video);
@@ -36,7 +36,7 @@ export function playWHEP(video, url, failed) {
     const answer = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/sdp' }, body: connection.localDescription.sdp });
     if (!answer.ok) throw new Error(`the peer answered ${answer.status}: ${await answer.text()}`);
     resource = new URL(answer.headers.get('Location'), url);
-    if (connection.signalingState === 'closed') end(); // stopped meanwhile
+    if (connection.signalingState === 'closed') end(); // stopped during the request
     else await connection.setRemoteDescription({ type: 'answer', sdp: await answer.text() });
   };
   connect().catch((error) => { if (connection.signalingState !== 'closed') failed(error.message); });

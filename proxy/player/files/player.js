@@ -6,7 +6,7 @@ const video = $('video');
 const form = $('form');
 let stop = () => {};
 
-// What a test of the page looks at.
+// State for tests of the page.
 window.srsx = {
   error: '',
   get decodedFrames() { return video.getVideoPlaybackQuality().totalVideoFrames; },

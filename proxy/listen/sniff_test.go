@@ -18,8 +18,8 @@ import (
 	"srsx/test/proxytest"
 )
 
-// certified returns how a listener and its clients encrypt.
-func certified(t *testing.T) (server, client *tls.Config) {
+// tlsConfigs returns matching server and client configurations.
+func tlsConfigs(t *testing.T) (server, client *tls.Config) {
 	t.Helper()
 	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
@@ -30,7 +30,7 @@ func certified(t *testing.T) (server, client *tls.Config) {
 	return store.TLS(), ca.Trust("media.example.com")
 }
 
-// echo sends back what one client says, and who it is.
+// echo returns one client's data and address to it.
 func echo(t *testing.T, ln net.Listener) {
 	t.Helper()
 	conn, err := ln.Accept()
@@ -39,9 +39,9 @@ func echo(t *testing.T, ln net.Listener) {
 		return
 	}
 	defer conn.Close()
-	said := make([]byte, 5)
-	if _, err = io.ReadFull(conn, said); err == nil {
-		_, err = io.WriteString(conn, string(said)+" from "+identify.AddrPortOf(conn.RemoteAddr()).Addr().String())
+	data := make([]byte, 5)
+	if _, err = io.ReadFull(conn, data); err == nil {
+		_, err = io.WriteString(conn, string(data)+" from "+identify.AddrPortOf(conn.RemoteAddr()).Addr().String())
 	}
 	if err != nil {
 		t.Errorf("echo: %v", err)
@@ -49,7 +49,7 @@ func echo(t *testing.T, ln net.Listener) {
 }
 
 func TestOnePortTakesPlainAndEncryptedClients(t *testing.T) {
-	server, client := certified(t)
+	server, client := tlsConfigs(t)
 	for name, trusted := range map[string]identify.Networks{"PROXY header": networks(t, "127.0.0.1"), "direct": nil} {
 		ln := newListener(t, listen.Config{Trusted: trusted, TLS: server})
 		for _, encrypt := range []bool{false, true, false} {
@@ -78,19 +78,18 @@ func TestOnePortTakesPlainAndEncryptedClients(t *testing.T) {
 	}
 }
 
-func TestPortForEncryptedClientsTakesNoOther(t *testing.T) {
-	server, _ := certified(t)
+func TestTLSOnlyPortRefusesPlainClients(t *testing.T) {
+	server, _ := tlsConfigs(t)
 	ln := newListener(t, listen.Config{TLS: server, OnlyTLS: true})
 	_, conn := connect(t, ln, "GET / HTTP/1.1\r\n\r\n")
 	if _, err := conn.Read(make([]byte, 1)); !errors.As(err, new(tls.RecordHeaderError)) {
-		t.Errorf("Read from a plain client = %v; want what TLS says", err)
+		t.Errorf("Read from a plain client = %v; want a TLS record error", err)
 	}
 }
 
-// A client that says nothing holds up neither others nor the end; one that was accepted
-// outlives its listener.
-func TestSilentClientHoldsUpNobody(t *testing.T) {
-	server, _ := certified(t)
+// An accepted connection also outlives its listener.
+func TestSilentClientBlocksNeitherAcceptNorClose(t *testing.T) {
+	server, _ := tlsConfigs(t)
 	ln := newListener(t, listen.Config{TLS: server, HeaderTimeout: time.Hour, Trusted: networks(t, "127.0.0.2")})
 	silent, err := net.Dial("tcp", ln.Addr().String())
 	if err != nil {
