@@ -52,8 +52,14 @@ type Request struct {
 	// Admitted skips [Admission]: the client has proved that a peer admitted it, or the session is
 	// a pull whose viewers are checked separately.
 	Admitted bool
+}
 
-	Trace *Trace // of the session that comes of it; nil: it is not traced
+// Direction returns "publish" or "play", as metrics and traces name it.
+func (r Request) Direction() string {
+	if r.Publish {
+		return "publish"
+	}
+	return "play"
 }
 
 // Admission decides which clients may publish and play. It runs before a stream is placed.
@@ -94,12 +100,4 @@ type Session interface {
 	// End releases the stream and logs the session. nil and io.EOF mean a normal end. Only the
 	// first call counts.
 	End(err error)
-}
-
-// Direction returns "publish" or "play", as metrics and traces name it.
-func (r Request) Direction() string {
-	if r.Publish {
-		return "publish"
-	}
-	return "play"
 }

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,26 +15,18 @@ import (
 	"srsx/lb"
 )
 
-// Errors of a session's way to its origin.
+// Reasons to refuse a client.
 var (
-	// ErrUnreachable means that the stream's origin could not be connected to
-	// within the place timeout.
+	ErrStreamName  = errors.New("not a stream name")
+	ErrAmbiguous   = errors.New("ambiguous request: name the stream and the direction once")
+	ErrForbidden   = errors.New("not allowed")
+	ErrNoDecision  = errors.New("nobody can say whether this is allowed") // a hook failed
 	ErrUnreachable = errors.New("origin unreachable")
-	// ErrNotServed means that the stream's origin has no endpoint for the
-	// protocol asked for.
-	ErrNotServed = errors.New("origin does not serve the protocol")
-	// ErrRefused means that the stream's origin does not want the client.
-	ErrRefused = errors.New("refused by the origin")
+	ErrNotServed   = errors.New("origin does not serve the protocol")
+	ErrRefused     = errors.New("refused by the origin")
 )
 
-// Errors of an [Admission].
-var (
-	ErrForbidden  = errors.New("not allowed")
-	ErrNoDecision = errors.New("nobody can say whether this is allowed")
-)
-
-// LimitError says which admission limit refused a client. It matches
-// lb.ErrLimit.
+// LimitError names the limit that refused a client. It matches lb.ErrLimit.
 type LimitError struct {
 	Limit string // for logs, metrics and the client: "sessions", "rate of new streams per address", ...
 }
@@ -44,7 +37,7 @@ func (e *LimitError) Error() string { return "limit reached: " + e.Limit }
 // Unwrap makes errors.Is(err, lb.ErrLimit) true.
 func (e *LimitError) Unwrap() error { return lb.ErrLimit }
 
-// Refusal is an error as a client is told it. HTTP uses the status as it is, and the other
+// Refusal is an error as a client receives it. HTTP uses the status as it is, and the other
 // protocols derive their codes from it. A protocol declares its own errors as Refusal values.
 type Refusal struct { //nolint:errname // also the reply that is written
 	Status    int    // HTTP status
@@ -55,57 +48,9 @@ type Refusal struct { //nolint:errname // also the reply that is written
 // Error returns the reason.
 func (r Refusal) Error() string { return r.Reason }
 
-// RefusalOf translates any error for a client. The first [Refusal] that err wraps wins.
-func RefusalOf(err error) Refusal {
-	if refusal, ok := errors.AsType[Refusal](err); ok {
-		return refusal
-	}
-	if limit, ok := errors.AsType[*LimitError](err); ok {
-		return Refusal{Status: http.StatusTooManyRequests, Retryable: true, Reason: limit.Error()}
-	}
-	for _, known := range knownErrors {
-		if errors.Is(err, known.err) {
-			return Refusal{Status: known.status, Retryable: known.retryable, Reason: known.err.Error()}
-		}
-	}
-	return Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin failed"}
-}
-
-// ParseRefusal returns the error for a reason that another peer sent, or nil if it is unknown.
-func ParseRefusal(reason string) error {
-	for _, known := range knownErrors {
-		if known.err.Error() == reason {
-			return known.err
-		}
-	}
-	return nil
-}
-
-// ReasonClass returns the metric label for why a session ended.
-func ReasonClass(err error) string {
-	if err == nil || errors.Is(err, io.EOF) {
-		return "done"
-	}
-	if errors.Is(err, ErrUnreachable) {
-		return "origin" // also when no other origin was found afterwards
-	}
-	for _, known := range knownErrors {
-		if known.class != "" && errors.Is(err, known.err) {
-			return known.class
-		}
-	}
-	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
-		return "timeout"
-	}
-	return "error"
-}
-
-// Write writes the refusal as JSON, and when to try again where that may help.
+// Write sends the refusal as an HTTP response with a JSON body.
 func (r Refusal) Write(w http.ResponseWriter) {
-	body, err := json.Marshal(map[string]any{"code": r.Status, "error": r.Reason})
-	if err != nil {
-		body = nil // two plain values always marshal
-	}
+	body, _ := json.Marshal(map[string]any{"code": r.Status, "error": r.Reason}) // cannot fail
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("Content-Length", strconv.Itoa(len(body)))
@@ -116,46 +61,128 @@ func (r Refusal) Write(w http.ResponseWriter) {
 	_, _ = w.Write(body)
 }
 
-// knownErrors translates the errors that all protocols share. An error may wrap several of them,
-// and the first row wins. Their texts are metric labels and travel between peers: do not change them.
-var knownErrors = []struct { //nolint:gochecknoglobals // a constant table
-	err       error
-	status    int
-	retryable bool
-	class     string // see ReasonClass
-}{
-	{ErrStreamName, http.StatusNotFound, false, ""},
-	{ErrAmbiguous, http.StatusBadRequest, false, ""},
-	{ErrLoop, http.StatusLoopDetected, false, ""},
-	{ErrForbidden, http.StatusForbidden, false, ""},
-	{ErrNoDecision, http.StatusServiceUnavailable, true, ""},
-	{ErrShutdown, http.StatusServiceUnavailable, true, "shutdown"},
-	{ErrMoved, http.StatusServiceUnavailable, true, "moved"},
-	{ErrForgotten, http.StatusServiceUnavailable, true, "forgotten"},
-	{ErrDrained, http.StatusServiceUnavailable, true, "drained"},
-	{ErrRemoved, http.StatusServiceUnavailable, true, "removed"},
-	{ErrKicked, http.StatusServiceUnavailable, true, "kicked"},
-	{ErrSlow, http.StatusServiceUnavailable, true, "slow"},
-	{ErrNotServed, http.StatusBadGateway, false, "origin"},
-	{ErrRefused, http.StatusForbidden, false, ""},
-	{lb.ErrUndecided, http.StatusServiceUnavailable, true, "unplaced"},
-	{lb.ErrNoOrigin, http.StatusServiceUnavailable, true, "unplaced"},
-	{lb.ErrLimit, http.StatusServiceUnavailable, true, ""},
-	{lb.ErrNotFound, http.StatusNotFound, true, ""},
-	{lb.ErrConflict, http.StatusServiceUnavailable, true, ""},
-	{lb.ErrClosed, http.StatusServiceUnavailable, true, ""},
-	{ErrUnreachable, http.StatusBadGateway, true, "origin"},
-	{context.DeadlineExceeded, http.StatusServiceUnavailable, true, ""},
-	{context.Canceled, http.StatusServiceUnavailable, true, ""},
+// translation is a row of the error table. A zero field has no entry.
+type translation struct {
+	err     error
+	status  int    // see RefusalOf
+	retry   bool   // with status
+	class   string // see ReasonClass
+	acquire string // see AcquireResult
+	api     int    // see APIStatus
 }
+
+// translations is the one error table. An error may wrap several of these. For each column, the
+// first matching row with an entry wins. The error texts are metric labels and travel between
+// peers: do not change them.
+var translations = []translation{ //nolint:gochecknoglobals // a constant table
+	{err: ErrStreamName, status: 404},
+	{err: ErrAmbiguous, status: 400},
+	{err: ErrLoop, status: 508},
+	{err: ErrForbidden, status: 403},
+	{err: ErrNoDecision, status: 503, retry: true},
+	{err: ErrShutdown, status: 503, retry: true, class: "shutdown"},
+	{err: ErrMoved, status: 503, retry: true, class: "moved"},
+	{err: ErrForgotten, status: 503, retry: true, class: "forgotten"},
+	{err: ErrDrained, status: 503, retry: true, class: "drained"},
+	{err: ErrRemoved, status: 503, retry: true, class: "removed"},
+	{err: ErrKicked, status: 503, retry: true, class: "kicked"},
+	{err: ErrSlow, status: 503, retry: true, class: "slow"},
+	{err: ErrNotServed, status: 502, class: "origin"},
+	{err: ErrRefused, status: 403},
+
+	// Operators see the root cause, while clients learn first that no origin could be chosen.
+	{err: ErrUnreachable, class: "origin"},
+	{err: lb.ErrNoOrigin, acquire: "no_origin"},
+	{err: lb.ErrNotFound, api: 404},
+	{err: lb.ErrDuplicateOrigin, api: 409},
+	{err: lb.ErrConflict, api: 409},
+	{err: lb.ErrLimit, api: 429},
+
+	{err: lb.ErrUndecided, status: 503, retry: true, class: "unplaced", acquire: "undecided", api: 503},
+	{err: lb.ErrNoOrigin, status: 503, retry: true, class: "unplaced", api: 503},
+	{err: lb.ErrLimit, status: 503, retry: true, acquire: "limit"},
+	{err: lb.ErrNotFound, status: 404, retry: true},
+	{err: lb.ErrConflict, status: 503, retry: true},
+	{err: lb.ErrClosed, status: 503, retry: true, api: 503},
+	{err: ErrUnreachable, status: 502, retry: true},
+	{err: context.DeadlineExceeded, status: 503, retry: true},
+	{err: context.Canceled, status: 503, retry: true},
+}
+
+// translate merges the rows that match err. The result's err is that of its status.
+func translate(err error) (t translation) {
+	for _, row := range translations {
+		if !errors.Is(err, row.err) {
+			continue
+		}
+		if t.status == 0 {
+			t.err, t.status, t.retry = row.err, row.status, row.retry
+		}
+		t.class = cmp.Or(t.class, row.class)
+		t.acquire = cmp.Or(t.acquire, row.acquire)
+		t.api = cmp.Or(t.api, row.api)
+	}
+	return t
+}
+
+// RefusalOf translates any error for a client. The first [Refusal] that err wraps wins.
+func RefusalOf(err error) Refusal {
+	if refusal, ok := errors.AsType[Refusal](err); ok {
+		return refusal
+	}
+	if limit, ok := errors.AsType[*LimitError](err); ok {
+		return Refusal{Status: http.StatusTooManyRequests, Retryable: true, Reason: limit.Error()}
+	}
+	if t := translate(err); t.status != 0 {
+		return Refusal{Status: t.status, Retryable: t.retry, Reason: t.err.Error()}
+	}
+	return Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: "origin failed"}
+}
+
+// ParseRefusal returns the error for a reason that another peer sent, or nil if it is unknown.
+func ParseRefusal(reason string) error {
+	for _, row := range translations {
+		if row.status != 0 && row.err.Error() == reason {
+			return row.err
+		}
+	}
+	return nil
+}
+
+// APIStatus returns the system API's HTTP status for an error.
+func APIStatus(err error) int {
+	refusal, _ := errors.AsType[Refusal](err)
+	return cmp.Or(refusal.Status, translate(err).api, http.StatusBadRequest)
+}
+
+// AcquireResult returns the metric label for the result of lb.Balancer.Acquire.
+func AcquireResult(err error) string {
+	if err == nil {
+		return "ok"
+	}
+	return cmp.Or(translate(err).acquire, "error")
+}
+
+// ReasonClass returns the metric label for why a session ended.
+func ReasonClass(err error) string {
+	if isNormalEnd(err) {
+		return "done"
+	}
+	fallback := "error"
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+		fallback = "timeout"
+	}
+	return cmp.Or(translate(err).class, fallback)
+}
+
+func isNormalEnd(err error) bool { return err == nil || errors.Is(err, io.EOF) }
 
 // urlQuery matches the parameters of URLs inside error texts.
 var urlQuery = regexp.MustCompile(`\?[^\s"]*`)
 
-// ReasonText is the reason as logged: without the parameters of any URL, as
-// they hold tokens.
+// ReasonText returns an error's text for the log, without URL parameters, which may hold tokens.
 func ReasonText(err error) string {
-	if err == nil || errors.Is(err, io.EOF) {
+	if isNormalEnd(err) {
 		return "client done"
 	}
 	if urlErr := (*url.Error)(nil); errors.As(err, &urlErr) {
@@ -163,10 +190,3 @@ func ReasonText(err error) string {
 	}
 	return urlQuery.ReplaceAllString(err.Error(), "?...")
 }
-
-// ErrStreamName is the error of every Identify function for input that names
-// no stream; its text says why.
-var ErrStreamName = errors.New("not a stream name")
-
-// ErrAmbiguous refuses a request that an origin would take for another than the admitted one.
-var ErrAmbiguous = errors.New("ambiguous request: name the stream and the direction once")

@@ -17,6 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"srsx/proxy/sessions"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/time/rate"
@@ -24,15 +26,13 @@ import (
 	"srsx/lb"
 	"srsx/proxy/doctor"
 	"srsx/proxy/listen"
-	"srsx/proxy/routing"
 )
 
 // Sessions is the part of the router that the API uses.
 type Sessions interface {
-	Sessions() []routing.SessionInfo
-	StreamSessions(s lb.Stream) int
-	Traffic() []routing.StreamTraffic
-	Counts() (total int, byOrigin map[lb.OriginID]int)
+	Sessions() []sessions.Info
+	OfStream(s lb.Stream) []*sessions.Entry
+	Traffic() []sessions.StreamTraffic
 	Kick(id uint64) bool
 	Ejected() []lb.OriginID
 	// Decisive returns nil while new streams can be placed.

@@ -13,8 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"srsx/proxy/sessions"
+
 	"srsx/lb"
-	"srsx/proxy/routing"
 )
 
 // AskPeers sends a query to [Server.AnswerPeer] of all other peers, since each knows only its own
@@ -75,22 +76,22 @@ type sessionView struct {
 
 // AnswerPeer answers another peer's question about the sessions of this node; nil
 // for a question that is none of this API's.
-func AnswerPeer(node string, sessions Sessions, question []byte) []byte {
+func AnswerPeer(node string, table Sessions, question []byte) []byte {
 	var q peerQuery
 	if json.Unmarshal(question, &q) != nil || q.Ask == "" {
 		return nil
 	}
-	answer, err := json.Marshal(answerPeer(node, sessions, q))
+	answer, err := json.Marshal(answerPeer(node, table, q))
 	if err != nil {
 		return nil // it has nothing that cannot be encoded
 	}
 	return answer
 }
 
-func answerPeer(node string, sessions Sessions, q peerQuery) (a peerAnswer) {
+func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 	switch q.Ask {
 	case "traffic":
-		for _, t := range sessions.Traffic() {
+		for _, t := range table.Traffic() {
 			a.Sessions, a.In, a.Out = a.Sessions+t.Sessions, a.In+t.In, a.Out+t.Out
 			if len(a.Traffic) < maxTrafficListed {
 				a.Traffic = append(a.Traffic, streamTraffic{t.Stream.String(), t.Sessions, t.In, t.Out})
@@ -99,7 +100,7 @@ func answerPeer(node string, sessions Sessions, q peerQuery) (a peerAnswer) {
 			}
 		}
 	case "sessions":
-		for _, i := range sessions.Sessions() {
+		for _, i := range table.Sessions() {
 			if q.Stream != "" && i.Stream.String() != q.Stream {
 				continue
 			}
@@ -108,20 +109,20 @@ func answerPeer(node string, sessions Sessions, q peerQuery) (a peerAnswer) {
 			}
 		}
 	case "count":
-		a.Counts = countOwn(sessions, q)
+		a.Counts = countOwn(table, q)
 	case "kick":
-		a.Kicked = (q.Peer == "" || q.Peer == node) && sessions.Kick(q.ID)
+		a.Kicked = (q.Peer == "" || q.Peer == node) && table.Kick(q.ID)
 	}
 	return a
 }
 
 // countOwn counts this peer's sessions of one stream, or of the streams with a prefix.
-func countOwn(sessions Sessions, q peerQuery) map[string]int {
+func countOwn(table Sessions, q peerQuery) map[string]int {
 	if stream, err := lb.ParseStream(q.Stream); err == nil {
-		return map[string]int{q.Stream: sessions.StreamSessions(stream)}
+		return map[string]int{q.Stream: len(table.OfStream(stream))}
 	}
 	counts := make(map[string]int)
-	for _, i := range sessions.Sessions() {
+	for _, i := range table.Sessions() {
 		if name := i.Stream.String(); hasPrefix(name, q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficListed) {
 			counts[name]++
 		}
@@ -129,7 +130,7 @@ func countOwn(sessions Sessions, q peerQuery) map[string]int {
 	return counts
 }
 
-func viewSession(i routing.SessionInfo) sessionView {
+func viewSession(i sessions.Info) sessionView {
 	return sessionView{
 		ID: strconv.FormatUint(i.ID, 10), Stream: i.Stream.String(), Origin: i.Origin, Kind: i.Kind, Publish: i.Publish,
 		Client: i.Client, Started: i.Started, BytesIn: i.BytesIn, BytesOut: i.BytesOut,

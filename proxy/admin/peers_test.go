@@ -18,6 +18,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"srsx/proxy/sessions"
+
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
@@ -25,7 +27,7 @@ import (
 )
 
 // twoPeers sets up p and q with one session of live/cam each. A third peer, r, never answers.
-func twoPeers(t *testing.T) (p api, sessions map[string]proxy.Session) {
+func twoPeers(t *testing.T) (p api, byPeer map[string]proxy.Session) {
 	t.Helper()
 	routers := make(map[string]*routing.Router)
 	p = start(t, func(c *admin.Config) {
@@ -39,7 +41,7 @@ func twoPeers(t *testing.T) (p api, sessions map[string]proxy.Session) {
 		}
 	})
 	p.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
-	sessions = make(map[string]proxy.Session)
+	byPeer = make(map[string]proxy.Session)
 	for name, router := range routers {
 		s, err := router.Open(t.Context(), proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, Kind: "flv"})
 		if err != nil {
@@ -47,9 +49,9 @@ func twoPeers(t *testing.T) (p api, sessions map[string]proxy.Session) {
 		}
 		t.Cleanup(func() { s.End(nil) })
 		s.Count(0, 1000)
-		sessions[name] = s
+		byPeer[name] = s
 	}
-	return p, sessions
+	return p, byPeer
 }
 
 func TestAnyPeerAnswersForTheSessionsOfAll(t *testing.T) {
@@ -84,7 +86,7 @@ func TestPlacementsCountTheSessionsOfAllPeers(t *testing.T) {
 }
 
 func TestKickFindsTheSessionOnAnyPeer(t *testing.T) {
-	p, sessions := twoPeers(t)
+	p, byPeer := twoPeers(t)
 	ids := make(map[string]string) // by peer
 	_, body := p.call("GET", "/api/v1/sessions", "", "127.0.0.1")
 	var listed struct {
@@ -106,7 +108,7 @@ func TestKickFindsTheSessionOnAnyPeer(t *testing.T) {
 	kick(ids["q"]+"?peer=p", 404)
 	kick(ids["q"]+"?peer=r", 404) // silent
 	kick(ids["q"], 200)
-	if sessions["q"].Context().Err() == nil || sessions["p"].Context().Err() != nil {
+	if byPeer["q"].Context().Err() == nil || byPeer["p"].Context().Err() != nil {
 		t.Error("the session that ended is not the one at q")
 	}
 	kick(ids["p"]+"?peer=p", 200)
@@ -244,8 +246,8 @@ func TestEachEventComesOnce(t *testing.T) {
 // busyRouter reports more streams than a peer lists.
 type busyRouter struct{ *routing.Router }
 
-func (busyRouter) Traffic() []routing.StreamTraffic {
-	return slices.Repeat([]routing.StreamTraffic{{Stream: lb.Stream{VHost: "v", App: "a", Name: "s"}, Sessions: 1}}, 50_003)
+func (busyRouter) Traffic() []sessions.StreamTraffic {
+	return slices.Repeat([]sessions.StreamTraffic{{Stream: lb.Stream{VHost: "v", App: "a", Name: "s"}, Sessions: 1}}, 50_003)
 }
 
 func TestTrafficSaysHowManyStreamsItLeavesOut(t *testing.T) {

@@ -1,3 +1,4 @@
+// Package listen opens the ports for clients, with connection limits, PROXY protocol and TLS.
 package listen
 
 import (
@@ -12,12 +13,12 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
+	"srsx/proxy"
+
 	proxyproto "github.com/pires/go-proxyproto"
-	"golang.org/x/time/rate"
 
 	"srsx/proxy/identify"
 	"srsx/proxy/ratelimit"
@@ -51,10 +52,6 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.MaxConns = cmp.Or(c.MaxConns, 50_000)
-	c.MaxConnsPerAddr = cmp.Or(c.MaxConnsPerAddr, 10_000)
-	c.ConnRate = cmp.Or(c.ConnRate, 20_000)
-	c.ConnRatePerAddr = cmp.Or(c.ConnRatePerAddr, 2000)
 	if c.HeaderTimeout <= 0 {
 		c.HeaderTimeout = 10 * time.Second
 	}
@@ -68,6 +65,19 @@ func (c Config) withDefaults() Config {
 		c.Metrics = NewMetrics(nil)
 	}
 	return c
+}
+
+// limiter names each limit by its label in srsx_connections_rejected_total.
+func (c Config) limiter() *ratelimit.Limiter {
+	return ratelimit.New(ratelimit.Config{
+		Open:          ratelimit.Limit[int]{Name: "total", Max: cmp.Or(c.MaxConns, 50_000)},
+		OpenPerClient: ratelimit.Limit[int]{Name: "address", Max: cmp.Or(c.MaxConnsPerAddr, 10_000)},
+		Rate:          ratelimit.Limit[float64]{Name: "rate", Max: cmp.Or(c.ConnRate, 20_000)},
+		RatePerClient: ratelimit.Limit[float64]{Name: "rate of address", Max: cmp.Or(c.ConnRatePerAddr, 2000)},
+		Burst:         5 * time.Second,
+		OpenByAddr:    true,
+		Exempt:        func(a netip.Addr) bool { return c.Trusted.Contains(a) || c.Exempt != nil && c.Exempt(a) },
+	})
 }
 
 // OpenTCP opens a listening socket that detects dead clients.
@@ -89,19 +99,12 @@ func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) 
 	if err != nil {
 		return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
 	}
-	ln := &listener{
-		Listener: tcp,
-		config:   config,
-		done:     make(chan struct{}),
-		byAddr:   make(map[netip.Addr]int),
-		rate:     ratelimit.NewBucket(config.ConnRate, ratelimit.SessionBurst),
-		rates:    ratelimit.NewBuckets(config.ConnRatePerAddr, ratelimit.SessionBurst),
-	}
+	ln := &listener{Listener: tcp, config: config, limiter: config.limiter(), done: make(chan struct{})}
 	switch {
 	case config.TLS == nil:
 		return ln, nil
 	case config.OnlyTLS:
-		return encrypted{ln, config.TLS}, nil
+		return tls.NewListener(ln, config.TLS), nil
 	default:
 		return newSniffer(ln, config.TLS, config.HeaderTimeout), nil
 	}
@@ -124,7 +127,7 @@ func UDP(ctx context.Context, addr, name string) (*net.UDPConn, error) {
 	return conn, nil
 }
 
-// bareError is the system's own words without "listen tcp ...: bind:".
+// bareError strips "listen tcp ...: bind:" from an error.
 func bareError(err error) error {
 	if opErr := (*net.OpError)(nil); errors.As(err, &opErr) {
 		err = opErr.Err
@@ -135,23 +138,12 @@ func bareError(err error) error {
 	return err
 }
 
-// KeepAlive returns the settings that detect a dead connection on which we only receive.
-func KeepAlive() net.KeepAliveConfig {
-	return net.KeepAliveConfig{Enable: true, Idle: 15 * time.Second, Interval: 5 * time.Second, Count: 3}
-}
-
 type listener struct {
 	net.Listener
-	config Config
-	close  sync.Once
-	done   chan struct{}
-	rate   *rate.Limiter
-
-	// mu guards what follows.
-	mu     sync.Mutex
-	open   int
-	byAddr map[netip.Addr]int // without the exempt ones
-	rates  *ratelimit.Buckets // without the exempt ones
+	config  Config
+	close   sync.Once
+	done    chan struct{}
+	limiter *ratelimit.Limiter
 }
 
 // maxAcceptPause bounds the backoff after a temporary error, such as running out of descriptors.
@@ -204,120 +196,21 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 		return nil
 	}
 	from := identify.AddrPortOf(tcp.RemoteAddr()).Addr()
-	trusted := l.config.Trusted.Contains(from)
-	exempt := trusted || l.config.Exempt != nil && l.config.Exempt(from)
-	if limit := l.enter(from, exempt); limit != "" {
-		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, limit).Inc()
+	err := l.limiter.Acquire(context.Background(), from) // no deadline, so it does not wait
+	if over, refused := errors.AsType[*proxy.LimitError](err); refused {
+		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, over.Limit).Inc()
 		// Reset, so that a flood leaves no sockets in TIME_WAIT.
 		_ = tcp.SetLinger(0)
 		_ = tcp.Close()
 		return nil
 	}
-	conn := &clientConn{TCPConn: tcp, place: &Slot{listener: l, from: from, exempt: exempt}}
-	if !trusted {
+	gauge := l.config.Metrics.openConns.WithLabelValues(l.config.Name)
+	gauge.Inc()
+	conn := &clientConn{TCPConn: tcp, slot: &Slot{limiter: l.limiter, gauge: gauge, from: from}}
+	if !l.config.Trusted.Contains(from) {
 		return conn
 	}
 	return proxyproto.NewConn(conn,
 		proxyproto.WithPolicy(proxyproto.USE),
 		proxyproto.SetReadHeaderTimeout(l.config.HeaderTimeout))
-}
-
-// enter counts a connection, or returns the name of the limit that forbids it.
-func (l *listener) enter(from netip.Addr, exempt bool) string { //nolint:revive // exempt is a fact of the peer, not a mode
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if ratelimit.Exceeds(l.open, l.config.MaxConns) {
-		return "total"
-	}
-	if !exempt && ratelimit.Exceeds(l.byAddr[from], l.config.MaxConnsPerAddr) {
-		return "address"
-	}
-	if !exempt && !l.rates.Allow(ratelimit.ClientOf(from)) {
-		return "rate of address"
-	}
-	if !l.rate.Allow() {
-		return "rate"
-	}
-	if !exempt {
-		l.byAddr[from]++
-	}
-	l.open++
-	l.config.Metrics.openConns.WithLabelValues(l.config.Name).Inc()
-	return ""
-}
-
-// Slot is that of a client among the connections that a listener counts.
-type Slot struct {
-	listener *listener
-	from     netip.Addr
-	exempt   bool
-	left     atomic.Bool
-}
-
-// Release gives the place back. Only the first call counts.
-func (p *Slot) Release() {
-	if p == nil || p.left.Swap(true) {
-		return
-	}
-	l := p.listener
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open--
-	l.config.Metrics.openConns.WithLabelValues(l.config.Name).Dec()
-	if p.exempt {
-		return
-	}
-	l.byAddr[p.from]--
-	if l.byAddr[p.from] == 0 {
-		delete(l.byAddr, p.from)
-	}
-}
-
-// clientConn releases its slot when closed. It embeds *net.TCPConn to keep ReadFrom and WriteTo.
-type clientConn struct {
-	*net.TCPConn
-	place *Slot
-}
-
-func (c *clientConn) Close() error {
-	c.place.Release()
-	return c.TCPConn.Close()
-}
-
-// SlotOf returns the slot of an accepted connection, or nil. An event loop that takes over the
-// socket must release the slot.
-func SlotOf(conn net.Conn) *Slot {
-	if client, ok := unwrap(conn).(*clientConn); ok {
-		return client.place
-	}
-	return nil
-}
-
-// TCPConn returns the TCP connection under any PROXY and TLS wrappers. Always close the outer
-// connection. Wrappers read ahead, so read the protocol's handshake through the outer one first.
-// Never read below TLS.
-func TCPConn(conn net.Conn) (*net.TCPConn, bool) {
-	switch c := unwrap(conn).(type) {
-	case *net.TCPConn:
-		return c, true
-	case *clientConn:
-		return c.TCPConn, true
-	default:
-		return nil, false
-	}
-}
-
-func unwrap(conn net.Conn) net.Conn {
-	for {
-		switch c := conn.(type) {
-		case *proxyproto.Conn:
-			conn = c.Raw()
-		case *peekedConn:
-			conn = c.Conn
-		case interface{ NetConn() net.Conn }:
-			conn = c.NetConn()
-		default:
-			return conn
-		}
-	}
 }

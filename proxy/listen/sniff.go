@@ -99,32 +99,3 @@ func (s *sniffer) Close() error {
 	<-s.ended
 	return err
 }
-
-// peekedConn returns the sniffed byte from its first Read.
-type peekedConn struct {
-	net.Conn
-	first []byte
-}
-
-func (c *peekedConn) Read(p []byte) (int, error) {
-	if len(c.first) == 0 || len(p) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.first)
-	c.first = c.first[n:]
-	return n, nil
-}
-
-// encrypted is a listener whose port takes encrypted clients only.
-type encrypted struct {
-	net.Listener
-	config *tls.Config
-}
-
-func (e encrypted) Accept() (net.Conn, error) {
-	conn, err := e.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return tls.Server(conn, e.config), nil
-}

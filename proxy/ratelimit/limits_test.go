@@ -34,39 +34,39 @@ func requireLimit(t *testing.T, err error, name string) {
 func TestTablesOfClientsAreBounded(t *testing.T) {
 	limits := unlimited()
 	limits.SessionRatePerClient, limits.PlacementRatePerClient = 1e9, 1e9
-	l := New(limits)
+	l, placements := limits.ForSessions(), limits.ForPlacements()
 	for n := range uint32(3 * maxClients) {
-		if err := l.Admit(t.Context(), addr(n)); err != nil {
+		if err := l.Acquire(t.Context(), addr(n)); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.AdmitPlacement(t.Context(), addr(n)); err != nil {
+		if err := placements.Wait(t.Context(), addr(n)); err != nil {
 			t.Fatal(err)
 		}
-		l.Leave(addr(n))
+		l.Release(addr(n))
 	}
-	for _, b := range []*Buckets{l.clientSessions, l.clientPlacements} {
-		if len(b.known) != maxClients || b.order.Len() != maxClients {
-			t.Errorf("%d clients are remembered, %d in order; want %d", len(b.known), b.order.Len(), maxClients)
+	for _, b := range []*Buckets{l.clients, placements.clients} {
+		if b.cache.Len() != maxClients {
+			t.Errorf("%d clients are remembered; want %d", b.cache.Len(), maxClients)
 		}
 	}
-	if len(l.count) != 0 || l.open != 0 {
-		t.Errorf("%d clients have %d sessions open; want none", len(l.count), l.open)
+	if len(l.byClient) != 0 || l.open != 0 {
+		t.Errorf("%d clients have %d sessions open; want none", len(l.byClient), l.open)
 	}
 }
 
 func TestSessionsAreLimitedAtOnceAndPerClient(t *testing.T) {
 	limits := unlimited()
 	limits.Sessions, limits.SessionsPerClient = 3, 2
-	l := New(limits)
+	l := limits.ForSessions()
 	for _, client := range []uint32{1, 1, 2} {
-		if err := l.Admit(t.Context(), addr(client)); err != nil {
+		if err := l.Acquire(t.Context(), addr(client)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	requireLimit(t, l.Admit(t.Context(), addr(3)), "sessions")
-	l.Leave(addr(2))
-	requireLimit(t, l.Admit(t.Context(), addr(1)), "sessions per address")
-	if err := l.Admit(t.Context(), addr(3)); err != nil {
+	requireLimit(t, l.Acquire(t.Context(), addr(3)), "sessions")
+	l.Release(addr(2))
+	requireLimit(t, l.Acquire(t.Context(), addr(1)), "sessions per address")
+	if err := l.Acquire(t.Context(), addr(3)); err != nil {
 		t.Errorf("another client: %v; want it admitted", err)
 	}
 }
@@ -76,13 +76,13 @@ func TestFloodFromOneAddressDoesNotStarveOthers(t *testing.T) {
 		limits := unlimited()
 		limits.SessionRate, limits.SessionRatePerClient = 10, 2 // bursts of 50 and 10
 		limits.PlacementRate, limits.PlacementRatePerClient = 10, 1
-		l := New(limits)
+		l, placements := limits.ForSessions(), limits.ForPlacements()
 		admitted, placed := 0, 0
 		for range 10_000 {
-			if l.Admit(t.Context(), addr(1)) == nil {
+			if l.Acquire(t.Context(), addr(1)) == nil {
 				admitted++
 			}
-			if l.AdmitPlacement(t.Context(), addr(1)) == nil {
+			if placements.Wait(t.Context(), addr(1)) == nil {
 				placed++
 			}
 		}
@@ -90,17 +90,17 @@ func TestFloodFromOneAddressDoesNotStarveOthers(t *testing.T) {
 			t.Errorf("%d sessions and %d new streams of one address; want its bursts of 10", admitted, placed)
 		}
 		for range 5 {
-			if err := errors.Join(l.Admit(t.Context(), addr(2)), l.AdmitPlacement(t.Context(), addr(2))); err != nil {
+			if err := errors.Join(l.Acquire(t.Context(), addr(2)), placements.Wait(t.Context(), addr(2))); err != nil {
 				t.Errorf("another address: %v; want it admitted", err)
 			}
 		}
 		time.Sleep(3 * time.Second)
 		for range 6 {
-			if err := l.Admit(t.Context(), addr(1)); err != nil {
+			if err := l.Acquire(t.Context(), addr(1)); err != nil {
 				t.Errorf("after 3 s: %v; want two a second again", err)
 			}
 		}
-		requireLimit(t, l.Admit(t.Context(), addr(1)), "rate of sessions per address")
+		requireLimit(t, l.Acquire(t.Context(), addr(1)), "rate of sessions per address")
 	})
 }
 
@@ -108,14 +108,14 @@ func TestRatesInTotal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := unlimited()
 		limits.SessionRate, limits.PlacementRate = 2, 1 // bursts of ten each
-		l := New(limits)
+		l, placements := limits.ForSessions(), limits.ForPlacements()
 		for n := range uint32(10) {
-			if err := errors.Join(l.Admit(t.Context(), addr(n)), l.AdmitPlacement(t.Context(), addr(n))); err != nil {
+			if err := errors.Join(l.Acquire(t.Context(), addr(n)), placements.Wait(t.Context(), addr(n))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		requireLimit(t, l.Admit(t.Context(), addr(11)), "rate of sessions")
-		requireLimit(t, l.AdmitPlacement(t.Context(), addr(11)), "rate of new streams")
+		requireLimit(t, l.Acquire(t.Context(), addr(11)), "rate of sessions")
+		requireLimit(t, placements.Wait(t.Context(), addr(11)), "rate of new streams")
 		if l.open != 10 {
 			t.Errorf("%d sessions count as open; want the 10 admitted", l.open)
 		}
@@ -126,23 +126,23 @@ func TestRatesInTotal(t *testing.T) {
 func TestClientOfIPv6IsItsNetwork(t *testing.T) {
 	limits := unlimited()
 	limits.SessionsPerClient = 1
-	l := New(limits)
+	l := limits.ForSessions()
 	at := netip.MustParseAddr("2001:db8::1").As16()
-	if err := l.Admit(t.Context(), netip.AddrFrom16(at)); err != nil {
+	if err := l.Acquire(t.Context(), netip.AddrFrom16(at)); err != nil {
 		t.Fatal(err)
 	}
 	for range 100 {
 		at[15], at[8] = byte(rand.Uint32()), byte(rand.Uint32())
-		requireLimit(t, l.Admit(t.Context(), netip.AddrFrom16(at)), "sessions per address")
+		requireLimit(t, l.Acquire(t.Context(), netip.AddrFrom16(at)), "sessions per address")
 	}
 	at[7] = 1
-	if err := l.Admit(t.Context(), netip.AddrFrom16(at)); err != nil {
+	if err := l.Acquire(t.Context(), netip.AddrFrom16(at)); err != nil {
 		t.Errorf("another network: %v; want it admitted", err)
 	}
-	if err := l.Admit(t.Context(), netip.MustParseAddr("192.0.2.1")); err != nil {
+	if err := l.Acquire(t.Context(), netip.MustParseAddr("192.0.2.1")); err != nil {
 		t.Fatal(err)
 	}
-	requireLimit(t, l.Admit(t.Context(), netip.MustParseAddr("::ffff:192.0.2.1")), "sessions per address")
+	requireLimit(t, l.Acquire(t.Context(), netip.MustParseAddr("::ffff:192.0.2.1")), "sessions per address")
 }
 
 func TestBurstFromOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
@@ -156,14 +156,15 @@ func TestBurstFromOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
 		"a load balancer":       {true, 7000, 7000},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := New(Limits{Exempt: func(netip.Addr) bool { return c.exempt }})
+			limits := Limits{Exempt: func(netip.Addr) bool { return c.exempt }}
+			l, placements := limits.ForSessions(), limits.ForPlacements()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			var admitted atomic.Int64
 			var crowd sync.WaitGroup
 			for range c.clients {
 				crowd.Go(func() {
-					if l.Admit(ctx, addr(1)) == nil && l.AdmitPlacement(ctx, addr(1)) == nil {
+					if l.Acquire(ctx, addr(1)) == nil && placements.Wait(ctx, addr(1)) == nil {
 						admitted.Add(1)
 					}
 				})
@@ -173,5 +174,29 @@ func TestBurstFromOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
 				t.Errorf("%s: %d of %d admitted (%v); want about %d before the deadline", name, got, c.clients, ctx.Err(), c.admitted)
 			}
 		})
+	}
+}
+
+func TestOpenByAddrCountsEachIPv6Address(t *testing.T) {
+	l := New(Config{
+		Open: Limit[int]{Max: -1}, OpenPerClient: Limit[int]{"address", 1}, OpenByAddr: true,
+		Rate: Limit[float64]{Max: -1}, RatePerClient: Limit[float64]{"rate", 0.001}, Burst: 2000 * time.Second,
+	})
+	first := netip.MustParseAddr("2001:db8::1")
+	if err := errors.Join(l.Acquire(t.Context(), first), l.Acquire(t.Context(), first.Next())); err != nil {
+		t.Fatal(err)
+	}
+	requireLimit(t, l.Acquire(t.Context(), first), "address")
+	requireLimit(t, l.Acquire(t.Context(), first.Next().Next()), "rate") // still by /64
+}
+
+func TestBusyAddressKeepsItsBucket(t *testing.T) {
+	buckets := NewBuckets(1, time.Second, 4)
+	busy := buckets.Of(addr(0))
+	for n := range uint32(12) {
+		buckets.Of(addr(n + 1))
+		if buckets.Of(addr(0)) != busy || buckets.cache.Len() > 4 {
+			t.Fatalf("%d buckets after %d other addresses; want at most 4, with the busy one", buckets.cache.Len(), n+1)
+		}
 	}
 }

@@ -1,8 +1,18 @@
 package routing_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"srsx/lb"
 
 	"srsx/proxy"
 	"srsx/proxy/routing"
@@ -21,9 +31,65 @@ func (f *leaveRecorder) Left(uint64, proxy.Request) { f.open, _ = f.router.Count
 // A draining process exits with its last session, so a later notification would be lost.
 func TestSessionStaysListedUntilAdmissionIsNotified(t *testing.T) {
 	recorder := &leaveRecorder{}
-	recorder.router = run(t, newFake(liveOrigin(t, "a")), routing.Config{Admission: recorder})
+	recorder.router = run(t, newFake(liveOrigin("a")), routing.Config{Admission: recorder})
 	open(t, recorder.router).End(nil)
 	if recorder.open != 1 {
 		t.Errorf("%d sessions are open during Left; want 1", recorder.open)
+	}
+}
+
+// admission returns err, and counts the admitted clients.
+type admission struct {
+	id     uint64 // of the last call
+	err    error
+	active atomic.Int32
+}
+
+func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) error {
+	a.id = id
+	if a.err == nil {
+		a.active.Add(1)
+	}
+	return a.err
+}
+
+func (a *admission) Left(uint64, proxy.Request) { a.active.Add(-1) }
+
+func TestAdmissionComesBeforePlacement(t *testing.T) {
+	f, a := newFake(liveOrigin("o")), &admission{err: proxy.ErrForbidden}
+	r := run(t, f, routing.Config{Admission: a, PlaceTimeout: 50 * time.Millisecond})
+	if _, err := r.Open(t.Context(), request()); !errors.Is(err, proxy.ErrForbidden) {
+		t.Errorf("Open = %v; want ErrForbidden", err)
+	}
+	if _, _, placed := f.Lookup(stream); placed {
+		t.Error("a client that is not allowed has placed a stream")
+	}
+	var log bytes.Buffer
+	_, err := r.Open(t.Context(), request())
+	proxy.NewRefusalLog(slog.New(slog.NewTextHandler(&log, nil)), "rtmp").Log(netip.AddrPort{}, err)
+	if !strings.Contains(log.String(), fmt.Sprintf("id=%d ", a.id)) || a.id == 0 {
+		t.Errorf("log = %s; want the id %d that the admission was given", &log, a.id)
+	}
+	known := request()
+	known.Admitted = true
+	s, err := r.Open(t.Context(), known)
+	if err != nil {
+		t.Fatalf("a client that another peer admitted: %v", err)
+	}
+	s.End(nil)
+
+	a.err = nil
+	s = open(t, r)
+	if n := a.active.Load(); n != 1 {
+		t.Errorf("%d clients are active; want 1", n)
+	}
+	s.End(nil)
+	s.End(nil)
+	f.setState("o", lb.Down)
+	if _, err = r.Open(t.Context(), request()); err == nil {
+		t.Error("Open without an origin succeeds")
+	}
+	if n := a.active.Load(); n != 0 {
+		t.Errorf("%d clients are active after all have gone; want none", n)
 	}
 }

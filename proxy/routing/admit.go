@@ -7,90 +7,79 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/identify"
+	"srsx/proxy/ratelimit"
 )
 
-// admit asks the limits and then the admission about a client, and completes the aliases of
-// its request. left must follow unless it fails.
-func (r *Router) admit(ctx context.Context, id uint64, req *proxy.Request) error {
-	if err := r.limiter.Admit(ctx, req.Client.Addr()); err != nil {
+// gate admits clients by the limits and the hooks.
+type gate struct {
+	sessions, placements *ratelimit.Limiter
+	admission            proxy.Admission // may be nil
+	balancer             func() lb.Balancer
+}
+
+// admit checks a client and completes req.Aliases. After success the caller must call leave.
+func (g *gate) admit(ctx context.Context, id uint64, req *proxy.Request) (err error) {
+	if err = g.sessions.Acquire(ctx, req.Client.Addr()); err != nil || !g.needsAdmission(*req) {
 		return err
 	}
-	if !r.isAsked(*req) {
-		return nil
-	}
 	for _, alias := range identify.PossibleAliases(*req) {
-		if !req.Publish && r.isPublished(alias) && !r.isPublished(req.Stream) {
+		if !req.Publish && g.isPublished(alias) && !g.isPublished(req.Stream) {
 			req.Aliases = append(slices.Clip(req.Aliases), alias)
 		}
 	}
-	asked := req.Trace.Step("hooks")
-	err := r.admitAll(ctx, id, readingsOf(*req))
-	asked(err)
-	if err != nil {
-		r.limiter.Leave(req.Client.Addr())
-	}
-	return err
-}
-
-// admitAll admits each reading of a request, or none.
-func (r *Router) admitAll(ctx context.Context, id uint64, readings []proxy.Request) error {
-	for i, reading := range readings {
-		if err := r.admission.Admit(ctx, id, reading); err != nil {
-			for _, admitted := range readings[:i] {
-				r.admission.Left(id, admitted)
+	done := proxy.Step(ctx, "hooks")
+	defer func() { done(err) }()
+	variants := variantsOf(*req)
+	for i, variant := range variants {
+		if err = g.admission.Admit(ctx, id, variant); err != nil {
+			for _, admitted := range variants[:i] {
+				g.admission.Left(id, admitted)
 			}
+			g.sessions.Release(req.Client.Addr())
 			return err
 		}
 	}
 	return nil
 }
 
-// left gives back what an admitted client had besides its stream.
-func (r *Router) left(id uint64, req proxy.Request) {
-	if r.isAsked(req) {
-		for _, reading := range readingsOf(req) {
-			r.admission.Left(id, reading)
+func (g *gate) leave(id uint64, req proxy.Request) {
+	if g.needsAdmission(req) {
+		for _, variant := range variantsOf(req) {
+			g.admission.Left(id, variant)
 		}
 	}
-	r.limiter.Leave(req.Client.Addr())
+	g.sessions.Release(req.Client.Addr())
 }
 
-// Authorize asks about a request that is served within another session. The admission hears
-// of its end at once. Errors are [proxy.LimitError] and those of [proxy.Admission].
-func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
-	ctx, cancel := context.WithTimeout(ctx, r.placeTimeout)
-	defer cancel()
-	id := r.sessions.newID()
-	if err := r.admit(ctx, id, &req); err != nil {
-		r.metrics.refused(req, err)
-		return &proxy.OpenError{ID: id, Stream: req.Stream, Err: err}
+// admitPlacement enforces the placement rates if the request may create a stream.
+func (g *gate) admitPlacement(ctx context.Context, req proxy.Request) error {
+	if g.isNew(req.Stream) || slices.ContainsFunc(req.Aliases, g.isNew) {
+		return g.placements.Wait(ctx, req.Client.Addr())
 	}
-	r.left(id, req)
 	return nil
 }
 
-// readingsOf returns the request, and each other one that an origin may take it for.
-func readingsOf(r proxy.Request) []proxy.Request {
+// variantsOf returns the request and every other request that an origin may read it as.
+func variantsOf(r proxy.Request) []proxy.Request {
 	all := []proxy.Request{r}
 	for _, r.Stream = range r.Aliases {
 		all = append(all, r)
 	}
-	if r.MayPlay { // SRS's reading is the last
+	if r.MayPlay { // of the last alias, which is the stream that SRS reads
 		r.Publish = false
 		all = append(all, r)
 	}
 	return all
 }
 
-// isAsked reports whether the admission is concerned with a client.
-func (r *Router) isAsked(req proxy.Request) bool { return r.admission != nil && !req.Admitted }
+func (g *gate) needsAdmission(req proxy.Request) bool { return g.admission != nil && !req.Admitted }
 
-func (r *Router) isNew(s lb.Stream) bool {
-	_, _, placed := r.Balancer().Lookup(s)
+func (g *gate) isNew(s lb.Stream) bool {
+	_, _, placed := g.balancer().Lookup(s)
 	return !placed
 }
 
-func (r *Router) isPublished(s lb.Stream) bool {
-	placement, _, placed := r.Balancer().Lookup(s)
+func (g *gate) isPublished(s lb.Stream) bool {
+	placement, _, placed := g.balancer().Lookup(s)
 	return placed && placement.Publishing
 }

@@ -2,11 +2,12 @@ package routing_test
 
 import (
 	"context"
-	"iter"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -122,10 +123,6 @@ func (f *fakeBalancer) Origin(id lb.OriginID) (lb.OriginStatus, bool) {
 	return lb.OriginStatus{Origin: o}, ok
 }
 
-func (f *fakeBalancer) Placements() iter.Seq[lb.PlacementStatus] {
-	return func(func(lb.PlacementStatus) bool) {}
-}
-
 func (f *fakeBalancer) Endings() []lb.Event { return nil }
 
 func (f *fakeBalancer) Events() (<-chan lb.Event, func()) {
@@ -163,6 +160,7 @@ func (f *fakeBalancer) holds() int {
 // run starts the router and waits until it has subscribed.
 func run(t *testing.T, f *fakeBalancer, config routing.Config) *routing.Router {
 	t.Helper()
+	config.Dial = dialInMemory
 	r := routing.New(f, config)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -193,31 +191,23 @@ func open(t *testing.T, r *routing.Router) proxy.Session {
 	return s
 }
 
-// liveOrigin accepts and closes connections.
-func liveOrigin(t *testing.T, id lb.OriginID) lb.Origin {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+const liveAddr, deadAddr = "127.0.0.1:2", "127.0.0.1:1"
+
+// dialInMemory accepts liveAddr and refuses all other addresses.
+func dialInMemory(_ context.Context, _, addr string) (net.Conn, error) {
+	if addr != liveAddr {
+		return nil, fmt.Errorf("dial %s: %w", addr, syscall.ECONNREFUSED)
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			_ = conn.Close()
-		}
-	}()
-	t.Cleanup(func() { _ = ln.Close(); <-done })
-	return lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{ln.Addr().String()}}}
+	client, server := net.Pipe()
+	return client, server.Close()
 }
 
-// deadOrigin refuses connections. The kernel never assigns its port to another test.
+func liveOrigin(id lb.OriginID) lb.Origin {
+	return lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{liveAddr}}}
+}
+
 func deadOrigin(id lb.OriginID) lb.Origin {
-	return lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1"}}}
+	return lb.Origin{ID: id, Endpoints: lb.Endpoints{RTMP: []string{deadAddr}}}
 }
 
 func mustDial(t *testing.T, s proxy.Session) {

@@ -5,78 +5,70 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/sessions"
 )
 
-// Running is an open session as another process of this peer has to know it.
+// Running is an open session as the hot restart protocol encodes it. Do not rename its fields.
 type Running struct {
-	SessionInfo
-
-	Placement lb.Placement // that it holds; the zero value: none
+	sessions.Info
+	Placement lb.Placement // zero if the session holds none
 }
 
-// Running returns the open sessions, mirrored ones among them.
+// Running returns the open sessions, including mirrors.
 func (r *Router) Running() []Running {
-	sessions := r.sessions.all()
-	running := make([]Running, len(sessions))
-	for i, s := range sessions {
-		running[i].SessionInfo = s.info()
-		s.mu.Lock()
-		if s.held {
-			running[i].Placement = s.lease.Placement
+	all := r.All()
+	running := make([]Running, len(all))
+	for i, e := range all {
+		running[i].Info = e.Info()
+		if lease, held := e.Lease(); held {
+			running[i].Placement = lease.Placement
 		}
-		s.mu.Unlock()
 	}
 	return running
 }
 
-// End ends one session for a reason, and reports whether there was one.
-func (r *Router) End(id uint64, reason error) bool { return r.sessions.end(id, reason) }
-
-// Mirror is a session that another process of this peer carries: the one before this,
-// whose clients stay until they are done. Here it is seen, counted and ended as any
-// other, under the same id, and holds its stream. Admission and logs are the other process's affair.
-type Mirror struct{ session *session }
-
-// Mirror registers a session of another process. Gone has to follow. The error is
-// [proxy.ErrShutdown].
-func (r *Router) Mirror(running Running) (*Mirror, error) {
-	lease := lb.Lease{Placement: running.Placement, Origin: lb.Origin{ID: running.Origin}, Publish: running.Publish}
-	holds := !running.Placement.Stream.IsZero()
-	s := newSession(context.Background(), r, running.ID, proxy.Request{
-		Stream: running.Stream, Kind: running.Kind, Publish: running.Publish, Client: running.Client, Shared: !holds,
-	}, lease)
-	s.started, s.mirrored = running.Started, true
-	s.Count(running.BytesIn, running.BytesOut)
-	if holds {
-		r.Balancer().Inherit(lease)
-	}
-	if err := r.sessions.add(s); err != nil {
-		s.cancel(err)
-		s.release()
-		return nil, err
-	}
-	if !s.comesAnew() {
-		r.limiter.Join(running.Client.Addr())
-	}
-	return &Mirror{s}, nil
+// Mirror stands for a session that the old process still serves after a hot restart. It is listed,
+// counted and canceled under the same id, and holds the placement. The old process does the rest.
+type Mirror struct {
+	sessions.Entry
+	ctx    context.Context //nolint:containedctx // returned by Context
+	router *Router
 }
 
-// comesAnew reports whether the client of a mirrored session is at this process already, and
-// counted there: a viewer of HLS makes one request after the other.
-func (s *session) comesAnew() bool { return s.request.Kind == "hls" }
+// Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown].
+func (r *Router) Mirror(s Running) (*Mirror, error) {
+	held := !s.Placement.Stream.IsZero()
+	lease := lb.Lease{Placement: s.Placement, Origin: lb.Origin{ID: s.Origin}, Publish: s.Publish}
+	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	m := &Mirror{Entry: sessions.Entry{ID: s.ID, Request: req, Started: s.Started, Cancel: cancel}, ctx: ctx, router: r}
+	m.Count(s.BytesIn, s.BytesOut)
+	m.SetLease(lease, held)
+	if held {
+		r.Balancer().Inherit(lease)
+	}
+	if m.takesSlot() {
+		r.gate.sessions.Inherit(s.Client.Addr())
+	}
+	if err := r.Add(&m.Entry); err != nil {
+		m.Close()
+		return nil, err
+	}
+	return m, nil
+}
 
-// Context ends when the other process has to end the session; its cause says why.
-func (m *Mirror) Context() context.Context { return m.session.ctx }
+// takesSlot is false for HLS, because the viewer's next request opens a session in this process.
+func (m *Mirror) takesSlot() bool { return m.Request.Kind != "hls" }
 
-// Count adds what the other process has carried since.
-func (m *Mirror) Count(in, out int64) { m.session.Count(in, out) }
+// Context is canceled, with the reason as its cause, when the old process must end the session.
+func (m *Mirror) Context() context.Context { return m.ctx }
 
-// Close tells that the session has ended there.
+// Close removes the mirror. Call it once.
 func (m *Mirror) Close() {
-	m.session.cancel(context.Canceled)
-	m.session.release()
-	m.session.router.sessions.remove(m.session)
-	if !m.session.comesAnew() {
-		m.session.router.limiter.Leave(m.session.request.Client.Addr())
+	m.Cancel(context.Canceled)
+	m.router.release(&m.Entry)
+	m.router.Remove(&m.Entry)
+	if m.takesSlot() {
+		m.router.gate.sessions.Release(m.Request.Client.Addr())
 	}
 }

@@ -1,7 +1,11 @@
 package routing_test
 
 import (
+	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"srsx/lb/local"
@@ -11,7 +15,7 @@ import (
 )
 
 func TestMirroredSessionKeepsItsIDAndCountsAgainstLimits(t *testing.T) {
-	b := local.New(local.Config{Peer: "p"})
+	b := local.New(local.Config{Peer: "p", Probe: alwaysUp})
 	defer b.Close() //nolint:errcheck // in memory
 	register(t, b, "a")
 	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
@@ -34,7 +38,7 @@ func TestMirroredSessionKeepsItsIDAndCountsAgainstLimits(t *testing.T) {
 
 // HLS viewers reconnect to the new process at once.
 func TestViewersOfHLSAreNotCountedTwiceAfterAHotRestart(t *testing.T) {
-	b := local.New(local.Config{Peer: "p"})
+	b := local.New(local.Config{Peer: "p", Probe: alwaysUp})
 	defer b.Close() //nolint:errcheck // in memory
 	register(t, b, "a")
 	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
@@ -58,5 +62,16 @@ func TestViewersOfHLSAreNotCountedTwiceAfterAHotRestart(t *testing.T) {
 	limit := (*proxy.LimitError)(nil)
 	if _, err := next.Open(t.Context(), request()); !errors.As(err, &limit) {
 		t.Errorf("Open of one more = %v; want the limit of sessions", err)
+	}
+}
+
+// The two processes of a hot restart may be different releases.
+func TestRunningKeepsItsJSONFields(t *testing.T) {
+	var fields map[string]any
+	text, err := json.Marshal(routing.Running{})
+	err = errors.Join(err, json.Unmarshal(text, &fields))
+	const want = "BytesIn BytesOut Client ID Kind Origin Placement Publish Started Stream"
+	if got := strings.Join(slices.Sorted(maps.Keys(fields)), " "); err != nil || got != want {
+		t.Errorf("fields = %s, %v; want %s", got, err, want)
 	}
 }

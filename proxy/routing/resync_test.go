@@ -13,10 +13,11 @@ import (
 	"srsx/test/proxytest"
 )
 
-// register adds an origin that accepts connections.
+func alwaysUp(context.Context, lb.Origin) error { return nil }
+
 func register(t *testing.T, b lb.Balancer, id lb.OriginID) {
 	t.Helper()
-	o := liveOrigin(t, id)
+	o := liveOrigin(id)
 	o.Weight, o.Static = lb.DefaultWeight, true
 	if err := b.Register(t.Context(), lb.Registration{Origin: o}); err != nil {
 		t.Fatal(err)
@@ -41,7 +42,7 @@ func TestResyncEndsSessionsOfMissedEvents(t *testing.T) {
 		"drained before": {drain, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := local.New(local.Config{Peer: "p"})
+			b := local.New(local.Config{Peer: "p", Probe: alwaysUp})
 			defer b.Close() //nolint:errcheck // in memory
 			do := func(step func(lb.Balancer) error) {
 				if step == nil {
@@ -81,7 +82,7 @@ func TestResyncKeepsSessionsOnRestoredPlacements(t *testing.T) {
 		"moved": lb.StreamMoved, "forgotten": lb.StreamForgotten, "removed": lb.OriginRemoved, "drained": lb.OriginDrained,
 	} {
 		t.Run(name, func(t *testing.T) {
-			own := local.New(local.Config{Peer: "p"})
+			own := local.New(local.Config{Peer: "p", Probe: alwaysUp})
 			defer own.Close() //nolint:errcheck // in memory
 			b := &restored{Balancer: own}
 			r := routing.New(b, routing.Config{})

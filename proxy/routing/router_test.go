@@ -4,14 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,140 +20,6 @@ import (
 	"srsx/proxy/routing"
 	"srsx/test/proxytest"
 )
-
-func TestNewStreamGoesElsewhereWhenItsOriginRefuses(t *testing.T) {
-	f := newFake(deadOrigin("dead"), liveOrigin(t, "live"))
-	r := run(t, f, routing.Config{})
-	s := open(t, r)
-	mustDial(t, s)
-	if got := s.Origin().ID; got != "live" {
-		t.Errorf("origin = %s; want live", got)
-	}
-	if !slices.Contains(f.suspected, "dead") {
-		t.Error("the origin was not reported to the balancer")
-	}
-	s.End(nil)
-	if f.holds() != 0 {
-		t.Errorf("%d holds left; want 0", f.holds())
-	}
-	// The next new stream avoids it without a dial.
-	next := request()
-	next.Stream.Name = "next"
-	other, err := r.Open(t.Context(), next)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer other.End(nil)
-	if got := other.Origin().ID; got != "live" {
-		t.Errorf("next stream is on %s; want live", got)
-	}
-}
-
-// shortContext is for calls that are expected to time out.
-func shortContext(t *testing.T) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-func TestPlacedStreamStaysUntilTheBackendSaysDown(t *testing.T) {
-	f := newFake(deadOrigin("dead"), liveOrigin(t, "live"))
-	r := run(t, f, routing.Config{})
-	first := open(t, r) // another session relies on the placement
-	defer first.End(nil)
-
-	second := open(t, r)
-	_, err := second.Dial(shortContext(t))
-	if !errors.Is(err, proxy.ErrUnreachable) {
-		t.Fatalf("Dial = %v; want ErrUnreachable", err)
-	}
-	if got := second.Origin().ID; got != "dead" {
-		t.Errorf("origin = %s; want the stream to stay", got)
-	}
-	second.End(err)
-
-	f.onSuspect = func(id lb.OriginID) { f.setState(id, lb.Down) }
-	third := open(t, r)
-	defer third.End(nil)
-	mustDial(t, third)
-	if got := third.Origin().ID; got != "live" {
-		t.Errorf("origin after the verdict = %s; want live", got)
-	}
-}
-
-func TestUnreachableFailsOverOnlyBeforeMedia(t *testing.T) {
-	f := newFake(deadOrigin("dead"), liveOrigin(t, "live"))
-	r := run(t, f, routing.Config{})
-	s := open(t, r)
-	if err := s.Unreachable(t.Context(), errors.New("refused")); err != nil {
-		t.Fatal(err)
-	}
-	if got := s.Origin().ID; got != "live" {
-		t.Errorf("origin = %s; want live", got)
-	}
-	s.Count(1, 0)
-	if err := s.Unreachable(t.Context(), errors.New("refused")); !errors.Is(err, proxy.ErrUnreachable) {
-		t.Errorf("Unreachable after media = %v; want ErrUnreachable", err)
-	}
-	s.End(nil)
-}
-
-func TestEjectedOriginComesBackByProbe(t *testing.T) {
-	origin := liveOrigin(t, "a")
-	f := newFake(origin)
-	r := run(t, f, routing.Config{PlaceTimeout: 200 * time.Millisecond})
-	s := open(t, r)
-	// This ejects the only origin.
-	if err := s.Unreachable(t.Context(), errors.New("timeout")); err == nil {
-		t.Fatal("Unreachable found another origin; want none")
-	}
-	s.End(nil)
-	proxytest.Eventually(t, "return of the origin", func() bool {
-		s, err := r.Open(t.Context(), request())
-		if err != nil {
-			return false
-		}
-		s.End(nil)
-		return true
-	})
-}
-
-// An origin with a dead UDP port still serves TCP, and needs a probe for that protocol.
-func TestSRTEjectionDoesNotAffectTCP(t *testing.T) {
-	var srtWorks atomic.Bool
-	f := newFake(liveOrigin(t, "a"))
-	r := run(t, f, routing.Config{Probes: map[lb.Protocol]func(context.Context, string) error{
-		lb.SRT: func(context.Context, string) error {
-			if !srtWorks.Load() {
-				return errors.New("silent")
-			}
-			return nil
-		},
-	}})
-	bySRT := request()
-	bySRT.Protocol = lb.SRT
-	s, err := r.Open(t.Context(), bySRT)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.End(s.Unreachable(shortContext(t), errors.New("silent")))
-	if got := r.Ejected(); !slices.Equal(got, []lb.OriginID{"a"}) {
-		t.Errorf("Ejected = %v; want a", got)
-	}
-	if s, err = r.Open(shortContext(t), bySRT); err == nil {
-		t.Error("a new SRT stream was placed where SRT is dead")
-		s.End(nil)
-	}
-	byRTMP := open(t, r)
-	mustDial(t, byRTMP)
-	byRTMP.End(nil)
-	if len(r.Ejected()) == 0 {
-		t.Error("a TCP connection readmitted the origin for SRT")
-	}
-	srtWorks.Store(true)
-	proxytest.Eventually(t, "return of the origin", func() bool { return len(r.Ejected()) == 0 })
-}
 
 func TestEventsEndTheSessionsTheyConcern(t *testing.T) {
 	tests := map[string]struct {
@@ -176,7 +38,7 @@ func TestEventsEndTheSessionsTheyConcern(t *testing.T) {
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
-			f := newFake(liveOrigin(t, "a"))
+			f := newFake(liveOrigin("a"))
 			r := run(t, f, routing.Config{})
 			s := open(t, r)
 			defer s.End(nil)
@@ -206,7 +68,7 @@ func TestEventsEndTheSessionsTheyConcern(t *testing.T) {
 }
 
 func TestLimitsAreNamedAndReleased(t *testing.T) {
-	f := newFake(liveOrigin(t, "a"))
+	f := newFake(liveOrigin("a"))
 	r := run(t, f, routing.Config{Limits: ratelimit.Limits{SessionsPerClient: 1, PlacementRatePerClient: 0.05}})
 	s := open(t, r)
 	_, err := r.Open(t.Context(), request())
@@ -271,7 +133,7 @@ func TestDecisiveRetriesWithTheNewBalancer(t *testing.T) {
 }
 
 func TestShutdownEndsSessionsAndWaits(t *testing.T) {
-	r := run(t, newFake(liveOrigin(t, "a")), routing.Config{})
+	r := run(t, newFake(liveOrigin("a")), routing.Config{})
 	s := open(t, r)
 	r.CloseAll(proxy.ErrShutdown)
 	if _, err := r.Open(t.Context(), request()); !errors.Is(err, proxy.ErrShutdown) {
@@ -293,7 +155,7 @@ func TestShutdownEndsSessionsAndWaits(t *testing.T) {
 
 func TestEndLogsOneLineWithoutSecrets(t *testing.T) {
 	var log bytes.Buffer
-	r := run(t, newFake(liveOrigin(t, "a")), routing.Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	r := run(t, newFake(liveOrigin("a")), routing.Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
 	s := open(t, r)
 	s.Count(7, 11)
 	s.End(&url.Error{Op: "Get", URL: "http://o/live/s.flv?token=secret", Err: errors.New(`get "http://o/x?token=secret" broke`)})
@@ -314,7 +176,7 @@ func TestEndLogsOneLineWithoutSecrets(t *testing.T) {
 
 func TestSessionsAreListedCountedAndKicked(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	r := run(t, newFake(liveOrigin(t, "a")), routing.Config{Metrics: registry})
+	r := run(t, newFake(liveOrigin("a")), routing.Config{Metrics: registry})
 	s := open(t, r)
 	s.Count(5, 0)
 	infos := r.Sessions()
@@ -324,7 +186,7 @@ func TestSessionsAreListedCountedAndKicked(t *testing.T) {
 	if got := sum(t, registry, "srsx_sessions"); got != 1 {
 		t.Errorf("srsx_sessions = %v; want 1", got)
 	}
-	if total, by := r.Counts(); total != 1 || by["a"] != 1 || r.StreamSessions(stream) != 1 {
+	if total, by := r.Counts(); total != 1 || by["a"] != 1 || len(r.OfStream(stream)) != 1 {
 		t.Errorf("Counts = %d %v", total, by)
 	}
 	if !r.Kick(infos[0].ID) || r.Kick(999) {
@@ -344,11 +206,11 @@ func TestSessionsAreListedCountedAndKicked(t *testing.T) {
 
 func TestStreamEventEndsTheRemainingSessions(t *testing.T) {
 	for _, leaves := range [][]int{{0, 1, 2}, {1, 0, 2}, {2, 1, 0}, {1, 2, 0}} {
-		f := newFake(liveOrigin(t, "a"))
+		f := newFake(liveOrigin("a"))
 		r := run(t, f, routing.Config{})
 		all := []proxy.Session{open(t, r), open(t, r), open(t, r)}
 		all[leaves[0]].End(nil)
-		if n := r.StreamSessions(stream); n != 2 {
+		if n := len(r.OfStream(stream)); n != 2 {
 			t.Errorf("%d sessions after one of three has left; want 2", n)
 		}
 		f.send(lb.Event{Kind: lb.StreamForgotten, Stream: stream, Generation: 99})
@@ -356,7 +218,7 @@ func TestStreamEventEndsTheRemainingSessions(t *testing.T) {
 			<-all[i].Context().Done()
 			all[i].End(nil)
 		}
-		if n := r.StreamSessions(stream); n != 0 {
+		if n := len(r.OfStream(stream)); n != 0 {
 			t.Errorf("%d sessions after all have left in the order %v", n, leaves)
 		}
 	}
@@ -392,21 +254,9 @@ func TestRefusalNamesNoAddress(t *testing.T) {
 	}
 }
 
-func TestLoopsAreRefused(t *testing.T) {
-	mark := proxy.AppendHop(proxy.AppendHop("", "a"), "b")
-	if err := proxy.CheckHops(mark, "c"); err != nil || mark != "a,b" {
-		t.Errorf("CheckHops(%q, c) = %v; want nil", mark, err)
-	}
-	for _, bad := range []string{" a , c", "1,2,3,4,5,6,7,8,9", strings.Repeat("x", 5000)} {
-		if err := proxy.CheckHops(bad, "c"); proxy.RefusalOf(err).Status != 508 {
-			t.Errorf("CheckHops(%.20q) = %v; want a loop", bad, err)
-		}
-	}
-}
-
 // Only the pull holds the placement, and placement events end only the pull.
 func TestSharingSessionsHoldNoPlacement(t *testing.T) {
-	f := newFake(liveOrigin(t, "o"))
+	f := newFake(liveOrigin("o"))
 	r := run(t, f, routing.Config{Limits: ratelimit.Limits{Sessions: 2}})
 	pull := open(t, r)
 	defer pull.End(nil)
@@ -432,61 +282,5 @@ func TestSharingSessionsHoldNoPlacement(t *testing.T) {
 	<-viewer.Context().Done()
 	if cause := context.Cause(viewer.Context()); !errors.Is(cause, proxy.ErrShutdown) {
 		t.Errorf("the viewer's session ends by %v; want ErrShutdown", cause)
-	}
-}
-
-// admission returns err, and counts the admitted clients.
-type admission struct {
-	id     uint64 // of the last call
-	err    error
-	active atomic.Int32
-}
-
-func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) error {
-	a.id = id
-	if a.err == nil {
-		a.active.Add(1)
-	}
-	return a.err
-}
-
-func (a *admission) Left(uint64, proxy.Request) { a.active.Add(-1) }
-
-func TestAdmissionComesBeforePlacement(t *testing.T) {
-	f, a := newFake(liveOrigin(t, "o")), &admission{err: proxy.ErrForbidden}
-	r := run(t, f, routing.Config{Admission: a, PlaceTimeout: 50 * time.Millisecond})
-	if _, err := r.Open(t.Context(), request()); !errors.Is(err, proxy.ErrForbidden) {
-		t.Errorf("Open = %v; want ErrForbidden", err)
-	}
-	if _, _, placed := f.Lookup(stream); placed {
-		t.Error("a client that is not allowed has placed a stream")
-	}
-	var log bytes.Buffer
-	_, err := r.Open(t.Context(), request())
-	proxy.NewRefusalLog(slog.New(slog.NewTextHandler(&log, nil)), "rtmp").Log(netip.AddrPort{}, err)
-	if !strings.Contains(log.String(), fmt.Sprintf("id=%d ", a.id)) || a.id == 0 {
-		t.Errorf("log = %s; want the id %d that the admission was given", &log, a.id)
-	}
-	known := request()
-	known.Admitted = true
-	s, err := r.Open(t.Context(), known)
-	if err != nil {
-		t.Fatalf("a client that another peer admitted: %v", err)
-	}
-	s.End(nil)
-
-	a.err = nil
-	s = open(t, r)
-	if n := a.active.Load(); n != 1 {
-		t.Errorf("%d clients are active; want 1", n)
-	}
-	s.End(nil)
-	s.End(nil)
-	f.setState("o", lb.Down)
-	if _, err = r.Open(t.Context(), request()); err == nil {
-		t.Error("Open without an origin succeeds")
-	}
-	if n := a.active.Load(); n != 0 {
-		t.Errorf("%d clients are active after all have gone; want none", n)
 	}
 }

@@ -1,0 +1,47 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/listen"
+	"srsx/proxy/ratelimit"
+)
+
+// Config configures a [Router]. Zero values mean the defaults.
+type Config struct {
+	Log       *slog.Logger          // default: none
+	Metrics   prometheus.Registerer // default: registered nowhere
+	Tracer    trace.Tracer          // default: no traces
+	Admission proxy.Admission       // default: all clients are allowed
+	Limits    ratelimit.Limits
+
+	// PlaceTimeout is how long a client waits for an origin; default 5 s.
+	PlaceTimeout time.Duration
+	// Dial connects to an origin; default: TCP with keepalive.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Probes return nil when an ejected endpoint works again. The default is a TCP connect.
+	Probes map[lb.Protocol]func(ctx context.Context, endpoint string) error
+}
+
+func (c Config) withDefaults() Config {
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	if c.Metrics == nil {
+		c.Metrics = prometheus.NewRegistry()
+	}
+	if c.PlaceTimeout <= 0 {
+		c.PlaceTimeout = 5 * time.Second
+	}
+	if c.Dial == nil {
+		c.Dial = (&net.Dialer{KeepAliveConfig: listen.KeepAlive()}).DialContext
+	}
+	return c
+}

@@ -1,0 +1,78 @@
+package sessions
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// Info describes an open session. Its field names are part of the hot restart protocol.
+type Info struct {
+	ID       uint64 // unique in the cluster
+	Stream   lb.Stream
+	Origin   lb.OriginID
+	Kind     string
+	Publish  bool
+	Client   netip.AddrPort
+	Started  time.Time
+	BytesIn  int64
+	BytesOut int64
+}
+
+// Entry is an open session. Its exported fields must not change after [Table.Add].
+type Entry struct {
+	ID      uint64
+	Request proxy.Request
+	Started time.Time
+	Cancel  context.CancelCauseFunc // asks the session's owner to end it
+
+	in, out atomic.Int64
+
+	mu    sync.Mutex // guards the fields below
+	lease lb.Lease
+	held  bool
+}
+
+// Count adds media bytes, in from a publisher and out to a player.
+func (e *Entry) Count(in, out int64) {
+	if in != 0 {
+		e.in.Add(in)
+	}
+	if out != 0 {
+		e.out.Add(out)
+	}
+}
+
+// Lease returns the session's last lease, and whether the session still holds it.
+func (e *Entry) Lease() (lease lb.Lease, held bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.lease, e.held
+}
+
+// SetLease sets the results of Lease.
+func (e *Entry) SetLease(lease lb.Lease, held bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lease, e.held = lease, held
+}
+
+// Origin returns the origin of the last lease.
+func (e *Entry) Origin() lb.Origin {
+	lease, _ := e.Lease()
+	return lease.Origin
+}
+
+// Info returns the session's current state.
+func (e *Entry) Info() Info {
+	return Info{
+		ID: e.ID, Stream: e.Request.Stream, Origin: e.Origin().ID,
+		Kind: e.Request.Kind, Publish: e.Request.Publish, Client: e.Request.Client,
+		Started: e.Started, BytesIn: e.in.Load(), BytesOut: e.out.Load(),
+	}
+}

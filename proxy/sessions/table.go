@@ -1,0 +1,179 @@
+// Package sessions is the table of a peer's open sessions. It lists them, counts their traffic and
+// cancels them. It does not know how a session finds its origin.
+package sessions
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// Each process counts from a random id, so that ids differ between peers and across restarts.
+// They have 16 digits: more than SRS's ids, and still exact in JavaScript.
+const minID, maxID = 1e15, 9e15
+
+// Table holds the open sessions. It is safe for concurrent use.
+type Table struct {
+	lastID atomic.Uint64
+	closed atomic.Bool
+	meter  meter
+
+	mu       sync.Mutex // guards the fields below
+	byID     map[uint64]*Entry
+	byStream map[lb.Stream]map[uint64]*Entry
+	ended    totals        // so that Entry.Count writes nothing that sessions share
+	removed  chan struct{} // closed and replaced by Remove
+}
+
+// NewTable returns an empty table and registers its metrics.
+func NewTable(registerer prometheus.Registerer) *Table {
+	t := &Table{
+		byID:     make(map[uint64]*Entry),
+		byStream: make(map[lb.Stream]map[uint64]*Entry),
+		ended:    make(totals),
+		removed:  make(chan struct{}),
+	}
+	t.lastID.Store(minID + rand.Uint64N(maxID-minID))
+	registerer.MustRegister(prometheus.CollectorFunc(t.collect))
+	return t
+}
+
+// NewID returns an unused session id.
+func (t *Table) NewID() uint64 { return t.lastID.Add(1) }
+
+// Add inserts a session. After Close it returns [proxy.ErrShutdown].
+func (t *Table) Add(e *Entry) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.IsClosed() {
+		return proxy.ErrShutdown
+	}
+	stream := e.Request.Stream
+	if t.byStream[stream] == nil {
+		t.byStream[stream] = make(map[uint64]*Entry)
+	}
+	t.byID[e.ID], t.byStream[stream][e.ID] = e, e
+	return nil
+}
+
+// Remove deletes a session if it is in the table.
+func (t *Table) Remove(e *Entry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byID[e.ID] == nil {
+		return
+	}
+	stream := e.Request.Stream
+	delete(t.byID, e.ID)
+	delete(t.byStream[stream], e.ID)
+	if len(t.byStream[stream]) == 0 {
+		delete(t.byStream, stream)
+	}
+	t.ended.add(e, 0)
+	close(t.removed)
+	t.removed = make(chan struct{})
+}
+
+// All returns the open sessions in no order.
+func (t *Table) All() []*Entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.AppendSeq(make([]*Entry, 0, len(t.byID)), maps.Values(t.byID))
+}
+
+// OfStream returns the open sessions of a stream in no order.
+func (t *Table) OfStream(s lb.Stream) []*Entry {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Values(t.byStream[s]))
+}
+
+// Sessions lists the open sessions, oldest first.
+func (t *Table) Sessions() []Info {
+	all := t.All()
+	infos := make([]Info, len(all))
+	for i, e := range all {
+		infos[i] = e.Info()
+	}
+	slices.SortFunc(infos, func(a, b Info) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) })
+	return infos
+}
+
+// Counts returns the number of open sessions, in total and by origin.
+func (t *Table) Counts() (total int, byOrigin map[lb.OriginID]int) {
+	all, byOrigin := t.All(), make(map[lb.OriginID]int)
+	for _, e := range all {
+		byOrigin[e.Origin().ID]++
+	}
+	return len(all), byOrigin
+}
+
+// Traffic returns each stream's mean rates since the last call, the busiest stream first.
+// The caller must not change the result.
+func (t *Table) Traffic() []StreamTraffic { return t.meter.read(t.All(), time.Now()) }
+
+// End cancels a session and reports whether it was open.
+func (t *Table) End(id uint64, reason error) bool {
+	t.mu.Lock()
+	e, ok := t.byID[id]
+	t.mu.Unlock()
+	if ok {
+		e.Cancel(reason)
+	}
+	return ok
+}
+
+// Kick is End on behalf of an operator.
+func (t *Table) Kick(id uint64) bool { return t.End(id, proxy.ErrKicked) }
+
+// Close refuses new sessions. Open sessions continue.
+func (t *Table) Close() { t.closed.Store(true) }
+
+// IsClosed reports whether Close was called.
+func (t *Table) IsClosed() bool { return t.closed.Load() }
+
+// CloseAll refuses new sessions and cancels the open ones. It does not wait for them.
+func (t *Table) CloseAll(reason error) {
+	t.Close()
+	for _, e := range t.All() {
+		e.Cancel(reason)
+	}
+}
+
+// Wait blocks until no session is open or ctx ends. Call Close first.
+func (t *Table) Wait(ctx context.Context) error {
+	for {
+		t.mu.Lock()
+		open, removed := len(t.byID), t.removed
+		t.mu.Unlock()
+		if open == 0 {
+			return nil
+		}
+		select {
+		case <-removed:
+		case <-ctx.Done():
+			return fmt.Errorf("%d sessions still open: %w", open, context.Cause(ctx))
+		}
+	}
+}
+
+func (t *Table) collect(metrics chan<- prometheus.Metric) {
+	t.mu.Lock()
+	sum := maps.Clone(t.ended)
+	for _, e := range t.byID {
+		sum.add(e, 1)
+	}
+	t.mu.Unlock()
+	sum.export(metrics)
+}
