@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// decision is what a view means for a peer that holds no proposal.
+// decision is what a peer without a promise concludes from its view.
 type decision struct {
-	cluster string   // that exists already: it is to be joined
-	mistake string   // settings that do not fit together
-	met     []Peer   // who may found, self included, lowest id first
-	peers   []string // the lowest of them, when there are enough
+	cluster string   // an existing cluster to join
+	mistake string   // conflicting settings
+	met     []Peer   // candidates, including self, sorted by id
+	peers   []string // the lowest Expect ids, once there are enough
 	propose bool     // self is the lowest
 }
 
@@ -24,7 +24,7 @@ func (m *Machine) decide() decision {
 	for _, p := range m.view.Peers {
 		switch {
 		case p.Cluster != "" && !p.Gone:
-			// Also when it is away: the cluster may well go on without it.
+			// A failed peer counts too: its cluster may be running without it.
 			d.cluster = p.Cluster
 		case !p.candidate() || m.self.NonVoter || m.self.Expect == 0:
 		case p.Expect != m.self.Expect:
@@ -45,8 +45,8 @@ func (m *Machine) decide() decision {
 	return d
 }
 
-// Waiting says in one line what this peer waits for; empty for a member. A mistake
-// is one that an operator has to correct.
+// Waiting explains in one line what this peer waits for, or returns "" for a member. misconfigured
+// means that an operator has to act.
 func (m *Machine) Waiting() (reason string, mistake bool) {
 	d := m.decide()
 	p := m.state.Promise
@@ -70,7 +70,7 @@ func (m *Machine) Waiting() (reason string, mistake bool) {
 	case d.peers == nil:
 		return fmt.Sprintf("met %d of %d peers that found a cluster together: %s", len(d.met), m.self.Expect, names(d.met)), false
 	case !d.propose:
-		return "waiting for " + m.name(d.peers[0]) + ", who has the lowest id of " + names(d.met) + ", to found a cluster", false
+		return "waiting for " + m.name(d.peers[0]) + ", which has the lowest id of " + names(d.met) + ", to found a cluster", false
 	case m.refuse != "":
 		return "about to try again to found a cluster with " + names(d.met) + ": " + m.refuse, false
 	default:
@@ -78,8 +78,7 @@ func (m *Machine) Waiting() (reason string, mistake bool) {
 	}
 }
 
-// Proposed returns the UUID of the cluster that an own proposal founds, or has
-// founded; empty: it holds none.
+// Proposed returns the cluster UUID of this peer's own proposal, or "".
 func (m *Machine) Proposed() string {
 	if p := m.state.Promise; p != nil && p.Founder == m.self.ID {
 		return p.Cluster()
@@ -89,14 +88,14 @@ func (m *Machine) Proposed() string {
 
 func (m *Machine) waitingFor(p Proposal) string {
 	founder := m.peer(p.Founder)
-	text := "promised " + founder.Name + " to found a cluster by " + m.names(p.Peers)
+	text := "promised " + founder.Name + " to found a cluster with " + m.names(p.Peers)
 	if founder.Present {
 		return text + "; waiting for it"
 	}
-	return text + "; it is away, and nobody knows whether it did; if it is gone for good: srsx force-leave " + founder.Name
+	return text + "; it is unreachable and may have done so; if it will not return: srsx force-leave " + founder.Name
 }
 
-// silent returns who has not answered to an own proposal.
+// pending returns the peers that have not yet promised p.
 func (m *Machine) silent(p Proposal) []string {
 	return slices.DeleteFunc(slices.Clone(p.Peers), func(id string) bool { return m.held[id] })
 }

@@ -19,10 +19,9 @@ import (
 	"srsx/test/proxytest"
 )
 
-const patience = 60 * time.Second // of a forming that a loaded machine may delay
+const patience = 60 * time.Second // generous, for a loaded machine
 
-// node is a peer composed as the cluster composes it: gossip carries what is said
-// about founding, and a log is a flag that outlives the node.
+// node runs the protocol over real gossip. Its log is a value that survives restarts.
 type node struct {
 	cfg     gossip.Config
 	file    string
@@ -169,7 +168,7 @@ func TestRestartedPeersFoundNoSecondCluster(t *testing.T) {
 		n.stop()
 	}
 	start()
-	eventually(t, "those who were not let in wait for it", func() bool {
+	eventually(t, "the other two wait to join", func() bool {
 		waiting := 0
 		for _, n := range nodes {
 			if n.waitsToBeLetIn() {

@@ -8,24 +8,21 @@ import (
 	"time"
 )
 
-// Times of the machine. None of them carries safety: they only decide how often
-// something is said again.
+// Retry intervals. Safety does not depend on them.
 const (
-	askEvery   = time.Second      // the founder asks those again who have not answered
-	checkEvery = 10 * time.Second // who hears nothing of its founder asks the others
-	retryAfter = time.Second      // before the next proposal, and up to three times of it
+	askEvery   = time.Second      // the founder repeats Ask
+	checkEvery = 10 * time.Second // a holder sends Check while the founder is silent
+	retryAfter = time.Second      // before the next proposal, plus jitter
 )
 
-// maxRefused bounds the founders that are remembered. Beyond it a peer does not
-// answer at all, which is always safe.
+// maxRefused bounds State.Refused. At the limit a peer does not answer, which is safe.
 const maxRefused = 1024
 
-// State is what a peer must never forget. It is on disk before anything that
-// depends on it is said.
+// State is the durable state. It is saved before any message that depends on it is sent.
 type State struct {
-	Seq     uint64            `json:"seq"`               // of the last proposal of its own
-	Promise *Proposal         `json:"promise,omitempty"` // the one that it holds
-	Refused map[string]uint64 `json:"refused,omitempty"` // by founder: up to here it holds none
+	Seq     uint64            `json:"seq"`               // of this peer's last proposal
+	Promise *Proposal         `json:"promise,omitempty"` // the proposal that this peer holds
+	Refused map[string]uint64 `json:"refused,omitempty"` // highest refused Seq, by founder
 }
 
 func (s State) clone() *State {
@@ -56,7 +53,7 @@ func (p Peer) candidate() bool {
 
 // View is what a peer knows at one moment.
 type View struct {
-	Member bool   // this peer has a log: whatever comes, it founds nothing
+	Member bool   // this peer has a log, so it never founds
 	Peers  []Peer // all others
 }
 
@@ -66,39 +63,35 @@ type Envelope struct {
 	Message
 }
 
-// Effects is what the caller has to do, in this order: keep Save durably, found
-// the cluster of Found durably, send what is in Send. When Save or Found fails the
-// machine must not be used again.
+// Effects are the caller's tasks, in order: persist Save, bootstrap Found durably, then Send. If
+// Save or Found fails, the machine must be discarded.
 type Effects struct {
 	Save  *State
 	Found *Proposal
 	Send  []Envelope
 }
 
-// Machine is the part of one peer in founding a cluster. It has no clock, does no
-// I/O and is not safe for concurrent use.
+// Machine is one peer's state machine for founding a cluster. It has no clock, does no I/O and is
+// not safe for concurrent use.
 //
-// Safety rests on two rules. A peer holds one proposal at a time, and lets go of
-// it only when one of the peers it names, the founder included, says that it does
-// not hold it and never will: then the proposal can never be held by all. And the
-// founder founds only what all hold. So of any two proposals that share a peer, at
-// most one is ever founded. (The third way out of a promise is the word of an
-// operator that the founder is gone for good.)
+// Safety rests on two rules. A peer holds one proposal at a time, and releases it only after one of
+// its peers has refused it permanently. A founder bootstraps only a proposal that all its peers
+// hold. So of two proposals that share a peer, at most one succeeds. An operator can also end a
+// promise by removing its founder.
 type Machine struct {
 	self   Peer
 	state  State
 	view   View
 	out    Effects
-	found  bool // Found was handed out: there is no way back
+	found  bool // Found was emitted; irreversible
 	heard  time.Time
 	spoken time.Time       // the last Ask or Check
-	retry  time.Time       // no proposal before
-	held   map[string]bool // who holds the own proposal
-	refuse string          // why the last own proposal came to nothing
+	retry  time.Time       // earliest time for the next proposal
+	held   map[string]bool // peers that hold our proposal
+	refuse string          // why our last proposal failed
 }
 
-// NewMachine continues from what was kept, the zero State on the first start.
-// self needs ID, Name, Expect and NonVoter.
+// NewMachine resumes from the saved state. self needs ID, Name, Expect and NonVoter.
 func NewMachine(self Peer, kept State) *Machine {
 	self.Present = true
 	m := &Machine{self: self, state: *kept.clone(), held: map[string]bool{self.ID: true}}
@@ -108,8 +101,7 @@ func NewMachine(self Peer, kept State) *Machine {
 	return m
 }
 
-// Observe takes in what gossip shows now. It is called on every change and every
-// second at least.
+// Observe updates the view. Call it at least once a second.
 func (m *Machine) Observe(now time.Time, view View) Effects {
 	m.view = view
 	switch p := m.state.Promise; {
@@ -124,7 +116,7 @@ func (m *Machine) Observe(now time.Time, view View) Effects {
 	return m.flush()
 }
 
-// propose begins when this peer is the lowest of enough.
+// propose starts a proposal if this peer has the lowest id among enough candidates.
 func (m *Machine) propose(now time.Time) {
 	d := m.decide()
 	if !d.propose || now.Before(m.retry) {
@@ -138,10 +130,10 @@ func (m *Machine) propose(now time.Time) {
 	m.pursue(now, p)
 }
 
-// pursue asks for an own proposal until all hold it, or nothing can come of it.
+// collect asks for promises until all peers hold our proposal or it has to be aborted.
 func (m *Machine) pursue(now time.Time, p Proposal) {
 	if m.view.Member {
-		return // this may be what it founded: it is held for good
+		return // p may have founded this cluster, so hold it forever
 	}
 	if reason := m.hopeless(p); reason != "" {
 		m.drop(now, p, reason, "")
@@ -158,7 +150,7 @@ func (m *Machine) pursue(now time.Time, p Proposal) {
 	}
 }
 
-// complete founds what all hold.
+// complete emits Found if all peers hold p.
 func (m *Machine) complete(p Proposal) bool {
 	if m.view.Member || m.hopeless(p) != "" {
 		return false
@@ -173,7 +165,7 @@ func (m *Machine) complete(p Proposal) bool {
 	return true
 }
 
-// hopeless says why an own proposal should be given up; empty when it should not.
+// abortReason returns why our proposal cannot succeed, or "".
 func (m *Machine) hopeless(p Proposal) string {
 	d := m.decide()
 	switch {
@@ -186,14 +178,14 @@ func (m *Machine) hopeless(p Proposal) string {
 	}
 	for _, id := range p.Peers {
 		if id != m.self.ID && !m.peer(id).Present {
-			return m.name(id) + " is away"
+			return m.name(id) + " is unreachable"
 		}
 	}
 	return ""
 }
 
-// await holds on to another's proposal. When its founder is silent the others are
-// asked: one that does not hold it frees all.
+// await holds another peer's proposal. If the founder is silent it sends Check: one refusal
+// releases all holders.
 func (m *Machine) await(now time.Time, p Proposal) {
 	if m.view.Member {
 		return
@@ -216,7 +208,7 @@ func (m *Machine) await(now time.Time, p Proposal) {
 	}
 }
 
-// Receive takes in a message. What does not concern this peer is ignored.
+// Receive handles a message. It ignores those that do not concern this peer.
 func (m *Machine) Receive(now time.Time, from string, msg Message) Effects {
 	p := msg.Proposal
 	if p.check() != nil || !p.names(m.self.ID) || !p.names(from) || from == m.self.ID {
@@ -260,7 +252,7 @@ func (m *Machine) answerAsk(now time.Time, p Proposal) {
 	m.send(p.Founder, Message{Kind: Held, Proposal: p})
 }
 
-// objection says why this peer does not promise p; empty when it does.
+// objection returns why this peer cannot promise p, or "".
 func (m *Machine) objection(p Proposal) string {
 	d := m.decide()
 	switch {
@@ -280,8 +272,7 @@ func (m *Machine) objection(p Proposal) string {
 	return ""
 }
 
-// noteHolder counts who holds an own proposal, and hears of the founder of
-// another's.
+// noteHolder counts a promise for our proposal, or records that p's founder is alive.
 func (m *Machine) noteHolder(now time.Time, from string, p Proposal) {
 	switch {
 	case p.Founder == m.self.ID && !m.found:
@@ -292,7 +283,7 @@ func (m *Machine) noteHolder(now time.Time, from string, p Proposal) {
 	}
 }
 
-// giveUp lets go of a proposal that one of its peers will never hold.
+// giveUp drops a proposal that one of its peers has refused.
 func (m *Machine) giveUp(now time.Time, from string, p Proposal, reason string) {
 	if p.Founder == m.self.ID {
 		m.drop(now, p, reason, from)
@@ -301,7 +292,7 @@ func (m *Machine) giveUp(now time.Time, from string, p Proposal, reason string) 
 	m.release(now, p)
 }
 
-// drop gives up an own proposal and frees those who hold it.
+// abort drops our own proposal and releases its holders.
 func (m *Machine) drop(now time.Time, p Proposal, reason, except string) {
 	m.state.Promise = nil
 	m.refuse = reason
@@ -314,7 +305,7 @@ func (m *Machine) drop(now time.Time, p Proposal, reason, except string) {
 	}
 }
 
-// release lets go of another's proposal.
+// release drops another peer's proposal.
 func (m *Machine) release(now time.Time, p Proposal) {
 	m.state.Promise = nil
 	m.state.Refused[p.Founder] = max(m.state.Refused[p.Founder], p.Seq)
@@ -322,13 +313,12 @@ func (m *Machine) release(now time.Time, p Proposal) {
 	m.save()
 }
 
-// never answers that this peer does not hold p, after making sure that it never
-// will. Its own proposals carry their number in Seq, and a peer with a log
-// promises nothing any more: there is nothing to keep for these.
+// refuse records that this peer will never hold p, then announces it. No record is needed for our
+// own proposals, which Seq covers, or at a member, which makes no promises.
 func (m *Machine) never(p Proposal, reason string) {
 	own := p.Founder == m.self.ID
 	if own && p.Seq > m.state.Seq {
-		return // of somebody who runs with this identity
+		return // from another process with our identity
 	}
 	if !own && !m.view.Member && m.state.Refused[p.Founder] < p.Seq {
 		if _, known := m.state.Refused[p.Founder]; !known && len(m.state.Refused) >= maxRefused {
@@ -356,7 +346,7 @@ func (m *Machine) flush() Effects {
 	return out
 }
 
-// jitter spreads the next attempts of different peers without a source of chance.
+// jitter spreads the peers' retries deterministically.
 func (m *Machine) jitter() time.Duration {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(m.self.ID + strconv.FormatUint(m.state.Seq, 10)))

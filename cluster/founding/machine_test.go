@@ -9,7 +9,7 @@ import (
 
 var begin = time.Unix(1000, 0)
 
-// seeing returns the view of one that sees these others present.
+// seeing returns a view in which the given peers are present.
 func seeing(ids string, expect int) View {
 	var v View
 	for id := range strings.SplitSeq(ids, "") {
@@ -26,7 +26,7 @@ func said(out Effects, kind Kind, to string) bool {
 	return slices.ContainsFunc(out.Send, func(e Envelope) bool { return e.Kind == kind && e.To == to })
 }
 
-func TestOneThatExpectsItselfFoundsAlone(t *testing.T) {
+func TestExpectOneFoundsAlone(t *testing.T) {
 	m := newMachine("a", 1, State{})
 	out := m.Observe(begin, View{})
 	if out.Found == nil || !slices.Equal(out.Found.Peers, []string{"a"}) {
@@ -40,7 +40,7 @@ func TestOneThatExpectsItselfFoundsAlone(t *testing.T) {
 	}
 }
 
-func TestNobodyFoundsWhereThereIsACluster(t *testing.T) {
+func TestExistingClusterPreventsFounding(t *testing.T) {
 	for name, peer := range map[string]Peer{
 		"alive": {ID: "b", Name: "nb", Present: true, Cluster: "c1", Expect: 1},
 		"away":  {ID: "b", Name: "nb", Cluster: "c1", Expect: 1},
@@ -95,11 +95,11 @@ func TestReplicasFoundNothing(t *testing.T) {
 	v := seeing("bc", 3)
 	v.Peers[1].NonVoter = true
 	if out := newMachine("a", 3, State{}).Observe(begin, v); out.Send != nil {
-		t.Errorf("asked %+v; want to wait for a third who votes", out.Send)
+		t.Errorf("asked %+v; want to wait for a third voter", out.Send)
 	}
 }
 
-func TestPromiseIsExclusiveAndOnDiskBeforeItIsSaid(t *testing.T) {
+func TestPromiseIsExclusiveAndDurable(t *testing.T) {
 	m := newMachine("c", 3, State{})
 	m.Observe(begin, seeing("abde", 3))
 	first := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
@@ -122,9 +122,9 @@ func TestPromiseIsExclusiveAndOnDiskBeforeItIsSaid(t *testing.T) {
 	}
 }
 
-// TestNeverIsForEver is the interleaving that random ones hardly find: b says that
-// it never will, which frees c, then forgets it in a crash and hears an old Ask.
-func TestNeverIsForEver(t *testing.T) {
+// Random runs rarely find this case: b refuses, which releases c, then b crashes and receives an
+// old Ask.
+func TestRefusalSurvivesCrash(t *testing.T) {
 	p := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	b := newMachine("b", 3, State{})
 	b.Observe(begin, seeing("ac", 3))
@@ -133,7 +133,7 @@ func TestNeverIsForEver(t *testing.T) {
 		t.Fatalf("Check was answered by %+v; want Never", out.Send)
 	}
 	if out.Save == nil {
-		t.Fatal("Never was said before it was kept")
+		t.Fatal("Never was sent before it was saved")
 	}
 	b = newMachine("b", 3, *out.Save)
 	b.Observe(begin, seeing("ac", 3))
@@ -146,14 +146,14 @@ func TestNeverIsForEver(t *testing.T) {
 	}
 }
 
-func TestSilentFounderIsAskedAfterAndItsWordFrees(t *testing.T) {
+func TestCheckReleasesPromiseToSilentFounder(t *testing.T) {
 	p := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	c := newMachine("c", 3, State{Promise: &p})
 	v := seeing("ab", 3)
 	v.Peers[0].Present = false
 	c.Observe(begin, v)
 	if out := c.Observe(begin.Add(checkEvery-time.Second), v); out.Send != nil {
-		t.Errorf("asked %+v; want patience first", out.Send)
+		t.Errorf("asked %+v; want nothing before the interval", out.Send)
 	}
 	out := c.Observe(begin.Add(checkEvery), v)
 	if !said(out, Check, "a") || !said(out, Check, "b") {
@@ -172,7 +172,7 @@ func TestSilentFounderIsAskedAfterAndItsWordFrees(t *testing.T) {
 	}
 }
 
-func TestOperatorsWordEndsAPromise(t *testing.T) {
+func TestForceLeaveEndsPromise(t *testing.T) {
 	p := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	v := seeing("abde", 3)
 	v.Peers[0].Present, v.Peers[0].Gone = false, true
@@ -210,7 +210,7 @@ func TestFounderFreesAllWhenOneRefuses(t *testing.T) {
 	}
 }
 
-func TestOnlyWordsAboutThisProposalByItsPeersCount(t *testing.T) {
+func TestStaleAndForeignRepliesAreIgnored(t *testing.T) {
 	peers := []string{"a", "b", "c"}
 	old, now := Proposal{Founder: "a", Seq: 1, Peers: peers}, Proposal{Founder: "a", Seq: 2, Peers: peers}
 	a := newMachine("a", 3, State{Seq: 2, Promise: &now})
@@ -223,14 +223,14 @@ func TestOnlyWordsAboutThisProposalByItsPeersCount(t *testing.T) {
 		t.Error("gave up for a late answer to an earlier proposal")
 	}
 	if out := a.Receive(begin, "d", Message{Kind: Never, Proposal: now}); out.Save != nil {
-		t.Error("gave up for the word of one who is not named")
+		t.Error("gave up on a refusal from outside the proposal")
 	}
 	if out := a.Receive(begin, "c", Message{Kind: Held, Proposal: now}); out.Found == nil {
 		t.Error("not founded though all hold it")
 	}
 }
 
-func TestFounderThatCrashedGoesOn(t *testing.T) {
+func TestFounderResumesAfterCrash(t *testing.T) {
 	v := seeing("bc", 3)
 	first := newMachine("a", 3, State{}).Observe(begin, v)
 	p := *first.Save.Promise
@@ -244,13 +244,13 @@ func TestFounderThatCrashedGoesOn(t *testing.T) {
 	}
 }
 
-func TestHolderTellsSoAlsoAsAMember(t *testing.T) {
+func TestMemberStillConfirmsItsPromise(t *testing.T) {
 	p := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	for _, id := range []string{"a", "b"} {
 		m := newMachine(id, 3, State{Seq: 1, Promise: &p})
 		m.Observe(begin, View{Member: true})
 		if out := m.Receive(begin, "c", Message{Kind: Check, Proposal: p}); !said(out, Held, "c") {
-			t.Errorf("%s answered %+v; want Held: c must not found anew", id, out.Send)
+			t.Errorf("%s answered %+v; want Held: c must not found again", id, out.Send)
 		}
 		if out := m.Receive(begin, "c", Message{Kind: Never, Proposal: p}); out.Save != nil {
 			t.Errorf("%s let go of what it had founded", id)
@@ -258,7 +258,7 @@ func TestHolderTellsSoAlsoAsAMember(t *testing.T) {
 	}
 }
 
-func TestMessagesThatDoNotFitAreIgnored(t *testing.T) {
+func TestInvalidMessagesAreIgnored(t *testing.T) {
 	p := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	for name, c := range map[string]struct {
 		from string
@@ -290,7 +290,7 @@ func TestWaitingSaysWhatIsMissing(t *testing.T) {
 		"without -bootstrap-expect it founds none": func() *Machine {
 			return newMachine("a", 0, State{})
 		},
-		"waiting for na, who has the lowest id": func() *Machine {
+		"waiting for na, which has the lowest id": func() *Machine {
 			m := newMachine("b", 2, State{})
 			m.Observe(begin, seeing("a", 2))
 			return m

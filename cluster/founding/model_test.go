@@ -11,7 +11,7 @@ import (
 )
 
 var (
-	modelSeed = flag.Uint64("model.seed", 0, "run this one interleaving and tell what happens")
+	modelSeed = flag.Uint64("model.seed", 0, "run this one interleaving with a trace")
 	modelRuns = flag.Int("model.runs", 1500, "random interleavings of each case")
 )
 
@@ -69,7 +69,7 @@ func (w *world) crash(i int) {
 	w.peers[i].machine = nil
 }
 
-// look gives i the present truth about j.
+// refresh updates i's view of j.
 func (w *world) look(i, j int) {
 	p := w.peers[j].self
 	p.Present, p.Cluster = w.peers[j].machine != nil, w.peers[j].log
@@ -94,8 +94,7 @@ func (w *world) deliver(f flight) {
 	}
 }
 
-// carryOut does what a machine decided. In the first part of a run the peer may
-// crash between any two of its acts.
+// execute performs a machine's effects. In the fault phase the peer may crash between them.
 func (w *world) carryOut(i int, out Effects) {
 	h := w.peers[i]
 	if w.mayCrash(i) {
@@ -139,7 +138,7 @@ func (w *world) mayCrash(i int) bool {
 	return true
 }
 
-// disturb does one thing that may happen.
+// disturb performs one random event.
 func (w *world) disturb() {
 	i, j := w.rng.IntN(len(w.peers)), w.rng.IntN(len(w.peers))
 	h := w.peers[i]
@@ -172,8 +171,7 @@ func (w *world) disturb() {
 	}
 }
 
-// settle lets everybody run, see and hear everybody, and returns whether a
-// cluster was founded.
+// settle runs without faults and reports whether a cluster was founded.
 func (w *world) settle() bool {
 	w.rng = nil
 	for i := range w.peers {
@@ -226,13 +224,12 @@ func TestAtMostOneClusterIsFoundedAndOneInTheEnd(t *testing.T) {
 					t.Fatalf("again: go test -run '%s' -model.seed %d", t.Name(), base+run)
 				}
 			}
-			t.Logf("seeds from %d; founded before the peace in %d of %d runs", base, early, *modelRuns)
+			t.Logf("seeds from %d; founded during faults in %d of %d runs", base, early, *modelRuns)
 		})
 	}
 }
 
-// interleave runs one seed and reports whether a cluster was founded while
-// everything still went wrong.
+// interleave runs one seed and reports whether a cluster was founded in the fault phase.
 func interleave(t *testing.T, seed uint64, expects []int, trace func(string, ...any)) bool {
 	t.Helper()
 	w := newWorld(seed, expects, trace)
@@ -240,9 +237,9 @@ func interleave(t *testing.T, seed uint64, expects []int, trace func(string, ...
 		w.disturb()
 	}
 	early := len(w.founded) > 0
-	trace("--- peace")
+	trace("--- faults end")
 	if !w.settle() {
-		t.Errorf("seed %d: nobody founded a cluster: %s", seed, w.waiting())
+		t.Errorf("seed %d: no peer founded a cluster: %s", seed, w.waiting())
 	}
 	if len(w.founded) > 1 {
 		t.Errorf("seed %d: %d clusters were founded", seed, len(w.founded))
@@ -259,7 +256,7 @@ func (w *world) waiting() string {
 	return strings.Join(all, "\n")
 }
 
-func TestDifferentExpectationsAreTold(t *testing.T) {
+func TestExpectMismatchIsReported(t *testing.T) {
 	w := newWorld(1, []int{3, 3, 2}, t.Logf)
 	if w.settle() {
 		t.Error("a cluster was founded; want all to refuse")
@@ -271,10 +268,8 @@ func TestDifferentExpectationsAreTold(t *testing.T) {
 	}
 }
 
-// TestLossForGoodNeverMakesTwo loses a peer for good in the middle of a founding.
-// Where all had promised and the founder is the one that is lost, nobody can know
-// whether it went through with it, and the rest must wait; that window is small.
-func TestLossForGoodNeverMakesTwo(t *testing.T) {
+// If the founder is lost after all have promised, the others must wait. That must be rare.
+func TestPermanentLossNeverFoundsTwoClusters(t *testing.T) {
 	base := rand.Uint64()
 	if *modelSeed != 0 {
 		base = *modelSeed

@@ -1,6 +1,5 @@
-// Package founding lets peers that have no log yet found one cluster together,
-// and only one, however they start, crash and lose each other meanwhile: see
-// docs/adr/0010-founding-by-promise.md.
+// Package founding lets peers without a log bootstrap exactly one cluster, despite crashes and
+// partitions. See docs/adr/0010-founding-by-promise.md.
 package founding
 
 import (
@@ -19,31 +18,28 @@ import (
 
 const (
 	tick       = 500 * time.Millisecond
-	sendTime   = 5 * time.Second // of one message to one peer
-	maxInbox   = 256             // messages that wait; more are lost, which the protocol bears
-	maxSending = 16              // messages under way; likewise
+	sendTime   = 5 * time.Second // per message
+	maxInbox   = 256             // more are dropped; the protocol tolerates loss
+	maxSending = 16              // concurrent sends; more are dropped
 )
 
-// Config is what a Participant needs.
+// Config configures a [Participant].
 type Config struct {
 	Self Peer   // ID, Name, Expect and NonVoter
-	File string // where its promise is kept
+	File string // stores the State
 
 	// View returns what gossip shows now.
 	View func() View
-	// Send gives a message to the Deliver of another peer, by its id. Messages may
-	// be lost, late or doubled.
+	// Send passes a message to another peer's Deliver. It may lose, delay or duplicate it.
 	Send func(ctx context.Context, to string, message []byte) error
-	// Found makes the first log of the cluster, with the peers of the proposal.
-	// When it returns nil, View reports this peer as a member, also after a crash.
-	// After a crash within, it may be called again with the same proposal.
+	// Found bootstraps the cluster's log. After it succeeds, View must report Member, even after a
+	// crash. If it is interrupted, it may be called again with the same proposal.
 	Found func(ctx context.Context, p Proposal) error
 
 	Log *slog.Logger
 }
 
-// Participant takes part in founding a cluster, or keeps others from founding a
-// second one. It is safe for concurrent use.
+// Participant runs a [Machine] with a clock, disk and network. It is safe for concurrent use.
 type Participant struct {
 	cfg   Config
 	inbox chan delivery
@@ -64,12 +60,12 @@ type delivery struct {
 	message Message
 }
 
-// NewParticipant returns one that has done nothing yet.
+// NewParticipant returns a participant that is ready for Serve.
 func NewParticipant(cfg Config) *Participant {
 	return &Participant{cfg: cfg, inbox: make(chan delivery, maxInbox)}
 }
 
-// Deliver takes in what another peer sent. It does not wait.
+// Deliver queues a message from another peer. It does not block.
 func (p *Participant) Deliver(from string, message []byte) {
 	m, err := decodeMessage(message)
 	if err != nil {
@@ -82,25 +78,22 @@ func (p *Participant) Deliver(from string, message []byte) {
 	}
 }
 
-// Why says in one line what this peer waits for; empty once it is a member. A
-// mistake is one that an operator has to correct.
+// Why returns the latest result of [Machine.Waiting].
 func (p *Participant) Why() (reason string, mistake bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.stand.waiting, p.stand.mistake
 }
 
-// Proposed returns the UUID of the cluster that this peer has proposed to found,
-// and may have founded, also before a restart; empty: none.
+// Proposed returns the latest result of [Machine.Proposed].
 func (p *Participant) Proposed() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.stand.proposed
 }
 
-// Serve takes part until ctx ends, as a member too: others may ask what it holds.
-// It returns an error when a promise cannot be kept on disk, or the cluster not
-// be founded; the process has to start anew then.
+// Serve runs until ctx ends. Members run it too, to answer Check. After an error the process must
+// restart.
 func (p *Participant) Serve(ctx context.Context) error {
 	kept, err := readState(p.cfg.File)
 	if err != nil {
@@ -129,8 +122,7 @@ func (p *Participant) Serve(ctx context.Context) error {
 	}
 }
 
-// carryOut does what the machine decided, in the order that makes it safe: what
-// is said to others is on disk before.
+// execute performs the effects. For safety, state is on disk before any message is sent.
 func (p *Participant) carryOut(ctx context.Context, out Effects, sending *outbox) error {
 	if out.Save != nil {
 		if err := writeState(p.cfg.File, *out.Save); err != nil {
@@ -182,8 +174,8 @@ func (o *outbox) send(ctx context.Context, e Envelope) {
 	})
 }
 
-// readState returns what was kept in file, the zero State when there is none. A
-// damaged file is an error: without its promise this peer could break it.
+// readState returns the zero State if file is missing. A damaged file is an error, because the peer
+// could otherwise break its promise.
 func readState(file string) (State, error) {
 	data, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -210,7 +202,7 @@ func writeState(file string, s State) error {
 		err = durable.WriteFile(file, append(data, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("keep promise: %w", err)
+		return fmt.Errorf("save promise: %w", err)
 	}
 	return nil
 }

@@ -105,12 +105,12 @@ func TestPromiseIsOnDiskBeforeTheAnswerLeaves(t *testing.T) {
 	})
 }
 
-func TestPromiseThatCannotBeKeptIsNotGiven(t *testing.T) {
+func TestUnsavedPromiseIsNotGiven(t *testing.T) {
 	cfg := participant(t, View{})
 	cfg.Self.Expect = 1
 	cfg.File = filepath.Join(t.TempDir(), "absent", "promise")
 	cfg.Found = func(context.Context, Proposal) error { t.Error("founded"); return nil }
-	if err := NewParticipant(cfg).Serve(t.Context()); err == nil || !strings.Contains(err.Error(), "keep promise") {
+	if err := NewParticipant(cfg).Serve(t.Context()); err == nil || !strings.Contains(err.Error(), "save promise") {
 		t.Errorf("Serve = %v; want an error about the promise", err)
 	}
 }
@@ -125,7 +125,7 @@ func TestFoundingThatFailsEndsThePeer(t *testing.T) {
 	}
 }
 
-func TestDamagedPromiseIsNotOverlooked(t *testing.T) {
+func TestDamagedPromiseIsAnError(t *testing.T) {
 	for _, damaged := range []string{"", "{", `{"promise":{"founder":"a"}}`} {
 		cfg := participant(t, View{})
 		if err := os.WriteFile(cfg.File, []byte(damaged), 0o600); err != nil {

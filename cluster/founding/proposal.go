@@ -11,19 +11,18 @@ import (
 	"github.com/google/uuid"
 )
 
-// maxPeers bounds the sets that are taken in from others.
+// maxPeers bounds the size of a received proposal.
 const maxPeers = 64
 
-// Proposal is one attempt to found a cluster by exactly these peers. Founder and
-// Seq identify it: a founder never uses a number twice.
+// Proposal is one attempt to found a cluster of exactly these peers. Founder and Seq identify it: a
+// founder never reuses a number.
 type Proposal struct {
 	Founder string   `json:"founder"`
 	Seq     uint64   `json:"seq"`
 	Peers   []string `json:"peers"` // ascending; the founder is the first
 }
 
-// Cluster returns the UUID of the cluster that this proposal founds, the same
-// wherever it is computed.
+// Cluster derives the cluster's UUID from the proposal.
 func (p Proposal) Cluster() string {
 	name := p.Founder + "/" + strconv.FormatUint(p.Seq, 10) + "/" + strings.Join(p.Peers, ",")
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("srsx:cluster:"+name)).String()
@@ -52,22 +51,22 @@ func (p Proposal) check() error {
 	return nil
 }
 
-// Kind says what a message says.
+// Kind is the type of a message.
 type Kind string
 
 // Kinds of a [Message].
 const (
 	Ask   Kind = "ask"   // by the founder: hold this proposal, and no other
-	Check Kind = "check" // by who holds it: do you hold it? if not, you never will
+	Check Kind = "check" // by a holder: confirm it or refuse it permanently
 	Held  Kind = "held"  // I hold it
 	Never Kind = "never" // I do not hold it and never will
 )
 
-// Message is one word between two peers about one proposal.
+// Message is a request or reply about one proposal.
 type Message struct {
 	Kind     Kind     `json:"kind"`
 	Proposal Proposal `json:"proposal"`
-	Reason   string   `json:"reason,omitempty"` // of a Never, for people
+	Reason   string   `json:"reason,omitempty"` // explains a Never to the operator
 }
 
 func (m Message) encode() []byte {
@@ -78,7 +77,7 @@ func (m Message) encode() []byte {
 	return b
 }
 
-// maxReason bounds what of another peer's words is shown here, in bytes.
+// maxReason bounds a received Reason, in bytes.
 const maxReason = 200
 
 func decodeMessage(b []byte) (Message, error) {

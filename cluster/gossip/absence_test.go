@@ -23,8 +23,7 @@ func TestSplitHealsAfterBothSidesGaveUp(t *testing.T) {
 	eventually(t, "each side sees the other fail", func() bool {
 		return a.sees("c", gossip.Failed) && b.sees("c", gossip.Failed) && c.sees("a", gossip.Failed) && c.sees("b", gossip.Failed)
 	})
-	// Longer than memberlist remembers the dead: none of them sends to the others
-	// any more but by joining anew.
+	// Longer than memberlist gossips to dead nodes, so only a rejoin can heal the partition.
 	never(t, 2*time.Second, "a side reaches the other through the cut", func() bool { return a.sees("c", gossip.Alive) })
 	n.heal()
 	eventually(t, "both sides are one again", func() bool {
@@ -32,14 +31,13 @@ func TestSplitHealsAfterBothSidesGaveUp(t *testing.T) {
 	})
 }
 
-// Who was cut off alone may not have given up on the others yet, and so sees no need
-// to join them anew.
+// An isolated peer may not have declared the others failed yet, so it does not rejoin them.
 func TestPeerThatWasCutOffIsBackSoon(t *testing.T) {
 	t.Parallel()
 	n := &network{}
 	slow := func(c *gossip.Config) {
 		n.between(c)
-		c.Rejoin = time.Hour // what is quick must not be so by these
+		c.Rejoin = time.Hour // recovery must not rely on periodic rounds
 		connect := c.Tuned()
 		c.Tune(func(mc *memberlist.Config) {
 			connect(mc)
@@ -58,7 +56,7 @@ func TestPeerThatWasCutOffIsBackSoon(t *testing.T) {
 	eventually(t, "d fails", func() bool {
 		return !slices.ContainsFunc(all, func(p *peer) bool { return !p.sees("d", gossip.Failed) })
 	})
-	// Longer than peers take to settle, when they join each other all the time.
+	// Longer than the settling period, in which peers rejoin constantly.
 	never(t, 12*time.Second, "d gives up", func() bool { return !d.sees("a", gossip.Alive) })
 	n.heal()
 	eventually(t, "d is back", func() bool {
@@ -68,7 +66,7 @@ func TestPeerThatWasCutOffIsBackSoon(t *testing.T) {
 
 func TestPeerAtANewAddressIsTheSamePeer(t *testing.T) {
 	slow := func(c *gossip.Config) {
-		c.Rejoin = time.Minute // what is quick must not be so by these
+		c.Rejoin = time.Minute // recovery must not rely on periodic rounds
 		c.Tune(func(mc *memberlist.Config) {
 			hurried(mc)
 			mc.GossipToTheDeadTime, mc.PushPullInterval = time.Minute, time.Minute
@@ -93,7 +91,7 @@ func TestPeerAtANewAddressIsTheSamePeer(t *testing.T) {
 			t.Errorf("%s has %d members; want 3", p.cfg.Meta.Name, got)
 		}
 	}
-	eventually(t, "b has nothing to complain of", func() bool { return b2.Why() == "" })
+	eventually(t, "b reports no problem", func() bool { return b2.Why() == "" })
 }
 
 func TestQuickRestartIsAnUpdate(t *testing.T) {
@@ -121,8 +119,7 @@ func TestAllMovedButOneFindEachOther(t *testing.T) {
 	for _, p := range []*peer{a, b, c} {
 		p.stop()
 	}
-	// b and c were told of no seed: they know a by their files alone, and each
-	// other by a.
+	// b and c have no seeds. They find a through their files, and each other through a.
 	b2, c2 := b.again(t, freshPort), c.again(t, freshPort)
 	if !b2.sees("a", gossip.Failed) || !b2.sees("c", gossip.Failed) {
 		t.Errorf("b starts with %+v; want a and c as members that failed", b2.Members())
@@ -138,14 +135,14 @@ func TestAllMovedButOneFindEachOther(t *testing.T) {
 	})
 }
 
-func TestForcedLeaveHoldsAgainstOldNews(t *testing.T) {
+func TestForcedLeaveOverridesStaleGossip(t *testing.T) {
 	n := &network{}
 	a, b, c := start(t, "a", n.between), start(t, "b", n.between), start(t, "c", n.between)
 	b.joins(t, a)
 	c.joins(t, a)
 	eventually(t, "all have met", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
-	if err := a.ForceLeave(t.Context(), "nobody"); !errors.Is(err, gossip.ErrUnknownMember) {
-		t.Errorf("ForceLeave of nobody = %v; want ErrUnknownMember", err)
+	if err := a.ForceLeave(t.Context(), "unknown"); !errors.Is(err, gossip.ErrUnknownMember) {
+		t.Errorf("ForceLeave of unknown = %v; want ErrUnknownMember", err)
 	}
 	// c is cut off and does not hear that b failed and was declared gone.
 	n.cut(1, c)
@@ -160,10 +157,10 @@ func TestForcedLeaveHoldsAgainstOldNews(t *testing.T) {
 	eventually(t, "c sees b fail", func() bool { return c.sees("b", gossip.Failed) })
 	n.heal()
 	eventually(t, "c hears that b is gone", func() bool { return c.sees("b", gossip.Left) })
-	never(t, 1500*time.Millisecond, "a is talked out of it", func() bool { return !a.sees("b", gossip.Left) })
+	never(t, 1500*time.Millisecond, "stale gossip revives b", func() bool { return !a.sees("b", gossip.Left) })
 	a2 := a.again(t, freshPort, n.between)
 	a2.joins(t, c)
-	eventually(t, "who comes later hears it too", func() bool { return a2.sees("c", gossip.Alive) })
+	eventually(t, "the restarted a sees c", func() bool { return a2.sees("c", gossip.Alive) })
 	b2 := b.again(t, freshPort)
 	b2.joins(t, c)
 	eventually(t, "b is a member again after its next start", func() bool {

@@ -17,7 +17,7 @@ var (
 )
 
 const (
-	refusalKept   = time.Minute // Why speaks of what happens now
+	refusalKept   = time.Minute // after this time Why no longer reports a refusal
 	refusalLogged = time.Minute // one line a minute for each refused peer
 	maxRefusals   = 64
 )
@@ -29,7 +29,7 @@ type refusal struct {
 	logged time.Time
 }
 
-// admit reports whether a peer may be a member here.
+// admit returns an error if the peer belongs to another cluster or its name is taken.
 func (r *roster) admit(meta Meta, at netip.AddrPort) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,8 +51,7 @@ func (r *roster) admit(meta Meta, at netip.AddrPort) error {
 	return nil
 }
 
-// holderLocked returns who has a name: this peer, or one that is alive or failed.
-// A failed peer keeps its name, for it may come back any moment.
+// holderLocked returns the member with a name. A failed peer keeps its name: it may return.
 func (r *roster) holderLocked(name string) (Member, bool) {
 	if name == r.self.Name {
 		return r.self, true
@@ -68,13 +67,12 @@ func (r *roster) holderLocked(name string) (Member, bool) {
 func nameConflict(meta Meta, at netip.AddrPort, holder Member) string {
 	text := fmt.Sprintf("peer %s at %s calls itself %s, as does peer %s at %s", meta.ID, at, meta.Name, holder.ID, holder.Gossip)
 	if holder.State == Failed {
-		return text + ", which has failed; if that one is gone for good: srsx force-leave " + holder.Name
+		return text + ", which has failed; if it will not return: srsx force-leave " + holder.Name
 	}
 	return text + "; give one of them another -node"
 }
 
-// mergeWith reports whether two sets of members may become one. It is asked at
-// both ends of a join about what the other end knows.
+// mergeWith checks the other side's member list before a join. Both sides run it.
 func (r *roster) mergeWith(theirs []Member) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -91,8 +89,8 @@ func (r *roster) mergeWith(theirs []Member) error {
 		return errSelf
 	}
 	ours := r.clusterLocked()
-	// Between two groups a conflict about one name keeps only the later holder
-	// out, by admit: it must not keep a split from healing.
+	// A name conflict between two groups must not stop a partition from healing. In that case admit
+	// refuses only the later holder of the name.
 	newcomer := len(others) == 1 || len(r.liveLocked()) == 0
 	for _, m := range others {
 		switch {
@@ -109,9 +107,8 @@ func (r *roster) mergeWith(theirs []Member) error {
 	return nil
 }
 
-// conflict takes in that a known peer was heard of at another address than where
-// it is alive. Either it has moved and its former self has yet to be missed, or
-// two processes run with one identity.
+// conflict handles a live peer that appears at a second address. Either it has moved and its old
+// run has not timed out yet, or two processes share one identity.
 func (r *roster) conflict(meta Meta, at netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,13 +161,13 @@ func (r *roster) dropOldestRefusal() {
 	delete(r.refusals, oldest)
 }
 
-// why returns what keeps this peer and others apart now, or "".
+// why returns the recent reasons for refusals, or "".
 func (r *roster) why(now time.Time) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var reasons []string
 	if d, out := r.departed[r.self.ID]; out && d.epoch >= r.self.Epoch && !r.self.Leaving {
-		reasons = append(reasons, "this peer was declared gone by force-leave or remove-peer; start it again to join anew")
+		reasons = append(reasons, "this peer was declared gone by force-leave or remove-peer; start it again to rejoin")
 	}
 	for _, f := range r.refusals {
 		if now.Sub(f.last) <= refusalKept {

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// delegate is what memberlist calls: from many goroutines, and mostly while it
-// holds its lock, so nothing here waits or calls memberlist.
+// delegate implements memberlist's callbacks. They run concurrently and mostly under memberlist's
+// lock, so they must not block or call memberlist.
 type delegate struct{ g *Gossip }
 
 var (
@@ -19,11 +19,9 @@ var (
 	_ memberlist.ConflictDelegate = delegate{}
 )
 
-// NodeMeta returns what this peer says of itself.
 func (d delegate) NodeMeta(int) []byte { return *d.g.meta.Load() }
 
-// NotifyAlive keeps out who does not belong here. It is the gate that counts:
-// gossip of a third peer brings strangers too.
+// NotifyAlive is the main admission check: peers also arrive through a third peer's gossip.
 func (d delegate) NotifyAlive(node *memberlist.Node) error {
 	m, err := memberOf(node)
 	if err != nil {
@@ -32,12 +30,12 @@ func (d delegate) NotifyAlive(node *memberlist.Node) error {
 	return d.g.roster.admit(m.Meta, m.Gossip)
 }
 
-// NotifyMerge refuses to join with another cluster before any of it is taken in.
+// NotifyMerge refuses a join with another cluster before any of its members is added.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var theirs []Member
 	for _, node := range nodes {
 		present := node.State == memberlist.StateAlive || node.State == memberlist.StateSuspect
-		// What cannot be read is refused one by one by NotifyAlive.
+		// NotifyAlive refuses undecodable nodes one by one.
 		if m, err := memberOf(node); err == nil && present {
 			theirs = append(theirs, m)
 		}
@@ -45,33 +43,26 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	return d.g.roster.mergeWith(theirs)
 }
 
-// NotifyConflict hears of a known peer at another address.
 func (d delegate) NotifyConflict(_, other *memberlist.Node) {
 	if m, err := memberOf(other); err == nil {
 		d.g.roster.conflict(m.Meta, m.Gossip)
 	}
 }
 
-// NotifyJoin hears of a peer that is reached again, or for the first time.
 func (d delegate) NotifyJoin(node *memberlist.Node) { d.NotifyUpdate(node) }
 
-// NotifyUpdate hears of a peer that says something else of itself.
 func (d delegate) NotifyUpdate(node *memberlist.Node) {
-	// NotifyAlive has read it a moment ago.
 	if m, err := memberOf(node); err == nil {
 		d.g.roster.alive(m.Meta, m.Gossip)
 	}
 }
 
-// NotifyLeave hears of a peer that is silent or has said good-bye; memberlist
-// does not tell which.
+// NotifyLeave is called for both failed and departed peers; memberlist does not say which.
 func (d delegate) NotifyLeave(node *memberlist.Node) { d.g.roster.silent(node.Name) }
 
-// LocalState gives who is out for good to the other end of every exchange, so
-// that it is known after a split and to those who come later.
+// LocalState adds departures to each state exchange, to reach partitioned and new peers.
 func (d delegate) LocalState(bool) []byte { return d.g.roster.departures() }
 
-// MergeRemoteState takes in what LocalState gave there.
 func (d delegate) MergeRemoteState(buf []byte, _ bool) { d.departed(buf) }
 
 func (d delegate) departed(buf []byte) {
@@ -83,7 +74,6 @@ func (d delegate) departed(buf []byte) {
 	d.g.roster.depart(epochs)
 }
 
-// NotifyMsg takes in a message that a peer sent to this one.
 func (d delegate) NotifyMsg(buf []byte) {
 	if len(buf) == 0 {
 		return
@@ -95,18 +85,17 @@ func (d delegate) NotifyMsg(buf []byte) {
 		r := reader{left: buf[1:]}
 		from, to := r.uuid(), r.uuid()
 		if r.failed || to != d.g.id || d.g.onMessage == nil {
-			return // meant for who had this address before
+			return // meant for an earlier peer at this address
 		}
 		d.g.onMessage(from, append([]byte(nil), r.left...))
-	default: // of a later release
+	default: // sent by a later release
 	}
 }
 
-// GetBroadcasts has nothing to add: what must arrive goes by stream.
+// GetBroadcasts returns nothing: our messages need reliable delivery and use TCP.
 func (d delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// memberOf reads who a node of memberlist is. Its name there is the peer's id,
-// which cannot change hands as a name can.
+// memberOf decodes a node. The node's name is the peer's id, which is never reused.
 func memberOf(node *memberlist.Node) (Member, error) {
 	meta, err := decodeMeta(node.Meta)
 	if err != nil {
@@ -125,7 +114,7 @@ func memberOf(node *memberlist.Node) (Member, error) {
 func appendUUID(b []byte, id string) []byte {
 	parsed, err := uuid.Parse(id)
 	if err != nil {
-		parsed = uuid.Nil // ids were checked where they came in
+		parsed = uuid.Nil // callers have validated the id
 	}
 	return append(b, parsed[:]...)
 }

@@ -6,26 +6,23 @@ import (
 	"time"
 )
 
-// departure says that a run of a peer, and every one before it, is out of the
-// cluster for good: the peer left, or somebody declared it gone. Only a later
-// run undoes it, so the word holds even where others still take the peer for
-// alive or failed and say so again.
+// departure is a tombstone: the peer left or was removed at this epoch. It overrides stale gossip
+// about that run and earlier ones. Only a later epoch clears it.
 type departure struct {
 	epoch uint64
-	at    time.Time // when it was heard of here
+	at    time.Time // local time of receipt
 }
 
 const (
 	departuresLayout = 1
 	departureSize    = 16 + 8 // id, epoch
-	// maxDepartures bounds what one exchange may carry. Departures are rare and
-	// are forgotten after three days.
+	// maxDepartures bounds one message. Departures are rare and expire after three days.
 	maxDepartures = 1024
 )
 
 var errDepartures = errors.New("list of departed peers is malformed")
 
-// encodeDepartures writes which runs are out: layout, then id and epoch of each.
+// encodeDepartures writes the layout byte, then each id and epoch.
 func encodeDepartures(departed map[string]departure) []byte {
 	b := []byte{departuresLayout}
 	for id, d := range departed {
@@ -38,7 +35,7 @@ func encodeDepartures(departed map[string]departure) []byte {
 	return b
 }
 
-// decodeDepartures returns the last run that is out, by peer id.
+// decodeDepartures returns the departed epochs by peer id.
 func decodeDepartures(b []byte) (map[string]uint64, error) {
 	if len(b) == 0 || b[0] != departuresLayout || (len(b)-1)%departureSize != 0 || len(b) > 1+maxDepartures*departureSize {
 		return nil, errDepartures

@@ -1,7 +1,6 @@
-// Package gossip finds out who is there. Peers of one cluster meet over
-// memberlist, tell each other what they are and notice who falls silent; who
-// leaves for good is told apart from who merely stopped. What they agree on is
-// none of its business: that takes Raft.
+// Package gossip discovers peers and detects their failures with memberlist. It distinguishes a
+// peer that stopped from one that left the cluster. Its view is only eventually consistent;
+// agreement is Raft's job.
 package gossip
 
 import (
@@ -21,16 +20,14 @@ import (
 
 // Errors of a [Gossip].
 var (
-	// ErrUnknownMember means that no member has this name or id.
 	ErrUnknownMember = errors.New("no such member")
-	// ErrNotAlive means that a message went to a member that is not alive.
-	ErrNotAlive = errors.New("member is not alive")
+	ErrNotAlive      = errors.New("member is not alive")
 
-	errOtherID   = errors.New("description of a peer names another peer")
+	errOtherID   = errors.New("peer metadata names another peer")
 	errNoAddress = errors.New("peer has no address")
 )
 
-// First bytes of the messages between peers.
+// Message types: the first byte of a message.
 const (
 	messageDepartures = iota + 1
 	messagePayload
@@ -39,37 +36,32 @@ const (
 const (
 	defaultRejoin = 30 * time.Second
 	pruneEvery    = time.Minute
-	// metaPatience bounds how long UpdateMeta waits until one peer has heard it;
-	// the others hear it from that one.
+	// broadcastTimeout bounds the wait for a broadcast to go out; gossip spreads it further.
 	metaPatience = 2 * time.Second
 )
 
-// Config is what a Gossip needs. Zero values mean the default.
+// Config configures a [Gossip]. Zero values select the defaults.
 type Config struct {
 	Meta    Meta
-	Label   string // the cluster's name: peers of another one are not heard at all
+	Label   string // cluster name; traffic with another label is dropped
 	Listen  string // ip:port, or :port for every address; port 0 takes a free one
 	Keyring *memberlist.Keyring
 
-	// Advertise is the host by which others reach this peer, a name or an
-	// address. Gossip resolves a name when it starts; the default is the address
-	// listened on, if that is a single one.
+	// Advertise is the host at which others reach this peer. A name is resolved once, by Open. The
+	// default is the address of Listen, unless that is a wildcard.
 	Advertise string
 
-	// Seeds are joined again and again for ever, however long nobody answers:
-	// host or host:port, a name meaning all its addresses at that moment. The
-	// port of Listen is the default.
+	// Seeds are retried forever. Each is a host or host:port; the default port is that of Listen. A
+	// name stands for all its current addresses.
 	Seeds []string
 
-	// PeersFile remembers the members and their addresses for the next start;
-	// empty remembers nothing.
+	// PeersFile, if set, stores the members for the next start.
 	PeersFile string
 
-	// OnMessage takes what another peer sent by [Gossip.Send]. It must not wait.
+	// OnMessage receives the payloads of [Gossip.Send]. It must not block.
 	OnMessage func(from string, payload []byte)
 
-	// Rejoin is the shortest time between two rounds of joining those who are
-	// missed, default 30 s; a round comes within twice of it.
+	// Rejoin is the interval between attempts to reach missing peers; default 30 s, plus jitter.
 	Rejoin time.Duration
 
 	Log *slog.Logger
@@ -80,7 +72,7 @@ type Config struct {
 	tune func(*memberlist.Config)
 }
 
-// Gossip is this peer among the others. It is safe for concurrent use.
+// Gossip is this peer's view of the cluster's members. It is safe for concurrent use.
 type Gossip struct {
 	id        string
 	log       *slog.Logger
@@ -104,8 +96,7 @@ type Gossip struct {
 	events chan Event
 }
 
-// Open starts to listen and to answer. Nobody is joined before [Gossip.Serve]
-// or [Gossip.Join]. ctx bounds the lookup of a name to advertise.
+// Open starts listening. It contacts no peer before [Gossip.Serve] or [Gossip.Join].
 func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 	encoded, err := cfg.Meta.encode()
 	if err != nil {
@@ -183,27 +174,26 @@ func (g *Gossip) Serve(ctx context.Context) error {
 	return tasks.Wait()
 }
 
-// Close stops to listen and to answer. To the others this peer fails: it stays a
-// member unless [Gossip.Leave] was called before. Serve must have ended.
+// Close stops listening. Without [Gossip.Leave], others see this peer as failed. Serve must have
+// returned.
 func (g *Gossip) Close() error {
 	err := g.list.Shutdown()
 	g.joins.Wait()
 	return err
 }
 
-// Addr returns where others reach the gossip of this peer.
+// Addr returns the advertised gossip address.
 func (g *Gossip) Addr() netip.AddrPort { return netip.AddrPortFrom(g.advertise, g.port) }
 
-// Members returns everyone known, this peer included, ordered by name: alive,
-// failed (for 72 h) and left (for an hour).
+// Members returns all known peers, including this one, sorted by name. Failed peers stay listed for
+// 72 hours, departed ones for an hour.
 func (g *Gossip) Members() []Member { return g.roster.members() }
 
 // Events hands out what happened to others, in order, while Serve runs. Whoever
 // reads late may miss events, but never what Members returns.
 func (g *Gossip) Events() <-chan Event { return g.events }
 
-// Why says in one line what keeps this peer and others apart: a name that is
-// taken, another cluster, seeds that do not answer. It is empty when nothing does.
+// Why explains in one line why peers cannot join each other, or returns "".
 func (g *Gossip) Why() string {
 	if reason := g.roster.why(time.Now()); reason != "" {
 		return reason
@@ -214,21 +204,18 @@ func (g *Gossip) Why() string {
 	return ""
 }
 
-// Tried is closed, while Serve runs, after the first round of joining the seeds in
-// which nobody turned this peer away: whoever could be met has been met. A seed that
-// hangs up, or a name that is taken, is a cluster that this peer belongs to and an
-// operator's mistake.
+// Tried is closed after the first round of joins in which no seed refused this peer. A refusal
+// means that a cluster exists and the operator has a setting to correct.
 func (g *Gossip) Tried() <-chan struct{} { return g.tried }
 
-// UpdateMeta changes what this peer says of itself; its id and epoch stay. It
-// returns when another peer has heard it, or after two seconds: the rest is up
-// to gossip.
+// UpdateMeta changes this peer's metadata, except its id and epoch. It waits up to two seconds for
+// the broadcast.
 func (g *Gossip) UpdateMeta(change func(*Meta)) error {
 	if err := g.setMeta(change); err != nil {
 		return err
 	}
 	if err := g.list.UpdateNode(metaPatience); err != nil {
-		g.log.Debug("no peer has confirmed the new description yet", "err", err)
+		g.log.Debug("no peer has confirmed the new metadata yet", "err", err)
 	}
 	return nil
 }
@@ -244,8 +231,7 @@ func (g *Gossip) setMeta(change func(*Meta)) error {
 	return nil
 }
 
-// Leave tells the others that this peer is out for good, and returns when they
-// know or ctx ends. A peer that merely stops calls Close alone.
+// Leave announces that this peer leaves permanently. A peer that only stops calls Close.
 func (g *Gossip) Leave(ctx context.Context) error {
 	if err := g.UpdateMeta(func(m *Meta) { m.Leaving = true }); err != nil {
 		return err
@@ -263,11 +249,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	return err
 }
 
-// ForceLeave declares a member gone for good, by name or id, and tells everyone.
-// The word holds against all who still think otherwise, and against the peer
-// itself while it runs on; started again, it is a member again. Who cannot be
-// told, the peer itself above all, hears it from the next exchange of state. It
-// returns an error matching [ErrUnknownMember] when there is none.
+// ForceLeave declares that a member, given by name or id, has left. This holds until that peer
+// restarts. The error matches [ErrUnknownMember].
 func (g *Gossip) ForceLeave(ctx context.Context, nameOrID string) error {
 	m, ok := g.roster.find(nameOrID)
 	if !ok || m.ID == g.id {
@@ -275,13 +258,13 @@ func (g *Gossip) ForceLeave(ctx context.Context, nameOrID string) error {
 	}
 	g.roster.depart(map[string]uint64{m.ID: m.Epoch})
 	if err := g.spreadDepartures(ctx); err != nil {
-		g.log.InfoContext(ctx, "not all peers have heard yet that one is gone for good", "peer", m.Name, "err", err)
+		g.log.InfoContext(ctx, "forced leave has not reached all peers yet", "peer", m.Name, "err", err)
 	}
 	return nil
 }
 
-// spreadDepartures sends who is out for good to every live peer by stream. Whoever
-// is missed hears it from the next exchange of state.
+// broadcastDepartures sends the departures to all live peers over TCP. A peer that misses them gets
+// them with the next state exchange.
 func (g *Gossip) spreadDepartures(ctx context.Context) error {
 	message := append([]byte{messageDepartures}, g.roster.departures()...)
 	var sends errgroup.Group
@@ -291,14 +274,13 @@ func (g *Gossip) spreadDepartures(ctx context.Context) error {
 		})
 	}
 	if err := sends.Wait(); err != nil {
-		return fmt.Errorf("tell the other peers: %w", err)
+		return fmt.Errorf("notify the other peers: %w", err)
 	}
 	return nil
 }
 
-// Send gives payload to the OnMessage of another peer, by its id. Nil means that
-// it has arrived at its host. It returns an error matching [ErrNotAlive] when the
-// peer is not alive.
+// Send delivers payload to the OnMessage of the peer with id to, or returns [ErrNotAlive]. Success
+// only means that the message was written to the connection.
 func (g *Gossip) Send(ctx context.Context, to string, payload []byte) error {
 	for _, peer := range g.live() {
 		if peer.ID != to {
@@ -310,8 +292,7 @@ func (g *Gossip) Send(ctx context.Context, to string, payload []byte) error {
 	return fmt.Errorf("send to %s: %w", to, ErrNotAlive)
 }
 
-// within runs what memberlist offers without a context, and leaves it behind
-// when ctx ends; Close waits for it.
+// await makes a blocking memberlist call cancelable. Close waits for abandoned calls.
 func (g *Gossip) within(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
 	g.joins.Go(func() { done <- do() })
@@ -327,13 +308,11 @@ func (g *Gossip) within(ctx context.Context, do func() error) error {
 // what it goes on writing to.
 func (g *Gossip) live() []Member { return g.roster.live() }
 
-// node returns a peer as memberlist wants it.
 func (m Member) node() *memberlist.Node {
 	return &memberlist.Node{Name: m.ID, Addr: m.Gossip.Addr().AsSlice(), Port: m.Gossip.Port()}
 }
 
-// jittered returns a time in [d, 2d), so that peers started together do not act
-// together for ever.
+// jittered returns a duration in [d, 2d), so that peers do not act in lockstep.
 func jittered(d time.Duration) time.Duration {
 	return d + rand.N(d)
 }

@@ -17,7 +17,7 @@ import (
 	"srsx/cluster/gossip"
 )
 
-func TestPeersMeetAndTellWhatTheyAre(t *testing.T) {
+func TestPeersExchangeMetadata(t *testing.T) {
 	a := start(t, "a")
 	b := start(t, "b", func(c *gossip.Config) { c.Meta.NonVoter = true })
 	c := start(t, "c", func(c *gossip.Config) { c.Meta.Expect = 3 })
@@ -51,7 +51,7 @@ func TestPeersMeetOverIPv6(t *testing.T) {
 	eventually(t, "they see each other", func() bool { return a.sees("b", gossip.Alive) && b.sees("a", gossip.Alive) })
 }
 
-func TestNewDescriptionReachesTheOthers(t *testing.T) {
+func TestMetadataUpdateSpreads(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	b.joins(t, a)
 	if err := a.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterA }); err != nil {
@@ -82,7 +82,7 @@ func TestStoppedPeerStaysAMember(t *testing.T) {
 	never(t, 2*time.Second, "a forgets b or takes it for left", func() bool { return !a.sees("b", gossip.Failed) })
 }
 
-func TestPeerThatLeavesHasLeft(t *testing.T) {
+func TestLeaveIsNotAFailure(t *testing.T) {
 	a, b, c := start(t, "a"), start(t, "b"), start(t, "c")
 	b.joins(t, a)
 	c.joins(t, a)
@@ -92,7 +92,7 @@ func TestPeerThatLeavesHasLeft(t *testing.T) {
 	if err := b.Leave(ctx); err != nil {
 		t.Fatalf("Leave = %v", err)
 	}
-	b.stop() // its word has arrived at their hosts, if not with them
+	b.stop() // the departure was sent, but may not be processed yet
 	for _, p := range []*peer{a, c} {
 		eventually(t, p.cfg.Meta.Name+" sees that b left", func() bool { return p.sees("b", gossip.Left) })
 	}
@@ -116,10 +116,10 @@ func TestJoinSaysInOneLineWhatFailed(t *testing.T) {
 	}
 	closed := free.Addr().String()
 	_ = free.Close()
-	requireRefusal(t, a, []string{closed, "nobody:0"}, closed+": dial", "connection refused", "nobody:0")
+	requireRefusal(t, a, []string{closed, "invalid:0"}, closed+": dial", "connection refused", "invalid:0")
 }
 
-func TestOwnAddressIsNobodyToJoin(t *testing.T) {
+func TestJoiningOwnAddressFails(t *testing.T) {
 	a := start(t, "a")
 	alias := start(t, "b", func(c *gossip.Config) { c.Listen = ":0"; c.Advertise = "127.0.0.1" })
 	for _, p := range []*peer{a, alias} {
@@ -147,7 +147,7 @@ func TestJoinWaitsForTheSeed(t *testing.T) {
 	}
 }
 
-func TestSeedsAreLookedUpAnewAndMeanAllTheirAddresses(t *testing.T) {
+func TestSeedsAreResolvedAgainToAllAddresses(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	var answer atomic.Pointer[[]netip.Addr]
 	var asked atomic.Int32
@@ -172,10 +172,10 @@ func TestSeedsAreLookedUpAnewAndMeanAllTheirAddresses(t *testing.T) {
 	if asked.Load() == before {
 		t.Error("the name was not looked up again")
 	}
-	eventually(t, "Why has nothing left to say", func() bool { return c.Why() == "" })
+	eventually(t, "Why is empty", func() bool { return c.Why() == "" })
 }
 
-func TestTriedOnceNobodyIsLeftToMeet(t *testing.T) {
+func TestTriedClosesUnlessASeedRefuses(t *testing.T) {
 	keyed := func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) }
 	a := start(t, "a", keyed, inCluster(clusterA))
 	for name, c := range map[string]struct {
@@ -184,7 +184,7 @@ func TestTriedOnceNobodyIsLeftToMeet(t *testing.T) {
 		closed bool
 	}{
 		"no seeds":        {"b", func(c *gossip.Config) { c.Seeds = nil }, true},
-		"nobody there":    {"b", func(c *gossip.Config) { c.Seeds = []string{"127.0.0.1:1"} }, true},
+		"seed is down":    {"b", func(c *gossip.Config) { c.Seeds = []string{"127.0.0.1:1"} }, true},
 		"met a cluster":   {"b", keyed, true},
 		"another key":     {"b", func(c *gossip.Config) { c.Keyring = newKeyring(t, 2) }, false},
 		"another cluster": {"b", func(c *gossip.Config) { keyed(c); c.Label = "other" }, false},
@@ -214,7 +214,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-func TestMessagesReachWhomTheyName(t *testing.T) {
+func TestSendDeliversPayload(t *testing.T) {
 	type message struct{ from, text string }
 	received := make(chan message, 1)
 	a := start(t, "a", func(c *gossip.Config) {
@@ -275,7 +275,7 @@ func converge(tb testing.TB, peers int) {
 	}
 }
 
-func TestDamagedPeersFileIsOnlyForgotten(t *testing.T) {
+func TestDamagedPeersFileIsIgnored(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers")
 	if err := os.WriteFile(file, []byte(`[{"id": "tru`), 0o600); err != nil {
 		t.Fatal(err)
@@ -311,7 +311,7 @@ func TestSeedsAreChecked(t *testing.T) {
 	}
 }
 
-// never watches for a while that something does not happen.
+// never fails if condition becomes true within d.
 func never(t *testing.T, d time.Duration, what string, condition func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(d); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {

@@ -18,49 +18,44 @@ import (
 
 const (
 	joinPause  = time.Second // between two attempts of Join
-	firstPause = time.Second // of the backoff while nobody is reached
-	// While peers come in, everybody exchanges state with somebody at random now
-	// and then: a packet of gossip that is lost among so many would otherwise be
-	// missed until the next exchange, half a minute later. The pause grows with the
-	// number of peers, so that all together exchange as often however many they are.
+	firstPause = time.Second // first backoff while no peer is reachable
+	// While peers are joining, each exchanges state with a random peer. Otherwise a lost packet
+	// would go unnoticed for 30 s. The interval grows with the cluster to keep the total rate flat.
 	settleFor   = 10 * time.Second
-	settlePause = 500 * time.Millisecond // of up to ten peers
+	settlePause = 500 * time.Millisecond // for up to ten peers
 	settlePeers = 10
-	// Who is silent since a moment ago may be back any moment. A peer that was cut off
-	// alone takes longer than the others to give up: until it is told that it has
-	// failed, it sees no need to join anybody.
+	// Retry recently failed peers quickly. An isolated peer is slow to declare the others failed,
+	// so it will not rejoin them by itself.
 	missedFor   = 5 * time.Minute
-	missedPause = 2 * time.Second // between rounds in that time
-	movedPause  = 2 * time.Second // between rounds while others hold on to our old address
-	movedFor    = time.Minute     // more than they take to give up on it
+	missedPause = 2 * time.Second
+	movedPause  = 2 * time.Second // while others still list our old address
+	movedFor    = time.Minute     // longer than the old address takes to time out
 	joinsAtOnce = 16
 	lookupTime  = 5 * time.Second
 )
 
-// errNoAnswer means that a seed was reached but ended the exchange without a
-// word, as memberlist does with strangers.
-var errNoAnswer = errors.New("hung up; has it another -cluster-name or -encrypt?")
+// errNoAnswer means that a seed closed the connection, as memberlist does on a wrong label.
+var errNoAnswer = errors.New("hung up; does it use another -cluster-name or -encrypt?")
 
-// refusedError is why somebody who was reached, or this peer itself, did not want the
-// other.
+// refusedError means that a peer was reached, but one side refused the other.
 type refusedError struct{ error }
 
-// Join meets the peers at seeds, tried again every second until one of them
-// answers or ctx ends. Its error says in one line what each said last.
+// Join tries the seeds every second until one answers or ctx ends. The error is one line with the
+// last failure of each seed.
 func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 	var last error
 	for {
 		addrs, err := g.resolve(ctx, seeds)
 		reached, joinErr := g.meet(ctx, addrs)
 		if reached > 0 {
-			g.hurryRejoin() // should the others hold on to an old address of ours
+			g.hurryRejoin() // in case others still list our old address
 			return nil
 		}
 		err = errors.Join(err, joinErr)
 		if err == nil {
 			err = errSelf
 		}
-		// An attempt that ctx has cut short has nothing to tell.
+		// Keep the last real error rather than the cancellation.
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
@@ -156,7 +151,7 @@ func (g *Gossip) without(addrs []netip.AddrPort) []netip.AddrPort {
 	return slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return here[a] })
 }
 
-// meet exchanges states with each address and returns how many were other peers.
+// joinAll exchanges state with each address and counts the other peers reached.
 func (g *Gossip) meet(ctx context.Context, addrs []netip.AddrPort) (reached int, err error) {
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(a netip.AddrPort) bool { return a == g.Addr() })
@@ -183,8 +178,7 @@ func (g *Gossip) meet(ctx context.Context, addrs []netip.AddrPort) (reached int,
 	return reached, errors.Join(errs...)
 }
 
-// exchange joins one address. memberlist flattens errors into text, so the cause
-// is read from there.
+// exchange joins one address. memberlist flattens errors, so the cause is parsed from text.
 func (g *Gossip) exchange(addr netip.AddrPort) error {
 	_, err := g.list.Join([]string{addr.String()})
 	if err == nil {
@@ -208,7 +202,7 @@ func (g *Gossip) exchange(addr netip.AddrPort) error {
 	}
 }
 
-// resolve returns every address that the seeds mean now.
+// resolve returns the current addresses of the seeds.
 func (g *Gossip) resolve(ctx context.Context, seeds []string) ([]netip.AddrPort, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
@@ -231,8 +225,7 @@ func (g *Gossip) resolve(ctx context.Context, seeds []string) ([]netip.AddrPort,
 	return addrs, errors.Join(errs...)
 }
 
-// ResolveSeeds returns the addresses of the hosts that seeds name, IPv4 first, and an error
-// for those that are not found within 5 s.
+// ResolveSeeds returns the seeds' addresses, IPv4 first, and an error for unresolved ones.
 func ResolveSeeds(ctx context.Context, seeds []string) ([]netip.Addr, error) {
 	found, err := (&Gossip{lookup: lookupHost}).resolve(ctx, seeds)
 	addrs := make([]netip.Addr, len(found))
@@ -243,8 +236,7 @@ func ResolveSeeds(ctx context.Context, seeds []string) ([]netip.Addr, error) {
 	return addrs, err
 }
 
-// splitSeed reads host, host:port, an IPv6 address with or without brackets, and
-// one in brackets with a port.
+// splitSeed parses host or host:port. An IPv6 address without a port needs no brackets.
 func splitSeed(seed string, defaultPort uint16) (host string, port uint16, err error) {
 	if addr, notLiteral := netip.ParseAddr(strings.Trim(seed, "[]")); notLiteral == nil {
 		return addr.String(), defaultPort, nil
@@ -263,7 +255,7 @@ func splitSeed(seed string, defaultPort uint16) (host string, port uint16, err e
 	return host, uint16(number), nil
 }
 
-// CheckSeed returns an error when text cannot be an address to join.
+// CheckSeed validates the syntax of a seed.
 func CheckSeed(text string) error {
 	if strings.TrimSpace(text) == "" {
 		return errors.New("address to join is empty")
@@ -279,8 +271,7 @@ func lookupHost(ctx context.Context, host string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 }
 
-// advertised returns the address by which others reach this peer. Gossip works
-// with addresses; names stay names in what Raft and RPC use.
+// advertised returns the IP address to advertise; memberlist does not accept host names.
 func advertised(ctx context.Context, cfg Config) (netip.Addr, error) {
 	if cfg.Advertise != "" {
 		found, err := cfg.lookup(ctx, cfg.Advertise)

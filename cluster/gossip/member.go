@@ -43,13 +43,12 @@ func (s *State) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// Member is one peer as this one sees it. Members are values: they do not change
-// after they were handed out.
+// Member is a snapshot of one peer as this peer sees it.
 type Member struct {
 	Meta
-	Gossip netip.AddrPort `json:"gossip"` // where its gossip was last reached
+	Gossip netip.AddrPort `json:"gossip"` // last known address
 	State  State          `json:"state"`
-	Since  time.Time      `json:"since"` // when it came to State, by the clock here
+	Since  time.Time      `json:"since"` // local time of the last change of State
 }
 
 // EventKind says what happened to a member.

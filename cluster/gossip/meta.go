@@ -15,21 +15,20 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Meta is what a peer says of itself. It travels with every state exchange, so
-// it holds what others need to reach and to judge the peer, and nothing more.
+// Meta is the metadata that a peer gossips about itself. Every state exchange carries it.
 type Meta struct {
-	ID          string `json:"id"`                // UUID of the peer, the same for all its life
+	ID          string `json:"id"`                // UUID; stable across restarts
 	Name        string `json:"name"`              // unique in the cluster; shown to people
 	Cluster     string `json:"cluster,omitempty"` // UUID of its cluster; empty for a newcomer
 	ClusterAddr string `json:"cluster_addr"`      // host:port of Raft and RPC; a host name stays a name
 	SystemAddr  string `json:"system_addr"`       // host:port of the system API
 	Version     string `json:"version"`           // of the build
-	Epoch       uint64 `json:"epoch"`             // of this run; grows with every start of the peer
-	Commands    uint16 `json:"commands"`          // newest version of commands that it understands
+	Epoch       uint64 `json:"epoch"`             // increases with each restart
+	Commands    uint16 `json:"commands"`          // newest command version supported
 	Expect      uint16 `json:"expect,omitempty"`  // -bootstrap-expect; 0 never founds
 	NonVoter    bool   `json:"non_voter,omitempty"`
-	Leaving     bool   `json:"leaving,omitempty"` // leaves for good: set by Leave
-	Media       Ports  `json:"media,omitzero"`    // where edges get streams from it; zero: they do not
+	Leaving     bool   `json:"leaving,omitempty"` // about to leave permanently
+	Media       Ports  `json:"media,omitzero"`    // where edges pull streams; zero if they cannot
 	MediaHosts  Hosts  `json:"media_hosts,omitzero"`
 }
 
@@ -38,33 +37,32 @@ type Hosts struct{ RTMP, HTTP, API, SRT netip.Addr }
 
 func (h *Hosts) all() []*netip.Addr { return []*netip.Addr{&h.RTMP, &h.HTTP, &h.API, &h.SRT} }
 
-// Ports are those of media; 0: not served.
+// Ports are a peer's media ports; 0 means not served.
 type Ports struct{ RTMP, HTTP, API, SRT uint16 }
 
 func (p *Ports) all() []*uint16 { return []*uint16{&p.RTMP, &p.HTTP, &p.API, &p.SRT} }
 
-// Limits of the texts in a Meta, in bytes. A host name has at most 253
-// (RFC 1035 section 2.3.4), which leaves room for two ports.
+// Length limits in bytes. A host name has at most 253 (RFC 1035 section 2.3.4).
 const (
 	maxName    = 128
 	maxAddr    = 253 + len(":65535")
 	maxVersion = 40
 )
 
-// metaLayout is the first byte. A later release may append fields, which this
-// one skips; a layout that this one must not read gets another number.
+// metaLayout is the first byte. A later release may append fields, which this one ignores. An
+// incompatible layout needs a new number.
 const metaLayout = 1
 
 const (
 	flagNonVoter = 1 << iota
 	flagLeaving
 	flagCluster    // a cluster id follows the peer's id
-	flagSameHost   // the system API is on the host of the cluster port: its port alone follows
+	flagSameHost   // the system API shares the cluster port's host; only its port follows
 	flagMedia      // ports of media follow the system address
 	flagMediaHosts // their addresses follow
 )
 
-var errMetaShort = errors.New("description of a peer is cut short")
+var errMetaShort = errors.New("peer metadata is truncated")
 
 // encode returns m in at most [memberlist.MetaMaxSize] bytes:
 //
@@ -130,14 +128,13 @@ func (m Meta) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta reads what encode wrote. It accepts nothing that encode would
-// refuse, so whatever it returns may be shown and dialled.
+// decodeMeta is the inverse of encode. It validates the result.
 func decodeMeta(b []byte) (Meta, error) {
 	if len(b) < 2 {
 		return Meta{}, errMetaShort
 	}
 	if b[0] != metaLayout {
-		return Meta{}, fmt.Errorf("description of a peer has layout %d; this release reads %d", b[0], metaLayout)
+		return Meta{}, fmt.Errorf("peer metadata has layout %d; this release reads %d", b[0], metaLayout)
 	}
 	flags := b[1]
 	r := reader{left: b[2:]}
@@ -182,7 +179,7 @@ func decodeMeta(b []byte) (Meta, error) {
 	return m, nil
 }
 
-// check refuses what must not reach a log, a terminal or a dialler.
+// check rejects values that are unsafe to log, print or dial.
 func (m Meta) check() error {
 	if err := checkUUID("id", m.ID); err != nil {
 		return err
@@ -215,7 +212,7 @@ func checkUUID(what, text string) error {
 		return fmt.Errorf("%s of a peer: %w", what, err)
 	}
 	if id == uuid.Nil || id.String() != text {
-		return fmt.Errorf("%s of a peer: %q is not in the usual form of a UUID", what, text)
+		return fmt.Errorf("%s of a peer: %q is not a canonical UUID", what, text)
 	}
 	return nil
 }
@@ -225,13 +222,12 @@ func checkText(what, text string, limit int) error {
 		return fmt.Errorf("%s of a peer has %d bytes; at most %d", what, len(text), limit)
 	}
 	if !utf8.ValidString(text) || strings.ContainsFunc(text, notShown) {
-		return fmt.Errorf("%s of a peer %q holds a character that cannot be shown", what, text)
+		return fmt.Errorf("%s of a peer %q contains a space or an unprintable character", what, text)
 	}
 	return nil
 }
 
-// notShown is true for what breaks a line or moves a cursor. Spaces are out too:
-// they would split a name in a table.
+// unprintable includes spaces, because they would split a column in a table.
 func notShown(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
 
 func checkAddr(what, addr string) error {
@@ -249,8 +245,7 @@ func checkAddr(what, addr string) error {
 	return nil
 }
 
-// reader takes apart what others sent. After the first field that is not there
-// it returns zero values and failed is set.
+// reader decodes untrusted bytes. After the first error it sets failed and returns zeros.
 type reader struct {
 	left   []byte
 	failed bool

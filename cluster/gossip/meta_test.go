@@ -26,7 +26,7 @@ func sampleMeta() Meta {
 	}
 }
 
-func TestMetaIsReadAsWritten(t *testing.T) {
+func TestMetaRoundTrip(t *testing.T) {
 	newcomer := sampleMeta()
 	newcomer.Cluster = ""
 	newcomer.Media = Ports{}
@@ -80,7 +80,7 @@ func TestLaterReleaseMayAppend(t *testing.T) {
 	}
 }
 
-func TestUnfitMetaIsRefused(t *testing.T) {
+func TestInvalidMetaIsRefused(t *testing.T) {
 	for name, spoil := range map[string]func(*Meta){
 		"no id":            func(m *Meta) { m.ID = "" },
 		"zero id":          func(m *Meta) { m.ID = uuid.Nil.String() },

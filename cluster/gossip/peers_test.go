@@ -23,8 +23,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-// TestMain sees to it that closed peers leave nothing behind. memberlist ends
-// its probes by their own timers, which takes seconds after Shutdown.
+// TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	deadline := time.Now().Add(20 * time.Second)
@@ -42,15 +41,15 @@ func TestMain(m *testing.M) {
 const (
 	clusterA = "aaaaaaaa-0000-4000-8000-000000000001"
 	clusterB = "bbbbbbbb-0000-4000-8000-000000000002"
-	patience = 60 * time.Second // of a condition that a loaded machine may delay
+	patience = 60 * time.Second // generous, for a loaded machine
 )
 
-// peer is a Gossip under test, with what it logged and the events it handed out.
+// peer is a Gossip under test, with its log and the changes that it signaled.
 type peer struct {
 	*gossip.Gossip
 	cfg  gossip.Config
 	log  *logBuffer
-	stop func() // as a process that ends: without a word to the others
+	stop func() // without leaving
 
 	mu     sync.Mutex
 	events []gossip.Event
@@ -99,8 +98,7 @@ func run(tb testing.TB, cfg gossip.Config) *peer {
 	return p
 }
 
-// again starts the peer anew, as after a stop: same identity, next epoch, on a
-// free port unless change says otherwise.
+// restart stops the peer and starts it with the same identity and the next epoch.
 func (p *peer) again(t *testing.T, change ...func(*gossip.Config)) *peer {
 	t.Helper()
 	p.stop()
@@ -164,8 +162,8 @@ func joinWithin(t *testing.T, p *peer, d time.Duration, seeds ...string) error {
 	return p.Join(ctx, seeds...)
 }
 
-// requireRefusal joins seeds in vain until the reason is that with all the texts: an
-// attempt that its deadline cuts short has none to give, and the next has twice as long.
+// requireRefusal joins until the error contains all texts. An attempt that times out has no reason,
+// so each gets twice the time of the last.
 func requireRefusal(t *testing.T, p *peer, seeds []string, texts ...string) {
 	t.Helper()
 	var err error
@@ -188,7 +186,7 @@ func requireRefusal(t *testing.T, p *peer, seeds []string, texts ...string) {
 	}
 }
 
-// hurried makes memberlist notice within a second what takes ten by default.
+// fastTimers makes memberlist detect a failure in one second instead of ten.
 func hurried(c *memberlist.Config) {
 	c.ProbeInterval = 200 * time.Millisecond
 	c.ProbeTimeout = 100 * time.Millisecond

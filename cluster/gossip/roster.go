@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// How long those who are not there are remembered.
+// How long absent peers stay listed.
 const (
 	failedKept = 72 * time.Hour // as long as a stopped peer stays a member
 	leftKept   = time.Hour      // long enough to be read in `srsx members`
 )
 
-// roster is who is known, whatever memberlist has forgotten meanwhile. Its
-// methods are called from inside memberlist's lock: they never call back.
+// roster is the member list, including peers that memberlist has already dropped. Its methods run
+// under memberlist's lock and must not call memberlist.
 type roster struct {
 	log    *slog.Logger
 	events *queue
@@ -32,11 +32,10 @@ type roster struct {
 	otherSelf time.Time           // when another address last spoke in our name, an older run
 }
 
-// record is what is known of one other peer.
 type record struct {
 	Member
-	live    bool // memberlist takes it for alive
-	foreign bool // turned out to belong to another cluster
+	live    bool // alive according to memberlist
+	foreign bool // joined another cluster
 }
 
 func newRoster(self Member, log *slog.Logger) *roster {
@@ -66,7 +65,7 @@ func (r *roster) members() []Member {
 	return all
 }
 
-// recall takes in what an earlier run knew: peers that have yet to be met again.
+// restore adds the members saved by an earlier run.
 func (r *roster) recall(remembered []Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,8 +77,7 @@ func (r *roster) recall(remembered []Member) {
 		if m.State == Left {
 			r.departed[m.ID] = departure{epoch: m.Epoch, at: m.Since}
 		} else {
-			// Its absence counts from now: while this peer was down, it has not
-			// watched anybody.
+			// Count its absence from now: this peer observed nothing while it was down.
 			m.State, m.Since = Failed, now
 		}
 		r.known[m.ID] = &record{Member: m}
@@ -119,7 +117,7 @@ func (r *roster) alive(meta Meta, at netip.AddrPort) {
 	}
 }
 
-// silent takes in that memberlist no longer reaches a peer.
+// unreachable records that memberlist has lost a peer.
 func (r *roster) silent(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,7 +136,7 @@ func (r *roster) silent(id string) {
 	r.fail(k)
 }
 
-// depart takes in that runs of peers are out for good.
+// depart records departures, given as epochs by peer id.
 func (r *roster) depart(epochs map[string]uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -155,7 +153,7 @@ func (r *roster) departLocked(id string, epoch uint64) {
 	r.departed[id] = departure{epoch: epoch, at: now}
 	r.changed = true
 	if id == r.self.ID && epoch >= r.self.Epoch && !r.self.Leaving {
-		r.log.Error("this peer was declared gone; start it again to join anew")
+		r.log.Error("this peer was declared gone; start it again to rejoin")
 	}
 	k, ok := r.known[id]
 	if !ok || k.Epoch > epoch || k.State == Left {
@@ -195,8 +193,7 @@ func (r *roster) update(change func(*Meta)) ([]byte, error) {
 	return encoded, nil
 }
 
-// disownIfForeign forgets a newcomer that has gone into another cluster than
-// ours. To memberlist it stays alive, for it answers.
+// disownIfForeign hides a peer that joined another cluster. memberlist still sees it alive.
 func (r *roster) disownIfForeign(k *record) {
 	ours := r.clusterLocked()
 	if k.foreign || ours == "" || k.Cluster == "" || k.Cluster == ours {
@@ -208,8 +205,8 @@ func (r *roster) disownIfForeign(k *record) {
 	}
 }
 
-// clusterLocked returns the cluster that this peer belongs to or, as a newcomer,
-// the one it has met first: it must not carry news from one cluster to another.
+// clusterLocked returns this peer's cluster. A newcomer adopts the first one it meets, so that it
+// cannot bridge two clusters.
 func (r *roster) clusterLocked() string {
 	if r.self.Cluster != "" {
 		return r.self.Cluster
@@ -239,15 +236,13 @@ func (r *roster) liveLocked() (live []Member) {
 	return live
 }
 
-// own returns this peer.
 func (r *roster) own() Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.self
 }
 
-// find returns another peer by name or id. A name that several had means the
-// one that has it now.
+// find looks up another peer by name or id. A reused name means its current holder.
 func (r *roster) find(nameOrID string) (Member, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -288,21 +283,21 @@ func (r *roster) missing() bool {
 	return false
 }
 
-// settling reports whether peers are coming in.
+// settling reports whether a peer joined recently.
 func (r *roster) settling() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.lastJoin) < settleFor
 }
 
-// departures returns who is out for good, in the form for other peers.
+// departures returns the departures in wire format.
 func (r *roster) departures() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return encodeDepartures(r.departed)
 }
 
-// prune forgets who has been away for long.
+// prune drops expired records.
 func (r *roster) prune(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -63,11 +63,11 @@ func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 				t.Errorf("after %s: %v; want %v", after, got, want)
 			}
 		}
-		// The word that it left outlives the list: it still holds against old news.
+		// The tombstone outlives the record and still overrides stale gossip.
 		r.prune(time.Now().Add(2 * leftKept))
 		r.alive(left, at)
 		if got := r.state("left"); got != Left {
-			t.Errorf("old news of a departed peer makes it %s; want left", got)
+			t.Errorf("stale gossip about a departed peer makes it %s; want left", got)
 		}
 	})
 }
@@ -81,7 +81,7 @@ func cloned(known map[string]*record) map[string]*record {
 	return c
 }
 
-func TestNamesAreHeldByThoseWhoMayComeBack(t *testing.T) {
+func TestNameIsReservedUntilPeerLeaves(t *testing.T) {
 	r := testRoster()
 	holder, at := testPeer("media", r)
 	rival, _ := testPeer("media", r)
@@ -106,9 +106,8 @@ func TestNamesAreHeldByThoseWhoMayComeBack(t *testing.T) {
 	}
 }
 
-// TestWhoWasLeavingHasLeft is for the peer whose good-bye was lost, after it had
-// announced it.
-func TestWhoWasLeavingHasLeft(t *testing.T) {
+// The peer gossiped Leaving, but its departure message was lost.
+func TestLeavingPeerThatFailsHasLeft(t *testing.T) {
 	r := testRoster()
 	m, at := testPeer("p", r)
 	m.Leaving = true
@@ -132,7 +131,7 @@ func TestLateEventsAreDroppedOldestFirst(t *testing.T) {
 	}
 }
 
-func TestLinesOfTheLibraryAreBoundedAndCounted(t *testing.T) {
+func TestMemberlistLogIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out lockedBuilder
 		log := libraryLog(slog.New(slog.NewTextHandler(&out, nil)))

@@ -20,8 +20,7 @@ func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {
 	a2.joins(t, a1)
 	b2.joins(t, b1)
 	requireRefusal(t, b1, []string{a1.Addr().String()}, "another cluster")
-	// A newcomer that meets both goes with the first, and brings no news of it to
-	// the second.
+	// A newcomer stays with the first cluster and does not bridge it to the second.
 	n := start(t, "n")
 	n.joins(t, a1)
 	requireRefusal(t, n, []string{b2.Addr().String()}, clusterB)
@@ -60,7 +59,7 @@ func TestNewcomerThatJoinsAnotherClusterIsDisowned(t *testing.T) {
 	})
 }
 
-func TestOtherNameOrKeyIsNotHeard(t *testing.T) {
+func TestWrongLabelOrKeyIsRefused(t *testing.T) {
 	key := func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) }
 	secret, plain := start(t, "secret", key), start(t, "plain")
 	for name, change := range map[string]func(*gossip.Config){
@@ -86,7 +85,7 @@ func TestOtherNameOrKeyIsNotHeard(t *testing.T) {
 	eventually(t, "peers with one key meet", func() bool { return secret.sees("friend", gossip.Alive) })
 }
 
-func TestKeyIsRotatedWhileTheyTalk(t *testing.T) {
+func TestKeyRotation(t *testing.T) {
 	a := start(t, "a", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })
 	b := start(t, "b", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })
 	b.joins(t, a)
@@ -104,10 +103,10 @@ func TestKeyIsRotatedWhileTheyTalk(t *testing.T) {
 	}
 	c := start(t, "c", func(c *gossip.Config) { c.Keyring = newKeyring(t, 2) })
 	c.joins(t, a)
-	eventually(t, "b meets who has only the new key", func() bool { return b.sees("c", gossip.Alive) })
+	eventually(t, "b sees a peer with only the new key", func() bool { return b.sees("c", gossip.Alive) })
 }
 
-func TestNameBelongsToWhoHadItFirst(t *testing.T) {
+func TestFirstHolderKeepsName(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	b.joins(t, a)
 	eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
@@ -121,10 +120,10 @@ func TestNameBelongsToWhoHadItFirst(t *testing.T) {
 		t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
 	}
 
-	// The name of a failed peer is kept for it until somebody says it is gone.
+	// A failed peer keeps its name until a forced leave.
 	b.stop()
 	eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
-	eventually(t, "Why tells the command that frees the name", func() bool {
+	eventually(t, "Why names the command that frees the name", func() bool {
 		_ = joinWithin(t, imposter, 300*time.Millisecond, a.Addr().String())
 		return strings.Contains(a.Why(), "force-leave b")
 	})
@@ -155,15 +154,14 @@ func TestCopiedIdentityIsReported(t *testing.T) {
 	})
 }
 
-// TestGarbageHurtsNobody sends what is not gossip, and what only begins like it,
-// by packet and by stream, for as long as a peer would need to be missed.
-func TestGarbageHurtsNobody(t *testing.T) {
+// Sends malformed packets and streams for longer than failure detection takes.
+func TestGarbageDoesNotDisruptGossip(t *testing.T) {
 	for name, change := range map[string]func(*gossip.Config){
 		"plain":     func(*gossip.Config) {},
 		"encrypted": func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			lenient := func(c *gossip.Config) { // the flood, and what else runs here, take most of the processor
+			lenient := func(c *gossip.Config) { // tolerate a loaded machine
 				c.Tune(func(mc *memberlist.Config) {
 					hurried(mc)
 					mc.SuspicionMult = 20 // 4 s, as in production
@@ -185,7 +183,7 @@ func TestGarbageHurtsNobody(t *testing.T) {
 			if got := a.log.lines() - quiet; got > 60 {
 				t.Errorf("the flood wrote %d lines; want the log bounded", got)
 			}
-			// The streams still held open use up the share of their host, not of others.
+			// The open streams count against their own host's limit only.
 			c := start(t, "c", change)
 			if err := joinWithin(t, c, 8*time.Second, a.Addr().String()); err != nil {
 				t.Errorf("Join of a flooded peer = %v", err)
@@ -228,7 +226,7 @@ func sendGarbage(t *testing.T, addr string) {
 	}
 }
 
-func TestForeignPacketsCostNoLine(t *testing.T) {
+func TestForeignPacketsAreNotLogged(t *testing.T) {
 	unwatched := func(c *gossip.Config) { // a busy machine answers probes late, which is logged
 		c.Tune(func(mc *memberlist.Config) {
 			hurried(mc)
@@ -250,7 +248,7 @@ func TestForeignPacketsCostNoLine(t *testing.T) {
 	never(t, 300*time.Millisecond, "a foreign packet was logged", func() bool { return a.log.lines() > quiet })
 }
 
-func TestOneHostHoldsOnlyItsShareOfStreams(t *testing.T) {
+func TestStreamsAreLimitedPerHost(t *testing.T) {
 	a := start(t, "a")
 	const attempts = 200
 	closed := make(chan bool, attempts)

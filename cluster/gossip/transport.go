@@ -14,14 +14,11 @@ import (
 )
 
 const (
-	// maxPacket drops what no peer sends: memberlist fills packets up to 1400
-	// bytes. It also bounds what one packet can inflate to.
+	// maxPacket bounds decompression. memberlist itself sends at most 1400 bytes.
 	maxPacket = 2048
 	// maxStream is more than the state of a thousand peers.
 	maxStream = 2 << 20
-	// maxStreams and maxStreamsPerHost bound the inbound streams at once, of all
-	// hosts and of one. A peer opens one for some milliseconds; who only holds
-	// them open uses up its own share.
+	// Limits on concurrent inbound streams. A peer needs one for a few milliseconds.
 	maxStreams        = 512
 	maxStreamsPerHost = 64
 
@@ -29,9 +26,8 @@ const (
 	acceptPause   = 50 * time.Millisecond
 )
 
-// transport carries gossip: UDP and TCP on one port. Other than memberlist's own
-// it drops foreign packets before they cost a log line, bounds what strangers can
-// hold open, and leaves no connection behind when it is shut down.
+// transport carries gossip over UDP and TCP on one port. Unlike memberlist's own, it drops foreign
+// packets without logging, limits inbound streams and closes all streams on shutdown.
 type transport struct {
 	packets   *net.UDPConn
 	streams   *net.TCPListener
@@ -53,8 +49,7 @@ type transport struct {
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-// listen opens the gossip port. label is the cluster's name; advertise is how
-// others reach this peer, a zero port meaning the one listened on.
+// listen opens the gossip port for the cluster named label.
 func listen(address, label string, advertise netip.Addr) (*transport, error) {
 	streams, packets, err := listenBoth(address)
 	if err != nil {
@@ -79,8 +74,7 @@ func listen(address, label string, advertise netip.Addr) (*transport, error) {
 	return t, nil
 }
 
-// listenBoth opens one port for TCP and UDP. Asked for a free one it tries again
-// when UDP has not the port that TCP was given.
+// listenBoth opens one port for TCP and UDP. With port 0 it retries if UDP's is taken.
 func listenBoth(address string) (*net.TCPListener, *net.UDPConn, error) {
 	const attempts = 10
 	for attempt := 1; ; attempt++ {
@@ -105,19 +99,16 @@ func listenBoth(address string) (*net.TCPListener, *net.UDPConn, error) {
 	}
 }
 
-// packetPrefix is how memberlist marks packets with a label: a type byte and the
-// length, then the label.
+// packetPrefix returns memberlist's label header: type, length, label.
 func packetPrefix(label string) string {
 	const labelled = 244
 	return string([]byte{labelled, byte(len(label))}) + label
 }
 
-// FinalAdvertiseAddr returns what listen was told.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
 
-// WriteTo sends one packet.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr)
 	if err != nil {
@@ -127,18 +118,14 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return time.Now(), err
 }
 
-// WriteToAddress sends one packet.
 func (t *transport) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, error) {
 	return t.WriteTo(b, addr.Addr)
 }
 
-// PacketCh returns what was received.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packetCh }
 
-// StreamCh returns what was accepted.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streamCh }
 
-// DialTimeout opens a stream to another peer.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: timeout}
 	conn, err := dialer.DialContext(t.ctx, "tcp", addr)
@@ -148,12 +135,10 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return t.track(&trackedConn{Conn: conn, t: t, left: maxStream})
 }
 
-// DialAddressTimeout opens a stream to another peer.
 func (t *transport) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	return t.DialTimeout(addr.Addr, timeout)
 }
 
-// Shutdown closes the port and every stream and waits for the loops.
 func (t *transport) Shutdown() error {
 	t.cancel()
 	_ = t.streams.Close()
@@ -260,7 +245,7 @@ type trackedConn struct {
 	once sync.Once
 }
 
-var errStreamTooLong = errors.New("peer sends more than the state of a cluster")
+var errStreamTooLong = errors.New("gossip stream is too long")
 
 func (c *trackedConn) Read(b []byte) (int, error) {
 	if c.left <= 0 {

@@ -24,12 +24,11 @@ const (
 	fingerprintLabel = "srsx key fingerprint"
 )
 
-// Key is one cluster key. It prints as its fingerprint whatever the verb, so
-// that no log and no error shows it; Encode is the only way out. The zero Key
-// is no key.
+// Key is a cluster key. It formats as its fingerprint, so that it cannot leak into a log or an
+// error; only Encode reveals it. The zero value means no key.
 type Key struct{ secret string }
 
-// Fingerprint names a key without giving it away: 12 hexadecimal digits.
+// Fingerprint identifies a key without revealing it: 12 hexadecimal digits.
 type Fingerprint string
 
 // Generate makes a new random key of 32 bytes.
@@ -39,8 +38,7 @@ func Generate() Key {
 	return Key{string(secret)}
 }
 
-// Parse reads the base64 of 16, 24 or 32 bytes (RFC 4648 section 4). Its error
-// matches [ErrBadKey] and shows nothing of the text.
+// Parse decodes 16, 24 or 32 bytes of base64. Its error matches [ErrBadKey] and omits text.
 func Parse(text string) (Key, error) {
 	secret, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text))
 	if err != nil {
@@ -55,10 +53,10 @@ func Parse(text string) (Key, error) {
 // IsZero reports whether k is no key.
 func (k Key) IsZero() bool { return k.secret == "" }
 
-// Encode returns the key itself in base64, for a file or for its owner.
+// Encode returns the secret in base64.
 func (k Key) Encode() string { return base64.StdEncoding.EncodeToString([]byte(k.secret)) }
 
-// Fingerprint returns the name of the key; empty for no key.
+// Fingerprint returns the key's fingerprint, or "" for the zero Key.
 func (k Key) Fingerprint() Fingerprint {
 	if k.IsZero() {
 		return ""
@@ -69,13 +67,11 @@ func (k Key) Fingerprint() Fingerprint {
 // Format implements fmt.Formatter for every verb.
 func (k Key) Format(w fmt.State, _ rune) { _, _ = io.WriteString(w, "key "+string(k.Fingerprint())) }
 
-// derive returns 32 bytes for one use of the key (HKDF-SHA256, RFC 5869), so
-// that what one protocol gives away is worth nothing to another.
+// derive returns an independent 32-byte subkey for each label (HKDF-SHA256, RFC 5869).
 func (k Key) derive(label string) []byte {
 	derived, err := hkdf.Key(sha256.New, []byte(k.secret), nil, label, derivedSize)
 	if err != nil {
-		// Only a length beyond 255 hashes or a secret below 14 bytes (FIPS mode)
-		// can get here, and Parse refuses the latter.
+		// Needs a secret below 14 bytes in FIPS mode, which Parse rejects.
 		panic(err)
 	}
 	return derived

@@ -178,7 +178,7 @@ func TestWrongChangesAreRefused(t *testing.T) {
 	}
 }
 
-func TestChangeThatCannotBeKeptIsNotMade(t *testing.T) {
+func TestUnsavedChangeIsNotApplied(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
@@ -260,7 +260,7 @@ func TestDerivedSecretsAreFixedByKeyAndLabel(t *testing.T) {
 	}
 }
 
-func TestRemovalIsTold(t *testing.T) {
+func TestOnRemoveIsCalled(t *testing.T) {
 	first, second := keyring.Generate(), keyring.Generate()
 	r := open(t, ringFile(t), first)
 	var told []keyring.Fingerprint
@@ -271,6 +271,6 @@ func TestRemovalIsTold(t *testing.T) {
 		}
 	}
 	if !slices.Equal(told, prints(second)) {
-		t.Errorf("told of %v; want %v alone", told, prints(second))
+		t.Errorf("removed %v; want %v alone", told, prints(second))
 	}
 }

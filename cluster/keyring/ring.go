@@ -1,7 +1,6 @@
-// Package keyring keeps the cluster keys of a peer: which it accepts, and which
-// one of them it uses itself. A key is rotated without an outage in three steps,
-// each at every peer before the next: install the new one, use it, remove the
-// old one.
+// Package keyring stores the cluster keys that a peer accepts and the primary key that it uses. To
+// rotate a key without an outage, finish each step on all peers before the next: install the new
+// key, use it, remove the old one.
 package keyring
 
 import (
@@ -18,23 +17,18 @@ import (
 	"srsx/cluster/durable"
 )
 
-// maxKeys bounds what a handshake may have to try.
+// maxKeys bounds the keys that a handshake has to try.
 const maxKeys = 8
 
 // Errors of changes to a ring.
 var (
-	// ErrNoKeys means that this cluster was formed without a key.
-	ErrNoKeys = errors.New("this peer has no cluster key; start every peer with -encrypt")
-	// ErrUnknownKey means that no key of the ring has this fingerprint.
+	ErrNoKeys     = errors.New("this peer has no cluster key; start every peer with -encrypt")
 	ErrUnknownKey = errors.New("no such key in the ring")
-	// ErrPrimaryKey means that the key to be removed is the one in use.
 	ErrPrimaryKey = errors.New("key is in use; use another one first")
-	// ErrRingFull means that a key has to be removed before another is installed.
-	ErrRingFull = fmt.Errorf("ring holds %d keys already; remove one that is out of use", maxKeys)
+	ErrRingFull   = fmt.Errorf("ring holds %d keys already; remove one that is out of use", maxKeys)
 )
 
-// Ring is the set of cluster keys of a peer, kept in a file. It is safe for
-// concurrent use.
+// Ring is a peer's set of cluster keys, backed by a file. It is safe for concurrent use.
 type Ring struct {
 	path   string
 	gossip *memberlist.Keyring
@@ -44,10 +38,8 @@ type Ring struct {
 	removed []func(Fingerprint)
 }
 
-// Open reads the ring kept at path. Where none is kept it starts one with key,
-// and keeps it; with no key either, the ring is empty and stays so. A kept ring
-// wins over key, which is then ignored: after a rotation the setting of the
-// first start is an old key.
+// Open reads the ring at path, or creates it with key. With neither, the ring stays empty. An
+// existing file overrides key, because the configured key is outdated after a rotation.
 func Open(path string, key Key) (*Ring, error) {
 	keys, err := read(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -71,8 +63,7 @@ func Open(path string, key Key) (*Ring, error) {
 	return &Ring{path: path, keys: keys, gossip: gossip}, nil
 }
 
-// read returns the keys in a file: a JSON array of base64 texts, as Serf and
-// Consul keep theirs, the primary first.
+// read parses Serf's and Consul's format: a JSON array of base64 keys, the primary first.
 func read(path string) ([]Key, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -81,7 +72,7 @@ func read(path string) ([]Key, error) {
 	damaged := func(why string) error {
 		return fmt.Errorf("keyring %s %s; restore the file, or remove it to start again from -encrypt", path, why)
 	}
-	// The decoder's own error quotes the text around the fault: a key.
+	// Drop the decoder's error: it could quote a key.
 	var texts []string
 	if json.Unmarshal(data, &texts) != nil {
 		return nil, damaged("is not a JSON array of keys")
@@ -92,7 +83,7 @@ func read(path string) ([]Key, error) {
 	keys := make([]Key, len(texts))
 	for i, text := range texts {
 		if keys[i], err = Parse(text); err != nil {
-			return nil, damaged(fmt.Sprintf("holds at place %d %v", i+1, err))
+			return nil, damaged(fmt.Sprintf("entry %d: %v", i+1, err))
 		}
 		if slices.Contains(keys[:i], keys[i]) {
 			return nil, damaged(fmt.Sprintf("holds %s twice", keys[i]))
@@ -111,7 +102,7 @@ func write(path string, keys []Key) error {
 		err = durable.WriteFile(path, append(data, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("keep keyring: %w", err)
+		return fmt.Errorf("save keyring: %w", err)
 	}
 	return nil
 }
@@ -123,8 +114,7 @@ func (r *Ring) Empty() bool {
 	return len(r.keys) == 0
 }
 
-// Gossip returns the ring that memberlist uses; it follows every change. Nil
-// for an empty ring. Gossip uses the keys themselves.
+// Gossip returns memberlist's keyring, which tracks every change, or nil for an empty ring.
 func (r *Ring) Gossip() *memberlist.Keyring { return r.gossip }
 
 // List returns the fingerprints of the keys, the primary first.
@@ -141,14 +131,13 @@ func (r *Ring) List() []Fingerprint {
 // Has reports whether a key is in the ring.
 func (r *Ring) Has(name Fingerprint) bool { return slices.Contains(r.List(), name) }
 
-// Derived is a secret made of a key for one purpose.
+// Derived is a subkey for one purpose.
 type Derived struct {
 	From   Fingerprint
 	Secret []byte // 32 bytes
 }
 
-// Derive returns for each key, the primary first, the secret that label makes
-// of it. One label serves one purpose only.
+// Derive returns each key's subkey for label, the primary first. Use one label per purpose.
 func (r *Ring) Derive(label string) []Derived {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,17 +148,15 @@ func (r *Ring) Derive(label string) []Derived {
 	return derived
 }
 
-// OnRemove has f called after each removal of a key, so that what was
-// authenticated by it can be ended.
+// OnRemove registers f to run after a key is removed, to close its connections.
 func (r *Ring) OnRemove(f func(Fingerprint)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removed = append(r.removed, f)
 }
 
-// Install adds a key that is accepted from now on but not used. Installing one
-// that is there changes nothing. It returns [ErrNoKeys], [ErrRingFull], or [ErrBadKey]
-// for the zero Key.
+// Install adds a key that is accepted but not yet used. It is idempotent. It returns [ErrNoKeys],
+// [ErrRingFull], or [ErrBadKey] for the zero Key.
 func (r *Ring) Install(key Key) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,8 +170,6 @@ func (r *Ring) Install(key Key) error {
 	case len(r.keys) >= maxKeys:
 		return ErrRingFull
 	}
-	// The file first, here and below: a ring that forgets at the next start a
-	// key that others use already would lock its peer out.
 	changed := append(slices.Clone(r.keys), key)
 	if err := write(r.path, changed); err != nil {
 		return err
@@ -193,8 +178,7 @@ func (r *Ring) Install(key Key) error {
 	return r.gossip.AddKey([]byte(key.secret))
 }
 
-// Use makes an installed key the primary one. It returns an error matching
-// [ErrUnknownKey] when the ring does not have it.
+// Use makes an installed key the primary, or returns [ErrUnknownKey].
 func (r *Ring) Use(name Fingerprint) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -211,14 +195,13 @@ func (r *Ring) Use(name Fingerprint) error {
 	return r.gossip.UseKey([]byte(key.secret))
 }
 
-// Remove forgets a key. It returns an error matching [ErrUnknownKey], or
-// [ErrPrimaryKey] when the key is in use.
+// Remove deletes a key, or returns [ErrUnknownKey] or [ErrPrimaryKey].
 func (r *Ring) Remove(name Fingerprint) error {
 	removed, err := r.remove(name)
 	if err != nil {
 		return err
 	}
-	for _, f := range removed { // unlocked: they may ask the ring
+	for _, f := range removed { // without the lock: f may call the ring
 		f(name)
 	}
 	return nil
@@ -243,7 +226,7 @@ func (r *Ring) remove(name Fingerprint) (told []func(Fingerprint), err error) {
 	return slices.Clone(r.removed), r.gossip.RemoveKey([]byte(key.secret))
 }
 
-// find returns the place of a key. The caller holds r.mu.
+// find returns the index of a key. The caller holds r.mu.
 func (r *Ring) find(name Fingerprint) (int, error) {
 	for i, k := range r.keys {
 		if k.Fingerprint() == name {

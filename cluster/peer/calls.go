@@ -11,16 +11,15 @@ import (
 	"srsx/cluster/rpc"
 )
 
-// The requests between peers that are of no interest to consensus. The numbers
-// never change; those below 64 are the node's.
+// RPC kinds. The numbers must never change; those below 64 belong to cluster.Node.
 const (
 	kindVitals byte = 64
 	kindRing   byte = 65
 	kindRemove byte = 66
-	kindMedia  byte = 67 // between the media servers of peers, who alone understand it
+	kindMedia  byte = 67 // opaque messages between media servers
 )
 
-// nodeCalls carries the node's requests.
+// nodeCalls adapts the RPC exchange for cluster.Node.
 type nodeCalls struct{ *rpc.Exchange }
 
 func (c nodeCalls) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {

@@ -12,8 +12,6 @@ import (
 	"srsx/cluster/quorum"
 )
 
-// newFounding returns this peer's part in founding a cluster; see
-// [Config.Expect].
 func (p *Peer) newFounding() *founding.Participant {
 	return founding.NewParticipant(founding.Config{
 		Self: founding.Peer{ID: p.id, Name: p.config.Name, Expect: p.config.Expect, NonVoter: p.config.NonVoter},
@@ -31,17 +29,16 @@ func (p *Peer) newFounding() *founding.Participant {
 	})
 }
 
-// meet finds the peers of -join, and then takes part in founding a cluster or
-// keeps others from founding a second one. Where a join fails nothing is founded,
-// and nobody founds alone before it has looked for a cluster that is there.
+// joinOrFound joins the seeds of -join and then runs the founding protocol. A failed join never
+// founds a cluster, and a single peer first looks for an existing one.
 func (p *Peer) meet(ctx context.Context) error {
 	member := p.isMember()
 	if err := p.joinFirst(ctx); err != nil {
 		if !member {
 			return err
 		}
-		// It remembers where the others were, and goes on looking for them.
-		p.log.WarnContext(ctx, "nobody answers yet", "err", err)
+		// Gossip keeps retrying the saved addresses.
+		p.log.WarnContext(ctx, "no seed answers yet", "err", err)
 	}
 	if p.config.Expect == 1 && !member {
 		select {
@@ -65,8 +62,7 @@ func (p *Peer) joinFirst(ctx context.Context) error {
 	return nil
 }
 
-// isMember reports whether this peer is, or was, part of a cluster, or may be: it
-// founds none then.
+// mayHaveLog reports whether this peer is or may have been a member. If so, it must not found.
 func (p *Peer) isMember() bool {
 	has, err := p.HasState()
 	return has || err != nil || p.seated()
@@ -103,7 +99,7 @@ func (p *Peer) firstServers(proposal founding.Proposal) ([]cluster.Server, error
 	return servers, nil
 }
 
-// Join meets the peers at addresses of gossip.
+// Join contacts the peers at the given gossip addresses.
 func (p *Peer) Join(ctx context.Context, addrs ...string) error {
 	for _, addr := range addrs {
 		if err := gossip.CheckSeed(addr); err != nil {

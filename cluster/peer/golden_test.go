@@ -17,11 +17,9 @@ import (
 
 var update = flag.Bool("update", false, "keep what this version writes as test data")
 
-// kept has a zip file of each version: the data directory of a peer, as it was stopped,
-// and in the file state what it knew.
+// goldenDir has one zip file per version: a stopped peer's data directory and expected state.
 const kept = "testdata"
 
-// What a release has written each later one reads.
 func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 	if *update {
 		keep(t, filepath.Join(kept, fmt.Sprintf("v%d.zip", fsm.BatchVersion)))
@@ -57,8 +55,7 @@ func unpack(t *testing.T, file, to string) {
 	}
 }
 
-// keep runs a peer through a snapshot and commands after it, and packs what it
-// leaves on disk.
+// writeGolden archives the data directory of a peer with a snapshot and later log entries.
 func keep(t *testing.T, file string) {
 	t.Helper()
 	all := t.TempDir()
@@ -101,7 +98,7 @@ func keep(t *testing.T, file string) {
 	}
 }
 
-// describe puts what a peer knows into lines.
+// describe returns the peer's state as text.
 func (r *running) describe() string {
 	var lines []string
 	r.View(func(s *fsm.State) {

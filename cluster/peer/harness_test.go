@@ -17,9 +17,8 @@ import (
 	"srsx/test/proxytest"
 )
 
-// TestMain sees to it that peers that have ended leave nothing behind. memberlist
-// ends its probes by their own timers, which takes seconds after Shutdown, and raft
-// does not answer who asked it while it shut down.
+// TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds, and Raft
+// never resolves futures created during its shutdown.
 func TestMain(m *testing.M) {
 	code := m.Run()
 	unanswered := goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error")
@@ -35,15 +34,15 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// running is a peer that serves until the test ends, or it is ended before.
+// testPeer is a peer that serves until it is stopped or the test ends.
 type running struct {
 	*Peer
 
 	log    *proxytest.Log
 	dir    *cluster.DataDir
 	stop   context.CancelFunc
-	ended  chan error // takes what Serve returns
-	served error      // which it was
+	ended  chan error // receives Serve's result
+	served error
 	over   bool
 }
 
@@ -88,7 +87,7 @@ func dataDir(t *testing.T, path string) *cluster.DataDir {
 	return dir
 }
 
-// kill ends a peer without a word to the others.
+// kill stops a peer without notifying the others.
 func (r *running) kill(t *testing.T) {
 	t.Helper()
 	r.end(t, r.Close)
@@ -118,7 +117,7 @@ func (r *running) end(t *testing.T, how func() error) {
 	_ = r.dir.Close()
 }
 
-// near makes a peer look for another one.
+// seededBy makes other the peer's seed.
 func near(other *running) func(*Config) {
 	return func(c *Config) { c.RetryJoin = []string{other.gossip.Addr().String()} }
 }

@@ -12,19 +12,19 @@ import (
 )
 
 func TestJoinThatFailsFoundsNothing(t *testing.T) {
-	nobody, err := net.Listen("tcp", "127.0.0.1:0")
+	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = nobody.Close()
+	_ = closed.Close()
 	p := start(t, "a", func(c *Config) {
-		c.Expect, c.Join, c.JoinTimeout = 1, []string{nobody.Addr().String()}, 300*time.Millisecond
+		c.Expect, c.Join, c.JoinTimeout = 1, []string{closed.Addr().String()}, 300*time.Millisecond
 	})
 	select {
 	case err = <-p.ended:
 		p.ended <- err // for the end of the test
 	case <-time.After(proxytest.Timeout):
-		t.Fatal("it serves, and nobody has answered")
+		t.Fatal("Serve still runs although no seed answered")
 	}
 	if err == nil || !strings.Contains(err.Error(), "-join") {
 		t.Errorf("Serve = %v; want the join that failed", err)
@@ -34,7 +34,7 @@ func TestJoinThatFailsFoundsNothing(t *testing.T) {
 	}
 }
 
-func TestStrangersStayOut(t *testing.T) {
+func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 	key := keyring.Generate().Encode()
 	member := start(t, "a", func(c *Config) { c.Expect, c.Key = 1, key })
 	eventually(t, "a is a cluster", member.votes("a"))
@@ -60,9 +60,8 @@ func TestStrangersStayOut(t *testing.T) {
 	eventually(t, "one with the key is let in", func() bool { return friend.clusterID() != "" })
 }
 
-// What a member has written once it reads back, on other ports, as when its host
-// has moved; and nothing of it is left in the process when it is gone.
-func TestRestartedPeerKnowsWhatItKnew(t *testing.T) {
+// The state survives a restart on other ports, and a stopped peer leaks nothing.
+func TestStateSurvivesRestart(t *testing.T) {
 	path := t.TempDir()
 	alone := func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, path) }
 	first := start(t, "a", alone)
@@ -82,9 +81,8 @@ func TestRestartedPeerKnowsWhatItKnew(t *testing.T) {
 	baseline.Require(t)
 }
 
-// A release that reads less keeps the others at what it reads; when it is gone they
-// go on to the next version, and it is not let in any more.
-func TestVersionOfCommandsIsWhatAllRead(t *testing.T) {
+// An old release holds the version back. After all members upgrade, it can no longer join.
+func TestCommandVersionIsNegotiated(t *testing.T) {
 	reads := func(version uint16, next func(*Config)) func(*Config) {
 		return func(c *Config) {
 			c.reads = version
@@ -134,7 +132,7 @@ func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	}
 	eventually(t, "b leads", func() bool { return b.keeper.Load() != nil })
 	a.kill(t)
-	time.Sleep(2 * versionsFresh) // what was found before a died is old
+	time.Sleep(2 * versionsFresh) // let the cache expire
 	if inUse := b.commandVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that the absent one reads", inUse)
 	}

@@ -11,7 +11,7 @@ import (
 	"srsx/cluster/port"
 )
 
-// ringChange is one change of the key ring, or none.
+// ringChange is one change of the keyring. The zero value only lists the keys.
 type ringChange struct {
 	Install     string // base64
 	Use, Remove keyring.Fingerprint
@@ -80,24 +80,24 @@ func (p *Peer) answerRing(_ context.Context, _ port.Peer, request []byte) ([]byt
 	return json.Marshal(p.ring.List())
 }
 
-// Keys returns the ring of every peer that is alive, by name.
+// Keys returns the fingerprints at each live peer, by peer name.
 func (p *Peer) Keys(ctx context.Context) (map[string][]keyring.Fingerprint, error) {
 	return p.rings(ctx, ringChange{})
 }
 
-// InstallKey adds a key, in base64, to the ring of every peer that is alive.
+// InstallKey adds a base64 key at each live peer.
 func (p *Peer) InstallKey(ctx context.Context, key string) error {
 	_, err := p.rings(ctx, ringChange{Install: key})
 	return err
 }
 
-// UseKey makes an installed key the one in use.
+// UseKey makes an installed key the primary at each live peer.
 func (p *Peer) UseKey(ctx context.Context, name keyring.Fingerprint) error {
 	_, err := p.rings(ctx, ringChange{Use: name})
 	return err
 }
 
-// RemoveKey forgets a key that is not in use.
+// RemoveKey deletes an unused key at each live peer.
 func (p *Peer) RemoveKey(ctx context.Context, name keyring.Fingerprint) error {
 	_, err := p.rings(ctx, ringChange{Remove: name})
 	return err

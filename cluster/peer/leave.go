@@ -11,21 +11,17 @@ import (
 )
 
 const (
-	// leaveTimeout is how long a peer that leaves waits until it may: a restarting
-	// one comes back, a replica votes in the place of the only voter.
+	// leaveTimeout allows a restarting voter to return, or a replica to be promoted.
 	leaveTimeout   = 10 * time.Second
 	goodbyeTimeout = 5 * time.Second
 )
 
-// ErrLeaving means that a peer was told to leave twice.
+// ErrLeaving means that a Leave is already in progress.
 var ErrLeaving = errors.New("this peer is about to leave already")
 
-// Leave takes this peer out of the cluster for good; then Left is closed. An error
-// says why it cannot go now, and it stays a member: ErrLeaving, cluster.ErrNoLeader, or
-// a [*quorum.NeededError] when the others had no majority without it.
-//
-// The last member may leave as well: nobody is left to agree. Its data stays, and
-// started again it goes on with the cluster.
+// Leave removes this peer from the cluster permanently and closes Left. On ErrLeaving,
+// cluster.ErrNoLeader or a [*quorum.NeededError] it stays a member. The last member may leave too;
+// it keeps its data and resumes the cluster if restarted.
 func (p *Peer) Leave(ctx context.Context) error {
 	if !p.leaving.TryLock() {
 		return ErrLeaving
@@ -38,8 +34,8 @@ func (p *Peer) Leave(ctx context.Context) error {
 	return nil
 }
 
-// beRemoved has the others take this peer out of Raft. It tells them first that it
-// leaves, or they would let it in again.
+// leaveRaft asks the leader to remove this peer. It gossips Leaving first, or the leader would add
+// it again.
 func (p *Peer) beRemoved(ctx context.Context) error {
 	servers := p.Servers()
 	if len(servers) == 0 || len(servers) == 1 && servers[0].ID == p.id {
@@ -55,7 +51,7 @@ func (p *Peer) beRemoved(ctx context.Context) error {
 		return nil
 	}
 	if errors.Is(err, cluster.ErrNoLeader) {
-		err = fmt.Errorf("%w: nobody can agree to it; stop this peer instead, and srsx force-leave it when there is a majority", err)
+		err = fmt.Errorf("%w: the removal cannot be committed; stop this peer instead, and srsx force-leave it when there is a majority", err)
 	}
 	return errors.Join(err, p.setLeaving(false))
 }
@@ -68,7 +64,7 @@ func (p *Peer) sayGoodbye(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), goodbyeTimeout)
 	defer cancel()
 	if err := p.gossip.Leave(ctx); err != nil {
-		p.log.WarnContext(ctx, "not all peers heard that this one leaves", "err", err)
+		p.log.WarnContext(ctx, "leave has not reached all peers", "err", err)
 	}
 	p.log.InfoContext(ctx, "left the cluster")
 	select {

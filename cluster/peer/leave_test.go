@@ -18,9 +18,8 @@ func requireNeeded(t *testing.T, what string, err error) {
 	}
 }
 
-// A fourth peer is a replica, votes when a voter has left, and the one that leaves
-// is not let in again, whoever of them leads.
-func TestReplicaVotesInThePlaceOfOneThatLeaves(t *testing.T) {
+// A peer that leaves, follower or leader, is replaced by the replica and not added again.
+func TestReplicaReplacesLeavingVoter(t *testing.T) {
 	peers := founders(t)
 	leads, others := leader(t, peers...)
 	d := start(t, "d", func(c *Config) { c.Join = []string{others[0].gossip.Addr().String()} })
@@ -31,7 +30,7 @@ func TestReplicaVotesInThePlaceOfOneThatLeaves(t *testing.T) {
 	stays := others[1].config.Name
 	for _, step := range []struct {
 		goes   *running
-		voters []string // then
+		voters []string // afterwards
 	}{
 		{others[0], []string{leads.config.Name, stays, "d"}},
 		{leads, []string{stays, "d"}},
@@ -73,12 +72,12 @@ func leavingAt(p *running, id string) bool {
 	return false
 }
 
-func TestDeadPeerIsTakenOutAtAnyPeer(t *testing.T) {
+func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	leads, others := leader(t, founders(t)...)
 	follower, dead := others[0], others[1]
 	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrItself)
-	requireIs(t, "ForceLeave of nobody", follower.ForceLeave(t.Context(), "nobody"), cluster.ErrUnknownMember)
-	requireIs(t, "Remove of nobody", leads.Remove(t.Context(), "nobody"), cluster.ErrUnknownMember)
+	requireIs(t, "ForceLeave of an unknown peer", follower.ForceLeave(t.Context(), "unknown"), cluster.ErrUnknownMember)
+	requireIs(t, "Remove of an unknown peer", leads.Remove(t.Context(), "unknown"), cluster.ErrUnknownMember)
 	dead.kill(t)
 	if err := follower.ForceLeave(t.Context(), dead.config.Name); err != nil {
 		t.Fatalf("ForceLeave of a dead peer = %v", err)
@@ -86,7 +85,7 @@ func TestDeadPeerIsTakenOutAtAnyPeer(t *testing.T) {
 	for _, p := range []*running{leads, follower} {
 		eventually(t, "the dead one is out", p.votes(leads.config.Name, follower.config.Name))
 	}
-	// Of two that live one may go, the leader too, and stays out while it runs.
+	// One of two live voters can be removed, even the leader. It stays out while it runs.
 	if err := follower.Remove(t.Context(), leads.id); err != nil {
 		t.Fatalf("Remove of the leader = %v", err)
 	}
@@ -114,7 +113,7 @@ func TestLeaveWithoutALeaderSaysWhatToDo(t *testing.T) {
 	leads, others := leader(t, founders(t)...)
 	leads.kill(t)
 	others[0].kill(t)
-	eventually(t, "nobody leads", func() bool { return others[1].Status().Leader == "" })
+	eventually(t, "there is no leader", func() bool { return others[1].Status().Leader == "" })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	err := others[1].Leave(ctx)

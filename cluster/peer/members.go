@@ -12,11 +12,11 @@ import (
 	"srsx/cluster/port"
 )
 
-// Vitals are what a peer says of itself when it is asked.
+// Vitals are the statistics that a peer reports on request.
 type Vitals struct {
-	Streams  int  // placed, by its replica
-	Sessions int  // of media, at this peer
-	Insecure bool // its log warns of what strangers may do
+	Streams  int  // placements in its copy of the state
+	Sessions int  // local media sessions
+	Insecure bool // it has logged security warnings
 }
 
 // Member is one peer as this one sees it.
@@ -53,7 +53,7 @@ func (p *Peer) Members(ctx context.Context) []Member {
 	return members
 }
 
-// Known returns all peers by what gossip knows, without asking them.
+// Known returns all peers that gossip knows, without calling them.
 func (p *Peer) Known() []gossip.Member { return p.gossip.Members() }
 
 // Alive returns the other peers that are there, by what gossip knows.

@@ -21,8 +21,8 @@ import (
 	"srsx/fsm"
 )
 
-// Open recovers the state from disk and opens both ports. A failure names the
-// port or the file. Serve comes next, and Shutdown or Close in any case.
+// Open recovers the state from disk and opens both ports. Call Serve next, and always finish with
+// Shutdown or Close.
 func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
 	p := &Peer{
@@ -73,10 +73,10 @@ func (p *Peer) openRing() (*keyring.Ring, error) {
 	return keyring.Open(p.config.Dir.Path("keyring"), key)
 }
 
-// maxAppendEntries is raft's own setting in cluster.Config.
+// maxAppendEntries must match Raft's setting in package cluster.
 const maxAppendEntries = 256
 
-// openDisk opens the log and the snapshots. stalled always holds the newest word.
+// openDisk opens the log and snapshots. stalled always holds the disk's latest status.
 func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 	return store.Open(p.config.Dir.Path("raft"), store.Options{
 		MaxAppendEntries: maxAppendEntries,
@@ -92,8 +92,7 @@ func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 	})
 }
 
-// replaceIn leaves only the newest value in a channel of size 1 that one goroutine
-// at a time fills.
+// replaceIn replaces the value in a channel of size 1. It allows one sender at a time.
 func replaceIn[T any](c chan T, v T) {
 	select {
 	case <-c:
@@ -157,7 +156,7 @@ func (p *Peer) advertised() (string, error) {
 	return net.JoinHostPort(host, number), nil
 }
 
-// raftTimeout bounds what raft does over one connection, a snapshot aside.
+// raftTimeout is the I/O timeout of Raft's transport, except for snapshots.
 const raftTimeout = 10 * time.Second
 
 func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {

@@ -1,5 +1,4 @@
-// Package peer is one running member of a cluster: its disk, its port, its
-// gossip and its part in consensus, put together.
+// Package peer assembles a cluster member from its store, port, gossip and Raft node.
 package peer
 
 import (
@@ -36,13 +35,13 @@ type Config struct {
 	Advertise       string       // host by which others reach the cluster port; default: the one of Listen
 	GossipAdvertise string       // the same for the gossip port; default: Advertise
 	SystemAddr      string       // of the system API, for others to show; required
-	Serves          gossip.Ports // where edges get streams from this peer; zero: they do not
+	Serves          gossip.Ports // where edges pull streams; zero if they cannot
 	MediaHosts      gossip.Hosts // of the ports in Serves
 
-	Join        []string      // seeds of which one has to answer, unless this peer is a member already
-	JoinTimeout time.Duration // of Join; default 30 s: they may be started at the same time
-	RetryJoin   []string      // seeds that are tried for ever
-	Expect      int           // found a cluster when so many peers have met; 0: never
+	Join        []string      // one of these seeds must answer, unless this peer is a member
+	JoinTimeout time.Duration // default 30 s, because seeds may still be starting
+	RetryJoin   []string      // seeds that are retried forever
+	Expect      int           // number of peers that found a cluster; 0: never found
 	NonVoter    bool
 
 	Key          string                // base64; empty: none
@@ -52,17 +51,16 @@ type Config struct {
 	Observer   cluster.Observer
 	Answer     func(ctx context.Context, from string, question []byte) ([]byte, error)
 	Witness    func(ctx context.Context, from string, question []byte) bool
-	// OnLeadership is told who leads; see cluster.Config.
+	// OnLeadership reports leader changes; see cluster.Config.
 	OnLeadership func(cluster.Leadership)
-	// Vitals are what this peer says of itself to others that list the members.
+	// Vitals returns this peer's statistics for Members.
 	Vitals func() Vitals
-	// Media answers a question of another peer's media servers; see AskMedia.
-	// Empty for what this peer does not know.
+	// Media answers another peer's AskMedia, with nothing if it has no answer.
 	Media func(question []byte) []byte
 
 	Log *slog.Logger // default: none
 
-	reads uint16 // newest version of commands that this build reads; tests stand for other builds
+	reads uint16 // newest command version supported; tests override it
 }
 
 func (c Config) withDefaults() Config {
@@ -87,9 +85,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Peer is one member, or a newcomer that waits to be let in. It has the methods of
-// its [cluster.Node], but those that change who is a member are its own: they take
-// names and lose no majority. They are safe for concurrent use.
+// Peer is a member, or a newcomer waiting to become one. It overrides the membership methods of
+// [cluster.Node] to accept names and protect the majority. It is safe for concurrent use.
 type Peer struct {
 	*cluster.Node
 
@@ -110,10 +107,10 @@ type Peer struct {
 	versions   atomic.Pointer[versionsLooked] // see commandVersion
 
 	leaving sync.Mutex    // held by Leave
-	left    chan struct{} // closed when this peer has left for good
+	left    chan struct{} // see Left
 }
 
-// Serve works until ctx ends or a part fails.
+// Serve runs until ctx ends or a component fails.
 func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
@@ -124,16 +121,16 @@ func (p *Peer) Serve(ctx context.Context) error {
 	return working.Wait()
 }
 
-// Left is closed when this peer has left the cluster for good.
+// Left is closed after Leave succeeds.
 func (p *Peer) Left() <-chan struct{} { return p.left }
 
-// Shutdown hands leadership over, if this peer leads, and closes. It stays a
-// member. To hand over it needs Serve, which has to end, too.
+// Shutdown transfers leadership, if held, and closes the peer, which stays a member. Serve must run
+// during the transfer and be stopped afterwards.
 func (p *Peer) Shutdown(ctx context.Context) error {
 	return errors.Join(p.Node.Shutdown(ctx), p.closeParts())
 }
 
-// Close ends this peer without a word to the others, who find out by its silence.
+// Close stops the peer without notifying the others.
 func (p *Peer) Close() error { return errors.Join(p.Node.Close(), p.closeParts()) }
 
 // closeParts closes what Open opened before the node.
@@ -154,10 +151,10 @@ func (p *Peer) closeParts() error {
 	return errors.Join(errs...)
 }
 
-// seated reports whether this peer is a member of a cluster by what it knows.
+// inCluster reports whether this peer has a Raft configuration.
 func (p *Peer) seated() bool { return len(p.Servers()) > 0 }
 
-// isServer reports whether a peer is a member of Raft by what this one knows.
+// isServer reports whether id is in this peer's Raft configuration.
 func (p *Peer) isServer(id string) bool {
 	for _, s := range p.Servers() {
 		if s.ID == id {
@@ -167,8 +164,7 @@ func (p *Peer) isServer(id string) bool {
 	return false
 }
 
-// resolve returns where the cluster port of a peer is: by gossip, or as it was
-// when it was let in.
+// resolve returns a peer's cluster address from gossip, or else from the Raft configuration.
 func (p *Peer) resolve(id string) string {
 	for _, m := range p.gossip.Members() {
 		if m.ID == id {

@@ -17,26 +17,20 @@ import (
 )
 
 const (
-	commandTimeout = 10 * time.Second       // of what an operator asks for
-	declareTimeout = 2 * time.Second        // until the others have heard who is gone
-	removePause    = 100 * time.Millisecond // before a leader is asked once more
+	commandTimeout = 10 * time.Second       // for an operator's command
+	declareTimeout = 2 * time.Second        // for broadcasting a forced leave
+	removePause    = 100 * time.Millisecond // between retries
 )
 
 // Errors of ForceLeave and Remove.
 var (
-	// ErrItself means that a peer was to send itself off: that is what Leave does.
-	ErrItself = errors.New("that is this peer itself: srsx leave takes it out")
-	// ErrNoMember means that this peer is in no cluster, and cannot take others out
-	// of theirs.
+	ErrItself   = errors.New("that is this peer itself: srsx leave takes it out")
 	ErrNoMember = errors.New("this peer is in no cluster: ask one that is")
 )
 
-// ForceLeave declares another peer gone for good, by name or id, and takes it out of
-// Raft. It may be a newcomer. While it runs on it is not let in again; started
-// anew, it is.
-//
-// It matches cluster.ErrUnknownMember, ErrItself, ErrNoMember, or is a
-// [*quorum.NeededError] when the others had no majority without it.
+// ForceLeave removes another peer, by name or id, from gossip and Raft. That peer can rejoin only
+// after a restart. Errors match cluster.ErrUnknownMember, ErrItself, ErrNoMember or
+// [*quorum.NeededError].
 func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	other, err := p.find(name)
 	if err == nil && p.isServer(other.ID) {
@@ -55,8 +49,7 @@ func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	return nil
 }
 
-// Remove is ForceLeave of a server of Raft, also of one that gossip knows nothing
-// of any more.
+// Remove is like ForceLeave, but the peer must be in the Raft configuration.
 func (p *Peer) Remove(ctx context.Context, name string) error {
 	other, err := p.find(name)
 	if err == nil && !p.isServer(other.ID) {
@@ -80,10 +73,10 @@ func (p *Peer) expel(ctx context.Context, name, id string) error {
 	return nil
 }
 
-// removal is what a leader is asked: to take a server out of Raft.
+// removal asks the leader to remove a server from Raft.
 type removal struct {
 	ID   string
-	Gone bool // it is to be declared gone; else it says itself that it leaves
+	Gone bool // forced; otherwise the peer announces its own leave
 }
 
 // remove asks whoever leads, as long as again accepts why it was not done.
@@ -119,8 +112,8 @@ func (p *Peer) removeOnce(ctx context.Context, r removal) error {
 	}
 }
 
-// removeHere takes a server out, at the leader. A leader that is to go itself hands
-// over first, and then it is another's turn.
+// removeAsLeader runs on the leader. To remove itself, the leader hands over and the caller retries
+// with the successor.
 func (p *Peer) removeHere(ctx context.Context, r removal) error {
 	keeper := p.keeper.Load()
 	if keeper == nil {
@@ -157,11 +150,10 @@ func (p *Peer) declareGone(ctx context.Context, id string) {
 	}
 }
 
-// gossipPause is how long to wait for what gossip brings within a second.
+// gossipPause is the polling interval of awaitLeaving.
 const gossipPause = 10 * time.Millisecond
 
-// awaitLeaving waits until gossip has brought that a peer leaves: removed before, it
-// would be let in again.
+// awaitLeaving waits until gossip shows the peer leaving, or it would be added again.
 func (p *Peer) awaitLeaving(ctx context.Context, id string) error {
 	for {
 		for _, m := range p.gossip.Members() {
@@ -171,13 +163,13 @@ func (p *Peer) awaitLeaving(ctx context.Context, id string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w: gossip has not brought yet that the peer leaves", ctx.Err())
+			return fmt.Errorf("%w: gossip does not show the peer as leaving yet", ctx.Err())
 		case <-time.After(gossipPause):
 		}
 	}
 }
 
-// codeNeeded goes before the reason of a [quorum.NeededError].
+// codeNeeded is the RPC code of a [quorum.NeededError].
 const codeNeeded = rpc.FirstCode
 
 func (p *Peer) askToRemove(ctx context.Context, leader string, r removal) error {
@@ -204,7 +196,7 @@ func (p *Peer) answerRemove(ctx context.Context, _ port.Peer, request []byte) ([
 	return nil, err
 }
 
-// TransferLeadership has a peer lead, by name or id; the best one if name is empty.
+// TransferLeadership hands over to a peer by name or id, or to the best one if name is empty.
 func (p *Peer) TransferLeadership(ctx context.Context, name string) error {
 	if name == "" {
 		return p.Node.TransferLeadership(ctx, "")

@@ -8,15 +8,14 @@ import (
 	"srsx/test/proxytest"
 )
 
-// The end of a process is seen by the cluster port. With timeouts this long nobody would
-// miss the leader for seconds.
-func TestDeadLeaderIsSeenToDie(t *testing.T) {
+// The liveness link detects the exit. Raft's timeouts alone would take seconds here.
+func TestLeaderExitTriggersElection(t *testing.T) {
 	logs := make(map[string]*proxytest.Log)
 	all := founders(t, func(c *Config) {
 		logs[c.Name] = &proxytest.Log{}
 		c.Multiplier, c.Log = 10, slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
-	for _, p := range all { // which ends the connections from before
+	for _, p := range all { // joining closes earlier connections
 		eventually(t, p.config.Name+" belongs to the cluster", func() bool { return len(logs[p.config.Name].Lines("belongs to cluster")) > 0 })
 	}
 	dead, others := leader(t, all...)
@@ -29,6 +28,6 @@ func TestDeadLeaderIsSeenToDie(t *testing.T) {
 	dead.kill(t)
 	next, _ := leader(t, others...)
 	if len(logs[next.config.Name].Lines("leader's process has died, starting an election")) == 0 {
-		t.Errorf("%s leads because nobody did: it did not see %s die", next.config.Name, dead.config.Name)
+		t.Errorf("%s was elected after a timeout: it did not see %s die", next.config.Name, dead.config.Name)
 	}
 }

@@ -7,21 +7,18 @@ import (
 	"srsx/cluster/quorum"
 )
 
-// oldestCommands is the version of commands that every release reads.
+// oldestCommands is the command version that every release supports.
 const oldestCommands = 1
 
-// versionsFresh is how long what members read is not looked at again: every
-// proposal asks.
+// versionTTL is how long commandVersion caches its result; every proposal calls it.
 const versionsFresh = 50 * time.Millisecond
 
-// versionsLooked is what was found when the members were last looked at.
 type versionsLooked struct {
 	at    time.Time
 	inUse uint16
 }
 
-// commandVersion returns the version of commands in use: the newest that all
-// members of Raft read. Who is away counts as when it was last heard.
+// commandVersion returns the newest command version that all Raft members support.
 func (p *Peer) commandVersion() uint16 {
 	now := time.Now()
 	if l := p.versions.Load(); l != nil && now.Sub(l.at) < versionsFresh {
@@ -33,5 +30,5 @@ func (p *Peer) commandVersion() uint16 {
 	return inUse
 }
 
-// understood is commandVersion as batches carry it.
+// batchVersion is commandVersion in the width of a batch header.
 func (p *Peer) understood() uint8 { return uint8(min(p.commandVersion(), math.MaxUint8)) }

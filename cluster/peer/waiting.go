@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	waitingPatience = time.Second // most peers are let in by then
+	waitingPatience = time.Second // most peers have joined by then
 	waitingPace     = 10 * time.Second
 )
 
@@ -43,8 +43,8 @@ func explain(ctx context.Context, log *slog.Logger, why func() (reason string, m
 	}
 }
 
-// waiting says in one line what keeps this peer out of a cluster; empty: it is in
-// one. A mistake is one that an operator has to correct.
+// waiting explains why this peer is not in a cluster, or returns "". misconfigured means that an
+// operator has to act.
 func (p *Peer) waiting() (reason string, mistake bool) {
 	if p.seated() {
 		return "", false
@@ -67,8 +67,7 @@ func (p *Peer) waiting() (reason string, mistake bool) {
 	return strings.Join(reasons, "; "), mistake
 }
 
-// outdated says that the cluster uses commands which this build does not read, as
-// far as its members tell; empty: it reads all.
+// outdated returns a message if the cluster uses commands too new for this release.
 func (p *Peer) outdated() string {
 	inUse := uint16(math.MaxUint16)
 	for _, m := range p.gossip.Members() {

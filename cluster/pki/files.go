@@ -11,9 +11,8 @@ import (
 	"srsx/cluster/durable"
 )
 
-// Write puts the certificate and its key into two new PEM files, both or none.
-// The key is for its owner only. A file that is there already is not replaced:
-// somebody else may use it.
+// Write creates PEM files for the certificate and its key, both or neither. Only the owner can read
+// the key. Existing files may be in use and are never replaced.
 func (i Issued) Write(certFile, keyFile string) error {
 	secret, err := x509.MarshalPKCS8PrivateKey(i.Key)
 	if err != nil {
@@ -23,7 +22,7 @@ func (i Issued) Write(certFile, keyFile string) error {
 		return err
 	}
 	if err := create(certFile, certificatePEM(i.Cert), 0o644); err != nil {
-		return errors.Join(err, os.Remove(keyFile)) // ours: it was not there before
+		return errors.Join(err, os.Remove(keyFile)) // we just created it
 	}
 	return nil
 }
@@ -31,7 +30,7 @@ func (i Issued) Write(certFile, keyFile string) error {
 func create(file string, data []byte, mode fs.FileMode) error {
 	err := durable.CreateFile(file, data, mode)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s is there already and is not replaced", file)
+		return fmt.Errorf("%s already exists and is not replaced", file)
 	}
 	return err
 }

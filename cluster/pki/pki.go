@@ -1,6 +1,5 @@
-// Package pki makes the certificates of mutual TLS on the cluster port: a CA of
-// the cluster's own, and the certificates of peers that it signs. Keys are ECDSA
-// on P-256.
+// Package pki issues the CA and the peer certificates for mutual TLS on the cluster port. Keys are
+// ECDSA P-256.
 package pki
 
 import (
@@ -18,24 +17,21 @@ import (
 )
 
 const (
-	// domain is what a CA made here may sign names of. Whoever steals its key
-	// has nothing against anybody else who trusts it by mistake.
+	// domain is the CA's name constraint, so that a stolen key cannot sign for other hosts.
 	domain = "srsx"
-	// backdated is by how much the clock of a peer may be behind.
+	// clockSkew is how far a peer's clock may lag.
 	backdated = time.Hour
-	// maxCommonName is the longest that X.520 allows; the name that counts is
-	// the DNS name.
+	// maxCommonName is the limit of X.520. Verification uses the DNS names instead.
 	maxCommonName = 64
 )
 
-// Issued is a certificate that has just been made, and its private key.
+// Issued is a new certificate and its private key.
 type Issued struct {
 	Cert *x509.Certificate
 	Key  *ecdsa.PrivateKey
 }
 
-// NewCA makes a certificate that signs itself and those of peers. It ends after
-// so many days.
+// NewCA creates a self-signed CA that is valid for the given number of days.
 func NewCA(name string, now time.Time, days int) (Issued, error) {
 	everyIPv4, everyIPv6 := &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(0, 32)}, &net.IPNet{IP: net.IPv6zero, Mask: net.CIDRMask(0, 128)}
 	return issue(&x509.Certificate{
@@ -53,9 +49,8 @@ type CA struct {
 	key  any // crypto.Signer of cert
 }
 
-// ReadCA reads the certificate and the key of a CA from PEM files. Of a bundle,
-// as there is one while the CA is changed, it takes the certificate that the key
-// belongs to.
+// ReadCA reads a CA from PEM files. From a bundle, as used during CA rotation, it picks the
+// certificate that matches the key.
 func ReadCA(certFile, keyFile string) (*CA, error) {
 	certs, err := ReadCertificates(certFile)
 	if err != nil {
@@ -106,9 +101,8 @@ func ReadCertificates(file string) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
-// Issue makes a certificate by which a peer of these DNS names is known to
-// others, as server and as client. It ends after so many days, which is never
-// after the CA: nobody would notice until the day on which that ends.
+// Issue creates a client and server certificate for the DNS names. It must not outlive the CA,
+// because the CA's expiry would then come without warning.
 func (ca *CA) Issue(names []string, now time.Time, days int) (Issued, error) {
 	ends := now.AddDate(0, 0, days)
 	switch {
@@ -121,7 +115,7 @@ func (ca *CA) Issue(names []string, now time.Time, days int) (Issued, error) {
 			day(ca.cert.NotAfter), day(ends))
 	}
 	if ends.After(ca.cert.NotAfter) {
-		ends = ca.cert.NotAfter // both were made today, for as many days
+		ends = ca.cert.NotAfter // same day, same lifetime
 	}
 	template := &x509.Certificate{
 		DNSNames: names, NotBefore: now.Add(-backdated), NotAfter: ends,
@@ -139,8 +133,7 @@ func (ca *CA) Issue(names []string, now time.Time, days int) (Issued, error) {
 	return issued, ca.check(issued.Cert, now)
 }
 
-// check finds out now, and not at the first connection, what the CA must not
-// sign.
+// check reports violations of the CA's constraints now, not at the first connection.
 func (ca *CA) check(cert *x509.Certificate, now time.Time) error {
 	roots := x509.NewCertPool()
 	roots.AddCert(ca.cert)

@@ -81,7 +81,7 @@ func TestCertificateServesBothEndsOfMutualTLS(t *testing.T) {
 	}
 }
 
-// A stolen key of this CA is worth nothing elsewhere.
+// Name constraints make a stolen CA key useless elsewhere.
 func TestCASignsNamesOfPeersOnly(t *testing.T) {
 	now := time.Now()
 	f := newCA(t, now, 10)
@@ -95,7 +95,7 @@ func TestCASignsNamesOfPeersOnly(t *testing.T) {
 	if err != nil || issued.Cert.Subject.CommonName != "" { // X.520 allows 64 characters
 		t.Errorf("Issue for a long name = %v, %v", issued.Cert.Subject, err)
 	}
-	// Nor do others accept that it signs addresses, with whatever tool.
+	// Verifiers also reject IP certificates signed with another tool.
 	pair, err := tls.LoadX509KeyPair(f.cert, f.key)
 	if err != nil {
 		t.Fatal(err)
@@ -140,8 +140,8 @@ func TestCertificateDoesNotOutliveItsCA(t *testing.T) {
 	}
 }
 
-// While the CA is changed its file holds two.
-func TestOfABundleTheCAWithTheKeySigns(t *testing.T) {
+// During a CA rotation the file holds two certificates.
+func TestReadCAPicksMatchingCertificate(t *testing.T) {
 	now := time.Now()
 	old, next := newCA(t, now, 10), newCA(t, now, 10)
 	both := filepath.Join(t.TempDir(), "both.pem")
@@ -170,7 +170,7 @@ func TestOfABundleTheCAWithTheKeySigns(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreNoCAAreRefused(t *testing.T) {
+func TestReadCARejectsInvalidFiles(t *testing.T) {
 	now := time.Now()
 	ca, other := newCA(t, now, 10), newCA(t, now, 10)
 	issued, err := read(t, ca).Issue([]string{"a.srsx.srsx"}, now, 1)

@@ -16,8 +16,7 @@ import (
 	"srsx/cluster/keyring"
 )
 
-// The attackers here have everything but the key: they sit on the wire, speak
-// the protocol, and know what was said in an earlier handshake, inside TLS too.
+// These attackers lack only the key. They control the network and know earlier handshakes.
 
 // victim is a port with the given key. Its RPC service must not be reached.
 func victim(t *testing.T, name string, key keyring.Key) *Port {
@@ -109,7 +108,7 @@ func copyMessage(to io.Writer, from io.Reader) ([]byte, error) {
 	return body, err
 }
 
-func TestManInTheMiddleIsFound(t *testing.T) {
+func TestManInTheMiddleIsRefused(t *testing.T) {
 	key := keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
 	config := attackerTLS(t)
@@ -144,13 +143,13 @@ func TestManInTheMiddleIsFound(t *testing.T) {
 	if !errors.Is(err, ErrUntrusted) {
 		t.Errorf("Dial = %v; want ErrUntrusted", err)
 	}
-	// He was found by the acceptor at the dialer's proof, having relayed all before.
+	// The relay succeeds until the acceptor checks the dialer's proof.
 	if err := <-relayed; !errors.Is(err, ErrUntrusted) {
 		t.Errorf("man in the middle relayed until %v; want until ErrUntrusted", err)
 	}
 }
 
-func TestRecordedHandshakeIsWorthless(t *testing.T) {
+func TestReplayedProofIsRefused(t *testing.T) {
 	key := keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
 	genuine := dialer.newHandshake(nil, roleDialer, KindRPC)
@@ -214,7 +213,7 @@ func TestReflectedProofIsRefused(t *testing.T) {
 	}
 }
 
-func TestChangedPreludeIsFound(t *testing.T) {
+func TestTamperedPreludeIsRefused(t *testing.T) {
 	key := keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
 	between := trap(t, func(fromDialer net.Conn) {
@@ -247,7 +246,7 @@ func TestChangedPreludeIsFound(t *testing.T) {
 	}
 }
 
-func TestVersionOfTheFutureIsToldWhichOneWeSpeak(t *testing.T) {
+func TestNewerProtocolVersionIsRefused(t *testing.T) {
 	p := victim(t, "a", keyring.Generate())
 	c := connect(t, p.Addr())
 	_, _ = c.Write(prelude{kind: KindRPC, version: 9, guard: guardKey}.encode())

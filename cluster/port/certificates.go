@@ -16,23 +16,21 @@ import (
 // certificateDomain ends the DNS name in every peer's certificate.
 const certificateDomain = "srsx"
 
-// CertificateName returns the DNS name that the certificate of a peer has to
-// carry: NODE.CLUSTER.srsx. A certificate for *.CLUSTER.srsx serves every peer
-// whose name has no dot.
+// CertificateName returns the DNS name that a peer's certificate must carry: NODE.CLUSTER.srsx. The
+// wildcard *.CLUSTER.srsx covers all peers without a dot in their name.
 func CertificateName(node, cluster string) string {
 	return node + "." + cluster + "." + certificateDomain
 }
 
 // CertificateFiles are the PEM files of mutual TLS. All three or none.
 type CertificateFiles struct {
-	CA   string // certificates that sign those of the peers
+	CA   string // trusted roots
 	Cert string // this peer's, with the chain up to the CA; for server and client
 	Key  string // its private key
 }
 
-// Certificates is this peer's certificate and the CA by which it judges those
-// of others. The files are read again when they change, at the next connection or
-// within [certificatePace]. It is safe for concurrent use.
+// Certificates holds this peer's certificate and trusted CAs. It reloads changed files on the next
+// connection or within [certificateCheckInterval]. It is safe for concurrent use.
 type Certificates struct {
 	files CertificateFiles
 	log   *slog.Logger
@@ -40,7 +38,7 @@ type Certificates struct {
 	mu        sync.Mutex
 	stamps    [3]stamp // guarded by mu, as all below
 	loaded    loaded
-	complaint string // the last one logged: each handshake tries again
+	complaint string // logged once, although each handshake retries
 }
 
 type loaded struct {
@@ -49,13 +47,13 @@ type loaded struct {
 	roots *x509.CertPool // of ca
 }
 
-// stamp tells one state of a file from the next.
+// stamp detects a change of a file.
 type stamp struct {
 	modified time.Time
 	size     int64
 }
 
-// LoadCertificates reads the files, and fails when they do not fit together.
+// LoadCertificates reads and validates the files.
 func LoadCertificates(files CertificateFiles, log *slog.Logger) (*Certificates, error) {
 	c := &Certificates{files: files, log: log}
 	var err error
@@ -95,8 +93,7 @@ func (f CertificateFiles) load() (loaded, error) {
 	return loaded{own: own, ca: ca, roots: roots}, nil
 }
 
-// current returns what the files hold now. While they are damaged, or half
-// replaced, what was read before goes on.
+// current reloads changed files. If they are damaged or half replaced, it keeps the old set.
 func (c *Certificates) current() loaded {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,10 +116,10 @@ func (c *Certificates) current() loaded {
 	return fresh
 }
 
-// verify checks a chain, the peer's own certificate first, and its name.
+// verify checks a chain, leaf first, and the leaf's name.
 func (c *Certificates) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, node, cluster string) error {
 	if len(chain) == 0 {
-		return errors.New("none was shown")
+		return errors.New("no certificate was presented")
 	}
 	between := x509.NewCertPool()
 	for _, cert := range chain[1:] {
@@ -137,7 +134,7 @@ func (c *Certificates) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage,
 	return err
 }
 
-// Check judges this peer's own certificate as others would that have the same CA.
+// Check verifies this peer's certificate as a peer with the same CA would.
 func (c *Certificates) Check(node, cluster string) error {
 	own := c.current().own
 	chain := make([]*x509.Certificate, len(own.Certificate))

@@ -112,7 +112,7 @@ func TestCertificateOfAnotherClusterIsRefused(t *testing.T) {
 	requireRefusal(t, b, a, port.KindRPC, port.ErrUntrusted, "a.test.srsx")
 }
 
-func TestUnfitCertificatesAreRefused(t *testing.T) {
+func TestInvalidCertificatesAreRefused(t *testing.T) {
 	ca := newAuthority(t)
 	b := start(t, "b", withCerts(ca.load(t, "b.test.srsx")))
 	for name, c := range map[string]struct {
@@ -140,7 +140,7 @@ func TestChangedCertificatesAreReadAgain(t *testing.T) {
 	renewed := start(t, "renewed", withCerts(fresh.load(t, "renewed.test.srsx")))
 	requireEcho(t, dial(t, a, port.KindRPC, b.target()), "x")
 
-	// Half a replacement: what was there before goes on.
+	// A half-written file leaves the old certificate in use.
 	whole, err := os.ReadFile(files.Cert)
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func TestChangedCertificatesAreReadAgain(t *testing.T) {
 	requireRefusal(t, a, b, port.KindRPC, port.ErrUntrusted)
 }
 
-func TestFilesThatDoNotFitAreRefusedAtTheStart(t *testing.T) {
+func TestLoadRejectsInvalidFiles(t *testing.T) {
 	ca := newAuthority(t)
 	files := ca.issue(t, t.TempDir(), x509.Certificate{DNSNames: []string{"a.test.srsx"}})
 	other := ca.issue(t, t.TempDir(), x509.Certificate{DNSNames: []string{"b.test.srsx"}})

@@ -11,35 +11,33 @@ import (
 	"srsx/cluster/keyring"
 )
 
-// Peer is who is at the other end of a connection. All of it was said by the
-// peer itself: with a cluster key it is a word of one who has the key, with
-// certificates the name is signed, and without either it is worth nothing.
+// Peer is the identity that the other side claims. A cluster key proves only that it holds the key.
+// A certificate proves the name. Without either, nothing is verified.
 type Peer struct {
 	ID   string // node id, a UUID
 	Name string
 	Addr string // host:port of the connection
 }
 
-// Conn is a connection to a peer after the handshake. Its bytes are protected
-// by TLS where a key or certificates are set. Close never waits.
+// Conn is a connection after the handshake. It uses TLS if a key or certificates are set.
 type Conn struct {
 	net.Conn // TLS, or TCP
 	port     *Port
 	tcp      *net.TCPConn
 	kind     Kind
 	peer     Peer
-	cluster  uuid.UUID                    // as the peer said it; zero for a newcomer
-	key      keyring.Fingerprint          // by which it was authenticated
+	cluster  uuid.UUID                    // the peer's; zero for a newcomer
+	key      keyring.Fingerprint          // the key that authenticated it
 	visitor  *visitor                     // nil when dialed
 	serve    func(context.Context, *Conn) // nil when dialed
 	closed   atomic.Bool
 }
 
-// Peer returns who is at the other end.
+// Peer returns the other side's identity.
 func (c *Conn) Peer() Peer { return c.peer }
 
-// Close ends the connection at once. It leaves out TLS's farewell, which would
-// wait for a peer that does not read; every protocol here knows its own ends.
+// Close never blocks. It skips TLS's close_notify, which would wait for a peer that does not read.
+// The protocols on top have their own framing.
 func (c *Conn) Close() error {
 	if c.closed.CompareAndSwap(false, true) {
 		c.port.forget(c)
@@ -47,8 +45,7 @@ func (c *Conn) Close() error {
 	return c.tcp.Close()
 }
 
-// keepAlive ends a connection whose host has vanished while nothing is sent on
-// it: 5 s of silence, then three probes.
+// keepAlive detects a vanished host on an idle connection.
 func keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3}
 }

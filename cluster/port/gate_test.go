@@ -18,7 +18,7 @@ func withLimits(limits port.Limits) func(*port.Config) {
 	return func(c *port.Config) { c.Limits = limits }
 }
 
-// stranger connects from an address of the loopback net, and says nothing.
+// rawConn connects from a loopback address and sends nothing.
 func stranger(t *testing.T, to *peer, from string) net.Conn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
@@ -30,7 +30,7 @@ func stranger(t *testing.T, to *peer, from string) net.Conn {
 	return c
 }
 
-func TestSilentStrangersMakeWayForPeers(t *testing.T) {
+func TestIdleHandshakesAreEvicted(t *testing.T) {
 	for name, from := range map[string]func(i int) string{
 		"of one address":    func(int) string { return "127.0.0.1" }, // the peer's own
 		"of many addresses": func(i int) string { return net.IPv4(127, 0, 1, byte(i)).String() },
@@ -48,7 +48,7 @@ func TestSilentStrangersMakeWayForPeers(t *testing.T) {
 	}
 }
 
-func TestFloodTakesOverItsOwnPlaces(t *testing.T) {
+func TestFloodEvictsOnlyItsOwnHandshakes(t *testing.T) {
 	b := start(t, "b", withKeys(ring(t, keyring.Generate())), withLimits(port.Limits{Handshakes: 8, HandshakesPerAddr: 4}))
 	slow := stranger(t, b, "127.0.0.5")
 	var flood []net.Conn
@@ -64,7 +64,7 @@ func TestFloodTakesOverItsOwnPlaces(t *testing.T) {
 	}
 }
 
-func TestSilentSlowAndLyingStrangersAreCutAtTheDeadline(t *testing.T) {
+func TestIncompleteHandshakesTimeOut(t *testing.T) {
 	b := start(t, "b", withKeys(ring(t, keyring.Generate())), func(c *port.Config) { c.HandshakeTimeout = 200 * time.Millisecond })
 	for name, send := range map[string]func(net.Conn){
 		"silent": func(net.Conn) {},
@@ -86,7 +86,7 @@ func TestSilentSlowAndLyingStrangersAreCutAtTheDeadline(t *testing.T) {
 			send(c)
 			_ = c.SetReadDeadline(time.Now().Add(patience))
 			if _, err := io.Copy(io.Discard, c); timedOut(err) {
-				t.Fatal("connection is kept")
+				t.Fatal("connection is still open")
 			}
 			if took := time.Since(began); took > patience/2 {
 				t.Errorf("cut after %v; want about 200ms", took)
@@ -120,7 +120,7 @@ func TestGarbageEndsOnlyItsConnection(t *testing.T) {
 			_ = s.SetReadDeadline(time.Now().Add(patience))
 			got, err := io.ReadAll(s)
 			if timedOut(err) {
-				t.Fatal("connection is kept")
+				t.Fatal("connection is still open")
 			}
 			if len(got) > 400 {
 				t.Errorf("stranger got %d bytes; want a refusal at most", len(got))
@@ -146,7 +146,7 @@ func TestGarbageWithoutAKeyEndsOnlyItsConnection(t *testing.T) {
 			_ = s.(*net.TCPConn).CloseWrite() //nolint:errcheck // the dialer makes nothing else
 			_ = s.SetReadDeadline(time.Now().Add(patience))
 			if _, err := io.Copy(io.Discard, s); timedOut(err) {
-				t.Fatal("connection is kept")
+				t.Fatal("connection is still open")
 			}
 			requireEcho(t, c, name)
 		})

@@ -13,7 +13,7 @@ import (
 	"srsx/cluster/keyring"
 )
 
-// keyLabel derives from a cluster key the secret of the proofs.
+// keyLabel is the HKDF label for the secret behind the proofs.
 const keyLabel = "srsx cluster port"
 
 // guards is what protects the connections of a port: keys, certificates, both
@@ -35,8 +35,7 @@ func newGuards(keys *keyring.Ring, certs *Certificates) (guards, error) {
 	return guards{keys: keys, certs: certs, plain: plain}, nil
 }
 
-// throwawayCertificate is what TLS needs to be spoken at all. Nobody looks at
-// it: the proofs are bound to the channel instead.
+// throwawayCertificate satisfies TLS. It is never verified: the proofs bind to the channel.
 func throwawayCertificate() (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -85,9 +84,8 @@ func (g guards) serverTLS() *tls.Config {
 	return config
 }
 
-// clientTLS, like serverTLS, leaves the judgement of certificates to
-// checkCertificate: that comes once the peer has said its name, and can tell
-// the peer in words why it is refused.
+// clientTLS, like serverTLS, defers verification to checkCertificate, which knows the peer's name
+// and can send it the reason for a refusal.
 func (g guards) clientTLS() *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true}
 	if g.certs != nil {
@@ -97,8 +95,7 @@ func (g guards) clientTLS() *tls.Config {
 	return config
 }
 
-// checkCertificate verifies what the peer showed in TLS against our CA and the
-// name it has given itself.
+// checkCertificate verifies the peer's certificate against our CA and the name in its hello.
 func (h *handshake) checkCertificate() error {
 	if h.prelude.guard&guardCert == 0 {
 		return nil

@@ -16,19 +16,18 @@ import (
 	"srsx/cluster/keyring"
 )
 
-// handshake is one connection before either side trusts the other. It is used
-// by one goroutine; what bounds its time is that run closes the connection.
+// handshake is the state of a connection before it is authenticated. One goroutine uses it.
 type handshake struct {
 	guards  guards
 	serves  func(Kind) bool
 	role    string
-	conn    net.Conn // what is spoken on now: TCP, then TLS
+	conn    net.Conn // TCP, then TLS
 	prelude prelude
-	keys    []keyring.Derived // to prove with, the one in use first; one empty one where none is set
+	keys    []keyring.Derived // primary first; one zero value if no key is set
 	want    uuid.UUID         // the node that was dialed; zero for any
 	self    hello
 	peer    hello
-	tls     *tls.ConnectionState // nil without a guard
+	tls     *tls.ConnectionState // nil without authentication
 	shared  keyring.Fingerprint  // the key that both have
 	telling bool                 // the other side waits for a message, so a refusal reaches it
 }
@@ -55,7 +54,7 @@ func (h *handshake) dial(ctx context.Context) error {
 	return h.proveFirst()
 }
 
-// answer is the acceptor's side. When admit refuses, so does the handshake.
+// accept is the acceptor's side. An error from admit refuses the peer.
 func (h *handshake) answer(ctx context.Context, admit func() error) error {
 	if err := h.readPrelude(); err != nil {
 		return err
@@ -109,7 +108,7 @@ func (h *handshake) secure(ctx context.Context, conn *tls.Conn) error {
 	return nil
 }
 
-// hear reads the peer's hello and checks whether it is one of us.
+// readHello reads the peer's hello and checks its cluster, node id and certificate.
 func (h *handshake) hear() error {
 	h.telling = false
 	body, err := readMessage(h.conn)
@@ -136,23 +135,19 @@ func (h *handshake) hear() error {
 	return h.checkCertificate()
 }
 
-// The proofs show that both sides have one cluster key, without showing it:
-// HMAC-SHA256 by a secret derived from the key, over a transcript of everything
-// said so far. They cannot be had without the key:
+// A proof is an HMAC-SHA256 over the handshake transcript, keyed by a subkey of the cluster key. It
+// resists these attacks:
 //
-//   - Replay: each side's fresh 32-byte nonce is in the transcript, so a proof
-//     fits one handshake only, whichever side is the attacker.
-//   - Reflection: the proofs of the two roles differ, and a peer whose node id
-//     is our own is refused. Handing one side's challenge to a third peer fails
-//     for the same reason as the next.
-//   - Relaying: the certificates inside TLS are not looked at, so anybody may
-//     sit between the two; but then there are two TLS connections, and the
-//     keying material exported from each (RFC 5705, RFC 9266) is in the
-//     transcript. The proof fits the channel it is sent on.
-//   - Downgrade: the prelude, sent in the clear, is in the transcript.
+// Replay: the transcript contains a fresh 32-byte nonce from each side.
 //
-// The dialer proves first, so a stranger who dials gets no proof to work on.
-// After it the bytes have TLS's own protection.
+// Reflection: the two roles' proofs differ, and a peer with our own node id is refused.
+//
+// Relay: a man in the middle needs two TLS connections. The transcript contains keying material
+// exported from the connection (RFC 5705, RFC 9266), so a proof is valid on only one.
+//
+// Downgrade: the transcript contains the cleartext prelude.
+//
+// The dialer proves first, so an unauthenticated client gets no proof to attack offline.
 const (
 	proofLabel    = "srsx cluster port proof 1"
 	exporterLabel = "EXPORTER-srsx-cluster-port"
@@ -160,7 +155,7 @@ const (
 	roleAcceptor  = "acceptor"
 )
 
-// proveFirst is the dialer's: by the key in use here.
+// proveFirst sends the dialer's proof, made with its primary key, and checks the reply.
 func (h *handshake) proveFirst() error {
 	key := h.keys[0]
 	proof, err := h.proof(roleDialer, key)
@@ -186,9 +181,8 @@ func (h *handshake) proveFirst() error {
 	return nil
 }
 
-// proveSecond is the acceptor's: it answers by the key that the dialer has
-// shown to have, whichever of the ring that is, so that keys can be rotated one
-// peer at a time.
+// proveSecond accepts any key of the ring and replies with the same one, so that keys can be
+// rotated one peer at a time.
 func (h *handshake) proveSecond(admit func() error) error {
 	h.telling = false
 	offered, err := readMessage(h.conn)
@@ -212,7 +206,7 @@ func (h *handshake) proveSecond(admit func() error) error {
 	return writeMessage(h.conn, goOn, proof)
 }
 
-// keyOf finds the key by which the dialer made its proof.
+// keyOf finds the key that produced the dialer's proof.
 func (h *handshake) keyOf(offered []byte) (keyring.Derived, error) {
 	for _, key := range h.keys {
 		expected, err := h.proof(roleDialer, key)
@@ -226,8 +220,7 @@ func (h *handshake) keyOf(offered []byte) (keyring.Derived, error) {
 	return keyring.Derived{}, refuse(ErrUntrusted, "node %q does not have the key of node %q", h.self.nodeName, h.peer.nodeName)
 }
 
-// proof returns what a role has to say when it has the key. Where no key is
-// set it is empty, and only names, UUIDs and certificates have been compared.
+// proof computes a role's proof. It is empty if no cluster key is set.
 func (h *handshake) proof(role string, key keyring.Derived) ([]byte, error) {
 	if h.prelude.guard&guardKey == 0 {
 		return nil, nil
@@ -244,7 +237,7 @@ func (h *handshake) proof(role string, key keyring.Derived) ([]byte, error) {
 	for _, part := range [][]byte{
 		[]byte(proofLabel), []byte(role), channel, h.prelude.encode(), dialer.encode(), acceptor.encode(),
 	} {
-		// Each part after its length: no two transcripts have the same bytes.
+		// Length prefixes make the transcript unambiguous.
 		_ = binary.Write(mac, binary.BigEndian, uint32(len(part)))
 		_, _ = mac.Write(part) // never fails
 	}

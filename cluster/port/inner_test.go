@@ -12,10 +12,7 @@ import (
 	"srsx/cluster/keyring"
 )
 
-// What changes while a handshake is under way counts at its end.
-
-// meet goes through a handshake as dialer, with change made once it has begun,
-// and returns what admits the connection.
+// dialDuring runs change during a handshake and returns the result of admit.
 func meet(t *testing.T, dialer, acceptor *Port, change func()) error {
 	t.Helper()
 	h := dialer.newHandshake(nil, roleDialer, KindRPC)
@@ -30,7 +27,7 @@ func meet(t *testing.T, dialer, acceptor *Port, change func()) error {
 	return dialer.admit(c, h.self)
 }
 
-func TestClusterJoinedMeanwhile(t *testing.T) {
+func TestClusterJoinedDuringHandshake(t *testing.T) {
 	key := keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
 	join := func(p *Port, id string) func() {
@@ -42,7 +39,7 @@ func TestClusterJoinedMeanwhile(t *testing.T) {
 	}
 	id := uuid.NewString()
 	if err := meet(t, dialer, acceptor, join(dialer, id)); !errors.Is(err, ErrOtherCluster) {
-		t.Errorf("two who were newcomers = %v; want ErrOtherCluster", err)
+		t.Errorf("two former newcomers = %v; want ErrOtherCluster", err)
 	}
 	other := victim(t, "other", key)
 	join(acceptor, id)()
@@ -51,7 +48,7 @@ func TestClusterJoinedMeanwhile(t *testing.T) {
 	}
 }
 
-func TestKeyRemovedMeanwhile(t *testing.T) {
+func TestKeyRemovedDuringHandshake(t *testing.T) {
 	old, fresh := keyring.Generate(), keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", old), victim(t, "acceptor", old)
 	keys := dialer.guards.keys
@@ -75,7 +72,7 @@ type endsWith struct {
 
 func (c endsWith) Read([]byte) (int, error) { return 0, &net.OpError{Op: "read", Err: c.err} }
 
-func TestHowALinkEndedCountsAsMuchAsTheRefusalAfterIt(t *testing.T) {
+func TestOnlyEOFOrResetCanMeanDeath(t *testing.T) {
 	p := victim(t, "a", keyring.Generate())
 	gone := victim(t, "gone", keyring.Generate())
 	open := connect(t, gone.Addr())

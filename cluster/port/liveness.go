@@ -10,22 +10,18 @@ import (
 	"time"
 )
 
-// ErrProcessDied means that nothing listens any more where a peer's process
-// did: its host is there and refuses the connection.
-//
-// A firewall that answers with a reset looks the same from one peer. Whoever
-// acts on it asks the others first (see [Port.Probe]), and needs a majority.
+// ErrProcessDied means that the peer's host is up but refuses connections. A firewall that sends
+// resets looks the same, so confirm it with a majority before acting (see [Port.Probe]).
 var ErrProcessDied = errors.New("process of the peer has ended")
 
 const (
-	// confirmWithin is how long a process may take to die: its kernel closes one
-	// descriptor after another, and the listener may be the last.
+	// confirmTimeout allows for a dying process, whose listener may be closed last.
 	confirmWithin   = time.Second
 	minRewatchPause = 50 * time.Millisecond
 	maxRewatchPause = 5 * time.Second
 )
 
-// serveLiveness holds a connection that says nothing until its end.
+// serveLiveness holds an idle connection until it closes.
 func serveLiveness(ctx context.Context, c *Conn) {
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
 	defer func() { _ = c.Close() }()
@@ -76,8 +72,7 @@ func (p *Port) keepWatch(ctx context.Context, to Target) error {
 	}
 }
 
-// outlive waits for the end of a connection, and returns the next one when its
-// process lives.
+// awaitClose waits for conn to close. It returns a new connection if the process is alive.
 func (p *Port) outlive(ctx context.Context, conn *Conn) (*Conn, error) {
 	defer func() { _ = conn.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
@@ -86,7 +81,7 @@ func (p *Port) outlive(ctx context.Context, conn *Conn) (*Conn, error) {
 		return nil, context.Cause(ctx)
 	}
 	if err == nil {
-		return nil, errors.New("peer broke the silence")
+		return nil, errors.New("unexpected data on a liveness link")
 	}
 	if !endedByPeer(err) {
 		return nil, err
@@ -94,17 +89,14 @@ func (p *Port) outlive(ctx context.Context, conn *Conn) (*Conn, error) {
 	return p.confirm(ctx, Target{ID: conn.peer.ID, Addr: conn.peer.Addr})
 }
 
-// endedByPeer reports whether a connection was ended from outside, rather than
-// by silence or by ourselves.
+// endedByPeer distinguishes EOF and reset from timeouts and a local close.
 func endedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// confirm returns a connection when a process answers at to.Addr, an IP address
-// and port, and an error matching [ErrProcessDied] when the address refuses.
-// Other errors leave it open. A process that is about to end may still take the
-// connection and then drop it: that is asked again.
+// confirm dials to.Addr, which must be ip:port, and returns [ErrProcessDied] if it is refused. A
+// dying process may still accept and then drop the connection, so that case is retried.
 func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
 	defer cancel()
@@ -126,10 +118,8 @@ func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 	}
 }
 
-// Probe asks once whether a peer's process lives: nil when it answers, an error
-// matching [ErrProcessDied] when every address of it refuses. Any other error,
-// such as a timeout or a refusal by the handshake, leaves it open. It takes at
-// most a second an address.
+// Probe returns nil if the peer answers and [ErrProcessDied] if all its addresses refuse. Any other
+// error is inconclusive. It takes at most a second per address.
 func (p *Port) Probe(ctx context.Context, to Target) error {
 	if to.Addr == "" {
 		to.Addr = p.config.Resolve(to.ID)
@@ -138,8 +128,8 @@ func (p *Port) Probe(ctx context.Context, to Target) error {
 	if err != nil {
 		return fmt.Errorf("probe peer %v: %w", to, err)
 	}
-	// The dialer would give only the first address's error, and a resolver that
-	// refuses the question would look like a peer that does.
+	// Resolve here: the dialer reports only the first address's error, and a refused DNS query
+	// would look like a dead peer.
 	hosts, err := net.DefaultResolver.LookupHost(ctx, host)
 	if err != nil {
 		return fmt.Errorf("probe peer %v: %s", to, err) //nolint:errorlint // hidden on purpose, see above

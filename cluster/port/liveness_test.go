@@ -22,7 +22,7 @@ import (
 
 const childVariable = "SRSX_PORT_TEST_CHILD"
 
-// TestMain is also the process of a peer that is to be killed.
+// TestMain also runs the child process that tests kill.
 func TestMain(m *testing.M) {
 	if os.Getenv(childVariable) != "" {
 		if err := runChild(); err != nil {
@@ -244,8 +244,7 @@ func TestClosedListenerIsReported(t *testing.T) {
 	requireDeath(t, report)
 }
 
-// The kernel closes the descriptors of a dying process one by one, so its
-// listener may take a connection that nobody will ever serve.
+// A dying process closes its descriptors one by one, so its listener may still accept.
 func TestSlowDeathIsReported(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	process := startTunnel(t, b.Addr().String())
@@ -278,11 +277,11 @@ func TestBlackHoleIsNoDeath(t *testing.T) {
 	eventually(t, "the watch gives up its redial", func() bool { return strings.Contains(a.log.String(), "liveness link ends") })
 	requireSilence(t, report)
 	if err := a.Probe(t.Context(), firewall.target()); err == nil || errors.Is(err, port.ErrProcessDied) {
-		t.Errorf("Probe of a black hole = %v; want an error that leaves it open", err)
+		t.Errorf("Probe of a black hole = %v; want an inconclusive error", err)
 	}
 	firewall.setMute(false)
 	firewall.reset()
-	eventually(t, "the watch is taken up again", func() bool { return linked(a) == 2 })
+	eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })
 	requireSilence(t, report)
 }
 
@@ -294,14 +293,14 @@ func TestRefusalBeforeThereWasAConnectionIsNoDeath(t *testing.T) {
 	requireSilence(t, report)
 }
 
-func TestEndByOurselvesIsNoDeath(t *testing.T) {
+func TestLocalCloseIsNoDeath(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	report := watch(t, a, b.target())
 	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
-	if err := a.SetClusterID(uuid.NewString()); err != nil { // ends what met before
+	if err := a.SetClusterID(uuid.NewString()); err != nil { // closes existing connections
 		t.Fatal(err)
 	}
-	eventually(t, "the watch is taken up again", func() bool { return linked(a) == 2 })
+	eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })
 	requireSilence(t, report)
 	_ = a.Close()
 	if err := <-report; !errors.Is(err, net.ErrClosed) || errors.Is(err, port.ErrProcessDied) {

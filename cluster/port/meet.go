@@ -9,10 +9,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// Target is a peer to connect to: by node id, by address, or by both. With an
-// ID any other node at the address is refused, which matters where addresses
-// are used again: raft would count one peer's word as another's. Without Addr
-// the address comes from Config.Resolve.
+// Target names a peer by node id, address or both. With an ID, any other node at the address is
+// refused. Without an Addr, Config.Resolve supplies one.
 type Target struct {
 	ID   string
 	Addr string
@@ -29,10 +27,8 @@ func (t Target) String() string {
 	}
 }
 
-// Dial connects to the port of another peer and goes through the handshake,
-// within Config.HandshakeTimeout and ctx. Errors match one of the Err variables
-// above when either side refuses, and the system's (ECONNREFUSED, ...) when
-// nobody answers.
+// Dial connects to a peer and completes the handshake within Config.HandshakeTimeout. A refusal by
+// either side matches one of this package's errors.
 func (p *Port) Dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
 	conn, err := p.dial(ctx, kind, to)
 	if err != nil {
@@ -76,7 +72,7 @@ func (p *Port) dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
 	if err := h.run(ctx, tcp, h.dial); err != nil {
 		_ = tcp.Close()
 		if errors.Is(err, ErrUntrusted) {
-			p.reports.report(ctx, h, tcp.RemoteAddr(), err) // who dials may hide it in a retry
+			p.reports.report(ctx, h, tcp.RemoteAddr(), err) // the caller's retry loop may hide it
 		}
 		return nil, err
 	}
@@ -132,15 +128,15 @@ func (p *Port) newHandshake(tcp *net.TCPConn, role string, kind Kind) *handshake
 	}
 }
 
-// run takes the steps of one side until ctx ends. When a step refuses the peer,
-// the peer is told why if it listens.
+// run executes one side's steps and closes the connection if ctx ends first. It sends the reason
+// for a local refusal to the peer.
 func (h *handshake) run(ctx context.Context, tcp *net.TCPConn, steps func(context.Context) error) error {
 	stop := context.AfterFunc(ctx, func() { _ = tcp.Close() })
 	err := steps(ctx)
 	if r := (*refusal)(nil); errors.As(err, &r) {
 		if h.telling {
 			code, text := r.message()
-			_ = writeMessage(h.conn, code, text) // the refusal stands, told or not
+			_ = writeMessage(h.conn, code, text) // best effort
 		}
 		stop()
 		return err
@@ -164,8 +160,7 @@ func (p *Port) newConn(h *handshake, tcp *net.TCPConn, v *visitor) *Conn {
 	}
 }
 
-// admit takes a connection in, unless something has changed since its handshake
-// began; self is what was said then.
+// admit registers a connection. It rechecks what may have changed since we sent self.
 func (p *Port) admit(c *Conn, self hello) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,7 +169,7 @@ func (p *Port) admit(c *Conn, self hello) error {
 	}
 	switch {
 	case self.cluster != p.cluster && c.cluster != p.cluster:
-		return refuse(ErrOtherCluster, "node %q has been let into a cluster meanwhile", self.nodeName)
+		return refuse(ErrOtherCluster, "node %q joined a cluster during the handshake", self.nodeName)
 	case !p.guards.knows(c.key):
 		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, self.nodeName)
 	}
@@ -187,8 +182,7 @@ func (p *Port) admit(c *Conn, self hello) error {
 	return nil
 }
 
-// forbids says why no connection of a kind may be made now. The caller holds
-// p.mu.
+// checkAllowed returns why connections of a kind are refused now. The caller holds p.mu.
 func (p *Port) forbids(kind Kind) error {
 	switch {
 	case p.closed:
@@ -224,7 +218,7 @@ func (p *Port) closeWhere(ends func(*Conn) bool) {
 	}
 }
 
-// Close ends the port and every connection, dialed ones too. The first one counts.
+// Close closes the listener and all connections, including dialed ones. It is idempotent.
 func (p *Port) Close() error {
 	p.mu.Lock()
 	closed := p.closed

@@ -14,7 +14,7 @@ import (
 	"srsx/cluster/port"
 )
 
-func TestPeersMeetUnderEveryGuard(t *testing.T) {
+func TestHandshakeInEveryAuthMode(t *testing.T) {
 	key := keyring.Generate()
 	ca := newAuthority(t)
 	for name, guard := range map[string]func(t *testing.T, node string) func(*port.Config){
@@ -80,7 +80,7 @@ func TestNewcomerIsAcceptedBothWays(t *testing.T) {
 	requireEcho(t, dial(t, member, port.KindRPC, newcomer.target()), "x")
 }
 
-func TestNewcomersLetIntoTwoClustersPart(t *testing.T) {
+func TestNewcomersDisconnectOnJoiningDifferentClusters(t *testing.T) {
 	cluster := uuid.NewString()
 	member := start(t, "member", withCluster("test", cluster))
 	newcomer, other := start(t, "newcomer"), start(t, "other")
@@ -95,7 +95,7 @@ func TestNewcomersLetIntoTwoClustersPart(t *testing.T) {
 	requireEnd(t, fromOther)
 	requireEcho(t, toMember, "x")
 	late := dial(t, newcomer, port.KindRPC, other.target())
-	if err := newcomer.SetClusterID(cluster); err != nil { // what it is already
+	if err := newcomer.SetClusterID(cluster); err != nil { // unchanged
 		t.Fatal(err)
 	}
 	requireEcho(t, late, "x")
@@ -106,7 +106,7 @@ func TestNewcomersLetIntoTwoClustersPart(t *testing.T) {
 	requireRefusal(t, newcomer, other, port.KindRPC, port.ErrOtherCluster)
 }
 
-func TestKeyOfAnyAgeInTheRingIsAccepted(t *testing.T) {
+func TestAnyInstalledKeyIsAccepted(t *testing.T) {
 	old, fresh := keyring.Generate(), keyring.Generate()
 	ra, rb := ring(t, old, fresh), ring(t, old, fresh)
 	a, b := start(t, "a", withKeys(ra)), start(t, "b", withKeys(rb))
@@ -117,7 +117,7 @@ func TestKeyOfAnyAgeInTheRingIsAccepted(t *testing.T) {
 	requireEcho(t, dial(t, b, port.KindRPC, a.target()), "x")
 }
 
-func TestRemovedKeyEndsWhatItAuthenticated(t *testing.T) {
+func TestRemovingKeyClosesItsConnections(t *testing.T) {
 	old, fresh := keyring.Generate(), keyring.Generate()
 	ra, rb := ring(t, old, fresh), ring(t, old, fresh)
 	a, b := start(t, "a", withKeys(ra)), start(t, "b", withKeys(rb))
@@ -136,7 +136,7 @@ func TestRemovedKeyEndsWhatItAuthenticated(t *testing.T) {
 	requireEcho(t, after, "x")
 }
 
-func TestStrangersAreRefusedBeforeAnyServiceSeesThem(t *testing.T) {
+func TestUntrustedPeersReachNoService(t *testing.T) {
 	key := keyring.Generate()
 	ours, foreign := newAuthority(t), newAuthority(t)
 	certs := func(a *authority, node string) func(*port.Config) {

@@ -1,7 +1,5 @@
-// Package port is the one TCP port by which peers of a cluster talk. The first
-// byte of a connection chooses what it is for; before any other byte of that
-// the two sides have made sure that they belong together: same cluster, same
-// protocol, and one key or certificates of one CA.
+// Package port multiplexes Raft, RPC and liveness connections over one TCP port. A handshake first
+// checks the protocol version, the cluster, and the cluster key or certificates.
 package port
 
 import (
@@ -19,41 +17,38 @@ import (
 	"srsx/cluster/keyring"
 )
 
-// Kind is the first byte of a connection and says what it is for.
+// Kind is the first byte of a connection and selects its service.
 type Kind byte
 
-// The kinds there are. The others are kept for later, and refused.
+// Connection kinds. Other values are reserved and refused.
 const (
 	KindRaft     Kind = 1
 	KindRPC      Kind = 2
-	KindLiveness Kind = 3 // says nothing: its end tells that the peer's process has ended
+	KindLiveness Kind = 3 // carries no data; closes when the peer's process exits
 )
 
-// Limits bound what others can make this peer hold. Zero values mean the
-// defaults.
+// Limits bound inbound connections. Zero values select the defaults.
 type Limits struct {
 	Conns             int // accepted and open; default 4096
 	ConnsPerAddr      int // of these from one address; default 512
-	Handshakes        int // under way; default 256
+	Handshakes        int // in progress; default 256
 	HandshakesPerAddr int // of these from one address; default 64
 }
 
-// Config says who this peer is and how it knows others. NodeID, NodeName and
-// ClusterName are needed.
+// Config configures a [Port]. NodeID, NodeName and ClusterName are required.
 type Config struct {
 	NodeID      string // UUID, see cluster.DataDir
 	NodeName    string
 	ClusterName string
-	ClusterID   string // UUID; empty until this peer has founded or been let in
+	ClusterID   string // UUID; empty until this peer is a member
 
 	Keys  *keyring.Ring // nil or empty: no key
 	Certs *Certificates // nil: no certificates
 
-	// Resolve returns the address, host:port, of the cluster port of a node;
-	// empty when it is not known. Default: none is known.
+	// Resolve returns the host:port of a node's cluster port, or "" if unknown. Optional.
 	Resolve func(nodeID string) string
 
-	HandshakeTimeout time.Duration // from connecting to the end of it; default 5 s
+	HandshakeTimeout time.Duration // includes connecting; default 5 s
 	Limits           Limits
 	Log              *slog.Logger // default: none
 }
@@ -80,11 +75,10 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Port is the cluster port of this peer: it accepts connections from others
-// and dials theirs. It is safe for concurrent use.
+// Port accepts and dials connections between peers. It is safe for concurrent use.
 type Port struct {
 	config   Config
-	self     hello // but for the cluster's UUID and a nonce
+	self     hello // without cluster UUID and nonce
 	guards   guards
 	listener net.Listener
 	gate     *gate
@@ -99,9 +93,7 @@ type Port struct {
 	closed   bool // as done
 }
 
-// Listen opens the port at addr, host:port. Services come next, by Handle and
-// Raft, and then Serve. The error reads "listen cluster 0.0.0.0:12026: address
-// already in use".
+// Listen opens the port at addr. Register services with Handle and Raft, then call Serve.
 func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 	config = config.withDefaults()
 	p := &Port{
@@ -132,7 +124,6 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 	return p, nil
 }
 
-// introduce fills in who this peer is.
 func (p *Port) introduce(config Config) error {
 	var err error
 	if p.self.node, err = uuid.Parse(config.NodeID); err != nil || p.self.node == uuid.Nil {
@@ -151,7 +142,7 @@ func (p *Port) introduce(config Config) error {
 	return p.SetClusterID(config.ClusterID)
 }
 
-// bareError is the system's own words without "listen tcp ...: bind:".
+// bareError strips the prefix "listen tcp ...: bind:".
 func bareError(err error) error {
 	if opErr := (*net.OpError)(nil); errors.As(err, &opErr) {
 		err = opErr.Err
@@ -168,9 +159,8 @@ func (p *Port) Addr() net.Addr { return p.listener.Addr() }
 // NodeID returns the UUID of this peer.
 func (p *Port) NodeID() string { return p.self.node.String() }
 
-// SetClusterID says to which cluster this peer belongs from now on. Connections
-// end whose peer did not name this cluster: two newcomers may have met who have
-// since been let into two clusters, and raft would merge them.
+// SetClusterID sets this peer's cluster and closes connections that did not name it. Two connected
+// newcomers may have joined different clusters, which Raft would then merge.
 func (p *Port) SetClusterID(id string) error {
 	cluster, err := uuid.Parse(id)
 	if err != nil || cluster == uuid.Nil {
@@ -186,24 +176,21 @@ func (p *Port) SetClusterID(id string) error {
 	return nil
 }
 
-// Handle has serve called, in a goroutine of its own, for each connection of a
-// kind. serve owns the connection and returns when it is done with it, at the
-// latest when ctx ends. Kinds without a service are refused; nil is none.
+// Handle registers serve for a kind; nil removes it. serve runs in its own goroutine, owns the
+// connection and must return when ctx ends. Kinds without a service are refused.
 func (p *Port) Handle(kind Kind, serve func(context.Context, *Conn)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.services[kind] = serve
 }
 
-// serves reports whether connections of a kind are taken.
 func (p *Port) serves(kind Kind) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.services[kind] != nil
 }
 
-// maxAcceptPause bounds the pause after an error that will pass, such as being
-// out of descriptors.
+// maxAcceptPause caps the backoff after a temporary error such as EMFILE.
 const maxAcceptPause = time.Second
 
 // Serve accepts connections until ctx ends or Close is called; then it closes

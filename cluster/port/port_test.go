@@ -21,7 +21,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-const patience = 10 * time.Second // for what happens at once on an idle machine
+const patience = 10 * time.Second // generous, for a loaded machine
 
 // journal collects log lines.
 type journal struct {
@@ -169,8 +169,7 @@ func requireEnd(t *testing.T, c net.Conn) {
 
 func timedOut(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
-// requireRefusal fails unless dialing is refused for a reason that both sides
-// name, with the same words.
+// requireRefusal checks that the dial is refused and that both sides report the reason.
 func requireRefusal(t *testing.T, from, to *peer, kind port.Kind, reason error, words ...string) {
 	t.Helper()
 	c, err := from.Dial(t.Context(), kind, port.Target{Addr: to.Addr().String()})

@@ -8,15 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// RaftStream is raft's share of the port: a raft.StreamLayer and the
-// raft.ServerAddressProvider that belongs to it, both for
-// raft.NewNetworkTransportWithConfig.
+// RaftStream is Raft's stream layer and address provider on the port.
 //
-// Towards raft a peer's address is its node id, everywhere: raft pools
-// connections by address and counts an answer for the peer it meant to ask, so
-// an address that now belongs to another peer would let one vote for two. Dial
-// resolves the id and refuses any other node, and a peer that moves needs no
-// change of raft's configuration.
+// It presents node ids as addresses. Raft pools connections by address and credits a reply to the
+// peer it meant to ask, so a reused IP address could let one peer vote twice. With ids, a peer that
+// moves also needs no configuration change.
 type RaftStream struct {
 	port     *Port
 	accepted chan net.Conn
@@ -29,7 +25,7 @@ var (
 	_ raft.ServerAddressProvider = (*RaftStream)(nil)
 )
 
-// Raft begins to take raft connections, until Close of the stream.
+// Raft accepts Raft connections until the stream is closed.
 func (p *Port) Raft() *RaftStream {
 	s := &RaftStream{port: p, accepted: make(chan net.Conn)}
 	s.open, s.close = context.WithCancel(context.Background())
@@ -37,7 +33,7 @@ func (p *Port) Raft() *RaftStream {
 	return s
 }
 
-// offer hands a connection to Accept. Raft owns it then.
+// offer passes ownership of a connection to Accept.
 func (s *RaftStream) offer(ctx context.Context, c *Conn) {
 	select {
 	case s.accepted <- c:
@@ -48,7 +44,7 @@ func (s *RaftStream) offer(ctx context.Context, c *Conn) {
 	}
 }
 
-// Accept returns the next connection of a peer's raft.
+// Accept returns the next inbound Raft connection.
 func (s *RaftStream) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.accepted:
@@ -58,8 +54,7 @@ func (s *RaftStream) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends every raft connection, and takes no more; the rest of the port
-// goes on. Raft's transport closes only those that it dialed.
+// Close closes all Raft connections; Raft's transport closes only those that it dialed.
 func (s *RaftStream) Close() error {
 	if s.open.Err() == nil {
 		s.close()
@@ -77,13 +72,13 @@ type nodeAddr string
 func (nodeAddr) Network() string  { return "srsx" }
 func (a nodeAddr) String() string { return string(a) }
 
-// ServerAddr returns the node id itself, whatever address raft has noted.
+// ServerAddr returns the node id, ignoring the address in Raft's configuration.
 func (s *RaftStream) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return raft.ServerAddress(id), nil
 }
 
-// Dial connects to the raft of a peer; address is its node id. This peer's own
-// raft is reached without the network: it is told there to start an election.
+// Dial connects to the node whose id is address. A peer dials itself, in memory, to trigger an
+// election.
 func (s *RaftStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if string(address) == s.port.NodeID() {
 		return s.dialSelf(timeout)
@@ -107,14 +102,13 @@ func (s *RaftStream) dialSelf(timeout time.Duration) (net.Conn, error) {
 	}
 }
 
-// selfConn is a connection to ourselves, which ends with the stream.
+// selfConn is an in-memory connection to this peer that closes with the stream.
 type selfConn struct {
 	net.Conn
 
-	keep func() bool // beyond the end of the stream
+	keep func() bool // unregisters the close
 }
 
-// Close ends both ends of the connection.
 func (c selfConn) Close() error {
 	c.keep()
 	return c.Conn.Close()

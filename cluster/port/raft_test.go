@@ -123,7 +123,7 @@ func propose(t *testing.T, v *voter) {
 	}
 }
 
-func TestRaftAgreesOverThePortAndIsFencedAlone(t *testing.T) {
+func TestFenceStopsOnlyRaft(t *testing.T) {
 	voters := formVoters(t, 3)
 	first := leader(t, voters)
 	propose(t, first)
@@ -158,7 +158,7 @@ func TestRaftAgreesOverThePortAndIsFencedAlone(t *testing.T) {
 	requireApplied(t, voters, 2)
 }
 
-func TestRaftDialTakesNoOtherNodeForTheOneItMeant(t *testing.T) {
+func TestRaftDialRefusesWrongNode(t *testing.T) {
 	b, c := start(t, "b"), start(t, "c")
 	c.Raft()
 	a := start(t, "a", func(config *port.Config) { // b's address was given to c
@@ -193,7 +193,7 @@ func TestConnectionToItselfEndsWithTheStream(t *testing.T) {
 	}
 }
 
-func TestClosedRaftStreamTakesAndKeepsNothing(t *testing.T) {
+func TestClosingRaftStreamClosesItsConnections(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	stream := b.Raft()
 	accepted := make(chan net.Conn, 1)
@@ -206,7 +206,7 @@ func TestClosedRaftStreamTakesAndKeepsNothing(t *testing.T) {
 		t.Fatal("Accept = nil; want the connection")
 	}
 	rpc := dial(t, a, port.KindRPC, b.target())
-	waiting := dial(t, a, port.KindRaft, b.target()) // nobody accepts it
+	waiting := dial(t, a, port.KindRaft, b.target()) // never accepted
 	if err := stream.Close(); err != nil {
 		t.Fatal(err)
 	}

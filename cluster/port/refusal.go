@@ -7,29 +7,18 @@ import (
 	"unicode"
 )
 
-// Why a connection was refused, at either end: both get an error that matches
-// the same of these and says in its text what differed.
+// Reasons for a refusal. Both sides get an error that matches the same one.
 var (
-	// ErrOtherCluster means that name or UUID of the cluster differ.
 	ErrOtherCluster = errors.New("peer is of another cluster")
-	// ErrUntrusted means another key or certificate, or none on one side.
-	ErrUntrusted = errors.New("peer is not trusted")
-	// ErrIncompatible means that the versions have no common protocol.
+	ErrUntrusted    = errors.New("peer is not trusted")
 	ErrIncompatible = errors.New("peer speaks another version of the cluster port")
-	// ErrWrongNode means that the peer has another node id than was dialed, or
-	// our own.
-	ErrWrongNode = errors.New("peer is another node than it should be")
-	// ErrFenced means that one side has fenced raft off.
-	ErrFenced = errors.New("raft is fenced off")
-	// ErrUnserved means that nothing takes connections of this kind there, yet
-	// or any more.
-	ErrUnserved = errors.New("no service for this kind of connection")
-	// ErrTooMany means that a limit of connections is reached.
-	ErrTooMany = errors.New("too many connections")
+	ErrWrongNode    = errors.New("peer has an unexpected node id")
+	ErrFenced       = errors.New("raft is fenced off")
+	ErrUnserved     = errors.New("no service for this kind of connection")
+	ErrTooMany      = errors.New("too many connections")
 )
 
-// refusalCode stands for one of the errors above in a message. The numbers
-// never change.
+// refusalCode is the wire form of a reason. The numbers must never change.
 type refusalCode byte
 
 const goOn refusalCode = 0
@@ -41,7 +30,7 @@ func reasons() []error {
 	return []error{ErrOtherCluster, ErrUntrusted, ErrIncompatible, ErrWrongNode, ErrFenced, ErrUnserved, ErrTooMany}
 }
 
-// refusal is a reason that is told to the other side.
+// refusal is an error that is sent to the other side.
 type refusal struct {
 	reason error
 	detail string
@@ -65,7 +54,6 @@ func (r *refusal) Error() string {
 
 func (r *refusal) Unwrap() error { return r.reason }
 
-// message returns code and body that tell the other side.
 func (r *refusal) message() (refusalCode, []byte) {
 	detail := r.detail
 	if len(detail) > maxRefusalText {
@@ -79,8 +67,7 @@ func (r *refusal) message() (refusalCode, []byte) {
 	return refusalCode(len(reasons()) + 1), []byte(detail)
 }
 
-// refusalOf is the inverse. The peer may be anybody: its text is cleaned of
-// what could forge a log line.
+// refusalOf decodes a refusal. The text is untrusted, so control characters are removed.
 func refusalOf(code refusalCode, text []byte) *refusal {
 	r := &refusal{reason: fmt.Errorf("reason %d, unknown to this version", code), remote: true}
 	if i := int(code) - 1; i >= 0 && i < len(reasons()) {

@@ -7,27 +7,23 @@ import (
 )
 
 const (
-	// certificatePace is how often the files are looked at while nobody connects:
-	// who replaces them wants to hear whether they are good.
+	// certificateCheckInterval gives an operator prompt feedback on replaced files.
 	certificatePace = 10 * time.Second
-	// A certificate that will end is spoken of a month before, or in the last
-	// third of a shorter life, once a day. Connections that are open outlive it, so
-	// nothing else would tell until the day on which peers do not meet again.
+	// Warn daily in a certificate's last month, or the last third of a shorter lifetime. Open
+	// connections outlive it, so expiry would otherwise show only at the next reconnect.
 	renewalNotice = 30 * 24 * time.Hour
 	renewalShare  = 3
 	renewalRepeat = 24 * time.Hour
 )
 
-// renewal tells of this peer's certificate: what is in use, whether others will
-// refuse it, when it has to be renewed. It is used by one goroutine.
+// certMonitor logs changes, faults and the coming expiry of this peer's certificate.
 type renewal struct {
 	port     *Port
-	told     *x509.CertPool // that of the files as they were told of
-	refused  bool           // as was told
+	told     *x509.CertPool // identifies the set last logged
+	refused  bool           // result of the last check
 	reminded time.Time
 }
 
-// watch looks at the certificate until ctx ends.
 func (r *renewal) watch(ctx context.Context) {
 	pace := time.NewTicker(certificatePace)
 	defer pace.Stop()

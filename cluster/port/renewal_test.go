@@ -14,8 +14,7 @@ import (
 	"srsx/cluster/pki"
 )
 
-// issueFiles makes a CA and the certificate of node a of cluster test, both from
-// made on and for so many days.
+// issueFiles creates a CA and a node certificate, both valid for days from made.
 func issueFiles(t *testing.T, made time.Time, days int, name string) CertificateFiles {
 	t.Helper()
 	dir := t.TempDir()
@@ -41,7 +40,7 @@ func issueFiles(t *testing.T, made time.Time, days int, name string) Certificate
 	return f
 }
 
-// newRenewal returns that of node a of cluster test, and its log.
+// newMonitor returns the monitor of node a in cluster test, and its log.
 func newRenewal(t *testing.T, files CertificateFiles) (*renewal, *bytes.Buffer) {
 	t.Helper()
 	log := &bytes.Buffer{}
@@ -67,7 +66,7 @@ func requireLines(t *testing.T, log *bytes.Buffer, what string, want int) {
 	}
 }
 
-func TestCertificateThatWillEndIsSpokenOfOnceADay(t *testing.T) {
+func TestExpiryIsLoggedDaily(t *testing.T) {
 	now := time.Now()
 	for name, days := range map[string]int{"long": 365, "short": 9} {
 		r, log := newRenewal(t, issueFiles(t, now, days, "a"))
@@ -88,7 +87,7 @@ func TestCertificateThatWillEndIsSpokenOfOnceADay(t *testing.T) {
 	}
 }
 
-func TestPeerThatOthersWillRefuseSaysSo(t *testing.T) {
+func TestInvalidOwnCertificateIsLogged(t *testing.T) {
 	now := time.Now()
 	for words, files := range map[string]CertificateFiles{
 		"certificate has expired":                 issueFiles(t, now.AddDate(0, 0, -3), 2, "a"),

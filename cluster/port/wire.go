@@ -14,18 +14,18 @@ import (
 
 // The handshake, in full; D dials, A accepts. Integers are big endian.
 //
-//	D: prelude   kind 1, "srsx" 4, version 1, guard 1, zero 1
+//	D: prelude   kind 1, "srsx" 4, version 1, auth 1, zero 1
 //	A: verdict
-//	   TLS 1.3, unless the guard is none
+//	   TLS 1.3, unless auth is 0
 //	D: hello
 //	A: hello     or a refusal
 //	D: proof     or a refusal
 //	A: proof     or a refusal
 //
 // All but the prelude are messages: length 2, code 1, body; the length counts
-// code and body. Code 0 goes on, any other refuses and its body is a text. Each
-// side sends only after it has read, so a refusal never meets unread bytes that
-// would turn it into a reset.
+// code and body. Code 0 continues; any other is a refusal with a text body. Each
+// side sends only after it has read, because closing with unread bytes
+// would replace the refusal with a reset.
 const (
 	protocolVersion = 1
 	preludeSize     = 8
@@ -36,11 +36,10 @@ const (
 
 const magic = "srsx"
 
-// errNotOurs means that the connection does not speak the protocol: a scanner,
-// a health check, a browser.
+// errNotHandshake marks a client of another protocol, such as a scanner or health check.
 var errNotOurs = errors.New("not the handshake of the cluster port")
 
-// guard says how a connection is protected. Both peers need the same.
+// authMode is a set of authentication methods. Both peers must use the same.
 type guard byte
 
 const (
@@ -59,7 +58,7 @@ func (g guard) String() string {
 	case guardKey | guardCert:
 		return "the cluster key and certificates"
 	default:
-		return fmt.Sprintf("guard %d", byte(g))
+		return fmt.Sprintf("authentication mode %d", byte(g))
 	}
 }
 
@@ -81,7 +80,7 @@ func parsePrelude(b []byte) (prelude, error) {
 	return prelude{kind: Kind(b[0]), version: b[5], guard: guard(b[6])}, nil
 }
 
-// hello is what a peer says of itself.
+// hello identifies a peer.
 type hello struct {
 	nonce       [nonceSize]byte
 	node        uuid.UUID
@@ -90,7 +89,6 @@ type hello struct {
 	nodeName    string
 }
 
-// withNonce returns h with a nonce that was never used before.
 func (h hello) withNonce() hello {
 	_, _ = rand.Read(h.nonce[:]) // never fails: crypto/rand ends the process instead
 	return h
@@ -137,7 +135,7 @@ func parseHello(b []byte) (hello, error) {
 	return h, nil
 }
 
-// checkName accepts what can stand in a log line as it is.
+// checkName accepts names that are safe to log.
 func checkName(name string) error {
 	if name == "" || len(name) > maxName {
 		return fmt.Errorf("name has %d bytes; want 1 to %d", len(name), maxName)

@@ -23,7 +23,7 @@ func someHello() hello {
 	return h
 }
 
-// Peers of different versions meet by these bytes: they never change.
+// Different releases exchange these bytes, so they must never change.
 func TestWireIsFixed(t *testing.T) {
 	if got, want := hex.EncodeToString(prelude{kind: KindRPC, version: 1, guard: guardKey}.encode()), "0273727378010100"; got != want {
 		t.Errorf("prelude = %s; want %s", got, want)
@@ -124,7 +124,7 @@ func FuzzHandshake(f *testing.F) {
 		if len(body) >= maxMessage {
 			t.Errorf("message has %d bytes", len(body))
 		}
-		// What was read is what the proofs are made over: it has one form only.
+		// Proofs cover the re-encoded hello, so the encoding must be canonical.
 		if h, err := parseHello(body); err == nil && !bytes.Equal(h.encode(), body) {
 			t.Errorf("hello %x reads as %+v", body, h)
 		}

@@ -15,7 +15,7 @@ import (
 
 const (
 	lookEvery = time.Second
-	stepTime  = 5 * time.Second // for a step to be taken up and committed
+	stepTime  = 5 * time.Second // for Raft to accept a step
 	noteEvery = 10 * time.Second
 )
 
@@ -31,7 +31,7 @@ type Raft interface {
 	RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Duration) raft.IndexFuture
 }
 
-// Config is what a Keeper needs.
+// Config configures a [Reconciler].
 type Config struct {
 	Self     raft.ServerID
 	Raft     Raft
@@ -40,22 +40,19 @@ type Config struct {
 	Cluster  func() string // UUID
 	Commands func() uint16 // version in use
 	Peers    func() []Peer
-	// Contacts asks every other server of a configuration how far it is, all at
-	// once, and returns who answered in time.
+	// Contacts polls the other servers for their progress and returns the timely replies.
 	Contacts func(ctx context.Context, c raft.Configuration) map[raft.ServerID]Contact
-	// Answered asks Raft and waits for its answer, which may not come while its disk
-	// hangs.
+	// Await runs a Raft call and waits for it or for ctx. Raft hangs while its disk does.
 	Answered func(ctx context.Context, ask func() raft.Future) error
-	// Changed tells that Peers has changed: gossip wakes the Keeper.
+	// Changed signals that Peers has changed.
 	Changed <-chan struct{}
 
 	Log *slog.Logger
 }
 
-// Keeper keeps the configuration of Raft fitting while this peer leads. It makes
-// every change there is, an operator's too, so that none is decided upon what
-// another has changed meanwhile: Raft does not tell the index of a configuration
-// that it would have to be given for that.
+// Reconciler keeps the Raft configuration in line with gossip while this peer leads. It serializes
+// all changes, including an operator's, because Raft does not expose the configuration index that a
+// compare-and-swap would need.
 type Keeper struct {
 	cfg Config
 
@@ -64,7 +61,7 @@ type Keeper struct {
 	noted map[string]time.Time // when a note was last logged
 }
 
-// NewKeeper returns one for a term of leadership that begins now.
+// NewReconciler returns a reconciler for one term of leadership.
 func NewKeeper(cfg Config) *Keeper {
 	return &Keeper{cfg: cfg, watch: NewWatch(), noted: make(map[string]time.Time)}
 }
@@ -87,7 +84,7 @@ func (k *Keeper) Serve(ctx context.Context) error {
 	}
 }
 
-// MayLeave returns an error as [MayLeave] does, by what is so now.
+// MayLeave applies [MayLeave] to the current situation.
 func (k *Keeper) MayLeave(ctx context.Context, id raft.ServerID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,11 +95,9 @@ func (k *Keeper) MayLeave(ctx context.Context, id raft.ServerID) error {
 	return MayLeave(s, id)
 }
 
-// Remove takes a server out of the configuration at the word of an operator, and
-// comes back when that is committed; it may be out already. It returns an error as
-// [MayLeave] does when that would cost the majority. A server that gossip shows
-// alive is let in again: declare makes gossip know that it is gone, once it is
-// certain that it may go.
+// Remove removes a server, if present, and waits for the commit. It fails if [MayLeave] does.
+// Otherwise it first calls declare, which must mark the peer as departed in gossip so that it is
+// not added again.
 func (k *Keeper) Remove(ctx context.Context, id raft.ServerID, declare func(context.Context)) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -117,7 +112,7 @@ func (k *Keeper) Remove(ctx context.Context, id raft.ServerID, declare func(cont
 	if !slices.ContainsFunc(s.Config.Servers, func(s raft.Server) bool { return s.ID == id }) {
 		return nil
 	}
-	step := *newPicture(s, k.cfg.Settings).step(Remove, id, "by the word of an operator")
+	step := *newPicture(s, k.cfg.Settings).step(Remove, id, "requested by an operator")
 	return k.take(ctx, step)
 }
 
@@ -147,7 +142,7 @@ func (k *Keeper) fitOnce(ctx context.Context) (more bool, err error) {
 	return true, k.take(ctx, *step)
 }
 
-// look asks everybody and returns what is so now.
+// observe polls all servers and returns the current situation.
 func (k *Keeper) look(ctx context.Context) (Situation, error) {
 	var future raft.ConfigurationFuture
 	err := k.cfg.Answered(ctx, func() raft.Future {

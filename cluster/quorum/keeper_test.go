@@ -20,13 +20,11 @@ import (
 	"srsx/test/proxytest"
 )
 
-// TestMain sees to it that nothing is left behind, but for those who ask raft while it
-// shuts down: it does not answer them.
 func TestMain(m *testing.M) {
 	proxytest.VerifyMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))
 }
 
-// nothing is a state machine that holds none.
+// nopFSM is a state machine without state.
 type nothing struct{}
 
 func (nothing) Apply(*raft.Log) any                 { return nil }
@@ -35,7 +33,7 @@ func (nothing) Restore(r io.ReadCloser) error       { return r.Close() }
 func (nothing) Persist(s raft.SnapshotSink) error   { return s.Close() }
 func (nothing) Release()                            {}
 
-// group is some Rafts in one process and what gossip would say of them.
+// group is a set of in-process Raft nodes with simulated gossip.
 type group struct {
 	t  *testing.T
 	mu sync.Mutex
@@ -60,7 +58,7 @@ func (g *group) start(id raft.ServerID) {
 	_, transport := raft.NewInmemTransport(address(string(id)))
 	c := raft.DefaultConfig()
 	c.LocalID = id
-	const lease = 10 * time.Second // a leader that gets no time for as long is not to lose its office
+	const lease = 10 * time.Second // long enough that the leader never steps down
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = lease, lease, lease
 	c.CommitTimeout = 5 * time.Millisecond
 	c.Logger = hclog.NewNullLogger()
@@ -151,7 +149,7 @@ func (g *group) contacts(_ context.Context, c raft.Configuration) map[raft.Serve
 	return contacts
 }
 
-// lead keeps the configuration by the first Raft until the test ends.
+// lead runs a reconciler on node id until the test ends.
 func (g *group) lead(id raft.ServerID) *quorum.Keeper {
 	g.t.Helper()
 	g.mu.Lock()
@@ -204,7 +202,7 @@ func (g *group) eventually(what string, condition func() bool) {
 	}
 }
 
-func TestKeeperGrowsAndMendsARealRaft(t *testing.T) {
+func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
 	g := newGroup(t)
 	g.start("a")
 	g.lead("a")
@@ -244,7 +242,7 @@ func TestKeeperGrowsAndMendsARealRaft(t *testing.T) {
 			slices.Contains(c.Servers, raft.Server{ID: voter, Address: address(string(voter)), Suffrage: raft.Nonvoter})
 	})
 	g.change(voter, func(p *quorum.Peer) { p.Left = true })
-	g.eventually("who left is gone", func() bool {
+	g.eventually("the departed peer is removed", func() bool {
 		c := g.rafts["a"].GetConfiguration().Configuration()
 		return len(c.Servers) == 3
 	})
@@ -255,7 +253,7 @@ func TestKeeperGrowsAndMendsARealRaft(t *testing.T) {
 	})
 }
 
-func TestOperatorRemovesWhomTheMajorityDoesNotNeed(t *testing.T) {
+func TestRemoveProtectsMajority(t *testing.T) {
 	g := newGroup(t)
 	g.start("a")
 	k := g.lead("a")
@@ -273,11 +271,11 @@ func TestOperatorRemovesWhomTheMajorityDoesNotNeed(t *testing.T) {
 		"MayLeave": k.MayLeave(t.Context(), "b"), "Remove": k.Remove(t.Context(), "b", declare("b")),
 	} {
 		if !isNeeded(err) || !strings.Contains(err.Error(), "nc away") {
-			t.Errorf("%s of one that is needed = %v; want a NeededError that says who is away", what, err)
+			t.Errorf("%s of one that is needed = %v; want a NeededError that names the absent voter", what, err)
 		}
 	}
 	if peers := g.all(); slices.ContainsFunc(peers, func(p quorum.Peer) bool { return p.Left }) {
-		t.Errorf("after a refusal gossip shows %+v; want nobody gone", peers)
+		t.Errorf("after a refusal gossip shows %+v; want no departure", peers)
 	}
 	if err := k.Remove(t.Context(), "c", declare("c")); err != nil {
 		t.Errorf("Remove of the one that is away = %v", err)
@@ -311,7 +309,7 @@ func TestOnlyVoterGetsASuccessorWhenItLeaves(t *testing.T) {
 	}
 }
 
-// answered is what a node does.
+// await mimics cluster.Node.
 func answered(ctx context.Context, ask func() raft.Future) error {
 	answer := make(chan error, 1)
 	go func() { answer <- ask().Error() }()

@@ -9,10 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft refuses a configuration in which two servers have one address. Peers that
-// swap addresses, or a newcomer on the address of one that is away, would wait for
-// ever; so whoever is in the way is parked at an address that nobody has
-// (RFC 6761 section 6.4) until it is seen again.
+// Raft rejects two servers with one address, which would block swapped or reused addresses forever.
+// The old holder is parked at an invalid one (RFC 6761 section 6.4) until it returns.
 const parkedHost = ".parked.invalid:1"
 
 func parked(id raft.ServerID) raft.ServerAddress { return raft.ServerAddress(string(id) + parkedHost) }
@@ -29,7 +27,7 @@ func (p *picture) holder(address raft.ServerAddress) (raft.Server, bool) {
 	return p.Config.Servers[i], true
 }
 
-// move takes over the address that a server now has, first where it is free.
+// move updates a server's changed address, preferring one that is free.
 func (p *picture) move() *Step {
 	var blocked []Peer
 	for _, s := range p.Config.Servers {
@@ -51,8 +49,7 @@ func (p *picture) move() *Step {
 	return nil
 }
 
-// clear parks whoever holds the address of a peer and is not there, and returns
-// nil when it is there after all.
+// parkHolder parks the server that holds peer's address, unless it is still alive there.
 func (p *picture) clear(peer Peer) *Step {
 	holder, _ := p.holder(peer.Address)
 	if other := p.peers[holder.ID]; other.Alive && other.Address == peer.Address {
@@ -68,7 +65,7 @@ func (p *picture) moveTo(id raft.ServerID, address raft.ServerAddress, reason st
 	return step
 }
 
-// add lets newcomers in, as replicas.
+// add admits newcomers as replicas.
 func (p *picture) add() *Step {
 	newcomers := slices.DeleteFunc(slices.Clone(p.Peers), func(peer Peer) bool {
 		known := slices.ContainsFunc(p.Config.Servers, func(s raft.Server) bool { return s.ID == peer.ID })
@@ -95,8 +92,7 @@ func (p *picture) add() *Step {
 	return nil
 }
 
-// First returns the configuration with which a cluster is founded by these peers:
-// as many voters as are of use, those with the lowest ids, the founder among them.
+// First returns a new cluster's configuration. The lowest ids vote, including the founder.
 func First(peers []Peer, set Settings) raft.Configuration {
 	peers = slices.Clone(peers)
 	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
@@ -115,10 +111,8 @@ func First(peers []Peer, set Settings) raft.Configuration {
 	return c
 }
 
-// CommandVersion returns the newest version of commands that every server of the
-// configuration understands, own being what this release does. A server that is
-// away counts by what it last said of itself; of one never heard of only what is
-// in use already is known to be understood.
+// CommandVersion returns the newest command version, up to own, that all servers support. An absent
+// server counts with its last known version, an unknown one with inUse.
 func CommandVersion(config raft.Configuration, peers []Peer, own, inUse uint16) uint16 {
 	understood := make(map[raft.ServerID]uint16)
 	for _, p := range peers {

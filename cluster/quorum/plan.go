@@ -9,10 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Next returns the next step towards the configuration that fits, nil when it
-// fits, and notes about peers that are left as they are. One step at a time: the
-// one after it is decided when this one is committed. Without a majority that is
-// working there is no step at all.
+// Next returns the next configuration change, or nil, and notes on peers that it cannot change.
+// Commit each step before asking for the next. There is no step without a healthy majority.
 func Next(s Situation, set Settings) (*Step, []Note) {
 	p := newPicture(s, set)
 	if !slices.ContainsFunc(p.voters, func(v raft.Server) bool { return v.ID == s.Self }) || !p.majorityWithout("") {
@@ -26,8 +24,7 @@ func Next(s Situation, set Settings) (*Step, []Note) {
 	return nil, p.notes
 }
 
-// removeGone removes who has left, or is about to while a majority stays without
-// it. The leader itself hands over first.
+// removeGone removes a departing peer if a majority remains. A leader must hand over first.
 func (p *picture) removeGone() *Step {
 	for _, server := range p.Config.Servers {
 		if server.ID == p.Self || !p.goes(server.ID) {
@@ -42,14 +39,12 @@ func (p *picture) removeGone() *Step {
 	return nil
 }
 
-// NeededError says why a peer must not leave now: the others had no majority
-// without it.
+// NeededError means that the other voters would have no majority without the peer.
 type NeededError struct{ Reason string }
 
 func (e *NeededError) Error() string { return e.Reason }
 
-// MayLeave returns a [*NeededError] when a peer must not leave now. One that is dead
-// by gossip and does not work is in nobody's majority: it may always go.
+// MayLeave returns a [*NeededError] if the peer must stay. A dead peer may always go.
 func MayLeave(s Situation, id raft.ServerID) error {
 	p := newPicture(s, Settings{})
 	for _, v := range p.voters {
@@ -64,7 +59,7 @@ func MayLeave(s Situation, id raft.ServerID) error {
 	return nil
 }
 
-// away names the voters, other than the given one, that are not working.
+// unhealthyVoters lists the unhealthy voters except one.
 func (p *picture) away(without raft.ServerID) string {
 	var names []string
 	for _, v := range p.voters {
@@ -79,7 +74,7 @@ func (p *picture) away(without raft.ServerID) string {
 	return strings.Join(names, ", ") + " away"
 }
 
-// demote takes the vote from one who should not have it.
+// demote turns a surplus or unsuitable voter into a replica.
 func (p *picture) demote() *Step {
 	limit, staying := p.set.votersAmong(p.countEligible()), p.staying()
 	candidates := p.candidates()
@@ -98,13 +93,13 @@ func (p *picture) demote() *Step {
 		case p.lost(v.ID) && len(candidates) > 0:
 			return p.step(Demote, v.ID, "it is away, and "+p.name(candidates[0].ID)+" can vote in its place")
 		case staying%2 == 0 && staying > 2 && !p.mayGrow():
-			return p.step(Demote, v.ID, fmt.Sprintf("%d voters bear no more losses than %d", staying, staying-1))
+			return p.step(Demote, v.ID, fmt.Sprintf("%d voters tolerate no more failures than %d", staying, staying-1))
 		}
 	}
 	return nil
 }
 
-// byUse returns the voters, those first whose vote is missed least.
+// demotionOrder returns the voters, the least useful first.
 func (p *picture) byUse() []raft.Server {
 	rank := func(s raft.Server) int {
 		switch {
@@ -123,7 +118,7 @@ func (p *picture) byUse() []raft.Server {
 	return voters
 }
 
-// mayGrow reports whether a replica is there that votes sooner or later.
+// mayGrow reports whether a live replica could become a voter later.
 func (p *picture) mayGrow() bool {
 	return slices.ContainsFunc(p.Config.Servers, func(s raft.Server) bool {
 		return s.Suffrage != raft.Voter && p.eligible(s.ID) && p.peers[s.ID].Alive
@@ -139,7 +134,7 @@ func (p *picture) countEligible() (n int) {
 	return n
 }
 
-// candidates returns the replicas that may vote from now on, the steadiest first.
+// candidates returns the replicas that are ready to vote, the most stable first.
 func (p *picture) candidates() []raft.Server {
 	var able []raft.Server
 	for _, s := range p.Config.Servers {
@@ -154,9 +149,8 @@ func (p *picture) candidates() []raft.Server {
 	return able
 }
 
-// promote gives a vote to a steady replica where that ends, by itself or with the
-// next ones, in an odd number: an even number bears no more losses than the odd
-// one below it. The only voter so gets a successor when it is about to leave.
+// promote makes a stable replica a voter if that leads to an odd count: an even count tolerates no
+// more failures. This also gives a sole voter that is leaving a successor.
 func (p *picture) promote() *Step {
 	candidates := p.candidates()
 	voters := p.staying()
@@ -167,21 +161,20 @@ func (p *picture) promote() *Step {
 	if room <= 0 {
 		return nil
 	}
-	// The new voter works, so the majority of one more is there as well.
+	// The new voter is healthy, so the larger majority is too.
 	step := p.step(Promote, candidates[0].ID, fmt.Sprintf("%d voters become %d", voters, voters+1))
 	step.Address = candidates[0].Address
 	return step
 }
 
-// removeAbsent forgets who has not been seen for days. A voter goes only while
-// enough remain: a new replica takes its vote first, as soon as there is one.
+// removeAbsent removes servers that have been absent for days, if enough voters remain.
 func (p *picture) removeAbsent() *Step {
 	for _, s := range p.Config.Servers {
 		if s.ID == p.Self || p.Standings[s.ID].Absent < p.set.RemoveAfter {
 			continue
 		}
 		if s.Suffrage == raft.Voter && (len(p.voters) <= p.set.MinVoters || !p.majorityWithout(s.ID)) {
-			p.note(s.ID, fmt.Sprintf("%s is away for long and kept, for there are only %d voters; if it is gone for good: srsx force-leave %s",
+			p.note(s.ID, fmt.Sprintf("%s is long absent but stays, because there are only %d voters; if it will not return: srsx force-leave %s",
 				p.name(s.ID), len(p.voters), p.name(s.ID)))
 			continue
 		}

@@ -86,7 +86,7 @@ func TestNextStep(t *testing.T) {
 		{"one by request", []string{"aV", "bR", "cR"}, quorum.Settings{Voters: 1}, "nothing"},
 		{"back to three when the sixth has left", []string{"aV", "bV", "cV", "dV", "eV"}, quorum.Settings{}, "demote e"},
 		{"the leader keeps its vote", []string{"eV", "aV", "bV", "cV", "dV"}, quorum.Settings{}, "demote d"},
-		{"who is away loses the vote first", []string{"aV", "bVx", "cV", "dV", "eV"}, quorum.Settings{}, "demote b"},
+		{"absent voter loses the vote first", []string{"aV", "bVx", "cV", "dV", "eV"}, quorum.Settings{}, "demote b"},
 		{"asked not to vote", []string{"aV", "bVn", "cV"}, quorum.Settings{}, "demote b"},
 		{"asked not to vote, and needed", []string{"aV", "bVn", "cV-"}, quorum.Settings{}, "nothing"},
 		{"a restart changes nothing", []string{"aV", "bV-", "cV", "dR"}, quorum.Settings{}, "nothing"},
@@ -95,15 +95,15 @@ func TestNextStep(t *testing.T) {
 		{"substitute must be steady", []string{"aV", "bVx", "cV", "dRu"}, quorum.Settings{}, "nothing"},
 		{"then the substitute votes", []string{"aV", "bRx", "cV", "dR"}, quorum.Settings{}, "promote d"},
 		{"no step without a majority", []string{"aV", "bV-", "cV-", "dR", "+e"}, quorum.Settings{}, "nothing"},
-		{"no step by one who does not vote", []string{"aR", "bV", "cV", "+e"}, quorum.Settings{}, "nothing"},
-		{"who left is removed", []string{"aV", "bV", "cVl"}, quorum.Settings{}, "remove c"},
+		{"no step by a non-voter", []string{"aR", "bV", "cV", "+e"}, quorum.Settings{}, "nothing"},
+		{"departed voter is removed", []string{"aV", "bV", "cVl"}, quorum.Settings{}, "remove c"},
 		{"replica that left is removed", []string{"aV", "bRl"}, quorum.Settings{}, "remove b"},
-		{"who is about to leave is removed", []string{"aV", "bV", "cVg"}, quorum.Settings{}, "remove c"},
+		{"leaving voter is removed", []string{"aV", "bV", "cVg"}, quorum.Settings{}, "remove c"},
 		{"but not when that costs the majority", []string{"aV", "bV-", "cVg"}, quorum.Settings{}, "nothing"},
 		{"the leader is not removed", []string{"aVg", "bV", "cV"}, quorum.Settings{}, "nothing"},
 		{"only voter about to leave gets a successor", []string{"aVg", "bR"}, quorum.Settings{}, "promote b"},
-		{"who must not vote is none", []string{"aVg", "bRn"}, quorum.Settings{}, "nothing"},
-		{"nor who is not steady", []string{"aVg", "bRu"}, quorum.Settings{}, "nothing"},
+		{"non-voter is no successor", []string{"aVg", "bRn"}, quorum.Settings{}, "nothing"},
+		{"unstable replica is no successor", []string{"aVg", "bRu"}, quorum.Settings{}, "nothing"},
 		{"leader about to leave is replaced first", []string{"aVg", "bV", "cV", "dR"}, quorum.Settings{}, "promote d"},
 		{"and is no voter too many then", []string{"aVg", "bV", "cV", "dV"}, quorum.Settings{}, "nothing"},
 		{"a replica votes so that one may leave", []string{"aV", "bV-", "cVg", "dR"}, quorum.Settings{}, "promote d"},
@@ -168,7 +168,7 @@ func TestNewcomerAtTheAddressOfOneThatIsAway(t *testing.T) {
 	}
 }
 
-func TestOddPeersAreLeftAndNamed(t *testing.T) {
+func TestUnsuitablePeersAreSkippedWithANote(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*quorum.Situation)
 		want   string
@@ -242,7 +242,7 @@ func TestFirstConfiguration(t *testing.T) {
 func TestCommandVersionIsWhatAllUnderstand(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		said  [3]uint16 // by each of the servers; 0 is never heard of
+		said  [3]uint16 // per server; 0 means unknown
 		inUse uint16
 		want  uint16
 	}{
@@ -293,14 +293,13 @@ func apply(t fataler, s *quorum.Situation, step quorum.Step) {
 	s.Config.Servers = servers
 }
 
-// fataler is a test, also one of rapid.
+// fataler covers testing.T and rapid.T.
 type fataler interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// A voter that was started anew with -non-voter can lose its vote only once another
-// has one: until then it must not take the place.
+// A voter restarted with -non-voter must not block the promotion of its replacement.
 func TestReplicaVotesInThePlaceOfANonVoter(t *testing.T) {
 	server := func(id string, suffrage raft.ServerSuffrage) raft.Server {
 		return raft.Server{ID: raft.ServerID(id), Address: address(id), Suffrage: suffrage}

@@ -78,8 +78,7 @@ func peerOf(s quorum.Situation, id raft.ServerID) quorum.Peer {
 	return s.Peers[slices.IndexFunc(s.Peers, func(p quorum.Peer) bool { return p.ID == id })]
 }
 
-// TestEveryStepLeavesAWorkingMajority follows the plan to its end from any
-// situation in which nothing else happens meanwhile.
+// Runs the plan to completion from a random, otherwise static situation.
 func TestEveryStepLeavesAWorkingMajority(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSituation(t)
@@ -144,7 +143,7 @@ func checkAddresses(t *rapid.T, c raft.Configuration) {
 	}
 }
 
-// checkEnd says what holds when there is nothing left to do.
+// checkEnd checks the final configuration.
 func checkEnd(t *rapid.T, s quorum.Situation, set quorum.Settings) {
 	staying, steady, all := 0, 0, 0
 	for _, server := range s.Config.Servers {

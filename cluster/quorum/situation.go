@@ -1,10 +1,6 @@
-// Package quorum decides who is in the Raft configuration and who of them votes.
-// The leader compares what gossip shows with the configuration and changes it one
-// step at a time; every step leaves a majority that is there.
-//
-// One pure function decides over newcomers, replicas beyond a cap, changed addresses and
-// absence, so that it can be tested on any situation. Why it is not raft-autopilot:
-// docs/adr/0029.
+// Package quorum decides which peers are in the Raft configuration and which of them vote. The
+// leader compares gossip with the configuration and changes it one step at a time, always keeping a
+// healthy majority. The policy is the pure function [Next]. See docs/adr/0029.
 package quorum
 
 import (
@@ -19,18 +15,18 @@ type Peer struct {
 	Name     string
 	Address  raft.ServerAddress // of its cluster port
 	Alive    bool
-	Left     bool   // for good, or declared gone
-	Leaving  bool   // still alive, and about to leave for good
+	Left     bool   // left or was removed
+	Leaving  bool   // alive, but about to leave
 	Cluster  string // UUID; empty for a newcomer
 	NonVoter bool
-	Commands uint16 // newest version of commands that it understands
+	Commands uint16 // newest command version supported
 }
 
-// Standing is how a server of the configuration has done lately, as [Watch] counts it.
+// Health is a server's recent record, as measured by a [Tracker].
 type Standing struct {
 	Working bool          // answers now and has nearly all of the log
-	Steady  time.Duration // has been working for so long
-	Absent  time.Duration // seen by nobody for so long, while there was a majority
+	Steady  time.Duration // how long it has been healthy
+	Absent  time.Duration // how long it was missing while the leader had a majority
 }
 
 // Situation is what a leader knows at one moment.
@@ -104,18 +100,18 @@ const (
 type Step struct {
 	Do      Action
 	ID      raft.ServerID
-	Name    string             // empty where gossip knows none
+	Name    string             // empty if gossip does not know it
 	Address raft.ServerAddress // of an Add, Move or Promote
 	Reason  string
 }
 
-// Note is a peer that is kept as it is, and why an operator may want to know.
+// Note explains to the operator why a peer was left unchanged.
 type Note struct {
 	ID   raft.ServerID
 	Text string
 }
 
-// picture is a Situation made handy.
+// planner is a Situation with indexes.
 type picture struct {
 	Situation
 	set    Settings
@@ -144,12 +140,9 @@ func (p *picture) lost(id raft.ServerID) bool {
 	return id != p.Self && p.Standings[id].Absent >= p.set.ReplaceAfter
 }
 
-// goes reports whether a peer is out for good, or about to be.
 func (p *picture) goes(id raft.ServerID) bool { return p.peers[id].Left || p.peers[id].Leaving }
 
-// staying returns how many voters are to keep their vote. Who goes, or was started
-// anew with -non-voter, counts for nothing in what is decided about the others, but
-// has its vote until it is taken.
+// staying counts the voters that are neither departing nor restarted with -non-voter.
 func (p *picture) staying() (n int) {
 	for _, v := range p.voters {
 		if p.eligible(v.ID) {
@@ -162,8 +155,7 @@ func (p *picture) staying() (n int) {
 // eligible reports whether a server may vote at all.
 func (p *picture) eligible(id raft.ServerID) bool { return !p.peers[id].NonVoter && !p.goes(id) }
 
-// majorityWithout reports whether the voters without one of them, or all of them
-// for an empty id, have a majority that is working.
+// majorityWithout reports whether most voters other than id, which may be empty, are healthy.
 func (p *picture) majorityWithout(id raft.ServerID) bool {
 	voters, working := 0, 0
 	for _, v := range p.voters {

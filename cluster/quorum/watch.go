@@ -7,14 +7,13 @@ import (
 )
 
 const (
-	// maxTrailing is how many entries a working server may be behind.
+	// maxTrailing is how many entries a healthy server may lag.
 	maxTrailing = 1000
-	// maxGap is how much of the time between two observations counts as absence: a
-	// process that was stopped has not watched anybody.
+	// maxGap caps the absence counted between observations, in case the leader was paused.
 	maxGap = 10 * time.Second
 )
 
-// Contact is what a server answered the leader just now.
+// Contact is a server's reply to the leader's poll.
 type Contact struct {
 	Answered  bool
 	Term      uint64

@@ -57,7 +57,7 @@ func (o *observer) pass(d time.Duration) map[raft.ServerID]quorum.Standing {
 	return standings
 }
 
-func TestSteadinessBeginsAnewAfterEachGap(t *testing.T) {
+func TestStabilityResetsAfterEachFailure(t *testing.T) {
 	o := newObserver("aV", "bR")
 	if st := o.pass(30 * time.Second)["b"]; !st.Working || st.Steady != 30*time.Second {
 		t.Errorf("after 30 s: %+v; want 30 s steady", st)
@@ -100,8 +100,7 @@ func TestAbsenceCountsOnlyWhatALeaderWithAMajoritySaw(t *testing.T) {
 	}
 }
 
-// TestOneWaySilenceIsNoAbsence: a peer that gossip misses but Raft reaches, or the
-// other way round, is there.
+// A peer is present if either gossip or Raft reaches it.
 func TestOneWaySilenceIsNoAbsence(t *testing.T) {
 	o := newObserver("aV", "bV", "cV-")
 	o.answer("c")

@@ -10,10 +10,10 @@ import (
 //go:embed append.lua
 var appendScript string
 
-// answer is what append.lua returns.
+// appendReply is the result of append.lua.
 type answer struct {
 	newest  position
-	known   bool // the log has the entry that was named
+	known   bool // the log contains the caller's last entry
 	entries []entry
 }
 
@@ -47,7 +47,7 @@ func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte)
 	return a, nil
 }
 
-// text returns one text of a list, empty if there is none.
+// text returns list[i] as a string, or "".
 func text(list []any, i int) string {
 	if i >= len(list) {
 		return ""

@@ -18,10 +18,10 @@ import (
 
 const (
 	attendPace = time.Second
-	// lease is how long a peer counts as alive, and leads, without a sign of life.
-	// One whose process has ended is missed sooner: nobody hears its channel.
+	// lease is how long presence and leadership last without a heartbeat. An exited process is
+	// detected sooner, because its channel has no subscriber.
 	lease = 3 * time.Second
-	// keepAfter is how many entries the log has when its leader makes a new base.
+	// compactAfter is the number of entries at which the leader writes a new base.
 	keepAfter = 8192
 )
 
@@ -38,11 +38,10 @@ type presence struct {
 	peers  []Peer     // by name
 }
 
-// errDouble means that another process has the identity of this one. A peer that was
-// killed and started again finds its former run for as long as the lease lasts.
+// errDuplicateID also occurs after a crash and restart, until the old lease expires.
 var errDouble = errors.New("another peer has the identity of this one: was its data directory copied?")
 
-// Decisive returns nil when new streams can be placed, else why not.
+// Decisive returns nil if this peer can append to the log, or else the reason.
 func (n *Node) Decisive() error {
 	if n.presence.double.Load() {
 		return errDouble
@@ -50,7 +49,7 @@ func (n *Node) Decisive() error {
 	return n.Log.Decisive()
 }
 
-// Peers returns the peers that are in touch with Redis, by name.
+// Peers returns the peers with a current lease, sorted by name.
 func (n *Node) Peers() []Peer {
 	n.presence.mu.Lock()
 	defer n.presence.mu.Unlock()
@@ -63,9 +62,8 @@ func (n *Node) leader() string {
 	return n.presence.leader
 }
 
-// attend tells the others that this peer lives, and leads when it is to, until
-// ctx ends. For a moment two may lead: whatever they say is put in order by the
-// log, and may be said twice.
+// heartbeatLoop renews this peer's lease and tracks leadership until ctx ends. Two leaders may
+// overlap briefly. That is safe: the log orders their commands, and commands are idempotent.
 func (n *Node) attend(ctx context.Context) {
 	pace := time.NewTicker(attendPace)
 	defer pace.Stop()
@@ -82,7 +80,7 @@ func (n *Node) attend(ctx context.Context) {
 			n.config.Log.WarnContext(ctx, "not among the peers yet", "err", err)
 		}
 		now := leader == n.config.ID && err == nil || leads && err != nil && time.Since(heard) < lease
-		if now != leads && (leads || n.Barrier(ctx) == nil) { // whoever leads knows all that was agreed before
+		if now != leads && (leads || n.Barrier(ctx) == nil) { // catch up before leading
 			leads = now
 			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
 			n.config.Balancer.Lead(leads)
@@ -103,7 +101,7 @@ func (n *Node) attend(ctx context.Context) {
 //go:embed attend.lua
 var attendScript string
 
-// sayPresent runs attend.lua and keeps who is there.
+// heartbeat runs heartbeat.lua and stores the peer list.
 func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, length int64, err error) {
 	self := n.config.Self()
 	self.ID = n.config.ID
@@ -111,7 +109,7 @@ func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, leng
 	if err != nil {
 		return "", 0, err
 	}
-	reads := !errors.Is(n.contact.err(), fsm.ErrVersion) // else it can decide nothing, and leaves that to others
+	reads := !errors.Is(n.contact.err(), fsm.ErrVersion) // a peer that cannot read the log must not lead
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
 	reply, err := redis.NewScript(attendScript).Run(ctx, n.client(), []string{
@@ -146,9 +144,9 @@ func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, leng
 	return leader, length, nil
 }
 
-// leave has the others miss this peer at once.
+// leave removes this peer from the peer list at once.
 func (n *Node) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	_ = n.client().HDel(ctx, n.keys.peers, n.config.ID).Err() // else the lease ends it
+	_ = n.client().HDel(ctx, n.keys.peers, n.config.ID).Err() // on failure the lease expires
 }

@@ -13,7 +13,7 @@ import (
 	"srsx/fsm"
 )
 
-// Barrier waits until this peer has all that anybody was told before.
+// Barrier waits until this peer has applied every entry acknowledged before the call.
 func (l *Log) Barrier(ctx context.Context) error {
 	_, err := l.Propose(ctx)
 	return err
@@ -27,7 +27,7 @@ func (l *Log) LastContact() time.Time {
 	return time.Time{}
 }
 
-// SaveSnapshot writes the state as this peer has it, as a backup.
+// SaveSnapshot writes this peer's state as a backup.
 func (l *Log) SaveSnapshot(w io.Writer) error {
 	_, err := l.capture().WriteTo(w)
 	return err
@@ -39,10 +39,8 @@ func (l *Log) capture() *fsm.Snapshot {
 	return l.state.Snapshot()
 }
 
-// RestoreSnapshot replaces the state of the whole fleet by a backup, all but the
-// fleet's own identity. It makes the backup the base of another log; all peers,
-// this one too, then find that the log does not have what they know, and that it
-// is newer.
+// RestoreSnapshot replaces the fleet's state, except its identity, with a backup. The backup
+// becomes the base of a new log. Each peer then misses its last entry and reloads.
 func (l *Log) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 	state, err := fsm.Restore(r)
 	if err != nil {
@@ -65,7 +63,7 @@ func (l *Log) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 //go:embed replace.lua
 var replaceScript string
 
-// replace has the log begin anew with a state, and go on with what came after last.
+// replace starts a new log from a state and carries over the entries after last.
 func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
 	base, err := baseOf(by.Snapshot())
 	if err != nil {

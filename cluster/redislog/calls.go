@@ -15,16 +15,14 @@ import (
 	"srsx/fsm"
 )
 
-// Peers reach each other through Redis alone: a question is published on the
-// channel of the peer that it is for, and its answer on that of who asked.
+// Peers call each other over pub/sub: each subscribes to its own channel.
 
-// message is a question or an answer.
+// message is a request or a reply.
 type message struct {
 	Kind kind   `json:"kind"`
 	From string `json:"from"` // id of a peer
-	Call uint64 `json:"call"` // by which the one who asked knows the answer
-	// Applied is how much of the log the one who asks knows. What it has done is then in
-	// the answer.
+	Call uint64 `json:"call"` // matches a reply to its request
+	// Applied is the caller's log index, so that the reply can reflect its writes.
 	Applied uint64 `json:"applied,omitempty"`
 	Body    []byte `json:"body"`
 }
@@ -33,19 +31,19 @@ type kind string
 
 const (
 	kindAsk     kind = "ask"     // to the leader
-	kindWitness kind = "witness" // to everybody; yes is any body, no is none
-	kindMedia   kind = "media"   // to the media servers of everybody
+	kindWitness kind = "witness" // to all peers; a non-empty body means yes
+	kindMedia   kind = "media"   // to the media servers of all peers
 	kindAnswer  kind = "answer"
-	kindRefusal kind = "refusal" // an answer, of which the body is an error's text
+	kindRefusal kind = "refusal" // a reply whose body is an error text
 )
 
-// answerTimeout bounds a question, which may get lost, and the work on it.
+// answerTimeout bounds both waiting for a reply and computing one.
 const answerTimeout = 5 * time.Second
 
 var (
 	errNoLeader = errors.New("no peer leads yet")
 	errNoPeer   = errors.New("peer has ended")
-	errMinority = errors.New("no majority of the peers says so")
+	errMinority = errors.New("no majority of the peers agrees")
 )
 
 // calls are the questions of this peer that wait for an answer.
@@ -80,7 +78,6 @@ func (c *calls) answered(m message) {
 	}
 }
 
-// call asks one peer.
 func (n *Node) call(ctx context.Context, to string, kind kind, question []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -106,11 +103,11 @@ func (n *Node) call(ctx context.Context, to string, kind kind, question []byte) 
 	}
 }
 
-// publishScript has the node publish that keeps our keys, where the peers listen: in Redis
-// Cluster a PUBLISH of its own goes to any node, which counts its own listeners alone.
+// publishScript publishes on the node that owns our keys, where the peers subscribe. In Redis
+// Cluster a plain PUBLISH goes to any node and counts only that node's subscribers.
 const publishScript = `return redis.call('PUBLISH', KEYS[1], ARGV[1])`
 
-// send returns how many heard it, which is one or none.
+// send returns the number of subscribers reached: 0 or 1.
 func (n *Node) send(ctx context.Context, to string, m message) (int64, error) {
 	b, err := json.Marshal(m)
 	if err != nil {
@@ -119,7 +116,7 @@ func (n *Node) send(ctx context.Context, to string, m message) (int64, error) {
 	return redis.NewScript(publishScript).Run(ctx, n.client(), []string{n.keys.peer + to}, b).Int64()
 }
 
-// Ask has the balancer of the peer that leads answer a question.
+// Ask sends a request to the leader's [Handler].
 func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	leader := n.leader()
 	switch leader {
@@ -131,7 +128,7 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	answer, err := n.call(ctx, leader, kindAsk, question)
 	if errors.Is(err, errNoPeer) {
 		select {
-		case n.presence.gone <- leader: // somebody has to take over now
+		case n.presence.gone <- leader: // take over now
 		default:
 		}
 	}
@@ -169,8 +166,7 @@ func (n *Node) witness(ctx context.Context, from string, question []byte) []byte
 	return nil
 }
 
-// AskMedia puts a question to the media servers of all other peers and returns
-// the first answer that is not empty; nil when there is none before ctx ends.
+// AskMedia returns the first non-empty reply of [Node.AskEach], or nil.
 func (n *Node) AskMedia(ctx context.Context, question []byte) []byte {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -211,17 +207,15 @@ func (n *Node) askAll(ctx context.Context, peers []Peer, ask func(context.Contex
 	}
 }
 
-// subscribe returns when this peer hears the others, or Redis does not answer. The
-// client subscribes again by itself whenever it has lost Redis.
+// subscribe waits for the subscription or a timeout. The client resubscribes on reconnect.
 func (n *Node) subscribe(ctx context.Context) *redis.PubSub {
 	subscription := n.client().Subscribe(ctx, n.keys.peer+n.config.ID, n.keys.news)
 	_, _ = subscription.ReceiveTimeout(ctx, dialTimeout)
 	return subscription
 }
 
-// listen takes questions, answers and the news that the log has grown, until ctx
-// ends. In Redis Cluster our keys may go to another node while the one that had them
-// lives on, and this peer's subscription with it: it has to follow the keys.
+// listen dispatches requests, replies and append notifications until ctx ends. In Redis Cluster our
+// keys can move while the old node stays up, so the subscription must follow them.
 func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 	defer func() { _ = subscription.Close() }()
 	var answering sync.WaitGroup
@@ -252,7 +246,7 @@ func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 			}
 			var m message
 			if json.Unmarshal([]byte(heard.Payload), &m) != nil {
-				continue // whoever can publish here may publish anything
+				continue // any Redis client can publish here
 			}
 			if m.Kind == kindAnswer || m.Kind == kindRefusal {
 				n.calls.answered(m)
@@ -263,16 +257,14 @@ func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 	}
 }
 
-// catchUp waits until this peer knows the log up to an index, but not for long: it may
-// be that of a log which Redis has lost.
+// catchUp waits only briefly for an index, because Redis may have lost that entry.
 func (n *Node) catchUp(ctx context.Context, index uint64) {
 	const most = 500 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
-	_ = n.Await(ctx, index) // else the answer is what this peer knows
+	_ = n.Await(ctx, index) // on timeout, answer from the current state
 }
 
-// answer answers the question of another peer.
 func (n *Node) answer(ctx context.Context, m message) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -292,5 +284,5 @@ func (n *Node) answer(ctx context.Context, m message) {
 	if err != nil {
 		reply.Kind, reply.Body = kindRefusal, []byte(err.Error())
 	}
-	_, _ = n.send(ctx, m.From, reply) // whoever asked asks again
+	_, _ = n.send(ctx, m.From, reply) // the caller retries
 }

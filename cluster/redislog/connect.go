@@ -15,7 +15,7 @@ import (
 	"srsx/fsm"
 )
 
-// Server says where Redis is and how to get in.
+// Server holds the address and credentials of a Redis.
 type Server struct{ options *redis.UniversalOptions }
 
 // String hides the password from logs and errors.
@@ -31,17 +31,17 @@ func At(addr, password string, db int) Server {
 	return Server{&redis.UniversalOptions{Addrs: []string{addr}, Password: password, DB: db}}
 }
 
-var errURL = errors.New("is not redis://[user:password@]host[:port][/db]; what is special in a password is written %XX")
+var errURL = errors.New("is not redis://[user:password@]host[:port][/db]; write special characters in a password as %XX")
 
-// ParseURL reads where Redis is:
+// ParseURL accepts these forms:
 //
 //	redis://user:password@host:6379/0
 //	rediss://...                                          over TLS
 //	redis://host:26379?master=NAME&addr=host2:26379&...   Sentinels that know NAME
 //	redis://host:6379?cluster=true&addr=host2:6379&...    Redis Cluster
 //
-// The sentinels themselves may want sentinel_user and sentinel_password. Errors
-// repeat nothing of the URL: a password with a slash in it may be anywhere.
+// Sentinels may need sentinel_user and sentinel_password. Errors
+// never quote the URL: an unescaped password can end up in any part of it.
 func ParseURL(text string) (Server, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Fragment != "" {
@@ -82,8 +82,7 @@ func ParseURL(text string) (Server, error) {
 
 const (
 	dialTimeout = 2 * time.Second
-	// callTimeout is how long Redis may think: a base of a million placements has
-	// 45 MB.
+	// callTimeout allows for a large base: a million placements take 45 MB.
 	callTimeout = 5 * time.Second
 )
 
@@ -91,10 +90,10 @@ func (s Server) client() redis.UniversalClient {
 	o := *s.options
 	if o.TLSConfig != nil {
 		o.TLSConfig = o.TLSConfig.Clone()
-		o.TLSConfig.ServerName = "" // each server's own
+		o.TLSConfig.ServerName = "" // verify each server by its own name
 	}
 	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = dialTimeout, callTimeout, callTimeout
-	o.MaxRetries = -1 // who asks knows what may be said twice
+	o.MaxRetries = -1 // only the caller knows what is safe to retry
 	o.ContextTimeoutEnabled = true
 	o.ClientName = "srsx"
 	return redis.NewUniversalClient(&o)
@@ -102,7 +101,7 @@ func (s Server) client() redis.UniversalClient {
 
 func (l *Log) client() redis.UniversalClient { return *l.redis.Load() }
 
-// reconnect replaces all connections. Calls that are under way on the old ones fail.
+// reconnect replaces all connections. Calls in flight fail.
 func (l *Log) reconnect() {
 	next := l.config.Server.client()
 	if old := l.redis.Swap(&next); old != nil {
@@ -110,7 +109,7 @@ func (l *Log) reconnect() {
 	}
 }
 
-// greet finds out what keeps this peer out for good, such as a wrong password.
+// checkAccess fails on permanent errors, such as a wrong password.
 func (l *Log) greet(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -127,13 +126,12 @@ func (l *Log) greet(ctx context.Context) error {
 	}
 }
 
-// passes reports whether a refusal of Redis is one that time may end.
 func passes(err error) bool {
 	return redis.IsLoadingError(err) || redis.IsReadOnlyError(err) || redis.IsClusterDownError(err) ||
 		redis.IsTryAgainError(err) || redis.IsMasterDownError(err) || redis.IsMaxClientsError(err) || redis.IsOOMError(err)
 }
 
-// explain adds the way out where our keys hold what is not ours.
+// explain adds the remedy to errors about unreadable data in our keys.
 func (l *Log) explain(err error) error {
 	if err == nil {
 		return nil
@@ -143,17 +141,16 @@ func (l *Log) explain(err error) error {
 	}
 	if errors.Is(err, errForeign) || errors.Is(err, fsm.ErrCorrupt) ||
 		redis.HasErrorPrefix(err, "WRONGTYPE") {
-		return fmt.Errorf("%w: delete the keys %s and %s, and peers put back what they know: %w",
+		return fmt.Errorf("%w: delete the keys %s and %s, and the peers will restore them: %w",
 			errForeign, l.keys.log, l.keys.base, err)
 	}
 	return err
 }
 
-// ErrOutOfReach means that Redis does not answer, or not as it should. What was
-// proposed may or may not be in the log.
+// ErrOutOfReach means that Redis is unreachable or failing. A proposal's outcome is unknown.
 var ErrOutOfReach = errors.New("redis is out of reach")
 
-// contact remembers whether Redis answers.
+// contact tracks whether Redis is reachable.
 type contact struct {
 	reason atomic.Pointer[error]
 	last   atomic.Int64 // unix ns
@@ -166,22 +163,22 @@ func (c *contact) err() error {
 	return nil
 }
 
-// lost reports whether Redis answered before.
+// lost records a failure and reports whether that is a change.
 func (c *contact) lost(reason error) bool { return c.reason.Swap(&reason) == nil }
 
-// made reports whether Redis did not answer before.
+// made records a success and reports whether that is a change.
 func (c *contact) made() bool {
 	c.last.Store(time.Now().UnixNano())
 	return c.reason.Swap(nil) != nil
 }
 
-// The pauses between attempts while Redis does not answer.
+// Bounds of the retry backoff.
 const (
 	minPause = 50 * time.Millisecond
 	maxPause = 2 * time.Second
 )
 
-// backoff doubles a pause; the randomness keeps peers from coming all at once.
+// backoff doubles a pause and adds jitter.
 func backoff(pause time.Duration) time.Duration {
 	pause = min(max(2*pause, minPause), maxPause)
 	return pause/2 + rand.N(pause/2) //nolint:gosec // no secret

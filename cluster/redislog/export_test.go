@@ -2,11 +2,11 @@ package redislog
 
 import "github.com/redis/go-redis/v9"
 
-// Backoff is the pause after another one.
+// Backoff exposes backoff.
 var Backoff = backoff
 
-// Rebase has the log get a new base with the next exchange.
+// Rebase requests a new base after the next exchange.
 func (l *Log) Rebase() { l.long.Store(true) }
 
-// Hook has h see what the peer says to Redis from now on.
+// Hook intercepts the log's Redis commands.
 func (l *Log) Hook(h redis.Hook) { l.client().AddHook(h) }

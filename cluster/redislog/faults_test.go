@@ -53,7 +53,7 @@ func (p *peer) acquire(t *testing.T, w lb.Want) lb.Lease {
 	return l
 }
 
-// requireUndecided wants a new stream to be refused for want of Redis, and soon.
+// requireUndecided checks that a new stream is refused while Redis is down.
 func (p *peer) requireUndecided(t *testing.T, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -63,7 +63,7 @@ func (p *peer) requireUndecided(t *testing.T, name string) {
 	}
 }
 
-// awaitOn waits until both peers have a stream on an origin, held by so many.
+// awaitOn waits until all peers see the stream on origin with that many holders.
 func awaitOn(t *testing.T, origin lb.OriginID, holders int, name string, peers ...*peer) {
 	t.Helper()
 	for _, p := range peers {
@@ -93,19 +93,18 @@ func hanging(t *testing.T, s *redistest.Server) (repair func()) {
 	return func() { s.Resume(t) }
 }
 
-// Whatever happens to Redis, what is known goes on, and what was known is there
-// when it is back: with nothing, with what it had long ago, or as it was.
+// Placed streams work during an outage, and the state survives it whatever Redis lost.
 func TestRedisGoesAndComesBack(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(*testing.T, *redistest.Server) (repair func()){
-		"empty": killed, "as it was long ago": killed, "after hanging": hanging, // one has saved before
+		"empty": killed, "from an old dump": killed, "after hanging": hanging, // one has saved before
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
 			a, b := two(t, s.Addr)
 			gone := a.acquire(t, want("gone"))
-			if name == "as it was long ago" {
+			if name == "from an old dump" {
 				s.Save(t)
 			}
 			a.Release(gone)
@@ -144,8 +143,8 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 	}
 }
 
-// A replica is promoted that lacks a placement. Somebody who did not know of it
-// placed the stream elsewhere: the older placement wins, and nobody's session ends.
+// A promoted replica lacks a placement, and another peer places the stream elsewhere. The older
+// placement wins and no session ends.
 func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.Start(t), redistest.Start(t)
@@ -158,7 +157,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	first := want("s")
 	first.Avoid = []lb.OriginID{"o2"}
 	mine := a.acquire(t, first)
-	alone := a.acquire(t, want("alone")) // nobody else wants it meanwhile
+	alone := a.acquire(t, want("alone")) // placed only by a
 	master.Kill()
 	toA.LeadTo(nil)
 	replica.Promote(t)
@@ -168,7 +167,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	second.Avoid = []lb.OriginID{"o1"}
 	theirs := b.acquire(t, second)
 	if mine.Origin.ID != "o1" || theirs.Origin.ID != "o2" {
-		t.Fatalf("placed on %s and %s; want o1, then o2 by who knows nothing of it", mine.Origin.ID, theirs.Origin.ID)
+		t.Fatalf("placed on %s and %s; want o1, then o2 by the uninformed peer", mine.Origin.ID, theirs.Origin.ID)
 	}
 	events, cancel := b.Events()
 	defer cancel()
@@ -185,14 +184,14 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	}
 	b.Release(theirs)
 	a.Release(mine)
-	proxytest.Eventually(t, "the stream is gone when nobody holds it", func() bool {
+	proxytest.Eventually(t, "the stream is gone after the last release", func() bool {
 		_, _, ok := b.Lookup(first.Stream)
 		return !ok
 	})
 }
 
-// Redis comes back empty, and the first peer that asks is not the one that knows most.
-func TestWhoeverKnowsMoreSaysItAgain(t *testing.T) {
+// Redis restarts empty, and a lagging peer reaches it first.
+func TestLostCommandsAreProposedAgain(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
@@ -221,19 +220,18 @@ func TestWhoeverKnowsMoreSaysItAgain(t *testing.T) {
 	}
 }
 
-// Redis has lost all or most, and the first peer to reach it knows nothing: it lets an
-// origin register, and places streams. What the others knew counts once they are back.
+// After a data loss, a peer without state writes first. The others' state is merged in later.
 func TestPeerWithoutStateComesFirst(t *testing.T) {
 	t.Parallel()
 	for _, saved := range []bool{false, true} {
-		t.Run(map[bool]string{false: "empty", true: "as it was long ago"}[saved], func(t *testing.T) {
+		t.Run(map[bool]string{false: "empty", true: "from an old dump"}[saved], func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
 			toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
 			a, b := two(t, toA.Addr, toB.Addr)
 			if saved {
 				s.Save(t)
-				a.restoreOwn(t) // no peer remembers an entry of before
+				a.restoreOwn(t) // clears the peers' recent entries
 			}
 			only := want("held")
 			only.Avoid = []lb.OriginID{"o2"}
@@ -262,7 +260,7 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 			other := want("held")
 			other.Avoid = []lb.OriginID{"o1"}
 			if l := c.acquire(t, other); l.Origin.ID != "o2" {
-				t.Fatalf("placed on %s by who knows nothing of it; want o2", l.Origin.ID)
+				t.Fatalf("placed on %s by the uninformed peer; want o2", l.Origin.ID)
 			}
 			toA.LeadTo(s)
 			toB.LeadTo(s)
@@ -287,8 +285,8 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 	}
 }
 
-// A peer without state finds Redis empty. It leaves the log to those who know what was
-// in it, so that no stream is placed twice and the fleet keeps its secret.
+// A peer without state lets the others restore an empty log, which preserves placements and the
+// secret.
 func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -304,9 +302,9 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	patient := config(redislog.At(s.Addr, "", 0), "c", nil)
 	patient.Patience = time.Hour
 	c := joinBy(t, patient)
-	proxytest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("go first")) > 0 })
+	proxytest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("waiting for other peers")) > 0 })
 	placed := make(chan lb.OriginID, 1)
-	go func() { // somebody wants the stream meanwhile
+	go func() { // a client asks during the wait
 		ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 		defer cancel()
 		l, _ := c.Acquire(ctx, want("held"))
@@ -315,7 +313,7 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	toA.LeadTo(s)
 	toB.LeadTo(s)
 	if id := <-placed; id != held.Origin.ID {
-		t.Errorf("placed on %q by who waited; want %s, where it is", id, held.Origin.ID)
+		t.Errorf("placed on %q by the waiting peer; want %s, where it is", id, held.Origin.ID)
 	}
 	awaitOn(t, held.Origin.ID, 2, "held", a, b, c)
 	if c.cluster() != name || a.cluster() != name {
@@ -323,8 +321,7 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	}
 }
 
-// An origin that drains, or is full, takes no stream back: the stream stays where
-// somebody has placed it since.
+// A stream is not reclaimed for an origin that is draining or full.
 func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -351,7 +348,7 @@ func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
 	defer cancel()
 	toA.LeadTo(s)
 	proxytest.Eventually(t, "the conflict is counted", func() bool { return a.Conflicts() == 1 })
-	for _, p := range []*peer{a, a, c} { // what a says again is in the log after the next exchange
+	for _, p := range []*peer{a, a, c} { // a's backlog is appended by the next exchange
 		if err := p.Barrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -369,7 +366,7 @@ func (p *peer) cluster() (c fsm.Cluster) {
 	return c
 }
 
-func TestWrongPasswordEndsTheStart(t *testing.T) {
+func TestWrongPasswordFailsOpen(t *testing.T) {
 	t.Parallel()
 	const password = "open-sesame"
 	s := redistest.Start(t, "--requirepass", "secret")
@@ -380,7 +377,7 @@ func TestWrongPasswordEndsTheStart(t *testing.T) {
 	join(t, redislog.At(s.Addr, "secret", 0), "a").awaitReady(t)
 }
 
-// What others wrote into our keys is neither believed nor removed by us.
+// Foreign data is neither applied nor deleted.
 func TestForeignDataInOurKeys(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -424,8 +421,7 @@ func TestForeignDataInOurKeys(t *testing.T) {
 	}
 }
 
-// A newer srsx may write what this one cannot read. It says so, takes no part in
-// decisions, and leaves the log alone.
+// A peer that cannot read a newer format reports it, stops leading and leaves the log intact.
 func TestNewerVersionIsRefused(t *testing.T) {
 	t.Parallel()
 	const newer, id = "\xfa", "9000000000000000-1"
@@ -440,7 +436,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 		base = s.HGet(ctx, "srsx:{test}:base", "state").Val()
 		return base != ""
 	})
-	const version = len("srsxsnap") // where it stands in a snapshot
+	const version = len("srsxsnap") // offset in a snapshot
 	if base[version] != fsm.FirstVersion {
 		t.Errorf("the base is of version %d; want %d, which all can read", base[version], fsm.FirstVersion)
 	}

@@ -58,7 +58,7 @@ func TestPeersRaceAndAgree(t *testing.T) {
 	}
 }
 
-// A newcomer starts from the base, and one that was away for long does so again.
+// Both a new peer and a long absent one load the base.
 func TestLogGetsANewBase(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -88,7 +88,7 @@ func TestLogGetsANewBase(t *testing.T) {
 	}
 }
 
-// The database may be that of SRS's own proxy. Nothing of ours stays for ever.
+// SRS's own proxy may share the database. All our keys expire.
 func TestOthersKeysAreLeftAlone(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -116,7 +116,6 @@ func TestOthersKeysAreLeftAlone(t *testing.T) {
 	}
 }
 
-// What a fleet has in Redis would expire a day after it began if nobody renewed it.
 func TestKeysAreRenewed(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -131,7 +130,7 @@ func TestKeysAreRenewed(t *testing.T) {
 	}
 }
 
-// A change reaches the others because Redis tells them: here they never look by themselves.
+// Polling is off, so only pub/sub can spread the change.
 func TestChangesReachOthersByEvents(t *testing.T) {
 	t.Parallel()
 	server := redislog.At(redistest.Start(t).Addr, "", 0)
@@ -148,7 +147,7 @@ func TestChangesReachOthersByEvents(t *testing.T) {
 	awaitOn(t, placed.Origin.ID, 1, "s", peers...)
 }
 
-// Redis forgets to tell: what is in the log is found all the same.
+// Polling finds an entry whose notification was lost.
 func TestChangesReachOthersWithoutEvents(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
@@ -158,7 +157,7 @@ func TestChangesReachOthersWithoutEvents(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := strconv.FormatInt(now.Add(time.Minute).UnixMicro(), 10) + "-1" // later than what the peers add meanwhile
+	id := strconv.FormatInt(now.Add(time.Minute).UnixMicro(), 10) + "-1" // after any entry that the peers append
 	if err := s.Do(t.Context(), "XADD", "srsx:{test}:log", id, "b", silent).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -181,8 +180,7 @@ func TestFleetIsInItsDatabase(t *testing.T) {
 	}
 }
 
-// Peers look for a dead Redis ever less often, but always every two seconds.
-func TestPausesGrowWhileRedisIsAway(t *testing.T) {
+func TestBackoffGrowsToTwoSeconds(t *testing.T) {
 	const most = 2 * time.Second
 	var pause time.Duration
 	for range 1000 {
@@ -197,8 +195,7 @@ func TestPausesGrowWhileRedisIsAway(t *testing.T) {
 	}
 }
 
-// One master keeps all that a fleet has. What its peers say to each other, and who has
-// ended, may not depend on which master a client happens to ask.
+// Calls and failure detection must work whichever master a client contacts.
 func TestRedisClusterOfThreeMasters(t *testing.T) {
 	t.Parallel()
 	masters := redistest.StartCluster(t, 3)
@@ -221,8 +218,7 @@ func TestRedisClusterOfThreeMasters(t *testing.T) {
 	}
 }
 
-// A master gives our keys to its replica, as for an upgrade, and lives on. Peers that went on
-// listening there would take each other for gone.
+// The old master stays up after a failover. Peers still subscribed there would seem dead.
 func TestRedisClusterGivesOurKeysToAnotherNode(t *testing.T) {
 	t.Parallel()
 	masters := redistest.StartCluster(t, 3)
@@ -233,7 +229,7 @@ func TestRedisClusterGivesOurKeysToAnotherNode(t *testing.T) {
 	a, b := join(t, server, "a"), join(t, server, "b")
 	requireFleet(t, a, b)
 	for _, s := range masters {
-		if s.Exists(t.Context(), "srsx:{test}:log").Val() == 1 { // the others refuse to say
+		if s.Exists(t.Context(), "srsx:{test}:log").Val() == 1 { // the others redirect
 			s.Relieve(t)
 		}
 	}
@@ -253,7 +249,7 @@ func awaitHeard(t *testing.T, a, b *peer) {
 	}
 }
 
-// requireFleet wants two peers to place, to ask each other, and to see each other.
+// requireFleet checks that two peers see each other, place streams and answer calls.
 func requireFleet(t *testing.T, a, b *peer) {
 	t.Helper()
 	a.awaitReady(t)
@@ -268,7 +264,7 @@ func requireFleet(t *testing.T, a, b *peer) {
 	}
 }
 
-// Over TLS, by a user who may do no more than docs/operations says.
+// The user has only the permissions listed in docs/operations.md.
 func TestUserOverTLS(t *testing.T) {
 	t.Parallel()
 	port, dir := peertest.FreePort(t), t.TempDir()
@@ -287,7 +283,7 @@ func TestUserOverTLS(t *testing.T) {
 	requireNothingRefused(t, s)
 }
 
-// admitUser has a Redis know the user of docs/operations, with the password PASSWORD.
+// admitUser creates the user from docs/operations.md, with the password PASSWORD.
 func admitUser(t *testing.T, s *redistest.Server) {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/operations.md")
@@ -315,7 +311,7 @@ func requireNothingRefused(t *testing.T, s *redistest.Server) {
 	}
 }
 
-// writeCertificate writes one that has signed itself.
+// writeCertificate writes a self-signed certificate.
 func writeCertificate(t *testing.T, cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -338,7 +334,7 @@ func writeCertificate(t *testing.T, cert, key string) {
 	}
 }
 
-func TestSentinelLeadsToTheNextMaster(t *testing.T) {
+func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.Start(t), redistest.Start(t)
 	replica.Follow(t, master, master.Addr)
@@ -405,7 +401,7 @@ func TestURLs(t *testing.T) {
 	}
 }
 
-func TestLeaderIsSucceeded(t *testing.T) {
+func TestLeaderFailover(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	a, b := two(t, s.Addr)
@@ -430,7 +426,7 @@ func TestLeaderIsSucceeded(t *testing.T) {
 	}
 }
 
-// Two processes with one identity would end what the other holds.
+// Two processes with one identity would release each other's streams.
 func TestCopiedIdentityIsRefused(t *testing.T) {
 	t.Parallel()
 	server := redislog.At(redistest.Start(t).Addr, "", 0)

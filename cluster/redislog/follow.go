@@ -12,27 +12,25 @@ import (
 )
 
 const (
-	// maxCommands is how many commands one entry gets, more or less.
+	// maxCommands is the soft limit of commands per entry.
 	maxCommands = 1024
-	// maxChores is how many of its own a peer adds at once: some megabytes.
+	// maxBacklogBatch limits an entry of backlog commands to a few megabytes.
 	maxChores = 1 << 16
-	// maxEntries is how many entries one answer of Redis has.
+	// maxEntries is the most entries in one reply.
 	maxEntries = 1000
-	// proposeTimeout bounds the wait of callers who set no limit.
+	// proposeTimeout bounds every Propose.
 	proposeTimeout = 5 * time.Second
 )
 
-// errLost means that Redis took an entry and lost it before it was read.
-var errLost = errors.New("entry was lost at once")
+var errLost = errors.New("entry was lost before it was read back")
 
-// errForeign means that our keys hold what no srsx wrote.
 var errForeign = errors.New("not written by srsx")
 
-// proposal is one Propose that waits for its answer.
+// proposal is a pending Propose.
 type proposal struct {
 	commands []fsm.Command
 	answer   chan outcome // buffered
-	chore    bool         // of this node itself, which goes on until it is done
+	chore    bool         // from the backlog; requeued on failure
 }
 
 type outcome struct {
@@ -40,7 +38,7 @@ type outcome struct {
 	err     error
 }
 
-// settle gives a proposal its outcome, unless it has one.
+// settle sets the proposal's outcome; the first call wins.
 func (p *proposal) settle(o outcome) {
 	select {
 	case p.answer <- o:
@@ -48,8 +46,8 @@ func (p *proposal) settle(o outcome) {
 	}
 }
 
-// Propose returns what commands did once they are in the log and this peer has
-// applied them. On ErrOutOfReach they may be in the log all the same.
+// Propose appends commands and returns their results once this peer has applied them. After
+// ErrOutOfReach they may still be in the log.
 func (l *Log) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -67,8 +65,7 @@ func (l *Log) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Resul
 	}
 }
 
-// follow appends to the log and applies it until ctx ends. It is the only writer
-// of the state.
+// follow appends and applies entries until ctx ends. It is the only writer of the state.
 func (l *Log) follow(ctx context.Context) {
 	pace := time.NewTicker(l.config.Sweep)
 	defer pace.Stop()
@@ -80,7 +77,7 @@ func (l *Log) follow(ctx context.Context) {
 		}
 		err := l.exchange(ctx, batch)
 		if err == nil && l.long.Swap(false) {
-			batch = nil // has its answers
+			batch = nil // already settled
 			_, err = l.rebase(ctx, l.position)
 		}
 		if err == nil {
@@ -99,7 +96,7 @@ func (l *Log) follow(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if l.contact.lost(err) && l.refusal.Load() == nil { // a refusal has its own line
+		if l.contact.lost(err) && l.refusal.Load() == nil { // refusals are logged separately
 			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, known ones go on", "err", err)
 		}
 		l.empty = time.Time{}
@@ -112,8 +109,7 @@ func (l *Log) follow(ctx context.Context) {
 	}
 }
 
-// gather waits until there is something to ask Redis for and returns the
-// proposals that wait: a batch is what came during the exchange before.
+// nextBatch waits for work, then collects the proposals queued during the last round trip.
 func (l *Log) gather(ctx context.Context, pace <-chan time.Time) (batch []*proposal, ok bool) {
 	if left := l.leaveToOthers(); left > 0 {
 		select {
@@ -123,7 +119,7 @@ func (l *Log) gather(ctx context.Context, pace <-chan time.Time) (batch []*propo
 		case <-pace:
 		case <-time.After(left):
 		}
-		return nil, true // what is proposed waits
+		return nil, true // only read; proposals wait
 	}
 	count := min(len(l.chores), maxChores)
 	if count > 0 {
@@ -150,10 +146,10 @@ func (l *Log) gather(ctx context.Context, pace <-chan time.Time) (batch []*propo
 	return batch, true
 }
 
-// exchange appends a batch to the log and applies all that this peer did not know.
+// exchange appends a batch and applies all new entries.
 func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
 	entry, nonce := encode(batch), rand.Uint64() //nolint:gosec // a name
-	awaited := entry != nil                      // the results of the entry
+	awaited := entry != nil                      // until our entry is applied
 	for {
 		found, err := l.append(ctx, l.position, nonce, entry)
 		if err != nil {
@@ -178,19 +174,19 @@ func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
 		if len(found.entries) < maxEntries {
 			break
 		}
-		entry = nil // is in the log
+		entry = nil // already appended
 	}
 	if awaited {
 		return errLost
 	}
 	for _, p := range batch {
-		p.settle(outcome{}) // who only asked for what is new
+		p.settle(outcome{}) // barriers have no entry
 	}
 	l.begin(ctx)
 	return nil
 }
 
-// encode makes one entry of a batch; nil: there is nothing to append.
+// encode returns a batch as one entry, or nil if it has no commands.
 func encode(batch []*proposal) []byte {
 	var commands []fsm.Command
 	for _, p := range batch {
@@ -199,7 +195,7 @@ func encode(batch []*proposal) []byte {
 	if len(commands) == 0 {
 		return nil
 	}
-	return fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, commands) // Redis says when it was
+	return fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, commands) // Redis supplies the time
 }
 
 // deliver gives each proposal its part of the results.
@@ -210,7 +206,6 @@ func deliver(batch []*proposal, results []fsm.Result) {
 	}
 }
 
-// apply applies one entry to the state.
 func (l *Log) apply(e entry) ([]fsm.Result, error) {
 	commands, err := l.decode(e)
 	if err != nil {
@@ -225,27 +220,26 @@ func (l *Log) apply(e entry) ([]fsm.Result, error) {
 	return results, nil
 }
 
-// applyTo has placements numbered by the time at which Redis took them: where it
-// loses some, those that are made again are the younger ones.
+// applyTo uses Redis's timestamp as the index. A placement that is made again after a data loss
+// then has a higher generation than the lost one.
 func applyTo(s *fsm.State, p position, commands []fsm.Command) []fsm.Result {
 	s.SkipTo(p.at)
 	return s.Apply(p.at, p.time(), commands...)
 }
 
-// moveTo tells those who wait that the state is another. l.mu is held.
+// moveTo sets the position and wakes Await. The caller holds l.mu.
 func (l *Log) moveTo(p position) {
 	l.position, l.since = p, time.Now()
 	close(l.moved)
 	l.moved = make(chan struct{})
 }
 
-// entry is one entry of the log.
 type entry struct {
 	position position
 	batch    string
 }
 
-// recent is the last entries that a peer knows, in case Redis loses them.
+// recent holds the latest entries, to replay them if Redis loses them.
 type recent struct {
 	entries []entry
 	size    int // bytes
@@ -263,8 +257,7 @@ func (r *recent) add(e entry) {
 	r.entries = append(r.entries, e)
 }
 
-// after returns the entries after the last one that a log has, too. Shared is false if
-// it has none of them.
+// after returns the entries after the last one that is also in log, if there is one.
 func (r *recent) after(log map[position]bool) (entries []entry, shared bool) {
 	for i, e := range slices.Backward(r.entries) {
 		if log[e.position] {

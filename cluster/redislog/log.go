@@ -16,58 +16,53 @@ import (
 	"srsx/fsm"
 )
 
-// Observer follows a state. It is called in the order of the log and under the
-// lock of [Log.View]: it must not call the log.
+// Observer is called in log order under the lock of [Log.View]. It must not call the log.
 type Observer interface {
-	// Applied tells what the commands of one entry did.
+	// Applied reports the results of one entry.
 	Applied(s *fsm.State, at time.Time, results []fsm.Result)
-	// Restored tells that the state is another one.
+	// Restored reports that the state was replaced.
 	Restored(s *fsm.State)
 }
 
 // LogConfig is the configuration of a [Log].
 type LogConfig struct {
 	Server Server
-	Fleet  string // peers of another name in the same Redis know nothing of each other
-	// ID of this peer, unique and the same after a restart; empty for one that
-	// holds no stream.
+	Fleet  string // namespace for the keys
+	// ID is unique and stable across restarts. It is empty for a client that holds no stream.
 	ID       string
 	Observer Observer
 	Log      *slog.Logger
-	// Patience is how long a peer that knows nothing leaves an empty log to those who may
-	// know what was in it; 0: longer than they take to find Redis again.
+	// RecoveryWait is how long a peer without state lets others restore an empty log. The default
+	// exceeds their reconnect backoff.
 	Patience time.Duration
-	// Sweep is how often the log is read though nobody told that it has grown: Redis may
-	// forget to tell. 0: 1 s.
+	// PollInterval covers lost pub/sub notifications; default 1 s.
 	Sweep time.Duration
 }
 
-// Log is the log that a fleet has in Redis, and the state that it leads to. Its
-// methods are safe for concurrent use.
+// Log is a fleet's log in Redis and the state built from it. It is safe for concurrent use.
 type Log struct {
 	config LogConfig
 	redis  atomic.Pointer[redis.UniversalClient] // see reconnect
 	keys   keys
 
 	proposals chan *proposal
-	grown     chan struct{} // has a value when the log is longer than this peer knows
-	chores    []fsm.Command // of the goroutine that follows: to be proposed next
-	recent    recent        // of the goroutine that follows
-	empty     time.Time     // of the goroutine that follows: since when it knows the log to be
-	long      atomic.Bool   // the log has to get a new base, by this peer
+	grown     chan struct{} // signals new entries
+	chores    []fsm.Command // owned by follow: internal commands to propose next
+	recent    recent        // owned by follow
+	empty     time.Time     // owned by follow: when the log was found empty
+	long      atomic.Bool   // this peer should write a new base
 	contact   contact
-	refusal   atomic.Pointer[error] // why Redis takes no writes; nil: it does
+	refusal   atomic.Pointer[error] // non-nil while Redis refuses writes
 	conflicts atomic.Int64
 
-	mu       sync.RWMutex // guards what follows, and what the observer keeps
+	mu       sync.RWMutex // guards the fields below and the observer's data
 	state    *fsm.State
-	position position      // of the last entry that is in the state
-	moved    chan struct{} // closed and replaced when the state is another
-	since    time.Time     // it is, by this peer's clock
+	position position      // of the last applied entry
+	moved    chan struct{} // closed and replaced on each change of position
+	since    time.Time     // local time of that change
 }
 
-// keys are the names of what a fleet has in Redis. The braces have Redis Cluster
-// keep all of it on one node.
+// keys are a fleet's key and channel names. The hash tag puts them on one Redis Cluster node.
 type keys struct{ log, base, peers, leader, news, peer string }
 
 func keysOf(fleet string) keys {
@@ -78,11 +73,11 @@ func keysOf(fleet string) keys {
 	}
 }
 
-// keepFor is how long Redis keeps what no peer renews any more.
+// keyTTL expires the keys of a fleet that no longer runs.
 const keepFor = 24 * time.Hour
 
-// OpenLog returns a log that waits for Run. It fails when Redis refuses it, and not
-// when Redis does not answer yet.
+// OpenLog returns a log that is ready for Run. It fails if Redis refuses access, but not if Redis
+// is unreachable.
 func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 	config.Patience = cmp.Or(config.Patience, maxPause+500*time.Millisecond)
 	config.Sweep = cmp.Or(config.Sweep, time.Second)
@@ -92,7 +87,7 @@ func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 		state: fsm.NewState(), moved: make(chan struct{}),
 	}
 	l.reconnect()
-	l.grown <- struct{}{} // for all that this peer knows
+	l.grown <- struct{}{} // read the log at once
 	l.contact.lost(errors.New("not asked yet"))
 	if err := l.greet(ctx); err != nil {
 		l.close()
@@ -109,19 +104,17 @@ func (l *Log) Run(ctx context.Context) {
 
 func (l *Log) close() { _ = l.client().Close() }
 
-// Conflicts returns how many streams of this peer were found on another origin
-// after Redis had lost placements.
+// Conflicts counts this peer's streams that were placed elsewhere after a data loss.
 func (l *Log) Conflicts() int64 { return l.conflicts.Load() }
 
-// View shows the state as this peer has it, which stands still meanwhile.
+// View calls read with this peer's state, under a read lock.
 func (l *Log) View(look func(*fsm.State)) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	look(l.state)
 }
 
-// Now returns the time that an entry would be given now. Redis gives it, and its
-// clock may be another: what counts here is how long ago the last entry came.
+// Now estimates Redis's clock: the last entry's time plus the local time since then.
 func (l *Log) Now() time.Time {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -145,7 +138,7 @@ func (l *Log) Await(ctx context.Context, index uint64) error {
 	}
 }
 
-// Decisive returns nil when Redis is in reach and takes writes, else why not.
+// Decisive returns nil if Redis is reachable and accepts writes, or else the reason.
 func (l *Log) Decisive() error {
 	if refusal := l.refusal.Load(); refusal != nil {
 		return fmt.Errorf("redis refuses writes: %w", *refusal)

@@ -15,13 +15,12 @@ import (
 	"srsx/fsm"
 )
 
-// Redis may lose what it took: it starts empty, or with what it last saved, or a
-// replica that lagged is promoted. Then its log does not have the last entry that
-// a peer knows. Whoever knows more than Redis gives it all; whoever finds that
-// Redis went on without that takes what is there, says again what is missing, and
-// claims what it held.
+// Redis can lose acknowledged writes: it restarts empty or from an old dump, or a lagging replica
+// is promoted. A peer notices because the log lacks its last entry. A peer that is ahead uploads
+// its state. If the log has diverged, the peer reloads it, proposes the lost commands again and
+// reclaims its streams.
 
-// realign makes this peer's state and the log one again.
+// resync reconciles this peer's state with the log.
 func (l *Log) realign(ctx context.Context, found answer) error {
 	if l.position.compare(found.newest) > 0 {
 		return l.give(ctx, found.newest)
@@ -29,27 +28,26 @@ func (l *Log) realign(ctx context.Context, found answer) error {
 	return l.take(ctx)
 }
 
-// errMoved means that the log got another base while it was read: it is read anew.
+// errMoved means that the base changed during a read, which must be retried.
 var errMoved = errors.New("the log changed while it was read")
 
-// give makes this peer's state the base of the log, which goes on from there,
-// unless somebody else did it since it ended with newest.
+// upload makes this peer's state the base, provided that the log still ends at newest.
 func (l *Log) give(ctx context.Context, newest position) error {
 	if kept, err := l.rebase(ctx, newest); err != nil || !kept {
 		return err
 	}
-	l.config.Log.WarnContext(ctx, "Redis had lost entries of the log: this peer put them back",
+	l.config.Log.WarnContext(ctx, "Redis had lost entries of the log: this peer restored them",
 		"had", newest.time(), "has", l.position.time())
 	return nil
 }
 
-// rebase keeps the state as it is; only whoever applies calls it.
+// rebase stores the current state as the base. Only follow may call it.
 func (l *Log) rebase(ctx context.Context, newest position) (kept bool, err error) {
 	base, err := baseOf(l.capture())
 	if err != nil {
 		return false, err
 	}
-	const slack = 4096 // entries for peers that are slow
+	const slack = 4096 // entries retained for slow peers
 	kept, err = redis.NewScript(keepScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
 		l.position.String(), base, newest.String(), slack, keepFor.Milliseconds()).Bool()
 	return kept, l.explain(err)
@@ -58,16 +56,15 @@ func (l *Log) rebase(ctx context.Context, newest position) (kept bool, err error
 //go:embed keep.lua
 var keepScript string
 
-// baseOf returns what the log keeps of a state. It is of the first version, as entries
-// are: no peer knows what the others can read.
+// baseOf encodes a base. Like entries it uses the first version: these peers do not negotiate.
 func baseOf(s *fsm.Snapshot) ([]byte, error) {
 	var base bytes.Buffer
 	_, err := s.For(fsm.FirstVersion).WriteTo(&base)
 	return base.Bytes(), err
 }
 
-// take makes the state what the log says, and has this peer say again what Redis
-// has lost. Commands may be applied twice, so that it does no harm if others do, too.
+// reload replaces the state with the log's and queues the commands that Redis lost. Commands are
+// idempotent, so several peers may do this.
 func (l *Log) take(ctx context.Context) error {
 	found, err := l.load(ctx)
 	if err != nil {
@@ -78,7 +75,7 @@ func (l *Log) take(ctx context.Context) error {
 		return err
 	}
 	if len(again) > 0 {
-		l.config.Log.WarnContext(ctx, "Redis went on without what this peer knows: it is said again", "commands", len(again))
+		l.config.Log.WarnContext(ctx, "the log in Redis has diverged: proposing lost commands again", "commands", len(again))
 		l.chores = append(again, l.chores...)
 	}
 	l.recent = recent{entries: []entry{{position: found.last}}}
@@ -90,8 +87,7 @@ func (l *Log) take(ctx context.Context) error {
 	return nil
 }
 
-// lost returns the commands by which the log gets back what it lacks of all that this
-// peer knows.
+// lostCommands returns the commands that restore what this peer has and the log lacks.
 func (l *Log) lost(found contents) ([]fsm.Command, error) {
 	var again []fsm.Command
 	entries, shared := l.recent.after(found.entries)
@@ -106,8 +102,7 @@ func (l *Log) lost(found contents) ([]fsm.Command, error) {
 			}
 			again = append(again, commands...)
 		}
-	// A log has all that came after its base. What this peer knows and is older than
-	// that may just have been trimmed, but not from a log that bears another name.
+	// A position before the base may just have been trimmed, unless the fleet's id differs.
 	case found.base.compare(l.position) < 0, named && is.ID != was.ID:
 		again = found.state.Regain(l.state, found.common)
 	}
@@ -121,7 +116,7 @@ func (l *Log) lost(found contents) ([]fsm.Command, error) {
 	return append(again, l.claims(l.state, then)...), nil
 }
 
-// preview returns the state that commands will lead to.
+// preview applies commands to a copy of the state.
 func (l *Log) preview(found contents, commands []fsm.Command) (*fsm.State, error) {
 	var state bytes.Buffer
 	if _, err := found.state.Snapshot().WriteTo(&state); err != nil {
@@ -134,9 +129,9 @@ func (l *Log) preview(found contents, commands []fsm.Command) (*fsm.State, error
 	return then, err
 }
 
-// contents is what the log has in Redis.
+// contents is a full read of the log.
 type contents struct {
-	state      *fsm.State // that it leads to
+	state      *fsm.State // after the last entry
 	base, last position
 	entries    map[position]bool // from the base on
 	common     []fsm.Origin      // before the first entry that is newer than this peer's last
@@ -185,10 +180,8 @@ func (l *Log) load(ctx context.Context) (found contents, err error) {
 	}
 }
 
-// claims returns the commands by which this peer gets back the streams that it
-// held and that were placed elsewhere by somebody who did not know: of two
-// placements the one with the lower generation wins. Those that are placed
-// nowhere, or where they were, the balancer sees to.
+// claims returns the commands that reclaim this peer's streams from placements made after the data
+// loss. The lower generation wins. The [Handler] restores unplaced streams itself.
 func (l *Log) claims(before, now *fsm.State) []fsm.Command {
 	var commands []fsm.Command
 	for _, self := range before.Holders() {
@@ -210,9 +203,8 @@ func (l *Log) claims(before, now *fsm.State) []fsm.Command {
 	return commands
 }
 
-// takeOver replaces one placement by another. A placement can be undone by whoever
-// alone holds it, so that this peer makes itself that first. Sessions stay where
-// they are, on both sides.
+// takeOver replaces a placement. Only a sole holder may undo one, so this peer first becomes that.
+// No session is interrupted.
 func takeOver(mine, theirs fsm.Placement, self fsm.Holder) []fsm.Command {
 	s, generation := theirs.Stream, theirs.Generation
 	commands := []fsm.Command{fsm.Place{Stream: s, Holder: self}}
@@ -226,9 +218,8 @@ func takeOver(mine, theirs fsm.Placement, self fsm.Holder) []fsm.Command {
 	})
 }
 
-// leaveToOthers returns how long this peer still adds nothing to the log: it knows
-// nothing, and the log is empty or was not read yet. If Redis has lost it, whoever knows
-// more puts it back as soon as Redis answers.
+// recoveryWaitLeft returns how long a peer without state must still hold back its writes, so that
+// other peers can restore a log that Redis lost.
 func (l *Log) leaveToOthers() time.Duration {
 	switch {
 	case l.position != position{}:
@@ -240,11 +231,11 @@ func (l *Log) leaveToOthers() time.Duration {
 	}
 }
 
-// begin names the fleet, if nobody has, so that its peers share a secret.
+// ensureFounded gives a new fleet its id and shared secret.
 func (l *Log) begin(ctx context.Context) {
 	if l.empty.IsZero() && l.position == (position{}) {
 		l.empty = time.Now()
-		l.config.Log.InfoContext(ctx, "the log in Redis is empty: peers that know what was in it go first", "wait", l.config.Patience)
+		l.config.Log.InfoContext(ctx, "the log in Redis is empty: waiting for other peers to restore it", "wait", l.config.Patience)
 	}
 	if l.leaveToOthers() > 0 {
 		return

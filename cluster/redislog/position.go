@@ -8,10 +8,8 @@ import (
 	"time"
 )
 
-// position is the id of an entry of the log: when Redis took it, which orders
-// entries, and a random number, by which an entry is told from another one that
-// a Redis that lost the first one took at the same moment. Zero stands before
-// all entries.
+// position is a stream entry id. Redis's timestamp orders entries. The nonce distinguishes a lost
+// entry from a new one with the same timestamp. Zero precedes all entries.
 type position struct {
 	at    uint64 // microseconds since 1970
 	nonce uint64
@@ -31,7 +29,7 @@ func parsePosition(text string) (p position, err error) {
 		p.nonce, err = strconv.ParseUint(nonce, 10, 64)
 	}
 	if err != nil {
-		return position{}, fmt.Errorf("%w: %q is no id of an entry", errForeign, text)
+		return position{}, fmt.Errorf("%w: %q is not an entry id", errForeign, text)
 	}
 	return p, nil
 }

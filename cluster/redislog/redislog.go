@@ -1,7 +1,6 @@
-// Package redislog has peers agree through a Redis that they run anyway. Redis
-// keeps a log of commands and decides nothing: every peer applies the log to its
-// own state machine, as the peers of a Raft cluster do, and the same balancer
-// follows it. What is known is served without Redis; what is new waits for it.
+// Package redislog is a replicated log stored in Redis, an alternative to Raft. Redis only orders
+// the commands; each peer applies them to its own state machine. Reads are local and work without
+// Redis. Writes wait for it.
 package redislog
 
 import (
@@ -10,17 +9,17 @@ import (
 	"sync"
 )
 
-// Balancer follows the log and answers for this peer; see srsx/lb/replicated.
+// Handler is the application on top of the log.
 type Balancer interface {
 	Observer
-	// Lead tells whether this peer decides from now on.
+	// Lead reports that this peer gained or lost leadership.
 	Lead(leads bool)
-	// Answer answers a question to the peer that leads, Witness one to everybody.
+	// Answer serves [Node.Ask] on the leader. Witness serves [Node.Majority] on each peer.
 	Answer(ctx context.Context, from string, question []byte) ([]byte, error)
 	Witness(ctx context.Context, from string, question []byte) bool
 }
 
-// Peer is what the others may know of a peer.
+// Peer is the information that a peer publishes with its heartbeat.
 type Peer struct {
 	ID       string `json:"id"`
 	Name     string `json:"name"`
@@ -34,16 +33,16 @@ type Peer struct {
 
 // Config of a [Node].
 type Config struct {
-	LogConfig // ID is needed, Observer is the Balancer
+	LogConfig // ID is required; Open sets Observer to the handler
 
 	Balancer Balancer
-	// Self says what the others may know of this peer; without ID.
+	// Self returns this peer's information; the node fills in ID.
 	Self func() Peer
-	// Media answers a question to the media servers of all peers; see Node.AskMedia.
+	// Media answers another peer's [Node.AskMedia].
 	Media func(question []byte) []byte
 }
 
-// Node is one peer's part in a fleet. Its methods are safe for concurrent use.
+// Node adds presence, leader election and RPC to a [Log]. It is safe for concurrent use.
 type Node struct {
 	*Log
 
@@ -52,8 +51,7 @@ type Node struct {
 	presence presence
 }
 
-// Open returns a node that waits for Run. It fails when Redis refuses it, and not
-// when Redis does not answer yet.
+// Open returns a node that is ready for Run. It fails as [OpenLog] does.
 func Open(ctx context.Context, config Config) (*Node, error) {
 	config.Observer = config.Balancer
 	log, err := OpenLog(ctx, config.LogConfig)
@@ -67,9 +65,9 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	return n, nil
 }
 
-// Run works for the node until ctx ends, and then says goodbye to the others.
+// Run runs the node until ctx ends, then leaves the peer list.
 func (n *Node) Run(ctx context.Context) {
-	// First: a peer that nobody hears counts as gone, and misses its answers.
+	// Subscribe first: a peer without a subscription counts as dead.
 	subscription := n.subscribe(ctx)
 	var running sync.WaitGroup
 	defer n.close()

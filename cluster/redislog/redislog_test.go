@@ -19,7 +19,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	logging.Disable() // what a client says of a dead Redis
+	logging.Disable() // go-redis logs each failed dial
 	proxytest.VerifyMain(m)
 }
 
@@ -32,7 +32,7 @@ type peer struct {
 	stop func()
 }
 
-// Close ends the peer; both parts have such an end.
+// Close stops the balancer and the node.
 func (p *peer) Close() error {
 	err := p.Balancer.Close()
 	p.stop()
@@ -46,7 +46,7 @@ func config(server redislog.Server, id string, b redislog.Balancer) redislog.Con
 	return redislog.Config{
 		LogConfig: redislog.LogConfig{
 			Server: server, Fleet: "test", ID: id, Log: slog.New(slog.DiscardHandler),
-			Patience: time.Nanosecond, // nobody else knows more
+			Patience: time.Nanosecond, // no other peer has state to restore
 		},
 		Balancer: b,
 		Self:     func() redislog.Peer { return redislog.Peer{Name: id} },
@@ -60,7 +60,7 @@ func join(t *testing.T, server redislog.Server, id string) *peer {
 	return joinBy(t, config(server, id, nil))
 }
 
-// joinBy is join with a configuration, but for its balancer and its log.
+// joinWith is join with a configuration. It supplies the handler and the logger.
 func joinBy(t *testing.T, c redislog.Config) *peer {
 	t.Helper()
 	p := &peer{log: &proxytest.Log{}}
@@ -88,7 +88,7 @@ func joinBy(t *testing.T, c redislog.Config) *peer {
 func (p *peer) awaitReady(t *testing.T) {
 	t.Helper()
 	proxytest.Eventually(t, "the leader answers the peer", func() bool {
-		_, err := p.Ask(t.Context(), []byte("\x02{}")) // to explain nothing
+		_, err := p.Ask(t.Context(), []byte("\x02{}")) // an empty Explain request
 		return err == nil && p.Decisive() == nil
 	})
 }
@@ -102,7 +102,7 @@ func TestContract(t *testing.T) {
 	})
 }
 
-func TestContractAtAPeerThatDoesNotLead(t *testing.T) {
+func TestContractAtFollower(t *testing.T) {
 	lbtest.Run(t, func(t *testing.T) lb.Balancer {
 		t.Helper()
 		server := redislog.At(redistest.Start(t).Addr, "", 0)

@@ -14,7 +14,7 @@ import (
 	"srsx/test/redistest"
 )
 
-// restoreOwn has the fleet start anew from what it is.
+// restoreOwn saves a backup and restores it.
 func (p *peer) restoreOwn(t *testing.T) {
 	t.Helper()
 	var backup bytes.Buffer
@@ -26,10 +26,9 @@ func (p *peer) restoreOwn(t *testing.T) {
 	}
 }
 
-// What others agree on while a backup is being restored comes after the backup.
-func TestRestoreLosesNothingThatComesMeanwhile(t *testing.T) {
+func TestRestoreKeepsConcurrentWrites(t *testing.T) {
 	t.Parallel()
-	const streams = 1_000 // to write them takes longer than to agree on an origin
+	const streams = 1_000 // makes a restore slower than a write
 	a, b := two(t, redistest.Start(t).Addr)
 	o1, _ := b.Origin("o1")
 	var places []fsm.Command
@@ -78,8 +77,7 @@ func TestRestoreLosesNothingThatComesMeanwhile(t *testing.T) {
 	}
 }
 
-// afterBase does something once a peer has read the base of the log, and before it
-// reads on.
+// afterBase runs do between reading the base and reading the entries.
 type afterBase struct {
 	once sync.Once
 	do   func()
@@ -100,8 +98,8 @@ func (h *afterBase) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	}
 }
 
-// It is no fault of Redis: who wants something new meanwhile gets it.
-func TestLogIsReadAnewWhenItChangesMeanwhile(t *testing.T) {
+// A changed base is not an outage: proposals must succeed.
+func TestReloadRetriesWhenBaseChanges(t *testing.T) {
 	t.Parallel()
 	a, b := two(t, redistest.Start(t).Addr)
 	changed := make(chan struct{})

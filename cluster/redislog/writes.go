@@ -7,12 +7,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// noteWrite takes the outcome of the write that a peer makes each second to stay present.
-// That tells whether Redis takes writes, also while no stream is placed.
+// noteWrite uses the heartbeat's result to track whether Redis accepts writes.
 //
-// Any error reply counts as a refusal. Its text is of no use: before version 7, Redis wraps
-// READONLY and its like in "ERR Error running script". After a fail-over by DNS name the open
-// connections still lead to the former master, so each refusal replaces them.
+// Any error reply counts as a refusal: before version 7, Redis wraps READONLY and similar errors in
+// "ERR Error running script". After a failover by DNS, open connections still reach the old master,
+// so each refusal triggers a reconnect.
 func (n *Node) noteWrite(ctx context.Context, err error) {
 	if _, refused := errors.AsType[redis.Error](err); !refused || errors.Is(n.contact.err(), errForeign) {
 		if n.refusal.Swap(nil) != nil && err == nil {

@@ -53,8 +53,8 @@ func TestRefusedWritesAreNoticedAndHeal(t *testing.T) {
 	}
 }
 
-// The former master lives on and keeps its connections. Its refusal does not begin with
-// READONLY, as none does that Redis 6.2 gives to a script.
+// The old master keeps its connections. As with scripts in Redis 6.2, its error does not start with
+// READONLY.
 func TestFailOverByNameLeavesTheFormerMaster(t *testing.T) {
 	master, replica := redistest.Start(t), redistest.Start(t)
 	replica.Follow(t, master, master.Addr)

@@ -8,17 +8,16 @@ import (
 	"testing"
 )
 
-// Address is one under which clients find a Redis, and later another one, as by a
-// virtual IP. It can be out of reach while the Redis behind it is not.
+// Address is a TCP proxy in front of a Redis. Like a virtual IP, it can be moved or cut off.
 type Address struct {
 	Addr string // host:port
 
 	mu     sync.Mutex // guards what follows
-	server *Server    // nil: out of reach
+	server *Server    // nil: unreachable
 	conns  map[net.Conn]struct{}
 }
 
-// AddressOf returns an address that leads to a Redis, until the test ends.
+// AddressOf returns a proxy to s that runs until the test ends.
 func AddressOf(tb testing.TB, s *Server) *Address {
 	tb.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
@@ -44,7 +43,7 @@ func AddressOf(tb testing.TB, s *Server) *Address {
 	return a
 }
 
-// LeadTo has the address lead to another Redis, or nowhere. Connections end.
+// LeadTo closes all connections and routes new ones to s, or nowhere if s is nil.
 func (a *Address) LeadTo(s *Server) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -55,15 +54,13 @@ func (a *Address) LeadTo(s *Server) {
 	clear(a.conns)
 }
 
-// Resolve has new connections lead to another Redis, as a changed DNS name does. Open ones
-// stay where they are.
+// Resolve routes only new connections to s, as a DNS change does.
 func (a *Address) Resolve(s *Server) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.server = s
 }
 
-// carry carries bytes both ways until a side ends.
 func (a *Address) carry(client net.Conn) {
 	defer client.Close()
 	a.mu.Lock()

@@ -9,8 +9,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// StartCluster runs a Redis Cluster of so many masters until the test ends. Each keeps
-// as many of the slots as the others.
+// StartCluster runs a Redis Cluster with evenly divided slots until the test ends.
 func StartCluster(tb testing.TB, masters int, flags ...string) []*Server {
 	tb.Helper()
 	const slots = 16384
@@ -38,7 +37,7 @@ func StartCluster(tb testing.TB, masters int, flags ...string) []*Server {
 	return all
 }
 
-// awaitSlots waits until a node of a Redis Cluster knows who keeps each slot.
+// awaitSlots waits until the node knows the owner of each slot.
 func (s *Server) awaitSlots(tb testing.TB) {
 	tb.Helper()
 	peertest.Eventually(tb, patience, s.Addr+" knows where all slots are", func() bool {
@@ -46,7 +45,6 @@ func (s *Server) awaitSlots(tb testing.TB) {
 	})
 }
 
-// meet has a node of a Redis Cluster know another one.
 func (s *Server) meet(tb testing.TB, other *Server) {
 	tb.Helper()
 	host, port, _ := net.SplitHostPort(other.Addr)
@@ -55,8 +53,7 @@ func (s *Server) meet(tb testing.TB, other *Server) {
 	}
 }
 
-// Relieve has a new node of a Redis Cluster take the place of a master, which goes on as
-// its replica.
+// Relieve fails a cluster master over to a new node. The old master becomes its replica.
 func (s *Server) Relieve(tb testing.TB) *Server {
 	tb.Helper()
 	ctx := context.Background()
@@ -66,7 +63,7 @@ func (s *Server) Relieve(tb testing.TB) *Server {
 	peertest.Eventually(tb, patience, "the new node is a replica", func() bool {
 		return next.Do(ctx, "CLUSTER", "REPLICATE", id).Err() == nil
 	})
-	next.awaitSlots(tb) // it takes over those that it knows of
+	next.awaitSlots(tb) // it only takes over slots that it knows
 	next.AwaitSame(tb, s)
 	if err := next.Do(ctx, "CLUSTER", "FAILOVER", "TAKEOVER").Err(); err != nil { // without a vote
 		tb.Fatal(err)

@@ -1,5 +1,4 @@
-// Package redistest runs a real redis-server for the tests, which may fail in
-// the ways that a Redis fails.
+// Package redistest runs a real redis-server for tests and injects faults into it.
 package redistest
 
 import (
@@ -18,7 +17,7 @@ import (
 
 const patience = 30 * time.Second
 
-// Server is one Redis on a port of its own, with its data in a folder of its own.
+// Server is a Redis with its own port and data directory.
 type Server struct {
 	*redis.Client // for the test itself
 
@@ -58,7 +57,7 @@ func (s *Server) flag(name string) string {
 	return ""
 }
 
-// Again starts it on its port after Kill, with what it had saved.
+// Again restarts a killed server on the same port, from its last Save.
 func (s *Server) Again(tb testing.TB) {
 	tb.Helper()
 	_, port, _ := net.SplitHostPort(s.Addr)
@@ -71,7 +70,7 @@ func (s *Server) Again(tb testing.TB) {
 	})
 }
 
-// Save has it keep what it has now, for Again.
+// Save writes a dump for the next start.
 func (s *Server) Save(tb testing.TB) {
 	tb.Helper()
 	if err := s.Client.Save(context.Background()).Err(); err != nil {
@@ -79,17 +78,16 @@ func (s *Server) Save(tb testing.TB) {
 	}
 }
 
-// Kill ends it without a goodbye.
+// Kill sends SIGKILL.
 func (s *Server) Kill() { s.run.Kill() }
 
-// Hang has it answer nobody until Resume, while its port stays open.
+// Hang stops the process until Resume. Its port stays open.
 func (s *Server) Hang(tb testing.TB) { tb.Helper(); s.run.Signal(tb, syscall.SIGSTOP) }
 
 // Resume ends Hang.
 func (s *Server) Resume(tb testing.TB) { tb.Helper(); s.run.Signal(tb, syscall.SIGCONT) }
 
-// Follow makes it a replica of another one, which it reaches at addr, and waits until
-// it has all.
+// Follow makes s a replica of master, reached at addr, and waits until it has caught up.
 func (s *Server) Follow(tb testing.TB, master *Server, addr string) {
 	tb.Helper()
 	host, port, _ := net.SplitHostPort(addr)
@@ -99,7 +97,7 @@ func (s *Server) Follow(tb testing.TB, master *Server, addr string) {
 	s.AwaitSame(tb, master)
 }
 
-// AwaitSame waits until a replica has all that its master has.
+// AwaitSame waits until a replica has caught up with its master.
 func (s *Server) AwaitSame(tb testing.TB, master *Server) {
 	tb.Helper()
 	offset := func(of *Server, field string) string {
@@ -107,12 +105,12 @@ func (s *Server) AwaitSame(tb testing.TB, master *Server) {
 		value, _, _ := strings.Cut(rest, "\r\n")
 		return value
 	}
-	peertest.Eventually(tb, patience, "the replica has all", func() bool {
+	peertest.Eventually(tb, patience, "the replica catches up", func() bool {
 		return offset(s, "master_link_status") == "up" && offset(s, "slave_repl_offset") == offset(master, "master_repl_offset")
 	})
 }
 
-// Promote makes a replica a master of its own.
+// Promote turns a replica into a master.
 func (s *Server) Promote(tb testing.TB) {
 	tb.Helper()
 	if err := s.SlaveOf(context.Background(), "NO", "ONE").Err(); err != nil {
@@ -138,6 +136,6 @@ func Replicas(tb testing.TB, sentinel, master string) int {
 	tb.Helper()
 	awaitPort(tb, sentinel)
 	c := redis.NewSentinelClient(&redis.Options{Addr: sentinel, MaxRetries: -1})
-	defer c.Close() //nolint:errcheck // it was only asked
+	defer c.Close() //nolint:errcheck // read-only client
 	return len(c.Replicas(context.Background(), master).Val())
 }
