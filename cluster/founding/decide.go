@@ -9,17 +9,17 @@ import (
 
 // decision is what a peer without a promise concludes from its view.
 type decision struct {
-	cluster string   // an existing cluster to join
-	mistake string   // conflicting settings
-	met     []Peer   // candidates, including self, sorted by id
-	peers   []string // the lowest Expect ids, once there are enough
-	propose bool     // self is the lowest
+	cluster       string   // an existing cluster to join
+	misconfigured string   // conflicting settings
+	candidates    []Peer   // candidates, including self, sorted by id
+	peers         []string // the lowest Expect ids, once there are enough
+	propose       bool     // self is the lowest
 }
 
 func (m *Machine) decide() decision {
 	var d decision
 	if m.self.Expect > 0 && !m.self.NonVoter {
-		d.met = append(d.met, m.self)
+		d.candidates = append(d.candidates, m.self)
 	}
 	for _, p := range m.view.Peers {
 		switch {
@@ -28,17 +28,17 @@ func (m *Machine) decide() decision {
 			d.cluster = p.Cluster
 		case !p.candidate() || m.self.NonVoter || m.self.Expect == 0:
 		case p.Expect != m.self.Expect:
-			d.mistake = fmt.Sprintf("%s expects %d peers and %s %d: -bootstrap-expect must be the same everywhere",
+			d.misconfigured = fmt.Sprintf("%s expects %d peers and %s %d: -bootstrap-expect must be the same everywhere",
 				m.self.Name, m.self.Expect, p.Name, p.Expect)
 		default:
-			d.met = append(d.met, p)
+			d.candidates = append(d.candidates, p)
 		}
 	}
-	slices.SortFunc(d.met, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
-	if m.view.Member || d.cluster != "" || d.mistake != "" || len(d.met) == 0 || len(d.met) < m.self.Expect {
+	slices.SortFunc(d.candidates, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
+	if m.view.Member || d.cluster != "" || d.misconfigured != "" || len(d.candidates) == 0 || len(d.candidates) < m.self.Expect {
 		return d
 	}
-	for _, p := range d.met[:m.self.Expect] {
+	for _, p := range d.candidates[:m.self.Expect] {
 		d.peers = append(d.peers, p.ID)
 	}
 	d.propose = d.peers[0] == m.self.ID
@@ -47,7 +47,7 @@ func (m *Machine) decide() decision {
 
 // Waiting explains in one line what this peer waits for, or returns "" for a member. misconfigured
 // means that an operator has to act.
-func (m *Machine) Waiting() (reason string, mistake bool) {
+func (m *Machine) Waiting() (reason string, misconfigured bool) {
 	d := m.decide()
 	p := m.state.Promise
 	switch {
@@ -55,12 +55,12 @@ func (m *Machine) Waiting() (reason string, mistake bool) {
 		return "", false
 	case d.cluster != "":
 		return fmt.Sprintf("waiting to be let into cluster %s by %s", d.cluster, m.membersOf(d.cluster)), false
-	case d.mistake != "":
-		return d.mistake, true
+	case d.misconfigured != "":
+		return d.misconfigured, true
 	case m.found:
 		return "founding cluster " + p.Cluster(), false
 	case p != nil && p.Founder == m.self.ID:
-		return "waiting for the promise of " + m.names(m.silent(*p)) + " to found a cluster together", false
+		return "waiting for the promise of " + m.names(m.pending(*p)) + " to found a cluster together", false
 	case p != nil:
 		return m.waitingFor(*p), false
 	case m.self.NonVoter:
@@ -68,13 +68,13 @@ func (m *Machine) Waiting() (reason string, mistake bool) {
 	case m.self.Expect == 0:
 		return "waiting for a cluster to let this peer in; none met yet, and without -bootstrap-expect it founds none", false
 	case d.peers == nil:
-		return fmt.Sprintf("met %d of %d peers that found a cluster together: %s", len(d.met), m.self.Expect, names(d.met)), false
+		return fmt.Sprintf("met %d of %d peers that found a cluster together: %s", len(d.candidates), m.self.Expect, names(d.candidates)), false
 	case !d.propose:
-		return "waiting for " + m.name(d.peers[0]) + ", which has the lowest id of " + names(d.met) + ", to found a cluster", false
-	case m.refuse != "":
-		return "about to try again to found a cluster with " + names(d.met) + ": " + m.refuse, false
+		return "waiting for " + m.name(d.peers[0]) + ", which has the lowest id of " + names(d.candidates) + ", to found a cluster", false
+	case m.lastFailure != "":
+		return "about to try again to found a cluster with " + names(d.candidates) + ": " + m.lastFailure, false
 	default:
-		return "about to found a cluster with " + names(d.met), false
+		return "about to found a cluster with " + names(d.candidates), false
 	}
 }
 
@@ -96,7 +96,7 @@ func (m *Machine) waitingFor(p Proposal) string {
 }
 
 // pending returns the peers that have not yet promised p.
-func (m *Machine) silent(p Proposal) []string {
+func (m *Machine) pending(p Proposal) []string {
 	return slices.DeleteFunc(slices.Clone(p.Peers), func(id string) bool { return m.held[id] })
 }
 

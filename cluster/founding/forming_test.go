@@ -19,7 +19,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-const patience = 60 * time.Second // generous, for a loaded machine
+const waitTimeout = 60 * time.Second // generous, for a loaded machine
 
 // node runs the protocol over real gossip. Its log is a value that survives restarts.
 type node struct {
@@ -122,7 +122,7 @@ func founders(nodes []*node) (found int) {
 
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	proxytest.Within(t, patience, what, condition)
+	proxytest.Within(t, waitTimeout, what, condition)
 }
 
 func TestEqualPeersFormOneCluster(t *testing.T) {

@@ -79,22 +79,22 @@ type Effects struct {
 // hold. So of two proposals that share a peer, at most one succeeds. An operator can also end a
 // promise by removing its founder.
 type Machine struct {
-	self   Peer
-	state  State
-	view   View
-	out    Effects
-	found  bool // Found was emitted; irreversible
-	heard  time.Time
-	spoken time.Time       // the last Ask or Check
-	retry  time.Time       // earliest time for the next proposal
-	held   map[string]bool // peers that hold our proposal
-	refuse string          // why our last proposal failed
+	self        Peer
+	state       State
+	view        View
+	out         Effects
+	found       bool // Found was emitted; irreversible
+	lastHeard   time.Time
+	lastSent    time.Time       // the last Ask or Check
+	retry       time.Time       // earliest time for the next proposal
+	held        map[string]bool // peers that hold our proposal
+	lastFailure string          // why our last proposal failed
 }
 
 // NewMachine resumes from the saved state. self needs ID, Name, Expect and NonVoter.
-func NewMachine(self Peer, kept State) *Machine {
+func NewMachine(self Peer, saved State) *Machine {
 	self.Present = true
-	m := &Machine{self: self, state: *kept.clone(), held: map[string]bool{self.ID: true}}
+	m := &Machine{self: self, state: *saved.clone(), held: map[string]bool{self.ID: true}}
 	if m.state.Refused == nil {
 		m.state.Refused = make(map[string]uint64)
 	}
@@ -109,7 +109,7 @@ func (m *Machine) Observe(now time.Time, view View) Effects {
 	case p == nil:
 		m.propose(now)
 	case p.Founder == m.self.ID:
-		m.pursue(now, *p)
+		m.collect(now, *p)
 	default:
 		m.await(now, *p)
 	}
@@ -127,22 +127,22 @@ func (m *Machine) propose(now time.Time) {
 	m.state.Promise = &p
 	m.held = map[string]bool{m.self.ID: true}
 	m.save()
-	m.pursue(now, p)
+	m.collect(now, p)
 }
 
 // collect asks for promises until all peers hold our proposal or it has to be aborted.
-func (m *Machine) pursue(now time.Time, p Proposal) {
+func (m *Machine) collect(now time.Time, p Proposal) {
 	if m.view.Member {
 		return // p may have founded this cluster, so hold it forever
 	}
-	if reason := m.hopeless(p); reason != "" {
-		m.drop(now, p, reason, "")
+	if reason := m.abortReason(p); reason != "" {
+		m.abort(now, p, reason, "")
 		return
 	}
-	if m.complete(p) || now.Sub(m.spoken) < askEvery {
+	if m.complete(p) || now.Sub(m.lastSent) < askEvery {
 		return
 	}
-	m.spoken = now
+	m.lastSent = now
 	for _, id := range p.Peers {
 		if !m.held[id] {
 			m.send(id, Message{Kind: Ask, Proposal: p})
@@ -152,7 +152,7 @@ func (m *Machine) pursue(now time.Time, p Proposal) {
 
 // complete emits Found if all peers hold p.
 func (m *Machine) complete(p Proposal) bool {
-	if m.view.Member || m.hopeless(p) != "" {
+	if m.view.Member || m.abortReason(p) != "" {
 		return false
 	}
 	for _, id := range p.Peers {
@@ -166,13 +166,13 @@ func (m *Machine) complete(p Proposal) bool {
 }
 
 // abortReason returns why our proposal cannot succeed, or "".
-func (m *Machine) hopeless(p Proposal) string {
+func (m *Machine) abortReason(p Proposal) string {
 	d := m.decide()
 	switch {
 	case d.cluster != "":
 		return "the founder has met cluster " + d.cluster
-	case d.mistake != "":
-		return d.mistake
+	case d.misconfigured != "":
+		return d.misconfigured
 	case m.self.NonVoter || len(p.Peers) != m.self.Expect:
 		return "the founder was started with other settings"
 	}
@@ -194,13 +194,13 @@ func (m *Machine) await(now time.Time, p Proposal) {
 		m.release(now, p)
 		return
 	}
-	if m.heard.IsZero() {
-		m.heard = now // after a restart
+	if m.lastHeard.IsZero() {
+		m.lastHeard = now // after a restart
 	}
-	if now.Sub(m.heard) < checkEvery || now.Sub(m.spoken) < checkEvery {
+	if now.Sub(m.lastHeard) < checkEvery || now.Sub(m.lastSent) < checkEvery {
 		return
 	}
-	m.spoken = now
+	m.lastSent = now
 	for _, id := range p.Peers {
 		if id != m.self.ID {
 			m.send(id, Message{Kind: Check, Proposal: p})
@@ -211,7 +211,7 @@ func (m *Machine) await(now time.Time, p Proposal) {
 // Receive handles a message. It ignores those that do not concern this peer.
 func (m *Machine) Receive(now time.Time, from string, msg Message) Effects {
 	p := msg.Proposal
-	if p.check() != nil || !p.names(m.self.ID) || !p.names(from) || from == m.self.ID {
+	if p.check() != nil || !p.includes(m.self.ID) || !p.includes(from) || from == m.self.ID {
 		return Effects{}
 	}
 	holds := p.is(m.state.Promise)
@@ -225,7 +225,7 @@ func (m *Machine) Receive(now time.Time, from string, msg Message) Effects {
 			m.send(from, Message{Kind: Held, Proposal: p})
 			m.noteHolder(now, from, p)
 		} else {
-			m.never(p, "it holds no such proposal")
+			m.refuse(p, "it holds no such proposal")
 		}
 	case Held:
 		if holds {
@@ -242,13 +242,13 @@ func (m *Machine) Receive(now time.Time, from string, msg Message) Effects {
 func (m *Machine) answerAsk(now time.Time, p Proposal) {
 	if !p.is(m.state.Promise) {
 		if reason := m.objection(p); reason != "" {
-			m.never(p, reason)
+			m.refuse(p, reason)
 			return
 		}
 		m.state.Promise = &p
 		m.save()
 	}
-	m.heard = now
+	m.lastHeard = now
 	m.send(p.Founder, Message{Kind: Held, Proposal: p})
 }
 
@@ -262,8 +262,8 @@ func (m *Machine) objection(p Proposal) string {
 		return m.self.Name + " has met cluster " + d.cluster
 	case m.self.NonVoter || m.self.Expect != len(p.Peers):
 		return m.self.Name + " expects " + strconv.Itoa(m.self.Expect) + " peers"
-	case d.mistake != "":
-		return d.mistake
+	case d.misconfigured != "":
+		return d.misconfigured
 	case m.state.Promise != nil:
 		return m.self.Name + " has promised to found with " + m.name(m.state.Promise.Founder)
 	case m.state.Refused[p.Founder] >= p.Seq:
@@ -279,23 +279,23 @@ func (m *Machine) noteHolder(now time.Time, from string, p Proposal) {
 		m.held[from] = true
 		m.complete(p)
 	case from == p.Founder:
-		m.heard = now
+		m.lastHeard = now
 	}
 }
 
 // giveUp drops a proposal that one of its peers has refused.
 func (m *Machine) giveUp(now time.Time, from string, p Proposal, reason string) {
 	if p.Founder == m.self.ID {
-		m.drop(now, p, reason, from)
+		m.abort(now, p, reason, from)
 		return
 	}
 	m.release(now, p)
 }
 
 // abort drops our own proposal and releases its holders.
-func (m *Machine) drop(now time.Time, p Proposal, reason, except string) {
+func (m *Machine) abort(now time.Time, p Proposal, reason, except string) {
 	m.state.Promise = nil
-	m.refuse = reason
+	m.lastFailure = reason
 	m.retry = now.Add(retryAfter + m.jitter())
 	m.save()
 	for _, id := range p.Peers {
@@ -315,7 +315,7 @@ func (m *Machine) release(now time.Time, p Proposal) {
 
 // refuse records that this peer will never hold p, then announces it. No record is needed for our
 // own proposals, which Seq covers, or at a member, which makes no promises.
-func (m *Machine) never(p Proposal, reason string) {
+func (m *Machine) refuse(p Proposal, reason string) {
 	own := p.Founder == m.self.ID
 	if own && p.Seq > m.state.Seq {
 		return // from another process with our identity

@@ -18,11 +18,11 @@ func seeing(ids string, expect int) View {
 	return v
 }
 
-func newMachine(id string, expect int, kept State) *Machine {
-	return NewMachine(Peer{ID: id, Name: "n" + id, Expect: expect}, kept)
+func newMachine(id string, expect int, saved State) *Machine {
+	return NewMachine(Peer{ID: id, Name: "n" + id, Expect: expect}, saved)
 }
 
-func said(out Effects, kind Kind, to string) bool {
+func sent(out Effects, kind Kind, to string) bool {
 	return slices.ContainsFunc(out.Send, func(e Envelope) bool { return e.Kind == kind && e.To == to })
 }
 
@@ -49,7 +49,7 @@ func TestExistingClusterPreventsFounding(t *testing.T) {
 		if out := m.Observe(begin, View{Peers: []Peer{peer}}); out.Found != nil || out.Send != nil {
 			t.Errorf("%s member of a cluster: did %+v; want nothing", name, out)
 		}
-		if reason, mistake := m.Waiting(); mistake || !strings.Contains(reason, "c1 by nb") {
+		if reason, misconfigured := m.Waiting(); misconfigured || !strings.Contains(reason, "c1 by nb") {
 			t.Errorf("%s: waits for %q; want to be let in by nb", name, reason)
 		}
 	}
@@ -69,7 +69,7 @@ func TestPeerWithALogFoundsNothing(t *testing.T) {
 		t.Errorf("waits for %q; want nothing", reason)
 	}
 	p := Proposal{Founder: "Z", Seq: 1, Peers: []string{"Z", "a"}}
-	if out := m.Receive(begin, "Z", Message{Kind: Ask, Proposal: p}); !said(out, Never, "Z") {
+	if out := m.Receive(begin, "Z", Message{Kind: Ask, Proposal: p}); !sent(out, Never, "Z") {
 		t.Errorf("answered %+v; want Never", out.Send)
 	}
 }
@@ -81,7 +81,7 @@ func TestOnlyTheLowestAsks(t *testing.T) {
 		if got := len(out.Send) > 0; got != asks {
 			t.Errorf("%s sends %+v; want to ask: %t", id, out.Send, asks)
 		}
-		if asks && (!said(out, Ask, "b") || !said(out, Ask, "c") || said(out, Ask, "d")) {
+		if asks && (!sent(out, Ask, "b") || !sent(out, Ask, "c") || sent(out, Ask, "d")) {
 			t.Errorf("asks %+v; want b and c", out.Send)
 		}
 	}
@@ -104,19 +104,19 @@ func TestPromiseIsExclusiveAndDurable(t *testing.T) {
 	m.Observe(begin, seeing("abde", 3))
 	first := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	out := m.Receive(begin, "a", Message{Kind: Ask, Proposal: first})
-	if out.Save == nil || !first.is(out.Save.Promise) || !said(out, Held, "a") {
+	if out.Save == nil || !first.is(out.Save.Promise) || !sent(out, Held, "a") {
 		t.Fatalf("first Ask: did %+v; want it kept and promised", out)
 	}
-	kept := *out.Save
+	saved := *out.Save
 	second := Proposal{Founder: "b", Seq: 9, Peers: []string{"b", "c", "d"}}
-	for name, m := range map[string]*Machine{"same run": m, "after a crash": newMachine("c", 3, kept)} {
+	for name, m := range map[string]*Machine{"same run": m, "after a crash": newMachine("c", 3, saved)} {
 		m.Observe(begin, seeing("abde", 3))
 		out := m.Receive(begin, "b", Message{Kind: Ask, Proposal: second})
-		if said(out, Held, "b") || !said(out, Never, "b") {
+		if sent(out, Held, "b") || !sent(out, Never, "b") {
 			t.Errorf("%s: second Ask was answered by %+v; want Never", name, out.Send)
 		}
 		out = m.Receive(begin, "a", Message{Kind: Ask, Proposal: first})
-		if !said(out, Held, "a") {
+		if !sent(out, Held, "a") {
 			t.Errorf("%s: first Ask again was answered by %+v; want Held", name, out.Send)
 		}
 	}
@@ -129,7 +129,7 @@ func TestRefusalSurvivesCrash(t *testing.T) {
 	b := newMachine("b", 3, State{})
 	b.Observe(begin, seeing("ac", 3))
 	out := b.Receive(begin, "c", Message{Kind: Check, Proposal: p})
-	if !said(out, Never, "c") {
+	if !sent(out, Never, "c") {
 		t.Fatalf("Check was answered by %+v; want Never", out.Send)
 	}
 	if out.Save == nil {
@@ -137,11 +137,11 @@ func TestRefusalSurvivesCrash(t *testing.T) {
 	}
 	b = newMachine("b", 3, *out.Save)
 	b.Observe(begin, seeing("ac", 3))
-	if out := b.Receive(begin, "a", Message{Kind: Ask, Proposal: p}); said(out, Held, "a") {
+	if out := b.Receive(begin, "a", Message{Kind: Ask, Proposal: p}); sent(out, Held, "a") {
 		t.Error("promised what it had said it never will")
 	}
 	next := Proposal{Founder: "a", Seq: 2, Peers: p.Peers}
-	if out := b.Receive(begin, "a", Message{Kind: Ask, Proposal: next}); !said(out, Held, "a") {
+	if out := b.Receive(begin, "a", Message{Kind: Ask, Proposal: next}); !sent(out, Held, "a") {
 		t.Errorf("next proposal was answered by %+v; want Held", out.Send)
 	}
 }
@@ -156,14 +156,14 @@ func TestCheckReleasesPromiseToSilentFounder(t *testing.T) {
 		t.Errorf("asked %+v; want nothing before the interval", out.Send)
 	}
 	out := c.Observe(begin.Add(checkEvery), v)
-	if !said(out, Check, "a") || !said(out, Check, "b") {
+	if !sent(out, Check, "a") || !sent(out, Check, "b") {
 		t.Fatalf("asked %+v; want a and b", out.Send)
 	}
 	if reason, _ := c.Waiting(); !strings.Contains(reason, "force-leave na") {
 		t.Errorf("waits for %q; want the command that ends it", reason)
 	}
 	c.Receive(begin, "b", Message{Kind: Held, Proposal: p})
-	if out = c.Observe(begin.Add(time.Hour), v); !said(out, Check, "b") {
+	if out = c.Observe(begin.Add(time.Hour), v); !sent(out, Check, "b") {
 		t.Errorf("did %+v after an hour; want to hold on and ask again", out)
 	}
 	out = c.Receive(begin.Add(time.Hour), "b", Message{Kind: Never, Proposal: p})
@@ -196,16 +196,16 @@ func TestFounderFreesAllWhenOneRefuses(t *testing.T) {
 	p := *out.Save.Promise
 	a.Receive(begin, "b", Message{Kind: Held, Proposal: p})
 	out = a.Receive(begin, "c", Message{Kind: Never, Proposal: p, Reason: "nc is busy"})
-	if out.Save == nil || out.Save.Promise != nil || !said(out, Never, "b") {
+	if out.Save == nil || out.Save.Promise != nil || !sent(out, Never, "b") {
 		t.Fatalf("did %+v; want it given up and b told", out)
 	}
 	if reason, _ := a.Waiting(); !strings.Contains(reason, "nc is busy") {
 		t.Errorf("waits for %q; want the reason", reason)
 	}
-	if out := a.Receive(begin, "b", Message{Kind: Check, Proposal: p}); !said(out, Never, "b") {
+	if out := a.Receive(begin, "b", Message{Kind: Check, Proposal: p}); !sent(out, Never, "b") {
 		t.Errorf("Check of what it gave up: %+v; want Never", out.Send)
 	}
-	if out := a.Observe(begin.Add(3*retryAfter), v); !said(out, Ask, "b") || out.Save.Seq != p.Seq+1 {
+	if out := a.Observe(begin.Add(3*retryAfter), v); !sent(out, Ask, "b") || out.Save.Seq != p.Seq+1 {
 		t.Errorf("later: did %+v; want a proposal with the next number", out)
 	}
 }
@@ -235,7 +235,7 @@ func TestFounderResumesAfterCrash(t *testing.T) {
 	first := newMachine("a", 3, State{}).Observe(begin, v)
 	p := *first.Save.Promise
 	a := newMachine("a", 3, *first.Save)
-	if out := a.Observe(begin.Add(time.Hour), v); !said(out, Ask, "b") || !said(out, Ask, "c") {
+	if out := a.Observe(begin.Add(time.Hour), v); !sent(out, Ask, "b") || !sent(out, Ask, "c") {
 		t.Fatalf("after a crash: did %+v; want the same asked again", out)
 	}
 	a.Receive(begin, "b", Message{Kind: Held, Proposal: p})
@@ -249,7 +249,7 @@ func TestMemberStillConfirmsItsPromise(t *testing.T) {
 	for _, id := range []string{"a", "b"} {
 		m := newMachine(id, 3, State{Seq: 1, Promise: &p})
 		m.Observe(begin, View{Member: true})
-		if out := m.Receive(begin, "c", Message{Kind: Check, Proposal: p}); !said(out, Held, "c") {
+		if out := m.Receive(begin, "c", Message{Kind: Check, Proposal: p}); !sent(out, Held, "c") {
 			t.Errorf("%s answered %+v; want Held: c must not found again", id, out.Send)
 		}
 		if out := m.Receive(begin, "c", Message{Kind: Never, Proposal: p}); out.Save != nil {
@@ -301,8 +301,8 @@ func TestWaitingSaysWhatIsMissing(t *testing.T) {
 			return m
 		},
 	} {
-		if got, mistake := m().Waiting(); !strings.Contains(got, want) || mistake {
-			t.Errorf("Waiting = %q, %t; want %q", got, mistake, want)
+		if got, misconfigured := m().Waiting(); !strings.Contains(got, want) || misconfigured {
+			t.Errorf("Waiting = %q, %t; want %q", got, misconfigured, want)
 		}
 	}
 }

@@ -18,12 +18,12 @@ var (
 // world is a set of peers with their disks, the views that gossip gives them, and
 // a network that loses, doubles and reorders what they say.
 type world struct {
-	rng     *rand.Rand
-	now     time.Time
-	peers   []*host
-	flying  []flight
-	founded map[string]bool // clusters for which a log was ever made
-	trace   func(format string, args ...any)
+	rng      *rand.Rand
+	now      time.Time
+	peers    []*host
+	inFlight []packet
+	founded  map[string]bool // clusters for which a log was ever made
+	trace    func(format string, args ...any)
 }
 
 type host struct {
@@ -34,7 +34,7 @@ type host struct {
 	view    map[int]*Peer // by index of the other: as last heard of
 }
 
-type flight struct {
+type packet struct {
 	from, to int
 	message  Message
 }
@@ -70,7 +70,7 @@ func (w *world) crash(i int) {
 }
 
 // refresh updates i's view of j.
-func (w *world) look(i, j int) {
+func (w *world) refresh(i, j int) {
 	p := w.peers[j].self
 	p.Present, p.Cluster = w.peers[j].machine != nil, w.peers[j].log
 	w.peers[i].view[j] = &p
@@ -84,18 +84,18 @@ func (w *world) observe(i int) {
 			v.Peers = append(v.Peers, *p)
 		}
 	}
-	w.carryOut(i, h.machine.Observe(w.now, v))
+	w.execute(i, h.machine.Observe(w.now, v))
 }
 
-func (w *world) deliver(f flight) {
+func (w *world) deliver(f packet) {
 	if h := w.peers[f.to]; h.machine != nil {
 		w.trace("%s hears %s of %s%d from %s", h.self.ID, f.message.Kind, f.message.Proposal.Founder, f.message.Proposal.Seq, w.peers[f.from].self.ID)
-		w.carryOut(f.to, h.machine.Receive(w.now, w.peers[f.from].self.ID, f.message))
+		w.execute(f.to, h.machine.Receive(w.now, w.peers[f.from].self.ID, f.message))
 	}
 }
 
 // execute performs a machine's effects. In the fault phase the peer may crash between them.
-func (w *world) carryOut(i int, out Effects) {
+func (w *world) execute(i int, out Effects) {
 	h := w.peers[i]
 	if w.mayCrash(i) {
 		return
@@ -117,7 +117,7 @@ func (w *world) carryOut(i int, out Effects) {
 		if to < 0 {
 			continue // gone for good
 		}
-		w.flying = append(w.flying, flight{i, to, e.Message})
+		w.inFlight = append(w.inFlight, packet{i, to, e.Message})
 		if w.mayCrash(i) {
 			return
 		}
@@ -150,18 +150,18 @@ func (w *world) disturb() {
 		}
 	case action < 35:
 		w.observe(i)
-	case action < 75 && len(w.flying) > 0:
-		k := w.rng.IntN(len(w.flying))
-		f := w.flying[k]
+	case action < 75 && len(w.inFlight) > 0:
+		k := w.rng.IntN(len(w.inFlight))
+		f := w.inFlight[k]
 		if action < 70 { // else it comes once more
-			w.flying = slices.Delete(w.flying, k, k+1)
+			w.inFlight = slices.Delete(w.inFlight, k, k+1)
 		}
 		w.deliver(f)
-	case action < 80 && len(w.flying) > 0:
-		k := w.rng.IntN(len(w.flying))
-		w.flying = slices.Delete(w.flying, k, k+1)
+	case action < 80 && len(w.inFlight) > 0:
+		k := w.rng.IntN(len(w.inFlight))
+		w.inFlight = slices.Delete(w.inFlight, k, k+1)
 	case action < 92 && i != j:
-		w.look(i, j)
+		w.refresh(i, j)
 	case action < 96 && i != j && h.view[j] != nil:
 		h.view[j].Present = false
 	case action < 97:
@@ -184,14 +184,14 @@ func (w *world) settle() bool {
 		for i := range w.peers {
 			for j := range w.peers {
 				if i != j {
-					w.look(i, j)
+					w.refresh(i, j)
 				}
 			}
 			w.observe(i)
 		}
-		for len(w.flying) > 0 {
-			f := w.flying[0]
-			w.flying = w.flying[1:]
+		for len(w.inFlight) > 0 {
+			f := w.inFlight[0]
+			w.inFlight = w.inFlight[1:]
 			w.deliver(f)
 		}
 	}
@@ -262,8 +262,8 @@ func TestExpectMismatchIsReported(t *testing.T) {
 		t.Error("a cluster was founded; want all to refuse")
 	}
 	for _, h := range w.peers {
-		if reason, mistake := h.machine.Waiting(); !mistake || !strings.Contains(reason, "-bootstrap-expect") {
-			t.Errorf("%s waits for %q, mistake %t; want to be told of -bootstrap-expect", h.self.ID, reason, mistake)
+		if reason, misconfigured := h.machine.Waiting(); !misconfigured || !strings.Contains(reason, "-bootstrap-expect") {
+			t.Errorf("%s waits for %q, mistake %t; want to be told of -bootstrap-expect", h.self.ID, reason, misconfigured)
 		}
 	}
 }

@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	tick       = 500 * time.Millisecond
-	sendTime   = 5 * time.Second // per message
-	maxInbox   = 256             // more are dropped; the protocol tolerates loss
-	maxSending = 16              // concurrent sends; more are dropped
+	tick        = 500 * time.Millisecond
+	sendTimeout = 5 * time.Second // per message
+	maxInbox    = 256             // more are dropped; the protocol tolerates loss
+	maxSending  = 16              // concurrent sends; more are dropped
 )
 
 // Config configures a [Participant].
@@ -50,9 +50,9 @@ type Participant struct {
 
 // stand is how far the machine is, for others to read.
 type stand struct {
-	waiting  string
-	mistake  bool
-	proposed string // UUID
+	waiting       string
+	misconfigured bool
+	proposed      string // UUID
 }
 
 type delivery struct {
@@ -79,10 +79,10 @@ func (p *Participant) Deliver(from string, message []byte) {
 }
 
 // Why returns the latest result of [Machine.Waiting].
-func (p *Participant) Why() (reason string, mistake bool) {
+func (p *Participant) Why() (reason string, misconfigured bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.stand.waiting, p.stand.mistake
+	return p.stand.waiting, p.stand.misconfigured
 }
 
 // Proposed returns the latest result of [Machine.Proposed].
@@ -95,24 +95,24 @@ func (p *Participant) Proposed() string {
 // Serve runs until ctx ends. Members run it too, to answer Check. After an error the process must
 // restart.
 func (p *Participant) Serve(ctx context.Context) error {
-	kept, err := readState(p.cfg.File)
+	saved, err := readState(p.cfg.File)
 	if err != nil {
 		return err
 	}
-	m := NewMachine(p.cfg.Self, kept)
+	m := NewMachine(p.cfg.Self, saved)
 	sending := &outbox{cfg: p.cfg, slots: make(chan struct{}, maxSending)}
 	defer sending.tasks.Wait()
 	ticks := time.NewTicker(tick)
 	defer ticks.Stop()
 	for {
 		out := m.Observe(time.Now(), p.cfg.View())
-		if err := p.carryOut(ctx, out, sending); err != nil {
+		if err := p.execute(ctx, out, sending); err != nil {
 			return err
 		}
 		p.note(m)
 		select {
 		case d := <-p.inbox:
-			if err := p.carryOut(ctx, m.Receive(time.Now(), d.from, d.message), sending); err != nil {
+			if err := p.execute(ctx, m.Receive(time.Now(), d.from, d.message), sending); err != nil {
 				return err
 			}
 		case <-ticks.C:
@@ -123,7 +123,7 @@ func (p *Participant) Serve(ctx context.Context) error {
 }
 
 // execute performs the effects. For safety, state is on disk before any message is sent.
-func (p *Participant) carryOut(ctx context.Context, out Effects, sending *outbox) error {
+func (p *Participant) execute(ctx context.Context, out Effects, sending *outbox) error {
 	if out.Save != nil {
 		if err := writeState(p.cfg.File, *out.Save); err != nil {
 			return err
@@ -144,7 +144,7 @@ func (p *Participant) carryOut(ctx context.Context, out Effects, sending *outbox
 // note keeps how far the machine is.
 func (p *Participant) note(m *Machine) {
 	var now stand
-	now.waiting, now.mistake = m.Waiting()
+	now.waiting, now.misconfigured = m.Waiting()
 	now.proposed = m.Proposed()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -166,7 +166,7 @@ func (o *outbox) send(ctx context.Context, e Envelope) {
 	}
 	o.tasks.Go(func() {
 		defer func() { <-o.slots }()
-		sending, cancel := context.WithTimeout(ctx, sendTime)
+		sending, cancel := context.WithTimeout(ctx, sendTimeout)
 		defer cancel()
 		if err := o.cfg.Send(sending, e.To, e.encode()); err != nil {
 			o.cfg.Log.DebugContext(ctx, "message about founding was lost", "peer", e.To, "err", err)

@@ -26,9 +26,9 @@ func participant(t *testing.T, view View) Config {
 
 func TestWaitingPeerKnowsWhy(t *testing.T) {
 	for _, c := range []struct {
-		view    View
-		want    string
-		mistake bool
+		view          View
+		want          string
+		misconfigured bool
 	}{
 		{seeing("b", 3), "met 2 of 3", false},
 		{seeing("b", 5), "na expects 3 peers and nb 5", true},
@@ -40,9 +40,9 @@ func TestWaitingPeerKnowsWhy(t *testing.T) {
 			var serving sync.WaitGroup
 			serving.Go(func() { _ = p.Serve(ctx) })
 			synctest.Wait()
-			why, mistake := p.Why()
-			if !strings.HasPrefix(why, c.want) || c.want == "" && why != "" || mistake != c.mistake {
-				t.Errorf("Why = %q, %t; want %q, %t", why, mistake, c.want, c.mistake)
+			why, misconfigured := p.Why()
+			if !strings.HasPrefix(why, c.want) || c.want == "" && why != "" || misconfigured != c.misconfigured {
+				t.Errorf("Why = %q, %t; want %q, %t", why, misconfigured, c.want, c.misconfigured)
 			}
 			cancel()
 			serving.Wait()
@@ -83,11 +83,11 @@ func TestPromiseIsOnDiskBeforeTheAnswerLeaves(t *testing.T) {
 		answered := make(chan State, 1)
 		cfg.Send = func(_ context.Context, _ string, b []byte) error {
 			if m, err := decodeMessage(b); err == nil && m.Kind == Held {
-				kept, err := readState(cfg.File)
+				saved, err := readState(cfg.File)
 				if err != nil {
 					t.Error(err)
 				}
-				answered <- kept
+				answered <- saved
 			}
 			return nil
 		}
@@ -97,8 +97,8 @@ func TestPromiseIsOnDiskBeforeTheAnswerLeaves(t *testing.T) {
 		serving.Go(func() { _ = p.Serve(ctx) })
 		synctest.Wait() // a proposal of its own would come first otherwise
 		p.Deliver("A", Message{Kind: Ask, Proposal: proposal}.encode())
-		if kept := <-answered; !proposal.is(kept.Promise) {
-			t.Errorf("on disk when Held was sent: %+v; want the promise", kept)
+		if saved := <-answered; !proposal.is(saved.Promise) {
+			t.Errorf("on disk when Held was sent: %+v; want the promise", saved)
 		}
 		cancel()
 		serving.Wait()

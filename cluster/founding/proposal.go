@@ -32,7 +32,7 @@ func (p Proposal) is(q *Proposal) bool {
 	return q != nil && p.Founder == q.Founder && p.Seq == q.Seq
 }
 
-func (p Proposal) names(id string) bool { return slices.Contains(p.Peers, id) }
+func (p Proposal) includes(id string) bool { return slices.Contains(p.Peers, id) }
 
 func (p Proposal) check() error {
 	switch {

@@ -17,9 +17,9 @@ var (
 )
 
 const (
-	refusalKept   = time.Minute // after this time Why no longer reports a refusal
-	refusalLogged = time.Minute // one line a minute for each refused peer
-	maxRefusals   = 64
+	refusalTTL         = time.Minute // after this time Why no longer reports a refusal
+	refusalLogInterval = time.Minute // one line a minute for each refused peer
+	maxRefusals        = 64
 )
 
 // refusal is a peer that was kept out, or whose neighbours keep this one out.
@@ -119,7 +119,7 @@ func (r *roster) conflict(meta Meta, at netip.AddrPort) {
 
 func (r *roster) conflictLocked(meta Meta, at netip.AddrPort) {
 	if meta.Epoch < r.self.Epoch {
-		r.otherSelf = time.Now()
+		r.staleAddrSeen = time.Now()
 		return
 	}
 	r.refuseLocked(meta.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", at))
@@ -130,7 +130,7 @@ func (r *roster) conflictLocked(meta Meta, at netip.AddrPort) {
 func (r *roster) movedAt() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.otherSelf
+	return r.staleAddrSeen
 }
 
 func (r *roster) refuseLocked(key, text string) {
@@ -145,7 +145,7 @@ func (r *roster) refuseLocked(key, text string) {
 	}
 	news := f.text != text
 	f.text, f.last = text, now
-	if news || now.Sub(f.logged) >= refusalLogged {
+	if news || now.Sub(f.logged) >= refusalLogInterval {
 		f.logged = now
 		r.log.Error("peer refused", "reason", text)
 	}
@@ -170,7 +170,7 @@ func (r *roster) why(now time.Time) string {
 		reasons = append(reasons, "this peer was declared gone by force-leave or remove-peer; start it again to rejoin")
 	}
 	for _, f := range r.refusals {
-		if now.Sub(f.last) <= refusalKept {
+		if now.Sub(f.last) <= refusalTTL {
 			reasons = append(reasons, f.text)
 		}
 	}

@@ -58,7 +58,7 @@ func (d delegate) NotifyUpdate(node *memberlist.Node) {
 }
 
 // NotifyLeave is called for both failed and departed peers; memberlist does not say which.
-func (d delegate) NotifyLeave(node *memberlist.Node) { d.g.roster.silent(node.Name) }
+func (d delegate) NotifyLeave(node *memberlist.Node) { d.g.roster.unreachable(node.Name) }
 
 // LocalState adds departures to each state exchange, to reach partitioned and new peers.
 func (d delegate) LocalState(bool) []byte { return d.g.roster.departures() }

@@ -37,7 +37,7 @@ const (
 	defaultRejoin = 30 * time.Second
 	pruneEvery    = time.Minute
 	// broadcastTimeout bounds the wait for a broadcast to go out; gossip spreads it further.
-	metaPatience = 2 * time.Second
+	broadcastTimeout = 2 * time.Second
 )
 
 // Config configures a [Gossip]. Zero values select the defaults.
@@ -89,7 +89,7 @@ type Gossip struct {
 	rejoin    time.Duration
 	peersFile string
 	hurry     chan struct{} // a round of joining is due at once
-	joins     sync.WaitGroup
+	calls     sync.WaitGroup
 	joinError atomic.Pointer[string] // of the last round, while nobody is reached
 	tried     chan struct{}          // see Tried
 
@@ -131,7 +131,7 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 		events:    make(chan Event),
 	}
 	g.meta.Store(&encoded)
-	g.roster.recall(g.remembered())
+	g.roster.restore(g.remembered())
 	if err := g.start(cfg); err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func (g *Gossip) start(cfg Config) error {
 	mc.Transport = t
 	mc.BindPort = int(g.port) // the default port of messages that name none
 	mc.Keyring = cfg.Keyring
-	mc.Logger = libraryLog(cfg.Log)
+	mc.Logger = memberlistLogger(cfg.Log)
 	mc.DeadNodeReclaimTime = time.Millisecond // a failed peer may come back elsewhere at once: its id proves it
 	d := delegate{g}
 	mc.Delegate, mc.Events, mc.Alive, mc.Merge, mc.Conflict = d, d, d, d, d
@@ -178,7 +178,7 @@ func (g *Gossip) Serve(ctx context.Context) error {
 // returned.
 func (g *Gossip) Close() error {
 	err := g.list.Shutdown()
-	g.joins.Wait()
+	g.calls.Wait()
 	return err
 }
 
@@ -214,7 +214,7 @@ func (g *Gossip) UpdateMeta(change func(*Meta)) error {
 	if err := g.setMeta(change); err != nil {
 		return err
 	}
-	if err := g.list.UpdateNode(metaPatience); err != nil {
+	if err := g.list.UpdateNode(broadcastTimeout); err != nil {
 		g.log.Debug("no peer has confirmed the new metadata yet", "err", err)
 	}
 	return nil
@@ -238,12 +238,12 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	}
 	self := g.roster.own()
 	g.roster.depart(map[string]uint64{self.ID: self.Epoch})
-	err := g.spreadDepartures(ctx)
-	patience := metaPatience
+	err := g.broadcastDepartures(ctx)
+	timeout := broadcastTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		patience = min(patience, max(time.Until(deadline), time.Millisecond))
+		timeout = min(timeout, max(time.Until(deadline), time.Millisecond))
 	}
-	if leaveErr := g.list.Leave(patience); err == nil && leaveErr != nil {
+	if leaveErr := g.list.Leave(timeout); err == nil && leaveErr != nil {
 		err = fmt.Errorf("leave: %w", leaveErr)
 	}
 	return err
@@ -257,7 +257,7 @@ func (g *Gossip) ForceLeave(ctx context.Context, nameOrID string) error {
 		return fmt.Errorf("force-leave %s: %w", nameOrID, ErrUnknownMember)
 	}
 	g.roster.depart(map[string]uint64{m.ID: m.Epoch})
-	if err := g.spreadDepartures(ctx); err != nil {
+	if err := g.broadcastDepartures(ctx); err != nil {
 		g.log.InfoContext(ctx, "forced leave has not reached all peers yet", "peer", m.Name, "err", err)
 	}
 	return nil
@@ -265,12 +265,12 @@ func (g *Gossip) ForceLeave(ctx context.Context, nameOrID string) error {
 
 // broadcastDepartures sends the departures to all live peers over TCP. A peer that misses them gets
 // them with the next state exchange.
-func (g *Gossip) spreadDepartures(ctx context.Context) error {
+func (g *Gossip) broadcastDepartures(ctx context.Context) error {
 	message := append([]byte{messageDepartures}, g.roster.departures()...)
 	var sends errgroup.Group
 	for _, peer := range g.live() {
 		sends.Go(func() error {
-			return g.within(ctx, func() error { return g.list.SendReliable(peer.node(), message) })
+			return g.await(ctx, func() error { return g.list.SendReliable(peer.node(), message) })
 		})
 	}
 	if err := sends.Wait(); err != nil {
@@ -287,15 +287,15 @@ func (g *Gossip) Send(ctx context.Context, to string, payload []byte) error {
 			continue
 		}
 		message := append(appendUUID(appendUUID([]byte{messagePayload}, g.id), to), payload...)
-		return g.within(ctx, func() error { return g.list.SendReliable(peer.node(), message) })
+		return g.await(ctx, func() error { return g.list.SendReliable(peer.node(), message) })
 	}
 	return fmt.Errorf("send to %s: %w", to, ErrNotAlive)
 }
 
 // await makes a blocking memberlist call cancelable. Close waits for abandoned calls.
-func (g *Gossip) within(ctx context.Context, do func() error) error {
+func (g *Gossip) await(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
-	g.joins.Go(func() { done <- do() })
+	g.calls.Go(func() { done <- do() })
 	select {
 	case err := <-done:
 		return err

@@ -87,7 +87,7 @@ func TestLeaveIsNotAFailure(t *testing.T) {
 	b.joins(t, a)
 	c.joins(t, a)
 	eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	if err := b.Leave(ctx); err != nil {
 		t.Fatalf("Leave = %v", err)
@@ -101,7 +101,7 @@ func TestLeaveIsNotAFailure(t *testing.T) {
 	})
 	late := start(t, "late")
 	late.joins(t, a)
-	b2 := b.again(t, freshPort)
+	b2 := b.restart(t, freshPort)
 	b2.joins(t, late)
 	eventually(t, "all see b alive after its next start", func() bool {
 		return a.sees("b", gossip.Alive) && c.sees("b", gossip.Alive) && late.sees("b", gossip.Alive)
@@ -140,8 +140,8 @@ func TestJoinWaitsForTheSeed(t *testing.T) {
 		t.Fatal("Join of a stopped seed = nil")
 	}
 	joined := make(chan error, 1)
-	go func() { joined <- joinWithin(t, b, patience, addr.String()) }()
-	a.again(t, listenOn(addr))
+	go func() { joined <- joinWithin(t, b, timeout, addr.String()) }()
+	a.restart(t, listenOn(addr))
 	if err := <-joined; err != nil {
 		t.Errorf("Join of a seed that comes late = %v", err)
 	}
@@ -154,7 +154,7 @@ func TestSeedsAreResolvedAgainToAllAddresses(t *testing.T) {
 	answer.Store(&[]netip.Addr{})
 	// One port for all: the addresses differ.
 	port := a.Addr().Port()
-	b2 := b.again(t, func(c *gossip.Config) { c.Listen = fmt.Sprintf("127.0.0.2:%d", port) })
+	b2 := b.restart(t, func(c *gossip.Config) { c.Listen = fmt.Sprintf("127.0.0.2:%d", port) })
 	c := start(t, "c", func(c *gossip.Config) {
 		c.Seeds = []string{fmt.Sprintf("peers.test:%d", port)}
 		c.Lookup(func(_ context.Context, host string) ([]netip.Addr, error) {
@@ -233,7 +233,7 @@ func TestSendDeliversPayload(t *testing.T) {
 		if m.from != b.cfg.Meta.ID || m.text != "hello" {
 			t.Errorf("received %+v; want hello from b", m)
 		}
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Error("nothing received")
 	}
 }

@@ -26,12 +26,12 @@ const (
 	settlePeers = 10
 	// Retry recently failed peers quickly. An isolated peer is slow to declare the others failed,
 	// so it will not rejoin them by itself.
-	missedFor   = 5 * time.Minute
-	missedPause = 2 * time.Second
-	movedPause  = 2 * time.Second // while others still list our old address
-	movedFor    = time.Minute     // longer than the old address takes to time out
-	joinsAtOnce = 16
-	lookupTime  = 5 * time.Second
+	missedFor        = 5 * time.Minute
+	missedPause      = 2 * time.Second
+	movedPause       = 2 * time.Second // while others still list our old address
+	movedFor         = time.Minute     // longer than the old address takes to time out
+	maxParallelJoins = 16
+	lookupTimeout    = 5 * time.Second
 )
 
 // errNoAnswer means that a seed closed the connection, as memberlist does on a wrong label.
@@ -46,7 +46,7 @@ func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
 	var last error
 	for {
 		addrs, err := g.resolve(ctx, seeds)
-		reached, joinErr := g.meet(ctx, addrs)
+		reached, joinErr := g.joinAll(ctx, addrs)
 		if reached > 0 {
 			g.hurryRejoin() // in case others still list our old address
 			return nil
@@ -130,7 +130,7 @@ func (g *Gossip) anybody() []netip.AddrPort {
 // meetMissed tries everyone who is missed; unresolved is what the lookup of the
 // seeds left over.
 func (g *Gossip) meetMissed(ctx context.Context, missed []netip.AddrPort, unresolved error) error {
-	reached, err := g.meet(ctx, missed)
+	reached, err := g.joinAll(ctx, missed)
 	err = errors.Join(unresolved, err)
 	if reached > 0 || err == nil {
 		g.joinError.Store(nil)
@@ -152,15 +152,15 @@ func (g *Gossip) without(addrs []netip.AddrPort) []netip.AddrPort {
 }
 
 // joinAll exchanges state with each address and counts the other peers reached.
-func (g *Gossip) meet(ctx context.Context, addrs []netip.AddrPort) (reached int, err error) {
+func (g *Gossip) joinAll(ctx context.Context, addrs []netip.AddrPort) (reached int, err error) {
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(a netip.AddrPort) bool { return a == g.Addr() })
 	errs := make([]error, len(addrs))
 	var exchanges errgroup.Group
-	exchanges.SetLimit(joinsAtOnce)
+	exchanges.SetLimit(maxParallelJoins)
 	for i, addr := range addrs {
 		exchanges.Go(func() error {
-			errs[i] = g.within(ctx, func() error { return g.exchange(addr) })
+			errs[i] = g.await(ctx, func() error { return g.exchange(addr) })
 			return nil
 		})
 	}
@@ -204,7 +204,7 @@ func (g *Gossip) exchange(addr netip.AddrPort) error {
 
 // resolve returns the current addresses of the seeds.
 func (g *Gossip) resolve(ctx context.Context, seeds []string) ([]netip.AddrPort, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	var addrs []netip.AddrPort
 	var errs []error

@@ -16,10 +16,10 @@ const (
 	logLines  = 20
 )
 
-// libraryLog returns a logger for memberlist. Its lines say their level in
+// memberlistLogger returns a logger for memberlist. Its lines say their level in
 // brackets; what it calls an error is the fault of another host, or of the
 // network, and is a warning here.
-func libraryLog(to *slog.Logger) *log.Logger {
+func memberlistLogger(to *slog.Logger) *log.Logger {
 	return slog.NewLogLogger(&libraryHandler{to: to.Handler(), window: new(window)}, slog.LevelDebug)
 }
 

@@ -221,14 +221,14 @@ func checkText(what, text string, limit int) error {
 	if len(text) > limit {
 		return fmt.Errorf("%s of a peer has %d bytes; at most %d", what, len(text), limit)
 	}
-	if !utf8.ValidString(text) || strings.ContainsFunc(text, notShown) {
+	if !utf8.ValidString(text) || strings.ContainsFunc(text, unprintable) {
 		return fmt.Errorf("%s of a peer %q contains a space or an unprintable character", what, text)
 	}
 	return nil
 }
 
 // unprintable includes spaces, because they would split a column in a table.
-func notShown(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
+func unprintable(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
 
 func checkAddr(what, addr string) error {
 	if err := checkText(what, addr, maxAddr); err != nil {

@@ -12,8 +12,8 @@ import (
 
 // How long absent peers stay listed.
 const (
-	failedKept = 72 * time.Hour // as long as a stopped peer stays a member
-	leftKept   = time.Hour      // long enough to be read in `srsx members`
+	failedTTL = 72 * time.Hour // as long as a stopped peer stays a member
+	leftTTL   = time.Hour      // long enough to be read in `srsx members`
 )
 
 // roster is the member list, including peers that memberlist has already dropped. Its methods run
@@ -22,14 +22,14 @@ type roster struct {
 	log    *slog.Logger
 	events *queue
 
-	mu        sync.Mutex
-	self      Member             // guarded by mu, as all below
-	known     map[string]*record // by id, without self
-	departed  map[string]departure
-	refusals  map[string]*refusal // by what was refused
-	changed   bool                // since the last call of takeChanged
-	lastJoin  time.Time           // when somebody was last seen who was not there before
-	otherSelf time.Time           // when another address last spoke in our name, an older run
+	mu            sync.Mutex
+	self          Member             // guarded by mu, as all below
+	known         map[string]*record // by id, without self
+	departed      map[string]departure
+	refusals      map[string]*refusal // by what was refused
+	changed       bool                // since the last call of takeChanged
+	lastJoin      time.Time           // when somebody was last seen who was not there before
+	staleAddrSeen time.Time           // when another address last spoke in our name, an older run
 }
 
 type record struct {
@@ -66,7 +66,7 @@ func (r *roster) members() []Member {
 }
 
 // restore adds the members saved by an earlier run.
-func (r *roster) recall(remembered []Member) {
+func (r *roster) restore(remembered []Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
@@ -118,7 +118,7 @@ func (r *roster) alive(meta Meta, at netip.AddrPort) {
 }
 
 // unreachable records that memberlist has lost a peer.
-func (r *roster) silent(id string) {
+func (r *roster) unreachable(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	k, ok := r.known[id]
@@ -302,15 +302,15 @@ func (r *roster) prune(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.known, func(_ string, k *record) bool {
-		old := !k.live && (k.State == Failed && now.Sub(k.Since) > failedKept || k.State == Left && now.Sub(k.Since) > leftKept)
+		old := !k.live && (k.State == Failed && now.Sub(k.Since) > failedTTL || k.State == Left && now.Sub(k.Since) > leftTTL)
 		r.changed = r.changed || old
 		return old
 	})
 	maps.DeleteFunc(r.departed, func(id string, d departure) bool {
 		k, ok := r.known[id]
-		return now.Sub(d.at) > failedKept && (!ok || !k.live)
+		return now.Sub(d.at) > failedTTL && (!ok || !k.live)
 	})
-	maps.DeleteFunc(r.refusals, func(_ string, f *refusal) bool { return now.Sub(f.last) > refusalKept })
+	maps.DeleteFunc(r.refusals, func(_ string, f *refusal) bool { return now.Sub(f.last) > refusalTTL })
 }
 
 // takeChanged returns what to remember if it has changed since the last call.

@@ -44,17 +44,17 @@ func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 		for _, m := range []Meta{failed, left, here} {
 			r.alive(m, at)
 		}
-		r.silent(failed.ID)
+		r.unreachable(failed.ID)
 		r.depart(map[string]uint64{left.ID: left.Epoch})
-		r.silent(left.ID)
+		r.unreachable(left.ID)
 		for after, want := range map[time.Duration][3]State{
-			0:                           {Failed, Left, Alive},
-			leftKept:                    {Failed, Left, Alive},
-			leftKept + time.Second:      {Failed, 0, Alive},
-			failedKept:                  {Failed, 0, Alive},
-			failedKept + time.Second:    {0, 0, Alive},
-			10 * failedKept:             {0, 0, Alive},
-			failedKept - 10*time.Second: {Failed, 0, Alive},
+			0:                          {Failed, Left, Alive},
+			leftTTL:                    {Failed, Left, Alive},
+			leftTTL + time.Second:      {Failed, 0, Alive},
+			failedTTL:                  {Failed, 0, Alive},
+			failedTTL + time.Second:    {0, 0, Alive},
+			10 * failedTTL:             {0, 0, Alive},
+			failedTTL - 10*time.Second: {Failed, 0, Alive},
 		} {
 			again := testRoster()
 			again.known, again.departed = cloned(r.known), maps.Clone(r.departed)
@@ -64,7 +64,7 @@ func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 			}
 		}
 		// The tombstone outlives the record and still overrides stale gossip.
-		r.prune(time.Now().Add(2 * leftKept))
+		r.prune(time.Now().Add(2 * leftTTL))
 		r.alive(left, at)
 		if got := r.state("left"); got != Left {
 			t.Errorf("stale gossip about a departed peer makes it %s; want left", got)
@@ -92,7 +92,7 @@ func TestNameIsReservedUntilPeerLeaves(t *testing.T) {
 		refused bool
 	}{
 		{"alive", func() {}, true},
-		{"failed", func() { r.silent(holder.ID) }, true},
+		{"failed", func() { r.unreachable(holder.ID) }, true},
 		{"left", func() { r.depart(map[string]uint64{holder.ID: holder.Epoch}) }, false},
 	} {
 		c.do()
@@ -112,7 +112,7 @@ func TestLeavingPeerThatFailsHasLeft(t *testing.T) {
 	m, at := testPeer("p", r)
 	m.Leaving = true
 	r.alive(m, at)
-	r.silent(m.ID)
+	r.unreachable(m.ID)
 	if got := r.state("p"); got != Left {
 		t.Errorf("state = %s; want left", got)
 	}
@@ -134,7 +134,7 @@ func TestLateEventsAreDroppedOldestFirst(t *testing.T) {
 func TestMemberlistLogIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out lockedBuilder
-		log := libraryLog(slog.New(slog.NewTextHandler(&out, nil)))
+		log := memberlistLogger(slog.New(slog.NewTextHandler(&out, nil)))
 		for range 1000 {
 			log.Print("[ERR] memberlist: Decrypt packet failed")
 		}

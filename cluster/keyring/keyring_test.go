@@ -225,8 +225,8 @@ func TestDamagedFileIsNeitherReadNorReplaced(t *testing.T) {
 			if strings.Contains(err.Error(), key.Encode()) {
 				t.Errorf("error shows a key: %v", err)
 			}
-			if kept, _ := os.ReadFile(path); string(kept) != text {
-				t.Errorf("file became %q; want it untouched", kept)
+			if content, _ := os.ReadFile(path); string(content) != text {
+				t.Errorf("file became %q; want it untouched", content)
 			}
 		})
 	}
@@ -263,14 +263,14 @@ func TestDerivedSecretsAreFixedByKeyAndLabel(t *testing.T) {
 func TestOnRemoveIsCalled(t *testing.T) {
 	first, second := keyring.Generate(), keyring.Generate()
 	r := open(t, ringFile(t), first)
-	var told []keyring.Fingerprint
-	r.OnRemove(func(f keyring.Fingerprint) { told = append(told, f) })
+	var callbacks []keyring.Fingerprint
+	r.OnRemove(func(f keyring.Fingerprint) { callbacks = append(callbacks, f) })
 	for _, err := range []error{r.Install(second), r.Remove(first.Fingerprint()), r.Remove(second.Fingerprint())} {
 		if err != nil && !errors.Is(err, keyring.ErrPrimaryKey) {
 			t.Fatal(err)
 		}
 	}
-	if !slices.Equal(told, prints(second)) {
-		t.Errorf("removed %v; want %v alone", told, prints(second))
+	if !slices.Equal(callbacks, prints(second)) {
+		t.Errorf("removed %v; want %v alone", callbacks, prints(second))
 	}
 }

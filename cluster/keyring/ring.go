@@ -33,9 +33,9 @@ type Ring struct {
 	path   string
 	gossip *memberlist.Keyring
 
-	mu      sync.Mutex
-	keys    []Key // guarded by mu, as all below; the primary first, empty without encryption
-	removed []func(Fingerprint)
+	mu       sync.Mutex
+	keys     []Key // guarded by mu, as all below; the primary first, empty without encryption
+	onRemove []func(Fingerprint)
 }
 
 // Open reads the ring at path, or creates it with key. With neither, the ring stays empty. An
@@ -152,7 +152,7 @@ func (r *Ring) Derive(label string) []Derived {
 func (r *Ring) OnRemove(f func(Fingerprint)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.removed = append(r.removed, f)
+	r.onRemove = append(r.onRemove, f)
 }
 
 // Install adds a key that is accepted but not yet used. It is idempotent. It returns [ErrNoKeys],
@@ -207,7 +207,7 @@ func (r *Ring) Remove(name Fingerprint) error {
 	return nil
 }
 
-func (r *Ring) remove(name Fingerprint) (told []func(Fingerprint), err error) {
+func (r *Ring) remove(name Fingerprint) (callbacks []func(Fingerprint), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i, err := r.find(name)
@@ -223,7 +223,7 @@ func (r *Ring) remove(name Fingerprint) (told []func(Fingerprint), err error) {
 		return nil, err
 	}
 	r.keys = changed
-	return slices.Clone(r.removed), r.gossip.RemoveKey([]byte(key.secret))
+	return slices.Clone(r.onRemove), r.gossip.RemoveKey([]byte(key.secret))
 }
 
 // find returns the index of a key. The caller holds r.mu.

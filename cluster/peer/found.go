@@ -31,8 +31,8 @@ func (p *Peer) newFounding() *founding.Participant {
 
 // joinOrFound joins the seeds of -join and then runs the founding protocol. A failed join never
 // founds a cluster, and a single peer first looks for an existing one.
-func (p *Peer) meet(ctx context.Context) error {
-	member := p.isMember()
+func (p *Peer) joinOrFound(ctx context.Context) error {
+	member := p.mayHaveLog()
 	if err := p.joinFirst(ctx); err != nil {
 		if !member {
 			return err
@@ -63,13 +63,13 @@ func (p *Peer) joinFirst(ctx context.Context) error {
 }
 
 // mayHaveLog reports whether this peer is or may have been a member. If so, it must not found.
-func (p *Peer) isMember() bool {
+func (p *Peer) mayHaveLog() bool {
 	has, err := p.HasState()
-	return has || err != nil || p.seated()
+	return has || err != nil || p.inCluster()
 }
 
 func (p *Peer) foundingView() founding.View {
-	v := founding.View{Member: p.isMember()}
+	v := founding.View{Member: p.mayHaveLog()}
 	for _, m := range p.gossip.Members() {
 		if m.ID != p.id {
 			v.Peers = append(v.Peers, founding.Peer{

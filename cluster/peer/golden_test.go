@@ -18,13 +18,13 @@ import (
 var update = flag.Bool("update", false, "keep what this version writes as test data")
 
 // goldenDir has one zip file per version: a stopped peer's data directory and expected state.
-const kept = "testdata"
+const goldenDir = "testdata"
 
 func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 	if *update {
-		keep(t, filepath.Join(kept, fmt.Sprintf("v%d.zip", fsm.BatchVersion)))
+		writeGolden(t, filepath.Join(goldenDir, fmt.Sprintf("v%d.zip", fsm.BatchVersion)))
 	}
-	versions, err := filepath.Glob(filepath.Join(kept, "v*.zip"))
+	versions, err := filepath.Glob(filepath.Join(goldenDir, "v*.zip"))
 	if err != nil || len(versions) < fsm.BatchVersion {
 		t.Fatalf("data of %d versions, %v; want that of version %d and those before", len(versions), err, fsm.BatchVersion)
 	}
@@ -36,7 +36,7 @@ func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := start(t, "a", func(c *Config) { c.Dir = dataDir(t, filepath.Join(all, "data")) })
-		eventually(t, "it leads with the data of "+version, func() bool { return p.keeper.Load() != nil })
+		eventually(t, "it leads with the data of "+version, func() bool { return p.reconciler.Load() != nil })
 		if got := p.describe(); got != string(want) {
 			t.Errorf("%s: state is\n%s\nwant\n%s", version, got, want)
 		}
@@ -56,7 +56,7 @@ func unpack(t *testing.T, file, to string) {
 }
 
 // writeGolden archives the data directory of a peer with a snapshot and later log entries.
-func keep(t *testing.T, file string) {
+func writeGolden(t *testing.T, file string) {
 	t.Helper()
 	all := t.TempDir()
 	from := filepath.Join(all, "data")
@@ -99,7 +99,7 @@ func keep(t *testing.T, file string) {
 }
 
 // describe returns the peer's state as text.
-func (r *running) describe() string {
+func (r *testPeer) describe() string {
 	var lines []string
 	r.View(func(s *fsm.State) {
 		c, _ := s.Cluster()

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 }
 
 // testPeer is a peer that serves until it is stopped or the test ends.
-type running struct {
+type testPeer struct {
 	*Peer
 
 	log    *proxytest.Log
@@ -48,7 +48,7 @@ type running struct {
 
 // start runs a peer on loopback, on free ports, in a folder of its own unless
 // change says otherwise.
-func start(t *testing.T, name string, change func(*Config)) *running {
+func start(t *testing.T, name string, change func(*Config)) *testPeer {
 	t.Helper()
 	log := &proxytest.Log{}
 	config := Config{
@@ -67,7 +67,7 @@ func start(t *testing.T, name string, change func(*Config)) *running {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	r := &running{Peer: p, log: log, dir: config.Dir, stop: cancel, ended: make(chan error, 1)}
+	r := &testPeer{Peer: p, log: log, dir: config.Dir, stop: cancel, ended: make(chan error, 1)}
 	go func() { r.ended <- p.Serve(ctx) }()
 	t.Cleanup(func() {
 		r.kill(t)
@@ -88,18 +88,18 @@ func dataDir(t *testing.T, path string) *cluster.DataDir {
 }
 
 // kill stops a peer without notifying the others.
-func (r *running) kill(t *testing.T) {
+func (r *testPeer) kill(t *testing.T) {
 	t.Helper()
 	r.end(t, r.Close)
 }
 
 // shutDown ends a peer that stays a member.
-func (r *running) shutDown(t *testing.T) {
+func (r *testPeer) shutDown(t *testing.T) {
 	t.Helper()
 	r.end(t, func() error { return r.Shutdown(context.WithoutCancel(t.Context())) })
 }
 
-func (r *running) end(t *testing.T, how func() error) {
+func (r *testPeer) end(t *testing.T, how func() error) {
 	t.Helper()
 	if r.over {
 		return
@@ -118,19 +118,19 @@ func (r *running) end(t *testing.T, how func() error) {
 }
 
 // seededBy makes other the peer's seed.
-func near(other *running) func(*Config) {
+func seededBy(other *testPeer) func(*Config) {
 	return func(c *Config) { c.RetryJoin = []string{other.gossip.Addr().String()} }
 }
 
 // founders starts three peers that found a cluster.
-func founders(t *testing.T, change ...func(*Config)) []*running {
+func founders(t *testing.T, change ...func(*Config)) []*testPeer {
 	t.Helper()
-	var peers []*running
+	var peers []*testPeer
 	for _, name := range []string{"a", "b", "c"} {
 		peers = append(peers, start(t, name, func(c *Config) {
 			c.Expect = 3
 			if len(peers) > 0 {
-				near(peers[0])(c)
+				seededBy(peers[0])(c)
 			}
 			for _, f := range change {
 				f(c)
@@ -150,19 +150,21 @@ func eventually(t *testing.T, what string, holds func() bool) {
 }
 
 // votes returns a condition: these are the voters, as the peer knows.
-func (r *running) votes(names ...string) func() bool {
+func (r *testPeer) votes(names ...string) func() bool {
 	slices.Sort(names)
-	return func() bool { return slices.Equal(r.seats(func(s cluster.Server) bool { return s.Voter }), names) }
+	return func() bool { return slices.Equal(r.serverNames(func(s cluster.Server) bool { return s.Voter }), names) }
 }
 
 // replicas returns a condition: these are the members that do not vote.
-func (r *running) replicas(names ...string) func() bool {
+func (r *testPeer) replicas(names ...string) func() bool {
 	slices.Sort(names)
-	return func() bool { return slices.Equal(r.seats(func(s cluster.Server) bool { return !s.Voter }), names) }
+	return func() bool {
+		return slices.Equal(r.serverNames(func(s cluster.Server) bool { return !s.Voter }), names)
+	}
 }
 
-// seats returns the names of members, sorted.
-func (r *running) seats(which func(cluster.Server) bool) (names []string) {
+// serverNames returns the names of members, sorted.
+func (r *testPeer) serverNames(which func(cluster.Server) bool) (names []string) {
 	for _, s := range r.Servers() {
 		if which(s) {
 			names = append(names, r.NameOf(s.ID))
@@ -172,18 +174,18 @@ func (r *running) seats(which func(cluster.Server) bool) (names []string) {
 	return names
 }
 
-// says returns a condition: a line of the log has all texts.
-func (r *running) says(texts ...string) func() bool {
+// logged returns a condition: a line of the log has all texts.
+func (r *testPeer) logged(texts ...string) func() bool {
 	return func() bool { return len(r.log.Lines(texts...)) > 0 }
 }
 
 // leader returns the peer that leads, and the others.
-func leader(t *testing.T, peers ...*running) (leads *running, others []*running) {
+func leader(t *testing.T, peers ...*testPeer) (leads *testPeer, others []*testPeer) {
 	t.Helper()
 	eventually(t, "one leads", func() bool {
 		leads, others = nil, nil
 		for _, p := range peers {
-			if p.keeper.Load() != nil {
+			if p.reconciler.Load() != nil {
 				leads = p
 			} else {
 				others = append(others, p)
@@ -199,13 +201,13 @@ func stream(name string) fsm.Stream {
 }
 
 // knows reports whether a stream is placed, as the peer knows.
-func (r *running) knows(name string) (placed bool) {
+func (r *testPeer) knows(name string) (placed bool) {
 	r.View(func(s *fsm.State) { _, placed = s.Placement(stream(name)) })
 	return placed
 }
 
 // place puts a stream on an origin.
-func place(t *testing.T, p *running, name string) {
+func place(t *testing.T, p *testPeer, name string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()

@@ -44,17 +44,17 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 		"another name": func(c *Config) { c.Key, c.ClusterName = key, "other" },
 	} {
 		stranger := start(t, "stranger", func(c *Config) {
-			near(member)(c)
+			seededBy(member)(c)
 			change(c)
 		})
-		eventually(t, "it says why it waits: "+name, stranger.says("not in a cluster yet"))
-		if stranger.seated() || !member.votes("a")() || !member.replicas()() {
+		eventually(t, "it says why it waits: "+name, stranger.logged("not in a cluster yet"))
+		if stranger.inCluster() || !member.votes("a")() || !member.replicas()() {
 			t.Errorf("%s: it knows %v, the member %v; want it out", name, stranger.Servers(), member.Servers())
 		}
 		stranger.kill(t)
 	}
 	friend := start(t, "b", func(c *Config) {
-		near(member)(c)
+		seededBy(member)(c)
 		c.Key = key
 	})
 	eventually(t, "one with the key is let in", func() bool { return friend.clusterID() != "" })
@@ -71,7 +71,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 	baseline := proxytest.Measure(t)
 	for range 2 {
 		again := start(t, "a", alone)
-		eventually(t, "it leads again", func() bool { return again.keeper.Load() != nil })
+		eventually(t, "it leads again", func() bool { return again.reconciler.Load() != nil })
 		if !again.knows("one") {
 			t.Error("it does not know what it has written")
 		}
@@ -85,42 +85,42 @@ func TestStateSurvivesRestart(t *testing.T) {
 func TestCommandVersionIsNegotiated(t *testing.T) {
 	reads := func(version uint16, next func(*Config)) func(*Config) {
 		return func(c *Config) {
-			c.reads = version
+			c.maxVersion = version
 			next(c)
 		}
 	}
 	path := t.TempDir()
 	a := start(t, "a", reads(1, func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, path) }))
 	eventually(t, "a is a cluster", a.votes("a"))
-	b := start(t, "b", reads(2, near(a)))
+	b := start(t, "b", reads(2, seededBy(a)))
 	eventually(t, "b is a member", func() bool { return a.isServer(b.id) && b.isServer(b.id) })
-	if inUse := b.understood(); inUse != 1 {
+	if inUse := b.batchVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that a reads", inUse)
 	}
 	a.shutDown(t)
 	a = start(t, "a", reads(2, func(c *Config) {
-		near(b)(c)
+		seededBy(b)(c)
 		c.Dir = dataDir(t, path)
 	}))
-	for _, p := range []*running{a, b} {
-		eventually(t, p.config.Name+" writes what both read since a was upgraded", func() bool { return p.understood() == 2 })
+	for _, p := range []*testPeer{a, b} {
+		eventually(t, p.config.Name+" writes what both read since a was upgraded", func() bool { return p.batchVersion() == 2 })
 	}
-	old := start(t, "old", reads(1, near(a)))
-	eventually(t, "the old one says that it needs a newer release", old.says("ERROR", "commands up to version 1", "the cluster uses 2"))
+	old := start(t, "old", reads(1, seededBy(a)))
+	eventually(t, "the old one says that it needs a newer release", old.logged("ERROR", "commands up to version 1", "the cluster uses 2"))
 	leads, _ := leader(t, a, b)
-	eventually(t, "the leader says so, too", leads.says("peer is left as it is", "old understands commands up to version 1"))
-	if a.isServer(old.id) || old.seated() {
+	eventually(t, "the leader says so, too", leads.logged("peer is left as it is", "old understands commands up to version 1"))
+	if a.isServer(old.id) || old.inCluster() {
 		t.Error("the old one was let in")
 	}
 	place(t, b, "s")
 }
 
 func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
-	a := start(t, "a", func(c *Config) { c.Expect, c.reads = 1, 1 })
+	a := start(t, "a", func(c *Config) { c.Expect, c.maxVersion = 1, 1 })
 	eventually(t, "a is a cluster", a.votes("a"))
 	newer := func(c *Config) {
-		near(a)(c)
-		c.reads = 2
+		seededBy(a)(c)
+		c.maxVersion = 2
 	}
 	b := start(t, "b", newer)
 	start(t, "c", newer)
@@ -130,9 +130,9 @@ func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	if err := b.TransferLeadership(ctx, "b"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "b leads", func() bool { return b.keeper.Load() != nil })
+	eventually(t, "b leads", func() bool { return b.reconciler.Load() != nil })
 	a.kill(t)
-	time.Sleep(2 * versionsFresh) // let the cache expire
+	time.Sleep(2 * versionTTL) // let the cache expire
 	if inUse := b.commandVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that the absent one reads", inUse)
 	}

@@ -12,8 +12,8 @@ import (
 
 const (
 	// leaveTimeout allows a restarting voter to return, or a replica to be promoted.
-	leaveTimeout   = 10 * time.Second
-	goodbyeTimeout = 5 * time.Second
+	leaveTimeout    = 10 * time.Second
+	announceTimeout = 5 * time.Second
 )
 
 // ErrLeaving means that a Leave is already in progress.
@@ -27,16 +27,16 @@ func (p *Peer) Leave(ctx context.Context) error {
 		return ErrLeaving
 	}
 	defer p.leaving.Unlock()
-	if err := p.beRemoved(ctx); err != nil {
+	if err := p.leaveRaft(ctx); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
-	p.sayGoodbye(ctx)
+	p.announceLeave(ctx)
 	return nil
 }
 
 // leaveRaft asks the leader to remove this peer. It gossips Leaving first, or the leader would add
 // it again.
-func (p *Peer) beRemoved(ctx context.Context) error {
+func (p *Peer) leaveRaft(ctx context.Context) error {
 	servers := p.Servers()
 	if len(servers) == 0 || len(servers) == 1 && servers[0].ID == p.id {
 		return nil
@@ -60,8 +60,8 @@ func (p *Peer) setLeaving(leaving bool) error {
 	return p.gossip.UpdateMeta(func(m *gossip.Meta) { m.Leaving = leaving })
 }
 
-func (p *Peer) sayGoodbye(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), goodbyeTimeout)
+func (p *Peer) announceLeave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
 	if err := p.gossip.Leave(ctx); err != nil {
 		p.log.WarnContext(ctx, "leave has not reached all peers", "err", err)

@@ -29,7 +29,7 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 	place(t, d, "one")
 	stays := others[1].config.Name
 	for _, step := range []struct {
-		goes   *running
+		goes   *testPeer
 		voters []string // afterwards
 	}{
 		{others[0], []string{leads.config.Name, stays, "d"}},
@@ -52,7 +52,7 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 func TestPeerThatIsNeededStays(t *testing.T) {
 	leads, others := leader(t, founders(t)...)
 	others[0].kill(t)
-	for _, p := range []*running{leads, others[1]} {
+	for _, p := range []*testPeer{leads, others[1]} {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		requireNeeded(t, "Leave of "+p.config.Name, p.Leave(ctx))
 		cancel()
@@ -63,7 +63,7 @@ func TestPeerThatIsNeededStays(t *testing.T) {
 	place(t, others[1], "s")
 }
 
-func leavingAt(p *running, id string) bool {
+func leavingAt(p *testPeer, id string) bool {
 	for _, m := range p.gossip.Members() {
 		if m.ID == id {
 			return m.Leaving
@@ -82,7 +82,7 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	if err := follower.ForceLeave(t.Context(), dead.config.Name); err != nil {
 		t.Fatalf("ForceLeave of a dead peer = %v", err)
 	}
-	for _, p := range []*running{leads, follower} {
+	for _, p := range []*testPeer{leads, follower} {
 		eventually(t, "the dead one is out", p.votes(leads.config.Name, follower.config.Name))
 	}
 	// One of two live voters can be removed, even the leader. It stays out while it runs.

@@ -128,7 +128,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 	p.gossip, err = gossip.Open(ctx, gossip.Config{
 		Meta: gossip.Meta{
 			ID: p.id, Name: p.config.Name, Cluster: clusterID, ClusterAddr: addr, SystemAddr: p.config.SystemAddr,
-			Version: p.config.Version, Epoch: p.config.Epoch, Commands: p.config.reads,
+			Version: p.config.Version, Epoch: p.config.Epoch, Commands: p.config.maxVersion,
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
 			Media: p.config.Serves, MediaHosts: p.config.MediaHosts,
 		},
@@ -169,7 +169,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: observer{p, p.config.Observer}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
-		Understood: p.understood, Stalled: stalled, Fence: fence(stream), Processes: processes{p.port},
+		Understood: p.batchVersion, Stalled: stalled, Fence: fence(stream), Processes: processes{p.port},
 		Multiplier: p.config.Multiplier, Log: p.log,
 	})
 	if err != nil {

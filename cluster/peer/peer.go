@@ -60,7 +60,7 @@ type Config struct {
 
 	Log *slog.Logger // default: none
 
-	reads uint16 // newest command version supported; tests override it
+	maxVersion uint16 // newest command version supported; tests override it
 }
 
 func (c Config) withDefaults() Config {
@@ -79,8 +79,8 @@ func (c Config) withDefaults() Config {
 	if c.Media == nil {
 		c.Media = func([]byte) []byte { return nil }
 	}
-	if c.reads == 0 {
-		c.reads = fsm.BatchVersion
+	if c.maxVersion == 0 {
+		c.maxVersion = fsm.BatchVersion
 	}
 	return c
 }
@@ -101,10 +101,10 @@ type Peer struct {
 	opened chan struct{} // closed when Node is set
 
 	founding   *founding.Participant
-	founded    chan fsm.Cluster               // what the state says of the cluster, when it first does
-	leadership chan cluster.Leadership        // the newest
-	keeper     atomic.Pointer[quorum.Keeper]  // while this peer leads
-	versions   atomic.Pointer[versionsLooked] // see commandVersion
+	founded    chan fsm.Cluster                  // what the state says of the cluster, when it first does
+	leadership chan cluster.Leadership           // the newest
+	reconciler atomic.Pointer[quorum.Reconciler] // while this peer leads
+	versions   atomic.Pointer[cachedVersion]     // see commandVersion
 
 	leaving sync.Mutex    // held by Leave
 	left    chan struct{} // see Left
@@ -114,7 +114,7 @@ type Peer struct {
 func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		p.port.Serve, p.gossip.Serve, p.meet, p.belong, p.reconcile, p.explainWaiting,
+		p.port.Serve, p.gossip.Serve, p.joinOrFound, p.belong, p.reconcile, p.explainWaiting,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}
@@ -152,7 +152,7 @@ func (p *Peer) closeParts() error {
 }
 
 // inCluster reports whether this peer has a Raft configuration.
-func (p *Peer) seated() bool { return len(p.Servers()) > 0 }
+func (p *Peer) inCluster() bool { return len(p.Servers()) > 0 }
 
 // isServer reports whether id is in this peer's Raft configuration.
 func (p *Peer) isServer(id string) bool {

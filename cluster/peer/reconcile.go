@@ -64,14 +64,14 @@ func (p *Peer) keep(ctx context.Context, changed <-chan struct{}) {
 		case <-time.After(namePause):
 		}
 	}
-	keeper := quorum.NewKeeper(quorum.Config{
-		Self: raft.ServerID(p.id), Raft: p.Raft(), Answered: p.Answered, Settings: settings(),
+	reconciler := quorum.NewReconciler(quorum.Config{
+		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.Answered, Settings: settings(),
 		Cluster: p.clusterID, Commands: p.commandVersion,
 		Peers: p.quorumPeers, Contacts: p.contacts, Changed: changed, Log: p.log,
 	})
-	p.keeper.Store(keeper)
-	defer p.keeper.Store(nil)
-	_ = keeper.Serve(ctx) // nil: it ends with ctx
+	p.reconciler.Store(reconciler)
+	defer p.reconciler.Store(nil)
+	_ = reconciler.Serve(ctx) // nil: it ends with ctx
 }
 
 func (p *Peer) quorumPeers() []quorum.Peer {

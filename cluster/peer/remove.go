@@ -38,7 +38,7 @@ func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	}
 	switch {
 	case err != nil:
-	case other.Cluster != "" && !p.seated():
+	case other.Cluster != "" && !p.inCluster():
 		err = ErrNoMember
 	default:
 		err = p.gossip.ForceLeave(ctx, other.ID)
@@ -106,7 +106,7 @@ func (p *Peer) removeOnce(ctx context.Context, r removal) error {
 	case "":
 		return cluster.ErrNoLeader
 	case p.id:
-		return p.removeHere(ctx, r)
+		return p.removeAsLeader(ctx, r)
 	default:
 		return p.askToRemove(ctx, leader, r)
 	}
@@ -114,15 +114,15 @@ func (p *Peer) removeOnce(ctx context.Context, r removal) error {
 
 // removeAsLeader runs on the leader. To remove itself, the leader hands over and the caller retries
 // with the successor.
-func (p *Peer) removeHere(ctx context.Context, r removal) error {
-	keeper := p.keeper.Load()
-	if keeper == nil {
+func (p *Peer) removeAsLeader(ctx context.Context, r removal) error {
+	reconciler := p.reconciler.Load()
+	if reconciler == nil {
 		return cluster.ErrNotLeader
 	}
 	id := raft.ServerID(r.ID)
 	switch {
 	case r.ID == p.id:
-		if err := keeper.MayLeave(ctx, id); err != nil {
+		if err := reconciler.MayLeave(ctx, id); err != nil {
 			return err
 		}
 		if err := p.TransferLeadership(ctx, ""); err != nil {
@@ -130,12 +130,12 @@ func (p *Peer) removeHere(ctx context.Context, r removal) error {
 		}
 		return cluster.ErrNotLeader
 	case r.Gone:
-		return keeper.Remove(ctx, id, func(ctx context.Context) { p.declareGone(ctx, r.ID) })
+		return reconciler.Remove(ctx, id, func(ctx context.Context) { p.declareGone(ctx, r.ID) })
 	default:
 		if err := p.awaitLeaving(ctx, r.ID); err != nil {
 			return err
 		}
-		return keeper.Remove(ctx, id, func(context.Context) {})
+		return reconciler.Remove(ctx, id, func(context.Context) {})
 	}
 }
 
@@ -189,7 +189,7 @@ func (p *Peer) answerRemove(ctx context.Context, _ port.Peer, request []byte) ([
 	if err := json.Unmarshal(request, &r); err != nil {
 		return nil, err
 	}
-	err := p.removeHere(ctx, r)
+	err := p.removeAsLeader(ctx, r)
 	if needed := (*quorum.NeededError)(nil); errors.As(err, &needed) {
 		err = &rpc.CallError{Code: codeNeeded, Text: needed.Reason}
 	}

@@ -11,9 +11,9 @@ import (
 const oldestCommands = 1
 
 // versionTTL is how long commandVersion caches its result; every proposal calls it.
-const versionsFresh = 50 * time.Millisecond
+const versionTTL = 50 * time.Millisecond
 
-type versionsLooked struct {
+type cachedVersion struct {
 	at    time.Time
 	inUse uint16
 }
@@ -21,14 +21,14 @@ type versionsLooked struct {
 // commandVersion returns the newest command version that all Raft members support.
 func (p *Peer) commandVersion() uint16 {
 	now := time.Now()
-	if l := p.versions.Load(); l != nil && now.Sub(l.at) < versionsFresh {
+	if l := p.versions.Load(); l != nil && now.Sub(l.at) < versionTTL {
 		return l.inUse
 	}
 	members := p.Raft().GetConfiguration().Configuration()
-	inUse := quorum.CommandVersion(members, p.quorumPeers(), p.config.reads, oldestCommands)
-	p.versions.Store(&versionsLooked{now, inUse})
+	inUse := quorum.CommandVersion(members, p.quorumPeers(), p.config.maxVersion, oldestCommands)
+	p.versions.Store(&cachedVersion{now, inUse})
 	return inUse
 }
 
 // batchVersion is commandVersion in the width of a batch header.
-func (p *Peer) understood() uint8 { return uint8(min(p.commandVersion(), math.MaxUint8)) }
+func (p *Peer) batchVersion() uint8 { return uint8(min(p.commandVersion(), math.MaxUint8)) }

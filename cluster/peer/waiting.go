@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	waitingPatience = time.Second // most peers have joined by then
-	waitingPace     = 10 * time.Second
+	waitingDelay    = time.Second // most peers have joined by then
+	waitingInterval = 10 * time.Second
 )
 
 func (p *Peer) explainWaiting(ctx context.Context) error {
@@ -22,8 +22,8 @@ func (p *Peer) explainWaiting(ctx context.Context) error {
 }
 
 // explain logs every ten seconds why a peer waits, while it does.
-func explain(ctx context.Context, log *slog.Logger, why func() (reason string, mistake bool)) {
-	next := time.NewTimer(waitingPatience)
+func explain(ctx context.Context, log *slog.Logger, why func() (reason string, misconfigured bool)) {
+	next := time.NewTimer(waitingDelay)
 	defer next.Stop()
 	for {
 		select {
@@ -31,10 +31,10 @@ func explain(ctx context.Context, log *slog.Logger, why func() (reason string, m
 			return
 		case <-next.C:
 		}
-		next.Reset(waitingPace)
-		reason, mistake := why()
+		next.Reset(waitingInterval)
+		reason, misconfigured := why()
 		level := slog.LevelWarn
-		if mistake {
+		if misconfigured {
 			level = slog.LevelError
 		}
 		if reason != "" {
@@ -45,26 +45,26 @@ func explain(ctx context.Context, log *slog.Logger, why func() (reason string, m
 
 // waiting explains why this peer is not in a cluster, or returns "". misconfigured means that an
 // operator has to act.
-func (p *Peer) waiting() (reason string, mistake bool) {
-	if p.seated() {
+func (p *Peer) waiting() (reason string, misconfigured bool) {
+	if p.inCluster() {
 		return "", false
 	}
-	reason, mistake = p.founding.Why()
+	reason, misconfigured = p.founding.Why()
 	switch {
 	case reason != "":
-	case p.isMember():
+	case p.mayHaveLog():
 		reason = "let into a cluster, and waiting for its leader to send the log"
 	default:
 		reason = "looking for a cluster"
 	}
 	reasons := []string{reason}
 	if old := p.outdated(); old != "" {
-		reasons, mistake = append(reasons, old), true
+		reasons, misconfigured = append(reasons, old), true
 	}
 	if apart := p.gossip.Why(); apart != "" {
 		reasons = append(reasons, apart)
 	}
-	return strings.Join(reasons, "; "), mistake
+	return strings.Join(reasons, "; "), misconfigured
 }
 
 // outdated returns a message if the cluster uses commands too new for this release.
@@ -75,8 +75,8 @@ func (p *Peer) outdated() string {
 			inUse = min(inUse, m.Commands)
 		}
 	}
-	if inUse == math.MaxUint16 || inUse <= p.config.reads {
+	if inUse == math.MaxUint16 || inUse <= p.config.maxVersion {
 		return ""
 	}
-	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release", p.config.reads, inUse)
+	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release", p.config.maxVersion, inUse)
 }

@@ -20,7 +20,7 @@ const (
 	// domain is the CA's name constraint, so that a stolen key cannot sign for other hosts.
 	domain = "srsx"
 	// clockSkew is how far a peer's clock may lag.
-	backdated = time.Hour
+	clockSkew = time.Hour
 	// maxCommonName is the limit of X.520. Verification uses the DNS names instead.
 	maxCommonName = 64
 )
@@ -35,7 +35,7 @@ type Issued struct {
 func NewCA(name string, now time.Time, days int) (Issued, error) {
 	everyIPv4, everyIPv6 := &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(0, 32)}, &net.IPNet{IP: net.IPv6zero, Mask: net.CIDRMask(0, 128)}
 	return issue(&x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-backdated), NotAfter: now.AddDate(0, 0, days),
+		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.AddDate(0, 0, days),
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, // it signs no other CA
 		KeyUsage:                    x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		PermittedDNSDomainsCritical: true, PermittedDNSDomains: []string{domain},
@@ -118,7 +118,7 @@ func (ca *CA) Issue(names []string, now time.Time, days int) (Issued, error) {
 		ends = ca.cert.NotAfter // same day, same lifetime
 	}
 	template := &x509.Certificate{
-		DNSNames: names, NotBefore: now.Add(-backdated), NotAfter: ends,
+		DNSNames: names, NotBefore: now.Add(-clockSkew), NotAfter: ends,
 		BasicConstraintsValid: true,
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},

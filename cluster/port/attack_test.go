@@ -113,7 +113,7 @@ func TestManInTheMiddleIsRefused(t *testing.T) {
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
 	config := attackerTLS(t)
 	relayed := make(chan error, 1)
-	between := trap(t, func(fromDialer net.Conn) {
+	relay := trap(t, func(fromDialer net.Conn) {
 		relayed <- func() error {
 			toAcceptor, err := net.Dial("tcp", acceptor.Addr().String())
 			if err != nil {
@@ -135,7 +135,7 @@ func TestManInTheMiddleIsRefused(t *testing.T) {
 			return nil
 		}()
 	})
-	c, err := dialer.Dial(t.Context(), KindRPC, between)
+	c, err := dialer.Dial(t.Context(), KindRPC, relay)
 	if err == nil {
 		_ = c.Close()
 		t.Fatal("Dial through a man in the middle = nil; want it refused")
@@ -170,13 +170,13 @@ func TestReplayedProofIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	channel := tls.Client(replay, attackerTLS(t))
-	if err = writeMessage(channel, goOn, genuine.self.encode()); err != nil {
+	if err = writeMessage(channel, codeOK, genuine.self.encode()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err = readMessage(channel); err != nil {
 		t.Fatalf("hello was refused: %v; want it heard, it is genuine", err)
 	}
-	if err = writeMessage(channel, goOn, recorded); err != nil {
+	if err = writeMessage(channel, codeOK, recorded); err != nil {
 		t.Fatal(err)
 	}
 	if _, err = readMessage(channel); !errors.Is(err, ErrUntrusted) {
@@ -191,17 +191,17 @@ func TestReflectedProofIsRefused(t *testing.T) {
 		if _, err := io.CopyN(io.Discard, c, preludeSize); err != nil {
 			return
 		}
-		_ = writeMessage(c, goOn, nil)
+		_ = writeMessage(c, codeOK, nil)
 		channel := tls.Server(c, config)
 		if _, err := readMessage(channel); err != nil {
 			return
 		}
-		_ = writeMessage(channel, goOn, hello{node: uuid.New(), clusterName: "test", nodeName: "mirror"}.encode())
+		_ = writeMessage(channel, codeOK, hello{node: uuid.New(), clusterName: "test", nodeName: "mirror"}.encode())
 		proof, err := readMessage(channel)
 		if err != nil {
 			return
 		}
-		_ = writeMessage(channel, goOn, proof)
+		_ = writeMessage(channel, codeOK, proof)
 	})
 	c, err := dialer.Dial(t.Context(), KindRPC, mirror)
 	if err == nil {
@@ -216,7 +216,7 @@ func TestReflectedProofIsRefused(t *testing.T) {
 func TestTamperedPreludeIsRefused(t *testing.T) {
 	key := keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
-	between := trap(t, func(fromDialer net.Conn) {
+	relay := trap(t, func(fromDialer net.Conn) {
 		toAcceptor, err := net.Dial("tcp", acceptor.Addr().String())
 		if err != nil {
 			return
@@ -237,7 +237,7 @@ func TestTamperedPreludeIsRefused(t *testing.T) {
 		_ = toAcceptor.Close()
 		<-back
 	})
-	c, err := dialer.Dial(t.Context(), KindRPC, between)
+	c, err := dialer.Dial(t.Context(), KindRPC, relay)
 	if err == nil {
 		_ = c.Close()
 	}
@@ -249,7 +249,7 @@ func TestTamperedPreludeIsRefused(t *testing.T) {
 func TestNewerProtocolVersionIsRefused(t *testing.T) {
 	p := victim(t, "a", keyring.Generate())
 	c := connect(t, p.Addr())
-	_, _ = c.Write(prelude{kind: KindRPC, version: 9, guard: guardKey}.encode())
+	_, _ = c.Write(prelude{kind: KindRPC, version: 9, auth: authKey}.encode())
 	if _, err := readMessage(c); !errors.Is(err, ErrIncompatible) {
 		t.Errorf("answer to version 9 = %v; want ErrIncompatible", err)
 	}

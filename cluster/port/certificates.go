@@ -37,11 +37,11 @@ type Certificates struct {
 
 	mu        sync.Mutex
 	stamps    [3]stamp // guarded by mu, as all below
-	loaded    loaded
-	complaint string // logged once, although each handshake retries
+	loaded    certSet
+	lastError string // logged once, although each handshake retries
 }
 
-type loaded struct {
+type certSet struct {
 	own   tls.Certificate
 	ca    []*x509.Certificate
 	roots *x509.CertPool // of ca
@@ -77,42 +77,42 @@ func (f CertificateFiles) stamps() (stamps [3]stamp, err error) {
 	return stamps, nil
 }
 
-func (f CertificateFiles) load() (loaded, error) {
+func (f CertificateFiles) load() (certSet, error) {
 	own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
 	if err != nil {
-		return loaded{}, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
+		return certSet{}, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}
 	ca, err := pki.ReadCertificates(f.CA)
 	if err != nil {
-		return loaded{}, fmt.Errorf("CA %w", err)
+		return certSet{}, fmt.Errorf("CA %w", err)
 	}
 	roots := x509.NewCertPool()
 	for _, cert := range ca {
 		roots.AddCert(cert)
 	}
-	return loaded{own: own, ca: ca, roots: roots}, nil
+	return certSet{own: own, ca: ca, roots: roots}, nil
 }
 
 // current reloads changed files. If they are damaged or half replaced, it keeps the old set.
-func (c *Certificates) current() loaded {
+func (c *Certificates) current() certSet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	stamps, err := c.files.stamps()
 	if err == nil && stamps == c.stamps {
 		return c.loaded
 	}
-	var fresh loaded
+	var fresh certSet
 	if err == nil {
 		fresh, err = c.files.load()
 	}
 	if err != nil {
-		if c.complaint != err.Error() {
-			c.complaint = err.Error()
+		if c.lastError != err.Error() {
+			c.lastError = err.Error()
 			c.log.Warn("changed certificates do not load; the old ones stay in use", "err", err)
 		}
 		return c.loaded
 	}
-	c.stamps, c.loaded, c.complaint = stamps, fresh, ""
+	c.stamps, c.loaded, c.lastError = stamps, fresh, ""
 	return fresh
 }
 
@@ -121,14 +121,14 @@ func (c *Certificates) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage,
 	if len(chain) == 0 {
 		return errors.New("no certificate was presented")
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
-		between.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		DNSName:       CertificateName(node, cluster),
 		Roots:         c.current().roots,
-		Intermediates: between,
+		Intermediates: intermediates,
 		KeyUsages:     []x509.ExtKeyUsage{usage},
 	})
 	return err

@@ -82,10 +82,10 @@ func (a *authority) issue(t *testing.T, dir string, template x509.Certificate) p
 
 func (a *authority) load(t *testing.T, names ...string) *port.Certificates {
 	t.Helper()
-	return load(t, a.issue(t, t.TempDir(), x509.Certificate{DNSNames: names}), &journal{})
+	return load(t, a.issue(t, t.TempDir(), x509.Certificate{DNSNames: names}), &logBuffer{})
 }
 
-func load(t *testing.T, files port.CertificateFiles, log *journal) *port.Certificates {
+func load(t *testing.T, files port.CertificateFiles, log *logBuffer) *port.Certificates {
 	t.Helper()
 	certs, err := port.LoadCertificates(files, log.logger())
 	if err != nil {
@@ -124,7 +124,7 @@ func TestInvalidCertificatesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.template.DNSNames = []string{"a.test.srsx"}
-			certs := load(t, ca.issue(t, t.TempDir(), c.template), &journal{})
+			certs := load(t, ca.issue(t, t.TempDir(), c.template), &logBuffer{})
 			requireRefusal(t, start(t, "a", withCerts(certs)), b, port.KindRPC, port.ErrUntrusted, c.words)
 		})
 	}
@@ -132,7 +132,7 @@ func TestInvalidCertificatesAreRefused(t *testing.T) {
 
 func TestChangedCertificatesAreReadAgain(t *testing.T) {
 	old, fresh := newAuthority(t), newAuthority(t)
-	log := &journal{}
+	log := &logBuffer{}
 	dir := t.TempDir()
 	files := old.issue(t, dir, x509.Certificate{DNSNames: []string{"a.test.srsx"}})
 	a := start(t, "a", withCerts(load(t, files, log)))
@@ -181,7 +181,7 @@ func TestLoadRejectsInvalidFiles(t *testing.T) {
 		"damaged CA": {CA: damaged, Cert: files.Cert, Key: files.Key},
 		"none given": {},
 	} {
-		if _, err := port.LoadCertificates(bad, (&journal{}).logger()); err == nil {
+		if _, err := port.LoadCertificates(bad, (&logBuffer{}).logger()); err == nil {
 			t.Errorf("LoadCertificates with %s = nil; want an error", name)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // handshake is the state of a connection before it is authenticated. One goroutine uses it.
 type handshake struct {
-	guards  guards
+	creds   credentials
 	serves  func(Kind) bool
 	role    string
 	conn    net.Conn // TCP, then TLS
@@ -40,38 +40,38 @@ func (h *handshake) dial(ctx context.Context) error {
 	if _, err := readMessage(h.conn); err != nil { // the verdict
 		return err
 	}
-	if h.prelude.guard != 0 {
-		if err := h.secure(ctx, tls.Client(h.conn, h.guards.clientTLS())); err != nil {
+	if h.prelude.auth != 0 {
+		if err := h.secure(ctx, tls.Client(h.conn, h.creds.clientTLS())); err != nil {
 			return err
 		}
 	}
-	if err := writeMessage(h.conn, goOn, h.self.encode()); err != nil {
+	if err := writeMessage(h.conn, codeOK, h.self.encode()); err != nil {
 		return err
 	}
-	if err := h.hear(); err != nil {
+	if err := h.readHello(); err != nil {
 		return err
 	}
 	return h.proveFirst()
 }
 
 // accept is the acceptor's side. An error from admit refuses the peer.
-func (h *handshake) answer(ctx context.Context, admit func() error) error {
+func (h *handshake) accept(ctx context.Context, admit func() error) error {
 	if err := h.readPrelude(); err != nil {
 		return err
 	}
-	if err := writeMessage(h.conn, goOn, nil); err != nil {
+	if err := writeMessage(h.conn, codeOK, nil); err != nil {
 		return err
 	}
 	h.telling = false
-	if h.prelude.guard != 0 {
-		if err := h.secure(ctx, tls.Server(h.conn, h.guards.serverTLS())); err != nil {
+	if h.prelude.auth != 0 {
+		if err := h.secure(ctx, tls.Server(h.conn, h.creds.serverTLS())); err != nil {
 			return err
 		}
 	}
-	if err := h.hear(); err != nil {
+	if err := h.readHello(); err != nil {
 		return err
 	}
-	if err := writeMessage(h.conn, goOn, h.self.encode()); err != nil {
+	if err := writeMessage(h.conn, codeOK, h.self.encode()); err != nil {
 		return err
 	}
 	return h.proveSecond(admit)
@@ -80,19 +80,19 @@ func (h *handshake) answer(ctx context.Context, admit func() error) error {
 func (h *handshake) readPrelude() error {
 	b := make([]byte, preludeSize)
 	if _, err := io.ReadFull(h.conn, b); err != nil {
-		return errors.Join(errNotOurs, err)
+		return errors.Join(errNotHandshake, err)
 	}
 	got, err := parsePrelude(b)
 	if err != nil {
 		return err
 	}
-	wanted := h.prelude.guard
+	wanted := h.prelude.auth
 	h.prelude, h.telling = got, true
 	switch {
 	case got.version != protocolVersion:
 		return refuse(ErrIncompatible, "version %d was offered, node %q speaks %d", got.version, h.self.nodeName, protocolVersion)
-	case got.guard != wanted:
-		return refuse(ErrUntrusted, "node %q wants %v, and was offered %v", h.self.nodeName, wanted, got.guard)
+	case got.auth != wanted:
+		return refuse(ErrUntrusted, "node %q wants %v, and was offered %v", h.self.nodeName, wanted, got.auth)
 	case !h.serves(got.kind):
 		return refuse(ErrUnserved, "kind %d at node %q", got.kind, h.self.nodeName)
 	}
@@ -109,7 +109,7 @@ func (h *handshake) secure(ctx context.Context, conn *tls.Conn) error {
 }
 
 // readHello reads the peer's hello and checks its cluster, node id and certificate.
-func (h *handshake) hear() error {
+func (h *handshake) readHello() error {
 	h.telling = false
 	body, err := readMessage(h.conn)
 	if err != nil {
@@ -162,7 +162,7 @@ func (h *handshake) proveFirst() error {
 	if err != nil {
 		return err
 	}
-	if err = writeMessage(h.conn, goOn, proof); err != nil {
+	if err = writeMessage(h.conn, codeOK, proof); err != nil {
 		return err
 	}
 	h.telling = false // what follows the acceptor's proof is raft or RPC
@@ -203,7 +203,7 @@ func (h *handshake) proveSecond(admit func() error) error {
 		return err
 	}
 	h.telling = false
-	return writeMessage(h.conn, goOn, proof)
+	return writeMessage(h.conn, codeOK, proof)
 }
 
 // keyOf finds the key that produced the dialer's proof.
@@ -222,7 +222,7 @@ func (h *handshake) keyOf(offered []byte) (keyring.Derived, error) {
 
 // proof computes a role's proof. It is empty if no cluster key is set.
 func (h *handshake) proof(role string, key keyring.Derived) ([]byte, error) {
-	if h.prelude.guard&guardKey == 0 {
+	if h.prelude.auth&authKey == 0 {
 		return nil, nil
 	}
 	channel, err := h.tls.ExportKeyingMaterial(exporterLabel, nil, sha256.Size)

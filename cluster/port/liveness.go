@@ -16,7 +16,7 @@ var ErrProcessDied = errors.New("process of the peer has ended")
 
 const (
 	// confirmTimeout allows for a dying process, whose listener may be closed last.
-	confirmWithin   = time.Second
+	confirmTimeout  = time.Second
 	minRewatchPause = 50 * time.Millisecond
 	maxRewatchPause = 5 * time.Second
 )
@@ -55,7 +55,7 @@ func (p *Port) keepWatch(ctx context.Context, to Target) error {
 		for err == nil {
 			pause = minRewatchPause
 			p.config.Log.DebugContext(ctx, "liveness link begins", "peer", conn.peer.ID, "addr", conn.peer.Addr)
-			conn, err = p.outlive(ctx, conn)
+			conn, err = p.awaitClose(ctx, conn)
 		}
 		if errors.Is(err, ErrProcessDied) {
 			return err
@@ -73,7 +73,7 @@ func (p *Port) keepWatch(ctx context.Context, to Target) error {
 }
 
 // awaitClose waits for conn to close. It returns a new connection if the process is alive.
-func (p *Port) outlive(ctx context.Context, conn *Conn) (*Conn, error) {
+func (p *Port) awaitClose(ctx context.Context, conn *Conn) (*Conn, error) {
 	defer func() { _ = conn.Close() }()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	_, err := conn.Read(make([]byte, 1))
@@ -98,7 +98,7 @@ func endedByPeer(err error) bool {
 // confirm dials to.Addr, which must be ip:port, and returns [ErrProcessDied] if it is refused. A
 // dying process may still accept and then drop the connection, so that case is retried.
 func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	for pause := time.Millisecond; ; pause *= 2 {
 		conn, err := p.Dial(ctx, KindLiveness, to)
@@ -134,7 +134,7 @@ func (p *Port) Probe(ctx context.Context, to Target) error {
 	if err != nil {
 		return fmt.Errorf("probe peer %v: %s", to, err) //nolint:errorlint // hidden on purpose, see above
 	}
-	var died, unclear error
+	var died, inconclusive error
 	for _, h := range hosts {
 		conn, err := p.confirm(ctx, Target{ID: to.ID, Addr: net.JoinHostPort(h, service)})
 		switch {
@@ -143,11 +143,11 @@ func (p *Port) Probe(ctx context.Context, to Target) error {
 		case errors.Is(err, ErrProcessDied):
 			died = err
 		default:
-			unclear = err
+			inconclusive = err
 		}
 	}
-	if unclear != nil {
-		return unclear
+	if inconclusive != nil {
+		return inconclusive
 	}
 	return died
 }

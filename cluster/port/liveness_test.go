@@ -209,7 +209,7 @@ func requireDeath(t *testing.T, report <-chan error) {
 		if !errors.Is(err, port.ErrProcessDied) {
 			t.Fatalf("watch reports %v; want ErrProcessDied", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("watch does not report the death of the process")
 	}
 }

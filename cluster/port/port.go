@@ -79,7 +79,7 @@ func (c Config) withDefaults() Config {
 type Port struct {
 	config   Config
 	self     hello // without cluster UUID and nonce
-	guards   guards
+	creds    credentials
 	listener net.Listener
 	gate     *gate
 	reports  *reports
@@ -104,11 +104,11 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 		services: make(map[Kind]func(context.Context, *Conn)),
 		conns:    make(map[*Conn]struct{}),
 	}
-	if err := p.introduce(config); err != nil {
+	if err := p.setIdentity(config); err != nil {
 		return nil, err
 	}
 	var err error
-	if p.guards, err = newGuards(config.Keys, config.Certs); err != nil {
+	if p.creds, err = newGuards(config.Keys, config.Certs); err != nil {
 		return nil, err
 	}
 	if config.Keys != nil {
@@ -124,7 +124,7 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 	return p, nil
 }
 
-func (p *Port) introduce(config Config) error {
+func (p *Port) setIdentity(config Config) error {
 	var err error
 	if p.self.node, err = uuid.Parse(config.NodeID); err != nil || p.self.node == uuid.Nil {
 		return fmt.Errorf("node id %q is not a UUID", config.NodeID)
@@ -197,13 +197,13 @@ const maxAcceptPause = time.Second
 // them all, waits for their services and returns nil.
 func (p *Port) Serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var visits sync.WaitGroup
-	defer visits.Wait()
+	var handlers sync.WaitGroup
+	defer handlers.Wait()
 	defer func() { _ = p.Close() }()
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { _ = p.Close() })()
 	if p.config.Certs != nil {
-		visits.Go(func() { (&renewal{port: p}).watch(ctx) })
+		handlers.Go(func() { (&certMonitor{port: p}).run(ctx) })
 	}
 
 	pause := 5 * time.Millisecond
@@ -228,6 +228,6 @@ func (p *Port) Serve(ctx context.Context) error {
 			continue
 		}
 		visitor := p.gate.knock(tcp)
-		visits.Go(func() { p.receive(ctx, visitor) })
+		handlers.Go(func() { p.receive(ctx, visitor) })
 	}
 }

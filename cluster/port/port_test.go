@@ -21,27 +21,27 @@ import (
 	"srsx/test/proxytest"
 )
 
-const patience = 10 * time.Second // generous, for a loaded machine
+const waitTimeout = 10 * time.Second // generous, for a loaded machine
 
-// journal collects log lines.
-type journal struct {
+// logBuffer collects log lines.
+type logBuffer struct {
 	mu    sync.Mutex
 	lines strings.Builder
 }
 
-func (j *journal) Write(b []byte) (int, error) {
+func (j *logBuffer) Write(b []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.lines.Write(b)
 }
 
-func (j *journal) String() string {
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.lines.String()
 }
 
-func (j *journal) logger() *slog.Logger {
+func (j *logBuffer) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(j, &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
@@ -49,7 +49,7 @@ func (j *journal) logger() *slog.Logger {
 type peer struct {
 	*port.Port
 	id  string
-	log *journal
+	log *logBuffer
 }
 
 func (p *peer) target() port.Target { return port.Target{ID: p.id, Addr: p.Addr().String()} }
@@ -64,10 +64,10 @@ func start(t *testing.T, name string, changes ...func(*port.Config)) *peer {
 
 func open(t *testing.T, name string, changes ...func(*port.Config)) *peer {
 	t.Helper()
-	log := &journal{}
+	log := &logBuffer{}
 	config := port.Config{
 		NodeID: uuid.NewString(), NodeName: name, ClusterName: "test",
-		HandshakeTimeout: patience, Log: log.logger(),
+		HandshakeTimeout: waitTimeout, Log: log.logger(),
 	}
 	for _, change := range changes {
 		change(&config)
@@ -126,7 +126,7 @@ func dial(t *testing.T, from *peer, kind port.Kind, to port.Target) *port.Conn {
 		t.Fatalf("Dial: %v", err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitTimeout))
 	return c
 }
 
@@ -155,13 +155,13 @@ func echo(c net.Conn, text string) error {
 // eventually waits until a condition holds.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	proxytest.Within(t, patience, what, holds)
+	proxytest.Within(t, waitTimeout, what, holds)
 }
 
 // requireEnd fails unless the connection ends on its own.
 func requireEnd(t *testing.T, c net.Conn) {
 	t.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 	if _, err := c.Read(make([]byte, 1)); err == nil || timedOut(err) {
 		t.Fatalf("Read = %v; want the connection ended", err)
 	}

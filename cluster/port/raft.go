@@ -106,11 +106,11 @@ func (s *RaftStream) dialSelf(timeout time.Duration) (net.Conn, error) {
 type selfConn struct {
 	net.Conn
 
-	keep func() bool // unregisters the close
+	stop func() bool // unregisters the close
 }
 
 func (c selfConn) Close() error {
-	c.keep()
+	c.stop()
 	return c.Conn.Close()
 }
 

@@ -118,7 +118,7 @@ func requireApplied(t *testing.T, voters []*voter, n int64) {
 
 func propose(t *testing.T, v *voter) {
 	t.Helper()
-	if err := v.raft.Apply([]byte("x"), patience).Error(); err != nil {
+	if err := v.raft.Apply([]byte("x"), waitTimeout).Error(); err != nil {
 		t.Fatalf("Apply = %v", err)
 	}
 }
@@ -141,10 +141,10 @@ func TestFenceStopsOnlyRaft(t *testing.T) {
 	propose(t, second)
 	requireApplied(t, rest, 2)
 	for _, v := range rest { // neither out nor in
-		if _, err := first.stream.Dial(raft.ServerAddress(v.id), patience); !errors.Is(err, port.ErrFenced) {
+		if _, err := first.stream.Dial(raft.ServerAddress(v.id), waitTimeout); !errors.Is(err, port.ErrFenced) {
 			t.Errorf("raft Dial of a fenced peer = %v; want ErrFenced", err)
 		}
-		if _, err := v.stream.Dial(raft.ServerAddress(first.id), patience); !errors.Is(err, port.ErrFenced) {
+		if _, err := v.stream.Dial(raft.ServerAddress(first.id), waitTimeout); !errors.Is(err, port.ErrFenced) {
 			t.Errorf("raft Dial to a fenced peer = %v; want ErrFenced", err)
 		}
 		requireEcho(t, dial(t, v.peer, port.KindRPC, first.target()), "rpc goes on")
@@ -165,7 +165,7 @@ func TestRaftDialRefusesWrongNode(t *testing.T) {
 		config.Resolve = func(string) string { return c.Addr().String() }
 	})
 	stream := a.Raft()
-	if _, err := stream.Dial(raft.ServerAddress(b.id), patience); !errors.Is(err, port.ErrWrongNode) {
+	if _, err := stream.Dial(raft.ServerAddress(b.id), waitTimeout); !errors.Is(err, port.ErrWrongNode) {
 		t.Errorf("Dial = %v; want ErrWrongNode", err)
 	}
 	if addr, err := stream.ServerAddr(raft.ServerID(b.id)); err != nil || string(addr) != b.id {
@@ -181,7 +181,7 @@ func TestConnectionToItselfEndsWithTheStream(t *testing.T) {
 		c, _ := stream.Accept()
 		accepted <- c
 	}()
-	if _, err := stream.Dial(raft.ServerAddress(a.id), patience); err != nil {
+	if _, err := stream.Dial(raft.ServerAddress(a.id), waitTimeout); err != nil {
 		t.Fatal(err)
 	}
 	far := <-accepted

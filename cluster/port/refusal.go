@@ -21,7 +21,7 @@ var (
 // refusalCode is the wire form of a reason. The numbers must never change.
 type refusalCode byte
 
-const goOn refusalCode = 0
+const codeOK refusalCode = 0
 
 const maxRefusalText = 300 // bytes
 

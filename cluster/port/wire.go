@@ -37,25 +37,25 @@ const (
 const magic = "srsx"
 
 // errNotHandshake marks a client of another protocol, such as a scanner or health check.
-var errNotOurs = errors.New("not the handshake of the cluster port")
+var errNotHandshake = errors.New("not the handshake of the cluster port")
 
 // authMode is a set of authentication methods. Both peers must use the same.
-type guard byte
+type authMode byte
 
 const (
-	guardKey  guard = 1 << iota // a proof by the cluster key inside TLS
-	guardCert                   // certificates of the cluster's own CA
+	authKey  authMode = 1 << iota // a proof by the cluster key inside TLS
+	authCert                      // certificates of the cluster's own CA
 )
 
-func (g guard) String() string {
+func (g authMode) String() string {
 	switch g {
 	case 0:
 		return "neither key nor certificate"
-	case guardKey:
+	case authKey:
 		return "the cluster key"
-	case guardCert:
+	case authCert:
 		return "certificates"
-	case guardKey | guardCert:
+	case authKey | authCert:
 		return "the cluster key and certificates"
 	default:
 		return fmt.Sprintf("authentication mode %d", byte(g))
@@ -65,19 +65,19 @@ func (g guard) String() string {
 type prelude struct {
 	kind    Kind
 	version byte
-	guard   guard
+	auth    authMode
 }
 
 func (p prelude) encode() []byte {
 	b := append([]byte{byte(p.kind)}, magic...)
-	return append(b, p.version, byte(p.guard), 0)
+	return append(b, p.version, byte(p.auth), 0)
 }
 
 func parsePrelude(b []byte) (prelude, error) {
 	if len(b) != preludeSize || string(b[1:5]) != magic || b[7] != 0 {
-		return prelude{}, errNotOurs
+		return prelude{}, errNotHandshake
 	}
-	return prelude{kind: Kind(b[0]), version: b[5], guard: guard(b[6])}, nil
+	return prelude{kind: Kind(b[0]), version: b[5], auth: authMode(b[6])}, nil
 }
 
 // hello identifies a peer.
@@ -172,7 +172,7 @@ func readMessage(r io.Reader) ([]byte, error) {
 	if _, err := io.ReadFull(r, b); err != nil {
 		return nil, err
 	}
-	if code := refusalCode(b[0]); code != goOn {
+	if code := refusalCode(b[0]); code != codeOK {
 		return nil, refusalOf(code, b[1:])
 	}
 	return b[1:], nil

@@ -25,7 +25,7 @@ func someHello() hello {
 
 // Different releases exchange these bytes, so they must never change.
 func TestWireIsFixed(t *testing.T) {
-	if got, want := hex.EncodeToString(prelude{kind: KindRPC, version: 1, guard: guardKey}.encode()), "0273727378010100"; got != want {
+	if got, want := hex.EncodeToString(prelude{kind: KindRPC, version: 1, auth: authKey}.encode()), "0273727378010100"; got != want {
 		t.Errorf("prelude = %s; want %s", got, want)
 	}
 	const want = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f" +
@@ -44,7 +44,7 @@ func TestLongestHelloFitsAMessage(t *testing.T) {
 	h := someHello()
 	h.clusterName, h.nodeName = strings.Repeat("c", maxName), strings.Repeat("n", maxName)
 	var b bytes.Buffer
-	if err := writeMessage(&b, goOn, h.encode()); err != nil {
+	if err := writeMessage(&b, codeOK, h.encode()); err != nil {
 		t.Fatal(err)
 	}
 	body, err := readMessage(&b)
@@ -106,8 +106,8 @@ func FuzzHandshake(f *testing.F) {
 	code, text := refuse(ErrOtherCluster, "node %q", "a").message()
 	_ = writeMessage(&refused, code, text)
 	var heard bytes.Buffer
-	_ = writeMessage(&heard, goOn, someHello().encode())
-	f.Add(prelude{kind: KindRaft, version: 1, guard: guardKey | guardCert}.encode())
+	_ = writeMessage(&heard, codeOK, someHello().encode())
+	f.Add(prelude{kind: KindRaft, version: 1, auth: authKey | authCert}.encode())
 	f.Add(heard.Bytes())
 	f.Add(refused.Bytes())
 	f.Add([]byte{0, 0})

@@ -12,7 +12,7 @@ import (
 // Next returns the next configuration change, or nil, and notes on peers that it cannot change.
 // Commit each step before asking for the next. There is no step without a healthy majority.
 func Next(s Situation, set Settings) (*Step, []Note) {
-	p := newPicture(s, set)
+	p := newPlanner(s, set)
 	if !slices.ContainsFunc(p.voters, func(v raft.Server) bool { return v.ID == s.Self }) || !p.majorityWithout("") {
 		return nil, nil
 	}
@@ -25,13 +25,13 @@ func Next(s Situation, set Settings) (*Step, []Note) {
 }
 
 // removeGone removes a departing peer if a majority remains. A leader must hand over first.
-func (p *picture) removeGone() *Step {
+func (p *planner) removeGone() *Step {
 	for _, server := range p.Config.Servers {
-		if server.ID == p.Self || !p.goes(server.ID) {
+		if server.ID == p.Self || !p.departing(server.ID) {
 			continue
 		}
 		if server.Suffrage == raft.Voter && !p.majorityWithout(server.ID) {
-			p.note(server.ID, p.name(server.ID)+" wants to leave, but without it there would be no majority: "+p.away(server.ID))
+			p.note(server.ID, p.name(server.ID)+" wants to leave, but without it there would be no majority: "+p.unhealthyVoters(server.ID))
 			continue
 		}
 		return p.step(Remove, server.ID, "it has left")
@@ -46,24 +46,24 @@ func (e *NeededError) Error() string { return e.Reason }
 
 // MayLeave returns a [*NeededError] if the peer must stay. A dead peer may always go.
 func MayLeave(s Situation, id raft.ServerID) error {
-	p := newPicture(s, Settings{})
+	p := newPlanner(s, Settings{})
 	for _, v := range p.voters {
 		switch {
-		case v.ID != id || !p.peers[id].Alive && !p.working(id):
+		case v.ID != id || !p.peers[id].Alive && !p.healthy(id):
 		case len(p.voters) == 1:
 			return &NeededError{"it is the only voter, and no replica votes in its place"}
 		case !p.majorityWithout(id):
-			return &NeededError{"without it there would be no majority: " + p.away(id)}
+			return &NeededError{"without it there would be no majority: " + p.unhealthyVoters(id)}
 		}
 	}
 	return nil
 }
 
 // unhealthyVoters lists the unhealthy voters except one.
-func (p *picture) away(without raft.ServerID) string {
+func (p *planner) unhealthyVoters(without raft.ServerID) string {
 	var names []string
 	for _, v := range p.voters {
-		if v.ID != without && !p.working(v.ID) {
+		if v.ID != without && !p.healthy(v.ID) {
 			names = append(names, p.name(v.ID))
 		}
 	}
@@ -75,14 +75,14 @@ func (p *picture) away(without raft.ServerID) string {
 }
 
 // demote turns a surplus or unsuitable voter into a replica.
-func (p *picture) demote() *Step {
+func (p *planner) demote() *Step {
 	limit, staying := p.set.votersAmong(p.countEligible()), p.staying()
 	candidates := p.candidates()
 	if p.peers[p.Self].NonVoter {
 		p.note(p.Self, p.name(p.Self)+" was started with -non-voter and leads: transfer the leadership, then it becomes a replica")
 	}
-	for _, v := range p.byUse() {
-		if v.ID == p.Self || p.goes(v.ID) || !p.majorityWithout(v.ID) {
+	for _, v := range p.demotionOrder() {
+		if v.ID == p.Self || p.departing(v.ID) || !p.majorityWithout(v.ID) {
 			continue
 		}
 		switch {
@@ -100,12 +100,12 @@ func (p *picture) demote() *Step {
 }
 
 // demotionOrder returns the voters, the least useful first.
-func (p *picture) byUse() []raft.Server {
+func (p *planner) demotionOrder() []raft.Server {
 	rank := func(s raft.Server) int {
 		switch {
 		case p.lost(s.ID):
 			return 0
-		case !p.working(s.ID):
+		case !p.healthy(s.ID):
 			return 1
 		default:
 			return 2
@@ -119,13 +119,13 @@ func (p *picture) byUse() []raft.Server {
 }
 
 // mayGrow reports whether a live replica could become a voter later.
-func (p *picture) mayGrow() bool {
+func (p *planner) mayGrow() bool {
 	return slices.ContainsFunc(p.Config.Servers, func(s raft.Server) bool {
 		return s.Suffrage != raft.Voter && p.eligible(s.ID) && p.peers[s.ID].Alive
 	})
 }
 
-func (p *picture) countEligible() (n int) {
+func (p *planner) countEligible() (n int) {
 	for _, s := range p.Config.Servers {
 		if p.eligible(s.ID) {
 			n++
@@ -135,23 +135,23 @@ func (p *picture) countEligible() (n int) {
 }
 
 // candidates returns the replicas that are ready to vote, the most stable first.
-func (p *picture) candidates() []raft.Server {
+func (p *planner) candidates() []raft.Server {
 	var able []raft.Server
 	for _, s := range p.Config.Servers {
-		st := p.Standings[s.ID]
-		if s.Suffrage != raft.Voter && p.eligible(s.ID) && p.peers[s.ID].Alive && st.Working && st.Steady >= p.set.Stabilization {
+		st := p.Health[s.ID]
+		if s.Suffrage != raft.Voter && p.eligible(s.ID) && p.peers[s.ID].Alive && st.Healthy && st.Stable >= p.set.Stabilization {
 			able = append(able, s)
 		}
 	}
 	slices.SortFunc(able, func(a, b raft.Server) int {
-		return cmp.Or(cmp.Compare(p.Standings[b.ID].Steady, p.Standings[a.ID].Steady), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(p.Health[b.ID].Stable, p.Health[a.ID].Stable), cmp.Compare(a.ID, b.ID))
 	})
 	return able
 }
 
 // promote makes a stable replica a voter if that leads to an odd count: an even count tolerates no
 // more failures. This also gives a sole voter that is leaving a successor.
-func (p *picture) promote() *Step {
+func (p *planner) promote() *Step {
 	candidates := p.candidates()
 	voters := p.staying()
 	room := min(p.set.votersAmong(p.countEligible())-voters, len(candidates))
@@ -168,9 +168,9 @@ func (p *picture) promote() *Step {
 }
 
 // removeAbsent removes servers that have been absent for days, if enough voters remain.
-func (p *picture) removeAbsent() *Step {
+func (p *planner) removeAbsent() *Step {
 	for _, s := range p.Config.Servers {
-		if s.ID == p.Self || p.Standings[s.ID].Absent < p.set.RemoveAfter {
+		if s.ID == p.Self || p.Health[s.ID].Absent < p.set.RemoveAfter {
 			continue
 		}
 		if s.Suffrage == raft.Voter && (len(p.voters) <= p.set.MinVoters || !p.majorityWithout(s.ID)) {

@@ -21,7 +21,7 @@ func address(id string) raft.ServerAddress { return raft.ServerAddress(id + ".te
 // yet. A word that begins with + is a peer that is not in the configuration. The
 // first word is the leader.
 func scene(words ...string) quorum.Situation {
-	s := quorum.Situation{Cluster: ourCluster, Commands: 1, Standings: make(map[raft.ServerID]quorum.Standing)}
+	s := quorum.Situation{Cluster: ourCluster, Commands: 1, Health: make(map[raft.ServerID]quorum.Health)}
 	for i, word := range words {
 		newcomer := strings.HasPrefix(word, "+")
 		word = strings.TrimPrefix(word, "+")
@@ -43,16 +43,16 @@ func scene(words ...string) quorum.Situation {
 			server.Suffrage = raft.Voter
 		}
 		s.Config.Servers = append(s.Config.Servers, server)
-		st := quorum.Standing{Working: !gone, Steady: time.Minute}
+		st := quorum.Health{Healthy: !gone, Stable: time.Minute}
 		switch {
 		case has("u"):
-			st.Steady = time.Second
+			st.Stable = time.Second
 		case has("x"):
 			st.Absent = 2 * time.Minute
 		case has("X"):
 			st.Absent = 96 * time.Hour
 		}
-		s.Standings[id] = st
+		s.Health[id] = st
 	}
 	return s
 }
@@ -315,8 +315,8 @@ func TestReplicaVotesInThePlaceOfANonVoter(t *testing.T) {
 			server("a", raft.Voter), server("b", raft.Voter), server("c", raft.Voter), server("d", raft.Nonvoter),
 		}},
 		Peers: []quorum.Peer{peer("a"), away, demoted, peer("d")},
-		Standings: map[raft.ServerID]quorum.Standing{
-			"c": {Working: true, Steady: time.Hour}, "d": {Working: true, Steady: time.Hour},
+		Health: map[raft.ServerID]quorum.Health{
+			"c": {Healthy: true, Stable: time.Hour}, "d": {Healthy: true, Stable: time.Hour},
 		},
 	}
 	step, _ := quorum.Next(s, quorum.Settings{})

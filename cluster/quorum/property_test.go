@@ -15,7 +15,7 @@ import (
 // drawSituation makes up a leader with a majority and up to nine peers in any
 // state, newcomers and moved ones included.
 func drawSituation(t *rapid.T) quorum.Situation {
-	s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Standings: make(map[raft.ServerID]quorum.Standing)}
+	s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Health: make(map[raft.ServerID]quorum.Health)}
 	peers := rapid.IntRange(1, 9).Draw(t, "peers")
 	for i := range peers {
 		id := raft.ServerID(rune('a' + i))
@@ -42,13 +42,13 @@ func drawSituation(t *rapid.T) quorum.Situation {
 			server.Suffrage = raft.Voter
 		}
 		s.Config.Servers = append(s.Config.Servers, server)
-		st := quorum.Standing{Working: p.Alive && rapid.IntRange(0, 3).Draw(t, fmt.Sprintf("%s working", id)) > 0}
-		if st.Working {
-			st.Steady = rapid.SampledFrom([]time.Duration{time.Second, time.Minute}).Draw(t, fmt.Sprintf("%s steady", id))
+		st := quorum.Health{Healthy: p.Alive && rapid.IntRange(0, 3).Draw(t, fmt.Sprintf("%s working", id)) > 0}
+		if st.Healthy {
+			st.Stable = rapid.SampledFrom([]time.Duration{time.Second, time.Minute}).Draw(t, fmt.Sprintf("%s steady", id))
 		} else if !p.Alive {
 			st.Absent = rapid.SampledFrom([]time.Duration{0, 2 * time.Minute, 100 * time.Hour}).Draw(t, fmt.Sprintf("%s absent", id))
 		}
-		s.Standings[id] = st
+		s.Health[id] = st
 	}
 	return s
 }
@@ -67,7 +67,7 @@ func majorityWorks(s quorum.Situation) bool {
 	working := 0
 	all := voters(s.Config)
 	for _, id := range all {
-		if id == s.Self || s.Standings[id].Working {
+		if id == s.Self || s.Health[id].Healthy {
 			working++
 		}
 	}
@@ -111,10 +111,10 @@ func TestEveryStepLeavesAWorkingMajority(t *testing.T) {
 }
 
 func checkStep(t *rapid.T, s quorum.Situation, step quorum.Step) {
-	p, st := peerOf(s, step.ID), s.Standings[step.ID]
+	p, st := peerOf(s, step.ID), s.Health[step.ID]
 	switch step.Do {
 	case quorum.Promote:
-		if p.NonVoter || !p.Alive || !st.Working || st.Steady < 10*time.Second || p.Leaving {
+		if p.NonVoter || !p.Alive || !st.Healthy || st.Stable < 10*time.Second || p.Leaving {
 			t.Fatalf("promoted %+v, %+v", p, st)
 		}
 	case quorum.Remove:
@@ -147,7 +147,7 @@ func checkAddresses(t *rapid.T, c raft.Configuration) {
 func checkEnd(t *rapid.T, s quorum.Situation, set quorum.Settings) {
 	staying, steady, all := 0, 0, 0
 	for _, server := range s.Config.Servers {
-		p, st := peerOf(s, server.ID), s.Standings[server.ID]
+		p, st := peerOf(s, server.ID), s.Health[server.ID]
 		if p.Left {
 			t.Fatalf("%s has left and is still there", server.ID)
 		}
@@ -158,7 +158,7 @@ func checkEnd(t *rapid.T, s quorum.Situation, set quorum.Settings) {
 		if server.Suffrage == raft.Voter {
 			staying++
 		}
-		if server.ID == s.Self || server.Suffrage == raft.Voter || p.Alive && st.Working && st.Steady >= 10*time.Second {
+		if server.ID == s.Self || server.Suffrage == raft.Voter || p.Alive && st.Healthy && st.Stable >= 10*time.Second {
 			steady++
 		}
 	}

@@ -23,20 +23,20 @@ type Peer struct {
 }
 
 // Health is a server's recent record, as measured by a [Tracker].
-type Standing struct {
-	Working bool          // answers now and has nearly all of the log
-	Steady  time.Duration // how long it has been healthy
+type Health struct {
+	Healthy bool          // answers now and has nearly all of the log
+	Stable  time.Duration // how long it has been healthy
 	Absent  time.Duration // how long it was missing while the leader had a majority
 }
 
 // Situation is what a leader knows at one moment.
 type Situation struct {
-	Self      raft.ServerID // the leader
-	Cluster   string        // UUID
-	Commands  uint16        // version of commands in use
-	Config    raft.Configuration
-	Peers     []Peer // the leader included
-	Standings map[raft.ServerID]Standing
+	Self     raft.ServerID // the leader
+	Cluster  string        // UUID
+	Commands uint16        // version of commands in use
+	Config   raft.Configuration
+	Peers    []Peer // the leader included
+	Health   map[raft.ServerID]Health
 }
 
 // Settings bound what is done. Zero values mean the default.
@@ -112,7 +112,7 @@ type Note struct {
 }
 
 // planner is a Situation with indexes.
-type picture struct {
+type planner struct {
 	Situation
 	set    Settings
 	peers  map[raft.ServerID]Peer
@@ -120,8 +120,8 @@ type picture struct {
 	notes  []Note
 }
 
-func newPicture(s Situation, set Settings) *picture {
-	p := &picture{Situation: s, set: set.withDefaults(), peers: make(map[raft.ServerID]Peer)}
+func newPlanner(s Situation, set Settings) *planner {
+	p := &planner{Situation: s, set: set.withDefaults(), peers: make(map[raft.ServerID]Peer)}
 	for _, peer := range s.Peers {
 		p.peers[peer.ID] = peer
 	}
@@ -133,17 +133,17 @@ func newPicture(s Situation, set Settings) *picture {
 	return p
 }
 
-func (p *picture) working(id raft.ServerID) bool { return id == p.Self || p.Standings[id].Working }
+func (p *planner) healthy(id raft.ServerID) bool { return id == p.Self || p.Health[id].Healthy }
 
 // lost reports whether a voter has been away for longer than a restart takes.
-func (p *picture) lost(id raft.ServerID) bool {
-	return id != p.Self && p.Standings[id].Absent >= p.set.ReplaceAfter
+func (p *planner) lost(id raft.ServerID) bool {
+	return id != p.Self && p.Health[id].Absent >= p.set.ReplaceAfter
 }
 
-func (p *picture) goes(id raft.ServerID) bool { return p.peers[id].Left || p.peers[id].Leaving }
+func (p *planner) departing(id raft.ServerID) bool { return p.peers[id].Left || p.peers[id].Leaving }
 
 // staying counts the voters that are neither departing nor restarted with -non-voter.
-func (p *picture) staying() (n int) {
+func (p *planner) staying() (n int) {
 	for _, v := range p.voters {
 		if p.eligible(v.ID) {
 			n++
@@ -153,34 +153,34 @@ func (p *picture) staying() (n int) {
 }
 
 // eligible reports whether a server may vote at all.
-func (p *picture) eligible(id raft.ServerID) bool { return !p.peers[id].NonVoter && !p.goes(id) }
+func (p *planner) eligible(id raft.ServerID) bool { return !p.peers[id].NonVoter && !p.departing(id) }
 
 // majorityWithout reports whether most voters other than id, which may be empty, are healthy.
-func (p *picture) majorityWithout(id raft.ServerID) bool {
+func (p *planner) majorityWithout(id raft.ServerID) bool {
 	voters, working := 0, 0
 	for _, v := range p.voters {
 		if v.ID == id {
 			continue
 		}
 		voters++
-		if p.working(v.ID) {
+		if p.healthy(v.ID) {
 			working++
 		}
 	}
 	return working > voters/2
 }
 
-func (p *picture) note(id raft.ServerID, text string) {
+func (p *planner) note(id raft.ServerID, text string) {
 	p.notes = append(p.notes, Note{ID: id, Text: text})
 }
 
-func (p *picture) name(id raft.ServerID) string {
+func (p *planner) name(id raft.ServerID) string {
 	if name := p.peers[id].Name; name != "" {
 		return name
 	}
 	return string(id)
 }
 
-func (p *picture) step(do Action, id raft.ServerID, reason string) *Step {
+func (p *planner) step(do Action, id raft.ServerID, reason string) *Step {
 	return &Step{Do: do, ID: id, Name: p.peers[id].Name, Reason: reason}
 }

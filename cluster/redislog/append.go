@@ -11,16 +11,16 @@ import (
 var appendScript string
 
 // appendReply is the result of append.lua.
-type answer struct {
+type appendReply struct {
 	newest  position
 	known   bool // the log contains the caller's last entry
 	entries []entry
 }
 
 // append runs append.lua; b may be empty.
-func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte) (a answer, err error) {
+func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte) (a appendReply, err error) {
 	reply, err := redis.NewScript(appendScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
-		last.String(), nonce, b, keepFor.Milliseconds(), l.keys.news, maxEntries).Slice()
+		last.String(), nonce, b, keyTTL.Milliseconds(), l.keys.news, maxEntries).Slice()
 	if err != nil {
 		return a, l.explain(err)
 	}

@@ -1,11 +1,10 @@
--- Appends an entry to the log and returns what follows the last one that the
--- caller knows. Does nothing if the log does not have that one: it was trimmed,
--- or Redis lost it.
+-- Appends an entry and returns all entries after the caller's last one. Does
+-- nothing if the log lacks that entry, because it was trimmed or lost.
 --
 -- KEYS  log, base
--- ARGV  last entry known; nonce, entry (empty: none), ms until the keys expire,
---       channel on which to tell; most entries to return
--- returns the newest entry's id, and the entries if that one is known
+-- ARGV  caller's last entry, nonce, new entry (may be empty), key TTL in ms,
+--       channel to notify, maximum number of entries to return
+-- Returns the newest id and, if the caller's last entry exists, the entries.
 local log, base = KEYS[1], KEYS[2]
 local known, entry = ARGV[1], ARGV[3]
 

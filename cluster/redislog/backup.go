@@ -71,7 +71,7 @@ func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
 	}
 	nonce := rand.Uint64() //nolint:gosec // a name
 	known, err := redis.NewScript(replaceScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
-		last.String(), base, nonce, keepFor.Milliseconds()).Bool()
+		last.String(), base, nonce, keyTTL.Milliseconds()).Bool()
 	if err == nil && !known {
 		err = errMoved
 	}

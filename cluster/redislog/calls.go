@@ -259,8 +259,8 @@ func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 
 // catchUp waits only briefly for an index, because Redis may have lost that entry.
 func (n *Node) catchUp(ctx context.Context, index uint64) {
-	const most = 500 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, most)
+	const limit = 500 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	_ = n.Await(ctx, index) // on timeout, answer from the current state
 }

@@ -110,15 +110,15 @@ func (l *Log) reconnect() {
 }
 
 // checkAccess fails on permanent errors, such as a wrong password.
-func (l *Log) greet(ctx context.Context) error {
+func (l *Log) checkAccess(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	_, err := l.append(ctx, position{}, 0, nil)
-	var said redis.Error
+	var reply redis.Error
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &said) && !passes(said) || errors.Is(err, errForeign):
+	case errors.As(err, &reply) && !isTemporary(reply) || errors.Is(err, errForeign):
 		return fmt.Errorf("redis at %s refuses: %w", l.config.Server, err)
 	default:
 		l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait for it", "server", l.config.Server.String(), "err", err)
@@ -126,7 +126,7 @@ func (l *Log) greet(ctx context.Context) error {
 	}
 }
 
-func passes(err error) bool {
+func isTemporary(err error) bool {
 	return redis.IsLoadingError(err) || redis.IsReadOnlyError(err) || redis.IsClusterDownError(err) ||
 		redis.IsTryAgainError(err) || redis.IsMasterDownError(err) || redis.IsMaxClientsError(err) || redis.IsOOMError(err)
 }

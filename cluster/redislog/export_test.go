@@ -6,7 +6,7 @@ import "github.com/redis/go-redis/v9"
 var Backoff = backoff
 
 // Rebase requests a new base after the next exchange.
-func (l *Log) Rebase() { l.long.Store(true) }
+func (l *Log) Rebase() { l.needsBase.Store(true) }
 
 // Hook intercepts the log's Redis commands.
 func (l *Log) Hook(h redis.Hook) { l.client().AddHook(h) }

@@ -20,8 +20,8 @@ func want(name string) lb.Want {
 	return lb.Want{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name}, Protocol: lb.RTMP}
 }
 
-// two starts two peers that know each other and origins o1 and o2.
-func two(t *testing.T, addrs ...string) (a, b *peer) {
+// startPair starts two peers that know each other and origins o1 and o2.
+func startPair(t *testing.T, addrs ...string) (a, b *peer) {
 	t.Helper()
 	a, b = join(t, redislog.At(addrs[0], "", 0), "a"), join(t, redislog.At(addrs[len(addrs)-1], "", 0), "b")
 	a.awaitReady(t)
@@ -102,7 +102,7 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
-			a, b := two(t, s.Addr)
+			a, b := startPair(t, s.Addr)
 			gone := a.acquire(t, want("gone"))
 			if name == "from an old dump" {
 				s.Save(t)
@@ -149,7 +149,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.Start(t), redistest.Start(t)
 	toA, toB, link := redistest.AddressOf(t, master), redistest.AddressOf(t, master), redistest.AddressOf(t, master)
-	a, b := two(t, toA.Addr, toB.Addr)
+	a, b := startPair(t, toA.Addr, toB.Addr)
 	replica.Follow(t, master, link.Addr)
 
 	toB.LeadTo(nil)
@@ -195,7 +195,7 @@ func TestLostCommandsAreProposedAgain(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
-	a, b := two(t, toA.Addr, toB.Addr)
+	a, b := startPair(t, toA.Addr, toB.Addr)
 	weigh := func(p *peer, id lb.OriginID, weight uint32) {
 		t.Helper()
 		awaitReached(t, p)
@@ -228,7 +228,7 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
 			toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
-			a, b := two(t, toA.Addr, toB.Addr)
+			a, b := startPair(t, toA.Addr, toB.Addr)
 			if saved {
 				s.Save(t)
 				a.restoreOwn(t) // clears the peers' recent entries
@@ -291,7 +291,7 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
-	a, b := two(t, toA.Addr, toB.Addr)
+	a, b := startPair(t, toA.Addr, toB.Addr)
 	held, name := a.acquire(t, want("held")), a.cluster()
 	awaitOn(t, held.Origin.ID, 1, "held", a, b)
 	s.Kill()
@@ -299,9 +299,9 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	toB.LeadTo(nil)
 	s.Again(t)
 
-	patient := config(redislog.At(s.Addr, "", 0), "c", nil)
-	patient.Patience = time.Hour
-	c := joinBy(t, patient)
+	waiting := config(redislog.At(s.Addr, "", 0), "c", nil)
+	waiting.RecoveryWait = time.Hour
+	c := joinWith(t, waiting)
 	proxytest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("waiting for other peers")) > 0 })
 	placed := make(chan lb.OriginID, 1)
 	go func() { // a client asks during the wait
@@ -326,7 +326,7 @@ func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	toA := redistest.AddressOf(t, s)
-	a, b := two(t, toA.Addr, s.Addr)
+	a, b := startPair(t, toA.Addr, s.Addr)
 	s.Save(t)
 	first := want("s")
 	first.Avoid = []lb.OriginID{"o2"}
@@ -394,7 +394,7 @@ func TestForeignDataInOurKeys(t *testing.T) {
 		t.Errorf("Open = %v; want an error that names %s", err, log)
 	}
 	must(s.Del(ctx, log).Err())
-	a, b := two(t, s.Addr)
+	a, b := startPair(t, s.Addr)
 	held := a.acquire(t, want("held"))
 	awaitOn(t, held.Origin.ID, 1, "held", a, b)
 	for name, spoil := range map[string]func(){
@@ -427,7 +427,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 	const newer, id = "\xfa", "9000000000000000-1"
 	ctx := t.Context()
 	s := redistest.Start(t)
-	a, b := two(t, s.Addr)
+	a, b := startPair(t, s.Addr)
 	held := a.acquire(t, want("held"))
 	awaitOn(t, held.Origin.ID, 1, "held", a, b)
 	a.Rebase()

@@ -27,7 +27,7 @@ import (
 func TestPeersRaceAndAgree(t *testing.T) {
 	t.Parallel()
 	const streams, callers = 10_000, 32
-	a, b := two(t, redistest.Start(t).Addr)
+	a, b := startPair(t, redistest.Start(t).Addr)
 	var racing sync.WaitGroup
 	got := make(map[*peer][]lb.OriginID)
 	for _, p := range []*peer{a, b} {
@@ -63,7 +63,7 @@ func TestLogGetsANewBase(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	toB := redistest.AddressOf(t, s)
-	a, b := two(t, s.Addr, toB.Addr)
+	a, b := startPair(t, s.Addr, toB.Addr)
 	held := a.acquire(t, want("held"))
 	toB.LeadTo(nil)
 	if err := a.SetWeight(t.Context(), "o1", 7); err != nil {
@@ -98,7 +98,7 @@ func TestOthersKeysAreLeftAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a, _ := two(t, s.Addr)
+	a, _ := startPair(t, s.Addr)
 	a.acquire(t, want("s"))
 	a.Rebase()
 	proxytest.Eventually(t, "all keys are there", func() bool { return s.DBSize(t.Context()).Val() == int64(len(others))+4 })
@@ -137,8 +137,8 @@ func TestChangesReachOthersByEvents(t *testing.T) {
 	var peers []*peer
 	for _, id := range []string{"a", "b"} {
 		c := config(server, id, nil)
-		c.Sweep = time.Hour
-		p := joinBy(t, c)
+		c.PollInterval = time.Hour
+		p := joinWith(t, c)
 		p.awaitReady(t)
 		peers = append(peers, p)
 	}
@@ -151,7 +151,7 @@ func TestChangesReachOthersByEvents(t *testing.T) {
 func TestChangesReachOthersWithoutEvents(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	a, b := two(t, s.Addr)
+	a, b := startPair(t, s.Addr)
 	silent := fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, []fsm.Command{fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}})
 	now, err := s.Time(t.Context()).Result()
 	if err != nil {
@@ -181,17 +181,17 @@ func TestFleetIsInItsDatabase(t *testing.T) {
 }
 
 func TestBackoffGrowsToTwoSeconds(t *testing.T) {
-	const most = 2 * time.Second
+	const limit = 2 * time.Second
 	var pause time.Duration
 	for range 1000 {
 		next := redislog.Backoff(pause)
-		if next <= 0 || next < min(pause, most/2) || next > min(max(2*pause, most/40), most) {
+		if next <= 0 || next < min(pause, limit/2) || next > min(max(2*pause, limit/40), limit) {
 			t.Fatalf("pause after %s = %s; want up to twice as long", pause, next)
 		}
 		pause = next
 	}
-	if pause < most/2 {
-		t.Errorf("pause in the end = %s; want more than %s", pause, most/2)
+	if pause < limit/2 {
+		t.Errorf("pause in the end = %s; want more than %s", pause, limit/2)
 	}
 }
 
@@ -404,7 +404,7 @@ func TestURLs(t *testing.T) {
 func TestLeaderFailover(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	a, b := two(t, s.Addr)
+	a, b := startPair(t, s.Addr)
 	leads := func(p *peer) bool {
 		for _, other := range p.Peers() {
 			if other.Leads {

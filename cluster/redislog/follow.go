@@ -15,7 +15,7 @@ const (
 	// maxCommands is the soft limit of commands per entry.
 	maxCommands = 1024
 	// maxBacklogBatch limits an entry of backlog commands to a few megabytes.
-	maxChores = 1 << 16
+	maxBacklogBatch = 1 << 16
 	// maxEntries is the most entries in one reply.
 	maxEntries = 1000
 	// proposeTimeout bounds every Propose.
@@ -30,7 +30,7 @@ var errForeign = errors.New("not written by srsx")
 type proposal struct {
 	commands []fsm.Command
 	answer   chan outcome // buffered
-	chore    bool         // from the backlog; requeued on failure
+	internal bool         // from the backlog; requeued on failure
 }
 
 type outcome struct {
@@ -67,16 +67,16 @@ func (l *Log) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Resul
 
 // follow appends and applies entries until ctx ends. It is the only writer of the state.
 func (l *Log) follow(ctx context.Context) {
-	pace := time.NewTicker(l.config.Sweep)
-	defer pace.Stop()
+	ticker := time.NewTicker(l.config.PollInterval)
+	defer ticker.Stop()
 	var pause time.Duration
 	for {
-		batch, ok := l.gather(ctx, pace.C)
+		batch, ok := l.nextBatch(ctx, ticker.C)
 		if !ok {
 			return
 		}
 		err := l.exchange(ctx, batch)
-		if err == nil && l.long.Swap(false) {
+		if err == nil && l.needsBase.Swap(false) {
 			batch = nil // already settled
 			_, err = l.rebase(ctx, l.position)
 		}
@@ -89,8 +89,8 @@ func (l *Log) follow(ctx context.Context) {
 		}
 		for _, p := range batch {
 			p.settle(outcome{err: fmt.Errorf("%w: %w", ErrOutOfReach, err)})
-			if p.chore {
-				l.chores = append(p.commands, l.chores...)
+			if p.internal {
+				l.backlog = append(p.commands, l.backlog...)
 			}
 		}
 		if ctx.Err() != nil {
@@ -99,7 +99,7 @@ func (l *Log) follow(ctx context.Context) {
 		if l.contact.lost(err) && l.refusal.Load() == nil { // refusals are logged separately
 			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, known ones go on", "err", err)
 		}
-		l.empty = time.Time{}
+		l.emptySince = time.Time{}
 		pause = backoff(pause)
 		select {
 		case <-ctx.Done():
@@ -110,21 +110,21 @@ func (l *Log) follow(ctx context.Context) {
 }
 
 // nextBatch waits for work, then collects the proposals queued during the last round trip.
-func (l *Log) gather(ctx context.Context, pace <-chan time.Time) (batch []*proposal, ok bool) {
-	if left := l.leaveToOthers(); left > 0 {
+func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*proposal, ok bool) {
+	if left := l.recoveryWaitLeft(); left > 0 {
 		select {
 		case <-ctx.Done():
 			return nil, false
 		case <-l.grown:
-		case <-pace:
+		case <-ticker:
 		case <-time.After(left):
 		}
 		return nil, true // only read; proposals wait
 	}
-	count := min(len(l.chores), maxChores)
+	count := min(len(l.backlog), maxBacklogBatch)
 	if count > 0 {
-		batch = append(batch, &proposal{l.chores[:count:count], make(chan outcome, 1), true})
-		l.chores = l.chores[count:]
+		batch = append(batch, &proposal{l.backlog[:count:count], make(chan outcome, 1), true})
+		l.backlog = l.backlog[count:]
 	} else {
 		select {
 		case <-ctx.Done():
@@ -132,7 +132,7 @@ func (l *Log) gather(ctx context.Context, pace <-chan time.Time) (batch []*propo
 		case p := <-l.proposals:
 			batch, count = append(batch, p), len(p.commands)
 		case <-l.grown:
-		case <-pace:
+		case <-ticker:
 		}
 	}
 	for count < maxCommands {
@@ -156,7 +156,7 @@ func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
 			return err
 		}
 		if !found.known {
-			if err := l.realign(ctx, found); err != nil && !errors.Is(err, errMoved) {
+			if err := l.resync(ctx, found); err != nil && !errors.Is(err, errMoved) {
 				return err
 			}
 			continue
@@ -182,7 +182,7 @@ func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
 	for _, p := range batch {
 		p.settle(outcome{}) // barriers have no entry
 	}
-	l.begin(ctx)
+	l.ensureFounded(ctx)
 	return nil
 }
 
@@ -246,8 +246,8 @@ type recent struct {
 }
 
 func (r *recent) add(e entry) {
-	const most = 4 << 20 // bytes
-	if r.size += len(e.batch); r.size > most {
+	const limit = 4 << 20 // bytes
+	if r.size += len(e.batch); r.size > limit {
 		half := len(r.entries) / 2
 		for _, old := range r.entries[:half] {
 			r.size -= len(old.batch)

@@ -34,9 +34,9 @@ type LogConfig struct {
 	Log      *slog.Logger
 	// RecoveryWait is how long a peer without state lets others restore an empty log. The default
 	// exceeds their reconnect backoff.
-	Patience time.Duration
+	RecoveryWait time.Duration
 	// PollInterval covers lost pub/sub notifications; default 1 s.
-	Sweep time.Duration
+	PollInterval time.Duration
 }
 
 // Log is a fleet's log in Redis and the state built from it. It is safe for concurrent use.
@@ -45,15 +45,15 @@ type Log struct {
 	redis  atomic.Pointer[redis.UniversalClient] // see reconnect
 	keys   keys
 
-	proposals chan *proposal
-	grown     chan struct{} // signals new entries
-	chores    []fsm.Command // owned by follow: internal commands to propose next
-	recent    recent        // owned by follow
-	empty     time.Time     // owned by follow: when the log was found empty
-	long      atomic.Bool   // this peer should write a new base
-	contact   contact
-	refusal   atomic.Pointer[error] // non-nil while Redis refuses writes
-	conflicts atomic.Int64
+	proposals  chan *proposal
+	grown      chan struct{} // signals new entries
+	backlog    []fsm.Command // owned by follow: internal commands to propose next
+	recent     recent        // owned by follow
+	emptySince time.Time     // owned by follow: when the log was found empty
+	needsBase  atomic.Bool   // this peer should write a new base
+	contact    contact
+	refusal    atomic.Pointer[error] // non-nil while Redis refuses writes
+	conflicts  atomic.Int64
 
 	mu       sync.RWMutex // guards the fields below and the observer's data
 	state    *fsm.State
@@ -74,13 +74,13 @@ func keysOf(fleet string) keys {
 }
 
 // keyTTL expires the keys of a fleet that no longer runs.
-const keepFor = 24 * time.Hour
+const keyTTL = 24 * time.Hour
 
 // OpenLog returns a log that is ready for Run. It fails if Redis refuses access, but not if Redis
 // is unreachable.
 func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
-	config.Patience = cmp.Or(config.Patience, maxPause+500*time.Millisecond)
-	config.Sweep = cmp.Or(config.Sweep, time.Second)
+	config.RecoveryWait = cmp.Or(config.RecoveryWait, maxPause+500*time.Millisecond)
+	config.PollInterval = cmp.Or(config.PollInterval, time.Second)
 	l := &Log{
 		config: config, keys: keysOf(config.Fleet),
 		proposals: make(chan *proposal), grown: make(chan struct{}, 1),
@@ -89,7 +89,7 @@ func OpenLog(ctx context.Context, config LogConfig) (*Log, error) {
 	l.reconnect()
 	l.grown <- struct{}{} // read the log at once
 	l.contact.lost(errors.New("not asked yet"))
-	if err := l.greet(ctx); err != nil {
+	if err := l.checkAccess(ctx); err != nil {
 		l.close()
 		return nil, err
 	}
@@ -108,10 +108,10 @@ func (l *Log) close() { _ = l.client().Close() }
 func (l *Log) Conflicts() int64 { return l.conflicts.Load() }
 
 // View calls read with this peer's state, under a read lock.
-func (l *Log) View(look func(*fsm.State)) {
+func (l *Log) View(read func(*fsm.State)) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	look(l.state)
+	read(l.state)
 }
 
 // Now estimates Redis's clock: the last entry's time plus the local time since then.

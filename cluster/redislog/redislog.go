@@ -10,7 +10,7 @@ import (
 )
 
 // Handler is the application on top of the log.
-type Balancer interface {
+type Handler interface {
 	Observer
 	// Lead reports that this peer gained or lost leadership.
 	Lead(leads bool)
@@ -35,7 +35,7 @@ type Peer struct {
 type Config struct {
 	LogConfig // ID is required; Open sets Observer to the handler
 
-	Balancer Balancer
+	Balancer Handler
 	// Self returns this peer's information; the node fills in ID.
 	Self func() Peer
 	// Media answers another peer's [Node.AskMedia].
@@ -74,6 +74,6 @@ func (n *Node) Run(ctx context.Context) {
 	defer n.leave(context.WithoutCancel(ctx))
 	defer running.Wait()
 	running.Go(func() { n.follow(ctx) })
-	running.Go(func() { n.attend(ctx) })
+	running.Go(func() { n.heartbeatLoop(ctx) })
 	n.listen(ctx, subscription)
 }

@@ -42,11 +42,11 @@ func (p *peer) Close() error {
 // Decisive is the balancer's, as the proxy sees it.
 func (p *peer) Decisive() error { return p.Balancer.Decisive() }
 
-func config(server redislog.Server, id string, b redislog.Balancer) redislog.Config {
+func config(server redislog.Server, id string, b redislog.Handler) redislog.Config {
 	return redislog.Config{
 		LogConfig: redislog.LogConfig{
 			Server: server, Fleet: "test", ID: id, Log: slog.New(slog.DiscardHandler),
-			Patience: time.Nanosecond, // no other peer has state to restore
+			RecoveryWait: time.Nanosecond, // no other peer has state to restore
 		},
 		Balancer: b,
 		Self:     func() redislog.Peer { return redislog.Peer{Name: id} },
@@ -57,11 +57,11 @@ func config(server redislog.Server, id string, b redislog.Balancer) redislog.Con
 // join starts a peer, which stops when the test ends.
 func join(t *testing.T, server redislog.Server, id string) *peer {
 	t.Helper()
-	return joinBy(t, config(server, id, nil))
+	return joinWith(t, config(server, id, nil))
 }
 
 // joinWith is join with a configuration. It supplies the handler and the logger.
-func joinBy(t *testing.T, c redislog.Config) *peer {
+func joinWith(t *testing.T, c redislog.Config) *peer {
 	t.Helper()
 	p := &peer{log: &proxytest.Log{}}
 	epoch := uint64(time.Now().UnixMilli())

@@ -1,11 +1,9 @@
--- Has the log begin anew with another state as its base. Entries that came after
--- the last one that the state takes account of follow it, under new ids: peers are
--- to notice that the log is another.
+-- Starts a new log with a snapshot as its base. Entries after the snapshot's last
+-- one are carried over under new ids, so that all peers notice and reload.
 --
 -- KEYS  log, base
--- ARGV  last entry that the state takes account of, state, number for the id of
---       the base, ms until the keys expire
--- returns 1, or 0 if the log does not have that entry
+-- ARGV  snapshot's last entry, snapshot, nonce for the base's id, key TTL in ms
+-- Returns 1, or 0 if the log lacks that entry.
 local log, base = KEYS[1], KEYS[2]
 local last = ARGV[1]
 

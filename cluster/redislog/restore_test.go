@@ -29,7 +29,7 @@ func (p *peer) restoreOwn(t *testing.T) {
 func TestRestoreKeepsConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	const streams = 1_000 // makes a restore slower than a write
-	a, b := two(t, redistest.Start(t).Addr)
+	a, b := startPair(t, redistest.Start(t).Addr)
 	o1, _ := b.Origin("o1")
 	var places []fsm.Command
 	for i := range streams {
@@ -101,7 +101,7 @@ func (h *afterBase) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 // A changed base is not an outage: proposals must succeed.
 func TestReloadRetriesWhenBaseChanges(t *testing.T) {
 	t.Parallel()
-	a, b := two(t, redistest.Start(t).Addr)
+	a, b := startPair(t, redistest.Start(t).Addr)
 	changed := make(chan struct{})
 	b.Hook(&afterBase{do: func() { a.restoreOwn(t); close(changed) }})
 	a.restoreOwn(t)

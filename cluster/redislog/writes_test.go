@@ -41,7 +41,7 @@ func TestRefusedWritesAreNoticedAndHeal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
-			a, b := two(t, s.Addr)
+			a, b := startPair(t, s.Addr)
 			awaitOn(t, a.acquire(t, want("before")).Origin.ID, 1, "before", a, b)
 			do(t, s, c.fail)
 			awaitRefusal(t, a, b)
@@ -59,7 +59,7 @@ func TestFailOverByNameLeavesTheFormerMaster(t *testing.T) {
 	master, replica := redistest.Start(t), redistest.Start(t)
 	replica.Follow(t, master, master.Addr)
 	name := redistest.AddressOf(t, master)
-	a, b := two(t, name.Addr)
+	a, b := startPair(t, name.Addr)
 	replica.AwaitSame(t, master)
 	replica.Promote(t)
 	do(t, master, "config set maxmemory 1")

@@ -32,7 +32,7 @@ func AddressOf(tb testing.TB, s *Server) *Address {
 			if err != nil {
 				return
 			}
-			running.Go(func() { a.carry(conn) })
+			running.Go(func() { a.relay(conn) })
 		}
 	})
 	tb.Cleanup(func() {
@@ -61,7 +61,7 @@ func (a *Address) Resolve(s *Server) {
 	a.server = s
 }
 
-func (a *Address) carry(client net.Conn) {
+func (a *Address) relay(client net.Conn) {
 	defer client.Close()
 	a.mu.Lock()
 	server := a.server

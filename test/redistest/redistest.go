@@ -15,7 +15,7 @@ import (
 	"srsx/test/peertest"
 )
 
-const patience = 30 * time.Second
+const timeout = 30 * time.Second
 
 // Server is a Redis with its own port and data directory.
 type Server struct {
@@ -65,7 +65,7 @@ func (s *Server) Again(tb testing.TB) {
 		"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", s.dir, "--repl-diskless-sync-delay", "0",
 	}, s.flags...)})
 	awaitPort(tb, s.Addr)
-	peertest.Eventually(tb, patience, "redis-server answers", func() bool {
+	peertest.Eventually(tb, timeout, "redis-server answers", func() bool {
 		return s.Ping(context.Background()).Err() == nil
 	})
 }
@@ -105,7 +105,7 @@ func (s *Server) AwaitSame(tb testing.TB, master *Server) {
 		value, _, _ := strings.Cut(rest, "\r\n")
 		return value
 	}
-	peertest.Eventually(tb, patience, "the replica catches up", func() bool {
+	peertest.Eventually(tb, timeout, "the replica catches up", func() bool {
 		return offset(s, "master_link_status") == "up" && offset(s, "slave_repl_offset") == offset(master, "master_repl_offset")
 	})
 }
@@ -121,7 +121,7 @@ func (s *Server) Promote(tb testing.TB) {
 // awaitPort waits without a client, which would log each attempt.
 func awaitPort(tb testing.TB, addr string) {
 	tb.Helper()
-	peertest.Eventually(tb, patience, addr+" is open", func() bool {
+	peertest.Eventually(tb, timeout, addr+" is open", func() bool {
 		conn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", addr)
 		if err != nil {
 			return false

@@ -19,7 +19,7 @@ func withLimits(limits port.Limits) func(*port.Config) {
 }
 
 // rawConn connects from a loopback address and sends nothing.
-func stranger(t *testing.T, to *peer, from string) net.Conn {
+func rawConn(t *testing.T, to *peer, from string) net.Conn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 	c, err := d.DialContext(t.Context(), "tcp", to.Addr().String())
@@ -40,7 +40,7 @@ func TestIdleHandshakesAreEvicted(t *testing.T) {
 			b := start(t, "b", keys, withLimits(port.Limits{Handshakes: 8, HandshakesPerAddr: 4}))
 			var silent []net.Conn
 			for i := range 20 {
-				silent = append(silent, stranger(t, b, from(i)))
+				silent = append(silent, rawConn(t, b, from(i)))
 			}
 			requireEcho(t, dial(t, start(t, "a", keys), port.KindRPC, b.target()), "x")
 			requireEnd(t, silent[0]) // long before the deadline of its handshake
@@ -50,14 +50,14 @@ func TestIdleHandshakesAreEvicted(t *testing.T) {
 
 func TestFloodEvictsOnlyItsOwnHandshakes(t *testing.T) {
 	b := start(t, "b", withKeys(ring(t, keyring.Generate())), withLimits(port.Limits{Handshakes: 8, HandshakesPerAddr: 4}))
-	slow := stranger(t, b, "127.0.0.5")
+	slow := rawConn(t, b, "127.0.0.5")
 	var flood []net.Conn
 	for range 50 {
-		flood = append(flood, stranger(t, b, "127.0.0.6"))
+		flood = append(flood, rawConn(t, b, "127.0.0.6"))
 	}
 	requireEnd(t, flood[45])
 	_, _ = io.WriteString(slow, "\x02srsx\x01\x01\x00")
-	_ = slow.SetReadDeadline(time.Now().Add(patience))
+	_ = slow.SetReadDeadline(time.Now().Add(waitTimeout))
 	verdict := make([]byte, 3)
 	if _, err := io.ReadFull(slow, verdict); err != nil {
 		t.Errorf("slow peer beside a flood: %v; want its handshake to go on", err)
@@ -81,14 +81,14 @@ func TestIncompleteHandshakesTimeOut(t *testing.T) {
 		"half of a prelude": func(c net.Conn) { _, _ = io.WriteString(c, "\x02srs") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := stranger(t, b, "127.0.0.1")
+			c := rawConn(t, b, "127.0.0.1")
 			began := time.Now()
 			send(c)
-			_ = c.SetReadDeadline(time.Now().Add(patience))
+			_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 			if _, err := io.Copy(io.Discard, c); timedOut(err) {
 				t.Fatal("connection is still open")
 			}
-			if took := time.Since(began); took > patience/2 {
+			if took := time.Since(began); took > waitTimeout/2 {
 				t.Errorf("cut after %v; want about 200ms", took)
 			}
 		})
@@ -115,9 +115,9 @@ func TestGarbageEndsOnlyItsConnection(t *testing.T) {
 	c := dial(t, a, port.KindRPC, b.target())
 	for name, text := range garbage() {
 		t.Run(name, func(t *testing.T) {
-			s := stranger(t, b, "127.0.0.1")
+			s := rawConn(t, b, "127.0.0.1")
 			_, _ = io.WriteString(s, text)
-			_ = s.SetReadDeadline(time.Now().Add(patience))
+			_ = s.SetReadDeadline(time.Now().Add(waitTimeout))
 			got, err := io.ReadAll(s)
 			if timedOut(err) {
 				t.Fatal("connection is still open")
@@ -141,10 +141,10 @@ func TestGarbageWithoutAKeyEndsOnlyItsConnection(t *testing.T) {
 		"cut in hello": "\x02srsx\x01\x00\x00" + "\x01",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := stranger(t, b, "127.0.0.1")
+			s := rawConn(t, b, "127.0.0.1")
 			_, _ = io.WriteString(s, text)
 			_ = s.(*net.TCPConn).CloseWrite() //nolint:errcheck // the dialer makes nothing else
-			_ = s.SetReadDeadline(time.Now().Add(patience))
+			_ = s.SetReadDeadline(time.Now().Add(waitTimeout))
 			if _, err := io.Copy(io.Discard, s); timedOut(err) {
 				t.Fatal("connection is still open")
 			}
@@ -158,7 +158,7 @@ func TestPeersGetThroughAFlood(t *testing.T) {
 	b := start(t, "b", keys)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var knocked atomic.Int64
+	var attempts atomic.Int64
 	done := make(chan struct{})
 	for i := range 3 {
 		from := &net.TCPAddr{IP: net.IPv4(127, 0, 2, byte(i))}
@@ -172,7 +172,7 @@ func TestPeersGetThroughAFlood(t *testing.T) {
 				_, _ = io.WriteString(c, "GET / HTTP/1.1\r\n\r\n")
 				_ = c.(*net.TCPConn).SetLinger(0) //nolint:errcheck // the dialer makes nothing else
 				_ = c.Close()
-				knocked.Add(1)
+				attempts.Add(1)
 			}
 		}()
 	}
@@ -180,13 +180,13 @@ func TestPeersGetThroughAFlood(t *testing.T) {
 	for range 20 {
 		requireEcho(t, dial(t, a, port.KindRPC, b.target()), "x")
 	}
-	eventually(t, "a flood of 200", func() bool { return knocked.Load() >= 200 })
+	eventually(t, "a flood of 200", func() bool { return attempts.Load() >= 200 })
 	stop()
 	for range 3 {
 		<-done
 	}
 	if lines := strings.Count(b.log.String(), "level=WARN"); lines > 0 {
-		t.Errorf("%d warnings of %d strangers; want none", lines, knocked.Load())
+		t.Errorf("%d warnings of %d strangers; want none", lines, attempts.Load())
 	}
 }
 
@@ -197,7 +197,7 @@ func TestEachRefusalIsLoggedOnceAMinuteAtBothEnds(t *testing.T) {
 		"a1": {DNSNames: []string{"a1.test.srsx"}, NotAfter: time.Now().Add(-time.Minute)},
 		"a2": {DNSNames: []string{"a1.test.srsx"}},
 	} {
-		a := start(t, name, withCerts(load(t, ca.issue(t, t.TempDir(), template), &journal{})))
+		a := start(t, name, withCerts(load(t, ca.issue(t, t.TempDir(), template), &logBuffer{})))
 		for range 20 {
 			requireRefusal(t, a, b, port.KindRPC, port.ErrUntrusted)
 		}

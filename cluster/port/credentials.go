@@ -16,23 +16,23 @@ import (
 // keyLabel is the HKDF label for the secret behind the proofs.
 const keyLabel = "srsx cluster port"
 
-// guards is what protects the connections of a port: keys, certificates, both
+// credentials is what protects the connections of a port: keys, certificates, both
 // or neither.
-type guards struct {
+type credentials struct {
 	keys  *keyring.Ring   // nil for none
 	certs *Certificates   // nil for none
 	plain tls.Certificate // for TLS when the key alone authenticates
 }
 
-func newGuards(keys *keyring.Ring, certs *Certificates) (guards, error) {
+func newGuards(keys *keyring.Ring, certs *Certificates) (credentials, error) {
 	if keys != nil && keys.Empty() {
 		keys = nil
 	}
 	plain, err := throwawayCertificate()
 	if err != nil {
-		return guards{}, fmt.Errorf("certificate of the cluster port: %w", err)
+		return credentials{}, fmt.Errorf("certificate of the cluster port: %w", err)
 	}
-	return guards{keys: keys, certs: certs, plain: plain}, nil
+	return credentials{keys: keys, certs: certs, plain: plain}, nil
 }
 
 // throwawayCertificate satisfies TLS. It is never verified: the proofs bind to the channel.
@@ -51,28 +51,28 @@ func throwawayCertificate() (tls.Certificate, error) {
 
 // now returns the guard of a new connection, and the keys for its proofs: at
 // least one, which is empty if and only if the guard needs none.
-func (g guards) now() (guard, []keyring.Derived) {
-	var kind guard
+func (g credentials) now() (authMode, []keyring.Derived) {
+	var kind authMode
 	if g.certs != nil {
-		kind |= guardCert
+		kind |= authCert
 	}
 	if g.keys == nil {
 		return kind, []keyring.Derived{{}}
 	}
-	return kind | guardKey, g.keys.Derive(keyLabel)
+	return kind | authKey, g.keys.Derive(keyLabel)
 }
 
 // knows reports whether the key of a connection is still one of ours.
-func (g guards) knows(key keyring.Fingerprint) bool { return g.keys == nil || g.keys.Has(key) }
+func (g credentials) knows(key keyring.Fingerprint) bool { return g.keys == nil || g.keys.Has(key) }
 
-func (g guards) certificate() tls.Certificate {
+func (g credentials) certificate() tls.Certificate {
 	if g.certs != nil {
 		return g.certs.current().own
 	}
 	return g.plain
 }
 
-func (g guards) serverTLS() *tls.Config {
+func (g credentials) serverTLS() *tls.Config {
 	config := &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{g.certificate()},
@@ -86,7 +86,7 @@ func (g guards) serverTLS() *tls.Config {
 
 // clientTLS, like serverTLS, defers verification to checkCertificate, which knows the peer's name
 // and can send it the reason for a refusal.
-func (g guards) clientTLS() *tls.Config {
+func (g credentials) clientTLS() *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true}
 	if g.certs != nil {
 		own := g.certificate()
@@ -97,14 +97,14 @@ func (g guards) clientTLS() *tls.Config {
 
 // checkCertificate verifies the peer's certificate against our CA and the name in its hello.
 func (h *handshake) checkCertificate() error {
-	if h.prelude.guard&guardCert == 0 {
+	if h.prelude.auth&authCert == 0 {
 		return nil
 	}
 	usage := x509.ExtKeyUsageServerAuth
 	if h.role == roleAcceptor {
 		usage = x509.ExtKeyUsageClientAuth
 	}
-	if err := h.guards.certs.verify(h.tls.PeerCertificates, usage, h.peer.nodeName, h.peer.clusterName); err != nil {
+	if err := h.creds.certs.verify(h.tls.PeerCertificates, usage, h.peer.nodeName, h.peer.clusterName); err != nil {
 		return refuse(ErrUntrusted, "node %q does not accept the certificate of node %q: %v", h.self.nodeName, h.peer.nodeName, err)
 	}
 	return nil

@@ -1,12 +1,11 @@
--- Keeps a state as the base from which the log goes on. Either the log has the
--- entry that the state ends with: then older ones go, but for some that a slow
--- peer may still want. Or the log ends where the caller saw it end, which is
--- before the state: then Redis has lost the rest, and the state stands for all.
+-- Stores a snapshot as the log's base. If the log has the snapshot's last entry,
+-- older entries are trimmed, except some for slow peers. Otherwise Redis has lost
+-- data, and the snapshot replaces the log, unless that grew since the caller read it.
 --
 -- KEYS  log, base
--- ARGV  last entry in the state, state, newest entry that the caller saw,
---       entries to keep, ms until the keys expire
--- returns 1, or 0 if it is neither
+-- ARGV  snapshot's last entry, snapshot, newest entry that the caller saw,
+--       entries to retain, key TTL in ms
+-- Returns 1 if the base was stored, else 0.
 local log, base = KEYS[1], KEYS[2]
 local id = ARGV[1]
 

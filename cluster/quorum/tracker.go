@@ -20,10 +20,10 @@ type Contact struct {
 	LastIndex uint64
 }
 
-// Watch counts how long each server has been working or absent, from when its
+// Tracker counts how long each server has been working or absent, from when its
 // leader became the leader: nobody is removed for an absence that another leader
 // saw. It is not safe for concurrent use.
-type Watch struct {
+type Tracker struct {
 	last    time.Time
 	quorum  bool // at last
 	servers map[raft.ServerID]*watched
@@ -35,8 +35,8 @@ type watched struct {
 	absent  time.Duration
 }
 
-// NewWatch begins when this peer has become the leader.
-func NewWatch() *Watch { return &Watch{servers: make(map[raft.ServerID]*watched)} }
+// NewTracker begins when this peer has become the leader.
+func NewTracker() *Tracker { return &Tracker{servers: make(map[raft.ServerID]*watched)} }
 
 // Observation is what a leader sees at one moment.
 type Observation struct {
@@ -50,7 +50,7 @@ type Observation struct {
 }
 
 // Observe takes in what is seen now and returns how everybody does.
-func (w *Watch) Observe(o Observation) map[raft.ServerID]Standing {
+func (w *Tracker) Observe(o Observation) map[raft.ServerID]Health {
 	var gap time.Duration
 	if w.quorum && o.Quorum {
 		gap = min(o.Now.Sub(w.last), maxGap)
@@ -61,7 +61,7 @@ func (w *Watch) Observe(o Observation) map[raft.ServerID]Standing {
 		alive[p.ID] = p.Alive
 	}
 	kept := make(map[raft.ServerID]*watched)
-	standings := make(map[raft.ServerID]Standing)
+	standings := make(map[raft.ServerID]Health)
 	for _, s := range o.Config.Servers {
 		k := w.servers[s.ID]
 		if k == nil {
@@ -74,9 +74,9 @@ func (w *Watch) Observe(o Observation) map[raft.ServerID]Standing {
 			k.absent = 0
 		}
 		k.see(o, c)
-		standing := Standing{Working: k.working, Absent: k.absent}
+		standing := Health{Healthy: k.working, Absent: k.absent}
 		if k.working {
-			standing.Steady = o.Now.Sub(k.since)
+			standing.Stable = o.Now.Sub(k.since)
 		}
 		standings[s.ID] = standing
 	}

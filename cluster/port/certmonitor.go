@@ -8,7 +8,7 @@ import (
 
 const (
 	// certificateCheckInterval gives an operator prompt feedback on replaced files.
-	certificatePace = 10 * time.Second
+	certificateCheckInterval = 10 * time.Second
 	// Warn daily in a certificate's last month, or the last third of a shorter lifetime. Open
 	// connections outlive it, so expiry would otherwise show only at the next reconnect.
 	renewalNotice = 30 * 24 * time.Hour
@@ -17,18 +17,18 @@ const (
 )
 
 // certMonitor logs changes, faults and the coming expiry of this peer's certificate.
-type renewal struct {
+type certMonitor struct {
 	port     *Port
-	told     *x509.CertPool // identifies the set last logged
+	logged   *x509.CertPool // identifies the set last logged
 	refused  bool           // result of the last check
 	reminded time.Time
 }
 
-func (r *renewal) watch(ctx context.Context) {
-	pace := time.NewTicker(certificatePace)
+func (r *certMonitor) run(ctx context.Context) {
+	pace := time.NewTicker(certificateCheckInterval)
 	defer pace.Stop()
 	for {
-		r.look(ctx, time.Now())
+		r.check(ctx, time.Now())
 		select {
 		case <-ctx.Done():
 			return
@@ -37,17 +37,17 @@ func (r *renewal) watch(ctx context.Context) {
 	}
 }
 
-func (r *renewal) look(ctx context.Context, now time.Time) {
+func (r *certMonitor) check(ctx context.Context, now time.Time) {
 	self, certs, log := r.port.self, r.port.config.Certs, r.port.config.Log
 	used := certs.current()
 	own := used.own.Leaf
-	if used.roots != r.told {
+	if used.roots != r.logged {
 		var ca []string
 		for _, cert := range used.ca {
 			ca = append(ca, cert.Subject.CommonName)
 		}
 		log.InfoContext(ctx, "certificates in use", "names", own.DNSNames, "until", own.NotAfter, "issuer", own.Issuer.CommonName, "ca", ca)
-		*r = renewal{port: r.port, told: used.roots}
+		*r = certMonitor{port: r.port, logged: used.roots}
 	}
 	err := certs.Check(self.nodeName, self.clusterName)
 	if err != nil && !r.refused {

@@ -13,7 +13,7 @@ import (
 )
 
 // dialDuring runs change during a handshake and returns the result of admit.
-func meet(t *testing.T, dialer, acceptor *Port, change func()) error {
+func dialDuring(t *testing.T, dialer, acceptor *Port, change func()) error {
 	t.Helper()
 	h := dialer.newHandshake(nil, roleDialer, KindRPC)
 	tcp := connect(t, acceptor.Addr())
@@ -38,12 +38,12 @@ func TestClusterJoinedDuringHandshake(t *testing.T) {
 		}
 	}
 	id := uuid.NewString()
-	if err := meet(t, dialer, acceptor, join(dialer, id)); !errors.Is(err, ErrOtherCluster) {
+	if err := dialDuring(t, dialer, acceptor, join(dialer, id)); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("two former newcomers = %v; want ErrOtherCluster", err)
 	}
 	other := victim(t, "other", key)
 	join(acceptor, id)()
-	if err := meet(t, other, acceptor, join(other, id)); err != nil {
+	if err := dialDuring(t, other, acceptor, join(other, id)); err != nil {
 		t.Errorf("a newcomer let into the acceptor's cluster = %v; want nil", err)
 	}
 }
@@ -51,8 +51,8 @@ func TestClusterJoinedDuringHandshake(t *testing.T) {
 func TestKeyRemovedDuringHandshake(t *testing.T) {
 	old, fresh := keyring.Generate(), keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", old), victim(t, "acceptor", old)
-	keys := dialer.guards.keys
-	err := meet(t, dialer, acceptor, func() {
+	keys := dialer.creds.keys
+	err := dialDuring(t, dialer, acceptor, func() {
 		for _, err := range []error{keys.Install(fresh), keys.Use(fresh.Fingerprint()), keys.Remove(old.Fingerprint())} {
 			if err != nil {
 				t.Error(err)
@@ -82,7 +82,7 @@ func TestOnlyEOFOrResetCanMeanDeath(t *testing.T) {
 		syscall.ETIMEDOUT: false, syscall.EHOSTUNREACH: false, net.ErrClosed: false,
 	} {
 		link := &Conn{Conn: endsWith{open, cause}, port: p, tcp: tcpOf(t, open), peer: Peer{Addr: gone.Addr().String()}}
-		if _, err := p.outlive(t.Context(), link); errors.Is(err, ErrProcessDied) != death {
+		if _, err := p.awaitClose(t.Context(), link); errors.Is(err, ErrProcessDied) != death {
 			t.Errorf("link that ended by %v, then a refusal = %v; want death: %v", cause, err, death)
 		}
 	}

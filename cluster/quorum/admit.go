@@ -19,7 +19,7 @@ func parked(id raft.ServerID) raft.ServerAddress { return raft.ServerAddress(str
 func Parked(address raft.ServerAddress) bool { return strings.HasSuffix(string(address), parkedHost) }
 
 // holder returns the server that has an address in the configuration.
-func (p *picture) holder(address raft.ServerAddress) (raft.Server, bool) {
+func (p *planner) holder(address raft.ServerAddress) (raft.Server, bool) {
 	i := slices.IndexFunc(p.Config.Servers, func(s raft.Server) bool { return s.Address == address })
 	if i < 0 {
 		return raft.Server{}, false
@@ -28,7 +28,7 @@ func (p *picture) holder(address raft.ServerAddress) (raft.Server, bool) {
 }
 
 // move updates a server's changed address, preferring one that is free.
-func (p *picture) move() *Step {
+func (p *planner) move() *Step {
 	var blocked []Peer
 	for _, s := range p.Config.Servers {
 		peer := p.peers[s.ID]
@@ -42,7 +42,7 @@ func (p *picture) move() *Step {
 		return p.moveTo(s.ID, peer.Address, "it has come back at another address")
 	}
 	for _, peer := range blocked {
-		if step := p.clear(peer); step != nil {
+		if step := p.parkHolder(peer); step != nil {
 			return step
 		}
 	}
@@ -50,7 +50,7 @@ func (p *picture) move() *Step {
 }
 
 // parkHolder parks the server that holds peer's address, unless it is still alive there.
-func (p *picture) clear(peer Peer) *Step {
+func (p *planner) parkHolder(peer Peer) *Step {
 	holder, _ := p.holder(peer.Address)
 	if other := p.peers[holder.ID]; other.Alive && other.Address == peer.Address {
 		p.note(peer.ID, fmt.Sprintf("%s advertises %s, which is the address of %s", p.name(peer.ID), peer.Address, p.name(holder.ID)))
@@ -59,18 +59,18 @@ func (p *picture) clear(peer Peer) *Step {
 	return p.moveTo(holder.ID, parked(holder.ID), p.name(peer.ID)+" has its address now")
 }
 
-func (p *picture) moveTo(id raft.ServerID, address raft.ServerAddress, reason string) *Step {
+func (p *planner) moveTo(id raft.ServerID, address raft.ServerAddress, reason string) *Step {
 	step := p.step(Move, id, reason)
 	step.Address = address
 	return step
 }
 
 // add admits newcomers as replicas.
-func (p *picture) add() *Step {
+func (p *planner) add() *Step {
 	newcomers := slices.DeleteFunc(slices.Clone(p.Peers), func(peer Peer) bool {
 		known := slices.ContainsFunc(p.Config.Servers, func(s raft.Server) bool { return s.ID == peer.ID })
-		stranger := peer.Cluster != "" && peer.Cluster != p.Cluster
-		return known || stranger || !peer.Alive || peer.Left || peer.Leaving
+		foreign := peer.Cluster != "" && peer.Cluster != p.Cluster
+		return known || foreign || !peer.Alive || peer.Left || peer.Leaving
 	})
 	slices.SortFunc(newcomers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	for _, peer := range newcomers {
@@ -80,7 +80,7 @@ func (p *picture) add() *Step {
 			continue
 		}
 		if _, taken := p.holder(peer.Address); taken {
-			if step := p.clear(peer); step != nil {
+			if step := p.parkHolder(peer); step != nil {
 				return step
 			}
 			continue

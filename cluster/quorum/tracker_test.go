@@ -12,13 +12,13 @@ import (
 
 // observer drives a Watch second by second.
 type observer struct {
-	watch *quorum.Watch
+	watch *quorum.Tracker
 	o     quorum.Observation
 }
 
 func newObserver(words ...string) *observer {
 	s := scene(words...)
-	o := &observer{watch: quorum.NewWatch()}
+	o := &observer{watch: quorum.NewTracker()}
 	o.o = quorum.Observation{
 		Now: time.Unix(1000, 0), Quorum: true, Config: s.Config, Peers: s.Peers, Term: 7, Last: 5000,
 		Contacts: make(map[raft.ServerID]quorum.Contact),
@@ -49,8 +49,8 @@ func (o *observer) gossip(id raft.ServerID) *quorum.Peer {
 	return &o.o.Peers[slices.IndexFunc(o.o.Peers, func(p quorum.Peer) bool { return p.ID == id })]
 }
 
-func (o *observer) pass(d time.Duration) map[raft.ServerID]quorum.Standing {
-	var standings map[raft.ServerID]quorum.Standing
+func (o *observer) pass(d time.Duration) map[raft.ServerID]quorum.Health {
+	var standings map[raft.ServerID]quorum.Health
 	for end := o.o.Now.Add(d); !o.o.Now.After(end); o.o.Now = o.o.Now.Add(time.Second) {
 		standings = o.watch.Observe(o.o)
 	}
@@ -59,7 +59,7 @@ func (o *observer) pass(d time.Duration) map[raft.ServerID]quorum.Standing {
 
 func TestStabilityResetsAfterEachFailure(t *testing.T) {
 	o := newObserver("aV", "bR")
-	if st := o.pass(30 * time.Second)["b"]; !st.Working || st.Steady != 30*time.Second {
+	if st := o.pass(30 * time.Second)["b"]; !st.Healthy || st.Stable != 30*time.Second {
 		t.Errorf("after 30 s: %+v; want 30 s steady", st)
 	}
 	for name, spoil := range map[string]quorum.Contact{
@@ -69,11 +69,11 @@ func TestStabilityResetsAfterEachFailure(t *testing.T) {
 		"still behind": {Answered: true, Term: 7, LastIndex: 3999},
 	} {
 		o.o.Contacts["b"] = spoil
-		if st := o.pass(0)["b"]; st.Working || st.Steady != 0 {
+		if st := o.pass(0)["b"]; st.Healthy || st.Stable != 0 {
 			t.Errorf("%s: %+v; want not working", name, st)
 		}
 		o.answer("b")
-		if st := o.pass(5 * time.Second)["b"]; !st.Working || st.Steady != 5*time.Second {
+		if st := o.pass(5 * time.Second)["b"]; !st.Healthy || st.Stable != 5*time.Second {
 			t.Errorf("5 s after %s: %+v; want 5 s steady", name, st)
 		}
 	}
@@ -104,12 +104,12 @@ func TestAbsenceCountsOnlyWhatALeaderWithAMajoritySaw(t *testing.T) {
 func TestOneWaySilenceIsNoAbsence(t *testing.T) {
 	o := newObserver("aV", "bV", "cV-")
 	o.answer("c")
-	if st := o.pass(time.Hour)["c"]; st.Absent != 0 || !st.Working {
+	if st := o.pass(time.Hour)["c"]; st.Absent != 0 || !st.Healthy {
 		t.Errorf("reached by Raft alone: %+v; want present", st)
 	}
 	o.appear("c")
 	delete(o.o.Contacts, "c")
-	if st := o.pass(time.Hour)["c"]; st.Absent != 0 || st.Working {
+	if st := o.pass(time.Hour)["c"]; st.Absent != 0 || st.Healthy {
 		t.Errorf("reached by gossip alone: %+v; want present and not working", st)
 	}
 }
@@ -119,7 +119,7 @@ func TestOneWaySilenceIsNoAbsence(t *testing.T) {
 func TestRollingRestartShrinksNothing(t *testing.T) {
 	o := newObserver("aV", "bV", "cV", "dR", "eR")
 	next := func(d time.Duration) *quorum.Step {
-		s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers, Standings: o.pass(d)}
+		s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers, Health: o.pass(d)}
 		step, _ := quorum.Next(s, quorum.Settings{})
 		return step
 	}
@@ -152,11 +152,11 @@ func TestRollingRestartShrinksNothing(t *testing.T) {
 func TestThreeDaysOfAbsenceEndAMembership(t *testing.T) {
 	o := newObserver("aV", "bV", "cV", "dR-")
 	s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers}
-	s.Standings = o.pass(72*time.Hour - time.Second)
+	s.Health = o.pass(72*time.Hour - time.Second)
 	if step, _ := quorum.Next(s, quorum.Settings{}); step != nil {
 		t.Errorf("a second before: %s; want nothing", brief(step))
 	}
-	s.Standings = o.pass(time.Second)
+	s.Health = o.pass(time.Second)
 	if step, _ := quorum.Next(s, quorum.Settings{}); brief(step) != "remove d" {
 		t.Errorf("after 72 h: %s; want remove d", brief(step))
 	}

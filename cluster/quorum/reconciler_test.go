@@ -25,13 +25,13 @@ func TestMain(m *testing.M) {
 }
 
 // nopFSM is a state machine without state.
-type nothing struct{}
+type nopFSM struct{}
 
-func (nothing) Apply(*raft.Log) any                 { return nil }
-func (nothing) Snapshot() (raft.FSMSnapshot, error) { return nothing{}, nil }
-func (nothing) Restore(r io.ReadCloser) error       { return r.Close() }
-func (nothing) Persist(s raft.SnapshotSink) error   { return s.Close() }
-func (nothing) Release()                            {}
+func (nopFSM) Apply(*raft.Log) any                 { return nil }
+func (nopFSM) Snapshot() (raft.FSMSnapshot, error) { return nopFSM{}, nil }
+func (nopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
+func (nopFSM) Persist(s raft.SnapshotSink) error   { return s.Close() }
+func (nopFSM) Release()                            {}
 
 // group is a set of in-process Raft nodes with simulated gossip.
 type group struct {
@@ -71,7 +71,7 @@ func (g *group) start(id raft.ServerID) {
 			g.t.Fatal(err)
 		}
 	}
-	r, err := raft.NewRaft(c, nothing{}, store, store, raft.NewInmemSnapshotStore(), transport)
+	r, err := raft.NewRaft(c, nopFSM{}, store, store, raft.NewInmemSnapshotStore(), transport)
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -150,14 +150,14 @@ func (g *group) contacts(_ context.Context, c raft.Configuration) map[raft.Serve
 }
 
 // lead runs a reconciler on node id until the test ends.
-func (g *group) lead(id raft.ServerID) *quorum.Keeper {
+func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	g.t.Helper()
 	g.mu.Lock()
 	r := g.rafts[id]
 	g.mu.Unlock()
 	g.eventually("a leader", func() bool { return r.State() == raft.Leader })
-	k := quorum.NewKeeper(quorum.Config{
-		Self: id, Raft: r, Answered: answered,
+	k := quorum.NewReconciler(quorum.Config{
+		Self: id, Raft: r, Await: await,
 		Settings: quorum.Settings{Stabilization: 50 * time.Millisecond, ReplaceAfter: 500 * time.Millisecond},
 		Cluster:  func() string { return ourCluster },
 		Commands: func() uint16 { return 1 },
@@ -310,7 +310,7 @@ func TestOnlyVoterGetsASuccessorWhenItLeaves(t *testing.T) {
 }
 
 // await mimics cluster.Node.
-func answered(ctx context.Context, ask func() raft.Future) error {
+func await(ctx context.Context, ask func() raft.Future) error {
 	answer := make(chan error, 1)
 	go func() { answer <- ask().Error() }()
 	select {
@@ -339,7 +339,7 @@ func (a hungAnswer) Error() error { <-a.hang; return raft.ErrRaftShutdown }
 func TestKeeperEndsThoughRaftHangs(t *testing.T) {
 	hang := make(chan struct{})
 	defer close(hang)
-	k := quorum.NewKeeper(quorum.Config{Raft: hungRaft{hang: hang}, Answered: answered, Log: slog.New(slog.DiscardHandler)})
+	k := quorum.NewReconciler(quorum.Config{Raft: hungRaft{hang: hang}, Await: await, Log: slog.New(slog.DiscardHandler)})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { _ = k.Serve(ctx); close(ended) }()

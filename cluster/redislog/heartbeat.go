@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	attendPace = time.Second
+	heartbeatInterval = time.Second
 	// lease is how long presence and leadership last without a heartbeat. An exited process is
 	// detected sooner, because its channel has no subscriber.
 	lease = 3 * time.Second
 	// compactAfter is the number of entries at which the leader writes a new base.
-	keepAfter = 8192
+	compactAfter = 8192
 )
 
 // presence is who is there, as Redis last said.
@@ -30,8 +30,8 @@ type presence struct {
 	gone    chan string   // a leader whose process has ended
 	unheard chan struct{} // has a value when this peer does not listen where the others speak
 
-	run    uint64 // number of this run of the peer
-	double atomic.Bool
+	run       uint64 // number of this run of the peer
+	duplicate atomic.Bool
 
 	mu     sync.Mutex // guards what follows
 	leader string     // id
@@ -39,12 +39,12 @@ type presence struct {
 }
 
 // errDuplicateID also occurs after a crash and restart, until the old lease expires.
-var errDouble = errors.New("another peer has the identity of this one: was its data directory copied?")
+var errDuplicateID = errors.New("another peer has the identity of this one: was its data directory copied?")
 
 // Decisive returns nil if this peer can append to the log, or else the reason.
 func (n *Node) Decisive() error {
-	if n.presence.double.Load() {
-		return errDouble
+	if n.presence.duplicate.Load() {
+		return errDuplicateID
 	}
 	return n.Log.Decisive()
 }
@@ -64,19 +64,19 @@ func (n *Node) leader() string {
 
 // heartbeatLoop renews this peer's lease and tracks leadership until ctx ends. Two leaders may
 // overlap briefly. That is safe: the log orders their commands, and commands are idempotent.
-func (n *Node) attend(ctx context.Context) {
-	pace := time.NewTicker(attendPace)
-	defer pace.Stop()
+func (n *Node) heartbeatLoop(ctx context.Context) {
+	ticker := time.NewTicker(heartbeatInterval)
+	defer ticker.Stop()
 	var heard time.Time
 	leads, gone := false, ""
 	for {
 		began := time.Now()
-		leader, length, err := n.sayPresent(ctx, gone)
+		leader, length, err := n.heartbeat(ctx, gone)
 		n.noteWrite(ctx, err)
 		if err == nil {
 			heard = began
 		}
-		if double := errors.Is(err, errDouble); n.presence.double.Swap(double) != double && double {
+		if duplicate := errors.Is(err, errDuplicateID); n.presence.duplicate.Swap(duplicate) != duplicate && duplicate {
 			n.config.Log.WarnContext(ctx, "not among the peers yet", "err", err)
 		}
 		now := leader == n.config.ID && err == nil || leads && err != nil && time.Since(heard) < lease
@@ -85,41 +85,41 @@ func (n *Node) attend(ctx context.Context) {
 			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
 			n.config.Balancer.Lead(leads)
 		}
-		if leads && length > keepAfter {
-			n.long.Store(true)
+		if leads && length > compactAfter {
+			n.needsBase.Store(true)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case gone = <-n.presence.gone:
-		case <-pace.C:
+		case <-ticker.C:
 			gone = ""
 		}
 	}
 }
 
-//go:embed attend.lua
-var attendScript string
+//go:embed heartbeat.lua
+var heartbeatScript string
 
 // heartbeat runs heartbeat.lua and stores the peer list.
-func (n *Node) sayPresent(ctx context.Context, gone string) (leader string, length int64, err error) {
+func (n *Node) heartbeat(ctx context.Context, gone string) (leader string, length int64, err error) {
 	self := n.config.Self()
 	self.ID = n.config.ID
-	about, err := json.Marshal(self)
+	info, err := json.Marshal(self)
 	if err != nil {
 		return "", 0, err
 	}
 	reads := !errors.Is(n.contact.err(), fsm.ErrVersion) // a peer that cannot read the log must not lead
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
-	reply, err := redis.NewScript(attendScript).Run(ctx, n.client(), []string{
+	reply, err := redis.NewScript(heartbeatScript).Run(ctx, n.client(), []string{
 		n.keys.peers, n.keys.leader, n.keys.log, n.keys.base, n.keys.peer + n.config.ID,
-	}, n.config.ID, about, lease.Milliseconds(), keepFor.Milliseconds(), gone, n.presence.run, reads).Slice()
+	}, n.config.ID, info, lease.Milliseconds(), keyTTL.Milliseconds(), gone, n.presence.run, reads).Slice()
 	if err != nil {
 		return "", 0, err
 	}
 	if len(reply) < 3 {
-		return "", 0, errDouble
+		return "", 0, errDuplicateID
 	}
 	leader = text(reply, 0)
 	length, _ = reply[1].(int64)

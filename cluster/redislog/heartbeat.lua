@@ -1,12 +1,10 @@
--- Says that a peer lives, has it lead if nobody does, and returns who does and
--- the peers that live. Renews all keys.
+-- Renews a peer's lease and all keys, and makes the peer leader if there is none.
 --
--- KEYS  peers, leader, log, base, channel of the peer
--- ARGV  id, what the others may know of it, ms that it counts as alive,
---       ms until the keys expire, a leader that is known to be gone (or empty),
---       number of this run of the peer, 1 if it may lead
--- returns the leader's id, how long the log is, how many listen to the channel here,
--- and what is known of each peer; nothing if another run of the peer lives
+-- KEYS  peers, leader, log, base, the peer's channel
+-- ARGV  id, peer info, lease in ms, key TTL in ms, id of a dead leader (may be
+--       empty), run id, 1 if the peer may lead
+-- Returns the leader's id, the log's length, the channel's subscribers on this node
+-- and each live peer's info. Returns nothing if another run holds the peer's lease.
 local peers, leader = KEYS[1], KEYS[2]
 local id, lease, run = ARGV[1], ARGV[3], ARGV[6]
 

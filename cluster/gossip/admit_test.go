@@ -163,7 +163,7 @@ func TestGarbageDoesNotDisruptGossip(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			lenient := func(c *gossip.Config) { // tolerate a loaded machine
 				c.Tune(func(mc *memberlist.Config) {
-					hurried(mc)
+					fastTimers(mc)
 					mc.SuspicionMult = 20 // 4 s, as in production
 				})
 			}
@@ -229,7 +229,7 @@ func sendGarbage(t *testing.T, addr string) {
 func TestForeignPacketsAreNotLogged(t *testing.T) {
 	unwatched := func(c *gossip.Config) { // a busy machine answers probes late, which is logged
 		c.Tune(func(mc *memberlist.Config) {
-			hurried(mc)
+			fastTimers(mc)
 			mc.ProbeInterval = time.Hour
 		})
 	}
@@ -284,7 +284,7 @@ func TestEndlessStreamIsCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stream.Close()
-	_ = stream.SetDeadline(time.Now().Add(patience))
+	_ = stream.SetDeadline(time.Now().Add(timeout))
 	// An encrypted message of 16 MiB, which memberlist itself would gather.
 	_, _ = stream.Write(append(append([]byte{244, 4}, "srsx"...), 10, 1, 0, 0, 0))
 	chunk, sent := make([]byte, 64<<10), 0

@@ -41,7 +41,7 @@ func issueFiles(t *testing.T, made time.Time, days int, name string) Certificate
 }
 
 // newMonitor returns the monitor of node a in cluster test, and its log.
-func newRenewal(t *testing.T, files CertificateFiles) (*renewal, *bytes.Buffer) {
+func newMonitor(t *testing.T, files CertificateFiles) (*certMonitor, *bytes.Buffer) {
 	t.Helper()
 	log := &bytes.Buffer{}
 	logger := slog.New(slog.NewTextHandler(log, nil))
@@ -56,7 +56,7 @@ func newRenewal(t *testing.T, files CertificateFiles) (*renewal, *bytes.Buffer) 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.Close() })
-	return &renewal{port: p}, log
+	return &certMonitor{port: p}, log
 }
 
 func requireLines(t *testing.T, log *bytes.Buffer, what string, want int) {
@@ -69,16 +69,16 @@ func requireLines(t *testing.T, log *bytes.Buffer, what string, want int) {
 func TestExpiryIsLoggedDaily(t *testing.T) {
 	now := time.Now()
 	for name, days := range map[string]int{"long": 365, "short": 9} {
-		r, log := newRenewal(t, issueFiles(t, now, days, "a"))
+		r, log := newMonitor(t, issueFiles(t, now, days, "a"))
 		ends := now.AddDate(0, 0, days)
 		notice := min(30, days/3)
-		r.look(t.Context(), ends.AddDate(0, 0, -notice-1))
+		r.check(t.Context(), ends.AddDate(0, 0, -notice-1))
 		requireLines(t, log, "has to be renewed", 0)
 		for hours := range 36 {
-			r.look(t.Context(), ends.AddDate(0, 0, -notice+1).Add(time.Duration(hours)*time.Hour))
+			r.check(t.Context(), ends.AddDate(0, 0, -notice+1).Add(time.Duration(hours)*time.Hour))
 		}
 		requireLines(t, log, "has to be renewed", 2)
-		r.look(t.Context(), ends.Add(time.Hour))
+		r.check(t.Context(), ends.Add(time.Hour))
 		requireLines(t, log, "has to be renewed", 2)
 		requireLines(t, log, "certificates in use", 1)
 		if name == "long" {
@@ -97,9 +97,9 @@ func TestInvalidOwnCertificateIsLogged(t *testing.T) {
 		if files.Key == "" {
 			files.Key = strings.Replace(files.Cert, ".pem", "-key.pem", 1)
 		}
-		r, log := newRenewal(t, files)
+		r, log := newMonitor(t, files)
 		for range 3 {
-			r.look(t.Context(), now)
+			r.check(t.Context(), now)
 		}
 		requireLines(t, log, "other peers will refuse this one", 1)
 		requireLines(t, log, words, 1)
@@ -110,7 +110,7 @@ func TestInvalidOwnCertificateIsLogged(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r.look(t.Context(), now)
+		r.check(t.Context(), now)
 		requireLines(t, log, "other peers will refuse this one", 1)
 		requireLines(t, log, "certificates in use", 2)
 	}

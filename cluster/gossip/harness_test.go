@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 const (
 	clusterA = "aaaaaaaa-0000-4000-8000-000000000001"
 	clusterB = "bbbbbbbb-0000-4000-8000-000000000002"
-	patience = 60 * time.Second // generous, for a loaded machine
+	timeout  = 60 * time.Second // generous, for a loaded machine
 )
 
 // peer is a Gossip under test, with its log and the changes that it signaled.
@@ -67,7 +67,7 @@ func start(tb testing.TB, name string, change ...func(*gossip.Config)) *peer {
 		Listen: "127.0.0.1:0",
 		Rejoin: 200 * time.Millisecond,
 	}
-	cfg.Tune(hurried)
+	cfg.Tune(fastTimers)
 	for _, c := range change {
 		c(&cfg)
 	}
@@ -99,7 +99,7 @@ func run(tb testing.TB, cfg gossip.Config) *peer {
 }
 
 // restart stops the peer and starts it with the same identity and the next epoch.
-func (p *peer) again(t *testing.T, change ...func(*gossip.Config)) *peer {
+func (p *peer) restart(t *testing.T, change ...func(*gossip.Config)) *peer {
 	t.Helper()
 	p.stop()
 	cfg := p.cfg
@@ -146,7 +146,7 @@ func (p *peer) sees(name string, state gossip.State) bool {
 
 func (p *peer) joins(t *testing.T, others ...*peer) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	for _, o := range others {
 		if err := p.Join(ctx, o.Addr().String()); err != nil {
@@ -187,7 +187,7 @@ func requireRefusal(t *testing.T, p *peer, seeds []string, texts ...string) {
 }
 
 // fastTimers makes memberlist detect a failure in one second instead of ten.
-func hurried(c *memberlist.Config) {
+func fastTimers(c *memberlist.Config) {
 	c.ProbeInterval = 200 * time.Millisecond
 	c.ProbeTimeout = 100 * time.Millisecond
 	c.GossipInterval = 20 * time.Millisecond
@@ -197,7 +197,7 @@ func hurried(c *memberlist.Config) {
 
 func eventually(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
-	proxytest.Within(tb, patience, what, condition)
+	proxytest.Within(tb, timeout, what, condition)
 }
 
 // logBuffer keeps what a peer logged.
@@ -252,7 +252,7 @@ func (n *network) reaches(from, to string) bool {
 // between puts the network between a peer and all others.
 func (n *network) between(c *gossip.Config) {
 	c.Tune(func(mc *memberlist.Config) {
-		hurried(mc)
+		fastTimers(mc)
 		inner, ok := mc.Transport.(memberlist.NodeAwareTransport)
 		if !ok {
 			panic("gossip has another kind of transport")

@@ -21,19 +21,19 @@ import (
 // reclaims its streams.
 
 // resync reconciles this peer's state with the log.
-func (l *Log) realign(ctx context.Context, found answer) error {
+func (l *Log) resync(ctx context.Context, found appendReply) error {
 	if l.position.compare(found.newest) > 0 {
-		return l.give(ctx, found.newest)
+		return l.upload(ctx, found.newest)
 	}
-	return l.take(ctx)
+	return l.reload(ctx)
 }
 
 // errMoved means that the base changed during a read, which must be retried.
 var errMoved = errors.New("the log changed while it was read")
 
 // upload makes this peer's state the base, provided that the log still ends at newest.
-func (l *Log) give(ctx context.Context, newest position) error {
-	if kept, err := l.rebase(ctx, newest); err != nil || !kept {
+func (l *Log) upload(ctx context.Context, newest position) error {
+	if stored, err := l.rebase(ctx, newest); err != nil || !stored {
 		return err
 	}
 	l.config.Log.WarnContext(ctx, "Redis had lost entries of the log: this peer restored them",
@@ -42,19 +42,19 @@ func (l *Log) give(ctx context.Context, newest position) error {
 }
 
 // rebase stores the current state as the base. Only follow may call it.
-func (l *Log) rebase(ctx context.Context, newest position) (kept bool, err error) {
+func (l *Log) rebase(ctx context.Context, newest position) (stored bool, err error) {
 	base, err := baseOf(l.capture())
 	if err != nil {
 		return false, err
 	}
 	const slack = 4096 // entries retained for slow peers
-	kept, err = redis.NewScript(keepScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
-		l.position.String(), base, newest.String(), slack, keepFor.Milliseconds()).Bool()
-	return kept, l.explain(err)
+	stored, err = redis.NewScript(rebaseScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
+		l.position.String(), base, newest.String(), slack, keyTTL.Milliseconds()).Bool()
+	return stored, l.explain(err)
 }
 
-//go:embed keep.lua
-var keepScript string
+//go:embed rebase.lua
+var rebaseScript string
 
 // baseOf encodes a base. Like entries it uses the first version: these peers do not negotiate.
 func baseOf(s *fsm.Snapshot) ([]byte, error) {
@@ -65,18 +65,18 @@ func baseOf(s *fsm.Snapshot) ([]byte, error) {
 
 // reload replaces the state with the log's and queues the commands that Redis lost. Commands are
 // idempotent, so several peers may do this.
-func (l *Log) take(ctx context.Context) error {
+func (l *Log) reload(ctx context.Context) error {
 	found, err := l.load(ctx)
 	if err != nil {
 		return err
 	}
-	again, err := l.lost(found)
+	missing, err := l.lostCommands(found)
 	if err != nil {
 		return err
 	}
-	if len(again) > 0 {
-		l.config.Log.WarnContext(ctx, "the log in Redis has diverged: proposing lost commands again", "commands", len(again))
-		l.chores = append(again, l.chores...)
+	if len(missing) > 0 {
+		l.config.Log.WarnContext(ctx, "the log in Redis has diverged: proposing lost commands again", "commands", len(missing))
+		l.backlog = append(missing, l.backlog...)
 	}
 	l.recent = recent{entries: []entry{{position: found.last}}}
 	l.mu.Lock()
@@ -88,8 +88,8 @@ func (l *Log) take(ctx context.Context) error {
 }
 
 // lostCommands returns the commands that restore what this peer has and the log lacks.
-func (l *Log) lost(found contents) ([]fsm.Command, error) {
-	var again []fsm.Command
+func (l *Log) lostCommands(found contents) ([]fsm.Command, error) {
+	var missing []fsm.Command
 	entries, shared := l.recent.after(found.entries)
 	was, named := l.state.Cluster()
 	is, _ := found.state.Cluster()
@@ -100,20 +100,20 @@ func (l *Log) lost(found contents) ([]fsm.Command, error) {
 			if err != nil {
 				return nil, err
 			}
-			again = append(again, commands...)
+			missing = append(missing, commands...)
 		}
 	// A position before the base may just have been trimmed, unless the fleet's id differs.
 	case found.base.compare(l.position) < 0, named && is.ID != was.ID:
-		again = found.state.Regain(l.state, found.common)
+		missing = found.state.Regain(l.state, found.common)
 	}
-	if len(again) == 0 {
+	if len(missing) == 0 {
 		return nil, nil
 	}
-	then, err := l.preview(found, again)
+	then, err := l.preview(found, missing)
 	if err != nil {
 		return nil, err
 	}
-	return append(again, l.claims(l.state, then)...), nil
+	return append(missing, l.claims(l.state, then)...), nil
 }
 
 // preview applies commands to a copy of the state.
@@ -220,29 +220,29 @@ func takeOver(mine, theirs fsm.Placement, self fsm.Holder) []fsm.Command {
 
 // recoveryWaitLeft returns how long a peer without state must still hold back its writes, so that
 // other peers can restore a log that Redis lost.
-func (l *Log) leaveToOthers() time.Duration {
+func (l *Log) recoveryWaitLeft() time.Duration {
 	switch {
 	case l.position != position{}:
 		return 0
-	case l.empty.IsZero():
-		return l.config.Patience
+	case l.emptySince.IsZero():
+		return l.config.RecoveryWait
 	default:
-		return l.config.Patience - time.Since(l.empty)
+		return l.config.RecoveryWait - time.Since(l.emptySince)
 	}
 }
 
 // ensureFounded gives a new fleet its id and shared secret.
-func (l *Log) begin(ctx context.Context) {
-	if l.empty.IsZero() && l.position == (position{}) {
-		l.empty = time.Now()
-		l.config.Log.InfoContext(ctx, "the log in Redis is empty: waiting for other peers to restore it", "wait", l.config.Patience)
+func (l *Log) ensureFounded(ctx context.Context) {
+	if l.emptySince.IsZero() && l.position == (position{}) {
+		l.emptySince = time.Now()
+		l.config.Log.InfoContext(ctx, "the log in Redis is empty: waiting for other peers to restore it", "wait", l.config.RecoveryWait)
 	}
-	if l.leaveToOthers() > 0 {
+	if l.recoveryWaitLeft() > 0 {
 		return
 	}
-	if _, founded := l.state.Cluster(); !founded && len(l.chores) == 0 {
+	if _, founded := l.state.Cluster(); !founded && len(l.backlog) == 0 {
 		c := fsm.Found{ID: uuid.NewString()}
 		_, _ = rand.Read(c.Secret[:]) // never fails
-		l.chores = append(l.chores, c)
+		l.backlog = append(l.backlog, c)
 	}
 }

@@ -51,7 +51,7 @@ func (p *Port) dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
 		}
 	}
 	p.mu.Lock()
-	err := p.forbids(kind)
+	err := p.checkAllowed(kind)
 	p.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (p *Port) receive(ctx context.Context, v *visitor) {
 	h := p.newHandshake(v.conn, roleAcceptor, 0)
 	var conn *Conn
 	err := h.run(meeting, v.conn, func(ctx context.Context) error {
-		return h.answer(ctx, func() error {
+		return h.accept(ctx, func() error {
 			conn = p.newConn(h, v.conn, v)
 			if err := p.gate.enter(v); err != nil {
 				return err
@@ -112,17 +112,17 @@ func (p *Port) receive(ctx context.Context, v *visitor) {
 }
 
 func (p *Port) newHandshake(tcp *net.TCPConn, role string, kind Kind) *handshake {
-	needed, keys := p.guards.now()
+	needed, keys := p.creds.now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	self := p.self.withNonce()
 	self.cluster = p.cluster
 	return &handshake{
-		guards:  p.guards,
+		creds:   p.creds,
 		serves:  p.serves,
 		role:    role,
 		conn:    tcp,
-		prelude: prelude{kind: kind, version: protocolVersion, guard: needed},
+		prelude: prelude{kind: kind, version: protocolVersion, auth: needed},
 		keys:    keys,
 		self:    self,
 	}
@@ -164,13 +164,13 @@ func (p *Port) newConn(h *handshake, tcp *net.TCPConn, v *visitor) *Conn {
 func (p *Port) admit(c *Conn, self hello) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.forbids(c.kind); err != nil {
+	if err := p.checkAllowed(c.kind); err != nil {
 		return err
 	}
 	switch {
 	case self.cluster != p.cluster && c.cluster != p.cluster:
 		return refuse(ErrOtherCluster, "node %q joined a cluster during the handshake", self.nodeName)
-	case !p.guards.knows(c.key):
+	case !p.creds.knows(c.key):
 		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, self.nodeName)
 	}
 	if c.visitor != nil {
@@ -183,7 +183,7 @@ func (p *Port) admit(c *Conn, self hello) error {
 }
 
 // checkAllowed returns why connections of a kind are refused now. The caller holds p.mu.
-func (p *Port) forbids(kind Kind) error {
+func (p *Port) checkAllowed(kind Kind) error {
 	switch {
 	case p.closed:
 		return net.ErrClosed

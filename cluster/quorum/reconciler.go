@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	lookEvery = time.Second
-	stepTime  = 5 * time.Second // for Raft to accept a step
-	noteEvery = 10 * time.Second
+	reconcileInterval = time.Second
+	stepTimeout       = 5 * time.Second // for Raft to accept a step
+	noteInterval      = 10 * time.Second
 )
 
 // Raft is what a Keeper needs of Raft; [*raft.Raft] is one.
@@ -43,7 +43,7 @@ type Config struct {
 	// Contacts polls the other servers for their progress and returns the timely replies.
 	Contacts func(ctx context.Context, c raft.Configuration) map[raft.ServerID]Contact
 	// Await runs a Raft call and waits for it or for ctx. Raft hangs while its disk does.
-	Answered func(ctx context.Context, ask func() raft.Future) error
+	Await func(ctx context.Context, ask func() raft.Future) error
 	// Changed signals that Peers has changed.
 	Changed <-chan struct{}
 
@@ -53,23 +53,23 @@ type Config struct {
 // Reconciler keeps the Raft configuration in line with gossip while this peer leads. It serializes
 // all changes, including an operator's, because Raft does not expose the configuration index that a
 // compare-and-swap would need.
-type Keeper struct {
+type Reconciler struct {
 	cfg Config
 
-	mu    sync.Mutex // held from a look to the end of the step that follows
-	watch *Watch
-	noted map[string]time.Time // when a note was last logged
+	mu      sync.Mutex // held from a look to the end of the step that follows
+	tracker *Tracker
+	noted   map[string]time.Time // when a note was last logged
 }
 
 // NewReconciler returns a reconciler for one term of leadership.
-func NewKeeper(cfg Config) *Keeper {
-	return &Keeper{cfg: cfg, watch: NewWatch(), noted: make(map[string]time.Time)}
+func NewReconciler(cfg Config) *Reconciler {
+	return &Reconciler{cfg: cfg, tracker: NewTracker(), noted: make(map[string]time.Time)}
 }
 
 // Serve looks at every change and every second, until ctx ends: with the
 // leadership of this peer.
-func (k *Keeper) Serve(ctx context.Context) error {
-	ticks := time.NewTicker(lookEvery)
+func (k *Reconciler) Serve(ctx context.Context) error {
+	ticks := time.NewTicker(reconcileInterval)
 	defer ticks.Stop()
 	for {
 		if err := k.fit(ctx); err != nil && ctx.Err() == nil {
@@ -85,10 +85,10 @@ func (k *Keeper) Serve(ctx context.Context) error {
 }
 
 // MayLeave applies [MayLeave] to the current situation.
-func (k *Keeper) MayLeave(ctx context.Context, id raft.ServerID) error {
+func (k *Reconciler) MayLeave(ctx context.Context, id raft.ServerID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s, err := k.look(ctx)
+	s, err := k.observe(ctx)
 	if err != nil {
 		return err
 	}
@@ -98,10 +98,10 @@ func (k *Keeper) MayLeave(ctx context.Context, id raft.ServerID) error {
 // Remove removes a server, if present, and waits for the commit. It fails if [MayLeave] does.
 // Otherwise it first calls declare, which must mark the peer as departed in gossip so that it is
 // not added again.
-func (k *Keeper) Remove(ctx context.Context, id raft.ServerID, declare func(context.Context)) error {
+func (k *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(context.Context)) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s, err := k.look(ctx)
+	s, err := k.observe(ctx)
 	if err != nil {
 		return err
 	}
@@ -112,12 +112,12 @@ func (k *Keeper) Remove(ctx context.Context, id raft.ServerID, declare func(cont
 	if !slices.ContainsFunc(s.Config.Servers, func(s raft.Server) bool { return s.ID == id }) {
 		return nil
 	}
-	step := *newPicture(s, k.cfg.Settings).step(Remove, id, "requested by an operator")
-	return k.take(ctx, step)
+	step := *newPlanner(s, k.cfg.Settings).step(Remove, id, "requested by an operator")
+	return k.apply(ctx, step)
 }
 
 // fit takes one step after the other until the configuration fits.
-func (k *Keeper) fit(ctx context.Context) error {
+func (k *Reconciler) fit(ctx context.Context) error {
 	for ctx.Err() == nil {
 		more, err := k.fitOnce(ctx)
 		if err != nil || !more {
@@ -127,10 +127,10 @@ func (k *Keeper) fit(ctx context.Context) error {
 	return nil
 }
 
-func (k *Keeper) fitOnce(ctx context.Context) (more bool, err error) {
+func (k *Reconciler) fitOnce(ctx context.Context) (more bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	s, err := k.look(ctx)
+	s, err := k.observe(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -139,13 +139,13 @@ func (k *Keeper) fitOnce(ctx context.Context) (more bool, err error) {
 	if step == nil {
 		return false, nil
 	}
-	return true, k.take(ctx, *step)
+	return true, k.apply(ctx, *step)
 }
 
 // observe polls all servers and returns the current situation.
-func (k *Keeper) look(ctx context.Context) (Situation, error) {
+func (k *Reconciler) observe(ctx context.Context) (Situation, error) {
 	var future raft.ConfigurationFuture
-	err := k.cfg.Answered(ctx, func() raft.Future {
+	err := k.cfg.Await(ctx, func() raft.Future {
 		future = k.cfg.Raft.GetConfiguration()
 		return future
 	})
@@ -155,9 +155,9 @@ func (k *Keeper) look(ctx context.Context) (Situation, error) {
 	c := future.Configuration()
 	peers := k.cfg.Peers()
 	contacts := k.cfg.Contacts(ctx, c)
-	standings := k.watch.Observe(Observation{
+	standings := k.tracker.Observe(Observation{
 		Now:      time.Now(),
-		Quorum:   k.cfg.Answered(ctx, k.cfg.Raft.VerifyLeader) == nil,
+		Quorum:   k.cfg.Await(ctx, k.cfg.Raft.VerifyLeader) == nil,
 		Config:   c,
 		Peers:    peers,
 		Contacts: contacts,
@@ -165,18 +165,18 @@ func (k *Keeper) look(ctx context.Context) (Situation, error) {
 		Last:     k.cfg.Raft.LastIndex(),
 	})
 	return Situation{
-		Self:      k.cfg.Self,
-		Cluster:   k.cfg.Cluster(),
-		Commands:  k.cfg.Commands(),
-		Config:    c,
-		Peers:     peers,
-		Standings: standings,
+		Self:     k.cfg.Self,
+		Cluster:  k.cfg.Cluster(),
+		Commands: k.cfg.Commands(),
+		Config:   c,
+		Peers:    peers,
+		Health:   standings,
 	}, nil
 }
 
-func (k *Keeper) tell(ctx context.Context, notes []Note) {
+func (k *Reconciler) tell(ctx context.Context, notes []Note) {
 	now := time.Now()
-	maps.DeleteFunc(k.noted, func(_ string, at time.Time) bool { return now.Sub(at) >= noteEvery })
+	maps.DeleteFunc(k.noted, func(_ string, at time.Time) bool { return now.Sub(at) >= noteInterval })
 	for _, n := range notes {
 		if _, told := k.noted[n.Text]; !told {
 			k.noted[n.Text] = now
@@ -185,22 +185,22 @@ func (k *Keeper) tell(ctx context.Context, notes []Note) {
 	}
 }
 
-// take carries out a step and returns when it is committed.
-func (k *Keeper) take(ctx context.Context, s Step) error {
+// apply carries out a step and returns when it is committed.
+func (k *Reconciler) apply(ctx context.Context, s Step) error {
 	const anyIndex = 0
 	r := k.cfg.Raft
 	asks := map[Action]func() raft.Future{
-		Add:     func() raft.Future { return r.AddNonvoter(s.ID, s.Address, anyIndex, stepTime) },
-		Move:    func() raft.Future { return r.AddNonvoter(s.ID, s.Address, anyIndex, stepTime) }, // of a voter it changes the address alone
-		Promote: func() raft.Future { return r.AddVoter(s.ID, s.Address, anyIndex, stepTime) },
-		Demote:  func() raft.Future { return r.DemoteVoter(s.ID, anyIndex, stepTime) },
-		Remove:  func() raft.Future { return r.RemoveServer(s.ID, anyIndex, stepTime) },
+		Add:     func() raft.Future { return r.AddNonvoter(s.ID, s.Address, anyIndex, stepTimeout) },
+		Move:    func() raft.Future { return r.AddNonvoter(s.ID, s.Address, anyIndex, stepTimeout) }, // of a voter it changes the address alone
+		Promote: func() raft.Future { return r.AddVoter(s.ID, s.Address, anyIndex, stepTimeout) },
+		Demote:  func() raft.Future { return r.DemoteVoter(s.ID, anyIndex, stepTimeout) },
+		Remove:  func() raft.Future { return r.RemoveServer(s.ID, anyIndex, stepTimeout) },
 	}
 	ask, known := asks[s.Do]
 	if !known {
 		return errors.New("unknown step " + string(s.Do))
 	}
-	if err := k.cfg.Answered(ctx, ask); err != nil {
+	if err := k.cfg.Await(ctx, ask); err != nil {
 		return fmt.Errorf("%s %s: %w", s.Do, s.ID, err)
 	}
 	k.cfg.Log.InfoContext(ctx, "membership changed", "action", s.Do, "peer", s.Name, "id", s.ID, "reason", s.Reason)

@@ -68,7 +68,7 @@ func TestPeerAtANewAddressIsTheSamePeer(t *testing.T) {
 	slow := func(c *gossip.Config) {
 		c.Rejoin = time.Minute // recovery must not rely on periodic rounds
 		c.Tune(func(mc *memberlist.Config) {
-			hurried(mc)
+			fastTimers(mc)
 			mc.GossipToTheDeadTime, mc.PushPullInterval = time.Minute, time.Minute
 			mc.SuspicionMult = 60 // 12 s, as in production: longer than peers take to settle
 		})
@@ -78,7 +78,7 @@ func TestPeerAtANewAddressIsTheSamePeer(t *testing.T) {
 	c.joins(t, a)
 	eventually(t, "all have met", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
 	old := b.Addr()
-	b2 := b.again(t, freshPort, func(c *gossip.Config) { c.Meta.ClusterAddr = "elsewhere.test:12026" })
+	b2 := b.restart(t, freshPort, func(c *gossip.Config) { c.Meta.ClusterAddr = "elsewhere.test:12026" })
 	b2.joins(t, a)
 	for _, p := range []*peer{a, c} {
 		eventually(t, p.cfg.Meta.Name+" hands out that b has moved", func() bool {
@@ -98,7 +98,7 @@ func TestQuickRestartIsAnUpdate(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	b.joins(t, a)
 	eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
-	b2 := b.again(t, listenOn(b.Addr()), func(c *gossip.Config) { c.Meta.Version = "1.1" })
+	b2 := b.restart(t, listenOn(b.Addr()), func(c *gossip.Config) { c.Meta.Version = "1.1" })
 	b2.joins(t, a)
 	eventually(t, "a knows the new run of b", func() bool {
 		m, _ := a.member("b")
@@ -120,11 +120,11 @@ func TestAllMovedButOneFindEachOther(t *testing.T) {
 		p.stop()
 	}
 	// b and c have no seeds. They find a through their files, and each other through a.
-	b2, c2 := b.again(t, freshPort), c.again(t, freshPort)
+	b2, c2 := b.restart(t, freshPort), c.restart(t, freshPort)
 	if !b2.sees("a", gossip.Failed) || !b2.sees("c", gossip.Failed) {
 		t.Errorf("b starts with %+v; want a and c as members that failed", b2.Members())
 	}
-	a2 := a.again(t, listenOn(at))
+	a2 := a.restart(t, listenOn(at))
 	eventually(t, "all see all", func() bool {
 		for _, p := range []*peer{a2, b2, c2} {
 			if !p.sees("a", gossip.Alive) || !p.sees("b", gossip.Alive) || !p.sees("c", gossip.Alive) {
@@ -158,10 +158,10 @@ func TestForcedLeaveOverridesStaleGossip(t *testing.T) {
 	n.heal()
 	eventually(t, "c hears that b is gone", func() bool { return c.sees("b", gossip.Left) })
 	never(t, 1500*time.Millisecond, "stale gossip revives b", func() bool { return !a.sees("b", gossip.Left) })
-	a2 := a.again(t, freshPort, n.between)
+	a2 := a.restart(t, freshPort, n.between)
 	a2.joins(t, c)
 	eventually(t, "the restarted a sees c", func() bool { return a2.sees("c", gossip.Alive) })
-	b2 := b.again(t, freshPort)
+	b2 := b.restart(t, freshPort)
 	b2.joins(t, c)
 	eventually(t, "b is a member again after its next start", func() bool {
 		return c.sees("b", gossip.Alive) && a2.sees("b", gossip.Alive)
@@ -196,7 +196,7 @@ func TestForcedLeaveOfALivePeerHoldsUntilItsNextStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	never(t, time.Second, "a takes b for a member while it runs on", func() bool { return !a.sees("b", gossip.Left) })
-	b2 := b.again(t, freshPort)
+	b2 := b.restart(t, freshPort)
 	b2.joins(t, a)
 	eventually(t, "a sees b again", func() bool { return a.sees("b", gossip.Alive) && b2.Why() == "" })
 }
