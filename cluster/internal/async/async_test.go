@@ -1,0 +1,73 @@
+package async
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestRetryStopsOnSuccessOrPermanentError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, want := range []error{nil, io.ErrClosedPipe} {
+			start, attempts := time.Now(), 0
+			err := Retry(t.Context(), time.Second, func() (bool, error) {
+				if attempts++; attempts < 3 {
+					return true, io.EOF
+				}
+				return want == nil, want
+			})
+			if took := time.Since(start); !errors.Is(err, want) || took != 2*time.Second {
+				t.Errorf("Retry = %v after %s; want %v after 2s", err, took, want)
+			}
+		}
+	})
+}
+
+func TestRetryReportsTheErrorBeforeCancellation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		attempts := 0
+		err := Retry(ctx, time.Second, func() (bool, error) {
+			if attempts++; attempts == 1 {
+				return true, io.EOF
+			}
+			cancel()
+			return true, ctx.Err()
+		})
+		if !errors.Is(err, io.EOF) {
+			t.Errorf("Retry = %v; want EOF", err)
+		}
+	})
+}
+
+// The bubble also fails if the abandoned call never finishes.
+func TestFanOutYieldsInOrderOfArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []time.Duration
+		for d := range FanOut([]time.Duration{3, 1, 2}, func(d time.Duration) (time.Duration, bool) {
+			return d, Sleep(t.Context(), d)
+		}) {
+			if got = append(got, d); len(got) == 2 {
+				break
+			}
+		}
+		if !slices.Equal(got, []time.Duration{1, 2}) {
+			t.Errorf("results = %v; want the two fastest", got)
+		}
+		time.Sleep(time.Second)
+	})
+}
+
+func TestTrySendDropsWhenFull(t *testing.T) {
+	c := make(chan int, 1)
+	TrySend(c, 1)
+	TrySend(c, 2)
+	if got := <-c; got != 1 {
+		t.Errorf("received %d; want 1", got)
+	}
+}
