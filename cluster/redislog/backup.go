@@ -69,7 +69,7 @@ func (l *Log) replace(ctx context.Context, last position, by *fsm.State) error {
 	if err != nil {
 		return err
 	}
-	nonce := rand.Uint64() //nolint:gosec // a name
+	nonce := rand.Uint64()
 	known, err := redis.NewScript(replaceScript).Run(ctx, l.client(), []string{l.keys.log, l.keys.base},
 		last.String(), base, nonce, keyTTL.Milliseconds()).Bool()
 	if err == nil && !known {

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"srsx/cluster/internal/async"
 	"srsx/fsm"
 )
 
@@ -46,50 +48,19 @@ var (
 	errMinority = errors.New("no majority of the peers agrees")
 )
 
-// calls are the questions of this peer that wait for an answer.
-type calls struct {
-	mu      sync.Mutex // guards what follows
-	last    uint64
-	pending map[uint64]chan message
-}
-
-func (c *calls) begin() (call uint64, answer chan message) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.last++
-	answer = make(chan message, 1)
-	c.pending[c.last] = answer
-	return c.last, answer
-}
-
-func (c *calls) end(call uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.pending, call)
-}
-
-// answered hands an answer to who waits for it, if anybody still does.
-func (c *calls) answered(m message) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if answer := c.pending[m.Call]; answer != nil {
-		answer <- m
-		delete(c.pending, m.Call)
-	}
-}
-
 func (n *Node) call(ctx context.Context, to string, kind kind, question []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	id, answer := n.calls.begin()
-	defer n.calls.end(id)
+	id, answer := rand.Uint64(), make(chan message, 1)
+	n.pending.Store(id, answer)
+	defer n.pending.Delete(id)
 	m := message{Kind: kind, From: n.config.ID, Call: id, Body: question}
 	n.View(func(s *fsm.State) { m.Applied = s.Index() })
-	heard, err := n.send(ctx, to, m)
+	subscribers, err := n.send(ctx, to, m)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOutOfReach, err)
 	}
-	if heard == 0 {
+	if subscribers == 0 {
 		return nil, errNoPeer
 	}
 	select {
@@ -118,7 +89,7 @@ func (n *Node) send(ctx context.Context, to string, m message) (int64, error) {
 
 // Ask sends a request to the leader's [Handler].
 func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
-	leader := n.leader()
+	leader := n.presence.Load().leader
 	switch leader {
 	case "":
 		return nil, errNoLeader
@@ -127,43 +98,31 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	}
 	answer, err := n.call(ctx, leader, kindAsk, question)
 	if errors.Is(err, errNoPeer) {
-		select {
-		case n.presence.gone <- leader: // take over now
-		default:
-		}
+		async.TrySend(n.deadLeader, leader) // take over now
 	}
 	return answer, err
 }
 
-// Majority returns nil once a majority of the peers has said yes to a question by
-// their balancer's Witness.
+// Majority returns nil once [Handler.Witness] has returned true on a majority of the peers.
 func (n *Node) Majority(ctx context.Context, question []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	peers := n.Peers()
-	yes := 0
-	for _, answer := range n.askAll(ctx, peers, func(ctx context.Context, p Peer) []byte {
+	peers, votes := n.Peers(), 0
+	for _, yes := range async.FanOut(peers, func(p Peer) (string, bool) {
 		if p.ID == n.config.ID {
-			return n.witness(ctx, p.ID, question)
+			return p.ID, n.config.Balancer.Witness(ctx, p.ID, question)
 		}
-		answer, _ := n.call(ctx, p.ID, kindWitness, question) // no answer is no yes
-		return answer
+		answer, _ := n.call(ctx, p.ID, kindWitness, question) // a failure counts as no
+		return p.ID, len(answer) > 0
 	}) {
-		if len(answer) > 0 {
-			yes++
+		if yes {
+			votes++
 		}
-		if yes > len(peers)/2 {
+		if votes > len(peers)/2 {
 			return nil
 		}
 	}
 	return errMinority
-}
-
-func (n *Node) witness(ctx context.Context, from string, question []byte) []byte {
-	if n.config.Balancer.Witness(ctx, from, question) {
-		return []byte("yes")
-	}
-	return nil
 }
 
 // AskMedia returns the first non-empty reply of [Node.AskEach], or nil.
@@ -178,33 +137,14 @@ func (n *Node) AskMedia(ctx context.Context, question []byte) []byte {
 	return nil
 }
 
-// AskEach puts a question to the media servers of all other peers and yields their
-// names and answers as they come: nil of a peer that has none before ctx ends.
+// AskEach queries the media servers of all other peers. It yields each peer's name and reply as
+// it arrives; the reply is nil if the call failed.
 func (n *Node) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
 	others := slices.DeleteFunc(n.Peers(), func(p Peer) bool { return p.ID == n.config.ID })
-	return n.askAll(ctx, others, func(ctx context.Context, p Peer) []byte {
-		answer, _ := n.call(ctx, p.ID, kindMedia, question) // as if it had none
-		return answer
+	return async.FanOut(others, func(p Peer) (string, []byte) {
+		answer, _ := n.call(ctx, p.ID, kindMedia, question)
+		return p.Name, answer
 	})
-}
-
-// askAll yields the answers of peers by their names, as they come.
-func (n *Node) askAll(ctx context.Context, peers []Peer, ask func(context.Context, Peer) []byte) iter.Seq2[string, []byte] {
-	type answer struct {
-		from string
-		body []byte
-	}
-	return func(yield func(string, []byte) bool) {
-		answers := make(chan answer, len(peers))
-		for _, p := range peers {
-			go func() { answers <- answer{p.Name, ask(ctx, p)} }()
-		}
-		for range peers {
-			if a := <-answers; !yield(a.from, a.body) {
-				return
-			}
-		}
-	}
 }
 
 // subscribe waits for the subscription or a timeout. The client resubscribes on reconnect.
@@ -230,29 +170,23 @@ func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.presence.unheard:
+		case <-n.unsubscribed:
 			resubscribe()
-		case heard, open := <-messages:
-			if !open { // see reconnect
-				resubscribe()
-				continue
-			}
-			if heard.Channel == n.keys.news {
-				select {
-				case n.grown <- struct{}{}:
-				default:
-				}
-				continue
-			}
+		case received, open := <-messages:
 			var m message
-			if json.Unmarshal([]byte(heard.Payload), &m) != nil {
-				continue // any Redis client can publish here
+			switch {
+			case !open: // see reconnect
+				resubscribe()
+			case received.Channel == n.keys.news:
+				async.TrySend(n.grown, struct{}{})
+			case json.Unmarshal([]byte(received.Payload), &m) != nil: // any Redis client can publish here
+			case m.Kind == kindAnswer || m.Kind == kindRefusal:
+				if caller, ok := n.pending.LoadAndDelete(m.Call); ok {
+					caller.(chan message) <- m //nolint:errcheck // stored by call
+				}
+			default:
+				answering.Go(func() { n.answer(ctx, m) })
 			}
-			if m.Kind == kindAnswer || m.Kind == kindRefusal {
-				n.calls.answered(m)
-				continue
-			}
-			answering.Go(func() { n.answer(ctx, m) })
 		}
 	}
 }
@@ -275,7 +209,9 @@ func (n *Node) answer(ctx context.Context, m message) {
 		n.catchUp(ctx, m.Applied)
 		reply.Body, err = n.config.Balancer.Answer(ctx, m.From, m.Body)
 	case kindWitness:
-		reply.Body = n.witness(ctx, m.From, m.Body)
+		if n.config.Balancer.Witness(ctx, m.From, m.Body) {
+			reply.Body = []byte("yes")
+		}
 	case kindMedia:
 		reply.Body = n.config.Media(m.Body)
 	default:

@@ -181,5 +181,5 @@ const (
 // backoff doubles a pause and adds jitter.
 func backoff(pause time.Duration) time.Duration {
 	pause = min(max(2*pause, minPause), maxPause)
-	return pause/2 + rand.N(pause/2) //nolint:gosec // no secret
+	return pause/2 + rand.N(pause/2)
 }

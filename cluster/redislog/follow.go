@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
+	"srsx/cluster/internal/async"
 	"srsx/fsm"
 )
 
@@ -39,12 +39,7 @@ type outcome struct {
 }
 
 // settle sets the proposal's outcome; the first call wins.
-func (p *proposal) settle(o outcome) {
-	select {
-	case p.answer <- o:
-	default:
-	}
-}
+func (p *proposal) settle(o outcome) { async.TrySend(p.answer, o) }
 
 // Propose appends commands and returns their results once this peer has applied them. After
 // ErrOutOfReach they may still be in the log.
@@ -71,8 +66,8 @@ func (l *Log) follow(ctx context.Context) {
 	defer ticker.Stop()
 	var pause time.Duration
 	for {
-		batch, ok := l.nextBatch(ctx, ticker.C)
-		if !ok {
+		batch := l.nextBatch(ctx, ticker.C)
+		if ctx.Err() != nil && len(batch) == 0 {
 			return
 		}
 		err := l.exchange(ctx, batch)
@@ -101,25 +96,20 @@ func (l *Log) follow(ctx context.Context) {
 		}
 		l.emptySince = time.Time{}
 		pause = backoff(pause)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+		async.Sleep(ctx, pause)
 	}
 }
 
 // nextBatch waits for work, then collects the proposals queued during the last round trip.
-func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*proposal, ok bool) {
+func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*proposal) {
 	if left := l.recoveryWaitLeft(); left > 0 {
 		select {
 		case <-ctx.Done():
-			return nil, false
 		case <-l.grown:
 		case <-ticker:
 		case <-time.After(left):
 		}
-		return nil, true // only read; proposals wait
+		return nil // only read; proposals wait
 	}
 	count := min(len(l.backlog), maxBacklogBatch)
 	if count > 0 {
@@ -128,7 +118,6 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 	} else {
 		select {
 		case <-ctx.Done():
-			return nil, false
 		case p := <-l.proposals:
 			batch, count = append(batch, p), len(p.commands)
 		case <-l.grown:
@@ -140,16 +129,16 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 		case p := <-l.proposals:
 			batch, count = append(batch, p), count+len(p.commands)
 		default:
-			return batch, true
+			return batch
 		}
 	}
-	return batch, true
+	return batch
 }
 
 // exchange appends a batch and applies all new entries.
 func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
-	entry, nonce := encode(batch), rand.Uint64() //nolint:gosec // a name
-	awaited := entry != nil                      // until our entry is applied
+	entry, nonce := encode(batch), rand.Uint64()
+	awaited := entry != nil // until our entry is applied
 	for {
 		found, err := l.append(ctx, l.position, nonce, entry)
 		if err != nil {
@@ -232,39 +221,6 @@ func (l *Log) moveTo(p position) {
 	l.position, l.since = p, time.Now()
 	close(l.moved)
 	l.moved = make(chan struct{})
-}
-
-type entry struct {
-	position position
-	batch    string
-}
-
-// recent holds the latest entries, to replay them if Redis loses them.
-type recent struct {
-	entries []entry
-	size    int // bytes
-}
-
-func (r *recent) add(e entry) {
-	const limit = 4 << 20 // bytes
-	if r.size += len(e.batch); r.size > limit {
-		half := len(r.entries) / 2
-		for _, old := range r.entries[:half] {
-			r.size -= len(old.batch)
-		}
-		r.entries = slices.Clone(r.entries[half:])
-	}
-	r.entries = append(r.entries, e)
-}
-
-// after returns the entries after the last one that is also in log, if there is one.
-func (r *recent) after(log map[position]bool) (entries []entry, shared bool) {
-	for i, e := range slices.Backward(r.entries) {
-		if log[e.position] {
-			return r.entries[i+1:], true
-		}
-	}
-	return nil, false
 }
 
 func (l *Log) decode(e entry) ([]fsm.Command, error) {

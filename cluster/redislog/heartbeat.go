@@ -7,12 +7,11 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"srsx/cluster/internal/async"
 	"srsx/fsm"
 )
 
@@ -25,17 +24,10 @@ const (
 	compactAfter = 8192
 )
 
-// presence is who is there, as Redis last said.
+// presence is the result of the last heartbeat. It is immutable.
 type presence struct {
-	gone    chan string   // a leader whose process has ended
-	unheard chan struct{} // has a value when this peer does not listen where the others speak
-
-	run       uint64 // number of this run of the peer
-	duplicate atomic.Bool
-
-	mu     sync.Mutex // guards what follows
-	leader string     // id
-	peers  []Peer     // by name
+	leader string // id
+	peers  []Peer // sorted by name
 }
 
 // errDuplicateID also occurs after a crash and restart, until the old lease expires.
@@ -43,45 +35,35 @@ var errDuplicateID = errors.New("another peer has the identity of this one: was 
 
 // Decisive returns nil if this peer can append to the log, or else the reason.
 func (n *Node) Decisive() error {
-	if n.presence.duplicate.Load() {
+	if n.duplicate.Load() {
 		return errDuplicateID
 	}
 	return n.Log.Decisive()
 }
 
 // Peers returns the peers with a current lease, sorted by name.
-func (n *Node) Peers() []Peer {
-	n.presence.mu.Lock()
-	defer n.presence.mu.Unlock()
-	return slices.Clone(n.presence.peers)
-}
-
-func (n *Node) leader() string {
-	n.presence.mu.Lock()
-	defer n.presence.mu.Unlock()
-	return n.presence.leader
-}
+func (n *Node) Peers() []Peer { return slices.Clone(n.presence.Load().peers) }
 
 // heartbeatLoop renews this peer's lease and tracks leadership until ctx ends. Two leaders may
 // overlap briefly. That is safe: the log orders their commands, and commands are idempotent.
 func (n *Node) heartbeatLoop(ctx context.Context) {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
-	var heard time.Time
-	leads, gone := false, ""
+	var renewed time.Time
+	leads, deadLeader := false, ""
 	for {
 		began := time.Now()
-		leader, length, err := n.heartbeat(ctx, gone)
+		leader, length, err := n.heartbeat(ctx, deadLeader)
 		n.noteWrite(ctx, err)
 		if err == nil {
-			heard = began
+			renewed = began
 		}
-		if duplicate := errors.Is(err, errDuplicateID); n.presence.duplicate.Swap(duplicate) != duplicate && duplicate {
+		if duplicate := errors.Is(err, errDuplicateID); n.duplicate.Swap(duplicate) != duplicate && duplicate {
 			n.config.Log.WarnContext(ctx, "not among the peers yet", "err", err)
 		}
-		now := leader == n.config.ID && err == nil || leads && err != nil && time.Since(heard) < lease
-		if now != leads && (leads || n.Barrier(ctx) == nil) { // catch up before leading
-			leads = now
+		holdsLease := leader == n.config.ID && err == nil || leads && err != nil && time.Since(renewed) < lease
+		if holdsLease != leads && (leads || n.Barrier(ctx) == nil) { // catch up before leading
+			leads = holdsLease
 			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
 			n.config.Balancer.Lead(leads)
 		}
@@ -91,9 +73,9 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case gone = <-n.presence.gone:
+		case deadLeader = <-n.deadLeader:
 		case <-ticker.C:
-			gone = ""
+			deadLeader = ""
 		}
 	}
 }
@@ -102,19 +84,19 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 var heartbeatScript string
 
 // heartbeat runs heartbeat.lua and stores the peer list.
-func (n *Node) heartbeat(ctx context.Context, gone string) (leader string, length int64, err error) {
+func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string, length int64, err error) {
 	self := n.config.Self()
 	self.ID = n.config.ID
 	info, err := json.Marshal(self)
 	if err != nil {
 		return "", 0, err
 	}
-	reads := !errors.Is(n.contact.err(), fsm.ErrVersion) // a peer that cannot read the log must not lead
+	mayLead := !errors.Is(n.contact.err(), fsm.ErrVersion) // a peer that cannot read the log must not lead
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
 	reply, err := redis.NewScript(heartbeatScript).Run(ctx, n.client(), []string{
 		n.keys.peers, n.keys.leader, n.keys.log, n.keys.base, n.keys.peer + n.config.ID,
-	}, n.config.ID, info, lease.Milliseconds(), keyTTL.Milliseconds(), gone, n.presence.run, reads).Slice()
+	}, n.config.ID, info, lease.Milliseconds(), keyTTL.Milliseconds(), deadLeader, n.runID, mayLead).Slice()
 	if err != nil {
 		return "", 0, err
 	}
@@ -124,10 +106,7 @@ func (n *Node) heartbeat(ctx context.Context, gone string) (leader string, lengt
 	leader = text(reply, 0)
 	length, _ = reply[1].(int64)
 	if listening, _ := reply[2].(int64); listening == 0 {
-		select {
-		case n.presence.unheard <- struct{}{}:
-		default:
-		}
+		async.TrySend(n.unsubscribed, struct{}{})
 	}
 	var peers []Peer
 	for i := 3; i < len(reply); i++ {
@@ -138,9 +117,7 @@ func (n *Node) heartbeat(ctx context.Context, gone string) (leader string, lengt
 		}
 	}
 	slices.SortFunc(peers, func(a, b Peer) int { return strings.Compare(a.Name, b.Name) })
-	n.presence.mu.Lock()
-	defer n.presence.mu.Unlock()
-	n.presence.leader, n.presence.peers = leader, peers
+	n.presence.Store(&presence{leader, peers})
 	return leader, length, nil
 }
 
@@ -149,4 +126,22 @@ func (n *Node) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_ = n.client().HDel(ctx, n.keys.peers, n.config.ID).Err() // on failure the lease expires
+}
+
+// noteWrite uses the heartbeat's result to track whether Redis accepts writes.
+//
+// Any error reply counts as a refusal: before version 7, Redis wraps READONLY and similar errors in
+// "ERR Error running script". After a failover by DNS, open connections still reach the old master,
+// so each refusal triggers a reconnect.
+func (n *Node) noteWrite(ctx context.Context, err error) {
+	if _, refused := errors.AsType[redis.Error](err); !refused || errors.Is(n.contact.err(), errForeign) {
+		if n.refusal.Swap(nil) != nil && err == nil {
+			n.config.Log.InfoContext(ctx, "Redis takes writes again")
+		}
+		return
+	}
+	if n.refusal.Swap(&err) == nil {
+		n.config.Log.WarnContext(ctx, "Redis refuses writes: new streams wait, known ones go on", "err", err)
+	}
+	n.reconnect()
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	_ "embed"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +20,34 @@ import (
 // is promoted. A peer notices because the log lacks its last entry. A peer that is ahead uploads
 // its state. If the log has diverged, the peer reloads it, proposes the lost commands again and
 // reclaims its streams.
+
+// recent holds the latest entries, to replay them if Redis loses them.
+type recent struct {
+	entries []entry
+	size    int // bytes
+}
+
+func (r *recent) add(e entry) {
+	const limit = 4 << 20 // bytes
+	if r.size += len(e.batch); r.size > limit {
+		half := len(r.entries) / 2
+		for _, old := range r.entries[:half] {
+			r.size -= len(old.batch)
+		}
+		r.entries = slices.Clone(r.entries[half:])
+	}
+	r.entries = append(r.entries, e)
+}
+
+// after returns the entries after the last one that is also in log, if there is one.
+func (r *recent) after(log map[position]bool) (entries []entry, shared bool) {
+	for i, e := range slices.Backward(r.entries) {
+		if log[e.position] {
+			return r.entries[i+1:], true
+		}
+	}
+	return nil, false
+}
 
 // resync reconciles this peer's state with the log.
 func (l *Log) resync(ctx context.Context, found appendReply) error {

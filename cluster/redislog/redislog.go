@@ -7,6 +7,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 )
 
 // Handler is the application on top of the log.
@@ -46,9 +47,14 @@ type Config struct {
 type Node struct {
 	*Log
 
-	config   Config
-	calls    calls
-	presence presence
+	config Config
+	runID  uint64 // distinguishes two processes with one identity
+
+	pending      sync.Map // call id -> chan message, for calls that await a reply
+	presence     atomic.Pointer[presence]
+	duplicate    atomic.Bool   // see errDuplicateID
+	deadLeader   chan string   // id of a leader that has no subscription
+	unsubscribed chan struct{} // signals that our own subscription is missing
 }
 
 // Open returns a node that is ready for Run. It fails as [OpenLog] does.
@@ -58,10 +64,11 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{Log: log, config: config}
-	n.calls.pending = make(map[uint64]chan message)
-	n.presence.gone, n.presence.unheard = make(chan string, 1), make(chan struct{}, 1)
-	n.presence.run, n.calls.last = rand.Uint64(), rand.Uint64() //nolint:gosec // names
+	n := &Node{
+		Log: log, config: config, runID: rand.Uint64(),
+		deadLeader: make(chan string, 1), unsubscribed: make(chan struct{}, 1),
+	}
+	n.presence.Store(&presence{})
 	return n, nil
 }
 
