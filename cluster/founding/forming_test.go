@@ -107,7 +107,7 @@ func (n *node) view() founding.View {
 }
 
 func (n *node) waitsToBeLetIn() bool {
-	why, _ := n.part.Why()
+	why := n.part.Status().Waiting
 	return strings.Contains(why, "waiting to be let into cluster")
 }
 

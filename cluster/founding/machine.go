@@ -25,13 +25,9 @@ type State struct {
 	Refused map[string]uint64 `json:"refused,omitempty"` // highest refused Seq, by founder
 }
 
+// clone shares Promise, because a Proposal is never modified.
 func (s State) clone() *State {
 	s.Refused = maps.Clone(s.Refused)
-	if s.Promise != nil {
-		p := *s.Promise
-		p.Peers = slices.Clone(p.Peers)
-		s.Promise = &p
-	}
 	return &s
 }
 
@@ -143,22 +139,13 @@ func (m *Machine) collect(now time.Time, p Proposal) {
 		return
 	}
 	m.lastSent = now
-	for _, id := range p.Peers {
-		if !m.held[id] {
-			m.send(id, Message{Kind: Ask, Proposal: p})
-		}
-	}
+	m.send(Message{Kind: Ask, Proposal: p}, m.pending(p)...)
 }
 
 // complete emits Found if all peers hold p.
 func (m *Machine) complete(p Proposal) bool {
-	if m.view.Member || m.abortReason(p) != "" {
+	if m.view.Member || len(m.pending(p)) > 0 || m.abortReason(p) != "" {
 		return false
-	}
-	for _, id := range p.Peers {
-		if !m.held[id] {
-			return false
-		}
 	}
 	m.found = true
 	m.out.Found = &p
@@ -177,8 +164,8 @@ func (m *Machine) abortReason(p Proposal) string {
 		return "the founder was started with other settings"
 	}
 	for _, id := range p.Peers {
-		if id != m.self.ID && !m.peer(id).Present {
-			return m.name(id) + " is unreachable"
+		if !m.peer(id).Present {
+			return m.peer(id).Name + " is unreachable"
 		}
 	}
 	return ""
@@ -201,11 +188,7 @@ func (m *Machine) await(now time.Time, p Proposal) {
 		return
 	}
 	m.lastSent = now
-	for _, id := range p.Peers {
-		if id != m.self.ID {
-			m.send(id, Message{Kind: Check, Proposal: p})
-		}
-	}
+	m.send(Message{Kind: Check, Proposal: p}, p.Peers...)
 }
 
 // Receive handles a message. It ignores those that do not concern this peer.
@@ -222,7 +205,7 @@ func (m *Machine) Receive(now time.Time, from string, msg Message) Effects {
 		}
 	case Check:
 		if holds {
-			m.send(from, Message{Kind: Held, Proposal: p})
+			m.send(Message{Kind: Held, Proposal: p}, from)
 			m.noteHolder(now, from, p)
 		} else {
 			m.refuse(p, "it holds no such proposal")
@@ -249,7 +232,7 @@ func (m *Machine) answerAsk(now time.Time, p Proposal) {
 		m.save()
 	}
 	m.lastHeard = now
-	m.send(p.Founder, Message{Kind: Held, Proposal: p})
+	m.send(Message{Kind: Held, Proposal: p}, p.Founder)
 }
 
 // objection returns why this peer cannot promise p, or "".
@@ -265,7 +248,7 @@ func (m *Machine) objection(p Proposal) string {
 	case d.misconfigured != "":
 		return d.misconfigured
 	case m.state.Promise != nil:
-		return m.self.Name + " has promised to found with " + m.name(m.state.Promise.Founder)
+		return m.self.Name + " has promised to found with " + m.peer(m.state.Promise.Founder).Name
 	case m.state.Refused[p.Founder] >= p.Seq:
 		return m.self.Name + " has given that proposal up"
 	}
@@ -298,11 +281,8 @@ func (m *Machine) abort(now time.Time, p Proposal, reason, except string) {
 	m.lastFailure = reason
 	m.retry = now.Add(retryAfter + m.jitter())
 	m.save()
-	for _, id := range p.Peers {
-		if id != m.self.ID && id != except {
-			m.send(id, Message{Kind: Never, Proposal: p, Reason: reason})
-		}
-	}
+	holders := slices.DeleteFunc(slices.Clone(p.Peers), func(id string) bool { return id == except })
+	m.send(Message{Kind: Never, Proposal: p, Reason: reason}, holders...)
 }
 
 // release drops another peer's proposal.
@@ -327,17 +307,18 @@ func (m *Machine) refuse(p Proposal, reason string) {
 		m.state.Refused[p.Founder] = p.Seq
 		m.save()
 	}
-	for _, id := range p.Peers {
-		if id != m.self.ID {
-			m.send(id, Message{Kind: Never, Proposal: p, Reason: reason})
-		}
-	}
+	m.send(Message{Kind: Never, Proposal: p, Reason: reason}, p.Peers...)
 }
 
 func (m *Machine) save() { m.out.Save = m.state.clone() }
 
-func (m *Machine) send(to string, msg Message) {
-	m.out.Send = append(m.out.Send, Envelope{To: to, Message: msg})
+// send queues msg for the given peers, except this one.
+func (m *Machine) send(msg Message, to ...string) {
+	for _, id := range to {
+		if id != m.self.ID {
+			m.out.Send = append(m.out.Send, Envelope{To: id, Message: msg})
+		}
+	}
 }
 
 func (m *Machine) flush() Effects {
@@ -354,17 +335,13 @@ func (m *Machine) jitter() time.Duration {
 }
 
 func (m *Machine) peer(id string) Peer {
+	if id == m.self.ID {
+		return m.self
+	}
 	for _, p := range m.view.Peers {
 		if p.ID == id {
 			return p
 		}
 	}
 	return Peer{ID: id, Name: id}
-}
-
-func (m *Machine) name(id string) string {
-	if id == m.self.ID {
-		return m.self.Name
-	}
-	return m.peer(id).Name
 }

@@ -49,7 +49,7 @@ func TestExistingClusterPreventsFounding(t *testing.T) {
 		if out := m.Observe(begin, View{Peers: []Peer{peer}}); out.Found != nil || out.Send != nil {
 			t.Errorf("%s member of a cluster: did %+v; want nothing", name, out)
 		}
-		if reason, misconfigured := m.Waiting(); misconfigured || !strings.Contains(reason, "c1 by nb") {
+		if reason, misconfigured := m.waiting(); misconfigured || !strings.Contains(reason, "c1 by nb") {
 			t.Errorf("%s: waits for %q; want to be let in by nb", name, reason)
 		}
 	}
@@ -65,7 +65,7 @@ func TestPeerWithALogFoundsNothing(t *testing.T) {
 	if out := m.Observe(begin, View{Member: true}); out.Found != nil || out.Save != nil {
 		t.Errorf("did %+v; want nothing", out)
 	}
-	if reason, _ := m.Waiting(); reason != "" {
+	if reason, _ := m.waiting(); reason != "" {
 		t.Errorf("waits for %q; want nothing", reason)
 	}
 	p := Proposal{Founder: "Z", Seq: 1, Peers: []string{"Z", "a"}}
@@ -159,7 +159,7 @@ func TestCheckReleasesPromiseToSilentFounder(t *testing.T) {
 	if !sent(out, Check, "a") || !sent(out, Check, "b") {
 		t.Fatalf("asked %+v; want a and b", out.Send)
 	}
-	if reason, _ := c.Waiting(); !strings.Contains(reason, "force-leave na") {
+	if reason, _ := c.waiting(); !strings.Contains(reason, "force-leave na") {
 		t.Errorf("waits for %q; want the command that ends it", reason)
 	}
 	c.Receive(begin, "b", Message{Kind: Held, Proposal: p})
@@ -199,7 +199,7 @@ func TestFounderFreesAllWhenOneRefuses(t *testing.T) {
 	if out.Save == nil || out.Save.Promise != nil || !sent(out, Never, "b") {
 		t.Fatalf("did %+v; want it given up and b told", out)
 	}
-	if reason, _ := a.Waiting(); !strings.Contains(reason, "nc is busy") {
+	if reason, _ := a.waiting(); !strings.Contains(reason, "nc is busy") {
 		t.Errorf("waits for %q; want the reason", reason)
 	}
 	if out := a.Receive(begin, "b", Message{Kind: Check, Proposal: p}); !sent(out, Never, "b") {
@@ -301,7 +301,7 @@ func TestWaitingSaysWhatIsMissing(t *testing.T) {
 			return m
 		},
 	} {
-		if got, misconfigured := m().Waiting(); !strings.Contains(got, want) || misconfigured {
+		if got, misconfigured := m().waiting(); !strings.Contains(got, want) || misconfigured {
 			t.Errorf("Waiting = %q, %t; want %q", got, misconfigured, want)
 		}
 	}

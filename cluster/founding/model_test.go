@@ -250,7 +250,7 @@ func interleave(t *testing.T, seed uint64, expects []int, trace func(string, ...
 func (w *world) waiting() string {
 	var all []string
 	for _, h := range w.peers {
-		reason, _ := h.machine.Waiting()
+		reason, _ := h.machine.waiting()
 		all = append(all, h.self.ID+": "+reason)
 	}
 	return strings.Join(all, "\n")
@@ -262,7 +262,7 @@ func TestExpectMismatchIsReported(t *testing.T) {
 		t.Error("a cluster was founded; want all to refuse")
 	}
 	for _, h := range w.peers {
-		if reason, misconfigured := h.machine.Waiting(); !misconfigured || !strings.Contains(reason, "-bootstrap-expect") {
+		if reason, misconfigured := h.machine.waiting(); !misconfigured || !strings.Contains(reason, "-bootstrap-expect") {
 			t.Errorf("%s waits for %q, mistake %t; want to be told of -bootstrap-expect", h.self.ID, reason, misconfigured)
 		}
 	}

@@ -10,10 +10,13 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"srsx/cluster/durable"
+	"srsx/cluster/internal/async"
 )
 
 const (
@@ -41,18 +44,10 @@ type Config struct {
 
 // Participant runs a [Machine] with a clock, disk and network. It is safe for concurrent use.
 type Participant struct {
-	cfg   Config
-	inbox chan delivery
-
-	mu    sync.Mutex
-	stand stand // guarded by mu
-}
-
-// stand is how far the machine is, for others to read.
-type stand struct {
-	waiting       string
-	misconfigured bool
-	proposed      string // UUID
+	cfg    Config
+	inbox  chan delivery
+	sends  errgroup.Group
+	status atomic.Pointer[Status]
 }
 
 type delivery struct {
@@ -62,7 +57,10 @@ type delivery struct {
 
 // NewParticipant returns a participant that is ready for Serve.
 func NewParticipant(cfg Config) *Participant {
-	return &Participant{cfg: cfg, inbox: make(chan delivery, maxInbox)}
+	p := &Participant{cfg: cfg, inbox: make(chan delivery, maxInbox)}
+	p.sends.SetLimit(maxSending)
+	p.status.Store(&Status{})
+	return p
 }
 
 // Deliver queues a message from another peer. It does not block.
@@ -72,25 +70,11 @@ func (p *Participant) Deliver(from string, message []byte) {
 		p.cfg.Log.Debug("unreadable message of a peer", "peer", from, "err", err)
 		return
 	}
-	select {
-	case p.inbox <- delivery{from, m}:
-	default:
-	}
+	async.TrySend(p.inbox, delivery{from, m})
 }
 
-// Why returns the latest result of [Machine.Waiting].
-func (p *Participant) Why() (reason string, misconfigured bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.stand.waiting, p.stand.misconfigured
-}
-
-// Proposed returns the latest result of [Machine.Proposed].
-func (p *Participant) Proposed() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.stand.proposed
-}
+// Status returns the machine's latest status, or the zero value before Serve.
+func (p *Participant) Status() Status { return *p.status.Load() }
 
 // Serve runs until ctx ends. Members run it too, to answer Check. After an error the process must
 // restart.
@@ -100,19 +84,18 @@ func (p *Participant) Serve(ctx context.Context) error {
 		return err
 	}
 	m := NewMachine(p.cfg.Self, saved)
-	sending := &outbox{cfg: p.cfg, slots: make(chan struct{}, maxSending)}
-	defer sending.tasks.Wait()
+	defer p.sends.Wait() //nolint:errcheck // send logs its errors
 	ticks := time.NewTicker(tick)
 	defer ticks.Stop()
 	for {
 		out := m.Observe(time.Now(), p.cfg.View())
-		if err := p.execute(ctx, out, sending); err != nil {
+		if err := p.execute(ctx, out); err != nil {
 			return err
 		}
-		p.note(m)
+		p.status.Store(new(m.Status()))
 		select {
 		case d := <-p.inbox:
-			if err := p.execute(ctx, m.Receive(time.Now(), d.from, d.message), sending); err != nil {
+			if err := p.execute(ctx, m.Receive(time.Now(), d.from, d.message)); err != nil {
 				return err
 			}
 		case <-ticks.C:
@@ -123,7 +106,7 @@ func (p *Participant) Serve(ctx context.Context) error {
 }
 
 // execute performs the effects. For safety, state is on disk before any message is sent.
-func (p *Participant) execute(ctx context.Context, out Effects, sending *outbox) error {
+func (p *Participant) execute(ctx context.Context, out Effects) error {
 	if out.Save != nil {
 		if err := writeState(p.cfg.File, *out.Save); err != nil {
 			return err
@@ -136,42 +119,19 @@ func (p *Participant) execute(ctx context.Context, out Effects, sending *outbox)
 		}
 	}
 	for _, e := range out.Send {
-		sending.send(ctx, e)
+		p.sends.TryGo(func() error { return p.send(ctx, e) }) // a slow peer must not block the machine
 	}
 	return nil
 }
 
-// note keeps how far the machine is.
-func (p *Participant) note(m *Machine) {
-	var now stand
-	now.waiting, now.misconfigured = m.Waiting()
-	now.proposed = m.Proposed()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.stand = now
-}
-
-// outbox sends without keeping the machine waiting for a peer that is slow.
-type outbox struct {
-	cfg   Config
-	slots chan struct{}
-	tasks sync.WaitGroup
-}
-
-func (o *outbox) send(ctx context.Context, e Envelope) {
-	select {
-	case o.slots <- struct{}{}:
-	default:
-		return
+func (p *Participant) send(ctx context.Context, e Envelope) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	err := p.cfg.Send(ctx, e.To, e.encode())
+	if err != nil {
+		p.cfg.Log.DebugContext(ctx, "founding message was lost", "peer", e.To, "err", err)
 	}
-	o.tasks.Go(func() {
-		defer func() { <-o.slots }()
-		sending, cancel := context.WithTimeout(ctx, sendTimeout)
-		defer cancel()
-		if err := o.cfg.Send(sending, e.To, e.encode()); err != nil {
-			o.cfg.Log.DebugContext(ctx, "message about founding was lost", "peer", e.To, "err", err)
-		}
-	})
+	return err
 }
 
 // readState returns the zero State if file is missing. A damaged file is an error, because the peer
@@ -185,13 +145,11 @@ func readState(file string) (State, error) {
 		return State{}, fmt.Errorf("read promise: %w", err)
 	}
 	var s State
-	if err := json.Unmarshal(data, &s); err != nil {
-		return State{}, fmt.Errorf("promise in %s: %w; restore the file, or remove the data directory to join as a new peer", file, err)
+	if err = json.Unmarshal(data, &s); err == nil && s.Promise != nil {
+		err = s.Promise.check()
 	}
-	if s.Promise != nil {
-		if err := s.Promise.check(); err != nil {
-			return State{}, fmt.Errorf("promise in %s: %w; restore the file, or remove the data directory to join as a new peer", file, err)
-		}
+	if err != nil {
+		return State{}, fmt.Errorf("promise in %s: %w; restore the file, or remove the data directory to join as a new peer", file, err)
 	}
 	return s, nil
 }

@@ -40,9 +40,9 @@ func TestWaitingPeerKnowsWhy(t *testing.T) {
 			var serving sync.WaitGroup
 			serving.Go(func() { _ = p.Serve(ctx) })
 			synctest.Wait()
-			why, misconfigured := p.Why()
+			why, misconfigured := p.Status().Waiting, p.Status().Misconfigured
 			if !strings.HasPrefix(why, c.want) || c.want == "" && why != "" || misconfigured != c.misconfigured {
-				t.Errorf("Why = %q, %t; want %q, %t", why, misconfigured, c.want, c.misconfigured)
+				t.Errorf("Status = %q, %t; want %q, %t", why, misconfigured, c.want, c.misconfigured)
 			}
 			cancel()
 			serving.Wait()
@@ -58,15 +58,15 @@ func TestFounderKnowsItsClusterAfterARestart(t *testing.T) {
 	for range 2 {
 		synctest.Test(t, func(t *testing.T) {
 			p := NewParticipant(cfg)
-			if p.Proposed() != "" {
-				t.Errorf("Proposed before Serve = %s; want nothing", p.Proposed())
+			if p.Status().Proposed != "" {
+				t.Errorf("Proposed before Serve = %s; want nothing", p.Status().Proposed)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			var serving sync.WaitGroup
 			serving.Go(func() { _ = p.Serve(ctx) })
 			synctest.Wait()
-			if founded == "" || p.Proposed() != founded {
-				t.Errorf("Proposed = %q; want the cluster that was founded, %q", p.Proposed(), founded)
+			if founded == "" || p.Status().Proposed != founded {
+				t.Errorf("Proposed = %q; want the cluster that was founded, %q", p.Status().Proposed, founded)
 			}
 			cancel()
 			serving.Wait()

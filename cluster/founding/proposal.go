@@ -83,14 +83,11 @@ const maxReason = 200
 func decodeMessage(b []byte) (Message, error) {
 	var m Message
 	if err := json.Unmarshal(b, &m); err != nil {
-		return Message{}, fmt.Errorf("message about founding: %w", err)
+		return Message{}, fmt.Errorf("founding message: %w", err)
 	}
 	if !slices.Contains([]Kind{Ask, Check, Held, Never}, m.Kind) {
-		return Message{}, fmt.Errorf("message about founding of kind %q", m.Kind)
+		return Message{}, fmt.Errorf("founding message of kind %q", m.Kind)
 	}
-	if len(m.Reason) > maxReason {
-		m.Reason = m.Reason[:maxReason]
-	}
-	m.Reason = strings.ToValidUTF8(m.Reason, "")
+	m.Reason = strings.ToValidUTF8(m.Reason[:min(len(m.Reason), maxReason)], "")
 	return m, m.Proposal.check()
 }

@@ -3,7 +3,6 @@ package gossip
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -22,33 +21,40 @@ const (
 	maxRefusals        = 64
 )
 
-// refusal is a peer that was kept out, or whose neighbours keep this one out.
+// refusal is the latest reason why a peer and this one could not join.
 type refusal struct {
-	text   string
-	last   time.Time
-	logged time.Time
+	text string
+	at   time.Time
 }
 
 // admit returns an error if the peer belongs to another cluster or its name is taken.
-func (r *roster) admit(meta Meta, at netip.AddrPort) error {
+func (r *roster) admit(m Member) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if meta.ID == r.self.ID {
+	if m.ID == r.self.ID {
 		return nil
 	}
-	if ours := r.clusterLocked(); ours != "" && meta.Cluster != "" && meta.Cluster != ours {
-		if k, ok := r.known[meta.ID]; ok {
-			k.Cluster = meta.Cluster
+	if err := r.checkClusterLocked(m); err != nil {
+		if k, ok := r.known[m.ID]; ok {
+			k.Cluster = m.Cluster
 			r.disownIfForeign(k)
 		}
-		r.refuseLocked(meta.ID, fmt.Sprintf("%s at %s belongs to cluster %s, this peer to %s", meta.Name, at, meta.Cluster, ours))
-		return errOtherCluster
+		return err
 	}
-	if holder, taken := r.holderLocked(meta.Name); taken && holder.ID != meta.ID {
-		r.refuseLocked(meta.ID, nameConflict(meta, at, holder))
-		return errNameTaken
+	if holder, taken := r.holderLocked(m.Name); taken && holder.ID != m.ID {
+		return r.refuseNameLocked(m, holder)
 	}
 	return nil
+}
+
+func (r *roster) checkClusterLocked(m Member) error {
+	ours := r.clusterLocked()
+	if ours == "" || m.Cluster == "" || m.Cluster == ours {
+		return nil
+	}
+	text := fmt.Sprintf("%s at %s belongs to cluster %s, this peer to %s", m.Name, m.Gossip, m.Cluster, ours)
+	r.refuseLocked(m.ID, text)
+	return fmt.Errorf("%w: %s", errOtherCluster, text)
 }
 
 // holderLocked returns the member with a name. A failed peer keeps its name: it may return.
@@ -64,113 +70,69 @@ func (r *roster) holderLocked(name string) (Member, bool) {
 	return Member{}, false
 }
 
-func nameConflict(meta Meta, at netip.AddrPort, holder Member) string {
-	text := fmt.Sprintf("peer %s at %s calls itself %s, as does peer %s at %s", meta.ID, at, meta.Name, holder.ID, holder.Gossip)
+func (r *roster) refuseNameLocked(m, holder Member) error {
+	text := fmt.Sprintf("peer %s at %s calls itself %s, as does peer %s at %s", m.ID, m.Gossip, m.Name, holder.ID, holder.Gossip)
 	if holder.State == Failed {
-		return text + ", which has failed; if it will not return: srsx force-leave " + holder.Name
+		text += ", which has failed; if it will not return: srsx force-leave " + holder.Name
+	} else {
+		text += "; give one of them another -node"
 	}
-	return text + "; give one of them another -node"
+	r.refuseLocked(m.ID, text)
+	return fmt.Errorf("%w: %s", errNameTaken, text)
 }
 
 // mergeWith checks the other side's member list before a join. Both sides run it.
-func (r *roster) mergeWith(theirs []Member) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var others []Member
-	for _, m := range theirs {
-		switch {
-		case m.ID != r.self.ID:
-			others = append(others, m)
-		case m.Gossip != r.self.Gossip:
-			r.conflictLocked(m.Meta, m.Gossip)
-		}
-	}
+func (r *roster) mergeWith(others []Member) error {
 	if len(others) == 0 {
 		return errSelf
 	}
-	ours := r.clusterLocked()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	// A name conflict between two groups must not stop a partition from healing. In that case admit
 	// refuses only the later holder of the name.
-	newcomer := len(others) == 1 || len(r.liveLocked()) == 0
+	newcomer := len(others) == 1 || len(r.othersLocked(isLive)) == 0
 	for _, m := range others {
-		switch {
-		case ours != "" && m.Cluster != "" && m.Cluster != ours:
-			text := fmt.Sprintf("%s at %s belongs to cluster %s, this peer to %s", m.Name, m.Gossip, m.Cluster, ours)
-			r.refuseLocked(m.ID, text)
-			return fmt.Errorf("%w: %s", errOtherCluster, text)
-		case newcomer && m.Name == r.self.Name:
-			text := nameConflict(m.Meta, m.Gossip, r.self)
-			r.refuseLocked(m.ID, text)
-			return fmt.Errorf("%w: %s", errNameTaken, text)
+		if err := r.checkClusterLocked(m); err != nil {
+			return err
+		}
+		if newcomer && m.Name == r.self.Name {
+			return r.refuseNameLocked(m, r.self)
 		}
 	}
 	return nil
 }
 
-// conflict handles a live peer that appears at a second address. Either it has moved and its old
-// run has not timed out yet, or two processes share one identity.
-func (r *roster) conflict(meta Meta, at netip.AddrPort) {
+// checkIdentity notices our own id at another address. That is either our previous run, which
+// has not timed out yet, or a second process with the same identity.
+func (r *roster) checkIdentity(m Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if meta.ID == r.self.ID {
-		r.conflictLocked(meta, at)
-	}
-}
-
-func (r *roster) conflictLocked(meta Meta, at netip.AddrPort) {
-	if meta.Epoch < r.self.Epoch {
+	switch {
+	case m.ID != r.self.ID || m.Gossip == r.self.Gossip:
+	case m.Epoch < r.self.Epoch:
 		r.staleAddrSeen = time.Now()
-		return
+	default:
+		r.refuseLocked(m.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", m.Gossip))
 	}
-	r.refuseLocked(meta.ID, fmt.Sprintf("a process at %s runs with the identity of this peer; was its data directory copied?", at))
 }
 
-// movedAt returns when others were last seen to hold on to the address of an
-// earlier run of this peer; zero if never.
-func (r *roster) movedAt() time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.staleAddrSeen
-}
-
-func (r *roster) refuseLocked(key, text string) {
-	now := time.Now()
-	f := r.refusals[key]
-	if f == nil {
-		if len(r.refusals) >= maxRefusals {
-			r.dropOldestRefusal()
-		}
-		f = &refusal{}
-		r.refusals[key] = f
-	}
-	news := f.text != text
-	f.text, f.last = text, now
-	if news || now.Sub(f.logged) >= refusalLogInterval {
-		f.logged = now
+func (r *roster) refuseLocked(id, text string) {
+	r.refusals.Add(id, refusal{text, time.Now()})
+	if r.refusalLog.Allow(text) {
 		r.log.Error("peer refused", "reason", text)
 	}
 }
 
-func (r *roster) dropOldestRefusal() {
-	var oldest string
-	for key, f := range r.refusals {
-		if oldest == "" || f.last.Before(r.refusals[oldest].last) {
-			oldest = key
-		}
-	}
-	delete(r.refusals, oldest)
-}
-
 // why returns the recent reasons for refusals, or "".
-func (r *roster) why(now time.Time) string {
+func (r *roster) why() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var reasons []string
 	if d, out := r.departed[r.self.ID]; out && d.epoch >= r.self.Epoch && !r.self.Leaving {
 		reasons = append(reasons, "this peer was declared gone by force-leave or remove-peer; start it again to rejoin")
 	}
-	for _, f := range r.refusals {
-		if now.Sub(f.last) <= refusalTTL {
+	for _, f := range r.refusals.Values() {
+		if time.Since(f.at) <= refusalTTL {
 			reasons = append(reasons, f.text)
 		}
 	}

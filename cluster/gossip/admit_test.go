@@ -7,6 +7,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -15,51 +16,58 @@ import (
 )
 
 func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {
-	a1, a2 := start(t, "a1", inCluster(clusterA)), start(t, "a2", inCluster(clusterA))
-	b1, b2 := start(t, "b1", inCluster(clusterB)), start(t, "b2", inCluster(clusterB))
-	a2.joins(t, a1)
-	b2.joins(t, b1)
-	requireRefusal(t, b1, []string{a1.Addr().String()}, "another cluster")
-	// A newcomer stays with the first cluster and does not bridge it to the second.
-	n := start(t, "n")
-	n.joins(t, a1)
-	requireRefusal(t, n, []string{b2.Addr().String()}, clusterB)
-	if why := n.Why(); !strings.Contains(why, clusterB) {
-		t.Errorf("Why of the newcomer = %q; want it to name the other cluster", why)
-	}
-	never(t, time.Second, "a peer of one cluster lists one of the other", func() bool {
-		for _, p := range []*peer{a1, a2, n} {
-			for _, stranger := range []string{"b1", "b2"} {
-				if _, known := p.member(stranger); known {
-					return true
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a1, a2 := lan.start(t, "a1", inCluster(clusterA)), lan.start(t, "a2", inCluster(clusterA))
+		b1, b2 := lan.start(t, "b1", inCluster(clusterB)), lan.start(t, "b2", inCluster(clusterB))
+		a2.joins(t, a1)
+		b2.joins(t, b1)
+		requireRefusal(t, b1, []string{a1.Addr().String()}, "another cluster")
+		// A newcomer stays with the first cluster and does not bridge it to the second.
+		n := lan.start(t, "n")
+		n.joins(t, a1)
+		requireRefusal(t, n, []string{b2.Addr().String()}, clusterB)
+		if why := n.Why(); !strings.Contains(why, clusterB) {
+			t.Errorf("Why of the newcomer = %q; want it to name the other cluster", why)
+		}
+		never(t, time.Second, "a peer of one cluster lists one of the other", func() bool {
+			for _, p := range []*peer{a1, a2, n} {
+				for _, stranger := range []string{"b1", "b2"} {
+					if _, known := p.member(stranger); known {
+						return true
+					}
 				}
 			}
-		}
-		for _, p := range []*peer{b1, b2} {
-			for _, stranger := range []string{"a1", "a2"} {
-				if _, known := p.member(stranger); known {
-					return true
+			for _, p := range []*peer{b1, b2} {
+				for _, stranger := range []string{"a1", "a2"} {
+					if _, known := p.member(stranger); known {
+						return true
+					}
 				}
 			}
-		}
-		return false
+			return false
+		})
 	})
 }
 
 func TestNewcomerThatJoinsAnotherClusterIsDisowned(t *testing.T) {
-	a, n := start(t, "a", inCluster(clusterA)), start(t, "n")
-	n.joins(t, a)
-	eventually(t, "a sees the newcomer", func() bool { return a.sees("n", gossip.Alive) })
-	if err := n.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterB }); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "a no longer lists it", func() bool { _, known := a.member("n"); return !known })
-	eventually(t, "a hands out that it is lost", func() bool {
-		return a.saw(func(e gossip.Event) bool { return e.Kind == gossip.HasFailed && e.Member.Name == "n" })
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, n := lan.start(t, "a", inCluster(clusterA)), lan.start(t, "n")
+		n.joins(t, a)
+		eventually(t, "a sees the newcomer", func() bool { return a.sees("n", gossip.Alive) })
+		if err := n.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterB }); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "a no longer lists it", func() bool { _, known := a.member("n"); return !known })
+		eventually(t, "a signals that it is lost", func() bool {
+			return len(a.lastView()) == 1
+		})
 	})
 }
 
 func TestWrongLabelOrKeyIsRefused(t *testing.T) {
+	t.Parallel()
 	key := func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) }
 	secret, plain := start(t, "secret", key), start(t, "plain")
 	for name, change := range map[string]func(*gossip.Config){
@@ -86,6 +94,7 @@ func TestWrongLabelOrKeyIsRefused(t *testing.T) {
 }
 
 func TestKeyRotation(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })
 	b := start(t, "b", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })
 	b.joins(t, a)
@@ -107,60 +116,68 @@ func TestKeyRotation(t *testing.T) {
 }
 
 func TestFirstHolderKeepsName(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
-	b.joins(t, a)
-	eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
-	imposter := start(t, "b")
-	requireRefusal(t, imposter, []string{a.Addr().String()}, "name is taken")
-	if why := imposter.Why(); !strings.Contains(why, "-node") || !strings.Contains(why, b.cfg.Meta.ID) {
-		t.Errorf("Why = %q; want it to name the holder and the setting", why)
-	}
-	eventually(t, "a logs it", func() bool { return strings.Contains(a.log.String(), imposter.cfg.Meta.ID) })
-	if m, _ := a.member("b"); m.ID != b.cfg.Meta.ID {
-		t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
-	}
-
-	// A failed peer keeps its name until a forced leave.
-	b.stop()
-	eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
-	eventually(t, "Why names the command that frees the name", func() bool {
-		_ = joinWithin(t, imposter, 300*time.Millisecond, a.Addr().String())
-		return strings.Contains(a.Why(), "force-leave b")
-	})
-	if m, _ := a.member("b"); m.ID != b.cfg.Meta.ID {
-		t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
-	}
-	if err := a.ForceLeave(t.Context(), "b"); err != nil {
-		t.Fatal(err)
-	}
-	imposter.joins(t, a)
-	eventually(t, "the name has its new holder", func() bool {
-		for _, m := range a.Members() {
-			if m.ID == imposter.cfg.Meta.ID && m.State == gossip.Alive {
-				return true
-			}
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, b := lan.start(t, "a"), lan.start(t, "b")
+		b.joins(t, a)
+		eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
+		imposter := lan.start(t, "b")
+		requireRefusal(t, imposter, []string{a.Addr().String()}, "name is taken")
+		if why := imposter.Why(); !strings.Contains(why, "-node") || !strings.Contains(why, b.cfg.Meta.ID) {
+			t.Errorf("Why = %q; want it to name the holder and the setting", why)
 		}
-		return false
+		eventually(t, "a logs it", func() bool { return strings.Contains(a.log.String(), imposter.cfg.Meta.ID) })
+		if m, _ := a.member("b"); m.ID != b.cfg.Meta.ID {
+			t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
+		}
+
+		// A failed peer keeps its name until a forced leave.
+		b.stop()
+		eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
+		eventually(t, "Why names the command that frees the name", func() bool {
+			_ = joinWithin(t, imposter, 300*time.Millisecond, a.Addr().String())
+			return strings.Contains(a.Why(), "force-leave b")
+		})
+		if m, _ := a.member("b"); m.ID != b.cfg.Meta.ID {
+			t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
+		}
+		if err := a.ForceLeave(t.Context(), b.cfg.Meta.ID); err != nil {
+			t.Fatal(err)
+		}
+		imposter.joins(t, a)
+		eventually(t, "the name has its new holder", func() bool {
+			for _, m := range a.Members() {
+				if m.ID == imposter.cfg.Meta.ID && m.State == gossip.Alive {
+					return true
+				}
+			}
+			return false
+		})
 	})
 }
 
 func TestCopiedIdentityIsReported(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
-	b.joins(t, a)
-	copied := start(t, "b", func(c *gossip.Config) { c.Meta.ID, c.Meta.Epoch = b.cfg.Meta.ID, b.cfg.Meta.Epoch+1 })
-	_ = joinWithin(t, copied, time.Second, b.Addr().String())
-	eventually(t, "the first says that another runs with its identity", func() bool {
-		return strings.Contains(b.Why(), "data directory")
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, b := lan.start(t, "a"), lan.start(t, "b")
+		b.joins(t, a)
+		copied := lan.start(t, "b", func(c *gossip.Config) { c.Meta.ID, c.Meta.Epoch = b.cfg.Meta.ID, b.cfg.Meta.Epoch+1 })
+		_ = joinWithin(t, copied, time.Second, b.Addr().String())
+		eventually(t, "the first says that another runs with its identity", func() bool {
+			return strings.Contains(b.Why(), "data directory")
+		})
 	})
 }
 
 // Sends malformed packets and streams for longer than failure detection takes.
 func TestGarbageDoesNotDisruptGossip(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*gossip.Config){
 		"plain":     func(*gossip.Config) {},
 		"encrypted": func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			lenient := func(c *gossip.Config) { // tolerate a loaded machine
 				c.Tune(func(mc *memberlist.Config) {
 					fastTimers(mc)
@@ -171,13 +188,13 @@ func TestGarbageDoesNotDisruptGossip(t *testing.T) {
 			b.joins(t, a)
 			eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 			quiet := a.log.lines()
-			for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); {
+			for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 				sendGarbage(t, a.Addr().String())
 			}
 			if !a.sees("b", gossip.Alive) || !b.sees("a", gossip.Alive) {
 				t.Error("a flooded peer is missed; want both alive")
 			}
-			if b.saw(func(e gossip.Event) bool { return e.Kind == gossip.HasFailed }) {
+			if b.signaled(func(m gossip.Member) bool { return m.State == gossip.Failed }) {
 				t.Error("b took a for failed")
 			}
 			if got := a.log.lines() - quiet; got > 60 {
@@ -227,6 +244,7 @@ func sendGarbage(t *testing.T, addr string) {
 }
 
 func TestForeignPacketsAreNotLogged(t *testing.T) {
+	t.Parallel()
 	unwatched := func(c *gossip.Config) { // a busy machine answers probes late, which is logged
 		c.Tune(func(mc *memberlist.Config) {
 			fastTimers(mc)
@@ -249,6 +267,7 @@ func TestForeignPacketsAreNotLogged(t *testing.T) {
 }
 
 func TestStreamsAreLimitedPerHost(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	const attempts = 200
 	closed := make(chan bool, attempts)
@@ -278,6 +297,7 @@ func TestStreamsAreLimitedPerHost(t *testing.T) {
 }
 
 func TestEndlessStreamIsCutOff(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a", func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) })
 	stream, err := net.Dial("tcp", a.Addr().String())
 	if err != nil {

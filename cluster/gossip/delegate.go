@@ -2,8 +2,8 @@ package gossip
 
 import (
 	"net/netip"
+	"slices"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/memberlist"
 )
 
@@ -11,15 +11,10 @@ import (
 // lock, so they must not block or call memberlist.
 type delegate struct{ g *Gossip }
 
-var (
-	_ memberlist.Delegate         = delegate{}
-	_ memberlist.EventDelegate    = delegate{}
-	_ memberlist.AliveDelegate    = delegate{}
-	_ memberlist.MergeDelegate    = delegate{}
-	_ memberlist.ConflictDelegate = delegate{}
-)
-
-func (d delegate) NodeMeta(int) []byte { return *d.g.meta.Load() }
+func (d delegate) NodeMeta(int) []byte {
+	encoded, _ := d.g.roster.own().encode() // checked by Open and UpdateMeta
+	return encoded
+}
 
 // NotifyAlive is the main admission check: peers also arrive through a third peer's gossip.
 func (d delegate) NotifyAlive(node *memberlist.Node) error {
@@ -27,7 +22,7 @@ func (d delegate) NotifyAlive(node *memberlist.Node) error {
 	if err != nil {
 		return err
 	}
-	return d.g.roster.admit(m.Meta, m.Gossip)
+	return d.g.roster.admit(m)
 }
 
 // NotifyMerge refuses a join with another cluster before any of its members is added.
@@ -37,7 +32,10 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 		present := node.State == memberlist.StateAlive || node.State == memberlist.StateSuspect
 		// NotifyAlive refuses undecodable nodes one by one.
 		if m, err := memberOf(node); err == nil && present {
-			theirs = append(theirs, m)
+			d.g.roster.checkIdentity(m)
+			if m.ID != d.g.id {
+				theirs = append(theirs, m)
+			}
 		}
 	}
 	return d.g.roster.mergeWith(theirs)
@@ -45,7 +43,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 
 func (d delegate) NotifyConflict(_, other *memberlist.Node) {
 	if m, err := memberOf(other); err == nil {
-		d.g.roster.conflict(m.Meta, m.Gossip)
+		d.g.roster.checkIdentity(m)
 	}
 }
 
@@ -53,7 +51,7 @@ func (d delegate) NotifyJoin(node *memberlist.Node) { d.NotifyUpdate(node) }
 
 func (d delegate) NotifyUpdate(node *memberlist.Node) {
 	if m, err := memberOf(node); err == nil {
-		d.g.roster.alive(m.Meta, m.Gossip)
+		d.g.roster.alive(m)
 	}
 }
 
@@ -84,10 +82,10 @@ func (d delegate) NotifyMsg(buf []byte) {
 	case messagePayload:
 		r := reader{left: buf[1:]}
 		from, to := r.uuid(), r.uuid()
-		if r.failed || to != d.g.id || d.g.onMessage == nil {
+		if r.failed || to != d.g.id || d.g.cfg.OnMessage == nil {
 			return // meant for an earlier peer at this address
 		}
-		d.g.onMessage(from, append([]byte(nil), r.left...))
+		d.g.cfg.OnMessage(from, slices.Clone(r.left))
 	default: // sent by a later release
 	}
 }
@@ -109,12 +107,4 @@ func memberOf(node *memberlist.Node) (Member, error) {
 		return Member{}, errNoAddress
 	}
 	return Member{Meta: meta, Gossip: netip.AddrPortFrom(addr.Unmap(), node.Port)}, nil
-}
-
-func appendUUID(b []byte, id string) []byte {
-	parsed, err := uuid.Parse(id)
-	if err != nil {
-		parsed = uuid.Nil // callers have validated the id
-	}
-	return append(b, parsed[:]...)
 }

@@ -4,12 +4,14 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,7 +37,6 @@ const (
 
 const (
 	defaultRejoin = 30 * time.Second
-	pruneEvery    = time.Minute
 	// broadcastTimeout bounds the wait for a broadcast to go out; gossip spreads it further.
 	broadcastTimeout = 2 * time.Second
 )
@@ -67,39 +68,29 @@ type Config struct {
 	Log *slog.Logger
 
 	// lookup resolves a name; the default is the system's resolver.
-	lookup func(ctx context.Context, host string) ([]netip.Addr, error)
-	// tune lets a test hurry the timers of memberlist and stand between peers.
+	lookup lookupFunc
+	// tune lets tests change memberlist's timers and supply a transport.
 	tune func(*memberlist.Config)
 }
 
 // Gossip is this peer's view of the cluster's members. It is safe for concurrent use.
 type Gossip struct {
-	id        string
-	log       *slog.Logger
-	roster    *roster
-	list      *memberlist.Memberlist
-	changing  sync.Mutex             // held while meta follows the roster
-	meta      atomic.Pointer[[]byte] // what NodeMeta hands out
-	onMessage func(string, []byte)
+	cfg    Config
+	id     string
+	log    *slog.Logger
+	addr   netip.AddrPort
+	roster *roster
+	list   *memberlist.Memberlist
+	calls  sync.WaitGroup // see await
 
-	seeds     []string
-	port      uint16
-	advertise netip.Addr
-	lookup    func(context.Context, string) ([]netip.Addr, error)
-	rejoin    time.Duration
-	peersFile string
-	hurry     chan struct{} // a round of joining is due at once
-	calls     sync.WaitGroup
-	joinError atomic.Pointer[string] // of the last round, while nobody is reached
+	rejoinNow chan struct{}
+	joinError atomic.Pointer[string] // of the last round, if it reached no peer
 	tried     chan struct{}          // see Tried
-
-	events chan Event
 }
 
 // Open starts listening. It contacts no peer before [Gossip.Serve] or [Gossip.Join].
 func Open(ctx context.Context, cfg Config) (*Gossip, error) {
-	encoded, err := cfg.Meta.encode()
-	if err != nil {
+	if _, err := cfg.Meta.encode(); err != nil {
 		return nil, err
 	}
 	if cfg.Label == "" || len(cfg.Label) > memberlist.LabelMaxSize {
@@ -108,70 +99,58 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 	if cfg.lookup == nil {
 		cfg.lookup = lookupHost
 	}
-	if cfg.Rejoin == 0 {
-		cfg.Rejoin = defaultRejoin
-	}
+	cfg.Rejoin = cmp.Or(cfg.Rejoin, defaultRejoin)
 	advertise, err := advertised(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	self := Member{Meta: cfg.Meta, State: Alive, Since: time.Now()}
 	g := &Gossip{
+		cfg:       cfg,
 		id:        cfg.Meta.ID,
 		log:       cfg.Log,
-		roster:    newRoster(self, cfg.Log),
-		onMessage: cfg.OnMessage,
-		seeds:     cfg.Seeds,
-		advertise: advertise,
-		lookup:    cfg.lookup,
-		rejoin:    cfg.Rejoin,
-		peersFile: cfg.PeersFile,
-		hurry:     make(chan struct{}, 1),
+		roster:    newRoster(Member{Meta: cfg.Meta, State: Alive, Since: time.Now()}, cfg.Log),
+		rejoinNow: make(chan struct{}, 1),
 		tried:     make(chan struct{}),
-		events:    make(chan Event),
 	}
-	g.meta.Store(&encoded)
-	g.roster.restore(g.remembered())
-	if err := g.start(cfg); err != nil {
-		return nil, err
+	g.loadMembers()
+	if err := g.start(advertise); err != nil {
+		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	return g, nil
 }
 
-func (g *Gossip) start(cfg Config) error {
-	t, err := listen(cfg.Listen, cfg.Label, g.advertise)
-	if err != nil {
-		return err
-	}
-	g.port = t.advertise.Port()
+func (g *Gossip) start(advertise netip.Addr) (err error) {
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = g.id
-	mc.Label = cfg.Label
-	mc.Transport = t
-	mc.BindPort = int(g.port) // the default port of messages that name none
-	mc.Keyring = cfg.Keyring
-	mc.Logger = memberlistLogger(cfg.Log)
-	mc.DeadNodeReclaimTime = time.Millisecond // a failed peer may come back elsewhere at once: its id proves it
+	mc.Label = g.cfg.Label
+	mc.Keyring = g.cfg.Keyring
+	mc.Logger = memberlistLogger(g.log)
+	mc.DeadNodeReclaimTime = time.Millisecond // ids are unique, so a failed peer may move at once
 	d := delegate{g}
 	mc.Delegate, mc.Events, mc.Alive, mc.Merge, mc.Conflict = d, d, d, d, d
-	if cfg.tune != nil {
-		cfg.tune(mc)
+	if g.cfg.tune != nil {
+		g.cfg.tune(mc)
 	}
+	if mc.Transport == nil {
+		if mc.Transport, err = listen(g.cfg.Listen, g.cfg.Label, advertise); err != nil {
+			return err
+		}
+	}
+	_, mc.BindPort, _ = mc.Transport.FinalAdvertiseAddr("", 0) // for messages without a port
+	g.addr = netip.AddrPortFrom(advertise, uint16(mc.BindPort))
 	if g.list, err = memberlist.Create(mc); err != nil {
-		_ = t.Shutdown()
-		return fmt.Errorf("gossip: %w", err)
+		_ = mc.Transport.Shutdown()
 	}
-	return nil
+	return err
 }
 
-// Serve joins whom it misses, again and again, hands out the events and
-// remembers the members, until ctx ends.
+// Serve rejoins missing peers and saves the member list until ctx ends.
 func (g *Gossip) Serve(ctx context.Context) error {
-	tasks, ctx := errgroup.WithContext(ctx)
-	tasks.Go(func() error { g.roster.events.pump(ctx, g.events); return nil })
-	tasks.Go(func() error { g.rejoinForEver(ctx); return nil })
-	tasks.Go(func() error { g.rememberMembers(ctx); return nil })
-	return tasks.Wait()
+	var tasks sync.WaitGroup
+	tasks.Go(func() { g.rejoinLoop(ctx) })
+	g.maintainRoster(ctx)
+	tasks.Wait()
+	return nil
 }
 
 // Close stops listening. Without [Gossip.Leave], others see this peer as failed. Serve must have
@@ -183,19 +162,27 @@ func (g *Gossip) Close() error {
 }
 
 // Addr returns the advertised gossip address.
-func (g *Gossip) Addr() netip.AddrPort { return netip.AddrPortFrom(g.advertise, g.port) }
+func (g *Gossip) Addr() netip.AddrPort { return g.addr }
 
 // Members returns all known peers, including this one, sorted by name. Failed peers stay listed for
 // 72 hours, departed ones for an hour.
-func (g *Gossip) Members() []Member { return g.roster.members() }
+func (g *Gossip) Members() []Member {
+	all := append(g.roster.others(anyRecord), g.roster.own())
+	slices.SortFunc(all, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	return all
+}
 
-// Events hands out what happened to others, in order, while Serve runs. Whoever
-// reads late may miss events, but never what Members returns.
-func (g *Gossip) Events() <-chan Event { return g.events }
+// Member returns the entry of [Gossip.Members] with an id.
+func (g *Gossip) Member(id string) (Member, bool) { return g.roster.get(id) }
+
+// Changed signals, to one reader, that another member has changed. Signals are coalesced.
+func (g *Gossip) Changed() <-chan struct{} { return g.roster.changed }
 
 // Why explains in one line why peers cannot join each other, or returns "".
 func (g *Gossip) Why() string {
-	if reason := g.roster.why(time.Now()); reason != "" {
+	if reason := g.roster.why(); reason != "" {
 		return reason
 	}
 	if text := g.joinError.Load(); text != nil && len(g.live()) == 0 {
@@ -211,23 +198,12 @@ func (g *Gossip) Tried() <-chan struct{} { return g.tried }
 // UpdateMeta changes this peer's metadata, except its id and epoch. It waits up to two seconds for
 // the broadcast.
 func (g *Gossip) UpdateMeta(change func(*Meta)) error {
-	if err := g.setMeta(change); err != nil {
+	if err := g.roster.update(change); err != nil {
 		return err
 	}
 	if err := g.list.UpdateNode(broadcastTimeout); err != nil {
 		g.log.Debug("no peer has confirmed the new metadata yet", "err", err)
 	}
-	return nil
-}
-
-func (g *Gossip) setMeta(change func(*Meta)) error {
-	g.changing.Lock()
-	defer g.changing.Unlock()
-	encoded, err := g.roster.update(change)
-	if err != nil {
-		return err
-	}
-	g.meta.Store(&encoded)
 	return nil
 }
 
@@ -249,12 +225,11 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	return err
 }
 
-// ForceLeave declares that a member, given by name or id, has left. This holds until that peer
-// restarts. The error matches [ErrUnknownMember].
-func (g *Gossip) ForceLeave(ctx context.Context, nameOrID string) error {
-	m, ok := g.roster.find(nameOrID)
+// ForceLeave declares that a member has left, until it restarts. It may return [ErrUnknownMember].
+func (g *Gossip) ForceLeave(ctx context.Context, id string) error {
+	m, ok := g.Member(id)
 	if !ok || m.ID == g.id {
-		return fmt.Errorf("force-leave %s: %w", nameOrID, ErrUnknownMember)
+		return fmt.Errorf("force-leave %s: %w", id, ErrUnknownMember)
 	}
 	g.roster.depart(map[string]uint64{m.ID: m.Epoch})
 	if err := g.broadcastDepartures(ctx); err != nil {
@@ -269,9 +244,7 @@ func (g *Gossip) broadcastDepartures(ctx context.Context) error {
 	message := append([]byte{messageDepartures}, g.roster.departures()...)
 	var sends errgroup.Group
 	for _, peer := range g.live() {
-		sends.Go(func() error {
-			return g.await(ctx, func() error { return g.list.SendReliable(peer.node(), message) })
-		})
+		sends.Go(func() error { return g.send(ctx, peer, message) })
 	}
 	if err := sends.Wait(); err != nil {
 		return fmt.Errorf("notify the other peers: %w", err)
@@ -283,13 +256,17 @@ func (g *Gossip) broadcastDepartures(ctx context.Context) error {
 // only means that the message was written to the connection.
 func (g *Gossip) Send(ctx context.Context, to string, payload []byte) error {
 	for _, peer := range g.live() {
-		if peer.ID != to {
-			continue
+		if peer.ID == to {
+			header := appendUUID(appendUUID([]byte{messagePayload}, g.id), to)
+			return g.send(ctx, peer, append(header, payload...))
 		}
-		message := append(appendUUID(appendUUID([]byte{messagePayload}, g.id), to), payload...)
-		return g.await(ctx, func() error { return g.list.SendReliable(peer.node(), message) })
 	}
 	return fmt.Errorf("send to %s: %w", to, ErrNotAlive)
+}
+
+func (g *Gossip) send(ctx context.Context, to Member, message []byte) error {
+	node := &memberlist.Node{Name: to.ID, Addr: to.Gossip.Addr().AsSlice(), Port: to.Gossip.Port()}
+	return g.await(ctx, func() error { return g.list.SendReliable(node, message) })
 }
 
 // await makes a blocking memberlist call cancelable. Close waits for abandoned calls.
@@ -304,13 +281,8 @@ func (g *Gossip) await(ctx context.Context, do func() error) error {
 	}
 }
 
-// live returns the other peers that are reached. memberlist's own list hands out
-// what it goes on writing to.
-func (g *Gossip) live() []Member { return g.roster.live() }
-
-func (m Member) node() *memberlist.Node {
-	return &memberlist.Node{Name: m.ID, Addr: m.Gossip.Addr().AsSlice(), Port: m.Gossip.Port()}
-}
+// live returns the reachable peers. memberlist's own list is not safe to read: it mutates the nodes.
+func (g *Gossip) live() []Member { return g.roster.others(isLive) }
 
 // jittered returns a duration in [d, 2d), so that peers do not act in lockstep.
 func jittered(d time.Duration) time.Duration {

@@ -12,12 +12,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster/gossip"
 )
 
 func TestPeersExchangeMetadata(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	b := start(t, "b", func(c *gossip.Config) { c.Meta.NonVoter = true })
 	c := start(t, "c", func(c *gossip.Config) { c.Meta.Expect = 3 })
@@ -39,12 +41,13 @@ func TestPeersExchangeMetadata(t *testing.T) {
 			t.Errorf("Why of %s = %q; want nothing", p.cfg.Meta.Name, why)
 		}
 	}
-	eventually(t, "a hands out that c joined", func() bool {
-		return a.saw(func(e gossip.Event) bool { return e.Kind == gossip.Joined && e.Member.Name == "c" && e.Was.ID == "" })
+	eventually(t, "a signals that c joined", func() bool {
+		return a.signaled(func(m gossip.Member) bool { return m.State == gossip.Alive && m.Name == "c" })
 	})
 }
 
 func TestPeersMeetOverIPv6(t *testing.T) {
+	t.Parallel()
 	six := func(c *gossip.Config) { c.Listen = "[::1]:0" }
 	a, b := start(t, "a", six), start(t, "b", six)
 	b.joins(t, a)
@@ -52,59 +55,68 @@ func TestPeersMeetOverIPv6(t *testing.T) {
 }
 
 func TestMetadataUpdateSpreads(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
-	b.joins(t, a)
-	if err := a.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterA }); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "b hears of the cluster of a", func() bool {
-		return b.saw(func(e gossip.Event) bool {
-			return e.Kind == gossip.Updated && e.Was.Cluster == "" && e.Member.Cluster == clusterA
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, b := lan.start(t, "a"), lan.start(t, "b")
+		b.joins(t, a)
+		if err := a.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterA }); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "b hears of the cluster of a", func() bool {
+			return b.signaled(func(m gossip.Member) bool {
+				return m.Name == "a" && m.Cluster == clusterA
+			})
 		})
+		if err := a.UpdateMeta(func(m *gossip.Meta) { m.Name = "" }); err == nil {
+			t.Error("UpdateMeta to no name = nil; want an error")
+		}
+		if m, _ := a.member("a"); m.Cluster != clusterA {
+			t.Errorf("own description = %+v; want the one before the refused change", m.Meta)
+		}
 	})
-	if err := a.UpdateMeta(func(m *gossip.Meta) { m.Name = "" }); err == nil {
-		t.Error("UpdateMeta to no name = nil; want an error")
-	}
-	if m, _ := a.member("a"); m.Cluster != clusterA {
-		t.Errorf("own description = %+v; want the one before the refused change", m.Meta)
-	}
 }
 
 func TestStoppedPeerStaysAMember(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
-	b.joins(t, a)
-	b.stop()
-	eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
-	eventually(t, "a hands out that b failed", func() bool {
-		return a.saw(func(e gossip.Event) bool { return e.Kind == gossip.HasFailed && e.Member.Name == "b" })
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, b := lan.start(t, "a"), lan.start(t, "b")
+		b.joins(t, a)
+		b.stop()
+		eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
+		eventually(t, "a signals that b failed", func() bool {
+			return a.signaled(func(m gossip.Member) bool { return m.State == gossip.Failed && m.Name == "b" })
+		})
+		// Longer than memberlist itself remembers it.
+		never(t, 2*time.Second, "a forgets b or takes it for left", func() bool { return !a.sees("b", gossip.Failed) })
 	})
-	// Longer than memberlist itself remembers it.
-	never(t, 2*time.Second, "a forgets b or takes it for left", func() bool { return !a.sees("b", gossip.Failed) })
 }
 
 func TestLeaveIsNotAFailure(t *testing.T) {
-	a, b, c := start(t, "a"), start(t, "b"), start(t, "c")
-	b.joins(t, a)
-	c.joins(t, a)
-	eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) })
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	defer cancel()
-	if err := b.Leave(ctx); err != nil {
-		t.Fatalf("Leave = %v", err)
-	}
-	b.stop() // the departure was sent, but may not be processed yet
-	for _, p := range []*peer{a, c} {
-		eventually(t, p.cfg.Meta.Name+" sees that b left", func() bool { return p.sees("b", gossip.Left) })
-	}
-	never(t, 2*time.Second, "a or c takes b for failed", func() bool {
-		return a.sees("b", gossip.Failed) || c.sees("b", gossip.Failed)
-	})
-	late := start(t, "late")
-	late.joins(t, a)
-	b2 := b.restart(t, freshPort)
-	b2.joins(t, late)
-	eventually(t, "all see b alive after its next start", func() bool {
-		return a.sees("b", gossip.Alive) && c.sees("b", gossip.Alive) && late.sees("b", gossip.Alive)
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, b, c := lan.start(t, "a"), lan.start(t, "b"), lan.start(t, "c")
+		b.joins(t, a)
+		c.joins(t, a)
+		eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) })
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		if err := b.Leave(ctx); err != nil {
+			t.Fatalf("Leave = %v", err)
+		}
+		b.stop() // the departure was sent, but may not be processed yet
+		for _, p := range []*peer{a, c} {
+			eventually(t, p.cfg.Meta.Name+" sees that b left", func() bool { return p.sees("b", gossip.Left) })
+		}
+		never(t, 2*time.Second, "a or c takes b for failed", func() bool {
+			return a.sees("b", gossip.Failed) || c.sees("b", gossip.Failed)
+		})
+		late := lan.start(t, "late")
+		late.joins(t, a)
+		b2 := b.restart(t, freshPort)
+		b2.joins(t, late)
+		eventually(t, "all see b alive after its next start", func() bool {
+			return a.sees("b", gossip.Alive) && c.sees("b", gossip.Alive) && late.sees("b", gossip.Alive)
+		})
 	})
 }
 
@@ -120,6 +132,7 @@ func TestJoinSaysInOneLineWhatFailed(t *testing.T) {
 }
 
 func TestJoiningOwnAddressFails(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	alias := start(t, "b", func(c *gossip.Config) { c.Listen = ":0"; c.Advertise = "127.0.0.1" })
 	for _, p := range []*peer{a, alias} {
@@ -132,52 +145,57 @@ func TestJoiningOwnAddressFails(t *testing.T) {
 }
 
 func TestJoinWaitsForTheSeed(t *testing.T) {
-	a := start(t, "a")
-	addr := a.Addr()
-	a.stop()
-	b := start(t, "b")
-	if err := joinWithin(t, b, 100*time.Millisecond, addr.String()); err == nil {
-		t.Fatal("Join of a stopped seed = nil")
-	}
-	joined := make(chan error, 1)
-	go func() { joined <- joinWithin(t, b, timeout, addr.String()) }()
-	a.restart(t, listenOn(addr))
-	if err := <-joined; err != nil {
-		t.Errorf("Join of a seed that comes late = %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a := lan.start(t, "a")
+		addr := a.Addr()
+		a.stop()
+		b := lan.start(t, "b")
+		if err := joinWithin(t, b, 100*time.Millisecond, addr.String()); err == nil {
+			t.Fatal("Join of a stopped seed = nil")
+		}
+		joined := make(chan error, 1)
+		go func() { joined <- joinWithin(t, b, timeout, addr.String()) }()
+		a.restart(t, listenOn(addr))
+		if err := <-joined; err != nil {
+			t.Errorf("Join of a seed that comes late = %v", err)
+		}
+	})
 }
 
 func TestSeedsAreResolvedAgainToAllAddresses(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
-	var answer atomic.Pointer[[]netip.Addr]
-	var asked atomic.Int32
-	answer.Store(&[]netip.Addr{})
-	// One port for all: the addresses differ.
-	port := a.Addr().Port()
-	b2 := b.restart(t, func(c *gossip.Config) { c.Listen = fmt.Sprintf("127.0.0.2:%d", port) })
-	c := start(t, "c", func(c *gossip.Config) {
-		c.Seeds = []string{fmt.Sprintf("peers.test:%d", port)}
-		c.Lookup(func(_ context.Context, host string) ([]netip.Addr, error) {
-			asked.Add(1)
-			if found := *answer.Load(); len(found) > 0 {
-				return found, nil
-			}
-			return nil, errors.New("no such host " + host)
+	synctest.Test(t, func(t *testing.T) {
+		lan := newNetwork(t)
+		a, b := lan.start(t, "a"), lan.start(t, "b")
+		var answer atomic.Pointer[[]netip.Addr]
+		var asked atomic.Int32
+		answer.Store(&[]netip.Addr{})
+		// One port for all: the addresses differ.
+		port := a.Addr().Port()
+		b2 := b.restart(t, func(c *gossip.Config) { c.Listen = fmt.Sprintf("127.0.0.2:%d", port) })
+		c := lan.start(t, "c", func(c *gossip.Config) {
+			c.Seeds = []string{fmt.Sprintf("peers.test:%d", port)}
+			c.Lookup(func(_ context.Context, host string) ([]netip.Addr, error) {
+				asked.Add(1)
+				if found := *answer.Load(); len(found) > 0 {
+					return found, nil
+				}
+				return nil, errors.New("no such host " + host)
+			})
 		})
+		eventually(t, "Why names the name that is not found", func() bool { return strings.Contains(c.Why(), "no such host peers.test") })
+		before := asked.Load()
+		answer.Store(&[]netip.Addr{a.Addr().Addr(), b2.Addr().Addr()})
+		eventually(t, "c meets both", func() bool { return c.sees("a", gossip.Alive) && c.sees("b", gossip.Alive) })
+		if asked.Load() == before {
+			t.Error("the name was not looked up again")
+		}
+		eventually(t, "Why is empty", func() bool { return c.Why() == "" })
 	})
-	eventually(t, "Why names the name that is not found", func() bool { return strings.Contains(c.Why(), "no such host peers.test") })
-	before := asked.Load()
-	answer.Store(&[]netip.Addr{a.Addr().Addr(), b2.Addr().Addr()})
-	eventually(t, "c meets both", func() bool { return c.sees("a", gossip.Alive) && c.sees("b", gossip.Alive) })
-	if asked.Load() == before {
-		t.Error("the name was not looked up again")
-	}
-	eventually(t, "Why is empty", func() bool { return c.Why() == "" })
 }
 
 func TestTriedClosesUnlessASeedRefuses(t *testing.T) {
 	keyed := func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) }
-	a := start(t, "a", keyed, inCluster(clusterA))
 	for name, c := range map[string]struct {
 		as     string
 		change func(*gossip.Config)
@@ -191,16 +209,20 @@ func TestTriedClosesUnlessASeedRefuses(t *testing.T) {
 		"name is taken":   {"a", keyed, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := start(t, c.as, func(g *gossip.Config) { g.Seeds = []string{a.Addr().String()} }, c.change)
-			if !c.closed {
-				eventually(t, "it says why", func() bool { return p.Why() != "" })
-				never(t, time.Second, "Tried is closed", func() bool { return isClosed(p.Tried()) })
-				return
-			}
-			eventually(t, "Tried is closed", func() bool { return isClosed(p.Tried()) })
-			if m, _ := p.member("a"); name == "met a cluster" && m.Cluster != clusterA {
-				t.Errorf("when Tried is closed a is %+v; want its cluster known", m)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				lan := newNetwork(t)
+				a := lan.start(t, "a", keyed, inCluster(clusterA))
+				p := lan.start(t, c.as, func(g *gossip.Config) { g.Seeds = []string{a.Addr().String()} }, c.change)
+				if !c.closed {
+					eventually(t, "it says why", func() bool { return p.Why() != "" })
+					never(t, time.Second, "Tried is closed", func() bool { return isClosed(p.Tried()) })
+					return
+				}
+				eventually(t, "Tried is closed", func() bool { return isClosed(p.Tried()) })
+				if m, _ := p.member("a"); name == "met a cluster" && m.Cluster != clusterA {
+					t.Errorf("when Tried is closed a is %+v; want its cluster known", m)
+				}
+			})
 		})
 	}
 }
@@ -215,6 +237,7 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 func TestSendDeliversPayload(t *testing.T) {
+	t.Parallel()
 	type message struct{ from, text string }
 	received := make(chan message, 1)
 	a := start(t, "a", func(c *gossip.Config) {
@@ -238,21 +261,23 @@ func TestSendDeliversPayload(t *testing.T) {
 	}
 }
 
-func TestManyPeersConverge(t *testing.T) { converge(t, many) }
+func TestManyPeersConverge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { converge(t, newNetwork(t), 30) })
+}
 
 // BenchmarkThirtyPeersConverge takes the time from the start of thirty peers
 // until each of them knows all, with the timers of production.
 func BenchmarkThirtyPeersConverge(b *testing.B) {
 	for b.Loop() {
-		converge(b, 30)
+		converge(b, nil, 30)
 	}
 }
 
-func converge(tb testing.TB, peers int) {
+func converge(tb testing.TB, lan *network, peers int) {
 	tb.Helper()
 	all := make([]*peer, peers)
 	for i := range all {
-		all[i] = start(tb, fmt.Sprintf("p%02d", i), func(c *gossip.Config) {
+		all[i] = lan.start(tb, fmt.Sprintf("p%02d", i), func(c *gossip.Config) {
 			c.Tune(nil) // as in production
 			if i > 0 {
 				c.Seeds = []string{all[0].Addr().String()}
@@ -276,6 +301,7 @@ func converge(tb testing.TB, peers int) {
 }
 
 func TestDamagedPeersFileIsIgnored(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "peers")
 	if err := os.WriteFile(file, []byte(`[{"id": "tru`), 0o600); err != nil {
 		t.Fatal(err)
@@ -290,6 +316,7 @@ func TestDamagedPeersFileIsIgnored(t *testing.T) {
 }
 
 func TestTakenPortIsAnError(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a")
 	cfg := a.cfg
 	cfg.Listen = a.Addr().String()

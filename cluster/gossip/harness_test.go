@@ -5,11 +5,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -47,16 +45,23 @@ const (
 // peer is a Gossip under test, with its log and the changes that it signaled.
 type peer struct {
 	*gossip.Gossip
-	cfg  gossip.Config
-	log  *logBuffer
-	stop func() // without leaving
+	network *network
+	cfg     gossip.Config
+	log     *logBuffer
+	stop    func() // without leaving
 
-	mu     sync.Mutex
-	events []gossip.Event
+	mu    sync.Mutex
+	views [][]gossip.Member // Members after each signal of Changed
 }
 
 // start runs a peer on a free port of loopback until the test ends.
 func start(tb testing.TB, name string, change ...func(*gossip.Config)) *peer {
+	tb.Helper()
+	return (*network)(nil).start(tb, name, change...)
+}
+
+// start runs a peer on the network, or on real sockets if n is nil.
+func (n *network) start(tb testing.TB, name string, change ...func(*gossip.Config)) *peer {
 	tb.Helper()
 	cfg := gossip.Config{
 		Meta: gossip.Meta{
@@ -71,14 +76,18 @@ func start(tb testing.TB, name string, change ...func(*gossip.Config)) *peer {
 	for _, c := range change {
 		c(&cfg)
 	}
-	return run(tb, cfg)
+	return run(tb, n, cfg)
 }
 
-func run(tb testing.TB, cfg gossip.Config) *peer {
+func run(tb testing.TB, n *network, cfg gossip.Config) *peer {
 	tb.Helper()
-	p := &peer{cfg: cfg, log: &logBuffer{}}
+	p := &peer{network: n, cfg: cfg, log: &logBuffer{}}
 	p.cfg.Log = slog.New(slog.NewTextHandler(p.log, nil))
-	g, err := gossip.Open(tb.Context(), p.cfg)
+	cfg = p.cfg
+	if n != nil {
+		n.attach(&cfg)
+	}
+	g, err := gossip.Open(tb.Context(), cfg)
 	if err != nil {
 		tb.Fatalf("open %s: %v", cfg.Meta.Name, err)
 	}
@@ -107,15 +116,15 @@ func (p *peer) restart(t *testing.T, change ...func(*gossip.Config)) *peer {
 	for _, c := range change {
 		c(&cfg)
 	}
-	return run(t, cfg)
+	return run(t, p.network, cfg)
 }
 
 func (p *peer) collect(ctx context.Context) {
 	for {
 		select {
-		case e := <-p.Events():
+		case <-p.Changed():
 			p.mu.Lock()
-			p.events = append(p.events, e)
+			p.views = append(p.views, p.Members())
 			p.mu.Unlock()
 		case <-ctx.Done():
 			return
@@ -123,10 +132,21 @@ func (p *peer) collect(ctx context.Context) {
 	}
 }
 
-func (p *peer) saw(match func(gossip.Event) bool) bool {
+// signaled reports whether a matching member was listed after some signal.
+func (p *peer) signaled(match func(gossip.Member) bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.events, match)
+	return slices.ContainsFunc(slices.Concat(p.views...), match)
+}
+
+// lastView returns the members as of the latest signal.
+func (p *peer) lastView() []gossip.Member {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.views) == 0 {
+		return nil
+	}
+	return p.views[len(p.views)-1]
 }
 
 func (p *peer) member(name string) (gossip.Member, bool) {
@@ -219,69 +239,6 @@ func (l *logBuffer) String() string {
 }
 
 func (l *logBuffer) lines() int { return strings.Count(l.String(), "\n") }
-
-// network stands between peers and cuts them apart, by group.
-type network struct {
-	mu    sync.Mutex
-	group map[string]int // by address; guarded by mu
-}
-
-func (n *network) cut(group int, peers ...*peer) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.group == nil {
-		n.group = make(map[string]int)
-	}
-	for _, p := range peers {
-		n.group[p.Addr().String()] = group
-	}
-}
-
-func (n *network) heal() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.group = nil
-}
-
-func (n *network) reaches(from, to string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.group[from] == n.group[to]
-}
-
-// between puts the network between a peer and all others.
-func (n *network) between(c *gossip.Config) {
-	c.Tune(func(mc *memberlist.Config) {
-		fastTimers(mc)
-		inner, ok := mc.Transport.(memberlist.NodeAwareTransport)
-		if !ok {
-			panic("gossip has another kind of transport")
-		}
-		ip, port, _ := inner.FinalAdvertiseAddr("", 0)
-		own := net.JoinHostPort(ip.String(), strconv.Itoa(port))
-		mc.Transport = &cutTransport{NodeAwareTransport: inner, network: n, own: own}
-	})
-}
-
-type cutTransport struct {
-	memberlist.NodeAwareTransport
-	network *network
-	own     string
-}
-
-func (c *cutTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	if !c.network.reaches(c.own, a.Addr) {
-		return time.Now(), nil
-	}
-	return c.NodeAwareTransport.WriteToAddress(b, a)
-}
-
-func (c *cutTransport) DialAddressTimeout(a memberlist.Address, d time.Duration) (net.Conn, error) {
-	if !c.network.reaches(c.own, a.Addr) {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.ErrDeadlineExceeded}
-	}
-	return c.NodeAwareTransport.DialAddressTimeout(a, d)
-}
 
 func inCluster(id string) func(*gossip.Config) {
 	return func(c *gossip.Config) { c.Meta.Cluster = id }

@@ -1,19 +1,20 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"srsx/cluster/internal/async"
 )
 
 const (
@@ -43,112 +44,83 @@ type refusedError struct{ error }
 // Join tries the seeds every second until one answers or ctx ends. The error is one line with the
 // last failure of each seed.
 func (g *Gossip) Join(ctx context.Context, seeds ...string) error {
-	var last error
-	for {
-		addrs, err := g.resolve(ctx, seeds)
+	err := async.Retry(ctx, joinPause, func() (bool, error) {
+		addrs, lookupErr := resolve(ctx, g.cfg.lookup, seeds, g.Addr().Port())
 		reached, joinErr := g.joinAll(ctx, addrs)
 		if reached > 0 {
-			g.hurryRejoin() // in case others still list our old address
-			return nil
+			return false, nil
 		}
-		err = errors.Join(err, joinErr)
-		if err == nil {
-			err = errSelf
-		}
-		// Keep the last real error rather than the cancellation.
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-time.After(joinPause):
-		case <-ctx.Done():
-			return fmt.Errorf("join %s: %s", strings.Join(seeds, ","), oneLine(last))
-		}
+		return true, cmp.Or(errors.Join(lookupErr, joinErr), errSelf)
+	})
+	if err != nil {
+		return fmt.Errorf("join %s: %s", strings.Join(seeds, ","), oneLine(err))
 	}
+	async.TrySend(g.rejoinNow, struct{}{}) // in case others still list our old address
+	return nil
 }
 
-// rejoinForEver keeps this peer together with those it should be with. The seeds
-// are looked up anew each time, and whoever is missed is tried where it was last
-// seen: after a long split, or a start of all, gossip alone knows nobody.
-func (g *Gossip) rejoinForEver(ctx context.Context) {
+// rejoinLoop runs until ctx ends. It is needed because memberlist forgets failed peers, so gossip
+// alone cannot heal a long partition or a restart of the whole cluster.
+func (g *Gossip) rejoinLoop(ctx context.Context) {
 	backoff := firstPause
 	tried := sync.OnceFunc(func() { close(g.tried) })
 	for {
-		missed, err := g.resolve(ctx, g.seeds)
-		missed = g.without(append(missed, g.roster.missed()...))
-		if g.roster.settling() || g.moved() {
-			missed = append(missed, g.anybody()...)
-		}
-		if err = g.meetMissed(ctx, missed, err); ctx.Err() == nil && !errors.As(err, new(refusedError)) {
+		if err := g.rejoin(ctx); ctx.Err() == nil && !errors.As(err, new(refusedError)) {
 			tried()
 		}
-		pause := jittered(g.rejoin)
-		switch {
-		case g.roster.settling():
+		pause := jittered(g.cfg.Rejoin)
+		switch settling, moved := g.roster.churn(); {
+		case settling:
 			pause = min(pause, jittered(settlePause*time.Duration(1+len(g.live())/settlePeers)))
-		case g.moved():
+		case moved:
 			pause = min(pause, movedPause)
 		case len(g.live()) == 0:
 			pause = min(pause, jittered(backoff))
-			backoff = min(2*backoff, g.rejoin)
+			backoff = min(2*backoff, g.cfg.Rejoin)
 		default:
 			backoff = firstPause
-			if g.roster.missing() {
+			if len(g.roster.others(recentlyFailed)) > 0 {
 				pause = min(pause, jittered(missedPause))
 			}
 		}
 		select {
 		case <-time.After(pause):
-		case <-g.hurry:
+		case <-g.rejoinNow:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// moved reports whether others held on to the address of an earlier run of this
-// peer a moment ago. They take in the new one when they have given up on the old,
-// and have to be told it then.
-func (g *Gossip) moved() bool { return time.Since(g.roster.movedAt()) < movedFor }
-
-func (g *Gossip) hurryRejoin() {
-	select {
-	case g.hurry <- struct{}{}:
-	default:
-	}
-}
-
-// anybody returns where one of those who are here is reached.
-func (g *Gossip) anybody() []netip.AddrPort {
-	live := g.live()
-	if len(live) == 0 {
-		return nil
-	}
-	return []netip.AddrPort{live[rand.IntN(len(live))].Gossip}
-}
-
-// meetMissed tries everyone who is missed; unresolved is what the lookup of the
-// seeds left over.
-func (g *Gossip) meetMissed(ctx context.Context, missed []netip.AddrPort, unresolved error) error {
-	reached, err := g.joinAll(ctx, missed)
-	err = errors.Join(unresolved, err)
+// rejoin runs one round of joins and records its error for Why.
+func (g *Gossip) rejoin(ctx context.Context) error {
+	addrs, lookupErr := resolve(ctx, g.cfg.lookup, g.cfg.Seeds, g.Addr().Port())
+	reached, joinErr := g.joinAll(ctx, g.rejoinTargets(addrs))
+	err := errors.Join(lookupErr, joinErr)
 	if reached > 0 || err == nil {
 		g.joinError.Store(nil)
 		return err
 	}
-	text := "nobody answers: " + oneLine(err)
+	text := "no peer answers: " + oneLine(err)
 	g.joinError.Store(&text)
 	g.log.DebugContext(ctx, "no missing peer answers", "reason", text)
 	return err
 }
 
-// without leaves out the addresses of those who are here.
-func (g *Gossip) without(addrs []netip.AddrPort) []netip.AddrPort {
-	here := make(map[netip.AddrPort]bool)
-	for _, peer := range g.live() {
-		here[peer.Gossip] = true
+// rejoinTargets adds the failed peers to addrs and drops the live ones. During churn it adds one
+// random live peer.
+func (g *Gossip) rejoinTargets(addrs []netip.AddrPort) []netip.AddrPort {
+	for _, m := range g.roster.others(isFailed) {
+		addrs = append(addrs, m.Gossip)
 	}
-	return slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return here[a] })
+	live := g.live()
+	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool {
+		return !a.IsValid() || slices.ContainsFunc(live, func(m Member) bool { return m.Gossip == a })
+	})
+	if settling, moved := g.roster.churn(); len(live) > 0 && (settling || moved) {
+		addrs = append(addrs, live[rand.IntN(len(live))].Gossip)
+	}
+	return addrs
 }
 
 // joinAll exchanges state with each address and counts the other peers reached.
@@ -200,103 +172,6 @@ func (g *Gossip) exchange(addr netip.AddrPort) error {
 	default:
 		return refusedError{errors.New(text)}
 	}
-}
-
-// resolve returns the current addresses of the seeds.
-func (g *Gossip) resolve(ctx context.Context, seeds []string) ([]netip.AddrPort, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	var addrs []netip.AddrPort
-	var errs []error
-	for _, seed := range seeds {
-		host, port, err := splitSeed(seed, g.port)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		found, err := g.lookup(ctx, host)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", seed, err))
-		}
-		for _, addr := range found {
-			addrs = append(addrs, netip.AddrPortFrom(addr.Unmap(), port))
-		}
-	}
-	return addrs, errors.Join(errs...)
-}
-
-// ResolveSeeds returns the seeds' addresses, IPv4 first, and an error for unresolved ones.
-func ResolveSeeds(ctx context.Context, seeds []string) ([]netip.Addr, error) {
-	found, err := (&Gossip{lookup: lookupHost}).resolve(ctx, seeds)
-	addrs := make([]netip.Addr, len(found))
-	for i, seed := range found {
-		addrs[i] = seed.Addr()
-	}
-	slices.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
-	return addrs, err
-}
-
-// splitSeed parses host or host:port. An IPv6 address without a port needs no brackets.
-func splitSeed(seed string, defaultPort uint16) (host string, port uint16, err error) {
-	if addr, notLiteral := netip.ParseAddr(strings.Trim(seed, "[]")); notLiteral == nil {
-		return addr.String(), defaultPort, nil
-	}
-	if !strings.Contains(seed, ":") {
-		return seed, defaultPort, nil
-	}
-	host, text, err := net.SplitHostPort(seed)
-	if err != nil {
-		return "", 0, fmt.Errorf("address to join %q: %w", seed, err)
-	}
-	number, err := strconv.ParseUint(text, 10, 16)
-	if err != nil || number == 0 || host == "" {
-		return "", 0, fmt.Errorf("address to join %q is not host or host:port", seed)
-	}
-	return host, uint16(number), nil
-}
-
-// CheckSeed validates the syntax of a seed.
-func CheckSeed(text string) error {
-	if strings.TrimSpace(text) == "" {
-		return errors.New("address to join is empty")
-	}
-	_, _, err := splitSeed(text, 1)
-	return err
-}
-
-func lookupHost(ctx context.Context, host string) ([]netip.Addr, error) {
-	if addr, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{addr}, nil
-	}
-	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-}
-
-// advertised returns the IP address to advertise; memberlist does not accept host names.
-func advertised(ctx context.Context, cfg Config) (netip.Addr, error) {
-	if cfg.Advertise != "" {
-		found, err := cfg.lookup(ctx, cfg.Advertise)
-		if err != nil {
-			return netip.Addr{}, fmt.Errorf("address to advertise: %w", err)
-		}
-		return preferIPv4(found).Unmap(), nil
-	}
-	host, _, err := net.SplitHostPort(cfg.Listen)
-	if err != nil {
-		return netip.Addr{}, fmt.Errorf("gossip address: %w", err)
-	}
-	if addr, err := netip.ParseAddr(host); err == nil && !addr.IsUnspecified() {
-		return addr.Unmap(), nil
-	}
-	return netip.Addr{}, fmt.Errorf("%s is every address of this host: -advertise has to say which one others use", cfg.Listen)
-}
-
-func preferIPv4(addrs []netip.Addr) netip.Addr {
-	for _, a := range addrs {
-		if a.Unmap().Is4() {
-			return a.Unmap()
-		}
-	}
-	return addrs[0]
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -77,7 +78,6 @@ func (m Meta) encode() ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, err
 	}
-	id := uuid.MustParse(m.ID) // check has parsed it
 	var flags byte
 	if m.NonVoter {
 		flags |= flagNonVoter
@@ -100,10 +100,9 @@ func (m Meta) encode() ([]byte, error) {
 		flags |= flagSameHost
 		system = port
 	}
-	b := append([]byte{metaLayout, flags}, id[:]...)
+	b := appendUUID([]byte{metaLayout, flags}, m.ID)
 	if m.Cluster != "" {
-		cluster := uuid.MustParse(m.Cluster)
-		b = append(b, cluster[:]...)
+		b = appendUUID(b, m.Cluster)
 	}
 	b = binary.AppendUvarint(b, m.Epoch)
 	b = binary.AppendUvarint(b, uint64(m.Commands))
@@ -173,37 +172,26 @@ func decodeMeta(b []byte) (Meta, error) {
 		}
 		m.SystemAddr = net.JoinHostPort(host, m.SystemAddr)
 	}
-	if err := m.check(); err != nil {
-		return Meta{}, err
-	}
-	return m, nil
+	return m, m.check()
 }
 
 // check rejects values that are unsafe to log, print or dial.
 func (m Meta) check() error {
-	if err := checkUUID("id", m.ID); err != nil {
-		return err
+	if m.Name == "" {
+		return errors.New("a peer needs a name")
 	}
 	if m.Cluster != "" {
 		if err := checkUUID("cluster", m.Cluster); err != nil {
 			return err
 		}
 	}
-	if m.Name == "" {
-		return errors.New("a peer needs a name")
-	}
-	for _, t := range []struct {
-		what, text string
-		limit      int
-	}{{"name", m.Name, maxName}, {"version", m.Version, maxVersion}} {
-		if err := checkText(t.what, t.text, t.limit); err != nil {
-			return err
-		}
-	}
-	if err := checkAddr("cluster address", m.ClusterAddr); err != nil {
-		return err
-	}
-	return checkAddr("system address", m.SystemAddr)
+	return cmp.Or(
+		checkUUID("id", m.ID),
+		checkText("name", m.Name, maxName),
+		checkText("version", m.Version, maxVersion),
+		checkAddr("cluster address", m.ClusterAddr),
+		checkAddr("system address", m.SystemAddr),
+	)
 }
 
 func checkUUID(what, text string) error {
@@ -243,6 +231,11 @@ func checkAddr(what, addr string) error {
 		return fmt.Errorf("%s of a peer: %q is not host:port", what, addr)
 	}
 	return nil
+}
+
+func appendUUID(b []byte, id string) []byte {
+	parsed, _ := uuid.Parse(id) // validated where it entered the package
+	return append(b, parsed[:]...)
 }
 
 // reader decodes untrusted bytes. After the first error it sets failed and returns zeros.

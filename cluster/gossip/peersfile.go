@@ -6,27 +6,16 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"srsx/cluster/durable"
+	"srsx/cluster/internal/async"
 )
 
-// rememberPause gathers changes, so that a start of thirty peers is one write.
-const rememberPause = time.Second
-
-// remembered reads whom an earlier run knew. The file is a help and no more: one
-// that cannot be read is as good as none.
-func (g *Gossip) remembered() []Member {
-	if g.peersFile == "" {
-		return nil
-	}
-	members, err := ReadMembers(g.peersFile)
-	if err != nil {
-		g.log.Warn("known peers are forgotten", "file", g.peersFile, "err", err)
-		return nil
-	}
-	return members
-}
+// saveInterval batches changes, so that thirty peers starting cause one write.
+const saveInterval = time.Second
 
 // ReadMembers reads a [Config.PeersFile]. A missing file has no members.
 func ReadMembers(file string) (members []Member, err error) {
@@ -40,39 +29,36 @@ func ReadMembers(file string) (members []Member, err error) {
 	return members, err
 }
 
-// rememberMembers keeps the file of known peers, and the list itself from growing,
-// until ctx ends.
-func (g *Gossip) rememberMembers(ctx context.Context) {
-	save := time.NewTicker(rememberPause)
-	defer save.Stop()
-	prune := time.NewTicker(pruneEvery)
-	defer prune.Stop()
-	for {
-		select {
-		case <-save.C:
-			g.remember()
-		case <-prune.C:
-			g.roster.prune(time.Now())
-		case <-ctx.Done():
-			g.remember()
-			return
-		}
+// loadMembers restores the roster. The file is only a hint, so a damaged one is ignored.
+func (g *Gossip) loadMembers() {
+	members, err := ReadMembers(g.cfg.PeersFile)
+	if err != nil {
+		g.log.Warn("cannot read the known peers", "file", g.cfg.PeersFile, "err", err)
+		return
+	}
+	g.roster.restore(members)
+}
+
+// maintainRoster prunes and saves the roster until ctx ends.
+func (g *Gossip) maintainRoster(ctx context.Context) {
+	defer g.saveMembers()
+	for async.Sleep(ctx, saveInterval) {
+		g.roster.prune(time.Now())
+		g.saveMembers()
 	}
 }
 
-func (g *Gossip) remember() {
-	if g.peersFile == "" {
+func (g *Gossip) saveMembers() {
+	if g.cfg.PeersFile == "" || !g.roster.unsaved.Swap(false) {
 		return
 	}
-	members, changed := g.roster.takeChanged()
-	if !changed {
-		return
-	}
+	members := g.roster.others(anyRecord)
+	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
 	data, err := json.MarshalIndent(members, "", "  ")
 	if err == nil {
-		err = durable.WriteFile(g.peersFile, append(data, '\n'))
+		err = durable.WriteFile(g.cfg.PeersFile, append(data, '\n'))
 	}
 	if err != nil {
-		g.log.Warn("known peers are not kept", "file", g.peersFile, "err", err)
+		g.log.Warn("cannot save the known peers", "file", g.cfg.PeersFile, "err", err)
 	}
 }

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"log/slog"
 	"maps"
-	"net/netip"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+
+	"srsx/cluster/internal/async"
+	"srsx/cluster/internal/throttle"
 )
 
 // How long absent peers stay listed.
@@ -19,17 +23,18 @@ const (
 // roster is the member list, including peers that memberlist has already dropped. Its methods run
 // under memberlist's lock and must not call memberlist.
 type roster struct {
-	log    *slog.Logger
-	events *queue
+	log        *slog.Logger
+	refusalLog *throttle.Throttle
+	changed    chan struct{} // see Gossip.Changed
+	unsaved    atomic.Bool   // the peers file is out of date
 
-	mu            sync.Mutex
-	self          Member             // guarded by mu, as all below
-	known         map[string]*record // by id, without self
+	mu            sync.Mutex // guards the fields below; all maps are by peer id
+	self          Member
+	known         map[string]*record // without self
 	departed      map[string]departure
-	refusals      map[string]*refusal // by what was refused
-	changed       bool                // since the last call of takeChanged
-	lastJoin      time.Time           // when somebody was last seen who was not there before
-	staleAddrSeen time.Time           // when another address last spoke in our name, an older run
+	refusals      *simplelru.LRU[string, refusal]
+	lastJoin      time.Time // of another peer
+	staleAddrSeen time.Time // when a peer last listed the address of our previous run
 }
 
 type record struct {
@@ -39,38 +44,45 @@ type record struct {
 }
 
 func newRoster(self Member, log *slog.Logger) *roster {
+	refusals, _ := simplelru.NewLRU[string, refusal](maxRefusals, nil) // the size is valid
 	return &roster{
-		log:      log,
-		events:   newQueue(),
-		self:     self,
-		known:    make(map[string]*record),
-		departed: make(map[string]departure),
-		refusals: make(map[string]*refusal),
+		log:        log,
+		refusalLog: throttle.New(refusalLogInterval),
+		changed:    make(chan struct{}, 1),
+		self:       self,
+		known:      make(map[string]*record),
+		departed:   make(map[string]departure),
+		refusals:   refusals,
 	}
 }
 
-// members returns everyone known, this peer included, ordered by name.
-func (r *roster) members() []Member {
+// others returns the matching peers, except this one and those of other clusters.
+func (r *roster) others(match func(*record) bool) []Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := []Member{r.self}
-	for _, k := range r.known {
-		if !k.foreign {
-			all = append(all, k.Member)
-		}
-	}
-	slices.SortFunc(all, func(a, b Member) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
-	})
-	return all
+	return r.othersLocked(match)
 }
 
+func (r *roster) othersLocked(match func(*record) bool) (members []Member) {
+	for _, k := range r.known {
+		if !k.foreign && match(k) {
+			members = append(members, k.Member)
+		}
+	}
+	return members
+}
+
+func anyRecord(*record) bool        { return true }
+func isLive(k *record) bool         { return k.live } // even after a forced leave
+func isFailed(k *record) bool       { return k.State == Failed }
+func recentlyFailed(k *record) bool { return isFailed(k) && time.Since(k.Since) < missedFor }
+
 // restore adds the members saved by an earlier run.
-func (r *roster) restore(remembered []Member) {
+func (r *roster) restore(saved []Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
-	for _, m := range remembered {
+	for _, m := range saved {
 		if m.ID == r.self.ID || m.check() != nil {
 			continue
 		}
@@ -84,37 +96,27 @@ func (r *roster) restore(remembered []Member) {
 	}
 }
 
-// alive takes in what a peer that memberlist reaches says of itself.
-func (r *roster) alive(meta Meta, at netip.AddrPort) {
+// alive records the metadata and address of a peer that memberlist reaches.
+func (r *roster) alive(m Member) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if meta.ID == r.self.ID {
-		r.self.Gossip = at
+	if m.ID == r.self.ID {
+		r.self.Gossip = m.Gossip
 		return
 	}
-	now := time.Now()
-	k, ok := r.known[meta.ID]
-	if !ok {
-		k = &record{}
-		r.known[meta.ID] = k
-	}
-	was := k.Member
+	k := cmp.Or(r.known[m.ID], &record{})
+	r.known[m.ID] = k
 	k.live, k.foreign = true, false
-	k.Meta, k.Gossip = meta, at
-	if d, out := r.departed[meta.ID]; out && meta.Epoch <= d.epoch {
-		if k.State != Left {
-			k.State, k.Since = Left, now
-		}
+	k.Meta, k.Gossip = m.Meta, m.Gossip
+	if d, out := r.departed[m.ID]; out && m.Epoch <= d.epoch {
+		r.setState(k, Left)
 		return
 	}
-	delete(r.departed, meta.ID)
+	delete(r.departed, m.ID)
 	if k.State != Alive {
-		k.State, k.Since = Alive, now
-		r.lastJoin = now
-		r.emit(Event{Kind: Joined, Member: k.Member, Was: was})
-	} else if k.Member != was {
-		r.emit(Event{Kind: Updated, Member: k.Member, Was: was})
+		r.lastJoin = time.Now()
 	}
+	r.setState(k, Alive)
 }
 
 // unreachable records that memberlist has lost a peer.
@@ -126,14 +128,13 @@ func (r *roster) unreachable(id string) {
 		return
 	}
 	k.live = false
-	if k.State != Alive {
-		return
-	}
-	if k.Leaving {
+	switch {
+	case k.State != Alive:
+	case k.Leaving:
 		r.departLocked(id, k.Epoch)
-		return
+	default:
+		r.setState(k, Failed)
 	}
-	r.fail(k)
 }
 
 // depart records departures, given as epochs by peer id.
@@ -149,48 +150,39 @@ func (r *roster) departLocked(id string, epoch uint64) {
 	if d, ok := r.departed[id]; ok && d.epoch >= epoch {
 		return
 	}
-	now := time.Now()
-	r.departed[id] = departure{epoch: epoch, at: now}
-	r.changed = true
+	r.departed[id] = departure{epoch: epoch, at: time.Now()}
 	if id == r.self.ID && epoch >= r.self.Epoch && !r.self.Leaving {
 		r.log.Error("this peer was declared gone; start it again to rejoin")
 	}
-	k, ok := r.known[id]
-	if !ok || k.Epoch > epoch || k.State == Left {
-		return
+	if k, ok := r.known[id]; ok && k.Epoch <= epoch {
+		r.setState(k, Left)
 	}
-	was := k.Member
-	k.State, k.Since = Left, now
-	r.emit(Event{Kind: HasLeft, Member: k.Member, Was: was})
 }
 
-func (r *roster) fail(k *record) {
-	was := k.Member
-	k.State, k.Since = Failed, time.Now()
-	r.emit(Event{Kind: HasFailed, Member: k.Member, Was: was})
+// setState completes a change of k and signals it. The caller holds r.mu.
+func (r *roster) setState(k *record, state State) {
+	if k.State != state {
+		k.State, k.Since = state, time.Now()
+	}
+	r.unsaved.Store(true)
+	async.TrySend(r.changed, struct{}{})
 }
 
-func (r *roster) emit(e Event) {
-	r.changed = true
-	r.events.put(e)
-}
-
-// update changes what this peer says of itself and returns it encoded.
-func (r *roster) update(change func(*Meta)) ([]byte, error) {
+// update changes this peer's metadata, unless the result cannot be encoded.
+func (r *roster) update(change func(*Meta)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := r.self.Meta
 	change(&next)
-	next.ID, next.Epoch = r.self.ID, r.self.Epoch // who and which run this is does not change
-	encoded, err := next.encode()
-	if err != nil {
-		return nil, err
+	next.ID, next.Epoch = r.self.ID, r.self.Epoch
+	if _, err := next.encode(); err != nil {
+		return err
 	}
 	r.self.Meta = next
 	for _, k := range r.known {
 		r.disownIfForeign(k)
 	}
-	return encoded, nil
+	return nil
 }
 
 // disownIfForeign hides a peer that joined another cluster. memberlist still sees it alive.
@@ -201,7 +193,7 @@ func (r *roster) disownIfForeign(k *record) {
 	}
 	k.foreign = true
 	if k.State == Alive {
-		r.fail(k)
+		r.setState(k, Failed)
 	}
 }
 
@@ -219,75 +211,31 @@ func (r *roster) clusterLocked() string {
 	return ""
 }
 
-// live returns the others that memberlist reaches, also those that are declared
-// gone and run on.
-func (r *roster) live() []Member {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.liveLocked()
-}
-
-func (r *roster) liveLocked() (live []Member) {
-	for _, k := range r.known {
-		if k.live && !k.foreign {
-			live = append(live, k.Member)
-		}
-	}
-	return live
-}
-
 func (r *roster) own() Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.self
 }
 
-// find looks up another peer by name or id. A reused name means its current holder.
-func (r *roster) find(nameOrID string) (Member, bool) {
+// get returns the peer with an id, which may be this one.
+func (r *roster) get(id string) (Member, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if k, ok := r.known[nameOrID]; ok {
+	if id == r.self.ID {
+		return r.self, true
+	}
+	if k, ok := r.known[id]; ok && !k.foreign {
 		return k.Member, true
 	}
-	var found Member
-	for _, k := range r.known {
-		if k.Name == nameOrID && !k.foreign && (found.ID == "" || found.State == Left) {
-			found = k.Member
-		}
-	}
-	return found, found.ID != ""
+	return Member{}, false
 }
 
-// missed returns where those were last seen who should be here.
-func (r *roster) missed() []netip.AddrPort {
+// churn reports whether a peer joined recently, and whether others still list our old address.
+// They accept the new one only after the old one has timed out, so we have to keep offering it.
+func (r *roster) churn() (settling, moved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var addrs []netip.AddrPort
-	for _, k := range r.known {
-		if k.State == Failed && !k.foreign && k.Gossip.IsValid() {
-			addrs = append(addrs, k.Gossip)
-		}
-	}
-	return addrs
-}
-
-// missing reports whether somebody has failed a moment ago.
-func (r *roster) missing() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, k := range r.known {
-		if k.State == Failed && !k.foreign && time.Since(k.Since) < missedFor {
-			return true
-		}
-	}
-	return false
-}
-
-// settling reports whether a peer joined recently.
-func (r *roster) settling() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Since(r.lastJoin) < settleFor
+	return time.Since(r.lastJoin) < settleFor, time.Since(r.staleAddrSeen) < movedFor
 }
 
 // departures returns the departures in wire format.
@@ -303,29 +251,13 @@ func (r *roster) prune(now time.Time) {
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.known, func(_ string, k *record) bool {
 		old := !k.live && (k.State == Failed && now.Sub(k.Since) > failedTTL || k.State == Left && now.Sub(k.Since) > leftTTL)
-		r.changed = r.changed || old
+		if old {
+			r.unsaved.Store(true)
+		}
 		return old
 	})
 	maps.DeleteFunc(r.departed, func(id string, d departure) bool {
 		k, ok := r.known[id]
 		return now.Sub(d.at) > failedTTL && (!ok || !k.live)
 	})
-	maps.DeleteFunc(r.refusals, func(_ string, f *refusal) bool { return now.Sub(f.last) > refusalTTL })
-}
-
-// takeChanged returns what to remember if it has changed since the last call.
-func (r *roster) takeChanged() (remember []Member, changed bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.changed {
-		return nil, false
-	}
-	r.changed = false
-	for _, k := range r.known {
-		if !k.foreign {
-			remember = append(remember, k.Member)
-		}
-	}
-	slices.SortFunc(remember, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-	return remember, true
 }

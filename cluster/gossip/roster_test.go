@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,17 +19,17 @@ func testRoster() *roster {
 	return newRoster(Member{Meta: self, State: Alive}, slog.New(slog.DiscardHandler))
 }
 
-func testPeer(name string, r *roster) (Meta, netip.AddrPort) {
+func testPeer(name string, r *roster) Member {
 	m := sampleMeta()
 	m.ID, m.Name, m.Cluster, m.Leaving, m.Epoch = uuid.NewString(), name, r.self.Cluster, false, 5
-	return m, netip.MustParseAddrPort("127.0.0.1:9")
+	return Member{Meta: m, Gossip: netip.MustParseAddrPort("127.0.0.1:9")}
 }
 
 func (r *roster) state(name string) State {
-	all := r.members()
+	all := r.others(anyRecord)
 	i := slices.IndexFunc(all, func(m Member) bool { return m.Name == name })
 	if i < 0 {
-		return 0
+		return ""
 	}
 	return all[i].State
 }
@@ -38,11 +37,11 @@ func (r *roster) state(name string) State {
 func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := testRoster()
-		failed, at := testPeer("failed", r)
-		left, _ := testPeer("left", r)
-		here, _ := testPeer("here", r)
-		for _, m := range []Meta{failed, left, here} {
-			r.alive(m, at)
+		failed := testPeer("failed", r)
+		left := testPeer("left", r)
+		here := testPeer("here", r)
+		for _, m := range []Member{failed, left, here} {
+			r.alive(m)
 		}
 		r.unreachable(failed.ID)
 		r.depart(map[string]uint64{left.ID: left.Epoch})
@@ -50,11 +49,11 @@ func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 		for after, want := range map[time.Duration][3]State{
 			0:                          {Failed, Left, Alive},
 			leftTTL:                    {Failed, Left, Alive},
-			leftTTL + time.Second:      {Failed, 0, Alive},
-			failedTTL:                  {Failed, 0, Alive},
-			failedTTL + time.Second:    {0, 0, Alive},
-			10 * failedTTL:             {0, 0, Alive},
-			failedTTL - 10*time.Second: {Failed, 0, Alive},
+			leftTTL + time.Second:      {Failed, "", Alive},
+			failedTTL:                  {Failed, "", Alive},
+			failedTTL + time.Second:    {"", "", Alive},
+			10 * failedTTL:             {"", "", Alive},
+			failedTTL - 10*time.Second: {Failed, "", Alive},
 		} {
 			again := testRoster()
 			again.known, again.departed = cloned(r.known), maps.Clone(r.departed)
@@ -65,7 +64,7 @@ func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 		}
 		// The tombstone outlives the record and still overrides stale gossip.
 		r.prune(time.Now().Add(2 * leftTTL))
-		r.alive(left, at)
+		r.alive(left)
 		if got := r.state("left"); got != Left {
 			t.Errorf("stale gossip about a departed peer makes it %s; want left", got)
 		}
@@ -83,9 +82,9 @@ func cloned(known map[string]*record) map[string]*record {
 
 func TestNameIsReservedUntilPeerLeaves(t *testing.T) {
 	r := testRoster()
-	holder, at := testPeer("media", r)
-	rival, _ := testPeer("media", r)
-	r.alive(holder, at)
+	holder := testPeer("media", r)
+	rival := testPeer("media", r)
+	r.alive(holder)
 	for _, c := range []struct {
 		what    string
 		do      func()
@@ -96,12 +95,12 @@ func TestNameIsReservedUntilPeerLeaves(t *testing.T) {
 		{"left", func() { r.depart(map[string]uint64{holder.ID: holder.Epoch}) }, false},
 	} {
 		c.do()
-		if err := r.admit(rival, at); (err != nil) != c.refused {
+		if err := r.admit(rival); (err != nil) != c.refused {
 			t.Errorf("rival of one that is %s: admit = %v; want refused: %t", c.what, err, c.refused)
 		}
 	}
-	own, _ := testPeer("self", r)
-	if err := r.admit(own, at); err == nil {
+	own := testPeer("self", r)
+	if err := r.admit(own); err == nil {
 		t.Error("a rival for the own name is admitted")
 	}
 }
@@ -109,43 +108,39 @@ func TestNameIsReservedUntilPeerLeaves(t *testing.T) {
 // The peer gossiped Leaving, but its departure message was lost.
 func TestLeavingPeerThatFailsHasLeft(t *testing.T) {
 	r := testRoster()
-	m, at := testPeer("p", r)
+	m := testPeer("p", r)
 	m.Leaving = true
-	r.alive(m, at)
+	r.alive(m)
 	r.unreachable(m.ID)
 	if got := r.state("p"); got != Left {
 		t.Errorf("state = %s; want left", got)
 	}
 }
 
-func TestLateEventsAreDroppedOldestFirst(t *testing.T) {
-	q := newQueue()
-	for i := range maxQueued + 10 {
-		q.put(Event{Member: Member{Meta: Meta{Epoch: uint64(i)}}})
-	}
-	if got := len(q.events); got != maxQueued {
-		t.Fatalf("%d events wait; want %d", got, maxQueued)
-	}
-	if got := q.events[0].Member.Epoch; got != 10 {
-		t.Errorf("the first that waits is %d; want 10", got)
+func TestChangesAreCoalesced(t *testing.T) {
+	r := testRoster()
+	r.alive(testPeer("a", r))
+	r.alive(testPeer("b", r)) // must not block without a reader
+	if got := len(r.changed); got != 1 {
+		t.Errorf("%d signals are pending; want 1", got)
 	}
 }
 
 func TestMemberlistLogIsRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var out lockedBuilder
+		var out strings.Builder
 		log := memberlistLogger(slog.New(slog.NewTextHandler(&out, nil)))
 		for range 1000 {
 			log.Print("[ERR] memberlist: Decrypt packet failed")
 		}
 		log.Print("[DEBUG] memberlist: not shown at this level, and not counted")
-		if got := strings.Count(out.String(), "\n"); got != logLines {
-			t.Errorf("%d lines of 1000; want %d", got, logLines)
+		if got := strings.Count(out.String(), "\n"); got != logBurst {
+			t.Errorf("%d lines of 1000; want %d", got, logBurst)
 		}
 		if !strings.Contains(out.String(), `level=WARN msg=memberlist text="Decrypt packet failed"`) {
 			t.Errorf("log = %q; want the level and the text apart", out.String())
 		}
-		time.Sleep(logWindow)
+		time.Sleep(time.Second)
 		log.Print("[WARN] memberlist: next")
 		if !strings.Contains(out.String(), "text=next lines_dropped=980") {
 			t.Errorf("log ends in %q; want the count of what was dropped", out.String()[len(out.String())-100:])
@@ -153,33 +148,16 @@ func TestMemberlistLogIsRateLimited(t *testing.T) {
 	})
 }
 
-type lockedBuilder struct {
-	mu  sync.Mutex
-	buf strings.Builder
-}
-
-func (l *lockedBuilder) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(b)
-}
-
-func (l *lockedBuilder) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.String()
-}
-
 func TestRefusalsAreBounded(t *testing.T) {
 	r := testRoster()
 	for range 10 * maxRefusals {
-		m, at := testPeer("x", r)
+		m := testPeer("x", r)
 		m.Cluster = uuid.NewString()
-		if err := r.admit(m, at); err == nil {
+		if err := r.admit(m); err == nil {
 			t.Fatal("a peer of another cluster is admitted")
 		}
 	}
-	if got := len(r.refusals); got > maxRefusals {
+	if got := r.refusals.Len(); got > maxRefusals {
 		t.Errorf("%d refusals are kept; want at most %d", got, maxRefusals)
 	}
 }

@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"srsx/cluster/internal/async"
 )
 
 const (
@@ -42,9 +45,8 @@ type transport struct {
 	loops  sync.WaitGroup
 
 	mu      sync.Mutex
-	open    map[*trackedConn]struct{} // guarded by mu
-	inbound map[netip.Addr]int        // guarded by mu; streams by host
-	total   int                       // guarded by mu; inbound streams
+	inbound map[netip.Addr]int // guarded by mu; streams by host
+	total   int                // guarded by mu; inbound streams
 }
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
@@ -66,7 +68,6 @@ func listen(address, label string, advertise netip.Addr) (*transport, error) {
 		streamCh:  make(chan net.Conn),
 		ctx:       ctx,
 		cancel:    cancel,
-		open:      make(map[*trackedConn]struct{}),
 		inbound:   make(map[netip.Addr]int),
 	}
 	t.loops.Go(t.acceptStreams)
@@ -80,11 +81,11 @@ func listenBoth(address string) (*net.TCPListener, *net.UDPConn, error) {
 	for attempt := 1; ; attempt++ {
 		addr, err := net.ResolveTCPAddr("tcp", address)
 		if err != nil {
-			return nil, nil, fmt.Errorf("gossip address %s: %w", address, err)
+			return nil, nil, fmt.Errorf("address %s: %w", address, err)
 		}
 		streams, err := net.ListenTCP("tcp", addr)
 		if err != nil {
-			return nil, nil, fmt.Errorf("gossip: %w", err)
+			return nil, nil, err
 		}
 		bound := streams.Addr().(*net.TCPAddr) //nolint:errcheck // the address of a TCP listener
 		packets, err := net.ListenUDP("udp", &net.UDPAddr{IP: bound.IP, Port: bound.Port, Zone: bound.Zone})
@@ -94,7 +95,7 @@ func listenBoth(address string) (*net.TCPListener, *net.UDPConn, error) {
 		}
 		_ = streams.Close()
 		if addr.Port != 0 || attempt == attempts || !errors.Is(err, syscall.EADDRINUSE) {
-			return nil, nil, fmt.Errorf("gossip: %w", err)
+			return nil, nil, err
 		}
 	}
 }
@@ -132,7 +133,7 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	return t.track(&trackedConn{Conn: conn, t: t, left: maxStream})
+	return t.newStream(conn, func() {}), nil
 }
 
 func (t *transport) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
@@ -143,13 +144,6 @@ func (t *transport) Shutdown() error {
 	t.cancel()
 	_ = t.streams.Close()
 	_ = t.packets.Close()
-	t.mu.Lock()
-	open := t.open
-	t.open = nil
-	t.mu.Unlock()
-	for conn := range open {
-		_ = conn.Conn.Close()
-	}
 	t.loops.Wait()
 	return nil
 }
@@ -165,7 +159,7 @@ func (t *transport) readPackets() {
 			continue
 		}
 		packet := &memberlist.Packet{
-			Buf:       append([]byte(nil), buf[:n]...),
+			Buf:       slices.Clone(buf[:n]),
 			From:      net.UDPAddrFromAddrPort(netip.AddrPortFrom(from.Addr().Unmap(), from.Port())),
 			Timestamp: time.Now(),
 		}
@@ -178,42 +172,25 @@ func (t *transport) readPackets() {
 }
 
 func (t *transport) acceptStreams() {
-	for {
+	for t.ctx.Err() == nil {
 		conn, err := t.streams.AcceptTCP()
-		switch {
-		case err == nil:
-			t.hand(conn)
-		case t.ctx.Err() != nil:
-			return
-		default: // out of descriptors, most likely: others close some
-			select {
-			case <-time.After(acceptPause):
-			case <-t.ctx.Done():
-				return
-			}
+		if err != nil {
+			async.Sleep(t.ctx, acceptPause) // probably out of descriptors
+			continue
+		}
+		host := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() //nolint:errcheck // the peer of a TCP connection
+		if !t.acquire(host) {
+			_ = conn.Close()
+			continue
+		}
+		select {
+		case t.streamCh <- t.newStream(conn, func() { t.release(host) }):
+		case <-t.ctx.Done():
 		}
 	}
 }
 
-// hand passes an accepted stream on, or closes it when there are too many.
-func (t *transport) hand(conn *net.TCPConn) {
-	host := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() //nolint:errcheck // the peer of a TCP connection
-	if !t.enter(host) {
-		_ = conn.Close()
-		return
-	}
-	tracked, err := t.track(&trackedConn{Conn: conn, t: t, host: host, left: maxStream})
-	if err != nil {
-		return
-	}
-	select {
-	case t.streamCh <- tracked:
-	case <-t.ctx.Done():
-		_ = tracked.Close()
-	}
-}
-
-func (t *transport) enter(host netip.Addr) bool {
+func (t *transport) acquire(host netip.Addr) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.total >= maxStreams || t.inbound[host] >= maxStreamsPerHost {
@@ -224,30 +201,31 @@ func (t *transport) enter(host netip.Addr) bool {
 	return true
 }
 
-// track remembers an open stream, so that Shutdown closes it.
-func (t *transport) track(conn *trackedConn) (net.Conn, error) {
+func (t *transport) release(host netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.open == nil {
-		_ = conn.Conn.Close()
-		return nil, net.ErrClosed
+	t.total--
+	if t.inbound[host]--; t.inbound[host] == 0 {
+		delete(t.inbound, host)
 	}
-	t.open[conn] = struct{}{}
-	return conn, nil
 }
 
-// trackedConn is a stream that may bring so many bytes and no more.
-type trackedConn struct {
+// stream is a connection that reads at most maxStream bytes and closes with the transport.
+type stream struct {
 	net.Conn
-	t    *transport
-	host netip.Addr // of an accepted stream; invalid for a dialled one
-	left int        // bytes that may still be read; used by one reader at a time
-	once sync.Once
+	left    int         // bytes; one reader at a time
+	stop    func() bool // detaches it from the transport; true only once
+	release func()
+}
+
+func (t *transport) newStream(conn net.Conn, release func()) *stream {
+	stop := context.AfterFunc(t.ctx, func() { _ = conn.Close() })
+	return &stream{Conn: conn, left: maxStream, stop: stop, release: release}
 }
 
 var errStreamTooLong = errors.New("gossip stream is too long")
 
-func (c *trackedConn) Read(b []byte) (int, error) {
+func (c *stream) Read(b []byte) (int, error) {
 	if c.left <= 0 {
 		return 0, errStreamTooLong
 	}
@@ -256,18 +234,9 @@ func (c *trackedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (c *trackedConn) Close() error {
-	c.once.Do(func() {
-		c.t.mu.Lock()
-		defer c.t.mu.Unlock()
-		delete(c.t.open, c)
-		if !c.host.IsValid() {
-			return
-		}
-		c.t.total--
-		if c.t.inbound[c.host]--; c.t.inbound[c.host] == 0 {
-			delete(c.t.inbound, c.host)
-		}
-	})
+func (c *stream) Close() error {
+	if c.stop() {
+		c.release()
+	}
 	return c.Conn.Close()
 }

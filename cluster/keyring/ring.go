@@ -42,25 +42,24 @@ type Ring struct {
 // existing file overrides key, because the configured key is outdated after a rotation.
 func Open(path string, key Key) (*Ring, error) {
 	keys, err := read(path)
+	r := &Ring{path: path, keys: keys}
 	if errors.Is(err, fs.ErrNotExist) {
 		if key.IsZero() {
-			return &Ring{path: path}, nil
+			return r, nil
 		}
-		keys = []Key{key}
-		err = write(path, keys)
+		err = r.save([]Key{key})
 	}
 	if err != nil {
 		return nil, err
 	}
-	raw := make([][]byte, len(keys))
-	for i, k := range keys {
+	raw := make([][]byte, len(r.keys))
+	for i, k := range r.keys {
 		raw[i] = []byte(k.secret)
 	}
-	gossip, err := memberlist.NewKeyring(raw, raw[0])
-	if err != nil {
+	if r.gossip, err = memberlist.NewKeyring(raw, raw[0]); err != nil {
 		return nil, fmt.Errorf("keyring for gossip: %w", err)
 	}
-	return &Ring{path: path, keys: keys, gossip: gossip}, nil
+	return r, nil
 }
 
 // read parses Serf's and Consul's format: a JSON array of base64 keys, the primary first.
@@ -92,27 +91,25 @@ func read(path string) ([]Key, error) {
 	return keys, nil
 }
 
-func write(path string, keys []Key) error {
+// save replaces the keys, on disk first: a peer that lost a key in a restart would be locked out.
+func (r *Ring) save(keys []Key) error {
 	texts := make([]string, len(keys))
 	for i, k := range keys {
 		texts[i] = k.Encode()
 	}
 	data, err := json.Marshal(texts)
 	if err == nil {
-		err = durable.WriteFile(path, append(data, '\n'))
+		err = durable.WriteFile(r.path, append(data, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("save keyring: %w", err)
 	}
+	r.keys = keys
 	return nil
 }
 
 // Empty reports whether the ring has no key, so that nothing is encrypted.
-func (r *Ring) Empty() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.keys) == 0
-}
+func (r *Ring) Empty() bool { return r.gossip == nil }
 
 // Gossip returns memberlist's keyring, which tracks every change, or nil for an empty ring.
 func (r *Ring) Gossip() *memberlist.Keyring { return r.gossip }
@@ -171,10 +168,9 @@ func (r *Ring) Install(key Key) error {
 		return ErrRingFull
 	}
 	changed := append(slices.Clone(r.keys), key)
-	if err := write(r.path, changed); err != nil {
+	if err := r.save(changed); err != nil {
 		return err
 	}
-	r.keys = changed
 	return r.gossip.AddKey([]byte(key.secret))
 }
 
@@ -188,10 +184,9 @@ func (r *Ring) Use(name Fingerprint) error {
 	}
 	key := r.keys[i]
 	changed := slices.Insert(slices.Delete(slices.Clone(r.keys), i, i+1), 0, key)
-	if err := write(r.path, changed); err != nil {
+	if err := r.save(changed); err != nil {
 		return err
 	}
-	r.keys = changed
 	return r.gossip.UseKey([]byte(key.secret))
 }
 
@@ -219,10 +214,9 @@ func (r *Ring) remove(name Fingerprint) (callbacks []func(Fingerprint), err erro
 	}
 	key := r.keys[i]
 	changed := slices.Delete(slices.Clone(r.keys), i, i+1)
-	if err := write(r.path, changed); err != nil {
+	if err := r.save(changed); err != nil {
 		return nil, err
 	}
-	r.keys = changed
 	return slices.Clone(r.onRemove), r.gossip.RemoveKey([]byte(key.secret))
 }
 

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 
 	"srsx/cluster"
+	"srsx/cluster/gossip"
+	"srsx/cluster/internal/async"
 	"srsx/cluster/port"
 	"srsx/cluster/rpc"
 )
@@ -36,11 +39,51 @@ func (c nodeCalls) Handle(kind byte, answer func(ctx context.Context, from strin
 	})
 }
 
+// processes implements cluster.Processes with the port's liveness links.
+type processes struct{ port *port.Port }
+
+func (p processes) AwaitDeath(ctx context.Context, id string) error {
+	if err := p.port.WatchProcess(ctx, port.Target{ID: id}); !errors.Is(err, port.ErrProcessDied) {
+		return err
+	}
+	return nil
+}
+
+func (p processes) Dead(ctx context.Context, id string) bool {
+	return errors.Is(p.port.Probe(ctx, port.Target{ID: id}), port.ErrProcessDied)
+}
+
 func (p *Peer) serveCalls() {
 	p.calls.Handle(kindVitals, func(context.Context, port.Peer, []byte) ([]byte, error) {
 		return json.Marshal(p.config.Vitals())
 	})
 	p.calls.Handle(kindRing, p.answerRing)
 	p.calls.Handle(kindRemove, p.answerRemove)
-	p.calls.Handle(kindMedia, p.answerMedia)
+	p.calls.Handle(kindMedia, func(_ context.Context, _ port.Peer, question []byte) ([]byte, error) {
+		return p.config.Media(question), nil
+	})
+}
+
+// AskMedia returns the first non-empty reply of [Peer.AskEach], or nil.
+func (p *Peer) AskMedia(ctx context.Context, question []byte) []byte {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	for _, answer := range p.AskEach(ctx, question) {
+		if len(answer) > 0 {
+			return answer
+		}
+	}
+	return nil
+}
+
+// AskEach queries the media servers of all other peers. It yields each peer's name and reply as
+// it arrives; the reply is nil if the call failed.
+func (p *Peer) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
+	return async.FanOut(p.Alive(), func(m gossip.Member) (string, []byte) {
+		answer, err := p.calls.Call(ctx, port.Target{ID: m.ID}, kindMedia, question)
+		if err != nil {
+			return m.Name, nil
+		}
+		return m.Name, answer
+	})
 }

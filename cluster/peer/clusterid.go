@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,7 +21,7 @@ import (
 
 const clusterIDFile = "cluster-id"
 
-// readClusterID returns to which cluster this peer belongs; empty: to none.
+// readClusterID returns the saved cluster UUID, or "" for a newcomer.
 func readClusterID(dir *cluster.DataDir) (string, error) {
 	text, err := os.ReadFile(dir.Path(clusterIDFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -36,114 +37,84 @@ func readClusterID(dir *cluster.DataDir) (string, error) {
 	return id.String(), nil
 }
 
-// keepClusterID remembers to which cluster this peer belongs, so that it cannot
-// be let into another one before its state is read.
-func keepClusterID(dir *cluster.DataDir, id string) error {
-	kept, err := readClusterID(dir)
-	if err != nil || kept == id {
-		return err
-	}
-	return durable.WriteFile(dir.Path(clusterIDFile), []byte(id+"\n"))
-}
-
-// Belongs reports whether the data directory is that of a peer of a cluster.
+// Belongs reports whether dir belongs to a member of a cluster.
 func Belongs(dir *cluster.DataDir) bool {
 	id, err := readClusterID(dir)
 	return id != "" || err != nil
 }
 
-// observer passes on what is applied, and notices when the cluster has a name.
+// observer watches the state for the cluster UUID. It runs under the state's lock and must not block.
 type observer struct {
-	peer *Peer
-	next cluster.Observer // may be nil
+	next    cluster.Observer // may be nil
+	founded chan string
+	id      string // last sent on founded
 }
 
-var _ cluster.Observer = observer{}
-
-// Applied implements cluster.Observer.
-func (o observer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {
-	for _, r := range results {
-		for _, c := range r.Changes {
-			if c.Kind == fsm.Founded {
-				o.notice(s)
-			}
-		}
-	}
+func (o *observer) Applied(s *fsm.State, at time.Time, results []fsm.Result) {
+	o.checkID(s)
 	if o.next != nil {
 		o.next.Applied(s, at, results)
 	}
 }
 
-// Restored implements cluster.Observer.
-func (o observer) Restored(s *fsm.State) {
-	o.notice(s)
+func (o *observer) Restored(s *fsm.State) {
+	o.checkID(s)
 	if o.next != nil {
 		o.next.Restored(s)
 	}
 }
 
-// notice must not wait: it runs under the lock of the state.
-func (o observer) notice(s *fsm.State) {
-	if c, ok := s.Cluster(); ok {
-		select {
-		case o.peer.founded <- c:
-		default: // it is being dealt with; it never changes
-		}
+func (o *observer) checkID(s *fsm.State) {
+	if c, ok := s.Cluster(); ok && c.ID != o.id {
+		o.id = c.ID
+		replaceIn(o.founded, c.ID)
 	}
 }
 
-// belong tells port and gossip to which cluster this peer belongs, once the
-// state says so.
-func (p *Peer) belong(ctx context.Context) error {
-	known := ""
+// followClusterID adopts the cluster UUID when it appears in the state.
+func (p *Peer) followClusterID(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case c := <-p.founded:
-			if c.ID == known {
-				continue
+		case id := <-p.founded:
+			if err := p.setClusterID(id); err != nil {
+				return fmt.Errorf("adopt cluster id %s: %w", id, err)
 			}
-			if err := p.belongTo(c.ID); err != nil {
-				return fmt.Errorf("belong to cluster %s: %w", c.ID, err)
-			}
-			known = c.ID
-			p.log.InfoContext(ctx, "belongs to cluster", "cluster", c.ID)
+			p.log.InfoContext(ctx, "belongs to cluster", "cluster", id)
 		}
 	}
 }
 
-func (p *Peer) belongTo(clusterID string) error {
-	if err := keepClusterID(p.config.Dir, clusterID); err != nil {
+// setClusterID passes id to the port and gossip. It also saves it, so that after a restart this
+// peer cannot join another cluster before it has read its state.
+func (p *Peer) setClusterID(id string) error {
+	saved, err := readClusterID(p.config.Dir)
+	if err == nil && saved != id {
+		err = durable.WriteFile(p.config.Dir.Path(clusterIDFile), []byte(id+"\n"))
+	}
+	if err != nil {
 		return err
 	}
-	if err := p.port.SetClusterID(clusterID); err != nil {
+	if err := p.port.SetClusterID(id); err != nil {
 		return err
 	}
-	return p.gossip.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterID })
+	return p.gossip.UpdateMeta(func(m *gossip.Meta) { m.Cluster = id })
 }
 
-// clusterID returns the UUID of the cluster as the state has it; empty: it was
-// founded a moment ago and has no name yet.
-func (p *Peer) clusterID() (id string) {
-	p.View(func(s *fsm.State) {
-		if c, named := s.Cluster(); named {
-			id = c.ID
-		}
-	})
-	return id
+// clusterID returns the UUID in the state, or "" before initCluster.
+func (p *Peer) clusterID() string {
+	var c fsm.Cluster
+	p.View(func(s *fsm.State) { c, _ = s.Cluster() })
+	return c.ID
 }
 
-// name gives a cluster that was just founded its name and secret. Any peer may
-// lead it first.
-func (p *Peer) name(ctx context.Context) error {
+// initCluster commits a new cluster's UUID and secret. The first leader need not be the founder.
+func (p *Peer) initCluster(ctx context.Context) error {
 	if p.clusterID() != "" {
 		return nil
 	}
-	found := fsm.Found{ID: p.founding.Proposed()}
-	if found.ID == "" {
-		found.ID = uuid.NewString()
-	}
+	found := fsm.Found{ID: cmp.Or(p.founding.Status().Proposed, uuid.NewString())}
 	_, _ = rand.Read(found.Secret[:]) // never fails
 	_, err := p.Propose(ctx, found)
 	return err

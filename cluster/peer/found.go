@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hashicorp/raft"
-
 	"srsx/cluster"
 	"srsx/cluster/founding"
 	"srsx/cluster/gossip"
@@ -14,18 +12,12 @@ import (
 
 func (p *Peer) newFounding() *founding.Participant {
 	return founding.NewParticipant(founding.Config{
-		Self: founding.Peer{ID: p.id, Name: p.config.Name, Expect: p.config.Expect, NonVoter: p.config.NonVoter},
-		File: p.config.Dir.Path("founding"),
-		View: p.foundingView,
-		Send: func(ctx context.Context, to string, message []byte) error { return p.gossip.Send(ctx, to, message) },
-		Found: func(ctx context.Context, proposal founding.Proposal) error {
-			servers, err := p.firstServers(proposal)
-			if err != nil {
-				return err
-			}
-			return p.Bootstrap(ctx, servers)
-		},
-		Log: p.log,
+		Self:  founding.Peer{ID: p.id, Name: p.config.Name, Expect: p.config.Expect, NonVoter: p.config.NonVoter},
+		File:  p.config.Dir.Path("founding"),
+		View:  p.foundingView,
+		Send:  func(ctx context.Context, to string, message []byte) error { return p.gossip.Send(ctx, to, message) },
+		Found: p.bootstrap,
+		Log:   p.log,
 	})
 }
 
@@ -81,22 +73,17 @@ func (p *Peer) foundingView() founding.View {
 	return v
 }
 
-// firstServers are the members with which a cluster is founded: as many voters as
-// are of use, the others replicas.
-func (p *Peer) firstServers(proposal founding.Proposal) ([]cluster.Server, error) {
-	var peers []quorum.Peer
-	for _, id := range proposal.Peers {
+// bootstrap creates the cluster's log. The lowest ids vote, which includes the founder.
+func (p *Peer) bootstrap(ctx context.Context, proposal founding.Proposal) error {
+	var servers []cluster.Server
+	for i, id := range proposal.Peers {
 		addr := p.resolve(id)
 		if addr == "" {
-			return nil, fmt.Errorf("peer %s of the proposal is not known any more", id)
+			return fmt.Errorf("peer %s of the proposal is no longer known", id)
 		}
-		peers = append(peers, quorum.Peer{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)})
+		servers = append(servers, cluster.Server{ID: id, Addr: addr, Voter: i < quorum.InitialVoters(len(proposal.Peers))})
 	}
-	var servers []cluster.Server
-	for _, s := range quorum.First(peers, settings()).Servers {
-		servers = append(servers, cluster.Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter})
-	}
-	return servers, nil
+	return p.Bootstrap(ctx, servers)
 }
 
 // Join contacts the peers at the given gossip addresses.

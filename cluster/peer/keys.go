@@ -34,8 +34,8 @@ func (c ringChange) apply(ring *keyring.Ring) error {
 	}
 }
 
-// rings changes the key ring of every peer that is alive and returns the rings
-// of those that did it, by name. The error names those that did not.
+// rings applies a change at each live peer and returns the new rings by peer name. The error
+// names the peers that failed.
 func (p *Peer) rings(ctx context.Context, change ringChange) (map[string][]keyring.Fingerprint, error) {
 	request, err := json.Marshal(change)
 	if err != nil {

@@ -46,7 +46,7 @@ func (p *Peer) leaveRaft(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	err := p.remove(ctx, removal{ID: p.id}, func(error) bool { return true })
+	err := p.remove(ctx, removal{ID: p.id})
 	if err == nil {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,7 +45,7 @@ func (p *Peer) Members(ctx context.Context) []Member {
 			asking.Go(func() {
 				answer, err := p.calls.Call(ctx, port.Target{ID: m.ID}, kindVitals, nil)
 				if err == nil {
-					_ = json.Unmarshal(answer, &members[i].Vitals) // a peer of another version
+					_ = json.Unmarshal(answer, &members[i].Vitals) // best effort across versions
 				}
 			})
 		}
@@ -56,29 +57,18 @@ func (p *Peer) Members(ctx context.Context) []Member {
 // Known returns all peers that gossip knows, without calling them.
 func (p *Peer) Known() []gossip.Member { return p.gossip.Members() }
 
-// Alive returns the other peers that are there, by what gossip knows.
+// Alive returns the other live peers according to gossip.
 func (p *Peer) Alive() []gossip.Member {
-	var alive []gossip.Member
-	for _, m := range p.gossip.Members() {
-		if m.ID != p.id && m.State == gossip.Alive {
-			alive = append(alive, m)
-		}
-	}
-	return alive
+	return slices.DeleteFunc(p.Known(), func(m gossip.Member) bool { return m.ID == p.id || m.State != gossip.Alive })
 }
 
-// NameOf returns the name of a member by its id; empty when it is not known.
+// NameOf returns the name of the member with an id, or "".
 func (p *Peer) NameOf(id string) string {
-	for _, m := range p.gossip.Members() {
-		if m.ID == id {
-			return m.Name
-		}
-	}
-	return ""
+	m, _ := p.gossip.Member(id)
+	return m.Name
 }
 
-// lookUp returns a member by its name or id, the servers of Raft of which gossip
-// knows nothing included. Else the error is cluster.ErrUnknownMember.
+// lookUp finds a peer by name or id, in gossip or else in the Raft configuration.
 func (p *Peer) lookUp(name string) (gossip.Member, error) {
 	for _, m := range p.gossip.Members() {
 		if m.Name == name || m.ID == name {
@@ -91,7 +81,7 @@ func (p *Peer) lookUp(name string) (gossip.Member, error) {
 	return gossip.Member{}, cluster.ErrUnknownMember
 }
 
-// find is lookUp of a peer that is to go: another one.
+// find is lookUp for a peer other than this one.
 func (p *Peer) find(name string) (gossip.Member, error) {
 	m, err := p.lookUp(name)
 	if err == nil && m.ID == p.id {

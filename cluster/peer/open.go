@@ -18,7 +18,6 @@ import (
 	"srsx/cluster/port"
 	"srsx/cluster/rpc"
 	"srsx/cluster/store"
-	"srsx/fsm"
 )
 
 // Open recovers the state from disk and opens both ports. Call Serve next, and always finish with
@@ -27,7 +26,7 @@ func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
 	p := &Peer{
 		config: config, log: config.Log, id: config.Dir.NodeID(),
-		opened: make(chan struct{}), founded: make(chan fsm.Cluster, 1),
+		opened: make(chan struct{}), founded: make(chan string, 1),
 		leadership: make(chan cluster.Leadership, 1), left: make(chan struct{}),
 	}
 	if err := p.open(ctx); err != nil {
@@ -168,8 +167,8 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 	p.Node, err = cluster.Open(ctx, cluster.Config{
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
-		Observer: observer{p, p.config.Observer}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
-		Understood: p.batchVersion, Stalled: stalled, Fence: fence(stream), Processes: processes{p.port},
+		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
+		Understood: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
 		Multiplier: p.config.Multiplier, Log: p.log,
 	})
 	if err != nil {

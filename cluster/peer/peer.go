@@ -2,9 +2,11 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,12 +66,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.JoinTimeout <= 0 {
-		c.JoinTimeout = 30 * time.Second
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.JoinTimeout = cmp.Or(c.JoinTimeout, 30*time.Second)
+	c.maxVersion = cmp.Or(c.maxVersion, fsm.BatchVersion)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.OnLeadership == nil {
 		c.OnLeadership = func(cluster.Leadership) {}
 	}
@@ -78,9 +77,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Media == nil {
 		c.Media = func([]byte) []byte { return nil }
-	}
-	if c.maxVersion == 0 {
-		c.maxVersion = fsm.BatchVersion
 	}
 	return c
 }
@@ -101,7 +97,7 @@ type Peer struct {
 	opened chan struct{} // closed when Node is set
 
 	founding   *founding.Participant
-	founded    chan fsm.Cluster                  // what the state says of the cluster, when it first does
+	founded    chan string                       // the cluster UUID, from the observer
 	leadership chan cluster.Leadership           // the newest
 	reconciler atomic.Pointer[quorum.Reconciler] // while this peer leads
 	versions   atomic.Pointer[cachedVersion]     // see commandVersion
@@ -114,7 +110,7 @@ type Peer struct {
 func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		p.port.Serve, p.gossip.Serve, p.joinOrFound, p.belong, p.reconcile, p.explainWaiting,
+		p.port.Serve, p.gossip.Serve, p.joinOrFound, p.followClusterID, p.reconcile, p.explainWaiting,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}
@@ -156,20 +152,13 @@ func (p *Peer) inCluster() bool { return len(p.Servers()) > 0 }
 
 // isServer reports whether id is in this peer's Raft configuration.
 func (p *Peer) isServer(id string) bool {
-	for _, s := range p.Servers() {
-		if s.ID == id {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Servers(), func(s cluster.Server) bool { return s.ID == id })
 }
 
 // resolve returns a peer's cluster address from gossip, or else from the Raft configuration.
 func (p *Peer) resolve(id string) string {
-	for _, m := range p.gossip.Members() {
-		if m.ID == id {
-			return m.ClusterAddr
-		}
+	if m, ok := p.gossip.Member(id); ok {
+		return m.ClusterAddr
 	}
 	select {
 	case <-p.opened:

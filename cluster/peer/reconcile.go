@@ -2,76 +2,58 @@ package peer
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"srsx/cluster"
 	"srsx/cluster/gossip"
+	"srsx/cluster/internal/async"
 	"srsx/cluster/quorum"
 )
 
 const (
-	namePause      = 200 * time.Millisecond // before a cluster is named once more
+	initPause      = 200 * time.Millisecond // between attempts of initCluster
 	contactTimeout = time.Second
 )
 
-// settings of who votes. A replica that is some seconds behind is found out by
-// then.
-func settings() quorum.Settings { return quorum.Settings{Stabilization: 2 * time.Second} }
-
-// reconcile brings the members of Raft in line with who is there, in each term
-// that this peer leads.
+// reconcile runs lead during each term in which this peer is the leader.
 func (p *Peer) reconcile(ctx context.Context) error {
-	changed := make(chan struct{}, 1)
-	end := func() {}
-	defer func() { end() }()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-p.gossip.Events():
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
-		case l := <-p.leadership:
-			end()
-			end = func() {}
-			if l.Established {
-				end = p.keeping(ctx, changed)
-			}
+	var leadership cluster.Leadership
+	for ctx.Err() == nil {
+		term, endTerm := context.WithCancel(ctx)
+		var leading sync.WaitGroup
+		if leadership.Established {
+			leading.Go(func() { p.lead(term) })
 		}
-	}
-}
-
-// keeping runs keep until end is called, which waits for it.
-func (p *Peer) keeping(ctx context.Context, changed <-chan struct{}) (end func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var working sync.WaitGroup
-	working.Go(func() { p.keep(ctx, changed) })
-	return func() { cancel(); working.Wait() }
-}
-
-// keep names a cluster that has just been founded, and keeps its members, until
-// ctx ends with this peer's leadership.
-func (p *Peer) keep(ctx context.Context, changed <-chan struct{}) {
-	for err := p.name(ctx); err != nil; err = p.name(ctx) {
-		p.log.WarnContext(ctx, "cluster not named", "err", err)
 		select {
+		case leadership = <-p.leadership:
 		case <-ctx.Done():
+		}
+		endTerm()
+		leading.Wait()
+	}
+	return nil
+}
+
+// lead initializes a new cluster and then manages its membership until ctx ends.
+func (p *Peer) lead(ctx context.Context) {
+	for err := p.initCluster(ctx); err != nil; err = p.initCluster(ctx) {
+		p.log.WarnContext(ctx, "cannot commit the cluster id", "err", err)
+		if !async.Sleep(ctx, initPause) {
 			return
-		case <-time.After(namePause):
 		}
 	}
 	reconciler := quorum.NewReconciler(quorum.Config{
-		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.Answered, Settings: settings(),
+		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.Answered,
 		Cluster: p.clusterID, Commands: p.commandVersion,
-		Peers: p.quorumPeers, Contacts: p.contacts, Changed: changed, Log: p.log,
+		Peers: p.quorumPeers, Contacts: p.contacts, Changed: p.gossip.Changed(), Log: p.log,
 	})
 	p.reconciler.Store(reconciler)
 	defer p.reconciler.Store(nil)
-	_ = reconciler.Serve(ctx) // nil: it ends with ctx
+	reconciler.Run(ctx)
 }
 
 func (p *Peer) quorumPeers() []quorum.Peer {
@@ -86,29 +68,15 @@ func (p *Peer) quorumPeers() []quorum.Peer {
 	return peers
 }
 
-// contacts asks all other servers at once how far they are.
+// contacts polls the other servers for their log positions.
 func (p *Peer) contacts(ctx context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
-	var (
-		mu     sync.Mutex
-		asking sync.WaitGroup
-		found  = make(map[raft.ServerID]quorum.Contact)
-	)
-	for _, server := range c.Servers {
-		if string(server.ID) == p.id {
-			continue
+	return maps.Collect(async.FanOut(c.Servers, func(s raft.Server) (raft.ServerID, quorum.Contact) {
+		if string(s.ID) == p.id {
+			return s.ID, quorum.Contact{}
 		}
-		asking.Go(func() {
-			position, err := p.Position(ctx, string(server.ID))
-			if err != nil || !position.Healthy {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			found[server.ID] = quorum.Contact{Answered: true, Term: position.Term, LastIndex: position.Last}
-		})
-	}
-	asking.Wait()
-	return found
+		position, err := p.Position(ctx, string(s.ID))
+		return s.ID, quorum.Contact{Answered: err == nil && position.Healthy, Term: position.Term, LastIndex: position.Last}
+	}))
 }

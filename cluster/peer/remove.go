@@ -11,6 +11,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/gossip"
+	"srsx/cluster/internal/async"
 	"srsx/cluster/port"
 	"srsx/cluster/quorum"
 	"srsx/cluster/rpc"
@@ -20,6 +21,7 @@ const (
 	commandTimeout = 10 * time.Second       // for an operator's command
 	declareTimeout = 2 * time.Second        // for broadcasting a forced leave
 	removePause    = 100 * time.Millisecond // between retries
+	gossipPause    = 10 * time.Millisecond  // between polls of awaitLeaving
 )
 
 // Errors of ForceLeave and Remove.
@@ -64,10 +66,7 @@ func (p *Peer) Remove(ctx context.Context, name string) error {
 func (p *Peer) expel(ctx context.Context, name, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	err := p.remove(ctx, removal{ID: id, Gone: true}, func(err error) bool {
-		return !errors.As(err, new(*quorum.NeededError))
-	})
-	if err != nil {
+	if err := p.remove(ctx, removal{ID: id, Gone: true}); err != nil {
 		return fmt.Errorf("remove %s: %w", name, err)
 	}
 	return nil
@@ -79,26 +78,13 @@ type removal struct {
 	Gone bool // forced; otherwise the peer announces its own leave
 }
 
-// remove asks whoever leads, as long as again accepts why it was not done.
-func (p *Peer) remove(ctx context.Context, r removal, again func(error) bool) error {
-	var why error
-	for {
+// remove asks the leader until ctx ends. If the majority needs the peer, a forced removal fails
+// at once, while a voluntary one waits for a replacement.
+func (p *Peer) remove(ctx context.Context, r removal) error {
+	return async.Retry(ctx, removePause, func() (bool, error) {
 		err := p.removeOnce(ctx, r)
-		if err == nil {
-			return nil
-		}
-		if why == nil || ctx.Err() == nil { // what ctx has cut short has nothing to tell
-			why = err
-		}
-		if !again(err) {
-			return why
-		}
-		select {
-		case <-ctx.Done():
-			return why
-		case <-time.After(removePause):
-		}
-	}
+		return !r.Gone || !errors.As(err, new(*quorum.NeededError)), err
+	})
 }
 
 func (p *Peer) removeOnce(ctx context.Context, r removal) error {
@@ -139,32 +125,21 @@ func (p *Peer) removeAsLeader(ctx context.Context, r removal) error {
 	}
 }
 
-// declareGone has gossip know that a peer is gone. That this peer knows is enough
-// for it not to be let in again; whoever does not hear it now hears it later.
+// declareGone marks a peer as departed in gossip, so that the leader does not add it again.
 func (p *Peer) declareGone(ctx context.Context, id string) {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
-	err := p.gossip.ForceLeave(ctx, id)
-	if err != nil && !errors.Is(err, gossip.ErrUnknownMember) {
-		p.log.InfoContext(ctx, "not all peers have heard yet who is gone", "id", id, "err", err)
-	}
+	_ = p.gossip.ForceLeave(ctx, id) // fails only if gossip does not know the peer
 }
-
-// gossipPause is the polling interval of awaitLeaving.
-const gossipPause = 10 * time.Millisecond
 
 // awaitLeaving waits until gossip shows the peer leaving, or it would be added again.
 func (p *Peer) awaitLeaving(ctx context.Context, id string) error {
 	for {
-		for _, m := range p.gossip.Members() {
-			if m.ID == id && (m.Leaving || m.State == gossip.Left) {
-				return nil
-			}
+		if m, _ := p.gossip.Member(id); m.Leaving || m.State == gossip.Left {
+			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, gossipPause) {
 			return fmt.Errorf("%w: gossip does not show the peer as leaving yet", ctx.Err())
-		case <-time.After(gossipPause):
 		}
 	}
 }
@@ -178,7 +153,7 @@ func (p *Peer) askToRemove(ctx context.Context, leader string, r removal) error 
 		return err
 	}
 	_, err = p.calls.Call(ctx, port.Target{ID: leader}, kindRemove, request)
-	if refused := (*rpc.CallError)(nil); errors.As(err, &refused) && refused.Code == codeNeeded {
+	if refused, ok := errors.AsType[*rpc.CallError](err); ok && refused.Code == codeNeeded {
 		return &quorum.NeededError{Reason: refused.Text}
 	}
 	return err
@@ -190,7 +165,7 @@ func (p *Peer) answerRemove(ctx context.Context, _ port.Peer, request []byte) ([
 		return nil, err
 	}
 	err := p.removeAsLeader(ctx, r)
-	if needed := (*quorum.NeededError)(nil); errors.As(err, &needed) {
+	if needed, ok := errors.AsType[*quorum.NeededError](err); ok {
 		err = &rpc.CallError{Code: codeNeeded, Text: needed.Reason}
 	}
 	return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/cluster/gossip"
+	"srsx/cluster/internal/async"
 )
 
 const (
@@ -16,31 +17,19 @@ const (
 	waitingInterval = 10 * time.Second
 )
 
+// explainWaiting periodically logs why this peer is not in a cluster.
 func (p *Peer) explainWaiting(ctx context.Context) error {
-	explain(ctx, p.log, p.waiting)
-	return nil
-}
-
-// explain logs every ten seconds why a peer waits, while it does.
-func explain(ctx context.Context, log *slog.Logger, why func() (reason string, misconfigured bool)) {
-	next := time.NewTimer(waitingDelay)
-	defer next.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-next.C:
-		}
-		next.Reset(waitingInterval)
-		reason, misconfigured := why()
+	for pause := waitingDelay; async.Sleep(ctx, pause); pause = waitingInterval {
+		reason, misconfigured := p.waiting()
 		level := slog.LevelWarn
 		if misconfigured {
 			level = slog.LevelError
 		}
 		if reason != "" {
-			log.Log(ctx, level, "not in a cluster yet", "reason", reason)
+			p.log.Log(ctx, level, "not in a cluster yet", "reason", reason)
 		}
 	}
+	return nil
 }
 
 // waiting explains why this peer is not in a cluster, or returns "". misconfigured means that an
@@ -49,7 +38,8 @@ func (p *Peer) waiting() (reason string, misconfigured bool) {
 	if p.inCluster() {
 		return "", false
 	}
-	reason, misconfigured = p.founding.Why()
+	status := p.founding.Status()
+	reason, misconfigured = status.Waiting, status.Misconfigured
 	switch {
 	case reason != "":
 	case p.mayHaveLog():

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// domain is the CA's name constraint, so that a stolen key cannot sign for other hosts.
-	domain = "srsx"
+	// Domain is the CA's name constraint, so that a stolen key cannot sign for other hosts.
+	Domain = "srsx"
 	// clockSkew is how far a peer's clock may lag.
 	clockSkew = time.Hour
 	// maxCommonName is the limit of X.520. Verification uses the DNS names instead.
@@ -38,7 +38,7 @@ func NewCA(name string, now time.Time, days int) (Issued, error) {
 		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.AddDate(0, 0, days),
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, // it signs no other CA
 		KeyUsage:                    x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		PermittedDNSDomainsCritical: true, PermittedDNSDomains: []string{domain},
+		PermittedDNSDomainsCritical: true, PermittedDNSDomains: []string{Domain},
 		ExcludedIPRanges: []*net.IPNet{everyIPv4, everyIPv6},
 	}, nil)
 }

@@ -15,16 +15,13 @@ import (
 // dialDuring runs change during a handshake and returns the result of admit.
 func dialDuring(t *testing.T, dialer, acceptor *Port, change func()) error {
 	t.Helper()
-	h := dialer.newHandshake(nil, roleDialer, KindRPC)
-	tcp := connect(t, acceptor.Addr())
-	h.conn = tcp
+	h := dialer.newHandshake(connect(t, acceptor.Addr()), roleDialer, KindRPC)
 	change()
 	if err := h.dial(t.Context()); err != nil {
 		t.Fatalf("handshake = %v; want it to pass", err)
 	}
-	c := dialer.newConn(h, tcpOf(t, tcp), nil)
-	defer func() { _ = c.Close() }()
-	return dialer.admit(c, h.self)
+	defer func() { _ = h.conn.Close() }()
+	return dialer.admit(h)
 }
 
 func TestClusterJoinedDuringHandshake(t *testing.T) {
@@ -51,7 +48,7 @@ func TestClusterJoinedDuringHandshake(t *testing.T) {
 func TestKeyRemovedDuringHandshake(t *testing.T) {
 	old, fresh := keyring.Generate(), keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", old), victim(t, "acceptor", old)
-	keys := dialer.creds.keys
+	keys := dialer.config.Keys
 	err := dialDuring(t, dialer, acceptor, func() {
 		for _, err := range []error{keys.Install(fresh), keys.Use(fresh.Fingerprint()), keys.Remove(old.Fingerprint())} {
 			if err != nil {
@@ -81,7 +78,7 @@ func TestOnlyEOFOrResetCanMeanDeath(t *testing.T) {
 		io.EOF: true, syscall.ECONNRESET: true,
 		syscall.ETIMEDOUT: false, syscall.EHOSTUNREACH: false, net.ErrClosed: false,
 	} {
-		link := &Conn{Conn: endsWith{open, cause}, port: p, tcp: tcpOf(t, open), peer: Peer{Addr: gone.Addr().String()}}
+		link := &Conn{Conn: endsWith{open, cause}, port: p, tcp: open, peer: Peer{Addr: gone.Addr().String()}}
 		if _, err := p.awaitClose(t.Context(), link); errors.Is(err, ErrProcessDied) != death {
 			t.Errorf("link that ended by %v, then a refusal = %v; want death: %v", cause, err, death)
 		}

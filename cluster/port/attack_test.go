@@ -55,15 +55,6 @@ func connect(t *testing.T, addr net.Addr) net.Conn {
 	return c
 }
 
-func tcpOf(t *testing.T, c net.Conn) *net.TCPConn {
-	t.Helper()
-	tcp, ok := c.(*net.TCPConn)
-	if !ok {
-		t.Fatalf("connection is a %T; want TCP", c)
-	}
-	return tcp
-}
-
 // trap accepts one connection and runs attack on it.
 func trap(t *testing.T, attack func(net.Conn)) Target {
 	t.Helper()
@@ -152,8 +143,7 @@ func TestManInTheMiddleIsRefused(t *testing.T) {
 func TestReplayedProofIsRefused(t *testing.T) {
 	key := keyring.Generate()
 	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
-	genuine := dialer.newHandshake(nil, roleDialer, KindRPC)
-	genuine.conn = connect(t, acceptor.Addr())
+	genuine := dialer.newHandshake(connect(t, acceptor.Addr()), roleDialer, KindRPC)
 	if err := genuine.dial(t.Context()); err != nil {
 		t.Fatalf("genuine handshake = %v; want it to pass", err)
 	}

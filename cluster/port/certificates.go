@@ -7,19 +7,17 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"srsx/cluster/pki"
 )
 
-// certificateDomain ends the DNS name in every peer's certificate.
-const certificateDomain = "srsx"
-
 // CertificateName returns the DNS name that a peer's certificate must carry: NODE.CLUSTER.srsx. The
 // wildcard *.CLUSTER.srsx covers all peers without a dot in their name.
 func CertificateName(node, cluster string) string {
-	return node + "." + cluster + "." + certificateDomain
+	return node + "." + cluster + "." + pki.Domain
 }
 
 // CertificateFiles are the PEM files of mutual TLS. All three or none.
@@ -56,11 +54,7 @@ type stamp struct {
 // LoadCertificates reads and validates the files.
 func LoadCertificates(files CertificateFiles, log *slog.Logger) (*Certificates, error) {
 	c := &Certificates{files: files, log: log}
-	var err error
-	if c.stamps, err = files.stamps(); err != nil {
-		return nil, err
-	}
-	if c.loaded, err = files.load(); err != nil {
+	if err := c.reload(); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -77,43 +71,42 @@ func (f CertificateFiles) stamps() (stamps [3]stamp, err error) {
 	return stamps, nil
 }
 
-func (f CertificateFiles) load() (certSet, error) {
-	own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+// reload reads the files if they have changed. On an error it keeps the old set.
+func (c *Certificates) reload() error {
+	stamps, err := c.files.stamps()
+	if err != nil || stamps == c.stamps {
+		return err
+	}
+	own, err := tls.LoadX509KeyPair(c.files.Cert, c.files.Key)
 	if err != nil {
-		return certSet{}, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
+		return fmt.Errorf("certificate %s with key %s: %w", c.files.Cert, c.files.Key, err)
 	}
-	ca, err := pki.ReadCertificates(f.CA)
+	ca, err := pki.ReadCertificates(c.files.CA)
 	if err != nil {
-		return certSet{}, fmt.Errorf("CA %w", err)
+		return fmt.Errorf("CA %w", err)
 	}
-	roots := x509.NewCertPool()
-	for _, cert := range ca {
-		roots.AddCert(cert)
-	}
-	return certSet{own: own, ca: ca, roots: roots}, nil
+	c.stamps, c.lastError = stamps, ""
+	c.loaded = certSet{own: own, ca: ca, roots: poolOf(ca)}
+	return nil
 }
 
-// current reloads changed files. If they are damaged or half replaced, it keeps the old set.
+// current returns the latest set that loaded; the files may be damaged or half replaced.
 func (c *Certificates) current() certSet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	stamps, err := c.files.stamps()
-	if err == nil && stamps == c.stamps {
-		return c.loaded
+	if err := c.reload(); err != nil && err.Error() != c.lastError {
+		c.lastError = err.Error()
+		c.log.Warn("changed certificates do not load; the old ones stay in use", "err", err)
 	}
-	var fresh certSet
-	if err == nil {
-		fresh, err = c.files.load()
+	return c.loaded
+}
+
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, cert := range certs {
+		pool.AddCert(cert)
 	}
-	if err != nil {
-		if c.lastError != err.Error() {
-			c.lastError = err.Error()
-			c.log.Warn("changed certificates do not load; the old ones stay in use", "err", err)
-		}
-		return c.loaded
-	}
-	c.stamps, c.loaded, c.lastError = stamps, fresh, ""
-	return fresh
+	return pool
 }
 
 // verify checks a chain, leaf first, and the leaf's name.
@@ -121,14 +114,10 @@ func (c *Certificates) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage,
 	if len(chain) == 0 {
 		return errors.New("no certificate was presented")
 	}
-	intermediates := x509.NewCertPool()
-	for _, cert := range chain[1:] {
-		intermediates.AddCert(cert)
-	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		DNSName:       CertificateName(node, cluster),
 		Roots:         c.current().roots,
-		Intermediates: intermediates,
+		Intermediates: poolOf(chain[1:]),
 		KeyUsages:     []x509.ExtKeyUsage{usage},
 	})
 	return err
@@ -136,13 +125,9 @@ func (c *Certificates) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage,
 
 // Check verifies this peer's certificate as a peer with the same CA would.
 func (c *Certificates) Check(node, cluster string) error {
-	own := c.current().own
-	chain := make([]*x509.Certificate, len(own.Certificate))
-	for i, der := range own.Certificate {
-		var err error
-		if chain[i], err = x509.ParseCertificate(der); err != nil {
-			return fmt.Errorf("certificate %s: %w", c.files.Cert, err)
-		}
+	chain, err := x509.ParseCertificates(slices.Concat(c.current().own.Certificate...))
+	if err != nil {
+		return fmt.Errorf("certificate %s: %w", c.files.Cert, err)
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if err := c.verify(chain, usage, node, cluster); err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/x509"
 	"time"
+
+	"srsx/cluster/internal/async"
 )
 
 const (
@@ -24,39 +26,33 @@ type certMonitor struct {
 	reminded time.Time
 }
 
-func (r *certMonitor) run(ctx context.Context) {
-	pace := time.NewTicker(certificateCheckInterval)
-	defer pace.Stop()
-	for {
-		r.check(ctx, time.Now())
-		select {
-		case <-ctx.Done():
-			return
-		case <-pace.C:
-		}
+func (m *certMonitor) run(ctx context.Context) {
+	m.check(ctx, time.Now())
+	for async.Sleep(ctx, certificateCheckInterval) {
+		m.check(ctx, time.Now())
 	}
 }
 
-func (r *certMonitor) check(ctx context.Context, now time.Time) {
-	self, certs, log := r.port.self, r.port.config.Certs, r.port.config.Log
+func (m *certMonitor) check(ctx context.Context, now time.Time) {
+	self, certs, log := m.port.self, m.port.config.Certs, m.port.config.Log
 	used := certs.current()
 	own := used.own.Leaf
-	if used.roots != r.logged {
+	if used.roots != m.logged {
 		var ca []string
 		for _, cert := range used.ca {
 			ca = append(ca, cert.Subject.CommonName)
 		}
 		log.InfoContext(ctx, "certificates in use", "names", own.DNSNames, "until", own.NotAfter, "issuer", own.Issuer.CommonName, "ca", ca)
-		*r = certMonitor{port: r.port, logged: used.roots}
+		*m = certMonitor{port: m.port, logged: used.roots}
 	}
 	err := certs.Check(self.nodeName, self.clusterName)
-	if err != nil && !r.refused {
+	if err != nil && !m.refused {
 		log.ErrorContext(ctx, "other peers will refuse this one", "err", err)
 	}
-	r.refused = err != nil
+	m.refused = err != nil
 	notice := min(renewalNotice, own.NotAfter.Sub(own.NotBefore)/renewalShare)
-	if left := own.NotAfter.Sub(now); left > 0 && left < notice && now.Sub(r.reminded) >= renewalRepeat {
+	if left := own.NotAfter.Sub(now); left > 0 && left < notice && now.Sub(m.reminded) >= renewalRepeat {
 		log.WarnContext(ctx, "certificate has to be renewed", "until", own.NotAfter, "days_left", int(left.Hours()/24))
-		r.reminded = now
+		m.reminded = now
 	}
 }

@@ -3,7 +3,6 @@ package port
 import (
 	"context"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -23,14 +22,12 @@ type Peer struct {
 type Conn struct {
 	net.Conn // TLS, or TCP
 	port     *Port
-	tcp      *net.TCPConn
+	tcp      net.Conn
 	kind     Kind
 	peer     Peer
 	cluster  uuid.UUID                    // the peer's; zero for a newcomer
 	key      keyring.Fingerprint          // the key that authenticated it
-	visitor  *visitor                     // nil when dialed
 	serve    func(context.Context, *Conn) // nil when dialed
-	closed   atomic.Bool
 }
 
 // Peer returns the other side's identity.
@@ -39,9 +36,9 @@ func (c *Conn) Peer() Peer { return c.peer }
 // Close never blocks. It skips TLS's close_notify, which would wait for a peer that does not read.
 // The protocols on top have their own framing.
 func (c *Conn) Close() error {
-	if c.closed.CompareAndSwap(false, true) {
-		c.port.forget(c)
-	}
+	c.port.mu.Lock()
+	delete(c.port.conns, c)
+	c.port.mu.Unlock()
 	return c.tcp.Close()
 }
 

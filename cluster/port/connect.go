@@ -1,10 +1,12 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/google/uuid"
 )
@@ -58,124 +60,76 @@ func (p *Port) dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.config.HandshakeTimeout)
 	defer cancel()
-	raw, err := (&net.Dialer{KeepAliveConfig: keepAlive()}).DialContext(ctx, "tcp", to.Addr)
+	tcp, err := (&net.Dialer{KeepAliveConfig: keepAlive()}).DialContext(ctx, "tcp", to.Addr)
 	if err != nil {
 		return nil, err
-	}
-	tcp, ok := raw.(*net.TCPConn)
-	if !ok {
-		_ = raw.Close()
-		return nil, fmt.Errorf("connection is a %T", raw)
 	}
 	h := p.newHandshake(tcp, roleDialer, kind)
 	h.want = want
-	if err := h.run(ctx, tcp, h.dial); err != nil {
+	if err = h.run(ctx, h.dial); err == nil {
+		err = p.admit(h)
+	}
+	if err != nil {
 		_ = tcp.Close()
 		if errors.Is(err, ErrUntrusted) {
-			p.reports.report(ctx, h, tcp.RemoteAddr(), err) // the caller's retry loop may hide it
+			p.logFailure(ctx, h, err) // the caller's retry loop may hide it
 		}
 		return nil, err
 	}
-	conn := p.newConn(h, tcp, nil)
-	if err := p.admit(conn, h.self); err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return conn, nil
+	return h.conn, nil
 }
 
-// receive is the life of an accepted connection.
-func (p *Port) receive(ctx context.Context, v *visitor) {
-	meeting, cancel := context.WithTimeout(ctx, p.config.HandshakeTimeout)
+// serveConn authenticates an inbound connection and runs its service.
+func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
+	limited, cancel := context.WithTimeout(ctx, p.config.HandshakeTimeout)
 	defer cancel()
-	h := p.newHandshake(v.conn, roleAcceptor, 0)
-	var conn *Conn
-	err := h.run(meeting, v.conn, func(ctx context.Context) error {
-		return h.accept(ctx, func() error {
-			conn = p.newConn(h, v.conn, v)
-			if err := p.gate.enter(v); err != nil {
-				return err
-			}
-			return p.admit(conn, h.self)
-		})
-	})
+	h := p.newHandshake(tcp, roleAcceptor, 0)
+	err := h.run(limited, h.accept)
+	p.pending.remove(tcp)
 	if err != nil {
-		if conn != nil {
-			_ = conn.Close()
-		}
-		_ = v.conn.Close()
-		p.gate.leave(v)
-		p.reports.report(ctx, h, v.conn.RemoteAddr(), err)
+		_ = h.conn.Close()
+		p.logFailure(ctx, h, err)
 		return
 	}
-	conn.serve(ctx, conn)
+	h.conn.serve(ctx, h.conn)
 }
 
-func (p *Port) newHandshake(tcp *net.TCPConn, role string, kind Kind) *handshake {
-	needed, keys := p.creds.now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	self := p.self.withNonce()
-	self.cluster = p.cluster
-	return &handshake{
-		creds:   p.creds,
-		serves:  p.serves,
-		role:    role,
-		conn:    tcp,
-		prelude: prelude{kind: kind, version: protocolVersion, auth: needed},
-		keys:    keys,
-		self:    self,
+// logFailure warns of refusals between peers. Other failures, such as port scans, are routine.
+func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
+	addr := h.conn.tcp.RemoteAddr()
+	if !errors.As(err, new(*refusal)) {
+		p.config.Log.DebugContext(ctx, "handshake ended", "addr", addr, "err", err)
+		return
+	}
+	peer := cmp.Or(h.peer.nodeName, addrOf(h.conn.tcp).String())
+	reason, _, _ := strings.Cut(err.Error(), ": current time ") // varies for an expired certificate
+	if p.refusalLog.Allow(peer + " " + reason) {
+		p.config.Log.WarnContext(ctx, "peer not accepted", "peer", peer, "addr", addr, "err", err)
 	}
 }
 
-// run executes one side's steps and closes the connection if ctx ends first. It sends the reason
-// for a local refusal to the peer.
-func (h *handshake) run(ctx context.Context, tcp *net.TCPConn, steps func(context.Context) error) error {
-	stop := context.AfterFunc(ctx, func() { _ = tcp.Close() })
-	err := steps(ctx)
-	if r := (*refusal)(nil); errors.As(err, &r) {
-		if h.telling {
-			code, text := r.message()
-			_ = writeMessage(h.conn, code, text) // best effort
-		}
-		stop()
-		return err
-	}
-	if !stop() {
-		return context.Cause(ctx) // err says only that the connection was closed
-	}
-	return err
-}
+// admit registers an authenticated connection. It rechecks what may have changed during the handshake.
+func (p *Port) admit(h *handshake) error {
+	c := h.conn
+	c.kind, c.cluster = h.prelude.kind, h.peer.cluster
+	c.peer = Peer{ID: h.peer.node.String(), Name: h.peer.nodeName, Addr: c.tcp.RemoteAddr().String()}
 
-func (p *Port) newConn(h *handshake, tcp *net.TCPConn, v *visitor) *Conn {
-	return &Conn{
-		Conn:    h.conn,
-		port:    p,
-		tcp:     tcp,
-		kind:    h.prelude.kind,
-		peer:    Peer{ID: h.peer.node.String(), Name: h.peer.nodeName, Addr: tcp.RemoteAddr().String()},
-		cluster: h.peer.cluster,
-		key:     h.shared,
-		visitor: v,
-	}
-}
-
-// admit registers a connection. It rechecks what may have changed since we sent self.
-func (p *Port) admit(c *Conn, self hello) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.checkAllowed(c.kind); err != nil {
 		return err
 	}
 	switch {
-	case self.cluster != p.cluster && c.cluster != p.cluster:
-		return refuse(ErrOtherCluster, "node %q joined a cluster during the handshake", self.nodeName)
-	case !p.creds.knows(c.key):
-		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, self.nodeName)
-	}
-	if c.visitor != nil {
+	case h.self.cluster != p.cluster && c.cluster != p.cluster:
+		return refuse(ErrOtherCluster, "node %q joined a cluster during the handshake", h.self.nodeName)
+	case h.prelude.auth&authKey != 0 && !p.config.Keys.Has(c.key):
+		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, h.self.nodeName)
+	case h.role == roleAcceptor:
 		if c.serve = p.services[c.kind]; c.serve == nil {
-			return refuse(ErrUnserved, "kind %d at node %q", c.kind, self.nodeName)
+			return refuse(ErrUnserved, "kind %d at node %q", c.kind, h.self.nodeName)
+		}
+		if err := p.checkLimits(addrOf(c.tcp)); err != nil {
+			return err
 		}
 	}
 	p.conns[c] = struct{}{}
@@ -194,27 +148,14 @@ func (p *Port) checkAllowed(kind Kind) error {
 	}
 }
 
-// forget is the end of an open connection.
-func (p *Port) forget(c *Conn) {
+func (p *Port) closeWhere(match func(*Conn) bool) {
 	p.mu.Lock()
-	delete(p.conns, c)
-	p.mu.Unlock()
-	if c.visitor != nil {
-		p.gate.leave(c.visitor)
-	}
-}
-
-func (p *Port) closeWhere(ends func(*Conn) bool) {
-	var ending []*Conn
-	p.mu.Lock()
+	defer p.mu.Unlock()
 	for c := range p.conns {
-		if ends(c) {
-			ending = append(ending, c)
+		if match(c) {
+			delete(p.conns, c)
+			_ = c.tcp.Close()
 		}
-	}
-	p.mu.Unlock()
-	for _, c := range ending {
-		_ = c.Close()
 	}
 }
 

@@ -3,6 +3,7 @@ package port
 import (
 	"context"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/binary"
@@ -18,18 +19,55 @@ import (
 
 // handshake is the state of a connection before it is authenticated. One goroutine uses it.
 type handshake struct {
-	creds   credentials
-	serves  func(Kind) bool
+	port    *Port
 	role    string
-	conn    net.Conn // TCP, then TLS
+	conn    *Conn // filled in as the handshake proceeds
 	prelude prelude
 	keys    []keyring.Derived // primary first; one zero value if no key is set
 	want    uuid.UUID         // the node that was dialed; zero for any
 	self    hello
 	peer    hello
-	tls     *tls.ConnectionState // nil without authentication
-	shared  keyring.Fingerprint  // the key that both have
-	telling bool                 // the other side waits for a message, so a refusal reaches it
+	tls     tls.ConnectionState // zero without authentication
+	proved  bool                // the dialer has sent its last message
+}
+
+func (p *Port) newHandshake(tcp net.Conn, role string, kind Kind) *handshake {
+	h := &handshake{
+		port:    p,
+		role:    role,
+		conn:    &Conn{Conn: tcp, tcp: tcp, port: p},
+		prelude: prelude{kind: kind, version: protocolVersion},
+		keys:    []keyring.Derived{{}},
+		self:    p.self,
+	}
+	if p.config.Certs != nil {
+		h.prelude.auth |= authCert
+	}
+	if keys := p.config.Keys; keys != nil && !keys.Empty() {
+		h.prelude.auth |= authKey
+		h.keys = keys.Derive(keyLabel)
+	}
+	_, _ = rand.Read(h.self.nonce[:]) // never fails
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	h.self.cluster = p.cluster
+	return h
+}
+
+// run executes one side's steps and closes the connection if ctx ends first. It sends the reason
+// for a local refusal, unless the peer already expects Raft or RPC.
+func (h *handshake) run(ctx context.Context, steps func(context.Context) error) error {
+	stop := context.AfterFunc(ctx, func() { _ = h.conn.tcp.Close() })
+	err := steps(ctx)
+	r, refused := errors.AsType[*refusal](err)
+	if refused && !r.remote && !h.proved {
+		code, text := r.message()
+		_ = writeMessage(h.conn, code, text) // best effort
+	}
+	if !stop() && !refused {
+		return context.Cause(ctx) // err says only that the connection was closed
+	}
+	return err
 }
 
 // dial is the dialer's side.
@@ -40,10 +78,8 @@ func (h *handshake) dial(ctx context.Context) error {
 	if _, err := readMessage(h.conn); err != nil { // the verdict
 		return err
 	}
-	if h.prelude.auth != 0 {
-		if err := h.secure(ctx, tls.Client(h.conn, h.creds.clientTLS())); err != nil {
-			return err
-		}
+	if err := h.startTLS(ctx, tls.Client); err != nil {
+		return err
 	}
 	if err := writeMessage(h.conn, codeOK, h.self.encode()); err != nil {
 		return err
@@ -54,19 +90,16 @@ func (h *handshake) dial(ctx context.Context) error {
 	return h.proveFirst()
 }
 
-// accept is the acceptor's side. An error from admit refuses the peer.
-func (h *handshake) accept(ctx context.Context, admit func() error) error {
+// accept is the acceptor's side.
+func (h *handshake) accept(ctx context.Context) error {
 	if err := h.readPrelude(); err != nil {
 		return err
 	}
 	if err := writeMessage(h.conn, codeOK, nil); err != nil {
 		return err
 	}
-	h.telling = false
-	if h.prelude.auth != 0 {
-		if err := h.secure(ctx, tls.Server(h.conn, h.creds.serverTLS())); err != nil {
-			return err
-		}
+	if err := h.startTLS(ctx, tls.Server); err != nil {
+		return err
 	}
 	if err := h.readHello(); err != nil {
 		return err
@@ -74,7 +107,7 @@ func (h *handshake) accept(ctx context.Context, admit func() error) error {
 	if err := writeMessage(h.conn, codeOK, h.self.encode()); err != nil {
 		return err
 	}
-	return h.proveSecond(admit)
+	return h.proveSecond()
 }
 
 func (h *handshake) readPrelude() error {
@@ -87,30 +120,20 @@ func (h *handshake) readPrelude() error {
 		return err
 	}
 	wanted := h.prelude.auth
-	h.prelude, h.telling = got, true
+	h.prelude = got
 	switch {
 	case got.version != protocolVersion:
 		return refuse(ErrIncompatible, "version %d was offered, node %q speaks %d", got.version, h.self.nodeName, protocolVersion)
 	case got.auth != wanted:
 		return refuse(ErrUntrusted, "node %q wants %v, and was offered %v", h.self.nodeName, wanted, got.auth)
-	case !h.serves(got.kind):
+	case !h.port.serves(got.kind):
 		return refuse(ErrUnserved, "kind %d at node %q", got.kind, h.self.nodeName)
 	}
 	return nil
 }
 
-func (h *handshake) secure(ctx context.Context, conn *tls.Conn) error {
-	if err := conn.HandshakeContext(ctx); err != nil {
-		return fmt.Errorf("TLS: %w", err)
-	}
-	state := conn.ConnectionState()
-	h.conn, h.tls = conn, &state
-	return nil
-}
-
 // readHello reads the peer's hello and checks its cluster, node id and certificate.
 func (h *handshake) readHello() error {
-	h.telling = false
 	body, err := readMessage(h.conn)
 	if err != nil {
 		return err
@@ -118,7 +141,6 @@ func (h *handshake) readHello() error {
 	if h.peer, err = parseHello(body); err != nil {
 		return err
 	}
-	h.telling = true
 	self, peer := h.self, h.peer
 	switch {
 	case peer.clusterName != self.clusterName:
@@ -149,6 +171,7 @@ func (h *handshake) readHello() error {
 //
 // The dialer proves first, so an unauthenticated client gets no proof to attack offline.
 const (
+	keyLabel      = "srsx cluster port" // for HKDF
 	proofLabel    = "srsx cluster port proof 1"
 	exporterLabel = "EXPORTER-srsx-cluster-port"
 	roleDialer    = "dialer"
@@ -165,7 +188,7 @@ func (h *handshake) proveFirst() error {
 	if err = writeMessage(h.conn, codeOK, proof); err != nil {
 		return err
 	}
-	h.telling = false // what follows the acceptor's proof is raft or RPC
+	h.proved = true
 	answer, err := readMessage(h.conn)
 	if err != nil {
 		return err
@@ -177,32 +200,29 @@ func (h *handshake) proveFirst() error {
 	if !hmac.Equal(answer, expected) {
 		return refuse(ErrUntrusted, "node %q did not prove that it has key %s", h.peer.nodeName, key.From)
 	}
-	h.shared = key.From
+	h.conn.key = key.From
 	return nil
 }
 
 // proveSecond accepts any key of the ring and replies with the same one, so that keys can be
 // rotated one peer at a time.
-func (h *handshake) proveSecond(admit func() error) error {
-	h.telling = false
+func (h *handshake) proveSecond() error {
 	offered, err := readMessage(h.conn)
 	if err != nil {
 		return err
 	}
-	h.telling = true
 	key, err := h.keyOf(offered)
 	if err != nil {
 		return err
 	}
-	h.shared = key.From
-	if err = admit(); err != nil {
+	h.conn.key = key.From
+	if err = h.port.admit(h); err != nil {
 		return err
 	}
 	proof, err := h.proof(roleAcceptor, key)
 	if err != nil {
 		return err
 	}
-	h.telling = false
 	return writeMessage(h.conn, codeOK, proof)
 }
 

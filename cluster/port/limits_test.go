@@ -217,6 +217,7 @@ func TestOpenConnectionsAreBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a"), start(t, "b", withLimits(limits))
+			requireEcho(t, dial(t, b, port.KindRPC, a.target()), "outbound connections do not count")
 			first := dial(t, a, port.KindRPC, b.target())
 			for range 2 {
 				requireEcho(t, dial(t, a, port.KindRPC, b.target()), "x")

@@ -1,6 +1,7 @@
 package port
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"srsx/cluster/internal/async"
 )
 
 // ErrProcessDied means that the peer's host is up but refuses connections. A firewall that sends
@@ -28,27 +31,11 @@ func serveLiveness(ctx context.Context, c *Conn) {
 	_, _ = c.Read(make([]byte, 1))
 }
 
-// WatchProcess keeps a connection to a peer's port and reports when the process
-// behind it ends: the connection ends by EOF or reset, and the same address
-// then refuses a new one. That takes a round trip, where a missing heartbeat
-// takes an election timeout.
-//
-// The channel gets exactly one error and is closed: one matching
-// [ErrProcessDied], or the cause of ctx, or net.ErrClosed when the port was
-// closed. Any other end of a connection (a timeout, a partition, a reset by
-// something in between while the peer still answers) says nothing about the
-// process: the watch is taken up again, after a pause. So is one that was
-// refused before there was a connection.
-func (p *Port) WatchProcess(ctx context.Context, to Target) <-chan error {
-	report := make(chan error, 1)
-	go func() {
-		defer close(report)
-		report <- p.keepWatch(ctx, to)
-	}()
-	return report
-}
-
-func (p *Port) keepWatch(ctx context.Context, to Target) error {
+// WatchProcess holds a connection to a peer and returns [ErrProcessDied] when it ends with EOF or
+// a reset and the same address then refuses a new one. That takes a round trip instead of an
+// election timeout. Any other failure, including a refused first dial, is inconclusive and
+// retried. The only other results are the cause of ctx and, after Close, net.ErrClosed.
+func (p *Port) WatchProcess(ctx context.Context, to Target) error {
 	pause := minRewatchPause
 	for {
 		conn, err := p.Dial(ctx, KindLiveness, to)
@@ -107,13 +94,8 @@ func (p *Port) confirm(ctx context.Context, to Target) (*Conn, error) {
 			return conn, nil
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return nil, fmt.Errorf("%w: %w", ErrProcessDied, err)
-		case !endedByPeer(err):
+		case !endedByPeer(err) || !async.Sleep(ctx, pause):
 			return nil, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-time.After(pause):
 		}
 	}
 }
@@ -146,8 +128,5 @@ func (p *Port) Probe(ctx context.Context, to Target) error {
 			inconclusive = err
 		}
 	}
-	if inconclusive != nil {
-		return inconclusive
-	}
-	return died
+	return cmp.Or(inconclusive, died)
 }

@@ -181,12 +181,21 @@ func (f *tunnel) target() port.Target { return port.Target{Addr: f.ln.Addr().Str
 func watch(t *testing.T, from *peer, to port.Target) <-chan error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	report := from.WatchProcess(ctx, to)
+	report := watchUntil(ctx, from, to)
 	t.Cleanup(func() {
 		cancel()
 		for range report { // until it is closed: the watch is over
 		}
 	})
+	return report
+}
+
+func watchUntil(ctx context.Context, from *peer, to port.Target) <-chan error {
+	report := make(chan error, 1)
+	go func() {
+		defer close(report)
+		report <- from.WatchProcess(ctx, to)
+	}()
 	return report
 }
 
@@ -228,9 +237,6 @@ func TestKilledProcessIsReported(t *testing.T) {
 	killed := time.Now()
 	requireDeath(t, report)
 	t.Logf("reported after %v", time.Since(killed))
-	if err, open := <-report; open {
-		t.Errorf("watch goes on to report %v; want it closed", err)
-	}
 	if err := a.Probe(t.Context(), victim.target); !errors.Is(err, port.ErrProcessDied) {
 		t.Errorf("Probe of a dead process = %v; want ErrProcessDied", err)
 	}
@@ -311,7 +317,7 @@ func TestLocalCloseIsNoDeath(t *testing.T) {
 func TestWatchEndsWithItsContext(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	ctx, cancel := context.WithCancel(t.Context())
-	report := a.WatchProcess(ctx, b.target())
+	report := watchUntil(ctx, a, b.target())
 	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	cancel()
 	if err := <-report; !errors.Is(err, context.Canceled) || errors.Is(err, port.ErrProcessDied) {

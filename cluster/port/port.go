@@ -3,7 +3,9 @@
 package port
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +16,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"srsx/cluster/internal/async"
+	"srsx/cluster/internal/throttle"
 	"srsx/cluster/keyring"
 )
 
@@ -54,36 +58,27 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	orDefault := func(n *int, value int) {
-		if *n <= 0 {
-			*n = value
-		}
-	}
-	orDefault(&c.Limits.Conns, 4096)
-	orDefault(&c.Limits.ConnsPerAddr, 512)
-	orDefault(&c.Limits.Handshakes, 256)
-	orDefault(&c.Limits.HandshakesPerAddr, 64)
-	if c.HandshakeTimeout <= 0 {
-		c.HandshakeTimeout = 5 * time.Second
-	}
+	c.Limits.Conns = cmp.Or(c.Limits.Conns, 4096)
+	c.Limits.ConnsPerAddr = cmp.Or(c.Limits.ConnsPerAddr, 512)
+	c.Limits.Handshakes = cmp.Or(c.Limits.Handshakes, 256)
+	c.Limits.HandshakesPerAddr = cmp.Or(c.Limits.HandshakesPerAddr, 64)
+	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 5*time.Second)
 	if c.Resolve == nil {
 		c.Resolve = func(string) string { return "" }
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 
 // Port accepts and dials connections between peers. It is safe for concurrent use.
 type Port struct {
-	config   Config
-	self     hello // without cluster UUID and nonce
-	creds    credentials
-	listener net.Listener
-	gate     *gate
-	reports  *reports
-	done     chan struct{} // closed by Close
+	config     Config
+	self       hello           // without cluster UUID and nonce
+	throwaway  tls.Certificate // for TLS when only the key authenticates
+	listener   net.Listener
+	pending    pendingConns
+	refusalLog *throttle.Throttle // a refused peer retries many times a second
+	done       chan struct{}      // closed by Close
 
 	mu       sync.Mutex
 	cluster  uuid.UUID // guarded by mu, as all below; zero for a newcomer
@@ -97,19 +92,18 @@ type Port struct {
 func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 	config = config.withDefaults()
 	p := &Port{
-		config:   config,
-		gate:     newGate(config.Limits),
-		reports:  newReports(config.Log),
-		done:     make(chan struct{}),
-		services: make(map[Kind]func(context.Context, *Conn)),
-		conns:    make(map[*Conn]struct{}),
+		config:     config,
+		refusalLog: throttle.New(time.Minute),
+		done:       make(chan struct{}),
+		services:   make(map[Kind]func(context.Context, *Conn)),
+		conns:      make(map[*Conn]struct{}),
 	}
 	if err := p.setIdentity(config); err != nil {
 		return nil, err
 	}
 	var err error
-	if p.creds, err = newGuards(config.Keys, config.Certs); err != nil {
-		return nil, err
+	if p.throwaway, err = throwawayCertificate(); err != nil {
+		return nil, fmt.Errorf("certificate of the cluster port: %w", err)
 	}
 	if config.Keys != nil {
 		config.Keys.OnRemove(func(key keyring.Fingerprint) {
@@ -144,10 +138,10 @@ func (p *Port) setIdentity(config Config) error {
 
 // bareError strips the prefix "listen tcp ...: bind:".
 func bareError(err error) error {
-	if opErr := (*net.OpError)(nil); errors.As(err, &opErr) {
+	if opErr, ok := errors.AsType[*net.OpError](err); ok {
 		err = opErr.Err
 	}
-	if callErr := (*os.SyscallError)(nil); errors.As(err, &callErr) {
+	if callErr, ok := errors.AsType[*os.SyscallError](err); ok {
 		err = callErr.Err
 	}
 	return err
@@ -214,20 +208,13 @@ func (p *Port) Serve(ctx context.Context) error {
 		}
 		if err != nil {
 			p.config.Log.WarnContext(ctx, "accept failed", "listener", "cluster", "err", err, "pause", pause)
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			}
+			async.Sleep(ctx, pause)
 			pause = min(2*pause, maxAcceptPause)
 			continue
 		}
 		pause = 5 * time.Millisecond
-		tcp, ok := conn.(*net.TCPConn)
-		if !ok {
-			_ = conn.Close()
-			continue
-		}
-		visitor := p.gate.knock(tcp)
-		handlers.Go(func() { p.receive(ctx, visitor) })
+		tcp := conn.(*net.TCPConn) //nolint:errcheck // from a TCP listener
+		p.pending.add(tcp, p.config.Limits)
+		handlers.Go(func() { p.serveConn(ctx, tcp) })
 	}
 }

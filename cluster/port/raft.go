@@ -20,11 +20,6 @@ type RaftStream struct {
 	close    context.CancelFunc
 }
 
-var (
-	_ raft.StreamLayer           = (*RaftStream)(nil)
-	_ raft.ServerAddressProvider = (*RaftStream)(nil)
-)
-
 // Raft accepts Raft connections until the stream is closed.
 func (p *Port) Raft() *RaftStream {
 	s := &RaftStream{port: p, accepted: make(chan net.Conn)}
@@ -90,14 +85,12 @@ func (s *RaftStream) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 
 func (s *RaftStream) dialSelf(timeout time.Duration) (net.Conn, error) {
 	near, far := net.Pipe()
-	late := time.NewTimer(timeout)
-	defer late.Stop()
 	select {
 	case s.accepted <- far:
 		return selfConn{near, context.AfterFunc(s.open, func() { _ = far.Close() })}, nil
 	case <-s.open.Done():
 		return nil, net.ErrClosed
-	case <-late.C:
+	case <-time.After(timeout):
 		return nil, context.DeadlineExceeded
 	}
 }
@@ -114,19 +107,11 @@ func (c selfConn) Close() error {
 	return c.Conn.Close()
 }
 
-// Fence ends all raft connections, and refuses new ones in both directions
-// until Unfence: a leader that can no longer write falls silent and another is
-// elected, while everything else of the port goes on.
-func (s *RaftStream) Fence() { s.port.fence(true) }
-
-// Unfence lets raft connect again.
-func (s *RaftStream) Unfence() { s.port.fence(false) }
-
-func (p *Port) fence(shut bool) { //nolint:revive // the state itself, not a mode
-	p.mu.Lock()
-	p.fenced = shut
-	p.mu.Unlock()
-	if shut {
-		p.closeWhere(func(c *Conn) bool { return c.kind == KindRaft })
-	}
+// SetFenced closes and refuses Raft connections in both directions, or allows them again. It
+// silences a leader that cannot write, so that another is elected. RPC is not affected.
+func (s *RaftStream) SetFenced(fenced bool) {
+	s.port.mu.Lock()
+	s.port.fenced = fenced
+	s.port.mu.Unlock()
+	s.port.closeWhere(func(c *Conn) bool { return fenced && c.kind == KindRaft })
 }

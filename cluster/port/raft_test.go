@@ -135,7 +135,7 @@ func TestFenceStopsOnlyRaft(t *testing.T) {
 		})
 	}
 
-	first.stream.Fence()
+	first.stream.SetFenced(true)
 	rest := others(voters, first)
 	second := leader(t, rest)
 	propose(t, second)
@@ -154,7 +154,7 @@ func TestFenceStopsOnlyRaft(t *testing.T) {
 		t.Errorf("fenced peer has applied %d; want 1", got)
 	}
 
-	first.stream.Unfence()
+	first.stream.SetFenced(false)
 	requireApplied(t, voters, 2)
 }
 

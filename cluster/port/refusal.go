@@ -3,6 +3,7 @@ package port
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -55,16 +56,11 @@ func (r *refusal) Error() string {
 func (r *refusal) Unwrap() error { return r.reason }
 
 func (r *refusal) message() (refusalCode, []byte) {
-	detail := r.detail
-	if len(detail) > maxRefusalText {
-		detail = detail[:maxRefusalText]
+	code := slices.Index(reasons(), r.reason)
+	if code < 0 {
+		code = len(reasons()) // must not become codeOK
 	}
-	for i, reason := range reasons() {
-		if errors.Is(r.reason, reason) {
-			return refusalCode(i + 1), []byte(detail)
-		}
-	}
-	return refusalCode(len(reasons()) + 1), []byte(detail)
+	return refusalCode(code + 1), []byte(r.detail[:min(len(r.detail), maxRefusalText)])
 }
 
 // refusalOf decodes a refusal. The text is untrusted, so control characters are removed.
@@ -73,9 +69,7 @@ func refusalOf(code refusalCode, text []byte) *refusal {
 	if i := int(code) - 1; i >= 0 && i < len(reasons()) {
 		r.reason = reasons()[i]
 	}
-	if len(text) > maxRefusalText {
-		text = text[:maxRefusalText]
-	}
+	text = text[:min(len(text), maxRefusalText)]
 	r.detail = strings.Map(func(c rune) rune {
 		if unicode.IsPrint(c) {
 			return c

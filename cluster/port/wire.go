@@ -1,11 +1,11 @@
 package port
 
 import (
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode"
 	"unicode/utf8"
 
@@ -89,17 +89,10 @@ type hello struct {
 	nodeName    string
 }
 
-func (h hello) withNonce() hello {
-	_, _ = rand.Read(h.nonce[:]) // never fails: crypto/rand ends the process instead
-	return h
-}
-
 // encode returns nonce 32, node 16, cluster 16, and the names of cluster and
 // node, each after a byte with its length.
 func (h hello) encode() []byte {
-	b := append([]byte(nil), h.nonce[:]...)
-	b = append(b, h.node[:]...)
-	b = append(b, h.cluster[:]...)
+	b := slices.Concat(h.nonce[:], h.node[:], h.cluster[:])
 	for _, name := range []string{h.clusterName, h.nodeName} {
 		b = append(b, byte(len(name)))
 		b = append(b, name...)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,9 +13,6 @@ import (
 const parkedHost = ".parked.invalid:1"
 
 func parked(id raft.ServerID) raft.ServerAddress { return raft.ServerAddress(string(id) + parkedHost) }
-
-// Parked reports whether an address of the configuration stands for none.
-func Parked(address raft.ServerAddress) bool { return strings.HasSuffix(string(address), parkedHost) }
 
 // holder returns the server that has an address in the configuration.
 func (p *planner) holder(address raft.ServerAddress) (raft.Server, bool) {
@@ -68,9 +64,8 @@ func (p *planner) moveTo(id raft.ServerID, address raft.ServerAddress, reason st
 // add admits newcomers as replicas.
 func (p *planner) add() *Step {
 	newcomers := slices.DeleteFunc(slices.Clone(p.Peers), func(peer Peer) bool {
-		known := slices.ContainsFunc(p.Config.Servers, func(s raft.Server) bool { return s.ID == peer.ID })
 		foreign := peer.Cluster != "" && peer.Cluster != p.Cluster
-		return known || foreign || !peer.Alive || peer.Left || peer.Leaving
+		return p.isServer(peer.ID) || foreign || !peer.Alive || peer.Left || peer.Leaving
 	})
 	slices.SortFunc(newcomers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	for _, peer := range newcomers {
@@ -90,25 +85,6 @@ func (p *planner) add() *Step {
 		return step
 	}
 	return nil
-}
-
-// First returns a new cluster's configuration. The lowest ids vote, including the founder.
-func First(peers []Peer, set Settings) raft.Configuration {
-	peers = slices.Clone(peers)
-	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
-	voters := min(set.votersAmong(len(peers)), len(peers))
-	if voters%2 == 0 {
-		voters--
-	}
-	var c raft.Configuration
-	for i, peer := range peers {
-		suffrage := raft.Nonvoter
-		if i < voters {
-			suffrage = raft.Voter
-		}
-		c.Servers = append(c.Servers, raft.Server{ID: peer.ID, Address: peer.Address, Suffrage: suffrage})
-	}
-	return c
 }
 
 // CommandVersion returns the newest command version, up to own, that all servers support. An absent

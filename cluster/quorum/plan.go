@@ -11,8 +11,8 @@ import (
 
 // Next returns the next configuration change, or nil, and notes on peers that it cannot change.
 // Commit each step before asking for the next. There is no step without a healthy majority.
-func Next(s Situation, set Settings) (*Step, []Note) {
-	p := newPlanner(s, set)
+func Next(s Situation) (*Step, []Note) {
+	p := newPlanner(s)
 	if !slices.ContainsFunc(p.voters, func(v raft.Server) bool { return v.ID == s.Self }) || !p.majorityWithout("") {
 		return nil, nil
 	}
@@ -46,7 +46,7 @@ func (e *NeededError) Error() string { return e.Reason }
 
 // MayLeave returns a [*NeededError] if the peer must stay. A dead peer may always go.
 func MayLeave(s Situation, id raft.ServerID) error {
-	p := newPlanner(s, Settings{})
+	p := newPlanner(s)
 	for _, v := range p.voters {
 		switch {
 		case v.ID != id || !p.peers[id].Alive && !p.healthy(id):
@@ -76,7 +76,7 @@ func (p *planner) unhealthyVoters(without raft.ServerID) string {
 
 // demote turns a surplus or unsuitable voter into a replica.
 func (p *planner) demote() *Step {
-	limit, staying := p.set.votersAmong(p.countEligible()), p.staying()
+	limit, staying := maxVoters(p.countEligible(p.Config.Servers)), p.countEligible(p.voters)
 	candidates := p.candidates()
 	if p.peers[p.Self].NonVoter {
 		p.note(p.Self, p.name(p.Self)+" was started with -non-voter and leads: transfer the leadership, then it becomes a replica")
@@ -125,21 +125,12 @@ func (p *planner) mayGrow() bool {
 	})
 }
 
-func (p *planner) countEligible() (n int) {
-	for _, s := range p.Config.Servers {
-		if p.eligible(s.ID) {
-			n++
-		}
-	}
-	return n
-}
-
 // candidates returns the replicas that are ready to vote, the most stable first.
 func (p *planner) candidates() []raft.Server {
 	var able []raft.Server
 	for _, s := range p.Config.Servers {
 		st := p.Health[s.ID]
-		if s.Suffrage != raft.Voter && p.eligible(s.ID) && p.peers[s.ID].Alive && st.Healthy && st.Stable >= p.set.Stabilization {
+		if s.Suffrage != raft.Voter && p.eligible(s.ID) && p.peers[s.ID].Alive && st.Healthy && st.Stable >= stabilization {
 			able = append(able, s)
 		}
 	}
@@ -153,8 +144,8 @@ func (p *planner) candidates() []raft.Server {
 // more failures. This also gives a sole voter that is leaving a successor.
 func (p *planner) promote() *Step {
 	candidates := p.candidates()
-	voters := p.staying()
-	room := min(p.set.votersAmong(p.countEligible())-voters, len(candidates))
+	voters := p.countEligible(p.voters)
+	room := min(maxVoters(p.countEligible(p.Config.Servers))-voters, len(candidates))
 	if (voters+room)%2 == 0 {
 		room--
 	}
@@ -170,15 +161,15 @@ func (p *planner) promote() *Step {
 // removeAbsent removes servers that have been absent for days, if enough voters remain.
 func (p *planner) removeAbsent() *Step {
 	for _, s := range p.Config.Servers {
-		if s.ID == p.Self || p.Health[s.ID].Absent < p.set.RemoveAfter {
+		if s.ID == p.Self || p.Health[s.ID].Absent < removeAfter {
 			continue
 		}
-		if s.Suffrage == raft.Voter && (len(p.voters) <= p.set.MinVoters || !p.majorityWithout(s.ID)) {
+		if s.Suffrage == raft.Voter && (len(p.voters) <= minVoters || !p.majorityWithout(s.ID)) {
 			p.note(s.ID, fmt.Sprintf("%s is long absent but stays, because there are only %d voters; if it will not return: srsx force-leave %s",
 				p.name(s.ID), len(p.voters), p.name(s.ID)))
 			continue
 		}
-		return p.step(Remove, s.ID, "it was away for "+p.set.RemoveAfter.String())
+		return p.step(Remove, s.ID, "it was away for "+removeAfter.String())
 	}
 	return nil
 }

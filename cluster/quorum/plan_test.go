@@ -68,55 +68,52 @@ func TestNextStep(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		scene []string
-		set   quorum.Settings
 		want  string
 	}{
-		{"alone", []string{"aV"}, quorum.Settings{}, "nothing"},
-		{"newcomer becomes a replica", []string{"aV", "+b"}, quorum.Settings{}, "add b"},
-		{"newcomers in order", []string{"aV", "+c", "+b"}, quorum.Settings{}, "add b"},
-		{"newcomer about to leave is not let in", []string{"aV", "+bg"}, quorum.Settings{}, "nothing"},
-		{"two peers keep one voter", []string{"aV", "bR"}, quorum.Settings{}, "nothing"},
-		{"a third makes three", []string{"aV", "bR", "cR"}, quorum.Settings{}, "promote b"},
-		{"second of the two", []string{"aV", "bV", "cR"}, quorum.Settings{}, "promote c"},
-		{"not before it is steady", []string{"aV", "bR", "cRu"}, quorum.Settings{}, "nothing"},
-		{"not when it was told not to", []string{"aV", "bR", "cRn"}, quorum.Settings{}, "nothing"},
-		{"three of five vote", []string{"aV", "bV", "cV", "dR", "eR"}, quorum.Settings{}, "nothing"},
-		{"five of six", []string{"aV", "bV", "cV", "dR", "eR", "fR"}, quorum.Settings{}, "promote d"},
-		{"five of five by request", []string{"aV", "bV", "cV", "dR", "eR"}, quorum.Settings{Voters: 5}, "promote d"},
-		{"one by request", []string{"aV", "bR", "cR"}, quorum.Settings{Voters: 1}, "nothing"},
-		{"back to three when the sixth has left", []string{"aV", "bV", "cV", "dV", "eV"}, quorum.Settings{}, "demote e"},
-		{"the leader keeps its vote", []string{"eV", "aV", "bV", "cV", "dV"}, quorum.Settings{}, "demote d"},
-		{"absent voter loses the vote first", []string{"aV", "bVx", "cV", "dV", "eV"}, quorum.Settings{}, "demote b"},
-		{"asked not to vote", []string{"aV", "bVn", "cV"}, quorum.Settings{}, "demote b"},
-		{"asked not to vote, and needed", []string{"aV", "bVn", "cV-"}, quorum.Settings{}, "nothing"},
-		{"a restart changes nothing", []string{"aV", "bV-", "cV", "dR"}, quorum.Settings{}, "nothing"},
-		{"lost voter makes room", []string{"aV", "bVx", "cV", "dR"}, quorum.Settings{}, "demote b"},
-		{"lost voter without a substitute stays", []string{"aV", "bVx", "cV"}, quorum.Settings{}, "nothing"},
-		{"substitute must be steady", []string{"aV", "bVx", "cV", "dRu"}, quorum.Settings{}, "nothing"},
-		{"then the substitute votes", []string{"aV", "bRx", "cV", "dR"}, quorum.Settings{}, "promote d"},
-		{"no step without a majority", []string{"aV", "bV-", "cV-", "dR", "+e"}, quorum.Settings{}, "nothing"},
-		{"no step by a non-voter", []string{"aR", "bV", "cV", "+e"}, quorum.Settings{}, "nothing"},
-		{"departed voter is removed", []string{"aV", "bV", "cVl"}, quorum.Settings{}, "remove c"},
-		{"replica that left is removed", []string{"aV", "bRl"}, quorum.Settings{}, "remove b"},
-		{"leaving voter is removed", []string{"aV", "bV", "cVg"}, quorum.Settings{}, "remove c"},
-		{"but not when that costs the majority", []string{"aV", "bV-", "cVg"}, quorum.Settings{}, "nothing"},
-		{"the leader is not removed", []string{"aVg", "bV", "cV"}, quorum.Settings{}, "nothing"},
-		{"only voter about to leave gets a successor", []string{"aVg", "bR"}, quorum.Settings{}, "promote b"},
-		{"non-voter is no successor", []string{"aVg", "bRn"}, quorum.Settings{}, "nothing"},
-		{"unstable replica is no successor", []string{"aVg", "bRu"}, quorum.Settings{}, "nothing"},
-		{"leader about to leave is replaced first", []string{"aVg", "bV", "cV", "dR"}, quorum.Settings{}, "promote d"},
-		{"and is no voter too many then", []string{"aVg", "bV", "cV", "dV"}, quorum.Settings{}, "nothing"},
-		{"a replica votes so that one may leave", []string{"aV", "bV-", "cVg", "dR"}, quorum.Settings{}, "promote d"},
-		{"then it may", []string{"aV", "bV-", "cVg", "dV"}, quorum.Settings{}, "remove c"},
-		{"two after a leave are kept", []string{"aV", "bV"}, quorum.Settings{}, "nothing"},
-		{"replica away for days is removed", []string{"aV", "bRX"}, quorum.Settings{}, "remove b"},
-		{"voter away for days is removed", []string{"aV", "bV", "cVX"}, quorum.Settings{}, "remove c"},
-		{"but not below what is asked for", []string{"aV", "bV", "cVX"}, quorum.Settings{MinVoters: 3}, "nothing"},
-		{"voter away for days, many vote", []string{"aV", "bV", "cV", "dV", "eVX"}, quorum.Settings{Voters: 5}, "remove e"},
-		{"four are one too many", []string{"aV", "bV", "cV", "dV"}, quorum.Settings{Voters: 5}, "demote d"},
-		{"four wait for a fifth", []string{"aV", "bV", "cV", "dV", "eRu"}, quorum.Settings{Voters: 5}, "nothing"},
+		{"alone", []string{"aV"}, "nothing"},
+		{"newcomer becomes a replica", []string{"aV", "+b"}, "add b"},
+		{"newcomers in order", []string{"aV", "+c", "+b"}, "add b"},
+		{"newcomer about to leave is not let in", []string{"aV", "+bg"}, "nothing"},
+		{"two peers keep one voter", []string{"aV", "bR"}, "nothing"},
+		{"a third makes three", []string{"aV", "bR", "cR"}, "promote b"},
+		{"second of the two", []string{"aV", "bV", "cR"}, "promote c"},
+		{"not before it is steady", []string{"aV", "bR", "cRu"}, "nothing"},
+		{"not when it was noted not to", []string{"aV", "bR", "cRn"}, "nothing"},
+		{"three of five vote", []string{"aV", "bV", "cV", "dR", "eR"}, "nothing"},
+		{"five of six", []string{"aV", "bV", "cV", "dR", "eR", "fR"}, "promote d"},
+		{"back to three when the sixth has left", []string{"aV", "bV", "cV", "dV", "eV"}, "demote e"},
+		{"the leader keeps its vote", []string{"eV", "aV", "bV", "cV", "dV"}, "demote d"},
+		{"absent voter loses the vote first", []string{"aV", "bVx", "cV", "dV", "eV"}, "demote b"},
+		{"asked not to vote", []string{"aV", "bVn", "cV"}, "demote b"},
+		{"asked not to vote, and needed", []string{"aV", "bVn", "cV-"}, "nothing"},
+		{"a restart changes nothing", []string{"aV", "bV-", "cV", "dR"}, "nothing"},
+		{"lost voter makes room", []string{"aV", "bVx", "cV", "dR"}, "demote b"},
+		{"lost voter without a substitute stays", []string{"aV", "bVx", "cV"}, "nothing"},
+		{"substitute must be steady", []string{"aV", "bVx", "cV", "dRu"}, "nothing"},
+		{"then the substitute votes", []string{"aV", "bRx", "cV", "dR"}, "promote d"},
+		{"no step without a majority", []string{"aV", "bV-", "cV-", "dR", "+e"}, "nothing"},
+		{"no step by a non-voter", []string{"aR", "bV", "cV", "+e"}, "nothing"},
+		{"departed voter is removed", []string{"aV", "bV", "cVl"}, "remove c"},
+		{"replica that left is removed", []string{"aV", "bRl"}, "remove b"},
+		{"leaving voter is removed", []string{"aV", "bV", "cVg"}, "remove c"},
+		{"but not when that costs the majority", []string{"aV", "bV-", "cVg"}, "nothing"},
+		{"the leader is not removed", []string{"aVg", "bV", "cV"}, "nothing"},
+		{"only voter about to leave gets a successor", []string{"aVg", "bR"}, "promote b"},
+		{"non-voter is no successor", []string{"aVg", "bRn"}, "nothing"},
+		{"unstable replica is no successor", []string{"aVg", "bRu"}, "nothing"},
+		{"leader about to leave is replaced first", []string{"aVg", "bV", "cV", "dR"}, "promote d"},
+		{"and is no voter too many then", []string{"aVg", "bV", "cV", "dV"}, "nothing"},
+		{"a replica votes so that one may leave", []string{"aV", "bV-", "cVg", "dR"}, "promote d"},
+		{"then it may", []string{"aV", "bV-", "cVg", "dV"}, "remove c"},
+		{"two after a leave are kept", []string{"aV", "bV"}, "nothing"},
+		{"replica away for days is removed", []string{"aV", "bRX"}, "remove b"},
+		{"voter away for days is removed", []string{"aV", "bV", "cVX"}, "remove c"},
+		{"but a second voter is not", []string{"aV", "bVX"}, "nothing"},
+		{"voter away for days, many vote", []string{"aV", "bV", "cV", "dV", "eVX", "fRu"}, "remove e"},
+		{"four are one too many", []string{"aV", "bV", "cV", "dV", "eR-", "fR-"}, "demote d"},
+		{"four wait for a fifth", []string{"aV", "bV", "cV", "dV", "eRu", "fRu"}, "nothing"},
 	} {
-		step, _ := quorum.Next(scene(c.scene...), c.set)
+		step, _ := quorum.Next(scene(c.scene...))
 		if got := brief(step); got != c.want {
 			t.Errorf("%s: Next(%v) = %s; want %s", c.name, c.scene, got, c.want)
 		}
@@ -126,7 +123,7 @@ func TestNextStep(t *testing.T) {
 func TestAddressIsUpdatedInPlace(t *testing.T) {
 	s := scene("aV", "bV", "cV")
 	s.Peers[1].Address = "new.test:12026"
-	step, _ := quorum.Next(s, quorum.Settings{})
+	step, _ := quorum.Next(s)
 	if brief(step) != "move b" || step.Address != "new.test:12026" {
 		t.Errorf("Next = %+v; want b moved to its new address", step)
 	}
@@ -137,7 +134,7 @@ func TestSwappedAddressesArePossible(t *testing.T) {
 	s.Peers[1].Address, s.Peers[2].Address = address("c"), address("b")
 	var steps []string
 	for range 10 {
-		step, _ := quorum.Next(s, quorum.Settings{})
+		step, _ := quorum.Next(s)
 		if step == nil {
 			break
 		}
@@ -152,18 +149,18 @@ func TestSwappedAddressesArePossible(t *testing.T) {
 func TestNewcomerAtTheAddressOfOneThatIsAway(t *testing.T) {
 	s := scene("aV", "bV-", "cV", "+d")
 	s.Peers[3].Address = address("b")
-	step, _ := quorum.Next(s, quorum.Settings{})
-	if brief(step) != "move b" || !quorum.Parked(step.Address) {
+	step, _ := quorum.Next(s)
+	if brief(step) != "move b" || !strings.Contains(string(step.Address), ".invalid:") {
 		t.Fatalf("Next = %+v; want b parked", step)
 	}
 	apply(t, &s, *step)
-	step, _ = quorum.Next(s, quorum.Settings{})
+	step, _ = quorum.Next(s)
 	if brief(step) != "add d" {
 		t.Fatalf("then Next = %s; want add d", brief(step))
 	}
 	apply(t, &s, *step)
 	s.Peers[1].Alive, s.Peers[1].Address = true, "again.test:12026"
-	if step, _ = quorum.Next(s, quorum.Settings{}); brief(step) != "move b" || step.Address != "again.test:12026" {
+	if step, _ = quorum.Next(s); brief(step) != "move b" || step.Address != "again.test:12026" {
 		t.Errorf("when b is back Next = %+v; want it at its address", step)
 	}
 }
@@ -182,18 +179,18 @@ func TestUnsuitablePeersAreSkippedWithANote(t *testing.T) {
 	} {
 		s := scene("aV", "+b")
 		c.change(&s)
-		step, notes := quorum.Next(s, quorum.Settings{})
+		step, notes := quorum.Next(s)
 		if step != nil {
 			t.Errorf("%s: Next = %s; want nothing", name, brief(step))
 		}
-		told := fmt.Sprint(notes)
-		if (c.want == "") != (len(notes) == 0) || !strings.Contains(told, c.want) {
-			t.Errorf("%s: told %q; want %q", name, told, c.want)
+		noted := fmt.Sprint(notes)
+		if (c.want == "") != (len(notes) == 0) || !strings.Contains(noted, c.want) {
+			t.Errorf("%s: noted %q; want %q", name, noted, c.want)
 		}
 	}
 	s := scene("aV", "+b")
 	s.Peers[1].Cluster = ""
-	if step, _ := quorum.Next(s, quorum.Settings{}); brief(step) != "add b" {
+	if step, _ := quorum.Next(s); brief(step) != "add b" {
 		t.Errorf("peer without a cluster: Next = %s; want add b", brief(step))
 	}
 }
@@ -219,22 +216,10 @@ func TestMayLeave(t *testing.T) {
 	}
 }
 
-func TestFirstConfiguration(t *testing.T) {
+func TestInitialVoters(t *testing.T) {
 	for peers, voters := range map[int]int{1: 1, 2: 1, 3: 3, 4: 3, 5: 3, 6: 5, 7: 5} {
-		var all []quorum.Peer
-		for i := peers - 1; i >= 0; i-- {
-			id := raft.ServerID(rune('a' + i))
-			all = append(all, quorum.Peer{ID: id, Address: address(string(id))})
-		}
-		c := quorum.First(all, quorum.Settings{})
-		got := 0
-		for _, s := range c.Servers {
-			if s.Suffrage == raft.Voter {
-				got++
-			}
-		}
-		if got != voters || len(c.Servers) != peers || c.Servers[0].ID != "a" || c.Servers[0].Suffrage != raft.Voter {
-			t.Errorf("First of %d peers = %+v; want all of them, %d voters, the lowest among them", peers, c.Servers, voters)
+		if got := quorum.InitialVoters(peers); got != voters {
+			t.Errorf("InitialVoters(%d) = %d; want %d", peers, got, voters)
 		}
 	}
 }
@@ -319,12 +304,12 @@ func TestReplicaVotesInThePlaceOfANonVoter(t *testing.T) {
 			"c": {Healthy: true, Stable: time.Hour}, "d": {Healthy: true, Stable: time.Hour},
 		},
 	}
-	step, _ := quorum.Next(s, quorum.Settings{})
+	step, _ := quorum.Next(s)
 	if step == nil || step.Do != quorum.Promote || step.ID != "d" {
 		t.Fatalf("Next = %+v; want d promoted", step)
 	}
 	s.Config.Servers[3].Suffrage = raft.Voter
-	if step, _ = quorum.Next(s, quorum.Settings{}); step == nil || step.Do != quorum.Demote || step.ID != "c" {
+	if step, _ = quorum.Next(s); step == nil || step.Do != quorum.Demote || step.ID != "c" {
 		t.Errorf("Next then = %+v; want c demoted", step)
 	}
 }

@@ -82,17 +82,16 @@ func peerOf(s quorum.Situation, id raft.ServerID) quorum.Peer {
 func TestEveryStepLeavesAWorkingMajority(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawSituation(t)
-		set := quorum.Settings{Voters: rapid.SampledFrom([]int{0, 0, 1, 3, 5, 7}).Draw(t, "voters")}
 		if !majorityWorks(s) {
-			if step, _ := quorum.Next(s, set); step != nil {
+			if step, _ := quorum.Next(s); step != nil {
 				t.Fatalf("Next without a majority = %+v; want nothing", step)
 			}
 			return
 		}
 		for range 60 {
-			step, _ := quorum.Next(s, set)
+			step, _ := quorum.Next(s)
 			if step == nil {
-				checkEnd(t, s, set)
+				checkEnd(t, s)
 				return
 			}
 			checkStep(t, s, *step)
@@ -144,7 +143,7 @@ func checkAddresses(t *rapid.T, c raft.Configuration) {
 }
 
 // checkEnd checks the final configuration.
-func checkEnd(t *rapid.T, s quorum.Situation, set quorum.Settings) {
+func checkEnd(t *rapid.T, s quorum.Situation) {
 	staying, steady, all := 0, 0, 0
 	for _, server := range s.Config.Servers {
 		p, st := peerOf(s, server.ID), s.Health[server.ID]
@@ -162,12 +161,9 @@ func checkEnd(t *rapid.T, s quorum.Situation, set quorum.Settings) {
 			steady++
 		}
 	}
-	limit := set.Voters
-	if limit == 0 {
-		limit = 3
-		if all > 5 {
-			limit = 5
-		}
+	limit := 3
+	if all > 5 {
+		limit = 5
 	}
 	want := min(limit, steady)
 	if want%2 == 0 {

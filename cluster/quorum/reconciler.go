@@ -2,15 +2,14 @@ package quorum
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/cluster/internal/throttle"
 )
 
 const (
@@ -19,7 +18,7 @@ const (
 	noteInterval      = 10 * time.Second
 )
 
-// Raft is what a Keeper needs of Raft; [*raft.Raft] is one.
+// Raft is the part of [*raft.Raft] that a Reconciler uses.
 type Raft interface {
 	GetConfiguration() raft.ConfigurationFuture
 	VerifyLeader() raft.Future
@@ -33,9 +32,8 @@ type Raft interface {
 
 // Config configures a [Reconciler].
 type Config struct {
-	Self     raft.ServerID
-	Raft     Raft
-	Settings Settings
+	Self raft.ServerID
+	Raft Raft
 
 	Cluster  func() string // UUID
 	Commands func() uint16 // version in use
@@ -54,41 +52,42 @@ type Config struct {
 // all changes, including an operator's, because Raft does not expose the configuration index that a
 // compare-and-swap would need.
 type Reconciler struct {
-	cfg Config
+	cfg     Config
+	noteLog *throttle.Throttle
 
-	mu      sync.Mutex // held from a look to the end of the step that follows
-	tracker *Tracker
-	noted   map[string]time.Time // when a note was last logged
+	mu      sync.Mutex // held from an observation to the end of the resulting step
+	tracker Tracker
 }
 
 // NewReconciler returns a reconciler for one term of leadership.
 func NewReconciler(cfg Config) *Reconciler {
-	return &Reconciler{cfg: cfg, tracker: NewTracker(), noted: make(map[string]time.Time)}
+	return &Reconciler{cfg: cfg, noteLog: throttle.New(noteInterval)}
 }
 
-// Serve looks at every change and every second, until ctx ends: with the
-// leadership of this peer.
-func (k *Reconciler) Serve(ctx context.Context) error {
+// Run reconciles on every change and every second. ctx must end with this peer's leadership.
+func (r *Reconciler) Run(ctx context.Context) {
 	ticks := time.NewTicker(reconcileInterval)
 	defer ticks.Stop()
-	for {
-		if err := k.fit(ctx); err != nil && ctx.Err() == nil {
-			k.cfg.Log.WarnContext(ctx, "membership is not up to date", "err", err)
+	for ctx.Err() == nil {
+		switch changed, err := r.reconcile(ctx); {
+		case err != nil && ctx.Err() == nil:
+			r.cfg.Log.WarnContext(ctx, "membership is not up to date", "err", err)
+		case changed:
+			continue
 		}
 		select {
 		case <-ticks.C:
-		case <-k.cfg.Changed:
+		case <-r.cfg.Changed:
 		case <-ctx.Done():
-			return nil
 		}
 	}
 }
 
 // MayLeave applies [MayLeave] to the current situation.
-func (k *Reconciler) MayLeave(ctx context.Context, id raft.ServerID) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s, err := k.observe(ctx)
+func (r *Reconciler) MayLeave(ctx context.Context, id raft.ServerID) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s, err := r.observe(ctx)
 	if err != nil {
 		return err
 	}
@@ -98,10 +97,10 @@ func (k *Reconciler) MayLeave(ctx context.Context, id raft.ServerID) error {
 // Remove removes a server, if present, and waits for the commit. It fails if [MayLeave] does.
 // Otherwise it first calls declare, which must mark the peer as departed in gossip so that it is
 // not added again.
-func (k *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(context.Context)) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s, err := k.observe(ctx)
+func (r *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(context.Context)) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s, err := r.observe(ctx)
 	if err != nil {
 		return err
 	}
@@ -109,100 +108,83 @@ func (k *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(
 		return err
 	}
 	declare(ctx)
-	if !slices.ContainsFunc(s.Config.Servers, func(s raft.Server) bool { return s.ID == id }) {
+	if !s.isServer(id) {
 		return nil
 	}
-	step := *newPlanner(s, k.cfg.Settings).step(Remove, id, "requested by an operator")
-	return k.apply(ctx, step)
+	step := *newPlanner(s).step(Remove, id, "requested by an operator")
+	return r.apply(ctx, step)
 }
 
-// fit takes one step after the other until the configuration fits.
-func (k *Reconciler) fit(ctx context.Context) error {
-	for ctx.Err() == nil {
-		more, err := k.fitOnce(ctx)
-		if err != nil || !more {
-			return err
-		}
-	}
-	return nil
-}
-
-func (k *Reconciler) fitOnce(ctx context.Context) (more bool, err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s, err := k.observe(ctx)
+// reconcile takes at most one step.
+func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s, err := r.observe(ctx)
 	if err != nil {
 		return false, err
 	}
-	step, notes := Next(s, k.cfg.Settings)
-	k.tell(ctx, notes)
+	step, notes := Next(s)
+	for _, n := range notes {
+		if r.noteLog.Allow(n.Text) {
+			r.cfg.Log.WarnContext(ctx, "peer is left as it is", "id", n.ID, "reason", n.Text)
+		}
+	}
 	if step == nil {
 		return false, nil
 	}
-	return true, k.apply(ctx, *step)
+	return true, r.apply(ctx, *step)
 }
 
 // observe polls all servers and returns the current situation.
-func (k *Reconciler) observe(ctx context.Context) (Situation, error) {
+func (r *Reconciler) observe(ctx context.Context) (Situation, error) {
 	var future raft.ConfigurationFuture
-	err := k.cfg.Await(ctx, func() raft.Future {
-		future = k.cfg.Raft.GetConfiguration()
+	err := r.cfg.Await(ctx, func() raft.Future {
+		future = r.cfg.Raft.GetConfiguration()
 		return future
 	})
 	if err != nil {
 		return Situation{}, fmt.Errorf("read configuration: %w", err)
 	}
 	c := future.Configuration()
-	peers := k.cfg.Peers()
-	contacts := k.cfg.Contacts(ctx, c)
-	standings := k.tracker.Observe(Observation{
+	peers := r.cfg.Peers()
+	contacts := r.cfg.Contacts(ctx, c)
+	health := r.tracker.Observe(Observation{
 		Now:      time.Now(),
-		Quorum:   k.cfg.Await(ctx, k.cfg.Raft.VerifyLeader) == nil,
+		Quorum:   r.cfg.Await(ctx, r.cfg.Raft.VerifyLeader) == nil,
 		Config:   c,
 		Peers:    peers,
 		Contacts: contacts,
-		Term:     k.cfg.Raft.CurrentTerm(),
-		Last:     k.cfg.Raft.LastIndex(),
+		Term:     r.cfg.Raft.CurrentTerm(),
+		Last:     r.cfg.Raft.LastIndex(),
 	})
 	return Situation{
-		Self:     k.cfg.Self,
-		Cluster:  k.cfg.Cluster(),
-		Commands: k.cfg.Commands(),
+		Self:     r.cfg.Self,
+		Cluster:  r.cfg.Cluster(),
+		Commands: r.cfg.Commands(),
 		Config:   c,
 		Peers:    peers,
-		Health:   standings,
+		Health:   health,
 	}, nil
 }
 
-func (k *Reconciler) tell(ctx context.Context, notes []Note) {
-	now := time.Now()
-	maps.DeleteFunc(k.noted, func(_ string, at time.Time) bool { return now.Sub(at) >= noteInterval })
-	for _, n := range notes {
-		if _, told := k.noted[n.Text]; !told {
-			k.noted[n.Text] = now
-			k.cfg.Log.WarnContext(ctx, "peer is left as it is", "id", n.ID, "reason", n.Text)
-		}
-	}
-}
-
-// apply carries out a step and returns when it is committed.
-func (k *Reconciler) apply(ctx context.Context, s Step) error {
+// apply makes a change and waits for its commit.
+func (r *Reconciler) apply(ctx context.Context, s Step) error {
 	const anyIndex = 0
-	r := k.cfg.Raft
-	asks := map[Action]func() raft.Future{
-		Add:     func() raft.Future { return r.AddNonvoter(s.ID, s.Address, anyIndex, stepTimeout) },
-		Move:    func() raft.Future { return r.AddNonvoter(s.ID, s.Address, anyIndex, stepTimeout) }, // of a voter it changes the address alone
-		Promote: func() raft.Future { return r.AddVoter(s.ID, s.Address, anyIndex, stepTimeout) },
-		Demote:  func() raft.Future { return r.DemoteVoter(s.ID, anyIndex, stepTimeout) },
-		Remove:  func() raft.Future { return r.RemoveServer(s.ID, anyIndex, stepTimeout) },
-	}
-	ask, known := asks[s.Do]
-	if !known {
-		return errors.New("unknown step " + string(s.Do))
-	}
-	if err := k.cfg.Await(ctx, ask); err != nil {
+	err := r.cfg.Await(ctx, func() raft.Future {
+		switch s.Do {
+		case Promote:
+			return r.cfg.Raft.AddVoter(s.ID, s.Address, anyIndex, stepTimeout)
+		case Demote:
+			return r.cfg.Raft.DemoteVoter(s.ID, anyIndex, stepTimeout)
+		case Remove:
+			return r.cfg.Raft.RemoveServer(s.ID, anyIndex, stepTimeout)
+		default: // Add or Move; for an existing voter this changes only the address
+			return r.cfg.Raft.AddNonvoter(s.ID, s.Address, anyIndex, stepTimeout)
+		}
+	})
+	if err != nil {
 		return fmt.Errorf("%s %s: %w", s.Do, s.ID, err)
 	}
-	k.cfg.Log.InfoContext(ctx, "membership changed", "action", s.Do, "peer", s.Name, "id", s.ID, "reason", s.Reason)
+	r.cfg.Log.InfoContext(ctx, "membership changed", "action", s.Do, "peer", s.Name, "id", s.ID, "reason", s.Reason)
 	return nil
 }

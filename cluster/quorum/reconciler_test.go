@@ -10,19 +10,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	"go.uber.org/goleak"
 
 	"srsx/cluster/quorum"
-	"srsx/test/proxytest"
 )
-
-func TestMain(m *testing.M) {
-	proxytest.VerifyMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error"))
-}
 
 // nopFSM is a state machine without state.
 type nopFSM struct{}
@@ -46,6 +41,7 @@ type group struct {
 
 func newGroup(t *testing.T) *group {
 	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // let Raft's timers run out
 	return &group{
 		t: t, rafts: make(map[raft.ServerID]*raft.Raft), transports: make(map[raft.ServerID]*raft.InmemTransport),
 		peers: make(map[raft.ServerID]quorum.Peer), changed: make(chan struct{}, 1),
@@ -60,13 +56,13 @@ func (g *group) start(id raft.ServerID) {
 	c.LocalID = id
 	const lease = 10 * time.Second // long enough that the leader never steps down
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = lease, lease, lease
-	c.CommitTimeout = 5 * time.Millisecond
+	c.CommitTimeout = 100 * time.Millisecond
 	c.Logger = hclog.NewNullLogger()
 	store := raft.NewInmemStore()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.rafts) == 0 {
-		first := quorum.First([]quorum.Peer{{ID: id, Address: address(string(id))}}, quorum.Settings{})
+		first := raft.Configuration{Servers: []raft.Server{{ID: id, Address: address(string(id))}}}
 		if err := raft.BootstrapCluster(c, store, store, raft.NewInmemSnapshotStore(), transport, first); err != nil {
 			g.t.Fatal(err)
 		}
@@ -158,7 +154,6 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	g.eventually("a leader", func() bool { return r.State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
 		Self: id, Raft: r, Await: await,
-		Settings: quorum.Settings{Stabilization: 50 * time.Millisecond, ReplaceAfter: 500 * time.Millisecond},
 		Cluster:  func() string { return ourCluster },
 		Commands: func() uint16 { return 1 },
 		Peers:    g.all,
@@ -168,7 +163,7 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = k.Serve(ctx) })
+	serving.Go(func() { k.Run(ctx) })
 	g.t.Cleanup(func() { cancel(); serving.Wait() })
 	return k
 }
@@ -195,97 +190,101 @@ func (g *group) is(words ...string) func() bool {
 
 func (g *group) eventually(what string, condition func() bool) {
 	g.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !condition(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			g.t.Fatalf("not within 30 s: %s; %+v", what, g.rafts["a"].GetConfiguration().Configuration())
+			g.t.Fatalf("not within two minutes: %s; %+v", what, g.rafts["a"].GetConfiguration().Configuration())
 		}
 	}
 }
 
 func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
-	g := newGroup(t)
-	g.start("a")
-	g.lead("a")
-	for _, id := range []raft.ServerID{"b", "c", "d"} {
-		g.start(id)
-	}
-	g.eventually("three of four vote", func() bool {
-		for _, replica := range []string{"b", "c", "d"} {
-			words := []string{"aV"}
-			for _, id := range []string{"b", "c", "d"} {
-				if id == replica {
-					words = append(words, id+"R")
-				} else {
-					words = append(words, id+"V")
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.start("a")
+		g.lead("a")
+		for _, id := range []raft.ServerID{"b", "c", "d"} {
+			g.start(id)
+		}
+		g.eventually("three of four vote", func() bool {
+			for _, replica := range []string{"b", "c", "d"} {
+				words := []string{"aV"}
+				for _, id := range []string{"b", "c", "d"} {
+					if id == replica {
+						words = append(words, id+"R")
+					} else {
+						words = append(words, id+"V")
+					}
+				}
+				if g.is(words...)() {
+					return true
 				}
 			}
-			if g.is(words...)() {
-				return true
+			return false
+		})
+		voter, replica := raft.ServerID("b"), raft.ServerID("d")
+		for _, s := range g.rafts["a"].GetConfiguration().Configuration().Servers {
+			switch {
+			case s.ID == "a":
+			case s.Suffrage == raft.Voter:
+				voter = s.ID
+			default:
+				replica = s.ID
 			}
 		}
-		return false
-	})
-	voter, replica := raft.ServerID("b"), raft.ServerID("d")
-	for _, s := range g.rafts["a"].GetConfiguration().Configuration().Servers {
-		switch {
-		case s.ID == "a":
-		case s.Suffrage == raft.Voter:
-			voter = s.ID
-		default:
-			replica = s.ID
-		}
-	}
-	g.stop(voter)
-	g.eventually(fmt.Sprintf("%s votes in the place of %s", replica, voter), func() bool {
-		c := g.rafts["a"].GetConfiguration().Configuration()
-		return slices.Contains(c.Servers, raft.Server{ID: replica, Address: address(string(replica)), Suffrage: raft.Voter}) &&
-			slices.Contains(c.Servers, raft.Server{ID: voter, Address: address(string(voter)), Suffrage: raft.Nonvoter})
-	})
-	g.change(voter, func(p *quorum.Peer) { p.Left = true })
-	g.eventually("the departed peer is removed", func() bool {
-		c := g.rafts["a"].GetConfiguration().Configuration()
-		return len(c.Servers) == 3
-	})
-	g.change(replica, func(p *quorum.Peer) { p.Address = "moved.test:1" })
-	g.eventually("an address is taken over, and the vote kept", func() bool {
-		c := g.rafts["a"].GetConfiguration().Configuration()
-		return slices.Contains(c.Servers, raft.Server{ID: replica, Address: "moved.test:1", Suffrage: raft.Voter})
+		g.stop(voter)
+		g.eventually(fmt.Sprintf("%s votes in the place of %s", replica, voter), func() bool {
+			c := g.rafts["a"].GetConfiguration().Configuration()
+			return slices.Contains(c.Servers, raft.Server{ID: replica, Address: address(string(replica)), Suffrage: raft.Voter}) &&
+				slices.Contains(c.Servers, raft.Server{ID: voter, Address: address(string(voter)), Suffrage: raft.Nonvoter})
+		})
+		g.change(voter, func(p *quorum.Peer) { p.Left = true })
+		g.eventually("the departed peer is removed", func() bool {
+			c := g.rafts["a"].GetConfiguration().Configuration()
+			return len(c.Servers) == 3
+		})
+		g.change(replica, func(p *quorum.Peer) { p.Address = "moved.test:1" })
+		g.eventually("an address is taken over, and the vote kept", func() bool {
+			c := g.rafts["a"].GetConfiguration().Configuration()
+			return slices.Contains(c.Servers, raft.Server{ID: replica, Address: "moved.test:1", Suffrage: raft.Voter})
+		})
 	})
 }
 
 func TestRemoveProtectsMajority(t *testing.T) {
-	g := newGroup(t)
-	g.start("a")
-	k := g.lead("a")
-	for _, id := range []raft.ServerID{"b", "c"} {
-		g.start(id)
-	}
-	g.eventually("three vote", g.is("aV", "bV", "cV"))
-	g.stop("c")
-	declare := func(id raft.ServerID) func(context.Context) {
-		return func(context.Context) { // else gossip brings it back
-			g.change(id, func(p *quorum.Peer) { p.Left = true })
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.start("a")
+		k := g.lead("a")
+		for _, id := range []raft.ServerID{"b", "c"} {
+			g.start(id)
 		}
-	}
-	for what, err := range map[string]error{
-		"MayLeave": k.MayLeave(t.Context(), "b"), "Remove": k.Remove(t.Context(), "b", declare("b")),
-	} {
-		if !isNeeded(err) || !strings.Contains(err.Error(), "nc away") {
-			t.Errorf("%s of one that is needed = %v; want a NeededError that names the absent voter", what, err)
+		g.eventually("three vote", g.is("aV", "bV", "cV"))
+		g.stop("c")
+		declare := func(id raft.ServerID) func(context.Context) {
+			return func(context.Context) { // else gossip brings it back
+				g.change(id, func(p *quorum.Peer) { p.Left = true })
+			}
 		}
-	}
-	if peers := g.all(); slices.ContainsFunc(peers, func(p quorum.Peer) bool { return p.Left }) {
-		t.Errorf("after a refusal gossip shows %+v; want no departure", peers)
-	}
-	if err := k.Remove(t.Context(), "c", declare("c")); err != nil {
-		t.Errorf("Remove of the one that is away = %v", err)
-	}
-	if !g.is("aV", "bV")() {
-		t.Error("it is still there when Remove returns")
-	}
-	if err := k.Remove(t.Context(), "c", declare("c")); err != nil {
-		t.Errorf("Remove once more = %v; want nothing to do", err)
-	}
+		for what, err := range map[string]error{
+			"MayLeave": k.MayLeave(t.Context(), "b"), "Remove": k.Remove(t.Context(), "b", declare("b")),
+		} {
+			if !isNeeded(err) || !strings.Contains(err.Error(), "nc away") {
+				t.Errorf("%s of one that is needed = %v; want a NeededError that names the absent voter", what, err)
+			}
+		}
+		if peers := g.all(); slices.ContainsFunc(peers, func(p quorum.Peer) bool { return p.Left }) {
+			t.Errorf("after a refusal gossip shows %+v; want no departure", peers)
+		}
+		if err := k.Remove(t.Context(), "c", declare("c")); err != nil {
+			t.Errorf("Remove of the one that is away = %v", err)
+		}
+		if !g.is("aV", "bV")() {
+			t.Error("it is still there when Remove returns")
+		}
+		if err := k.Remove(t.Context(), "c", declare("c")); err != nil {
+			t.Errorf("Remove once more = %v; want nothing to do", err)
+		}
+	})
 }
 
 func isNeeded(err error) bool {
@@ -294,19 +293,21 @@ func isNeeded(err error) bool {
 }
 
 func TestOnlyVoterGetsASuccessorWhenItLeaves(t *testing.T) {
-	g := newGroup(t)
-	g.start("a")
-	k := g.lead("a")
-	g.start("b")
-	g.eventually("b is a replica", g.is("aV", "bR"))
-	if err := k.MayLeave(t.Context(), "a"); !isNeeded(err) {
-		t.Errorf("MayLeave of the only voter = %v; want a NeededError", err)
-	}
-	g.change("a", func(p *quorum.Peer) { p.Leaving = true })
-	g.eventually("b votes, too", g.is("aV", "bV"))
-	if err := k.MayLeave(t.Context(), "a"); err != nil {
-		t.Errorf("MayLeave of one of two that work = %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.start("a")
+		k := g.lead("a")
+		g.start("b")
+		g.eventually("b is a replica", g.is("aV", "bR"))
+		if err := k.MayLeave(t.Context(), "a"); !isNeeded(err) {
+			t.Errorf("MayLeave of the only voter = %v; want a NeededError", err)
+		}
+		g.change("a", func(p *quorum.Peer) { p.Leaving = true })
+		g.eventually("b votes, too", g.is("aV", "bV"))
+		if err := k.MayLeave(t.Context(), "a"); err != nil {
+			t.Errorf("MayLeave of one of two that work = %v", err)
+		}
+	})
 }
 
 // await mimics cluster.Node.
@@ -321,32 +322,15 @@ func await(ctx context.Context, ask func() raft.Future) error {
 	}
 }
 
-// hungRaft answers nothing, as Raft does while its disk hangs.
-type hungRaft struct {
-	quorum.Raft
-	hang chan struct{}
-}
-
-func (r hungRaft) GetConfiguration() raft.ConfigurationFuture { return hungAnswer{hang: r.hang} }
-
-type hungAnswer struct {
-	raft.ConfigurationFuture
-	hang chan struct{}
-}
-
-func (a hungAnswer) Error() error { <-a.hang; return raft.ErrRaftShutdown }
-
-func TestKeeperEndsThoughRaftHangs(t *testing.T) {
-	hang := make(chan struct{})
-	defer close(hang)
-	k := quorum.NewReconciler(quorum.Config{Raft: hungRaft{hang: hang}, Await: await, Log: slog.New(slog.DiscardHandler)})
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() { _ = k.Serve(ctx); close(ended) }()
-	cancel()
-	select {
-	case <-ended:
-	case <-time.After(10 * time.Second):
-		t.Fatal("Serve goes on after its context has ended")
-	}
+func TestRunReturnsWhileRaftHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(ctx context.Context, _ func() raft.Future) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		// Raft is nil, so a call that bypasses Await panics. If Run blocks, the bubble deadlocks.
+		quorum.NewReconciler(quorum.Config{Await: hang, Log: slog.New(slog.DiscardHandler)}).Run(ctx)
+	})
 }

@@ -4,6 +4,8 @@
 package quorum
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -39,49 +41,27 @@ type Situation struct {
 	Health   map[raft.ServerID]Health
 }
 
-// Settings bound what is done. Zero values mean the default.
-type Settings struct {
-	// Voters is how many peers vote: 1, 3, 5 or 7. By default 3, and 5 where more
-	// than five peers may.
-	Voters int
-	// Stabilization is how long a replica works before it may vote; default 10 s.
-	Stabilization time.Duration
-	// ReplaceAfter is how long a voter is absent before a replica votes in its
-	// place; default 1 min, which is longer than a restart.
-	ReplaceAfter time.Duration
-	// RemoveAfter is how long a peer is absent before it is no member any more;
-	// default 72 h.
-	RemoveAfter time.Duration
-	// MinVoters is how few voters absence alone may leave; default 2.
-	MinVoters int
-}
+const (
+	stabilization = 2 * time.Second // a replica must be healthy this long before it votes
+	replaceAfter  = time.Minute     // an absent voter is replaced; longer than a restart
+	removeAfter   = 72 * time.Hour  // an absent server is removed
+	minVoters     = 2               // absence alone never leaves fewer
+)
 
-func (s Settings) withDefaults() Settings {
-	if s.Stabilization == 0 {
-		s.Stabilization = 10 * time.Second
-	}
-	if s.ReplaceAfter == 0 {
-		s.ReplaceAfter = time.Minute
-	}
-	if s.RemoveAfter == 0 {
-		s.RemoveAfter = 72 * time.Hour
-	}
-	if s.MinVoters == 0 {
-		s.MinVoters = 2
-	}
-	return s
-}
-
-// votersAmong returns how many of so many peers that may vote should, at most.
-func (s Settings) votersAmong(eligible int) int {
-	switch {
-	case s.Voters > 0:
-		return s.Voters
-	case eligible > 5:
+// maxVoters returns the limit on voters for a number of eligible peers.
+func maxVoters(eligible int) int {
+	if eligible > 5 {
 		return 5
-	default:
-		return 3
 	}
+	return 3
+}
+
+// InitialVoters returns how many of a new cluster's peers vote. The number is odd.
+func InitialVoters(peers int) int {
+	if peers < 3 {
+		return 1
+	}
+	return maxVoters(peers)
 }
 
 // Action is what a [Step] does.
@@ -111,17 +91,20 @@ type Note struct {
 	Text string
 }
 
+func (s Situation) isServer(id raft.ServerID) bool {
+	return slices.ContainsFunc(s.Config.Servers, func(server raft.Server) bool { return server.ID == id })
+}
+
 // planner is a Situation with indexes.
 type planner struct {
 	Situation
-	set    Settings
 	peers  map[raft.ServerID]Peer
 	voters []raft.Server
 	notes  []Note
 }
 
-func newPlanner(s Situation, set Settings) *planner {
-	p := &planner{Situation: s, set: set.withDefaults(), peers: make(map[raft.ServerID]Peer)}
+func newPlanner(s Situation) *planner {
+	p := &planner{Situation: s, peers: make(map[raft.ServerID]Peer)}
 	for _, peer := range s.Peers {
 		p.peers[peer.ID] = peer
 	}
@@ -137,49 +120,44 @@ func (p *planner) healthy(id raft.ServerID) bool { return id == p.Self || p.Heal
 
 // lost reports whether a voter has been away for longer than a restart takes.
 func (p *planner) lost(id raft.ServerID) bool {
-	return id != p.Self && p.Health[id].Absent >= p.set.ReplaceAfter
+	return id != p.Self && p.Health[id].Absent >= replaceAfter
 }
 
 func (p *planner) departing(id raft.ServerID) bool { return p.peers[id].Left || p.peers[id].Leaving }
 
-// staying counts the voters that are neither departing nor restarted with -non-voter.
-func (p *planner) staying() (n int) {
-	for _, v := range p.voters {
-		if p.eligible(v.ID) {
+// countEligible counts the servers that may vote.
+func (p *planner) countEligible(servers []raft.Server) (n int) {
+	for _, s := range servers {
+		if p.eligible(s.ID) {
 			n++
 		}
 	}
 	return n
 }
 
-// eligible reports whether a server may vote at all.
+// eligible reports whether a server is neither departing nor started with -non-voter.
 func (p *planner) eligible(id raft.ServerID) bool { return !p.peers[id].NonVoter && !p.departing(id) }
 
 // majorityWithout reports whether most voters other than id, which may be empty, are healthy.
 func (p *planner) majorityWithout(id raft.ServerID) bool {
-	voters, working := 0, 0
+	voters, healthy := 0, 0
 	for _, v := range p.voters {
 		if v.ID == id {
 			continue
 		}
 		voters++
 		if p.healthy(v.ID) {
-			working++
+			healthy++
 		}
 	}
-	return working > voters/2
+	return healthy > voters/2
 }
 
 func (p *planner) note(id raft.ServerID, text string) {
 	p.notes = append(p.notes, Note{ID: id, Text: text})
 }
 
-func (p *planner) name(id raft.ServerID) string {
-	if name := p.peers[id].Name; name != "" {
-		return name
-	}
-	return string(id)
-}
+func (p *planner) name(id raft.ServerID) string { return cmp.Or(p.peers[id].Name, string(id)) }
 
 func (p *planner) step(do Action, id raft.ServerID, reason string) *Step {
 	return &Step{Do: do, ID: id, Name: p.peers[id].Name, Reason: reason}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,23 +21,13 @@ type Contact struct {
 	LastIndex uint64
 }
 
-// Tracker counts how long each server has been working or absent, from when its
-// leader became the leader: nobody is removed for an absence that another leader
-// saw. It is not safe for concurrent use.
+// Tracker measures how long each server has been healthy or absent. Each leader starts with the
+// zero value, so only absence that it observed itself counts. It is not safe for concurrent use.
 type Tracker struct {
-	last    time.Time
-	quorum  bool // at last
-	servers map[raft.ServerID]*watched
+	last   time.Time // of the previous observation, as are the fields below
+	quorum bool
+	health map[raft.ServerID]Health
 }
-
-type watched struct {
-	working bool
-	since   time.Time // working from
-	absent  time.Duration
-}
-
-// NewTracker begins when this peer has become the leader.
-func NewTracker() *Tracker { return &Tracker{servers: make(map[raft.ServerID]*watched)} }
 
 // Observation is what a leader sees at one moment.
 type Observation struct {
@@ -49,45 +40,24 @@ type Observation struct {
 	Last     uint64 // index of its log
 }
 
-// Observe takes in what is seen now and returns how everybody does.
-func (w *Tracker) Observe(o Observation) map[raft.ServerID]Health {
-	var gap time.Duration
-	if w.quorum && o.Quorum {
-		gap = min(o.Now.Sub(w.last), maxGap)
-	}
-	w.last, w.quorum = o.Now, o.Quorum
-	alive := make(map[raft.ServerID]bool)
-	for _, p := range o.Peers {
-		alive[p.ID] = p.Alive
-	}
-	kept := make(map[raft.ServerID]*watched)
-	standings := make(map[raft.ServerID]Health)
+// Observe records an observation and returns each server's health, which must not be modified.
+func (t *Tracker) Observe(o Observation) map[raft.ServerID]Health {
+	elapsed := o.Now.Sub(t.last)
+	health := make(map[raft.ServerID]Health)
 	for _, s := range o.Config.Servers {
-		k := w.servers[s.ID]
-		if k == nil {
-			k = &watched{}
+		before, c := t.health[s.ID], o.Contacts[s.ID]
+		h := Health{Healthy: c.Answered && c.Term == o.Term && c.LastIndex+maxTrailing >= o.Last}
+		if h.Healthy && before.Healthy {
+			h.Stable = before.Stable + elapsed
 		}
-		kept[s.ID] = k
-		c := o.Contacts[s.ID]
-		k.absent += gap
-		if alive[s.ID] || c.Answered {
-			k.absent = 0
+		if !c.Answered && !slices.ContainsFunc(o.Peers, func(p Peer) bool { return p.ID == s.ID && p.Alive }) {
+			h.Absent = before.Absent
+			if t.quorum && o.Quorum {
+				h.Absent += min(elapsed, maxGap)
+			}
 		}
-		k.see(o, c)
-		standing := Health{Healthy: k.working, Absent: k.absent}
-		if k.working {
-			standing.Stable = o.Now.Sub(k.since)
-		}
-		standings[s.ID] = standing
+		health[s.ID] = h
 	}
-	w.servers = kept
-	return standings
-}
-
-func (k *watched) see(o Observation, c Contact) {
-	working := c.Answered && c.Term == o.Term && c.LastIndex+maxTrailing >= o.Last
-	if working && !k.working {
-		k.since = o.Now
-	}
-	k.working = working
+	t.last, t.quorum, t.health = o.Now, o.Quorum, health
+	return health
 }

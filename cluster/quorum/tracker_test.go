@@ -12,13 +12,13 @@ import (
 
 // observer drives a Watch second by second.
 type observer struct {
-	watch *quorum.Tracker
-	o     quorum.Observation
+	tracker *quorum.Tracker
+	o       quorum.Observation
 }
 
 func newObserver(words ...string) *observer {
 	s := scene(words...)
-	o := &observer{watch: quorum.NewTracker()}
+	o := &observer{tracker: &quorum.Tracker{}}
 	o.o = quorum.Observation{
 		Now: time.Unix(1000, 0), Quorum: true, Config: s.Config, Peers: s.Peers, Term: 7, Last: 5000,
 		Contacts: make(map[raft.ServerID]quorum.Contact),
@@ -50,11 +50,11 @@ func (o *observer) gossip(id raft.ServerID) *quorum.Peer {
 }
 
 func (o *observer) pass(d time.Duration) map[raft.ServerID]quorum.Health {
-	var standings map[raft.ServerID]quorum.Health
+	var health map[raft.ServerID]quorum.Health
 	for end := o.o.Now.Add(d); !o.o.Now.After(end); o.o.Now = o.o.Now.Add(time.Second) {
-		standings = o.watch.Observe(o.o)
+		health = o.tracker.Observe(o.o)
 	}
-	return standings
+	return health
 }
 
 func TestStabilityResetsAfterEachFailure(t *testing.T) {
@@ -120,7 +120,7 @@ func TestRollingRestartShrinksNothing(t *testing.T) {
 	o := newObserver("aV", "bV", "cV", "dR", "eR")
 	next := func(d time.Duration) *quorum.Step {
 		s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers, Health: o.pass(d)}
-		step, _ := quorum.Next(s, quorum.Settings{})
+		step, _ := quorum.Next(s)
 		return step
 	}
 	for _, id := range []raft.ServerID{"b", "c", "d", "e"} {
@@ -153,11 +153,11 @@ func TestThreeDaysOfAbsenceEndAMembership(t *testing.T) {
 	o := newObserver("aV", "bV", "cV", "dR-")
 	s := quorum.Situation{Self: "a", Cluster: ourCluster, Commands: 1, Config: o.o.Config, Peers: o.o.Peers}
 	s.Health = o.pass(72*time.Hour - time.Second)
-	if step, _ := quorum.Next(s, quorum.Settings{}); step != nil {
+	if step, _ := quorum.Next(s); step != nil {
 		t.Errorf("a second before: %s; want nothing", brief(step))
 	}
 	s.Health = o.pass(time.Second)
-	if step, _ := quorum.Next(s, quorum.Settings{}); brief(step) != "remove d" {
+	if step, _ := quorum.Next(s); brief(step) != "remove d" {
 		t.Errorf("after 72 h: %s; want remove d", brief(step))
 	}
 }

@@ -1,0 +1,70 @@
+package port
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"math/big"
+	"net"
+	"time"
+)
+
+// throwawayCertificate satisfies TLS. It is never verified: the proofs bind to the channel.
+func throwawayCertificate() (tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(100, 0, 0)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
+}
+
+// startTLS upgrades the connection, unless there is no authentication. side is tls.Client or
+// tls.Server. Verification is left to checkCertificate, which knows the peer's name and can send
+// it the reason for a refusal.
+func (h *handshake) startTLS(ctx context.Context, side func(net.Conn, *tls.Config) *tls.Conn) error {
+	if h.prelude.auth == 0 {
+		return nil
+	}
+	own := h.port.throwaway
+	config := &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		InsecureSkipVerify:     true,
+		SessionTicketsDisabled: true, // connections are long-lived, and resumption is another way in
+	}
+	if certs := h.port.config.Certs; certs != nil {
+		own = certs.current().own
+		config.ClientAuth = tls.RequireAnyClientCert
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &own, nil }
+	}
+	config.Certificates = []tls.Certificate{own}
+	conn := side(h.conn.tcp, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return fmt.Errorf("TLS: %w", err)
+	}
+	h.conn.Conn, h.tls = conn, conn.ConnectionState()
+	return nil
+}
+
+// checkCertificate verifies the peer's certificate against our CA and the name in its hello.
+func (h *handshake) checkCertificate() error {
+	if h.prelude.auth&authCert == 0 {
+		return nil
+	}
+	usage := x509.ExtKeyUsageServerAuth
+	if h.role == roleAcceptor {
+		usage = x509.ExtKeyUsageClientAuth
+	}
+	if err := h.port.config.Certs.verify(h.tls.PeerCertificates, usage, h.peer.nodeName, h.peer.clusterName); err != nil {
+		return refuse(ErrUntrusted, "node %q does not accept the certificate of node %q: %v", h.self.nodeName, h.peer.nodeName, err)
+	}
+	return nil
+}
