@@ -126,8 +126,10 @@ func eventually(t *testing.T, what string, condition func() bool) {
 }
 
 func TestEqualPeersFormOneCluster(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ peers, expect int }{{3, 3}, {4, 3}, {5, 3}} {
 		t.Run(fmt.Sprintf("%d expect %d", c.peers, c.expect), func(t *testing.T) {
+			t.Parallel()
 			nodes := make([]*node, c.peers)
 			var seeds []string
 			for i := range nodes {

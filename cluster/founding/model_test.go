@@ -30,8 +30,9 @@ type host struct {
 	self    Peer
 	machine *Machine // nil while it is down
 	disk    State
-	log     string        // cluster of its log; outlives a crash
-	view    map[int]*Peer // by index of the other: as last heard of
+	log     string  // cluster of its log; outlives a crash
+	view    [5]Peer // by index of the other peer; zero if never seen
+	visible []Peer  // reused by observe
 }
 
 type packet struct {
@@ -50,7 +51,6 @@ func newWorld(seed uint64, expects []int, trace func(string, ...any)) *world {
 		id := string(rune('a' + i))
 		w.peers = append(w.peers, &host{
 			self: Peer{ID: id, Name: id, Expect: expect},
-			view: make(map[int]*Peer),
 		})
 	}
 	return w
@@ -59,8 +59,8 @@ func newWorld(seed uint64, expects []int, trace func(string, ...any)) *world {
 func (w *world) start(i int) {
 	h := w.peers[i]
 	h.machine = NewMachine(h.self, h.disk)
-	for _, p := range h.view {
-		p.Present = false
+	for j := range h.view {
+		h.view[j].Present = false
 	}
 }
 
@@ -73,17 +73,18 @@ func (w *world) crash(i int) {
 func (w *world) refresh(i, j int) {
 	p := w.peers[j].self
 	p.Present, p.Cluster = w.peers[j].machine != nil, w.peers[j].log
-	w.peers[i].view[j] = &p
+	w.peers[i].view[j] = p
 }
 
 func (w *world) observe(i int) {
 	h := w.peers[i]
-	v := View{Member: h.log != ""}
+	v := View{Member: h.log != "", Peers: h.visible[:0]}
 	for j := range w.peers {
-		if p, ok := h.view[j]; ok {
-			v.Peers = append(v.Peers, *p)
+		if h.view[j].ID != "" {
+			v.Peers = append(v.Peers, h.view[j])
 		}
 	}
+	h.visible = v.Peers
 	w.execute(i, h.machine.Observe(w.now, v))
 }
 
@@ -162,7 +163,7 @@ func (w *world) disturb() {
 		w.inFlight = slices.Delete(w.inFlight, k, k+1)
 	case action < 92 && i != j:
 		w.refresh(i, j)
-	case action < 96 && i != j && h.view[j] != nil:
+	case action < 96 && i != j && h.view[j].ID != "":
 		h.view[j].Present = false
 	case action < 97:
 		w.crash(i)
@@ -287,7 +288,7 @@ func TestPermanentLossNeverFoundsTwoClusters(t *testing.T) {
 		rest := &world{now: w.now, peers: alive, founded: w.founded, trace: w.trace}
 		before := len(w.founded)
 		for _, h := range alive {
-			h.view = make(map[int]*Peer)
+			clear(h.view[:])
 		}
 		rest.settle()
 		if before == 0 {

@@ -10,6 +10,7 @@ import (
 
 // The liveness link detects the exit. Raft's timeouts alone would take seconds here.
 func TestLeaderExitTriggersElection(t *testing.T) {
+	t.Parallel()
 	logs := make(map[string]*proxytest.Log)
 	all := founders(t, func(c *Config) {
 		logs[c.Name] = &proxytest.Log{}

@@ -21,6 +21,7 @@ var update = flag.Bool("update", false, "keep what this version writes as test d
 const goldenDir = "testdata"
 
 func TestDataOfEarlierVersionsIsRead(t *testing.T) {
+	t.Parallel()
 	if *update {
 		writeGolden(t, filepath.Join(goldenDir, fmt.Sprintf("v%d.zip", fsm.BatchVersion)))
 	}
@@ -35,7 +36,7 @@ func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := start(t, "a", func(c *Config) { c.Dir = dataDir(t, filepath.Join(all, "data")) })
+		p := start(t, "a", func(c *Config) { c.Multiplier, c.Dir = 1, dataDir(t, filepath.Join(all, "data")) })
 		eventually(t, "it leads with the data of "+version, func() bool { return p.reconciler.Load() != nil })
 		if got := p.describe(); got != string(want) {
 			t.Errorf("%s: state is\n%s\nwant\n%s", version, got, want)

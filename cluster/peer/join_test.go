@@ -35,6 +35,7 @@ func TestJoinThatFailsFoundsNothing(t *testing.T) {
 }
 
 func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
+	t.Parallel()
 	key := keyring.Generate().Encode()
 	member := start(t, "a", func(c *Config) { c.Expect, c.Key = 1, key })
 	eventually(t, "a is a cluster", member.votes("a"))
@@ -63,7 +64,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 // The state survives a restart on other ports, and a stopped peer leaks nothing.
 func TestStateSurvivesRestart(t *testing.T) {
 	path := t.TempDir()
-	alone := func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, path) }
+	alone := func(c *Config) { c.Expect, c.Multiplier, c.Dir = 1, 1, dataDir(t, path) }
 	first := start(t, "a", alone)
 	eventually(t, "a is a cluster", first.votes("a"))
 	place(t, first, "one")
@@ -83,6 +84,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 
 // An old release holds the version back. After all members upgrade, it can no longer join.
 func TestCommandVersionIsNegotiated(t *testing.T) {
+	t.Parallel()
 	reads := func(version uint16, next func(*Config)) func(*Config) {
 		return func(c *Config) {
 			c.maxVersion = version
@@ -116,6 +118,7 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 }
 
 func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
+	t.Parallel()
 	a := start(t, "a", func(c *Config) { c.Expect, c.maxVersion = 1, 1 })
 	eventually(t, "a is a cluster", a.votes("a"))
 	newer := func(c *Config) {

@@ -20,6 +20,7 @@ func requireNeeded(t *testing.T, what string, err error) {
 
 // A peer that leaves, follower or leader, is replaced by the replica and not added again.
 func TestReplicaReplacesLeavingVoter(t *testing.T) {
+	t.Parallel()
 	peers := founders(t)
 	leads, others := leader(t, peers...)
 	d := start(t, "d", func(c *Config) { c.Join = []string{others[0].gossip.Addr().String()} })
@@ -29,27 +30,28 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 	place(t, d, "one")
 	stays := others[1].config.Name
 	for _, step := range []struct {
-		goes   *testPeer
+		leaver *testPeer
 		voters []string // afterwards
 	}{
 		{others[0], []string{leads.config.Name, stays, "d"}},
 		{leads, []string{stays, "d"}},
 	} {
-		if err := step.goes.Leave(t.Context()); err != nil {
-			t.Fatalf("Leave of %s = %v", step.goes.config.Name, err)
+		if err := step.leaver.Leave(t.Context()); err != nil {
+			t.Fatalf("Leave of %s = %v", step.leaver.config.Name, err)
 		}
 		select {
-		case <-step.goes.Left():
+		case <-step.leaver.Left():
 		default:
-			t.Errorf("%s has left, and Left is open", step.goes.config.Name)
+			t.Errorf("%s has left, and Left is open", step.leaver.config.Name)
 		}
-		eventually(t, step.goes.config.Name+" is out and d votes", d.votes(step.voters...))
-		step.goes.shutDown(t)
+		eventually(t, step.leaver.config.Name+" is out and d votes", d.votes(step.voters...))
+		step.leaver.shutDown(t)
 	}
 	place(t, d, "two")
 }
 
 func TestPeerThatIsNeededStays(t *testing.T) {
+	t.Parallel()
 	leads, others := leader(t, founders(t)...)
 	others[0].kill(t)
 	for _, p := range []*testPeer{leads, others[1]} {
@@ -73,6 +75,7 @@ func leavingAt(p *testPeer, id string) bool {
 }
 
 func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
+	t.Parallel()
 	leads, others := leader(t, founders(t)...)
 	follower, dead := others[0], others[1]
 	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrItself)
@@ -97,6 +100,7 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 }
 
 func TestLastMemberMayLeave(t *testing.T) {
+	t.Parallel()
 	p := start(t, "a", func(c *Config) { c.Expect = 1 })
 	eventually(t, "it votes", p.votes("a"))
 	if err := p.Leave(t.Context()); err != nil {
@@ -110,6 +114,7 @@ func TestLastMemberMayLeave(t *testing.T) {
 }
 
 func TestLeaveWithoutALeaderSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	leads, others := leader(t, founders(t)...)
 	leads.kill(t)
 	others[0].kill(t)

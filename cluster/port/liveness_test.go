@@ -274,6 +274,7 @@ func TestResetInBetweenIsNoDeath(t *testing.T) {
 }
 
 func TestBlackHoleIsNoDeath(t *testing.T) {
+	t.Parallel()
 	a, b := start(t, "a"), start(t, "b")
 	firewall := startTunnel(t, b.Addr().String())
 	report := watch(t, a, firewall.target())

@@ -124,6 +124,7 @@ func propose(t *testing.T, v *voter) {
 }
 
 func TestFenceStopsOnlyRaft(t *testing.T) {
+	t.Parallel()
 	voters := formVoters(t, 3)
 	first := leader(t, voters)
 	propose(t, first)

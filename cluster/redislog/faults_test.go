@@ -74,6 +74,21 @@ func awaitOn(t *testing.T, origin lb.OriginID, holders int, name string, peers .
 	}
 }
 
+// skipIdleTime waits until a stream is released, then advances the log's clock by a minute with
+// an entry from the future, so that the idle placement expires without a real wait.
+func skipIdleTime(t *testing.T, s *redistest.Server, p *peer, name string) {
+	t.Helper()
+	proxytest.Eventually(t, name+" is released", func() bool {
+		placed, _, _ := p.Lookup(want(name).Stream)
+		return len(placed.Holders) == 0
+	})
+	noop := fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, []fsm.Command{fsm.Forget{Stream: want("unused").Stream}})
+	id := fmt.Sprintf("%d-1", time.Now().Add(time.Minute).UnixMicro())
+	if err := s.Do(t.Context(), "XADD", "srsx:{test}:log", id, "b", noop).Err(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func awaitReached(t *testing.T, peers ...*peer) {
 	t.Helper()
 	for _, p := range peers {
@@ -129,6 +144,7 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 			if l := a.acquire(t, want("new")); l.Origin.ID != b.acquire(t, want("new")).Origin.ID {
 				t.Error("the peers disagree on a new stream")
 			}
+			skipIdleTime(t, s, a, "gone")
 			for _, p := range []*peer{a, b} {
 				proxytest.Eventually(t, "the weight is as it was set before", func() bool {
 					o, _ := p.Origin("o1")
@@ -184,6 +200,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	}
 	b.Release(theirs)
 	a.Release(mine)
+	skipIdleTime(t, replica, b, "s")
 	proxytest.Eventually(t, "the stream is gone after the last release", func() bool {
 		_, _, ok := b.Lookup(first.Stream)
 		return !ok

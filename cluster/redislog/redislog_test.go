@@ -47,6 +47,7 @@ func config(server redislog.Server, id string, b redislog.Handler) redislog.Conf
 		LogConfig: redislog.LogConfig{
 			Server: server, Fleet: "test", ID: id, Log: slog.New(slog.DiscardHandler),
 			RecoveryWait: time.Nanosecond, // no other peer has state to restore
+			PollInterval: 200 * time.Millisecond,
 		},
 		Balancer: b,
 		Self:     func() redislog.Peer { return redislog.Peer{Name: id} },
@@ -94,6 +95,7 @@ func (p *peer) awaitReady(t *testing.T) {
 }
 
 func TestContract(t *testing.T) {
+	t.Parallel()
 	lbtest.Run(t, func(t *testing.T) lb.Balancer {
 		t.Helper()
 		p := join(t, redislog.At(redistest.Start(t).Addr, "", 0), "a")
@@ -103,6 +105,7 @@ func TestContract(t *testing.T) {
 }
 
 func TestContractAtFollower(t *testing.T) {
+	t.Parallel()
 	lbtest.Run(t, func(t *testing.T) lb.Balancer {
 		t.Helper()
 		server := redislog.At(redistest.Start(t).Addr, "", 0)

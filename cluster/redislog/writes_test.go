@@ -56,6 +56,7 @@ func TestRefusedWritesAreNoticedAndHeal(t *testing.T) {
 // The old master keeps its connections. As with scripts in Redis 6.2, its error does not start with
 // READONLY.
 func TestFailOverByNameLeavesTheFormerMaster(t *testing.T) {
+	t.Parallel()
 	master, replica := redistest.Start(t), redistest.Start(t)
 	replica.Follow(t, master, master.Addr)
 	name := redistest.AddressOf(t, master)
