@@ -33,7 +33,7 @@ func TestExpectOneFoundsAlone(t *testing.T) {
 		t.Fatalf("Found = %+v; want by itself", out.Found)
 	}
 	if out.Save == nil || !out.Found.is(out.Save.Promise) {
-		t.Errorf("Save = %+v; want the promise to itself kept first", out.Save)
+		t.Errorf("Save = %+v; want the promise to itself saved first", out.Save)
 	}
 	if again := m.Observe(begin.Add(time.Minute), View{}); again.Found != nil {
 		t.Error("founded twice")
@@ -105,7 +105,7 @@ func TestPromiseIsExclusiveAndDurable(t *testing.T) {
 	first := Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "c"}}
 	out := m.Receive(begin, "a", Message{Kind: Ask, Proposal: first})
 	if out.Save == nil || !first.is(out.Save.Promise) || !sent(out, Held, "a") {
-		t.Fatalf("first Ask: did %+v; want it kept and promised", out)
+		t.Fatalf("first Ask: did %+v; want it saved and promised", out)
 	}
 	saved := *out.Save
 	second := Proposal{Founder: "b", Seq: 9, Peers: []string{"b", "c", "d"}}
@@ -197,7 +197,7 @@ func TestFounderFreesAllWhenOneRefuses(t *testing.T) {
 	a.Receive(begin, "b", Message{Kind: Held, Proposal: p})
 	out = a.Receive(begin, "c", Message{Kind: Never, Proposal: p, Reason: "nc is busy"})
 	if out.Save == nil || out.Save.Promise != nil || !sent(out, Never, "b") {
-		t.Fatalf("did %+v; want it given up and b told", out)
+		t.Fatalf("did %+v; want it given up and b notified", out)
 	}
 	if reason, _ := a.waiting(); !strings.Contains(reason, "nc is busy") {
 		t.Errorf("waits for %q; want the reason", reason)
@@ -265,7 +265,7 @@ func TestInvalidMessagesAreIgnored(t *testing.T) {
 		p    Proposal
 	}{
 		"not by the founder": {"b", p},
-		"by a stranger":      {"z", p},
+		"by an outsider":     {"z", p},
 		"not about us":       {"a", Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "b", "d"}}},
 		"unordered":          {"a", Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "c", "b"}}},
 		"twice the same":     {"a", Proposal{Founder: "a", Seq: 1, Peers: []string{"a", "c", "c"}}},

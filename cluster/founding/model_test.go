@@ -116,7 +116,7 @@ func (w *world) execute(i int, out Effects) {
 	for _, e := range out.Send {
 		to := slices.IndexFunc(w.peers, func(h *host) bool { return h.self.ID == e.To })
 		if to < 0 {
-			continue // gone for good
+			continue // lost permanently
 		}
 		w.inFlight = append(w.inFlight, packet{i, to, e.Message})
 		if w.mayCrash(i) {
@@ -264,7 +264,7 @@ func TestExpectMismatchIsReported(t *testing.T) {
 	}
 	for _, h := range w.peers {
 		if reason, misconfigured := h.machine.waiting(); !misconfigured || !strings.Contains(reason, "-bootstrap-expect") {
-			t.Errorf("%s waits for %q, mistake %t; want to be told of -bootstrap-expect", h.self.ID, reason, misconfigured)
+			t.Errorf("%s waits for %q, misconfigured %t; want a mention of -bootstrap-expect", h.self.ID, reason, misconfigured)
 		}
 	}
 }

@@ -32,15 +32,15 @@ func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {
 		}
 		never(t, time.Second, "a peer of one cluster lists one of the other", func() bool {
 			for _, p := range []*peer{a1, a2, n} {
-				for _, stranger := range []string{"b1", "b2"} {
-					if _, known := p.member(stranger); known {
+				for _, outsider := range []string{"b1", "b2"} {
+					if _, known := p.member(outsider); known {
 						return true
 					}
 				}
 			}
 			for _, p := range []*peer{b1, b2} {
-				for _, stranger := range []string{"a1", "a2"} {
-					if _, known := p.member(stranger); known {
+				for _, outsider := range []string{"a1", "a2"} {
+					if _, known := p.member(outsider); known {
 						return true
 					}
 				}
@@ -75,12 +75,12 @@ func TestWrongLabelOrKeyIsRefused(t *testing.T) {
 		"other key":  func(c *gossip.Config) { c.Keyring = newKeyring(t, 2) },
 		"no key":     func(*gossip.Config) {},
 	} {
-		stranger := start(t, strings.ReplaceAll(name, " ", "-"), change)
+		outsider := start(t, strings.ReplaceAll(name, " ", "-"), change)
 		for _, p := range []*peer{secret, plain} {
 			if name == "no key" && p == plain {
 				continue
 			}
-			if err := joinWithin(t, stranger, 300*time.Millisecond, p.Addr().String()); err == nil {
+			if err := joinWithin(t, outsider, 300*time.Millisecond, p.Addr().String()); err == nil {
 				t.Errorf("%s: Join of %s = nil; want an error", name, p.cfg.Meta.Name)
 			}
 			if got := len(p.Members()); got != 1 {

@@ -158,6 +158,6 @@ func TestRefusalsAreBounded(t *testing.T) {
 		}
 	}
 	if got := r.refusals.Len(); got > maxRefusals {
-		t.Errorf("%d refusals are kept; want at most %d", got, maxRefusals)
+		t.Errorf("%d refusals are stored; want at most %d", got, maxRefusals)
 	}
 }

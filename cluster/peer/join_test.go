@@ -44,15 +44,15 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 		"no key":       func(c *Config) { c.Key = "" },
 		"another name": func(c *Config) { c.Key, c.ClusterName = key, "other" },
 	} {
-		stranger := start(t, "stranger", func(c *Config) {
+		outsider := start(t, "outsider", func(c *Config) {
 			seededBy(member)(c)
 			change(c)
 		})
-		eventually(t, "it says why it waits: "+name, stranger.logged("not in a cluster yet"))
-		if stranger.inCluster() || !member.votes("a")() || !member.replicas()() {
-			t.Errorf("%s: it knows %v, the member %v; want it out", name, stranger.Servers(), member.Servers())
+		eventually(t, "it says why it waits: "+name, outsider.logged("not in a cluster yet"))
+		if outsider.inCluster() || !member.votes("a")() || !member.replicas()() {
+			t.Errorf("%s: it knows %v, the member %v; want it out", name, outsider.Servers(), member.Servers())
 		}
-		stranger.kill(t)
+		outsider.kill(t)
 	}
 	friend := start(t, "b", func(c *Config) {
 		seededBy(member)(c)

@@ -161,7 +161,7 @@ func TestUntrustedPeersReachNoService(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := start(t, "a", c.a), open(t, "b", c.b)
 			b.Handle(port.KindRPC, func(_ context.Context, c *port.Conn) {
-				t.Error("service was called for a stranger")
+				t.Error("service was called for an outsider")
 				_ = c.Close()
 			})
 			serve(t, b)

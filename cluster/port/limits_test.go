@@ -123,7 +123,7 @@ func TestGarbageEndsOnlyItsConnection(t *testing.T) {
 				t.Fatal("connection is still open")
 			}
 			if len(got) > 400 {
-				t.Errorf("stranger got %d bytes; want a refusal at most", len(got))
+				t.Errorf("outsider got %d bytes; want a refusal at most", len(got))
 			}
 			requireEcho(t, c, name)
 		})
@@ -186,7 +186,7 @@ func TestPeersGetThroughAFlood(t *testing.T) {
 		<-done
 	}
 	if lines := strings.Count(b.log.String(), "level=WARN"); lines > 0 {
-		t.Errorf("%d warnings of %d strangers; want none", lines, attempts.Load())
+		t.Errorf("%d warnings of %d outsiders; want none", lines, attempts.Load())
 	}
 }
 

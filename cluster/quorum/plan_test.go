@@ -105,7 +105,7 @@ func TestNextStep(t *testing.T) {
 		{"and is no voter too many then", []string{"aVg", "bV", "cV", "dV"}, "nothing"},
 		{"a replica votes so that one may leave", []string{"aV", "bV-", "cVg", "dR"}, "promote d"},
 		{"then it may", []string{"aV", "bV-", "cVg", "dV"}, "remove c"},
-		{"two after a leave are kept", []string{"aV", "bV"}, "nothing"},
+		{"two voters remain after a leave", []string{"aV", "bV"}, "nothing"},
 		{"replica away for days is removed", []string{"aV", "bRX"}, "remove b"},
 		{"voter away for days is removed", []string{"aV", "bV", "cVX"}, "remove c"},
 		{"but a second voter is not", []string{"aV", "bVX"}, "nothing"},

@@ -243,7 +243,7 @@ func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
 			return len(c.Servers) == 3
 		})
 		g.change(replica, func(p *quorum.Peer) { p.Address = "moved.test:1" })
-		g.eventually("an address is taken over, and the vote kept", func() bool {
+		g.eventually("the voter has its new address", func() bool {
 			c := g.rafts["a"].GetConfiguration().Configuration()
 			return slices.Contains(c.Servers, raft.Server{ID: replica, Address: "moved.test:1", Suffrage: raft.Voter})
 		})
