@@ -14,22 +14,22 @@ import (
 //	type      1 byte
 //	length    4 bytes, little endian, of the payload
 //	payload
-//	checksum  4 bytes, little endian: CRC32C of all that came before it in the
-//	          file, the other checksums left out
+//	checksum  4 bytes, little endian: CRC32C of all earlier bytes of the
+//	          file, except the other checksums
 //
-// A checksum thus covers where a block stands as well as what is in it: one
-// that is missing, twice or out of order is found at the next.
+// Because the checksums are cumulative, they also detect a block that is
+// missing, duplicated or out of order.
 const (
 	magic = "srsxsnap"
 
-	blockEntries = 4096    // entries in a block at most
+	blockEntries = 4096    // maximum entries per block
 	blockFull    = 1 << 20 // bytes after which a block is closed
-	maxBlock     = 1 << 26 // bytes of a block that is read at most
+	maxBlock     = 1 << 26 // largest block that the reader accepts, in bytes
 )
 
-func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) } // made once by the library
+func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) } // cached by package crc32
 
-// blockWriter writes blocks. The first error stays.
+// blockWriter writes blocks. After the first error it writes nothing.
 type blockWriter struct {
 	w       io.Writer
 	sum     uint32
@@ -60,25 +60,25 @@ func (bw *blockWriter) raw(b []byte) {
 	bw.err = err
 }
 
-// added closes the block of the given type when the entry just added filled it.
-func (bw *blockWriter) added(kind byte) {
+// endEntry counts an entry and flushes the block if it is full.
+func (bw *blockWriter) endEntry(kind byte) {
 	if bw.entries++; bw.entries == blockEntries || len(bw.payload) >= blockFull {
 		bw.flush(kind)
 	}
 }
 
-// flush ends the block being filled, if there is anything in it.
+// flush writes the current block unless it is empty.
 func (bw *blockWriter) flush(kind byte) {
 	if len(bw.payload) == 0 {
 		return
 	}
-	bw.put(binary.LittleEndian.AppendUint32([]byte{kind}, uint32(len(bw.payload)))) // blockFull and one entry
+	bw.put(binary.LittleEndian.AppendUint32([]byte{kind}, uint32(len(bw.payload)))) // at most blockFull plus one entry
 	bw.put(bw.payload)
 	bw.raw(binary.LittleEndian.AppendUint32(nil, bw.sum))
 	bw.payload, bw.entries = bw.payload[:0], 0
 }
 
-// blockReader reads what blockWriter wrote and returns nothing unchecked.
+// blockReader reads blocks and verifies their checksums.
 type blockReader struct {
 	r      io.Reader
 	sum    uint32
@@ -89,7 +89,7 @@ type blockReader struct {
 func (br *blockReader) open() (version byte, err error) {
 	head := make([]byte, len(magic)+1)
 	if _, err := io.ReadFull(br.r, head); err != nil {
-		return 0, cutOff(err)
+		return 0, wrapEOF(err)
 	}
 	if string(head[:len(magic)]) != magic {
 		return 0, fmt.Errorf("%w: not a snapshot", ErrCorrupt)
@@ -98,24 +98,23 @@ func (br *blockReader) open() (version byte, err error) {
 	return head[len(magic)], nil
 }
 
-// next returns the next block, its payload as text that stays.
 func (br *blockReader) next() (kind byte, payload string, err error) {
 	var head [5]byte
 	if _, err := io.ReadFull(br.r, head[:]); err != nil {
-		return 0, "", cutOff(err)
+		return 0, "", wrapEOF(err)
 	}
 	length := binary.LittleEndian.Uint32(head[1:])
 	if length > maxBlock {
 		return 0, "", fmt.Errorf("%w: block of %d bytes", ErrCorrupt, length)
 	}
 	br.buffer.Reset()
-	// Grows with what is there, not with what is announced.
+	// Do not trust the length: allocate only as the bytes arrive.
 	if _, err := io.CopyN(&br.buffer, br.r, int64(length)); err != nil {
-		return 0, "", cutOff(err)
+		return 0, "", wrapEOF(err)
 	}
 	var want [4]byte
 	if _, err := io.ReadFull(br.r, want[:]); err != nil {
-		return 0, "", cutOff(err)
+		return 0, "", wrapEOF(err)
 	}
 	br.sum = crc32.Update(crc32.Update(br.sum, castagnoli(), head[:]), castagnoli(), br.buffer.Bytes())
 	if binary.LittleEndian.Uint32(want[:]) != br.sum {
@@ -124,8 +123,7 @@ func (br *blockReader) next() (kind byte, payload string, err error) {
 	return head[0], br.buffer.String(), nil
 }
 
-// done wants nothing to follow.
-func (br *blockReader) done() error {
+func (br *blockReader) expectEOF() error {
 	var b [1]byte
 	switch _, err := io.ReadFull(br.r, b[:]); {
 	case err == nil:
@@ -137,8 +135,8 @@ func (br *blockReader) done() error {
 	}
 }
 
-// cutOff tells a file that ends too soon from one that cannot be read.
-func cutOff(err error) error {
+// wrapEOF reports a truncated file as ErrCorrupt and passes I/O errors on.
+func wrapEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: cut off", ErrCorrupt)
 	}

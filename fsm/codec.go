@@ -6,10 +6,9 @@ import (
 	"time"
 )
 
-// BatchVersion is the newest version of batches. Every version up to it is read. What
-// a version can say is never changed: a new command or a new field of one is a new
-// version, written only once every peer can read it. FirstVersion is what all releases
-// read.
+// BatchVersion is the newest batch format; all older ones are still read. A released format never
+// changes. A new command or field needs a new version, which is written only after every peer can
+// read it. All releases read FirstVersion.
 const (
 	BatchVersion = 2
 	FirstVersion = 1
@@ -22,15 +21,15 @@ const (
 //	count            uvarint
 //	count commands   see AppendCommands
 //
-// The bytes are the same for the same commands.
+// The encoding is deterministic.
 func AppendBatch(b []byte, version uint8, at time.Time, commands []Command) []byte {
 	return AppendCommands(AppendBatchHead(b, version, at, len(commands)), version, commands)
 }
 
-// AppendBatchHead appends the head of a batch, which as many commands follow.
+// AppendBatchHead appends the header of a batch of count commands.
 func AppendBatchHead(b []byte, version uint8, at time.Time, count int) []byte {
 	b = append(b, version)
-	b = binary.AppendUvarint(b, uint64(min(max(at.UnixMilli(), 0), latest)))
+	b = binary.AppendUvarint(b, uint64(min(max(at.UnixMilli(), 0), maxMillis)))
 	return binary.AppendUvarint(b, uint64(count))
 }
 
@@ -38,8 +37,8 @@ func AppendBatchHead(b []byte, version uint8, at time.Time, count int) []byte {
 // What it appends does not depend on what is in the batch before it.
 func AppendCommand(b []byte, c Command) []byte { return c.appendTo(append(b, byte(c.kind()))) }
 
-// DecodeBatch reads what AppendBatch wrote. ErrVersion: a newer version wrote
-// it. ErrCorrupt: no version did. The commands share one copy of b's text.
+// DecodeBatch decodes the output of AppendBatch. Errors match ErrVersion or ErrCorrupt. The strings
+// in the commands share one copy of b.
 func DecodeBatch(b []byte) (at time.Time, commands []Command, err error) {
 	r := reader{text: string(b)}
 	switch version := r.octet(); {
@@ -50,7 +49,7 @@ func DecodeBatch(b []byte) (at time.Time, commands []Command, err error) {
 	case version == 0:
 		return time.Time{}, nil, fmt.Errorf("batch: %w: version 0", ErrCorrupt)
 	}
-	at = time.UnixMilli(int64(r.below(latest+1, "time"))).UTC()
+	at = time.UnixMilli(int64(r.below(maxMillis+1, "time"))).UTC()
 	count := r.count("count of commands")
 	commands = make([]Command, 0, count)
 	for len(commands) < count {
@@ -70,7 +69,7 @@ func DecodeBatch(b []byte) (at time.Time, commands []Command, err error) {
 	return at, commands, nil
 }
 
-// kind is the byte that names a command in a batch, for ever.
+// kind identifies a command on the wire. The values never change.
 type kind byte
 
 const (
@@ -90,10 +89,9 @@ const (
 	kindWeigh        kind = 14
 	kindRemoveOrigin kind = 15
 	kindFound        kind = 16
-	kindPlaces       kind = 17 // of several commands, see appendPlaces
+	kindPlaces       kind = 17 // a run of Place commands, see appendPlaces
 )
 
-// readCommand reads the fields of a command.
 func readCommand(k kind, r *reader) Command {
 	switch k {
 	case kindPlace:
@@ -187,13 +185,12 @@ func (c Move) appendTo(b []byte) []byte {
 
 func (c Forget) appendTo(b []byte) []byte { return appendStream(b, c.Stream) }
 
-// appendTo leaves out what the machine itself keeps: state, drain, up since,
-// and whether an operator set the weight.
 func (c PutOrigin) appendTo(b []byte) []byte { return appendRegistration(b, c.Origin) }
 
 func readPutOrigin(r *reader) Command { return PutOrigin{Origin: readRegistration(r)} }
 
-// appendRegistration appends what an origin says of itself.
+// appendRegistration appends the fields that an origin reports. The state machine manages the
+// others.
 func appendRegistration(b []byte, o Origin) []byte {
 	b = appendIncarnation(appendText(b, string(o.ID)), o.Incarnation)
 	b = appendText(appendText(b, o.DeviceID), o.IP)
@@ -207,12 +204,12 @@ func appendRegistration(b []byte, o Origin) []byte {
 
 func readRegistration(r *reader) Origin {
 	return Origin{
-		ID:          OriginID(r.own()),
-		Incarnation: Incarnation{Server: r.own(), Service: r.own(), PID: r.own()},
-		DeviceID:    r.own(),
-		IP:          r.own(),
-		Endpoints:   Endpoints{RTMP: r.owns(), HTTP: r.owns(), API: r.owns(), SRT: r.owns(), RTC: r.owns()},
-		Labels:      r.owns(),
+		ID:          OriginID(r.stringCopy()),
+		Incarnation: Incarnation{Server: r.stringCopy(), Service: r.stringCopy(), PID: r.stringCopy()},
+		DeviceID:    r.stringCopy(),
+		IP:          r.stringCopy(),
+		Endpoints:   Endpoints{RTMP: r.stringCopies(), HTTP: r.stringCopies(), API: r.stringCopies(), SRT: r.stringCopies(), RTC: r.stringCopies()},
+		Labels:      r.stringCopies(),
 		Weight:      r.uint32(),
 		MaxStreams:  r.uint32(),
 		Static:      r.flags(1) != 0,
@@ -237,7 +234,7 @@ func (c RemoveOrigin) appendTo(b []byte) []byte { return appendText(b, string(c.
 func (c Found) appendTo(b []byte) []byte { return append(appendText(b, c.ID), c.Secret[:]...) }
 
 func readFound(r *reader) Found {
-	c := Found{ID: r.own()}
+	c := Found{ID: r.stringCopy()}
 	copy(c.Secret[:], r.take(uint64(len(c.Secret))))
 	return c
 }

@@ -13,27 +13,28 @@ import (
 	"time"
 )
 
-// update writes the golden files anew. Only for a version that no release has
-// written yet.
+// update rewrites the golden files. Use it only for an unreleased version.
 var update = flag.Bool("update", false, "write the golden files")
 
 var epoch = time.UnixMilli(1_700_000_000_000).UTC()
 
-func run(pid string) Incarnation { return Incarnation{Server: "vid-1", Service: "svc-1", PID: pid} }
+func incarnation(pid string) Incarnation {
+	return Incarnation{Server: "vid-1", Service: "svc-1", PID: pid}
+}
 
 func named(name string) Stream { return Stream{VHost: DefaultVHost, App: "live", Name: name} }
 
 func origin(id string) Origin {
 	return Origin{
-		ID: OriginID(id), Incarnation: run("1"), IP: "10.0.0.1", Weight: DefaultWeight,
+		ID: OriginID(id), Incarnation: incarnation("1"), IP: "10.0.0.1", Weight: DefaultWeight,
 		Endpoints: Endpoints{RTMP: []string{"10.0.0.1:1935"}},
 	}
 }
 
-// full is an origin with something in every field that a registration has.
-func full(id string) Origin {
+// fullOrigin sets every field of a registration.
+func fullOrigin(id string) Origin {
 	return Origin{
-		ID: OriginID(id), Incarnation: run("2"), DeviceID: "rack-3", IP: "2001:db8::1",
+		ID: OriginID(id), Incarnation: incarnation("2"), DeviceID: "rack-3", IP: "2001:db8::1",
 		Endpoints: Endpoints{
 			RTMP: []string{"[2001:db8::1]:1935", "10.0.0.2:1935"},
 			HTTP: []string{"10.0.0.2:8080"},
@@ -54,36 +55,36 @@ var (
 func everyLog() [][]Command {
 	return [][]Command{
 		{Found{ID: "0b9b3a0e-0000-4000-8000-000000000001", Secret: Secret{1, 2, 3, 31: 0xff}}},
-		{PutOrigin{Origin: origin("o1")}, PutOrigin{Origin: full("o2")}, PutOrigin{Origin: origin("o3")}},
+		{PutOrigin{Origin: origin("o1")}, PutOrigin{Origin: fullOrigin("o2")}, PutOrigin{Origin: origin("o3")}},
 		{
-			Place{Stream: named("cam"), Origin: "o1", Incarnation: run("1"), Holder: peerA, Publish: true},
-			Place{Stream: named("cam"), Origin: "o2", Incarnation: run("2"), Holder: peerB},
-			Place{Stream: Stream{VHost: "tv.example.com", App: "live/hd", Name: "ü"}, Origin: "o2", Incarnation: run("2"), Holder: peerB},
-			Place{Stream: named("undone"), Origin: "o1", Incarnation: run("1"), Holder: peerA},
-			Place{Stream: named("moved"), Origin: "o1", Incarnation: run("1"), Holder: peerA},
-			Place{Stream: named("lost"), Origin: "o1", Incarnation: run("1"), Holder: peerB},
-			Place{Stream: named("nowhere"), Origin: "unknown", Incarnation: run("1"), Holder: peerB},
-			Place{Stream: named("drained"), Origin: "o3", Incarnation: run("1"), Holder: peerA},
+			Place{Stream: named("cam"), Origin: "o1", Incarnation: incarnation("1"), Holder: peerA, Publish: true},
+			Place{Stream: named("cam"), Origin: "o2", Incarnation: incarnation("2"), Holder: peerB},
+			Place{Stream: Stream{VHost: "tv.example.com", App: "live/hd", Name: "ü"}, Origin: "o2", Incarnation: incarnation("2"), Holder: peerB},
+			Place{Stream: named("undone"), Origin: "o1", Incarnation: incarnation("1"), Holder: peerA},
+			Place{Stream: named("moved"), Origin: "o1", Incarnation: incarnation("1"), Holder: peerA},
+			Place{Stream: named("lost"), Origin: "o1", Incarnation: incarnation("1"), Holder: peerB},
+			Place{Stream: named("nowhere"), Origin: "unknown", Incarnation: incarnation("1"), Holder: peerB},
+			Place{Stream: named("drained"), Origin: "o3", Incarnation: incarnation("1"), Holder: peerA},
 		},
 		{
 			Unpublish{Stream: named("cam"), Generation: 5},
 			Release{Stream: named("cam"), Generation: 5, Holder: peerA},
 			Undo{Stream: named("undone"), Generation: 8, Holder: peerA},
-			Move{Stream: named("moved"), To: "o2", Incarnation: run("2")},
+			Move{Stream: named("moved"), To: "o2", Incarnation: incarnation("2")},
 			PeerGone{Holder: peerB},
 			Expire{Stream: named("moved"), Generation: 16},
 			Drain{ID: "o3", Until: epoch.Add(time.Second)},
 			Drain{ID: "o2"},
 			Ready{ID: "o2"},
 			Weigh{ID: "o1", Weight: 50},
-			SetUp{ID: "o1", Incarnation: run("1"), Up: false, Reason: "silent for 30s"},
+			SetUp{ID: "o1", Incarnation: incarnation("1"), Up: false, Reason: "silent for 30s"},
 		},
 		{
 			DrainOver{ID: "o3"},
 			RemoveOrigin{ID: "o3"},
 			Forget{Stream: named("lost")},
-			SetUp{ID: "o1", Incarnation: run("1"), Up: true, Reason: "probe answered"},
-			Place{Stream: named("late"), Origin: "o1", Incarnation: run("1"), Holder: Holder{Peer: "a", Epoch: 8}, Publish: true},
+			SetUp{ID: "o1", Incarnation: incarnation("1"), Up: true, Reason: "probe answered"},
+			Place{Stream: named("late"), Origin: "o1", Incarnation: incarnation("1"), Holder: Holder{Peer: "a", Epoch: 8}, Publish: true},
 		},
 	}
 }
@@ -114,14 +115,14 @@ func TestEveryCommandRoundTrips(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatAnOriginSaysIsEncoded(t *testing.T) {
-	o := full("o")
+func TestPutOriginEncodesOnlyRegistration(t *testing.T) {
+	o := fullOrigin("o")
 	o.State, o.WeightPinned, o.UpSince, o.DrainUntil = Draining, true, epoch, epoch
 	_, commands, err := DecodeBatch(AppendBatch(nil, BatchVersion, epoch, []Command{PutOrigin{Origin: o}}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []Command{PutOrigin{Origin: full("o")}}; !reflect.DeepEqual(commands, want) {
+	if want := []Command{PutOrigin{Origin: fullOrigin("o")}}; !reflect.DeepEqual(commands, want) {
 		t.Errorf("decoded %+v; want %+v", commands, want)
 	}
 }
@@ -146,7 +147,7 @@ func TestDecodeBatchRefuses(t *testing.T) {
 		"text of 2^63 bytes":  {[]byte{1, 0, 1, 8, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}, ErrCorrupt, "cut off"},
 		"list of 2^32 texts":  {append([]byte{1, 0, 1, 9, 0, 0, 0, 0, 0, 0}, 0xff, 0xff, 0xff, 0xff, 0x0f), ErrCorrupt, "list is"},
 		"flag unknown":        {append(good[:len(good)-1:len(good)-1], 2), ErrCorrupt, "unknown flag"},
-		"one byte more":       {append(slices.Clip(good), 0), ErrCorrupt, "more than was announced"},
+		"one byte more":       {append(slices.Clip(good), 0), ErrCorrupt, "trailing bytes"},
 	} {
 		_, commands, err := DecodeBatch(c.bytes)
 		if !errors.Is(err, c.want) || commands != nil {
@@ -162,8 +163,7 @@ func TestDecodeBatchRefuses(t *testing.T) {
 	}
 }
 
-// TestGoldenLogs reads the log that each version wrote, for ever, and writes it the
-// same as long as that version is written.
+// Every released version must stay readable and be written byte for byte as before.
 func TestGoldenLogs(t *testing.T) {
 	for version := uint8(FirstVersion); version <= BatchVersion; version++ {
 		file := fmt.Sprintf("testdata/log-v%d.hex", version)

@@ -2,23 +2,22 @@ package fsm
 
 import "time"
 
-// maxGiven is of how many results, and twice as many changes, the memory is kept.
-const maxGiven = 2048
+// maxRecycled limits the number of results that GiveBack retains.
+const maxRecycled = 2048
 
-// Command is one change of the state. Each is safe to repeat, since whoever
-// proposed it may not have learnt that it was applied. The set is closed.
+// Command is one change of the state. Every command is idempotent, because a proposer retries when
+// it does not learn the outcome.
 type Command interface {
 	apply(s *State) Result
 	kind() kind
-	appendTo(b []byte) []byte // its fields, after its kind
+	appendTo(b []byte) []byte // encodes the fields, without the kind
 }
 
-// Result is what a command did. Err says why it was refused; Changes lists what
-// is different now, in the order in which it changed.
+// Result is the outcome of a command. Changes are in the order of application.
 type Result struct {
 	Err       error
-	Placement Placement // of Place, Unpublish, Release and Move: as it is now
-	Created   bool      // of Place: this command made the placement
+	Placement Placement // after Place, Unpublish, Release or Move
+	Created   bool      // Place created the placement
 	Changes   []Change
 }
 
@@ -34,7 +33,7 @@ func (r *Result) PlacementOf(s *State, stream Stream) (Placement, bool) {
 // ChangeKind says what happened.
 type ChangeKind uint8
 
-// What can happen to a stream, to an origin or to the cluster.
+// The changes to a stream, an origin or the cluster.
 const (
 	Placed ChangeKind = iota
 	Replaced
@@ -43,7 +42,7 @@ const (
 	Released
 	Published
 	Unpublished
-	Held // holders changed; of no interest outside the read index
+	Held // the holders changed
 	OriginChanged
 	OriginCameUp
 	OriginWentDown
@@ -53,23 +52,22 @@ const (
 	Founded // the cluster has its name and secret
 )
 
-// Change is one difference that a command made.
+// Change is one effect of a command.
 type Change struct {
 	Kind       ChangeKind
 	Stream     Stream   // zero for changes of an origin
 	Origin     OriginID // where the stream is now, or the origin concerned
-	From       OriginID // where it was: Replaced, Moved
-	Generation uint64   // of the placement; of OriginDrained and OriginRemoved: the last that was on the origin
+	From       OriginID // previous origin, for Replaced and Moved
+	Generation uint64   // of the placement; for OriginDrained and OriginRemoved, the upper bound of those dropped
 	Reason     string
 }
 
-// Apply runs the commands of one log entry in order and returns what each did.
-// Index is the entry's place in the log and grows; at is the proposer's clock,
-// of which milliseconds count. Time inside the machine never goes back.
+// Apply runs the commands of the log entry at index in order and returns their results. at is the
+// proposer's time, truncated to milliseconds. The state machine's time never goes back.
 func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result {
 	s.index = index
-	s.now = max(s.now, min(at.UnixMilli(), latest))
-	results := s.blank(len(commands))
+	s.now = max(s.now, min(at.UnixMilli(), maxMillis))
+	results := s.newResults(len(commands))
 	for i, c := range commands {
 		s.sequence++
 		from := len(s.changes)
@@ -81,11 +79,11 @@ func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result 
 	return results
 }
 
-// blank returns empty results for an entry, with changes to go with them: those that
-// were given back, or new ones, since the results of earlier entries have theirs.
-func (s *State) blank(count int) []Result {
-	blank := s.given
-	s.given = nil
+// newResults returns zeroed results and prepares s.changes. It reuses memory only after GiveBack,
+// since callers may retain earlier results.
+func (s *State) newResults(count int) []Result {
+	blank := s.recycled
+	s.recycled = nil
 	if blank == nil || cap(blank) < count {
 		s.changes = make([]Change, 0, 2*count)
 		return make([]Result, count)
@@ -93,24 +91,23 @@ func (s *State) blank(count int) []Result {
 	return blank[:count]
 }
 
-// GiveBack says that nobody reads the results of the last Apply any more. Their memory
-// then serves the next entry: an entry of a thousand commands has half a megabyte of it,
-// and to fetch that anew takes as long as a tenth of the commands.
+// GiveBack lets the next Apply reuse the results of the last one. The caller must no longer use
+// them. This saves about 450 bytes of garbage per command.
 func (s *State) GiveBack(results []Result) {
-	if len(results) > maxGiven || len(s.changes) > 2*maxGiven {
+	if len(results) > maxRecycled || len(s.changes) > 2*maxRecycled {
 		return
 	}
-	clear(results) // their texts keep whole entries alive
+	clear(results) // their strings pin whole log entries
 	clear(s.changes)
-	s.given, s.changes = results, s.changes[:0]
+	s.recycled, s.changes = results, s.changes[:0]
 }
 
-// note adds to the changes of the command that is being applied.
-func (s *State) note(c Change) { s.changes = append(s.changes, c) }
+// emit adds a change to the result of the current command.
+func (s *State) emit(c Change) { s.changes = append(s.changes, c) }
 
-// noteStream notes what happened to a placement.
-func (s *State) noteStream(kind ChangeKind, n uint32, stream Stream, reason string) {
-	s.note(Change{
+// emitStream notes what happened to a placement.
+func (s *State) emitStream(kind ChangeKind, n uint32, stream Stream, reason string) {
+	s.emit(Change{
 		Kind: kind, Stream: stream, Origin: s.homeOf(n).origin.ID,
 		Generation: s.placed.records.at(n).generation, Reason: reason,
 	})

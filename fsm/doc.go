@@ -1,5 +1,4 @@
-// Package fsm is what the cluster agrees on: which origins exist, which of
-// them holds each stream, and the rules by which that changes. It is a pure
-// state machine: one writer, no locks, no clock, no randomness. Memory mode
-// drives it directly, the cluster replicates the commands that drive it.
+// Package fsm is the state that peers agree on: the origins, the origin of each stream, and the
+// commands that change both. It is a pure state machine: one writer, no locks, no clock, no
+// randomness. Concurrent readers use a [Snapshot].
 package fsm

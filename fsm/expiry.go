@@ -8,16 +8,16 @@ import (
 
 // How long a placement outlives its last holder.
 const (
-	// ReleaseAfter is for one whose last session ended: a player or encoder that
-	// reconnects finds its stream where it was.
+	// ReleaseAfter applies when the last session ended, so that a client that reconnects finds its
+	// stream on the same origin.
 	ReleaseAfter = 10 * time.Second
-	// OrphanAfter is for one whose last holder was a peer that was lost: its
-	// clients come back by any other peer.
+	// OrphanAfter applies when the last holder was a lost peer. Its clients reconnect through other
+	// peers.
 	OrphanAfter = 10 * time.Minute
 )
 
-// Expire removes a placement that nobody has held for ReleaseAfter, or for
-// OrphanAfter if it is an orphan.
+// Expire removes a placement that has been idle for ReleaseAfter, or for OrphanAfter if it is an
+// orphan.
 type Expire struct {
 	Stream     Stream
 	Generation uint64
@@ -57,7 +57,7 @@ func (c PeerGone) apply(s *State) Result {
 		next := s.placed.tenure(n).without(c.Holder, s.now)
 		next.orphaned = next.idleSince != 0
 		s.setTenure(n, next)
-		s.noteStream(Held, n, s.placed.stream(n), "peer lost")
+		s.emitStream(Held, n, s.placed.stream(n), "peer lost")
 	}
 	return Result{}
 }

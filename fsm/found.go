@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Secret is a random value that the peers of a cluster share and nobody else
-// knows. Keys are derived from it. It prints as stars.
+// Secret is the random value from which the peers of a cluster derive their keys.
 type Secret [32]byte
 
 // String hides the secret from logs and errors.
@@ -15,13 +14,13 @@ func (Secret) String() string { return "***" }
 // GoString hides the secret from %#v.
 func (Secret) GoString() string { return "fsm.Secret(***)" }
 
-// Cluster is what a cluster was given when it was founded. It never changes.
+// Cluster is the identity of a cluster. It never changes.
 type Cluster struct {
 	ID     string // UUID
 	Secret Secret
 }
 
-// Found names the cluster, once: the first one wins, later ones change nothing.
+// Found sets the cluster's identity. Only the first Found has an effect.
 type Found struct {
 	ID     string
 	Secret Secret
@@ -32,14 +31,14 @@ func (c Found) apply(s *State) Result {
 		return Result{}
 	}
 	s.cluster = Cluster{ID: strings.Clone(c.ID), Secret: c.Secret}
-	s.note(Change{Kind: Founded})
+	s.emit(Change{Kind: Founded})
 	return Result{}
 }
 
-// Cluster returns what the cluster was founded with; ok is false before that.
+// Cluster returns the cluster's identity; ok is false before Found.
 func (s *State) Cluster() (c Cluster, ok bool) { return s.cluster, s.cluster.ID != "" }
 
-// timeOf returns the time of so many milliseconds since 1970; 0 is none.
+// timeOf converts Unix milliseconds to a time, and 0 to the zero time.
 func timeOf(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}

@@ -14,7 +14,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The generators draw from few values, so that commands meet.
+// The generators draw from few values, so that commands collide.
 func drawStream(t *rapid.T) Stream {
 	n := rapid.IntRange(0, 40).Draw(t, "stream")
 	return Stream{
@@ -28,7 +28,7 @@ func drawID(t *rapid.T) OriginID {
 }
 
 func drawRun(t *rapid.T) Incarnation {
-	return run(rapid.SampledFrom([]string{"1", "1", "1", "2"}).Draw(t, "run"))
+	return incarnation(rapid.SampledFrom([]string{"1", "1", "1", "2"}).Draw(t, "run"))
 }
 
 func drawHolder(t *rapid.T) Holder {
@@ -107,7 +107,7 @@ func (m *machine) step(t *rapid.T) {
 
 func (m *machine) takeSnapshot(*rapid.T) { m.snapshot, m.then = m.state.Snapshot(), m.model.clone() }
 
-// readSnapshot reads a snapshot while the state has gone on.
+// readSnapshot checks an earlier snapshot after the state has changed.
 func (m *machine) readSnapshot(t *rapid.T) {
 	if m.snapshot == nil {
 		t.Skip("none taken")
@@ -115,7 +115,7 @@ func (m *machine) readSnapshot(t *rapid.T) {
 	agreeWith(t, m.restored(t, m.snapshot), m.then)
 }
 
-// restart goes on from a snapshot of now.
+// restart continues from a fresh snapshot.
 func (m *machine) restart(t *rapid.T) { m.state = m.restored(t, m.state.Snapshot()) }
 
 func (m *machine) restored(t *rapid.T, snapshot *Snapshot) *State {
@@ -162,8 +162,7 @@ func agreeWith(t *rapid.T, s *State, m *model) {
 	agreeOnDue(t, s, m)
 }
 
-// agreeOnDue compares what is due then and later with what the model would let
-// expire; the order is that of time.
+// agreeOnDue compares Due with the model, now and at later times.
 func agreeOnDue(t *rapid.T, s *State, m *model) {
 	for _, now := range []time.Time{m.now, m.now.Add(ReleaseAfter), m.now.Add(OrphanAfter)} {
 		want := make(map[Command]bool)
@@ -207,20 +206,19 @@ func TestStateFollowsTheModel(t *testing.T) {
 	})
 }
 
-// TestGivenBackResultsServeTheNextEntry: and nothing of what they said is in its results,
-// nor does it write to results that somebody keeps.
-func TestGivenBackResultsServeTheNextEntry(t *testing.T) {
-	s := started()
+// Reused results must be zeroed, and retained results must not be overwritten.
+func TestResultsAreReusedSafely(t *testing.T) {
+	s := twoOrigins()
 	s.GiveBack(s.Apply(3, epoch, placeOn("a", "1"), placeOn("a", "2"), placeOn("a", "3")))
-	kept := s.Apply(4, epoch, placeOn("b", "4"), placeOn("b", "4"))
+	retained := s.Apply(4, epoch, placeOn("b", "4"), placeOn("b", "4"))
 	want := []Change{{Kind: Placed, Stream: named("4"), Origin: "b", Generation: 6}}
-	if got := kept[0].Changes; !slices.Equal(got, want) || kept[1].Changes != nil || kept[1].Created {
-		t.Errorf("got %+v; want %+v, and nothing by the second command", kept, want)
+	if got := retained[0].Changes; !slices.Equal(got, want) || retained[1].Changes != nil || retained[1].Created {
+		t.Errorf("got %+v; want %+v, and nothing by the second command", retained, want)
 	}
 	s.GiveBack(s.Apply(4, epoch)) // as after a backup: an entry without commands
 	s.Apply(5, epoch, placeOn("a", "5"), placeOn("a", "6"))
-	if got := kept[0].Changes; !slices.Equal(got, want) {
-		t.Errorf("the next entry changed what is kept: %+v; want %+v", got, want)
+	if got := retained[0].Changes; !slices.Equal(got, want) {
+		t.Errorf("the next entry changed retained results: %+v; want %+v", got, want)
 	}
 	if allocs := testing.AllocsPerRun(100, func() { s.GiveBack(s.Apply(6, epoch, placeOn("b", "4"))) }); allocs > 1 {
 		t.Errorf("%v allocations for an entry that changes nothing", allocs)

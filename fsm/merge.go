@@ -2,14 +2,12 @@ package fsm
 
 import "slices"
 
-// Missing returns the commands by which the peers behind s learn what others have
-// agreed on and they have not: origins, later runs of origins, and where streams
-// are that somebody holds there. What is learnt is held by nobody here, and so leads
-// to its origin for OrphanAfter; when half of that is over it is learnt again. A
-// stream that is held here stays where it is: conflicts is how many of them are
-// held somewhere else there.
+// Missing returns the commands that import into s what only other has: origins, newer incarnations
+// and held placements. Imported placements are orphans, and are imported again after half of
+// OrphanAfter. A stream that is held in s stays on its origin; conflicts counts those that other
+// holds on a different one.
 func (s *State) Missing(other *State) (commands []Command, conflicts int) {
-	var settings []Command // come last: an origin that drains takes no stream
+	var settings []Command // last, because a draining origin refuses streams
 	for _, o := range other.Origins() {
 		mine, known := s.Origin(o.ID)
 		if known && (mine.Incarnation == o.Incarnation || !o.UpSince.After(mine.UpSince)) {
@@ -38,18 +36,18 @@ func (s *State) Missing(other *State) (commands []Command, conflicts int) {
 		}
 	}
 	slices.SortFunc(held, func(a, b Placement) int { return a.Stream.Compare(b.Stream) })
-	return slices.Concat(commands, s.follow(held), settings), conflicts
+	return slices.Concat(commands, s.importPlacements(held), settings), conflicts
 }
 
-// Regain returns the commands by which s gets back what before was. Both are of one log
-// that lost what led to before, and went on without it from a state with these origins.
-// What an operator has set since stays, and so does a name that s has by now.
+// Regain returns the commands that repair s after its log lost entries. before is the state before
+// the loss; from lists the origins at the point where the log resumed. Operator settings and a
+// cluster identity that s got since then are preserved.
 func (s *State) Regain(before *State, from []Origin) []Command {
 	var commands []Command
 	if c, founded := before.Cluster(); founded {
 		commands = append(commands, Found(c))
 	}
-	var settings []Command // come last, as in Missing, but for those by which an origin takes streams again
+	var settings []Command // last, as in Missing; only Ready must come first
 	for _, o := range before.Origins() {
 		now, known := s.Origin(o.ID)
 		if !known {
@@ -77,26 +75,26 @@ func (s *State) Accepts(id OriginID, inc Incarnation) bool {
 	return err == nil
 }
 
-// follow returns the commands that put streams where others hold them. Whoever says
-// so holds them for no longer than that takes.
-func (s *State) follow(held []Placement) (commands []Command) {
-	messenger := Holder{Peer: "migration"}
+// importPlacements returns the commands that copy placements as orphans: a temporary holder places
+// them and is then declared lost.
+func (s *State) importPlacements(held []Placement) (commands []Command) {
+	importer := Holder{Peer: "migration"}
 	for _, p := range held {
 		if mine, placed := s.Placement(p.Stream); placed && mine.Origin != p.Origin {
 			commands = append(commands, Move{Stream: p.Stream, To: p.Origin, Incarnation: p.Incarnation})
 		}
-		commands = append(commands, Place{Stream: p.Stream, Origin: p.Origin, Incarnation: p.Incarnation, Holder: messenger})
+		commands = append(commands, Place{Stream: p.Stream, Origin: p.Origin, Incarnation: p.Incarnation, Holder: importer})
 	}
 	if len(commands) > 0 {
-		commands = append(commands, PeerGone{messenger})
+		commands = append(commands, PeerGone{importer})
 	}
 	return commands
 }
 
-// settings returns the commands by which an origin that is now weighed and drained
-// otherwise becomes as o, but for what is no longer as it was then.
+// settings returns the commands that give the origin now the weight and drain of o. It skips
+// settings that were changed between then and now.
 func (o *Origin) settings(now, then *Origin) (commands []Command) {
-	if o.WeightPinned && !o.weighsLike(now) && now.weighsLike(then) {
+	if o.WeightPinned && !o.samePinnedWeight(now) && now.samePinnedWeight(then) {
 		commands = append(commands, Weigh{ID: o.ID, Weight: o.Weight})
 	}
 	switch {
@@ -111,7 +109,7 @@ func (o *Origin) settings(now, then *Origin) (commands []Command) {
 	return commands
 }
 
-// weighsLike reports whether an operator gave both the same weight, or neither any.
-func (o *Origin) weighsLike(other *Origin) bool {
+// samePinnedWeight reports whether both have the same pinned weight, or neither has one.
+func (o *Origin) samePinnedWeight(other *Origin) bool {
 	return o.WeightPinned == other.WeightPinned && (!o.WeightPinned || o.Weight == other.Weight)
 }

@@ -6,23 +6,22 @@ import (
 	"time"
 )
 
-// learnt has s agree on what it lacks of other, and returns how many commands that
-// took.
-func learnt(s, other *State) int {
+// importFrom applies s.Missing(other) and returns the number of commands.
+func importFrom(s, other *State) int {
 	commands, _ := s.Missing(other)
-	log(s, commands...)
+	applyEach(s, commands...)
 	return len(commands)
 }
 
-func TestMissingCarriesOriginsAndHeldStreams(t *testing.T) {
-	other := started()
+func TestMissingImportsOriginsAndHeldStreams(t *testing.T) {
+	other := twoOrigins()
 	other.Apply(2, epoch, PutOrigin{Origin: origin("down")})
-	log(other,
+	applyEach(other,
 		placeOn("a", "held"), placeOn("b", "left"), Release{named("left"), 5, peerA},
-		Weigh{ID: "a", Weight: 7}, Drain{ID: "b"}, SetUp{ID: "down", Incarnation: run("1")},
+		Weigh{ID: "a", Weight: 7}, Drain{ID: "b"}, SetUp{ID: "down", Incarnation: incarnation("1")},
 	)
 	s := NewState()
-	if learnt(s, other) == 0 {
+	if importFrom(s, other) == 0 {
 		t.Fatal("nothing was missing")
 	}
 	for _, want := range other.Origins() {
@@ -33,23 +32,22 @@ func TestMissingCarriesOriginsAndHeldStreams(t *testing.T) {
 		}
 	}
 	if p, ok := s.Placement(named("held")); !ok || p.Origin != "a" || !p.Orphaned {
-		t.Errorf("held stream = %+v, %v; want it on a, for whoever comes", p, ok)
+		t.Errorf("held stream = %+v, %v; want it on a as an orphan", p, ok)
 	}
 	if _, ok := s.Placement(named("left")); ok {
-		t.Error("a stream that nobody holds was carried over")
+		t.Error("an idle stream was imported")
 	}
-	if n := learnt(s, other) + learnt(other, s); n > 0 {
+	if n := importFrom(s, other) + importFrom(other, s); n > 0 {
 		t.Errorf("%d commands more; want none once both know the same", n)
 	}
 }
 
-// While it is held there it does not expire here.
-func TestMissingRenewsWhatIsHeldElsewhere(t *testing.T) {
-	other, s := started(), started()
-	log(other, placeOn("a", "s"))
-	learnt(s, other)
+func TestMissingRenewsImportedOrphans(t *testing.T) {
+	other, s := twoOrigins(), twoOrigins()
+	applyEach(other, placeOn("a", "s"))
+	importFrom(s, other)
 	s.Apply(s.Index()+1, s.Now().Add(OrphanAfter/2+time.Second))
-	if learnt(s, other) == 0 {
+	if importFrom(s, other) == 0 {
 		t.Error("nothing was missing after half of the time; want it renewed")
 	}
 	if p, _ := s.Placement(named("s")); s.Now().Sub(p.IdleSince) > time.Minute {
@@ -58,52 +56,49 @@ func TestMissingRenewsWhatIsHeldElsewhere(t *testing.T) {
 }
 
 func TestMissingLeavesStreamsWhereTheyAre(t *testing.T) {
-	other, s := started(), started()
-	log(other, placeOn("a", "s"))
-	log(s, placeOn("b", "s"))
+	other, s := twoOrigins(), twoOrigins()
+	applyEach(other, placeOn("a", "s"))
+	applyEach(s, placeOn("b", "s"))
 	if commands, conflicts := s.Missing(other); len(commands) != 0 || conflicts != 1 {
 		t.Errorf("Missing = %v, %d conflicts; want no command and one conflict", commands, conflicts)
 	}
 }
 
-// It was moved there after it had been learnt of.
 func TestMissingFollowsAMove(t *testing.T) {
-	other, s := started(), started()
-	log(other, placeOn("a", "s"))
-	learnt(s, other)
-	log(other, Move{Stream: named("s"), To: "b", Incarnation: run("1")}, placeOn("b", "s"))
-	learnt(s, other)
+	other, s := twoOrigins(), twoOrigins()
+	applyEach(other, placeOn("a", "s"))
+	importFrom(s, other)
+	applyEach(other, Move{Stream: named("s"), To: "b", Incarnation: incarnation("1")}, placeOn("b", "s"))
+	importFrom(s, other)
 	if p, _ := s.Placement(named("s")); p.Origin != "b" || !p.Orphaned {
-		t.Errorf("placement = %+v; want it on b, for whoever comes", p)
+		t.Errorf("placement = %+v; want it on b as an orphan", p)
 	}
 }
 
-// Of two runs of one origin the later one counts, on both sides.
-func TestMissingCarriesLaterRuns(t *testing.T) {
-	other, s := started(), started()
-	log(other, PutOrigin{Origin: but("a", func(o *Origin) { o.Incarnation = run("2") })})
-	if learnt(other, s) != 0 || learnt(s, other) != 1 {
+func TestMissingPrefersNewerIncarnation(t *testing.T) {
+	other, s := twoOrigins(), twoOrigins()
+	applyEach(other, PutOrigin{Origin: originWith("a", func(o *Origin) { o.Incarnation = incarnation("2") })})
+	if importFrom(other, s) != 0 || importFrom(s, other) != 1 {
 		t.Error("the earlier run was carried over, or the later one was not")
 	}
-	if o, _ := s.Origin("a"); o.Incarnation != run("2") {
+	if o, _ := s.Origin("a"); o.Incarnation != incarnation("2") {
 		t.Errorf("incarnation = %v; want the later one", o.Incarnation)
 	}
 }
 
-func TestSkipToNumbersWhatIsPlacedLater(t *testing.T) {
-	s := started()
+func TestSkipToRaisesGenerations(t *testing.T) {
+	s := twoOrigins()
 	s.SkipTo(1000)
 	s.SkipTo(10)
-	if p := log(s, placeOn("a", "s")).Placement; p.Generation != 1001 {
+	if p := applyEach(s, placeOn("a", "s")).Placement; p.Generation != 1001 {
 		t.Errorf("generation = %d; want 1001", p.Generation)
 	}
 }
 
-// What plays on an origin that drains goes on there.
-func TestMissingCarriesStreamsOfADrainingOrigin(t *testing.T) {
-	other, s := started(), NewState()
-	log(other, placeOn("a", "s"), Drain{ID: "a"})
-	learnt(s, other)
+func TestMissingImportsStreamsOfDrainingOrigin(t *testing.T) {
+	other, s := twoOrigins(), NewState()
+	applyEach(other, placeOn("a", "s"), Drain{ID: "a"})
+	importFrom(s, other)
 	if p, _ := s.Placement(named("s")); p.Origin != "a" {
 		t.Errorf("placement = %+v; want it on a", p)
 	}
@@ -112,23 +107,23 @@ func TestMissingCarriesStreamsOfADrainingOrigin(t *testing.T) {
 	}
 }
 
-func TestRegainBringsBackAllThatCounted(t *testing.T) {
-	before := started()
-	log(before, Found{ID: "first"}, placeOn("a", "s"), Weigh{ID: "a", Weight: 7}, Drain{ID: "a", Until: epoch.Add(time.Hour)})
-	old := started() // as it was once
-	log(old, Found{ID: "first"}, Weigh{ID: "a", Weight: 3}, Drain{ID: "b"})
+func TestRegainRestoresLostState(t *testing.T) {
+	before := twoOrigins()
+	applyEach(before, Found{ID: "first"}, placeOn("a", "s"), Weigh{ID: "a", Weight: 7}, Drain{ID: "a", Until: epoch.Add(time.Hour)})
+	old := twoOrigins() // an earlier state
+	applyEach(old, Found{ID: "first"}, Weigh{ID: "a", Weight: 3}, Drain{ID: "b"})
 	from := old.Origins()
-	log(old, heldByB(placeOn("a", "new")))
+	applyEach(old, heldByB(placeOn("a", "new")))
 	blank := NewState()
 	renamed := NewState() // and an origin has registered again
-	log(renamed, Found{ID: "second"}, PutOrigin{Origin: origin("a")}, heldByB(placeOn("a", "new")))
+	applyEach(renamed, Found{ID: "second"}, PutOrigin{Origin: origin("a")}, heldByB(placeOn("a", "new")))
 	for _, test := range []struct {
 		now  *State
 		from []Origin
 		name string
 	}{{old, from, "first"}, {blank, nil, "first"}, {renamed, nil, "second"}} {
 		now := test.now
-		log(now, now.Regain(before, test.from)...)
+		applyEach(now, now.Regain(before, test.from)...)
 		for _, want := range before.Origins() {
 			got, _ := now.Origin(want.ID)
 			got.UpSince = want.UpSince
@@ -142,29 +137,29 @@ func TestRegainBringsBackAllThatCounted(t *testing.T) {
 		if c, _ := now.Cluster(); c.ID != test.name {
 			t.Errorf("cluster = %q; want %s", c.ID, test.name)
 		}
-		if again := now.Regain(before, test.from); len(again) > 1 { // the name is said always
+		if again := now.Regain(before, test.from); len(again) > 1 { // Found is always included
 			t.Errorf("%v is missing still", again)
 		}
 	}
 }
 
-// The log went on from when the origin still drained: it takes no stream until it is ready.
-func TestRegainBringsStreamsBackToAnOriginThatWasReadyAgain(t *testing.T) {
-	before, s := started(), started()
-	log(s, Drain{ID: "a"})
-	log(before, Drain{ID: "a"}, Ready{ID: "a"}, placeOn("a", "s"))
-	log(s, s.Regain(before, s.Origins())...)
+// The log resumed while the origin was draining, so Ready must precede Place.
+func TestRegainUndrainsBeforePlacing(t *testing.T) {
+	before, s := twoOrigins(), twoOrigins()
+	applyEach(s, Drain{ID: "a"})
+	applyEach(before, Drain{ID: "a"}, Ready{ID: "a"}, placeOn("a", "s"))
+	applyEach(s, s.Regain(before, s.Origins())...)
 	if p, _ := s.Placement(named("s")); p.Origin != "a" {
 		t.Errorf("placement = %+v; want it on a", p)
 	}
 }
 
-func TestRegainLeavesWhatWasSetSince(t *testing.T) {
-	before, s := started(), started()
-	log(before, Weigh{ID: "a", Weight: 7}, Drain{ID: "a"})
+func TestRegainKeepsNewerSettings(t *testing.T) {
+	before, s := twoOrigins(), twoOrigins()
+	applyEach(before, Weigh{ID: "a", Weight: 7}, Drain{ID: "a"})
 	from := s.Origins()
-	log(s, Weigh{ID: "a", Weight: 9}, Drain{ID: "b"})
-	log(s, s.Regain(before, from)...)
+	applyEach(s, Weigh{ID: "a", Weight: 9}, Drain{ID: "b"})
+	applyEach(s, s.Regain(before, from)...)
 	a, _ := s.Origin("a")
 	b, _ := s.Origin("b")
 	if a.Weight != 9 || a.State != Draining || b.State != Draining {
@@ -172,11 +167,11 @@ func TestRegainLeavesWhatWasSetSince(t *testing.T) {
 	}
 }
 
-func TestAcceptsWhatPlaceDoes(t *testing.T) {
-	s := started()
-	log(s, PutOrigin{Origin: but("full", func(o *Origin) { o.MaxStreams = 1 })}, placeOn("full", "s"), Drain{ID: "b"})
+func TestAcceptsAgreesWithPlace(t *testing.T) {
+	s := twoOrigins()
+	applyEach(s, PutOrigin{Origin: originWith("full", func(o *Origin) { o.MaxStreams = 1 })}, placeOn("full", "s"), Drain{ID: "b"})
 	for id, want := range map[OriginID]bool{"a": true, "b": false, "full": false, "unknown": false} {
-		if got := s.Accepts(id, run("1")); got != want {
+		if got := s.Accepts(id, incarnation("1")); got != want {
 			t.Errorf("Accepts(%s) = %v; want %v", id, got, want)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 
 const million = 1_000_000
 
-// crowd names streams of 16 bytes in a few apps.
-func crowd(i int) Stream {
+// benchStream returns a stream with a 16-byte name in one of five apps.
+func benchStream(i int) Stream {
 	return Stream{VHost: DefaultVHost, App: "app" + strconv.Itoa(i%5), Name: fmt.Sprintf("cam-%012x", i)}
 }
 
@@ -28,17 +28,16 @@ var peers = []Holder{
 	{Peer: "97a3c9a2-5a1c-4a4e-9d0a-0b1f9f6f8a03", Epoch: 1},
 }
 
-// crowdPlaces is the command that places crowd(i) on one of 20 origins.
-func crowdPlaces(i int) Place {
+// benchPlace places benchStream(i) on one of 20 origins.
+func benchPlace(i int) Place {
 	return Place{
-		Stream: crowd(i), Origin: OriginID("origin-" + strconv.Itoa(i%20)), Incarnation: run("1"),
+		Stream: benchStream(i), Origin: OriginID("origin-" + strconv.Itoa(i%20)), Incarnation: incarnation("1"),
 		Holder: peers[i%3], Publish: true,
 	}
 }
 
-// crowded returns a state with so many placements, a third of them held by two
-// peers, made by entries of 100 commands.
-func crowded(tb testing.TB, n int) *State {
+// largeState returns a state with n placements, a third of them held by two peers.
+func largeState(tb testing.TB, n int) *State {
 	tb.Helper()
 	s := NewState()
 	for i := range 20 {
@@ -47,9 +46,9 @@ func crowded(tb testing.TB, n int) *State {
 	at := epoch
 	batch := make([]Command, 0, 200)
 	for i := range n {
-		batch = append(batch, crowdPlaces(i))
+		batch = append(batch, benchPlace(i))
 		if i%3 == 0 {
-			second := crowdPlaces(i)
+			second := benchPlace(i)
 			second.Holder, second.Publish = peers[(i+1)%3], false
 			batch = append(batch, second)
 		}
@@ -65,8 +64,8 @@ func crowded(tb testing.TB, n int) *State {
 	return s
 }
 
-// cpu reports the processor time of a benchmark beside its wall clock, which on a
-// busy machine is mostly that of others. Use: defer cpu(b)().
+// cpu reports a benchmark's CPU time, since wall time is unreliable on a busy machine. Use: defer
+// cpu(b)().
 func cpu(b *testing.B) (done func()) {
 	b.Helper()
 	used := func() time.Duration {
@@ -87,11 +86,9 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-// BenchmarkMillion is one state of a million placements and what can be done
-// with it.
 func BenchmarkMillion(b *testing.B) {
 	before := heap()
-	s := crowded(b, million)
+	s := largeState(b, million)
 	perEntry := float64(heap()-before) / million
 	var snapshot bytes.Buffer
 	_, _ = s.Snapshot().WriteTo(&snapshot)
@@ -105,7 +102,7 @@ func BenchmarkMillion(b *testing.B) {
 	})
 	b.Run("find random", func(b *testing.B) { findRandom(b, s) })
 	b.Run("find hot", func(b *testing.B) {
-		stream := crowd(4711)
+		stream := benchStream(4711)
 		b.ReportAllocs()
 		defer cpu(b)()
 		for b.Loop() {
@@ -146,7 +143,7 @@ func findRandom(b *testing.B, s *State) {
 	random := rand.New(rand.NewPCG(1, 2))
 	streams := make([]Stream, 1<<16)
 	for i := range streams {
-		streams[i] = crowd(random.IntN(million))
+		streams[i] = benchStream(random.IntN(million))
 	}
 	b.ReportAllocs()
 	defer cpu(b)()
@@ -162,8 +159,8 @@ func applyBatches(b *testing.B, s *State) {
 	b.Helper()
 	var places, forgets []Command
 	for i := range 100 {
-		places = append(places, crowdPlaces(million+i))
-		forgets = append(forgets, Forget{Stream: crowd(million + i)})
+		places = append(places, benchPlace(million+i))
+		forgets = append(forgets, Forget{Stream: benchStream(million + i)})
 	}
 	defer cpu(b)()
 	for b.Loop() {
@@ -173,9 +170,8 @@ func applyBatches(b *testing.B, s *State) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/200, "ns/command")
 }
 
-// snapshotPause is how long the writer is held up: by taking the snapshot, and
-// by the commands after it that have to copy a page first. Of the latter the
-// 99.9th percentile: the worst of a busy machine is the machine's.
+// snapshotPause measures how long a snapshot delays the writer, including the copy-on-write of
+// later commands. For those it reports p99.9, because the maximum is scheduler noise.
 func snapshotPause(b *testing.B, s *State) {
 	b.Helper()
 	random := rand.New(rand.NewPCG(3, 4))
@@ -186,7 +182,7 @@ func snapshotPause(b *testing.B, s *State) {
 		snapshot := s.Snapshot()
 		taking = append(taking, time.Since(start))
 		for range 1000 {
-			p, _ := s.Placement(crowd(random.IntN(million)))
+			p, _ := s.Placement(benchStream(random.IntN(million)))
 			c := Release{Stream: p.Stream, Generation: p.Generation, Holder: Holder{Peer: "none"}}
 			if random.IntN(2) == 0 {
 				c.Holder = p.Holders[0]

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// model is the rules once more, in the plainest way: maps, copied whole. It
-// knows nothing of pages, tables, lists or queues.
+// model is a reference implementation of the commands on plain maps, without indexes.
 type model struct {
 	sequence uint64
 	now      time.Time
@@ -58,7 +57,7 @@ func (m *model) dropOn(id OriginID) {
 	maps.DeleteFunc(m.placed, func(_ Stream, p Placement) bool { return p.Origin == id })
 }
 
-func (m *model) letGo(p Placement, h Holder, lost bool) {
+func (m *model) release(p Placement, h Holder, lost bool) {
 	if !slices.Contains(p.Holders, h) {
 		return
 	}
@@ -92,14 +91,14 @@ func (m *model) apply(c Command) error {
 		}
 	case Release:
 		if p, ok := m.placed[c.Stream]; ok && p.Generation == c.Generation {
-			m.letGo(p, c.Holder, false)
+			m.release(p, c.Holder, false)
 		}
 	case Undo:
 		p, ok := m.placed[c.Stream]
 		if !ok || p.Generation != c.Generation {
 			break
 		}
-		if m.letGo(p, c.Holder, false); slices.Contains(p.Holders, c.Holder) && len(p.Holders) == 1 {
+		if m.release(p, c.Holder, false); slices.Contains(p.Holders, c.Holder) && len(p.Holders) == 1 {
 			delete(m.placed, c.Stream)
 		}
 	case Expire:
@@ -113,7 +112,7 @@ func (m *model) apply(c Command) error {
 		delete(m.placed, c.Stream)
 	case PeerGone:
 		for _, p := range m.placements() {
-			m.letGo(p, c.Holder, true)
+			m.release(p, c.Holder, true)
 		}
 	case Forget:
 		if _, ok := m.placed[c.Stream]; !ok {

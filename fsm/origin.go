@@ -2,9 +2,8 @@ package fsm
 
 import "time"
 
-// PutOrigin records an origin: a new one, a new incarnation of a known one,
-// whose old placements go, or new endpoints. It comes up. State, DrainUntil,
-// UpSince and WeightPinned are the machine's to keep, not the command's to set.
+// PutOrigin adds or updates an origin. A new incarnation comes up and loses the placements of the
+// old one. The command's State, DrainUntil, UpSince and WeightPinned are ignored.
 type PutOrigin struct{ Origin Origin }
 
 func (c PutOrigin) apply(s *State) Result {
@@ -13,7 +12,7 @@ func (c PutOrigin) apply(s *State) Result {
 	h := s.homes.byID[next.ID]
 	if h == nil {
 		s.homes.put(&next)
-		s.note(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new"})
+		s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new"})
 		return Result{}
 	}
 	old := h.origin
@@ -24,7 +23,7 @@ func (c PutOrigin) apply(s *State) Result {
 	if old.Incarnation == next.Incarnation {
 		next.State, next.UpSince = old.State, old.UpSince
 		h.origin = &next
-		s.note(Change{Kind: OriginChanged, Origin: next.ID})
+		s.emit(Change{Kind: OriginChanged, Origin: next.ID})
 		return Result{}
 	}
 	s.dropPlacements(h, "origin restarted")
@@ -32,7 +31,7 @@ func (c PutOrigin) apply(s *State) Result {
 		next.State = Draining
 	}
 	h.origin = &next
-	s.note(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new incarnation"})
+	s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new incarnation"})
 	return Result{}
 }
 
@@ -66,13 +65,13 @@ func (c SetUp) apply(s *State) Result {
 		}
 	}
 	h.origin = &next
-	s.note(Change{Kind: kind, Origin: c.ID, Reason: c.Reason})
+	s.emit(Change{Kind: kind, Origin: c.ID, Reason: c.Reason})
 	return Result{}
 }
 
-// forever is the deadline of a drain that has none: a drain must be told from
-// no drain while the origin is down.
-var forever = timeOf(latest) //nolint:gochecknoglobals // a constant that Go cannot spell
+// forever is the DrainUntil of a drain without a deadline. It is not zero, so that the drain
+// survives while the origin is down.
+var forever = timeOf(maxMillis) //nolint:gochecknoglobals // a constant
 
 // Drain stops new streams on an origin until Ready. A zero Until: no deadline.
 type Drain struct {
@@ -82,7 +81,7 @@ type Drain struct {
 
 func (c Drain) apply(s *State) Result {
 	return s.changeOrigin(c.ID, OriginDrains, func(o *Origin) {
-		o.DrainUntil = timeOf(min(millisOf(c.Until), latest))
+		o.DrainUntil = timeOf(min(millisOf(c.Until), maxMillis))
 		if o.DrainUntil.IsZero() {
 			o.DrainUntil = forever
 		}
@@ -92,8 +91,8 @@ func (c Drain) apply(s *State) Result {
 	})
 }
 
-// DrainOver records that a drain's deadline has passed: the placements on the
-// origin go, and with them the sessions.
+// DrainOver drops the placements of an origin whose drain deadline has passed. This ends their
+// sessions.
 type DrainOver struct{ ID OriginID }
 
 func (c DrainOver) apply(s *State) Result {
@@ -108,7 +107,7 @@ func (c DrainOver) apply(s *State) Result {
 	next.DrainUntil = forever
 	s.dropPlacements(h, "drained")
 	h.origin = &next
-	s.note(Change{Kind: OriginDrained, Origin: c.ID, Generation: s.sequence})
+	s.emit(Change{Kind: OriginDrained, Origin: c.ID, Generation: s.sequence})
 	return Result{}
 }
 
@@ -153,7 +152,7 @@ func (c RemoveOrigin) apply(s *State) Result {
 	}
 	s.dropPlacements(h, "origin removed")
 	s.homes.remove(h)
-	s.note(Change{Kind: OriginRemoved, Origin: c.ID, Generation: s.sequence})
+	s.emit(Change{Kind: OriginRemoved, Origin: c.ID, Generation: s.sequence})
 	return Result{}
 }
 
@@ -165,14 +164,14 @@ func (s *State) changeOrigin(id OriginID, kind ChangeKind, change func(*Origin))
 	next := *h.origin
 	change(&next)
 	h.origin = &next
-	s.note(Change{Kind: kind, Origin: id})
+	s.emit(Change{Kind: kind, Origin: id})
 	return Result{}
 }
 
 // dropPlacements releases all placements on an origin, oldest first.
-func (s *State) dropPlacements(h *home, reason string) {
+func (s *State) dropPlacements(h *originEntry, reason string) {
 	for n := h.first; n != none; n = h.first {
-		s.noteStream(Released, n, s.placed.stream(n), reason)
+		s.emitStream(Released, n, s.placed.stream(n), reason)
 		s.remove(n)
 	}
 }

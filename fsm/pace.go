@@ -2,22 +2,19 @@ package fsm
 
 import "time"
 
-// Pace is the clock of whoever proposes entries. Time inside the machine never goes
-// back, and much waits for it to pass; but clocks are set, and those of two peers
-// differ. So it goes on by how long the proposer has been running, and approaches what
-// its clock says: at half its speed while it is ahead, at one and a half times while
-// it is behind. The zero value is ready. Not for concurrent use.
+// Pace is the clock that stamps log entries. Expiry needs a time that always advances, but wall
+// clocks jump and differ between peers. Pace therefore advances with the proposer's uptime and
+// slews towards its wall clock: at half speed while ahead, at 1.5 times while behind. The zero
+// value is ready to use. It is not safe for concurrent use.
 type Pace struct {
 	now time.Time
-	up  time.Duration // of the proposer then
+	up  time.Duration // uptime at the last call
 }
 
-// Now returns the time for an entry. Agreed is the time inside the machine, clock what
-// the proposer's clock says, up how long it has been running. It is to be called once a
-// second at least: a clock that was set is told from time that has passed by what is
-// between two calls.
+// Now returns the time for an entry, given the state machine's time, the wall clock and the uptime.
+// Call it at least once a second, since the time between calls limits each correction.
 func (p *Pace) Now(agreed, clock time.Time, up time.Duration) time.Time {
-	clock = clock.Round(0) // without its monotonic part, which up stands for
+	clock = clock.Round(0) // strip the monotonic reading
 	if p.now.IsZero() {
 		p.now, p.up = clock, up
 	}

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-func TestTimeGoesOnWhateverClocksAreSetTo(t *testing.T) {
+func TestPaceAdvancesWhenClocksJump(t *testing.T) {
 	start := time.UnixMilli(1_700_000_000_000)
 	for name, c := range map[string]struct {
-		agreed, set time.Duration // ahead of the right time: the machine, the clock after a second
-		low, high   time.Duration // that pass inside the machine in the next 20 s
+		agreed, set time.Duration // offsets from true time: of the state machine, and of the clock after 1 s
+		low, high   time.Duration // bounds on state machine time elapsed in the next 20 s
 	}{
-		"right":                             {0, 0, 20 * time.Second, 20 * time.Second},
-		"set back":                          {0, -time.Hour, 10 * time.Second, 10 * time.Second},
-		"set forward":                       {0, time.Hour, 30 * time.Second, 30 * time.Second},
-		"right, after another that was not": {time.Hour, 0, 10 * time.Second, 10 * time.Second},
+		"right":                                {0, 0, 20 * time.Second, 20 * time.Second},
+		"set back":                             {0, -time.Hour, 10 * time.Second, 10 * time.Second},
+		"set forward":                          {0, time.Hour, 30 * time.Second, 30 * time.Second},
+		"right, after a leader that was ahead": {time.Hour, 0, 10 * time.Second, 10 * time.Second},
 	} {
 		s := NewState()
 		s.Apply(1, start.Add(c.agreed))

@@ -33,10 +33,10 @@ func (c Place) apply(s *State) Result {
 		change.Kind, change.From, change.Reason = Replaced, s.homeOf(n).origin.ID, "origin down"
 		s.remove(n)
 	}
-	s.note(change)
+	s.emit(change)
 	n = s.place(c.Stream, h, c.Publish, s.placed.tenures.takeOf(c.Holder))
 	if c.Publish {
-		s.noteStream(Published, n, c.Stream, "")
+		s.emitStream(Published, n, c.Stream, "")
 	}
 	return Result{Placement: s.placement(n, c.Stream), Created: true}
 }
@@ -45,11 +45,11 @@ func (c Place) apply(s *State) Result {
 func (s *State) hold(n uint32, c Place) Result {
 	if t := s.placed.tenure(n); !t.has(c.Holder) {
 		s.setTenure(n, t.with(c.Holder))
-		s.noteStream(Held, n, c.Stream, "")
+		s.emitStream(Held, n, c.Stream, "")
 	}
 	if r := s.placed.records.at(n); c.Publish && !r.publishing() {
 		s.placed.records.edit(n).stamp |= publishingBit
-		s.noteStream(Published, n, c.Stream, "")
+		s.emitStream(Published, n, c.Stream, "")
 	}
 	return Result{Placement: s.placement(n, c.Stream)}
 }
@@ -67,7 +67,7 @@ func (c Unpublish) apply(s *State) Result {
 	}
 	if s.placed.records.at(n).publishing() {
 		s.placed.records.edit(n).stamp &^= publishingBit
-		s.noteStream(Unpublished, n, c.Stream, "")
+		s.emitStream(Unpublished, n, c.Stream, "")
 	}
 	return Result{Placement: s.placement(n, c.Stream)}
 }
@@ -98,7 +98,7 @@ func (c Release) apply(s *State) Result {
 func (s *State) letGo(n uint32, stream Stream, h Holder) Result {
 	if t := s.placed.tenure(n); t.has(h) {
 		s.setTenure(n, t.without(h, s.now))
-		s.noteStream(Held, n, stream, "")
+		s.emitStream(Held, n, stream, "")
 	}
 	return Result{Placement: s.placement(n, stream)}
 }
@@ -144,7 +144,7 @@ func (c Move) apply(s *State) Result {
 	}
 	s.remove(n)
 	n = s.place(c.Stream, to, false, s.placed.tenures.take(tenure{idleSince: max(s.now, 1)}))
-	s.note(Change{
+	s.emit(Change{
 		Kind: Moved, Stream: c.Stream, Origin: c.To, From: from.ID,
 		Generation: s.sequence, Reason: "by operator",
 	})
@@ -163,7 +163,7 @@ func (c Forget) apply(s *State) Result {
 }
 
 func (s *State) drop(n uint32, stream Stream, kind ChangeKind, reason string) Result {
-	s.noteStream(kind, n, stream, reason)
+	s.emitStream(kind, n, stream, reason)
 	s.remove(n)
 	return Result{}
 }

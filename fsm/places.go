@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// Streams that are placed together have holder, vhost, app and origin in common, as a
-// rule, and those are five times as long as their names. So batches of version 2 have a
-// form for several Place commands of one holder that says each of them once:
+// Streams that are placed together usually share holder, vhost, app and origin, which
+// are five times as long as their names. Batch version 2 therefore encodes a run of
+// Place commands of one holder with each shared value written once:
 //
 //	kindPlaces           1 byte
 //	count of commands    uvarint
 //	holder
 //	for each command:
-//	  vhost and app      their number in the order in which the form names them: uvarint;
-//	                     then themselves, if that is a new one
+//	  vhost and app      uvarint, numbered in order of first use;
+//	                     on first use followed by the values
 //	  name
-//	  origin             likewise, but twice its number, and 1 more to publish;
-//	                     then id and incarnation
+//	  origin             uvarint, twice its number, plus 1 to publish;
+//	                     on first use followed by id and incarnation
 //
-// It is read in a batch of any version: the peer that proposes may learn sooner than
-// the leader, which writes the head, that every member reads it.
+// Runs are accepted in a batch of any version. The proposer may learn that all peers
+// support them before the leader does, and the leader writes the header.
 
 // target is an origin as Place names it.
 type target struct {
@@ -28,8 +28,8 @@ type target struct {
 	incarnation Incarnation
 }
 
-// AppendCommands appends commands in the form that batches of a version have. What it
-// appends does not depend on what is in the batch before it.
+// AppendCommands appends commands in the format of a batch version. The encoding does not depend on
+// earlier commands of the batch, so a leader can concatenate proposals without decoding them.
 func AppendCommands(b []byte, version uint8, commands []Command) []byte {
 	for len(commands) > 0 {
 		together := 1
@@ -46,8 +46,7 @@ func AppendCommands(b []byte, version uint8, commands []Command) []byte {
 	return b
 }
 
-// countPlaces returns how many commands, from the first on, appendPlaces can say
-// together, or 1.
+// countPlaces returns the length of the leading run of Place commands with the same holder, or 1.
 func countPlaces(commands []Command) int {
 	first, ok := commands[0].(Place)
 	if !ok {
@@ -85,7 +84,7 @@ func appendPlaces(b []byte, commands []Command) []byte {
 	return b
 }
 
-// numberOf returns the place of v in a list, to whose end it is added if it is new.
+// numberOf returns the index of v in list, and appends v if it is new.
 func numberOf[T comparable](list *[]T, v T) (number uint64, added bool) {
 	i := slices.Index(*list, v)
 	if i >= 0 {
@@ -95,9 +94,9 @@ func numberOf[T comparable](list *[]T, v T) (number uint64, added bool) {
 	return uint64(len(*list) - 1), true
 }
 
-// readPlaces appends the commands of appendPlaces, at most so many.
-func readPlaces(r *reader, commands []Command, most int) []Command {
-	count := r.below(uint64(most)+1, "count of places")
+// readPlaces decodes a run of at most limit Place commands.
+func readPlaces(r *reader, commands []Command, limit int) []Command {
+	count := r.below(uint64(limit)+1, "count of places")
 	if count < 2 {
 		r.fail("a single command as several")
 	}

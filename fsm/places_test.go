@@ -7,20 +7,19 @@ import (
 	"testing"
 )
 
-// Who places many streams writes little more than their names.
-func TestPlacesTogetherAreShort(t *testing.T) {
+func TestPlaceRunIsCompact(t *testing.T) {
 	var places []Command
 	names := 0
 	for i := range 256 {
 		name := fmt.Sprintf("camera-%08x", i)
 		names += len(name)
 		places = append(places, Place{
-			Stream: named(name), Origin: OriginID(fmt.Sprintf("origin-%d", i%10)), Incarnation: run("1"), Holder: peerA, Publish: i%2 == 0,
+			Stream: named(name), Origin: OriginID(fmt.Sprintf("origin-%d", i%10)), Incarnation: incarnation("1"), Holder: peerA, Publish: i%2 == 0,
 		})
 	}
 	size := len(AppendBatch(nil, BatchVersion, epoch, places))
-	if most := names + 3*len(places) + 500; size > most {
-		t.Errorf("%d placements take %d bytes; want %d at most", len(places), size, most)
+	if limit := names + 3*len(places) + 500; size > limit {
+		t.Errorf("%d placements take %d bytes; want %d at most", len(places), size, limit)
 	}
 }
 

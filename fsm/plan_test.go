@@ -5,10 +5,8 @@ import (
 	"testing"
 )
 
-// What a plan says is what happens: the origin drains, and its streams are
-// placed anew one after the other.
-func TestPlanOfADrainIsWhatHappens(t *testing.T) {
-	s := with(origin("a"), but("b", func(o *Origin) { o.Weight = 300 }), but("c", func(o *Origin) { o.MaxStreams = 3 }))
+func TestPlanDrainPredictsPlacements(t *testing.T) {
+	s := stateWith(origin("a"), originWith("b", func(o *Origin) { o.Weight = 300 }), originWith("c", func(o *Origin) { o.MaxStreams = 3 }))
 	load(s, "a", 20)
 	load(s, "c", 1)
 	before := s.Hash()
@@ -35,8 +33,8 @@ func TestPlanOfADrainIsWhatHappens(t *testing.T) {
 	}
 }
 
-func TestPlanSaysWhatNobodyWouldTake(t *testing.T) {
-	s := with(origin("a"), but("b", func(o *Origin) { o.MaxStreams = 1 }))
+func TestPlanDrainReportsUnplaceableStreams(t *testing.T) {
+	s := stateWith(origin("a"), originWith("b", func(o *Origin) { o.MaxStreams = 1 }))
 	load(s, "a", 3)
 	shifts := Policy{}.PlanDrain(s, "a", 2, Query{})
 	if len(shifts) != 2 || shifts[0] != (Shift{Stream: named("a0"), To: "b"}) {

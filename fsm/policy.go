@@ -12,10 +12,10 @@ import (
 // error gives the reason for each.
 var ErrNoCandidate = errors.New("no origin available")
 
-// Policy is how an origin is chosen for a new stream. It is configured, not
-// agreed: peers that differ in it choose differently, and the log decides.
+// Policy chooses the origin of a new stream. It is local configuration and not replicated. If two
+// peers choose differently, the first command in the log wins.
 type Policy struct {
-	Rules     []Rule        // the first that matches counts
+	Rules     []Rule        // the first match applies
 	SlowStart time.Duration // an origin's share grows over this time; 0: at once
 }
 
@@ -30,45 +30,45 @@ type Rule struct {
 // Load is what an origin reports of itself beyond the streams placed on it.
 type Load struct {
 	CPUPercent float64 // of the machine; 0: not reported
-	Coming     int     // streams chosen for it whose commands are under way
+	Pending    int     // streams assigned to it but not yet applied
 }
 
 // Query asks where a stream should go.
 type Query struct {
 	Stream   Stream
 	Protocol Protocol
-	Avoid    []OriginID          // not in reach of the peer that asks
-	Load     func(OriginID) Load // nil: nothing is known of any
+	Avoid    []OriginID          // unreachable from the requesting peer
+	Load     func(OriginID) Load // may be nil
 	Now      time.Time
-	supposed *supposed // nil: all is as the state has it
+	scenario *scenario
 }
 
-// Candidate is one origin's part in a decision.
+// Candidate is the evaluation of one origin.
 type Candidate struct {
 	Origin      OriginID
 	Incarnation Incarnation
-	Score       float64 // load for its weight; the lowest wins
-	Reason      string  // why it was passed over; empty: it was eligible
+	Score       float64 // load per weight; the lowest wins
+	Reason      string  // why it was excluded; empty: it was eligible
 	Chosen      bool
 }
 
-// Decision is a choice with its working.
+// Decision is the evaluation of all origins for one stream.
 type Decision struct {
 	Rule       string // pattern of the rule that matched; empty: none did
-	Pool       string // label that was demanded; empty: all origins
+	Pool       string // required label; empty: all origins
 	Candidates []Candidate
 }
 
 // Chosen returns the origin that the decision names, or an error matching
 // [ErrNoCandidate] with the reasons.
 func (d Decision) Chosen() (Candidate, error) {
-	const enough = 10 // reasons: an error is a line
+	const maxReasons = 10 // keeps the error to one line
 	var reasons []string
 	for _, c := range d.Candidates {
 		if c.Chosen {
 			return c, nil
 		}
-		if len(reasons) < enough {
+		if len(reasons) < maxReasons {
 			reasons = append(reasons, fmt.Sprintf("%s: %s", c.Origin, c.Reason))
 		}
 	}
@@ -97,7 +97,7 @@ func (p Policy) Choose(s *State, q Query) (Candidate, error) {
 	return Candidate{Origin: h.origin.ID, Incarnation: h.origin.Incarnation, Score: score, Chosen: true}, nil
 }
 
-// Explain decides as Choose does and shows every origin's part in it.
+// Explain decides as Choose does and returns the evaluation of every origin.
 func (p Policy) Explain(s *State, q Query) Decision {
 	r := p.rule(q.Stream)
 	d, ok := p.explain(s, &q, r.Pool)
@@ -110,7 +110,7 @@ func (p Policy) Explain(s *State, q Query) Decision {
 
 func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	d = Decision{Pool: pool, Candidates: make([]Candidate, 0, len(s.homes.ordered))}
-	chosen, _ := p.best(s, q, pool, func(h *home, score float64, o obstacle) {
+	chosen, _ := p.best(s, q, pool, func(h *originEntry, score float64, o exclusion) {
 		d.Candidates = append(d.Candidates, Candidate{
 			Origin: h.origin.ID, Incarnation: h.origin.Incarnation, Score: score, Reason: o.reason(h, q, pool),
 		})
@@ -123,8 +123,7 @@ func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	return d, true
 }
 
-// rule returns the first rule that matches, the zero one if none does: its pool
-// is all origins.
+// rule returns the first matching rule, or the zero rule, which allows all origins.
 func (p Policy) rule(stream Stream) Rule {
 	for _, r := range p.Rules {
 		if r.matches(stream) {
@@ -134,69 +133,67 @@ func (p Policy) rule(stream Stream) Rule {
 	return Rule{}
 }
 
-// best returns the origin of the lowest score, nil if none may take the stream.
-// See, if there is one, is shown each of them in the order of their ids.
-func (p Policy) best(s *State, q *Query, pool string, see func(*home, float64, obstacle)) (best *home, score float64) {
+// best returns the eligible origin with the lowest score, or nil. If visit is not nil, it is called
+// for every origin, ordered by id.
+func (p Policy) best(s *State, q *Query, pool string, visit func(*originEntry, float64, exclusion)) (best *originEntry, score float64) {
 	names := hashText(hashText(hashText(hashStart, q.Stream.VHost), q.Stream.App), q.Stream.Name)
 	var rank uint64
 	for _, h := range s.homes.ordered {
 		var own float64
-		o := h.obstacle(q, pool)
-		if o == nothing {
+		o := h.exclusion(q, pool)
+		if o == eligible {
 			own = p.score(h, q)
-			// Ties go to the highest random weight of the pair: equal origins share
-			// the names, and each name has its own order of preference.
+			// Rendezvous hashing breaks ties, so that equal origins share the names.
 			if ownRank := mix(names ^ h.hash); best == nil || own < score || own == score && ownRank > rank {
 				best, score, rank = h, own, ownRank
 			}
 		}
-		if see != nil {
-			see(h, own, o)
+		if visit != nil {
+			visit(h, own, o)
 		}
 	}
 	return best, score
 }
 
-// obstacle is why an origin may not take a stream.
-type obstacle uint8
+// exclusion is why an origin may not take a stream.
+type exclusion uint8
 
 const (
-	nothing obstacle = iota
+	eligible exclusion = iota
 	outsidePool
 	notUp
 	otherProtocol
 	noWeight
 	atCap
-	notReached
+	unreachable
 )
 
-func (h *home) obstacle(q *Query, pool string) obstacle {
+func (h *originEntry) exclusion(q *Query, pool string) exclusion {
 	o := h.origin
 	switch {
 	case pool != "" && !slices.Contains(o.Labels, pool):
 		return outsidePool
-	case o.State != Up, q.supposed.drains(h):
+	case o.State != Up, q.scenario.drains(h):
 		return notUp
 	case len(o.Endpoints.Of(q.Protocol)) == 0:
 		return otherProtocol
 	case o.Weight == 0:
 		return noWeight
-	case o.MaxStreams > 0 && q.supposed.streams(h) >= int(o.MaxStreams):
+	case o.MaxStreams > 0 && q.scenario.streams(h) >= int(o.MaxStreams):
 		return atCap
 	case slices.Contains(q.Avoid, o.ID):
-		return notReached
+		return unreachable
 	default:
-		return nothing
+		return eligible
 	}
 }
 
-// reason spells an obstacle out.
-func (o obstacle) reason(h *home, q *Query, pool string) string {
+func (o exclusion) reason(h *originEntry, q *Query, pool string) string {
 	switch o {
 	case outsidePool:
 		return "not in pool " + pool
 	case notUp:
-		if q.supposed.drains(h) {
+		if q.scenario.drains(h) {
 			return Draining.String()
 		}
 		return h.origin.State.String()
@@ -206,21 +203,21 @@ func (o obstacle) reason(h *home, q *Query, pool string) string {
 		return "weight 0"
 	case atCap:
 		return fmt.Sprintf("full: %d streams", h.origin.MaxStreams)
-	case notReached:
+	case unreachable:
 		return "not reached from this peer"
 	default:
 		return ""
 	}
 }
 
-// score is the origin's load, with the new stream, for its weight. Streams are
-// counted as they are placed, so a burst spreads without waiting for the next
-// report; what the origin says of its CPU scales that up to twice.
-func (p Policy) score(h *home, q *Query) float64 {
-	load := float64(q.supposed.streams(h) + 1)
+// score is the origin's load per weight, including the new stream. Streams count as soon as they
+// are placed, so a burst spreads without waiting for a heartbeat. The reported CPU usage scales the
+// load by up to 2.
+func (p Policy) score(h *originEntry, q *Query) float64 {
+	load := float64(q.scenario.streams(h) + 1)
 	if q.Load != nil {
 		reported := q.Load(h.origin.ID)
-		load += float64(reported.Coming)
+		load += float64(reported.Pending)
 		load *= 1 + min(max(reported.CPUPercent, 0), 100)/100
 	}
 	return load / (float64(h.origin.Weight) * p.ramp(h.origin, q.Now))
@@ -241,7 +238,7 @@ func (p Policy) ramp(o *Origin, now time.Time) float64 {
 
 const hashStart = 0xcbf29ce484222325
 
-// hashText goes on with a hash by text and an end mark: FNV-1a.
+// hashText adds text and a zero byte to an FNV-1a hash.
 func hashText(hash uint64, text string) uint64 {
 	const prime = 0x100000001b3
 	for i := range len(text) {
@@ -250,7 +247,7 @@ func hashText(hash uint64, text string) uint64 {
 	return hash * prime
 }
 
-// mix makes each bit of the result depend on all bits (MurmurHash3's finish).
+// mix is the finalizer of MurmurHash3.
 func mix(x uint64) uint64 {
 	x = (x ^ x>>33) * 0xff51afd7ed558ccd
 	x = (x ^ x>>33) * 0xc4ceb9fe1a85ec53

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// with returns a state of origins of which each may be changed before it comes.
-func with(origins ...Origin) *State {
+func stateWith(origins ...Origin) *State {
 	s := NewState()
 	for _, o := range origins {
 		s.Apply(s.Index()+1, epoch, PutOrigin{Origin: o})
@@ -19,14 +18,13 @@ func with(origins ...Origin) *State {
 	return s
 }
 
-// but returns an origin with a change.
-func but(id string, change func(*Origin)) Origin {
+func originWith(id string, change func(*Origin)) Origin {
 	o := origin(id)
 	change(&o)
 	return o
 }
 
-// load places so many streams on an origin.
+// load places streams on an origin.
 func load(s *State, id string, streams int) {
 	o, _ := s.Origin(OriginID(id))
 	for i := range streams {
@@ -55,9 +53,9 @@ func choose(t *testing.T, p Policy, s *State, q Query) string {
 }
 
 func TestPolicyChooses(t *testing.T) {
-	small := but("b", func(o *Origin) { o.MaxStreams = 1 })
-	heavy := but("b", func(o *Origin) { o.Weight = 300 })
-	eu := but("b", func(o *Origin) { o.Labels = []string{"eu"} })
+	small := originWith("b", func(o *Origin) { o.MaxStreams = 1 })
+	heavy := originWith("b", func(o *Origin) { o.Weight = 300 })
+	eu := originWith("b", func(o *Origin) { o.Labels = []string{"eu"} })
 	pool := Policy{Rules: []Rule{{Match: "*/live/*", Pool: "eu", Backup: "us"}, {Match: "*/*/*", Pool: "asia"}}}
 	for name, c := range map[string]struct {
 		policy Policy
@@ -66,14 +64,14 @@ func TestPolicyChooses(t *testing.T) {
 		query  Query
 		want   string
 	}{
-		"nothing known": {state: with(), want: "none is known"},
-		"the emptier":   {state: with(origin("a"), origin("b")), before: func(s *State) { load(s, "a", 1) }, want: "b"},
+		"nothing known": {state: stateWith(), want: "none is known"},
+		"the emptier":   {state: stateWith(origin("a"), origin("b")), before: func(s *State) { load(s, "a", 1) }, want: "b"},
 		"twice the load for three times the weight": {
-			state:  with(origin("a"), heavy),
+			state:  stateWith(origin("a"), heavy),
 			before: func(s *State) { load(s, "a", 1); load(s, "b", 2) }, want: "b",
 		},
 		"the busier CPU counts up to twice": {
-			state:  with(origin("a"), origin("b")),
+			state:  stateWith(origin("a"), origin("b")),
 			before: func(s *State) { load(s, "a", 2); load(s, "b", 2) },
 			query: Query{Load: func(id OriginID) Load {
 				return Load{CPUPercent: map[OriginID]float64{"a": 1000, "b": 20}[id]}
@@ -81,45 +79,45 @@ func TestPolicyChooses(t *testing.T) {
 			want: "b",
 		},
 		"a CPU below zero counts as none": {
-			state:  with(origin("a"), origin("b")),
+			state:  stateWith(origin("a"), origin("b")),
 			before: func(s *State) { load(s, "b", 1) },
 			query:  Query{Load: func(OriginID) Load { return Load{CPUPercent: -100} }},
 			want:   "a",
 		},
-		"weight 0": {state: with(but("a", func(o *Origin) { o.Weight = 0 })), want: "a: weight 0"},
+		"weight 0": {state: stateWith(originWith("a", func(o *Origin) { o.Weight = 0 })), want: "a: weight 0"},
 		"full": {
-			state: with(origin("a"), small), before: func(s *State) { load(s, "a", 5); load(s, "b", 1) }, want: "a",
+			state: stateWith(origin("a"), small), before: func(s *State) { load(s, "a", 5); load(s, "b", 1) }, want: "a",
 		},
 		"full, nothing else": {
-			state: with(small), before: func(s *State) { load(s, "b", 1) }, want: "b: full: 1 streams",
+			state: stateWith(small), before: func(s *State) { load(s, "b", 1) }, want: "b: full: 1 streams",
 		},
 		"down": {
-			state: with(origin("a")), want: "a: down",
-			before: func(s *State) { s.Apply(9, epoch, SetUp{ID: "a", Incarnation: run("1")}) },
+			state: stateWith(origin("a")), want: "a: down",
+			before: func(s *State) { s.Apply(9, epoch, SetUp{ID: "a", Incarnation: incarnation("1")}) },
 		},
 		"draining": {
-			state: with(origin("a")), want: "a: draining",
+			state: stateWith(origin("a")), want: "a: draining",
 			before: func(s *State) { s.Apply(9, epoch, Drain{ID: "a"}) },
 		},
-		"another protocol": {state: with(origin("a"), full("b")), query: Query{Protocol: SRT}, want: "b"},
-		"no such protocol": {state: with(origin("a")), query: Query{Protocol: RTC}, want: "a: does not serve rtc"},
-		"unknown protocol": {state: with(full("a")), query: Query{Protocol: 77}, want: "a: does not serve protocol(77)"},
+		"another protocol": {state: stateWith(origin("a"), fullOrigin("b")), query: Query{Protocol: SRT}, want: "b"},
+		"no such protocol": {state: stateWith(origin("a")), query: Query{Protocol: RTC}, want: "a: does not serve rtc"},
+		"unknown protocol": {state: stateWith(fullOrigin("a")), query: Query{Protocol: 77}, want: "a: does not serve protocol(77)"},
 		"not reached": {
-			state: with(origin("a"), origin("b")), query: Query{Avoid: []OriginID{"a"}}, want: "b",
+			state: stateWith(origin("a"), origin("b")), query: Query{Avoid: []OriginID{"a"}}, want: "b",
 		},
-		"reached by nobody": {
-			state: with(origin("a")), query: Query{Avoid: []OriginID{"a"}}, want: "a: not reached from this peer",
+		"none reachable": {
+			state: stateWith(origin("a")), query: Query{Avoid: []OriginID{"a"}}, want: "a: not reached from this peer",
 		},
 		"the pool's, though it has more": {
-			policy: pool, state: with(origin("a"), eu), before: func(s *State) { load(s, "b", 9) }, want: "b",
+			policy: pool, state: stateWith(origin("a"), eu), before: func(s *State) { load(s, "b", 9) }, want: "b",
 		},
 		"the backup's when the pool cannot": {
-			policy: pool, state: with(eu, but("c", func(o *Origin) { o.Labels = []string{"big", "us"} })),
-			before: func(s *State) { s.Apply(9, epoch, SetUp{ID: "b", Incarnation: run("1")}) }, want: "c",
+			policy: pool, state: stateWith(eu, originWith("c", func(o *Origin) { o.Labels = []string{"big", "us"} })),
+			before: func(s *State) { s.Apply(9, epoch, SetUp{ID: "b", Incarnation: incarnation("1")}) }, want: "c",
 		},
-		"neither pool nor backup": {policy: pool, state: with(origin("a")), want: "a: not in pool us"},
+		"neither pool nor backup": {policy: pool, state: stateWith(origin("a")), want: "a: not in pool us"},
 		"the first rule that matches": {
-			policy: pool, state: with(eu), query: Query{Stream: Stream{VHost: "v", App: "vod", Name: "s"}},
+			policy: pool, state: stateWith(eu), query: Query{Stream: Stream{VHost: "v", App: "vod", Name: "s"}},
 			want: "b: not in pool asia",
 		},
 	} {
@@ -137,10 +135,9 @@ func TestPolicyChooses(t *testing.T) {
 	}
 }
 
-// TestBurstFollowsWeights: as many placements as there are shares fall out as the
-// weights say, with no report in between.
+// A burst is divided by weight without any load report.
 func TestBurstFollowsWeights(t *testing.T) {
-	s := with(origin("a"), but("b", func(o *Origin) { o.Weight = 200 }), but("c", func(o *Origin) { o.Weight = 300 }))
+	s := stateWith(origin("a"), originWith("b", func(o *Origin) { o.Weight = 200 }), originWith("c", func(o *Origin) { o.Weight = 300 }))
 	for i := range 600 {
 		c, err := Policy{}.Choose(s, Query{Stream: named(strconv.Itoa(i))})
 		if err != nil {
@@ -157,7 +154,7 @@ func TestBurstFollowsWeights(t *testing.T) {
 
 func TestSlowStartGrowsTheShare(t *testing.T) {
 	p := Policy{SlowStart: 100 * time.Second}
-	s := with(origin("old"))
+	s := stateWith(origin("old"))
 	load(s, "old", 9)
 	s.Apply(s.Index()+1, epoch.Add(time.Hour), PutOrigin{Origin: origin("new")})
 	for _, c := range []struct {
@@ -192,11 +189,11 @@ func TestSlowStartGrowsTheShare(t *testing.T) {
 	}
 }
 
-// TestTiesAreSharedByName: equal origins get equal parts of the names, the same
-// ones whoever asks, and when one goes only its own names move.
+// Equal origins get equal shares of the names on every peer. Removing an origin moves only its own
+// names.
 func TestTiesAreSharedByName(t *testing.T) {
 	all := []Origin{origin("a"), origin("b"), origin("c"), origin("d")}
-	s, fewer := with(all...), with(all[:3]...)
+	s, fewer := stateWith(all...), stateWith(all[:3]...)
 	count := make(map[string]int)
 	for i := range 4000 {
 		q := Query{Stream: named(strconv.Itoa(i))}
@@ -211,7 +208,7 @@ func TestTiesAreSharedByName(t *testing.T) {
 			t.Errorf("%s is the first of %d of 4000 names; want a quarter", id, n)
 		}
 	}
-	order := with(all[2], all[0], all[3], all[1])
+	order := stateWith(all[2], all[0], all[3], all[1])
 	for i := range 100 {
 		q := Query{Stream: named(strconv.Itoa(i))}
 		if a, b := choose(t, Policy{}, s, q), choose(t, Policy{}, order, q); a != b {
@@ -221,23 +218,23 @@ func TestTiesAreSharedByName(t *testing.T) {
 }
 
 func TestExplainShowsEveryOrigin(t *testing.T) {
-	s := with(origin("a"), full("b"), but("c", func(o *Origin) { o.Weight = 0 }))
+	s := stateWith(origin("a"), fullOrigin("b"), originWith("c", func(o *Origin) { o.Weight = 0 }))
 	load(s, "a", 3)
 	p := Policy{Rules: []Rule{{Match: "*/li*/*", Pool: "eu"}}}
 	want := Decision{Rule: "*/li*/*", Pool: "eu", Candidates: []Candidate{
-		{Origin: "a", Incarnation: run("1"), Reason: "not in pool eu"},
-		{Origin: "b", Incarnation: run("2"), Score: 1. / 300, Chosen: true},
-		{Origin: "c", Incarnation: run("1"), Reason: "not in pool eu"},
+		{Origin: "a", Incarnation: incarnation("1"), Reason: "not in pool eu"},
+		{Origin: "b", Incarnation: incarnation("2"), Score: 1. / 300, Chosen: true},
+		{Origin: "c", Incarnation: incarnation("1"), Reason: "not in pool eu"},
 	}}
 	if got := p.Explain(s, Query{Stream: named("s")}); !reflect.DeepEqual(got, want) {
 		t.Errorf("Explain = %+v; want %+v", got, want)
 	}
 }
 
-func TestManyReasonsStayALine(t *testing.T) {
+func TestReasonsAreTruncated(t *testing.T) {
 	s := NewState()
 	for i := range 500 {
-		s.Apply(1, epoch, PutOrigin{Origin: but(fmt.Sprintf("o%03d", i), func(o *Origin) { o.Weight = 0 })})
+		s.Apply(1, epoch, PutOrigin{Origin: originWith(fmt.Sprintf("o%03d", i), func(o *Origin) { o.Weight = 0 })})
 	}
 	got := choose(t, Policy{}, s, Query{Stream: named("s")})
 	if !strings.HasPrefix(got, "o000: weight 0; o001") || !strings.HasSuffix(got, "o009: weight 0; and 490 more") {
@@ -286,7 +283,7 @@ func TestRulesMatch(t *testing.T) {
 }
 
 func TestChoosingAllocatesNothing(t *testing.T) {
-	s := with(origin("a"), origin("b"), origin("c"))
+	s := stateWith(origin("a"), origin("b"), origin("c"))
 	p := Policy{SlowStart: time.Minute, Rules: []Rule{{Match: "other/*/*", Pool: "x"}}}
 	q := Query{Stream: named("s"), Avoid: []OriginID{"b"}, Now: epoch}
 	if n := testing.AllocsPerRun(100, func() { _, _ = p.Choose(s, q) }); n != 0 {
@@ -294,7 +291,6 @@ func TestChoosingAllocatesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkChoose among many origins, all tied and spread.
 func BenchmarkChoose(b *testing.B) {
 	for _, origins := range []int{10, 100, 10_000} {
 		s := NewState()

@@ -59,7 +59,7 @@ func (rs *rows) write(bw *blockWriter) {
 	}
 	for _, n := range rs.inOrder() {
 		bw.payload = w.append(bw.payload, rs.records.at(n))
-		bw.added(blockPlacements)
+		bw.endEntry(blockPlacements)
 	}
 }
 
@@ -162,7 +162,7 @@ func (rr *rowReader) read(r *reader, s *State) {
 		r.fail("stream placed twice")
 	case rr.generation <= before || rr.generation > s.sequence:
 		r.fail("generation out of order")
-	case rr.placedAt < 0 || rr.placedAt > latest:
+	case rr.placedAt < 0 || rr.placedAt > maxMillis:
 		r.fail("time out of range")
 	case len(name) > MaxPart:
 		r.fail("name too long")
@@ -204,7 +204,7 @@ func (rr *rowReader) tenure(r *reader, st *store) uint32 {
 	}
 	if len(t.holders) == 0 {
 		t.idleSince, t.orphaned = r.varint(), r.flags(1) != 0
-		if t.idleSince < 1 || t.idleSince > latest {
+		if t.idleSince < 1 || t.idleSince > maxMillis {
 			r.fail("time out of range")
 		}
 	}
@@ -215,7 +215,7 @@ func (rr *rowReader) tenure(r *reader, st *store) uint32 {
 func (rr *rowReader) holder(r *reader) Holder {
 	n := r.below(uint64(len(rr.holders))+1, "holder")
 	if n == uint64(len(rr.holders)) {
-		rr.holders = append(rr.holders, Holder{Peer: r.own(), Epoch: r.uvarint()})
+		rr.holders = append(rr.holders, Holder{Peer: r.stringCopy(), Epoch: r.uvarint()})
 	}
 	return rr.holders[n]
 }

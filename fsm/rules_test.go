@@ -9,23 +9,23 @@ import (
 	"time"
 )
 
-// log applies commands one by one, a second apart, and returns the last result.
-func log(s *State, commands ...Command) (last Result) {
+// applyEach applies commands one second apart and returns the last result.
+func applyEach(s *State, commands ...Command) (last Result) {
 	for _, c := range commands {
 		last = s.Apply(s.Index()+1, s.Now().Add(time.Second), c)[0]
 	}
 	return last
 }
 
-// started is a state at epoch with origins a and b.
-func started() *State {
+// twoOrigins returns a state at epoch with origins a and b.
+func twoOrigins() *State {
 	s := NewState()
 	s.Apply(1, epoch, PutOrigin{Origin: origin("a")}, PutOrigin{Origin: origin("b")})
 	return s
 }
 
 func placeOn(id, name string) Place {
-	return Place{Stream: named(name), Origin: OriginID(id), Incarnation: run("1"), Holder: peerA}
+	return Place{Stream: named(name), Origin: OriginID(id), Incarnation: incarnation("1"), Holder: peerA}
 }
 
 func heldByB(c Place) Place { c.Holder = peerB; return c }
@@ -38,25 +38,25 @@ func kinds(changes []Change) []ChangeKind {
 	return all
 }
 
-// TestRules: what the last command of each log does to stream s.
+// Each case checks the effect of its last command on stream s.
 func TestRules(t *testing.T) {
-	s, other := named("s"), run("2")
-	down := SetUp{ID: "a", Incarnation: run("1"), Reason: "silent"}
-	up := SetUp{ID: "a", Incarnation: run("1"), Up: true}
+	s, other := named("s"), incarnation("2")
+	down := SetUp{ID: "a", Incarnation: incarnation("1"), Reason: "silent"}
+	up := SetUp{ID: "a", Incarnation: incarnation("1"), Up: true}
 	published := placeOn("a", "s")
 	published.Publish = true
-	restarted := but("a", func(o *Origin) { o.Incarnation = other })
+	restarted := originWith("a", func(o *Origin) { o.Incarnation = other })
 	// Origins a and b were commands 1 and 2: the first of a log has number 3.
 	for name, c := range map[string]struct {
 		log     []Command
 		err     error
 		changes []ChangeKind
-		on      string   // where s is then; empty: nowhere
-		held    []Holder // by whom
+		on      string // origin of s afterwards; empty: not placed
+		held    []Holder
 	}{
 		"placed":          {log: []Command{placeOn("a", "s")}, changes: []ChangeKind{Placed}, on: "a", held: []Holder{peerA}},
 		"published":       {log: []Command{published}, changes: []ChangeKind{Placed, Published}, on: "a", held: []Holder{peerA}},
-		"said again":      {log: []Command{published, published}, on: "a", held: []Holder{peerA}},
+		"repeated":        {log: []Command{published, published}, on: "a", held: []Holder{peerA}},
 		"published later": {log: []Command{placeOn("a", "s"), published}, changes: []ChangeKind{Published}, on: "a", held: []Holder{peerA}},
 		"the first wins":  {log: []Command{placeOn("a", "s"), heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerA, peerB}},
 		"the first wins, wherever the other would go": {
@@ -71,21 +71,21 @@ func TestRules(t *testing.T) {
 		"draining through a restart": {log: []Command{Drain{ID: "a"}, PutOrigin{Origin: restarted}, Place{Stream: s, Origin: "a", Incarnation: other}}, err: ErrDraining},
 		"draining through an outage": {log: []Command{down, Drain{ID: "a"}, up, placeOn("a", "s")}, err: ErrDraining},
 		"draining keeps what it has": {log: []Command{placeOn("a", "s"), Drain{ID: "a"}, heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerA, peerB}},
-		"full by the origin's cap":   {log: []Command{PutOrigin{Origin: but("a", func(o *Origin) { o.MaxStreams = 1 })}, placeOn("a", "x"), placeOn("a", "s")}, err: ErrFull},
+		"full by the origin's cap":   {log: []Command{PutOrigin{Origin: originWith("a", func(o *Origin) { o.MaxStreams = 1 })}, placeOn("a", "x"), placeOn("a", "s")}, err: ErrFull},
 		"room again under the origin's cap": {
-			log:     []Command{PutOrigin{Origin: but("a", func(o *Origin) { o.MaxStreams = 1 })}, placeOn("a", "x"), Forget{named("x")}, placeOn("a", "s")},
+			log:     []Command{PutOrigin{Origin: originWith("a", func(o *Origin) { o.MaxStreams = 1 })}, placeOn("a", "x"), Forget{named("x")}, placeOn("a", "s")},
 			changes: []ChangeKind{Placed}, on: "a", held: []Holder{peerA},
 		},
 		"down, not asked for":          {log: []Command{placeOn("a", "s"), down}, changes: []ChangeKind{OriginWentDown}, on: "a", held: []Holder{peerA}},
 		"down, asked for":              {log: []Command{placeOn("a", "s"), down, heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Replaced}, on: "b", held: []Holder{peerB}},
 		"down, nowhere to go":          {log: []Command{placeOn("a", "s"), down, placeOn("x", "s")}, err: ErrUnknownOrigin, on: "a", held: []Holder{peerA}},
-		"back before anybody asked":    {log: []Command{placeOn("a", "s"), down, up, heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerA, peerB}},
+		"up before the next request":   {log: []Command{placeOn("a", "s"), down, up, heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerA, peerB}},
 		"down twice":                   {log: []Command{down, down}},
 		"up twice":                     {log: []Command{up}},
 		"down, another incarnation":    {log: []Command{SetUp{ID: "a", Incarnation: other}}, err: ErrStale},
 		"origin restarted":             {log: []Command{placeOn("a", "s"), PutOrigin{Origin: restarted}}, changes: []ChangeKind{Released, OriginCameUp}},
 		"origin restarted while down":  {log: []Command{placeOn("a", "s"), down, PutOrigin{Origin: restarted}}, changes: []ChangeKind{Released, OriginCameUp}},
-		"origin changed":               {log: []Command{placeOn("a", "s"), PutOrigin{Origin: but("a", func(o *Origin) { o.IP = "x" })}}, changes: []ChangeKind{OriginChanged}, on: "a", held: []Holder{peerA}},
+		"origin changed":               {log: []Command{placeOn("a", "s"), PutOrigin{Origin: originWith("a", func(o *Origin) { o.IP = "x" })}}, changes: []ChangeKind{OriginChanged}, on: "a", held: []Holder{peerA}},
 		"origin changed while down":    {log: []Command{down, PutOrigin{Origin: origin("a")}, placeOn("a", "s")}, err: ErrOriginDown},
 		"origin removed":               {log: []Command{placeOn("a", "x"), placeOn("a", "s"), RemoveOrigin{"a"}}, changes: []ChangeKind{Released, Released, OriginRemoved}},
 		"unknown origin removed":       {log: []Command{RemoveOrigin{"x"}}, err: ErrUnknownOrigin},
@@ -105,20 +105,20 @@ func TestRules(t *testing.T) {
 		"released by one of two":       {log: []Command{placeOn("a", "s"), heldByB(placeOn("a", "s")), Release{s, 3, peerA}}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerB}},
 		"released by the last":         {log: []Command{placeOn("a", "s"), Release{s, 3, peerA}}, changes: []ChangeKind{Held}, on: "a"},
 		"released twice":               {log: []Command{placeOn("a", "s"), Release{s, 3, peerA}, Release{s, 3, peerA}}, on: "a"},
-		"released by a stranger":       {log: []Command{placeOn("a", "s"), Release{s, 3, peerB}}, on: "a", held: []Holder{peerA}},
+		"released by a non-holder":     {log: []Command{placeOn("a", "s"), Release{s, 3, peerB}}, on: "a", held: []Holder{peerA}},
 		"released, an older one":       {log: []Command{placeOn("a", "s"), Release{s, 2, peerA}}, on: "a", held: []Holder{peerA}},
 		"released, nothing there":      {log: []Command{Release{s, 3, peerA}}},
 		"held again in time":           {log: []Command{placeOn("a", "s"), Release{s, 3, peerA}, heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerB}},
 		"undone":                       {log: []Command{placeOn("a", "s"), Undo{s, 3, peerA}}, changes: []ChangeKind{Released}},
 		"undone, others hold it":       {log: []Command{placeOn("a", "s"), heldByB(placeOn("a", "s")), Undo{s, 3, peerA}}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerB}},
-		"undone by a stranger":         {log: []Command{placeOn("a", "s"), Undo{s, 3, peerB}}, on: "a", held: []Holder{peerA}},
+		"undone by a non-holder":       {log: []Command{placeOn("a", "s"), Undo{s, 3, peerB}}, on: "a", held: []Holder{peerA}},
 		"undone, an older one":         {log: []Command{placeOn("a", "s"), Undo{s, 2, peerA}}, on: "a", held: []Holder{peerA}},
-		"moved":                        {log: []Command{published, Move{s, "b", run("1")}}, changes: []ChangeKind{Moved}, on: "b"},
-		"moved to where it is":         {log: []Command{placeOn("a", "s"), Move{s, "a", run("1")}}, on: "a", held: []Holder{peerA}},
-		"moved, not placed":            {log: []Command{Move{s, "a", run("1")}}, err: ErrUnknownStream},
-		"moved to nowhere":             {log: []Command{placeOn("a", "s"), Move{s, "x", run("1")}}, err: ErrUnknownOrigin, on: "a", held: []Holder{peerA}},
-		"moved away from a dead one":   {log: []Command{placeOn("a", "s"), down, Move{s, "b", run("1")}}, changes: []ChangeKind{Moved}, on: "b"},
-		"released after the move":      {log: []Command{placeOn("a", "s"), Move{s, "b", run("1")}, heldByB(placeOn("b", "s")), Release{s, 3, peerB}}, on: "b", held: []Holder{peerB}},
+		"moved":                        {log: []Command{published, Move{s, "b", incarnation("1")}}, changes: []ChangeKind{Moved}, on: "b"},
+		"moved to where it is":         {log: []Command{placeOn("a", "s"), Move{s, "a", incarnation("1")}}, on: "a", held: []Holder{peerA}},
+		"moved, not placed":            {log: []Command{Move{s, "a", incarnation("1")}}, err: ErrUnknownStream},
+		"moved to nowhere":             {log: []Command{placeOn("a", "s"), Move{s, "x", incarnation("1")}}, err: ErrUnknownOrigin, on: "a", held: []Holder{peerA}},
+		"moved away from a dead one":   {log: []Command{placeOn("a", "s"), down, Move{s, "b", incarnation("1")}}, changes: []ChangeKind{Moved}, on: "b"},
+		"released after the move":      {log: []Command{placeOn("a", "s"), Move{s, "b", incarnation("1")}, heldByB(placeOn("b", "s")), Release{s, 3, peerB}}, on: "b", held: []Holder{peerB}},
 		"forgotten":                    {log: []Command{placeOn("a", "s"), Forget{s}}, changes: []ChangeKind{Forgotten}},
 		"forgotten, not placed":        {log: []Command{Forget{s}}, err: ErrUnknownStream},
 		"a name of 513 bytes":          {log: []Command{placeOn("a", strings.Repeat("x", MaxPart+1))}, err: ErrTooLong},
@@ -133,11 +133,11 @@ func TestRules(t *testing.T) {
 		"orphan, back at another peer": {log: []Command{placeOn("a", "s"), PeerGone{peerA}, heldByB(placeOn("b", "s"))}, changes: []ChangeKind{Held}, on: "a", held: []Holder{peerB}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			state := started()
+			state := twoOrigins()
 			before := len(c.log) - 1
-			log(state, c.log[:before]...)
+			applyEach(state, c.log[:before]...)
 			hash := state.Hash()
-			r := log(state, c.log[before])
+			r := applyEach(state, c.log[before])
 			if !errors.Is(r.Err, c.err) || (r.Err == nil) != (c.err == nil) {
 				t.Errorf("error = %v; want %v", r.Err, c.err)
 			}
@@ -159,7 +159,7 @@ func TestRules(t *testing.T) {
 }
 
 func TestCommandsOfOneEntryHaveTheirOwnGeneration(t *testing.T) {
-	s := started()
+	s := twoOrigins()
 	results := s.Apply(2, epoch, placeOn("a", "x"), placeOn("nowhere", "y"), placeOn("a", "z"), placeOn("a", "u"), placeOn("a", "v"))
 	if x, z := results[0].Placement.Generation, results[2].Placement.Generation; x != 3 || z != 5 {
 		t.Errorf("generations = %d, %d; want 3, 5: refused commands count", x, z)
@@ -175,7 +175,7 @@ func TestCommandsOfOneEntryHaveTheirOwnGeneration(t *testing.T) {
 }
 
 func TestTimeDoesNotGoBack(t *testing.T) {
-	s := started()
+	s := twoOrigins()
 	for _, at := range []time.Time{epoch.Add(-time.Hour), {}, time.UnixMilli(-5)} {
 		s.Apply(2, at, placeOn("a", "s"))
 		if !s.Now().Equal(epoch) {
@@ -192,19 +192,18 @@ func TestTimeDoesNotGoBack(t *testing.T) {
 	}
 }
 
-// TestExpiryAndOrphans: ten seconds after a release, ten minutes after a loss.
 func TestExpiryAndOrphans(t *testing.T) {
-	s := started()
+	s := twoOrigins()
 	at := func(d time.Duration, c Command) Result { return s.Apply(s.Index()+1, epoch.Add(d), c)[0] }
 	at(0, placeOn("a", "released")) // 3
 	at(0, placeOn("a", "lost"))     // 4
 	at(0, Release{named("released"), 3, peerA})
 	at(0, PeerGone{peerA})
 	if p, _ := s.Placement(named("lost")); !p.Orphaned {
-		t.Error("what a lost peer held alone is no orphan")
+		t.Error("placement of a lost peer is not orphaned")
 	}
 	if p, _ := s.Placement(named("released")); p.Orphaned {
-		t.Error("what a peer had released before it was lost is an orphan")
+		t.Error("placement released before the loss is orphaned")
 	}
 	if err := at(ReleaseAfter-time.Millisecond, Expire{named("released"), 3}).Err; !errors.Is(err, ErrStale) {
 		t.Errorf("Expire before ReleaseAfter = %v; want ErrStale", err)
@@ -225,8 +224,8 @@ func TestExpiryAndOrphans(t *testing.T) {
 	}
 }
 
-func TestDueIsWhatTimeHasEnded(t *testing.T) {
-	s := started()
+func TestDueReturnsExpiredDrainsAndPlacements(t *testing.T) {
+	s := twoOrigins()
 	s.Apply(2, epoch, placeOn("a", "one"), placeOn("a", "two"), placeOn("a", "lost"), placeOn("a", "held"), placeOn("a", "back"))
 	s.Apply(3, epoch, Release{named("two"), 4, peerA}, Release{named("back"), 7, peerA}, Drain{ID: "b", Until: epoch.Add(time.Second)})
 	s.Apply(4, epoch.Add(time.Second), Release{named("one"), 3, peerA}, heldByB(placeOn("a", "held")), heldByB(placeOn("a", "back")))
@@ -250,7 +249,7 @@ func TestDueIsWhatTimeHasEnded(t *testing.T) {
 	}
 	for _, r := range s.Apply(6, epoch.Add(time.Hour), s.Due(epoch.Add(time.Hour), epoch.Add(time.Hour), 9)...) {
 		if r.Err != nil {
-			t.Errorf("what is due is refused: %v", r.Err)
+			t.Errorf("due command refused: %v", r.Err)
 		}
 	}
 	if got := s.Due(epoch.Add(2*time.Hour), epoch.Add(2*time.Hour), 9); len(got) != 0 || s.Len() != 2 {
@@ -263,11 +262,11 @@ func TestClusterIsFoundedOnce(t *testing.T) {
 	if c, ok := s.Cluster(); ok {
 		t.Errorf("Cluster = %s before it was founded", c.ID)
 	}
-	log(s, Found{ID: ""})
-	if r := log(s, Found{ID: "first", Secret: Secret{1}}); !reflect.DeepEqual(kinds(r.Changes), []ChangeKind{Founded}) {
+	applyEach(s, Found{ID: ""})
+	if r := applyEach(s, Found{ID: "first", Secret: Secret{1}}); !reflect.DeepEqual(kinds(r.Changes), []ChangeKind{Founded}) {
 		t.Errorf("changes = %v; want founded", r.Changes)
 	}
-	if r := log(s, Found{ID: "second", Secret: Secret{2}}); r.Err != nil || r.Changes != nil {
+	if r := applyEach(s, Found{ID: "second", Secret: Secret{2}}); r.Err != nil || r.Changes != nil {
 		t.Errorf("second Found = %v, %v; want neither error nor change", r.Err, r.Changes)
 	}
 	if c, ok := s.Cluster(); !ok || c != (Cluster{ID: "first", Secret: Secret{1}}) {
@@ -275,32 +274,32 @@ func TestClusterIsFoundedOnce(t *testing.T) {
 	}
 }
 
-func TestWeightOfAnOperatorStays(t *testing.T) {
-	s := started()
-	log(s, Weigh{ID: "a", Weight: 7}, PutOrigin{Origin: but("a", func(o *Origin) { o.Weight, o.Incarnation = 900, run("2") })})
+func TestPinnedWeightSurvivesRegistration(t *testing.T) {
+	s := twoOrigins()
+	applyEach(s, Weigh{ID: "a", Weight: 7}, PutOrigin{Origin: originWith("a", func(o *Origin) { o.Weight, o.Incarnation = 900, incarnation("2") })})
 	if o, _ := s.Origin("a"); o.Weight != 7 || !o.WeightPinned {
 		t.Errorf("weight = %d; want 7 as the operator set it", o.Weight)
 	}
-	log(s, PutOrigin{Origin: but("b", func(o *Origin) { o.Weight, o.WeightPinned = 900, true })})
+	applyEach(s, PutOrigin{Origin: originWith("b", func(o *Origin) { o.Weight, o.WeightPinned = 900, true })})
 	if o, _ := s.Origin("b"); o.Weight != 900 || o.WeightPinned {
 		t.Errorf("weight = %d, pinned %v; want 900 as the origin says, and not pinned", o.Weight, o.WeightPinned)
 	}
 }
 
-func TestPlacementsOfAnOriginGoOldestFirst(t *testing.T) {
-	s := started()
+func TestPlacementsAreDroppedOldestFirst(t *testing.T) {
+	s := twoOrigins()
 	var want []string
 	for i := range 20 {
 		id := []string{"a", "b"}[i%2]
-		log(s, placeOn(id, fmt.Sprint("s", i)))
+		applyEach(s, placeOn(id, fmt.Sprint("s", i)))
 		if id == "a" && i != 6 {
 			want = append(want, fmt.Sprint("s", i))
 		}
 	}
-	log(s, Forget{named("s6")}, placeOn("a", "s6"))
+	applyEach(s, Forget{named("s6")}, placeOn("a", "s6"))
 	want = append(want, "s6")
 	var got []string
-	for _, c := range log(s, RemoveOrigin{"a"}).Changes {
+	for _, c := range applyEach(s, RemoveOrigin{"a"}).Changes {
 		if c.Kind == Released {
 			got = append(got, c.Stream.Name)
 		}

@@ -7,16 +7,15 @@ import (
 	"io"
 )
 
-// SnapshotVersion is the newest version of snapshots, see [Snapshot.For]. Every
-// version up to it is read.
+// SnapshotVersion is the newest snapshot format; all older ones are still read.
 const SnapshotVersion = 1
 
-// The types of blocks, in the order in which they stand.
+// The block types, in file order.
 const (
-	blockHead       = 'h' // what the state is as a whole
+	blockHead       = 'h'
 	blockOrigins    = 'o' // ordered by id
 	blockPlacements = 'p' // ordered by generation
-	blockEnd        = 'e' // what must have come before
+	blockEnd        = 'e' // totals for the reader to verify
 )
 
 // Snapshot is a state as it was at one index. It may be read by one goroutine
@@ -91,7 +90,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	bw.flush(blockHead)
 	for _, o := range s.origins {
 		bw.payload = appendOrigin(bw.payload, o)
-		bw.added(blockOrigins)
+		bw.endEntry(blockOrigins)
 	}
 	bw.flush(blockOrigins)
 	s.rows.write(bw)
@@ -134,8 +133,7 @@ func (r *reader) origin() Origin {
 	return o
 }
 
-// Restore reads a snapshot and returns the state that it was taken from.
-// ErrVersion: a newer version wrote it. ErrCorrupt: it is not whole.
+// Restore decodes a snapshot. Errors in the data match ErrVersion or ErrCorrupt.
 func Restore(r io.Reader) (*State, error) {
 	s, err := restore(r)
 	if err != nil {
@@ -169,7 +167,7 @@ func restore(from io.Reader) (*State, error) {
 			return nil, fmt.Errorf("block %q: %w", kind, err)
 		}
 		if kind == blockEnd {
-			return s.state, br.done()
+			return s.state, br.expectEOF()
 		}
 	}
 }
@@ -180,8 +178,8 @@ type restorer struct {
 	rows  rowReader
 }
 
-// block reads one block, of which the type is expected or a later one, and
-// returns what may follow.
+// block decodes a block whose type is expected or a later one. It returns the earliest type that
+// may follow.
 func (s *restorer) block(kind, expected byte, r *reader) (byte, error) {
 	switch {
 	case kind == blockHead && expected == blockHead:
@@ -230,12 +228,12 @@ func (s *restorer) origins(r *reader) {
 	}
 }
 
-// end compares what was read with what should have been.
+// end verifies the totals.
 func (s *restorer) end(r *reader) {
 	have := [4]uint64{uint64(len(s.state.homes.ordered)), uint64(s.state.placed.len), s.state.index, s.state.sequence}
 	for i, n := range have {
-		if said := r.uvarint(); r.err == nil && said != n {
-			r.fail(fmt.Sprintf("total %d is %d, said to be %d", i, n, said))
+		if want := r.uvarint(); r.err == nil && want != n {
+			r.fail(fmt.Sprintf("total %d is %d, expected %d", i, n, want))
 		}
 	}
 	s.state.watchAll(s.rows.idle)

@@ -37,8 +37,8 @@ func placements(s *State) []Placement {
 	return slices.SortedFunc(s.Placements(), func(a, b Placement) int { return a.Stream.Compare(b.Stream) })
 }
 
-// same fails unless two states agree in all that can be seen of them.
-func same(tb testing.TB, got, want *State) {
+// requireEqual fails unless two states are observably equal.
+func requireEqual(tb testing.TB, got, want *State) {
 	tb.Helper()
 	if got.Index() != want.Index() || got.Sequence() != want.Sequence() || !got.Now().Equal(want.Now()) || got.Len() != want.Len() {
 		tb.Errorf("index, sequence, now, len = %d, %d, %s, %d; want %d, %d, %s, %d", got.Index(), got.Sequence(), got.Now(), got.Len(),
@@ -67,8 +67,7 @@ func same(tb testing.TB, got, want *State) {
 	}
 }
 
-// dueSet is what will be due, in no order: of what is due at the same time either
-// may come first.
+// dueSet returns the commands that will become due, as a set.
 func dueSet(s *State) map[Command]bool {
 	set := make(map[Command]bool)
 	end := s.Now().Add(OrphanAfter)
@@ -85,7 +84,7 @@ func TestSnapshotRestores(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			same(t, restored, s)
+			requireEqual(t, restored, s)
 			if a, b := snapshotOf(t, restored), snapshotOf(t, s); !bytes.Equal(a, b) {
 				t.Errorf("snapshot of the restored state\n%x; want\n%x", a, b)
 			}
@@ -93,8 +92,7 @@ func TestSnapshotRestores(t *testing.T) {
 	}
 }
 
-// TestGoldenSnapshot restores what version 1 wrote, for ever, and writes the
-// same as long as version 1 is what is written.
+// Format 1 must stay readable and must be written byte for byte as before.
 func TestGoldenSnapshot(t *testing.T) {
 	const file = "testdata/snapshot-v1.hex"
 	now := hex.EncodeToString(snapshotOf(t, everyState(t)))
@@ -118,7 +116,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, restored, everyState(t))
+	requireEqual(t, restored, everyState(t))
 }
 
 func TestDamagedSnapshotIsRefused(t *testing.T) {
@@ -161,8 +159,7 @@ func unsealed(tb testing.TB, snapshot []byte) []byte {
 	}
 }
 
-// sealed makes a file with the right magic, lengths and checksums of what
-// unsealed returned, or of anything.
+// sealed is the inverse of unsealed. It accepts any input and adds valid framing.
 func sealed(b []byte) []byte {
 	var file bytes.Buffer
 	bw := newBlockWriter(&file, SnapshotVersion)
@@ -175,12 +172,11 @@ func sealed(b []byte) []byte {
 	return file.Bytes()
 }
 
-// TestFalseSnapshotIsRefused: what no state could have written is refused, even
-// with the right checksums.
-func TestFalseSnapshotIsRefused(t *testing.T) {
-	s := started()
-	log(s, placeOn("a", "one"), heldByB(placeOn("a", "one")), placeOn("b", "two"), PeerGone{peerA})
-	log(s, placeOn("a", "both"), heldByB(placeOn("a", "both")))
+// Invalid content is refused even if its checksums are correct.
+func TestInvalidSnapshotIsRefused(t *testing.T) {
+	s := twoOrigins()
+	applyEach(s, placeOn("a", "one"), heldByB(placeOn("a", "one")), placeOn("b", "two"), PeerGone{peerA})
+	applyEach(s, placeOn("a", "both"), heldByB(placeOn("a", "both")))
 	good := unsealed(t, snapshotOf(t, s))
 	if _, err := Restore(bytes.NewReader(sealed(good))); err != nil {
 		t.Fatalf("Restore of what was not changed = %v", err)
@@ -201,13 +197,13 @@ func TestFalseSnapshotIsRefused(t *testing.T) {
 	}
 	for _, b := range [][]byte{nil, good[:len(good)/2], append(slices.Clip(good), good...), []byte("h\x00\x00e\x00\x00")} {
 		if _, err := Restore(bytes.NewReader(sealed(b))); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("Restore of a false snapshot = %v; want ErrCorrupt", err)
+			t.Errorf("Restore of an invalid snapshot = %v; want ErrCorrupt", err)
 		}
 	}
 }
 
-// checkRestore restores a file, or sees it refused with a reason. What is taken
-// must be a state that writes itself the same ever after.
+// checkRestore requires that a file is either refused or yields a valid state that survives another
+// round trip.
 func checkRestore(tb testing.TB, file []byte) {
 	tb.Helper()
 	s, err := Restore(bytes.NewReader(file))

@@ -37,7 +37,7 @@ type State struct {
 	placed   store
 	expiry   expiry
 	changes  []Change // made by the entry that is being applied
-	given    []Result // see GiveBack
+	recycled []Result // see GiveBack
 }
 
 // NewState returns an empty state.
@@ -129,7 +129,7 @@ func (s *State) placement(n uint32, stream Stream) Placement {
 
 // usable returns nil when a stream may be placed on the given incarnation of an
 // origin now, by what is agreed; else the error that Place would return.
-func (s *State) usable(id OriginID, inc Incarnation) (*home, error) {
+func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
 	h := s.homes.byID[id]
 	switch {
 	case h == nil:
@@ -151,11 +151,11 @@ func (s *State) usable(id OriginID, inc Incarnation) (*home, error) {
 // present incarnation goes without saying: those of others are gone.
 func (s *State) live(n uint32) bool { return s.homeOf(n).origin.State != Down }
 
-func (s *State) homeOf(n uint32) *home { return s.homes.slots[s.placed.records.at(n).home] }
+func (s *State) homeOf(n uint32) *originEntry { return s.homes.slots[s.placed.records.at(n).home] }
 
 // insert places a stream that is not placed. Of the record, generation, stamp,
 // path and tenure are given.
-func (s *State) insert(name string, h *home, r record) uint32 {
+func (s *State) insert(name string, h *originEntry, r record) uint32 {
 	r.home = h.slot
 	n := s.placed.add(r, name)
 	h.append(n, &s.placed.records)
@@ -163,7 +163,7 @@ func (s *State) insert(name string, h *home, r record) uint32 {
 }
 
 // place places a stream that is not placed, now. The tenure is taken for it.
-func (s *State) place(stream Stream, h *home, publishing bool, tenure uint32) uint32 {
+func (s *State) place(stream Stream, h *originEntry, publishing bool, tenure uint32) uint32 {
 	st := &s.placed
 	n := s.insert(stream.Name, h, record{
 		generation: s.sequence, stamp: stampOf(s.now, publishing, len(stream.Name)),
@@ -189,9 +189,9 @@ func (s *State) setTenure(n uint32, t tenure) {
 	}
 }
 
-// home is an origin and the placements on it: a list through their records, so
+// originEntry is an origin and the placements on it: a list through their records, so
 // that all of them can go without a look at the others.
-type home struct {
+type originEntry struct {
 	origin      *Origin // replaced, never changed: snapshots share it
 	hash        uint64  // of the id, for the policy
 	slot        uint32
@@ -199,10 +199,12 @@ type home struct {
 	first, last uint32 // records, oldest first; or none
 }
 
-func (h *home) full() bool { return h.origin.MaxStreams > 0 && h.streams >= int(h.origin.MaxStreams) }
+func (h *originEntry) full() bool {
+	return h.origin.MaxStreams > 0 && h.streams >= int(h.origin.MaxStreams)
+}
 
 // append puts a new record at the end of the list.
-func (h *home) append(n uint32, records *arena[record]) {
+func (h *originEntry) append(n uint32, records *arena[record]) {
 	r := records.edit(n)
 	r.prev, r.next = h.last, none
 	if h.last == none {
@@ -215,7 +217,7 @@ func (h *home) append(n uint32, records *arena[record]) {
 }
 
 // unlink takes a record out of the list.
-func (h *home) unlink(n uint32, records *arena[record]) {
+func (h *originEntry) unlink(n uint32, records *arena[record]) {
 	r := *records.at(n)
 	if r.prev == none {
 		h.first = r.next
@@ -232,25 +234,25 @@ func (h *home) unlink(n uint32, records *arena[record]) {
 
 // homes holds the origins.
 type homes struct {
-	byID    map[OriginID]*home
-	ordered []*home // by id: no choice has to sort them
-	slots   []*home // by home.slot; nil: free
+	byID    map[OriginID]*originEntry
+	ordered []*originEntry // by id: no choice has to sort them
+	slots   []*originEntry // by home.slot; nil: free
 	free    []uint32
 }
 
-func newHomes() homes { return homes{byID: make(map[OriginID]*home)} }
+func newHomes() homes { return homes{byID: make(map[OriginID]*originEntry)} }
 
 func (hs *homes) find(id OriginID) (at int, known bool) {
-	return slices.BinarySearchFunc(hs.ordered, id, func(h *home, id OriginID) int { return cmp.Compare(h.origin.ID, id) })
+	return slices.BinarySearchFunc(hs.ordered, id, func(h *originEntry, id OriginID) int { return cmp.Compare(h.origin.ID, id) })
 }
 
 // put records an origin, a new one or the next state of a known one.
-func (hs *homes) put(o *Origin) *home {
+func (hs *homes) put(o *Origin) *originEntry {
 	if h := hs.byID[o.ID]; h != nil {
 		h.origin = o
 		return h
 	}
-	h := &home{origin: o, hash: hashText(hashStart, string(o.ID)), first: none, last: none}
+	h := &originEntry{origin: o, hash: hashText(hashStart, string(o.ID)), first: none, last: none}
 	if last := len(hs.free) - 1; last >= 0 {
 		h.slot, hs.free = hs.free[last], hs.free[:last]
 		hs.slots[h.slot] = h
@@ -265,7 +267,7 @@ func (hs *homes) put(o *Origin) *home {
 }
 
 // remove forgets an origin without placements.
-func (hs *homes) remove(h *home) {
+func (hs *homes) remove(h *originEntry) {
 	at, _ := hs.find(h.origin.ID)
 	hs.ordered = slices.Delete(hs.ordered, at, at+1)
 	delete(hs.byID, h.origin.ID)

@@ -25,7 +25,7 @@ func (r *record) publishing() bool { return r.stamp&publishingBit != 0 }
 func (r *record) size() int        { return int(r.stamp & sizeMask) }
 
 func stampOf(placedAt int64, publishing bool, size int) uint64 { //nolint:revive // a fact to keep
-	stamp := uint64(min(max(placedAt, 0), latest))<<16 | uint64(size)
+	stamp := uint64(min(max(placedAt, 0), maxMillis))<<16 | uint64(size)
 	if publishing {
 		stamp |= publishingBit
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// seeded returns a source of randomness and tells the seed.
+// seeded returns a random source and logs its seed.
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
 	seed := maphash.Bytes(maphash.MakeSeed(), nil)
@@ -44,18 +44,16 @@ func TestTableFindsWhatIsThere(t *testing.T) {
 	}
 }
 
-// longName is the i-th of names of every length.
+// longName returns unique names of varying length.
 func longName(i int) string { return strings.Repeat("n", i%(MaxPart/2)) + strconv.Itoa(i) }
 
-// TestSnapshotStandsStill: whatever happens after a snapshot was taken, in it is
-// what was there then, though places and pages are used again.
-func TestSnapshotStandsStill(t *testing.T) {
-	s := started()
+func TestSnapshotIsImmutable(t *testing.T) {
+	s := twoOrigins()
 	const many = 3 * pageSize
 	for i := range many {
 		c := placeOn("a", longName(i))
 		c.Stream.App, c.Holder.Epoch = fmt.Sprint("app", i%7), uint64(i%5)
-		log(s, c)
+		applyEach(s, c)
 	}
 	before := snapshotOf(t, s)
 	snapshot := s.Snapshot()
@@ -65,17 +63,17 @@ func TestSnapshotStandsStill(t *testing.T) {
 		case 0:
 			next := placeOn("b", strings.ToUpper(old.Name))
 			next.Stream.App = "elsewhere" + strconv.Itoa(i%7)
-			log(s, Forget{old}, next)
+			applyEach(s, Forget{old}, next)
 		case 1:
-			log(s, Move{old, "b", run("1")})
+			applyEach(s, Move{old, "b", incarnation("1")})
 		case 2:
-			log(s, Place{Stream: old, Holder: Holder{"new", uint64(i)}, Publish: true})
+			applyEach(s, Place{Stream: old, Holder: Holder{"new", uint64(i)}, Publish: true})
 		case 3:
 			p, _ := s.Placement(old)
-			log(s, Release{old, p.Generation, p.Holders[0]})
+			applyEach(s, Release{old, p.Generation, p.Holders[0]})
 		}
 	}
-	log(s, RemoveOrigin{"a"}, PutOrigin{Origin: origin("c")})
+	applyEach(s, RemoveOrigin{"a"}, PutOrigin{Origin: origin("c")})
 	var after bytes.Buffer
 	if _, err := snapshot.WriteTo(&after); err != nil {
 		t.Fatal(err)
@@ -85,10 +83,10 @@ func TestSnapshotStandsStill(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsReadWhileTheStateGoesOn is for the race detector above all.
-func TestSnapshotIsReadWhileTheStateGoesOn(t *testing.T) {
+// Mainly for the race detector.
+func TestSnapshotIsReadDuringApply(t *testing.T) {
 	random := seeded(t)
-	s := started()
+	s := twoOrigins()
 	for range 20 {
 		snapshot := s.Snapshot()
 		var want, got bytes.Buffer
@@ -100,7 +98,7 @@ func TestSnapshotIsReadWhileTheStateGoesOn(t *testing.T) {
 		}()
 		for reading := true; reading; {
 			for range 100 {
-				log(s, randomCommand(random, s))
+				applyEach(s, randomCommand(random, s))
 			}
 			select {
 			case <-read:
@@ -117,17 +115,17 @@ func TestSnapshotIsReadWhileTheStateGoesOn(t *testing.T) {
 // TestMemoryIsUsedAgain: what comes and goes takes no more memory than what is
 // there at one time, and when all is gone none is left.
 func TestMemoryIsUsedAgain(t *testing.T) {
-	s := started()
-	log(s, placeOn("a", "stays"))
+	s := twoOrigins()
+	applyEach(s, placeOn("a", "stays"))
 	const many = 2000
 	stream := func(i int) Stream {
 		return Stream{VHost: "v" + strconv.Itoa(i/3), App: "app" + strconv.Itoa(i/2), Name: longName(i)}
 	}
 	place := func(i int) Place {
-		return Place{Stream: stream(i), Origin: "a", Incarnation: run("1"), Holder: Holder{"p", uint64(i % 100)}}
+		return Place{Stream: stream(i), Origin: "a", Incarnation: incarnation("1"), Holder: Holder{"p", uint64(i % 100)}}
 	}
 	for i := range many {
-		log(s, place(i))
+		applyEach(s, place(i))
 	}
 	st := &s.placed
 	numbers := func() [4]int {
@@ -136,7 +134,7 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	full := numbers()
 	for i := range 10 * many {
 		p, _ := s.Placement(stream(i))
-		log(s, place(i+1), Release{stream(i), p.Generation, p.Holders[0]}, Forget{stream(i)}, place(i+many))
+		applyEach(s, place(i+1), Release{stream(i), p.Generation, p.Holders[0]}, Forget{stream(i)}, place(i+many))
 	}
 	now := numbers()
 	for i, what := range []string{"records", "pages of names", "paths", "tenures"} {
@@ -147,17 +145,16 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	if got := len(s.expiry.idle.items); got > 100 {
 		t.Errorf("%d placements wait to expire; none is idle", got)
 	}
-	log(s, RemoveOrigin{"a"})
+	applyEach(s, RemoveOrigin{"a"})
 	if left := numbers(); left != [4]int{} || len(st.vhosts) != 0 {
 		t.Errorf("%v and %d vhosts are left of nothing", left, len(st.vhosts))
 	}
 }
 
-// TestReplayIsDeterministic: a log gives two machines the same bytes, though one
-// of them was restarted from a snapshot on the way.
+// One log yields equal snapshots on two peers, even if one of them restarts from snapshots.
 func TestReplayIsDeterministic(t *testing.T) {
 	random := seeded(t)
-	one, two := started(), started()
+	one, two := twoOrigins(), twoOrigins()
 	for entry := range 400 {
 		var batch []Command
 		for range 1 + random.IntN(30) {
@@ -179,7 +176,7 @@ func TestReplayIsDeterministic(t *testing.T) {
 			t.Fatalf("the hashes differ after entry %d", entry)
 		}
 	}
-	same(t, two, one)
+	requireEqual(t, two, one)
 	if !bytes.Equal(snapshotOf(t, one), snapshotOf(t, two)) {
 		t.Error("the snapshots differ")
 	}
@@ -192,7 +189,7 @@ func randomCommand(random *rand.Rand, s *State) Command {
 	h := Holder{Peer: []string{"p", "q"}[random.IntN(2)], Epoch: random.Uint64N(2)}
 	switch random.IntN(30) {
 	default:
-		return Place{Stream: stream, Origin: id, Incarnation: run("1"), Holder: h, Publish: random.IntN(2) == 0}
+		return Place{Stream: stream, Origin: id, Incarnation: incarnation("1"), Holder: h, Publish: random.IntN(2) == 0}
 	case 1, 2, 3:
 		return Release{Stream: stream, Generation: p.Generation, Holder: h}
 	case 4, 5:
@@ -202,15 +199,15 @@ func randomCommand(random *rand.Rand, s *State) Command {
 	case 7:
 		return Undo{Stream: stream, Generation: p.Generation, Holder: h}
 	case 8:
-		return Move{Stream: stream, To: id, Incarnation: run("1")}
+		return Move{Stream: stream, To: id, Incarnation: incarnation("1")}
 	case 9:
 		return Forget{Stream: stream}
 	case 10:
 		return PeerGone{Holder: h}
 	case 11:
-		return PutOrigin{Origin: but(string(id), func(o *Origin) { o.Weight = random.Uint32N(5) })}
+		return PutOrigin{Origin: originWith(string(id), func(o *Origin) { o.Weight = random.Uint32N(5) })}
 	case 12:
-		return SetUp{ID: id, Incarnation: run("1"), Up: random.IntN(4) > 0}
+		return SetUp{ID: id, Incarnation: incarnation("1"), Up: random.IntN(4) > 0}
 	case 13:
 		if random.IntN(10) == 0 {
 			return RemoveOrigin{ID: id}

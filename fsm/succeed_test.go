@@ -5,20 +5,20 @@ import (
 	"testing"
 )
 
-func TestABackupSucceedsTheStateOfARunningCluster(t *testing.T) {
-	saved := started()
+func TestBackupIsMergedWithRunningState(t *testing.T) {
+	saved := twoOrigins()
 	publishes := placeOn("a", "s")
 	publishes.Publish = true
-	log(saved, Found{ID: "saved"}, publishes, placeOn("b", "gone with its run"), Weigh{"a", 7}, Drain{ID: "a"},
+	applyEach(saved, Found{ID: "saved"}, publishes, placeOn("b", "gone with its run"), Weigh{"a", 7}, Drain{ID: "a"},
 		PutOrigin{Origin: origin("removed since")})
 	s, err := Restore(bytes.NewReader(snapshotOf(t, saved)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := started()
-	log(now, Found{ID: "now"}, PutOrigin{Origin: origin("new")}, PutOrigin{Origin: but("b", func(o *Origin) { o.Incarnation = run("2") })})
+	now := twoOrigins()
+	applyEach(now, Found{ID: "now"}, PutOrigin{Origin: origin("new")}, PutOrigin{Origin: originWith("b", func(o *Origin) { o.Incarnation = incarnation("2") })})
 	for range 100 {
-		log(now, placeOn("a", "later"), Forget{named("later")})
+		applyEach(now, placeOn("a", "later"), Forget{named("later")})
 	}
 
 	s.Succeed(now)
@@ -26,7 +26,7 @@ func TestABackupSucceedsTheStateOfARunningCluster(t *testing.T) {
 		t.Errorf("cluster = %s; want the one that runs", c.ID)
 	}
 	want := map[OriginID]Origin{
-		"a": but("a", func(o *Origin) { o.Weight = 7 }), "b": but("b", func(o *Origin) { o.Incarnation = run("2") }),
+		"a": originWith("a", func(o *Origin) { o.Weight = 7 }), "b": originWith("b", func(o *Origin) { o.Incarnation = incarnation("2") }),
 		"new": origin("new"), "removed since": origin("removed since"),
 	}
 	for _, o := range s.Origins() {
@@ -41,12 +41,12 @@ func TestABackupSucceedsTheStateOfARunningCluster(t *testing.T) {
 	if p, _ := s.Placement(named("s")); !p.Orphaned || p.Publishing || len(p.Holders) > 0 || !p.IdleSince.Equal(now.Now()) || s.Len() != 1 {
 		t.Errorf("placement = %+v of %d; want an orphan, and no other", p, s.Len())
 	}
-	if made := log(s, placeOn("a", "next")).Placement; made.Generation <= now.Sequence() {
+	if made := applyEach(s, placeOn("a", "next")).Placement; made.Generation <= now.Sequence() {
 		t.Errorf("generation = %d; want more than %d", made.Generation, now.Sequence())
 	}
 	restored, err := Restore(bytes.NewReader(snapshotOf(t, s)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	same(t, restored, s)
+	requireEqual(t, restored, s)
 }

@@ -9,15 +9,13 @@ import (
 	"time"
 )
 
-// DefaultVHost is the vhost of every stream whose host or vhost parameter is
-// not configured as one of its own, as in SRS.
+// DefaultVHost is the vhost of streams whose host is not a configured vhost, as in SRS.
 const DefaultVHost = "__defaultVhost__"
 
 // ErrStreamName is returned by [ParseStream] for text that names no stream.
 var ErrStreamName = errors.New("not a stream name, want [vhost/]app/name")
 
-// Stream names one live stream. It is comparable and the key of everything
-// the cluster agrees on. App may hold slashes; VHost and Name never do.
+// Stream identifies a live stream. App may contain slashes; VHost and Name never do.
 type Stream struct {
 	VHost string
 	App   string
@@ -100,9 +98,8 @@ func (p Protocol) String() string {
 	}
 }
 
-// Endpoints lists where an origin serves each protocol, complete: RTMP, HTTP
-// and API as host:port, SRT and RTC as udp://host:port or tcp://host:port. The
-// first of each list is the one to use.
+// Endpoints lists the full addresses at which an origin serves each protocol: host:port for RTMP,
+// HTTP and API, udp://host:port or tcp://host:port for SRT and RTC. The first of each list is used.
 type Endpoints struct {
 	RTMP []string `json:"rtmp,omitempty"`
 	HTTP []string `json:"http,omitempty"`
@@ -135,8 +132,8 @@ func (e Endpoints) Lists() [][]string { return [][]string{e.RTMP, e.HTTP, e.API,
 // OriginState says what an origin may be used for.
 type OriginState uint8
 
-// Up takes new streams; Draining keeps what it has until its deadline; Down is
-// agreed to be dead, and its streams are placed anew when next asked for.
+// Up accepts new streams. Draining keeps its streams until its deadline. Down is agreed to be dead:
+// its streams are placed elsewhere on their next request.
 const (
 	Up OriginState = iota
 	Down
@@ -157,11 +154,11 @@ func (s OriginState) String() string {
 	}
 }
 
-// DefaultWeight is the weight of an origin that names none. An origin of
-// weight 200 is given twice its streams, one of weight 0 none.
+// DefaultWeight applies when an origin sets no weight. Weight 200 gets twice as many streams,
+// weight 0 none.
 const DefaultWeight = 100
 
-// Origin is a media server and what is agreed about it.
+// Origin is the replicated state of a media server.
 type Origin struct {
 	ID          OriginID
 	Incarnation Incarnation
@@ -174,14 +171,14 @@ type Origin struct {
 	// configuration changes it.
 	WeightPinned bool
 	MaxStreams   uint32 // 0: no cap
-	Static       bool   // from a configuration, so it never expires, only fails
+	Static       bool   // configured; sends no heartbeats
 	State        OriginState
 	DrainUntil   time.Time // when Draining: end of the grace; zero: no deadline
 	UpSince      time.Time // start of the current time in Up, for slow start
 }
 
-// Holder is one run of a peer. What a dead run held can be told from what the
-// restarted peer holds, since its epoch differs.
+// Holder is one run of a peer. The epoch separates the holds of a restarted peer from those of its
+// previous run.
 type Holder struct {
 	Peer  string
 	Epoch uint64
@@ -192,10 +189,10 @@ type Placement struct {
 	Stream      Stream
 	Origin      OriginID
 	Incarnation Incarnation // of the origin when the stream was placed
-	Generation  uint64      // number of the command that made it; fences later ones
+	Generation  uint64      // sequence number of the command that created it; a fencing token
 	PlacedAt    time.Time
 	Publishing  bool
-	Holders     []Holder  // peers with at least one session, sorted; none: about to go
-	IdleSince   time.Time // when the last holder went; zero: held
+	Holders     []Holder  // peers with at least one session, sorted; empty: idle
+	IdleSince   time.Time // when the last holder left; zero: held
 	Orphaned    bool      // the last holder was a peer that was lost
 }

@@ -8,17 +8,16 @@ import (
 	"time"
 )
 
-// Why bytes of a log or a snapshot were refused.
+// Errors from decoding a batch or a snapshot.
 var (
-	// ErrVersion means that a newer srsx wrote them.
+	// ErrVersion means that a newer srsx wrote the data.
 	ErrVersion = errors.New("written by a newer version")
-	// ErrCorrupt means that they are not what any version writes.
+	// ErrCorrupt means that the data is damaged.
 	ErrCorrupt = errors.New("corrupt")
 )
 
-// latest bounds times on the wire, in milliseconds around 1970: far beyond any
-// deadline, and what a placement has room for.
-const latest = 1<<47 - 1
+// maxMillis bounds the magnitude of encoded times, in Unix milliseconds.
+const maxMillis = 1<<47 - 1
 
 func appendText(b []byte, text string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(text))), text...)
@@ -33,7 +32,7 @@ func appendTexts(b []byte, texts []string) []byte {
 }
 
 func appendTime(b []byte, t time.Time) []byte {
-	return binary.AppendVarint(b, min(max(millisOf(t), -latest), latest))
+	return binary.AppendVarint(b, min(max(millisOf(t), -maxMillis), maxMillis))
 }
 
 // flags packs what is true, the first argument in the lowest bit.
@@ -59,9 +58,8 @@ func appendHolder(b []byte, h Holder) []byte {
 	return binary.AppendUvarint(appendText(b, h.Peer), h.Epoch)
 }
 
-// reader takes values from the front of text. The first value that is not there
-// or not what the encoder writes, byte for byte, ends it: err says so, and all
-// later values are zero. Texts share the memory of text.
+// reader decodes values from the front of text and accepts only their canonical encoding. After the
+// first error all values are zero. Decoded strings share the memory of text.
 type reader struct {
 	text string
 	err  error
@@ -84,8 +82,7 @@ func (r *reader) octet() byte {
 	return c
 }
 
-// uvarint reads what binary.AppendUvarint writes: seven bits a byte, lowest
-// first, and never a last byte of zero.
+// uvarint is like binary.Uvarint but rejects zero padding.
 func (r *reader) uvarint() uint64 {
 	var v uint64
 	for i := range min(len(r.text), binary.MaxVarintLen64) {
@@ -118,14 +115,13 @@ func (r *reader) below(limit uint64, what string) uint64 {
 	return v
 }
 
-// count reads how many items follow; each takes a byte at least.
+// count reads a number of items. Each needs at least one byte, which bounds allocations.
 func (r *reader) count(what string) int { return int(r.below(uint64(len(r.text))+1, what)) }
 
 func (r *reader) uint32() uint32 { return uint32(r.below(1<<32, "number")) }
 
 func (r *reader) string() string { return r.take(r.uvarint()) }
 
-// take reads n bytes.
 func (r *reader) take(n uint64) string {
 	if n > uint64(len(r.text)) {
 		r.fail("cut off")
@@ -136,18 +132,17 @@ func (r *reader) take(n uint64) string {
 	return s
 }
 
-// own reads a text that is kept for long: a copy, so that it does not keep the
-// whole of what was read in memory.
-func (r *reader) own() string { return strings.Clone(r.string()) }
+// stringCopy reads a long-lived string, which must not pin the whole input.
+func (r *reader) stringCopy() string { return strings.Clone(r.string()) }
 
-func (r *reader) owns() []string {
+func (r *reader) stringCopies() []string {
 	n := r.count("list")
 	if n == 0 {
 		return nil
 	}
 	list := make([]string, n)
 	for i := range list {
-		list[i] = r.own()
+		list[i] = r.stringCopy()
 	}
 	return list
 }
@@ -155,7 +150,7 @@ func (r *reader) owns() []string {
 // millis reads a time in unix ms.
 func (r *reader) millis() int64 {
 	ms := r.varint()
-	if ms < -latest || ms > latest {
+	if ms < -maxMillis || ms > maxMillis {
 		r.fail("time out of range")
 		return 0
 	}
@@ -184,10 +179,10 @@ func (r *reader) incarnation() Incarnation {
 
 func (r *reader) holder() Holder { return Holder{Peer: r.string(), Epoch: r.uvarint()} }
 
-// end fails when something is left.
+// end returns the first error. Trailing bytes are an error.
 func (r *reader) end() error {
 	if r.err == nil && r.text != "" {
-		r.fail("more than was announced")
+		r.fail("trailing bytes")
 	}
 	return r.err
 }

@@ -137,7 +137,7 @@ func (d *Decider) query(w lb.Want) fsm.Query {
 	return fsm.Query{
 		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Now: time.Now(),
 		Load: func(id lb.OriginID) fsm.Load {
-			return fsm.Load{CPUPercent: d.loads[id].CPUPercent, Coming: d.coming[id]}
+			return fsm.Load{CPUPercent: d.loads[id].CPUPercent, Pending: d.coming[id]}
 		},
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"srsx/lb/liveness"
 )
 
-// desk is a decider and the state that its commands make, when they are applied.
+// deciderFixture is a decider with a state.
 type desk struct {
 	*decide.Decider
 
@@ -23,7 +23,7 @@ type nobody struct{}
 func (nobody) ProposeUp(lb.OriginID, lb.Incarnation, string)   {}
 func (nobody) ProposeDown(lb.OriginID, lb.Incarnation, string) {}
 
-// open returns a desk that knows origins a and b.
+// newDeciderFixture registers origins a and b.
 func open(t *testing.T, limits decide.Limits) *desk {
 	t.Helper()
 	d := &desk{decide.New(fsm.Policy{}, limits, nobody{}, liveness.Config{}), fsm.NewState()}
@@ -46,7 +46,7 @@ func (d *desk) apply(c fsm.Command) {
 	d.Settled(c)
 }
 
-// place has a stream chosen for, and nothing applied.
+// choose assigns an origin without applying the command.
 func (d *desk) place(vhost, name string) (fsm.Place, error) {
 	stream := lb.Stream{VHost: vhost, App: "live", Name: name}
 	return d.Place(d.state, lb.Want{Stream: stream, Protocol: lb.RTMP}, fsm.Holder{Peer: "p", Epoch: 1})
@@ -64,9 +64,9 @@ func TestPlacementsAreLimited(t *testing.T) {
 		"in the vhost":       {limits: decide.Limits{PlacementsPerVHost: 1}, vhost: "v", full: true},
 		"in another vhost":   {limits: decide.Limits{PlacementsPerVHost: 1}, vhost: "other"},
 		"room again":         {limits: decide.Limits{Placements: 1}, vhost: "v", after: func(d *desk, p fsm.Place) { d.apply(fsm.Forget{Stream: p.Stream}) }},
-		"another under way":  {limits: decide.Limits{Placements: 2}, vhost: "v", full: true, after: func(d *desk, _ fsm.Place) { _, _ = d.place("other", "x") }},
+		"another pending":    {limits: decide.Limits{Placements: 2}, vhost: "v", full: true, after: func(d *desk, _ fsm.Place) { _, _ = d.place("other", "x") }},
 		"another in its own": {limits: decide.Limits{PlacementsPerVHost: 2}, vhost: "v", after: func(d *desk, _ fsm.Place) { _, _ = d.place("other", "x") }},
-		"another that came to nothing": {limits: decide.Limits{Placements: 2}, vhost: "v", after: func(d *desk, _ fsm.Place) {
+		"another that failed": {limits: decide.Limits{Placements: 2}, vhost: "v", after: func(d *desk, _ fsm.Place) {
 			p, _ := d.place("v", "x")
 			d.Settled(p)
 		}},
@@ -92,8 +92,8 @@ func TestPlacementsAreLimited(t *testing.T) {
 	}
 }
 
-// A stream takes one place however many ask for it, and keeps it when its origin dies.
-func TestWhatIsPlacedIsNotLimited(t *testing.T) {
+// A stream counts once, also with concurrent requests or when it changes origins.
+func TestPlacedStreamIsExemptFromLimits(t *testing.T) {
 	d := open(t, decide.Limits{Placements: 1, PlacementsPerVHost: 1})
 	first, err := d.place("v", "s")
 	if err != nil {
@@ -119,7 +119,7 @@ func TestOriginsAreLimited(t *testing.T) {
 		t.Fatalf("News of a third origin = %v, %v", news, err)
 	}
 	if _, _, err := d.News(d.state, registration("d")); !errors.Is(err, fsm.ErrFull) {
-		t.Errorf("News of a fourth while the third is under way = %v; want ErrFull", err)
+		t.Errorf("News of a fourth while the third is pending = %v; want ErrFull", err)
 	}
 	if _, _, err := d.News(d.state, registration("c")); err != nil {
 		t.Errorf("News of the third once more = %v", err)

@@ -39,7 +39,7 @@ func (d *Decider) Admit(ctx context.Context, old lb.Origin, r lb.Registration) e
 	}) {
 		return nil
 	}
-	if d.tracker.Ask(ctx, old) == nil {
+	if d.tracker.Check(ctx, old) == nil {
 		return fmt.Errorf("%w: %s is in use by an origin that is alive", lb.ErrDuplicateOrigin, r.Origin.ID)
 	}
 	return nil

@@ -14,57 +14,56 @@ import (
 
 var errSeenDead = errors.New("seen dead")
 
-// others are the other peers, as one voice.
-type others struct {
-	mu    sync.Mutex
-	asked int
-	says  error
+// fakePoll returns a preset verdict of the other peers.
+type fakePoll struct {
+	mu      sync.Mutex
+	asked   int
+	verdict error
 }
 
-func (o *others) poll(context.Context, lb.Origin) error {
+func (o *fakePoll) poll(context.Context, lb.Origin) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.asked++
-	return o.says
+	return o.verdict
 }
 
-func (o *others) say(err error) { o.mu.Lock(); defer o.mu.Unlock(); o.says = err }
-func (o *others) count() int    { o.mu.Lock(); defer o.mu.Unlock(); return o.asked }
+func (o *fakePoll) setVerdict(err error) { o.mu.Lock(); defer o.mu.Unlock(); o.verdict = err }
+func (o *fakePoll) count() int           { o.mu.Lock(); defer o.mu.Unlock(); return o.asked }
 
-// now returns an origin as it is agreed to be.
-func (w *world) now(id lb.OriginID) lb.Origin {
+func (w *fixture) now(id lb.OriginID) lb.Origin {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.origin[id]
 }
 
-// polled runs a test in which other peers have a word.
-func polled(t *testing.T, test func(w *world, o *others)) {
+// withPoll runs a test in which the tracker polls other peers.
+func withPoll(t *testing.T, test func(w *fixture, o *fakePoll)) {
 	t.Helper()
-	o := &others{says: liveness.ErrUnsettled}
-	in(t, func(w *world) { test(w, o) }, o.poll)
+	o := &fakePoll{verdict: liveness.ErrInconclusive}
+	withTracker(t, func(w *fixture) { test(w, o) }, o.poll)
 }
 
-func TestOthersDecideOnASuspect(t *testing.T) {
-	polled(t, func(w *world, o *others) {
+func TestPollDecidesOnSuspect(t *testing.T) {
+	withPoll(t, func(w *fixture, o *fakePoll) {
 		w.watch("a", "1", false)
 		w.kill("a") // as seen from here
 		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(time.Second)
 		w.expect()
-		o.say(errSeenDead)
+		o.setVerdict(errSeenDead)
 		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(4 * time.Second)
 		w.expect() // not so soon again
 		w.after(2 * time.Second)
 		w.expect("5s a down: dial refused; seen dead")
 		if w.probed("a") != 0 {
-			w.Errorf("probed %d times from here; want others only to have the word", w.probed("a"))
+			w.Errorf("probed %d times from here; want only the poll", w.probed("a"))
 		}
 		w.revive("a")
 		w.after(10 * time.Second)
 		w.expect("5s a down: dial refused; seen dead")
-		o.say(nil)
+		o.setVerdict(nil)
 		w.after(5 * time.Second)
 		if a := w.now("a"); a.State != lb.Up {
 			w.Errorf("the origin is %s after all see it alive; want up", a.State)
@@ -72,8 +71,8 @@ func TestOthersDecideOnASuspect(t *testing.T) {
 	})
 }
 
-func TestOthersAreAskedOnlyWhenTheOwnProbeFails(t *testing.T) {
-	polled(t, func(w *world, o *others) {
+func TestPollRunsOnlyAfterLocalProbeFails(t *testing.T) {
+	withPoll(t, func(w *fixture, o *fakePoll) {
 		w.watch("a", "1", false)
 		w.after(3 * ttl)
 		if n := o.count(); n != 0 {
@@ -85,7 +84,7 @@ func TestOthersAreAskedOnlyWhenTheOwnProbeFails(t *testing.T) {
 		if n := o.count(); n < 10 || n > 13 {
 			w.Errorf("polled %d times in a minute of doubt; want once in 5 s", n)
 		}
-		o.say(errSeenDead)
+		o.setVerdict(errSeenDead)
 		w.after(ttl + time.Second)
 		if a := w.now("a"); a.State != lb.Down {
 			w.Errorf("the origin is %s; want down", a.State)
@@ -93,10 +92,8 @@ func TestOthersAreAskedOnlyWhenTheOwnProbeFails(t *testing.T) {
 	})
 }
 
-// TestSilenceAloneTellsOfAnOriginThatCannotBeProbed: neither a peer's dial nor
-// other peers can.
-func TestSilenceAloneTellsOfAnOriginThatCannotBeProbed(t *testing.T) {
-	test := func(w *world) {
+func TestUnprobeableOriginGoesDownOnlyBySilence(t *testing.T) {
+	test := func(w *fixture) {
 		w.watch("a", "1", false)
 		w.mu.Lock()
 		w.dead["a"] = liveness.ErrNothingToProbe
@@ -113,19 +110,19 @@ func TestSilenceAloneTellsOfAnOriginThatCannotBeProbed(t *testing.T) {
 			w.Errorf("the origin is %s after a heartbeat; want up", a.State)
 		}
 	}
-	t.Run("alone", func(t *testing.T) { in(t, test) })
+	t.Run("alone", func(t *testing.T) { withTracker(t, test) })
 	t.Run("with others", func(t *testing.T) {
-		polled(t, func(w *world, _ *others) { test(w) })
+		withPoll(t, func(w *fixture, _ *fakePoll) { test(w) })
 	})
 }
 
-func TestHeartbeatFromBeforeTheEdgeSaysNothing(t *testing.T) {
-	in(t, func(w *world) {
+func TestHeartbeatOlderThanFailureIsIgnored(t *testing.T) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.tracker.Suspect("a", errors.New("dial refused"))
 		w.after(time.Second)
-		w.tracker.BeatAt("a", time.Now().Add(-2*time.Second)) // told late by another peer
+		w.tracker.BeatAt("a", time.Now().Add(-2*time.Second)) // reported late by another peer
 		synctest.Wait()
 		w.expect("0s a down: dial refused; connection refused")
 	})

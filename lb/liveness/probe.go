@@ -14,14 +14,12 @@ import (
 	"srsx/lb"
 )
 
-// ErrNothingToProbe means that an origin has no endpoint that [Probe] could ask:
-// neither answers nor refusals can be had of it.
+// ErrNothingToProbe means that an origin has only UDP endpoints.
 var ErrNothingToProbe = errors.New("no TCP endpoint to probe")
 
-// Probe returns nil when an origin accepts a connection for its media and its
-// process shows that it runs: a process that hangs still has a kernel that
-// accepts. An HTTP API has to answer a request, and where none is known, RTMP a
-// handshake. ctx has to have an end.
+// Probe returns nil if an origin accepts a media connection and responds. Accepting is not enough,
+// since the kernel does that for a hung process too. The HTTP API must answer a request; without an
+// API, RTMP must answer a handshake. ctx must have a deadline.
 func Probe(ctx context.Context, o lb.Origin) error {
 	rtmp, api := firstTCP(o.Endpoints.RTMP), firstTCP(o.Endpoints.API)
 	media := cmp.Or(rtmp, firstTCP(o.Endpoints.HTTP, o.Endpoints.RTC))
@@ -36,23 +34,21 @@ func Probe(ctx context.Context, o lb.Origin) error {
 		}
 		defer conn.Close()
 		if rtmp != "" && api == "" {
-			return greet(ctx, conn)
+			return probeRTMP(ctx, conn)
 		}
 	}
 	if api != "" {
-		return askVersion(ctx, api)
+		return probeAPI(ctx, api)
 	}
 	return nil
 }
 
-// greet sends C0 and C1, after which a server of RTMP sends S0 (RTMP 1.0 section
-// 5.2), and then the end of what it says, at which any other server hangs up. Both
-// are a sign of life, as is a server that is full and hangs up at once: only silence
-// is none.
-func greet(ctx context.Context, conn net.Conn) error {
+// probeRTMP sends C0 and C1 and half-closes. An RTMP server replies with S0 (RTMP 1.0 section 5.2);
+// a full server or other software closes. Only silence fails the probe.
+func probeRTMP(ctx context.Context, conn net.Conn) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	hello := make([]byte, 1+1536)
-	hello[0] = 3 // the version; what C1 holds is of no interest
+	hello[0] = 3 // C0: the version; the content of C1 is irrelevant
 	_, _ = conn.Write(hello)
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.CloseWrite()
@@ -74,8 +70,8 @@ func firstTCP(lists ...[]string) string {
 	return ""
 }
 
-// askVersion wants any answer of HTTP: other software has other paths.
-func askVersion(ctx context.Context, addr string) error {
+// probeAPI accepts any HTTP status, since the origin need not be SRS.
+func probeAPI(ctx context.Context, addr string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/api/v1/versions", http.NoBody)
 	if err != nil {
 		return fmt.Errorf("probe API: %w", err)

@@ -15,9 +15,9 @@ import (
 	"srsx/lb/liveness"
 )
 
-// serving returns the address of a port at which serve has each connection, which
-// stays open until the test ends unless serve closes it.
-func serving(t *testing.T, serve func(net.Conn)) string {
+// listen passes each connection to serve and returns the address. Connections stay open until the
+// test ends, unless serve closes them.
+func listen(t *testing.T, serve func(net.Conn)) string {
 	t.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -38,8 +38,8 @@ func serving(t *testing.T, serve func(net.Conn)) string {
 	return ln.Addr().String()
 }
 
-// greets answers C0 and C1 by S0.
-func greets(conn net.Conn) {
+// answerHandshake replies to C0 and C1 with S0.
+func answerHandshake(conn net.Conn) {
 	hello := make([]byte, 1537)
 	if _, err := io.ReadFull(conn, hello); err == nil && hello[0] == 3 {
 		_, _ = conn.Write(hello[:1])
@@ -47,10 +47,10 @@ func greets(conn net.Conn) {
 }
 
 func TestProbe(t *testing.T) {
-	open := serving(t, greets)
-	full := serving(t, func(conn net.Conn) { _ = conn.Close() })
-	other := serving(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn); _ = conn.Close() })
-	hung := serving(t, func(net.Conn) {})
+	open := listen(t, answerHandshake)
+	full := listen(t, func(conn net.Conn) { _ = conn.Close() })
+	other := listen(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn); _ = conn.Close() })
+	hung := listen(t, func(net.Conn) {})
 	closed := "127.0.0.1:1"
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/api/v1/versions" {
@@ -96,9 +96,9 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// The kernel of a process that hangs accepts for it.
-func TestOriginThatAcceptsAndSaysNothingIsDead(t *testing.T) {
-	hung := serving(t, func(net.Conn) {})
+// The kernel accepts connections for a hung process.
+func TestProbeFailsOnHungOrigin(t *testing.T) {
+	hung := listen(t, func(net.Conn) {})
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	err := liveness.Probe(ctx, lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{hung}}})

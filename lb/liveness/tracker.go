@@ -1,7 +1,5 @@
-// Package liveness decides whether origins are alive: from their heartbeats,
-// from dials that failed, and from probes of its own. It knows no backend and
-// reports edges only, so that what is agreed changes when an origin does and
-// not with every heartbeat.
+// Package liveness is the failure detector for origins. It uses heartbeats, failed dials and
+// probes. It reports only transitions between up and down, so heartbeats stay out of the log.
 package liveness
 
 import (
@@ -15,13 +13,12 @@ import (
 	"srsx/lb/ticks"
 )
 
-// The pace of the tracker.
 const (
-	tick         = 500 * time.Millisecond // a leader at rest does little else than to be woken
+	tick         = 500 * time.Millisecond // long, because wakeups dominate the CPU use of an idle leader
 	probeTimeout = 2 * time.Second
-	firstRetry   = 500 * time.Millisecond // between probes of an origin that is down, doubling
-	lastRetry    = 5 * time.Second
-	pollRest     = 5 * time.Second // after nothing was settled about an origin that is up
+	minBackoff   = 500 * time.Millisecond // backoff between probes of a down origin; doubles
+	maxBackoff   = 5 * time.Second
+	pollBackoff  = 5 * time.Second // after an inconclusive poll of an origin that is up
 )
 
 // Proposer has the backend agree on an edge. It is called without locks held.
@@ -33,8 +30,8 @@ type Proposer interface {
 // Prober returns nil when an origin is alive.
 type Prober func(ctx context.Context, o lb.Origin) error
 
-// Ask probes an origin, which has two seconds to answer.
-func (p Prober) Ask(ctx context.Context, o lb.Origin) error {
+// Check probes an origin with a timeout of two seconds.
+func (p Prober) Check(ctx context.Context, o lb.Origin) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	return p(ctx, o)
@@ -44,39 +41,39 @@ func (p Prober) Ask(ctx context.Context, o lb.Origin) error {
 type Config struct {
 	TTL   time.Duration // silence after which an origin is probed; default 30 s
 	Probe Prober        // default: [Probe]
-	// Poll has other peers probe too, so that no broken network of a single one
-	// ends a healthy origin, nor keeps up a dead one. It returns nil when they
-	// agree that an origin is alive, [ErrUnsettled] when they do not agree, else
-	// that they found it dead. nil: this peer's own probe decides.
+	// Poll asks the other peers to probe, so that one peer's broken network decides nothing. It
+	// returns nil if they agree that the origin is alive, [ErrInconclusive] if they disagree, and
+	// another error if it is dead. If Poll is nil, the local probe decides.
 	Poll Prober
 }
 
-// ErrUnsettled means that an origin stays what it is, up or down.
-var ErrUnsettled = errors.New("peers do not agree whether it is alive")
+// ErrInconclusive means that an origin keeps its current state.
+var ErrInconclusive = errors.New("peers do not agree whether it is alive")
 
 // Tracker watches origins. Its methods are safe for concurrent use.
 type Tracker struct {
 	config    Config
 	proposer  Proposer
-	suspected chan struct{} // of size 1: there is a new suspicion
+	suspected chan struct{} // capacity 1; wakes Run
 
 	mu      sync.Mutex
 	watched map[lb.OriginID]*watch // guarded by mu
 }
 
-// watch is what is known of one origin. Guarded by Tracker.mu.
+// watch is the liveness state of one origin. Guarded by Tracker.mu.
 type watch struct {
 	origin  lb.Origin
 	seen    time.Time // last heartbeat or successful probe
 	beat    time.Time // last heartbeat; zero: never
 	down    bool
-	suspect string // why it has to be probed now; empty: no need
+	suspect string // reason for an immediate probe, or empty
 	probing bool
-	retry   time.Duration
-	nextTry time.Time // not before
+	backoff time.Duration
+	nextTry time.Time // earliest time of the next probe
 }
 
-// New returns a tracker that watches nothing yet. [Tracker.Run] must run.
+// New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for each
+// transition with no lock held.
 func New(proposer Proposer, config Config) *Tracker {
 	if config.TTL <= 0 {
 		config.TTL = 30 * time.Second
@@ -89,8 +86,7 @@ func New(proposer Proposer, config Config) *Tracker {
 	}
 }
 
-// Watch starts watching an origin, or learns its new incarnation, endpoints or
-// state.
+// Watch adds an origin or updates its incarnation, endpoints and state.
 func (t *Tracker) Watch(o lb.Origin) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -100,7 +96,7 @@ func (t *Tracker) Watch(o lb.Origin) {
 		t.watched[o.ID] = w
 	}
 	if down := o.State == lb.Down; down != w.down {
-		w.down, w.retry, w.nextTry = down, firstRetry, time.Now().Add(firstRetry)
+		w.down, w.backoff, w.nextTry = down, minBackoff, time.Now().Add(minBackoff)
 		w.seen = time.Now()
 	}
 	w.origin = o
@@ -116,8 +112,8 @@ func (t *Tracker) Forget(id lb.OriginID) {
 // Beat records a heartbeat. One of an origin that was down brings it up.
 func (t *Tracker) Beat(id lb.OriginID) { t.BeatAt(id, time.Now()) }
 
-// BeatAt records a heartbeat that came at some time before. One from before the
-// origin went down says nothing.
+// Beat records a heartbeat that arrived at the given time. It brings a down origin up, unless it is
+// older than the failure.
 func (t *Tracker) BeatAt(id lb.OriginID, at time.Time) {
 	t.mu.Lock()
 	w := t.watched[id]
@@ -128,11 +124,11 @@ func (t *Tracker) BeatAt(id lb.OriginID, at time.Time) {
 	if at.After(w.beat) {
 		w.beat = at
 	}
-	news := at.After(w.seen)
-	if news {
+	newer := at.After(w.seen)
+	if newer {
 		w.seen = at
 	}
-	back, inc := w.down && news, w.origin.Incarnation
+	back, inc := w.down && newer, w.origin.Incarnation
 	t.mu.Unlock()
 	if back {
 		t.proposer.ProposeUp(id, inc, "heartbeat")
@@ -149,7 +145,7 @@ func (t *Tracker) LastBeat(id lb.OriginID) time.Time {
 	return time.Time{}
 }
 
-// Suspect has an origin probed at once.
+// Suspect schedules an immediate probe.
 func (t *Tracker) Suspect(id lb.OriginID, reason error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -162,26 +158,26 @@ func (t *Tracker) Suspect(id lb.OriginID, reason error) {
 	}
 }
 
-// Ask returns nil when an origin is alive now, as far as can be told.
-func (t *Tracker) Ask(ctx context.Context, o lb.Origin) error {
-	err := t.judge(ctx, doubt{origin: o, contested: true})
-	if errors.Is(err, ErrUnsettled) {
+// Check probes an origin now. An inconclusive result counts as alive.
+func (t *Tracker) Check(ctx context.Context, o lb.Origin) error {
+	err := t.evaluate(ctx, probeTask{origin: o, contested: true})
+	if errors.Is(err, ErrInconclusive) {
 		return nil
 	}
 	return err
 }
 
-// Run probes until ctx ends, and returns when the last probe has.
+// Run probes until ctx ends and then waits for the running probes.
 func (t *Tracker) Run(ctx context.Context) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
-	pace := ticks.Every(tick)
-	defer pace.Stop()
+	ticker := ticks.Every(tick)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-pace.C:
+		case <-ticker.C:
 		case <-t.suspected:
 		}
 		for _, d := range t.due(time.Now()) {
@@ -190,32 +186,30 @@ func (t *Tracker) Run(ctx context.Context) {
 	}
 }
 
-// doubt is one origin to probe, and why.
-type doubt struct {
+type probeTask struct {
 	origin lb.Origin
 	reason string
-	// contested means that somebody or something speaks against it, so that one
-	// peer's probe settles nothing.
+	// contested means that the origin is down or suspected, so one peer's probe is not enough.
 	contested bool
 }
 
 // due returns the origins to probe now, and marks them.
-func (t *Tracker) due(now time.Time) []doubt {
+func (t *Tracker) due(now time.Time) []probeTask {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var list []doubt
+	var list []probeTask
 	for _, w := range t.watched {
 		reason := w.due(now, t.config.TTL)
 		if reason == "" || w.probing {
 			continue
 		}
-		list = append(list, doubt{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
+		list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
 		w.probing, w.suspect = true, ""
 	}
 	return list
 }
 
-// due returns why an origin has to be probed, empty when it has not.
+// due returns the reason to probe an origin now, or "".
 func (w *watch) due(now time.Time, ttl time.Duration) string {
 	switch {
 	case !now.After(w.nextTry):
@@ -225,7 +219,7 @@ func (w *watch) due(now time.Time, ttl time.Duration) string {
 	case w.suspect != "":
 		return w.suspect
 	case w.origin.Static && now.Sub(w.seen) > ttl/3:
-		return "probe" // it sends no heartbeat: look in time
+		return "probe" // static origins send no heartbeats
 	case now.Sub(w.seen) > ttl:
 		return fmt.Sprintf("silent for %s", ttl)
 	default:
@@ -233,13 +227,13 @@ func (w *watch) due(now time.Time, ttl time.Duration) string {
 	}
 }
 
-// probe asks an origin and proposes the edge, if there is one.
-func (t *Tracker) probe(ctx context.Context, d doubt) {
-	err := t.judge(ctx, d)
+// probe checks an origin and proposes the transition, if any.
+func (t *Tracker) probe(ctx context.Context, d probeTask) {
+	err := t.evaluate(ctx, d)
 	if ctx.Err() != nil {
 		return
 	}
-	edge := t.learn(d, err)
+	edge := t.recordResult(d, err)
 	switch {
 	case !edge:
 	case err == nil:
@@ -249,15 +243,15 @@ func (t *Tracker) probe(ctx context.Context, d doubt) {
 	}
 }
 
-// judge returns nil when an origin is alive, ErrUnsettled when that stays open.
-func (t *Tracker) judge(ctx context.Context, d doubt) error {
+// evaluate returns nil if an origin is alive, and ErrInconclusive if that is unknown.
+func (t *Tracker) evaluate(ctx context.Context, d probeTask) error {
 	if d.contested && t.config.Poll != nil {
 		return t.config.Poll(ctx, d.origin)
 	}
-	err := t.config.Probe.Ask(ctx, d.origin)
+	err := t.config.Probe.Check(ctx, d.origin)
 	switch {
 	case d.contested && d.origin.State != lb.Down && errors.Is(err, ErrNothingToProbe):
-		return ErrUnsettled // only its silence can tell
+		return ErrInconclusive // only missing heartbeats can take it down
 	case err == nil, t.config.Poll == nil, errors.Is(err, ErrNothingToProbe):
 		return err
 	}
@@ -267,8 +261,8 @@ func (t *Tracker) judge(ctx context.Context, d doubt) error {
 	return nil
 }
 
-// learn keeps the outcome and reports whether it is an edge.
-func (t *Tracker) learn(d doubt, err error) bool {
+// recordResult stores a probe's outcome and reports whether it is a transition.
+func (t *Tracker) recordResult(d probeTask, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w := t.watched[d.origin.ID]
@@ -279,14 +273,14 @@ func (t *Tracker) learn(d doubt, err error) bool {
 	now := time.Now()
 	switch {
 	case err == nil:
-		w.seen, w.retry = now, firstRetry
+		w.seen, w.backoff = now, minBackoff
 		return w.down
 	case w.down:
-		w.retry = min(w.retry*2, lastRetry)
-		w.nextTry = now.Add(w.retry)
+		w.backoff = min(w.backoff*2, maxBackoff)
+		w.nextTry = now.Add(w.backoff)
 		return false
-	case errors.Is(err, ErrUnsettled):
-		w.nextTry = now.Add(pollRest)
+	case errors.Is(err, ErrInconclusive):
+		w.nextTry = now.Add(pollBackoff)
 		return false
 	default:
 		return true

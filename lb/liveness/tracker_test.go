@@ -19,29 +19,27 @@ const ttl = 30 * time.Second
 
 var errRefused = errors.New("connection refused")
 
-// world is a tracker, the origins that it probes and what it had agreed. It is
-// the backend as well: an edge that is proposed is agreed at once. Time is that
-// of a synctest bubble.
-type world struct {
+// fixture is a tracker with fake origins in a synctest bubble. It applies each proposed transition
+// immediately.
+type fixture struct {
 	*testing.T
 
 	tracker *liveness.Tracker
 	start   time.Time
 
-	mu     sync.Mutex
-	dead   map[lb.OriginID]error // what a probe of a dead origin says
-	slow   time.Duration         // how long each probe takes
-	origin map[lb.OriginID]lb.Origin
-	edges  []string // "12s a down: reason"
-	probes map[lb.OriginID]int
+	mu          sync.Mutex
+	dead        map[lb.OriginID]error // probe errors
+	slow        time.Duration         // how long each probe takes
+	origin      map[lb.OriginID]lb.Origin
+	transitions []string // "12s a down: reason"
+	probes      map[lb.OriginID]int
 }
 
-// in runs a test with a running tracker, which has to end with the test. Other
-// peers have a word if there is a poll.
-func in(t *testing.T, test func(w *world), poll ...liveness.Prober) {
+// withTracker runs a test with a running tracker and an optional poll.
+func withTracker(t *testing.T, test func(w *fixture), poll ...liveness.Prober) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{
+		w := &fixture{
 			T: t, start: time.Now(), dead: map[lb.OriginID]error{}, origin: map[lb.OriginID]lb.Origin{}, probes: map[lb.OriginID]int{},
 		}
 		config := liveness.Config{TTL: ttl, Probe: w.probe}
@@ -58,7 +56,7 @@ func in(t *testing.T, test func(w *world), poll ...liveness.Prober) {
 	})
 }
 
-func (w *world) probe(ctx context.Context, o lb.Origin) error {
+func (w *fixture) probe(ctx context.Context, o lb.Origin) error {
 	w.mu.Lock()
 	w.probes[o.ID]++
 	slow, err := w.slow, w.dead[o.ID]
@@ -71,15 +69,15 @@ func (w *world) probe(ctx context.Context, o lb.Origin) error {
 	}
 }
 
-func (w *world) ProposeUp(id lb.OriginID, inc lb.Incarnation, reason string) {
+func (w *fixture) ProposeUp(id lb.OriginID, inc lb.Incarnation, reason string) {
 	w.agree(id, inc, lb.Up, "up: "+reason)
 }
 
-func (w *world) ProposeDown(id lb.OriginID, inc lb.Incarnation, reason string) {
+func (w *fixture) ProposeDown(id lb.OriginID, inc lb.Incarnation, reason string) {
 	w.agree(id, inc, lb.Down, "down: "+reason)
 }
 
-func (w *world) agree(id lb.OriginID, inc lb.Incarnation, state lb.OriginState, edge string) {
+func (w *fixture) agree(id lb.OriginID, inc lb.Incarnation, state lb.OriginState, transition string) {
 	w.mu.Lock()
 	o, known := w.origin[id]
 	agreed := known && o.Incarnation == inc && o.State != state
@@ -87,17 +85,17 @@ func (w *world) agree(id lb.OriginID, inc lb.Incarnation, state lb.OriginState, 
 		o.State = state
 		w.origin[id] = o
 	} else {
-		edge += ", which is no edge"
+		transition += ", which is no transition"
 	}
-	w.edges = append(w.edges, fmt.Sprintf("%s %s %s", time.Since(w.start).Truncate(time.Second), id, edge))
+	w.transitions = append(w.transitions, fmt.Sprintf("%s %s %s", time.Since(w.start).Truncate(time.Second), id, transition))
 	w.mu.Unlock()
 	if agreed {
 		w.tracker.Watch(o)
 	}
 }
 
-// watch has the tracker watch a run of an origin that is up.
-func (w *world) watch(id, pid string, static bool) {
+// watch adds an incarnation of an origin that is up.
+func (w *fixture) watch(id, pid string, static bool) {
 	o := lb.Origin{ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, PID: pid}, Static: static}
 	w.mu.Lock()
 	w.origin[o.ID] = o
@@ -105,40 +103,39 @@ func (w *world) watch(id, pid string, static bool) {
 	w.tracker.Watch(o)
 }
 
-func (w *world) kill(id lb.OriginID)   { w.mu.Lock(); defer w.mu.Unlock(); w.dead[id] = errRefused }
-func (w *world) revive(id lb.OriginID) { w.mu.Lock(); defer w.mu.Unlock(); delete(w.dead, id) }
+func (w *fixture) kill(id lb.OriginID)   { w.mu.Lock(); defer w.mu.Unlock(); w.dead[id] = errRefused }
+func (w *fixture) revive(id lb.OriginID) { w.mu.Lock(); defer w.mu.Unlock(); delete(w.dead, id) }
 
-// beat sends heartbeats every ten seconds for a time, the first one at once.
-func (w *world) beat(id lb.OriginID, d time.Duration) {
+// beat sends a heartbeat now and then every ten seconds for d.
+func (w *fixture) beat(id lb.OriginID, d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		w.tracker.Beat(id)
 		time.Sleep(10 * time.Second)
 	}
 }
 
-// after lets time go by.
-func (w *world) after(d time.Duration) {
+func (w *fixture) after(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-func (w *world) expect(want ...string) {
+func (w *fixture) expect(want ...string) {
 	w.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !slices.Equal(w.edges, want) {
-		w.Errorf("edges = %q; want %q", w.edges, want)
+	if !slices.Equal(w.transitions, want) {
+		w.Errorf("transitions = %q; want %q", w.transitions, want)
 	}
 }
 
-func (w *world) probed(id lb.OriginID) int {
+func (w *fixture) probed(id lb.OriginID) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.probes[id]
 }
 
 func TestSilentDeadOriginGoesDown(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.beat("a", 60*time.Second) // the last one after 50 s
@@ -150,7 +147,7 @@ func TestSilentDeadOriginGoesDown(t *testing.T) {
 }
 
 func TestSilentOriginThatAnswersStaysUp(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.after(5 * time.Minute)
 		w.expect()
@@ -161,7 +158,7 @@ func TestSilentOriginThatAnswersStaysUp(t *testing.T) {
 }
 
 func TestBeatingOriginIsNotProbed(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.beat("a", 5*time.Minute)
 		if n := w.probed("a"); n != 0 {
@@ -174,7 +171,7 @@ func TestBeatingOriginIsNotProbed(t *testing.T) {
 }
 
 func TestSuspectIsProbedAtOnce(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("dead", "1", false)
 		w.watch("alive", "1", false)
 		w.kill("dead")
@@ -190,7 +187,7 @@ func TestSuspectIsProbedAtOnce(t *testing.T) {
 }
 
 func TestProbeThatTakesTooLongFails(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.slow = time.Hour
 		w.tracker.Suspect("a", errors.New("dial timed out"))
@@ -206,7 +203,7 @@ func TestProbeThatTakesTooLongFails(t *testing.T) {
 }
 
 func TestDownOriginComesBackByAProbe(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.tracker.Suspect("a", errors.New("dial refused"))
@@ -218,10 +215,10 @@ func TestDownOriginComesBackByAProbe(t *testing.T) {
 		w.revive("a")
 		w.after(6 * time.Second)
 		w.mu.Lock()
-		edges := len(w.edges)
+		transitions := len(w.transitions)
 		w.mu.Unlock()
-		if edges != 2 || w.origin["a"].State != lb.Up {
-			w.Errorf("%d edges, state %s; want down and up again", edges, w.origin["a"].State)
+		if transitions != 2 || w.origin["a"].State != lb.Up {
+			w.Errorf("%d transitions, state %s; want down and up again", transitions, w.origin["a"].State)
 		}
 		before := w.probed("a")
 		w.after(ttl - 7*time.Second)
@@ -232,7 +229,7 @@ func TestDownOriginComesBackByAProbe(t *testing.T) {
 }
 
 func TestDownOriginComesBackByAHeartbeat(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.tracker.Suspect("a", errors.New("dial refused"))
@@ -242,9 +239,9 @@ func TestDownOriginComesBackByAHeartbeat(t *testing.T) {
 	})
 }
 
-// TestFlappingOriginIsFollowed: each edge is agreed once, and quickly.
+// Each transition is proposed once, and promptly.
 func TestFlappingOriginIsFollowed(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		for range 20 {
 			w.kill("a")
@@ -255,19 +252,19 @@ func TestFlappingOriginIsFollowed(t *testing.T) {
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if len(w.edges) != 40 {
-			w.Errorf("%d edges; want 20 down and 20 up: %q", len(w.edges), w.edges)
+		if len(w.transitions) != 40 {
+			w.Errorf("%d transitions; want 20 down and 20 up: %q", len(w.transitions), w.transitions)
 		}
-		for i, edge := range w.edges {
-			if want := []string{" a down: ", " a up: "}[i%2]; !strings.Contains(edge, want) {
-				w.Errorf("edge %d = %q; want%s", i, edge, want)
+		for i, transition := range w.transitions {
+			if want := []string{" a down: ", " a up: "}[i%2]; !strings.Contains(transition, want) {
+				w.Errorf("transition %d = %q; want%s", i, transition, want)
 			}
 		}
 	})
 }
 
 func TestStaticOriginIsProbedInTime(t *testing.T) {
-	in(t, func(w *world) {
+	withTracker(t, func(w *fixture) {
 		w.watch("s", "", true)
 		w.after(time.Minute)
 		if n := w.probed("s"); n < 5 || n > 6 {
@@ -290,10 +287,9 @@ func TestStaticOriginIsProbedInTime(t *testing.T) {
 	})
 }
 
-// TestNewIncarnationStartsAfresh: what was found out about the run before says
-// nothing about this one, though the probe was under way when it came.
-func TestNewIncarnationStartsAfresh(t *testing.T) {
-	in(t, func(w *world) {
+// A probe of the old incarnation that is still running must not affect the new one.
+func TestNewIncarnationResetsLiveness(t *testing.T) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.slow = time.Second
@@ -313,10 +309,8 @@ func TestNewIncarnationStartsAfresh(t *testing.T) {
 	})
 }
 
-// TestWhatOthersFoundCountsAsSeen: an origin that others agreed to be back has
-// its TTL before this peer doubts it.
-func TestWhatOthersFoundCountsAsSeen(t *testing.T) {
-	in(t, func(w *world) {
+func TestOriginBroughtUpElsewhereGetsFullTTL(t *testing.T) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a") // as seen from here
 		w.ProposeDown("a", w.origin["a"].Incarnation, "by others")
@@ -329,8 +323,8 @@ func TestWhatOthersFoundCountsAsSeen(t *testing.T) {
 	})
 }
 
-func TestForgottenOriginIsLeftAlone(t *testing.T) {
-	in(t, func(w *world) {
+func TestForgottenOriginIsNotProbed(t *testing.T) {
+	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.slow = time.Second
@@ -351,7 +345,7 @@ func TestForgottenOriginIsLeftAlone(t *testing.T) {
 
 func TestRunEndsWithItsProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, start: time.Now(), slow: time.Hour, dead: map[lb.OriginID]error{}, origin: map[lb.OriginID]lb.Origin{}, probes: map[lb.OriginID]int{}}
+		w := &fixture{T: t, start: time.Now(), slow: time.Hour, dead: map[lb.OriginID]error{}, origin: map[lb.OriginID]lb.Origin{}, probes: map[lb.OriginID]int{}}
 		w.tracker = liveness.New(w, liveness.Config{Probe: w.probe})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
@@ -366,6 +360,6 @@ func TestRunEndsWithItsProbes(t *testing.T) {
 		default:
 			t.Error("Run goes on after its context ended")
 		}
-		w.expect() // a probe that was cut off says nothing
+		w.expect() // a canceled probe is inconclusive
 	})
 }

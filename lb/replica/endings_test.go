@@ -25,15 +25,15 @@ func TestEndingsOutliveTheJournal(t *testing.T) {
 	}
 }
 
-// Sessions that began since then are on the stream's new placement and stay.
-func TestLearntEndingsReleaseWhatWasForgotten(t *testing.T) {
+// Sessions on a newer placement of the stream must stay.
+func TestMergedEndingsDropForgottenSessions(t *testing.T) {
 	p := newPeer(t)
 	forgotten, again := lb.Stream{VHost: "v", App: "live", Name: "forgotten"}, lb.Stream{VHost: "v", App: "live", Name: "again"}
-	var learnt []lb.Event
+	var endings []lb.Event
 	for _, s := range []lb.Stream{forgotten, again} {
 		placed := p.apply(placeOn(s, "x"))[0].Placement
 		p.Hold(&placed, false)
-		learnt = append(learnt, lb.Event{Kind: lb.StreamForgotten, Stream: s, Origin: "x", Generation: placed.Generation})
+		endings = append(endings, lb.Event{Kind: lb.StreamForgotten, Stream: s, Origin: "x", Generation: placed.Generation})
 	}
 	elsewhere := newPeer(t)
 	for range 3 {
@@ -45,25 +45,25 @@ func TestLearntEndingsReleaseWhatWasForgotten(t *testing.T) {
 
 	events, cancel := p.Events()
 	defer cancel()
-	p.Learn(learnt)
+	p.Learn(endings)
 	if _, open := <-events; open {
-		t.Error("the subscription goes on; want it to end, so that its reader reads again")
+		t.Error("the subscription is open; want it closed, so that its reader resyncs")
 	}
 	if got := p.InUse(); len(got) != 1 || got[0] != again {
 		t.Errorf("in use = %v; want %v", got, again)
 	}
 	same, cancel := p.Events()
 	defer cancel()
-	p.Learn(learnt)
+	p.Learn(endings)
 	select {
 	case <-same:
-		t.Error("a subscription ended for what was known")
+		t.Error("a subscription ended for known endings")
 	default:
 	}
 }
 
-// A backup brings a placement back as it was before it was forgotten.
-func TestLearntEndingsReleaseNothingThatABackupBroughtBack(t *testing.T) {
+// A backup can restore a placement that was forgotten.
+func TestMergedEndingsSpareRestoredPlacement(t *testing.T) {
 	p := newPeer(t)
 	s := lb.Stream{VHost: "v", App: "live", Name: "restored"}
 	placed := p.apply(placeOn(s, "x"))[0].Placement

@@ -7,10 +7,9 @@ import (
 	"srsx/lb"
 )
 
-// Who was refused since all origins are full waits for one to have room, however that comes.
-func TestRoomIsHeardOf(t *testing.T) {
+func TestFreedCapacityWakesWaiters(t *testing.T) {
 	s := lb.Stream{VHost: "v", App: "live", Name: "s"}
-	for name, room := range map[string]fsm.Command{
+	for name, free := range map[string]fsm.Command{
 		"another cap": fsm.PutOrigin{Origin: lb.Origin{ID: "x", Weight: lb.DefaultWeight, MaxStreams: 2}},
 		"forgotten":   fsm.Forget{Stream: s},
 		"moved":       fsm.Move{Stream: s, To: "y"},
@@ -18,7 +17,7 @@ func TestRoomIsHeardOf(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPeer(t)
-			heard := func(of ...fsm.Command) bool {
+			wakes := func(of ...fsm.Command) bool {
 				changed := p.Changed()
 				for _, result := range p.apply(of...) {
 					if result.Err != nil {
@@ -32,11 +31,11 @@ func TestRoomIsHeardOf(t *testing.T) {
 					return false
 				}
 			}
-			if heard(placeOn(s, "x")) {
-				t.Error("a stream that takes room wakes who waits for some")
+			if wakes(placeOn(s, "x")) {
+				t.Error("a new placement woke the waiters")
 			}
-			if !heard(room) {
-				t.Error("who waits does not hear of it")
+			if !wakes(free) {
+				t.Error("waiters were not woken")
 			}
 		})
 	}

@@ -18,8 +18,8 @@ import (
 	"srsx/lb/replicated"
 )
 
-// realPeers are balancers over nodes that agree by Raft.
-type realPeers struct {
+// raftPeers are balancers on a real Raft cluster.
+type raftPeers struct {
 	*clustertest.Cluster
 
 	mu        sync.Mutex // guards balancers
@@ -27,9 +27,9 @@ type realPeers struct {
 }
 
 // startCluster runs n peers until the test ends.
-func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Config)) *realPeers {
+func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Config)) *raftPeers {
 	t.Helper()
-	r := &realPeers{balancers: make(map[string]*replicated.Balancer)}
+	r := &raftPeers{balancers: make(map[string]*replicated.Balancer)}
 	r.Cluster = clustertest.Start(t, clustertest.Config{Voters: n, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 		config := replicated.Config{Holder: fsm.Holder{Peer: p.ID, Epoch: uint64(time.Now().UnixNano())}, LeaseTTL: 3 * time.Second}
 		for _, f := range tune {
@@ -54,14 +54,14 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 	return r
 }
 
-func (r *realPeers) of(p *clustertest.Peer) *replicated.Balancer {
+func (r *raftPeers) of(p *clustertest.Peer) *replicated.Balancer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.balancers[p.ID]
 }
 
 // awaitReady waits until the leader answers the peer.
-func (r *realPeers) awaitReady(t *testing.T, p *clustertest.Peer) {
+func (r *raftPeers) awaitReady(t *testing.T, p *clustertest.Peer) {
 	t.Helper()
 	eventually(t, "the leader answers", func() bool {
 		_, err := p.Node.Ask(t.Context(), []byte("\x02{}"))
@@ -124,8 +124,8 @@ func TestTwoPeersRaceForTenThousandStreams(t *testing.T) {
 	c.RequireSame()
 }
 
-// Limits are raised by a restart of one peer after another. Meanwhile those of the leader
-// count, and nobody applies the log differently for his own.
+// During a rolling restart the peers' limits differ. The leader's limits apply, and all peers must
+// still reach the same state.
 func TestPeersOfDifferentLimitsAgree(t *testing.T) {
 	const strict, most = "peer-0", 3
 	c := startCluster(t, 3, func(id string, c *replicated.Config) {
@@ -158,7 +158,7 @@ func TestPeersOfDifferentLimitsAgree(t *testing.T) {
 	c.RequireSame()
 }
 
-func TestMinorityServesTheKnownAndRefusesTheNew(t *testing.T) {
+func TestMinorityServesOnlyKnownStreams(t *testing.T) {
 	c := startCluster(t, 3)
 	leader := c.WaitLeader()
 	alone := c.Followers()[0]
@@ -181,7 +181,7 @@ func TestMinorityServesTheKnownAndRefusesTheNew(t *testing.T) {
 		t.Errorf("Acquire of a new stream = %v; want ErrUndecided", err)
 	}
 	c.Heal()
-	eventually(t, "the majority knows who holds the stream", func() bool {
+	eventually(t, "the majority knows both holders", func() bool {
 		p, _, _ := c.of(leader).Lookup(known.Placement.Stream)
 		return len(p.Holders) == 2
 	})
@@ -203,7 +203,7 @@ func TestNextLeaderDecides(t *testing.T) {
 	c.Partition(leader)
 	c.WaitLeader(rest...)
 	for _, p := range rest {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		if _, err := c.of(p).Acquire(ctx, want("new")); err != nil {
 			t.Errorf("Acquire at the majority = %v", err)
 		}

@@ -15,8 +15,8 @@ import (
 	"srsx/lb/replicated"
 )
 
-// log is a cluster without a network: an entry is applied by every peer before
-// Propose returns, peer 0 leads.
+// log is a fake cluster. Peer 0 leads, and every connected peer applies an entry before Propose
+// returns.
 type log struct {
 	mu      sync.Mutex // guards what follows
 	entries []entry
@@ -35,9 +35,9 @@ type peer struct {
 	log     *log
 	mu      sync.Mutex // guards state
 	state   *fsm.State
-	cut     bool         // from the others; guarded by log.mu
-	mute    atomic.Bool  // its questions get no answer
-	refused atomic.Int64 // of its questions for endings
+	cut     bool         // partitioned; guarded by log.mu
+	mute    atomic.Bool  // its requests hang
+	refused atomic.Int64 // failed requests for endings
 }
 
 var errCut = errors.New("no leader in reach")
@@ -96,7 +96,6 @@ func (p *peer) Propose(_ context.Context, commands ...fsm.Command) ([]fsm.Result
 	return p.catchUp(), nil
 }
 
-// len returns how many entries were agreed.
 func (l *log) len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -118,7 +117,7 @@ func (l *log) hasPlace(n int, s lb.Stream) bool {
 	return slices.ContainsFunc(l.since(n), func(c fsm.Command) bool { p, ok := c.(fsm.Place); return ok && p.Stream == s })
 }
 
-// catchUp applies what the log has more, and returns what its last entry did.
+// catchUp applies the missing entries and returns the results of the last one.
 func (p *peer) catchUp() (results []fsm.Result) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +128,7 @@ func (p *peer) catchUp() (results []fsm.Result) {
 	return results
 }
 
-func (p *peer) Ask(ctx context.Context, question []byte) ([]byte, error) {
+func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 	if p.isCut() {
 		return nil, errCut
 	}
@@ -137,17 +136,17 @@ func (p *peer) Ask(ctx context.Context, question []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	answer, err := p.log.peers[0].Answer(ctx, "", question)
-	if question[0] == 6 && err != nil {
+	answer, err := p.log.peers[0].Answer(ctx, "", request)
+	if request[0] == 6 && err != nil {
 		p.refused.Add(1)
 	}
 	return answer, err
 }
 
-func (p *peer) Majority(ctx context.Context, question []byte) error {
+func (p *peer) Majority(ctx context.Context, request []byte) error {
 	yes := 0
 	for _, voter := range p.log.peers {
-		if (voter == p || !voter.isCut() && !p.isCut()) && voter.Witness(ctx, "", question) {
+		if (voter == p || !voter.isCut() && !p.isCut()) && voter.Witness(ctx, "", request) {
 			yes++
 		}
 	}
@@ -180,25 +179,24 @@ func (p *peer) Decisive() error {
 	return nil
 }
 
-// leave cuts a peer off from the others.
-func (p *peer) leave() {
+func (p *peer) disconnect() {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	p.cut = true
 }
 
-// comeBack ends leave: the peer learns what it missed.
-func (p *peer) comeBack() {
-	p.comeBackBehind()
+// reconnect ends the partition and replays the missed entries.
+func (p *peer) reconnect() {
+	p.reconnectLagging()
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	p.catchUp()
 }
 
-// comeBackByASnapshot ends leave: the log no longer has what the peer missed.
-func (p *peer) comeBackByASnapshot(t *testing.T) {
+// reconnectBySnapshot ends the partition as if the log had been compacted.
+func (p *peer) reconnectBySnapshot(t *testing.T) {
 	t.Helper()
-	p.comeBackBehind()
+	p.reconnectLagging()
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	var image bytes.Buffer
@@ -215,7 +213,7 @@ func (p *peer) comeBackByASnapshot(t *testing.T) {
 	p.Restored(state)
 }
 
-// restore has all peers go on from a backup.
+// restore installs a backup on all peers.
 func (l *log) restore(t *testing.T, backup []byte) {
 	t.Helper()
 	l.mu.Lock()
@@ -236,8 +234,8 @@ func (l *log) restore(t *testing.T, backup []byte) {
 	}
 }
 
-// comeBackBehind ends leave, and the peer learns what it missed with the next entry.
-func (p *peer) comeBackBehind() {
+// reconnectLagging ends the partition. The peer catches up with the next entry.
+func (p *peer) reconnectLagging() {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	p.cut = false

@@ -7,8 +7,8 @@ import (
 	"srsx/lb"
 )
 
-// An answer that took long makes what it tells look later than it is.
-func TestLateAnswersHideNoLaterHeartbeat(t *testing.T) {
+// A slow reply makes its heartbeats look newer than they are.
+func TestSlowReplyDoesNotHideNewerHeartbeat(t *testing.T) {
 	var s softState
 	load := func(cpu float64) *lb.Load { return &lb.Load{CPUPercent: cpu} }
 	requireLoad := func(want float64) {
@@ -21,6 +21,6 @@ func TestLateAnswersHideNoLaterHeartbeat(t *testing.T) {
 	s.learn(map[lb.OriginID]beat{"x": {time.Second, load(2)}})
 	requireLoad(2)
 	s.heard(lb.Registration{Origin: lb.Origin{ID: "x"}, Load: load(3)})
-	s.learn(map[lb.OriginID]beat{"x": {0, load(2)}}) // asked before that
+	s.learn(map[lb.OriginID]beat{"x": {0, load(2)}}) // reply to an earlier report
 	requireLoad(3)
 }

@@ -39,7 +39,7 @@ func (l *leadership) poll(_ context.Context, o lb.Origin) error {
 	})
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: %w", liveness.ErrUnsettled, err)
+		return fmt.Errorf("%w: %w", liveness.ErrInconclusive, err)
 	case down:
 		return nil
 	default:
@@ -71,7 +71,7 @@ func (b *Balancer) Witness(ctx context.Context, _ string, question []byte) bool 
 	if !known || o.Incarnation != q.Incarnation {
 		return false
 	}
-	err = b.config.Probe.Ask(ctx, o)
+	err = b.config.Probe.Check(ctx, o)
 	if q.Alive || ctx.Err() != nil { // a probe that was cut off says nothing
 		return err == nil
 	}

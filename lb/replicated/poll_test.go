@@ -13,63 +13,63 @@ import (
 	"srsx/lb/replicated"
 )
 
-// watch is peers and the origin that they watch.
-type watch struct {
+// probeFixture is a cluster with one origin and fake probes.
+type probeFixture struct {
 	*testing.T
 
 	peers []*peer
 
-	mu     sync.Mutex
-	blind  map[int]bool // which peers do not reach it
-	probes map[int]int  // how often each has tried
+	mu          sync.Mutex
+	unreachable map[int]bool // peers that cannot reach the origin
+	probes      map[int]int  // by peer
 }
 
-func (w *watch) probe(i int) func(context.Context, lb.Origin) error {
+func (w *probeFixture) probe(i int) func(context.Context, lb.Origin) error {
 	return func(context.Context, lb.Origin) error {
 		time.Sleep(probeTime)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.probes[i]++
-		if w.blind[i] {
+		if w.unreachable[i] {
 			return errors.New("connection refused")
 		}
 		return nil
 	}
 }
 
-func (w *watch) blindfold(blind ...int) {
+func (w *probeFixture) setUnreachable(unreachable ...int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	clear(w.blind)
-	for _, i := range blind {
-		w.blind[i] = true
+	clear(w.unreachable)
+	for _, i := range unreachable {
+		w.unreachable[i] = true
 	}
 }
 
-func (w *watch) probed(i int) int {
+func (w *probeFixture) probed(i int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.probes[i]
 }
 
 const (
-	watchedTTL = 30 * time.Second
-	probeTime  = 20 * time.Millisecond
+	originTTL = 30 * time.Second
+	probeTime = 20 * time.Millisecond
 )
 
-// watched runs a test with n peers, of which the first leads, and one origin,
-// that sends its heartbeats to the last. Time is that of a synctest bubble.
-func watched(t *testing.T, n int, test func(w *watch)) {
+// withProbes runs a test in a synctest bubble with n peers. The first one leads, and the last one
+// receives the origin's heartbeats.
+func withProbes(t *testing.T, n int, test func(w *probeFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := &watch{T: t, blind: make(map[int]bool), probes: make(map[int]int)}
-		w.peers = peers(t, n, func(i int, c *replicated.Config) { c.Probe, c.TTL = w.probe(i), watchedTTL })
+		w := &probeFixture{T: t, unreachable: make(map[int]bool), probes: make(map[int]int)}
+		w.peers = peers(t, n, func(i int, c *replicated.Config) { c.Probe, c.TTL = w.probe(i), originTTL })
 		w.beat()
 		test(w)
 	})
 }
 
-func (w *watch) beat() {
+func (w *probeFixture) beat() {
 	w.Helper()
 	o := lb.Origin{
 		ID: "x", Incarnation: lb.Incarnation{Server: "x", PID: "1"}, IP: "10.0.0.1", Weight: lb.DefaultWeight,
@@ -81,24 +81,24 @@ func (w *watch) beat() {
 	}
 }
 
-// seenBy returns what a peer believes the origin to be.
-func (w *watch) seenBy(i int) lb.OriginState {
+// seenBy returns the origin's state at peer i.
+func (w *probeFixture) seenBy(i int) lb.OriginState {
 	o, _ := w.peers[i].Origin("x")
 	return o.State
 }
 
-// after lets time go by, and what is then under way end.
+// after advances the clock and waits for background work.
 func after(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-func TestOriginIsEndedByWhatAMajoritySees(t *testing.T) {
+func TestMajorityDecidesThatOriginIsDown(t *testing.T) {
 	for name, c := range map[string]struct {
-		voters    int
-		blind     []int // 0 leads
-		suspected int   // by whom
-		want      lb.OriginState
+		voters      int
+		unreachable []int // 0 leads
+		suspected   int   // the reporting peer
+		want        lb.OriginState
 	}{
 		"a peer alone":              {1, []int{0}, 0, lb.Down},
 		"the leader only":           {3, []int{0}, 0, lb.Up},
@@ -109,8 +109,8 @@ func TestOriginIsEndedByWhatAMajoritySees(t *testing.T) {
 		"half of them":              {4, []int{0, 1}, 0, lb.Up},
 	} {
 		t.Run(name, func(t *testing.T) {
-			watched(t, c.voters, func(w *watch) {
-				w.blindfold(c.blind...)
+			withProbes(t, c.voters, func(w *probeFixture) {
+				w.setUnreachable(c.unreachable...)
 				w.peers[c.suspected].Suspect("x", errors.New("dial refused"))
 				after(time.Second)
 				for i := range w.peers {
@@ -124,12 +124,12 @@ func TestOriginIsEndedByWhatAMajoritySees(t *testing.T) {
 }
 
 func TestOriginThatOnlyTheLeaderCannotReachStaysUp(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(0)
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(0)
 		events, cancel := w.peers[0].Events()
 		defer cancel()
-		// It falls silent, is suspected, and is heard again: nothing comes of it.
-		after(3 * watchedTTL)
+		// Silence, a suspicion and a heartbeat must all cause no event.
+		after(3 * originTTL)
 		w.peers[0].Suspect("x", errors.New("dial refused"))
 		after(10 * time.Second)
 		w.beat()
@@ -145,10 +145,10 @@ func TestOriginThatOnlyTheLeaderCannotReachStaysUp(t *testing.T) {
 	})
 }
 
-func TestSilentOriginThatAMajorityReachesNotIsDown(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(0, 1)
-		after(watchedTTL - 2*time.Second)
+func TestSilentOriginUnreachableByMajorityGoesDown(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(0, 1)
+		after(originTTL - 2*time.Second)
 		if got := w.seenBy(2); got != lb.Up {
 			w.Fatalf("the origin is %s before its TTL has passed; want up", got)
 		}
@@ -159,9 +159,9 @@ func TestSilentOriginThatAMajorityReachesNotIsDown(t *testing.T) {
 	})
 }
 
-func TestRoundsAreRare(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(1) // it dials in vain, again and again
+func TestPollsAreRateLimited(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(1) // its dials keep failing
 		for range 600 {
 			w.peers[1].Suspect("x", errors.New("dial refused"))
 			after(100 * time.Millisecond)
@@ -169,7 +169,7 @@ func TestRoundsAreRare(t *testing.T) {
 		if n := w.probed(2); n < 10 || n > 14 {
 			w.Errorf("a voter was asked %d times in a minute; want once in 5 s", n)
 		}
-		w.blindfold(0, 1, 2)
+		w.setUnreachable(0, 1, 2)
 		after(6 * time.Second) // the last suspicion was not forgotten
 		if got := w.seenBy(2); got != lb.Down {
 			w.Errorf("the origin is %s; want down", got)
@@ -177,9 +177,9 @@ func TestRoundsAreRare(t *testing.T) {
 	})
 }
 
-func TestQuietOriginThatAnswersIsTheLeadersBusiness(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		after(5 * watchedTTL)
+func TestOnlyLeaderProbesHealthySilentOrigin(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		after(5 * originTTL)
 		if w.probed(0) < 4 || w.probed(1) > 0 || w.probed(2) > 0 {
 			w.Errorf("probed %d, %d and %d times; want the leader alone to look once a TTL", w.probed(0), w.probed(1), w.probed(2))
 		}
@@ -187,16 +187,16 @@ func TestQuietOriginThatAnswersIsTheLeadersBusiness(t *testing.T) {
 }
 
 func TestOriginIsBackWhenAMajorityReachesIt(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(0, 1, 2)
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(0, 1, 2)
 		w.peers[0].Suspect("x", errors.New("dial refused"))
 		after(2 * time.Second)
-		w.blindfold(1, 2)
+		w.setUnreachable(1, 2)
 		after(20 * time.Second)
 		if got := w.seenBy(1); got != lb.Down {
 			w.Errorf("the origin is %s though only the leader reaches it; want down", got)
 		}
-		w.blindfold(0)
+		w.setUnreachable(0)
 		after(6 * time.Second)
 		if got := w.seenBy(1); got != lb.Up {
 			w.Errorf("the origin is %s though only the leader does not reach it; want up", got)
@@ -204,11 +204,11 @@ func TestOriginIsBackWhenAMajorityReachesIt(t *testing.T) {
 	})
 }
 
-func TestVoterOutOfReachIsNoWitness(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(0, 1, 2)
-		w.peers[1].leave()
-		w.peers[2].leave()
+func TestUnreachableVoterDoesNotCount(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(0, 1, 2)
+		w.peers[1].disconnect()
+		w.peers[2].disconnect()
 		w.peers[0].Suspect("x", errors.New("dial refused"))
 		after(10 * time.Second)
 		if got := w.seenBy(0); got != lb.Up {
@@ -217,12 +217,12 @@ func TestVoterOutOfReachIsNoWitness(t *testing.T) {
 	})
 }
 
-func TestReasonOfAnEdgeSaysWhoFoundIt(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(0, 1, 2)
+func TestDownReasonMentionsMajority(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(0, 1, 2)
 		events, cancel := w.peers[2].Events()
 		defer cancel()
-		after(watchedTTL + time.Second)
+		after(originTTL + time.Second)
 		const want = "silent for 30s; connection refused; a majority of the voters does not reach it"
 		if e := <-events; e.Kind != lb.OriginDown || e.Reason != want {
 			w.Errorf("event %s, %q; want %s, %q", e.Kind, e.Reason, lb.OriginDown, want)
@@ -230,9 +230,9 @@ func TestReasonOfAnEdgeSaysWhoFoundIt(t *testing.T) {
 	})
 }
 
-func TestLiveRunIsNotReplacedBecauseTheLeaderDoesNotReachIt(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(0)
+func TestReplacingLiveIncarnationNeedsMajority(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(0)
 		second := lb.Origin{
 			ID: "x", Incarnation: lb.Incarnation{Server: "x", PID: "2"}, IP: "10.0.0.2",
 			Endpoints: lb.Endpoints{RTMP: []string{"10.0.0.2:1935"}},
@@ -240,15 +240,15 @@ func TestLiveRunIsNotReplacedBecauseTheLeaderDoesNotReachIt(t *testing.T) {
 		if err := w.peers[2].Register(w.Context(), lb.Registration{Origin: second}); !errors.Is(err, lb.ErrDuplicateOrigin) {
 			w.Errorf("Register of a second run = %v; want ErrDuplicateOrigin", err)
 		}
-		w.blindfold(0, 1)
+		w.setUnreachable(0, 1)
 		if err := w.peers[2].Register(w.Context(), lb.Registration{Origin: second}); err != nil {
 			w.Errorf("Register after the first run is dead = %v", err)
 		}
 	})
 }
 
-func TestWhoAsksTheSameSharesTheRound(t *testing.T) {
-	watched(t, 3, func(w *watch) {
+func TestConcurrentPollsAreCoalesced(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
 		var asking sync.WaitGroup
 		for pid := range 50 {
 			other := lb.Origin{
@@ -268,10 +268,10 @@ func TestWhoAsksTheSameSharesTheRound(t *testing.T) {
 	})
 }
 
-func TestWitnessKnowsWhatItIsAsked(t *testing.T) {
-	watched(t, 3, func(w *watch) {
-		w.blindfold(1)
-		for question, want := range map[string]bool{
+func TestWitnessValidatesRequest(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
+		w.setUnreachable(1)
+		for request, want := range map[string]bool{
 			`{"Origin":"x","Incarnation":{"Server":"x","PID":"1"}}`:              true,
 			`{"Origin":"x","Incarnation":{"Server":"x","PID":"1"},"Alive":true}`: false,
 			`{"Origin":"x","Incarnation":{"Server":"x","PID":"2"}}`:              false, // another run
@@ -279,8 +279,8 @@ func TestWitnessKnowsWhatItIsAsked(t *testing.T) {
 			`{"Origin":`: false,
 			``:           false,
 		} {
-			if got := w.peers[1].Witness(w.Context(), "", []byte(question)); got != want {
-				w.Errorf("Witness(%s) = %t; want %t", question, got, want)
+			if got := w.peers[1].Witness(w.Context(), "", []byte(request)); got != want {
+				w.Errorf("Witness(%s) = %t; want %t", request, got, want)
 			}
 		}
 		ended, cancel := context.WithCancel(w.Context())

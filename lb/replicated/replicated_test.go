@@ -25,15 +25,15 @@ func TestContractAtAFollower(t *testing.T) {
 	lbtest.Run(t, func(t *testing.T) lb.Balancer { t.Helper(); return peers(t, 3)[1].Balancer })
 }
 
-const patience = 20 * time.Second
+const timeout = 20 * time.Second
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	proxytest.Within(t, patience, what, ok)
+	proxytest.Within(t, timeout, what, ok)
 }
 
-// three runs three peers with two origins.
-func three(t *testing.T) []*peer {
+// threePeers starts three peers with two origins.
+func threePeers(t *testing.T) []*peer {
 	t.Helper()
 	all := peers(t, 3)
 	for _, id := range []string{"x", "y"} {
@@ -51,7 +51,7 @@ func want(name string) lb.Want {
 
 func acquire(t *testing.T, p *peer, w lb.Want) lb.Lease {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	l, err := p.Acquire(ctx, w)
 	if err != nil {
@@ -60,7 +60,7 @@ func acquire(t *testing.T, p *peer, w lb.Want) lb.Lease {
 	return l
 }
 
-// holders are those that a peer believes a stream to have.
+// holders returns the holders of a stream as one peer sees them.
 func holders(p *peer, s lb.Stream) []string {
 	found, _, _ := p.Lookup(s)
 	var names []string
@@ -72,7 +72,7 @@ func holders(p *peer, s lb.Stream) []string {
 }
 
 func TestPeersThatRaceAgree(t *testing.T) {
-	all := three(t)
+	all := threePeers(t)
 	const streams = 500
 	got := make([][]lb.OriginID, len(all))
 	var racing sync.WaitGroup
@@ -93,7 +93,7 @@ func TestPeersThatRaceAgree(t *testing.T) {
 		t.Error("peers got different origins for a stream")
 	}
 	for _, o := range all[2].Origins() {
-		// What was just agreed counts twice for a moment.
+		// A stream that was just applied briefly counts twice.
 		const slack = streams / 20
 		if o.Streams < streams/2-slack || o.Streams > streams/2+slack {
 			t.Errorf("%s has %d streams; want about %d: a batch must not herd", o.ID, o.Streams, streams/2)
@@ -101,9 +101,8 @@ func TestPeersThatRaceAgree(t *testing.T) {
 	}
 }
 
-// Whoever comes in the moment in which a stream ends starts it anew.
-func TestStreamThatIsForgottenMeanwhileIsPlacedAnew(t *testing.T) {
-	all := three(t)
+func TestAcquireSucceedsDuringConcurrentForget(t *testing.T) {
+	all := threePeers(t)
 	w := want("s")
 	var racing sync.WaitGroup
 	defer racing.Wait()
@@ -124,28 +123,27 @@ func TestStreamThatIsForgottenMeanwhileIsPlacedAnew(t *testing.T) {
 	}
 }
 
-// A peer that has just been let in knows nothing of what it is asked to do.
-func TestStreamIsMovedByAPeerThatDoesNotKnowTheOriginYet(t *testing.T) {
-	all := three(t)
+func TestLaggingPeerMovesStreamToNewOrigin(t *testing.T) {
+	all := threePeers(t)
 	acquire(t, all[0], want("s"))
-	all[2].leave()
+	all[2].disconnect()
 	o, _ := lbtest.Origin(t, "z")
 	if err := all[0].Register(t.Context(), lb.Registration{Origin: o}); err != nil {
 		t.Fatal(err)
 	}
-	all[2].comeBackBehind()
+	all[2].reconnectLagging()
 	if err := all[2].Move(t.Context(), want("s").Stream, "z"); err != nil {
 		t.Errorf("Move to an origin that others know = %v", err)
 	}
-	if err := all[2].Move(t.Context(), want("s").Stream, "nobody"); !errors.Is(err, lb.ErrNotFound) {
-		t.Errorf("Move to an origin that nobody knows = %v; want %v", err, lb.ErrNotFound)
+	if err := all[2].Move(t.Context(), want("s").Stream, "unknown"); !errors.Is(err, lb.ErrNotFound) {
+		t.Errorf("Move to an unknown origin = %v; want %v", err, lb.ErrNotFound)
 	}
 }
 
-func TestCutOffPeerServesWhatItKnowsAndRefusesWhatIsNew(t *testing.T) {
-	all := three(t)
+func TestPartitionedPeerServesOnlyKnownStreams(t *testing.T) {
+	all := threePeers(t)
 	first := acquire(t, all[0], want("known"))
-	all[2].leave()
+	all[2].disconnect()
 	if l := acquire(t, all[2], want("known")); l.Origin.ID != first.Origin.ID {
 		t.Errorf("origin of a known stream = %s; want %s", l.Origin.ID, first.Origin.ID)
 	}
@@ -157,17 +155,17 @@ func TestCutOffPeerServesWhatItKnowsAndRefusesWhatIsNew(t *testing.T) {
 	if err := all[2].Balancer.Decisive(); !errors.Is(err, lb.ErrUndecided) {
 		t.Errorf("Decisive = %v; want ErrUndecided", err)
 	}
-	all[2].comeBack()
+	all[2].reconnect()
 	eventually(t, "the cluster knows of the hold", func() bool {
 		return slices.Equal(holders(all[0], first.Placement.Stream), []string{"a", "c"})
 	})
 }
 
-// What operators ended meanwhile is not claimed again, and the peer learns of it.
-func TestPeerThatComesBackByASnapshotKnowsWhatWasEnded(t *testing.T) {
-	all := three(t)
-	moved, forgotten, kept := acquire(t, all[2], want("moved")), acquire(t, all[2], want("forgotten")), acquire(t, all[2], want("kept"))
-	all[2].leave()
+// The peer must not reclaim streams that an operator moved or forgot during the partition.
+func TestPeerFetchesEndingsAfterSnapshot(t *testing.T) {
+	all := threePeers(t)
+	moved, forgotten, live := acquire(t, all[2], want("moved")), acquire(t, all[2], want("forgotten")), acquire(t, all[2], want("live"))
+	all[2].disconnect()
 	to := lb.OriginID("x")
 	if moved.Origin.ID == to {
 		to = "y"
@@ -176,11 +174,11 @@ func TestPeerThatComesBackByASnapshotKnowsWhatWasEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the lost peer's stream is an orphan", func() bool {
-		p, _, _ := all[0].Lookup(kept.Placement.Stream)
+		p, _, _ := all[0].Lookup(live.Placement.Stream)
 		return p.Orphaned
 	})
-	all[2].comeBackByASnapshot(t)
-	eventually(t, "what still runs is claimed", func() bool { return slices.Equal(holders(all[0], kept.Placement.Stream), []string{"c"}) })
+	all[2].reconnectBySnapshot(t)
+	eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live.Placement.Stream), []string{"c"}) })
 	if p, _, placed := all[0].Lookup(forgotten.Placement.Stream); placed {
 		t.Errorf("the forgotten stream is on %s again", p.Origin)
 	}
@@ -197,34 +195,34 @@ func TestPeerThatComesBackByASnapshotKnowsWhatWasEnded(t *testing.T) {
 	}
 }
 
-func TestHoldThatEndedWhileCutOffIsReleased(t *testing.T) {
-	all := three(t)
+func TestReleaseDuringPartitionIsReplicated(t *testing.T) {
+	all := threePeers(t)
 	acquire(t, all[0], want("s"))
 	l := acquire(t, all[2], want("s"))
 	eventually(t, "both hold", func() bool { return len(holders(all[0], l.Placement.Stream)) == 2 })
-	all[2].leave()
+	all[2].disconnect()
 	all[2].Release(l)
-	all[2].comeBack()
+	all[2].reconnect()
 	eventually(t, "one holds", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"a"}) })
 }
 
 func TestStreamOfALostPeerIsOrphanedAndClaimedAgain(t *testing.T) {
-	all := three(t)
+	all := threePeers(t)
 	l := acquire(t, all[2], want("s"))
-	all[2].leave()
+	all[2].disconnect()
 	eventually(t, "orphaned", func() bool {
 		p, _, ok := all[0].Lookup(l.Placement.Stream)
 		return ok && p.Orphaned && len(p.Holders) == 0 && p.Origin == l.Placement.Origin
 	})
-	all[2].comeBack()
+	all[2].reconnect()
 	eventually(t, "held again", func() bool {
 		p, _, _ := all[0].Lookup(l.Placement.Stream)
 		return !p.Orphaned && len(p.Holders) == 1 && p.Generation == l.Placement.Generation
 	})
 }
 
-func TestPlacementThatWasLostIsAssertedAgain(t *testing.T) {
-	all := three(t)
+func TestLostHoldIsReclaimed(t *testing.T) {
+	all := threePeers(t)
 	l := acquire(t, all[2], want("s"))
 	if _, err := all[0].Propose(t.Context(), fsm.Release{
 		Stream: l.Placement.Stream, Generation: l.Placement.Generation, Holder: fsm.Holder{Peer: "c", Epoch: 1},
@@ -236,15 +234,15 @@ func TestPlacementThatWasLostIsAssertedAgain(t *testing.T) {
 	eventually(t, "released", func() bool { return len(holders(all[0], l.Placement.Stream)) == 0 })
 }
 
-// The cluster has lost an origin that sessions are on. Its next heartbeat brings it back.
-func TestStreamIsAssertedAgainOnceItsOriginIsBack(t *testing.T) {
-	all := three(t)
+// The cluster loses an origin that has sessions. Its next heartbeat registers it again.
+func TestStreamIsReclaimedWhenOriginReturns(t *testing.T) {
+	all := threePeers(t)
 	l := acquire(t, all[2], want("s"))
 	before := all[0].log.len()
 	if _, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: l.Origin.ID}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "asserted in vain", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
+	eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
 	if err := all[1].Register(t.Context(), lb.Registration{Origin: l.Origin}); err != nil {
 		t.Fatal(err)
 	}
@@ -254,9 +252,9 @@ func TestStreamIsAssertedAgainOnceItsOriginIsBack(t *testing.T) {
 	})
 }
 
-// The cluster has lost a stream that sessions are on, and its origin is full by now.
-func TestStreamIsAssertedAgainOnceItsOriginHasRoom(t *testing.T) {
-	all := three(t)
+// The cluster loses a placement that has sessions, and its origin then fills up.
+func TestStreamIsReclaimedWhenOriginHasCapacity(t *testing.T) {
+	all := threePeers(t)
 	l := acquire(t, all[2], want("s"))
 	full, other, holder := l.Origin, want("other").Stream, fsm.Holder{Peer: "d", Epoch: 1}
 	full.MaxStreams = 1
@@ -266,7 +264,7 @@ func TestStreamIsAssertedAgainOnceItsOriginHasRoom(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "asserted in vain", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
+	eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
 	if _, err := all[0].Propose(t.Context(), fsm.Undo{Stream: other, Generation: results[2].Placement.Generation, Holder: holder}); err != nil {
 		t.Fatal(err)
 	}
@@ -276,9 +274,9 @@ func TestStreamIsAssertedAgainOnceItsOriginHasRoom(t *testing.T) {
 	})
 }
 
-// An encoder often comes back by another peer before its old connection ends.
+// An encoder often reconnects through another peer before its old connection ends.
 func TestStreamIsPublishedUntilItsLastPublisherLeaves(t *testing.T) {
-	all := three(t)
+	all := threePeers(t)
 	w := want("s")
 	w.Publish = true
 	old, present := acquire(t, all[1], w), acquire(t, all[2], w)
@@ -287,13 +285,13 @@ func TestStreamIsPublishedUntilItsLastPublisherLeaves(t *testing.T) {
 	all[1].Release(old)
 	eventually(t, "one is left, and publishes", func() bool { return len(holders(all[0], w.Stream)) == 1 && publishing() })
 	all[2].Release(present)
-	eventually(t, "nobody publishes", func() bool { return len(holders(all[0], w.Stream)) == 0 && !publishing() })
+	eventually(t, "no publisher is left", func() bool { return len(holders(all[0], w.Stream)) == 0 && !publishing() })
 }
 
-func TestAbandonedQuestionLeavesNoHold(t *testing.T) {
-	all := three(t)
+func TestCanceledAcquireLeavesNoHold(t *testing.T) {
+	all := threePeers(t)
 	w := want("s")
-	for range 50 { // some are given up before, some after the leader has placed them
+	for range 50 { // some are canceled before the leader places them, some after
 		ctx, cancel := context.WithCancel(t.Context())
 		gone := make(chan struct{})
 		go func() {
@@ -305,11 +303,11 @@ func TestAbandonedQuestionLeavesNoHold(t *testing.T) {
 		cancel()
 		<-gone
 	}
-	eventually(t, "nobody holds it", func() bool { return len(holders(all[0], w.Stream)) == 0 })
+	eventually(t, "no holder is left", func() bool { return len(holders(all[0], w.Stream)) == 0 })
 }
 
-func TestHeartbeatsShowTheSameAtEveryPeer(t *testing.T) {
-	all := three(t)
+func TestLoadIsVisibleAtEveryPeer(t *testing.T) {
+	all := threePeers(t)
 	o, _ := all[1].Origin("x")
 	r := lb.Registration{Origin: o.Origin, Load: &lb.Load{CPUPercent: 70}}
 	if err := all[1].Register(t.Context(), r); err != nil {
@@ -323,7 +321,7 @@ func TestHeartbeatsShowTheSameAtEveryPeer(t *testing.T) {
 	}
 }
 
-// An entry is a write to disk at every peer, and most heartbeats say what the last one said.
+// Each entry costs every peer a disk write, and most heartbeats change nothing.
 func TestHeartbeatsAreNotInTheLog(t *testing.T) {
 	all := peers(t, 3)
 	o, _ := lbtest.Origin(t, "x")

@@ -11,15 +11,15 @@ import (
 	"srsx/lb/lbtest"
 )
 
-// The sessions go on where they are, so that is where the cluster has to lead to.
-func TestStreamsStayWhereTheyFlowWhenABackupIsRestored(t *testing.T) {
-	all := three(t)
+// Sessions stay on their origins, so the placements must follow them.
+func TestRestoreKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
+	all := threePeers(t)
 	publish := func(name string) lb.Lease {
 		w := want(name)
 		w.Publish = true
 		return acquire(t, all[1], w)
 	}
-	kept, before := publish("kept"), publish("moved")
+	live, before := publish("live"), publish("moved")
 	var backup bytes.Buffer
 	all[0].View(func(s *fsm.State) {
 		if _, err := s.Snapshot().WriteTo(&backup); err != nil {
@@ -41,7 +41,7 @@ func TestStreamsStayWhereTheyFlowWhenABackupIsRestored(t *testing.T) {
 	moved, later := publish("moved"), publish("later")
 
 	all[0].log.restore(t, backup.Bytes())
-	for _, l := range []lb.Lease{kept, moved, later} {
+	for _, l := range []lb.Lease{live, moved, later} {
 		eventually(t, "all find "+l.Placement.Stream.Name+" where it is published", func() bool {
 			return !slices.ContainsFunc(all, func(p *peer) bool {
 				now, _, placed := p.Lookup(l.Placement.Stream)
@@ -54,11 +54,11 @@ func TestStreamsStayWhereTheyFlowWhenABackupIsRestored(t *testing.T) {
 	}
 }
 
-// Its sessions go on there all the same, and the peer that has them must not hold the
-// stream where the backup has it.
-func TestAStreamIsNotMovedBackToAnOriginThatDrains(t *testing.T) {
-	all := three(t)
-	kept, before := acquire(t, all[1], want("kept")), acquire(t, all[1], want("moved"))
+// The sessions continue on the draining origin. Their peer must not hold the backup's placement on
+// another one.
+func TestRestoreDefersMoveToDrainingOrigin(t *testing.T) {
+	all := threePeers(t)
+	live, before := acquire(t, all[1], want("live")), acquire(t, all[1], want("moved"))
 	var backup bytes.Buffer
 	all[0].View(func(s *fsm.State) {
 		if _, err := s.Snapshot().WriteTo(&backup); err != nil {
@@ -74,14 +74,14 @@ func TestAStreamIsNotMovedBackToAnOriginThatDrains(t *testing.T) {
 	}
 	all[1].Release(before)
 	acquire(t, all[1], want("moved"))
-	eventually(t, "all know who holds it", func() bool { return slices.Equal(holders(all[0], moved), []string{"b"}) })
+	eventually(t, "the hold is replicated", func() bool { return slices.Equal(holders(all[0], moved), []string{"b"}) })
 	if err := all[0].Drain(t.Context(), to, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
 
 	all[0].log.restore(t, backup.Bytes())
 	restored := all[0].log.len()
-	eventually(t, "the other stream is held again", func() bool { return len(holders(all[1], kept.Placement.Stream)) > 0 })
+	eventually(t, "the other stream is held again", func() bool { return len(holders(all[1], live.Placement.Stream)) > 0 })
 	for _, c := range all[0].log.since(restored) {
 		if place, ok := c.(fsm.Place); ok && place.Stream == moved {
 			t.Errorf("%+v; its sessions are on %s", place, to)
@@ -96,11 +96,11 @@ func TestAStreamIsNotMovedBackToAnOriginThatDrains(t *testing.T) {
 	})
 }
 
-// As when its vote made the leader, who has to begin before it answers anybody.
-func TestForgottenStreamsStayForgottenThoughTheLeaderIsNew(t *testing.T) {
-	all := three(t)
-	forgotten, kept := acquire(t, all[2], want("forgotten")).Placement.Stream, acquire(t, all[2], want("kept")).Placement.Stream
-	all[2].leave()
+// A newly elected leader refuses requests until it has started.
+func TestEndingsAreFetchedFromNewLeader(t *testing.T) {
+	all := threePeers(t)
+	forgotten, live := acquire(t, all[2], want("forgotten")).Placement.Stream, acquire(t, all[2], want("live")).Placement.Stream
+	all[2].disconnect()
 	if err := all[0].Forget(t.Context(), forgotten); err != nil {
 		t.Fatal(err)
 	}
@@ -108,20 +108,19 @@ func TestForgottenStreamsStayForgottenThoughTheLeaderIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	all[0].Lead(false)
-	eventually(t, "nobody answers", func() bool { _, err := all[0].Answer(t.Context(), "", []byte("\x02{}")); return err != nil })
-	all[2].comeBackByASnapshot(t)
-	eventually(t, "it has asked in vain", func() bool { return all[2].refused.Load() > 0 })
+	eventually(t, "the leader has stopped", func() bool { _, err := all[0].Answer(t.Context(), "", []byte("\x02{}")); return err != nil })
+	all[2].reconnectBySnapshot(t)
+	eventually(t, "the request is refused", func() bool { return all[2].refused.Load() > 0 })
 	all[0].Lead(true)
-	eventually(t, "what still runs is claimed", func() bool { return slices.Equal(holders(all[0], kept), []string{"c"}) })
+	eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live), []string{"c"}) })
 	if p, _, placed := all[0].Lookup(forgotten); placed {
 		t.Errorf("the forgotten stream is on %s again", p.Origin)
 	}
 }
 
-// A cluster was founded anew, encoders are back, and then the operator has the old one's
-// backup: its generations say nothing of which placement is the later one.
-func TestStreamsStayWhereTheyFlowWhenAnotherClustersBackupIsRestored(t *testing.T) {
-	all := three(t)
+// Generations in another cluster's backup are not comparable with ours.
+func TestForeignBackupKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
+	all := threePeers(t)
 	w := want("s")
 	w.Publish = true
 	l := acquire(t, all[1], w)

@@ -10,16 +10,16 @@ import (
 	"srsx/lb"
 )
 
-func TestStreamWaitsLittleLongerThanTheElection(t *testing.T) {
+func TestAcquireRetriesPromptlyAfterElection(t *testing.T) {
 	for outage, most := range map[time.Duration]time.Duration{
 		time.Millisecond:      5 * time.Millisecond,
 		20 * time.Millisecond: 40 * time.Millisecond,
 		time.Second:           1070 * time.Millisecond,
 	} {
-		watched(t, 3, func(w *watch) {
+		withProbes(t, 3, func(w *probeFixture) {
 			asking := w.peers[1]
-			asking.leave()
-			time.AfterFunc(outage, asking.comeBack)
+			asking.disconnect()
+			time.AfterFunc(outage, asking.reconnect)
 			began := time.Now()
 			acquire(w.T, asking, want("new"))
 			if took := time.Since(began); took > most {
@@ -29,10 +29,10 @@ func TestStreamWaitsLittleLongerThanTheElection(t *testing.T) {
 	}
 }
 
-// An origin that registers right after an election would otherwise be turned away, and
-// come again with its next heartbeat.
-func TestLeaderThatIsAboutToBeginAnswersThen(t *testing.T) {
-	watched(t, 3, func(w *watch) {
+// Otherwise an origin that registers right after an election would have to wait for its next
+// heartbeat.
+func TestRequestWaitsForStartingLeader(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
 		next := w.peers[0]
 		next.Lead(false)
 		synctest.Wait()
@@ -49,11 +49,11 @@ func TestLeaderThatIsAboutToBeginAnswersThen(t *testing.T) {
 	})
 }
 
-func TestOriginRegistersThoughTheLeaderIsLostMeanwhile(t *testing.T) {
-	watched(t, 3, func(w *watch) {
+func TestRegisterRetriesDuringElection(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
 		asked := w.peers[1]
-		asked.leave()
-		time.AfterFunc(500*time.Millisecond, asked.comeBack)
+		asked.disconnect()
+		time.AfterFunc(500*time.Millisecond, asked.reconnect)
 		o := lb.Origin{ID: "y", Incarnation: lb.Incarnation{Server: "y"}, IP: "10.0.0.2", Weight: lb.DefaultWeight}
 		if err := asked.Register(w.Context(), lb.Registration{Origin: o}); err != nil {
 			w.Errorf("Register = %v; want it repeated", err)
@@ -61,10 +61,9 @@ func TestOriginRegistersThoughTheLeaderIsLostMeanwhile(t *testing.T) {
 	})
 }
 
-// A client who waits for an origin until its time is over is told what was missing, also
-// when the leader has just been asked again.
-func TestTheLastAnswerCountsWhenTimeIsOver(t *testing.T) {
-	watched(t, 3, func(w *watch) {
+// If the deadline interrupts a retry, the client still gets the reason for the previous refusal.
+func TestAcquireTimeoutReturnsLastRefusal(t *testing.T) {
+	withProbes(t, 3, func(w *probeFixture) {
 		asking := w.peers[1]
 		if err := asking.Drain(w.Context(), "x", time.Time{}); err != nil {
 			w.Fatal(err)
