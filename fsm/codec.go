@@ -33,10 +33,6 @@ func AppendBatchHead(b []byte, version uint8, at time.Time, count int) []byte {
 	return binary.AppendUvarint(b, uint64(count))
 }
 
-// AppendCommand appends one command: the byte of its type, then its fields.
-// What it appends does not depend on what is in the batch before it.
-func AppendCommand(b []byte, c Command) []byte { return c.appendTo(append(b, byte(c.kind()))) }
-
 // DecodeBatch decodes the output of AppendBatch. Errors match ErrVersion or ErrCorrupt. The strings
 // in the commands share one copy of b.
 func DecodeBatch(b []byte) (at time.Time, commands []Command, err error) {
@@ -111,9 +107,9 @@ func readCommand(k kind, r *reader) Command {
 	case kindForget:
 		return Forget{Stream: r.stream()}
 	case kindPutOrigin:
-		return readPutOrigin(r)
+		return PutOrigin{Origin: readRegistration(r)}
 	case kindSetUp:
-		return SetUp{ID: OriginID(r.string()), Incarnation: r.incarnation(), Up: r.flags(1) != 0, Reason: r.string()}
+		return SetUp{ID: OriginID(r.string()), Incarnation: r.incarnation(), Up: r.bool(), Reason: r.string()}
 	case kindDrain:
 		return Drain{ID: OriginID(r.string()), Until: r.time()}
 	case kindDrainOver:
@@ -152,13 +148,13 @@ func (Found) kind() kind        { return kindFound }
 func (c Place) appendTo(b []byte) []byte {
 	b = appendText(appendStream(b, c.Stream), string(c.Origin))
 	b = appendHolder(appendIncarnation(b, c.Incarnation), c.Holder)
-	return append(b, flags(c.Publish))
+	return append(b, boolByte(c.Publish))
 }
 
 func readPlace(r *reader) Command {
 	return Place{
 		Stream: r.stream(), Origin: OriginID(r.string()), Incarnation: r.incarnation(),
-		Holder: r.holder(), Publish: r.flags(1) != 0,
+		Holder: r.holder(), Publish: r.bool(),
 	}
 }
 
@@ -172,9 +168,7 @@ func (c Release) appendTo(b []byte) []byte {
 	return appendHolder(appendFenced(b, c.Stream, c.Generation), c.Holder)
 }
 
-func (c Undo) appendTo(b []byte) []byte {
-	return appendHolder(appendFenced(b, c.Stream, c.Generation), c.Holder)
-}
+func (c Undo) appendTo(b []byte) []byte { return Release(c).appendTo(b) }
 
 func (c Expire) appendTo(b []byte) []byte   { return appendFenced(b, c.Stream, c.Generation) }
 func (c PeerGone) appendTo(b []byte) []byte { return appendHolder(b, c.Holder) }
@@ -187,8 +181,6 @@ func (c Forget) appendTo(b []byte) []byte { return appendStream(b, c.Stream) }
 
 func (c PutOrigin) appendTo(b []byte) []byte { return appendRegistration(b, c.Origin) }
 
-func readPutOrigin(r *reader) Command { return PutOrigin{Origin: readRegistration(r)} }
-
 // appendRegistration appends the fields that an origin reports. The state machine manages the
 // others.
 func appendRegistration(b []byte, o Origin) []byte {
@@ -199,7 +191,7 @@ func appendRegistration(b []byte, o Origin) []byte {
 	}
 	b = appendTexts(b, o.Labels)
 	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(o.Weight)), uint64(o.MaxStreams))
-	return append(b, flags(o.Static))
+	return append(b, boolByte(o.Static))
 }
 
 func readRegistration(r *reader) Origin {
@@ -212,13 +204,13 @@ func readRegistration(r *reader) Origin {
 		Labels:      r.stringCopies(),
 		Weight:      r.uint32(),
 		MaxStreams:  r.uint32(),
-		Static:      r.flags(1) != 0,
+		Static:      r.bool(),
 	}
 }
 
 func (c SetUp) appendTo(b []byte) []byte {
 	b = appendIncarnation(appendText(b, string(c.ID)), c.Incarnation)
-	return appendText(append(b, flags(c.Up)), c.Reason)
+	return appendText(append(b, boolByte(c.Up)), c.Reason)
 }
 
 func (c Drain) appendTo(b []byte) []byte     { return appendTime(appendText(b, string(c.ID)), c.Until) }

@@ -82,13 +82,13 @@ func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result 
 // newResults returns zeroed results and prepares s.changes. It reuses memory only after GiveBack,
 // since callers may retain earlier results.
 func (s *State) newResults(count int) []Result {
-	blank := s.recycled
+	results := s.recycled
 	s.recycled = nil
-	if blank == nil || cap(blank) < count {
+	if results == nil || cap(results) < count {
 		s.changes = make([]Change, 0, 2*count)
 		return make([]Result, count)
 	}
-	return blank[:count]
+	return results[:count]
 }
 
 // GiveBack lets the next Apply reuse the results of the last one. The caller must no longer use
@@ -105,10 +105,6 @@ func (s *State) GiveBack(results []Result) {
 // emit adds a change to the result of the current command.
 func (s *State) emit(c Change) { s.changes = append(s.changes, c) }
 
-// emitStream notes what happened to a placement.
-func (s *State) emitStream(kind ChangeKind, n uint32, stream Stream, reason string) {
-	s.emit(Change{
-		Kind: kind, Stream: stream, Origin: s.homeOf(n).origin.ID,
-		Generation: s.placed.records.at(n).generation, Reason: reason,
-	})
+func (r *record) change(kind ChangeKind, reason string) Change {
+	return Change{Kind: kind, Stream: r.stream, Origin: r.origin.id, Generation: r.generation, Reason: reason}
 }

@@ -159,6 +159,16 @@ func agreeWith(t *rapid.T, s *State, m *model) {
 	if c, _ := s.Cluster(); c != m.cluster || s.Sequence() != m.sequence || s.Len() != len(m.placed) {
 		t.Fatalf("cluster %v, sequence %d, len %d; want %v, %d, %d", c.ID, s.Sequence(), s.Len(), m.cluster.ID, m.sequence, len(m.placed))
 	}
+	perVHost, perHolder := map[string]int{}, map[Holder]int{}
+	for _, p := range m.placed {
+		perVHost[p.Stream.VHost]++
+		for _, h := range p.Holders {
+			perHolder[h]++
+		}
+	}
+	if !maps.Equal(s.perVHost, perVHost) || !maps.Equal(s.perHolder, perHolder) {
+		t.Fatalf("counts = %v, %v; want %v, %v", s.perVHost, s.perHolder, perVHost, perHolder)
+	}
 	agreeOnDue(t, s, m)
 }
 

@@ -35,7 +35,6 @@ func (s *State) Missing(other *State) (commands []Command, conflicts int) {
 			held = append(held, p)
 		}
 	}
-	slices.SortFunc(held, func(a, b Placement) int { return a.Stream.Compare(b.Stream) })
 	return slices.Concat(commands, s.importPlacements(held), settings), conflicts
 }
 

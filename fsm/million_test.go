@@ -55,6 +55,7 @@ func largeState(tb testing.TB, n int) *State {
 		if i%100 == 99 || i == n-1 {
 			at = at.Add(time.Millisecond)
 			s.Apply(s.Index()+1, at, batch...)
+			s.Snapshot() // as the balancer does after each entry
 			batch = batch[:0]
 		}
 	}
@@ -86,10 +87,23 @@ func heap() uint64 {
 	return m.HeapAlloc
 }
 
-func BenchmarkMillion(b *testing.B) {
+// Memory grows linearly, so a tenth of a million placements shows the cost of
+// each. BenchmarkMillion checks the same bound at full size.
+func TestPlacementFitsMemoryBudget(t *testing.T) { measuredState(t, million/10) }
+
+// measuredState builds a large state and requires 250 MB per million placements at most.
+func measuredState(tb testing.TB, n int) (s *State, bytesEach float64) {
+	tb.Helper()
 	before := heap()
-	s := largeState(b, million)
-	perEntry := float64(heap()-before) / million
+	s = largeState(tb, n)
+	if bytesEach = float64(heap()-before) / float64(n); bytesEach > 250 {
+		tb.Errorf("a placement takes %.0f bytes; want 250 at most", bytesEach)
+	}
+	return s, bytesEach
+}
+
+func BenchmarkMillion(b *testing.B) {
+	s, perEntry := measuredState(b, million)
 	var snapshot bytes.Buffer
 	_, _ = s.Snapshot().WriteTo(&snapshot)
 
@@ -109,6 +123,18 @@ func BenchmarkMillion(b *testing.B) {
 			if _, ok := s.Placement(stream); !ok {
 				b.Fatal("not placed")
 			}
+		}
+	})
+	b.Run("page of ten", func(b *testing.B) {
+		defer cpu(b)()
+		for b.Loop() {
+			s.List(ListQuery{Prefix: "app3/", Start: 100_000, Count: 10})
+		}
+	})
+	b.Run("list by origin", func(b *testing.B) {
+		defer cpu(b)()
+		for b.Loop() {
+			s.List(ListQuery{Origin: "origin-3", Count: 10})
 		}
 	})
 	b.Run("apply", func(b *testing.B) { applyBatches(b, s) })

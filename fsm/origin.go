@@ -1,6 +1,9 @@
 package fsm
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // PutOrigin adds or updates an origin. A new incarnation comes up and loses the placements of the
 // old one. The command's State, DrainUntil, UpSince and WeightPinned are ignored.
@@ -9,28 +12,27 @@ type PutOrigin struct{ Origin Origin }
 func (c PutOrigin) apply(s *State) Result {
 	next := c.Origin
 	next.State, next.DrainUntil, next.UpSince, next.WeightPinned = Up, time.Time{}, s.Now(), false
-	h := s.homes.byID[next.ID]
-	if h == nil {
-		s.homes.put(&next)
+	old := s.findOrigin(next.ID)
+	if old == nil {
+		s.putOrigin(next)
 		s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new"})
 		return Result{}
 	}
-	old := h.origin
 	if old.WeightPinned {
 		next.Weight, next.WeightPinned = old.Weight, true
 	}
 	next.DrainUntil = old.DrainUntil
 	if old.Incarnation == next.Incarnation {
 		next.State, next.UpSince = old.State, old.UpSince
-		h.origin = &next
+		s.putOrigin(next)
 		s.emit(Change{Kind: OriginChanged, Origin: next.ID})
 		return Result{}
 	}
-	s.dropPlacements(h, "origin restarted")
+	s.dropPlacements(old, "origin restarted")
 	if !next.DrainUntil.IsZero() {
 		next.State = Draining
 	}
-	h.origin = &next
+	s.putOrigin(next)
 	s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new incarnation"})
 	return Result{}
 }
@@ -44,17 +46,17 @@ type SetUp struct {
 }
 
 func (c SetUp) apply(s *State) Result {
-	h := s.homes.byID[c.ID]
-	if h == nil {
+	o := s.findOrigin(c.ID)
+	if o == nil {
 		return Result{Err: ErrUnknownOrigin}
 	}
-	if h.origin.Incarnation != c.Incarnation {
+	if o.Incarnation != c.Incarnation {
 		return Result{Err: ErrStale}
 	}
-	if (h.origin.State != Down) == c.Up {
+	if (o.State != Down) == c.Up {
 		return Result{}
 	}
-	next := *h.origin
+	next := o.Origin
 	kind := OriginWentDown
 	next.State = Down
 	if c.Up {
@@ -64,8 +66,8 @@ func (c SetUp) apply(s *State) Result {
 			next.State = Draining
 		}
 	}
-	h.origin = &next
-	s.emit(Change{Kind: kind, Origin: c.ID, Reason: c.Reason})
+	s.putOrigin(next)
+	s.emit(Change{Kind: kind, Origin: o.ID, Reason: c.Reason})
 	return Result{}
 }
 
@@ -96,18 +98,18 @@ func (c Drain) apply(s *State) Result {
 type DrainOver struct{ ID OriginID }
 
 func (c DrainOver) apply(s *State) Result {
-	h := s.homes.byID[c.ID]
-	if h == nil {
+	o := s.findOrigin(c.ID)
+	if o == nil {
 		return Result{Err: ErrUnknownOrigin}
 	}
-	if !h.origin.drained(s.Now()) {
+	if !o.drained(s.Now()) {
 		return Result{Err: ErrStale}
 	}
-	next := *h.origin
+	next := o.Origin
 	next.DrainUntil = forever
-	s.dropPlacements(h, "drained")
-	h.origin = &next
-	s.emit(Change{Kind: OriginDrained, Origin: c.ID, Generation: s.sequence})
+	s.dropPlacements(o, "drained")
+	s.putOrigin(next)
+	s.emit(Change{Kind: OriginDrained, Origin: o.ID, Generation: s.sequence})
 	return Result{}
 }
 
@@ -121,7 +123,7 @@ type Ready struct{ ID OriginID }
 
 func (c Ready) apply(s *State) Result {
 	kind := OriginCameUp
-	if h := s.homes.byID[c.ID]; h != nil && h.origin.State == Down {
+	if o := s.findOrigin(c.ID); o != nil && o.State == Down {
 		kind = OriginChanged
 	}
 	return s.changeOrigin(c.ID, kind, func(o *Origin) {
@@ -146,32 +148,31 @@ func (c Weigh) apply(s *State) Result {
 type RemoveOrigin struct{ ID OriginID }
 
 func (c RemoveOrigin) apply(s *State) Result {
-	h := s.homes.byID[c.ID]
-	if h == nil {
+	o := s.findOrigin(c.ID)
+	if o == nil {
 		return Result{Err: ErrUnknownOrigin}
 	}
-	s.dropPlacements(h, "origin removed")
-	s.homes.remove(h)
-	s.emit(Change{Kind: OriginRemoved, Origin: c.ID, Generation: s.sequence})
+	s.dropPlacements(o, "origin removed")
+	s.origins = slices.DeleteFunc(slices.Clone(s.origins), func(other *originEntry) bool { return other == o })
+	s.emit(Change{Kind: OriginRemoved, Origin: o.ID, Generation: s.sequence})
 	return Result{}
 }
 
 func (s *State) changeOrigin(id OriginID, kind ChangeKind, change func(*Origin)) Result {
-	h := s.homes.byID[id]
-	if h == nil {
+	o := s.findOrigin(id)
+	if o == nil {
 		return Result{Err: ErrUnknownOrigin}
 	}
-	next := *h.origin
+	next := o.Origin
 	change(&next)
-	h.origin = &next
+	s.putOrigin(next)
 	s.emit(Change{Kind: kind, Origin: id})
 	return Result{}
 }
 
 // dropPlacements releases all placements on an origin, oldest first.
-func (s *State) dropPlacements(h *originEntry, reason string) {
-	for n := h.first; n != none; n = h.first {
-		s.emitStream(Released, n, s.placed.stream(n), reason)
-		s.remove(n)
+func (s *State) dropPlacements(o *originEntry, reason string) {
+	for _, r := range o.placed.oldestFirst() {
+		s.drop(r, Released, reason)
 	}
 }

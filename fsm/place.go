@@ -2,12 +2,11 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 )
 
-// Place asks that a stream be placed on the chosen incarnation of an origin and
-// held. A live placement wins over the choice and is held instead; one whose
-// origin is down is replaced.
+// Place puts a stream on an incarnation of an origin and adds a holder. If the
+// stream is already placed, that placement wins and is held instead, unless its
+// origin is down.
 type Place struct {
 	Stream      Stream
 	Origin      OriginID
@@ -17,66 +16,91 @@ type Place struct {
 }
 
 func (c Place) apply(s *State) Result {
-	n, placed := s.placed.find(c.Stream)
-	if placed && s.live(n) {
-		return s.hold(n, c)
+	old := s.find(c.Stream)
+	if old != nil && s.findOrigin(old.origin.id).State != Down {
+		return s.hold(old, c)
 	}
-	if max(len(c.Stream.VHost), len(c.Stream.App), len(c.Stream.Name)) > MaxPart {
+	if c.Stream.tooLong() {
 		return Result{Err: fmt.Errorf("place: %w: more than %d bytes", ErrTooLong, MaxPart)}
 	}
-	h, err := s.usable(c.Origin, c.Incarnation)
+	o, err := s.usable(c.Origin, c.Incarnation)
 	if err != nil {
 		return Result{Err: fmt.Errorf("place on %s: %w", c.Origin, err)}
 	}
-	change := Change{Kind: Placed, Stream: c.Stream, Origin: c.Origin, Generation: s.sequence}
-	if placed {
-		change.Kind, change.From, change.Reason = Replaced, s.homeOf(n).origin.ID, "origin down"
-		s.remove(n)
+	r := s.newRecord(c.Stream, o)
+	r.publishing = c.Publish
+	r.addHolder(c.Holder)
+	s.insert(r)
+	change := r.change(Placed, "")
+	if old != nil {
+		change.Kind, change.From, change.Reason = Replaced, old.origin.id, "origin down"
 	}
 	s.emit(change)
-	n = s.place(c.Stream, h, c.Publish, s.placed.tenures.takeOf(c.Holder))
 	if c.Publish {
-		s.emitStream(Published, n, c.Stream, "")
+		s.emit(r.change(Published, ""))
 	}
-	return Result{Placement: s.placement(n, c.Stream), Created: true}
+	return Result{Placement: s.placement(r), Created: true}
 }
 
-// hold adds a holder to a live placement, or says again what it holds.
-func (s *State) hold(n uint32, c Place) Result {
-	if t := s.placed.tenure(n); !t.has(c.Holder) {
-		s.setTenure(n, t.with(c.Holder))
-		s.emitStream(Held, n, c.Stream, "")
-	}
-	if r := s.placed.records.at(n); c.Publish && !r.publishing() {
-		s.placed.records.edit(n).stamp |= publishingBit
-		s.emitStream(Published, n, c.Stream, "")
-	}
-	return Result{Placement: s.placement(n, c.Stream)}
+func (s Stream) tooLong() bool { return max(len(s.VHost), len(s.App), len(s.Name)) > MaxPart }
+
+func (s *State) newRecord(stream Stream, o *originEntry) *record {
+	return &record{stream: stream, origin: o.placed, generation: s.sequence, placedAt: max(s.now, 0)}
 }
 
-// Unpublish records that the publisher of a placement has gone.
+// usable returns an origin if that incarnation of it can take another stream.
+func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
+	switch o := s.findOrigin(id); {
+	case o == nil:
+		return nil, ErrUnknownOrigin
+	case o.Incarnation != inc:
+		return nil, ErrStale
+	case o.State == Down:
+		return nil, ErrOriginDown
+	case o.State == Draining:
+		return nil, ErrDraining
+	case o.MaxStreams > 0 && len(o.placed.records) >= int(o.MaxStreams):
+		return nil, ErrFull
+	default:
+		return o, nil
+	}
+}
+
+func (s *State) hold(r *record, c Place) Result {
+	if !r.heldBy(c.Holder) {
+		r = s.update(r, func(r *record) { r.addHolder(c.Holder) })
+		s.emit(r.change(Held, ""))
+	}
+	if c.Publish && !r.publishing {
+		r = s.update(r, func(r *record) { r.publishing = true })
+		s.emit(r.change(Published, ""))
+	}
+	return Result{Placement: s.placement(r)}
+}
+
+// Unpublish records that the publisher of a placement has left.
 type Unpublish struct {
 	Stream     Stream
 	Generation uint64
 }
 
 func (c Unpublish) apply(s *State) Result {
-	n, ok := s.fenced(c.Stream, c.Generation)
+	r, ok := s.fenced(c.Stream, c.Generation)
 	if !ok {
 		return Result{}
 	}
-	if s.placed.records.at(n).publishing() {
-		s.placed.records.edit(n).stamp &^= publishingBit
-		s.emitStream(Unpublished, n, c.Stream, "")
+	if r.publishing {
+		r = s.update(r, func(r *record) { r.publishing = false })
+		s.emit(r.change(Unpublished, ""))
 	}
-	return Result{Placement: s.placement(n, c.Stream)}
+	return Result{Placement: s.placement(r)}
 }
 
-// fenced finds the placement that a command was based on; it may be gone, and
-// the stream be placed anew.
-func (s *State) fenced(stream Stream, generation uint64) (n uint32, ok bool) {
-	n, ok = s.placed.find(stream)
-	return n, ok && s.placed.records.at(n).generation == generation
+// fenced finds a placement only if it still has the given generation, so that a
+// delayed command cannot affect a newer one.
+func (s *State) fenced(stream Stream, generation uint64) (*record, bool) {
+	r := s.find(stream)
+	return r, r != nil && r.generation == generation
 }
 
 // Release records that a peer's last session on a placement has ended. The
@@ -88,41 +112,31 @@ type Release struct {
 }
 
 func (c Release) apply(s *State) Result {
-	n, ok := s.fenced(c.Stream, c.Generation)
+	r, ok := s.fenced(c.Stream, c.Generation)
 	if !ok {
 		return Result{}
 	}
-	return s.letGo(n, c.Stream, c.Holder)
-}
-
-func (s *State) letGo(n uint32, stream Stream, h Holder) Result {
-	if t := s.placed.tenure(n); t.has(h) {
-		s.setTenure(n, t.without(h, s.now))
-		s.emitStream(Held, n, stream, "")
+	if r.heldBy(c.Holder) {
+		r = s.update(r, func(r *record) { r.removeHolder(c.Holder, s.now) })
+		s.emit(r.change(Held, ""))
 	}
-	return Result{Placement: s.placement(n, stream)}
+	return Result{Placement: s.placement(r)}
 }
 
-// Undo takes back a placement that its only holder made in vain.
-type Undo struct {
-	Stream     Stream
-	Generation uint64
-	Holder     Holder
-}
+// Undo removes a placement whose only holder could not reach the origin. If there
+// are other holders, it acts as Release.
+type Undo Release
 
 func (c Undo) apply(s *State) Result {
-	n, ok := s.fenced(c.Stream, c.Generation)
-	if !ok {
-		return Result{}
+	r, ok := s.fenced(c.Stream, c.Generation)
+	if ok && len(r.holders) == 1 && r.heldBy(c.Holder) {
+		return s.drop(r, Released, "origin not reached")
 	}
-	if !slices.Equal(s.placed.tenure(n).holders, []Holder{c.Holder}) {
-		return s.letGo(n, c.Stream, c.Holder)
-	}
-	return s.drop(n, c.Stream, Released, "origin not reached")
+	return Release(c).apply(s)
 }
 
-// Move places a placed stream on another origin. Who held it holds nothing: the
-// sessions on the old origin end, and come back.
+// Move puts a placed stream on another origin. The new placement starts idle:
+// the sessions on the old origin end, and their clients reconnect.
 type Move struct {
 	Stream      Stream
 	To          OriginID
@@ -130,40 +144,39 @@ type Move struct {
 }
 
 func (c Move) apply(s *State) Result {
-	n, ok := s.placed.find(c.Stream)
+	old, ok := s.Placement(c.Stream)
 	if !ok {
 		return Result{Err: ErrUnknownStream}
 	}
-	from := s.homeOf(n).origin
-	if from.ID == c.To && from.Incarnation == c.Incarnation {
-		return Result{Placement: s.placement(n, c.Stream)}
+	if old.Origin == c.To && old.Incarnation == c.Incarnation {
+		return Result{Placement: old}
 	}
 	to, err := s.usable(c.To, c.Incarnation)
 	if err != nil {
 		return Result{Err: fmt.Errorf("move to %s: %w", c.To, err)}
 	}
-	s.remove(n)
-	n = s.place(c.Stream, to, false, s.placed.tenures.take(tenure{idleSince: max(s.now, 1)}))
-	s.emit(Change{
-		Kind: Moved, Stream: c.Stream, Origin: c.To, From: from.ID,
-		Generation: s.sequence, Reason: "by operator",
-	})
-	return Result{Placement: s.placement(n, c.Stream)}
+	r := s.newRecord(c.Stream, to)
+	r.setIdle(s.now)
+	s.insert(r)
+	change := r.change(Moved, "by operator")
+	change.From = old.Origin
+	s.emit(change)
+	return Result{Placement: s.placement(r)}
 }
 
 // Forget removes a placement.
 type Forget struct{ Stream Stream }
 
 func (c Forget) apply(s *State) Result {
-	n, ok := s.placed.find(c.Stream)
-	if !ok {
+	r := s.find(c.Stream)
+	if r == nil {
 		return Result{Err: ErrUnknownStream}
 	}
-	return s.drop(n, c.Stream, Forgotten, "by operator")
+	return s.drop(r, Forgotten, "by operator")
 }
 
-func (s *State) drop(n uint32, stream Stream, kind ChangeKind, reason string) Result {
-	s.emitStream(kind, n, stream, reason)
-	s.remove(n)
+func (s *State) drop(r *record, kind ChangeKind, reason string) Result {
+	s.remove(r)
+	s.emit(r.change(kind, reason))
 	return Result{}
 }

@@ -16,18 +16,18 @@ type scenario struct {
 // PlanDrain predicts where the oldest limit streams of an origin would go if it drained. It calls
 // [Policy.Choose] with the first protocol that the origin serves, and changes nothing.
 func (p Policy) PlanDrain(s *State, id OriginID, limit int, q Query) []Shift {
-	at, known := s.homes.find(id)
-	if !known {
+	o := s.findOrigin(id)
+	if o == nil {
 		return nil
 	}
-	h := s.homes.ordered[at]
-	for q.Protocol = RTMP; q.Protocol < RTC && len(h.origin.Endpoints.Of(q.Protocol)) == 0; {
+	for q.Protocol = RTMP; q.Protocol < RTC && len(o.Endpoints.Of(q.Protocol)) == 0; {
 		q.Protocol++
 	}
 	q.scenario = &scenario{draining: id, moved: make(map[OriginID]int)}
-	shifts := make([]Shift, 0, min(limit, h.streams))
-	for n := h.first; n != none && len(shifts) < limit; n = s.placed.records.at(n).next {
-		q.Stream = s.placed.stream(n)
+	records := o.placed.oldestFirst()
+	shifts := []Shift{}
+	for _, r := range records[:min(max(limit, 0), len(records))] {
+		q.Stream = r.stream
 		chosen, err := p.Choose(s, q)
 		shift := Shift{Stream: q.Stream, To: chosen.Origin}
 		if err != nil {
@@ -39,11 +39,11 @@ func (p Policy) PlanDrain(s *State, id OriginID, limit int, q Query) []Shift {
 	return shifts
 }
 
-func (s *scenario) drains(h *originEntry) bool { return s != nil && s.draining == h.origin.ID }
+func (s *scenario) drains(o *originEntry) bool { return s != nil && s.draining == o.ID }
 
-func (s *scenario) streams(h *originEntry) int {
+func (s *scenario) streams(o *originEntry) int {
 	if s == nil {
-		return h.streams
+		return len(o.placed.records)
 	}
-	return h.streams + s.moved[h.origin.ID]
+	return len(o.placed.records) + s.moved[o.ID]
 }

@@ -87,14 +87,14 @@ func (d Decision) Chosen() (Candidate, error) {
 // allocates nothing.
 func (p Policy) Choose(s *State, q Query) (Candidate, error) {
 	r := p.rule(q.Stream)
-	h, score := p.best(s, &q, r.Pool, nil)
-	if h == nil && r.Backup != "" {
-		h, score = p.best(s, &q, r.Backup, nil)
+	o, score := p.best(s, &q, r.Pool, nil)
+	if o == nil && r.Backup != "" {
+		o, score = p.best(s, &q, r.Backup, nil)
 	}
-	if h == nil {
+	if o == nil {
 		return p.Explain(s, q).Chosen()
 	}
-	return Candidate{Origin: h.origin.ID, Incarnation: h.origin.Incarnation, Score: score, Chosen: true}, nil
+	return Candidate{Origin: o.ID, Incarnation: o.Incarnation, Score: score, Chosen: true}, nil
 }
 
 // Explain decides as Choose does and returns the evaluation of every origin.
@@ -109,16 +109,16 @@ func (p Policy) Explain(s *State, q Query) Decision {
 }
 
 func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
-	d = Decision{Pool: pool, Candidates: make([]Candidate, 0, len(s.homes.ordered))}
-	chosen, _ := p.best(s, q, pool, func(h *originEntry, score float64, o exclusion) {
+	d = Decision{Pool: pool, Candidates: make([]Candidate, 0, len(s.origins))}
+	chosen, _ := p.best(s, q, pool, func(o *originEntry, score float64, why exclusion) {
 		d.Candidates = append(d.Candidates, Candidate{
-			Origin: h.origin.ID, Incarnation: h.origin.Incarnation, Score: score, Reason: o.reason(h, q, pool),
+			Origin: o.ID, Incarnation: o.Incarnation, Score: score, Reason: why.reason(o, q, pool),
 		})
 	})
 	if chosen == nil {
 		return d, false
 	}
-	at, _ := s.homes.find(chosen.origin.ID)
+	at, _ := s.searchOrigin(chosen.ID)
 	d.Candidates[at].Chosen = true
 	return d, true
 }
@@ -138,18 +138,18 @@ func (p Policy) rule(stream Stream) Rule {
 func (p Policy) best(s *State, q *Query, pool string, visit func(*originEntry, float64, exclusion)) (best *originEntry, score float64) {
 	names := hashText(hashText(hashText(hashStart, q.Stream.VHost), q.Stream.App), q.Stream.Name)
 	var rank uint64
-	for _, h := range s.homes.ordered {
+	for _, o := range s.origins {
 		var own float64
-		o := h.exclusion(q, pool)
-		if o == eligible {
-			own = p.score(h, q)
+		why := o.exclusion(q, pool)
+		if why == eligible {
+			own = p.score(o, q)
 			// Rendezvous hashing breaks ties, so that equal origins share the names.
-			if ownRank := mix(names ^ h.hash); best == nil || own < score || own == score && ownRank > rank {
-				best, score, rank = h, own, ownRank
+			if ownRank := mix(names ^ o.hash); best == nil || own < score || own == score && ownRank > rank {
+				best, score, rank = o, own, ownRank
 			}
 		}
 		if visit != nil {
-			visit(h, own, o)
+			visit(o, own, why)
 		}
 	}
 	return best, score
@@ -168,18 +168,17 @@ const (
 	unreachable
 )
 
-func (h *originEntry) exclusion(q *Query, pool string) exclusion {
-	o := h.origin
+func (o *originEntry) exclusion(q *Query, pool string) exclusion {
 	switch {
 	case pool != "" && !slices.Contains(o.Labels, pool):
 		return outsidePool
-	case o.State != Up, q.scenario.drains(h):
+	case o.State != Up, q.scenario.drains(o):
 		return notUp
 	case len(o.Endpoints.Of(q.Protocol)) == 0:
 		return otherProtocol
 	case o.Weight == 0:
 		return noWeight
-	case o.MaxStreams > 0 && q.scenario.streams(h) >= int(o.MaxStreams):
+	case o.MaxStreams > 0 && q.scenario.streams(o) >= int(o.MaxStreams):
 		return atCap
 	case slices.Contains(q.Avoid, o.ID):
 		return unreachable
@@ -188,21 +187,21 @@ func (h *originEntry) exclusion(q *Query, pool string) exclusion {
 	}
 }
 
-func (o exclusion) reason(h *originEntry, q *Query, pool string) string {
-	switch o {
+func (e exclusion) reason(o *originEntry, q *Query, pool string) string {
+	switch e {
 	case outsidePool:
 		return "not in pool " + pool
 	case notUp:
-		if q.scenario.drains(h) {
+		if q.scenario.drains(o) {
 			return Draining.String()
 		}
-		return h.origin.State.String()
+		return o.State.String()
 	case otherProtocol:
 		return "does not serve " + q.Protocol.String()
 	case noWeight:
 		return "weight 0"
 	case atCap:
-		return fmt.Sprintf("full: %d streams", h.origin.MaxStreams)
+		return fmt.Sprintf("full: %d streams", o.MaxStreams)
 	case unreachable:
 		return "not reached from this peer"
 	default:
@@ -213,14 +212,14 @@ func (o exclusion) reason(h *originEntry, q *Query, pool string) string {
 // score is the origin's load per weight, including the new stream. Streams count as soon as they
 // are placed, so a burst spreads without waiting for a heartbeat. The reported CPU usage scales the
 // load by up to 2.
-func (p Policy) score(h *originEntry, q *Query) float64 {
-	load := float64(q.scenario.streams(h) + 1)
+func (p Policy) score(o *originEntry, q *Query) float64 {
+	load := float64(q.scenario.streams(o) + 1)
 	if q.Load != nil {
-		reported := q.Load(h.origin.ID)
+		reported := q.Load(o.ID)
 		load += float64(reported.Pending)
 		load *= 1 + min(max(reported.CPUPercent, 0), 100)/100
 	}
-	return load / (float64(h.origin.Weight) * p.ramp(h.origin, q.Now))
+	return load / (float64(o.Weight) * p.ramp(&o.Origin, q.Now))
 }
 
 // ramp is the share of its weight that an origin has reached since it came up.

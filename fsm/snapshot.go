@@ -18,82 +18,50 @@ const (
 	blockEnd        = 'e' // totals for the reader to verify
 )
 
-// Snapshot is a state as it was at one index. It may be read by one goroutine
-// while the state that it was taken from goes on.
+// Snapshot is an immutable copy of a state. Any number of goroutines may read it
+// while the state changes.
 type Snapshot struct {
-	version  uint8 // in which it is written
-	index    uint64
-	sequence uint64
-	now      int64 // unix ms
-	cluster  Cluster
-	origins  []*Origin // ordered by id
-	rows     rows
+	view
+	version uint8 // format for WriteTo
 }
 
-// For has the snapshot written for peers that read batches up to a version: they read
-// snapshots up to the same one. It returns s.
-func (s *Snapshot) For(batches uint8) *Snapshot {
-	s.version = min(max(batches, FirstVersion), SnapshotVersion)
-	return s
-}
-
-// Index returns the log index at which the snapshot was taken.
-func (s *Snapshot) Index() uint64 { return s.index }
-
-// Len returns the number of placements.
-func (s *Snapshot) Len() int { return s.rows.len }
-
-// Hash returns a number that is equal for equal states, whichever way they came
-// about: by a log, by a snapshot, on any peer.
-func (s *Snapshot) Hash() uint64 {
-	h := fnv.New64a()
-	_, _ = s.WriteTo(h) // a hash takes everything
-	return h.Sum64()
-}
-
-// Hash returns the hash of a snapshot of now.
-func (s *State) Hash() uint64 { return s.Snapshot().Hash() }
-
-// Snapshot returns the state as it is now. It copies the origins and what lists
-// the pages; each page is copied when, and if, the writer next changes it.
+// Snapshot copies the state in constant time. The two share the B-tree's nodes
+// until the state modifies them. It must not run concurrently with itself.
 func (s *State) Snapshot() *Snapshot {
-	snapshot := &Snapshot{
-		version: SnapshotVersion,
-		index:   s.index, sequence: s.sequence, now: s.now, cluster: s.cluster,
-		origins: make([]*Origin, len(s.homes.ordered)),
-		rows: rows{
-			records: s.placed.records.view(),
-			names:   s.placed.names.view(),
-			paths:   s.placed.paths.view(),
-			tenures: s.placed.tenures.view(),
-			origins: make([]uint32, len(s.homes.slots)),
-			len:     s.placed.len,
-		},
-	}
-	for i, h := range s.homes.ordered {
-		snapshot.origins[i] = h.origin
-		snapshot.rows.origins[h.slot] = uint32(i)
-	}
+	snapshot := &Snapshot{view: s.view, version: SnapshotVersion}
+	snapshot.byStream = s.byStream.Copy()
 	return snapshot
 }
 
-// WriteTo writes the snapshot; equal states give equal bytes. The layout is that
-// of blockWriter; what is in the blocks:
+// For returns the snapshot in a format for peers that read batches up to a
+// version. They read snapshots up to the same version.
+func (s *Snapshot) For(batchVersion uint8) *Snapshot {
+	return &Snapshot{view: s.view, version: min(max(batchVersion, FirstVersion), SnapshotVersion)}
+}
+
+// Hash returns a digest that is equal for equal states on any peer.
+func (v *view) Hash() uint64 {
+	h := fnv.New64a()
+	_, _ = (&Snapshot{view: *v, version: SnapshotVersion}).WriteTo(h) // a hash never fails
+	return h.Sum64()
+}
+
+// WriteTo encodes the snapshot. Equal states give equal bytes. The blocks contain:
 //
 //	head        index, sequence, now; founded, id, secret
 //	origins     registration; state, weight pinned; drain until, up since
-//	placements  see rowWriter
+//	placements  see writeRows
 //	end         origins, placements, index, sequence
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	bw := newBlockWriter(w, s.version)
 	bw.payload = s.appendHead(bw.payload)
 	bw.flush(blockHead)
 	for _, o := range s.origins {
-		bw.payload = appendOrigin(bw.payload, o)
+		bw.payload = appendOrigin(bw.payload, &o.Origin)
 		bw.endEntry(blockOrigins)
 	}
 	bw.flush(blockOrigins)
-	s.rows.write(bw)
+	s.writeRows(bw)
 	bw.flush(blockPlacements)
 	for _, n := range s.totals() {
 		bw.payload = binary.AppendUvarint(bw.payload, n)
@@ -105,15 +73,14 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return bw.written, nil
 }
 
-// totals is what the end says, and a reader must have found.
-func (s *Snapshot) totals() [4]uint64 {
-	return [4]uint64{uint64(len(s.origins)), uint64(s.rows.len), s.index, s.sequence}
+func (v *view) totals() [4]uint64 {
+	return [4]uint64{uint64(len(v.origins)), uint64(v.Len()), v.index, v.sequence}
 }
 
 func (s *Snapshot) appendHead(b []byte) []byte {
 	b = binary.AppendUvarint(binary.AppendUvarint(b, s.index), s.sequence)
 	b = binary.AppendVarint(b, s.now)
-	b = append(b, flags(s.cluster.ID != ""))
+	b = append(b, boolByte(s.cluster.ID != ""))
 	if s.cluster.ID != "" {
 		b = Found(s.cluster).appendTo(b)
 	}
@@ -121,14 +88,14 @@ func (s *Snapshot) appendHead(b []byte) []byte {
 }
 
 func appendOrigin(b []byte, o *Origin) []byte {
-	b = append(appendRegistration(b, *o), byte(o.State), flags(o.WeightPinned))
+	b = append(appendRegistration(b, *o), byte(o.State), boolByte(o.WeightPinned))
 	return appendTime(appendTime(b, o.DrainUntil), o.UpSince)
 }
 
 func (r *reader) origin() Origin {
 	o := readRegistration(r)
 	o.State = OriginState(r.below(uint64(Draining)+1, "state"))
-	o.WeightPinned = r.flags(1) != 0
+	o.WeightPinned = r.bool()
 	o.DrainUntil, o.UpSince = r.time(), r.time()
 	return o
 }
@@ -203,7 +170,7 @@ func (s *restorer) block(kind, expected byte, r *reader) (byte, error) {
 
 func (s *restorer) head(r *reader) {
 	s.state.index, s.state.sequence, s.state.now = r.uvarint(), r.uvarint(), r.millis()
-	if r.flags(1) != 0 {
+	if r.bool() {
 		s.state.cluster = readCluster(r)
 	}
 }
@@ -219,22 +186,20 @@ func readCluster(r *reader) Cluster {
 func (s *restorer) origins(r *reader) {
 	for r.text != "" {
 		o := r.origin()
-		if all := s.state.homes.ordered; len(all) > 0 && all[len(all)-1].origin.ID >= o.ID {
+		if all := s.state.origins; len(all) > 0 && all[len(all)-1].ID >= o.ID {
 			r.fail("origins out of order")
 		}
 		if r.err == nil {
-			s.state.homes.put(&o)
+			s.state.putOrigin(o)
 		}
 	}
 }
 
 // end verifies the totals.
 func (s *restorer) end(r *reader) {
-	have := [4]uint64{uint64(len(s.state.homes.ordered)), uint64(s.state.placed.len), s.state.index, s.state.sequence}
-	for i, n := range have {
+	for i, n := range s.state.totals() {
 		if want := r.uvarint(); r.err == nil && want != n {
 			r.fail(fmt.Sprintf("total %d is %d, expected %d", i, n, want))
 		}
 	}
-	s.state.watchAll(s.rows.idle)
 }

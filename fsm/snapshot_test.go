@@ -33,9 +33,7 @@ func snapshotOf(tb testing.TB, s *State) []byte {
 	return b.Bytes()
 }
 
-func placements(s *State) []Placement {
-	return slices.SortedFunc(s.Placements(), func(a, b Placement) int { return a.Stream.Compare(b.Stream) })
-}
+func placements(s *State) []Placement { return slices.Collect(s.Placements()) }
 
 // requireEqual fails unless two states are observably equal.
 func requireEqual(tb testing.TB, got, want *State) {

@@ -1,12 +1,11 @@
 package fsm
 
 import (
-	"cmp"
 	"errors"
-	"hash/maphash"
-	"iter"
 	"slices"
-	"time"
+	"strings"
+
+	"github.com/tidwall/btree"
 )
 
 // Why a command was refused. A refused command has changed nothing.
@@ -20,257 +19,119 @@ var (
 	ErrTooLong       = errors.New("name too long")
 )
 
-// MaxPart is how many bytes each part of the name of a placed stream may have.
+// MaxPart is the maximum length in bytes of a placed stream's vhost, app and name.
 const MaxPart = 512
 
-// State is the agreed state: origins and placements. It has one writer, Apply;
-// nothing may read it meanwhile. Snapshots may be read at any time.
+// State is the replicated state: origins and placements. It must not be read
+// during Apply; concurrent readers use a [Snapshot].
 //
-// What a command does depends on the state and on the command alone. Whatever peers
-// may be configured differently in, limits too, is for those who propose.
+// A command's effect depends only on the state and the command. Anything that
+// peers may configure differently, such as limits, is checked by the proposer.
 type State struct {
-	index    uint64
-	sequence uint64 // commands applied, refused ones included
-	now      int64  // unix ms: the latest stamp
-	cluster  Cluster
-	homes    homes
-	placed   store
-	expiry   expiry
-	changes  []Change // made by the entry that is being applied
+	view
+
+	// Secondary indexes, along with each origin's originIndex. Snapshots omit them.
+	byExpiry  *btree.BTreeG[*record] // idle placements only
+	perVHost  map[string]int
+	perHolder map[Holder]int
+
+	changes  []Change // of the entry being applied
 	recycled []Result // see GiveBack
 }
 
 // NewState returns an empty state.
 func NewState() *State {
-	return &State{homes: newHomes(), placed: newStore(table{seed: maphash.MakeSeed()})}
+	return &State{
+		view:      view{byStream: newTree(lessByStream)},
+		byExpiry:  newTree(lessByExpiry),
+		perVHost:  make(map[string]int),
+		perHolder: make(map[Holder]int),
+	}
 }
 
-// Index returns the log index of the last entry that was applied.
-func (s *State) Index() uint64 { return s.index }
-
-// Sequence returns how many commands have been applied. An entry carries many,
-// so placements take their generation from here and not from the index.
-func (s *State) Sequence() uint64 { return s.sequence }
-
-// SkipTo has later commands numbered above n. It is for a log that may lose its
-// end: what is placed anew then must not pass for older than what was lost.
+// SkipTo numbers later commands above n. A log that can lose its tail uses it to
+// keep new generations above the lost ones.
 func (s *State) SkipTo(n uint64) { s.sequence = max(s.sequence, n) }
 
-// Now returns the time inside the machine: the latest stamp of any entry.
-func (s *State) Now() time.Time { return timeOf(s.now) }
-
-// Len returns the number of placements.
-func (s *State) Len() int { return s.placed.len }
-
 // LenIn returns the number of placements in a vhost.
-func (s *State) LenIn(vhost string) int { return s.placed.vhosts[vhost] }
+func (s *State) LenIn(vhost string) int { return s.perVHost[vhost] }
 
-// Origin returns one origin. The slices in it are shared: do not change them.
-func (s *State) Origin(id OriginID) (Origin, bool) {
-	h := s.homes.byID[id]
-	if h == nil {
-		return Origin{}, false
-	}
-	return *h.origin, true
-}
-
-// OriginCount returns the number of origins.
-func (s *State) OriginCount() int { return len(s.homes.ordered) }
-
-// Origins returns all origins ordered by id.
-func (s *State) Origins() []Origin {
-	all := make([]Origin, len(s.homes.ordered))
-	for i, h := range s.homes.ordered {
-		all[i] = *h.origin
-	}
-	return all
-}
-
-// StreamsOn returns how many streams are placed on an origin.
+// StreamsOn returns the number of placements on an origin.
 func (s *State) StreamsOn(id OriginID) int {
-	h := s.homes.byID[id]
-	if h == nil {
-		return 0
+	if o := s.findOrigin(id); o != nil {
+		return len(o.placed.records)
 	}
-	return h.streams
+	return 0
 }
 
-// Placement returns where a stream is placed. Its holders are shared: do not
-// change them.
-func (s *State) Placement(stream Stream) (Placement, bool) {
-	n, ok := s.placed.find(stream)
-	if !ok {
-		return Placement{}, false
+// insert stores a new placement and returns the one that it replaces, or nil.
+func (s *State) insert(r *record) (replaced *record) {
+	// Decoded strings would pin their whole log entry or snapshot block.
+	r.stream = Stream{intern(r.stream.VHost), intern(r.stream.App), strings.Clone(r.stream.Name)}
+	return s.put(r)
+}
+
+// update stores a modified copy of r and returns it.
+func (s *State) update(r *record, modify func(*record)) *record {
+	next := *r
+	modify(&next)
+	s.put(&next)
+	return &next
+}
+
+func (s *State) put(r *record) (replaced *record) {
+	if replaced, _ = s.byStream.Set(r); replaced != nil {
+		s.unindex(replaced)
 	}
-	return s.placement(n, stream), true
-}
-
-// Placements yields all placements in no order.
-func (s *State) Placements() iter.Seq[Placement] {
-	return func(yield func(Placement) bool) {
-		for n := range s.placed.records.used {
-			if s.placed.records.at(n).generation != 0 && !yield(s.placement(n, s.placed.stream(n))) {
-				return
-			}
-		}
+	if r.origin.records == nil {
+		r.origin.records = make(map[uint64]*record)
 	}
-}
-
-func (s *State) placement(n uint32, stream Stream) Placement {
-	r := s.placed.records.at(n)
-	t := s.placed.tenures.at(r.tenure)
-	o := s.homes.slots[r.home].origin
-	return Placement{
-		Stream: stream, Origin: o.ID, Incarnation: o.Incarnation, Generation: r.generation,
-		PlacedAt: timeOf(r.placedAt()), Publishing: r.publishing(),
-		Holders: t.holders, IdleSince: timeOf(t.idleSince), Orphaned: t.orphaned,
+	r.origin.records[r.generation] = r
+	if r.idleSince != 0 {
+		s.byExpiry.Set(r)
 	}
-}
-
-// usable returns nil when a stream may be placed on the given incarnation of an
-// origin now, by what is agreed; else the error that Place would return.
-func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
-	h := s.homes.byID[id]
-	switch {
-	case h == nil:
-		return nil, ErrUnknownOrigin
-	case h.origin.Incarnation != inc:
-		return nil, ErrStale
-	case h.origin.State == Down:
-		return nil, ErrOriginDown
-	case h.origin.State == Draining:
-		return nil, ErrDraining
-	case h.full():
-		return nil, ErrFull
-	default:
-		return h, nil
+	s.perVHost[r.stream.VHost]++
+	for _, h := range r.holders {
+		s.perHolder[h]++
 	}
+	return replaced
 }
 
-// live reports whether a placement still leads to its origin. That it is of the
-// present incarnation goes without saying: those of others are gone.
-func (s *State) live(n uint32) bool { return s.homeOf(n).origin.State != Down }
-
-func (s *State) homeOf(n uint32) *originEntry { return s.homes.slots[s.placed.records.at(n).home] }
-
-// insert places a stream that is not placed. Of the record, generation, stamp,
-// path and tenure are given.
-func (s *State) insert(name string, h *originEntry, r record) uint32 {
-	r.home = h.slot
-	n := s.placed.add(r, name)
-	h.append(n, &s.placed.records)
-	return n
+func (s *State) remove(r *record) {
+	s.byStream.Delete(r)
+	s.unindex(r)
 }
 
-// place places a stream that is not placed, now. The tenure is taken for it.
-func (s *State) place(stream Stream, h *originEntry, publishing bool, tenure uint32) uint32 {
-	st := &s.placed
-	n := s.insert(stream.Name, h, record{
-		generation: s.sequence, stamp: stampOf(s.now, publishing, len(stream.Name)),
-		path: st.paths.take(stream.VHost, stream.App, &st.table), tenure: tenure,
-	})
-	if st.tenures.at(tenure).idleSince != 0 {
-		s.watch(n)
+func (s *State) unindex(r *record) {
+	delete(r.origin.records, r.generation)
+	if len(r.origin.records) == 0 {
+		r.origin.records = nil // a map never shrinks
 	}
-	return n
-}
-
-// remove forgets a placement.
-func (s *State) remove(n uint32) {
-	s.homeOf(n).unlink(n, &s.placed.records)
-	s.placed.remove(n)
-}
-
-// setTenure changes who holds a placement, and watches it when nobody does.
-func (s *State) setTenure(n uint32, t tenure) {
-	s.placed.setTenure(n, t)
-	if t.idleSince != 0 {
-		s.watch(n)
+	if r.idleSince != 0 {
+		s.byExpiry.Delete(r)
+	}
+	decrement(s.perVHost, r.stream.VHost)
+	for _, h := range r.holders {
+		decrement(s.perHolder, h)
 	}
 }
 
-// originEntry is an origin and the placements on it: a list through their records, so
-// that all of them can go without a look at the others.
-type originEntry struct {
-	origin      *Origin // replaced, never changed: snapshots share it
-	hash        uint64  // of the id, for the policy
-	slot        uint32
-	streams     int
-	first, last uint32 // records, oldest first; or none
-}
-
-func (h *originEntry) full() bool {
-	return h.origin.MaxStreams > 0 && h.streams >= int(h.origin.MaxStreams)
-}
-
-// append puts a new record at the end of the list.
-func (h *originEntry) append(n uint32, records *arena[record]) {
-	r := records.edit(n)
-	r.prev, r.next = h.last, none
-	if h.last == none {
-		h.first = n
-	} else {
-		records.edit(h.last).next = n
+func decrement[K comparable](counts map[K]int, key K) {
+	if counts[key]--; counts[key] == 0 {
+		delete(counts, key)
 	}
-	h.last = n
-	h.streams++
 }
 
-// unlink takes a record out of the list.
-func (h *originEntry) unlink(n uint32, records *arena[record]) {
-	r := *records.at(n)
-	if r.prev == none {
-		h.first = r.next
-	} else {
-		records.edit(r.prev).next = r.next
+// putOrigin adds or replaces an origin. Its placements stay.
+func (s *State) putOrigin(o Origin) {
+	entry := &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID))}
+	i, known := s.searchOrigin(o.ID)
+	if known {
+		entry.placed = s.origins[i].placed
+		s.origins = slices.Clone(s.origins)
+		s.origins[i] = entry
+		return
 	}
-	if r.next == none {
-		h.last = r.prev
-	} else {
-		records.edit(r.next).prev = r.prev
-	}
-	h.streams--
-}
-
-// homes holds the origins.
-type homes struct {
-	byID    map[OriginID]*originEntry
-	ordered []*originEntry // by id: no choice has to sort them
-	slots   []*originEntry // by home.slot; nil: free
-	free    []uint32
-}
-
-func newHomes() homes { return homes{byID: make(map[OriginID]*originEntry)} }
-
-func (hs *homes) find(id OriginID) (at int, known bool) {
-	return slices.BinarySearchFunc(hs.ordered, id, func(h *originEntry, id OriginID) int { return cmp.Compare(h.origin.ID, id) })
-}
-
-// put records an origin, a new one or the next state of a known one.
-func (hs *homes) put(o *Origin) *originEntry {
-	if h := hs.byID[o.ID]; h != nil {
-		h.origin = o
-		return h
-	}
-	h := &originEntry{origin: o, hash: hashText(hashStart, string(o.ID)), first: none, last: none}
-	if last := len(hs.free) - 1; last >= 0 {
-		h.slot, hs.free = hs.free[last], hs.free[:last]
-		hs.slots[h.slot] = h
-	} else {
-		h.slot = uint32(len(hs.slots))
-		hs.slots = append(hs.slots, h)
-	}
-	hs.byID[o.ID] = h
-	at, _ := hs.find(o.ID)
-	hs.ordered = slices.Insert(hs.ordered, at, h)
-	return h
-}
-
-// remove forgets an origin without placements.
-func (hs *homes) remove(h *originEntry) {
-	at, _ := hs.find(h.origin.ID)
-	hs.ordered = slices.Delete(hs.ordered, at, at+1)
-	delete(hs.byID, h.origin.ID)
-	hs.slots[h.slot] = nil
-	hs.free = append(hs.free, h.slot)
+	entry.placed = &originIndex{id: o.ID}
+	s.origins = slices.Concat(s.origins[:i], []*originEntry{entry}, s.origins[i:])
 }

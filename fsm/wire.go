@@ -31,19 +31,31 @@ func appendTexts(b []byte, texts []string) []byte {
 	return b
 }
 
+// timeOf converts Unix milliseconds to a time, and 0 to the zero time.
+func timeOf(ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(ms).UTC()
+}
+
+// millisOf is the inverse of timeOf.
+func millisOf(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
+}
+
 func appendTime(b []byte, t time.Time) []byte {
 	return binary.AppendVarint(b, min(max(millisOf(t), -maxMillis), maxMillis))
 }
 
-// flags packs what is true, the first argument in the lowest bit.
-func flags(set ...bool) byte {
-	var b byte
-	for i, on := range set {
-		if on {
-			b |= 1 << i
-		}
+func boolByte(b bool) byte { //nolint:revive // a value to encode
+	if b {
+		return 1
 	}
-	return b
+	return 0
 }
 
 func appendStream(b []byte, s Stream) []byte {
@@ -159,15 +171,15 @@ func (r *reader) millis() int64 {
 
 func (r *reader) time() time.Time { return timeOf(r.millis()) }
 
-// flags reads n flags.
-func (r *reader) flags(n int) byte {
+func (r *reader) bool() bool {
 	b := r.octet()
-	if b>>n != 0 {
+	if b > 1 {
 		r.fail("unknown flag")
-		return 0
 	}
-	return b
+	return b == 1
 }
+
+func (r *reader) path() Stream { return Stream{VHost: r.string(), App: r.string()} }
 
 func (r *reader) stream() Stream {
 	return Stream{VHost: r.string(), App: r.string(), Name: r.string()}

@@ -19,37 +19,12 @@ func seeded(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// TestTableFindsWhatIsThere crowds one part with hashes whose homes lie side by
-// side, the last of the slots included.
-func TestTableFindsWhatIsThere(t *testing.T) {
-	random := seeded(t)
-	tab := table{seed: maphash.MakeSeed()}
-	hashOf := func(n uint32) uint64 { // few homes, at the end and in the middle
-		return []uint64{0xffffffff, 0xfffffff0, 0xe0000000, 0x7fffffff, 0}[n%5]
-	}
-	there := make(map[uint32]bool)
-	for range 20_000 {
-		n := random.Uint32N(40)
-		if there[n] {
-			tab.remove(hashOf(n), n)
-		} else {
-			tab.add(hashOf(n), n)
-		}
-		there[n] = !there[n]
-		for n := range uint32(40) {
-			if _, ok := tab.find(hashOf(n), func(record uint32) bool { return record == n }); ok != there[n] {
-				t.Fatalf("find(%d) = %v; want %v", n, ok, there[n])
-			}
-		}
-	}
-}
-
 // longName returns unique names of varying length.
 func longName(i int) string { return strings.Repeat("n", i%(MaxPart/2)) + strconv.Itoa(i) }
 
 func TestSnapshotIsImmutable(t *testing.T) {
 	s := twoOrigins()
-	const many = 3 * pageSize
+	const many = 3072
 	for i := range many {
 		c := placeOn("a", longName(i))
 		c.Stream.App, c.Holder.Epoch = fmt.Sprint("app", i%7), uint64(i%5)
@@ -112,9 +87,7 @@ func TestSnapshotIsReadDuringApply(t *testing.T) {
 	}
 }
 
-// TestMemoryIsUsedAgain: what comes and goes takes no more memory than what is
-// there at one time, and when all is gone none is left.
-func TestMemoryIsUsedAgain(t *testing.T) {
+func TestIndexesDoNotLeak(t *testing.T) {
 	s := twoOrigins()
 	applyEach(s, placeOn("a", "stays"))
 	const many = 2000
@@ -127,27 +100,25 @@ func TestMemoryIsUsedAgain(t *testing.T) {
 	for i := range many {
 		applyEach(s, place(i))
 	}
-	st := &s.placed
-	numbers := func() [4]int {
-		return [4]int{int(st.records.used), len(st.names.pages), int(st.paths.used), int(st.tenures.used)}
-	}
+	index := s.findOrigin("a").placed
+	numbers := func() [4]int { return [4]int{s.Len(), len(index.records), len(s.perVHost), len(s.perHolder)} }
 	full := numbers()
 	for i := range 10 * many {
 		p, _ := s.Placement(stream(i))
 		applyEach(s, place(i+1), Release{stream(i), p.Generation, p.Holders[0]}, Forget{stream(i)}, place(i+many))
 	}
 	now := numbers()
-	for i, what := range []string{"records", "pages of names", "paths", "tenures"} {
+	for i, what := range []string{"records", "records on the origin", "vhosts", "holders"} {
 		if now[i] > full[i]+full[i]/4+2 {
 			t.Errorf("%d %s after churn; want about %d as before", now[i], what, full[i])
 		}
 	}
-	if got := len(s.expiry.idle.items); got > 100 {
+	if got := s.byExpiry.Len(); got > 0 {
 		t.Errorf("%d placements wait to expire; none is idle", got)
 	}
 	applyEach(s, RemoveOrigin{"a"})
-	if left := numbers(); left != [4]int{} || len(st.vhosts) != 0 {
-		t.Errorf("%v and %d vhosts are left of nothing", left, len(st.vhosts))
+	if left := numbers(); left != [4]int{} || index.records != nil {
+		t.Errorf("index sizes of an empty state = %v", left)
 	}
 }
 

@@ -80,22 +80,12 @@ const (
 	RTC
 )
 
-// String returns the heartbeat's own name of the protocol.
+// String returns the protocol's name in a heartbeat.
 func (p Protocol) String() string {
-	switch p {
-	case RTMP:
-		return "rtmp"
-	case HTTP:
-		return "http"
-	case API:
-		return "api"
-	case SRT:
-		return "srt"
-	case RTC:
-		return "rtc"
-	default:
+	if p > RTC {
 		return fmt.Sprintf("protocol(%d)", uint8(p))
 	}
+	return [...]string{RTMP: "rtmp", HTTP: "http", API: "api", SRT: "srt", RTC: "rtc"}[p]
 }
 
 // Endpoints lists the full addresses at which an origin serves each protocol: host:port for RTMP,
@@ -195,4 +185,8 @@ type Placement struct {
 	Holders     []Holder  // peers with at least one session, sorted; empty: idle
 	IdleSince   time.Time // when the last holder left; zero: held
 	Orphaned    bool      // the last holder was a peer that was lost
+}
+
+func (h Holder) compare(o Holder) int {
+	return cmp.Or(cmp.Compare(h.Peer, o.Peer), cmp.Compare(h.Epoch, o.Epoch))
 }

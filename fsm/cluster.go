@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"strings"
-	"time"
 )
 
 // Secret is the random value from which the peers of a cluster derive their keys.
@@ -21,10 +20,7 @@ type Cluster struct {
 }
 
 // Found sets the cluster's identity. Only the first Found has an effect.
-type Found struct {
-	ID     string
-	Secret Secret
-}
+type Found Cluster
 
 func (c Found) apply(s *State) Result {
 	if c.ID == "" || s.cluster.ID != "" {
@@ -37,19 +33,3 @@ func (c Found) apply(s *State) Result {
 
 // Cluster returns the cluster's identity; ok is false before Found.
 func (s *State) Cluster() (c Cluster, ok bool) { return s.cluster, s.cluster.ID != "" }
-
-// timeOf converts Unix milliseconds to a time, and 0 to the zero time.
-func timeOf(ms int64) time.Time {
-	if ms == 0 {
-		return time.Time{}
-	}
-	return time.UnixMilli(ms).UTC()
-}
-
-// millisOf is the inverse of timeOf.
-func millisOf(t time.Time) int64 {
-	if t.IsZero() {
-		return 0
-	}
-	return t.UnixMilli()
-}

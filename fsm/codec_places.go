@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"encoding/binary"
-	"slices"
 )
 
 // Streams that are placed together usually share holder, vhost, app and origin, which
@@ -32,16 +31,16 @@ type target struct {
 // earlier commands of the batch, so a leader can concatenate proposals without decoding them.
 func AppendCommands(b []byte, version uint8, commands []Command) []byte {
 	for len(commands) > 0 {
-		together := 1
+		run := 1
 		if version >= 2 {
-			together = countPlaces(commands)
+			run = countPlaces(commands)
 		}
-		if together > 1 {
-			b = appendPlaces(b, commands[:together])
+		if run > 1 {
+			b = appendPlaces(b, commands[:run])
 		} else {
-			b = AppendCommand(b, commands[0])
+			b = commands[0].appendTo(append(b, byte(commands[0].kind())))
 		}
-		commands = commands[together:]
+		commands = commands[run:]
 	}
 	return b
 }
@@ -62,36 +61,25 @@ func countPlaces(commands []Command) int {
 
 func appendPlaces(b []byte, commands []Command) []byte {
 	b = binary.AppendUvarint(append(b, byte(kindPlaces)), uint64(len(commands)))
-	var paths []Stream // without names
-	var targets []target
+	paths, targets := dictionary[Stream]{}, dictionary[target]{}
 	for i, c := range commands {
 		place, _ := c.(Place)
 		if i == 0 {
 			b = appendHolder(b, place.Holder)
 		}
 		path := Stream{VHost: place.Stream.VHost, App: place.Stream.App}
-		number, added := numberOf(&paths, path)
+		number, added := paths.number(path)
 		if b = binary.AppendUvarint(b, number); added {
 			b = appendText(appendText(b, path.VHost), path.App)
 		}
 		b = appendText(b, place.Stream.Name)
 		to := target{place.Origin, place.Incarnation}
-		number, added = numberOf(&targets, to)
-		if b = binary.AppendUvarint(b, number<<1|uint64(flags(place.Publish))); added {
+		number, added = targets.number(to)
+		if b = binary.AppendUvarint(b, number<<1|uint64(boolByte(place.Publish))); added {
 			b = appendIncarnation(appendText(b, string(to.origin)), to.incarnation)
 		}
 	}
 	return b
-}
-
-// numberOf returns the index of v in list, and appends v if it is new.
-func numberOf[T comparable](list *[]T, v T) (number uint64, added bool) {
-	i := slices.Index(*list, v)
-	if i >= 0 {
-		return uint64(i), false
-	}
-	*list = append(*list, v)
-	return uint64(len(*list) - 1), true
 }
 
 // readPlaces decodes a run of at most limit Place commands.
@@ -104,11 +92,7 @@ func readPlaces(r *reader, commands []Command, limit int) []Command {
 	var paths []Stream
 	var targets []target
 	for range count {
-		number := r.below(uint64(len(paths))+1, "number of vhost and app")
-		if number == uint64(len(paths)) {
-			paths = append(paths, Stream{VHost: r.string(), App: r.string()})
-		}
-		place := Place{Stream: paths[number], Holder: holder}
+		place := Place{Stream: readShared(r, &paths, "number of vhost and app", (*reader).path), Holder: holder}
 		place.Stream.Name = r.string()
 		numbered := r.below(2*uint64(len(targets))+2, "number of origin")
 		if numbered>>1 == uint64(len(targets)) {

@@ -1,0 +1,43 @@
+package fsm
+
+// Succeed prepares s, a restored backup, to replace live, the state of a running
+// cluster, without cutting or misrouting a session (ADR 0030).
+//
+// The cluster's identity and origins stay as they are, except for weights. Origins
+// that only the backup has are added. All placements become orphans until peers
+// reclaim them. Generations continue above both states.
+func (s *State) Succeed(live *State) {
+	if c, founded := live.Cluster(); founded {
+		s.cluster = c
+	}
+	s.sequence, s.now = max(s.sequence, live.sequence), max(s.now, live.now)
+	for _, o := range live.origins {
+		s.mergeLiveOrigin(o.Origin)
+	}
+	for _, r := range sortByGeneration(s.byStream.Scan) {
+		// Peers correct only placements older than their own. One from another
+		// cluster's backup may look newer, so it is corrected here.
+		if l := live.find(r.stream); l != nil && l.idleSince == 0 && l.generation <= r.generation && l.origin.id != r.origin.id {
+			s.sequence++
+			r = s.newRecord(r.stream, s.findOrigin(l.origin.id))
+		}
+		s.update(r, func(r *record) {
+			r.setIdle(s.now)
+			r.orphaned, r.publishing = true, false
+		})
+	}
+}
+
+// mergeLiveOrigin stores o with the backup's weight. It drops the backup's
+// placements if the origin has restarted since.
+func (s *State) mergeLiveOrigin(o Origin) {
+	if saved := s.findOrigin(o.ID); saved != nil {
+		o.Weight, o.WeightPinned = saved.Weight, saved.WeightPinned
+		if o.Incarnation != saved.Incarnation {
+			for _, r := range saved.placed.oldestFirst() {
+				s.remove(r)
+			}
+		}
+	}
+	s.putOrigin(o)
+}

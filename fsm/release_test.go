@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"strings"
+	"testing"
+)
+
+// Peers of different releases apply the same log, so results and state must never
+// change. Commit 1a86827 wrote the test data: random log entries, each with a
+// checksum of its results, and the final snapshot. Do not regenerate it.
+func TestApplyMatchesRelease(t *testing.T) {
+	log, err := os.ReadFile("testdata/release-log.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := NewState()
+	for line := range strings.Lines(string(log)) {
+		var entry []byte
+		var want uint32
+		if _, err = fmt.Sscanf(line, "%x %x", &want, &entry); err != nil {
+			t.Fatal(err)
+		}
+		at, commands, decodeErr := DecodeBatch(entry)
+		if decodeErr != nil {
+			t.Fatal(decodeErr)
+		}
+		results := fmt.Append(nil, s.Apply(s.Index()+1, at, commands...))
+		if crc32.ChecksumIEEE(results) != want {
+			t.Fatalf("entry %d: results differ from the release: %s", s.Index(), results)
+		}
+	}
+	snapshot, err := os.ReadFile("testdata/release-snapshot.bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(snapshotOf(t, s), snapshot) {
+		t.Error("snapshot differs from the release")
+	}
+	restored, err := Restore(bytes.NewReader(snapshot))
+	if err != nil {
+		t.Fatal(err)
+	}
+	requireEqual(t, restored, s)
+}
