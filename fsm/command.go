@@ -21,15 +21,6 @@ type Result struct {
 	Changes   []Change
 }
 
-// PlacementOf returns where a stream is that this result changed. s is as the
-// command, or a later one, left it.
-func (r *Result) PlacementOf(s *State, stream Stream) (Placement, bool) {
-	if r.Placement.Stream == stream {
-		return r.Placement, true // without a search
-	}
-	return s.Placement(stream)
-}
-
 // ChangeKind says what happened.
 type ChangeKind uint8
 

@@ -34,6 +34,14 @@ var (
 	ErrClosed = errors.New("balancer closed")
 )
 
+// Limits caps new origins and placements; zero means no cap. Only the leader's
+// limits apply, and only before a command is proposed (ADR 0028).
+type Limits struct {
+	Origins            int
+	Placements         int
+	PlacementsPerVHost int
+}
+
 // Want is what a session asks of the balancer.
 type Want struct {
 	Stream   Stream

@@ -48,11 +48,11 @@ func TestPollDecidesOnSuspect(t *testing.T) {
 	withPoll(t, func(w *fixture, o *fakePoll) {
 		w.watch("a", "1", false)
 		w.kill("a") // as seen from here
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(time.Second)
 		w.expect()
 		o.setVerdict(errSeenDead)
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(4 * time.Second)
 		w.expect() // not so soon again
 		w.after(2 * time.Second)
@@ -99,13 +99,13 @@ func TestUnprobeableOriginGoesDownOnlyBySilence(t *testing.T) {
 		w.dead["a"] = liveness.ErrNothingToProbe
 		w.mu.Unlock()
 		w.beat("a", 20*time.Second)
-		w.tracker.Suspect("a", errors.New("dial timed out"))
+		w.tracker.Suspect("a", "dial timed out")
 		w.after(ttl - 11*time.Second)
 		w.expect()
 		w.after(2 * time.Second)
 		w.expect("40s a down: silent for 30s; no TCP endpoint to probe")
 		w.after(time.Minute)
-		w.tracker.Beat("a")
+		w.tracker.Beat("a", time.Now())
 		if a := w.now("a"); a.State != lb.Up {
 			w.Errorf("the origin is %s after a heartbeat; want up", a.State)
 		}
@@ -120,9 +120,9 @@ func TestHeartbeatOlderThanFailureIsIgnored(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(time.Second)
-		w.tracker.BeatAt("a", time.Now().Add(-2*time.Second)) // reported late by another peer
+		w.tracker.Beat("a", time.Now().Add(-2*time.Second)) // reported late by another peer
 		synctest.Wait()
 		w.expect("0s a down: dial refused; connection refused")
 	})

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/ticks"
 )
 
 const (
@@ -20,12 +20,6 @@ const (
 	maxBackoff   = 5 * time.Second
 	pollBackoff  = 5 * time.Second // after an inconclusive poll of an origin that is up
 )
-
-// Proposer has the backend agree on an edge. It is called without locks held.
-type Proposer interface {
-	ProposeUp(id lb.OriginID, inc lb.Incarnation, reason string)
-	ProposeDown(id lb.OriginID, inc lb.Incarnation, reason string)
-}
 
 // Prober returns nil when an origin is alive.
 type Prober func(ctx context.Context, o lb.Origin) error
@@ -53,7 +47,7 @@ var ErrInconclusive = errors.New("peers do not agree whether it is alive")
 // Tracker watches origins. Its methods are safe for concurrent use.
 type Tracker struct {
 	config    Config
-	proposer  Proposer
+	propose   func(fsm.SetUp)
 	suspected chan struct{} // capacity 1; wakes Run
 
 	mu      sync.Mutex
@@ -74,7 +68,7 @@ type watch struct {
 
 // New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for each
 // transition with no lock held.
-func New(proposer Proposer, config Config) *Tracker {
+func New(propose func(fsm.SetUp), config Config) *Tracker {
 	if config.TTL <= 0 {
 		config.TTL = 30 * time.Second
 	}
@@ -82,7 +76,7 @@ func New(proposer Proposer, config Config) *Tracker {
 		config.Probe = Probe
 	}
 	return &Tracker{
-		config: config, proposer: proposer, suspected: make(chan struct{}, 1), watched: make(map[lb.OriginID]*watch),
+		config: config, propose: propose, suspected: make(chan struct{}, 1), watched: make(map[lb.OriginID]*watch),
 	}
 }
 
@@ -109,12 +103,9 @@ func (t *Tracker) Forget(id lb.OriginID) {
 	delete(t.watched, id)
 }
 
-// Beat records a heartbeat. One of an origin that was down brings it up.
-func (t *Tracker) Beat(id lb.OriginID) { t.BeatAt(id, time.Now()) }
-
 // Beat records a heartbeat that arrived at the given time. It brings a down origin up, unless it is
 // older than the failure.
-func (t *Tracker) BeatAt(id lb.OriginID, at time.Time) {
+func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	t.mu.Lock()
 	w := t.watched[id]
 	if w == nil {
@@ -131,7 +122,7 @@ func (t *Tracker) BeatAt(id lb.OriginID, at time.Time) {
 	back, inc := w.down && newer, w.origin.Incarnation
 	t.mu.Unlock()
 	if back {
-		t.proposer.ProposeUp(id, inc, "heartbeat")
+		t.propose(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: "heartbeat"})
 	}
 }
 
@@ -146,11 +137,11 @@ func (t *Tracker) LastBeat(id lb.OriginID) time.Time {
 }
 
 // Suspect schedules an immediate probe.
-func (t *Tracker) Suspect(id lb.OriginID, reason error) {
+func (t *Tracker) Suspect(id lb.OriginID, reason string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if w := t.watched[id]; w != nil && !w.down {
-		w.suspect = reason.Error()
+		w.suspect = reason
 		select {
 		case t.suspected <- struct{}{}:
 		default:
@@ -171,7 +162,7 @@ func (t *Tracker) Check(ctx context.Context, o lb.Origin) error {
 func (t *Tracker) Run(ctx context.Context) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
-	ticker := ticks.Every(tick)
+	ticker := lb.NewAlignedTicker(tick)
 	defer ticker.Stop()
 	for {
 		select {
@@ -180,8 +171,8 @@ func (t *Tracker) Run(ctx context.Context) {
 		case <-ticker.C:
 		case <-t.suspected:
 		}
-		for _, d := range t.due(time.Now()) {
-			probes.Go(func() { t.probe(ctx, d) })
+		for _, task := range t.due(time.Now()) {
+			probes.Go(func() { t.probe(ctx, task) })
 		}
 	}
 }
@@ -228,45 +219,45 @@ func (w *watch) due(now time.Time, ttl time.Duration) string {
 }
 
 // probe checks an origin and proposes the transition, if any.
-func (t *Tracker) probe(ctx context.Context, d probeTask) {
-	err := t.evaluate(ctx, d)
+func (t *Tracker) probe(ctx context.Context, task probeTask) {
+	err := t.evaluate(ctx, task)
 	if ctx.Err() != nil {
 		return
 	}
-	edge := t.recordResult(d, err)
-	switch {
-	case !edge:
-	case err == nil:
-		t.proposer.ProposeUp(d.origin.ID, d.origin.Incarnation, "probe answered")
-	default:
-		t.proposer.ProposeDown(d.origin.ID, d.origin.Incarnation, d.reason+"; "+err.Error())
+	if !t.recordResult(task, err) {
+		return
 	}
+	reason := "probe answered"
+	if err != nil {
+		reason = task.reason + "; " + err.Error()
+	}
+	t.propose(fsm.SetUp{ID: task.origin.ID, Incarnation: task.origin.Incarnation, Up: err == nil, Reason: reason})
 }
 
 // evaluate returns nil if an origin is alive, and ErrInconclusive if that is unknown.
-func (t *Tracker) evaluate(ctx context.Context, d probeTask) error {
-	if d.contested && t.config.Poll != nil {
-		return t.config.Poll(ctx, d.origin)
+func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
+	if task.contested && t.config.Poll != nil {
+		return t.config.Poll(ctx, task.origin)
 	}
-	err := t.config.Probe.Check(ctx, d.origin)
+	err := t.config.Probe.Check(ctx, task.origin)
 	switch {
-	case d.contested && d.origin.State != lb.Down && errors.Is(err, ErrNothingToProbe):
+	case task.contested && task.origin.State != lb.Down && errors.Is(err, ErrNothingToProbe):
 		return ErrInconclusive // only missing heartbeats can take it down
 	case err == nil, t.config.Poll == nil, errors.Is(err, ErrNothingToProbe):
 		return err
 	}
-	if polled := t.config.Poll(ctx, d.origin); polled != nil {
+	if polled := t.config.Poll(ctx, task.origin); polled != nil {
 		return fmt.Errorf("%w; %w", err, polled)
 	}
 	return nil
 }
 
 // recordResult stores a probe's outcome and reports whether it is a transition.
-func (t *Tracker) recordResult(d probeTask, err error) bool {
+func (t *Tracker) recordResult(task probeTask, err error) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	w := t.watched[d.origin.ID]
-	if w == nil || w.origin.Incarnation != d.origin.Incarnation {
+	w := t.watched[task.origin.ID]
+	if w == nil || w.origin.Incarnation != task.origin.Incarnation {
 		return false
 	}
 	w.probing = false

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/liveness"
 )
@@ -46,7 +47,7 @@ func withTracker(t *testing.T, test func(w *fixture), poll ...liveness.Prober) {
 		for _, p := range poll {
 			config.Poll = p
 		}
-		w.tracker = liveness.New(w, config)
+		w.tracker = liveness.New(w.propose, config)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { w.tracker.Run(ctx) })
@@ -69,11 +70,19 @@ func (w *fixture) probe(ctx context.Context, o lb.Origin) error {
 	}
 }
 
-func (w *fixture) ProposeUp(id lb.OriginID, inc lb.Incarnation, reason string) {
+func (w *fixture) propose(c fsm.SetUp) {
+	if c.Up {
+		w.setUp(c.ID, c.Incarnation, c.Reason)
+	} else {
+		w.setDown(c.ID, c.Incarnation, c.Reason)
+	}
+}
+
+func (w *fixture) setUp(id lb.OriginID, inc lb.Incarnation, reason string) {
 	w.agree(id, inc, lb.Up, "up: "+reason)
 }
 
-func (w *fixture) ProposeDown(id lb.OriginID, inc lb.Incarnation, reason string) {
+func (w *fixture) setDown(id lb.OriginID, inc lb.Incarnation, reason string) {
 	w.agree(id, inc, lb.Down, "down: "+reason)
 }
 
@@ -109,7 +118,7 @@ func (w *fixture) revive(id lb.OriginID) { w.mu.Lock(); defer w.mu.Unlock(); del
 // beat sends a heartbeat now and then every ten seconds for d.
 func (w *fixture) beat(id lb.OriginID, d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
-		w.tracker.Beat(id)
+		w.tracker.Beat(id, time.Now())
 		time.Sleep(10 * time.Second)
 	}
 }
@@ -175,9 +184,9 @@ func TestSuspectIsProbedAtOnce(t *testing.T) {
 		w.watch("dead", "1", false)
 		w.watch("alive", "1", false)
 		w.kill("dead")
-		w.tracker.Suspect("dead", errors.New("dial refused"))
-		w.tracker.Suspect("alive", errors.New("dial refused"))
-		w.tracker.Suspect("unknown", errors.New("dial refused"))
+		w.tracker.Suspect("dead", "dial refused")
+		w.tracker.Suspect("alive", "dial refused")
+		w.tracker.Suspect("unknown", "dial refused")
 		w.after(time.Second)
 		w.expect("0s dead down: dial refused; connection refused")
 		if n := w.probed("alive"); n != 1 {
@@ -190,9 +199,9 @@ func TestProbeThatTakesTooLongFails(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.slow = time.Hour
-		w.tracker.Suspect("a", errors.New("dial timed out"))
+		w.tracker.Suspect("a", "dial timed out")
 		w.after(time.Second)
-		w.tracker.Suspect("a", errors.New("dial timed out")) // while the first is on its way
+		w.tracker.Suspect("a", "dial timed out") // while the first is on its way
 		w.after(500 * time.Millisecond)
 		if n := w.probed("a"); n != 1 {
 			w.Errorf("%d probes are under way; want one at a time", n)
@@ -206,7 +215,7 @@ func TestDownOriginComesBackByAProbe(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(time.Minute)
 		// 0.5, 1, 2, 4 and then every 5 seconds.
 		if n := w.probed("a"); n < 12 || n > 16 {
@@ -232,9 +241,9 @@ func TestDownOriginComesBackByAHeartbeat(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a")
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(3 * time.Second)
-		w.tracker.Beat("a")
+		w.tracker.Beat("a", time.Now())
 		w.expect("0s a down: dial refused; connection refused", "3s a up: heartbeat")
 	})
 }
@@ -245,7 +254,7 @@ func TestFlappingOriginIsFollowed(t *testing.T) {
 		w.watch("a", "1", false)
 		for range 20 {
 			w.kill("a")
-			w.tracker.Suspect("a", errors.New("dial refused"))
+			w.tracker.Suspect("a", "dial refused")
 			w.after(500 * time.Millisecond)
 			w.revive("a")
 			w.after(1500 * time.Millisecond)
@@ -293,14 +302,14 @@ func TestNewIncarnationResetsLiveness(t *testing.T) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.slow = time.Second
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(500 * time.Millisecond) // the probe is under way
 		w.revive("a")
 		w.watch("a", "2", false)
 		w.after(ttl - 2*time.Second)
 		w.expect()
 		w.kill("a")
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(2 * time.Second)
 		w.expect("29s a down: dial refused; connection refused")
 		w.watch("a", "3", false)
@@ -313,9 +322,9 @@ func TestOriginBroughtUpElsewhereGetsFullTTL(t *testing.T) {
 	withTracker(t, func(w *fixture) {
 		w.watch("a", "1", false)
 		w.kill("a") // as seen from here
-		w.ProposeDown("a", w.origin["a"].Incarnation, "by others")
+		w.setDown("a", w.origin["a"].Incarnation, "by others")
 		w.after(10 * time.Minute)
-		w.ProposeUp("a", w.origin["a"].Incarnation, "by others")
+		w.setUp("a", w.origin["a"].Incarnation, "by others")
 		w.after(ttl - time.Second)
 		w.expect("0s a down: by others", "10m0s a up: by others")
 		w.after(2 * time.Second)
@@ -328,10 +337,10 @@ func TestForgottenOriginIsNotProbed(t *testing.T) {
 		w.watch("a", "1", false)
 		w.kill("a")
 		w.slow = time.Second
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(500 * time.Millisecond)
 		w.tracker.Forget("a") // while the probe is under way
-		w.tracker.Beat("a")
+		w.tracker.Beat("a", time.Now())
 		w.after(time.Hour)
 		w.expect()
 		if n := w.probed("a"); n != 1 {
@@ -346,12 +355,12 @@ func TestForgottenOriginIsNotProbed(t *testing.T) {
 func TestRunEndsWithItsProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fixture{T: t, start: time.Now(), slow: time.Hour, dead: map[lb.OriginID]error{}, origin: map[lb.OriginID]lb.Origin{}, probes: map[lb.OriginID]int{}}
-		w.tracker = liveness.New(w, liveness.Config{Probe: w.probe})
+		w.tracker = liveness.New(w.propose, liveness.Config{Probe: w.probe})
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() { w.tracker.Run(ctx); close(ended) }()
 		w.watch("a", "1", false)
-		w.tracker.Suspect("a", errors.New("dial refused"))
+		w.tracker.Suspect("a", "dial refused")
 		w.after(time.Second)
 		cancel()
 		synctest.Wait()

@@ -3,7 +3,6 @@ package replicated
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,143 +10,126 @@ import (
 	"srsx/lb"
 )
 
-// The pause between attempts while the cluster has no leader begins short, since
-// the next one is often elected within 20 ms, and grows by half: it may take long.
+// Backoff while there is no leader. It starts short, because an election often
+// takes less than 20 ms.
 const (
-	minRetryPause = 4 * time.Millisecond
-	maxRetryPause = 64 * time.Millisecond
+	minBackoff = 4 * time.Millisecond
+	maxBackoff = 64 * time.Millisecond
 )
 
-// Acquire implements lb.Balancer. A stream whose origin is known to be alive is
-// held at once, majority or not; the cluster learns of it later.
+// Acquire implements lb.Balancer. A stream on a live origin is served immediately,
+// even without a majority.
 func (b *Balancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
-	pause := time.Duration(0)
-	var before error // why the last attempt failed
+	var backoff time.Duration
+	var previous error
 	for {
-		changed := b.replica.Changed() // before the attempt: what it missed wakes it
-		node, err := b.peer()
-		if err != nil && !errors.Is(err, lb.ErrUndecided) {
-			return lb.Lease{}, err
-		}
-		l := lb.Lease{Publish: w.Publish}
-		known, err := b.acquireKnown(w, err, &l)
-		if !known && node != nil {
-			err = b.acquireNew(ctx, w, &l)
-		}
+		changed := b.changed() // before the attempt, so that no change is missed
+		var l lb.Lease
+		err := b.tryAcquire(ctx, w, &l)
+		var retry bool
 		switch {
 		case err == nil:
+			b.syncStandalone(ctx)
 			return l, nil
-		case errors.Is(err, lb.ErrUndecided) && errors.Is(before, lb.ErrNoOrigin) && ctx.Err() != nil:
-			return lb.Lease{}, before // no time for the answer to the same question again
-		case errors.Is(err, lb.ErrUndecided):
-			changed = nil // another reason: time alone helps
-			pause = min(max(pause*3/2, minRetryPause), maxRetryPause)
-		case !errors.Is(err, lb.ErrNoOrigin):
+		case errors.Is(err, lb.ErrNoOrigin):
+			retry = wait(ctx, b, changed)
+		case !errors.Is(err, lb.ErrUndecided):
+			return lb.Lease{}, err
+		case errors.Is(previous, lb.ErrNoOrigin) && ctx.Err() != nil:
+			return lb.Lease{}, previous // the deadline interrupted a retry
+		default:
+			backoff = min(max(backoff*3/2, minBackoff), maxBackoff)
+			retry = wait(ctx, b, time.After(backoff))
+		}
+		if b.ctx.Err() != nil {
+			return lb.Lease{}, lb.ErrClosed
+		}
+		if !retry {
 			return lb.Lease{}, err
 		}
-		if !b.pause(ctx, changed, pause) {
-			if b.closed.Err() != nil {
-				err = lb.ErrClosed
-			}
-			return lb.Lease{}, err
-		}
-		before = err
+		previous = err
 	}
 }
 
-// pause waits for changed, or so long if that is nil, and reports whether there is
-// time for another attempt.
-func (b *Balancer) pause(ctx context.Context, changed <-chan struct{}, length time.Duration) bool {
-	var moment <-chan time.Time
-	if changed == nil {
-		moment = time.After(length)
+func (b *Balancer) tryAcquire(ctx context.Context, w lb.Want, l *lb.Lease) error {
+	if b.ctx.Err() != nil {
+		return lb.ErrClosed
 	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-b.closed.Done():
-		return false
-	case <-moment:
-	case <-changed:
+	if err := b.acquirePlaced(w, l); !errors.Is(err, errNotPlaced) {
+		return err
 	}
-	return true
+	if _, err := b.runningNode(); err != nil {
+		return err
+	}
+	err := b.acquireNew(ctx, w, l)
+	if err != nil {
+		b.reconciler.mark(w.Stream) // the leader may have recorded a hold anyway
+	}
+	return err
 }
 
-// acquireKnown holds a stream that is placed on a living origin, as far as this
-// peer knows. Missing is the error for when it is not.
-func (b *Balancer) acquireKnown(w lb.Want, missing error, l *lb.Lease) (known bool, err error) {
-	if !b.replica.FindAlive(w.Stream, l) {
-		return false, missing
+func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
+	if err := b.addSession(w, l); err != nil {
+		return err
 	}
-	if len(l.Origin.Endpoints.Of(w.Protocol)) == 0 {
-		return true, fmt.Errorf("%w: the stream is on %s, which does not serve %s", lb.ErrNoOrigin, l.Origin.ID, w.Protocol)
+	if !slices.Contains(l.Placement.Holders, b.config.Holder) || w.Publish && !l.Placement.Publishing {
+		b.reconciler.mark(w.Stream)
 	}
-	b.hold(l)
-	return true, nil
-}
-
-// hold counts a session, and has the cluster told unless it knows already.
-func (b *Balancer) hold(l *lb.Lease) {
-	b.replica.Hold(&l.Placement, l.Publish)
-	if !slices.Contains(l.Placement.Holders, b.config.Holder) || l.Publish && !l.Placement.Publishing {
-		b.upkeep.check(l.Placement.Stream)
-	}
-}
-
-// acquireNew has the leader place a stream, and holds it.
-func (b *Balancer) acquireNew(ctx context.Context, w lb.Want, l *lb.Lease) error {
-	b.upkeep.begin(w.Stream)
-	answer := b.placer.ask(ctx, w)
-	if answer.err != nil {
-		b.upkeep.end(w.Stream, true)
-		return answer.err
-	}
-	if !b.replica.FindAlive(w.Stream, l) {
-		b.upkeep.end(w.Stream, true)
-		return fmt.Errorf("%w: the placement is gone again", lb.ErrUndecided)
-	}
-	l.Created = answer.created && l.Placement.Generation == answer.generation
-	b.hold(l)
-	b.upkeep.end(w.Stream, false)
 	return nil
 }
 
+func (b *Balancer) acquireNew(ctx context.Context, w lb.Want, l *lb.Lease) error {
+	b.reconciler.pin(w.Stream)
+	defer b.reconciler.unpin(w.Stream)
+	var result placeResult
+	if b.standalone != nil {
+		result = b.placeStandalone(ctx, w)
+	} else {
+		result = b.batcher.submit(ctx, w)
+	}
+	if result.err != nil {
+		return result.err
+	}
+	err := b.acquirePlaced(w, l)
+	l.Created = result.created && l.Placement.Generation == result.generation
+	return err
+}
+
 // Release implements lb.Balancer.
-func (b *Balancer) Release(l lb.Lease) {
-	generation, last, lastPublisher := b.replica.LetGo(l)
-	if lastPublisher {
-		b.upkeep.unpublish(l.Placement.Stream, generation)
+func (b *Balancer) Release(l lb.Lease) { b.release(b.ctx, &l) }
+
+// release returns the placement's current generation if l was its last local session.
+func (b *Balancer) release(ctx context.Context, l *lb.Lease) (generation uint64, last bool) {
+	remaining, counted := b.removeSession(l)
+	switch {
+	case counted && l.Publish && remaining.publishers == 0:
+		b.reconciler.markUnpublished(l.Placement.Stream, remaining.generation)
+	case counted && remaining.count == 0:
+		b.reconciler.mark(l.Placement.Stream)
+	default:
+		return 0, false
 	}
-	if last || lastPublisher {
-		b.upkeep.check(l.Placement.Stream)
-	}
+	b.syncStandalone(ctx)
+	return remaining.generation, remaining.count == 0
 }
 
 // Inherit implements lb.Balancer.
 func (b *Balancer) Inherit(l lb.Lease) {
-	b.replica.Hold(&l.Placement, l.Publish)
-	b.upkeep.check(l.Placement.Stream)
+	b.inheritSession(&l)
+	b.reconciler.mark(l.Placement.Stream)
+	b.syncStandalone(b.ctx)
 }
 
 // Abandon implements lb.Balancer.
 func (b *Balancer) Abandon(ctx context.Context, l lb.Lease) error {
-	node, err := b.peer()
-	if err != nil {
-		return err
-	}
-	// Until it is undone it must not be released, or it would stay for a while.
-	b.upkeep.begin(l.Placement.Stream)
-	defer b.upkeep.end(l.Placement.Stream, true)
-	generation, last, lastPublisher := b.replica.LetGo(l)
-	if lastPublisher {
-		b.upkeep.unpublish(l.Placement.Stream, generation)
-	}
+	stream := l.Placement.Stream
+	defer b.reconciler.mark(stream) // releases the hold if Undo fails
+	// A Release that overtook Undo would leave the placement until it expires.
+	b.reconciler.pin(stream)
+	defer b.reconciler.unpin(stream)
+	generation, last := b.release(ctx, &l)
 	if !last {
 		return nil
 	}
-	undo := fsm.Undo{Stream: l.Placement.Stream, Generation: generation, Holder: b.config.Holder}
-	if _, err := node.Propose(ctx, undo); err != nil {
-		return undecided(err) // the upkeep sees to it that nobody thinks we hold it
-	}
-	return nil
+	return b.propose(ctx, fsm.Undo{Stream: stream, Generation: generation, Holder: b.config.Holder})
 }

@@ -13,7 +13,6 @@ import (
 	"srsx/cluster/clustertest"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/decide"
 	"srsx/lb/lbtest"
 	"srsx/lb/replicated"
 )
@@ -130,7 +129,7 @@ func TestPeersOfDifferentLimitsAgree(t *testing.T) {
 	const strict, most = "peer-0", 3
 	c := startCluster(t, 3, func(id string, c *replicated.Config) {
 		if id == strict {
-			c.Limits = decide.Limits{Origins: 2, Placements: most}
+			c.Limits = lb.Limits{Origins: 2, Placements: most}
 		}
 	})
 	c.Elect(c.Peer(0))

@@ -1,39 +1,39 @@
 package replicated
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"srsx/fsm"
 )
 
-// leases are the leader's knowledge of which runs of peers live. A new leader
-// knows nothing and gives every run time to say so.
+// leases is the leader's record of which holders are alive.
 type leases struct {
 	ttl time.Duration
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex
 	until map[fsm.Holder]time.Time
 }
 
-// leadershipGrace is how much longer a new leader waits: peers have to find it.
-const leadershipGrace = 30 * time.Second
+// newLeaderGrace extends the first lease, since peers must find the new leader first.
+const newLeaderGrace = 30 * time.Second
 
 func newLeases(ttl time.Duration) *leases {
 	return &leases{ttl: ttl, until: make(map[fsm.Holder]time.Time)}
 }
 
-// reset gives all holders of a state time.
+// reset grants a lease to every holder in s.
 func (l *leases) reset(s *fsm.State, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, h := range s.Holders() {
-		l.until[h] = now.Add(l.ttl + leadershipGrace)
+		l.until[h] = now.Add(l.ttl + newLeaderGrace)
 	}
 }
 
-// renew records a sign of life of one run. Former runs of the same peer are
-// over: it has one data directory and one process.
+// renew extends a lease and expires those of the peer's earlier runs: a data directory has only one
+// process.
 func (l *leases) renew(h fsm.Holder, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -45,17 +45,15 @@ func (l *leases) renew(h fsm.Holder, now time.Time) {
 	}
 }
 
-// due returns the commands that end what lost runs held.
+// due returns a PeerGone for every holder whose lease has expired.
 func (l *leases) due(s *fsm.State, now time.Time) []fsm.Command {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var commands []fsm.Command
 	holders := s.Holders()
-	present := make(map[fsm.Holder]bool, len(holders))
 	for _, h := range holders {
-		present[h] = true
 		until, known := l.until[h]
-		if !known { // it held something before its first news came
+		if !known { // it has not reported yet
 			l.until[h] = now.Add(l.ttl)
 			continue
 		}
@@ -64,7 +62,7 @@ func (l *leases) due(s *fsm.State, now time.Time) []fsm.Command {
 		}
 	}
 	for h, until := range l.until {
-		if !present[h] && now.After(until) {
+		if now.After(until) && !slices.Contains(holders, h) {
 			delete(l.until, h)
 		}
 	}

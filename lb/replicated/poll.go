@@ -11,31 +11,29 @@ import (
 	"srsx/lb/liveness"
 )
 
-// What one peer sees of an origin moves nobody's streams: where its own network
-// is broken, a healthy origin looks dead. So the leader has the voters probe, and
-// proposes what a majority of them found.
-
-// pollTimeout bounds one round: a probe takes up to two seconds.
+// pollTimeout leaves time for a probe, which takes up to two seconds.
 const pollTimeout = 3 * time.Second
 
-// inquiry asks a voter what it sees of one run of an origin, in JSON.
-type inquiry struct {
+// probeRequest asks a voter to confirm that an incarnation is alive, or dead. The field names are
+// part of the wire format.
+type probeRequest struct {
 	Origin      lb.OriginID
 	Incarnation lb.Incarnation
-	Alive       bool   // whether it answers; else whether it does not
-	Index       uint64 // of the log, at which the voter knows of it too
+	Alive       bool   // the claim to confirm
+	Index       uint64 // log index that the voter must have applied
 }
 
 var errSeenDead = errors.New("a majority of the voters does not reach it")
 
-// poll implements liveness.Config.Poll. Who asks the same meanwhile shares the
-// round.
-func (l *leadership) poll(_ context.Context, o lb.Origin) error {
+// poll implements liveness.Config.Poll. A peer with a broken network sees healthy origins as dead,
+// so a majority of the voters must confirm each transition. Concurrent polls of the same origin are
+// coalesced.
+func (l *leader) poll(_ context.Context, o lb.Origin) error {
 	down := o.State == lb.Down
-	q := inquiry{Origin: o.ID, Incarnation: o.Incarnation, Alive: down}
-	_, err, _ := l.rounds.Do(fmt.Sprint(q), func() (any, error) { //nolint:contextcheck // the round is not only this caller's
+	q := probeRequest{Origin: o.ID, Incarnation: o.Incarnation, Alive: down}
+	_, err, _ := l.polls.Do(fmt.Sprint(q), func() (any, error) { //nolint:contextcheck // shared with other callers
 		q.Index = l.index()
-		return nil, l.round(q)
+		return nil, l.askVoters(q)
 	})
 	switch {
 	case err != nil:
@@ -47,32 +45,32 @@ func (l *leadership) poll(_ context.Context, o lb.Origin) error {
 	}
 }
 
-func (l *leadership) round(q inquiry) error {
-	ctx, cancel := context.WithTimeout(l.life, pollTimeout)
+func (l *leader) askVoters(q probeRequest) error {
+	ctx, cancel := context.WithTimeout(l.ctx, pollTimeout)
 	defer cancel()
-	question, err := json.Marshal(q)
+	request, err := json.Marshal(q)
 	if err != nil {
 		return err
 	}
-	return l.node.Majority(ctx, question)
+	return l.node.Majority(ctx, request)
 }
 
-// Witness answers an inquiry of the leader by what this peer sees.
-func (b *Balancer) Witness(ctx context.Context, _ string, question []byte) bool {
-	node, err := b.peer()
+// Witness probes an origin for the leader and reports whether it confirms the claim.
+func (b *Balancer) Witness(ctx context.Context, _ string, request []byte) bool {
+	node, err := b.runningNode()
 	if err != nil {
 		return false
 	}
-	var q inquiry
-	if json.Unmarshal(question, &q) != nil || node.Await(ctx, q.Index) != nil {
+	var q probeRequest
+	if json.Unmarshal(request, &q) != nil || node.Await(ctx, q.Index) != nil {
 		return false
 	}
-	o, known := b.replica.Origin(q.Origin)
+	o, known := b.snapshot.Load().Origin(q.Origin)
 	if !known || o.Incarnation != q.Incarnation {
 		return false
 	}
 	err = b.config.Probe.Check(ctx, o)
-	if q.Alive || ctx.Err() != nil { // a probe that was cut off says nothing
+	if q.Alive || ctx.Err() != nil { // a canceled probe does not show that it is dead
 		return err == nil
 	}
 	return err != nil && !errors.Is(err, liveness.ErrNothingToProbe)

@@ -3,91 +3,122 @@ package replicated
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/decide"
 )
 
-// registerPatience is how long a registration is repeated while the leader changes: it
-// does no harm twice, and the origin comes again only with its next heartbeat.
-const registerPatience = time.Second
+// registerTimeout is how long Register retries during an election. The origin itself
+// retries only with its next heartbeat.
+const registerTimeout = time.Second
 
-// Register implements lb.Balancer. A heartbeat that says nothing new is answered
-// at once, since SRS waits for the answer; the leader hears of it with the next
-// news.
+type registerReply struct {
+	Err   codedError `json:"Refusal"`
+	Index uint64     // log index that includes the registration
+}
+
+// Register implements lb.Balancer. SRS blocks on the reply, so a heartbeat that
+// changes nothing returns immediately. The leader gets it with the next report.
 func (b *Balancer) Register(ctx context.Context, r lb.Registration) error {
-	node, err := b.peer()
+	node, err := b.runningNode()
 	if err != nil {
 		return err
 	}
-	known, ok := b.replica.Origin(r.Origin.ID)
-	if ok && decide.Same(known, r.Origin) && known.State != lb.Down {
-		b.soft.heard(r)
+	known, ok := b.snapshot.Load().Origin(r.Origin.ID)
+	if ok && sameRegistration(known, r.Origin) && known.State != lb.Down && b.standalone == nil {
+		b.heartbeats.record(r)
 		return nil
 	}
-	for began := time.Now(); ; {
-		err := b.registerNew(ctx, node, r)
-		if !errors.Is(err, lb.ErrUndecided) || time.Since(began) > registerPatience || !b.pause(ctx, nil, maxRetryPause) {
+	for start := time.Now(); ; {
+		err := b.registerAtLeader(ctx, node, r)
+		if !errors.Is(err, lb.ErrUndecided) || time.Since(start) > registerTimeout || !wait(ctx, b, time.After(maxBackoff)) {
 			return err
 		}
 	}
 }
 
-// registerNew has the leader take a heartbeat that says something new.
-func (b *Balancer) registerNew(ctx context.Context, node Node, r lb.Registration) error {
-	var answer registered
-	if err := ask(ctx, node, questionRegister, r, &answer); err != nil {
+func (b *Balancer) registerAtLeader(ctx context.Context, node Node, r lb.Registration) error {
+	var reply registerReply
+	if err := call(ctx, node, requestRegister, r, &reply); err != nil {
 		return err
 	}
-	if err := answer.Refusal.error(); err != nil {
-		return err
+	if reply.Err.Code != 0 {
+		return &reply.Err
 	}
-	if err := node.Await(ctx, answer.Index); err != nil {
+	if err := node.Await(ctx, reply.Index); err != nil {
 		return undecided(err)
 	}
-	b.soft.heard(r)
+	b.heartbeats.record(r)
+	b.syncStandalone(ctx) // reclaims the streams of a restarted origin
 	return nil
 }
 
-// registered is the leader's answer to a heartbeat that says something new.
-type registered struct {
-	Refusal refusal
-	Index   uint64 // of the log, at which the peer that asked knows of it too
+// sameRegistration compares the fields that a heartbeat can change.
+func sameRegistration(known, sent lb.Origin) bool {
+	return known.Incarnation == sent.Incarnation && known.DeviceID == sent.DeviceID && known.IP == sent.IP &&
+		known.MaxStreams == sent.MaxStreams && known.Static == sent.Static && slices.Equal(known.Labels, sent.Labels) &&
+		(known.WeightPinned || known.Weight == sent.Weight) &&
+		slices.EqualFunc(known.Endpoints.Lists(), sent.Endpoints.Lists(), slices.Equal[[]string])
 }
 
-// answerRegister takes a heartbeat that says something new.
-func (b *Balancer) answerRegister(ctx context.Context, l *leadership, r lb.Registration) error {
-	former, known := b.replica.Origin(r.Origin.ID)
-	if known {
-		if err := l.decider.Admit(ctx, former, r); err != nil {
+func (l *leader) handleRegister(ctx context.Context, r lb.Registration) (reply registerReply) {
+	if err := l.register(ctx, r); err != nil {
+		reply.Err = codedError{Code: codeOf(err), Text: err.Error()}
+	}
+	reply.Index = l.index()
+	return reply
+}
+
+func (l *leader) register(ctx context.Context, r lb.Registration) error {
+	var old lb.Origin
+	var known bool
+	l.node.View(func(s *fsm.State) { old, known = s.Origin(r.Origin.ID) })
+	restarted := known && old.Incarnation != r.Origin.Incarnation
+	if restarted {
+		if err := l.checkTakeover(ctx, old, r); err != nil {
 			return err
 		}
 	}
-	var put fsm.PutOrigin
-	var news bool
-	var err error
-	l.node.View(func(s *fsm.State) { put, news, err = l.decider.News(s, r) })
-	if err != nil {
-		return lb.ErrorOf(err)
-	}
-	if news {
-		results, err := l.node.Propose(ctx, put)
-		l.decider.Settled(put)
-		if err != nil {
-			return undecided(err)
-		}
-		if err := results[0].Err; err != nil {
-			return lb.ErrorOf(err)
+	if !known || !sameRegistration(old, r.Origin) {
+		if err := l.putOrigin(ctx, r.Origin); err != nil {
+			return err
 		}
 	}
-	l.decider.Heard(former, r)
+	if restarted {
+		l.decider.retire(old)
+	}
+	l.decider.setLoad(r.Origin.ID, r.Load)
+	if !r.Origin.Static {
+		l.tracker.Beat(r.Origin.ID, time.Now())
+	}
 	return nil
 }
 
-// index is how far the log has been applied.
-func (l *leadership) index() (index uint64) {
-	l.node.View(func(s *fsm.State) { index = s.Index() })
-	return index
+// checkTakeover refuses a new incarnation while the old one is alive. It may wait
+// for a probe.
+func (l *leader) checkTakeover(ctx context.Context, old lb.Origin, r lb.Registration) error {
+	isOldEndpoint := func(e string) bool { return slices.Contains(old.Endpoints.RTMP, e) }
+	switch {
+	case old.State == lb.Down:
+	case l.decider.isRetired(r.Origin): // two origins with one id are alternating
+		return fmt.Errorf("%w: %s was taken over by another run; give each origin its own", lb.ErrDuplicateOrigin, old.ID)
+	case r.Replace:
+	case slices.ContainsFunc(r.Origin.Endpoints.RTMP, isOldEndpoint): // the old process has freed its port
+	case l.tracker.Check(ctx, old) == nil:
+		return fmt.Errorf("%w: %s is in use by an origin that is alive", lb.ErrDuplicateOrigin, old.ID)
+	}
+	return nil
+}
+
+func (l *leader) putOrigin(ctx context.Context, o lb.Origin) (err error) {
+	l.node.View(func(s *fsm.State) { err = l.decider.admitOrigin(s, o.ID) })
+	if err != nil {
+		return err
+	}
+	put := fsm.PutOrigin{Origin: o}
+	defer l.decider.finish(put)
+	return proposeOne(ctx, l.node, put)
 }

@@ -13,42 +13,43 @@ import (
 	"srsx/lb"
 )
 
-// The questions to a leader: the first byte is the kind. Placing is frequent and
-// has a form of its own, the others are JSON.
+// The first byte of a request to the leader. Placement requests are frequent and binary. The others
+// are JSON, so their field names must not change.
 const (
-	questionPlace    = 1
-	questionExplain  = 2
-	questionRegister = 3
-	questionNews     = 4
-	questionPlan     = 5
-	questionEndings  = 6
+	requestPlace    = 1
+	requestExplain  = 2
+	requestRegister = 3
+	requestReport   = 4
+	requestPlan     = 5
+	requestEndings  = 6
 )
 
-// errQuestion means that a question or an answer cannot be read.
-var errQuestion = errors.New("question between peers is malformed")
+// errMalformed means that a request or reply cannot be decoded. Released peers
+// match its text.
+var errMalformed = errors.New("question between peers is malformed")
 
-// ask asks the leader a question in JSON.
-func ask(ctx context.Context, node Node, kind byte, question, answer any) error {
-	body, err := json.Marshal(question)
+// call sends a JSON request to the leader.
+func call(ctx context.Context, node Node, kind byte, request, reply any) error {
+	body, err := json.Marshal(request)
 	if err != nil {
 		return fmt.Errorf("ask leader: %w", err)
 	}
-	reply, err := node.Ask(ctx, append([]byte{kind}, body...))
+	encoded, err := node.Ask(ctx, append([]byte{kind}, body...))
 	if err != nil {
 		return undecided(err)
 	}
-	if err := json.Unmarshal(reply, answer); err != nil {
-		return fmt.Errorf("%w: %w", errQuestion, err)
+	if err := json.Unmarshal(encoded, reply); err != nil {
+		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	return nil
 }
 
-// appendWants appends the wants of one peer: for each the protocol and the
-// origins to avoid, then all as a batch of Place commands without an origin.
+// appendWants encodes a placement request: the protocol and origins to avoid of each want, then a
+// batch of Place commands without origins.
 func appendWants(b []byte, holder fsm.Holder, wants []lb.Want) []byte {
-	const usual = 112 // bytes of a want
+	const typicalSize = 112 // bytes per want
 	places := make([]fsm.Command, len(wants))
-	b = slices.Grow(b, usual*len(wants))
+	b = slices.Grow(b, typicalSize*len(wants))
 	b = binary.AppendUvarint(b, uint64(len(wants)))
 	for i, w := range wants {
 		b = append(b, byte(w.Protocol))
@@ -72,16 +73,16 @@ func readWants(b []byte) (holder fsm.Holder, wants []lb.Want, err error) {
 		}
 	}
 	if r.bad {
-		return holder, nil, errQuestion
+		return holder, nil, errMalformed
 	}
 	_, places, err := fsm.DecodeBatch(r.b)
 	if err != nil || len(places) != count {
-		return holder, nil, errors.Join(errQuestion, err)
+		return holder, nil, errors.Join(errMalformed, err)
 	}
 	for i, c := range places {
 		place, ok := c.(fsm.Place)
 		if !ok {
-			return holder, nil, errQuestion
+			return holder, nil, errMalformed
 		}
 		holder = place.Holder
 		wants[i].Stream, wants[i].Publish = place.Stream, place.Publish
@@ -89,12 +90,12 @@ func readWants(b []byte) (holder fsm.Holder, wants []lb.Want, err error) {
 	return holder, wants, nil
 }
 
-// appendPlacements appends the answers to wants, in their order: the index at
-// which all of them are applied; for each a code, 0 with generation and whether
-// it was created, else with the text of the refusal.
-func appendPlacements(b []byte, index uint64, placements []placement) []byte {
+// appendPlaceResults encodes the reply: the log index that includes all results, then an error
+// code per want. Code 0 is followed by the created flag and the generation, any other by the error
+// text.
+func appendPlaceResults(b []byte, index uint64, results []placeResult) []byte {
 	b = binary.AppendUvarint(b, index)
-	for _, p := range placements {
+	for _, p := range results {
 		if p.err != nil {
 			b = appendText(append(b, codeOf(p.err)), p.err.Error())
 			continue
@@ -108,83 +109,39 @@ func appendPlacements(b []byte, index uint64, placements []placement) []byte {
 	return b
 }
 
-func readPlacements(b []byte, count int) (index uint64, placements []placement, err error) {
+func readPlaceResults(b []byte, count int) (index uint64, results []placeResult, err error) {
 	r := reader{b: b}
 	index = r.uint()
-	placements = make([]placement, count)
-	for i := range placements {
-		p := &placements[i]
+	results = make([]placeResult, count)
+	for i := range results {
+		p := &results[i]
 		if code := r.byte(); code != 0 {
-			p.err = refusal{Code: code, Text: r.text()}.error()
+			p.err = &codedError{Code: code, Text: r.text()}
 			continue
 		}
 		p.created = r.byte() == 1
 		p.generation = r.uint()
 	}
 	if r.bad || len(r.b) > 0 {
-		return 0, nil, errQuestion
+		return 0, nil, errMalformed
 	}
-	return index, placements, nil
+	return index, results, nil
 }
 
-// refusal is an error of lb.Balancer on its way between peers. Code 0 is none.
-type refusal struct {
-	Code byte
-	Text string
-}
-
-// codes are the errors that keep their meaning between peers, by code.
-func codes() []error {
-	return []error{
-		1: lb.ErrNoOrigin, 2: lb.ErrLimit, 3: lb.ErrConflict, 4: lb.ErrNotFound, 5: lb.ErrDuplicateOrigin, 6: lb.ErrUndecided,
+// serveJSON is the leader's side of call.
+func serveJSON[Request, Reply any](body []byte, handle func(Request) Reply) ([]byte, error) {
+	var request Request
+	if err := json.Unmarshal(body, &request); err != nil {
+		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
+	return json.Marshal(handle(request))
 }
-
-const codeOther = 255
-
-func codeOf(err error) byte {
-	for code, known := range codes() {
-		if known != nil && errors.Is(err, known) {
-			return byte(code) //nolint:gosec // a handful
-		}
-	}
-	return codeOther
-}
-
-func refusalOf(err error) refusal {
-	if err == nil {
-		return refusal{}
-	}
-	return refusal{Code: codeOf(err), Text: err.Error()}
-}
-
-// error is the refusal as an error that matches the same sentinel as it did at
-// the leader.
-func (r refusal) error() error {
-	if r.Code == 0 {
-		return nil
-	}
-	said := &saidError{text: r.Text}
-	if known := codes(); int(r.Code) < len(known) {
-		said.kind = known[r.Code]
-	}
-	return said
-}
-
-// saidError is an error in the words of another peer.
-type saidError struct {
-	kind error
-	text string
-}
-
-func (e *saidError) Error() string { return e.text }
-func (e *saidError) Unwrap() error { return e.kind }
 
 func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// reader reads what append wrote. Once something was missing it reads zeros.
+// reader decodes a message. After an error it sets bad and returns zeros.
 type reader struct {
 	b   []byte
 	bad bool
@@ -210,14 +167,13 @@ func (r *reader) uint() uint64 {
 	return x
 }
 
-// count reads a number of items, which is bad above most.
-func (r *reader) count(most int) int {
+func (r *reader) count(limit int) int {
 	n := r.uint()
-	if n > uint64(most) { //nolint:gosec // not negative
+	if n > uint64(limit) {
 		r.b, r.bad = nil, true
 		return 0
 	}
-	return int(n) //nolint:gosec // at most most
+	return int(n)
 }
 
 func (r *reader) text() string {

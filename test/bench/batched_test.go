@@ -86,8 +86,6 @@ func (b *batched) lookup(s lb.Stream) bool {
 	return ok
 }
 
-func (b *batched) events() (<-chan lb.Event, func()) { return b.balancer.Events() }
-
 // Fill places the streams of a range without sessions that would hold them, as
 // if they were those of other peers.
 func (d *Drive) Fill(r Range, _ *None) error {

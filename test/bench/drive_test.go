@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/replica"
 )
 
 // Options of a peer in a process.
@@ -46,13 +45,11 @@ type design interface {
 	register(ctx context.Context, o lb.Registration) error
 	place(ctx context.Context, w lb.Want) (lb.Lease, error)
 	lookup(s lb.Stream) bool
-	events() (<-chan lb.Event, func())
 }
 
 // serveDrive runs a design until standard input ends.
 func serveDrive(role string) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	replica.TuneCollector(context.Background()) // as cmd does
 	d := &Drive{}
 	switch role {
 	case roleBatched:

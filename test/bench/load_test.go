@@ -127,7 +127,7 @@ type sightings struct {
 func (d *Drive) Watch(None, *None) error {
 	s := &sightings{at: make(map[lb.Stream]int64)}
 	d.seen.Store(s)
-	events, _ := d.design.events()
+	events, _ := d.batched.balancer.Events()
 	go func() {
 		for e := range events {
 			if e.Kind == lb.StreamPlaced {

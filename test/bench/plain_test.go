@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,25 +21,20 @@ import (
 	"srsx/cluster/rpc"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/lb/decide"
-	"srsx/lb/liveness"
-	"srsx/lb/replica"
 )
 
-// plain is what one writes first: each placement is an entry of the log, given to
-// raft.Apply by whoever wants it, a follower asks the leader for each of them, and
-// raft-boltdb stores them as it comes. All else is as srsx has it: port, settings
-// of raft, state machine and read index.
+// plain is the usual Raft design, as a baseline: one log entry and one forwarded
+// request per placement, stored by raft-boltdb. The port, Raft's settings, the state
+// machine and the snapshot for readers are the same as in srsx.
 type plain struct {
-	log     *slog.Logger
-	id      string
-	addrs   sync.Map // of peers, by id
-	raft    *raft.Raft
-	calls   *rpc.Exchange
-	replica *replica.Replica
-	decider *decide.Decider
+	log      *slog.Logger
+	id       string
+	addrs    sync.Map // of peers, by id
+	raft     *raft.Raft
+	calls    *rpc.Exchange
+	snapshot atomic.Pointer[fsm.Snapshot]
 
-	mu      sync.RWMutex // guards what follows
+	mu      sync.RWMutex
 	state   *fsm.State
 	waiting map[uint64]chan struct{} // by index, closed when it is applied
 }
@@ -50,9 +46,9 @@ func (p *plain) open(ctx context.Context, o Options) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}
-	p.id, p.state, p.replica = dir.NodeID(), fsm.NewState(), replica.New()
+	p.id, p.state = dir.NodeID(), fsm.NewState()
+	p.snapshot.Store(p.state.Snapshot())
 	p.waiting = make(map[uint64]chan struct{})
-	p.decider = decide.New(fsm.Policy{}, decide.Limits{}, nobody{}, liveness.Config{Probe: func(context.Context, lb.Origin) error { return nil }})
 	ring, err := keyring.Open(dir.Path("keyring"), keyring.Key{})
 	if err != nil {
 		return Server{}, err
@@ -65,7 +61,7 @@ func (p *plain) open(ctx context.Context, o Options) (Server, error) {
 		return Server{}, err
 	}
 	p.calls = rpc.New(listener, rpc.Config{Log: p.log})
-	p.calls.Handle(kindPlainPlace, p.answerPlace)
+	p.calls.Handle(kindPlainPlace, p.handlePlace)
 	go func() { _ = listener.Serve(ctx) }()
 	return Server{ID: p.id, Addr: o.Cluster}, p.openRaft(dir, listener.Raft())
 }
@@ -117,7 +113,7 @@ func (p *plain) register(ctx context.Context, r lb.Registration) error {
 	return err
 }
 
-// propose agrees on one command, as an entry of its own.
+// propose commits one command, as an entry of its own.
 func (p *plain) propose(ctx context.Context, c fsm.Command) (index uint64, result fsm.Result, err error) {
 	_, leader := p.raft.LeaderWithID()
 	entry := fsm.AppendBatch(nil, fsm.BatchVersion, time.Now(), []fsm.Command{c})
@@ -145,17 +141,17 @@ func (p *plain) apply(entry []byte) (index uint64, result fsm.Result, err error)
 	return future.Index(), result, result.Err
 }
 
-// answerPlace chooses an origin for a follower's stream and agrees on it.
-func (p *plain) answerPlace(_ context.Context, _ port.Peer, entry []byte) ([]byte, error) {
+// handlePlace chooses an origin for a follower's stream and commits it.
+func (p *plain) handlePlace(_ context.Context, _ port.Peer, entry []byte) ([]byte, error) {
 	_, commands, err := fsm.DecodeBatch(entry)
 	if err != nil || len(commands) != 1 {
 		return nil, errors.Join(errors.New("malformed request"), err)
 	}
 	if place, ok := commands[0].(fsm.Place); ok {
-		if entry, err = p.choose(place); err != nil {
+		if place, err = p.choose(place); err != nil {
 			return nil, err
 		}
-		defer p.decider.Settled(place)
+		entry = fsm.AppendBatch(nil, fsm.BatchVersion, time.Now(), []fsm.Command{place})
 	}
 	index, result, err := p.apply(entry)
 	created := byte(0)
@@ -165,23 +161,21 @@ func (p *plain) answerPlace(_ context.Context, _ port.Peer, entry []byte) ([]byt
 	return append(binary.AppendUvarint(nil, index), created), err
 }
 
-func (p *plain) choose(place fsm.Place) ([]byte, error) {
+func (p *plain) choose(place fsm.Place) (fsm.Place, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	place, err := p.decider.Place(p.state, lb.Want{Stream: place.Stream, Protocol: lb.RTMP, Publish: place.Publish}, place.Holder)
-	return fsm.AppendBatch(nil, fsm.BatchVersion, time.Now(), []fsm.Command{place}), err
+	chosen, err := fsm.Policy{}.Choose(p.state, fsm.Query{Stream: place.Stream, Protocol: lb.RTMP})
+	place.Origin, place.Incarnation = chosen.Origin, chosen.Incarnation
+	return place, err
 }
 
 func (p *plain) place(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	place := fsm.Place{Stream: w.Stream, Publish: w.Publish, Holder: fsm.Holder{Peer: p.id, Epoch: 1}}
 	if p.raft.State() == raft.Leader {
-		p.mu.RLock()
-		chosen, err := p.decider.Place(p.state, w, place.Holder)
-		p.mu.RUnlock()
+		chosen, err := p.choose(place)
 		if err != nil {
 			return lb.Lease{}, err
 		}
-		defer p.decider.Settled(chosen)
 		place = chosen
 	}
 	index, result, err := p.propose(ctx, place)
@@ -191,12 +185,13 @@ func (p *plain) place(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	if err = p.await(ctx, index); err != nil {
 		return lb.Lease{}, err
 	}
-	l := lb.Lease{Created: result.Created}
-	if !p.replica.FindAlive(w.Stream, &l) {
+	snapshot := p.snapshot.Load()
+	placement, placed := snapshot.Placement(w.Stream)
+	if !placed {
 		return lb.Lease{}, fmt.Errorf("%v is not placed", w.Stream)
 	}
-	p.replica.Hold(&l.Placement, w.Publish)
-	return l, nil
+	origin, _ := snapshot.Origin(placement.Origin)
+	return lb.Lease{Placement: placement, Origin: origin, Created: result.Created}, nil
 }
 
 // await waits until an entry is applied here.
@@ -218,10 +213,9 @@ func (p *plain) await(ctx context.Context, index uint64) error {
 }
 
 func (p *plain) lookup(s lb.Stream) bool {
-	return p.replica.FindAlive(s, &lb.Lease{})
+	_, placed := p.snapshot.Load().Placement(s)
+	return placed
 }
-
-func (p *plain) events() (<-chan lb.Event, func()) { return p.replica.Events() }
 
 // Apply implements raft.FSM.
 func (p *plain) Apply(entry *raft.Log) any {
@@ -232,7 +226,7 @@ func (p *plain) Apply(entry *raft.Log) any {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	results := p.state.Apply(entry.Index, at, commands...)
-	p.replica.Follow(p.state, results...)
+	p.snapshot.Store(p.state.Snapshot())
 	if applied, ok := p.waiting[entry.Index]; ok {
 		close(applied)
 		delete(p.waiting, entry.Index)
@@ -256,7 +250,7 @@ func (p *plain) Restore(from io.ReadCloser) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.state = state
-	p.replica.Reset(state)
+	p.snapshot.Store(p.state.Snapshot())
 	return nil
 }
 
@@ -272,11 +266,5 @@ func (s plainSnapshot) Persist(sink raft.SnapshotSink) error {
 
 // Release implements raft.FSMSnapshot.
 func (plainSnapshot) Release() {}
-
-// nobody takes no edges: the origins stay as they are.
-type nobody struct{}
-
-func (nobody) ProposeUp(lb.OriginID, lb.Incarnation, string)   {}
-func (nobody) ProposeDown(lb.OriginID, lb.Incarnation, string) {}
 
 var _ raft.FSM = (*plain)(nil)

@@ -9,7 +9,7 @@ import (
 
 // A slow reply makes its heartbeats look newer than they are.
 func TestSlowReplyDoesNotHideNewerHeartbeat(t *testing.T) {
-	var s softState
+	s := newHeartbeats()
 	load := func(cpu float64) *lb.Load { return &lb.Load{CPUPercent: cpu} }
 	requireLoad := func(want float64) {
 		t.Helper()
@@ -17,10 +17,10 @@ func TestSlowReplyDoesNotHideNewerHeartbeat(t *testing.T) {
 			t.Errorf("the load is %+v; want %v %%", got, want)
 		}
 	}
-	s.learn(map[lb.OriginID]beat{"x": {0, load(1)}})
-	s.learn(map[lb.OriginID]beat{"x": {time.Second, load(2)}})
+	s.merge(map[lb.OriginID]beat{"x": {0, load(1)}})
+	s.merge(map[lb.OriginID]beat{"x": {time.Second, load(2)}})
 	requireLoad(2)
-	s.heard(lb.Registration{Origin: lb.Origin{ID: "x"}, Load: load(3)})
-	s.learn(map[lb.OriginID]beat{"x": {0, load(2)}}) // reply to an earlier report
+	s.record(lb.Registration{Origin: lb.Origin{ID: "x"}, Load: load(3)})
+	s.merge(map[lb.OriginID]beat{"x": {0, load(2)}}) // reply to an earlier report
 	requireLoad(3)
 }

@@ -1,23 +1,23 @@
-package ticks_test
+package lb_test
 
 import (
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"srsx/lb/ticks"
+	"srsx/lb"
 )
 
-func TestTickersOfAllTimesFireTogether(t *testing.T) {
+func TestAlignedTickersFireTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, later := range []time.Duration{0, 130 * time.Millisecond, 499 * time.Millisecond} {
 			time.Sleep(later)
-			ticker := ticks.Every(500 * time.Millisecond)
+			ticker := lb.NewAlignedTicker(500 * time.Millisecond)
 			defer ticker.Stop()
 			for i := range 4 {
 				<-ticker.C
 				if since := time.Duration(time.Now().UnixNano()) % (500 * time.Millisecond); i > 0 && since != 0 {
-					t.Errorf("begun %v later, tick %d comes %v after the beat", later, i, since)
+					t.Errorf("started %v later, tick %d comes %v off the boundary", later, i, since)
 				}
 			}
 		}

@@ -1,0 +1,186 @@
+// Package replicated implements lb.Balancer on a log that peers share. The [Node]
+// orders the log: by Raft in package cluster, by Redis in cluster/redislog, and in
+// memory in lb/local.
+//
+// Every peer serves placed streams from its own replica, even without a majority,
+// and its reconciler records the holds in the log afterwards. New streams go in
+// batches to the leader, whose decider chooses their origins.
+package replicated
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/liveness"
+)
+
+// Node is this peer's access to the shared log; see cluster.Node.
+type Node interface {
+	// Propose returns the results of commands once they are committed and
+	// applied on this peer.
+	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
+	// Ask sends a request to the leader's [Balancer.Answer].
+	Ask(ctx context.Context, request []byte) (reply []byte, err error)
+	// Majority returns nil once [Balancer.Witness] has confirmed a request on a
+	// majority of the voters.
+	Majority(ctx context.Context, request []byte) error
+	// Await returns when this peer has applied the entry at index.
+	Await(ctx context.Context, index uint64) error
+	// View calls read with this peer's state. No entry is applied during the call.
+	View(read func(*fsm.State))
+	// Now returns the timestamp that an entry would get now.
+	Now() time.Time
+	// Decisive returns nil if a leader is reachable, or the reason why not.
+	Decisive() error
+}
+
+// Config of a [Balancer]. Zero values mean the defaults.
+type Config struct {
+	Holder   fsm.Holder // this run of this peer
+	Policy   fsm.Policy
+	Limits   lb.Limits       // enforced while this peer leads
+	TTL      time.Duration   // silence after which an origin is probed; default 30 s
+	Probe    liveness.Prober // default: liveness.Probe
+	LeaseTTL time.Duration   // silence after which a peer loses its holds; default 30 s
+}
+
+// Balancer implements lb.Balancer on a shared log. It places nothing before Run.
+type Balancer struct {
+	*replica
+
+	config     Config
+	batcher    *batcher
+	reconciler *reconciler
+	heartbeats *heartbeats
+	standalone *standalone // nil in a cluster
+
+	policy     atomic.Pointer[fsm.Policy]
+	node       atomic.Pointer[Node]   // set by Run
+	leader     atomic.Pointer[leader] // nil unless this peer leads
+	leadership chan bool              // the latest argument of Lead
+
+	ctx    context.Context //nolint:containedctx // the balancer's lifetime
+	cancel context.CancelFunc
+}
+
+var _ lb.Balancer = (*Balancer)(nil)
+
+// New returns a balancer with an empty state.
+func New(config Config) *Balancer {
+	if config.LeaseTTL <= 0 {
+		config.LeaseTTL = 30 * time.Second
+	}
+	if config.Probe == nil {
+		config.Probe = liveness.Probe
+	}
+	b := &Balancer{
+		replica:    newReplica(),
+		config:     config,
+		batcher:    newBatcher(),
+		reconciler: newReconciler(),
+		heartbeats: newHeartbeats(),
+		leadership: make(chan bool, 1),
+	}
+	b.policy.Store(&config.Policy)
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+// Run does the background work until ctx ends or Close is called. Call it once.
+func (b *Balancer) Run(ctx context.Context, node Node) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(b.ctx, stop)() //nolint:contextcheck // either context stops it
+	b.node.Store(&node)
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { b.batchLoop(ctx, node) })
+	loops.Go(func() { b.reconcileLoop(ctx, node) })
+	loops.Go(func() { b.reportLoop(ctx, node) })
+	b.leadershipLoop(ctx, node)
+}
+
+// Close stops Run and fails the waiting calls.
+func (b *Balancer) Close() error {
+	b.cancel()
+	b.closeEvents()
+	if b.standalone != nil {
+		b.standalone.running.Wait()
+	}
+	return nil
+}
+
+// SetPolicy replaces the policy that this peer uses while it leads.
+func (b *Balancer) SetPolicy(p fsm.Policy) {
+	b.policy.Store(&p)
+	b.wakeWaiters()
+}
+
+func (b *Balancer) runningNode() (Node, error) {
+	if b.ctx.Err() != nil {
+		return nil, lb.ErrClosed
+	}
+	if n := b.node.Load(); n != nil {
+		return *n, nil
+	}
+	return nil, fmt.Errorf("%w: the peer is starting", lb.ErrUndecided)
+}
+
+// Decisive implements lb.Balancer.
+func (b *Balancer) Decisive() error {
+	node, err := b.runningNode()
+	if err != nil {
+		return err
+	}
+	if err := node.Decisive(); err != nil {
+		return undecided(err)
+	}
+	return nil
+}
+
+// Applied must be called after each log entry, in order and with exclusive access to s.
+func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
+	b.publish(s, results)
+	l := b.leader.Load()
+	for i := range results {
+		for _, change := range results[i].Changes {
+			if l != nil {
+				l.observe(s, change)
+			}
+			b.checkChange(s, &results[i], change)
+		}
+	}
+}
+
+// Restored is like Applied, for a snapshot that has replaced the state.
+func (b *Balancer) Restored(s *fsm.State) {
+	b.publishRestored(s)
+	if l := b.leader.Load(); l != nil {
+		l.reset(s)
+	}
+	b.reconciler.markAll()
+}
+
+// signal wakes the receiver of a channel of capacity 1 without blocking.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// wait receives from c. It returns false if ctx ends or b is closed first.
+func wait[T any](ctx context.Context, b *Balancer, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+	case <-b.ctx.Done():
+	}
+	return false
+}

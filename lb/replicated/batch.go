@@ -1,0 +1,137 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+
+	"srsx/lb"
+)
+
+const (
+	maxBatch    = 2048 // wants per request
+	maxInFlight = 2    // concurrent requests to the leader
+)
+
+// batcher collects the wants that arrive while earlier requests are in flight.
+type batcher struct {
+	wake chan struct{}
+
+	mu    sync.Mutex
+	queue []*batch // oldest first; new wants join the last
+	err   error    // set when the batcher has stopped
+}
+
+type batch struct {
+	wants   []lb.Want
+	results []placeResult // one per want
+	err     error         // of the whole request
+	done    chan struct{}
+}
+
+// placeResult is the leader's reply to one want.
+type placeResult struct {
+	generation uint64
+	created    bool
+	err        error
+}
+
+func newBatcher() *batcher { return &batcher{wake: make(chan struct{}, 1)} }
+
+// submit returns the leader's reply once this peer has applied the placement.
+func (q *batcher) submit(ctx context.Context, w lb.Want) placeResult {
+	joined, position, err := q.enqueue(w)
+	if err != nil {
+		return placeResult{err: undecided(err)}
+	}
+	select {
+	case <-joined.done:
+	case <-ctx.Done():
+		return placeResult{err: undecided(context.Cause(ctx))}
+	}
+	if joined.err != nil {
+		return placeResult{err: undecided(joined.err)}
+	}
+	return joined.results[position]
+}
+
+func (q *batcher) enqueue(w lb.Want) (last *batch, position int, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.err != nil {
+		return nil, 0, q.err
+	}
+	if len(q.queue) == 0 || len(q.queue[len(q.queue)-1].wants) == maxBatch {
+		q.queue = append(q.queue, &batch{done: make(chan struct{})})
+		signal(q.wake)
+	}
+	last = q.queue[len(q.queue)-1]
+	last.wants = append(last.wants, w)
+	return last, len(last.wants) - 1, nil
+}
+
+// dequeue returns the oldest batch, or nil.
+func (q *batcher) dequeue() *batch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.queue) == 0 {
+		return nil
+	}
+	first := q.queue[0]
+	if q.queue = slices.Delete(q.queue, 0, 1); len(q.queue) > 0 {
+		signal(q.wake)
+	}
+	return first
+}
+
+// stop fails all queued and future wants.
+func (q *batcher) stop(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, queued := range q.queue {
+		queued.err = err
+		close(queued.done)
+	}
+	q.queue, q.err = nil, err
+}
+
+func (b *Balancer) batchLoop(ctx context.Context, node Node) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	inFlight := make(chan struct{}, maxInFlight)
+	for wait(ctx, b, b.batcher.wake) {
+		inFlight <- struct{}{} // before dequeue, so that the batch keeps growing
+		next := b.batcher.dequeue()
+		if next == nil {
+			<-inFlight
+			continue
+		}
+		requests.Go(func() {
+			next.results, next.err = b.sendBatch(ctx, node, next.wants, func() { <-inFlight })
+			close(next.done)
+		})
+	}
+	b.batcher.stop(cmp.Or(context.Cause(ctx), lb.ErrClosed))
+}
+
+// sendBatch returns the leader's results once this peer has applied them. It calls
+// replied before it waits for that, so that the next request can start.
+func (b *Balancer) sendBatch(ctx context.Context, node Node, wants []lb.Want, replied func()) ([]placeResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if l := b.leader.Load(); l != nil {
+		defer replied()
+		return l.place(ctx, b.config.Holder, wants)
+	}
+	reply, err := node.Ask(ctx, appendWants([]byte{requestPlace}, b.config.Holder, wants))
+	replied()
+	if err != nil {
+		return nil, err
+	}
+	index, results, err := readPlaceResults(reply, len(wants))
+	if err != nil {
+		return nil, err
+	}
+	return results, node.Await(ctx, index)
+}

@@ -1,0 +1,176 @@
+package replicated
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// decider chooses origins and enforces the limits. It adds what the state lacks:
+// reported loads, and commands that are proposed but not yet applied. Without the
+// latter a burst would all go to one origin, or overshoot a limit.
+type decider struct {
+	policy func() *fsm.Policy
+	limits lb.Limits
+
+	mu             sync.Mutex
+	loads          map[lb.OriginID]*lb.Load
+	retired        map[lb.OriginID]lb.Incarnation // the previous incarnation
+	pendingOn      map[lb.OriginID]int            // placements per origin
+	pendingIn      map[string]int                 // pendingStreams per vhost
+	pendingStreams map[lb.Stream]bool
+	pendingOrigins map[lb.OriginID]bool
+}
+
+func newDecider(policy func() *fsm.Policy, limits lb.Limits) *decider {
+	d := &decider{
+		policy: policy, limits: limits,
+		loads: make(map[lb.OriginID]*lb.Load), retired: make(map[lb.OriginID]lb.Incarnation),
+	}
+	d.resetPending()
+	return d
+}
+
+func (d *decider) resetPending() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pendingOn, d.pendingIn = make(map[lb.OriginID]int), make(map[string]int)
+	d.pendingStreams, d.pendingOrigins = make(map[lb.Stream]bool), make(map[lb.OriginID]bool)
+}
+
+// choose returns the command that places or holds a stream. Call finish afterwards.
+// Errors match fsm.ErrNoCandidate, fsm.ErrFull or lb.ErrNoOrigin.
+func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place, error) {
+	place := fsm.Place{Stream: w.Stream, Holder: holder, Publish: w.Publish}
+	p, placed := s.Placement(w.Stream)
+	if placed {
+		if o, _ := s.Origin(p.Origin); o.State != lb.Down {
+			return place, checkProtocol(&o, w.Protocol)
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	chosen, err := d.policy().Choose(s, d.queryLocked(w))
+	if err == nil && !placed {
+		err = d.admitStreamLocked(s, w.Stream)
+	}
+	if err != nil {
+		return place, err
+	}
+	place.Origin, place.Incarnation = chosen.Origin, chosen.Incarnation
+	d.pendingOn[place.Origin]++
+	return place, nil
+}
+
+func checkProtocol(o *lb.Origin, p lb.Protocol) error {
+	if len(o.Endpoints.Of(p)) > 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: the stream is on %s, which does not serve %s", lb.ErrNoOrigin, o.ID, p)
+}
+
+// queryLocked returns a query that is valid while d.mu stays held.
+func (d *decider) queryLocked(w lb.Want) fsm.Query {
+	return fsm.Query{
+		Stream: w.Stream, Protocol: w.Protocol, Avoid: w.Avoid, Now: time.Now(),
+		Load: func(id lb.OriginID) fsm.Load {
+			load := fsm.Load{Pending: d.pendingOn[id]}
+			if reported := d.loads[id]; reported != nil {
+				load.CPUPercent = reported.CPUPercent
+			}
+			return load
+		},
+	}
+}
+
+// finish records that proposed commands were applied or have failed.
+func (d *decider) finish(commands ...fsm.Command) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range commands {
+		switch c := c.(type) {
+		case fsm.Place:
+			d.finishStreamLocked(c.Stream)
+			decrement(d.pendingOn, c.Origin)
+		case fsm.PutOrigin:
+			delete(d.pendingOrigins, c.Origin.ID)
+		}
+	}
+}
+
+// observe runs with each applied change, so that no stream or origin counts against
+// a limit both as pending and in the state.
+func (d *decider) observe(change fsm.Change) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch change.Kind {
+	case fsm.Placed:
+		d.finishStreamLocked(change.Stream)
+	case fsm.OriginCameUp:
+		delete(d.pendingOrigins, change.Origin)
+	case fsm.OriginRemoved:
+		delete(d.loads, change.Origin)
+		delete(d.retired, change.Origin)
+	default:
+	}
+}
+
+func (d *decider) setLoad(id lb.OriginID, load *lb.Load) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if load != nil {
+		d.loads[id] = load
+	}
+}
+
+func (d *decider) load(id lb.OriginID) *lb.Load {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.loads[id]
+}
+
+func (d *decider) retire(o lb.Origin) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.retired[o.ID] = o.Incarnation
+}
+
+func (d *decider) isRetired(o lb.Origin) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.retired[o.ID] == o.Incarnation
+}
+
+func (d *decider) explain(node Node, w lb.Want) (e lb.Explanation) {
+	node.View(func(s *fsm.State) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		decision := d.policy().Explain(s, d.queryLocked(w))
+		e = lb.Explanation{Stream: w.Stream, Rule: decision.Rule, Pool: decision.Pool}
+		if p, ok := s.Placement(w.Stream); ok {
+			e.Placed = &p
+		}
+		for _, c := range decision.Candidates {
+			e.Candidates = append(e.Candidates, lb.Candidate{Origin: c.Origin, Score: c.Score, Reason: c.Reason, Chosen: c.Chosen})
+		}
+	})
+	return e
+}
+
+func (d *decider) planDrain(node Node, r planRequest) (shifts []lb.Shift) {
+	node.View(func(s *fsm.State) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		shifts = d.policy().PlanDrain(s, r.Origin, r.Limit, d.queryLocked(lb.Want{}))
+	})
+	return shifts
+}
+
+func decrement[K comparable](counts map[K]int, key K) {
+	if counts[key]--; counts[key] <= 0 {
+		delete(counts, key)
+	}
+}

@@ -1,0 +1,125 @@
+package replicated
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// Origin implements lb.Balancer.
+func (b *Balancer) Origin(id lb.OriginID) (lb.OriginStatus, bool) {
+	o, ok := b.snapshot.Load().Origin(id)
+	if !ok {
+		return lb.OriginStatus{}, false
+	}
+	return b.originStatus(o), true
+}
+
+// Origins implements lb.Balancer.
+func (b *Balancer) Origins() []lb.OriginStatus {
+	known := b.snapshot.Load().Origins()
+	all := make([]lb.OriginStatus, len(known))
+	for i, o := range known {
+		all[i] = b.originStatus(o)
+	}
+	return all
+}
+
+func (b *Balancer) originStatus(o lb.Origin) lb.OriginStatus {
+	last := b.heartbeats.of(o.ID)
+	status := lb.OriginStatus{Origin: o, LastSeen: last.at, Load: last.load}
+	if node := b.node.Load(); node != nil {
+		(*node).View(func(s *fsm.State) { status.Streams = s.StreamsOn(o.ID) })
+	}
+	return status
+}
+
+// Drain implements lb.Balancer.
+func (b *Balancer) Drain(ctx context.Context, id lb.OriginID, deadline time.Time) error {
+	return b.propose(ctx, fsm.Drain{ID: id, Until: deadline})
+}
+
+// Ready implements lb.Balancer.
+func (b *Balancer) Ready(ctx context.Context, id lb.OriginID) error {
+	return b.propose(ctx, fsm.Ready{ID: id})
+}
+
+// Remove implements lb.Balancer.
+func (b *Balancer) Remove(ctx context.Context, id lb.OriginID) error {
+	return b.propose(ctx, fsm.RemoveOrigin{ID: id})
+}
+
+// SetWeight implements lb.Balancer.
+func (b *Balancer) SetWeight(ctx context.Context, id lb.OriginID, weight uint32) error {
+	return b.propose(ctx, fsm.Weigh{ID: id, Weight: weight})
+}
+
+// Move implements lb.Balancer. A lagging peer may name an outdated incarnation. It
+// catches up while the command is refused, and then retries.
+func (b *Balancer) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error {
+	for {
+		o, _ := b.snapshot.Load().Origin(to)
+		err := b.propose(ctx, fsm.Move{Stream: s, To: to, Incarnation: o.Incarnation})
+		if now, _ := b.snapshot.Load().Origin(to); !errors.Is(err, lb.ErrConflict) || now.Incarnation == o.Incarnation {
+			return err
+		}
+	}
+}
+
+// Forget implements lb.Balancer.
+func (b *Balancer) Forget(ctx context.Context, s lb.Stream) error {
+	return b.propose(ctx, fsm.Forget{Stream: s})
+}
+
+func (b *Balancer) propose(ctx context.Context, c fsm.Command) error {
+	node, err := b.runningNode()
+	if err != nil {
+		return err
+	}
+	return proposeOne(ctx, node, c)
+}
+
+func proposeOne(ctx context.Context, node Node, c fsm.Command) error {
+	results, err := node.Propose(ctx, c)
+	if err != nil {
+		return undecided(err)
+	}
+	return translate(results[0].Err)
+}
+
+// Explain implements lb.Balancer. It asks the leader, which knows the loads, and
+// falls back to the local state.
+func (b *Balancer) Explain(ctx context.Context, w lb.Want) (e lb.Explanation, err error) {
+	node, err := b.runningNode()
+	if err != nil {
+		return e, err
+	}
+	if call(ctx, node, requestExplain, w, &e) != nil {
+		e = newDecider(b.policy.Load, lb.Limits{}).explain(node, w)
+	}
+	return e, nil
+}
+
+type planRequest struct {
+	Origin lb.OriginID
+	Limit  int `json:"Most"`
+}
+
+// PlanDrain implements lb.Balancer, with the same fallback as Explain.
+func (b *Balancer) PlanDrain(ctx context.Context, id lb.OriginID, limit int) (shifts []lb.Shift, err error) {
+	node, err := b.runningNode()
+	if err != nil {
+		return nil, err
+	}
+	if _, known := b.snapshot.Load().Origin(id); !known {
+		return nil, lb.ErrNotFound
+	}
+	request := planRequest{id, limit}
+	if call(ctx, node, requestPlan, request, &shifts) != nil {
+		shifts = newDecider(b.policy.Load, lb.Limits{}).planDrain(node, request)
+	}
+	return shifts, nil
+}
