@@ -48,7 +48,6 @@ func startOldFleet(t *testing.T, backend string) *oldFleet {
 	default:
 		f.peers = append(f.peers, f.start(t, peertest.Options{}))
 	}
-	register(t, f.fleet, "o1", "o2")
 	return f
 }
 
@@ -99,6 +98,7 @@ func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
 	for _, backend := range []string{"memory", "raft", "redis"} {
 		t.Run(backend, func(t *testing.T) {
 			f := startOldFleet(t, backend)
+			register(t, f.fleet, "o1", "o2")
 			var encoders []*encoder
 			var viewers []*viewer
 			for i, p := range f.installed {
@@ -147,6 +147,7 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 	f.installed[0].upgrade(t)
 	f.awaitMembers(t, 3)
 	requireWebRTCAtThreePeers(t, f.fleet)
+	register(t, f.fleet, "o1", "o2")
 	for i, leader := range f.peers[:2] {
 		if f.leader(t, i) != i {
 			requireCommand(t, leader, "raft", "transfer-leader", "-to", leader.Node)
@@ -166,6 +167,7 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 // All peers are killed, so the state can only come from the files of the other release.
 func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
 	f := startOldFleet(t, "raft")
+	register(t, f.fleet, "o1", "o2")
 	for i, binary := range []string{peertest.Binary(), f.binary} {
 		weight := 7 + i
 		requireCommand(t, f.peers[0], "origin", "weight", "o1", strconv.Itoa(weight))
