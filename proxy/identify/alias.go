@@ -93,7 +93,7 @@ func (v VHosts) AddURLAlias(t *Target, tcURL, name string) {
 	pairs := SRSQuery(query)
 	vhost := cmp.Or(pairs["vhost"], pairs["domain"])
 	if vhost == "" || vhost == lb.DefaultVHost {
-		vhost = bareHost(host)
+		vhost = BareHost(host)
 	}
 	t.AddAlias(v.OfSRS(vhost), unescape(strings.ReplaceAll(path, "/"+instanceApp, "")))
 }

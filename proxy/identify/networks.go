@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -42,12 +43,7 @@ func parseNetwork(text string) (netip.Prefix, error) {
 // Contains reports whether addr is in one of the networks. IPv4-mapped addresses count as IPv4.
 func (n Networks) Contains(addr netip.Addr) bool {
 	addr = addr.Unmap().WithZone("")
-	for _, prefix := range n {
-		if prefix.Contains(addr) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n, func(prefix netip.Prefix) bool { return prefix.Contains(addr) })
 }
 
 // AddrPortOf converts a TCP or UDP address and unmaps IPv4. Other addresses give the zero value.

@@ -1,0 +1,159 @@
+package identify
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+const instanceApp = "_definst_" // Flash Media Server's default application instance
+
+// Target is a client's request in canonical form.
+type Target struct {
+	Stream lb.Stream
+	// Host is the host that the client used, without port or brackets. It may be empty.
+	Host string
+	// Query holds the raw parameters, without the question mark. For RTMP, those of the name come
+	// before those of the tcUrl. It may hold secrets, so never log it.
+	Query string
+	// Ext is the media extension of an HTTP path, such as ".flv", in lower case. It may be empty.
+	Ext string
+	// Aliases are other streams that an origin may read the request as. They are rare.
+	Aliases []lb.Stream
+}
+
+// VHosts is the set of configured virtual hosts. Any other host belongs to the default vhost, as in
+// SRS. The zero value is empty.
+type VHosts struct {
+	byHost map[string]string // canonical host to the configured spelling
+}
+
+// NewVHosts builds the set from the configured names.
+func NewVHosts(names ...string) (VHosts, error) {
+	v := VHosts{byHost: make(map[string]string, len(names))}
+	for _, name := range names {
+		if name == "" || strings.ContainsAny(name, "/?#%@ ") || hasControl(name) {
+			return VHosts{}, fmt.Errorf("vhost %q: not a host name", name)
+		}
+		if name != lb.DefaultVHost {
+			v.byHost[canonicalHost(name)] = name
+		}
+	}
+	return v, nil
+}
+
+// Of returns the vhost that a host, with or without port, belongs to.
+func (v VHosts) Of(host string) string {
+	if name, ok := v.byHost[canonicalHost(host)]; ok {
+		return name
+	}
+	return lb.DefaultVHost
+}
+
+// splitStream splits an unescaped path at its last slash. Like SRS, it drops empty parts, _definst_
+// and spaces. app may be empty.
+func splitStream(text string) (app, name string, err error) {
+	text = strings.ReplaceAll(text, " ", "")
+	if hasControl(text) {
+		return "", "", fmt.Errorf("%w: control byte", proxy.ErrStreamName)
+	}
+	parts := strings.Split(text, "/")
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" || part == instanceApp })
+	if len(parts) == 0 {
+		return "", "", fmt.Errorf("%w: empty", proxy.ErrStreamName)
+	}
+	if slices.Contains(parts, "..") || slices.Contains(parts, ".") {
+		return "", "", fmt.Errorf("%w: has a . or .. segment", proxy.ErrStreamName)
+	}
+	last := len(parts) - 1
+	return strings.Join(parts[:last], "/"), parts[last], nil
+}
+
+// splitTcURL splits rtmp://user@host:port/rest. Text without a scheme is all rest.
+func splitTcURL(tcURL string) (host, rest string) {
+	_, after, found := strings.Cut(tcURL, "://")
+	if !found {
+		return "", tcURL
+	}
+	end := strings.IndexAny(after, "/?#")
+	if end < 0 {
+		end = len(after)
+	}
+	host, rest = after[:end], after[end:]
+	if _, behind, ok := cutLast(host, "@"); ok {
+		host = behind
+	}
+	return host, rest
+}
+
+// splitQuery splits at the first ? or #, which SRS treats alike.
+func splitQuery(text string) (before, query string) {
+	if i := strings.IndexAny(text, "?#"); i >= 0 {
+		return text[:i], text[i+1:]
+	}
+	return text, ""
+}
+
+func joinQuery(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + "&" + b
+}
+
+// queryVHost returns the first vhost parameter, or else the first domain parameter. A question mark
+// also separates parameters, because joined URLs have two.
+func queryVHost(query string) string {
+	domain := ""
+	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == '?' || r == '#' }) {
+		key, value, _ := strings.Cut(pair, "=")
+		if plain, err := url.QueryUnescape(value); err == nil {
+			value = plain
+		}
+		value = strings.TrimRight(value, "/")
+		if key == "vhost" && value != "" {
+			return value
+		}
+		if key == "domain" && domain == "" {
+			domain = value
+		}
+	}
+	return domain
+}
+
+// unescape decodes percent escapes if they are valid. RTMP allows a literal percent sign.
+func unescape(text string) string {
+	if plain, err := url.PathUnescape(text); err == nil {
+		return plain
+	}
+	return text
+}
+
+// BareHost removes port and brackets.
+func BareHost(host string) string {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		return h
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
+}
+
+// canonicalHost normalizes a host for comparison: DNS ignores case and a final dot.
+func canonicalHost(host string) string {
+	return strings.ToLower(strings.TrimSuffix(BareHost(host), "."))
+}
+
+func cutLast(text, sep string) (before, after string, found bool) {
+	if i := strings.LastIndex(text, sep); i >= 0 {
+		return text[:i], text[i+len(sep):], true
+	}
+	return text, "", false
+}
+
+func hasControl(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return r < 0x20 || r == 0x7f })
+}
