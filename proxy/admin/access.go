@@ -14,7 +14,7 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/time/rate"
+	"srsx/lb"
 
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
@@ -60,11 +60,11 @@ func (a Access) admit(r *http.Request) (by string, err error) {
 		return by, err
 	}
 	if !a.sameOrigin(r) {
-		return by, &apiError{http.StatusForbidden, "request comes from a page of another site"}
+		return by, refuse(http.StatusForbidden, "request comes from a page of another site")
 	}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" && kind != snapshotType {
-			return by, &apiError{http.StatusUnsupportedMediaType, "Content-Type must be application/json"}
+			return by, refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 		}
 	}
 	return by, nil
@@ -76,9 +76,9 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	if secret == "" {
 		switch {
 		case !fromThisHost(r):
-			return "", &apiError{http.StatusUnauthorized, "a token is needed from another host (Authorization: Bearer)"}
+			return "", refuse(http.StatusUnauthorized, "a token is needed from another host (Authorization: Bearer)")
 		case !a.knownHost(r.Host):
-			return "", &apiError{http.StatusForbidden, "Host is not a name of this peer"}
+			return "", refuse(http.StatusForbidden, "Host is not a name of this peer")
 		default:
 			return thisHost, nil
 		}
@@ -86,9 +86,9 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	token, ok := a.find(secret, addrOf(r))
 	switch {
 	case !ok || token.Role == Register:
-		return "", &apiError{http.StatusUnauthorized, "wrong token"}
+		return "", refuse(http.StatusUnauthorized, "wrong token")
 	case token.Role == Read && (writes(r) || r.URL.Path == snapshotPath):
-		return token.Name, &apiError{http.StatusForbidden, "token " + token.Name + " is for reading"}
+		return token.Name, refuse(http.StatusForbidden, "token "+token.Name+" is for reading")
 	default:
 		return token.Name, nil
 	}
@@ -115,7 +115,7 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 		}
 	}
 	if !a.AnybodyRegisters() {
-		return "", false, &apiError{http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN"}
+		return "", false, refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN")
 	}
 	return "anybody", false, nil
 }
@@ -127,15 +127,6 @@ func (a Access) AnybodyRegisters() bool {
 
 func (a Access) allowsAddr(r *http.Request) bool {
 	return len(a.From) == 0 || a.From.Contains(addrOf(r)) || fromThisHost(r)
-}
-
-// access reports whether the caller may write.
-func (s *Server) access(r *http.Request) (map[string]any, error) {
-	write := r.Clone(r.Context())
-	write.Method = http.MethodPut
-	write.Header.Set("Content-Type", "application/json")
-	_, err := s.rules.Load().admit(write)
-	return data(map[string]any{"write": err == nil}), nil
 }
 
 func bearer(r *http.Request) string {
@@ -173,11 +164,7 @@ func withPeer(ctx context.Context, conn net.Conn) context.Context {
 }
 
 func (a Access) knownHost(host string) bool {
-	name := host
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		name = h
-	}
-	name = strings.Trim(name, "[]")
+	name := identify.BareHost(host)
 	if _, err := netip.ParseAddr(name); err == nil {
 		return true
 	}
@@ -193,40 +180,30 @@ func (a Access) sameOrigin(r *http.Request) bool {
 	return err == nil && strings.EqualFold(u.Host, r.Host) && a.knownHost(u.Host)
 }
 
-// rates limits registrations by address: each one may cost a probe.
-type rates struct {
-	mu    sync.Mutex
-	known map[netip.Addr]*rate.Limiter // guarded by mu
+func addrOf(r *http.Request) netip.Addr { return identify.PeerOf(r).Addr() }
+
+// callers remembers each origin's source address, which differs from its IP behind NAT.
+type callers struct {
+	mu      sync.Mutex
+	known   map[lb.OriginID]netip.Addr // guarded by mu
+	pruneAt int                        // guarded by mu; the size at which removed origins are dropped
 }
 
-const (
-	registerRate  = 100  // a second from one address
-	registerBurst = 1000 // a host may run many origins
-	ratesKept     = 4096 // addresses
-)
-
-func newRates() *rates { return &rates{known: make(map[netip.Addr]*rate.Limiter)} }
-
-func (l *rates) allow(addr netip.Addr) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	limiter, ok := l.known[addr]
-	if !ok {
-		if len(l.known) >= ratesKept {
-			l.forgetQuiet()
-		}
-		limiter = rate.NewLimiter(registerRate, registerBurst)
-		l.known[addr] = limiter
-	}
-	return limiter.Allow()
+func (c *callers) of(id lb.OriginID) netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.known[id]
 }
 
-// forgetQuiet drops the addresses whose bucket is full again: they lose
-// nothing by it. When all are busy, all are dropped, so that the table is
-// bounded whoever calls.
-func (l *rates) forgetQuiet() {
-	maps.DeleteFunc(l.known, func(_ netip.Addr, limiter *rate.Limiter) bool { return limiter.Tokens() >= registerBurst })
-	if len(l.known) >= ratesKept {
-		clear(l.known)
+func (c *callers) remember(id lb.OriginID, addr netip.Addr, known func(lb.OriginID) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.known == nil {
+		c.known, c.pruneAt = make(map[lb.OriginID]netip.Addr), 64
 	}
+	if len(c.known) >= c.pruneAt {
+		maps.DeleteFunc(c.known, func(id lb.OriginID, _ netip.Addr) bool { return !known(id) })
+		c.pruneAt = max(c.pruneAt, 2*len(c.known))
+	}
+	c.known[id] = addr
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strconv"
 	"testing"
+	"time"
 
 	"srsx/lb"
 )
@@ -23,25 +24,17 @@ func TestClaimedLoopbackIsTrustedOnlyFromLoopback(t *testing.T) {
 	}
 }
 
-func TestTableOfRatesIsBounded(t *testing.T) {
-	limits := newRates()
-	addr := netip.MustParseAddr("2001:db8::")
-	busy := netip.MustParseAddr("192.0.2.1")
-	for range registerBurst / 2 {
-		limits.allow(busy)
+func TestRegistrationRatesAreLimitedInABoundedTable(t *testing.T) {
+	rates, addr := newServer(Config{}).rates, netip.MustParseAddr("2001:db8::")
+	first, now := rates.Of(addr), time.Now()
+	if !first.AllowN(now, 1000) || first.AllowN(now, 1) {
+		t.Error("want a burst of exactly 1000")
 	}
-	for range 3 * ratesKept {
-		addr = addr.Next()
-		limits.allow(addr)
+	for other, n := addr.Next(), 0; n < maxTracked; other, n = other.Next(), n+1 {
+		rates.Of(other)
 	}
-	if n := len(limits.known); n > ratesKept {
-		t.Errorf("table has %d addresses; want at most %d", n, ratesKept)
-	}
-	used := 0
-	for limits.allow(netip.MustParseAddr("192.0.2.2")) {
-		if used++; used > 2*registerBurst {
-			t.Fatal("no limit for one address")
-		}
+	if rates.Of(addr) == first {
+		t.Errorf("the table holds more than %d addresses", maxTracked)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -12,8 +11,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -192,144 +189,6 @@ func TestOperatorRoutes(t *testing.T) {
 	}
 }
 
-func TestDrainingPeerIsNotReady(t *testing.T) {
-	a := start(t, nil)
-	a.Drain()
-	if status, _ := a.call("GET", "/readyz", "", "9.9.9.9"); status != 503 {
-		t.Errorf("readyz = %d; want 503", status)
-	}
-	if status, _ := a.call("GET", "/livez", "", "9.9.9.9"); status != 200 {
-		t.Errorf("livez = %d; want 200", status)
-	}
-}
-
-func TestEventsReachTheClientLive(t *testing.T) {
-	a := start(t, nil)
-	a.runInBackground(t)
-	server := httptest.NewServer(a)
-	defer server.Close()
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	seen := make(chan struct{}, 1)
-	done := make(chan error, 1)
-	go func() {
-		done <- admin.NewClient(server.URL, "", nil).Events(ctx, func(event []byte) error {
-			if strings.Contains(string(event), `"kind":"origin-up"`) { // skip leader events
-				select {
-				case seen <- struct{}{}:
-				default:
-				}
-			}
-			return nil
-		})
-	}()
-	n := 0
-	proxytest.Eventually(t, "an origin-up event", func() bool { // repeat until the client has subscribed
-		n++
-		a.call("POST", "/api/v1/srs/register", heartbeat(fmt.Sprint("vid-", n), "1", "10.0.0.5", "1935"), "10.0.0.5")
-		return len(seen) > 0
-	})
-	cancel()
-	if err := <-done; err != nil {
-		t.Errorf("Events = %v; want nil after cancel", err)
-	}
-}
-
-// undecided is a balancer whose Decisive returns err.
-type undecided struct {
-	lb.Balancer
-	err error
-}
-
-func (u *undecided) Decisive() error { return u.err }
-
-func TestAnElectionIsNotAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, grace := range []time.Duration{15 * time.Second, 0} {
-			backend := &undecided{}
-			a := start(t, func(c *admin.Config) {
-				backend.Balancer = c.Balancer
-				c.Balancer, c.ReadyGrace = backend, grace
-			})
-			ready := func() int {
-				status, _ := a.call("GET", "/readyz", "", "9.9.9.9")
-				return status
-			}
-			for _, step := range []struct {
-				err   error
-				after time.Duration
-				want  int
-			}{
-				{lb.ErrUndecided, 0, 200},
-				{lb.ErrUndecided, 14 * time.Second, 200},
-				{nil, 0, 200}, // resets the grace time
-				{lb.ErrUndecided, 0, 200},
-				{lb.ErrUndecided, 14 * time.Second, 200},
-				{lb.ErrUndecided, 2 * time.Second, map[bool]int{true: 200, false: 503}[grace == 0]},
-				{nil, 0, 200},
-				{lb.ErrClosed, 0, 503},
-			} {
-				time.Sleep(step.after)
-				backend.err = step.err
-				if got := ready(); got != step.want {
-					t.Errorf("grace %s, %v after %s: readyz = %d; want %d", grace, step.err, step.after, got, step.want)
-				}
-			}
-			_ = a.balancer.Close()
-		}
-	})
-}
-
-// Some load balancers check only twice a minute.
-func TestSlowHealthChecksAreNoticed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := start(t, nil)
-		check := func() { a.call("GET", "/readyz", "", "9.9.9.9") }
-		if check(); a.IsWatched() {
-			t.Error("a single check counts as a load balancer")
-		}
-		for range 3 {
-			time.Sleep(30 * time.Second)
-			check()
-			time.Sleep(29 * time.Second)
-			if !a.IsWatched() {
-				t.Error("checks at an interval of up to a minute do not count")
-			}
-		}
-		if time.Sleep(3 * time.Minute); a.IsWatched() {
-			t.Error("a load balancer that has gone still counts")
-		}
-	})
-}
-
-func TestPlacementsAreListedInPages(t *testing.T) {
-	a := start(t, nil)
-	a.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
-	for i := range 5 {
-		stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: fmt.Sprint("s", i)}
-		if _, err := a.balancer.Acquire(t.Context(), lb.Want{Stream: stream}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for query, want := range map[string]string{
-		"": "5 s0 s1 s2 s3 s4", "?start=1&count=2": "5 s1 s2", "?start=4&count=9": "5 s4", "?start=9": "5", "?count=0": "5",
-		"?prefix=live/s3": "1 s3", "?prefix=__defaultVhost__/live/s4": "1 s4", "?origin=other": "0", "?origin=v&start=3": "5 s3 s4",
-	} {
-		_, body := a.call("GET", "/api/v1/placements"+query, "", "127.0.0.1")
-		data, _ := body["data"].(map[string]any)
-		shown := []string{fmt.Sprint(data["total"])}
-		list, _ := data["placements"].([]any)
-		for _, p := range list {
-			if view, ok := p.(map[string]any); ok {
-				shown = append(shown, fmt.Sprint(view["name"]))
-			}
-		}
-		if got := strings.Join(shown, " "); got != want {
-			t.Errorf("placements%s = %s; want %s", query, got, want)
-		}
-	}
-}
-
 func TestChangesAreLoggedAtAnyLevel(t *testing.T) {
 	var log bytes.Buffer
 	a := start(t, func(c *admin.Config) {
@@ -362,17 +221,4 @@ func TestLogHasNoRegisterToken(t *testing.T) {
 	if !strings.Contains(log.String(), "change refused by API") || strings.Contains(log.String(), "hidden") {
 		t.Errorf("log of refused registrations:\n%s", log.String())
 	}
-}
-
-func TestReadyGraceCountsFromTheOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		a := start(t, func(c *admin.Config) {
-			c.Balancer, c.ReadyGrace = &undecided{c.Balancer, lb.ErrUndecided}, 3*time.Second
-		})
-		a.runInBackground(t)
-		time.Sleep(5 * time.Second)
-		if status, _ := a.call("GET", "/readyz", "", "9.9.9.9"); status != http.StatusServiceUnavailable {
-			t.Errorf("the first health check after the grace time gets %d; want 503", status)
-		}
-	})
 }

@@ -48,6 +48,7 @@ func (e *CallError) Error() string { return e.Text }
 
 const (
 	callTimeout = 30 * time.Second
+	maxError    = 1 << 20 // bytes: an error may list every origin
 	maxAnswer   = 1 << 30 // bytes: a million placements have some 200 MB
 )
 
@@ -69,9 +70,6 @@ func (c *Client) Call(ctx context.Context, method, path string, body any) ([]byt
 	if err != nil {
 		return nil, fmt.Errorf("read answer of %s: %w", c.base, err)
 	}
-	if response.StatusCode >= http.StatusBadRequest {
-		return nil, callError(response.StatusCode, answer)
-	}
 	return answer, nil
 }
 
@@ -89,7 +87,9 @@ func (c *Client) Get(ctx context.Context, path string, into any) error {
 	return nil
 }
 
-func callError(status int, answer []byte) error {
+func callError(response *http.Response) error {
+	status := response.StatusCode
+	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxError)) // on failure, report the status
 	var body struct {
 		Error string `json:"error"`
 	}
@@ -130,6 +130,10 @@ func (c *Client) send(ctx context.Context, method, path string, body any) (*http
 		}
 		return nil, fmt.Errorf("no peer at %s: %w", c.base, err)
 	}
+	if response.StatusCode >= http.StatusBadRequest {
+		defer response.Body.Close()
+		return nil, callError(response)
+	}
 	return response, nil
 }
 
@@ -140,10 +144,6 @@ func (c *Client) Save(ctx context.Context, path string, w io.Writer) error {
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode >= http.StatusBadRequest {
-		answer, _ := io.ReadAll(io.LimitReader(response.Body, maxBody))
-		return callError(response.StatusCode, answer)
-	}
 	if _, err := io.Copy(w, response.Body); err != nil {
 		return fmt.Errorf("read answer of %s: %w", c.base, err)
 	}
@@ -175,8 +175,7 @@ func (c *Client) follow(ctx context.Context, f *follower) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		answer, _ := io.ReadAll(io.LimitReader(response.Body, maxBody))
-		return callError(response.StatusCode, answer)
+		return callError(response)
 	}
 	lines := bufio.NewScanner(response.Body)
 	for lines.Scan() {

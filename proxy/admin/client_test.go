@@ -19,6 +19,7 @@ import (
 
 // Across a hot restart the client gets each event once, including those between its connections.
 func TestEventsContinueAfterHotRestart(t *testing.T) {
+	t.Parallel()
 	former, next := start(t, nil), start(t, nil)
 	former.runInBackground(t)
 	next.runInBackground(t)
@@ -73,6 +74,7 @@ func TestEventsContinueAfterHotRestart(t *testing.T) {
 
 // A load balancer without a live peer may answer like this.
 func TestStreamOfEventsThatNeverBeginsIsAnError(t *testing.T) {
+	t.Parallel()
 	asked := 0
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked++ }))
 	defer server.Close()

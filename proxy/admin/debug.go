@@ -3,13 +3,17 @@ package admin
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"runtime/pprof"
+	"slices"
 	"time"
 
 	"github.com/prometheus/common/expfmt"
@@ -17,124 +21,102 @@ import (
 	"srsx/lb"
 )
 
-func (s *Server) examine(r *http.Request) (map[string]any, error) {
-	return data(map[string]any{"findings": append(s.config.Examine(r.Context()), s.refusalFindings(r.Context())...)}), nil
+func (s *Server) examine(r *http.Request) (object, error) {
+	return data(object{"findings": append(s.config.Examine(r.Context()), s.refusalFindings(r.Context())...)}), nil
 }
 
-// bundle writes files into an archive until one cannot be written.
-type bundle struct {
-	tar *tar.Writer
-	now time.Time
-	err error
-}
-
-func (b *bundle) add(name string, content []byte) {
-	if b.err != nil {
-		return
-	}
-	b.err = b.tar.WriteHeader(&tar.Header{Name: "srsx-debug/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: b.now})
-	if b.err == nil {
-		_, b.err = b.tar.Write(content)
-	}
-}
-
-// maxProfile bounds how long the processor may be watched.
 const maxProfile = time.Minute
 
-// debug answers with a .tar.gz of all that helps to understand this peer from afar,
-// without secrets. ?seconds is how long the processor is watched (5).
+// debug sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.
 func (s *Server) debug(w http.ResponseWriter, r *http.Request) {
-	seconds, err := number(r.URL.Query().Get("seconds"), 5)
-	if err != nil || time.Duration(seconds)*time.Second > maxProfile {
+	seconds, err := number(r, "seconds", 5)
+	duration := time.Duration(seconds) * time.Second
+	if err != nil || duration > maxProfile {
 		reply(w, nil, badField("seconds", "is not a number up to 60"))
 		return
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * maxProfile))
+	files := map[string][]byte{
+		"members.json":    captureJSON(s.members(r)),
+		"origins.json":    captureJSON(s.origins(r)),
+		"placements.json": captureJSON(s.summary(), nil),
+		"doctor.json":     captureJSON(s.examine(r)),
+		"metrics.txt":     capture(s.writeMetrics),
+		"cpu.pprof":       capture(func(w io.Writer) error { return profileCPU(r.Context(), w, duration) }),
+		"heap.pprof":      capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) }),
+		"goroutines.txt":  capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }),
+	}
+	maps.Copy(files, s.config.Notes()) // last, so that the log covers the time of the profile
 	w.Header().Set("Content-Type", "application/gzip")
-	zip := gzip.NewWriter(w)
-	b := &bundle{tar: tar.NewWriter(zip), now: time.Now()}
-	s.describe(r, b)
-	profile(r.Context(), b, time.Duration(seconds)*time.Second)
-	for name, content := range s.config.Notes() {
-		b.add(name, content) // last: the log has what the profile's time brought
-	}
-	if b.err == nil {
-		b.err = b.tar.Close()
-	}
-	if b.err == nil {
-		b.err = zip.Close()
-	}
-	if b.err != nil {
-		panic(http.ErrAbortHandler) // the file has to be seen to be cut short
+	if writeArchive(w, files) != nil {
+		panic(http.ErrAbortHandler) // the client must see that the file is truncated
 	}
 }
 
-// describe adds what the API and the metrics say.
-func (s *Server) describe(r *http.Request, b *bundle) {
-	for name, do := range map[string]action{
-		"members.json": s.members, "origins.json": s.origins, "placements.json": s.summary, "doctor.json": s.examine,
-	} {
-		body, err := do(r)
-		if err != nil {
-			body = map[string]any{"error": err.Error()}
+func writeArchive(w io.Writer, files map[string][]byte) error {
+	zip := gzip.NewWriter(w)
+	archive := tar.NewWriter(zip)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		header := &tar.Header{Name: "srsx-debug/" + name, Mode: 0o600, Size: int64(len(files[name])), ModTime: time.Now().Truncate(time.Second)}
+		if err := archive.WriteHeader(header); err != nil {
+			return err
 		}
-		text, err := json.MarshalIndent(body, "", "  ")
-		if err != nil {
-			text = []byte(err.Error())
+		if _, err := archive.Write(files[name]); err != nil {
+			return err
 		}
-		b.add(name, text)
 	}
-	b.add("metrics.txt", capture(func(w io.Writer) error {
-		families, err := s.config.Gatherer.Gather()
-		for _, family := range families {
-			if _, writeErr := expfmt.MetricFamilyToText(w, family); writeErr != nil {
-				return writeErr
-			}
+	return errors.Join(archive.Close(), zip.Close())
+}
+
+func (s *Server) writeMetrics(w io.Writer) error {
+	families, err := s.config.Gatherer.Gather()
+	for _, family := range families {
+		if _, writeErr := expfmt.MetricFamilyToText(w, family); writeErr != nil {
+			return writeErr
 		}
-		return err
-	}))
+	}
+	return err
 }
 
 // summary counts placements by origin. It omits stream names, which may be personal data.
-func (s *Server) summary(*http.Request) (map[string]any, error) {
+func (s *Server) summary() object {
 	type counts struct {
 		Streams    int `json:"streams"`
 		Publishing int `json:"publishing"`
 		Sessions   int `json:"sessions"` // of this peer
 	}
-	by, total := make(map[lb.OriginID]*counts), 0
+	by, total := make(map[lb.OriginID]counts), 0
 	for p := range s.config.Balancer.Placements() {
 		c := by[p.Origin]
-		if c == nil {
-			c = new(counts)
-			by[p.Origin] = c
-		}
 		total++
 		c.Streams++
 		c.Sessions += p.Sessions
 		if p.Publishing {
 			c.Publishing++
 		}
+		by[p.Origin] = c
 	}
-	return data(s.withFreshness(map[string]any{"total": total, "by_origin": by})), nil
+	return data(s.withFreshness(object{"total": total, "by_origin": by}))
 }
 
-// profile adds what Go knows of this process.
-func profile(ctx context.Context, b *bundle, long time.Duration) {
-	b.add("cpu.pprof", capture(func(w io.Writer) error {
-		if err := pprof.StartCPUProfile(w); err != nil {
-			return err // somebody else watches
-		}
-		defer pprof.StopCPUProfile()
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(long):
-			return nil
-		}
-	}))
-	b.add("heap.pprof", capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) }))
-	b.add("goroutines.txt", capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }))
+func profileCPU(ctx context.Context, w io.Writer, duration time.Duration) error {
+	if err := pprof.StartCPUProfile(w); err != nil {
+		return err // another profile is running
+	}
+	defer pprof.StopCPUProfile()
+	select {
+	case <-ctx.Done():
+	case <-time.After(duration):
+	}
+	return ctx.Err()
+}
+
+func captureJSON(body object, err error) []byte {
+	text, encodeErr := json.MarshalIndent(body, "", "  ")
+	if err = cmp.Or(err, encodeErr); err != nil {
+		return []byte(err.Error())
+	}
+	return text
 }
 
 // capture returns the output of write, followed by its error if it fails.

@@ -9,19 +9,19 @@ import (
 	"srsx/lb"
 )
 
-func (s *Server) livez(*http.Request) (map[string]any, error) { return nil, nil }
+func (s *Server) livez(*http.Request) (object, error) { return nil, nil }
 
-func (s *Server) readyz(*http.Request) (map[string]any, error) {
+func (s *Server) readyz(*http.Request) (object, error) {
 	if s.draining.Load() > 0 {
-		return nil, &apiError{http.StatusServiceUnavailable, "peer is draining"}
+		return nil, refuse(http.StatusServiceUnavailable, "peer is draining")
 	}
 	s.previousCheck.Store(s.lastCheck.Swap(time.Now().UnixNano()))
 	lasted, err := s.undecidedFor()
 	grace := s.config.ReadyGrace
 	if err == nil || !errors.Is(err, lb.ErrClosed) && (grace == 0 || lasted < grace) {
-		return map[string]any{"ready": true}, nil // an election is not an outage
+		return object{"ready": true}, nil // an election is not an outage
 	}
-	return nil, &apiError{http.StatusServiceUnavailable, err.Error()}
+	return nil, refuse(http.StatusServiceUnavailable, err.Error())
 }
 
 // undecidedFor returns for how long no new stream could be placed, and why. [Server.Run] calls
@@ -35,4 +35,16 @@ func (s *Server) undecidedFor() (time.Duration, error) {
 	now := time.Now().UnixNano()
 	s.undecidedSince.CompareAndSwap(0, now)
 	return time.Duration(now - cmp.Or(s.undecidedSince.Load(), now)), err
+}
+
+// IsWatched reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
+func (s *Server) IsWatched() bool {
+	const often = time.Minute
+	return time.Since(time.Unix(0, s.previousCheck.Load())) < 2*often
+}
+
+// Drain makes /readyz fail until undo is called.
+func (s *Server) Drain() (undo func()) {
+	s.draining.Add(1)
+	return func() { s.draining.Add(-1) }
 }

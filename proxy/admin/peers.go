@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"iter"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -18,10 +18,6 @@ import (
 	"srsx/lb"
 )
 
-// AskPeers sends a query to [Server.AnswerPeer] of all other peers, since each knows only its own
-// sessions. It yields their names and answers. The answer is nil after a timeout.
-type AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
-
 const (
 	peerTimeout = time.Second
 	// These limits keep an answer at about 5 MB.
@@ -33,7 +29,7 @@ const (
 type peerQuery struct {
 	Ask    string `json:"ask"`              // traffic, sessions, count, kick or refused
 	Stream string `json:"stream,omitempty"` // sessions, count: only this stream
-	Prefix string `json:"prefix,omitempty"` // count: see hasPrefix
+	Prefix string `json:"prefix,omitempty"` // count: see lb.Stream.HasPrefix
 	Peer   string `json:"peer,omitempty"`   // kick: only at this peer; empty: at any
 	ID     uint64 `json:"id,omitempty"`     // kick: the session
 }
@@ -74,17 +70,13 @@ type sessionView struct {
 	BytesOut int64          `json:"bytes_out"`
 }
 
-// AnswerPeer answers another peer's question about the sessions of this node; nil
-// for a question that is none of this API's.
-func AnswerPeer(node string, table Sessions, question []byte) []byte {
+// AnswerPeer answers a peer's query about this node's sessions. It returns nil for other queries.
+func AnswerPeer(node string, table Sessions, query []byte) []byte {
 	var q peerQuery
-	if json.Unmarshal(question, &q) != nil || q.Ask == "" {
+	if json.Unmarshal(query, &q) != nil || q.Ask == "" {
 		return nil
 	}
-	answer, err := json.Marshal(answerPeer(node, table, q))
-	if err != nil {
-		return nil // it has nothing that cannot be encoded
-	}
+	answer, _ := json.Marshal(answerPeer(node, table, q)) // cannot fail
 	return answer
 }
 
@@ -123,7 +115,7 @@ func countOwn(table Sessions, q peerQuery) map[string]int {
 	}
 	counts := make(map[string]int)
 	for _, i := range table.Sessions() {
-		if name := i.Stream.String(); hasPrefix(name, q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficListed) {
+		if name := i.Stream.String(); i.Stream.HasPrefix(q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficListed) {
 			counts[name]++
 		}
 	}
@@ -145,13 +137,10 @@ func (s *Server) askPeers(ctx context.Context, q peerQuery) (answers []peerAnswe
 	if s.config.AskPeers == nil {
 		return answers, silent
 	}
-	question, err := json.Marshal(q)
-	if err != nil {
-		return answers, silent // texts and a number always marshal
-	}
+	query, _ := json.Marshal(q) // cannot fail
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	for name, raw := range s.config.AskPeers(ctx, question) {
+	for name, raw := range s.config.AskPeers(ctx, query) {
 		var a peerAnswer
 		if json.Unmarshal(raw, &a) != nil {
 			silent = append(silent, name)
@@ -179,31 +168,28 @@ func (s *Server) countSessions(ctx context.Context, of peerQuery) map[string]int
 }
 
 // traffic returns the current rates by peer and by stream.
-func (s *Server) traffic(r *http.Request) (map[string]any, error) {
+func (s *Server) traffic(r *http.Request) (object, error) {
 	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "traffic"})
 	byStream := make(map[string]streamTraffic)
-	peers := make([]map[string]any, 0, len(answers))
+	peers := make([]object, 0, len(answers))
 	unlisted := 0
 	for _, a := range answers {
 		unlisted += a.Unlisted
-		peers = append(peers, map[string]any{"name": a.Peer, "sessions": a.Sessions, "in": a.In, "out": a.Out})
+		peers = append(peers, object{"name": a.Peer, "sessions": a.Sessions, "in": a.In, "out": a.Out})
 		for _, t := range a.Traffic {
 			sum := byStream[t.Stream]
 			byStream[t.Stream] = streamTraffic{t.Stream, sum.Sessions + t.Sessions, sum.In + t.In, sum.Out + t.Out}
 		}
 	}
-	streams := make([]streamTraffic, 0, len(byStream))
-	for _, t := range byStream {
-		streams = append(streams, t)
-	}
+	streams := slices.AppendSeq([]streamTraffic{}, maps.Values(byStream))
 	slices.SortFunc(streams, func(a, b streamTraffic) int {
 		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Stream, b.Stream))
 	})
-	return data(map[string]any{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
+	return data(object{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
 }
 
 // sessions lists the sessions of all peers, optionally filtered by ?stream=.
-func (s *Server) sessions(r *http.Request) (map[string]any, error) {
+func (s *Server) sessions(r *http.Request) (object, error) {
 	wanted := r.URL.Query().Get("stream")
 	if wanted != "" {
 		stream, err := lb.ParseStream(wanted)
@@ -221,11 +207,11 @@ func (s *Server) sessions(r *http.Request) (map[string]any, error) {
 			views = append(views, view)
 		}
 	}
-	return data(map[string]any{"total": total, "sessions": views, "silent": silent}), nil
+	return data(object{"total": total, "sessions": views, "silent": silent}), nil
 }
 
 // kick ends a session at any peer, or only at ?peer=.
-func (s *Server) kick(r *http.Request) (map[string]any, error) {
+func (s *Server) kick(r *http.Request) (object, error) {
 	text, peer := r.PathValue("id"), r.URL.Query().Get("peer")
 	detail(r, "peer", peer)
 	silent := ""
@@ -239,4 +225,9 @@ func (s *Server) kick(r *http.Request) (map[string]any, error) {
 		}
 	}
 	return nil, fmt.Errorf("session %q: %w%s", text, lb.ErrNotFound, silent)
+}
+
+func (s *Server) pulls(*http.Request) (object, error) {
+	pulls := append([]Pull{}, s.config.Pulls()...)
+	return data(object{"total": len(pulls), "streams": pulls}), nil
 }

@@ -34,17 +34,15 @@ func rows(t *testing.T) map[string]string {
 
 func TestReferenceHasEveryRoute(t *testing.T) {
 	var served []string
-	for _, file := range []string{"admin.go", "cluster.go"} {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
+	source, err := os.ReadFile("routes.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, call := range regexp.MustCompile(`s\.mux\.Handle\("([^"]*)"(\+snapshotPath)?`).FindAllStringSubmatch(string(source), -1) {
+		if call[2] != "" {
+			call[1] += "/api/v1/snapshot"
 		}
-		for _, call := range regexp.MustCompile(`s\.mux\.Handle\("([^"]*)"(\+snapshotPath)?`).FindAllStringSubmatch(string(source), -1) {
-			if call[2] != "" {
-				call[1] += "/api/v1/snapshot"
-			}
-			served = append(served, call[1])
-		}
+		served = append(served, call[1])
 	}
 	slices.Sort(served)
 	if documented := slices.Sorted(maps.Keys(rows(t))); !slices.Equal(documented, served) {

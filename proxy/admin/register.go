@@ -3,110 +3,41 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/netip"
 	"os"
 	"reflect"
 	"strconv"
-	"sync"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy/hostnet"
 )
 
-// Heartbeat is the body of a registration as SRS sends it.
-type Heartbeat struct {
-	IP        string    `json:"ip"`
-	Server    string    `json:"server"`
-	Service   string    `json:"service"`
-	PID       text      `json:"pid"`
-	DeviceID  string    `json:"device_id"`
-	RTMP      []string  `json:"rtmp"`
-	HTTP      []string  `json:"http"`
-	API       []string  `json:"api"`
-	SRT       []string  `json:"srt"`
-	RTC       []string  `json:"rtc"`
-	Summaries summaries `json:"summaries"`
-}
-
-// text is a string that some scripts send as a number.
-type text string
-
-// UnmarshalJSON takes a string or a number.
-func (t *text) UnmarshalJSON(b []byte) error {
-	var n json.Number
-	if err := json.Unmarshal(b, &n); err == nil && len(b) > 0 && b[0] != '"' {
-		*t = text(n.String())
-		return nil
-	}
-	return json.Unmarshal(b, (*string)(t))
-}
-
-// summaries is SRS's optional load report. Its format varies by version.
-type summaries struct {
-	CPUPercent  float64
-	Connections int64
-	SendBytes   int64
-	ok          bool
-}
-
-// UnmarshalJSON takes the fields directly, or below data.self and data.system.
-func (s *summaries) UnmarshalJSON(b []byte) error {
-	type fields struct {
-		CPUPercent  *float64 `json:"cpu_percent"`
-		Connections int64    `json:"conn_srs"`
-		SendBytes   int64    `json:"srs_send_bytes"`
-	}
-	var flat fields
-	var deep struct {
-		Data struct {
-			System fields `json:"system"`
-		} `json:"data"`
-	}
-	if errors.Join(json.Unmarshal(b, &flat), json.Unmarshal(b, &deep)) != nil {
-		return nil //nolint:nilerr // an unreadable report must not refuse the origin
-	}
-	if flat.CPUPercent == nil {
-		flat = deep.Data.System
-	}
-	if flat.CPUPercent != nil {
-		// SRS reports a fraction, despite the name.
-		*s = summaries{CPUPercent: *flat.CPUPercent * 100, Connections: flat.Connections, SendBytes: flat.SendBytes, ok: true}
-	}
-	return nil
-}
-
 // registerTimeout is short, because SRS's timer loop blocks until the response arrives.
 const registerTimeout = time.Second
-
-// refusalBurst is how many refusals are logged at once, and then one a second.
-const refusalBurst = 20
 
 // registerPath may be followed by a token.
 const registerPath = "/api/v1/srs/register"
 
 // serveRegistration registers an origin, or reports why not: SRS ignores the answer.
-func (s *Server) serveRegistration(r *http.Request) (map[string]any, error) {
+func (s *Server) serveRegistration(r *http.Request) (object, error) {
 	var beat Heartbeat
 	answer, err := s.register(r, &beat)
 	if err != nil {
 		s.reportRefusal(r, beat, err)
 		return nil, err
 	}
-	s.refused.forget(refusalKeyOf(r, beat))
+	s.refused.Remove(refusalKeyOf(r, beat))
 	return answer, nil
 }
 
 // register reads the heartbeat into beat first, so that each refusal can name the origin.
-func (s *Server) register(r *http.Request, beat *Heartbeat) (map[string]any, error) {
+func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 	caller := addrOf(r)
-	if !s.rates.allow(caller) {
-		return nil, withRemedy(&apiError{http.StatusTooManyRequests, "too many registrations from this address"},
+	if !s.rates.Of(caller).Allow() {
+		return nil, withRemedy(refuse(http.StatusTooManyRequests, "too many registrations from this address"),
 			"raise heartbeat.interval in srs.conf")
 	}
 	malformed := decode(r, beat)
@@ -138,7 +69,7 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (map[string]any, err
 	if !unchanged && isOwner {
 		s.callers.remember(registration.Origin.ID, caller, s.knows)
 	}
-	return map[string]any{"pid": strconv.Itoa(os.Getpid())}, nil
+	return object{"pid": strconv.Itoa(os.Getpid())}, nil
 }
 
 // mayRegister checks the token and refuses cross-site requests.
@@ -148,7 +79,7 @@ func (s *Server) mayRegister(r *http.Request) (by string, hasToken bool, err err
 		return by, false, withRemedy(err, "end heartbeat.url in srs.conf with a slash and the value of -register-token")
 	}
 	if !access.sameOrigin(r) {
-		return by, false, &apiError{http.StatusForbidden, "request comes from a page of another site"}
+		return by, false, refuse(http.StatusForbidden, "request comes from a page of another site")
 	}
 	return by, hasToken, nil
 }
@@ -187,30 +118,4 @@ func (s *Server) isBack(claimed lb.Origin) bool {
 func (s *Server) knows(id lb.OriginID) bool {
 	_, ok := s.config.Balancer.Origin(id)
 	return ok
-}
-
-// callers remembers each origin's source address, which differs from its IP behind NAT.
-type callers struct {
-	mu      sync.Mutex
-	known   map[lb.OriginID]netip.Addr // guarded by mu
-	pruneAt int                        // guarded by mu; the size at which removed origins are dropped
-}
-
-func (c *callers) of(id lb.OriginID) netip.Addr {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.known[id]
-}
-
-func (c *callers) remember(id lb.OriginID, addr netip.Addr, known func(lb.OriginID) bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.known == nil {
-		c.known, c.pruneAt = make(map[lb.OriginID]netip.Addr), 64
-	}
-	if len(c.known) >= c.pruneAt {
-		maps.DeleteFunc(c.known, func(id lb.OriginID, _ netip.Addr) bool { return !known(id) })
-		c.pruneAt = max(c.pruneAt, 2*len(c.known))
-	}
-	c.known[id] = addr
 }

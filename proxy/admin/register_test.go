@@ -351,3 +351,24 @@ func FuzzRegistration(f *testing.F) {
 		}
 	})
 }
+
+func TestRefusedRegistrationsAreBoundedAndExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, nil)
+		require := func(want int) {
+			t.Helper()
+			_, body := a.call("GET", "/api/v1/registrations/refused", "", "127.0.0.1")
+			if got := strings.Count(fmt.Sprint(body), "remedy:"); got != want {
+				t.Errorf("%d refusals are listed; want %d", got, want)
+			}
+		}
+		for i := range 150 {
+			a.register(heartbeat("v", "1", "10.0.0.5", "no port"), fmt.Sprint("10.0.0.", i))
+		}
+		require(100)
+		a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.149")
+		require(99)
+		time.Sleep(2*time.Minute + time.Second)
+		require(0)
+	})
+}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy/hostnet"
@@ -31,11 +30,6 @@ type Override struct {
 	MaxStreams uint32
 	Labels     []string
 }
-
-const (
-	maxField     = 256 // bytes of an identity
-	maxEndpoints = 32  // of one protocol
-)
 
 // Registration validates and converts a heartbeat. Errors name the field.
 func (o OriginRules) Registration(b Heartbeat) (lb.Registration, error) {
@@ -116,49 +110,7 @@ func (o OriginRules) complete(b Heartbeat, host string) (lb.Registration, error)
 			*list.out = append(*list.out, endpoint)
 		}
 	}
-	registration := lb.Registration{Origin: origin}
-	if s := b.Summaries; s.ok {
-		registration.Load = &lb.Load{CPUPercent: s.CPUPercent, Connections: s.Connections, SendBytes: s.SendBytes, At: time.Now()}
-	}
-	return registration, nil
-}
-
-func badField(name, what string) error {
-	return &apiError{http.StatusBadRequest, "field " + name + " " + what}
-}
-
-// parseEndpoint completes 1935, :1935, tcp://:1935, udp://0.0.0.0:8000 or host:port. host replaces
-// a host that is missing, unspecified or equal to ip. scheme is the default for protocols that run
-// over UDP or TCP; only their results have a scheme.
-func parseEndpoint(text, ip, host, scheme string) (string, error) {
-	given, rest, ok := strings.Cut(text, "://")
-	if !ok {
-		given, rest = cmp.Or(scheme, "tcp"), text
-	}
-	if given != "tcp" && given != "udp" {
-		return "", fmt.Errorf("has a scheme that is neither tcp nor udp: %q", text)
-	}
-	if scheme == "" && given == "udp" {
-		return "", fmt.Errorf("is not served over UDP: %q", text)
-	}
-	name, port, err := net.SplitHostPort(rest)
-	if err != nil {
-		name, port = "", rest
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("has no port: %q", text)
-	}
-	if addr, err := netip.ParseAddr(name); name == "" || name == "*" || name == ip || err == nil && addr.IsUnspecified() {
-		name = host
-	}
-	if name == "" {
-		return "", fmt.Errorf("has no host, and the origin has no address: %q", text)
-	}
-	endpoint := net.JoinHostPort(name, port)
-	if scheme != "" {
-		endpoint = given + "://" + endpoint
-	}
-	return endpoint, nil
+	return lb.Registration{Origin: origin, Load: b.Summaries.load}, nil
 }
 
 // registrant is the sender of a registration.
@@ -175,11 +127,11 @@ func (o OriginRules) admit(origin lb.Origin, caller registrant, own string) erro
 	if err := o.admitHost("ip", origin.IP, caller, own); err != nil {
 		return err
 	}
-	for protocol, host := range hosts(origin) {
-		if host == origin.IP {
+	for _, e := range endpointsOf(origin) {
+		if e.host == origin.IP {
 			continue
 		}
-		if err := o.admitHost(protocol.String(), host, caller, own); err != nil {
+		if err := o.admitHost(e.field, e.host, caller, own); err != nil {
 			return err
 		}
 	}
@@ -198,49 +150,39 @@ func (o OriginRules) admitHost(field, host string, caller registrant, own string
 	addr = addr.Unmap()
 	switch {
 	case addr.IsUnspecified(), addr.IsMulticast(), addr.IsLinkLocalUnicast(), zone != "", addr == netip.AddrFrom4([4]byte{255, 255, 255, 255}):
-		return withRemedy(&apiError{http.StatusForbidden, "field " + field + " is not a valid origin address"}, setAddress)
+		return withRemedy(refuse(http.StatusForbidden, "field "+field+" is not a valid origin address"), setAddress)
 	case addr == caller.addr, o.Allow.Contains(addr), caller.local && hostnet.Has(addr):
 		return nil
 	default:
-		return withRemedy(&apiError{http.StatusForbidden, "field " + field + " is neither the caller's address nor in -origin-allow"},
+		return withRemedy(refuse(http.StatusForbidden, "field "+field+" is neither the caller's address nor in -origin-allow"),
 			"add "+addr.String()+" to -origin-allow")
 	}
 }
 
 // RefuseOwn returns an error if an endpoint is one of this peer's listeners.
 func (o OriginRules) RefuseOwn(origin lb.Origin) error {
-	for i, list := range origin.Endpoints.Lists() {
-		for _, endpoint := range list {
-			host, port := split(endpoint)
-			if o.isOwn(host, port) {
-				return &apiError{http.StatusForbidden, fmt.Sprintf(
-					"field %s names this peer's own listener: it would relay to itself", lb.Protocol(i))}
-			}
+	for _, e := range endpointsOf(origin) {
+		if o.isOwn(e.host, e.port) {
+			return refuse(http.StatusForbidden, "field "+e.field+" names this peer's own listener: it would relay to itself")
 		}
 	}
 	return nil
 }
 
-// hosts yields the host of each endpoint.
-func hosts(origin lb.Origin) func(yield func(lb.Protocol, string) bool) {
-	return func(yield func(lb.Protocol, string) bool) {
-		for i, list := range origin.Endpoints.Lists() {
-			for _, endpoint := range list {
-				if host, _ := split(endpoint); !yield(lb.Protocol(i), host) {
-					return
-				}
+type hostPort struct{ field, host, port string }
+
+// endpointsOf splits an origin's completed endpoints.
+func endpointsOf(origin lb.Origin) (all []hostPort) {
+	for i, list := range origin.Endpoints.Lists() {
+		for _, endpoint := range list {
+			if _, rest, ok := strings.Cut(endpoint, "://"); ok {
+				endpoint = rest
 			}
+			host, port, _ := net.SplitHostPort(endpoint)
+			all = append(all, hostPort{lb.Protocol(i).String(), host, port})
 		}
 	}
-}
-
-// split takes a complete endpoint apart.
-func split(endpoint string) (host, port string) {
-	if _, rest, ok := strings.Cut(endpoint, "://"); ok {
-		endpoint = rest
-	}
-	host, port, _ = net.SplitHostPort(endpoint)
-	return host, port
+	return all
 }
 
 // isOwn reports whether host and port lead to a listener of this peer.
@@ -268,4 +210,21 @@ func (o OriginRules) isOwnName(host string) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || slices.ContainsFunc(o.OwnNames, func(name string) bool {
 		return strings.EqualFold(strings.TrimSuffix(name, "."), host)
 	})
+}
+
+// remedyError adds advice for the operator to an error.
+type remedyError struct {
+	error
+
+	remedy string
+}
+
+func (e remedyError) Unwrap() error { return e.error }
+
+// withRemedy returns nil for nil.
+func withRemedy(err error, remedy string) error {
+	if err == nil {
+		return nil
+	}
+	return remedyError{err, remedy}
 }

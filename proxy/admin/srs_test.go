@@ -73,8 +73,11 @@ func idsOf(body map[string]any, list string) (ids []string) {
 }
 
 func TestSRSAPIMergesOrigins(t *testing.T) {
+	t.Parallel()
 	kicked := make(chan string, 10)
-	call := mergedAPI(t, map[string]string{"a": srsAPI(t, "a", kicked), "b": srsAPI(t, "b", kicked), "gone": "127.0.0.1:1"})
+	gone := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer gone.Close()
+	call := mergedAPI(t, map[string]string{"a": srsAPI(t, "a", kicked), "b": srsAPI(t, "b", kicked), "gone": gone.Listener.Addr().String()})
 	for path, want := range map[string][]string{
 		"/api/v1/streams":                 {"a:s-a", "b:s-b"},
 		"/api/v1/streams?start=1&count=1": {"b:s-b"},
@@ -107,6 +110,7 @@ func TestSRSAPIMergesOrigins(t *testing.T) {
 }
 
 func TestVHostsAreMerged(t *testing.T) {
+	t.Parallel()
 	call := mergedAPI(t, map[string]string{"a": srsAPI(t, "a", nil), "b": srsAPI(t, "b", nil)})
 	_, body := call("GET", "/api/v1/vhosts")
 	entries, _ := body["vhosts"].([]any)
@@ -130,6 +134,7 @@ func TestVHostsAreMerged(t *testing.T) {
 
 // An origin whose API hangs delays the first answer, and no other.
 func TestOriginIsSkippedAfterATimeout(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	var asked atomic.Int32
 	hangs := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1); <-release }))
@@ -149,6 +154,7 @@ func TestOriginIsSkippedAfterATimeout(t *testing.T) {
 }
 
 func TestClientsOfThisPeerCanBeKickedBySRSsAPI(t *testing.T) {
+	t.Parallel()
 	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})

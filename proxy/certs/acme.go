@@ -5,12 +5,13 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"srsx/proxy/identify"
 
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
@@ -51,9 +52,7 @@ func (a *ACME) Challenges() http.Handler {
 	answer := a.manager.HTTPHandler(http.NotFoundHandler())
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		clone := r.Clone(r.Context())
-		if host, _, err := net.SplitHostPort(r.Host); err == nil {
-			clone.Host = host // a private CA may use another port, which autocert takes as part of the name
-		}
+		clone.Host = identify.BareHost(r.Host) // a private CA may use a port, which autocert takes as part of the name
 		answer.ServeHTTP(w, clone)
 	})
 }

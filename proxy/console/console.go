@@ -13,6 +13,8 @@ import (
 	"regexp"
 	"strings"
 
+	"srsx/proxy/identify"
+
 	"srsx/proxy/hostnet"
 	"srsx/proxy/player"
 )
@@ -92,10 +94,7 @@ var plainName = regexp.MustCompile(`^[A-Za-z0-9.-]+$`)
 
 // hostname returns the host in URL form, or "" if it is unsafe to put into the policy.
 func hostname(host string) string {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.Trim(host, "[]")
+	host = identify.BareHost(host)
 	if addr, err := netip.ParseAddr(host); err == nil && addr.Is6() {
 		return "[" + addr.WithZone("").String() + "]"
 	}

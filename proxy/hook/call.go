@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
 	"srsx/lb"
 	"srsx/proxy"
 )
@@ -32,7 +35,29 @@ type call struct {
 	PageURL   string `json:"pageUrl"`
 }
 
-func (h *Hooks) callOf(action string, id uint64, r proxy.Request) call {
+// caller builds and sends the HTTP requests.
+type caller struct {
+	server, service string
+	client          http.Client
+	took            *prometheus.HistogramVec
+}
+
+func newCaller(server string, registerer prometheus.Registerer) caller {
+	const maxConns = 256 // to one hook server
+	return caller{
+		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36),
+		client: http.Client{
+			Transport:     &http.Transport{MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns / 4, IdleConnTimeout: time.Minute},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+		took: promauto.With(registerer).NewHistogramVec(prometheus.HistogramOpts{
+			Name: "srsx_hook_seconds", Help: "Time that hooks took to answer, by action and result.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 3, 8), // 1 ms to 2 s
+		}, []string{"action", "result"}),
+	}
+}
+
+func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 	c := call{
 		Action:   action,
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
@@ -60,7 +85,7 @@ const maxResponse = 64 << 10 // bytes
 
 // send posts one call. Errors wrap [proxy.ErrForbidden] or [proxy.ErrNoDecision], and never contain
 // the URL's query.
-func (h *Hooks) send(ctx context.Context, timeout time.Duration, to string, c call) error {
+func (h *caller) send(ctx context.Context, timeout time.Duration, to string, c call) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	started := time.Now()
@@ -77,11 +102,8 @@ func (h *Hooks) send(ctx context.Context, timeout time.Duration, to string, c ca
 	return err
 }
 
-func (h *Hooks) post(ctx context.Context, to string, c call) error {
-	body, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
+func (h *caller) post(ctx context.Context, to string, c call) error {
+	body, _ := json.Marshal(c) // cannot fail
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("hook has no valid URL") // err would reveal the query
@@ -112,17 +134,11 @@ func parseResponse(name string, status int, answer []byte) error {
 	if status != http.StatusOK {
 		return fmt.Errorf("%s answers status %d", name, status)
 	}
-	var code *int
-	if json.Unmarshal(answer, &code) != nil {
-		var object struct {
-			Code *int `json:"code"`
-		}
-		if json.Unmarshal(answer, &object) != nil {
-			return fmt.Errorf("%s answers neither a code nor an object with one", name)
-		}
-		code = object.Code
+	var body struct{ Code *int }
+	if json.Unmarshal(answer, &body) != nil && json.Unmarshal(answer, &body.Code) != nil {
+		return fmt.Errorf("%s answers neither a code nor an object with one", name)
 	}
-	switch {
+	switch code := body.Code; {
 	case code == nil:
 		return fmt.Errorf("%s answers no code", name)
 	case *code != 0:

@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
-	"strconv"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"srsx/lb"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
@@ -31,47 +34,45 @@ type Config struct {
 	FailOpen bool
 }
 
-const defaultTimeout = 2 * time.Second
-
 // Hooks makes the callbacks. It is safe for concurrent use, and needs [Hooks.Run].
 type Hooks struct {
-	server, service string
-	log             *slog.Logger
-	logLimit        *rate.Limiter // for failed calls
-	client          http.Client
-	took            *prometheus.HistogramVec // action, result
-	config          atomic.Pointer[Config]
-	answers         answers
-	queue           chan call
-	active          atomic.Int64 // admitted clients that have not left
+	caller
+	log       *slog.Logger
+	logLimit  *rate.Limiter // for failed calls
+	config    atomic.Pointer[Config]
+	decisions *lru.Cache[playKey, decision]
+	queue     chan call
+	active    atomic.Int64 // admitted clients that have not left
 }
 
-var _ proxy.Admission = (*Hooks)(nil)
+// playKey is everything that a cached on_play decision depends on.
+type playKey struct {
+	stream lb.Stream
+	client netip.Addr
+	query  string
+}
+
+type decision struct {
+	err   error // nil: allowed
+	until time.Time
+}
 
 const (
-	maxQueued = 10_000 // notifications
-	workers   = 16     // send notifications concurrently
-	maxConns  = 256    // to one hook server
+	defaultTimeout = 2 * time.Second
+	maxDecisions   = 1 << 16 // cached
+	maxQueued      = 10_000  // notifications
+	workers        = 16      // send notifications concurrently
 )
 
 // New returns hooks without URLs. server is sent as server_id. registerer may be nil.
 func New(server string, log *slog.Logger, registerer prometheus.Registerer) *Hooks {
 	h := &Hooks{
-		server: server, service: strconv.FormatInt(time.Now().UnixNano(), 36), log: log,
+		caller:   newCaller(server, registerer),
+		log:      log,
 		logLimit: rate.NewLimiter(1, 10),
-		client: http.Client{
-			Transport:     &http.Transport{MaxConnsPerHost: maxConns, MaxIdleConnsPerHost: maxConns / 4, IdleConnTimeout: time.Minute},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
-		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "srsx_hook_seconds", Help: "Time that hooks took to answer, by action and result.",
-			Buckets: prometheus.ExponentialBuckets(0.001, 3, 8), // 1 ms to 2 s
-		}, []string{"action", "result"}),
-		queue: make(chan call, maxQueued),
+		queue:    make(chan call, maxQueued),
 	}
-	if registerer != nil {
-		registerer.MustRegister(h.took)
-	}
+	h.decisions, _ = lru.New[playKey, decision](maxDecisions) // fails only for a size below 1
 	h.Configure(Config{})
 	return h
 }
@@ -82,16 +83,11 @@ func (h *Hooks) Configure(config Config) {
 		config.Timeout = defaultTimeout
 	}
 	h.config.Store(&config)
-	h.answers.forget()
+	h.decisions.Purge()
 }
 
 // Admit implements [proxy.Admission].
 func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err error) {
-	defer func() {
-		if err == nil {
-			h.active.Add(1)
-		}
-	}()
 	config := h.config.Load()
 	switch {
 	case r.Publish && len(config.OnPublish) > 0:
@@ -99,7 +95,8 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 	case !r.Publish && len(config.OnPlay) > 0:
 		err = h.mayPlay(ctx, config, id, r)
 	}
-	if errors.Is(err, proxy.ErrNoDecision) && config.FailOpen {
+	if err == nil || errors.Is(err, proxy.ErrNoDecision) && config.FailOpen {
+		h.active.Add(1)
 		return nil
 	}
 	return err
@@ -110,16 +107,13 @@ func (h *Hooks) AsksPlayers() bool { return len(h.config.Load().OnPlay) > 0 }
 
 // mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
-	c, q := h.callOf("on_play", id, r), question{stream: r.Stream, client: r.Client.Addr(), query: r.Query}
-	if config.Cache <= 0 {
-		return h.askAll(ctx, config, config.OnPlay, c)
+	key := playKey{r.Stream, r.Client.Addr(), r.Query}
+	if cached, _ := h.decisions.Get(key); config.Cache > 0 && time.Now().Before(cached.until) {
+		return cached.err
 	}
-	err, known := h.answers.find(q)
-	if known {
-		return err
-	}
-	if err = h.askAll(ctx, config, config.OnPlay, c); !errors.Is(err, proxy.ErrNoDecision) {
-		h.answers.keep(q, err, config.Cache)
+	err := h.askAll(ctx, config, config.OnPlay, h.callOf("on_play", id, r))
+	if config.Cache > 0 && !errors.Is(err, proxy.ErrNoDecision) {
+		h.decisions.Add(key, decision{err, time.Now().Add(config.Cache)})
 	}
 	return err
 }

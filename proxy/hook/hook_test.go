@@ -130,6 +130,8 @@ func TestAnswers(t *testing.T) {
 		{200, "null", proxy.ErrNoDecision},
 		{200, "{}", proxy.ErrNoDecision},
 		{200, "<html>", proxy.ErrNoDecision},
+		{200, `{"code": "0"}`, proxy.ErrNoDecision},
+		{200, `"0"`, proxy.ErrNoDecision},
 		{302, "0", proxy.ErrNoDecision},
 		{500, "0", proxy.ErrNoDecision},
 	} {

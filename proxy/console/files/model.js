@@ -69,10 +69,10 @@ let askNow = () => {};
 async function poll() {
   for (;;) {
     const started = performance.now();
-    const told = new Promise((ask) => { askNow = ask; });
+    const woken = new Promise((ask) => { askNow = ask; });
     await refresh();
     const interval = Math.max(pause, 10 * (performance.now() - started)); // a large cluster is asked less often
-    await Promise.race([sleep(interval), told]);
+    await Promise.race([sleep(interval), woken]);
   }
 }
 

@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"srsx/lb"
+)
+
+// Heartbeat is the body of a registration as SRS sends it.
+type Heartbeat struct {
+	IP        string    `json:"ip"`
+	Server    string    `json:"server"`
+	Service   string    `json:"service"`
+	PID       text      `json:"pid"`
+	DeviceID  string    `json:"device_id"`
+	RTMP      []string  `json:"rtmp"`
+	HTTP      []string  `json:"http"`
+	API       []string  `json:"api"`
+	SRT       []string  `json:"srt"`
+	RTC       []string  `json:"rtc"`
+	Summaries summaries `json:"summaries"`
+}
+
+// text is a string that some scripts send as a number.
+type text string
+
+// UnmarshalJSON takes a string or a number.
+func (t *text) UnmarshalJSON(b []byte) error {
+	var n json.Number
+	if err := json.Unmarshal(b, &n); err == nil && len(b) > 0 && b[0] != '"' {
+		*t = text(n.String())
+		return nil
+	}
+	return json.Unmarshal(b, (*string)(t))
+}
+
+// summaries is SRS's optional load report. Its format varies by version.
+type summaries struct{ load *lb.Load }
+
+// UnmarshalJSON takes the fields directly, or below data.self and data.system.
+func (s *summaries) UnmarshalJSON(b []byte) error {
+	type fields struct {
+		CPUPercent  *float64 `json:"cpu_percent"`
+		Connections int64    `json:"conn_srs"`
+		SendBytes   int64    `json:"srs_send_bytes"`
+	}
+	var flat fields
+	var deep struct {
+		Data struct {
+			System fields `json:"system"`
+		} `json:"data"`
+	}
+	if errors.Join(json.Unmarshal(b, &flat), json.Unmarshal(b, &deep)) != nil {
+		return nil //nolint:nilerr // an unreadable report must not refuse the origin
+	}
+	if flat.CPUPercent == nil {
+		flat = deep.Data.System
+	}
+	if flat.CPUPercent != nil {
+		// SRS reports a fraction, despite the name.
+		s.load = &lb.Load{CPUPercent: *flat.CPUPercent * 100, Connections: flat.Connections, SendBytes: flat.SendBytes, At: time.Now()}
+	}
+	return nil
+}
+
+// refusalKey identifies an origin, also across a restart that changes its server id.
+type refusalKey struct {
+	client netip.Addr
+	name   string
+}
+
+func refusalKeyOf(r *http.Request, beat Heartbeat) refusalKey {
+	return refusalKey{addrOf(r), printable(cmp.Or(beat.DeviceID, beat.Server))}
+}
+
+// printable makes text from an unknown caller short, and safe for a terminal.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return unicode.ReplacementChar
+	}, strings.Clone(text[:min(len(text), maxField)]))
+}
+
+const (
+	maxField     = 256 // bytes of an identity
+	maxEndpoints = 32  // of one protocol
+)
+
+// parseEndpoint completes 1935, :1935, tcp://:1935, udp://0.0.0.0:8000 or host:port. host replaces
+// a host that is missing, unspecified or equal to ip. scheme is the default for protocols that run
+// over UDP or TCP; only their results have a scheme.
+func parseEndpoint(text, ip, host, scheme string) (string, error) {
+	given, rest, ok := strings.Cut(text, "://")
+	if !ok {
+		given, rest = cmp.Or(scheme, "tcp"), text
+	}
+	if given != "tcp" && given != "udp" {
+		return "", fmt.Errorf("has a scheme that is neither tcp nor udp: %q", text)
+	}
+	if scheme == "" && given == "udp" {
+		return "", fmt.Errorf("is not served over UDP: %q", text)
+	}
+	name, port, err := net.SplitHostPort(rest)
+	if err != nil {
+		name, port = "", rest
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return "", fmt.Errorf("has no port: %q", text)
+	}
+	if addr, err := netip.ParseAddr(name); name == "" || name == "*" || name == ip || err == nil && addr.IsUnspecified() {
+		name = host
+	}
+	if name == "" {
+		return "", fmt.Errorf("has no host, and the origin has no address: %q", text)
+	}
+	endpoint := net.JoinHostPort(name, port)
+	if scheme != "" {
+		endpoint = given + "://" + endpoint
+	}
+	return endpoint, nil
+}

@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"mime"
+	"net/http"
+	"reflect"
+	"strconv"
+	"time"
+
+	"srsx/proxy"
+)
+
+type object = map[string]any
+
+func data(v any) object { return object{"data": v} }
+
+// action handles an API call and returns the response body.
+type action func(r *http.Request) (object, error)
+
+func (do action) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, err := do(r)
+	reply(w, body, err)
+}
+
+// reply sends {"code":0, ...body}, or the error.
+func reply(w http.ResponseWriter, body object, err error) {
+	if a, ok := w.(*auditWriter); ok {
+		a.err = err
+	}
+	status, response := http.StatusOK, object{"code": 0}
+	maps.Copy(response, body)
+	if err != nil {
+		status = proxy.APIStatus(err)
+		response = object{"code": status, "error": err.Error()}
+	}
+	text, err := json.Marshal(response)
+	if err != nil {
+		status, text = http.StatusInternalServerError, []byte(`{"code":500,"error":"answer cannot be encoded"}`)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(text)+1))
+	w.WriteHeader(status)
+	_, _ = w.Write(append(text, '\n'))
+}
+
+func refuse(status int, reason string) error { return proxy.Refusal{Status: status, Reason: reason} }
+
+func badField(name, what string) error {
+	return refuse(http.StatusBadRequest, "field "+name+" "+what)
+}
+
+// wrap prefixes err with its subject. It returns nil for nil.
+func wrap(err error, format string, subject any) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf(format+": %w", subject, err)
+}
+
+const (
+	maxBody         = 64 << 10 // bytes: SRS sends one or two kilobytes
+	snapshotType    = "application/octet-stream"
+	snapshotTimeout = 10 * time.Minute // allows for a slow link
+)
+
+// decode reads a JSON body.
+func decode(r *http.Request, into any) error {
+	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
+		return refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
+	}
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if err != nil {
+		return refuse(http.StatusBadRequest, "body cannot be read")
+	}
+	if len(body) > maxBody {
+		return refuse(http.StatusRequestEntityTooLarge, "body is larger than 64 KB")
+	}
+	err = json.Unmarshal(body, into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return badField(wrong.Field, "is a "+wrong.Value+"; want a "+jsonName(wrong.Type.Kind()))
+	}
+	if err != nil {
+		return refuse(http.StatusBadRequest, "body: "+err.Error())
+	}
+	return nil
+}
+
+// jsonName returns the JSON term for a kind.
+func jsonName(kind reflect.Kind) string {
+	switch kind {
+	case reflect.String:
+		return "string"
+	case reflect.Slice:
+		return "list of strings"
+	case reflect.Struct:
+		return "object"
+	default:
+		return "number"
+	}
+}
+
+// number reads a query parameter that must not be negative.
+func number(r *http.Request, name string, fallback int) (int, error) {
+	n, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get(name), strconv.Itoa(fallback)), 10, 31)
+	if err != nil {
+		return 0, badField(name, "is not a number")
+	}
+	return int(n), nil
+}
+
+// page is the part of a list that ?start and ?count select.
+type page struct{ start, count int }
+
+func pageOf(r *http.Request, defaultCount int) (page, error) {
+	start, startErr := number(r, "start", 0)
+	count, countErr := number(r, "count", defaultCount)
+	return page{start, count}, cmp.Or(startErr, countErr)
+}
+
+func (p page) of(all []object) []object {
+	all = all[min(p.start, len(all)):]
+	return all[:min(p.count, len(all))]
+}

@@ -1,0 +1,139 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"srsx/lb"
+)
+
+// originView is an origin as the API shows it. Times are RFC 3339.
+type originView struct {
+	ID         lb.OriginID  `json:"id"`
+	DeviceID   string       `json:"device_id"`
+	IP         string       `json:"ip"`
+	Server     string       `json:"server"`
+	Service    string       `json:"service"`
+	PID        string       `json:"pid"`
+	State      string       `json:"state"`
+	Weight     uint32       `json:"weight"`
+	MaxStreams uint32       `json:"max_streams,omitempty"`
+	Labels     []string     `json:"labels,omitempty"`
+	Static     bool         `json:"static"`
+	Streams    int          `json:"streams"`
+	Endpoints  lb.Endpoints `json:"endpoints"`
+	LastSeen   *time.Time   `json:"last_seen"` // null: no heartbeats
+	UpSince    time.Time    `json:"up_since"`
+	DrainUntil *time.Time   `json:"drain_until,omitempty"`
+	Load       *lb.Load     `json:"load,omitempty"`
+	Freshness  *Freshness   `json:"freshness,omitempty"` // omitted in lists
+}
+
+func viewOrigin(o lb.OriginStatus) originView {
+	v := originView{
+		ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
+		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
+		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load,
+	}
+	if !o.LastSeen.IsZero() {
+		v.LastSeen = &o.LastSeen
+	}
+	if !o.DrainUntil.IsZero() && time.Until(o.DrainUntil) < 100*365*24*time.Hour { // later: no deadline
+		v.DrainUntil = &o.DrainUntil
+	}
+	return v
+}
+
+func (s *Server) origins(*http.Request) (object, error) {
+	all := s.config.Balancer.Origins()
+	views, alive := make([]originView, 0, len(all)), 0
+	for _, o := range all {
+		views = append(views, viewOrigin(o))
+		if o.State != lb.Down {
+			alive++
+		}
+	}
+	return data(s.withFreshness(object{"total": len(all), "alive": alive, "origins": views})), nil
+}
+
+func (s *Server) origin(r *http.Request) (object, error) {
+	o, ok := s.config.Balancer.Origin(lb.OriginID(r.PathValue("id")))
+	if !ok {
+		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
+	}
+	view := viewOrigin(o)
+	view.Freshness = s.freshness()
+	return data(view), nil
+}
+
+// MaxWeight is the highest weight of an origin.
+const MaxWeight = 10000
+
+// changeOrigin serves drain, ready and weight.
+func (s *Server) changeOrigin(r *http.Request) (object, error) {
+	id := lb.OriginID(r.PathValue("id"))
+	var body struct {
+		Deadline string  `json:"deadline"` // duration; empty: none
+		Weight   *uint32 `json:"weight"`
+	}
+	if err := decode(r, &body); err != nil {
+		return nil, err
+	}
+	var err error
+	switch r.PathValue("verb") {
+	case "drain":
+		detail(r, "deadline", body.Deadline)
+		err = s.drain(r, id, body.Deadline)
+	case "ready":
+		err = s.config.Balancer.Ready(r.Context(), id)
+	case "weight":
+		if body.Weight == nil || *body.Weight > MaxWeight {
+			return nil, badField("weight", fmt.Sprintf("is not a number from 0 to %d", MaxWeight))
+		}
+		detail(r, "weight", *body.Weight)
+		err = s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
+	default:
+		return nil, refuse(http.StatusNotFound, "no such path: want drain, ready or weight")
+	}
+	return nil, wrap(err, "origin %q", id)
+}
+
+// drain ends the origin's remaining sessions after the given duration, if there is one.
+func (s *Server) drain(r *http.Request, id lb.OriginID, after string) error {
+	var deadline time.Time
+	if after != "" {
+		d, err := time.ParseDuration(after)
+		if err != nil || d < 0 {
+			return badField("deadline", "is not a duration such as 10m")
+		}
+		deadline = time.Now().Add(d)
+	}
+	return s.config.Balancer.Drain(r.Context(), id, deadline)
+}
+
+// maxPlan bounds the streams in a drain plan, because planning blocks other decisions.
+const maxPlan = 10000
+
+// planDrain says where the streams of an origin would go, and changes nothing.
+func (s *Server) planDrain(r *http.Request) (object, error) {
+	id := lb.OriginID(r.PathValue("id"))
+	shifts, err := s.config.Balancer.PlanDrain(r.Context(), id, maxPlan)
+	if err != nil {
+		return nil, fmt.Errorf("origin %q: %w", id, err)
+	}
+	streams, takers := make([]object, 0, len(shifts)), make(map[lb.OriginID]int)
+	for _, shift := range shifts {
+		streams = append(streams, object{"stream": shift.Stream.String(), "to": shift.To, "reason": shift.Reason})
+		takers[shift.To]++
+	}
+	unplaceable := takers[""]
+	delete(takers, "")
+	o, _ := s.config.Balancer.Origin(id)
+	return data(object{"origin": id, "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams}), nil
+}
+
+func (s *Server) removeOrigin(r *http.Request) (object, error) {
+	err := s.config.Balancer.Remove(r.Context(), lb.OriginID(r.PathValue("id")))
+	return nil, wrap(err, "origin %q", r.PathValue("id"))
+}

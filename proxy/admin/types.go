@@ -1,0 +1,94 @@
+// Package admin is the system API, for the registration of origins, operators and monitoring.
+//
+// [Client] calls that API from Go. The client and the types that responses decode into stay
+// compatible across releases. [Server] and its configuration are internal. See docs/api.md.
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"srsx/lb"
+)
+
+// Member is one peer of the cluster.
+type Member struct {
+	Name     string `json:"name"`
+	Addr     string `json:"addr"`
+	System   string `json:"system,omitempty"` // host:port of its system API, where known
+	Gossip   string `json:"-"`                // host:port, in a cluster
+	State    string `json:"state"`            // alive, failed, left
+	Role     string `json:"role"`             // leader, voter, non-voter
+	Version  string `json:"version"`
+	Leader   bool   `json:"leader"`
+	Streams  int    `json:"streams"`
+	Sessions int    `json:"sessions"`
+	Insecure bool   `json:"insecure"` // reachable from elsewhere without tokens
+}
+
+// Pull is a stream that this peer fetches once for all its viewers.
+type Pull struct {
+	Stream   string      `json:"stream"`
+	Kind     string      `json:"kind"` // flv, ts or webrtc
+	From     lb.OriginID `json:"from"`
+	Viewers  int         `json:"viewers"`
+	HitRatio float64     `json:"hit_ratio"` // share of viewers that needed no new fetch
+	Buffer   int64       `json:"buffer"`    // bytes buffered for new viewers
+	Started  time.Time   `json:"started"`
+}
+
+// Learnt is the result of [Shared.Learn].
+type Learnt struct {
+	Changes   int `json:"changes"`
+	Conflicts int `json:"conflicts"` // streams that the snapshot places elsewhere; they do not move
+}
+
+// RaftServer is one member of Raft.
+type RaftServer struct {
+	Name   string `json:"name"` // empty: not known to gossip
+	ID     string `json:"id"`
+	Addr   string `json:"addr"`
+	Voter  bool   `json:"voter"`
+	Leader bool   `json:"leader"`
+}
+
+// KeyStatus counts the peers that have a cluster key.
+type KeyStatus struct {
+	Fingerprint string `json:"fingerprint"`
+	Primary     int    `json:"primary"` // peers that use it
+	Peers       int    `json:"peers"`   // peers that accept it
+	Total       int    `json:"total"`   // peers asked
+}
+
+// Freshness describes how current a peer's copy of the state is.
+type Freshness struct {
+	Applied     uint64        `json:"applied"`         // index of the log
+	LastContact time.Duration `json:"last_contact_ms"` // with the leader, in ms as JSON; 0 on the leader
+	Stale       bool          `json:"stale"`           // no leader is reachable, so the copy may be behind
+}
+
+// MarshalJSON writes LastContact in milliseconds.
+func (f Freshness) MarshalJSON() ([]byte, error) {
+	return json.Marshal(object{"applied": f.Applied, "last_contact_ms": f.LastContact.Milliseconds(), "stale": f.Stale})
+}
+
+// RefusedRegistration is the last refusal of an origin that has not registered since.
+type RefusedRegistration struct {
+	Peer     string     `json:"peer"` // the peer that refused
+	DeviceID string     `json:"device_id"`
+	Server   string     `json:"server"`
+	IP       string     `json:"ip"`     // as given in the heartbeat
+	Client   netip.Addr `json:"client"` // the heartbeat's source address
+	Reason   string     `json:"reason"`
+	Remedy   string     `json:"remedy"` // names the setting that would allow it
+	At       time.Time  `json:"at"`
+}
+
+// String says what was refused and why.
+func (r RefusedRegistration) String() string {
+	return fmt.Sprintf("%s refused the registration of %s at %s: %s",
+		r.Peer, cmp.Or(r.DeviceID, r.Server, "an origin"), cmp.Or(r.IP, r.Client.String()), r.Reason)
+}

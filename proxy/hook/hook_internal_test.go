@@ -1,0 +1,20 @@
+package hook
+
+import (
+	"log/slog"
+	"strconv"
+	"testing"
+)
+
+func TestDecisionCacheIsBoundedAndClearedByConfigure(t *testing.T) {
+	h := New("peer1", slog.New(slog.DiscardHandler), nil)
+	for n := range 2 * maxDecisions {
+		h.decisions.Add(playKey{query: strconv.Itoa(n)}, decision{})
+	}
+	if n := h.decisions.Len(); n > maxDecisions {
+		t.Errorf("%d decisions are cached; want at most %d", n, maxDecisions)
+	}
+	if h.Configure(Config{}); h.decisions.Len() != 0 {
+		t.Error("decisions of the old hooks are still cached")
+	}
+}
