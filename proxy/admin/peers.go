@@ -27,11 +27,12 @@ const (
 
 // peerQuery is the message of [AskPeers]. Ask selects which other fields apply.
 type peerQuery struct {
-	Ask    string `json:"ask"`              // traffic, sessions, count, kick or refused
-	Stream string `json:"stream,omitempty"` // sessions, count: only this stream
-	Prefix string `json:"prefix,omitempty"` // count: see lb.Stream.HasPrefix
-	Peer   string `json:"peer,omitempty"`   // kick: only at this peer; empty: at any
-	ID     uint64 `json:"id,omitempty"`     // kick: the session
+	Ask     string   `json:"ask"`               // traffic, sessions, count, kick or refused
+	Stream  string   `json:"stream,omitempty"`  // sessions, count: only this stream
+	Streams []string `json:"streams,omitempty"` // count: only these
+	Prefix  string   `json:"prefix,omitempty"`  // count: see lb.Stream.HasPrefix
+	Peer    string   `json:"peer,omitempty"`    // kick: only at this peer; empty: at any
+	ID      uint64   `json:"id,omitempty"`      // kick: the session
 }
 
 // streamTraffic is the rate of one stream, in bytes a second.
@@ -108,12 +109,17 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 	return a
 }
 
-// countOwn counts this peer's sessions of one stream, or of the streams with a prefix.
+// countOwn counts this peer's sessions of the named streams, or else of those with the prefix.
 func countOwn(table Sessions, q peerQuery) map[string]int {
-	if stream, err := lb.ParseStream(q.Stream); err == nil {
-		return map[string]int{q.Stream: len(table.OfStream(stream))}
-	}
 	counts := make(map[string]int)
+	for _, name := range append([]string{q.Stream}, q.Streams...) {
+		if stream, err := lb.ParseStream(name); err == nil {
+			counts[name] = len(table.OfStream(stream))
+		}
+	}
+	if len(counts) > 0 {
+		return counts
+	}
 	for _, i := range table.Sessions() {
 		if name := i.Stream.String(); i.Stream.HasPrefix(q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficListed) {
 			counts[name]++

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -24,34 +25,43 @@ type placementView struct {
 	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
 }
 
-func viewPlacement(p lb.Placement, sessions int) placementView {
+func viewPlacement(p lb.Placement, counts map[string]int) placementView {
+	name := p.Stream.String()
 	return placementView{
-		Stream: p.Stream.String(), VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
-		Origin: p.Origin, Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing, Sessions: sessions,
+		Stream: name, VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
+		Origin: p.Origin, Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing, Sessions: counts[name],
 	}
 }
 
-// placements lists, filtered by prefix (of the stream's text, with or without
-// its vhost) and origin, from start, count of them (default: all).
 func (s *Server) placements(r *http.Request) (object, error) {
-	query := r.URL.Query()
 	part, err := pageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	prefix, origin := query.Get("prefix"), lb.OriginID(query.Get("origin"))
-	sessions := s.countSessions(r.Context(), peerQuery{Prefix: prefix})
-	views, total := []placementView{}, 0
-	for p := range s.config.Balancer.Placements() {
-		name := p.Stream.String()
-		if origin != "" && p.Origin != origin || !p.Stream.HasPrefix(prefix) {
-			continue
-		}
-		if total++; total > part.start && len(views) < part.count {
-			views = append(views, viewPlacement(p.Placement, sessions[name]))
+	prefix, origin := r.URL.Query().Get("prefix"), lb.OriginID(r.URL.Query().Get("origin"))
+	listed, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.start, Count: part.count})
+	views := s.viewPlacements(r.Context(), prefix, listed)
+	return data(s.withFreshness(object{"total": total, "placements": views})), nil
+}
+
+// viewPlacements adds the session counts. For a short list, peers look up each stream. For a long
+// one they scan their sessions for the prefix, as older releases always do.
+func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.Placement) []placementView {
+	const maxNamed = 500 // keeps a query below 1 MB
+	views, query := make([]placementView, len(listed)), peerQuery{Prefix: prefix}
+	if len(listed) == 0 {
+		return views
+	}
+	if len(listed) <= maxNamed {
+		for _, p := range listed {
+			query.Streams = append(query.Streams, p.Stream.String())
 		}
 	}
-	return data(s.withFreshness(object{"total": total, "placements": views})), nil
+	counts := s.countSessions(ctx, query)
+	for i, p := range listed {
+		views[i] = viewPlacement(p, counts)
+	}
+	return views
 }
 
 // stream returns the stream of the path. The mux has decoded the escapes.
@@ -60,13 +70,12 @@ func stream(r *http.Request) lb.Stream {
 }
 
 func (s *Server) placement(r *http.Request) (object, error) {
-	name := stream(r).String()
-	sessions := s.countSessions(r.Context(), peerQuery{Stream: name})[name]
+	counts := s.countSessions(r.Context(), peerQuery{Stream: stream(r).String()})
 	p, _, ok := s.config.Balancer.Lookup(stream(r))
 	if !ok {
 		return nil, wrap(lb.ErrNotFound, "placement of %s", stream(r))
 	}
-	view := viewPlacement(p, sessions)
+	view := viewPlacement(p, counts)
 	view.Freshness = s.freshness()
 	return data(view), nil
 }
@@ -88,8 +97,7 @@ func (s *Server) explain(r *http.Request) (object, error) {
 		"candidates": e.Candidates, "placed": nil,
 	}
 	if e.Placed != nil {
-		name := e.Stream.String()
-		body["placed"] = viewPlacement(*e.Placed, s.countSessions(r.Context(), peerQuery{Stream: name})[name])
+		body["placed"] = viewPlacement(*e.Placed, s.countSessions(r.Context(), peerQuery{Stream: e.Stream.String()}))
 	}
 	return data(body), nil
 }

@@ -1,9 +1,18 @@
 package admin_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"iter"
+	"maps"
 	"strings"
 	"testing"
+
+	"srsx/proxy"
+	"srsx/proxy/admin"
+	"srsx/proxy/routing"
+	"srsx/proxy/sessions"
 
 	"srsx/lb"
 )
@@ -32,6 +41,71 @@ func TestPlacementsAreListedInPages(t *testing.T) {
 		}
 		if got := strings.Join(shown, " "); got != want {
 			t.Errorf("placements%s = %s; want %s", query, got, want)
+		}
+	}
+}
+
+// countingBalancer counts the placements that it hands out.
+type countingBalancer struct {
+	lb.Balancer
+	read int
+}
+
+func (b *countingBalancer) List(q lb.ListQuery) ([]lb.Placement, int) {
+	page, total := b.Balancer.List(q)
+	b.read += len(page)
+	return page, total
+}
+
+func (b *countingBalancer) Placements() iter.Seq[lb.PlacementStatus] {
+	for range b.Balancer.Placements() {
+		b.read++
+	}
+	return b.Balancer.Placements()
+}
+
+// countingSessions counts the sessions that it hands out.
+type countingSessions struct {
+	*routing.Router
+	read int
+}
+
+func (s *countingSessions) Sessions() []sessions.Info {
+	s.read += len(s.All())
+	return s.Router.Sessions()
+}
+
+func (s *countingSessions) OfStream(stream lb.Stream) []*sessions.Entry {
+	s.read += len(s.Router.OfStream(stream))
+	return s.Router.OfStream(stream)
+}
+
+func TestPageCostsOnlyWhatItReturns(t *testing.T) {
+	var balancer countingBalancer
+	var table countingSessions
+	a := start(t, func(c *admin.Config) {
+		balancer.Balancer, table.Router = c.Balancer, routing.New(c.Balancer, routing.Config{})
+		c.Balancer, c.Sessions = &balancer, &table
+		// An older peer ignores the list of streams and counts by the prefix.
+		c.AskPeers = func(_ context.Context, query []byte) iter.Seq2[string, []byte] {
+			query = bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1)
+			return maps.All(map[string][]byte{"old": admin.AnswerPeer("old", table.Router, query)})
+		}
+	})
+	a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
+	const streams = 1100
+	for i := range streams {
+		s, err := table.Open(t.Context(), proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: fmt.Sprintf("%04dé", i)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.End(nil)
+	}
+	for query, want := range map[string]int{"start=700&count=10": 10, "prefix=live/012": 10, "count=0": 0, "prefix=x": 0, "": streams} {
+		balancer.read, table.read = 0, 0
+		_, body := a.call("GET", "/api/v1/placements?"+query, "", "127.0.0.1")
+		if got := strings.Count(fmt.Sprint(body), "sessions:2 "); got != want || balancer.read != want || table.read != want {
+			t.Errorf("?%s returned %d, and read %d placements and %d sessions; want %d each", query, got, balancer.read, table.read, want)
 		}
 	}
 }
