@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -76,5 +77,17 @@ func TestReferenceMatchesAccessRules(t *testing.T) {
 		if refused := ask(route, "r") == http.StatusForbidden; refused != (access == "write") {
 			t.Errorf("%s is for %s, and a reader is refused: %t", route, access, refused)
 		}
+	}
+}
+
+func TestReferenceShowsTheCompiledExample(t *testing.T) {
+	page, pageErr := os.ReadFile("../../docs/api.md")
+	source, sourceErr := os.ReadFile("example_test.go")
+	if err := errors.Join(pageErr, sourceErr); err != nil {
+		t.Fatal(err)
+	}
+	program := strings.NewReplacer("admin_test", "main", "ExampleClient", "main").Replace(string(source))
+	if !strings.Contains(string(page), program) {
+		t.Errorf("docs/api.md lacks this program:\n%s", program)
 	}
 }
