@@ -15,7 +15,6 @@ import (
 	"sync"
 
 	"srsx/lb"
-
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
 )
@@ -87,20 +86,20 @@ func (a Access) authenticate(r *http.Request) (by string, err error) {
 	switch {
 	case !ok || token.Role == Register:
 		return "", refuse(http.StatusUnauthorized, "wrong token")
-	case token.Role == Read && (writes(r) || r.URL.Path == snapshotPath):
+	case token.Role == Read && (isWrite(r) || r.URL.Path == snapshotPath):
 		return token.Name, refuse(http.StatusForbidden, "token "+token.Name+" is for reading")
 	default:
 		return token.Name, nil
 	}
 }
 
-// writes reports whether a request may change something.
-func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
+// isWrite reports whether a request may change something.
+func isWrite(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
 func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	all := append([]Token{{Name: "token", Role: Write, Secret: a.Token}, {Name: "register-token", Role: Register, Secret: a.RegisterToken}}, a.Tokens...)
 	for _, token := range all { // no early exit, so that the time is constant
-		if equal(secret, token.Secret) && (len(token.From) == 0 || token.From.Contains(caller)) && !ok {
+		if secretsEqual(secret, token.Secret) && (len(token.From) == 0 || token.From.Contains(caller)) && !ok {
 			found, ok = token, true
 		}
 	}
@@ -137,8 +136,8 @@ func bearer(r *http.Request) string {
 	return strings.TrimSpace(token)
 }
 
-// equal compares secrets in constant time. An empty secret never matches.
-func equal(given, want string) bool {
+// secretsEqual compares secrets in constant time. An empty secret never matches.
+func secretsEqual(given, want string) bool {
 	a, b := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(want))
 	return want != "" && subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }

@@ -19,8 +19,8 @@ func (a *auditWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 // auditKey is the context key of a request's *auditWriter.
 type auditKey struct{}
 
-// detail adds a key and value to the audit log line. Never pass a secret.
-func detail(r *http.Request, key string, value any) {
+// auditDetail adds a key and value to the audit log line. Never pass a secret.
+func auditDetail(r *http.Request, key string, value any) {
 	if written, ok := r.Context().Value(auditKey{}).(*auditWriter); ok {
 		written.details = append(written.details, key, value)
 	}

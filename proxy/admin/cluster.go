@@ -63,7 +63,7 @@ func (s *Server) join(r *http.Request) (object, error) {
 	if len(body.Addrs) == 0 {
 		return nil, badField("addrs", "is missing")
 	}
-	detail(r, "addrs", body.Addrs)
+	auditDetail(r, "addrs", body.Addrs)
 	return nil, s.config.Cluster.Join(r.Context(), body.Addrs...)
 }
 
@@ -87,12 +87,12 @@ func nodeField(r *http.Request) (string, error) {
 		Node string `json:"node"`
 	}
 	err := decode(r, &body)
-	detail(r, "node", body.Node)
+	auditDetail(r, "node", body.Node)
 	return body.Node, err
 }
 
 func (s *Server) raftPeers(*http.Request) (object, error) {
-	return data(s.withFreshness(object{"peers": s.config.Cluster.Servers()})), nil
+	return withData(s.withFreshness(object{"peers": s.config.Cluster.Servers()})), nil
 }
 
 func (s *Server) removePeer(r *http.Request) (object, error) {
@@ -136,12 +136,12 @@ func (s *Server) restoreSnapshot(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) learn(w http.ResponseWriter, r *http.Request) {
 	learnt, err := s.config.Shared.Learn(r.Context(), r.Body)
-	reply(w, data(learnt), err)
+	reply(w, withData(learnt), err)
 }
 
 func (s *Server) keys(r *http.Request) (object, error) {
 	keys, err := s.config.Cluster.Keys(r.Context())
-	return data(object{"keys": keys}), err
+	return withData(object{"keys": keys}), err
 }
 
 func (s *Server) installKey(r *http.Request) (object, error) {
@@ -163,7 +163,7 @@ func (s *Server) removeKey(r *http.Request) (object, error) {
 }
 
 func (s *Server) members(*http.Request) (object, error) {
-	return data(object{"members": s.config.Members()}), nil
+	return withData(object{"members": s.config.Members()}), nil
 }
 
 // leader also reports why no stream can be placed, if so.
@@ -172,5 +172,5 @@ func (s *Server) leader(*http.Request) (object, error) {
 	if err := s.config.Sessions.Decisive(); err != nil {
 		body["undecided"] = strings.TrimPrefix(err.Error(), lb.ErrUndecided.Error()+": ")
 	}
-	return data(body), nil
+	return withData(body), nil
 }

@@ -22,27 +22,28 @@ import (
 )
 
 func (s *Server) examine(r *http.Request) (object, error) {
-	return data(object{"findings": append(s.config.Examine(r.Context()), s.refusalFindings(r.Context())...)}), nil
+	return withData(object{"findings": append(s.config.Examine(r.Context()), s.refusalFindings(r.Context())...)}), nil
 }
 
 const maxProfile = time.Minute
 
 // debug sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.
 func (s *Server) debug(w http.ResponseWriter, r *http.Request) {
-	seconds, err := number(r, "seconds", 5)
+	seconds, err := intParam(r, "seconds", 5)
 	duration := time.Duration(seconds) * time.Second
 	if err != nil || duration > maxProfile {
 		reply(w, nil, badField("seconds", "is not a number up to 60"))
 		return
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * maxProfile))
+	ctx := r.Context()
 	files := map[string][]byte{
 		"members.json":    captureJSON(s.members(r)),
-		"origins.json":    captureJSON(s.origins(r)),
+		"origins.json":    captureJSON(s.listOrigins(r)),
 		"placements.json": captureJSON(s.summary(), nil),
 		"doctor.json":     captureJSON(s.examine(r)),
 		"metrics.txt":     capture(s.writeMetrics),
-		"cpu.pprof":       capture(func(w io.Writer) error { return profileCPU(r.Context(), w, duration) }),
+		"cpu.pprof":       capture(func(w io.Writer) error { return profileCPU(ctx, w, duration) }),
 		"heap.pprof":      capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) }),
 		"goroutines.txt":  capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }),
 	}
@@ -96,7 +97,7 @@ func (s *Server) summary() object {
 		}
 		by[p.Origin] = c
 	}
-	return data(s.withFreshness(object{"total": total, "by_origin": by}))
+	return withData(s.withFreshness(object{"total": total, "by_origin": by}))
 }
 
 func profileCPU(ctx context.Context, w io.Writer, duration time.Duration) error {

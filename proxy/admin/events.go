@@ -77,9 +77,9 @@ func (s *Server) GiveWay() {
 	s.timeline.dropAll()
 }
 
-// events sends server-sent events until the client leaves. ?recent adds past events first. A slow
+// serveEvents sends server-sent events until the client leaves. ?recent adds past events first. A slow
 // client is disconnected, since it must read the state again anyway.
-func (s *Server) events(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Time{})
 	w.Header().Set("Content-Type", "text/event-stream")

@@ -13,7 +13,7 @@ func (s *Server) checkAddr(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	err := refuse(http.StatusForbidden, "this API does not serve your address")
-	if writes(r) {
+	if isWrite(r) {
 		s.audit(r, "", true, &auditWriter{err: err})
 	}
 	if r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, registerPath) && s.rates.Of(addrOf(r)).Allow() {
@@ -31,7 +31,7 @@ func (s *Server) guarded(do action) http.Handler { return s.guard(do.ServeHTTP) 
 func (s *Server) guard(handle http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		by, err := s.rules.Load().admit(r)
-		if writes(r) {
+		if isWrite(r) {
 			written := &auditWriter{ResponseWriter: w}
 			defer s.audit(r, by, err != nil, written)
 			w, r = written, r.WithContext(context.WithValue(r.Context(), auditKey{}, written))
@@ -65,11 +65,11 @@ func withoutToken(urlPath string) string {
 	return urlPath
 }
 
-// access reports whether the caller may write.
-func (s *Server) access(r *http.Request) (object, error) {
+// checkAccess reports whether the caller may write.
+func (s *Server) checkAccess(r *http.Request) (object, error) {
 	write := r.Clone(r.Context())
 	write.Method = http.MethodPut
 	write.Header.Set("Content-Type", "application/json")
 	_, err := s.rules.Load().admit(write)
-	return data(object{"write": err == nil}), nil
+	return withData(object{"write": err == nil}), nil
 }

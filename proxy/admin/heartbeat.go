@@ -18,37 +18,37 @@ import (
 
 // Heartbeat is the body of a registration as SRS sends it.
 type Heartbeat struct {
-	IP        string    `json:"ip"`
-	Server    string    `json:"server"`
-	Service   string    `json:"service"`
-	PID       text      `json:"pid"`
-	DeviceID  string    `json:"device_id"`
-	RTMP      []string  `json:"rtmp"`
-	HTTP      []string  `json:"http"`
-	API       []string  `json:"api"`
-	SRT       []string  `json:"srt"`
-	RTC       []string  `json:"rtc"`
-	Summaries summaries `json:"summaries"`
+	IP        string         `json:"ip"`
+	Server    string         `json:"server"`
+	Service   string         `json:"service"`
+	PID       stringOrNumber `json:"pid"`
+	DeviceID  string         `json:"device_id"`
+	RTMP      []string       `json:"rtmp"`
+	HTTP      []string       `json:"http"`
+	API       []string       `json:"api"`
+	SRT       []string       `json:"srt"`
+	RTC       []string       `json:"rtc"`
+	Summaries loadReport     `json:"summaries"`
 }
 
-// text is a string that some scripts send as a number.
-type text string
+// stringOrNumber is a string that some scripts send as a number.
+type stringOrNumber string
 
 // UnmarshalJSON takes a string or a number.
-func (t *text) UnmarshalJSON(b []byte) error {
+func (t *stringOrNumber) UnmarshalJSON(b []byte) error {
 	var n json.Number
 	if err := json.Unmarshal(b, &n); err == nil && len(b) > 0 && b[0] != '"' {
-		*t = text(n.String())
+		*t = stringOrNumber(n.String())
 		return nil
 	}
 	return json.Unmarshal(b, (*string)(t))
 }
 
-// summaries is SRS's optional load report. Its format varies by version.
-type summaries struct{ load *lb.Load }
+// loadReport is SRS's optional load report. Its format varies by version.
+type loadReport struct{ load *lb.Load }
 
 // UnmarshalJSON takes the fields directly, or below data.self and data.system.
-func (s *summaries) UnmarshalJSON(b []byte) error {
+func (s *loadReport) UnmarshalJSON(b []byte) error {
 	type fields struct {
 		CPUPercent  *float64 `json:"cpu_percent"`
 		Connections int64    `json:"conn_srs"`

@@ -18,7 +18,7 @@ import (
 
 type object = map[string]any
 
-func data(v any) object { return object{"data": v} }
+func withData(v any) object { return object{"data": v} }
 
 // action handles an API call and returns the response body.
 type action func(r *http.Request) (object, error)
@@ -105,8 +105,8 @@ func jsonName(kind reflect.Kind) string {
 	}
 }
 
-// number reads a query parameter that must not be negative.
-func number(r *http.Request, name string, fallback int) (int, error) {
+// intParam reads a query parameter that must not be negative.
+func intParam(r *http.Request, name string, fallback int) (int, error) {
 	n, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get(name), strconv.Itoa(fallback)), 10, 31)
 	if err != nil {
 		return 0, badField(name, "is not a number")
@@ -118,8 +118,8 @@ func number(r *http.Request, name string, fallback int) (int, error) {
 type page struct{ start, count int }
 
 func pageOf(r *http.Request, defaultCount int) (page, error) {
-	start, startErr := number(r, "start", 0)
-	count, countErr := number(r, "count", defaultCount)
+	start, startErr := intParam(r, "start", 0)
+	count, countErr := intParam(r, "count", defaultCount)
 	return page{start, count}, cmp.Or(startErr, countErr)
 }
 

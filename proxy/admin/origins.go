@@ -45,7 +45,7 @@ func viewOrigin(o lb.OriginStatus) originView {
 	return v
 }
 
-func (s *Server) origins(*http.Request) (object, error) {
+func (s *Server) listOrigins(*http.Request) (object, error) {
 	all := s.config.Balancer.Origins()
 	views, alive := make([]originView, 0, len(all)), 0
 	for _, o := range all {
@@ -54,17 +54,17 @@ func (s *Server) origins(*http.Request) (object, error) {
 			alive++
 		}
 	}
-	return data(s.withFreshness(object{"total": len(all), "alive": alive, "origins": views})), nil
+	return withData(s.withFreshness(object{"total": len(all), "alive": alive, "origins": views})), nil
 }
 
-func (s *Server) origin(r *http.Request) (object, error) {
+func (s *Server) getOrigin(r *http.Request) (object, error) {
 	o, ok := s.config.Balancer.Origin(lb.OriginID(r.PathValue("id")))
 	if !ok {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
 	view := viewOrigin(o)
 	view.Freshness = s.freshness()
-	return data(view), nil
+	return withData(view), nil
 }
 
 // MaxWeight is the highest weight of an origin.
@@ -83,7 +83,7 @@ func (s *Server) changeOrigin(r *http.Request) (object, error) {
 	var err error
 	switch r.PathValue("verb") {
 	case "drain":
-		detail(r, "deadline", body.Deadline)
+		auditDetail(r, "deadline", body.Deadline)
 		err = s.drain(r, id, body.Deadline)
 	case "ready":
 		err = s.config.Balancer.Ready(r.Context(), id)
@@ -91,7 +91,7 @@ func (s *Server) changeOrigin(r *http.Request) (object, error) {
 		if body.Weight == nil || *body.Weight > MaxWeight {
 			return nil, badField("weight", fmt.Sprintf("is not a number from 0 to %d", MaxWeight))
 		}
-		detail(r, "weight", *body.Weight)
+		auditDetail(r, "weight", *body.Weight)
 		err = s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
 	default:
 		return nil, refuse(http.StatusNotFound, "no such path: want drain, ready or weight")
@@ -130,7 +130,7 @@ func (s *Server) planDrain(r *http.Request) (object, error) {
 	unplaceable := takers[""]
 	delete(takers, "")
 	o, _ := s.config.Balancer.Origin(id)
-	return data(object{"origin": id, "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams}), nil
+	return withData(object{"origin": id, "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams}), nil
 }
 
 func (s *Server) removeOrigin(r *http.Request) (object, error) {

@@ -13,9 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"srsx/proxy/sessions"
-
 	"srsx/lb"
+	"srsx/proxy/sessions"
 )
 
 const (
@@ -191,11 +190,11 @@ func (s *Server) traffic(r *http.Request) (object, error) {
 	slices.SortFunc(streams, func(a, b streamTraffic) int {
 		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Stream, b.Stream))
 	})
-	return data(object{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
+	return withData(object{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
 }
 
-// sessions lists the sessions of all peers, optionally filtered by ?stream=.
-func (s *Server) sessions(r *http.Request) (object, error) {
+// listSessions lists the sessions of all peers, optionally filtered by ?stream=.
+func (s *Server) listSessions(r *http.Request) (object, error) {
 	wanted := r.URL.Query().Get("stream")
 	if wanted != "" {
 		stream, err := lb.ParseStream(wanted)
@@ -213,13 +212,13 @@ func (s *Server) sessions(r *http.Request) (object, error) {
 			views = append(views, view)
 		}
 	}
-	return data(object{"total": total, "sessions": views, "silent": silent}), nil
+	return withData(object{"total": total, "sessions": views, "silent": silent}), nil
 }
 
 // kick ends a session at any peer, or only at ?peer=.
 func (s *Server) kick(r *http.Request) (object, error) {
 	text, peer := r.PathValue("id"), r.URL.Query().Get("peer")
-	detail(r, "peer", peer)
+	auditDetail(r, "peer", peer)
 	silent := ""
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
 		answers, others := s.askPeers(r.Context(), peerQuery{Ask: "kick", Peer: peer, ID: id})
@@ -235,5 +234,5 @@ func (s *Server) kick(r *http.Request) (object, error) {
 
 func (s *Server) pulls(*http.Request) (object, error) {
 	pulls := append([]Pull{}, s.config.Pulls()...)
-	return data(object{"total": len(pulls), "streams": pulls}), nil
+	return withData(object{"total": len(pulls), "streams": pulls}), nil
 }

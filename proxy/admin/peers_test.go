@@ -11,12 +11,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"srsx/proxy/sessions"
-
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/routing"
+	"srsx/proxy/sessions"
 )
 
 // twoPeers sets up p and q with one session of live/cam each. A third peer, r, never answers.

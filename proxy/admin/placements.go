@@ -33,7 +33,7 @@ func viewPlacement(p lb.Placement, counts map[string]int) placementView {
 	}
 }
 
-func (s *Server) placements(r *http.Request) (object, error) {
+func (s *Server) listPlacements(r *http.Request) (object, error) {
 	part, err := pageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (s *Server) placements(r *http.Request) (object, error) {
 	prefix, origin := r.URL.Query().Get("prefix"), lb.OriginID(r.URL.Query().Get("origin"))
 	listed, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.start, Count: part.count})
 	views := s.viewPlacements(r.Context(), prefix, listed)
-	return data(s.withFreshness(object{"total": total, "placements": views})), nil
+	return withData(s.withFreshness(object{"total": total, "placements": views})), nil
 }
 
 // viewPlacements adds the session counts. For a short list, peers look up each stream. For a long
@@ -64,20 +64,20 @@ func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.
 	return views
 }
 
-// stream returns the stream of the path. The mux has decoded the escapes.
-func stream(r *http.Request) lb.Stream {
+// streamOf returns the stream of the path. The mux has decoded the escapes.
+func streamOf(r *http.Request) lb.Stream {
 	return lb.Stream{VHost: r.PathValue("vhost"), App: r.PathValue("app"), Name: r.PathValue("name")}
 }
 
-func (s *Server) placement(r *http.Request) (object, error) {
-	counts := s.countSessions(r.Context(), peerQuery{Stream: stream(r).String()})
-	p, _, ok := s.config.Balancer.Lookup(stream(r))
+func (s *Server) getPlacement(r *http.Request) (object, error) {
+	counts := s.countSessions(r.Context(), peerQuery{Stream: streamOf(r).String()})
+	p, _, ok := s.config.Balancer.Lookup(streamOf(r))
 	if !ok {
-		return nil, wrap(lb.ErrNotFound, "placement of %s", stream(r))
+		return nil, wrap(lb.ErrNotFound, "placement of %s", streamOf(r))
 	}
 	view := viewPlacement(p, counts)
 	view.Freshness = s.freshness()
-	return data(view), nil
+	return withData(view), nil
 }
 
 // explain takes this peer's view: it skips ejected origins.
@@ -87,7 +87,7 @@ func (s *Server) explain(r *http.Request) (object, error) {
 	if !ok {
 		return nil, badField("protocol", "is none of rtmp, http, api, srt, rtc")
 	}
-	want := lb.Want{Stream: stream(r), Protocol: protocol, Avoid: s.config.Sessions.Ejected()}
+	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: s.config.Sessions.Ejected()}
 	e, err := s.config.Balancer.Explain(r.Context(), want)
 	if err != nil {
 		return nil, fmt.Errorf("explain %s: %w", want.Stream, err)
@@ -99,20 +99,20 @@ func (s *Server) explain(r *http.Request) (object, error) {
 	if e.Placed != nil {
 		body["placed"] = viewPlacement(*e.Placed, s.countSessions(r.Context(), peerQuery{Stream: e.Stream.String()}))
 	}
-	return data(body), nil
+	return withData(body), nil
 }
 
 func (s *Server) history(r *http.Request) (object, error) {
 	views := []eventView{}
-	for _, e := range s.config.Balancer.History(stream(r)) {
+	for _, e := range s.config.Balancer.History(streamOf(r)) {
 		views = append(views, viewEvent(e))
 	}
-	return data(object{"stream": stream(r).String(), "events": views}), nil
+	return withData(object{"stream": streamOf(r).String(), "events": views}), nil
 }
 
 func (s *Server) forget(r *http.Request) (object, error) {
-	err := s.config.Balancer.Forget(r.Context(), stream(r))
-	return nil, wrap(err, "placement of %s", stream(r))
+	err := s.config.Balancer.Forget(r.Context(), streamOf(r))
+	return nil, wrap(err, "placement of %s", streamOf(r))
 }
 
 func (s *Server) move(r *http.Request) (object, error) {
@@ -125,7 +125,7 @@ func (s *Server) move(r *http.Request) (object, error) {
 	if body.Origin == "" {
 		return nil, badField("origin", "is missing")
 	}
-	detail(r, "origin", body.Origin)
-	err := s.config.Balancer.Move(r.Context(), stream(r), body.Origin)
-	return nil, wrap(err, "move %s", stream(r))
+	auditDetail(r, "origin", body.Origin)
+	err := s.config.Balancer.Move(r.Context(), streamOf(r), body.Origin)
+	return nil, wrap(err, "move %s", streamOf(r))
 }

@@ -9,12 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/routing"
 	"srsx/proxy/sessions"
-
-	"srsx/lb"
 )
 
 func TestPlacementsAreListedInPages(t *testing.T) {

@@ -11,16 +11,13 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-
-	"srsx/proxy/ratelimit"
-
-	"srsx/proxy/sessions"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
 	"srsx/proxy/doctor"
+	"srsx/proxy/ratelimit"
+	"srsx/proxy/sessions"
 )
 
 // Sessions is the part of the router that the API uses.

@@ -117,8 +117,8 @@ func (s *Server) fetch(ctx context.Context, method, address string) (status int,
 	return response.StatusCode, body, err
 }
 
-// missing lists the origins that failed.
-func missing(answers []srsAnswer) []object {
+// failedOrigins lists the origins that failed.
+func failedOrigins(answers []srsAnswer) []object {
 	list := []object{}
 	for _, a := range answers {
 		if a.err != nil {
@@ -155,7 +155,7 @@ func (s *Server) listOfOrigins(r *http.Request, name string) (object, error) {
 		return nil, err
 	}
 	answers := s.askOrigins(r.Context(), http.MethodGet, "/api/v1/"+name+"/?start=0&count="+strconv.Itoa(part.start+part.count))
-	return s.identity(object{name: part.of(entriesOf(answers, name)), "missing": missing(answers)}), nil
+	return s.identity(object{name: part.of(entriesOf(answers, name)), "missing": failedOrigins(answers)}), nil
 }
 
 // askVHosts merges the origins' vhosts by name. byID finds a vhost by its id on any origin.
@@ -189,7 +189,7 @@ func (s *Server) vhosts(r *http.Request) (object, error) {
 		return nil, err
 	}
 	merged, _, answers := s.askVHosts(r.Context())
-	return s.identity(object{"vhosts": part.of(merged), "missing": missing(answers)}), nil
+	return s.identity(object{"vhosts": part.of(merged), "missing": failedOrigins(answers)}), nil
 }
 
 func (s *Server) vhost(r *http.Request) (object, error) {
@@ -239,7 +239,7 @@ func (s *Server) summaries(r *http.Request) (object, error) {
 			addUp(sum, report, count)
 		}
 	}
-	return s.identity(object{"data": sum, "missing": missing(answers)}), nil
+	return s.identity(object{"data": sum, "missing": failedOrigins(answers)}), nil
 }
 
 // addUp merges the nth origin's figures into sum. Amounts are added, percentages and loads are
@@ -275,7 +275,7 @@ func addUp(sum, more object, nth int) {
 func (s *Server) Versions() http.Handler {
 	numbers := versionNumbers(s.config.Version)
 	return action(func(*http.Request) (object, error) {
-		return s.identity(data(object{
+		return s.identity(withData(object{
 			"name": "srsx", "version": s.config.Version, "major": numbers[0], "minor": numbers[1], "revision": numbers[2],
 		})), nil
 	})

@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/proxy/identify"
-
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
+
+	"srsx/proxy/identify"
 )
 
 // ACMEConfig configures certificates from an ACME CA (RFC 8555).

@@ -13,9 +13,8 @@ import (
 	"regexp"
 	"strings"
 
-	"srsx/proxy/identify"
-
 	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 	"srsx/proxy/player"
 )
 

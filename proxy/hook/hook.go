@@ -13,12 +13,10 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-
-	"srsx/lb"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
+	"srsx/lb"
 	"srsx/proxy"
 )
 

@@ -271,7 +271,7 @@ func checkForms(t *testing.T, v identify.VHosts, s lb.Stream) {
 		parts = append(parts, url.PathEscape(part))
 	}
 	app := strings.Join(parts, "/")
-	for form, identify := range map[string]func() (identify.Target, error){
+	for form, parse := range map[string]func() (identify.Target, error){
 		"names": func() (identify.Target, error) { return v.IdentifyNames(s.VHost, s.App, s.Name, "") },
 		"RTMP": func() (identify.Target, error) {
 			return v.IdentifyRTMP("rtmp://"+s.VHost+"/"+app, "", url.PathEscape(s.Name))
@@ -287,7 +287,7 @@ func checkForms(t *testing.T, v identify.VHosts, s lb.Stream) {
 			return v.IdentifyHTTP("h", &url.URL{Path: "/" + s.App + "/" + s.Name + ".m3u8", RawQuery: "vhost=" + s.VHost})
 		},
 	} {
-		if again, err := identify(); err != nil || again.Stream != s {
+		if again, err := parse(); err != nil || again.Stream != s {
 			t.Fatalf("%s: canonical form of %+v is %+v, %v", form, s, again.Stream, err)
 		}
 	}

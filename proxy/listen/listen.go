@@ -16,10 +16,9 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/proxy"
-
 	proxyproto "github.com/pires/go-proxyproto"
 
+	"srsx/proxy"
 	"srsx/proxy/identify"
 	"srsx/proxy/ratelimit"
 )

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"srsx/lb"
-
 	"srsx/proxy"
 	"srsx/proxy/routing"
 )

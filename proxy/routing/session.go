@@ -52,8 +52,8 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		if err == nil {
 			return conn, nil
 		}
-		if s.ctx.Err() != nil {
-			return nil, context.Cause(s.ctx)
+		if cause := s.endCause(); cause != nil {
+			return nil, cause
 		}
 		if errors.Is(err, proxy.ErrNotServed) || errors.Is(ctx.Err(), context.Canceled) {
 			return nil, err
@@ -67,6 +67,8 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		}
 	}
 }
+
+func (s *session) endCause() error { return context.Cause(s.ctx) }
 
 // bounded limits ctx to the place timeout and the session's lifetime.
 func (s *session) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -170,7 +172,7 @@ func (s *session) endIfMoved() {
 
 func (s *session) End(err error) {
 	s.end.Do(func() {
-		if cause := context.Cause(s.ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+		if cause := s.endCause(); cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause // this peer ended the session, and err is only the symptom
 		}
 		s.Cancel(context.Canceled)

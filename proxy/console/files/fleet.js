@@ -50,12 +50,12 @@ async function steer(id, verb, body) {
   try {
     await put(`origins/${encodeURIComponent(id)}/${verb}`, body);
   } catch (refusal) {
-    tell(`${verb} ${id}`, refusal.message);
+    showMessage(`${verb} ${id}`, refusal.message);
   }
   await refresh();
 }
 
-function tell(heading, text) {
+function showMessage(heading, text) {
   const dialog = document.getElementById('dialog');
   dialog.replaceChildren(h('form', { method: 'dialog' }, h('h2', null, heading), h('p', null, text), h('menu', null, h('button', { class: 'main' }, 'Close'))));
   dialog.showModal();

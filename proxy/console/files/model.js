@@ -26,7 +26,7 @@ const pause = 2000; // ms
 const changed = new EventTarget();
 
 export const onChange = (listener) => changed.addEventListener('change', listener);
-const tell = () => changed.dispatchEvent(new Event('change'));
+const notify = () => changed.dispatchEvent(new Event('change'));
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
 export const totals = () => {
@@ -61,7 +61,7 @@ export async function refresh() {
     model.rates.push({ at: Date.now(), in: bytesIn, out });
     model.rates.splice(0, model.rates.length - ratesKept);
   }
-  tell();
+  notify();
 }
 
 let askNow = () => {};
@@ -106,7 +106,7 @@ async function follow() {
       model.streams = new Map(placements.map((p) => [p.stream, p]));
       early.forEach(apply);
       onStreamEvent = apply;
-      tell();
+      notify();
     };
     const connection = new AbortController();
     try {
@@ -125,7 +125,7 @@ async function follow() {
 
 let planned = 0;
 function soon() {
-  planned ||= setTimeout(() => { planned = 0; tell(); }, 100);
+  planned ||= setTimeout(() => { planned = 0; notify(); }, 100);
 }
 
 export function start() {
