@@ -9,12 +9,16 @@ import (
 	"testing"
 
 	"github.com/goccy/go-yaml"
+
+	"srsx/cmd/srsx/command"
+	"srsx/test/agenttest"
 )
 
 const deploy = docs + "/deploy/"
 
 func TestManPageIsThatOfTheCommands(t *testing.T) {
-	want, err := newApp(process{env: noEnv}).ToManWithSection(1)
+	var p command.Process
+	want, err := command.NewApp(p, commands(p)).ToManWithSection(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,10 +37,10 @@ func TestManPageIsThatOfTheCommands(t *testing.T) {
 
 // requireRight checks arguments of srsx as a container gets them. Secrets that are
 // mounted there are a file here.
-func requireRight(t *testing.T, where string, args []string, env map[string]string) {
+func requireValidArgs(t *testing.T, where string, args []string, env map[string]string) {
 	t.Helper()
 	secret := filepath.Join(t.TempDir(), "secret")
-	_, generated, _ := command("keygen")
+	_, generated, _ := agenttest.Run("keygen")
 	if err := os.WriteFile(secret, []byte(generated), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -46,12 +50,13 @@ func requireRight(t *testing.T, where string, args []string, env map[string]stri
 		}
 		args[i] = strings.ReplaceAll(args[i], "$(NAME)", "srsx-0")
 	}
-	if code, _, errs := commandIn(env, append(args, "-check")...); code != exitDone {
+	if code, _, errs := agenttest.RunEnv(env, append(args, "-check")...); code != command.ExitOK {
 		t.Errorf("%s: srsx %s = %s", where, strings.Join(args, " "), errs)
 	}
 }
 
 func TestContainersStartPeersAsTheyAreToBe(t *testing.T) {
+	t.Parallel()
 	var compose struct {
 		Services map[string]struct {
 			Command     []string
@@ -66,7 +71,7 @@ func TestContainersStartPeersAsTheyAreToBe(t *testing.T) {
 		t.Errorf("docker-compose.yaml has %d services; want three peers", len(compose.Services))
 	}
 	for name, service := range compose.Services {
-		requireRight(t, name, service.Command, service.Environment)
+		requireValidArgs(t, name, service.Command, service.Environment)
 		// Who comes by a published port is not on the host of the peer.
 		if strings.Contains(fmt.Sprint(service.Ports), ":12025") && !slices.Contains(service.Command, "-token") {
 			t.Errorf("%s publishes its system API, which nobody may use without a token", name)
@@ -88,7 +93,7 @@ func TestContainersStartPeersAsTheyAreToBe(t *testing.T) {
 		}
 		for _, container := range set.Spec.Template.Spec.Containers {
 			pods++
-			requireRight(t, set.Kind, container.Args, nil)
+			requireValidArgs(t, set.Kind, container.Args, nil)
 		}
 	}
 	if pods != 1 {

@@ -15,6 +15,9 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
+	"srsx/test/agenttest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
 )
@@ -42,12 +45,12 @@ func settingsTable() string {
 		}
 		return "`" + text + "`"
 	}
-	for _, s := range settings() {
-		name := s.name
+	for _, s := range config.Settings[config.Config]() {
+		name := s.Flag
 		if name != "" {
 			name = "-" + name
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(name), code(s.env), code(s.standard), s.usage)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(name), code(s.Env), code(s.Default), s.Help)
 	}
 	return b.String()
 }
@@ -65,8 +68,8 @@ func TestDocsListEverySetting(t *testing.T) {
 		}
 		t.Error("the table of settings is not that of the code: go test ./cmd/srsx -run TestDocs -update")
 	}
-	for _, key := range append(keysOf(reflect.TypeFor[limitEntry]()), keysOf(reflect.TypeFor[originEntry]())...) {
-		if !strings.Contains(text, key) {
+	for _, field := range append(reflect.VisibleFields(reflect.TypeFor[config.Limits]()), reflect.VisibleFields(reflect.TypeFor[config.Origin]())...) {
+		if key := field.Tag.Get("yaml"); !strings.Contains(text, key) {
 			t.Errorf("operations.md does not tell of %s", key)
 		}
 	}
@@ -93,12 +96,13 @@ func fenced(text, language string) []string {
 }
 
 func TestDocsShowAConfigurationThatIsValid(t *testing.T) {
+	t.Parallel()
 	blocks := fenced(readDoc(t, "operations.md"), "yaml")
 	if len(blocks) == 0 {
 		t.Fatal("there is none")
 	}
 	for _, block := range blocks {
-		if code, _, errs := command("agent", "-check", "-config", writeFile(t, block)); code != exitDone {
+		if code, _, errs := agenttest.Run("agent", "-check", "-config", agenttest.WriteFile(t, block)); code != command.ExitOK {
 			t.Errorf("%s\n%s", errs, block)
 		}
 	}
@@ -125,12 +129,12 @@ func TestDocsShowCommandsThatThereAre(t *testing.T) {
 				continue
 			}
 			seen++
-			code, _, errs := commandIn(map[string]string{"SRSX_ADDR": "http://127.0.0.1:1"}, args[1:]...)
+			code, _, errs := agenttest.RunEnv(map[string]string{"SRSX_ADDR": "http://127.0.0.1:1"}, args[1:]...)
 			if args[1] == "tls" || args[1] == "keygen" {
-				if code != exitDone {
+				if code != command.ExitOK {
 					t.Errorf("%s = %d %s", line, code, errs)
 				}
-			} else if code != exitRefused || !strings.Contains(errs, "no peer") && !strings.Contains(errs, "no such file") {
+			} else if code != command.ExitFailed || !strings.Contains(errs, "no peer") && !strings.Contains(errs, "no such file") {
 				t.Errorf("%s = %d %s", line, code, errs)
 			}
 		}
@@ -151,6 +155,7 @@ func metricsIn(text, pattern string) []string {
 
 // The sources have the whole name of each metric, and none of a text that is no metric.
 func TestDocsListEveryMetric(t *testing.T) {
+	t.Parallel()
 	var sources strings.Builder
 	for _, part := range []string{"cluster", "cmd", "lb", "proxy"} {
 		err := fs.WalkDir(os.DirFS(filepath.Join("..", "..")), part, func(path string, _ fs.DirEntry, err error) error {
@@ -170,15 +175,15 @@ func TestDocsListEveryMetric(t *testing.T) {
 		t.Errorf("documented: %v\nin the sources: %v", documented, known)
 	}
 	// What a peer serves is among them: no name is put together elsewhere.
-	p := startPeer(t, options{flags: []string{"-place-timeout", "2s"}})
-	if _, err := p.tryPublish(t, "refused"); err == nil {
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-place-timeout", "2s"}})
+	if _, err := p.TryPublish(t, "refused"); err == nil {
 		t.Fatal("published without an origin")
 	}
-	p.originAt(t, origintest.Config{})
-	p.publish(t, "one")
-	p.httpStatus(t, "/live/none.flv")
-	eventually(t, "a session ended", func() bool { return p.metric(t, "srsx_sessions_ended_total") == 1 })
-	_, text := p.here().call(t, "GET", "/metrics", "")
+	p.StartOrigin(t, origintest.Config{})
+	p.Publish(t, "one")
+	p.HTTPStatus(t, "/live/none.flv")
+	agenttest.Eventually(t, "a session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total") == 1 })
+	_, text := p.Local().Call(t, "GET", "/metrics", "")
 	served := metricsIn(text, `(?m)^# TYPE (srsx_\w+)`)
 	if len(served) < 20 {
 		t.Errorf("served are %v; want most of them", served)
@@ -192,7 +197,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 
 // The script registers what cannot register itself: here a sleep.
 func TestTheScriptOfTheDocsRegistersAnyProcess(t *testing.T) {
-	p := startPeer(t, options{flags: []string{"-register-token", "t0"}})
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-register-token", "t0"}})
 	o := origintest.Start(t, origintest.Config{})
 	_, rtmp, _ := strings.Cut(o.RTMP(), ":")
 	_, web, _ := strings.Cut(o.HTTP(), ":")
@@ -217,11 +222,11 @@ func TestTheScriptOfTheDocsRegistersAnyProcess(t *testing.T) {
 		return c
 	}
 	first := origin()
-	var said proxytest.Log
+	var output proxytest.Log
 	script := exec.CommandContext(ctx, "sh", filepath.Join(docs, "register-origin.sh"))
-	script.Env = append(os.Environ(), "PEER=http://"+p.system, "TOKEN=t0", "ID=any", "PROCESS="+name, "IP=127.0.0.1",
+	script.Env = append(os.Environ(), "PEER=http://"+p.System, "TOKEN=t0", "ID=any", "PROCESS="+name, "IP=127.0.0.1",
 		"RTMP="+rtmp, "HTTP="+web, "INTERVAL=0.1")
-	script.Stdout, script.Stderr = &said, &said
+	script.Stdout, script.Stderr = &output, &output
 	if err := script.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -229,19 +234,58 @@ func TestTheScriptOfTheDocsRegistersAnyProcess(t *testing.T) {
 		cancel()
 		_ = script.Wait()
 	}()
-	eventually(t, "the origin is up", func() bool { return p.state(t, "any") == "up" })
-	before := p.origins(t)["any"]
+	agenttest.Eventually(t, "the origin is up", func() bool { return p.State(t, "any") == "up" })
+	before := p.Origins(t)["any"]
 	if before.Endpoints["rtmp"][0] != o.RTMP() || before.Endpoints["http"][0] != o.HTTP() {
 		t.Errorf("origin = %+v; want it at %s and %s", before, o.RTMP(), o.HTTP())
 	}
-	p.publish(t, "one")
+	p.Publish(t, "one")
 	_ = first.Process.Kill()
 	_ = first.Wait()
 	second := origin()
-	eventually(t, "another run", func() bool { return p.origins(t)["any"].Service != before.Service })
+	agenttest.Eventually(t, "another run", func() bool { return p.Origins(t)["any"].Service != before.Service })
 	_ = second.Process.Kill()
 	_ = second.Wait()
-	if said.String() != "" {
-		t.Errorf("the script says %s", &said)
+	if output.String() != "" {
+		t.Errorf("the script says %s", &output)
+	}
+}
+
+// What the documentation says about security names the test that holds it.
+func TestTestsOfSecurityAreThere(t *testing.T) {
+	t.Parallel()
+	exists := make(map[string]bool)
+	declared := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	root := filepath.Join(docs, "..")
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			if entry != nil && entry.IsDir() && strings.HasPrefix(entry.Name(), ".") && path != root {
+				return fs.SkipDir
+			}
+			return err
+		}
+		text, err := os.ReadFile(path)
+		for _, found := range declared.FindAllStringSubmatch(string(text), -1) {
+			exists[found[1]] = true
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, found := strings.Cut(readDoc(t, "security.md"), "\n## What holds, and the test that says so\n\n| | tests |\n|---|---|\n")
+	if !found {
+		t.Fatal("security.md has no table of what holds")
+	}
+	for line := range strings.Lines(table) {
+		named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(line, -1)
+		if len(named) == 0 {
+			t.Errorf("no test holds %s", line)
+		}
+		for _, name := range named {
+			if !exists[name[1]] {
+				t.Errorf("there is no %s", name[1])
+			}
+		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"srsx/test/proxytest"
-	"srsx/test/srttest"
 )
 
 // asCommand is set where this test binary stands in for srsx itself.
@@ -16,5 +15,5 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	proxytest.VerifyMain(m, srttest.LeftBehind())
+	proxytest.VerifyMain(m)
 }

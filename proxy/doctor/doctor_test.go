@@ -46,7 +46,7 @@ func TestQuorumIsJudged(t *testing.T) {
 		"nobody leads":    {leaderless, doctor.Bad, "cluster port"},
 		"majority is bad": {voters("failed", "failed", "alive"), doctor.Bad, "A majority is lost for good"},
 	} {
-		f := find(t, doctor.Company(t.Context(), c.peers), "quorum")
+		f := find(t, doctor.Peers(t.Context(), c.peers), "quorum")
 		if f.Level != c.level || !strings.Contains(f.Do, c.do) || c.do == "" && f.Do != "" {
 			t.Errorf("%s: %+v; want %s and %q", name, f, c.level, c.do)
 		}
@@ -56,11 +56,11 @@ func TestQuorumIsJudged(t *testing.T) {
 func TestVersionSkewIsSeen(t *testing.T) {
 	peers := voters("alive", "alive", "failed")
 	peers[2].Version = "v0" // it is not there
-	if f := find(t, doctor.Company(t.Context(), peers), "versions"); f.Level != doctor.OK {
+	if f := find(t, doctor.Peers(t.Context(), peers), "versions"); f.Level != doctor.OK {
 		t.Errorf("one version: %+v", f)
 	}
 	peers[1].Version = "v2"
-	if f := find(t, doctor.Company(t.Context(), peers), "versions"); f.Level != doctor.Warn || f.What != "v1 at a; v2 at b" {
+	if f := find(t, doctor.Peers(t.Context(), peers), "versions"); f.Level != doctor.Warn || f.What != "v1 at a; v2 at b" {
 		t.Errorf("two versions: %+v", f)
 	}
 }
@@ -73,19 +73,19 @@ func TestClocksAreCompared(t *testing.T) {
 	defer server.Close()
 	peers := voters("alive", "alive")
 	peers[1].System = server.Listener.Addr().String()
-	if f := find(t, doctor.Company(t.Context(), peers), "clock of b"); f.Level != doctor.OK {
+	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.OK {
 		t.Errorf("the same clock: %+v", f)
 	}
 	ahead = time.Minute
-	if f := find(t, doctor.Company(t.Context(), peers), "clock of b"); f.Level != doctor.Warn || !strings.Contains(f.What, "differs by") {
+	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.Warn || !strings.Contains(f.What, "differs by") {
 		t.Errorf("a minute ahead: %+v", f)
 	}
 	server.Close()
-	if f := find(t, doctor.Company(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown || !strings.Contains(f.What, "not reached") {
+	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown || !strings.Contains(f.What, "not reached") {
 		t.Errorf("gone: %+v", f)
 	}
 	peers[1].System = ""
-	if f := find(t, doctor.Company(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown {
+	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown {
 		t.Errorf("without a system API: %+v", f)
 	}
 }
@@ -99,12 +99,12 @@ func TestClocksBehindTLSAndClocksThatAreNotTold(t *testing.T) {
 	defer encrypted.Close()
 	peers := voters("alive", "alive")
 	peers[1].System = plain.Listener.Addr().String()
-	if f := find(t, doctor.Company(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown || !strings.Contains(f.What, "no time") {
+	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown || !strings.Contains(f.What, "no time") {
 		t.Errorf("not told: %+v", f)
 	}
 	date = []string{time.Now().Add(time.Minute).UTC().Format(http.TimeFormat)}
 	peers[1].System = encrypted.Listener.Addr().String()
-	if f := find(t, doctor.Company(t.Context(), peers), "clock of b"); f.Level != doctor.Warn || !strings.Contains(f.What, "differs by") {
+	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.Warn || !strings.Contains(f.What, "differs by") {
 		t.Errorf("a minute ahead by TLS: %+v", f)
 	}
 }
@@ -116,17 +116,17 @@ func TestPortsBetweenPeersAreTried(t *testing.T) {
 	}
 	peers := voters("alive", "alive")
 	peers[1].Cluster, peers[1].Gossip = ln.Addr().String(), "127.0.0.1:12027"
-	if f := find(t, doctor.Company(t.Context(), peers), "ports of b"); f.Level != doctor.OK {
+	if f := find(t, doctor.Peers(t.Context(), peers), "ports of b"); f.Level != doctor.OK {
 		t.Errorf("open: %+v", f)
 	}
 	peers[1].State = "failed"
-	if f := find(t, doctor.Company(t.Context(), peers), "ports of b"); f.Level != doctor.Bad || !strings.Contains(f.Do, "open 127.0.0.1:12027 (TCP and UDP)") {
+	if f := find(t, doctor.Peers(t.Context(), peers), "ports of b"); f.Level != doctor.Bad || !strings.Contains(f.Do, "open 127.0.0.1:12027 (TCP and UDP)") {
 		t.Errorf("gossip does not pass: %+v", f)
 	}
 	_ = ln.Close()
 	for state, level := range map[string]doctor.Level{"alive": doctor.Bad, "failed": doctor.Warn} {
 		peers[1].State = state
-		if f := find(t, doctor.Company(t.Context(), peers), "ports of b"); f.Level != level || !strings.Contains(f.What, "-cluster is not reached") {
+		if f := find(t, doctor.Peers(t.Context(), peers), "ports of b"); f.Level != level || !strings.Contains(f.What, "-cluster is not reached") {
 			t.Errorf("closed, %s: %+v", state, f)
 		}
 	}

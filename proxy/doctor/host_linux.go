@@ -9,18 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Host looks at the limits of this process, the buffers of the kernel and the clock.
+// Host checks the limits of this process, the kernel's socket buffers and the clock.
 func Host(needs Needs) []Finding {
-	findings := []Finding{files(needs.Files), synchronised()}
+	findings := []Finding{checkFiles(needs.Files), checkNTP()}
 	if needs.Buffer > 0 {
 		for _, name := range []string{"rmem_max", "wmem_max"} {
-			findings = append(findings, buffer(name, needs.Buffer))
+			findings = append(findings, checkBuffer(name, needs.Buffer))
 		}
 	}
 	return findings
 }
 
-func files(needed uint64) Finding {
+func checkFiles(needed uint64) Finding {
 	const check = "descriptors"
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -28,17 +28,17 @@ func files(needed uint64) Finding {
 	}
 	f := Finding{Check: check, Level: OK, What: fmt.Sprintf("%d may be open", limit.Max)}
 	if limit.Max < needed {
-		f.Level, f.What = Warn, fmt.Sprintf("%d may be open; the limits of the configuration allow for %d", limit.Max, needed)
+		f.Level, f.What = Warn, fmt.Sprintf("%d may be open; the configured limits need %d", limit.Max, needed)
 		f.Do = fmt.Sprintf("LimitNOFILE=%d in the unit, or ulimit -n", needed)
 	}
 	return f
 }
 
-func buffer(name string, needed int) Finding {
+func checkBuffer(name string, needed int) Finding {
 	check := "net.core." + name
 	text, err := os.ReadFile("/proc/sys/net/core/" + name)
-	if err != nil { // in a container it may not be shown
-		return Finding{Check: check, Level: Unknown, What: "not shown to this process"}
+	if err != nil { // a container may hide it
+		return Finding{Check: check, Level: Unknown, What: "not visible to this process"}
 	}
 	size, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil {
@@ -52,12 +52,11 @@ func buffer(name string, needed int) Finding {
 	return f
 }
 
-// synchronised asks the kernel whether anybody sets the clock right.
-func synchronised() Finding {
+func checkNTP() Finding {
 	const check = "clock"
 	state, err := unix.Adjtimex(new(unix.Timex))
 	if err != nil {
-		return Finding{Check: check, Level: Unknown, What: "not shown to this process"}
+		return Finding{Check: check, Level: Unknown, What: "not visible to this process"}
 	}
 	if state == unix.TIME_ERROR {
 		return Finding{check, Warn, "is not synchronised", "timedatectl set-ntp true, or run chrony"}

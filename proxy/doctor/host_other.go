@@ -2,5 +2,5 @@
 
 package doctor
 
-// Host knows nothing of systems that are not for service.
+// Host has checks only on Linux, the platform for production.
 func Host(Needs) []Finding { return nil }

@@ -1,4 +1,4 @@
-package handover_test
+package handover
 
 import (
 	"bytes"
@@ -7,32 +7,39 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/handover"
 	"srsx/proxy/routing"
 	"srsx/test/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-// process is one of a peer.
+// process stands for one process of a peer.
 type process struct {
-	balancer     *local.Balancer
-	router       *routing.Router
-	beforeEstate func() // nil: nothing
+	balancer    *local.Balancer
+	router      *routing.Router
+	ports       *Ports
+	beforeState func() // optional
 }
 
-func start(t *testing.T, former []byte) process {
+func start(t *testing.T, snapshot []byte) process {
 	t.Helper()
 	config := local.Config{Peer: "p", TTL: time.Hour}
-	if former != nil {
-		state, err := fsm.Restore(bytes.NewReader(former))
+	if snapshot != nil {
+		state, err := fsm.Restore(bytes.NewReader(snapshot))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,7 +47,7 @@ func start(t *testing.T, former []byte) process {
 	}
 	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })
-	return process{balancer: b, router: routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second})}
+	return process{ports: Inherit(""), balancer: b, router: routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second})}
 }
 
 func (p process) open(t *testing.T, name string, publish bool) proxy.Session {
@@ -55,56 +62,63 @@ func (p process) open(t *testing.T, name string, publish bool) proxy.Session {
 	return s
 }
 
-// succeed has a new process take the place of the old one.
-func succeed(t *testing.T, old process) process {
+// fork returns the ports that a successor would inherit.
+func fork(t *testing.T, old *Ports) (*Successor, *Ports) {
 	t.Helper()
-	toNew, toOld := net.Pipe()
-	successor, predecessor := handover.NewSuccessor(toNew), handover.NewPredecessor(toOld)
-	ctx, cancel := context.WithCancel(t.Context())
-	left := make(chan struct{})
-	go func() {
-		defer close(left)
-		if err := successor.Await(ctx); err != nil {
-			t.Error(err)
-			return
+	ports := Inherit("")
+	successor, err := old.newSuccessor(func(files []*os.File) error {
+		for _, f := range files {
+			fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+			if err != nil {
+				return err
+			}
+			ports.inherited[f.Name()] = os.NewFile(uintptr(fd), f.Name())
 		}
-		old.router.SetBalancer(successor.Balancer(old.balancer))
-		_ = old.balancer.Close()
-		if old.beforeEstate != nil {
-			old.beforeEstate()
-		}
-		var state bytes.Buffer
-		if err := old.balancer.SaveState(&state); err != nil {
-			t.Error(err)
-		}
-		if err := successor.Give(ctx, handover.Estate{State: state.Bytes(), Sessions: old.router.Running()}); err != nil {
-			t.Error(err)
-		}
-		if err := successor.Leave(ctx); err != nil {
-			t.Error(err)
-		}
-		successor.Run(ctx, old.router)
-	}()
-	estate, err := predecessor.Ready(ctx)
+		return nil
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := start(t, estate.State)
-	predecessor.Mirror(next.router, estate.Sessions)
-	if err := errors.Join(predecessor.TakeOver(ctx), predecessor.Reading()); err != nil {
+	t.Cleanup(func() { _ = successor.close() })
+	return successor, ports
+}
+
+// restart hands over to a new process, which opens its ports with listen.
+func restart(t *testing.T, old process, listen ...func(*Ports)) process {
+	t.Helper()
+	successor, ports := fork(t, old.ports)
+	for _, open := range listen {
+		open(ports)
+	}
+	ctx, handedOver := t.Context(), make(chan error, 1)
+	var wg sync.WaitGroup
+	t.Cleanup(wg.Wait)
+	wg.Go(func() {
+		_, err := successor.await(ctx, readyTimeout, func(m message) bool { return m.Ready })
+		old.router.SetBalancer(successor.Balancer(old.balancer))
+		_ = old.balancer.Close()
+		if old.beforeState != nil {
+			old.beforeState()
+		}
+		var snapshot bytes.Buffer
+		err = errors.Join(err, old.balancer.SaveState(&snapshot))
+		handedOver <- errors.Join(err, successor.HandOver(ctx, State{Snapshot: snapshot.Bytes(), Sessions: old.router.Running()}))
+		successor.Run(ctx, old.router)
+	})
+	predecessor, state, err := ports.AwaitPredecessor(ctx)
+	if err != nil {
 		t.Fatal(err)
 	}
-	followed := make(chan struct{})
-	go func() {
-		defer close(followed)
-		predecessor.Run(ctx, next.router)
-	}()
-	t.Cleanup(func() {
-		cancel()
-		_, _ = toNew.Close(), toOld.Close()
-		<-left
-		<-followed
-	})
+	next := start(t, state.Snapshot)
+	next.ports = ports
+	predecessor.Mirror(next.router, state.Sessions)
+	if err = predecessor.TakeOver(ctx); err != nil {
+		t.Fatal(err)
+	}
+	wg.Go(func() { predecessor.Run(ctx, next.router) })
+	if err = <-handedOver; err != nil {
+		t.Fatal(err)
+	}
 	return next
 }
 
@@ -120,6 +134,7 @@ func (p process) placement(t *testing.T, name string) lb.PlacementStatus {
 }
 
 func TestSessionsRunOutInThePredecessor(t *testing.T) {
+	t.Parallel()
 	old := start(t, nil)
 	for _, id := range []lb.OriginID{"a", "b"} {
 		if err := old.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
@@ -131,7 +146,7 @@ func TestSessionsRunOutInThePredecessor(t *testing.T) {
 	ended.End(nil)
 	before := old.placement(t, "s")
 
-	next := succeed(t, succeed(t, old)) // the second while the first still has the sessions of the one before
+	next := restart(t, restart(t, old)) // the second while the first still has the sessions of the one before
 	now := next.placement(t, "s")
 	if now.Origin != before.Origin || now.Generation != before.Generation || now.Sessions != 2 || !now.Publishing {
 		t.Errorf("placement is %+v; want that of before, %+v, with 2 sessions", now, before)
@@ -171,8 +186,9 @@ func TestSessionsRunOutInThePredecessor(t *testing.T) {
 }
 
 func TestWhoConnectedBeforeIsPlacedByTheSuccessor(t *testing.T) {
+	t.Parallel()
 	old := start(t, nil)
-	next := succeed(t, old)
+	next := restart(t, old)
 	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
 		t.Fatal(err)
 	}
@@ -186,10 +202,11 @@ func TestWhoConnectedBeforeIsPlacedByTheSuccessor(t *testing.T) {
 }
 
 func TestWhoWaitsWhileItIsHandedOverIsServed(t *testing.T) {
+	t.Parallel()
 	old := start(t, nil)
 	waiting := make(chan proxy.Session, 1)
 	asks := make(chan struct{})
-	old.beforeEstate = func() {
+	old.beforeState = func() {
 		go func() {
 			close(asks)
 			waiting <- old.open(t, "early", true) // there is no origin yet
@@ -197,11 +214,49 @@ func TestWhoWaitsWhileItIsHandedOverIsServed(t *testing.T) {
 		<-asks
 		time.Sleep(10 * time.Millisecond) // that the question goes first is likely, and needed by nothing
 	}
-	next := succeed(t, old)
+	next := restart(t, old)
 	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {
 		t.Fatal(err)
 	}
 	session := <-waiting
 	proxytest.Eventually(t, "the successor knows the session", func() bool { return next.placement(t, "early").Sessions == 1 })
 	session.End(nil)
+}
+
+func TestSuccessorKeepsOnlyConfiguredPorts(t *testing.T) {
+	listen := func(p *Ports, flag string) net.Listener {
+		ln, err := p.ListenTCP(t.Context(), flag, "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = ln.Close() })
+		return ln
+	}
+	old := start(t, nil)
+	rtmp, http := listen(old.ports, "rtmp"), listen(old.ports, "http")
+	next := restart(t, old, func(p *Ports) { listen(p, "rtmp") })
+	defer runtime.KeepAlive(next) // finalizers would close the files
+	for ln, wantOpen := range map[net.Listener]bool{rtmp: true, http: false} {
+		_ = ln.Close()
+		conn, err := net.Dial("tcp", ln.Addr().String())
+		if err == nil {
+			_ = conn.Close()
+		}
+		if (err == nil) != wantOpen {
+			t.Errorf("dial %s: %v; want open = %t", ln.Addr(), err, wantOpen)
+		}
+	}
+}
+
+func TestSuccessorThatExitsEarlyIsReported(t *testing.T) {
+	lock, err := os.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = lock.Close() }()
+	cmd := exec.Command("sh", "-c", `test "$SRSX_INHERITED" = "link;lock" && exit 7`)
+	cmd.Env = []string{EnvInherited + "=stale"}
+	if _, err = Inherit("").StartSuccessor(t.Context(), cmd, lock); err == nil || !strings.Contains(err.Error(), "exit status 7") {
+		t.Errorf("StartSuccessor = %v; want exit status 7", err)
+	}
 }

@@ -1,7 +1,3 @@
-// Package handover joins two processes of one peer while one takes the place of the
-// other: the predecessor, whose sessions run out, and its successor, who has the ports and
-// decides. What the predecessor knew passes over once; from then on the successor holds,
-// shows and ends the predecessor's sessions as if they were its own.
 package handover
 
 import (
@@ -18,64 +14,74 @@ import (
 	"srsx/proxy/routing"
 )
 
-// Estate is what a predecessor leaves.
-type Estate struct {
-	// Epoch is the run of the peer as its cluster knows it, which goes on. 0: there is none.
-	Epoch uint64 `json:"epoch,omitempty"`
-	// State is what a peer alone knew; see local.Balancer.SaveState.
-	State    []byte            `json:"state,omitempty"`
-	Sessions []routing.Running `json:"sessions,omitempty"`
-	// Playlists is the numbering of HLS; see continuity.Tracker.Save.
-	Playlists []byte `json:"playlists,omitempty"`
+const (
+	// readyTimeout limits the successor's start: reading its configuration and opening its ports.
+	readyTimeout = 30 * time.Second
+	// stepTimeout limits each later step, which may include opening the backend.
+	stepTimeout = time.Minute
+	// sendTimeout is for a process that hangs. The state of a million streams takes less.
+	sendTimeout = 30 * time.Second
+	// updateInterval is much shorter than the time a placement outlives its last session.
+	updateInterval = 250 * time.Millisecond
+)
+
+// State is passed once from the predecessor to the successor.
+type State struct {
+	Epoch     uint64            `json:"epoch,omitempty"` // under which the peer holds its placements
+	Snapshot  []byte            `json:"state,omitempty"` // of the balancer, for -lb memory
+	Sessions  []routing.Running `json:"sessions,omitempty"`
+	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers
 }
 
-// message is what the two say to each other, a line of JSON each. One of its fields is
-// set. They may be of different versions: what one does not know it ignores.
+// message is one line of JSON with one field set. Unknown fields are ignored.
 type message struct {
-	// In this order, each once, by turns. The successor begins.
-	Ready   bool    `json:"ready,omitempty"`   // all that can fail before has succeeded
-	Estate  *Estate `json:"estate,omitempty"`  // the predecessor decides nothing any more
-	Serving bool    `json:"serving,omitempty"` // the successor can serve
-	Yours   bool    `json:"yours,omitempty"`   // the predecessor passes on what is not its own
-	Reading bool    `json:"reading,omitempty"` // the successor reads the UDP ports
+	// The handshake, in this order. The successor begins, and the two alternate.
+	Ready      bool   `json:"ready,omitempty"`   // configuration and ports are good
+	State      *State `json:"estate,omitempty"`  // the predecessor has closed its backend
+	Serving    bool   `json:"serving,omitempty"` // the successor has opened its backend
+	Forwarding bool   `json:"yours,omitempty"`   // the predecessor forwards unknown datagrams
+	Reading    bool   `json:"reading,omitempty"` // the successor reads the UDP ports
 
-	// From then on.
-	News   *news   `json:"news,omitempty"`   // to the successor
-	Want   *want   `json:"want,omitempty"`   // to the successor
-	Answer *answer `json:"answer,omitempty"` // to the predecessor
-	End    *end    `json:"end,omitempty"`    // to the predecessor
+	// To the successor.
+	Update  *update         `json:"news,omitempty"`
+	Acquire *acquireRequest `json:"want,omitempty"`
+
+	// To the predecessor.
+	Reply *acquireReply `json:"answer,omitempty"`
+	End   *endRequest   `json:"end,omitempty"`
 }
 
-// news is what has become of the predecessor's sessions.
-type news struct {
-	Begun   []routing.Running   `json:"begun,omitempty"`
-	Carried map[uint64][2]int64 `json:"carried,omitempty"` // bytes in and out since the last news, by id
+// update lists the changes in the predecessor's sessions.
+type update struct {
+	Started []routing.Running   `json:"begun,omitempty"`
+	Bytes   map[uint64][2]int64 `json:"carried,omitempty"` // in and out since the last update, by id
 	Ended   []uint64            `json:"ended,omitempty"`
 }
 
-func (n *news) isEmpty() bool { return len(n.Begun)+len(n.Carried)+len(n.Ended) == 0 }
+func (u *update) isEmpty() bool { return len(u.Started)+len(u.Bytes)+len(u.Ended) == 0 }
 
-// want is a client who had connected before, and now says what it wants.
-type want struct {
+// acquireRequest asks for the origin of a client that connected to the predecessor before the
+// handover and named its stream after it.
+type acquireRequest struct {
 	ID   uint64        `json:"id"`
 	Want lb.Want       `json:"want"`
 	Wait time.Duration `json:"wait"`
 }
 
-type answer struct {
+type acquireReply struct {
 	ID      uint64   `json:"id"`
 	Lease   lb.Lease `json:"lease"`
 	Refused string   `json:"refused,omitempty"` // why there is no lease
 }
 
-// end asks the predecessor to end a session.
-type end struct {
+// endRequest asks the predecessor to end a session.
+type endRequest struct {
 	ID     uint64 `json:"id"`
 	Reason string `json:"reason"`
 }
 
-// reason is the error that a text was.
-func (e end) reason() error {
+// reason maps the text back to its error value.
+func (e endRequest) reason() error {
 	for _, known := range []error{
 		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrShutdown,
 	} {
@@ -86,11 +92,11 @@ func (e end) reason() error {
 	return errors.New(e.Reason)
 }
 
-// link carries messages. One goroutine at a time receives.
+// link is the control connection. Only one goroutine may receive at a time.
 type link struct {
-	conn  net.Conn
-	in    *json.Decoder
-	early []message // that came before the turn of others
+	conn    net.Conn
+	in      *json.Decoder
+	backlog []message // received during the handshake, but not part of it
 
 	mu  sync.Mutex // guards out
 	out *json.Encoder
@@ -99,9 +105,6 @@ type link struct {
 func newLink(conn net.Conn) link {
 	return link{conn: conn, in: json.NewDecoder(conn), out: json.NewEncoder(conn)}
 }
-
-// sendTimeout is for a process that hangs; the state of a million streams passes in less.
-const sendTimeout = 30 * time.Second
 
 func (l *link) send(m message) error {
 	l.mu.Lock()
@@ -112,10 +115,9 @@ func (l *link) send(m message) error {
 	return l.out.Encode(m)
 }
 
-// receive returns the next message.
 func (l *link) receive(ctx context.Context) (m message, err error) {
-	if len(l.early) > 0 {
-		m, l.early = l.early[0], l.early[1:]
+	if len(l.backlog) > 0 {
+		m, l.backlog = l.backlog[0], l.backlog[1:]
 		return m, nil
 	}
 	return l.read(ctx)
@@ -129,19 +131,25 @@ func (l *link) read(ctx context.Context) (m message, err error) {
 	return m, err
 }
 
-// turn returns the message that is due. Others are for later.
-func (l *link) turn(ctx context.Context, due func(message) bool) (message, error) {
+// exchange is one step of the handshake: it sends m and waits for the expected message.
+func (l *link) exchange(ctx context.Context, m message, expected func(message) bool) (message, error) {
+	if err := l.send(m); err != nil {
+		return message{}, fmt.Errorf("handover: %w", err)
+	}
+	return l.await(ctx, stepTimeout, expected)
+}
+
+func (l *link) await(ctx context.Context, timeout time.Duration, expected func(message) bool) (message, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	for {
 		m, err := l.read(ctx)
 		if err != nil {
 			return m, fmt.Errorf("handover: %w", err)
 		}
-		if due(m) {
+		if expected(m) {
 			return m, nil
 		}
-		l.early = append(l.early, m)
+		l.backlog = append(l.backlog, m)
 	}
 }
-
-// Close ends the link. The other process goes on by itself.
-func (l *link) Close() error { return l.conn.Close() }

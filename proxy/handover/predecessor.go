@@ -3,6 +3,7 @@ package handover
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -10,64 +11,74 @@ import (
 	"srsx/proxy/routing"
 )
 
-// Predecessor is the process whose place this one takes. Ready, Mirror, TakeOver, Reading
-// and Run are called in this order.
+// Predecessor is the new process's handle on the old one.
 type Predecessor struct {
 	link
-	mirrors map[uint64]*routing.Mirror // by the predecessor's id of the session
+
+	udp     map[string]*sharedSocket
+	mirrors map[uint64]*routing.Mirror // by session id
 }
 
-// NewPredecessor returns the predecessor at the other end of a connection.
-func NewPredecessor(conn net.Conn) *Predecessor {
-	return &Predecessor{link: newLink(conn), mirrors: make(map[uint64]*routing.Mirror)}
-}
-
-// Ready tells that this process can begin, and returns what it gets.
-func (p *Predecessor) Ready(ctx context.Context) (Estate, error) {
-	if err := p.send(message{Ready: true}); err != nil {
-		return Estate{}, err
+// AwaitPredecessor reports that this process is ready, and waits for the predecessor's state. From
+// then on a failure ends both processes, so do everything else that can fail first. It returns nil
+// if this process was not started by a hot restart.
+func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, error) {
+	if p.inherited[linkName] == nil {
+		return nil, State{}, nil
 	}
-	m, err := p.turn(ctx, func(m message) bool { return m.Estate != nil })
+	conn, err := net.FileConn(p.inherited[linkName])
+	for _, f := range p.inherited { // duplicated by now, or no longer configured
+		_ = f.Close()
+	}
 	if err != nil {
-		return Estate{}, err
+		return nil, State{}, fmt.Errorf("%s: %w", EnvInherited, err)
 	}
-	return *m.Estate, nil
+	old := &Predecessor{link: newLink(conn), udp: p.udp, mirrors: make(map[uint64]*routing.Mirror)}
+	m, err := old.exchange(ctx, message{Ready: true}, func(m message) bool { return m.State != nil })
+	if err != nil {
+		return nil, State{}, errors.Join(err, conn.Close())
+	}
+	return old, *m.State, nil
 }
 
-// TakeOver returns when this process may serve.
-func (p *Predecessor) TakeOver(ctx context.Context) error {
-	if err := p.send(message{Serving: true}); err != nil {
-		return err
-	}
-	_, err := p.turn(ctx, func(m message) bool { return m.Yours })
-	return err
-}
-
-// Reading tells that this process reads the UDP ports.
-func (p *Predecessor) Reading() error { return p.send(message{Reading: true}) }
-
-// Mirror has sessions of the predecessor held, shown and ended here.
+// Mirror registers sessions of the predecessor with the router of this process.
 func (p *Predecessor) Mirror(router *routing.Router, sessions []routing.Running) {
 	for _, running := range sessions {
 		mirror, err := router.Mirror(running)
-		if err != nil { // this process is ending, too
-			_ = p.send(message{End: &end{running.ID, err.Error()}})
+		if err != nil { // this process is shutting down
+			_ = p.send(message{End: &endRequest{running.ID, err.Error()}})
 			continue
 		}
 		p.mirrors[running.ID] = mirror
 		context.AfterFunc(mirror.Context(), func() {
 			if cause := context.Cause(mirror.Context()); !errors.Is(cause, context.Canceled) {
-				_ = p.send(message{End: &end{running.ID, cause.Error()}})
+				_ = p.send(message{End: &endRequest{running.ID, cause.Error()}})
 			}
 		})
 	}
 }
 
-// Run follows the predecessor until it ends, or ctx does.
+// TakeOver returns when this process may start serving.
+func (p *Predecessor) TakeOver(ctx context.Context) error {
+	_, err := p.exchange(ctx, message{Serving: true}, func(m message) bool { return m.Forwarding })
+	return err
+}
+
+// Run completes the handshake once the UDP sockets are started. It then keeps the mirrors up to
+// date until the predecessor exits or ctx ends.
 func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
+	defer p.conn.Close()
+	for _, s := range p.udp {
+		select {
+		case <-s.Started():
+		case <-ctx.Done():
+		}
+	}
+	_ = p.send(message{Reading: true}) // if the predecessor is gone, receive fails too
+
 	ctx, cancel := context.WithCancel(ctx)
-	var answering sync.WaitGroup
-	defer answering.Wait()
+	var requests sync.WaitGroup
+	defer requests.Wait()
 	defer cancel()
 	defer func() {
 		for _, mirror := range p.mirrors {
@@ -79,23 +90,22 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 		switch {
 		case err != nil:
 			return
-		case m.News != nil:
-			p.learn(router, m.News) //nolint:contextcheck // a session ends when it does in the other process
-		case m.Want != nil:
-			answering.Go(func() { p.answer(ctx, router, m.Want) })
-		default:
+		case m.Update != nil:
+			p.apply(router, m.Update) //nolint:contextcheck // a mirror lives as long as its session
+		case m.Acquire != nil:
+			requests.Go(func() { p.acquire(ctx, router, m.Acquire) })
 		}
 	}
 }
 
-func (p *Predecessor) learn(router *routing.Router, n *news) {
-	p.Mirror(router, n.Begun)
-	for id, bytes := range n.Carried {
+func (p *Predecessor) apply(router *routing.Router, u *update) {
+	p.Mirror(router, u.Started)
+	for id, bytes := range u.Bytes {
 		if mirror := p.mirrors[id]; mirror != nil {
 			mirror.Count(bytes[0], bytes[1])
 		}
 	}
-	for _, id := range n.Ended {
+	for _, id := range u.Ended {
 		if mirror := p.mirrors[id]; mirror != nil {
 			mirror.Close()
 			delete(p.mirrors, id)
@@ -103,24 +113,24 @@ func (p *Predecessor) learn(router *routing.Router, n *news) {
 	}
 }
 
-// answer finds the origin of a client who is at the predecessor, and holds the stream until
-// its session is known.
-func (p *Predecessor) answer(ctx context.Context, router *routing.Router, w *want) {
+// acquire finds the origin for a client of the predecessor. It holds the placement long enough for
+// an update to bring the session.
+func (p *Predecessor) acquire(ctx context.Context, router *routing.Router, w *acquireRequest) {
 	wait, cancel := context.WithTimeout(ctx, w.Wait)
 	defer cancel()
 	lease, err := router.Balancer().Acquire(wait, w.Want)
 	if err != nil {
-		_ = p.send(message{Answer: &answer{ID: w.ID, Refused: err.Error()}})
+		_ = p.send(message{Reply: &acquireReply{ID: w.ID, Refused: err.Error()}})
 		return
 	}
 	defer router.Balancer().Release(lease)
-	told := lease
-	told.Created = false // it cannot be undone from there
-	if p.send(message{Answer: &answer{ID: w.ID, Lease: told}}) != nil {
+	remote := lease
+	remote.Created = false // the predecessor cannot undo the placement
+	if p.send(message{Reply: &acquireReply{ID: w.ID, Lease: remote}}) != nil {
 		return
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(4 * newsPace):
+	case <-time.After(4 * updateInterval):
 	}
 }

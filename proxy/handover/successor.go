@@ -2,8 +2,13 @@ package handover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,63 +16,107 @@ import (
 	"srsx/proxy/routing"
 )
 
-// Successor is the process that takes the place of this one. Await, Give, Leave and Run
-// are called in this order.
+// Successor is the old process's handle on the new one.
 type Successor struct {
 	link
-	told map[uint64][2]int64 // sessions that it knows, with their bytes
 
-	asking sync.Mutex // guards what follows
-	asked  map[uint64]chan answer
-	lastID uint64
-	over   chan struct{} // closed when it answers no more
+	PID int
+
+	tunnels  map[*sharedSocket]net.Conn
+	reported map[uint64][2]int64 // bytes in and out of each session, as last sent
+	done     chan struct{}       // closed when Run returns
+
+	mu      sync.Mutex // guards the fields below
+	pending map[uint64]chan acquireReply
+	lastID  uint64
 }
 
-// NewSuccessor returns the successor at the other end of a connection.
-func NewSuccessor(conn net.Conn) *Successor {
-	return &Successor{link: newLink(conn), told: make(map[uint64][2]int64), asked: make(map[uint64]chan answer), over: make(chan struct{})}
+// StartSuccessor runs cmd with the ports and the lock, and waits until it is ready. After an error
+// the new process is gone and nothing has changed.
+func (p *Ports) StartSuccessor(ctx context.Context, cmd *exec.Cmd, lock *os.File) (*Successor, error) {
+	s, err := p.newSuccessor(func(files []*os.File) error {
+		var names []string
+		for _, f := range files {
+			names = append(names, f.Name())
+		}
+		cmd.ExtraFiles = append(slices.Clone(files), lock)
+		cmd.Env = append(cmd.Environ(), EnvInherited+"="+strings.Join(append(names, lockName), nameSeparator))
+		return cmd.Start()
+	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err = s.await(ctx, readyTimeout, func(m message) bool { return m.Ready }); err != nil {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // sets ProcessState
+		return nil, errors.Join(fmt.Errorf("%s: %s: %w", cmd.Path, cmd.ProcessState, err), s.close())
+	}
+	s.PID = cmd.Process.Pid
+	go func() { _ = cmd.Wait() }() // reap it if it exits first
+	return s, nil
 }
 
-// Await returns when the successor could begin. Until then nothing has changed.
-func (s *Successor) Await(ctx context.Context) error {
-	_, err := s.turn(ctx, func(m message) bool { return m.Ready })
+// newSuccessor calls start with the files to inherit. They are closed afterwards, or the link
+// would stay open when the successor dies.
+func (p *Ports) newSuccessor(start func([]*os.File) error) (*Successor, error) {
+	conn, theirs, err := socketPair(linkName)
+	if err != nil {
+		return nil, err
+	}
+	s := &Successor{
+		link: newLink(conn), tunnels: make(map[*sharedSocket]net.Conn),
+		done: make(chan struct{}), pending: make(map[uint64]chan acquireReply),
+	}
+	files, err := p.export(s.tunnels)
+	files = append(files, theirs)
+	if err == nil {
+		err = start(files)
+	}
+	for _, f := range files {
+		_ = f.Close()
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.close())
+	}
+	return s, nil
+}
+
+func (s *Successor) close() error {
+	err := s.conn.Close()
+	for _, conn := range s.tunnels {
+		err = errors.Join(err, conn.Close())
+	}
 	return err
 }
 
-// Give hands the estate over, and returns when the successor can serve.
-func (s *Successor) Give(ctx context.Context, e Estate) error {
-	for _, running := range e.Sessions {
-		s.told[running.ID] = [2]int64{running.BytesIn, running.BytesOut}
+// HandOver sends the state and returns when the successor serves. This process reads the UDP ports
+// until the successor does, so that no flow stalls.
+func (s *Successor) HandOver(ctx context.Context, state State) error {
+	s.diff(state.Sessions) // the baseline for updates
+	if _, err := s.exchange(ctx, message{State: &state}, func(m message) bool { return m.Serving }); err != nil {
+		return err
 	}
-	if err := s.send(message{Estate: &e}); err != nil {
-		return fmt.Errorf("handover: %w", err)
+	for socket, conn := range s.tunnels {
+		socket.share(conn)
 	}
-	_, err := s.turn(ctx, func(m message) bool { return m.Serving })
-	return err
+	if _, err := s.exchange(ctx, message{Forwarding: true}, func(m message) bool { return m.Reading }); err != nil {
+		return err
+	}
+	for socket := range s.tunnels {
+		socket.Stop()
+	}
+	return nil
 }
 
-// Leave has the successor serve, and returns when it reads the UDP ports.
-func (s *Successor) Leave(ctx context.Context) error {
-	if err := s.send(message{Yours: true}); err != nil {
-		return fmt.Errorf("handover: %w", err)
-	}
-	_, err := s.turn(ctx, func(m message) bool { return m.Reading })
-	return err
-}
-
-// newsPace is how often the successor learns of sessions. A stream outlives its last
-// session by more.
-const newsPace = 250 * time.Millisecond
-
-// Run tells the successor of the sessions here and ends those that it wants ended, until
-// ctx ends or the successor does. The sessions go on then.
+// Run reports the sessions of this process and ends them on request, until the successor exits or
+// ctx ends. The sessions outlive it.
 func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 	ctx, cancel := context.WithCancel(ctx)
-	var telling sync.WaitGroup
-	defer telling.Wait()
+	var updates sync.WaitGroup
+	defer updates.Wait()
 	defer cancel()
-	telling.Go(func() { s.tell(ctx, router) })
-	defer close(s.over)
+	updates.Go(func() { s.sendUpdates(ctx, router) })
+	defer close(s.done)
 	for {
 		m, err := s.receive(ctx)
 		switch {
@@ -75,111 +124,106 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 			return
 		case m.End != nil:
 			router.End(m.End.ID, m.End.reason())
-		case m.Answer != nil:
-			s.asking.Lock()
-			if waiting := s.asked[m.Answer.ID]; waiting != nil {
-				waiting <- *m.Answer // it has room
+		case m.Reply != nil:
+			s.mu.Lock()
+			if reply := s.pending[m.Reply.ID]; reply != nil {
+				reply <- *m.Reply // buffered
 			}
-			s.asking.Unlock()
-		default:
+			s.mu.Unlock()
 		}
 	}
 }
 
-func (s *Successor) tell(ctx context.Context, router *routing.Router) {
-	pace := time.NewTicker(newsPace)
-	defer pace.Stop()
+func (s *Successor) sendUpdates(ctx context.Context, router *routing.Router) {
+	ticker := time.NewTicker(updateInterval)
+	defer ticker.Stop()
 	for {
-		if n := s.news(router.Running()); !n.isEmpty() && s.send(message{News: &n}) != nil {
+		if u := s.diff(router.Running()); !u.isEmpty() && s.send(message{Update: &u}) != nil {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-pace.C:
+		case <-ticker.C:
 		}
 	}
 }
 
-// news compares what runs with what the successor knows.
-func (s *Successor) news(sessions []routing.Running) news {
-	n := news{Carried: make(map[uint64][2]int64)}
+// diff returns the changes since its last call.
+func (s *Successor) diff(sessions []routing.Running) update {
+	u := update{Bytes: make(map[uint64][2]int64)}
 	now := make(map[uint64][2]int64, len(sessions))
 	for _, running := range sessions {
 		bytes := [2]int64{running.BytesIn, running.BytesOut}
 		now[running.ID] = bytes
-		before, known := s.told[running.ID]
+		before, known := s.reported[running.ID]
 		switch {
 		case !known:
-			n.Begun = append(n.Begun, running)
+			u.Started = append(u.Started, running)
 		case before != bytes:
-			n.Carried[running.ID] = [2]int64{bytes[0] - before[0], bytes[1] - before[1]}
-		default:
+			u.Bytes[running.ID] = [2]int64{bytes[0] - before[0], bytes[1] - before[1]}
 		}
 	}
-	for id := range s.told {
+	for id := range s.reported {
 		if _, runs := now[id]; !runs {
-			n.Ended = append(n.Ended, id)
+			u.Ended = append(u.Ended, id)
 		}
 	}
-	s.told = now
-	return n
+	s.reported = now
+	return u
 }
 
-// Balancer returns what the router has to follow from now on: the successor decides for
-// clients who had connected before. Former answers reads, as it last was.
-func (s *Successor) Balancer(former lb.Balancer) lb.Balancer { return deciding{former, s} }
+// Balancer returns a balancer that forwards Acquire to the successor. The old balancer still
+// answers reads, from its last state.
+func (s *Successor) Balancer(old lb.Balancer) lb.Balancer { return remoteBalancer{old, s} }
 
-type deciding struct {
+type remoteBalancer struct {
 	lb.Balancer // closed, or about to be
 
 	successor *Successor
 }
 
-// Acquire implements lb.Balancer. Every refusal is lb.ErrUndecided: the client may come
-// again, and finds the successor.
-func (d deciding) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
-	s := d.successor
-	waiting := make(chan answer, 1)
-	s.asking.Lock()
+// Acquire wraps every error in lb.ErrUndecided, because a client that retries reaches the
+// successor.
+func (b remoteBalancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
+	s := b.successor
+	reply := make(chan acquireReply, 1)
+	s.mu.Lock()
 	s.lastID++
 	id := s.lastID
-	s.asked[id] = waiting
-	s.asking.Unlock()
+	s.pending[id] = reply
+	s.mu.Unlock()
 	defer func() {
-		s.asking.Lock()
-		delete(s.asked, id)
-		s.asking.Unlock()
+		s.mu.Lock()
+		delete(s.pending, id)
+		s.mu.Unlock()
 	}()
 	wait := time.Minute
 	if deadline, ok := ctx.Deadline(); ok {
 		wait = time.Until(deadline)
 	}
-	if err := s.send(message{Want: &want{ID: id, Want: w, Wait: wait}}); err != nil {
+	if err := s.send(message{Acquire: &acquireRequest{ID: id, Want: w, Wait: wait}}); err != nil {
 		return lb.Lease{}, fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 	}
 	select {
-	case a := <-waiting:
+	case a := <-reply:
 		if a.Refused != "" {
 			return lb.Lease{}, fmt.Errorf("%w: %s", lb.ErrUndecided, a.Refused)
 		}
 		return a.Lease, nil
-	case <-s.over:
-		return lb.Lease{}, fmt.Errorf("%w: the process that decided has ended", lb.ErrUndecided)
+	case <-s.done:
+		return lb.Lease{}, fmt.Errorf("%w: the new process has exited", lb.ErrUndecided)
 	case <-ctx.Done():
 		return lb.Lease{}, fmt.Errorf("%w: %w", lb.ErrUndecided, ctx.Err())
 	}
 }
 
-// Release has nothing to do: the successor holds what the sessions here are on, for as long
-// as it hears of them.
-func (deciding) Release(lb.Lease) {}
+// Release and Inherit do nothing, because the successor's mirrors hold the placements.
+func (remoteBalancer) Release(lb.Lease) {}
 
-// Inherit has nothing to do either.
-func (deciding) Inherit(lb.Lease) {}
+func (remoteBalancer) Inherit(lb.Lease) {}
 
-// Events has none: the successor says which sessions are to end.
-func (deciding) Events() (events <-chan lb.Event, cancel func()) { return nil, func() {} }
+// Events returns no events, because the successor decides which sessions end.
+func (remoteBalancer) Events() (events <-chan lb.Event, cancel func()) { return nil, func() {} }
 
-// Decisive implements lb.Balancer.
-func (deciding) Decisive() error { return nil }
+func (remoteBalancer) Decisive() error { return nil }

@@ -1,0 +1,239 @@
+// Package agent runs a peer. It wires the other packages together, starts and stops them in order,
+// and handles the signals for reload and hot restart. Start reading at agent.run.
+// agent is one running peer. Plain fields are set during the start and not changed afterwards.
+package agent
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+	"golang.org/x/sync/errgroup"
+
+	"srsx/cluster"
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/certs"
+	"srsx/proxy/datagram"
+	"srsx/proxy/edge"
+	"srsx/proxy/handover"
+	"srsx/proxy/hook"
+	"srsx/proxy/httpstream"
+	"srsx/proxy/identify"
+	"srsx/proxy/netloop"
+	"srsx/proxy/otlp"
+	"srsx/proxy/routing"
+	"srsx/proxy/srt"
+	"srsx/proxy/webrtc"
+)
+
+type agent struct {
+	process  command.Process
+	source   config.Source
+	config   *config.Config // as at the start; a reload does not replace it
+	log      *slog.Logger
+	level    slog.LevelVar
+	logTail  logTail
+	registry *prometheus.Registry
+
+	dir     *cluster.DataDir
+	node    string
+	address string                      // host at which other peers reach this one
+	certs   *certs.Store                // nil without TLS
+	acme    *certs.ACME                 // nil without -acme
+	tcp     map[string]net.Listener     // by flag
+	udp     map[string]*datagram.Socket // by flag
+
+	balancer  balancer
+	group     peerGroup  // nil with -lb memory
+	raft      *raftGroup // nil without -lb raft
+	peerAddrs peerAddrs
+	router    *routing.Router
+	hooks     *hook.Hooks
+
+	vhosts       identify.VHosts
+	localKey     httpstream.HintKey // signs while there is no shared secret
+	admin        *admin.Server
+	board        edge.Board
+	http         *httpstream.Server // nil if off
+	webrtc       *webrtc.Server     // nil if off
+	peerHandlers atomic.Pointer[[]func(request []byte) []byte]
+
+	unencrypted      bool        // the cluster has no key
+	openRegistration atomic.Bool // origins register without a token
+
+	tasks         *errgroup.Group // the first error stops the peer
+	servers       sync.WaitGroup  // done when the last TCP client has gone
+	adminDone     chan struct{}   // closed after the last request to the system API
+	closing       atomic.Bool     // listeners are being closed on purpose
+	stopExclusive func()          // ends the tasks that only one process of a peer may run
+	backendClosed sync.Once
+
+	ports       *handover.Ports
+	predecessor *handover.Predecessor // nil unless started by a hot restart
+	inherited   handover.State
+	successors  chan *handover.Successor // receives the successor when it is ready
+	restarting  atomic.Bool
+
+	staticMu sync.Mutex
+	static   map[lb.OriginID]lb.Registration // guarded by staticMu; as last registered
+}
+
+func newAgent(p command.Process, source config.Source, c *config.Config) *agent {
+	a := &agent{
+		process: p, source: source, config: c, registry: newRegistry(p.Version),
+		tcp: make(map[string]net.Listener), udp: make(map[string]*datagram.Socket),
+		adminDone: make(chan struct{}), static: make(map[lb.OriginID]lb.Registration),
+		ports: handover.Inherit(c.Inherited), successors: make(chan *handover.Successor, 1),
+	}
+	a.level.Set(c.LogLevel)
+	a.log = newLogger(p.Stderr, &a.logTail, &a.level)
+	a.openRegistration.Store(c.Access().AnybodyRegisters())
+	return a
+}
+
+// run opens the peer's resources, serves until a signal or an error, and closes them in reverse.
+func (a *agent) run(ctx context.Context) (err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err = a.openDataDir(); err != nil {
+		return err
+	}
+	defer a.dir.Close() //nolint:errcheck // the lock is released on exit anyway
+	if err = a.loadIdentity(ctx); err != nil {
+		return err
+	}
+	// Ports come before the backend, so that a port in use fails the start without side effects.
+	defer a.closeUDP()
+	defer a.closeListeners()
+	if err = a.listen(ctx); err != nil {
+		return err
+	}
+	runtime.GOMAXPROCS(netloop.Processors())
+	if a.predecessor, a.inherited, err = a.ports.AwaitPredecessor(ctx); err != nil {
+		return err
+	}
+	if err = a.openBackend(ctx); err != nil {
+		return err
+	}
+	defer a.closeBackend(ctx) // after the sessions, which release their placements to it
+	a.peerAddrs.ready.Store(true)
+	traces, err := otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
+	if err != nil {
+		return err
+	}
+	var tracer trace.Tracer // a nil interface when tracing is off
+	if traces != nil {
+		defer a.flushTraces(ctx, traces)
+		tracer = traces
+	}
+	a.openRouter(tracer) //nolint:contextcheck // a mirror lives as long as its session
+	return a.serve(ctx)
+}
+
+func (a *agent) openRouter(tracer trace.Tracer) {
+	c := a.config
+	a.hooks = hook.New(a.node, a.log, a.registry)
+	a.hooks.Configure(c.Hooks.Config())
+	limits := c.Limits.Clients()
+	limits.Exempt = a.isProxyOrPeer
+	a.router = routing.New(a.balancer, routing.Config{
+		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks,
+		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
+		Tracer: tracer,
+	})
+	if a.predecessor != nil {
+		a.predecessor.Mirror(a.router, a.inherited.Sessions)
+	}
+}
+
+// serve starts all tasks and waits for them.
+func (a *agent) serve(ctx context.Context) error {
+	forced, force := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer force(nil)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	a.tasks, ctx = errgroup.WithContext(ctx)
+	defer context.AfterFunc(ctx, a.closeListeners)()
+
+	exclusive, stop := context.WithCancel(ctx)
+	defer stop()
+	var running sync.WaitGroup
+	a.stopExclusive = func() { stop(); running.Wait() }
+	if a.group != nil {
+		a.goCounted(&running, func() error { return a.group.serve(exclusive) })
+		a.goCounted(&running, func() error { a.group.runBalancer(exclusive); return nil })
+	}
+	if err := a.registerStatic(ctx); err != nil {
+		return err
+	}
+	a.admin = a.newAdmin()
+	a.tasks.Go(func() error { return a.router.Run(ctx) })
+	a.tasks.Go(func() error { return a.admin.Run(ctx) })
+	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
+	if err := a.startServing(ctx); err != nil {
+		return err
+	}
+	if a.acme != nil { // after the servers, which answer its challenges
+		a.goCounted(&running, func() error { return a.acme.Run(exclusive) })
+	}
+	a.announce(ctx)
+	a.tasks.Go(func() error { return a.handleSignals(ctx, forced, force) })
+	return a.wait(ctx, forced)
+}
+
+// goCounted starts a task that wg can also wait for.
+func (a *agent) goCounted(wg *sync.WaitGroup, task func() error) {
+	wg.Add(1)
+	a.tasks.Go(func() error {
+		defer wg.Done()
+		return task()
+	})
+}
+
+// announce logs the listeners and the warnings, and reports that the peer is ready.
+func (a *agent) announce(ctx context.Context) {
+	for _, flag := range slices.Sorted(maps.Keys(a.tcp)) {
+		a.log.InfoContext(ctx, "listening", "for", flag, "addr", a.tcp[flag].Addr().String())
+	}
+	if s := a.udp["srt"]; s != nil {
+		a.log.InfoContext(ctx, "listening", "for", "srt", "addr", s.Addr().String())
+	}
+	a.warnSmallBuffers(ctx)
+	for _, warning := range a.securityWarnings() {
+		a.log.WarnContext(ctx, "INSECURE", "why", warning)
+	}
+	if a.config.Dev {
+		a.printDevHelp(a.process.Stdout)
+	}
+	// This line comes last, because scripts wait for it before they read the others.
+	a.log.InfoContext(ctx, "ready", "node", a.node, "version", a.process.Version)
+	if a.predecessor == nil { // otherwise the predecessor notifies systemd
+		a.notifySystemd(ctx, "READY=1")
+	}
+}
+
+// notifySystemd implements sd_notify(3).
+func (a *agent) notifySystemd(ctx context.Context, state string) {
+	if a.config.NotifySocket == "" {
+		return
+	}
+	conn, err := (&net.Dialer{}).DialContext(ctx, "unixgram", a.config.NotifySocket)
+	if err == nil {
+		_, err = conn.Write([]byte(state))
+		err = errors.Join(err, conn.Close())
+	}
+	if err != nil {
+		a.log.WarnContext(ctx, "systemd not notified", "err", err)
+	}
+}

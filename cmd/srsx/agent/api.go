@@ -1,0 +1,58 @@
+package agent
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"time"
+
+	"srsx/proxy/admin"
+	"srsx/proxy/console"
+	"srsx/proxy/listen"
+)
+
+func (a *agent) newAdmin() *admin.Server {
+	a.registry.MustRegister(admin.NewCollector(a.balancer), &a.board)
+	cfg := admin.Config{
+		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console.Handler(a.consolePorts()),
+		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Examine: a.runDoctor, Notes: a.debugFiles,
+		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
+		OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
+		Leader: func() string { return a.node },
+		States: func() map[string]string { return map[string]string{} },
+	}
+	if g := a.group; g != nil {
+		cfg.AskPeers, cfg.Leader, cfg.States, cfg.Shared = g.AskEach, g.leader, g.states, stateAPI{g}
+	}
+	if a.raft != nil {
+		cfg.Cluster = clusterAPI{a.raft.Peer, a.leave}
+	}
+	return admin.NewServer(cfg)
+}
+
+func (a *agent) startAPIs(ctx context.Context) {
+	a.serveTCP(ctx, "system-api", func(ctx context.Context, ln net.Listener) error {
+		defer close(a.adminDone)
+		return a.admin.Serve(ctx, ln)
+	})
+
+	api := http.NewServeMux()
+	api.Handle("/api/v1/versions", a.admin.Versions())
+	api.Handle("/api/v1/", a.admin.SRS())
+	if a.webrtc != nil {
+		api.Handle("/", a.webrtc)
+	}
+	a.serveHTTP(ctx, "api", api)
+
+	profiler := http.NewServeMux()
+	profiler.HandleFunc("/debug/pprof/", pprof.Index)
+	profiler.HandleFunc("/debug/pprof/profile", pprof.Profile)
+	profiler.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	a.serveHTTP(ctx, "pprof", profiler)
+}
+
+func (a *agent) serveHTTP(ctx context.Context, flag string, handler http.Handler) {
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
+	a.serveTCP(ctx, flag, func(ctx context.Context, ln net.Listener) error { return listen.ServeHTTP(ctx, ln, server) })
+}

@@ -1,0 +1,158 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clusterpeer "srsx/cluster/peer"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/local"
+	"srsx/lb/replicated"
+	"srsx/proxy/admin"
+)
+
+// balancer is an lb.Balancer whose policy can be reloaded.
+type balancer interface {
+	lb.Balancer
+	SetPolicy(p fsm.Policy)
+}
+
+// peerGroup is the set of peers that share state with this one, through Raft or Redis.
+type peerGroup interface {
+	SharedLog
+
+	serve(ctx context.Context) error
+	runBalancer(ctx context.Context)
+
+	Decisive() error
+	Barrier(ctx context.Context) error
+	Freshness() admin.Freshness
+	writeSnapshot(w io.Writer) error
+	RestoreSnapshot(ctx context.Context, r io.Reader) error
+
+	// AskMedia returns one answer from the other peers; AskEach yields all, by peer name.
+	AskMedia(ctx context.Context, request []byte) []byte
+	AskEach(ctx context.Context, request []byte) iter.Seq2[string, []byte]
+
+	members() []admin.Member   // may query the other peers
+	states() map[string]string // by name, from local knowledge
+	leader() string            // empty if there is none
+	otherAddrs() map[netip.Addr]bool
+}
+
+// openBackend opens the balancer that -lb selects.
+func (a *agent) openBackend(ctx context.Context) error {
+	c := a.config
+	if c.Clustered() {
+		return a.openRaft(ctx)
+	}
+	if clusterpeer.Belongs(a.dir) {
+		a.log.WarnContext(ctx, "this peer belongs to a cluster and runs without it: start it with -lb raft", "data_dir", a.config.DataDir)
+	}
+	if c.LB == "redis" {
+		return a.openRedis(ctx)
+	}
+	return a.openLocal() //nolint:contextcheck // it outlives ctx; Close ends it
+}
+
+func (a *agent) openLocal() error {
+	c := a.config
+	cfg := local.Config{Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State()}
+	if len(a.inherited.Snapshot) > 0 {
+		var err error
+		if cfg.Former, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot)); err != nil {
+			return fmt.Errorf("restore the state of the old process: %w", err)
+		}
+		for _, o := range cfg.Former.Origins() {
+			if o.Static { // so that applyStatic removes it if it is no longer configured
+				a.static[o.ID] = lb.Registration{Origin: o}
+			}
+		}
+	}
+	a.balancer = local.New(cfg)
+	a.inherited.Snapshot = nil
+	return nil
+}
+
+// newReplicated returns the balancer of a peer group. After a hot restart it keeps the
+// predecessor's epoch, so that the placements which the peer holds stay valid.
+func (a *agent) newReplicated() *replicated.Balancer {
+	a.inherited.Epoch = cmp.Or(a.inherited.Epoch, newEpoch())
+	return replicated.New(replicated.Config{
+		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
+		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL,
+	})
+}
+
+func newEpoch() uint64 { return uint64(time.Now().UnixMilli()) }
+
+func (a *agent) closeBackend(ctx context.Context) {
+	a.backendClosed.Do(func() {
+		_ = a.balancer.Close()
+		if a.raft == nil {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+		defer cancel()
+		if err := a.raft.Shutdown(ctx); err != nil {
+			a.log.WarnContext(ctx, "cluster shutdown failed", "err", err)
+		}
+	})
+}
+
+// vitals returns the figures that this peer reports to the others.
+func (a *agent) vitals() clusterpeer.Vitals {
+	streams := 0
+	for _, o := range a.balancer.Origins() {
+		streams += o.Streams
+	}
+	sessions := 0
+	if a.router != nil {
+		sessions, _ = a.router.Counts()
+	}
+	return clusterpeer.Vitals{Streams: streams, Sessions: sessions, Insecure: len(a.securityWarnings()) > 0}
+}
+
+func (a *agent) members() []admin.Member {
+	if a.group != nil {
+		return a.group.members()
+	}
+	v := a.vitals()
+	return []admin.Member{{
+		Name: a.node, Addr: a.address, State: "alive", Role: "leader", Version: a.process.Version,
+		Leader: true, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
+	}}
+}
+
+// peerAddrs caches the addresses of the other peers for a second.
+type peerAddrs struct {
+	ready atomic.Bool // the backend is open; listeners accept before that
+
+	mu    sync.Mutex
+	addrs map[netip.Addr]bool // guarded by mu
+	read  time.Time           // guarded by mu
+}
+
+// isProxyOrPeer reports whether an address carries the traffic of many clients, which exempts it
+// from the per-client limits.
+func (a *agent) isProxyOrPeer(addr netip.Addr) bool {
+	if a.config.Trusted.Contains(addr) {
+		return true
+	}
+	p := &a.peerAddrs
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ready.Load() && a.group != nil && time.Since(p.read) > time.Second {
+		p.addrs, p.read = a.group.otherAddrs(), time.Now()
+	}
+	return p.addrs[addr.Unmap()]
+}

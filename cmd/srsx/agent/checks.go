@@ -1,0 +1,112 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+
+	"srsx/proxy/datagram"
+	"srsx/proxy/doctor"
+	"srsx/proxy/identify"
+)
+
+// runDoctor runs the checks of "srsx doctor".
+func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
+	var findings []doctor.Finding
+	for flag, ln := range a.tcp {
+		findings = append(findings, doctor.Listener(ctx, flag, ln.Addr().String()))
+	}
+	for flag, socket := range a.udp {
+		findings = append(findings, doctor.Bound(flag, socket.Addr().String()))
+	}
+	if err := a.balancer.Decisive(); err != nil {
+		findings = append(findings, doctor.Finding{
+			Check: "new streams", Level: doctor.Bad, What: err.Error(), Do: "see the checks below for missing peers; placed streams continue",
+		})
+	}
+	findings = append(findings, doctor.Host(a.config.HostNeeds())...)
+	for _, id := range a.router.Ejected() {
+		findings = append(findings, doctor.Finding{
+			Check: "origin " + string(id), Level: doctor.Bad, What: "is not reached from this peer",
+			Do: "look for a firewall between the two; srsx origin inspect " + string(id) + " shows its ports",
+		})
+	}
+	peers := a.doctorPeers() //nolint:contextcheck // has its own timeout
+	for _, p := range peers {
+		if p.Self && p.Cluster != "" {
+			host, _, _ := net.SplitHostPort(a.config.Cluster) // the advertised host may not be local
+			_, port, _ := net.SplitHostPort(p.Cluster)
+			findings = append(findings, doctor.Listener(ctx, "cluster", net.JoinHostPort(host, port)))
+		}
+	}
+	return append(findings, doctor.Peers(ctx, peers)...)
+}
+
+func (a *agent) doctorPeers() []doctor.Peer {
+	var peers []doctor.Peer
+	for _, m := range a.members() {
+		peer := doctor.Peer{Name: m.Name, System: m.System, State: m.State, Version: m.Version, Leader: m.Leader, Self: m.Name == a.node}
+		if a.raft != nil {
+			peer.Cluster, peer.Gossip, peer.Voter = m.Addr, m.Gossip, m.Role == "leader" || m.Role == "voter"
+		}
+		peers = append(peers, peer)
+	}
+	return peers
+}
+
+// warnSmallBuffers logs a warning if the kernel granted a UDP socket less than it asked for.
+func (a *agent) warnSmallBuffers(ctx context.Context) {
+	for _, socket := range a.udp {
+		in, out := socket.Buffers()
+		do := "sysctl -w"
+		if in < datagram.SocketBuffer {
+			do += fmt.Sprintf(" net.core.rmem_max=%d", datagram.SocketBuffer)
+		}
+		if out < datagram.SocketBuffer {
+			do += fmt.Sprintf(" net.core.wmem_max=%d", datagram.SocketBuffer)
+		}
+		if min(in, out) < datagram.SocketBuffer {
+			a.log.WarnContext(ctx, "socket buffers are small: bursts of SRT and WebRTC are lost", "in", in, "out", out, "do", do)
+			return
+		}
+	}
+}
+
+// securityWarnings describes what an unauthenticated host can do to this peer.
+func (a *agent) securityWarnings() []string {
+	var warnings []string
+	if ln := a.tcp["system-api"]; ln != nil && a.openRegistration.Load() && !identify.AddrPortOf(ln.Addr()).Addr().IsLoopback() {
+		warnings = append(warnings, "the system API listens beyond this host and -register-token is not set: "+
+			"any host that reaches it may register an origin in -origin-allow and get streams")
+	}
+	switch {
+	case !a.unencrypted:
+	case a.config.TLSCert == "":
+		warnings = append(warnings, "-encrypt is not set: any host that reaches -gossip and -cluster may join, "+
+			"read and change the cluster state, and remove peers")
+	default:
+		warnings = append(warnings, "-encrypt is not set: certificates do not protect -gossip, and any host that reaches it may "+
+			"list and remove peers")
+	}
+	return warnings
+}
+
+// lacksClusterKey reports whether other hosts can reach the cluster ports and there is no key,
+// neither configured nor saved.
+func (a *agent) lacksClusterKey() bool {
+	if a.config.Encrypt != "" || isLoopback(a.config.Gossip) && isLoopback(a.config.Cluster) {
+		return false
+	}
+	_, err := os.Stat(a.dir.Path("keyring")) // written by cluster/peer
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+func isLoopback(listener string) bool {
+	host, _, _ := net.SplitHostPort(listener)
+	addr, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && addr.IsLoopback()
+}

@@ -1,0 +1,74 @@
+package agent
+
+import (
+	"context"
+	"math"
+	"net"
+	"net/netip"
+
+	"srsx/cluster/gossip"
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/admin"
+	"srsx/proxy/edge"
+	"srsx/proxy/hostnet"
+)
+
+// startEdge starts an edge for one source. It returns nil for role proxy.
+func (a *agent) startEdge(ctx context.Context, protocol lb.Protocol, kind string, source edge.Source) *edge.Edge {
+	if a.config.Role == "proxy" {
+		return nil
+	}
+	e := edge.NewEdge(edge.Config{
+		Opener: a.upstreamOpener(), Source: source, Protocol: protocol, Merge: a.config.EdgeMerge,
+		Query: a.config.UpstreamQuery, Kind: kind, Board: &a.board,
+	})
+	a.tasks.Go(func() error { return e.Run(ctx) })
+	return e
+}
+
+func (a *agent) pulls() []admin.Pull {
+	var pulls []admin.Pull
+	for _, p := range a.board.Pulls() {
+		_, origin, _ := a.balancer.Lookup(p.Stream)
+		pulls = append(pulls, admin.Pull{
+			Stream: p.Stream.String(), Kind: p.Kind, From: origin.ID, Viewers: p.Viewers,
+			HitRatio: math.Round(p.HitRatio()*1000) / 1000, Buffer: p.Buffer, Started: p.Started,
+		})
+	}
+	return pulls
+}
+
+// upstreamOpener returns the opener for pulls. An edge in a cluster pulls through the other peers.
+func (a *agent) upstreamOpener() proxy.Opener {
+	if a.raft == nil || a.config.Role != "edge" {
+		return a.router
+	}
+	return edge.NewVia(a.router, a.raft.upstreams)
+}
+
+// upstreams returns the peers that edges can pull from.
+func (g *raftGroup) upstreams() []edge.Peer {
+	var peers []edge.Peer
+	for _, other := range g.Alive() {
+		host, _, err := net.SplitHostPort(other.ClusterAddr)
+		if err != nil || other.Media == (gossip.Ports{}) {
+			continue
+		}
+		at := func(bound netip.Addr, port uint16) []string {
+			switch {
+			case port == 0, bound.IsLoopback() && !hostnet.Has(other.Gossip.Addr()):
+				return nil
+			case bound.IsValid():
+				return []string{netip.AddrPortFrom(bound, port).String()}
+			default:
+				return []string{hostPort(host, port)}
+			}
+		}
+		hosts, ports := other.MediaHosts, other.Media
+		peers = append(peers, edge.Peer{Name: other.Name, Endpoints: lb.Endpoints{
+			RTMP: at(hosts.RTMP, ports.RTMP), HTTP: at(hosts.HTTP, ports.HTTP), API: at(hosts.API, ports.API), SRT: at(hosts.SRT, ports.SRT),
+		}})
+	}
+	return peers
+}

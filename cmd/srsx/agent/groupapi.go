@@ -1,0 +1,156 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"srsx/cluster"
+	"srsx/cluster/gossip"
+	"srsx/cluster/keyring"
+	clusterpeer "srsx/cluster/peer"
+	"srsx/cluster/quorum"
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/proxy/admin"
+)
+
+// apiError wraps an error of a peer group in the lb error that selects the HTTP status.
+func apiError(err error) error {
+	switch {
+	case errors.Is(err, cluster.ErrUnknownMember), errors.Is(err, gossip.ErrUnknownMember), errors.Is(err, keyring.ErrUnknownKey):
+		return fmt.Errorf("%w: %w", lb.ErrNotFound, err)
+	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, cluster.ErrFenced),
+		errors.Is(err, cluster.ErrNotLeader), errors.Is(err, cluster.ErrClosed), errors.Is(err, redislog.ErrOutOfReach),
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, errStopped):
+		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
+	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, keyring.ErrNoKeys),
+		errors.Is(err, clusterpeer.ErrItself), errors.Is(err, clusterpeer.ErrNoMember), errors.Is(err, clusterpeer.ErrLeaving),
+		errors.As(err, new(*quorum.NeededError)):
+		return fmt.Errorf("%w: %w", lb.ErrConflict, err)
+	default:
+		return err
+	}
+}
+
+// stateAPI implements admin.Shared for a peer group.
+type stateAPI struct{ peerGroup }
+
+// SaveSnapshot first catches up with the log, if the log is reachable.
+func (s stateAPI) SaveSnapshot(ctx context.Context, w io.Writer) error {
+	if s.Decisive() == nil {
+		if err := s.Barrier(ctx); err != nil {
+			return err
+		}
+	}
+	return s.writeSnapshot(w)
+}
+
+func (s stateAPI) RestoreSnapshot(ctx context.Context, r io.Reader) error {
+	return apiError(s.peerGroup.RestoreSnapshot(ctx, r))
+}
+
+func (s stateAPI) Barrier(ctx context.Context) error { return apiError(s.peerGroup.Barrier(ctx)) }
+
+func (s stateAPI) Learn(ctx context.Context, r io.Reader) (admin.Learnt, error) {
+	other, err := fsm.Restore(r)
+	if err != nil {
+		return admin.Learnt{}, err
+	}
+	return Merge(ctx, s, other)
+}
+
+// SharedLog is a log of commands, in Raft or Redis, with the state that it produces.
+type SharedLog interface {
+	View(read func(*fsm.State))
+	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
+}
+
+// Merge adds the origins and placements of other that the log's state lacks.
+func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
+	var commands []fsm.Command
+	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.Missing(other) })
+	const batchSize = 1000
+	for batch := range slices.Chunk(commands, batchSize) {
+		if _, err := log.Propose(ctx, batch...); err != nil {
+			return merged, fmt.Errorf("%w: %w", lb.ErrUndecided, err)
+		}
+		merged.Changes += len(batch)
+	}
+	return merged, nil
+}
+
+// clusterAPI implements admin.Cluster.
+type clusterAPI struct {
+	peer  *clusterpeer.Peer
+	leave func(context.Context) error
+}
+
+func (s clusterAPI) Join(ctx context.Context, addrs ...string) error {
+	return apiError(s.peer.Join(ctx, addrs...))
+}
+
+func (s clusterAPI) Leave(ctx context.Context) error { return apiError(s.leave(ctx)) }
+
+func (s clusterAPI) ForceLeave(ctx context.Context, name string) error {
+	return apiError(s.peer.ForceLeave(ctx, name))
+}
+
+func (s clusterAPI) Servers() []admin.RaftServer {
+	leader := s.peer.Status().Leader
+	var views []admin.RaftServer
+	for _, server := range s.peer.Servers() {
+		views = append(views, admin.RaftServer{
+			Name: s.peer.NameOf(server.ID), ID: server.ID, Addr: server.Addr, Voter: server.Voter, Leader: server.ID == leader,
+		})
+	}
+	return views
+}
+
+func (s clusterAPI) RemoveServer(ctx context.Context, name string) error {
+	return apiError(s.peer.Remove(ctx, name))
+}
+
+func (s clusterAPI) TransferLeadership(ctx context.Context, name string) error {
+	return apiError(s.peer.TransferLeadership(ctx, name))
+}
+
+func (s clusterAPI) Keys(ctx context.Context) ([]admin.KeyStatus, error) {
+	rings, err := s.peer.Keys(ctx)
+	if err != nil && len(rings) == 0 {
+		return nil, apiError(err)
+	}
+	byKey := make(map[keyring.Fingerprint]*admin.KeyStatus)
+	for _, ring := range rings {
+		for i, name := range ring {
+			if byKey[name] == nil {
+				byKey[name] = &admin.KeyStatus{Fingerprint: string(name), Total: len(rings)}
+			}
+			byKey[name].Peers++
+			if i == 0 {
+				byKey[name].Primary++
+			}
+		}
+	}
+	keys := make([]admin.KeyStatus, 0, len(byKey))
+	for _, status := range byKey {
+		keys = append(keys, *status)
+	}
+	slices.SortFunc(keys, func(a, b admin.KeyStatus) int { return b.Primary - a.Primary })
+	return keys, nil
+}
+
+func (s clusterAPI) InstallKey(ctx context.Context, key string) error {
+	return apiError(s.peer.InstallKey(ctx, key))
+}
+
+func (s clusterAPI) UseKey(ctx context.Context, fingerprint string) error {
+	return apiError(s.peer.UseKey(ctx, keyring.Fingerprint(fingerprint)))
+}
+
+func (s clusterAPI) RemoveKey(ctx context.Context, fingerprint string) error {
+	return apiError(s.peer.RemoveKey(ctx, keyring.Fingerprint(fingerprint)))
+}

@@ -1,0 +1,127 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"srsx/cluster"
+	"srsx/cmd/srsx/config"
+	"srsx/fsm"
+	"srsx/proxy/certs"
+	"srsx/proxy/httpstream"
+)
+
+const nodeNameFile = "node-name"
+
+// openDataDir locks the data directory, or inherits the predecessor's lock.
+func (a *agent) openDataDir() (err error) {
+	if lock := a.ports.Lock(); lock != nil {
+		a.dir, err = cluster.InheritDataDir(a.config.DataDir, lock)
+	} else {
+		a.dir, err = cluster.OpenDataDir(a.config.DataDir)
+	}
+	if err != nil {
+		return fmt.Errorf("-data-dir: %w", err)
+	}
+	return nil
+}
+
+// loadIdentity determines the peer's name, address, signing key and certificates.
+func (a *agent) loadIdentity(ctx context.Context) (err error) {
+	if a.node, err = saveNodeName(a.dir.Path(nodeNameFile), a.config.Node); err != nil {
+		return err
+	}
+	if a.address, err = a.chooseAddress(ctx); err != nil {
+		return err
+	}
+	if a.localKey, err = httpstream.LoadHintKey(a.dir.Path("hls-hint.key")); err != nil {
+		return err
+	}
+	return a.openCertificates()
+}
+
+// nodeName returns the given name, else the saved one, else the host name.
+func nodeName(path, given string) (name, saved string, err error) {
+	content, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", "", fmt.Errorf("read node name: %w", err)
+	}
+	saved = strings.TrimSpace(string(content))
+	if name = cmp.Or(given, saved); name == "" {
+		name, _ = os.Hostname()
+	}
+	if name == "" || config.CheckName(name) != nil {
+		name = "srsx"
+	}
+	return name, saved, nil
+}
+
+// saveNodeName saves and returns the peer's name, so that it survives renaming the host.
+func saveNodeName(path, given string) (string, error) {
+	name, saved, err := nodeName(path, given)
+	if err != nil || name == saved {
+		return name, err
+	}
+	if err := os.WriteFile(path, []byte(name+"\n"), 0o600); err != nil {
+		return "", fmt.Errorf("save node name: %w", err)
+	}
+	return name, nil
+}
+
+func (a *agent) openCertificates() (err error) {
+	c := a.config
+	if !c.HasTLS() {
+		return nil
+	}
+	if len(c.ACME) > 0 {
+		folder := cmp.Or(c.ACMEDir, filepath.Join(c.DataDir, "acme"))
+		a.acme = certs.NewACME(certs.ACMEConfig{
+			Names: c.ACME, Directory: c.ACMEURL, Email: c.ACMEEmail, Folder: folder, Log: a.log,
+		})
+	}
+	if a.certs, err = certs.Open(c.CertificateFiles(), a.acme, a.log); err != nil {
+		return fmt.Errorf("-cert: %w", err)
+	}
+	a.registry.MustRegister(a.certs)
+	return nil
+}
+
+// signingKey returns a function for the current key of one purpose. The key derives from the
+// group's secret, and is own until there is one. The secret changes if Redis loses its data.
+func signingKey[Key ~[32]byte](group peerGroup, purpose string, own Key) func() Key {
+	const ttl = time.Second // the key is needed for every packet
+	type entry struct {
+		key  Key
+		read time.Time
+	}
+	var cache atomic.Pointer[entry]
+	cache.Store(&entry{key: own})
+	return func() Key {
+		if group != nil && time.Since(cache.Load().read) >= ttl {
+			group.View(func(s *fsm.State) {
+				if c, founded := s.Cluster(); founded {
+					cache.Store(&entry{deriveKey(c.Secret, purpose), time.Now()})
+				}
+			})
+		}
+		return cache.Load().key
+	}
+}
+
+func deriveKey(secret [32]byte, purpose string) [32]byte {
+	b, err := hkdf.Key(sha256.New, secret[:], nil, "srsx "+purpose, len(secret))
+	if err != nil {
+		panic(err) // only for an invalid length
+	}
+	return [32]byte(b)
+}

@@ -1,0 +1,94 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"reflect"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/identify"
+)
+
+// registerStatic registers the configured origins, and starts and registers the one of -dev. A
+// peer group may have no leader yet, so there it retries in the background.
+func (a *agent) registerStatic(ctx context.Context) error {
+	register := func() error { return a.applyStatic(ctx, a.config.StaticOrigins) }
+	if a.config.Dev {
+		dev, err := a.startDev(ctx)
+		if err != nil {
+			return err
+		}
+		register = func() error {
+			return errors.Join(a.applyStatic(ctx, a.config.StaticOrigins), a.balancer.Register(ctx, dev))
+		}
+	}
+	if a.group == nil {
+		return register()
+	}
+	a.tasks.Go(func() error {
+		for ctx.Err() == nil {
+			switch err := register(); {
+			case errors.Is(err, lb.ErrClosed):
+				return nil // the successor registers them
+			case !errors.Is(err, lb.ErrUndecided):
+				return err
+			}
+			sleep(ctx, 500*time.Millisecond)
+		}
+		return nil
+	})
+	return nil
+}
+
+// applyStatic makes the balancer's static origins match the list. It skips unchanged entries, to
+// preserve a drain or weight that an operator has set.
+func (a *agent) applyStatic(ctx context.Context, list []lb.Registration) error {
+	a.staticMu.Lock()
+	defer a.staticMu.Unlock()
+	rules := a.originRules()
+	gone := maps.Clone(a.static)
+	for _, r := range list {
+		id := r.Origin.ID
+		delete(gone, id)
+		if before, ok := a.static[id]; ok && reflect.DeepEqual(before, r) {
+			continue
+		}
+		err := rules.RefuseOwn(r.Origin)
+		if err == nil {
+			err = a.balancer.Register(ctx, r)
+		}
+		if err != nil {
+			return fmt.Errorf("origin %q: %w", id, err)
+		}
+		a.static[id] = r
+	}
+	for id := range gone {
+		if err := a.balancer.Remove(ctx, id); err != nil {
+			a.log.WarnContext(ctx, "origin already removed", "origin", id, "err", err)
+		}
+		delete(a.static, id)
+	}
+	return nil
+}
+
+// originRules returns the rules for registration. The listeners must be open.
+func (a *agent) originRules() admin.OriginRules {
+	rules := admin.OriginRules{
+		Allow: a.config.OriginAllow, Overrides: a.config.Overrides(), OwnNames: []string{a.node, a.address},
+	}
+	if name, err := os.Hostname(); err == nil {
+		rules.OwnNames = append(rules.OwnNames, name)
+	}
+	for _, ln := range a.tcp {
+		rules.Own = append(rules.Own, identify.AddrPortOf(ln.Addr()))
+	}
+	for _, s := range a.udp {
+		rules.Own = append(rules.Own, s.Addr())
+	}
+	return rules
+}

@@ -1,0 +1,134 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net/netip"
+	"slices"
+	"time"
+
+	"srsx/cluster"
+	"srsx/cluster/gossip"
+	clusterpeer "srsx/cluster/peer"
+	"srsx/lb/replicated"
+	"srsx/proxy/admin"
+)
+
+// raftGroup is the peerGroup of -lb raft.
+type raftGroup struct {
+	*clusterpeer.Peer
+
+	balancer *replicated.Balancer
+}
+
+func (a *agent) openRaft(ctx context.Context) error {
+	c := a.config
+	a.unencrypted = a.lacksClusterKey()
+	b := a.newReplicated()
+	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
+		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: newEpoch(),
+		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.advertisedHost(c.Cluster), GossipAdvertise: a.advertisedHost(c.Gossip),
+		SystemAddr: a.systemAddress(), Serves: a.mediaPorts(), MediaHosts: a.mediaHosts(),
+		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
+		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
+		Observer: b, Answer: b.Answer, Witness: b.Witness, OnLeadership: func(l cluster.Leadership) { b.Lead(l.Established) },
+		Vitals: a.vitals, Media: a.answerPeer, Log: a.log,
+	})
+	if err != nil {
+		return err
+	}
+	a.raft = &raftGroup{Peer: opened, balancer: b}
+	a.balancer, a.group = b, a.raft
+	return nil
+}
+
+func (g *raftGroup) serve(ctx context.Context) error { return g.Serve(ctx) }
+func (g *raftGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Node) }
+func (g *raftGroup) leader() string                  { return g.NameOf(g.Status().Leader) }
+func (g *raftGroup) states() map[string]string       { return statesByName(g.Known()) }
+
+// statesByName prefers a current peer to one that left under the same name.
+func statesByName(peers []gossip.Member) map[string]string {
+	states := make(map[string]string)
+	for _, known := range peers {
+		if _, taken := states[known.Name]; !taken || known.State != gossip.Left {
+			states[known.Name] = known.State.String()
+		}
+	}
+	return states
+}
+
+func (g *raftGroup) members() []admin.Member {
+	leader := g.Status().Leader
+	servers := g.Servers()
+	var members []admin.Member
+	for _, known := range g.Members(context.Background()) {
+		view := admin.Member{
+			Name: known.Name, Addr: known.ClusterAddr, State: known.State.String(), Version: known.Version, System: known.SystemAddr,
+			Gossip: known.Gossip.String(), Streams: known.Streams, Sessions: known.Sessions, Insecure: known.Insecure,
+		}
+		i := slices.IndexFunc(servers, func(s cluster.Server) bool { return s.ID == known.ID })
+		switch {
+		case known.ID == leader:
+			view.Role, view.Leader = "leader", true
+		case i < 0:
+			view.Role = "none"
+		case servers[i].Voter:
+			view.Role = "voter"
+		default:
+			view.Role = "non-voter"
+		}
+		members = append(members, view)
+	}
+	return members
+}
+
+func (g *raftGroup) otherAddrs() map[netip.Addr]bool {
+	addrs := make(map[netip.Addr]bool)
+	for _, m := range g.Alive() {
+		addrs[m.Gossip.Addr()] = true
+	}
+	return addrs
+}
+
+func (g *raftGroup) writeSnapshot(w io.Writer) error {
+	_, err := g.SaveSnapshot(w)
+	return err
+}
+
+func (g *raftGroup) Freshness() admin.Freshness {
+	status := g.Status()
+	f := admin.Freshness{Applied: status.Applied, Stale: status.Leader == "" || status.Fenced || status.Halted != nil}
+	if !status.LastContact.IsZero() {
+		f.LastContact = time.Since(status.LastContact)
+	}
+	return f
+}
+
+// leave removes this peer from the cluster, which then stops the process. It fails /readyz first,
+// because a peer outside the cluster cannot place streams.
+func (a *agent) leave(ctx context.Context) error {
+	const maxDelay = 15 * time.Second // the client gives up after 30 s
+	undo := a.admin.Drain()
+	sleep(ctx, min(a.drainDelay(), maxDelay))
+	err := a.raft.Leave(ctx)
+	if err != nil {
+		undo()
+	}
+	return err
+}
+
+// resignLeadership transfers leadership, so that the others need not wait for an election timeout.
+func (a *agent) resignLeadership(ctx context.Context) {
+	if a.raft == nil || !a.raft.Status().Established || len(a.raft.Servers()) < 2 {
+		return
+	}
+	const timeout = time.Second // the election may take half of it
+	ctx, cancel := context.WithTimeout(ctx, timeout*time.Duration(a.config.RaftMultiplier))
+	defer cancel()
+	if err := a.raft.TransferLeadership(ctx, ""); err != nil {
+		a.log.InfoContext(ctx, "leadership not handed over", "err", err)
+		return
+	}
+	a.log.InfoContext(ctx, "leadership handed over")
+}

@@ -1,0 +1,110 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/redis/go-redis/v9/logging"
+
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/lb/replicated"
+	"srsx/proxy/admin"
+)
+
+// redisGroup is the peerGroup of -lb redis.
+type redisGroup struct {
+	*redislog.Node
+
+	id       string // of this peer
+	balancer *replicated.Balancer
+}
+
+func (a *agent) openRedis(ctx context.Context) error {
+	c := a.config
+	logging.Disable() // the Redis client would log every dial; redislog logs the outages
+	b := a.newReplicated()
+	node, err := redislog.Open(ctx, redislog.Config{
+		LogConfig: redislog.LogConfig{
+			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log,
+		},
+		Balancer: b, Self: a.redisPeer, Media: a.answerPeer,
+	})
+	if err != nil {
+		return err
+	}
+	a.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "srsx_redis_conflicts_total", Help: "Streams found on two origins after Redis had lost placements.",
+	}, func() float64 { return float64(node.Conflicts()) }))
+	a.balancer, a.group = b, &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b}
+	return nil
+}
+
+func (a *agent) redisPeer() redislog.Peer {
+	v := a.vitals()
+	return redislog.Peer{
+		Name: a.node, Addr: a.address, Version: a.process.Version, Streams: v.Streams, Sessions: v.Sessions, Insecure: v.Insecure,
+	}
+}
+
+func (g *redisGroup) serve(ctx context.Context) error {
+	g.Run(ctx)
+	return nil
+}
+
+func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Node) }
+func (g *redisGroup) writeSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
+
+func (g *redisGroup) Freshness() admin.Freshness {
+	f := admin.Freshness{Stale: g.Decisive() != nil}
+	g.View(func(state *fsm.State) { f.Applied = state.Index() })
+	if last := g.LastContact(); !last.IsZero() {
+		f.LastContact = time.Since(last)
+	}
+	return f
+}
+
+func (g *redisGroup) members() []admin.Member {
+	var members []admin.Member
+	for _, p := range g.Peers() {
+		m := admin.Member{
+			Name: p.Name, Addr: p.Addr, State: "alive", Role: "voter", Version: p.Version,
+			Streams: p.Streams, Sessions: p.Sessions, Insecure: p.Insecure, Leader: p.Leads,
+		}
+		if p.Leads {
+			m.Role = "leader"
+		}
+		members = append(members, m)
+	}
+	return members
+}
+
+func (g *redisGroup) states() map[string]string {
+	states := make(map[string]string)
+	for _, p := range g.Peers() {
+		states[p.Name] = "alive"
+	}
+	return states
+}
+
+func (g *redisGroup) leader() string {
+	for _, p := range g.Peers() {
+		if p.Leads {
+			return p.Name
+		}
+	}
+	return ""
+}
+
+func (g *redisGroup) otherAddrs() map[netip.Addr]bool {
+	addrs := make(map[netip.Addr]bool)
+	for _, p := range g.Peers() {
+		if addr, err := netip.ParseAddr(p.Addr); err == nil && p.ID != g.id {
+			addrs[addr] = true
+		}
+	}
+	return addrs
+}

@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"context"
+)
+
+// reload reads the configuration again and applies static origins, rules, hooks, tokens and the
+// settings tagged "reload". An invalid configuration changes nothing.
+func (a *agent) reload(ctx context.Context) {
+	next, err := a.source.Load()
+	if err != nil {
+		a.log.ErrorContext(ctx, "configuration not reloaded", "err", err)
+		return
+	}
+	if err = a.applyStatic(ctx, next.StaticOrigins); err != nil {
+		a.log.ErrorContext(ctx, "configuration not reloaded whole", "err", err)
+		return
+	}
+	a.balancer.SetPolicy(next.Policy())
+	if a.certs != nil {
+		a.certs.Reload()
+	}
+	access := next.Access(a.config.Advertise, a.node)
+	a.admin.SetAccess(access)
+	a.openRegistration.Store(access.AnybodyRegisters())
+	a.hooks.Configure(next.Hooks.Config())
+	a.level.Set(next.LogLevel)
+	a.log.InfoContext(ctx, "configuration reloaded", "static_origins", len(next.StaticOrigins), "rules", len(next.Rules))
+	if waiting := a.config.NeedsRestart(next); len(waiting) > 0 {
+		a.log.WarnContext(ctx, "changed settings wait for a restart", "settings", waiting)
+	}
+}

@@ -1,0 +1,128 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"srsx/lb/local"
+	"srsx/proxy/handover"
+	"srsx/proxy/listen"
+)
+
+// adminDrainTimeout limits how long open requests to the system API delay a handover. New requests
+// wait in the accept queue during that time, and health checks do not wait long.
+const adminDrainTimeout = time.Second
+
+// restart starts a successor in the background. When it is ready, awaitStop calls handOver.
+func (a *agent) restart(ctx context.Context) {
+	if !a.restarting.CompareAndSwap(false, true) {
+		a.log.WarnContext(ctx, "not restarted", "err", "a new process has been started already")
+		return
+	}
+	a.tasks.Go(func() error {
+		next, err := a.startSuccessor(ctx)
+		if err != nil {
+			a.restarting.Store(false)
+			a.log.ErrorContext(ctx, "not restarted, this process goes on", "err", err)
+			return nil
+		}
+		a.successors <- next
+		return nil
+	})
+}
+
+// startSuccessor runs the binary that is now at this process's path, with the same arguments.
+func (a *agent) startSuccessor(ctx context.Context) (*handover.Successor, error) {
+	if a.config.Dev {
+		return nil, errors.New("the origin of -dev runs inside this process")
+	}
+	cmd := exec.Command(a.process.Args[0], a.process.Args[1:]...) //nolint:noctx // it outlives this process
+	cmd.Stdout, cmd.Stderr = a.process.Stdout, a.process.Stderr
+	return a.ports.StartSuccessor(ctx, cmd, a.dir.Lock())
+}
+
+// handOver passes the peer to the successor. It cannot be undone. The system API stops first,
+// because its requests may change the state.
+func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
+	a.log.InfoContext(ctx, "handing over", "to", next.PID)
+	a.closing.Store(true)
+	a.closeTCP(listen.StopAccepting, "system-api", "api", "pprof")
+	a.admin.GiveWay()
+	if a.config.SystemAPI != "" {
+		select {
+		case <-a.adminDone:
+		case <-time.After(adminDrainTimeout):
+		}
+	}
+	a.closeTCP(listen.StopAccepting, "rtmp", "http", "rtc")
+	a.resignLeadership(ctx)
+	a.router.SetBalancer(next.Balancer(a.balancer))
+	a.stopExclusive()
+	a.closeBackend(ctx)
+
+	var snapshot bytes.Buffer
+	if b, ok := a.balancer.(*local.Balancer); ok {
+		if err := b.SaveState(&snapshot); err != nil {
+			return err
+		}
+	}
+	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running()}
+	if a.http != nil {
+		state.Playlists = a.http.Playlists().Save()
+	}
+	if err := next.HandOver(ctx, state); err != nil {
+		return fmt.Errorf("the new process failed after it had taken over: %w", err)
+	}
+	_ = a.dir.Close() // so that a fresh process can start if the successor dies
+	a.notifySystemd(ctx, fmt.Sprintf("MAINPID=%d", next.PID))
+	a.log.InfoContext(ctx, "handed over", "to", next.PID, "sessions", len(state.Sessions))
+	return nil
+}
+
+// drainAfterHandover reports the remaining sessions to the successor. The channel is closed when
+// the last one has ended.
+func (a *agent) drainAfterHandover(ctx context.Context, next *handover.Successor) <-chan struct{} {
+	a.tasks.Go(func() error {
+		next.Run(ctx, a.router)
+		if ctx.Err() == nil {
+			a.log.WarnContext(ctx, "the process that had taken over has ended: sessions over TCP go on", "pid", next.PID)
+			a.closeUDP() // no process reads these ports now, and a fresh one needs them
+		}
+		return nil
+	})
+	drained := make(chan struct{})
+	a.tasks.Go(func() error {
+		defer close(drained)
+		a.servers.Wait() // a connected client may not have a session yet
+		_ = a.router.Wait(ctx)
+		return nil
+	})
+	return drained
+}
+
+// startServing starts the servers. After a hot restart it first waits for the predecessor's
+// consent, and then mirrors its sessions until it exits.
+func (a *agent) startServing(ctx context.Context) error {
+	if a.predecessor == nil {
+		return a.startServers(ctx)
+	}
+	if err := a.predecessor.TakeOver(ctx); err != nil {
+		return err
+	}
+	if err := a.startServers(ctx); err != nil {
+		return err
+	}
+	total, _ := a.router.Counts()
+	a.log.InfoContext(ctx, "took over", "from", os.Getppid(), "sessions", total)
+	a.tasks.Go(func() error {
+		a.predecessor.Run(ctx, a.router)
+		a.log.InfoContext(ctx, "the process before this one is done")
+		return nil
+	})
+	return nil
+}

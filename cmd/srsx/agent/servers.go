@@ -1,0 +1,174 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/admin"
+	"srsx/proxy/edge"
+	"srsx/proxy/hostnet"
+	"srsx/proxy/httpstream"
+	"srsx/proxy/identify"
+	"srsx/proxy/player"
+	"srsx/proxy/relay"
+	"srsx/proxy/rtmp"
+	"srsx/proxy/srt"
+	"srsx/proxy/webrtc"
+)
+
+// startServers starts the server of every protocol and API.
+func (a *agent) startServers(ctx context.Context) (err error) {
+	if a.vhosts, err = identify.NewVHosts(a.config.VHosts...); err != nil {
+		return fmt.Errorf("vhosts: %w", err)
+	}
+	if err = a.startWebRTC(ctx); err != nil {
+		return err
+	}
+	engine := relay.New(a.config.RelayTick)
+	flvEdge := a.startRTMP(ctx, engine)
+	if err = a.startHTTP(ctx, engine, flvEdge); err != nil {
+		return err
+	}
+	a.startSRT(ctx)
+	a.startAPIs(ctx)
+	a.setPeerHandlers()
+	return nil
+}
+
+// startRTMP returns the edge that RTMP and HTTP-FLV viewers share, or nil.
+func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge {
+	cfg := rtmp.Config{
+		Opener: a.router, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
+		TellClient: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
+	}
+	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
+	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
+	return cfg.Edge
+}
+
+// originAt finds the origin with an RTMP address.
+func (a *agent) originAt(addr string) (lb.Origin, bool) {
+	for _, o := range a.balancer.Origins() {
+		if slices.Contains(o.Endpoints.RTMP, addr) {
+			return o.Origin, true
+		}
+	}
+	return lb.Origin{}, false
+}
+
+func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *edge.Edge) (err error) {
+	c := a.config
+	if c.HTTP == "" {
+		return nil
+	}
+	cfg := httpstream.Config{
+		Opener: a.router, Finder: a.balancer, VHosts: a.vhosts, Trusted: c.Trusted, NodeID: a.dir.NodeID(), Log: a.log,
+		HintKey: signingKey(a.group, "hls hints", a.localKey), Static: player.FS(), Versions: a.admin.Versions(),
+		Engine: engine, Cache: c.CacheSize(), CacheDir: c.EdgeCacheDir, Metrics: httpstream.NewMetrics(a.registry),
+		Upstream: a.upstreamOpener(), UpstreamQuery: c.UpstreamQuery, Authorize: a.authorizePlayer,
+	}
+	if c.Static != "" {
+		if cfg.Static, err = httpstream.StaticFiles(c.Static); err != nil {
+			return err
+		}
+	}
+	if a.acme != nil {
+		cfg.Challenges = a.acme.Challenges()
+	}
+	if a.group != nil && c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
+		cfg.AskPeers = a.group.AskEach
+	}
+	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
+	a.http = httpstream.NewServer(cfg)
+	a.http.Playlists().Load(a.inherited.Playlists)
+	a.board.Show(a.http.Pulls)
+	a.serveTCP(ctx, "http", a.http.Serve)
+	return nil
+}
+
+// authorizePlayer calls the on_play hook, if any, for a request within a session.
+func (a *agent) authorizePlayer(ctx context.Context, r proxy.Request) error {
+	if !a.hooks.AsksPlayers() {
+		return nil
+	}
+	return a.router.Authorize(ctx, r)
+}
+
+func (a *agent) startSRT(ctx context.Context) {
+	if a.config.SRT == "" {
+		return
+	}
+	server := srt.NewServer(a.udp["srt"], srt.Config{
+		Opener: a.router, VHosts: a.vhosts, NodeID: a.dir.NodeID(), Log: a.log, Metrics: srt.NewMetrics(a.registry), Exempt: a.isProxyOrPeer,
+		Edge: a.startEdge(ctx, lb.SRT, "srt", srt.Source{NodeID: a.dir.NodeID()}),
+	})
+	a.tasks.Go(func() error {
+		if err := server.Serve(ctx); err != nil && !a.closing.Load() {
+			return fmt.Errorf("-srt: %w", err)
+		}
+		return nil
+	})
+}
+
+// startWebRTC serves the media ports. startAPIs adds the signalling.
+func (a *agent) startWebRTC(ctx context.Context) (err error) {
+	if a.config.RTC == "" {
+		return nil
+	}
+	const purpose = "webrtc routes"
+	secret := signingKey(a.group, purpose, webrtc.Secret(deriveKey(a.localKey, purpose)))
+	bound, _ := hostnet.Bound(a.config.RTC)
+	cfg := webrtc.Config{
+		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
+		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"),
+		PathsOf: a.config.WHIPPaths, Log: a.log, Board: &a.board, UpstreamQuery: a.config.UpstreamQuery,
+	}
+	if a.group != nil {
+		cfg.Ask = a.group.AskMedia
+	}
+	if a.config.Role != "proxy" {
+		if cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener()); err != nil {
+			return fmt.Errorf("-role %s: %w", a.config.Role, err)
+		}
+	}
+	a.webrtc = webrtc.NewServer(cfg)
+	a.registry.MustRegister(a.webrtc)
+	a.tasks.Go(func() error { return a.webrtc.Run(ctx) })
+	a.serveTCP(ctx, "rtc", a.webrtc.ServeTCP)
+	a.tasks.Go(func() error {
+		if err := a.webrtc.ServeUDP(a.udp["rtc"]); err != nil {
+			return fmt.Errorf("-rtc: %w", err)
+		}
+		return nil
+	})
+	return nil
+}
+
+func (a *agent) setPeerHandlers() {
+	handlers := []func([]byte) []byte{
+		a.admin.AnswerRefused,
+		func(request []byte) []byte { return admin.AnswerPeer(a.node, a.router, request) },
+	}
+	if a.http != nil {
+		handlers = append(handlers, a.http.Playlists().Answer)
+	}
+	if a.webrtc != nil {
+		handlers = append(handlers, a.webrtc.Answer)
+	}
+	a.peerHandlers.Store(&handlers)
+}
+
+// answerPeer passes another peer's request to the server that understands it.
+func (a *agent) answerPeer(request []byte) []byte {
+	if handlers := a.peerHandlers.Load(); handlers != nil {
+		for _, handle := range *handlers {
+			if response := handle(request); response != nil {
+				return response
+			}
+		}
+	}
+	return nil
+}

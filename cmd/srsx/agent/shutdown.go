@@ -1,0 +1,169 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+	"time"
+
+	"srsx/proxy"
+)
+
+// The ways in which a requested shutdown ends.
+var (
+	errStopped      = errors.New("stopped") // cancels the tasks; not a failure
+	errSecondSignal = errors.New("ended at once by a second signal")
+	errForceTimeout = errors.New("ended by PROXY_FORCE_QUIT_TIMEOUT")
+)
+
+const (
+	// closeTimeout limits each final step, such as sending clients the reason.
+	closeTimeout = time.Second
+	// forcedTimeout is how long a forced exit still waits for the tasks.
+	forcedTimeout = 500 * time.Millisecond
+)
+
+// handleSignals runs until the peer has shut down. A second signal or the force timeout cancels
+// forced.
+func (a *agent) handleSignals(ctx, forced context.Context, force context.CancelCauseFunc) error {
+	delay, err := a.awaitStop(ctx)
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	overdue := time.AfterFunc(a.config.ForceQuit, func() { force(errForceTimeout) })
+	context.AfterFunc(forced, func() { overdue.Stop() })
+	go a.forceOnSignal(forced, force)
+	return a.shutdown(ctx, forced, delay)
+}
+
+// awaitStop handles reloads and restarts until the peer must stop, and returns the drain delay. It
+// returns errStopped when the last session after a handover has ended.
+func (a *agent) awaitStop(ctx context.Context) (delay time.Duration, err error) {
+	var drained <-chan struct{} // nil until a handover
+	var left <-chan struct{}
+	if a.raft != nil {
+		left = a.raft.Left()
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return 0, nil
+		case <-left: // leave has already waited for the drain delay
+			return 0, nil
+		case <-drained:
+			return 0, errStopped
+		case next := <-a.successors:
+			if err = a.handOver(ctx, next); err != nil {
+				return 0, err
+			}
+			drained = a.drainAfterHandover(ctx, next)
+		case s := <-a.process.Signals:
+			switch {
+			case s == syscall.SIGHUP && drained == nil:
+				a.reload(ctx)
+			case s == syscall.SIGUSR2:
+				a.restart(ctx)
+			case s == syscall.SIGHUP: // only the successor reloads
+			case s == syscall.SIGTERM && drained == nil: // SIGINT comes from a terminal and has no delay
+				return a.drainDelay(), nil
+			default:
+				return 0, nil
+			}
+		}
+	}
+}
+
+// drainDelay returns the time that load balancers get to notice a shutdown, or 0 if none polls
+// /readyz.
+func (a *agent) drainDelay() time.Duration {
+	if !a.admin.IsWatched() {
+		return 0
+	}
+	return a.config.DrainDelay
+}
+
+func (a *agent) forceOnSignal(forced context.Context, force context.CancelCauseFunc) {
+	for {
+		select {
+		case <-forced.Done():
+			return
+		case s := <-a.process.Signals:
+			switch s {
+			case syscall.SIGHUP:
+				a.log.WarnContext(forced, "configuration not reloaded", "err", "peer is stopping")
+			case syscall.SIGUSR2:
+				a.log.WarnContext(forced, "not restarted", "err", "peer is stopping")
+			default:
+				force(errSecondSignal)
+			}
+		}
+	}
+}
+
+// shutdown fails /readyz and keeps accepting clients for delay. Then it refuses new sessions, and
+// ends the remaining ones after the grace period. The API listeners stay open for /readyz.
+func (a *agent) shutdown(ctx, forced context.Context, delay time.Duration) error {
+	grace, stop := context.WithTimeout(ctx, a.config.GraceQuit)
+	defer stop()
+	defer context.AfterFunc(forced, stop)()
+	a.admin.Drain()
+	if delay > 0 {
+		a.log.InfoContext(ctx, "draining", "delay", delay)
+		a.resignLeadership(ctx)
+		sleep(grace, delay)
+	}
+	a.router.Close()
+	a.board.Drain()
+	if a.webrtc != nil {
+		a.webrtc.Drain()
+	}
+	a.resignLeadership(ctx)
+	a.closing.Store(true)
+	a.closeTCP(net.Listener.Close, "rtmp", "rtc")
+	if a.http != nil && !a.http.HasViewers() { // HLS viewers keep opening connections
+		a.closeTCP(net.Listener.Close, "http")
+	}
+	total, _ := a.router.Counts()
+	a.log.InfoContext(ctx, "stopping", "sessions", total, "grace", a.config.GraceQuit)
+
+	if err := a.router.Wait(grace); err != nil && ctx.Err() == nil && forced.Err() == nil {
+		left, byOrigin := a.router.Counts()
+		a.log.WarnContext(ctx, "grace time is over", "sessions", left, "by_origin", byOrigin)
+	}
+	a.router.CloseAll(proxy.ErrShutdown)
+	closing, stop := context.WithTimeout(ctx, closeTimeout)
+	defer stop()
+	defer context.AfterFunc(forced, stop)()
+	_ = a.router.Wait(closing)
+	return errStopped
+}
+
+// wait waits for the tasks, and returns nil after a clean shutdown.
+func (a *agent) wait(ctx, forced context.Context) (err error) {
+	ended := make(chan error, 1)
+	go func() { ended <- a.tasks.Wait() }()
+	select {
+	case err = <-ended:
+	case <-forced.Done(): // a task that hangs must not block the exit
+		select {
+		case err = <-ended:
+		case <-time.After(forcedTimeout):
+		}
+	}
+	a.router.CloseAll(proxy.ErrShutdown)
+	if cause := context.Cause(forced); cause != nil {
+		return cause
+	}
+	if err == nil || errors.Is(err, errStopped) {
+		a.log.InfoContext(context.WithoutCancel(ctx), "ended")
+		return nil
+	}
+	return err
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	<-ctx.Done()
+}

@@ -1,0 +1,94 @@
+package command
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+)
+
+// WithArgs runs action only if the command got one argument for each word of its ArgsUsage.
+func WithArgs(action cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		switch want := len(strings.Fields(c.Command.ArgsUsage)); {
+		case c.NArg() > want:
+			return UsageErrorf("stray argument %q", c.Args().Get(want))
+		case c.NArg() < want:
+			return UsageErrorf("%s needs %s", strings.TrimPrefix(c.Command.HelpName, "srsx "), c.Command.ArgsUsage)
+		}
+		return action(c)
+	}
+}
+
+// flagError turns a parse error into a usage error. For an unknown flag it lists the valid ones.
+func flagError(c *cli.Context, err error, _ bool) error {
+	text := err.Error()
+	if name, ok := strings.CutPrefix(text, "flag provided but not defined: "); ok {
+		text = "unknown flag " + name
+		if c.Command != nil && len(c.Command.Flags) > 0 {
+			text += "; allowed: " + strings.Join(flagNames(c.Command.Flags), ", ")
+		}
+	}
+	return UsageErrorf("%s", text)
+}
+
+func flagNames(flags []cli.Flag) []string {
+	var names []string
+	for _, f := range flags {
+		names = append(names, "-"+f.Names()[0])
+	}
+	slices.Sort(names)
+	return names
+}
+
+// flagsFirst moves the flags before the arguments, because the library stops at the first argument.
+func flagsFirst(app *cli.App, args []string) ([]string, error) {
+	if len(args) == 0 || args[len(args)-1] == "--generate-bash-completion" {
+		return args, nil
+	}
+	done, rest := args[:1:1], args[1:]
+	commands, flags := app.Commands, app.Flags
+	for len(rest) > 0 {
+		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(rest[0]) })
+		if i < 0 {
+			break
+		}
+		done = append(done, rest[0])
+		flags, commands, rest = commands[i].Flags, commands[i].Subcommands, rest[1:]
+	}
+	var options, arguments []string
+	for i := 0; i < len(rest); i++ {
+		arg := rest[i]
+		switch {
+		case arg == "--":
+			arguments = append(arguments, rest[i+1:]...)
+			i = len(rest)
+		case !strings.HasPrefix(arg, "-") || arg == "-":
+			arguments = append(arguments, arg)
+		default:
+			options = append(options, arg)
+			if takesValue(flags, arg) {
+				if i++; i == len(rest) {
+					return nil, UsageErrorf("%s needs a value", arg)
+				}
+				options = append(options, rest[i])
+			}
+		}
+	}
+	done = append(done, options...)
+	if slices.ContainsFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "-") }) {
+		done = append(done, "--")
+	}
+	return append(done, arguments...), nil
+}
+
+func takesValue(flags []cli.Flag, arg string) bool {
+	name := strings.TrimLeft(arg, "-")
+	for _, f := range flags {
+		if slices.Contains(f.Names(), name) {
+			_, isBool := f.(*cli.BoolFlag)
+			return !isBool
+		}
+	}
+	return false
+}

@@ -1,0 +1,217 @@
+// Package config reads and validates the settings from flags, the environment, .env and the
+// configuration file. No other package looks up environment variables by itself.
+// Config is the validated configuration of a peer.
+//
+// To add a setting, add a field with the tags that [Setting] describes. The flag, the variable, the
+// key in the file and the help follow from it. "go test ./cmd/srsx -update" updates the docs.
+package config
+
+import (
+	"cmp"
+	"encoding/json"
+	"log/slog"
+	"strings"
+	"time"
+
+	clusterport "srsx/cluster/port"
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/certs"
+	"srsx/proxy/datagram"
+	"srsx/proxy/doctor"
+	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
+)
+
+type Config struct {
+	LB string `flag:"lb" env:"PROXY_LOAD_BALANCER_TYPE" default:"memory" as:"enum memory redis raft" help:"where placements are stored: memory, redis or raft; -join, -retry-join and -bootstrap-expect imply raft"`
+
+	// Listeners are host:port, or empty when off.
+	RTMP      string `flag:"rtmp" env:"PROXY_RTMP_SERVER" default:"11935" as:"listener" help:"RTMP"`
+	HTTP      string `flag:"http" env:"PROXY_HTTP_SERVER" default:"18080" as:"listener" help:"HTTP-FLV, HTTP-TS, HLS and static files"`
+	API       string `flag:"api" env:"PROXY_HTTP_API" default:"11985" as:"listener" help:"WHIP, WHEP and SRS's HTTP API"`
+	RTC       string `flag:"rtc" env:"PROXY_WEBRTC_SERVER" default:"18000" as:"listener" help:"WebRTC media, UDP and TCP"`
+	SRT       string `flag:"srt" env:"PROXY_SRT_SERVER" default:"20080" as:"listener" help:"SRT, over UDP"`
+	SystemAPI string `flag:"system-api" env:"PROXY_SYSTEM_API" default:"12025" as:"listener" help:"registration, system API and metrics"`
+	Cluster   string `flag:"cluster" env:"PROXY_CLUSTER" default:"12026" as:"listener" help:"cluster port, TCP; only in a cluster"`
+	Gossip    string `flag:"gossip" env:"PROXY_GOSSIP" default:"12027" as:"listener" help:"gossip port, TCP and UDP; only in a cluster"`
+	Pprof     string `env:"GO_PPROF" as:"listener" help:"Go's profiler"`
+
+	Node          string   `flag:"node" env:"PROXY_NODE" as:"name" help:"unique name of this peer, saved in -data-dir (default: host name)"`
+	Advertise     string   `flag:"advertise" env:"PROXY_ADVERTISE" help:"address at which others reach this peer (default: the IP of -cluster, else the one that routes to the other peers)"`
+	RTCCandidates []string `flag:"rtc-candidate" env:"PROXY_RTC_CANDIDATE" as:"candidates" help:"comma-separated host[:port] at which WebRTC clients reach -rtc (default: -advertise, else the address the client used and this host's addresses)"`
+	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" default:"./srsx-data" help:"directory for the peer's identity, keys and Raft log"`
+
+	OriginAllow identify.Networks `flag:"origin-allow" env:"PROXY_ORIGIN_ALLOW" default:"127.0.0.0/8,::1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7" as:"networks" help:"networks allowed for the addresses that origins register"`
+	Trusted     identify.Networks `flag:"trusted" env:"PROXY_TRUSTED" default:"127.0.0.0/8,::1" as:"networks" help:"networks trusted to send PROXY protocol, X-Forwarded-For and F3 headers"`
+	SystemAllow identify.Networks `flag:"system-allow" env:"PROXY_SYSTEM_ALLOW" as:"networks" reload:"true" help:"networks that may use the system API, besides this host (default: all)"`
+
+	Token         string `flag:"token" env:"PROXY_TOKEN" as:"secret" reload:"true" help:"bearer token of the system API"`
+	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
+
+	ReadyGrace   time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
+	OriginTTL    time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
+	PlaceTimeout time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a new stream waits for an origin"`
+	RelayTick    time.Duration `flag:"relay-tick" env:"PROXY_RELAY_TICK" default:"5ms" help:"how long the relay batches media; 0: lowest latency, 20ms: least CPU"`
+	SlowStart    time.Duration `flag:"slow-start" env:"PROXY_SLOW_START" default:"30s" reload:"true" help:"time over which an origin that came up grows to its full weight"`
+	DrainDelay   time.Duration `env:"PROXY_DRAIN_DELAY" default:"5s" help:"time after SIGTERM or srsx leave in which /readyz fails but clients are still accepted, so that load balancers notice; counts towards the grace period"`
+	GraceQuit    time.Duration `env:"PROXY_GRACE_QUIT_TIMEOUT" default:"20s" help:"grace period for open sessions after SIGTERM"`
+	ForceQuit    time.Duration `env:"PROXY_FORCE_QUIT_TIMEOUT" default:"30s" help:"time after SIGTERM at which the process exits, even with open sessions"`
+
+	Static   string     `flag:"static" env:"PROXY_STATIC_FILES" help:"directory served by -http (default: built-in player page)"`
+	LogLevel slog.Level `flag:"log-level" env:"PROXY_LOG_LEVEL" default:"info" reload:"true" help:"debug, info, warn or error"`
+	Dev      bool       `flag:"dev" help:"run a small origin in this process, with a test clip at live/demo"`
+	Check    bool       `flag:"check" help:"validate the configuration and exit"`
+
+	BackendEnabled bool   `env:"PROXY_DEFAULT_BACKEND_ENABLED" as:"switch" reload:"true" help:"on: add the default backend, a static origin"`
+	BackendIP      string `env:"PROXY_DEFAULT_BACKEND_IP" as:"address" reload:"true" help:"address of the default backend"`
+	BackendRTMP    string `env:"PROXY_DEFAULT_BACKEND_RTMP" as:"address" reload:"true" help:"its RTMP endpoint, as in a heartbeat"`
+	BackendHTTP    string `env:"PROXY_DEFAULT_BACKEND_HTTP" as:"address" reload:"true" help:"its HTTP endpoint"`
+	BackendAPI     string `env:"PROXY_DEFAULT_BACKEND_API" as:"address" reload:"true" help:"its API endpoint"`
+	BackendRTC     string `env:"PROXY_DEFAULT_BACKEND_RTC" as:"address" reload:"true" help:"its WebRTC endpoint"`
+	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint"`
+
+	Role          string        `flag:"role" env:"PROXY_ROLE" default:"proxy" as:"enum proxy edge both" help:"proxy: relay each client; edge: pull each stream once from -upstream for all viewers; both: pull it once from its origin"`
+	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from, at their default ports (for other ports, list them as origins in the file)"`
+	UpstreamQuery string        `flag:"upstream-query" env:"PROXY_UPSTREAM_QUERY" as:"secret" help:"query that an edge sends upstream, such as token=abc; viewer: the first viewer's query"`
+	EdgeCache     int64         `flag:"edge-cache" env:"PROXY_EDGE_CACHE" as:"size" help:"size of the HLS cache, such as 1GB; off: every request reaches the origin (default: 256MB, off for role proxy)"`
+	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
+	EdgeMerge     time.Duration `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
+
+	RedisHost     string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" help:"Redis host, for -lb redis"`
+	RedisPort     int    `flag:"redis-port" env:"PROXY_REDIS_PORT" default:"6379" as:"range 1 65535" help:"Redis port"`
+	RedisPassword string `flag:"redis-password" env:"PROXY_REDIS_PASSWORD" as:"secret" help:"Redis password"`
+	RedisDB       int    `flag:"redis-db" env:"PROXY_REDIS_DB" default:"0" as:"range 0 1048576" help:"Redis database"`
+	RedisURL      string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
+
+	Certs     []string `flag:"cert" env:"PROXY_CERT" help:"certificate chains (PEM) that enable TLS on -rtmp, -http, -api and -system-api, on the same ports; chosen by SNI"`
+	CertKeys  []string `flag:"cert-key" env:"PROXY_CERT_KEY" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
+	TLSOnly   []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"subset rtmp http api system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
+	ACME      []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
+	ACMEURL   string   `flag:"acme-url" env:"PROXY_ACME_URL" as:"https" help:"ACME directory URL of the CA (default: Let's Encrypt)"`
+	ACMEEmail string   `flag:"acme-email" env:"PROXY_ACME_EMAIL" help:"contact address for the CA"`
+	ACMEDir   string   `flag:"acme-dir" env:"PROXY_ACME_DIR" help:"directory for ACME data; peers with the same domains must share it (default: acme in -data-dir)"`
+
+	// More than 7 voters would make commits slower and no safer.
+	BootstrapExpect int      `flag:"bootstrap-expect" env:"PROXY_BOOTSTRAP_EXPECT" default:"0" as:"range 0 7" help:"bootstrap the cluster once this many peers have met; 1: alone"`
+	Join            []string `flag:"join" env:"PROXY_JOIN" as:"seeds" help:"gossip addresses of peers; at least one must answer"`
+	RetryJoin       []string `flag:"retry-join" env:"PROXY_RETRY_JOIN" as:"seeds" help:"gossip addresses of peers, retried forever"`
+	NonVoter        bool     `flag:"non-voter" env:"PROXY_NON_VOTER" default:"false" help:"run as a replica that never votes"`
+	ClusterName     string   `flag:"cluster-name" env:"PROXY_CLUSTER_NAME" default:"srsx" help:"name of the cluster; peers of other clusters are ignored"`
+	Encrypt         string   `flag:"encrypt" env:"PROXY_ENCRYPT" as:"key" help:"cluster key in base64, see srsx keygen"`
+	RaftMultiplier  int      `flag:"raft-multiplier" env:"PROXY_RAFT_MULTIPLIER" default:"1" as:"range 1 10" help:"multiplies the election timeouts, for slow or distant hosts"`
+	TLSCA           string   `flag:"tls-ca" env:"PROXY_TLS_CA" help:"CA (PEM) for mutual TLS on the cluster port; gossip still needs -encrypt"`
+	TLSCert         string   `flag:"tls-cert" env:"PROXY_TLS_CERT" help:"certificate (PEM) of this peer, for NODE.CLUSTER.srsx"`
+	TLSKey          string   `flag:"tls-key" env:"PROXY_TLS_KEY" help:"key (PEM) for -tls-cert"`
+
+	Sections
+
+	// Derived during validation.
+	StaticOrigins []lb.Registration
+	RedisServer   redislog.Server
+	tokens        []admin.Token
+
+	// Variables that other programs define.
+	Inherited    string // see handover.EnvInherited
+	NotifySocket string // see sd_notify(3)
+	OTelEnv      Env    // for OpenTelemetry's OTEL_*
+
+	values map[string]string // each setting as given, by Setting.name; includes secrets
+}
+
+// Clustered reports whether the peer runs Raft.
+func (c *Config) Clustered() bool {
+	return c.LB == "raft" || len(c.Join)+len(c.RetryJoin) > 0 || c.BootstrapExpect > 0
+}
+
+// Policy returns the placement policy.
+func (c *Config) Policy() fsm.Policy {
+	p := fsm.Policy{SlowStart: c.SlowStart}
+	for _, r := range c.Rules {
+		p.Rules = append(p.Rules, fsm.Rule(r))
+	}
+	return p
+}
+
+// Candidates returns the configured addresses of -rtc. If there are none, the WebRTC server derives
+// them from each request.
+func (c *Config) Candidates() []string {
+	if len(c.RTCCandidates) > 0 || c.Advertise == "" {
+		return c.RTCCandidates
+	}
+	if bound, ok := hostnet.Bound(c.RTC); ok {
+		return []string{c.Advertise, bound.String()}
+	}
+	return []string{c.Advertise}
+}
+
+// CacheSize returns the size of the HLS cache in bytes, or 0 for no cache.
+func (c *Config) CacheSize() int64 {
+	const edgeDefault = 256 << 20 // bytes
+	if c.EdgeCache == 0 && c.Role != "proxy" {
+		return edgeDefault
+	}
+	return max(c.EdgeCache, 0)
+}
+
+// Access returns the access rules of the system API for a peer with these host names.
+func (c *Config) Access(hosts ...string) admin.Access {
+	return admin.Access{Token: c.Token, RegisterToken: c.RegisterToken, Tokens: c.tokens, From: c.SystemAllow, Hosts: hosts}
+}
+
+// HasTLS reports whether clients can use TLS.
+func (c *Config) HasTLS() bool { return len(c.Certs)+len(c.ACME) > 0 }
+
+// CertificateFiles returns the certificates shown to clients.
+func (c *Config) CertificateFiles() []certs.File {
+	files := make([]certs.File, len(c.Certs))
+	for i, cert := range c.Certs {
+		files[i] = certs.File{Cert: cert, Key: cert}
+		if len(c.CertKeys) > 0 {
+			files[i].Key = c.CertKeys[i]
+		}
+	}
+	return files
+}
+
+// ClusterCertificates returns the files for mutual TLS on the cluster port.
+func (c *Config) ClusterCertificates() clusterport.CertificateFiles {
+	return clusterport.CertificateFiles{CA: c.TLSCA, Cert: c.TLSCert, Key: c.TLSKey}
+}
+
+// HostNeeds returns the host resources that this configuration requires.
+func (c *Config) HostNeeds() doctor.Needs {
+	needs := doctor.Needs{Files: 2 * uint64(max(cmp.Or(c.Limits.Connections, defaultMaxConnections), 0))} // client and upstream
+	if c.SRT != "" || c.RTC != "" {
+		needs.Buffer = datagram.SocketBuffer
+	}
+	return needs
+}
+
+// Listeners returns the addresses of the listeners for clients, by flag. Empty means off.
+func (c *Config) Listeners() map[string]string {
+	return map[string]string{"rtmp": c.RTMP, "http": c.HTTP, "api": c.API, "rtc": c.RTC, "srt": c.SRT, "system-api": c.SystemAPI}
+}
+
+// Redacted returns the configuration as JSON, without secrets.
+func (c *Config) Redacted() []byte {
+	values := make(map[string]string)
+	for _, s := range Settings[Config]() {
+		value := c.values[s.name()]
+		if s.Secret && value != "" && !strings.HasPrefix(value, "@") {
+			value = "(set)"
+		}
+		values[s.name()] = value
+	}
+	// Sections are listed one by one, because a new section may contain secrets.
+	text, err := json.MarshalIndent(map[string]any{
+		"settings": values, "vhosts": c.VHosts, "rules": c.Rules,
+		"origins": c.Origins, "limits": c.Limits,
+	}, "", "  ")
+	if err != nil {
+		return []byte(err.Error())
+	}
+	return text
+}

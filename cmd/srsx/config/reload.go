@@ -1,0 +1,50 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+)
+
+// NeedsRestart returns the names of the settings that differ in next and that a reload cannot apply.
+func (c *Config) NeedsRestart(next *Config) []string {
+	var names []string
+	after := next.fixedValues()
+	for name, before := range c.fixedValues() {
+		if !reflect.DeepEqual(before, after[name]) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// fixedValues returns everything that a running peer cannot change, by its name in the log.
+func (c *Config) fixedValues() map[string]any {
+	var overrides []Origin
+	clientHeader, sendProxy, paths := map[string]bool{}, map[string]bool{}, map[string][2]string{}
+	for _, o := range c.Origins {
+		if !o.isStatic() {
+			overrides = append(overrides, o)
+			continue
+		}
+		if o.ClientHeader {
+			clientHeader[o.ID] = true
+		}
+		if o.SendProxy {
+			sendProxy[o.ID] = true
+		}
+		if o.WHIP != "" || o.WHEP != "" {
+			paths[o.ID] = [2]string{o.WHIP, o.WHEP}
+		}
+	}
+	values := map[string]any{
+		"vhosts": c.VHosts, "limits": c.Limits, "origins (of those that register)": overrides,
+		"origins (client_header)": clientHeader, "origins (send_proxy)": sendProxy, "origins (whip, whep)": paths,
+	}
+	for _, s := range Settings[Config]() {
+		if !s.reload {
+			values[s.name()] = c.values[s.name()]
+		}
+	}
+	return values
+}

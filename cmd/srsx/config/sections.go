@@ -1,0 +1,146 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"time"
+
+	"srsx/lb/decide"
+	"srsx/proxy/admin"
+	"srsx/proxy/hook"
+	"srsx/proxy/identify"
+	"srsx/proxy/ratelimit"
+)
+
+// Defaults of the limits. They keep a scanner from filling the memory.
+const (
+	defaultMaxOrigins     = 1000
+	defaultMaxPlacements  = 2_000_000
+	defaultMaxConnections = 50000 // applied by package listen
+)
+
+// Sections are the parts of the configuration file that have no flag.
+type Sections struct {
+	VHosts  []string
+	Rules   []Rule
+	Origins []Origin
+	Limits  Limits
+	Hooks   Hooks
+	Tokens  []Token
+}
+
+func (s *Sections) byKey() map[string]any {
+	return map[string]any{"vhosts": &s.VHosts, "rules": &s.Rules, "origins": &s.Origins, "limits": &s.Limits, "hooks": &s.Hooks, "tokens": &s.Tokens}
+}
+
+// Rule is an entry of the section "rules".
+type Rule struct {
+	Match  string `yaml:"match"`
+	Pool   string `yaml:"pool"`
+	Backup string `yaml:"backup"`
+}
+
+// Limits is the section "limits". Zero selects the default, and a negative value means no limit.
+type Limits struct {
+	Origins                  int     `yaml:"origins"`
+	Placements               int     `yaml:"placements"`
+	PlacementsPerVHost       int     `yaml:"placements_per_vhost"`
+	Connections              int     `yaml:"connections"`
+	ConnectionsPerAddress    int     `yaml:"connections_per_address"`
+	ConnectionRate           float64 `yaml:"connection_rate"`
+	ConnectionRatePerAddress float64 `yaml:"connection_rate_per_address"`
+	Sessions                 int     `yaml:"sessions"`
+	SessionsPerClient        int     `yaml:"sessions_per_client"`
+	SessionRate              float64 `yaml:"session_rate"`
+	SessionRatePerClient     float64 `yaml:"session_rate_per_client"`
+	PlacementRate            float64 `yaml:"placement_rate"`
+	PlacementRatePerClient   float64 `yaml:"placement_rate_per_client"`
+}
+
+// State returns the limits on the shared state. In the result, zero means no limit.
+func (l Limits) State() decide.Limits {
+	limit := func(n, fallback int) int { return max(cmp.Or(n, fallback), 0) }
+	return decide.Limits{
+		Origins:            limit(l.Origins, defaultMaxOrigins),
+		Placements:         limit(l.Placements, defaultMaxPlacements),
+		PlacementsPerVHost: limit(l.PlacementsPerVHost, 0),
+	}
+}
+
+// Clients returns the limits that the router enforces.
+func (l Limits) Clients() ratelimit.Limits {
+	return ratelimit.Limits{
+		Sessions: l.Sessions, SessionsPerClient: l.SessionsPerClient,
+		SessionRate: l.SessionRate, SessionRatePerClient: l.SessionRatePerClient,
+		PlacementRate: l.PlacementRate, PlacementRatePerClient: l.PlacementRatePerClient,
+	}
+}
+
+// Hooks is the section "hooks", with the names of SRS's HTTP callbacks.
+type Hooks struct {
+	OnPublish   []string      `yaml:"on_publish"`
+	OnPlay      []string      `yaml:"on_play"`
+	OnUnpublish []string      `yaml:"on_unpublish"`
+	OnStop      []string      `yaml:"on_stop"`
+	Timeout     time.Duration `yaml:"timeout"`
+	Cache       time.Duration `yaml:"cache"`
+	Fail        string        `yaml:"fail"`
+}
+
+func (h Hooks) check() error {
+	for _, text := range slices.Concat(h.OnPublish, h.OnPlay, h.OnUnpublish, h.OnStop) {
+		// The error omits the URL, because its query may contain secrets.
+		if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			return errors.New("every URL must start with http:// or https://")
+		}
+	}
+	if h.Timeout < 0 || h.Cache < 0 {
+		return errors.New("timeout and cache cannot be negative")
+	}
+	if h.Fail != "" && h.Fail != "open" && h.Fail != "closed" {
+		return fmt.Errorf("fail: %q is neither open nor closed", h.Fail)
+	}
+	return nil
+}
+
+// Config returns the configuration of the hook client.
+func (h Hooks) Config() hook.Config {
+	return hook.Config{
+		OnPublish: h.OnPublish, OnPlay: h.OnPlay, OnUnpublish: h.OnUnpublish, OnStop: h.OnStop,
+		Timeout: h.Timeout, Cache: h.Cache, FailOpen: h.Fail == "open",
+	}
+}
+
+// Token is an entry of the section "tokens": a token of the system API with a name and a role.
+type Token struct {
+	Name  string   `yaml:"name"`
+	Role  string   `yaml:"role"`
+	Token string   `yaml:"token"`
+	From  []string `yaml:"from"`
+}
+
+// read validates the entry and loads its secret. Errors never contain the secret.
+func (e Token) read() (token admin.Token, err error) {
+	token = admin.Token{Name: e.Name, Role: admin.Role(e.Role)}
+	switch {
+	case e.Name == "":
+		return token, errors.New("name is missing")
+	case token.Role != admin.Read && token.Role != admin.Write && token.Role != admin.Register:
+		return token, fmt.Errorf("role %q is none of read, write, register", e.Role)
+	case e.Token == "":
+		return token, errors.New("token is missing")
+	}
+	if token.From, err = identify.ParseNetworks(e.From...); err != nil {
+		return token, fmt.Errorf("from: %w", err)
+	}
+	if token.Secret, err = ReadSecret(e.Token); err != nil {
+		return token, fmt.Errorf("token: %w", err)
+	}
+	if err = checkPathSegment(token.Secret); err != nil && token.Role == admin.Register {
+		return token, fmt.Errorf("token %w", err)
+	}
+	return token, nil
+}

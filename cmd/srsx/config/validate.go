@@ -1,0 +1,88 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+
+	"srsx/cluster/redislog"
+	"srsx/fsm"
+	"srsx/proxy/identify"
+)
+
+// validate checks the sections and the combinations of settings, and fills the derived fields.
+// It returns the first error.
+func (c *Config) validate() error {
+	return cmp.Or(c.checkSections(), c.checkOrigins(), c.checkCombinations(), c.resolveRedis(), c.resolveStaticOrigins())
+}
+
+func (c *Config) checkSections() error {
+	for i, r := range c.Rules {
+		if err := fsm.Rule(r).Validate(); err != nil {
+			return fmt.Errorf("rules[%d]: %w", i, err)
+		}
+	}
+	if _, err := identify.NewVHosts(c.VHosts...); err != nil {
+		return fmt.Errorf("vhosts: %w", err)
+	}
+	for i, entry := range c.Tokens {
+		token, err := entry.read()
+		if err != nil {
+			return fmt.Errorf("tokens[%d]: %w", i, err)
+		}
+		c.tokens = append(c.tokens, token)
+	}
+	if err := c.Hooks.check(); err != nil {
+		return fmt.Errorf("hooks: %w", err)
+	}
+	return nil
+}
+
+func (c *Config) checkCombinations() error {
+	hasUpstream := len(c.Upstream) > 0 || c.BackendEnabled || slices.ContainsFunc(c.Origins, Origin.isStatic)
+	switch {
+	case c.Static != "" && !isDir(c.Static):
+		return fmt.Errorf("static: %q is not a folder", c.Static)
+	case c.EdgeCacheDir != "" && !isDir(c.EdgeCacheDir):
+		return fmt.Errorf("edge-cache-dir: %q is not a folder", c.EdgeCacheDir)
+	case c.GraceQuit > c.ForceQuit:
+		return errors.New("PROXY_GRACE_QUIT_TIMEOUT is longer than PROXY_FORCE_QUIT_TIMEOUT")
+	case len(c.CertKeys) > 0 && len(c.CertKeys) != len(c.Certs):
+		return fmt.Errorf("cert-key: %d keys for %d certificates", len(c.CertKeys), len(c.Certs))
+	case len(c.TLSOnly) > 0 && !c.HasTLS():
+		return errors.New("tls-only needs -cert or -acme")
+	case (c.TLSCA == "") != (c.TLSCert == "") || (c.TLSCert == "") != (c.TLSKey == ""):
+		return errors.New("tls-ca, tls-cert and tls-key must be set together")
+	case c.ClusterName == "":
+		return errors.New("cluster-name is empty")
+	case c.Clustered() && (c.Cluster == "" || c.Gossip == ""):
+		return errors.New("a peer of a cluster needs the listeners -cluster and -gossip")
+	case c.Clustered() && c.LB == "redis":
+		return errors.New("lb redis and the settings that form a cluster (join, retry-join, bootstrap-expect) exclude each other")
+	case c.Clustered() && len(c.Upstream) > 0:
+		return errors.New("upstream cannot be used in a cluster: a member finds the other peers by itself")
+	case c.Role == "edge" && !hasUpstream && !c.Clustered():
+		return errors.New("role edge needs upstream, or a cluster to join; role both pulls from origins that register")
+	}
+	return nil
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+func (c *Config) resolveRedis() (err error) {
+	if c.RedisURL == "" {
+		c.RedisServer = redislog.At(net.JoinHostPort(c.RedisHost, strconv.Itoa(c.RedisPort)), c.RedisPassword, c.RedisDB)
+		return nil
+	}
+	if c.RedisServer, err = redislog.ParseURL(c.RedisURL); err != nil {
+		return fmt.Errorf("redis-url: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/config"
+	"srsx/proxy/admin"
+	"srsx/proxy/doctor"
+)
+
+func (b builder) doctorCommand() *cli.Command {
+	return b.command("doctor", "check ports, limits, clocks, quorum and versions, and suggest fixes", runDoctor,
+		&cli.StringFlag{Name: "config", Usage: "configuration file to check if no peer is running"})
+}
+
+// runDoctor prints the peer's findings. If no peer answers, it checks whether one could start.
+func runDoctor(ctx context.Context, c call) error {
+	var response struct{ Findings []doctor.Finding }
+	err := c.api.Get(ctx, "/api/v1/doctor", &response)
+	if err == nil {
+		return printFindings(c, response.Findings)
+	}
+	if _, answered := errors.AsType[*admin.CallError](err); answered {
+		return err
+	}
+	peer, configErr := config.Source{Env: c.process.Env, File: c.String("config")}.Load()
+	if configErr != nil {
+		return configErr
+	}
+	_ = printFindings(c, preflight(ctx, peer)) // the missing peer is the error to report
+	return err
+}
+
+func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
+	listeners := c.Listeners()
+	if c.Clustered() {
+		listeners["cluster"], listeners["gossip"] = c.Cluster, c.Gossip
+	}
+	var findings []doctor.Finding
+	for _, flag := range slices.Sorted(maps.Keys(listeners)) {
+		addr := listeners[flag]
+		if addr != "" && flag != "srt" {
+			findings = append(findings, doctor.Free(ctx, flag, addr))
+		}
+		if addr != "" && (flag == "srt" || flag == "rtc" || flag == "gossip") {
+			findings = append(findings, doctor.FreeUDP(ctx, flag, addr))
+		}
+	}
+	return append(findings, doctor.Host(c.HostNeeds())...)
+}
+
+// printFindings returns an error if any finding is bad.
+func printFindings(c call, findings []doctor.Finding) error {
+	bad, rows := 0, make([]map[string]any, len(findings))
+	for i, f := range findings {
+		if f.Level == doctor.Bad {
+			bad++
+		}
+		rows[i] = map[string]any{"check": f.Check, "result": f.Level, "what": f.What, "do": cmp.Or(f.Do, "-")}
+	}
+	if c.wantsJSON() {
+		if err := json.NewEncoder(c.process.Stdout).Encode(findings); err != nil {
+			return err
+		}
+	} else {
+		printTable(c.process.Stdout, columns{"check", "result", "what", "do"}, rows)
+	}
+	if bad > 0 {
+		return fmt.Errorf("%d of %d checks are bad", bad, len(findings))
+	}
+	return nil
+}
+
+func (b builder) debugCommand() *cli.Command {
+	return b.command("debug", "save a debug bundle of the peer, without secrets", saveDebugBundle,
+		&cli.StringFlag{Name: "output", Usage: "name of the file (default: srsx-debug-TIME.tar.gz)"},
+		&cli.IntFlag{Name: "seconds", Value: 5, Usage: "length of the CPU profile"})
+}
+
+func saveDebugBundle(ctx context.Context, c call) error {
+	path := cmp.Or(c.String("output"), "srsx-debug-"+time.Now().UTC().Format("20060102-150405")+".tar.gz")
+	if err := c.download(ctx, "/api/v1/debug?seconds="+strconv.Itoa(c.Int("seconds")), path); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(c.process.Stdout, path)
+	return err
+}

@@ -1,0 +1,193 @@
+package operator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9/logging"
+	"github.com/urfave/cli/v2"
+
+	"srsx/cluster/redislog"
+	"srsx/cmd/srsx/agent"
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
+	"srsx/fsm"
+	"srsx/proxy/admin"
+)
+
+func (b builder) migrateCommand() *cli.Command {
+	redis := slices.DeleteFunc(config.Settings[config.Config](), func(s config.Setting) bool {
+		return !strings.HasPrefix(s.Flag, "redis-") && s.Flag != "cluster-name"
+	})
+	return b.command("migrate", "keep Redis and a Raft cluster in sync while peers move between them", migrate, append([]cli.Flag{
+		&cli.StringFlag{Name: "from", Usage: "current backend: redis or raft"},
+		&cli.StringFlag{Name: "to", Usage: "new backend: raft or redis"},
+		&cli.BoolFlag{Name: "once", Usage: "sync once and exit"},
+		&cli.StringFlag{Name: "config", Usage: "configuration file of the peers, for the Redis settings"},
+	}, config.Flags(redis)...)...)
+}
+
+// migrate syncs the two backends until it is interrupted. -addr is a peer of the Raft cluster.
+func migrate(ctx context.Context, c call) error {
+	m := migration{process: c.process, names: [2]string{c.String("from"), c.String("to")}}
+	if m.names != [2]string{"redis", "raft"} && m.names != [2]string{"raft", "redis"} {
+		return command.UsageErrorf("migrate needs -from redis -to raft, or -from raft -to redis")
+	}
+	cluster := raftSide{c.api}
+	if _, err := cluster.state(ctx); err != nil {
+		return err
+	}
+	log, err := openRedis(ctx, c)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	defer func() { stop(); <-ended }()
+	go func() { defer close(ended); log.Run(ctx) }()
+
+	m.sides = [2]side{redisSide{log}, cluster}
+	if m.names[0] == "raft" {
+		m.sides = [2]side{cluster, redisSide{log}}
+	}
+	if err := m.sync(ctx); err != nil || c.Bool("once") {
+		return err
+	}
+	_, _ = fmt.Fprintln(c.process.Stdout, "both know the same, and will until you interrupt this: restart the peers one after the other")
+	return m.run(ctx)
+}
+
+// openRedis opens the log in Redis with the settings of the peers.
+func openRedis(ctx context.Context, c call) (*redislog.Log, error) {
+	flags := config.GivenFlags(c.Context)
+	delete(flags, "token") // the client's flag, not the peer's setting
+	peer, err := config.Source{Flags: flags, Env: c.process.Env, File: c.String("config")}.Load()
+	if err != nil {
+		return nil, err
+	}
+	logging.Disable() // the Redis client would log every dial
+	return redislog.OpenLog(ctx, redislog.LogConfig{
+		Server: peer.RedisServer, Fleet: peer.ClusterName, Observer: nopObserver{}, Log: slog.New(slog.DiscardHandler),
+	})
+}
+
+type nopObserver struct{}
+
+func (nopObserver) Applied(*fsm.State, time.Time, []fsm.Result) {}
+func (nopObserver) Restored(*fsm.State)                         {}
+
+// migration syncs two backends in both directions.
+type migration struct {
+	process   command.Process
+	names     [2]string
+	sides     [2]side
+	conflicts int // as last printed
+}
+
+// run syncs until ctx ends. It retries after errors, because the peer may just be restarting.
+func (m *migration) run(ctx context.Context) error {
+	const pause = 100 * time.Millisecond
+	failing := false
+	for {
+		began := time.Now()
+		err := m.sync(ctx)
+		if err != nil && !failing && ctx.Err() == nil {
+			_, _ = fmt.Fprintf(m.process.Stderr, "srsx: %v; trying again\n", err)
+		}
+		failing = err != nil
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(max(pause, 4*time.Since(began))): // limits the load that a large state puts on the peers
+		}
+	}
+}
+
+// sync adds to each side the entries that only the other side has.
+func (m *migration) sync(ctx context.Context) error {
+	var states [2]*fsm.State
+	var failed error
+	for i, s := range m.sides {
+		var err error
+		if states[i], err = s.state(ctx); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", m.names[i], err))
+		}
+	}
+	if failed != nil {
+		return failed
+	}
+	for i, target := range m.sides {
+		other := states[1-i]
+		missing, conflicts := states[i].Missing(other)
+		if i == 1 && conflicts != m.conflicts {
+			m.conflicts = conflicts
+			_, _ = fmt.Fprintf(m.process.Stdout, "%d streams are on one origin by %s and on another by %s\n", conflicts, m.names[0], m.names[1])
+		}
+		if len(missing) == 0 {
+			continue
+		}
+		merged, err := target.merge(ctx, other)
+		if err != nil {
+			return fmt.Errorf("%s: %w", m.names[i], err)
+		}
+		_, _ = fmt.Fprintf(m.process.Stdout, "%s learnt %d changes from %s\n", m.names[i], merged.Changes, m.names[1-i])
+	}
+	return nil
+}
+
+// side is one of the two backends.
+type side interface {
+	state(ctx context.Context) (*fsm.State, error)
+	merge(ctx context.Context, other *fsm.State) (admin.Learnt, error)
+}
+
+// raftSide reaches a Raft cluster through the system API of one of its peers.
+type raftSide struct{ api *admin.Client }
+
+func (s raftSide) state(ctx context.Context) (*fsm.State, error) {
+	var snapshot bytes.Buffer
+	if err := s.api.Save(ctx, snapshotPath, &snapshot); err != nil {
+		return nil, err
+	}
+	return fsm.Restore(&snapshot)
+}
+
+func (s raftSide) merge(ctx context.Context, other *fsm.State) (merged admin.Learnt, err error) {
+	var snapshot bytes.Buffer
+	if _, err = other.Snapshot().WriteTo(&snapshot); err != nil {
+		return merged, err
+	}
+	answer, err := s.api.Call(ctx, "POST", snapshotPath, &snapshot)
+	if err != nil {
+		return merged, err
+	}
+	err = json.Unmarshal(answer, &struct {
+		Data *admin.Learnt `json:"data"`
+	}{&merged})
+	return merged, err
+}
+
+// redisSide uses the log in Redis directly, so no peer has to run.
+type redisSide struct{ log *redislog.Log }
+
+func (s redisSide) state(ctx context.Context) (*fsm.State, error) {
+	if err := s.log.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	var snapshot bytes.Buffer
+	if err := s.log.SaveSnapshot(&snapshot); err != nil {
+		return nil, err
+	}
+	return fsm.Restore(&snapshot)
+}
+
+func (s redisSide) merge(ctx context.Context, other *fsm.State) (admin.Learnt, error) {
+	return agent.Merge(ctx, s.log, other)
+}

@@ -1,0 +1,137 @@
+package operator_test
+
+import (
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"srsx/cmd/srsx/command"
+	"srsx/test/agenttest"
+	"srsx/test/origintest"
+)
+
+func TestWatchFollowsLive(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	table := p.Watch(t)
+	asJSON := p.Watch(t, "-format", "json")
+	p.StartOrigin(t, origintest.Config{Server: "o1", Interval: time.Minute})
+	p.Publish(t, "one").Stop()
+	origin := p.OriginOf(t, "live/one")
+	agenttest.Eventually(t, "the publisher's end is known", func() bool { return !p.Placements(t)["__defaultVhost__/live/one"].Publishing })
+	p.MustRun(t, "placement", "forget", "live/one")
+	for _, want := range []string{
+		"origin-up", "placed         __defaultVhost__/live/one " + origin, "published", "unpublished",
+		"forgotten      __defaultVhost__/live/one " + origin + "  (by operator)",
+	} {
+		agenttest.Eventually(t, "watch shows "+want, func() bool { return strings.Contains(table.Stdout.String(), want) })
+	}
+	agenttest.Eventually(t, "watch -format json shows the same", func() bool { return strings.Contains(asJSON.Stdout.String(), `"kind":"forgotten"`) })
+	var kinds []string // of what happened to the stream; who leads is told at any time
+	for line := range strings.Lines(asJSON.Stdout.String()) {
+		var event struct{ Kind, Stream string }
+		if err := json.Unmarshal([]byte(line), &event); err != nil {
+			t.Fatalf("line %q is no JSON: %v", line, err)
+		}
+		if event.Stream != "" {
+			kinds = append(kinds, event.Kind)
+		}
+	}
+	if !slices.Equal(kinds, []string{"placed", "published", "unpublished", "forgotten"}) {
+		t.Errorf("kinds = %v", kinds)
+	}
+}
+
+// Watch says so when there is nothing more to follow.
+func TestWatchEndsWithThePeer(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	r := p.RunBackground("placement", "watch")
+	p.AwaitWatcher(t, r)
+	p.Signals <- syscall.SIGTERM
+	p.Wait(t)
+	if code := <-r.Done; code != command.ExitFailed || strings.Count(r.Stderr.String(), "\n") != 1 {
+		t.Errorf("watch after the end of the peer = %d, %q; want %d and one line", code, r.Stderr, command.ExitFailed)
+	}
+}
+
+// A peer that does not answer holds nobody up who wants to end.
+func TestAnInterruptEndsACommandThatWaits(t *testing.T) {
+	t.Parallel()
+	hanging, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer hanging.Close()
+	p := &agenttest.Peer{System: hanging.Addr().String()}
+	wait := func(args ...string) *agenttest.Background {
+		t.Helper()
+		r := p.RunBackground(args...)
+		conn, err := hanging.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		if _, err := conn.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	wait("monitor").Interrupt(t)
+	r := wait("members")
+	r.Signals <- syscall.SIGINT
+	if code := <-r.Done; code != command.ExitFailed || r.Stderr.String() != "srsx: interrupted\n" {
+		t.Errorf("members after an interrupt = %d, %q; want it said", code, r.Stderr)
+	}
+}
+
+func TestMonitorRefreshesUntilInterrupted(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	r := p.RunBackground("monitor", "-interval", "10ms")
+	agenttest.Eventually(t, "a look", func() bool { return strings.Contains(r.Stdout.String(), "peer1") })
+	p.StartOrigin(t, origintest.Config{Server: "late"})
+	agenttest.Eventually(t, "a look with the origin", func() bool { return strings.Contains(r.Stdout.String(), "late") })
+	r.Interrupt(t)
+	if out := r.Stdout.String(); strings.Contains(out, "\x1b") || strings.Count(out, "peer1") < 2 {
+		t.Errorf("monitor prints %q into a pipe; want plain looks, one after the other", out)
+	}
+	if out := p.MustRun(t, "monitor", "-interval", "1ms", "-count", "2"); strings.Count(out, "WEIGHT") != 2 {
+		t.Errorf("monitor -count 2 prints %q; want two looks", out)
+	}
+}
+
+// A table has no place for it, so that it is said beside, where no script reads it.
+func TestListsOfAPeerWithoutALeaderSaySo(t *testing.T) {
+	t.Parallel()
+	for stale, want := range map[string]string{"true": "may be out of date", "false": ""} {
+		peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, `{"code":0,"data":{"total":0,"origins":[],"freshness":{"applied":7,"last_contact_ms":1,"stale":`+stale+`}}}`)
+		}))
+		defer peer.Close()
+		code, out, errs := agenttest.Run("origin", "list", "-addr", peer.URL)
+		if code != command.ExitOK || !strings.Contains(out, "STATE") || (errs == "") != (want == "") || !strings.Contains(errs, want) {
+			t.Errorf("stale %s: origin list = %d, %q, %q; want %q on standard error", stale, code, out, errs, want)
+		}
+	}
+}
+
+// It follows a peer through an election: what a look shows then says so itself.
+func TestMonitorGoesOnWithoutALeader(t *testing.T) {
+	t.Parallel()
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"code":0,"data":{"members":[],"origins":[],"freshness":{"stale":true}}}`)
+	}))
+	defer peer.Close()
+	code, out, errs := agenttest.Run("monitor", "-count", "2", "-interval", "1ms", "-addr", peer.URL)
+	if code != command.ExitOK || strings.Count(out, "WEIGHT") != 2 || !strings.Contains(out, "may be out of date") || errs != "" {
+		t.Errorf("monitor = %d, %q, %q; want two looks that may be out of date", code, out, errs)
+	}
+}

@@ -1,0 +1,134 @@
+// Package operator has the commands for operators. Most call the system API of a running peer;
+// the others work on keys, certificates and snapshots.
+// Commands returns all operator commands.
+package operator
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cluster/pki"
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
+	"srsx/proxy/admin"
+)
+
+func Commands(p command.Process) []*cli.Command {
+	b := builder{p}
+	return append([]*cli.Command{
+		b.command("members", "list the peers",
+			list("/api/v1/members", "members", columns{"name", "addr", "state", "role", "version", "streams", "sessions", "insecure"})),
+		b.originCommand(), b.placementCommand(), b.streamCommand(), b.planCommand(), b.sessionCommand(),
+		b.monitorCommand(), b.doctorCommand(), b.debugCommand(),
+	}, b.clusterCommands()...)
+}
+
+// builder builds the commands that call a peer.
+type builder struct{ process command.Process }
+
+// call is one run of such a command.
+type call struct {
+	*cli.Context
+
+	process command.Process
+	api     *admin.Client
+}
+
+type action func(ctx context.Context, c call) error
+
+// command builds a command from a synopsis such as "weight ID N".
+func (b builder) command(synopsis, help string, do action, flags ...cli.Flag) *cli.Command {
+	name, args, _ := strings.Cut(synopsis, " ")
+	format := &cli.StringFlag{Name: "format", Value: "table", Usage: "table or json"}
+	return &cli.Command{
+		Name: name, Usage: help, ArgsUsage: args,
+		Flags:  slices.Concat(config.Flags(config.Settings[config.Client]()), []cli.Flag{format}, flags),
+		Action: command.WithArgs(func(c *cli.Context) error { return b.run(c, do) }),
+	}
+}
+
+// destructive builds a command that asks for confirmation.
+func (b builder) destructive(synopsis, help string, do action, flags ...cli.Flag) *cli.Command {
+	return b.command(synopsis, help, func(ctx context.Context, c call) error {
+		if err := c.confirm(ctx); err != nil {
+			return err
+		}
+		return do(ctx, c)
+	}, append(flags, yesFlag())...)
+}
+
+func (b builder) run(c *cli.Context, do action) error {
+	if f := c.String("format"); f != "table" && f != "json" {
+		return command.UsageErrorf("-format %q is neither table nor json", f)
+	}
+	api, err := newClient(config.Source{Flags: config.GivenFlags(c), Env: b.process.Env})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(c.Context)
+	defer cancel()
+	go func() { // main catches the signals, so they do not end the process
+		select {
+		case <-b.process.Signals:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err = do(ctx, call{c, b.process, api}); err != nil && ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
+}
+
+func newClient(source config.Source) (*admin.Client, error) {
+	c, err := source.LoadClient()
+	if err != nil {
+		return nil, err
+	}
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName}
+	if c.CA != "" {
+		roots, err := pki.ReadCertificates(c.CA)
+		if err != nil {
+			return nil, fmt.Errorf("-ca: %w", err)
+		}
+		tlsConfig.RootCAs = x509.NewCertPool()
+		for _, cert := range roots {
+			tlsConfig.RootCAs.AddCert(cert)
+		}
+	}
+	return admin.NewClient(c.Addr, c.Token, tlsConfig), nil
+}
+
+func yesFlag() cli.Flag { return &cli.BoolFlag{Name: "yes", Usage: "skip the confirmation"} }
+
+// confirm asks the user at a terminal whether to proceed. Scripts and -yes are not asked. The
+// prompt repeats the command with the given flags.
+func (c call) confirm(ctx context.Context, flags ...string) error {
+	if c.Bool("yes") || !command.IsTerminal(c.process.Stdin) || !command.IsTerminal(c.process.Stderr) {
+		return nil
+	}
+	words := slices.Concat([]string{c.Command.HelpName}, c.Args().Slice(), flags)
+	_, _ = fmt.Fprintf(c.process.Stderr, "%s: %s\nAre you sure? [y/N] ", strings.Join(words, " "), c.Command.Usage)
+	answered := make(chan string, 1)
+	go func() { // may leak: the read cannot be cancelled, but the process exits soon
+		line, _ := bufio.NewReader(c.process.Stdin).ReadString('\n')
+		answered <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case answer := <-answered:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+		return errors.New("not done")
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

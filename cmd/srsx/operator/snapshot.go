@@ -1,0 +1,65 @@
+package operator
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/command"
+	"srsx/fsm"
+)
+
+const snapshotPath = "/api/v1/snapshot"
+
+func (b builder) snapshotCommand() *cli.Command {
+	return &cli.Command{Name: "snapshot", Usage: "back up and restore the cluster state", Subcommands: []*cli.Command{
+		b.command("save FILE", "write a snapshot to a file", func(ctx context.Context, c call) error {
+			return c.download(ctx, snapshotPath, c.Args().First())
+		}),
+		b.destructive("restore FILE", "restore a snapshot on all peers", restoreSnapshot),
+		{Name: "inspect", Usage: "verify and summarize a snapshot file", ArgsUsage: "FILE", Action: command.WithArgs(inspectSnapshot)},
+	}}
+}
+
+func restoreSnapshot(ctx context.Context, c call) error {
+	if _, err := readSnapshot(c.Args().First()); err != nil {
+		return err // do not send a corrupt file to the cluster
+	}
+	file, err := os.Open(c.Args().First())
+	if err != nil {
+		return err
+	}
+	defer file.Close() //nolint:errcheck // read-only
+	return c.send(ctx, "PUT", snapshotPath, bufio.NewReader(file))
+}
+
+func readSnapshot(path string) (*fsm.State, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() //nolint:errcheck // read-only
+	state, err := fsm.Restore(bufio.NewReaderSize(file, 1<<20))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return state, nil
+}
+
+func inspectSnapshot(c *cli.Context) error {
+	state, err := readSnapshot(c.Args().First())
+	if err != nil {
+		return err
+	}
+	id := "-"
+	if cluster, founded := state.Cluster(); founded {
+		id = cluster.ID
+	}
+	_, err = fmt.Fprintf(c.App.Writer, "cluster     %s\nindex       %d\nwritten     %s\norigins     %d\nplacements  %d\nhash        %016x\n",
+		id, state.Index(), state.Now().Format(time.RFC3339), len(state.Origins()), state.Len(), state.Hash())
+	return err
+}

@@ -1,0 +1,133 @@
+package operator_test
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"srsx/cmd/srsx/command"
+	"srsx/test/agenttest"
+)
+
+func TestMonitorClearsATerminal(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	terminal := openTerminal(t)
+	code := agenttest.Main(t.Context(), command.Process{
+		Args: []string{"srsx", "monitor", "-count", "1", "-addr", p.System}, Env: agenttest.NoEnv, Stdout: terminal.program, Stderr: terminal.program,
+	})
+	if code != command.ExitOK {
+		t.Fatalf("monitor = %d", code)
+	}
+	if shown := terminal.all(); !strings.HasPrefix(shown, "\x1b[H\x1b[2J") || !strings.Contains(shown, "peer1") {
+		t.Errorf("the terminal got %q; want a cleared screen with the members", shown)
+	}
+}
+
+// terminal is a pseudo terminal: what program writes, screen shows.
+type terminal struct{ screen, program *os.File }
+
+// all returns what the screen shows, once the program has ended.
+func (t terminal) all() string {
+	_ = t.program.Close()
+	shown, _ := io.ReadAll(t.screen) // EIO tells that nobody writes any more
+	return string(shown)
+}
+
+func openTerminal(t *testing.T) terminal {
+	t.Helper()
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = screen.Close() })
+	if err = unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0); err != nil {
+		t.Fatal(err)
+	}
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	if err != nil {
+		t.Fatal(err)
+	}
+	program, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = program.Close() })
+	return terminal{screen: screen, program: program}
+}
+
+func TestWhatCannotBeTakenBackIsAskedAbout(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = null.Close() }()
+	for _, c := range []struct {
+		what, answer string
+		stdin        *os.File // nil: the terminal
+		more         []string
+		asked, done  bool
+	}{
+		{"yes", "y\n", nil, nil, true, true},
+		{"no answer", "\n", nil, nil, true, false},
+		{"another answer", "yesterday\n", nil, nil, true, false},
+		{"-yes", "", nil, []string{"-yes"}, false, true},
+		{"a script", "", null, nil, false, true},
+	} {
+		terminal, before := openTerminal(t), len(p.Logged("changed by API"))
+		if _, err = terminal.screen.WriteString(c.answer); err != nil {
+			t.Fatal(err)
+		}
+		stdin := terminal.program
+		if c.stdin != nil {
+			stdin = c.stdin
+		}
+		code := agenttest.Main(t.Context(), command.Process{
+			Args: append([]string{"srsx", "origin", "remove", "x", "-addr", p.System}, c.more...), Env: agenttest.NoEnv,
+			Stdin: stdin, Stdout: terminal.program, Stderr: terminal.program,
+		})
+		shown := terminal.all()
+		asked := strings.Contains(shown, "srsx origin remove x: forget an origin") && strings.Contains(shown, "[y/N]")
+		changed := func() bool { return len(p.Logged("changed by API")) > before }
+		if c.done { // what is logged is logged after the answer
+			agenttest.Eventually(t, c.what+" changes something", changed)
+		}
+		done := changed()
+		if asked != c.asked || done != c.done || code != command.ExitFailed { // there is no origin x
+			t.Errorf("%s: asked %t, done %t, code %d; want %t, %t, 1:\n%s", c.what, asked, done, code, c.asked, c.done, shown)
+		}
+	}
+}
+
+func TestWhatEndsSessionsIsAskedAbout(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.Options{})
+	for line, asked := range map[string]string{
+		"placement move live/one -to o2":   "srsx placement move live/one -to o2: place a stream on another origin",
+		"session kick 7":                   "srsx session kick 7: end a session",
+		"origin drain o1 -deadline 10m":    "srsx origin drain o1 -deadline 10m0s: take no new streams",
+		"origin drain o1":                  "",
+		"placement move live/one":          "", // is a mistake
+		"origin drain o1 -deadline 1 ":     "", // likewise
+		"session kick 7 -yes":              "",
+		"placement move live/a -to o -yes": "",
+	} {
+		terminal := openTerminal(t)
+		if _, err := terminal.screen.WriteString("n\n"); err != nil {
+			t.Fatal(err)
+		}
+		agenttest.Main(t.Context(), command.Process{
+			Args: append(append([]string{"srsx"}, strings.Fields(line)...), "-addr", p.System), Env: agenttest.NoEnv,
+			Stdin: terminal.program, Stdout: terminal.program, Stderr: terminal.program,
+		})
+		if shown := terminal.all(); !strings.Contains(shown, asked) || strings.Contains(shown, "[y/N]") != (asked != "") {
+			t.Errorf("%s: shows %q; want the question %q", line, shown, asked)
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package agenttest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// caller is a client of the peer's system API.
+type Caller struct {
+	peer   *Peer
+	Client http.Client
+	header http.Header
+}
+
+// here calls as any process on this host.
+func (p *Peer) Local() Caller {
+	return Caller{peer: p, Client: http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: Timeout}}
+}
+
+// from calls through a load balancer that speaks the PROXY protocol, for a
+// client at addr.
+func (p *Peer) From(addr string) Caller {
+	family := "TCP4"
+	if strings.Contains(addr, ":") {
+		family = "TCP6"
+	}
+	dial := func(ctx context.Context, network, to string) (net.Conn, error) {
+		conn, err := (&net.Dialer{}).DialContext(ctx, network, to)
+		if err == nil {
+			_, err = fmt.Fprintf(conn, "PROXY %s %s %s 40000 12025\r\n", family, addr, addr)
+		}
+		return conn, err
+	}
+	return Caller{peer: p, Client: http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}, Timeout: Timeout}}
+}
+
+// with adds a header to each request; Host is the host that it asks for.
+func (c Caller) With(name, value string) Caller {
+	c.header = c.header.Clone()
+	if c.header == nil {
+		c.header = make(http.Header)
+	}
+	c.header.Set(name, value)
+	return c
+}
+
+// call sends a request, with a body as JSON unless it is empty, and returns the
+// status and the bytes of the answer.
+func (c Caller) Call(t *testing.T, method, path, body string) (status int, answer string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.peer.System+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if body != "" {
+		r.Header.Set("Content-Type", "application/json")
+	}
+	for name := range c.header {
+		r.Header.Set(name, c.header.Get(name))
+		if name == "Host" {
+			r.Host = c.header.Get(name)
+		}
+	}
+	response, err := c.Client.Do(r)
+	if err != nil {
+		t.Fatalf("%s %s: %v", method, path, err)
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		t.Fatalf("%s %s: %v", method, path, err)
+	}
+	return response.StatusCode, string(text)
+}
+
+// get reads data of the API of the peer into a value.
+func (p *Peer) Get(t *testing.T, path string, into any) {
+	t.Helper()
+	status, answer := p.Local().Call(t, "GET", path, "")
+	if status != http.StatusOK {
+		t.Fatalf("GET %s = %d %s", path, status, answer)
+	}
+	if err := json.Unmarshal([]byte(answer), &struct {
+		Data any `json:"data"`
+	}{into}); err != nil {
+		t.Fatalf("GET %s: %v in %s", path, err, answer)
+	}
+}
+
+// metric returns the sum of the series of a metric whose labels hold all texts.
+func (p *Peer) Metric(t *testing.T, name string, labels ...string) float64 {
+	t.Helper()
+	_, text := p.Local().Call(t, "GET", "/metrics", "")
+	sum, found := 0.0, false
+series:
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		at := max(0, strings.LastIndex(line, " ")) // labels may hold spaces
+		series, value := line[:at], line[at:]
+		if series != name && !strings.HasPrefix(series, name+"{") {
+			continue
+		}
+		for _, label := range labels {
+			if !strings.Contains(series, label) {
+				continue series
+			}
+		}
+		v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+		if err != nil {
+			t.Fatalf("metric %q: %v", line, err)
+		}
+		sum, found = sum+v, true
+	}
+	if !found {
+		return -1 // there is no such series: unlike zero
+	}
+	return sum
+}
+
+const (
+	RemoteIP     = "203.0.113.9" // an address that is not in -origin-allow
+	RegisterPath = "/api/v1/srs/register"
+)
+
+func Heartbeat(server, pid, ip, rtmp string) string {
+	return fmt.Sprintf(`{"ip":%q,"server":%q,"service":"s%s","pid":%q,"rtmp":[%q]}`, ip, server, pid, pid, rtmp)
+}
+
+func OtherOrigin(id string) string {
+	if id == "o1" {
+		return "o2"
+	}
+	return "o1"
+}
+
+// originView is an origin in the API.
+type Origin struct {
+	ID, State, Service, IP string
+	Weight, Streams        int
+	Static                 bool
+	Endpoints              map[string][]string
+}
+
+func (p *Peer) Origins(t *testing.T) map[string]Origin {
+	t.Helper()
+	var data struct{ Origins []Origin }
+	p.Get(t, "/api/v1/origins", &data)
+	byID := make(map[string]Origin)
+	for _, o := range data.Origins {
+		byID[o.ID] = o
+	}
+	return byID
+}
+
+// state returns the state of an origin, empty when it is not known.
+func (p *Peer) State(t *testing.T, id string) string {
+	t.Helper()
+	return p.Origins(t)[id].State
+}
+
+// placementView is a placement in the API.
+type Placement struct {
+	Stream, Origin string
+	Epoch          uint64
+	Publishing     bool
+	Sessions       int
+}
+
+// placements returns the placements by the text of their stream.
+func (p *Peer) Placements(t *testing.T) map[string]Placement {
+	t.Helper()
+	var data struct{ Placements []Placement }
+	p.Get(t, "/api/v1/placements", &data)
+	byStream := make(map[string]Placement)
+	for _, s := range data.Placements {
+		byStream[s.Stream] = s
+	}
+	return byStream
+}
+
+// homeOf returns the origin of a stream of the default vhost.
+func (p *Peer) OriginOf(t *testing.T, stream string) string {
+	t.Helper()
+	return p.Placements(t)["__defaultVhost__/"+stream].Origin
+}

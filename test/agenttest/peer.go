@@ -1,0 +1,159 @@
+// Package agenttest runs peers and commands inside the test's process. Package peertest runs the
+// real binary instead.
+package agenttest
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"srsx/cmd/srsx/command"
+	"srsx/test/proxytest"
+)
+
+// patience is how long anything may take on a busy machine.
+const Timeout = proxytest.Timeout
+
+// eventually fails the test unless holds becomes true in time.
+func Eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	deadline := time.Now().Add(Timeout)
+	for pause := time.Millisecond; !holds(); pause = min(2*pause, 50*time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("not within %s: %s", Timeout, what)
+		}
+		time.Sleep(pause)
+	}
+}
+
+// options are how a peer differs from one on free loopback ports.
+type Options struct {
+	Flags  []string
+	Env    map[string]string
+	Config string // YAML
+}
+
+// peer is `srsx agent` within this process.
+type Peer struct {
+	RTMP, HTTP, API, System string // host:port; empty: off
+
+	Signals     chan os.Signal
+	Log, Stdout *proxytest.Log
+	configFile  string
+	Done        chan struct{}
+	code        int // once ended
+}
+
+// startPeer runs a peer until the test ends and waits until it serves.
+func Start(t *testing.T, o Options) *Peer {
+	t.Helper()
+	p := launch(t, o)
+	Eventually(t, "the peer serves", func() bool {
+		select {
+		case <-p.Done:
+			t.Fatalf("the peer ended with %d:\n%s", p.code, p.Log)
+		default:
+		}
+		return len(p.Logged("ready")) > 0
+	})
+	p.RTMP, p.HTTP, p.API, p.System = p.AddrOf("rtmp"), p.AddrOf("http"), p.AddrOf("api"), p.AddrOf("system-api")
+	return p
+}
+
+// launch runs a peer and does not wait.
+func launch(t *testing.T, o Options) *Peer {
+	t.Helper()
+	dir := t.TempDir()
+	p := &Peer{
+		Signals: make(chan os.Signal, 4), Log: &proxytest.Log{}, Stdout: &proxytest.Log{},
+		Done: make(chan struct{}), configFile: filepath.Join(dir, "srsx.yaml"),
+	}
+	if o.Config != "" {
+		p.WriteConfig(t, o.Config)
+		o.Flags = append(o.Flags, "-config", p.configFile)
+	}
+	env := map[string]string{"PROXY_DRAIN_DELAY": "0"} // no load balancer has to notice
+	maps.Copy(env, o.Env)
+	const free = "127.0.0.1:0"
+	args := append([]string{
+		"srsx", "agent", "-rtmp", free, "-http", free, "-api", free, "-system-api", free, "-rtc", free, "-srt", free,
+		"-data-dir", filepath.Join(dir, "data"), "-node", "peer1", "-slow-start", "0",
+	}, o.Flags...)
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		defer close(p.Done)
+		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals})
+	}()
+	t.Cleanup(func() {
+		cancel()
+		<-p.Done
+		if t.Failed() {
+			t.Logf("log of the peer:\n%s", p.Log)
+		}
+	})
+	return p
+}
+
+func (p *Peer) WriteConfig(t *testing.T, text string) {
+	t.Helper()
+	if err := os.WriteFile(p.configFile, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// logged returns the log lines with a message.
+func (p *Peer) Logged(message string) []map[string]any {
+	var found []map[string]any
+	for line := range strings.Lines(p.Log.String()) {
+		var fields map[string]any
+		if strings.Contains(line, message) && json.Unmarshal([]byte(line), &fields) == nil && fields["msg"] == message {
+			found = append(found, fields)
+		}
+	}
+	return found
+}
+
+// addrOf returns where a listener is, by its flag.
+func (p *Peer) AddrOf(flag string) string {
+	for _, line := range p.Logged("listening") {
+		if addr, ok := line["addr"].(string); ok && line["for"] == flag {
+			return addr
+		}
+	}
+	return ""
+}
+
+// awaitEnd waits for the end of the process and returns its exit code.
+func (p *Peer) Wait(t *testing.T) int {
+	t.Helper()
+	select {
+	case <-p.Done:
+		return p.code
+	case <-time.After(Timeout):
+		t.Fatalf("still running after %s", Timeout)
+		return 0
+	}
+}
+
+func (p *Peer) StopWith(t *testing.T, s os.Signal) {
+	t.Helper()
+	p.Signals <- s
+	Eventually(t, "the peer stops", func() bool { return len(p.Logged("stopping")) == 1 })
+}
+
+// reloadWith writes the configuration anew, sends SIGHUP and waits for the nth
+// answer of that message.
+func (p *Peer) ReloadWith(t *testing.T, config, message string) map[string]any {
+	t.Helper()
+	before := len(p.Logged(message))
+	p.WriteConfig(t, config)
+	p.Signals <- syscall.SIGHUP
+	Eventually(t, message, func() bool { return len(p.Logged(message)) > before })
+	return p.Logged(message)[before]
+}
