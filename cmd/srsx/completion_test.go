@@ -36,7 +36,7 @@ func TestCompletionScriptsAreValid(t *testing.T) {
 		if code != command.ExitOK || errs != "" || !strings.Contains(out, want) {
 			t.Errorf("completion %s = %d, %s%s; want %q in it", shell, code, out, errs, want)
 		}
-		if path, err := exec.LookPath(shell); err == nil { // bash is always there
+		if path, err := exec.LookPath(shell); err == nil { // at least bash is installed
 			check := exec.Command(path, "-n")
 			check.Stdin = strings.NewReader(out)
 			if text, err := check.CombinedOutput(); err != nil {
@@ -46,7 +46,7 @@ func TestCompletionScriptsAreValid(t *testing.T) {
 	}
 }
 
-// A real bash completes what a user has typed, with this test binary as srsx.
+// This runs a real bash, with the test binary as srsx.
 func TestBashCompletesCommandsAndFlags(t *testing.T) {
 	dir := t.TempDir()
 	self, err := os.Executable()
@@ -54,7 +54,7 @@ func TestBashCompletesCommandsAndFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	wrapper := fmt.Sprintf("#!/bin/sh\n%s=1 exec %q \"$@\"\n", asCommand, self)
-	if err := os.WriteFile(filepath.Join(dir, "srsx"), []byte(wrapper), 0o700); err != nil { // to be executed
+	if err := os.WriteFile(filepath.Join(dir, "srsx"), []byte(wrapper), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	_, script, _ := runCompletion("bash")

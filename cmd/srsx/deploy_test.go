@@ -16,7 +16,7 @@ import (
 
 const deploy = docs + "/deploy/"
 
-func TestManPageIsThatOfTheCommands(t *testing.T) {
+func TestManPageIsUpToDate(t *testing.T) {
 	var p command.Process
 	want, err := command.NewApp(p, commands(p)).ToManWithSection(1)
 	if err != nil {
@@ -28,15 +28,14 @@ func TestManPageIsThatOfTheCommands(t *testing.T) {
 		}
 	}
 	if readDoc(t, "deploy/srsx.1") != want {
-		t.Error("srsx.1 is not that of the code: go test ./cmd/srsx -run TestManPage -update")
+		t.Error("srsx.1 is out of date: go test ./cmd/srsx -run TestManPage -update")
 	}
 	if !strings.Contains(want, "bootstrap-expect") {
 		t.Error("srsx.1 has no flags of the agent")
 	}
 }
 
-// requireRight checks arguments of srsx as a container gets them. Secrets that are
-// mounted there are a file here.
+// requireValidArgs checks a container's arguments, with a temporary file for mounted secrets.
 func requireValidArgs(t *testing.T, where string, args []string, env map[string]string) {
 	t.Helper()
 	secret := filepath.Join(t.TempDir(), "secret")
@@ -55,7 +54,7 @@ func requireValidArgs(t *testing.T, where string, args []string, env map[string]
 	}
 }
 
-func TestContainersStartPeersAsTheyAreToBe(t *testing.T) {
+func TestContainerArgumentsAreValid(t *testing.T) {
 	t.Parallel()
 	var compose struct {
 		Services map[string]struct {
@@ -72,9 +71,9 @@ func TestContainersStartPeersAsTheyAreToBe(t *testing.T) {
 	}
 	for name, service := range compose.Services {
 		requireValidArgs(t, name, service.Command, service.Environment)
-		// Who comes by a published port is not on the host of the peer.
+		// A client of a published port is not local to the peer.
 		if strings.Contains(fmt.Sprint(service.Ports), ":12025") && !slices.Contains(service.Command, "-token") {
-			t.Errorf("%s publishes its system API, which nobody may use without a token", name)
+			t.Errorf("%s publishes its system API but sets no token", name)
 		}
 	}
 

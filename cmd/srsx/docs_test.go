@@ -35,7 +35,6 @@ func readDoc(t *testing.T, name string) string {
 	return string(text)
 }
 
-// settingsTable is every setting as the documentation shows it.
 func settingsTable() string {
 	var b strings.Builder
 	b.WriteString("| flag | environment | default | meaning |\n|---|---|---|---|\n")
@@ -66,16 +65,16 @@ func TestDocsListEverySetting(t *testing.T) {
 			}
 			return
 		}
-		t.Error("the table of settings is not that of the code: go test ./cmd/srsx -run TestDocs -update")
+		t.Error("the table of settings is out of date: go test ./cmd/srsx -run TestDocs -update")
 	}
 	for _, field := range append(reflect.VisibleFields(reflect.TypeFor[config.Limits]()), reflect.VisibleFields(reflect.TypeFor[config.Origin]())...) {
 		if key := field.Tag.Get("yaml"); !strings.Contains(text, key) {
-			t.Errorf("operations.md does not tell of %s", key)
+			t.Errorf("operations.md does not mention %s", key)
 		}
 	}
 }
 
-// fenced returns the blocks of a language.
+// fenced returns the code blocks of one language.
 func fenced(text, language string) []string {
 	var blocks []string
 	within, wanted, block := false, false, ""
@@ -95,11 +94,11 @@ func fenced(text, language string) []string {
 	return blocks
 }
 
-func TestDocsShowAConfigurationThatIsValid(t *testing.T) {
+func TestDocsConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
 	blocks := fenced(readDoc(t, "operations.md"), "yaml")
 	if len(blocks) == 0 {
-		t.Fatal("there is none")
+		t.Fatal("no YAML block found")
 	}
 	for _, block := range blocks {
 		if code, _, errs := agenttest.Run("agent", "-check", "-config", agenttest.WriteFile(t, block)); code != command.ExitOK {
@@ -108,10 +107,8 @@ func TestDocsShowAConfigurationThatIsValid(t *testing.T) {
 	}
 }
 
-// Every command line of the documentation is one: it fails for want of a peer,
-// or of the file that it names, and not for how it is written. Those about
-// certificates fail for nothing.
-func TestDocsShowCommandsThatThereAre(t *testing.T) {
+// A documented command may fail for lack of a peer or file, but not for its syntax.
+func TestDocsCommandsAreValid(t *testing.T) {
 	seen := 0
 	blocks := append(fenced(readDoc(t, "operations.md"), ""), fenced(readDoc(t, "security.md"), "")...)
 	t.Chdir(t.TempDir())
@@ -153,7 +150,7 @@ func metricsIn(text, pattern string) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// The sources have the whole name of each metric, and none of a text that is no metric.
+// This relies on every metric name being a whole string literal.
 func TestDocsListEveryMetric(t *testing.T) {
 	t.Parallel()
 	var sources strings.Builder
@@ -174,7 +171,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 	if known := metricsIn(sources.String(), `"(srsx_\w+)"`); !slices.Equal(documented, known) {
 		t.Errorf("documented: %v\nin the sources: %v", documented, known)
 	}
-	// What a peer serves is among them: no name is put together elsewhere.
+	// Check that no served name is built at run time.
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-place-timeout", "2s"}})
 	if _, err := p.TryPublish(t, "refused"); err == nil {
 		t.Fatal("published without an origin")
@@ -195,13 +192,13 @@ func TestDocsListEveryMetric(t *testing.T) {
 	}
 }
 
-// The script registers what cannot register itself: here a sleep.
-func TestTheScriptOfTheDocsRegistersAnyProcess(t *testing.T) {
+// The registered process is a sleep.
+func TestRegisterScriptRegistersAnyProcess(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-register-token", "t0"}})
 	o := origintest.Start(t, origintest.Config{})
 	_, rtmp, _ := strings.Cut(o.RTMP(), ":")
 	_, web, _ := strings.Cut(o.HTTP(), ":")
-	// A process with a name that nobody else's has.
+	// The process name must be unique on this host.
 	name := fmt.Sprintf("srsx%d", os.Getpid())
 	dir := t.TempDir()
 	sleep, err := exec.LookPath("sleep")
@@ -247,12 +244,11 @@ func TestTheScriptOfTheDocsRegistersAnyProcess(t *testing.T) {
 	_ = second.Process.Kill()
 	_ = second.Wait()
 	if output.String() != "" {
-		t.Errorf("the script says %s", &output)
+		t.Errorf("the script printed %s", &output)
 	}
 }
 
-// What the documentation says about security names the test that holds it.
-func TestTestsOfSecurityAreThere(t *testing.T) {
+func TestSecurityDocCitesExistingTests(t *testing.T) {
 	t.Parallel()
 	exists := make(map[string]bool)
 	declared := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
@@ -280,7 +276,7 @@ func TestTestsOfSecurityAreThere(t *testing.T) {
 	for line := range strings.Lines(table) {
 		named := regexp.MustCompile("`(Test\\w+)`").FindAllStringSubmatch(line, -1)
 		if len(named) == 0 {
-			t.Errorf("no test holds %s", line)
+			t.Errorf("no test is cited for %s", line)
 		}
 		for _, name := range named {
 			if !exists[name[1]] {

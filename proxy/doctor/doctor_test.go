@@ -30,7 +30,7 @@ func find(t *testing.T, findings []doctor.Finding, check string) doctor.Finding 
 	return doctor.Finding{}
 }
 
-func TestQuorumIsJudged(t *testing.T) {
+func TestQuorumCheck(t *testing.T) {
 	leaderless := voters("alive", "alive", "alive")
 	leaderless[0].Leader = false
 	for name, c := range map[string]struct {
@@ -43,7 +43,7 @@ func TestQuorumIsJudged(t *testing.T) {
 		"one away":        {voters("alive", "failed", "alive"), doctor.Warn, "start b, or srsx force-leave it"},
 		"no majority":     {voters("alive", "failed", "failed"), doctor.Bad, "start b, c"},
 		"two of two":      {voters("alive", "alive"), doctor.Warn, "add a peer"},
-		"nobody leads":    {leaderless, doctor.Bad, "cluster port"},
+		"no leader":       {leaderless, doctor.Bad, "cluster port"},
 		"majority is bad": {voters("failed", "failed", "alive"), doctor.Bad, "A majority is lost for good"},
 	} {
 		f := find(t, doctor.Peers(t.Context(), c.peers), "quorum")
@@ -53,9 +53,9 @@ func TestQuorumIsJudged(t *testing.T) {
 	}
 }
 
-func TestVersionSkewIsSeen(t *testing.T) {
+func TestVersionCheck(t *testing.T) {
 	peers := voters("alive", "alive", "failed")
-	peers[2].Version = "v0" // it is not there
+	peers[2].Version = "v0" // a failed peer does not count
 	if f := find(t, doctor.Peers(t.Context(), peers), "versions"); f.Level != doctor.OK {
 		t.Errorf("one version: %+v", f)
 	}
@@ -90,8 +90,7 @@ func TestClocksAreCompared(t *testing.T) {
 	}
 }
 
-// A clock that was not seen is not well.
-func TestClocksBehindTLSAndClocksThatAreNotTold(t *testing.T) {
+func TestClockCheckWithTLSOrWithoutDate(t *testing.T) {
 	var date []string // none
 	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["Date"] = date })
 	plain, encrypted := httptest.NewServer(handler), httptest.NewTLSServer(handler)
@@ -100,7 +99,7 @@ func TestClocksBehindTLSAndClocksThatAreNotTold(t *testing.T) {
 	peers := voters("alive", "alive")
 	peers[1].System = plain.Listener.Addr().String()
 	if f := find(t, doctor.Peers(t.Context(), peers), "clock of b"); f.Level != doctor.Unknown || !strings.Contains(f.What, "no time") {
-		t.Errorf("not told: %+v", f)
+		t.Errorf("no Date: %+v", f)
 	}
 	date = []string{time.Now().Add(time.Minute).UTC().Format(http.TimeFormat)}
 	peers[1].System = encrypted.Listener.Addr().String()
@@ -109,7 +108,7 @@ func TestClocksBehindTLSAndClocksThatAreNotTold(t *testing.T) {
 	}
 }
 
-func TestPortsBetweenPeersAreTried(t *testing.T) {
+func TestPeerPortCheck(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +131,7 @@ func TestPortsBetweenPeersAreTried(t *testing.T) {
 	}
 }
 
-func TestPortsAreTried(t *testing.T) {
+func TestLocalPortChecks(t *testing.T) {
 	ln, err := net.Listen("tcp", ":0")
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +164,7 @@ func TestPortsAreTried(t *testing.T) {
 	}
 }
 
-func TestHostHasWhatIsNeeded(t *testing.T) {
+func TestHostChecks(t *testing.T) {
 	if f := find(t, doctor.Host(doctor.Needs{Files: 1, Buffer: 1}), "descriptors"); f.Level != doctor.OK {
 		t.Errorf("little is needed: %+v", f)
 	}

@@ -133,7 +133,7 @@ func (p process) placement(t *testing.T, name string) lb.PlacementStatus {
 	return lb.PlacementStatus{}
 }
 
-func TestSessionsRunOutInThePredecessor(t *testing.T) {
+func TestPredecessorSessionsAreMirrored(t *testing.T) {
 	t.Parallel()
 	old := start(t, nil)
 	for _, id := range []lb.OriginID{"a", "b"} {
@@ -146,7 +146,7 @@ func TestSessionsRunOutInThePredecessor(t *testing.T) {
 	ended.End(nil)
 	before := old.placement(t, "s")
 
-	next := restart(t, restart(t, old)) // the second while the first still has the sessions of the one before
+	next := restart(t, restart(t, old)) // mirrors of mirrors
 	now := next.placement(t, "s")
 	if now.Origin != before.Origin || now.Generation != before.Generation || now.Sessions != 2 || !now.Publishing {
 		t.Errorf("placement is %+v; want that of before, %+v, with 2 sessions", now, before)
@@ -185,7 +185,7 @@ func TestSessionsRunOutInThePredecessor(t *testing.T) {
 	})
 }
 
-func TestWhoConnectedBeforeIsPlacedByTheSuccessor(t *testing.T) {
+func TestSuccessorPlacesForEarlierConnections(t *testing.T) {
 	t.Parallel()
 	old := start(t, nil)
 	next := restart(t, old)
@@ -201,7 +201,7 @@ func TestWhoConnectedBeforeIsPlacedByTheSuccessor(t *testing.T) {
 	proxytest.Eventually(t, "the successor knows its end", func() bool { return next.placement(t, "late").Sessions == 0 })
 }
 
-func TestWhoWaitsWhileItIsHandedOverIsServed(t *testing.T) {
+func TestRequestDuringHandoverIsServed(t *testing.T) {
 	t.Parallel()
 	old := start(t, nil)
 	waiting := make(chan proxy.Session, 1)
@@ -212,7 +212,7 @@ func TestWhoWaitsWhileItIsHandedOverIsServed(t *testing.T) {
 			waiting <- old.open(t, "early", true) // there is no origin yet
 		}()
 		<-asks
-		time.Sleep(10 * time.Millisecond) // that the question goes first is likely, and needed by nothing
+		time.Sleep(10 * time.Millisecond) // makes it likely that the request comes first; either order is valid
 	}
 	next := restart(t, old)
 	if err := next.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin("a", "127.0.0.1:1", "")}); err != nil {

@@ -12,20 +12,19 @@ import (
 	"testing"
 )
 
-// caller is a client of the peer's system API.
+// Caller is a client of the peer's system API.
 type Caller struct {
 	peer   *Peer
 	Client http.Client
 	header http.Header
 }
 
-// here calls as any process on this host.
+// Local calls from this host.
 func (p *Peer) Local() Caller {
 	return Caller{peer: p, Client: http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: Timeout}}
 }
 
-// from calls through a load balancer that speaks the PROXY protocol, for a
-// client at addr.
+// From calls over loopback, with a PROXY header that names addr as the client.
 func (p *Peer) From(addr string) Caller {
 	family := "TCP4"
 	if strings.Contains(addr, ":") {
@@ -41,7 +40,7 @@ func (p *Peer) From(addr string) Caller {
 	return Caller{peer: p, Client: http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}, Timeout: Timeout}}
 }
 
-// with adds a header to each request; Host is the host that it asks for.
+// With adds a header to each request.
 func (c Caller) With(name, value string) Caller {
 	c.header = c.header.Clone()
 	if c.header == nil {
@@ -51,8 +50,7 @@ func (c Caller) With(name, value string) Caller {
 	return c
 }
 
-// call sends a request, with a body as JSON unless it is empty, and returns the
-// status and the bytes of the answer.
+// Call sends a request with an optional JSON body, and returns the response.
 func (c Caller) Call(t *testing.T, method, path, body string) (status int, answer string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.peer.System+path, strings.NewReader(body))
@@ -80,7 +78,7 @@ func (c Caller) Call(t *testing.T, method, path, body string) (status int, answe
 	return response.StatusCode, string(text)
 }
 
-// get reads data of the API of the peer into a value.
+// Get decodes the data of an API response.
 func (p *Peer) Get(t *testing.T, path string, into any) {
 	t.Helper()
 	status, answer := p.Local().Call(t, "GET", path, "")
@@ -94,7 +92,7 @@ func (p *Peer) Get(t *testing.T, path string, into any) {
 	}
 }
 
-// metric returns the sum of the series of a metric whose labels hold all texts.
+// Metric returns the sum of the series that have all the labels, or -1 if there is none.
 func (p *Peer) Metric(t *testing.T, name string, labels ...string) float64 {
 	t.Helper()
 	_, text := p.Local().Call(t, "GET", "/metrics", "")
@@ -119,20 +117,23 @@ series:
 		sum, found = sum+v, true
 	}
 	if !found {
-		return -1 // there is no such series: unlike zero
+		return -1
 	}
 	return sum
 }
 
+// Values for requests.
 const (
-	RemoteIP     = "203.0.113.9" // an address that is not in -origin-allow
+	RemoteIP     = "203.0.113.9" // outside the default -origin-allow
 	RegisterPath = "/api/v1/srs/register"
 )
 
+// Heartbeat returns the body of a registration.
 func Heartbeat(server, pid, ip, rtmp string) string {
 	return fmt.Sprintf(`{"ip":%q,"server":%q,"service":"s%s","pid":%q,"rtmp":[%q]}`, ip, server, pid, pid, rtmp)
 }
 
+// OtherOrigin swaps the ids o1 and o2.
 func OtherOrigin(id string) string {
 	if id == "o1" {
 		return "o2"
@@ -140,7 +141,7 @@ func OtherOrigin(id string) string {
 	return "o1"
 }
 
-// originView is an origin in the API.
+// Origin is an origin as the API shows it.
 type Origin struct {
 	ID, State, Service, IP string
 	Weight, Streams        int
@@ -148,6 +149,7 @@ type Origin struct {
 	Endpoints              map[string][]string
 }
 
+// Origins returns the origins by id.
 func (p *Peer) Origins(t *testing.T) map[string]Origin {
 	t.Helper()
 	var data struct{ Origins []Origin }
@@ -159,13 +161,13 @@ func (p *Peer) Origins(t *testing.T) map[string]Origin {
 	return byID
 }
 
-// state returns the state of an origin, empty when it is not known.
+// State returns the state of an origin, or "" if it is unknown.
 func (p *Peer) State(t *testing.T, id string) string {
 	t.Helper()
 	return p.Origins(t)[id].State
 }
 
-// placementView is a placement in the API.
+// Placement is a placement as the API shows it.
 type Placement struct {
 	Stream, Origin string
 	Epoch          uint64
@@ -173,7 +175,7 @@ type Placement struct {
 	Sessions       int
 }
 
-// placements returns the placements by the text of their stream.
+// Placements returns the placements by stream.
 func (p *Peer) Placements(t *testing.T) map[string]Placement {
 	t.Helper()
 	var data struct{ Placements []Placement }
@@ -185,7 +187,7 @@ func (p *Peer) Placements(t *testing.T) map[string]Placement {
 	return byStream
 }
 
-// homeOf returns the origin of a stream of the default vhost.
+// OriginOf returns the origin of a stream in the default vhost.
 func (p *Peer) OriginOf(t *testing.T, stream string) string {
 	t.Helper()
 	return p.Placements(t)["__defaultVhost__/"+stream].Origin

@@ -22,9 +22,10 @@ func Main(ctx context.Context, p command.Process) int {
 	return command.Run(ctx, p, append(operator.Commands(p), agent.Command(p)))
 }
 
+// NoEnv is an empty environment.
 func NoEnv(string) (string, bool) { return "", false }
 
-// environment looks names up in a map.
+// Env returns an environment with these variables.
 func Env(values map[string]string) func(string) (string, bool) {
 	return func(name string) (string, bool) {
 		value, ok := values[name]
@@ -32,10 +33,10 @@ func Env(values map[string]string) func(string) (string, bool) {
 	}
 }
 
-// command runs one command line and returns its exit code and output.
+// Run runs a command line and returns its exit code and output.
 func Run(args ...string) (code int, stdout, stderr string) { return RunEnv(nil, args...) }
 
-// commandIn is command with an environment.
+// RunEnv is Run with environment variables.
 func RunEnv(env map[string]string, args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = Main(context.Background(), command.Process{
@@ -44,12 +45,12 @@ func RunEnv(env map[string]string, args ...string) (code int, stdout, stderr str
 	return code, out.String(), errs.String()
 }
 
-// cli runs a command against the peer.
+// Run runs a command against the peer.
 func (p *Peer) Run(args ...string) (code int, stdout, stderr string) {
 	return RunEnv(map[string]string{"SRSX_ADDR": "http://" + p.System}, args...)
 }
 
-// must runs a command that has to succeed and returns what it prints.
+// MustRun runs a command that must succeed, and returns its output.
 func (p *Peer) MustRun(t *testing.T, args ...string) string {
 	t.Helper()
 	code, out, errs := p.Run(args...)
@@ -59,6 +60,7 @@ func (p *Peer) MustRun(t *testing.T, args ...string) string {
 	return out
 }
 
+// WriteFile writes a temporary file and returns its path.
 func WriteFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "srsx.yaml")
@@ -68,13 +70,14 @@ func WriteFile(t *testing.T, text string) string {
 	return path
 }
 
-// running is a command that goes on until it is told to end.
+// Background is a command that runs until it is interrupted.
 type Background struct {
 	Stdout, Stderr *proxytest.Log
 	Signals        chan os.Signal
 	Done           chan int
 }
 
+// RunBackground starts a command against the peer.
 func (p *Peer) RunBackground(args ...string) *Background {
 	r := &Background{Stdout: &proxytest.Log{}, Stderr: &proxytest.Log{}, Signals: make(chan os.Signal, 1), Done: make(chan int, 1)}
 	go func() {
@@ -86,7 +89,7 @@ func (p *Peer) RunBackground(args ...string) *Background {
 	return r
 }
 
-// interrupt ends the command, which has to call that a success.
+// Interrupt sends SIGINT and requires a clean exit.
 func (r *Background) Interrupt(t *testing.T) {
 	t.Helper()
 	r.Signals <- syscall.SIGINT
@@ -100,12 +103,12 @@ func (r *Background) Interrupt(t *testing.T) {
 	}
 }
 
-// has returns a condition: a line of the output holds all texts.
+// Printed returns the condition that one line of output contains all the texts.
 func (r *Background) Printed(texts ...string) func() bool {
 	return func() bool { return len(r.Stdout.Lines(texts...)) > 0 }
 }
 
-// watch follows the peer's events until the test ends.
+// Watch follows the peer's events until the test ends.
 func (p *Peer) Watch(t *testing.T, flags ...string) *Background {
 	t.Helper()
 	r := p.RunBackground(append([]string{"placement", "watch"}, flags...)...)
@@ -114,8 +117,7 @@ func (p *Peer) Watch(t *testing.T, flags ...string) *Background {
 	return r
 }
 
-// awaitWatcher waits until a watcher has subscribed: it sees what comes after,
-// so an origin comes and goes until it does.
+// AwaitWatcher adds and removes an origin until the watcher sees it, and so has subscribed.
 func (p *Peer) AwaitWatcher(t *testing.T, r *Background) {
 	t.Helper()
 	Eventually(t, "the subscription", func() bool {
@@ -125,8 +127,7 @@ func (p *Peer) AwaitWatcher(t *testing.T, r *Background) {
 	})
 }
 
-// requireOneLine checks the exit code and that there is one line on stderr with
-// all the texts.
+// RequireOneLine checks the exit code, and that stderr is one line with all the texts.
 func RequireOneLine(t *testing.T, what string, code, wantCode int, errs string, texts ...string) {
 	t.Helper()
 	if code != wantCode || strings.Count(errs, "\n") != 1 {

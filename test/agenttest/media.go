@@ -14,7 +14,7 @@ import (
 	"srsx/test/origintest"
 )
 
-// originAt starts an origin that registers at the peer, often.
+// StartOrigin starts an origin and waits until it has registered.
 func (p *Peer) StartOrigin(t *testing.T, c origintest.Config) *origintest.Origin {
 	t.Helper()
 	c.Register = cmp.Or(c.Register, "http://"+p.System+RegisterPath)
@@ -26,7 +26,7 @@ func (p *Peer) StartOrigin(t *testing.T, c origintest.Config) *origintest.Origin
 	return o
 }
 
-// connect is a client of app live after connect. The prefix goes first.
+// Connect sends prefix and then connects by RTMP to the app "live".
 func (p *Peer) Connect(t *testing.T, prefix string) (*mediatest.Client, error) {
 	t.Helper()
 	return mediatest.Dial(t.Context(), mediatest.Target{
@@ -34,19 +34,19 @@ func (p *Peer) Connect(t *testing.T, prefix string) (*mediatest.Client, error) {
 	})
 }
 
-// publisher is an encoder that sends until stopped.
+// Publisher sends media until it is stopped.
 type Publisher struct {
 	stop context.CancelFunc
 	Done chan struct{}
 }
 
-// end stops the encoder and waits for it.
+// Stop stops the publisher and waits for it.
 func (e *Publisher) Stop() {
 	e.stop()
 	<-e.Done
 }
 
-// tryPublish starts to publish live/name, or returns the refusal.
+// TryPublish starts publishing live/name, or returns the refusal.
 func (p *Peer) TryPublish(t *testing.T, name string) (*Publisher, error) {
 	t.Helper()
 	client, err := p.Connect(t, "")
@@ -67,7 +67,7 @@ func (p *Peer) TryPublish(t *testing.T, name string) (*Publisher, error) {
 	return e, nil
 }
 
-// publish is tryPublish that has to succeed.
+// Publish is a TryPublish that must succeed.
 func (p *Peer) Publish(t *testing.T, name string) *Publisher {
 	t.Helper()
 	e, err := p.TryPublish(t, name)
@@ -77,7 +77,7 @@ func (p *Peer) Publish(t *testing.T, name string) *Publisher {
 	return e
 }
 
-// play starts to play live/name, which has to succeed.
+// Play starts playing live/name, which must succeed.
 func (p *Peer) Play(t *testing.T, name string) *mediatest.Client {
 	t.Helper()
 	client, err := p.Connect(t, "")
@@ -91,7 +91,7 @@ func (p *Peer) Play(t *testing.T, name string) *mediatest.Client {
 	return client
 }
 
-// requireFrames reads some frames of the stream of that name.
+// RequireFrames reads a few frames of the named stream.
 func RequireFrames(t *testing.T, client *mediatest.Client, name string) {
 	t.Helper()
 	if err := client.SetReadDeadline(time.Now().Add(Timeout)); err != nil {
@@ -105,7 +105,7 @@ func RequireFrames(t *testing.T, client *mediatest.Client, name string) {
 	}
 }
 
-// refusal returns the status code of a refusal, empty for another error.
+// RefusalCode returns the RTMP status code of a refusal, or "" for another error.
 func RefusalCode(err error) string {
 	if status, ok := errors.AsType[*mediatest.StatusError](err); ok {
 		return status.Code
@@ -113,7 +113,7 @@ func RefusalCode(err error) string {
 	return ""
 }
 
-// httpStatus asks for a path of the media port and returns the status.
+// HTTPStatus returns the status of a GET on the media port.
 func (p *Peer) HTTPStatus(t *testing.T, path string) int {
 	t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: Timeout}
@@ -125,13 +125,12 @@ func (p *Peer) HTTPStatus(t *testing.T, path string) int {
 	return response.StatusCode
 }
 
-// proxied is the header with which a load balancer names a client.
+// ProxyHeader returns a PROXY protocol header for a client.
 func ProxyHeader(client string) string {
 	return fmt.Sprintf("PROXY TCP%d %s %[2]s 40000 1935\r\n", map[bool]int{false: 4, true: 6}[strings.Contains(client, ":")], client)
 }
 
-// playAs plays live/name for a client behind the load balancer until the test
-// ends, and returns the refusal.
+// PlayAs plays live/name as a client behind a load balancer, until the test ends.
 func (p *Peer) PlayAs(t *testing.T, client, name string) error {
 	t.Helper()
 	c, err := p.Connect(t, ProxyHeader(client))

@@ -17,10 +17,10 @@ import (
 	"srsx/test/proxytest"
 )
 
-// patience is how long anything may take on a busy machine.
+// Timeout is long enough for a busy machine.
 const Timeout = proxytest.Timeout
 
-// eventually fails the test unless holds becomes true in time.
+// Eventually polls with backoff, because most conditions cost an API call.
 func Eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(Timeout)
@@ -32,14 +32,14 @@ func Eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// options are how a peer differs from one on free loopback ports.
+// Options add to the defaults of a test peer, which listens on free loopback ports.
 type Options struct {
 	Flags  []string
 	Env    map[string]string
 	Config string // YAML
 }
 
-// peer is `srsx agent` within this process.
+// Peer is "srsx agent" in this process.
 type Peer struct {
 	RTMP, HTTP, API, System string // host:port; empty: off
 
@@ -47,10 +47,10 @@ type Peer struct {
 	Log, Stdout *proxytest.Log
 	configFile  string
 	Done        chan struct{}
-	code        int // once ended
+	code        int // set before Done is closed
 }
 
-// startPeer runs a peer until the test ends and waits until it serves.
+// Start runs a peer until the test ends, and waits until it is ready.
 func Start(t *testing.T, o Options) *Peer {
 	t.Helper()
 	p := launch(t, o)
@@ -66,7 +66,6 @@ func Start(t *testing.T, o Options) *Peer {
 	return p
 }
 
-// launch runs a peer and does not wait.
 func launch(t *testing.T, o Options) *Peer {
 	t.Helper()
 	dir := t.TempDir()
@@ -78,7 +77,7 @@ func launch(t *testing.T, o Options) *Peer {
 		p.WriteConfig(t, o.Config)
 		o.Flags = append(o.Flags, "-config", p.configFile)
 	}
-	env := map[string]string{"PROXY_DRAIN_DELAY": "0"} // no load balancer has to notice
+	env := map[string]string{"PROXY_DRAIN_DELAY": "0"}
 	maps.Copy(env, o.Env)
 	const free = "127.0.0.1:0"
 	args := append([]string{
@@ -100,6 +99,7 @@ func launch(t *testing.T, o Options) *Peer {
 	return p
 }
 
+// WriteConfig replaces the configuration file.
 func (p *Peer) WriteConfig(t *testing.T, text string) {
 	t.Helper()
 	if err := os.WriteFile(p.configFile, []byte(text), 0o600); err != nil {
@@ -107,7 +107,7 @@ func (p *Peer) WriteConfig(t *testing.T, text string) {
 	}
 }
 
-// logged returns the log lines with a message.
+// Logged returns the log lines with a message.
 func (p *Peer) Logged(message string) []map[string]any {
 	var found []map[string]any
 	for line := range strings.Lines(p.Log.String()) {
@@ -119,7 +119,7 @@ func (p *Peer) Logged(message string) []map[string]any {
 	return found
 }
 
-// addrOf returns where a listener is, by its flag.
+// AddrOf returns the address of a listener.
 func (p *Peer) AddrOf(flag string) string {
 	for _, line := range p.Logged("listening") {
 		if addr, ok := line["addr"].(string); ok && line["for"] == flag {
@@ -129,7 +129,7 @@ func (p *Peer) AddrOf(flag string) string {
 	return ""
 }
 
-// awaitEnd waits for the end of the process and returns its exit code.
+// Wait waits for the peer to exit and returns its exit code.
 func (p *Peer) Wait(t *testing.T) int {
 	t.Helper()
 	select {
@@ -141,14 +141,14 @@ func (p *Peer) Wait(t *testing.T) int {
 	}
 }
 
+// StopWith sends a signal and waits until the peer refuses new sessions.
 func (p *Peer) StopWith(t *testing.T, s os.Signal) {
 	t.Helper()
 	p.Signals <- s
 	Eventually(t, "the peer stops", func() bool { return len(p.Logged("stopping")) == 1 })
 }
 
-// reloadWith writes the configuration anew, sends SIGHUP and waits for the nth
-// answer of that message.
+// ReloadWith rewrites the configuration, sends SIGHUP and returns the next log line with message.
 func (p *Peer) ReloadWith(t *testing.T, config, message string) map[string]any {
 	t.Helper()
 	before := len(p.Logged(message))

@@ -20,9 +20,8 @@ import (
 	"srsx/test/origintest"
 )
 
-// Behind a load balancer on this host that speaks the PROXY protocol it is the
-// client's address that counts, not the balancer's.
-func TestStrangersMayOnlyRegisterAndLook(t *testing.T) {
+// Behind the PROXY protocol, the client's address counts, not the load balancer's.
+func TestRemoteClientsNeedAToken(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-token", "secret"}})
 	for _, address := range []string{agenttest.RemoteIP, "2001:db8::9"} {
@@ -65,7 +64,7 @@ func TestStrangersMayOnlyRegisterAndLook(t *testing.T) {
 			t.Errorf("%s registers itself = %d %s", address, status, body)
 		}
 	}
-	// What a proxy on this host forwards is not from this host.
+	// A request that a local proxy forwards is not local.
 	for _, header := range []string{"X-Forwarded-For", "X-Real-IP", "Forwarded"} {
 		if status, _ := p.Local().With(header, "127.0.0.1").Call(t, "GET", "/api/v1/origins", ""); status != http.StatusUnauthorized {
 			t.Errorf("with %s: %d; want 401", header, status)
@@ -73,7 +72,7 @@ func TestStrangersMayOnlyRegisterAndLook(t *testing.T) {
 	}
 }
 
-func TestTheProxyProtocolIsBelievedOnlyFromTrusted(t *testing.T) {
+func TestProxyProtocolNeedsATrustedSource(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-trusted", "192.0.2.0/24"}})
 	conn, err := net.Dial("tcp", p.System)
@@ -90,7 +89,7 @@ func TestTheProxyProtocolIsBelievedOnlyFromTrusted(t *testing.T) {
 	}
 }
 
-func TestARegisterTokenStandsInThePath(t *testing.T) {
+func TestRegisterTokenGoesInThePath(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-register-token", "t0"}})
 	beat := agenttest.Heartbeat("v", "1", agenttest.RemoteIP, "1935")
@@ -110,12 +109,12 @@ func TestARegisterTokenStandsInThePath(t *testing.T) {
 	}
 	for _, token := range []string{"", "any"} {
 		if status, body := open.From(agenttest.RemoteIP).With("Authorization", "Bearer "+token).Call(t, "GET", "/api/v1/origins", ""); status != http.StatusUnauthorized {
-			t.Errorf("a stranger with token %q where there is none = %d %s; want 401", token, status, body)
+			t.Errorf("a remote client with token %q where there is none = %d %s; want 401", token, status, body)
 		}
 	}
 }
 
-func TestBrowsersAreNotMadeToWrite(t *testing.T) {
+func TestCrossSiteRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-advertise", "peer.example"}})
 	own := "http://" + p.System
@@ -151,11 +150,11 @@ func TestBrowsersAreNotMadeToWrite(t *testing.T) {
 		}
 	}
 	if n := len(p.Origins(t)); n != 0 {
-		t.Errorf("%d origins came of it; want none", n)
+		t.Errorf("%d origins were registered; want none", n)
 	}
 }
 
-func TestAnOriginLivesAtItsOwnAddressOrInOriginAllow(t *testing.T) {
+func TestOriginAddressMustBeCallerOrAllowed(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-allow", "10.0.0.0/8,127.0.0.1"}})
 	_, rtmpPort, _ := strings.Cut(p.RTMP, ":")
@@ -233,7 +232,7 @@ func TestARelayLoopIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnOpenPeerWarnsOnceAndSaysSo(t *testing.T) {
+func TestInsecurePeerWarnsOnce(t *testing.T) {
 	t.Parallel()
 	cluster := func(host string) []string {
 		return []string{"-bootstrap-expect", "1", "-cluster", host + ":0", "-gossip", host + ":0", "-advertise", "127.0.0.1"}
@@ -247,7 +246,7 @@ func TestAnOpenPeerWarnsOnceAndSaysSo(t *testing.T) {
 		insecure bool
 	}{
 		"open":             {[]string{"-system-api", ":0"}, true},
-		"with a token":     {[]string{"-system-api", "0.0.0.0:0", "-token", "t"}, true}, // anybody may still register
+		"with a token":     {[]string{"-system-api", "0.0.0.0:0", "-token", "t"}, true}, // registration is still open
 		"register token":   {[]string{"-system-api", ":0", "-register-token", "t"}, false},
 		"on loopback only": {nil, false},
 		"cluster":          {cluster("0.0.0.0"), true},
@@ -273,7 +272,7 @@ func TestAnOpenPeerWarnsOnceAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestATokenAddedByAReloadCounts(t *testing.T) {
+func TestReloadedRegisterTokenClearsInsecure(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Config: "token: t\n", Flags: []string{"-system-api", "0.0.0.0:0"}})
 	insecure := func() bool {
@@ -282,7 +281,7 @@ func TestATokenAddedByAReloadCounts(t *testing.T) {
 		return data.Members[0].Insecure
 	}
 	if !insecure() {
-		t.Error("a peer at which anybody registers is not called insecure")
+		t.Error("a peer with open registration is not reported as insecure")
 	}
 	p.ReloadWith(t, "token: t\nregister-token: r\n", "configuration reloaded")
 	if insecure() {

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m, srttest.LeftBehind()) }
 // connections of the default one.
 var keepAliveClient = &http.Client{Transport: &http.Transport{}, Timeout: agenttest.Timeout}
 
-func TestListenersAreNamedAtTheAddressThatReachesThem(t *testing.T) {
+func TestListenersAreAdvertisedAtReachableAddresses(t *testing.T) {
 	t.Parallel()
 	for rtc, want := range map[string]string{"127.0.0.2:0": " 127.0.0.2 ", ":0": " 127.0.0.3 "} {
 		p := startHookedPeer(t, "-rtc", rtc, "-api", "127.0.0.3:0")
@@ -36,13 +36,11 @@ func TestListenersAreNamedAtTheAddressThatReachesThem(t *testing.T) {
 			t.Errorf("-rtc %s: the answer is %q; want a candidate at%s", rtc, answer, want)
 		}
 		if ports := requireHTTP(t, http.StatusOK, http.MethodGet, p.System+"/console/ports.json", ""); !strings.Contains(ports, `"hosts":{"api":"127.0.0.3"}`) {
-			t.Errorf("the console is told %s", ports)
+			t.Errorf("the console gets %s", ports)
 		}
 	}
 }
 
-// The thin whole path: an encoder publishes at the peer, players play there, a
-// signal ends it.
 func TestOnePeerCarriesRealStreams(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-dev", "-api", "off"}})
@@ -75,7 +73,7 @@ func TestOnePeerCarriesRealStreams(t *testing.T) {
 		t.Errorf("exit code = %d; want %d", code, command.ExitOK)
 	}
 	if strings.Contains(p.Log.String(), "secret") {
-		t.Error("the log tells a token")
+		t.Error("the log contains a token")
 	}
 	for _, want := range []string{"rtmp://127.0.0.1:", "/live/demo.flv", "/live/demo.m3u8", "ffmpeg -re"} {
 		if !strings.Contains(p.Stdout.String(), want) {
@@ -84,7 +82,7 @@ func TestOnePeerCarriesRealStreams(t *testing.T) {
 	}
 }
 
-func TestATakenPortNamesPortAndFlag(t *testing.T) {
+func TestPortInUseErrorNamesPortAndFlag(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

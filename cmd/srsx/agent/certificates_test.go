@@ -15,7 +15,7 @@ import (
 	"srsx/test/origintest"
 )
 
-// encrypted is a peer with a certificate for media.example.com and this host.
+// tlsPeer is a peer with a certificate for media.example.com and 127.0.0.1.
 type tlsPeer struct {
 	*agenttest.Peer
 	ca   *certtest.CA
@@ -33,7 +33,7 @@ func (e tlsPeer) client() http.Client {
 	return http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: e.ca.Trust("media.example.com")}, Timeout: agenttest.Timeout}
 }
 
-// rtmps is a client of app live after connect.
+// rtmps connects to the app "live" over TLS.
 func (e tlsPeer) rtmps(t *testing.T) *mediatest.Client {
 	t.Helper()
 	client, err := mediatest.Dial(t.Context(), mediatest.Target{
@@ -46,10 +46,10 @@ func (e tlsPeer) rtmps(t *testing.T) *mediatest.Client {
 	return client
 }
 
-func TestEveryFrontTakesTLSBesidePlain(t *testing.T) {
+func TestEveryListenerAcceptsTLSAndPlain(t *testing.T) {
 	t.Parallel()
 	e := startTLSPeer(t)
-	o := e.StartOrigin(t, origintest.Config{}) // which registers without TLS
+	o := e.StartOrigin(t, origintest.Config{}) // registers without TLS
 	publisher := e.rtmps(t)
 	if err := publisher.Publish("cam"); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestEveryFrontTakesTLSBesidePlain(t *testing.T) {
 	}
 	_ = response.Body.Close()
 	if seen := o.Seen("http"); len(seen) == 0 || seen[0].Request.Header.Get("X-Forwarded-Proto") != "https" {
-		t.Errorf("the origin is not told that its player encrypts")
+		t.Errorf("the origin got no X-Forwarded-Proto: https")
 	}
 	for _, url := range []string{"https://" + e.API + "/api/v1/versions", "https://" + e.System + "/api/v1/origins"} {
 		response, err := client.Get(url)
@@ -91,7 +91,7 @@ func TestEveryFrontTakesTLSBesidePlain(t *testing.T) {
 	}
 }
 
-// An edge writes to plain connections by itself, and must not to encrypted ones.
+// An edge writes directly to plain sockets, and must not do so under TLS.
 func TestEdgeServesEncryptedPlayers(t *testing.T) {
 	t.Parallel()
 	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
@@ -109,7 +109,7 @@ func TestEdgeServesEncryptedPlayers(t *testing.T) {
 	agenttest.RequireFrames(t, e.Play(t, "cam"), "cam")
 }
 
-func TestRenewedCertificateCountsForNewClientsOnly(t *testing.T) {
+func TestRenewedCertificateAppliesToNewClientsOnly(t *testing.T) {
 	t.Parallel()
 	e := startTLSPeer(t)
 	e.StartOrigin(t, origintest.Config{})
@@ -119,9 +119,9 @@ func TestRenewedCertificateCountsForNewClientsOnly(t *testing.T) {
 	}
 	e.ca.Issue(t, e.file, "renewed.example.com", "media.example.com")
 	e.ReloadWith(t, "log-level: info\n", "configuration reloaded")
-	sent := e.Logged("certificate for clients")
-	if names, _ := sent[len(sent)-1]["names"].([]any); len(names) != 2 || names[0] != "renewed.example.com" {
-		t.Errorf("after SIGHUP the log tells of %v; want the new certificate", sent)
+	lines := e.Logged("certificate for clients")
+	if names, _ := lines[len(lines)-1]["names"].([]any); len(names) != 2 || names[0] != "renewed.example.com" {
+		t.Errorf("after SIGHUP the log has %v; want the new certificate", lines)
 	}
 	client := e.client()
 	response, err := client.Get("https://" + e.HTTP + "/api/v1/versions")
@@ -135,7 +135,7 @@ func TestRenewedCertificateCountsForNewClientsOnly(t *testing.T) {
 	go func() { _ = old.Send(t.Context(), mediatest.NewPattern("cam")) }()
 	agenttest.RequireFrames(t, e.Play(t, "cam"), "cam")
 	if until := e.Metric(t, "srsx_certificate_expiry_seconds", e.file); until <= 0 {
-		t.Errorf("no metric of when the certificate ends: %v", until)
+		t.Errorf("no expiry metric: %v", until)
 	}
 }
 
@@ -160,11 +160,11 @@ func TestCommandsSpeakHTTPS(t *testing.T) {
 		}
 	}
 	if _, err := e.Connect(t, ""); err == nil {
-		t.Error("a port for encrypted clients takes a plain one")
+		t.Error("a TLS-only port accepted a plain client")
 	}
 }
 
-func TestMistakesAboutCertificatesForClients(t *testing.T) {
+func TestClientCertificateErrors(t *testing.T) {
 	t.Parallel()
 	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")

@@ -9,9 +9,8 @@ import (
 	"srsx/test/origintest"
 )
 
-// Which origins are told of their clients is asked for in the file: of a static
-// origin by its id, of one that registers by its server id or its device id.
-func TestOriginsAreToldOfTheirClientsWhereAsked(t *testing.T) {
+// An entry matches a static origin by id, and a registered one by server id or device id.
+func TestClientHeaderIsSentWhereConfigured(t *testing.T) {
 	t.Parallel()
 	static, plain := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
 	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf(`
@@ -38,7 +37,7 @@ rules:
 		"device": {p.StartOrigin(t, origintest.Config{Server: "vid-any", DeviceID: "device-told"}), true},
 		"else":   {p.StartOrigin(t, origintest.Config{Server: "vid-else", DeviceID: "device-any"}), false},
 	} {
-		client, err := p.Connect(t, "\xf3\x00\x04\xcb\x00\x71\x07") // a proxy's word for 203.0.113.7, from loopback
+		client, err := p.Connect(t, "\xf3\x00\x04\xcb\x00\x71\x07") // F3 header for 203.0.113.7
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,12 +50,12 @@ rules:
 			t.Fatalf("%s: its origin saw %d publishes; want the one", name, len(seen))
 		}
 		if client := seen[0].Client; client.IsValid() != test.sent || test.sent && client.Addr().String() != "203.0.113.7" {
-			t.Errorf("%s: the origin was told of %v; want told = %v, 203.0.113.7", name, client, test.sent)
+			t.Errorf("%s: the origin got %v; want sent = %v, 203.0.113.7", name, client, test.sent)
 		}
 	}
 }
 
-func TestReloadSaysThatClientHeadersWaitForARestart(t *testing.T) {
+func TestClientHeaderChangeNeedsARestart(t *testing.T) {
 	t.Parallel()
 	const entry = "origins:\n  - {id: a, rtmp: [\"127.0.0.1:1\"]%s}\n"
 	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf(entry, "")})
@@ -66,8 +65,8 @@ func TestReloadSaysThatClientHeadersWaitForARestart(t *testing.T) {
 	}
 }
 
-// The origin is another peer here, which believes the PROXY protocol from this host.
-func TestOriginIsToldByThePROXYProtocol(t *testing.T) {
+// The origin is another peer, which trusts PROXY headers from this host.
+func TestSendProxyPassesTheClientAddress(t *testing.T) {
 	t.Parallel()
 	behind := agenttest.Start(t, agenttest.Options{})
 	behind.StartOrigin(t, origintest.Config{})

@@ -91,7 +91,7 @@ func (p *hlsPlayer) requireSegment(t *testing.T, fromEnd int, want string) {
 	}
 }
 
-func TestHLSGoesOnAtAnotherOrigin(t *testing.T) {
+func TestHLSContinuesOnAnotherOrigin(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"proxy", "both", "edge"} {
 		for _, how := range []string{"move", "drain", "death"} {
@@ -128,7 +128,7 @@ func TestHLSGoesOnAtAnotherOrigin(t *testing.T) {
 					if !strings.Contains(one.text, "#EXT-X-DISCONTINUITY\n#EXTINF:1,\ncam-0.ts") {
 						t.Errorf("no discontinuity where the origins meet:\n%s", one.text)
 					}
-					one.requireSegment(t, 1, "b/live/cam-0.ts") // no cache may take it for that of a
+					one.requireSegment(t, 1, "b/live/cam-0.ts") // not a's cached segment of the same name
 				}
 				if how != "death" {
 					player.requireSegment(t, 2, "a/live/cam-2.ts")
@@ -138,7 +138,7 @@ func TestHLSGoesOnAtAnotherOrigin(t *testing.T) {
 	}
 }
 
-func TestLongPlaylistAndBlockingReloadGoOn(t *testing.T) {
+func TestLongPlaylistAndBlockingReloadContinue(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	hlsOriginAt(t, p, "a", 4000).next.Store(5000)

@@ -27,8 +27,8 @@ import (
 	"srsx/test/origintest"
 )
 
-// guarded is a peer whose hooks allow two things: to play live/cam with pass=yes, and to
-// publish live/mine. Its origin records RTMP and grants each HTTP request.
+// hookedPeer has hooks that only allow playing live/cam with pass=yes and publishing live/mine. Its
+// origin records RTMP and accepts every HTTP request.
 type hookedPeer struct {
 	*agenttest.Peer
 
@@ -43,7 +43,7 @@ func startHookedPeer(t *testing.T, flags ...string) hookedPeer {
 		switch {
 		case r.URL.Path == "/hook":
 			var c struct{ Action, VHost, App, Stream, Param string }
-			_ = json.NewDecoder(r.Body).Decode(&c) // else it is refused
+			_ = json.NewDecoder(r.Body).Decode(&c) // an invalid body is refused below
 			asked := c.Action + " " + strings.TrimPrefix(c.VHost, lb.DefaultVHost) + "/" + c.App + "/" + c.Stream
 			if asked != "on_publish /live/mine" && (asked != "on_play /live/cam" || !strings.Contains(c.Param, "pass=yes")) {
 				w.WriteHeader(http.StatusForbidden)
@@ -71,7 +71,8 @@ origins: [{id: o, rtmp: [%[2]q], http: [%[3]q], api: [%[3]q], rtc: [%[3]q], srt:
 `, server.URL+"/hook", recorder.Addr, server.Listener.Addr())}), recorder}
 }
 
-// requireHTTP makes a request over a kept connection, and returns the Location or else the body.
+// requireHTTP makes a request on a keep-alive connection, and returns the Location or else the
+// body.
 func requireHTTP(t *testing.T, want int, method, address, body string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+address, strings.NewReader(body))
@@ -172,8 +173,8 @@ func rtmpCommand(name string, args ...any) *wire.Message {
 	return wire.Command{Name: name, Transaction: 2, Args: args}.Message(wire.CSIDCommand)
 }
 
-// talk connects with properties as name and value in turn, sends messages, and returns all that
-// the peer sends until it closes.
+// sendRTMP connects with the properties (name, value, ...), sends the messages and returns
+// everything the peer sends.
 func (p hookedPeer) sendRTMP(t *testing.T, properties []string, messages ...*wire.Message) string {
 	t.Helper()
 	conn, err := net.Dial("tcp", p.RTMP)
@@ -189,7 +190,7 @@ func (p hookedPeer) sendRTMP(t *testing.T, properties []string, messages ...*wir
 	if err = errors.Join(conn.SetDeadline(time.Now().Add(agenttest.Timeout)), wire.Connect(conn), wire.NewConn(conn, agenttest.Timeout).Send(messages...)); err != nil {
 		t.Fatal(err)
 	}
-	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what was dialed
+	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // dialed as TCP
 	received, _ := io.ReadAll(conn)
 	return string(received)
 }

@@ -17,7 +17,7 @@ import (
 	"srsx/test/srttest"
 )
 
-// doorman is a hook server that admits clients with ?pass=yes, and counts.
+// hookServer admits clients with ?pass=yes and counts its calls.
 type hookServer struct {
 	*httptest.Server
 	mu    sync.Mutex
@@ -28,16 +28,16 @@ func startHookServer(t *testing.T) *hookServer {
 	t.Helper()
 	d := &hookServer{calls: make(map[string]int)}
 	d.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var output struct{ Action, Param string }
-		if err := json.NewDecoder(r.Body).Decode(&output); err != nil {
+		var call struct{ Action, Param string }
+		if err := json.NewDecoder(r.Body).Decode(&call); err != nil {
 			t.Error(err)
 		}
 		code := 0
-		if !strings.Contains(output.Param, "pass=yes") {
+		if !strings.Contains(call.Param, "pass=yes") {
 			code = 1
 		}
 		d.mu.Lock()
-		d.calls[fmt.Sprint(output.Action, " ", code)]++
+		d.calls[fmt.Sprint(call.Action, " ", code)]++
 		d.mu.Unlock()
 		_, _ = fmt.Fprintf(w, `{"code": %d}`, code)
 	}))
@@ -55,8 +55,7 @@ func (d *hookServer) config() string {
 	return fmt.Sprintf("hooks: {on_publish: [%q], on_play: [%[1]q], on_unpublish: [%[1]q], on_stop: [%[1]q]}\n", d.URL)
 }
 
-// Whichever protocol a client speaks, it is asked about once, and told no in the
-// protocol's own words.
+// The hook is called once per client, and a refusal uses the client's protocol.
 func TestHooksDecideForAllProtocols(t *testing.T) {
 	t.Parallel()
 	d := startHookServer(t)
@@ -67,7 +66,7 @@ func TestHooksDecideForAllProtocols(t *testing.T) {
 		t.Errorf("RTMP publisher without pass: %v", err)
 	}
 	if n := len(p.Placements(t)); n != 0 {
-		t.Errorf("who was refused placed %d streams", n)
+		t.Errorf("a refused client placed %d streams", n)
 	}
 	encoder := p.Publish(t, "cam?pass=yes")
 	if err := p.PlayAs(t, "203.0.113.1", "cam"); agenttest.RefusalCode(err) != "NetStream.Play.Failed" {
@@ -96,18 +95,18 @@ func TestHooksDecideForAllProtocols(t *testing.T) {
 	}
 
 	if d.count("on_unpublish 0") != 0 {
-		t.Error("a publisher that is there was reported as gone")
+		t.Error("a connected publisher was reported as gone")
 	}
 	encoder.Stop()
-	agenttest.Eventually(t, "the hook hears that the publisher has gone", func() bool { return d.count("on_unpublish 0") == 1 })
+	agenttest.Eventually(t, "on_unpublish is called", func() bool { return d.count("on_unpublish 0") == 1 })
 	if n := d.count("on_publish 0"); n != 1 {
 		t.Errorf("the hook was asked %d times about the publisher; want once", n)
 	}
 }
 
-// The first request of an HLS viewer is asked about: what the playlists name has no token
-// of the viewer's any more, and a segment may be asked of another peer.
-func TestHLSViewerIsAskedAboutOnce(t *testing.T) {
+// Only the first request calls the hook. Links in playlists lack the viewer's token, and may reach
+// another peer.
+func TestHookIsCalledOncePerHLSViewer(t *testing.T) {
 	t.Parallel()
 	d := startHookServer(t)
 	p := agenttest.Start(t, agenttest.Options{Config: d.config()})

@@ -11,7 +11,7 @@ import (
 	"srsx/proxy/datagram"
 )
 
-func TestSmallSocketBuffersAreWarnedOf(t *testing.T) {
+func TestSmallSocketBuffersLogAWarning(t *testing.T) {
 	t.Parallel()
 	socket, err := datagram.Listen(t.Context(), "127.0.0.1:0", "srt")
 	if err != nil {

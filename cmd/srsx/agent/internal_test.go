@@ -15,7 +15,7 @@ import (
 	"srsx/lb"
 )
 
-// agreed is a company that only agrees.
+// fakeGroup implements only View.
 type fakeGroup struct {
 	peerGroup
 
@@ -24,7 +24,7 @@ type fakeGroup struct {
 
 func (a *fakeGroup) View(read func(*fsm.State)) { read(a.state) }
 
-func TestSecretIsThatOfAllPeers(t *testing.T) {
+func TestSigningKeyFollowsTheGroupSecret(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		own := [32]byte{1}
@@ -39,14 +39,14 @@ func TestSecretIsThatOfAllPeers(t *testing.T) {
 			peers.state.Apply(1, time.Now(), fsm.Found{ID: name, Secret: shared})
 			time.Sleep(time.Second)
 			if secret() != deriveKey(shared, "test") {
-				t.Errorf("%s: not the secret that all have", name)
+				t.Errorf("%s: not the group's secret", name)
 			}
 		}
 	})
 }
 
-// Whoever asked a peer that stops asks another.
-func TestAPeerThatStopsIsUndecided(t *testing.T) {
+// The caller can then retry at another peer.
+func TestStoppingPeerReportsUndecided(t *testing.T) {
 	t.Parallel()
 	for _, why := range []error{errStopped, context.DeadlineExceeded, cluster.ErrClosed} {
 		if err := apiError(fmt.Errorf("wait for entry 7: %w", why)); !errors.Is(err, lb.ErrUndecided) {
@@ -55,8 +55,8 @@ func TestAPeerThatStopsIsUndecided(t *testing.T) {
 	}
 }
 
-// A peer whose data directory was emptied has another id, and the name of one that has left.
-func TestStateOfANameIsThatOfWhoHasItNow(t *testing.T) {
+// A peer with an emptied data directory has a new id and its old name.
+func TestStateByNamePrefersCurrentPeer(t *testing.T) {
 	t.Parallel()
 	old, now := gossip.Member{Meta: gossip.Meta{ID: "2", Name: "b"}, State: gossip.Left}, gossip.Member{Meta: gossip.Meta{ID: "1", Name: "b"}, State: gossip.Alive}
 	for _, known := range [][]gossip.Member{{old, now}, {now, old}} {
@@ -69,7 +69,7 @@ func TestStateOfANameIsThatOfWhoHasItNow(t *testing.T) {
 	}
 }
 
-func TestTheEndOfTheLogIsKept(t *testing.T) {
+func TestLogTailHoldsTheLastLines(t *testing.T) {
 	t.Parallel()
 	var recent logTail
 	for i := range logTailLines + 3 {

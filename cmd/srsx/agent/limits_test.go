@@ -14,7 +14,7 @@ import (
 	"srsx/test/origintest"
 )
 
-// limited is a peer with limits and one origin.
+// startLimited starts a peer with limits and one origin.
 func startLimited(t *testing.T, limits string, flags ...string) *agenttest.Peer {
 	t.Helper()
 	p := agenttest.Start(t, agenttest.Options{Config: "limits: {" + limits + "}\n", Flags: flags})
@@ -29,7 +29,6 @@ func requireLimit(t *testing.T, what string, err error, limit string) {
 	}
 }
 
-// Behind PROXY protocol it is the client that is counted, not the balancer.
 func TestSessionsAreCappedPerRealClient(t *testing.T) {
 	t.Parallel()
 	p := startLimited(t, "sessions_per_client: 2, sessions: 5")
@@ -39,7 +38,7 @@ func TestSessionsAreCappedPerRealClient(t *testing.T) {
 		{"203.0.113.1", "limit reached: sessions per address"},
 		{"203.0.113.2", ""},
 		{"2001:db8::1", ""},
-		{"2001:db8::2", ""}, // one user of IPv6 has a /64
+		{"2001:db8::2", ""}, // the same /64
 		{"2001:db8::3", "limit reached: sessions"},
 		{"203.0.113.3", "limit reached: sessions"},
 	} {
@@ -52,7 +51,7 @@ func TestSessionsAreCappedPerRealClient(t *testing.T) {
 	}
 }
 
-func TestIPv6CountsByTheNetworkOfAUser(t *testing.T) {
+func TestIPv6ClientsAreCountedByPrefix(t *testing.T) {
 	t.Parallel()
 	p := startLimited(t, "sessions_per_client: 1")
 	requireLimit(t, "first", p.PlayAs(t, "2001:db8::1", "one"), "")
@@ -60,7 +59,7 @@ func TestIPv6CountsByTheNetworkOfAUser(t *testing.T) {
 	requireLimit(t, "another /64", p.PlayAs(t, "2001:db8:0:1::1", "one"), "")
 }
 
-func TestAnEndedSessionGivesItsPlaceBack(t *testing.T) {
+func TestEndedSessionFreesItsSlot(t *testing.T) {
 	t.Parallel()
 	p := startLimited(t, "sessions_per_client: 1")
 	c, err := p.Connect(t, agenttest.ProxyHeader("203.0.113.1"))
@@ -75,8 +74,7 @@ func TestAnEndedSessionGivesItsPlaceBack(t *testing.T) {
 	agenttest.Eventually(t, "its place is free", func() bool { return p.PlayAs(t, "203.0.113.1", "one") == nil })
 }
 
-// Buckets: a burst passes, then only the rate does.
-func TestNewSessionsAndStreamsHaveRates(t *testing.T) {
+func TestSessionsAndStreamsAreRateLimited(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		limits string
@@ -101,8 +99,7 @@ func TestNewSessionsAndStreamsHaveRates(t *testing.T) {
 			if time.Since(start) < time.Second { // else the bucket may have a new token
 				requireLimit(t, "after the burst", err, test.limit)
 			}
-			// Where the client is limited others are not; where new streams are,
-			// known ones are played on.
+			// A per-client limit spares other clients. A limit on new streams spares placed ones.
 			if strings.HasSuffix(test.limit, "per address") {
 				requireLimit(t, "another client", p.PlayAs(t, "203.0.113.99", test.stream(99)), "")
 			}
@@ -121,8 +118,7 @@ func sameClient(int) string { return "203.0.113.1" }
 
 func eachClient(i int) string { return fmt.Sprint("203.0.113.", i+1) }
 
-// A scanner that asks for names without end fills no memory, over any protocol.
-func TestAScannerFillsNoMemory(t *testing.T) {
+func TestScannerCannotFillMemory(t *testing.T) {
 	t.Parallel()
 	p := startLimited(t, "placement_rate_per_client: 0.1, placements: 40")
 	refused := 0
@@ -160,15 +156,15 @@ func TestPlacementsAreCapped(t *testing.T) {
 	}
 }
 
-// Connections that say nothing are bounded before any protocol begins.
+// The limit applies before any protocol starts.
 func TestConnectionsAreCapped(t *testing.T) {
 	t.Parallel()
-	const most = 10 // of which the system API needs some: those that ask there are from the same address
+	const most = 10 // the test's own API calls need a few
 	p := startLimited(t, fmt.Sprint("connections_per_address: ", most), "-trusted", "192.0.2.0/24")
 	var open []net.Conn
 	for i := range most + 1 {
 		served := false
-		conn, err := net.Dial("tcp", p.RTMP) // it may fail: the reset may come before it has returned
+		conn, err := net.Dial("tcp", p.RTMP) // may fail if the reset arrives first
 		if err == nil {
 			defer conn.Close()
 			open = append(open, conn)

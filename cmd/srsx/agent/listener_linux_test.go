@@ -13,8 +13,7 @@ import (
 	"srsx/test/agenttest"
 )
 
-// A process that takes nobody must not look alive, not even while the sessions
-// that it has go on.
+// A peer that cannot accept must exit, even with open sessions.
 func TestADyingListenerEndsTheProcess(t *testing.T) {
 	t.Parallel()
 	for _, flag := range []string{"rtmp", "http", "api", "system-api", "pprof"} {
@@ -42,7 +41,7 @@ func TestADyingListenerEndsTheProcess(t *testing.T) {
 	}
 }
 
-// killListener has the kernel stop a listening socket of this process.
+// killListener shuts down the socket of a test peer's listener.
 func killListener(t *testing.T, addr string) {
 	t.Helper()
 	_, text, err := net.SplitHostPort(addr)

@@ -14,7 +14,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// port is a media port that accepts and closes, and counts.
+// port accepts, counts and closes connections.
 type port struct {
 	net.Listener
 	accepted atomic.Int64
@@ -43,7 +43,6 @@ func openPort(t *testing.T, addr string) *port {
 	return p
 }
 
-// Silence alone brings no origin down: it has to fail a probe as well.
 func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 	t.Parallel()
 	const ttl = 300 * time.Millisecond
@@ -118,8 +117,7 @@ func TestStaticOriginsAreProbed(t *testing.T) {
 	}
 }
 
-// A dial that is refused keeps new streams away at once, without a word of the
-// backend, until a probe finds the port open again.
+// The ejection is immediate and local, and lasts until a probe succeeds.
 func TestARefusedDialEjectsForNewStreams(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "1h"}})
@@ -156,7 +154,6 @@ func TestARefusedDialEjectsForNewStreams(t *testing.T) {
 	}
 }
 
-// The streams of a restarted origin are gone with its memory.
 func TestANewIncarnationLosesTheOldPlacements(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -177,7 +174,7 @@ func TestANewIncarnationLosesTheOldPlacements(t *testing.T) {
 	}
 }
 
-// Whoever relies on a placement is not moved by one peer's refused session.
+// Other sessions rely on the placement, so one failure must not move it.
 func TestARefusingOriginDoesNotMoveAPlacedStream(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-place-timeout", "2s"}})
@@ -186,8 +183,8 @@ func TestARefusingOriginDoesNotMoveAPlacedStream(t *testing.T) {
 	}
 	p.Publish(t, "one")
 	origin := p.OriginOf(t, "live/one")
-	// One that resets at accept is left out: the reset may come before the probe
-	// has seen that it was connected, so that either verdict is right.
+	// A reset at accept is not tested. It races with the probe's connect, so either result is
+	// valid.
 	for name, script := range map[string]origintest.Script{
 		"resets at handshake": {DieAt: origintest.AtHandshake},
 		"answers garbage":     {GarbageAt: origintest.AtHandshake},

@@ -11,14 +11,13 @@ import (
 	"srsx/test/origintest"
 )
 
-// Each metric moves with what it counts.
-func TestMetricsMove(t *testing.T) {
+func TestMetricsTrackActivity(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-place-timeout", "2s"}})
 	if _, err := p.TryPublish(t, "early"); err == nil {
 		t.Fatal("published without an origin")
 	}
-	o := p.StartOrigin(t, origintest.Config{Server: "o1", Interval: time.Minute}) // none is on its way when it is removed
+	o := p.StartOrigin(t, origintest.Config{Server: "o1", Interval: time.Minute}) // no heartbeat races with the removal
 	encoder := p.Publish(t, "one")
 	viewer := p.Play(t, "one")
 	agenttest.RequireFrames(t, viewer, "one")

@@ -17,7 +17,6 @@ import (
 
 const one = "__defaultVhost__/live/one"
 
-// Viewers and encoders that come at once all meet at one origin.
 func TestTheFirstPlacementWins(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -77,7 +76,7 @@ func TestAViewerMayComeBeforeThePublisher(t *testing.T) {
 	}
 }
 
-func TestAPlacementGoesTenSecondsAfterItsLastHolder(t *testing.T) {
+func TestPlacementExpiresTenSecondsAfterLastSession(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	o := p.StartOrigin(t, origintest.Config{Server: "o1"})
@@ -86,7 +85,7 @@ func TestAPlacementGoesTenSecondsAfterItsLastHolder(t *testing.T) {
 	epoch := p.Placements(t)[one].Epoch
 	first.Stop()
 	agenttest.Eventually(t, "the session is gone", free)
-	second := p.Publish(t, "one") // in time: it is held again
+	second := p.Publish(t, "one") // before it expires
 	if got := p.Placements(t)[one]; got.Epoch != epoch {
 		t.Errorf("epoch = %d; want the placement to go on as %d", got.Epoch, epoch)
 	}
@@ -109,11 +108,11 @@ func TestAPlacementGoesTenSecondsAfterItsLastHolder(t *testing.T) {
 	agenttest.Eventually(t, "the origin is left alone", func() bool { return o.Streams() == 0 })
 }
 
-func TestAStreamOfADeadOriginIsPlacedAnew(t *testing.T) {
+func TestStreamOfDeadOriginIsPlacedAgain(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "1h"}}) // nobody waits for silence
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "1h"}}) // the failed dial must trigger it
 	origins := make(map[string]*origintest.Origin)
-	for _, id := range []string{"o1", "o2"} { // which say nothing any more when one dies: it would be up again
+	for _, id := range []string{"o1", "o2"} { // one heartbeat each: a late one would revive the origin
 		origins[id] = p.StartOrigin(t, origintest.Config{Server: id, Interval: time.Minute})
 	}
 	events := p.Watch(t)
@@ -142,13 +141,13 @@ func TestAStreamOfADeadOriginIsPlacedAnew(t *testing.T) {
 	}
 }
 
-// What is on an origin goes on while the peer thinks that it is down.
+// Sessions continue while their origin is marked down.
 func TestBookkeepingCutsNoSession(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "300ms"}})
 	o := origintest.Start(t, origintest.Config{})
 	media := o.RTMP()
-	// The API that probes ask is another program, and dies.
+	// Probes go to a separate API server, which the test stops.
 	api := httptest.NewServer(http.NotFoundHandler())
 	defer api.Close()
 	beat := fmt.Sprintf(`{"ip":"127.0.0.1","server":"o1","service":"1","pid":"1","rtmp":[%q],"api":[%q]}`, media, api.Listener.Addr())
@@ -162,7 +161,7 @@ func TestBookkeepingCutsNoSession(t *testing.T) {
 	agenttest.RequireFrames(t, viewer, "one")
 }
 
-func TestMoveEndsTheOldSessionsSoThatTheyComeBackThere(t *testing.T) {
+func TestMoveEndsSessionsOnTheOldOrigin(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	origins := map[string]*origintest.Origin{
@@ -174,7 +173,7 @@ func TestMoveEndsTheOldSessionsSoThatTheyComeBackThere(t *testing.T) {
 	<-encoder.Done
 	for {
 		if _, _, err := viewer.NextFrame(); err != nil {
-			break // it ends, after what was on its way
+			break // after the buffered frames
 		}
 	}
 	agenttest.Eventually(t, "both say why", func() bool {
@@ -196,8 +195,8 @@ func TestMoveEndsTheOldSessionsSoThatTheyComeBackThere(t *testing.T) {
 		t.Error("the move ended another stream")
 	default:
 	}
-	code, _, errs := p.Run("placement", "move", "live/one", "-to", "nobody")
-	agenttest.RequireOneLine(t, "move to nobody", code, command.ExitFailed, errs, "nobody")
+	code, _, errs := p.Run("placement", "move", "live/one", "-to", "unknown")
+	agenttest.RequireOneLine(t, "move to unknown", code, command.ExitFailed, errs, "unknown")
 }
 
 func TestWithoutAnOriginTheRefusalSaysWhy(t *testing.T) {

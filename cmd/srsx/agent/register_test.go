@@ -17,7 +17,6 @@ import (
 	"srsx/test/origintest"
 )
 
-// A body far too large is refused before it has been read.
 func TestAHugeBodyIsRefusedUnread(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -58,12 +57,12 @@ func TestAHugeBodyIsRefusedUnread(t *testing.T) {
 			t.Errorf("%s: answer %q; want one refusal", name, text)
 		}
 		if sent > size/4 { // the kernel's buffers take some
-			t.Errorf("%s: %d MB were taken", name, sent>>20)
+			t.Errorf("%s: %d MB were accepted", name, sent>>20)
 		}
 	}
 }
 
-// What SRS 7 sends, to the letter, and what a script for any other origin may.
+// The first body is exactly what SRS 7 sends.
 func TestHeartbeatsOfSRSAndOfScripts(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -88,8 +87,7 @@ func TestHeartbeatsOfSRSAndOfScripts(t *testing.T) {
 	}
 }
 
-// Two runs of one server id: the second waits until the first is dead, and two
-// that alternate are told so.
+// A second process with the same server id is refused while the first lives, or if they alternate.
 func TestADuplicateServerIDIsRefused(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -110,11 +108,11 @@ func TestADuplicateServerIDIsRefused(t *testing.T) {
 	}
 	first.Kill()
 	if status, body := beat(second, "9"); status != http.StatusOK {
-		t.Errorf("second run after the first died = %d %s; want it taken", status, body)
+		t.Errorf("second run after the first died = %d %s; want it accepted", status, body)
 	}
-	// One port for both: the second proves that it holds it, the first comes back.
+	// On the same port, a new process replaces the old one. If the old one returns, they alternate.
 	if status, _ := beat(second, "10"); status != http.StatusOK {
-		t.Errorf("third run on the same port = %d; want it taken", status)
+		t.Errorf("third run on the same port = %d; want it accepted", status)
 	}
 	if status, body := beat(second, "9"); status != http.StatusConflict || !strings.Contains(body, "give each origin its own") {
 		t.Errorf("the run before = %d %s; want it refused: two alternate", status, body)
@@ -122,10 +120,10 @@ func TestADuplicateServerIDIsRefused(t *testing.T) {
 }
 
 // SRS's timer loop waits for the answer.
-func TestAHangingOldRunDoesNotHoldUpTheNewOne(t *testing.T) {
+func TestHungOriginDoesNotBlockItsReplacement(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
-	hanging, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, nobody answers
+	hanging, err := net.Listen("tcp", "127.0.0.1:0") // accepts, but never responds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,37 +135,37 @@ func TestAHangingOldRunDoesNotHoldUpTheNewOne(t *testing.T) {
 	start := time.Now()
 	status, body := p.Local().Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("v", "2", "127.0.0.1", "1"))
 	if took := time.Since(start); status != http.StatusOK || took > 5*time.Second {
-		t.Errorf("new run = %d %s after %s; want it taken soon", status, body, took)
+		t.Errorf("new run = %d %s after %s; want it accepted soon", status, body, took)
 	}
 }
 
-// registerMany registers n origins, from addresses that each have their rate.
-func registerMany(t *testing.T, p *agenttest.Peer, n int) (taken int) {
+// registerMany registers n origins, from several addresses to stay below the rate limit.
+func registerMany(t *testing.T, p *agenttest.Peer, n int) (accepted int) {
 	t.Helper()
 	const each = 500 // from one address, in one connection
 	for from := 0; from < n; from += each {
 		c := p.From(fmt.Sprintf("10.0.%d.1", from/each))
-		transport := c.Client.Transport.(*http.Transport) //nolint:errcheck // as made by from
+		transport := c.Client.Transport.(*http.Transport) //nolint:errcheck // set by From
 		transport.DisableKeepAlives = false
 		for i := from; i < min(from+each, n); i++ {
 			status, body := c.Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat(fmt.Sprint("vid-", i), "1", "10.0.0.1", strconv.Itoa(1+i)))
 			switch {
 			case status == http.StatusOK:
-				taken++
+				accepted++
 			case status != http.StatusTooManyRequests || !strings.Contains(body, "cap reached"):
 				t.Fatalf("origin %d = %d %s", i, status, body)
 			}
 		}
 		transport.CloseIdleConnections()
 	}
-	return taken
+	return accepted
 }
 
 func TestOriginsAreCapped(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Config: "limits: {origins: 20}\norigin-ttl: 1h\n"})
-	if taken := registerMany(t, p, 30); taken != 20 || len(p.Origins(t)) != 20 {
-		t.Errorf("%d origins were taken; want 20", taken)
+	if accepted := registerMany(t, p, 30); accepted != 20 || len(p.Origins(t)) != 20 {
+		t.Errorf("%d origins were accepted; want 20", accepted)
 	}
 	if status, _ := p.From("10.0.0.1").Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("vid-0", "1", "10.0.0.1", "1")); status != http.StatusOK {
 		t.Errorf("heartbeat of a known origin at the cap = %d; want 200", status)
@@ -180,13 +178,13 @@ func TestTenThousandOriginsCostLittle(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	start := time.Now()
-	if taken := registerMany(t, p, 10_000); taken != 10_000 {
-		t.Fatalf("%d origins were taken; want all", taken)
+	if accepted := registerMany(t, p, 10_000); accepted != 10_000 {
+		t.Fatalf("%d origins were accepted; want all", accepted)
 	}
 	t.Logf("registered in %s", time.Since(start))
 	runtime.GC()
 	runtime.ReadMemStats(&after)
-	const most = 8 << 10 // bytes an origin
+	const most = 8 << 10 // bytes per origin
 	if each := (int64(after.HeapAlloc) - int64(before.HeapAlloc)) / 10_000; each > most {
 		t.Errorf("an origin takes %d bytes; want at most %d", each, most)
 	}
@@ -197,8 +195,7 @@ func TestTenThousandOriginsCostLittle(t *testing.T) {
 			t.Fatalf("explain = %d", status)
 		}
 	}
-	// Some milliseconds on an idle machine; work that grows with the square of
-	// the origins would take many seconds on any.
+	// This takes milliseconds. Quadratic work would take many seconds.
 	each := time.Since(start) / 20
 	t.Logf("a choice with its explanation takes %s", each)
 	if each > 3*time.Second {

@@ -55,7 +55,6 @@ func TestReloadAppliesWhatCanChange(t *testing.T) {
 	}
 }
 
-// What an operator did to a static origin stays, as long as its entry does.
 func TestReloadLeavesUnchangedOriginsAlone(t *testing.T) {
 	t.Parallel()
 	one, gone := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
@@ -73,7 +72,7 @@ func TestReloadLeavesUnchangedOriginsAlone(t *testing.T) {
 	}
 }
 
-func TestReloadSaysWhatWaitsForARestart(t *testing.T) {
+func TestReloadLogsSettingsThatNeedARestart(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Config: "node: a\n"})
 	output := p.ReloadWith(t, "node: b\nplace-timeout: 1s\nslow-start: 1s\nlog-level: warn\ntoken: new\nvhosts: [a.example]\nlimits: {sessions: 5}\n"+
@@ -90,7 +89,7 @@ func TestReloadSaysWhatWaitsForARestart(t *testing.T) {
 	}
 }
 
-func TestAReloadWithAMistakeChangesNothing(t *testing.T) {
+func TestInvalidReloadChangesNothing(t *testing.T) {
 	t.Parallel()
 	one := origintest.Start(t, origintest.Config{})
 	p := agenttest.Start(t, agenttest.Options{Config: "origins:\n" + staticOrigin(one, "one", "")})
@@ -107,7 +106,7 @@ func TestAReloadWithAMistakeChangesNothing(t *testing.T) {
 	}
 }
 
-func TestAStaticOriginIsNoListenerOfOurs(t *testing.T) {
+func TestStaticOriginCannotBeOwnListener(t *testing.T) {
 	t.Parallel()
 	port := peertest.FreePort(t)
 	addr := "127.0.0.1:" + port

@@ -19,7 +19,7 @@ import (
 	"srsx/test/certtest"
 )
 
-// A peer that follows the hardening list warns of nothing, and lets strangers do nothing.
+// The peer follows the hardening list in docs/security.md.
 func TestAHardenedPeerIsClosed(t *testing.T) {
 	t.Parallel()
 	ca, cert := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
@@ -41,7 +41,7 @@ func TestAHardenedPeerIsClosed(t *testing.T) {
 	}{
 		{agenttest.RemoteIP, "GET", "/api/v1/origins", 401},
 		{agenttest.RemoteIP, "POST", agenttest.RegisterPath, 401},
-		{agenttest.RemoteIP, "POST", agenttest.RegisterPath + "/r", 403}, // from there, at an address where no origin may live
+		{agenttest.RemoteIP, "POST", agenttest.RegisterPath + "/r", 403}, // the origin's address is not allowed
 		{"198.51.100.1", "GET", "/metrics", 403},
 	} {
 		body := ""
@@ -53,7 +53,7 @@ func TestAHardenedPeerIsClosed(t *testing.T) {
 		}
 	}
 	if _, err := p.TryPublish(t, "cam"); agenttest.RefusalCode(err) != "NetStream.Publish.Rejected" {
-		t.Errorf("a publisher about whom nobody can be asked: %v", err)
+		t.Errorf("publish with an unreachable hook: %v", err)
 	}
 }
 
@@ -75,8 +75,8 @@ func TestHeadersOfTheSystemAPIAreBounded(t *testing.T) {
 	}
 }
 
-// Backups are kept where the cluster's key is not to be.
-func TestABackupHoldsNoKeyOfTheCluster(t *testing.T) {
+// Backups are stored in places that must not have the key.
+func TestBackupOmitsTheClusterKey(t *testing.T) {
 	t.Parallel()
 	key := keyring.Generate().Encode()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-bootstrap-expect", "1", "-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-encrypt", key}})
@@ -98,7 +98,6 @@ func TestABackupHoldsNoKeyOfTheCluster(t *testing.T) {
 	}
 }
 
-// A secret is shown nowhere: not in the log, not by -check, not in an error.
 func TestSecretsAreNeverPrinted(t *testing.T) {
 	const secret = "s3cr3t"
 	t.Chdir(t.TempDir())

@@ -29,7 +29,7 @@ func withEncoder(t *testing.T, o agenttest.Options) (*agenttest.Peer, *agenttest
 	return p, p.Publish(t, "one")
 }
 
-func TestStoppingTakesNothingNewAndLetsSessionsGoOn(t *testing.T) {
+func TestShutdownKeepsSessionsAndRefusesNewOnes(t *testing.T) {
 	t.Parallel()
 	p, encoder := withEncoder(t, agenttest.Options{})
 	player := p.Play(t, "one")
@@ -54,15 +54,15 @@ func TestStoppingTakesNothingNewAndLetsSessionsGoOn(t *testing.T) {
 	requireRunning(t, p)
 	encoder.Stop()
 	if code := p.Wait(t); code != command.ExitOK {
-		t.Errorf("exit code = %d; want %d: nobody was cut", code, command.ExitOK)
+		t.Errorf("exit code = %d; want %d: no session was cut", code, command.ExitOK)
 	}
 	if len(p.Logged("grace time is over")) != 0 {
-		t.Error("the grace time is said to be over, though the last session ended by itself")
+		t.Error("the grace time was logged as over, though the last session ended by itself")
 	}
 }
 
-// HLS has no connection that would last: its viewers go on by asking again.
-func TestStoppingLetsHLSViewersGoOn(t *testing.T) {
+// HLS viewers need new connections to continue.
+func TestShutdownKeepsHLSViewers(t *testing.T) {
 	t.Parallel()
 	for _, cache := range []string{"off", "1MB"} {
 		p, encoder := withEncoder(t, agenttest.Options{Flags: []string{"-edge-cache", cache}})
@@ -85,7 +85,7 @@ func TestStoppingLetsHLSViewersGoOn(t *testing.T) {
 	}
 }
 
-// hlsViewer watches live/one of a peer, each time by a new connection.
+// hlsViewer plays live/one with a new connection for each request.
 type hlsViewer struct {
 	http.Client
 	peer *agenttest.Peer
@@ -96,7 +96,7 @@ func viewerAt(p *agenttest.Peer, addr string) *hlsViewer {
 	return &hlsViewer{http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}, Timeout: agenttest.Timeout}, p}
 }
 
-// requireHLS reads playlists, the last of which names a segment, and that.
+// requireHLS follows the playlists and reads a segment.
 func (v *hlsViewer) requireHLS(t *testing.T) {
 	t.Helper()
 	at := &url.URL{Scheme: "http", Host: v.peer.HTTP, Path: "/live/one.m3u8"}
@@ -127,8 +127,7 @@ func (v *hlsViewer) read(t *testing.T, address string) string {
 	return string(body)
 }
 
-// Whoever sends clients here has time to see that this peer goes, and loses none.
-func TestLoadBalancersGetTime(t *testing.T) {
+func TestClientsAreAcceptedDuringDrainDelay(t *testing.T) {
 	t.Parallel()
 	p, encoder := withEncoder(t, agenttest.Options{Env: map[string]string{"PROXY_DRAIN_DELAY": "6s"}})
 	for range 2 {
@@ -146,7 +145,7 @@ func TestLoadBalancersGetTime(t *testing.T) {
 		t.Fatal("the delay was over before a client could come")
 	}
 	agenttest.RequireFrames(t, late, "one")
-	agenttest.Eventually(t, "the peer takes nobody", func() bool { return len(p.Logged("stopping")) == 1 })
+	agenttest.Eventually(t, "the peer stops accepting", func() bool { return len(p.Logged("stopping")) == 1 })
 	late.Close()
 	encoder.Stop()
 	if code := p.Wait(t); code != command.ExitOK {
@@ -163,8 +162,7 @@ func requireRunning(t *testing.T, p *agenttest.Peer) {
 	}
 }
 
-// A keep-alive connection from before gets a refusal, no session.
-func TestStoppingRefusesOnOpenConnections(t *testing.T) {
+func TestShutdownRefusesSessionsOnOpenConnections(t *testing.T) {
 	t.Parallel()
 	p, encoder := withEncoder(t, agenttest.Options{})
 	early, err := p.Connect(t, "")
@@ -180,7 +178,7 @@ func TestStoppingRefusesOnOpenConnections(t *testing.T) {
 	p.Wait(t)
 }
 
-func TestGraceTimeEndsAndSaysWhatRemains(t *testing.T) {
+func TestGraceTimeoutEndsAndLogsSessions(t *testing.T) {
 	t.Parallel()
 	p, encoder := withEncoder(t, agenttest.Options{Env: map[string]string{"PROXY_GRACE_QUIT_TIMEOUT": "200ms"}})
 	p.StopWith(t, syscall.SIGINT)
@@ -204,7 +202,7 @@ func TestASecondSignalEndsAtOnce(t *testing.T) {
 	t.Parallel()
 	p, _ := withEncoder(t, agenttest.Options{})
 	p.StopWith(t, syscall.SIGTERM)
-	p.Signals <- syscall.SIGHUP // is no second signal
+	p.Signals <- syscall.SIGHUP // does not count as a second signal
 	agenttest.Eventually(t, "an answer to SIGHUP", func() bool { return len(p.Logged("configuration not reloaded")) == 1 })
 	requireRunning(t, p)
 	p.Signals <- syscall.SIGTERM
@@ -214,7 +212,7 @@ func TestASecondSignalEndsAtOnce(t *testing.T) {
 	}
 }
 
-func TestTheForceTimeEndsWhatTheGraceTimeDoesNot(t *testing.T) {
+func TestForceTimeoutEndsTheProcess(t *testing.T) {
 	t.Parallel()
 	p, _ := withEncoder(t, agenttest.Options{Env: map[string]string{
 		"PROXY_GRACE_QUIT_TIMEOUT": "300ms", "PROXY_FORCE_QUIT_TIMEOUT": "300ms",
@@ -234,7 +232,7 @@ func TestTwoProcessesDoNotShareADataDirectory(t *testing.T) {
 	agenttest.RequireOneLine(t, "second process", code, command.ExitFailed, errs, "-data-dir", "used by another process")
 }
 
-func TestTheNodeNameIsKept(t *testing.T) {
+func TestNodeNameIsSaved(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	name := func(flags ...string) string {
@@ -263,8 +261,8 @@ func TestTheNodeNameIsKept(t *testing.T) {
 	}
 }
 
-// Half-open clients and their goroutines go with the process: see TestMain.
-func TestTheEndTakesSilentConnectionsAlong(t *testing.T) {
+// TestMain also checks that their goroutines end.
+func TestShutdownClosesIdleConnections(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	var silent []net.Conn

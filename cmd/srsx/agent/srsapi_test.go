@@ -12,8 +12,7 @@ import (
 	"srsx/test/origintest"
 )
 
-// Tools made for SRS find its API where SRS has it, on the port of signalling.
-func TestSRSsAPIIsServedOnItsPort(t *testing.T) {
+func TestSRSAPIIsServedOnTheAPIPort(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-token", "secret"}})
 	o := origintest.Start(t, origintest.Config{})
@@ -38,7 +37,7 @@ func TestSRSsAPIIsServedOnItsPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.Header.Set("X-Forwarded-For", client) // is not this host
+		r.Header.Set("X-Forwarded-For", client) // makes the caller remote
 		if client == "" {
 			r.Header.Del("X-Forwarded-For")
 		}
@@ -67,7 +66,7 @@ func TestSRSsAPIIsServedOnItsPort(t *testing.T) {
 	}
 }
 
-func TestVersionsAreAnsweredAsBySRS(t *testing.T) {
+func TestVersionsHaveSRSFormat(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	for _, addr := range []string{p.API, p.HTTP, p.System} {

@@ -30,7 +30,7 @@ func TestTokensHaveRoles(t *testing.T) {
 		{"r1", "GET", "/api/v1/origins", 200},
 		{"r1", "GET", "/api/v1/snapshot", 403}, // it holds secrets
 		{"r1", "DELETE", "/api/v1/origins/x", 403},
-		{"w1", "DELETE", "/api/v1/origins/x", 404}, // there is none
+		{"w1", "DELETE", "/api/v1/origins/x", 404}, // no such origin
 		{"w2", "DELETE", "/api/v1/origins/x", 404},
 		{"all", "DELETE", "/api/v1/origins/x", 404},
 		{"o1", "GET", "/api/v1/origins", 401},
@@ -41,7 +41,7 @@ func TestTokensHaveRoles(t *testing.T) {
 		}
 	}
 	if status, _ := p.From("198.51.100.1").With("Authorization", "Bearer w1").Call(t, "GET", "/api/v1/origins", ""); status != http.StatusUnauthorized {
-		t.Errorf("a token from where it is not good = %d; want 401", status)
+		t.Errorf("a token from outside its networks = %d; want 401", status)
 	}
 	beat := agenttest.Heartbeat("v", "1", agenttest.RemoteIP, "1935")
 	for path, want := range map[string]int{agenttest.RegisterPath: 401, agenttest.RegisterPath + "/r1": 401, agenttest.RegisterPath + "/o1": 200} {
@@ -72,8 +72,7 @@ func TestTokensAreChangedWithoutARestart(t *testing.T) {
 	}
 }
 
-// Who changed what, and who tried to, is in the log, by name.
-func TestEachWriteLeavesALine(t *testing.T) {
+func TestWritesAreLoggedWithTokenName(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Config: roles, Flags: []string{"-system-allow", "203.0.113.0/24"}})
 	deploy := p.From(agenttest.RemoteIP).With("Authorization", "Bearer w1")
@@ -82,7 +81,7 @@ func TestEachWriteLeavesALine(t *testing.T) {
 	p.From(agenttest.RemoteIP).With("Authorization", "Bearer r1").Call(t, "DELETE", "/api/v1/origins/x", "")
 	p.From(agenttest.RemoteIP).Call(t, "POST", agenttest.RegisterPath+"/o1", agenttest.Heartbeat("v", "1", agenttest.RemoteIP, "1935"))
 	p.From(agenttest.RemoteIP).Call(t, "POST", agenttest.RegisterPath+"/o1", agenttest.Heartbeat("v", "1", agenttest.RemoteIP, "1935")) // changes nothing
-	p.From("198.51.100.1").With("Authorization", "Bearer w2").Call(t, "DELETE", "/api/v1/origins/far", "")                              // is not served at all
+	p.From("198.51.100.1").With("Authorization", "Bearer w2").Call(t, "DELETE", "/api/v1/origins/far", "")                              // outside -system-allow
 	for _, c := range []struct{ message, by, path string }{
 		{"changed by API", "deploy", "/api/v1/placements/v/a/n"},
 		{"changed by API", "this host", "/api/v1/origins/x/weight"},
@@ -105,8 +104,7 @@ func TestEachWriteLeavesALine(t *testing.T) {
 	}
 }
 
-// The line says what the path does not: whom, where to, how much. It never holds a secret.
-func TestLinesOfWritesSayWhatWasWanted(t *testing.T) {
+func TestWriteLogHasParametersButNoSecrets(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-bootstrap-expect", "1", "-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0"}})
 	for _, c := range []struct{ method, path, body, key, want string }{
@@ -127,7 +125,7 @@ func TestLinesOfWritesSayWhatWasWanted(t *testing.T) {
 		}
 	}
 	if strings.Contains(p.Log.String(), "hidden") {
-		t.Error("the log tells a key")
+		t.Error("the log contains a key")
 	}
 }
 
@@ -144,13 +142,12 @@ func TestSystemAPIServesSomeNetworksOnly(t *testing.T) {
 	if status, _ := p.Local().Call(t, "GET", "/api/v1/origins", ""); status != http.StatusOK {
 		t.Errorf("this host = %d; want it served always", status)
 	}
-	// A proxy that speaks HTTP is who it is, though -trusted has this host.
+	// X-Forwarded-For does not count here, although this host is in -trusted.
 	if status, _ := p.Local().With("X-Forwarded-For", agenttest.RemoteIP).With("Authorization", "Bearer t").Call(t, "GET", "/livez", ""); status != http.StatusForbidden {
 		t.Errorf("X-Forwarded-For of an address that is served = %d; want 403", status)
 	}
 }
 
-// The ports of the two APIs have the same doors.
 func TestSRSAPIServesSomeNetworksOnly(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-system-allow", "203.0.113.0/24", "-token", "t"}})

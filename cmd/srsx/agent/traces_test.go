@@ -16,7 +16,7 @@ import (
 	"srsx/test/srttest"
 )
 
-// span is one as a collector gets it.
+// span is the OTLP JSON form of a span.
 type span struct {
 	TraceID      string `json:"traceId"`
 	SpanID       string `json:"spanId"`
@@ -27,7 +27,7 @@ type span struct {
 	Events       []struct{ Name string }
 }
 
-// collector keeps the spans that are sent to it, with the right key only.
+// collector starts an OTLP collector that requires an API key.
 func collector(t *testing.T) (url string, spans func() []span) {
 	t.Helper()
 	var mu sync.Mutex
@@ -59,7 +59,7 @@ func collector(t *testing.T) (url string, spans func() []span) {
 	}
 }
 
-// traceOf returns the span of a session by its name, and its steps by theirs.
+// traceOf returns the named session span and its children by name.
 func traceOf(spans []span, name string) (session span, steps map[string]span) {
 	steps = make(map[string]span)
 	for _, s := range spans {
@@ -75,7 +75,6 @@ func traceOf(spans []span, name string) (session span, steps map[string]span) {
 	return session, steps
 }
 
-// A trace tells what a session waited for, from accept to its first byte.
 func TestSessionsAreTraced(t *testing.T) {
 	t.Parallel()
 	url, spans := collector(t)
@@ -112,7 +111,6 @@ func requireSteps(t *testing.T, steps map[string]span, want ...string) {
 	}
 }
 
-// What a session waits for is in its trace, whichever protocol it speaks.
 func TestEveryProtocolIsTraced(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(t *testing.T, p *agenttest.Peer){
@@ -147,7 +145,7 @@ func TestEveryProtocolIsTraced(t *testing.T) {
 			url, spans := collector(t)
 			p := agenttest.Start(t, agenttest.Options{Config: startHookServer(t).config(), Env: map[string]string{
 				"OTEL_EXPORTER_OTLP_ENDPOINT": url, "OTEL_EXPORTER_OTLP_HEADERS": "api-key=a%20b",
-				"PROXY_GRACE_QUIT_TIMEOUT": "1s", // some sessions stay when their client is gone
+				"PROXY_GRACE_QUIT_TIMEOUT": "1s", // some sessions outlive their client
 			}})
 			begin(t, p)
 			p.Signals <- syscall.SIGTERM
@@ -158,7 +156,7 @@ func TestEveryProtocolIsTraced(t *testing.T) {
 	}
 }
 
-func TestMistakenTraceSettingsEndTheStart(t *testing.T) {
+func TestInvalidTraceSettingsFailTheStart(t *testing.T) {
 	t.Parallel()
 	for name, value := range map[string]string{
 		"OTEL_EXPORTER_OTLP_ENDPOINT": "collector:4318", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "ftp://collector",

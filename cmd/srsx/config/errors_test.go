@@ -9,7 +9,7 @@ import (
 	"srsx/test/agenttest"
 )
 
-func TestAMistakenCommandLineSaysWhichAndWhatIsAllowed(t *testing.T) {
+func TestFlagErrorsNameFlagAndAllowedValues(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]struct {
 		code  int
@@ -65,7 +65,7 @@ func TestAMistakenCommandLineSaysWhichAndWhatIsAllowed(t *testing.T) {
 	}
 }
 
-func TestAMistakenVariableNamesItself(t *testing.T) {
+func TestEnvironmentErrorsNameTheVariable(t *testing.T) {
 	for name, value := range map[string]string{
 		"PROXY_RTMP_SERVER": "x", "PROXY_GRACE_QUIT_TIMEOUT": "x", "PROXY_LOAD_BALANCER_TYPE": "x",
 		"PROXY_DEFAULT_BACKEND_ENABLED": "x", "GO_PPROF": "x", "PROXY_NON_VOTER": "x",
@@ -89,7 +89,7 @@ func TestAMistakenVariableNamesItself(t *testing.T) {
 	}
 }
 
-func TestAMistakenFileNamesLineAndKey(t *testing.T) {
+func TestFileErrorsNameLineAndKey(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
 		"rtmp: 1\nnonsense: 1\n":                  {":2:", `unknown key "nonsense"`, "rtmp", "vhosts"},
@@ -119,7 +119,7 @@ func TestAMistakenFileNamesLineAndKey(t *testing.T) {
 	}
 }
 
-func TestMistakesAboutTokens(t *testing.T) {
+func TestTokenErrors(t *testing.T) {
 	t.Parallel()
 	for entry, want := range map[string]string{
 		"{role: read, token: hidden}":                        "tokens[0]: name is missing",

@@ -67,7 +67,7 @@ func contract() [][3]string {
 	}
 }
 
-func TestEverySettingOfTheContractIsTaken(t *testing.T) {
+func TestDocumentedSettingsAreAccepted(t *testing.T) {
 	t.Parallel()
 	known := make(map[[3]string]bool)
 	for _, s := range config.Settings[config.Config]() {
@@ -97,7 +97,7 @@ func TestEverySettingOfTheContractIsTaken(t *testing.T) {
 	}
 }
 
-func TestFlagEnvironmentFileDefaultInThisOrder(t *testing.T) {
+func TestPrecedenceOfSources(t *testing.T) {
 	t.Chdir(t.TempDir())
 	path := agenttest.WriteFile(t, "node: from-file\norigin-ttl: 4s\nrtmp: 4\nhttp: off\nready-grace: 0\nplace-timeout: 4s\n")
 	dotenv := "# a comment\n\nPROXY_ORIGIN_SERVER_TTL=3s\nexport PROXY_RTMP_SERVER=\"3\"\nPROXY_NODE='from-dotenv'\nPROXY_PLACE_TIMEOUT=\n"
@@ -122,7 +122,7 @@ func TestFlagEnvironmentFileDefaultInThisOrder(t *testing.T) {
 		{".env before file", c.Node, "from-dotenv"},
 		{"file before default", c.HTTP, ""},
 		{"a bare zero", c.ReadyGrace, time.Duration(0)},
-		{"an empty variable is not there", c.PlaceTimeout, 4 * time.Second},
+		{"an empty variable is unset", c.PlaceTimeout, 4 * time.Second},
 		{"default", c.SystemAPI, ":12025"},
 	} {
 		if check.got != check.want {
@@ -131,7 +131,7 @@ func TestFlagEnvironmentFileDefaultInThisOrder(t *testing.T) {
 	}
 }
 
-func TestRedisIsWhereTheEnvironmentSays(t *testing.T) {
+func TestRedisSettingsFromEnvironment(t *testing.T) {
 	t.Parallel()
 	c, err := config.Source{Env: agenttest.Env(map[string]string{
 		"PROXY_LOAD_BALANCER_TYPE": "redis", "PROXY_REDIS_HOST": "10.0.0.9", "PROXY_REDIS_PORT": "7", "PROXY_REDIS_PASSWORD": "p", "PROXY_REDIS_DB": "3",
@@ -152,7 +152,7 @@ func TestAnEmptyListenerIsOff(t *testing.T) {
 	}
 }
 
-func TestTheFileSaysWhatNoFlagCan(t *testing.T) {
+func TestFileSections(t *testing.T) {
 	t.Parallel()
 	c, err := config.Source{Env: agenttest.NoEnv, File: agenttest.WriteFile(t, `
 vhosts: [one.example, two.example]
@@ -196,7 +196,7 @@ limits: {origins: 5, sessions: -1, placement_rate: 2.5}
 	}
 }
 
-func TestUpstreamsAreWherePeersListen(t *testing.T) {
+func TestUpstreamsUseDefaultPorts(t *testing.T) {
 	t.Parallel()
 	c, err := config.Source{Flags: map[string]string{"role": "edge", "upstream": "10.0.0.1,proxy.example.com"}, Env: agenttest.NoEnv}.Load()
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"srsx/test/agenttest"
 )
 
-func TestKeygenMakesKeysThatEncryptTakes(t *testing.T) {
+func TestKeygenOutputIsAValidKey(t *testing.T) {
 	t.Parallel()
 	code, key, errs := agenttest.Run("keygen")
 	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(key))
@@ -29,7 +29,7 @@ func TestKeygenMakesKeysThatEncryptTakes(t *testing.T) {
 	}
 }
 
-func TestClusterCommandsAtAPeerThatIsAlone(t *testing.T) {
+func TestClusterCommandsFailWithoutACluster(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	for _, line := range []string{
@@ -44,7 +44,7 @@ func TestClusterCommandsAtAPeerThatIsAlone(t *testing.T) {
 	}
 }
 
-// The log of a peer has the paths of what was changed.
+// Peers log request paths.
 func TestKeyringCommandsSendNoKeyInThePath(t *testing.T) {
 	t.Parallel()
 	key := keyring.Generate()

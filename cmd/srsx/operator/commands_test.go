@@ -17,8 +17,8 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-// twoOrigins is a peer with origins o1 and o2, which are quiet after their
-// first heartbeat so that nothing that is shown changes by itself.
+// twoOrigins starts a peer with origins o1 and o2. They send one heartbeat, so the output is
+// stable.
 func twoOrigins(t *testing.T) *agenttest.Peer {
 	t.Helper()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -28,7 +28,7 @@ func twoOrigins(t *testing.T) *agenttest.Peer {
 	return p
 }
 
-func TestReadingCommandsShowWhatTheAPISays(t *testing.T) {
+func TestReadCommandsMatchTheAPI(t *testing.T) {
 	t.Parallel()
 	p := twoOrigins(t)
 	p.Publish(t, "one")
@@ -53,7 +53,7 @@ func TestReadingCommandsShowWhatTheAPISays(t *testing.T) {
 		{"placement list", placements + "?", []string{"STREAM", "ORIGIN", "__defaultVhost__/live/one", "__defaultVhost__/deep%2Fer/two"}},
 		{"placement list -prefix live/", placements + "?prefix=live%2F", []string{"live/one", "!deep"}},
 		{"placement list -prefix __defaultVhost__/deep", placements + "?prefix=__defaultVhost__%2Fdeep", []string{"deep%2Fer/two", "!live/one"}},
-		{"placement list -origin nobody", placements + "?origin=nobody", []string{"STREAM", "!live/one"}},
+		{"placement list -origin unknown", placements + "?origin=unknown", []string{"STREAM", "!live/one"}},
 		{"placement list -origin " + origin, placements + "?origin=" + origin, []string{"live/one"}},
 		{"placement get live/one", one, []string{`"origin": "` + origin + `"`, `"publishing": true`, `"sessions": 1`}},
 		{"placement get __defaultVhost__/live/one", one, []string{`"name": "one"`}},
@@ -84,7 +84,7 @@ func TestReadingCommandsShowWhatTheAPISays(t *testing.T) {
 	}
 }
 
-func TestWritingCommandsDoWhatTheySay(t *testing.T) {
+func TestWriteCommandsChangeState(t *testing.T) {
 	t.Parallel()
 	p := twoOrigins(t)
 	encoder := p.Publish(t, "one")
@@ -99,7 +99,7 @@ func TestWritingCommandsDoWhatTheySay(t *testing.T) {
 	if got := p.OriginOf(t, "live/one"); got != agenttest.OtherOrigin(origin) {
 		t.Errorf("after move the stream is on %s; want %s", got, agenttest.OtherOrigin(origin))
 	}
-	<-encoder.Done // its session ends, so that it comes back
+	<-encoder.Done // a move ends the session
 	p.Publish(t, "one")
 	quiet("placement", "forget", "live/one")
 	if got := p.OriginOf(t, "live/one"); got != "" {
@@ -149,7 +149,6 @@ func TestKickEndsOneSession(t *testing.T) {
 	agenttest.RequireOneLine(t, "kick again", code, command.ExitFailed, errs, "not found")
 }
 
-// The deadline of a drain ends what is left.
 func TestDrainEndsSessionsAtItsDeadline(t *testing.T) {
 	t.Parallel()
 	p := twoOrigins(t)
@@ -173,7 +172,7 @@ func TestDrainEndsSessionsAtItsDeadline(t *testing.T) {
 	}
 }
 
-func TestRefusalsAndMistakesAtTheCommandLine(t *testing.T) {
+func TestCommandErrorsAndExitCodes(t *testing.T) {
 	t.Parallel()
 	p := twoOrigins(t)
 	for line, want := range map[string]struct {
@@ -197,12 +196,12 @@ func TestRefusalsAndMistakesAtTheCommandLine(t *testing.T) {
 		"placement list -format xml":               {command.ExitUsage, "neither table nor json"},
 		"placement list -no-such":                  {command.ExitUsage, "unknown flag -no-such; allowed: -addr"},
 		"placement nonsense":                       {command.ExitUsage, `no command "nonsense"`},
-		"origin inspect nobody":                    {command.ExitFailed, `origin "nobody": not found`},
-		"origin drain nobody":                      {command.ExitFailed, "not"},
+		"origin inspect unknown":                   {command.ExitFailed, `origin "unknown": not found`},
+		"origin drain unknown":                     {command.ExitFailed, "not"},
 		"origin drain o1 -deadline soon":           {command.ExitUsage, "-deadline"},
 		"origin drain o1 -deadline -5m":            {command.ExitFailed, "not a duration such as 10m"},
-		"origin ready nobody":                      {command.ExitFailed, "not"},
-		"origin remove nobody":                     {command.ExitFailed, "not"},
+		"origin ready unknown":                     {command.ExitFailed, "not"},
+		"origin remove unknown":                    {command.ExitFailed, "not"},
 		"origin weight o1":                         {command.ExitUsage, "origin weight needs ID N"},
 		"origin weight o1 heavy":                   {command.ExitUsage, `"heavy" is not a number`},
 		"origin weight o1 20000":                   {command.ExitFailed, "from 0 to 10000"},

@@ -49,7 +49,7 @@ func unpack(t *testing.T, path string) map[string]string {
 	}
 }
 
-func TestDebugTellsAllButSecrets(t *testing.T) {
+func TestDebugBundleOmitsOnlySecrets(t *testing.T) {
 	t.Parallel()
 	const secret = "never-to-be-told"
 	key := base64.StdEncoding.EncodeToString([]byte(secret + secret)) // 32 bytes
@@ -78,10 +78,10 @@ func TestDebugTellsAllButSecrets(t *testing.T) {
 	} {
 		text, exists := files[name]
 		if !exists || text == "" || !strings.Contains(text, holds) {
-			t.Errorf("%s does not tell %s", name, holds)
+			t.Errorf("%s lacks %s", name, holds)
 		}
 		if strings.Contains(text, secret) || strings.Contains(text, key) {
-			t.Errorf("%s tells a secret", name)
+			t.Errorf("%s contains a secret", name)
 		}
 	}
 	if strings.Contains(files["placements.json"], "live/one") {
@@ -89,7 +89,7 @@ func TestDebugTellsAllButSecrets(t *testing.T) {
 	}
 }
 
-func TestDoctorLooksAtAPeer(t *testing.T) {
+func TestDoctorChecksAPeer(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-bootstrap-expect", "1", "-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-srt", "127.0.0.1:0"}})
 	agenttest.Eventually(t, "a cluster of one", func() bool { return p.Metric(t, "srsx_decisive") == 1 })
@@ -98,10 +98,10 @@ func TestDoctorLooksAtAPeer(t *testing.T) {
 		"port rtmp", "port system-api", "port srt/udp", "port rtc/udp", "port cluster", "descriptors", "clock", "versions",
 	} {
 		if !strings.Contains(out, check) {
-			t.Errorf("doctor says nothing of %s:\n%s", check, out)
+			t.Errorf("doctor does not mention %s:\n%s", check, out)
 		}
 	}
-	// Where no peer runs, it looks for what keeps one from running.
+	// Without a peer, it checks whether one could start.
 	env := map[string]string{
 		"SRSX_ADDR": "http://127.0.0.1:1", "PROXY_RTMP_SERVER": p.RTMP, "PROXY_SRT_SERVER": p.AddrOf("srt"),
 		"PROXY_LOAD_BALANCER_TYPE": "raft", "PROXY_CLUSTER": "127.0.0.1:0", "PROXY_GOSSIP": "127.0.0.1:0",
@@ -115,7 +115,7 @@ func TestDoctorLooksAtAPeer(t *testing.T) {
 	}
 	for _, output := range []string{"ss -ltnp", "ss -lunp", "port cluster", "port gossip/udp"} {
 		if !strings.Contains(out, output) {
-			t.Errorf("doctor without a peer says nothing of %s:\n%s", output, out)
+			t.Errorf("doctor without a peer does not mention %s:\n%s", output, out)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func TestRefusedRegistrationIsShownWithItsRemedy(t *testing.T) {
 			p := agenttest.Start(t, agenttest.Options{Flags: flags})
 			body := fmt.Sprintf(beat, "203.0.113.5")
 			if flags == nil {
-				body = strings.Replace(body, `\u001b`, "", 1) // which would be refused first
+				body = strings.Replace(body, `\u001b`, "", 1) // or the escape would be the reason for the refusal
 			}
 			p.From("198.51.100.7").Call(t, http.MethodPost, "/api/v1/srs/register", body)
 			_, doctor, _ := p.Run("doctor")

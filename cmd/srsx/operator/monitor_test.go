@@ -34,7 +34,7 @@ func TestWatchFollowsLive(t *testing.T) {
 		agenttest.Eventually(t, "watch shows "+want, func() bool { return strings.Contains(table.Stdout.String(), want) })
 	}
 	agenttest.Eventually(t, "watch -format json shows the same", func() bool { return strings.Contains(asJSON.Stdout.String(), `"kind":"forgotten"`) })
-	var kinds []string // of what happened to the stream; who leads is told at any time
+	var kinds []string // stream events only; leader events may come at any time
 	for line := range strings.Lines(asJSON.Stdout.String()) {
 		var event struct{ Kind, Stream string }
 		if err := json.Unmarshal([]byte(line), &event); err != nil {
@@ -49,7 +49,6 @@ func TestWatchFollowsLive(t *testing.T) {
 	}
 }
 
-// Watch says so when there is nothing more to follow.
 func TestWatchEndsWithThePeer(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
@@ -62,7 +61,6 @@ func TestWatchEndsWithThePeer(t *testing.T) {
 	}
 }
 
-// A peer that does not answer holds nobody up who wants to end.
 func TestAnInterruptEndsACommandThatWaits(t *testing.T) {
 	t.Parallel()
 	hanging, err := net.Listen("tcp", "127.0.0.1:0")
@@ -88,7 +86,7 @@ func TestAnInterruptEndsACommandThatWaits(t *testing.T) {
 	r := wait("members")
 	r.Signals <- syscall.SIGINT
 	if code := <-r.Done; code != command.ExitFailed || r.Stderr.String() != "srsx: interrupted\n" {
-		t.Errorf("members after an interrupt = %d, %q; want it said", code, r.Stderr)
+		t.Errorf("members after an interrupt = %d, %q; want the reason", code, r.Stderr)
 	}
 }
 
@@ -96,20 +94,20 @@ func TestMonitorRefreshesUntilInterrupted(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	r := p.RunBackground("monitor", "-interval", "10ms")
-	agenttest.Eventually(t, "a look", func() bool { return strings.Contains(r.Stdout.String(), "peer1") })
+	agenttest.Eventually(t, "a refresh", func() bool { return strings.Contains(r.Stdout.String(), "peer1") })
 	p.StartOrigin(t, origintest.Config{Server: "late"})
-	agenttest.Eventually(t, "a look with the origin", func() bool { return strings.Contains(r.Stdout.String(), "late") })
+	agenttest.Eventually(t, "a refresh with the origin", func() bool { return strings.Contains(r.Stdout.String(), "late") })
 	r.Interrupt(t)
 	if out := r.Stdout.String(); strings.Contains(out, "\x1b") || strings.Count(out, "peer1") < 2 {
-		t.Errorf("monitor prints %q into a pipe; want plain looks, one after the other", out)
+		t.Errorf("monitor prints %q into a pipe; want plain refreshes, one after the other", out)
 	}
 	if out := p.MustRun(t, "monitor", "-interval", "1ms", "-count", "2"); strings.Count(out, "WEIGHT") != 2 {
-		t.Errorf("monitor -count 2 prints %q; want two looks", out)
+		t.Errorf("monitor -count 2 prints %q; want two refreshes", out)
 	}
 }
 
-// A table has no place for it, so that it is said beside, where no script reads it.
-func TestListsOfAPeerWithoutALeaderSaySo(t *testing.T) {
+// The warning goes to stderr, so that scripts can still parse the table.
+func TestStaleListsPrintAWarning(t *testing.T) {
 	t.Parallel()
 	for stale, want := range map[string]string{"true": "may be out of date", "false": ""} {
 		peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -123,8 +121,7 @@ func TestListsOfAPeerWithoutALeaderSaySo(t *testing.T) {
 	}
 }
 
-// It follows a peer through an election: what a look shows then says so itself.
-func TestMonitorGoesOnWithoutALeader(t *testing.T) {
+func TestMonitorContinuesWithoutALeader(t *testing.T) {
 	t.Parallel()
 	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"code":0,"data":{"members":[],"origins":[],"freshness":{"stale":true}}}`)
@@ -132,6 +129,6 @@ func TestMonitorGoesOnWithoutALeader(t *testing.T) {
 	defer peer.Close()
 	code, out, errs := agenttest.Run("monitor", "-count", "2", "-interval", "1ms", "-addr", peer.URL)
 	if code != command.ExitOK || strings.Count(out, "WEIGHT") != 2 || !strings.Contains(out, "may be out of date") || errs != "" {
-		t.Errorf("monitor = %d, %q, %q; want two looks that may be out of date", code, out, errs)
+		t.Errorf("monitor = %d, %q, %q; want two refreshes that may be out of date", code, out, errs)
 	}
 }

@@ -28,13 +28,13 @@ func TestMonitorClearsATerminal(t *testing.T) {
 	}
 }
 
-// terminal is a pseudo terminal: what program writes, screen shows.
+// terminal is the two ends of a pseudo terminal.
 type terminal struct{ screen, program *os.File }
 
-// all returns what the screen shows, once the program has ended.
+// all returns the output of the finished program.
 func (t terminal) all() string {
 	_ = t.program.Close()
-	shown, _ := io.ReadAll(t.screen) // EIO tells that nobody writes any more
+	shown, _ := io.ReadAll(t.screen) // ends with EIO
 	return string(shown)
 }
 
@@ -60,7 +60,7 @@ func openTerminal(t *testing.T) terminal {
 	return terminal{screen: screen, program: program}
 }
 
-func TestWhatCannotBeTakenBackIsAskedAbout(t *testing.T) {
+func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	null, err := os.Open(os.DevNull)
@@ -95,7 +95,7 @@ func TestWhatCannotBeTakenBackIsAskedAbout(t *testing.T) {
 		shown := terminal.all()
 		asked := strings.Contains(shown, "srsx origin remove x: forget an origin") && strings.Contains(shown, "[y/N]")
 		changed := func() bool { return len(p.Logged("changed by API")) > before }
-		if c.done { // what is logged is logged after the answer
+		if c.done { // the peer logs after it responds
 			agenttest.Eventually(t, c.what+" changes something", changed)
 		}
 		done := changed()
@@ -105,7 +105,7 @@ func TestWhatCannotBeTakenBackIsAskedAbout(t *testing.T) {
 	}
 }
 
-func TestWhatEndsSessionsIsAskedAbout(t *testing.T) {
+func TestEndingSessionsAsksForConfirmation(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	for line, asked := range map[string]string{
@@ -113,8 +113,8 @@ func TestWhatEndsSessionsIsAskedAbout(t *testing.T) {
 		"session kick 7":                   "srsx session kick 7: end a session",
 		"origin drain o1 -deadline 10m":    "srsx origin drain o1 -deadline 10m0s: take no new streams",
 		"origin drain o1":                  "",
-		"placement move live/one":          "", // is a mistake
-		"origin drain o1 -deadline 1 ":     "", // likewise
+		"placement move live/one":          "", // usage error
+		"origin drain o1 -deadline 1 ":     "", // usage error
 		"session kick 7 -yes":              "",
 		"placement move live/a -to o -yes": "",
 	} {

@@ -11,7 +11,7 @@ import (
 	"srsx/test/agenttest"
 )
 
-// made runs a command that makes something and returns the one line it prints.
+// mustCreate runs a create command and returns its one line of output.
 func mustCreate(t *testing.T, args ...string) string {
 	t.Helper()
 	code, out, errs := agenttest.Run(args...)
@@ -23,7 +23,7 @@ func mustCreate(t *testing.T, args ...string) string {
 
 func until(days int) string { return time.Now().UTC().AddDate(0, 0, days).Format(time.DateOnly) }
 
-func TestTLSMakesWhatAPeerTakes(t *testing.T) {
+func TestCreatedCertificatesAreAccepted(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	if got, want := mustCreate(t, "tls", "ca", "create"), "wrote srsx-ca.pem and srsx-ca-key.pem: CA srsx CA until "+until(5*365); got != want {
@@ -59,7 +59,7 @@ func TestTLSMakesWhatAPeerTakes(t *testing.T) {
 	}
 }
 
-func TestMistakesAboutCertificates(t *testing.T) {
+func TestTLSCommandErrors(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, dir := range []string{"other", "old"} {
 		if err := os.Mkdir(dir, 0o700); err != nil {
