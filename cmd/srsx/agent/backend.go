@@ -85,8 +85,8 @@ func (a *agent) openLocal() error {
 
 // newReplicated returns the balancer of a peer group. After a hot restart it keeps the
 // predecessor's epoch, so that the placements which the peer holds stay valid.
-func (a *agent) newReplicated() *replicated.Balancer {
-	a.inherited.Epoch = cmp.Or(a.inherited.Epoch, newEpoch())
+func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
+	a.inherited.Epoch = cmp.Or(a.inherited.Epoch, epoch)
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL,

@@ -24,9 +24,10 @@ type raftGroup struct {
 func (a *agent) openRaft(ctx context.Context) error {
 	c := a.config
 	a.unencrypted = a.lacksClusterKey()
-	b := a.newReplicated()
+	epoch := newEpoch()
+	b := a.newReplicated(epoch)
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
-		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: newEpoch(),
+		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.advertisedHost(c.Cluster), GossipAdvertise: a.advertisedHost(c.Gossip),
 		SystemAddr: a.systemAddress(), Serves: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,

@@ -26,7 +26,7 @@ type redisGroup struct {
 func (a *agent) openRedis(ctx context.Context) error {
 	c := a.config
 	logging.Disable() // the Redis client would log every dial; redislog logs the outages
-	b := a.newReplicated()
+	b := a.newReplicated(newEpoch())
 	node, err := redislog.Open(ctx, redislog.Config{
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log,

@@ -113,7 +113,7 @@ func TestWriteLogHasParametersButNoSecrets(t *testing.T) {
 		{"PUT", "/api/v1/placements/v/a/n", `{"origin": "o2"}`, "origin", "o2"},
 		{"POST", "/api/v1/cluster/force-leave", `{"node": "peer9"}`, "node", "peer9"},
 		{"POST", "/api/v1/raft/transfer-leader", `{"node": "peer8"}`, "node", "peer8"},
-		{"POST", "/api/v1/cluster/join", `{"addrs": ["127.0.0.1:1"]}`, "addrs", "[127.0.0.1:1]"},
+		{"POST", "/api/v1/cluster/join", `{"addrs": ["127.0.0.1:x"]}`, "addrs", "[127.0.0.1:x]"}, // fails without retries
 		{"DELETE", "/api/v1/sessions/99?peer=peer7", "", "peer", "peer7"},
 		{"POST", "/api/v1/keyring", `{"key": "hidden"}`, "path", "/api/v1/keyring"},
 	} {

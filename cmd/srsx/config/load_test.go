@@ -214,3 +214,11 @@ func TestUpstreamsUseDefaultPorts(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterTLSPathsMayContainSpaces(t *testing.T) {
+	t.Parallel()
+	flags := map[string]string{"tls-ca": "my ca.pem", "tls-cert": "a.pem", "tls-key": "b.pem"}
+	if _, err := (config.Source{Flags: flags, Env: agenttest.NoEnv}).Load(); err != nil {
+		t.Error(err)
+	}
+}

@@ -36,12 +36,11 @@ func (b builder) migrateCommand() *cli.Command {
 
 // migrate syncs the two backends until it is interrupted. -addr is a peer of the Raft cluster.
 func migrate(ctx context.Context, c call) error {
-	m := migration{process: c.process, names: [2]string{c.String("from"), c.String("to")}}
-	if m.names != [2]string{"redis", "raft"} && m.names != [2]string{"raft", "redis"} {
+	from, to := c.String("from"), c.String("to")
+	if (from != "redis" || to != "raft") && (from != "raft" || to != "redis") {
 		return command.UsageErrorf("migrate needs -from redis -to raft, or -from raft -to redis")
 	}
-	cluster := raftSide{c.api}
-	if _, err := cluster.state(ctx); err != nil {
+	if _, err := (raftSide{c.api}).state(ctx); err != nil {
 		return err
 	}
 	log, err := openRedis(ctx, c)
@@ -53,10 +52,8 @@ func migrate(ctx context.Context, c call) error {
 	defer func() { stop(); <-ended }()
 	go func() { defer close(ended); log.Run(ctx) }()
 
-	m.sides = [2]side{redisSide{log}, cluster}
-	if m.names[0] == "raft" {
-		m.sides = [2]side{cluster, redisSide{log}}
-	}
+	sides := map[string]side{"redis": redisSide{log}, "raft": raftSide{c.api}}
+	m := migration{process: c.process, names: [2]string{from, to}, sides: [2]side{sides[from], sides[to]}}
 	if err := m.sync(ctx); err != nil || c.Bool("once") {
 		return err
 	}
