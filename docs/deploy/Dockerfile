@@ -2,7 +2,7 @@
 #
 #   make build && docker build -f docs/deploy/Dockerfile -t srsx .
 FROM scratch
-# The folder belongs to the user, and so does a volume that is mounted there first.
+# The user owns /data, and a new volume inherits that owner.
 COPY --chown=65532:65532 docs/deploy/data /data
 COPY bin/srsx /srsx
 USER 65532:65532

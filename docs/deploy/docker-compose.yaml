@@ -1,12 +1,12 @@
-# Three peers of one cluster on one host, to try it: each has its ports from the
-# host's point of view, and any of them serves any stream.
+# A trial cluster of three peers on one host. Each publishes its own ports,
+# and any of them serves any stream.
 #
 #   make build
 #   bin/srsx keygen > docs/deploy/cluster.key
 #   bin/srsx keygen > docs/deploy/token
 #   docker compose -f docs/deploy/docker-compose.yaml up
 #
-# For a container its host is another one, so the console at http://127.0.0.1:12025/
+# To a container, the host is a remote client, so the console at http://127.0.0.1:12025/
 # asks for the token, and commands need it: srsx members -token @docs/deploy/token
 x-peer: &peer
   image: srsx

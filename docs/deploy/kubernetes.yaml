@@ -42,7 +42,7 @@ metadata:
 spec:
   type: LoadBalancer
   externalTrafficPolicy: Local
-  sessionAffinity: ClientIP # SRT's packets have to come to one peer
+  sessionAffinity: ClientIP # SRT's packets must all reach one peer
   selector: {app: srsx}
   ports:
     - {name: srt, port: 10080, targetPort: srt, protocol: UDP}
@@ -53,7 +53,7 @@ kind: PodDisruptionBudget
 metadata:
   name: srsx
 spec:
-  maxUnavailable: 1 # two of three decide
+  maxUnavailable: 1 # keeps a majority
   selector:
     matchLabels: {app: srsx}
 ---
@@ -65,7 +65,7 @@ metadata:
 spec:
   serviceName: srsx-peers
   replicas: 3
-  podManagementPolicy: Parallel # none is ready before the others are there
+  podManagementPolicy: Parallel # none is ready until the others have started
   selector:
     matchLabels: {app: srsx}
   template:

@@ -1,9 +1,9 @@
-# Completion of srsx for fish: srsx itself says what may follow.
+# Completion of srsx for fish: the binary supplies the candidates.
 function __srsx_complete
     set -l words (commandline -opc)
     set -l cur (commandline -ct)
     switch $cur
-        case -- # two alone would end the flags
+        case -- # a bare -- would end the flags
             set -a words -
         case '-*'
             set -a words $cur

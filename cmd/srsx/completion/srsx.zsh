@@ -1,11 +1,11 @@
 #compdef srsx
-# Completion of srsx for zsh: srsx itself says what may follow.
+# Completion of srsx for zsh: the binary supplies the candidates.
 _srsx() {
   local cur="${words[CURRENT]}"
   local -a ask found
   ask=("${(@)words[1,CURRENT-1]}")
   case "$cur" in
-    --) ask+=(-) ;; # two alone would end the flags
+    --) ask+=(-) ;; # a bare -- would end the flags
     -*) ask+=("$cur") ;;
   esac
   found=("${(@f)$("${ask[@]}" --generate-bash-completion 2>/dev/null)}")

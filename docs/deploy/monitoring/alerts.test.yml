@@ -2,7 +2,7 @@
 rule_files: [alerts.yml]
 evaluation_interval: 15s
 tests:
-  # A majority is lost for two minutes: an election of 15 seconds is no alert.
+  # A majority is lost for two minutes: an election of 15 seconds does not alert.
   - interval: 15s
     input_series:
       - series: 'srsx_decisive{instance="peer1"}'
@@ -15,7 +15,7 @@ tests:
           - exp_labels: {severity: critical, instance: peer1}
             exp_annotations:
               summary: "peer1 cannot place new streams"
-              description: "No majority of the peers, or no Redis, is in reach. Known streams go on. srsx members says who is away."
+              description: "It cannot reach a majority of the peers, or Redis. Placed streams continue. srsx members shows the missing peers."
       - {eval_time: 6m, alertname: SrsxUndecided}
 
   # An origin that three peers see down is one alert, and a draining one none.
@@ -34,9 +34,9 @@ tests:
           - exp_labels: {severity: warning, origin: a}
             exp_annotations:
               summary: "origin a is down"
-              description: "Its streams are placed anew when their encoders come back."
+              description: "Its streams are placed again when their publishers reconnect."
 
-  # One refused client is nobody's alert, a client a second is.
+  # One refused client does not alert; one per second does.
   - interval: 15s
     input_series:
       - series: 'srsx_refusals_total{instance="peer1", kind="rtmp", direction="publish", reason="no origin available"}'

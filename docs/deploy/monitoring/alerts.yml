@@ -1,5 +1,5 @@
-# Alerts for peers of srsx. What each means, and what to do: docs/operations.md,
-# "At two in the morning". Prometheus has the peers as job srsx: prometheus.yml.
+# Alerts for srsx. For causes and actions see docs/operations.md,
+# "At two in the morning". The job name srsx comes from prometheus.yml.
 groups:
   - name: srsx
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "Its clients come back by other peers. Is its process running?"
+          description: "Its clients reconnect to other peers. Is its process running?"
 
       - alert: SrsxUndecided
         expr: srsx_decisive == 0
@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot place new streams"
-          description: "No majority of the peers, or no Redis, is in reach. Known streams go on. srsx members says who is away."
+          description: "It cannot reach a majority of the peers, or Redis. Placed streams continue. srsx members shows the missing peers."
 
       - alert: SrsxOriginDown
         expr: max by (origin) (srsx_origin_state{state="down"}) == 1
@@ -25,7 +25,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "origin {{ $labels.origin }} is down"
-          description: "Its streams are placed anew when their encoders come back."
+          description: "Its streams are placed again when their publishers reconnect."
 
       - alert: SrsxOriginNotReached
         expr: srsx_ejected_origins > 0
@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not reach {{ $value }} origins"
-          description: "Others may. Look at the network between the two; srsx placement explain names them."
+          description: "Other peers may reach them. Check the network; srsx placement explain names the origins."
 
       - alert: SrsxClientsRefused
         expr: sum by (instance, reason) (rate(srsx_refusals_total[5m])) > 0.2
@@ -48,12 +48,12 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} waits {{ $value | humanizeDuration }} for a place"
-          description: "One new session in a hundred waits so long: disks of the cluster, the network, or origins that hang."
+          summary: "{{ $labels.instance }} waits {{ $value | humanizeDuration }} for a placement"
+          description: "One new session in a hundred waits this long. Check the disks, the network and for hung origins."
 
       - alert: SrsxNoDescriptors
         expr: rate(srsx_accept_errors_total[5m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot accept connections at {{ $labels.listener }}"
-          description: "Most often it has no file descriptor left: LimitNOFILE of the service."
+          description: "It is probably out of file descriptors. Raise LimitNOFILE of the service."

@@ -1,4 +1,4 @@
-# Prometheus beside its alerts. Every peer tells of itself only.
+# Scrape every peer, because each reports only its own metrics.
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: srsx
