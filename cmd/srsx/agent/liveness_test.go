@@ -148,7 +148,7 @@ func TestARefusedDialEjectsForNewStreams(t *testing.T) {
 		t.Errorf("srsx_ejected_origins = %v; want 1", got)
 	}
 	openPort(t, closed)
-	agenttest.Eventually(t, "the origin is taken back", func() bool { return len(p.Logged("origin taken back")) == 1 })
+	agenttest.Eventually(t, "the origin is readmitted", func() bool { return len(p.Logged("origin readmitted")) == 1 })
 	if out = p.MustRun(t, "placement", "explain", "live/another", "-protocol", "http"); strings.Contains(out, "not reached") {
 		t.Errorf("explain still passes it over:\n%s", out)
 	}

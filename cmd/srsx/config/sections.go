@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"srsx/lb/decide"
+	"srsx/lb"
 	"srsx/proxy/admin"
 	"srsx/proxy/hook"
 	"srsx/proxy/identify"
@@ -61,9 +61,9 @@ type Limits struct {
 }
 
 // State returns the limits on the shared state. In the result, zero means no limit.
-func (l Limits) State() decide.Limits {
+func (l Limits) State() lb.Limits {
 	limit := func(n, fallback int) int { return max(cmp.Or(n, fallback), 0) }
-	return decide.Limits{
+	return lb.Limits{
 		Origins:            limit(l.Origins, defaultMaxOrigins),
 		Placements:         limit(l.Placements, defaultMaxPlacements),
 		PlacementsPerVHost: limit(l.PlacementsPerVHost, 0),
