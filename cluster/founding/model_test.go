@@ -15,8 +15,7 @@ var (
 	modelRuns = flag.Int("model.runs", 1500, "random interleavings of each case")
 )
 
-// world is a set of peers with their disks, the views that gossip gives them, and
-// a network that loses, doubles and reorders what they say.
+// world simulates peers, their disks and views, and a network with loss, duplicates and reordering.
 type world struct {
 	rng      *rand.Rand
 	now      time.Time

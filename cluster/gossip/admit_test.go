@@ -210,7 +210,7 @@ func TestGarbageDoesNotDisruptGossip(t *testing.T) {
 }
 
 // sendGarbage sends one of each: random bytes, the label and then random bytes,
-// headers that promise much, a packet that is too long, and streams held open.
+// headers with huge lengths, a packet that is too long, and streams held open.
 func sendGarbage(t *testing.T, addr string) {
 	t.Helper()
 	noise := make([]byte, 1200)

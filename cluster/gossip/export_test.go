@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Tune lets a test hurry the timers of memberlist and stand between peers.
+// Tune lets a test change memberlist's configuration.
 func (c *Config) Tune(tune func(*memberlist.Config)) { c.tune = tune }
 
 // Tuned returns what Tune has set.

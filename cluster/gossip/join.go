@@ -22,17 +22,17 @@ const (
 	firstPause = time.Second // first backoff while no peer is reachable
 	// While peers are joining, each exchanges state with a random peer. Otherwise a lost packet
 	// would go unnoticed for 30 s. The interval grows with the cluster to keep the total rate flat.
-	settleFor   = 10 * time.Second
-	settlePause = 500 * time.Millisecond // for up to ten peers
-	settlePeers = 10
+	settleWindow = 10 * time.Second
+	settlePause  = 500 * time.Millisecond // for up to ten peers
+	settlePeers  = 10
 	// Retry recently failed peers quickly. An isolated peer is slow to declare the others failed,
 	// so it will not rejoin them by itself.
-	missedFor        = 5 * time.Minute
-	missedPause      = 2 * time.Second
-	movedPause       = 2 * time.Second // while others still list our old address
-	movedFor         = time.Minute     // longer than the old address takes to time out
-	maxParallelJoins = 16
-	lookupTimeout    = 5 * time.Second
+	recentFailureWindow = 5 * time.Minute
+	recentFailurePause  = 2 * time.Second
+	movedPause          = 2 * time.Second // while others still list our old address
+	movedWindow         = time.Minute     // longer than the old address takes to time out
+	maxParallelJoins    = 16
+	lookupTimeout       = 5 * time.Second
 )
 
 // errNoAnswer means that a seed closed the connection, as memberlist does on a wrong label.
@@ -80,7 +80,7 @@ func (g *Gossip) rejoinLoop(ctx context.Context) {
 		default:
 			backoff = firstPause
 			if len(g.roster.others(recentlyFailed)) > 0 {
-				pause = min(pause, jittered(missedPause))
+				pause = min(pause, jittered(recentFailurePause))
 			}
 		}
 		select {

@@ -75,7 +75,7 @@ func (r *roster) othersLocked(match func(*record) bool) (members []Member) {
 func anyRecord(*record) bool        { return true }
 func isLive(k *record) bool         { return k.live } // even after a forced leave
 func isFailed(k *record) bool       { return k.State == Failed }
-func recentlyFailed(k *record) bool { return isFailed(k) && time.Since(k.Since) < missedFor }
+func recentlyFailed(k *record) bool { return isFailed(k) && time.Since(k.Since) < recentFailureWindow }
 
 // restore adds the members saved by an earlier run.
 func (r *roster) restore(saved []Member) {
@@ -235,7 +235,7 @@ func (r *roster) get(id string) (Member, bool) {
 func (r *roster) churn() (settling, moved bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return time.Since(r.lastJoin) < settleFor, time.Since(r.staleAddrSeen) < movedFor
+	return time.Since(r.lastJoin) < settleWindow, time.Since(r.staleAddrSeen) < movedWindow
 }
 
 // departures returns the departures in wire format.

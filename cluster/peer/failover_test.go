@@ -12,7 +12,7 @@ import (
 func TestLeaderExitTriggersElection(t *testing.T) {
 	t.Parallel()
 	logs := make(map[string]*proxytest.Log)
-	all := founders(t, func(c *Config) {
+	all := startCluster(t, func(c *Config) {
 		logs[c.Name] = &proxytest.Log{}
 		c.Multiplier, c.Log = 10, slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})

@@ -38,12 +38,12 @@ func TestMain(m *testing.M) {
 type testPeer struct {
 	*Peer
 
-	log    *proxytest.Log
-	dir    *cluster.DataDir
-	stop   context.CancelFunc
-	ended  chan error // receives Serve's result
-	served error
-	over   bool
+	log     *proxytest.Log
+	dir     *cluster.DataDir
+	stop    context.CancelFunc
+	ended   chan error // receives Serve's result
+	served  error
+	stopped bool
 }
 
 // start runs a peer on loopback, on free ports, in a folder of its own unless
@@ -101,10 +101,10 @@ func (r *testPeer) shutDown(t *testing.T) {
 
 func (r *testPeer) end(t *testing.T, how func() error) {
 	t.Helper()
-	if r.over {
+	if r.stopped {
 		return
 	}
-	r.over = true
+	r.stopped = true
 	if err := how(); err != nil {
 		t.Errorf("end %s: %v", r.config.Name, err)
 	}
@@ -122,8 +122,8 @@ func seededBy(other *testPeer) func(*Config) {
 	return func(c *Config) { c.RetryJoin = []string{other.gossip.Addr().String()} }
 }
 
-// founders starts three peers that found a cluster.
-func founders(t *testing.T, change ...func(*Config)) []*testPeer {
+// startCluster starts three peers that found a cluster.
+func startCluster(t *testing.T, change ...func(*Config)) []*testPeer {
 	t.Helper()
 	var peers []*testPeer
 	for _, name := range []string{"a", "b", "c"} {
@@ -200,8 +200,8 @@ func stream(name string) fsm.Stream {
 	return fsm.Stream{VHost: fsm.DefaultVHost, App: "live", Name: name}
 }
 
-// knows reports whether a stream is placed, as the peer knows.
-func (r *testPeer) knows(name string) (placed bool) {
+// hasStream reports whether a stream is placed, as the peer knows.
+func (r *testPeer) hasStream(name string) (placed bool) {
 	r.View(func(s *fsm.State) { _, placed = s.Placement(stream(name)) })
 	return placed
 }

@@ -73,7 +73,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 	for range 2 {
 		again := start(t, "a", alone)
 		eventually(t, "it leads again", func() bool { return again.reconciler.Load() != nil })
-		if !again.knows("one") {
+		if !again.hasStream("one") {
 			t.Error("it does not know what it has written")
 		}
 		place(t, again, "two")

@@ -34,9 +34,9 @@ func (c ringChange) apply(ring *keyring.Ring) error {
 	}
 }
 
-// rings applies a change at each live peer and returns the new rings by peer name. The error
+// changeRings applies a change at each live peer and returns the new rings by peer name. The error
 // names the peers that failed.
-func (p *Peer) rings(ctx context.Context, change ringChange) (map[string][]keyring.Fingerprint, error) {
+func (p *Peer) changeRings(ctx context.Context, change ringChange) (map[string][]keyring.Fingerprint, error) {
 	request, err := json.Marshal(change)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (p *Peer) rings(ctx context.Context, change ringChange) (map[string][]keyri
 		if m.State != gossip.Alive {
 			continue
 		}
-		ring, err := p.ringOf(ctx, m, change, request)
+		ring, err := p.changeRing(ctx, m, change, request)
 		if err != nil {
 			failed = append(failed, fmt.Errorf("%s: %w", m.Name, err))
 			continue
@@ -57,7 +57,7 @@ func (p *Peer) rings(ctx context.Context, change ringChange) (map[string][]keyri
 	return rings, errors.Join(failed...)
 }
 
-func (p *Peer) ringOf(ctx context.Context, m gossip.Member, change ringChange, request []byte) (ring []keyring.Fingerprint, err error) {
+func (p *Peer) changeRing(ctx context.Context, m gossip.Member, change ringChange, request []byte) (ring []keyring.Fingerprint, err error) {
 	if m.ID == p.id {
 		err = change.apply(p.ring)
 		return p.ring.List(), err
@@ -82,23 +82,23 @@ func (p *Peer) answerRing(_ context.Context, _ port.Peer, request []byte) ([]byt
 
 // Keys returns the fingerprints at each live peer, by peer name.
 func (p *Peer) Keys(ctx context.Context) (map[string][]keyring.Fingerprint, error) {
-	return p.rings(ctx, ringChange{})
+	return p.changeRings(ctx, ringChange{})
 }
 
 // InstallKey adds a base64 key at each live peer.
 func (p *Peer) InstallKey(ctx context.Context, key string) error {
-	_, err := p.rings(ctx, ringChange{Install: key})
+	_, err := p.changeRings(ctx, ringChange{Install: key})
 	return err
 }
 
 // UseKey makes an installed key the primary at each live peer.
 func (p *Peer) UseKey(ctx context.Context, name keyring.Fingerprint) error {
-	_, err := p.rings(ctx, ringChange{Use: name})
+	_, err := p.changeRings(ctx, ringChange{Use: name})
 	return err
 }
 
 // RemoveKey deletes an unused key at each live peer.
 func (p *Peer) RemoveKey(ctx context.Context, name keyring.Fingerprint) error {
-	_, err := p.rings(ctx, ringChange{Remove: name})
+	_, err := p.changeRings(ctx, ringChange{Remove: name})
 	return err
 }

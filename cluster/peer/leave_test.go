@@ -21,7 +21,7 @@ func requireNeeded(t *testing.T, what string, err error) {
 // A peer that leaves, follower or leader, is replaced by the replica and not added again.
 func TestReplicaReplacesLeavingVoter(t *testing.T) {
 	t.Parallel()
-	peers := founders(t)
+	peers := startCluster(t)
 	leads, others := leader(t, peers...)
 	d := start(t, "d", func(c *Config) { c.Join = []string{others[0].gossip.Addr().String()} })
 	for _, p := range append(peers, d) {
@@ -52,7 +52,7 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 
 func TestPeerThatIsNeededStays(t *testing.T) {
 	t.Parallel()
-	leads, others := leader(t, founders(t)...)
+	leads, others := leader(t, startCluster(t)...)
 	others[0].kill(t)
 	for _, p := range []*testPeer{leads, others[1]} {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -76,7 +76,7 @@ func leavingAt(p *testPeer, id string) bool {
 
 func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	t.Parallel()
-	leads, others := leader(t, founders(t)...)
+	leads, others := leader(t, startCluster(t)...)
 	follower, dead := others[0], others[1]
 	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrItself)
 	requireIs(t, "ForceLeave of an unknown peer", follower.ForceLeave(t.Context(), "unknown"), cluster.ErrUnknownMember)
@@ -115,7 +115,7 @@ func TestLastMemberMayLeave(t *testing.T) {
 
 func TestLeaveWithoutALeaderSaysWhatToDo(t *testing.T) {
 	t.Parallel()
-	leads, others := leader(t, founders(t)...)
+	leads, others := leader(t, startCluster(t)...)
 	leads.kill(t)
 	others[0].kill(t)
 	eventually(t, "there is no leader", func() bool { return others[1].Status().Leader == "" })

@@ -93,7 +93,7 @@ func (p *Peer) find(name string) (gossip.Member, error) {
 // peersFile is where gossip keeps the members for the next start.
 const peersFile = "peers"
 
-// RememberedAddrs returns the addresses of the other members as an earlier run knew them.
+// RememberedAddrs returns the other members' addresses as saved by the previous run.
 func RememberedAddrs(dir *cluster.DataDir) (addrs []netip.Addr) {
 	members, _ := gossip.ReadMembers(dir.Path(peersFile)) // gossip reports it when it opens
 	for _, m := range members {

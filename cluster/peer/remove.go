@@ -36,7 +36,7 @@ var (
 func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	other, err := p.find(name)
 	if err == nil && p.isServer(other.ID) {
-		return p.expel(ctx, name, other.ID)
+		return p.forceRemove(ctx, name, other.ID)
 	}
 	switch {
 	case err != nil:
@@ -60,10 +60,10 @@ func (p *Peer) Remove(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", name, err)
 	}
-	return p.expel(ctx, name, other.ID)
+	return p.forceRemove(ctx, name, other.ID)
 }
 
-func (p *Peer) expel(ctx context.Context, name, id string) error {
+func (p *Peer) forceRemove(ctx context.Context, name, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	if err := p.remove(ctx, removal{ID: id, Gone: true}); err != nil {

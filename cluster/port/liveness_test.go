@@ -92,7 +92,7 @@ type tunnel struct {
 	mu    sync.Mutex
 	conns []*net.TCPConn // guarded by mu, as all below
 	mute  bool           // takes connections and passes nothing on
-	dying int            // drops so many connections, and then refuses
+	dying int            // number of connections to drop before refusing
 }
 
 func startTunnel(t *testing.T, to string) *tunnel {

@@ -26,7 +26,7 @@ func drawSituation(t *rapid.T) quorum.Situation {
 		p.Leaving = p.Alive && rapid.IntRange(0, 5).Draw(t, fmt.Sprintf("%s leaving", id)) == 0
 		p.NonVoter = !leader && rapid.IntRange(0, 3).Draw(t, fmt.Sprintf("%s non-voter", id)) == 0
 		if rapid.IntRange(0, 4).Draw(t, fmt.Sprintf("%s moved", id)) == 0 {
-			// Onto the address of another, as after a lease of addresses ran out.
+			// Possibly to another peer's address, as after a DHCP lease expired.
 			p.Address = address(string(rune('a' + rapid.IntRange(0, peers).Draw(t, fmt.Sprintf("%s to", id)))))
 		}
 		s.Peers = append(s.Peers, p)

@@ -168,7 +168,7 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	return k
 }
 
-// is reports whether the configuration is these, as in scene: id, then V or R.
+// is returns a condition on the configuration. Each word is an id and V or R, as in scene.
 func (g *group) is(words ...string) func() bool {
 	return func() bool {
 		future := g.rafts["a"].GetConfiguration()

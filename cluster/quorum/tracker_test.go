@@ -10,7 +10,7 @@ import (
 	"srsx/cluster/quorum"
 )
 
-// observer drives a Watch second by second.
+// observer drives a Tracker second by second.
 type observer struct {
 	tracker *quorum.Tracker
 	o       quorum.Observation

@@ -92,7 +92,7 @@ func (l *Log) follow(ctx context.Context) {
 			return
 		}
 		if l.contact.lost(err) && l.refusal.Load() == nil { // refusals are logged separately
-			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, known ones go on", "err", err)
+			l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait, placed ones continue", "err", err)
 		}
 		l.emptySince = time.Time{}
 		pause = backoff(pause)

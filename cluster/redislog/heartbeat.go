@@ -141,7 +141,7 @@ func (n *Node) noteWrite(ctx context.Context, err error) {
 		return
 	}
 	if n.refusal.Swap(&err) == nil {
-		n.config.Log.WarnContext(ctx, "Redis refuses writes: new streams wait, known ones go on", "err", err)
+		n.config.Log.WarnContext(ctx, "Redis refuses writes: new streams wait, placed ones continue", "err", err)
 	}
 	n.reconnect()
 }

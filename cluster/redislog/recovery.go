@@ -163,7 +163,7 @@ type contents struct {
 	state      *fsm.State // after the last entry
 	base, last position
 	entries    map[position]bool // from the base on
-	common     []fsm.Origin      // before the first entry that is newer than this peer's last
+	common     []fsm.Origin      // the origins at the point where the log diverged from this peer
 }
 
 // load reads the log from its base on.
