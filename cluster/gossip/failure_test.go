@@ -53,6 +53,8 @@ func TestPeerThatWasCutOffIsBackSoon(t *testing.T) {
 		eventually(t, "all have met", func() bool {
 			return b.sees("c", gossip.Alive) && c.sees("b", gossip.Alive) && b.sees("d", gossip.Alive) && c.sees("d", gossip.Alive)
 		})
+		// With fewer than four members, memberlist ignores SuspicionMaxTimeoutMult.
+		eventually(t, "d knows all peers", func() bool { return len(d.Members()) == 4 })
 		lan.cut(1, d)
 		eventually(t, "d fails", func() bool {
 			return !slices.ContainsFunc(all, func(p *peer) bool { return !p.sees("d", gossip.Failed) })
