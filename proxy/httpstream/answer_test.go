@@ -18,6 +18,7 @@ import (
 )
 
 func TestOriginsStatusPassesBack(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{HTTP: func(w http.ResponseWriter, r *http.Request) bool {
 		if strings.HasPrefix(r.URL.Path, "/live/denied.") {
 			w.Header().Set("WWW-Authenticate", "Bearer")
@@ -44,6 +45,7 @@ func TestOriginsStatusPassesBack(t *testing.T) {
 }
 
 func TestWhereTheOriginIsIsNotTold(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		own := localAddr(r)
 		h := w.Header()
@@ -90,6 +92,7 @@ func TestWhereTheOriginIsIsNotTold(t *testing.T) {
 }
 
 func TestRequestTargetReachesTheOriginByteForByte(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
 	for sent, want := range map[string]string{
 		"/live/s.flv?token=a%2Bb&x&y=":         "",
@@ -128,6 +131,7 @@ func file(content string) origintest.Script {
 }
 
 func TestRangesAndConditionsPass(t *testing.T) {
+	t.Parallel()
 	content := strings.Repeat("0123456789", 1000)
 	p := start(t, file(content))
 	p.place(t, "s")
@@ -172,6 +176,7 @@ func TestRangesAndConditionsPass(t *testing.T) {
 // A playlist is not what the origin sent, so bytes and strong tags of that are
 // of no use; that it did not change still is.
 func TestPlaylistsAreComparedButNotCut(t *testing.T) {
+	t.Parallel()
 	p := start(t, file(media))
 	response, whole := p.do(t, http.MethodGet, "/live/s.m3u8", "Range", "bytes=0-4", "If-Range", `"tag"`)
 	if response.StatusCode != http.StatusOK || !strings.Contains(whole, "srsx=") || response.Header.Get("Accept-Ranges") != "" {
@@ -198,6 +203,7 @@ func connections(seen []origintest.Seen) int {
 }
 
 func TestConnectionsAreKeptOnBothSides(t *testing.T) {
+	t.Parallel()
 	const requests = 50
 	for name, c := range map[string]struct {
 		script  origintest.Script
@@ -241,6 +247,7 @@ func ask(t *testing.T, conn net.Conn, in *bufio.Reader, path string) (status int
 }
 
 func TestBodiesPassAsTheyCome(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "first")
@@ -264,6 +271,7 @@ func TestBodiesPassAsTheyCome(t *testing.T) {
 
 // An HTTP/1.0 client cannot take chunks, and knows the end by the close.
 func TestOldClientsGetPlainBodies(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		for range 3 {
 			_, _ = io.WriteString(w, "#EXTM3U "+r.URL.Path)
@@ -282,6 +290,7 @@ func TestOldClientsGetPlainBodies(t *testing.T) {
 }
 
 func TestPagesOfAnySiteMayPlay(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Access-Control-Allow-Origin", "https://only.example")
 		w.Header().Set("Access-Control-Allow-Credentials", "true")

@@ -108,6 +108,7 @@ func (p *peer) sendMalformed(t *testing.T, sent string) (status int, err error) 
 }
 
 func TestOtherMethodsAreRefused(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{})
 	for _, line := range []string{
 		"POST /live/s.flv", "PUT /live/s.flv", "DELETE /live/s.m3u8", "TRACE /", "CONNECT h:443", "get /", "PRI /", "A-B_C /",
@@ -124,6 +125,7 @@ func TestOtherMethodsAreRefused(t *testing.T) {
 }
 
 func TestPathsThatNameNothingAreNotFound(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{})
 	for _, path := range []string{
 		"/../../etc/passwd", "/%2e%2e/%2e%2e/etc/passwd", "/..%2f..%2fetc%2fpasswd", `/..\..\etc\passwd`, "/%5c..%5cetc", "//etc/passwd",
@@ -143,6 +145,7 @@ func TestPathsThatNameNothingAreNotFound(t *testing.T) {
 }
 
 func TestLoopOfPeersIsRefused(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
 	for _, path := range []string{"/live/s.flv", "/live/s.m3u8", "/live/s-1.m4s"} {
 		for mark, want := range map[string]int{"n1": 508, "a, n1 ,b": 508, strings.Repeat("a,", 9): 508, strings.Repeat("x", 2000): 508} {
@@ -160,6 +163,7 @@ func TestLoopOfPeersIsRefused(t *testing.T) {
 }
 
 func TestTargetMayBeAWholeURL(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "media") }))
 	_, reader := p.raw(t, "GET http://cdn.example.com/live/s.flv?a=b HTTP/1.1\r\nHost: other.example.com\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
@@ -209,6 +213,7 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 }
 
 func TestIdleConnectionIsClosed(t *testing.T) {
+	t.Parallel()
 	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: short})
 	_, reader := p.raw(t, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
@@ -225,6 +230,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 }
 
 func TestPlayerThatLeavesIsNoticedOnASilentStream(t *testing.T) {
+	t.Parallel()
 	gone := make(chan struct{})
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "FLV")

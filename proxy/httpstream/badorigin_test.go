@@ -34,9 +34,12 @@ func says(text string, silent bool) origintest.Script { //nolint:revive // two k
 }
 
 func TestBadOriginsBecomeOneClearError(t *testing.T) {
+	t.Parallel()
 	const ok, broken = 200, -1 // broken: a 200 whose body breaks off
 	head := "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n"
 	half := head + "#EXTM3U\n#EXTINF:1,\ns-1.ts\n"
+	var peers []*peer
+	var cases []func()
 	for name, c := range map[string]struct {
 		script                  origintest.Script
 		live, segment, playlist int // statuses
@@ -64,29 +67,29 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 		}
 		p := startWith(t, with)
 		p.place(t, "s")
-		before := proxytest.Measure(t)
-		for path, want := range map[string]int{"/live/s.flv": c.live, "/live/s-1.m4s": c.segment, "/live/s.m3u8": c.playlist} {
-			if path == "/live/s.flv" && want == ok {
-				continue // it has no end
+		peers = append(peers, p)
+		cases = append(cases, func() {
+			for path, want := range map[string]int{"/live/s.flv": c.live, "/live/s-1.m4s": c.segment, "/live/s.m3u8": c.playlist} {
+				if path == "/live/s.flv" && want == ok {
+					continue // it has no end
+				}
+				response, _, err := p.try(t, http.MethodGet, path)
+				status := response.StatusCode
+				if err != nil && status == ok {
+					status = broken
+				}
+				if status != want {
+					t.Errorf("%s, %s: status %d, %v; want %d", name, path, status, err, want)
+				}
 			}
-			response, _, err := p.try(t, http.MethodGet, path)
-			status := response.StatusCode
-			if err != nil && status == ok {
-				status = broken
-			}
-			if status != want {
-				t.Errorf("%s, %s: status %d, %v; want %d", name, path, status, err, want)
-			}
-		}
-		p.client.CloseIdleConnections()
-		proxytest.Eventually(t, "no session is left", func() bool { return p.Sessions() == 0 })
-		before.Require(t)
+		})
 	}
+	runWithoutLeaks(t, peers, cases)
 }
 
 // hasty does not wait long for an origin.
 func hasty(c *httpstream.Config) {
-	c.AnswerTimeout, c.HoldTime = time.Second, time.Second
+	c.OriginTimeout, c.HoldTime = time.Second, time.Second
 }
 
 // dribble is an origin that begins with head and goes on with little by little.
@@ -107,8 +110,11 @@ func dribble(head, little string) origintest.Script {
 }
 
 func TestHostilePlaylistsEnd(t *testing.T) {
+	t.Parallel()
 	const broken = -1
 	comment := "#" + strings.Repeat("x", 98) + "\n"
+	var peers []*peer
+	var cases []func()
 	for name, c := range map[string]struct {
 		playlist string
 		length   bool // says how long it is
@@ -131,19 +137,19 @@ func TestHostilePlaylistsEnd(t *testing.T) {
 			w.Header().Set("Connection", "close") // none is left in the pool
 			_, _ = io.WriteString(w, body)
 		}))
-		before := proxytest.Measure(t)
-		response, _, err := p.try(t, http.MethodGet, "/live/s.m3u8")
-		status := response.StatusCode
-		if err != nil && status == http.StatusOK {
-			status = broken
-		}
-		if status != c.want {
-			t.Errorf("%s: status %d, %v; want %d", name, status, err, c.want)
-		}
-		p.client.CloseIdleConnections()
-		proxytest.Eventually(t, "no session is left", func() bool { return p.Sessions() == 0 })
-		before.Require(t)
+		peers = append(peers, p)
+		cases = append(cases, func() {
+			response, _, err := p.try(t, http.MethodGet, "/live/s.m3u8")
+			status := response.StatusCode
+			if err != nil && status == http.StatusOK {
+				status = broken
+			}
+			if status != c.want {
+				t.Errorf("%s: status %d, %v; want %d", name, status, err, c.want)
+			}
+		})
 	}
+	runWithoutLeaks(t, peers, cases)
 }
 
 func manyFolders(n int) string {
@@ -192,6 +198,7 @@ func TestManyViewersOfAHostilePlaylistTakeLittleMemory(t *testing.T) {
 }
 
 func TestNoOriginIsRetryable(t *testing.T) {
+	t.Parallel()
 	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, place: 100 * time.Millisecond})
 	if err := p.Balancer.Remove(t.Context(), lb.OriginID(p.origin.Server())); err != nil {
 		t.Fatal(err)

@@ -24,6 +24,7 @@ func startSmall(t *testing.T, script origintest.Script) *peer {
 }
 
 func TestSegmentLargerThanTheCachePassesThrough(t *testing.T) {
+	t.Parallel()
 	content := strings.Repeat("0123456789", 500_000)
 	p := startSmall(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
@@ -44,6 +45,7 @@ func TestSegmentLargerThanTheCachePassesThrough(t *testing.T) {
 
 // A body without an end is passed on while it fits the cache, and then cut.
 func TestSegmentThatNeverEndsIsCut(t *testing.T) {
+	t.Parallel()
 	ended := make(chan struct{})
 	p := startSmall(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
@@ -67,6 +69,7 @@ func TestSegmentThatNeverEndsIsCut(t *testing.T) {
 
 // Who reads an edition gets all of that one, whatever comes after it.
 func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
+	t.Parallel()
 	var editions atomic.Int64
 	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		n := editions.Add(1)
@@ -94,6 +97,7 @@ func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 
 // Viewers are told the last edition while upstream is away, as long as that can be true.
 func TestUpstreamThatIsAwayIsNotMissedAtOnce(t *testing.T) {
+	t.Parallel()
 	var away atomic.Bool
 	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		if away.Load() {
@@ -124,6 +128,7 @@ func TestUpstreamThatIsAwayIsNotMissedAtOnce(t *testing.T) {
 
 // What one viewer may have is not for others, if the origin says so.
 func TestPrivateAnswersAreNotShared(t *testing.T) {
+	t.Parallel()
 	var asked atomic.Int64
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {

@@ -37,6 +37,7 @@ func asked(origin *origintest.Origin) map[string]int {
 }
 
 func TestManyViewersAreOneUpstream(t *testing.T) {
+	t.Parallel()
 	p := startEdge(t, origintest.Script{})
 	p.publish(t, "s")
 	const viewers = 200
@@ -86,9 +87,10 @@ func TestManyViewersAreOneUpstream(t *testing.T) {
 }
 
 func TestEdgeShowsWhatItFetches(t *testing.T) {
+	t.Parallel()
 	p := startEdge(t, origintest.Script{})
 	p.publish(t, "s")
-	if pulls := p.server.Pulls(); len(pulls) > 0 {
+	if pulls := p.server.HLS.Pulls(); len(pulls) > 0 {
 		t.Errorf("%v is fetched before anybody asks", pulls)
 	}
 	for _, viewer := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.2"} {
@@ -97,7 +99,7 @@ func TestEdgeShowsWhatItFetches(t *testing.T) {
 		_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
 		p.do(t, http.MethodGet, "/live/"+lastLine(playlist))
 	}
-	pulls := p.server.Pulls()
+	pulls := p.server.HLS.Pulls()
 	if len(pulls) != 1 || pulls[0].Stream.Name != "s" || pulls[0].Viewers != 2 || pulls[0].HitRatio() != 0.5 || pulls[0].Buffer < 100*188 {
 		t.Errorf("pulls = %+v; want s for two viewers, one of whom found it, and its segment", pulls)
 	}
@@ -105,6 +107,7 @@ func TestEdgeShowsWhatItFetches(t *testing.T) {
 
 // Upstream may have refused a viewer's token, not the stream: others are not refused for it.
 func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
+	t.Parallel()
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("token") != "good" {
 			w.WriteHeader(http.StatusForbidden)
@@ -125,6 +128,7 @@ func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
 
 // Caches between an edge and its viewers are told what they may keep, and how old it is already.
 func TestCachesNearerToViewersKnowHowLongToKeepWhat(t *testing.T) {
+	t.Parallel()
 	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Age", "1000")
 		w.Header().Set("Cache-Control", "max-age=5")
@@ -146,6 +150,7 @@ func TestCachesNearerToViewersKnowHowLongToKeepWhat(t *testing.T) {
 // What an origin's master names is asked for by each viewer with its own query, of which
 // upstream and other viewers learn nothing.
 func TestEachViewerHasItsOwnMaster(t *testing.T) {
+	t.Parallel()
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/live/s.m3u8" {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"a\",NAME=\"en\",URI=\"en.m3u8?v=1\"\n"+
@@ -174,6 +179,7 @@ func TestEachViewerHasItsOwnMaster(t *testing.T) {
 }
 
 func TestSegmentPassesWhileItComes(t *testing.T) {
+	t.Parallel()
 	more := make(chan string)
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
@@ -223,6 +229,7 @@ func TestSegmentPassesWhileItComes(t *testing.T) {
 }
 
 func TestNamesThatDoNotExistCostLittle(t *testing.T) {
+	t.Parallel()
 	p := startEdge(t, origintest.Script{})
 	p.publish(t, "s")
 	_, _ = p.do(t, http.MethodGet, "/live/s.m3u8")
@@ -252,6 +259,7 @@ func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 
 // An upstream that breaks off is asked for the rest.
 func TestBrokenTransferGoesOn(t *testing.T) {
+	t.Parallel()
 	content := strings.Repeat("0123456789", 50_000)
 	var tries atomic.Int32
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
@@ -284,6 +292,7 @@ func TestBrokenTransferGoesOn(t *testing.T) {
 
 // Names come again when a stream starts anew, with other media behind them.
 func TestRestartedStreamIsNotTakenForTheOld(t *testing.T) {
+	t.Parallel()
 	var run atomic.Int32
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
@@ -304,6 +313,7 @@ func TestRestartedStreamIsNotTakenForTheOld(t *testing.T) {
 }
 
 func TestHeldReloadIsSharedByAll(t *testing.T) {
+	t.Parallel()
 	origin := lowLatency(t)
 	p := startWith(t, setup{origins: []*origintest.Origin{origin}, change: caching})
 	playlist := p.variant(t)
@@ -335,6 +345,7 @@ func TestHeldReloadIsSharedByAll(t *testing.T) {
 
 // A request that comes again is answered by less code: the answer has to be the same.
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
+	t.Parallel()
 	long := strings.Repeat("0123456789", 30_000)
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		switch {
@@ -388,6 +399,7 @@ func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 }
 
 func TestOtherPagesAndManifestsAreCachedAsTheyAre(t *testing.T) {
+	t.Parallel()
 	const manifest = "<?xml version=\"1.0\"?>\n<MPD>\n<BaseURL>s/</BaseURL>\n</MPD>\n"
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Content-Type"] = nil

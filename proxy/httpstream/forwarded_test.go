@@ -18,6 +18,7 @@ import (
 var forwarded = []string{"X-Forwarded-For", "X-Real-Ip", "Forwarded", "X-Forwarded-Host", "X-Forwarded-Proto"}
 
 func TestOriginSeesTheRealClient(t *testing.T) {
+	t.Parallel()
 	const get = "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n"
 	v1 := "PROXY TCP4 203.0.113.7 127.0.0.1 5555 80\r\n"
 	v1IPv6 := "PROXY TCP6 2001:db8::7 ::1 5555 80\r\n"
@@ -88,6 +89,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := startTrusting(t, c.trusted, ratelimit.Limits{})
 			if status := p.status(t, c.sent+"Connection: close\r\n\r\n"); status != http.StatusOK {
 				t.Fatalf("status %d", status)
@@ -144,6 +146,7 @@ func readStatus(t *testing.T, reader *bufio.Reader) int {
 
 // Limits count clients, not the balancer that they come through.
 func TestLimitsCountTheRealClient(t *testing.T) {
+	t.Parallel()
 	p := startTrusting(t, "127.0.0.1", ratelimit.Limits{SessionRatePerClient: 0.001}) // a burst of one, and no token to wait for
 	for _, c := range []struct {
 		client string
@@ -160,6 +163,7 @@ func TestLimitsCountTheRealClient(t *testing.T) {
 
 // Viewers are told apart by the same address.
 func TestViewersBehindATrustedProxyAreSessionsOfTheirOwn(t *testing.T) {
+	t.Parallel()
 	p := startTrusting(t, "127.0.0.1", ratelimit.Limits{})
 	for _, client := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.1"} {
 		p.status(t, "GET /live/s.m3u8 HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: "+client+"\r\n\r\n")

@@ -19,6 +19,7 @@ import (
 const media = "#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MAP:URI=\"init.mp4\"\n#EXTINF:1,\ns-1.m4s\n"
 
 func TestHLSPlaysThroughItsHints(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{})
 	p.publish(t, "s")
 	_, master := p.do(t, http.MethodGet, "/live/s.m3u8?token=secret")
@@ -54,6 +55,7 @@ func TestHLSPlaysThroughItsHints(t *testing.T) {
 }
 
 func TestMovedStreamIsFollowedByPlaylists(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{})
 	p.publish(t, "s")
 	response, master := p.do(t, http.MethodGet, "/live/s.m3u8")
@@ -73,6 +75,7 @@ func TestMovedStreamIsFollowedByPlaylists(t *testing.T) {
 }
 
 func TestUnchangedPlaylistKeepsTheSession(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("If-Modified-Since") != "" {
 			w.WriteHeader(http.StatusNotModified)
@@ -93,6 +96,7 @@ func TestUnchangedPlaylistKeepsTheSession(t *testing.T) {
 }
 
 func TestHeadOfAPlaylistPromisesNoEmptyBody(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
 	response, _ := p.do(t, http.MethodHead, "/live/s.m3u8")
 	if response.Header.Get("Content-Length") == "0" {
@@ -101,6 +105,7 @@ func TestHeadOfAPlaylistPromisesNoEmptyBody(t *testing.T) {
 }
 
 func TestGzippedPlaylistIsReadable(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Encoding", "gzip")
 		z := gzip.NewWriter(w)
@@ -125,6 +130,7 @@ func TestGzippedPlaylistIsReadable(t *testing.T) {
 }
 
 func TestPageThatIsNoPlaylistPassesUnchanged(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>\nhello\n") }))
 	if _, body := p.do(t, http.MethodGet, "/live/s.m3u8"); body != "<html>\nhello\n" {
 		t.Errorf("body became %q", body)
@@ -134,6 +140,7 @@ func TestPageThatIsNoPlaylistPassesUnchanged(t *testing.T) {
 // Whatever a playlist names is the origin's, whether we know its extension or
 // not: new ones come, and keys have none.
 func TestWhatHasAHintNeedsNoExtension(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/live/s.m3u8" {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-KEY:METHOD=AES-128,URI=\"/keys/get?id=7\"\n#EXTINF:1,\ns-1.new\n")
@@ -159,6 +166,7 @@ func TestWhatHasAHintNeedsNoExtension(t *testing.T) {
 
 // MediaMTX and others call the playlists of all streams alike, in a folder each.
 func TestFolderOfAPlaylistNamesTheStream(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
 	stream := func(app, name string) lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: app, Name: name} }
 	for _, c := range []struct {
@@ -188,6 +196,7 @@ func TestFolderOfAPlaylistNamesTheStream(t *testing.T) {
 }
 
 func TestManifestPassesUnchanged(t *testing.T) {
+	t.Parallel()
 	const manifest = `<?xml version="1.0"?><MPD><BaseURL>s/</BaseURL></MPD>`
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/dash+xml")
@@ -204,6 +213,7 @@ func TestManifestPassesUnchanged(t *testing.T) {
 
 // A player asks for several playlists at once when it starts.
 func TestViewerIsOneSession(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
 	var asking sync.WaitGroup
 	for range 20 {
@@ -225,6 +235,7 @@ func TestViewerIsOneSession(t *testing.T) {
 // What the kernel moves is what the origin sent, and the connections on both sides
 // go on.
 func TestLongSegmentsPassWhole(t *testing.T) {
+	t.Parallel()
 	content := make([]byte, 3<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)
 	var conns sync.Map

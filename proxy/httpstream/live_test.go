@@ -18,6 +18,7 @@ import (
 )
 
 func TestLiveFLVPassesTagByTag(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{})
 	p.publish(t, "s")
 	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, p.url+"/live/s.flv?token=a%2Bb&x", http.NoBody)
@@ -64,6 +65,7 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 }
 
 func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "video/x-flv")
@@ -80,6 +82,7 @@ func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
 
 // The player can come back at once and finds the stream where it is by then.
 func TestStreamThatIsForgottenBeforeItsOriginAnswersIsRefusedForNow(t *testing.T) {
+	t.Parallel()
 	asked := make(chan struct{})
 	p := start(t, answer(func(_ http.ResponseWriter, r *http.Request) {
 		close(asked)
@@ -103,6 +106,7 @@ func TestStreamThatIsForgottenBeforeItsOriginAnswersIsRefusedForNow(t *testing.T
 
 // A player gets its origin's answer or a refusal, at whichever moment the stream ends.
 func TestStreamThatIsForgottenAsItsOriginAnswersIsNoEmptyAnswer(t *testing.T) {
+	t.Parallel()
 	var p *peer
 	p = start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "video/x-flv")
@@ -131,6 +135,7 @@ func TestStreamThatIsForgottenAsItsOriginAnswersIsNoEmptyAnswer(t *testing.T) {
 }
 
 func TestHalfALiveBodyIsSeenToBeHalf(t *testing.T) {
+	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
 		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n100\r\nha")
@@ -147,6 +152,7 @@ func TestHalfALiveBodyIsSeenToBeHalf(t *testing.T) {
 }
 
 func TestLiveBodiesOfEachKind(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{})
 	p.publish(t, "s")
 	for ext, kind := range map[string]string{".ts": "video/MP2T", ".mp3": "audio/mp3", ".aac": "audio/x-aac"} {
@@ -177,6 +183,7 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 // A live stream is the last that a connection serves: what follows the request would
 // otherwise reach the origin as another one, past all that is checked here.
 func TestWhatFollowsALiveRequestReachesNoOrigin(t *testing.T) {
+	t.Parallel()
 	heard := make(chan string, 1)
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()

@@ -117,7 +117,9 @@ func frame(n int) []byte { return binary.BigEndian.AppendUint32([]byte("frame"),
 // A whole player of another's making, which skips and preloads, gets every
 // frame in order.
 func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
+	t.Parallel()
 	t.Run("from the origin", func(t *testing.T) {
+		t.Parallel()
 		origin := lowLatency(t)
 		p := startWith(t, setup{origins: []*origintest.Origin{origin}})
 		lowLatencyPlayerGetsEveryFrame(t, p)
@@ -132,6 +134,7 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 		}
 	})
 	t.Run("from the cache", func(t *testing.T) {
+		t.Parallel()
 		lowLatencyPlayerGetsEveryFrame(t, startWith(t, setup{origins: []*origintest.Origin{lowLatency(t)}, change: caching}))
 	})
 }
@@ -215,11 +218,12 @@ func (p *peer) reload(t *testing.T, playlist, parameters string) *oracle.Media {
 }
 
 func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
+	t.Parallel()
 	const answerTimeout = 200 * time.Millisecond
 	origin, key := lowLatency(t), filepath.Join(t.TempDir(), "key")
 	p := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key})
 	hasty := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key, change: func(c *httpstream.Config) {
-		c.AnswerTimeout, c.HoldTime = answerTimeout, patience
+		c.OriginTimeout, c.HoldTime = answerTimeout, patience
 	}})
 	playlist := p.variant(t)
 	media := p.reload(t, playlist, "")
@@ -253,6 +257,7 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 // Any later peer serves what a playlist names, wherever it thinks that the
 // stream is: there is no table.
 func TestAnotherPeerServesWhatAPlaylistNames(t *testing.T) {
+	t.Parallel()
 	origin, other := lowLatency(t), origintest.Start(t, origintest.Config{})
 	key := filepath.Join(t.TempDir(), "key")
 	first := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key})
@@ -292,6 +297,7 @@ func TestAnotherPeerServesWhatAPlaylistNames(t *testing.T) {
 
 // Without a valid hint a segment is looked for where its stream is.
 func TestHintOfAnotherKeyIsNoHint(t *testing.T) {
+	t.Parallel()
 	origin := lowLatency(t)
 	p := startWith(t, setup{origins: []*origintest.Origin{origin}})
 	media := p.reload(t, p.variant(t), "")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/hls"
 	"srsx/proxy/httpstream"
 	"srsx/proxy/listen"
 	"srsx/proxy/ratelimit"
@@ -66,7 +67,7 @@ func startWith(t *testing.T, with setup) *peer {
 	if with.key == "" {
 		with.key = filepath.Join(t.TempDir(), "key")
 	}
-	key, err := httpstream.LoadHintKey(with.key)
+	key, err := hls.LoadHintKey(with.key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,9 +79,9 @@ func startWith(t *testing.T, with setup) *peer {
 		origin:  with.origins[0], client: &http.Client{Transport: &http.Transport{}, Timeout: patience},
 	}
 	config := httpstream.Config{
-		Opener: p.Router, Finder: p.Balancer, NodeID: "n1", HintKey: func() httpstream.HintKey { return key }, Log: p.Logger,
+		Opener: p.Router, Finder: p.Balancer, NodeID: "n1", HintKey: func() hls.HintKey { return key }, Log: p.Logger,
 		Static:        fstest.MapFS{"index.html": {Data: []byte("hello")}},
-		AnswerTimeout: patience, WriteTimeout: patience, HoldTime: time.Second, // a busy machine is no bad peer
+		OriginTimeout: patience, WriteTimeout: patience, HoldTime: time.Second, // a busy machine is no bad peer
 	}
 	if with.change != nil {
 		with.change(&config)
@@ -194,4 +195,21 @@ func (p *peer) place(t *testing.T, name string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { p.Balancer.Release(lease) })
+}
+
+// runWithoutLeaks runs cases concurrently, so that their timeouts overlap. Afterwards the peers must
+// hold no session, goroutine, descriptor or memory. Its caller cannot be a parallel test.
+func runWithoutLeaks(t *testing.T, peers []*peer, cases []func()) {
+	t.Helper()
+	before := proxytest.Measure(t)
+	var running sync.WaitGroup
+	for _, run := range cases {
+		running.Go(run)
+	}
+	running.Wait()
+	for _, p := range peers {
+		p.client.CloseIdleConnections()
+		proxytest.Eventually(t, "no session is left", func() bool { return p.Sessions() == 0 })
+	}
+	before.Require(t)
 }

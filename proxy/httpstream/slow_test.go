@@ -38,7 +38,7 @@ func TestClientThatDoesNotReadIsCutAndLetsTheOriginGo(t *testing.T) {
 		script, done := endless(piece)
 		p := startWith(t, setup{
 			origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})},
-			change:  func(c *httpstream.Config) { c.WriteTimeout = time.Second },
+			change:  func(c *httpstream.Config) { c.WriteTimeout = 300 * time.Millisecond },
 		})
 		p.place(t, "s")
 		before := proxytest.Measure(t)
@@ -61,6 +61,7 @@ func TestClientThatDoesNotReadIsCutAndLetsTheOriginGo(t *testing.T) {
 
 // Only who stops is cut: a client may take as long as it needs for all of it.
 func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
+	t.Parallel()
 	const size, step, timeout = 24 << 20, 1 << 20, 1500 * time.Millisecond
 	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(size))

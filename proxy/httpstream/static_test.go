@@ -52,6 +52,7 @@ func startStatic(t *testing.T) *peer {
 }
 
 func TestFilesOfTheFolderAreServed(t *testing.T) {
+	t.Parallel()
 	p := startStatic(t)
 	for path, want := range map[string]string{
 		"/": "home", "/page.html": "page", "/page.html?a=b": "page", "/sub/": "sub", "/a%20b.txt": "space", "/%70age.html": "page",
@@ -74,6 +75,7 @@ func TestFilesOfTheFolderAreServed(t *testing.T) {
 }
 
 func TestNothingOutsideOfTheFolderIsServed(t *testing.T) {
+	t.Parallel()
 	p := startStatic(t)
 	for _, path := range []string{
 		"/up.txt", "/absolute.txt", "/out/index.html", "/out/", "/out", "/etc/passwd", "/etc/", "/sub/deep.txt", "/round.html", "/live/up.flv",
@@ -90,6 +92,7 @@ func TestNothingOutsideOfTheFolderIsServed(t *testing.T) {
 }
 
 func TestMissingStaticFolderIsNamed(t *testing.T) {
+	t.Parallel()
 	folder := filepath.Join(t.TempDir(), "missing")
 	if _, err := httpstream.StaticFiles(folder); err == nil || !strings.Contains(err.Error(), folder) {
 		t.Errorf("StaticFiles = %v; want an error that names the folder", err)

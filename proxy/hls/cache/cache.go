@@ -1,0 +1,186 @@
+// Package cache is a size-bounded LRU cache that coalesces fetches. The first request for a key
+// starts a fetch, and all requests read the body while it arrives. Items without readers are
+// evicted first. The package knows nothing of HTTP.
+package cache
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// Errors of an item, besides those of its fetch.
+var (
+	ErrTooLong = errors.New("item is too long for the cache")
+	ErrEvicted = errors.New("item was evicted from a full cache")
+	ErrClosed  = errors.New("cache closed")
+)
+
+const (
+	// One item may take 1/itemShare of the cache. Ten seconds at 25 Mbit/s are an eighth of 256 MB.
+	itemShare = 4
+	itemCost  = 1 << 10 // bytes of an item besides its body
+	// errorTTL is how long a failed fetch is cached, so that a burst of retries costs one fetch.
+	errorTTL = time.Second
+)
+
+// Config configures a [Cache].
+type Config struct {
+	Size int64  // bytes
+	Dir  string // for long bodies; default: memory
+}
+
+// Cache holds items with metadata of type M. It is safe for concurrent use. Call Close at the end.
+type Cache[M any] struct {
+	size     int64
+	dir      string
+	fetching sync.WaitGroup
+
+	// mu guards the rest. Lock it before a body's mutex.
+	mu     sync.Mutex
+	closed bool
+	items  map[string]*Item[M]
+	lru    list.List // of *Item[M], most recently used first
+	used   int64     // bytes
+}
+
+// New returns an empty cache.
+func New[M any](config Config) *Cache[M] {
+	return &Cache[M]{size: config.Size, dir: config.Dir, items: make(map[string]*Item[M])}
+}
+
+// MaxItemSize returns the limit for one body, in bytes.
+func (c *Cache[M]) MaxItemSize() int64 { return c.size / itemShare }
+
+// Used returns the size of all items, in bytes.
+func (c *Cache[M]) Used() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
+// Costs sums the items' sizes by group.
+func Costs[M any, K comparable](c *Cache[M], groupOf func(M) K) map[K]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	costs := make(map[K]int64)
+	for _, item := range c.items {
+		if item.hasBegun() && item.err == nil {
+			costs[groupOf(item.meta)] += item.cost
+		}
+	}
+	return costs
+}
+
+// Fetch fills an item: it calls Begin and then writes the body. Its context ends when the item has
+// no readers left. previous is the metadata of the expired item with that key, or zero.
+type Fetch[M any] func(ctx context.Context, item *Item[M], previous M) error
+
+// Get returns a fresh or arriving item, or else starts a fetch. The caller must Release the item.
+func (c *Cache[M]) Get(ctx context.Context, key string, fetch Fetch[M]) (item *Item[M], found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := c.items[key]
+	if old != nil && (old.fetching || time.Until(old.expires) > 0) {
+		old.readers++
+		c.lru.MoveToFront(old.element)
+		return old, true
+	}
+	var previous M
+	if old != nil {
+		previous = old.meta
+		c.remove(old)
+	}
+	return c.fetch(ctx, key, previous, fetch), false
+}
+
+// Find returns a complete item, even an expired one. The caller must Release it.
+func (c *Cache[M]) Find(key string) (item *Item[M], found bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	item = c.items[key]
+	if item == nil || item.isArriving() || !item.hasBegun() || item.err != nil {
+		return nil, false
+	}
+	item.readers++
+	c.lru.MoveToFront(item.element)
+	return item, true
+}
+
+// fetch adds an item and starts filling it. c.mu is held.
+func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetch[M]) *Item[M] {
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx)) // others may wait for it
+	item := &Item[M]{cache: c, key: key, readers: 1, fetching: true, stop: stop, begun: make(chan struct{}), body: body{dir: c.dir, total: -1}}
+	if c.closed {
+		stop()
+		item.fetching, item.err = false, ErrClosed
+		close(item.begun)
+		return item
+	}
+	c.items[key] = item
+	item.element = c.lru.PushFront(item)
+	c.charge(item, itemCost)
+	c.fetching.Go(func() { item.end(fetch(ctx, item, previous)) })
+	return item
+}
+
+// charge adds bytes to an item's cost and evicts items to make room. c.mu is held.
+func (c *Cache[M]) charge(item *Item[M], bytes int64) {
+	item.cost += bytes
+	c.used += bytes
+	for c.used > c.size {
+		victim := c.victim(item)
+		victim.stop()
+		victim.body.evict()
+		c.remove(victim)
+	}
+}
+
+// victim returns the least recently used item, preferably one without readers. It returns the
+// growing item only if there is no other. c.mu is held.
+func (c *Cache[M]) victim(growing *Item[M]) *Item[M] {
+	oldest := growing
+	for element := c.lru.Back(); element != nil; element = element.Prev() {
+		item := element.Value.(*Item[M]) //nolint:errcheck // the list holds nothing else
+		if item.readers == 0 {
+			return item
+		}
+		if oldest == growing {
+			oldest = item
+		}
+	}
+	return oldest
+}
+
+// remove takes an item out of the cache, if it is there. Its readers may go on. c.mu is
+// held.
+func (c *Cache[M]) remove(item *Item[M]) {
+	if item.element == nil {
+		return
+	}
+	c.lru.Remove(item.element)
+	item.element = nil
+	delete(c.items, item.key)
+	c.used -= item.cost
+	if item.readers == 0 {
+		item.body.close()
+	}
+}
+
+// Close ends all fetches and frees all items. They must have no readers.
+func (c *Cache[M]) Close() {
+	c.mu.Lock()
+	c.closed = true
+	for _, item := range c.items {
+		item.stop()
+	}
+	c.mu.Unlock()
+	c.fetching.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, item := range c.items {
+		c.remove(item)
+	}
+}

@@ -1,0 +1,170 @@
+package cache
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Item is a body with metadata. It may still be arriving.
+type Item[M any] struct {
+	cache *Cache[M]
+	key   string
+	body  body
+
+	begun chan struct{} // closed once meta or err is set
+	meta  M
+	err   error
+
+	// Guarded by cache.mu.
+	stop     context.CancelFunc // of its fetch
+	element  *list.Element      // nil: removed from the cache
+	readers  int
+	fetching bool
+	expires  time.Time
+	cost     int64 // bytes
+}
+
+// Begin publishes the metadata and wakes the readers. size is that of the body, or -1 if unknown.
+// Only the item's fetch may call it, once.
+func (i *Item[M]) Begin(meta M, size int64, ttl time.Duration) error {
+	if size > i.cache.MaxItemSize() {
+		return ErrTooLong
+	}
+	i.body.expect(size)
+	i.meta = meta
+	i.cache.mu.Lock()
+	i.expires = time.Now().Add(ttl)
+	i.cache.mu.Unlock()
+	close(i.begun)
+	return nil
+}
+
+// Write implements io.Writer for the item's fetch.
+func (i *Item[M]) Write(b []byte) (int, error) {
+	c := i.cache
+	c.mu.Lock()
+	switch {
+	case i.element == nil:
+		c.mu.Unlock()
+		return 0, ErrEvicted
+	case i.cost+int64(len(b)) > c.MaxItemSize()+itemCost:
+		c.mu.Unlock()
+		return 0, ErrTooLong
+	}
+	c.charge(i, int64(len(b)))
+	c.mu.Unlock()
+	return i.body.write(b)
+}
+
+var errNothing = errors.New("nothing was fetched")
+
+// end records the result of the fetch.
+func (i *Item[M]) end(err error) {
+	c := i.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i.stop()
+	i.stop = func() {} // release the first request's context and its values
+	i.fetching = false
+	if !i.hasBegun() {
+		if err == nil {
+			err = errNothing
+		}
+		i.err, i.expires = err, time.Now().Add(errorTTL)
+		close(i.begun)
+		i.removeOnExpiry()
+		return
+	}
+	switch broken := i.body.end(err); {
+	case broken != nil:
+		c.remove(i) // the next request retries
+	case i.body.length() == 0:
+		i.removeOnExpiry()
+	}
+}
+
+// removeOnExpiry keeps errors and empty items from piling up. cache.mu is held.
+func (i *Item[M]) removeOnExpiry() {
+	time.AfterFunc(time.Until(i.expires), func() {
+		i.cache.mu.Lock()
+		defer i.cache.mu.Unlock()
+		i.cache.remove(i)
+	})
+}
+
+// isArriving is false once the body is complete, even if the fetch has yet to return. cache.mu is
+// held.
+func (i *Item[M]) isArriving() bool { return i.fetching && !i.body.isComplete() }
+
+func (i *Item[M]) hasBegun() bool {
+	select {
+	case <-i.begun:
+		return true
+	default:
+		return false
+	}
+}
+
+// Rename moves the item to another key, unless an item is arriving there. Only the item's fetch may
+// call it, at its end.
+func (i *Item[M]) Rename(key string) {
+	c := i.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	other := c.items[key]
+	if i.element == nil || i == other || other != nil && other.isArriving() {
+		return
+	}
+	if other != nil {
+		c.remove(other)
+	}
+	delete(c.items, i.key)
+	i.key, c.items[key] = key, i
+}
+
+// Expire makes the next Get fetch the item again.
+func (i *Item[M]) Expire() {
+	i.cache.mu.Lock()
+	defer i.cache.mu.Unlock()
+	i.expires = time.Time{}
+}
+
+// Wait returns the metadata once the fetch has called Begin, or the error of the fetch or of ctx.
+func (i *Item[M]) Wait(ctx context.Context) (meta M, err error) {
+	if i.hasBegun() {
+		return i.meta, i.err
+	}
+	select {
+	case <-i.begun:
+		return i.meta, i.err
+	case <-ctx.Done():
+		return meta, fmt.Errorf("wait for fetch: %w", context.Cause(ctx))
+	}
+}
+
+// Size is the length of the body in bytes, -1 if it is not known yet.
+func (i *Item[M]) Size() int64 { return i.body.length() }
+
+// NewReader returns a reader of the body. It works until the item is released or ctx ends.
+func (i *Item[M]) NewReader(ctx context.Context) *Reader { return &Reader{ctx: ctx, body: &i.body} }
+
+// Release ends the use of an item.
+func (i *Item[M]) Release() {
+	c := i.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i.readers--
+	if i.readers > 0 {
+		return
+	}
+	if i.isArriving() {
+		i.stop()
+		c.remove(i)
+	}
+	if i.element == nil {
+		i.body.close()
+	}
+}

@@ -1,0 +1,247 @@
+// Package continuity keeps a live HLS playlist going when its stream changes origins.
+//
+// Each origin numbers its segments from its own start, and a player stops when the media
+// sequence goes back or the playlist is missing (RFC 8216 sections 6.2.2 and 6.3.4). So a
+// [Tracker] remembers the last playlist, serves it until the next origin has one, and then
+// renumbers that one behind a discontinuity. A stream that never moved passes unchanged.
+package continuity
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"iter"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// Config configures a [Tracker].
+type Config struct {
+	// Hold is how long the last playlist replaces a missing one; at least three target durations.
+	Hold time.Duration
+	// IsUp reports whether an origin is up, so that its segments may stay listed; required.
+	IsUp func(proxy.Fingerprint) bool
+	// AskPeers yields what [Tracker.Answer] returns at each other peer; nil: there is none.
+	AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
+}
+
+// Request is a viewer's request for a playlist.
+type Request struct {
+	Playlist string // its name, the same at all peers
+	// Audience is the same for requests that may get each other's playlist: an origin writes
+	// tokens into it. Other peers see it, so it holds no secret.
+	Audience string
+	Context  string    // the viewer's hls_ctx, if the origin is SRS
+	Self     string    // the requested URI, ready for one more parameter
+	Sent     time.Time // when the origin was asked, or a little earlier
+}
+
+// Tracker follows the live playlists that are played. It is safe for concurrent use.
+type Tracker struct {
+	config    Config
+	questions *rate.Limiter
+	used      atomic.Int64 // bytes
+
+	mu        sync.Mutex           // taken before that of a playlist
+	playlists map[string]*playlist // guarded by mu
+	swept     time.Time            // guarded by mu
+}
+
+type playlist struct {
+	asking sync.Mutex // held while other peers are asked, so that one request asks for all
+
+	mu sync.Mutex // guards the rest
+	numbering
+	began, seen time.Time // of the run, and of its last playlist
+	asked       time.Time // when the peers last answered
+	views       map[string]*view
+	used        time.Time // guarded by Tracker.mu: the last request
+}
+
+// view is the last playlist of one audience.
+type view struct {
+	*window
+
+	text           string            // as the origin wrote it; empty: it came from another peer
+	seen, advanced time.Time         // when it last arrived, and last had a new segment
+	failed         bool              // an origin has failed since
+	failedAt       proxy.Fingerprint // the last that did
+}
+
+// New returns an empty tracker.
+func New(config Config) *Tracker {
+	return &Tracker{config: config, questions: rate.NewLimiter(questionRate, questionBurst), playlists: make(map[string]*playlist)}
+}
+
+// Continue records an origin's playlist and returns the viewer's version, or nil if that is the
+// same.
+func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, origin proxy.Fingerprint, text []byte) []Section {
+	p := t.find(r.Playlist)
+	if p != nil && p.isUnchanged(r, origin, text) {
+		return nil
+	}
+	fresh := &view{text: string(text)}
+	if fresh.window = parse(fresh.text, origin); fresh.window == nil {
+		if p != nil && bytes.Contains(text, []byte("#EXT-X-TARGETDURATION")) && !bytes.Contains(text, []byte("#EXTINF")) {
+			return t.Missing(ctx, r, origin) // the origin has no segment yet
+		}
+		return nil
+	}
+	if p == nil && !fresh.ended() {
+		p = t.add(r.Playlist)
+	}
+	if p == nil {
+		return nil
+	}
+	fresh.Context = r.Context != ""
+	t.consult(ctx, p, r, func() bool {
+		v := p.views[r.Audience]
+		return time.Since(p.seen) > fresh.targets(3) || v != nil && v.next() < p.Start || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
+	})
+	if w := t.advance(p, r, server, fresh); w != nil {
+		return w.render(r.Context)
+	}
+	return nil
+}
+
+// isUnchanged spares most requests the parsing.
+func (p *playlist) isUnchanged(r Request, origin proxy.Fingerprint, text []byte) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.views[r.Audience]
+	if v == nil || p.Run > 0 || p.Origin != origin || v.text != string(text) {
+		return false
+	}
+	p.seen, v.seen, v.failed = r.Sent, r.Sent, false
+	return true
+}
+
+// advance stores a playlist and returns the window to serve; nil: the origin's own.
+func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *view) *window {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now, origin, before := time.Now(), fresh.last().Origin, p.views[r.Audience]
+	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
+		if p.isLate(r, origin) || !p.restart(fresh.window, server) {
+			return before.stored()
+		}
+		p.began = now
+	}
+	p.Origin, p.Server, p.Relayed, p.seen = origin, server, fresh.isRelayed(), now
+	p.renumber(fresh.window)
+	fresh.seen, fresh.advanced = now, now
+	switch {
+	case before == nil:
+	case fresh.next() < before.next(): // responses arrived out of order
+		fresh = before
+	default:
+		if fresh.next() == before.next() {
+			fresh.advanced = before.advanced
+		}
+		p.join(before.window, fresh.window, t.config.IsUp)
+	}
+	if t.store(p, r.Audience, fresh); p.Run == 0 {
+		return nil
+	}
+	return fresh.window
+}
+
+func (v *view) stored() *window {
+	if v == nil {
+		return nil
+	}
+	return v.window
+}
+
+// isRelayed reports whether a peer has written the playlist: it has our hints.
+func (v *view) isRelayed() bool { return strings.Contains(v.last().URI, "srsx=") }
+
+func (w *window) targets(n int) time.Duration { return time.Duration(n*w.Target) * time.Second }
+
+func (p *playlist) hasMoved(fresh *view) bool {
+	return p.Next > 0 && fresh.last().Origin != p.Origin && (!p.Relayed || !fresh.isRelayed())
+}
+
+// isLate reports whether the former origin answers a request from the time of the move. A peer
+// may hear of a move a moment after the others.
+func (p *playlist) isLate(r Request, origin proxy.Fingerprint) bool {
+	const lag = 250 * time.Millisecond
+	return len(p.Former) > 0 && origin == p.Former[0].Origin && r.Sent.Before(p.began.Add(lag))
+}
+
+// hasRestarted reports whether the origin's numbers went back. A late response or a lagging cache
+// does not count.
+func (p *playlist) hasRestarted(r Request, fresh *view) bool {
+	next, before := fresh.next()+p.Offset, p.views[r.Audience]
+	if next <= p.Start {
+		return true
+	}
+	if before == nil || next >= before.next() || r.Sent.Before(before.advanced) {
+		return false
+	}
+	const maxLag = 2 // segments
+	lags := before.next()-next <= maxLag && time.Since(before.advanced) < before.targets(3)
+	return !lags || fresh.first() == 0 && !p.Relayed
+}
+
+// Missing returns the last playlist in place of one that an origin does not have yet. It
+// returns nil if the stream was on that origin all along: then it has ended.
+func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerprint) []Section {
+	p := t.find(r.Playlist)
+	if p == nil && t.config.AskPeers != nil {
+		p = t.add(r.Playlist)
+	}
+	if p == nil {
+		return nil
+	}
+	t.consult(ctx, p, r, func() bool {
+		v := p.views[r.Audience]
+		if v == nil { // names that do not exist must not use up the questions
+			return time.Since(p.asked) > time.Second && t.questions.Tokens() > questionBurst/2
+		}
+		return v.last().Origin != origin && (!v.failed || v.failedAt != origin)
+	})
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.views[r.Audience]
+	if v == nil || !v.failed && v.last().Origin == origin {
+		return nil
+	}
+	if v.failed, v.failedAt = true, origin; v.ended() || time.Since(v.seen) > max(t.config.Hold, v.targets(3)) {
+		return nil
+	}
+	if v.Context && r.Context == "" {
+		// SRS answers a new viewer with a master that leads to a context, and takes any context.
+		text := "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n" + r.Self + "hls_ctx=" + strings.ToLower(rand.Text()[:8]) + "\n"
+		return []Section{{Text: []byte(text), Origin: origin}}
+	}
+	if last := v.last(); last.Run == 0 && v.skipped == 0 && v.text != "" {
+		return []Section{{Text: withContext([]byte(v.text), r.Context), Origin: last.Origin}}
+	}
+	return v.render(r.Context)
+}
+
+// Failed returns the last playlist when no origin is reachable, or nil.
+func (t *Tracker) Failed(ctx context.Context, r Request) []Section {
+	return t.Missing(ctx, r, proxy.Fingerprint{})
+}
+
+// Offset returns our sequence numbers minus an origin's. renumbered is true once the stream has
+// moved. known is false until that origin has written the viewer's playlist.
+func (t *Tracker) Offset(r Request, origin proxy.Fingerprint) (offset int, renumbered, known bool) {
+	p := t.find(r.Playlist)
+	if p == nil {
+		return 0, false, true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.views[r.Audience]
+	return p.Offset, p.Run > 0, p.Next == 0 || (p.Origin == origin || p.Relayed) && (v == nil || !v.failed)
+}

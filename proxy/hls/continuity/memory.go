@@ -1,0 +1,74 @@
+package continuity
+
+import (
+	"time"
+)
+
+const (
+	// maxMemory bounds what a tracker keeps, in bytes. Beyond it further playlists pass
+	// untracked, and further audiences get the numbers without the last playlist.
+	maxMemory    = 128 << 20
+	playlistCost = 512 // bytes, beside its name
+
+	// TTLtimes after the last use.
+	viewTTL       = time.Minute // and three target durations
+	renumberedTTL = time.Hour   // a paused player comes back
+	sweepInterval = 10 * time.Second
+)
+
+func (t *Tracker) find(name string) *playlist {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	p := t.playlists[name]
+	if p != nil {
+		p.used = time.Now()
+	}
+	return p
+}
+
+// add returns a playlist, which may be new; nil: there is no room.
+func (t *Tracker) add(name string) *playlist {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.playlists[name] == nil && t.used.Load() < maxMemory {
+		t.playlists[name] = &playlist{views: make(map[string]*view), used: time.Now()}
+		t.used.Add(int64(playlistCost + len(name)))
+	}
+	return t.playlists[name]
+}
+
+// store replaces the view of an audience, or removes it if v is nil or does not fit. p.mu is held.
+func (t *Tracker) store(p *playlist, audience string, v *view) {
+	if old := p.views[audience]; old != nil {
+		t.used.Add(-int64(old.size()))
+		delete(p.views, audience)
+	}
+	const room = maxMemory * 3 / 4 // the rest is for numbers, which matter more
+	if v != nil && t.used.Load() < room {
+		t.used.Add(int64(v.size()))
+		p.views[audience] = v
+	}
+}
+
+// Sweep forgets unused playlists. Calling it often is cheap.
+func (t *Tracker) Sweep(now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now.Sub(t.swept) < sweepInterval {
+		return
+	}
+	t.swept = now
+	for name, p := range t.playlists {
+		p.mu.Lock()
+		for audience, v := range p.views {
+			if time.Since(v.seen) > viewTTL+v.targets(3) {
+				t.store(p, audience, nil)
+			}
+		}
+		if idle := time.Since(p.used); len(p.views) == 0 && (idle > renumberedTTL || p.Run == 0 && idle > sweepInterval) {
+			delete(t.playlists, name)
+			t.used.Add(-int64(playlistCost + len(name)))
+		}
+		p.mu.Unlock()
+	}
+}

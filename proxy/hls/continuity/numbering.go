@@ -1,0 +1,127 @@
+package continuity
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// numbering maps the sequence numbers of a playlist's present run to those that players see. A
+// run is what one origin writes until the stream moves or starts again. All viewers and all
+// peers share it.
+type numbering struct {
+	Run    int               `json:"run"` // 0: the first, whose numbers stay as they are
+	Origin proxy.Fingerprint `json:"origin"`
+	Server lb.OriginID       `json:"server"` // of Origin; it stays when that restarts
+	// Relayed is true if Origin is a peer. All peers use the same numbers.
+	Relayed bool `json:"relayed"`
+
+	Start  int `json:"start"`  // our number of the run's first segment
+	Offset int `json:"offset"` // our numbers minus the origin's
+	Next   int `json:"next"`   // our first unused number; 0: no playlist was seen
+
+	// Discontinuity sequence numbers of the run's first segment, and of the last one seen.
+	FirstDiscontinuity int `json:"first_discontinuity"`
+	LastDiscontinuity  int `json:"last_discontinuity"`
+
+	Former []formerRun `json:"former,omitempty"` // newest first
+}
+
+// formerRun is where an origin was left. It may still list those segments when the stream
+// comes back, or when it has restarted.
+type formerRun struct {
+	Origin proxy.Fingerprint `json:"origin"`
+	Server lb.OriginID       `json:"server"`
+	Next   int               `json:"next"` // in its own numbers
+}
+
+// isAhead reports whether n knows more than other.
+func (n numbering) isAhead(other numbering) bool {
+	return cmp.Or(n.Run-other.Run, n.Next-other.Next) > 0
+}
+
+// restart begins a run with the segments of w. It reports false if w has none that is new.
+func (n *numbering) restart(w *window, server lb.OriginID) bool {
+	const remembered = 8
+	origin, first := w.last().Origin, w.first()
+	former := append([]formerRun{{n.Origin, n.Server, n.Next - n.Offset}}, n.Former[:min(len(n.Former), remembered)]...)
+	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
+	if at >= 0 && origin != n.Origin && w.next() >= former[at].Next {
+		first = max(first, former[at].Next)
+		// The origin closed one more segment when the publisher left. A new one would be marked.
+		if old := w.between(former[at].Next, former[at].Next+1); len(old) > 0 && !old[0].Marked {
+			first++
+		}
+	}
+	if first == w.next() {
+		return false
+	}
+	*n = numbering{
+		Run: n.Run + 1, Origin: origin, Start: n.Next, Offset: n.Next - first, Next: n.Next,
+		FirstDiscontinuity: n.LastDiscontinuity + 1, LastDiscontinuity: n.LastDiscontinuity + 1,
+		Former: former,
+	}
+	return true
+}
+
+// renumber gives our numbers to a window of the present run, which has a segment from Start on.
+func (n *numbering) renumber(w *window) {
+	if n.Run > 0 {
+		w.Segments = w.between(n.Start-n.Offset, w.next())
+		// Discontinuities count from a segment that we know: SRS and nginx-rtmp write no
+		// EXT-X-DISCONTINUITY-SEQUENCE.
+		known := min(max(n.Next-1-n.Offset-w.first(), 0), len(w.Segments)-1)
+		shift := n.LastDiscontinuity - w.Segments[known].Discontinuity
+		if w.first()+n.Offset == n.Start {
+			shift, w.Segments[0].Marked = n.FirstDiscontinuity-w.Segments[0].Discontinuity, true
+		} else if w.first()+n.Offset >= n.Next && w.Segments[0].Marked {
+			shift++
+		}
+		for i := range w.Segments {
+			s := &w.Segments[i]
+			s.Sequence, s.Discontinuity, s.Run = s.Sequence+n.Offset, s.Discontinuity+shift, n.Run
+		}
+	}
+	if w.unused() >= n.Next {
+		n.Next, n.LastDiscontinuity = w.unused(), w.last().Discontinuity
+	}
+}
+
+// join prepends the segments of the previous window that players still need: those that a delta
+// update skips, and those of former runs until the new origin has filled its playlist.
+func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
+	if n.Run > 0 {
+		w.Target, w.Version, w.Length = max(w.Target, before.Target), max(w.Version, before.Version), before.Length
+	}
+	if before.last().Run != n.Run {
+		w.Length = len(before.Segments)
+	}
+	if before.next() < w.first() || before.ended() && !w.ended() {
+		return
+	}
+	from := w.first() - w.skipped
+	if n.Run > 0 && w.first() == n.Start {
+		if from = w.next() - w.Length; strings.Contains(w.Head, "PLAYLIST-TYPE:EVENT") {
+			from = 0
+		}
+	}
+	carried := before.between(from, w.first())
+	for i, s := range slices.Backward(carried) {
+		isLastOfRun := s.Run != n.Run && (i == len(carried)-1 || carried[i+1].Run != s.Run)
+		// An origin that starts again overwrites its files, and no tag ends a map.
+		if isLastOfRun && (s.Origin == n.Origin || !isUp(s.Origin) || s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP")) {
+			carried = carried[i+1:]
+			break
+		}
+	}
+	if len(carried) > 0 {
+		w.Segments = slices.Concat(carried, w.Segments)
+		for i := range carried { // else each keeps the whole text of an earlier playlist in memory
+			s := &w.Segments[i]
+			s.Tags, s.URI = strings.Clone(s.Tags), strings.Clone(s.URI)
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package continuity
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"srsx/proxy"
+)
+
+// Section is a range of lines in a playlist whose URIs lead to one origin.
+type Section struct {
+	Text   []byte
+	Origin proxy.Fingerprint
+	// Run counts how often the stream had started again; 0: never. Each run uses the same
+	// names, so the URIs need it to keep caches from mixing them up.
+	Run int
+}
+
+// render writes the playlist for a viewer with that hls_ctx.
+func (w *window) render(context string) (sections []Section) {
+	const minVersion = 3 // has IV and fractions of seconds
+	first := w.Segments[0]
+	if first.Marked {
+		first.Discontinuity--
+	}
+	text := fmt.Appendf(nil, "#EXTM3U\n#EXT-X-VERSION:%d\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-TARGETDURATION:%d\n",
+		max(w.Version, minVersion), first.Sequence, w.Target)
+	if first.Discontinuity > 0 {
+		text = fmt.Appendf(text, "#EXT-X-DISCONTINUITY-SEQUENCE:%d\n", first.Discontinuity)
+	}
+	text = append(text, w.Head...)
+	finish := func(last segment) {
+		sections, text = append(sections, Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run}), nil
+	}
+	for i, s := range w.Segments {
+		if before := w.Segments[max(i-1, 0)]; before.Run != s.Run {
+			if finish(before); before.has("#EXT-X-KEY") {
+				text = append(text, "#EXT-X-KEY:METHOD=NONE\n"...)
+			}
+		} else if i > 0 {
+			s.Inherited = nil
+		}
+		text = s.append(text)
+	}
+	text = appendTags(text, w.Trailer, "")
+	finish(w.last())
+	return sections
+}
+
+var contextParameter = regexp.MustCompile(`hls_ctx=[^&"\s]*`)
+
+// withContext puts a viewer's own hls_ctx in place of the one that a text was fetched with.
+func withContext(text []byte, context string) []byte {
+	if context == "" {
+		return text
+	}
+	return contextParameter.ReplaceAllLiteral(text, []byte("hls_ctx="+url.QueryEscape(context[:min(len(context), maxContext)])))
+}
+
+const maxContext = 64 // bytes; SRS makes 8
+
+// has reports whether a key or map applies to the segment.
+func (s segment) has(tag string) bool {
+	return strings.Contains(s.Tags, tag) || slices.ContainsFunc(s.Inherited, func(line string) bool { return strings.HasPrefix(line, tag) })
+}
+
+func (s segment) append(text []byte) []byte {
+	if s.Marked {
+		text = append(text, "#EXT-X-DISCONTINUITY\n"...)
+	}
+	for _, line := range s.Inherited {
+		text = append(append(text, line...), '\n')
+	}
+	text = appendTags(text, s.Tags, "#EXT-X-DISCONTINUITY")
+	if s.Key != "" && s.IV != s.Sequence {
+		text = fmt.Appendf(text, "%s,IV=0x%032x\n", s.Key, s.IV)
+	}
+	if s.Range != "" {
+		text = append(append(text, s.Range...), '\n')
+	}
+	return append(append(text, s.URI...), '\n')
+}
+
+// appendTags copies lines, without one tag and those that render writes itself. Rendition
+// reports go too: they have the origin's numbers.
+func appendTags(text []byte, lines, except string) []byte {
+	for line := range strings.Lines(lines) {
+		line = strings.TrimSpace(line)
+		switch tag, _, _ := strings.Cut(line, ":"); tag {
+		case "", except, "#EXTM3U", "#EXT-X-VERSION", "#EXT-X-TARGETDURATION", "#EXT-X-MEDIA-SEQUENCE",
+			"#EXT-X-DISCONTINUITY-SEQUENCE", "#EXT-X-BYTERANGE", "#EXT-X-SKIP", "#EXT-X-RENDITION-REPORT":
+		default:
+			if !isHeadTag(tag) {
+				text = append(append(text, line...), '\n')
+			}
+		}
+	}
+	return text
+}

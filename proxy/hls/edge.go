@@ -1,0 +1,251 @@
+package hls
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/hls/cache"
+	"srsx/proxy/http1"
+)
+
+// errTooFarAhead refuses a blocking reload (rfc8216bis section 6.2.5.2).
+var errTooFarAhead = proxy.Refusal{Status: http.StatusBadRequest, Reason: "the playlist is far from there"}
+
+// lookup is the result of a cache lookup. The caller must release the item, also after an error.
+type lookup struct {
+	*entry // nil after an error
+
+	item *cacheItem
+	hit  bool
+	err  error
+}
+
+func (r *request) serveFromCache(w *http1.Writer) error {
+	found := r.lookUp()
+	defer found.item.Release()
+	switch {
+	case r.mustBypass(found):
+		return r.bypassCache(w)
+	case found.err != nil:
+		return found.err
+	case found.status != http.StatusOK:
+		w.Refuse(http1.OriginRefusal(found.status))
+		return nil
+	}
+	if err := r.admit(w); err != nil {
+		return err
+	}
+	if found.unsized {
+		if err := r.checkUnsized(); err != nil {
+			return err
+		}
+	}
+	w.Header = append(w.Header, found.header...)
+	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
+	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))
+	if r.isPlaylist {
+		return r.sendPlaylist(w, found)
+	}
+	return r.sendSegment(w, found)
+}
+
+// lookUp finds the file or fetches it. Blocking reloads for one position share one request,
+// which upstream holds until it has that position.
+func (r *request) lookUp() lookup {
+	if !r.isPlaylist {
+		return r.getShared()
+	}
+	at := r.reload
+	found := r.latestPlaylist(at)
+	switch {
+	case found.err != nil, !found.media.mustWait(at):
+		return found
+	case found.media.isTooFarAhead(at):
+		return lookup{item: found.item, err: errTooFarAhead}
+	}
+	found.item.Release()
+	res, previous := r.resource, found.entry
+	return r.get(res.key+separator+withReload("", at), func(ctx context.Context, item *cacheItem, _ *entry) error {
+		return res.fillPlaylist(ctx, item, previous, at)
+	})
+}
+
+// latestPlaylist returns a fresh playlist. For a blocking reload a recent one is enough: if it
+// has the position already, the viewer lags and will reload at once.
+func (r *request) latestPlaylist(at *position) lookup {
+	if at != nil {
+		if item, ok := r.server.cache.Find(r.resource.key); ok {
+			e, _ := item.Wait(r.Context()) // it is complete
+			if e.isRecent() && !e.media.isTooFarAhead(at) {
+				return lookup{entry: e, item: item, hit: true}
+			}
+			item.Release()
+		}
+	}
+	found := r.getShared()
+	if found.err != nil || found.preloadKey == "" {
+		return found
+	}
+	// Once the announced part is complete, some players reload to learn the next one.
+	part, complete := r.server.cache.Find(found.preloadKey)
+	if !complete {
+		return found
+	}
+	part.Release()
+	found.item.Expire()
+	found.item.Release()
+	return r.getShared()
+}
+
+// getShared returns the item that all viewers share. If its fetch failed because of another
+// viewer's token or limits, this viewer gets a fetch of its own.
+func (r *request) getShared() lookup {
+	res := r.resource
+	found := r.get(res.key, res.fill)
+	otherRefused := found.err == nil && found.status >= http.StatusBadRequest &&
+		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == ""
+	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
+	if !otherRefused && !otherLimited {
+		return found
+	}
+	found.item.Release()
+	return r.get(res.key+separator+res.viewerQuery+separator+r.Client.Addr().String(), res.fill)
+}
+
+func (r *request) get(key string, fill cache.Fetch[*entry]) (found lookup) {
+	found.item, found.hit = r.server.cache.Get(r.Context(), key, fill)
+	found.entry, found.err = found.item.Wait(r.Context())
+	return found
+}
+
+func (r *request) mustBypass(found lookup) bool {
+	switch {
+	case r.isPlaylist:
+		return false
+	case found.err != nil:
+		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, cache.ErrTooLong)
+	default: // only upstream can resolve a range of a growing body
+		return found.item.Size() < 0 && r.Header.Get("Range") != ""
+	}
+}
+
+// bypassCache relays a segment for this viewer alone.
+func (r *request) bypassCache(w *http1.Writer) error {
+	if err := r.admit(w); err != nil {
+		return err
+	}
+	s := r.server
+	pull, err := r.resource.enterPull(r.Context())
+	if err != nil {
+		return err
+	}
+	defer s.pulls.leave(pull)
+	response, _, err := s.fetch(r.Context(), pull, r.hint, s.config.Client.Forward(r.Request, r.resource.query))
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	s.config.Metrics.bypasses.Inc()
+	response.Header.Set("X-Cache", "BYPASS")
+	return r.relaySegment(w, response)
+}
+
+func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
+	r.server.viewers.setTarget(r.session, found.media.target)
+	if found.master != nil {
+		return r.sendMaster(w, found)
+	}
+	body := found.item.NewReader(r.Context())
+	w.Length = found.fullSize
+	if r.params.Has(paramSkip) && found.item.Size() > found.fullSize {
+		w.Length = found.item.Size() - found.fullSize
+		_, _ = body.Seek(found.fullSize, io.SeekStart) // it is in range
+	}
+	return sendBody(w, body, w.Length)
+}
+
+// sendMaster sends a master playlist with the viewer's own query in each URI.
+func (r *request) sendMaster(w *http1.Writer, found lookup) error {
+	text, err := io.ReadAll(found.item.NewReader(r.Context()))
+	if err != nil {
+		return err
+	}
+	own := *found.master
+	if own.viewerQuery = r.resource.viewerQuery; own.viewerQuery != "" {
+		w.Header.Set("Cache-Control", privateCache)
+	}
+	if text, err = own.appendAll(nil, text); err != nil {
+		return err
+	}
+	w.Length = int64(len(text))
+	_, err = w.Write(text)
+	return err
+}
+
+func (r *request) sendSegment(w *http1.Writer, found lookup) error {
+	body, size := found.item.NewReader(r.Context()), found.item.Size()
+	switch {
+	case size < 0 && w.HasBody():
+		return w.Copy(body)
+	case size < 0, !isConditional(r.Header):
+		w.Length = size
+		return sendBody(w, body, size)
+	}
+	modified, _ := http.ParseTime(found.header.Get("Last-Modified"))
+	out := &rangeWriter{ResponseWriter: w.Standard(), to: w, body: body}
+	http.ServeContent(out, r.Request.Request, "", modified, body)
+	return out.err
+}
+
+// isConditional reports whether a request has a range or a precondition.
+func isConditional(h http.Header) bool {
+	for name := range h {
+		if name == "Range" || strings.HasPrefix(name, "If-") {
+			return true
+		}
+	}
+	return false
+}
+
+// rangeWriter lets [http.ServeContent] use sendBody. FFmpeg requests each segment as a range.
+type rangeWriter struct {
+	http.ResponseWriter
+
+	to   *http1.Writer
+	body *cache.Reader
+	err  error // ServeContent drops it
+}
+
+func (w *rangeWriter) ReadFrom(from io.Reader) (int64, error) {
+	if part, ok := from.(*io.LimitedReader); ok && part.R == w.body {
+		w.err = sendBody(w.to, w.body, part.N)
+		return part.N, w.err
+	}
+	return io.Copy(w.ResponseWriter, from)
+}
+
+// sendBody sends size bytes of a cached body, which may still be arriving.
+func sendBody(w *http1.Writer, body *cache.Reader, size int64) error {
+	for size > 0 && w.HasBody() {
+		piece, err := body.Next(size)
+		if err != nil {
+			return err
+		}
+		if size -= piece.Size; piece.File != nil {
+			err = w.SendFile(piece.File, piece.Offset, piece.Size)
+		} else if _, err = w.Write(piece.Bytes); err == nil && size > 0 {
+			err = w.Flush()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package hls
+
+import (
+	"bytes"
+	"encoding/base64"
+	"os"
+	"path"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+func TestHintsAreBoundToKeyAndPath(t *testing.T) {
+	key, foreign := HintKey{1}, HintKey{2}
+	print := proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "1"})
+	stream := lb.Stream{VHost: lb.DefaultVHost, App: "a/b", Name: "s"}
+	now := time.Now()
+	encoded := key.sign(print, stream, "/live", now)
+	if got, ok := key.verify(encoded, "/live/x", now); !ok || got != (hint{origin: print, stream: stream, fresh: true}) {
+		t.Errorf("verify = %+v, %v; want %x, %v, fresh", got, ok, print, stream)
+	}
+	changed := []byte(encoded)
+	changed[15] ^= 1
+	for name, c := range map[string]struct {
+		key          HintKey
+		encoded, uri string
+	}{
+		"another path": {key, encoded, "/other/x"},
+		"another key":  {foreign, encoded, "/live/x"},
+		"a change":     {key, string(changed), "/live/x"},
+		"no end":       {key, encoded[:len(encoded)-2], "/live/x"},
+		"nothing":      {key, "", "/live/x"},
+	} {
+		if _, ok := c.key.verify(c.encoded, c.uri, now); ok {
+			t.Errorf("a hint with %s is believed", name)
+		}
+	}
+	if proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "2"}) == print {
+		t.Error("two incarnations have one fingerprint")
+	}
+}
+
+// A segment keeps its URI from one refresh to the next, also across peers whose
+// clocks differ a little.
+func TestHintsAreStable(t *testing.T) {
+	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
+	start := time.Unix(0, 0).Add(1000 * hintTTL)
+	first := key.sign(proxy.Fingerprint{}, stream, "/a", start)
+	for _, later := range []time.Duration{time.Second, time.Hour, hintTTL - time.Second} {
+		if key.sign(proxy.Fingerprint{}, stream, "/a", start.Add(later)) != first {
+			t.Errorf("the hint differs %s later", later)
+		}
+	}
+	end := start.Add(hintTTL - time.Second)
+	if r, ok := key.verify(key.sign(proxy.Fingerprint{}, stream, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.fresh {
+		t.Error("a hint made at the end of a step lives shorter than hintTTL")
+	}
+}
+
+// A player that stays for days asks for one variant all the time: its hint says
+// no more where the stream is, but still which one it is.
+func TestExpiredHintStillNamesItsStream(t *testing.T) {
+	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
+	now := time.Now()
+	r, ok := key.verify(key.sign(proxy.Fingerprint{1}, stream, "/a", now), "/a/x", now.Add(100*hintTTL))
+	if !ok || r.fresh || r.stream != stream {
+		t.Errorf("verify = %+v, %v; want the stream, not fresh", r, ok)
+	}
+}
+
+func TestHintKeyIsKept(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "key")
+	made, err := LoadHintKey(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again, err := LoadHintKey(file)
+	if err != nil || again != made || made == (HintKey{}) {
+		t.Errorf("LoadHintKey = %x, %v; want the same key as before", again, err)
+	}
+	info, err := os.Stat(file)
+	if err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("mode of the key's file = %v, %v; want 0600", info, err)
+	}
+	if err = os.WriteFile(file, []byte("short"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err = LoadHintKey(file); err == nil {
+		t.Error("a key of 5 bytes is taken")
+	}
+}
+
+func FuzzHint(f *testing.F) {
+	key := HintKey{1}
+	signed := key.sign(proxy.Fingerprint{}, lb.Stream{VHost: "v", App: "a", Name: "n"}, "/", time.Unix(1, 0))
+	f.Add(signed, "/x")
+	f.Add(signed+"\n", "/x")
+	f.Add(key.seal(hint{stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "1", query: "a=b"}, "/x", time.Unix(1, 0)), "/x")
+	f.Fuzz(func(t *testing.T, encoded, uri string) {
+		r, ok := key.verify(encoded, uri, time.Unix(1, 0))
+		if !ok {
+			return
+		}
+		// Only what this key signed is believed, so it can be signed again.
+		again := key.sign(r.origin, r.stream, path.Dir(uri), time.Unix(1, 0))
+		if r.run != "" {
+			again = key.seal(r, uri, time.Unix(1, 0))
+		}
+		if again != encoded {
+			t.Fatalf("%q is believed to be %+v; signed again it is %q", encoded, r, again)
+		}
+	})
+}
+
+// The query of what an edge names is the origin's own: nobody else can make up one that is
+// asked upstream, or move one to another name.
+func TestSealedHintsAreForOneURI(t *testing.T) {
+	key, stream, now := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}, time.Now()
+	want := hint{origin: proxy.Fingerprint{1}, stream: stream, fresh: true, run: "7", query: "hls_ctx=x&id=1"}
+	encoded := key.seal(want, "/a/n-1.ts", now)
+	if got, ok := key.verify(encoded, "/a/n-1.ts", now); !ok || got != want {
+		t.Errorf("verify = %+v, %v; want what was sealed", got, ok)
+	}
+	if _, ok := key.verify(encoded, "/a/n-2.ts", now); ok {
+		t.Error("the hint of one segment is believed for another")
+	}
+	text, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil || bytes.Contains(text, []byte("hls_ctx")) {
+		t.Errorf("the hint %q tells the query, in which a token may be", text)
+	}
+	if again := key.seal(want, "/a/n-1.ts", now); again != encoded {
+		t.Error("the same URI has another hint in the next playlist")
+	}
+}
+
+// Released peers produce these values.
+func TestHintFormatIsStable(t *testing.T) {
+	key, now := HintKey{1}, time.Unix(1e9, 0)
+	h := hint{origin: proxy.Fingerprint{2}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "7", query: "q=1"}
+	signed := key.sign(h.origin, h.stream, "/a", now)
+	for got, want := range map[string]string{
+		signed:                        "AQIAAAAAAAAAO5tZwHYvYS9uXJjgR2VxnUCgClpkFXfVGA",
+		key.seal(h, "/a/x1.ts", now):  "_gIAAAAAAAAAO5tZwBLb8qOrZjrLuLY6lmG12kc2qT9GJrhq3DOH4A",
+		key.prove(signed, "/a/x1.ts"): "niARXXzhigwpOK4_Bt1AKg",
+	} {
+		if got != want {
+			t.Errorf("got %s; want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package hls
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/hls/cache"
+	"srsx/proxy/http1"
+)
+
+const (
+	errorTTL   = time.Second
+	guessedTTL = 10 * time.Second // without a run, the name may soon mean other media
+	segmentTTL = time.Hour        // space runs out sooner
+
+	// maxWrongGuesses limits the unlisted, missing names that reach upstream, per stream and second.
+	maxWrongGuesses = 20
+)
+
+var (
+	errUncacheable    = errors.New("response is not for a shared cache")
+	errTooManyGuesses = fmt.Errorf("%w: too many requests for missing files", errNoSegment)
+)
+
+type cacheItem = cache.Item[*entry]
+
+// entry describes a cached response. It is immutable once it is in the cache.
+type entry struct {
+	stream      lb.Stream
+	status      int          // only 200 has a body
+	header      http1.Header // for viewers
+	created     time.Time    // at the origin
+	unsized     bool         // a segment that came without a length
+	viewerQuery string       // of the viewer that caused the fetch
+
+	// Playlists only.
+	media      mediaInfo
+	run        string    // see hint
+	query      string    // that upstream answered
+	fullSize   int64     // bytes of the full playlist; a delta update may follow in the body
+	master     *rewriter // a master playlist is rewritten for each viewer
+	preloadKey string    // cache key of the announced part, if any
+}
+
+// resource is a file as an edge fetches it for all viewers. It is immutable, because a fetch may
+// outlive the request that started it.
+type resource struct {
+	server *Server
+	stream lb.Stream
+	file   *url.URL // only the path
+	hint   hint
+	guess  bool   // a segment without a hint
+	query  string // for upstream
+	key    string // in the cache
+	fill   cache.Fetch[*entry]
+
+	// Of the viewer. Its limits apply if the stream is new here.
+	client      netip.AddrPort
+	hops        string
+	viewerQuery string
+}
+
+func newResource(r *request) *resource {
+	res := &resource{
+		server: r.server, stream: r.stream, file: &url.URL{Path: r.URL.Path, RawPath: r.URL.RawPath},
+		hint: r.hint, query: r.hint.query, key: cacheKey(r.stream, r.hint.run, r.URL.Path, r.hint.query),
+		client: r.Client, hops: r.Header.Get(proxy.HopHeader), viewerQuery: viewerQuery(r.URL.RawQuery),
+	}
+	if !r.hinted {
+		res.query, res.guess = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery), !r.isPlaylist
+	}
+	res.query = without(res.query, paramRun+"=") // the hint of an upstream peer stays
+	res.fill = res.fillSegment
+	if r.isPlaylist {
+		res.hint.fresh = false // a playlist comes from the stream's current origin
+		res.fill = func(ctx context.Context, item *cacheItem, previous *entry) error {
+			return res.fillPlaylist(ctx, item, previous, nil)
+		}
+	}
+	return res
+}
+
+// cacheKey names a file. query is the one that the origin wrote in its playlist.
+func cacheKey(stream lb.Stream, run, file, query string) string {
+	return strings.Join([]string{stream.VHost, run, file, resourceQuery(query)}, separator)
+}
+
+// enterPull joins or opens the stream's upstream session. The caller must leave it.
+func (r *resource) enterPull(ctx context.Context) (*session, error) {
+	s := r.server
+	return s.pulls.enter(ctx, sessionKey{stream: r.stream}, s.isCurrent, func(ctx context.Context) (proxy.Session, error) {
+		return s.config.Upstream.Open(ctx, proxy.Request{Stream: r.stream, Protocol: lb.HTTP, Kind: "pull", Client: r.client, Admitted: true})
+	})
+}
+
+// fetch requests the file from an offset on.
+func (r *resource) fetch(ctx context.Context, pull *session, query string, offset int64) (*http1.Response, lb.Origin, error) {
+	if r.guess && pull.wrongGuesses.Tokens() < 1 {
+		return nil, lb.Origin{}, errTooManyGuesses
+	}
+	out := r.server.config.Client.Pull(r.stream, r.file, query, r.hops)
+	if offset > 0 {
+		out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	}
+	if r.hint.run != "" || strings.Contains(query, paramSegment+"=") {
+		pull.allowBlocking(out)
+	}
+	response, origin, err := r.server.fetch(ctx, pull, r.hint, out)
+	if err == nil && response.Status >= http.StatusBadRequest && r.guess {
+		pull.wrongGuesses.Allow()
+	}
+	return response, origin, err
+}
+
+// newEntry describes a response, without upstream's caching headers.
+func (r *resource) newEntry(response *http1.Response) *entry {
+	e := &entry{stream: r.stream, status: response.Status, created: time.Now(), viewerQuery: r.viewerQuery}
+	if age, err := strconv.ParseUint(response.Header.Get("Age"), 10, 31); err == nil { // RFC 9111 section 4.2.3
+		e.created = e.created.Add(-min(time.Duration(age)*time.Second, 24*time.Hour))
+	}
+	if e.status == http.StatusOK {
+		e.header = response.AppendHeader(nil)
+		e.header.Del("Accept-Ranges", "Age", "Cache-Control", "Date", "Expires", "Pragma", "X-Cache")
+	}
+	if e.header.Get("Content-Type") == "" {
+		ext := path.Ext(r.file.Path)
+		known := map[string]string{".m3u8": playlistType, ".ts": "video/MP2T"}
+		e.header.Set("Content-Type", cmp.Or(known[ext], mime.TypeByExtension(ext), "application/octet-stream"))
+	}
+	return e
+}
+
+func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) error {
+	pull, err := r.enterPull(ctx)
+	if err != nil {
+		return err
+	}
+	defer r.server.pulls.leave(pull)
+	defer item.Rename(r.key) // a viewer's own fetch serves all from now on
+	response, origin, err := r.fetch(ctx, pull, r.query, 0)
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	e := r.newEntry(response)
+	switch {
+	case isLost(r.hint, origin, e.status):
+		return errSegmentLost
+	case e.status >= http.StatusBadRequest:
+		return item.Begin(e, 0, errorTTL)
+	case e.status != http.StatusOK, slices.ContainsFunc(response.Header, forbidsSharing):
+		return errUncacheable
+	}
+	ttl, control := segmentTTL, maxAge(segmentTTL)+", immutable"
+	if r.hint.run == "" {
+		ttl, control = guessedTTL, maxAge(guessedTTL)
+	}
+	e.header.Add("Cache-Control", control)
+	e.header.Add("Accept-Ranges", "bytes")
+	e.unsized = response.Length < 0
+	if err = item.Begin(e, response.Length, ttl); err != nil {
+		return err
+	}
+	return r.download(ctx, pull, item, response)
+}
+
+// download copies a body. It resumes a broken transfer by a range request, unnoticed by viewers.
+func (r *resource) download(ctx context.Context, pull *session, to io.Writer, response *http1.Response) error {
+	const maxTries = 3
+	size, offset := response.Length, int64(0)
+	for try := 1; ; try++ {
+		n, copyErr := io.Copy(to, response)
+		response.Close()
+		if !http1.IsOriginFailure(copyErr) || size < 0 || try == maxTries || ctx.Err() != nil {
+			return copyErr
+		}
+		offset += n
+		var err error
+		if response, _, err = r.fetch(ctx, pull, r.query, offset); err != nil {
+			return errors.Join(copyErr, err)
+		}
+		rest := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
+		if response.Status != http.StatusPartialContent || response.Header.Get("Content-Range") != rest {
+			response.Close()
+			return copyErr
+		}
+	}
+}
+
+// maxAge returns the Cache-Control for downstream caches.
+func maxAge(ttl time.Duration) string {
+	if ttl < time.Second {
+		return "no-cache"
+	}
+	return "max-age=" + strconv.Itoa(int(ttl/time.Second))
+}
+
+// forbidsSharing reports whether a field keeps a response from shared caches (RFC 9111 section 3).
+func forbidsSharing(f http1.Field) bool {
+	value := strings.ToLower(f.Value)
+	return f.Name == "Cache-Control" && (strings.Contains(value, "private") || strings.Contains(value, "no-store"))
+}

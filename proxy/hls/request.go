@@ -1,0 +1,127 @@
+package hls
+
+import (
+	"context"
+	"errors"
+	"net/url"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http1"
+)
+
+// request is a viewer's request for a playlist or a segment. "Segment" stands for any file that
+// a playlist lists, also keys and parts. It implements [http1.Handler], and a connection may
+// use it again for the player's next request (reuse.go).
+type request struct {
+	*http1.Request
+
+	server *Server
+	key    HintKey
+	params url.Values
+	reload *position // of a blocking reload, else nil
+
+	// Set by identify.
+	isPlaylist bool
+	hinted     bool // it has a valid hint
+	hint       hint
+	stream     lb.Stream
+
+	resource *resource            // at an edge
+	playlist *playlistProxy       // at a proxy, for a playlist
+	out      *http1.OriginRequest // at a proxy, once it has been sent
+
+	session    *session // from admit to the end of Serve
+	authorized *session // the last session in which it passed checkAccess
+	needsGrant bool     // the session alone does not allow it
+	series     series   // see coveredSeries
+}
+
+// Route returns the handler of a request, or nil if the request is not for HLS.
+func (s *Server) Route(from *http1.Request) http1.Handler {
+	r := &request{Request: from, server: s, key: s.config.HintKey(), params: from.URL.Query()}
+	r.reload = reloadPosition(r.params)
+	switch err := r.identify(); {
+	case errors.Is(err, errNotHLS):
+		return nil
+	case err != nil:
+		return http1.Refuse(err)
+	case s.cache != nil:
+		r.resource = newResource(r)
+	case r.isPlaylist:
+		r.playlist = newPlaylistProxy(r)
+	}
+	return r
+}
+
+func (r *request) Serve(w *http1.Writer) {
+	defer r.leave()
+	var err error
+	switch {
+	case r.resource != nil:
+		err = r.serveFromCache(w)
+	case r.playlist != nil:
+		err = r.playlist.serve(w)
+	default:
+		err = r.proxySegment(w)
+	}
+	if err == nil {
+		err = w.End()
+	}
+	if err != nil {
+		r.fail(w, err)
+	}
+}
+
+// fail refuses the request. The reason goes to the log by ending the session, if there is one.
+// A player that drops one request keeps its session.
+func (r *request) fail(w *http1.Writer, err error) {
+	if r.session == nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	if r.Context().Err() == nil || errors.Is(err, proxy.ErrSlow) {
+		r.server.viewers.end(r.session, err)
+	}
+	w.Refuse(err)
+}
+
+// admit joins or opens the viewer's session and checks access. It must precede the response.
+func (r *request) admit(w *http1.Writer) error {
+	s, shared, hookAsked := r.server, r.resource != nil, false
+	viewer, err := s.viewers.enter(r.Context(), sessionKey{r.stream, r.Client.Addr()},
+		func(open *session) bool { return shared || s.isCurrent(open) },
+		func(ctx context.Context) (proxy.Session, error) {
+			// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
+			play := r.playRequest(r.stream)
+			play.Shared, play.Admitted, hookAsked = shared, r.hint.fresh, !r.hint.fresh
+			return s.config.Opener.Open(ctx, play)
+		})
+	if err != nil {
+		return err
+	}
+	r.session = viewer
+	if hookAsked {
+		viewer.grants.add(r.grantFor(r.stream))
+	}
+	if viewer != r.authorized {
+		if err = r.checkAccess(); err != nil {
+			r.leave() // the session stays: other viewers may share it
+			return err
+		}
+		r.authorized = viewer
+		r.prepareReuse()
+	}
+	if shared {
+		s.pulls.countViewer(viewer)
+	}
+	w.Session = viewer.Session
+	return nil
+}
+
+func (r *request) leave() {
+	if r.session != nil {
+		r.server.viewers.leave(r.session)
+		r.session = nil
+	}
+}

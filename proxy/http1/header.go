@@ -1,0 +1,101 @@
+package http1
+
+import (
+	"errors"
+	"net/http"
+	"net/textproto"
+	"slices"
+	"strings"
+)
+
+// Bounds of the head (start line and header) of a request or response.
+const (
+	maxHead   = 64 << 10 // bytes
+	maxFields = 1000
+)
+
+// Field is one header line. Its name is in the form of [http.CanonicalHeaderKey].
+type Field struct{ Name, Value string }
+
+// Header is a list of fields. For a dozen fields a list is much cheaper than net/http's map.
+type Header []Field
+
+// Get returns the first value of a name, or "".
+func (h *Header) Get(name string) string {
+	for _, f := range *h {
+		if f.Name == name {
+			return f.Value
+		}
+	}
+	return ""
+}
+
+// Add appends a field.
+func (h *Header) Add(name, value string) { *h = append(*h, Field{name, value}) }
+
+// Set replaces all fields of a name.
+func (h *Header) Set(name, value string) {
+	h.Del(name)
+	h.Add(name, value)
+}
+
+// Del removes all fields of the names.
+func (h *Header) Del(names ...string) {
+	*h = slices.DeleteFunc(*h, func(f Field) bool { return slices.Contains(names, f.Name) })
+}
+
+var errField = errors.New("malformed header line, or too many")
+
+// parseHead splits a head into its start line and fields, which it appends to h. It refuses
+// folded lines and space before a colon (RFC 9112 section 5).
+func parseHead(head string, h Header) (string, Header, error) {
+	start, rest := cutLine(head)
+	for {
+		var line string
+		if line, rest = cutLine(rest); line == "" {
+			return start, h, nil
+		}
+		name, value, ok := strings.Cut(line, ":")
+		if !ok || name == "" || !isAlnumOr(name, "-!#$%&'*+.^_`|~") || hasControl(value) || len(h) == maxFields {
+			return "", nil, errField
+		}
+		h = append(h, Field{http.CanonicalHeaderKey(name), textproto.TrimString(value)})
+	}
+}
+
+func cutLine(text string) (line, rest string) {
+	line, rest, _ = strings.Cut(text, "\n")
+	return strings.TrimSuffix(line, "\r"), rest
+}
+
+// isAlnumOr reports whether text has only ASCII letters, digits and the given punctuation.
+func isAlnumOr(text, punctuation string) bool {
+	for _, c := range []byte(text) {
+		alnum := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+		if !alnum && strings.IndexByte(punctuation, c) < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+func hasControl(text string) bool {
+	for _, c := range []byte(text) {
+		if c < ' ' && c != '\t' || c == 0x7f {
+			return true
+		}
+	}
+	return false
+}
+
+// hasToken reports whether a comma-separated list has a token, in any case.
+func hasToken(list, token string) bool {
+	for list != "" {
+		var element string
+		element, list, _ = strings.Cut(list, ",")
+		if strings.EqualFold(textproto.TrimString(element), token) {
+			return true
+		}
+	}
+	return false
+}

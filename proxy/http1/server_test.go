@@ -1,0 +1,218 @@
+package http1
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// pipeListener accepts in-memory connections, so that tests can use a fake clock.
+type pipeListener struct {
+	net.Listener
+
+	conns chan net.Conn
+	once  sync.Once
+}
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	if conn, ok := <-l.conns; ok {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.conns) })
+	return nil
+}
+
+// dial connects and sends text.
+func (l *pipeListener) dial(text string) net.Conn {
+	client, server := net.Pipe()
+	l.conns <- server
+	send(client, text)
+	return client
+}
+
+func send(conn net.Conn, text string) {
+	go func() { _, _ = io.WriteString(conn, text) }()
+	synctest.Wait()
+}
+
+func serveOn(ctx context.Context, t *testing.T, ln net.Listener, route func(*Request) Handler) {
+	t.Helper()
+	s := &Server{
+		Route: route, Log: slog.New(slog.DiscardHandler),
+		HeaderTimeout: time.Minute, IdleTimeout: time.Hour, WriteTimeout: time.Minute,
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := s.Serve(ctx, ln); err != nil {
+			t.Errorf("Serve: %v", err)
+		}
+	})
+	t.Cleanup(serving.Wait)
+}
+
+func serve(ctx context.Context, t *testing.T, route func(*Request) Handler) *pipeListener {
+	t.Helper()
+	ln := &pipeListener{conns: make(chan net.Conn)}
+	serveOn(ctx, t, ln, route)
+	return ln
+}
+
+func always(serve HandlerFunc) func(*Request) Handler { return func(*Request) Handler { return serve } }
+
+func get(target string) string { return "GET " + target + " HTTP/1.1\r\nHost: h\r\n\r\n" }
+
+func readBody(conn io.Reader) (string, error) {
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	return string(body), err
+}
+
+// counter responds with the number of its runs, and takes the targets /a and /b.
+type counter struct{ runs int }
+
+func (c *counter) Serve(w *Writer) {
+	c.runs++
+	_, _ = fmt.Fprint(w, c.runs)
+}
+
+func (*counter) Reuse(target []byte) bool { return string(target) == "/a" || string(target) == "/b" }
+
+func TestHandlerIsReusedOnlyForTheSameHeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn := serve(t.Context(), t, func(*Request) Handler { return &counter{} }).dial("")
+		expect := func(request, want string) {
+			t.Helper()
+			send(conn, request)
+			if got, err := readBody(conn); got != want {
+				t.Errorf("%q: run %s, %v; want %s", request, got, err, want)
+			}
+		}
+		expect(get("/a"), "1")
+		expect(get("/c"), "1")
+		expect(get("/b")+get("/a")[:20], "2")
+		expect(get("/a")[20:], "3")
+		expect("GET /a HTTP/1.1\r\nHost: h\r\nRange: bytes=0-1\r\n\r\n", "1")
+		expect("PUT /a HTTP/1.1\r\nHost: h\r\n\r\n", "1")
+		time.Sleep(routeTTL)
+		expect(get("/a"), "1")
+	})
+}
+
+func TestReadTimeouts(t *testing.T) {
+	for sent, want := range map[string]time.Duration{"": time.Minute, get("/") + "GE": time.Minute, get("/"): time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			ln, started := serve(t.Context(), t, always(func(*Writer) {})), time.Now()
+			_, _ = io.ReadAll(ln.dial(sent))
+			if took := time.Since(started); took < want || took > want+time.Second {
+				t.Errorf("%q: closed after %s; want %s", sent, took, want)
+			}
+		})
+	}
+}
+
+func TestDrainingCompletesResponsesUntilTheContextEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		ln := serve(ctx, t, always(func(w *Writer) { _, _ = io.WriteString(w, "ok") }))
+		idle, busy, late, started := ln.dial(get("/")), ln.dial(get("/")), ln.dial(get("/")), time.Now()
+		_, _ = readBody(idle)
+		synctest.Wait()
+		_ = ln.Close()
+		_, _ = io.ReadAll(idle)
+		if all, _ := io.ReadAll(busy); !bytes.HasSuffix(all, []byte("ok")) || time.Since(started) > 0 {
+			t.Errorf("got %q after %s; want the response and the end at once", all, time.Since(started))
+		}
+		cancel()
+		synctest.Wait()
+		if _, err := readBody(late); err == nil {
+			t.Error("a connection outlives the context")
+		}
+	})
+}
+
+func TestClientNoticesAFailedResponse(t *testing.T) {
+	for name, handler := range map[string]HandlerFunc{
+		"panic":     func(*Writer) { panic("test") },
+		"too short": func(w *Writer) { w.Length = 1 },
+		"too long": func(w *Writer) {
+			w.Length = 1
+			_, _ = io.WriteString(w, "ab")
+		},
+		"late refusal": func(w *Writer) {
+			_, _ = w.Write(make([]byte, 2*bufferSize))
+			w.Refuse(ErrTimeout)
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			started := time.Now()
+			if _, err := readBody(serve(t.Context(), t, always(handler)).dial(get("/"))); err == nil || time.Since(started) > 0 {
+				t.Errorf("%s: %v after %s; want an error at once", name, err, time.Since(started))
+			}
+		})
+	}
+}
+
+func TestContextEndsWhenTheClientLeaves(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	serveOn(t.Context(), t, ln, func(r *Request) Handler {
+		return HandlerFunc(func(*Writer) {
+			if r.URL.Path == "/wait" {
+				<-r.Context().Done()
+				close(ended)
+			}
+		})
+	})
+	conn, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = io.WriteString(conn, get("/"))
+	_, _ = readBody(conn)
+	_, _ = io.WriteString(conn, get("/wait"))
+	_ = conn.Close()
+	select {
+	case <-ended:
+	case <-time.After(time.Minute):
+		t.Error("the handler still waits")
+	}
+}
+
+// An accepted head ends at the same byte for net/http.
+func FuzzRequest(f *testing.F) {
+	f.Add(get("/a?b") + "GET")
+	f.Add("GET / HTTP/1.1\r\nhost:h\r\nA: b\n\r\n c\r\n\r\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		head, _ := (&clientConn{in: []byte(text)}).scanHead()
+		r, err := parseRequest(head)
+		if err != nil {
+			return
+		}
+		in := bufio.NewReader(strings.NewReader(text))
+		_, err = http.ReadRequest(in)
+		if rest, _ := io.ReadAll(in); err != nil || head+string(rest) != text || !strings.HasPrefix(head, r.Method+" "+r.RequestURI+" ") {
+			t.Fatalf("%q has the head %q; net/http leaves %q, %v", text, head, rest, err)
+		}
+	})
+}

@@ -1,0 +1,70 @@
+// Package live serves endless HTTP bodies: FLV, TS, MP3 and AAC. A viewer gets either its own
+// connection to the origin, or a stream that an edge shares, which also works over WebSocket.
+package live
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/edge"
+	"srsx/proxy/http1"
+	"srsx/proxy/identify"
+	"srsx/proxy/relay"
+)
+
+// Server serves live streams. Set its fields before use.
+type Server struct {
+	Opener       proxy.Opener
+	VHosts       identify.VHosts
+	Client       *http1.Client
+	Engine       *relay.Engine
+	Edges        map[string]*edge.Edge // by extension; other streams are relayed
+	WriteTimeout time.Duration
+}
+
+// Serve serves one viewer. A relayed request reaches the origin with originQuery.
+func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
+	target, err := s.VHosts.IdentifyHTTP(r.Host, r.URL)
+	if err != nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	request := proxy.Request{
+		Stream: target.Stream, Protocol: lb.HTTP, Kind: strings.TrimPrefix(target.Ext, "."), Client: r.Client,
+		Host: target.Host, Query: target.Query, Page: r.Referer(), Aliases: target.Aliases,
+	}
+	if s.Edges[target.Ext] != nil {
+		request.Shared, request.Host, request.Query = true, r.Host, r.URL.RawQuery
+	}
+	session, err := s.Opener.Open(r.Context(), request)
+	if err != nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	// On success these two end the session, usually after they have returned.
+	if request.Shared {
+		err = s.serveShared(w, r, session, target)
+	} else {
+		err = s.serveRelayed(w, r, session, originQuery)
+	}
+	if err != nil {
+		fail(w, r, session, err)
+	}
+}
+
+// fail ends the response and the session.
+func fail(w *http1.Writer, r *http1.Request, session proxy.Session, err error) {
+	clientLeft := r.Context().Err() != nil
+	if cause := context.Cause(session.Context()); cause != nil && !clientLeft {
+		err = cause // this peer ended the session, and err is only the effect
+	}
+	w.Refuse(err)
+	if clientLeft && !errors.Is(err, proxy.ErrSlow) {
+		err = nil
+	}
+	session.End(err)
+}
