@@ -35,7 +35,7 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 		"nothing":      {key, "", "/live/x"},
 	} {
 		if _, ok := c.key.verify(c.encoded, c.uri, now); ok {
-			t.Errorf("a hint with %s is believed", name)
+			t.Errorf("a hint with %s is accepted", name)
 		}
 	}
 	if proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "2"}) == print {
@@ -60,8 +60,7 @@ func TestHintsAreStable(t *testing.T) {
 	}
 }
 
-// A player that stays for days asks for one variant all the time: its hint says
-// no more where the stream is, but still which one it is.
+// A player may poll one variant for days.
 func TestExpiredHintStillNamesItsStream(t *testing.T) {
 	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
 	now := time.Now()
@@ -71,7 +70,7 @@ func TestExpiredHintStillNamesItsStream(t *testing.T) {
 	}
 }
 
-func TestHintKeyIsKept(t *testing.T) {
+func TestHintKeyIsPersisted(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key")
 	made, err := LoadHintKey(file)
 	if err != nil {
@@ -104,19 +103,18 @@ func FuzzHint(f *testing.F) {
 		if !ok {
 			return
 		}
-		// Only what this key signed is believed, so it can be signed again.
+		// An accepted hint must equal its own re-encoding.
 		again := key.sign(r.origin, r.stream, path.Dir(uri), time.Unix(1, 0))
 		if r.run != "" {
 			again = key.seal(r, uri, time.Unix(1, 0))
 		}
 		if again != encoded {
-			t.Fatalf("%q is believed to be %+v; signed again it is %q", encoded, r, again)
+			t.Fatalf("%q is accepted as %+v; signed again it is %q", encoded, r, again)
 		}
 	})
 }
 
-// The query of what an edge names is the origin's own: nobody else can make up one that is
-// asked upstream, or move one to another name.
+// A client can neither forge the query for upstream nor move it to another file.
 func TestSealedHintsAreForOneURI(t *testing.T) {
 	key, stream, now := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}, time.Now()
 	want := hint{origin: proxy.Fingerprint{1}, stream: stream, fresh: true, run: "7", query: "hls_ctx=x&id=1"}
@@ -125,11 +123,11 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 		t.Errorf("verify = %+v, %v; want what was sealed", got, ok)
 	}
 	if _, ok := key.verify(encoded, "/a/n-2.ts", now); ok {
-		t.Error("the hint of one segment is believed for another")
+		t.Error("the hint of one segment is accepted for another")
 	}
 	text, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil || bytes.Contains(text, []byte("hls_ctx")) {
-		t.Errorf("the hint %q tells the query, in which a token may be", text)
+		t.Errorf("the hint %q reveals the query, which may hold a token", text)
 	}
 	if again := key.seal(want, "/a/n-1.ts", now); again != encoded {
 		t.Error("the same URI has another hint in the next playlist")

@@ -151,7 +151,7 @@ func BenchmarkPlaylist(b *testing.B) {
 	}
 }
 
-func FuzzEdition(f *testing.F) {
+func FuzzDelta(f *testing.F) {
 	f.Add([]byte("#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-SERVER-CONTROL:CAN-BLOCK-RELOAD=YES,CAN-SKIP-UNTIL=2.0\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:7\n" +
 		"#EXTINF:1,\na.ts\n#EXT-X-DATERANGE:ID=\"x\"\n#EXTINF:1,\nb.ts\n#EXTINF:1,\nc.ts\n#EXTINF:1,\nd.ts\n#EXT-X-PART:DURATION=0.2,URI=\"p\"\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -169,7 +169,7 @@ func FuzzEdition(f *testing.F) {
 	})
 }
 
-func TestDeltaLeavesOutWhatPlayersHave(t *testing.T) {
+func TestDeltaSkipsOldSegments(t *testing.T) {
 	const head = "#EXTM3U\n#EXT-X-VERSION:6\n#EXT-X-TARGETDURATION:1\n#EXT-X-SERVER-CONTROL:CAN-SKIP-UNTIL=2\n#EXT-X-MEDIA-SEQUENCE:7\n"
 	in := []byte(head + "#EXT-X-MAP:URI=\"i\"\n#EXTINF:1,\na\n#EXT-X-DATERANGE:ID=\"x\"\n#EXTINF:1,\nb\n#EXTINF:1,\nc\n#EXTINF:1,\nd\n#EXT-X-PART:URI=\"p\"\n")
 	want := strings.Replace(head, "VERSION:6", "VERSION:9", 1) + "#EXT-X-DATERANGE:ID=\"x\"\n#EXT-X-SKIP:SKIPPED-SEGMENTS=2\n#EXTINF:1,\nc\n#EXTINF:1,\nd\n#EXT-X-PART:URI=\"p\"\n"

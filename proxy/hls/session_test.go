@@ -32,15 +32,15 @@ func (f *fakeSession) End(reason error) {
 	close(f.ended) // a second End would panic
 }
 
-// openings counts the sessions that are opened.
-type openings struct {
+// fakeOpener counts the sessions that are opened.
+type fakeOpener struct {
 	mu   sync.Mutex
 	made []*fakeSession // guarded by mu
 	err  error
 	slow time.Duration
 }
 
-func (o *openings) open(ctx context.Context) (proxy.Session, error) {
+func (o *fakeOpener) open(ctx context.Context) (proxy.Session, error) {
 	time.Sleep(o.slow)
 	if o.err != nil {
 		return nil, o.err
@@ -62,21 +62,21 @@ func (f *fakeSession) over() bool {
 
 var anyKey = sessionKey{lb.Stream{VHost: "v", App: "a", Name: "n"}, netip.MustParseAddr("192.0.2.1")}
 
-func stays(*session) bool { return true }
+func alwaysUsable(*session) bool { return true }
 
-// swept returns viewers with a sweeper, for a test whose time is its own.
-func swept(t *testing.T) (*sessionTable, *openings) {
+// newSweptTable returns a table that is swept on the fake clock.
+func newSweptTable(t *testing.T) (*sessionTable, *fakeOpener) {
 	t.Helper()
 	v := newSessionTable(30 * time.Second)
 	t.Cleanup(v.close)
 	t.Cleanup(http1.StartSweep(v.sweep))
-	return v, &openings{}
+	return v, &fakeOpener{}
 }
 
-// visit is one request that takes a time.
-func visit(t *testing.T, v *sessionTable, o *openings, takes time.Duration) {
+// visit makes one request of some duration.
+func visit(t *testing.T, v *sessionTable, o *fakeOpener, takes time.Duration) {
 	t.Helper()
-	w, err := v.enter(t.Context(), anyKey, stays, o.open)
+	w, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,8 @@ func TestSessionLastsForItsHoldTimeAfterTheLastRequest(t *testing.T) {
 		0: 30 * second, 4 * second: 30 * second, 20 * second: 60 * second, 100_000 * second: time.Hour,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			v, o := swept(t)
-			w, err := v.enter(t.Context(), anyKey, stays, o.open)
+			v, o := newSweptTable(t)
+			w, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -111,7 +111,7 @@ func TestSessionLastsForItsHoldTimeAfterTheLastRequest(t *testing.T) {
 				t.Errorf("target %s: the session is still open after %s", target, hold+second)
 			}
 			if len(v.open) != 0 {
-				t.Errorf("target %s: %d viewers are kept", target, len(v.open))
+				t.Errorf("target %s: %d sessions remain", target, len(v.open))
 			}
 		})
 	}
@@ -119,7 +119,7 @@ func TestSessionLastsForItsHoldTimeAfterTheLastRequest(t *testing.T) {
 
 func TestRequestUnderWayHoldsTheSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, o := swept(t)
+		v, o := newSweptTable(t)
 		visit(t, v, o, 10*time.Minute) // a long segment on a slow line
 		if o.made[0].over() {
 			t.Error("the session ended under its request")
@@ -132,9 +132,9 @@ func TestRequestUnderWayHoldsTheSession(t *testing.T) {
 	})
 }
 
-func TestRequestsThatComeTogetherAreOneSession(t *testing.T) {
+func TestConcurrentRequestsShareASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, o := swept(t)
+		v, o := newSweptTable(t)
 		o.slow = second
 		var requests sync.WaitGroup
 		for range 100 {
@@ -149,34 +149,34 @@ func TestRequestsThatComeTogetherAreOneSession(t *testing.T) {
 
 func TestRefusedOpeningIsSharedAndForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, o := swept(t)
+		v, o := newSweptTable(t)
 		o.slow, o.err = second, lb.ErrNoOrigin
 		var requests sync.WaitGroup
 		for range 10 {
 			requests.Go(func() {
-				if _, err := v.enter(t.Context(), anyKey, stays, o.open); !errors.Is(err, lb.ErrNoOrigin) {
+				if _, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open); !errors.Is(err, lb.ErrNoOrigin) {
 					t.Errorf("enter = %v; want ErrNoOrigin", err)
 				}
 			})
 		}
 		requests.Wait()
 		if len(v.open) != 0 {
-			t.Errorf("%d viewers are kept", len(v.open))
+			t.Errorf("%d sessions remain", len(v.open))
 		}
 		o.err = nil
 		visit(t, v, o, 0)
 	})
 }
 
-// A player that leaves must not take the session from those who wait for it.
-func TestOpeningGoesOnWhenItsRequestEnds(t *testing.T) {
+// Other requests may be waiting for the session when the first player leaves.
+func TestOpeningOutlivesItsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, o := swept(t)
+		v, o := newSweptTable(t)
 		o.slow = second
 		ctx, leave := context.WithCancel(t.Context())
 		var first sync.WaitGroup
 		first.Go(func() {
-			if w, err := v.enter(ctx, anyKey, stays, o.open); err == nil {
+			if w, err := v.enter(ctx, anyKey, alwaysUsable, o.open); err == nil {
 				v.leave(w)
 			}
 		})
@@ -192,7 +192,7 @@ func TestOpeningGoesOnWhenItsRequestEnds(t *testing.T) {
 
 func TestSessionOfAMovedStreamIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, o := swept(t)
+		v, o := newSweptTable(t)
 		visit(t, v, o, 0)
 		w, err := v.enter(t.Context(), anyKey, func(*session) bool { return false }, o.open)
 		if err != nil {
@@ -207,8 +207,8 @@ func TestSessionOfAMovedStreamIsReplaced(t *testing.T) {
 
 func TestDroppedSessionSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		v, o := swept(t)
-		w, err := v.enter(t.Context(), anyKey, stays, o.open)
+		v, o := newSweptTable(t)
+		w, err := v.enter(t.Context(), anyKey, alwaysUsable, o.open)
 		if err != nil {
 			t.Fatal(err)
 		}

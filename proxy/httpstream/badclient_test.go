@@ -76,7 +76,7 @@ func TestMalformedRequestsAreRefusedAndTheConnectionEnds(t *testing.T) {
 		t.Errorf("the origin was asked for %s", seen.Request.URL)
 	}
 	if lines := p.Log.Lines("client refused", "malformed"); len(lines) == 0 {
-		t.Error("no line in the log tells of malformed requests")
+		t.Error("malformed requests are not logged")
 	}
 	before.Require(t)
 }
@@ -90,7 +90,7 @@ func (p *peer) sendMalformed(t *testing.T, sent string) (status int, err error) 
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	go func() { _, _ = io.WriteString(conn, sent) }() // the peer need not read all
 	reader := bufio.NewReader(conn)
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
@@ -162,7 +162,7 @@ func TestLoopOfPeersIsRefused(t *testing.T) {
 	}
 }
 
-func TestTargetMayBeAWholeURL(t *testing.T) {
+func TestAbsoluteTargetIsAccepted(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "media") }))
 	_, reader := p.raw(t, "GET http://cdn.example.com/live/s.flv?a=b HTTP/1.1\r\nHost: other.example.com\r\n\r\n")
@@ -176,13 +176,12 @@ func TestTargetMayBeAWholeURL(t *testing.T) {
 	}
 }
 
-// short has the timeouts that a test can wait for.
-func short(c *httpstream.Config) {
+func shortClientTimeouts(c *httpstream.Config) {
 	c.HeaderTimeout, c.IdleTimeout = time.Second, time.Second
 }
 
 func TestHeaderHasToComeInTime(t *testing.T) {
-	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: short})
+	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: shortClientTimeouts})
 	before := proxytest.Measure(t)
 	for name, next := range map[string]string{"silence": "", "a byte now and then": "x"} {
 		conn, reader := p.raw(t, strings.Repeat("G", len(next)))
@@ -191,14 +190,14 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 			_, err := reader.ReadByte()
 			ended <- err
 		}()
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(testTimeout)
 		for over := false; !over; {
 			_, _ = io.WriteString(conn, next)
 			select {
 			case err := <-ended:
 				over = true
 				if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
-					t.Errorf("%s: still connected after %s", name, patience)
+					t.Errorf("%s: still connected after %s", name, testTimeout)
 				}
 			case <-time.After(20 * time.Millisecond):
 				over = time.Now().After(deadline)
@@ -206,7 +205,7 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	proxytest.Eventually(t, "a line in the log tells of the one that sent something", func() bool {
+	proxytest.Eventually(t, "the incomplete request is logged", func() bool {
 		return len(p.Log.Lines("client refused", "incomplete request")) == 1
 	})
 	before.Require(t)
@@ -214,7 +213,7 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 
 func TestIdleConnectionIsClosed(t *testing.T) {
 	t.Parallel()
-	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: short})
+	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: shortClientTimeouts})
 	_, reader := p.raw(t, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {
@@ -245,10 +244,10 @@ func TestPlayerThatLeavesIsNoticedOnASilentStream(t *testing.T) {
 	_ = conn.Close()
 	select {
 	case <-gone:
-	case <-time.After(patience):
-		t.Errorf("upstream still open after %s", patience)
+	case <-time.After(testTimeout):
+		t.Errorf("upstream still open after %s", testTimeout)
 	}
-	proxytest.Eventually(t, "the log tells that the client was done", func() bool {
+	proxytest.Eventually(t, "the log says that the client was done", func() bool {
 		return len(p.Log.Lines("session ended", "client done")) == 1
 	})
 }

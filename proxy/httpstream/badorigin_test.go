@@ -17,9 +17,8 @@ import (
 	"srsx/test/proxytest"
 )
 
-// says is an origin that answers each request with the same bytes and then
-// closes, or stays silent until the peer does.
-func says(text string, silent bool) origintest.Script { //nolint:revive // two kinds of end
+// rawOrigin sends the same bytes for each request. Then it closes, or stays silent.
+func rawOrigin(text string, silent bool) origintest.Script { //nolint:revive // two kinds of end
 	return answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -44,26 +43,26 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 		script                  origintest.Script
 		live, segment, playlist int // statuses
 	}{
-		"never answers":         {says("", true), 504, 504, 504},
-		"closes":                {says("", false), 502, 502, 502},
-		"half a header, closes": {says("HTTP/1.1 200", false), 502, 502, 502},
-		"half a header, silent": {says("HTTP/1.1 200 OK\r\nA: b", true), 504, 504, 504},
-		"garbage":               {says("\x00\x01\x02 nonsense\r\n\r\n", false), 502, 502, 502},
-		"an endless header":     {says("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 1<<20), true), 502, 502, 502},
-		"status 000":            {says("HTTP/1.1 000 No\r\n\r\n", false), 502, 502, 502},
-		"status 999":            {says("HTTP/1.1 999 No\r\nContent-Length: 0\r\n\r\n", false), 502, 502, 502},
-		"other protocols":       {says("HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n", false), 502, 502, 502},
-		"only preliminaries":    {says(strings.Repeat("HTTP/1.1 103 Early Hints\r\n\r\n", 20), false), 502, 502, 502},
-		"half a body, closes":   {says(half, false), broken, broken, 502},
-		"half a body, silent":   {says(half, true), ok, broken, 504}, // a live stream may be silent
-		"half an error page":    {says("HTTP/1.1 404 No\r\nContent-Length: 1000\r\n\r\nhalf", true), 404, 404, 404},
-		"bad gzip":              {says("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 7\r\n\r\n#EXTM3U", false), ok, broken, 502},
+		"never answers":         {rawOrigin("", true), 504, 504, 504},
+		"closes":                {rawOrigin("", false), 502, 502, 502},
+		"half a header, closes": {rawOrigin("HTTP/1.1 200", false), 502, 502, 502},
+		"half a header, silent": {rawOrigin("HTTP/1.1 200 OK\r\nA: b", true), 504, 504, 504},
+		"garbage":               {rawOrigin("\x00\x01\x02 nonsense\r\n\r\n", false), 502, 502, 502},
+		"an endless header":     {rawOrigin("HTTP/1.1 200 OK\r\nX: "+strings.Repeat("x", 1<<20), true), 502, 502, 502},
+		"status 000":            {rawOrigin("HTTP/1.1 000 No\r\n\r\n", false), 502, 502, 502},
+		"status 999":            {rawOrigin("HTTP/1.1 999 No\r\nContent-Length: 0\r\n\r\n", false), 502, 502, 502},
+		"other protocols":       {rawOrigin("HTTP/1.1 101 Switching Protocols\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n", false), 502, 502, 502},
+		"only preliminaries":    {rawOrigin(strings.Repeat("HTTP/1.1 103 Early Hints\r\n\r\n", 20), false), 502, 502, 502},
+		"half a body, closes":   {rawOrigin(half, false), broken, broken, 502},
+		"half a body, silent":   {rawOrigin(half, true), ok, broken, 504}, // a live stream may be silent
+		"half an error page":    {rawOrigin("HTTP/1.1 404 No\r\nContent-Length: 1000\r\n\r\nhalf", true), 404, 404, 404},
+		"bad gzip":              {rawOrigin("HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: 7\r\n\r\n#EXTM3U", false), ok, broken, 502},
 		"a body byte by byte":   {dribble(head+"#EXTM3U\n", "\n"), ok, broken, 504},
 		"a header byte by byte": {dribble("HTTP/1.1 200 OK\r\n", "A: b\r\n"), 504, 504, 504},
 	} {
 		with := setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: c.script})}}
-		if c.playlist == http.StatusGatewayTimeout || c.playlist == http.StatusNotFound { // and nothing else ends it
-			with.change = hasty
+		if c.playlist == http.StatusGatewayTimeout || c.playlist == http.StatusNotFound { // only a timeout ends these
+			with.change = shortOriginTimeout
 		}
 		p := startWith(t, with)
 		p.place(t, "s")
@@ -87,12 +86,11 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 	runWithoutLeaks(t, peers, cases)
 }
 
-// hasty does not wait long for an origin.
-func hasty(c *httpstream.Config) {
+func shortOriginTimeout(c *httpstream.Config) {
 	c.OriginTimeout, c.HoldTime = time.Second, time.Second
 }
 
-// dribble is an origin that begins with head and goes on with little by little.
+// dribble is an origin that sends head and then repeats a short text slowly.
 func dribble(head, little string) origintest.Script {
 	return answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
@@ -117,7 +115,7 @@ func TestHostilePlaylistsEnd(t *testing.T) {
 	var cases []func()
 	for name, c := range map[string]struct {
 		playlist string
-		length   bool // says how long it is
+		length   bool // send Content-Length
 		want     int
 	}{
 		"10 MB":                    {strings.Repeat(comment, 100_000), false, broken},
@@ -160,9 +158,7 @@ func manyFolders(n int) string {
 	return b.String()
 }
 
-// Neither the playlists of an origin nor the viewers of them fill the memory: a
-// viewer costs two buffers, however long the playlist is and however much
-// longer our hints make it.
+// A viewer costs two buffers, however long the playlist becomes with hints.
 func TestManyViewersOfAHostilePlaylistTakeLittleMemory(t *testing.T) {
 	const viewers, each = 30, 512 << 10 // bytes: sockets and goroutines on both sides included
 	hostile := append([]byte("#EXTM3U\n"), bytes.Repeat([]byte("a\n"), (4<<20-100)/2)...)

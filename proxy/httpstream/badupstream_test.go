@@ -15,7 +15,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-// smallCache keeps a megabyte of one segment at most.
+// smallCache limits a segment to 1 MB.
 func smallCache(c *httpstream.Config) { c.Cache = 4 << 20 }
 
 func startSmall(t *testing.T, script origintest.Script) *peer {
@@ -67,12 +67,12 @@ func TestSegmentThatNeverEndsIsCut(t *testing.T) {
 	<-ended
 }
 
-// Who reads an edition gets all of that one, whatever comes after it.
+// A reader gets one complete version, even if a newer one arrives.
 func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 	t.Parallel()
-	var editions atomic.Int64
+	var versions atomic.Int64
 	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
-		n := editions.Add(1)
+		n := versions.Add(1)
 		_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:%d\n", n)
 		for range 20_000 {
 			_, _ = fmt.Fprintf(w, "#EXTINF:1,\ns-%d.ts\n", n)
@@ -85,48 +85,47 @@ func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	proxytest.Eventually(t, "a later edition", func() bool {
+	proxytest.Eventually(t, "a later version", func() bool {
 		_, body := p.do(t, http.MethodGet, "/live/s.m3u8")
 		return !strings.Contains(body, "s-1.ts?")
 	})
 	body, err := io.ReadAll(response.Body)
 	if err != nil || strings.Count(string(body), "\ns-1.ts?") != 20_000 {
-		t.Errorf("%d bytes, %v; want the whole first edition", len(body), err)
+		t.Errorf("%d bytes, %v; want the whole first version", len(body), err)
 	}
 }
 
-// Viewers are told the last edition while upstream is away, as long as that can be true.
-func TestUpstreamThatIsAwayIsNotMissedAtOnce(t *testing.T) {
+// During an outage viewers get the last playlist, for a limited time.
+func TestLastPlaylistIsServedDuringAnOutage(t *testing.T) {
 	t.Parallel()
-	var away atomic.Bool
+	var down atomic.Bool
 	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
-		if away.Load() {
+		if down.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXTINF:1,\ns-1.ts\n")
 	}))
 	lost := time.Now() // at the earliest
 	_, first := p.do(t, http.MethodGet, "/live/s.m3u8")
-	away.Store(true)
+	down.Store(true)
 	for time.Since(lost) < 2*time.Second {
 		response, body := p.do(t, http.MethodGet, "/live/s.m3u8")
 		if late := time.Since(lost); late < 2*time.Second && (response.StatusCode != http.StatusOK || body != first) {
-			t.Fatalf("after %s: %d, %q; want the last edition", late, response.StatusCode, body)
+			t.Fatalf("after %s: %d, %q; want the last version", late, response.StatusCode, body)
 		}
 		time.Sleep(50 * time.Millisecond) // as players do
 	}
-	proxytest.Eventually(t, "the error is told", func() bool {
+	proxytest.Eventually(t, "viewers get the error", func() bool {
 		response, _ := p.do(t, http.MethodGet, "/live/s.m3u8")
 		return response.StatusCode == http.StatusBadGateway
 	})
-	away.Store(false)
+	down.Store(false)
 	proxytest.Eventually(t, "it is back", func() bool {
 		response, _ := p.do(t, http.MethodGet, "/live/s.m3u8")
 		return response.StatusCode == http.StatusOK
 	})
 }
 
-// What one viewer may have is not for others, if the origin says so.
 func TestPrivateAnswersAreNotShared(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64

@@ -25,21 +25,21 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 	v2 := "\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0c\xcb\x00\x71\x07\x7f\x00\x00\x01\x15\xb3\x00\x50"
 	v2Local := "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00" // the balancer's own health check
 	for name, c := range map[string]struct {
-		trusted string // empty: nobody
+		trusted string // empty: none
 		sent    string
 		client  string // in the log
 		want    [5]string
 	}{
-		"a stranger without headers": {
+		"an untrusted client without headers": {
 			"", get, "127.0.0.1:", [5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
 		},
-		"a stranger's headers": {
+		"an untrusted client's headers": {
 			"10.0.0.0/8", get + "X-Forwarded-For: 192.0.2.1\r\nX-Real-IP: 192.0.2.1\r\nForwarded: for=192.0.2.1\r\n" +
 				"X-Forwarded-Host: evil\r\nX-Forwarded-Proto: https\r\n",
 			"127.0.0.1:",
 			[5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
 		},
-		"a stranger's headers, named as of one connection": {
+		"an untrusted client's headers, named as of one connection": {
 			"", get + "Connection: X-Forwarded-For, X-Real-IP\r\nX-Forwarded-For: 192.0.2.1\r\n",
 			"127.0.0.1:",
 			[5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
@@ -82,7 +82,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 		"PROXY protocol 2 of a check": {
 			"127.0.0.1", v2Local + get, "127.0.0.1:", [5]string{"127.0.0.1", "127.0.0.1", "", "h", "http"},
 		},
-		"a stranger behind a trusted balancer": { // it passes bytes, and so his claims
+		"an untrusted client behind a trusted balancer": { // it forwards the client's headers unchecked
 			"127.0.0.1", v2 + get + "X-Forwarded-For: 192.0.2.1\r\n",
 			"203.0.113.7:5555",
 			[5]string{"203.0.113.7", "203.0.113.7", "", "h", "http"},
@@ -107,7 +107,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 	}
 }
 
-// startTrusting runs a peer that believes one network, and its balancers.
+// startTrusting runs a peer that trusts the proxies of one network.
 func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *peer {
 	t.Helper()
 	var trusted identify.Networks
@@ -161,7 +161,6 @@ func TestLimitsCountTheRealClient(t *testing.T) {
 	}
 }
 
-// Viewers are told apart by the same address.
 func TestViewersBehindATrustedProxyAreSessionsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	p := startTrusting(t, "127.0.0.1", ratelimit.Limits{})

@@ -137,9 +137,8 @@ func TestPageThatIsNoPlaylistPassesUnchanged(t *testing.T) {
 	}
 }
 
-// Whatever a playlist names is the origin's, whether we know its extension or
-// not: new ones come, and keys have none.
-func TestWhatHasAHintNeedsNoExtension(t *testing.T) {
+// A listed file belongs to the origin, whatever its extension. Keys often have none.
+func TestHintedFileNeedsNoExtension(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/live/s.m3u8" {
@@ -164,7 +163,7 @@ func TestWhatHasAHintNeedsNoExtension(t *testing.T) {
 	}
 }
 
-// MediaMTX and others call the playlists of all streams alike, in a folder each.
+// MediaMTX and others give all playlists the same name, in a folder for each stream.
 func TestFolderOfAPlaylistNamesTheStream(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
@@ -232,8 +231,7 @@ func TestViewerIsOneSession(t *testing.T) {
 	}
 }
 
-// What the kernel moves is what the origin sent, and the connections on both sides
-// go on.
+// A spliced body arrives intact, and both connections stay open.
 func TestLongSegmentsPassWhole(t *testing.T) {
 	t.Parallel()
 	content := make([]byte, 3<<20)

@@ -81,7 +81,7 @@ func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
 }
 
 // The player can come back at once and finds the stream where it is by then.
-func TestStreamThatIsForgottenBeforeItsOriginAnswersIsRefusedForNow(t *testing.T) {
+func TestForgetBeforeTheResponseIsRetryable(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{})
 	p := start(t, answer(func(_ http.ResponseWriter, r *http.Request) {
@@ -105,7 +105,7 @@ func TestStreamThatIsForgottenBeforeItsOriginAnswersIsRefusedForNow(t *testing.T
 }
 
 // A player gets its origin's answer or a refusal, at whichever moment the stream ends.
-func TestStreamThatIsForgottenAsItsOriginAnswersIsNoEmptyAnswer(t *testing.T) {
+func TestForgetDuringTheResponseGivesNoEmpty200(t *testing.T) {
 	t.Parallel()
 	var p *peer
 	p = start(t, answer(func(w http.ResponseWriter, r *http.Request) {
@@ -134,7 +134,7 @@ func TestStreamThatIsForgottenAsItsOriginAnswersIsNoEmptyAnswer(t *testing.T) {
 	}
 }
 
-func TestHalfALiveBodyIsSeenToBeHalf(t *testing.T) {
+func TestClientNoticesATruncatedLiveBody(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
@@ -180,11 +180,10 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 	}
 }
 
-// A live stream is the last that a connection serves: what follows the request would
-// otherwise reach the origin as another one, past all that is checked here.
-func TestWhatFollowsALiveRequestReachesNoOrigin(t *testing.T) {
+// Bytes after a live request would reach the origin as an unchecked request.
+func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 	t.Parallel()
-	heard := make(chan string, 1)
+	received := make(chan string, 1)
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -193,7 +192,7 @@ func TestWhatFollowsALiveRequestReachesNoOrigin(t *testing.T) {
 		defer conn.Close()
 		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
 		more, _ := io.ReadAll(conn)
-		heard <- string(more)
+		received <- string(more)
 	}))
 	p.place(t, "s")
 	const another = "GET /live/other.flv HTTP/1.1\r\nHost: h\r\n\r\n"
@@ -212,11 +211,11 @@ func TestWhatFollowsALiveRequestReachesNoOrigin(t *testing.T) {
 		_ = tcp.CloseWrite()
 	}
 	select {
-	case more := <-heard:
+	case more := <-received:
 		if more != "" {
 			t.Errorf("the origin gets %q behind the request; want nothing", more)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("the origin's connection outlasts the client")
 	}
 }

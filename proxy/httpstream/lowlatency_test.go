@@ -26,7 +26,7 @@ import (
 
 const (
 	frameTime = 40 * time.Millisecond
-	keyFrames = 25 // frames: one second, which is what a segment takes
+	keyFrames = 25 // frames in a one-second segment
 )
 
 // lowLatency is an origin of LL-HLS with a video and two audio renditions, in
@@ -73,8 +73,7 @@ func lowLatency(t *testing.T) *origintest.Origin {
 			}
 		}
 	})
-	// Requests read-lock it while the muxer holds them, which it does for frames:
-	// closed under a request, the muxer keeps its lock.
+	// Close the muxer only between requests: otherwise it keeps its lock.
 	var held sync.RWMutex
 	closed := false
 	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, r *http.Request) {
@@ -98,8 +97,7 @@ func lowLatency(t *testing.T) *origintest.Origin {
 	return origin
 }
 
-// awaitContent waits for the first segment: the origin holds its playlist so
-// long.
+// awaitContent waits for the first segment. The origin holds the playlist until then.
 func awaitContent(t *testing.T, origin *origintest.Origin) {
 	t.Helper()
 	response, err := http.Get("http://" + origin.HTTP() + "/live/s/index.m3u8")
@@ -114,8 +112,7 @@ func awaitContent(t *testing.T, origin *origintest.Origin) {
 
 func frame(n int) []byte { return binary.BigEndian.AppendUint32([]byte("frame"), uint32(n)) }
 
-// A whole player of another's making, which skips and preloads, gets every
-// frame in order.
+// A third-party player that uses delta updates and preload hints gets every frame in order.
 func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	t.Parallel()
 	t.Run("from the origin", func(t *testing.T) {
@@ -181,8 +178,8 @@ func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *peer) {
 			}
 		case <-ended:
 			t.Fatalf("player: %v", playerErr)
-		case <-time.After(patience):
-			t.Fatalf("%d frames in %s; want %d", got, patience, want)
+		case <-time.After(testTimeout):
+			t.Fatalf("%d frames in %s; want %d", got, testTimeout, want)
 		}
 	}
 	player.Close()
@@ -222,8 +219,8 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 	const answerTimeout = 200 * time.Millisecond
 	origin, key := lowLatency(t), filepath.Join(t.TempDir(), "key")
 	p := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key})
-	hasty := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key, change: func(c *httpstream.Config) {
-		c.OriginTimeout, c.HoldTime = answerTimeout, patience
+	strict := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key, change: func(c *httpstream.Config) {
+		c.OriginTimeout, c.HoldTime = answerTimeout, testTimeout
 	}})
 	playlist := p.variant(t)
 	media := p.reload(t, playlist, "")
@@ -234,7 +231,7 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 		next := media.MediaSequence + len(media.Segments) + 1 // the segment after the one that is being made
 		parameters := "&_HLS_msn=" + strconv.Itoa(next) + "&_HLS_part=2"
 		started := time.Now()
-		media = hasty.reload(t, playlist, parameters)
+		media = strict.reload(t, playlist, parameters)
 		if time.Since(started) > answerTimeout {
 			held++
 		}
@@ -246,7 +243,7 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 		}
 	}
 	// The part that is announced is held as well.
-	if response, body := hasty.do(t, http.MethodGet, "/live/s/"+media.PreloadHint.URI); response.StatusCode != http.StatusOK || body == "" {
+	if response, body := strict.do(t, http.MethodGet, "/live/s/"+media.PreloadHint.URI); response.StatusCode != http.StatusOK || body == "" {
 		t.Errorf("announced part: status %d, %d bytes", response.StatusCode, len(body))
 	}
 	if response, _ := p.do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
@@ -254,9 +251,8 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 	}
 }
 
-// Any later peer serves what a playlist names, wherever it thinks that the
-// stream is: there is no table.
-func TestAnotherPeerServesWhatAPlaylistNames(t *testing.T) {
+// The hint alone routes a segment, wherever the peer has placed the stream.
+func TestAnotherPeerServesListedFiles(t *testing.T) {
 	t.Parallel()
 	origin, other := lowLatency(t), origintest.Start(t, origintest.Config{})
 	key := filepath.Join(t.TempDir(), "key")
@@ -296,7 +292,7 @@ func TestAnotherPeerServesWhatAPlaylistNames(t *testing.T) {
 }
 
 // Without a valid hint a segment is looked for where its stream is.
-func TestHintOfAnotherKeyIsNoHint(t *testing.T) {
+func TestForeignHintIsIgnored(t *testing.T) {
 	t.Parallel()
 	origin := lowLatency(t)
 	p := startWith(t, setup{origins: []*origintest.Origin{origin}})

@@ -26,12 +26,12 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = proxytest.Timeout
+const testTimeout = proxytest.Timeout
 
-// setup is how a peer differs from that of most tests.
+// setup holds a test's options for its peer.
 type setup struct {
 	key     string        // file of the hint key; empty: a new one
-	place   time.Duration // timeout; 0: none that a test could wait for
+	place   time.Duration // place timeout; default: testTimeout
 	listen  listen.Config
 	limits  ratelimit.Limits
 	change  func(*httpstream.Config)
@@ -72,16 +72,16 @@ func startWith(t *testing.T, with setup) *peer {
 		t.Fatal(err)
 	}
 	if with.place == 0 {
-		with.place = patience
+		with.place = testTimeout
 	}
 	p := &peer{
 		Fixture: proxytest.New(t, routing.Config{PlaceTimeout: with.place, Limits: with.limits}, origins...),
-		origin:  with.origins[0], client: &http.Client{Transport: &http.Transport{}, Timeout: patience},
+		origin:  with.origins[0], client: &http.Client{Transport: &http.Transport{}, Timeout: testTimeout},
 	}
 	config := httpstream.Config{
 		Opener: p.Router, Finder: p.Balancer, NodeID: "n1", HintKey: func() hls.HintKey { return key }, Log: p.Logger,
 		Static:        fstest.MapFS{"index.html": {Data: []byte("hello")}},
-		OriginTimeout: patience, WriteTimeout: patience, HoldTime: time.Second, // a busy machine is no bad peer
+		OriginTimeout: testTimeout, WriteTimeout: testTimeout, HoldTime: time.Second, // generous, for a busy machine
 	}
 	if with.change != nil {
 		with.change(&config)
@@ -137,7 +137,7 @@ func (p *peer) do(t *testing.T, method, path string, header ...string) (reply, s
 	return response, body
 }
 
-// try is do for what may break off.
+// try is do for a response that may break off.
 func (p *peer) try(t *testing.T, method, path string, header ...string) (reply, string, error) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, p.url+path, http.NoBody)
@@ -164,7 +164,7 @@ func (p *peer) raw(t *testing.T, sent string) (net.Conn, *bufio.Reader) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	if _, err = io.WriteString(conn, sent); err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func lastLine(text string) string {
 	return lines[len(lines)-1]
 }
 
-// place has a stream placed, as one viewer that is gone leaves it.
+// place places a stream without a session.
 func (p *peer) place(t *testing.T, name string) {
 	t.Helper()
 	lease, err := p.Balancer.Acquire(t.Context(), lb.Want{

@@ -68,7 +68,7 @@ func playlist(text string, header ...string) http.HandlerFunc {
 	}
 }
 
-func TestPlaylistsAreAnsweredTheSameAgain(t *testing.T) {
+func TestReloadsGetTheSameResponse(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
@@ -133,7 +133,7 @@ func TestEachReloadReachesTheOriginOnce(t *testing.T) {
 	}
 }
 
-func TestReplaysGoWhereTheStreamIs(t *testing.T) {
+func TestReloadsFollowAMove(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(playlist(media)))
 	player := p.poll(t)
@@ -162,9 +162,8 @@ func TestReplaysGoWhereTheStreamIs(t *testing.T) {
 	}
 }
 
-// A player asks for one segment after the other. The hint of their folder says what they are
-// of, so that only the name is new.
-func TestSegmentsAreReplayedWithTheNextName(t *testing.T) {
+// Consecutive segments share a hint, so only the name changes.
+func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 	t.Parallel()
 	contentOf := func(path string) string {
 		return strings.Repeat(path+"\n", map[bool]int{true: 100_000, false: 500}[strings.Contains(path, "long")])

@@ -14,8 +14,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-// endless is an origin whose bodies have no end. What is received from done
-// tells that a request's connection was let go.
+// endless is an origin with endless bodies. done receives the path when a connection closes.
 func endless(piece string) (script origintest.Script, done chan string) {
 	done = make(chan string, 10)
 	return answer(func(w http.ResponseWriter, r *http.Request) {
@@ -32,7 +31,7 @@ func endless(piece string) (script origintest.Script, done chan string) {
 	}), done
 }
 
-func TestClientThatDoesNotReadIsCutAndLetsTheOriginGo(t *testing.T) {
+func TestStalledClientReleasesTheOrigin(t *testing.T) {
 	for _, path := range []string{"/live/s.flv", "/live/s-1.m4s", "/live/s.m3u8"} {
 		piece := strings.Repeat("seg.ts\n", 1000)
 		script, done := endless(piece)
@@ -48,10 +47,10 @@ func TestClientThatDoesNotReadIsCutAndLetsTheOriginGo(t *testing.T) {
 		}
 		select {
 		case <-done:
-		case <-time.After(patience):
-			t.Fatalf("%s: the origin's connection is held for %s", path, patience)
+		case <-time.After(testTimeout):
+			t.Fatalf("%s: the origin's connection is held for %s", path, testTimeout)
 		}
-		proxytest.Eventually(t, "the log tells why the session of "+path+" ended", func() bool {
+		proxytest.Eventually(t, "the log says why the session of "+path+" ended", func() bool {
 			return len(p.Log.Lines("session ended", "client reads too slowly")) == 1
 		})
 		_ = conn.Close()
@@ -59,7 +58,7 @@ func TestClientThatDoesNotReadIsCutAndLetsTheOriginGo(t *testing.T) {
 	}
 }
 
-// Only who stops is cut: a client may take as long as it needs for all of it.
+// The write timeout applies to each piece, and not to the whole body.
 func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 	t.Parallel()
 	const size, step, timeout = 24 << 20, 1 << 20, 1500 * time.Millisecond
@@ -71,7 +70,7 @@ func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 	p.place(t, "s")
 	conn, reader := p.raw(t, "GET /live/s-1.m4s HTTP/1.1\r\nHost: h\r\n\r\n")
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetReadBuffer(256 << 10) // what the kernel takes for us is not what we read
+		_ = tcp.SetReadBuffer(256 << 10) // else the kernel buffers much of the body
 	}
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {

@@ -12,14 +12,13 @@ import (
 	"srsx/test/origintest"
 )
 
-// startStatic serves a folder beside which lies a file that is nobody's
-// business.
+// startStatic serves a folder that has a secret file next to it.
 func startStatic(t *testing.T) *peer {
 	t.Helper()
 	dir := t.TempDir()
 	folder := filepath.Join(dir, "www")
 	for name, content := range map[string]string{
-		"secret.txt": "secret", "outside/index.html": "secret", "www/index.html": "home", "www/page.html": "page",
+		"secret.txt": "secret", "outside/index.html": "secret", "www/index.html": "root", "www/page.html": "page",
 		"www/live/clip.mp4": "0123456789", "www/list/a.txt": "a", "www/sub/index.html": "sub", "www/a b.txt": "space",
 	} {
 		name = filepath.Join(dir, name)
@@ -55,10 +54,10 @@ func TestFilesOfTheFolderAreServed(t *testing.T) {
 	t.Parallel()
 	p := startStatic(t)
 	for path, want := range map[string]string{
-		"/": "home", "/page.html": "page", "/page.html?a=b": "page", "/sub/": "sub", "/a%20b.txt": "space", "/%70age.html": "page",
+		"/": "root", "/page.html": "page", "/page.html?a=b": "page", "/sub/": "sub", "/a%20b.txt": "space", "/%70age.html": "page",
 		"/within.html":    "page", // a link that stays inside
 		"/live/clip.mp4":  "0123456789",
-		"/index.html":     "home",
+		"/index.html":     "root",
 		"/sub":            "sub",
 		"/sub/index.html": "sub",
 	} {

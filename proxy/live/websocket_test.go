@@ -19,13 +19,13 @@ func masked(opcode byte, payload string) []byte {
 	return b
 }
 
-func TestPingsAreAnsweredHoweverTheyCome(t *testing.T) {
-	said := slices.Concat(masked(opPing, "one"), masked(opPong, "nobody asked"), masked(opPing, ""), masked(1, "text"), masked(opPing, "two"))
+func TestSplitPingsAreAnswered(t *testing.T) {
+	sent := slices.Concat(masked(opPing, "one"), masked(opPong, "unsolicited"), masked(opPing, ""), masked(1, "text"), masked(opPing, "two"))
 	const want = "\x8a\x03one\x8a\x00\x8a\x03two"
-	for _, piece := range []int{1, 3, 7, len(said)} {
+	for _, piece := range []int{1, 3, 7, len(sent)} {
 		var p frameReader
 		var got []byte
-		for b := range slices.Chunk(slices.Clone(said), piece) {
+		for b := range slices.Chunk(slices.Clone(sent), piece) {
 			answer, err := p.receive(b)
 			if err != nil {
 				t.Fatal(err)
@@ -50,7 +50,7 @@ func TestPingsAreAnsweredHoweverTheyCome(t *testing.T) {
 	}
 }
 
-func TestFarewellSaysWhetherToComeBack(t *testing.T) {
+func TestCloseCodeSaysWhetherToRetry(t *testing.T) {
 	for reason, want := range map[error]string{io.EOF: "\x88\x02\x03\xe9", errClosed: "\x88\x02\x03\xe9", http1.ErrTimeout: "\x88\x02\x03\xf5"} {
 		if got := closeFrame(reason); string(got) != want {
 			t.Errorf("closeFrame(%v) = %q; want %q", reason, got, want)

@@ -33,8 +33,8 @@ func open(t *testing.T, config cache.Config) *items {
 	return c
 }
 
-// of fetches a body that is there at once, and fresh for a time.
-func of(text string, fresh time.Duration) cache.Fetch[string] {
+// fixed returns a fetch of a constant body.
+func fixed(text string, fresh time.Duration) cache.Fetch[string] {
 	return func(_ context.Context, i *item, _ string) error {
 		if err := i.Begin(text, int64(len(text)), fresh); err != nil {
 			return err
@@ -56,7 +56,7 @@ func read(t *testing.T, c *items, name string, fetch cache.Fetch[string]) (text 
 	return string(b), found, err
 }
 
-// Everybody reads the body as it comes: at once what there is, and all of it in the end.
+// All readers get the body while it arrives.
 func TestOneFetchServesAll(t *testing.T) {
 	for name, config := range map[string]cache.Config{"memory": {Size: roomy}, "folder": {Size: roomy, Dir: t.TempDir()}} {
 		t.Run(name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestOneFetchServesAll(t *testing.T) {
 	}
 }
 
-func TestFreshItemsAnswerAndStaleOnesAreFetched(t *testing.T) {
+func TestOnlyExpiredItemsAreFetchedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cache.New[string](cache.Config{Size: roomy})
 		defer c.Close()
@@ -119,7 +119,7 @@ func TestFreshItemsAnswerAndStaleOnesAreFetched(t *testing.T) {
 			n++
 			text := strconv.Itoa(n)
 			text = was + text
-			return of(text, time.Second)(ctx, i, was)
+			return fixed(text, time.Second)(ctx, i, was)
 		}
 		for _, want := range []struct {
 			text  string
@@ -133,7 +133,7 @@ func TestFreshItemsAnswerAndStaleOnesAreFetched(t *testing.T) {
 	})
 }
 
-func TestErrorsAnswerForASecond(t *testing.T) {
+func TestErrorsAreCachedForASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cache.New[string](cache.Config{Size: roomy})
 		defer c.Close()
@@ -152,19 +152,19 @@ func TestErrorsAnswerForASecond(t *testing.T) {
 		if used := c.Used(); used != 0 {
 			t.Errorf("a second later the error takes %d bytes", used)
 		}
-		if text, _, err := read(t, c, "a", of("x", time.Second)); text != "x" || err != nil {
+		if text, _, err := read(t, c, "a", fixed("x", time.Second)); text != "x" || err != nil {
 			t.Errorf("a second later: %q, %v; want another fetch", text, err)
 		}
 	})
 }
 
-// What is kept for an hour must not keep the connection of who asked first.
-func TestItemsKeepNothingOfWhoAskedFirst(t *testing.T) {
+// A long-lived item must not keep the first client's connection in memory.
+func TestItemReleasesTheFirstContext(t *testing.T) {
 	type key struct{}
 	c := open(t, cache.Config{Size: roomy})
 	connection := new([1 << 10]byte)
 	there := weak.Make(connection)
-	i, _ := c.Get(context.WithValue(t.Context(), key{}, connection), "a", of("x", time.Hour))
+	i, _ := c.Get(context.WithValue(t.Context(), key{}, connection), "a", fixed("x", time.Hour))
 	if _, err := io.ReadAll(i.NewReader(t.Context())); err != nil {
 		t.Fatal(err)
 	}
@@ -175,8 +175,8 @@ func TestItemsKeepNothingOfWhoAskedFirst(t *testing.T) {
 	})
 }
 
-// Who is reading hears of it, and who asks next has it fetched anew.
-func TestBrokenBodiesAreNotKept(t *testing.T) {
+// Readers get the error, and the next request fetches again.
+func TestBrokenBodiesAreNotCached(t *testing.T) {
 	c := open(t, cache.Config{Size: roomy})
 	errCut := errors.New("cut")
 	for name, broken := range map[string]cache.Fetch[string]{
@@ -196,7 +196,7 @@ func TestBrokenBodiesAreNotKept(t *testing.T) {
 		}
 		// The error may be known before the item is gone.
 		for {
-			text, _, err := read(t, c, "a", of("half", 0))
+			text, _, err := read(t, c, "a", fixed("half", 0))
 			if err == nil {
 				if text != "half" {
 					t.Errorf("%s: then %q; want another fetch", name, text)
@@ -207,7 +207,7 @@ func TestBrokenBodiesAreNotKept(t *testing.T) {
 	}
 }
 
-func TestFetchEndsWhenNobodyWantsIt(t *testing.T) {
+func TestFetchEndsWithItsLastReader(t *testing.T) {
 	c := open(t, cache.Config{Size: roomy})
 	ended := make(chan struct{})
 	endless := func(ctx context.Context, i *item, _ string) error {
@@ -226,21 +226,21 @@ func TestFetchEndsWhenNobodyWantsIt(t *testing.T) {
 	}
 	select {
 	case <-ended:
-		t.Error("the fetch ended with the one who asked first; another waits")
+		t.Error("the fetch ended with its first reader; another waits")
 	case <-time.After(20 * time.Millisecond):
 	}
 	second.Release()
 	<-ended
-	if text, again, err := read(t, c, "a", of("new", time.Hour)); !found || again || text != "new" || err != nil {
+	if text, again, err := read(t, c, "a", fixed("new", time.Hour)); !found || again || text != "new" || err != nil {
 		t.Errorf("found %v, then %v %q, %v; want a new fetch", found, again, text, err)
 	}
 }
 
-func TestSizeIsKept(t *testing.T) {
+func TestSizeIsBounded(t *testing.T) {
 	const size, one = 4 << 20, 200 << 10
 	c := open(t, cache.Config{Size: size})
 	text := string(make([]byte, one))
-	kept := func() (count int) {
+	countCached := func() (count int) {
 		for n := range 100 {
 			if i, found := c.Get(t.Context(), strconv.Itoa(n), func(context.Context, *item, string) error { return io.EOF }); found {
 				if _, err := i.Wait(t.Context()); err == nil {
@@ -254,28 +254,27 @@ func TestSizeIsKept(t *testing.T) {
 		return count
 	}
 	for n := range 100 {
-		if _, _, err := read(t, c, strconv.Itoa(n), of(text, time.Hour)); err != nil {
+		if _, _, err := read(t, c, strconv.Itoa(n), fixed(text, time.Hour)); err != nil {
 			t.Fatal(err)
 		}
-		// The first is wanted all the time.
-		if _, found, _ := read(t, c, "0", of(text, time.Hour)); n > 0 && !found {
-			t.Fatalf("what is wanted is gone after %d others", n)
+		// Keep the first item in use.
+		if _, found, _ := read(t, c, "0", fixed(text, time.Hour)); n > 0 && !found {
+			t.Fatalf("the item in use is evicted after %d others", n)
 		}
 	}
-	if n := kept(); n < size/one-3 || n > size/one {
+	if n := countCached(); n < size/one-3 || n > size/one {
 		t.Errorf("%d items of %d bytes are kept in %d", n, one, size)
 	}
 }
 
-// A reader that does not read keeps its item as long as others make room. Then it is cut:
-// the size holds whoever connects.
+// An item with a stalled reader is evicted last, but the size limit always holds.
 func TestReadersCannotFillTheCache(t *testing.T) {
 	const size, one = 4 << 20, 500 << 10
 	c := open(t, cache.Config{Size: size})
 	text := string(make([]byte, one))
 	var slow []*item
 	for n := range 20 {
-		i, _ := c.Get(t.Context(), strconv.Itoa(n), of(text, time.Hour))
+		i, _ := c.Get(t.Context(), strconv.Itoa(n), fixed(text, time.Hour))
 		slow = append(slow, i)
 		if b, err := io.ReadAll(i.NewReader(t.Context())); len(b) != one || err != nil {
 			t.Fatalf("item %d: %d bytes, %v", n, len(b), err)
@@ -299,7 +298,7 @@ func TestReadersCannotFillTheCache(t *testing.T) {
 func TestTooLongIsRefused(t *testing.T) {
 	c := open(t, cache.Config{Size: 1 << 20})
 	if _, _, err := read(t, c, "told", func(_ context.Context, i *item, _ string) error { return i.Begin("", c.MaxItemSize()+1, time.Hour) }); !errors.Is(err, cache.ErrTooLong) {
-		t.Errorf("long by its own word: %v; want ErrTooLong", err)
+		t.Errorf("announced as too long: %v; want ErrTooLong", err)
 	}
 	text, _, err := read(t, c, "endless", func(_ context.Context, i *item, _ string) error {
 		if err := i.Begin("", -1, time.Hour); err != nil {
@@ -319,7 +318,7 @@ func TestTooLongIsRefused(t *testing.T) {
 func TestReaderSeeks(t *testing.T) {
 	c := open(t, cache.Config{Size: roomy})
 	for _, text := range []string{"0123456789", string(bytes.Repeat([]byte("0123456789"), 10_000))} {
-		i, _ := c.Get(t.Context(), strconv.Itoa(len(text)), of(text, time.Hour))
+		i, _ := c.Get(t.Context(), strconv.Itoa(len(text)), fixed(text, time.Hour))
 		if _, err := i.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -338,13 +337,12 @@ func TestReaderSeeks(t *testing.T) {
 	}
 }
 
-// Who has read all that an item was to have finds it in the cache, though its fetch has yet
-// to return.
-func TestItemIsThereOnceItIsRead(t *testing.T) {
+// A complete item is found even before its fetch returns.
+func TestCompleteItemIsFoundAtOnce(t *testing.T) {
 	c := open(t, cache.Config{Size: roomy})
 	returns := make(chan struct{})
 	i, _ := c.Get(t.Context(), "part", func(ctx context.Context, i *item, was string) error {
-		err := of("text", time.Hour)(ctx, i, was)
+		err := fixed("text", time.Hour)(ctx, i, was)
 		<-returns
 		return errors.Join(err, ctx.Err())
 	})
@@ -364,14 +362,14 @@ func TestItemIsThereOnceItIsRead(t *testing.T) {
 	i.Release()
 }
 
-func TestNewerItemTakesTheNameOfTheOlder(t *testing.T) {
+func TestRenameReplacesAnItem(t *testing.T) {
 	c := open(t, cache.Config{Size: roomy})
-	if _, _, err := read(t, c, "newest", of("1", time.Hour)); err != nil {
+	if _, _, err := read(t, c, "newest", fixed("1", time.Hour)); err != nil {
 		t.Fatal(err)
 	}
 	second := func(ctx context.Context, i *item, was string) error {
 		defer i.Rename("newest")
-		return of("2", time.Hour)(ctx, i, was)
+		return fixed("2", time.Hour)(ctx, i, was)
 	}
 	if text, _, err := read(t, c, "second", second); text != "2" || err != nil {
 		t.Fatalf("%q, %v", text, err)
@@ -395,8 +393,8 @@ func TestNewerItemTakesTheNameOfTheOlder(t *testing.T) {
 	}
 }
 
-// What is whole may have an end of its fetch that is yet to come, as an answer without a body.
-func TestNewerItemTakesTheNameOfOneWhoseFetchHasYetToReturn(t *testing.T) {
+// An empty item is complete at once, even before its fetch returns.
+func TestRenameReplacesACompleteItemDuringItsFetch(t *testing.T) {
 	c := open(t, cache.Config{Size: roomy})
 	returns := make(chan struct{})
 	defer close(returns)
@@ -411,7 +409,7 @@ func TestNewerItemTakesTheNameOfOneWhoseFetchHasYetToReturn(t *testing.T) {
 	}
 	if _, _, err := read(t, c, "second", func(ctx context.Context, i *item, was string) error {
 		defer i.Rename("newest")
-		return of("2", time.Hour)(ctx, i, was)
+		return fixed("2", time.Hour)(ctx, i, was)
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -26,9 +26,8 @@ func startEdge(t *testing.T, script origintest.Script) *peer {
 	return startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, change: caching})
 }
 
-// asked counts the requests that an origin has had, by their path and what is in their
-// query of what players say.
-func asked(origin *origintest.Origin) map[string]int {
+// requestCounts counts an origin's requests by path.
+func requestCounts(origin *origintest.Origin) map[string]int {
 	counts := make(map[string]int)
 	for _, seen := range origin.Seen("http") {
 		counts[seen.Request.URL.Path]++
@@ -36,7 +35,7 @@ func asked(origin *origintest.Origin) map[string]int {
 	return counts
 }
 
-func TestManyViewersAreOneUpstream(t *testing.T) {
+func TestViewersShareOneFetch(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, origintest.Script{})
 	p.publish(t, "s")
@@ -53,7 +52,7 @@ func TestManyViewersAreOneUpstream(t *testing.T) {
 				return
 			}
 			if strings.Contains(body, "secret") || strings.Contains(body, "hls_ctx") {
-				t.Errorf("playlist tells of a token or context: %q", body)
+				t.Errorf("playlist reveals a token or context: %q", body)
 			}
 			segment := lastLine(body)
 			segments.Store(segment, true)
@@ -64,7 +63,7 @@ func TestManyViewersAreOneUpstream(t *testing.T) {
 	}
 	watching.Wait()
 	most := 10 + int(time.Since(began)/time.Second) // a playlist is kept for a second
-	for path, count := range asked(p.origin) {
+	for path, count := range requestCounts(p.origin) {
 		if strings.HasSuffix(path, ".ts") && count != 1 {
 			t.Errorf("%s was fetched %d times; want once", path, count)
 		}
@@ -86,12 +85,12 @@ func TestManyViewersAreOneUpstream(t *testing.T) {
 	}
 }
 
-func TestEdgeShowsWhatItFetches(t *testing.T) {
+func TestEdgeListsItsPulls(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, origintest.Script{})
 	p.publish(t, "s")
 	if pulls := p.server.HLS.Pulls(); len(pulls) > 0 {
-		t.Errorf("%v is fetched before anybody asks", pulls)
+		t.Errorf("%v is fetched without a request", pulls)
 	}
 	for _, viewer := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.2"} {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(viewer)}}
@@ -101,7 +100,7 @@ func TestEdgeShowsWhatItFetches(t *testing.T) {
 	}
 	pulls := p.server.HLS.Pulls()
 	if len(pulls) != 1 || pulls[0].Stream.Name != "s" || pulls[0].Viewers != 2 || pulls[0].HitRatio() != 0.5 || pulls[0].Buffer < 100*188 {
-		t.Errorf("pulls = %+v; want s for two viewers, one of whom found it, and its segment", pulls)
+		t.Errorf("pulls = %+v; want s for two viewers, one hit, and its segment", pulls)
 	}
 }
 
@@ -126,8 +125,7 @@ func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
 	}
 }
 
-// Caches between an edge and its viewers are told what they may keep, and how old it is already.
-func TestCachesNearerToViewersKnowHowLongToKeepWhat(t *testing.T) {
+func TestDownstreamCachesGetMaxAgeAndAge(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Age", "1000")
@@ -147,8 +145,7 @@ func TestCachesNearerToViewersKnowHowLongToKeepWhat(t *testing.T) {
 	}
 }
 
-// What an origin's master names is asked for by each viewer with its own query, of which
-// upstream and other viewers learn nothing.
+// Each viewer's master playlist carries its own query. Upstream and other viewers do not see it.
 func TestEachViewerHasItsOwnMaster(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
@@ -173,12 +170,12 @@ func TestEachViewerHasItsOwnMaster(t *testing.T) {
 		}
 	}
 	most := 1 + int(time.Since(began)/time.Second) // a playlist is kept for a second
-	if counts := asked(p.origin); counts["/live/s.m3u8"] > most || counts["/live/low.m3u8"] > most {
+	if counts := requestCounts(p.origin); counts["/live/s.m3u8"] > most || counts["/live/low.m3u8"] > most {
 		t.Errorf("upstream was asked %v; want each once a second at most", counts)
 	}
 }
 
-func TestSegmentPassesWhileItComes(t *testing.T) {
+func TestSegmentIsServedWhileItArrives(t *testing.T) {
 	t.Parallel()
 	more := make(chan string)
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
@@ -219,7 +216,7 @@ func TestSegmentPassesWhileItComes(t *testing.T) {
 	more <- "two"
 	close(more)
 	watching.Wait()
-	if n := asked(p.origin)["/live/s-1.m4s"]; n != 1 {
+	if n := requestCounts(p.origin)["/live/s-1.m4s"]; n != 1 {
 		t.Errorf("fetched %d times; want once", n)
 	}
 	if response, part := p.do(t, http.MethodGet, segment, "Range", "bytes=3-4"); response.StatusCode != http.StatusPartialContent || part != "tw" ||
@@ -234,7 +231,7 @@ func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 	p.publish(t, "s")
 	_, _ = p.do(t, http.MethodGet, "/live/s.m3u8")
 	before, began := len(p.origin.Seen("http")), time.Now()
-	seconds := func() int { return int(time.Since(began) / time.Second) } // in each some are asked for
+	seconds := func() int { return int(time.Since(began) / time.Second) } // the limits are per second
 	for range 200 {
 		if response, _ := p.do(t, http.MethodGet, "/live/s-x.m4s"); response.StatusCode != http.StatusNotFound {
 			t.Fatalf("status %d; want 404", response.StatusCode)
@@ -257,8 +254,7 @@ func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 	}
 }
 
-// An upstream that breaks off is asked for the rest.
-func TestBrokenTransferGoesOn(t *testing.T) {
+func TestBrokenTransferIsResumed(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("0123456789", 50_000)
 	var tries atomic.Int32
@@ -290,8 +286,8 @@ func TestBrokenTransferGoesOn(t *testing.T) {
 	}
 }
 
-// Names come again when a stream starts anew, with other media behind them.
-func TestRestartedStreamIsNotTakenForTheOld(t *testing.T) {
+// A restarted stream reuses its names for other media.
+func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 	t.Parallel()
 	var run atomic.Int32
 	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
@@ -312,7 +308,7 @@ func TestRestartedStreamIsNotTakenForTheOld(t *testing.T) {
 	}
 }
 
-func TestHeldReloadIsSharedByAll(t *testing.T) {
+func TestBlockingReloadsAreCoalesced(t *testing.T) {
 	t.Parallel()
 	origin := lowLatency(t)
 	p := startWith(t, setup{origins: []*origintest.Origin{origin}, change: caching})
@@ -332,7 +328,7 @@ func TestHeldReloadIsSharedByAll(t *testing.T) {
 	}
 	watching.Wait()
 	if n := len(origin.Seen("http")) - before; n > 2 {
-		t.Errorf("50 viewers that wait for one edition asked upstream %d times", n)
+		t.Errorf("50 viewers that wait for one version asked upstream %d times", n)
 	}
 	if response, _ := p.do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
 		t.Errorf("reload of a far future: status %d; want 400", response.StatusCode)
@@ -343,7 +339,7 @@ func TestHeldReloadIsSharedByAll(t *testing.T) {
 	}
 }
 
-// A request that comes again is answered by less code: the answer has to be the same.
+// A reused handler must give the same response as a new one.
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("0123456789", 30_000)
@@ -365,7 +361,7 @@ func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 	for _, path := range []string{"/live/s.m3u8", "/live/" + lines[3], "/live/" + lines[5]} {
 		_, _ = p.do(t, http.MethodGet, path)
 		get := "GET " + path + " HTTP/1.1\r\nHost: " + strings.TrimPrefix(p.url, "http://") + "\r\n"
-		// The first has a header that net/http has to read. The last two come at once.
+		// The headers differ, and two requests are pipelined.
 		requests := []string{get + "X-Y: z\r\n\r\n", get + "\r\n", get + "Accept: */*\r\n\r\n", get + "\r\n" + get + "Range: bytes=1-2\r\n\r\n", "", get + "\r\n"}
 		conn, in := p.raw(t, "")
 		var want *http.Response

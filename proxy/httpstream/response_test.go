@@ -44,7 +44,7 @@ func TestOriginsStatusPassesBack(t *testing.T) {
 	}
 }
 
-func TestWhereTheOriginIsIsNotTold(t *testing.T) {
+func TestOriginAddressIsHidden(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		own := localAddr(r)
@@ -80,7 +80,7 @@ func TestWhereTheOriginIsIsNotTold(t *testing.T) {
 	} {
 		response, body := p.do(t, http.MethodGet, path)
 		if all := body + fmt.Sprint(response.Header); strings.Contains(all, p.origin.HTTP()) || strings.Contains(all, "SRS/") {
-			t.Errorf("%s tells of the origin: %s", path, all)
+			t.Errorf("%s reveals the origin: %s", path, all)
 		}
 		if got := response.Header.Get("Location"); got != location {
 			t.Errorf("%s: Location %q; want %q", path, got, location)
@@ -173,9 +173,8 @@ func TestRangesAndConditionsPass(t *testing.T) {
 	}
 }
 
-// A playlist is not what the origin sent, so bytes and strong tags of that are
-// of no use; that it did not change still is.
-func TestPlaylistsAreComparedButNotCut(t *testing.T) {
+// Hints change a playlist's bytes, so ranges and strong ETags do not apply. Revalidation does.
+func TestPlaylistsSupportRevalidationButNoRanges(t *testing.T) {
 	t.Parallel()
 	p := start(t, file(media))
 	response, whole := p.do(t, http.MethodGet, "/live/s.m3u8", "Range", "bytes=0-4", "If-Range", `"tag"`)
@@ -191,7 +190,7 @@ func TestPlaylistsAreComparedButNotCut(t *testing.T) {
 	}
 }
 
-// connections returns on how many connections requests came.
+// connections counts the connections that the requests used.
 func connections(seen []origintest.Seen) int {
 	var remotes []string
 	for _, one := range seen {
@@ -202,7 +201,7 @@ func connections(seen []origintest.Seen) int {
 	return len(remotes)
 }
 
-func TestConnectionsAreKeptOnBothSides(t *testing.T) {
+func TestKeepAliveOnBothSides(t *testing.T) {
 	t.Parallel()
 	const requests = 50
 	for name, c := range map[string]struct {
@@ -227,8 +226,7 @@ func TestConnectionsAreKeptOnBothSides(t *testing.T) {
 	}
 }
 
-// ask returns the answer to one more request on a connection: a client of net/http may take
-// another.
+// ask sends a request on a given connection. net/http's client might choose another.
 func ask(t *testing.T, conn net.Conn, in *bufio.Reader, path string) (status int, body string) {
 	t.Helper()
 	if _, err := io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
@@ -246,7 +244,7 @@ func ask(t *testing.T, conn net.Conn, in *bufio.Reader, path string) (status int
 	return response.StatusCode, string(text)
 }
 
-func TestBodiesPassAsTheyCome(t *testing.T) {
+func TestBodiesAreStreamed(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
@@ -270,7 +268,7 @@ func TestBodiesPassAsTheyCome(t *testing.T) {
 }
 
 // An HTTP/1.0 client cannot take chunks, and knows the end by the close.
-func TestOldClientsGetPlainBodies(t *testing.T) {
+func TestHTTP10ClientsGetNoChunks(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		for range 3 {
@@ -289,7 +287,7 @@ func TestOldClientsGetPlainBodies(t *testing.T) {
 	}
 }
 
-func TestPagesOfAnySiteMayPlay(t *testing.T) {
+func TestCORSAllowsAnySite(t *testing.T) {
 	t.Parallel()
 	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Access-Control-Allow-Origin", "https://only.example")
