@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"srsx/lb/ticks"
+	"srsx/lb"
 )
 
 // Run records events until ctx ends. It polls local state for changes of the leader and the peers.
 func (s *Server) Run(ctx context.Context) error {
-	ticker := ticks.Every(500 * time.Millisecond)
+	ticker := lb.NewAlignedTicker(500 * time.Millisecond)
 	defer ticker.Stop()
 	events, cancel := s.config.Balancer.Events()
 	defer func() { cancel() }()

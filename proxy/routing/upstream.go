@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/ticks"
 	"srsx/proxy"
 	"srsx/proxy/sessions"
 )
@@ -135,7 +134,7 @@ func (u *upstream) awaitFailover(ctx context.Context, lease lb.Lease) bool {
 }
 
 func (u *upstream) probeEjected(ctx context.Context) {
-	ticker := ticks.Every(probeTick)
+	ticker := lb.NewAlignedTicker(probeTick)
 	defer ticker.Stop()
 	var probes sync.WaitGroup
 	defer probes.Wait()
