@@ -9,12 +9,12 @@ import (
 
 // The errors of a [Balancer]. Match them with errors.Is.
 var (
-	// ErrNoOrigin means that no origin may take the stream now; the error's
-	// text names the reason for each candidate. Trying again later may help.
+	// ErrNoOrigin means that no origin can take the stream now. The text gives the reason for each
+	// one. A retry may help.
 	ErrNoOrigin = errors.New("no origin available")
 
-	// ErrUndecided means that the backend could not decide in time: no
-	// majority, or its store is out of reach. Trying again later may help.
+	// ErrUndecided means that the backend has no majority or cannot reach its store. A retry may
+	// help.
 	ErrUndecided = errors.New("placement undecided")
 
 	// ErrNotFound means that the named origin or stream is not known.
@@ -23,8 +23,7 @@ var (
 	// ErrDuplicateOrigin means that a live origin already has this server id.
 	ErrDuplicateOrigin = errors.New("duplicate server id")
 
-	// ErrConflict means that the change was refused because the state it was
-	// based on is gone; reading again and repeating may help.
+	// ErrConflict means that the change was based on outdated state.
 	ErrConflict = errors.New("conflict")
 
 	// ErrLimit means that a configured cap is reached.
@@ -47,8 +46,7 @@ type Want struct {
 	Stream   Stream
 	Protocol Protocol
 	Publish  bool
-	// Avoid lists origins that this peer cannot reach at present. They get no
-	// new stream on its behalf; a stream already placed there stays there.
+	// Avoid lists origins that this peer cannot reach. It affects only new placements.
 	Avoid []OriginID
 }
 
@@ -56,25 +54,22 @@ type Want struct {
 type Lease struct {
 	Placement Placement
 	Origin    Origin
-	// Created is true when this call made the placement, so that nobody else
-	// can have relied on it yet.
+	// Created means that this call made the placement.
 	Created bool
 	// Publish repeats the Want, for Release.
 	Publish bool
 }
 
-// Registration is an origin's heartbeat after parsing: the identity and
-// endpoints are complete, Load is set where the origin sent its summaries.
+// Registration is an origin's parsed heartbeat. Load may be nil.
 type Registration struct {
-	Origin Origin // State, UpSince and DrainUntil are the balancer's to set
+	Origin Origin // State, UpSince and DrainUntil are ignored
 	Load   *Load
-	// Replace allows a new incarnation to take the place of a live one at
-	// once: the caller proved who it is. Else the old one must fail a probe.
+	// Replace lets an authenticated caller replace a live incarnation. Without it the old one must
+	// fail a probe first.
 	Replace bool
 }
 
-// Load is what an origin says of itself (SRS's summaries). Zero fields are
-// unknown.
+// Load is what an origin reports in SRS's summaries. Zero means unknown.
 type Load struct {
 	CPUPercent  float64
 	Connections int64
@@ -96,11 +91,11 @@ type PlacementStatus struct {
 	Sessions int
 }
 
-// Candidate is one origin in an explanation: chosen, scored or passed over.
+// Candidate is the evaluation of one origin in an explanation.
 type Candidate struct {
 	Origin OriginID `json:"origin"`
 	Score  float64  `json:"score"`            // load per weight, lowest wins
-	Reason string   `json:"reason,omitempty"` // why it was passed over; empty: eligible
+	Reason string   `json:"reason,omitempty"` // why it was excluded; empty: eligible
 	Chosen bool     `json:"chosen"`
 }
 
@@ -108,7 +103,7 @@ type Candidate struct {
 type Explanation struct {
 	Stream     Stream
 	Placed     *Placement // nil when not placed: Candidates say where it would go
-	Pool       string     // label demanded by the matching rule; empty: all origins
+	Pool       string     // label required by the matching rule; empty: all origins
 	Rule       string     // pattern of that rule
 	Candidates []Candidate
 }
@@ -120,10 +115,10 @@ type EventKind string
 const (
 	StreamPlaced    EventKind = "placed"
 	StreamMoved     EventKind = "moved"     // by an operator: sessions on From end
-	StreamReplaced  EventKind = "replaced"  // origin down or replaced: placed anew
+	StreamReplaced  EventKind = "replaced"  // placed again because its origin is down
 	StreamForgotten EventKind = "forgotten" // by an operator
 	StreamReleased  EventKind = "released"  // last holder gone
-	StreamPublished EventKind = "published" // a publisher came
+	StreamPublished EventKind = "published" // a publisher connected
 	StreamUnpublish EventKind = "unpublished"
 	OriginUp        EventKind = "origin-up" // new, back, or ready again
 	OriginDown      EventKind = "origin-down"
@@ -138,39 +133,33 @@ type Event struct {
 	Kind   EventKind
 	Stream Stream   // zero for events of an origin
 	Origin OriginID // where the stream is now, or the origin concerned
-	From   OriginID // where it was: moved, replaced
-	// Generation is that of the placement. Where all sessions on an origin end, they
-	// are those on placements up to it.
+	From   OriginID // previous origin: moved, replaced
+	// Generation is that of the placement. For a drained or removed origin, sessions up to this
+	// generation end.
 	Generation uint64
 	Reason     string
 }
 
-// Balancer finds the one origin of each stream. All methods are safe for
-// concurrent use. Reads (Lookup, Origin, Origins, Placements, History, Endings) are
-// local and never wait; the others may wait for a majority, until ctx ends.
+// Balancer finds the one origin of each stream. It is safe for concurrent use. Methods with a
+// context may wait for a majority; the others are local.
 type Balancer interface {
-	// Acquire returns the placement of w.Stream, made now if there is none or
-	// if its origin is down, and holds it for one session. The first placement
-	// wins on every peer. It waits for an origin or a decision until ctx ends,
-	// and then returns ErrNoOrigin or ErrUndecided. A cap: ErrLimit.
+	// Acquire holds the placement of w.Stream for one session. It creates one if there is none or
+	// its origin is down; the first placement wins on every peer. It waits until ctx ends and then
+	// returns ErrNoOrigin or ErrUndecided. It returns ErrLimit immediately.
 	Acquire(ctx context.Context, w Want) (Lease, error)
 
-	// Release ends the hold of one successful Acquire. The placement goes some
-	// seconds after its last holder. Release never waits and is safe to call
-	// when the placement was moved or is gone.
+	// Release ends the hold of one Acquire, even if the placement has moved or ended. A placement
+	// expires some seconds after its last hold.
 	Release(l Lease)
 
-	// Inherit holds the placement of l for a session that another process of this
-	// peer began, and carries. Release ends that as any other hold.
+	// Inherit adds a hold for a session that runs in this peer's previous process.
 	Inherit(l Lease)
 
-	// Abandon releases l and, if nobody else holds the placement that l
-	// created, undoes it: its origin could not be reached, and the stream has
-	// to go elsewhere. A placement that others rely on stays.
+	// Abandon releases l after its origin could not be reached. If l was the only hold, it removes
+	// the placement, so that the stream can go elsewhere.
 	Abandon(ctx context.Context, l Lease) error
 
-	// Suspect reports that a dial to an origin was refused or timed out. The
-	// backend probes it and agrees on its state; Suspect does not wait.
+	// Suspect reports a failed dial. The backend probes the origin in the background.
 	Suspect(id OriginID, reason error)
 
 	// Lookup returns where s is placed, from local state, without allocation.
@@ -180,57 +169,51 @@ type Balancer interface {
 	Origin(id OriginID) (OriginStatus, bool)
 	Origins() []OriginStatus
 
-	// Placements yields the placements in the order of their stream's text.
+	// Placements yields a consistent snapshot of all placements, ordered by stream.
 	Placements() iter.Seq[PlacementStatus]
 
 	// List returns one page of placements, ordered by stream, and the number of
 	// matches on all pages.
 	List(q ListQuery) (page []Placement, total int)
 
-	// Register takes a heartbeat: a new origin, a new incarnation (whose old
-	// placements go), or a sign of life. ErrDuplicateOrigin refuses a second
-	// live incarnation, ErrLimit too many origins.
+	// Register handles a heartbeat. A new incarnation drops the old one's placements. It returns
+	// ErrDuplicateOrigin if the old one is alive, and ErrLimit if there are too many origins.
 	Register(ctx context.Context, r Registration) error
 
-	// Drain stops new streams on an origin; its sessions end at the deadline
-	// (zero: never). Ready takes it back. Remove forgets the origin and its
-	// placements. All return ErrNotFound for an unknown id.
+	// Drain stops new streams on an origin and ends its sessions at the deadline (zero: never).
+	// Ready cancels that. Remove deletes the origin and its placements. All return ErrNotFound for
+	// an unknown id.
 	Drain(ctx context.Context, id OriginID, deadline time.Time) error
 	Ready(ctx context.Context, id OriginID) error
 	Remove(ctx context.Context, id OriginID) error
 	SetWeight(ctx context.Context, id OriginID, weight uint32) error
 
-	// Explain says where w.Stream is or would be placed, by the same code that
-	// decides, and changes nothing.
+	// Explain is a dry run of Acquire.
 	Explain(ctx context.Context, w Want) (Explanation, error)
 
-	// PlanDrain says where the streams of an origin would go if it drained, up to
-	// most of them, by the same code that decides, and changes nothing.
-	PlanDrain(ctx context.Context, id OriginID, most int) ([]Shift, error)
+	// PlanDrain predicts where up to limit streams of an origin would go if it drained.
+	PlanDrain(ctx context.Context, id OriginID, limit int) ([]Shift, error)
 
-	// Move places a placed stream on another origin; Forget removes its
-	// placement. Both end the sessions of the old one by way of an event.
+	// Move puts a placed stream on another origin; Forget removes its placement. Both emit an event
+	// that ends the old placement's sessions.
 	Move(ctx context.Context, s Stream, to OriginID) error
 	Forget(ctx context.Context, s Stream) error
 
-	// History returns the last events of one stream, oldest first, as far as
-	// this peer remembers.
+	// History returns a stream's recent events on this peer, oldest first.
 	History(s Stream) []Event
 
-	// Endings returns the last events by which sessions end, without their time and in
-	// no order: streams moved or forgotten, origins drained or removed. A peer that
-	// missed some while it was away learns them from the others.
+	// Endings returns the recent events that end sessions, unordered and without times: moved,
+	// forgotten, drained and removed. It includes those that this peer missed during a partition.
 	Endings() []Event
 
-	// Events subscribes to changes. The channel is closed by cancel, when the
-	// balancer closes, or when the reader falls so far behind that events were
-	// lost: then subscribe anew and read the state, or the Endings, again.
+	// Events subscribes to changes. The channel is closed by cancel, by Close, or when events were
+	// lost. After a loss, subscribe again and read Endings.
 	Events() (events <-chan Event, cancel func())
 
-	// Decisive returns nil when new streams can be placed as far as the
-	// backend goes, else the reason. Origins do not count.
+	// Decisive returns nil if the backend can commit new placements, or the reason why not. It does
+	// not check for origins.
 	Decisive() error
 
-	// Close releases what this peer holds and stops the backend's goroutines.
+	// Close ends the subscriptions and stops the backend's goroutines.
 	Close() error
 }

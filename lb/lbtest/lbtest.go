@@ -1,5 +1,4 @@
-// Package lbtest is the contract of lb.Balancer as tests. Every backend runs
-// it.
+// Package lbtest is the contract test suite of lb.Balancer.
 package lbtest
 
 import (
@@ -16,39 +15,38 @@ import (
 )
 
 const (
-	// patience is how long a condition may take on a busy machine. Some wait for a
-	// placement to expire, which takes ten seconds on any.
-	patience = time.Minute
-	// moment is how long an Acquire that fails has: it waits for all of it.
-	moment = 500 * time.Millisecond
+	// timeout allows for a busy machine and for placements to expire.
+	timeout = time.Minute
+	// refusalTimeout is short, because a refused Acquire waits until its deadline.
+	refusalTimeout = 500 * time.Millisecond
 )
 
 // Run runs the contract. Open returns a balancer without origins, with a TTL
 // and probes quick enough to wait for; Run closes it.
 func Run(t *testing.T, open func(t *testing.T) lb.Balancer) {
 	for name, test := range map[string]func(*testing.T, lb.Balancer){
-		"FirstPlacementWins":               firstPlacementWins,
-		"BurstIsBalanced":                  burstIsBalanced,
-		"WeightsDivideTheStreams":          weightsDivideTheStreams,
-		"StateReturnsToZero":               stateReturnsToZero,
-		"ViewerHoldsAfterPublisherLeft":    viewerHoldsAfterPublisherLeft,
-		"InheritedSessionHolds":            inheritedSessionHolds,
-		"AcquireWaitsForAnOrigin":          acquireWaitsForAnOrigin,
-		"NoOriginNamesTheReasons":          noOriginNamesTheReasons,
-		"AvoidKeepsPlacedStreams":          avoidKeepsPlacedStreams,
-		"AbandonUndoesOnlyWhatNobodyHolds": abandonUndoesOnlyWhatNobodyHolds,
-		"DownOriginsStreamIsPlacedAnew":    downOriginsStreamIsPlacedAnew,
-		"NewIncarnationLosesItsPlacements": newIncarnationLosesItsPlacements,
-		"SessionOnTheNewRunKeepsItsStream": sessionOnTheNewRunKeepsItsStream,
-		"LiveServerIDIsNotTakenOver":       liveServerIDIsNotTakenOver,
-		"DrainTakesNoNewStreams":           drainTakesNoNewStreams,
-		"MoveAndForgetAreReported":         moveAndForgetAreReported,
-		"ListReturnsPages":                 listReturnsPages,
-		"CapsHold":                         capsHold,
-		"PlanAgreesWithDrain":              planAgreesWithDrain,
-		"ExplainAgreesWithAcquire":         explainAgreesWithAcquire,
-		"UnknownNamesAreNotFound":          unknownNamesAreNotFound,
-		"CloseEndsEverything":              closeEndsEverything,
+		"FirstPlacementWins":                  firstPlacementWins,
+		"BurstIsBalanced":                     burstIsBalanced,
+		"WeightsDivideTheStreams":             weightsDivideTheStreams,
+		"StateReturnsToZero":                  stateReturnsToZero,
+		"ViewerHoldsAfterPublisherLeft":       viewerHoldsAfterPublisherLeft,
+		"InheritedSessionHolds":               inheritedSessionHolds,
+		"AcquireWaitsForAnOrigin":             acquireWaitsForAnOrigin,
+		"NoOriginNamesTheReasons":             noOriginNamesTheReasons,
+		"AvoidKeepsPlacedStreams":             avoidKeepsPlacedStreams,
+		"AbandonUndoesOnlyUnsharedPlacement":  abandonUndoesOnlyUnsharedPlacement,
+		"DownOriginsStreamIsReplaced":         downOriginsStreamIsReplaced,
+		"NewIncarnationLosesItsPlacements":    newIncarnationLosesItsPlacements,
+		"SessionOnRestartedOriginKeepsStream": sessionOnRestartedOriginKeepsStream,
+		"LiveServerIDIsNotTakenOver":          liveServerIDIsNotTakenOver,
+		"DrainTakesNoNewStreams":              drainTakesNoNewStreams,
+		"MoveAndForgetAreReported":            moveAndForgetAreReported,
+		"ListReturnsPages":                    listReturnsPages,
+		"CapsHold":                            capsHold,
+		"PlanAgreesWithDrain":                 planAgreesWithDrain,
+		"ExplainAgreesWithAcquire":            explainAgreesWithAcquire,
+		"UnknownNamesAreNotFound":             unknownNamesAreNotFound,
+		"CloseEndsEverything":                 closeEndsEverything,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -59,8 +57,7 @@ func Run(t *testing.T, open func(t *testing.T) lb.Balancer) {
 	}
 }
 
-// Origin returns an origin whose endpoints a probe reaches until the test ends,
-// and a function that ends it sooner.
+// Origin returns an origin on a loopback port and a function that kills it.
 func Origin(t *testing.T, id string) (lb.Origin, func()) {
 	t.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -97,8 +94,7 @@ func register(t *testing.T, b lb.Balancer, origins ...lb.Origin) {
 	}
 }
 
-// three registers origins a, b and c and returns them.
-func three(t *testing.T, b lb.Balancer) []lb.Origin {
+func registerThree(t *testing.T, b lb.Balancer) []lb.Origin {
 	t.Helper()
 	var origins []lb.Origin
 	for _, id := range []string{"a", "b", "c"} {
@@ -117,7 +113,7 @@ func want(name string) lb.Want { return lb.Want{Stream: stream(name), Protocol: 
 
 func acquire(t *testing.T, b lb.Balancer, w lb.Want) lb.Lease {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	l, err := b.Acquire(ctx, w)
 	if err != nil {
@@ -126,12 +122,12 @@ func acquire(t *testing.T, b lb.Balancer, w lb.Want) lb.Lease {
 	return l
 }
 
-// refusal returns why a stream is not placed. On a busy machine the time of an Acquire
-// may be over before anybody has decided.
+// refusal returns why a stream is not placed. It retries if a busy machine made Acquire time out
+// before the decision.
 func refusal(t *testing.T, b lb.Balancer, w lb.Want) (err error) {
 	t.Helper()
 	eventually(t, "a decision on "+w.Stream.Name, func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), moment)
+		ctx, cancel := context.WithTimeout(t.Context(), refusalTimeout)
 		defer cancel()
 		_, err = b.Acquire(ctx, w)
 		return !errors.Is(err, lb.ErrUndecided)
@@ -141,9 +137,9 @@ func refusal(t *testing.T, b lb.Balancer, w lb.Want) (err error) {
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); {
+	for end := time.Now().Add(timeout); !ok(); {
 		if time.Now().After(end) {
-			t.Fatalf("not within %s: %s", patience, what)
+			t.Fatalf("not within %s: %s", timeout, what)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -157,9 +153,8 @@ func count(b lb.Balancer) int {
 	return n
 }
 
-// inheritedSessionHolds has another process of the peer carry the second session.
 func inheritedSessionHolds(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	w := want("s")
 	first := acquire(t, b, w)
 	elsewhere := first
@@ -177,11 +172,11 @@ func inheritedSessionHolds(t *testing.T, b lb.Balancer) {
 		t.Errorf("placement is %+v; want that of the first session, %+v", now, first.Placement)
 	}
 	b.Release(elsewhere)
-	eventually(t, "nobody holds it", func() bool { return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0 })
+	eventually(t, "no holder is left", func() bool { return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0 })
 }
 
 func firstPlacementWins(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	const callers, streams = 16, 50
 	got := make([][]lb.OriginID, callers)
 	created := make([]int, callers)
@@ -217,7 +212,7 @@ func firstPlacementWins(t *testing.T, b lb.Balancer) {
 }
 
 func burstIsBalanced(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	for i := range 200 {
 		acquire(t, b, want(strconv.Itoa(i)))
 	}
@@ -229,7 +224,7 @@ func burstIsBalanced(t *testing.T, b lb.Balancer) {
 }
 
 func weightsDivideTheStreams(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	if err := b.SetWeight(t.Context(), "a", 2*lb.DefaultWeight); err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +242,7 @@ func weightsDivideTheStreams(t *testing.T, b lb.Balancer) {
 }
 
 func stateReturnsToZero(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	var leases []lb.Lease
 	for i := range 30 {
 		w := want(strconv.Itoa(i % 10))
@@ -269,7 +264,7 @@ func stateReturnsToZero(t *testing.T, b lb.Balancer) {
 }
 
 func viewerHoldsAfterPublisherLeft(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	viewer := acquire(t, b, want("s"))
 	w := want("s")
 	w.Publish = true
@@ -295,7 +290,7 @@ func acquireWaitsForAnOrigin(t *testing.T, b lb.Balancer) {
 		err   error
 	}
 	answers := make(chan answer, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	go func() {
 		l, err := b.Acquire(ctx, want("s"))
@@ -309,7 +304,7 @@ func acquireWaitsForAnOrigin(t *testing.T, b lb.Balancer) {
 }
 
 func noOriginNamesTheReasons(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	if err := b.SetWeight(t.Context(), "a", 0); err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +323,7 @@ func noOriginNamesTheReasons(t *testing.T, b lb.Balancer) {
 }
 
 func avoidKeepsPlacedStreams(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	first := acquire(t, b, want("s"))
 	w := want("s")
 	w.Avoid = []lb.OriginID{first.Origin.ID}
@@ -337,14 +332,14 @@ func avoidKeepsPlacedStreams(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func abandonUndoesOnlyWhatNobodyHolds(t *testing.T, b lb.Balancer) {
-	three(t, b)
+func abandonUndoesOnlyUnsharedPlacement(t *testing.T, b lb.Balancer) {
+	registerThree(t, b)
 	alone := acquire(t, b, want("alone"))
 	if err := b.Abandon(t.Context(), alone); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, ok := b.Lookup(stream("alone")); ok {
-		t.Error("an abandoned placement that nobody holds is still there")
+		t.Error("an abandoned placement without holders is still there")
 	}
 	first, second := acquire(t, b, want("shared")), acquire(t, b, want("shared"))
 	if err := b.Abandon(t.Context(), first); err != nil {
@@ -356,7 +351,7 @@ func abandonUndoesOnlyWhatNobodyHolds(t *testing.T, b lb.Balancer) {
 }
 
 func listReturnsPages(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	for _, name := range []string{"b2", "c", "b1", "a", "b3", "b4"} {
 		acquire(t, b, want(name))
 	}

@@ -9,7 +9,7 @@ import (
 	"srsx/lb"
 )
 
-func downOriginsStreamIsPlacedAnew(t *testing.T, b lb.Balancer) {
+func downOriginsStreamIsReplaced(t *testing.T, b lb.Balancer) {
 	dying, kill := Origin(t, "dying")
 	register(t, b, dying)
 	first := acquire(t, b, want("s"))
@@ -22,7 +22,7 @@ func downOriginsStreamIsPlacedAnew(t *testing.T, b lb.Balancer) {
 		return o.State == lb.Down
 	})
 	if _, o, ok := b.Lookup(stream("s")); !ok || o.ID != "dying" {
-		t.Errorf("Lookup = %s, %v; want the old placement until somebody asks", o.ID, ok)
+		t.Errorf("Lookup = %s, %v; want the old placement until the next Acquire", o.ID, ok)
 	}
 	second := acquire(t, b, want("s"))
 	if second.Origin.ID != "other" || second.Placement.Generation == first.Placement.Generation {
@@ -48,14 +48,14 @@ func newIncarnationLosesItsPlacements(t *testing.T, b lb.Balancer) {
 	}
 }
 
-// An encoder that reconnects finds a restarted origin before its heartbeat does.
-func sessionOnTheNewRunKeepsItsStream(t *testing.T, b lb.Balancer) {
+// A reconnecting encoder can reach a restarted origin before its heartbeat arrives.
+func sessionOnRestartedOriginKeepsStream(t *testing.T, b lb.Balancer) {
 	o, _ := Origin(t, "a")
 	register(t, b, o)
 	w := want("s")
 	w.Publish = true
 	l := acquire(t, b, w)
-	for _, id := range []string{"b", "c", "d"} { // which would have it otherwise
+	for _, id := range []string{"b", "c", "d"} { // the policy would prefer these
 		other, _ := Origin(t, id)
 		register(t, b, other)
 	}
@@ -66,7 +66,7 @@ func sessionOnTheNewRunKeepsItsStream(t *testing.T, b lb.Balancer) {
 		return ok && p.Incarnation == o.Incarnation && p.Publishing && len(p.Holders) == 1
 	})
 	b.Release(l)
-	eventually(t, "nobody holds it", func() bool {
+	eventually(t, "no holder is left", func() bool {
 		p, _, _ := b.Lookup(w.Stream)
 		return !p.Publishing && len(p.Holders) == 0
 	})
@@ -90,7 +90,7 @@ func liveServerIDIsNotTakenOver(t *testing.T, b lb.Balancer) {
 }
 
 func drainTakesNoNewStreams(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	var onA lb.Stream
 	for i := range 3 {
 		if l := acquire(t, b, want(string(rune('x'+i)))); l.Origin.ID == "a" {
@@ -128,7 +128,7 @@ func drainTakesNoNewStreams(t *testing.T, b lb.Balancer) {
 // await returns the next event of a kind.
 func await(t *testing.T, events <-chan lb.Event, kind lb.EventKind) lb.Event {
 	t.Helper()
-	end := time.After(patience)
+	end := time.After(timeout)
 	for {
 		select {
 		case e, ok := <-events:
@@ -139,13 +139,13 @@ func await(t *testing.T, events <-chan lb.Event, kind lb.EventKind) lb.Event {
 				return e
 			}
 		case <-end:
-			t.Fatalf("no event %q within %s", kind, patience)
+			t.Fatalf("no event %q within %s", kind, timeout)
 		}
 	}
 }
 
 func moveAndForgetAreReported(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	l := acquire(t, b, want("s"))
 	to := lb.OriginID("a")
 	if l.Origin.ID == to {
@@ -192,7 +192,7 @@ func capsHold(t *testing.T, b lb.Balancer) {
 }
 
 func explainAgreesWithAcquire(t *testing.T, b lb.Balancer) {
-	three(t, b)
+	registerThree(t, b)
 	for i := range 10 {
 		w := want(string(rune('a' + i)))
 		e, err := b.Explain(t.Context(), w)
@@ -218,7 +218,7 @@ func planAgreesWithDrain(t *testing.T, b lb.Balancer) {
 	for _, name := range []string{"1", "2", "3", "4"} {
 		acquire(t, b, want(name))
 	}
-	three(t, b)
+	registerThree(t, b)
 	shifts, err := b.PlanDrain(t.Context(), "a", 3)
 	if err != nil || len(shifts) != 3 {
 		t.Fatalf("PlanDrain = %+v, %v; want three streams", shifts, err)
@@ -237,14 +237,14 @@ func planAgreesWithDrain(t *testing.T, b lb.Balancer) {
 }
 
 func unknownNamesAreNotFound(t *testing.T, b lb.Balancer) {
-	_, unplanned := b.PlanDrain(t.Context(), "nobody", 1)
+	_, unplanned := b.PlanDrain(t.Context(), "unknown", 1)
 	for what, err := range map[string]error{
 		"PlanDrain": unplanned,
-		"Drain":     b.Drain(t.Context(), "nobody", time.Time{}),
-		"Ready":     b.Ready(t.Context(), "nobody"),
-		"Remove":    b.Remove(t.Context(), "nobody"),
-		"SetWeight": b.SetWeight(t.Context(), "nobody", 1),
-		"Move":      b.Move(t.Context(), stream("nothing"), "nobody"),
+		"Drain":     b.Drain(t.Context(), "unknown", time.Time{}),
+		"Ready":     b.Ready(t.Context(), "unknown"),
+		"Remove":    b.Remove(t.Context(), "unknown"),
+		"SetWeight": b.SetWeight(t.Context(), "unknown", 1),
+		"Move":      b.Move(t.Context(), stream("nothing"), "unknown"),
 		"Forget":    b.Forget(t.Context(), stream("nothing")),
 	} {
 		if !errors.Is(err, lb.ErrNotFound) {

@@ -21,8 +21,7 @@ type batched struct {
 	balancer *replicated.Balancer
 }
 
-// leaseTTL is longer than any benchmark: who fills a cluster with a million
-// streams is no peer, and sends no sign of life.
+// leaseTTL outlasts any benchmark, because the fake holders of Fill send no reports.
 const leaseTTL = time.Hour
 
 func (b *batched) open(ctx context.Context, o Options) (Server, error) {

@@ -22,22 +22,22 @@ type Options struct {
 	Name, Dir       string
 	Cluster, Gossip string // host:port
 	Seeds           string // gossip addresses of all
-	Alone           bool   // it is one of three that went, and expects nobody
+	Alone           bool   // restarts without waiting for the other two
 }
 
-// Server is a peer as the others have to know it.
+// Server is a peer's id and address.
 type Server struct{ ID, Addr string }
 
-// Status is how a peer stands in its cluster.
+// Status is a peer's role and progress.
 type Status struct {
 	Leads, Settled bool
 	Applied        uint64
 }
 
-// None is nothing to say.
+// None is an empty RPC argument or reply.
 type None struct{ Nothing bool } // gob wants a field
 
-// design is a way to agree where streams are.
+// design is an implementation of replicated placements.
 type design interface {
 	open(ctx context.Context, o Options) (Server, error)
 	found(ctx context.Context, servers []Server) error
@@ -67,11 +67,11 @@ func serveDrive(role string) {
 	server.ServeConn(pipes{os.Stdin, os.Stdout})
 }
 
-// Drive is what a process does when it is told to.
+// Drive is the RPC service that controls a peer process.
 type Drive struct {
 	design  design
 	batched *batched // nil: another design
-	seen    atomic.Pointer[sightings]
+	seen    atomic.Pointer[placedTimes]
 	profile *os.File
 }
 
@@ -86,13 +86,13 @@ func (d *Drive) Found(servers []Server, _ *None) error {
 	return d.design.found(context.Background(), servers)
 }
 
-// Status tells how the peer stands.
+// Status returns the peer's status.
 func (d *Drive) Status(_ None, s *Status) error {
 	*s = d.design.status()
 	return nil
 }
 
-// Register registers so many origins.
+// Register registers n origins.
 func (d *Drive) Register(n int, _ *None) error {
 	for i := range n {
 		if err := d.design.register(context.Background(), registration(i)); err != nil {
@@ -124,7 +124,7 @@ type One struct {
 	Publish bool
 }
 
-// Placed is what became of it.
+// Placed is the result of Place.
 type Placed struct {
 	Took    time.Duration
 	At      int64 // Unix time in nanoseconds, when it was known here
@@ -146,7 +146,7 @@ func (d *Drive) Place(o One, p *Placed) error {
 	return err
 }
 
-// patience is how long a placement may take.
+// patience limits one placement.
 const patience = 10 * time.Second
 
 // Range is streams by their numbers.
@@ -165,7 +165,7 @@ func (d *Drive) Count(r Range, known *int) error {
 	return nil
 }
 
-// Hot measures the local answer to where a stream is, and what it takes to hold it for a
+// Hot measures repeated lookups of one stream, and acquiring it for a
 // session.
 func (d *Drive) Hot(o One, h *Hotness) error {
 	s := stream(o.Prefix, o.Number)
@@ -186,7 +186,7 @@ func (d *Drive) Hot(o One, h *Hotness) error {
 	return h.hold(d.batched.balancer, lb.Want{Stream: s, Protocol: lb.RTMP})
 }
 
-// Hotness is what one local answer takes.
+// Hotness is the result of Hot.
 type Hotness struct {
 	Took        time.Duration
 	Allocations float64
@@ -202,23 +202,23 @@ func (h *Hotness) hold(b lb.Balancer, w lb.Want) error {
 		return err
 	}
 	defer b.Release(stays)
-	comeAndGo := func() {
+	acquireAndRelease := func() {
 		l, acquireErr := b.Acquire(context.Background(), w)
 		if err = errors.Join(err, acquireErr); acquireErr == nil {
 			b.Release(l)
 		}
 	}
-	h.Made = testing.AllocsPerRun(1000, comeAndGo)
+	h.Made = testing.AllocsPerRun(1000, acquireAndRelease)
 	const turns = 200_000
 	began := time.Now()
 	for range turns {
-		comeAndGo()
+		acquireAndRelease()
 	}
 	h.Session = time.Since(began) / turns
 	return err
 }
 
-// Memory returns what the process holds.
+// Memory returns the memory use of the process.
 func (d *Drive) Memory(_ None, m *Memory) error {
 	runtime.GC()
 	runtime.GC()
@@ -233,7 +233,7 @@ func (d *Drive) Memory(_ None, m *Memory) error {
 // Memory is in bytes.
 type Memory struct {
 	Heap     uint64 // of live objects
-	Resident uint64 // of the process, the pages of the log's file that are mapped left out
+	Resident uint64 // of the process, without the mapped log file
 }
 
 func residentSize() (uint64, error) {

@@ -15,8 +15,7 @@ import (
 	"srsx/lb"
 )
 
-// Load is so many streams that are placed by so many callers, each of which
-// waits for its answer.
+// Load is a range of streams to place with concurrent callers.
 type Load struct {
 	Range
 
@@ -41,8 +40,7 @@ func (d *Drive) Load(l Load, r *Result) (err error) {
 	return err
 }
 
-// Profile writes a profile of the processor to a file until it is called again
-// without one.
+// Profile starts a CPU profile, or stops it if file is empty.
 func (d *Drive) Profile(file string, _ *None) error {
 	if file == "" {
 		pprof.StopCPUProfile()
@@ -69,7 +67,7 @@ func (l Load) run(d design) (r Result, err error) {
 	var next atomic.Int64
 	var callers sync.WaitGroup
 	took := make([][]time.Duration, l.Callers)
-	streams := make([]lb.Stream, l.Count) // made before: it is not their names that is measured
+	streams := make([]lb.Stream, l.Count) // built first, outside the measurement
 	for i := range streams {
 		streams[i] = stream(l.Prefix, i)
 	}
@@ -117,15 +115,15 @@ func median(of []time.Duration) time.Duration {
 	return p50
 }
 
-// sightings are when the streams of a prefix were first routable here.
-type sightings struct {
+// placedTimes records when each stream became routable on this peer.
+type placedTimes struct {
 	mu sync.Mutex
 	at map[lb.Stream]int64 // guarded by mu; Unix time in nanoseconds
 }
 
-// Watch notes from now on when streams are placed.
+// Watch starts recording when streams are placed.
 func (d *Drive) Watch(None, *None) error {
-	s := &sightings{at: make(map[lb.Stream]int64)}
+	s := &placedTimes{at: make(map[lb.Stream]int64)}
 	d.seen.Store(s)
 	events, _ := d.batched.balancer.Events()
 	go func() {

@@ -15,7 +15,7 @@ import (
 
 const million = 1_000_000
 
-// atRest returns what a process holds once it gives nothing back any more: Go
+// atRest returns a process's memory once it has stopped shrinking: Go
 // returns free memory to the system a little at a time.
 func (p *process) atRest(tb testing.TB) (m Memory) {
 	tb.Helper()
@@ -30,7 +30,7 @@ func (p *process) atRest(tb testing.TB) (m Memory) {
 	return m
 }
 
-// millionStreams measures what a million streams take of three peers.
+// millionStreams measures three peers with a million streams.
 func millionStreams(b *testing.B, r *report) {
 	t := start(b, roleBatched, originCount)
 	leader, followers := t.byRole(b)
@@ -64,11 +64,11 @@ func millionStreams(b *testing.B, r *report) {
 	var hot Hotness
 	followers[0].call(b, "Hot", One{Prefix: "million", Number: 4711}, &hot)
 	r.add(figure{
-		what: "where is a stream, among a million, hot", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Took.Nanoseconds(), hot.Allocations),
+		what: "hot lookup among a million streams", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Took.Nanoseconds(), hot.Allocations),
 		wanted: "<= 1000 ns, 0", met: hot.Took <= time.Microsecond && hot.Allocations == 0,
 	})
 	r.add(figure{
-		what: "one more session on it, come and gone", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Session.Nanoseconds(), hot.Made),
+		what: "acquire and release of one more session", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Session.Nanoseconds(), hot.Made),
 	})
 	file := filepath.Join(b.TempDir(), "snapshot")
 	leader.call(b, "Snapshot", file, &None{})
@@ -87,7 +87,7 @@ func (d *Drive) Snapshot(path string, _ *None) error {
 	return file.Close()
 }
 
-// snapshots measures with the state of a peer what its snapshots take.
+// snapshots measures the size, restore time and pause of a snapshot.
 func snapshots(b *testing.B, r *report, file string) {
 	saved, err := os.ReadFile(file)
 	if err != nil {

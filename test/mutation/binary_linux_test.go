@@ -12,8 +12,7 @@ import (
 
 func TestMain(m *testing.M) { peertest.Main(m) }
 
-// The harness that lets real peers fail has to notice as well.
-func TestChaosNoticesABrokenPromise(t *testing.T) {
+func TestChaosDetectsMutation(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "srsx")
 	build := exec.CommandContext(t.Context(), "go", "build", "-overlay", mutations()[released].overlay(t), "-o", binary, "srsx/cmd/srsx")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -21,6 +20,6 @@ func TestChaosNoticesABrokenPromise(t *testing.T) {
 	}
 	r := chaos.Run(t, chaos.Config{Binary: binary, Nemesis: chaos.PauseLeader()})
 	if found := strings.Join(r.Violations, "\n"); !strings.Contains(found, "nothing is placed once everybody has left") {
-		t.Errorf("violations = %q; want one of what is left when everybody has gone", found)
+		t.Errorf("violations = %q; want one about leaked placements", found)
 	}
 }

@@ -1,4 +1,3 @@
-// Package mutation breaks promises of the product in its source, one at a time,
-// and makes sure that a test notices. The product has no switch for that: the
-// compiler is given another file in the place of one.
+// Package mutation injects bugs into the source, one at a time, and requires that a test detects
+// each. It uses go build -overlay, so the product needs no switches.
 package mutation

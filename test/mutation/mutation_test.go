@@ -9,19 +9,19 @@ import (
 	"testing"
 )
 
-// mutation is a broken promise, and who has to notice.
+// mutation is an injected bug and the test that must detect it.
 type mutation struct {
 	file     string // from the root of the module
 	old, new string
 	test     []string // arguments of go test
-	noticed  string   // by what it says
+	failure  string   // expected in the test's output
 }
 
 func simulated() []string {
 	return []string{"srsx/test/simulation", "-run", "^TestSeeds$", "-seeds", "300"}
 }
 
-// mutations are all that have to be noticed, by the promise that each breaks.
+// mutations are keyed by the invariant that each breaks.
 func mutations() map[string]mutation {
 	crashes := []string{"srsx/cluster/store", "-run", "^TestAcknowledgedChangesSurviveEveryCrash$"}
 	rules := []string{"srsx/fsm", "-run", "^TestRules$"}
@@ -30,12 +30,12 @@ func mutations() map[string]mutation {
 			"cluster/store/wal.go", "err := syncData(w.file)", "err := error(nil)",
 			crashes, "without power after",
 		},
-		"a placement leaves a living one": {
-			"fsm/place.go", "if placed && s.live(n) {", `if placed && s.live(n) && c.Origin == "" {`,
+		"the first placement wins": {
+			"fsm/place.go", ".State != Down {", `.State != Down && c.Origin == "" {`,
 			simulated(), ", though it is on ",
 		},
-		"a release that comes late ends nothing": {
-			"fsm/place.go", "ok && s.placed.records.at(n).generation == generation", "ok",
+		"a stale release is ignored": {
+			"fsm/place.go", "r != nil && r.generation == generation", "r != nil",
 			rules, "released,_an_older_one",
 		},
 		"a consistent read asks the voters": {
@@ -43,32 +43,32 @@ func mutations() map[string]mutation {
 			simulated(), "consistent read at ",
 		},
 		released: {
-			"lb/replicated/upkeep.go", "case !held && agreed && !b.upkeep.isAcquiring(s):", "case false:",
-			simulated(), "everybody has gone, ",
+			"lb/replicated/reconcile.go", "if held && !b.reconciler.isPinned(s) {", "if inUse && held && !b.reconciler.isPinned(s) {",
+			simulated(), "all clients have left, ",
 		},
-		"a sign of life is heard": {
+		"a report renews the lease": {
 			"lb/replicated/leases.go", "l.until[h] = now.Add(l.ttl)\n\tfor other", "for other",
 			simulated(), " though a session is on it: peer lost",
 		},
 	}
 }
 
-const released = "what nobody uses is released"
+const released = "an unused hold is released"
 
-func TestBrokenPromisesAreNoticed(t *testing.T) {
+func TestMutationsAreDetected(t *testing.T) {
 	for name, m := range mutations() {
 		t.Run(name, func(t *testing.T) {
 			args := append([]string{"test", "-overlay", m.overlay(t)}, m.test...)
 			out, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
-			if err == nil || !strings.Contains(string(out), m.noticed) {
-				t.Errorf("go %s = %v; want it to fail and say %q:\n%s", strings.Join(args, " "), err, m.noticed, out)
+			if err == nil || !strings.Contains(string(out), m.failure) {
+				t.Errorf("go %s = %v; want it to fail and say %q:\n%s", strings.Join(args, " "), err, m.failure, out)
 			}
 		})
 	}
 }
 
-// overlay writes the mutated file, and what has go build it instead of the
-// other. A mutation that fits nowhere any more has to change with the source.
+// overlay writes the mutated file and returns the argument for -overlay. It fails if the patch no
+// longer matches the source.
 func (m mutation) overlay(t *testing.T) (path string) {
 	t.Helper()
 	original, err := filepath.Abs(filepath.Join("..", "..", filepath.FromSlash(m.file)))

@@ -24,9 +24,9 @@ func streamNamed(n int) lb.Stream {
 
 const streams = 6
 
-// live opens sessions until ctx ends.
-func (c *client) live(ctx context.Context) {
-	r := c.world.dice.stream(c.name)
+// run opens sessions until ctx ends.
+func (c *client) run(ctx context.Context) {
+	r := c.world.random.forActor(c.name)
 	for pause(ctx, between(r, 0, 4*time.Second)) {
 		at, stream := c.world.anyPeer(r), streamNamed(r.IntN(streams))
 		length := between(r, 0, 6*time.Second)
@@ -39,11 +39,11 @@ func (c *client) live(ctx context.Context) {
 	}
 }
 
-// open has one session, which ends with its time, its peer or its origin.
+// open runs one session until its time is up or its peer or origin dies.
 func (c *client) open(ctx context.Context, r *rand.Rand, at *run, stream lb.Stream, length time.Duration) {
 	asking, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	defer context.AfterFunc(at.host.life, hangUp)() //nolint:contextcheck // two lives end it
+	defer context.AfterFunc(at.host.life, hangUp)() //nolint:contextcheck // either context ends it
 	session, err := at.router.Open(asking, proxy.Request{
 		Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: c.publishes, Client: netip.MustParseAddrPort("10.0.0.1:1"),
 	})
@@ -59,22 +59,22 @@ func (c *client) open(ctx context.Context, r *rand.Rand, at *run, stream lb.Stre
 		case <-origin.life.Done():
 		}
 	}
-	time.Sleep(between(r, 1, time.Millisecond)) // many sessions end for one reason, but not at one moment
-	if at.host.alive() {                        // else nobody is left to end it
+	time.Sleep(between(r, 1, time.Millisecond)) // jitter orders sessions that end for the same reason
+	if at.host.alive() {                        // a killed process cleans up nothing
 		session.End(err)
 	}
 }
 
-// operate is an operator who changes things now and then, until ctx ends.
+// operate issues random operator commands until ctx ends.
 func (w *world) operate(ctx context.Context) {
-	r := w.dice.stream("operator")
+	r := w.random.forActor("operator")
 	for pause(ctx, between(r, time.Second, 15*time.Second)) {
 		at, stream, id := w.anyPeer(r), streamNamed(r.IntN(streams)), lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
 		verb := r.IntN(8)
 		if at == nil {
 			continue
 		}
-		waiting, cancel := context.WithTimeout(ctx, patience)
+		waiting, cancel := context.WithTimeout(ctx, callTimeout)
 		var err error
 		switch verb {
 		case 0, 1:
@@ -89,6 +89,6 @@ func (w *world) operate(ctx context.Context) {
 			err = at.balancer.Remove(waiting, id)
 		}
 		cancel()
-		w.tell("operator: verb %d on %s, %s at %s: %v", verb, stream.Name, id, at.peer.id, err)
+		w.logf("operator: verb %d on %s, %s at %s: %v", verb, stream.Name, id, at.peer.id, err)
 	}
 }

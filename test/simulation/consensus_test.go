@@ -13,24 +13,23 @@ import (
 	"srsx/cluster"
 )
 
-// group is an agreement with the promises of Raft and no more: what a majority
-// has on its disks is agreed, in one order, and stays. Leaders are lost at any
-// time, what they had not had agreed may or may not survive them, two may believe
-// to lead at once, and each peer learns everything late. Unlike Raft it sees who
-// reaches whom, so that nobody has to send heartbeats.
+// group is a simulated consensus with only Raft's guarantees: entries stored by a majority are
+// committed, ordered and durable. Leaders can fail at any time, uncommitted entries may or may not
+// survive, two members may both act as leader, and every message is delayed. It inspects the
+// network directly, so it needs no heartbeats.
 type group struct {
-	net  *network
-	dice dice
-	ids  []string // of all peers; all vote
+	net    *network
+	random seededRand
+	ids    []string // of all peers; all vote
 
 	mu      sync.Mutex
 	members map[string]*member // the latest run of each peer, which may be over
 }
 
-// member is one run of a peer's part in the agreement, and the peer's
-// cluster.Consensus. From role on, group.mu guards it.
+// member implements cluster.Consensus for one run of a peer. group.mu guards the fields from role
+// on.
 type member struct {
-	cluster.Consensus // nil: for what no node of a simulation asks for
+	cluster.Consensus // nil; unused methods panic
 
 	group     *group
 	host      *host
@@ -39,25 +38,25 @@ type member struct {
 	snapshots raft.SnapshotStore
 	machine   raft.BatchingFSM
 	led       chan<- bool
-	work      chan struct{} // of size 1: has a value when run has something to do
+	work      chan struct{} // capacity 1; wakes run
 	stop      chan struct{}
 	ended     chan struct{} // closed when run has returned
 
-	role    raft.RaftState
-	term    uint64
-	leader  string
-	last    uint64 // index of the last entry on disk, or in the snapshot
-	commit  uint64
-	applied uint64
-	base    *raft.SnapshotMeta // the latest snapshot
-	matched map[string]uint64  // while leading: what each peer has
-	told    map[string]uint64  // while leading: the commit index that each peer knows
-	waiting map[uint64]*future // by index: entries that were proposed here
-	notices []bool             // for led
-	restore bool               // base came from a leader and is not in the machine yet
+	role        raft.RaftState
+	term        uint64
+	leader      string
+	last        uint64 // index of the last entry on disk, or in the snapshot
+	commit      uint64
+	applied     uint64
+	base        *raft.SnapshotMeta // the latest snapshot
+	matched     map[string]uint64  // while leading: each peer's match index
+	knownCommit map[string]uint64  // while leading: the commit index that each peer knows
+	waiting     map[uint64]*future // by index: entries that were proposed here
+	notices     []bool             // for led
+	restore     bool               // base came from a leader and is not in the machine yet
 }
 
-// future is an entry on its way.
+// future is a proposed entry.
 type future struct {
 	term, index uint64
 	done        chan struct{}
@@ -82,15 +81,14 @@ func failed(err error) *future {
 	return f
 }
 
-const termKey = "CurrentTerm" // as raft has it
+const termKey = "CurrentTerm" // raft's key
 
-// join starts a member on the disk that it had before. It has the signature of
-// cluster.StartConsensus but for the host.
+// join starts a member on its existing disk; see cluster.StartConsensus.
 func (g *group) join(h *host, c *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*member, error) {
 	p := &member{
 		group: g, host: h, stable: stable, snapshots: snapshots, led: c.NotifyCh, role: raft.Follower,
-		machine: m.(raft.BatchingFSM),               //nolint:errcheck // as every node has
-		logs:    logs.(raft.CommitTrackingLogStore), //nolint:errcheck // as every node has
+		machine: m.(raft.BatchingFSM),               //nolint:errcheck // true for every node
+		logs:    logs.(raft.CommitTrackingLogStore), //nolint:errcheck // true for every node
 		base:    &raft.SnapshotMeta{},
 		waiting: make(map[uint64]*future),
 		work:    make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
@@ -126,12 +124,12 @@ func (p *member) termAt(index uint64) (uint64, bool) {
 
 func (p *member) lastTerm() uint64 { term, _ := p.termAt(p.last); return term }
 
-// further compares logs as Raft's voters do.
-func (p *member) further(o *member) int {
+// compareLog compares logs as Raft's voters do.
+func (p *member) compareLog(o *member) int {
 	return cmp.Or(cmp.Compare(p.lastTerm(), o.lastTerm()), cmp.Compare(p.last, o.last))
 }
 
-// adopt makes a term the member's, and whoever leads in it.
+// adopt makes the member a follower of leader in term.
 func (p *member) adopt(term uint64, leader string) {
 	if term == p.term && leader == p.leader {
 		return
@@ -154,10 +152,10 @@ func (p *member) adopt(term uint64, leader string) {
 
 func (p *member) notify(leads bool) {
 	p.notices = append(p.notices, leads)
-	p.rouse()
+	p.wake()
 }
 
-func (p *member) rouse() {
+func (p *member) wake() {
 	select {
 	case p.work <- struct{}{}:
 	default:
@@ -183,28 +181,28 @@ func (p *member) store(entries ...*raft.Log) {
 	p.last = entries[len(entries)-1].Index
 }
 
-// parcel is what a leader sends.
-type parcel struct {
-	from            *member
-	term            uint64
-	before, beforeT uint64 // the entry before the first
-	entries         []*raft.Log
-	commit          uint64
-	snapshot        *raft.SnapshotMeta // instead of entries
-	image           []byte
+// appendRequest combines AppendEntries and InstallSnapshot.
+type appendRequest struct {
+	from                *member
+	term                uint64
+	prevIndex, prevTerm uint64 // the entry before the first
+	entries             []*raft.Log
+	commit              uint64
+	snapshot            *raft.SnapshotMeta // instead of entries
+	image               []byte
 }
 
 const resendAfter = 250 * time.Millisecond
 
-// replicate sends a peer what it does not have, again and again until it has.
+// replicate sends a peer its missing entries and retries until it has them.
 func (p *member) replicate(to string) {
-	if p.role != raft.Leader || to == p.host.id || p.matched[to] == p.last && p.told[to] == p.commit {
+	if p.role != raft.Leader || to == p.host.id || p.matched[to] == p.last && p.knownCommit[to] == p.commit {
 		return
 	}
-	out := &parcel{from: p, term: p.term, before: p.matched[to], commit: p.commit}
+	out := &appendRequest{from: p, term: p.term, prevIndex: p.matched[to], commit: p.commit}
 	var known bool
-	if out.beforeT, known = p.termAt(out.before); known {
-		for index := out.before + 1; index <= p.last; index++ {
+	if out.prevTerm, known = p.termAt(out.prevIndex); known {
+		for index := out.prevIndex + 1; index <= p.last; index++ {
 			entry := &raft.Log{}
 			if p.logs.GetLog(index, entry) != nil {
 				known = false
@@ -217,19 +215,19 @@ func (p *member) replicate(to string) {
 		out.entries = nil
 		out.snapshot, out.image = p.readSnapshot()
 	}
-	message := fmt.Sprint("entries ", out.term, out.before, len(out.entries), out.commit, out.snapshot != nil)
+	message := fmt.Sprint("entries ", out.term, out.prevIndex, len(out.entries), out.commit, out.snapshot != nil)
 	p.host.send(to, message, func(at *host) { p.group.deliver(at, out) })
 	time.AfterFunc(resendAfter, func() {
 		p.group.mu.Lock()
 		defer p.group.mu.Unlock()
-		if p.term == out.term && p.host.alive() && (p.matched[to] <= out.before || p.told[to] < out.commit) {
+		if p.term == out.term && p.host.alive() && (p.matched[to] <= out.prevIndex || p.knownCommit[to] < out.commit) {
 			p.replicate(to)
 		}
 	})
 }
 
-// deliver hands a parcel over, and takes the answer back.
-func (g *group) deliver(at *host, in *parcel) {
+// deliver processes a request and sends the reply.
+func (g *group) deliver(at *host, in *appendRequest) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if at == nil || g.running(at.id) == nil {
@@ -248,16 +246,15 @@ func (g *group) deliver(at *host, in *parcel) {
 			leader.adopt(term, "")
 		default:
 			leader.matched[at.id] = max(leader.matched[at.id], accepted)
-			leader.told[at.id] = max(leader.told[at.id], commit)
+			leader.knownCommit[at.id] = max(leader.knownCommit[at.id], commit)
 			leader.advance()
 			leader.replicate(at.id)
 		}
 	})
 }
 
-// accept stores what a leader sent and returns up to where this log is now the
-// leader's.
-func (p *member) accept(in *parcel) (matched uint64) {
+// accept stores a leader's entries and returns the match index.
+func (p *member) accept(in *appendRequest) (matched uint64) {
 	if in.term < p.term {
 		return 0
 	}
@@ -266,17 +263,17 @@ func (p *member) accept(in *parcel) (matched uint64) {
 		p.install(in)
 		return in.snapshot.Index
 	}
-	if term, ok := p.termAt(in.before); (!ok || term != in.beforeT) && in.before > p.base.Index {
+	if term, ok := p.termAt(in.prevIndex); (!ok || term != in.prevTerm) && in.prevIndex > p.base.Index {
 		return 0
 	}
-	matched = in.before
+	matched = in.prevIndex
 	for i, entry := range in.entries {
 		matched = entry.Index
 		if term, ok := p.termAt(entry.Index); ok && term == entry.Term || entry.Index <= p.base.Index {
 			continue
 		}
 		if entry.Index <= p.commit {
-			panic(fmt.Sprintf("simulated agreement is broken: entry %d of %s replaced", entry.Index, p.host.id))
+			panic(fmt.Sprintf("simulated consensus is broken: entry %d of %s replaced", entry.Index, p.host.id))
 		}
 		if entry.Index <= p.last {
 			if err := p.logs.DeleteRange(entry.Index, p.last); err != nil {
@@ -289,19 +286,19 @@ func (p *member) accept(in *parcel) (matched uint64) {
 	}
 	if commit := min(in.commit, matched); commit > p.commit {
 		p.commit = commit
-		p.rouse()
+		p.wake()
 	}
 	return matched
 }
 
-// install takes a leader's snapshot over, unless this log has all of it.
-func (p *member) install(in *parcel) {
+// install adopts a leader's snapshot, unless the log already covers it.
+func (p *member) install(in *appendRequest) {
 	if in.snapshot.Index <= p.commit {
 		return
 	}
 	if term, ok := p.termAt(in.snapshot.Index); ok && term == in.snapshot.Term {
-		p.commit = in.snapshot.Index // what follows it may be agreed, and stays
-		p.rouse()
+		p.commit = in.snapshot.Index // later entries may be committed and must stay
+		p.wake()
 		return
 	}
 	if first, _ := p.logs.FirstIndex(); first > 0 {
@@ -312,11 +309,11 @@ func (p *member) install(in *parcel) {
 	p.writeSnapshot(in.snapshot, func(sink raft.SnapshotSink) error { _, err := sink.Write(in.image); return err })
 	p.restore = true
 	p.last, p.commit, p.applied = p.base.Index, p.base.Index, p.base.Index
-	p.rouse()
+	p.wake()
 }
 
-// advance finds what a majority has. A leader counts entries of its own term
-// only: those of others may still be replaced.
+// advance moves the commit index. Only entries of the current term are counted (Raft section
+// 5.4.2).
 func (p *member) advance() {
 	stored := []uint64{p.last}
 	for _, id := range p.group.ids {
@@ -328,7 +325,7 @@ func (p *member) advance() {
 	agreed := stored[(len(stored)-1)/2]
 	if term, _ := p.termAt(agreed); agreed > p.commit && term == p.term {
 		p.commit = agreed
-		p.rouse()
+		p.wake()
 	}
 }
 
@@ -336,14 +333,14 @@ func (p *member) advance() {
 func (g *group) copies(index uint64) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	most, compacted, byTerm := 0, 0, make(map[uint64]int)
+	limit, compacted, byTerm := 0, 0, make(map[uint64]int)
 	for _, p := range g.members {
 		if term, ok := p.termAt(index); ok {
 			byTerm[term]++
-			most = max(most, byTerm[term])
+			limit = max(limit, byTerm[term])
 		} else if index < p.base.Index {
 			compacted++
 		}
 	}
-	return most + compacted
+	return limit + compacted
 }

@@ -1,8 +1,8 @@
-// Package simulation runs whole clusters in a bubble of fake time: peers with
+// Package simulation runs whole clusters on a fake clock: peers with
 // the real state machine, queues, leases, balancer and router, over a network
-// and an agreement that a seed drives. A minute of faults takes some
+// and a consensus that a seed drives. A minute of faults takes some
 // milliseconds, and the same seed gives the same minute.
 //
-//	go test ./test/simulation -seeds 10000    so many seeds
-//	go test ./test/simulation -seed 42 -v     one of them, and what happened
+//	go test ./test/simulation -seeds 10000    many seeds
+//	go test ./test/simulation -seed 42 -v     one seed, with its trace
 package simulation

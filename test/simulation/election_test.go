@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hold sees to it that somebody leads, until ctx ends.
-func (g *group) hold(ctx context.Context) {
+// runElections keeps a leader elected until ctx ends.
+func (g *group) runElections(ctx context.Context) {
 	for ctx.Err() == nil {
-		r := g.dice.throw("election")
+		r := g.random.forEvent("election")
 		select {
 		case <-time.After(between(r, 50*time.Millisecond, 400*time.Millisecond)):
 		case <-ctx.Done():
@@ -21,7 +21,7 @@ func (g *group) hold(ctx context.Context) {
 	}
 }
 
-// reached returns the members that one can talk to, itself among them.
+// reached returns the members that p can reach, including p.
 func (g *group) reached(p *member) []*member {
 	var all []*member
 	for _, id := range g.ids {
@@ -34,8 +34,7 @@ func (g *group) reached(p *member) []*member {
 
 func (g *group) majority(of []*member) bool { return len(of) > len(g.ids)/2 }
 
-// review has members notice, sooner or later, that they are alone, and elects
-// a leader where there is none.
+// review makes isolated members step down eventually, and elects a leader if there is none.
 func (g *group) review() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -45,7 +44,7 @@ func (g *group) review() {
 		if p == nil {
 			continue
 		}
-		r := g.dice.throw("notice", id)
+		r := g.random.forEvent("notice", id)
 		leads := p.role == raft.Leader
 		leader := g.running(p.leader)
 		switch {
@@ -57,26 +56,26 @@ func (g *group) review() {
 			p.adopt(p.term, "")
 		}
 	}
-	if !led && chance(g.dice.throw("elect"), 70) {
+	if !led && chance(g.random.forEvent("elect"), 70) {
 		g.elect()
 	}
 }
 
-// superseded reports whether a leader's majority has promised itself to another.
+// superseded reports whether a leader has lost its majority to a later term.
 func (g *group) superseded(p *member) bool {
-	loyal := 0
+	supporters := 0
 	for _, other := range g.reached(p) {
 		if other.term <= p.term {
-			loyal++
+			supporters++
 		}
 	}
-	return loyal <= len(g.ids)/2
+	return supporters <= len(g.ids)/2
 }
 
-// voters returns who can make a member lead: a majority, or nobody. A leader
-// is among them only when it is needed, and else hears of it later.
+// voters returns a majority that would vote for next, or nil. It includes a current leader only if
+// necessary, so that stale leaders occur.
 func (g *group) voters(next *member) []*member {
-	able := slices.DeleteFunc(g.reached(next), func(v *member) bool { return v.further(next) > 0 })
+	able := slices.DeleteFunc(g.reached(next), func(v *member) bool { return v.compareLog(next) > 0 })
 	others := slices.DeleteFunc(slices.Clone(able), func(v *member) bool { return v != next && v.role == raft.Leader })
 	switch {
 	case g.majority(others):
@@ -88,7 +87,7 @@ func (g *group) voters(next *member) []*member {
 	}
 }
 
-// elect makes one lead whom a majority can vote for.
+// elect picks a random member that can win an election.
 func (g *group) elect() {
 	var fit []*member
 	for _, id := range g.ids {
@@ -97,11 +96,11 @@ func (g *group) elect() {
 		}
 	}
 	if len(fit) > 0 {
-		g.vote(fit[g.dice.throw("next leader").IntN(len(fit))])
+		g.vote(fit[g.random.forEvent("next leader").IntN(len(fit))])
 	}
 }
 
-// vote makes a member lead, which has voters.
+// vote makes next the leader. It must have a majority of voters.
 func (g *group) vote(next *member) {
 	term := uint64(0)
 	for _, v := range g.reached(next) {
@@ -111,12 +110,12 @@ func (g *group) vote(next *member) {
 		v.adopt(term+1, "")
 	}
 	next.role, next.leader = raft.Leader, next.host.id
-	next.matched, next.told = make(map[string]uint64), make(map[string]uint64)
+	next.matched, next.knownCommit = make(map[string]uint64), make(map[string]uint64)
 	next.notify(true)
 	next.append(raft.LogNoop, nil)
 }
 
-// depose has another member lead while nothing is wrong with the leader.
+// depose forces an election while the leader is healthy.
 func (g *group) depose() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -8,24 +8,23 @@ import (
 	"srsx/fsm"
 )
 
-// checkHeld makes sure that what sessions are on is placed where they are, held
-// by their peer and published if one of them does. The cluster has a second to
-// learn what has just changed.
-func (j *judge) checkHeld() {
-	before := j.unheld()
+// checkHeld requires that every session has a matching placement, hold and publishing flag. The
+// cluster gets a second to catch up.
+func (ck *checker) checkHeld() {
+	before := ck.unheld()
 	time.Sleep(staleness)
-	for _, what := range j.unheld() {
+	for _, what := range ck.unheld() {
 		if slices.Contains(before, what) {
-			j.violated("%s", what)
+			ck.violated("%s", what)
 		}
 	}
 }
 
-func (j *judge) unheld() (found []string) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for l := range j.leases {
-		if !l.at.host.alive() || j.superseded(l) {
+func (ck *checker) unheld() (found []string) {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
+	for l := range ck.leases {
+		if !l.at.host.alive() || ck.superseded(l) {
 			continue
 		}
 		s := l.Placement.Stream
@@ -36,16 +35,16 @@ func (j *judge) unheld() (found []string) {
 		case p.Origin != l.Origin.ID || !slices.Contains(p.Holders, l.at.holder):
 			found = append(found, fmt.Sprintf("%s is not held on %s by %s, which has a session there", s, l.Origin.ID, l.at.peer.id))
 		case l.Publish && !p.Publishing:
-			found = append(found, fmt.Sprintf("%s has a publisher at %s and is said to have none", s, l.at.peer.id))
+			found = append(found, fmt.Sprintf("%s has a publisher at %s but is not marked as publishing", s, l.at.peer.id))
 		}
 	}
 	return found
 }
 
-// superseded reports whether a session is on an origin that its stream has left
-// without it: its peer was cut off for so long that somebody else placed it anew.
-func (j *judge) superseded(l *lease) bool {
-	for _, p := range j.made {
+// superseded reports whether a session's stream was placed on another origin while its peer was
+// partitioned.
+func (ck *checker) superseded(l *lease) bool {
+	for _, p := range ck.made {
 		if p.stream == l.Placement.Stream && p.generation > l.Placement.Generation && p.origin != l.Origin.ID {
 			return true
 		}
@@ -53,12 +52,12 @@ func (j *judge) superseded(l *lease) bool {
 	return false
 }
 
-// checkEmpty makes sure that nothing is left some time after everybody has gone.
-func (j *judge) checkEmpty() {
+// checkEmpty requires that all placements expire after the last client has left.
+func (ck *checker) checkEmpty() {
 	orphans, left := false, 0
 	count := func() int {
 		left, orphans = 0, false
-		j.world.states(func(_ *peer, _ *run, s *fsm.State) {
+		ck.world.states(func(_ *peer, _ *run, s *fsm.State) {
 			left += s.Len()
 			for p := range s.Placements() {
 				orphans = orphans || p.Orphaned
@@ -70,29 +69,29 @@ func (j *judge) checkEmpty() {
 		eventually(fsm.OrphanAfter, func() bool { return count() == 0 })
 	}
 	if left > 0 {
-		j.world.states(func(p *peer, _ *run, s *fsm.State) {
+		ck.world.states(func(p *peer, _ *run, s *fsm.State) {
 			for placement := range s.Placements() {
-				j.violated("everybody has gone, %s still has %+v", p.id, placement)
+				ck.violated("all clients have left, %s still has %+v", p.id, placement)
 			}
 		})
 	}
-	for _, p := range j.world.peers {
+	for _, p := range ck.world.peers {
 		if n, _ := p.run().router.Counts(); n > 0 {
-			j.violated("%d sessions are left at %s", n, p.id)
+			ck.violated("%d sessions are left at %s", n, p.id)
 		}
 	}
 }
 
-// checkSame makes sure that all peers end with the same state.
-func (j *judge) checkSame() {
+// checkSame requires that all peers end with the same state.
+func (ck *checker) checkSame() {
 	same := func() bool {
 		hashes := make(map[uint64]bool)
-		j.world.states(func(_ *peer, _ *run, s *fsm.State) { hashes[s.Hash()] = true })
+		ck.world.states(func(_ *peer, _ *run, s *fsm.State) { hashes[s.Hash()] = true })
 		return len(hashes) == 1
 	}
 	if !eventually(10*time.Second, same) {
-		j.world.states(func(p *peer, _ *run, s *fsm.State) {
-			j.violated("%s ends with entry %d, state %x", p.id, s.Index(), s.Hash())
+		ck.world.states(func(p *peer, _ *run, s *fsm.State) {
+			ck.violated("%s ends with entry %d, state %x", p.id, s.Index(), s.Hash())
 		})
 	}
 }

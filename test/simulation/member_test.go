@@ -19,8 +19,7 @@ func (g *group) running(id string) *member {
 	return nil
 }
 
-// run tells the node who leads and has it apply what is agreed, in order and
-// sometimes late, until Shutdown.
+// run delivers leadership changes and committed entries, sometimes late, until Shutdown.
 func (p *member) run() {
 	defer close(p.ended)
 	for {
@@ -29,14 +28,14 @@ func (p *member) run() {
 		case <-p.stop:
 			return
 		}
-		for p.tell() || p.restoreMachine() || p.apply() {
+		for p.sendNotice() || p.restoreMachine() || p.apply() {
 			continue
 		}
 		p.compact()
 	}
 }
 
-func (p *member) tell() bool {
+func (p *member) sendNotice() bool {
 	p.group.mu.Lock()
 	if len(p.notices) == 0 {
 		p.group.mu.Unlock()
@@ -67,19 +66,18 @@ func (p *member) restoreMachine() bool {
 	return true
 }
 
-// apply applies some entries. As raft does, it keeps no-ops and barriers to
-// itself.
+// apply applies a batch of entries. Like raft, it does not pass on no-ops and barriers.
 func (p *member) apply() bool {
-	const most = 64
+	const limit = 64
 	var entries []*raft.Log
 	var futures []*future
-	p.dawdle()
+	p.delayApply()
 	p.group.mu.Lock()
 	if p.restore {
 		p.group.mu.Unlock()
 		return true
 	}
-	for p.applied < p.commit && len(entries) < most {
+	for p.applied < p.commit && len(entries) < limit {
 		p.applied++
 		entry := &raft.Log{}
 		if err := p.logs.GetLog(p.applied, entry); err != nil {
@@ -105,10 +103,10 @@ func (p *member) apply() bool {
 	return true
 }
 
-// dawdle is why a peer may apply entries later than the others.
-func (p *member) dawdle() {
-	r := p.group.dice.throw("apply", p.host.id)
-	if late := look(p, func() bool { return p.applied < p.commit }); late && chance(r, 10) {
+// delayApply makes a peer lag at random.
+func (p *member) delayApply() {
+	r := p.group.random.forEvent("apply", p.host.id)
+	if late := locked(p, func() bool { return p.applied < p.commit }); late && chance(r, 10) {
 		time.Sleep(between(r, 0, 60*time.Millisecond))
 	}
 }
@@ -129,7 +127,7 @@ func (p *member) compact() {
 	term, _ := p.termAt(p.applied)
 	p.writeSnapshot(&raft.SnapshotMeta{Index: p.applied, Term: term}, state.Persist)
 	first, _ := p.logs.FirstIndex()
-	trailing := p.group.dice.throw("trailing", p.host.id).Uint64N(snapshotAfter)
+	trailing := p.group.random.forEvent("trailing", p.host.id).Uint64N(snapshotAfter)
 	if last := p.base.Index - trailing; first > 0 && last >= first {
 		if err := p.logs.DeleteRange(first, last); err != nil {
 			panic(err)
@@ -161,28 +159,26 @@ func (p *member) readSnapshot() (*raft.SnapshotMeta, []byte) {
 	return p.base, image
 }
 
-// What follows is cluster.Consensus, as far as nodes use it here.
-
 var _ cluster.Consensus = (*member)(nil)
 
-func look[T any](p *member, at func() T) T {
+func locked[T any](p *member, at func() T) T {
 	p.group.mu.Lock()
 	defer p.group.mu.Unlock()
 	return at()
 }
 
-func (p *member) State() raft.RaftState  { return look(p, func() raft.RaftState { return p.role }) }
-func (p *member) CurrentTerm() uint64    { return look(p, func() uint64 { return p.term }) }
-func (p *member) CommitIndex() uint64    { return look(p, func() uint64 { return p.commit }) }
-func (p *member) LastIndex() uint64      { return look(p, func() uint64 { return p.last }) }
+func (p *member) State() raft.RaftState  { return locked(p, func() raft.RaftState { return p.role }) }
+func (p *member) CurrentTerm() uint64    { return locked(p, func() uint64 { return p.term }) }
+func (p *member) CommitIndex() uint64    { return locked(p, func() uint64 { return p.commit }) }
+func (p *member) LastIndex() uint64      { return locked(p, func() uint64 { return p.last }) }
 func (p *member) LastContact() time.Time { return time.Time{} }
 
 func (p *member) LeaderWithID() (raft.ServerAddress, raft.ServerID) {
-	id := look(p, func() string { return p.leader })
+	id := locked(p, func() string { return p.leader })
 	return raft.ServerAddress(id), raft.ServerID(id)
 }
 
-// RegisterObserver does nothing: led has a word for each change.
+// RegisterObserver does nothing: led reports every change.
 func (p *member) RegisterObserver(*raft.Observer)   {}
 func (p *member) DeregisterObserver(*raft.Observer) {}
 
@@ -193,7 +189,7 @@ func (p *member) Apply(entry []byte, _ time.Duration) raft.ApplyFuture {
 func (p *member) Barrier(time.Duration) raft.Future { return p.propose(raft.LogBarrier, nil) }
 
 func (p *member) propose(kind raft.LogType, data []byte) *future {
-	return look(p, func() *future {
+	return locked(p, func() *future {
 		switch {
 		case !p.host.alive():
 			return failed(raft.ErrRaftShutdown)
@@ -223,11 +219,11 @@ func (p *member) GetConfiguration() raft.ConfigurationFuture {
 	return members{failed(nil), p.group.ids}
 }
 
-// Shutdown ends the member, and all that waits for it.
+// Shutdown stops the member and fails its pending futures.
 func (p *member) Shutdown() raft.Future {
 	close(p.stop)
 	<-p.ended
-	return look(p, func() *future {
+	return locked(p, func() *future {
 		for _, f := range p.waiting {
 			f.settle(nil, raft.ErrRaftShutdown)
 		}

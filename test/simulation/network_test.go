@@ -16,19 +16,19 @@ import (
 
 // network carries messages between hosts: late, out of order, twice or never.
 type network struct {
-	dice dice
+	random seededRand
 
 	mu    sync.Mutex // guards what follows
 	hosts map[string]*host
 	cut   map[[2]string]bool // one way
 	loss  int                // percent of messages
-	slow  time.Duration      // how late a message may be at most
+	slow  time.Duration      // maximum delay
 }
 
 const usualDelay = 2 * time.Millisecond
 
-func newNetwork(d dice) *network {
-	return &network{dice: d, hosts: make(map[string]*host), cut: make(map[[2]string]bool), slow: usualDelay}
+func newNetwork(d seededRand) *network {
+	return &network{random: d, hosts: make(map[string]*host), cut: make(map[[2]string]bool), slow: usualDelay}
 }
 
 // host is one run of a peer's process.
@@ -73,9 +73,9 @@ func (n *network) host(id string) *host {
 	return n.hosts[id]
 }
 
-// separate cuts the network between some hosts and all others; ways says which
-// way: 1 from them, 2 to them, 3 both.
-func (n *network) separate(all, some []string, ways int) {
+// partition cuts some hosts off from the rest. ways is 1 for outgoing, 2 for incoming and 3 for
+// both.
+func (n *network) partition(all, some []string, ways int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, a := range some {
@@ -89,8 +89,8 @@ func (n *network) separate(all, some []string, ways int) {
 	}
 }
 
-// trouble makes messages late and lost.
-func (n *network) trouble(loss int, slow time.Duration) {
+// degrade sets the loss rate and the maximum delay.
+func (n *network) degrade(loss int, slow time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.loss, n.slow = loss, slow
@@ -116,11 +116,11 @@ func (n *network) passes(from, to string) bool {
 	return !n.cut[[2]string{from, to}]
 }
 
-// send has arrive called when a message gets to the host of that id, nil if
-// none runs there. It may never, and it may twice.
+// send calls arrive when the message is delivered: never, once or twice. Its argument is nil if the
+// host is not running.
 func (h *host) send(to, message string, arrive func(at *host)) {
 	n := h.net
-	r := n.dice.throw(h.id, to, message)
+	r := n.random.forEvent(h.id, to, message)
 	n.mu.Lock()
 	loss, slow := n.loss, n.slow
 	n.mu.Unlock()
@@ -148,11 +148,11 @@ func (h *host) Handle(kind byte, answer func(ctx context.Context, from string, r
 	h.handlers[kind] = answer
 }
 
-// patience is after how long an asker learns that the connection has broken.
-const patience = 3 * time.Second
+// callTimeout is when a caller sees a broken connection.
+const callTimeout = 3 * time.Second
 
-// Call implements cluster.RPC. A request is carried out once at most, and may be
-// while the asker believes it lost.
+// Call implements cluster.RPC. A request runs at most once, possibly after the caller has timed
+// out.
 func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
 	type reply struct {
 		payload []byte
@@ -165,9 +165,9 @@ func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) (
 		default: // it came twice, or after the connection broke
 		}
 	}
-	var carriedOut atomic.Bool
+	var executed atomic.Bool
 	h.send(to, string(kind)+string(request), func(at *host) { //nolint:contextcheck // the handler does not learn when ctx ends
-		if carriedOut.Swap(true) {
+		if executed.Swap(true) {
 			return
 		}
 		if at == nil {
@@ -181,7 +181,7 @@ func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) (
 			}
 		})
 	})
-	broken := time.NewTimer(patience)
+	broken := time.NewTimer(callTimeout)
 	defer broken.Stop()
 	select {
 	case r := <-replies:
@@ -195,15 +195,15 @@ func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) (
 	}
 }
 
-// answer runs a handler, which does not learn when the asker gives up.
+// answer runs a handler. The caller's cancellation does not reach it.
 func (h *host) answer(from string, kind byte, request []byte) ([]byte, error) {
 	h.mu.Lock()
 	answer := h.handlers[kind]
 	h.mu.Unlock()
 	if answer == nil {
-		return nil, fmt.Errorf("%w: nobody answers", cluster.ErrUnsent)
+		return nil, fmt.Errorf("%w: no handler", cluster.ErrUnsent)
 	}
-	ctx, cancel := context.WithTimeout(h.life, patience)
+	ctx, cancel := context.WithTimeout(h.life, callTimeout)
 	defer cancel()
 	return answer(ctx, from, request)
 }

@@ -11,8 +11,7 @@ import (
 	"srsx/lb"
 )
 
-// origins are the media servers: they send heartbeats to any peer, die, and come
-// back as another run of themselves.
+// origins simulates media servers that send heartbeats, crash and restart.
 type origins struct {
 	world *world
 
@@ -52,9 +51,9 @@ func (o *origins) of(id string) *origin {
 	return o.runs[id]
 }
 
-// answer is a probe: nil when that run of an origin lives and a peer reaches it.
-func (o *origins) answer(ctx context.Context, peer string, run lb.Incarnation) error {
-	r := o.world.dice.throw("probe", peer, run.Server)
+// probe returns nil if the incarnation is running and the peer can reach it.
+func (o *origins) probe(ctx context.Context, peer string, run lb.Incarnation) error {
+	r := o.world.random.forEvent("probe", peer, run.Server)
 	select {
 	case <-time.After(between(r, time.Millisecond, 20*time.Millisecond)):
 	case <-ctx.Done():
@@ -67,37 +66,37 @@ func (o *origins) answer(ctx context.Context, peer string, run lb.Incarnation) e
 	return nil
 }
 
-// dialFrom returns how a peer connects to origins.
+// dialFrom returns a peer's dial function.
 func (o *origins) dialFrom(peer string) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
 		id, _, _ := net.SplitHostPort(addr)
-		if err := o.answer(ctx, peer, o.of(id).Incarnation); err != nil {
+		if err := o.probe(ctx, peer, o.of(id).Incarnation); err != nil {
 			return nil, err
 		}
-		return quiet{}, nil
+		return idleConn{}, nil
 	}
 }
 
-// quiet is a connection over which nothing passes.
-type quiet struct{ net.Conn }
+// idleConn carries no data.
+type idleConn struct{ net.Conn }
 
-func (quiet) Close() error { return nil }
+func (idleConn) Close() error { return nil }
 
 // beat sends the heartbeats of an origin until ctx ends, each to any peer.
 func (o *origins) beat(ctx context.Context, id string) {
-	r := o.world.dice.stream("beats of " + id)
+	r := o.world.random.forActor("beats of " + id)
 	for pause(ctx, between(r, 500*time.Millisecond, 2500*time.Millisecond)) {
 		run, at := o.of(id), o.world.anyPeer(r)
 		if at == nil || run.life.Err() != nil {
 			continue
 		}
-		waiting, cancel := context.WithTimeout(ctx, patience)
-		_ = at.balancer.Register(waiting, lb.Registration{Origin: run.Origin}) // refused or late: the next one tells
+		waiting, cancel := context.WithTimeout(ctx, callTimeout)
+		_ = at.balancer.Register(waiting, lb.Registration{Origin: run.Origin}) // the next heartbeat retries
 		cancel()
 	}
 }
 
-// pause reports whether ctx goes on for so long.
+// pause sleeps and returns false if ctx ends first.
 func pause(ctx context.Context, length time.Duration) bool {
 	select {
 	case <-time.After(length):

@@ -21,7 +21,7 @@ type disk struct {
 	snapshots *raft.InmemSnapshotStore
 }
 
-// newDisk is that of a member of a cluster that was just founded.
+// newDisk returns the disk of a newly bootstrapped member.
 func newDisk() disk {
 	d := disk{raft.NewInmemCommitTrackingStore(), raft.NewInmemSnapshotStore()}
 	_ = d.logs.StoreLog(&raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration})
@@ -29,7 +29,7 @@ func newDisk() disk {
 	return d
 }
 
-// transport is nothing but what a node asks of it that has no raft.
+// transport is a placeholder: the simulated consensus does not use it.
 type transport struct{ cluster.Transport }
 
 // peer is one peer, whether it runs or not.
@@ -55,12 +55,12 @@ type run struct {
 	running  sync.WaitGroup
 }
 
-// The times of a run are short, so that a minute has room for all of them.
+// Short timeouts let a simulated minute exercise all of them.
 const (
 	leaseTTL  = 3 * time.Second
 	originTTL = 4 * time.Second
-	// placeTimeout never ends with one of the router's attempts, which take a
-	// second: which of two timers is first is left to chance.
+	// placeTimeout is not a multiple of the router's one-second attempts, since simultaneous timers
+	// fire in random order.
 	placeTimeout = 4700 * time.Millisecond
 )
 
@@ -76,42 +76,41 @@ func (p *peer) start() {
 	r := &run{peer: p, holder: fsm.Holder{Peer: p.id, Epoch: p.epoch}, host: w.net.start(p.id)}
 	r.balancer = replicated.New(replicated.Config{
 		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL,
-		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.answer(ctx, p.id, o.Incarnation) },
+		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o.Incarnation) },
 	})
 	node, err := cluster.Open(context.Background(), cluster.Config{
 		ID: p.id, Logs: p.disk.logs, Stable: p.disk.logs, Snapshots: p.disk.snapshots, Transport: transport{}, RPC: r.host,
 		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (cluster.Consensus, error) {
 			return w.group.join(r.host, c, m, l, s, sn)
 		},
-		Observer: &witness{judge: w.judge, peer: p.id, Balancer: r.balancer},
+		Observer: &observer{checker: w.checker, peer: p.id, Balancer: r.balancer},
 		Answer:   r.balancer.Answer, Witness: r.balancer.Witness,
 		OnLeadership: func(l cluster.Leadership) { r.balancer.Lead(l.Established) },
 	})
 	if err != nil {
-		w.judge.violated("%s does not start: %v", p.id, err)
+		w.checker.violated("%s does not start: %v", p.id, err)
 		return
 	}
 	r.node = node
-	r.router = routing.New(&audited{r.balancer, w.judge, r}, routing.Config{
+	r.router = routing.New(&audited{r.balancer, w.checker, r}, routing.Config{
 		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout,
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
-	r.running.Go(func() { r.balancer.Run(ctx, steady{node, w.dice, p.id}) })
+	r.running.Go(func() { r.balancer.Run(ctx, orderedNode{node, w.random, p.id}) })
 	r.running.Go(func() { _ = r.router.Run(ctx) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now = r
 }
 
-// funeral is how long kill takes.
-const funeral = time.Second
+const killDuration = time.Second
 
-// kill ends a peer as kill -9 does. What is left of it talks to nobody, and may
-// take longer to end in one replay than in another: so kill waits as long each time.
+// kill simulates kill -9. It always takes killDuration, so that the time needed for cleanup does
+// not affect replays.
 func (p *peer) kill() {
-	over := time.After(funeral)
+	over := time.After(killDuration)
 	p.mu.Lock()
 	r := p.now
 	p.now = nil
@@ -124,30 +123,31 @@ func (p *peer) kill() {
 	r.stop()
 	_ = r.balancer.Close()
 	if err := r.node.Close(); err != nil {
-		p.world.judge.violated("%s does not stop: %v", p.id, err)
+		p.world.checker.violated("%s does not stop: %v", p.id, err)
 	}
 	r.running.Wait()
 	<-over
 }
 
-// steady puts what the goroutines of one peer ask at the same moment into an
-// order that the seed decides.
-type steady struct {
+// orderedNode orders a peer's simultaneous requests by the seed.
+type orderedNode struct {
 	*cluster.Node
-	dice dice
-	id   string
+	random seededRand
+	id     string
 }
 
-const moment = 2 * time.Microsecond
+const maxJitter = 2 * time.Microsecond
 
-func (s steady) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
+func (s orderedNode) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
 	s.wait(string(fsm.AppendBatch(nil, fsm.BatchVersion, time.Time{}, commands)))
 	return s.Node.Propose(ctx, commands...)
 }
 
-func (s steady) Ask(ctx context.Context, question []byte) ([]byte, error) {
+func (s orderedNode) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	s.wait(string(question))
 	return s.Node.Ask(ctx, question)
 }
 
-func (s steady) wait(what string) { time.Sleep(between(s.dice.throw(s.id, what), 1, moment)) }
+func (s orderedNode) wait(what string) {
+	time.Sleep(between(s.random.forEvent(s.id, what), 1, maxJitter))
+}

@@ -13,15 +13,14 @@ import (
 var (
 	first = flag.Uint64("first", 1, "the first seed to play")
 	seeds = flag.Uint64("seeds", 100, "how many seeds to play")
-	seed  = flag.Uint64("seed", 0, "play this one until it fails again, and tell what happens")
+	seed  = flag.Uint64("seed", 0, "play this one until it fails again, and print its trace")
 )
 
-// replays is how often one seed is played to see the same again.
+// replays limits the attempts to reproduce a run.
 const replays = 50
 
-// play plays a seed once. Where two timers of one goroutine or many end at the
-// same nanosecond, the runtime throws dice of its own, so a seed has a few runs
-// rather than one. One processor and no collector keep them few.
+// play runs a seed once. The runtime orders simultaneous timers at random, so a seed has a few
+// possible runs. One processor and no garbage collection keep them few.
 func play(t *testing.T, seed uint64) (w *world) {
 	t.Helper()
 	runtime.GC()
@@ -42,10 +41,10 @@ func TestSeeds(t *testing.T) {
 	var total counts
 	for s := *first; s < *first+*seeds; s++ {
 		w := play(t, s)
-		total.add(w.judge.counts)
-		if len(w.judge.found) > 0 {
+		total.add(w.checker.counts)
+		if len(w.checker.violations) > 0 {
 			t.Fatalf("seed %d: %s\n\nWhat happened:\n%s\n\nAgain: go test ./test/simulation -run TestSeeds -v -seed %d",
-				s, strings.Join(w.judge.found, "\n"), strings.Join(w.told, "\n"), s)
+				s, strings.Join(w.checker.violations, "\n"), strings.Join(w.trace, "\n"), s)
 		}
 	}
 	t.Logf("%d seeds: %+v", *seeds, total)
@@ -55,28 +54,27 @@ func replay(t *testing.T) {
 	t.Helper()
 	var w *world
 	for range replays {
-		if w = play(t, *seed); len(w.judge.found) > 0 {
-			t.Errorf("seed %d: %s", *seed, strings.Join(w.judge.found, "\n"))
+		if w = play(t, *seed); len(w.checker.violations) > 0 {
+			t.Errorf("seed %d: %s", *seed, strings.Join(w.checker.violations, "\n"))
 			break
 		}
 	}
-	t.Logf("%+v\n%s", w.judge.counts, strings.Join(w.told, "\n"))
+	t.Logf("%+v\n%s", w.checker.counts, strings.Join(w.trace, "\n"))
 }
 
-// TestSeedsReplay makes sure that what a seed did once it does again: otherwise
-// one that fails would say little. Any two runs will do: when the system takes the
-// processor away in the middle of one, that one may be like no other.
+// A failing seed is useful only if it is reproducible. Any two equal runs suffice, because
+// preemption can make a single run unique.
 func TestSeedsReplay(t *testing.T) {
 	for s := *first; s < *first+5; s++ {
-		before := [][]string{play(t, s).told}
+		before := [][]string{play(t, s).trace}
 		for again := false; !again; {
 			if len(before) > replays {
-				t.Errorf("seed %d did not do the same again in %d runs", s, replays)
+				t.Errorf("seed %d was not reproduced in %d runs", s, replays)
 				break
 			}
-			told := play(t, s).told
-			again = slices.ContainsFunc(before, func(other []string) bool { return slices.Equal(told, other) })
-			before = append(before, told)
+			trace := play(t, s).trace
+			again = slices.ContainsFunc(before, func(other []string) bool { return slices.Equal(trace, other) })
+			before = append(before, trace)
 		}
 	}
 }

@@ -10,28 +10,27 @@ import (
 	"srsx/fsm"
 )
 
-// world is one run from a seed: peers, origins, clients, an operator, and what
-// goes wrong.
+// world is one simulation: peers, origins, clients, an operator and faults.
 type world struct {
-	dice      dice
+	random    seededRand
 	net       *network
 	group     *group
-	judge     *judge
+	checker   *checker
 	origins   *origins
 	peers     []*peer
 	originIDs []string
 	began     time.Time
 
-	mu     sync.Mutex // guards what follows
-	calmAt time.Time  // from when on nothing is wrong any more; zero: something may be
-	told   []string   // all that happened
+	mu        sync.Mutex // guards what follows
+	healthyAt time.Time  // end of recovery; zero during faults
+	trace     []string
 }
 
 func newWorld(seed uint64) *world {
-	w := &world{dice: dice(seed), began: time.Now()}
-	r := w.dice.stream("world")
-	w.net, w.judge = newNetwork(w.dice), newJudge(w)
-	w.group = &group{net: w.net, dice: w.dice, members: make(map[string]*member)}
+	w := &world{random: seededRand(seed), began: time.Now()}
+	r := w.random.forActor("world")
+	w.net, w.checker = newNetwork(w.random), newChecker(w)
+	w.group = &group{net: w.net, random: w.random, members: make(map[string]*member)}
 	for i := range 3 + 2*r.IntN(2) {
 		p := &peer{world: w, id: string(rune('a' + i)), disk: newDisk()}
 		w.peers, w.group.ids = append(w.peers, p), append(w.group.ids, p.id)
@@ -45,86 +44,84 @@ func newWorld(seed uint64) *world {
 	return w
 }
 
-// tell notes what happens.
-func (w *world) tell(format string, args ...any) {
+func (w *world) logf(format string, args ...any) {
 	line := fmt.Sprintf("%11.6f  ", time.Since(w.began).Seconds()) + fmt.Sprintf(format, args...)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.told = append(w.told, line)
+	w.trace = append(w.trace, line)
 }
 
-// anyPeer returns one that runs, or nil.
+// anyPeer returns a random peer, or nil if it is not running.
 func (w *world) anyPeer(r *rand.Rand) *run { return w.peers[r.IntN(len(w.peers))].run() }
 
-// calm reports whether nothing has been wrong for long enough to be over.
-func (w *world) calm() bool {
+// healthy reports whether the cluster has had time to recover from the last fault.
+func (w *world) healthy() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !w.calmAt.IsZero() && time.Now().After(w.calmAt)
+	return !w.healthyAt.IsZero() && time.Now().After(w.healthyAt)
 }
 
-// The acts of a run.
+// The phases of a run.
 const (
-	faults    = 35 * time.Second
-	aftermath = 13 * time.Second // what was not held in time expires within 10 s
-	calmTime  = 12 * time.Second
+	faultPhase    = 35 * time.Second
+	recoveryPhase = 13 * time.Second // unreclaimed placements expire within 10 s
+	healthyPhase  = 12 * time.Second
 )
 
-// play runs all acts.
 func (w *world) play() {
 	for _, p := range w.peers {
 		p.start()
 	}
 	life, end := context.WithCancel(context.Background())
 	defer end()
-	var actors, keepers sync.WaitGroup
-	keepers.Go(func() { w.group.hold(life) })
+	var actors, background sync.WaitGroup
+	background.Go(func() { w.group.runElections(life) })
 	for _, id := range w.originIDs {
-		keepers.Go(func() { w.origins.beat(life, id) })
+		background.Go(func() { w.origins.beat(life, id) })
 	}
-	acting, curtain := context.WithCancel(life)
-	r := w.dice.stream("audience")
+	acting, stopActors := context.WithCancel(life)
+	r := w.random.forActor("audience")
 	for i := range 4 + r.IntN(10) {
 		c := &client{world: w, name: fmt.Sprint("client ", i), publishes: i%3 == 0}
-		actors.Go(func() { c.live(acting) })
+		actors.Go(func() { c.run(acting) })
 	}
-	actors.Go(func() { w.readNow(acting) })
+	actors.Go(func() { w.readLoop(acting) })
 	actors.Go(func() { w.operate(acting) })
 
-	w.goWrong(faults)
-	w.tell("nothing is wrong any more")
+	w.injectFaults(faultPhase)
+	w.logf("faults end")
 	w.mu.Lock()
-	w.calmAt = time.Now().Add(aftermath)
+	w.healthyAt = time.Now().Add(recoveryPhase)
 	w.mu.Unlock()
-	time.Sleep(aftermath + calmTime)
-	w.judge.checkHeld()
-	curtain()
+	time.Sleep(recoveryPhase + healthyPhase)
+	w.checker.checkHeld()
+	stopActors()
 	actors.Wait()
-	w.judge.checkEmpty()
-	w.judge.checkSame()
+	w.checker.checkEmpty()
+	w.checker.checkSame()
 	end()
-	keepers.Wait()
+	background.Wait()
 	for _, p := range w.peers {
 		p.kill()
 	}
 }
 
-// readNow reads consistently at any peer, until ctx ends.
-func (w *world) readNow(ctx context.Context) {
-	r := w.dice.stream("reader")
+// readLoop issues consistent reads at random peers until ctx ends.
+func (w *world) readLoop(ctx context.Context) {
+	r := w.random.forActor("reader")
 	for pause(ctx, between(r, 0, 500*time.Millisecond)) {
 		if at := w.anyPeer(r); at != nil {
-			w.judge.read(ctx, at)
+			w.checker.read(ctx, at)
 		}
 	}
 }
 
-// goWrong breaks and mends one thing after the other, and mends all at the end.
-func (w *world) goWrong(during time.Duration) {
-	r := w.dice.stream("nemesis")
+// injectFaults injects random faults and repairs everything at the end.
+func (w *world) injectFaults(during time.Duration) {
+	r := w.random.forActor("nemesis")
 	for end := time.Now().Add(during); time.Now().Before(end); {
 		time.Sleep(between(r, 0, 3*time.Second))
-		w.breakOne(r)
+		w.injectFault(r)
 	}
 	w.net.heal()
 	for _, p := range w.peers {
@@ -139,45 +136,45 @@ func (w *world) goWrong(during time.Duration) {
 	}
 }
 
-func (w *world) breakOne(r *rand.Rand) {
+func (w *world) injectFault(r *rand.Rand) {
 	p := w.peers[r.IntN(len(w.peers))]
 	id := w.originIDs[r.IntN(len(w.originIDs))]
 	switch n := r.IntN(20); {
 	case n < 4:
 		ways := 1 + r.IntN(3)
 		some := w.group.ids[:1+r.IntN(len(w.peers)-1)]
-		w.tell("cut off %v, ways %d", some, ways)
-		w.net.separate(w.group.ids, some, ways)
+		w.logf("cut off %v, ways %d", some, ways)
+		w.net.partition(w.group.ids, some, ways)
 	case n < 7:
-		w.tell("heal the network")
+		w.logf("heal the network")
 		w.net.heal()
 	case n < 9:
 		loss, slow := r.IntN(30), between(r, usualDelay, 300*time.Millisecond)
-		w.tell("lose %d %%, up to %s late", loss, slow)
-		w.net.trouble(loss, slow)
+		w.logf("lose %d %%, up to %s late", loss, slow)
+		w.net.degrade(loss, slow)
 	case n < 12:
-		w.tell("kill %s", p.id)
+		w.logf("kill %s", p.id)
 		p.kill()
 	case n < 15:
 		if p.run() == nil {
-			w.tell("start %s", p.id)
+			w.logf("start %s", p.id)
 			p.start()
 		}
 	case n < 17:
-		w.tell("elect anew")
+		w.logf("force an election")
 		w.group.depose()
 	case n < 18:
-		w.tell("origin %s dies", id)
+		w.logf("origin %s dies", id)
 		w.origins.of(id).die()
 	default:
-		w.tell("origin %s starts", id)
+		w.logf("origin %s starts", id)
 		w.origins.start(id)
 	}
 }
 
-// eventually waits until ok, which is looked at now and then.
-func eventually(most time.Duration, ok func() bool) bool {
-	for end := time.Now().Add(most); !ok(); time.Sleep(500 * time.Millisecond) {
+// eventually polls ok until the timeout.
+func eventually(limit time.Duration, ok func() bool) bool {
+	for end := time.Now().Add(limit); !ok(); time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(end) {
 			return false
 		}
