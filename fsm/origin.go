@@ -29,12 +29,18 @@ func (c PutOrigin) apply(s *State) Result {
 		return Result{}
 	}
 	s.dropPlacements(old, "origin restarted")
-	if !next.DrainUntil.IsZero() {
-		next.State = Draining
-	}
+	next.comeUp(s.Now())
 	s.putOrigin(next)
 	s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new incarnation"})
 	return Result{}
+}
+
+// comeUp marks an origin alive. A drain that began earlier continues.
+func (o *Origin) comeUp(now time.Time) {
+	o.State, o.UpSince = Up, now
+	if !o.DrainUntil.IsZero() {
+		o.State = Draining
+	}
 }
 
 // SetUp records that an incarnation of an origin was found alive, or dead.
@@ -60,11 +66,8 @@ func (c SetUp) apply(s *State) Result {
 	kind := OriginWentDown
 	next.State = Down
 	if c.Up {
-		kind, next.UpSince = OriginCameUp, s.Now()
-		next.State = Up
-		if !next.DrainUntil.IsZero() {
-			next.State = Draining
-		}
+		kind = OriginCameUp
+		next.comeUp(s.Now())
 	}
 	s.putOrigin(next)
 	s.emit(Change{Kind: kind, Origin: o.ID, Reason: c.Reason})

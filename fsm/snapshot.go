@@ -120,85 +120,59 @@ func restore(from io.Reader) (*State, error) {
 	case version == 0:
 		return nil, fmt.Errorf("%w: version 0", ErrCorrupt)
 	}
-	s := &restorer{state: NewState()}
-	for expected := byte(blockHead); ; {
+	s := NewState()
+	var rows rowReader
+	for previous := byte(0); previous != blockEnd; {
 		kind, payload, err := br.next()
 		if err != nil {
 			return nil, err
 		}
 		r := &reader{text: payload}
-		if expected, err = s.block(kind, expected, r); err != nil {
-			return nil, err
+		switch {
+		case kind == blockHead && previous == 0:
+			s.readHead(r)
+		case kind == blockOrigins && (previous == blockHead || previous == blockOrigins):
+			s.readOrigins(r)
+		case kind == blockPlacements && previous != 0:
+			for r.text != "" {
+				rows.read(r, s)
+			}
+		case kind == blockEnd && previous != 0:
+			s.checkTotals(r)
+		default:
+			r.fail("out of place")
 		}
 		if err := r.end(); err != nil {
 			return nil, fmt.Errorf("block %q: %w", kind, err)
 		}
-		if kind == blockEnd {
-			return s.state, br.expectEOF()
-		}
+		previous = kind
 	}
+	return s, br.expectEOF()
 }
 
-// restorer fills a state from blocks.
-type restorer struct {
-	state *State
-	rows  rowReader
-}
-
-// block decodes a block whose type is expected or a later one. It returns the earliest type that
-// may follow.
-func (s *restorer) block(kind, expected byte, r *reader) (byte, error) {
-	switch {
-	case kind == blockHead && expected == blockHead:
-		s.head(r)
-		return blockOrigins, nil
-	case kind == blockOrigins && expected == blockOrigins:
-		s.origins(r)
-		return blockOrigins, nil
-	case kind == blockPlacements && (expected == blockOrigins || expected == blockPlacements):
-		for r.text != "" && r.err == nil {
-			s.rows.read(r, s.state)
-		}
-		return blockPlacements, nil
-	case kind == blockEnd && expected != blockHead:
-		s.end(r)
-		return 0, nil
-	default:
-		return 0, fmt.Errorf("%w: block %q out of place", ErrCorrupt, kind)
+func (s *State) readHead(r *reader) {
+	s.index, s.sequence, s.now = r.uvarint(), r.uvarint(), r.millis()
+	if !r.bool() {
+		return
 	}
-}
-
-func (s *restorer) head(r *reader) {
-	s.state.index, s.state.sequence, s.state.now = r.uvarint(), r.uvarint(), r.millis()
-	if r.bool() {
-		s.state.cluster = readCluster(r)
-	}
-}
-
-func readCluster(r *reader) Cluster {
-	c := Cluster(readFound(r))
-	if c.ID == "" {
+	if s.cluster = Cluster(readFound(r)); s.cluster.ID == "" {
 		r.fail("cluster without id")
 	}
-	return c
 }
 
-func (s *restorer) origins(r *reader) {
+func (s *State) readOrigins(r *reader) {
 	for r.text != "" {
 		o := r.origin()
-		if all := s.state.origins; len(all) > 0 && all[len(all)-1].ID >= o.ID {
+		if n := len(s.origins); n > 0 && s.origins[n-1].ID >= o.ID {
 			r.fail("origins out of order")
 		}
-		if r.err == nil {
-			s.state.putOrigin(o)
-		}
+		s.origins = append(s.origins, newOriginEntry(o)) // no snapshot shares the list yet
 	}
 }
 
-// end verifies the totals.
-func (s *restorer) end(r *reader) {
-	for i, n := range s.state.totals() {
-		if want := r.uvarint(); r.err == nil && want != n {
+func (s *State) checkTotals(r *reader) {
+	for i, n := range s.totals() {
+		if want := r.uvarint(); want != n {
 			r.fail(fmt.Sprintf("total %d is %d, expected %d", i, n, want))
 		}
 	}

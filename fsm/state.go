@@ -124,7 +124,7 @@ func decrement[K comparable](counts map[K]int, key K) {
 
 // putOrigin adds or replaces an origin. Its placements stay.
 func (s *State) putOrigin(o Origin) {
-	entry := &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID))}
+	entry := newOriginEntry(o)
 	i, known := s.searchOrigin(o.ID)
 	if known {
 		entry.placed = s.origins[i].placed
@@ -132,6 +132,5 @@ func (s *State) putOrigin(o Origin) {
 		s.origins[i] = entry
 		return
 	}
-	entry.placed = &originIndex{id: o.ID}
 	s.origins = slices.Concat(s.origins[:i], []*originEntry{entry}, s.origins[i:])
 }

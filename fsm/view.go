@@ -28,6 +28,10 @@ type originEntry struct {
 	placed *originIndex
 }
 
+func newOriginEntry(o Origin) *originEntry {
+	return &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID)), placed: &originIndex{id: o.ID}}
+}
+
 // Index returns the log index of the last applied entry.
 func (v *view) Index() uint64 { return v.index }
 
