@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -24,15 +23,15 @@ import (
 )
 
 // plain is the usual Raft design, as a baseline: one log entry and one forwarded
-// request per placement, stored by raft-boltdb. The port, Raft's settings, the state
-// machine and the snapshot for readers are the same as in srsx.
+// request per placement, stored by raft-boltdb. The port, Raft's settings and the
+// state machine are the same as in srsx. Readers lock the state: a snapshot per
+// entry would slow this design down and flatter srsx.
 type plain struct {
-	log      *slog.Logger
-	id       string
-	addrs    sync.Map // of peers, by id
-	raft     *raft.Raft
-	calls    *rpc.Exchange
-	snapshot atomic.Pointer[fsm.Snapshot]
+	log   *slog.Logger
+	id    string
+	addrs sync.Map // of peers, by id
+	raft  *raft.Raft
+	calls *rpc.Exchange
 
 	mu      sync.RWMutex
 	state   *fsm.State
@@ -47,7 +46,6 @@ func (p *plain) open(ctx context.Context, o Options) (Server, error) {
 		return Server{}, err
 	}
 	p.id, p.state = dir.NodeID(), fsm.NewState()
-	p.snapshot.Store(p.state.Snapshot())
 	p.waiting = make(map[uint64]chan struct{})
 	ring, err := keyring.Open(dir.Path("keyring"), keyring.Key{})
 	if err != nil {
@@ -185,12 +183,13 @@ func (p *plain) place(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	if err = p.await(ctx, index); err != nil {
 		return lb.Lease{}, err
 	}
-	snapshot := p.snapshot.Load()
-	placement, placed := snapshot.Placement(w.Stream)
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	placement, placed := p.state.Placement(w.Stream)
 	if !placed {
 		return lb.Lease{}, fmt.Errorf("%v is not placed", w.Stream)
 	}
-	origin, _ := snapshot.Origin(placement.Origin)
+	origin, _ := p.state.Origin(placement.Origin)
 	return lb.Lease{Placement: placement, Origin: origin, Created: result.Created}, nil
 }
 
@@ -213,7 +212,9 @@ func (p *plain) await(ctx context.Context, index uint64) error {
 }
 
 func (p *plain) lookup(s lb.Stream) bool {
-	_, placed := p.snapshot.Load().Placement(s)
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	_, placed := p.state.Placement(s)
 	return placed
 }
 
@@ -226,7 +227,6 @@ func (p *plain) Apply(entry *raft.Log) any {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	results := p.state.Apply(entry.Index, at, commands...)
-	p.snapshot.Store(p.state.Snapshot())
 	if applied, ok := p.waiting[entry.Index]; ok {
 		close(applied)
 		delete(p.waiting, entry.Index)
@@ -250,7 +250,6 @@ func (p *plain) Restore(from io.ReadCloser) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.state = state
-	p.snapshot.Store(p.state.Snapshot())
 	return nil
 }
 
