@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/lb"
+	"srsx/lb/liveness"
 )
 
 const (
@@ -21,10 +22,37 @@ const (
 	refusalTimeout = 500 * time.Millisecond
 )
 
-// Run runs the contract. Open returns a balancer without origins, with a TTL
-// and probes quick enough to wait for; Run closes it.
+// subject is the balancer under test, with a source of origins that it can probe.
+type subject struct {
+	lb.Balancer
+	newOrigin func(t *testing.T, id string) (o lb.Origin, kill func())
+}
+
+// Run runs the contract in real time, with real probes. open returns a balancer
+// without origins; Run closes it.
 func Run(t *testing.T, open func(t *testing.T) lb.Balancer) {
-	for name, test := range map[string]func(*testing.T, lb.Balancer){
+	forEachTest(t, func(t *testing.T, test contractTest) { test.run(t, subject{open(t), Origin}) })
+}
+
+// RunWithFakeClock runs each test in a synctest bubble. The balancer must use probe.
+func RunWithFakeClock(t *testing.T, open func(t *testing.T, probe liveness.Prober) lb.Balancer) {
+	forEachTest(t, func(t *testing.T, test contractTest) {
+		synctest.Test(t, func(t *testing.T) {
+			var origins fakeOrigins
+			test.run(t, subject{open(t, origins.probe), origins.start})
+		})
+	})
+}
+
+type contractTest func(*testing.T, subject)
+
+func (test contractTest) run(t *testing.T, b subject) {
+	t.Cleanup(func() { _ = b.Close() })
+	test(t, b)
+}
+
+func forEachTest(t *testing.T, run func(*testing.T, contractTest)) {
+	for name, test := range map[string]contractTest{
 		"FirstPlacementWins":                  firstPlacementWins,
 		"BurstIsBalanced":                     burstIsBalanced,
 		"WeightsDivideTheStreams":             weightsDivideTheStreams,
@@ -50,9 +78,7 @@ func Run(t *testing.T, open func(t *testing.T) lb.Balancer) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := open(t)
-			t.Cleanup(func() { _ = b.Close() })
-			test(t, b)
+			run(t, test)
 		})
 	}
 }
@@ -61,9 +87,7 @@ func Run(t *testing.T, open func(t *testing.T) lb.Balancer) {
 func Origin(t *testing.T, id string) (lb.Origin, func()) {
 	t.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
 		for {
@@ -76,33 +100,56 @@ func Origin(t *testing.T, id string) (lb.Origin, func()) {
 	})
 	stop := func() { _ = ln.Close(); accepting.Wait() }
 	t.Cleanup(stop)
+	return originAt(id, ln.Addr().String()), stop
+}
+
+func originAt(id, addr string) lb.Origin {
 	return lb.Origin{
 		ID:          lb.OriginID(id),
 		Incarnation: lb.Incarnation{Server: id, Service: "s1", PID: "1"},
 		IP:          "127.0.0.1",
-		Endpoints:   lb.Endpoints{RTMP: []string{ln.Addr().String()}},
+		Endpoints:   lb.Endpoints{RTMP: []string{addr}},
 		Weight:      lb.DefaultWeight,
-	}, stop
-}
-
-func register(t *testing.T, b lb.Balancer, origins ...lb.Origin) {
-	t.Helper()
-	for _, o := range origins {
-		if err := b.Register(t.Context(), lb.Registration{Origin: o}); err != nil {
-			t.Fatalf("Register(%s): %v", o.ID, err)
-		}
 	}
 }
 
-func registerThree(t *testing.T, b lb.Balancer) []lb.Origin {
-	t.Helper()
-	var origins []lb.Origin
-	for _, id := range []string{"a", "b", "c"} {
-		o, _ := Origin(t, id)
-		origins = append(origins, o)
+// fakeOrigins are origins without sockets.
+type fakeOrigins struct {
+	count int
+	dead  sync.Map // by address
+}
+
+func (f *fakeOrigins) start(_ *testing.T, id string) (o lb.Origin, kill func()) {
+	f.count++
+	addr := "origin.invalid:" + strconv.Itoa(f.count)
+	return originAt(id, addr), func() { f.dead.Store(addr, true) }
+}
+
+func (f *fakeOrigins) probe(_ context.Context, o lb.Origin) error {
+	if _, dead := f.dead.Load(o.Endpoints.RTMP[0]); dead {
+		return errors.New("connection refused")
 	}
-	register(t, b, origins...)
-	return origins
+	return nil
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func register(t *testing.T, b subject, o lb.Origin) {
+	t.Helper()
+	must(t, b.Register(t.Context(), lb.Registration{Origin: o}))
+}
+
+func addOrigins(t *testing.T, b subject, ids ...string) {
+	t.Helper()
+	for _, id := range ids {
+		o, _ := b.newOrigin(t, id)
+		register(t, b, o)
+	}
 }
 
 func stream(name string) lb.Stream {
@@ -111,7 +158,7 @@ func stream(name string) lb.Stream {
 
 func want(name string) lb.Want { return lb.Want{Stream: stream(name), Protocol: lb.RTMP} }
 
-func acquire(t *testing.T, b lb.Balancer, w lb.Want) lb.Lease {
+func acquire(t *testing.T, b subject, w lb.Want) lb.Lease {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
@@ -124,7 +171,7 @@ func acquire(t *testing.T, b lb.Balancer, w lb.Want) lb.Lease {
 
 // refusal returns why a stream is not placed. It retries if a busy machine made Acquire time out
 // before the decision.
-func refusal(t *testing.T, b lb.Balancer, w lb.Want) (err error) {
+func refusal(t *testing.T, b subject, w lb.Want) (err error) {
 	t.Helper()
 	eventually(t, "a decision on "+w.Stream.Name, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), refusalTimeout)
@@ -142,225 +189,5 @@ func eventually(t *testing.T, what string, ok func() bool) {
 			t.Fatalf("not within %s: %s", timeout, what)
 		}
 		time.Sleep(5 * time.Millisecond)
-	}
-}
-
-func count(b lb.Balancer) int {
-	n := 0
-	for range b.Placements() {
-		n++
-	}
-	return n
-}
-
-func inheritedSessionHolds(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	w := want("s")
-	first := acquire(t, b, w)
-	elsewhere := first
-	elsewhere.Publish = true
-	b.Inherit(elsewhere)
-	b.Release(first)
-	status := func() lb.PlacementStatus {
-		for p := range b.Placements() {
-			return p
-		}
-		return lb.PlacementStatus{}
-	}
-	eventually(t, "the other session publishes", func() bool { return status().Sessions == 1 && status().Publishing })
-	if now := status(); now.Origin != first.Origin.ID || now.Generation != first.Placement.Generation || len(now.Holders) != 1 {
-		t.Errorf("placement is %+v; want that of the first session, %+v", now, first.Placement)
-	}
-	b.Release(elsewhere)
-	eventually(t, "no holder is left", func() bool { return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0 })
-}
-
-func firstPlacementWins(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	const callers, streams = 16, 50
-	got := make([][]lb.OriginID, callers)
-	created := make([]int, callers)
-	var racing sync.WaitGroup
-	for i := range callers {
-		racing.Go(func() {
-			for s := range streams {
-				l, err := b.Acquire(t.Context(), want(strconv.Itoa(s)))
-				if err != nil {
-					t.Errorf("Acquire: %v", err)
-					return
-				}
-				got[i] = append(got[i], l.Origin.ID)
-				if l.Created {
-					created[i]++
-				}
-			}
-		})
-	}
-	racing.Wait()
-	for i := range callers {
-		if !slices.Equal(got[i], got[0]) {
-			t.Errorf("caller %d got %v; want what caller 0 got, %v", i, got[i], got[0])
-		}
-	}
-	total := 0
-	for _, n := range created {
-		total += n
-	}
-	if total != streams {
-		t.Errorf("%d placements were created; want %d, one a stream", total, streams)
-	}
-}
-
-func burstIsBalanced(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	for i := range 200 {
-		acquire(t, b, want(strconv.Itoa(i)))
-	}
-	for _, o := range b.Origins() {
-		if o.Streams < 66 || o.Streams > 67 {
-			t.Errorf("%s has %d of 200 streams; want a third", o.ID, o.Streams)
-		}
-	}
-}
-
-func weightsDivideTheStreams(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	if err := b.SetWeight(t.Context(), "a", 2*lb.DefaultWeight); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.SetWeight(t.Context(), "c", 0); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 90 {
-		acquire(t, b, want(strconv.Itoa(i)))
-	}
-	for id, streams := range map[lb.OriginID]int{"a": 60, "b": 30, "c": 0} {
-		if o, _ := b.Origin(id); o.Streams != streams {
-			t.Errorf("%s has %d streams; want %d", id, o.Streams, streams)
-		}
-	}
-}
-
-func stateReturnsToZero(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	var leases []lb.Lease
-	for i := range 30 {
-		w := want(strconv.Itoa(i % 10))
-		w.Publish = i < 10
-		leases = append(leases, acquire(t, b, w))
-	}
-	for _, l := range leases {
-		b.Release(l)
-	}
-	eventually(t, "no placement left", func() bool { return count(b) == 0 })
-	if _, _, ok := b.Lookup(stream("0")); ok {
-		t.Error("Lookup finds a released stream")
-	}
-	for _, o := range b.Origins() {
-		if o.Streams != 0 {
-			t.Errorf("%s still has %d streams", o.ID, o.Streams)
-		}
-	}
-}
-
-func viewerHoldsAfterPublisherLeft(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	viewer := acquire(t, b, want("s"))
-	w := want("s")
-	w.Publish = true
-	publisher := acquire(t, b, w)
-	if publisher.Origin.ID != viewer.Origin.ID {
-		t.Fatalf("publisher is on %s; want %s, where the viewer came first", publisher.Origin.ID, viewer.Origin.ID)
-	}
-	eventually(t, "publishing is set", func() bool {
-		p, _, _ := b.Lookup(w.Stream)
-		return p.Publishing
-	})
-	b.Release(publisher)
-	eventually(t, "publishing is cleared", func() bool {
-		p, _, ok := b.Lookup(w.Stream)
-		return ok && !p.Publishing && len(p.Holders) == 1
-	})
-	b.Release(viewer)
-}
-
-func acquireWaitsForAnOrigin(t *testing.T, b lb.Balancer) {
-	type answer struct {
-		lease lb.Lease
-		err   error
-	}
-	answers := make(chan answer, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	defer cancel()
-	go func() {
-		l, err := b.Acquire(ctx, want("s"))
-		answers <- answer{l, err}
-	}()
-	o, _ := Origin(t, "late")
-	register(t, b, o)
-	if a := <-answers; a.err != nil || a.lease.Origin.ID != "late" {
-		t.Errorf("Acquire = %s, %v; want the origin that came later", a.lease.Origin.ID, a.err)
-	}
-}
-
-func noOriginNamesTheReasons(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	if err := b.SetWeight(t.Context(), "a", 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Drain(t.Context(), "b", time.Time{}); err != nil {
-		t.Fatal(err)
-	}
-	w := want("s")
-	w.Avoid = []lb.OriginID{"c"}
-	err := refusal(t, b, w)
-	if !errors.Is(err, lb.ErrNoOrigin) {
-		t.Fatalf("Acquire = %v; want ErrNoOrigin", err)
-	}
-	if want := "no origin available: a: weight 0; b: draining; c: not reached from this peer"; err.Error() != want {
-		t.Errorf("error = %q; want %q", err, want)
-	}
-}
-
-func avoidKeepsPlacedStreams(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	first := acquire(t, b, want("s"))
-	w := want("s")
-	w.Avoid = []lb.OriginID{first.Origin.ID}
-	if again := acquire(t, b, w); again.Origin.ID != first.Origin.ID {
-		t.Errorf("Acquire = %s; want %s: one peer's view moves nothing", again.Origin.ID, first.Origin.ID)
-	}
-}
-
-func abandonUndoesOnlyUnsharedPlacement(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	alone := acquire(t, b, want("alone"))
-	if err := b.Abandon(t.Context(), alone); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, ok := b.Lookup(stream("alone")); ok {
-		t.Error("an abandoned placement without holders is still there")
-	}
-	first, second := acquire(t, b, want("shared")), acquire(t, b, want("shared"))
-	if err := b.Abandon(t.Context(), first); err != nil {
-		t.Fatal(err)
-	}
-	if p, _, ok := b.Lookup(stream("shared")); !ok || p.Generation != second.Placement.Generation {
-		t.Error("an abandoned placement that another session holds is gone")
-	}
-}
-
-func listReturnsPages(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
-	for _, name := range []string{"b2", "c", "b1", "a", "b3", "b4"} {
-		acquire(t, b, want(name))
-	}
-	page, total := b.List(lb.ListQuery{Prefix: "live/b", Start: 1, Count: 2})
-	if total != 4 || len(page) != 2 || page[0].Stream.Name != "b2" || page[1].Stream.Name != "b3" {
-		t.Errorf("List by prefix = %+v of %d; want b2 and b3 of 4", page, total)
-	}
-	page, total = b.List(lb.ListQuery{Origin: "c", Count: 1})
-	if total != 2 || len(page) != 1 || page[0].Origin != "c" {
-		t.Errorf("List by origin = %+v of %d; want one of the 2 on c", page, total)
 	}
 }

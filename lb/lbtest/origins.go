@@ -9,12 +9,11 @@ import (
 	"srsx/lb"
 )
 
-func downOriginsStreamIsReplaced(t *testing.T, b lb.Balancer) {
-	dying, kill := Origin(t, "dying")
+func downOriginsStreamIsReplaced(t *testing.T, b subject) {
+	dying, kill := b.newOrigin(t, "dying")
 	register(t, b, dying)
 	first := acquire(t, b, want("s"))
-	other, _ := Origin(t, "other")
-	register(t, b, other)
+	addOrigins(t, b, "other")
 	kill()
 	b.Suspect("dying", errors.New("connection refused"))
 	eventually(t, "origin is down", func() bool {
@@ -34,8 +33,8 @@ func downOriginsStreamIsReplaced(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func newIncarnationLosesItsPlacements(t *testing.T, b lb.Balancer) {
-	o, _ := Origin(t, "a")
+func newIncarnationLosesItsPlacements(t *testing.T, b subject) {
+	o, _ := b.newOrigin(t, "a")
 	register(t, b, o)
 	b.Release(acquire(t, b, want("s"))) // its connection ended with the origin
 	o.Incarnation.Service, o.Incarnation.PID = "s2", "2"
@@ -49,16 +48,13 @@ func newIncarnationLosesItsPlacements(t *testing.T, b lb.Balancer) {
 }
 
 // A reconnecting encoder can reach a restarted origin before its heartbeat arrives.
-func sessionOnRestartedOriginKeepsStream(t *testing.T, b lb.Balancer) {
-	o, _ := Origin(t, "a")
+func sessionOnRestartedOriginKeepsStream(t *testing.T, b subject) {
+	o, _ := b.newOrigin(t, "a")
 	register(t, b, o)
 	w := want("s")
 	w.Publish = true
 	l := acquire(t, b, w)
-	for _, id := range []string{"b", "c", "d"} { // the policy would prefer these
-		other, _ := Origin(t, id)
-		register(t, b, other)
-	}
+	addOrigins(t, b, "b", "c", "d") // the policy would prefer these
 	o.Incarnation.Service, o.Incarnation.PID = "s2", "2"
 	register(t, b, o)
 	eventually(t, "the stream is on the new run", func() bool {
@@ -72,9 +68,9 @@ func sessionOnRestartedOriginKeepsStream(t *testing.T, b lb.Balancer) {
 	})
 }
 
-func liveServerIDIsNotTakenOver(t *testing.T, b lb.Balancer) {
-	first, stopFirst := Origin(t, "a")
-	second, _ := Origin(t, "a")
+func liveServerIDIsNotTakenOver(t *testing.T, b subject) {
+	first, stopFirst := b.newOrigin(t, "a")
+	second, _ := b.newOrigin(t, "a")
 	second.Incarnation.Service = "s2"
 	register(t, b, first)
 	err := b.Register(t.Context(), lb.Registration{Origin: second})
@@ -89,17 +85,15 @@ func liveServerIDIsNotTakenOver(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func drainTakesNoNewStreams(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
+func drainTakesNoNewStreams(t *testing.T, b subject) {
+	addOrigins(t, b, "a", "b", "c")
 	var onA lb.Stream
 	for i := range 3 {
 		if l := acquire(t, b, want(string(rune('x'+i)))); l.Origin.ID == "a" {
 			onA = l.Placement.Stream
 		}
 	}
-	if err := b.Drain(t.Context(), "a", time.Time{}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Drain(t.Context(), "a", time.Time{}))
 	for i := range 20 {
 		if l := acquire(t, b, want(string(rune('A'+i)))); l.Origin.ID == "a" {
 			t.Fatal("a draining origin got a new stream")
@@ -110,16 +104,12 @@ func drainTakesNoNewStreams(t *testing.T, b lb.Balancer) {
 	}
 	events, cancel := b.Events()
 	defer cancel()
-	if err := b.Drain(t.Context(), "a", time.Now().Add(10*time.Millisecond)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Drain(t.Context(), "a", time.Now().Add(10*time.Millisecond)))
 	await(t, events, lb.OriginDrained)
 	if _, _, ok := b.Lookup(onA); ok {
 		t.Error("a placement outlived the drain's deadline")
 	}
-	if err := b.Ready(t.Context(), "a"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Ready(t.Context(), "a"))
 	if o, _ := b.Origin("a"); o.State != lb.Up {
 		t.Errorf("state after Ready = %s; want up", o.State)
 	}
@@ -144,8 +134,8 @@ func await(t *testing.T, events <-chan lb.Event, kind lb.EventKind) lb.Event {
 	}
 }
 
-func moveAndForgetAreReported(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
+func moveAndForgetAreReported(t *testing.T, b subject) {
+	addOrigins(t, b, "a", "b", "c")
 	l := acquire(t, b, want("s"))
 	to := lb.OriginID("a")
 	if l.Origin.ID == to {
@@ -153,9 +143,7 @@ func moveAndForgetAreReported(t *testing.T, b lb.Balancer) {
 	}
 	events, cancel := b.Events()
 	defer cancel()
-	if err := b.Move(t.Context(), stream("s"), to); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Move(t.Context(), stream("s"), to))
 	if e := await(t, events, lb.StreamMoved); e.From != l.Origin.ID || e.Origin != to {
 		t.Errorf("moved event from %s to %s; want %s to %s", e.From, e.Origin, l.Origin.ID, to)
 	}
@@ -163,9 +151,7 @@ func moveAndForgetAreReported(t *testing.T, b lb.Balancer) {
 	if again := acquire(t, b, want("s")); again.Origin.ID != to {
 		t.Errorf("after move the stream is on %s; want %s", again.Origin.ID, to)
 	}
-	if err := b.Forget(t.Context(), stream("s")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Forget(t.Context(), stream("s")))
 	await(t, events, lb.StreamForgotten)
 	if _, _, ok := b.Lookup(stream("s")); ok {
 		t.Error("a forgotten placement is still there")
@@ -179,8 +165,8 @@ func moveAndForgetAreReported(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func capsHold(t *testing.T, b lb.Balancer) {
-	o, _ := Origin(t, "small")
+func capsHold(t *testing.T, b subject) {
+	o, _ := b.newOrigin(t, "small")
 	o.MaxStreams = 2
 	register(t, b, o)
 	acquire(t, b, want("1"))
@@ -191,14 +177,12 @@ func capsHold(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func explainAgreesWithAcquire(t *testing.T, b lb.Balancer) {
-	registerThree(t, b)
+func explainAgreesWithAcquire(t *testing.T, b subject) {
+	addOrigins(t, b, "a", "b", "c")
 	for i := range 10 {
 		w := want(string(rune('a' + i)))
 		e, err := b.Explain(t.Context(), w)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if e.Placed != nil || len(e.Candidates) != 3 {
 			t.Fatalf("Explain = %+v; want three candidates and no placement", e)
 		}
@@ -212,31 +196,27 @@ func explainAgreesWithAcquire(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func planAgreesWithDrain(t *testing.T, b lb.Balancer) {
-	first, _ := Origin(t, "a")
+func planAgreesWithDrain(t *testing.T, b subject) {
+	first, _ := b.newOrigin(t, "a")
 	register(t, b, first)
 	for _, name := range []string{"1", "2", "3", "4"} {
 		acquire(t, b, want(name))
 	}
-	registerThree(t, b)
+	addOrigins(t, b, "a", "b", "c")
 	shifts, err := b.PlanDrain(t.Context(), "a", 3)
 	if err != nil || len(shifts) != 3 {
 		t.Fatalf("PlanDrain = %+v, %v; want three streams", shifts, err)
 	}
-	if err := b.Drain(t.Context(), "a", time.Time{}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Drain(t.Context(), "a", time.Time{}))
 	for _, shift := range shifts {
-		if err := b.Forget(t.Context(), shift.Stream); err != nil {
-			t.Fatal(err)
-		}
+		must(t, b.Forget(t.Context(), shift.Stream))
 		if l := acquire(t, b, want(shift.Stream.Name)); l.Origin.ID != shift.To {
 			t.Errorf("%s went to %s; planned was %s", shift.Stream, l.Origin.ID, shift.To)
 		}
 	}
 }
 
-func unknownNamesAreNotFound(t *testing.T, b lb.Balancer) {
+func unknownNamesAreNotFound(t *testing.T, b subject) {
 	_, unplanned := b.PlanDrain(t.Context(), "unknown", 1)
 	for what, err := range map[string]error{
 		"PlanDrain": unplanned,
@@ -253,7 +233,7 @@ func unknownNamesAreNotFound(t *testing.T, b lb.Balancer) {
 	}
 }
 
-func closeEndsEverything(t *testing.T, b lb.Balancer) {
+func closeEndsEverything(t *testing.T, b subject) {
 	events, cancel := b.Events()
 	defer cancel()
 	waiting := make(chan error, 1)
@@ -261,9 +241,7 @@ func closeEndsEverything(t *testing.T, b lb.Balancer) {
 		_, err := b.Acquire(t.Context(), want("s"))
 		waiting <- err
 	}()
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Close())
 	if _, open := <-events; open {
 		t.Error("events go on after Close")
 	}

@@ -9,6 +9,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/lbtest"
+	"srsx/lb/liveness"
 	"srsx/lb/local"
 	"srsx/test/proxytest"
 )
@@ -16,7 +17,9 @@ import (
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 func TestContract(t *testing.T) {
-	lbtest.Run(t, func(*testing.T) lb.Balancer { return local.New(local.Config{Peer: "p"}) })
+	lbtest.RunWithFakeClock(t, func(_ *testing.T, probe liveness.Prober) lb.Balancer {
+		return local.New(local.Config{Peer: "p", Probe: probe})
+	})
 }
 
 func startWithOrigin(t *testing.T) *local.Balancer {

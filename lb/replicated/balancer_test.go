@@ -7,22 +7,31 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/lbtest"
+	"srsx/lb/liveness"
+	"srsx/lb/replicated"
 	"srsx/test/proxytest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 func TestContractAtTheLeader(t *testing.T) {
-	lbtest.Run(t, func(t *testing.T) lb.Balancer { t.Helper(); return peers(t, 1)[0].Balancer })
+	lbtest.RunWithFakeClock(t, func(t *testing.T, probe liveness.Prober) lb.Balancer {
+		t.Helper()
+		return peers(t, 1, func(_ int, c *replicated.Config) { c.Probe = probe })[0].Balancer
+	})
 }
 
 func TestContractAtAFollower(t *testing.T) {
-	lbtest.Run(t, func(t *testing.T) lb.Balancer { t.Helper(); return peers(t, 3)[1].Balancer })
+	lbtest.RunWithFakeClock(t, func(t *testing.T, probe liveness.Prober) lb.Balancer {
+		t.Helper()
+		return peers(t, 3, func(_ int, c *replicated.Config) { c.Probe = probe })[1].Balancer
+	})
 }
 
 const timeout = 20 * time.Second
@@ -37,7 +46,7 @@ func threePeers(t *testing.T) []*peer {
 	t.Helper()
 	all := peers(t, 3)
 	for _, id := range []string{"x", "y"} {
-		o, _ := lbtest.Origin(t, id)
+		o := fakeOrigin(id)
 		if err := all[1].Register(t.Context(), lb.Registration{Origin: o}); err != nil {
 			t.Fatal(err)
 		}
@@ -72,280 +81,308 @@ func holders(p *peer, s lb.Stream) []string {
 }
 
 func TestPeersThatRaceAgree(t *testing.T) {
-	all := threePeers(t)
-	const streams = 500
-	got := make([][]lb.OriginID, len(all))
-	var racing sync.WaitGroup
-	for i, p := range all {
-		got[i] = make([]lb.OriginID, streams)
-		for n := range streams {
-			racing.Go(func() {
-				l, err := p.Acquire(t.Context(), want(fmt.Sprintf("s%d", n)))
-				if err != nil {
-					t.Errorf("Acquire: %v", err)
-				}
-				got[i][n] = l.Origin.ID
-			})
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		const streams = 500
+		got := make([][]lb.OriginID, len(all))
+		var racing sync.WaitGroup
+		for i, p := range all {
+			got[i] = make([]lb.OriginID, streams)
+			for n := range streams {
+				racing.Go(func() {
+					l, err := p.Acquire(t.Context(), want(fmt.Sprintf("s%d", n)))
+					if err != nil {
+						t.Errorf("Acquire: %v", err)
+					}
+					got[i][n] = l.Origin.ID
+				})
+			}
 		}
-	}
-	racing.Wait()
-	if !slices.Equal(got[0], got[1]) || !slices.Equal(got[0], got[2]) {
-		t.Error("peers got different origins for a stream")
-	}
-	for _, o := range all[2].Origins() {
-		// A stream that was just applied briefly counts twice.
-		const slack = streams / 20
-		if o.Streams < streams/2-slack || o.Streams > streams/2+slack {
-			t.Errorf("%s has %d streams; want about %d: a batch must not herd", o.ID, o.Streams, streams/2)
+		racing.Wait()
+		if !slices.Equal(got[0], got[1]) || !slices.Equal(got[0], got[2]) {
+			t.Error("peers got different origins for a stream")
 		}
-	}
+		for _, o := range all[2].Origins() {
+			// A stream that was just applied briefly counts twice.
+			const slack = streams / 20
+			if o.Streams < streams/2-slack || o.Streams > streams/2+slack {
+				t.Errorf("%s has %d streams; want about %d: a batch must not herd", o.ID, o.Streams, streams/2)
+			}
+		}
+	})
 }
 
 func TestAcquireSucceedsDuringConcurrentForget(t *testing.T) {
-	all := threePeers(t)
-	w := want("s")
-	var racing sync.WaitGroup
-	defer racing.Wait()
-	for _, p := range all {
-		racing.Go(func() {
-			for range 500 {
-				if err := p.Forget(t.Context(), w.Stream); err != nil && !errors.Is(err, lb.ErrNotFound) {
-					t.Errorf("Forget: %v", err)
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		w := want("s")
+		var racing sync.WaitGroup
+		defer racing.Wait()
+		for _, p := range all {
+			racing.Go(func() {
+				for range 500 {
+					if err := p.Forget(t.Context(), w.Stream); err != nil && !errors.Is(err, lb.ErrNotFound) {
+						t.Errorf("Forget: %v", err)
+					}
+					l, err := p.Acquire(t.Context(), w)
+					if err != nil {
+						t.Errorf("Acquire = %v; want it placed", err)
+						return
+					}
+					p.Release(l)
 				}
-				l, err := p.Acquire(t.Context(), w)
-				if err != nil {
-					t.Errorf("Acquire = %v; want it placed", err)
-					return
-				}
-				p.Release(l)
-			}
-		})
-	}
+			})
+		}
+	})
 }
 
 func TestLaggingPeerMovesStreamToNewOrigin(t *testing.T) {
-	all := threePeers(t)
-	acquire(t, all[0], want("s"))
-	all[2].disconnect()
-	o, _ := lbtest.Origin(t, "z")
-	if err := all[0].Register(t.Context(), lb.Registration{Origin: o}); err != nil {
-		t.Fatal(err)
-	}
-	all[2].reconnectLagging()
-	if err := all[2].Move(t.Context(), want("s").Stream, "z"); err != nil {
-		t.Errorf("Move to an origin that others know = %v", err)
-	}
-	if err := all[2].Move(t.Context(), want("s").Stream, "unknown"); !errors.Is(err, lb.ErrNotFound) {
-		t.Errorf("Move to an unknown origin = %v; want %v", err, lb.ErrNotFound)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		acquire(t, all[0], want("s"))
+		all[2].disconnect()
+		o := fakeOrigin("z")
+		if err := all[0].Register(t.Context(), lb.Registration{Origin: o}); err != nil {
+			t.Fatal(err)
+		}
+		all[2].reconnectLagging()
+		if err := all[2].Move(t.Context(), want("s").Stream, "z"); err != nil {
+			t.Errorf("Move to an origin that others know = %v", err)
+		}
+		if err := all[2].Move(t.Context(), want("s").Stream, "unknown"); !errors.Is(err, lb.ErrNotFound) {
+			t.Errorf("Move to an unknown origin = %v; want %v", err, lb.ErrNotFound)
+		}
+	})
 }
 
 func TestPartitionedPeerServesOnlyKnownStreams(t *testing.T) {
-	all := threePeers(t)
-	first := acquire(t, all[0], want("known"))
-	all[2].disconnect()
-	if l := acquire(t, all[2], want("known")); l.Origin.ID != first.Origin.ID {
-		t.Errorf("origin of a known stream = %s; want %s", l.Origin.ID, first.Origin.ID)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if _, err := all[2].Acquire(ctx, want("new")); !errors.Is(err, lb.ErrUndecided) {
-		t.Errorf("Acquire of a new stream = %v; want ErrUndecided", err)
-	}
-	if err := all[2].Balancer.Decisive(); !errors.Is(err, lb.ErrUndecided) {
-		t.Errorf("Decisive = %v; want ErrUndecided", err)
-	}
-	all[2].reconnect()
-	eventually(t, "the cluster knows of the hold", func() bool {
-		return slices.Equal(holders(all[0], first.Placement.Stream), []string{"a", "c"})
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		first := acquire(t, all[0], want("known"))
+		all[2].disconnect()
+		if l := acquire(t, all[2], want("known")); l.Origin.ID != first.Origin.ID {
+			t.Errorf("origin of a known stream = %s; want %s", l.Origin.ID, first.Origin.ID)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		if _, err := all[2].Acquire(ctx, want("new")); !errors.Is(err, lb.ErrUndecided) {
+			t.Errorf("Acquire of a new stream = %v; want ErrUndecided", err)
+		}
+		if err := all[2].Balancer.Decisive(); !errors.Is(err, lb.ErrUndecided) {
+			t.Errorf("Decisive = %v; want ErrUndecided", err)
+		}
+		all[2].reconnect()
+		eventually(t, "the cluster knows of the hold", func() bool {
+			return slices.Equal(holders(all[0], first.Placement.Stream), []string{"a", "c"})
+		})
 	})
 }
 
 // The peer must not reclaim streams that an operator moved or forgot during the partition.
 func TestPeerFetchesEndingsAfterSnapshot(t *testing.T) {
-	all := threePeers(t)
-	moved, forgotten, live := acquire(t, all[2], want("moved")), acquire(t, all[2], want("forgotten")), acquire(t, all[2], want("live"))
-	all[2].disconnect()
-	to := lb.OriginID("x")
-	if moved.Origin.ID == to {
-		to = "y"
-	}
-	if err := errors.Join(all[0].Move(t.Context(), moved.Placement.Stream, to), all[0].Forget(t.Context(), forgotten.Placement.Stream)); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the lost peer's stream is an orphan", func() bool {
-		p, _, _ := all[0].Lookup(live.Placement.Stream)
-		return p.Orphaned
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		moved, forgotten, live := acquire(t, all[2], want("moved")), acquire(t, all[2], want("forgotten")), acquire(t, all[2], want("live"))
+		all[2].disconnect()
+		to := lb.OriginID("x")
+		if moved.Origin.ID == to {
+			to = "y"
+		}
+		if err := errors.Join(all[0].Move(t.Context(), moved.Placement.Stream, to), all[0].Forget(t.Context(), forgotten.Placement.Stream)); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the lost peer's stream is an orphan", func() bool {
+			p, _, _ := all[0].Lookup(live.Placement.Stream)
+			return p.Orphaned
+		})
+		all[2].reconnectBySnapshot(t)
+		eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live.Placement.Stream), []string{"c"}) })
+		if p, _, placed := all[0].Lookup(forgotten.Placement.Stream); placed {
+			t.Errorf("the forgotten stream is on %s again", p.Origin)
+		}
+		want := []lb.Event{
+			{Kind: lb.StreamMoved, Stream: moved.Placement.Stream, From: moved.Origin.ID, Origin: to},
+			{Kind: lb.StreamForgotten, Stream: forgotten.Placement.Stream, Origin: forgotten.Origin.ID},
+		}
+		got := all[2].Endings()
+		for i := range got {
+			got[i].Generation = 0
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("endings = %+v; want %+v", got, want)
+		}
 	})
-	all[2].reconnectBySnapshot(t)
-	eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live.Placement.Stream), []string{"c"}) })
-	if p, _, placed := all[0].Lookup(forgotten.Placement.Stream); placed {
-		t.Errorf("the forgotten stream is on %s again", p.Origin)
-	}
-	want := []lb.Event{
-		{Kind: lb.StreamMoved, Stream: moved.Placement.Stream, From: moved.Origin.ID, Origin: to},
-		{Kind: lb.StreamForgotten, Stream: forgotten.Placement.Stream, Origin: forgotten.Origin.ID},
-	}
-	got := all[2].Endings()
-	for i := range got {
-		got[i].Generation = 0
-	}
-	if !slices.Equal(got, want) {
-		t.Errorf("endings = %+v; want %+v", got, want)
-	}
 }
 
 func TestReleaseDuringPartitionIsReplicated(t *testing.T) {
-	all := threePeers(t)
-	acquire(t, all[0], want("s"))
-	l := acquire(t, all[2], want("s"))
-	eventually(t, "both hold", func() bool { return len(holders(all[0], l.Placement.Stream)) == 2 })
-	all[2].disconnect()
-	all[2].Release(l)
-	all[2].reconnect()
-	eventually(t, "one holds", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"a"}) })
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		acquire(t, all[0], want("s"))
+		l := acquire(t, all[2], want("s"))
+		eventually(t, "both hold", func() bool { return len(holders(all[0], l.Placement.Stream)) == 2 })
+		all[2].disconnect()
+		all[2].Release(l)
+		all[2].reconnect()
+		eventually(t, "one holds", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"a"}) })
+	})
 }
 
 func TestStreamOfALostPeerIsOrphanedAndClaimedAgain(t *testing.T) {
-	all := threePeers(t)
-	l := acquire(t, all[2], want("s"))
-	all[2].disconnect()
-	eventually(t, "orphaned", func() bool {
-		p, _, ok := all[0].Lookup(l.Placement.Stream)
-		return ok && p.Orphaned && len(p.Holders) == 0 && p.Origin == l.Placement.Origin
-	})
-	all[2].reconnect()
-	eventually(t, "held again", func() bool {
-		p, _, _ := all[0].Lookup(l.Placement.Stream)
-		return !p.Orphaned && len(p.Holders) == 1 && p.Generation == l.Placement.Generation
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		l := acquire(t, all[2], want("s"))
+		all[2].disconnect()
+		eventually(t, "orphaned", func() bool {
+			p, _, ok := all[0].Lookup(l.Placement.Stream)
+			return ok && p.Orphaned && len(p.Holders) == 0 && p.Origin == l.Placement.Origin
+		})
+		all[2].reconnect()
+		eventually(t, "held again", func() bool {
+			p, _, _ := all[0].Lookup(l.Placement.Stream)
+			return !p.Orphaned && len(p.Holders) == 1 && p.Generation == l.Placement.Generation
+		})
 	})
 }
 
 func TestLostHoldIsReclaimed(t *testing.T) {
-	all := threePeers(t)
-	l := acquire(t, all[2], want("s"))
-	if _, err := all[0].Propose(t.Context(), fsm.Release{
-		Stream: l.Placement.Stream, Generation: l.Placement.Generation, Holder: fsm.Holder{Peer: "c", Epoch: 1},
-	}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "held again", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"}) })
-	all[2].Release(l)
-	eventually(t, "released", func() bool { return len(holders(all[0], l.Placement.Stream)) == 0 })
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		l := acquire(t, all[2], want("s"))
+		if _, err := all[0].Propose(t.Context(), fsm.Release{
+			Stream: l.Placement.Stream, Generation: l.Placement.Generation, Holder: fsm.Holder{Peer: "c", Epoch: 1},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "held again", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"}) })
+		all[2].Release(l)
+		eventually(t, "released", func() bool { return len(holders(all[0], l.Placement.Stream)) == 0 })
+	})
 }
 
 // The cluster loses an origin that has sessions. Its next heartbeat registers it again.
 func TestStreamIsReclaimedWhenOriginReturns(t *testing.T) {
-	all := threePeers(t)
-	l := acquire(t, all[2], want("s"))
-	before := all[0].log.len()
-	if _, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: l.Origin.ID}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
-	if err := all[1].Register(t.Context(), lb.Registration{Origin: l.Origin}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "held where it was", func() bool {
-		p, _, _ := all[0].Lookup(l.Placement.Stream)
-		return p.Origin == l.Origin.ID && slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"})
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		l := acquire(t, all[2], want("s"))
+		before := all[0].log.len()
+		if _, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: l.Origin.ID}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
+		if err := all[1].Register(t.Context(), lb.Registration{Origin: l.Origin}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "held where it was", func() bool {
+			p, _, _ := all[0].Lookup(l.Placement.Stream)
+			return p.Origin == l.Origin.ID && slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"})
+		})
 	})
 }
 
 // The cluster loses a placement that has sessions, and its origin then fills up.
 func TestStreamIsReclaimedWhenOriginHasCapacity(t *testing.T) {
-	all := threePeers(t)
-	l := acquire(t, all[2], want("s"))
-	full, other, holder := l.Origin, want("other").Stream, fsm.Holder{Peer: "d", Epoch: 1}
-	full.MaxStreams = 1
-	before := all[0].log.len()
-	results, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: full.ID}, fsm.PutOrigin{Origin: full},
-		fsm.Place{Stream: other, Origin: full.ID, Incarnation: full.Incarnation, Holder: holder})
-	if err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
-	if _, err := all[0].Propose(t.Context(), fsm.Undo{Stream: other, Generation: results[2].Placement.Generation, Holder: holder}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "held where it was", func() bool {
-		p, _, _ := all[0].Lookup(l.Placement.Stream)
-		return p.Origin == full.ID && slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"})
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		l := acquire(t, all[2], want("s"))
+		full, other, holder := l.Origin, want("other").Stream, fsm.Holder{Peer: "d", Epoch: 1}
+		full.MaxStreams = 1
+		before := all[0].log.len()
+		results, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: full.ID}, fsm.PutOrigin{Origin: full},
+			fsm.Place{Stream: other, Origin: full.ID, Incarnation: full.Incarnation, Holder: holder})
+		if err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
+		if _, err := all[0].Propose(t.Context(), fsm.Undo{Stream: other, Generation: results[2].Placement.Generation, Holder: holder}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "held where it was", func() bool {
+			p, _, _ := all[0].Lookup(l.Placement.Stream)
+			return p.Origin == full.ID && slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"})
+		})
 	})
 }
 
 // An encoder often reconnects through another peer before its old connection ends.
 func TestStreamIsPublishedUntilItsLastPublisherLeaves(t *testing.T) {
-	all := threePeers(t)
-	w := want("s")
-	w.Publish = true
-	old, present := acquire(t, all[1], w), acquire(t, all[2], w)
-	publishing := func() bool { p, _, _ := all[0].Lookup(w.Stream); return p.Publishing }
-	eventually(t, "both hold", func() bool { return len(holders(all[0], w.Stream)) == 2 })
-	all[1].Release(old)
-	eventually(t, "one is left, and publishes", func() bool { return len(holders(all[0], w.Stream)) == 1 && publishing() })
-	all[2].Release(present)
-	eventually(t, "no publisher is left", func() bool { return len(holders(all[0], w.Stream)) == 0 && !publishing() })
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		w := want("s")
+		w.Publish = true
+		old, present := acquire(t, all[1], w), acquire(t, all[2], w)
+		publishing := func() bool { p, _, _ := all[0].Lookup(w.Stream); return p.Publishing }
+		eventually(t, "both hold", func() bool { return len(holders(all[0], w.Stream)) == 2 })
+		all[1].Release(old)
+		eventually(t, "one is left, and publishes", func() bool { return len(holders(all[0], w.Stream)) == 1 && publishing() })
+		all[2].Release(present)
+		eventually(t, "no publisher is left", func() bool { return len(holders(all[0], w.Stream)) == 0 && !publishing() })
+	})
 }
 
 func TestCanceledAcquireLeavesNoHold(t *testing.T) {
-	all := threePeers(t)
-	w := want("s")
-	for range 50 { // some are canceled before the leader places them, some after
-		ctx, cancel := context.WithCancel(t.Context())
-		gone := make(chan struct{})
-		go func() {
-			defer close(gone)
-			if l, err := all[1].Acquire(ctx, w); err == nil {
-				all[1].Release(l)
-			}
-		}()
-		cancel()
-		<-gone
-	}
-	eventually(t, "no holder is left", func() bool { return len(holders(all[0], w.Stream)) == 0 })
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		w := want("s")
+		for range 50 { // some are canceled before the leader places them, some after
+			ctx, cancel := context.WithCancel(t.Context())
+			gone := make(chan struct{})
+			go func() {
+				defer close(gone)
+				if l, err := all[1].Acquire(ctx, w); err == nil {
+					all[1].Release(l)
+				}
+			}()
+			cancel()
+			<-gone
+		}
+		eventually(t, "no holder is left", func() bool { return len(holders(all[0], w.Stream)) == 0 })
+	})
 }
 
 func TestLoadIsVisibleAtEveryPeer(t *testing.T) {
-	all := threePeers(t)
-	o, _ := all[1].Origin("x")
-	r := lb.Registration{Origin: o.Origin, Load: &lb.Load{CPUPercent: 70}}
-	if err := all[1].Register(t.Context(), r); err != nil {
-		t.Fatal(err)
-	}
-	for i, p := range all {
-		eventually(t, fmt.Sprintf("peer %d knows the load", i), func() bool {
-			o, _ := p.Origin("x")
-			return o.Load != nil && o.Load.CPUPercent == 70 && !o.LastSeen.IsZero()
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		o, _ := all[1].Origin("x")
+		r := lb.Registration{Origin: o.Origin, Load: &lb.Load{CPUPercent: 70}}
+		if err := all[1].Register(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+		for i, p := range all {
+			eventually(t, fmt.Sprintf("peer %d knows the load", i), func() bool {
+				o, _ := p.Origin("x")
+				return o.Load != nil && o.Load.CPUPercent == 70 && !o.LastSeen.IsZero()
+			})
+		}
+	})
 }
 
 // Each entry costs every peer a disk write, and most heartbeats change nothing.
 func TestHeartbeatsAreNotInTheLog(t *testing.T) {
-	all := peers(t, 3)
-	o, _ := lbtest.Origin(t, "x")
-	register := func(p *peer, cpu float64) {
-		t.Helper()
-		if err := p.Register(t.Context(), lb.Registration{Origin: o, Load: &lb.Load{CPUPercent: cpu}}); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		all := peers(t, 3)
+		o := fakeOrigin("x")
+		register := func(p *peer, cpu float64) {
+			t.Helper()
+			if err := p.Register(t.Context(), lb.Registration{Origin: o, Load: &lb.Load{CPUPercent: cpu}}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	register(all[1], 1)
-	before := all[0].log.len()
-	const beats = 20
-	for n := range beats {
-		for _, p := range all {
-			register(p, float64(n))
+		register(all[1], 1)
+		before := all[0].log.len()
+		const beats = 20
+		for n := range beats {
+			for _, p := range all {
+				register(p, float64(n))
+			}
 		}
-	}
-	eventually(t, "all peers know the last load", func() bool {
-		return !slices.ContainsFunc(all, func(p *peer) bool {
-			o, _ := p.Origin("x")
-			return o.Load == nil || o.Load.CPUPercent != beats-1
+		eventually(t, "all peers know the last load", func() bool {
+			return !slices.ContainsFunc(all, func(p *peer) bool {
+				o, _ := p.Origin("x")
+				return o.Load == nil || o.Load.CPUPercent != beats-1
+			})
 		})
+		if more := all[0].log.len() - before; more != 0 {
+			t.Errorf("%d heartbeats that say nothing new made %d entries; want none", beats*len(all), more)
+		}
 	})
-	if more := all[0].log.len() - before; more != 0 {
-		t.Errorf("%d heartbeats that say nothing new made %d entries; want none", beats*len(all), more)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster"
@@ -14,6 +15,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/lbtest"
+	"srsx/lb/liveness"
 	"srsx/lb/replicated"
 )
 
@@ -28,9 +30,10 @@ type raftPeers struct {
 // startCluster runs n peers until the test ends.
 func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Config)) *raftPeers {
 	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
 	r := &raftPeers{balancers: make(map[string]*replicated.Balancer)}
 	r.Cluster = clustertest.Start(t, clustertest.Config{Voters: n, Tune: func(p *clustertest.Peer, c *cluster.Config) {
-		config := replicated.Config{Holder: fsm.Holder{Peer: p.ID, Epoch: uint64(time.Now().UnixNano())}, LeaseTTL: 3 * time.Second}
+		config := replicated.Config{Holder: fsm.Holder{Peer: p.ID, Epoch: uint64(time.Now().UnixNano())}, LeaseTTL: 3 * time.Second, Probe: alwaysAlive}
 		for _, f := range tune {
 			f(p.ID, &config)
 		}
@@ -71,9 +74,9 @@ func (r *raftPeers) awaitReady(t *testing.T, p *clustertest.Peer) {
 func TestContractOverRaft(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
-			lbtest.Run(t, func(t *testing.T) lb.Balancer {
+			lbtest.RunWithFakeClock(t, func(t *testing.T, probe liveness.Prober) lb.Balancer {
 				t.Helper()
-				c := startCluster(t, 3)
+				c := startCluster(t, 3, func(_ string, c *replicated.Config) { c.Probe = probe })
 				if role == "leader" {
 					return c.of(c.WaitLeader())
 				}
@@ -87,7 +90,7 @@ func TestContractOverRaft(t *testing.T) {
 func registerOrigins(t *testing.T, b *replicated.Balancer, ids ...string) {
 	t.Helper()
 	for _, id := range ids {
-		o, _ := lbtest.Origin(t, id)
+		o := fakeOrigin(id)
 		if err := b.Register(t.Context(), lb.Registration{Origin: o}); err != nil {
 			t.Fatal(err)
 		}
@@ -95,117 +98,125 @@ func registerOrigins(t *testing.T, b *replicated.Balancer, ids ...string) {
 }
 
 func TestTwoPeersRaceForTenThousandStreams(t *testing.T) {
-	c := startCluster(t, 3)
-	followers := c.Followers()
-	registerOrigins(t, c.of(followers[0]), "x", "y", "z")
-	const streams, callers = 10_000, 64
-	got := make([][]lb.OriginID, 2)
-	var racing sync.WaitGroup
-	for i, p := range followers[:2] {
-		got[i] = make([]lb.OriginID, streams)
-		for caller := range callers {
-			racing.Go(func() {
-				for n := caller; n < streams; n += callers {
-					l, err := c.of(p).Acquire(t.Context(), want(fmt.Sprintf("s%d", n)))
-					if err != nil {
-						t.Errorf("Acquire: %v", err)
-						return
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		followers := c.Followers()
+		registerOrigins(t, c.of(followers[0]), "x", "y", "z")
+		const streams, callers = 10_000, 64
+		got := make([][]lb.OriginID, 2)
+		var racing sync.WaitGroup
+		for i, p := range followers[:2] {
+			got[i] = make([]lb.OriginID, streams)
+			for caller := range callers {
+				racing.Go(func() {
+					for n := caller; n < streams; n += callers {
+						l, err := c.of(p).Acquire(t.Context(), want(fmt.Sprintf("s%d", n)))
+						if err != nil {
+							t.Errorf("Acquire: %v", err)
+							return
+						}
+						got[i][n] = l.Origin.ID
 					}
-					got[i][n] = l.Origin.ID
-				}
-			})
+				})
+			}
 		}
-	}
-	racing.Wait()
-	if !slices.Equal(got[0], got[1]) {
-		t.Error("two peers got different origins for a stream")
-	}
-	c.RequireSame()
+		racing.Wait()
+		if !slices.Equal(got[0], got[1]) {
+			t.Error("two peers got different origins for a stream")
+		}
+		c.RequireSame()
+	})
 }
 
 // During a rolling restart the peers' limits differ. The leader's limits apply, and all peers must
 // still reach the same state.
 func TestPeersOfDifferentLimitsAgree(t *testing.T) {
-	const strict, most = "peer-0", 3
-	c := startCluster(t, 3, func(id string, c *replicated.Config) {
-		if id == strict {
-			c.Limits = lb.Limits{Origins: 2, Placements: most}
+	synctest.Test(t, func(t *testing.T) {
+		const strict, most = "peer-0", 3
+		c := startCluster(t, 3, func(id string, c *replicated.Config) {
+			if id == strict {
+				c.Limits = lb.Limits{Origins: 2, Placements: most}
+			}
+		})
+		c.Elect(c.Peer(0))
+		c.awaitReady(t, c.Peer(1))
+		registerOrigins(t, c.of(c.Peer(1)), "x", "y")
+		refused := func(err error) bool { return errors.Is(err, lb.ErrLimit) }
+		for n := range 2 * most {
+			if _, err := c.of(c.Peer(1)).Acquire(t.Context(), want(fmt.Sprint("s", n))); refused(err) != (n >= most) {
+				t.Errorf("Acquire of stream %d under a strict leader = %v; want %d streams", n, err, most)
+			}
 		}
-	})
-	c.Elect(c.Peer(0))
-	c.awaitReady(t, c.Peer(1))
-	registerOrigins(t, c.of(c.Peer(1)), "x", "y")
-	refused := func(err error) bool { return errors.Is(err, lb.ErrLimit) }
-	for n := range 2 * most {
-		if _, err := c.of(c.Peer(1)).Acquire(t.Context(), want(fmt.Sprint("s", n))); refused(err) != (n >= most) {
-			t.Errorf("Acquire of stream %d under a strict leader = %v; want %d streams", n, err, most)
+		z := fakeOrigin("z")
+		if err := c.of(c.Peer(1)).Register(t.Context(), lb.Registration{Origin: z}); !refused(err) {
+			t.Errorf("Register of a third origin under a strict leader = %v; want ErrLimit", err)
 		}
-	}
-	z, _ := lbtest.Origin(t, "z")
-	if err := c.of(c.Peer(1)).Register(t.Context(), lb.Registration{Origin: z}); !refused(err) {
-		t.Errorf("Register of a third origin under a strict leader = %v; want ErrLimit", err)
-	}
 
-	c.Elect(c.Peer(1))
-	c.awaitReady(t, c.Peer(0))
-	registerOrigins(t, c.of(c.Peer(0)), "z")
-	for n := range 2 * most {
-		if _, err := c.of(c.Peer(0)).Acquire(t.Context(), want(fmt.Sprint("s", n))); err != nil {
-			t.Errorf("Acquire of stream %d under a leader without limits = %v", n, err)
+		c.Elect(c.Peer(1))
+		c.awaitReady(t, c.Peer(0))
+		registerOrigins(t, c.of(c.Peer(0)), "z")
+		for n := range 2 * most {
+			if _, err := c.of(c.Peer(0)).Acquire(t.Context(), want(fmt.Sprint("s", n))); err != nil {
+				t.Errorf("Acquire of stream %d under a leader without limits = %v", n, err)
+			}
 		}
-	}
-	c.RequireSame()
+		c.RequireSame()
+	})
 }
 
 func TestMinorityServesOnlyKnownStreams(t *testing.T) {
-	c := startCluster(t, 3)
-	leader := c.WaitLeader()
-	alone := c.Followers()[0]
-	registerOrigins(t, c.of(leader), "x", "y")
-	known, err := c.of(leader).Acquire(t.Context(), want("known"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the placement reaches all", func() bool {
-		_, _, ok := c.of(alone).Lookup(known.Placement.Stream)
-		return ok
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		leader := c.WaitLeader()
+		alone := c.Followers()[0]
+		registerOrigins(t, c.of(leader), "x", "y")
+		known, err := c.of(leader).Acquire(t.Context(), want("known"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the placement reaches all", func() bool {
+			_, _, ok := c.of(alone).Lookup(known.Placement.Stream)
+			return ok
+		})
+		c.Partition(alone)
+		if l, err := c.of(alone).Acquire(t.Context(), want("known")); err != nil || l.Origin.ID != known.Origin.ID {
+			t.Errorf("Acquire of a known stream = %s, %v; want %s", l.Origin.ID, err, known.Origin.ID)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := c.of(alone).Acquire(ctx, want("new")); !errors.Is(err, lb.ErrUndecided) {
+			t.Errorf("Acquire of a new stream = %v; want ErrUndecided", err)
+		}
+		c.Heal()
+		eventually(t, "the majority knows both holders", func() bool {
+			p, _, _ := c.of(leader).Lookup(known.Placement.Stream)
+			return len(p.Holders) == 2
+		})
+		if _, err := c.of(alone).Acquire(t.Context(), want("new")); err != nil {
+			t.Errorf("Acquire after the split = %v", err)
+		}
 	})
-	c.Partition(alone)
-	if l, err := c.of(alone).Acquire(t.Context(), want("known")); err != nil || l.Origin.ID != known.Origin.ID {
-		t.Errorf("Acquire of a known stream = %s, %v; want %s", l.Origin.ID, err, known.Origin.ID)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	if _, err := c.of(alone).Acquire(ctx, want("new")); !errors.Is(err, lb.ErrUndecided) {
-		t.Errorf("Acquire of a new stream = %v; want ErrUndecided", err)
-	}
-	c.Heal()
-	eventually(t, "the majority knows both holders", func() bool {
-		p, _, _ := c.of(leader).Lookup(known.Placement.Stream)
-		return len(p.Holders) == 2
-	})
-	if _, err := c.of(alone).Acquire(t.Context(), want("new")); err != nil {
-		t.Errorf("Acquire after the split = %v", err)
-	}
 }
 
 func TestNextLeaderDecides(t *testing.T) {
-	c := startCluster(t, 3)
-	leader := c.WaitLeader()
-	registerOrigins(t, c.of(leader), "x", "y")
-	var rest []*clustertest.Peer
-	for _, p := range c.Peers() {
-		if p != leader {
-			rest = append(rest, p)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		leader := c.WaitLeader()
+		registerOrigins(t, c.of(leader), "x", "y")
+		var rest []*clustertest.Peer
+		for _, p := range c.Peers() {
+			if p != leader {
+				rest = append(rest, p)
+			}
 		}
-	}
-	c.Partition(leader)
-	c.WaitLeader(rest...)
-	for _, p := range rest {
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		if _, err := c.of(p).Acquire(ctx, want("new")); err != nil {
-			t.Errorf("Acquire at the majority = %v", err)
+		c.Partition(leader)
+		c.WaitLeader(rest...)
+		for _, p := range rest {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			if _, err := c.of(p).Acquire(ctx, want("new")); err != nil {
+				t.Errorf("Acquire at the majority = %v", err)
+			}
+			cancel()
 		}
-		cancel()
-	}
+	})
 }

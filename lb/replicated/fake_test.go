@@ -50,7 +50,7 @@ func peers(t *testing.T, n int, tune ...func(i int, c *replicated.Config)) []*pe
 	var running sync.WaitGroup
 	t.Cleanup(func() { cancel(); running.Wait() })
 	for i := range n {
-		config := replicated.Config{Holder: fsm.Holder{Peer: string(rune('a' + i)), Epoch: 1}, LeaseTTL: 3 * time.Second}
+		config := replicated.Config{Holder: fsm.Holder{Peer: string(rune('a' + i)), Epoch: 1}, LeaseTTL: 3 * time.Second, Probe: alwaysAlive}
 		for _, f := range tune {
 			f(i, &config)
 		}
@@ -239,4 +239,13 @@ func (p *peer) reconnectLagging() {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	p.cut = false
+}
+
+func alwaysAlive(context.Context, lb.Origin) error { return nil }
+
+func fakeOrigin(id string) lb.Origin {
+	return lb.Origin{
+		ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, PID: "1"}, Weight: lb.DefaultWeight,
+		Endpoints: lb.Endpoints{RTMP: []string{id + ".invalid:1935"}},
+	}
 }
