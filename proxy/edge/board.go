@@ -11,79 +11,62 @@ import (
 	"srsx/lb"
 )
 
-// Board shows what the pulls of a peer do. It is a [prometheus.Collector]. The zero value
-// is ready.
+// Board lists the pulls of all protocols and is their [prometheus.Collector]. The zero value is ready.
 type Board struct {
-	mu     sync.Mutex
-	pulls  []lister            // guarded by mu
-	others []func() []PullInfo // guarded by mu
+	mu     sync.Mutex // guards what follows
+	pulls  []pullSet
+	others []func() []PullInfo
 }
 
-// lister is [Pulls] of any kind.
-type lister interface {
-	list() []PullInfo
-	totals() Totals
+// pullSet is a [Pulls] of any stream type.
+type pullSet interface {
+	stats() stats
 	drain()
 }
 
-// PullInfo is a pull as lists show it.
+// PullInfo describes one pull.
 type PullInfo struct {
 	Stream  lb.Stream
-	Kind    string // of what is fetched: flv, ts, srt, webrtc, hls
+	Kind    string // flv, ts, srt, webrtc or hls
 	Started time.Time
 	Viewers int   // now
-	Joined  int   // viewers so far: the first opened the pull, the others found it
-	Buffer  int64 // bytes kept for who comes late
+	Joined  int   // viewers since the start
+	Buffer  int64 // bytes cached for late viewers
 }
 
-// HitRatio is the share of viewers who cost upstream nothing.
+// HitRatio is the share of viewers that found the pull already open.
 func (p PullInfo) HitRatio() float64 { return float64(p.Joined-1) / float64(max(p.Joined, 1)) }
 
-// Totals are counted over all pulls of a kind, those that have ended included.
-type Totals struct {
-	Kind   string
-	Opened uint64 // pulls
-	Joined uint64 // viewers
-	// Refused are the viewers who were told what upstream had said to another.
-	Refused uint64
-}
-
-func (b *Board) add(l lister) {
+func (b *Board) add(set pullSet) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pulls = append(b.pulls, l)
+	b.pulls = append(b.pulls, set)
 }
 
-// Show adds what others than [Pulls] fetch for many. They count it themselves.
+// Show adds pulls that have their own metrics, such as those of the HLS cache, to the list.
 func (b *Board) Show(list func() []PullInfo) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.others = append(b.others, list)
 }
 
-func (b *Board) all() []lister {
+// Drain makes each pull end with its last viewer instead of lingering.
+func (b *Board) Drain() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.Clone(b.pulls)
-}
-
-// Drain has each pull end with its last viewer, as this peer is about to.
-func (b *Board) Drain() {
-	for _, l := range b.all() {
-		l.drain()
+	for _, set := range b.pulls {
+		set.drain()
 	}
 }
 
-// Pulls returns the pulls in the order of their streams.
-func (b *Board) Pulls() []PullInfo {
-	var infos []PullInfo
-	for _, l := range b.all() {
-		infos = append(infos, l.list()...)
-	}
+// Pulls returns the pulls, sorted by stream.
+func (b *Board) Pulls() (infos []PullInfo) {
 	b.mu.Lock()
-	others := slices.Clone(b.others)
-	b.mu.Unlock()
-	for _, list := range others {
+	defer b.mu.Unlock()
+	for _, set := range b.pulls {
+		infos = append(infos, set.stats().open...)
+	}
+	for _, list := range b.others {
 		infos = append(infos, list()...)
 	}
 	slices.SortFunc(infos, func(a, b PullInfo) int {
@@ -92,37 +75,41 @@ func (b *Board) Pulls() []PullInfo {
 	return infos
 }
 
-// What a scrape shows.
-var (
-	descPulls   = prometheus.NewDesc("srsx_edge_pulls", "Streams fetched from upstream.", []string{"kind"}, nil)                                                           //nolint:gochecknoglobals // constant
-	descViewers = prometheus.NewDesc("srsx_edge_viewers", "Viewers who share what is fetched.", []string{"kind"}, nil)                                                     //nolint:gochecknoglobals // constant
-	descBuffer  = prometheus.NewDesc("srsx_edge_buffer_bytes", "Media kept for viewers who come late.", []string{"kind"}, nil)                                             //nolint:gochecknoglobals // constant
-	descJoined  = prometheus.NewDesc("srsx_edge_requests_total", "Viewers, by whether one had to be fetched for: hit, miss, or refused.", []string{"kind", "result"}, nil) //nolint:gochecknoglobals // constant
-)
+// Describe implements [prometheus.Collector].
+func (*Board) Describe(descs chan<- *prometheus.Desc) {
+	prometheus.CollectorFunc(stats{}.collect).Describe(descs)
+}
 
-// Describe implements prometheus.Collector.
-func (b *Board) Describe(descs chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descPulls, descViewers, descBuffer, descJoined} {
-		descs <- d
+// Collect implements [prometheus.Collector].
+func (b *Board) Collect(metrics chan<- prometheus.Metric) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, set := range b.pulls {
+		set.stats().collect(metrics)
 	}
 }
 
-// Collect implements prometheus.Collector.
-func (b *Board) Collect(metrics chan<- prometheus.Metric) {
-	for _, l := range b.all() {
-		var viewers, buffer float64
-		infos, totals := l.list(), l.totals()
-		for _, p := range infos {
-			viewers += float64(p.Viewers)
-			buffer += float64(p.Buffer)
-		}
-		for desc, value := range map[*prometheus.Desc]float64{descPulls: float64(len(infos)), descViewers: viewers, descBuffer: buffer} {
-			metrics <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, totals.Kind)
-		}
-		for result, count := range map[string]uint64{
-			"hit": totals.Joined - totals.Opened, "miss": totals.Opened, "refused": totals.Refused,
-		} {
-			metrics <- prometheus.MustNewConstMetric(descJoined, prometheus.CounterValue, float64(count), totals.Kind, result)
-		}
+// stats describes the pulls of one kind.
+type stats struct {
+	kind                    string
+	open                    []PullInfo
+	opened, joined, refused uint64 // totals: pulls, viewers, viewers that got a cached refusal
+}
+
+func (s stats) collect(metrics chan<- prometheus.Metric) {
+	var viewers, buffer float64
+	for _, p := range s.open {
+		viewers += float64(p.Viewers)
+		buffer += float64(p.Buffer)
+	}
+	gauge := func(name, help string, value float64) {
+		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc(name, help, []string{"kind"}, nil), prometheus.GaugeValue, value, s.kind)
+	}
+	gauge("srsx_edge_pulls", "Streams fetched from upstream.", float64(len(s.open)))
+	gauge("srsx_edge_viewers", "Viewers of pulled streams.", viewers)
+	gauge("srsx_edge_buffer_bytes", "Media cached for late viewers.", buffer)
+	requests := prometheus.NewDesc("srsx_edge_requests_total", "Viewer requests by result: hit, miss or refused.", []string{"kind", "result"}, nil)
+	for result, count := range map[string]uint64{"hit": s.joined - s.opened, "miss": s.opened, "refused": s.refused} {
+		metrics <- prometheus.MustNewConstMetric(requests, prometheus.CounterValue, float64(count), s.kind, result)
 	}
 }

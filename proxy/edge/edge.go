@@ -35,9 +35,7 @@ type Config struct {
 	Board    *Board       // see PullConfig
 
 	// Merge is how long media is collected before it goes to the viewers; see [New].
-	Merge    time.Duration
-	Linger   time.Duration // see PullConfig
-	Patience time.Duration // see PullConfig
+	Merge time.Duration
 }
 
 // Edge serves any number of viewers of a stream from one pull, by way of a [Hub]. It is
@@ -52,8 +50,7 @@ type Edge struct {
 func NewEdge(config Config) *Edge {
 	e := &Edge{source: config.Source, hub: New(config.Merge)}
 	e.pulls = NewPulls(PullConfig{
-		Opener: config.Opener, Protocol: config.Protocol, Linger: config.Linger, Patience: config.Patience,
-		Query: config.Query, Kind: config.Kind, Board: config.Board,
+		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Board: config.Board,
 	}, e.feed)
 	return e
 }
@@ -111,19 +108,30 @@ func (w *Watcher) Serve(ctx context.Context, out Output, ended func(error)) {
 // Close ends the subscription.
 func (w *Watcher) Close() { w.share.Leave() }
 
+// A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
+// doubles while reconnecting brings no new media (ADR 0032).
+const (
+	minSilence = 4 * time.Second
+	maxSilence = time.Minute
+)
+
+// errSilent ends a session, but does not count as losing the stream.
+var errSilent = errors.New("upstream sends nothing")
+
 // feeding is a stream on its way from feeds to the hub.
 type feeding struct {
-	source    Source
-	publisher *Publisher
-	timeline  timeline
-	packets   packets
-	silence   silence
-	isEnding  func() bool // no other session will be had
+	source       Source
+	publisher    *Publisher
+	timeline     timeline
+	packets      packets
+	silenceLimit time.Duration
+	lastMedia    time.Time   // when the last new frame arrived
+	isEnding     func() bool // no other session will be had
 }
 
 func (e *Edge) feed(ask Ask) (*feeding, error) {
 	publisher, err := e.hub.Publish(ask.Stream.String())
-	return &feeding{source: e.source, publisher: publisher, silence: silence{most: firstSilence}, isEnding: e.pulls.isEnding}, err
+	return &feeding{source: e.source, publisher: publisher, packets: packets{}, silenceLimit: minSilence, isEnding: e.pulls.isEnding}, err
 }
 
 // Fetch implements [Stream].
@@ -137,7 +145,7 @@ func (f *feeding) Fetch(ctx context.Context, session proxy.Session, ask Ask, pro
 	defer feed.Close() //nolint:errcheck // it is over
 	progress.Granted()
 	f.timeline.join()
-	silent := time.AfterFunc(f.silence.most, func() {
+	silent := time.AfterFunc(f.silenceLimit, func() {
 		if !f.isEnding() {
 			cancel(errSilent)
 		}
@@ -146,7 +154,7 @@ func (f *feeding) Fetch(ctx context.Context, session proxy.Session, ask Ask, pro
 	for first := true; ; first = false {
 		came, err := feed.Next()
 		if errors.Is(context.Cause(ctx), errSilent) {
-			f.silence.last()
+			f.silenceLimit = min(2*f.silenceLimit, maxSilence)
 			return errSilent
 		}
 		if err != nil {
@@ -157,7 +165,7 @@ func (f *feeding) Fetch(ctx context.Context, session proxy.Session, ask Ask, pro
 		}
 		session.Count(int64(len(came.Data)), 0)
 		f.pass(came)
-		silent.Reset(f.silence.most)
+		silent.Reset(f.silenceLimit)
 	}
 }
 
@@ -173,7 +181,11 @@ func (f *feeding) pass(came Message) {
 	}
 	f.publisher.Write(m)
 	if f.timeline.latest != before {
-		f.silence.end(time.Now())
+		now := time.Now()
+		if now.Sub(f.lastMedia) < minSilence { // an occasional frame does not reset the backoff
+			f.silenceLimit = minSilence
+		}
+		f.lastMedia = now
 	}
 }
 

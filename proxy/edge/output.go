@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -32,8 +33,6 @@ type Output struct {
 	Patience time.Duration
 }
 
-const defaultPatience = 10 * time.Second
-
 // Serve writes the stream to a connection, beside others that get the very same bytes,
 // and returns at once. On Linux a few loops do that for all TCP connections; others have
 // goroutines.
@@ -43,9 +42,7 @@ const defaultPatience = 10 * time.Second
 // of the stream, [proxy.ErrSlow] when the viewer lagged too far, the cause of ctx when that
 // has ended, or what Heard or the system said.
 func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
-	if out.Patience <= 0 {
-		out.Patience = defaultPatience
-	}
+	out.Patience = cmp.Or(out.Patience, 10*time.Second)
 	if out.Heard == nil {
 		out.Heard = func([]byte) ([]byte, error) { return nil, nil }
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"srsx/proxy"
@@ -21,7 +22,7 @@ type pull[S Stream] struct {
 	viewers int         // guarded by pulls.mu
 	joined  int         // guarded by pulls.mu; viewers so far
 	idle    *time.Timer // guarded by pulls.mu; ends the pull when the last viewer has left
-	flows   bool        // guarded by pulls.mu; media has come
+	flows   atomic.Bool // media has arrived
 
 	answered chan struct{} // closed when upstream has granted the stream, or never will
 	refusal  error         // set before answered is closed
@@ -38,10 +39,12 @@ var (
 	errAbsent    = errors.New("stream did not come back after upstream was lost")
 )
 
-// From one attempt to have a lost stream again to the next, counted from where each begins:
-// one that had served for long is followed at once.
 const (
-	firstWait = 50 * time.Millisecond // doubled each time
+	lingerTime      = 10 * time.Second // a pull outlives its last viewer by this much
+	failoverTimeout = 10 * time.Second // viewers wait this long for a lost stream
+
+	// The backoff counts from the start of an attempt, so a long session is retried at once.
+	firstWait = 50 * time.Millisecond
 	maxWait   = time.Second
 )
 
@@ -49,7 +52,7 @@ const (
 func (p *Pulls[S]) start(ctx context.Context, ask Ask, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // others may come to rely on it
 	one := &pull[S]{pulls: p, ask: ask, stream: stream, cancel: cancel, started: time.Now(), answered: make(chan struct{})}
-	p.counts.Opened++
+	p.counts.opened++
 	p.open[ask.Stream] = one
 	p.busy.Go(func() {
 		defer cancel(nil)
@@ -75,11 +78,11 @@ func (p *pull[S]) leave() {
 	if p.viewers--; p.viewers > 0 {
 		return
 	}
-	if !p.flows || p.pulls.ending {
+	if !p.flows.Load() || p.pulls.ending {
 		p.abandon()
 		return
 	}
-	p.idle = time.AfterFunc(p.pulls.config.Linger, func() {
+	p.idle = time.AfterFunc(lingerTime, func() {
 		p.pulls.mu.Lock()
 		defer p.pulls.mu.Unlock()
 		if p.viewers == 0 {
@@ -109,14 +112,9 @@ func (p *pull[S]) end(reason error) {
 	p.retire()
 	p.pulls.mu.Unlock()
 	if !p.granted {
-		p.answer(reason)
+		p.refusal = reason
+		close(p.answered)
 	}
-}
-
-// answer lets the viewers in, or says why not.
-func (p *pull[S]) answer(refusal error) {
-	p.refusal = refusal
-	close(p.answered)
 }
 
 // follow fetches the stream until it is over, from wherever it is.
@@ -133,7 +131,7 @@ func (p *pull[S]) follow(ctx context.Context) error {
 		if p.lost.IsZero() {
 			p.lost, pause = time.Now(), firstWait
 		}
-		if time.Since(p.lost) > p.pulls.config.Patience {
+		if time.Since(p.lost) > failoverTimeout {
 			return err
 		}
 		select {
@@ -184,35 +182,21 @@ func (p *pull[S]) carry(ctx context.Context, absent context.CancelCauseFunc, ses
 		Granted: func() {
 			if !p.granted {
 				p.granted = true
-				p.answer(nil)
+				close(p.answered)
 			}
-			if p.flows && !p.lost.IsZero() {
-				left := time.Until(p.lost.Add(p.pulls.config.Patience))
+			if p.flows.Load() && !p.lost.IsZero() {
+				left := time.Until(p.lost.Add(failoverTimeout))
 				back = time.AfterFunc(left, func() { absent(errAbsent) }).Stop
 			}
 		},
 		Flows: func() {
 			back()
-			p.flow()
+			p.lost = time.Time{}
+			p.flows.Store(true)
 		},
 	})
 	if !p.granted && ctx.Err() == nil {
-		p.pulls.refuse(p.ask, err)
+		p.pulls.cacheRefusal(p.ask, err)
 	}
 	return err
-}
-
-// flow notes that media comes.
-func (p *pull[S]) flow() {
-	p.lost = time.Time{}
-	p.pulls.mu.Lock()
-	defer p.pulls.mu.Unlock()
-	p.flows = true
-}
-
-// refuse remembers for a moment what upstream has refused.
-func (p *Pulls[S]) refuse(ask Ask, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.refused.note(ask, err, time.Now())
 }

@@ -47,21 +47,16 @@ type PullConfig struct {
 	Query    string       // parameters with which streams are asked for, or [ViewersQuery]; default: none
 	Kind     string       // of what is fetched, for the Board
 	Board    *Board       // shows the pulls; default: none
-
-	Linger   time.Duration // how long a stream is fetched after its last viewer; default 10 s
-	Patience time.Duration // how long its viewers wait when upstream is lost; default 10 s
 }
 
 // ViewersQuery has a stream asked for with the parameters of the viewer for whom it is
 // fetched. Those who come later are not asked about upstream.
 const ViewersQuery = "viewer"
 
-// words returns what upstream gets to hear of who asks.
-func (c PullConfig) words(ask Ask) Ask {
-	if c.Query != ViewersQuery {
-		ask.Query = c.Query
-	}
-	return ask
+// key is the part of a request that upstream bases a refusal on.
+func (a Ask) key() Ask {
+	a.Client = netip.AddrPort{}
+	return a
 }
 
 // Pulls has all who want a stream share what one session brings: it is opened by the
@@ -74,43 +69,34 @@ type Pulls[S Stream] struct {
 
 	mu      sync.Mutex
 	open    map[lb.Stream]*pull[S] // guarded by mu; those that viewers may join
-	refused refusals               // guarded by mu
+	refused map[Ask]error          // guarded by mu; see cacheRefusal
 	closed  bool                   // guarded by mu
 	ending  bool                   // guarded by mu; nothing lingers
-	counts  Totals                 // guarded by mu
+	counts  stats                  // guarded by mu
 }
 
 // NewPulls returns pulls of streams that create makes. [Pulls.Run] must run beside it.
 func NewPulls[S Stream](config PullConfig, create func(Ask) (S, error)) *Pulls[S] {
-	for timeout, standard := range map[*time.Duration]time.Duration{
-		&config.Linger: 10 * time.Second, &config.Patience: 10 * time.Second,
-	} {
-		if *timeout <= 0 {
-			*timeout = standard
-		}
-	}
-	p := &Pulls[S]{
-		config: config, create: create, open: make(map[lb.Stream]*pull[S]), refused: make(refusals), counts: Totals{Kind: config.Kind},
-	}
+	p := &Pulls[S]{config: config, create: create, open: make(map[lb.Stream]*pull[S]), refused: make(map[Ask]error)}
 	if config.Board != nil {
 		config.Board.add(p)
 	}
 	return p
 }
 
-// list implements lister.
-func (p *Pulls[S]) list() []PullInfo {
+func (p *Pulls[S]) stats() stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	infos := make([]PullInfo, 0, len(p.open))
+	s := p.counts
+	s.kind = p.config.Kind
 	for stream, one := range p.open {
 		info := PullInfo{Stream: stream, Kind: p.config.Kind, Started: one.started, Viewers: one.viewers, Joined: one.joined}
 		if keeps, ok := any(one.stream).(buffered); ok {
 			info.Buffer = keeps.Buffered()
 		}
-		infos = append(infos, info)
+		s.open = append(s.open, info)
 	}
-	return infos
+	return s
 }
 
 // drain implements lister.
@@ -132,13 +118,6 @@ func (p *Pulls[S]) isEnding() bool {
 	return p.ending
 }
 
-// totals implements lister.
-func (p *Pulls[S]) totals() Totals {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.counts
-}
-
 // Run returns when ctx has ended and all pulls have.
 func (p *Pulls[S]) Run(ctx context.Context) error {
 	<-ctx.Done()
@@ -158,7 +137,9 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 // of the pull: [proxy.RefusalOf] tells them, upstream's own among them.
 func (p *Pulls[S]) Join(ctx context.Context, ask Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
 	const tries = 3
-	ask = p.config.words(ask)
+	if p.config.Query != ViewersQuery {
+		ask.Query = p.config.Query
+	}
 	for try := 1; ; try++ {
 		s, err := p.join(ctx, ask, enter)
 		if err != nil {
@@ -175,7 +156,7 @@ func (p *Pulls[S]) Join(ctx context.Context, ask Ask, enter func(S) (leave func(
 		}
 		s.Leave()
 		// What was refused may be who asked first, not the stream.
-		if ctx.Err() != nil || try == tries || s.pull.ask.wish() == ask.wish() {
+		if ctx.Err() != nil || try == tries || s.pull.ask.key() == ask.key() {
 			return nil, err
 		}
 	}
@@ -189,8 +170,8 @@ func (p *Pulls[S]) join(ctx context.Context, ask Ask, enter func(S) (leave func(
 	}
 	one := p.open[ask.Stream]
 	if one == nil {
-		if err := p.refused.of(ask, time.Now()); err != nil {
-			p.counts.Refused++
+		if err := p.refused[ask.key()]; err != nil {
+			p.counts.refused++
 			return nil, err
 		}
 		stream, err := p.create(ask)
@@ -204,15 +185,32 @@ func (p *Pulls[S]) join(ctx context.Context, ask Ask, enter func(S) (leave func(
 		return nil, err
 	}
 	one.enter()
-	p.counts.Joined++
-	return &Share[S]{pull: one, leave: leave}, nil
+	p.counts.joined++
+	return &Share[S]{pull: one, leave: sync.OnceFunc(func() {
+		leave()
+		one.leave()
+	})}, nil
+}
+
+// cacheRefusal keeps repeated requests for a missing stream away from upstream for a second.
+func (p *Pulls[S]) cacheRefusal(ask Ask, err error) {
+	const maxRefusals = 10_000
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.refused) < maxRefusals {
+		p.refused[ask.key()] = err
+		time.AfterFunc(time.Second, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			delete(p.refused, ask.key())
+		})
+	}
 }
 
 // Share is a viewer's part in a pull.
 type Share[S Stream] struct {
 	pull  *pull[S]
 	leave func()
-	once  sync.Once
 }
 
 // Stream returns what is shared.
@@ -222,9 +220,4 @@ func (s *Share[S]) Stream() S { return s.pull.stream }
 func (s *Share[S]) Reason() error { return s.pull.reason }
 
 // Leave gives the part up.
-func (s *Share[S]) Leave() {
-	s.once.Do(func() {
-		s.leave()
-		s.pull.leave()
-	})
-}
+func (s *Share[S]) Leave() { s.leave() }

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -153,12 +154,8 @@ func (s *stream) end() {
 		s.late.Stop()
 	}
 	s.seal()
-	last := &segment{last: true, heads: s.heads, sealed: time.Now(), ends: s.latest.ends}
-	s.latest.next.Store(last)
-	s.latest = last
-	for l := range s.listeners {
-		l.tell()
-	}
+	s.open = &segment{last: true}
+	s.give()
 }
 
 // bounds is how far viewers may be behind at a moment.
@@ -169,14 +166,8 @@ type bounds struct {
 
 func (s *stream) bounds() bounds { return bounds{s.latest, s.group, time.Now()} }
 
-// entry is the segment behind which a new viewer starts, with the latest key frame or with
-// the next one.
-func (b bounds) entry() *segment {
-	if b.group != nil {
-		return b.group
-	}
-	return b.latest
-}
+// entry returns the segment after which a new viewer starts.
+func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
 
 // hold has a viewer that lags too far go on with a key frame, and reports whether it may
 // stay. Nobody lags too far who is where a new viewer would start.

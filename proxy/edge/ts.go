@@ -25,23 +25,18 @@ func (f TS) Append(b []byte, m Message) []byte {
 }
 
 // packets makes those of one feed after another such as if they came from one.
-type packets struct {
-	counters map[int]byte // the last continuity counter of each PID
-}
+type packets map[int]byte
 
 // rewrite numbers packets and moves their times by so many ms.
-func (c *packets) rewrite(b []byte, shift uint32) {
-	if c.counters == nil {
-		c.counters = make(map[int]byte)
-	}
+func (c packets) rewrite(b []byte, shift uint32) {
 	ticks := uint64(int64(int32(shift)) * ticksMS)
 	for ; len(b) >= tsPacket; b = b[tsPacket:] {
 		p := b[:tsPacket]
 		pid := pidOf(p)
 		if p[3]&0x10 != 0 { // there is a payload
-			c.counters[pid] = (c.counters[pid] + 1) & 0x0f
+			c[pid] = (c[pid] + 1) & 0x0f
 		}
-		p[3] = p[3]&0xf0 | c.counters[pid]
+		p[3] = p[3]&0xf0 | c[pid]
 		if ticks == 0 {
 			continue
 		}

@@ -81,7 +81,7 @@ func TestTSIsCutIntoPicturesAndSound(t *testing.T) {
 // without a complaint.
 func TestTSOfAnotherClockGoesOn(t *testing.T) {
 	var out bytes.Buffer
-	var c packets
+	c := packets{}
 	from := int64(clockEnd - 5*40*ticksMS)
 	for i, stream := range [][]byte{recorded(t, 0, 20), recorded(t, from, 20)} {
 		shift := uint32(0)
@@ -123,7 +123,7 @@ func TestPicturesAreKnownAgainByWhatTheyHold(t *testing.T) {
 	var line timeline
 	line.join()
 	a, b := readAll(t, recorded(t, 0, 11)), readAll(t, recorded(t, 12345*ticksMS, 11))
-	var c packets
+	c := packets{}
 	c.rewrite(b[0].Data, 0) // another count
 	sums := make(map[uint64]int)
 	for _, messages := range [][]Message{a, b} {
@@ -142,7 +142,7 @@ func FuzzTSReader(f *testing.F) {
 	f.Add(recorded(f, 0, 3))
 	f.Fuzz(func(_ *testing.T, stream []byte) {
 		r := NewTSReader(bytes.NewReader(stream))
-		var c packets
+		c := packets{}
 		for {
 			m, err := r.Next()
 			if err != nil {

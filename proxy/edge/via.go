@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"srsx/lb"
@@ -38,8 +39,6 @@ type Via struct {
 	avoid map[string]time.Time // guarded by mu; until when, by name
 }
 
-var _ proxy.Opener = (*Via)(nil)
-
 // NewVia returns an opener of sessions that opener admits and places.
 func NewVia(opener proxy.Opener, peers func() []Peer) *Via {
 	return &Via{opener: opener, peers: peers, avoid: make(map[string]time.Time)}
@@ -52,7 +51,7 @@ func (v *Via) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) 
 		return session, err
 	}
 	d := &detour{Session: session, via: v, request: r}
-	d.peer = v.choose(r)
+	d.peer.Store(v.choose(r))
 	return d, nil
 }
 
@@ -101,22 +100,14 @@ type detour struct {
 
 	via     *Via
 	request proxy.Request
-
-	mu   sync.Mutex
-	peer *Peer // guarded by mu; nil: it leads to the origin
-}
-
-func (d *detour) current() *Peer {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.peer
+	peer    atomic.Pointer[Peer] // nil: the origin itself
 }
 
 // Origin returns the peer as if it were an origin: what is configured for the stream's own,
 // such as the paths of its API, does not hold for the peer. The incarnation is the
 // stream's own: by it one sees whether the stream has moved.
 func (d *detour) Origin() lb.Origin {
-	if peer := d.current(); peer != nil {
+	if peer := d.peer.Load(); peer != nil {
 		return lb.Origin{ID: lb.OriginID(peer.Name), Incarnation: d.Session.Origin().Incarnation, Endpoints: peer.Endpoints}
 	}
 	return d.Session.Origin()
@@ -125,7 +116,7 @@ func (d *detour) Origin() lb.Origin {
 // Dial connects to the peer, to another when it cannot be had, or to the origin.
 func (d *detour) Dial(ctx context.Context) (net.Conn, error) {
 	for {
-		peer := d.current()
+		peer := d.peer.Load()
 		if peer == nil {
 			return d.Session.Dial(ctx)
 		}
@@ -143,14 +134,13 @@ func (d *detour) Dial(ctx context.Context) (net.Conn, error) {
 
 // Unreachable implements [proxy.Session]: it is the peer that could not be had.
 func (d *detour) Unreachable(ctx context.Context, cause error) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.peer == nil {
+	peer := d.peer.Load()
+	if peer == nil {
 		return d.Session.Unreachable(ctx, cause)
 	}
 	d.via.mu.Lock()
-	d.via.avoid[d.peer.Name] = time.Now().Add(avoidTime)
+	d.via.avoid[peer.Name] = time.Now().Add(avoidTime)
 	d.via.mu.Unlock()
-	d.peer = d.via.choose(d.request)
+	d.peer.Store(d.via.choose(d.request))
 	return nil
 }
