@@ -1,80 +1,83 @@
 package devorigin
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"sync"
 	"time"
 
 	"srsx/proxy/edge"
 )
 
-// segmenter cuts one stream into HLS segments while anybody asks for them.
-type segmenter struct {
-	first chan struct{} // closed with the first segment
+const (
+	segmentTime         = 2 * time.Second
+	maxSegment          = 32 << 20 // bytes, for a stream without key frames
+	playlistLength      = 6
+	hlsIdleTimeout      = time.Minute
+	firstSegmentTimeout = 8 * time.Second
+)
 
-	mu    sync.Mutex
-	parts []part // guarded by mu
-	asked time.Time
-}
-
-// part is one finished segment.
 type part struct {
 	number int
 	length time.Duration
 	body   []byte
 }
 
-// segmenterOf returns the segmenter of a stream, started now if need be; ok is
-// false when the origin is stopping.
-func (o *Origin) segmenterOf(name string) (s *segmenter, ok bool) {
+// segmenter holds the latest HLS segments of a stream.
+type segmenter struct {
+	ready chan struct{} // closed with the first segment
+	idle  *time.Timer
+
+	mu    sync.Mutex
+	parts []part // guarded by mu
+}
+
+// segmenterOf starts a segmenter on demand. It runs until the stream ends or requests stop.
+func (o *Origin) segmenterOf(ctx context.Context, name string) *segmenter {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.closed {
-		return nil, false
+	if s := o.hls[name]; s != nil {
+		s.idle.Reset(hlsIdleTimeout)
+		return s
 	}
-	s = o.hls[name]
-	if s != nil {
-		s.mu.Lock()
-		s.asked = time.Now()
-		s.mu.Unlock()
-		return s, true
-	}
-	s = &segmenter{first: make(chan struct{}), asked: time.Now()}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	s := &segmenter{ready: make(chan struct{}), idle: time.AfterFunc(hlsIdleTimeout, cancel)}
 	o.hls[name] = s
-	v := o.hub.Play(name) // from now on: it may all come at once
-	o.busy.Go(func() {
-		s.run(o.stop, v)
+	v, c := o.hub.Play(name), newCutter(s.add)
+	go func() {
+		defer v.Close()
+		for batch, err := v.Next(ctx); err == nil; batch, err = v.Next(ctx) {
+			for _, m := range batch {
+				c.take(m)
+			}
+		}
 		o.mu.Lock()
+		defer o.mu.Unlock()
 		delete(o.hls, name)
-		o.mu.Unlock()
-	})
-	return s, true
+	}()
+	return s
 }
 
-// run cuts the stream until it ends or nobody has asked for hlsIdle.
-func (s *segmenter) run(ctx context.Context, v *edge.Viewer) {
-	defer v.Close()
-	c := newCutter(s.add)
-	for {
-		batch, err := v.Next(ctx)
-		if err != nil || s.forgotten() {
-			return
-		}
-		for _, m := range batch {
-			c.take(m)
-		}
+func (s *segmenter) add(p part) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.parts) == 0 {
+		close(s.ready)
 	}
+	s.parts = append(s.parts[max(0, len(s.parts)+1-playlistLength):], p)
 }
 
-// maxSegment bounds a segment of a stream that has no key frames.
-const maxSegment = 32 << 20 // bytes
+// window returns the current segments and counts as a request.
+func (s *segmenter) window() []part {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle.Reset(hlsIdleTimeout)
+	return s.parts
+}
 
 // cutter cuts messages into segments, each where a player can start.
 type cutter struct {
-	mux   *muxer
+	mux   muxer
 	open  part
 	began uint32 // ms: timestamp of its first message
 	done  func(part)
@@ -82,7 +85,7 @@ type cutter struct {
 
 func newCutter(done func(part)) *cutter {
 	// The number grows also over a restart.
-	return &cutter{mux: newMuxer(), open: part{number: int(time.Now().Unix())}, done: done}
+	return &cutter{open: part{number: int(time.Now().Unix())}, done: done}
 }
 
 func (c *cutter) take(m edge.Message) {
@@ -105,49 +108,16 @@ func (c *cutter) take(m edge.Message) {
 	}
 }
 
-func (s *segmenter) forgotten() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return time.Since(s.asked) > hlsIdle
-}
-
-// add keeps a finished segment.
-func (s *segmenter) add(p part) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.parts) == 0 {
-		close(s.first)
-	}
-	s.parts = append(s.parts, p)
-	if len(s.parts) > segmentsKept {
-		s.parts = s.parts[1:]
-	}
-}
-
-// playlist lists the segments, of which there is one at least.
-func (s *segmenter) playlist(name string) []byte {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// playlist needs at least one segment.
+func playlist(name string, parts []part) []byte {
 	longest := segmentTime
-	for _, part := range s.parts {
+	for _, part := range parts {
 		longest = max(longest, part.length)
 	}
 	b := fmt.Appendf(nil, "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:%d\n#EXT-X-MEDIA-SEQUENCE:%d\n",
-		int((longest+time.Second-1)/time.Second), s.parts[0].number)
-	for _, part := range s.parts {
+		int((longest+time.Second-1)/time.Second), parts[0].number)
+	for _, part := range parts {
 		b = fmt.Appendf(b, "#EXTINF:%.3f,\n%s-%d.ts\n", part.length.Seconds(), name, part.number)
 	}
 	return b
-}
-
-func (s *segmenter) part(number int) (io.ReadSeeker, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.asked = time.Now()
-	for _, p := range s.parts {
-		if p.number == number {
-			return bytes.NewReader(p.body), true
-		}
-	}
-	return nil, false
 }

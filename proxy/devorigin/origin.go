@@ -33,11 +33,8 @@ type Origin struct {
 	log      *slog.Logger
 	patience patience
 
-	mu     sync.Mutex            // guards what follows
-	hls    map[string]*segmenter // by stream
-	stop   context.Context       //nolint:containedctx // of the segmenters, which outlive the requests that start them
-	closed bool                  // none starts any more
-	busy   sync.WaitGroup        // the segmenters
+	mu  sync.Mutex
+	hls map[string]*segmenter // by stream; guarded by mu
 }
 
 // patience is how long clients may take.
@@ -67,9 +64,6 @@ func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Liste
 	}
 	defer demo.Close()
 	serving, ctx := errgroup.WithContext(ctx)
-	o.mu.Lock()
-	o.stop = ctx
-	o.mu.Unlock()
 	defer context.AfterFunc(ctx, func() { _ = rtmpListener.Close() })()
 	server := &http.Server{
 		Handler: o, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
@@ -84,29 +78,22 @@ func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Liste
 		return nil
 	})
 	serving.Go(func() error { loop(ctx, demo, tags); return nil })
-	err = serving.Wait()
-	o.mu.Lock()
-	o.closed = true
-	o.mu.Unlock()
-	o.busy.Wait()
-	return err
+	return serving.Wait()
 }
 
 // loop publishes the clip again and again, its timestamps running on.
 func loop(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
 	const pause = 50 // ms: one frame of the clip, from its last to the next first
 	length := tags[len(tags)-1].Timestamp + pause
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	start := time.Now()
 	for round := uint32(0); ; round++ {
 		for _, tag := range tags {
 			tag.Timestamp += round * length
-			timer.Reset(time.Until(start.Add(time.Duration(tag.Timestamp) * time.Millisecond)))
+			due := start.Add(time.Duration(tag.Timestamp) * time.Millisecond)
 			select {
 			case <-ctx.Done():
 				return
-			case <-timer.C:
+			case <-time.After(time.Until(due)):
 			}
 			p.Write(tag)
 		}
@@ -135,11 +122,4 @@ func readFLV(b []byte) ([]edge.Message, error) {
 		return nil, errClip
 	}
 	return tags, nil
-}
-
-// watch has the hub write a stream to a connection until it ends or ctx does.
-func watch(ctx context.Context, v *edge.Viewer, out edge.Output) error {
-	ended := make(chan error, 1)
-	v.Serve(ctx, out, func(err error) { ended <- err })
-	return <-ended
 }

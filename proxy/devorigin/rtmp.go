@@ -1,7 +1,6 @@
 package devorigin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -84,81 +83,42 @@ func (o *Origin) client(ctx context.Context, conn net.Conn) error {
 	return errTalkative
 }
 
-// take deals with one message.
 func (c *session) take(ctx context.Context, m *wire.Message) error {
-	switch m.Type {
-	case wire.TypeAudio, wire.TypeVideo, wire.TypeData:
-		if c.publisher != nil {
-			c.publisher.Write(edge.Message{Type: m.Type, Timestamp: m.Timestamp, Data: body(m)})
-		}
-		return nil
-	case wire.TypeCommand, wire.TypeCommandAMF3:
-		command, err := wire.ParseCommand(m)
-		if err != nil {
-			return err
-		}
-		return c.command(ctx, command)
-	default:
-		return nil
+	if media, ok := rtmp.MediaOf(m); ok && c.publisher != nil {
+		c.publisher.Write(media)
 	}
-}
-
-// body copies what viewers get of a message: metadata without the verb by which
-// a publisher sets it.
-func body(m *wire.Message) []byte {
-	const verb = "\x02\x00\x0d@setDataFrame"
-	if m.Type == wire.TypeData {
-		return bytes.Clone(bytes.TrimPrefix(m.Body, []byte(verb)))
+	command, err := wire.ParseCommand(m)
+	if errors.Is(err, wire.ErrNotCommand) {
+		return nil
+	} else if err != nil {
+		return err
 	}
-	return bytes.Clone(m.Body)
-}
-
-func (c *session) command(ctx context.Context, command wire.Command) error {
 	switch command.Name {
 	case "connect":
 		object, _ := command.Object.(wire.Object)
 		app, _, _ := strings.Cut(object.Text("app"), "?")
 		c.app = strings.TrimSuffix(app, "/_definst_")
-		if err := errors.Join(c.Announce(true), c.UseLargeChunks()); err != nil {
-			return err
-		}
-		return c.answer(command, info("status", "NetConnection.Connect.Success", "welcome"))
+		c.AnnounceServer()
+		c.UseLargeChunks()
+		c.QueueCommand(command.Result(wire.StatusInfo("status", "NetConnection.Connect.Success", "welcome")))
 	case "createStream":
 		c.streams++
-		return c.answer(command, c.streams)
+		c.QueueCommand(command.Result(c.streams))
 	case "publish":
 		return c.publish(command)
 	case "play":
 		return c.play(ctx, command)
 	case "FCUnpublish", "deleteStream", "closeStream":
-		if c.publisher == nil {
-			return nil
+		if c.publisher != nil {
+			c.unpublish()
+			c.Queue(command.Status("status", "NetStream.Unpublish.Success", "unpublished"))
 		}
-		c.unpublish()
-		return c.Send(status(command, "status", "NetStream.Unpublish.Success", "unpublished"))
 	default:
-		if command.Transaction == 0 {
-			return nil
+		if command.Transaction != 0 {
+			c.QueueCommand(command.Result(wire.Undefined{}))
 		}
-		return c.answer(command, wire.Undefined{})
 	}
-}
-
-func (c *session) answer(command wire.Command, result any) error {
-	answer := wire.Command{Name: "_result", Transaction: command.Transaction, Args: []any{result}, AMF3: command.AMF3}
-	return c.Send(answer.Message(wire.CSIDCommand))
-}
-
-func info(level, code, description string) wire.Object {
-	return wire.Object{Props: []wire.Property{
-		{Name: "level", Value: level}, {Name: "code", Value: code}, {Name: "description", Value: description},
-	}}
-}
-
-func status(command wire.Command, level, code, description string) *wire.Message {
-	return wire.Command{
-		Name: "onStatus", StreamID: command.StreamID, Args: []any{info(level, code, description)}, AMF3: command.AMF3,
-	}.Message(wire.CSIDStatus)
+	return c.Flush()
 }
 
 // stream returns the hub's name of what a command is about.
@@ -169,14 +129,14 @@ func (c *session) stream(command wire.Command) string {
 
 func (c *session) publish(command wire.Command) error {
 	if c.publisher != nil {
-		return c.Send(status(command, "error", "NetStream.Publish.BadName", "this connection publishes already"))
+		return c.Send(command.Status("error", "NetStream.Publish.BadName", "this connection publishes already"))
 	}
 	p, err := c.origin.hub.Publish(c.stream(command))
 	if err != nil {
-		return c.Send(status(command, "error", "NetStream.Publish.BadName", err.Error()))
+		return c.Send(command.Status("error", "NetStream.Publish.BadName", err.Error()))
 	}
 	c.publisher = p
-	return c.Send(status(command, "status", "NetStream.Publish.Start", "publishing"))
+	return c.Send(command.Status("status", "NetStream.Publish.Start", "publishing"))
 }
 
 func (c *session) unpublish() {
@@ -193,10 +153,11 @@ func (c *session) play(ctx context.Context, command wire.Command) error {
 		v.Close()
 		return err
 	}
-	end := status(command, "status", "NetStream.Play.UnpublishNotify", "the stream has ended")
-	err := watch(ctx, v, edge.Output{
+	end := command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended")
+	ended := make(chan error, 1)
+	v.Serve(ctx, edge.Output{
 		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, Patience: c.origin.patience.write,
-		Last: func(error) []byte { return end.AppendChunks(nil) },
-	})
-	return cmp.Or(err, io.EOF) // the player has left
+		Last: func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
+	}, func(err error) { ended <- err })
+	return cmp.Or(<-ended, io.EOF) // the player has left
 }

@@ -2,11 +2,11 @@ package devorigin
 
 import (
 	"bytes"
-	"encoding/binary"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+	"golang.org/x/crypto/cryptobyte"
 
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp/wire"
@@ -22,8 +22,6 @@ type muxer struct {
 	params [][]byte // SPS and PPS, repeated before each key frame
 	config *mpeg4audio.AudioSpecificConfig
 }
-
-func newMuxer() *muxer { return &muxer{} }
 
 // append appends what a message becomes to b.
 func (m *muxer) append(b []byte, message edge.Message) []byte {
@@ -104,13 +102,13 @@ func (m *muxer) writeVideo(message edge.Message) {
 	if d[0]>>4 == 1 {
 		unit = append(unit, m.params...)
 	}
-	for nal := d[head:]; len(nal) > 4; {
-		n := int(binary.BigEndian.Uint32(nal))
-		if n <= 0 || n > len(nal)-4 {
+	for rest := cryptobyte.String(d[head:]); ; {
+		var size uint32
+		var nal []byte
+		if !rest.ReadUint32(&size) || size == 0 || !rest.ReadBytes(&nal, int(size)) {
 			break
 		}
-		unit = append(unit, nal[4:4+n])
-		nal = nal[4+n:]
+		unit = append(unit, nal)
 	}
 	offset := int32(uint32(d[2])<<24|uint32(d[3])<<16|uint32(d[4])<<8) >> 8
 	dts := int64(message.Timestamp)
@@ -121,28 +119,21 @@ func (m *muxer) writeVideo(message edge.Message) {
 
 // parameterSets reads SPS and PPS from an AVCDecoderConfigurationRecord
 // (ISO 14496-15 section 5.2.4.1).
-func parameterSets(b []byte) [][]byte {
-	const fixed = 5
-	var sets [][]byte
-	if len(b) <= fixed {
+func parameterSets(record cryptobyte.String) (sets [][]byte) {
+	if !record.Skip(5) { // version, profile, compatibility, level, length size
 		return nil
 	}
-	b = b[fixed:]
-	for _, mask := range []byte{0x1f, 0xff} {
-		if len(b) == 0 {
-			return sets
-		}
-		count := int(b[0] & mask)
-		b = b[1:]
-		for range count {
-			if len(b) < 2 || len(b) < 2+int(binary.BigEndian.Uint16(b)) {
+	for _, countMask := range []byte{0x1f, 0xff} {
+		var count byte
+		record.ReadUint8(&count)
+		for range count & countMask {
+			var set cryptobyte.String
+			if !record.ReadUint16LengthPrefixed(&set) {
 				return sets
 			}
-			n := int(binary.BigEndian.Uint16(b))
-			if n > 0 { // the writer panics on an empty unit
-				sets = append(sets, b[2:2+n])
+			if len(set) > 0 { // the writer panics on an empty unit
+				sets = append(sets, set)
 			}
-			b = b[2+n:]
 		}
 	}
 	return sets

@@ -212,7 +212,7 @@ func TestSegmentsAreBounded(t *testing.T) {
 
 // A picture that is no H.264, or that is cut short, becomes nothing.
 func TestMuxerPassesOverWhatItDoesNotKnow(t *testing.T) {
-	mux := newMuxer()
+	mux := new(muxer)
 	for _, m := range []edge.Message{
 		{Type: 9},
 		{Type: 8},
@@ -240,7 +240,7 @@ func FuzzMuxer(f *testing.F) {
 	f.Add(uint8(9), []byte{0x17, 0, 0, 0, 0, 1, 66, 0, 30, 0xff, 0xe1, 0, 0, 1, 0, 0}, []byte{0x17, 1, 0, 0, 0, 0, 0, 0, 2, 0x65, 1}) // empty sets
 	f.Add(uint8(8), []byte{0xaf, 0, 0x12, 0x10}, []byte{0xaf, 1, 0})
 	f.Fuzz(func(t *testing.T, kind uint8, head, data []byte) {
-		mux := newMuxer()
+		mux := new(muxer)
 		_ = mux.append(nil, edge.Message{Type: kind, Data: head})
 		mux.starts(edge.Message{Type: kind, Data: data})
 		out := mux.append(mux.tables(), edge.Message{Type: kind, Timestamp: 0xffffffff, Data: data})

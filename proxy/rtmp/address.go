@@ -1,7 +1,6 @@
 package rtmp
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,33 +14,31 @@ const addressMark = 0xf3
 
 var errClientAddress = errors.New("client address header is not 4 or 16 bytes long")
 
-// readClientAddress reads the header if there is one; the address is invalid if
-// there is none. What follows is read through the returned stream.
-func readClientAddress(rw io.ReadWriter) (netip.Addr, io.ReadWriter, error) {
-	var first [1]byte
-	if _, err := io.ReadFull(rw, first[:]); err != nil {
-		return netip.Addr{}, nil, fmt.Errorf("read first byte: %w", err)
+type peekReader interface {
+	io.Reader
+	Peek(n int) ([]byte, error)
+}
+
+// readClientAddress consumes the header. Without one it returns the zero address.
+func readClientAddress(r peekReader) (netip.Addr, error) {
+	if first, err := r.Peek(1); err != nil {
+		return netip.Addr{}, fmt.Errorf("read first byte: %w", err)
+	} else if first[0] != addressMark {
+		return netip.Addr{}, nil
 	}
-	if first[0] != addressMark {
-		return netip.Addr{}, struct {
-			io.Reader
-			io.Writer
-		}{io.MultiReader(bytes.NewReader(first[:]), rw), rw}, nil
+	b := make([]byte, 16)
+	if _, err := io.ReadFull(r, b[:3]); err != nil {
+		return netip.Addr{}, fmt.Errorf("read client address: %w", err)
 	}
-	var length [2]byte
-	if _, err := io.ReadFull(rw, length[:]); err != nil {
-		return netip.Addr{}, nil, fmt.Errorf("read client address: %w", err)
-	}
-	n := binary.BigEndian.Uint16(length[:])
+	n := binary.BigEndian.Uint16(b[1:])
 	if n != 4 && n != 16 {
-		return netip.Addr{}, nil, errClientAddress
+		return netip.Addr{}, errClientAddress
 	}
-	b := make([]byte, n)
-	if _, err := io.ReadFull(rw, b); err != nil {
-		return netip.Addr{}, nil, fmt.Errorf("read client address: %w", err)
+	if _, err := io.ReadFull(r, b[:n]); err != nil {
+		return netip.Addr{}, fmt.Errorf("read client address: %w", err)
 	}
-	addr, _ := netip.AddrFromSlice(b)
-	return addr.Unmap(), rw, nil
+	addr, _ := netip.AddrFromSlice(b[:n])
+	return addr.Unmap(), nil
 }
 
 // appendClientAddress appends the header for an address.

@@ -1,19 +1,12 @@
 package rtmp
 
 import (
+	"bufio"
 	"bytes"
 	"io"
 	"net/netip"
 	"testing"
 )
-
-// after is a client that sends b.
-func after(b []byte) io.ReadWriter {
-	return struct {
-		io.Reader
-		io.Writer
-	}{bytes.NewReader(b), io.Discard}
-}
 
 func FuzzClientAddress(f *testing.F) {
 	f.Add([]byte{3, 1, 2, 3})
@@ -22,7 +15,8 @@ func FuzzClientAddress(f *testing.F) {
 	f.Add([]byte{0xf3, 0xff, 0xff})
 	f.Add(appendClientAddress(nil, netip.MustParseAddr("2001:db8::1")))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		addr, rw, err := readClientAddress(after(b))
+		rw := bufio.NewReader(bytes.NewReader(b))
+		addr, err := readClientAddress(rw)
 		if err != nil {
 			return
 		}
@@ -36,7 +30,8 @@ func FuzzClientAddress(f *testing.F) {
 			}
 			return
 		}
-		again, rw, err := readClientAddress(after(append(appendClientAddress(nil, addr), rest...)))
+		rw.Reset(bytes.NewReader(append(appendClientAddress(nil, addr), rest...)))
+		again, err := readClientAddress(rw)
 		if err != nil || again != addr {
 			t.Fatalf("address %v became %v, %v", addr, again, err)
 		}

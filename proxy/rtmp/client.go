@@ -19,7 +19,7 @@ import (
 
 // client is one client's connection until it publishes or plays.
 type client struct {
-	server *Server
+	config *Config
 	conn   *wire.Conn
 	addr   netip.AddrPort // the real one
 	came   time.Time
@@ -62,10 +62,32 @@ const (
 	maxPrelude  = 64 << 10 // bytes
 )
 
+// startStep sets the deadline for the handshake or for the next command.
+func (c *client) startStep() error {
+	timeout := min(c.config.StepTimeout, c.config.SetupTimeout-time.Since(c.came))
+	return c.conn.SetDeadline(time.Now().Add(timeout))
+}
+
+func (c *client) handshake() error {
+	if err := c.startStep(); err != nil {
+		return err
+	}
+	c.addr = identify.AddrPortOf(c.conn.RemoteAddr())
+	claimed, err := readClientAddress(c.conn)
+	if err != nil {
+		return err
+	}
+	if claimed.IsValid() && c.config.Trusted.Contains(c.addr.Addr()) {
+		c.addr = netip.AddrPortFrom(claimed, 0)
+	}
+	c.conn.SetLimit(wire.MaxCommand)
+	return wire.Accept(c.conn)
+}
+
 // command answers the client until it publishes or plays, and then serves that.
-func (c *client) command(ctx context.Context, end time.Time) error {
+func (c *client) command(ctx context.Context) error {
 	for range maxCommands {
-		if err := c.conn.SetReadDeadline(earlier(time.Now().Add(c.server.config.StepTimeout), end)); err != nil {
+		if err := c.startStep(); err != nil {
 			return err
 		}
 		m, err := c.conn.ReadMessage()
@@ -111,7 +133,7 @@ func (c *client) answer(s said) error {
 		return errNotConnected
 	}
 	c.highest = max(c.highest, command.Transaction, 1)
-	result := wire.Command{Name: "_result", Transaction: command.Transaction, AMF3: command.AMF3}
+	var result any
 	switch command.Name {
 	case "connect":
 		return c.answerConnect(command)
@@ -119,11 +141,11 @@ func (c *client) answer(s said) error {
 		return nil // nothing was started
 	case "createStream":
 		c.streams++
-		result.Args = []any{float64(c.streams)}
+		result = float64(c.streams)
 	case "getStreamLength":
-		result.Args = []any{0.0} // live
+		result = 0.0 // live
 	default: // releaseStream, FCPublish, FCSubscribe, _checkbw and what else clients try
-		result.Args = []any{wire.Undefined{}}
+		result = wire.Undefined{}
 	}
 	if c.size += len(s.message.Body); c.size > maxPrelude {
 		return errLengthy
@@ -132,17 +154,17 @@ func (c *client) answer(s said) error {
 		c.prelude = slices.DeleteFunc(c.prelude, said.creates)
 	}
 	c.prelude = append(c.prelude, said{s.command, clone(s.message)})
-	if command.Transaction == 0 && !s.creates() {
-		return nil // it asks for no answer
+	if command.Transaction != 0 || s.creates() { // transaction 0 expects no reply
+		c.conn.QueueCommand(command.Result(result))
 	}
-	return c.conn.WriteCommand(result, wire.CSIDCommand)
+	return nil
 }
 
 func (s said) creates() bool { return s.command.Name == "createStream" }
 
 // identify tells which stream a publish or play is about.
 func (c *client) identify(command wire.Command) (identify.Target, error) {
-	return c.server.config.VHosts.IdentifyRTMP(c.tcURL, c.app, command.Text(0))
+	return c.config.VHosts.IdentifyRTMP(c.tcURL, c.app, command.Text(0))
 }
 
 // begin opens the route and serves the media until either side ends it.
@@ -151,7 +173,7 @@ func (c *client) begin(ctx context.Context, first said) error {
 	s.relayed = !s.publish && c.hops() != ""
 	session, err := c.open(ctx, &s)
 	if err != nil {
-		c.refuse(s, refusalStatus(s, proxy.RefusalOf(err).Reason))
+		c.refuse(refusalStatus(s, proxy.RefusalOf(err).Reason))
 		return err
 	}
 	if c.isShared(s) {
@@ -164,7 +186,7 @@ func (c *client) begin(ctx context.Context, first said) error {
 
 // open finds out which stream it is and admits the client to it.
 func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
-	if err := proxy.CheckHops(c.hops(), c.server.config.NodeID); err != nil {
+	if err := proxy.CheckHops(c.hops(), c.config.NodeID); err != nil {
 		return nil, err
 	}
 	var err error
@@ -175,48 +197,42 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 		return nil, proxy.ErrAmbiguous
 	}
 	c.restrictPrelude(*s)
-	return c.server.config.Opener.Open(ctx, proxy.Request{
+	return c.config.Opener.Open(ctx, proxy.Request{
 		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.came, Shared: c.isShared(*s),
 		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases,
 	})
 }
 
-// hops is the hop mark with which the client came.
-func (c *client) hops() string {
-	mark, _ := c.connectObject().Get(proxy.HopProperty).(string)
-	return mark
-}
+// hops returns the hop mark that the client sent.
+func (c *client) hops() string { return c.connectObject().Text(proxy.HopProperty) }
 
 // isShared reports whether this peer fetches the stream once for all who play it.
-func (c *client) isShared(s start) bool { return !s.publish && c.server.config.Edge != nil }
+func (c *client) isShared(s start) bool { return !s.publish && c.config.Edge != nil }
 
 // serve connects to the origin and relays. The session has ended when it returns, or
 // goes on by itself.
 func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 	up, err := c.openUpstream(ctx, session, s)
 	if err != nil {
-		err = cause(ctx, err)
-		c.refuse(s, statusOf(s, err))
-		session.End(err)
+		c.fail(session, s, cause(ctx, err))
 		return
 	}
-	origin := up.conn
 	defer up.stop()
 	x := newExchange(c, up, session, s)
 	err = x.settle()
 	if err == nil && x.refusal == "" && x.align() {
-		c.server.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
+		c.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
 		c.joined = true
 		x.join(ctx)
 		return
 	}
 	if err == nil {
-		c.server.config.Metrics.exchanges.WithLabelValues(asMessages).Inc()
+		c.config.Metrics.exchanges.WithLabelValues(asMessages).Inc()
 		defer context.AfterFunc(ctx, func() { c.conn.StopReading(time.Now()) })()
 		err = x.carry()
 	}
 	x.part(cause(ctx, err))
-	_ = origin.Close()
+	_ = up.conn.Close()
 }
 
 // cause prefers the reason for which a session was ended to the broken
@@ -228,9 +244,15 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
+// fail sends the client the reason and ends the session.
+func (c *client) fail(session proxy.Session, s start, err error) {
+	c.refuse(statusOf(s, err))
+	session.End(err)
+}
+
 // refuse tells the client why it gets no media.
-func (c *client) refuse(s start, info wire.Object) {
-	if c.conn.Send(statusMessage(s.command, info)) == nil {
+func (c *client) refuse(status *wire.Message) {
+	if c.conn.Send(status) == nil {
 		c.linger()
 	}
 }

@@ -3,7 +3,6 @@ package rtmp
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"srsx/proxy"
 	"srsx/proxy/rtmp/wire"
@@ -14,14 +13,13 @@ import (
 func (c *client) answerConnect(command wire.Command) error {
 	c.connect = command
 	object := c.connectObject()
-	c.app, c.tcURL = strings.Clone(object.Text("app")), strings.Clone(object.Text("tcUrl")) // they outlive the message
+	c.app, c.tcURL = object.Text("app"), object.Text("tcUrl")
 	if c.app == "" && c.tcURL == "" {
 		return fmt.Errorf("%w: connect names no app", proxy.ErrStreamName)
 	}
-	if err := c.conn.Announce(true); err != nil {
-		return err
-	}
-	return c.conn.WriteCommand(connectResult(command.Transaction, object), wire.CSIDCommand)
+	c.conn.AnnounceServer()
+	c.conn.QueueCommand(connectResult(command.Transaction, object))
+	return nil
 }
 
 // connectObject is the command object of connect.
@@ -44,24 +42,13 @@ func connectResult(transaction float64, offer wire.Object) wire.Command {
 		properties.Set("fourCcList", wire.StrictArray{"*"})
 	}
 	encoding, _ := offer.Get("objectEncoding").(float64)
-	return wire.Command{
-		Name: "_result", Transaction: transaction, Object: properties,
-		Args: []any{wire.Object{Props: []wire.Property{
-			{Name: "level", Value: "status"},
-			{Name: "code", Value: "NetConnection.Connect.Success"},
-			{Name: "description", Value: "Connection succeeded"},
-			{Name: "objectEncoding", Value: encoding},
-			{Name: "data", Value: wire.ECMAArray{{Name: "version", Value: fmsVersion}, {Name: "srs_server", Value: "srsx"}}},
-		}}},
-	}
+	info := wire.StatusInfo("status", "NetConnection.Connect.Success", "Connection succeeded")
+	info.Set("objectEncoding", encoding)
+	info.Set("data", wire.ECMAArray{{Name: "version", Value: fmsVersion}, {Name: "srs_server", Value: "srsx"}})
+	return wire.Command{Name: "_result", Transaction: transaction, Object: properties, Args: []any{info}}
 }
 
 // isEnhanced reports whether a property of connect belongs to enhanced RTMP.
 func isEnhanced(p wire.Property) bool {
-	switch p.Name {
-	case "fourCcList", "videoFourCcInfoMap", "audioFourCcInfoMap", "capsEx":
-		return true
-	default:
-		return false
-	}
+	return slices.Contains([]string{"fourCcList", "videoFourCcInfoMap", "audioFourCcInfoMap", "capsEx"}, p.Name)
 }

@@ -16,12 +16,9 @@ import (
 
 // How an exchange ends.
 var (
-	errClientLeft = errors.New("client left") // as it may
-	errIdle       = errors.New("publisher sends nothing")
-
+	errClientLeft  = errors.New("client left") // as it may
 	errRefused     = errors.New("origin refused")
 	errOriginEnded = errors.New("origin ended the stream")
-	errUnanswered  = errors.New("origin does not answer")
 )
 
 // lastWords is how long the origin may go on after the client has ended: the
@@ -61,13 +58,9 @@ func newExchange(c *client, up *upstream, session proxy.Session, s start) *excha
 // settle passes on what the origin says until it has answered publish or play.
 func (x *exchange) settle() error {
 	client, origin := x.client.conn, x.up.conn
-	if err := origin.SetReadDeadline(time.Now().Add(x.client.server.config.StepTimeout)); err != nil {
-		return fmt.Errorf("reach origin: %w", err)
-	}
+	x.up.setTimeout(x.client.config.StepTimeout)
 	// Before all that is relayed: afterwards it would have to be said again.
-	if _, err := client.Expect(origin); err != nil {
-		return x.endOfOrigin(failedWrite(err))
-	}
+	client.Expect(origin)
 	for !x.heard {
 		m, err := origin.ReadMessage()
 		if err != nil {
@@ -76,7 +69,8 @@ func (x *exchange) settle() error {
 		pass, err := x.fromOrigin(m)
 		if err == nil && pass {
 			// A peer as the origin announces its final chunk size only now.
-			err = failedWrite(errors.Join(client.MatchChunkSize(origin), client.Send(m)))
+			client.MatchChunkSize(origin)
+			err = failedWrite(client.Send(m))
 		}
 		if err != nil {
 			return x.endOfOrigin(err)
@@ -93,15 +87,15 @@ func (x *exchange) settle() error {
 // when both directions have stopped.
 func (x *exchange) carry() error {
 	client, origin := x.client.conn, x.up.conn
+	var idle time.Duration
 	if x.start.publish {
-		if err := origin.UseLargeChunks(); err != nil {
-			return x.endOfClient(failedWrite(err))
-		}
+		origin.UseLargeChunks()
+		idle = x.client.config.IdleTimeout
 	}
 	ended := make(chan error, 2) // the first is why, the other follows from it
 	var upwards sync.WaitGroup
 	upwards.Go(func() {
-		err := x.endOfClient(pump(client, origin, x.fromClient, x.idleClock()))
+		err := x.endOfClient(pump(client, origin, x.fromClient, idle))
 		ended <- err
 		if errors.Is(err, errClientLeft) {
 			origin.StopReading(time.Now().Add(lastWords))
@@ -110,7 +104,7 @@ func (x *exchange) carry() error {
 			origin.StopReading(time.Now())
 		}
 	})
-	ended <- x.endOfOrigin(pump(origin, client, x.fromOrigin, nil))
+	ended <- x.endOfOrigin(pump(origin, client, x.fromOrigin, 0))
 	client.StopReading(time.Now())
 	upwards.Wait()
 	if x.refusal != "" { // whoever closed first then
@@ -122,28 +116,27 @@ func (x *exchange) carry() error {
 // pump moves messages one way until one side fails. The failure of the side
 // written to is a [writeError]. look decides which messages pass, and may
 // change them; before each, alive is called unless it is nil.
-func pump(from, to *wire.Conn, look func(*wire.Message) (pass bool, err error), alive func() error) error {
+func pump(from, to *wire.Conn, look func(*wire.Message) (pass bool, err error), idle time.Duration) error {
 	// What is written goes out when reading has to wait, so that a burst costs
 	// one write, and at the end, so that what came whole is not lost.
 	flush := func() error { return failedWrite(to.Flush()) }
 	from.OnWait(flush)
 	defer flush() //nolint:errcheck // the end has its reason
-	for {
-		if alive != nil {
-			if err := alive(); err != nil {
-				return err
-			}
+	for extended := (time.Time{}); ; {
+		if idle > 0 && time.Since(extended) > idle/16 { // setting a deadline costs more than reading the clock
+			extended = time.Now()
+			_ = from.SetReadDeadline(extended.Add(idle)) // the read reports a closed connection
 		}
 		m, err := from.ReadMessage()
 		if err != nil {
 			return err
 		}
 		pass, err := look(m)
-		if err == nil && pass {
-			err = failedWrite(to.WriteMessage(m))
-		}
 		if err != nil {
 			return err
+		}
+		if pass {
+			to.Queue(m)
 		}
 	}
 }
@@ -159,25 +152,6 @@ func failedWrite(err error) error {
 		return writeError{err}
 	}
 	return nil
-}
-
-// idleClock returns what keeps a publisher's read deadline ahead while its
-// messages come; nil for a player, which has nothing to say.
-func (x *exchange) idleClock() func() error {
-	if !x.start.publish {
-		return nil
-	}
-	const steps = 16 // moving a deadline costs more than reading a clock
-	idle := x.client.server.config.IdleTimeout
-	var moved time.Time
-	return func() error {
-		now := time.Now()
-		if now.Sub(moved) < idle/steps {
-			return nil
-		}
-		moved = now
-		return x.client.conn.SetReadDeadline(now.Add(idle))
-	}
 }
 
 // endOfClient says why the direction from the client has ended.
@@ -225,17 +199,12 @@ func (x *exchange) part(err error) {
 	case errors.Is(err, errClientLeft):
 		err = nil
 	case c.conn == nil, errors.Is(err, proxy.ErrSlow): // it would not read the reason either
-	case x.clientKnows(err):
+	case errors.Is(err, errRefused), errors.Is(err, errOriginEnded) && x.over: // the origin has sent its own status
 		c.linger()
 	default:
-		c.refuse(x.start, statusOf(x.start, err))
+		c.refuse(statusOf(x.start, err))
 	}
 	x.session.End(err)
-}
-
-// clientKnows reports whether the origin itself has told the client of an end.
-func (x *exchange) clientKnows(err error) bool {
-	return errors.Is(err, errRefused) || errors.Is(err, errOriginEnded) && x.over
 }
 
 // isGone reports whether a peer closed or reset its connection, within a

@@ -37,11 +37,11 @@ type chunks struct {
 // them made anew.
 func (x *exchange) align() bool {
 	client, origin := x.client.conn, x.up.conn
-	up, upErr := origin.Expect(client)
-	down, downErr := client.Expect(origin)
-	// What is wrong with a connection its next use tells.
-	err := errors.Join(upErr, downErr, origin.Flush(), client.Flush())
-	return up && down && err == nil && !x.streams.translate()
+	up, down := origin.Expect(client), client.Expect(origin)
+	err := errors.Join(origin.Flush(), client.Flush()) // the next write reports it again
+	id := x.start.command.StreamID
+	sameIDs := x.client.streams <= 1 && x.streams.atOrigin(id) == id
+	return up && down && sameIDs && err == nil
 }
 
 // join hands both connections over. The exchange ends by itself from then on.
@@ -75,7 +75,7 @@ func (x *exchange) forget() {
 
 // move has the engine move chunks until it has a reason to stop.
 func (x *exchange) move(ctx context.Context, client, origin relay.Side) {
-	config := &x.client.server.config
+	config := x.client.config
 	client.Patience, origin.Patience = config.WriteTimeout, config.WriteTimeout
 	client.Parting = lastWords
 	if x.start.publish {
@@ -157,7 +157,7 @@ func (x *exchange) sayAside(ctx context.Context, end relay.End) error {
 // takeClient takes the client's connection from the engine, for a message between two
 // chunks: the client gets the rest of the present one before.
 func (x *exchange) takeClient(end relay.End, origin net.Conn) (*wire.Conn, error) {
-	timeout := x.client.server.config.WriteTimeout
+	timeout := x.client.config.WriteTimeout
 	conn, owed, err := end.Take(relay.Client)
 	if err != nil {
 		return nil, err

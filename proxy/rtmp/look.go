@@ -73,10 +73,7 @@ func (x *exchange) refuseOther(command wire.Command) error {
 	}
 	other := start{said: said{command: command}, publish: command.Name == "publish"}
 	const reason = "a connection publishes or plays one stream: use another for this one"
-	status := wire.Command{
-		Name: "onStatus", StreamID: command.StreamID, AMF3: command.AMF3, Args: []any{refusalStatus(other, reason)},
-	}
-	return x.reply(status.Message(wire.CSIDStatus))
+	return x.reply(refusalStatus(other, reason))
 }
 
 // fromOrigin looks at a message on its way to the client.
@@ -111,7 +108,7 @@ func (x *exchange) commandOfOrigin(m *wire.Message) (pass bool, err error) {
 		x.heard = true
 		return true, nil
 	}
-	if x.up.forget(command.Transaction) {
+	if x.up.unanswered.remove(command.Transaction) {
 		return false, nil // the client has its answer from this peer
 	}
 	if id, ok := streamOf(command); !ok {

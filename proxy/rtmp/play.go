@@ -20,7 +20,7 @@ func (c Chunks) Append(b []byte, m edge.Message) []byte {
 	case wire.TypeVideo:
 		out.CSID = wire.CSIDVideo
 	}
-	return out.AppendChunks(b)
+	return out.AppendChunks(b, wire.LargeChunkSize)
 }
 
 // Beginning is what a player hears before its stream (RTMP 1.0 section 7.2.2.1).
@@ -28,12 +28,7 @@ func Beginning(play wire.Command) []*wire.Message {
 	event := binary.BigEndian.AppendUint32([]byte{0, wire.EventStreamBegin}, play.StreamID)
 	return []*wire.Message{
 		{Type: wire.TypeUserControl, CSID: wire.CSIDControl, Body: event},
-		statusMessage(play, statusInfo("status", "NetStream.Play.Reset", "playing and resetting the stream")),
-		statusMessage(play, statusInfo("status", "NetStream.Play.Start", "playing the stream")),
+		play.Status("status", "NetStream.Play.Reset", "playing and resetting the stream"),
+		play.Status("status", "NetStream.Play.Start", "playing the stream"),
 	}
-}
-
-// statusMessage tells a client what has become of its command.
-func statusMessage(command wire.Command, info wire.Object) *wire.Message {
-	return wire.Command{Name: "onStatus", StreamID: command.StreamID, Args: []any{info}, AMF3: command.AMF3}.Message(wire.CSIDStatus)
 }

@@ -4,12 +4,12 @@
 package rtmp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -55,31 +55,15 @@ type Server struct {
 
 // NewServer returns a server.
 func NewServer(config Config) *Server {
-	if config.Log == nil {
-		config.Log = slog.New(slog.DiscardHandler)
-	}
-	if config.Engine == nil {
-		config.Engine = relay.New(0)
-	}
-	if config.Metrics == nil {
-		config.Metrics = NewMetrics(nil)
-	}
+	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
+	config.Engine = cmp.Or(config.Engine, relay.New(0))
+	config.Metrics = cmp.Or(config.Metrics, NewMetrics(nil))
+	config.StepTimeout = cmp.Or(config.StepTimeout, 10*time.Second)
+	config.SetupTimeout = cmp.Or(config.SetupTimeout, 30*time.Second)
+	config.WriteTimeout = cmp.Or(config.WriteTimeout, 10*time.Second)
+	config.IdleTimeout = cmp.Or(config.IdleTimeout, time.Minute)
 	if config.Registered == nil {
 		config.Registered = func(string) (lb.Origin, bool) { return lb.Origin{}, false }
-	}
-	if config.TellClient == nil {
-		config.TellClient = func(lb.Origin) bool { return false }
-	}
-	if config.SendProxy == nil {
-		config.SendProxy = func(lb.Origin) bool { return false }
-	}
-	for timeout, standard := range map[*time.Duration]time.Duration{
-		&config.StepTimeout: 10 * time.Second, &config.SetupTimeout: 30 * time.Second,
-		&config.WriteTimeout: 10 * time.Second, &config.IdleTimeout: 60 * time.Second,
-	} {
-		if *timeout <= 0 {
-			*timeout = standard
-		}
 	}
 	return &Server{config: config, refusals: proxy.NewRefusalLog(config.Log, "rtmp")}
 }
@@ -125,13 +109,12 @@ func (s *Server) work(ctx context.Context, conn net.Conn, next <-chan net.Conn, 
 // called when its connection has been closed, which may be much later.
 func (s *Server) serve(ctx context.Context, conn net.Conn, left func()) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	end := time.Now().Add(s.config.SetupTimeout)
-	client, err := s.accept(conn, end)
+	c := &client{config: &s.config, conn: wire.NewConn(conn, s.config.WriteTimeout), came: time.Now(), left: left}
+	err := c.handshake()
 	if err == nil {
-		client.left = left
-		err = client.command(ctx, end)
+		err = c.command(ctx)
 	}
-	if err == nil && client.joined {
+	if c.joined {
 		return
 	}
 	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
@@ -139,31 +122,4 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, left func()) {
 	}
 	_ = conn.Close()
 	left()
-}
-
-// accept does the handshake.
-func (s *Server) accept(conn net.Conn, end time.Time) (*client, error) {
-	if err := conn.SetDeadline(earlier(time.Now().Add(s.config.StepTimeout), end)); err != nil {
-		return nil, err
-	}
-	c := &client{server: s, conn: wire.NewConn(conn, s.config.WriteTimeout), addr: identify.AddrPortOf(conn.RemoteAddr()), came: time.Now()}
-	told, rw, err := readClientAddress(c.conn.BeforeMessages())
-	if err != nil {
-		return nil, err
-	}
-	if told.IsValid() && s.config.Trusted.Contains(c.addr.Addr()) {
-		c.addr = netip.AddrPortFrom(told, 0)
-	}
-	if err := wire.Accept(rw); err != nil {
-		return nil, err
-	}
-	c.conn.SetLimit(wire.MaxCommand)
-	return c, nil
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }

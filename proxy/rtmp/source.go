@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -17,12 +16,10 @@ import (
 )
 
 // Source fetches streams for an edge: at upstream it is a player.
-type Source struct{ server *Server }
-
-var _ edge.Source = (*Source)(nil)
+type Source struct{ config Config }
 
 // NewSource returns a source. Of the configuration it needs what concerns origins.
-func NewSource(config Config) *Source { return &Source{server: NewServer(config)} }
+func NewSource(config Config) *Source { return &Source{config: NewServer(config).config} }
 
 // Open implements edge.Source.
 func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (edge.Feed, error) {
@@ -38,8 +35,8 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) 
 	if err != nil {
 		return nil, err
 	}
-	f := &feed{conn: up.conn, stop: up.stop}
-	if err := f.awaitStart(s.server.config.StepTimeout); err != nil {
+	f := &feed{upstream: up}
+	if err := f.awaitStart(s.config.StepTimeout); err != nil {
 		_ = f.Close()
 		return nil, err
 	}
@@ -73,53 +70,45 @@ func (s *Source) player(origin lb.Origin, ask edge.Ask) (*client, start) {
 	create := wire.Command{Name: "createStream", Transaction: 2}
 	play := wire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
 	player := &client{
-		server: s.server, addr: ask.Client, highest: play.Transaction, app: ask.Stream.App, tcURL: connect.Text("tcUrl"),
+		config: &s.config, addr: ask.Client, highest: play.Transaction, app: ask.Stream.App, tcURL: connect.Text("tcUrl"),
 		connect: wire.Command{Name: "connect", Transaction: 1, Object: connect},
 		prelude: []said{{create, create.Message(wire.CSIDCommand)}},
 	}
 	return player, start{said: said{play, play.Message(wire.CSIDStatus)}, relayed: true}
 }
 
-// feed is a stream as upstream sends it to a player.
+// feed is a stream that this peer plays at upstream.
 type feed struct {
-	conn  *wire.Conn
-	stop  func() bool
-	first *edge.Message // came before upstream said that it plays
+	*upstream
+
+	early *edge.Message // media that arrived before NetStream.Play.Start
 }
 
-// awaitStart waits until upstream has granted play.
-func (f *feed) awaitStart(patience time.Duration) error {
-	if err := f.conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
-		return err
-	}
-	for f.first == nil {
+// awaitStart waits until upstream accepts play or sends media.
+func (f *feed) awaitStart(timeout time.Duration) error {
+	f.setTimeout(timeout)
+	for started := false; !started; {
 		m, err := f.conn.ReadMessage()
-		if err != nil {
-			if isTimeout(err) {
-				return errUnanswered
-			}
+		if isTimeout(err) {
+			return errUnanswered
+		} else if err != nil {
 			return unexpected(err)
 		}
-		started, err := f.hear(m)
-		if errors.Is(err, io.EOF) {
-			return errOriginEnded
-		}
-		if err != nil {
-			return err
-		}
-		if started {
+		if media, ok := MediaOf(m); ok {
+			f.early = &media
 			break
 		}
-		if media, ok := mediaOf(m); ok {
-			f.first = &media
+		if started, err = playStatus(m); errors.Is(err, io.EOF) {
+			return errOriginEnded
+		} else if err != nil {
+			return err
 		}
 	}
-	f.conn.SetLimit(wire.MaxMessage)
-	return f.conn.SetReadDeadline(time.Time{}) // a stream may be silent for as long as it likes
+	return f.conn.SetReadDeadline(time.Time{}) // the edge detects silence
 }
 
 // hear looks for what upstream says of the stream: io.EOF when it is over.
-func (f *feed) hear(m *wire.Message) (started bool, err error) {
+func playStatus(m *wire.Message) (started bool, err error) {
 	if wire.CommandName(m) != "onStatus" {
 		return false, nil
 	}
@@ -141,9 +130,9 @@ func (f *feed) hear(m *wire.Message) (started bool, err error) {
 
 // Next implements edge.Feed.
 func (f *feed) Next() (edge.Message, error) {
-	if first := f.first; first != nil {
-		f.first = nil
-		return *first, nil
+	if early := f.early; early != nil {
+		f.early = nil
+		return *early, nil
 	}
 	for {
 		m, err := f.conn.ReadMessage()
@@ -153,10 +142,10 @@ func (f *feed) Next() (edge.Message, error) {
 		if err != nil {
 			return edge.Message{}, err
 		}
-		if media, ok := mediaOf(m); ok {
+		if media, ok := MediaOf(m); ok {
 			return media, nil
 		}
-		if _, err := f.hear(m); err != nil {
+		if _, err := playStatus(m); err != nil {
 			return edge.Message{}, err
 		}
 	}
@@ -165,18 +154,9 @@ func (f *feed) Next() (edge.Message, error) {
 // errLost means that upstream has closed the connection and not said why.
 var errLost = errors.New("upstream closed the connection")
 
-// Close implements edge.Feed.
-func (f *feed) Close() error {
-	f.stop()
-	if err := f.conn.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return err
-	}
-	return nil
-}
-
-// mediaOf returns what viewers get of a message: not what is for Flash players alone,
+// MediaOf returns what viewers get of a message: not what is for Flash players alone,
 // and metadata without the verb by which a publisher sets it.
-func mediaOf(m *wire.Message) (edge.Message, bool) {
+func MediaOf(m *wire.Message) (edge.Message, bool) {
 	const access, verb = "\x02\x00\x11|RtmpSampleAccess", "\x02\x00\x0d@setDataFrame"
 	body := m.Body
 	switch m.Type {

@@ -3,46 +3,46 @@ package rtmp
 import (
 	"errors"
 	"io"
+	"net/http"
 
 	"srsx/proxy"
 	"srsx/proxy/rtmp/wire"
 )
 
-// refusalStatus is the status of a refusal by this peer.
-func refusalStatus(s start, reason string) wire.Object {
-	code := "NetStream.Play.Failed"
+// Errors that a client reads in the description of a status.
+var (
+	errRedirect   = badOrigin("origin redirects to an address that is no registered origin")
+	errRedirects  = badOrigin("origin redirects in a circle")
+	errSilent     = badOrigin("origin closed the connection without a word")
+	errNoStream   = badOrigin("origin refused createStream")
+	errUnanswered = badOrigin("origin does not answer")
+	errIdle       = proxy.Refusal{Status: http.StatusRequestTimeout, Reason: "publisher sends nothing"}
+	errStreams    = proxy.Refusal{Status: http.StatusBadRequest, Reason: "too many streams on one connection"}
+)
+
+func badOrigin(reason string) proxy.Refusal {
+	return proxy.Refusal{Status: http.StatusBadGateway, Retryable: true, Reason: reason}
+}
+
+func refusalStatus(s start, reason string) *wire.Message {
 	if s.publish {
-		code = "NetStream.Publish.Rejected"
+		return s.command.Status("error", "NetStream.Publish.Rejected", reason)
 	}
-	return statusInfo("error", code, reason)
+	return s.command.Status("error", "NetStream.Play.Failed", reason)
 }
 
-func statusInfo(level, code, description string) wire.Object {
-	return wire.Object{Props: []wire.Property{
-		{Name: "level", Value: level}, {Name: "code", Value: code}, {Name: "description", Value: description},
-	}}
-}
-
-// statusOf puts the end of a session, or the failure to start one, into a
-// status for the client. It names no address of an origin.
-func statusOf(s start, err error) wire.Object {
-	var refused refusedError
-	switch {
-	case errors.As(err, &refused):
-		info := refusalStatus(s, refused.info.Text("description"))
-		if code := refused.info.Text("code"); code != "" {
-			info.Set("code", code)
-		}
-		return info
-	case errors.Is(err, errOriginEnded) && s.relayed: // it may have died: the edge looks for the stream elsewhere
+// statusOf returns the status for a session that ended or failed to start.
+func statusOf(s start, err error) *wire.Message {
+	switch refused, byOrigin := errors.AsType[refusedError](err); {
+	case byOrigin && refused.info.Text("code") != "":
+		return s.command.Status("error", refused.info.Text("code"), refused.info.Text("description"))
+	case byOrigin:
+		return refusalStatus(s, refused.info.Text("description"))
+	case errors.Is(err, errOriginEnded) && s.relayed: // the origin may have died, so the edge should fail over
 		return refusalStatus(s, proxy.ErrUnreachable.Error())
 	case errors.Is(err, errOriginEnded) && !s.publish, errors.Is(err, io.EOF):
-		return statusInfo("status", "NetStream.Play.UnpublishNotify", "the stream has ended at its origin")
+		return s.command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended at its origin")
+	default:
+		return refusalStatus(s, proxy.RefusalOf(err).Reason)
 	}
-	for _, known := range []error{errRedirect, errRedirects, errSilent, errUnanswered, errNoStream, errIdle, errStreams} {
-		if errors.Is(err, known) {
-			return refusalStatus(s, known.Error())
-		}
-	}
-	return refusalStatus(s, proxy.RefusalOf(err).Reason)
 }

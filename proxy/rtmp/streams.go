@@ -2,7 +2,6 @@ package rtmp
 
 import (
 	"encoding/binary"
-	"errors"
 	"slices"
 	"sync"
 
@@ -19,69 +18,46 @@ type streams struct {
 	mu       sync.Mutex // guards what follows
 	toOrigin ids
 	toClient ids
-	creating []float64 // transactions of createStream not answered yet
+	creating transactions // transactions of createStream not answered yet
 }
 
-// ids are those of one side, and what the other calls the same. There are few.
-type ids []pair
+// ids maps one side's stream IDs to the other's. It usually has one entry, so a slice is smallest.
+type ids []idPair
 
-type pair struct{ id, other uint32 }
+type idPair struct{ id, other uint32 }
 
+// find returns id itself if it is unknown.
 func (t ids) find(id uint32) (other uint32, known bool) {
 	for _, p := range t {
 		if p.id == id {
 			return p.other, true
 		}
 	}
-	return 0, false
-}
-
-func (t ids) with(id, other uint32) ids {
-	return append(t.without(id), pair{id, other})
+	return id, false
 }
 
 func (t ids) without(id uint32) ids {
-	return slices.DeleteFunc(t, func(p pair) bool { return p.id == id })
+	return slices.DeleteFunc(t, func(p idPair) bool { return p.id == id })
 }
 
 // maxStreams bounds the streams of a client that do not end.
 const maxStreams = 64
 
-var errStreams = errors.New("too many streams on one connection")
-
 // newStreams returns the table of one stream; told is the last id that this
 // peer gave the client.
 func newStreams(client, origin, told uint32) streams {
-	return streams{
-		told:     told,
-		toOrigin: ids{{client, origin}},
-		toClient: ids{{origin, client}},
-	}
+	return streams{told: told, toOrigin: ids{{client, origin}}, toClient: ids{{origin, client}}}
 }
 
-// translate reports whether any id is another on the other side, or may become so.
-func (s *streams) translate() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.told > 1 || slices.ContainsFunc(s.toOrigin, func(p pair) bool { return p.id != p.other })
-}
+func (s *streams) atOrigin(client uint32) uint32 { return s.lookUp(&s.toOrigin, client) }
 
-func (s *streams) atOrigin(client uint32) uint32 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if origin, ok := s.toOrigin.find(client); ok {
-		return origin
-	}
-	return client
-}
+func (s *streams) atClient(origin uint32) uint32 { return s.lookUp(&s.toClient, origin) }
 
-func (s *streams) atClient(origin uint32) uint32 {
+func (s *streams) lookUp(table *ids, id uint32) uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if client, ok := s.toClient.find(origin); ok {
-		return client
-	}
-	return origin
+	id, _ = table.find(id)
+	return id
 }
 
 // create notes a createStream on its way to the origin.
@@ -101,7 +77,7 @@ func (s *streams) create(transaction float64) error {
 func (s *streams) created(transaction float64, origin uint32) (client uint32, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.answered(transaction) {
+	if !s.creating.remove(transaction) {
 		return 0, false
 	}
 	client, known := s.toClient.find(origin)
@@ -109,12 +85,10 @@ func (s *streams) created(transaction float64, origin uint32) (client uint32, ok
 		client = s.free(origin)
 	}
 	if len(s.toClient) >= maxStreams {
-		s.toClient = slices.DeleteFunc(s.toClient, func(p pair) bool {
-			now, _ := s.toOrigin.find(p.other)
-			return now != p.id
-		})
+		s.toClient = slices.DeleteFunc(s.toClient, func(p idPair) bool { return !slices.Contains(s.toOrigin, idPair{p.other, p.id}) })
 	}
-	s.toOrigin, s.toClient = s.toOrigin.with(client, origin), s.toClient.with(origin, client)
+	s.toOrigin = append(s.toOrigin.without(client), idPair{client, origin})
+	s.toClient = append(s.toClient.without(origin), idPair{origin, client})
 	return client, true
 }
 
@@ -131,17 +105,7 @@ func (s *streams) free(id uint32) uint32 {
 func (s *streams) failed(transaction float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answered(transaction)
-}
-
-// answered takes a transaction off the list and reports whether it was there.
-// The lock is held.
-func (s *streams) answered(transaction float64) bool {
-	i := slices.Index(s.creating, transaction)
-	if i >= 0 {
-		s.creating = slices.Delete(s.creating, i, i+1)
-	}
-	return i >= 0
+	s.creating.remove(transaction)
 }
 
 // remove forgets a stream that the client deletes. The origin may still have

@@ -1,6 +1,7 @@
 package rtmp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ type upstream struct {
 	streamID uint32      // that was created; 0: the client asked for none
 	// unanswered are transactions that this peer has answered to the client:
 	// the origin's answers to them may still come.
-	unanswered []float64
+	unanswered transactions
 }
 
 // refusedError is the origin's refusal of a command, in its own words.
@@ -54,13 +55,6 @@ func (e refusedError) Unwrap() error {
 type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }
-
-var (
-	errRedirect  = errors.New("origin redirects to an address that is no registered origin")
-	errRedirects = errors.New("origin redirects in a circle")
-	errSilent    = errors.New("origin closed the connection without a word")
-	errNoStream  = errors.New("origin refused createStream")
-)
 
 const (
 	maxRedirects = 2 // that a session follows
@@ -95,26 +89,30 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 	}
 }
 
-// followRedirects goes where the origin's refusal sends it, or returns that.
+// followRedirects returns the refusal unless it is a redirect. It dials registered origins only,
+// so that an origin cannot point this peer at an arbitrary address.
 func (c *client) followRedirects(ctx context.Context, refused refusedError, s start) (*upstream, error) {
-	for range maxRedirects {
-		to := redirectOf(refused.info)
-		if to == "" {
+	dialer := net.Dialer{Timeout: c.config.StepTimeout}
+	for followed := 0; ; followed++ {
+		addr := redirectOf(refused.info)
+		if addr == "" {
 			return nil, refused
 		}
-		conn, origin, err := c.follow(ctx, to)
-		if err != nil {
-			return nil, err
+		if followed == maxRedirects {
+			return nil, errRedirects
 		}
-		up, err := c.greet(ctx, conn, origin, s)
-		if !errors.As(err, &refused) {
+		origin, ok := c.config.Registered(addr)
+		if !ok {
+			return nil, errRedirect
+		}
+		conn, err := dialer.DialContext(ctx, "tcp", addr)
+		if err != nil {
+			return nil, fmt.Errorf("follow redirect: %w", err)
+		}
+		if up, err := c.greet(ctx, conn, origin, s); !errors.As(err, &refused) {
 			return up, err
 		}
 	}
-	if redirectOf(refused.info) == "" {
-		return nil, refused
-	}
-	return nil, errRedirects
 }
 
 // redirectOf returns the address of a 302, empty when it is none.
@@ -125,78 +123,56 @@ func redirectOf(info wire.Object) string {
 	}
 	for _, name := range []string{"redirect2", "redirect"} {
 		if u, err := url.Parse(ex.Text(name)); err == nil && u.Host != "" {
-			if u.Port() == "" {
-				return net.JoinHostPort(u.Hostname(), "1935")
-			}
-			return u.Host
+			return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "1935"))
 		}
 	}
 	return ""
 }
 
-// follow dials the address of a redirect, if it is an origin's: any other would
-// let an origin point this peer wherever it likes.
-func (c *client) follow(ctx context.Context, addr string) (net.Conn, lb.Origin, error) {
-	origin, ok := c.server.config.Registered(addr)
-	if !ok {
-		return nil, lb.Origin{}, errRedirect
+// greet runs everything up to publish or play on a new connection, and closes it on failure.
+func (c *client) greet(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*upstream, error) {
+	u := &upstream{conn: wire.NewConn(conn, c.config.WriteTimeout)}
+	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
+	err := u.handshake(c, origin, s)
+	if err == nil {
+		err = u.replay(c, s)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.server.config.StepTimeout)
-	defer cancel()
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return nil, lb.Origin{}, fmt.Errorf("follow redirect: %w", err)
+		_ = u.Close()
+		return nil, err
 	}
-	return conn, origin, nil
+	return u, nil
 }
 
-// greet does everything up to publish or play on a connection to an origin. It
-// closes the connection when that fails.
-func (c *client) greet(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (up *upstream, err error) {
-	reached := wire.NewConn(conn, c.server.config.WriteTimeout)
-	stop := context.AfterFunc(ctx, func() { reached.StopReading(time.Now()) })
-	defer func() {
-		if err != nil {
-			stop()
-			_ = conn.Close()
-		}
-	}()
-	patience := c.server.config.StepTimeout
+func (u *upstream) Close() error {
+	u.stop()
+	return u.conn.Close()
+}
+
+// setTimeout sets the read deadline. If that fails, so does the next read.
+func (u *upstream) setTimeout(timeout time.Duration) {
+	_ = u.conn.SetReadDeadline(time.Now().Add(timeout))
+}
+
+func (u *upstream) handshake(c *client, origin lb.Origin, s start) error {
+	u.setTimeout(c.config.StepTimeout)
 	if s.relayed {
-		patience = min(patience, handshakeTimeout)
+		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
+		defer u.setTimeout(c.config.StepTimeout)
 	}
-	if err := reached.SetReadDeadline(time.Now().Add(patience)); err != nil {
-		return nil, fmt.Errorf("reach origin: %w", err)
-	}
-	up = &upstream{conn: reached, stop: stop}
-	rw := reached.BeforeMessages()
-	if c.server.config.SendProxy(origin) {
-		header := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.addr), conn.RemoteAddr())
-		if _, err := header.WriteTo(rw); err != nil {
-			return nil, handshakeError{fmt.Errorf("tell origin the client's address: %w", err)}
+	if send := c.config.SendProxy; send != nil && send(origin) {
+		header := proxyproto.HeaderProxyFromAddrs(2, net.TCPAddrFromAddrPort(c.addr), u.conn.RemoteAddr())
+		if _, err := header.WriteTo(u.conn); err != nil {
+			return handshakeError{fmt.Errorf("send PROXY header: %w", err)}
 		}
 	}
-	if c.server.config.TellClient(origin) {
-		if _, err := rw.Write(appendClientAddress(nil, c.addr.Addr())); err != nil {
-			return nil, handshakeError{fmt.Errorf("tell origin the client's address: %w", err)}
-		}
+	if send := c.config.TellClient; send != nil && send(origin) {
+		_, _ = u.conn.Write(appendClientAddress(nil, c.addr.Addr()))
 	}
-	if err := wire.Connect(rw); err != nil {
-		return nil, handshakeError{fmt.Errorf("handshake with origin: %w", unexpected(err))}
+	if err := wire.Connect(u.conn); err != nil {
+		return handshakeError{fmt.Errorf("handshake with origin: %w", unexpected(err))}
 	}
-	if s.relayed {
-		if err := reached.SetReadDeadline(time.Now().Add(c.server.config.StepTimeout)); err != nil {
-			return nil, fmt.Errorf("reach origin: %w", err)
-		}
-	}
-	if err := up.connect(c); err != nil {
-		return nil, fmt.Errorf("connect at origin: %w", err)
-	}
-	if err := up.begin(c, s); err != nil {
-		return nil, fmt.Errorf("%s at origin: %w", s.command.Name, err)
-	}
-	return up, nil
+	return nil
 }
 
 // unexpected keeps the end of an origin's connection from being taken for that
@@ -208,69 +184,50 @@ func unexpected(err error) error {
 	return err
 }
 
-// connect says the client's own connect, with the hop mark, and again what the client said
-// between it and publish or play, the creation of its stream among that: all in one go,
-// since nothing needs an answer first.
-func (u *upstream) connect(c *client) error {
-	command, object := c.connect, c.connectObject()
+// replay sends the client's connect, with the hop mark, and its prelude in one write. Once the
+// origin has accepted them it sends the client's chunk settings, then publish or play.
+func (u *upstream) replay(c *client, s start) error {
+	connect, object := c.connect, c.connectObject()
 	object.Props = slices.Clone(object.Props)
-	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.server.config.NodeID))
-	command.Object = object
-	if err := u.conn.Announce(false); err != nil {
-		return err
+	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.config.NodeID))
+	connect.Object = object
+	u.conn.AnnounceClient()
+	u.conn.QueueCommand(connect)
+	if err := u.await(connect.Transaction, u.queuePrelude(c)); err != nil {
+		return fmt.Errorf("connect at origin: %w", err)
 	}
-	if err := u.conn.WriteCommand(command, wire.CSIDCommand); err != nil {
-		return err
-	}
-	prelude, creates := c.sayAgain()
-	for i, s := range prelude {
-		if i != creates {
-			u.unanswered = append(u.unanswered, s.command.Transaction)
-		}
-		if err := u.conn.WriteMessage(s.message); err != nil {
-			return err
-		}
-	}
-	if creates < 0 {
-		return u.await(command.Transaction, nil)
-	}
-	return u.await(command.Transaction, &prelude[creates].command.Transaction)
-}
 
-// begin says publish or play, and before that how the client's chunks are made.
-func (u *upstream) begin(c *client, s start) error {
 	first := *s.message
-	if u.streamID != 0 && first.StreamID != 0 { // some encoders publish on the connection itself
+	if u.streamID != 0 && first.StreamID != 0 { // some encoders publish on stream 0
 		first.StreamID = u.streamID
 	}
-	if c.conn != nil { // there is none for a pull
-		if _, err := u.conn.Expect(c.conn); err != nil {
-			return err
-		}
+	if c.conn != nil { // a pull has no client connection
+		u.conn.Expect(c.conn)
 	}
-	return u.conn.Send(&first)
+	if err := u.conn.Send(&first); err != nil {
+		return fmt.Errorf("%s at origin: %w", s.command.Name, err)
+	}
+	return nil
 }
 
-// sayAgain returns the prelude and the place of createStream in it, -1 when the
-// client said none. Its transaction is its own, so that its answer can be told.
-func (c *client) sayAgain() (prelude []said, creates int) {
-	prelude = slices.Clone(c.prelude)
-	creates = slices.IndexFunc(prelude, said.creates)
-	if creates < 0 {
-		return prelude, creates
-	}
-	same := 0
-	create := &prelude[creates]
-	for _, s := range prelude {
-		if s.command.Transaction == create.command.Transaction {
-			same++
+// queuePrelude returns the transaction of createStream, or nil if the client sent none.
+func (u *upstream) queuePrelude(c *client) (create *float64) {
+	for _, s := range c.prelude {
+		if !s.creates() {
+			u.unanswered = append(u.unanswered, s.command.Transaction)
 		}
 	}
-	if same > 1 {
-		create.command.Transaction = c.highest + 1
-		create.message = create.command.Message(create.message.CSID)
+	for _, s := range c.prelude {
+		if s.creates() {
+			if slices.Contains(u.unanswered, s.command.Transaction) { // its reply must be recognizable
+				s.command.Transaction = c.highest + 1
+				s.message = s.command.Message(s.message.CSID)
+			}
+			create = new(s.command.Transaction)
+		}
+		u.conn.Queue(s.message)
 	}
-	return prelude, creates
+	return create
 }
 
 // streamOf reads the answer to createStream; ok is false when it is a refusal.
@@ -302,7 +259,7 @@ func (u *upstream) await(connect float64, create *float64) error {
 			}
 			u.streamID, create = id, nil
 			continue
-		case u.forget(answer.Transaction):
+		case u.unanswered.remove(answer.Transaction):
 			continue
 		default:
 			connected = true // some origins say 1 whatever the client said
@@ -330,12 +287,14 @@ func (u *upstream) answer() (wire.Command, error) {
 // isAnswer tells the commands that answer one.
 func isAnswer(name string) bool { return name == "_result" || name == "_error" }
 
-// forget reports whether an answer belongs to what this peer has answered.
-func (u *upstream) forget(transaction float64) bool {
-	i := slices.Index(u.unanswered, transaction)
-	if i < 0 {
-		return false
+// transactions are the IDs of commands that await a reply.
+type transactions []float64
+
+// remove reports whether id was in the list.
+func (t *transactions) remove(id float64) bool {
+	i := slices.Index(*t, id)
+	if i >= 0 {
+		*t = slices.Delete(*t, i, i+1)
 	}
-	u.unanswered = slices.Delete(u.unanswered, i, i+1)
-	return true
+	return i >= 0
 }

@@ -12,21 +12,20 @@ import (
 // watch has the edge serve a player. It returns when that goes on by itself, or when the
 // player has been told why not.
 func (c *client) watch(ctx context.Context, session proxy.Session, s start) {
-	watcher, err := c.server.config.Edge.Watch(ctx, edge.Ask{Stream: s.target.Stream, Client: c.addr, Query: s.target.Query, Hops: c.hops()})
+	watcher, err := c.config.Edge.Watch(ctx, edge.Ask{Stream: s.target.Stream, Client: c.addr, Query: s.target.Query, Hops: c.hops()})
 	if err != nil {
-		err = cause(ctx, err)
-		c.refuse(s, statusOf(s, err))
-		session.End(err)
+		c.fail(session, s, cause(ctx, err))
 		return
 	}
-	if err = errors.Join(c.conn.UseLargeChunks(), c.conn.Send(Beginning(s.command)...)); err != nil {
+	c.conn.UseLargeChunks()
+	if err = c.conn.Send(Beginning(s.command)...); err != nil {
 		watcher.Close()
 		session.End(nil) // the player has left
 		return
 	}
 	c.joined = true
 	play, left, conn := start{said: said{command: s.command}}, c.left, c.conn.Conn
-	ears := readCommands(c.conn)
+	onRead := playerCommands(c.conn)
 	ended := func(reason error) {
 		if errors.Is(reason, errClientLeft) {
 			reason = nil
@@ -35,30 +34,22 @@ func (c *client) watch(ctx context.Context, session proxy.Session, s start) {
 		_ = conn.Close()
 		left()
 	}
-	if _, err = ears.hear(nil); err != nil { // what came with play
+	if _, err = onRead(nil); err != nil { // what came with play
 		watcher.Close()
 		ended(err)
 		return
 	}
 	watcher.Serve(ctx, edge.Output{
-		Conn: conn, Format: Chunks{play.command.StreamID}, Heard: ears.hear, Patience: c.server.config.WriteTimeout,
+		Conn: conn, Format: Chunks{play.command.StreamID}, Heard: onRead, Patience: c.config.WriteTimeout,
 		Sent: func(n int) { session.Count(0, int64(n)) },
-		Last: func(reason error) []byte {
-			return statusMessage(play.command, statusOf(play, reason)).AppendChunks(nil)
-		},
+		Last: func(reason error) []byte { return statusOf(play, reason).AppendChunks(nil, wire.LargeChunkSize) },
 	}, ended)
 }
 
-// ears hear what a player says while it plays: that it is done.
-type ears struct {
-	follower wire.Follower
-	held     []byte // the beginning of a command
-}
-
-// readCommands takes over what is read from a connection.
-func readCommands(conn *wire.Conn) *ears {
-	e := &ears{}
-	e.follower, e.held = conn.Follow(func(m *wire.Message) (pass bool, err error) {
+// playerCommands takes over reading from conn. The function it returns parses the player's
+// bytes, and fails when the player is done.
+func playerCommands(conn *wire.Conn) func(b []byte) (reply []byte, err error) {
+	follower, held := conn.Follow(func(m *wire.Message) (pass bool, err error) {
 		switch wire.CommandName(m) {
 		case "deleteStream", "closeStream":
 			return true, errClientLeft
@@ -68,14 +59,12 @@ func readCommands(conn *wire.Conn) *ears {
 			return true, nil
 		}
 	})
-	return e
-}
-
-func (e *ears) hear(b []byte) (answer []byte, err error) {
-	b = append(e.held, b...)
-	done, err := e.follower.Follow(b)
-	if e.held = append([]byte(nil), b[done:]...); err == nil && len(e.held) > wire.MaxCommand {
-		err = wire.ErrCommandSize
+	return func(b []byte) ([]byte, error) {
+		b = append(held, b...)
+		done, err := follower.Follow(b)
+		if held = append([]byte(nil), b[done:]...); err == nil && len(held) > wire.MaxCommand {
+			err = wire.ErrCommandSize
+		}
+		return nil, err
 	}
-	return nil, err
 }

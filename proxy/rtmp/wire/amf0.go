@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -44,10 +46,6 @@ const (
 type (
 	// Undefined is AMF0's undefined.
 	Undefined struct{}
-	// Unsupported stands for what a peer could not put into AMF0.
-	Unsupported struct{}
-	// Reference is an object that came before, by its number in the message.
-	Reference uint16
 	// Property is one named value of an object.
 	Property struct {
 		Name  string
@@ -62,15 +60,8 @@ type (
 	ECMAArray []Property
 	// StrictArray is a list without names.
 	StrictArray []any
-	// Date is milliseconds since 1970 with a time zone that nobody uses.
-	Date struct {
-		Millis float64
-		Zone   int16
-	}
-	// XML is an XML document, kept as text.
-	XML string
-	// Raw is the rest of a message that switched to AMF3: it is passed on as it
-	// came, since AMF3 cannot be skipped without reading all of it.
+	// Raw is an encoded value that a relay only passes on, such as a date or XML. After a switch
+	// to AMF3 it is the rest of the message, since AMF3 cannot be skipped without parsing it.
 	Raw []byte
 )
 
@@ -101,182 +92,113 @@ func (o *Object) Set(name string, value any) {
 	o.Props = append(o.Props, Property{name, value})
 }
 
-// DecodeAMF0 reads all values in b. It copies what it keeps and allocates no
-// more than a small multiple of len(b).
+// DecodeAMF0 decodes all values in b. The result does not alias b, and its size is a small
+// multiple of len(b).
 func DecodeAMF0(b []byte) ([]any, error) {
-	r := amfReader{b: b, all: string(b)}
-	var few [8]any // as most have, so that the list is made once
-	values := few[:0]
+	r := amfReader{b: b}
+	values := make([]any, 0, 5) // fits most commands
 	for len(r.b) > 0 {
-		v, err := r.value(0)
-		if err != nil {
-			return nil, err
-		}
-		values = append(values, v)
+		values = append(values, r.value(0))
 	}
-	return slices.Clone(values), nil
+	if r.err != nil {
+		return nil, r.err
+	}
+	return values, nil
 }
 
-// amfReader reads values from b, the end of all. Texts are parts of that.
+// amfReader keeps its first error. After an error it has no input left and returns zero values.
 type amfReader struct {
 	b   []byte
-	all string
+	err error
 }
 
-func (r *amfReader) take(n int) ([]byte, error) {
-	if n < 0 || n > len(r.b) {
-		return nil, ErrAMFShort
+func (r *amfReader) fail(err error) { r.b, r.err = nil, cmp.Or(r.err, err) }
+
+func (r *amfReader) take(n uint64) []byte {
+	if n > uint64(len(r.b)) {
+		r.fail(ErrAMFShort)
+		return nil
 	}
 	head := r.b[:n]
 	r.b = r.b[n:]
-	return head, nil
+	return head
 }
 
-func (r *amfReader) number() (float64, error) {
-	b, err := r.take(8)
-	if err != nil {
-		return 0, err
+// uint reads a big-endian integer of size bytes.
+func (r *amfReader) uint(size uint64) (n uint64) {
+	for _, b := range r.take(size) {
+		n = n<<8 | uint64(b)
 	}
-	return math.Float64frombits(binary.BigEndian.Uint64(b)), nil
+	return n
 }
 
-func (r *amfReader) length(size int) (int, error) {
-	b, err := r.take(size)
-	if err != nil {
-		return 0, err
-	}
-	if size == 2 {
-		return int(binary.BigEndian.Uint16(b)), nil
-	}
-	return int(binary.BigEndian.Uint32(b)), nil
-}
+// text reads a string whose length prefix has size bytes.
+func (r *amfReader) text(size uint64) string { return string(r.take(r.uint(size))) }
 
-// counted returns the bytes that follow their own number, which has size bytes.
-func (r *amfReader) counted(size int) ([]byte, error) {
-	n, err := r.length(size)
-	if err != nil {
-		return nil, err
-	}
-	return r.take(n)
-}
-
-func (r *amfReader) text(size int) (string, error) {
-	b, err := r.counted(size)
-	if err != nil {
-		return "", err
-	}
-	end := len(r.all) - len(r.b)
-	return r.all[end-len(b) : end], nil
-}
-
-func (r *amfReader) value(depth int) (any, error) {
+func (r *amfReader) value(depth int) any {
 	if depth > maxDepth {
-		return nil, ErrAMFDepth
+		r.fail(ErrAMFDepth)
+		return nil
 	}
-	marker, err := r.take(1)
-	if err != nil {
-		return nil, err
-	}
-	switch marker[0] {
+	encoded := r.b
+	switch marker := r.uint(1); marker {
 	case markerNumber:
-		return r.number()
+		return math.Float64frombits(r.uint(8))
 	case markerBoolean:
-		b, err := r.take(1)
-		return err == nil && b[0] != 0, err
+		return r.uint(1) != 0
 	case markerString:
 		return r.text(2)
 	case markerLongString:
 		return r.text(4)
-	case markerXML:
-		s, err := r.text(4)
-		return XML(s), err
 	case markerNull:
-		return nil, nil //nolint:nilnil // null is a value
+		return nil
 	case markerUndefined:
-		return Undefined{}, nil
-	case markerUnsupported:
-		return Unsupported{}, nil
-	case markerReference:
-		n, err := r.length(2)
-		return Reference(n), err
-	case markerAVMPlus:
-		rest := Raw(append([]byte{markerAVMPlus}, r.b...))
-		r.b = nil
-		return rest, nil
-	default:
-		return r.compound(marker[0], depth)
-	}
-}
-
-func (r *amfReader) compound(marker byte, depth int) (any, error) {
-	switch marker {
+		return Undefined{}
 	case markerObject:
-		props, err := r.properties(depth)
-		return Object{Props: props}, err
+		return Object{Props: r.properties(depth)}
 	case markerTypedObject:
-		class, err := r.text(2)
-		if err != nil {
-			return nil, err
-		}
-		props, err := r.properties(depth)
-		return Object{Class: class, Props: props}, err
+		return Object{Class: r.text(2), Props: r.properties(depth)}
 	case markerECMAArray:
-		if _, err := r.length(4); err != nil { // a hint that many get wrong
-			return nil, err
-		}
-		props, err := r.properties(depth)
-		return ECMAArray(props), err
+		r.take(4) // the count, which many encoders get wrong
+		return ECMAArray(r.properties(depth))
 	case markerStrictArray:
 		return r.strictArray(depth)
-	case markerDate:
-		millis, err := r.number()
-		if err != nil {
-			return nil, err
-		}
-		zone, err := r.length(2)
-		return Date{millis, int16(uint16(zone))}, err
 	default:
-		return nil, fmt.Errorf("%w: 0x%02x", ErrAMFMarker, marker)
+		r.skip(marker)
+		return Raw(slices.Clone(encoded[:len(encoded)-len(r.b)]))
 	}
 }
 
-func (r *amfReader) properties(depth int) ([]Property, error) {
-	var few [16]Property // see DecodeAMF0
-	props := few[:0]
-	for {
-		name, err := r.text(2)
-		if err != nil {
-			return nil, err
-		}
-		if name == "" && len(r.b) > 0 && r.b[0] == markerObjectEnd {
-			r.b = r.b[1:]
-			return slices.Clone(props), nil
-		}
-		v, err := r.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
-		props = append(props, Property{name, v})
+func (r *amfReader) skip(marker uint64) {
+	switch marker {
+	case markerUnsupported:
+	case markerReference:
+		r.take(2)
+	case markerDate:
+		r.take(8 + 2) // milliseconds and time zone
+	case markerXML:
+		r.take(r.uint(4))
+	case markerAVMPlus:
+		r.b = nil
+	default:
+		r.fail(fmt.Errorf("%w: 0x%02x", ErrAMFMarker, marker))
 	}
 }
 
-func (r *amfReader) strictArray(depth int) (StrictArray, error) {
-	n, err := r.length(4)
-	if err != nil {
-		return nil, err
+func (r *amfReader) properties(depth int) []Property {
+	props := make([]Property, 0, 16) // on the stack, so that the result is allocated once
+	for r.err == nil && !bytes.HasPrefix(r.b, []byte{0, 0, markerObjectEnd}) {
+		props = append(props, Property{r.text(2), r.value(depth + 1)})
 	}
-	if n > len(r.b) {
-		return nil, ErrAMFShort // each value takes a byte at least
+	r.take(3)
+	return slices.Clone(props)
+}
+
+func (r *amfReader) strictArray(depth int) (list StrictArray) {
+	for n := r.uint(4); n > 0 && r.err == nil; n-- {
+		list = append(list, r.value(depth+1))
 	}
-	var list StrictArray
-	for range n {
-		v, err := r.value(depth + 1)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, v)
-	}
-	return list, nil
+	return list
 }
 
 // AppendAMF0 appends values to b. It takes the types that [DecodeAMF0] returns,
@@ -294,8 +216,6 @@ func appendValue(b []byte, v any) []byte {
 		return append(b, markerNull)
 	case float64:
 		return binary.BigEndian.AppendUint64(append(b, markerNumber), math.Float64bits(v))
-	case int:
-		return appendValue(b, float64(v))
 	case bool:
 		if v {
 			return append(b, markerBoolean, 1)
@@ -303,11 +223,10 @@ func appendValue(b []byte, v any) []byte {
 		return append(b, markerBoolean, 0)
 	case string:
 		if len(v) > math.MaxUint16 {
-			return appendLong(append(b, markerLongString), v)
+			b = binary.BigEndian.AppendUint32(append(b, markerLongString), uint32(len(v)))
+			return append(b, v...)
 		}
 		return appendText(append(b, markerString), v)
-	case XML:
-		return appendLong(append(b, markerXML), string(v))
 	case Object:
 		if v.Class != "" {
 			return appendProperties(appendText(append(b, markerTypedObject), v.Class), v.Props)
@@ -318,15 +237,8 @@ func appendValue(b []byte, v any) []byte {
 	case StrictArray:
 		b = binary.BigEndian.AppendUint32(append(b, markerStrictArray), uint32(len(v)))
 		return AppendAMF0(b, v...)
-	case Date:
-		b = binary.BigEndian.AppendUint64(append(b, markerDate), math.Float64bits(v.Millis))
-		return binary.BigEndian.AppendUint16(b, uint16(v.Zone))
 	case Raw:
 		return append(b, v...)
-	case Reference:
-		return binary.BigEndian.AppendUint16(append(b, markerReference), uint16(v))
-	case Unsupported:
-		return append(b, markerUnsupported)
 	default:
 		return append(b, markerUndefined)
 	}
@@ -335,10 +247,6 @@ func appendValue(b []byte, v any) []byte {
 func appendText(b []byte, s string) []byte {
 	s = s[:min(len(s), math.MaxUint16)]
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(s))), s...)
-}
-
-func appendLong(b []byte, s string) []byte {
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(s))), s...)
 }
 
 func appendProperties(b []byte, props []Property) []byte {

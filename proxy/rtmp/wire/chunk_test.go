@@ -149,19 +149,11 @@ func TestChunksAgreeWithAnotherImplementation(t *testing.T) {
 			CSID: uint32(3 + i%60), Type: wire.TypeVideo, StreamID: 1, Timestamp: uint32(i * 0x51eb851), Body: bytes.Repeat([]byte{byte(i)}, i*i),
 		})
 	}
-	var ours bytes.Buffer
-	out := bufio.NewWriter(&ours)
-	w := wire.NewWriter(out)
-	for i := range sent {
-		if err := w.Write(&sent[i]); err != nil {
-			t.Fatal(err)
-		}
-	}
-	_ = w.Flush()
+	ours := bytes.NewReader(encode(sent))
 	var theirs bytes.Buffer
 	counted := bytecounter.NewReadWriter(&theirs)
 	writer := rawmessage.NewWriter(counted, counted.Writer, false)
-	reader := rawmessage.NewReader(&ours, bytecounter.NewReader(&ours), nil)
+	reader := rawmessage.NewReader(ours, bytecounter.NewReader(ours), nil)
 	for i, want := range sent {
 		m, err := reader.Read()
 		if err != nil {

@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Errors of [ParseCommand].
@@ -39,22 +40,17 @@ func commandBody(m *Message) (body []byte, ok bool) {
 	}
 }
 
-// CommandName returns the name of a command without reading the rest of it,
-// empty when the message is no command or names none.
+// CommandName returns a command's name without decoding the rest, or "" if there is none.
 func CommandName(m *Message) string {
 	body, _ := commandBody(m)
-	if len(body) == 0 {
+	switch r := (amfReader{b: body}); r.uint(1) {
+	case markerString:
+		return r.text(2)
+	case markerLongString:
+		return r.text(4)
+	default:
 		return ""
 	}
-	r := amfReader{b: body[1:]}
-	var name []byte
-	switch body[0] {
-	case markerString:
-		name, _ = r.counted(2)
-	case markerLongString:
-		name, _ = r.counted(4)
-	}
-	return string(name)
 }
 
 // ParseCommand decodes a command message (RTMP 1.0 section 7.1.1). Errors are
@@ -74,64 +70,58 @@ func ParseCommand(m *Message) (Command, error) {
 	if len(values) == 0 {
 		return Command{}, fmt.Errorf("read command: %w", ErrAMFShort)
 	}
-	c := Command{StreamID: m.StreamID, AMF3: m.Type == TypeCommandAMF3}
-	c.Name, _ = values[0].(string)
-	if len(values) > 1 {
-		c.Transaction, _ = values[1].(float64)
-	}
-	if len(values) > 2 {
-		c.Object = values[2]
-	}
-	if len(values) > 3 {
-		c.Args = values[3:]
-	}
-	return c, nil
+	return Command{
+		Name: valueAt[string](values, 0), Transaction: valueAt[float64](values, 1), Object: valueAt[any](values, 2),
+		Args: values[min(3, len(values)):], StreamID: m.StreamID, AMF3: m.Type == TypeCommandAMF3,
+	}, nil
 }
 
-// Text returns argument i as a string, empty when it is none.
-func (c Command) Text(i int) string {
-	if i < len(c.Args) {
-		s, _ := c.Args[i].(string)
-		return s
+// valueAt returns values[i], or the zero value if that is missing or not a T.
+func valueAt[T any](values []any, i int) (value T) {
+	if i < len(values) {
+		value, _ = values[i].(T)
 	}
-	return ""
+	return value
 }
 
-// Number returns argument i as a number, zero when it is none.
-func (c Command) Number(i int) float64 {
-	if i < len(c.Args) {
-		n, _ := c.Args[i].(float64)
-		return n
-	}
-	return 0
-}
+// Text returns argument i if it is a string.
+func (c Command) Text(i int) string { return valueAt[string](c.Args, i) }
 
-// Info returns argument i as an object, empty when it is none.
+// Number returns argument i if it is a number.
+func (c Command) Number(i int) float64 { return valueAt[float64](c.Args, i) }
+
+// Info returns argument i if it is an object or an ECMA array.
 func (c Command) Info(i int) Object {
-	if i < len(c.Args) {
-		switch v := c.Args[i].(type) {
-		case Object:
-			return v
-		case ECMAArray:
-			return Object{Props: v}
-		}
+	if props := valueAt[ECMAArray](c.Args, i); props != nil {
+		return Object{Props: props}
 	}
-	return Object{}
+	return valueAt[Object](c.Args, i)
 }
 
 // Message encodes the command for a chunk stream.
-func (c Command) Message(csid uint32) *Message {
-	const usual = 256 // bytes: most bodies are made once
-	m := c.message(csid, make([]byte, 0, usual))
-	return &m
+func (c Command) Message(csid uint32) *Message { return new(c.encode(csid, nil)) }
+
+func (c Command) encode(csid uint32, buf []byte) Message {
+	m := Message{Type: TypeCommand, CSID: csid, StreamID: c.StreamID, Body: slices.Grow(buf, 256)} // fits most commands
+	if c.AMF3 {
+		m.Type, m.Body = TypeCommandAMF3, append(m.Body, 0)
+	}
+	m.Body = AppendAMF0(AppendAMF0(m.Body, c.Name, c.Transaction, c.Object), c.Args...)
+	return m
 }
 
-// message encodes the command into b.
-func (c Command) message(csid uint32, b []byte) Message {
-	m := Message{Type: TypeCommand, CSID: csid, StreamID: c.StreamID}
-	if c.AMF3 {
-		m.Type, b = TypeCommandAMF3, append(b, 0)
-	}
-	m.Body = AppendAMF0(AppendAMF0(b, c.Name, c.Transaction, c.Object), c.Args...)
-	return m
+// Result returns the successful reply to the command.
+func (c Command) Result(value any) Command {
+	return Command{Name: "_result", Transaction: c.Transaction, Args: []any{value}, AMF3: c.AMF3}
+}
+
+// Status returns an onStatus message on the command's stream.
+func (c Command) Status(level, code, description string) *Message {
+	info := StatusInfo(level, code, description)
+	return Command{Name: "onStatus", StreamID: c.StreamID, Args: []any{info}, AMF3: c.AMF3}.Message(CSIDStatus)
+}
+
+// StatusInfo returns the info object of a status (RTMP 1.0 section 7.2.2).
+func StatusInfo(level, code, description string) Object {
+	return Object{Props: []Property{{"level", level}, {"code", code}, {"description", description}}}
 }

@@ -5,156 +5,98 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
 )
 
-// The message types (RTMP 1.0 sections 5.4 and 7.1).
+// Sizes in bytes.
 const (
-	TypeSetChunkSize  = 1
-	TypeAbort         = 2
-	TypeAck           = 3
-	TypeUserControl   = 4
-	TypeWindowAckSize = 5
-	TypePeerBandwidth = 6
-	TypeAudio         = 8
-	TypeVideo         = 9
-	TypeDataAMF3      = 15
-	TypeCommandAMF3   = 17
-	TypeData          = 18
-	TypeCommand       = 20
-	TypeAggregate     = 22
+	LargeChunkSize  = 60000    // holds most frames; smaller chunks only add headers over TCP
+	answerChunkSize = 512      // holds any reply to a command: go-oryx-lib cannot read split messages
+	windowSize      = 2500000  // between acknowledgements, as in SRS and Flash servers
+	bufferSize      = 4 << 10  // holds the handshake; large reads bypass it
+	maxWrite        = 64 << 10 // for one write timeout; a larger write buffer is freed after use
 )
 
-// The user control events (RTMP 1.0 section 7.1.7).
-const (
-	EventStreamBegin = 0
-	EventStreamEOF   = 1
-	EventPing        = 6
-	EventPong        = 7
-
-	// EventLastOfStream is the last of the events, from 0 on, that are about a
-	// message stream: begin, EOF, dry, set buffer length, is recorded.
-	EventLastOfStream = 4
-)
-
-// Chunk streams that this side writes on.
-const (
-	CSIDControl = 2
-	CSIDCommand = 3
-	CSIDStatus  = 5
-	CSIDAudio   = 6
-	CSIDVideo   = 7
-	CSIDAside   = 63 // between the chunks of another, who has said nothing on it
-)
-
-// Sizes that this side announces. One chunk holds most frames: a smaller size
-// costs a header every so often and gains nothing over TCP.
-const (
-	chunkSize  = 60000   // bytes
-	windowSize = 2500000 // bytes between acknowledgements, as SRS and flash servers ask
-	bufferSize = 4 << 10 // bytes: the handshake, or a frame's first chunk header; the rest of a frame bypasses it
-)
-
-// answerChunkSize holds each answer of a server to a command, in bytes: go-oryx-lib cannot
-// read a message of several chunks.
-const answerChunkSize = 512
-
-// Conn is an RTMP connection after its handshake. One goroutine may read and
-// any number may write. Chunk sizes, acknowledgements and pings are dealt with
-// in ReadMessage.
+// Conn is an RTMP connection. One goroutine may read and any number may write. Writes are
+// buffered until Flush, or until a read has to wait.
 type Conn struct {
 	net.Conn
+	*buffers // nil after Follow
 
-	reader    *Reader
-	onWait    func() error
-	ackWindow uint64
-	acked     uint64
-
-	control     Message // the last that was about the connection; see Expect
-	controlBody [maxControl]byte
+	onWait           func() error
+	ackWindow, acked uint64
+	lastControl      Message // see Expect
 
 	deadline sync.Mutex // guards stop
-	stop     time.Time  // when reading ends for good; zero: never
+	stop     time.Time  // see StopReading
 
-	writing sync.Mutex // guards what follows
-	writer  *Writer
-	window  uint64 // that this side has announced
-	server  bool   // the other side is a client
+	writing      sync.Mutex // guards what follows
+	writeTimeout time.Duration
+	writeErr     error // final, since a part of a chunk may have gone out
+	chunkSize    int
+	window       uint64 // announced by this side
+	server       bool
 }
 
-// Those of connections whose chunks are followed by now: each session needs two of both,
-// for its first moments.
-var (
-	readers = sync.Pool{New: func() any { return NewReader(bufio.NewReaderSize(nil, bufferSize)) }} //nolint:gochecknoglobals // see above
-	writers = sync.Pool{New: func() any { return NewWriter(bufio.NewWriterSize(nil, bufferSize)) }} //nolint:gochecknoglobals // see above
-)
-
-// NewConn returns a connection. Each write to the network may take
-// writeTimeout; 0: for ever. Of a connection that embeds a TCP connection, give
-// the outer one.
+// NewConn wraps a connection. writeTimeout bounds each write to the network; 0: no limit.
 func NewConn(conn net.Conn, writeTimeout time.Duration) *Conn {
-	c := &Conn{Conn: conn}
+	c := &Conn{Conn: conn, writeTimeout: writeTimeout, chunkSize: defaultChunkSize}
 	c.onWait = c.Flush
-	c.reader, _ = readers.Get().(*Reader)
-	c.reader.reuse(source{c})
-	c.writer, _ = writers.Get().(*Writer)
-	c.writer.reuse(sink{conn, writeTimeout})
+	c.buffers, _ = bufferPool.Get().(*buffers)
+	c.reader.r.Reset(source{c})
 	return c
 }
 
-// release gives reader and writer back. The connection can only be closed then.
-func (c *Conn) release() {
-	c.reader.reuse(nil)
-	readers.Put(c.reader)
-	c.writer.reuse(nil)
-	writers.Put(c.writer)
-	c.reader, c.writer = nil, nil
+// buffers are needed only until [Conn.Follow]. Pooling them halves the garbage of a new session,
+// which would otherwise fragment the heap around the little that the session retains.
+type buffers struct {
+	reader *Reader
+
+	// Guarded by Conn.writing.
+	out, command []byte
+	written      map[uint32]heading // the last header on each chunk stream
 }
 
-// BeforeMessages returns the connection as the handshake needs it. What is written
-// there is buffered as messages are.
-func (c *Conn) BeforeMessages() io.ReadWriter {
-	return struct {
-		io.Reader
-		io.Writer
-	}{c.reader.r, c.writer.w}
+var bufferPool = sync.Pool{New: func() any { //nolint:gochecknoglobals // a pool
+	return &buffers{reader: NewReader(bufio.NewReaderSize(nil, bufferSize)), written: make(map[uint32]heading)}
+}}
+
+func (c *Conn) releaseBuffers() {
+	c.reader.r.Reset(nil)
+	streams := c.reader.chunks.streams
+	clear(streams)
+	*c.reader = *NewReader(c.reader.r)
+	c.reader.chunks.streams, c.out = streams[:0], c.out[:0]
+	clear(c.written)
+	bufferPool.Put(c.buffers)
+	c.buffers = nil
 }
 
-// source reads the network and says so before.
+// source calls onWait before each read from the network.
 type source struct{ conn *Conn }
 
 func (s source) Read(b []byte) (int, error) {
-	if s.conn.onWait != nil {
-		if err := s.conn.onWait(); err != nil {
-			return 0, err
-		}
+	if err := s.conn.onWait(); err != nil {
+		return 0, err
 	}
 	return s.conn.Conn.Read(b)
 }
 
-// sink writes to the network with a deadline.
-type sink struct {
-	conn    net.Conn
-	timeout time.Duration
+// Peek waits for the next n bytes without consuming them.
+func (c *Conn) Peek(n int) ([]byte, error) { return c.reader.r.Peek(n) }
+
+// Read reads raw bytes, for the handshake.
+func (c *Conn) Read(b []byte) (int, error) { return c.reader.r.Read(b) }
+
+// Write buffers raw bytes, for the handshake. It never fails.
+func (c *Conn) Write(b []byte) (int, error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.out = append(c.out, b...)
+	return len(b), nil
 }
-
-func (s sink) Write(b []byte) (int, error) {
-	if s.timeout > 0 {
-		if err := s.conn.SetWriteDeadline(time.Now().Add(s.timeout)); err != nil {
-			return 0, err
-		}
-	}
-	return s.conn.Write(b)
-}
-
-// Read does not exist on an RTMP connection: see ReadMessage.
-func (c *Conn) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
-
-// Write does not exist on an RTMP connection: see WriteMessage.
-func (c *Conn) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
 // OnWait has f called whenever reading is about to wait for the network, instead of
 // Flush. Its error ends the read. Call it while nobody reads.
@@ -193,28 +135,22 @@ func (c *Conn) SetDeadline(t time.Time) error {
 // connection its next use tells.
 func (c *Conn) Await(patience time.Duration) {
 	if c.SetReadDeadline(time.Now().Add(patience)) == nil {
-		_, _ = c.reader.r.Peek(1)
+		_, _ = c.Peek(1)
 		_ = c.SetReadDeadline(time.Time{})
 	}
 }
 
-// Buffered returns how many bytes can be read without waiting.
-func (c *Conn) Buffered() int { return c.reader.Buffered() }
-
 // ReplyError means that what a peer is owed for its messages could not be sent.
-type ReplyError struct{ err error }
-
-// Error returns the text of the failed write.
-func (e ReplyError) Error() string { return "reply: " + e.err.Error() }
+type ReplyError struct{ error }
 
 // Unwrap returns the failed write's error.
-func (e ReplyError) Unwrap() error { return e.err }
+func (e ReplyError) Unwrap() error { return e.error }
 
 // Reply sends what the peer is owed for a message. Its error, a [ReplyError],
 // is not taken for one of reading.
 func (c *Conn) Reply(m *Message) error {
 	if err := c.Send(m); err != nil {
-		return ReplyError{err}
+		return ReplyError{fmt.Errorf("reply: %w", err)}
 	}
 	return nil
 }
@@ -246,7 +182,7 @@ func (c *Conn) ReadMessage() (*Message, error) {
 // obey deals with a message about the connection and reports whether it was one.
 func (c *Conn) obey(m *Message) (own bool, err error) {
 	if len(m.Body) < 4 {
-		return m.Type <= TypePeerBandwidth && m.Type != TypeUserControl, nil
+		return m.isControl() && m.Type != TypeUserControl, nil
 	}
 	value := binary.BigEndian.Uint32(m.Body)
 	switch m.Type {
@@ -273,7 +209,7 @@ func (c *Conn) obey(m *Message) (own bool, err error) {
 
 // acknowledge reports the bytes read, twice a window so that no peer waits.
 func (c *Conn) acknowledge() error {
-	total := c.reader.Total()
+	total := c.reader.total
 	if c.ackWindow == 0 || total-c.acked < max(c.ackWindow/2, 4096) {
 		return nil
 	}
@@ -281,75 +217,76 @@ func (c *Conn) acknowledge() error {
 	return c.Reply(controlMessage(TypeAck, uint32(total)))
 }
 
-// WriteMessage buffers messages. Flush sends them, or ReadMessage before it waits.
-func (c *Conn) WriteMessage(messages ...*Message) error {
+// Queue buffers messages.
+func (c *Conn) Queue(messages ...*Message) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.write(messages)
-}
-
-// WriteCommand is WriteMessage of a command.
-func (c *Conn) WriteCommand(command Command, csid uint32) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	m := command.message(csid, c.writer.command[:0])
-	c.writer.command = m.Body
-	return c.write([]*Message{&m})
-}
-
-func (c *Conn) write(messages []*Message) error {
 	for _, m := range messages {
-		if err := c.writer.Write(m); err != nil {
-			return fmt.Errorf("write message: %w", err)
-		}
+		c.queue(m)
 	}
-	return nil
 }
 
-// Flush sends what is buffered.
+func (c *Conn) queue(m *Message) {
+	c.written[m.CSID] = headingOf(m, len(m.Body))
+	c.out = m.AppendChunks(c.out, c.chunkSize)
+}
+
+// QueueCommand is Queue for a command. It encodes into a reused buffer.
+func (c *Conn) QueueCommand(command Command) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	m := command.encode(CSIDCommand, c.command[:0])
+	c.command = m.Body
+	c.queue(&m)
+}
+
+// Flush sends the buffered bytes.
 func (c *Conn) Flush() error {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.flush()
-}
-
-func (c *Conn) flush() error {
-	if err := c.writer.Flush(); err != nil {
-		return fmt.Errorf("write messages: %w", err)
+	for b := c.out; len(b) > 0 && c.writeErr == nil; {
+		if c.writeTimeout > 0 {
+			_ = c.SetWriteDeadline(time.Now().Add(c.writeTimeout)) // Write reports a closed connection
+		}
+		n, err := c.Conn.Write(b[:min(len(b), maxWrite)])
+		if b = b[n:]; err != nil {
+			c.writeErr = fmt.Errorf("write messages: %w", err)
+		}
 	}
-	return nil
+	if c.out = c.out[:0]; cap(c.out) > maxWrite {
+		c.out = nil
+	}
+	return c.writeErr
 }
 
-// Send writes messages and flushes.
+// Send queues messages and flushes.
 func (c *Conn) Send(messages ...*Message) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	if err := c.write(messages); err != nil {
-		return err
-	}
-	return c.flush()
+	c.Queue(messages...)
+	return c.Flush()
 }
 
-// Announce buffers this side's window. A server adds the bandwidth that it grants and
-// its chunk size. The chunk size is small, so that it only has to grow later;
-// see [Conn.MatchChunkSize].
-func (c *Conn) Announce(server bool) error { //nolint:revive // the two sides of a connection
+// AnnounceClient queues a client's acknowledgement window.
+func (c *Conn) AnnounceClient() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	messages := []*Message{controlMessage(TypeWindowAckSize, windowSize)}
-	if server {
-		const dynamic = 2
-		bandwidth := controlMessage(TypePeerBandwidth, windowSize)
-		bandwidth.Body = append(bandwidth.Body, dynamic)
-		messages = append(messages, bandwidth)
-	}
-	if err := c.write(messages); err != nil {
-		return err
-	}
-	c.window = windowSize
-	if server {
-		c.server = true
-		return c.resizeChunks(answerChunkSize)
-	}
-	return nil
+	c.setWindow(windowSize)
+}
+
+// AnnounceServer queues a server's window, bandwidth and chunk size. The chunk size starts
+// small, so that it only has to grow later; see [Conn.MatchChunkSize].
+func (c *Conn) AnnounceServer() {
+	const dynamicLimit = 2
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.server = true
+	c.setWindow(windowSize)
+	bandwidth := controlMessage(TypePeerBandwidth, windowSize)
+	bandwidth.Body = append(bandwidth.Body, dynamicLimit)
+	c.queue(bandwidth)
+	c.resizeChunks(answerChunkSize)
+}
+
+func (c *Conn) setWindow(size uint64) {
+	c.queue(controlMessage(TypeWindowAckSize, uint32(size)))
+	c.window = size
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -186,8 +187,8 @@ func TestChunksAreExpectedOnce(t *testing.T) {
 			command,
 		)
 	}()
-	if ok, err := out.Expect(in); !ok || err != nil {
-		t.Errorf("Expect before anything was said = %v, %v; want true", ok, err)
+	if !out.Expect(in) {
+		t.Error("Expect = false on a new connection")
 	}
 	for range 2 {
 		m, err := in.ReadMessage()
@@ -195,17 +196,15 @@ func TestChunksAreExpectedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m.Type == wire.TypeCommand {
-			if ok, _ := out.Expect(in); ok {
+			if out.Expect(in) {
 				t.Error("Expect = true for a header that the other side does not know")
 			}
 		}
-		if err := out.WriteMessage(m); err != nil {
-			t.Fatal(err)
-		}
+		out.Queue(m)
 	}
 	for range 3 {
-		if ok, err := out.Expect(in); !ok || err != nil {
-			t.Errorf("Expect = %v, %v; want true", ok, err)
+		if !out.Expect(in) {
+			t.Error("Expect = false after all messages were forwarded")
 		}
 	}
 }
@@ -218,12 +217,34 @@ func TestAwaitedBytesAreReadAhead(t *testing.T) {
 			time.AfterFunc(sent, func() { _ = b.Send(&wire.Message{Type: wire.TypeAudio, CSID: 4, Body: []byte{0xaf}}) })
 			began := time.Now()
 			a.Await(patience)
-			if waited := time.Since(began); waited != min(sent, patience) || a.Buffered() > 0 != (sent < patience) {
-				t.Errorf("sent after %s: waited %s for %d bytes", sent, waited, a.Buffered())
+			if waited := time.Since(began); waited != min(sent, patience) {
+				t.Errorf("sent after %s: waited %s", sent, waited)
 			}
-			if _, err := a.ReadMessage(); err != nil {
-				t.Errorf("sent after %s: %v", sent, err)
+			buffered := true
+			a.OnWait(func() error { buffered = false; return nil })
+			if _, err := a.ReadMessage(); err != nil || buffered != (sent < patience) {
+				t.Errorf("sent after %s: buffered %v, %v", sent, buffered, err)
 			}
 		})
 	}
+}
+
+// A slow reader gets a large message. After a stalled write, nothing may follow the broken chunk.
+func TestWriteTimeoutMeasuresProgressAndIsFinal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := pair(t, time.Second)
+		frame := &wire.Message{Type: wire.TypeVideo, CSID: 6, Body: make([]byte, 1<<20)}
+		b.OnWait(func() error { time.Sleep(10 * time.Millisecond); return nil })
+		go func() { _, _ = b.ReadMessage() }()
+		if err := a.Send(frame); err != nil {
+			t.Errorf("Send to a slow reader = %v", err)
+		}
+		if err := a.Send(frame); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("Send to a stalled reader = %v; want a timeout", err)
+		}
+		go func() { _, _ = io.Copy(io.Discard, b.Conn) }()
+		if a.Send(frame) == nil {
+			t.Error("Send succeeded after a failed write")
+		}
+	})
 }

@@ -48,8 +48,7 @@ func leadingName(m *Message) []byte {
 		skip++ // the marker
 	}
 	r := amfReader{b: m.Body[min(skip, len(m.Body)):]}
-	name, _ := r.counted(2) // an error leaves none
-	return name
+	return r.take(r.uint(2))
 }
 
 // isDisguisedInAggregate reports whether an aggregate (RTMP 1.0 section 7.1.6) has more in it

@@ -131,15 +131,10 @@ func (f *Follower) complete(held []byte) error {
 	case m.Type == TypeSetChunkSize:
 		return f.chunks.setSize(binary.BigEndian.Uint32(m.Body))
 	default:
-		f.abort(binary.BigEndian.Uint32(m.Body))
+		if aborted := f.chunks.find(binary.BigEndian.Uint32(m.Body)); aborted != nil {
+			f.release(aborted)
+		}
 		return nil
-	}
-}
-
-// abort forgets the partial message of a chunk stream.
-func (f *Follower) abort(csid uint32) {
-	if cs := f.chunks.find(csid); cs != nil {
-		f.release(cs)
 	}
 }
 
@@ -173,6 +168,6 @@ func (f *Follower) Left() int { return f.left }
 // Conn returns a connection on which messages can be said between two of the chunks.
 func (f *Follower) Conn(conn net.Conn, writeTimeout time.Duration) *Conn {
 	c := NewConn(conn, writeTimeout)
-	c.writer.SetChunkSize(f.chunks.size)
+	c.chunkSize = f.chunks.size
 	return c
 }

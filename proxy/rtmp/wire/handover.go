@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/binary"
 	"slices"
 )
 
@@ -11,32 +10,19 @@ import (
 
 // heading is what the last header on a chunk stream has said.
 type heading struct {
-	csid, streamID, timestamp uint32
-	length                    int
-	kind                      uint8
+	streamID, timestamp uint32
+	length              int
+	kind                uint8
 }
 
 // headingOf leaves out the time of what is about the connection: it means nothing.
 func headingOf(m *Message, length int) heading {
-	h := heading{csid: m.CSID, streamID: m.StreamID, timestamp: m.Timestamp, length: length, kind: m.Type}
+	h := heading{streamID: m.StreamID, timestamp: m.Timestamp, length: length, kind: m.Type}
 	if m.isControl() {
 		h.timestamp = 0
 	}
 	return h
 }
-
-// note keeps the last heading of each chunk stream.
-func (w *Writer) note(h heading) {
-	i := slices.IndexFunc(w.headings, func(before heading) bool { return before.csid == h.csid })
-	if i < 0 {
-		w.headings = append(w.headings, h)
-		return
-	}
-	w.headings[i] = h
-}
-
-// isControl reports whether the message is about the connection itself.
-func (m *Message) isControl() bool { return m.Type <= TypePeerBandwidth }
 
 // maxControl is the longest message about a connection, in bytes.
 const maxControl = 10
@@ -44,8 +30,8 @@ const maxControl = 10
 // noteControl keeps the last message that was about the connection itself.
 func (c *Conn) noteControl(m *Message) {
 	if m.isControl() && len(m.Body) <= maxControl {
-		c.control = *m
-		c.control.Body = append(c.controlBody[:0], m.Body...)
+		c.lastControl = *m
+		c.lastControl.Body = slices.Clone(m.Body)
 	}
 }
 
@@ -54,80 +40,64 @@ func (c *Conn) noteControl(m *Message) {
 // It never lowers the size towards an origin: nginx-rtmp drops the bytes that it has read
 // ahead when they do not fit the smaller buffer. Nor does it towards a client that echoes each
 // size, as ffmpeg does: the echo would reach the origin with the first media.
-func (c *Conn) MatchChunkSize(from *Conn) error {
+func (c *Conn) MatchChunkSize(from *Conn) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.resizeChunks(from.reader.chunks.size)
+	c.resizeChunks(from.reader.chunks.size)
 }
 
 // UseLargeChunks raises the chunk size to one that holds most frames. It is for connections
 // on which this side makes the chunks of the media.
-func (c *Conn) UseLargeChunks() error {
+func (c *Conn) UseLargeChunks() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	return c.resizeChunks(max(chunkSize, c.writer.chunkSize))
+	c.resizeChunks(max(LargeChunkSize, c.chunkSize))
 }
 
 // resizeChunks buffers Set Chunk Size (RTMP 1.0 section 5.4.1) where [Conn.MatchChunkSize]
 // allows it. c.writing is held.
-func (c *Conn) resizeChunks(size int) error {
+func (c *Conn) resizeChunks(size int) {
 	mayShrink := c.server && c.reader.chunks.size != answerChunkSize
-	if size == c.writer.chunkSize || size < c.writer.chunkSize && !mayShrink {
-		return nil
+	if size > c.chunkSize || size < c.chunkSize && mayShrink {
+		c.queue(controlMessage(TypeSetChunkSize, uint32(size)))
+		c.chunkSize = size
 	}
-	if err := c.write([]*Message{controlMessage(TypeSetChunkSize, uint32(size))}); err != nil {
-		return err
-	}
-	c.writer.SetChunkSize(size)
-	return nil
 }
 
-// Expect prepares the peer of c for the very chunks that the peer of from sends from
-// now on, by messages that Flush sends. ok is false when it would not understand them.
-// Whatever is read and written in between may change that: it can be asked again.
-func (c *Conn) Expect(from *Conn) (ok bool, err error) {
+// Expect queues the messages that prepare the other end of c for the unchanged chunks of from.
+// It reports whether that end will decode them correctly. Later reads and writes can change
+// the answer, so it may be called again.
+func (c *Conn) Expect(from *Conn) bool {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if err := c.resizeChunks(from.reader.chunks.size); err != nil {
-		return false, err
+	if c.resizeChunks(from.reader.chunks.size); c.chunkSize != from.reader.chunks.size {
+		return false
 	}
-	if c.writer.chunkSize != from.reader.chunks.size {
-		return false, nil
+	if from.ackWindow != 0 && from.ackWindow != c.window {
+		c.setWindow(from.ackWindow)
 	}
-	if window := from.ackWindow; window != 0 && window != c.window {
-		if err := c.write([]*Message{controlMessage(TypeWindowAckSize, uint32(window))}); err != nil {
-			return false, err
-		}
-		c.window = window
+	if m := &from.lastControl; m.Type != 0 && !c.wroteLast(m, len(m.Body)) {
+		c.queue(m) // only for its header
 	}
-	if m := &from.control; m.Type != 0 && !slices.Contains(c.writer.headings, headingOf(m, len(m.Body))) {
-		if err := c.write([]*Message{m}); err != nil { // again, for its header
-			return false, err
+	for _, cs := range from.reader.chunks.streams {
+		sameDelta := cs.message.isControl() || cs.delta == cs.message.Timestamp
+		if cs.have > 0 || cs.extended || !sameDelta || !c.wroteLast(&cs.message, cs.length) {
+			return false
 		}
 	}
-	for i := range from.reader.chunks.streams {
-		if !from.reader.chunks.streams[i].isRepeatedBy(c.writer.headings) {
-			return false, nil
-		}
-	}
-	return true, nil
+	return true
 }
 
-func controlMessage(kind uint8, value uint32) *Message {
-	return &Message{Type: kind, CSID: CSIDControl, Body: binary.BigEndian.AppendUint32(nil, value)}
-}
-
-// isRepeatedBy reports whether the next header on a chunk stream, which builds upon the
-// last, means the same to who has read these.
-func (cs *chunkStream) isRepeatedBy(headings []heading) bool {
-	steady := cs.message.isControl() || cs.delta == cs.message.Timestamp
-	return cs.have == 0 && !cs.extended && steady && slices.Contains(headings, headingOf(&cs.message, cs.length))
+// wroteLast reports whether m's header is the last one written on its chunk stream.
+func (c *Conn) wroteLast(m *Message, length int) bool {
+	last, ok := c.written[m.CSID]
+	return ok && last == headingOf(m, length)
 }
 
 // Follow ends the reading and writing of messages. It returns what follows them from
 // here on, and the bytes that were read ahead.
 func (c *Conn) Follow(look func(m *Message) (pass bool, err error)) (f Follower, ahead []byte) {
-	defer c.release()
+	defer c.releaseBuffers()
 	const media = 2 // chunk streams that are still to come: pictures and sound
 	f = Follower{chunks: c.reader.chunks, look: look}
 	f.chunks.streams = append(make([]chunkStream, 0, len(f.chunks.streams)+media), f.chunks.streams...)

@@ -2,13 +2,12 @@ package wire
 
 import (
 	"crypto/hmac"
-	crypto "crypto/rand"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
-	"math/rand/v2"
 	"sync"
 )
 
@@ -37,140 +36,108 @@ const (
 	secondDigest = 772
 )
 
-// handshake is the memory for one. It is used again: clients come by the thousand.
-type handshake struct {
-	b              [1 + 2*handshakeSize]byte // as much as a server says at once
-	player, server signer
-	random         *rand.ChaCha8
-}
-
-var handshakes = sync.Pool{New: func() any { return newHandshake() }} //nolint:gochecknoglobals // see above
-
-func newHandshake() *handshake {
-	h := &handshake{player: newSigner(playerText), server: newSigner(serverText)}
-	var seed [32]byte
-	_, _ = crypto.Read(seed[:]) // never fails
-	h.random = rand.NewChaCha8(seed)
-	return h
-}
-
-// parts returns the version, and the two that follow it.
-func (h *handshake) parts() (first *byte, one, two []byte) {
-	return &h.b[0], h.b[1 : 1+handshakeSize], h.b[1+handshakeSize:]
-}
-
-// Accept does the server's side of the handshake: complex when the client's C1
-// carries a digest, else simple. The caller sets the deadline.
+// Accept runs the server side of the handshake: the complex one if C1 has a digest, else the
+// simple one. The caller sets the deadline.
 func Accept(rw io.ReadWriter) error {
-	h, _ := handshakes.Get().(*handshake)
-	defer handshakes.Put(h)
-	c0, c2, c1 := h.parts() // C1 is where its answer will be
-	if _, err := io.ReadFull(rw, h.b[:1]); err != nil {
-		return fmt.Errorf("read C0: %w", err)
+	h, s1, s2 := newHandshake()
+	defer handshakePool.Put(h)
+	if err := readVersion(rw, "C0"); err != nil {
+		return err
 	}
-	if *c0 != version {
-		return ErrVersion
-	}
-	if _, err := io.ReadFull(rw, c1); err != nil {
+	if _, err := io.ReadFull(rw, s2); err != nil { // S2 echoes C1
 		return fmt.Errorf("read C1: %w", err)
 	}
-	h.answer()
+	if base, digest := findDigest(h.player, s2); digest != nil {
+		copy(s1[4:8], []byte{4, 5, 0, 1})  // any version but zero
+		copy(digestAt(h.server, s1, base)) // the client looks where it put its own
+		signEcho(s2, digest)
+	}
 	if _, err := rw.Write(h.b[:]); err != nil {
 		return fmt.Errorf("write S0, S1 and S2: %w", err)
 	}
-	if _, err := io.ReadFull(rw, c2); err != nil {
+	if _, err := io.ReadFull(rw, s1); err != nil {
 		return fmt.Errorf("read C2: %w", err)
 	}
-	return nil // C2 is not checked: clients differ in what they echo
+	return nil // C2 is not checked, because clients echo different things
 }
 
-// answer makes S1, and S2 of the C1 that is in its place: the simple handshake repeats
-// that, the complex one signs it.
-func (h *handshake) answer() {
-	_, s1, s2 := h.parts()
-	clear(s1[:8])
-	_, _ = h.random.Read(s1[8:]) // never fails
-	base, digest := h.player.find(s2)
-	if digest == nil {
-		return
-	}
-	copy(s1[4:8], []byte{4, 5, 0, 1}) // any version but zero
-	h.server.sign(s1, base)           // where the client put its own and looks for it
-	h.server.signEcho(s2, digest)
-}
-
-// Connect does the client's side of the simple handshake, which every origin knows. The
-// caller sets the deadline.
+// Connect runs the client side of the simple handshake. The caller sets the deadline.
 func Connect(rw io.ReadWriter) error {
-	h, _ := handshakes.Get().(*handshake)
-	defer handshakes.Put(h)
-	first, c1, _ := h.parts()
-	*first = version
-	clear(c1[:8])
-	_, _ = h.random.Read(c1[8:]) // never fails
+	h, first, _ := newHandshake()
+	defer handshakePool.Put(h)
 	if _, err := rw.Write(h.b[:1+handshakeSize]); err != nil {
 		return fmt.Errorf("write C0 and C1: %w", err)
 	}
-	if _, err := io.ReadFull(rw, h.b[:1]); err != nil {
-		return fmt.Errorf("read S0: %w", err)
-	}
-	if *first != version {
-		return ErrVersion
+	if err := readVersion(rw, "S0"); err != nil {
+		return err
 	}
 	if _, err := io.ReadFull(rw, h.b[1:]); err != nil {
 		return fmt.Errorf("read S1 and S2: %w", err)
 	}
-	if _, err := rw.Write(c1); err != nil { // S1 is in its place
+	if _, err := rw.Write(first); err != nil { // C2 echoes S1
 		return fmt.Errorf("write C2: %w", err)
 	}
 	return nil
 }
 
-// signer signs as the owner of a text.
-type signer struct {
-	text, whole hash.Hash // keyed by the text, and by the tail as well
-	sum         [digestSize]byte
+type handshake struct {
+	b              [1 + 2*handshakeSize]byte
+	player, server hash.Hash
 }
 
-func newSigner(text string) signer {
-	return signer{text: hmac.New(sha256.New, []byte(text)), whole: hmac.New(sha256.New, []byte(text+keyTail))}
+var handshakePool = sync.Pool{New: func() any { //nolint:gochecknoglobals // see buffers
+	return &handshake{player: newMAC([]byte(playerText)), server: newMAC([]byte(serverText))}
+}}
+
+// newHandshake returns a buffer with the version, a random C1 or S1, and space for an echo.
+func newHandshake() (h *handshake, first, echo []byte) {
+	h, _ = handshakePool.Get().(*handshake)
+	h.b[0], first, echo = version, h.b[1:1+handshakeSize], h.b[1+handshakeSize:]
+	clear(first[:8])            // time and version
+	_, _ = rand.Read(first[8:]) // never fails
+	return h, first, echo
 }
 
-// digest returns that of C1 or S1 whose own is at a place. It is valid until the next.
-func (s *signer) digest(b []byte, at int) []byte {
-	s.text.Reset()
-	_, _ = s.text.Write(b[:at])
-	_, _ = s.text.Write(b[at+digestSize:])
-	return s.text.Sum(s.sum[:0])
+func readVersion(r io.Reader, name string) error {
+	var b [1]byte
+	if _, err := io.ReadFull(r, b[:]); err != nil {
+		return fmt.Errorf("read %s: %w", name, err)
+	}
+	if b[0] != version {
+		return ErrVersion
+	}
+	return nil
 }
 
-func digestOffset(b []byte, base int) int {
-	return base + 4 + (int(b[base])+int(b[base+1])+int(b[base+2])+int(b[base+3]))%728
+// digestAt returns the digest field of C1 or S1, and the value that it should have.
+func digestAt(mac hash.Hash, b []byte, base int) (field, want []byte) {
+	at := base + 4 + (int(b[base])+int(b[base+1])+int(b[base+2])+int(b[base+3]))%728
+	return b[at : at+digestSize], sum(mac, b[:at], b[at+digestSize:])
 }
 
-// find returns the valid digest in C1 or S1 and its place, nil when there is none.
-func (s *signer) find(b []byte) (base int, digest []byte) {
+// findDigest returns the valid digest of C1 or S1, or nil.
+func findDigest(mac hash.Hash, b []byte) (base int, digest []byte) {
 	for _, base := range []int{secondDigest, firstDigest} {
-		at := digestOffset(b, base)
-		if digest := b[at : at+digestSize]; hmac.Equal(digest, s.digest(b, at)) {
-			return base, digest
+		if field, want := digestAt(mac, b, base); hmac.Equal(field, want) {
+			return base, want
 		}
 	}
 	return 0, nil
 }
 
-// sign puts the digest of C1 or S1 into it.
-func (s *signer) sign(b []byte, base int) {
-	at := digestOffset(b, base)
-	copy(b[at:], s.digest(b, at))
+// signEcho signs S2 with the digest of C1.
+func signEcho(s2, digest []byte) {
+	const end = handshakeSize - digestSize
+	key := sum(newMAC([]byte(serverText+keyTail)), digest)
+	copy(s2[end:], sum(newMAC(key), s2[:end]))
 }
 
-// signEcho signs C2 or S2 with the digest that it answers, which may be in it.
-func (s *signer) signEcho(b, digest []byte) {
-	s.whole.Reset()
-	_, _ = s.whole.Write(digest)
-	echo := hmac.New(sha256.New, s.whole.Sum(s.sum[:0]))
-	end := handshakeSize - digestSize
-	_, _ = echo.Write(b[:end])
-	copy(b[end:], echo.Sum(s.sum[:0]))
+func newMAC(key []byte) hash.Hash { return hmac.New(sha256.New, key) }
+
+func sum(mac hash.Hash, parts ...[]byte) []byte {
+	mac.Reset()
+	for _, part := range parts {
+		_, _ = mac.Write(part)
+	}
+	return mac.Sum(nil)
 }

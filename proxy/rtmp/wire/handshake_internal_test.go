@@ -2,30 +2,29 @@ package wire
 
 import (
 	"bytes"
-	"crypto/rand"
 	"testing"
 )
 
 // Flash players put the digest in one of two places and look for the server's
 // in the same.
 func TestServersDigestIsWhereTheClientPutItsOwn(t *testing.T) {
-	player, server := newSigner(playerText), newSigner(serverText)
 	for _, base := range []int{firstDigest, secondDigest} {
-		h := newHandshake()
-		_, s1, s2 := h.parts()
-		_, _ = rand.Read(s2)
-		player.sign(s2, base)
-		_, found := player.find(s2)
+		h, c1, _ := newHandshake()
+		copy(digestAt(h.player, c1, base))
+		_, found := findDigest(h.player, c1)
 		if found == nil {
 			t.Fatalf("base %d: the client's own digest is not found", base)
 		}
-		mine := bytes.Clone(found)
-		h.answer()
-		if at, digest := server.find(s1); digest == nil || at != base {
+		conn := bytes.NewBuffer(h.b[:]) // the reply is left in it
+		if err := Accept(conn); err != nil {
+			t.Fatal(err)
+		}
+		s1, s2 := conn.Bytes()[1:1+handshakeSize], conn.Bytes()[1+handshakeSize:]
+		if at, digest := findDigest(h.server, s1); digest == nil || at != base {
 			t.Errorf("base %d: the server's digest is at %d, %x", base, at, digest)
 		}
 		signed := bytes.Clone(s2)
-		server.signEcho(signed, mine)
+		signEcho(signed, found)
 		if !bytes.Equal(signed, s2) {
 			t.Errorf("base %d: S2 does not answer the client's digest", base)
 		}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -43,6 +44,14 @@ func readAll(t *testing.T, b []byte) ([]wire.Message, error) {
 	}
 }
 
+// encode uses the protocol's initial chunk size.
+func encode(messages []wire.Message) (b []byte) {
+	for _, m := range messages {
+		b = m.AppendChunks(b, 128)
+	}
+	return b
+}
+
 func TestMessagesSurviveTheirChunks(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, size := range []int{1, 127, 128, 129, 60000, 1 << 20} {
@@ -57,16 +66,7 @@ func TestMessagesSurviveTheirChunks(t *testing.T) {
 			}
 			size = min(size, 4096)
 		}
-		var out bytes.Buffer
-		buffered := bufio.NewWriter(&out)
-		w := wire.NewWriter(buffered)
-		for i := range sent {
-			if err := w.Write(&sent[i]); err != nil {
-				t.Fatal(err)
-			}
-		}
-		_ = w.Flush()
-		got, err := readAll(t, out.Bytes())
+		got, err := readAll(t, encode(sent))
 		if !errors.Is(err, io.EOF) {
 			t.Fatalf("read = %v; want io.EOF", err)
 		}
@@ -163,14 +163,11 @@ func TestMemoryGrowsWithBytesNotWithClaims(t *testing.T) {
 	for csid := byte(3); csid < 60; csid++ {
 		input = append(input, csid, 0, 0, 0, 0xff, 0xff, 0xff, wire.TypeVideo, 1, 0, 0, 0)
 	}
-	allocated := testing.Benchmark(func(b *testing.B) {
-		b.Helper()
-		b.ReportAllocs()
-		for b.Loop() {
-			_, _ = readAll(t, input)
-		}
-	}).AllocedBytesPerOp()
-	if allocated > 1<<20 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _ = readAll(t, input)
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 1<<20 {
 		t.Errorf("reading %d bytes allocated %d", len(input), allocated)
 	}
 }
@@ -204,9 +201,11 @@ func TestAMFKeepsOrderAndKinds(t *testing.T) {
 			{"list", wire.StrictArray{"*", 2.0}},
 			{"map", wire.ECMAArray{{"k", 1.0}}},
 			{"long", strings.Repeat("x", 70000)},
-			{"when", wire.Date{Millis: 5, Zone: -60}},
+			{"when", wire.Raw{0x0b, 0x40, 0x14, 0, 0, 0, 0, 0, 0, 0xff, 0xc4}},
+			{"reference", wire.Raw{0x07, 0, 1}},
+			{"unsupported", wire.Raw{0x0d}},
 		}},
-		wire.Object{Class: "flex.Thing", Props: []wire.Property{{"p", wire.XML("<a/>")}}},
+		wire.Object{Class: "flex.Thing", Props: []wire.Property{{"p", wire.Raw("\x0f\x00\x00\x00\x04<a/>")}}},
 		wire.Raw{0x11, 9, 9, 9},
 	}
 	got, err := wire.DecodeAMF0(wire.AppendAMF0(nil, values...))
@@ -289,16 +288,12 @@ func FuzzChunks(f *testing.F) {
 	f.Add([]byte{2, 0, 0, 0, 0, 0, 4, wire.TypeSetChunkSize, 0, 0, 0, 0, 0, 0, 0, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		messages, _ := readAll(t, b)
-		var out bytes.Buffer
-		w := wire.NewWriter(bufio.NewWriter(&out))
 		for i := range messages {
 			if messages[i].Type == wire.TypeSetChunkSize {
 				return // it would change how what we wrote is read
 			}
-			_ = w.Write(&messages[i])
 		}
-		_ = w.Flush()
-		again, _ := readAll(t, out.Bytes())
+		again, _ := readAll(t, encode(messages))
 		if len(again) != len(messages) {
 			t.Fatalf("%d messages came back; wrote %d", len(again), len(messages))
 		}
