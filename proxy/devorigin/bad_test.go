@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -61,15 +62,19 @@ func TestBadClientsAreEnded(t *testing.T) {
 			}
 		}
 	}
-	publish := wire.Command{Name: "publish", Transaction: 2, StreamID: 1, Args: []any{"bad"}}
+	publish := func(name string) wire.Command {
+		return wire.Command{Name: "publish", Transaction: 2, StreamID: 1, Args: []any{name}}
+	}
+	baseline := proxytest.Measure(t)
+	var clients sync.WaitGroup // all at once, since most only wait for a timeout
 	for name, act := range map[string]func(net.Conn){
 		"silence":               func(net.Conn) {},
 		"another protocol":      sends([]byte("GET / HTTP/1.1\r\n\r\n")),
 		"half a handshake":      sends(append([]byte{3}, make([]byte, 800)...)),
 		"silence after C2":      says(),
 		"silence after connect": says(connect()),
-		"silence after publish": says(connect(), publish),
-		"publish twice":         says(connect(), publish, publish),
+		"silence after publish": says(connect(), publish("silence after publish")),
+		"publish twice":         says(connect(), publish("publish twice"), publish("publish twice")),
 		"garbage": func(conn net.Conn) {
 			says(connect())(conn)
 			_, _ = conn.Write(bytes.Repeat([]byte{0xa5}, 10_000))
@@ -90,15 +95,17 @@ func TestBadClientsAreEnded(t *testing.T) {
 			_, _ = conn.Write([]byte{4, 0, 0, 0, 0xff, 0xff, 0xff, wire.TypeCommand, 0, 0, 0, 0})
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			baseline := proxytest.Measure(t)
-			conn := r.raw(t, r.rtmp)
-			act(conn)
-			awaitEnd(t, conn)
-			proxytest.Eventually(t, "the stream is free", func() bool { return !r.hub.Published("live/bad") })
-			baseline.Require(t)
+		clients.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				conn := r.raw(t, r.rtmp)
+				act(conn)
+				awaitEnd(t, conn)
+				proxytest.Eventually(t, "the stream is free", func() bool { return !r.hub.Published("live/" + name) })
+			})
 		})
 	}
+	clients.Wait()
+	baseline.Require(t)
 	r.publish(t, "good")
 }
 

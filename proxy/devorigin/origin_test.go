@@ -110,6 +110,7 @@ func (r *running) publish(t *testing.T, name string) (stop func()) {
 // The clip runs on for ever: its last frame and its first are as far apart as
 // any two.
 func TestClipLoopsWithoutAGap(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		tags, err := readFLV(clip)
 		if err != nil {
@@ -150,6 +151,7 @@ func TestClipLoopsWithoutAGap(t *testing.T) {
 }
 
 func TestClipHasItsNameFromTheStart(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	proxytest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
 	if err := r.dial(t, "live").Publish("demo"); err == nil {
@@ -158,6 +160,7 @@ func TestClipHasItsNameFromTheStart(t *testing.T) {
 }
 
 func TestPublishedStreamPlaysByRTMPAndFLV(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	r.publish(t, "mine?token=1")
 	player := r.dial(t, "live/_definst_")
@@ -196,6 +199,7 @@ func TestPublishedStreamPlaysByRTMPAndFLV(t *testing.T) {
 
 // An encoder may go on on its connection after a break.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	c := r.dial(t, "live")
 	for range 3 {
@@ -213,6 +217,7 @@ func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 }
 
 func TestSecondPublisherIsRefused(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	r.publish(t, "s")
 	err := r.dial(t, "live").Publish("s")
@@ -222,6 +227,7 @@ func TestSecondPublisherIsRefused(t *testing.T) {
 }
 
 func TestPlayersAreToldOfTheEnd(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	stop := r.publish(t, "s")
 	c := r.dial(t, "live")
@@ -243,6 +249,7 @@ func TestPlayersAreToldOfTheEnd(t *testing.T) {
 }
 
 func TestWhatIsNotPublishedIsNotFound(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	for _, path := range []string{
 		"/", "/live", "/live/no.flv", "/live/no.ts", "/live/no.m3u8", "/live/demo.mp4", "/live/demo", "/live/demo-1.ts",

@@ -81,6 +81,7 @@ func requireContinuous(t *testing.T, what string, times []int64) {
 }
 
 func TestTransportStreamDecodes(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	answer := r.get(t, "/live/demo.ts")
 	if answer.kind != "video/MP2T" {
@@ -97,6 +98,7 @@ func TestTransportStreamDecodes(t *testing.T) {
 // Each segment stands alone, starts with its tables and a key frame, and goes on
 // where the one before ended.
 func TestSegmentsDecodeAndJoin(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	var list string
 	lines := regexp.MustCompile(`(?m)^#EXTINF:([\d.]+),\n(.+\.ts)$`)
@@ -149,6 +151,7 @@ func aac(n int) mediatest.Tag {
 }
 
 func TestSoundAloneIsCutIntoSegments(t *testing.T) {
+	t.Parallel()
 	r := serve(t, nil)
 	c := r.dial(t, "live")
 	if err := c.Publish("radio"); err != nil {
@@ -180,6 +183,7 @@ func TestSoundAloneIsCutIntoSegments(t *testing.T) {
 // Segments of a stream without key frames are bounded, and a clock that goes
 // back or jumps ahead makes none of an absurd length.
 func TestSegmentsAreBounded(t *testing.T) {
+	t.Parallel()
 	var parts []part
 	c := newCutter(func(p part) { parts = append(parts, p) })
 	for _, tag := range mediatest.NewPattern("s").Head() {
@@ -212,6 +216,7 @@ func TestSegmentsAreBounded(t *testing.T) {
 
 // A picture that is no H.264, or that is cut short, becomes nothing.
 func TestMuxerPassesOverWhatItDoesNotKnow(t *testing.T) {
+	t.Parallel()
 	mux := new(muxer)
 	for _, m := range []edge.Message{
 		{Type: 9},

@@ -1,6 +1,7 @@
 package edge_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/binary"
@@ -133,12 +134,19 @@ func (p plain) read(r io.Reader) (m edge.Message, err error) {
 	return m, err
 }
 
+// ramp is the payload of test frames: bytes that count up.
+var ramp = func() []byte {
+	b := make([]byte, 128<<10)
+	for i := range b {
+		b[i] = byte(i)
+	}
+	return b
+}()
+
 // summed is the n-th frame with a checksum at its end.
 func summed(n, size int) edge.Message {
 	m := frame(n, size)
-	for i := 2; i < size-4; i++ {
-		m.Data[i] = byte(n + i)
-	}
+	copy(m.Data[2:], ramp[n%256:])
 	binary.BigEndian.PutUint32(m.Data[size-4:], crc32.ChecksumIEEE(m.Data[:size-4]))
 	return m
 }
@@ -170,13 +178,14 @@ func TestEveryViewerGetsEveryFrame(t *testing.T) {
 			format := plain{i % 2} // some share one
 			w := s.watch(func(o *edge.Output) { o.Format = format })
 			watching.Go(func() {
+				r := bufio.NewReaderSize(w, 64<<10)
 				for want := range frames {
-					if got, _, err := format.nextFrame(w); err != nil || got != want {
+					if got, _, err := format.nextFrame(r); err != nil || got != want {
 						s.Errorf("viewer %d got frame %d, %v; want %d", i, got, err, want)
 						return
 					}
 				}
-				if _, err := w.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+				if _, err := r.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 					s.Errorf("after the end comes %v; want io.EOF", err)
 				}
 				w.requireEnd(s.T, io.EOF)

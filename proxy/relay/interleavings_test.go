@@ -1,6 +1,7 @@
 package relay_test
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -12,12 +13,20 @@ import (
 	"srsx/proxy/relay"
 )
 
-// letter is byte number i of what anybody says.
-func letter(i int) byte { return byte(i ^ i>>8 ^ i>>16) }
+// period is the length of the test pattern. It is prime, so no buffer size divides it.
+const period = 1_048_583
+
+var patternTwice = func() []byte {
+	b := make([]byte, period)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return bytes.Repeat(b, 2)
+}()
+
+// pattern returns up to 1 MB of an endless random stream.
+func pattern(offset, n int) []byte { return patternTwice[offset%period:][:n] }
 
 // babble writes pieces and pauses until it has had enough. It may leave by a reset.
 func babble(conn *net.TCPConn, random *rand.Rand) (said int, left bool) {
-	b := make([]byte, 1<<20)
 	for range random.IntN(40) {
 		switch random.IntN(60) {
 		case 0:
@@ -28,11 +37,7 @@ func babble(conn *net.TCPConn, random *rand.Rand) (said int, left bool) {
 			time.Sleep(time.Duration(random.IntN(3000)) * time.Microsecond)
 		default:
 		}
-		piece := b[:1+random.IntN(1<<random.IntN(21))]
-		for i := range piece {
-			piece[i] = letter(said + i)
-		}
-		n, err := conn.Write(piece)
+		n, err := conn.Write(pattern(said, 1+random.IntN(1<<random.IntN(21))))
 		if said += n; err != nil {
 			return said, false // the other end has left
 		}
@@ -51,10 +56,8 @@ func attend(conn *net.TCPConn, random *rand.Rand, most int) (heard int, err erro
 			time.Sleep(time.Duration(random.IntN(20)) * time.Millisecond)
 		}
 		n, err := conn.Read(b[:1+random.IntN(len(b))])
-		for i, got := range b[:n] {
-			if got != letter(heard+i) {
-				return heard, errSpoilt
-			}
+		if !bytes.Equal(b[:n], pattern(heard, n)) {
+			return heard, errSpoilt
 		}
 		if heard += n; err != nil {
 			return heard, err

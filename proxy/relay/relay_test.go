@@ -2,9 +2,9 @@ package relay_test
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -31,12 +31,15 @@ func (l layered) NetConn() net.Conn { return l.Conn }
 // contract runs a test with each way to move bytes.
 func contract(t *testing.T, test func(*stand)) {
 	t.Helper()
+	t.Parallel()
 	for _, tick := range []time.Duration{0, 5 * time.Millisecond, 20 * time.Millisecond} {
 		t.Run(fmt.Sprintf("loops, tick %s", tick), func(t *testing.T) {
+			t.Parallel()
 			test(newStand(t, tick, func(c net.Conn) net.Conn { return c }))
 		})
 	}
 	t.Run("goroutines", func(t *testing.T) {
+		t.Parallel()
 		test(newStand(t, 0, func(c net.Conn) net.Conn { return layered{c} }))
 	})
 }
@@ -133,11 +136,9 @@ func requireEnd(t *testing.T, got, want relay.End) {
 // say writes total bytes in pieces of any size, and then ends.
 func say(conn *net.TCPConn, seed uint64, total int) (sum []byte, err error) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	content := rand.NewChaCha8([32]byte{byte(seed)})
-	hashed := sha256.New()
+	hashed := crc32.NewIEEE()
 	for total > 0 {
-		b := make([]byte, min(total, 1+random.IntN(1<<random.IntN(18))))
-		_, _ = content.Read(b)
+		b := pattern(random.IntN(period), min(total, 1+random.IntN(1<<random.IntN(18))))
 		_, _ = hashed.Write(b)
 		if _, err := conn.Write(b); err != nil {
 			return nil, err
@@ -152,7 +153,7 @@ func say(conn *net.TCPConn, seed uint64, total int) (sum []byte, err error) {
 
 // hear reads to the end, with pauses if it is to be slow.
 func hear(conn net.Conn, pause time.Duration) (sum []byte, err error) {
-	hashed := sha256.New()
+	hashed := crc32.NewIEEE()
 	b := make([]byte, 100_000)
 	for {
 		n, err := conn.Read(b)
@@ -291,7 +292,6 @@ func TestStoppedReaderIsGivenUp(t *testing.T) {
 
 func TestSilentSideIsGivenUp(t *testing.T) {
 	contract(t, func(s *stand) {
-		s.Parallel()                    // it takes its time
 		const silence = 3 * time.Second // a busy machine makes shorter ones
 		began := time.Now()
 		j := s.join(s.engine(), func(client, _ *relay.Side) { client.Silence = silence }, nil)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
@@ -116,38 +117,41 @@ func badClients() map[string]struct {
 // Each ends by itself and in time, with one line that says why, and leaves
 // nothing behind.
 func TestBadClientsAreEnded(t *testing.T) {
-	hasty := start(t, origintest.Script{}, impatient)
-	patient := start(t, origintest.Script{}, func(c *rtmp.Config) { c.IdleTimeout = 400 * time.Millisecond })
-	baseline := proxytest.Measure(t)
+	tests := make(map[string]func(*testing.T))
+	var peers []*peer
 	for name, bad := range badClients() {
-		t.Run(name, func(t *testing.T) {
-			p := patient
-			if strings.HasPrefix(bad.log, "read ") { // nothing but a deadline ends it
-				p = hasty
-			}
-			ownBaseline := proxytest.Measure(t)
-			before := len(p.Log.String())
+		var p *peer
+		if strings.HasPrefix(bad.log, "read ") { // only a deadline ends it
+			p = start(t, origintest.Script{}, impatient)
+		} else {
+			p = start(t, origintest.Script{}, func(c *rtmp.Config) { c.IdleTimeout = time.Second })
+			peers = append(peers, p)
+		}
+		tests[name] = func(t *testing.T) {
+			t.Helper()
 			conn := p.raw(t)
 			bad.act(t, conn)
 			awaitEnd(t, conn)
 			p.awaitNoSessions(t)
 			var lines []string
 			proxytest.Eventually(t, "log line", func() bool {
-				lines = strings.Split(strings.TrimSpace(p.Log.String()[before:]), "\n")
+				lines = strings.Split(strings.TrimSpace(p.Log.String()), "\n")
 				return lines[0] != ""
 			})
 			if len(lines) != 1 || !strings.Contains(lines[0], bad.log) {
 				t.Errorf("log is\n%s\nwant one line with %q", strings.Join(lines, "\n"), bad.log)
 			}
-			ownBaseline.Require(t)
-		})
+		}
 	}
-	baseline.Require(t)
-	patient.publish(t, "good") // nothing else was touched
+	runWithoutLeaks(t, tests)
+	for _, p := range peers {
+		p.publish(t, "good")() // still serves
+	}
 }
 
 // Before the start and after it.
 func TestChunkStreamsAreBounded(t *testing.T) {
+	t.Parallel()
 	streams, session := newSession(), newSession()
 	for csid := uint32(3); csid <= 65599; csid++ {
 		streams.Start(0, 0, mediatest.Message{CSID: csid, Type: wire.TypeVideo, StreamID: 1, Body: make([]byte, 129)})
@@ -179,7 +183,6 @@ func trickle(conn net.Conn, b []byte) {
 
 // A deadline is for a step, not for each byte of it.
 func TestTricklingClientsAreEnded(t *testing.T) {
-	p := start(t, origintest.Script{}, impatient)
 	connect := newSession()
 	connect.command(3, 0, "connect", 1.0, connectObject())
 	for name, act := range map[string]func(net.Conn){
@@ -195,20 +198,22 @@ func TestTricklingClientsAreEnded(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			conn := p.raw(t)
-			if name != "handshake" {
-				if err := shake(conn); err != nil {
-					t.Fatal(err)
+			synctest.Test(t, func(t *testing.T) {
+				conn := serveInMemory(t, impatient)
+				if name != "handshake" {
+					if err := shake(conn); err != nil {
+						t.Fatal(err)
+					}
 				}
-			}
-			began := time.Now()
-			var acting sync.WaitGroup
-			acting.Go(func() { act(conn) })
-			awaitEnd(t, conn)
-			if took := time.Since(began); took > 10*time.Second {
-				t.Errorf("held for %s", took)
-			}
-			acting.Wait()
+				began := time.Now()
+				var acting sync.WaitGroup
+				acting.Go(func() { act(conn) })
+				awaitEnd(t, conn)
+				if took := time.Since(began); took > 4*time.Second {
+					t.Errorf("held for %s", took)
+				}
+				acting.Wait()
+			})
 		})
 	}
 }
@@ -252,6 +257,7 @@ func TestPlayerThatStopsReadingIsCut(t *testing.T) {
 
 // So does a publisher to which its origin talks.
 func TestPublisherThatDoesNotReadIsCut(t *testing.T) {
+	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
 		s, talk := newSession(), newSession()
 		s.status("NetStream.Publish.Start")
@@ -273,6 +279,7 @@ func TestPublisherThatDoesNotReadIsCut(t *testing.T) {
 
 // An origin that stops reading is the one to blame, not its publisher.
 func TestOriginThatStopsReadingIsNamed(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()

@@ -19,6 +19,7 @@ import (
 )
 
 func TestOnlyEnhancedClientsGetTheListOfCodecs(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	for offered, want := range map[string]bool{"flashVer": false, "fourCcList": true, "videoFourCcInfoMap": true, "capsEx": true} {
 		c := p.talk(t)
@@ -113,10 +114,12 @@ func publishFrame(t *testing.T, p *peer, size uint32) {
 }
 
 func TestChunkSizeNeverShrinksAtTheOrigin(t *testing.T) {
+	t.Parallel()
 	for _, atOrigin := range []uint32{128, 1024, 4096, 65536} {
 		for _, atClient := range []uint32{0, 64, 128, 4096, 65536} {
 			for _, peers := range []int{1, 2} {
 				t.Run(fmt.Sprint("origin ", atOrigin, " client ", atClient, " peers ", peers), func(t *testing.T) {
+					t.Parallel()
 					addr, sizes := sizedOrigin(t, atOrigin)
 					p := &peer{addr: addr}
 					for i := range peers {

@@ -14,8 +14,10 @@ import (
 // What a client says straight to an origin and what it says through a peer are
 // the same messages there: type, time, streams, order and body.
 func TestClientsAreRelayedMessageForMessage(t *testing.T) {
+	t.Parallel()
 	for name, script := range clientShapes() {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			direct := record(t, nil)
 			replay(t, direct.Addr, script)
 			straight := direct.Next(t)
@@ -30,8 +32,10 @@ func TestClientsAreRelayedMessageForMessage(t *testing.T) {
 
 // And what an origin sends to a player, likewise.
 func TestOriginsAreRelayedMessageForMessage(t *testing.T) {
+	t.Parallel()
 	for name, script := range originShapes() {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			origin := record(t, func(conn net.Conn, _ string) {
 				_, _ = conn.Write(script)
 				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what the recorder accepts

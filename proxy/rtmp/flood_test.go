@@ -19,6 +19,7 @@ import (
 func TestFloodingClientsAreEnded(t *testing.T) {
 	const deadline = "read command: " // nothing else ends it
 	event := func(kind byte) func(*session) { return func(s *session) { s.event(kind, 0) } }
+	tests := make(map[string]func(*testing.T))
 	for name, test := range map[string]struct {
 		begin  func(*session) // before it
 		repeat func(*session)
@@ -50,13 +51,13 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			reads:  true, log: "too many streams",
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			p := before(t, func(c *rtmp.Config) {
-				if test.log == deadline {
-					c.SetupTimeout, c.WriteTimeout = time.Second, time.Second // whichever is over first
-				}
-			}, record(t, nil).origin())
-			baseline := proxytest.Measure(t)
+		p := before(t, func(c *rtmp.Config) {
+			if test.log == deadline {
+				c.SetupTimeout, c.WriteTimeout = time.Second, time.Second // whichever is over first
+			}
+		}, record(t, nil).origin())
+		tests[name] = func(t *testing.T) {
+			t.Helper()
 			conn := p.raw(t)
 			if err := shake(conn); err != nil {
 				t.Fatal(err)
@@ -86,16 +87,16 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			if log := p.Log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, test.log) {
 				t.Errorf("log is\n%swant one line with %q", log, test.log)
 			}
-			baseline.Require(t)
-		})
+		}
 	}
+	runWithoutLeaks(t, tests)
 }
 
 // Hundreds of connections that mean nothing do not keep a client from its
 // stream, and go when their time is over.
 func TestManyBadConnectionsHurtNobody(t *testing.T) {
 	const connections = 500
-	const step = 5 * time.Second
+	const step = 3 * time.Second
 	p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.StepTimeout = step })
 	baseline := proxytest.Measure(t)
 	kinds := [][]byte{nil, []byte("GET / HTTP/1.1\r\n\r\n"), {3}, append([]byte{3}, make([]byte, 1536)...)}

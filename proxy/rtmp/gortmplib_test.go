@@ -76,6 +76,7 @@ func notMedia(m message.Message) bool {
 
 // gortmplib publishes to itself through a peer, and plays from itself.
 func TestAnotherImplementationOnBothSides(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -30,6 +30,7 @@ func (p *peer) started(t *testing.T, verb, name string) *wire.Conn {
 
 // Encoders that go on after a break do not all connect anew.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
+	t.Parallel()
 	for name, again := range map[string][]wire.Command{
 		"close, publish": {command("closeStream", 0, 1), command("publish", 4, 1, "s")},
 		"delete, create, publish": {
@@ -39,6 +40,7 @@ func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := start(t, origintest.Script{}, nil)
 			c := p.started(t, "publish", "s")
 			say(t, c, again...)
@@ -58,6 +60,7 @@ func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 }
 
 func TestLateCommandsOfPlayersReachTheOrigin(t *testing.T) {
+	t.Parallel()
 	origin := record(t, nil)
 	p := before(t, nil, origin.origin())
 	c := p.talk(t)
@@ -81,6 +84,7 @@ func TestLateCommandsOfPlayersReachTheOrigin(t *testing.T) {
 // The client's first streams are made before the origin is known: it may number
 // its own differently, as here, where the client publishes on its second.
 func TestMessageStreamsAreTranslated(t *testing.T) {
+	t.Parallel()
 	origin := record(t, nil)
 	registry := prometheus.NewRegistry()
 	p := before(t, func(c *rtmp.Config) { c.Metrics = rtmp.NewMetrics(registry) }, origin.origin())
@@ -136,6 +140,7 @@ func TestMessageStreamsAreTranslated(t *testing.T) {
 // What this peer has answered itself is not answered a second time, also when
 // the origin's answer comes late; what it has not comes from the origin.
 func TestEachCommandIsAnsweredOnce(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	c := p.talk(t)
 	say(t, c, connectCommand(), command("releaseStream", 2, 0, "s"), command("FCPublish", 3, 0, "s"),
@@ -157,6 +162,7 @@ func TestEachCommandIsAnsweredOnce(t *testing.T) {
 
 // An origin may take its time with an answer that the client has.
 func TestLateAnswersAreDropped(t *testing.T) {
+	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
 		s.command(3, 0, "_result", 2.0, nil, amf0.Undefined{}) // to releaseStream
@@ -178,6 +184,7 @@ func TestLateAnswersAreDropped(t *testing.T) {
 
 // A client that numbers no command has its stream all the same.
 func TestClientThatCountsNothingIsServed(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil) // answers all of these
 	c := p.talk(t)
 	say(t, c, connectCommand(), command("releaseStream", 0, 0, "s"), command("FCPublish", 0, 0, "s"),
@@ -188,6 +195,7 @@ func TestClientThatCountsNothingIsServed(t *testing.T) {
 }
 
 func TestOneConnectionServesOneStream(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		verb  string
 		other wire.Command
@@ -200,6 +208,7 @@ func TestOneConnectionServesOneStream(t *testing.T) {
 		"publish nothing": {"publish", command("publish", 4, 1), "NetStream.Publish.Rejected"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := start(t, origintest.Script{}, nil)
 			c := p.started(t, test.verb, "s")
 			say(t, c, test.other)
@@ -221,6 +230,7 @@ func TestOneConnectionServesOneStream(t *testing.T) {
 }
 
 func TestSecondPublisherSeesTheOriginsRefusal(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	p.publish(t, "s")
 	proxytest.Eventually(t, "first publisher", func() bool { return p.origin.Publishing("live/s") })

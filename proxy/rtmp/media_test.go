@@ -1,6 +1,7 @@
 package rtmp_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 // A message that has come whole goes on, whether or not the next one has begun,
 // and is not lost when that never ends.
 func TestWholeMessagesAreNotHeldUpByHalfOnes(t *testing.T) {
+	t.Parallel()
 	origin := record(t, nil)
 	p := before(t, nil, origin.origin())
 	conn := p.raw(t)
@@ -44,6 +46,7 @@ func TestWholeMessagesAreNotHeldUpByHalfOnes(t *testing.T) {
 
 // Nor by one that ends the connection.
 func TestWholeMessageBeforeABrokenOneIsNotLost(t *testing.T) {
+	t.Parallel()
 	origin := record(t, nil)
 	p := before(t, nil, origin.origin())
 	s := newSession()
@@ -74,12 +77,13 @@ func TestBusyPublisherIsNotIdle(t *testing.T) {
 	}
 	s, flood := newSession(), newSession()
 	s.begin(nil)
-	for range 50 {
-		flood.media(0, 1, 6, wire.TypeVideo, flood.body(5000, 0x27))
-	}
+	flood.media(0, 1, 6, wire.TypeVideo, flood.body(5000, 0x27))
+	head, tail := flood.Bytes()[:1000], flood.Bytes()[1000:]
+	s.Write(head)
 	_, err := conn.Write(s.Bytes())
-	for end := time.Now().Add(2 * idleTimeout); err == nil && time.Now().Before(end); {
-		_, err = conn.Write(flood.Bytes())
+	for end := time.Now().Add(idleTimeout + time.Second); err == nil && time.Now().Before(end); {
+		_, err = conn.Write(slices.Concat(tail, head))
+		time.Sleep(10 * time.Millisecond)
 	}
 	if err != nil {
 		t.Fatalf("cut while it sent: %v\n%s", err, p.Log)

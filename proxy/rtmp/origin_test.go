@@ -25,6 +25,7 @@ import (
 )
 
 func TestOriginsRefusalReachesTheClient(t *testing.T) {
+	t.Parallel()
 	connect := &origintest.Status{Code: "NetConnection.Connect.Rejected", Description: "no such vhost"}
 	busy := &origintest.Status{Code: "NetStream.Publish.BadName", Description: "stream is busy"}
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
@@ -39,6 +40,7 @@ func TestOriginsRefusalReachesTheClient(t *testing.T) {
 		"play":               {origintest.Script{RefusePlay: missing}, (*mediatest.Client).Play, missing},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := start(t, test.script, nil)
 			c := p.dial(t)
 			var status *mediatest.StatusError
@@ -61,6 +63,7 @@ func TestOriginsRefusalReachesTheClient(t *testing.T) {
 // connection with unread bytes would reset it, and on some systems the status be
 // lost.
 func TestRefusalIsReadByAnEncoderThatSends(t *testing.T) {
+	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
 		s.command(5, 1, "onStatus", 0.0, nil, amf0.Object{{Key: "level", Value: "error"}, {Key: "code", Value: "NetStream.Publish.BadName"}})
@@ -121,6 +124,7 @@ func sendPaced(ctx context.Context, conn net.Conn) {
 }
 
 func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
+	t.Parallel()
 	reject := func(redirect string) *origintest.Status {
 		return &origintest.Status{Code: "NetConnection.Connect.Rejected", Redirect: redirect}
 	}
@@ -142,6 +146,7 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 		"redirects elsewhere":  {origintest.Script{RefuseConnect: reject("rtmp://127.0.0.1:1/live")}, "no registered origin"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			origin := origintest.Start(t, origintest.Config{Script: test.script})
 			place := patience
 			if test.reason == "no origin available" { // another is looked for as long
@@ -204,6 +209,7 @@ func hangingUp(t *testing.T, act func(net.Conn)) lb.Origin {
 // An origin that hangs up is not a client that was done, and its stream has not
 // ended but never begun.
 func TestOriginThatHangsUpIsNamed(t *testing.T) {
+	t.Parallel()
 	accept := func(conn net.Conn) { _, _, _ = handshake.DoServer(conn, false) }
 	for name, act := range map[string]func(net.Conn){
 		"at accept":    func(net.Conn) {},
@@ -219,6 +225,7 @@ func TestOriginThatHangsUpIsNamed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := within(t, time.Second, nil, hangingUp(t, act))
 			c := p.dial(t)
 			var status *mediatest.StatusError
@@ -237,6 +244,7 @@ func TestOriginThatHangsUpIsNamed(t *testing.T) {
 // An origin that takes connections and then hangs is as good as dead: a stream
 // that was just placed there goes elsewhere.
 func TestStreamGoesElsewhereWhenItsOriginHangs(t *testing.T) {
+	t.Parallel()
 	for _, script := range []origintest.Script{{SilentAt: origintest.AtHandshake}, {DieAt: origintest.AtAccept}} {
 		good, bad := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{Script: script})
 		p := before(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, proxytest.StaticOrigin("a", bad.RTMP(), ""), proxytest.StaticOrigin("b", good.RTMP(), ""))
@@ -250,6 +258,7 @@ func TestStreamGoesElsewhereWhenItsOriginHangs(t *testing.T) {
 }
 
 func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
+	t.Parallel()
 	first, second := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
 	redirect := func(to *origintest.Origin) origintest.Script {
 		return origintest.Script{RefuseConnect: &origintest.Status{Code: "NetConnection.Connect.Rejected", Redirect: "rtmp://" + to.RTMP() + "/live"}}
@@ -282,6 +291,7 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 }
 
 func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
+	t.Parallel()
 	trusted, err := identify.ParseNetworks("127.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
@@ -317,11 +327,13 @@ func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
 }
 
 func TestEndOfTheStreamIsToldToItsPlayers(t *testing.T) {
+	t.Parallel()
 	for name, script := range map[string]func(*session){
 		"by the origin": func(s *session) { s.status("NetStream.Play.UnpublishNotify") },
 		"by the peer":   func(*session) {},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			origin := record(t, func(conn net.Conn, _ string) {
 				s := newSession()
 				s.status("NetStream.Play.Start")
@@ -355,6 +367,7 @@ func TestEndOfTheStreamIsToldToItsPlayers(t *testing.T) {
 
 // An edge follows a stream whose origin has died, and not one that is over.
 func TestEdgeCanTellADeadOriginFromTheEndOfTheStream(t *testing.T) {
+	t.Parallel()
 	for name, test := range map[string]struct {
 		last string // of the origin's words
 		want string
@@ -363,6 +376,7 @@ func TestEdgeCanTellADeadOriginFromTheEndOfTheStream(t *testing.T) {
 		"stream ends": {"NetStream.Play.UnpublishNotify", "NetStream.Play.UnpublishNotify"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			origin := record(t, func(conn net.Conn, _ string) {
 				s := newSession()
 				s.status("NetStream.Play.Start")

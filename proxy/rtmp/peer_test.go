@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -171,4 +172,43 @@ func command(name string, transaction float64, stream uint32, args ...any) wire.
 func isTimeout(err error) bool {
 	var timeout net.Error
 	return errors.As(err, &timeout) && timeout.Timeout()
+}
+
+// runWithoutLeaks runs subtests all at once, since most only wait for a timeout. It then checks
+// that they left nothing behind. Their servers must already be running.
+func runWithoutLeaks(t *testing.T, tests map[string]func(*testing.T)) {
+	t.Helper()
+	baseline := proxytest.Measure(t)
+	var running sync.WaitGroup
+	for name, test := range tests {
+		running.Go(func() { t.Run(name, test) })
+	}
+	running.Wait()
+	baseline.Require(t)
+	runtime.KeepAlive(tests) // freeing their input would hide a leak
+}
+
+// oneClient is a listener that closes after its first connection.
+type oneClient struct {
+	net.Listener
+
+	conn net.Conn
+}
+
+func (l *oneClient) Accept() (conn net.Conn, err error) {
+	if conn, l.conn = l.conn, nil; conn == nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+// serveInMemory connects to a server without origins. It works with the clock of synctest.
+func serveInMemory(t *testing.T, change func(*rtmp.Config)) net.Conn {
+	t.Helper()
+	var config rtmp.Config
+	change(&config)
+	client, server := net.Pipe()
+	go func() { _ = rtmp.NewServer(config).Serve(t.Context(), &oneClient{conn: server}) }()
+	_ = client.SetDeadline(time.Now().Add(patience))
+	return client
 }

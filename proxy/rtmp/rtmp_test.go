@@ -17,6 +17,7 @@ import (
 )
 
 func TestFramesArriveInOrderAndUnchanged(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	p.publish(t, "s")
 	c := p.dial(t)
@@ -37,6 +38,7 @@ func TestFramesArriveInOrderAndUnchanged(t *testing.T) {
 }
 
 func TestViewerMayComeFirst(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	c := p.dial(t)
 	if err := c.Play("s"); err != nil {
@@ -49,6 +51,7 @@ func TestViewerMayComeFirst(t *testing.T) {
 }
 
 func TestOriginSeesWhatTheClientSaid(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	stop := p.publish(t, "s?token=secret")
 	proxytest.Eventually(t, "publish reached the origin", func() bool { return len(p.origin.Seen("publish")) == 1 })
@@ -70,6 +73,7 @@ func TestOriginSeesWhatTheClientSaid(t *testing.T) {
 }
 
 func TestMovedStreamEndsItsSessions(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	p.publish(t, "s")
 	c := p.dial(t)
@@ -95,6 +99,7 @@ func TestMovedStreamEndsItsSessions(t *testing.T) {
 
 // What a peer says itself goes between the chunks of a frame, and changes none.
 func TestOwnWordsHurtNoFrame(t *testing.T) {
+	t.Parallel()
 	frame := mediatest.Message{CSID: 6, Type: wire.TypeVideo, StreamID: 1}
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
@@ -137,6 +142,7 @@ func TestOwnWordsHurtNoFrame(t *testing.T) {
 }
 
 func TestLoopIsRefused(t *testing.T) {
+	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	conn, err := net.Dial("tcp", p.addr)
 	if err != nil {
