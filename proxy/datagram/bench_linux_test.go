@@ -6,8 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkSender sends frames of six datagrams to a port that nobody reads: what it takes to
-// queue them, and the kernel's way to the port.
+// BenchmarkSender sends frames of six datagrams to a port that is never read.
 func BenchmarkSender(b *testing.B) {
 	sink, err := Listen(b.Context(), "127.0.0.1:0", "sink")
 	if err != nil {

@@ -9,9 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tellings reads where a datagram arrived and, of a run that was put together, how
-// long each is but the last; 0: it is one.
-func tellings(control []byte) (way Way, segment int) {
+// parseControl returns a datagram's local address and, for a merged run, the segment size.
+func parseControl(control []byte) (way Way, segment int) {
 	for len(control) >= unix.CmsgLen(0) {
 		header, data, rest, err := unix.ParseOneSocketControlMessage(control)
 		if err != nil {
@@ -31,11 +30,10 @@ func tellings(control []byte) (way Way, segment int) {
 	return way, segment
 }
 
-// sendControl is the room for what is told with a message to be sent, in bytes.
-const sendControl = 64
+// sendControlSize is the space for the control messages of one send, in bytes.
+const sendControlSize = 64
 
-// appendSource has a message leave from an address of ours (ip(7), ipv6(7)). The
-// route chooses the interface.
+// appendSource sets the source address (ip(7), ipv6(7)). Routing picks the interface.
 func (s *Socket) appendSource(b []byte, local netip.Addr) []byte {
 	if !local.IsValid() {
 		return b
@@ -52,10 +50,10 @@ func (s *Socket) appendSource(b []byte, local netip.Addr) []byte {
 	return whole
 }
 
-// appendSegment has the kernel cut a message into datagrams of that many bytes.
+// appendSegment asks the kernel to split a message into datagrams of size bytes.
 func appendSegment(b []byte, size int) []byte {
 	b, data := appendControl(b, unix.SOL_UDP, unix.UDP_SEGMENT, 2)
-	binary.NativeEndian.PutUint16(data, uint16(size)) //nolint:gosec // a datagram is shorter than 64 KB
+	binary.NativeEndian.PutUint16(data, uint16(size))
 	return b
 }
 
@@ -69,36 +67,34 @@ func appendControl(b []byte, level, kind int32, size int) (whole, data []byte) {
 	return b, b[start+unix.CmsgLen(0):][:size]
 }
 
-// addressOf reads a struct sockaddr of either family. The zone of a link-local
-// address is a number, as the kernel has it.
+// addressOf decodes a struct sockaddr of either family. A link-local zone stays numeric.
 func addressOf(name *unix.RawSockaddrInet6) netip.AddrPort {
 	if name.Family == unix.AF_INET {
 		name4 := (*unix.RawSockaddrInet4)(unsafe.Pointer(name))
-		return netip.AddrPortFrom(netip.AddrFrom4(name4.Addr), swapped(name4.Port))
+		return netip.AddrPortFrom(netip.AddrFrom4(name4.Addr), swapPort(name4.Port))
 	}
 	addr := netip.AddrFrom16(name.Addr).Unmap()
 	if addr.IsLinkLocalUnicast() && name.Scope_id != 0 {
 		addr = addr.WithZone(strconv.FormatUint(uint64(name.Scope_id), 10))
 	}
-	return netip.AddrPortFrom(addr, swapped(name.Port))
+	return netip.AddrPortFrom(addr, swapPort(name.Port))
 }
 
-// putAddress writes a struct sockaddr as the socket wants it and returns its size.
+// putAddress encodes a struct sockaddr of the socket's family and returns its size.
 func (s *Socket) putAddress(name *unix.RawSockaddrInet6, to netip.AddrPort) uint32 {
 	if !s.inet6 {
 		name4 := (*unix.RawSockaddrInet4)(unsafe.Pointer(name))
-		*name4 = unix.RawSockaddrInet4{Family: unix.AF_INET, Port: swapped(to.Port()), Addr: to.Addr().Unmap().As4()}
+		*name4 = unix.RawSockaddrInet4{Family: unix.AF_INET, Port: swapPort(to.Port()), Addr: to.Addr().Unmap().As4()}
 		return unix.SizeofSockaddrInet4
 	}
-	*name = unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: swapped(to.Port()), Addr: to.Addr().As16()}
+	*name = unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: swapPort(to.Port()), Addr: to.Addr().As16()}
 	if zone := to.Addr().Zone(); zone != "" {
-		number, _ := strconv.ParseUint(zone, 10, 32) // 0, which is any, for a name
+		number, _ := strconv.ParseUint(zone, 10, 32) // a name gives 0, which means any interface
 		name.Scope_id = uint32(number)
 	}
 	return unix.SizeofSockaddrInet6
 }
 
-// sockaddr is the same for one datagram.
 func (s *Socket) sockaddr(to netip.AddrPort) unix.Sockaddr {
 	if !s.inet6 {
 		return &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().Unmap().As4()}
@@ -108,8 +104,8 @@ func (s *Socket) sockaddr(to netip.AddrPort) unix.Sockaddr {
 	return &unix.SockaddrInet6{Port: int(to.Port()), ZoneId: name.Scope_id, Addr: name.Addr}
 }
 
-// swapped turns a port from the network's order of bytes into ours, and back.
-func swapped(port uint16) uint16 {
+// swapPort converts a port between network and host byte order.
+func swapPort(port uint16) uint16 {
 	var b [2]byte
 	binary.NativeEndian.PutUint16(b[:], port)
 	return binary.BigEndian.Uint16(b[:])

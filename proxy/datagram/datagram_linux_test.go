@@ -12,17 +12,16 @@ import (
 	"srsx/proxy/netloop"
 )
 
-// A run that the way does not take in one piece goes datagram by datagram.
-func TestRunThatCannotBeCutByTheKernel(t *testing.T) {
+func TestRunAboveTheMTUIsSentSeparately(t *testing.T) {
 	sink := listenUDP(t, "[::1]:0")
 	got := received(t, sink)
 	s := dial(t, sink.Addr(), nil)
-	const least = 1280 // bytes, of IPv6
+	const least = 1280 // minimum MTU of IPv6
 	if err := unix.SetsockoptInt(s.fd, unix.IPPROTO_IPV6, unix.IPV6_MTU, least); err != nil {
 		t.Fatal(err)
 	}
 	var out Sender
-	const longer = 2000 // bytes, than the MTU
+	const longer = 2000 // exceeds the MTU
 	for n := range 7 {
 		out.Queue(s, numbered(n, longer), Way{})
 	}
@@ -37,7 +36,7 @@ func TestRunThatCannotBeCutByTheKernel(t *testing.T) {
 	}
 }
 
-func TestAddressesAsTheKernelHasThem(t *testing.T) {
+func TestSockaddrRoundTrip(t *testing.T) {
 	for text, inet6 := range map[string]bool{
 		"127.0.0.1:20080": false, "10.1.2.3:1": true, "[::1]:65535": true, "[fe80::1%3]:80": true,
 	} {
@@ -53,8 +52,8 @@ func TestAddressesAsTheKernelHasThem(t *testing.T) {
 	}
 }
 
-// stuck returns a socket that takes nothing, and the end that would have to be read for it to.
-func stuck(t *testing.T) (s *Socket, other int) {
+// fullSocket returns a socket with a full send buffer, and its other end.
+func fullSocket(t *testing.T) (s *Socket, other int) {
 	t.Helper()
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -74,9 +73,9 @@ func stuck(t *testing.T) (s *Socket, other int) {
 	return &Socket{fd: pair[0], connected: true}, pair[1]
 }
 
-// All sockets of a loop wait while one is waited for.
+// Waiting for one socket blocks the whole loop.
 func TestFullSocketIsWaitedForOnce(t *testing.T) {
-	s, other := stuck(t)
+	s, other := fullSocket(t)
 	var out Sender
 	flush := func() time.Duration {
 		for n := range maxMessages {
@@ -86,21 +85,21 @@ func TestFullSocketIsWaitedForOnce(t *testing.T) {
 		return out.waited
 	}
 	if flush() == 0 {
-		t.Error("nobody waited for a socket that is full; want a moment")
+		t.Error("no wait for a full socket; want a short one")
 	}
 	if waited := flush(); waited > 0 {
-		t.Errorf("it was waited for again, %s; want no wait for who has taken nothing since", waited)
+		t.Errorf("waited %s for a socket that is still full; want no wait", waited)
 	}
 	for b, err := make([]byte, 100), error(nil); err == nil; {
 		_, err = unix.Read(other, b)
 	}
 	out.Queue(s, numbered(0, 100), Way{})
 	if out.Flush(); s.full.Load() {
-		t.Error("it takes more again, and counts as full")
+		t.Error("a writable socket still counts as full")
 	}
 }
 
-func TestSmallBuffersAreKnown(t *testing.T) {
+func TestBuffersReportsGrantedSize(t *testing.T) {
 	s := listenUDP(t, "127.0.0.1:0")
 	const small = 100_000
 	if err := unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_SNDBUF, small); err != nil {
@@ -111,8 +110,7 @@ func TestSmallBuffersAreKnown(t *testing.T) {
 	}
 }
 
-// However much comes to one socket, others are read in between.
-func TestEachSocketHasItsTurn(t *testing.T) {
+func TestFloodDoesNotStarveOtherSockets(t *testing.T) {
 	defer func(g *netloop.Group[*receiver]) { loops = g }(loops)
 	loops = &netloop.Group[*receiver]{NewState: newReceiver, Size: func(int) int { return 1 }}
 	busy, flooded, quiet := listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0")
@@ -129,7 +127,7 @@ func TestEachSocketHasItsTurn(t *testing.T) {
 	held, free := make(chan struct{}), make(chan struct{})
 	start(t, busy, func([]byte, Way, *Sender) { close(held); <-free })
 	send(busy, 1)
-	<-held // until all has come that the loop is to find
+	<-held // the loop is blocked until all datagrams are queued
 	taken, before := 0, make(chan int, 1)
 	start(t, flooded, func([]byte, Way, *Sender) { taken++ })
 	start(t, quiet, func([]byte, Way, *Sender) { before <- taken })
@@ -141,7 +139,7 @@ func TestEachSocketHasItsTurn(t *testing.T) {
 		if n >= flood {
 			t.Errorf("a datagram waits for all %d of another socket; want a turn for each socket", n)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("no datagram arrived")
 	}
 }

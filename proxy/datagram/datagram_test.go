@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = 10 * time.Second
+const testTimeout = 10 * time.Second
 
 func listenUDP(t *testing.T, addr string) *Socket {
 	t.Helper()
@@ -46,7 +46,7 @@ func start(t *testing.T, s *Socket, take Take) {
 	}
 }
 
-// received is what arrives at a socket, in copies.
+// received starts a socket and returns copies of its datagrams.
 func received(t *testing.T, s *Socket) <-chan []byte {
 	t.Helper()
 	got := make(chan []byte, 1000)
@@ -59,7 +59,7 @@ func next(t *testing.T, from <-chan []byte) []byte {
 	select {
 	case b := <-from:
 		return b
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("no datagram arrived")
 		return nil
 	}
@@ -77,7 +77,7 @@ func numbered(n, length int) []byte {
 	return b
 }
 
-// relay is a socket whose datagrams are sent on by another, each as it is.
+// relay returns a socket that forwards its datagrams.
 func relay(t *testing.T, addr string, to netip.AddrPort) *Socket {
 	t.Helper()
 	front, upstream := listenUDP(t, addr), dial(t, to, nil)
@@ -85,8 +85,7 @@ func relay(t *testing.T, addr string, to netip.AddrPort) *Socket {
 	return front
 }
 
-// lengthsOf are runs of datagrams that make every kind of boundary: the last of a
-// run is shorter, the next longer, there are more than one message takes.
+// lengthsOf covers every way to end a run: a shorter datagram, a longer one, or too many.
 func lengthsOf(random *rand.Rand) []int {
 	var lengths []int
 	for range 20 {
@@ -101,8 +100,7 @@ func lengthsOf(random *rand.Rand) []int {
 	return lengths
 }
 
-// What comes in runs goes on datagram by datagram: in order, whole, none longer or
-// shorter, however often it was put together and cut.
+// Merging and splitting runs must not change any datagram.
 func TestDatagramsKeepTheirBoundsAndOrder(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1:0", "[::1]:0", ":0"} {
 		sink := listenUDP(t, addr)
@@ -118,7 +116,7 @@ func TestDatagramsKeepTheirBoundsAndOrder(t *testing.T) {
 				continue
 			}
 			out.Flush()
-			// None waits in a full buffer, where it would be lost.
+			// Drain now, so that no buffer overflows.
 			for i := n - 39; i <= n; i++ {
 				requireNumbered(t, seed, i, next(t, got))
 			}
@@ -146,8 +144,7 @@ func loopback(s *Socket) netip.AddrPort {
 	return addr
 }
 
-// A host answers from the address that it was asked at, to each who asked.
-func TestAnswersTakeTheWayBack(t *testing.T) {
+func TestRepliesComeFromTheRequestedAddress(t *testing.T) {
 	for listens, at := range map[string][]string{
 		"0.0.0.0:0": {"127.0.0.1", "127.0.0.2"},
 		":0":        {"127.0.0.1", "127.0.0.3", "::1"},
@@ -156,7 +153,7 @@ func TestAnswersTakeTheWayBack(t *testing.T) {
 		server := listenUDP(t, listens)
 		start(t, server, func(b []byte, from Way, out *Sender) { out.Queue(server, b, from) })
 		for _, host := range at {
-			// Connected, so what comes from another address does not arrive.
+			// A connected socket drops replies from any other address.
 			client := dial(t, netip.AddrPortFrom(netip.MustParseAddr(host), server.Addr().Port()), nil)
 			got := received(t, client)
 			for n := range 3 {
@@ -171,9 +168,7 @@ func TestAnswersTakeTheWayBack(t *testing.T) {
 	}
 }
 
-// Datagrams for several sockets and ways, in turns, all arrive, in the order of
-// each.
-func TestManyWaysOfOneSender(t *testing.T) {
+func TestSenderKeepsOrderForEachDestination(t *testing.T) {
 	front := listenUDP(t, "127.0.0.1:0")
 	var clients [3]<-chan []byte
 	var ways [3]Way
@@ -194,7 +189,7 @@ func TestManyWaysOfOneSender(t *testing.T) {
 	}
 }
 
-func TestClosedPortIsLearntAndServingGoesOn(t *testing.T) {
+func TestSocketReportsClosedPortAndKeepsReading(t *testing.T) {
 	gone := listenUDP(t, "127.0.0.1:0")
 	addr := gone.Addr()
 	_ = gone.Close()
@@ -202,9 +197,9 @@ func TestClosedPortIsLearntAndServingGoesOn(t *testing.T) {
 	s := dial(t, addr, func(error) { refusals.Add(1) })
 	got := received(t, s)
 	var out Sender
-	for deadline := time.Now().Add(patience); refusals.Load() < 3; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); refusals.Load() < 3; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("learnt %d times of a closed port; want 3", refusals.Load())
+			t.Fatalf("closed port reported %d times; want 3", refusals.Load())
 		}
 		out.Queue(s, []byte("knock"), Way{})
 		out.Flush()
@@ -222,7 +217,7 @@ func TestClosedPortIsLearntAndServingGoesOn(t *testing.T) {
 	}
 }
 
-func TestSocketEndsWhateverItDoes(t *testing.T) {
+func TestSocketClosesInAnyState(t *testing.T) {
 	t.Run("never started", func(t *testing.T) {
 		s := listenUDP(t, "127.0.0.1:0")
 		_ = s.Close()
@@ -237,7 +232,7 @@ func TestSocketEndsWhateverItDoes(t *testing.T) {
 		_ = s.Close()
 		requireClosed(t, s)
 	})
-	t.Run("by what it serves", func(t *testing.T) {
+	t.Run("from its handler", func(t *testing.T) {
 		s := listenUDP(t, "127.0.0.1:0")
 		start(t, s, func([]byte, Way, *Sender) { _ = s.Close() })
 		if err := s.Send([]byte("x"), Way{Remote: s.Addr()}); err != nil {
@@ -262,8 +257,8 @@ func TestSocketEndsWhateverItDoes(t *testing.T) {
 	})
 }
 
-// Whoever stops a socket may take apart what its datagrams needed.
-func TestStopWaitsForTheLast(t *testing.T) {
+// After Stop the caller may free what the handler uses.
+func TestStopWaitsForTheHandler(t *testing.T) {
 	s := listenUDP(t, "127.0.0.1:0")
 	began, end := make(chan struct{}), make(chan struct{})
 	var ended atomic.Bool
@@ -281,23 +276,23 @@ func TestStopWaitsForTheLast(t *testing.T) {
 		defer close(stopped)
 		s.Stop()
 		if !ended.Load() {
-			t.Error("Stop returned while a datagram was dealt with")
+			t.Error("Stop returned while the handler was running")
 		}
 	}()
 	select {
 	case <-stopped:
-	case <-time.After(10 * time.Millisecond): // it has begun to wait, as a rule
+	case <-time.After(10 * time.Millisecond): // usually enough for Stop to start waiting
 	}
 	close(end)
 	<-stopped
 }
 
-// requireClosed wants the port to be free.
+// requireClosed also checks that the port is free.
 func requireClosed(t *testing.T, s *Socket) {
 	t.Helper()
 	select {
 	case <-s.Done():
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("the socket is not done")
 	}
 	if err := s.Send([]byte("x"), Way{Remote: s.Addr()}); !errors.Is(err, net.ErrClosed) {
@@ -313,7 +308,7 @@ func requireClosed(t *testing.T, s *Socket) {
 	_ = again.Close()
 }
 
-// Sockets come and go while others are served, and loops with them.
+// Loops start and stop with the sockets.
 func TestManySocketsComeAndGo(t *testing.T) {
 	var all sync.WaitGroup
 	for range 8 {
@@ -333,7 +328,7 @@ func TestManySocketsComeAndGo(t *testing.T) {
 					if !bytes.Equal(b, numbered(n, 1200)) {
 						t.Errorf("%x came back", b[:8])
 					}
-				case <-time.After(patience):
+				case <-time.After(testTimeout):
 					t.Error("nothing came back")
 				}
 				_, _ = client.Close(), echo.Close()
@@ -351,7 +346,6 @@ func TestPortInUseIsNamed(t *testing.T) {
 	}
 }
 
-// Neither a datagram nor a run of them costs memory.
 func TestRelayDoesNotAllocate(t *testing.T) {
 	sink := listenUDP(t, "127.0.0.1:0")
 	arrived := make(chan struct{}, 6)
@@ -372,9 +366,9 @@ func TestRelayDoesNotAllocate(t *testing.T) {
 		}
 	}
 	for range 100 {
-		frame() // the rooms are made
+		frame() // warm up
 	}
-	// What the runtime allocates for itself is less than one in a hundred.
+	// AllocsPerRun rounds the runtime's own rare allocations down to zero.
 	if allocations := testing.AllocsPerRun(1000, frame); allocations > 0 {
 		t.Errorf("%v allocations a frame; want none", allocations)
 	}

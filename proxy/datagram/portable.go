@@ -17,28 +17,28 @@ import (
 type Socket struct {
 	conn      *net.UDPConn
 	connected bool
-	refused   func(error) // nil: nobody wants to know
+	refused   func(error) // optional
 	done      chan struct{}
 	started   chan struct{}
 	receiving sync.WaitGroup
 	end       sync.Once
 
-	serving sync.Mutex // held while take is at work
+	serving sync.Mutex // held while the handler runs
 	take    Take
 	shared  shared
 }
 
-// New returns a socket that is made of a connection; refused is as for Dial.
+// New takes over a connection. See [Dial] for refused.
 func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 	_ = conn.SetReadBuffer(SocketBuffer)
 	_ = conn.SetWriteBuffer(SocketBuffer)
 	return &Socket{conn: conn, connected: conn.RemoteAddr() != nil, refused: refused, done: make(chan struct{}), started: make(chan struct{})}, nil
 }
 
-// Buffers returns how much may wait at the socket before more is lost, which only Linux tells.
+// Buffers returns the requested buffer sizes. Only Linux reports the real ones.
 func (s *Socket) Buffers() (in, out int) { return SocketBuffer, SocketBuffer }
 
-// Control lends the descriptor: another process can be given the port.
+// Control calls use with the descriptor, for example to pass it to another process.
 func (s *Socket) Control(use func(fd uintptr)) error {
 	raw, err := s.conn.SyscallConn()
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *Socket) Control(use func(fd uintptr)) error {
 // Addr returns the socket's own address.
 func (s *Socket) Addr() netip.AddrPort { return identify.AddrPortOf(s.conn.LocalAddr()) }
 
-// Start hands what comes to take from now on. It may be called once.
+// Start begins to deliver datagrams. Call it at most once.
 func (s *Socket) Start(take Take) error {
 	s.take = take
 	s.receiving.Go(s.receive)
@@ -71,22 +71,21 @@ func (s *Socket) receive() {
 			s.serving.Lock()
 			s.take(b[:n], way, nil)
 			s.serving.Unlock()
-		case isPassing(err):
-			s.learn(err)
+		case isTransient(err):
+			s.reportRefused(err)
 		default:
 			return
 		}
 	}
 }
 
-// Stop ends what Start began, and returns when take is done with the last, so take
-// must not call it. The socket stays open for what is still to be sent.
+// Stop stops reading and waits for the handler, which must not call it. Sending still works.
 func (s *Socket) Stop() {
 	_ = s.conn.SetReadDeadline(time.Unix(1, 0))
 	s.receiving.Wait()
 }
 
-// Close closes the socket. A datagram may be in the hands of take yet.
+// Close closes the socket. It does not wait for the handler.
 func (s *Socket) Close() error {
 	s.end.Do(func() { close(s.done) })
 	return s.conn.Close()
@@ -95,25 +94,24 @@ func (s *Socket) Close() error {
 // Done is closed by Close.
 func (s *Socket) Done() <-chan struct{} { return s.done }
 
-// Send sends one datagram at once. What cannot be sent is lost, as on any network;
-// the error says why. It leaves from the address that the system chooses.
+// Send sends one datagram at once. The system picks the source address.
 func (s *Socket) Send(b []byte, to Way) error {
 	_, _, err := s.conn.WriteMsgUDPAddrPort(b, nil, to.Remote)
-	s.learn(err)
+	s.reportRefused(err)
 	return err
 }
 
-func (s *Socket) learn(err error) {
+func (s *Socket) reportRefused(err error) {
 	if errors.Is(err, syscall.ECONNREFUSED) && s.refused != nil {
 		s.refused(err)
 	}
 }
 
-// Sender sends datagrams. What cannot be sent is lost, as on any network.
+// Sender sends datagrams and drops those that cannot be sent.
 type Sender struct{}
 
 // Queue sends a datagram.
 func (*Sender) Queue(s *Socket, b []byte, to Way) { _ = s.Send(b, to) }
 
-// Flush has nothing left to send.
+// Flush does nothing.
 func (*Sender) Flush() {}

@@ -10,12 +10,9 @@ import (
 )
 
 const (
-	slots = 32 // datagrams, or runs of them, that one read takes
-	// slotSize is the room of each, in bytes: a run may be as long as a datagram.
-	slotSize = maxLength
-	// controlSize is the room for what a datagram tells beside its content: our
-	// address and the size of the segments.
-	controlSize = 128
+	slots       = 32 // datagrams or runs in one read
+	slotSize    = maxLength
+	controlSize = 128 // bytes, for the local address and the segment size
 )
 
 var loops = &netloop.Group[*receiver]{ //nolint:gochecknoglobals // one for the process, like Go's poller
@@ -39,45 +36,44 @@ type message struct {
 	length uint32
 }
 
-// receiver is the room for one read, and for what is sent because of it.
+// receiver holds a loop's buffers for one read and for the sends that it causes.
 type receiver struct {
 	messages [slots]message
-	pieces   [slots]unix.Iovec
+	iovecs   [slots]unix.Iovec
 	names    [slots]unix.RawSockaddrInet6 // or Inet4
 	control  [slots][controlSize]byte
-	content  []byte // slots of slotSize, of which the system gives what is used
+	content  []byte // all slots; untouched pages take no memory
 	out      Sender
 }
 
 func newReceiver() *receiver {
 	r := &receiver{content: make([]byte, slots*slotSize)}
 	for i := range r.messages {
-		r.pieces[i].Base = &r.content[i*slotSize]
-		r.pieces[i].SetLen(slotSize)
-		r.messages[i].header.Iov = &r.pieces[i]
+		r.iovecs[i].Base = &r.content[i*slotSize]
+		r.iovecs[i].SetLen(slotSize)
+		r.messages[i].header.Iov = &r.iovecs[i]
 		r.messages[i].header.SetIovlen(1)
 	}
 	return r
 }
 
-// serve reads a socket once: others may wait.
+// serve reads only once, so that other sockets get their turn.
 func (r *receiver) serve(s *Socket) {
 	s.serving.Lock()
 	defer s.serving.Unlock()
 	n, errno := r.read(s)
 	switch errno {
 	case 0:
-		r.each(s, n)
+		r.deliver(s, n)
 	case unix.EAGAIN, unix.EINTR, unix.EBADF:
 	default:
-		if s.learn(errno); !isPassing(errno) {
-			time.Sleep(time.Millisecond) // the next may follow at once
+		if s.reportRefused(errno); !isTransient(errno) {
+			time.Sleep(time.Millisecond) // do not spin on a lasting error
 		}
 	}
 }
 
-// read reads what waits at a socket. The error is EBADF for one that is stopped, or
-// closed.
+// read returns EBADF if the socket is stopped or closed.
 func (r *receiver) read(s *Socket) (int, unix.Errno) {
 	for i := range r.messages {
 		h := &r.messages[i].header
@@ -93,15 +89,15 @@ func (r *receiver) read(s *Socket) (int, unix.Errno) {
 	if s.loop == nil {
 		return 0, unix.EBADF
 	}
-	n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(s.fd), uintptr(unsafe.Pointer(&r.messages[0])), slots, unix.MSG_DONTWAIT, 0, 0) //nolint:gosec // a descriptor
+	n, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(s.fd), uintptr(unsafe.Pointer(&r.messages[0])), slots, unix.MSG_DONTWAIT, 0, 0)
 	return int(n), errno
 }
 
-// each hands on the datagrams that were read, and sends what came of them.
-func (r *receiver) each(s *Socket, n int) {
+// deliver passes n messages to the handler and flushes its output.
+func (r *receiver) deliver(s *Socket, n int) {
 	for i := range n {
 		m := &r.messages[i]
-		way, segment := tellings(r.control[i][:m.header.Controllen])
+		way, segment := parseControl(r.control[i][:m.header.Controllen])
 		if !s.connected {
 			way.Remote = addressOf(&r.names[i])
 		}

@@ -15,31 +15,28 @@ import (
 
 // Socket is a UDP socket. Its methods are safe for concurrent use.
 type Socket struct {
-	addr      netip.AddrPort
-	connected bool
-	inet6     bool        // it speaks IPv6, and may carry IPv4 within
-	segments  atomic.Bool // runs may be sent for the kernel to cut
-	full      atomic.Bool // it was waited for in vain, and has taken nothing since
-	refused   func(error) // nil: nobody wants to know
-	done      chan struct{}
-	started   chan struct{}
+	addr       netip.AddrPort
+	connected  bool
+	inet6      bool        // AF_INET6, which may also carry IPv4
+	canSegment atomic.Bool // UDP_SEGMENT works
+	full       atomic.Bool // see Sender.awaitWritable
+	refused    func(error) // optional
+	done       chan struct{}
+	started    chan struct{}
 
-	serving sync.Mutex // held while take is at work
+	serving sync.Mutex // held while the handler runs
 	shared  shared
 
-	// mu guards what follows. Whoever uses the descriptor holds it for reading:
-	// once closed, the number is another's.
+	// mu guards what follows. Hold it while using fd: after Close the number is reused.
 	mu   sync.RWMutex
 	fd   int // -1: closed
 	take Take
 	loop *netloop.Loop[*receiver] // nil: not started, or stopped
 }
 
-// New returns a socket that is made of a connection, which is closed then; refused
-// is as for Dial.
+// New takes over a connection and closes the original. See [Dial] for refused.
 func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 	defer conn.Close() //nolint:errcheck // the descriptor is a copy
-	// What the system allows of it: see Buffers.
 	_ = conn.SetReadBuffer(SocketBuffer)
 	_ = conn.SetWriteBuffer(SocketBuffer)
 	fd, err := netloop.Dup(conn)
@@ -50,17 +47,16 @@ func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 		fd: fd, addr: identify.AddrPortOf(conn.LocalAddr()), connected: conn.RemoteAddr() != nil,
 		refused: refused, done: make(chan struct{}), started: make(chan struct{}),
 	}
-	s.prepare()
+	s.setOptions()
 	return s, nil
 }
 
-// prepare asks for all that makes many datagrams cheap, and for the address where
-// each arrived. What a kernel does not know it refuses.
-func (s *Socket) prepare() {
+// setOptions enables offloads and packet info where the kernel supports them.
+func (s *Socket) setOptions() {
 	domain, _ := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_DOMAIN)
 	s.inet6 = domain == unix.AF_INET6
 	_ = unix.SetsockoptInt(s.fd, unix.SOL_UDP, unix.UDP_GRO, 1)
-	s.segments.Store(unix.SetsockoptInt(s.fd, unix.SOL_UDP, unix.UDP_SEGMENT, 0) == nil)
+	s.canSegment.Store(unix.SetsockoptInt(s.fd, unix.SOL_UDP, unix.UDP_SEGMENT, 0) == nil)
 	switch {
 	case !s.addr.Addr().IsUnspecified():
 	case s.inet6:
@@ -70,35 +66,33 @@ func (s *Socket) prepare() {
 	}
 }
 
-// Buffers returns how much may wait at the socket before more is lost, in bytes in each
-// direction: what the system gave of [SocketBuffer].
+// Buffers returns how many bytes of [SocketBuffer] the kernel granted in each direction.
 func (s *Socket) Buffers() (in, out int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	in, inErr := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUF)
 	out, outErr := unix.GetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_SNDBUF)
 	if inErr != nil || outErr != nil {
-		return SocketBuffer, SocketBuffer // closed: it wants none
+		return SocketBuffer, SocketBuffer // closed: nothing to warn about
 	}
-	return in / 2, out / 2 // the kernel says twice what it was asked for, for what it needs itself (socket(7))
+	return in / 2, out / 2 // the kernel doubles the size for its bookkeeping (socket(7))
 }
 
-// Control lends the descriptor: another process can be given the port.
+// Control calls use with the descriptor, for example to pass it to another process.
 func (s *Socket) Control(use func(fd uintptr)) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.fd < 0 {
 		return net.ErrClosed
 	}
-	use(uintptr(s.fd)) //nolint:gosec // a descriptor
+	use(uintptr(s.fd))
 	return nil
 }
 
 // Addr returns the socket's own address.
 func (s *Socket) Addr() netip.AddrPort { return s.addr }
 
-// Start hands what comes to take from now on. It may be called once. The error is
-// the system's, or [net.ErrClosed].
+// Start begins to deliver datagrams. Call it at most once.
 func (s *Socket) Start(take Take) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,8 +112,7 @@ func (s *Socket) Start(take Take) (err error) {
 	return nil
 }
 
-// Stop ends what Start began, and returns when take is done with the last, so take
-// must not call it. The socket stays open for what is still to be sent.
+// Stop stops reading and waits for the handler, which must not call it. Sending still works.
 func (s *Socket) Stop() {
 	s.mu.Lock()
 	s.stopLocked()
@@ -137,7 +130,7 @@ func (s *Socket) stopLocked() {
 	s.loop = nil
 }
 
-// Close closes the socket. A datagram may be in the hands of take yet.
+// Close closes the socket. It does not wait for the handler.
 func (s *Socket) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,8 +147,7 @@ func (s *Socket) Close() error {
 // Done is closed by Close.
 func (s *Socket) Done() <-chan struct{} { return s.done }
 
-// Send sends one datagram at once. What cannot be sent is lost, as on any network;
-// the error says why.
+// Send sends one datagram at once. It never blocks.
 func (s *Socket) Send(b []byte, to Way) error {
 	var sockaddr unix.Sockaddr
 	if to.Remote.IsValid() {
@@ -168,12 +160,11 @@ func (s *Socket) Send(b []byte, to Way) error {
 	}
 	err := unix.Sendmsg(s.fd, b, s.appendSource(nil, to.Local), sockaddr, unix.MSG_DONTWAIT)
 	s.mu.RUnlock()
-	s.learn(err)
+	s.reportRefused(err)
 	return err
 }
 
-// learn takes an error that the socket reported.
-func (s *Socket) learn(err error) {
+func (s *Socket) reportRefused(err error) {
 	if errors.Is(err, unix.ECONNREFUSED) && s.refused != nil {
 		s.refused(err)
 	}

@@ -15,14 +15,13 @@ import (
 	"srsx/test/proxytest"
 )
 
-// short makes the tests of bad clients quick. A good one has to do with it too, also on a busy
-// machine.
-func short(p *patience) {
+// shortTimeouts sets timeouts that a good client still meets on a busy machine.
+func shortTimeouts(p *timeouts) {
 	const enough = 2 * time.Second
-	*p = patience{step: enough, idle: enough, write: enough}
+	*p = timeouts{step: enough, idle: enough, write: enough}
 }
 
-func (r *running) raw(t *testing.T, addr string) net.Conn {
+func (r *testOrigin) raw(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -33,7 +32,7 @@ func (r *running) raw(t *testing.T, addr string) net.Conn {
 	return conn
 }
 
-// awaitEnd takes what comes until the origin ends the connection.
+// awaitEnd discards input until the origin closes the connection.
 func awaitEnd(t *testing.T, conn net.Conn) {
 	t.Helper()
 	var timeout net.Error
@@ -48,10 +47,10 @@ func connect() wire.Command {
 }
 
 func TestBadClientsAreEnded(t *testing.T) {
-	r := serve(t, short)
+	r := serve(t, shortTimeouts)
 	proxytest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
 	sends := func(b []byte) func(net.Conn) { return func(conn net.Conn) { _, _ = conn.Write(b) } }
-	says := func(commands ...wire.Command) func(net.Conn) {
+	sendsCommands := func(commands ...wire.Command) func(net.Conn) {
 		return func(conn net.Conn) {
 			if wire.Connect(conn) != nil {
 				return
@@ -71,12 +70,12 @@ func TestBadClientsAreEnded(t *testing.T) {
 		"silence":               func(net.Conn) {},
 		"another protocol":      sends([]byte("GET / HTTP/1.1\r\n\r\n")),
 		"half a handshake":      sends(append([]byte{3}, make([]byte, 800)...)),
-		"silence after C2":      says(),
-		"silence after connect": says(connect()),
-		"silence after publish": says(connect(), publish("silence after publish")),
-		"publish twice":         says(connect(), publish("publish twice"), publish("publish twice")),
+		"silence after C2":      sendsCommands(),
+		"silence after connect": sendsCommands(connect()),
+		"silence after publish": sendsCommands(connect(), publish("silence after publish")),
+		"publish twice":         sendsCommands(connect(), publish("publish twice"), publish("publish twice")),
 		"garbage": func(conn net.Conn) {
-			says(connect())(conn)
+			sendsCommands(connect())(conn)
 			_, _ = conn.Write(bytes.Repeat([]byte{0xa5}, 10_000))
 		},
 		"a byte at a time": func(conn net.Conn) {
@@ -85,13 +84,13 @@ func TestBadClientsAreEnded(t *testing.T) {
 			}
 		},
 		"endless commands": func(conn net.Conn) {
-			says(connect())(conn)
+			sendsCommands(connect())(conn)
 			c := wire.NewConn(conn, time.Second)
 			for c.Send((wire.Command{Name: "anything"}).Message(3)) == nil { // until it is ended
 			}
 		},
 		"a command of 16 MB": func(conn net.Conn) {
-			says(connect())(conn)
+			sendsCommands(connect())(conn)
 			_, _ = conn.Write([]byte{4, 0, 0, 0, 0xff, 0xff, 0xff, wire.TypeCommand, 0, 0, 0, 0})
 		},
 	} {
@@ -109,9 +108,8 @@ func TestBadClientsAreEnded(t *testing.T) {
 	r.publish(t, "good")
 }
 
-// A viewer that does not read is cut, by RTMP and by HTTP; another reads on.
-func TestViewersThatDoNotReadAreCut(t *testing.T) {
-	r := serve(t, func(p *patience) { p.write = 500 * time.Millisecond })
+func TestStalledViewersAreDisconnected(t *testing.T) {
+	r := serve(t, func(p *timeouts) { p.write = 500 * time.Millisecond })
 	pub := r.dial(t, "live")
 	if err := pub.Publish("s"); err != nil {
 		t.Fatal(err)
@@ -134,13 +132,13 @@ func TestViewersThatDoNotReadAreCut(t *testing.T) {
 	proxytest.Eventually(t, "both are cut", func() bool {
 		tag := mediatest.Tag{Type: mediatest.TypeVideo, Timestamp: uint32(frames * 40), Data: append([]byte{kinds[frames%2], 1}, make([]byte, 100<<10)...)}
 		if err := pub.WriteTag(tag); err != nil {
-			t.Fatalf("the publisher was hurt: %v", err)
+			t.Fatalf("the publisher failed: %v", err)
 		}
 		frames++
 		for {
 			got, err := good.NextTag()
 			if err != nil {
-				t.Fatalf("the viewer that reads was hurt: %v", err)
+				t.Fatalf("the viewer that reads failed: %v", err)
 			}
 			if got.Type == mediatest.TypeVideo {
 				if got.Timestamp != tag.Timestamp {
@@ -156,8 +154,7 @@ func TestViewersThatDoNotReadAreCut(t *testing.T) {
 	baseline.Require(t)
 }
 
-// HLS that nobody asks for any more, and clients that hang up, leave nothing.
-func TestClientsThatLeaveLeaveNothing(t *testing.T) {
+func TestClientsAndSegmentersDoNotLeak(t *testing.T) {
 	r := serve(t, nil)
 	stop := r.publish(t, "s")
 	baseline := proxytest.Measure(t)

@@ -17,7 +17,7 @@ const (
 	firstSegmentTimeout = 8 * time.Second
 )
 
-type part struct {
+type segment struct {
 	number int
 	length time.Duration
 	body   []byte
@@ -28,8 +28,8 @@ type segmenter struct {
 	ready chan struct{} // closed with the first segment
 	idle  *time.Timer
 
-	mu    sync.Mutex
-	parts []part // guarded by mu
+	mu       sync.Mutex
+	segments []segment // guarded by mu
 }
 
 // segmenterOf starts a segmenter on demand. It runs until the stream ends or requests stop.
@@ -48,7 +48,7 @@ func (o *Origin) segmenterOf(ctx context.Context, name string) *segmenter {
 		defer v.Close()
 		for batch, err := v.Next(ctx); err == nil; batch, err = v.Next(ctx) {
 			for _, m := range batch {
-				c.take(m)
+				c.write(m)
 			}
 		}
 		o.mu.Lock()
@@ -58,42 +58,42 @@ func (o *Origin) segmenterOf(ctx context.Context, name string) *segmenter {
 	return s
 }
 
-func (s *segmenter) add(p part) {
+func (s *segmenter) add(p segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.parts) == 0 {
+	if len(s.segments) == 0 {
 		close(s.ready)
 	}
-	s.parts = append(s.parts[max(0, len(s.parts)+1-playlistLength):], p)
+	s.segments = append(s.segments[max(0, len(s.segments)+1-playlistLength):], p)
 }
 
 // window returns the current segments and counts as a request.
-func (s *segmenter) window() []part {
+func (s *segmenter) window() []segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.idle.Reset(hlsIdleTimeout)
-	return s.parts
+	return s.segments
 }
 
-// cutter cuts messages into segments, each where a player can start.
+// cutter starts each segment at a random access point.
 type cutter struct {
 	mux   muxer
-	open  part
+	open  segment
 	began uint32 // ms: timestamp of its first message
-	done  func(part)
+	done  func(segment)
 }
 
-func newCutter(done func(part)) *cutter {
-	// The number grows also over a restart.
-	return &cutter{open: part{number: int(time.Now().Unix())}, done: done}
+func newCutter(done func(segment)) *cutter {
+	// Numbering from the clock keeps the sequence growing across restarts.
+	return &cutter{open: segment{number: int(time.Now().Unix())}, done: done}
 }
 
-func (c *cutter) take(m edge.Message) {
+func (c *cutter) write(m edge.Message) {
 	length := time.Duration(int32(m.Timestamp-c.began)) * time.Millisecond
-	back := length < 0 // the publisher's clock was set
+	back := length < 0 // the publisher's clock was reset
 	due := len(c.open.body) == 0 || back || length >= segmentTime
-	if due && c.mux.starts(m) || len(c.open.body) > maxSegment {
-		if len(c.open.body) > 0 { // it is not the nothing before the first
+	if due && c.mux.isRandomAccess(m) || len(c.open.body) > maxSegment {
+		if len(c.open.body) > 0 {
 			c.open.length = length
 			if back {
 				c.open.length = segmentTime
@@ -109,15 +109,15 @@ func (c *cutter) take(m edge.Message) {
 }
 
 // playlist needs at least one segment.
-func playlist(name string, parts []part) []byte {
+func playlist(name string, segments []segment) []byte {
 	longest := segmentTime
-	for _, part := range parts {
-		longest = max(longest, part.length)
+	for _, seg := range segments {
+		longest = max(longest, seg.length)
 	}
 	b := fmt.Appendf(nil, "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-TARGETDURATION:%d\n#EXT-X-MEDIA-SEQUENCE:%d\n",
-		int((longest+time.Second-1)/time.Second), parts[0].number)
-	for _, part := range parts {
-		b = fmt.Appendf(b, "#EXTINF:%.3f,\n%s-%d.ts\n", part.length.Seconds(), name, part.number)
+		int((longest+time.Second-1)/time.Second), segments[0].number)
+	for _, seg := range segments {
+		b = fmt.Appendf(b, "#EXTINF:%.3f,\n%s-%d.ts\n", seg.length.Seconds(), name, seg.number)
 	}
 	return b
 }

@@ -12,7 +12,7 @@ import (
 	"srsx/proxy/edge"
 )
 
-// ServeHTTP answers .flv, .ts and .m3u8 of published streams, and the segments.
+// ServeHTTP serves FLV, TS and HLS.
 func (o *Origin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ext := path.Ext(r.URL.Path)
 	name := strings.Trim(strings.TrimSuffix(r.URL.Path, ext), "/")
@@ -40,7 +40,7 @@ func (o *Origin) serveLive(w http.ResponseWriter, r *http.Request, name string, 
 	v := o.hub.Play(name)
 	defer v.Close()
 	for out, control := head, http.NewResponseController(w); ; {
-		_ = control.SetWriteDeadline(time.Now().Add(o.patience.write))
+		_ = control.SetWriteDeadline(time.Now().Add(o.timeouts.write))
 		if _, err := w.Write(out); err != nil || control.Flush() != nil {
 			return
 		}

@@ -1,7 +1,5 @@
-// Package devorigin is a small origin in the same process, so that a newcomer
-// sees a stream through the proxy with no other software: RTMP in, RTMP,
-// HTTP-FLV, HTTP-TS and HLS out, and a clip that loops at live/demo. H.264 and
-// AAC only for TS and HLS.
+// Package devorigin is the built-in origin of "agent -dev". It accepts RTMP, serves RTMP, HTTP-FLV,
+// HTTP-TS and HLS, and loops a clip at live/demo. TS and HLS need H.264 and AAC.
 package devorigin
 
 import (
@@ -24,21 +22,19 @@ import (
 //go:embed clip/demo.flv
 var clip []byte
 
-// clipName is where the clip is published.
 const clipName = "live/demo"
 
-// Origin is the small origin.
+// Origin is the built-in origin.
 type Origin struct {
 	hub      *edge.Hub
 	log      *slog.Logger
-	patience patience
+	timeouts timeouts
 
 	mu  sync.Mutex
 	hls map[string]*segmenter // by stream; guarded by mu
 }
 
-// patience is how long clients may take.
-type patience struct {
+type timeouts struct {
 	step  time.Duration // for the handshake, and for each command
 	idle  time.Duration // for a publisher's next message
 	write time.Duration // for one write
@@ -48,7 +44,7 @@ type patience struct {
 func New(log *slog.Logger) *Origin {
 	return &Origin{
 		hub: edge.New(0), log: log, hls: make(map[string]*segmenter),
-		patience: patience{step: 10 * time.Second, idle: 60 * time.Second, write: 10 * time.Second},
+		timeouts: timeouts{step: 10 * time.Second, idle: 60 * time.Second, write: 10 * time.Second},
 	}
 }
 
@@ -58,7 +54,7 @@ func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Liste
 	if err != nil {
 		return err
 	}
-	demo, err := o.hub.Publish(clipName) // before anybody else can take the name
+	demo, err := o.hub.Publish(clipName) // before a client can take the name
 	if err != nil {
 		return fmt.Errorf("publish the clip: %w", err)
 	}
@@ -77,13 +73,13 @@ func (o *Origin) Serve(ctx context.Context, rtmpListener, httpListener net.Liste
 		}
 		return nil
 	})
-	serving.Go(func() error { loop(ctx, demo, tags); return nil })
+	serving.Go(func() error { loopClip(ctx, demo, tags); return nil })
 	return serving.Wait()
 }
 
-// loop publishes the clip again and again, its timestamps running on.
-func loop(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
-	const pause = 50 // ms: one frame of the clip, from its last to the next first
+// loopClip repeats the clip with continuous timestamps.
+func loopClip(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
+	const pause = 50 // ms between rounds: one frame
 	length := tags[len(tags)-1].Timestamp + pause
 	start := time.Now()
 	for round := uint32(0); ; round++ {
@@ -100,7 +96,7 @@ func loop(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
 	}
 }
 
-var errClip = errors.New("clip is no FLV")
+var errClip = errors.New("clip is not FLV")
 
 // readFLV reads the tags of an FLV file (FLV 10.1, annex E).
 func readFLV(b []byte) ([]edge.Message, error) {

@@ -19,8 +19,8 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-// running is an origin that serves until its test ends.
-type running struct {
+// testOrigin is an origin that serves until its test ends.
+type testOrigin struct {
 	*Origin
 
 	rtmp, http string // host:port
@@ -28,12 +28,12 @@ type running struct {
 	log        *proxytest.Log
 }
 
-func serve(t *testing.T, change func(*patience)) *running {
+func serve(t *testing.T, change func(*timeouts)) *testOrigin {
 	t.Helper()
-	r := &running{log: &proxytest.Log{}, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Timeout}}
+	r := &testOrigin{log: &proxytest.Log{}, client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Timeout}}
 	r.Origin = New(slog.New(slog.NewTextHandler(r.log, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	if change != nil {
-		change(&r.patience)
+		change(&r.timeouts)
 	}
 	var listeners [2]net.Listener
 	for i := range listeners {
@@ -55,7 +55,7 @@ func serve(t *testing.T, change func(*patience)) *running {
 	return r
 }
 
-func (r *running) dial(t *testing.T, app string) *mediatest.Client {
+func (r *testOrigin) dial(t *testing.T, app string) *mediatest.Client {
 	t.Helper()
 	c, err := mediatest.Dial(context.Background(), mediatest.Target{Addr: r.rtmp, TCURL: "rtmp://h/" + app})
 	if err != nil {
@@ -73,7 +73,7 @@ type reply struct {
 	body   io.Reader // until the end of the test
 }
 
-func (r *running) get(t *testing.T, path string) reply {
+func (r *testOrigin) get(t *testing.T, path string) reply {
 	t.Helper()
 	response, err := r.client.Get("http://" + r.http + path)
 	if err != nil {
@@ -83,7 +83,7 @@ func (r *running) get(t *testing.T, path string) reply {
 	return reply{response.StatusCode, response.Header.Get("Content-Type"), response.Body}
 }
 
-func (r *running) text(t *testing.T, path string) string {
+func (r *testOrigin) text(t *testing.T, path string) string {
 	t.Helper()
 	b, err := io.ReadAll(r.get(t, path).body)
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *running) text(t *testing.T, path string) string {
 }
 
 // publish publishes a pattern until stopped, or until the test ends.
-func (r *running) publish(t *testing.T, name string) (stop func()) {
+func (r *testOrigin) publish(t *testing.T, name string) (stop func()) {
 	t.Helper()
 	c := r.dial(t, "live")
 	if err := c.Publish(name); err != nil {
@@ -107,8 +107,6 @@ func (r *running) publish(t *testing.T, name string) (stop func()) {
 	return stop
 }
 
-// The clip runs on for ever: its last frame and its first are as far apart as
-// any two.
 func TestClipLoopsWithoutAGap(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -125,7 +123,7 @@ func TestClipLoopsWithoutAGap(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 35*time.Second) // three rounds and a half
 		defer cancel()
 		var playing sync.WaitGroup
-		playing.Go(func() { loop(ctx, p, tags) })
+		playing.Go(func() { loopClip(ctx, p, tags) })
 		defer playing.Wait()
 		last := map[uint8]uint32{}
 		for {
@@ -150,12 +148,12 @@ func TestClipLoopsWithoutAGap(t *testing.T) {
 	})
 }
 
-func TestClipHasItsNameFromTheStart(t *testing.T) {
+func TestClipNameIsReserved(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
 	proxytest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
 	if err := r.dial(t, "live").Publish("demo"); err == nil {
-		t.Error("somebody else publishes the clip's name")
+		t.Error("a client can publish under the clip's name")
 	}
 }
 
@@ -197,7 +195,7 @@ func TestPublishedStreamPlaysByRTMPAndFLV(t *testing.T) {
 	}
 }
 
-// An encoder may go on on its connection after a break.
+// An encoder may reuse its connection after a break.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
@@ -226,7 +224,7 @@ func TestSecondPublisherIsRefused(t *testing.T) {
 	}
 }
 
-func TestPlayersAreToldOfTheEnd(t *testing.T) {
+func TestPlayersGetUnpublishNotify(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
 	stop := r.publish(t, "s")
@@ -248,7 +246,7 @@ func TestPlayersAreToldOfTheEnd(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotPublishedIsNotFound(t *testing.T) {
+func TestUnpublishedStreamIsNotFound(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
 	for _, path := range []string{

@@ -30,7 +30,7 @@ func (o *Origin) serveRTMP(ctx context.Context, ln net.Listener) error {
 		clients.Go(func() {
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			if err := o.client(ctx, conn); err != nil && !errors.Is(err, io.EOF) {
+			if err := o.serveClient(ctx, conn); err != nil && !errors.Is(err, io.EOF) {
 				o.log.DebugContext(ctx, "dev origin: client ended", "client", conn.RemoteAddr().String(), "err", err)
 			}
 		})
@@ -47,25 +47,24 @@ type session struct {
 	publisher *edge.Publisher
 }
 
-var errTalkative = errors.New("too many messages without a stream")
+var errTooManyMessages = errors.New("too many messages without a stream")
 
-// maxIdle is how many messages a client may send in a row without publishing.
-const maxIdle = 64
+// maxIdleMessages is how many messages a client may send in a row without publishing.
+const maxIdleMessages = 64
 
-// client serves one connection.
-func (o *Origin) client(ctx context.Context, conn net.Conn) error {
-	if err := conn.SetDeadline(time.Now().Add(o.patience.step)); err != nil {
+func (o *Origin) serveClient(ctx context.Context, conn net.Conn) error {
+	if err := conn.SetDeadline(time.Now().Add(o.timeouts.step)); err != nil {
 		return err
 	}
 	if err := wire.Accept(conn); err != nil {
 		return err
 	}
-	c := &session{Conn: wire.NewConn(conn, o.patience.write), origin: o}
+	c := &session{Conn: wire.NewConn(conn, o.timeouts.write), origin: o}
 	defer c.unpublish()
-	for idle := 0; idle < maxIdle; {
-		wait, limit := o.patience.step, wire.MaxCommand
+	for idle := 0; idle < maxIdleMessages; {
+		wait, limit := o.timeouts.step, wire.MaxCommand
 		if c.publisher != nil {
-			wait, limit, idle = o.patience.idle, wire.MaxMessage, 0
+			wait, limit, idle = o.timeouts.idle, wire.MaxMessage, 0
 		}
 		c.SetLimit(limit)
 		if err := c.SetReadDeadline(time.Now().Add(wait)); err != nil {
@@ -76,14 +75,14 @@ func (o *Origin) client(ctx context.Context, conn net.Conn) error {
 			return err
 		}
 		idle++
-		if err := c.take(ctx, m); err != nil {
+		if err := c.handle(ctx, m); err != nil {
 			return err
 		}
 	}
-	return errTalkative
+	return errTooManyMessages
 }
 
-func (c *session) take(ctx context.Context, m *wire.Message) error {
+func (c *session) handle(ctx context.Context, m *wire.Message) error {
 	if media, ok := rtmp.MediaOf(m); ok && c.publisher != nil {
 		c.publisher.Write(media)
 	}
@@ -121,8 +120,7 @@ func (c *session) take(ctx context.Context, m *wire.Message) error {
 	return c.Flush()
 }
 
-// stream returns the hub's name of what a command is about.
-func (c *session) stream(command wire.Command) string {
+func (c *session) streamName(command wire.Command) string {
 	name, _, _ := strings.Cut(command.Text(0), "?")
 	return c.app + "/" + name
 }
@@ -131,7 +129,7 @@ func (c *session) publish(command wire.Command) error {
 	if c.publisher != nil {
 		return c.Send(command.Status("error", "NetStream.Publish.BadName", "this connection publishes already"))
 	}
-	p, err := c.origin.hub.Publish(c.stream(command))
+	p, err := c.origin.hub.Publish(c.streamName(command))
 	if err != nil {
 		return c.Send(command.Status("error", "NetStream.Publish.BadName", err.Error()))
 	}
@@ -148,15 +146,15 @@ func (c *session) unpublish() {
 
 // play sends a stream until it ends, then ends the connection.
 func (c *session) play(ctx context.Context, command wire.Command) error {
-	v := c.origin.hub.Play(c.stream(command))
-	if err := c.Send(rtmp.Beginning(command)...); err != nil {
+	v := c.origin.hub.Play(c.streamName(command))
+	if err := c.Send(rtmp.PlayResponse(command)...); err != nil {
 		v.Close()
 		return err
 	}
 	end := command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended")
 	ended := make(chan error, 1)
 	v.Serve(ctx, edge.Output{
-		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, Patience: c.origin.patience.write,
+		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, Patience: c.origin.timeouts.write,
 		Last: func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
 	}, func(err error) { ended <- err })
 	return cmp.Or(<-ended, io.EOF) // the player has left

@@ -12,8 +12,7 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// muxer turns messages into MPEG-TS. Until both sequence headers are known, or
-// media of one kind comes, it writes nothing.
+// muxer converts FLV messages to MPEG-TS. The headers before the first frame decide its tracks.
 type muxer struct {
 	out    bytes.Buffer
 	writer *mpegts.Writer
@@ -23,7 +22,6 @@ type muxer struct {
 	config *mpeg4audio.AudioSpecificConfig
 }
 
-// append appends what a message becomes to b.
 func (m *muxer) append(b []byte, message edge.Message) []byte {
 	m.out.Reset()
 	switch message.Type {
@@ -35,9 +33,8 @@ func (m *muxer) append(b []byte, message edge.Message) []byte {
 	return append(b, m.out.Bytes()...)
 }
 
-// starts reports whether a player can start at a message: at a key frame, or
-// anywhere when there is no picture.
-func (m *muxer) starts(message edge.Message) bool {
+// isRandomAccess reports whether a message is a key frame, or audio in a stream without video.
+func (m *muxer) isRandomAccess(message edge.Message) bool {
 	d := message.Data
 	if message.Type == wire.TypeVideo {
 		return len(d) > 1 && d[0] == 0x17 && d[1] == 1
@@ -45,7 +42,7 @@ func (m *muxer) starts(message edge.Message) bool {
 	return message.Type == wire.TypeAudio && len(d) > 1 && d[0]>>4 == 10 && d[1] == 1 && m.params == nil
 }
 
-// tables returns the tables with which each segment starts.
+// tables returns PAT and PMT.
 func (m *muxer) tables() []byte {
 	if !m.open() {
 		return nil
@@ -57,7 +54,7 @@ func (m *muxer) tables() []byte {
 	return bytes.Clone(m.out.Bytes())
 }
 
-// open makes the writer once the tracks are known.
+// open creates the writer once a track is known.
 func (m *muxer) open() bool {
 	if m.writer != nil {
 		return true
@@ -84,7 +81,7 @@ func (m *muxer) open() bool {
 // ticks converts milliseconds to the 90 kHz of MPEG-TS.
 func ticks(ms int64) int64 { return ms * 90 }
 
-// writeVideo takes an AVC tag (FLV 10.1, E.4.3.1).
+// writeVideo converts an AVC tag (FLV 10.1, E.4.3.1).
 func (m *muxer) writeVideo(message edge.Message) {
 	const head = 5 // frame type and codec, packet type, 24-bit composition time
 	d := message.Data
@@ -117,8 +114,7 @@ func (m *muxer) writeVideo(message edge.Message) {
 	}
 }
 
-// parameterSets reads SPS and PPS from an AVCDecoderConfigurationRecord
-// (ISO 14496-15 section 5.2.4.1).
+// parameterSets reads SPS and PPS from an AVC configuration record (ISO 14496-15, 5.2.4.1).
 func parameterSets(record cryptobyte.String) (sets [][]byte) {
 	if !record.Skip(5) { // version, profile, compatibility, level, length size
 		return nil
@@ -139,7 +135,7 @@ func parameterSets(record cryptobyte.String) (sets [][]byte) {
 	return sets
 }
 
-// writeAudio takes an AAC tag (FLV 10.1, E.4.2.1).
+// writeAudio converts an AAC tag (FLV 10.1, E.4.2.1).
 func (m *muxer) writeAudio(message edge.Message) {
 	d := message.Data
 	if len(d) < 3 || d[0]>>4 != 10 {

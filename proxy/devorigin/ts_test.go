@@ -20,16 +20,15 @@ import (
 
 const packet = 188 // bytes of MPEG-TS
 
-// decoded is what a reader of MPEG-TS makes of it.
-type decoded struct {
+type tsContent struct {
 	video, audio []int64 // presentation times in 90 kHz
 	keys         int
 }
 
 // decode reads MPEG-TS to its end, or until enough returns true.
-func decode(t *testing.T, r io.Reader, enough func(decoded) bool) decoded {
+func decode(t *testing.T, r io.Reader, enough func(tsContent) bool) tsContent {
 	t.Helper()
-	var d decoded
+	var d tsContent
 	reader := &mpegts.Reader{R: r}
 	if err := reader.Initialize(); err != nil {
 		t.Fatalf("read MPEG-TS: %v", err)
@@ -87,16 +86,15 @@ func TestTransportStreamDecodes(t *testing.T) {
 	if answer.kind != "video/MP2T" {
 		t.Errorf("content type = %q; want video/MP2T", answer.kind)
 	}
-	d := decode(t, answer.body, func(d decoded) bool { return len(d.video) > 30 && len(d.audio) > 60 })
+	d := decode(t, answer.body, func(d tsContent) bool { return len(d.video) > 30 && len(d.audio) > 60 })
 	if len(d.video) < 30 || d.keys == 0 {
-		t.Errorf("decoded %d pictures, %d keys, %d sounds", len(d.video), d.keys, len(d.audio))
+		t.Errorf("decoded %d pictures, %d keys, %d audio frames", len(d.video), d.keys, len(d.audio))
 	}
 	requireContinuous(t, "video", d.video)
 	requireContinuous(t, "audio", d.audio)
 }
 
-// Each segment stands alone, starts with its tables and a key frame, and goes on
-// where the one before ended.
+// Each segment decodes on its own and continues the previous one.
 func TestSegmentsDecodeAndJoin(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
@@ -107,7 +105,7 @@ func TestSegmentsDecodeAndJoin(t *testing.T) {
 		b, _ := io.ReadAll(answer.body)
 		list = string(b)
 		if answer.status == http.StatusServiceUnavailable {
-			return false // a machine so busy that the first segment is late: a player asks again
+			return false // the first segment is late on a busy machine; players retry too
 		}
 		if answer.status != http.StatusOK {
 			t.Fatalf("playlist = %d %s", answer.status, list)
@@ -145,12 +143,12 @@ func TestSegmentsDecodeAndJoin(t *testing.T) {
 	requireContinuous(t, "audio over all segments", audio)
 }
 
-// aac is a sound of the n-th 23 ms.
+// aac returns the n-th audio frame of 23 ms.
 func aac(n int) mediatest.Tag {
 	return mediatest.Tag{Type: mediatest.TypeAudio, Timestamp: uint32(n * 23), Data: []byte{0xaf, 1, 0x21, 0x10, 0x04, 0x60, 0x8c, 0x1c}}
 }
 
-func TestSoundAloneIsCutIntoSegments(t *testing.T) {
+func TestAudioOnlyStreamIsSegmented(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
 	c := r.dial(t, "live")
@@ -162,7 +160,7 @@ func TestSoundAloneIsCutIntoSegments(t *testing.T) {
 	}
 	first := make(chan string, 1)
 	go func() { first <- r.text(t, "/live/radio.m3u8") }()
-	proxytest.Eventually(t, "somebody asks for it", func() bool {
+	proxytest.Eventually(t, "the segmenter has started", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.hls) == 1
@@ -175,23 +173,22 @@ func TestSoundAloneIsCutIntoSegments(t *testing.T) {
 	name := regexp.MustCompile(`radio-\d+\.ts`).FindString(<-first)
 	d := decode(t, strings.NewReader(r.text(t, "/live/"+name)), nil)
 	if want := int(segmentTime.Milliseconds()) / 23; len(d.audio) < want || len(d.audio) > want+2 {
-		t.Errorf("the segment has %d sounds; want %d", len(d.audio), want)
+		t.Errorf("the segment has %d audio frames; want %d", len(d.audio), want)
 	}
 	requireContinuous(t, "audio", d.audio)
 }
 
-// Segments of a stream without key frames are bounded, and a clock that goes
-// back or jumps ahead makes none of an absurd length.
+// Size and duration stay bounded without key frames and across clock jumps.
 func TestSegmentsAreBounded(t *testing.T) {
 	t.Parallel()
-	var parts []part
-	c := newCutter(func(p part) { parts = append(parts, p) })
+	var segments []segment
+	c := newCutter(func(p segment) { segments = append(segments, p) })
 	for _, tag := range mediatest.NewPattern("s").Head() {
-		c.take(edge.Message{Type: tag.Type, Data: tag.Data})
+		c.write(edge.Message{Type: tag.Type, Data: tag.Data})
 	}
 	nal := append([]byte{0, 0x10, 0, 1, 0x65}, bytes.Repeat([]byte{0x55}, 1<<20)...)
 	frame := func(kind byte, at uint32) {
-		c.take(edge.Message{Type: 9, Timestamp: at, Data: append([]byte{kind, 1, 0, 0, 0}, nal...)})
+		c.write(edge.Message{Type: 9, Timestamp: at, Data: append([]byte{kind, 1, 0, 0, 0}, nal...)})
 	}
 	frame(0x27, 0) // before any key frame: nothing starts here
 	frame(0x17, 1000)
@@ -201,21 +198,20 @@ func TestSegmentsAreBounded(t *testing.T) {
 	frame(0x17, 500)
 	frame(0x17, 600) // too early to cut
 	frame(0x17, 2500)
-	if len(parts) != 4 {
-		t.Fatalf("%d segments; want two full ones, the one that went back, and one of 2 s", len(parts))
+	if len(segments) != 4 {
+		t.Fatalf("%d segments; want two full ones, the one that went back, and one of 2 s", len(segments))
 	}
-	for i, p := range parts {
+	for i, p := range segments {
 		if p.length <= 0 || p.length > 3*time.Second || len(p.body) == 0 || len(p.body) > maxSegment+3<<20 {
 			t.Errorf("segment %d lasts %s and has %d bytes", i, p.length, len(p.body))
 		}
-		if i > 0 && p.number != parts[i-1].number+1 {
-			t.Errorf("segment %d has the number %d after %d", i, p.number, parts[i-1].number)
+		if i > 0 && p.number != segments[i-1].number+1 {
+			t.Errorf("segment %d has the number %d after %d", i, p.number, segments[i-1].number)
 		}
 	}
 }
 
-// A picture that is no H.264, or that is cut short, becomes nothing.
-func TestMuxerPassesOverWhatItDoesNotKnow(t *testing.T) {
+func TestMuxerSkipsUnknownAndTruncatedMessages(t *testing.T) {
 	t.Parallel()
 	mux := new(muxer)
 	for _, m := range []edge.Message{
@@ -247,7 +243,7 @@ func FuzzMuxer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, kind uint8, head, data []byte) {
 		mux := new(muxer)
 		_ = mux.append(nil, edge.Message{Type: kind, Data: head})
-		mux.starts(edge.Message{Type: kind, Data: data})
+		mux.isRandomAccess(edge.Message{Type: kind, Data: data})
 		out := mux.append(mux.tables(), edge.Message{Type: kind, Timestamp: 0xffffffff, Data: data})
 		if len(out)%packet != 0 {
 			t.Fatalf("%d bytes are no whole number of packets", len(out))

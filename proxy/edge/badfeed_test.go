@@ -10,14 +10,13 @@ import (
 	"srsx/proxy/edge"
 )
 
-// Whatever an upstream's clock does, that of the viewers goes on.
-func TestJumpsOfTheClockAreStraightened(t *testing.T) {
+func TestTimestampJumpsAreRemoved(t *testing.T) {
 	for name, jump := range map[string]uint32{
 		"forwards": 3_600_000, "backwards": 1<<32 - 60_000, "over the end": 1<<32 - 60*40,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e, up := atEdge(t)
+				e, up := startEdge(t)
 				w := watch(t, e)
 				defer w.Close()
 				up.last().send(0, 60, 0)
@@ -39,11 +38,10 @@ func TestJumpsOfTheClockAreStraightened(t *testing.T) {
 	}
 }
 
-// One who comes after a change of codec, in the midst of a group, gets the old pictures
-// with the old header before the new ones with theirs.
-func TestChangeOfCodecReachesEachViewerInItsPlace(t *testing.T) {
+// A viewer that joins after a codec change in mid-group gets each frame after its own header.
+func TestCodecChangeKeepsHeadersInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		early := watch(t, e)
 		defer early.Close()
 		up.last().send(0, 30, 0)
@@ -74,19 +72,17 @@ func TestChangeOfCodecReachesEachViewerInItsPlace(t *testing.T) {
 	})
 }
 
-// Without a key frame there is nothing to show: viewers wait for the first, and nothing
-// piles up meanwhile.
-func TestStreamWithoutAKeyFrameIsWaitedFor(t *testing.T) {
+func TestViewersWaitForTheFirstKeyFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up, board := atBoard(t)
+		e, up, board := startListedEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		up.last().send(1, 24, 0)
 		if got := frames(t, w); len(got) != 0 {
-			t.Errorf("a viewer gets %d frames that depend on one it has not", len(got))
+			t.Errorf("a viewer gets %d frames before a key frame", len(got))
 		}
-		if kept := board.Pulls()[0].Buffer; kept != 0 {
-			t.Errorf("%d bytes are kept that nobody can start with", kept)
+		if cached := board.Pulls()[0].Buffer; cached != 0 {
+			t.Errorf("%d bytes are cached without a key frame", cached)
 		}
 		up.last().send(24, 30, 0)
 		if got := frames(t, w); len(got) != 5 || numberOf(got[0]) != 25 {
@@ -97,10 +93,10 @@ func TestStreamWithoutAKeyFrameIsWaitedFor(t *testing.T) {
 	})
 }
 
-// Some encoders refresh their pictures bit by bit, and send one key frame or none.
-func TestStreamWithoutAnotherKeyFrameIsSeenByAll(t *testing.T) {
+// Encoders with intra refresh send one key frame or none.
+func TestIntraRefreshStreamPlays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		early := watch(t, e)
 		defer early.Close()
 		flow := func(from, to int) {
@@ -113,7 +109,7 @@ func TestStreamWithoutAnotherKeyFrameIsSeenByAll(t *testing.T) {
 		}
 		flow(1, 100)
 		if got := frames(t, early); len(got) == 0 || numberOf(got[0]) > 80 {
-			t.Errorf("who waits for a key frame has got %d frames after 4 s", len(got))
+			t.Errorf("the waiting viewer got %d frames after 4 s", len(got))
 		}
 		for _, test := range []struct {
 			name     string
@@ -131,10 +127,10 @@ func TestStreamWithoutAnotherKeyFrameIsSeenByAll(t *testing.T) {
 	})
 }
 
-// Captions and such often have no time of their own.
+// Captions often have timestamp zero.
 func TestDataDoesNotMoveTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		const clock = 3_600_000

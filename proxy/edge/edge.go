@@ -12,15 +12,15 @@ import (
 
 // Source fetches streams from upstream by one protocol.
 type Source interface {
-	// Open asks for a stream where session leads to, and returns once upstream has
-	// granted it. The end of ctx ends that, and the feed.
-	Open(ctx context.Context, session proxy.Session, ask Ask) (Feed, error)
+	// Open requests a stream from the session's origin and returns once that has accepted. ctx also
+	// bounds the feed.
+	Open(ctx context.Context, session proxy.Session, req Ask) (Feed, error)
 }
 
-// Feed is one stream as it comes from upstream.
+// Feed is a stream from one upstream connection.
 type Feed interface {
-	// Next waits for the next message, which is the caller's. io.EOF means that
-	// upstream has said that the stream is over, any other error that upstream is lost.
+	// Next returns the next message, which the caller owns. io.EOF means that the stream has ended;
+	// any other error means that upstream is lost.
 	Next() (Message, error)
 	Close() error
 }
@@ -29,40 +29,39 @@ type Feed interface {
 type Config struct {
 	Opener   proxy.Opener // finds upstream; required
 	Source   Source       // required
-	Protocol lb.Protocol  // which upstream has to serve for it
+	Protocol lb.Protocol  // see PullConfig
 	Query    string       // see PullConfig
 	Kind     string       // see PullConfig
 	Board    *Board       // see PullConfig
 
-	// Merge is how long media is collected before it goes to the viewers; see [New].
+	// Merge is the time for which media is batched before it is written to viewers.
 	Merge time.Duration
 }
 
-// Edge serves any number of viewers of a stream from one pull, by way of a [Hub]. It is
-// safe for concurrent use.
+// Edge serves all viewers of a stream from one pull. It is safe for concurrent use.
 type Edge struct {
 	source Source
 	hub    *Hub
-	pulls  *Pulls[*feeding]
+	pulls  *Pulls[*hubStream]
 }
 
-// NewEdge returns an edge. [Edge.Run] must run beside it.
+// NewEdge returns an edge. The caller must run [Edge.Run].
 func NewEdge(config Config) *Edge {
 	e := &Edge{source: config.Source, hub: New(config.Merge)}
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Board: config.Board,
-	}, e.feed)
+	}, e.newHubStream)
 	return e
 }
 
-// Run returns when ctx has ended and all pulls have.
+// Run waits for ctx to end, then stops all pulls.
 func (e *Edge) Run(ctx context.Context) error { return e.pulls.Run(ctx) }
 
 // Watch joins a viewer to the pull of its stream; see [Pulls.Join].
-func (e *Edge) Watch(ctx context.Context, ask Ask) (*Watcher, error) {
+func (e *Edge) Watch(ctx context.Context, req Ask) (*Watcher, error) {
 	w := &Watcher{}
-	share, err := e.pulls.Join(ctx, ask, func(*feeding) (leave func(), err error) {
-		w.Viewer = e.hub.Play(ask.Stream.String())
+	share, err := e.pulls.Join(ctx, req, func(*hubStream) (leave func(), err error) {
+		w.Viewer = e.hub.Play(req.Stream.String())
 		return w.Viewer.Close, nil
 	})
 	if err != nil {
@@ -76,32 +75,30 @@ func (e *Edge) Watch(ctx context.Context, ask Ask) (*Watcher, error) {
 type Watcher struct {
 	*Viewer
 
-	share *Share[*feeding]
+	share *Share[*hubStream]
 }
 
-// Next is that of a [Viewer]; io.EOF means that upstream has ended the stream. When
-// upstream was lost for good it returns the reason.
+// Next is [Viewer.Next], but returns the pull's error if upstream was lost.
 func (w *Watcher) Next(ctx context.Context) ([]Message, error) {
 	batch, err := w.Viewer.Next(ctx)
-	return batch, w.reasonOf(err)
+	return batch, w.pullError(err)
 }
 
-// reasonOf returns why the pull has ended, if that is why the viewer's stream has.
-func (w *Watcher) reasonOf(err error) error {
+func (w *Watcher) pullError(err error) error {
 	if errors.Is(err, io.EOF) {
 		return w.share.Reason()
 	}
 	return err
 }
 
-// Serve is that of a [Viewer], with the reasons of Next.
+// Serve is [Viewer.Serve], with the errors of [Watcher.Next].
 func (w *Watcher) Serve(ctx context.Context, out Output, ended func(error)) {
 	if last := out.Last; last != nil {
-		out.Last = func(reason error) []byte { return last(w.reasonOf(reason)) }
+		out.Last = func(reason error) []byte { return last(w.pullError(reason)) }
 	}
 	w.Viewer.Serve(ctx, out, func(reason error) {
 		w.Close()
-		ended(w.reasonOf(reason))
+		ended(w.pullError(reason))
 	})
 }
 
@@ -118,41 +115,40 @@ const (
 // errSilent ends a session, but does not count as losing the stream.
 var errSilent = errors.New("upstream sends nothing")
 
-// feeding is a stream on its way from feeds to the hub.
-type feeding struct {
+// hubStream is the [Stream] that publishes successive feeds to the hub.
+type hubStream struct {
 	source       Source
 	publisher    *Publisher
 	timeline     timeline
-	packets      packets
+	counters     tsCounters
 	silenceLimit time.Duration
 	lastMedia    time.Time   // when the last new frame arrived
-	isEnding     func() bool // no other session will be had
+	isDraining   func() bool // if so, a reconnect would be refused
 }
 
-func (e *Edge) feed(ask Ask) (*feeding, error) {
-	publisher, err := e.hub.Publish(ask.Stream.String())
-	return &feeding{source: e.source, publisher: publisher, packets: packets{}, silenceLimit: minSilence, isEnding: e.pulls.isEnding}, err
+func (e *Edge) newHubStream(req Ask) (*hubStream, error) {
+	publisher, err := e.hub.Publish(req.Stream.String())
+	return &hubStream{source: e.source, publisher: publisher, counters: tsCounters{}, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
 }
 
-// Fetch implements [Stream].
-func (f *feeding) Fetch(ctx context.Context, session proxy.Session, ask Ask, progress Progress) error {
+func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Ask, progress Progress) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	feed, err := f.source.Open(ctx, session, ask)
+	feed, err := f.source.Open(ctx, session, req)
 	if err != nil {
 		return err
 	}
-	defer feed.Close() //nolint:errcheck // it is over
+	defer feed.Close() //nolint:errcheck // only read from
 	progress.Granted()
-	f.timeline.join()
+	f.timeline.startFeed()
 	silent := time.AfterFunc(f.silenceLimit, func() {
-		if !f.isEnding() {
+		if !f.isDraining() {
 			cancel(errSilent)
 		}
 	})
 	defer silent.Stop()
 	for first := true; ; first = false {
-		came, err := feed.Next()
+		received, err := feed.Next()
 		if errors.Is(context.Cause(ctx), errSilent) {
 			f.silenceLimit = min(2*f.silenceLimit, maxSilence)
 			return errSilent
@@ -163,21 +159,21 @@ func (f *feeding) Fetch(ctx context.Context, session proxy.Session, ask Ask, pro
 		if first {
 			progress.Flows()
 		}
-		session.Count(int64(len(came.Data)), 0)
-		f.pass(came)
+		session.Count(int64(len(received.Data)), 0)
+		f.publish(received)
 		silent.Reset(f.silenceLimit)
 	}
 }
 
-// pass hands a message to the viewers unless they have it.
-func (f *feeding) pass(came Message) {
+// publish publishes a message unless it is a duplicate.
+func (f *hubStream) publish(received Message) {
 	before := f.timeline.latest
-	m, ok := f.timeline.place(came)
+	m, ok := f.timeline.retime(received)
 	if !ok {
 		return
 	}
 	if isTS(m) {
-		f.packets.rewrite(m.Data, m.Timestamp-came.Timestamp)
+		f.counters.rewrite(m.Data, m.Timestamp-received.Timestamp)
 	}
 	f.publisher.Write(m)
 	if f.timeline.latest != before {
@@ -189,8 +185,6 @@ func (f *feeding) pass(came Message) {
 	}
 }
 
-// Close implements [Stream].
-func (f *feeding) Close() { f.publisher.Close() }
+func (f *hubStream) Close() { f.publisher.Close() }
 
-// Buffered tells the [Board] what the hub keeps.
-func (f *feeding) Buffered() int64 { return f.publisher.Buffered() }
+func (f *hubStream) Buffered() int64 { return f.publisher.Buffered() }

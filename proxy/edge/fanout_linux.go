@@ -76,7 +76,7 @@ func (o *output) joinFanout() {
 	}
 	o.fanout, o.index = f, len(f.slots)
 	f.slots = append(f.slots, slot{output: o, fd: o.fd})
-	o.place, o.viewer.place = o.viewer.place, cursor{}
+	o.pos, o.viewer.pos = o.viewer.pos, cursor{}
 	delete(s.listeners, o.viewer)
 }
 
@@ -94,7 +94,7 @@ func (f *fanout) remove(i int) {
 	delete(f.stream.listeners, f)
 }
 
-func (f *fanout) tell() {
+func (f *fanout) notify() {
 	if !f.posted.Swap(true) {
 		f.loop.Post(f.task)
 	}
@@ -106,7 +106,7 @@ func (f *fanout) broadcast() {
 	f.stream.mu.Lock()
 	bounds := f.stream.bounds()
 	f.stream.mu.Unlock()
-	data, mu := bounds.latest.in(f.format), &f.loop.State.mu
+	data, mu := bounds.latest.encode(f.format), &f.loop.State.mu
 	// Viewers may come and go between two writes. Going backwards misses none: the last slot
 	// fills a gap, and new viewers at the end are up to date.
 	for i := math.MaxInt; i > 0; i-- {
@@ -137,7 +137,7 @@ func (s *slot) write(next *segment, data []byte) bool {
 
 func (s *slot) leaveFastPath() {
 	if s.at != nil {
-		s.output.place, s.at = cursor{at: s.at, heads: s.at.heads}, nil
+		s.output.pos, s.at = cursor{at: s.at, headers: s.at.headers}, nil
 	}
 }
 

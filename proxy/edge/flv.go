@@ -5,14 +5,14 @@ import (
 	"strconv"
 )
 
-// Framing is what a connection has around each message of a live body.
+// Framing is the transport's wrapping around each message of a live body.
 type Framing uint8
 
 // Framings.
 const (
-	Bare   Framing = iota // nothing: the body ends with the connection
-	Chunks                // those of HTTP/1.1 (RFC 9112 section 7.1)
-	Frames                // those of a WebSocket (RFC 6455 section 5.2)
+	Bare   Framing = iota // the body ends with the connection
+	Chunks                // HTTP/1.1 chunks (RFC 9112 section 7.1)
+	Frames                // WebSocket frames (RFC 6455 section 5.2)
 )
 
 // FLV is the format of HTTP-FLV (FLV 10.1, annex E).
@@ -23,24 +23,24 @@ const (
 	tagTrailer = 4  // bytes after it: its size
 )
 
-// Header returns what goes before the tags: that audio and video follow.
+// Header returns the FLV header, which announces audio and video.
 func (f FLV) Header() []byte {
-	return f.Framing.put(nil, 13, func(b []byte) []byte { return append(b, 'F', 'L', 'V', 1, 5, 0, 0, 0, 9, 0, 0, 0, 0) })
+	return f.Framing.appendFramed(nil, 13, func(b []byte) []byte { return append(b, 'F', 'L', 'V', 1, 5, 0, 0, 0, 9, 0, 0, 0, 0) })
 }
 
 // Append implements [Format].
 func (f FLV) Append(b []byte, m Message) []byte {
 	size := tagHeader + len(m.Data) + tagTrailer
-	return f.Framing.put(b, size, func(b []byte) []byte {
+	return f.Framing.appendFramed(b, size, func(b []byte) []byte {
 		n := len(m.Data)
 		b = append(b, m.Type, byte(n>>16), byte(n>>8), byte(n))
 		b = append(b, byte(m.Timestamp>>16), byte(m.Timestamp>>8), byte(m.Timestamp), byte(m.Timestamp>>24), 0, 0, 0)
 		b = append(b, m.Data...)
-		return binary.BigEndian.AppendUint32(b, uint32(n+tagHeader)) //nolint:gosec // 24 bits
+		return binary.BigEndian.AppendUint32(b, uint32(n+tagHeader))
 	})
 }
 
-// Trailer returns what goes after the last message of a body that is whole.
+// Trailer returns the bytes that end a complete body.
 func (f Framing) Trailer() []byte {
 	if f != Chunks {
 		return nil
@@ -48,8 +48,8 @@ func (f Framing) Trailer() []byte {
 	return []byte("0\r\n\r\n")
 }
 
-// put appends so many bytes, with what is around them.
-func (f Framing) put(b []byte, size int, appendBytes func([]byte) []byte) []byte {
+// appendFramed frames the size bytes that appendBytes appends.
+func (f Framing) appendFramed(b []byte, size int, appendBytes func([]byte) []byte) []byte {
 	switch f {
 	case Chunks:
 		b = append(strconv.AppendInt(b, int64(size), 16), "\r\n"...)
@@ -62,8 +62,7 @@ func (f Framing) put(b []byte, size int, appendBytes func([]byte) []byte) []byte
 	}
 }
 
-// AppendFrameHeader appends what a server writes before the payload of a WebSocket's frame
-// that is a whole message, by its opcode and the payload's size.
+// AppendFrameHeader appends the header of a final, unmasked WebSocket frame.
 func AppendFrameHeader(b []byte, opcode byte, size int) []byte {
 	b = append(b, 0x80|opcode)
 	switch {
@@ -72,6 +71,6 @@ func AppendFrameHeader(b []byte, opcode byte, size int) []byte {
 	case size < 1<<16:
 		return binary.BigEndian.AppendUint16(append(b, 126), uint16(size))
 	default:
-		return binary.BigEndian.AppendUint64(append(b, 127), uint64(size)) //nolint:gosec // of bytes in memory
+		return binary.BigEndian.AppendUint64(append(b, 127), uint64(size))
 	}
 }

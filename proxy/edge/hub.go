@@ -1,6 +1,6 @@
-// Package edge fans one stream out to many viewers: one writer, a group of
-// pictures kept for those who come late, and no viewer that can hold up
-// another.
+// Package edge fetches a stream once and fans it out to many viewers. [Pulls] manages the upstream
+// sessions. [Hub] caches the last group of pictures and writes to viewers, so that a slow one never
+// delays another. [Edge] combines the two.
 package edge
 
 import (
@@ -12,20 +12,18 @@ import (
 // ErrBusy means that a stream has a publisher already.
 var ErrBusy = errors.New("stream is already being published")
 
-// Message is one FLV tag or RTMP media message. Data is shared by all viewers
-// and never changed.
+// Message is one FLV tag or RTMP media message. Data is shared and must not change.
 type Message struct {
 	Type      uint8  // 8 audio, 9 video, 18 data
 	Timestamp uint32 // ms
 	Data      []byte
 }
 
-// The bounds of a stream and of each viewer.
 const (
-	maxGroup = 16 << 20        // bytes kept for late viewers
-	maxQueue = 4 << 20         // bytes that a viewer may lag
-	maxLag   = 8 * time.Second // that a viewer may lag
-	maxSkips = 3               // groups lost in a row before a viewer is cut
+	maxGroup    = 16 << 20        // bytes cached for late viewers
+	maxLagBytes = 4 << 20         // bytes that a viewer may lag
+	maxLag      = 8 * time.Second // time that a viewer may lag
+	maxSkips    = 3               // skips in a row before a viewer is disconnected
 )
 
 // Hub is a set of streams by name. It is safe for concurrent use.
@@ -37,8 +35,8 @@ type Hub struct {
 	streams map[string]*stream // guarded by mu
 }
 
-// New returns an empty hub. Viewers get in one go what has come in the time of merge, which
-// costs much less than a write for each message. With 0 they get it as it comes.
+// New returns an empty hub. It batches messages for the merge window, which costs much less than a
+// write for each. With 0 it writes them at once.
 func New(merge time.Duration) *Hub {
 	return &Hub{merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
 }
@@ -56,8 +54,8 @@ func (h *Hub) Published(name string) bool {
 	return s.publisher != nil
 }
 
-// take returns a stream, made now if need be. The caller holds h.mu.
-func (h *Hub) take(name string) *stream {
+// streamOf finds or creates a stream. The caller holds h.mu.
+func (h *Hub) streamOf(name string) *stream {
 	s := h.streams[name]
 	if s == nil {
 		s = newStream(h, name)
@@ -66,11 +64,11 @@ func (h *Hub) take(name string) *stream {
 	return s
 }
 
-// Publish starts publishing a stream, unless that is [ErrBusy]. Close ends it.
+// Publish starts publishing a stream, or returns [ErrBusy].
 func (h *Hub) Publish(name string) (*Publisher, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.take(name)
+	s := h.streamOf(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.publisher != nil {
@@ -80,22 +78,21 @@ func (h *Hub) Publish(name string) (*Publisher, error) {
 	return s.publisher, nil
 }
 
-// Play subscribes to a stream, whether or not it is published yet. Close ends
-// it.
+// Play subscribes to a stream, which need not be published yet.
 func (h *Hub) Play(name string) *Viewer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.take(name)
+	s := h.streamOf(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seal() // so that it is no later than it has to be
-	v := &Viewer{stream: s, place: cursor{at: s.bounds().entry(), waiting: true}, ready: make(chan struct{}, 1)}
+	s.seal() // start at the newest key frame
+	v := &Viewer{stream: s, pos: cursor{at: s.bounds().entry(), waiting: true}, ready: make(chan struct{}, 1)}
 	s.viewers++
 	s.listeners[v] = struct{}{}
 	return v
 }
 
-// release forgets a stream that nobody uses.
+// release deletes a stream if it is unused.
 func (h *Hub) release(s *stream) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -109,7 +106,7 @@ func (h *Hub) release(s *stream) {
 // Publisher writes one stream. Not safe for concurrent use.
 type Publisher struct{ stream *stream }
 
-// Write hands a message to every viewer and returns at once. It takes m.Data.
+// Write publishes a message without blocking. It takes ownership of m.Data.
 func (p *Publisher) Write(m Message) {
 	s := p.stream
 	s.mu.Lock()
@@ -119,8 +116,7 @@ func (p *Publisher) Write(m Message) {
 	}
 }
 
-// Close ends the stream: viewers get what is on its way to them and then io.EOF.
-// Who plays it from now on waits for the next publisher.
+// Close ends the stream. Its viewers get the remaining messages, then io.EOF.
 func (p *Publisher) Close() {
 	s := p.stream
 	s.hub.mu.Lock()
@@ -134,7 +130,7 @@ func (p *Publisher) Close() {
 	}
 }
 
-// Buffered returns how many bytes are kept for viewers who come late.
+// Buffered returns the size of the cached group of pictures.
 func (p *Publisher) Buffered() int64 {
 	s := p.stream
 	s.mu.Lock()
@@ -142,5 +138,5 @@ func (p *Publisher) Buffered() int64 {
 	if s.group == nil {
 		return 0
 	}
-	return s.latest.ends - s.group.ends
+	return s.latest.end - s.group.end
 }

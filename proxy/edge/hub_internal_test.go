@@ -2,7 +2,7 @@ package edge
 
 import "testing"
 
-func TestStreamsAreForgotten(t *testing.T) {
+func TestUnusedStreamsAreDeleted(t *testing.T) {
 	h := New(0)
 	h.Play("never published").Close()
 	for _, publisherFirst := range []bool{true, false} {
@@ -18,6 +18,6 @@ func TestStreamsAreForgotten(t *testing.T) {
 		p.Close()
 	}
 	if len(h.streams) > 0 {
-		t.Errorf("%d streams are kept that nobody uses", len(h.streams))
+		t.Errorf("%d unused streams remain", len(h.streams))
 	}
 }

@@ -87,7 +87,7 @@ func TestSecondPublisherIsRefused(t *testing.T) {
 	publish(t, h).Close()
 }
 
-func TestSlowViewerLosesGroupsThenItsPlaceAndHurtsNobody(t *testing.T) {
+func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
 	h := edge.New(0)
 	p := publish(t, h)
 	slow, fast := play(t, h), play(t, h)
@@ -108,7 +108,7 @@ func TestSlowViewerLosesGroupsThenItsPlaceAndHurtsNobody(t *testing.T) {
 	}
 }
 
-func TestViewerThatLaggedGoesOnWithAKeyFrame(t *testing.T) {
+func TestLaggingViewerResumesAtAKeyFrame(t *testing.T) {
 	h := edge.New(0)
 	p := publish(t, h)
 	v := play(t, h)
@@ -122,7 +122,7 @@ func TestViewerThatLaggedGoesOnWithAKeyFrame(t *testing.T) {
 	}
 }
 
-func TestStreamEndsForItsViewersAndLeavesNothing(t *testing.T) {
+func TestClosingThePublisherEndsTheStream(t *testing.T) {
 	h := edge.New(0)
 	p := publish(t, h)
 	v := play(t, h)

@@ -14,33 +14,29 @@ import (
 	"srsx/proxy"
 )
 
-// Output is a connection on which a viewer watches its stream.
+// Output is a viewer's connection. Its callbacks are optional and must not block.
 type Output struct {
 	// Conn belongs to the hub from [Viewer.Serve] on.
 	Conn   net.Conn
 	Format Format
 	Head   []byte // goes before the stream
-	// Last returns what the viewer hears last, for a reason: io.EOF after the end of the
-	// stream, or one for which it is cut off. nil: nothing.
+	// Last returns the final bytes. reason is io.EOF at the end of the stream.
 	Last func(reason error) []byte
-	// Heard is shown what the viewer sends, as it comes, and returns what to answer between
-	// two messages; of several answers to one who does not read the last one counts. Its error
-	// ends the output. It must not wait: other viewers would, too. nil: nobody cares.
+	// Heard receives the viewer's bytes. Its reply goes out between two messages and replaces an
+	// earlier one that is still unsent. An error ends the output.
 	Heard func(b []byte) (answer []byte, err error)
-	// Sent is told of the bytes that have gone out, a little later. nil: nobody counts.
+	// Sent counts written bytes, up to a second late.
 	Sent func(n int)
-	// Patience is how long the viewer may take nothing of what it is sent; default 10 s.
+	// Patience ends the output when a write makes no progress; default 10 s.
 	Patience time.Duration
 }
 
-// Serve writes the stream to a connection, beside others that get the very same bytes,
-// and returns at once. On Linux a few loops do that for all TCP connections; others have
-// goroutines.
+// Serve starts writing the stream to a connection: on an event loop for plain TCP on Linux,
+// otherwise with two goroutines.
 //
-// ended is called once, in a goroutine of its own, when the connection is closed and the
-// subscription over. Its argument is nil when the viewer has left, io.EOF after the end
-// of the stream, [proxy.ErrSlow] when the viewer lagged too far, the cause of ctx when that
-// has ended, or what Heard or the system said.
+// ended is called once, in its own goroutine, after the connection and the viewer are closed. It
+// gets nil if the viewer left, io.EOF at the end of the stream, [proxy.ErrSlow], the cause of ctx,
+// or an error from a callback or the system.
 func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	out.Patience = cmp.Or(out.Patience, 10*time.Second)
 	if out.Heard == nil {
@@ -62,80 +58,78 @@ func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	}()
 }
 
-// pump is an output that has goroutines of its own.
+// pump serves an output with goroutines.
 func (v *Viewer) pump(ctx context.Context, out Output) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	v.stream.mu.Lock()
-	v.cut = cancel
+	v.cancel = cancel
 	v.stream.mu.Unlock()
-	_ = out.Conn.SetDeadline(time.Time{}) // if it is closed, reading tells
+	_ = out.Conn.SetDeadline(time.Time{}) // Read reports a closed connection
 	defer context.AfterFunc(ctx, func() { _ = out.Conn.SetDeadline(time.Now()) })()
 	var reading sync.WaitGroup
-	reading.Go(func() { cancel(listen(ctx, out)) })
+	reading.Go(func() { cancel(readViewer(ctx, out)) })
 	err := v.write(ctx, out)
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, io.EOF) {
-		err = cause // which interrupted the writing
+		err = cause // it interrupted the write
 	}
 	_ = out.Conn.Close()
 	reading.Wait()
-	return reasonOf(err)
+	return ignoreDisconnect(err)
 }
 
-// errLeft means that the viewer has ended its connection.
-var errLeft = errors.New("viewer has left")
+var errViewerLeft = errors.New("viewer has left")
 
-// reasonOf returns what is told of an error: nothing if it is what a player does that is
-// closed.
-func reasonOf(err error) error {
-	if errors.Is(err, errLeft) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+// ignoreDisconnect returns nil for errors that only mean that the player was closed.
+func ignoreDisconnect(err error) error {
+	if errors.Is(err, errViewerLeft) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return nil
 	}
 	return err
 }
 
-// listen reads what the viewer sends until it leaves.
-func listen(ctx context.Context, out Output) error {
-	room := make([]byte, 512)
+func readViewer(ctx context.Context, out Output) error {
+	buf := make([]byte, 512)
 	for {
-		n, err := out.Conn.Read(room)
+		n, err := out.Conn.Read(buf)
 		if n > 0 {
-			answer, refused := out.Heard(room[:n])
+			answer, refused := out.Heard(buf[:n])
 			if refused != nil {
 				return refused
 			}
-			_ = send(ctx, out, answer) // or reading fails as well
+			_ = send(ctx, out, answer) // the next read fails too
 		}
 		if err != nil {
-			return errLeft
+			return errViewerLeft
 		}
 	}
 }
 
-// write writes the stream until that or ctx ends, and then the last words.
 func (v *Viewer) write(ctx context.Context, out Output) error {
 	err := send(ctx, out, out.Head)
 	for err == nil {
 		var s *segment
 		if s, err = v.await(ctx); err != nil {
-			if isTold(err) {
-				_ = send(context.WithoutCancel(ctx), out, out.Last(err)) // or the viewer has left
+			if wantsTrailer(err) {
+				_ = send(context.WithoutCancel(ctx), out, out.Last(err)) // best effort
 			}
 			return err
 		}
-		err = send(ctx, out, s.in(out.Format))
+		err = send(ctx, out, s.encode(out.Format))
 	}
 	return err
 }
 
-// isTold reports whether a viewer would read why it is cut off.
-func isTold(reason error) bool { return reasonOf(reason) != nil && !errors.Is(reason, proxy.ErrSlow) }
+// wantsTrailer reports whether the viewer is still there to read a trailer.
+func wantsTrailer(reason error) bool {
+	return ignoreDisconnect(reason) != nil && !errors.Is(reason, proxy.ErrSlow)
+}
 
 func send(ctx context.Context, out Output, b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	_ = out.Conn.SetWriteDeadline(time.Now().Add(out.Patience)) // if it is closed, writing tells
-	if ctx.Err() != nil {                                       // the end of which may have set another one before
+	_ = out.Conn.SetWriteDeadline(time.Now().Add(out.Patience)) // Write reports a closed connection
+	if ctx.Err() != nil {                                       // we may have overwritten the deadline that cancellation set
 		return context.Cause(ctx)
 	}
 	n, err := out.Conn.Write(b)

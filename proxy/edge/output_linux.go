@@ -25,7 +25,7 @@ type output struct {
 	ended       func(error) // nil once the output has ended
 	stopContext func() bool
 
-	place     cursor // unused while the slot is on the fast path
+	pos       cursor // unused while the slot is on the fast path
 	unsent    []byte // the rest of a partial write
 	reply     []byte // goes out after unsent
 	lastWrite time.Time
@@ -33,8 +33,8 @@ type output struct {
 
 // step is one buffer of a vectored write, and the viewer's cursor after it.
 type step struct {
-	data  []byte
-	place cursor
+	data []byte
+	pos  cursor
 }
 
 // maxSteps bounds one write. It usually holds a group of pictures.
@@ -109,7 +109,7 @@ func (o *output) read() {
 
 // catchUp is the slow path for new segments.
 func (o *output) catchUp(b bounds) {
-	if !b.hold(&o.place) {
+	if !b.limitLag(&o.pos) {
 		o.finish(proxy.ErrSlow)
 	} else if !o.blocked() {
 		o.write()
@@ -142,19 +142,19 @@ func (o *output) write() {
 
 // caughtUp returns the viewer to the fast path, or ends the output with the stream.
 func (o *output) caughtUp() {
-	if o.place.at.last {
+	if o.pos.at.last {
 		o.finish(io.EOF)
 		return
 	}
-	if !o.place.waiting {
-		o.slot().at, o.place = o.place.at, cursor{}
+	if !o.pos.waiting {
+		o.slot().at, o.pos = o.pos.at, cursor{}
 	}
 	o.watch(unix.EPOLLIN)
 }
 
 // gather collects the buffers of the next write and returns their size.
 func (o *output) gather() (size int) {
-	state, place := o.loop.State, o.place
+	state, pos := o.loop.State, o.pos
 	state.steps, state.iovecs = state.steps[:0], state.iovecs[:0]
 	if len(o.unsent) == 0 {
 		o.unsent, o.reply = o.reply, nil
@@ -164,20 +164,20 @@ func (o *output) gather() (size int) {
 			size += len(b)
 			iovec := unix.Iovec{Base: &b[0]}
 			iovec.SetLen(len(b))
-			state.steps, state.iovecs = append(state.steps, step{b, place}), append(state.iovecs, iovec)
+			state.steps, state.iovecs = append(state.steps, step{b, pos}), append(state.iovecs, iovec)
 		} else if size == 0 {
-			o.place = place
+			o.pos = pos
 		}
 	}
 	add(o.unsent)
 	for len(state.steps) < maxSteps {
-		switch s := place.next(); {
+		switch s := pos.next(); {
 		case s == nil:
 			return size
 		case s.last:
 			add(o.Last(io.EOF))
 		default:
-			add(s.in(o.Format))
+			add(s.encode(o.Format))
 		}
 	}
 	return size
@@ -189,7 +189,7 @@ func (o *output) consume(n int) {
 	o.Sent(n)
 	o.unsent = nil
 	for _, s := range o.loop.State.steps {
-		o.place = s.place
+		o.pos = s.pos
 		if n < len(s.data) {
 			o.unsent = s.data[n:]
 			return
@@ -210,13 +210,13 @@ func (o *output) finish(reason error) {
 	if ended == nil {
 		return
 	}
-	if isTold(reason) && !errors.Is(reason, io.EOF) && !o.blocked() && len(o.unsent) == 0 {
+	if wantsTrailer(reason) && !errors.Is(reason, io.EOF) && !o.blocked() && len(o.unsent) == 0 {
 		if b := o.Last(reason); len(b) > 0 {
 			_, _ = netloop.Write(o.fd, b) // best effort
 		}
 	}
 	o.slot().reportSent()
-	o.ended, o.place, o.unsent = nil, cursor{}, nil
+	o.ended, o.pos, o.unsent = nil, cursor{}, nil
 	o.fanout.remove(o.index)
 	o.loop.Unregister(o.fd)
 	o.stopContext()
@@ -230,6 +230,6 @@ func (o *output) finish(reason error) {
 	go func() {
 		o.viewer.Close()
 		o.loop.Release()
-		ended(reasonOf(reason))
+		ended(ignoreDisconnect(reason))
 	}()
 }

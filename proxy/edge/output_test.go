@@ -21,43 +21,43 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-// layered is a connection upon another, as one of TLS is: goroutines serve it.
-type layered struct{ net.Conn }
+// wrappedConn wraps a connection as TLS does, which forces the goroutine output.
+type wrappedConn struct{ net.Conn }
 
-func (l layered) NetConn() net.Conn { return l.Conn }
+func (l wrappedConn) NetConn() net.Conn { return l.Conn }
 
-// stand is a hub, and connections to its viewers.
-type stand struct {
+// fixture is a hub, and connections to its viewers.
+type fixture struct {
 	*testing.T
 
 	hub  *edge.Hub
-	hide func(net.Conn) net.Conn
+	wrap func(net.Conn) net.Conn
 
 	pairing sync.Mutex
 	ln      net.Listener
 }
 
-// contract runs a test with each way to write to viewers.
-func contract(t *testing.T, test func(s *stand)) {
+// contract runs a test against each output implementation.
+func contract(t *testing.T, test func(s *fixture)) {
 	t.Helper()
-	run := func(name string, merge time.Duration, hide func(net.Conn) net.Conn) {
+	run := func(name string, merge time.Duration, wrap func(net.Conn) net.Conn) {
 		t.Run(name, func(t *testing.T) {
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer ln.Close()
-			test(&stand{T: t, hub: edge.New(merge), hide: hide, ln: ln})
+			test(&fixture{T: t, hub: edge.New(merge), wrap: wrap, ln: ln})
 		})
 	}
 	plain := func(c net.Conn) net.Conn { return c }
 	run("loops", 0, plain)
 	run("loops that merge", 20*time.Millisecond, plain)
-	run("goroutines", 0, func(c net.Conn) net.Conn { return layered{c} })
+	run("goroutines", 0, func(c net.Conn) net.Conn { return wrappedConn{c} })
 }
 
 // pair returns the two ends of a connection.
-func (s *stand) pair() (mine *net.TCPConn, theirs net.Conn) {
+func (s *fixture) pair() (mine *net.TCPConn, theirs net.Conn) {
 	s.Helper()
 	s.pairing.Lock()
 	defer s.pairing.Unlock()
@@ -71,7 +71,7 @@ func (s *stand) pair() (mine *net.TCPConn, theirs net.Conn) {
 	}
 	_ = conn.SetDeadline(time.Now().Add(proxytest.Timeout))
 	s.Cleanup(func() { _ = conn.Close() })
-	return conn.(*net.TCPConn), s.hide(accepted) //nolint:errcheck // it is what was dialed
+	return conn.(*net.TCPConn), s.wrap(accepted) //nolint:errcheck // always TCP
 }
 
 // watcher is one end of a viewer's connection.
@@ -84,8 +84,8 @@ type watcher struct {
 
 var errStopped = errors.New("stopped")
 
-// watch has the stream "s" written to a connection. change may alter how; nil: it does not.
-func (s *stand) watch(change func(*edge.Output)) *watcher {
+// watch serves the stream "s" to a new connection. change is optional.
+func (s *fixture) watch(change func(*edge.Output)) *watcher {
 	s.Helper()
 	v := s.hub.Play("s")
 	w := &watcher{ended: make(chan error, 1)}
@@ -113,7 +113,7 @@ func (w *watcher) requireEnd(t *testing.T, want error) {
 	}
 }
 
-// plain is a format that names the size of a message before it.
+// plain is a length-prefixed format.
 type plain struct{ mark byte }
 
 func (p plain) Append(b []byte, m edge.Message) []byte {
@@ -143,8 +143,8 @@ var ramp = func() []byte {
 	return b
 }()
 
-// summed is the n-th frame with a checksum at its end.
-func summed(n, size int) edge.Message {
+// checksummedFrame is the n-th frame with a checksum at its end.
+func checksummedFrame(n, size int) edge.Message {
 	m := frame(n, size)
 	copy(m.Data[2:], ramp[n%256:])
 	binary.BigEndian.PutUint32(m.Data[size-4:], crc32.ChecksumIEEE(m.Data[:size-4]))
@@ -163,14 +163,14 @@ func (p plain) nextFrame(r io.Reader) (number int, key bool, err error) {
 		}
 		body := m.Data[:len(m.Data)-4]
 		if crc32.ChecksumIEEE(body) != binary.BigEndian.Uint32(m.Data[len(body):]) {
-			return 0, false, fmt.Errorf("the frame of %d ms is not what it was", m.Timestamp)
+			return 0, false, fmt.Errorf("the frame of %d ms is corrupt", m.Timestamp)
 		}
 		return int(m.Timestamp / 40), m.Data[0] == 0x17, nil
 	}
 }
 
 func TestEveryViewerGetsEveryFrame(t *testing.T) {
-	contract(t, func(s *stand) {
+	contract(t, func(s *fixture) {
 		const frames = 500
 		p := publish(s.T, s.hub)
 		var watching sync.WaitGroup
@@ -192,7 +192,7 @@ func TestEveryViewerGetsEveryFrame(t *testing.T) {
 			})
 		}
 		for n := range frames {
-			p.Write(summed(n, 3000))
+			p.Write(checksummedFrame(n, 3000))
 			time.Sleep(time.Millisecond / 2)
 		}
 		p.Close()
@@ -201,10 +201,10 @@ func TestEveryViewerGetsEveryFrame(t *testing.T) {
 }
 
 func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
-	contract(t, func(s *stand) {
+	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
 		for n := range group + 10 {
-			p.Write(summed(n, 100))
+			p.Write(checksummedFrame(n, 100))
 		}
 		var sent int
 		w := s.watch(func(o *edge.Output) {
@@ -221,7 +221,7 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 			want = plain{}.Append(want, m)
 		}
 		for n := group; n < group+10; n++ {
-			want = plain{}.Append(want, summed(n, 100))
+			want = plain{}.Append(want, checksummedFrame(n, 100))
 		}
 		want = append(want, "tail"...)
 		if w.requireEnd(s.T, io.EOF); !bytes.Equal(all, want) || sent != len(want) {
@@ -230,13 +230,13 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 	})
 }
 
-// One who stops reading, and one who reads next to nothing, are cut; another gets all.
-func TestSlowViewersHurtNobody(t *testing.T) {
-	contract(t, func(s *stand) {
+// A stalled and a very slow viewer are disconnected, while a third gets every frame.
+func TestSlowConnectionsDoNotAffectOthers(t *testing.T) {
+	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
-		patient := func(o *edge.Output) { o.Patience = proxytest.Timeout }
-		idle, slow := s.watch(func(o *edge.Output) { o.Patience = 300 * time.Millisecond }), s.watch(patient)
-		good := s.watch(patient)
+		longTimeout := func(o *edge.Output) { o.Patience = proxytest.Timeout }
+		idle, slow := s.watch(func(o *edge.Output) { o.Patience = 300 * time.Millisecond }), s.watch(longTimeout)
+		good := s.watch(longTimeout)
 		_, _ = idle.SetReadBuffer(4096), slow.SetReadBuffer(4096)
 		over := make(chan struct{})
 		var reading sync.WaitGroup
@@ -246,14 +246,14 @@ func TestSlowViewersHurtNobody(t *testing.T) {
 				case <-over:
 					return
 				case <-time.After(time.Millisecond):
-					_, _ = slow.Read(make([]byte, 1000)) // cut, in the end
+					_, _ = slow.Read(make([]byte, 1000)) // fails once disconnected
 				}
 			}
 		})
 		cut := 0
 		for n := 0; cut < 2; n++ {
-			p.Write(summed(n, 100<<10))
-			_ = good.SetDeadline(time.Now().Add(proxytest.Timeout)) // for each: there are many
+			p.Write(checksummedFrame(n, 100<<10))
+			_ = good.SetDeadline(time.Now().Add(proxytest.Timeout)) // for each frame
 			if got, _, err := (plain{}).nextFrame(good); err != nil || got != n {
 				s.Fatalf("the good viewer got frame %d, %v; want %d", got, err, n)
 			}
@@ -274,15 +274,15 @@ func TestSlowViewersHurtNobody(t *testing.T) {
 	})
 }
 
-// Who pauses for too long misses whole groups, and no part of a message.
-func TestViewerThatPausedGoesOnWithAKeyFrame(t *testing.T) {
-	contract(t, func(s *stand) {
+// A paused viewer skips whole groups, never a part of a message.
+func TestPausedViewerResumesAtAKeyFrame(t *testing.T) {
+	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
 		w := s.watch(nil)
 		_ = w.SetReadBuffer(64 << 10)
 		const frames = 4*group + 5
 		for n := range frames { // 10 MB, of which the sockets take some
-			p.Write(summed(n, 100<<10))
+			p.Write(checksummedFrame(n, 100<<10))
 			time.Sleep(time.Millisecond)
 		}
 		p.Close()
@@ -308,15 +308,15 @@ func TestViewerThatPausedGoesOnWithAKeyFrame(t *testing.T) {
 	})
 }
 
-func TestOutputsEndForTheirReasons(t *testing.T) {
-	contract(t, func(s *stand) {
+func TestOutputReportsWhyItEnded(t *testing.T) {
+	contract(t, func(s *fixture) {
 		publish(s.T, s.hub)
-		errHeard := errors.New("heard")
+		errRejected := errors.New("rejected")
 		gone, stopped := s.watch(nil), s.watch(nil)
 		refused := s.watch(func(o *edge.Output) {
 			o.Heard = func(b []byte) ([]byte, error) {
 				if string(b) == "no" {
-					return nil, errHeard
+					return nil, errRejected
 				}
 				return nil, nil
 			}
@@ -328,17 +328,15 @@ func TestOutputsEndForTheirReasons(t *testing.T) {
 		if _, err := io.WriteString(refused, "no"); err != nil {
 			s.Fatal(err)
 		}
-		refused.requireEnd(s.T, errHeard)
+		refused.requireEnd(s.T, errRejected)
 		if _, err := io.Copy(io.Discard, stopped); err != nil {
-			s.Errorf("who is stopped reads %v; want the end", err)
+			s.Errorf("the stopped viewer reads %v; want the end", err)
 		}
 	})
 }
 
-// However much a viewer says, and however slowly it reads, an answer stands between two
-// messages.
-func TestAnswersStandBetweenMessages(t *testing.T) {
-	contract(t, func(s *stand) {
+func TestRepliesNeverSplitAMessage(t *testing.T) {
+	contract(t, func(s *fixture) {
 		const frames, answerType = 100, 77
 		p := publish(s.T, s.hub)
 		w := s.watch(func(o *edge.Output) {
@@ -351,7 +349,7 @@ func TestAnswersStandBetweenMessages(t *testing.T) {
 		})
 		_ = w.SetReadBuffer(64 << 10)
 		for n := range frames {
-			p.Write(summed(n, 30<<10))
+			p.Write(checksummedFrame(n, 30<<10))
 			if _, err := io.WriteString(w, "ping"); err != nil {
 				s.Fatal(err)
 			}
@@ -376,10 +374,10 @@ func TestAnswersStandBetweenMessages(t *testing.T) {
 	})
 }
 
-func TestViewersThatLeaveLeaveNothing(t *testing.T) {
-	contract(t, func(s *stand) {
+func TestClosedViewersDoNotLeak(t *testing.T) {
+	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
-		p.Write(summed(0, 10_000))
+		p.Write(checksummedFrame(0, 10_000))
 		before := proxytest.Measure(s.T)
 		var coming sync.WaitGroup
 		for range 10 {
@@ -394,12 +392,11 @@ func TestViewersThatLeaveLeaveNothing(t *testing.T) {
 		}
 		coming.Wait()
 		before.Require(s.T)
-		p.Write(summed(1, 100))
+		p.Write(checksummedFrame(1, 100))
 	})
 }
 
-// Sound that no picture follows does not wait for one.
-func TestWhatIsMergedWaitsNoLongerThanItHasTo(t *testing.T) {
+func TestBatchIsFlushedWithoutAVideoFrame(t *testing.T) {
 	h := edge.New(50 * time.Millisecond)
 	p := publish(t, h)
 	p.Write(frame(0, 100))

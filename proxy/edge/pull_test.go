@@ -16,15 +16,15 @@ import (
 
 var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 
-// atEdge runs an edge until the test ends, which has to be in a bubble of synctest.
-func atEdge(t *testing.T) (*edge.Edge, *upstream) {
+// startEdge runs an edge until the test ends. It needs a synctest bubble.
+func startEdge(t *testing.T) (*edge.Edge, *upstream) {
 	t.Helper()
-	e, up, _ := atBoard(t)
+	e, up, _ := startListedEdge(t)
 	return e, up
 }
 
-// atBoard is atEdge, with the board on which the edge stands.
-func atBoard(t *testing.T) (*edge.Edge, *upstream, *edge.Board) {
+// startListedEdge is startEdge, and also returns the list of pulls.
+func startListedEdge(t *testing.T) (*edge.Edge, *upstream, *edge.Board) {
 	t.Helper()
 	up, board := &upstream{ends: make(map[string]int)}, &edge.Board{}
 	e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Board: board})
@@ -57,9 +57,9 @@ func frames(t *testing.T, w *edge.Watcher) []edge.Message {
 	return got
 }
 
-func TestThousandViewersAtOnceAreOnePull(t *testing.T) {
+func TestConcurrentViewersShareOnePull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		var viewers, all sync.WaitGroup
 		all.Add(1000)
 		for range 1000 {
@@ -82,7 +82,7 @@ func TestThousandViewersAtOnceAreOnePull(t *testing.T) {
 
 func TestPullLingersAfterItsLastViewer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		w := watch(t, e)
 		up.last().send(0, 10, 0)
 		frames(t, w)
@@ -90,7 +90,7 @@ func TestPullLingersAfterItsLastViewer(t *testing.T) {
 		up.last().flow(10, 235) // 9 s
 		w = watch(t, e)
 		if got := frames(t, w); len(got) != 10 {
-			t.Errorf("who comes back gets %d frames; want the 10 that are there", len(got))
+			t.Errorf("a returning viewer gets %d frames; want the 10 that are there", len(got))
 		}
 		up.last().flow(235, 360)
 		w.Close()
@@ -101,26 +101,25 @@ func TestPullLingersAfterItsLastViewer(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if up.endings("done") != 1 {
-			t.Error("a pull that nobody watches goes on")
+			t.Error("a pull without viewers is still open")
 		}
 		watch(t, e).Close()
 		if sessions, _ := up.count(); sessions != 2 {
-			t.Errorf("%d pulls; want a new one for who comes after the end", sessions)
+			t.Errorf("%d pulls; want a new one for a later viewer", sessions)
 		}
 	})
 }
 
-// A peer that is told to stop waits for viewers, and not for who might come.
-func TestNothingLingersAtAPeerThatIsStopping(t *testing.T) {
+func TestPullDoesNotLingerWhileDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up, board := atBoard(t)
+		e, up, board := startListedEdge(t)
 		w := watch(t, e)
 		up.last().send(0, 10, 0)
 		frames(t, w)
 		board.Drain()
 		synctest.Wait()
 		if up.endings("") != 0 {
-			t.Fatal("a pull has ended that somebody watches")
+			t.Fatal("a pull with a viewer has ended")
 		}
 		w.Close()
 		synctest.Wait()
@@ -130,12 +129,10 @@ func TestNothingLingersAtAPeerThatIsStopping(t *testing.T) {
 	})
 }
 
-// A name that does not exist costs upstream one question a second, and this peer
-// nothing after it.
-func TestRefusalIsRememberedForASecond(t *testing.T) {
+func TestRefusalIsCachedForASecond(t *testing.T) {
 	refusal := errors.New("no such stream")
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		up.refuse(refusal)
 		for range 100 {
 			if _, err := e.Watch(t.Context(), edge.Ask{Stream: cam}); !errors.Is(err, refusal) {
@@ -151,10 +148,10 @@ func TestRefusalIsRememberedForASecond(t *testing.T) {
 	})
 }
 
-// What upstream dislikes may be the token of who came first.
-func TestRefusalOfOneViewerIsNotThatOfAnother(t *testing.T) {
+// Upstream may have refused only the first viewer's token.
+func TestRefusalIsCachedPerQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, up := atEdge(t)
+		_, up := startEdge(t)
 		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Query: edge.ViewersQuery})
 		up.refuse(errors.New("bad token"))
 		if _, err := e.Watch(t.Context(), edge.Ask{Stream: cam, Query: "token=bad"}); err == nil {
@@ -170,9 +167,9 @@ func TestRefusalOfOneViewerIsNotThatOfAnother(t *testing.T) {
 	})
 }
 
-func TestViewerWhoLeavesBeforeTheAnswerLeavesNothing(t *testing.T) {
+func TestCanceledViewerEndsPendingPull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		up.wait = true
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -181,15 +178,14 @@ func TestViewerWhoLeavesBeforeTheAnswerLeavesNothing(t *testing.T) {
 		}
 		synctest.Wait()
 		if up.endings("done") != 1 {
-			t.Error("a pull that nobody waits for goes on")
+			t.Error("an abandoned pull is still open")
 		}
 	})
 }
 
-// The end of a stream is its viewers' end; the loss of upstream is not.
 func TestEndOfStreamEndsItsViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		up.last().send(0, 5, 0)
@@ -210,14 +206,14 @@ func TestLostUpstreamIsReplacedWithoutALostFrame(t *testing.T) {
 	}{
 		"the same clock":               {25, 60, 0, 40},
 		"another clock":                {25, 60, 77_000, 40},
-		"a clock that starts anew":     {25, 60, 1<<32 - 25*40, 40},
+		"a clock that restarts":        {25, 60, 1<<32 - 25*40, 40},
 		"after a group that was lost":  {75, 90, 0, 75},
 		"lost, and another clock":      {75, 90, 1 << 31, 75},
 		"it starts before a key frame": {70, 90, 0, 75},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e, up := atEdge(t)
+				e, up := startEdge(t)
 				w := watch(t, e)
 				defer w.Close()
 				up.last().send(0, 40, 0)
@@ -245,10 +241,10 @@ func TestLostUpstreamIsReplacedWithoutALostFrame(t *testing.T) {
 	}
 }
 
-// What an origin sends meanwhile may be no more to be had.
+// Any delay could lose frames for good.
 func TestLostUpstreamIsReplacedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		up.last().send(0, 5, 0)
@@ -264,7 +260,7 @@ func TestLostUpstreamIsReplacedAtOnce(t *testing.T) {
 	})
 }
 
-func TestViewersAreToldWhenUpstreamDoesNotComeBack(t *testing.T) {
+func TestViewersGetTheErrorWhenFailoverFails(t *testing.T) {
 	for name, test := range map[string]struct {
 		after func(*upstream)
 		want  string
@@ -275,7 +271,7 @@ func TestViewersAreToldWhenUpstreamDoesNotComeBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e, up := atEdge(t)
+				e, up := startEdge(t)
 				w := watch(t, e)
 				defer w.Close()
 				up.last().send(0, 5, 0)
@@ -301,7 +297,7 @@ func TestViewersAreToldWhenUpstreamDoesNotComeBack(t *testing.T) {
 // An upstream that hangs closes no connection.
 func TestSilentUpstreamIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		up.last().send(0, 40, 0)
@@ -317,15 +313,15 @@ func TestSilentUpstreamIsReplaced(t *testing.T) {
 	})
 }
 
-// An encoder may pause. Its viewers stay, and upstream is not asked all the time.
+// Viewers stay while the encoder pauses, and reconnects back off.
 func TestPausedStreamKeepsItsViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
-		up.kept = 40 // upstream keeps them for each who comes
+		e, up := startEdge(t)
+		up.cached = 40 // upstream's cached group
 		w := watch(t, e)
 		defer w.Close()
 		frames(t, w)
-		time.Sleep(10*time.Minute + 30*time.Second) // not just when it is asked again
+		time.Sleep(10*time.Minute + 30*time.Second) // between two reconnects
 		if _, asked := up.count(); asked < 3 || asked > 20 {
 			t.Errorf("upstream was asked %d times in ten minutes", asked)
 		}
@@ -338,7 +334,7 @@ func TestPausedStreamKeepsItsViewers(t *testing.T) {
 
 func TestStreamThatMovesIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up := atEdge(t)
+		e, up := startEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		up.last().send(0, 40, 0)

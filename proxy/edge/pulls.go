@@ -10,47 +10,43 @@ import (
 	"srsx/proxy"
 )
 
-// Stream is what a pull fetches and its viewers share.
+// Stream is the protocol-specific part of a pull.
 type Stream interface {
-	// Fetch brings the stream from where session leads, until ctx ends or upstream does:
-	// io.EOF means that upstream has said that the stream is over, any other error that
-	// upstream is lost. It may be called again then.
-	Fetch(ctx context.Context, session proxy.Session, ask Ask, progress Progress) error
-	// Close tells the viewers that nothing more comes. It may be called twice.
+	// Fetch receives the stream from the session's origin. io.EOF means that the stream has ended.
+	// Any other error means that upstream is lost, and Fetch may be called again.
+	Fetch(ctx context.Context, session proxy.Session, req Ask, progress Progress) error
+	// Close ends the stream for its viewers. It may be called twice.
 	Close()
 }
 
-// buffered is a [Stream] that keeps so many bytes for viewers who come late.
-type buffered interface{ Buffered() int64 }
+// cachingStream is a [Stream] that caches media for late viewers.
+type cachingStream interface{ Buffered() int64 }
 
-// Progress is what a [Stream] tells of a session. Both are to be called once, by the
-// goroutine that fetches.
+// Progress holds callbacks that [Stream.Fetch] calls once each, on its own goroutine.
 type Progress struct {
-	Granted func() // upstream lets us have the stream
-	Flows   func() // media comes
+	Granted func() // upstream accepted the request
+	Flows   func() // the first media arrived
 }
 
-// Ask is what a viewer asks for.
+// Ask is a viewer's request for a stream.
 type Ask struct {
-	Stream lb.Stream
-	Client netip.AddrPort
-	Query  string // parameters, which may hold a token
-	Hops   string // the hop mark with which it came
-	// Authorization is that header, where the request has come by HTTP.
-	Authorization string
+	Stream        lb.Stream
+	Client        netip.AddrPort
+	Query         string // parameters, which may hold a token
+	Hops          string // hop mark, for loop detection
+	Authorization string // HTTP header
 }
 
-// PullConfig is what [Pulls] need.
+// PullConfig configures [Pulls].
 type PullConfig struct {
 	Opener   proxy.Opener // finds upstream; required
-	Protocol lb.Protocol  // which upstream has to serve
-	Query    string       // parameters with which streams are asked for, or [ViewersQuery]; default: none
-	Kind     string       // of what is fetched, for the Board
-	Board    *Board       // shows the pulls; default: none
+	Protocol lb.Protocol  // that upstream must serve
+	Query    string       // sent upstream, or [ViewersQuery]; default: none
+	Kind     string       // label in lists and metrics
+	Board    *Board       // optional
 }
 
-// ViewersQuery has a stream asked for with the parameters of the viewer for whom it is
-// fetched. Those who come later are not asked about upstream.
+// ViewersQuery sends the first viewer's query upstream. Upstream never sees later viewers.
 const ViewersQuery = "viewer"
 
 // key is the part of a request that upstream bases a refusal on.
@@ -59,23 +55,22 @@ func (a Ask) key() Ask {
 	return a
 }
 
-// Pulls has all who want a stream share what one session brings: it is opened by the
-// first of them, closed some seconds after the last, and replaced when upstream is lost.
-// It is safe for concurrent use.
+// Pulls shares one upstream session among all viewers of a stream. The first viewer opens it, and
+// it closes some seconds after the last. It is safe for concurrent use.
 type Pulls[S Stream] struct {
-	config PullConfig
-	create func(Ask) (S, error)
-	busy   sync.WaitGroup // pulls
+	config  PullConfig
+	create  func(Ask) (S, error)
+	running sync.WaitGroup
 
-	mu      sync.Mutex
-	open    map[lb.Stream]*pull[S] // guarded by mu; those that viewers may join
-	refused map[Ask]error          // guarded by mu; see cacheRefusal
-	closed  bool                   // guarded by mu
-	ending  bool                   // guarded by mu; nothing lingers
-	counts  stats                  // guarded by mu
+	mu       sync.Mutex
+	open     map[lb.Stream]*pull[S] // guarded by mu
+	refused  map[Ask]error          // guarded by mu; see cacheRefusal
+	closed   bool                   // guarded by mu
+	draining bool                   // guarded by mu
+	counts   stats                  // guarded by mu
 }
 
-// NewPulls returns pulls of streams that create makes. [Pulls.Run] must run beside it.
+// NewPulls returns an empty set of pulls. The caller must run [Pulls.Run].
 func NewPulls[S Stream](config PullConfig, create func(Ask) (S, error)) *Pulls[S] {
 	p := &Pulls[S]{config: config, create: create, open: make(map[lb.Stream]*pull[S]), refused: make(map[Ask]error)}
 	if config.Board != nil {
@@ -89,59 +84,56 @@ func (p *Pulls[S]) stats() stats {
 	defer p.mu.Unlock()
 	s := p.counts
 	s.kind = p.config.Kind
-	for stream, one := range p.open {
-		info := PullInfo{Stream: stream, Kind: p.config.Kind, Started: one.started, Viewers: one.viewers, Joined: one.joined}
-		if keeps, ok := any(one.stream).(buffered); ok {
-			info.Buffer = keeps.Buffered()
+	for stream, entry := range p.open {
+		info := PullInfo{Stream: stream, Kind: p.config.Kind, Started: entry.started, Viewers: entry.viewers, Joined: entry.joined}
+		if cache, ok := any(entry.stream).(cachingStream); ok {
+			info.Buffer = cache.Buffered()
 		}
 		s.open = append(s.open, info)
 	}
 	return s
 }
 
-// drain implements lister.
 func (p *Pulls[S]) drain() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ending = true
-	for _, one := range p.open {
-		if one.viewers == 0 {
-			one.abandon()
+	p.draining = true
+	for _, entry := range p.open {
+		if entry.viewers == 0 {
+			entry.abandon()
 		}
 	}
 }
 
-// isEnding reports whether the peer takes no new sessions, those of its own pulls among them.
-func (p *Pulls[S]) isEnding() bool {
+func (p *Pulls[S]) isDraining() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ending
+	return p.draining
 }
 
-// Run returns when ctx has ended and all pulls have.
+// Run waits for ctx to end, then stops all pulls.
 func (p *Pulls[S]) Run(ctx context.Context) error {
 	<-ctx.Done()
 	p.mu.Lock()
 	p.closed = true
-	for _, one := range p.open {
-		one.cancel(proxy.ErrShutdown)
+	for _, entry := range p.open {
+		entry.cancel(proxy.ErrShutdown)
 	}
 	p.mu.Unlock()
-	p.busy.Wait()
+	p.running.Wait()
 	return nil
 }
 
-// Join joins a viewer to the pull of its stream, which starts if there is none, and
-// returns once upstream has granted it. enter is called before that, so that the end of
-// the stream cannot be missed; leave undoes it if nothing comes of it. Errors are those
-// of the pull: [proxy.RefusalOf] tells them, upstream's own among them.
-func (p *Pulls[S]) Join(ctx context.Context, ask Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
+// Join adds a viewer to a stream's pull, opening it if needed, and waits until upstream has
+// accepted. enter runs before the wait, so that the viewer cannot miss the end of the stream. Its
+// leave runs when the viewer leaves or Join fails. [proxy.RefusalOf] translates the errors.
+func (p *Pulls[S]) Join(ctx context.Context, req Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
 	const tries = 3
 	if p.config.Query != ViewersQuery {
-		ask.Query = p.config.Query
+		req.Query = p.config.Query
 	}
 	for try := 1; ; try++ {
-		s, err := p.join(ctx, ask, enter)
+		s, err := p.join(ctx, req, enter)
 		if err != nil {
 			return nil, err
 		}
@@ -155,69 +147,69 @@ func (p *Pulls[S]) Join(ctx context.Context, ask Ask, enter func(S) (leave func(
 			return s, nil
 		}
 		s.Leave()
-		// What was refused may be who asked first, not the stream.
-		if ctx.Err() != nil || try == tries || s.pull.ask.key() == ask.key() {
+		// Retry if upstream may only have refused another viewer's credentials.
+		if ctx.Err() != nil || try == tries || s.pull.req.key() == req.key() {
 			return nil, err
 		}
 	}
 }
 
-func (p *Pulls[S]) join(ctx context.Context, ask Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
+func (p *Pulls[S]) join(ctx context.Context, req Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
 		return nil, proxy.ErrShutdown
 	}
-	one := p.open[ask.Stream]
-	if one == nil {
-		if err := p.refused[ask.key()]; err != nil {
+	entry := p.open[req.Stream]
+	if entry == nil {
+		if err := p.refused[req.key()]; err != nil {
 			p.counts.refused++
 			return nil, err
 		}
-		stream, err := p.create(ask)
+		stream, err := p.create(req)
 		if err != nil {
 			return nil, err
 		}
-		one = p.start(ctx, ask, stream)
+		entry = p.start(ctx, req, stream)
 	}
-	leave, err := enter(one.stream)
+	leave, err := enter(entry.stream)
 	if err != nil {
 		return nil, err
 	}
-	one.enter()
+	entry.addViewer()
 	p.counts.joined++
-	return &Share[S]{pull: one, leave: sync.OnceFunc(func() {
+	return &Share[S]{pull: entry, leave: sync.OnceFunc(func() {
 		leave()
-		one.leave()
+		entry.removeViewer()
 	})}, nil
 }
 
 // cacheRefusal keeps repeated requests for a missing stream away from upstream for a second.
-func (p *Pulls[S]) cacheRefusal(ask Ask, err error) {
+func (p *Pulls[S]) cacheRefusal(req Ask, err error) {
 	const maxRefusals = 10_000
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.refused) < maxRefusals {
-		p.refused[ask.key()] = err
+		p.refused[req.key()] = err
 		time.AfterFunc(time.Second, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			delete(p.refused, ask.key())
+			delete(p.refused, req.key())
 		})
 	}
 }
 
-// Share is a viewer's part in a pull.
+// Share is one viewer's reference to a pull.
 type Share[S Stream] struct {
 	pull  *pull[S]
 	leave func()
 }
 
-// Stream returns what is shared.
+// Stream returns the shared stream.
 func (s *Share[S]) Stream() S { return s.pull.stream }
 
-// Reason returns why the stream ended, once its viewers have been told that it did.
+// Reason returns why the stream ended. It is valid after [Stream.Close].
 func (s *Share[S]) Reason() error { return s.pull.reason }
 
-// Leave gives the part up.
+// Leave releases the reference. It may be called twice.
 func (s *Share[S]) Leave() { s.leave() }

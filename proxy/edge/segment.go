@@ -6,99 +6,93 @@ import (
 	"time"
 )
 
-// Format is how messages go over a connection. What it makes of them is the same for
-// every viewer, so it is made once: formats that are equal share it.
+// Format encodes messages for a connection. Viewers with equal formats share the encoded bytes.
 type Format interface {
-	// Append appends a message to b in this format.
 	Append(b []byte, m Message) []byte
 }
 
-// segment is a few messages in a row, which viewers get in one go. Each leads to the next
-// one, and a viewer is no more than a place among them: what lies behind all viewers, and
-// is not needed by those who come late, is garbage.
+// segment is a batch of messages in a linked list. A viewer is only a pointer into the list, so the
+// garbage collector frees the segments that all viewers have passed (ADR 0023).
 type segment struct {
-	next     atomic.Pointer[segment] // nil: not here yet
+	next     atomic.Pointer[segment] // nil at the live end
 	messages []Message
-	heads    *segment  // the headers that are in force after it, apart from the others; nil: none
-	kind     kind      // of its first message: viewers may start at a key frame; headers are by themselves
-	last     bool      // of its publisher; without messages
-	ends     int64     // bytes of messages from the first segment to the end of this one
-	sealed   time.Time // when it became complete
+	headers  *segment  // all headers in force after this segment, or nil
+	kind     kind      // of the first message; headers never share a segment with frames
+	last     bool      // an empty segment that ends the stream
+	end      int64     // stream offset of its end, in bytes
+	sealedAt time.Time // when it became complete
 
-	mu    sync.Mutex
-	forms []form // guarded by mu
+	mu        sync.Mutex
+	encodings []encoding // guarded by mu
 }
 
-// form is a segment in one format.
-type form struct {
+type encoding struct {
 	format Format
 	bytes  []byte
 }
 
-// in returns the segment in a format. The bytes are everybody's, and never change.
-func (s *segment) in(f Format) []byte {
+// encode encodes the segment once for each format. The result is shared and must not change.
+func (s *segment) encode(f Format) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, made := range s.forms {
-		if made.format == f {
-			return made.bytes
+	for _, cached := range s.encodings {
+		if cached.format == f {
+			return cached.bytes
 		}
 	}
-	const around = 32 // bytes that a format adds to a message, at the most usual
+	const overhead = 32 // typical bytes that a format adds to a message
 	size := 0
 	for _, m := range s.messages {
-		size += len(m.Data) + around
+		size += len(m.Data) + overhead
 	}
 	bytes := make([]byte, 0, size)
 	for _, m := range s.messages {
 		bytes = f.Append(bytes, m)
 	}
-	s.forms = append(s.forms, form{f, bytes})
+	s.encodings = append(s.encodings, encoding{f, bytes})
 	return bytes
 }
 
-// cursor is a viewer's place in its stream.
+// cursor is a viewer's position in its stream.
 type cursor struct {
-	at      *segment  // the last one that it has got
-	heads   *segment  // the headers that it has got
-	waiting bool      // for a key frame
-	keyless time.Time // since when others come instead; zero: none has
-	skips   int       // groups lost since the viewer last had all there was
+	at           *segment  // the last segment delivered
+	headers      *segment  // the headers delivered
+	waiting      bool      // for a key frame
+	waitingSince time.Time // time of the first frame skipped while waiting
+	skips        int       // since the viewer was last up to date
 }
 
-// keyPatience is how long a viewer is kept waiting for a key frame. Some encoders send no
-// second one: they refresh their pictures bit by bit.
-const keyPatience = 3 * time.Second
+// keyFrameTimeout bounds the wait for a key frame: encoders with intra refresh send only one.
+const keyFrameTimeout = 3 * time.Second
 
-// next moves on and returns what the viewer gets next; nil when there is nothing yet.
+// next returns the viewer's next segment, or nil if there is none yet.
 func (c *cursor) next() *segment {
 	for {
-		if c.waiting && c.heads != c.at.heads {
-			c.heads = c.at.heads
-			return c.heads
+		if c.waiting && c.headers != c.at.headers {
+			c.headers = c.at.headers
+			return c.headers
 		}
 		next := c.at.next.Load()
 		if next == nil {
 			return nil
 		}
 		c.at = next
-		if next.kind == keyFrame || next.last || c.waiting && c.isTired(next) {
+		if next.kind == keyFrame || next.last || c.waiting && c.waitExpired(next) {
 			c.waiting = false
 		}
 		if !c.waiting || next.kind == header {
-			c.heads = next.heads
+			c.headers = next.headers
 			return next
 		}
 	}
 }
 
-// isTired reports whether a viewer that waits for a key frame starts without one.
-func (c *cursor) isTired(next *segment) bool {
+func (c *cursor) waitExpired(next *segment) bool {
 	if next.kind == header {
 		return false
 	}
-	if c.keyless.IsZero() {
-		c.keyless = next.sealed
+	if c.waitingSince.IsZero() {
+		c.waitingSince = next.sealedAt
 	}
-	return next.sealed.Sub(c.keyless) >= keyPatience
+	return next.sealedAt.Sub(c.waitingSince) >= keyFrameTimeout
 }

@@ -8,14 +8,13 @@ import (
 )
 
 const (
-	// maxOpen is how many bytes wait for the rest of a merge window.
-	maxOpen = 256 << 10
-	// alone is how long after its window a message waits for a picture to go with.
-	alone = 50 * time.Millisecond
+	// maxBatch is the size in bytes at which a batch goes out before its merge window ends.
+	maxBatch = 256 << 10
+	// videoGrace is how long a batch waits for a video frame after its window.
+	videoGrace = 50 * time.Millisecond
 )
 
-// stream is one name from its first viewer or its publisher on, until that one ends it or
-// nobody is left.
+// stream exists from its first viewer or publisher until the publisher ends or all have left.
 type stream struct {
 	hub  *Hub
 	name string
@@ -23,142 +22,136 @@ type stream struct {
 	mu        sync.Mutex // guards what follows
 	publisher *Publisher
 	viewers   int
-	listeners map[listener]struct{} // whoever serves the viewers
+	listeners map[listener]struct{}
 
-	headers  []heading // in force: metadata, and then the codecs' configuration
-	heads    *segment  // of them
-	pictures bool      // video has come
+	headers       []trackHeader // in force: metadata first, then codec configurations
+	headerSegment *segment      // the same as a segment
+	hasVideo      bool
 
-	latest *segment
-	group  *segment    // the one before the latest key frame; nil: none to start with is here
-	open   *segment    // what waits for the merge window; nil: nothing does
-	size   int         // bytes in it
-	due    time.Time   // when the window ends
-	late   *time.Timer // for what nothing takes along
+	latest     *segment
+	group      *segment    // the segment before the cached key frame, or nil
+	open       *segment    // the batch being filled, or nil
+	size       int         // of that batch, in bytes
+	due        time.Time   // end of the merge window
+	flushTimer *time.Timer // flushes if no video frame does
 }
 
-// heading is a header and what it belongs to.
-type heading struct {
-	of      track
+type trackHeader struct {
+	track   track
 	message Message
 }
 
-// maxHeaders is more than any encoder has tracks.
+// maxHeaders exceeds the number of tracks of any encoder.
 const maxHeaders = 64
 
-// listener is told of new segments. It must not wait: the stream is locked.
-type listener interface{ tell() }
+// listener is notified of new segments. It must not block, since the stream is locked.
+type listener interface{ notify() }
 
 func newStream(h *Hub, name string) *stream {
 	return &stream{hub: h, name: name, latest: &segment{}, listeners: make(map[listener]struct{})}
 }
 
-// add takes a message, and gives out what is due with it.
 func (s *stream) add(m Message) {
-	what, of := look(m)
-	s.pictures = s.pictures || of.isPicture()
-	if what == frame && m.Type == audioType && !s.pictures {
-		what = keyFrame // audio alone may start anywhere
+	role, tr := classify(m)
+	s.hasVideo = s.hasVideo || tr.isVideo()
+	if role == frame && m.Type == audioType && !s.hasVideo {
+		role = keyFrame // an audio-only stream can start anywhere
 	}
-	if what == keyFrame && m.Type != audioType || s.open != nil && (what == header) != (s.open.kind == header) {
+	if role == keyFrame && m.Type != audioType || s.open != nil && (role == header) != (s.open.kind == header) {
 		s.seal()
 	}
 	if s.open == nil {
-		s.open = &segment{kind: what}
-		s.await()
+		s.open = &segment{kind: role}
+		s.armFlushTimer()
 	}
 	s.open.messages = append(s.open.messages, m)
 	s.size += len(m.Data)
-	if what == header {
-		s.remember(heading{of, m})
+	if role == header {
+		s.cacheHeader(trackHeader{tr, m})
 	}
-	if s.isDue(of) {
-		s.give()
+	if s.isDue(tr) {
+		s.flush()
 	}
 }
 
-// remember keeps a header for those who come late.
-func (s *stream) remember(h heading) {
-	s.headers = slices.DeleteFunc(s.headers, func(known heading) bool { return known.of == h.of })
-	if h.of.of == dataType {
+func (s *stream) cacheHeader(h trackHeader) {
+	s.headers = slices.DeleteFunc(s.headers, func(known trackHeader) bool { return known.track == h.track })
+	if h.track.typ == dataType {
 		s.headers = slices.Insert(s.headers, 0, h)
 	} else if len(s.headers) < maxHeaders {
 		s.headers = append(s.headers, h)
 	}
-	s.heads = &segment{}
+	s.headerSegment = &segment{}
 	for _, known := range s.headers {
-		s.heads.messages = append(s.heads.messages, known.message)
+		s.headerSegment.messages = append(s.headerSegment.messages, known.message)
 	}
 }
 
-// isDue reports whether viewers get what is open. After a merge window the next picture
-// takes along what came before it: it has not waited itself, and is what latency is seen by.
-func (s *stream) isDue(of track) bool {
-	if s.hub.merge <= 0 || s.size >= maxOpen {
+// isDue reports whether to flush. The first video frame after a merge window ends the batch, so
+// that frame is not delayed at all.
+func (s *stream) isDue(tr track) bool {
+	if s.hub.merge <= 0 || s.size >= maxBatch {
 		return true
 	}
 	now := time.Now()
-	if now.Before(s.due) || s.pictures && !of.isPicture() {
+	if now.Before(s.due) || s.hasVideo && !tr.isVideo() {
 		return false
 	}
-	// Windows follow each other whenever the pictures come.
+	// Windows are back to back, regardless of when frames arrive.
 	if s.due = s.due.Add(s.hub.merge); s.due.Before(now) {
 		s.due = now.Add(s.hub.merge)
 	}
 	return true
 }
 
-// await has what is open given out if no picture comes.
-func (s *stream) await() {
+func (s *stream) armFlushTimer() {
 	switch {
 	case s.hub.merge <= 0:
-	case s.late == nil:
-		s.late = time.AfterFunc(s.hub.merge+alone, func() {
+	case s.flushTimer == nil:
+		s.flushTimer = time.AfterFunc(s.hub.merge+videoGrace, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.give()
+			s.flush()
 		})
 	default:
-		s.late.Reset(s.hub.merge + alone)
+		s.flushTimer.Reset(s.hub.merge + videoGrace)
 	}
 }
 
-// give has viewers get what is open.
-func (s *stream) give() {
+func (s *stream) flush() {
 	s.seal()
 	for l := range s.listeners {
-		l.tell()
+		l.notify()
 	}
 }
 
-// seal makes a segment of what is open.
+// seal appends the open batch to the list.
 func (s *stream) seal() {
 	if s.open == nil {
 		return
 	}
 	next := s.open
-	next.heads, next.sealed, next.ends = s.heads, time.Now(), s.latest.ends+int64(s.size)
+	next.headers, next.sealedAt, next.end = s.headerSegment, time.Now(), s.latest.end+int64(s.size)
 	if next.kind == keyFrame {
 		s.group = s.latest
 	}
-	if s.group != nil && next.ends-s.group.ends > maxGroup {
-		s.group = nil // an endless group
+	if s.group != nil && next.end-s.group.end > maxGroup {
+		s.group = nil // too large to cache
 	}
 	s.latest.next.Store(next)
 	s.latest, s.open, s.size = next, nil, 0
 }
 
-// end tells the viewers that nothing follows.
 func (s *stream) end() {
-	if s.late != nil {
-		s.late.Stop()
+	if s.flushTimer != nil {
+		s.flushTimer.Stop()
 	}
 	s.seal()
 	s.open = &segment{last: true}
-	s.give()
+	s.flush()
 }
 
-// bounds is how far viewers may be behind at a moment.
+// bounds is a snapshot of the live end of a stream.
 type bounds struct {
 	latest, group *segment
 	now           time.Time
@@ -169,15 +162,15 @@ func (s *stream) bounds() bounds { return bounds{s.latest, s.group, time.Now()} 
 // entry returns the segment after which a new viewer starts.
 func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
 
-// hold has a viewer that lags too far go on with a key frame, and reports whether it may
-// stay. Nobody lags too far who is where a new viewer would start.
-func (b bounds) hold(c *cursor) bool {
+// limitLag moves a lagging viewer ahead to a key frame, and reports whether it may stay. A viewer
+// inside the cached group never counts as lagging.
+func (b bounds) limitLag(c *cursor) bool {
 	next := c.at.next.Load()
-	if next == nil || b.latest.ends-next.ends <= maxQueue && b.now.Sub(next.sealed) <= maxLag ||
-		b.group != nil && c.at.ends >= b.group.ends {
+	if next == nil || b.latest.end-next.end <= maxLagBytes && b.now.Sub(next.sealedAt) <= maxLag ||
+		b.group != nil && c.at.end >= b.group.end {
 		return true
 	}
-	c.at, c.waiting, c.keyless = b.entry(), true, time.Time{}
+	c.at, c.waiting, c.waitingSince = b.entry(), true, time.Time{}
 	c.skips++
 	return c.skips <= maxSkips
 }

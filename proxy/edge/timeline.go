@@ -5,165 +5,156 @@ import (
 	"hash/maphash"
 )
 
-// timeline gives what one feed after another brings a time that goes on, as if it were
-// one. A feed that continues the last one is found out by a key frame that both have:
-// then nothing is lost or comes twice.
-//
-// Times are milliseconds and wrap at 2^32.
+// timeline joins successive feeds into one stream with continuous timestamps. If two feeds share a
+// key frame, no frame is lost or repeated. Times are in ms and wrap at 2^32.
 type timeline struct {
-	shift  uint32 // from a feed's time to that of the viewers
-	latest uint32 // of the frames so far
-	begun  bool
+	shift   uint32 // added to the feed's timestamps
+	latest  uint32 // highest timestamp so far
+	started bool
 
-	joining   bool   // the present feed has not been joined to the last one
-	waiting   bool   // it has brought a frame, but none to join by
-	since     uint32 // when
-	seeking   bool   // no picture has been passed on, and those before a key frame depend on others
-	repeating bool   // it may bring what the last one did
-	repeats   uint32 // until when
+	joining     bool   // the shift of the current feed is not known yet
+	waiting     bool   // it has sent frames, but no key frame
+	since       uint32 // timestamp of the first of them
+	seeking     bool   // its video is dropped until a key frame
+	overlapping bool   // it may repeat frames of the previous feed
+	overlapEnd  uint32
 
-	reached map[track]uint32 // the time of the last frame
-	heads   map[track][]byte // the last header
-	keys    [16]sighting     // the last key frames
-	seen    int              // key frames so far
-	seed    maphash.Seed
+	lastFrame map[track]uint32 // timestamp of the last frame
+	headers   map[track][]byte // the last header
+	keys      [16]keyFrameHash // ring of recent key frames
+	seen      int              // key frames so far
+	seed      maphash.Seed
 }
 
-// sighting is a key frame that has been passed on.
-type sighting struct {
+type keyFrameHash struct {
 	sum uint64
 	at  uint32
 }
 
-// What clocks may do, in ms.
+// Clock tolerances in ms. A larger step is a discontinuity.
 const (
-	frameTime = 40     // between two frames where nothing tells it
-	maxDip    = 100    // back, between two messages of one track
-	maxApart  = 3_000  // between sound and pictures
-	maxPause  = 10_000 // without a frame, beyond which the clock is another
+	frameTime   = 40     // assumed gap at a discontinuity
+	maxStepBack = 100    // backwards, within a track
+	maxSkew     = 3_000  // between audio and video
+	maxGap      = 10_000 // forwards
 )
 
-// join begins a feed.
-func (t *timeline) join() {
-	if t.reached == nil {
+func (t *timeline) startFeed() {
+	if t.lastFrame == nil {
 		t.seed = maphash.MakeSeed()
-		t.reached, t.heads = make(map[track]uint32), make(map[track][]byte)
+		t.lastFrame, t.headers = make(map[track]uint32), make(map[track][]byte)
 	}
-	t.joining, t.waiting, t.seeking = t.begun, false, t.seen > 0
+	t.joining, t.waiting, t.seeking = t.started, false, t.seen > 0
 }
 
-// place returns a message at its time for the viewers; ok is false when they have it, or
-// could do nothing with it.
-func (t *timeline) place(m Message) (placed Message, ok bool) {
-	what, of := look(m)
+// retime retimes a message. ok is false if it is a duplicate or cannot be decoded.
+func (t *timeline) retime(m Message) (retimed Message, ok bool) {
+	role, tr := classify(m)
 	switch {
-	case what == header:
-		return t.placeHeader(m, of)
+	case role == header:
+		return t.retimeHeader(m, tr)
 	case m.Type == dataType:
-		return t.placeData(m)
+		return t.retimeData(m)
 	}
-	isKey := what == keyFrame
-	if t.joining && !t.continues(m, what, of) || t.seeking && of.isPicture() && !isKey && t.waits(m, of) {
+	isKey := role == keyFrame
+	if t.joining && !t.align(m, role, tr) || t.seeking && tr.isVideo() && !isKey && t.awaitsKeyFrame(m, tr) {
 		return m, false
 	}
-	t.seeking = t.seeking && !of.isPicture()
+	t.seeking = t.seeking && !tr.isVideo()
 	at := m.Timestamp + t.shift
-	if t.repeating {
-		if reached, known := t.reached[of]; known && int32(at-reached) <= 0 {
+	if t.overlapping {
+		if reached, known := t.lastFrame[tr]; known && int32(at-reached) <= 0 {
 			return m, false
 		}
-		t.repeating = int32(at-t.repeats) <= 0
+		t.overlapping = int32(at-t.overlapEnd) <= 0
 	}
-	if t.jumps(of, at) {
+	if t.isDiscontinuity(tr, at) {
 		t.resume(m)
 		at = m.Timestamp + t.shift
 	}
-	if !t.begun || int32(at-t.latest) > 0 {
+	if !t.started || int32(at-t.latest) > 0 {
 		t.latest = at
 	}
-	t.begun, t.reached[of], m.Timestamp = true, at, at
+	t.started, t.lastFrame[tr], m.Timestamp = true, at, at
 	if isKey {
-		t.keys[t.seen%len(t.keys)] = sighting{sumOf(t.seed, m), at}
+		t.keys[t.seen%len(t.keys)] = keyFrameHash{hashFrame(t.seed, m), at}
 		t.seen++
 	}
 	return m, true
 }
 
-// jumps reports whether the feed's clock is another from a frame of a track on.
-func (t *timeline) jumps(of track, at uint32) bool {
-	if !t.begun {
+func (t *timeline) isDiscontinuity(tr track, at uint32) bool {
+	if !t.started {
 		return false
 	}
-	reached, known := t.reached[of]
+	reached, known := t.lastFrame[tr]
 	ahead := int32(at - t.latest)
-	return known && int32(at-reached) < -maxDip || ahead < -maxApart || ahead > maxPause
+	return known && int32(at-reached) < -maxStepBack || ahead < -maxSkew || ahead > maxGap
 }
 
-// placeHeader puts a header where the stream is: its own time is often zero. One that
-// the viewers have already is not sent again.
-func (t *timeline) placeHeader(m Message, of track) (Message, bool) {
-	if t.joining && bytes.Equal(t.heads[of], m.Data) {
+// retimeHeader gives a header the current time, since its own is often zero. It drops headers that a
+// new feed repeats.
+func (t *timeline) retimeHeader(m Message, tr track) (Message, bool) {
+	if t.joining && bytes.Equal(t.headers[tr], m.Data) {
 		return m, false
 	}
-	t.heads[of] = m.Data
-	if t.begun {
+	t.headers[tr] = m.Data
+	if t.started {
 		m.Timestamp = t.latest
 	}
 	return m, true
 }
 
-// placeData puts data, such as captions, at its time, or where the stream is if it has none:
-// many encoders give it zero. It tells nothing of the feed's clock.
-func (t *timeline) placeData(m Message) (Message, bool) {
+// retimeData handles captions and other data. Many encoders stamp them zero, so they never move the
+// clock.
+func (t *timeline) retimeData(m Message) (Message, bool) {
 	at := m.Timestamp + t.shift
-	if t.joining || t.repeating && int32(at-t.latest) <= 0 {
-		return m, false // the viewers may have it
+	if t.joining || t.overlapping && int32(at-t.latest) <= 0 {
+		return m, false // may be a duplicate
 	}
-	if apart := int32(at - t.latest); t.begun && (apart < -maxApart || apart > maxApart) {
+	if apart := int32(at - t.latest); t.started && (apart < -maxSkew || apart > maxSkew) {
 		at = t.latest
 	}
 	m.Timestamp = at
 	return m, true
 }
 
-// continues finds the time of a new feed by its first key frame, and reports false for
-// what comes before that.
-func (t *timeline) continues(m Message, what kind, of track) bool {
-	isKey := what == keyFrame
+// align sets a new feed's shift at its first key frame, and returns false until then.
+func (t *timeline) align(m Message, role kind, tr track) bool {
+	isKey := role == keyFrame
 	if !isKey && t.seen > 0 {
 		if !t.waiting {
 			t.waiting, t.since = true, m.Timestamp
 		}
-		if t.waits(m, of) {
+		if t.awaitsKeyFrame(m, tr) {
 			return false
 		}
 	}
 	t.joining = false
-	if t.repeating = isKey && t.recognise(m); t.repeating {
-		t.repeats = t.latest + maxApart
+	if t.overlapping = isKey && t.matchKeyFrame(m); t.overlapping {
+		t.overlapEnd = t.latest + maxSkew
 		return true
 	}
-	if int32(m.Timestamp+t.shift-t.latest) <= 0 { // else the clock may be the same, and something missing
+	if int32(m.Timestamp+t.shift-t.latest) <= 0 { // otherwise it may be the same clock, with frames missing
 		t.resume(m)
 	}
 	return true
 }
 
-// waits reports whether a frame is left out while no key frame has come. For sound that is
-// not long, as there may be no more pictures. Pictures that depend on what viewers have not
-// are worse than none, but some encoders send no further key frame.
-func (t *timeline) waits(m Message, of track) bool {
-	most := int32(maxApart)
-	if of.isPicture() {
-		most = maxPause
+// awaitsKeyFrame reports whether to keep dropping frames until a key frame. Audio waits briefly, since video
+// may have stopped. Video waits longer, but some encoders send no further key frame.
+func (t *timeline) awaitsKeyFrame(m Message, tr track) bool {
+	limit := int32(maxSkew)
+	if tr.isVideo() {
+		limit = maxGap
 	}
-	return int32(m.Timestamp-t.since) < most
+	return int32(m.Timestamp-t.since) < limit
 }
 
-// recognise looks for a key frame among those of the last feeds, and takes its time over.
-func (t *timeline) recognise(m Message) bool {
-	sum := sumOf(t.seed, m)
-	for n := t.seen - 1; n >= 0 && n >= t.seen-len(t.keys); n-- { // the latest first: a still picture is always the same
+// matchKeyFrame aligns the feed to a key frame that was already delivered.
+func (t *timeline) matchKeyFrame(m Message) bool {
+	sum := hashFrame(t.seed, m)
+	for n := t.seen - 1; n >= 0 && n >= t.seen-len(t.keys); n-- { // newest first, since a still image repeats
 		if known := t.keys[n%len(t.keys)]; known.sum == sum {
 			t.shift = known.at - m.Timestamp
 			return true
@@ -172,5 +163,5 @@ func (t *timeline) recognise(m Message) bool {
 	return false
 }
 
-// resume has the viewers' time go on from the latest frame.
+// resume shifts the feed so that m follows the latest frame.
 func (t *timeline) resume(m Message) { t.shift = t.latest + frameTime - m.Timestamp }

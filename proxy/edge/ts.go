@@ -5,15 +5,14 @@ import (
 	"hash/maphash"
 )
 
-// The types of messages that carry MPEG-TS: packets in a row, whole ones.
+// Types of messages that hold whole MPEG-TS packets.
 const (
-	tsTables = 0x40 + iota // PAT and PMT
-	tsStart                // a picture, or sound where there is none, at which a player may start
-	tsPicture
+	tsTables   = 0x40 + iota // PAT and PMT
+	tsKeyFrame               // random access point: a key frame, or any audio without video
+	tsVideo
 	tsOther
 )
 
-// isTS reports whether a message is of MPEG-TS.
 func isTS(m Message) bool { return m.Type >= tsTables && m.Type <= tsOther }
 
 // TS is the format of HTTP-TS.
@@ -21,15 +20,15 @@ type TS struct{ Framing Framing }
 
 // Append implements [Format].
 func (f TS) Append(b []byte, m Message) []byte {
-	return f.Framing.put(b, len(m.Data), func(b []byte) []byte { return append(b, m.Data...) })
+	return f.Framing.appendFramed(b, len(m.Data), func(b []byte) []byte { return append(b, m.Data...) })
 }
 
-// packets makes those of one feed after another such as if they came from one.
-type packets map[int]byte
+// tsCounters holds the last continuity counter of each PID, across feeds.
+type tsCounters map[int]byte
 
-// rewrite numbers packets and moves their times by so many ms.
-func (c packets) rewrite(b []byte, shift uint32) {
-	ticks := uint64(int64(int32(shift)) * ticksMS)
+// rewrite renumbers packets and shifts their PCR, PTS and DTS by shift ms.
+func (c tsCounters) rewrite(b []byte, shift uint32) {
+	ticks := uint64(int64(int32(shift)) * ticksPerMS)
 	for ; len(b) >= tsPacket; b = b[tsPacket:] {
 		p := b[:tsPacket]
 		pid := pidOf(p)
@@ -41,7 +40,7 @@ func (c packets) rewrite(b []byte, shift uint32) {
 			continue
 		}
 		if p[3]&0x20 != 0 && p[4] >= 7 && p[5]&0x10 != 0 {
-			moveReference(p[6:12], ticks)
+			shiftPCR(p[6:12], ticks)
 		}
 		if startsUnit(p) {
 			for _, stamp := range stampsOf(payloadOf(p)) {
@@ -51,17 +50,16 @@ func (c packets) rewrite(b []byte, shift uint32) {
 	}
 }
 
-// moveReference moves a PCR, whose first 33 bits are of our clock.
-func moveReference(pcr []byte, ticks uint64) {
+// shiftPCR shifts the 33-bit base of a PCR.
+func shiftPCR(pcr []byte, ticks uint64) {
 	base := uint64(binary.BigEndian.Uint32(pcr))<<1 | uint64(pcr[4]>>7)
-	base = (base + ticks) % clockEnd
+	base = (base + ticks) % clockWrap
 	binary.BigEndian.PutUint32(pcr, uint32(base>>1))
 	pcr[4] = pcr[4]&0x7f | byte(base&1)<<7
 }
 
-// sumOf tells pictures apart whichever connection they come by: it is of what the packets
-// carry, and not of how they are numbered and timed.
-func sumOf(seed maphash.Seed, m Message) uint64 {
+// hashFrame hashes a frame without the counters and timestamps, which differ between feeds.
+func hashFrame(seed maphash.Seed, m Message) uint64 {
 	if !isTS(m) {
 		return maphash.Bytes(seed, m.Data)
 	}

@@ -11,9 +11,8 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
 )
 
-// recorded is a stream of MPEG-TS as another implementation writes it: pictures of 40 ms
-// from a time on, every tenth a key frame, and sound with each.
-func recorded(tb testing.TB, from int64, pictures int) []byte {
+// muxTS muxes MPEG-TS with mediacommon: audio and video every 40 ms, every tenth a key frame.
+func muxTS(tb testing.TB, from int64, pictures int) []byte {
 	tb.Helper()
 	var b bytes.Buffer
 	video, audio := &mpegts.Track{Codec: &codecs.H264{}}, &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: mpeg4audio.AudioSpecificConfig{
@@ -24,12 +23,12 @@ func recorded(tb testing.TB, from int64, pictures int) []byte {
 		tb.Fatal(err)
 	}
 	for n := range pictures {
-		at := from + int64(n)*40*ticksMS
+		at := from + int64(n)*40*ticksPerMS
 		nal := append([]byte{1, byte(n)}, make([]byte, 500)...)
 		if n%10 == 0 {
 			nal[0] = 5
 		}
-		if err := w.WriteH264(video, at+80*ticksMS, at, [][]byte{nal}); err != nil {
+		if err := w.WriteH264(video, at+80*ticksPerMS, at, [][]byte{nal}); err != nil {
 			tb.Fatal(err)
 		}
 		if err := w.WriteMPEG4Audio(audio, at, [][]byte{{1, 2, 3, byte(n)}}); err != nil {
@@ -55,39 +54,38 @@ func readAll(tb testing.TB, stream []byte) []Message {
 	}
 }
 
-func TestTSIsCutIntoPicturesAndSound(t *testing.T) {
-	stream := recorded(t, clockEnd-1000*ticksMS, 50) // the clock wraps on the way
+func TestTSIsSplitIntoFrames(t *testing.T) {
+	stream := muxTS(t, clockWrap-1000*ticksPerMS, 50) // the clock wraps on the way
 	var all []byte
 	counts := make(map[uint8]int)
 	last := make(map[track]uint32)
 	for _, m := range readAll(t, stream) {
 		all = append(all, m.Data...)
 		counts[m.Type]++
-		what, of := look(m)
-		if before, ok := last[of]; ok && what != header && m.Timestamp != before+40 {
+		role, tr := classify(m)
+		if before, ok := last[tr]; ok && role != header && m.Timestamp != before+40 {
 			t.Errorf("a message of type %#x at %d follows one at %d", m.Type, m.Timestamp, before)
 		}
-		last[of] = m.Timestamp
+		last[tr] = m.Timestamp
 	}
 	if !bytes.HasPrefix(stream, all) || len(all) < len(stream)-2*tsPacket {
 		t.Error("the messages are not what the stream was")
 	}
-	if counts[tsTables] == 0 || counts[tsStart] != 5 || counts[tsPicture] != 45 || counts[tsOther] != 49 {
+	if counts[tsTables] == 0 || counts[tsKeyFrame] != 5 || counts[tsVideo] != 45 || counts[tsOther] != 49 {
 		t.Errorf("messages by type: %v; want tables, 5 key frames, 45 other pictures, 49 of sound", counts)
 	}
 }
 
-// A stream of another clock becomes one that goes on: another implementation reads it
-// without a complaint.
-func TestTSOfAnotherClockGoesOn(t *testing.T) {
+// mediacommon must read two joined feeds as one continuous stream.
+func TestRewriteJoinsTSFeeds(t *testing.T) {
 	var out bytes.Buffer
-	c := packets{}
-	from := int64(clockEnd - 5*40*ticksMS)
-	for i, stream := range [][]byte{recorded(t, 0, 20), recorded(t, from, 20)} {
+	c := tsCounters{}
+	from := int64(clockWrap - 5*40*ticksPerMS)
+	for i, stream := range [][]byte{muxTS(t, 0, 20), muxTS(t, from, 20)} {
 		shift := uint32(0)
 		for n, m := range readAll(t, stream) {
 			if i == 1 && n == 0 {
-				shift = 20*40 - uint32(from/ticksMS)
+				shift = 20*40 - uint32(from/ticksPerMS)
 			}
 			c.rewrite(m.Data, shift)
 			out.Write(m.Data)
@@ -104,7 +102,7 @@ func TestTSOfAnotherClockGoesOn(t *testing.T) {
 			continue
 		}
 		r.OnDataH264(track, func(pts, dts int64, _ [][]byte) error {
-			if want := next * 40 * ticksMS; dts-want > ticksMS || want-dts > ticksMS || pts-dts != 80*ticksMS {
+			if want := next * 40 * ticksPerMS; dts-want > ticksPerMS || want-dts > ticksPerMS || pts-dts != 80*ticksPerMS {
 				t.Errorf("picture %d is at %d, shown at %d; want %d and 80 ms later", next, dts, pts, want)
 			}
 			next++
@@ -119,17 +117,17 @@ func TestTSOfAnotherClockGoesOn(t *testing.T) {
 	}
 }
 
-func TestPicturesAreKnownAgainByWhatTheyHold(t *testing.T) {
+func TestFrameHashIgnoresCountersAndTimestamps(t *testing.T) {
 	var line timeline
-	line.join()
-	a, b := readAll(t, recorded(t, 0, 11)), readAll(t, recorded(t, 12345*ticksMS, 11))
-	c := packets{}
-	c.rewrite(b[0].Data, 0) // another count
+	line.startFeed()
+	a, b := readAll(t, muxTS(t, 0, 11)), readAll(t, muxTS(t, 12345*ticksPerMS, 11))
+	c := tsCounters{}
+	c.rewrite(b[0].Data, 0) // different counters
 	sums := make(map[uint64]int)
 	for _, messages := range [][]Message{a, b} {
 		for _, m := range messages {
-			if m.Type == tsStart {
-				sums[sumOf(line.seed, m)]++
+			if m.Type == tsKeyFrame {
+				sums[hashFrame(line.seed, m)]++
 			}
 		}
 	}
@@ -139,10 +137,10 @@ func TestPicturesAreKnownAgainByWhatTheyHold(t *testing.T) {
 }
 
 func FuzzTSReader(f *testing.F) {
-	f.Add(recorded(f, 0, 3))
+	f.Add(muxTS(f, 0, 3))
 	f.Fuzz(func(_ *testing.T, stream []byte) {
 		r := NewTSReader(bytes.NewReader(stream))
-		c := packets{}
+		c := tsCounters{}
 		for {
 			m, err := r.Next()
 			if err != nil {

@@ -9,37 +9,36 @@ import (
 
 // MPEG-TS (ISO 13818-1, section 2.4.3).
 const (
-	tsPacket = 188 // bytes
-	tsSync   = 0x47
-	maxUnit  = 8 << 20 // bytes of one picture
-	ticksMS  = 90      // of the clock in a millisecond
-	clockEnd = 1 << 33 // where the clock wraps
+	tsPacket   = 188 // bytes
+	tsSync     = 0x47
+	maxUnit    = 8 << 20 // bytes of one PES packet
+	ticksPerMS = 90      // 90 kHz
+	clockWrap  = 1 << 33 // where the clock wraps
 )
 
 var (
-	errNotTS   = errors.New("body is no MPEG-TS")
-	errLongPES = errors.New("unit of MPEG-TS is too long")
+	errNotTS   = errors.New("body is not MPEG-TS")
+	errLongPES = errors.New("PES packet is too long")
 )
 
-// TSReader cuts an MPEG-TS stream into messages: the tables, and then one for each
-// picture or block of sound. It waits for the next one to know that one is whole.
+// TSReader splits MPEG-TS into messages: one for the tables and one for each PES packet. A message
+// is complete only when the next one starts.
 type TSReader struct {
 	r *bufio.Reader
 
-	pat     []byte // until the PMT comes
-	pmt     int    // its PID, -1: unknown
-	picture int    // the PID of the pictures, -1: there are none
-	ticks   uint64 // the time of the last unit, not wrapped
-	unit    Message
+	pat   []byte // until the PMT comes
+	pmt   int    // its PID, -1: unknown
+	video int    // PID; -1: no video
+	ticks uint64 // unwrapped time of the last unit
+	unit  Message
 }
 
 // NewTSReader returns a reader.
 func NewTSReader(r io.Reader) *TSReader {
-	return &TSReader{r: bufio.NewReaderSize(r, 64<<10), pmt: -1, picture: -1}
+	return &TSReader{r: bufio.NewReaderSize(r, 64<<10), pmt: -1, video: -1}
 }
 
-// Next returns the next message. Errors are those of the network, and of a body that is
-// something else.
+// Next returns the next message.
 func (t *TSReader) Next() (Message, error) {
 	for {
 		p, err := t.r.Peek(tsPacket)
@@ -52,49 +51,48 @@ func (t *TSReader) Next() (Message, error) {
 		if p[0] != tsSync {
 			return Message{}, errNotTS
 		}
-		if t.begins(p) && len(t.unit.Data) > 0 {
+		if t.startsMessage(p) && len(t.unit.Data) > 0 {
 			whole := t.unit
 			t.unit = Message{}
-			return whole, nil // the packet is looked at again
+			return whole, nil // the next call reads this packet again
 		}
-		if err := t.take(p); err != nil {
+		if err := t.addPacket(p); err != nil {
 			return Message{}, err
 		}
 		_, _ = t.r.Discard(tsPacket) // it was peeked
 	}
 }
 
-// take adds a packet to the present unit.
-func (t *TSReader) take(p []byte) error {
+func (t *TSReader) addPacket(p []byte) error {
 	if len(t.unit.Data)+len(p) > maxUnit {
 		return errLongPES
 	}
 	pid := pidOf(p)
 	switch {
-	case !t.begins(p):
+	case !t.startsMessage(p):
 		if len(t.unit.Data) == 0 {
-			return nil // the rest of what began before
+			return nil // we missed the start of this unit
 		}
 	case pid == 0:
 		t.pmt = firstProgram(payloadOf(p))
 		t.pat = append([]byte(nil), p...)
 		return nil // the PMT follows
 	case pid == t.pmt:
-		t.picture = pictures(payloadOf(p))
+		t.video = videoPID(payloadOf(p))
 		t.unit = Message{Type: tsTables, Data: t.pat}
 		t.pat = nil
 	default:
 		t.unit.Type = t.kindOf(p, pid)
 		t.advance(payloadOf(p))
 	}
-	t.unit.Timestamp = uint32(t.ticks / ticksMS)
+	t.unit.Timestamp = uint32(t.ticks / ticksPerMS)
 	t.unit.Data = append(t.unit.Data, p...)
 	return nil
 }
 
-// begins reports whether a packet begins a message: tables other than ours have no time
-// of their own, and go along with what they stand in.
-func (t *TSReader) begins(p []byte) bool {
+// startsMessage reports whether a packet starts a message. Tables other than PAT and PMT have no timestamp
+// and stay in the current one.
+func (t *TSReader) startsMessage(p []byte) bool {
 	if !startsUnit(p) {
 		return false
 	}
@@ -102,31 +100,30 @@ func (t *TSReader) begins(p []byte) bool {
 	return pid == 0 || pid == t.pmt || bytes.HasPrefix(payloadOf(p), []byte{0, 0, 1})
 }
 
-// kindOf tells what starts with a packet.
 func (t *TSReader) kindOf(p []byte, pid int) uint8 {
 	randomAccess := p[3]&0x20 != 0 && p[4] > 0 && p[5]&0x40 != 0
 	switch {
-	case t.pmt < 0 || pid != t.picture && t.picture >= 0:
+	case t.pmt < 0 || pid != t.video && t.video >= 0:
 		return tsOther
-	case randomAccess || t.picture < 0:
-		return tsStart
+	case randomAccess || t.video < 0:
+		return tsKeyFrame
 	default:
-		return tsPicture
+		return tsVideo
 	}
 }
 
-// advance notes the time of a unit that starts with a PES packet.
+// advance takes the time from a PES header.
 func (t *TSReader) advance(pes []byte) {
 	stamps := stampsOf(pes)
 	if len(stamps) == 0 {
 		return
 	}
-	step := (readStamp(stamps[len(stamps)-1]) - t.ticks) % clockEnd
-	if step >= clockEnd/2 { // backwards: sound may be a little late
-		step -= clockEnd
+	step := (readStamp(stamps[len(stamps)-1]) - t.ticks) % clockWrap
+	if step >= clockWrap/2 { // backwards: audio may lag a little
+		step -= clockWrap
 	}
 	if t.ticks += step; int64(t.ticks) < 0 {
-		t.ticks += clockEnd
+		t.ticks += clockWrap
 	}
 }
 
@@ -134,7 +131,7 @@ func startsUnit(p []byte) bool { return p[1]&0x40 != 0 }
 
 func pidOf(p []byte) int { return int(p[1]&0x1f)<<8 | int(p[2]) }
 
-// payloadOf returns what a packet carries, nothing if it is malformed.
+// payloadOf returns nil for a malformed packet.
 func payloadOf(p []byte) []byte {
 	const head = 4
 	from := head
@@ -147,7 +144,7 @@ func payloadOf(p []byte) []byte {
 	return p[from:]
 }
 
-// section returns what a table holds behind its length (section 2.4.4), without its CRC.
+// section returns a table's bytes between its length and its CRC (section 2.4.4).
 func section(payload []byte) []byte {
 	const crc = 4
 	if len(payload) == 0 || len(payload) < 1+int(payload[0])+3 {
@@ -173,8 +170,8 @@ func firstProgram(payload []byte) int {
 	return -1
 }
 
-// pictures returns the PID of the first stream of pictures in a PMT, -1 if there is none.
-func pictures(payload []byte) int {
+// videoPID returns the first video PID in a PMT, or -1.
+func videoPID(payload []byte) int {
 	const head, entry = 9, 5
 	table := section(payload)
 	if len(table) < head {
@@ -191,12 +188,10 @@ func pictures(payload []byte) int {
 	return -1
 }
 
-// pesHeader is how long the header of a PES packet is at least, in bytes. Its last byte
-// says how much more there is.
+// pesHeader is the fixed part of a PES header. Its last byte is the length of the rest.
 const pesHeader = 9
 
-// stampsOf returns where in a PES packet its times are (section 2.4.3.6): nowhere, PTS, or
-// PTS and DTS.
+// stampsOf returns the PTS and DTS fields that a PES packet has (section 2.4.3.6).
 func stampsOf(pes []byte) [][]byte {
 	const size = 5
 	if len(pes) < pesHeader || pes[0] != 0 || pes[1] != 0 || pes[2] != 1 {
@@ -214,7 +209,7 @@ func readStamp(b []byte) uint64 {
 }
 
 func writeStamp(b []byte, ticks uint64) {
-	ticks %= clockEnd
+	ticks %= clockWrap
 	b[0] = b[0]&0xf1 | byte(ticks>>30)<<1
 	b[1] = byte(ticks >> 22)
 	b[2] = byte(ticks>>15)<<1 | 1

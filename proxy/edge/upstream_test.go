@@ -9,12 +9,12 @@ import (
 	"srsx/proxy/edge"
 )
 
-// upstream grants streams to an edge, and keeps the feeds. It is the edge's opener too.
+// upstream is a fake opener and source.
 type upstream struct {
 	mu      sync.Mutex
 	refusal error                     // guarded by mu
-	wait    bool                      // guarded by mu; grants nothing
-	kept    int                       // guarded by mu; frames with which each feed begins
+	wait    bool                      // guarded by mu; never answers
+	cached  int                       // guarded by mu; frames with which each feed begins
 	feeds   []*feed                   // guarded by mu
 	asked   []edge.Ask                // guarded by mu
 	opened  int                       // guarded by mu; sessions
@@ -22,9 +22,8 @@ type upstream struct {
 	cancels []context.CancelCauseFunc // guarded by mu; of the sessions
 }
 
-// session is one that leads to upstream.
 type session struct {
-	proxy.Session // what a pull must not call panics
+	proxy.Session // nil, so unexpected calls panic
 
 	ctx context.Context //nolint:containedctx // what the interface hands out
 	up  *upstream
@@ -55,10 +54,10 @@ func (u *upstream) Open(ctx context.Context, _ proxy.Request) (proxy.Session, er
 // source is upstream as an edge.Source.
 type source struct{ *upstream }
 
-func (u source) Open(ctx context.Context, _ proxy.Session, ask edge.Ask) (edge.Feed, error) {
+func (u source) Open(ctx context.Context, _ proxy.Session, req edge.Ask) (edge.Feed, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.asked = append(u.asked, ask)
+	u.asked = append(u.asked, req)
 	if u.wait {
 		u.mu.Unlock()
 		<-ctx.Done()
@@ -69,8 +68,8 @@ func (u source) Open(ctx context.Context, _ proxy.Session, ask edge.Ask) (edge.F
 		return nil, u.refusal
 	}
 	f := &feed{ctx: ctx, messages: make(chan edge.Message, 1000), end: make(chan error, 1)}
-	if u.kept > 0 {
-		f.send(0, u.kept, 0)
+	if u.cached > 0 {
+		f.send(0, u.cached, 0)
 	}
 	u.feeds = append(u.feeds, f)
 	return f, nil
@@ -101,7 +100,7 @@ func (f *feed) Next() (edge.Message, error) {
 
 func (f *feed) Close() error { return nil }
 
-// send sends the headers and some frames from one on, at another clock.
+// send sends the headers and a range of frames, with clock added to their timestamps.
 func (f *feed) send(from, to int, clock uint32) {
 	for _, m := range head() {
 		f.messages <- m
@@ -113,7 +112,7 @@ func (f *feed) send(from, to int, clock uint32) {
 	}
 }
 
-// flow sends some frames at their pace.
+// flow sends frames in real time.
 func (f *feed) flow(from, to int) {
 	for n := from; n < to; n++ {
 		f.messages <- numbered(n)
@@ -121,7 +120,7 @@ func (f *feed) flow(from, to int) {
 	}
 }
 
-// numbered is a frame that no other is like.
+// numbered returns a unique frame.
 func numbered(n int) edge.Message {
 	m := frame(n, 10)
 	m.Data[8], m.Data[9] = byte(n>>8), byte(n)

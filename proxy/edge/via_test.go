@@ -12,18 +12,20 @@ import (
 	"srsx/proxy/edge"
 )
 
-// straight is a session that leads to the origin, which takes no connection.
-type straight struct{ proxy.Session }
+// directSession is a session with the origin itself. Its Dial always fails.
+type directSession struct{ proxy.Session }
 
-var errStraight = errors.New("the origin itself was asked")
+var errDirect = errors.New("the origin itself was asked")
 
-func (straight) Origin() lb.Origin                              { return lb.Origin{ID: "o"} }
-func (straight) Dial(context.Context) (net.Conn, error)         { return nil, errStraight }
-func (straight) Unreachable(_ context.Context, err error) error { return err }
+func (directSession) Origin() lb.Origin                              { return lb.Origin{ID: "o"} }
+func (directSession) Dial(context.Context) (net.Conn, error)         { return nil, errDirect }
+func (directSession) Unreachable(_ context.Context, err error) error { return err }
 
-type placer struct{}
+type directOpener struct{}
 
-func (placer) Open(context.Context, proxy.Request) (proxy.Session, error) { return straight{}, nil }
+func (directOpener) Open(context.Context, proxy.Request) (proxy.Session, error) {
+	return directSession{}, nil
+}
 
 // listening returns peers by name that accept connections.
 func listening(t *testing.T, names ...string) (peers []edge.Peer, stop map[string]func()) {
@@ -41,9 +43,9 @@ func listening(t *testing.T, names ...string) (peers []edge.Peer, stop map[strin
 	return peers, stop
 }
 
-func TestStreamsComeByAPeerThatCanBeHad(t *testing.T) {
+func TestViaFailsOverToOtherPeersThenTheOrigin(t *testing.T) {
 	peers, stop := listening(t, "a", "b", "c")
-	v := edge.NewVia(placer{}, func() []edge.Peer { return peers })
+	v := edge.NewVia(directOpener{}, func() []edge.Peer { return peers })
 	request := proxy.Request{Stream: cam, Protocol: lb.RTMP}
 	nameOf := func(endpoint string) string {
 		for _, p := range peers {
@@ -78,15 +80,15 @@ func TestStreamsComeByAPeerThatCanBeHad(t *testing.T) {
 		seen[first] = true
 		stop[first]()
 	}
-	if _, err := reach(); !errors.Is(err, errStraight) {
+	if _, err := reach(); !errors.Is(err, errDirect) {
 		t.Errorf("without any peer = %v; want the origin itself", err)
 	}
 }
 
 func TestStreamsAreSpreadOverPeersAndStay(t *testing.T) {
 	peers, _ := listening(t, "peer1", "peer2", "peer3", "peer4")
-	there := peers[:3]
-	v := edge.NewVia(placer{}, func() []edge.Peer { return there })
+	live := peers[:3]
+	v := edge.NewVia(directOpener{}, func() []edge.Peer { return live })
 	by := func(n int) string {
 		stream := cam
 		stream.Name = "cam" + strconv.Itoa(n)
@@ -102,12 +104,12 @@ func TestStreamsAreSpreadOverPeersAndStay(t *testing.T) {
 		before[n] = by(n)
 		counts[before[n]]++
 	}
-	for _, p := range there {
+	for _, p := range live {
 		if got := counts[p.Endpoints.RTMP[0]]; got < 250 || got > 420 {
 			t.Errorf("%s has %d of %d streams; want about a third", p.Name, got, streams)
 		}
 	}
-	there = peers
+	live = peers
 	for n := range streams {
 		if now := by(n); now != before[n] && now != peers[3].Endpoints.RTMP[0] {
 			t.Fatal("a new peer has moved a stream from one old peer to another")

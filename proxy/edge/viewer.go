@@ -8,23 +8,21 @@ import (
 	"srsx/proxy"
 )
 
-// Viewer is one who watches a stream. It reads the stream itself, by Next, or has it
-// written to a connection, by Serve.
+// Viewer is a subscription to a stream. Use either Next or Serve.
 type Viewer struct {
 	stream *stream
-	place  cursor // guarded by stream.mu, as all below; a loop has its own
+	pos    cursor // guarded by stream.mu, like all below
 	closed bool
-	cut    context.CancelCauseFunc // interrupts whoever writes to the viewer; nil: nobody does
+	cancel context.CancelCauseFunc // interrupts a blocked write; may be nil
 	ready  chan struct{}
 }
 
-// tell implements [listener].
-func (v *Viewer) tell() {
-	if !v.stream.bounds().hold(&v.place) {
-		v.place.at = &segment{} // which keeps nothing of the stream
+func (v *Viewer) notify() {
+	if !v.stream.bounds().limitLag(&v.pos) {
+		v.pos.at = &segment{} // unpin the stream's segments
 		delete(v.stream.listeners, v)
-		if v.cut != nil {
-			v.cut(proxy.ErrSlow)
+		if v.cancel != nil {
+			v.cancel(proxy.ErrSlow)
 		}
 	}
 	select {
@@ -33,9 +31,8 @@ func (v *Viewer) tell() {
 	}
 }
 
-// Next waits for messages and returns all that there are. They are shared with others.
-// Errors: io.EOF after the stream ended, [proxy.ErrSlow] when the viewer lagged too far too
-// often, or the cause of ctx. One goroutine may call it.
+// Next waits for messages and returns all that are available. It fails with io.EOF at the end of
+// the stream, [proxy.ErrSlow], or the cause of ctx. Only one goroutine may call it.
 func (v *Viewer) Next(ctx context.Context) ([]Message, error) {
 	for {
 		s, err := v.await(ctx)
@@ -43,7 +40,7 @@ func (v *Viewer) Next(ctx context.Context) ([]Message, error) {
 			return nil, err
 		}
 		batch := slices.Clone(s.messages)
-		for s, _ = v.take(); s != nil; s, _ = v.take() { // an end is told the next time
+		for s, _ = v.poll(); s != nil; s, _ = v.poll() { // the next call returns the error
 			batch = append(batch, s.messages...)
 		}
 		if len(batch) > 0 {
@@ -52,10 +49,9 @@ func (v *Viewer) Next(ctx context.Context) ([]Message, error) {
 	}
 }
 
-// await waits for the next segment.
 func (v *Viewer) await(ctx context.Context) (*segment, error) {
 	for {
-		if s, err := v.take(); s != nil || err != nil {
+		if s, err := v.poll(); s != nil || err != nil {
 			return s, err
 		}
 		select {
@@ -66,29 +62,29 @@ func (v *Viewer) await(ctx context.Context) (*segment, error) {
 	}
 }
 
-// take returns the next segment if it is here.
-func (v *Viewer) take() (*segment, error) {
+// poll returns the next segment, or nil if there is none yet.
+func (v *Viewer) poll() (*segment, error) {
 	v.stream.mu.Lock()
 	defer v.stream.mu.Unlock()
 	switch {
-	case v.place.skips > maxSkips:
+	case v.pos.skips > maxSkips:
 		return nil, proxy.ErrSlow
-	case v.place.at.last:
+	case v.pos.at.last:
 		return nil, io.EOF
 	}
-	s := v.place.next()
-	if s == nil && !v.place.waiting {
-		v.place.skips = 0
+	s := v.pos.next()
+	if s == nil && !v.pos.waiting {
+		v.pos.skips = 0
 	}
 	return s, nil
 }
 
-// Close ends the subscription. After Serve the hub does that itself.
+// Close ends the subscription. Serve calls it when the output ends.
 func (v *Viewer) Close() {
 	v.stream.mu.Lock()
 	if !v.closed {
 		v.closed = true
-		v.place.at = &segment{}
+		v.pos.at = &segment{}
 		v.stream.viewers--
 		delete(v.stream.listeners, v)
 	}

@@ -17,7 +17,6 @@ func message(kind uint8, at uint32, head ...byte) edge.Message {
 	return edge.Message{Type: kind, Timestamp: at, Data: append(head, 0, 0, 0, 0)}
 }
 
-// What a late viewer gets first depends on what each message is.
 func TestLateViewerGetsWhatItNeeds(t *testing.T) {
 	meta := edge.Message{Type: 18, Data: []byte("\x02\x00\x0aonMetaData\x05")}
 	text := edge.Message{Type: 18, Timestamp: 50, Data: []byte("\x02\x00\x0aonTextData\x05")}
@@ -66,7 +65,7 @@ func TestLateViewerGetsWhatItNeeds(t *testing.T) {
 				p.Write(m)
 			}
 			v := play(t, h)
-			p.Close() // so that nothing at all ends too
+			p.Close() // so that Next returns even without messages
 			var got []edge.Message
 			batch, err := v.Next(t.Context())
 			for ; err == nil; batch, err = v.Next(t.Context()) {
@@ -82,7 +81,6 @@ func TestLateViewerGetsWhatItNeeds(t *testing.T) {
 	}
 }
 
-// A viewer that loses what was queued does not lose what all else depends on.
 func TestViewerThatLaggedStillHasItsHeaders(t *testing.T) {
 	h := edge.New(0)
 	p := publish(t, h)
@@ -101,8 +99,7 @@ func TestViewerThatLaggedStillHasItsHeaders(t *testing.T) {
 	}
 }
 
-// An endless run of headers, or an endless group, holds no more memory than a
-// bounded one.
+// Neither endless headers nor an endless group may grow without bound.
 func TestPublisherCannotFillMemory(t *testing.T) {
 	for name, write := range map[string]func(n int) edge.Message{
 		"headers": func(int) edge.Message {
@@ -132,9 +129,9 @@ func TestPublisherCannotFillMemory(t *testing.T) {
 	}
 }
 
-// Writes are most of what a viewer costs, so most pictures go in pairs. Some go alone: more than
-// half of all have not waited then, for the last of each write never does.
-func TestWriteTakesWhatComesInAWindow(t *testing.T) {
+// Writes dominate the cost, so most video frames go in pairs. The last frame of a write is never
+// delayed, which makes more than half of all frames.
+func TestMergeWindowBatchesFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := edge.New(63 * time.Millisecond) // as -edge-merge has it
 		p := publish(t, h)
@@ -167,8 +164,7 @@ func TestWriteTakesWhatComesInAWindow(t *testing.T) {
 	})
 }
 
-// A viewer that is told of the end hears nothing of who publishes next.
-func TestEndIsTheEndForItsViewers(t *testing.T) {
+func TestEndedViewerDoesNotGetTheNextPublisher(t *testing.T) {
 	h := edge.New(0)
 	p := publish(t, h)
 	v := play(t, h)
@@ -178,15 +174,14 @@ func TestEndIsTheEndForItsViewers(t *testing.T) {
 	if batch, err := v.Next(t.Context()); !errors.Is(err, io.EOF) {
 		t.Errorf("Next = %d messages, %v; want io.EOF", len(batch), err)
 	}
-	p.Write(frame(1, 100)) // too late: nobody hears it
+	p.Write(frame(1, 100)) // dropped: p is closed
 	if got := next(t, play(t, h)); len(got) != len(head())+1 {
 		t.Errorf("a new viewer gets %d messages; want the %d of the new publisher", len(got), len(head())+1)
 	}
 }
 
-// Queues are bounded by time as well: who comes back to a quiet stream is not shown what was
-// long ago.
-func TestViewerIsNeverMoreThanSomeSecondsLate(t *testing.T) {
+// A stream with a low bitrate never reaches the byte limit.
+func TestLagIsBoundedByTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := edge.New(0)
 		p := publish(t, h)

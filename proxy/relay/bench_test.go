@@ -31,7 +31,7 @@ func BenchmarkRelay(b *testing.B) {
 			origin, far := pair()
 			defer origin.Close()
 			if by == "goroutines" {
-				near, far = layered{near}, layered{far}
+				near, far = wrappedConn{near}, wrappedConn{far}
 			}
 			ended := make(chan relay.End, 1)
 			joined := relay.New(0).Join(relay.Side{Conn: near}, relay.Side{Conn: far}, func(e relay.End) { ended <- e })

@@ -25,51 +25,51 @@ var patternTwice = func() []byte {
 // pattern returns up to 1 MB of an endless random stream.
 func pattern(offset, n int) []byte { return patternTwice[offset%period:][:n] }
 
-// babble writes pieces and pauses until it has had enough. It may leave by a reset.
-func babble(conn *net.TCPConn, random *rand.Rand) (said int, left bool) {
+// writeRandomly writes random pieces with pauses. It sometimes resets the connection.
+func writeRandomly(conn *net.TCPConn, random *rand.Rand) (sent int, left bool) {
 	for range random.IntN(40) {
 		switch random.IntN(60) {
 		case 0:
 			_ = conn.SetLinger(0)
 			_ = conn.Close()
-			return said, true
+			return sent, true
 		case 1, 2, 3, 4, 5:
 			time.Sleep(time.Duration(random.IntN(3000)) * time.Microsecond)
 		default:
 		}
-		n, err := conn.Write(pattern(said, 1+random.IntN(1<<random.IntN(21))))
-		if said += n; err != nil {
-			return said, false // the other end has left
+		n, err := conn.Write(pattern(sent, 1+random.IntN(1<<random.IntN(21))))
+		if sent += n; err != nil {
+			return sent, false // the other end has left
 		}
 	}
 	_ = conn.CloseWrite()
-	return said, false
+	return sent, false
 }
 
-var errSpoilt = errors.New("it is not what was said")
+var errCorrupt = errors.New("corrupt data")
 
-// attend reads to the end, with pauses, or no more than so many bytes.
-func attend(conn *net.TCPConn, random *rand.Rand, most int) (heard int, err error) {
+// readRandomly reads with pauses, until EOF or the limit.
+func readRandomly(conn *net.TCPConn, random *rand.Rand, limit int) (received int, err error) {
 	b := make([]byte, 1<<16)
-	for heard < most {
+	for received < limit {
 		if random.IntN(60) == 0 {
 			time.Sleep(time.Duration(random.IntN(20)) * time.Millisecond)
 		}
 		n, err := conn.Read(b[:1+random.IntN(len(b))])
-		if !bytes.Equal(b[:n], pattern(heard, n)) {
-			return heard, errSpoilt
+		if !bytes.Equal(b[:n], pattern(received, n)) {
+			return received, errCorrupt
 		}
-		if heard += n; err != nil {
-			return heard, err
+		if received += n; err != nil {
+			return received, err
 		}
 	}
-	return heard, nil
+	return received, nil
 }
 
-// Whatever both ends do, and when, a relay ends, and once: each end hears the beginning of
-// what the other said, and all of it unless one has left or the relay was stopped.
-func TestAnyInterleavingEndsWell(t *testing.T) {
-	contract(t, func(s *stand) {
+// Under any timing a relay ends exactly once. Each side receives a prefix of the other's bytes, and
+// all of them unless a side left or the relay was stopped.
+func TestRandomInterleavingsEndCleanly(t *testing.T) {
+	contract(t, func(s *fixture) {
 		e := s.engine()
 		var all sync.WaitGroup
 		for range 8 {
@@ -83,50 +83,49 @@ func TestAnyInterleavingEndsWell(t *testing.T) {
 	})
 }
 
-func (s *stand) interleave(e *relay.Engine, seed uint64) {
+func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	s.Helper()
-	dice := rand.New(rand.NewPCG(seed, 0))
-	stopped, deaf := dice.IntN(4) == 0, dice.IntN(8) // 0, 1: that end stops reading
+	random := rand.New(rand.NewPCG(seed, 0))
+	stopped, stalled := random.IntN(4) == 0, random.IntN(8) // 0, 1: that end stops reading
 	j := s.join(e, func(client, origin *relay.Side) {
-		lasting(client, origin)
-		if deaf < 2 {
+		allowHalfClose(client, origin)
+		if stalled < 2 {
 			client.Patience, origin.Patience = 100*time.Millisecond, 100*time.Millisecond
 		}
 	}, nil)
-	var said, heard [2]int
+	var sent, received [2]int
 	var left [2]bool
 	var errs [2]error
 	var acting sync.WaitGroup
 	for i, conn := range []*net.TCPConn{j.client, j.origin} {
-		most := 1 << 40 // bytes
-		if i == deaf {
-			most = dice.IntN(1 << 18)
+		limit := 1 << 40 // bytes
+		if i == stalled {
+			limit = random.IntN(1 << 18)
 		}
-		speaks, listens := rand.New(rand.NewPCG(seed, uint64(1+i))), rand.New(rand.NewPCG(seed, uint64(3+i)))
-		acting.Go(func() { said[i], left[i] = babble(conn, speaks) })
-		acting.Go(func() { heard[i], errs[i] = attend(conn, listens, most) })
+		writeRand, readRand := rand.New(rand.NewPCG(seed, uint64(1+i))), rand.New(rand.NewPCG(seed, uint64(3+i)))
+		acting.Go(func() { sent[i], left[i] = writeRandomly(conn, writeRand) })
+		acting.Go(func() { received[i], errs[i] = readRandomly(conn, readRand, limit) })
 	}
 	if stopped {
-		time.Sleep(time.Duration(dice.IntN(10)) * time.Millisecond)
+		time.Sleep(time.Duration(random.IntN(10)) * time.Millisecond)
 		j.Stop(errStop)
 	}
 	acting.Wait()
 	j.await(s.T)
 	_, _ = j.client.Close(), j.origin.Close()
-	whole := !stopped && deaf > 1 && !left[0] && !left[1]
-	for i := range heard {
-		if errors.Is(errs[i], errSpoilt) || heard[i] > said[1-i] || whole && (heard[i] < said[1-i] || !errors.Is(errs[i], io.EOF)) {
-			s.Errorf("seed %d: side %d heard %d of %d bytes, %v; stopped %v, deaf %d, left %v", seed, i, heard[i], said[1-i], errs[i], stopped, deaf, left)
+	whole := !stopped && stalled > 1 && !left[0] && !left[1]
+	for i := range received {
+		if errors.Is(errs[i], errCorrupt) || received[i] > sent[1-i] || whole && (received[i] < sent[1-i] || !errors.Is(errs[i], io.EOF)) {
+			s.Errorf("seed %d: side %d received %d of %d bytes, %v; stopped %v, stalled %d, left %v", seed, i, received[i], sent[1-i], errs[i], stopped, stalled, left)
 		}
 	}
 }
 
-// What a Look had let pass when the relay was stopped is owed, and what it held back is held:
-// nothing is lost, and nothing there twice.
-func TestStopBetweenLookingAndWriting(t *testing.T) {
-	s := newStand(t, 0, func(c net.Conn) net.Conn { return layered{c} }) // loops do nothing in between
-	var j joined
-	var owed, held []byte
+// Stopping a relay neither loses nor repeats filtered bytes.
+func TestStopBetweenFilterAndWrite(t *testing.T) {
+	s := newFixture(t, 0, func(c net.Conn) net.Conn { return wrappedConn{c} }) // on a loop the two are atomic
+	var j testRelay
+	var unsent, held []byte
 	started := make(chan struct{})
 	j = s.join(s.engine(), func(client, _ *relay.Side) {
 		client.Ahead = []byte("ha")
@@ -139,7 +138,7 @@ func TestStopBetweenLookingAndWriting(t *testing.T) {
 		}
 	}, func(end relay.End) {
 		var origin net.Conn
-		origin, owed, _ = end.Take(relay.Origin)
+		origin, unsent, _ = end.Take(relay.Origin)
 		held = end.Held(relay.Client)
 		_ = origin.Close()
 	})
@@ -147,8 +146,8 @@ func TestStopBetweenLookingAndWriting(t *testing.T) {
 	if _, err := j.client.Write([]byte("lf\nnext")); err != nil {
 		t.Fatal(err)
 	}
-	requireEnd(t, j.await(t), relay.End{Side: whoever, Err: errStop})
-	if string(owed) != "HALF\n" || string(held) != "next" {
-		t.Errorf("owed %q, held back %q; want the line, and what follows it", owed, held)
+	requireEnd(t, j.await(t), relay.End{Side: anySide, Err: errStop})
+	if string(unsent) != "HALF\n" || string(held) != "next" {
+		t.Errorf("unsent %q, held back %q; want the line, and what follows it", unsent, held)
 	}
 }

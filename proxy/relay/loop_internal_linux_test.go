@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Relays lose nothing when loops hand them to each other, however often.
+// Moving a relay loses no bytes and triggers no timeout.
 func TestRelaysMoveBetweenLoops(t *testing.T) {
 	e := New(time.Millisecond)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -39,15 +39,15 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 		}
 		defer loops[i].Release()
 	}
-	var talking, ended sync.WaitGroup
+	var transfers, ended sync.WaitGroup
 	for seed := range byte(8) {
 		client, c := pair()
 		origin, o := pair()
 		ended.Add(1)
-		r, _ := e.Join(Side{Conn: c, Silence: time.Minute}, Side{Conn: o}, func(End) { ended.Done() }).(*loopRelay)
+		r, _ := e.Join(Side{Conn: c, ReadTimeout: time.Minute}, Side{Conn: o}, func(End) { ended.Done() }).(*loopRelay)
 		content := make([]byte, 4_000_000)
 		_, _ = rand.NewChaCha8([32]byte{seed}).Read(content)
-		talking.Go(func() {
+		transfers.Go(func() {
 			for rest := content; len(rest) > 0; {
 				n := min(len(rest), 20_000)
 				_, _ = client.Write(rest[:n])
@@ -56,14 +56,14 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 			}
 			_ = client.Close()
 		})
-		talking.Go(func() {
-			if heard, err := io.ReadAll(origin); err != nil || !bytes.Equal(heard, content) {
-				t.Errorf("relay %d: %d bytes arrived of %d, or others: %v", seed, len(heard), len(content), err)
+		transfers.Go(func() {
+			if received, err := io.ReadAll(origin); err != nil || !bytes.Equal(received, content) {
+				t.Errorf("relay %d: %d bytes arrived of %d, or they differ: %v", seed, len(received), len(content), err)
 			}
 			_ = origin.Close()
 		})
 	}
-	talking.Wait()
+	transfers.Wait()
 	ended.Wait()
 }
 

@@ -189,10 +189,10 @@ func (r *loopRelay) update() {
 // closeSide half-closes or ends the relay, once e's last byte is delivered.
 func (r *loopRelay) closeSide(e *endpoint) {
 	switch other := e.other(); {
-	case !errors.Is(e.readErr, io.EOF) || e.Parting == 0 || other.readErr != nil && len(e.unsent) == 0:
+	case !errors.Is(e.readErr, io.EOF) || e.HalfCloseTimeout == 0 || other.readErr != nil && len(e.unsent) == 0:
 		r.finish(End{Side: e.index, Err: e.readErr})
 	case r.halfClosed == nil:
-		r.halfClosed, r.closeAt = e, r.now.Add(e.Parting)
+		r.halfClosed, r.closeAt = e, r.now.Add(e.HalfCloseTimeout)
 		_ = unix.Shutdown(int(other.fd), unix.SHUT_WR) // the next read reports a failure
 	}
 }
@@ -222,7 +222,7 @@ func (e *endpoint) Sweep(now time.Time) {
 			e = other // blame the side that stalled first
 		}
 		r.finish(End{Side: e.index, Taking: true, Err: os.ErrDeadlineExceeded})
-	case e.Silence > 0 && e.events&unix.EPOLLIN != 0 && now.Sub(e.lastRead) > e.Silence,
+	case e.ReadTimeout > 0 && e.events&unix.EPOLLIN != 0 && now.Sub(e.lastRead) > e.ReadTimeout,
 		r.halfClosed != nil && now.After(r.closeAt):
 		r.finish(End{Side: e.index, Err: os.ErrDeadlineExceeded})
 	}
@@ -248,7 +248,7 @@ func (r *loopRelay) finish(end End) {
 	for i := range r.sides {
 		e := &r.sides[i]
 		r.loop.Unregister(e.fd)
-		end.rest[i] = rest{held: e.held, owed: e.unsent, take: e.take}
+		end.leftovers[i] = leftover{held: e.held, unsent: e.unsent, take: e.take}
 	}
 	go func() {
 		defer r.loop.Release()

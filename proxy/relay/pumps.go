@@ -15,46 +15,46 @@ import (
 
 // pumps is a relay of two goroutines, one for each direction.
 type pumps struct {
-	sides   [2]Side
-	looking sync.Mutex
+	sides    [2]Side
+	filterMu sync.Mutex
 
-	// Each belongs to the pump from or to that side until both have stopped.
-	held, owed [2][]byte
+	// Each entry belongs to one pump until both have stopped.
+	held, unsent [2][]byte
 
 	// mu guards what follows.
-	mu     sync.Mutex
-	over   bool
-	end    End
-	parted bool      // the side of end has ended in good order, and the other may go on
-	until  time.Time // it may
+	mu         sync.Mutex
+	stopped    bool
+	end        End
+	halfClosed bool      // end.Side has sent EOF while the other side may continue
+	closeAt    time.Time // deadline of the other side
 }
 
 func startPumps(sides [2]Side, ended func(End)) Relay {
 	p := &pumps{sides: sides}
 	go func() {
-		var answers sync.WaitGroup
-		answers.Go(func() { p.pump(Origin) })
+		var downstream sync.WaitGroup
+		downstream.Go(func() { p.pump(Origin) })
 		p.pump(Client)
-		answers.Wait()
+		downstream.Wait()
 		p.close(ended)
 	}()
 	return p
 }
 
-// pump moves what one side sends until the relay is over, or that side has ended.
+// pump copies in one direction.
 func (p *pumps) pump(from int) {
-	const size = 16 << 10 // bytes: a record of TLS, which is all that one read brings
+	const size = 16 << 10 // one TLS record, the most that a read returns
 	side, to := &p.sides[from], &p.sides[1-from]
 	b := append(make([]byte, 0, size), side.Ahead...)
 	for {
-		p.looking.Lock()
+		p.filterMu.Lock()
 		pass, err := side.filter(b)
-		p.looking.Unlock()
+		p.filterMu.Unlock()
 		if pass > 0 {
 			n, writeErr := p.write(to, b[:pass])
 			if writeErr != nil {
-				p.owed[1-from], p.held[from] = bytes.Clone(b[n:pass]), b[pass:]
-				p.finish(End{Side: 1 - from, Taking: true, Err: bare(writeErr)})
+				p.unsent[1-from], p.held[from] = bytes.Clone(b[n:pass]), b[pass:]
+				p.finish(End{Side: 1 - from, Taking: true, Err: normalize(writeErr)})
 				return
 			}
 		}
@@ -64,24 +64,23 @@ func (p *pumps) pump(from int) {
 			b, err = p.read(side, b)
 		}
 		if err != nil {
-			p.depart(from, err)
+			p.closeSide(from, err)
 			return
 		}
 	}
 }
 
-// write writes to a side, but nothing once the relay is over: a write of TLS that fails
-// leaves a connection on which nothing can be said any more.
+// write does not write after the end, because a failed write breaks a TLS connection for good.
 func (p *pumps) write(to *Side, b []byte) (n int, err error) {
-	if err = p.arm(to.Conn.SetWriteDeadline, to.Patience); err != nil {
+	if err = p.setDeadline(to.Conn.SetWriteDeadline, to.Patience); err != nil {
 		return 0, err
 	}
 	return to.Conn.Write(b)
 }
 
-// read appends what a side sends next.
+// read appends the side's next bytes to b.
 func (p *pumps) read(side *Side, b []byte) ([]byte, error) {
-	if err := p.arm(side.Conn.SetReadDeadline, side.Silence); err != nil {
+	if err := p.setDeadline(side.Conn.SetReadDeadline, side.ReadTimeout); err != nil {
 		return b, err
 	}
 	if cap(b)-len(b) < 4<<10 {
@@ -89,37 +88,37 @@ func (p *pumps) read(side *Side, b []byte) ([]byte, error) {
 	}
 	n, err := side.Conn.Read(b[len(b):cap(b)])
 	if n > 0 {
-		return b[:len(b)+n], nil // an error will come again
+		return b[:len(b)+n], nil // the next read repeats any error
 	}
-	return b, bare(err)
+	return b, normalize(err)
 }
 
-// arm sets the deadline of what a pump does next, unless that is in vain; 0: none.
-func (p *pumps) arm(set func(time.Time) error, after time.Duration) error {
+// setDeadline sets the deadline of the next read or write; 0: none. It fails after the end.
+func (p *pumps) setDeadline(set func(time.Time) error, after time.Duration) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.over {
+	if p.stopped {
 		return net.ErrClosed
 	}
 	var until time.Time
 	if after > 0 {
 		until = time.Now().Add(after)
 	}
-	if p.parted && (until.IsZero() || until.After(p.until)) {
-		until = p.until
+	if p.halfClosed && (until.IsZero() || until.After(p.closeAt)) {
+		until = p.closeAt
 	}
 	return set(until)
 }
 
-// depart goes on without a side of which the other has everything.
-func (p *pumps) depart(from int, err error) {
+// closeSide half-closes or ends the relay, once a side's last byte is delivered.
+func (p *pumps) closeSide(from int, err error) {
 	p.mu.Lock()
-	parting := p.sides[from].Parting
-	first := errors.Is(err, io.EOF) && parting > 0 && !p.parted && !p.over
+	halfClose := p.sides[from].HalfCloseTimeout
+	first := errors.Is(err, io.EOF) && halfClose > 0 && !p.halfClosed && !p.stopped
 	if first {
-		p.parted, p.until = true, time.Now().Add(parting)
+		p.halfClosed, p.closeAt = true, time.Now().Add(halfClose)
 		p.end = End{Side: from, Err: io.EOF}
-		_ = p.sides[1-from].Conn.SetReadDeadline(p.until)
+		_ = p.sides[1-from].Conn.SetReadDeadline(p.closeAt)
 	}
 	p.mu.Unlock()
 	if !first {
@@ -133,23 +132,22 @@ func (p *pumps) depart(from int, err error) {
 	}
 }
 
-// Stop implements [Relay].
 func (p *pumps) Stop(reason error) {
 	p.mu.Lock()
-	p.parted = p.parted && p.over
+	p.halfClosed = p.halfClosed && p.stopped
 	p.mu.Unlock()
 	p.finish(End{Err: reason})
 }
 
-// finish stops both pumps. What follows from the orderly end of a side is that end.
+// finish stops both pumps. After a half-close the reason is always that EOF.
 func (p *pumps) finish(e End) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.over {
+	if p.stopped {
 		return
 	}
-	p.over = true
-	if !p.parted {
+	p.stopped = true
+	if !p.halfClosed {
 		p.end = e
 	}
 	for _, side := range p.sides {
@@ -157,11 +155,11 @@ func (p *pumps) finish(e End) {
 	}
 }
 
-// close hands over what is left, once both pumps have stopped.
+// close runs after both pumps have stopped.
 func (p *pumps) close(ended func(End)) {
 	var taken [2]bool
 	for i, side := range p.sides {
-		p.end.rest[i] = rest{held: p.held[i], owed: p.owed[i], take: func() (net.Conn, error) {
+		p.end.leftovers[i] = leftover{held: p.held[i], unsent: p.unsent[i], take: func() (net.Conn, error) {
 			taken[i] = true
 			return side.Conn, side.Conn.SetDeadline(time.Time{})
 		}}
@@ -178,8 +176,8 @@ func (p *pumps) close(ended func(End)) {
 	}
 }
 
-// bare makes the errors of Go's connections those that the loops have.
-func bare(err error) error {
+// normalize unwraps errors to match those of a relay on a loop.
+func normalize(err error) error {
 	for _, known := range []error{io.EOF, os.ErrDeadlineExceeded} {
 		if errors.Is(err, known) {
 			return known

@@ -1,10 +1,6 @@
-// Package relay joins two connections once nobody has to answer on them any more:
-// what one side sends goes to the other, byte for byte, until one of them ends.
-//
-// On Linux a few loops serve all relays between TCP connections. A relay is some
-// hundred bytes then, without a goroutine or a buffer of its own, and what arrives
-// within a tick is moved in one turn. Other connections, and other systems, have two
-// goroutines a relay behind the same interface.
+// Package relay copies bytes between two connections until one of them ends. On Linux, plain TCP
+// relays run on event loops and need no goroutine or buffer of their own. All others use two
+// goroutines each.
 package relay
 
 import (
@@ -15,7 +11,7 @@ import (
 	"time"
 )
 
-// The sides of a relay, as they are numbered.
+// The sides of a relay.
 const (
 	Client = 0
 	Origin = 1
@@ -23,30 +19,27 @@ const (
 
 // Side is one of the two connections that a relay joins.
 type Side struct {
-	// Conn belongs to the relay from [Engine.Join] on. Whoever wrapped it may close the
-	// wrapper once the relay has ended, to give back what belongs to that.
+	// Conn belongs to the relay after [Engine.Join]. A wrapper around it may be closed once the
+	// relay has ended.
 	Conn net.Conn
-	// Ahead was read from Conn before. It goes first.
+	// Ahead was already read from Conn and is forwarded first.
 	Ahead []byte
-	// Look is shown what the side sends before it goes on, and returns how much of it
-	// may: the rest is shown again with what follows. It may change bytes. An error ends
-	// the relay once the other side has what may go on. The Looks of one relay are never
-	// called at the same time. They must not wait: other relays would, too. nil: all
-	// goes on.
+	// Look sees the side's bytes, may change them, and returns how many may pass. It sees the rest
+	// again with the next read. An error ends the relay after the passed bytes are delivered. It
+	// must not block, and never runs concurrently within one relay. Optional.
 	Look func(b []byte) (pass int, err error)
-	// Silence ends the relay when the side has sent nothing for as long; 0: never.
-	Silence time.Duration
-	// Patience is how long the side may take nothing of what it is sent; default 10 s.
+	// ReadTimeout ends the relay when the side sends nothing for that long; 0: never.
+	ReadTimeout time.Duration
+	// Patience ends the relay when a write to the side makes no progress; default 10 s.
 	Patience time.Duration
-	// Parting is how long the other side may go on once this one has ended in good
-	// order; 0: until it has taken what this one sent.
-	Parting time.Duration
+	// HalfCloseTimeout is how long the other side may keep sending after this side's EOF.
+	HalfCloseTimeout time.Duration
 }
 
-// maxHeld is how much a Look may hold back, in bytes.
+// maxHeld is how many bytes a filter may hold back.
 const maxHeld = 128 << 10
 
-// ErrHeld means that a Look held back more than it may.
+// ErrHeld means that a filter held back too many bytes.
 var ErrHeld = errors.New("relay holds back too much")
 
 func (s *Side) filter(b []byte) (pass int, err error) {
@@ -59,61 +52,57 @@ func (s *Side) filter(b []byte) (pass int, err error) {
 	return pass, err
 }
 
-// End tells how a relay ended.
+// End describes how a relay ended.
 type End struct {
-	Side   int  // whose connection ended it
-	Taking bool // it did not take what the other sent
-	// Err is io.EOF when the side ended in good order, [os.ErrDeadlineExceeded] when it
-	// sent or took nothing for too long, or what a Look, [Relay.Stop] or the system said.
+	Side   int  // the side that ended it
+	Taking bool // a write to that side failed, not a read
+	// Err is io.EOF, [os.ErrDeadlineExceeded], or an error from a filter, Stop or the system.
 	Err error
 
-	rest [2]rest
+	leftovers [2]leftover
 }
 
-// rest is what an ended relay leaves of a side.
-type rest struct {
-	held []byte // it sent, and its Look held back
-	owed []byte // the other sent, and it has not taken
-	take func() (net.Conn, error)
+// leftover is what remains of one side after the end.
+type leftover struct {
+	held   []byte // read from it, not forwarded
+	unsent []byte // not yet written to it
+	take   func() (net.Conn, error)
 }
 
 // isReset reports whether a connection broke. The other one is then reset too.
 func (e End) isReset() bool { return errors.As(e.Err, new(syscall.Errno)) }
 
-// Held returns what a side had sent and its Look held back.
-func (e End) Held(side int) []byte { return e.rest[side].held }
+// Held returns the bytes that a side's filter held back.
+func (e End) Held(side int) []byte { return e.leftovers[side].held }
 
-// Take returns a side's connection, which is the caller's from now on, and what has to be
-// written to it before anything else. Connections not taken by the time that the function
-// given to [Engine.Join] returns are closed.
-func (e End) Take(side int) (conn net.Conn, owed []byte, err error) {
-	conn, err = e.rest[side].take()
-	return conn, e.rest[side].owed, err
+// Take hands a side's connection to the caller, with the bytes that must be written to it first.
+// Connections that are not taken are closed when the callback of [Engine.Join] returns.
+func (e End) Take(side int) (conn net.Conn, unsent []byte, err error) {
+	conn, err = e.leftovers[side].take()
+	return conn, e.leftovers[side].unsent, err
 }
 
-// Relay is two connections that are joined.
+// Relay is a running relay.
 type Relay interface {
-	// Stop ends the relay for a reason. It does nothing once the relay has ended.
+	// Stop ends the relay, unless it has already ended.
 	Stop(reason error)
 }
 
-// Engine moves the bytes of relays. It is safe for concurrent use, and runs nothing while
-// there are none.
+// Engine runs relays. It is safe for concurrent use and needs no shutdown.
 type Engine struct {
 	loops *loopGroup
 }
 
-// New returns an engine. For the time of a tick what arrives is collected before it is
-// moved: a turn costs much the same whether it serves one relay or hundreds. With 0 it is
-// moved at once.
+// New returns an engine that batches the data of all relays for one tick, because waking up costs
+// the same for one relay as for hundreds. With 0 it forwards at once.
 func New(tick time.Duration) *Engine { return &Engine{loops: newLoopGroup(tick)} }
 
-const defaultPatience = 10 * time.Second
+const defaultWriteTimeout = 10 * time.Second
 
 // Join starts a relay. ended is called once, in a goroutine of its own.
 func (e *Engine) Join(client, origin Side, ended func(End)) Relay {
-	client.Patience = cmp.Or(client.Patience, defaultPatience)
-	origin.Patience = cmp.Or(origin.Patience, defaultPatience)
+	client.Patience = cmp.Or(client.Patience, defaultWriteTimeout)
+	origin.Patience = cmp.Or(origin.Patience, defaultWriteTimeout)
 	sides := [2]Side{client, origin}
 	if r := joinOnLoop(e.loops, sides, ended); r != nil {
 		return r

@@ -21,63 +21,63 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = proxytest.Timeout
+const testTimeout = proxytest.Timeout
 
-// layered is a connection upon another, as one of TLS is: goroutines serve its relay.
-type layered struct{ net.Conn }
+// wrappedConn wraps a connection as TLS does, which forces the goroutine relay.
+type wrappedConn struct{ net.Conn }
 
-func (l layered) NetConn() net.Conn { return l.Conn }
+func (l wrappedConn) NetConn() net.Conn { return l.Conn }
 
-// contract runs a test with each way to move bytes.
-func contract(t *testing.T, test func(*stand)) {
+// contract runs a test against each relay implementation.
+func contract(t *testing.T, test func(*fixture)) {
 	t.Helper()
 	t.Parallel()
 	for _, tick := range []time.Duration{0, 5 * time.Millisecond, 20 * time.Millisecond} {
 		t.Run(fmt.Sprintf("loops, tick %s", tick), func(t *testing.T) {
 			t.Parallel()
-			test(newStand(t, tick, func(c net.Conn) net.Conn { return c }))
+			test(newFixture(t, tick, func(c net.Conn) net.Conn { return c }))
 		})
 	}
 	t.Run("goroutines", func(t *testing.T) {
 		t.Parallel()
-		test(newStand(t, 0, func(c net.Conn) net.Conn { return layered{c} }))
+		test(newFixture(t, 0, func(c net.Conn) net.Conn { return wrappedConn{c} }))
 	})
 }
 
-// stand joins connections whose other ends are the test's.
-type stand struct {
+// fixture creates relays over loopback connections.
+type fixture struct {
 	*testing.T
 
 	tick time.Duration
-	hide func(net.Conn) net.Conn
+	wrap func(net.Conn) net.Conn
 
 	pairing sync.Mutex
 	ln      net.Listener
 }
 
-func newStand(t *testing.T, tick time.Duration, hide func(net.Conn) net.Conn) *stand {
+func newFixture(t *testing.T, tick time.Duration, wrap func(net.Conn) net.Conn) *fixture {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = ln.Close() })
-	return &stand{T: t, tick: tick, hide: hide, ln: ln}
+	return &fixture{T: t, tick: tick, wrap: wrap, ln: ln}
 }
 
-// joined is a relay, and who speaks through it.
-type joined struct {
+// testRelay is a relay and the far ends of its connections.
+type testRelay struct {
 	relay.Relay
 	client, origin *net.TCPConn
 	ended          chan relay.End
 }
 
-func (s *stand) engine() *relay.Engine { return relay.New(s.tick) }
+func (s *fixture) engine() *relay.Engine { return relay.New(s.tick) }
 
-// join starts a relay of which change may alter the sides. ended may be nil.
-func (s *stand) join(e *relay.Engine, change func(client, origin *relay.Side), ended func(relay.End)) joined {
+// join starts a relay. change and ended are optional.
+func (s *fixture) join(e *relay.Engine, change func(client, origin *relay.Side), ended func(relay.End)) testRelay {
 	s.Helper()
-	j := joined{ended: make(chan relay.End, 1)}
+	j := testRelay{ended: make(chan relay.End, 1)}
 	var client, origin relay.Side
 	j.client, client.Conn = s.pair()
 	j.origin, origin.Conn = s.pair()
@@ -94,7 +94,7 @@ func (s *stand) join(e *relay.Engine, change func(client, origin *relay.Side), e
 }
 
 // pair returns the two ends of a connection.
-func (s *stand) pair() (mine *net.TCPConn, theirs net.Conn) {
+func (s *fixture) pair() (mine *net.TCPConn, theirs net.Conn) {
 	s.Helper()
 	s.pairing.Lock()
 	defer s.pairing.Unlock()
@@ -106,35 +106,33 @@ func (s *stand) pair() (mine *net.TCPConn, theirs net.Conn) {
 	if err != nil {
 		s.Fatal(err)
 	}
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	s.Cleanup(func() { _ = conn.Close() })
-	return conn.(*net.TCPConn), s.hide(accepted) //nolint:errcheck // it is what was dialed
+	return conn.(*net.TCPConn), s.wrap(accepted) //nolint:errcheck // always TCP
 }
 
-func (j joined) await(t *testing.T) relay.End {
+func (j testRelay) await(t *testing.T) relay.End {
 	t.Helper()
 	select {
 	case end := <-j.ended:
 		return end
-	case <-time.After(patience):
-		t.Fatalf("the relay has not ended within %s", patience)
+	case <-time.After(testTimeout):
+		t.Fatalf("the relay has not ended within %s", testTimeout)
 		return relay.End{}
 	}
 }
 
-// whoever is either side.
-const whoever = -1
+const anySide = -1
 
-// requireEnd checks who ended a relay, and how.
 func requireEnd(t *testing.T, got, want relay.End) {
 	t.Helper()
-	if want.Side != whoever && got.Side != want.Side || got.Taking != want.Taking || !errors.Is(got.Err, want.Err) {
-		t.Errorf("ended by side %d, taking %v: %v; want %d, %v: %v", got.Side, got.Taking, got.Err, want.Side, want.Taking, want.Err)
+	if want.Side != anySide && got.Side != want.Side || got.Taking != want.Taking || !errors.Is(got.Err, want.Err) {
+		t.Errorf("ended by side %d, writing %v: %v; want %d, %v: %v", got.Side, got.Taking, got.Err, want.Side, want.Taking, want.Err)
 	}
 }
 
-// say writes total bytes in pieces of any size, and then ends.
-func say(conn *net.TCPConn, seed uint64, total int) (sum []byte, err error) {
+// send writes total bytes in random pieces, then half-closes.
+func send(conn *net.TCPConn, seed uint64, total int) (sum []byte, err error) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	hashed := crc32.NewIEEE()
 	for total > 0 {
@@ -151,8 +149,8 @@ func say(conn *net.TCPConn, seed uint64, total int) (sum []byte, err error) {
 	return hashed.Sum(nil), conn.CloseWrite()
 }
 
-// hear reads to the end, with pauses if it is to be slow.
-func hear(conn net.Conn, pause time.Duration) (sum []byte, err error) {
+// receive reads until EOF and pauses after each read.
+func receive(conn net.Conn, pause time.Duration) (sum []byte, err error) {
 	hashed := crc32.NewIEEE()
 	b := make([]byte, 100_000)
 	for {
@@ -168,41 +166,43 @@ func hear(conn net.Conn, pause time.Duration) (sum []byte, err error) {
 	}
 }
 
-// exchange has both ends speak at once, and compares what arrives.
-func exchange(t *testing.T, j joined, seed uint64, up, down int, pause time.Duration) {
+// exchange sends in both directions at once and compares checksums.
+func exchange(t *testing.T, j testRelay, seed uint64, up, down int, pause time.Duration) {
 	t.Helper()
-	var talking sync.WaitGroup
+	var transfers sync.WaitGroup
 	for i, way := range []struct {
 		from, to *net.TCPConn
 		total    int
 	}{{j.client, j.origin, up}, {j.origin, j.client, down}} {
-		var said, heard []byte
-		var sayErr, hearErr error
+		var sent, received []byte
+		var sendErr, receiveErr error
 		var both sync.WaitGroup
-		both.Go(func() { said, sayErr = say(way.from, seed+uint64(i), way.total) })
-		both.Go(func() { heard, hearErr = hear(way.to, pause) })
-		talking.Go(func() {
+		both.Go(func() { sent, sendErr = send(way.from, seed+uint64(i), way.total) })
+		both.Go(func() { received, receiveErr = receive(way.to, pause) })
+		transfers.Go(func() {
 			both.Wait()
-			if err := errors.Join(sayErr, hearErr); err != nil || !bytes.Equal(said, heard) {
+			if err := errors.Join(sendErr, receiveErr); err != nil || !bytes.Equal(sent, received) {
 				t.Errorf("direction %d, seed %d: content differs, or %v", i, seed, err)
 			}
 		})
 	}
-	talking.Wait()
+	transfers.Wait()
 }
 
-func lasting(client, origin *relay.Side) { client.Parting, origin.Parting = patience, patience }
+func allowHalfClose(client, origin *relay.Side) {
+	client.HalfCloseTimeout, origin.HalfCloseTimeout = testTimeout, testTimeout
+}
 
 func TestContentArrivesBothWays(t *testing.T) {
-	contract(t, func(s *stand) {
+	contract(t, func(s *fixture) {
 		e := s.engine()
 		var all sync.WaitGroup
 		for i := range 20 {
-			j := s.join(e, lasting, nil)
+			j := s.join(e, allowHalfClose, nil)
 			seed := rand.Uint64()
 			all.Go(func() {
 				exchange(s.T, j, seed, 1<<i, 1<<(20-i), 0)
-				requireEnd(s.T, j.await(s.T), relay.End{Side: whoever, Err: io.EOF})
+				requireEnd(s.T, j.await(s.T), relay.End{Side: anySide, Err: io.EOF})
 			})
 		}
 		all.Wait()
@@ -210,17 +210,16 @@ func TestContentArrivesBothWays(t *testing.T) {
 }
 
 func TestSlowReadersGetEverything(t *testing.T) {
-	contract(t, func(s *stand) {
-		j := s.join(s.engine(), lasting, nil)
+	contract(t, func(s *fixture) {
+		j := s.join(s.engine(), allowHalfClose, nil)
 		exchange(s.T, j, rand.Uint64(), 20<<20, 20<<20, time.Millisecond)
 		j.await(s.T)
 	})
 }
 
-// Who has ended may still be told a lot.
 func TestHalfClosedSideGetsALongTail(t *testing.T) {
-	contract(t, func(s *stand) {
-		j := s.join(s.engine(), lasting, nil)
+	contract(t, func(s *fixture) {
+		j := s.join(s.engine(), allowHalfClose, nil)
 		if _, err := j.client.Write([]byte("all of it, please")); err != nil {
 			s.Fatal(err)
 		}
@@ -228,36 +227,35 @@ func TestHalfClosedSideGetsALongTail(t *testing.T) {
 		if asked, err := io.ReadAll(j.origin); err != nil || string(asked) != "all of it, please" {
 			s.Fatalf("the origin read %q, %v", asked, err)
 		}
-		var said []byte
-		var saying sync.WaitGroup
-		saying.Go(func() { said, _ = say(j.origin, 1, 24<<20) })
-		heard, err := hear(j.client, 0)
-		saying.Wait()
-		if err != nil || !bytes.Equal(said, heard) {
+		var sent []byte
+		var sending sync.WaitGroup
+		sending.Go(func() { sent, _ = send(j.origin, 1, 24<<20) })
+		received, err := receive(j.client, 0)
+		sending.Wait()
+		if err != nil || !bytes.Equal(sent, received) {
 			s.Errorf("the tail differs, or %v", err)
 		}
 		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: io.EOF})
 	})
 }
 
-// But not for ever, and not if nobody asked for it.
-func TestPartingIsBounded(t *testing.T) {
-	contract(t, func(s *stand) {
-		for _, parting := range []time.Duration{0, 50 * time.Millisecond} {
-			j := s.join(s.engine(), func(client, _ *relay.Side) { client.Parting = parting }, nil)
+func TestHalfCloseTimesOut(t *testing.T) {
+	contract(t, func(s *fixture) {
+		for _, halfClose := range []time.Duration{0, 50 * time.Millisecond} {
+			j := s.join(s.engine(), func(client, _ *relay.Side) { client.HalfCloseTimeout = halfClose }, nil)
 			_, _ = j.client.Write([]byte("bye"))
 			_ = j.client.CloseWrite()
 			requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: io.EOF})
 			if last, err := io.ReadAll(j.origin); err != nil || string(last) != "bye" {
-				s.Errorf("the origin read %q, %v; want all that was said", last, err)
+				s.Errorf("the origin read %q, %v; want all bytes", last, err)
 			}
 		}
 	})
 }
 
 func TestResetIsPassedOn(t *testing.T) {
-	contract(t, func(s *stand) {
-		j := s.join(s.engine(), lasting, nil)
+	contract(t, func(s *fixture) {
+		j := s.join(s.engine(), allowHalfClose, nil)
 		_ = j.client.SetLinger(0)
 		_ = j.client.Close()
 		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: syscall.ECONNRESET})
@@ -267,12 +265,12 @@ func TestResetIsPassedOn(t *testing.T) {
 	})
 }
 
-// A reader that stopped holds up its sender, and nobody else, and is given up.
-func TestStoppedReaderIsGivenUp(t *testing.T) {
-	contract(t, func(s *stand) {
+// A stalled reader blocks only its own sender.
+func TestStalledReaderTimesOut(t *testing.T) {
+	contract(t, func(s *fixture) {
 		e := s.engine()
 		j := s.join(e, func(client, _ *relay.Side) { client.Patience = 500 * time.Millisecond }, nil)
-		beside := s.join(e, lasting, nil)
+		beside := s.join(e, allowHalfClose, nil)
 		const sockets = 32 << 20 // bytes: four buffers of the kernel
 		sent := 0
 		for b := make([]byte, 1<<20); ; {
@@ -290,14 +288,14 @@ func TestStoppedReaderIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestSilentSideIsGivenUp(t *testing.T) {
-	contract(t, func(s *stand) {
-		const silence = 3 * time.Second // a busy machine makes shorter ones
+func TestSilentSideTimesOut(t *testing.T) {
+	contract(t, func(s *fixture) {
+		const silence = 3 * time.Second // longer than the stalls of a busy machine
 		began := time.Now()
-		j := s.join(s.engine(), func(client, _ *relay.Side) { client.Silence = silence }, nil)
+		j := s.join(s.engine(), func(client, _ *relay.Side) { client.ReadTimeout = silence }, nil)
 		for time.Since(began) < silence+time.Second {
 			if _, err := j.client.Write([]byte("here")); err != nil {
-				s.Fatalf("given up while it spoke: %v", err)
+				s.Fatalf("timed out while sending: %v", err)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -305,18 +303,18 @@ func TestSilentSideIsGivenUp(t *testing.T) {
 	})
 }
 
-// What a relay was ended for can still be said, behind all that went before.
+// The caller can append a final message after the relayed bytes.
 func TestStoppedRelayGivesItsConnectionsBack(t *testing.T) {
 	reason := errors.New("kicked")
-	contract(t, func(s *stand) {
+	contract(t, func(s *fixture) {
 		j := s.join(s.engine(), nil, func(end relay.End) {
-			conn, owed, err := end.Take(relay.Client)
+			conn, unsent, err := end.Take(relay.Client)
 			if err != nil {
 				s.Errorf("take the client's connection: %v", err)
 				return
 			}
 			defer conn.Close()
-			_, _ = conn.Write(append(owed, "sorry"...))
+			_, _ = conn.Write(append(unsent, "sorry"...))
 		})
 		if _, err := j.origin.Write([]byte("media ")); err != nil {
 			s.Fatal(err)
@@ -326,7 +324,7 @@ func TestStoppedRelayGivesItsConnectionsBack(t *testing.T) {
 		}
 		j.Stop(reason)
 		j.Stop(errors.New("again"))
-		requireEnd(s.T, j.await(s.T), relay.End{Side: whoever, Err: reason})
+		requireEnd(s.T, j.await(s.T), relay.End{Side: anySide, Err: reason})
 		if rest, err := io.ReadAll(j.client); err != nil || string(rest) != "ia sorry" {
 			s.Errorf("the client read %q, %v; want the rest, and why", rest, err)
 		}
@@ -336,7 +334,7 @@ func TestStoppedRelayGivesItsConnectionsBack(t *testing.T) {
 	})
 }
 
-// lines lets whole lines pass, in capitals, and ends with the word stop.
+// lines passes complete lines in upper case and fails at "stop".
 func lines(b []byte) (pass int, err error) {
 	for line := range bytes.Lines(b) {
 		if !bytes.HasSuffix(line, []byte("\n")) {
@@ -353,8 +351,8 @@ func lines(b []byte) (pass int, err error) {
 
 var errStop = errors.New("stop")
 
-func TestLookDecidesWhatPasses(t *testing.T) {
-	contract(t, func(s *stand) {
+func TestFilterDecidesWhatPasses(t *testing.T) {
+	contract(t, func(s *fixture) {
 		var held []byte
 		j := s.join(s.engine(), func(client, _ *relay.Side) {
 			client.Look, client.Ahead = lines, []byte("ahead\nof")
@@ -365,9 +363,9 @@ func TestLookDecidesWhatPasses(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond) // mostly a read each
 		}
-		heard, err := io.ReadAll(j.origin)
-		if want := "AHEAD\nOF ALL\nHALF A LINE\nLAST\n"; err != nil || string(heard) != want {
-			s.Errorf("the origin read %q, %v; want %q", heard, err, want)
+		received, err := io.ReadAll(j.origin)
+		if want := "AHEAD\nOF ALL\nHALF A LINE\nLAST\n"; err != nil || string(received) != want {
+			s.Errorf("the origin read %q, %v; want %q", received, err, want)
 		}
 		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: errStop})
 		if !bytes.HasPrefix(held, []byte("stop\n")) {
@@ -376,8 +374,8 @@ func TestLookDecidesWhatPasses(t *testing.T) {
 	})
 }
 
-func TestLookMayNotHoldBackForEver(t *testing.T) {
-	contract(t, func(s *stand) {
+func TestHeldBytesAreBounded(t *testing.T) {
+	contract(t, func(s *fixture) {
 		j := s.join(s.engine(), func(client, _ *relay.Side) { client.Look = lines }, nil)
 		_, err := j.client.Write(make([]byte, 1<<20))
 		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: relay.ErrHeld})
@@ -385,9 +383,8 @@ func TestLookMayNotHoldBackForEver(t *testing.T) {
 	})
 }
 
-// A thousand relays that come and go leave nothing.
-func TestManyRelaysLeaveNothing(t *testing.T) {
-	contract(t, func(s *stand) {
+func TestManyRelaysDoNotLeak(t *testing.T) {
+	contract(t, func(s *fixture) {
 		e := s.engine()
 		var all sync.WaitGroup
 		for range 50 {
@@ -416,9 +413,9 @@ func TestManyRelaysLeaveNothing(t *testing.T) {
 	})
 }
 
-// What is encrypted cannot be moved by its descriptor.
+// An encrypted connection cannot be relayed by its descriptor.
 func TestEncryptedConnectionsAreRelayed(t *testing.T) {
-	s := newStand(t, 0, func(c net.Conn) net.Conn { return encrypted{layered{c}} })
+	s := newFixture(t, 0, func(c net.Conn) net.Conn { return encrypted{wrappedConn{c}} })
 	j := s.join(s.engine(), nil, nil)
 	_, _ = j.client.Write([]byte("a"))
 	b := make([]byte, 1)
@@ -430,7 +427,7 @@ func TestEncryptedConnectionsAreRelayed(t *testing.T) {
 }
 
 // encrypted adds one to each byte.
-type encrypted struct{ layered }
+type encrypted struct{ wrappedConn }
 
 func (e encrypted) Read(b []byte) (int, error) {
 	n, err := e.Conn.Read(b)
@@ -450,18 +447,18 @@ func addOne(b []byte) {
 	}
 }
 
-// What a relay of goroutines takes it keeps for as long as the session lasts.
+// A goroutine relay holds its buffers for the whole session.
 func TestEncryptedRelaysAreSmall(t *testing.T) {
-	s := newStand(t, 0, func(c net.Conn) net.Conn { return layered{c} })
+	s := newFixture(t, 0, func(c net.Conn) net.Conn { return wrappedConn{c} })
 	const relays = 200
 	allocated := func() uint64 {
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return m.TotalAlloc
 	}
-	speakers, sides := make([]net.Conn, 2*relays), make([]relay.Side, 2*relays)
+	conns, sides := make([]net.Conn, 2*relays), make([]relay.Side, 2*relays)
 	for i := range sides {
-		speakers[i], sides[i].Conn = s.pair()
+		conns[i], sides[i].Conn = s.pair()
 	}
 	e, ended, b := s.engine(), make(chan relay.End, relays), make([]byte, 1)
 	joined := make([]relay.Relay, relays)
@@ -469,9 +466,9 @@ func TestEncryptedRelaysAreSmall(t *testing.T) {
 	for i := range joined {
 		joined[i] = e.Join(sides[2*i], sides[2*i+1], func(end relay.End) { ended <- end })
 	}
-	for i := range speakers {
-		_, _ = speakers[i].Write(b)
-		if _, err := io.ReadFull(speakers[i^1], b); err != nil {
+	for i := range conns {
+		_, _ = conns[i].Write(b)
+		if _, err := io.ReadFull(conns[i^1], b); err != nil {
 			t.Fatal(err)
 		}
 	}

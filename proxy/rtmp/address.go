@@ -8,8 +8,7 @@ import (
 	"net/netip"
 )
 
-// addressMark starts SRS's header that a proxy sends before C0: mark, 16-bit
-// length, and the client's address in as many bytes.
+// addressMark starts SRS's proxy header before C0. A 16-bit length and the client's IP follow.
 const addressMark = 0xf3
 
 var errClientAddress = errors.New("client address header is not 4 or 16 bytes long")
@@ -41,7 +40,6 @@ func readClientAddress(r peekReader) (netip.Addr, error) {
 	return addr.Unmap(), nil
 }
 
-// appendClientAddress appends the header for an address.
 func appendClientAddress(b []byte, addr netip.Addr) []byte {
 	raw := addr.Unmap().AsSlice()
 	b = binary.BigEndian.AppendUint16(append(b, addressMark), uint16(len(raw)))

@@ -35,8 +35,8 @@ func FuzzClientAddress(f *testing.F) {
 		if err != nil || again != addr {
 			t.Fatalf("address %v became %v, %v", addr, again, err)
 		}
-		if kept, _ := io.ReadAll(rw); !bytes.Equal(kept, rest) {
-			t.Fatalf("what follows is read as % x; want % x", kept, rest)
+		if copied, _ := io.ReadAll(rw); !bytes.Equal(copied, rest) {
+			t.Fatalf("what follows is read as % x; want % x", copied, rest)
 		}
 	})
 }

@@ -21,20 +21,19 @@ import (
 	"srsx/test/proxytest"
 )
 
-// impatient shortens what the tests of clients that do not publish or play wait for.
-func impatient(c *rtmp.Config) { c.StepTimeout, c.SetupTimeout = 2*time.Second, 4*time.Second }
+// shortSetupTimeouts shortens the timeouts of the command phase.
+func shortSetupTimeouts(c *rtmp.Config) { c.StepTimeout, c.SetupTimeout = 2*time.Second, 4*time.Second }
 
-// await reads and throws away until the other side ends the connection.
+// awaitEnd discards input until the other side closes the connection.
 func awaitEnd(t *testing.T, conn net.Conn) {
 	t.Helper()
 	if _, err := io.Copy(io.Discard, conn); isTimeout(err) {
-		t.Errorf("still connected after %s", patience)
+		t.Errorf("still connected after %s", testTimeout)
 	}
 	_ = conn.Close()
 }
 
-// badClients is what clients do that mean no good or cannot do better, and what
-// the one log line about each says.
+// badClients returns hostile or broken clients, each with its expected log text.
 func badClients() map[string]struct {
 	act func(*testing.T, net.Conn)
 	log string
@@ -43,8 +42,8 @@ func badClients() map[string]struct {
 	raw := func(b []byte) func(*testing.T, net.Conn) {
 		return func(_ *testing.T, conn net.Conn) { _, _ = conn.Write(b) }
 	}
-	// shaken does the handshake, and when asked publishes, before it sends b.
-	shaken := func(first string, b []byte) func(*testing.T, net.Conn) {
+	// afterHandshake does the handshake, sends the commands up to first, and then b.
+	afterHandshake := func(first string, b []byte) func(*testing.T, net.Conn) {
 		s := newSession()
 		switch first {
 		case connectFirst:
@@ -55,7 +54,7 @@ func badClients() map[string]struct {
 		s.Write(b)
 		return func(t *testing.T, conn net.Conn) {
 			t.Helper()
-			if err := shake(conn); err != nil {
+			if err := clientHandshake(conn); err != nil {
 				t.Fatal(err)
 			}
 			_, _ = conn.Write(s.Bytes())
@@ -84,52 +83,51 @@ func badClients() map[string]struct {
 		"half C2":               {raw(append([]byte{3}, make([]byte, 2*1536-100)...)), "read C2: "},
 		"half F3":               {raw([]byte{0xf3, 0}), "read client address: "},
 		"F3 of an odd length":   {raw([]byte{0xf3, 0, 5, 1, 2, 3, 4, 5}), "not 4 or 16 bytes"},
-		"silence after C2":      {shaken("", nil), "read command: "},
-		"silence after connect": {shaken(connectFirst, nil), "read command: "},
+		"silence after C2":      {afterHandshake("", nil), "read command: "},
+		"silence after connect": {afterHandshake(connectFirst, nil), "read command: "},
 		"silence after createStream": {
-			shaken(connectFirst, commandOf(amf("createStream", 2.0, nil))), "read command: ",
+			afterHandshake(connectFirst, commandOf(amf("createStream", 2.0, nil))), "read command: ",
 		},
-		"silence after publish": {shaken("publish", nil), "publisher sends nothing"},
-		"garbage after C2":      {shaken("", bytes.Repeat([]byte{0xa5}, 5000)), "without a full header"},
-		"garbage after publish": {shaken("publish", bytes.Repeat([]byte{0xa5}, 5000)), "without a full header"},
-		"half a message":        {shaken("publish", announced), "publisher sends nothing"},
-		"a command of 16 MB":    {shaken(connectFirst, announced), "too large"},
+		"silence after publish": {afterHandshake("publish", nil), "publisher sends nothing"},
+		"garbage after C2":      {afterHandshake("", bytes.Repeat([]byte{0xa5}, 5000)), "without a full header"},
+		"garbage after publish": {afterHandshake("publish", bytes.Repeat([]byte{0xa5}, 5000)), "without a full header"},
+		"half a message":        {afterHandshake("publish", announced), "publisher sends nothing"},
+		"a command of 16 MB":    {afterHandshake(connectFirst, announced), "too large"},
 		"a message within one": {
-			shaken("publish", append([]byte{4, 0, 0, 0, 0, 1, 0, 9, 1, 0, 0, 0}, append(make([]byte, 128), 4, 0, 0, 0)...)), "before the last one",
+			afterHandshake("publish", append([]byte{4, 0, 0, 0, 0, 1, 0, 9, 1, 0, 0, 0}, append(make([]byte, 128), 4, 0, 0, 0)...)), "before the last one",
 		},
-		"AMF nested a million deep":    {shaken("", deep(1_000_000)), "too large"},
-		"AMF nested ten thousand deep": {shaken("", deep(10_000)), "nested too deeply"},
-		"a string of 4 GB":             {shaken("", commandOf(append(bytes.Clone(connect), 12, 0xff, 0xff, 0xff, 0xff))), "cut short"},
-		"no AMF":                       {shaken("", commandOf([]byte{0xee, 1, 2})), "marker is not known"},
-		"no command at all":            {shaken("", commandOf(nil)), "cut short"},
-		"chunks of 0 bytes":            {shaken("", chunkSize(0)), "chunk size out of range: 0"},
-		"chunks of 2^31 bytes":         {shaken("publish", chunkSize(1<<31)), "chunk size out of range: 2147483648"},
-		"publish before connect":       {shaken("", commandOf(amf("publish", 1.0, nil, "s"))), "before connect"},
-		"connect to nothing":           {shaken("", commandOf(amf("connect", 1.0, nil))), "connect names no app"},
-		"publish of nothing":           {shaken(connectFirst, commandOf(amf("publish", 2.0, nil))), "not a stream name"},
-		"play of nothing":              {shaken(connectFirst, commandOf(amf("play", 2.0, nil, ""))), "not a stream name"},
-		"play of a control byte":       {shaken(connectFirst, commandOf(amf("play", 2.0, nil, "a\nb"))), "control byte"},
-		"play of a path":               {shaken(connectFirst, commandOf(amf("play", 2.0, nil, "../../etc/passwd"))), "dots"},
-		"play of a long name":          {shaken(connectFirst, commandOf(amf("play", 2.0, nil, strings.Repeat("x", 9000)))), "longer than"},
+		"AMF nested a million deep":    {afterHandshake("", deep(1_000_000)), "too large"},
+		"AMF nested ten thousand deep": {afterHandshake("", deep(10_000)), "nested too deeply"},
+		"a string of 4 GB":             {afterHandshake("", commandOf(append(bytes.Clone(connect), 12, 0xff, 0xff, 0xff, 0xff))), "cut short"},
+		"no AMF":                       {afterHandshake("", commandOf([]byte{0xee, 1, 2})), "marker is not known"},
+		"no command at all":            {afterHandshake("", commandOf(nil)), "cut short"},
+		"chunks of 0 bytes":            {afterHandshake("", chunkSize(0)), "chunk size out of range: 0"},
+		"chunks of 2^31 bytes":         {afterHandshake("publish", chunkSize(1<<31)), "chunk size out of range: 2147483648"},
+		"publish before connect":       {afterHandshake("", commandOf(amf("publish", 1.0, nil, "s"))), "before connect"},
+		"connect to nothing":           {afterHandshake("", commandOf(amf("connect", 1.0, nil))), "connect names no app"},
+		"publish of nothing":           {afterHandshake(connectFirst, commandOf(amf("publish", 2.0, nil))), "not a stream name"},
+		"play of nothing":              {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, ""))), "not a stream name"},
+		"play of a control byte":       {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, "a\nb"))), "control byte"},
+		"play of a path":               {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, "../../etc/passwd"))), "dots"},
+		"play of a long name":          {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, strings.Repeat("x", 9000)))), "longer than"},
 	}
 }
 
-// Each ends by itself and in time, with one line that says why, and leaves
-// nothing behind.
+// Each is disconnected with one log line and leaks nothing.
 func TestBadClientsAreEnded(t *testing.T) {
 	tests := make(map[string]func(*testing.T))
 	var peers []*peer
 	for name, bad := range badClients() {
 		var p *peer
 		if strings.HasPrefix(bad.log, "read ") { // only a deadline ends it
-			p = start(t, origintest.Script{}, impatient)
+			p = start(t, origintest.Script{}, shortSetupTimeouts)
 		} else {
 			p = start(t, origintest.Script{}, func(c *rtmp.Config) { c.IdleTimeout = time.Second })
 			peers = append(peers, p)
 		}
 		tests[name] = func(t *testing.T) {
 			t.Helper()
-			conn := p.raw(t)
+			conn := p.dialTCP(t)
 			bad.act(t, conn)
 			awaitEnd(t, conn)
 			p.awaitNoSessions(t)
@@ -149,7 +147,7 @@ func TestBadClientsAreEnded(t *testing.T) {
 	}
 }
 
-// Before the start and after it.
+// The limit holds before and after publish.
 func TestChunkStreamsAreBounded(t *testing.T) {
 	t.Parallel()
 	streams, session := newSession(), newSession()
@@ -158,9 +156,9 @@ func TestChunkStreamsAreBounded(t *testing.T) {
 	}
 	session.begin(nil)
 	for _, first := range [][]byte{nil, session.Bytes()} {
-		p := before(t, nil, record(t, nil).origin()) // which takes any
-		conn := p.raw(t)
-		if err := shake(conn); err != nil {
+		p := startPeer(t, nil, record(t, nil).origin()) // this origin has no limit
+		conn := p.dialTCP(t)
+		if err := clientHandshake(conn); err != nil {
 			t.Fatal(err)
 		}
 		_, _ = conn.Write(slices.Concat(first, streams.Bytes())) // until it is ended
@@ -171,7 +169,7 @@ func TestChunkStreamsAreBounded(t *testing.T) {
 	}
 }
 
-// trickle sends bytes one by one, each before a deadline for it could pass.
+// trickle sends one byte every 10 ms.
 func trickle(conn net.Conn, b []byte) {
 	for i := range b {
 		if _, err := conn.Write(b[i : i+1]); err != nil {
@@ -199,9 +197,9 @@ func TestTricklingClientsAreEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				conn := serveInMemory(t, impatient)
+				conn := serveInMemory(t, shortSetupTimeouts)
 				if name != "handshake" {
-					if err := shake(conn); err != nil {
+					if err := clientHandshake(conn); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -222,9 +220,8 @@ func connectObject() amf0.Object {
 	return amf0.Object{{Key: "app", Value: "live"}, {Key: "tcUrl", Value: "rtmp://h/live"}}
 }
 
-// A player that stops reading gets what the sockets hold and no more, and loses
-// its place; nobody else is hurt.
-func TestPlayerThatStopsReadingIsCut(t *testing.T) {
+// The peer buffers no more for it than the sockets hold.
+func TestStalledPlayerIsDisconnected(t *testing.T) {
 	sent := make(chan int, 1)
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
@@ -241,22 +238,21 @@ func TestPlayerThatStopsReadingIsCut(t *testing.T) {
 		}
 		sent <- total
 	})
-	p := before(t, cutting, origin.origin())
+	p := startPeer(t, shortWriteTimeout, origin.origin())
 	baseline := proxytest.Measure(t)
-	lazy := p.talk(t)
-	say(t, lazy, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
+	lazy := p.dialWire(t)
+	send(t, lazy, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
 	proxytest.Eventually(t, "the player was cut", func() bool { return strings.Contains(p.Log.String(), proxy.ErrSlow.Error()) })
 	const sockets = 32 << 20 // bytes: four buffers of the kernel, and one frame on its way
 	if total := <-sent; total > sockets {
-		t.Errorf("the origin got rid of %d bytes; want no more than sockets hold", total)
+		t.Errorf("the origin wrote %d bytes; want no more than sockets hold", total)
 	}
 	_ = lazy.Close()
 	p.awaitNoSessions(t)
 	baseline.Require(t)
 }
 
-// So does a publisher to which its origin talks.
-func TestPublisherThatDoesNotReadIsCut(t *testing.T) {
+func TestPublisherThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
 		s, talk := newSession(), newSession()
@@ -269,16 +265,15 @@ func TestPublisherThatDoesNotReadIsCut(t *testing.T) {
 			_, err = conn.Write(talk.Bytes())
 		}
 	})
-	p := before(t, cutting, origin.origin())
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, "s"))
+	p := startPeer(t, shortWriteTimeout, origin.origin())
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, "s"))
 	proxytest.Eventually(t, "the publisher was cut", func() bool { return strings.Contains(p.Log.String(), proxy.ErrSlow.Error()) })
 	_ = c.Close()
 	p.awaitNoSessions(t)
 }
 
-// An origin that stops reading is the one to blame, not its publisher.
-func TestOriginThatStopsReadingIsNamed(t *testing.T) {
+func TestStalledOriginIsBlamedInTheLog(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
 	origin := record(t, func(conn net.Conn, _ string) {
@@ -289,7 +284,7 @@ func TestOriginThatStopsReadingIsNamed(t *testing.T) {
 		_ = conn.Close()
 	})
 	defer close(release)
-	p := before(t, cutting, origin.origin())
+	p := startPeer(t, shortWriteTimeout, origin.origin())
 	c := p.dial(t)
 	if err := c.Publish("s"); err != nil {
 		t.Fatal(err)

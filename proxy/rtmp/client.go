@@ -17,46 +17,46 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// client is one client's connection until it publishes or plays.
+// client is a connection in its command phase, before publish or play.
 type client struct {
-	config *Config
-	conn   *wire.Conn
-	addr   netip.AddrPort // the real one
-	came   time.Time
+	config     *Config
+	conn       *wire.Conn
+	addr       netip.AddrPort // the real client, if a trusted proxy named it
+	acceptedAt time.Time
 
-	tcURL   string       // of connect
-	app     string       // likewise
-	connect wire.Command // as the client said it
-	prelude []said       // what has to be said again at the origin, in order
-	size    int          // bytes of the prelude
-	highest float64      // transaction so far
-	streams uint32       // message streams created
+	tcURL          string // from connect
+	app            string // from connect
+	connect        wire.Command
+	prelude        []rawCommand // commands to replay at the origin
+	preludeSize    int          // bytes of the prelude
+	maxTransaction float64      // highest transaction ID so far
+	streams        uint32       // message streams created
 
-	joined bool   // the connection is an engine's
-	left   func() // to be called once that has closed it
+	handedOff bool   // the relay or the edge now owns the connection
+	onClose   func() // called when the connection is closed
 }
 
-// said is a command and the message that it came in.
-type said struct {
+// rawCommand is a command and the message that it came in.
+type rawCommand struct {
 	command wire.Command
 	message *wire.Message
 }
 
-// start is the command that begins the media.
+// start is a publish or play command.
 type start struct {
-	said
+	rawCommand
 	publish bool
-	relayed bool // an edge plays it, for others
+	forEdge bool // the player is an edge
 	target  identify.Target
 }
 
 var (
-	errNotConnected = errors.New("command before connect")
-	errTalkative    = errors.New("too many commands before publish or play")
-	errLengthy      = errors.New("commands before publish or play are too long")
+	errNotConnected    = errors.New("command before connect")
+	errTooManyCommands = errors.New("too many commands before publish or play")
+	errPreludeSize     = errors.New("commands before publish or play are too long")
 )
 
-// The bounds of what a client says before it publishes or plays.
+// Limits of the command phase.
 const (
 	maxCommands = 64
 	maxPrelude  = 64 << 10 // bytes
@@ -64,7 +64,7 @@ const (
 
 // startStep sets the deadline for the handshake or for the next command.
 func (c *client) startStep() error {
-	timeout := min(c.config.StepTimeout, c.config.SetupTimeout-time.Since(c.came))
+	timeout := min(c.config.StepTimeout, c.config.SetupTimeout-time.Since(c.acceptedAt))
 	return c.conn.SetDeadline(time.Now().Add(timeout))
 }
 
@@ -84,8 +84,8 @@ func (c *client) handshake() error {
 	return wire.Accept(c.conn)
 }
 
-// command answers the client until it publishes or plays, and then serves that.
-func (c *client) command(ctx context.Context) error {
+// serveCommands answers commands until publish or play, then starts the session.
+func (c *client) serveCommands(ctx context.Context) error {
 	for range maxCommands {
 		if err := c.startStep(); err != nil {
 			return err
@@ -105,34 +105,33 @@ func (c *client) command(ctx context.Context) error {
 			return wire.ErrDisguised
 		}
 		if c.connected() && isStart(command.Name) {
-			return c.begin(ctx, said{command, m}) // nothing is read from the client until the origin has it
+			return c.startSession(ctx, rawCommand{command, m}) // m stays valid until the next read
 		}
-		if err := c.answer(said{command, m}); err != nil {
+		if err := c.answer(rawCommand{command, m}); err != nil {
 			return fmt.Errorf("answer %.40q: %w", command.Name, err)
 		}
 	}
-	return errTalkative
+	return errTooManyCommands
 }
 
-// isStart tells the commands that begin the media.
 func isStart(name string) bool { return name == "publish" || name == "play" }
 
-// clone copies a message that has to outlive the next.
+// clone copies a message, which the next read would overwrite.
 func clone(m *wire.Message) *wire.Message {
-	kept := *m
-	kept.Body = bytes.Clone(m.Body)
-	return &kept
+	copied := *m
+	copied.Body = bytes.Clone(m.Body)
+	return &copied
 }
 
 func (c *client) connected() bool { return c.connect.Name != "" }
 
-// answer answers one command other than publish and play.
-func (c *client) answer(s said) error {
+// answer replies to a command and adds it to the prelude.
+func (c *client) answer(s rawCommand) error {
 	command := s.command
 	if !c.connected() && command.Name != "connect" {
 		return errNotConnected
 	}
-	c.highest = max(c.highest, command.Transaction, 1)
+	c.maxTransaction = max(c.maxTransaction, command.Transaction, 1)
 	var result any
 	switch command.Name {
 	case "connect":
@@ -144,47 +143,45 @@ func (c *client) answer(s said) error {
 		result = float64(c.streams)
 	case "getStreamLength":
 		result = 0.0 // live
-	default: // releaseStream, FCPublish, FCSubscribe, _checkbw and what else clients try
+	default: // releaseStream, FCPublish, FCSubscribe, _checkbw and others
 		result = wire.Undefined{}
 	}
-	if c.size += len(s.message.Body); c.size > maxPrelude {
-		return errLengthy
+	if c.preludeSize += len(s.message.Body); c.preludeSize > maxPrelude {
+		return errPreludeSize
 	}
-	if s.creates() { // the origin needs the one that will be used
-		c.prelude = slices.DeleteFunc(c.prelude, said.creates)
+	if s.isCreateStream() { // the origin needs only the last one
+		c.prelude = slices.DeleteFunc(c.prelude, rawCommand.isCreateStream)
 	}
-	c.prelude = append(c.prelude, said{s.command, clone(s.message)})
-	if command.Transaction != 0 || s.creates() { // transaction 0 expects no reply
+	c.prelude = append(c.prelude, rawCommand{s.command, clone(s.message)})
+	if command.Transaction != 0 || s.isCreateStream() { // transaction 0 expects no reply
 		c.conn.QueueCommand(command.Result(result))
 	}
 	return nil
 }
 
-func (s said) creates() bool { return s.command.Name == "createStream" }
+func (s rawCommand) isCreateStream() bool { return s.command.Name == "createStream" }
 
-// identify tells which stream a publish or play is about.
 func (c *client) identify(command wire.Command) (identify.Target, error) {
 	return c.config.VHosts.IdentifyRTMP(c.tcURL, c.app, command.Text(0))
 }
 
-// begin opens the route and serves the media until either side ends it.
-func (c *client) begin(ctx context.Context, first said) error {
-	s := start{said: first, publish: first.command.Name == "publish"}
-	s.relayed = !s.publish && c.hops() != ""
+func (c *client) startSession(ctx context.Context, first rawCommand) error {
+	s := start{rawCommand: first, publish: first.command.Name == "publish"}
+	s.forEdge = !s.publish && c.hops() != ""
 	session, err := c.open(ctx, &s)
 	if err != nil {
 		c.refuse(refusalStatus(s, proxy.RefusalOf(err).Reason))
 		return err
 	}
 	if c.isShared(s) {
-		c.watch(session.Context(), session, s) //nolint:contextcheck // the session's context comes from ctx
+		c.serveFromEdge(session.Context(), session, s) //nolint:contextcheck // the session's context comes from ctx
 		return nil
 	}
 	c.serve(session.Context(), session, s) //nolint:contextcheck // as above
 	return nil                             // the session logs its end
 }
 
-// open finds out which stream it is and admits the client to it.
+// open identifies the stream and admits the client.
 func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	if err := proxy.CheckHops(c.hops(), c.config.NodeID); err != nil {
 		return nil, err
@@ -198,7 +195,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	}
 	c.restrictPrelude(*s)
 	return c.config.Opener.Open(ctx, proxy.Request{
-		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.came, Shared: c.isShared(*s),
+		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.acceptedAt, Shared: c.isShared(*s),
 		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases,
 	})
 }
@@ -206,11 +203,10 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 // hops returns the hop mark that the client sent.
 func (c *client) hops() string { return c.connectObject().Text(proxy.HopProperty) }
 
-// isShared reports whether this peer fetches the stream once for all who play it.
+// isShared reports whether the edge serves this client.
 func (c *client) isShared(s start) bool { return !s.publish && c.config.Edge != nil }
 
-// serve connects to the origin and relays. The session has ended when it returns, or
-// goes on by itself.
+// serve connects to the origin and relays. In pass-through mode it returns at once.
 func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 	up, err := c.openUpstream(ctx, session, s)
 	if err != nil {
@@ -219,24 +215,23 @@ func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 	}
 	defer up.stop()
 	x := newExchange(c, up, session, s)
-	err = x.settle()
+	err = x.awaitStart()
 	if err == nil && x.refusal == "" && x.align() {
 		c.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
-		c.joined = true
-		x.join(ctx)
+		c.handedOff = true
+		x.startPassThrough(ctx)
 		return
 	}
 	if err == nil {
 		c.config.Metrics.exchanges.WithLabelValues(asMessages).Inc()
 		defer context.AfterFunc(ctx, func() { c.conn.StopReading(time.Now()) })()
-		err = x.carry()
+		err = x.relayMessages()
 	}
-	x.part(cause(ctx, err))
+	x.finish(cause(ctx, err))
 	_ = up.conn.Close()
 }
 
-// cause prefers the reason for which a session was ended to the broken
-// connections that follow from it.
+// cause prefers the reason for a cancellation to the I/O error that it caused.
 func cause(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -250,23 +245,22 @@ func (c *client) fail(session proxy.Session, s start, err error) {
 	session.End(err)
 }
 
-// refuse tells the client why it gets no media.
 func (c *client) refuse(status *wire.Message) {
 	if c.conn.Send(status) == nil {
 		c.linger()
 	}
 }
 
-// linger ends the connection and lets the client read what was said last:
-// closing with unread bytes would reset it and lose that.
+// linger half-closes and drains the connection. Closing with unread bytes would reset it, and the
+// client could lose the last status.
 func (c *client) linger() {
 	const (
-		patience = 2 * time.Second
-		most     = 1 << 20 // bytes that an encoder may have sent meanwhile
+		timeout  = 2 * time.Second
+		maxDrain = 1 << 20 // bytes that an encoder may have in flight
 	)
 	tcp, ok := listen.TCPConn(c.conn.Conn)
-	if !ok || tcp.CloseWrite() != nil || tcp.SetReadDeadline(time.Now().Add(patience)) != nil {
+	if !ok || tcp.CloseWrite() != nil || tcp.SetReadDeadline(time.Now().Add(timeout)) != nil {
 		return
 	}
-	_, _ = io.CopyN(io.Discard, tcp, most) // until the client closes
+	_, _ = io.CopyN(io.Discard, tcp, maxDrain) // until the client closes
 }

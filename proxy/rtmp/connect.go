@@ -22,7 +22,6 @@ func (c *client) answerConnect(command wire.Command) error {
 	return nil
 }
 
-// connectObject is the command object of connect.
 func (c *client) connectObject() wire.Object {
 	object, _ := c.connect.Object.(wire.Object)
 	return object

@@ -22,23 +22,23 @@ func TestOnlyEnhancedClientsGetTheListOfCodecs(t *testing.T) {
 	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	for offered, want := range map[string]bool{"flashVer": false, "fourCcList": true, "videoFourCcInfoMap": true, "capsEx": true} {
-		c := p.talk(t)
-		say(t, c, connectCommand(wire.Property{Name: offered, Value: 1.0}))
-		properties, _ := hear(t, c, "_result").Object.(wire.Object)
+		c := p.dialWire(t)
+		send(t, c, connectCommand(wire.Property{Name: offered, Value: 1.0}))
+		properties, _ := receive(t, c, "_result").Object.(wire.Object)
 		if got := properties.Get("fourCcList") != nil; got != want {
 			t.Errorf("a client with %s gets %v", offered, properties)
 		}
 	}
 }
 
-// speaker writes chunks by hand.
-type speaker struct {
+// chunkWriter writes chunks by hand.
+type chunkWriter struct {
 	mediatest.Chunks
 
 	conn net.Conn
 }
 
-func (s *speaker) say(kind uint8, stream uint32, body []byte) {
+func (s *chunkWriter) send(kind uint8, stream uint32, body []byte) {
 	s.Send(0, 0, mediatest.Message{Type: kind, CSID: 3 + stream, StreamID: stream, Body: body})
 	_, _ = s.WriteTo(s.conn) // the reading side reports a broken connection
 }
@@ -60,7 +60,7 @@ func sizedOrigin(t *testing.T, size uint32) (addr string, sizes <-chan []uint32)
 		}
 		defer conn.Close()
 		_, _, _ = handshake.DoServer(conn, false) // the next read reports a failure
-		out, in, got := &speaker{conn: conn}, mediatest.NewChunkReader(conn), []uint32{128}
+		out, in, got := &chunkWriter{conn: conn}, mediatest.NewChunkReader(conn), []uint32{128}
 		out.SetChunkSize(size)
 		for m, err := in.Next(); err == nil; m, err = in.Next() {
 			switch c, _ := m.Command(); {
@@ -70,9 +70,9 @@ func sizedOrigin(t *testing.T, size uint32) (addr string, sizes <-chan []uint32)
 				result <- got
 				return
 			case c.Name == "publish":
-				out.say(wire.TypeCommand, 1, amf("onStatus", 0.0, nil, amf0.Object{{Key: "code", Value: "NetStream.Publish.Start"}}))
+				out.send(wire.TypeCommand, 1, amf("onStatus", 0.0, nil, amf0.Object{{Key: "code", Value: "NetStream.Publish.Start"}}))
 			case c.Name != "":
-				out.say(wire.TypeCommand, 0, amf("_result", c.Transaction, nil, 1.0))
+				out.send(wire.TypeCommand, 0, amf("_result", c.Transaction, nil, 1.0))
 			}
 		}
 	}()
@@ -82,16 +82,16 @@ func sizedOrigin(t *testing.T, size uint32) (addr string, sizes <-chan []uint32)
 // publishFrame publishes one frame in chunks of a size; 0: it echoes each size, as ffmpeg does.
 func publishFrame(t *testing.T, p *peer, size uint32) {
 	t.Helper()
-	conn := p.raw(t)
-	if err := shake(conn); err != nil {
+	conn := p.dialTCP(t)
+	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
-	out, in, theirs := &speaker{conn: conn}, mediatest.NewChunkReader(conn), uint32(128)
+	out, in, theirs := &chunkWriter{conn: conn}, mediatest.NewChunkReader(conn), uint32(128)
 	if size > 0 {
 		out.SetChunkSize(size)
 	}
 	ask := func(stream uint32, values ...any) (answer []byte) {
-		out.say(wire.TypeCommand, stream, amf(values...))
+		out.send(wire.TypeCommand, stream, amf(values...))
 		for {
 			switch m, err := in.Next(); {
 			case err != nil:
@@ -110,7 +110,7 @@ func publishFrame(t *testing.T, p *peer, size uint32) {
 	}
 	ask(0, "createStream", 2.0, nil)
 	ask(1, "publish", 3.0, nil, "cam")
-	out.say(wire.TypeVideo, 1, make([]byte, 10_000))
+	out.send(wire.TypeVideo, 1, make([]byte, 10_000))
 }
 
 func TestChunkSizeNeverShrinksAtTheOrigin(t *testing.T) {
@@ -123,7 +123,7 @@ func TestChunkSizeNeverShrinksAtTheOrigin(t *testing.T) {
 					addr, sizes := sizedOrigin(t, atOrigin)
 					p := &peer{addr: addr}
 					for i := range peers {
-						p = before(t, func(c *rtmp.Config) { c.NodeID = strconv.Itoa(i) }, proxytest.StaticOrigin("o", p.addr, ""))
+						p = startPeer(t, func(c *rtmp.Config) { c.NodeID = strconv.Itoa(i) }, proxytest.StaticOrigin("o", p.addr, ""))
 					}
 					publishFrame(t, p, atClient)
 					if got := <-sizes; len(got) == 0 || !slices.IsSorted(got) {

@@ -11,8 +11,7 @@ import (
 	"srsx/test/mediatest"
 )
 
-// What a client says straight to an origin and what it says through a peer are
-// the same messages there: type, time, streams, order and body.
+// The origin must receive the same messages with and without a peer in between.
 func TestClientsAreRelayedMessageForMessage(t *testing.T) {
 	t.Parallel()
 	for name, script := range clientShapes() {
@@ -22,7 +21,7 @@ func TestClientsAreRelayedMessageForMessage(t *testing.T) {
 			replay(t, direct.Addr, script)
 			straight := direct.Next(t)
 			origin := record(t, nil)
-			p := before(t, nil, origin.origin())
+			p := startPeer(t, nil, origin.origin())
 			replay(t, p.addr, script)
 			requireSame(t, straight, origin.Next(t))
 			p.awaitNoSessions(t)
@@ -30,7 +29,7 @@ func TestClientsAreRelayedMessageForMessage(t *testing.T) {
 	}
 }
 
-// And what an origin sends to a player, likewise.
+// The same holds for a player.
 func TestOriginsAreRelayedMessageForMessage(t *testing.T) {
 	t.Parallel()
 	for name, script := range originShapes() {
@@ -38,18 +37,18 @@ func TestOriginsAreRelayedMessageForMessage(t *testing.T) {
 			t.Parallel()
 			origin := record(t, func(conn net.Conn, _ string) {
 				_, _ = conn.Write(script)
-				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what the recorder accepts
+				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 			})
-			straight := played(t, origin.Addr)
-			p := before(t, nil, origin.origin())
-			requireSame(t, straight, played(t, p.addr))
+			straight := playAll(t, origin.Addr)
+			p := startPeer(t, nil, origin.origin())
+			requireSame(t, straight, playAll(t, p.addr))
 			p.awaitNoSessions(t)
 		})
 	}
 }
 
-// played plays a stream and returns what came after the stream was created.
-func played(t *testing.T, addr string) []mediatest.Message {
+// playAll plays a stream and returns what came after the stream was created.
+func playAll(t *testing.T, addr string) []mediatest.Message {
 	t.Helper()
 	s := newSession()
 	s.command(3, 0, "connect", 1.0, connectObject())
@@ -60,8 +59,8 @@ func played(t *testing.T, addr string) []mediatest.Message {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	if err := shake(conn); err != nil {
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
+	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := conn.Write(s.Bytes()); err != nil {

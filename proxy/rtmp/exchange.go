@@ -14,37 +14,34 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// How an exchange ends.
 var (
-	errClientLeft  = errors.New("client left") // as it may
+	errClientLeft  = errors.New("client left") // a normal end
 	errRefused     = errors.New("origin refused")
 	errOriginEnded = errors.New("origin ended the stream")
 )
 
-// lastWords is how long the origin may go on after the client has ended: the
-// status that answers a deleteStream may be on its way.
-const lastWords = 500 * time.Millisecond
+// halfCloseTimeout lets the origin answer deleteStream after the client's EOF.
+const halfCloseTimeout = 500 * time.Millisecond
 
-// exchange carries messages between a client and an origin that was asked to
-// publish or play. It knows message types and stream ids and looks into
-// commands only; media passes as it is.
+// exchange relays between a client and its origin after publish or play. It passes chunks through
+// where it can (passthrough.go), and otherwise re-chunks each message.
 type exchange struct {
 	client  *client
 	up      upstream
 	session proxy.Session
 	start   start
-	streams streams
+	streams streamTable
 	reply   func(*wire.Message) error // to the client
-	chunks  chunks                    // once an engine moves them
-	place   *listen.Slot              // of the client's connection, which is that engine's then
+	chunks  passThrough
+	slot    *listen.Slot // the client's place in the connection limits
 
-	// Belongs to the direction from the client.
-	others int // starts of other streams that were refused
+	// Used by the client-to-origin direction.
+	otherStarts int // refused attempts to start another stream
 
-	// Belong to the direction from the origin.
-	heard   bool   // the origin has answered publish or play
-	over    bool   // it has said that the stream is over
-	refusal string // of publish or play, in its own words; empty: none
+	// Used by the origin-to-client direction.
+	answered    bool   // the origin has answered publish or play
+	streamEnded bool   // the origin has announced the end of the stream
+	refusal     string // the origin's status if it refused
 }
 
 func newExchange(c *client, up *upstream, session proxy.Session, s start) *exchange {
@@ -52,19 +49,19 @@ func newExchange(c *client, up *upstream, session proxy.Session, s start) *excha
 	if client == 0 || origin == 0 {
 		client, origin = 0, 0
 	}
-	return &exchange{client: c, up: *up, session: session, start: s, streams: newStreams(client, origin, c.streams), reply: c.conn.Reply}
+	return &exchange{client: c, up: *up, session: session, start: s, streams: newStreamTable(client, origin, c.streams), reply: c.conn.Reply}
 }
 
-// settle passes on what the origin says until it has answered publish or play.
-func (x *exchange) settle() error {
+// awaitStart forwards the origin's messages until it has answered publish or play.
+func (x *exchange) awaitStart() error {
 	client, origin := x.client.conn, x.up.conn
 	x.up.setTimeout(x.client.config.StepTimeout)
-	// Before all that is relayed: afterwards it would have to be said again.
+	// Do this first: afterwards it would disturb the last headers.
 	client.Expect(origin)
-	for !x.heard {
+	for !x.answered {
 		m, err := origin.ReadMessage()
 		if err != nil {
-			return x.endOfOrigin(err)
+			return x.originError(err)
 		}
 		pass, err := x.fromOrigin(m)
 		if err == nil && pass {
@@ -73,7 +70,7 @@ func (x *exchange) settle() error {
 			err = failedWrite(client.Send(m))
 		}
 		if err != nil {
-			return x.endOfOrigin(err)
+			return x.originError(err)
 		}
 	}
 	client.SetLimit(wire.MaxMessage)
@@ -83,45 +80,42 @@ func (x *exchange) settle() error {
 	return nil
 }
 
-// carry relays message by message until one side ends, and returns why. It returns
-// when both directions have stopped.
-func (x *exchange) carry() error {
+// relayMessages relays message by message until both directions have stopped.
+func (x *exchange) relayMessages() error {
 	client, origin := x.client.conn, x.up.conn
 	var idle time.Duration
 	if x.start.publish {
 		origin.UseLargeChunks()
 		idle = x.client.config.IdleTimeout
 	}
-	ended := make(chan error, 2) // the first is why, the other follows from it
+	ended := make(chan error, 2) // the first error is the cause
 	var upwards sync.WaitGroup
 	upwards.Go(func() {
-		err := x.endOfClient(pump(client, origin, x.fromClient, idle))
+		err := x.clientError(pump(client, origin, x.fromClient, idle))
 		ended <- err
 		if errors.Is(err, errClientLeft) {
-			origin.StopReading(time.Now().Add(lastWords))
+			origin.StopReading(time.Now().Add(halfCloseTimeout))
 			closeWrite(origin)
 		} else {
 			origin.StopReading(time.Now())
 		}
 	})
-	ended <- x.endOfOrigin(pump(origin, client, x.fromOrigin, 0))
+	ended <- x.originError(pump(origin, client, x.fromOrigin, 0))
 	client.StopReading(time.Now())
 	upwards.Wait()
-	if x.refusal != "" { // whoever closed first then
+	if x.refusal != "" { // regardless of which side closed first
 		return fmt.Errorf("%w: %s", errRefused, x.refusal)
 	}
 	return <-ended
 }
 
-// pump moves messages one way until one side fails. The failure of the side
-// written to is a [writeError]. look decides which messages pass, and may
-// change them; before each, alive is called unless it is nil.
-func pump(from, to *wire.Conn, look func(*wire.Message) (pass bool, err error), idle time.Duration) error {
-	// What is written goes out when reading has to wait, so that a burst costs
-	// one write, and at the end, so that what came whole is not lost.
+// pump copies the messages that filter passes. A failed write is a [writeError]. idle is the read
+// timeout; 0: none.
+func pump(from, to *wire.Conn, filter func(*wire.Message) (pass bool, err error), idle time.Duration) error {
+	// Flush only when a read has to wait, so that a burst costs one write.
 	flush := func() error { return failedWrite(to.Flush()) }
 	from.OnWait(flush)
-	defer flush() //nolint:errcheck // the end has its reason
+	defer flush() //nolint:errcheck // the first error counts
 	for extended := (time.Time{}); ; {
 		if idle > 0 && time.Since(extended) > idle/16 { // setting a deadline costs more than reading the clock
 			extended = time.Now()
@@ -131,7 +125,7 @@ func pump(from, to *wire.Conn, look func(*wire.Message) (pass bool, err error), 
 		if err != nil {
 			return err
 		}
-		pass, err := look(m)
+		pass, err := filter(m)
 		if err != nil {
 			return err
 		}
@@ -141,8 +135,7 @@ func pump(from, to *wire.Conn, look func(*wire.Message) (pass bool, err error), 
 	}
 }
 
-// writeError tells the failure of the side written to from that of the side
-// read from.
+// writeError marks a failure of the destination.
 type writeError struct{ error }
 
 func (w writeError) Unwrap() error { return w.error }
@@ -154,8 +147,8 @@ func failedWrite(err error) error {
 	return nil
 }
 
-// endOfClient says why the direction from the client has ended.
-func (x *exchange) endOfClient(err error) error {
+// clientError classifies an error of the client-to-origin direction.
+func (x *exchange) clientError(err error) error {
 	var w writeError
 	var reply wire.ReplyError
 	switch {
@@ -172,34 +165,33 @@ func (x *exchange) endOfClient(err error) error {
 	}
 }
 
-// endOfOrigin says why the direction from the origin has ended.
-func (x *exchange) endOfOrigin(err error) error {
+// originError classifies an error of the origin-to-client direction.
+func (x *exchange) originError(err error) error {
 	var w writeError
 	switch {
 	case errors.As(err, &w) && isTimeout(err):
 		return proxy.ErrSlow
 	case errors.As(err, &w):
 		return errClientLeft
-	case isTimeout(err) && !x.heard:
-		return errUnanswered // unless this peer has ended the session, which counts first
+	case isTimeout(err) && !x.answered:
+		return errOriginTimeout
 	case !isGone(err):
 		return fmt.Errorf("read from origin: %w", err)
-	case x.heard:
+	case x.answered:
 		return errOriginEnded
 	default:
-		return errSilent
+		return errOriginClosed
 	}
 }
 
-// part tells the client why the exchange has ended, if it can be told, and ends the
-// session.
-func (x *exchange) part(err error) {
+// finish sends the client a final status where possible, and ends the session.
+func (x *exchange) finish(err error) {
 	c := x.client
 	switch {
 	case errors.Is(err, errClientLeft):
 		err = nil
-	case c.conn == nil, errors.Is(err, proxy.ErrSlow): // it would not read the reason either
-	case errors.Is(err, errRefused), errors.Is(err, errOriginEnded) && x.over: // the origin has sent its own status
+	case c.conn == nil, errors.Is(err, proxy.ErrSlow): // the client would not read it
+	case errors.Is(err, errRefused), errors.Is(err, errOriginEnded) && x.streamEnded: // the origin has sent its own status
 		c.linger()
 	default:
 		c.refuse(statusOf(x.start, err))
@@ -207,8 +199,7 @@ func (x *exchange) part(err error) {
 	x.session.End(err)
 }
 
-// isGone reports whether a peer closed or reset its connection, within a
-// message or not.
+// isGone reports whether the other end closed or reset the connection.
 func isGone(err error) bool {
 	for _, gone := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE, syscall.ETIMEDOUT} {
 		if errors.Is(err, gone) {

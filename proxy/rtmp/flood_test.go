@@ -14,14 +14,13 @@ import (
 	"srsx/test/proxytest"
 )
 
-// A client that says the same for ever, in one of these ways, is ended with a
-// reason; an ordinary one beside it is served.
+// Each flood is disconnected with one log line.
 func TestFloodingClientsAreEnded(t *testing.T) {
 	const deadline = "read command: " // nothing else ends it
 	event := func(kind byte) func(*session) { return func(s *session) { s.event(kind, 0) } }
 	tests := make(map[string]func(*testing.T))
 	for name, test := range map[string]struct {
-		begin  func(*session) // before it
+		begin  func(*session) // sent once, before the flood
 		repeat func(*session)
 		reads  bool
 		log    string
@@ -36,10 +35,10 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			repeat: func(s *session) { s.command(3, 0, "custom", 0.0, nil, strings.Repeat("x", 30_000)) },
 			reads:  true, log: "are too long",
 		},
-		"tiny messages":              {repeat: func(s *session) { s.media(0, 0, 4, wire.TypeAudio, nil) }, log: "too many commands"},
-		"chunk sizes":                {repeat: func(s *session) { s.SetChunkSize(128) }, log: deadline},
-		"pings":                      {repeat: event(wire.EventPing), reads: true, log: deadline},
-		"pings and no ear for pongs": {repeat: event(wire.EventPing), log: deadline},
+		"tiny messages":               {repeat: func(s *session) { s.media(0, 0, 4, wire.TypeAudio, nil) }, log: "too many commands"},
+		"chunk sizes":                 {repeat: func(s *session) { s.SetChunkSize(128) }, log: deadline},
+		"pings":                       {repeat: event(wire.EventPing), reads: true, log: deadline},
+		"pings without reading pongs": {repeat: event(wire.EventPing), log: deadline},
 		"starts of other streams": {
 			begin:  func(s *session) { s.begin(nil) },
 			repeat: func(s *session) { s.command(3, 1, "publish", 0.0, nil, "other") },
@@ -51,15 +50,15 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			reads:  true, log: "too many streams",
 		},
 	} {
-		p := before(t, func(c *rtmp.Config) {
+		p := startPeer(t, func(c *rtmp.Config) {
 			if test.log == deadline {
 				c.SetupTimeout, c.WriteTimeout = time.Second, time.Second // whichever is over first
 			}
 		}, record(t, nil).origin())
 		tests[name] = func(t *testing.T) {
 			t.Helper()
-			conn := p.raw(t)
-			if err := shake(conn); err != nil {
+			conn := p.dialTCP(t)
+			if err := clientHandshake(conn); err != nil {
 				t.Fatal(err)
 			}
 			s, flood := newSession(), newSession()
@@ -78,7 +77,7 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 				_, err = conn.Write(flood.Bytes())
 			}
 			if isTimeout(err) {
-				t.Errorf("still connected after %s", patience)
+				t.Errorf("still connected after %s", testTimeout)
 			}
 			_ = conn.Close()
 			reading.Wait()
@@ -92,9 +91,7 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 	runWithoutLeaks(t, tests)
 }
 
-// Hundreds of connections that mean nothing do not keep a client from its
-// stream, and go when their time is over.
-func TestManyBadConnectionsHurtNobody(t *testing.T) {
+func TestBadConnectionsDoNotBlockAGoodClient(t *testing.T) {
 	const connections = 500
 	const step = 3 * time.Second
 	p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.StepTimeout = step })
@@ -102,7 +99,7 @@ func TestManyBadConnectionsHurtNobody(t *testing.T) {
 	kinds := [][]byte{nil, []byte("GET / HTTP/1.1\r\n\r\n"), {3}, append([]byte{3}, make([]byte, 1536)...)}
 	conns := make([]net.Conn, connections)
 	for i := range conns {
-		conns[i] = p.raw(t)
+		conns[i] = p.dialTCP(t)
 		_, _ = conns[i].Write(kinds[i%len(kinds)])
 	}
 	began := time.Now()
@@ -125,10 +122,9 @@ func TestManyBadConnectionsHurtNobody(t *testing.T) {
 	baseline.Require(t)
 }
 
-// Two hundred publishers come and go at once: nothing of them is left.
-func TestManySessionsLeaveNothing(t *testing.T) {
+func TestManySessionsDoNotLeak(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
-	p := before(t, nil, proxytest.StaticOrigin("o", origin.RTMP(), ""))
+	p := startPeer(t, nil, proxytest.StaticOrigin("o", origin.RTMP(), ""))
 	baseline := proxytest.Measure(t)
 	for round := range 2 {
 		var running sync.WaitGroup

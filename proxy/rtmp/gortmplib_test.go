@@ -17,10 +17,9 @@ import (
 	"srsx/test/proxytest"
 )
 
-// someMedia is media as gortmplib understands it: what it sends on one side of
-// a peer it has to read as the same on the other.
+// someMedia returns messages that gortmplib can both write and read.
 func someMedia() []message.Message {
-	const stream, video, audio = 0x1000000, 6, 4 // message stream 1, as it spells it
+	const stream, video, audio = 0x1000000, 6, 4 // message stream 1 in gortmplib's byte order
 	var list []message.Message
 	for i := range 50 {
 		at := time.Duration(i*40) * time.Millisecond
@@ -89,7 +88,7 @@ func TestAnotherImplementationOnBothSides(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_ = conn.SetDeadline(time.Now().Add(patience))
+			_ = conn.SetDeadline(time.Now().Add(testTimeout))
 			server := &gortmplib.ServerConn{RW: conn}
 			if server.Initialize() != nil {
 				_ = conn.Close() // a probe
@@ -107,14 +106,14 @@ func TestAnotherImplementationOnBothSides(t *testing.T) {
 	})
 	defer serving.Wait()
 	defer ln.Close()
-	p := before(t, nil, proxytest.StaticOrigin("o", ln.Addr().String(), ""))
+	p := startPeer(t, nil, proxytest.StaticOrigin("o", ln.Addr().String(), ""))
 	u := &url.URL{Scheme: "rtmp", Host: p.addr, Path: "/live/s"}
 	for _, publish := range []bool{true, false} {
 		c := &gortmplib.Client{URL: u, Publish: publish}
 		if err := c.Initialize(context.Background()); err != nil {
 			t.Fatalf("client, publish %v: %v", publish, err)
 		}
-		_ = c.NetConn().SetDeadline(time.Now().Add(patience))
+		_ = c.NetConn().SetDeadline(time.Now().Add(testTimeout))
 		if publish {
 			writeMedia(t, c.Write, sent)
 		} else {
@@ -125,10 +124,9 @@ func TestAnotherImplementationOnBothSides(t *testing.T) {
 	}
 }
 
-// hangUp ends a connection as its library should: closed with bytes unread, it
-// would be reset, and what was written last be lost.
+// hangUp drains before it closes. A reset could lose the last write.
 func hangUp(conn net.Conn) {
-	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // all here are
+	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 	_, _ = io.Copy(io.Discard, conn)
 	_ = conn.Close()
 }

@@ -13,14 +13,12 @@ import (
 	"srsx/test/proxytest"
 )
 
-// A message that has come whole goes on, whether or not the next one has begun,
-// and is not lost when that never ends.
-func TestWholeMessagesAreNotHeldUpByHalfOnes(t *testing.T) {
+func TestPartialMessageDoesNotDelayCompleteOnes(t *testing.T) {
 	t.Parallel()
 	origin := record(t, nil)
-	p := before(t, nil, origin.origin())
-	conn := p.raw(t)
-	if err := shake(conn); err != nil {
+	p := startPeer(t, nil, origin.origin())
+	conn := p.dialTCP(t)
+	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
 	s := newSession()
@@ -38,41 +36,39 @@ func TestWholeMessagesAreNotHeldUpByHalfOnes(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = conn.Close()
-	heard := origin.Next(t)
-	if last := heard[len(heard)-1]; last.Timestamp != 9 || last.Type != wire.TypeAudio {
+	received := origin.Next(t)
+	if last := received[len(received)-1]; last.Timestamp != 9 || last.Type != wire.TypeAudio {
 		t.Errorf("the last message at the origin is %v; want the last whole one", last)
 	}
 }
 
-// Nor by one that ends the connection.
 func TestWholeMessageBeforeABrokenOneIsNotLost(t *testing.T) {
 	t.Parallel()
 	origin := record(t, nil)
-	p := before(t, nil, origin.origin())
+	p := startPeer(t, nil, origin.origin())
 	s := newSession()
 	s.begin(nil)
 	s.media(0, 7, 6, wire.TypeVideo, s.body(100, 0x17))
 	s.Write([]byte{3<<6 | 9}) // on a chunk stream that has not begun
 	replay(t, p.addr, s.Bytes())
-	heard := origin.Next(t)
-	if last := heard[len(heard)-1]; last.Timestamp != 7 {
+	received := origin.Next(t)
+	if last := received[len(received)-1]; last.Timestamp != 7 {
 		t.Errorf("the last message at the origin is %v; want the whole one", last)
 	}
 }
 
-// idling has publishers cut that pause for longer than those of a busy machine do.
-func idling(c *rtmp.Config) { c.IdleTimeout = idleTimeout }
+// shortIdleTimeout sets an idle timeout that exceeds the stalls of a busy machine.
+func shortIdleTimeout(c *rtmp.Config) { c.IdleTimeout = idleTimeout }
 
 const idleTimeout = 2 * time.Second
 
-// A publisher that never pauses is not idle, though no read of it ends with a
-// message.
+// No read ends at a message boundary.
 func TestBusyPublisherIsNotIdle(t *testing.T) {
 	t.Parallel()
 	origin := record(t, nil)
-	p := before(t, idling, origin.origin())
-	conn := p.raw(t)
-	if err := shake(conn); err != nil {
+	p := startPeer(t, shortIdleTimeout, origin.origin())
+	conn := p.dialTCP(t)
+	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
 	s, flood := newSession(), newSession()
@@ -91,14 +87,13 @@ func TestBusyPublisherIsNotIdle(t *testing.T) {
 	awaitEnd(t, conn)
 	p.awaitNoSessions(t)
 	if log := p.Log.String(); !strings.Contains(log, "publisher sends nothing") {
-		t.Errorf("and when it stops it is cut for another reason:\n%s", log)
+		t.Errorf("no idle timeout after it stopped:\n%s", log)
 	}
 }
 
-// A paced one is not either.
 func TestPacedPublisherIsNotIdle(t *testing.T) {
 	t.Parallel()
-	p := start(t, origintest.Script{}, idling)
+	p := start(t, origintest.Script{}, shortIdleTimeout)
 	p.publish(t, "s")
 	c := p.dial(t)
 	if err := c.Play("s"); err != nil {

@@ -5,22 +5,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// Metrics are what the figures of sessions do not tell.
+// Metrics are the metrics specific to RTMP.
 type Metrics struct {
-	exchanges *prometheus.CounterVec // carried
+	exchanges *prometheus.CounterVec
 }
 
-// The ways to carry media, as labels.
+// Values of the label "carried".
 const (
-	asChunks   = "chunks"   // as they come
-	asMessages = "messages" // made anew, since one side did not mean the same by chunks
+	asChunks   = "chunks"   // passed through
+	asMessages = "messages" // re-chunked
 )
 
-// NewMetrics makes the metrics and registers them; nil registers nowhere. It panics when
-// they are registered already, as that is a mistake of wiring.
+// NewMetrics registers the metrics, unless registerer is nil. It panics on a duplicate.
 func NewMetrics(registerer prometheus.Registerer) *Metrics {
 	return &Metrics{exchanges: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "srsx_rtmp_exchanges_total",
-		Help: "RTMP sessions whose media began, by how it is carried: chunks as they come, or messages in chunks made anew, which costs more.",
+		Help: "RTMP sessions by how media is relayed: chunks (passed through) or messages (re-chunked, which costs more).",
 	}, []string{"carried"})}
 }

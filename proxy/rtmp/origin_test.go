@@ -47,7 +47,7 @@ func TestOriginsRefusalReachesTheClient(t *testing.T) {
 			if err := test.start(c, "s"); !errors.As(err, &status) {
 				t.Fatalf("got %v; want the origin's status", err)
 			}
-			c.Close() // or the peer would wait a little for it to read
+			c.Close() // otherwise the peer lingers
 			if status.Code != test.want.Code || status.Description != test.want.Description {
 				t.Errorf("got %s; want %s: %s", status, test.want.Code, test.want.Description)
 			}
@@ -59,21 +59,20 @@ func TestOriginsRefusalReachesTheClient(t *testing.T) {
 	}
 }
 
-// An encoder may send media before it reads why nobody wants it: closing a
-// connection with unread bytes would reset it, and on some systems the status be
-// lost.
+// An encoder may send media before it reads its refusal. Closing with unread bytes would reset the
+// connection and could lose the status.
 func TestRefusalIsReadByAnEncoderThatSends(t *testing.T) {
 	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
 		s := newSession()
 		s.command(5, 1, "onStatus", 0.0, nil, amf0.Object{{Key: "level", Value: "error"}, {Key: "code", Value: "NetStream.Publish.BadName"}})
 		_, _ = conn.Write(s.Bytes())
-		_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what the recorder accepts
+		_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 	})
-	p := before(t, nil, origin.origin())
+	p := startPeer(t, nil, origin.origin())
 	for range 20 {
-		conn := p.raw(t)
-		if err := shake(conn); err != nil {
+		conn := p.dialTCP(t)
+		if err := clientHandshake(conn); err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(context.Background())
@@ -148,11 +147,11 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			origin := origintest.Start(t, origintest.Config{Script: test.script})
-			place := patience
-			if test.reason == "no origin available" { // another is looked for as long
+			place := testTimeout
+			if test.reason == "no origin available" { // the peer waits this long for another origin
 				place = time.Second
 			}
-			p := within(t, place, func(c *rtmp.Config) {
+			p := startPeerWithTimeout(t, place, func(c *rtmp.Config) {
 				if test.script.SilentAt != 0 {
 					c.StepTimeout = time.Second
 				}
@@ -172,10 +171,10 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 					t.Errorf("%s: %q; want %q in it", verb, status.Description, test.reason)
 				}
 				if strings.Contains(status.Error(), origin.RTMP()) {
-					t.Errorf("%s: %q tells the origin's address", verb, status)
+					t.Errorf("%s: %q reveals the origin's address", verb, status)
 				}
 			}
-			if took := time.Since(began); took > patience/2 {
+			if took := time.Since(began); took > testTimeout/2 {
 				t.Errorf("took %s", took)
 			}
 			p.awaitNoSessions(t)
@@ -183,8 +182,8 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 	}
 }
 
-// hangingUp is an origin that closes in good order once act has returned.
-func hangingUp(t *testing.T, act func(net.Conn)) lb.Origin {
+// closingOrigin is an origin that closes cleanly after act.
+func closingOrigin(t *testing.T, act func(net.Conn)) lb.Origin {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -197,7 +196,7 @@ func hangingUp(t *testing.T, act func(net.Conn)) lb.Origin {
 			if err != nil {
 				return
 			}
-			_ = conn.SetDeadline(time.Now().Add(patience))
+			_ = conn.SetDeadline(time.Now().Add(testTimeout))
 			act(conn)
 			hangUp(conn)
 		}
@@ -206,8 +205,7 @@ func hangingUp(t *testing.T, act func(net.Conn)) lb.Origin {
 	return proxytest.StaticOrigin("o", ln.Addr().String(), "")
 }
 
-// An origin that hangs up is not a client that was done, and its stream has not
-// ended but never begun.
+// An early EOF from the origin is a failure, not the end of a stream.
 func TestOriginThatHangsUpIsNamed(t *testing.T) {
 	t.Parallel()
 	accept := func(conn net.Conn) { _, _, _ = handshake.DoServer(conn, false) }
@@ -226,7 +224,7 @@ func TestOriginThatHangsUpIsNamed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := within(t, time.Second, nil, hangingUp(t, act))
+			p := startPeerWithTimeout(t, time.Second, nil, closingOrigin(t, act))
 			c := p.dial(t)
 			var status *mediatest.StatusError
 			if err := c.Play("s"); !errors.As(err, &status) || status.Code != "NetStream.Play.Failed" {
@@ -241,13 +239,11 @@ func TestOriginThatHangsUpIsNamed(t *testing.T) {
 	}
 }
 
-// An origin that takes connections and then hangs is as good as dead: a stream
-// that was just placed there goes elsewhere.
-func TestStreamGoesElsewhereWhenItsOriginHangs(t *testing.T) {
+func TestNewStreamFailsOverWhenItsOriginHangs(t *testing.T) {
 	t.Parallel()
 	for _, script := range []origintest.Script{{SilentAt: origintest.AtHandshake}, {DieAt: origintest.AtAccept}} {
 		good, bad := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{Script: script})
-		p := before(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, proxytest.StaticOrigin("a", bad.RTMP(), ""), proxytest.StaticOrigin("b", good.RTMP(), ""))
+		p := startPeer(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, proxytest.StaticOrigin("a", bad.RTMP(), ""), proxytest.StaticOrigin("b", good.RTMP(), ""))
 		for _, name := range []string{"1", "2", "3", "4"} {
 			p.publish(t, name)
 			if !good.Publishing("live/" + name) {
@@ -266,8 +262,8 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 	first.Behave(redirect(second))
 	a, b := proxytest.StaticOrigin("a", first.RTMP(), ""), proxytest.StaticOrigin("b", second.RTMP(), "")
 	b.State = lb.Down // nothing is placed there
-	p := before(t, nil, a)
-	p2 := before(t, func(c *rtmp.Config) {
+	p := startPeer(t, nil, a)
+	p2 := startPeer(t, func(c *rtmp.Config) {
 		c.Opener = p.Router
 		c.Registered = func(addr string) (lb.Origin, bool) { return b, addr == second.RTMP() }
 		c.TellClient = func(o lb.Origin) bool { return o.ID == "b" }
@@ -277,10 +273,10 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 		t.Error("the redirect was not followed")
 	}
 	if client := second.Seen("publish")[0].Client; client.Addr() != netip.MustParseAddr("127.0.0.1") {
-		t.Errorf("the second origin was told of %v; want the client's address", client)
+		t.Errorf("the second origin got the address %v; want the client's address", client)
 	}
 	if client := first.Seen("connect")[0].Client; client.IsValid() {
-		t.Errorf("the first origin was told of %v; want nothing", client)
+		t.Errorf("the first origin got the address %v; want nothing", client)
 	}
 
 	second.Behave(redirect(second))
@@ -320,13 +316,13 @@ func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
 			t.Errorf("%s: the session's client is %v; want %v", name, got, want)
 		}
 		if got := p.origin.Seen("publish")[0].Client.Addr(); got != want {
-			t.Errorf("%s: the origin was told of %v; want %v", name, got, want)
+			t.Errorf("%s: the origin got the address %v; want %v", name, got, want)
 		}
 		c.Close()
 	}
 }
 
-func TestEndOfTheStreamIsToldToItsPlayers(t *testing.T) {
+func TestPlayersGetUnpublishNotify(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]func(*session){
 		"by the origin": func(s *session) { s.status("NetStream.Play.UnpublishNotify") },
@@ -340,9 +336,9 @@ func TestEndOfTheStreamIsToldToItsPlayers(t *testing.T) {
 				s.media(0, 0, 6, 9, s.body(100, 0x17))
 				script(s)
 				_, _ = conn.Write(s.Bytes())
-				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what the recorder accepts
+				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 			})
-			p := before(t, nil, origin.origin())
+			p := startPeer(t, nil, origin.origin())
 			c := p.dial(t)
 			if err := c.Play("s"); err != nil {
 				t.Fatal(err)
@@ -359,17 +355,17 @@ func TestEndOfTheStreamIsToldToItsPlayers(t *testing.T) {
 			c.Close()
 			p.awaitNoSessions(t)
 			if log := p.Log.String(); !strings.Contains(log, "origin ended the stream") {
-				t.Errorf("the log does not say who ended it:\n%s", log)
+				t.Errorf("the log does not name the origin:\n%s", log)
 			}
 		})
 	}
 }
 
-// An edge follows a stream whose origin has died, and not one that is over.
+// An edge fails over only in the first case.
 func TestEdgeCanTellADeadOriginFromTheEndOfTheStream(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		last string // of the origin's words
+		last string // the origin's last status
 		want string
 	}{
 		"origin dies": {"NetStream.Play.Start", "NetStream.Play.Failed"},
@@ -383,17 +379,17 @@ func TestEdgeCanTellADeadOriginFromTheEndOfTheStream(t *testing.T) {
 				s.media(0, 0, 6, 9, s.body(100, 0x17))
 				s.status(test.last)
 				_, _ = conn.Write(s.Bytes())
-				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what the recorder accepts
+				_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 			})
-			p := before(t, nil, origin.origin())
-			c := p.talk(t)
-			say(t, c, connectCommand(wire.Property{Name: proxy.HopProperty, Value: "edge"}), command("createStream", 2, 0), command("play", 3, 1, "s"))
+			p := startPeer(t, nil, origin.origin())
+			c := p.dialWire(t)
+			send(t, c, connectCommand(wire.Property{Name: proxy.HopProperty, Value: "edge"}), command("createStream", 2, 0), command("play", 3, 1, "s"))
 			var code string
 			for code == "" || code == "NetStream.Play.Start" {
-				code = hearStatus(t, c)
+				code = receiveStatus(t, c)
 			}
 			if code != test.want {
-				t.Errorf("the edge hears %s; want %s", code, test.want)
+				t.Errorf("the edge gets %s; want %s", code, test.want)
 			}
 		})
 	}

@@ -21,37 +21,36 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = proxytest.Timeout
+const testTimeout = proxytest.Timeout
 
 // peer is a server in front of origins.
 type peer struct {
 	*proxytest.Fixture
 	addr   string
-	origin *origintest.Origin // of start only
+	origin *origintest.Origin // set by start only
 }
 
 // start runs a peer in front of one scripted origin.
 func start(t *testing.T, script origintest.Script, change func(*rtmp.Config)) *peer {
 	t.Helper()
 	origin := origintest.Start(t, origintest.Config{Script: script})
-	p := before(t, change, proxytest.StaticOrigin("o", origin.RTMP(), ""))
+	p := startPeer(t, change, proxytest.StaticOrigin("o", origin.RTMP(), ""))
 	p.origin = origin
 	return p
 }
 
-// before runs a peer in front of origins. It ends nobody by a deadline unless change says so:
-// on a busy machine good clients and origins take their time too.
-func before(t *testing.T, change func(*rtmp.Config), origins ...lb.Origin) *peer {
+// startPeer runs a peer in front of origins, with timeouts long enough for a busy machine.
+func startPeer(t *testing.T, change func(*rtmp.Config), origins ...lb.Origin) *peer {
 	t.Helper()
-	return within(t, patience, change, origins...)
+	return startPeerWithTimeout(t, testTimeout, change, origins...)
 }
 
-// within is before with a time for placing and dialing.
-func within(t *testing.T, place time.Duration, change func(*rtmp.Config), origins ...lb.Origin) *peer {
+// startPeerWithTimeout is startPeer with a place timeout.
+func startPeerWithTimeout(t *testing.T, place time.Duration, change func(*rtmp.Config), origins ...lb.Origin) *peer {
 	t.Helper()
 	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: place}, origins...)}
 	config := rtmp.Config{
-		Opener: p.Router, Log: p.Logger, NodeID: "n1", StepTimeout: patience, WriteTimeout: patience,
+		Opener: p.Router, Log: p.Logger, NodeID: "n1", StepTimeout: testTimeout, WriteTimeout: testTimeout,
 		Registered: func(addr string) (lb.Origin, bool) {
 			for _, o := range origins {
 				if o.Endpoints.RTMP[0] == addr {
@@ -68,8 +67,7 @@ func within(t *testing.T, place time.Duration, change func(*rtmp.Config), origin
 	return p
 }
 
-// cutting shortens what the tests of those who do not read wait for.
-func cutting(c *rtmp.Config) { c.WriteTimeout = time.Second }
+func shortWriteTimeout(c *rtmp.Config) { c.WriteTimeout = time.Second }
 
 // dial connects a client written on another implementation.
 func (p *peer) dial(t *testing.T) *mediatest.Client {
@@ -102,41 +100,40 @@ func (p *peer) awaitNoSessions(t *testing.T) {
 	proxytest.Eventually(t, "sessions ended", func() bool { return p.Sessions() == 0 })
 }
 
-// raw connects and leaves the handshake to the caller.
-func (p *peer) raw(t *testing.T) net.Conn {
+// dialTCP connects and leaves the handshake to the caller.
+func (p *peer) dialTCP(t *testing.T) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", p.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	return conn
 }
 
-// talk connects a client that says what it is told, in the product's own wire.
-func (p *peer) talk(t *testing.T) *wire.Conn {
+// dialWire connects and does the handshake with package wire.
+func (p *peer) dialWire(t *testing.T) *wire.Conn {
 	t.Helper()
-	conn := p.raw(t)
+	conn := p.dialTCP(t)
 	if err := wire.Connect(conn); err != nil {
 		t.Fatalf("handshake: %v", err)
 	}
-	return wire.NewConn(conn, patience)
+	return wire.NewConn(conn, testTimeout)
 }
 
-// say sends commands on chunk stream 3.
-func say(t *testing.T, c *wire.Conn, commands ...wire.Command) {
+// send sends commands on chunk stream 3.
+func send(t *testing.T, c *wire.Conn, commands ...wire.Command) {
 	t.Helper()
 	for _, command := range commands {
 		if err := c.Send(command.Message(wire.CSIDCommand)); err != nil {
-			t.Fatalf("say %s: %v", command.Name, err)
+			t.Fatalf("send %s: %v", command.Name, err)
 		}
 	}
 }
 
-// hear returns the next command of a name, with whatever comes before it
-// passed over.
-func hear(t *testing.T, c *wire.Conn, name string) wire.Command {
+// receive skips ahead to the next command with the given name.
+func receive(t *testing.T, c *wire.Conn, name string) wire.Command {
 	t.Helper()
 	for {
 		m, err := c.ReadMessage()
@@ -153,10 +150,10 @@ func hear(t *testing.T, c *wire.Conn, name string) wire.Command {
 	}
 }
 
-// hearStatus returns the code of the next status.
-func hearStatus(t *testing.T, c *wire.Conn) string {
+// receiveStatus returns the code of the next status.
+func receiveStatus(t *testing.T, c *wire.Conn) string {
 	t.Helper()
-	return hear(t, c, "onStatus").Info(0).Text("code")
+	return receive(t, c, "onStatus").Info(0).Text("code")
 }
 
 func connectCommand(more ...wire.Property) wire.Command {
@@ -209,6 +206,6 @@ func serveInMemory(t *testing.T, change func(*rtmp.Config)) net.Conn {
 	change(&config)
 	client, server := net.Pipe()
 	go func() { _ = rtmp.NewServer(config).Serve(t.Context(), &oneClient{conn: server}) }()
-	_ = client.SetDeadline(time.Now().Add(patience))
+	_ = client.SetDeadline(time.Now().Add(testTimeout))
 	return client
 }

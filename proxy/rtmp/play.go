@@ -7,14 +7,13 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// Chunks is the format in which players get a stream, by the message stream on which they
-// play it.
+// Chunks is the [edge.Format] for RTMP players on one message stream.
 type Chunks struct{ Stream uint32 }
 
 // Append implements [edge.Format].
 func (c Chunks) Append(b []byte, m edge.Message) []byte {
 	out := wire.Message{Type: m.Type, CSID: wire.CSIDStatus, StreamID: c.Stream, Timestamp: m.Timestamp, Body: m.Data}
-	switch m.Type { // pictures, sound and data on chunk streams of their own
+	switch m.Type {
 	case wire.TypeAudio:
 		out.CSID = wire.CSIDAudio
 	case wire.TypeVideo:
@@ -23,8 +22,8 @@ func (c Chunks) Append(b []byte, m edge.Message) []byte {
 	return out.AppendChunks(b, wire.LargeChunkSize)
 }
 
-// Beginning is what a player hears before its stream (RTMP 1.0 section 7.2.2.1).
-func Beginning(play wire.Command) []*wire.Message {
+// PlayResponse returns the messages that precede a player's media (RTMP 1.0 section 7.2.2.1).
+func PlayResponse(play wire.Command) []*wire.Message {
 	event := binary.BigEndian.AppendUint32([]byte{0, wire.EventStreamBegin}, play.StreamID)
 	return []*wire.Message{
 		{Type: wire.TypeUserControl, CSID: wire.CSIDControl, Body: event},

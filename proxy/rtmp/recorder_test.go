@@ -16,8 +16,8 @@ import (
 	"srsx/test/proxytest"
 )
 
-// recorder is an origin that keeps what its clients say. Nothing of it is the
-// product's own: what both get wrong alike would not be seen.
+// recorder is an origin that records its input. It shares no code with the product, so a common bug
+// cannot hide.
 type recorder struct{ *mediatest.Recorder }
 
 func record(t *testing.T, onStart func(net.Conn, string)) recorder {
@@ -27,8 +27,7 @@ func record(t *testing.T, onStart func(net.Conn, string)) recorder {
 
 func (r recorder) origin() lb.Origin { return proxytest.StaticOrigin("o", r.Addr, "") }
 
-// replay does the client's side of a handshake, sends a script and takes
-// whatever comes until the other side ends.
+// replay does the handshake, sends a script and discards input until EOF.
 func replay(t *testing.T, addr string, script []byte) {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
@@ -36,8 +35,8 @@ func replay(t *testing.T, addr string, script []byte) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
-	if err := shake(conn); err != nil {
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
+	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
 	var reading sync.WaitGroup
@@ -45,17 +44,17 @@ func replay(t *testing.T, addr string, script []byte) {
 	if _, err := conn.Write(script); err != nil {
 		t.Errorf("send the script: %v", err)
 	}
-	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // it is what was dialed
+	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 	reading.Wait()
 }
 
-// shake does the client's side of a handshake by another implementation.
-func shake(conn net.Conn) error {
+// clientHandshake does the client's handshake with gortmplib.
+func clientHandshake(conn net.Conn) error {
 	_, _, err := handshake.DoClient(conn, false, false)
 	return err
 }
 
-// amf encodes values by another implementation.
+// amf encodes values with gortmplib.
 func amf(values ...any) []byte {
 	b, err := amf0.Data(values).Marshal()
 	if err != nil {

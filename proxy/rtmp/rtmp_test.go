@@ -50,7 +50,7 @@ func TestViewerMayComeFirst(t *testing.T) {
 	}
 }
 
-func TestOriginSeesWhatTheClientSaid(t *testing.T) {
+func TestOriginSeesTheClientsParameters(t *testing.T) {
 	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	stop := p.publish(t, "s?token=secret")
@@ -68,7 +68,7 @@ func TestOriginSeesWhatTheClientSaid(t *testing.T) {
 	stop()
 	proxytest.Eventually(t, "session ended", func() bool { total, _ := p.Router.Counts(); return total == 0 })
 	if strings.Contains(p.Log.String(), "secret") {
-		t.Errorf("the log tells a token:\n%s", p.Log)
+		t.Errorf("the log reveals a token:\n%s", p.Log)
 	}
 }
 
@@ -97,8 +97,7 @@ func TestMovedStreamEndsItsSessions(t *testing.T) {
 	}
 }
 
-// What a peer says itself goes between the chunks of a frame, and changes none.
-func TestOwnWordsHurtNoFrame(t *testing.T) {
+func TestInjectedStatusDoesNotCorruptFrames(t *testing.T) {
 	t.Parallel()
 	frame := mediatest.Message{CSID: 6, Type: wire.TypeVideo, StreamID: 1}
 	origin := record(t, func(conn net.Conn, _ string) {
@@ -115,13 +114,13 @@ func TestOwnWordsHurtNoFrame(t *testing.T) {
 			}
 		}
 	})
-	p := before(t, nil, origin.origin())
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
-	hearStatus(t, c)
+	p := startPeer(t, nil, origin.origin())
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
+	receiveStatus(t, c)
 	refused, next := 0, uint32(0)
 	for range 10 {
-		say(t, c, command("play", 4, 1, "other"))
+		send(t, c, command("play", 4, 1, "other"))
 		for before := refused; refused == before; {
 			m, err := c.ReadMessage()
 			if err != nil {
@@ -149,7 +148,7 @@ func TestLoopIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	if err := wire.Connect(conn); err != nil {
 		t.Fatal(err)
 	}

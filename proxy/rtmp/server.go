@@ -1,6 +1,5 @@
-// Package rtmp serves RTMP clients: it answers what comes before publish or
-// play itself, finds the origin of the stream, says there what the client said
-// here, and relays from then on.
+// Package rtmp proxies RTMP. The origin is unknown until publish or play names the stream, so the
+// server answers earlier commands itself, replays them at the origin, and then relays.
 package rtmp
 
 import (
@@ -24,26 +23,24 @@ import (
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener  proxy.Opener      // finds origins; required
-	VHosts  identify.VHosts   // the virtual hosts that are their own
-	Trusted identify.Networks // whose F3 client address is believed
+	VHosts  identify.VHosts   // configured virtual hosts
+	Trusted identify.Networks // may send a client address in an F3 header
 	NodeID  string            // of this peer, in the hop mark
 	Log     *slog.Logger      // default: none
 	Engine  *relay.Engine     // moves the media; default: one without a tick
 	Metrics *Metrics          // default: registered nowhere
-	Edge    *edge.Edge        // serves who plays; default: each player has a connection to the origin
+	Edge    *edge.Edge        // serves players; default: each connects to the origin
 
-	// Registered returns the origin that serves RTMP at an address to which
-	// another redirects; ok is false for any other address. Default: none is.
+	// Registered finds the origin at a redirect's address. Default: no redirect is followed.
 	Registered func(addr string) (origin lb.Origin, ok bool)
-	// TellClient says to which origins the client's address is sent, in an F3
-	// header before the handshake. Default: to none.
+	// TellClient selects the origins that get the client's address in an F3 header. Optional.
 	TellClient func(origin lb.Origin) bool
-	// SendProxy says to which it is sent by the PROXY protocol, version 2. Default: to none.
+	// SendProxy selects the origins that get a PROXY protocol v2 header. Optional.
 	SendProxy func(origin lb.Origin) bool
 
 	StepTimeout  time.Duration // for each step until publish or play; default 10 s
 	SetupTimeout time.Duration // for all of them; default 30 s
-	WriteTimeout time.Duration // for a reader that does not read; default 10 s
+	WriteTimeout time.Duration // for a write without progress; default 10 s
 	IdleTimeout  time.Duration // for a publisher that sends nothing; default 60 s
 }
 
@@ -68,8 +65,7 @@ func NewServer(config Config) *Server {
 	return &Server{config: config, refusals: proxy.NewRefusalLog(config.Log, "rtmp")}
 }
 
-// Serve accepts clients until ln is closed, and returns when the last of them
-// has gone. When ctx ends their connections are closed.
+// Serve accepts clients until ln is closed, then waits for them. Ending ctx disconnects them.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -92,11 +88,11 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	}
 }
 
-// work serves a client, and the next ones until none comes for a while: their sessions need
-// a stack that has grown, and to grow one takes a tenth of the time that a client takes.
-func (s *Server) work(ctx context.Context, conn net.Conn, next <-chan net.Conn, left func()) {
+// work serves clients until it is idle for a second. Reusing its grown stack saves 10 % of the cost
+// of a connect.
+func (s *Server) work(ctx context.Context, conn net.Conn, next <-chan net.Conn, onClose func()) {
 	for more := true; more; {
-		s.serve(ctx, conn, left)
+		s.serve(ctx, conn, onClose)
 		select {
 		case conn, more = <-next:
 		case <-time.After(time.Second):
@@ -105,21 +101,20 @@ func (s *Server) work(ctx context.Context, conn net.Conn, next <-chan net.Conn, 
 	}
 }
 
-// serve is one client from accept until publish or play has been dealt with. left is
-// called when its connection has been closed, which may be much later.
-func (s *Server) serve(ctx context.Context, conn net.Conn, left func()) {
+// serve runs the command phase. onClose may be called long after it returns.
+func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	c := &client{config: &s.config, conn: wire.NewConn(conn, s.config.WriteTimeout), came: time.Now(), left: left}
+	c := &client{config: &s.config, conn: wire.NewConn(conn, s.config.WriteTimeout), acceptedAt: time.Now(), onClose: onClose}
 	err := c.handshake()
 	if err == nil {
-		err = c.command(ctx)
+		err = c.serveCommands(ctx)
 	}
-	if c.joined {
+	if c.handedOff {
 		return
 	}
 	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
 		s.refusals.Log(identify.AddrPortOf(conn.RemoteAddr()), err)
 	}
 	_ = conn.Close()
-	left()
+	onClose()
 }

@@ -19,7 +19,7 @@ type session struct {
 
 func newSession() *session { return &session{random: rand.New(rand.NewPCG(1, 2))} }
 
-// body is a payload that begins with head and goes on at random.
+// body returns head followed by random bytes.
 func (s *session) body(size int, head ...byte) []byte {
 	b := make([]byte, max(size, len(head)))
 	for i := range b {
@@ -45,7 +45,7 @@ func (s *session) media(format byte, field, csid uint32, kind uint8, body []byte
 	s.Send(format, field, mediatest.Message{CSID: csid, Type: kind, StreamID: 1, Body: body})
 }
 
-// begin says what encoders say before their media.
+// begin sends an encoder's usual commands up to publish.
 func (s *session) begin(connect amf0.Object) {
 	s.command(3, 0, "connect", 1.0, append(amf0.Object{
 		{Key: "app", Value: "live"}, {Key: "type", Value: "nonprivate"}, {Key: "tcUrl", Value: "rtmp://h/live"},
@@ -62,7 +62,7 @@ func metadata() []byte {
 	})
 }
 
-// clientShapes are whole sessions of publishers, in the manner of each.
+// clientShapes returns whole sessions that imitate different encoders.
 func clientShapes() map[string][]byte {
 	shapes := make(map[string][]byte)
 	for name, write := range map[string]func(*session){
@@ -71,15 +71,15 @@ func clientShapes() map[string][]byte {
 		"GStreamer's rtmp2sink":      likeRTMP2Sink,
 		"Larix":                      likeLarix,
 		"flash":                      likeFlash,
-		"no createStream":            bare,
-		"one transaction for all":    alike,
-		"every chunk stream":         begun(everyChunkStream),
-		"interleaved":                begun(interleaved),
-		"extended timestamps":        begun(extendedTimestamps),
-		"timestamps that go back":    begun(backwards),
-		"enhanced RTMP":              begun(enhanced),
-		"aggregates, data and empty": begun(oddMessages),
-		"large":                      begun(large),
+		"no createStream":            noCreateStream,
+		"one transaction for all":    zeroTransactions,
+		"every chunk stream":         withPublish(everyChunkStream),
+		"interleaved":                withPublish(interleaved),
+		"extended timestamps":        withPublish(extendedTimestamps),
+		"timestamps that go back":    withPublish(backwards),
+		"enhanced RTMP":              withPublish(enhanced),
+		"aggregates, data and empty": withPublish(oddMessages),
+		"large":                      withPublish(large),
 	} {
 		s := newSession()
 		write(s)
@@ -88,8 +88,7 @@ func clientShapes() map[string][]byte {
 	return shapes
 }
 
-// likeFFmpeg: one chunk stream a kind, small chunks, deltas, and the shortest
-// header that says it.
+// likeFFmpeg: a chunk stream for each type, small chunks, deltas and the shortest headers.
 func likeFFmpeg(s *session) {
 	s.begin(amf0.Object{{Key: "flashVer", Value: "FMLE/3.0 (compatible; Lavf59.27.100)"}})
 	s.media(0, 0, 8, wire.TypeData, metadata())
@@ -189,15 +188,15 @@ func likeFlash(s *session) {
 	s.command3(8, 1, "closeStream", 0.0, nil)
 }
 
-// bare: publish and nothing before it but connect.
-func bare(s *session) {
+// noCreateStream: publish and nothing before it but connect.
+func noCreateStream(s *session) {
 	s.command(3, 0, "connect", 1.0, connectObject())
 	s.command(3, 0, "publish", 0.0, nil, "s")
 	s.media(0, 0, 4, wire.TypeAudio, s.body(100, 0x2f))
 }
 
-// alike: a client that counts nothing.
-func alike(s *session) {
+// zeroTransactions: every command has transaction 0.
+func zeroTransactions(s *session) {
 	s.command(3, 0, "connect", 0.0, connectObject())
 	s.command(3, 0, "createStream", 0.0, nil)
 	s.command(3, 1, "publish", 0.0, nil, "s")
@@ -214,7 +213,7 @@ func everyChunkStream(s *session) {
 	}
 }
 
-// interleaved: three messages in turns, with new chunk sizes in their midst.
+// interleaved: three messages at once, with chunk size changes in between.
 func interleaved(s *session) {
 	video := mediatest.Message{CSID: 6, Type: wire.TypeVideo, StreamID: 1, Body: s.body(20000, 0x17, 1)}
 	audio := mediatest.Message{CSID: 400, Type: wire.TypeAudio, StreamID: 1, Body: s.body(900, 0xaf, 1)}
@@ -241,7 +240,7 @@ func interleaved(s *session) {
 			a = s.Continue(audio.CSID, a)
 		}
 	}
-	// One that is given up: nobody sees it.
+	// An aborted message must not arrive.
 	s.Start(0, 500, video)
 	s.Send(0, 0, mediatest.Message{CSID: 2, Type: wire.TypeAbort, Body: u32(video.CSID)})
 	s.Send(0, 501, audio)
@@ -262,7 +261,7 @@ func extendedTimestamps(s *session) {
 	}
 }
 
-// backwards: time that does not go on, as after a seek or from two clocks.
+// backwards: decreasing timestamps, as after a seek or from two clocks.
 func backwards(s *session) {
 	s.media(0, 1000, 6, wire.TypeVideo, s.body(100, 0x27))
 	s.media(1, 0xffffffff-99, 6, wire.TypeVideo, s.body(100, 0x27)) // 900
@@ -290,7 +289,7 @@ func enhanced(s *session) {
 	s.media(0, stamp, 6, wire.TypeVideo, s.body(60, 0x97, 1, 2, 3)) // ModEx
 }
 
-// oddMessages: what is allowed and seldom seen.
+// oddMessages: valid but rare.
 func oddMessages(s *session) {
 	s.media(0, 100, 4, wire.TypeAggregate, s.body(3000, wire.TypeVideo, 0, 0, 10))
 	s.media(0, 120, 4, wire.TypeAudio, nil)
@@ -300,7 +299,7 @@ func oddMessages(s *session) {
 	s.media(0, 122, 8, wire.TypeData, amf("onTextData", amf0.Object{{Key: "text", Value: "hello"}}))
 	s.media(0, 122, 8, wire.TypeData, []byte{0xff, 0xff}) // no AMF
 	s.media(0, 123, 8, wire.TypeCommand, []byte{0xff})    // no command
-	s.media(0, 123, 8, 99, s.body(10))                    // no type that anybody knows
+	s.media(0, 123, 8, 99, s.body(10))                    // unknown type
 	s.Send(0, 124, mediatest.Message{CSID: 4, Type: wire.TypeAudio, StreamID: 7, Body: s.body(10)})
 	s.Send(0, 124, mediatest.Message{CSID: 4, Type: wire.TypeAudio, StreamID: 0xfffffffe, Body: s.body(10)})
 }
@@ -312,8 +311,8 @@ func large(s *session) {
 	s.media(1, 40, 6, wire.TypeVideo, s.body(1<<20, 0x27))
 }
 
-// begun puts what encoders say first before a shape's media.
-func begun(media func(*session)) func(*session) {
+// withPublish prefixes media with an encoder's commands.
+func withPublish(media func(*session)) func(*session) {
 	return func(s *session) {
 		s.begin(nil)
 		media(s)

@@ -15,10 +15,10 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// Source fetches streams for an edge: at upstream it is a player.
+// Source is the [edge.Source] that plays streams over RTMP.
 type Source struct{ config Config }
 
-// NewSource returns a source. Of the configuration it needs what concerns origins.
+// NewSource returns a source. It uses only the settings that concern origins.
 func NewSource(config Config) *Source { return &Source{config: NewServer(config).config} }
 
 // Open implements edge.Source.
@@ -43,7 +43,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) 
 	return f, nil
 }
 
-// player returns who asks for a stream upstream, and how.
+// player returns a client without a connection, as if it had just sent play.
 func (s *Source) player(origin lb.Origin, ask edge.Ask) (*client, start) {
 	host := ask.Stream.VHost
 	if host == lb.DefaultVHost && len(origin.Endpoints.RTMP) > 0 {
@@ -70,11 +70,11 @@ func (s *Source) player(origin lb.Origin, ask edge.Ask) (*client, start) {
 	create := wire.Command{Name: "createStream", Transaction: 2}
 	play := wire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}
 	player := &client{
-		config: &s.config, addr: ask.Client, highest: play.Transaction, app: ask.Stream.App, tcURL: connect.Text("tcUrl"),
+		config: &s.config, addr: ask.Client, maxTransaction: play.Transaction, app: ask.Stream.App, tcURL: connect.Text("tcUrl"),
 		connect: wire.Command{Name: "connect", Transaction: 1, Object: connect},
-		prelude: []said{{create, create.Message(wire.CSIDCommand)}},
+		prelude: []rawCommand{{create, create.Message(wire.CSIDCommand)}},
 	}
-	return player, start{said: said{play, play.Message(wire.CSIDStatus)}, relayed: true}
+	return player, start{rawCommand: rawCommand{play, play.Message(wire.CSIDStatus)}, forEdge: true}
 }
 
 // feed is a stream that this peer plays at upstream.
@@ -90,9 +90,9 @@ func (f *feed) awaitStart(timeout time.Duration) error {
 	for started := false; !started; {
 		m, err := f.conn.ReadMessage()
 		if isTimeout(err) {
-			return errUnanswered
+			return errOriginTimeout
 		} else if err != nil {
-			return unexpected(err)
+			return originEOF(err)
 		}
 		if media, ok := MediaOf(m); ok {
 			f.early = &media
@@ -107,7 +107,7 @@ func (f *feed) awaitStart(timeout time.Duration) error {
 	return f.conn.SetReadDeadline(time.Time{}) // the edge detects silence
 }
 
-// hear looks for what upstream says of the stream: io.EOF when it is over.
+// playStatus interprets an onStatus message. It returns io.EOF at the end of the stream.
 func playStatus(m *wire.Message) (started bool, err error) {
 	if wire.CommandName(m) != "onStatus" {
 		return false, nil
@@ -128,7 +128,6 @@ func playStatus(m *wire.Message) (started bool, err error) {
 	}
 }
 
-// Next implements edge.Feed.
 func (f *feed) Next() (edge.Message, error) {
 	if early := f.early; early != nil {
 		f.early = nil
@@ -151,11 +150,10 @@ func (f *feed) Next() (edge.Message, error) {
 	}
 }
 
-// errLost means that upstream has closed the connection and not said why.
 var errLost = errors.New("upstream closed the connection")
 
-// MediaOf returns what viewers get of a message: not what is for Flash players alone,
-// and metadata without the verb by which a publisher sets it.
+// MediaOf copies a media message for viewers. It strips @setDataFrame from metadata and drops
+// |RtmpSampleAccess, which only Flash uses.
 func MediaOf(m *wire.Message) (edge.Message, bool) {
 	const access, verb = "\x02\x00\x11|RtmpSampleAccess", "\x02\x00\x0d@setDataFrame"
 	body := m.Body

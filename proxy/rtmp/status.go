@@ -11,13 +11,13 @@ import (
 
 // Errors that a client reads in the description of a status.
 var (
-	errRedirect   = badOrigin("origin redirects to an address that is no registered origin")
-	errRedirects  = badOrigin("origin redirects in a circle")
-	errSilent     = badOrigin("origin closed the connection without a word")
-	errNoStream   = badOrigin("origin refused createStream")
-	errUnanswered = badOrigin("origin does not answer")
-	errIdle       = proxy.Refusal{Status: http.StatusRequestTimeout, Reason: "publisher sends nothing"}
-	errStreams    = proxy.Refusal{Status: http.StatusBadRequest, Reason: "too many streams on one connection"}
+	errRedirect      = badOrigin("origin redirects to an address that is no registered origin")
+	errRedirectLoop  = badOrigin("origin redirects in a circle")
+	errOriginClosed  = badOrigin("origin closed the connection without a word")
+	errNoStream      = badOrigin("origin refused createStream")
+	errOriginTimeout = badOrigin("origin does not answer")
+	errIdle          = proxy.Refusal{Status: http.StatusRequestTimeout, Reason: "publisher sends nothing"}
+	errStreams       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "too many streams on one connection"}
 )
 
 func badOrigin(reason string) proxy.Refusal {
@@ -38,7 +38,7 @@ func statusOf(s start, err error) *wire.Message {
 		return s.command.Status("error", refused.info.Text("code"), refused.info.Text("description"))
 	case byOrigin:
 		return refusalStatus(s, refused.info.Text("description"))
-	case errors.Is(err, errOriginEnded) && s.relayed: // the origin may have died, so the edge should fail over
+	case errors.Is(err, errOriginEnded) && s.forEdge: // the origin may have died, so the edge should fail over
 		return refusalStatus(s, proxy.ErrUnreachable.Error())
 	case errors.Is(err, errOriginEnded) && !s.publish, errors.Is(err, io.EOF):
 		return s.command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended at its origin")

@@ -6,7 +6,7 @@ import (
 )
 
 func TestStreamsKeepTheirIDsWhereTheyCan(t *testing.T) {
-	s := newStreams(1, 1, 1)
+	s := newStreamTable(1, 1, 1)
 	s.remove(1)
 	for _, origin := range []uint32{1, 2, 1} { // SRS says 1 each time, nginx counts
 		if err := s.create(5); err != nil {
@@ -21,8 +21,8 @@ func TestStreamsKeepTheirIDsWhereTheyCan(t *testing.T) {
 	}
 }
 
-func TestStreamsOfOtherNumbersDoNotMix(t *testing.T) {
-	s := newStreams(2, 1, 2) // the client's second is the origin's first
+func TestDifferentStreamIDsDoNotCollide(t *testing.T) {
+	s := newStreamTable(2, 1, 2) // the client's second is the origin's first
 	_ = s.create(5)
 	client, ok := s.created(5, 2)
 	if !ok || client != 3 {
@@ -39,7 +39,7 @@ func TestStreamsOfOtherNumbersDoNotMix(t *testing.T) {
 }
 
 func TestStreamsAreBounded(t *testing.T) {
-	s := newStreams(1, 1, 1)
+	s := newStreamTable(1, 1, 1)
 	var err error
 	for n := 0; err == nil && n < 1000; n++ {
 		err = s.create(1)
@@ -47,7 +47,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	if !errors.Is(err, errStreams) {
 		t.Errorf("createStream without an answer for ever: %v; want errStreams", err)
 	}
-	s = newStreams(1, 1, 1)
+	s = newStreamTable(1, 1, 1)
 	for id := uint32(1); id < 10_000; id++ { // one after the other is fine
 		s.remove(id)
 		if err := s.create(1); err != nil {

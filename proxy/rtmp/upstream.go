@@ -19,17 +19,15 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// upstream is the connection to the origin, on which publish or play was said.
+// upstream is a connection to an origin.
 type upstream struct {
-	conn     *wire.Conn
-	stop     func() bool // has the end of the session no longer end the reading
-	streamID uint32      // that was created; 0: the client asked for none
-	// unanswered are transactions that this peer has answered to the client:
-	// the origin's answers to them may still come.
-	unanswered transactions
+	conn       *wire.Conn
+	stop       func() bool  // detaches conn from the session's context
+	streamID   uint32       // 0 if the client sent no createStream
+	unanswered transactions // answered by this peer, so the origin's replies are dropped
 }
 
-// refusedError is the origin's refusal of a command, in its own words.
+// refusedError is an origin's error status.
 type refusedError struct {
 	command string
 	info    wire.Object
@@ -39,10 +37,10 @@ func (e refusedError) Error() string {
 	return fmt.Sprintf("origin refused %s: %s %s", e.command, e.info.Text("code"), e.info.Text("description"))
 }
 
-// Unwrap returns what that means to clients of any protocol.
+// Unwrap maps the status to an error that all protocols know.
 func (e refusedError) Unwrap() error {
 	if known := proxy.ParseRefusal(e.info.Text("description")); known != nil {
-		return known // another peer's
+		return known // upstream is another peer
 	}
 	if strings.Contains(e.info.Text("code"), "NotFound") {
 		return lb.ErrNotFound
@@ -50,8 +48,7 @@ func (e refusedError) Unwrap() error {
 	return proxy.ErrRefused
 }
 
-// handshakeError means that an origin took the connection and does not speak
-// RTMP on it: it hangs, is at its limit, or is something else.
+// handshakeError means that an origin accepted the connection but failed the handshake.
 type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }
@@ -60,26 +57,25 @@ const (
 	maxRedirects = 2 // that a session follows
 	maxOrigins   = 3 // that a session tries
 
-	// handshakeTimeout is for an origin of whom an edge wants a stream: its viewers may have
-	// lost it, and do not wait for as long as one who has just come.
+	// handshakeTimeout is short for edges, so that they fail over before their viewers give up.
 	handshakeTimeout = 3 * time.Second
 )
 
-// openUpstream connects to the origin and says there what the client said here.
-// An origin that accepts and then hangs or hangs up counts as unreachable.
+// openUpstream connects and replays the client's commands. A failed handshake counts as an
+// unreachable origin.
 func (c *client) openUpstream(ctx context.Context, session proxy.Session, s start) (*upstream, error) {
 	for tried := 1; ; tried++ {
 		conn, err := session.Dial(ctx)
 		if err != nil {
 			return nil, err
 		}
-		up, err := c.greet(ctx, conn, session.Origin(), s)
+		up, err := c.setUpOrigin(ctx, conn, session.Origin(), s)
 		var refused refusedError
-		var mute handshakeError
+		var failed handshakeError
 		switch {
 		case errors.As(err, &refused):
 			return c.followRedirects(ctx, refused, s)
-		case errors.As(err, &mute) && ctx.Err() == nil && tried < maxOrigins:
+		case errors.As(err, &failed) && ctx.Err() == nil && tried < maxOrigins:
 			if unreachable := session.Unreachable(ctx, err); unreachable != nil {
 				return nil, unreachable
 			}
@@ -99,7 +95,7 @@ func (c *client) followRedirects(ctx context.Context, refused refusedError, s st
 			return nil, refused
 		}
 		if followed == maxRedirects {
-			return nil, errRedirects
+			return nil, errRedirectLoop
 		}
 		origin, ok := c.config.Registered(addr)
 		if !ok {
@@ -109,13 +105,13 @@ func (c *client) followRedirects(ctx context.Context, refused refusedError, s st
 		if err != nil {
 			return nil, fmt.Errorf("follow redirect: %w", err)
 		}
-		if up, err := c.greet(ctx, conn, origin, s); !errors.As(err, &refused) {
+		if up, err := c.setUpOrigin(ctx, conn, origin, s); !errors.As(err, &refused) {
 			return up, err
 		}
 	}
 }
 
-// redirectOf returns the address of a 302, empty when it is none.
+// redirectOf returns the address of a 302 redirect, or "".
 func redirectOf(info wire.Object) string {
 	ex, ok := info.Get("ex").(wire.Object)
 	if !ok || ex.Get("code") != 302.0 {
@@ -129,8 +125,8 @@ func redirectOf(info wire.Object) string {
 	return ""
 }
 
-// greet runs everything up to publish or play on a new connection, and closes it on failure.
-func (c *client) greet(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*upstream, error) {
+// setUpOrigin runs everything up to publish or play on a new connection, and closes it on failure.
+func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*upstream, error) {
 	u := &upstream{conn: wire.NewConn(conn, c.config.WriteTimeout)}
 	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
 	err := u.handshake(c, origin, s)
@@ -156,7 +152,7 @@ func (u *upstream) setTimeout(timeout time.Duration) {
 
 func (u *upstream) handshake(c *client, origin lb.Origin, s start) error {
 	u.setTimeout(c.config.StepTimeout)
-	if s.relayed {
+	if s.forEdge {
 		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
 		defer u.setTimeout(c.config.StepTimeout)
 	}
@@ -170,16 +166,15 @@ func (u *upstream) handshake(c *client, origin lb.Origin, s start) error {
 		_, _ = u.conn.Write(appendClientAddress(nil, c.addr.Addr()))
 	}
 	if err := wire.Connect(u.conn); err != nil {
-		return handshakeError{fmt.Errorf("handshake with origin: %w", unexpected(err))}
+		return handshakeError{fmt.Errorf("handshake with origin: %w", originEOF(err))}
 	}
 	return nil
 }
 
-// unexpected keeps the end of an origin's connection from being taken for that
-// of a client that was done.
-func unexpected(err error) error {
+// originEOF replaces an origin's EOF, which would be logged as a normal end.
+func originEOF(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errSilent
+		return errOriginClosed
 	}
 	return err
 }
@@ -213,14 +208,14 @@ func (u *upstream) replay(c *client, s start) error {
 // queuePrelude returns the transaction of createStream, or nil if the client sent none.
 func (u *upstream) queuePrelude(c *client) (create *float64) {
 	for _, s := range c.prelude {
-		if !s.creates() {
+		if !s.isCreateStream() {
 			u.unanswered = append(u.unanswered, s.command.Transaction)
 		}
 	}
 	for _, s := range c.prelude {
-		if s.creates() {
+		if s.isCreateStream() {
 			if slices.Contains(u.unanswered, s.command.Transaction) { // its reply must be recognizable
-				s.command.Transaction = c.highest + 1
+				s.command.Transaction = c.maxTransaction + 1
 				s.message = s.command.Message(s.message.CSID)
 			}
 			create = new(s.command.Transaction)
@@ -230,7 +225,7 @@ func (u *upstream) queuePrelude(c *client) (create *float64) {
 	return create
 }
 
-// streamOf reads the answer to createStream; ok is false when it is a refusal.
+// streamOf parses the reply to createStream; ok is false for a refusal.
 func streamOf(answer wire.Command) (id uint32, ok bool) {
 	if answer.Name != "_result" || len(answer.Args) == 0 {
 		return 0, false
@@ -242,11 +237,10 @@ func streamOf(answer wire.Command) (id uint32, ok bool) {
 	return uint32(n), true
 }
 
-// await reads until the origin has answered connect and, unless that is nil, createStream.
-// Some do so in another order.
+// await waits for the replies to connect and, unless create is nil, createStream, in any order.
 func (u *upstream) await(connect float64, create *float64) error {
 	for connected := false; !connected || create != nil; {
-		answer, err := u.answer()
+		answer, err := u.readReply()
 		switch {
 		case err != nil:
 			return err
@@ -262,7 +256,7 @@ func (u *upstream) await(connect float64, create *float64) error {
 		case u.unanswered.remove(answer.Transaction):
 			continue
 		default:
-			connected = true // some origins say 1 whatever the client said
+			connected = true // some origins always use transaction 1
 		}
 		if answer.Name == "_error" {
 			return refusedError{"connect", answer.Info(0)}
@@ -271,21 +265,19 @@ func (u *upstream) await(connect float64, create *float64) error {
 	return nil
 }
 
-// answer reads the next answer to any command.
-func (u *upstream) answer() (wire.Command, error) {
+func (u *upstream) readReply() (wire.Command, error) {
 	for {
 		m, err := u.conn.ReadMessage()
 		if err != nil {
-			return wire.Command{}, fmt.Errorf("await answer: %w", unexpected(err))
+			return wire.Command{}, fmt.Errorf("await answer: %w", originEOF(err))
 		}
-		if isAnswer(wire.CommandName(m)) {
+		if isReply(wire.CommandName(m)) {
 			return wire.ParseCommand(m)
 		}
 	}
 }
 
-// isAnswer tells the commands that answer one.
-func isAnswer(name string) bool { return name == "_result" || name == "_error" }
+func isReply(name string) bool { return name == "_result" || name == "_error" }
 
 // transactions are the IDs of commands that await a reply.
 type transactions []float64

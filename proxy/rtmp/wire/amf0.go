@@ -17,8 +17,7 @@ var (
 	ErrAMFMarker = errors.New("AMF0 marker is not known")
 )
 
-// maxDepth bounds recursion: clients nest two or three levels, hostile ones a
-// million.
+// maxDepth bounds recursion. Real clients nest two or three levels.
 const maxDepth = 16
 
 // The markers of AMF0 (AMF 0 specification, section 2.1).
@@ -41,8 +40,7 @@ const (
 	markerAVMPlus     = 0x11
 )
 
-// The AMF0 values that have no Go type of their own. Numbers are float64,
-// booleans bool, strings string, null is nil.
+// AMF0 values other than float64, bool, string and nil.
 type (
 	// Undefined is AMF0's undefined.
 	Undefined struct{}
@@ -51,7 +49,7 @@ type (
 		Name  string
 		Value any
 	}
-	// Object is an anonymous or, with a Class, typed object, in its own order.
+	// Object is an ordered list of properties. A typed object also has a Class.
 	Object struct {
 		Class string
 		Props []Property
@@ -201,8 +199,7 @@ func (r *amfReader) strictArray(depth int) (list StrictArray) {
 	return list
 }
 
-// AppendAMF0 appends values to b. It takes the types that [DecodeAMF0] returns,
-// and int as a number; others are written as undefined.
+// AppendAMF0 encodes the types that [DecodeAMF0] returns. Any other becomes undefined.
 func AppendAMF0(b []byte, values ...any) []byte {
 	for _, v := range values {
 		b = appendValue(b, v)

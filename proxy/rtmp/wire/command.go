@@ -12,23 +12,20 @@ var (
 	ErrCommandSize = errors.New("command is too large")
 )
 
-// MaxCommand is how long a command may be to be looked into, in bytes: decoded
-// it takes some times the memory, and clients send less than a hundredth.
+// MaxCommand bounds the bytes of a command to decode. Real ones are below 1 KB.
 const MaxCommand = 64 << 10
 
-// Command is a decoded command message: name, transaction id, command object,
-// and what follows.
+// Command is a decoded command message.
 type Command struct {
 	Name        string
 	Transaction float64
 	Object      any // Object, or nil
 	Args        []any
 	StreamID    uint32
-	AMF3        bool // came as an AMF3 command, to be answered as one
+	AMF3        bool // message type 17; replies use the same
 }
 
-// commandBody returns the AMF0 values of a command message; ok is false for any
-// other message.
+// commandBody returns the AMF0 part of a message, if it is a command.
 func commandBody(m *Message) (body []byte, ok bool) {
 	switch {
 	case m.Type == TypeCommand:

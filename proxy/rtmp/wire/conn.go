@@ -56,11 +56,11 @@ type buffers struct {
 
 	// Guarded by Conn.writing.
 	out, command []byte
-	written      map[uint32]heading // the last header on each chunk stream
+	written      map[uint32]headerState // the last header on each chunk stream
 }
 
 var bufferPool = sync.Pool{New: func() any { //nolint:gochecknoglobals // a pool
-	return &buffers{reader: NewReader(bufio.NewReaderSize(nil, bufferSize)), written: make(map[uint32]heading)}
+	return &buffers{reader: NewReader(bufio.NewReaderSize(nil, bufferSize)), written: make(map[uint32]headerState)}
 }}
 
 func (c *Conn) releaseBuffers() {
@@ -98,14 +98,13 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// OnWait has f called whenever reading is about to wait for the network, instead of
-// Flush. Its error ends the read. Call it while nobody reads.
+// OnWait replaces the Flush before each network read. Do not call it during a read.
 func (c *Conn) OnWait(f func() error) { c.onWait = f }
 
 // SetLimit bounds the messages read from now on; see [Reader.SetLimit].
 func (c *Conn) SetLimit(n int) { c.reader.SetLimit(n) }
 
-// SetReadDeadline is that of [net.Conn], but does not undo StopReading.
+// SetReadDeadline sets the deadline, but never past that of StopReading.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.deadline.Lock()
 	defer c.deadline.Unlock()
@@ -115,8 +114,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	return c.Conn.SetReadDeadline(t)
 }
 
-// StopReading has reads fail from a time on, and one that waits then. A later
-// time than that of a call before changes nothing.
+// StopReading sets a read deadline that cannot be extended.
 func (c *Conn) StopReading(at time.Time) {
 	c.deadline.Lock()
 	defer c.deadline.Unlock()
@@ -131,23 +129,21 @@ func (c *Conn) SetDeadline(t time.Time) error {
 	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
-// Await returns when there is something to read, or after so long. What is wrong with the
-// connection its next use tells.
-func (c *Conn) Await(patience time.Duration) {
-	if c.SetReadDeadline(time.Now().Add(patience)) == nil {
+// Await waits for input or the timeout. The next read reports any error.
+func (c *Conn) Await(timeout time.Duration) {
+	if c.SetReadDeadline(time.Now().Add(timeout)) == nil {
 		_, _ = c.Peek(1)
 		_ = c.SetReadDeadline(time.Time{})
 	}
 }
 
-// ReplyError means that what a peer is owed for its messages could not be sent.
+// ReplyError is a write error that occurred while reading, such as for a pong.
 type ReplyError struct{ error }
 
 // Unwrap returns the failed write's error.
 func (e ReplyError) Unwrap() error { return e.error }
 
-// Reply sends what the peer is owed for a message. Its error, a [ReplyError],
-// is not taken for one of reading.
+// Reply is Send, but fails with a [ReplyError].
 func (c *Conn) Reply(m *Message) error {
 	if err := c.Send(m); err != nil {
 		return ReplyError{fmt.Errorf("reply: %w", err)}
@@ -155,10 +151,8 @@ func (c *Conn) Reply(m *Message) error {
 	return nil
 }
 
-// ReadMessage returns the next message that is not about the connection
-// itself: commands, media, data, and user control but for pings. It is valid
-// until the next call. Errors are those of the network and of [Reader.Read],
-// and [ReplyError].
+// ReadMessage returns the next message, which is valid until the next call. It handles protocol
+// control messages and pings itself.
 func (c *Conn) ReadMessage() (*Message, error) {
 	for {
 		m, err := c.reader.Read()
@@ -168,19 +162,18 @@ func (c *Conn) ReadMessage() (*Message, error) {
 		if err = c.acknowledge(); err != nil {
 			return nil, err
 		}
-		c.noteControl(m)
-		own, err := c.obey(m)
+		c.saveControl(m)
+		handled, err := c.handleControl(m)
 		if err != nil {
 			return nil, err
 		}
-		if !own {
+		if !handled {
 			return m, nil
 		}
 	}
 }
 
-// obey deals with a message about the connection and reports whether it was one.
-func (c *Conn) obey(m *Message) (own bool, err error) {
+func (c *Conn) handleControl(m *Message) (handled bool, err error) {
 	if len(m.Body) < 4 {
 		return m.isControl() && m.Type != TypeUserControl, nil
 	}
@@ -207,7 +200,7 @@ func (c *Conn) obey(m *Message) (own bool, err error) {
 	}
 }
 
-// acknowledge reports the bytes read, twice a window so that no peer waits.
+// acknowledge sends two acknowledgements for each window, so that the sender never stalls.
 func (c *Conn) acknowledge() error {
 	total := c.reader.total
 	if c.ackWindow == 0 || total-c.acked < max(c.ackWindow/2, 4096) {
@@ -227,7 +220,7 @@ func (c *Conn) Queue(messages ...*Message) {
 }
 
 func (c *Conn) queue(m *Message) {
-	c.written[m.CSID] = headingOf(m, len(m.Body))
+	c.written[m.CSID] = headerStateOf(m, len(m.Body))
 	c.out = m.AppendChunks(c.out, c.chunkSize)
 }
 

@@ -52,7 +52,7 @@ func TestStopReadingWakesAReader(t *testing.T) {
 	})
 }
 
-// Whoever relays flushes before a read that waits; an error ends the read.
+// A relay flushes there. An error ends the read.
 func TestOnWaitIsCalledBeforeEachWait(t *testing.T) {
 	a, b := pair(t, time.Second)
 	waits := 0
@@ -114,8 +114,8 @@ func TestPingsAreAnsweredAndWindowsAcknowledged(t *testing.T) {
 	}
 }
 
-// The peer whose pings fill its own ears is told from one that says nothing.
-func TestReplyThatCannotBeSentIsToldFromReading(t *testing.T) {
+// A client that pings without reading must be distinguishable from a silent one.
+func TestFailedPongIsAReplyError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t, time.Second)
 		go func() {
@@ -173,9 +173,8 @@ func FuzzCommand(f *testing.F) {
 	})
 }
 
-// What has to be said for the other side's chunks is said once, however often one asks:
-// a second time it would itself be the last that was said.
-func TestChunksAreExpectedOnce(t *testing.T) {
+// Repeating the control messages would itself change the last header.
+func TestExpectIsIdempotent(t *testing.T) {
 	in, origin := pair(t, 0)
 	out, _ := pair(t, 0)
 	command := wire.Command{Name: "onStatus", StreamID: 1}.Message(wire.CSIDStatus)
@@ -210,19 +209,19 @@ func TestChunksAreExpectedOnce(t *testing.T) {
 }
 
 func TestAwaitedBytesAreReadAhead(t *testing.T) {
-	const patience = 50 * time.Millisecond
+	const timeout = 50 * time.Millisecond
 	for _, sent := range []time.Duration{10 * time.Millisecond, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b := pair(t, 0)
 			time.AfterFunc(sent, func() { _ = b.Send(&wire.Message{Type: wire.TypeAudio, CSID: 4, Body: []byte{0xaf}}) })
 			began := time.Now()
-			a.Await(patience)
-			if waited := time.Since(began); waited != min(sent, patience) {
+			a.Await(timeout)
+			if waited := time.Since(began); waited != min(sent, timeout) {
 				t.Errorf("sent after %s: waited %s", sent, waited)
 			}
 			buffered := true
 			a.OnWait(func() error { buffered = false; return nil })
-			if _, err := a.ReadMessage(); err != nil || buffered != (sent < patience) {
+			if _, err := a.ReadMessage(); err != nil || buffered != (sent < timeout) {
 				t.Errorf("sent after %s: buffered %v, %v", sent, buffered, err)
 			}
 		})

@@ -73,6 +73,5 @@ func isDisguisedInAggregate(body []byte) bool {
 	return false
 }
 
-// Guard has the follower fail with [ErrDisguised] before the last byte of such a message
-// passes. It is for the chunks of a client.
-func (f *Follower) Guard() { f.guards = true }
+// Guard makes the follower fail with [ErrDisguised] before such a message is complete.
+func (f *Follower) Guard() { f.guarded = true }

@@ -8,32 +8,30 @@ import (
 	"time"
 )
 
-// ErrScattered means that a command which is not to pass has its name in more than
-// one chunk. No peer makes chunks so small.
-var ErrScattered = errors.New("name of a command is in several chunks")
+// ErrSplitName means that a command to mask has its name split. No real client uses such small
+// chunks.
+var ErrSplitName = errors.New("name of a command is in several chunks")
 
-// Follower follows the messages in chunks that pass as they are. A command is held
-// back until all of it is there to be looked at. It is not safe for concurrent use.
+// Follower parses chunks that pass through unchanged. It holds back each command until that is
+// complete and can be filtered. It is not safe for concurrent use.
 type Follower struct {
-	chunks chunks
-	look   func(m *Message) (pass bool, err error)
+	chunks chunkParser
+	filter func(m *Message) (pass bool, err error)
 
-	at    *chunkStream // of the present chunk
-	left  int          // bytes of that which are still to come
-	media int64        // bytes since Media
+	current *chunkStream // of the current chunk
+	left    int          // bytes missing from the current chunk
+	media   int64        // bytes since Media
 
-	open int // messages that are held back
-	seen int // bytes that were held back and will be shown again
+	holding int // messages that are held back
+	seen    int // held bytes that are already parsed
 
-	guards bool // see Guard
-	copied int  // bytes announced for the messages that are copied for that while they pass
+	guarded bool // see Guard
+	copied  int  // total length of the messages that Guard is copying
 }
 
-// Follow looks at what comes next and returns how much of it may pass. It wants to
-// see the rest again, with more. Errors are those of [Reader.Read], of look,
-// [ErrScattered] and [ErrDisguised].
+// Follow returns how many bytes of b may pass. The next call must start with the rest.
 func (f *Follower) Follow(b []byte) (pass int, err error) {
-	start, next := 0, f.seen // of what is held back, and of what is new
+	start, next := 0, f.seen // offsets of the held bytes and of the new ones
 	for err == nil && next < len(b) {
 		if f.left == 0 {
 			cs, n, headerErr := f.chunks.header(b[next:])
@@ -41,7 +39,7 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 				err = headerErr
 				break
 			}
-			if f.open == 0 {
+			if f.holding == 0 {
 				start = next
 			}
 			next += n
@@ -50,80 +48,78 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 			}
 		}
 		n := min(f.left, len(b)-next)
-		f.take(b[next : next+n])
+		f.consume(b[next : next+n])
 		next += n
-		if f.left == 0 && f.at.have == f.at.length {
-			if f.guards && IsDisguised(&f.at.message) {
+		if f.left == 0 && f.current.received == f.current.length {
+			if f.guarded && IsDisguised(&f.current.message) {
 				return start, ErrDisguised
 			}
 			err = f.complete(b[start:])
 		}
 	}
-	if f.open == 0 {
+	if f.holding == 0 {
 		start = next
 	}
 	f.seen = next - start
 	return start, err
 }
 
-// begin notes a chunk whose payload is so far behind what is held back.
+// begin starts a chunk whose payload is at offset within the held bytes.
 func (f *Follower) begin(cs *chunkStream, offset int) {
-	f.at, f.left = cs, f.chunks.payload(cs)
-	if cs.have > 0 {
+	f.current, f.left = cs, f.chunks.payload(cs)
+	if cs.received > 0 {
 		return
 	}
 	switch {
 	case isHeld(cs.message.Type):
 		cs.message.Body, cs.offset = []byte{}, offset
-		f.open++
-	case f.guards && mayDisguise(cs.message.Type):
+		f.holding++
+	case f.guarded && mayDisguise(cs.message.Type):
 		cs.message.Body = []byte{}
 		f.copied += cs.length
 	}
 }
 
-// isHeld reports whether messages of a type pass only once they are whole.
+// isHeld reports whether messages of a type pass only when complete.
 func isHeld(kind uint8) bool {
 	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeCommand || kind == TypeCommandAMF3
 }
 
-// release forgets the message that a chunk stream has begun.
+// release forgets a chunk stream's current message.
 func (f *Follower) release(cs *chunkStream) {
 	switch {
 	case cs.message.Body == nil:
 	case isHeld(cs.message.Type):
-		f.open--
+		f.holding--
 	default:
 		f.copied -= cs.length
 	}
-	cs.have, cs.message.Body = 0, nil
+	cs.received, cs.message.Body = 0, nil
 }
 
-// take notes payload.
-func (f *Follower) take(b []byte) {
+func (f *Follower) consume(b []byte) {
 	f.left -= len(b)
-	f.at.have += len(b)
-	if f.at.message.Body != nil {
-		f.at.message.Body = append(f.at.message.Body, b...)
+	f.current.received += len(b)
+	if f.current.message.Body != nil {
+		f.current.message.Body = append(f.current.message.Body, b...)
 	}
-	if f.at.message.IsMedia() {
+	if f.current.message.IsMedia() {
 		f.media += int64(len(b))
 	}
 }
 
-// complete looks at a message, if it was held back.
 func (f *Follower) complete(held []byte) error {
-	if !isHeld(f.at.message.Type) {
-		f.release(f.at)
+	if !isHeld(f.current.message.Type) {
+		f.release(f.current)
 		return nil
 	}
-	m := f.at.message
-	f.release(f.at)
+	m := f.current.message
+	f.release(f.current)
 	switch {
 	case m.Type == TypeCommand || m.Type == TypeCommandAMF3:
-		pass, err := f.look(&m)
+		pass, err := f.filter(&m)
 		if !pass {
-			err = errors.Join(err, unname(&m, held[f.at.offset:]))
+			err = errors.Join(err, maskName(&m, held[f.current.offset:]))
 		}
 		return err
 	case len(m.Body) < 4:
@@ -138,9 +134,9 @@ func (f *Follower) complete(held []byte) error {
 	}
 }
 
-// unname makes a command in chunks one that nobody knows. If it were taken out, the
-// headers that build upon its own would mean something else.
-func unname(m *Message, chunks []byte) error {
+// maskName overwrites a command's name, so that the receiver ignores it. Removing the message would
+// change the meaning of later compressed headers.
+func maskName(m *Message, chunks []byte) error {
 	const head = 3 // bytes: string marker and length
 	name := []byte(CommandName(m))
 	at := head
@@ -148,7 +144,7 @@ func unname(m *Message, chunks []byte) error {
 		at++
 	}
 	if at > len(chunks) || !bytes.HasPrefix(chunks[at:], name) {
-		return ErrScattered
+		return ErrSplitName
 	}
 	copy(chunks[at:], bytes.Repeat([]byte{'-'}, len(name)))
 	return nil
@@ -161,11 +157,10 @@ func (f *Follower) Media() int64 {
 	return n
 }
 
-// Left returns how many bytes the present chunk still has. When there are none,
-// another message may be said between two chunks.
+// Left returns the number of bytes until the next chunk boundary.
 func (f *Follower) Left() int { return f.left }
 
-// Conn returns a connection on which messages can be said between two of the chunks.
+// Conn wraps conn for injecting messages, with the current chunk size.
 func (f *Follower) Conn(conn net.Conn, writeTimeout time.Duration) *Conn {
 	c := NewConn(conn, writeTimeout)
 	c.chunkSize = f.chunks.size

@@ -13,14 +13,14 @@ import (
 )
 
 // follower follows from the first chunk of a connection.
-func follower(look func(*wire.Message) (bool, error)) *wire.Follower {
+func follower(filter func(*wire.Message) (bool, error)) *wire.Follower {
 	near, far := net.Pipe()
 	_, _ = near.Close(), far.Close()
-	f, _ := wire.NewConn(near, 0).Follow(look)
+	f, _ := wire.NewConn(near, 0).Follow(filter)
 	return &f
 }
 
-// follow shows b in pieces of any size, as a relay does, and returns what passed.
+// follow feeds b in random pieces, as a relay does, and returns the bytes that passed.
 func follow(f *wire.Follower, b []byte, random *rand.Rand) (passed []byte, err error) {
 	var held []byte
 	for len(b) > 0 {
@@ -45,8 +45,8 @@ func commands(all []wire.Message) (bodies [][]byte) {
 	return bodies
 }
 
-// talk is commands amid media, in chunks that interleave and change their size.
-func talk() []byte {
+// mixedChunks returns commands and media in interleaved chunks of changing size.
+func mixedChunks() []byte {
 	var c mediatest.Chunks
 	command := func(name string) mediatest.Message {
 		body := wire.AppendAMF0(nil, name, 1.0, nil, string(bytes.Repeat([]byte{'x'}, 300)))
@@ -77,7 +77,7 @@ func talk() []byte {
 }
 
 func TestFollowerSeesTheCommandsAndChangesNothing(t *testing.T) {
-	b := talk()
+	b := mixedChunks()
 	for seed := range uint64(200) {
 		var names []string
 		f := follower(func(m *wire.Message) (bool, error) {
@@ -97,10 +97,8 @@ func TestFollowerSeesTheCommandsAndChangesNothing(t *testing.T) {
 	}
 }
 
-// What is not to pass is there, but nobody knows what it means, and nothing else is
-// changed.
-func TestFollowerTakesTheNameOfWhatMayNotPass(t *testing.T) {
-	b := talk()
+func TestFollowerMasksRejectedCommands(t *testing.T) {
+	b := mixedChunks()
 	for seed := range uint64(200) {
 		f := follower(func(m *wire.Message) (bool, error) { return wire.CommandName(m) != "second", nil })
 		passed, err := follow(f, bytes.Clone(b), rand.New(rand.NewPCG(seed, 0)))
@@ -135,9 +133,9 @@ func BenchmarkFollower(b *testing.B) {
 	}
 }
 
-// A follower sees what a reader reads, whatever comes, and lets nothing pass twice.
+// A follower must agree with a reader on any input.
 func FuzzFollower(f *testing.F) {
-	f.Add(talk(), uint64(1))
+	f.Add(mixedChunks(), uint64(1))
 	f.Add(slices.Concat([]byte{3, 0xff, 0xff, 0xff, 0, 0, 130, wire.TypeCommand, 0, 0, 0, 0, 1, 0, 0, 0}, make([]byte, 128), []byte{3<<6 | 3, 7, 7}), uint64(1))
 	f.Fuzz(func(t *testing.T, b []byte, seed uint64) {
 		var seen [][]byte
@@ -156,8 +154,8 @@ func FuzzFollower(f *testing.F) {
 				t.Fatalf("command %d is %q; a reader reads %q", i, seen[i], read[i])
 			}
 		}
-		// Only a reader knows that nothing follows: it may take the last few bytes for those of
-		// a command, where a follower waits for the rest of a timestamp.
+		// Only a reader sees EOF. It may complete a last command where a follower still waits for
+		// an extended timestamp.
 		waits := len(passed) < len(b)
 		if missed := len(read) - len(seen); missed > 1 || missed == 1 && !waits {
 			t.Errorf("saw %d commands; a reader reads %d", len(seen), len(read))

@@ -20,8 +20,7 @@ const (
 	digestSize    = sha256.Size
 )
 
-// The complex handshake's keys: a text and 32 bytes that every implementation
-// knows. They authenticate nobody; players of old wanted to see them.
+// The keys of the complex handshake are public. Flash players require them.
 const (
 	playerText = "Genuine Adobe Flash Player 001"
 	serverText = "Genuine Adobe Flash Media Server 001"
@@ -29,8 +28,7 @@ const (
 		"\x6e\xec\x5d\x2d\x29\x80\x6f\xab\x93\xb8\xe6\x36\xcf\xeb\x31\xae"
 )
 
-// C1 and S1 carry their digest in one of two places, which starts with four
-// bytes whose sum is the offset behind them.
+// The digest is in one of two blocks of C1 or S1. The block's first four bytes give its offset.
 const (
 	firstDigest  = 8
 	secondDigest = 772

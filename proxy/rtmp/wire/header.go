@@ -8,28 +8,27 @@ import (
 // maxHeader is the longest header of a chunk, in bytes.
 const maxHeader = 3 + 11 + 4
 
-// chunkStream is what later chunks of a stream leave out.
+// chunkStream holds the fields that later headers may omit.
 type chunkStream struct {
-	message  Message // its body is what a [Reader] has of it so far
+	message  Message // with the body received so far
 	length   int
-	have     int    // bytes of the message that have come
-	delta    uint32 // the timestamp field of the last header; what one that repeats it adds
-	extended bool   // it was an extended one
-	absolute bool   // it was of format 0
-	started  bool   // there was one
-	offset   int    // see [Follower]
+	received int    // bytes of the message received
+	delta    uint32 // timestamp field of the last header
+	extended bool   // that field was extended
+	absolute bool   // that header had format 0
+	started  bool   // a complete header has arrived
+	offset   int    // of the payload within a Follower's held bytes
 }
 
-// chunks reads the headers of the chunks that one side sends.
-type chunks struct {
+// chunkParser parses the chunk headers of one direction, for both [Reader] and [Follower].
+type chunkParser struct {
 	size       int
 	streams    []chunkStream // few
 	repetition repetition
-	last       bool // nothing follows what is read now
+	atEOF      bool // no more input follows
 }
 
-// find returns a chunk stream, nil when there was none of that id.
-func (c *chunks) find(csid uint32) *chunkStream {
+func (c *chunkParser) find(csid uint32) *chunkStream {
 	for i := range c.streams {
 		if cs := &c.streams[i]; cs.message.CSID == csid {
 			return cs
@@ -38,7 +37,7 @@ func (c *chunks) find(csid uint32) *chunkStream {
 	return nil
 }
 
-func (c *chunks) setSize(n uint32) error {
+func (c *chunkParser) setSize(n uint32) error {
 	if n == 0 || n > 0x7fffffff {
 		return fmt.Errorf("%w: %d", ErrChunkSize, n)
 	}
@@ -47,14 +46,11 @@ func (c *chunks) setSize(n uint32) error {
 }
 
 // payload returns how many bytes of the message follow a header.
-func (c *chunks) payload(cs *chunkStream) int { return min(c.size, cs.length-cs.have) }
+func (c *chunkParser) payload(cs *chunkStream) int { return min(c.size, cs.length-cs.received) }
 
-// header reads the header that b begins with: 1-3 bytes of basic header, 0, 3, 7
-// or 11 of message header, 4 of extended timestamp if the 24-bit one is 0xFFFFFF
-// (RTMP 1.0 section 5.3.1). n is its length. If that is more than len(b), nothing
-// has happened, and header is to be called again with as many bytes at least. cs is
-// valid until then.
-func (c *chunks) header(b []byte) (cs *chunkStream, n int, err error) {
+// header parses the chunk header at the start of b and returns its length (RTMP 1.0 section 5.3.1).
+// If n exceeds len(b), call it again with at least n bytes. cs is valid until the next call.
+func (c *chunkParser) header(b []byte) (cs *chunkStream, n int, err error) {
 	format, csid, n := basicHeader(b)
 	if n > len(b) {
 		return nil, n, nil
@@ -68,7 +64,7 @@ func (c *chunks) header(b []byte) (cs *chunkStream, n int, err error) {
 	case cs == nil:
 		c.streams = append(c.streams, chunkStream{message: Message{CSID: csid}})
 		cs = &c.streams[len(c.streams)-1]
-	case cs.have > 0 && format != 3:
+	case cs.received > 0 && format != 3:
 		return nil, 0, ErrInterleaved
 	}
 	if format == 3 {
@@ -93,8 +89,7 @@ func basicHeader(b []byte) (format byte, csid uint32, n int) {
 	return format, csid, n
 }
 
-// messageHeader reads a header of format 0, 1 or 2, which starts a message, from
-// b[n:] and returns where it ends.
+// messageHeader parses a header of format 0, 1 or 2 at b[n:] and returns its end.
 func messageHeader(cs *chunkStream, format byte, b []byte, n int) (end int) {
 	end = n + [...]int{11, 7, 3}[format]
 	if end > len(b) {
@@ -124,10 +119,9 @@ func messageHeader(cs *chunkStream, format byte, b []byte, n int) (end int) {
 	return end
 }
 
-// repeatHeader reads the rest of a header of format 3: it continues a message, or
-// starts the next one with the same fields.
-func (c *chunks) repeatHeader(cs *chunkStream, b []byte, n int) (end int) {
-	switch begins := cs.have == 0; {
+// repeatHeader parses format 3, which continues a message or starts one with the same fields.
+func (c *chunkParser) repeatHeader(cs *chunkStream, b []byte, n int) (end int) {
+	switch begins := cs.received == 0; {
 	case !begins && cs.extended:
 		return c.skipExtended(cs, b, n)
 	case begins && cs.extended:
@@ -141,10 +135,9 @@ func (c *chunks) repeatHeader(cs *chunkStream, b []byte, n int) (end int) {
 	return n
 }
 
-// repeatExtended takes the extended timestamp of a message that starts with
-// format 3: all servers expect it there. It is a delta like that of the header
-// before, unless that was a timestamp: then it is one too, since the sum would
-// be hours ahead. gortmplib writes zero, and means no change.
+// repeatExtended applies the extended timestamp of a message that starts with format 3. After
+// format 0 it is absolute, since a sum would be hours ahead; otherwise it is a delta. gortmplib
+// writes zero for "unchanged".
 func (cs *chunkStream) repeatExtended(field uint32) {
 	if field != 0 {
 		cs.delta = field
@@ -156,26 +149,24 @@ func (cs *chunkStream) repeatExtended(field uint32) {
 	}
 }
 
-// repetition is what a peer does with the extended timestamp in the chunks that
-// continue a message.
+// repetition is whether a sender repeats the extended timestamp in continuation chunks.
 type repetition uint8
 
 const (
 	unknown repetition = iota
-	repeats            // as the specification has it
-	leavesOut
+	repeats            // as specified
+	omits
 )
 
-// skipExtended skips the extended timestamp of a chunk that continues a
-// message. Most peers repeat it, gortmplib writes zero, and some leave it out:
-// the first such chunk of a connection tells.
-func (c *chunks) skipExtended(cs *chunkStream, b []byte, n int) (end int) {
-	if c.repetition == leavesOut {
+// skipExtended skips the extended timestamp of a continuation chunk. Most senders repeat it,
+// gortmplib writes zero, and some omit it. The first such chunk decides.
+func (c *chunkParser) skipExtended(cs *chunkStream, b []byte, n int) (end int) {
+	if c.repetition == omits {
 		return n
 	}
 	if n+4 > len(b) {
-		if c.last && cs.length-cs.have < 4 {
-			return n // the last bytes of one that leaves it out
+		if c.atEOF && cs.length-cs.received < 4 {
+			return n // the final bytes from a sender that omits it
 		}
 		return n + 4
 	}
@@ -185,7 +176,7 @@ func (c *chunks) skipExtended(cs *chunkStream, b []byte, n int) (end int) {
 			c.repetition = repeats
 		case 0:
 		default:
-			c.repetition = leavesOut
+			c.repetition = omits
 			return n
 		}
 	}

@@ -33,12 +33,12 @@ const (
 
 // Chunk streams that this side writes on.
 const (
-	CSIDControl = 2
-	CSIDCommand = 3
-	CSIDStatus  = 5
-	CSIDAudio   = 6
-	CSIDVideo   = 7
-	CSIDAside   = 63 // for messages injected between relayed chunks; origins do not use it
+	CSIDControl  = 2
+	CSIDCommand  = 3
+	CSIDStatus   = 5
+	CSIDAudio    = 6
+	CSIDVideo    = 7
+	CSIDInjected = 63 // for messages injected between relayed chunks; origins do not use it
 )
 
 // Message is one RTMP message (RTMP 1.0 section 5.3, 6.1).

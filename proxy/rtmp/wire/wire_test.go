@@ -82,9 +82,8 @@ func TestMessagesSurviveTheirChunks(t *testing.T) {
 	}
 }
 
-// A format 3 chunk repeats the extended timestamp with most peers, and leaves
-// it out with some; gortmplib writes zero. All have to be read, and later what
-// the payload begins with is not mistaken for it, or it for the payload.
+// Most senders repeat the extended timestamp in format 3, some omit it, and gortmplib writes zero.
+// Payload that looks like it must not confuse the reader.
 func TestExtendedTimestampMayBeLeftOut(t *testing.T) {
 	const stamp = 0x01020304
 	extended := binary.BigEndian.AppendUint32(nil, stamp)
@@ -238,7 +237,7 @@ func TestHandshakeAgreesWithItselfAndAnotherImplementation(t *testing.T) {
 		"ours, ours":     {wire.Accept, wire.Connect},
 		"ours, theirs":   {wire.Accept, theirConnect},
 		"theirs, ours":   {theirAccept, wire.Connect},
-		"ours, simplest": {wire.Accept, simplest},
+		"ours, simplest": {wire.Accept, simpleHandshake},
 	} {
 		server, client := net.Pipe()
 		ended := make(chan error, 1)
@@ -253,8 +252,8 @@ func TestHandshakeAgreesWithItselfAndAnotherImplementation(t *testing.T) {
 	}
 }
 
-// simplest is a client that knows the simple handshake only and checks it.
-func simplest(rw io.ReadWriter) error {
+// simpleHandshake is a client that knows the simple handshake only and checks it.
+func simpleHandshake(rw io.ReadWriter) error {
 	c := make([]byte, 1537)
 	c[0] = 3
 	copy(c[9:], "no digest here")

@@ -14,8 +14,8 @@ import (
 	"srsx/proxy/edge"
 )
 
-// measured returns what a collector shows, by name and labels.
-func measured(t *testing.T, c prometheus.Collector) map[string]float64 {
+// gatherMetrics returns a collector's values by name and labels.
+func gatherMetrics(t *testing.T, c prometheus.Collector) map[string]float64 {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(c)
@@ -39,7 +39,7 @@ func measured(t *testing.T, c prometheus.Collector) map[string]float64 {
 func TestMetricsCountPullsAndViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		board := &edge.Board{}
-		_, up := atEdge(t)
+		_, up := startEdge(t)
 		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Kind: "flv", Board: board})
 		viewers := []*edge.Watcher{watch(t, e), watch(t, e), watch(t, e)}
 		up.last().send(0, 10, 0)
@@ -50,7 +50,7 @@ func TestMetricsCountPullsAndViewers(t *testing.T) {
 		for range 3 {
 			_, _ = e.Watch(t.Context(), other)
 		}
-		got := measured(t, board)
+		got := gatherMetrics(t, board)
 		for name, want := range map[string]float64{
 			"pulls flv": 1, "viewers flv": 2, "buffer_bytes flv": 100,
 			"requests_total flv hit": 2, "requests_total flv miss": 2, "requests_total flv refused": 2,
@@ -66,10 +66,10 @@ func TestMetricsCountPullsAndViewers(t *testing.T) {
 	})
 }
 
-// A peer that is about to end opens no session, by which a stream could be asked for anew.
+// A draining peer cannot open a new session, so it must keep the silent one.
 func TestPausedStreamKeepsItsViewersWhileThePeerDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up, board := atBoard(t)
+		e, up, board := startListedEdge(t)
 		w := watch(t, e)
 		up.last().send(0, 10, 0)
 		frames(t, w)

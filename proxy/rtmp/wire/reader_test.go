@@ -26,8 +26,8 @@ func stamps(messages []wire.Message) []uint32 {
 	return list
 }
 
-// A message that repeats the header of the one before has the extended
-// timestamp too: a delta after a delta, and after a timestamp a timestamp.
+// A message that starts with format 3 has an extended timestamp of the same kind as the header
+// before it: delta or absolute.
 func TestRepeatedHeaderHasItsOwnExtendedTimestamp(t *testing.T) {
 	var c mediatest.Chunks
 	m := mediatest.Message{CSID: 4, Type: wire.TypeVideo, StreamID: 1, Body: make([]byte, 300)}
@@ -48,9 +48,8 @@ func TestRepeatedHeaderHasItsOwnExtendedTimestamp(t *testing.T) {
 	}
 }
 
-// What a caller does to a message does not show in those that leave out what it
-// said.
-func TestMessageIsTheCallersToChange(t *testing.T) {
+// Changing a message must not affect later compressed headers.
+func TestCallerMayChangeAMessage(t *testing.T) {
 	var c mediatest.Chunks
 	m := mediatest.Message{CSID: 4, Type: wire.TypeVideo, StreamID: 1, Body: []byte("one")}
 	c.Send(0, 5, m)
@@ -72,7 +71,7 @@ func TestMessageIsTheCallersToChange(t *testing.T) {
 	}
 }
 
-func TestAbortDropsWhatCameOfAMessage(t *testing.T) {
+func TestAbortDropsPartialMessage(t *testing.T) {
 	var c mediatest.Chunks
 	m := mediatest.Message{CSID: 4, Type: wire.TypeVideo, StreamID: 1, Body: make([]byte, 300)}
 	c.Start(0, 5, m)
@@ -105,8 +104,7 @@ func TestLimitHoldsAsSoonAsALengthIsAnnounced(t *testing.T) {
 	}
 }
 
-// A peer may use every chunk stream that it is allowed, for large messages:
-// what is kept for the next of them is one buffer.
+// Large messages on all chunk streams must not leave a buffer each.
 func TestReaderKeepsOneBuffer(t *testing.T) {
 	const size = 200 << 10
 	var c mediatest.Chunks

@@ -17,12 +17,12 @@ var (
 	ErrInterleaved  = errors.New("message starts before the last one on its chunk stream is complete")
 )
 
-// The bounds of what one connection may claim.
+// Limits of one connection.
 const (
-	MaxMessage       = 1<<24 - 1 // bytes: what the length field can say
+	MaxMessage       = 1<<24 - 1 // bytes: the length field has 24 bits
 	maxChunkStreams  = 64        // peers use fewer than ten
 	maxPartial       = 20 << 20  // bytes in incomplete messages
-	keepBuffer       = 256 << 10 // bytes: most frames fit
+	maxSpare         = 256 << 10 // largest buffer that is reused; most frames fit
 	defaultChunkSize = 128       // bytes
 	extended         = 0xffffff
 )
@@ -30,38 +30,36 @@ const (
 // Reader reads messages from chunks. It is not safe for concurrent use.
 type Reader struct {
 	r       *bufio.Reader
-	chunks  chunks
+	chunks  chunkParser
 	limit   int     // bytes of a message
 	message Message // the last one returned
-	spare   []byte  // the buffer of one before that
+	spare   []byte  // a body buffer to reuse
 	partial int     // bytes in incomplete messages
 	total   uint64  // bytes read, for acknowledgements
 }
 
-// NewReader returns a reader with the protocol's first chunk size.
+// NewReader returns a reader with the protocol's initial chunk size.
 func NewReader(r *bufio.Reader) *Reader {
-	return &Reader{r: r, limit: MaxMessage, chunks: chunks{size: defaultChunkSize}}
+	return &Reader{r: r, limit: MaxMessage, chunks: chunkParser{size: defaultChunkSize}}
 }
 
-// SetLimit bounds the messages from now on, in bytes. A longer one is
-// ErrMessageSize as soon as it is announced.
+// SetLimit bounds the message size. A longer message fails at its header.
 func (r *Reader) SetLimit(n int) { r.limit = min(n, MaxMessage) }
 
-// SetChunkSize follows the peer's Set Chunk Size.
+// SetChunkSize applies a Set Chunk Size message.
 func (r *Reader) SetChunkSize(n uint32) error { return r.chunks.setSize(n) }
 
 // Abort drops the partial message of a chunk stream (RTMP 1.0 section 5.4.2).
 func (r *Reader) Abort(csid uint32) {
 	if cs := r.chunks.find(csid); cs != nil {
-		r.partial -= cs.have
-		cs.have, cs.message.Body = 0, nil
+		r.partial -= cs.received
+		cs.received, cs.message.Body = 0, nil
 	}
 }
 
-// Read returns the next complete message. It is the caller's to change, and
-// valid until the next call.
+// Read returns the next message. The caller may change it; it is valid until the next call.
 func (r *Reader) Read() (*Message, error) {
-	if n := cap(r.message.Body); n > cap(r.spare) && n <= keepBuffer {
+	if n := cap(r.message.Body); n > cap(r.spare) && n <= maxSpare {
 		r.spare = r.message.Body[:0]
 	}
 	r.message.Body = nil
@@ -73,22 +71,22 @@ func (r *Reader) Read() (*Message, error) {
 		if err := r.payload(cs); err != nil {
 			return nil, err
 		}
-		if cs.have == cs.length {
+		if cs.received == cs.length {
 			r.partial -= cs.length
-			r.message, cs.have, cs.message.Body = cs.message, 0, nil
+			r.message, cs.received, cs.message.Body = cs.message, 0, nil
 			return &r.message, nil
 		}
 	}
 }
 
-// header reads the header of the next chunk. It waits for no byte behind it.
+// header reads a chunk header without waiting for any later byte.
 func (r *Reader) header() (*chunkStream, error) {
 	for want := 1; ; {
 		b, err := r.r.Peek(max(want, min(r.r.Buffered(), maxHeader)))
-		if len(b) < want && (!errors.Is(err, io.EOF) || len(b) == 0 || r.chunks.last) {
-			return nil, within(err, len(b))
+		if len(b) < want && (!errors.Is(err, io.EOF) || len(b) == 0 || r.chunks.atEOF) {
+			return nil, unexpectedEOF(err, len(b))
 		}
-		r.chunks.last = len(b) < want
+		r.chunks.atEOF = len(b) < want
 		cs, n, err := r.chunks.header(b)
 		if err != nil {
 			return nil, err
@@ -102,16 +100,15 @@ func (r *Reader) header() (*chunkStream, error) {
 	}
 }
 
-// within tells an end in the midst of a chunk from one between two.
-func within(err error, read int) error {
+// unexpectedEOF marks an EOF inside a chunk as unexpected.
+func unexpectedEOF(err error, read int) error {
 	if errors.Is(err, io.EOF) && read > 0 {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// payload appends one chunk's share to the message. Memory grows with the bytes
-// that arrive, whatever the length claims.
+// payload reads a chunk's data. Memory grows with the bytes received, not the claimed length.
 func (r *Reader) payload(cs *chunkStream) error {
 	n := r.chunks.payload(cs)
 	if cs.length > r.limit || r.partial+n > maxPartial {
@@ -122,13 +119,13 @@ func (r *Reader) payload(cs *chunkStream) error {
 	}
 	for n > 0 {
 		step := min(n, 64<<10)
-		cs.message.Body = slices.Grow(cs.message.Body, step)[:cs.have+step]
-		if _, err := io.ReadFull(r.r, cs.message.Body[cs.have:]); err != nil {
-			return within(err, 1)
+		cs.message.Body = slices.Grow(cs.message.Body, step)[:cs.received+step]
+		if _, err := io.ReadFull(r.r, cs.message.Body[cs.received:]); err != nil {
+			return unexpectedEOF(err, 1)
 		}
 		r.total += uint64(step)
 		r.partial += step
-		cs.have += step
+		cs.received += step
 		n -= step
 	}
 	return nil

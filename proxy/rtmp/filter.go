@@ -8,12 +8,12 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-var errRestless = errors.New("too many starts of other streams")
+var errTooManyStarts = errors.New("too many starts of other streams")
 
-// maxOthers bounds the starts of other streams that one session refuses.
-const maxOthers = 16
+// maxOtherStarts bounds a session's attempts to start other streams.
+const maxOtherStarts = 16
 
-// fromClient looks at a message on its way to the origin.
+// fromClient filters a message on its way to the origin.
 func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
 	if wire.IsDisguised(m) {
 		return false, wire.ErrDisguised
@@ -25,13 +25,13 @@ func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
 	case wire.TypeUserControl:
 		translateEvent(m, x.streams.atOrigin)
 	case wire.TypeCommand, wire.TypeCommandAMF3:
-		pass, err = x.commandOfClient(m)
+		pass, err = x.clientCommand(m)
 	}
 	m.StreamID = x.streams.atOrigin(m.StreamID)
 	return pass, err
 }
 
-func (x *exchange) commandOfClient(m *wire.Message) (pass bool, err error) {
+func (x *exchange) clientCommand(m *wire.Message) (pass bool, err error) {
 	name := wire.CommandName(m)
 	if !isStart(name) && !isAnnouncement(name) && name != "play2" && name != "createStream" && name != "deleteStream" {
 		return true, nil
@@ -55,7 +55,7 @@ func (x *exchange) commandOfClient(m *wire.Message) (pass bool, err error) {
 	}
 }
 
-// deleteStream puts the origin's id of the stream into the command.
+// deleteStream translates the stream ID in the command.
 func (x *exchange) deleteStream(m *wire.Message, command wire.Command) {
 	id := uint32(command.Number(0))
 	if origin := x.streams.atOrigin(id); origin != id {
@@ -65,38 +65,36 @@ func (x *exchange) deleteStream(m *wire.Message, command wire.Command) {
 	x.streams.remove(id)
 }
 
-// refuseOther refuses the start of anything but the session's stream: nobody
-// has placed it or admitted the client to it.
+// refuseOther refuses a stream or direction that the client was not admitted to.
 func (x *exchange) refuseOther(command wire.Command) error {
-	if x.others++; x.others > maxOthers {
-		return errRestless
+	if x.otherStarts++; x.otherStarts > maxOtherStarts {
+		return errTooManyStarts
 	}
-	other := start{said: said{command: command}, publish: command.Name == "publish"}
+	other := start{rawCommand: rawCommand{command: command}, publish: command.Name == "publish"}
 	const reason = "a connection publishes or plays one stream: use another for this one"
 	return x.reply(refusalStatus(other, reason))
 }
 
-// fromOrigin looks at a message on its way to the client.
+// fromOrigin filters a message on its way to the client.
 func (x *exchange) fromOrigin(m *wire.Message) (pass bool, err error) {
 	pass = true
 	switch m.Type {
 	case wire.TypeAudio, wire.TypeVideo, wire.TypeAggregate, wire.TypeData, wire.TypeDataAMF3:
 		x.session.Count(0, int64(len(m.Body)))
-		x.heard = true
+		x.answered = true
 	case wire.TypeUserControl:
 		translateEvent(m, x.streams.atClient)
 	case wire.TypeCommand, wire.TypeCommandAMF3:
-		pass, err = x.commandOfOrigin(m)
+		pass, err = x.originCommand(m)
 	}
 	m.StreamID = x.streams.atClient(m.StreamID)
 	return pass, err
 }
 
-// commandOfOrigin looks at answers and statuses. One that cannot be read passes
-// too: the client may understand more.
-func (x *exchange) commandOfOrigin(m *wire.Message) (pass bool, err error) {
+// originCommand passes commands that it cannot parse: the client may understand them.
+func (x *exchange) originCommand(m *wire.Message) (pass bool, err error) {
 	name := wire.CommandName(m)
-	if !isAnswer(name) && name != "onStatus" {
+	if !isReply(name) && name != "onStatus" {
 		return true, nil
 	}
 	command, err := wire.ParseCommand(m)
@@ -104,12 +102,12 @@ func (x *exchange) commandOfOrigin(m *wire.Message) (pass bool, err error) {
 		return true, nil //nolint:nilerr // see above
 	}
 	if name == "onStatus" {
-		x.status(command.Info(0))
-		x.heard = true
+		x.recordStatus(command.Info(0))
+		x.answered = true
 		return true, nil
 	}
 	if x.up.unanswered.remove(command.Transaction) {
-		return false, nil // the client has its answer from this peer
+		return false, nil // this peer has already answered
 	}
 	if id, ok := streamOf(command); !ok {
 		x.streams.failed(command.Transaction)
@@ -117,19 +115,18 @@ func (x *exchange) commandOfOrigin(m *wire.Message) (pass bool, err error) {
 		command.Args[0] = float64(client)
 		m.Body = command.Message(m.CSID).Body
 	}
-	x.heard = true
+	x.answered = true
 	return true, nil
 }
 
-// status notes what the origin says of the stream.
-func (x *exchange) status(info wire.Object) {
+func (x *exchange) recordStatus(info wire.Object) {
 	code := info.Text("code")
 	switch {
-	case info.Text("level") == "error" && !x.heard:
+	case info.Text("level") == "error" && !x.answered:
 		x.refusal = strings.TrimSpace(fmt.Sprintf("%s %s", code, info.Text("description")))
 	case code == "NetStream.Play.UnpublishNotify" || code == "NetStream.Play.Stop" || code == "NetStream.Unpublish.Success":
-		x.over = true
+		x.streamEnded = true
 	case strings.HasSuffix(code, ".Start"):
-		x.over = false
+		x.streamEnded = false
 	}
 }

@@ -16,25 +16,21 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// Once the origin has answered publish or play, and both sides mean the same by their
-// chunks, an engine moves those as they are. What this peer is there for it sees all the
-// same: a [wire.Follower] each way shows it the commands.
+// In pass-through mode a relay copies the chunks unchanged (ADR 0017). A [wire.Follower] in each
+// direction still shows the commands to the filters.
 
-// firstMedia is how long the engine waits for the first bytes of a stream that is about to
-// begin. What comes ahead of it does not wait for its tick.
-const firstMedia = 50 * time.Millisecond
+// firstMediaTimeout bounds the wait for the first frame, which then skips the relay's tick.
+const firstMediaTimeout = 50 * time.Millisecond
 
-// errAside interrupts the engine: this peer has something to say to the client.
-var errAside = errors.New("something to say to the client")
+// errInject stops the relay so that a message can be sent to the client.
+var errInject = errors.New("message to inject")
 
-// chunks is what an exchange knows of those that an engine moves.
-type chunks struct {
+type passThrough struct {
 	up, down wire.Follower
-	unsaid   *wire.Message // with errAside
+	pending  *wire.Message // set with errInject
 }
 
-// align prepares each side for the chunks of the other. It reports false when one needs
-// them made anew.
+// align prepares each side for the other's chunks, and reports whether they can pass unchanged.
 func (x *exchange) align() bool {
 	client, origin := x.client.conn, x.up.conn
 	up, down := origin.Expect(client), client.Expect(origin)
@@ -44,42 +40,41 @@ func (x *exchange) align() bool {
 	return up && down && sameIDs && err == nil
 }
 
-// join hands both connections over. The exchange ends by itself from then on.
-func (x *exchange) join(ctx context.Context) {
+// startPassThrough hands both connections to the relay engine.
+func (x *exchange) startPassThrough(ctx context.Context) {
 	sender := x.up.conn
 	if x.start.publish {
 		sender = x.client.conn
 	}
-	sender.Await(firstMedia)
+	sender.Await(firstMediaTimeout)
 	client, origin := relay.Side{Conn: x.client.conn.Conn}, relay.Side{Conn: x.up.conn.Conn}
-	x.place = listen.SlotOf(client.Conn)
+	x.slot = listen.SlotOf(client.Conn)
 	x.chunks.up, client.Ahead = x.client.conn.Follow(x.fromClient)
 	x.chunks.up.Guard()
 	x.chunks.down, origin.Ahead = x.up.conn.Follow(x.fromOrigin)
 	x.reply = func(m *wire.Message) error {
-		x.chunks.unsaid = m
-		return errAside
+		x.chunks.pending = m
+		return errInject
 	}
-	x.forget()
-	x.move(ctx, client, origin)
+	x.dropSetupState()
+	x.startRelay(ctx, client, origin)
 }
 
-// forget drops what the first second needed, and hours do not.
-func (x *exchange) forget() {
+// dropSetupState frees the memory that only the command phase needs.
+func (x *exchange) dropSetupState() {
 	c, s := x.client, &x.start
 	c.conn, c.prelude, c.connect = nil, nil, wire.Command{}
-	s.said = said{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
+	s.rawCommand = rawCommand{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
 	s.target = identify.Target{Stream: s.target.Stream, Aliases: s.target.Aliases}
 	x.up = upstream{unanswered: slices.Clone(x.up.unanswered)}
 }
 
-// move has the engine move chunks until it has a reason to stop.
-func (x *exchange) move(ctx context.Context, client, origin relay.Side) {
+func (x *exchange) startRelay(ctx context.Context, client, origin relay.Side) {
 	config := x.client.config
 	client.Patience, origin.Patience = config.WriteTimeout, config.WriteTimeout
-	client.Parting = lastWords
+	client.HalfCloseTimeout = halfCloseTimeout
 	if x.start.publish {
-		client.Silence = config.IdleTimeout
+		client.ReadTimeout = config.IdleTimeout
 	}
 	client.Look = func(b []byte) (int, error) {
 		pass, err := x.chunks.up.Follow(b)
@@ -91,16 +86,15 @@ func (x *exchange) move(ctx context.Context, client, origin relay.Side) {
 		x.session.Count(0, x.chunks.down.Media())
 		return pass, err
 	}
-	moving := config.Engine.Join(client, origin, x.moved)
-	context.AfterFunc(ctx, func() { moving.Stop(context.Cause(ctx)) }) // End ends it, too
+	running := config.Engine.Join(client, origin, x.relayEnded)
+	context.AfterFunc(ctx, func() { running.Stop(context.Cause(ctx)) }) // Session.End cancels ctx
 }
 
-// moved goes on after the engine has stopped.
-func (x *exchange) moved(end relay.End) {
+func (x *exchange) relayEnded(end relay.End) {
 	ctx := x.session.Context()
-	err := cause(ctx, x.reason(end))
-	if errors.Is(err, errAside) {
-		if err = x.sayAside(ctx, end); err == nil {
+	err := cause(ctx, x.relayError(end))
+	if errors.Is(err, errInject) {
+		if err = x.inject(ctx, end); err == nil {
 			return
 		}
 	}
@@ -113,60 +107,58 @@ func (x *exchange) moved(end relay.End) {
 			}
 		}
 	}
-	x.part(err)
-	x.place.Release()
-	x.client.left()
+	x.finish(err)
+	x.slot.Release()
+	x.client.onClose()
 }
 
-// reason says why an exchange has ended whose chunks an engine moved.
-func (x *exchange) reason(end relay.End) error {
+func (x *exchange) relayError(end relay.End) error {
 	err := end.Err
 	if end.Taking {
 		err = writeError{err}
 	}
 	if (end.Side == relay.Client) != end.Taking {
-		return x.endOfClient(err)
+		return x.clientError(err)
 	}
-	return x.endOfOrigin(err)
+	return x.originError(err)
 }
 
-// sayAside says to the client what it has to know, and has the engine go on.
-func (x *exchange) sayAside(ctx context.Context, end relay.End) error {
-	origin, owed, err := end.Take(relay.Origin)
+// inject sends the pending message to the client and restarts the relay.
+func (x *exchange) inject(ctx context.Context, end relay.End) error {
+	origin, unsent, err := end.Take(relay.Origin)
 	if err != nil {
-		return fmt.Errorf("go on with origin: %w", err)
+		return fmt.Errorf("take origin connection: %w", err)
 	}
 	client, err := x.takeClient(end, origin)
 	if err != nil {
 		_ = origin.Close()
-		return x.endOfOrigin(writeError{err})
+		return x.originError(writeError{err})
 	}
-	x.chunks.unsaid.CSID = wire.CSIDAside
-	if err = client.Send(x.chunks.unsaid); err == nil {
-		_, err = origin.Write(owed)
+	x.chunks.pending.CSID = wire.CSIDInjected
+	if err = client.Send(x.chunks.pending); err == nil {
+		_, err = origin.Write(unsent)
 	}
 	if err = errors.Join(err, client.SetDeadline(time.Time{}), origin.SetDeadline(time.Time{})); err != nil {
 		_, _ = client.Close(), origin.Close()
-		return fmt.Errorf("go on after a refusal: %w", err)
+		return fmt.Errorf("resume after a refusal: %w", err)
 	}
-	x.move(ctx, relay.Side{Conn: client.Conn, Ahead: end.Held(relay.Client)},
+	x.startRelay(ctx, relay.Side{Conn: client.Conn, Ahead: end.Held(relay.Client)},
 		relay.Side{Conn: origin, Ahead: end.Held(relay.Origin)})
 	return nil
 }
 
-// takeClient takes the client's connection from the engine, for a message between two
-// chunks: the client gets the rest of the present one before.
+// takeClient takes the client's connection back and brings it to a chunk boundary.
 func (x *exchange) takeClient(end relay.End, origin net.Conn) (*wire.Conn, error) {
 	timeout := x.client.config.WriteTimeout
-	conn, owed, err := end.Take(relay.Client)
+	conn, unsent, err := end.Take(relay.Client)
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(conn.SetDeadline(time.Now().Add(timeout)), origin.SetDeadline(time.Now().Add(lastWords)))
+	err = errors.Join(conn.SetDeadline(time.Now().Add(timeout)), origin.SetDeadline(time.Now().Add(halfCloseTimeout)))
 	if err == nil {
-		_, err = conn.Write(owed)
+		_, err = conn.Write(unsent)
 	}
-	if err == nil && len(end.Held(relay.Origin)) == 0 { // else the rest is held back whole
+	if err == nil && len(end.Held(relay.Origin)) == 0 { // held bytes start at a boundary
 		err = x.finishChunk(conn, origin)
 	}
 	if err != nil {
@@ -176,7 +168,7 @@ func (x *exchange) takeClient(end relay.End, origin net.Conn) (*wire.Conn, error
 	return x.chunks.down.Conn(conn, timeout), nil
 }
 
-// finishChunk passes on what the present chunk of the origin still has.
+// finishChunk forwards the rest of the origin's current chunk.
 func (x *exchange) finishChunk(client io.Writer, origin io.Reader) error {
 	b := make([]byte, min(16<<10, x.chunks.down.Left()))
 	for len(b) > 0 {

@@ -9,22 +9,21 @@ import (
 	"srsx/proxy/rtmp/wire"
 )
 
-// watch has the edge serve a player. It returns when that goes on by itself, or when the
-// player has been told why not.
-func (c *client) watch(ctx context.Context, session proxy.Session, s start) {
+// serveFromEdge hands a player to the edge, or refuses it.
+func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s start) {
 	watcher, err := c.config.Edge.Watch(ctx, edge.Ask{Stream: s.target.Stream, Client: c.addr, Query: s.target.Query, Hops: c.hops()})
 	if err != nil {
 		c.fail(session, s, cause(ctx, err))
 		return
 	}
 	c.conn.UseLargeChunks()
-	if err = c.conn.Send(Beginning(s.command)...); err != nil {
+	if err = c.conn.Send(PlayResponse(s.command)...); err != nil {
 		watcher.Close()
 		session.End(nil) // the player has left
 		return
 	}
-	c.joined = true
-	play, left, conn := start{said: said{command: s.command}}, c.left, c.conn.Conn
+	c.handedOff = true
+	play, onClose, conn := start{rawCommand: rawCommand{command: s.command}}, c.onClose, c.conn.Conn
 	onRead := playerCommands(c.conn)
 	ended := func(reason error) {
 		if errors.Is(reason, errClientLeft) {
@@ -32,9 +31,9 @@ func (c *client) watch(ctx context.Context, session proxy.Session, s start) {
 		}
 		session.End(reason)
 		_ = conn.Close()
-		left()
+		onClose()
 	}
-	if _, err = onRead(nil); err != nil { // what came with play
+	if _, err = onRead(nil); err != nil { // bytes that arrived with play
 		watcher.Close()
 		ended(err)
 		return
@@ -54,7 +53,7 @@ func playerCommands(conn *wire.Conn) func(b []byte) (reply []byte, err error) {
 		case "deleteStream", "closeStream":
 			return true, errClientLeft
 		case "play", "publish":
-			return true, errRestless // a connection plays one stream
+			return true, errTooManyStarts // a connection plays one stream
 		default:
 			return true, nil
 		}

@@ -17,18 +17,18 @@ import (
 	"srsx/test/proxytest"
 )
 
-// started connects, creates a stream and publishes or plays on it.
-func (p *peer) started(t *testing.T, verb, name string) *wire.Conn {
+// startStream connects, creates a stream and publishes or plays on it.
+func (p *peer) startStream(t *testing.T, verb, name string) *wire.Conn {
 	t.Helper()
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("createStream", 2, 0), command(verb, 3, 1, name))
-	if code := hearStatus(t, c); code != "NetStream.Publish.Start" && code != "NetStream.Play.Reset" {
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command(verb, 3, 1, name))
+	if code := receiveStatus(t, c); code != "NetStream.Publish.Start" && code != "NetStream.Play.Reset" {
 		t.Fatalf("%s: %s", verb, code)
 	}
 	return c
 }
 
-// Encoders that go on after a break do not all connect anew.
+// Some encoders reuse their connection after a break.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 	t.Parallel()
 	for name, again := range map[string][]wire.Command{
@@ -42,9 +42,9 @@ func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := start(t, origintest.Script{}, nil)
-			c := p.started(t, "publish", "s")
-			say(t, c, again...)
-			for code := ""; code != "NetStream.Publish.Start"; code = hearStatus(t, c) {
+			c := p.startStream(t, "publish", "s")
+			send(t, c, again...)
+			for code := ""; code != "NetStream.Publish.Start"; code = receiveStatus(t, c) {
 				if code != "" && code != "NetStream.Unpublish.Success" {
 					t.Fatalf("status %s", code)
 				}
@@ -62,35 +62,34 @@ func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 func TestLateCommandsOfPlayersReachTheOrigin(t *testing.T) {
 	t.Parallel()
 	origin := record(t, nil)
-	p := before(t, nil, origin.origin())
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
-	hearStatus(t, c)
+	p := startPeer(t, nil, origin.origin())
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
+	receiveStatus(t, c)
 	late := []wire.Command{
 		command("pause", 0, 1, true, 1000.0), command("seek", 0, 1, 5000.0), command("receiveAudio", 0, 1, false),
 		command("receiveVideo", 0, 1, true), command("play", 0, 1, "s"), command("closeStream", 0, 1),
 	}
-	say(t, c, late...)
+	send(t, c, late...)
 	_ = c.Close()
-	heard := origin.Next(t)
-	heard = heard[len(heard)-len(late):]
+	received := origin.Next(t)
+	received = received[len(received)-len(late):]
 	for i, want := range late {
-		if got, err := heard[i].Command(); err != nil || got.Name != want.Name || heard[i].StreamID != 1 {
-			t.Errorf("the origin heard %q on stream %d, %v; want %s on 1", got.Name, heard[i].StreamID, err, want.Name)
+		if got, err := received[i].Command(); err != nil || got.Name != want.Name || received[i].StreamID != 1 {
+			t.Errorf("the origin received %q on stream %d, %v; want %s on 1", got.Name, received[i].StreamID, err, want.Name)
 		}
 	}
 }
 
-// The client's first streams are made before the origin is known: it may number
-// its own differently, as here, where the client publishes on its second.
+// The client publishes on its second stream, which is the origin's first.
 func TestMessageStreamsAreTranslated(t *testing.T) {
 	t.Parallel()
 	origin := record(t, nil)
 	registry := prometheus.NewRegistry()
-	p := before(t, func(c *rtmp.Config) { c.Metrics = rtmp.NewMetrics(registry) }, origin.origin())
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("createStream", 2, 0), command("createStream", 3, 0), command("publish", 4, 2, "s"))
-	if status := hear(t, c, "onStatus"); status.StreamID != 2 {
+	p := startPeer(t, func(c *rtmp.Config) { c.Metrics = rtmp.NewMetrics(registry) }, origin.origin())
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("createStream", 3, 0), command("publish", 4, 2, "s"))
+	if status := receive(t, c, "onStatus"); status.StreamID != 2 {
 		t.Errorf("status on stream %d; want the client's 2", status.StreamID)
 	}
 	requireCarried(t, registry, "messages")
@@ -99,9 +98,9 @@ func TestMessageStreamsAreTranslated(t *testing.T) {
 	if err := c.Send(frame, buffer); err != nil {
 		t.Fatal(err)
 	}
-	say(t, c, command("deleteStream", 5, 0, 2.0), command("createStream", 6, 0))
+	send(t, c, command("deleteStream", 5, 0, 2.0), command("createStream", 6, 0))
 	for {
-		answer := hear(t, c, "_result")
+		answer := receive(t, c, "_result")
 		if answer.Transaction != 6 {
 			continue
 		}
@@ -110,8 +109,8 @@ func TestMessageStreamsAreTranslated(t *testing.T) {
 		}
 		break
 	}
-	say(t, c, command("publish", 7, 3, "s"))
-	hearStatus(t, c)
+	send(t, c, command("publish", 7, 3, "s"))
+	receiveStatus(t, c)
 	_ = c.Close()
 
 	var got []mediatest.Message
@@ -137,22 +136,21 @@ func TestMessageStreamsAreTranslated(t *testing.T) {
 	}
 }
 
-// What this peer has answered itself is not answered a second time, also when
-// the origin's answer comes late; what it has not comes from the origin.
+// Either the peer or the origin answers a command, never both.
 func TestEachCommandIsAnsweredOnce(t *testing.T) {
 	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("releaseStream", 2, 0, "s"), command("FCPublish", 3, 0, "s"),
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("releaseStream", 2, 0, "s"), command("FCPublish", 3, 0, "s"),
 		command("_checkbw", 4, 0), command("createStream", 5, 0), command("getStreamLength", 6, 0, "s"),
 		command("publish", 7, 1, "s"))
 	answers := make(map[float64]int)
 	for range 6 {
-		answers[hear(t, c, "_result").Transaction]++
+		answers[receive(t, c, "_result").Transaction]++
 	}
-	hearStatus(t, c)
-	say(t, c, command("FCUnpublish", 8, 0, "s"))
-	answers[hear(t, c, "_result").Transaction]++
+	receiveStatus(t, c)
+	send(t, c, command("FCUnpublish", 8, 0, "s"))
+	answers[receive(t, c, "_result").Transaction]++
 	for transaction := range 8 {
 		if n := answers[float64(transaction+1)]; n != 1 && transaction+1 != 7 {
 			t.Errorf("transaction %d was answered %d times", transaction+1, n)
@@ -160,7 +158,7 @@ func TestEachCommandIsAnsweredOnce(t *testing.T) {
 	}
 }
 
-// An origin may take its time with an answer that the client has.
+// The origin's reply may arrive after the media has started.
 func TestLateAnswersAreDropped(t *testing.T) {
 	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
@@ -171,25 +169,24 @@ func TestLateAnswersAreDropped(t *testing.T) {
 		s.command(3, 0, "_result", 99.0, nil, amf0.Undefined{})
 		_, _ = conn.Write(s.Bytes())
 	})
-	p := before(t, nil, origin.origin())
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("releaseStream", 2, 0, "s"), command("FCPublish", 3, 0, "s"),
+	p := startPeer(t, nil, origin.origin())
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("releaseStream", 2, 0, "s"), command("FCPublish", 3, 0, "s"),
 		command("createStream", 4, 0), command("publish", 5, 1, "s"))
 	for _, want := range []float64{1, 2, 3, 4, 99} {
-		if got := hear(t, c, "_result").Transaction; got != want {
+		if got := receive(t, c, "_result").Transaction; got != want {
 			t.Errorf("answer to %v; want that to %v", got, want)
 		}
 	}
 }
 
-// A client that numbers no command has its stream all the same.
-func TestClientThatCountsNothingIsServed(t *testing.T) {
+func TestClientWithoutTransactionIDsIsServed(t *testing.T) {
 	t.Parallel()
 	p := start(t, origintest.Script{}, nil) // answers all of these
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("releaseStream", 0, 0, "s"), command("FCPublish", 0, 0, "s"),
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("releaseStream", 0, 0, "s"), command("FCPublish", 0, 0, "s"),
 		command("createStream", 0, 0), command("publish", 0, 1, "s"))
-	if code := hearStatus(t, c); code != "NetStream.Publish.Start" {
+	if code := receiveStatus(t, c); code != "NetStream.Publish.Start" {
 		t.Errorf("status = %s; want NetStream.Publish.Start", code)
 	}
 }
@@ -210,11 +207,11 @@ func TestOneConnectionServesOneStream(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := start(t, origintest.Script{}, nil)
-			c := p.started(t, test.verb, "s")
-			say(t, c, test.other)
-			code := hearStatus(t, c)
+			c := p.startStream(t, test.verb, "s")
+			send(t, c, test.other)
+			code := receiveStatus(t, c)
 			for code == "NetStream.Play.Start" { // of the first
-				code = hearStatus(t, c)
+				code = receiveStatus(t, c)
 			}
 			if code != test.want {
 				t.Errorf("status = %s; want %s", code, test.want)
@@ -234,15 +231,15 @@ func TestSecondPublisherSeesTheOriginsRefusal(t *testing.T) {
 	p := start(t, origintest.Script{}, nil)
 	p.publish(t, "s")
 	proxytest.Eventually(t, "first publisher", func() bool { return p.origin.Publishing("live/s") })
-	c := p.talk(t)
-	say(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, "s"))
-	if code := hearStatus(t, c); code != "NetStream.Publish.BadName" {
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, "s"))
+	if code := receiveStatus(t, c); code != "NetStream.Publish.BadName" {
 		t.Errorf("status = %s; want the origin's NetStream.Publish.BadName", code)
 	}
 	proxytest.Eventually(t, "only the first goes on", func() bool { return p.Sessions() == 1 })
 }
 
-// requireCarried waits until one session's media is counted, as carried in a way.
+// requireCarried waits until exactly one session is counted, with the label want.
 func requireCarried(t *testing.T, registry *prometheus.Registry, want string) {
 	t.Helper()
 	var got []string
@@ -254,7 +251,7 @@ func requireCarried(t *testing.T, registry *prometheus.Registry, want string) {
 		}
 		for _, family := range families {
 			for _, m := range family.GetMetric() {
-				if n := m.GetCounter().GetValue(); n > 0 { // a series is there before it counts
+				if n := m.GetCounter().GetValue(); n > 0 { // a series exists before its first increment
 					got = append(got, fmt.Sprintf("%s %v", m.GetLabel()[0].GetValue(), n))
 				}
 			}

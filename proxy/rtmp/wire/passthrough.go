@@ -4,31 +4,29 @@ import (
 	"slices"
 )
 
-// Once both sides of a relay agree on what chunks mean, it need not make them anew.
-// That takes the size of the chunks, and for each chunk stream the last header, since
-// the next may leave out what is the same.
+// Chunks can pass through a relay unchanged once both ends agree on the chunk size and on the last
+// header of each chunk stream, since later headers omit unchanged fields.
 
-// heading is what the last header on a chunk stream has said.
-type heading struct {
+// headerState is the state that a compressed header refers to.
+type headerState struct {
 	streamID, timestamp uint32
 	length              int
 	kind                uint8
 }
 
-// headingOf leaves out the time of what is about the connection: it means nothing.
-func headingOf(m *Message, length int) heading {
-	h := heading{streamID: m.StreamID, timestamp: m.Timestamp, length: length, kind: m.Type}
+// headerStateOf ignores the timestamp of control messages, which has no meaning.
+func headerStateOf(m *Message, length int) headerState {
+	h := headerState{streamID: m.StreamID, timestamp: m.Timestamp, length: length, kind: m.Type}
 	if m.isControl() {
 		h.timestamp = 0
 	}
 	return h
 }
 
-// maxControl is the longest message about a connection, in bytes.
+// maxControl is the size of the longest control message.
 const maxControl = 10
 
-// noteControl keeps the last message that was about the connection itself.
-func (c *Conn) noteControl(m *Message) {
+func (c *Conn) saveControl(m *Message) {
 	if m.isControl() && len(m.Body) <= maxControl {
 		c.lastControl = *m
 		c.lastControl.Body = slices.Clone(m.Body)
@@ -46,8 +44,7 @@ func (c *Conn) MatchChunkSize(from *Conn) {
 	c.resizeChunks(from.reader.chunks.size)
 }
 
-// UseLargeChunks raises the chunk size to one that holds most frames. It is for connections
-// on which this side makes the chunks of the media.
+// UseLargeChunks switches to [LargeChunkSize], for media that this side chunks itself.
 func (c *Conn) UseLargeChunks() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -81,7 +78,7 @@ func (c *Conn) Expect(from *Conn) bool {
 	}
 	for _, cs := range from.reader.chunks.streams {
 		sameDelta := cs.message.isControl() || cs.delta == cs.message.Timestamp
-		if cs.have > 0 || cs.extended || !sameDelta || !c.wroteLast(&cs.message, cs.length) {
+		if cs.received > 0 || cs.extended || !sameDelta || !c.wroteLast(&cs.message, cs.length) {
 			return false
 		}
 	}
@@ -91,15 +88,15 @@ func (c *Conn) Expect(from *Conn) bool {
 // wroteLast reports whether m's header is the last one written on its chunk stream.
 func (c *Conn) wroteLast(m *Message, length int) bool {
 	last, ok := c.written[m.CSID]
-	return ok && last == headingOf(m, length)
+	return ok && last == headerStateOf(m, length)
 }
 
-// Follow ends the reading and writing of messages. It returns what follows them from
-// here on, and the bytes that were read ahead.
-func (c *Conn) Follow(look func(m *Message) (pass bool, err error)) (f Follower, ahead []byte) {
+// Follow switches to pass-through and returns the bytes already buffered. After it, c can no longer
+// read or write messages.
+func (c *Conn) Follow(filter func(m *Message) (pass bool, err error)) (f Follower, ahead []byte) {
 	defer c.releaseBuffers()
-	const media = 2 // chunk streams that are still to come: pictures and sound
-	f = Follower{chunks: c.reader.chunks, look: look}
+	const media = 2 // chunk streams still to come: audio and video
+	f = Follower{chunks: c.reader.chunks, filter: filter}
 	f.chunks.streams = append(make([]chunkStream, 0, len(f.chunks.streams)+media), f.chunks.streams...)
 	ahead, _ = c.reader.r.Peek(c.reader.r.Buffered())
 	return f, slices.Clone(ahead)

@@ -30,13 +30,13 @@ func (c *client) isAdmitted(s start, command wire.Command) bool {
 // restrictPrelude keeps the commands before publish or play from naming another stream. A
 // publisher's announcements get the name of its publish, since SRS waits for all of them.
 func (c *client) restrictPrelude(s start) {
-	c.prelude = slices.DeleteFunc(c.prelude, func(before said) bool {
+	c.prelude = slices.DeleteFunc(c.prelude, func(before rawCommand) bool {
 		return before.command.Name == "play2" || !s.publish && isAnnouncement(before.command.Name)
 	})
 	for i, before := range c.prelude {
 		if command := before.command; isAnnouncement(command.Name) && command.Text(0) != s.command.Text(0) && !c.isAdmitted(s, command) {
 			command.Args = []any{s.command.Text(0)}
-			c.prelude[i] = said{command, command.Message(before.message.CSID)}
+			c.prelude[i] = rawCommand{command, command.Message(before.message.CSID)}
 		}
 	}
 }

@@ -1,0 +1,140 @@
+package edge
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// Message types of RTMP and FLV.
+const (
+	audioType = 8
+	videoType = 9
+	dataType  = 18
+)
+
+// kind is a message's role for a viewer that joins or skips ahead.
+type kind uint8
+
+const (
+	frame    kind = iota
+	keyFrame      // a viewer may start here
+	header        // metadata or codec configuration, which later frames need
+)
+
+// track identifies an ordered sequence of frames. A header replaces the track's previous one.
+type track struct {
+	typ  uint8 // message type
+	id   uint8 // multitrack ID; the first is 0
+	part uint8 // packet type, where a track has several headers
+}
+
+func (t track) isVideo() bool { return t.typ == videoType }
+
+// classify reads a message's tag header (FLV 10.1 annex E.4; enhanced RTMP v2).
+func classify(m Message) (kind, track) {
+	switch m.Type {
+	case audioType:
+		return classifyAudio(m.Data)
+	case videoType:
+		return classifyVideo(m.Data)
+	case tsKeyFrame:
+		return keyFrame, track{typ: videoType}
+	case tsVideo:
+		return frame, track{typ: videoType}
+	}
+	if m.Type == tsTables || m.Type == dataType && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData")) {
+		return header, track{typ: m.Type}
+	}
+	return frame, track{typ: m.Type}
+}
+
+// Packet types of enhanced RTMP, for both audio and video.
+const (
+	sequenceStart = 0
+	codedFrames   = 1
+	sequenceEnd   = 2
+	extraHeader   = 4 // video colour info or audio channel layout
+	modEx         = 7 // extensions precede the real packet type
+)
+
+func classifyAudio(b []byte) (kind, track) {
+	const aac, enhanced, multitrack = 10, 9, 5
+	tr := track{typ: audioType}
+	if len(b) < 2 {
+		return frame, tr
+	}
+	switch b[0] >> 4 {
+	case aac:
+		if b[1] == 0 {
+			return header, tr
+		}
+	case enhanced:
+		var packet uint8
+		if packet, tr.id = parseEnhanced(b, multitrack); packet == sequenceStart || packet == extraHeader {
+			tr.part = packet
+			return header, tr
+		}
+	}
+	return frame, tr
+}
+
+func classifyVideo(b []byte) (kind, track) {
+	const (
+		avc, hevc, av1 = 7, 12, 13 // the last two are unofficial but common
+		key, command   = 1, 5      // frame types; a command marks the start or end of a seek
+		enhanced       = 0x80      // a fourCC follows
+		framesX        = 3         // codedFrames without a composition time
+		multitrack     = 6
+	)
+	tr := track{typ: videoType}
+	if len(b) < 2 {
+		return frame, tr
+	}
+	frameType, codec, packet := b[0]>>4&7, b[0]&0x0f, b[1]
+	isKey := frameType == key
+	switch {
+	case b[0]&enhanced != 0:
+		packet, tr.id = parseEnhanced(b, multitrack)
+		if packet == extraHeader {
+			tr.part = packet
+			return header, tr
+		}
+		isKey = isKey && (packet == codedFrames || packet == framesX)
+	case codec == avc, codec == hevc, codec == av1:
+		isKey = isKey && packet == codedFrames // not the end of the sequence
+	default:
+		packet = codedFrames // older codecs have no packet type
+	}
+	switch {
+	case packet == sequenceStart && frameType != command:
+		return header, tr
+	case isKey && tr.id == 0: // key frames of other tracks follow this one
+		return keyFrame, tr
+	default:
+		return frame, tr
+	}
+}
+
+// parseEnhanced returns the packet type and first track ID of an enhanced RTMP message. Malformed
+// input counts as sequenceEnd, which has no effect.
+func parseEnhanced(b []byte, multitrack uint8) (packet, id uint8) {
+	packet, b = b[0]&0x0f, b[1:]
+	for packet == modEx && len(b) > 0 {
+		size, from := int(b[0])+1, 1
+		if size == 256 && len(b) > 2 {
+			size, from = int(binary.BigEndian.Uint16(b[1:]))+1, 3
+		}
+		if len(b) <= from+size {
+			return sequenceEnd, 0
+		}
+		packet, b = b[from+size]&0x0f, b[from+size+1:]
+	}
+	if packet != multitrack {
+		return packet, 0
+	}
+	const atID = 1 + 4 // after the packet type and the fourCC
+	if len(b) <= atID {
+		return sequenceEnd, 0
+	}
+	return b[0] & 0x0f, b[atID]
+}
