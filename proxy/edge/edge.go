@@ -165,7 +165,7 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Ask, p
 	}
 }
 
-// publish publishes a message unless it is a duplicate.
+// publish retimes and delivers a message unless it is a duplicate.
 func (f *hubStream) publish(received Message) {
 	before := f.timeline.latest
 	m, ok := f.timeline.retime(received)

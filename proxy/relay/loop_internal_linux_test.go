@@ -19,7 +19,7 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 	}
 	defer ln.Close()
 	pair := func() (mine, theirs net.Conn) {
-		mine, err := net.Dial("tcp", ln.Addr().String())
+		mine, err = net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}

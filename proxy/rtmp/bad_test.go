@@ -108,7 +108,7 @@ func badClients() map[string]struct {
 		"publish of nothing":           {afterHandshake(connectFirst, commandOf(amf("publish", 2.0, nil))), "not a stream name"},
 		"play of nothing":              {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, ""))), "not a stream name"},
 		"play of a control byte":       {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, "a\nb"))), "control byte"},
-		"play of a path":               {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, "../../etc/passwd"))), "dots"},
+		"play of a path":               {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, "../../etc/passwd"))), ". or .. segment"},
 		"play of a long name":          {afterHandshake(connectFirst, commandOf(amf("play", 2.0, nil, strings.Repeat("x", 9000)))), "longer than"},
 	}
 }
