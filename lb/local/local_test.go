@@ -44,7 +44,7 @@ func acquire(t *testing.T, b lb.Balancer, w lb.Want) lb.Lease {
 	return l
 }
 
-func requireHolds(t *testing.T, b lb.Balancer, l lb.Lease, holders int, publishing bool) {
+func requireHolds(t *testing.T, b lb.Balancer, l lb.Lease, holders int, publishing bool) { //nolint:revive // an expected value
 	t.Helper()
 	p, _, _ := b.Lookup(l.Placement.Stream)
 	if p.Generation != l.Placement.Generation || len(p.Holders) != holders || p.Publishing != publishing {

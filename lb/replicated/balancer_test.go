@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -383,6 +384,22 @@ func TestHeartbeatsAreNotInTheLog(t *testing.T) {
 		})
 		if more := all[0].log.len() - before; more != 0 {
 			t.Errorf("%d heartbeats that say nothing new made %d entries; want none", beats*len(all), more)
+		}
+	})
+}
+
+// JSON cannot encode infinity, and reports also renew the peer's lease.
+func TestInfiniteLoadDoesNotBlockReports(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		l := acquire(t, all[1], want("s"))
+		before := all[0].log.len()
+		if err := all[1].Register(t.Context(), lb.Registration{Origin: l.Origin, Load: &lb.Load{CPUPercent: math.Inf(1)}}); err != nil {
+			t.Fatal(err)
+		}
+		after(10 * time.Second)
+		if commands := all[0].log.since(before); len(commands) > 0 {
+			t.Errorf("the log got %d commands, first %T; want none", len(commands), commands[0])
 		}
 	})
 }

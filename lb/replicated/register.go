@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -26,6 +27,9 @@ func (b *Balancer) Register(ctx context.Context, r lb.Registration) error {
 	node, err := b.runningNode()
 	if err != nil {
 		return err
+	}
+	if r.Load != nil && math.IsInf(r.Load.CPUPercent, 0) {
+		r.Load = nil // JSON cannot encode it, so every report would fail
 	}
 	known, ok := b.snapshot.Load().Origin(r.Origin.ID)
 	if ok && sameRegistration(known, r.Origin) && known.State != lb.Down && b.standalone == nil {
