@@ -10,18 +10,16 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// cookiePeriod is how long a cookie is valid at least; at most it is twice as
-// long. Callers come back with theirs after a round trip.
+// A cookie is valid for one to two periods. A caller needs it for only one round trip.
 const cookiePeriod = 30 * time.Second
 
-// caller is a socket of a client: what a handshake is about.
+// caller identifies a client's SRT socket.
 type caller struct {
 	addr netip.AddrPort
 	id   uint32
 }
 
-// cookies proves that callers receive what is sent to their address, without
-// keeping anything of them.
+// cookies are SYN cookies: they verify a caller's address without storing any state.
 type cookies struct{ key [32]byte }
 
 func newCookies() cookies {
@@ -30,71 +28,64 @@ func newCookies() cookies {
 	return c
 }
 
-// period numbers the stretches of time in which cookies are made.
 func period(at time.Time) int64 { return at.UnixNano() / int64(cookiePeriod) }
 
-// of returns the cookie of a caller. It is the beginning of a hash over a key
-// and fields of fixed sizes.
-func (c *cookies) of(who caller, period int64) uint32 {
+// compute hashes the key with the caller. Fixed-size fields rule out length extension.
+func (c *cookies) compute(client caller, period int64) uint32 {
 	var text [32 + 16 + 2 + 4 + 8]byte
 	copy(text[:], c.key[:])
-	addr := who.addr.Addr().As16()
+	addr := client.addr.Addr().As16()
 	copy(text[32:], addr[:])
-	binary.BigEndian.PutUint16(text[48:], who.addr.Port())
-	binary.BigEndian.PutUint32(text[50:], who.id)
+	binary.BigEndian.PutUint16(text[48:], client.addr.Port())
+	binary.BigEndian.PutUint32(text[50:], client.id)
 	binary.BigEndian.PutUint64(text[54:], uint64(period)) //nolint:gosec // any number will do
 	sum := sha256.Sum256(text[:])
 	return binary.BigEndian.Uint32(sum[:])
 }
 
-// valid reports whether a cookie was made for the caller in this period or the
-// last.
-func (c *cookies) valid(cookie uint32, who caller, at time.Time) bool {
+func (c *cookies) valid(cookie uint32, client caller, at time.Time) bool {
 	now := period(at)
-	return cookie == c.of(who, now) || cookie == c.of(who, now-1)
+	return cookie == c.compute(client, now) || cookie == c.compute(client, now-1)
 }
 
-// refusal is how a caller was answered: rejected for a reason, or not at all
-// any more since its connection has ended.
-type refusal struct {
+// outcome is how a flow finished. The zero value is a connection that has ended.
+type outcome struct {
 	rejected bool
 	reason   wire.Reason
 }
 
-// maxAnswered bounds the memory of callers for each period. One that is not
-// remembered can only start anew what it could start anyway.
-const maxAnswered = 1 << 16
+// maxOutcomes bounds the cache per period. A caller that is left out can merely connect again.
+const maxOutcomes = 1 << 16
 
-// answered remembers callers that were refused and whose connections have
-// ended, as long as their cookies are valid: a copy of their conclusion that
-// comes late, or is played again, starts nothing.
-type answered struct {
-	period       int64
-	now, earlier map[caller]refusal
+// outcomeCache remembers finished callers while their cookies are valid, so that a late or replayed
+// conclusion opens no flow.
+type outcomeCache struct {
+	period            int64
+	current, previous map[caller]outcome
 }
 
-// turn forgets what is older than the last period.
-func (a *answered) turn(at time.Time) {
+// rotate drops entries from before the previous period.
+func (a *outcomeCache) rotate(at time.Time) {
 	switch now := period(at); {
-	case now == a.period && a.now != nil:
+	case now == a.period && a.current != nil:
 	case now == a.period+1:
-		a.earlier, a.now, a.period = a.now, make(map[caller]refusal), now
+		a.previous, a.current, a.period = a.current, make(map[caller]outcome), now
 	default:
-		a.earlier, a.now, a.period = nil, make(map[caller]refusal), now
+		a.previous, a.current, a.period = nil, make(map[caller]outcome), now
 	}
 }
 
-func (a *answered) put(who caller, how refusal, at time.Time) {
-	a.turn(at)
-	if len(a.now) < maxAnswered {
-		a.now[who] = how
+func (a *outcomeCache) put(client caller, result outcome, at time.Time) {
+	a.rotate(at)
+	if len(a.current) < maxOutcomes {
+		a.current[client] = result
 	}
 }
 
-func (a *answered) get(who caller, at time.Time) (how refusal, known bool) {
-	a.turn(at)
-	if how, known = a.now[who]; !known {
-		how, known = a.earlier[who]
+func (a *outcomeCache) get(client caller, at time.Time) (result outcome, known bool) {
+	a.rotate(at)
+	if result, known = a.current[client]; !known {
+		result, known = a.previous[client]
 	}
-	return how, known
+	return result, known
 }

@@ -29,7 +29,7 @@ func TestStrangersLeaveNothingBehind(t *testing.T) {
 		stranger := &testCaller{udp: udp{t, conn}, id: 1000 * n}
 		for range ids { // 100k of them
 			stranger.id++
-			stranger.send(stranger.hello(wire.Induction, 0).Inducing().Append(nil))
+			stranger.send(stranger.hello(wire.Induction, 0).InductionRequest().Append(nil))
 			stranger.send(stranger.conclusion(rand.Uint32(), "live/cam"))
 		}
 		stranger.send(data(c.peer, 1, 'x'))

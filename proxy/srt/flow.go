@@ -14,7 +14,6 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// Why a flow ended, beside what the session knows.
 var (
 	errOriginEnded  = errors.New("origin ended the connection")
 	errOriginGone   = errors.New("origin's port is closed")
@@ -22,77 +21,73 @@ var (
 	errOriginSilent = errors.New("origin is silent")
 )
 
-// ends is a set of the two ends of a flow.
-type ends uint8
+// sides selects which ends of a flow get a shutdown packet.
+type sides uint8
 
 const (
-	toClient ends = 1 << iota
+	toClient sides = 1 << iota
 	toOrigin
 )
 
-// flow is one connection between a client and an origin, of which each knows
-// only us. While it is half-open the goroutine of open owns it; once up, the
-// readers of the port and of the upstream carry its packets and whoever finds
-// its end ends it.
+// flow is a relayed connection. While it is half-open, the goroutine running open owns it. Once it
+// is up, the socket readers relay its packets, and any goroutine may end it.
 type flow struct {
 	server  *Server
-	who     caller // the client's socket
+	caller  caller
 	client  datagram.Way
 	request proxy.Request
-	hops    string        // the mark with which it came
-	exempt  bool          // from the limit per client
-	session proxy.Session // set before the origin is asked
+	hops    string        // the caller's hop mark
+	exempt  bool          // from the per-client limit
+	session proxy.Session // set before dialling
 
 	hello      wire.Handshake // the client's conclusion
-	conclusion []byte         // the same, whole
+	conclusion []byte         // the same, as a packet
 	arrived    time.Time
 
-	// mu guards what follows. Once the flow is up only the reader of the
-	// upstream's answers to late copies of the conclusion needs it.
+	// mu guards the next three fields. Relaying does not take it.
 	mu      sync.Mutex
-	attempt *attempt  // nil: no origin is asked
-	reply   []byte    // the origin's answer as the client got it
-	replied time.Time // when
+	attempt *attempt // nil unless dialling
+	reply   []byte   // the origin's conclusion, as sent to the client
+	replied time.Time
 
-	up       atomic.Bool // what follows is set, and stays
-	at       *upstream
+	up       atomic.Bool // once true, upstream and originID never change
+	upstream *upstream
 	originID uint32
 	sameID   *flow // guarded by the table
 
-	over                     atomic.Bool
-	quietClient, quietOrigin atomic.Int32 // looks of expire since the last packet
+	closed                 atomic.Bool
+	clientIdle, originIdle atomic.Int32 // ticks of expire since the last packet
 }
 
-// fromClient relays a packet to the origin. The flow is up.
+// fromClient relays a packet to the origin. The flow must be up.
 func (f *flow) fromClient(p []byte, out *datagram.Sender) {
-	if f.quietClient.Load() != 0 {
-		f.quietClient.Store(0)
+	if f.clientIdle.Load() != 0 {
+		f.clientIdle.Store(0)
 	}
 	if !wire.IsControl(p) {
 		f.session.Count(int64(len(p)-wire.HeaderSize), 0)
 	}
-	out.Queue(f.at.socket, p, datagram.Way{})
+	out.Queue(f.upstream.socket, p, datagram.Way{})
 	if wire.IsA(p, wire.ControlShutdown) {
-		out.Flush() // the socket may be closed now
+		out.Flush() // end may close the socket
 		f.end(nil, 0)
 	}
 }
 
-// fromOrigin relays a packet to the client, or takes it for an answer while the
-// flow is half-open.
+// fromOrigin relays a packet to the client, or continues the handshake of a half-open flow.
 func (f *flow) fromOrigin(u *upstream, p []byte, out *datagram.Sender) {
 	if !f.up.Load() {
-		f.answered(u, p)
+		f.handleReply(u, p)
 		return
 	}
-	if f.quietOrigin.Load() != 0 {
-		f.quietOrigin.Store(0)
+	if f.originIdle.Load() != 0 {
+		f.originIdle.Store(0)
 	}
 	switch {
 	case !wire.IsControl(p):
 		f.session.Count(0, int64(len(p)-wire.HeaderSize))
 	case wire.IsA(p, wire.ControlHandshake):
-		return // a copy of its answer: the client has that, with our cookie
+		return // a duplicate: the client already has the reply, with our cookie
 	}
 	out.Queue(f.server.port, p, f.client)
 	if wire.IsA(p, wire.ControlShutdown) {
@@ -100,36 +95,35 @@ func (f *flow) fromOrigin(u *upstream, p []byte, out *datagram.Sender) {
 	}
 }
 
-// end ends a flow that is up, and tells those ends that do not know. Only the
-// first call counts.
-func (f *flow) end(err error, tell ends) {
-	if !f.over.CompareAndSwap(false, true) {
+// end ends an established flow. Only the first call counts.
+func (f *flow) end(err error, notify sides) {
+	if !f.closed.CompareAndSwap(false, true) {
 		return
 	}
-	defer f.server.running.Done() // the port stays open until both ends know
-	// First, so that no packet follows the shutdown.
-	f.server.table.remove(f, refusal{}, time.Now())
-	if tell&toClient != 0 {
-		f.server.send(wire.AppendShutdown(nil, f.who.id), f.client)
+	defer f.server.running.Done() // keep the port open until both sides are notified
+	// Remove first, so that no packet follows the shutdown.
+	f.server.table.remove(f, outcome{}, time.Now())
+	if notify&toClient != 0 {
+		f.server.send(wire.AppendShutdown(nil, f.caller.id), f.client)
 	}
-	if tell&toOrigin != 0 {
-		f.at.send(wire.AppendShutdown(nil, f.originID))
+	if notify&toOrigin != 0 {
+		f.upstream.send(wire.AppendShutdown(nil, f.originID))
 	}
 	f.session.End(err)
-	f.server.origins.give(f.at, f)
+	f.server.origins.release(f.upstream, f)
 }
 
-// gone says that the origin's port is closed.
-func (f *flow) gone(u *upstream, err error) {
+// originClosed handles an ICMP port unreachable.
+func (f *flow) originClosed(u *upstream, err error) {
 	if f.up.Load() {
 		f.end(errOriginGone, toClient)
 		return
 	}
-	f.tell(u, answer{err: fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)})
+	f.deliver(u, stepResult{err: fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)})
 }
 
-// answerAgain answers a copy of the conclusion as the first was.
-func (f *flow) answerAgain(h wire.Handshake, now time.Time) {
+// resendReply answers a retransmitted conclusion.
+func (f *flow) resendReply(h wire.Handshake, now time.Time) {
 	f.mu.Lock()
 	reply, replied := slices.Clone(f.reply), f.replied
 	f.mu.Unlock()
@@ -140,10 +134,10 @@ func (f *flow) answerAgain(h wire.Handshake, now time.Time) {
 	f.server.send(reply, f.client)
 }
 
-// open finds the origin and does the handshake there, or refuses the caller.
+// open connects the flow to its origin, or rejects the caller.
 func (f *flow) open(ctx context.Context) {
 	s := f.server
-	defer s.table.settle(f)
+	defer s.table.endHandshake(f)
 	session, err := s.config.Opener.Open(ctx, f.request)
 	if err != nil {
 		s.refusals.Log(f.request.Client, err)
@@ -151,19 +145,18 @@ func (f *flow) open(ctx context.Context) {
 		return
 	}
 	f.session = session
-	s.running.Add(1)                                  // until the flow's end
-	if err = f.reach(session.Context()); err != nil { //nolint:contextcheck // the session's context comes from ctx
+	s.running.Add(1)                                    // until the flow ends
+	if err = f.connect(session.Context()); err != nil { //nolint:contextcheck // the session's context comes from ctx
 		s.running.Done()
-		session.End(err) // first: a caller may come again as soon as it knows
+		session.End(err) // first, because a rejected caller may retry at once
 		f.refuse(err)
 		return
 	}
-	context.AfterFunc(session.Context(), func() { f.end(context.Cause(session.Context()), toClient|toOrigin) }) //nolint:contextcheck // it is over
+	context.AfterFunc(session.Context(), func() { f.end(context.Cause(session.Context()), toClient|toOrigin) }) //nolint:contextcheck // the context has ended
 }
 
-// refuse tells the caller why there is no flow.
 func (f *flow) refuse(err error) {
 	reason := reasonOf(err)
-	f.server.table.remove(f, refusal{rejected: true, reason: reason}, time.Now())
+	f.server.table.remove(f, outcome{rejected: true, reason: reason}, time.Now())
 	f.server.reject(f.hello, f.client, reason)
 }

@@ -9,8 +9,8 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// handshake deals with a packet for the listener, from an address that may be
-// anybody's: no answer is longer than what is answered.
+// handshake handles a packet for the listener. Its source may be spoofed, so no reply is longer
+// than the request.
 func (s *Server) handshake(ctx context.Context, p []byte, from datagram.Way) {
 	h, err := wire.ParseHandshake(p)
 	if err != nil || h.SocketID == 0 {
@@ -19,36 +19,35 @@ func (s *Server) handshake(ctx context.Context, p []byte, from datagram.Way) {
 	}
 	switch h.Kind {
 	case wire.Induction:
-		who := caller{from.Remote, h.SocketID}
-		answer := h.Induced(s.cookies.of(who, period(time.Now())))
-		answer.Told = wire.Told(from.Remote.Addr())
+		client := caller{from.Remote, h.SocketID}
+		answer := h.InductionResponse(s.cookies.compute(client, period(time.Now())))
+		answer.PeerIP = wire.EncodeIP(from.Remote.Addr())
 		s.answer = answer.Append(s.answer[:0])
 		s.send(s.answer, from)
 	case wire.Conclusion:
 		s.conclude(ctx, p, h, from)
 	case wire.Wave, wire.Agreement, wire.Done:
-		s.reject(h, from, wire.Unimplemented) // rendezvous: nobody listens in it
+		s.reject(h, from, wire.Unimplemented) // rendezvous mode
 	default:
 		s.metrics.drop(dropMalformed)
 	}
 }
 
-// conclude deals with a conclusion, whose stream id tells what the caller
-// wants. Whoever has a cookie receives what is sent to his address.
+// conclude handles the second step of the handshake, which carries the stream ID.
 func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from datagram.Way) {
-	now, who := time.Now(), caller{from.Remote, h.SocketID}
-	if !s.cookies.valid(h.Cookie, who, now) {
-		if !s.port.Unknown(p, from) { // nor had the process before us given it
+	now, client := time.Now(), caller{from.Remote, h.SocketID}
+	if !s.cookies.valid(h.Cookie, client, now) {
+		if !s.port.Unknown(p, from) { // the other process of a hot restart may have issued it
 			s.metrics.drop(dropCookie)
 		}
 		return
 	}
-	if f, how, known := s.table.of(who, now); known {
+	if f, result, known := s.table.lookup(client, now); known {
 		switch {
 		case f != nil:
-			f.answerAgain(h, now)
-		case how.rejected:
-			s.reject(h, from, how.reason)
+			f.resendReply(h, now)
+		case result.rejected:
+			s.reject(h, from, result.reason)
 		}
 		return
 	}
@@ -58,17 +57,16 @@ func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from 
 		s.reject(h, from, reasonOf(err))
 		return
 	}
-	if !s.table.begin(f) {
+	if !s.table.beginHandshake(f) {
 		s.reject(h, from, wire.Backlog)
 		return
 	}
 	s.running.Go(func() { f.open(ctx) })
 }
 
-// newFlow returns the flow that a conclusion asks for.
 func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.Time) (*flow, error) {
 	if h.Old() {
-		return nil, errOld
+		return nil, errOldVersion
 	}
 	text, err := wire.StreamIDOf(p)
 	if err != nil {
@@ -81,21 +79,20 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.
 	if err = proxy.CheckHops(hops, s.config.NodeID); err != nil {
 		return nil, err
 	}
-	request.Client, request.Connected, request.MaxWait = from.Remote, at, s.config.Patience
-	// What is encrypted only the two ends of it can read: it passes as at any proxy.
-	request.Shared = s.inner != nil && !request.Publish && !h.Encrypted()
+	request.Client, request.Connected, request.MaxWait = from.Remote, at, s.config.HandshakeTimeout
+	// Encryption is end to end, so an edge cannot share an encrypted stream.
+	request.Shared = s.local != nil && !request.Publish && !h.Encrypted()
 	return &flow{
-		server: s, who: caller{from.Remote, h.SocketID}, client: from,
+		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
 		hello: h, conclusion: append([]byte(nil), p...), arrived: at, hops: hops,
 		exempt:  s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
 		request: request,
 	}, nil
 }
 
-// reject answers a handshake with a reason.
 func (s *Server) reject(h wire.Handshake, to datagram.Way, reason wire.Reason) {
 	s.metrics.rejected(reason)
-	answer := h.Rejected(reason)
-	answer.Told = wire.Told(to.Remote.Addr())
+	answer := h.Rejection(reason)
+	answer.PeerIP = wire.EncodeIP(to.Remote.Addr())
 	s.send(answer.Append(nil), to)
 }

@@ -7,12 +7,11 @@ import (
 	"srsx/proxy"
 )
 
-// hopKey is the hop mark of a stream that an edge fetches, as a key of its stream id. There a
-// comma ends a value, so a plus sign stands between two peers.
+// hopKey carries the hop mark in a stream ID. Peers are joined by "+", since a comma ends a value.
 const hopKey = "srsxhop"
 
-// markOf takes the hop mark out of a stream id's parameters: it is nothing that a viewer said.
-func markOf(query string) (mark, rest string) {
+// cutHopMark separates the hop mark from the viewer's own parameters.
+func cutHopMark(query string) (mark, rest string) {
 	parts := strings.Split(query, "&")
 	at := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, hopKey+"=") })
 	if at < 0 {
@@ -22,7 +21,6 @@ func markOf(query string) (mark, rest string) {
 	return mark, strings.Join(slices.Delete(parts, at, at+1), "&")
 }
 
-// keyOf is the key by which a peer that fetches a stream says so, behind those before it.
-func keyOf(mark, self string) string {
+func hopParameter(mark, self string) string {
 	return hopKey + "=" + strings.ReplaceAll(proxy.AppendHop(mark, self), ",", "+")
 }

@@ -11,13 +11,13 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// identifyCaller reads a stream id into a request, and returns its hop mark.
+// identifyCaller turns a stream ID into a request and its hop mark.
 func identifyCaller(vhosts identify.VHosts, text string) (r proxy.Request, hops string, err error) {
 	id, err := wire.ParseStreamID(text)
 	if err != nil {
 		return r, "", err
 	}
-	hops, query := markOf(id.Query)
+	hops, query := cutHopMark(id.Query)
 	target, err := vhosts.IdentifyNames(id.Host, "", id.Path, query)
 	if err != nil {
 		return r, "", fmt.Errorf("stream id: %w", err)
@@ -47,8 +47,8 @@ func readAsSRS(text string) wire.StreamID {
 	return id
 }
 
-// playsOnly reports whether each reading of a stream id plays the stream. A viewer's name or
-// parameters may have keys of a stream id in them.
+// playsOnly reports whether both we and SRS read text as playing the stream. A viewer could
+// otherwise inject stream ID keys through its stream name or parameters.
 func playsOnly(text string, stream lb.Stream) bool {
 	vhosts, err := identify.NewVHosts(stream.VHost)
 	if err != nil {

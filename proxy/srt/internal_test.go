@@ -21,26 +21,26 @@ func callerAt(n uint32) caller {
 
 func TestCookieProvesOneSocketForAWhile(t *testing.T) {
 	c, now := newCookies(), time.Unix(1_800_000_000, 0)
-	who := callerAt(1)
-	cookie := c.of(who, period(now))
+	client := callerAt(1)
+	cookie := c.compute(client, period(now))
 	for _, later := range []time.Duration{0, cookiePeriod / 2, cookiePeriod} {
-		if !c.valid(cookie, who, now.Add(later)) {
+		if !c.valid(cookie, client, now.Add(later)) {
 			t.Errorf("not valid after %v", later)
 		}
 	}
-	if c.valid(cookie, who, now.Add(2*cookiePeriod)) || c.valid(cookie, who, now.Add(-cookiePeriod)) {
+	if c.valid(cookie, client, now.Add(2*cookiePeriod)) || c.valid(cookie, client, now.Add(-cookiePeriod)) {
 		t.Error("valid in another time")
 	}
 	for name, other := range map[string]caller{
 		"address": callerAt(2),
-		"port":    {netip.AddrPortFrom(who.addr.Addr(), 5001), who.id},
-		"socket":  {who.addr, 8},
+		"port":    {netip.AddrPortFrom(client.addr.Addr(), 5001), client.id},
+		"socket":  {client.addr, 8},
 	} {
 		if c.valid(cookie, other, now) {
 			t.Errorf("valid for another %s", name)
 		}
 	}
-	if other := newCookies(); other.valid(cookie, who, now) {
+	if other := newCookies(); other.valid(cookie, client, now) {
 		t.Error("valid at another peer")
 	}
 }
@@ -49,15 +49,15 @@ func TestCookieProvesOneSocketForAWhile(t *testing.T) {
 func TestAnswersAreRememberedAsLongAsCookiesHold(t *testing.T) {
 	c, now := newCookies(), time.Unix(1_800_000_000, 0).Truncate(cookiePeriod)
 	for _, from := range []time.Duration{0, cookiePeriod / 2, cookiePeriod - 1} {
-		var a answered
-		who, induced := callerAt(1), now.Add(from)
-		cookie := c.of(who, period(induced))
-		a.put(who, refusal{rejected: true, reason: wire.Down}, induced)
+		var a outcomeCache
+		client, induced := callerAt(1), now.Add(from)
+		cookie := c.compute(client, period(induced))
+		a.put(client, outcome{rejected: true, reason: wire.Down}, induced)
 		for later := time.Duration(0); later < 3*cookiePeriod; later += time.Second {
 			at := induced.Add(later)
-			how, known := a.get(who, at)
-			if c.valid(cookie, who, at) && (!known || how.reason != wire.Down) {
-				t.Errorf("%v after it was answered: %+v, %v; want it known as its cookie is valid", later, how, known)
+			result, known := a.get(client, at)
+			if c.valid(cookie, client, at) && (!known || result.reason != wire.Down) {
+				t.Errorf("%v after it was answered: %+v, %v; want it known as its cookie is valid", later, result, known)
 			}
 			if later > 2*cookiePeriod && known {
 				t.Errorf("%v after it was answered it is still known", later)
@@ -67,16 +67,16 @@ func TestAnswersAreRememberedAsLongAsCookiesHold(t *testing.T) {
 }
 
 func TestMemoryOfAnswersIsBounded(t *testing.T) {
-	var a answered
+	var a outcomeCache
 	now := time.Unix(1_800_000_000, 0)
-	for n := range uint32(3 * maxAnswered) {
-		a.put(callerAt(n), refusal{}, now)
+	for n := range uint32(3 * maxOutcomes) {
+		a.put(callerAt(n), outcome{}, now)
 	}
-	if len(a.now) != maxAnswered {
-		t.Errorf("%d are remembered; want %d", len(a.now), maxAnswered)
+	if len(a.current) != maxOutcomes {
+		t.Errorf("%d are remembered; want %d", len(a.current), maxOutcomes)
 	}
-	if a.turn(now.Add(10 * cookiePeriod)); len(a.now)+len(a.earlier) != 0 {
-		t.Errorf("%d are remembered later; want none", len(a.now)+len(a.earlier))
+	if a.rotate(now.Add(10 * cookiePeriod)); len(a.current)+len(a.previous) != 0 {
+		t.Errorf("%d are remembered later; want none", len(a.current)+len(a.previous))
 	}
 }
 
@@ -84,12 +84,12 @@ func TestTableChainsFlowsOfOneID(t *testing.T) {
 	table := newTable(100, 100, prometheus.NewGauge(prometheus.GaugeOpts{}))
 	flows := make([]*flow, 4)
 	for n := range flows {
-		flows[n] = &flow{who: callerAt(uint32(n)), originID: 99}
-		if !table.begin(flows[n]) || !table.join(flows[n]) {
+		flows[n] = &flow{caller: callerAt(uint32(n)), originID: 99}
+		if !table.beginHandshake(flows[n]) || !table.join(flows[n]) {
 			t.Fatalf("flow %d was not taken", n)
 		}
 	}
-	if table.join(&flow{who: callerAt(2), originID: 99}) {
+	if table.join(&flow{caller: callerAt(2), originID: 99}) {
 		t.Error("two flows of one address have one id")
 	}
 	for _, n := range []int{1, 3, 0, 2} { // middle, first, last, only
@@ -98,11 +98,11 @@ func TestTableChainsFlowsOfOneID(t *testing.T) {
 				t.Errorf("find of flow %d = %p, %v; want %p", m, got, known, f)
 			}
 		}
-		table.remove(flows[n], refusal{}, time.Now())
-		table.settle(flows[n])
+		table.remove(flows[n], outcome{}, time.Now())
+		table.endHandshake(flows[n])
 		flows[n] = nil
 	}
-	if _, known := table.find(99, callerAt(0).addr); known || len(table.byID)+len(table.byCaller)+len(table.openedBy)+table.opening != 0 {
+	if _, known := table.find(99, callerAt(0).addr); known || len(table.byID)+len(table.byCaller)+len(table.halfOpenBy)+table.halfOpen != 0 {
 		t.Errorf("left in the table: %+v", table)
 	}
 }
@@ -125,10 +125,10 @@ func FuzzPort(f *testing.F) {
 	from := datagram.Way{Remote: identify.AddrPortOf(heard.LocalAddr())}
 	s := NewServer(port, Config{})
 	hello := wire.Handshake{Version: 5, Extension: 5, FirstPacket: 1, MTU: 1500, Window: 8192, Kind: wire.Conclusion, SocketID: 7}
-	valid := s.cookies.of(caller{from.Remote, 7}, period(time.Now()))
+	valid := s.cookies.compute(caller{from.Remote, 7}, period(time.Now()))
 	hello.Cookie = 1
 	for _, p := range [][]byte{
-		hello.Inducing().Append(nil), hello.Append(nil), hello.Rejected(wire.Down).Append(nil), hello.Induced(3).Append(nil),
+		hello.InductionRequest().Append(nil), hello.Append(nil), hello.Rejection(wire.Down).Append(nil), hello.InductionResponse(3).Append(nil),
 		wire.AppendShutdown(nil, 0), wire.AppendShutdown(nil, 99), make([]byte, 16),
 		{0x80},
 		{},

@@ -6,25 +6,24 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// dropped says why a packet went no further.
-type dropped int
+type dropReason int
 
 const (
-	dropSize      dropped = iota // no packet of SRT, or longer than maxDatagram
-	dropMalformed                // a handshake that is none
-	dropCookie                   // a conclusion without a valid cookie
-	dropForeign                  // for a flow of another address
-	dropUnknown                  // for no flow
-	numDropped
+	dropSize      dropReason = iota // shorter than a header, or longer than maxDatagram
+	dropMalformed                   // invalid handshake
+	dropCookie                      // conclusion without a valid cookie
+	dropForeign                     // known socket ID from the wrong address
+	dropUnknown                     // unknown socket ID
+	numDropReasons
 )
 
-func (d dropped) String() string {
-	return [numDropped]string{"size", "malformed", "cookie", "foreign_address", "unknown_id"}[d]
+func (d dropReason) String() string {
+	return [numDropReasons]string{"size", "malformed", "cookie", "foreign_address", "unknown_id"}[d]
 }
 
-// Metrics are what the figures of sessions do not tell.
+// Metrics are the SRT-specific metrics.
 type Metrics struct {
-	dropped  [numDropped]prometheus.Counter
+	dropped  [numDropReasons]prometheus.Counter
 	rejects  *prometheus.CounterVec // reason
 	halfOpen prometheus.Gauge
 }
@@ -46,15 +45,14 @@ func NewMetrics(registerer prometheus.Registerer) *Metrics {
 			Name: "srsx_srt_half_open", Help: "SRT handshakes that wait for an origin.",
 		}),
 	}
-	for reason := range numDropped {
+	for reason := range numDropReasons {
 		m.dropped[reason] = drops.WithLabelValues(reason.String())
 	}
 	registerer.MustRegister(drops, m.rejects, m.halfOpen)
 	return m
 }
 
-func (m *Metrics) drop(reason dropped) { m.dropped[reason].Inc() }
+func (m *Metrics) drop(reason dropReason) { m.dropped[reason].Inc() }
 
-// rejected counts by the words of the reasons, which are few: origins may
-// invent numbers.
+// rejected labels by name to bound cardinality: origins may send any number.
 func (m *Metrics) rejected(reason wire.Reason) { m.rejects.WithLabelValues(reason.Name()).Inc() }

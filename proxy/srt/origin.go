@@ -17,49 +17,47 @@ import (
 )
 
 const (
-	// resend is how often an unanswered handshake is sent, as libsrt does.
-	resend = 250 * time.Millisecond
-	// maxCollisions is how often an origin may choose an id that the client's
-	// address has already.
+	// resendInterval is libsrt's handshake retransmission interval.
+	resendInterval = 250 * time.Millisecond
+	// maxCollisions bounds the retries after errCollision.
 	maxCollisions = 3
 )
 
 var (
-	errOld       = errors.New("caller speaks only version 4 of the handshake, which has no stream id")
-	errSilent    = errors.New("origin does not answer the handshake")
-	errGarbage   = errors.New("origin's answer is no handshake of version 5")
-	errCollision = errors.New("origin chose a socket id that the client's address has already")
+	errOldVersion = errors.New("caller speaks only version 4 of the handshake, which has no stream id")
+	errSilent     = errors.New("origin does not answer the handshake")
+	errBadReply   = errors.New("origin's answer is not a version 5 handshake")
+	errCollision  = errors.New("origin chose a socket id already in use for the client's address")
 )
 
-// rejectedError is the origin's own refusal.
+// rejectedError is a rejection by the origin.
 type rejectedError struct{ reason wire.Reason }
 
 func (r rejectedError) Error() string { return "origin rejected the handshake: " + r.reason.String() }
 
 // attempt is one handshake with one address of an origin.
 type attempt struct {
-	at      *upstream
-	answers chan answer
+	upstream *upstream
+	results  chan stepResult
 }
 
-// answer is what came of a step.
-type answer struct {
-	cookie uint32 // of an answered induction
+// stepResult is the outcome of one handshake step.
+type stepResult struct {
+	cookie uint32 // from the induction response
 	up     bool
 	err    error
 }
 
-// reach does the handshake with the session's origin, and with others as long
-// as they cannot be reached and the caller waits.
-func (f *flow) reach(ctx context.Context) error {
-	ctx, cancel := context.WithDeadline(ctx, f.arrived.Add(f.server.config.Patience))
+// connect dials the session's origin and fails over to others until the handshake timeout.
+func (f *flow) connect(ctx context.Context) error {
+	ctx, cancel := context.WithDeadline(ctx, f.arrived.Add(f.server.config.HandshakeTimeout))
 	defer cancel()
 	for collisions := 0; ; {
 		var err error
 		if f.request.Shared {
-			err = f.askAt(ctx, f.server.inner.addr)
+			err = f.dialAddr(ctx, f.server.local.addr)
 		} else {
-			err = f.ask(ctx, f.session.Origin())
+			err = f.dialOrigin(ctx, f.session.Origin())
 		}
 		switch {
 		case errors.Is(err, errCollision) && collisions < maxCollisions:
@@ -74,17 +72,17 @@ func (f *flow) reach(ctx context.Context) error {
 	}
 }
 
-// ask tries an origin's addresses in turn. An error that matches
-// [proxy.ErrUnreachable] means that none answered.
-func (f *flow) ask(ctx context.Context, origin lb.Origin) error {
+// dialOrigin tries each of an origin's addresses. It returns [proxy.ErrUnreachable] if none
+// answers.
+func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin) error {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
 		return fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
-	dialled := proxy.Step(f.session.Context(), "dial") //nolint:contextcheck // it is there that the trace is
+	dialled := proxy.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
 	for _, addr := range addrs {
-		if err = f.askAt(ctx, addr); err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
+		if err = f.dialAddr(ctx, addr); err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -94,7 +92,7 @@ func (f *flow) ask(ctx context.Context, origin lb.Origin) error {
 	return nil
 }
 
-// resolve returns the addresses of the first endpoint over UDP.
+// resolve returns the addresses of the first UDP endpoint.
 func resolve(ctx context.Context, endpoints []string) ([]netip.AddrPort, error) {
 	i := slices.IndexFunc(endpoints, func(e string) bool { return !strings.HasPrefix(e, "tcp://") })
 	if i < 0 {
@@ -121,95 +119,90 @@ func resolve(ctx context.Context, endpoints []string) ([]netip.AddrPort, error) 
 	return addrs, nil
 }
 
-// askAt does the handshake with one address. When it returns nil the flow is
-// up.
-func (f *flow) askAt(ctx context.Context, addr netip.AddrPort) error {
-	u, err := f.server.origins.take(addr, f)
+// dialAddr handshakes with one address. On success the flow is up.
+func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort) error {
+	u, err := f.server.origins.acquire(addr, f)
 	if err != nil {
 		return fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
-	a := &attempt{at: u, answers: make(chan answer, 4)}
+	a := &attempt{upstream: u, results: make(chan stepResult, 4)}
 	f.mu.Lock()
 	f.attempt = a
 	f.mu.Unlock()
-	err = f.shake(ctx, a)
+	err = f.handshake(ctx, a)
 	f.mu.Lock()
 	f.attempt = nil
 	up := f.up.Load()
 	f.mu.Unlock()
 	if up {
-		return nil // it may have come up while its time ran out
+		return nil // even if the timeout fired at the same moment
 	}
-	f.server.origins.give(u, f)
+	f.server.origins.release(u, f)
 	return err
 }
 
-// shake sends what the caller would send, and again, until an answer ends it.
-func (f *flow) shake(ctx context.Context, a *attempt) error {
-	induction := f.hello.Inducing()
-	induction.Told = wire.Told(a.at.addr.Addr())
-	say := induction.Append(nil)
-	a.at.send(say)
-	again := time.NewTicker(resend)
-	defer again.Stop()
-	silence := time.NewTimer(f.server.config.OriginTimeout)
-	defer silence.Stop()
-	for said := time.Now(); ; {
+// handshake replays the caller's handshake, with retransmissions.
+func (f *flow) handshake(ctx context.Context, a *attempt) error {
+	induction := f.hello.InductionRequest()
+	induction.PeerIP = wire.EncodeIP(a.upstream.addr.Addr())
+	request := induction.Append(nil)
+	a.upstream.send(request)
+	resend := time.NewTicker(resendInterval)
+	defer resend.Stop()
+	timeout := time.NewTimer(f.server.config.OriginTimeout)
+	defer timeout.Stop()
+	for sent := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				return fmt.Errorf("%w: %w", proxy.ErrUnreachable, errSilent)
 			}
 			return context.Cause(ctx)
-		case <-silence.C:
-			if len(a.answers) > 0 {
-				continue // it was not the origin that took its time
+		case <-timeout.C:
+			if len(a.results) > 0 {
+				continue // the origin answered in time; we were slow
 			}
 			return fmt.Errorf("%w: %w", proxy.ErrUnreachable, errSilent)
-		case now := <-again.C:
-			wire.Delay(say, now.Sub(said))
-			said = now
-			a.at.send(say)
-		case got := <-a.answers:
+		case now := <-resend.C:
+			wire.Delay(request, now.Sub(sent))
+			sent = now
+			a.upstream.send(request)
+		case got := <-a.results:
 			if got.up || got.err != nil {
 				return got.err
 			}
-			// It lives. What it does now, such as asking others who this is, may
-			// take as long as the caller waits.
-			silence.Stop()
-			say, said = f.concluding(a, got.cookie), time.Now()
-			a.at.send(say)
+			// The origin is alive. It may call hooks now, so only the caller's timeout applies.
+			timeout.Stop()
+			request, sent = f.originConclusion(a, got.cookie), time.Now()
+			a.upstream.send(request)
 		}
 	}
 }
 
-// concluding returns the caller's conclusion for an origin, with the time that
-// it was held here.
-func (f *flow) concluding(a *attempt, cookie uint32) []byte {
+// originConclusion adapts the caller's conclusion for the origin.
+func (f *flow) originConclusion(a *attempt, cookie uint32) []byte {
 	p := slices.Clone(f.conclusion)
 	wire.SetCookie(p, cookie)
-	wire.SetTold(p, a.at.addr.Addr())
+	wire.SetPeerIP(p, a.upstream.addr.Addr())
 	wire.Delay(p, time.Since(f.arrived))
 	return p
 }
 
-// tell hands an answer to the attempt that it is for.
-func (f *flow) tell(u *upstream, what answer) {
+// deliver passes a result to the current attempt, if that uses u.
+func (f *flow) deliver(u *upstream, result stepResult) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.attempt == nil || f.attempt.at != u {
+	if f.attempt == nil || f.attempt.upstream != u {
 		return
 	}
 	select {
-	case f.attempt.answers <- what:
-	default: // copies of answers; the handshake is sent again
+	case f.attempt.results <- result:
+	default: // duplicates filled the queue; the handshake is retransmitted
 	}
 }
 
-// answered deals with a packet of an origin that is being asked. It runs in the
-// reader of the upstream, so that media which follows an accepting answer at
-// once is relayed and not lost.
-func (f *flow) answered(u *upstream, p []byte) {
+// handleReply runs in the upstream's reader, so that media right behind the reply is not lost.
+func (f *flow) handleReply(u *upstream, p []byte) {
 	h, err := wire.ParseHandshake(p)
 	if err != nil {
 		f.server.metrics.drop(dropMalformed)
@@ -218,27 +211,27 @@ func (f *flow) answered(u *upstream, p []byte) {
 	reason, rejected := h.Kind.Rejects()
 	switch {
 	case rejected:
-		f.tell(u, answer{err: rejectedError{reason}})
-	case h.Induces():
-		f.tell(u, answer{cookie: h.Cookie})
+		f.deliver(u, stepResult{err: rejectedError{reason}})
+	case h.IsInductionResponse():
+		f.deliver(u, stepResult{cookie: h.Cookie})
 	case h.Kind == wire.Conclusion && !h.Old() && h.SocketID != 0:
 		f.establish(u, p, h)
 	default:
-		f.tell(u, answer{err: errGarbage})
+		f.deliver(u, stepResult{err: errBadReply})
 	}
 }
 
-// establish relays the origin's consent, and everything from then on.
+// establish forwards the origin's conclusion and marks the flow up.
 func (f *flow) establish(u *upstream, p []byte, h wire.Handshake) {
 	f.mu.Lock()
-	wanted := f.attempt != nil && f.attempt.at == u && !f.up.Load()
+	wanted := f.attempt != nil && f.attempt.upstream == u && !f.up.Load()
 	err := error(nil)
 	if wanted {
-		f.at, f.originID = u, h.SocketID
+		f.upstream, f.originID = u, h.SocketID
 		if f.server.table.join(f) {
 			f.reply, f.replied = slices.Clone(p), time.Now()
 			wire.SetCookie(f.reply, f.hello.Cookie)
-			wire.SetTold(f.reply, f.who.addr.Addr())
+			wire.SetPeerIP(f.reply, f.caller.addr.Addr())
 			f.up.Store(true)
 			f.server.send(f.reply, f.client)
 		} else {
@@ -250,12 +243,11 @@ func (f *flow) establish(u *upstream, p []byte, h wire.Handshake) {
 		u.send(wire.AppendShutdown(nil, h.SocketID))
 	}
 	if wanted {
-		f.tell(u, answer{up: err == nil, err: err})
+		f.deliver(u, stepResult{up: err == nil, err: err})
 	}
 }
 
-// Probe returns nil when something answers a handshake at an endpoint, as an
-// origin that can be had does.
+// Probe returns nil if the endpoint answers an SRT induction.
 func Probe(ctx context.Context, endpoint string) error {
 	addrs, err := resolve(ctx, []string{endpoint})
 	if err != nil {
@@ -277,7 +269,7 @@ func probe(ctx context.Context, addr netip.AddrPort) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	const anyID, mtu, window = 1, 1500, 8192
-	induction := wire.Handshake{SocketID: anyID, MTU: mtu, Window: window}.Inducing()
+	induction := wire.Handshake{SocketID: anyID, MTU: mtu, Window: window}.InductionRequest()
 	if _, err = conn.Write(induction.Append(nil)); err != nil {
 		return err
 	}

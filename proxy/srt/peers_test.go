@@ -33,7 +33,7 @@ const soon = 5 * time.Second
 
 // usual is for tests of origins that are silent: it is how long the peer waits for them.
 func usual() srt.Config {
-	return srt.Config{Patience: 2500 * time.Millisecond, OriginTimeout: time.Second}
+	return srt.Config{HandshakeTimeout: 2500 * time.Millisecond, OriginTimeout: time.Second}
 }
 
 // stand is a server of SRT in front of origins.
@@ -67,8 +67,8 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	if config.OriginTimeout == 0 {
 		config.OriginTimeout = proxytest.Timeout
 	}
-	if config.Patience == 0 {
-		config.Patience = proxytest.Timeout
+	if config.HandshakeTimeout == 0 {
+		config.HandshakeTimeout = proxytest.Timeout
 	}
 	config.Opener, config.Log, config.Metrics = s.Router, s.Logger, srt.NewMetrics(s.registry)
 	server := srt.NewServer(port, config)
@@ -175,7 +175,7 @@ func (c *testCaller) send(p []byte) {
 func (c *testCaller) hello(kind wire.Kind, cookie uint32) wire.Handshake {
 	return wire.Handshake{
 		Timestamp: 500, Version: 5, Extension: 5, FirstPacket: c.first, MTU: 1500, Window: 8192,
-		Kind: kind, SocketID: c.id, Cookie: cookie, Told: wire.Told(netip.MustParseAddr("192.0.2.1")),
+		Kind: kind, SocketID: c.id, Cookie: cookie, PeerIP: wire.EncodeIP(netip.MustParseAddr("192.0.2.1")),
 	}
 }
 
@@ -200,9 +200,9 @@ func (c *testCaller) await() (wire.Handshake, []byte) {
 // induce returns the cookie.
 func (c *testCaller) induce() uint32 {
 	c.tb.Helper()
-	c.send(c.hello(wire.Induction, 0).Inducing().Append(nil))
+	c.send(c.hello(wire.Induction, 0).InductionRequest().Append(nil))
 	h, _ := c.await()
-	if !h.Induces() {
+	if !h.IsInductionResponse() {
 		c.tb.Fatalf("answer to the induction = %+v; want one of version 5 with the magic number", h)
 	}
 	return h.Cookie
@@ -444,11 +444,11 @@ func (o *testOrigin) answer(h wire.Handshake, a arrival) {
 		}
 		o.send(answer, a.from)
 	case h.Kind == wire.Induction:
-		o.send(h.Induced(originCookie).Append(nil), a.from)
+		o.send(h.InductionResponse(originCookie).Append(nil), a.from)
 	case h.Kind == wire.Conclusion:
-		who := asker{a.from, h.SocketID}
-		if o.given[who] == 0 { // else it is said again, as the answer took its time
-			o.given[who] = cmp.Or(s.id, firstOriginID+1+uint32(len(o.given)))
+		client := asker{a.from, h.SocketID}
+		if o.given[client] == 0 { // else it is said again, as the answer took its time
+			o.given[client] = cmp.Or(s.id, firstOriginID+1+uint32(len(o.given)))
 			o.asked <- a
 		}
 		o.conclude(s, h, a)

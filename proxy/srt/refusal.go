@@ -17,7 +17,7 @@ func reasonOf(err error) wire.Reason {
 		err    error
 		reason wire.Reason
 	}{
-		{errOld, wire.OldVersion},
+		{errOldVersion, wire.OldVersion},
 		{wire.ErrHandshake, wire.Rogue},
 		{wire.ErrMode, wire.BadMode},
 		{wire.ErrStreamID, wire.BadRequest},

@@ -155,7 +155,7 @@ func TestConclusionWithoutProofIsNotAnswered(t *testing.T) {
 
 func TestHalfOpenHandshakesAreLimitedPerAddressAndInAll(t *testing.T) {
 	o := startOrigin(t, script{hangs: true})
-	s := serve(t, "", routing.Config{}, srt.Config{HalfOpen: 5, HalfOpenPerClient: 3, Patience: soon}, o)
+	s := serve(t, "", routing.Config{}, srt.Config{HalfOpen: 5, HalfOpenPerClient: 3, HandshakeTimeout: soon}, o)
 	second := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port())
 	waiting := 0.0
 	open := func(from string, taken, refused uint32) {
@@ -192,7 +192,7 @@ func TestHalfOpenHandshakesAreLimitedPerAddressAndInAll(t *testing.T) {
 func (c *testCaller) answers() (all [][]byte) {
 	c.tb.Helper()
 	last := c.other(0x7fffffff)
-	last.send(last.hello(wire.Induction, 0).Inducing().Append(nil))
+	last.send(last.hello(wire.Induction, 0).InductionRequest().Append(nil))
 	for {
 		p, _ := c.next(proxytest.Timeout)
 		if p == nil {

@@ -60,10 +60,10 @@ func TestHandshakePassesButForCookieAddressAndTime(t *testing.T) {
 
 	heard := o.conclusion().p
 	h, err := wire.ParseHandshake(heard)
-	if err != nil || h.Cookie != originCookie || h.Told != wire.Told(o.addr().Addr()) || h.SocketID != 7 {
+	if err != nil || h.Cookie != originCookie || h.PeerIP != wire.EncodeIP(o.addr().Addr()) || h.SocketID != 7 {
 		t.Errorf("conclusion = %+v, %v; want the origin's cookie and address, the caller's id", h, err)
 	}
-	if h, _ := wire.ParseHandshake(answer); h.Cookie != cookie || h.Told != wire.Told(c.addr().Addr()) || h.SocketID != firstOriginID+1 {
+	if h, _ := wire.ParseHandshake(answer); h.Cookie != cookie || h.PeerIP != wire.EncodeIP(c.addr().Addr()) || h.SocketID != firstOriginID+1 {
 		t.Errorf("answer = %+v; want the peer's cookie, the client's address, the origin's id", h)
 	}
 	// The origin answers with the extensions that it got.
@@ -237,8 +237,8 @@ func TestIPv6OnBothSides(t *testing.T) {
 	o := startOriginAt(t, "::1", script{})
 	s := serve(t, "[::1]:0", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
-	if h, _ := wire.ParseHandshake(o.conclusion().p); h.Told != wire.Told(netip.IPv6Loopback()) {
-		t.Errorf("the origin was told the address %x", h.Told)
+	if h, _ := wire.ParseHandshake(o.conclusion().p); h.PeerIP != wire.EncodeIP(netip.IPv6Loopback()) {
+		t.Errorf("the origin was told the address %x", h.PeerIP)
 	}
 	requirePasses(t, c, o)
 }

@@ -1,8 +1,6 @@
-// Package srt serves SRT callers: it answers their handshake until the stream
-// id tells which stream they mean, does the handshake with the origin of that
-// stream in their name, and relays packets from then on. Socket ids, ciphertext
-// and all that the two negotiate pass as they are: AES-GCM authenticates the
-// header of a packet, so none can be rewritten.
+// Package srt proxies SRT. It answers a caller's handshake until it has the stream ID, repeats the
+// handshake at the stream's origin, and then relays packets unchanged. Socket IDs cannot be
+// rewritten, because AES-GCM authenticates the packet header.
 package srt
 
 import (
@@ -21,35 +19,29 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// maxDatagram is the longest packet that is relayed, in bytes: the largest
-// Ethernet frames there are. SRT itself stays below 1500 unless it is configured
-// otherwise.
+// maxDatagram is the size of a jumbo frame. By default SRT stays below 1500 bytes.
 const maxDatagram = 9000
 
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
-	Opener  proxy.Opener    // finds origins; required
-	VHosts  identify.VHosts // the virtual hosts that are their own
-	NodeID  string          // of this peer, in the hop mark
-	Log     *slog.Logger    // default: none
-	Metrics *Metrics        // default: registered nowhere
-	Edge    *edge.Edge      // of MPEG-TS, serves who plays; default: each player has a connection to the origin
+	Opener  proxy.Opener // finds origins; required
+	VHosts  identify.VHosts
+	NodeID  string       // of this peer, in the hop mark
+	Log     *slog.Logger // default: none
+	Metrics *Metrics     // default: unregistered
+	Edge    *edge.Edge   // shares MPEG-TS among players; default: each connects to the origin
 
-	// Patience is how long a caller waits for its answer; default 2.5 s, since
-	// libsrt's give up after 3 s.
-	Patience time.Duration
-	// OriginTimeout is how long an origin may be silent when it is asked, before
-	// another is; default 1 s.
+	// HandshakeTimeout bounds a caller's wait. Default 2.5 s, because libsrt gives up after 3 s.
+	HandshakeTimeout time.Duration
+	// OriginTimeout is the wait for an origin's first reply before failing over. Default 1 s.
 	OriginTimeout time.Duration
-	// IdleTimeout is how long one end of a flow may be silent; default 30 s.
-	// SRT's own ends send something each second and give up earlier, libsrt
-	// after 5 s unless it is configured otherwise.
+	// IdleTimeout ends a flow with a silent side. Default 30 s. SRT sends keepalives every second,
+	// and libsrt itself gives up after 5 s.
 	IdleTimeout time.Duration
 
-	// Handshakes that may wait for an origin: default 10000, and 3000 for each
-	// IPv4 address or IPv6 /64.
+	// Limits on handshakes in progress. Default 10000, and 3000 per IPv4 address or IPv6 /64.
 	HalfOpen, HalfOpenPerClient int
-	// Exempt names the addresses that only HalfOpen limits; see ratelimit.Limits. Default: none.
+	// Exempt lifts HalfOpenPerClient for an address. Default: none.
 	Exempt func(netip.Addr) bool
 }
 
@@ -61,7 +53,7 @@ func (c Config) withDefaults() Config {
 		c.Metrics = NewMetrics(nil)
 	}
 	for timeout, standard := range map[*time.Duration]time.Duration{
-		&c.Patience: 2500 * time.Millisecond, &c.OriginTimeout: time.Second, &c.IdleTimeout: 30 * time.Second,
+		&c.HandshakeTimeout: 2500 * time.Millisecond, &c.OriginTimeout: time.Second, &c.IdleTimeout: 30 * time.Second,
 	} {
 		if *timeout <= 0 {
 			*timeout = standard
@@ -85,13 +77,13 @@ type Server struct {
 	cookies  cookies
 	table    *table
 	origins  *upstreams
-	inner    *inner         // nil: there is no edge
-	running  sync.WaitGroup // handshakes, flows until both ends know of their end, the janitor
+	local    *localOrigin   // nil unless this is an edge
+	running  sync.WaitGroup // goroutines and established flows
 
-	answer []byte // reused: only the reader of the port writes answers into it
+	answer []byte // scratch buffer of the port's reader
 }
 
-// NewServer returns a server of port.
+// NewServer returns a server for port.
 func NewServer(port *datagram.Socket, config Config) *Server {
 	config = config.withDefaults()
 	return &Server{
@@ -104,19 +96,18 @@ func NewServer(port *datagram.Socket, config Config) *Server {
 	}
 }
 
-// Serve serves until ctx ends, and closes the port when both ends of every flow
-// have been told. It returns an error only when the system takes the port away.
+// Serve runs until ctx ends or the port fails. It shuts down every flow, then closes the port.
 func (s *Server) Serve(ctx context.Context) error {
-	defer s.port.Close() //nolint:errcheck // its sockets are gone either way
+	defer s.port.Close() //nolint:errcheck // nothing to recover
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.running.Wait()
 	defer cancel()
 	if s.config.Edge != nil {
 		var err error
-		if s.inner, err = s.listenInner(); err != nil {
+		if s.local, err = s.listenLocal(); err != nil {
 			return err
 		}
-		s.running.Go(func() { s.inner.serve(ctx) })
+		s.running.Go(func() { s.local.serve(ctx) })
 	}
 	s.running.Go(func() { s.expire(ctx) })
 	err := s.port.Start(func(p []byte, from datagram.Way, out *datagram.Sender) { s.packet(ctx, p, from, out) })
@@ -135,11 +126,9 @@ func (s *Server) Serve(ctx context.Context) error {
 	return err
 }
 
-// send sends one packet to a client. What cannot be sent is lost, as on any
-// network.
+// send is best effort: SRT recovers from loss.
 func (s *Server) send(p []byte, to datagram.Way) { _ = s.port.Send(p, to) }
 
-// packet deals with one datagram from a client.
 func (s *Server) packet(ctx context.Context, p []byte, from datagram.Way, out *datagram.Sender) {
 	if len(p) < wire.HeaderSize || len(p) > maxDatagram {
 		s.metrics.drop(dropSize)
@@ -155,29 +144,29 @@ func (s *Server) packet(ctx context.Context, p []byte, from datagram.Way, out *d
 	case f != nil:
 		f.fromClient(p, out)
 	case s.port.Unknown(p, from):
-	case known: // libsrt takes it for an attack
+	case known: // libsrt treats this as an attack
 		s.metrics.drop(dropForeign)
 	default:
 		s.metrics.drop(dropUnknown)
 	}
 }
 
-// expire ends flows of which one end has been silent for too long.
+// expire ends idle flows. Counting ticks keeps the clock off the packet path.
 func (s *Server) expire(ctx context.Context) {
-	const looks = 10 // in the time that an end may be silent
-	pace := time.NewTicker(s.config.IdleTimeout / looks)
-	defer pace.Stop()
+	const ticksPerTimeout = 10
+	ticker := time.NewTicker(s.config.IdleTimeout / ticksPerTimeout)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-pace.C:
+		case <-ticker.C:
 		}
 		for _, f := range s.table.flows() {
 			switch {
-			case f.quietClient.Add(1) > looks:
+			case f.clientIdle.Add(1) > ticksPerTimeout:
 				f.end(errClientSilent, toClient|toOrigin)
-			case f.quietOrigin.Add(1) > looks:
+			case f.originIdle.Add(1) > ticksPerTimeout:
 				f.end(errOriginSilent, toClient|toOrigin)
 			}
 		}

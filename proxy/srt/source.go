@@ -17,7 +17,7 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// Source fetches streams for an edge by SRT: at upstream it is a caller who plays.
+// Source pulls streams from upstream for an edge.
 type Source struct {
 	NodeID string // of this peer, in the hop mark
 	// Latency is how long upstream may take to repair a loss; default 120 ms, or what
@@ -33,7 +33,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (
 		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	for {
-		conn, err := s.call(ctx, session.Origin(), ask)
+		conn, err := s.dial(ctx, session.Origin(), ask)
 		switch {
 		case err == nil:
 			f := &feed{TSReader: edge.NewTSReader(conn), conn: conn}
@@ -49,8 +49,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (
 	}
 }
 
-// call connects to an origin.
-func (s Source) call(ctx context.Context, origin lb.Origin, ask edge.Ask) (gosrt.Conn, error) {
+func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Ask) (gosrt.Conn, error) {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
@@ -62,14 +61,14 @@ func (s Source) call(ctx context.Context, origin lb.Origin, ask edge.Ask) (gosrt
 	}
 	conn, err := gosrt.Dial("srt", addrs[0].String(), config)
 	if err != nil {
-		return nil, fmt.Errorf("origin %s: %w", origin.ID, refusalIn(err))
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, dialError(err))
 	}
 	return conn, nil
 }
 
-// streamIDOf asks for a stream in libsrt's form, with the viewer's parameters.
+// streamIDOf builds a play request with the viewer's parameters.
 func (s Source) streamIDOf(ask edge.Ask) string {
-	keys := []string{"#!::r=" + ask.Stream.App + "/" + ask.Stream.Name, "m=request", keyOf(ask.Hops, s.NodeID)}
+	keys := []string{"#!::r=" + ask.Stream.App + "/" + ask.Stream.Name, "m=request", hopParameter(ask.Hops, s.NodeID)}
 	if ask.Stream.VHost != lb.DefaultVHost {
 		keys = append(keys, "h="+ask.Stream.VHost)
 	}
@@ -79,12 +78,11 @@ func (s Source) streamIDOf(ask edge.Ask) string {
 	return strings.Join(keys, ",")
 }
 
-// rejection is how gosrt says that it was rejected: the handshake's type, to base 32.
+// rejection matches the handshake type in gosrt's error text, in base 32.
 var rejection = regexp.MustCompile(`REJECT \(([0-9a-v]+)\)`)
 
-// refusalIn finds an origin's own refusal in an error of gosrt. Any other means that it
-// could not be reached.
-func refusalIn(err error) error {
+// dialError turns a gosrt error into the origin's rejection, or else [proxy.ErrUnreachable].
+func dialError(err error) error {
 	if found := rejection.FindStringSubmatch(err.Error()); found != nil {
 		if kind, parseErr := strconv.ParseUint(found[1], 32, 32); parseErr == nil {
 			if reason, ok := wire.Kind(kind).Rejects(); ok {
@@ -95,7 +93,6 @@ func refusalIn(err error) error {
 	return fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 }
 
-// feed is a stream as upstream sends it.
 type feed struct {
 	*edge.TSReader
 
@@ -103,12 +100,11 @@ type feed struct {
 	stop func() bool
 }
 
-// Next implements edge.Feed. SRT does not tell the end of a stream from one of the
-// connection, so that is always a loss.
+// Next implements edge.Feed. SRT has no end-of-stream signal, so every close counts as a failure.
 func (f *feed) Next() (edge.Message, error) {
 	m, err := f.TSReader.Next()
 	if err != nil {
-		err = fmt.Errorf("%w: %v", errOriginEnded, err) //nolint:errorlint // its EOF is not the stream's
+		err = fmt.Errorf("%w: %v", errOriginEnded, err) //nolint:errorlint // hide io.EOF, which means a clean end
 	}
 	return m, err
 }

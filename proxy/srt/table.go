@@ -10,89 +10,81 @@ import (
 	"srsx/proxy/ratelimit"
 )
 
-// table holds the flows of a port. It is bounded: half-open ones by its own
-// limits, the others because each is a session.
+// table holds a port's flows. It limits half-open flows; the session limits bound the others.
 type table struct {
 	limit, limitPerClient int
 	gauge                 prometheus.Gauge // half-open flows
 
-	// mu guards what follows.
+	// mu guards the fields below.
 	mu       sync.RWMutex
 	byCaller map[caller]*flow
-	// byID finds flows by what their clients' packets are for, the id of the
-	// origin's socket. Several origins may have chosen the same one: those
-	// flows are chained by sameID.
-	byID     map[uint32]*flow
-	opening  int
-	openedBy map[netip.Prefix]int // half-open flows of a client
-	answered answered
+	// byID is keyed by the origin's socket ID. Different origins may choose the same one.
+	byID       map[uint32]*flow
+	halfOpen   int
+	halfOpenBy map[netip.Prefix]int // half-open flows per client
+	outcomes   outcomeCache
 }
 
 func newTable(limit, limitPerClient int, gauge prometheus.Gauge) *table {
 	return &table{
 		limit: limit, limitPerClient: limitPerClient, gauge: gauge,
-		byCaller: make(map[caller]*flow), byID: make(map[uint32]*flow), openedBy: make(map[netip.Prefix]int),
+		byCaller: make(map[caller]*flow), byID: make(map[uint32]*flow), halfOpenBy: make(map[netip.Prefix]int),
 	}
 }
 
-// find returns the flow of a packet. known tells whether there is one for that
-// id, if from another address.
+// find returns a packet's flow. known is true if the ID is in use, even by another address.
 func (t *table) find(id uint32, from netip.AddrPort) (f *flow, known bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	first := t.byID[id]
-	for f = first; f != nil && f.who.addr != from; f = f.sameID {
+	for f = first; f != nil && f.caller.addr != from; f = f.sameID {
 	}
 	return f, first != nil
 }
 
-// of returns the flow of a caller, half-open or not, or how the caller was
-// refused lately.
-func (t *table) of(who caller, at time.Time) (f *flow, how refusal, known bool) {
-	t.mu.Lock() // memory turns over
+// lookup returns a caller's flow, or its recent outcome.
+func (t *table) lookup(client caller, at time.Time) (f *flow, result outcome, known bool) {
+	t.mu.Lock() // get may rotate the cache
 	defer t.mu.Unlock()
-	if f = t.byCaller[who]; f != nil {
-		return f, refusal{}, true
+	if f = t.byCaller[client]; f != nil {
+		return f, outcome{}, true
 	}
-	how, known = t.answered.get(who, at)
-	return nil, how, known
+	result, known = t.outcomes.get(client, at)
+	return nil, result, known
 }
 
-// begin adds a half-open flow, unless there are too many. settle must follow.
-func (t *table) begin(f *flow) bool {
-	from := ratelimit.ClientOf(f.who.addr.Addr())
+// beginHandshake adds a half-open flow if the limits allow. endHandshake must follow.
+func (t *table) beginHandshake(f *flow) bool {
+	from := ratelimit.ClientOf(f.caller.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.opening >= t.limit || !f.exempt && t.openedBy[from] >= t.limitPerClient {
+	if t.halfOpen >= t.limit || !f.exempt && t.halfOpenBy[from] >= t.limitPerClient {
 		return false
 	}
-	t.opening++
-	t.openedBy[from]++
+	t.halfOpen++
+	t.halfOpenBy[from]++
 	t.gauge.Inc()
-	t.byCaller[f.who] = f
+	t.byCaller[f.caller] = f
 	return true
 }
 
-// settle counts a flow as half-open no more.
-func (t *table) settle(f *flow) {
-	from := ratelimit.ClientOf(f.who.addr.Addr())
+func (t *table) endHandshake(f *flow) {
+	from := ratelimit.ClientOf(f.caller.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.opening--
+	t.halfOpen--
 	t.gauge.Dec()
-	if t.openedBy[from]--; t.openedBy[from] == 0 {
-		delete(t.openedBy, from)
+	if t.halfOpenBy[from]--; t.halfOpenBy[from] == 0 {
+		delete(t.halfOpenBy, from)
 	}
 }
 
-// join has find return a flow from now on. It fails when the client has another
-// flow to an origin that chose the same id: their packets could not be told
-// apart.
+// join makes a flow visible to find. It fails if the client's address already uses the origin's ID.
 func (t *table) join(f *flow) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for other := t.byID[f.originID]; other != nil; other = other.sameID {
-		if other.who.addr == f.who.addr {
+		if other.caller.addr == f.caller.addr {
 			return false
 		}
 	}
@@ -101,12 +93,12 @@ func (t *table) join(f *flow) bool {
 	return true
 }
 
-// remove forgets a flow, and remembers how its caller is to be answered.
-func (t *table) remove(f *flow, how refusal, at time.Time) {
+// remove deletes a flow and records its outcome.
+func (t *table) remove(f *flow, result outcome, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.byCaller, f.who)
-	t.answered.put(f.who, how, at)
+	delete(t.byCaller, f.caller)
+	t.outcomes.put(f.caller, result, at)
 	for link := t.byID[f.originID]; link != nil; link = link.sameID {
 		if link == f {
 			t.unchain(f)
@@ -131,7 +123,7 @@ func (t *table) unchain(f *flow) {
 	t.byID[f.originID] = f.sameID
 }
 
-// flows returns those that are established.
+// flows returns the established flows.
 func (t *table) flows() []*flow {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -9,38 +9,35 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// maxShared is how many flows share a socket towards an origin: as many as fit
-// into its buffer for a tenth of a second at some Mbit/s each.
+// maxShared flows share a socket. Its buffer holds 100 ms of them at a few Mbit/s each.
 const maxShared = 64
 
-// upstreams are the sockets towards origins. Flows to one address share them,
-// since the origin tells them apart by socket ids, and so do we by the ids of
-// the clients. Two clients that have the same id get two sockets.
+// upstreams pools the sockets to origins. Flows on one socket are distinguished by the client's
+// socket ID, so clients with equal IDs get different sockets.
 type upstreams struct {
 	metrics *Metrics
 
-	// mu guards what follows, and which flow is at which upstream.
+	// mu guards byAddr. Lock it before upstream.mu.
 	mu     sync.Mutex
 	byAddr map[netip.AddrPort][]*upstream
 }
 
 // upstream is one socket, connected to one address of an origin.
 type upstream struct {
-	all    *upstreams
+	pool   *upstreams
 	addr   netip.AddrPort
 	socket *datagram.Socket
 
-	// mu guards flows: the reader needs it for each packet.
 	mu    sync.RWMutex
-	flows map[uint32]*flow // by the id of the client's socket
+	flows map[uint32]*flow // guarded by mu; by the client's socket ID
 }
 
 func newUpstreams(metrics *Metrics) *upstreams {
 	return &upstreams{metrics: metrics, byAddr: make(map[netip.AddrPort][]*upstream)}
 }
 
-// take gives a flow a socket towards addr. give must follow.
-func (s *upstreams) take(addr netip.AddrPort, f *flow) (*upstream, error) {
+// acquire assigns the flow a socket to addr. release must follow.
+func (s *upstreams) acquire(addr netip.AddrPort, f *flow) (*upstream, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.byAddr[addr] {
@@ -48,7 +45,7 @@ func (s *upstreams) take(addr netip.AddrPort, f *flow) (*upstream, error) {
 			return u, nil
 		}
 	}
-	u := &upstream{all: s, addr: addr, flows: make(map[uint32]*flow)}
+	u := &upstream{pool: s, addr: addr, flows: make(map[uint32]*flow)}
 	var err error
 	if u.socket, err = datagram.Dial(addr, u.refused); err != nil {
 		return nil, err
@@ -62,8 +59,7 @@ func (s *upstreams) take(addr netip.AddrPort, f *flow) (*upstream, error) {
 	return u, nil
 }
 
-// find returns the flow whose client has an id and whose packets reach addr from a
-// socket of ours; nil if there is none.
+// find returns the flow with a client socket ID that reaches addr from our socket, or nil.
 func (s *upstreams) find(addr, socket netip.AddrPort, id uint32) *flow {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,20 +76,20 @@ func (s *upstreams) find(addr, socket netip.AddrPort, id uint32) *flow {
 func (u *upstream) add(f *flow) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if _, taken := u.flows[f.who.id]; taken || len(u.flows) >= maxShared {
+	if _, taken := u.flows[f.caller.id]; taken || len(u.flows) >= maxShared {
 		return false
 	}
-	u.flows[f.who.id] = f
+	u.flows[f.caller.id] = f
 	return true
 }
 
-// give takes the socket from a flow, and closes it after the last.
-func (s *upstreams) give(u *upstream, f *flow) {
+// release detaches a flow, and closes the socket after the last one.
+func (s *upstreams) release(u *upstream, f *flow) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	delete(u.flows, f.who.id)
+	delete(u.flows, f.caller.id)
 	if len(u.flows) > 0 {
 		return
 	}
@@ -106,27 +102,25 @@ func (s *upstreams) give(u *upstream, f *flow) {
 	s.byAddr[u.addr] = left
 }
 
-// packet relays what the origin sends.
 func (u *upstream) packet(p []byte, _ datagram.Way, out *datagram.Sender) {
 	if len(p) < wire.HeaderSize || len(p) > maxDatagram {
-		u.all.metrics.drop(dropSize)
+		u.pool.metrics.drop(dropSize)
 		return
 	}
 	u.mu.RLock()
 	f := u.flows[wire.Destination(p)]
 	u.mu.RUnlock()
 	if f == nil {
-		u.all.metrics.drop(dropUnknown)
+		u.pool.metrics.drop(dropUnknown)
 		return
 	}
 	f.fromOrigin(u, p, out)
 }
 
-// send sends one packet to the origin. What cannot be sent is lost, as on any
-// network; but a port that is closed has no flows any more.
+// send is best effort. A closed port is reported to refused.
 func (u *upstream) send(p []byte) { _ = u.socket.Send(p, datagram.Way{}) }
 
-// refused ends what relied on the origin's port.
+// refused fails all flows when the origin's port is closed.
 func (u *upstream) refused(err error) {
 	u.mu.RLock()
 	flows := make([]*flow, 0, len(u.flows))
@@ -135,6 +129,6 @@ func (u *upstream) refused(err error) {
 	}
 	u.mu.RUnlock()
 	for _, f := range flows {
-		f.gone(u, err)
+		f.originClosed(u, err)
 	}
 }

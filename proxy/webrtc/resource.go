@@ -82,6 +82,6 @@ func (s *Server) restarted(r *http.Request, fragment []byte, res resource, c cal
 	t.ID = res.id
 	t.Client = s.config.Trusted.ClientOf(r)
 	t.Resource, _ = splitHint(r.URL)
-	s.Restarted(t)
+	s.Restart(t)
 	return sdp.WithCandidates(fragment, ours), nil
 }

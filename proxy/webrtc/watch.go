@@ -33,7 +33,7 @@ var _ relay.Endpoint = watching{}
 // Run is the viewer's, but for the reason of an end that comes from upstream.
 func (w watching) Run(send func(b []byte, out *datagram.Sender)) error {
 	err := w.Viewer.Run(send)
-	if errors.Is(err, fanout.ErrOver) {
+	if errors.Is(err, fanout.ErrEnded) {
 		err = w.share.Reason()
 	}
 	return err
@@ -110,7 +110,7 @@ func (s *Server) serveOwnResource(w http.ResponseWriter, r *http.Request, res re
 		return err
 	}
 	own := fanout.NewCredentials()
-	if !s.Restart(res.id, own.Ufrag, own.Password) {
+	if !s.RestartLocal(res.id, own.Ufrag, own.Password) {
 		return errElsewhere
 	}
 	fragment := fmt.Appendf(nil, "a=ice-lite\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\n%s", own.Ufrag, own.Password, firstMedia(body))

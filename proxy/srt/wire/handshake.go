@@ -8,12 +8,10 @@ import (
 	"slices"
 )
 
-// Kind is what a handshake asks or answers, the field "handshake type" (draft
-// section 3.2.1). Rejections are kinds too: see [Kind.Rejects].
+// Kind is the "handshake type" field (draft section 3.2.1). It also encodes rejections.
 type Kind uint32
 
-// The kinds of handshakes. Wave, Agreement and Done belong to rendezvous, in
-// which nobody listens.
+// Handshake kinds. Wave, Agreement and Done belong to rendezvous mode.
 const (
 	Wave       Kind = 0
 	Induction  Kind = 1
@@ -22,7 +20,7 @@ const (
 	Done       Kind = 0xFFFFFFFD
 )
 
-// firstReason is the kind that stands for reason 0.
+// firstReason encodes rejection reason 0.
 const firstReason = 1000
 
 // Rejects reports whether k is a rejection, and for which reason.
@@ -33,30 +31,28 @@ func (k Kind) Rejects() (Reason, bool) {
 	return Reason(k - firstReason), true
 }
 
-// Kind is the rejection for a reason.
+// Kind encodes the reason as a handshake type.
 func (r Reason) Kind() Kind { return firstReason + Kind(r) }
 
-// The values of the fields that tell versions apart.
 const (
 	versionUDT  = 4
 	versionSRT  = 5
-	magic       = 0x4A17 // in the extension field of an answered induction
-	datagramUDT = 2      // in the extension field of an induction
+	magic       = 0x4A17 // extension field of an induction response
+	datagramUDT = 2      // extension field of an induction request
 )
 
 // Flags in the extension field of a conclusion.
 const (
-	flagKey    = 2 // there is a key, encrypted with a passphrase
-	flagConfig = 4 // there is a stream id
+	flagKey    = 2 // key material is present
+	flagConfig = 4 // a stream ID may be present
 )
 
-// extensionStreamID is the type of the extension that holds the stream id.
 const extensionStreamID = 5
 
 // maxStreamID is SRT's own limit, in bytes.
 const maxStreamID = 512
 
-// ErrHandshake is the error of what is no handshake; its text says why.
+// ErrHandshake reports a malformed handshake.
 var ErrHandshake = errors.New("malformed handshake")
 
 // Handshake is the fixed part of a handshake.
@@ -72,9 +68,8 @@ type Handshake struct {
 	Kind        Kind
 	SocketID    uint32 // of the sender
 	Cookie      uint32
-	// Told is the address of the receiver as the sender knows it, in libsrt's
-	// byte order.
-	Told [16]byte
+	// PeerIP is the receiver's address as the sender sees it; see [EncodeIP].
+	PeerIP [16]byte
 }
 
 // ParseHandshake reads the fixed part of a handshake packet.
@@ -83,7 +78,7 @@ func ParseHandshake(p []byte) (Handshake, error) {
 		return Handshake{}, fmt.Errorf("%w: %d bytes", ErrHandshake, len(p))
 	}
 	if !IsA(p, ControlHandshake) {
-		return Handshake{}, fmt.Errorf("%w: another packet", ErrHandshake)
+		return Handshake{}, fmt.Errorf("%w: wrong packet type", ErrHandshake)
 	}
 	body := p[HeaderSize:]
 	word := func(i int) uint32 { return binary.BigEndian.Uint32(body[4*i:]) }
@@ -92,7 +87,7 @@ func ParseHandshake(p []byte) (Handshake, error) {
 		Version:    word(0),
 		Encryption: binary.BigEndian.Uint16(body[4:]), Extension: binary.BigEndian.Uint16(body[6:]),
 		FirstPacket: word(2), MTU: word(3), Window: word(4), Kind: Kind(word(5)), SocketID: word(6), Cookie: word(7),
-		Told: [16]byte(body[32:48]),
+		PeerIP: [16]byte(body[32:48]),
 	}, nil
 }
 
@@ -105,40 +100,36 @@ func (h Handshake) Append(b []byte) []byte {
 	for _, word := range []uint32{h.FirstPacket, h.MTU, h.Window, uint32(h.Kind), h.SocketID, h.Cookie} {
 		b = binary.BigEndian.AppendUint32(b, word)
 	}
-	return append(b, h.Told[:]...)
+	return append(b, h.PeerIP[:]...)
 }
 
-// Old reports whether the sender of a conclusion speaks only what came before
-// version 5, in which there are no stream ids.
+// Old reports whether a conclusion predates version 5, which introduced stream IDs.
 func (h Handshake) Old() bool { return h.Version < versionSRT }
 
-// Encrypted reports whether the sender of a conclusion encrypts what it sends, and wants
-// to get nothing else.
+// Encrypted reports whether a conclusion asks for encryption.
 func (h Handshake) Encrypted() bool { return h.Extension&flagKey != 0 }
 
-// Inducing returns the induction that would have preceded a conclusion. Every
-// caller says in it that it speaks version 4, and learns from the answer what
-// the listener does.
-func (h Handshake) Inducing() Handshake {
+// InductionRequest returns the induction that precedes a conclusion. It always claims version 4.
+func (h Handshake) InductionRequest() Handshake {
 	h.Version, h.Encryption, h.Extension = versionUDT, 0, datagramUDT
 	h.Kind, h.Cookie, h.Destination = Induction, 0, 0
 	return h
 }
 
-// Induced returns a listener's answer to an induction.
-func (h Handshake) Induced(cookie uint32) Handshake {
+// InductionResponse returns a listener's reply to an induction.
+func (h Handshake) InductionResponse(cookie uint32) Handshake {
 	h.Version, h.Encryption, h.Extension = versionSRT, 0, magic
 	h.Kind, h.Destination, h.Cookie = Induction, h.SocketID, cookie
 	return h
 }
 
-// Induces reports whether h is the answer of a listener that speaks version 5.
-func (h Handshake) Induces() bool {
+// IsInductionResponse reports whether h is the induction reply of a version 5 listener.
+func (h Handshake) IsInductionResponse() bool {
 	return h.Kind == Induction && h.Version == versionSRT && h.Extension == magic
 }
 
-// Rejected returns a listener's refusal of a handshake.
-func (h Handshake) Rejected(reason Reason) Handshake {
+// Rejection returns the reply that rejects h.
+func (h Handshake) Rejection(reason Reason) Handshake {
 	h.Destination, h.Kind = h.SocketID, reason.Kind()
 	return h
 }
@@ -146,18 +137,17 @@ func (h Handshake) Rejected(reason Reason) Handshake {
 // SetCookie replaces the cookie of a handshake packet.
 func SetCookie(p []byte, cookie uint32) { binary.BigEndian.PutUint32(p[HeaderSize+28:], cookie) }
 
-// SetTold replaces the address of the receiver in a handshake packet.
-func SetTold(p []byte, addr netip.Addr) {
-	told := Told(addr)
-	copy(p[HeaderSize+32:], told[:])
+// SetPeerIP replaces the receiver's address in a handshake packet.
+func SetPeerIP(p []byte, addr netip.Addr) {
+	ip := EncodeIP(addr)
+	copy(p[HeaderSize+32:], ip[:])
 }
 
-// Told puts an address into words of libsrt's byte order: the bytes of each
-// word are reversed, an IPv4 address is the first word.
-func Told(addr netip.Addr) (told [16]byte) {
-	copy(told[:], addr.Unmap().AsSlice())
-	reverseWords(told[:])
-	return told
+// EncodeIP encodes an address as libsrt does, in little-endian words. IPv4 uses the first word.
+func EncodeIP(addr netip.Addr) (ip [16]byte) {
+	copy(ip[:], addr.Unmap().AsSlice())
+	reverseWords(ip[:])
+	return ip
 }
 
 func reverseWords(b []byte) {
@@ -166,9 +156,8 @@ func reverseWords(b []byte) {
 	}
 }
 
-// StreamIDOf returns the stream id in a conclusion packet, empty when it has
-// none. Extensions of a wrong size are [ErrHandshake], whatever they are: the
-// origin would refuse them, or worse.
+// StreamIDOf returns the stream ID of a conclusion, or "". Any extension with a wrong size is
+// [ErrHandshake], to protect the origin.
 func StreamIDOf(p []byte) (string, error) {
 	h, err := ParseHandshake(p)
 	if err != nil {
@@ -177,12 +166,12 @@ func StreamIDOf(p []byte) (string, error) {
 	id := ""
 	for rest := p[HandshakeSize:]; len(rest) > 0; {
 		if len(rest) < 4 {
-			return "", fmt.Errorf("%w: %d bytes behind the last extension", ErrHandshake, len(rest))
+			return "", fmt.Errorf("%w: %d bytes after the last extension", ErrHandshake, len(rest))
 		}
 		kind, size := binary.BigEndian.Uint16(rest), 4*int(binary.BigEndian.Uint16(rest[2:]))
 		rest = rest[4:]
 		if size > len(rest) {
-			return "", fmt.Errorf("%w: extension %d of %d bytes, %d are there", ErrHandshake, kind, size, len(rest))
+			return "", fmt.Errorf("%w: extension %d of %d bytes, only %d remain", ErrHandshake, kind, size, len(rest))
 		}
 		if kind == extensionStreamID && h.Extension&flagConfig != 0 {
 			if size > maxStreamID {
@@ -195,8 +184,7 @@ func StreamIDOf(p []byte) (string, error) {
 	return id, nil
 }
 
-// streamID decodes the extension's content: words with reversed bytes, filled
-// up with zeros.
+// streamID decodes zero-padded little-endian words.
 func streamID(content []byte) string {
 	text := slices.Clone(content)
 	reverseWords(text)

@@ -48,7 +48,7 @@ func TestConclusionOfGosrtIsRead(t *testing.T) {
 		h, err := wire.ParseHandshake(p)
 		want := wire.Handshake{
 			Timestamp: 4711, Version: 5, Extension: h.Extension, FirstPacket: 42, MTU: 1500, Window: 8192,
-			Kind: wire.Conclusion, SocketID: 0x11223344, Cookie: 0x55667788, Told: wire.Told(netip.MustParseAddr("192.0.2.7")),
+			Kind: wire.Conclusion, SocketID: 0x11223344, Cookie: 0x55667788, PeerIP: wire.EncodeIP(netip.MustParseAddr("192.0.2.7")),
 		}
 		if err != nil || h != want || h.Old() {
 			t.Errorf("ParseHandshake = %+v, %v; want %+v", h, err, want)
@@ -78,19 +78,19 @@ func TestGosrtReadsOurAnswers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	request.Told = wire.Told(netip.MustParseAddr("192.0.2.8"))
-	p, cif := reader(t, request.Inducing().Append(nil))
+	request.PeerIP = wire.EncodeIP(netip.MustParseAddr("192.0.2.8"))
+	p, cif := reader(t, request.InductionRequest().Append(nil))
 	if p.Header().DestinationSocketId != 0 || cif.Version != 4 || cif.EncryptionField != 0 || cif.ExtensionField != 2 ||
 		cif.HandshakeType != packet.HSTYPE_INDUCTION || cif.SynCookie != 0 || cif.SRTSocketId != 0x11223344 ||
 		cif.InitialPacketSequenceNumber.Val() != 42 || cif.MaxTransmissionUnitSize != 1500 || cif.MaxFlowWindowSize != 8192 {
 		t.Errorf("induction = %+v; want version 4 and the caller's numbers", cif)
 	}
-	p, cif = reader(t, request.Induced(7).Append(nil))
+	p, cif = reader(t, request.InductionResponse(7).Append(nil))
 	if p.Header().DestinationSocketId != 0x11223344 || cif.Version != 5 || cif.ExtensionField != 0x4A17 || cif.SynCookie != 7 ||
 		cif.PeerIP.String() != "192.0.2.8" {
 		t.Errorf("answer = %+v to %#x; want version 5, the magic number and the cookie", cif, p.Header().DestinationSocketId)
 	}
-	_, cif = reader(t, request.Rejected(wire.BadMode).Append(nil))
+	_, cif = reader(t, request.Rejection(wire.BadMode).Append(nil))
 	if cif.HandshakeType != 2405 || !cif.HandshakeType.IsRejection() {
 		t.Errorf("rejection = %d; want 1000 + 1405", cif.HandshakeType)
 	}
@@ -138,12 +138,12 @@ func TestCookieAndAddressAreReplacedAndNothingElse(t *testing.T) {
 	p := conclusion(t, "live/cam")
 	before := slices.Clone(p)
 	wire.SetCookie(p, 1)
-	wire.SetTold(p, netip.MustParseAddr("::ffff:10.1.2.3"))
+	wire.SetPeerIP(p, netip.MustParseAddr("::ffff:10.1.2.3"))
 	h, err := wire.ParseHandshake(p)
-	if err != nil || h.Cookie != 1 || h.Told != wire.Told(netip.MustParseAddr("10.1.2.3")) || h.Told[3] != 10 {
+	if err != nil || h.Cookie != 1 || h.PeerIP != wire.EncodeIP(netip.MustParseAddr("10.1.2.3")) || h.PeerIP[3] != 10 {
 		t.Errorf("handshake = %+v, %v; want the new cookie and address", h, err)
 	}
-	if six := wire.Told(netip.MustParseAddr("2001:db8::1")); six != [16]byte{0xb8, 0x0d, 0x01, 0x20, 12: 1} {
+	if six := wire.EncodeIP(netip.MustParseAddr("2001:db8::1")); six != [16]byte{0xb8, 0x0d, 0x01, 0x20, 12: 1} {
 		t.Errorf("address of IPv6 = %x; want its words in libsrt's order", six)
 	}
 	copy(p[16+28:64], before[16+28:64])
@@ -217,9 +217,9 @@ func FuzzHandshake(f *testing.F) {
 	f.Add(conclusion(f, "#!::r=live/cam,m=publish"))
 	f.Add(conclusion(f, strings.Repeat("y", 512)))
 	h, _ := wire.ParseHandshake(conclusion(f, "x"))
-	f.Add(h.Inducing().Append(nil))
-	f.Add(h.Induced(1).Append(nil))
-	f.Add(h.Rejected(wire.Down).Append(nil))
+	f.Add(h.InductionRequest().Append(nil))
+	f.Add(h.InductionResponse(1).Append(nil))
+	f.Add(h.Rejection(wire.Down).Append(nil))
 	f.Add(wire.AppendShutdown(nil, 1))
 	f.Add(extension(h.Append(nil), 5, 0xFFFF))
 	f.Fuzz(func(t *testing.T, p []byte) {

@@ -1,9 +1,7 @@
-// Package wire reads and writes what a relay has to know of SRT: the header of
-// a packet, handshakes, and the stream id in them. Everything else of SRT
-// passes a relay as bytes. The protocol is that of draft-sharabayko-srt-01
-// (handshakes of version 5) as libsrt speaks it.
+// Package wire encodes the parts of SRT that a relay needs: packet headers, version 5 handshakes
+// and stream IDs (draft-sharabayko-srt-01, as libsrt implements it).
 //
-// Functions that take a packet take the whole datagram, header first.
+// A packet argument is a whole datagram of at least HeaderSize bytes.
 package wire
 
 import (
@@ -16,15 +14,14 @@ const (
 	HeaderSize    = 16
 	handshakeBody = 48                         // without extensions
 	HandshakeSize = HeaderSize + handshakeBody // the smallest handshake
-	// MaxHandshake bounds handshakes: libsrt's fit into one packet of 1500
-	// bytes, and the stream id is the only long part.
+	// MaxHandshake is one MTU, which holds any handshake from libsrt.
 	MaxHandshake = 1500
 )
 
 // Control is the type of a control packet (draft section 3.2).
 type Control uint16
 
-// The control packets that a relay has to know.
+// The control types that a relay inspects.
 const (
 	ControlHandshake Control = 0x0000
 	ControlShutdown  Control = 0x0005
@@ -33,22 +30,19 @@ const (
 // controlBit is set in the first byte of control packets.
 const controlBit = 0x80
 
-// IsControl reports whether p is a control packet, of at least HeaderSize
-// bytes; any other is a data packet.
+// IsControl reports whether p is a control packet rather than data.
 func IsControl(p []byte) bool { return p[0]&controlBit != 0 }
 
-// IsA reports whether p, of at least HeaderSize bytes, is a control packet of
-// type c.
+// IsA reports whether p is a control packet of type c.
 func IsA(p []byte, c Control) bool {
 	return IsControl(p) && Control(binary.BigEndian.Uint16(p)&^(controlBit<<8)) == c
 }
 
-// Destination returns the id of the socket that p is for, 0 for the listener.
-// p has at least HeaderSize bytes.
+// Destination returns the destination socket ID. The listener is 0.
 func Destination(p []byte) uint32 { return binary.BigEndian.Uint32(p[12:]) }
 
-// AppendControl appends the header of a control packet, without type-specific
-// information. The timestamp counts microseconds since the sender's start.
+// AppendControl appends a control header. The timestamp is in microseconds since the sender's
+// start.
 func AppendControl(b []byte, c Control, timestamp, destination uint32) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(c)|controlBit<<8)
 	b = append(b, 0, 0) // subtype
@@ -57,15 +51,13 @@ func AppendControl(b []byte, c Control, timestamp, destination uint32) []byte {
 	return binary.BigEndian.AppendUint32(b, destination)
 }
 
-// AppendShutdown appends the packet that ends a connection. It has four empty
-// bytes behind the header, as libsrt sends it.
+// AppendShutdown appends a shutdown packet, with libsrt's four bytes of padding.
 func AppendShutdown(b []byte, destination uint32) []byte {
 	return append(AppendControl(b, ControlShutdown, 0, destination), 0, 0, 0, 0)
 }
 
-// Delay moves the timestamp of a packet that was held for d. A receiver takes
-// the start of its sender's clock from when a handshake arrives: without this
-// it would add the time that a relay took to every packet's latency.
+// Delay advances the timestamp of a packet that was held for d. A receiver sets its time base from
+// the handshake, so otherwise the wait would be added to every packet's latency.
 func Delay(p []byte, d time.Duration) {
 	at := p[8:12]
 	binary.BigEndian.PutUint32(at, binary.BigEndian.Uint32(at)+uint32(d.Microseconds())) //nolint:gosec // it wraps as the clock does

@@ -2,33 +2,31 @@ package wire
 
 import "strconv"
 
-// Reason says why a handshake was rejected: below 1000 libsrt's own
-// (SRT_REJ_*), from 1000 those of the application, which follow HTTP's status
-// codes (SRT_REJX_*, libsrt's access control guidelines).
+// Reason is a rejection code. Codes below 1000 are libsrt's SRT_REJ_*. The others are the
+// SRT_REJX_* codes of its access control guidelines, which follow HTTP statuses.
 type Reason uint32
 
 // The reasons that a relay gives.
 const (
 	Rogue         Reason = 4    // incorrect data in the handshake
-	Backlog       Reason = 5    // too many connections wait for an answer
+	Backlog       Reason = 5    // too many handshakes in progress
 	OldVersion    Reason = 8    // of the handshake
 	Timeout       Reason = 16   // no answer from the one behind
 	BadRequest    Reason = 1400 // syntax of the stream id
 	Overload      Reason = 1402
 	Forbidden     Reason = 1403
 	NotFound      Reason = 1404
-	BadMode       Reason = 1405 // the stream id asks for what there is not
+	BadMode       Reason = 1405 // neither publish nor request
 	Unimplemented Reason = 1501
 	BadGateway    Reason = 1502
 	Down          Reason = 1503
 	Loop          Reason = 1508 // ours, after HTTP's 508
 )
 
-// String returns the number and the word.
+// String returns the number and the name.
 func (r Reason) String() string { return strconv.FormatUint(uint64(r), 10) + " " + r.Name() }
 
-// Name is libsrt's word for a reason, in lower case; "other" for one that it
-// does not know.
+// Name returns libsrt's name in lower case, or "other".
 func (r Reason) Name() string {
 	names := map[Reason]string{
 		1: "system", 2: "peer", 3: "resource", 4: "rogue", 5: "backlog", 6: "ipe", 7: "close", 8: "version",

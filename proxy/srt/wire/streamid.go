@@ -12,10 +12,10 @@ var (
 	ErrMode     = errors.New("stream id asks for a mode other than publish and request")
 )
 
-// StreamID is what a stream id says, in terms of SRS.
+// StreamID is a parsed stream ID.
 type StreamID struct {
 	Path    string // app/name, or a name alone
-	Host    string // of the vhost; empty: none was named
+	Host    string // virtual host; may be empty
 	Query   string // parameters as in a URL, without a question mark
 	Publish bool   // else request
 }
@@ -28,8 +28,8 @@ type StreamID struct {
 //	#!::h=app/name,m=publish                of older SRS
 //	#!::h=host/app/name,m=publish
 //
-// As SRS does it takes a question mark, an ampersand or a semicolon for a
-// comma, and the last of equal keys. Which stream it is, is for others to say.
+// Like SRS, it treats "?", "&" and ";" as a
+// comma, and the last of duplicate keys wins.
 func ParseStreamID(text string) (StreamID, error) {
 	keys, ok := strings.CutPrefix(text, "#!::")
 	if !ok {
@@ -66,7 +66,7 @@ func ParseStreamID(text string) (StreamID, error) {
 	return id, nil
 }
 
-// splitHost takes h= apart: a host, app/name, or host/app/name.
+// splitHost parses h=, which is host, app/name or host/app/name.
 func splitHost(h string) (host, path string) {
 	first, rest, ok := strings.Cut(h, "/")
 	switch {

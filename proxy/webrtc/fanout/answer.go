@@ -9,18 +9,17 @@ import (
 	"github.com/pion/sdp/v3"
 )
 
-// Why viewer and source do not come together.
+// Negotiation errors.
 var (
 	ErrOffer  = errors.New("offer not understood")
 	ErrAnswer = errors.New("answer of upstream not understood")
 	ErrCodec  = errors.New("the stream has no codec that the offer has")
 )
 
-// accepted is what came of an offer.
-type accepted struct {
+type negotiation struct {
 	answer      string
-	fingerprint string // of the client's certificate, with its hash: sha-256 AB:CD...
-	payloads    [kinds]*payloads
+	fingerprint string // of the client's certificate: "sha-256 AB:CD..."
+	payloads    [kinds]*payloadMap
 }
 
 // media is one m= section of an offer.
@@ -33,14 +32,13 @@ type media struct {
 	formats []format
 }
 
-// accept answers an offer for a source that has these codecs. The answer has no
-// candidates yet.
-func accept(offer []byte, codecs []Codec, us Credentials, fingerprint string) (accepted, error) {
+// accept answers an offer with the source's codecs. The answer has no candidates yet.
+func accept(offer []byte, codecs []Codec, local Credentials, fingerprint string) (negotiation, error) {
 	var o sdp.SessionDescription
 	if err := o.Unmarshal(offer); err != nil {
-		return accepted{}, fmt.Errorf("%w: %w", ErrOffer, err)
+		return negotiation{}, fmt.Errorf("%w: %w", ErrOffer, err)
 	}
-	var a accepted
+	var a negotiation
 	var sections []media
 	var bundle []string
 	a.fingerprint, _ = o.Attribute("fingerprint")
@@ -61,18 +59,18 @@ func accept(offer []byte, codecs []Codec, us Credentials, fingerprint string) (a
 	}
 	switch {
 	case a.fingerprint == "":
-		return accepted{}, fmt.Errorf("%w: no fingerprint", ErrOffer)
-	case len(bundle) == 0, a.payloads[Video] == nil && offersButCannot(sections, codecs):
-		return accepted{}, ErrCodec
+		return negotiation{}, fmt.Errorf("%w: no fingerprint", ErrOffer)
+	case len(bundle) == 0, a.payloads[Video] == nil && wantsVideo(sections, codecs):
+		return negotiation{}, ErrCodec
 	default:
 	}
-	a.answer = write(sections, bundle, us, fingerprint)
+	a.answer = writeAnswer(sections, bundle, local, fingerprint)
 	return a, nil
 }
 
-// offersButCannot reports whether a client wants the video of a source and has no
-// decoder for it: sound alone is not what it came for.
-func offersButCannot(sections []media, codecs []Codec) bool {
+// wantsVideo reports whether the client asks for video that the source has. Audio alone will not do
+// then.
+func wantsVideo(sections []media, codecs []Codec) bool {
 	return len(ofKind(codecs, Video)) > 0 &&
 		slices.ContainsFunc(sections, func(m media) bool { return m.kind == Video && m.receives() })
 }
@@ -114,19 +112,18 @@ func readMedia(d *sdp.MediaDescription) media {
 	return m
 }
 
-// receives reports whether a client wants media in a section.
 func (m media) receives() bool {
-	for _, not := range []string{"sendonly", "inactive"} {
-		if _, is := m.Attribute(not); is {
+	for _, direction := range []string{"sendonly", "inactive"} {
+		if _, is := m.Attribute(direction); is {
 			return false
 		}
 	}
 	return true
 }
 
-// write makes the answer: one transport for all media, ICE-lite, and the client
-// begins DTLS (RFC 8842 section 5.3).
-func write(sections []media, bundle []string, us Credentials, fingerprint string) string {
+// writeAnswer describes one bundled ICE-lite transport. The client starts DTLS (RFC 8842 section
+// 5.3).
+func writeAnswer(sections []media, bundle []string, local Credentials, fingerprint string) string {
 	var b strings.Builder
 	b.WriteString("v=0\r\no=srsx 1 1 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\na=ice-lite\r\n" +
 		"a=group:BUNDLE " + strings.Join(bundle, " ") + "\r\na=msid-semantic: WMS *\r\n")
@@ -142,7 +139,7 @@ func write(sections []media, bundle []string, us Credentials, fingerprint string
 			fmt.Fprintf(&b, " %d", f.payload)
 		}
 		fmt.Fprintf(&b, "\r\nc=IN IP4 0.0.0.0\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\na=fingerprint:sha-256 %s\r\n"+
-			"a=setup:passive\r\na=mid:%s\r\na=sendonly\r\na=rtcp-mux\r\na=rtcp-rsize\r\n", us.Ufrag, us.Password, fingerprint, m.mid)
+			"a=setup:passive\r\na=mid:%s\r\na=sendonly\r\na=rtcp-mux\r\na=rtcp-rsize\r\n", local.Ufrag, local.Password, fingerprint, m.mid)
 		for _, f := range m.chosen {
 			f.write(&b)
 		}
@@ -151,23 +148,21 @@ func write(sections []media, bundle []string, us Credentials, fingerprint string
 	return b.String()
 }
 
-// write writes what an answer says of a payload type: of the feedback that a client
-// can give, what is listened to.
+// write describes a payload type, with only the RTCP feedback that we handle.
 func (f format) write(b *strings.Builder) {
 	fmt.Fprintf(b, "a=rtpmap:%d %s\r\n", f.payload, f.rtpmap)
 	if f.fmtp != "" {
 		fmt.Fprintf(b, "a=fmtp:%d %s\r\n", f.payload, f.fmtp)
 	}
-	for _, heard := range []string{"nack", "nack pli", "ccm fir"} {
-		if slices.Contains(f.feedback, heard) {
-			fmt.Fprintf(b, "a=rtcp-fb:%d %s\r\n", f.payload, heard)
+	for _, feedback := range []string{"nack", "nack pli", "ccm fir"} {
+		if slices.Contains(f.feedback, feedback) {
+			fmt.Fprintf(b, "a=rtcp-fb:%d %s\r\n", f.payload, feedback)
 		}
 	}
 }
 
-// Agreed returns the codecs that a source may send, by the offer that it got and its
-// answer.
-func Agreed(offer, answer []byte) ([]Codec, error) {
+// NegotiatedCodecs returns the codecs that upstream may send after an offer and its answer.
+func NegotiatedCodecs(offer, answer []byte) ([]Codec, error) {
 	var o, a sdp.SessionDescription
 	if err := errors.Join(o.Unmarshal(offer), a.Unmarshal(answer)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/pion/sdp/v3"
 )
 
-var us = Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}
+var local = Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}
 
 // offerOf is a browser's, with its lines of media.
 func offerOf(lines ...string) []byte {
@@ -40,19 +40,19 @@ func TestViewerGetsTheFormatThatSuitsTheSource(t *testing.T) {
 		"H.264, single units":  {h264("packetization-mode=0;profile-level-id=42e01f"), 102},
 		"H.264, of no profile": {h264("packetization-mode=1"), 104},
 	} {
-		a, err := accept(offerOf(sound, picture), c.codecs, us, "FF")
+		a, err := accept(offerOf(sound, picture), c.codecs, local, "FF")
 		if err != nil {
 			t.Errorf("%s: %v", what, err)
 			continue
 		}
-		if got := a.payloads[Video][125]; got != c.want|known {
+		if got := a.payloads[Video][125]; got != c.want|mappedBit {
 			t.Errorf("%s goes as type %d; want %d", what, got&127, c.want)
 		}
 	}
 }
 
 func TestAnswerSaysWhatIsServed(t *testing.T) {
-	a, err := accept(offerOf(sound, picture, data), sourceCodecs(), us, "FF:EE")
+	a, err := accept(offerOf(sound, picture, data), sourceCodecs(), local, "FF:EE")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestOfferThatCannotBeServedIsRefused(t *testing.T) {
 		"sends":                   {offerOf(strings.ReplaceAll(picture, "recvonly", "sendonly")), sourceCodecs(), ErrCodec},
 		"no video, which is none": {offerOf(sound), h265, nil},
 	} {
-		if _, err := accept(c.offer, c.codecs, us, "FF"); !errors.Is(err, c.want) {
+		if _, err := accept(c.offer, c.codecs, local, "FF"); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v; want %v", what, err, c.want)
 		}
 	}
@@ -98,7 +98,7 @@ func TestOfferThatCannotBeServedIsRefused(t *testing.T) {
 
 func TestCodecsAreThoseOfTheAnswer(t *testing.T) {
 	answer := []byte("v=0\r\no=- 1 2 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\nm=audio 0 UDP/TLS/RTP/SAVPF 111\r\nm=video 9 UDP/TLS/RTP/SAVPF 106\r\na=rtpmap:106 H264/90000\r\n")
-	codecs, err := Agreed(offerOf(sound, picture), answer)
+	codecs, err := NegotiatedCodecs(offerOf(sound, picture), answer)
 	want := Codec{Kind: Video, Payload: 106, Map: "H264/90000", Format: "packetization-mode=1;profile-level-id=42e01f"}
 	if err != nil || len(codecs) != 1 || codecs[0] != want {
 		t.Errorf("Agreed = %+v, %v; want %+v", codecs, err, want)
@@ -111,7 +111,7 @@ func FuzzOffer(f *testing.F) {
 	f.Add(offerOf(sound, picture, data))
 	f.Add(offerOf("m=video 9 X 200 -1 98", "a=rtpmap:98 VP8/90000", "m=", "a=mid:\x00"))
 	f.Fuzz(func(t *testing.T, offer []byte) {
-		a, err := accept(offer, sourceCodecs(), us, "FF")
+		a, err := accept(offer, sourceCodecs(), local, "FF")
 		if err != nil {
 			return
 		}
@@ -119,12 +119,12 @@ func FuzzOffer(f *testing.F) {
 		if err = errors.Join(o.Unmarshal(offer), parsed.UnmarshalString(a.answer)); err != nil || len(parsed.MediaDescriptions) != len(o.MediaDescriptions) {
 			t.Errorf("%v: %q is answered by %q", err, offer, a.answer)
 		}
-		_, _ = Agreed(offer, []byte(a.answer))
+		_, _ = NegotiatedCodecs(offer, []byte(a.answer))
 	})
 }
 
 func TestFeedbackMayEndWithASpace(t *testing.T) {
-	a, err := accept(offerOf(sound, strings.Replace(picture, "* nack", "* nack ", 1)), sourceCodecs(), us, "FF")
+	a, err := accept(offerOf(sound, strings.Replace(picture, "* nack", "* nack ", 1)), sourceCodecs(), local, "FF")
 	if err != nil || !strings.Contains(a.answer, " nack\r\n") {
 		t.Errorf("answer without nack: %s, %v", a.answer, err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Kind is audio or video. A stream has at most one track of each.
+// Kind is audio or video.
 type Kind uint8
 
 // The kinds of tracks.
@@ -16,17 +16,16 @@ const (
 	kinds
 )
 
-// String is the kind as SDP names it.
+// String returns the SDP media name.
 func (k Kind) String() string { return [kinds]string{"audio", "video"}[k] }
 
-// ssrc is what the packets of a kind say to every viewer: each has a session of its
-// own, in which nobody else sends.
+// ssrc can be constant because we are the only sender in each viewer's session.
 func (k Kind) ssrc() uint32 { return [kinds]uint32{0x73727861, 0x73727876}[k] }
 
 // Codec is a payload format that a source may send.
 type Codec struct {
 	Kind    Kind
-	Payload uint8  // type that the source's packets have
+	Payload uint8  // the source's payload type
 	Map     string // as in a=rtpmap: H264/90000, opus/48000/2
 	Format  string // as in a=fmtp; may be empty
 }
@@ -36,34 +35,32 @@ func (c Codec) name() string {
 	return strings.ToUpper(name)
 }
 
-// isMedia tells codecs from formats that repair or wrap others.
+// isMedia is false for repair and auxiliary formats.
 func (c Codec) isMedia() bool {
 	return !slices.Contains([]string{"", "RTX", "RED", "ULPFEC", "FLEXFEC-03", "CN", "TELEPHONE-EVENT"}, c.name())
 }
 
-// clock returns how many ticks of its timestamps make a second.
+// clock returns the RTP clock rate in Hz.
 func (c Codec) clock() uint32 {
 	_, rest, _ := strings.Cut(c.Map, "/")
 	rate, _, _ := strings.Cut(rest, "/")
 	n, err := strconv.ParseUint(rate, 10, 32)
 	if err != nil {
-		return 90_000 // as all video
+		return 90_000 // the rate of all video codecs
 	}
 	return uint32(n)
 }
 
-// likeness tells how well a format that a viewer offers suits packets of a codec: 0
-// not at all, and more is better.
-func (c Codec) likeness(offered format) int {
+// score rates how well an offered format suits the codec. 0 means incompatible.
+func (c Codec) score(offered format) int {
 	if !strings.EqualFold(c.Map, offered.rtpmap) && !strings.EqualFold(c.Map, offered.rtpmap+"/1") {
 		return 0
 	}
 	ours, theirs := parameters(c.Format), parameters(offered.fmtp)
 	switch c.name() {
 	case "H264":
-		// RFC 6184 section 8.1: without packetization-mode it is 0, which does not
-		// take the fragments of 1. Levels differ without harm, and decoders take
-		// more profiles than they offer.
+		// The packetization mode matters most: the default, 0, has no fragments (RFC 6184 section
+		// 8.1). Levels may differ, and decoders accept more profiles than they offer.
 		like := 1
 		if ours["packetization-mode"] == theirs["packetization-mode"] {
 			like += 4
@@ -98,7 +95,7 @@ func like(a, b, absent string) int {
 	return 1
 }
 
-// parameters reads a=fmtp.
+// parameters parses an a=fmtp value.
 func parameters(text string) map[string]string {
 	all := make(map[string]string)
 	for part := range strings.SplitSeq(text, ";") {
@@ -116,28 +113,27 @@ type format struct {
 	feedback []string
 }
 
-// payloads says by which type a viewer knows the packets of each codec: known is set
-// where there is one.
-type payloads [128]uint8
+// payloadMap maps the source's payload types to a viewer's. Valid entries have mappedBit set.
+type payloadMap [128]uint8
 
-const known = 0x80
+const mappedBit = 0x80
 
-// match finds, for each codec of a source, the format of an offer that suits it
-// best. chosen has each format once, in the order of the source.
-func match(codecs []Codec, offered []format) (types payloads, chosen []format) {
+// match picks the best offered format for each codec. chosen is in source order, without
+// duplicates.
+func match(codecs []Codec, offered []format) (types payloadMap, chosen []format) {
 	taken := make(map[uint8]bool)
 	for _, codec := range codecs {
 		best, likeness := -1, 0
 		for i, f := range offered {
-			if l := codec.likeness(f); l > likeness {
-				best, likeness = i, l
+			if buf := codec.score(f); buf > likeness {
+				best, likeness = i, buf
 			}
 		}
 		if best < 0 {
 			continue
 		}
 		f := offered[best]
-		types[codec.Payload&127] = f.payload | known
+		types[codec.Payload&127] = f.payload | mappedBit
 		if !taken[f.payload] {
 			taken[f.payload] = true
 			chosen = append(chosen, f)

@@ -21,22 +21,21 @@ import (
 )
 
 const (
-	handshakeTime = 15 * time.Second // for a client to agree on keys
-	flightTime    = 250 * time.Millisecond
-	maxHandshake  = 32 // datagrams that wait to be looked at
-	maxRecord     = 8192
+	handshakeTimeout = 15 * time.Second
+	flightInterval   = 250 * time.Millisecond
+	maxHandshake     = 32 // queued DTLS datagrams
+	maxRecord        = 8192
 )
 
-// errStranger refuses a certificate that is not the offer's.
-var errStranger = errors.New("not the certificate of the offer")
+var errFingerprint = errors.New("certificate does not match the offer's fingerprint")
 
-// Identity is what a peer proves to its viewers that it is itself with.
+// Identity is the DTLS certificate that an edge presents to viewers.
 type Identity struct {
 	certificate tls.Certificate
 	fingerprint string
 }
 
-// NewIdentity makes a new one, for as long as the process lives.
+// NewIdentity generates a self-signed certificate.
 func NewIdentity() (*Identity, error) {
 	certificate, err := selfsign.GenerateSelfSigned()
 	if err != nil {
@@ -46,47 +45,46 @@ func NewIdentity() (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificate for DTLS: %w", err)
 	}
-	print, err := fingerprint.Fingerprint(parsed, crypto.SHA256)
-	return &Identity{certificate, strings.ToUpper(print)}, err
+	digest, err := fingerprint.Fingerprint(parsed, crypto.SHA256)
+	return &Identity{certificate, strings.ToUpper(digest)}, err
 }
 
-// Run agrees with the client on keys, and has it watch until one of the two is done.
+// Run completes the DTLS handshake, then serves the stream until either side closes.
 func (v *Viewer) Run(send func(b []byte, out *datagram.Sender)) error {
 	v.send = send
-	conn, err := dtls.ServerWithOptions(&wire{viewer: v, closed: make(chan struct{})}, nowhere,
+	conn, err := dtls.ServerWithOptions(&packetConn{viewer: v, closed: make(chan struct{})}, placeholderAddr,
 		dtls.WithCertificates(v.identity.certificate),
 		dtls.WithClientAuth(dtls.RequireAnyClientCert),
 		dtls.WithVerifyPeerCertificate(v.verify),
 		dtls.WithSRTPProtectionProfiles(dtls.SRTP_AEAD_AES_128_GCM, dtls.SRTP_AEAD_AES_256_GCM, dtls.SRTP_AES128_CM_HMAC_SHA1_80),
-		dtls.WithFlightInterval(flightTime),
+		dtls.WithFlightInterval(flightInterval),
 	)
 	if err != nil {
 		return fmt.Errorf("DTLS: %w", err)
 	}
-	defer conn.Close() //nolint:errcheck // the client is told, if it is there
-	ctx, cancel := context.WithTimeout(v.life, handshakeTime)
+	defer conn.Close() //nolint:errcheck // close_notify is best effort
+	ctx, cancel := context.WithTimeout(v.ctx, handshakeTimeout)
 	defer cancel()
 	if err = conn.HandshakeContext(ctx); err != nil {
 		return fmt.Errorf("DTLS handshake: %w", err)
 	}
-	if err = v.takeKeys(conn); err != nil {
-		return fmt.Errorf("keys of SRTP: %w", err)
+	if err = v.startSRTP(conn); err != nil {
+		return fmt.Errorf("derive SRTP keys: %w", err)
 	}
 	v.stream.join(v)
 	defer v.stream.leave(v)
-	defer context.AfterFunc(v.life, func() { _ = conn.Close() })()
-	_, _ = conn.Read(make([]byte, 1)) // nothing but the end comes
-	if why := context.Cause(v.life); !errors.Is(why, context.Canceled) {
-		return why
+	defer context.AfterFunc(v.ctx, func() { _ = conn.Close() })()
+	_, _ = conn.Read(make([]byte, 1)) // no data is expected: wait for the close
+	if cause := context.Cause(v.ctx); !errors.Is(cause, context.Canceled) {
+		return cause
 	}
 	return nil
 }
 
-// verify compares the client's certificate with the fingerprint in its offer, which
-// is what vouches for it (RFC 8827 section 6.5).
+// verify checks the client's certificate against its offer (RFC 8827 section 6.5).
 func (v *Viewer) verify(certificates [][]byte, _ [][]*x509.Certificate) error {
 	if len(certificates) == 0 {
-		return errStranger
+		return errFingerprint
 	}
 	certificate, err := x509.ParseCertificate(certificates[0])
 	if err != nil {
@@ -98,17 +96,17 @@ func (v *Viewer) verify(certificates [][]byte, _ [][]*x509.Certificate) error {
 		return err
 	}
 	if got, err := fingerprint.Fingerprint(certificate, hash); err != nil || !strings.EqualFold(got, want) {
-		return errStranger
+		return errFingerprint
 	}
 	return nil
 }
 
-// takeKeys makes of a handshake what encrypts media (RFC 5764).
-func (v *Viewer) takeKeys(conn *dtls.Conn) error {
+// startSRTP derives the SRTP keys from the handshake (RFC 5764).
+func (v *Viewer) startSRTP(conn *dtls.Conn) error {
 	state, ok := conn.ConnectionState()
 	profile, agreed := conn.SelectedSRTPProtectionProfile()
 	if !ok || !agreed {
-		return errors.New("none agreed on")
+		return errors.New("no protection profile negotiated")
 	}
 	config := srtp.Config{Profile: srtp.ProtectionProfile(profile)}
 	if err := config.ExtractSessionKeysFromDTLS(&state, false); err != nil {
@@ -128,36 +126,36 @@ func (v *Viewer) takeKeys(conn *dtls.Conn) error {
 	return nil
 }
 
-// wire is a viewer's datagrams of DTLS as pion takes them.
-type wire struct {
+// packetConn adapts a viewer's DTLS datagrams to net.PacketConn.
+type packetConn struct {
 	viewer *Viewer
 	closed chan struct{}
 	once   sync.Once
 }
 
-// nowhere stands for the client: the relay knows where that is.
-var nowhere = &net.UDPAddr{IP: net.IPv4zero, Port: 1} //nolint:gochecknoglobals // a constant
+// placeholderAddr stands in for the client's address, which only the relay knows.
+var placeholderAddr = &net.UDPAddr{IP: net.IPv4zero, Port: 1} //nolint:gochecknoglobals // a constant
 
-func (w *wire) ReadFrom(b []byte) (int, net.Addr, error) {
+func (w *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	select {
 	case p := <-w.viewer.handshake:
-		return copy(b, p), nowhere, nil
+		return copy(b, p), placeholderAddr, nil
 	case <-w.closed:
 		return 0, nil, net.ErrClosed
 	}
 }
 
-func (w *wire) WriteTo(b []byte, _ net.Addr) (int, error) {
+func (w *packetConn) WriteTo(b []byte, _ net.Addr) (int, error) {
 	w.viewer.send(b, nil)
 	return len(b), nil
 }
 
-func (w *wire) Close() error {
+func (w *packetConn) Close() error {
 	w.once.Do(func() { close(w.closed) })
 	return nil
 }
 
-func (*wire) LocalAddr() net.Addr              { return nowhere }
-func (*wire) SetDeadline(time.Time) error      { return nil }
-func (*wire) SetReadDeadline(time.Time) error  { return nil }
-func (*wire) SetWriteDeadline(time.Time) error { return nil }
+func (*packetConn) LocalAddr() net.Addr              { return placeholderAddr }
+func (*packetConn) SetDeadline(time.Time) error      { return nil }
+func (*packetConn) SetReadDeadline(time.Time) error  { return nil }
+func (*packetConn) SetWriteDeadline(time.Time) error { return nil }

@@ -1,9 +1,8 @@
 package fanout
 
-// startsPicture reports whether a payload is the first of a picture that needs no
-// other to be decoded, or of the headers before it. Of a codec that is not known any
-// may be.
-func startsPicture(codec string, b []byte) bool {
+// startsKeyFrame reports whether an RTP payload begins a key frame or its parameter sets. With an
+// unknown codec, any packet may.
+func startsKeyFrame(codec string, b []byte) bool {
 	if len(b) < 2 {
 		return false
 	}
@@ -15,7 +14,7 @@ func startsPicture(codec string, b []byte) bool {
 	case "VP8":
 		return startsVP8(b)
 	case "VP9":
-		// RFC 9628 section 4.2: not predicted, begins a frame, and of no upper layer.
+		// RFC 9628 section 4.2: the start of an unpredicted frame in the base layer.
 		const predicted, layers, begins, picture = 0x40, 0x20, 0x08, 0x80
 		if b[0]&(predicted|begins) != begins {
 			return false
@@ -26,24 +25,23 @@ func startsPicture(codec string, b []byte) bool {
 		}
 		return b[0]&layers == 0 || at < len(b) && b[at]>>1&7 == 0
 	case "AV1":
-		return b[0]&0x08 != 0 // N of the aggregation header: a new coded sequence
+		return b[0]&0x08 != 0 // the N bit: a new coded video sequence
 	default:
 		return true
 	}
 }
 
-// startsH264 looks for parameter sets and for slices of an IDR picture (RFC 6184
-// section 5).
+// startsH264 looks for an SPS or an IDR slice (RFC 6184 section 5).
 func startsH264(b []byte) bool {
 	const (
-		idr, sps         = 5, 7
-		together, pieces = 24, 28 // STAP-A, FU-A
+		idr, sps            = 5, 7
+		aggregate, fragment = 24, 28 // STAP-A, FU-A
 	)
 	kind := b[0] & 31
 	switch {
-	case kind == together && len(b) > 3:
+	case kind == aggregate && len(b) > 3:
 		kind = b[3] & 31
-	case kind == pieces:
+	case kind == fragment:
 		if b[1]&0x80 == 0 {
 			return false
 		}
@@ -58,13 +56,13 @@ func startsH265(b []byte) bool {
 	const (
 		firstIRAP, lastIRAP = 16, 23
 		vps, sps            = 32, 33
-		together, pieces    = 48, 49
+		aggregate, fragment = 48, 49
 	)
 	kind := b[0] >> 1 & 63
 	switch {
-	case kind == together && len(b) > 4:
+	case kind == aggregate && len(b) > 4:
 		kind = b[4] >> 1 & 63
-	case kind == pieces && len(b) > 2:
+	case kind == fragment && len(b) > 2:
 		if b[2]&0x80 == 0 {
 			return false
 		}

@@ -30,7 +30,7 @@ func TestPicturesToStartWithAreFound(t *testing.T) {
 		"AV1 frame":                      {"AV1", []byte{0x10, 1}, false},
 		"of a codec that nobody knows":   {"X", []byte{0, 0}, true},
 	} {
-		if got := startsPicture(c.codec, c.b); got != c.want {
+		if got := startsKeyFrame(c.codec, c.b); got != c.want {
 			t.Errorf("%s: %t; want %t", what, got, c.want)
 		}
 	}

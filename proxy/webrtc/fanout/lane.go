@@ -9,43 +9,41 @@ import (
 )
 
 const (
-	laneRoom = 128 << 10 // bytes: two messages of the longest
-	overhead = 32        // bytes that encryption may add
+	sendBufferSize = 128 << 10 // bytes: two batched sends of maximum size
+	overhead       = 32        // bytes that encryption may add
 )
 
-// lane is what one goroutine needs to send to many viewers, one after the other. What
-// follows each other in its room and goes to one viewer leaves as one message.
-type lane struct {
-	out  datagram.Sender
-	room [laneRoom]byte
-	used int
-	head rtp.Header // of the packet that is encrypted
+// sendBuffer is one goroutine's scratch space. Adjacent packets for one viewer leave in one send.
+type sendBuffer struct {
+	out    datagram.Sender
+	data   [sendBufferSize]byte
+	used   int
+	header rtp.Header // reused by encryption
 }
 
-var lanes = sync.Pool{New: func() any { return new(lane) }} //nolint:gochecknoglobals // as many as are at work
+var sendBuffers = sync.Pool{New: func() any { return new(sendBuffer) }} //nolint:gochecknoglobals // shared by all streams
 
-func takeLane() *lane {
-	l, _ := lanes.Get().(*lane) // it has nothing else
-	return l
+func takeLane() *sendBuffer {
+	buf, _ := sendBuffers.Get().(*sendBuffer) // it has nothing else
+	return buf
 }
 
-func (l *lane) release() {
-	l.flush()
-	lanes.Put(l)
+func (buf *sendBuffer) release() {
+	buf.flush()
+	sendBuffers.Put(buf)
 }
 
-// take returns room for a packet. What was taken before stays until flush.
-func (l *lane) take(size int) []byte {
-	if l.used+size+overhead > len(l.room) {
-		l.flush()
+// reserve returns space for a packet. Committed packets stay valid until flush.
+func (buf *sendBuffer) reserve(size int) []byte {
+	if buf.used+size+overhead > len(buf.data) {
+		buf.flush()
 	}
-	return l.room[l.used : l.used+size]
+	return buf.data[buf.used : buf.used+size]
 }
 
-// keep keeps what is in the room that was taken.
-func (l *lane) keep(size int) { l.used += size }
+func (buf *sendBuffer) commit(size int) { buf.used += size }
 
-func (l *lane) flush() {
-	l.out.Flush()
-	l.used = 0
+func (buf *sendBuffer) flush() {
+	buf.out.Flush()
+	buf.used = 0
 }

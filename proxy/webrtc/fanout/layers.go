@@ -9,35 +9,32 @@ import (
 	"github.com/pion/rtcp"
 )
 
-// A source may send its video in several sizes at once (simulcast, RFC 8853). Each of these
-// layers is a track, and a viewer gets one of them: that which it asked for, else the largest
-// that its path carries. It changes over with a key frame.
+// With simulcast (RFC 8853) each layer is a track. A viewer gets the layer that it requested, or
+// else the largest that its network carries. It switches at a key frame.
 
 const (
-	maxLayers = 8 // of one source
-	silence   = 2 * time.Second
+	maxLayers    = 8 // per source
+	layerTimeout = 2 * time.Second
 
-	// Of the packets of a layer, how many may be lost before a viewer gets a smaller one,
-	// and how few while it may try a larger one.
-	tooLossy = 0.1
-	lossless = 0.02
-	// firstPatience is how long a viewer goes without loss before it tries a larger layer.
-	// It doubles with each that turns out too large.
-	firstPatience = 10 * time.Second
-	maxPatience   = 2 * time.Minute
+	// A viewer steps down above highLoss, and may step up below lowLoss.
+	highLoss = 0.1
+	lowLoss  = 0.02
+	// The backoff is the loss-free time before stepping up. It doubles after each failed attempt.
+	minBackoff = 10 * time.Second
+	maxBackoff = 2 * time.Minute
 )
 
-// pace is how fast a track comes. Others than its writer may ask.
-type pace struct {
-	heard atomic.Int64 // when the last packet came, in ns
-	rate  atomic.Int64 // bytes a second
+// rateMeter measures a track. Only its atomic fields may be read concurrently.
+type rateMeter struct {
+	lastSeen atomic.Int64 // Unix nanoseconds
+	rate     atomic.Int64 // bytes per second
 
-	since time.Time // of the writer, as what follows
+	since time.Time
 	bytes int64
 }
 
-func (p *pace) count(bytes int, now time.Time) {
-	p.heard.Store(now.UnixNano())
+func (p *rateMeter) count(bytes int, now time.Time) {
+	p.lastSeen.Store(now.UnixNano())
 	p.bytes += int64(bytes)
 	switch past := now.Sub(p.since); {
 	case p.since.IsZero():
@@ -48,20 +45,20 @@ func (p *pace) count(bytes int, now time.Time) {
 		return
 	default:
 	}
-	p.rate.CompareAndSwap(0, p.bytes) // the first is better than none
+	p.rate.CompareAndSwap(0, p.bytes) // a rough estimate for the first second
 }
 
-// find returns the track of a layer, if it is there. s.mu is held.
+// find returns a layer's track, or nil. s.mu must be held.
 func (s *Stream) find(k Kind, layer string) *track {
 	for _, t := range s.tracks[k] {
-		if t.named && t.layer == layer {
+		if t.active && t.layer == layer {
 			return t
 		}
 	}
 	return nil
 }
 
-// track returns that of a layer; nil: there are too many.
+// track finds or creates a layer's track. It returns nil at maxLayers.
 func (s *Stream) track(k Kind, layer string) *track {
 	s.mu.RLock()
 	t, first := s.find(k, layer), s.tracks[k][0]
@@ -75,97 +72,95 @@ func (s *Stream) track(k Kind, layer string) *track {
 	switch t = s.find(k, layer); {
 	case t != nil:
 		return t
-	case !first.named: // a source's first layer goes on with the track of the source before
+	case !first.active: // a source's first layer continues the previous source's track
 		other = first
 	case len(s.tracks[k]) == maxLayers:
 		return nil
 	default:
 		s.tracks[k] = append(s.tracks[k], other)
 	}
-	other.named, other.layer = true, layer
+	other.active, other.layer = true, layer
 	return other
 }
 
-// sibling returns an empty track whose time is that of t.
+// sibling returns an empty track on the same timeline.
 func (t *track) sibling() *track {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	other := newTrack(t.kind)
-	other.clock, other.names, other.stamp, other.at, other.resumed = t.clock, t.names, t.stamp, t.at, true
+	other.clock, other.names, other.stamp, other.lastWrite, other.newSource = t.clock, t.names, t.stamp, t.lastWrite, true
 	return other
 }
 
-// layers returns the sizes in which the video comes.
 func (s *Stream) layers() []*track {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.tracks[Video]
 }
 
-// choice is which of the layers a viewer is to get.
-type choice struct {
-	asked    string // by name; empty: the largest that its path carries
-	tooLarge *track // nil: none was, and it gets the largest
+// layerSelector chooses one viewer's layer.
+type layerSelector struct {
+	requested string // layer name; empty: automatic
+	tooLarge  *track // stay below this layer; nil: no limit
 
-	patience time.Duration
-	clean    time.Time // since when next to nothing is lost
-	raised   time.Time // when a larger one was tried last
+	backoff time.Duration
+	clean   time.Time // start of the loss-free period
+	raised  time.Time // last step up
 
-	on       *track // at the last report
-	sent     uint32 // packets until then
-	repeated int    // packets since then
+	track  *track // layer at the last report
+	sent   uint32 // packets sent before the last report
+	resent int    // packets since the last report
 }
 
-// of returns the layer to get.
-func (c *choice) of(layers []*track, now time.Time) *track {
+func (c *layerSelector) pick(layers []*track, now time.Time) *track {
 	if len(layers) == 1 {
 		return layers[0]
 	}
 	bySize := slices.DeleteFunc(slices.Clone(layers), func(t *track) bool {
-		return now.UnixNano()-t.pace.heard.Load() > int64(silence)
+		return now.UnixNano()-t.meter.lastSeen.Load() > int64(layerTimeout)
 	})
 	if len(bySize) == 0 {
 		return layers[0]
 	}
-	if asked := slices.IndexFunc(bySize, func(t *track) bool { return c.asked != "" && t.layer == c.asked }); asked >= 0 {
-		return bySize[asked]
+	if requested := slices.IndexFunc(bySize, func(t *track) bool { return c.requested != "" && t.layer == c.requested }); requested >= 0 {
+		return bySize[requested]
 	}
-	slices.SortFunc(bySize, func(a, b *track) int { return cmp.Compare(a.pace.rate.Load(), b.pace.rate.Load()) })
+	slices.SortFunc(bySize, func(a, b *track) int { return cmp.Compare(a.meter.rate.Load(), b.meter.rate.Load()) })
 	if at := slices.Index(bySize, c.tooLarge); at >= 0 {
 		return bySize[max(at-1, 0)]
 	}
 	return bySize[len(bySize)-1]
 }
 
-// hear takes what a viewer reports of the layer that it gets.
-func (c *choice) hear(r rtcp.ReceptionReport, o *output, layers []*track, now time.Time) {
-	sent, repeated, same := o.packets-c.sent, c.repeated, o.on == c.on
-	c.sent, c.repeated, c.on = o.packets, 0, o.on
+// onReport adapts the choice to the loss in a receiver report.
+func (c *layerSelector) onReport(r rtcp.ReceptionReport, o *output, layers []*track, now time.Time) {
+	sent, resent, same := o.packets-c.sent, c.resent, o.track == c.track
+	c.sent, c.resent, c.track = o.packets, 0, o.track
 	if len(layers) == 1 || !same || sent == 0 {
-		return // a report that is of two layers says nothing of either
+		return // a report that spans two layers is meaningless
 	}
-	// What was repeated in time is not lost in the report.
-	lost := max(float64(r.FractionLost)/256, float64(repeated)/float64(sent))
+	// The report does not count packets that were retransmitted in time.
+	lost := max(float64(r.FractionLost)/256, float64(resent)/float64(sent))
 	switch {
-	case lost > tooLossy:
-		if now.Sub(c.raised) < 2*c.patience { // it has turned out too large again
-			c.patience = min(2*c.patience, maxPatience)
+	case lost > highLoss:
+		if now.Sub(c.raised) < 2*c.backoff { // the last step up failed
+			c.backoff = min(2*c.backoff, maxBackoff)
 		} else {
-			c.patience = firstPatience
+			c.backoff = minBackoff
 		}
-		c.tooLarge, c.clean = o.on, now
-	case lost > lossless || c.tooLarge == nil:
+		c.tooLarge, c.clean = o.track, now
+	case lost > lowLoss || c.tooLarge == nil:
 		c.clean = now
-	case now.Sub(c.clean) >= c.patience:
+	case now.Sub(c.clean) >= c.backoff:
 		c.tooLarge, c.clean, c.raised = above(c.tooLarge, layers), now, now
 	default:
 	}
 }
 
-// above returns the next larger layer; nil: there is none.
+// above returns the next larger layer, or nil.
 func above(than *track, layers []*track) (next *track) {
 	for _, t := range layers {
-		if rate := t.pace.rate.Load(); rate > than.pace.rate.Load() && (next == nil || rate < next.pace.rate.Load()) {
+		if rate := t.meter.rate.Load(); rate > than.meter.rate.Load() && (next == nil || rate < next.meter.rate.Load()) {
 			next = t
 		}
 	}

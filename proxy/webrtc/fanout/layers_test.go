@@ -96,7 +96,7 @@ func TestViewerGetsTheLayerThatItAsksFor(t *testing.T) {
 		from := newSimulcast(s)
 		from.send(30)
 		v, stranger := watch(t, s), watch(t, s)
-		v.choice.asked, stranger.choice.asked = "q", "none of these"
+		v.selector.requested, stranger.selector.requested = "q", "none of these"
 		v.reports(from, 15, 0)
 		v.requireLayer(small)
 		stranger.requireLayer(large)

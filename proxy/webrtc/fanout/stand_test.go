@@ -154,7 +154,7 @@ func (a *audience) say(packets ...rtcp.Packet) {
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	a.Take(b, nil)
+	a.Receive(b, nil)
 }
 
 // requireOrder wants no packet missing, time that never goes back, and one time for a frame.

@@ -1,7 +1,6 @@
-// Package fanout sends what one WebRTC source brings to any number of viewers. It
-// ends WebRTC towards each: answer, DTLS, SRTP and the repair of lost packets. A
-// packet is kept once, and costs each viewer its encryption and a share of a system
-// call.
+// Package fanout sends one WebRTC source to many viewers. It terminates DTLS and SRTP and
+// retransmits lost packets. A packet is stored once; each viewer costs one encryption and a share
+// of a system call.
 package fanout
 
 import (
@@ -12,51 +11,49 @@ import (
 	"time"
 )
 
-// Stream is one source at a time and its viewers. Its methods are safe for concurrent
-// use.
+// Stream connects one source at a time to its viewers. It is safe for concurrent use.
 type Stream struct {
-	wanted chan struct{}
+	keyFrames chan struct{}
 
-	mu      sync.RWMutex    // guards what follows
-	tracks  [kinds][]*track // one of each, or the layers of a source
+	mu      sync.RWMutex    // guards the fields below; lock before Viewer.mu
+	tracks  [kinds][]*track // one per simulcast layer
 	codecs  []Codec         // of the source
-	viewers []*Viewer       // have their keys
-	over    bool
+	viewers []*Viewer       // with a completed handshake
+	ended   bool
 }
 
-// Why a stream ends a viewer.
+// Reasons for ending a viewer.
 var (
-	ErrOver    = errors.New("stream is over")
-	ErrChanged = errors.New("the stream has changed to a codec that was not agreed on")
+	ErrEnded        = errors.New("stream is over")
+	ErrCodecChanged = errors.New("the stream has changed to a codec that was not agreed on")
 )
 
 // New returns a stream without a source.
 func New() *Stream {
-	s := &Stream{wanted: make(chan struct{}, 1)}
+	s := &Stream{keyFrames: make(chan struct{}, 1)}
 	for k := range kinds {
 		s.tracks[k] = []*track{newTrack(k)}
 	}
 	return s
 }
 
-// KeyFrames has a value whenever a viewer cannot go on without a key frame.
-func (s *Stream) KeyFrames() <-chan struct{} { return s.wanted }
+// KeyFrames signals that a viewer needs a key frame.
+func (s *Stream) KeyFrames() <-chan struct{} { return s.keyFrames }
 
 func (s *Stream) wantKeyFrame() {
 	select {
-	case s.wanted <- struct{}{}:
-	default: // somebody does already
+	case s.keyFrames <- struct{}{}:
+	default: // already requested
 	}
 }
 
-// Begin says that what is written next comes from a new source, which may send these
-// codecs. Its numbers and times go on where the former's ended. Viewers who cannot
-// follow are ended: there is no way to agree anew with them.
+// Begin switches to a new source. Sequence numbers and timestamps continue. Viewers that lack its
+// codecs are ended, because WHEP cannot renegotiate.
 func (s *Stream) Begin(codecs []Codec) {
 	for k := range kinds {
 		s.mu.Lock()
 		first := s.tracks[k][0]
-		first.named, s.tracks[k] = false, []*track{first}
+		first.active, s.tracks[k] = false, []*track{first}
 		s.mu.Unlock()
 		first.begin(ofKind(codecs, k))
 	}
@@ -64,8 +61,8 @@ func (s *Stream) Begin(codecs []Codec) {
 	defer s.mu.Unlock()
 	s.codecs = codecs
 	for _, v := range s.viewers {
-		if !v.knows(codecs) {
-			v.end(ErrChanged)
+		if !v.supports(codecs) {
+			v.end(ErrCodecChanged)
 		}
 	}
 }
@@ -74,15 +71,13 @@ func (s *Stream) Begin(codecs []Codec) {
 func (s *Stream) End() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.over = true
+	s.ended = true
 	for _, v := range s.viewers {
-		v.end(ErrOver)
+		v.end(ErrEnded)
 	}
 }
 
-// Write takes one packet of the source, RTP in the clear, and sends it to all viewers
-// unless the rest of its picture is about to come. layer names one of several sizes of the
-// same video.
+// Write sends a decrypted RTP packet to all viewers. It may hold it until its frame is complete.
 func (s *Stream) Write(k Kind, layer string, b []byte) {
 	t := s.track(k, layer)
 	if t == nil {
@@ -90,22 +85,22 @@ func (s *Stream) Write(k Kind, layer string, b []byte) {
 	}
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	pass, late := t.write(b, time.Now())
-	if pass {
-		s.each(func(l *lane, v *Viewer) { v.follow(l, t) })
-		t.passed = t.next
+	ready, late := t.write(b, time.Now())
+	if ready {
+		s.each(func(buf *sendBuffer, v *Viewer) { v.follow(buf, t) })
+		t.sent = t.next
 	}
 	if late != 0 {
-		s.each(func(l *lane, v *Viewer) { v.repeat(l, t, late) })
+		s.each(func(buf *sendBuffer, v *Viewer) { v.sendLate(buf, t, late) })
 	}
 }
 
-// each calls do for all viewers, by as many goroutines as are worth it.
-func (s *Stream) each(do func(*lane, *Viewer)) {
-	const worth = 64 // viewers
+// each calls do for all viewers, in parallel if there are many.
+func (s *Stream) each(do func(*sendBuffer, *Viewer)) {
+	const minShare = 64 // viewers per goroutine
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	share := max(worth, (len(s.viewers)+runtime.GOMAXPROCS(0)-1)/runtime.GOMAXPROCS(0))
+	share := max(minShare, (len(s.viewers)+runtime.GOMAXPROCS(0)-1)/runtime.GOMAXPROCS(0))
 	var others sync.WaitGroup
 	defer others.Wait()
 	rest := s.viewers
@@ -116,18 +111,15 @@ func (s *Stream) each(do func(*lane, *Viewer)) {
 	serve(rest, do)
 }
 
-// serve calls do for some viewers, one after the other.
-func serve(viewers []*Viewer, do func(*lane, *Viewer)) {
-	l := takeLane()
-	defer l.release()
+func serve(viewers []*Viewer, do func(*sendBuffer, *Viewer)) {
+	buf := takeLane()
+	defer buf.release()
 	for _, v := range viewers {
-		do(l, v)
+		do(buf, v)
 	}
 }
 
-// Report passes on what the source's sender report says: which time of its clock, as
-// NTP has it, a timestamp stands for. Without it players cannot have sound and
-// picture together.
+// Report forwards a sender report, which players need to synchronize audio and video.
 func (s *Stream) Report(k Kind, layer string, ntp uint64, stamp uint32) {
 	s.mu.RLock()
 	t := s.find(k, layer)
@@ -135,14 +127,14 @@ func (s *Stream) Report(k Kind, layer string, ntp uint64, stamp uint32) {
 	if t == nil {
 		return
 	}
-	placed, ok := t.place(stamp)
+	mapped, ok := t.mapTimestamp(stamp)
 	if !ok {
 		return
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, v := range s.viewers {
-		v.report(t, ntp, placed)
+		v.report(t, ntp, mapped)
 	}
 }
 
@@ -157,10 +149,10 @@ func (s *Stream) join(v *Viewer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.over:
-		v.end(ErrOver)
-	case !v.knows(s.codecs):
-		v.end(ErrChanged)
+	case s.ended:
+		v.end(ErrEnded)
+	case !v.supports(s.codecs):
+		v.end(ErrCodecChanged)
 	default:
 		s.viewers = append(s.viewers, v)
 	}

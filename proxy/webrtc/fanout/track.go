@@ -10,102 +10,99 @@ import (
 )
 
 const (
-	// ringSize is how many packets of a track are kept, for repairs and for those who
-	// join: ten seconds of 2 Mbit/s. It divides what sequence numbers count to.
+	// ringSize packets are stored for retransmission and new viewers: 10 s at 2 Mbit/s. It must
+	// divide 2^16.
 	ringSize  = 2048
-	ringStart = 1 << 32 // the first index: none before it is below zero
+	ringStart = 1 << 32 // first index; high enough that late packets cannot underflow
 
-	// together is how long packets wait for the rest of their picture, which costs
-	// nobody anything: a player cannot show it before. They go as one to each viewer.
-	together    = 5 * time.Millisecond
-	maxTogether = 64 // packets
-	// keyPatience is how long viewers are kept waiting for a picture to start with.
-	keyPatience = 3 * time.Second
+	// batchDelay is how long packets wait for the rest of their frame, so that they leave in one
+	// send. This adds no latency: a player needs the whole frame.
+	batchDelay = 5 * time.Millisecond
+	maxBatch   = 64 // packets
+	// keyFrameTimeout is how long viewers wait for a key frame before they start without one.
+	keyFrameTimeout = 3 * time.Second
 
-	headSize = 12 // bytes of an RTP header without anything optional
+	headerSize = 12 // fixed RTP header
 
-	// maxLag is how old the picture may be that somebody who joins gets first. It is
-	// also how far timestamps may go at once.
+	// maxLag bounds the age of a new viewer's first key frame, and a timestamp jump within a
+	// source.
 	maxLag = 10 * time.Second
 )
 
-// track is the packets of one kind, numbered without an end: whatever becomes of the
-// source, they follow each other.
+// track stores recent packets under a 64-bit index that continues across sources.
 type track struct {
-	writing sync.Mutex // held by who writes; guards all but the ring from others who do
+	writing sync.Mutex // guards the fields that name no other lock
 
-	named bool   // guarded by Stream.mu: the present source has written
-	layer string // likewise: its name
-	pace  pace
+	active bool   // guarded by Stream.mu: the current source uses this track
+	layer  string // guarded by Stream.mu
+	meter  rateMeter
 
 	kind  Kind
-	clock uint32           // ticks of timestamps in a second
-	names map[uint8]string // of codecs, by payload type of the source
+	clock uint32           // Hz
+	names map[uint8]string // codec names by payload type
 
-	next    uint64 // index after the newest
-	passed  uint64 // index after the last that was handed to viewers
-	waiting time.Time
-	resumed bool // the next packet is the first of a source
+	next       uint64 // index after the newest
+	sent       uint64 // index after the last one sent to viewers
+	batchStart time.Time
+	newSource  bool // the next packet is the first of a source
 
-	source   int    // how many there were
-	sequence uint16 // to be added to the source's
-	shift    uint32 // the same for timestamps
-	stamp    uint32 // newest timestamp
-	at       time.Time
+	source    int    // counts source changes
+	sequence  uint16 // added to the source's sequence numbers
+	shift     uint32 // added to its timestamps
+	stamp     uint32 // newest timestamp
+	lastWrite time.Time
 
-	// Where the latest picture starts that viewers can start with; 0: nowhere yet.
-	key      uint64
-	keyStamp uint32
-	keyless  time.Time // since when a source has sent none
+	// Index and timestamp of the latest key frame. Index 0 means none.
+	key         uint64
+	keyStamp    uint32
+	sourceStart time.Time
 
-	mu   sync.RWMutex // for who reads the ring and is not the writer
+	mu   sync.RWMutex // guards ring against readers other than the writer
 	ring [ringSize]packet
 }
 
-// packet is RTP as it goes to viewers, but for what differs between them.
+// packet is an RTP packet before the per-viewer rewrite.
 type packet struct {
 	index uint64
 	data  []byte
 }
 
-func newTrack(k Kind) *track { return &track{kind: k, next: ringStart, passed: ringStart} }
+func newTrack(k Kind) *track { return &track{kind: k, next: ringStart, sent: ringStart} }
 
-// begin has the next packet be the first of a source.
+// begin prepares the track for a new source.
 func (t *track) begin(codecs []Codec) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	t.resumed, t.names = true, make(map[uint8]string)
+	t.newSource, t.names = true, make(map[uint8]string)
 	for _, c := range codecs {
 		t.names[c.Payload] = c.name()
 		t.clock = c.clock()
 	}
 }
 
-// place returns the timestamp that viewers have for one of the source; ok is false while
-// nothing has come by which to tell.
-func (t *track) place(stamp uint32) (placed uint32, ok bool) {
+// mapTimestamp converts a source timestamp. It fails before the source's first packet.
+func (t *track) mapTimestamp(stamp uint32) (mapped uint32, ok bool) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	return stamp + t.shift, !t.resumed
+	return stamp + t.shift, !t.newSource
 }
 
-// extend returns the index nearest to near that has a sequence number.
+// extend returns the index closest to near whose low 16 bits are sequence.
 func extend(near uint64, sequence uint16) uint64 {
 	return near + uint64(int64(int16(sequence-uint16(near)))) //nolint:gosec // meant to wrap
 }
 
-// write keeps a packet. It reports whether those that wait should go to viewers, and
-// the index of one that comes late and goes alone.
-func (t *track) write(b []byte, now time.Time) (pass bool, late uint64) {
+// write stores a packet. It reports whether the batch is ready, or the index of a late packet.
+func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 	head, payload, ok := parse(b)
 	if !ok {
 		return false, 0
 	}
-	t.pace.count(len(b), now)
+	t.meter.count(len(b), now)
 	index := t.number(&head, now)
 	slot := &t.ring[index%ringSize]
 	if index+ringSize <= t.next || slot.index == index {
-		return false, 0 // too late for anybody, or here already
+		return false, 0 // too old, or a duplicate
 	}
 	t.mu.Lock()
 	slot.index = index
@@ -115,11 +112,11 @@ func (t *track) write(b []byte, now time.Time) (pass bool, late uint64) {
 	slot.data = binary.BigEndian.AppendUint32(slot.data, t.kind.ssrc())
 	slot.data = append(slot.data, payload...)
 	t.mu.Unlock()
-	if index < t.passed {
+	if index < t.sent {
 		return false, index
 	}
-	t.note(index, &head, payload, now)
-	return t.kind == Audio || head.Marker || t.next-t.passed >= maxTogether || now.Sub(t.waiting) >= together, 0
+	t.advance(index, &head, payload, now)
+	return t.kind == Audio || head.Marker || t.next-t.sent >= maxBatch || now.Sub(t.batchStart) >= batchDelay, 0
 }
 
 // parse splits a packet into its header and what it carries, which may be nothing:
@@ -139,42 +136,41 @@ func parse(b []byte) (head rtp.Header, payload []byte, ok bool) {
 	return head, payload, true
 }
 
-// number finds the index of a packet. One that is nowhere near the last, in number or
-// time, begins a new source, whether we were told or not.
+// number returns a packet's index. A large jump in sequence or time counts as a new source.
 func (t *track) number(head *rtp.Header, now time.Time) uint64 {
 	index := extend(t.next-1, head.SequenceNumber+t.sequence)
-	jump := int64(index - t.next)                     //nolint:gosec // meant to wrap
-	leap := int32(head.Timestamp + t.shift - t.stamp) //nolint:gosec // meant to wrap
+	jump := int64(index - t.next)                         //nolint:gosec // meant to wrap
+	timeJump := int32(head.Timestamp + t.shift - t.stamp) //nolint:gosec // meant to wrap
 	far := int64(t.clock) * int64(maxLag/time.Second)
-	if !t.resumed && max(jump, -jump) <= ringSize && max(int64(leap), -int64(leap)) <= far {
+	if !t.newSource && max(jump, -jump) <= ringSize && max(int64(timeJump), -int64(timeJump)) <= far {
 		return index
 	}
-	t.resumed = false
+	t.newSource = false
 	t.source++
 	t.sequence = uint16(t.next) - head.SequenceNumber //nolint:gosec // its lower half
 	t.shift = t.stamp - head.Timestamp
-	if !t.at.IsZero() {
-		t.shift += uint32(now.Sub(t.at).Seconds() * float64(t.clock)) //nolint:gosec // meant to wrap
+	if !t.lastWrite.IsZero() {
+		t.shift += uint32(now.Sub(t.lastWrite).Seconds() * float64(t.clock)) //nolint:gosec // meant to wrap
 	}
-	t.key, t.keyless = 0, now
+	t.key, t.sourceStart = 0, now
 	return t.next
 }
 
-// note takes a packet that is newer than what viewers have.
-func (t *track) note(index uint64, head *rtp.Header, payload []byte, now time.Time) {
-	if t.next == t.passed {
-		t.waiting = now
+// advance adds a packet to the current batch.
+func (t *track) advance(index uint64, head *rtp.Header, payload []byte, now time.Time) {
+	if t.next == t.sent {
+		t.batchStart = now
 	}
 	stamp := head.Timestamp + t.shift
 	if index >= t.next {
-		t.next, t.stamp, t.at = index+1, stamp, now
+		t.next, t.stamp, t.lastWrite = index+1, stamp, now
 	}
-	if t.kind == Video && (t.key == 0 || stamp != t.keyStamp) && startsPicture(t.names[head.PayloadType], payload) {
+	if t.kind == Video && (t.key == 0 || stamp != t.keyStamp) && startsKeyFrame(t.names[head.PayloadType], payload) {
 		t.key, t.keyStamp = index, stamp
 	}
 }
 
-// get returns a packet that is kept; nil for any other.
+// get returns nil if the packet is not in the ring.
 func (t *track) get(index uint64) []byte {
 	if p := &t.ring[index%ringSize]; p.index == index {
 		return p.data
@@ -182,20 +178,19 @@ func (t *track) get(index uint64) []byte {
 	return nil
 }
 
-// start returns where somebody who joins begins; ok is false while there is nothing
-// to begin with.
+// start returns where a new viewer begins, or false if it must wait for a key frame.
 func (t *track) start() (index uint64, ok bool) {
 	switch {
 	case t.kind == Audio:
-		return t.passed, true
+		return t.sent, true
 	case t.key != 0 && t.next-t.key < ringSize && t.stamp-t.keyStamp <= t.clock*uint32(maxLag/time.Second):
 		return t.key, true
 	default:
-		return t.passed, t.at.Sub(t.keyless) > keyPatience
+		return t.sent, t.lastWrite.Sub(t.sourceStart) > keyFrameTimeout
 	}
 }
 
-// copy is get for who is not the writer.
+// copy is get for goroutines other than the writer.
 func (t *track) copy(index uint64) []byte {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -15,22 +15,21 @@ import (
 	"srsx/proxy/datagram"
 )
 
-// Viewer is one client of a stream. It is the end of a relay's flow: see
-// relay.Endpoint.
+// Viewer is one client of a stream. It implements relay.Endpoint.
 type Viewer struct {
 	stream      *Stream
 	credentials Credentials
 	fingerprint string // of the client's certificate
 	identity    *Identity
-	handshake   chan []byte // datagrams of DTLS that came
+	handshake   chan []byte // incoming DTLS datagrams
 	send        func(b []byte, out *datagram.Sender)
-	life        context.Context //nolint:containedctx // ends with Close, which may come before Run
+	ctx         context.Context //nolint:containedctx // ends with Close, which may come before Run
 	end         context.CancelCauseFunc
 
-	mu      sync.Mutex // guards what follows
-	outputs [kinds]output
-	choice  choice
-	in, out *srtp.Context // nil: there are no keys yet
+	mu       sync.Mutex // guards the fields below
+	outputs  [kinds]output
+	selector layerSelector
+	in, out  *srtp.Context // nil until the handshake completes
 }
 
 // Credentials are what a client checks a viewer's end by (RFC 8445 section 5.3).
@@ -47,29 +46,28 @@ func NewCredentials() Credentials {
 // Join answers an offer. The answer has no candidates yet. layer is the name of the one that
 // the viewer wants if the source has several; empty: the largest that its path carries.
 // Errors are [ErrOffer] and [ErrCodec].
-func (s *Stream) Join(offer []byte, layer string, us *Identity) (v *Viewer, answer string, err error) {
+func (s *Stream) Join(offer []byte, layer string, local *Identity) (v *Viewer, answer string, err error) {
 	credentials := NewCredentials()
 	s.mu.RLock()
 	codecs := s.codecs
 	s.mu.RUnlock()
-	a, err := accept(offer, codecs, credentials, us.fingerprint)
+	a, err := accept(offer, codecs, credentials, local.fingerprint)
 	if err != nil {
 		return nil, "", err
 	}
 	v = &Viewer{
-		stream: s, credentials: credentials, fingerprint: a.fingerprint, identity: us,
-		handshake: make(chan []byte, maxHandshake), choice: choice{asked: layer},
+		stream: s, credentials: credentials, fingerprint: a.fingerprint, identity: local,
+		handshake: make(chan []byte, maxHandshake), selector: layerSelector{requested: layer},
 	}
-	v.life, v.end = context.WithCancelCause(context.Background())
+	v.ctx, v.end = context.WithCancelCause(context.Background())
 	for k := range kinds {
 		v.outputs[k].types = a.payloads[k]
 	}
 	return v, a.answer, nil
 }
 
-// knows reports whether a viewer has agreed on some of a source's codecs of each kind
-// that it gets.
-func (v *Viewer) knows(codecs []Codec) bool {
+// supports reports whether the viewer negotiated one of the codecs for each kind that it receives.
+func (v *Viewer) supports(codecs []Codec) bool {
 	for k := range kinds {
 		types, of := v.outputs[k].types, ofKind(codecs, k)
 		if types != nil && len(of) > 0 && !slices.ContainsFunc(of, func(c Codec) bool { return types[c.Payload&127] != 0 }) {
@@ -85,16 +83,15 @@ func (v *Viewer) Credentials() Credentials { return v.credentials }
 // Close ends the viewer.
 func (v *Viewer) Close() { v.end(nil) }
 
-// follow sends what the viewer does not have yet of a track. One that has not begun,
-// or not with this source, waits for something to begin with.
-func (v *Viewer) follow(l *lane, t *track) {
+// follow sends the track's packets that the viewer has not received yet.
+func (v *Viewer) follow(buf *sendBuffer, t *track) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
 	if o.types == nil || v.out == nil {
 		return
 	}
-	if o.on != t || o.source != t.source {
+	if o.track != t || o.source != t.source {
 		begin, ok := v.enterLocked(o, t)
 		if !ok {
 			return
@@ -104,25 +101,25 @@ func (v *Viewer) follow(l *lane, t *track) {
 	for ; o.next < t.next; o.next++ {
 		b := t.get(o.next)
 		if b == nil {
-			continue // lost on its way here
+			continue // lost upstream
 		}
 		if !o.due(binary.BigEndian.Uint32(b[4:]), t.stamp) {
 			return
 		}
-		v.sendLocked(l, o, b, o.next)
+		v.sendLocked(buf, o, b, o.next)
 	}
 	o.live = min(o.live, o.next)
 }
 
-// enterLocked returns where the viewer goes on with a track that it does not get yet; ok is
-// false while it has to wait, or gets another layer. The stream is locked.
+// enterLocked returns where the viewer starts on t, or false if it must wait or wants another
+// layer. Stream.mu must be held too.
 func (v *Viewer) enterLocked(o *output, t *track) (index uint64, ok bool) {
 	layers := v.stream.tracks[t.kind]
-	if v.choice.of(layers, time.Now()) != t {
+	if v.selector.pick(layers, time.Now()) != t {
 		return 0, false
 	}
-	if o.on != t && slices.Contains(layers, o.on) {
-		index, ok = t.key, t.key >= t.passed // it has a picture, so none from the past
+	if o.track != t && slices.Contains(layers, o.track) {
+		index, ok = t.key, t.key >= t.sent // a layer switch needs a fresh key frame
 	} else {
 		index, ok = t.start()
 	}
@@ -132,32 +129,32 @@ func (v *Viewer) enterLocked(o *output, t *track) (index uint64, ok bool) {
 	return index, ok
 }
 
-// repeat sends a packet that came late, unless the viewer will get it in its turn.
-func (v *Viewer) repeat(l *lane, t *track, index uint64) {
+// sendLate sends a late packet if the viewer is already past it.
+func (v *Viewer) sendLate(buf *sendBuffer, t *track, index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
-	if o.types != nil && v.out != nil && o.on == t && o.source == t.source && index < o.next && index-o.shift >= o.first {
-		v.sendLocked(l, o, t.get(index), index)
+	if o.types != nil && v.out != nil && o.track == t && o.source == t.source && index < o.next && index-o.shift >= o.first {
+		v.sendLocked(buf, o, t.get(index), index)
 	}
 }
 
-func (v *Viewer) sendLocked(l *lane, o *output, data []byte, index uint64) {
-	b := l.take(len(data))
+func (v *Viewer) sendLocked(buf *sendBuffer, o *output, data []byte, index uint64) {
+	b := buf.reserve(len(data))
 	copy(b, data)
-	if !o.address(b, index) {
+	if !o.rewriteHeader(b, index) {
 		return
 	}
-	sealed, err := v.out.EncryptRTP(b, b, &l.head)
+	sealed, err := v.out.EncryptRTP(b, b, &buf.header)
 	if err != nil {
 		return // the key is used up, after 2^48 packets
 	}
-	l.keep(len(sealed))
-	v.send(sealed, &l.out)
+	buf.commit(len(sealed))
+	v.send(sealed, &buf.out)
 	o.newest = binary.BigEndian.Uint32(sealed[4:])
 	o.credit = min(o.credit+1, maxCredit)
 	o.packets++
-	o.bytes += uint32(len(data) - headSize) //nolint:gosec // meant to wrap
+	o.bytes += uint32(len(data) - headerSize) //nolint:gosec // meant to wrap
 }
 
 // report sends a sender report.
@@ -165,7 +162,7 @@ func (v *Viewer) report(t *track, ntp uint64, stamp uint32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
-	if v.out == nil || o.on != t {
+	if v.out == nil || o.track != t {
 		return
 	}
 	b, err := (&rtcp.SenderReport{SSRC: t.kind.ssrc(), NTPTime: ntp, RTPTime: stamp + o.lead, PacketCount: o.packets, OctetCount: o.bytes}).Marshal()
@@ -177,17 +174,17 @@ func (v *Viewer) report(t *track, ntp uint64, stamp uint32) {
 	}
 }
 
-// Take takes what the client sends.
-func (v *Viewer) Take(b []byte, out *datagram.Sender) {
+// Receive handles DTLS and SRTCP from the client.
+func (v *Viewer) Receive(b []byte, out *datagram.Sender) {
 	const firstDTLS, afterDTLS = 20, 64 // RFC 7983 section 7
 	if len(b) > 0 && b[0] >= firstDTLS && b[0] < afterDTLS {
 		select {
 		case v.handshake <- append([]byte(nil), b...):
-		default: // lost, as it may be anywhere; it comes again
+		default: // the client will retransmit
 		}
 		return
 	}
-	layers := v.stream.layers() // which is locked before a viewer
+	layers := v.stream.layers() // before v.mu, for the lock order
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.in == nil {
@@ -197,33 +194,33 @@ func (v *Viewer) Take(b []byte, out *datagram.Sender) {
 	if err != nil {
 		return
 	}
-	said, err := rtcp.Unmarshal(plain)
+	packets, err := rtcp.Unmarshal(plain)
 	if err != nil {
 		return
 	}
-	for _, p := range said {
+	for _, p := range packets {
 		switch p := p.(type) {
 		case *rtcp.TransportLayerNack:
 			v.repairLocked(p, out)
 		case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
 			v.stream.wantKeyFrame()
 		case *rtcp.ReceiverReport:
-			v.hearLocked(p.Reports, layers)
+			v.onReportsLocked(p.Reports, layers)
 		case *rtcp.SenderReport:
-			v.hearLocked(p.Reports, layers)
-		default: // it says nothing that concerns us
+			v.onReportsLocked(p.Reports, layers)
+		default:
 		}
 	}
 }
 
-// repairLocked sends again what a client has not got, as far as it is kept.
+// repairLocked answers a NACK from the ring.
 func (v *Viewer) repairLocked(lost *rtcp.TransportLayerNack, out *datagram.Sender) {
 	k := Video
 	if lost.MediaSSRC == Audio.ssrc() {
 		k = Audio
 	}
 	o := &v.outputs[k]
-	if o.on == nil {
+	if o.track == nil {
 		return
 	}
 	for _, pair := range lost.Nacks {
@@ -231,17 +228,17 @@ func (v *Viewer) repairLocked(lost *rtcp.TransportLayerNack, out *datagram.Sende
 			if index, ok := o.find(sequence); ok && o.credit > 0 {
 				o.credit--
 				if k == Video {
-					v.choice.repeated++
+					v.selector.resent++
 				}
-				v.sendAgainLocked(o, o.on.copy(index), index, out)
+				v.resendLocked(o, o.track.copy(index), index, out)
 			}
 			return o.credit > 0
 		})
 	}
 }
 
-func (v *Viewer) sendAgainLocked(o *output, b []byte, index uint64, out *datagram.Sender) {
-	if b == nil || !o.address(b, index) {
+func (v *Viewer) resendLocked(o *output, b []byte, index uint64, out *datagram.Sender) {
+	if b == nil || !o.rewriteHeader(b, index) {
 		return
 	}
 	if sealed, err := v.out.EncryptRTP(nil, b, nil); err == nil {
@@ -249,11 +246,10 @@ func (v *Viewer) sendAgainLocked(o *output, b []byte, index uint64, out *datagra
 	}
 }
 
-// hearLocked takes reports of how well the viewer receives.
-func (v *Viewer) hearLocked(reports []rtcp.ReceptionReport, layers []*track) {
+func (v *Viewer) onReportsLocked(reports []rtcp.ReceptionReport, layers []*track) {
 	for _, r := range reports {
 		if r.SSRC == Video.ssrc() {
-			v.choice.hear(r, &v.outputs[Video], layers, time.Now())
+			v.selector.onReport(r, &v.outputs[Video], layers, time.Now())
 		}
 	}
 }

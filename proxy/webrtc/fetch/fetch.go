@@ -99,7 +99,7 @@ func (s *Session) negotiate(ask func(offer []byte) (answer []byte, err error)) e
 		return err
 	}
 	s.answer = string(answer)
-	s.codecs, err = fanout.Agreed([]byte(offer.SDP), answer)
+	s.codecs, err = fanout.NegotiatedCodecs([]byte(offer.SDP), answer)
 	return err
 }
 

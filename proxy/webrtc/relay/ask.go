@@ -12,46 +12,43 @@ import (
 	"srsx/proxy/ratelimit"
 )
 
-// What strangers can make us do: each question goes to every peer.
+// Limits on ufrag lookups. Unauthenticated datagrams trigger them, and each goes to every peer.
 const (
-	questionRate  = 100 // a second
-	questionBurst = 200
-	// questionsPerAddr is for one address in a second. ICE repeats a check several
-	// times within that, for a ufrag that has been asked about by then.
-	questionsPerAddr = 10
-	maxUnknown       = 4096 // ufrags that nobody knows, remembered
-	unknownTime      = 5 * time.Second
-	questionTime     = 500 * time.Millisecond
-	minUfrag         = 4 // RFC 8839 section 5.4
-	maxUfrag         = 256
+	lookupRate     = 100 // per second
+	lookupBurst    = 200
+	lookupsPerAddr = 10   // per second
+	maxUnknown     = 4096 // entries in the negative cache
+	unknownTTL     = 5 * time.Second
+	peerTimeout    = 500 * time.Millisecond
+	minUfrag       = 4 // RFC 8839 section 5.4
+	maxUfrag       = 256
 )
 
-// question is what peers ask each other, and tell. One of its fields is set.
-type question struct {
-	Find  string `json:"find,omitempty"`  // a ufrag: who knows its session?
-	Ended string `json:"ended,omitempty"` // the id of a session that is over
+// peerMessage travels between peers. One field is set.
+type peerMessage struct {
+	Find  string `json:"find,omitempty"`  // requests the ticket of a ufrag
+	Ended string `json:"ended,omitempty"` // announces the end of a session, by ID
 }
 
-// asker decides what is asked.
-type asker struct {
+type lookupLimiter struct {
 	limiter *rate.Limiter
 
 	mu      sync.Mutex
-	unknown map[string]time.Time // guarded by mu; being asked, or known to nobody until then
-	byAddr  map[netip.Prefix]int // guarded by mu; questions in this second
-	since   time.Time            // guarded by mu; when byAddr was emptied
+	unknown map[string]time.Time // guarded by mu; negative cache, including lookups in flight
+	byAddr  map[netip.Prefix]int // guarded by mu; lookups in this second
+	since   time.Time            // guarded by mu; start of this second
 }
 
-func newAsker() asker {
-	return asker{
-		limiter: rate.NewLimiter(questionRate, questionBurst),
+func newLookupLimiter() lookupLimiter {
+	return lookupLimiter{
+		limiter: rate.NewLimiter(lookupRate, lookupBurst),
 		unknown: make(map[string]time.Time),
 		byAddr:  make(map[netip.Prefix]int),
 	}
 }
 
-// mayAsk decides whether a stranger has us ask about a ufrag, and notes it then.
-func (a *asker) mayAsk(name []byte, from netip.Addr, now time.Time) bool {
+// allow reports whether a ufrag may be looked up now, and records the lookup.
+func (a *lookupLimiter) allow(name []byte, from netip.Addr, now time.Time) bool {
 	if len(name) < minUfrag || len(name) > maxUfrag {
 		return false
 	}
@@ -70,56 +67,53 @@ func (a *asker) mayAsk(name []byte, from netip.Addr, now time.Time) bool {
 		}
 	}
 	network := ratelimit.ClientOf(from)
-	if len(a.unknown) >= maxUnknown || a.byAddr[network] >= questionsPerAddr || !a.limiter.AllowN(now, 1) {
+	if len(a.unknown) >= maxUnknown || a.byAddr[network] >= lookupsPerAddr || !a.limiter.AllowN(now, 1) {
 		return false
 	}
 	a.byAddr[network]++
-	a.unknown[string(name)] = now.Add(unknownTime)
+	a.unknown[string(name)] = now.Add(unknownTTL)
 	return true
 }
 
-// known lets a ufrag be asked about again.
-func (a *asker) known(name string) {
+func (a *lookupLimiter) forget(name string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.unknown, name)
 }
 
-// askAbout asks the peers about a ufrag that a stranger uses, in the background.
-// Its session is expected when one of them knows it.
-func (r *Relay) askAbout(name []byte, from netip.Addr, now time.Time) {
-	if r.config.Ask == nil || !r.asking.mayAsk(name, from, now) {
+// lookupAsync asks the peers about an unknown ufrag. The client's next check finds the result.
+func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
+	if r.config.Ask == nil || !r.lookups.allow(name, from, now) {
 		return
 	}
 	text := string(name)
-	r.aside(func() {
-		t, ok := r.askPeers(r.life, text)
+	r.spawn(func() {
+		t, ok := r.lookup(r.ctx, text)
 		if !ok {
 			return
 		}
 		r.mu.Lock()
 		if f := r.flows[t.ID]; f != nil {
 			r.addUfragLocked(f, t.Ufrag, t.Password)
-		} else if r.expected[text] == nil {
-			r.expectLocked(&expected{ticket: t, until: time.Now().Add(r.config.AwaitTime)})
+		} else if r.pending[text] == nil {
+			r.expectLocked(&pendingSession{ticket: t, until: time.Now().Add(r.config.AwaitTime)})
 		}
 		r.mu.Unlock()
-		r.asking.known(text)
+		r.lookups.forget(text)
 	})
 }
 
-// askPeers asks the peers about a ufrag.
-func (r *Relay) askPeers(ctx context.Context, name string) (Ticket, bool) {
+func (r *Relay) lookup(ctx context.Context, name string) (Ticket, bool) {
 	var t Ticket
-	answer := r.tell(ctx, question{Find: name})
+	answer := r.broadcast(ctx, peerMessage{Find: name})
 	return t, json.Unmarshal(answer, &t) == nil && t.Ufrag == name && t.ID != ""
 }
 
-func (r *Relay) tell(ctx context.Context, q question) []byte {
+func (r *Relay) broadcast(ctx context.Context, q peerMessage) []byte {
 	if r.config.Ask == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, questionTime)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	b, err := json.Marshal(q)
 	if err != nil {
@@ -128,22 +122,21 @@ func (r *Relay) tell(ctx context.Context, q question) []byte {
 	return r.config.Ask(ctx, b)
 }
 
-// Answer answers a question of another peer; nothing for what this one does not
-// know or understand.
+// Answer handles a message from another peer. It returns nil if it has no answer.
 func (r *Relay) Answer(asked []byte) []byte {
-	var q question
+	var q peerMessage
 	if json.Unmarshal(asked, &q) != nil {
 		return nil
 	}
 	if q.Ended != "" {
-		r.endHere(q.Ended)
+		r.endLocal(q.Ended)
 		return nil
 	}
 	r.mu.Lock()
-	t, ok := r.knownLocked(q.Find)
-	if e := r.expected[q.Find]; ok && e != nil && e.session != nil {
-		// The media is there. That peer has what it takes to hold the stream.
-		if soon := time.Now().Add(handOver); soon.Before(e.until) {
+	t, ok := r.ticketLocked(q.Find)
+	if e := r.pending[q.Find]; ok && e != nil && e.session != nil {
+		// The media arrived at the other peer, which will hold the stream.
+		if soon := time.Now().Add(handoverGrace); soon.Before(e.until) {
 			e.until = soon
 		}
 	}
@@ -158,30 +151,29 @@ func (r *Relay) Answer(asked []byte) []byte {
 	return b
 }
 
-// handOver is how long a session is held here after another peer asked for it.
-const handOver = 3 * time.Second
+// handoverGrace is how long a pending session is held after another peer looked it up.
+const handoverGrace = 3 * time.Second
 
-// End ends a session here and at the other peers, and starts no flow of it any
-// more. It does not wait for them.
+// End ends a session at all peers and blocks new flows for it. It does not wait for the peers.
 func (r *Relay) End(id string) {
-	r.endHere(id)
-	r.aside(func() { r.tell(r.life, question{Ended: id}) })
+	r.endLocal(id)
+	r.spawn(func() { r.broadcast(r.ctx, peerMessage{Ended: id}) })
 }
 
 const (
-	endedTime = 10 * time.Minute // a session that was ended starts no flow
-	maxEnded  = 50_000
+	endedTTL = 10 * time.Minute // how long an ended session is blocked
+	maxEnded = 50_000
 )
 
-func (r *Relay) endHere(id string) {
+func (r *Relay) endLocal(id string) {
 	r.mu.Lock()
 	if len(r.ended) < maxEnded {
-		r.ended[id] = time.Now().Add(endedTime)
+		r.ended[id] = time.Now().Add(endedTTL)
 	}
 	f := r.flows[id]
 	r.mu.Unlock()
 	if f != nil {
 		f.end(nil)
 	}
-	r.forgetExpected(func(e *expected) (bool, error) { return e.ticket.ID == id, nil })
+	r.removePending(func(e *pendingSession) (bool, error) { return e.ticket.ID == id, nil })
 }

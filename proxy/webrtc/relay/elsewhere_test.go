@@ -35,7 +35,7 @@ func TestFlowOfAnotherPeerGetsASession(t *testing.T) {
 			}
 			b.pass(31 * time.Second)
 			b.look()
-			requireEnd(t, s, errSilent)
+			requireEnd(t, s, errIdle)
 		})
 	}
 }
@@ -109,33 +109,33 @@ func TestUnknownUfragIsAskedOnce(t *testing.T) {
 // One address cannot have us ask all the time, and all together not more than a
 // bucket allows.
 func TestStrangersQuestionsAreLimited(t *testing.T) {
-	a := newAsker()
+	a := newLookupLimiter()
 	now := time.Now()
 	asked := func(addrs, each int) (n int) {
 		for i := range addrs {
 			for j := range each {
-				if a.mayAsk(fmt.Appendf(nil, "ufrag%d-%d-%d", i, j, now.UnixNano()), addrOf(i), now) {
+				if a.allow(fmt.Appendf(nil, "ufrag%d-%d-%d", i, j, now.UnixNano()), addrOf(i), now) {
 					n++
 				}
 			}
 		}
 		return n
 	}
-	if n := asked(1, 1000); n != questionsPerAddr {
-		t.Errorf("one address: %d questions in a second; want %d", n, questionsPerAddr)
+	if n := asked(1, 1000); n != lookupsPerAddr {
+		t.Errorf("one address: %d questions in a second; want %d", n, lookupsPerAddr)
 	}
-	if n := asked(1000, 3); n != questionBurst-questionsPerAddr {
-		t.Errorf("a thousand addresses: %d questions; want the rest of the burst, %d", n, questionBurst-questionsPerAddr)
+	if n := asked(1000, 3); n != lookupBurst-lookupsPerAddr {
+		t.Errorf("a thousand addresses: %d questions; want the rest of the burst, %d", n, lookupBurst-lookupsPerAddr)
 	}
 	now = now.Add(time.Second)
-	if n := asked(1000, 3); n != questionRate {
-		t.Errorf("a second later: %d questions; want %d", n, questionRate)
+	if n := asked(1000, 3); n != lookupRate {
+		t.Errorf("a second later: %d questions; want %d", n, lookupRate)
 	}
 	for range 1000 {
 		now = now.Add(time.Second)
 		asked(1000, 1)
 	}
-	if n := len(a.unknown); n > maxUnknown || n > questionRate*int(unknownTime/time.Second)+questionBurst {
+	if n := len(a.unknown); n > maxUnknown || n > lookupRate*int(unknownTTL/time.Second)+lookupBurst {
 		t.Errorf("%d ufrags are remembered", n)
 	}
 }
@@ -163,7 +163,7 @@ func TestPeerAnswersForWhatItKnows(t *testing.T) {
 		}
 	}
 	// The other peer has the media now, and holds the stream.
-	b.sweep(time.Now().Add(handOver + time.Second))
+	b.sweep(time.Now().Add(handoverGrace + time.Second))
 	requireEnd(t, s, errNoMedia)
 	b.Answer([]byte(`{"ended":"` + runs.ID + `"}`))
 	requireNothingKept(t, b)
@@ -183,7 +183,7 @@ func TestNamingLooksOnceForAll(t *testing.T) {
 	for n := range 100 {
 		go func() {
 			s := lb.Stream{VHost: "v", App: "live", Name: strconv.Itoa(n)}
-			got, ok := b.naming.find(t.Context(), placed{"o", ufrag.HashStream(s)})
+			got, ok := b.streams.find(t.Context(), streamKey{"o", ufrag.HashStream(s)})
 			results <- found{got, ok && got == s}
 		}()
 	}
@@ -192,10 +192,10 @@ func TestNamingLooksOnceForAll(t *testing.T) {
 			t.Errorf("found %v", r.stream)
 		}
 	}
-	if s, ok := b.naming.find(t.Context(), placed{"o", ufrag.StreamHash{1}}); ok {
+	if s, ok := b.streams.find(t.Context(), streamKey{"o", ufrag.StreamHash{1}}); ok {
 		t.Errorf("found %v for a hash of nothing", s)
 	}
-	if s, ok := b.naming.find(t.Context(), placed{"p", ufrag.HashStream(stream)}); ok {
+	if s, ok := b.streams.find(t.Context(), streamKey{"p", ufrag.HashStream(stream)}); ok {
 		t.Errorf("found %v on another origin", s)
 	}
 }

@@ -7,17 +7,14 @@ import (
 	"srsx/proxy/webrtc/stun"
 )
 
-// Endpoint is the other side of a client whose media ends at this peer. The relay
-// answers the client's checks and chooses its path; the rest is the endpoint's.
+// Endpoint consumes and produces the datagrams of one flow. The relay chooses the client's path.
 type Endpoint interface {
-	// Run talks to the client until one of them is done, or Close. It starts with
-	// the client's first valid check. What is sent is queued in out; nil sends it
-	// at once. The error is that of proxy.Session.End.
+	// Run starts at the client's first valid check and returns why the session ended. send queues b
+	// in out, or sends it at once if out is nil.
 	Run(send func(b []byte, out *datagram.Sender)) error
-	// Take takes DTLS, SRTP or SRTCP of the client. It must not wait, and b is good
-	// until it returns.
-	Take(b []byte, out *datagram.Sender)
-	// Close ends Run. It may come before it.
+	// Receive handles a client datagram. It must not block or retain b.
+	Receive(b []byte, out *datagram.Sender)
+	// Close stops Run. It may be called before Run.
 	Close()
 }
 
@@ -31,7 +28,7 @@ func (h here) start(work *sync.WaitGroup, take datagram.Take, ended func(error))
 	return nil
 }
 
-func (h here) write(b []byte, out *datagram.Sender) { h.Take(b, out) }
+func (h here) write(b []byte, out *datagram.Sender) { h.Receive(b, out) }
 
 func (h here) close() error {
 	h.Close()
@@ -41,18 +38,18 @@ func (h here) close() error {
 // answer answers a check that came by a path, as the other side would.
 func (f *flow) answer(p *path, name []byte, m *stun.Message) {
 	if v := f.verifier(name); v != nil {
-		f.askedBy(m.Transaction)
+		f.takeTransaction(m.Transaction)
 		p.send(v.Answer(m, p.way.Remote), nil)
 	}
 }
 
-// Restart gives a session whose media ends at this peer the credentials that it has
-// after an ICE restart. It reports whether there is one.
-func (r *Relay) Restart(id, ufrag, password string) bool {
+// RestartLocal adds the credentials of an ICE restart to a flow that terminates at this peer. It
+// reports whether there is such a flow.
+func (r *Relay) RestartLocal(id, ufrag, password string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f := r.flows[id]
-	if f == nil || !f.answers {
+	if f == nil || !f.local {
 		return false
 	}
 	r.addUfragLocked(f, ufrag, password)

@@ -27,7 +27,7 @@ func (e *echo) Run(send func(b []byte, out *datagram.Sender)) error {
 	return e.ends
 }
 
-func (e *echo) Take(b []byte, out *datagram.Sender) {
+func (e *echo) Receive(b []byte, out *datagram.Sender) {
 	<-e.began
 	e.send(b, out)
 }
@@ -75,7 +75,7 @@ func TestMediaMayEndHere(t *testing.T) {
 
 	again := ticket
 	again.Ufrag, again.Password = "after", "0123456789abcdef0123456789abcdeg"
-	if !b.Restart(ticket.ID, again.Ufrag, again.Password) || b.Restart("other", again.Ufrag, again.Password) {
+	if !b.RestartLocal(ticket.ID, again.Ufrag, again.Password) || b.RestartLocal("other", again.Ufrag, again.Password) {
 		t.Error("Restart does not tell sessions that there are from others")
 	}
 	requireAnswer(t, c, again)

@@ -14,68 +14,64 @@ import (
 )
 
 const (
-	maxPaths = 8 // of one client: more than it has pairs of addresses that work
-	// maxUfrags is how many ICE restarts are remembered: checks of the former
-	// credentials may still be under way (RFC 8445 section 9).
+	maxPaths = 8 // per flow; more than a client has working candidate pairs
+	// maxUfrags bounds a flow's credentials. After an ICE restart, checks with the old ones may
+	// still be in flight (RFC 8445 section 9).
 	maxUfrags       = 3
-	maxTransactions = 32 // checks of one client under way
+	maxTransactions = 32 // checks in flight per flow
 
-	// mediaSilence is how long the nominated path has to be silent before media
-	// that comes by another one takes its place: a network changed below the
-	// client. A client that nominates need not wait for it.
+	// mediaSilence is how long the nominated path must be idle before media on another path
+	// replaces it, as happens when the client changes networks.
 	mediaSilence = time.Second
-	// checkSilence is the same for a mere check: longer than two of a client that
-	// keeps consent (RFC 7675 section 5.1), who checks its other paths, too.
+	// checkSilence is the same for a check. It exceeds the consent interval (RFC 7675 section 5.1),
+	// because clients also check paths that they do not use.
 	checkSilence = 6 * time.Second
-	// goodbyeTime is how long after a DTLS alert nothing may come until the session
-	// is over. The alert may be forged, and one that lives checks within that.
-	goodbyeTime = 7 * time.Second
-	pathTime    = time.Minute // without anything, until an idle path is forgotten
+	// alertGrace is the silence after a DTLS alert that ends the session. The alert may be forged,
+	// and a live client sends a check within this time.
+	alertGrace  = 7 * time.Second
+	pathTimeout = time.Minute
 )
 
-// flow is the media of one session: a client on one or more paths, and a socket
-// of its own to the origin, which tells sessions apart by our address.
+// flow carries one session's media between the client's paths and the origin. Each flow has its own
+// upstream socket, because origins identify sessions by source address.
 type flow struct {
 	relay    *Relay
 	upstream upstream
-	answers  bool // checks are answered here, and not upstream
-	// selected is where media from the origin goes; nil while there is no path.
-	selected atomic.Pointer[path]
+	local    bool                 // ICE terminates here: the relay answers checks
+	selected atomic.Pointer[path] // carries media to the client; may be nil
 
-	heard     atomic.Int64 // when the client last sent anything, by the relay's clock
-	goodbye   atomic.Int64 // when it last sent a DTLS alert; 0: other things came since
-	fromBytes atomic.Int64 // media from the client, until the session was told
-	toBytes   atomic.Int64
+	lastSeen atomic.Int64 // last client datagram, by Relay.clock
+	alertAt  atomic.Int64 // time of a DTLS alert; 0 if other datagrams followed
+	bytesIn  atomic.Int64 // not yet reported to the session
+	bytesOut atomic.Int64
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below; lock Relay.mu first
 	ticket       Ticket
-	ufrags       []ufragOf // the newest last
-	paths        []*path   // the oldest first
-	nominated    bool      // the client has chosen the selected path
+	ufrags       []credentials // oldest first
+	paths        []*path       // oldest first; copied on write
+	nominated    bool          // the client nominated the selected path
 	transactions [maxTransactions]transaction
-	next         int // of transactions, to be overwritten
+	next         int // ring position in transactions
 	session      proxy.Session
-	unheld       bool // it has no session, and nobody sees to it yet
+	needsSession bool // hold must be started
 	unwatch      func() bool
-	over         bool
-	done         chan struct{} // closed when over
+	closed       bool
+	done         chan struct{}
 }
 
-// ufragOf is one pair of credentials by which a client may check.
-type ufragOf struct {
+type credentials struct {
 	name     string
 	password string
 	verifier *stun.Verifier
 }
 
-// transaction is a check that the origin has not answered yet. Its answer goes
-// where the check came from.
+// transaction is an unanswered check. Its response must return on the same path.
 type transaction struct {
 	id   stun.TransactionID
-	path *path // nil: none, or answered
+	path *path // nil: free slot
 }
 
-// ticketFor returns the ticket with one of the flow's credentials.
+// ticketFor returns the ticket with the credentials of the named ufrag.
 func (f *flow) ticketFor(name string) (Ticket, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -102,7 +98,7 @@ func (f *flow) verifier(name []byte) *stun.Verifier {
 	return nil
 }
 
-// addUfragLocked has a ufrag lead to a flow, and the oldest but the first no longer.
+// addUfragLocked maps a ufrag to a flow.
 func (r *Relay) addUfragLocked(f *flow, name, password string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,9 +107,9 @@ func (r *Relay) addUfragLocked(f *flow, name, password string) {
 			return
 		}
 	}
-	f.ufrags = append(f.ufrags, ufragOf{name, password, stun.NewVerifier(password)})
+	f.ufrags = append(f.ufrags, credentials{name, password, stun.NewVerifier(password)})
 	r.flows[name] = f
-	// The first stays, by which peers know the session.
+	// Keep the first ufrag: peers use it as the session ID.
 	if len(f.ufrags) > maxUfrags {
 		if oldest := f.ufrags[1].name; r.flows[oldest] == f {
 			delete(r.flows, oldest)
@@ -122,9 +118,8 @@ func (r *Relay) addUfragLocked(f *flow, name, password string) {
 	}
 }
 
-// checked takes a request with valid integrity that came by a path of the flow.
-// It reports whether the request may go on: not one that repeats another path's.
-func (f *flow) checked(p *path, m *stun.Message) bool {
+// trackCheck records an authenticated check. It returns false for a replay from another path.
+func (f *flow) trackCheck(p *path, m *stun.Message) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at := -1
@@ -147,33 +142,32 @@ func (f *flow) checked(p *path, m *stun.Message) bool {
 
 // followCheck chooses the path of media by a check. The lock is held.
 func (f *flow) followCheck(p *path, nominates bool) {
-	former := f.selected.Load()
+	previous := f.selected.Load()
 	now := f.relay.clock.Load()
 	switch {
 	case nominates:
 		f.selected.Store(p)
 		f.nominated = true
-	case former == nil:
+	case previous == nil:
 		f.selected.Store(p)
-	case former != p && former.silent(now, checkSilence):
+	case previous != p && previous.idleFor(now, checkSilence):
 		f.selected.Store(p)
 	default:
 	}
 }
 
-// followMedia chooses the path of media by media that came: a client sends it by
-// the pair that it has chosen, or will choose.
+// followMedia may select the path on which media arrived: a client sends on its chosen pair.
 func (f *flow) followMedia(p *path) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	former := f.selected.Load()
-	if former == nil || !f.nominated || former.silent(f.relay.clock.Load(), mediaSilence) {
+	previous := f.selected.Load()
+	if previous == nil || !f.nominated || previous.idleFor(f.relay.clock.Load(), mediaSilence) {
 		f.selected.Store(p)
 	}
 }
 
-// askedBy returns where the answer to a transaction has to go, once.
-func (f *flow) askedBy(id stun.TransactionID) *path {
+// takeTransaction completes a check and returns its path, or nil if the check is unknown.
+func (f *flow) takeTransaction(id stun.TransactionID) *path {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range f.transactions {
@@ -186,7 +180,6 @@ func (f *flow) askedBy(id stun.TransactionID) *path {
 	return nil
 }
 
-// fromOrigin passes one datagram on.
 func (f *flow) fromOrigin(b []byte, _ datagram.Way, out *datagram.Sender) {
 	if len(b) > maxDatagram {
 		f.relay.drops.count(dropLong)
@@ -198,7 +191,7 @@ func (f *flow) fromOrigin(b []byte, _ datagram.Way, out *datagram.Sender) {
 	case kindMedia, kindDTLS:
 		if p := f.selected.Load(); p != nil {
 			p.send(b, out)
-			f.toBytes.Add(int64(len(b)))
+			f.bytesOut.Add(int64(len(b)))
 		}
 	default:
 		f.relay.drops.count(dropOrigin)
@@ -212,12 +205,12 @@ func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
 		return
 	}
 	if m.Class == stun.Success || m.Class == stun.Failure {
-		if p := f.askedBy(m.Transaction); p != nil {
+		if p := f.takeTransaction(m.Transaction); p != nil {
 			p.send(b, out)
 		}
 		return
 	}
-	// A check of the origin's own. Until a path is chosen it may be about any.
+	// The origin's own check. Before nomination it may be meant for any path.
 	f.mu.Lock()
 	paths := f.paths
 	if f.nominated {
@@ -229,17 +222,17 @@ func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
 	}
 }
 
-// end ends the flow and its session; reason is as for proxy.Session.End.
+// end ends the flow and its session. Only the first call counts.
 func (f *flow) end(reason error) {
 	r := f.relay
 	r.mu.Lock()
 	f.mu.Lock()
-	if f.over {
+	if f.closed {
 		f.mu.Unlock()
 		r.mu.Unlock()
 		return
 	}
-	f.over = true
+	f.closed = true
 	close(f.done)
 	delete(r.open, f)
 	for _, u := range f.ufrags {
@@ -266,41 +259,39 @@ func (f *flow) end(reason error) {
 func (f *flow) endSession(session proxy.Session, t Ticket, reason error) {
 	f.unwatch()
 	f.report(session)
-	f.relay.endedByPeer(t, session)
+	f.relay.propagateEnd(t, session)
 	session.End(reason)
 }
 
-// endedByPeer has the origin told of a session that was ended at this peer, by
-// an operator or by what has become of its stream. A shutdown is no such end: the
-// peer may be back, or another in its place, before the client gives up.
-func (r *Relay) endedByPeer(t Ticket, session proxy.Session) {
+// propagateEnd notifies the peers and the origin if the router cancelled the session, as on a kick.
+// A shutdown is not propagated: the peer may be back before the client gives up.
+func (r *Relay) propagateEnd(t Ticket, session proxy.Session) {
 	cause := context.Cause(session.Context())
 	if cause == nil || errors.Is(cause, context.Canceled) || errors.Is(cause, proxy.ErrShutdown) {
 		return
 	}
 	r.End(t.ID)
-	r.aside(func() { r.config.Ended(t) })
+	r.spawn(func() { r.config.Ended(t) })
 }
 
-// adopt gives the flow its session, unless it is over; then the session is ended.
+// adopt attaches a session to the flow, or ends the session if the flow is closed.
 func (f *flow) adopt(session proxy.Session) bool {
 	f.mu.Lock()
-	over := f.over
-	if !over {
+	closed := f.closed
+	if !closed {
 		f.session = session
 		f.unwatch = context.AfterFunc(session.Context(), func() { f.end(nil) })
 	}
 	f.mu.Unlock()
-	if over {
+	if closed {
 		session.End(nil)
 	}
-	return !over
+	return !closed
 }
 
-// report counts what passed since the last time: in from publishers, out to
-// players, and not what the receivers say of it.
+// report counts the bytes since the last call, in the direction of the media only.
 func (f *flow) report(session proxy.Session) {
-	from, to := f.fromBytes.Swap(0), f.toBytes.Swap(0)
+	from, to := f.bytesIn.Swap(0), f.bytesOut.Swap(0)
 	if f.publishes() {
 		session.Count(from, 0)
 	} else {
@@ -314,7 +305,7 @@ func (f *flow) publishes() bool {
 	return f.ticket.Publish
 }
 
-// request is the flow as the router admits it.
+// request describes the flow to the router. It returns false while the stream is unknown.
 func (f *flow) request() (proxy.Request, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -325,6 +316,6 @@ func (f *flow) request() (proxy.Request, bool) {
 	}
 	return proxy.Request{
 		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client,
-		Admitted: true, // it has the password that a peer's answer gave it
+		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
 }

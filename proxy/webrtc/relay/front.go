@@ -9,22 +9,20 @@ import (
 	"srsx/proxy/webrtc/stun"
 )
 
-// maxDatagram is the longest that is relayed, in bytes: above the MTU of Ethernet,
-// which senders of media stay below.
+// maxDatagram is the size limit in bytes. Media senders stay below the Ethernet MTU.
 const maxDatagram = 2048
 
-// source is where a datagram of a client came in.
+// source is the UDP address pair or TCP connection on which a client datagram arrived.
 type source struct {
 	way    datagram.Way
-	socket *datagram.Socket // nil: conn
-	conn   *framed
+	socket *datagram.Socket // nil for TCP
+	conn   *framedConn
 }
 
-// isElsewhere gives a datagram that nobody here knows to another process that may: the one
-// before us, which keeps its sessions, or the one after.
-func (s source) isElsewhere(b []byte) bool { return s.socket != nil && s.socket.Unknown(b, s.way) }
+// handOff passes an unknown datagram to the other process of a hot restart, if there is one.
+func (s source) handOff(b []byte) bool { return s.socket != nil && s.socket.Unknown(b, s.way) }
 
-// ServeUDP takes datagrams until the socket is closed.
+// ServeUDP relays datagrams until the socket is closed.
 func (r *Relay) ServeUDP(s *datagram.Socket) error {
 	err := s.Start(func(b []byte, way datagram.Way, out *datagram.Sender) {
 		if len(b) > maxDatagram {
@@ -47,35 +45,33 @@ func (r *Relay) ServeUDP(s *datagram.Socket) error {
 	}
 }
 
-// fromClient handles a datagram. known is the path by which it came, nil for one
-// that is new; the path that it is now comes back. What is sent on is queued in
-// out.
+// fromClient handles a datagram. known is its path, or nil if the source is unauthenticated. It
+// returns the path that the source has afterwards.
 func (r *Relay) fromClient(from source, known *path, b []byte, out *datagram.Sender) *path {
 	switch kind := kindOf(b); {
 	case kind == kindSTUN:
 		return r.stunFromClient(from, known, b, out)
 	case kind == kindOther:
 		r.drops.count(dropOther)
-	case known == nil && from.isElsewhere(b):
+	case known == nil && from.handOff(b):
 	case known == nil:
-		r.drops.count(dropStranger)
+		r.drops.count(dropUnauthenticated)
 	default:
 		known.flow.mediaFromClient(known, kind, b, out)
 	}
 	return known
 }
 
-// mediaFromClient passes media or DTLS on to the origin.
 func (f *flow) mediaFromClient(p *path, kind kind, b []byte, out *datagram.Sender) {
-	f.hear(p)
+	f.touch(p)
 	if kind == kindDTLS && b[0] == dtlsAlert {
-		f.goodbye.Store(f.relay.clock.Load())
+		f.alertAt.Store(f.relay.clock.Load())
 	}
 	if f.selected.Load() != p {
 		f.followMedia(p)
 	}
 	f.upstream.write(b, out)
-	f.fromBytes.Add(int64(len(b)))
+	f.bytesIn.Add(int64(len(b)))
 }
 
 func (r *Relay) stunFromClient(from source, known *path, b []byte, out *datagram.Sender) *path {
@@ -88,25 +84,24 @@ func (r *Relay) stunFromClient(from source, known *path, b []byte, out *datagram
 		return r.check(from, known, &m, b, out)
 	}
 	if known == nil {
-		if !from.isElsewhere(b) {
-			r.drops.count(dropStranger)
+		if !from.handOff(b) {
+			r.drops.count(dropUnauthenticated)
 		}
 		return nil
 	}
 	// The answer to a check of the origin's, or an indication. The origin looks
 	// at what vouches for it.
-	known.flow.hear(known)
+	known.flow.touch(known)
 	known.flow.upstream.write(b, out)
 	return known
 }
 
-// hear notes that a client lives.
-func (f *flow) hear(p *path) {
+func (f *flow) touch(p *path) {
 	now := f.relay.clock.Load()
-	f.heard.Store(now)
-	p.heard.Store(now)
-	if f.goodbye.Load() != 0 {
-		f.goodbye.Store(0)
+	f.lastSeen.Store(now)
+	p.lastSeen.Store(now)
+	if f.alertAt.Load() != 0 {
+		f.alertAt.Store(0)
 	}
 }
 
@@ -120,9 +115,9 @@ func (r *Relay) check(from source, known *path, m *stun.Message, b []byte, out *
 	}
 	r.mu.RLock()
 	f := r.flows[string(name)]
-	isNew := f == nil && r.expected[string(name)] == nil
+	isNew := f == nil && r.pending[string(name)] == nil
 	r.mu.RUnlock()
-	if isNew && from.isElsewhere(b) {
+	if isNew && from.handOff(b) {
 		return known
 	}
 	if f == nil {
@@ -139,12 +134,12 @@ func (r *Relay) check(from source, known *path, m *stun.Message, b []byte, out *
 			return nil
 		}
 	}
-	if !f.checked(known, m) {
+	if !f.trackCheck(known, m) {
 		r.drops.count(dropReplay)
 		return known
 	}
-	f.hear(known)
-	if f.answers {
+	f.touch(known)
+	if f.local {
 		f.answer(known, name, m)
 	} else {
 		f.upstream.write(b, out)
@@ -157,17 +152,17 @@ func (r *Relay) check(from source, known *path, m *stun.Message, b []byte, out *
 func (r *Relay) meet(from source, name []byte, m *stun.Message) *flow {
 	now := time.Now()
 	r.mu.RLock()
-	e := r.expected[string(name)]
+	e := r.pending[string(name)]
 	r.mu.RUnlock()
 	var t Ticket
 	var end Endpoint
 	if e != nil {
-		t, end = e.ticket, e.end
+		t, end = e.ticket, e.endpoint
 	} else {
 		var ok bool
 		if t, ok = r.fromRoute(name, now); !ok {
 			r.drops.count(dropUnknown)
-			r.askAbout(name, from.way.Remote.Addr(), now)
+			r.lookupAsync(name, from.way.Remote.Addr(), now)
 			return nil
 		}
 	}
@@ -178,21 +173,21 @@ func (r *Relay) meet(from source, name []byte, m *stun.Message) *flow {
 	return r.openFlow(t, end)
 }
 
-// addPath makes a path of a flow; nil when the flow is over.
+// addPath returns nil if the flow is closed.
 func (r *Relay) addPath(f *flow, from source) *path {
 	p := &path{flow: f, way: from.way, conn: from.conn, socket: from.socket}
-	p.heard.Store(r.clock.Load())
+	p.lastSeen.Store(r.clock.Load())
 	r.mu.Lock()
-	if former := r.paths[p.way]; former != nil && p.socket != nil {
-		former.flow.removePath(former) // the client uses its port for another session
+	if previous := r.paths[p.way]; previous != nil && p.socket != nil {
+		previous.flow.removePath(previous) // the client reuses its port for another session
 	}
 	f.mu.Lock()
-	over := f.over
+	closed := f.closed
 	var evicted *path
-	if !over {
-		if f.unheld { // not before: the path tells who the client is
-			f.unheld = false
-			defer r.aside(f.hold)
+	if !closed {
+		if f.needsSession { // only now is the client's address known
+			f.needsSession = false
+			defer r.spawn(f.hold)
 		}
 		evicted = f.appendPathLocked(p)
 		if p.socket != nil {
@@ -207,7 +202,7 @@ func (r *Relay) addPath(f *flow, from source) *path {
 	if evicted != nil {
 		evicted.close()
 	}
-	if over {
+	if closed {
 		return nil
 	}
 	return p

@@ -11,14 +11,13 @@ import (
 )
 
 const (
-	holdAgain    = 5 * time.Second // after an attempt in vain
-	maxHolding   = 64              // attempts at once
+	holdRetry    = 5 * time.Second
+	maxHolding   = 64 // concurrent attempts
 	learnTimeout = 10 * time.Second
 )
 
-// hold gives a session of its own to a flow that was signalled at another peer,
-// or before this one was restarted: so that its stream is held and it can be
-// seen. Media passes meanwhile.
+// hold opens a session for a flow that was signalled at another peer or before a restart. The
+// session holds the stream and makes the flow visible to operators. Media does not wait for it.
 func (f *flow) hold() {
 	r := f.relay
 	for {
@@ -28,14 +27,14 @@ func (f *flow) hold() {
 		select {
 		case <-f.done:
 			return
-		case <-r.life.Done():
+		case <-r.ctx.Done():
 			return
-		case <-time.After(holdAgain):
+		case <-time.After(holdRetry):
 		}
 	}
 }
 
-// tryHold reports whether there is nothing more to be done.
+// tryHold returns false if it should be retried.
 func (f *flow) tryHold() bool {
 	r := f.relay
 	select {
@@ -50,9 +49,9 @@ func (f *flow) tryHold() bool {
 		return false
 	}
 	if _, o, placed := r.config.Finder.Lookup(request.Stream); !placed || o.ID != f.origin() {
-		return false // to acquire it would place it, perhaps elsewhere
+		return false // acquiring would place the stream, perhaps on another origin
 	}
-	session, err := r.config.Opener.Open(r.life, request)
+	session, err := r.config.Opener.Open(r.ctx, request)
 	switch {
 	case err == nil:
 	case errors.Is(err, lb.ErrLimit), errors.Is(err, proxy.ErrShutdown):
@@ -62,8 +61,7 @@ func (f *flow) tryHold() bool {
 		return false
 	}
 	if session.Origin().ID != f.origin() {
-		// The stream has been placed anew, and what this client has to do with it
-		// is over: its media goes on, and nothing is held for it.
+		// The stream has moved. Keep relaying, but hold nothing.
 		session.End(nil)
 		return true
 	}
@@ -74,7 +72,7 @@ func (f *flow) tryHold() bool {
 // learn finds out what the flow's ufrag does not say.
 func (f *flow) learn() {
 	r := f.relay
-	ctx, cancel := context.WithTimeout(r.life, learnTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, learnTimeout)
 	defer cancel()
 	f.mu.Lock()
 	t := f.ticket
@@ -82,14 +80,14 @@ func (f *flow) learn() {
 	if !t.Stream.IsZero() {
 		return
 	}
-	told, ok := r.askPeers(ctx, t.Ufrag)
+	told, ok := r.lookup(ctx, t.Ufrag)
 	if !ok || told.Origin != t.Origin {
 		key := r.config.Key()
 		route, _, valid := key.Read([]byte(t.Ufrag), time.Now())
 		if !valid {
 			return
 		}
-		if told.Stream, ok = r.naming.find(ctx, placed{t.Origin, route.Stream}); !ok {
+		if told.Stream, ok = r.streams.find(ctx, streamKey{t.Origin, route.Stream}); !ok {
 			return
 		}
 		told.Kind, told.Publish = t.Kind, t.Publish
@@ -106,8 +104,8 @@ func (f *flow) origin() lb.OriginID {
 	return f.ticket.Origin
 }
 
-// placed is a stream on an origin, as far as a ufrag has room for it.
-type placed struct {
+// streamKey is as much of a placement as fits into a ufrag.
+type streamKey struct {
 	origin lb.OriginID
 	hash   ufrag.StreamHash
 }

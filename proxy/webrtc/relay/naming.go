@@ -9,10 +9,10 @@ import (
 	"srsx/proxy/webrtc/ufrag"
 )
 
-// naming finds the streams of flows of which nobody knows more than their ufrag,
+// streamFinder finds the streams of flows of which nobody knows more than their ufrag,
 // such as those of a peer that was restarted. It looks through all placements
 // once for all that ask at a time.
-type naming struct {
+type streamFinder struct {
 	placements func() iter.Seq[lb.PlacementStatus]
 
 	mu      sync.Mutex
@@ -21,15 +21,15 @@ type naming struct {
 }
 
 type lookup struct {
-	wanted map[placed]lb.Stream // zero: not found yet
+	wanted map[streamKey]lb.Stream // zero: not found yet
 	done   chan struct{}
 }
 
 // find returns the stream that is placed so. It waits for a pass, or for ctx.
-func (n *naming) find(ctx context.Context, p placed) (lb.Stream, bool) {
+func (n *streamFinder) find(ctx context.Context, p streamKey) (lb.Stream, bool) {
 	n.mu.Lock()
 	if n.next == nil {
-		n.next = &lookup{wanted: make(map[placed]lb.Stream), done: make(chan struct{})}
+		n.next = &lookup{wanted: make(map[streamKey]lb.Stream), done: make(chan struct{})}
 	}
 	l := n.next
 	l.wanted[p] = lb.Stream{}
@@ -49,7 +49,7 @@ func (n *naming) find(ctx context.Context, p placed) (lb.Stream, bool) {
 }
 
 // run makes passes for as long as somebody asks.
-func (n *naming) run() {
+func (n *streamFinder) run() {
 	for {
 		n.mu.Lock()
 		l := n.next
@@ -60,7 +60,7 @@ func (n *naming) run() {
 			return
 		}
 		for p := range n.placements() {
-			key := placed{p.Origin, ufrag.HashStream(p.Stream)}
+			key := streamKey{p.Origin, ufrag.HashStream(p.Stream)}
 			if _, ok := l.wanted[key]; ok {
 				l.wanted[key] = p.Stream
 			}

@@ -15,8 +15,7 @@ import (
 	"srsx/proxy/datagram"
 )
 
-// dialTimeout bounds finding and connecting to an origin's media port, where it
-// has a host name or takes TCP only.
+// dialTimeout applies to origins that have a host name or accept only TCP.
 const dialTimeout = 3 * time.Second
 
 // upstream is a flow's own way to its origin. What cannot be written is lost.
@@ -39,10 +38,10 @@ func (u udpUpstream) write(b []byte, out *datagram.Sender) { out.Queue(u.Socket,
 
 func (u udpUpstream) close() error { return u.Close() }
 
-type tcpUpstream struct{ *framed }
+type tcpUpstream struct{ *framedConn }
 
 func (t tcpUpstream) start(work *sync.WaitGroup, take datagram.Take, ended func(error)) error {
-	work.Go(t.drain)
+	work.Go(t.writeLoop)
 	work.Go(func() {
 		b := make([]byte, maxDatagram)
 		for {
@@ -61,11 +60,11 @@ func (t tcpUpstream) write(b []byte, _ *datagram.Sender) { t.queue(b) }
 
 func (t tcpUpstream) close() error { return t.Close() }
 
-// openFlow opens the flow of a session, or starts to, and then returns nil: where
-// the origin has to be looked up, or connected to. A client checks again.
+// openFlow returns nil on failure, or if the origin is dialled in the background. The client then
+// repeats its check.
 func (r *Relay) openFlow(t Ticket, end Endpoint) *flow {
 	if end != nil {
-		return r.begin(t, here{end})
+		return r.addFlow(t, here{end})
 	}
 	o, known := r.config.Finder.Origin(t.Origin)
 	if !known || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
@@ -83,13 +82,13 @@ func (r *Relay) openFlow(t Ticket, end Endpoint) *flow {
 			r.drops.count(dropOrigin)
 			return nil
 		}
-		return r.begin(t, udpUpstream{socket})
+		return r.addFlow(t, udpUpstream{socket})
 	}
-	r.openAside(t, network, addr)
+	r.dialAsync(t, network, addr)
 	return nil
 }
 
-// mediaEndpoint is where an origin takes the media of WebRTC: UDP if it can.
+// mediaEndpoint returns the origin's WebRTC address, preferring UDP.
 func mediaEndpoint(o lb.Origin) (network, addr string, ok bool) {
 	for _, network := range []string{"udp", "tcp"} {
 		for _, endpoint := range o.Endpoints.RTC {
@@ -101,30 +100,30 @@ func mediaEndpoint(o lb.Origin) (network, addr string, ok bool) {
 	return "", "", false
 }
 
-// openAside opens a flow whose origin takes a while to be reached, once at a time.
-func (r *Relay) openAside(t Ticket, network, addr string) {
-	const most = 256
+// dialAsync opens a flow in the background, with at most one dial per session.
+func (r *Relay) dialAsync(t Ticket, network, addr string) {
+	const maxDials = 256
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.opening[t.ID] || len(r.opening) >= most || r.life.Err() != nil {
+	if r.dialling[t.ID] || len(r.dialling) >= maxDials || r.ctx.Err() != nil {
 		return
 	}
-	r.opening[t.ID] = true
+	r.dialling[t.ID] = true
 	r.work.Go(func() {
 		conn, err := r.dial(network, addr)
 		if err != nil {
 			r.config.Log.Info("origin not reached", "kind", t.Kind, "origin", t.Origin, "err", err)
 		} else {
-			r.begin(t, conn)
+			r.addFlow(t, conn)
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		delete(r.opening, t.ID)
+		delete(r.dialling, t.ID)
 	})
 }
 
 func (r *Relay) dial(network, addr string) (upstream, error) {
-	ctx, cancel := context.WithTimeout(r.life, dialTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, dialTimeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
 	if err != nil {
@@ -134,15 +133,14 @@ func (r *Relay) dial(network, addr string) (upstream, error) {
 		socket, err := datagram.New(udp, nil)
 		return udpUpstream{socket}, err
 	}
-	return tcpUpstream{newFramed(conn)}, nil
+	return tcpUpstream{newFramedConn(conn)}, nil
 }
 
-// begin makes a flow and its goroutine; nil when it may not be, or not any more.
-// There may have come one meanwhile: that is it then.
-func (r *Relay) begin(t Ticket, up upstream) *flow {
+// addFlow starts a flow, or returns the session's existing one. It returns nil if it is refused.
+func (r *Relay) addFlow(t Ticket, up upstream) *flow {
 	_, local := up.(here)
-	f := &flow{relay: r, upstream: up, answers: local, ticket: t, done: make(chan struct{})}
-	f.heard.Store(r.clock.Load())
+	f := &flow{relay: r, upstream: up, local: local, ticket: t, done: make(chan struct{})}
+	f.lastSeen.Store(r.clock.Load())
 	r.mu.Lock()
 	if other := r.flows[t.ID]; other != nil {
 		r.addUfragLocked(other, t.Ufrag, t.Password)
@@ -152,10 +150,10 @@ func (r *Relay) begin(t Ticket, up upstream) *flow {
 		}
 		return other
 	}
-	if why := r.refusesLocked(t); why != dropNot {
+	if reason := r.admitLocked(t); reason != dropNone {
 		r.mu.Unlock()
 		_ = up.close()
-		r.drops.count(why)
+		r.drops.count(reason)
 		return nil
 	}
 	r.open[f] = struct{}{}
@@ -163,8 +161,8 @@ func (r *Relay) begin(t Ticket, up upstream) *flow {
 	if t.Ufrag != t.ID {
 		r.addUfragLocked(f, t.Ufrag, t.Password)
 	}
-	e := r.takeExpectedLocked(t)
-	f.unheld = e == nil
+	e := r.takePendingLocked(t)
+	f.needsSession = e == nil
 	err := up.start(&r.work, f.fromOrigin, f.end)
 	r.mu.Unlock()
 
@@ -172,18 +170,17 @@ func (r *Relay) begin(t Ticket, up upstream) *flow {
 		defer f.end(err)
 	}
 	if e != nil {
-		e.stop()
+		e.unwatch()
 		f.adopt(e.session)
 	}
 	return f
 }
 
-// takeExpectedLocked forgets what is expected of a session, and returns what has
-// its proxy.Session.
-func (r *Relay) takeExpectedLocked(t Ticket) (holder *expected) {
+// takePendingLocked removes a session's pending entries and returns the one with a proxy.Session.
+func (r *Relay) takePendingLocked(t Ticket) (holder *pendingSession) {
 	for _, name := range []string{t.Ufrag, t.ID} {
-		if e := r.expected[name]; e != nil {
-			delete(r.expected, name)
+		if e := r.pending[name]; e != nil {
+			delete(r.pending, name)
 			if e.session != nil {
 				holder = e
 			}
@@ -192,29 +189,28 @@ func (r *Relay) takeExpectedLocked(t Ticket) (holder *expected) {
 	return holder
 }
 
-// refusesLocked says why a session gets no flow.
-func (r *Relay) refusesLocked(t Ticket) drop {
+// admitLocked returns dropNone if the session may open a flow.
+func (r *Relay) admitLocked(t Ticket) dropReason {
 	_, ended := r.ended[t.ID]
-	e := r.expected[t.Ufrag]
+	e := r.pending[t.Ufrag]
 	here := e != nil && e.session != nil
 	switch {
-	case r.life.Err() != nil, ended, r.draining && !here:
+	case r.ctx.Err() != nil, ended, r.draining && !here:
 		return dropEnded
 	case len(r.open) >= r.config.MaxFlows:
 		return dropFull
 	default:
-		return dropNot
+		return dropNone
 	}
 }
 
-// appendPathLocked adds a path and returns the one that makes room: the longest
-// silent that is not selected.
+// appendPathLocked adds a path. At the limit it evicts the idlest path that is not selected.
 func (f *flow) appendPathLocked(p *path) (evicted *path) {
-	paths := append(slices.Clone(f.paths), p) // others may be reading the list
+	paths := append(slices.Clone(f.paths), p)
 	if len(paths) > maxPaths {
 		at := -1
 		for i, other := range paths[:maxPaths] {
-			if other != f.selected.Load() && (at < 0 || other.heard.Load() < paths[at].heard.Load()) {
+			if other != f.selected.Load() && (at < 0 || other.lastSeen.Load() < paths[at].lastSeen.Load()) {
 				at = i
 			}
 		}
@@ -226,14 +222,13 @@ func (f *flow) appendPathLocked(p *path) (evicted *path) {
 	return evicted
 }
 
-// forgetPathLocked takes a path out of the table, which has those of UDP.
 func (r *Relay) forgetPathLocked(p *path) {
 	if r.paths[p.way] == p {
 		delete(r.paths, p.way)
 	}
 }
 
-// removePath takes a path out of the flow, but not out of the table.
+// removePath removes p from the flow, but not from Relay.paths.
 func (f *flow) removePath(p *path) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -241,7 +236,7 @@ func (f *flow) removePath(p *path) {
 	f.forgetLocked(p)
 }
 
-// forgetLocked lets nothing go by a path any more.
+// forgetLocked stops sending on p.
 func (f *flow) forgetLocked(p *path) {
 	for i := range f.transactions {
 		if f.transactions[i].path == p {
@@ -251,10 +246,10 @@ func (f *flow) forgetLocked(p *path) {
 	if f.selected.Load() != p {
 		return
 	}
-	// The client has to choose anew; until then, whichever was heard last.
+	// Use the most recently active path until the client nominates again.
 	var best *path
 	for _, other := range f.paths {
-		if best == nil || other.heard.Load() > best.heard.Load() {
+		if best == nil || other.lastSeen.Load() > best.lastSeen.Load() {
 			best = other
 		}
 	}

@@ -10,17 +10,16 @@ import (
 // path is one way to a client: a pair of addresses over UDP, or a connection of
 // TCP. Somebody who knows the session's password has sent by it.
 type path struct {
-	flow  *flow
-	way   datagram.Way
-	heard atomic.Int64 // when something last came, by the relay's clock
+	flow     *flow
+	way      datagram.Way
+	lastSeen atomic.Int64 // when something last came, by the relay's clock
 
 	// One of these.
 	socket *datagram.Socket
-	conn   *framed
+	conn   *framedConn
 }
 
-// send sends a datagram, or queues it in out. What does not go out is lost, as it
-// may be anywhere else on its way.
+// send queues a datagram. Delivery is best effort.
 func (p *path) send(b []byte, out *datagram.Sender) {
 	if p.conn != nil {
 		p.conn.queue(b)
@@ -29,9 +28,8 @@ func (p *path) send(b []byte, out *datagram.Sender) {
 	out.Queue(p.socket, b, p.way)
 }
 
-// silent reports whether nothing has come for longer than a time.
-func (p *path) silent(now int64, longer time.Duration) bool {
-	return now-p.heard.Load() > int64(longer)
+func (p *path) idleFor(now int64, d time.Duration) bool {
+	return now-p.lastSeen.Load() > int64(d)
 }
 
 func (p *path) close() {
@@ -40,7 +38,7 @@ func (p *path) close() {
 	}
 }
 
-// kind is what a datagram is, by its first byte (RFC 7983 section 7).
+// kind classifies a datagram by its first byte (RFC 7983 section 7).
 type kind uint8
 
 const (

@@ -43,11 +43,11 @@ func TestMediaGoesWhereTheClientNominates(t *testing.T) {
 	ticket := b.ticket(false)
 	first, second, third := b.client(t), b.client(t), b.client(t)
 	at := b.join(t, first, ticket)
-	arrives := func(c *client, n int, why string) {
+	arrives := func(c *client, n int, reason string) {
 		t.Helper()
 		b.originSends(t, at, media(n))
 		if got, _ := receive(t, c.conn); !bytes.Equal(got, media(n)) {
-			t.Fatalf("%s: got %x; want media %d", why, got, n)
+			t.Fatalf("%s: got %x; want media %d", reason, got, n)
 		}
 	}
 	arrives(first, 1, "the only path")
@@ -143,12 +143,12 @@ func TestPathsOfAClientAreBounded(t *testing.T) {
 		t.Errorf("%d paths; want %d", paths, maxPaths)
 	}
 	others[0].send(media(1)) // one that had to go is a stranger
-	eventually(t, "its media is dropped", func() bool { return b.dropped(dropStranger) == 1 })
+	eventually(t, "its media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
 	b.originSends(t, at, media(2))
 	if got, _ := receive(t, chosen.conn); !bytes.Equal(got, media(2)) {
 		t.Errorf("the chosen path got %x; want the media", got)
 	}
-	b.pass(pathTime + time.Second)
+	b.pass(pathTimeout + time.Second)
 	b.join(t, chosen, ticket)
 	b.look()
 	b.mu.RLock()

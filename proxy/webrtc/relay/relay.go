@@ -1,6 +1,6 @@
-// Package relay carries the media of WebRTC sessions between clients and
-// origins, byte for byte: STUN, DTLS, SRTP and SRTCP. It routes by what the
-// first STUN request of a client says, and believes nothing without integrity.
+// Package relay carries STUN, DTLS, SRTP and SRTCP between WebRTC clients and origins, unchanged.
+// It routes by the ufrag in a client's first check, and opens nothing before it has verified that
+// check's MESSAGE-INTEGRITY.
 package relay
 
 import (
@@ -19,10 +19,9 @@ import (
 	"srsx/proxy/webrtc/ufrag"
 )
 
-// Why the relay ends a session by itself.
 const (
-	errSilent  = silence("nothing comes from the client any more")
-	errNoMedia = silence("no media came after the answer")
+	errIdle    = timeoutError("nothing comes from the client any more")
+	errNoMedia = timeoutError("no media came after the answer")
 )
 
 var (
@@ -30,18 +29,16 @@ var (
 	errReplaced = errors.New("origin gave its credentials to a later session")
 )
 
-// silence is a time that ran out.
-type silence string
+// timeoutError is a net.Error, so that metrics count it as a timeout.
+type timeoutError string
 
-func (s silence) Error() string { return string(s) }
+func (s timeoutError) Error() string { return string(s) }
 
-// Timeout and Temporary make it a net.Error.
-func (silence) Timeout() bool { return true }
+func (timeoutError) Timeout() bool { return true }
 
-// Temporary is false: the session is over.
-func (silence) Temporary() bool { return false }
+func (timeoutError) Temporary() bool { return false }
 
-// Finder is what the relay needs from the balancer beside the Opener.
+// Finder is the part of the balancer that the relay reads.
 type Finder interface {
 	proxy.Origins
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
@@ -52,14 +49,12 @@ type Finder interface {
 type Config struct {
 	Opener proxy.Opener     // required
 	Finder Finder           // required
-	Key    func() ufrag.Key // required: of the routes in ufrags; may change once the peer is in its cluster
+	Key    func() ufrag.Key // required; may change when the peer joins its cluster
 
-	// Ask puts a question to the other peers and returns the first answer that is
-	// not empty, nil when there is none before ctx ends; see [Relay.Answer].
-	// Default: there are no others.
+	// Ask sends a message to [Relay.Answer] at the other peers. It returns the first non-empty
+	// answer, or nil when ctx ends. Default: no other peers.
 	Ask func(ctx context.Context, question []byte) (answer []byte)
-	// Ended is told of sessions that this peer ended for a reason of its own or
-	// an operator's, so that the origin can be told.
+	// Ended is called for a session that this peer ended, to notify the origin. Required.
 	Ended func(t Ticket)
 
 	IdleTime  time.Duration // without anything from a client until its session ends; default 30 s, as consent (RFC 7675)
@@ -68,33 +63,30 @@ type Config struct {
 	Log       *slog.Logger  // default: none
 }
 
-// Relay is the media side of a peer. Run has to run, and one of Serve for each
-// port. Its methods are safe for concurrent use.
+// Relay serves the media port. It needs Run, and is safe for concurrent use.
 type Relay struct {
 	config Config
 	drops  drops
 
-	// clock is the time in nanoseconds, as of the last tick: a datagram has no
-	// time to ask for a better one.
-	clock  atomic.Int64
-	prints proxy.OriginIndex
-	asking asker
-	naming naming
-	// holding has a place for each flow that is getting its session.
-	holding chan struct{}
-	work    sync.WaitGroup  // goroutines of flows and questions
-	life    context.Context //nolint:containedctx // of what outlives a datagram; ends with Run
+	// clock is the last tick in Unix nanoseconds. time.Now is too slow for every datagram.
+	clock   atomic.Int64
+	origins proxy.OriginIndex
+	lookups lookupLimiter
+	streams streamFinder
+	holding chan struct{} // semaphore for tryHold
+	work    sync.WaitGroup
+	ctx     context.Context //nolint:containedctx // for background work; ends with Run
 	stop    context.CancelFunc
 
-	// mu guards what follows. Datagrams of known paths only read.
+	// mu guards the fields below. Datagrams on known paths take only the read lock.
 	mu       sync.RWMutex
 	paths    map[datagram.Way]*path
-	flows    map[string]*flow     // by each ufrag that leads to them
-	open     map[*flow]struct{}   // all there are
-	opening  map[string]bool      // by id: their origin is being reached
-	expected map[string]*expected // by ufrag: signalled, no media yet
-	ended    map[string]time.Time // ids of sessions that start no flow until then
-	draining bool                 // no flow starts that no session here waits for
+	flows    map[string]*flow // by ufrag; a flow may have several
+	open     map[*flow]struct{}
+	dialling map[string]bool            // by session ID
+	pending  map[string]*pendingSession // by ufrag
+	ended    map[string]time.Time       // blocked session IDs, with expiry
+	draining bool
 }
 
 // New returns a relay.
@@ -119,29 +111,28 @@ func New(config Config) *Relay {
 		paths:    make(map[datagram.Way]*path),
 		flows:    make(map[string]*flow),
 		open:     make(map[*flow]struct{}),
-		opening:  make(map[string]bool),
-		expected: make(map[string]*expected),
+		dialling: make(map[string]bool),
+		pending:  make(map[string]*pendingSession),
 		ended:    make(map[string]time.Time),
 	}
-	r.asking = newAsker()
+	r.lookups = newLookupLimiter()
 	r.holding = make(chan struct{}, maxHolding)
-	r.naming.placements = config.Finder.Placements
-	r.life, r.stop = context.WithCancel(context.Background())
+	r.streams.placements = config.Finder.Placements
+	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.clock.Store(time.Now().UnixNano())
 	return r
 }
 
 const (
-	tick      = 250 * time.Millisecond // of the clock
-	sweepTick = 2                      // ticks between two looks at what is over
+	tick      = 250 * time.Millisecond
+	sweepTick = 2 // ticks between sweeps
 )
 
-// Run keeps the time and ends what is over, until ctx ends; then it ends all
-// sessions. The ports have to be closed by then, or soon.
+// Run advances the clock and expires sessions. When ctx ends it ends all sessions.
 func (r *Relay) Run(ctx context.Context) error {
 	ticker := ticks.Every(tick)
 	defer ticker.Stop()
-	defer r.shut() //nolint:contextcheck // sessions have contexts of their own
+	defer r.shutdown() //nolint:contextcheck // sessions have contexts of their own
 	for n := 1; ; n++ {
 		select {
 		case <-ctx.Done():
@@ -155,7 +146,7 @@ func (r *Relay) Run(ctx context.Context) error {
 	}
 }
 
-func (r *Relay) shut() {
+func (r *Relay) shutdown() {
 	r.mu.Lock()
 	r.stop()
 	r.mu.Unlock()
@@ -163,21 +154,21 @@ func (r *Relay) shut() {
 		f.end(proxy.ErrShutdown)
 	}
 	r.work.Wait()
-	r.forgetExpected(func(*expected) (bool, error) { return true, proxy.ErrShutdown })
+	r.removePending(func(*pendingSession) (bool, error) { return true, proxy.ErrShutdown })
 }
 
-// Drain lets no more sessions come that were signalled at other peers.
+// Drain refuses new flows for sessions that were signalled at other peers.
 func (r *Relay) Drain() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.draining = true
 }
 
-// aside runs a piece of work beside everything else, unless the relay is shut.
-func (r *Relay) aside(work func()) {
+// spawn runs work in the background, unless the relay has shut down.
+func (r *Relay) spawn(work func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.life.Err() == nil {
+	if r.ctx.Err() == nil {
 		r.work.Go(work)
 	}
 }

@@ -103,9 +103,9 @@ func TestStrangersLeaveNothing(t *testing.T) {
 	if len(b.open) != 1 || len(b.paths) != 1 || len(b.flows) != 1 {
 		t.Errorf("%d flows, %d paths, %d ufrags; want 1 of each", len(b.open), len(b.paths), len(b.flows))
 	}
-	for _, why := range []drop{dropOther, dropLong, dropMalformed, dropStranger, dropUnknown, dropIntegrity} {
-		if b.dropped(why) == 0 {
-			t.Errorf("nothing was dropped as %s", why)
+	for _, reason := range []dropReason{dropOther, dropLong, dropMalformed, dropUnauthenticated, dropUnknown, dropIntegrity} {
+		if b.dropped(reason) == 0 {
+			t.Errorf("nothing was dropped as %s", reason)
 		}
 	}
 }
@@ -161,10 +161,10 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	if n := len(b.open) + len(b.paths) + len(b.flows) + len(b.expected) + len(b.ended) + len(b.opening); n != 0 {
+	if n := len(b.open) + len(b.paths) + len(b.flows) + len(b.pending) + len(b.ended) + len(b.dialling); n != 0 {
 		t.Errorf("%d things are kept; want none", n)
 	}
-	if n := len(b.asked); n > questionBurst+questionRate*int(patience/time.Second) || n == 0 {
+	if n := len(b.asked); n > lookupBurst+lookupRate*int(patience/time.Second) || n == 0 {
 		t.Errorf("the peers were asked %d times", n)
 	}
 }

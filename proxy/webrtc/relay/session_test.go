@@ -46,7 +46,7 @@ func requireNothingKept(tb testing.TB, b *bench) {
 	eventually(tb, "no flow, path or ufrag is left", func() bool {
 		b.mu.RLock()
 		defer b.mu.RUnlock()
-		return len(b.open)+len(b.flows)+len(b.paths)+len(b.expected) == 0
+		return len(b.open)+len(b.flows)+len(b.paths)+len(b.pending) == 0
 	})
 }
 
@@ -77,7 +77,7 @@ func TestMediaTakesTheSessionOver(t *testing.T) {
 			}
 			b.pass(31 * time.Second)
 			b.look()
-			requireEnd(t, s, errSilent)
+			requireEnd(t, s, errIdle)
 			requireNothingKept(t, b)
 		})
 	}
@@ -98,8 +98,8 @@ func TestSessionWithoutMediaEnds(t *testing.T) {
 func TestSessionsOfOneUfragAreOne(t *testing.T) {
 	b := newBench(t, "127.0.0.1:0", Config{})
 	ticket := b.own(true)
-	former, later := b.expect(t, ticket), b.expect(t, ticket)
-	requireEnd(t, former, errReplaced)
+	previous, later := b.expect(t, ticket), b.expect(t, ticket)
+	requireEnd(t, previous, errReplaced)
 	if ended, _ := later.end(); ended {
 		t.Error("the later session ended")
 	}
@@ -111,7 +111,7 @@ func TestSessionsOfOneUfragAreOne(t *testing.T) {
 	if ended, _ := last.end(); ended || b.Flows() != 1 {
 		t.Errorf("ended = %v with %d flows; want the last session to be the only one", ended, b.Flows())
 	}
-	b.endHere(ticket.ID)
+	b.endLocal(ticket.ID)
 	requireEnd(t, last, nil)
 	requireNothingKept(t, b)
 }
@@ -122,16 +122,16 @@ func TestRestartWithTheUfragOfAnotherSessionReplacesIt(t *testing.T) {
 	s := b.expect(t, waiting)
 	restarted := waiting
 	restarted.ID = "elsewhere"
-	b.Restarted(restarted)
+	b.Restart(restarted)
 	requireEnd(t, s, errReplaced)
-	b.endHere("elsewhere")
+	b.endLocal("elsewhere")
 	requireNothingKept(t, b)
 }
 
 func TestSessionsThatWaitAreBounded(t *testing.T) {
 	b := newBench(t, "127.0.0.1:0", Config{})
-	for n := range maxExpected {
-		b.Restarted(Ticket{ID: "id", Ufrag: fmt.Sprintf("ufrag%d", n)})
+	for n := range maxPending {
+		b.Restart(Ticket{ID: "id", Ufrag: fmt.Sprintf("ufrag%d", n)})
 	}
 	s, err := b.lb.open(t.Context(), proxy.Request{Stream: stream})
 	if err != nil {
@@ -145,7 +145,7 @@ func TestSessionsThatWaitAreBounded(t *testing.T) {
 	if told := <-b.told; told.ID != ticket.ID {
 		t.Errorf("the origin is told of %q; want %q", told.ID, ticket.ID)
 	}
-	b.endHere("id")
+	b.endLocal("id")
 	requireNothingKept(t, b)
 }
 
@@ -174,7 +174,7 @@ func TestAlertIsGoodbye(t *testing.T) {
 	b.join(t, c, ticket)
 	c.send(alert)
 	receive(t, b.origin)
-	b.pass(goodbyeTime - time.Second)
+	b.pass(alertGrace - time.Second)
 	b.join(t, c, ticket) // it was not meant
 	b.pass(2 * time.Second)
 	b.look()
@@ -183,7 +183,7 @@ func TestAlertIsGoodbye(t *testing.T) {
 	}
 	c.send(alert)
 	receive(t, b.origin)
-	b.pass(goodbyeTime + time.Second)
+	b.pass(alertGrace + time.Second)
 	b.look()
 	requireEnd(t, s, nil)
 }
@@ -277,11 +277,11 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 			c := b.client(t)
 			switch where {
 			case "before media":
-				b.Restarted(again)
+				b.Restart(again)
 				b.join(t, c, again)
 			case "here":
 				at := b.join(t, c, ticket)
-				b.Restarted(again)
+				b.Restart(again)
 				if now := b.join(t, c, again); now != at {
 					t.Errorf("the origin sees %v after the restart; want %v as before", now, at)
 				}
@@ -306,7 +306,7 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 			}
 			for n := range 2 * maxUfrags { // and again
 				again.Ufrag = fmt.Sprintf("again%d", n)
-				b.Restarted(again)
+				b.Restart(again)
 				b.join(t, c, again)
 			}
 			b.mu.RLock()
@@ -314,7 +314,7 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 				t.Errorf("%d ufrags lead to the flow; want %d", len(b.flows), maxUfrags)
 			}
 			b.mu.RUnlock()
-			b.endHere(ticket.ID)
+			b.endLocal(ticket.ID)
 			requireEnd(t, s, nil)
 			requireNothingKept(t, b)
 		})

@@ -220,7 +220,7 @@ func newBench(tb testing.TB, addr string, config Config) *bench {
 	tb.Cleanup(func() {
 		_ = socket.Close()
 		serving.Wait()
-		b.shut()
+		b.shutdown()
 		_ = origin.Close()
 	})
 	return b
@@ -361,4 +361,4 @@ func random(n int) []byte {
 	return b
 }
 
-func (b *bench) dropped(why drop) int64 { return b.drops[why].Load() }
+func (b *bench) dropped(reason dropReason) int64 { return b.drops[reason].Load() }

@@ -4,13 +4,13 @@ import (
 	"time"
 )
 
-// sweep ends what is over and counts what has passed.
+// sweep expires idle state and reports byte counts.
 func (r *Relay) sweep(now time.Time) {
 	nano := now.UnixNano()
 	for _, f := range r.all() {
 		f.sweep(nano)
 	}
-	r.forgetExpected(func(e *expected) (bool, error) { return now.After(e.until), errNoMedia })
+	r.removePending(func(e *pendingSession) (bool, error) { return now.After(e.until), errNoMedia })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, until := range r.ended {
@@ -25,7 +25,7 @@ func (f *flow) sweep(now int64) {
 	session := f.session
 	var idle []*path
 	for _, p := range f.paths {
-		if p.silent(now, pathTime) {
+		if p.idleFor(now, pathTimeout) {
 			idle = append(idle, p)
 		}
 	}
@@ -36,17 +36,16 @@ func (f *flow) sweep(now int64) {
 	if session != nil {
 		f.report(session)
 	}
-	goodbye := f.goodbye.Load()
+	alertAt := f.alertAt.Load()
 	switch {
-	case goodbye != 0 && now-goodbye > int64(goodbyeTime):
+	case alertAt != 0 && now-alertAt > int64(alertGrace):
 		f.end(nil)
-	case now-f.heard.Load() > int64(f.relay.config.IdleTime):
-		f.end(errSilent)
+	case now-f.lastSeen.Load() > int64(f.relay.config.IdleTime):
+		f.end(errIdle)
 	default:
 	}
 }
 
-// dropPath forgets a path.
 func (r *Relay) dropPath(p *path) {
 	r.mu.Lock()
 	r.forgetPathLocked(p)

@@ -16,36 +16,35 @@ import (
 )
 
 const (
-	firstCheckTime = 10 * time.Second // for a new connection to prove itself
-	writeTime      = 10 * time.Second // for a peer of TCP to take what is written
-	strayFrames    = 32               // of a connection that has not proved itself
-	// maxQueue is what waits for a peer of TCP that does not read, in bytes: some
-	// seconds of video. What comes then is lost, as it is over UDP.
+	firstCheckTimeout = 10 * time.Second // for a new connection to authenticate
+	writeTimeout      = 10 * time.Second
+	strayFrames       = 32 // allowed before authentication
+	// maxQueue bounds unsent bytes per connection: a few seconds of video. More is dropped, as on
+	// UDP.
 	maxQueue = 256 << 10
 )
 
-// framed carries datagrams over TCP, each with its length before it (RFC 4571).
-// Nobody who sends one waits for the other side: drain writes them.
-type framed struct {
+// framedConn carries length-prefixed datagrams over TCP (RFC 4571). Senders never block.
+type framedConn struct {
 	net.Conn
 	reader *bufio.Reader
 
-	mu     sync.Mutex // guards what follows
-	more   sync.Cond  // there are frames, or the connection is closed
+	mu     sync.Mutex // guards the fields below
+	more   sync.Cond  // signals new frames or Close
 	frames []byte     // queued
 	closed bool
 }
 
-func newFramed(conn net.Conn) *framed {
-	f := &framed{Conn: conn, reader: bufio.NewReaderSize(conn, 4096)}
+func newFramedConn(conn net.Conn) *framedConn {
+	f := &framedConn{Conn: conn, reader: bufio.NewReaderSize(conn, 4096)}
 	f.more.L = &f.mu
 	return f
 }
 
 var errLongFrame = fmt.Errorf("frame of more than %d bytes", maxDatagram)
 
-// read reads one datagram. b has room for the longest.
-func (f *framed) read(b []byte) (int, error) {
+// read reads one datagram. b must hold maxDatagram bytes.
+func (f *framedConn) read(b []byte) (int, error) {
 	var head [2]byte
 	if _, err := io.ReadFull(f.reader, head[:]); err != nil {
 		return 0, err
@@ -57,8 +56,7 @@ func (f *framed) read(b []byte) (int, error) {
 	return io.ReadFull(f.reader, b[:n])
 }
 
-// queue has a datagram written, unless too much waits already.
-func (f *framed) queue(b []byte) {
+func (f *framedConn) queue(b []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed || len(b) > maxDatagram || len(f.frames)+2+len(b) > maxQueue {
@@ -69,15 +67,14 @@ func (f *framed) queue(b []byte) {
 	f.more.Signal()
 }
 
-// drain writes what is queued until the connection is closed. A peer that does not
-// take it in time is cut off.
-func (f *framed) drain() {
+// writeLoop writes queued frames until the connection closes or a write times out.
+func (f *framedConn) writeLoop() {
 	var frames []byte
 	for {
 		if frames = f.takeQueued(frames[:0]); len(frames) == 0 {
 			return
 		}
-		err := f.SetWriteDeadline(time.Now().Add(writeTime))
+		err := f.SetWriteDeadline(time.Now().Add(writeTimeout))
 		if err == nil {
 			_, err = f.Write(frames)
 		}
@@ -88,9 +85,8 @@ func (f *framed) drain() {
 	}
 }
 
-// takeQueued waits for frames and takes them all, for others to be queued in used. There
-// are none when the connection is closed.
-func (f *framed) takeQueued(used []byte) []byte {
+// takeQueued waits for frames and swaps them for the spare buffer. It returns nil after Close.
+func (f *framedConn) takeQueued(spare []byte) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for len(f.frames) == 0 && !f.closed {
@@ -100,12 +96,12 @@ func (f *framed) takeQueued(used []byte) []byte {
 		return nil
 	}
 	frames := f.frames
-	f.frames = used
+	f.frames = spare
 	return frames
 }
 
-// Close closes the connection. What is queued is lost.
-func (f *framed) Close() error {
+// Close closes the connection and discards queued frames.
+func (f *framedConn) Close() error {
 	f.mu.Lock()
 	f.closed = true
 	f.more.Signal()
@@ -113,8 +109,7 @@ func (f *framed) Close() error {
 	return f.Conn.Close()
 }
 
-// ServeTCP takes connections of clients until ln is closed, and returns when the
-// last of them has gone. When ctx ends they are closed.
+// ServeTCP accepts clients until ln is closed, then waits for them. Ending ctx disconnects them.
 func (r *Relay) ServeTCP(ctx context.Context, ln net.Listener) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -130,16 +125,15 @@ func (r *Relay) ServeTCP(ctx context.Context, ln net.Listener) error {
 	}
 }
 
-// serveClient is one connection from accept to close. It is one path, of one flow
-// at a time.
+// serveClient serves a connection, which is a path of one flow at a time.
 func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
-	frames := newFramed(conn)
+	frames := newFramedConn(conn)
 	var draining sync.WaitGroup
-	draining.Go(frames.drain)
+	draining.Go(frames.writeLoop)
 	defer draining.Wait()
-	defer frames.Close() //nolint:errcheck // it is over
+	defer frames.Close() //nolint:errcheck // nothing to recover
 	defer context.AfterFunc(ctx, func() { _ = frames.Close() })()
-	if conn.SetReadDeadline(time.Now().Add(firstCheckTime)) != nil {
+	if conn.SetReadDeadline(time.Now().Add(firstCheckTimeout)) != nil {
 		return
 	}
 	from := source{conn: frames, way: datagram.Way{Remote: identify.AddrPortOf(conn.RemoteAddr())}}
@@ -155,16 +149,16 @@ func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
 		if err != nil {
 			return
 		}
-		former := known
+		previous := known
 		known = r.fromClient(from, known, b[:n], nil) //nolint:contextcheck // what it starts outlives the connection
 		switch {
 		case known == nil:
 			stray++
-		case former != known:
-			if former != nil {
-				former.flow.removePath(former)
+		case previous != known:
+			if previous != nil {
+				previous.flow.removePath(previous)
 			}
-			// From here on the flow's own idle time counts.
+			// From now on the flow's idle timeout applies.
 			_ = conn.SetReadDeadline(time.Time{})
 		default:
 		}

@@ -42,17 +42,17 @@ func (b *bench) overTCP(tb testing.TB) string {
 	return ln.Addr().String()
 }
 
-func dial(tb testing.TB, addr string) *framed {
+func dial(tb testing.TB, addr string) *framedConn {
 	tb.Helper()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = conn.Close() })
-	return newFramed(conn)
+	return newFramedConn(conn)
 }
 
-func (f *framed) next(tb testing.TB) []byte {
+func (f *framedConn) next(tb testing.TB) []byte {
 	tb.Helper()
 	b := make([]byte, maxDatagram)
 	_ = f.SetReadDeadline(time.Now().Add(patience))
@@ -63,14 +63,14 @@ func (f *framed) next(tb testing.TB) []byte {
 	return b[:n]
 }
 
-func put(tb testing.TB, f *framed, b []byte) {
+func put(tb testing.TB, f *framedConn, b []byte) {
 	tb.Helper()
 	if _, err := f.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...)); err != nil {
 		tb.Fatalf("write over TCP: %v", err)
 	}
 }
 
-func requireClosed(tb testing.TB, f *framed) {
+func requireClosed(tb testing.TB, f *framedConn) {
 	tb.Helper()
 	_ = f.SetReadDeadline(time.Now().Add(patience))
 	if n, err := f.read(make([]byte, maxDatagram)); err == nil {
@@ -165,7 +165,7 @@ func TestWhoReadsNothingOverTCPHoldsUpNobody(t *testing.T) {
 func (b *bench) waiting() (waiting []int) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	add := func(f *framed) {
+	add := func(f *framedConn) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		waiting = append(waiting, len(f.frames))
@@ -177,7 +177,7 @@ func (b *bench) waiting() (waiting []int) {
 			}
 		}
 		if up, ok := f.upstream.(tcpUpstream); ok {
-			add(up.framed)
+			add(up.framedConn)
 		}
 	}
 	return waiting
@@ -188,12 +188,12 @@ func TestFlowsEndClosesItsConnections(t *testing.T) {
 	c, ticket := dial(t, b.overTCP(t)), b.ticket(true)
 	put(t, c, check(t, ticket))
 	receive(t, b.origin)
-	b.endHere(ticket.ID)
+	b.endLocal(ticket.ID)
 	requireClosed(t, c)
 }
 
 // fromOnePort dials addr from a port that is free for UDP, too, and opens it.
-func fromOnePort(tb testing.TB, addr string) (*framed, *net.UDPConn) {
+func fromOnePort(tb testing.TB, addr string) (*framedConn, *net.UDPConn) {
 	tb.Helper()
 	for {
 		c := dial(tb, addr)
@@ -217,7 +217,7 @@ func TestTCPAndUDPFromOnePort(t *testing.T) {
 	receive(t, b.origin)
 	other := &client{tb: t, conn: conn, to: b.front}
 	other.send(media(1))
-	eventually(t, "media of a stranger is dropped", func() bool { return b.dropped(dropStranger) == 1 })
+	eventually(t, "media of a stranger is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
 	second := b.join(t, other, b.ticket(true))
 	put(t, c, media(2))
 	if got, from := receive(t, b.origin); !bytes.Equal(got, media(2)) || from == second {
@@ -288,7 +288,7 @@ func TestOriginOverTCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	origin := newFramed(conn)
+	origin := newFramedConn(conn)
 	eventually(t, "the flow is there", func() bool { return b.Flows() == 1 })
 	request := check(t, ticket)
 	c.send(request)
@@ -388,7 +388,7 @@ func FuzzFrames(f *testing.F) {
 			_ = far.Close()
 		}()
 		defer near.Close()
-		frames := newFramed(near)
+		frames := newFramedConn(near)
 		buffer := make([]byte, maxDatagram)
 		for total := 0; ; {
 			n, err := frames.read(buffer)

@@ -1,6 +1,5 @@
-// Package sdp changes what a proxy has to change in session descriptions (RFC
-// 8866) and in the fragments of trickle ICE (RFC 8840): lines that say where
-// media is sent. Every other byte stays.
+// Package sdp rewrites the addresses in session descriptions (RFC 8866) and trickle ICE fragments
+// (RFC 8840). It edits lines instead of parsing, so that every other byte is preserved.
 package sdp
 
 import (
@@ -12,10 +11,10 @@ import (
 	"strconv"
 )
 
-// ErrNotSDP refuses what is no session description.
+// ErrNotSDP is the error of [Check].
 var ErrNotSDP = errors.New("not a session description")
 
-// Credentials are what an agent proves its identity with in ICE.
+// Credentials authenticate an ICE agent (RFC 8445 section 5.3).
 type Credentials struct {
 	Ufrag    string
 	Password string
@@ -26,15 +25,14 @@ const (
 	maxCredential         = 256
 )
 
-// Candidate is one address at which a peer takes media. Its protocol is UDP, or
-// TCP that waits for the client to connect (RFC 6544).
+// Candidate is an ICE host candidate: UDP, or passive TCP (RFC 6544).
 type Candidate struct {
 	Addr netip.AddrPort
 	TCP  bool
 }
 
-// Check tells a session description with media, and credentials for ICE, from
-// anything else. It does not validate the rest: origins differ in what they take.
+// Check requires a session description with media and ICE credentials. It validates nothing else,
+// because origins differ in what they accept.
 func Check(b []byte) error {
 	if !bytes.HasPrefix(b, []byte("v=")) || bytes.IndexByte(b, 0) >= 0 {
 		return ErrNotSDP
@@ -56,8 +54,7 @@ func Check(b []byte) error {
 	return nil
 }
 
-// CredentialsOf returns the first credentials of a description or fragment: all
-// media of a session share one transport (BUNDLE), as WHIP demands.
+// CredentialsOf returns the first credentials in b. WHIP bundles all media on one transport.
 func CredentialsOf(b []byte) (c Credentials, ok bool) {
 	for line := range lines(b) {
 		text := trim(line)
@@ -84,11 +81,10 @@ func isCredential(text string, least int) bool {
 	return true
 }
 
-// WithCandidates returns a description or fragment in which each run of candidate
-// lines has become ours. One that has none gets ours at the end of its first
-// media that is not rejected.
+// WithCandidates replaces the candidates of each section with ours. If b has no candidates, ours go
+// at the end of the first media section that is not rejected.
 func WithCandidates(b []byte, ours []Candidate) []byte {
-	block := appendCandidates(nil, ours, ending(b))
+	block := appendCandidates(nil, ours, lineEnding(b))
 	out := make([]byte, 0, len(b)+len(block))
 	done := make(map[int]bool) // sections that have ours
 	section, open, end := 0, false, -1
@@ -114,15 +110,15 @@ func WithCandidates(b []byte, ours []Candidate) []byte {
 	}
 	if end < 0 {
 		if len(out) > 0 && out[len(out)-1] != '\n' {
-			out = append(out, ending(b)...)
+			out = append(out, lineEnding(b)...)
 		}
 		end = len(out)
 	}
 	return append(out[:end:end], append(block, out[end:]...)...)
 }
 
-// appendCandidates writes the lines. Preference follows the order, and UDP goes
-// before TCP (RFC 8445 section 5.1.2.1, RFC 6544 section 4.2).
+// appendCandidates prefers earlier candidates, and UDP to TCP (RFC 8445 section 5.1.2.1, RFC 6544
+// section 4.2).
 func appendCandidates(b []byte, list []Candidate, end string) []byte {
 	const (
 		hostUDP, hostTCP = 126 << 24, 90 << 24 // type preference
@@ -141,10 +137,8 @@ func appendCandidates(b []byte, list []Candidate, end string) []byte {
 	return b
 }
 
-// WithoutAddresses returns a client's offer or fragment without anything by which
-// an origin could send media past us: candidates, and the default addresses that
-// stand in for them in m=, c= and a=rtcp. Those then say, as in an offer that
-// trickles, that no address is known yet (RFC 8840 section 4.1.1).
+// WithoutAddresses removes the client's addresses, so that the origin cannot bypass the proxy.
+// Candidates are dropped, and m=, c= and a=rtcp get placeholders (RFC 8840 section 4.1.1).
 func WithoutAddresses(b []byte) []byte {
 	out := make([]byte, 0, len(b))
 	for line := range lines(b) {
@@ -169,7 +163,7 @@ func WithoutAddresses(b []byte) []byte {
 	return out
 }
 
-// discardPort appends an m= line with the discard port for its own.
+// discardPort appends an m= line with its port set to 9.
 func discardPort(out, text []byte) []byte {
 	fields := bytes.SplitN(text, []byte(" "), 3)
 	if len(fields) < 3 {
@@ -183,8 +177,7 @@ func isCandidate(line []byte) bool { return bytes.HasPrefix(line, []byte("a=cand
 
 func isMedia(line []byte) bool { return bytes.HasPrefix(line, []byte("m=")) }
 
-// isRejected reports whether a media has port zero, which says that it is not
-// used, or not by itself.
+// isRejected reports whether an m= line has port 0: the section is unused or bundle-only.
 func isRejected(line []byte) bool {
 	fields := bytes.Fields(line)
 	if len(fields) < 2 {
@@ -199,8 +192,7 @@ func lines(b []byte) iter.Seq[[]byte] { return bytes.Lines(b) }
 
 func trim(line []byte) []byte { return bytes.TrimRight(line, "\r\n") }
 
-// ending is how the lines of b end.
-func ending(b []byte) string {
+func lineEnding(b []byte) string {
 	if at := bytes.IndexByte(b, '\n'); at > 0 && b[at-1] != '\r' {
 		return "\n"
 	}

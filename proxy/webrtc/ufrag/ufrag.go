@@ -15,13 +15,12 @@ import (
 	"srsx/proxy"
 )
 
-// Size is the length of a ufrag in bytes, and of its password: all letters and
-// digits, since they pass through queries. SRS takes 4 to 32 and 22 to 32.
+// Size is the length of a ufrag and of its password. SRS accepts up to 32 characters.
 const Size = 32
 
-// Layout of the 20 bytes that a ufrag stands for.
+// Layout of a decoded ufrag.
 const (
-	publishBit  = 0x80 // of byte 0; the rest of it is the key's id
+	publishBit  = 0x80 // in byte 0; the other bits are the key ID
 	atOrigin    = 1    // short fingerprint of the incarnation
 	atExpiry    = 6    // 16 bits, in steps
 	atStream    = 8    // hash
@@ -31,24 +30,24 @@ const (
 	passwordLen = 20
 )
 
-// step is the unit of the expiry. Its 16 bits wrap after 455 days, so a time is
-// told from one half of that away at most.
+// step is the unit of the expiry. 16 bits wrap after 455 days, so a lifetime must be below half of
+// that.
 const step = 10 * time.Minute
 
-// coding of letters and digits in lower case, without padding.
+// coding uses only letters and digits, which pass through a URL query unescaped.
 var coding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding) //nolint:gochecknoglobals // a constant
 
-// Key signs routes. Every peer of a cluster has the same.
+// Key signs routes. All peers of a cluster share it.
 type Key [32]byte
 
-// Route is what a ufrag says.
+// Route is the content of a signed ICE ufrag. It lets any peer route a session's first datagram.
 type Route struct {
 	Origin  proxy.ShortFingerprint // of the incarnation that has the session
 	Stream  StreamHash
 	Publish bool
 }
 
-// StreamHash tells streams of one origin apart.
+// StreamHash identifies a stream within one origin.
 type StreamHash [4]byte
 
 // HashStream returns the hash of a stream.
@@ -57,8 +56,7 @@ func HashStream(s lb.Stream) StreamHash {
 	return StreamHash(sum[:4])
 }
 
-// Make returns a new ufrag for a route, which starts flows until expiry, and its
-// password.
+// Make returns a new ufrag and its password. The ufrag can open flows until expiry.
 func (k *Key) Make(r Route, expiry time.Time) (ufrag, password string) {
 	var b [size]byte
 	b[0] = k.id()
@@ -74,9 +72,8 @@ func (k *Key) Make(r Route, expiry time.Time) (ufrag, password string) {
 	return coding.EncodeToString(b[:]), password32(sum)
 }
 
-// Read returns what a ufrag says, and its password; ok is false for one that has
-// expired or is not of this key. It believes a MAC of 32 bits: who guesses that
-// still does not know the password.
+// Read returns the route and password of a ufrag, unless it is expired or forged. A 32-bit MAC is
+// enough: an attacker that guesses it still lacks the password.
 func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bool) {
 	var b [size]byte
 	if len(ufrag) != Size {
@@ -97,16 +94,15 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 	}, password32(sum), true
 }
 
-// steps is a time in steps, modulo 2^16, rounded down.
 func steps(t time.Time) uint16 { return uint16(t.Unix() / int64(step/time.Second)) } //nolint:gosec // wraps on purpose
 
-// id tells keys apart, as far as 7 bits do.
+// id is a 7-bit fingerprint of the key.
 func (k *Key) id() byte {
 	sum := sha256.Sum256(k[:])
 	return sum[0] &^ publishBit
 }
 
-// sum makes the MAC, its first bytes, and the password of what it covers.
+// sum returns the MAC of b, followed by the bytes of the password.
 func (k *Key) sum(b []byte) [sha256.Size]byte {
 	mac := hmac.New(sha256.New, k[:])
 	_, _ = mac.Write([]byte("srsx ufrag\x00"))
