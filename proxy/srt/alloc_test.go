@@ -12,14 +12,14 @@ import (
 	"srsx/proxy/srt"
 )
 
-// The race detector has sync.Pool drop what it is given, now and then.
+// Not under -race, where sync.Pool drops items at random.
 func TestRelayingAllocatesNothing(t *testing.T) {
 	for _, listen := range []string{"127.0.0.1:0", ":0"} {
 		o := startOrigin(t, script{})
 		s := serve(t, listen, routing.Config{}, srt.Config{}, o)
 		c := call(t, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port()), 7).connect("live/cam")
 		from := o.conclusion().from
-		_ = o.conn.Close() // the test reads itself what its origin gets
+		_ = o.conn.Close() // read directly, because the test origin allocates
 		direct, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(o.addr()))
 		if err != nil {
 			t.Fatal(err)

@@ -16,7 +16,6 @@ import (
 	"srsx/test/proxytest"
 )
 
-// requireShutdown checks that the client was told of the end.
 func (c *testCaller) requireShutdown() {
 	c.tb.Helper()
 	if p, _ := c.next(proxytest.Timeout); !bytes.Equal(p, wire.AppendShutdown(nil, c.id)) {
@@ -24,7 +23,6 @@ func (c *testCaller) requireShutdown() {
 	}
 }
 
-// requireShutdown checks that the origin was told of the end of a flow.
 func (o *testOrigin) requireShutdown(of *testCaller) {
 	o.tb.Helper()
 	if got := o.packet().p; !bytes.Equal(got, wire.AppendShutdown(nil, of.peer)) {
@@ -46,12 +44,12 @@ func TestShutdownEndsTheFlowAtOnce(t *testing.T) {
 	byOrigin.requireShutdown()
 	proxytest.Eventually(t, "another has ended", func() bool { return s.Sessions() == 1 })
 	requirePasses(t, bystander, o)
-	// What comes behind goes nowhere.
+	// Later packets are dropped.
 	byClient.send(data(byClient.peer, 9, 'x'))
 	o.send(data(byOrigin.id, 9, 'x'), from)
-	byOrigin.requireQuiet("a packet behind the shutdown")
+	byOrigin.requireQuiet("a packet after the shutdown")
 	if len(o.packets) != 0 {
-		t.Error("the origin got a packet behind the shutdown")
+		t.Error("the origin got a packet after the shutdown")
 	}
 	for _, want := range []string{`reason="client done"`, `reason="origin ended the connection"`} {
 		if !strings.Contains(s.Log.String(), want) {
@@ -60,7 +58,7 @@ func TestShutdownEndsTheFlowAtOnce(t *testing.T) {
 	}
 }
 
-func TestPeerThatEndsASessionTellsBothEnds(t *testing.T) {
+func TestEndingSessionNotifiesBothSides(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	kicked := call(t, s.addr, 1).connect("live/cam")
@@ -83,7 +81,7 @@ func TestPeerThatEndsASessionTellsBothEnds(t *testing.T) {
 	}
 }
 
-func TestServeEndsWhateverIsUnderWay(t *testing.T) {
+func TestShutdownEndsFlowsAndHandshakes(t *testing.T) {
 	o, hung := startOrigin(t, script{}), startOrigin(t, script{hangs: true})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 1).connect("live/cam")
@@ -97,14 +95,14 @@ func TestServeEndsWhateverIsUnderWay(t *testing.T) {
 	c.requireShutdown()
 	o.requireShutdown(c)
 	if h, _ := waiting.await(); waiting.rejected(h) != wire.Down {
-		t.Errorf("the one that waited was told %+v", h)
+		t.Errorf("the half-open caller got %+v", h)
 	}
 	if s.Sessions() != 0 {
 		t.Errorf("%d sessions are left", s.Sessions())
 	}
 }
 
-func TestPortThatIsTakenAwayEndsServe(t *testing.T) {
+func TestClosedPortEndsServe(t *testing.T) {
 	f := proxytest.New(t, routing.Config{})
 	port, err := datagram.Listen(t.Context(), "127.0.0.1:0", "srt")
 	if err != nil {
@@ -123,24 +121,24 @@ func TestPortThatIsTakenAwayEndsServe(t *testing.T) {
 	}
 }
 
-func TestSilentEndsAreGivenUp(t *testing.T) {
+func TestIdleFlowsTimeOut(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", routing.Config{}, srt.Config{IdleTimeout: 2 * time.Second}, o) // longer than the lively pause on a busy machine
+	s := serve(t, "", routing.Config{}, srt.Config{IdleTimeout: 2 * time.Second}, o) // longer than a scheduling pause on a busy machine
 	silentClient := call(t, s.addr, 1).connect("live/a")
 	silentOrigin := call(t, s.addr, 2).connect("live/b")
-	lively := call(t, s.addr, 3).connect("live/c")
+	active := call(t, s.addr, 3).connect("live/c")
 	from := o.conclusion().from
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for s.Sessions() > 1 {
 		o.send(data(silentClient.id, 1, 'x'), from)
 		silentOrigin.send(data(silentOrigin.peer, 1, 'x'))
-		o.send(data(lively.id, 1, 'x'), from)
-		lively.send(data(lively.peer, 1, 'x'))
+		o.send(data(active.id, 1, 'x'), from)
+		active.send(data(active.peer, 1, 'x'))
 		<-tick.C
 	}
-	if got := s.Router.Sessions(); len(got) != 1 || got[0].Client != lively.addr() {
-		t.Errorf("sessions = %+v; want that of both lively ends", got)
+	if got := s.Router.Sessions(); len(got) != 1 || got[0].Client != active.addr() {
+		t.Errorf("sessions = %+v; want only the active one", got)
 	}
 	for _, want := range []string{"client is silent", "origin is silent"} {
 		if !strings.Contains(s.Log.String(), want) {
@@ -150,11 +148,11 @@ func TestSilentEndsAreGivenUp(t *testing.T) {
 	silentOrigin.requireShutdown()
 }
 
-// One origin is silent, the next hangs after the first answer, a third's port
-// is closed: flows at a good one go on, and new streams go there in time.
-func TestBadOriginsHoldUpOnlyTheirOwn(t *testing.T) {
+// One origin is silent and another's port is closed. The good one keeps its flows and gets new
+// streams.
+func TestBadOriginsDelayNoOtherFlow(t *testing.T) {
 	good := startOrigin(t, script{})
-	s := serve(t, "", routing.Config{}, usual(), good)
+	s := serve(t, "", routing.Config{}, defaultTimeouts(), good)
 	c := call(t, s.addr, 1).connect("live/first")
 	for _, bad := range []*testOrigin{startOrigin(t, script{silent: true}), closedOrigin(t)} {
 		if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: bad.origin()}); err != nil {
@@ -198,16 +196,15 @@ func closedOrigin(t *testing.T) *testOrigin {
 	return o
 }
 
-// The verdict on an origin on which others rely is the backend's: its TCP port
-// answers, so that the stream stays and its callers are refused, in time.
+// The origin still passes the TCP probe, so its stream stays and new callers are rejected.
 func TestPlacedStreamStaysWithItsSilentOrigin(t *testing.T) {
 	o := startOrigin(t, script{})
-	s := serve(t, "", routing.Config{}, usual(), o)
+	s := serve(t, "", routing.Config{}, defaultTimeouts(), o)
 	c := call(t, s.addr, 1).connect("live/cam")
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: startOrigin(t, script{}).origin()}); err != nil {
 		t.Fatal(err)
 	}
-	o.behave(script{silent: true})
+	o.setScript(script{silent: true})
 	late := call(t, s.addr, 2)
 	started := time.Now()
 	if reason := late.rejected(late.ask("live/cam")); reason != wire.BadGateway {
@@ -228,8 +225,8 @@ func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 		id := s.Router.Sessions()[n].Origin
 		flows[id] = append(flows[id], c)
 	}
-	lost, kept := flows[doomed.id()], flows[other.id()]
-	if len(lost) == 0 || len(kept) == 0 {
+	lost, surviving := flows[doomed.id()], flows[other.id()]
+	if len(lost) == 0 || len(surviving) == 0 {
 		t.Fatalf("streams are at %v; want some at each", flows)
 	}
 	_ = doomed.conn.Close()
@@ -239,8 +236,8 @@ func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 	for _, c := range lost {
 		c.requireShutdown()
 	}
-	proxytest.Eventually(t, "their sessions end", func() bool { return s.Sessions() == len(kept) })
-	for _, c := range kept {
+	proxytest.Eventually(t, "their sessions end", func() bool { return s.Sessions() == len(surviving) })
+	for _, c := range surviving {
 		requirePasses(t, c, other)
 	}
 }
@@ -267,7 +264,7 @@ func TestOriginThatAnswersNonsenseIsRefused(t *testing.T) {
 	}
 }
 
-func TestProbeAsksInSRT(t *testing.T) {
+func TestProbeUsesHandshake(t *testing.T) {
 	good := startOrigin(t, script{})
 	probe := func(o *testOrigin, within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -275,11 +272,11 @@ func TestProbeAsksInSRT(t *testing.T) {
 		return srt.Probe(ctx, "udp://"+o.addr().String())
 	}
 	if err := probe(good, proxytest.Timeout); err != nil {
-		t.Errorf("Probe of one that lives = %v", err)
+		t.Errorf("Probe of a live origin = %v", err)
 	}
 	for name, bad := range map[string]*testOrigin{"silent": startOrigin(t, script{silent: true}), "closed": closedOrigin(t), "garbage": startOrigin(t, script{garbage: []byte("HTTP/1.1 400")})} {
 		if err := probe(bad, 200*time.Millisecond); err == nil {
-			t.Errorf("Probe of one that is %s = nil", name)
+			t.Errorf("Probe of an origin that is %s = nil", name)
 		}
 	}
 }

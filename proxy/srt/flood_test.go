@@ -14,8 +14,7 @@ import (
 	"srsx/test/proxytest"
 )
 
-// Sockets and ports that are made up cost nothing that stays.
-func TestStrangersLeaveNothingBehind(t *testing.T) {
+func TestHandshakeFloodLeavesNoState(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
@@ -26,23 +25,23 @@ func TestStrangersLeaveNothingBehind(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stranger := &testCaller{udp: udp{t, conn}, id: 1000 * n}
+		outsider := &testCaller{udp: udp{t, conn}, id: 1000 * n}
 		for range ids { // 100k of them
-			stranger.id++
-			stranger.send(stranger.hello(wire.Induction, 0).InductionRequest().Append(nil))
-			stranger.send(stranger.conclusion(rand.Uint32(), "live/cam"))
+			outsider.id++
+			outsider.send(outsider.hello(wire.Induction, 0).InductionRequest().Append(nil))
+			outsider.send(outsider.conclusion(rand.Uint32(), "live/cam"))
 		}
-		stranger.send(data(c.peer, 1, 'x'))
+		outsider.send(data(c.peer, 1, 'x'))
 		_ = conn.Close()
 		requirePasses(t, c, o)
 	}
 	if got := s.count(t, "srsx_srt_half_open", ""); got != 0 || s.Sessions() != 1 {
-		t.Errorf("%v half-open, %d sessions; want none but one's own", got, s.Sessions())
+		t.Errorf("%v half-open, %d sessions; want 0 and 1", got, s.Sessions())
 	}
 	before.Require(t)
 }
 
-func TestCallersThatComeAndGoLeaveNothingBehind(t *testing.T) {
+func TestFinishedCallersLeaveNoState(t *testing.T) {
 	good := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{Limits: ratelimit.Limits{SessionRate: -1, SessionRatePerClient: -1, PlacementRate: -1, PlacementRatePerClient: -1}}, srt.Config{}, good)
 	c := call(t, s.addr, 7)
@@ -71,7 +70,7 @@ func TestCallersThatComeAndGoLeaveNothingBehind(t *testing.T) {
 	proxytest.Eventually(t, "all sessions but one end", func() bool { return s.Sessions() == 1 })
 	before.Require(t)
 	if ends := good.drain(); ends == 0 {
-		t.Error("the origin heard of no end")
+		t.Error("the origin got no shutdown")
 	}
 }
 
@@ -85,7 +84,7 @@ func (o *testOrigin) lastFrom() (from netip.AddrPort) {
 	return from
 }
 
-// drain takes all packets that have come and returns how many shut down.
+// drain empties the packet queue and counts the shutdown packets.
 func (o *testOrigin) drain() (shutdowns int) {
 	for len(o.packets) > 0 {
 		if wire.IsA((<-o.packets).p, wire.ControlShutdown) {
@@ -95,8 +94,8 @@ func (o *testOrigin) drain() (shutdowns int) {
 	return shutdowns
 }
 
-// A client that floods its own flow with garbage, and an origin that does.
-func TestGarbageWithinAFlowHarmsNobody(t *testing.T) {
+// Both the client and the origin flood one flow with garbage.
+func TestGarbageHarmsNoOtherFlow(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	noisy, other := call(t, s.addr, 1).connect("live/a"), call(t, s.addr, 2).connect("live/b")

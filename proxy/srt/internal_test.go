@@ -19,7 +19,7 @@ func callerAt(n uint32) caller {
 	return caller{netip.AddrPortFrom(addr, 5000), 7}
 }
 
-func TestCookieProvesOneSocketForAWhile(t *testing.T) {
+func TestCookieIsBoundToSocketAndTime(t *testing.T) {
 	c, now := newCookies(), time.Unix(1_800_000_000, 0)
 	client := callerAt(1)
 	cookie := c.compute(client, period(now))
@@ -45,8 +45,7 @@ func TestCookieProvesOneSocketForAWhile(t *testing.T) {
 	}
 }
 
-// As long as a cookie is valid it is known what became of its caller.
-func TestAnswersAreRememberedAsLongAsCookiesHold(t *testing.T) {
+func TestOutcomesOutliveCookies(t *testing.T) {
 	c, now := newCookies(), time.Unix(1_800_000_000, 0).Truncate(cookiePeriod)
 	for _, from := range []time.Duration{0, cookiePeriod / 2, cookiePeriod - 1} {
 		var a outcomeCache
@@ -66,7 +65,7 @@ func TestAnswersAreRememberedAsLongAsCookiesHold(t *testing.T) {
 	}
 }
 
-func TestMemoryOfAnswersIsBounded(t *testing.T) {
+func TestOutcomeCacheIsBounded(t *testing.T) {
 	var a outcomeCache
 	now := time.Unix(1_800_000_000, 0)
 	for n := range uint32(3 * maxOutcomes) {
@@ -80,7 +79,7 @@ func TestMemoryOfAnswersIsBounded(t *testing.T) {
 	}
 }
 
-func TestTableChainsFlowsOfOneID(t *testing.T) {
+func TestTableSeparatesFlowsWithOneID(t *testing.T) {
 	table := newTable(100, 100, prometheus.NewGauge(prometheus.GaugeOpts{}))
 	flows := make([]*flow, 4)
 	for n := range flows {
@@ -107,22 +106,21 @@ func TestTableChainsFlowsOfOneID(t *testing.T) {
 	}
 }
 
-// Whatever comes to the port, from a stranger or in a flow, ends nothing and is
-// answered by no more than itself.
+// No packet causes a panic or a reply longer than itself.
 func FuzzPort(f *testing.F) {
 	port, err := datagram.Listen(f.Context(), "127.0.0.1:0", "srt")
 	if err != nil {
 		f.Fatal(err)
 	}
-	heard, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(port.Addr())) // which hears nobody else
+	received, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(port.Addr())) // connected, so it receives only from the port
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Cleanup(func() {
 		_ = port.Close()
-		_ = heard.Close()
+		_ = received.Close()
 	})
-	from := datagram.Way{Remote: identify.AddrPortOf(heard.LocalAddr())}
+	from := datagram.Way{Remote: identify.AddrPortOf(received.LocalAddr())}
 	s := NewServer(port, Config{})
 	hello := wire.Handshake{Version: 5, Extension: 5, FirstPacket: 1, MTU: 1500, Window: 8192, Kind: wire.Conclusion, SocketID: 7}
 	valid := s.cookies.compute(caller{from.Remote, 7}, period(time.Now()))
@@ -141,8 +139,7 @@ func FuzzPort(f *testing.F) {
 	b := make([]byte, 1<<16)
 	f.Fuzz(func(t *testing.T, p []byte, proven bool) {
 		if proven && len(p) >= wire.HandshakeSize && wire.IsA(p, wire.ControlHandshake) {
-			// Behind the cookie: what a conclusion says. Only what is refused
-			// there is tried; the rest would need an origin.
+			// With a valid cookie, only parse: connecting would need an origin.
 			p = slices.Clone(p)
 			wire.SetCookie(p, valid)
 			if h, bad := wire.ParseHandshake(p); bad == nil {
@@ -152,8 +149,8 @@ func FuzzPort(f *testing.F) {
 		}
 		s.packet(t.Context(), p, from, nil)
 		s.send([]byte{last}, from)
-		for n := 0; n != 1; { // what else was sent is before it
-			if n, err = heard.Read(b); err != nil {
+		for n := 0; n != 1; { // read up to the marker
+			if n, err = received.Read(b); err != nil {
 				t.Fatal(err)
 			}
 			if n > 1 && n > len(p) {

@@ -58,7 +58,7 @@ func TestCallersLearnWhyTheyAreRefused(t *testing.T) {
 		t.Error("the origin was asked")
 	}
 	if log := s.Log.String(); !strings.Contains(log, "client refused") || !strings.Contains(log, "kind=srt") {
-		t.Error("the log does not tell of refusals")
+		t.Error("refusals are not logged")
 	}
 }
 
@@ -74,8 +74,8 @@ func TestRendezvousIsRefused(t *testing.T) {
 	}
 }
 
-func TestNoOriginIsSaidWhileTheCallerListens(t *testing.T) {
-	s := serve(t, "", routing.Config{PlaceTimeout: time.Minute}, usual())
+func TestNoOriginIsReportedBeforeCallerTimesOut(t *testing.T) {
+	s := serve(t, "", routing.Config{PlaceTimeout: time.Minute}, defaultTimeouts())
 	c := call(t, s.addr, 7)
 	cookie, started := c.induce(), time.Now()
 	c.send(c.conclusion(cookie, "live/cam"))
@@ -88,7 +88,7 @@ func TestNoOriginIsSaidWhileTheCallerListens(t *testing.T) {
 	}
 }
 
-func TestPeerThatShutsDownSaysSo(t *testing.T) {
+func TestStoppingPeerRejectsCallers(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
@@ -114,20 +114,20 @@ func TestOriginsReasonReachesTheCaller(t *testing.T) {
 		s := serve(t, "", routing.Config{}, srt.Config{}, o)
 		c := call(t, s.addr, 7)
 		if h := c.ask("live/cam"); h.Kind != kind {
-			t.Errorf("caller was told %d; want the origin's %d", h.Kind, kind)
+			t.Errorf("caller got %d; want the origin's %d", h.Kind, kind)
 		}
 		if s.Sessions() != 0 || len(s.Router.Ejected()) != 0 {
 			t.Errorf("%d sessions, %v ejected; want none: the origin lives", s.Sessions(), s.Router.Ejected())
 		}
-		// A late copy is answered alike, and not by asking again.
+		// A retransmission gets the same rejection without a second dial.
 		c.send(c.conclusion(c.induce(), "live/cam"))
 		if h, _ := c.await(); h.Kind != kind || len(o.asked) != 1 {
-			t.Errorf("a copy was told %d, the origin asked %d times; want %d and once", h.Kind, len(o.asked), kind)
+			t.Errorf("a copy got %d, the origin asked %d times; want %d and once", h.Kind, len(o.asked), kind)
 		}
 	}
 }
 
-func TestConclusionWithoutProofIsNotAnswered(t *testing.T) {
+func TestInvalidCookieIsNotAnswered(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
@@ -140,9 +140,9 @@ func TestConclusionWithoutProofIsNotAnswered(t *testing.T) {
 		c.send(p)
 		c.requireQuiet("a conclusion with a cookie: " + name)
 	}
-	stranger := call(t, s.addr, 7)
-	stranger.send(stranger.conclusion(cookie, "live/cam"))
-	stranger.requireQuiet("a conclusion with the cookie of another address")
+	outsider := call(t, s.addr, 7)
+	outsider.send(outsider.conclusion(cookie, "live/cam"))
+	outsider.requireQuiet("a conclusion with the cookie of another address")
 	proxytest.Eventually(t, "four are dropped for their cookie", func() bool { return s.dropped(t, "cookie") == 4 })
 	if s.Sessions() != 0 || len(o.asked) != 0 {
 		t.Error("one of them got further")
@@ -153,7 +153,7 @@ func TestConclusionWithoutProofIsNotAnswered(t *testing.T) {
 	}
 }
 
-func TestHalfOpenHandshakesAreLimitedPerAddressAndInAll(t *testing.T) {
+func TestHalfOpenLimits(t *testing.T) {
 	o := startOrigin(t, script{hangs: true})
 	s := serve(t, "", routing.Config{}, srt.Config{HalfOpen: 5, HalfOpenPerClient: 3, HandshakeTimeout: soon}, o)
 	second := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port())
@@ -184,11 +184,11 @@ func TestHalfOpenHandshakesAreLimitedPerAddressAndInAll(t *testing.T) {
 		t.Errorf("%v are half-open; want %v", got, waiting)
 	}
 	proxytest.Eventually(t, "they end", func() bool { return s.count(t, "srsx_srt_half_open", "") == 0 && s.Sessions() == 0 })
-	o.behave(script{})
+	o.setScript(script{})
 	call(t, s.addr, 77).connect("live/cam")
 }
 
-// answers returns what comes for all that was sent before: the port answers in turn.
+// answers returns the replies to everything sent so far. The port replies in order.
 func (c *testCaller) answers() (all [][]byte) {
 	c.tb.Helper()
 	last := c.other(0x7fffffff)
@@ -205,21 +205,20 @@ func (c *testCaller) answers() (all [][]byte) {
 	}
 }
 
-// What an address that proved nothing sends is answered by no more bytes.
-func TestNoAnswerIsLongerThanItsQuestion(t *testing.T) {
+func TestNoReplyIsLongerThanItsRequest(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	connected := call(t, s.addr, 7).connect("live/cam")
 	c := call(t, s.addr, 8)
-	var questions [][]byte
+	var requests [][]byte
 	for _, kind := range []wire.Kind{wire.Wave, wire.Induction, wire.Conclusion, wire.Agreement, wire.Done, 5, 999, 1000, 1004, 2403} {
 		whole := c.hello(kind, 1).Append(nil)
-		questions = append(questions, whole, append(whole, make([]byte, 400)...), whole[:63], whole[:17], whole[:16])
+		requests = append(requests, whole, append(whole, make([]byte, 400)...), whole[:63], whole[:17], whole[:16])
 	}
-	questions = append(questions, nil, []byte{0}, make([]byte, 15), make([]byte, 16), make([]byte, 1400),
+	requests = append(requests, nil, []byte{0}, make([]byte, 15), make([]byte, 16), make([]byte, 1400),
 		wire.AppendShutdown(nil, 0), wire.AppendShutdown(nil, connected.peer), data(connected.peer, 1, make([]byte, 1000)...))
 	sent, answered := 0, 0
-	for _, q := range questions {
+	for _, q := range requests {
 		c.send(q)
 		sent += len(q)
 		for _, p := range c.answers() {
@@ -239,16 +238,16 @@ func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
-	stranger := call(t, s.addr, 8)
-	stranger.send(data(c.peer, 1, 'x'))
-	stranger.send(wire.AppendShutdown(nil, c.peer))
-	stranger.send(data(c.peer+1, 1, 'x'))
-	stranger.requireQuiet("a packet for a flow of another address")
+	outsider := call(t, s.addr, 8)
+	outsider.send(data(c.peer, 1, 'x'))
+	outsider.send(wire.AppendShutdown(nil, c.peer))
+	outsider.send(data(c.peer+1, 1, 'x'))
+	outsider.requireQuiet("a packet for a flow of another address")
 	proxytest.Eventually(t, "two are dropped for their address, one for its id", func() bool {
 		return s.dropped(t, "foreign_address") == 2 && s.dropped(t, "unknown_id") == 1
 	})
 	requirePasses(t, c, o)
-	// Nor does a stranger get between an origin and a client.
+	// The upstream socket ignores other addresses too.
 	from := o.conclusion().from
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(from))
 	if err != nil {
@@ -261,7 +260,7 @@ func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 	c.requireQuiet("a packet to the socket towards the origin")
 }
 
-func TestLateCopiesAreAnsweredAlikeAndStartNothing(t *testing.T) {
+func TestRetransmittedConclusionOpensNoFlow(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
@@ -269,7 +268,7 @@ func TestLateCopiesAreAnsweredAlikeAndStartNothing(t *testing.T) {
 	c.send(p)
 	h, first := c.await()
 	c.peer = h.SocketID
-	time.Sleep(50 * time.Millisecond) // the copy's timestamp has to tell
+	time.Sleep(50 * time.Millisecond) // must show in the second reply's timestamp
 	c.send(p)
 	_, again := c.await()
 	before, after := binary.BigEndian.Uint32(first[8:]), binary.BigEndian.Uint32(again[8:])
@@ -280,7 +279,7 @@ func TestLateCopiesAreAnsweredAlikeAndStartNothing(t *testing.T) {
 	if string(again) != string(first) {
 		t.Errorf("copy answered by\n%x; want\n%x", again, first)
 	}
-	// One with other numbers is another handshake, by somebody who has the cookie.
+	// A different initial sequence number makes it another handshake.
 	other := &testCaller{udp: c.udp, id: c.id, first: c.first + 1}
 	other.send(other.conclusion(c.induce(), "live/cam"))
 	c.requireQuiet("another handshake of a connected socket")
@@ -293,6 +292,6 @@ func TestLateCopiesAreAnsweredAlikeAndStartNothing(t *testing.T) {
 	c.send(p)
 	c.requireQuiet("a copy that comes after the end")
 	if len(o.asked) != 1 {
-		t.Error("it began anew")
+		t.Error("the origin was dialled again")
 	}
 }

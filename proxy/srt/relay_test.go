@@ -18,7 +18,6 @@ import (
 	"srsx/test/proxytest"
 )
 
-// Whatever a packet holds, ciphertext or what no version of SRT has yet.
 func TestPacketsPassByteForByte(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
@@ -49,17 +48,17 @@ func TestPacketsPassByteForByte(t *testing.T) {
 	}
 }
 
-func TestHandshakePassesButForCookieAddressAndTime(t *testing.T) {
+func TestHandshakeChangesOnlyCookieAddressAndTime(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
 	cookie := c.induce()
-	said := c.conclusion(cookie, "#!::r=live/cam,m=publish,token=t0")
-	c.send(said)
+	sent := c.conclusion(cookie, "#!::r=live/cam,m=publish,token=t0")
+	c.send(sent)
 	_, answer := c.await()
 
-	heard := o.conclusion().p
-	h, err := wire.ParseHandshake(heard)
+	received := o.conclusion().p
+	h, err := wire.ParseHandshake(received)
 	if err != nil || h.Cookie != originCookie || h.PeerIP != wire.EncodeIP(o.addr().Addr()) || h.SocketID != 7 {
 		t.Errorf("conclusion = %+v, %v; want the origin's cookie and address, the caller's id", h, err)
 	}
@@ -67,11 +66,11 @@ func TestHandshakePassesButForCookieAddressAndTime(t *testing.T) {
 		t.Errorf("answer = %+v; want the peer's cookie, the client's address, the origin's id", h)
 	}
 	// The origin answers with the extensions that it got.
-	for what, p := range map[string][]byte{"conclusion": heard, "answer": answer} {
+	for what, p := range map[string][]byte{"conclusion": received, "answer": answer} {
 		same := slices.Concat(p[16:16+28], p[wire.HandshakeSize:])
-		want := slices.Concat(said[16:16+28], said[wire.HandshakeSize:])
+		want := slices.Concat(sent[16:16+28], sent[wire.HandshakeSize:])
 		if what == "answer" {
-			copy(same[24:28], want[24:28]) // whose socket it is
+			copy(same[24:28], want[24:28]) // the socket ID differs
 		}
 		if !bytes.Equal(same, want) {
 			t.Errorf("%s =\n%x; want\n%x", what, same, want)
@@ -79,9 +78,8 @@ func TestHandshakePassesButForCookieAddressAndTime(t *testing.T) {
 	}
 }
 
-// A receiver takes the start of its sender's clock from when the conclusion
-// comes: what it waited for an origin must not become latency.
-func TestConclusionThatWaitedSaysSo(t *testing.T) {
+// Time spent waiting for an origin must not become latency; see wire.Delay.
+func TestDelayedConclusionAdvancesTimestamp(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{})
 	c := call(t, s.addr, 7)
@@ -89,7 +87,7 @@ func TestConclusionThatWaitedSaysSo(t *testing.T) {
 	sent := time.Now()
 	c.send(c.conclusion(cookie, "live/cam"))
 	proxytest.Eventually(t, "the handshake waits", func() bool { return s.count(t, "srsx_srt_half_open", "") == 1 })
-	time.Sleep(300 * time.Millisecond) // that it waits is what is tested
+	time.Sleep(300 * time.Millisecond) // the delay under test
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: o.origin()}); err != nil {
 		t.Fatal(err)
 	}
@@ -98,9 +96,9 @@ func TestConclusionThatWaitedSaysSo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := time.Duration(h.Timestamp-500) * time.Microsecond
-	if real := asked.at.Sub(sent); told < 300*time.Millisecond || told > real {
-		t.Errorf("the timestamp was moved by %v; it took %v", told, real)
+	delay := time.Duration(h.Timestamp-500) * time.Microsecond
+	if real := asked.at.Sub(sent); delay < 300*time.Millisecond || delay > real {
+		t.Errorf("the timestamp was moved by %v; it took %v", delay, real)
 	}
 }
 
@@ -137,14 +135,14 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 		if got.Stream.String() != test.stream || got.Publish != test.publish || got.Kind != "srt" || got.Client != c.addr() {
 			t.Errorf("%s is %+v; want %s, publish %v, from %s", test.id, got, test.stream, test.publish, c.addr())
 		}
-		if heard, err := wire.StreamIDOf(o.conclusion().p); err != nil || heard != test.id {
-			t.Errorf("origin heard %q, %v; want %q", heard, err, test.id)
+		if received, err := wire.StreamIDOf(o.conclusion().p); err != nil || received != test.id {
+			t.Errorf("origin got %q, %v; want %q", received, err, test.id)
 		}
 		c.send(wire.AppendShutdown(nil, c.peer))
 		proxytest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
 	}
 	if strings.Contains(s.Log.String(), "secret") {
-		t.Error("the log tells a token")
+		t.Error("the log contains a token")
 	}
 }
 
@@ -160,17 +158,15 @@ func TestBytesAreCountedInTheirDirection(t *testing.T) {
 	}
 }
 
-// Media that follows the origin's consent at once must reach the client, and
-// behind it.
-func TestMediaRightBehindTheConsentPasses(t *testing.T) {
+func TestMediaRightAfterHandshakePasses(t *testing.T) {
 	first, second := data(0, 1, 'a'), data(0, 2, 'b')
-	o := startOrigin(t, script{greets: [][]byte{first, second}})
+	o := startOrigin(t, script{earlyMedia: [][]byte{first, second}})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	for id := range uint32(50) {
 		c := call(t, s.addr, 100+id).connect("live/cam")
 		for n, payload := range []byte("ab") {
 			if p, _ := c.next(proxytest.Timeout); len(p) != 17 || p[16] != payload {
-				t.Fatalf("packet %d behind the consent = %x; want %q", n+1, p, payload)
+				t.Fatalf("packet %d after the handshake = %x; want %q", n+1, p, payload)
 			}
 		}
 	}
@@ -208,7 +204,7 @@ func TestOriginsThatChooseTheSameID(t *testing.T) {
 	requirePasses(t, flows[b.id()], b)
 }
 
-// Two flows of one address to sockets of one id could not be told apart.
+// The packets of the two flows would be indistinguishable.
 func TestOneAddressAndOneIDTwiceIsRefused(t *testing.T) {
 	a, b := startOrigin(t, script{id: 99}), startOrigin(t, script{id: 99})
 	s := serve(t, "", routing.Config{}, srt.Config{}, a)
@@ -224,7 +220,7 @@ func TestOneAddressAndOneIDTwiceIsRefused(t *testing.T) {
 		t.Errorf("the origin was asked %d times; want 4", asked)
 	}
 	second.peer = 99
-	for range 4 { // it learns that its consent came to nothing
+	for range 4 { // each abandoned connection is shut down
 		b.requireShutdown(second)
 	}
 	if s.Sessions() != 1 {
@@ -238,7 +234,7 @@ func TestIPv6OnBothSides(t *testing.T) {
 	s := serve(t, "[::1]:0", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	if h, _ := wire.ParseHandshake(o.conclusion().p); h.PeerIP != wire.EncodeIP(netip.IPv6Loopback()) {
-		t.Errorf("the origin was told the address %x", h.PeerIP)
+		t.Errorf("the origin got the address %x", h.PeerIP)
 	}
 	requirePasses(t, c, o)
 }

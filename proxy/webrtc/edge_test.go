@@ -88,7 +88,7 @@ func TestViewersShareOneSession(t *testing.T) {
 	}
 }
 
-// requireUnbroken waits for n packets and wants each in its order.
+// requireUnbroken waits for n packets and requires them in order, without gaps.
 func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	t.Helper()
 	proxytest.Eventually(t, "packets at the player", func() bool { return len(player.Received()) >= n })
@@ -100,9 +100,9 @@ func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	}
 }
 
-// lossy passes datagrams between one client and a port, but for one in so many packets of
-// media towards the client. It returns where the client finds it.
-func lossy(t *testing.T, to string, in int) string {
+// lossy starts a UDP forwarder that drops every nth media packet to the client, and returns its
+// address.
+func lossy(t *testing.T, to string, nth int) string {
 	t.Helper()
 	front, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -133,7 +133,7 @@ func lossy(t *testing.T, to string, in int) string {
 				return
 			}
 			if b[0]>>6 == 2 && n > 1000 {
-				if media++; media%in == 0 {
+				if media++; media%nth == 0 {
 					continue
 				}
 			}
@@ -147,7 +147,7 @@ func lossy(t *testing.T, to string, in int) string {
 	return front.LocalAddr().String()
 }
 
-func TestWhatIsLostOnTheWayToAViewerIsRepaired(t *testing.T) {
+func TestEdgeRetransmitsLostPackets(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
 	edge := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
@@ -174,14 +174,14 @@ func TestWhatIsLostOnTheWayToAViewerIsRepaired(t *testing.T) {
 	}
 }
 
-func TestRestartOfICEAndEndOfAViewer(t *testing.T) {
+func TestViewerRestartsICEAndLeaves(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
 	edge := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
 	viewer := rtctest.Play(t, rtctest.Dial{URL: edge.url + whep})
 	requireUnbroken(t, viewer, 50)
 	viewer.Restart(t, viewer.Resource)
-	before := len(viewer.Received()) // what comes while the client has no path is lost to it
+	before := len(viewer.Received()) // packets are lost during the restart
 	proxytest.Eventually(t, "media after the restart", func() bool { return len(viewer.Received()) > before+100 })
 	if status := viewer.Delete(t, viewer.Resource); status != http.StatusOK {
 		t.Errorf("DELETE = %d", status)
@@ -189,7 +189,7 @@ func TestRestartOfICEAndEndOfAViewer(t *testing.T) {
 	proxytest.Eventually(t, "only the publisher and the pull are left", func() bool { return edge.Sessions() == 2 })
 }
 
-func TestOlderAPIAtAnEdge(t *testing.T) {
+func TestJSONAPIAtAnEdge(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
 	edge := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
@@ -203,8 +203,7 @@ func TestOlderAPIAtAnEdge(t *testing.T) {
 	}
 }
 
-// A browser that cannot decode what is published is told so, and not left with a
-// black picture.
+// The browser gets an error instead of a black picture.
 func TestViewerWithoutTheCodecIsRefused(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
 	edge := serveEdge(t, origin)
@@ -215,13 +214,12 @@ func TestViewerWithoutTheCodecIsRefused(t *testing.T) {
 	if err != nil || reply.Status != http.StatusNotAcceptable {
 		t.Errorf("%d %s, %v; want 406", reply.Status, reply.Body, err)
 	}
-	// The pull goes with the refused if no media had come by then, and else a little later.
-	proxytest.Eventually(t, "no session of the refused", func() bool {
+	// The pull may linger, so look only for the viewer's session.
+	proxytest.Eventually(t, "the refused viewer's session ends", func() bool {
 		return !slices.ContainsFunc(edge.Router.Sessions(), func(s routing.SessionInfo) bool { return s.Kind == "whep" })
 	})
 }
 
-// Viewers who come and go leave nothing behind, nor does the stream after the last.
 func TestViewersLeaveNothingBehind(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
 	edge := serveEdge(t, origin)
@@ -242,15 +240,14 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 		}
 		requireUnbroken(t, stays, len(stays.Received())+10)
 	}
-	watched(1) // connections and pools are warm then
-	proxytest.Eventually(t, "nobody is there", func() bool { return edge.Sessions() == 0 })
+	watched(1) // warm up connections and pools
+	proxytest.Eventually(t, "all sessions end", func() bool { return edge.Sessions() == 0 })
 	before := proxytest.Measure(t)
 	watched(2)
 	before.Require(t)
 }
 
-// Of a video that upstream sends in several sizes each viewer gets one: that which it names,
-// or the largest.
+// With simulcast, a viewer gets the layer that it names, or else the largest.
 func TestViewersGetOneLayerEach(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "h", "f"}})
 	edge := serveEdge(t, origin)

@@ -17,7 +17,7 @@ import (
 	"srsx/proxy"
 )
 
-func TestNamesOfThisPeerAreResolvedAndKept(t *testing.T) {
+func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
 	c := newCandidates([]string{"198.51.100.1:9000", "peer.example.com"}, 18000, true)
 	asked, down := 0, errors.New("no such host")
 	var fails error
@@ -40,7 +40,7 @@ func TestNamesOfThisPeerAreResolvedAndKept(t *testing.T) {
 	known.until = time.Time{}
 	c.names["peer.example.com"], fails = known, down
 	if list, err := c.list(t.Context()); err != nil || len(list) != 6 {
-		t.Errorf("with the name lost: %v, %v; want what it was", list, err)
+		t.Errorf("after a DNS failure: %v, %v; want the cached addresses", list, err)
 	}
 	never := newCandidates([]string{"peer.example.com"}, 18000, true)
 	never.resolve = func(context.Context, string) ([]netip.Addr, error) { return nil, down }
@@ -49,7 +49,7 @@ func TestNamesOfThisPeerAreResolvedAndKept(t *testing.T) {
 	}
 }
 
-func TestCandidatesThatNobodyReachesAreRefused(t *testing.T) {
+func TestUnreachableCandidatesAreRefused(t *testing.T) {
 	for _, text := range []string{"", "0.0.0.0", "::", "224.0.0.1", "fe80::1%eth0", "a b", "host:0", "host:99999", "[::]:1", "http://x"} {
 		if host, port, err := ParseCandidate(text); err == nil {
 			t.Errorf("%q is %s %d; want an error", text, host, port)
@@ -61,7 +61,7 @@ var someResource = resource{
 	origin: proxy.Fingerprint{1, 2, 3}, id: "oooo", stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, publish: true,
 }
 
-func TestHintEnds(t *testing.T) {
+func TestHintExpires(t *testing.T) {
 	key, now := Secret{7}, time.Now()
 	hint := key.sign(someResource, "/r?s=1", now)
 	if got, ok := key.verify(hint, "/r?s=1", now.Add(sessionLife-time.Second)); !ok || got != someResource {
@@ -72,7 +72,7 @@ func TestHintEnds(t *testing.T) {
 	}
 }
 
-// Whatever comes as a hint is refused, unless it is the one that was signed.
+// Only the signed hint is accepted.
 func FuzzHint(f *testing.F) {
 	key, now := Secret{7}, time.Unix(1_800_000_000, 0)
 	valid := key.sign(someResource, "/r", now)
@@ -86,8 +86,7 @@ func FuzzHint(f *testing.F) {
 	})
 }
 
-// Whatever path and query a client asks for, what an origin is asked for has no
-// hint and no credentials of the client's choice.
+// A client cannot pass a hint or ICE credentials to the origin.
 func FuzzTarget(f *testing.F) {
 	f.Add("/rtc/v1/whip/", "app=live&stream=cam")
 	f.Add("/live/cam/whip", "a=b&ice-ufrag=x&srsx=y&ice-pwd=z")
@@ -110,8 +109,7 @@ func FuzzTarget(f *testing.F) {
 	})
 }
 
-// Whatever the two sides of the older API say, what is set is set and the rest
-// passes as it is.
+// Setting one field of a JSON API message preserves the others.
 func FuzzEnvelope(f *testing.F) {
 	f.Add([]byte(`{"api":"http://o/rtc/v1/play/","streamurl":"webrtc://o/live/cam","sdp":"v=0\r\n","tid":"x"}`))
 	f.Add([]byte(`{"code":1028,"sdp":null,"sessionid":{"a":[1,2]}}`))

@@ -11,8 +11,7 @@ import (
 	"strings"
 )
 
-// serve is the API: WHIP and WHEP in SRS's form or by a template, and SRS's
-// older calls.
+// serve handles WHIP, WHEP and SRS's JSON API.
 func (o *Origin) serve(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	o.mu.Lock()
@@ -46,13 +45,13 @@ func (o *Origin) serve(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
 		o.whip(w, r, q.Get("app")+"/"+q.Get("stream"), string(body), path == "/rtc/v1/whip")
 	case path == "/rtc/v1/publish", path == "/rtc/v1/play":
-		o.legacy(w, body, path == "/rtc/v1/publish")
+		o.serveJSON(w, body, path == "/rtc/v1/publish")
 	default:
 		http.NotFound(w, r)
 	}
 }
 
-// pathsOf makes what reads the paths of a config.
+// pathsOf compiles the path templates. The value is true for WHIP.
 func pathsOf(config Config) map[*regexp.Regexp]bool {
 	paths := make(map[*regexp.Regexp]bool)
 	for template, publish := range map[string]bool{config.WHIP: true, config.WHEP: false} {
@@ -98,7 +97,7 @@ func (o *Origin) whip(w http.ResponseWriter, r *http.Request, stream, offer stri
 	_, _ = io.WriteString(w, answer)
 }
 
-// begin begins a session. A stream has one publisher.
+// begin opens a session. It refuses a second publisher.
 func (o *Origin) begin(stream, offer, ufrag, password string, publish bool) (*session, string, error) {
 	if ufrag == "" || o.config.OwnCredentials || o.config.Full {
 		ufrag, password = secret(4), secret(16)
@@ -158,19 +157,19 @@ func (o *Origin) end(s *session) {
 	o.engine.close(s)
 }
 
-func (o *Origin) legacy(w http.ResponseWriter, body []byte, publish bool) {
-	var asked struct{ API, StreamURL, SDP, TID, ClientIP string }
-	if err := json.Unmarshal(body, &asked); err != nil {
+func (o *Origin) serveJSON(w http.ResponseWriter, body []byte, publish bool) {
+	var request struct{ API, StreamURL, SDP, TID, ClientIP string }
+	if err := json.Unmarshal(body, &request); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	u, err := url.Parse(asked.StreamURL)
+	u, err := url.Parse(request.StreamURL)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 	reply := map[string]any{"code": 0, "server": o.config.Server, "service": "s1", "pid": "1"}
-	s, answer, err := o.begin(strings.Trim(u.Path, "/"), asked.SDP, "", "", publish)
+	s, answer, err := o.begin(strings.Trim(u.Path, "/"), request.SDP, "", "", publish)
 	if err != nil {
 		reply = map[string]any{"code": 1028, "server": o.config.Server}
 	} else {

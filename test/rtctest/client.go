@@ -20,8 +20,8 @@ import (
 
 // Dial says how a client reaches its stream.
 type Dial struct {
-	URL      string // of WHIP or WHEP, or of SRS's older API
-	Stream   string // streamurl of the older API; empty: WHIP or WHEP
+	URL      string // WHIP, WHEP or SRS's JSON API
+	Stream   string // streamurl for the JSON API; empty: WHIP or WHEP
 	Bearer   string
 	Header   http.Header
 	Trust    *tls.Config                 // for https; default: what the system trusts
@@ -32,14 +32,13 @@ type Dial struct {
 	NoCandidates bool
 	// Every is the time between two frames of a publisher; default 10 ms.
 	Every time.Duration
-	// Packets are those of a frame, which go together; default 1.
+	// Packets per frame; default 1.
 	Packets int
 	// H264 publishes what looks like H.264, the codec that SRS prefers; default: VP8.
 	H264 bool
 }
 
-// MediaAt is an Answer that has a client send its media to another peer than the one
-// that answered: both are the host:port of a peer's media on 127.0.0.1.
+// MediaAt returns a Dial.Answer that redirects media from one loopback host:port to another.
 func MediaAt(from, to string) func(answer string) string {
 	port := func(addr string) string { return " " + strings.TrimPrefix(addr, "127.0.0.1:") + " typ host" }
 	return func(answer string) string { return strings.ReplaceAll(answer, port(from), port(to)) }
@@ -53,30 +52,30 @@ type Client struct {
 	Offer    string
 	Answer   string
 
-	dial Dial
-	ends context.CancelFunc
-	done sync.WaitGroup
+	dial   Dial
+	cancel context.CancelFunc
+	done   sync.WaitGroup
 
 	mu       sync.Mutex
 	received []Received // guarded by mu
 	states   []webrtc.ICEConnectionState
 }
 
-// Received is a packet that came to a player.
+// Received is a packet that a player received.
 type Received struct {
 	Sequence uint16
 	Number   uint64 // by the publisher's own count
-	Layer    uint16 // of an origin that has several, from 1 on
+	Layer    uint16 // simulcast layer, starting at 1
 	Took     time.Duration
 }
 
-// A payload looks like a frame of its codec, and is its number and when it was sent.
+// A payload has a codec header, the packet's number and its send time.
 const (
 	packetSize = 1000 // bytes of payload
 	keyEvery   = 50   // frames
 	sliceType  = 0x61 // NAL unit header of H.264; the second part of a frame in VP8
 	keyType    = 0x65 // the same for a key frame
-	keyTypeVP8 = 0x10 // payload descriptor; the number that follows says the rest
+	keyTypeVP8 = 0x10 // payload descriptor; the number's first byte completes the header
 	atNumber   = 1
 	atTime     = 9
 )
@@ -129,7 +128,7 @@ func TryPublish(tb testing.TB, dial Dial) (*Client, error) {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	c.ends = cancel
+	c.cancel = cancel
 	c.done.Go(func() { c.send(ctx, track) })
 	c.done.Go(func() {
 		for {
@@ -196,7 +195,7 @@ func (c *Client) send(ctx context.Context, track *webrtc.TrackLocalStaticRTP) {
 	}
 }
 
-// Play plays a stream and keeps what comes until the test ends.
+// Play records a stream's packets until the test ends.
 func Play(tb testing.TB, dial Dial) *Client {
 	tb.Helper()
 	c, err := TryPlay(tb, dial)
@@ -255,9 +254,9 @@ func (c *Client) signal(tb testing.TB) error {
 		c.Offer = offer.SDP
 	}
 	if c.dial.Stream != "" {
-		err = c.askLegacy()
+		err = c.postJSON()
 	} else {
-		err = c.ask()
+		err = c.postSDP()
 	}
 	if err != nil {
 		return err
@@ -269,8 +268,7 @@ func (c *Client) signal(tb testing.TB) error {
 	return c.PC.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer})
 }
 
-// ask is WHIP and WHEP.
-func (c *Client) ask() (err error) {
+func (c *Client) postSDP() (err error) {
 	c.Reply, err = c.dial.call(http.MethodPost, c.dial.URL, c.Offer, "application/sdp")
 	if err != nil {
 		return err
@@ -289,8 +287,7 @@ func (c *Client) ask() (err error) {
 	return nil
 }
 
-// askLegacy is SRS's older API.
-func (c *Client) askLegacy() error {
+func (c *Client) postJSON() error {
 	body, err := json.Marshal(map[string]string{"api": c.dial.URL, "streamurl": c.dial.Stream, "sdp": c.Offer})
 	if err != nil {
 		return err
@@ -299,14 +296,14 @@ func (c *Client) askLegacy() error {
 	if err != nil {
 		return err
 	}
-	var said struct {
+	var response struct {
 		Code int
 		SDP  string
 	}
-	if err = json.Unmarshal([]byte(c.Reply.Body), &said); err != nil || c.Reply.Status != http.StatusOK || said.Code != 0 {
+	if err = json.Unmarshal([]byte(c.Reply.Body), &response); err != nil || c.Reply.Status != http.StatusOK || response.Code != 0 {
 		return fmt.Errorf("status %d: %s", c.Reply.Status, c.Reply.Body)
 	}
-	c.Answer = said.SDP
+	c.Answer = response.SDP
 	return nil
 }
 
@@ -323,23 +320,23 @@ func (d Dial) header(contentType string) http.Header {
 }
 
 func (d Dial) call(method, to, body, contentType string) (Reply, error) {
-	return callBy(d.Trust, method, to, body, d.header(contentType))
+	return callTLS(d.Trust, method, to, body, d.header(contentType))
 }
 
-// Reply is an answer of HTTP, whole.
+// Reply is a fully read HTTP response.
 type Reply struct {
 	Status int
 	Header http.Header
 	Body   string
-	URL    *url.URL // that was asked
+	URL    *url.URL // of the request
 }
 
 // Call makes a request.
 func Call(method, to, body string, header http.Header) (Reply, error) {
-	return callBy(nil, method, to, body, header)
+	return callTLS(nil, method, to, body, header)
 }
 
-func callBy(trust *tls.Config, method, to, body string, header http.Header) (Reply, error) {
+func callTLS(trust *tls.Config, method, to, body string, header http.Header) (Reply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, to, strings.NewReader(body))
@@ -433,14 +430,13 @@ func (c *Client) States() []webrtc.ICEConnectionState {
 	return append([]webrtc.ICEConnectionState(nil), c.states...)
 }
 
-// Close ends the client. What its connection takes is free then, though the test keeps
-// the client until its own end.
+// Close ends the client and frees its connection, even while the test still references the client.
 func (c *Client) Close() {
 	if c.PC == nil {
 		return
 	}
-	if c.ends != nil {
-		c.ends()
+	if c.cancel != nil {
+		c.cancel()
 	}
 	_ = c.PC.Close()
 	c.done.Wait()

@@ -14,8 +14,7 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// full is an engine with full ICE, made of pion: it checks what it knows of the
-// client, and would send there.
+// full is a full-ICE engine. It would send directly to any client address that it learned.
 type full struct {
 	origin *Origin
 	api    *webrtc.API
@@ -45,7 +44,7 @@ type fullSession struct {
 	pc     *webrtc.PeerConnection
 	offer  string
 	tracks map[string]*webrtc.TrackLocalStaticRTP // by kind
-	layers *layers                                // of the video; nil: it is a track
+	layers *layers                                // nil without simulcast
 
 	mu   sync.Mutex
 	ssrc uint32 // guarded by mu; of the video that comes in
@@ -98,7 +97,7 @@ func (e *full) take(s *session, state *fullSession, track *webrtc.TrackRemote) {
 		if err != nil {
 			return
 		}
-		e.origin.hub.spread(s, track.Kind().String(), p)
+		e.origin.hub.broadcast(s, track.Kind().String(), p)
 	}
 }
 

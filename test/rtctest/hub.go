@@ -7,7 +7,7 @@ import (
 	"github.com/pion/rtp"
 )
 
-// hub brings what is published to those who play it.
+// hub forwards packets from publishers to players.
 type hub struct {
 	mu    sync.Mutex
 	rooms map[string]*room // guarded by mu; by app/stream
@@ -18,13 +18,12 @@ type room struct {
 	players   map[*session]struct{}
 }
 
-// viewer is the engine's state of a session that plays, speaker of one that
-// publishes.
+// An engine's session state implements viewer and source.
 type (
 	viewer interface {
 		deliver(kind string, p *rtp.Packet)
 	}
-	speaker interface{ askForKeyFrame() }
+	source interface{ askForKeyFrame() }
 )
 
 var errBusy = errors.New("stream busy")
@@ -48,7 +47,7 @@ func (h *hub) join(s *session) error {
 	return nil
 }
 
-// begin gives a session what its engine knows of it. Media may reach for that already.
+// begin sets the engine's state under the lock, because media may already be flowing.
 func (h *hub) begin(s *session, state any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -68,8 +67,8 @@ func (h *hub) leave(s *session) {
 	}
 }
 
-// spread sends a publisher's packet to the players. It may be changed by them.
-func (h *hub) spread(s *session, kind string, p *rtp.Packet) {
+// broadcast sends a publisher's packet to its players, which may modify it.
+func (h *hub) broadcast(s *session, kind string, p *rtp.Packet) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if r := h.rooms[s.stream]; r != nil && r.publisher == s {
@@ -81,12 +80,12 @@ func (h *hub) spread(s *session, kind string, p *rtp.Packet) {
 	}
 }
 
-// wantKeyFrame tells a stream's publisher that a player cannot decode.
+// wantKeyFrame forwards a player's key frame request to the publisher.
 func (h *hub) wantKeyFrame(s *session) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if r := h.rooms[s.stream]; r != nil && r.publisher != nil {
-		if p, ok := r.publisher.state.(speaker); ok {
+		if p, ok := r.publisher.state.(source); ok {
 			p.askForKeyFrame()
 		}
 	}

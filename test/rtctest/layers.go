@@ -8,15 +8,14 @@ import (
 	"github.com/pion/webrtc/v4"
 )
 
-// layers are a video that is sent to one player in several sizes: each is its own stream of
-// packets, known by its name in a header extension (RFC 8852).
+// layers sends simulcast to one player. A header extension names each layer (RFC 8852).
 type layers struct {
 	sender      *webrtc.RTPSender
 	transceiver func() *webrtc.RTPTransceiver
 	tracks      []*webrtc.TrackLocalStaticRTP // the smallest first
 }
 
-// atLayer is where in a payload the number of its layer is, from 1 on.
+// atLayer is the payload offset of the layer number.
 const atLayer = 17
 
 func newLayers(pc *webrtc.PeerConnection, names []string) (*layers, error) {
@@ -47,8 +46,7 @@ func newLayers(pc *webrtc.PeerConnection, names []string) (*layers, error) {
 	return l, nil
 }
 
-// write sends a packet of the publisher's in each layer. A larger one has more packets, which
-// players of this package take no notice of.
+// write sends a packet on each layer. Larger layers add filler packets, which Client ignores.
 func (l *layers) write(p *rtp.Packet) {
 	extensions := l.sender.GetParameters().HeaderExtensions
 	for size, track := range l.tracks {

@@ -16,8 +16,8 @@ import (
 	"github.com/pion/stun/v4"
 )
 
-// lite is an engine as SRS: ICE-lite on one port, that answers every check, looks
-// at no integrity, and sends to the address of the last check.
+// lite is an ICE-lite engine. Like SRS, it verifies no integrity and sends to the last check's
+// address.
 type lite struct {
 	origin      *Origin
 	certificate tls.Certificate
@@ -28,7 +28,7 @@ type lite struct {
 	byAddr  map[link]*liteSession   // guarded by mu
 }
 
-// link is a way to the other side: an address over UDP, or a connection.
+// link is a UDP address or a TCP connection.
 type link struct {
 	addr netip.AddrPort
 	conn net.Conn // nil: UDP
@@ -109,7 +109,7 @@ func (e *lite) send(to link, b []byte) {
 	_, _ = e.origin.udp.WriteToUDPAddrPort(b, to.addr)
 }
 
-// receive handles one datagram, which it keeps.
+// receive takes ownership of b.
 func (e *lite) receive(from link, b []byte) {
 	if stun.IsMessage(b) {
 		e.check(from, b)
@@ -150,7 +150,7 @@ func (e *lite) check(from link, b []byte) {
 
 func (e *lite) answer(s *session, offer, ufrag, password string) (string, error) {
 	e.mu.Lock()
-	if e.byUfrag[ufrag] != nil { // as SRS, without a word
+	if e.byUfrag[ufrag] != nil { // SRS silently replaces a duplicate
 		ufrag = secret(4)
 	}
 	state, answer, err := newLiteSession(e, s, offer, ufrag, password)

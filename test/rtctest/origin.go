@@ -1,7 +1,6 @@
-// Package rtctest has WebRTC origins and clients for tests. An origin signals as
-// SRS does and is either as SRS: ICE-lite, credentials that the caller may choose,
-// sessions told apart by address; or as most others are: full ICE, credentials
-// of its own.
+// Package rtctest provides WebRTC origins and clients for tests. An origin behaves either like SRS
+// (ICE-lite, credentials chosen by the caller) or like most other servers (full ICE, its own
+// credentials).
 package rtctest
 
 import (
@@ -20,7 +19,7 @@ import (
 	"time"
 )
 
-// Config describes an [Origin]. The zero value is as SRS and does not register.
+// Config describes an [Origin]. The zero value behaves like SRS and does not register.
 type Config struct {
 	Server   string // server id; empty: unique to this origin
 	Register string // URL of the heartbeat; empty: no heartbeat
@@ -28,18 +27,15 @@ type Config struct {
 
 	// Full makes an origin with full ICE that ignores ice-ufrag and ice-pwd.
 	Full bool
-	// Layers are the names of the sizes in which such an origin sends video to its players,
-	// the smallest first; empty: one size.
+	// Layers names the simulcast layers, smallest first. It needs Full.
 	Layers []string
-	// OwnCredentials makes one as SRS ignore ice-ufrag and ice-pwd, as an older
-	// release does.
+	// OwnCredentials ignores ice-ufrag and ice-pwd, like older SRS releases.
 	OwnCredentials bool
-	// WHIP and WHEP are its paths, with {app} and {stream}; empty: SRS's own, and
-	// SRS's older API. A resource is a segment below.
+	// WHIP and WHEP are path templates with {app} and {stream}. Default: SRS's paths and JSON API.
 	WHIP, WHEP string
-	// TCPOnly makes one as SRS register its media port for TCP alone.
+	// TCPOnly registers the media port for TCP only.
 	TCPOnly bool
-	// Bearer is the token that each request has to bring; empty: none.
+	// Bearer is the token that requests need; empty: none.
 	Bearer string
 	// Links are sent as Link headers.
 	Links []string
@@ -63,7 +59,7 @@ type Origin struct {
 	server http.Server
 	udp    *net.UDPConn
 	tcp    net.Listener
-	ends   context.CancelFunc
+	cancel context.CancelFunc
 	done   sync.WaitGroup
 
 	mu       sync.Mutex
@@ -72,7 +68,7 @@ type Origin struct {
 	silent   bool                // guarded by mu
 }
 
-// engine is what kinds of origins do differently.
+// engine is an origin's media stack.
 type engine interface {
 	// answer begins a session for an offer.
 	answer(s *session, offer, ufrag, password string) (answer string, err error)
@@ -81,7 +77,6 @@ type engine interface {
 	close(s *session)
 }
 
-// session is one client's at an origin.
 type session struct {
 	id      string // server's and client's ufrag
 	token   string
@@ -103,7 +98,7 @@ func Start(tb testing.TB, config Config) *Origin {
 		config.IP = "127.0.0.1"
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	o := &Origin{config: config, ends: cancel, sessions: make(map[string]*session), paths: pathsOf(config)}
+	o := &Origin{config: config, cancel: cancel, sessions: make(map[string]*session), paths: pathsOf(config)}
 	o.hub.rooms = make(map[string]*room)
 	if err := o.listen(ctx); err != nil {
 		tb.Fatalf("start origin: %v", err)
@@ -135,18 +130,18 @@ func (o *Origin) listen(ctx context.Context) (err error) {
 		}
 		o.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(addrPort(o.tcp.Addr())))
 		if err == nil {
-			// As a peer's: the default is full when fifty flows are not read for 50 ms.
-			const room = 4 << 20 // bytes
-			return o.udp.SetReadBuffer(room)
+			// Fifty flows fill the default buffer in 50 ms.
+			const size = 4 << 20 // bytes
+			return o.udp.SetReadBuffer(size)
 		}
 		_ = o.tcp.Close()
 	}
 	return err
 }
 
-// Kill ends the origin without a word to anybody.
+// Kill stops the origin without notifying its clients.
 func (o *Origin) Kill() {
-	o.ends()
+	o.cancel()
 	_ = o.server.Close()
 	_ = o.udp.Close()
 	_ = o.tcp.Close()
@@ -161,7 +156,7 @@ func (o *Origin) Kill() {
 	o.done.Wait()
 }
 
-// Silence has the media port take everything and answer nothing, or end that.
+// Silence sets whether the media port discards all datagrams.
 func (o *Origin) Silence(on bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -211,7 +206,7 @@ func (o *Origin) Sessions() int {
 	return len(o.sessions)
 }
 
-// heartbeat registers as SRS does until ctx ends, and more often.
+// heartbeat registers every second until ctx ends.
 func (o *Origin) heartbeat(ctx context.Context) {
 	port := func(addr string) string {
 		_, p, _ := net.SplitHostPort(addr)

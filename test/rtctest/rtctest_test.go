@@ -8,8 +8,7 @@ import (
 	"srsx/test/rtctest"
 )
 
-// The origins serve their own clients directly, or tests of a proxy before them
-// say nothing.
+// Proxy tests rely on these origins working without a proxy.
 func TestOriginsServe(t *testing.T) {
 	for name, config := range map[string]rtctest.Config{"as SRS": {}, "full ICE": {Full: true}} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/pion/srtp/v3"
 )
 
-// liteSession is DTLS and SRTP with one client, over datagrams of the engine's.
+// liteSession terminates one client's DTLS and SRTP.
 type liteSession struct {
 	engine   *lite
 	session  *session
@@ -133,11 +133,11 @@ func (s *liteSession) receive(b []byte) {
 	if b[1] >= 192 && b[1] < 224 {
 		s.receiveRTCP(b)
 	} else if p, kind := s.decrypt(b); p != nil {
-		s.engine.origin.hub.spread(s.session, kind, p)
+		s.engine.origin.hub.broadcast(s.session, kind, p)
 	}
 }
 
-// decrypt returns a packet of a media that was agreed on; nil for any other.
+// decrypt returns nil unless the payload type was negotiated.
 func (s *liteSession) decrypt(b []byte) (p *rtp.Packet, kind string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,7 +220,7 @@ func (s *liteSession) askForKeyFrame() {
 	}
 }
 
-// run does the handshake, and then waits for the client's goodbye.
+// run completes the handshake and waits for the client to close.
 func (s *liteSession) run() {
 	conn, err := dtls.Server(dtlsConn{s}, &net.UDPAddr{IP: net.IPv4zero, Port: 1}, &dtls.Config{ //nolint:staticcheck // the options have no more for this
 		Certificates: []tls.Certificate{s.engine.certificate}, SRTPProtectionProfiles: []dtls.SRTPProtectionProfile{liteProfile},
@@ -252,7 +252,7 @@ func (s *liteSession) run() {
 	s.mu.Lock()
 	s.in, s.out = in, out
 	s.mu.Unlock()
-	_, _ = conn.Read(make([]byte, 2048)) // nothing but the end of it
+	_, _ = conn.Read(make([]byte, 2048))
 	s.engine.origin.end(s.session)
 }
 

@@ -13,14 +13,13 @@ import (
 	"go.uber.org/goleak"
 )
 
-// LeftBehind is what gosrt 0.11 leaves now and then, when the reader of a connection
-// wants to tell its end later than Close looks for it. One that is not closed at all
-// leaves another goroutine too.
+// LeftBehind ignores a goroutine that gosrt 0.11 sometimes leaks in Close. A connection that was
+// never closed leaks another one, which is still reported.
 func LeftBehind() goleak.Option {
 	return goleak.IgnoreAnyFunction("github.com/datarhei/gosrt.Dial.func1")
 }
 
-// Latency is what callers ask for: long enough that a busy machine is no loss.
+// Latency is long enough that a busy machine causes no loss.
 const Latency = time.Second
 
 // Call connects to addr; passphrase may be empty.
@@ -107,7 +106,7 @@ type Played struct {
 	Err            error         // why the connection ended; nil: it has not
 }
 
-var errForeign = errors.New("a message that no publisher sends")
+var errForeign = errors.New("unexpected message")
 
 // StartPlayer plays a path until the test ends.
 func StartPlayer(tb testing.TB, addr, path string) *Player {

@@ -1,6 +1,4 @@
-// Package srttest is what the tests of SRT need besides libsrt's own programs:
-// an origin made of gosrt, a second implementation of the protocol, callers,
-// and a network that loses packets.
+// Package srttest provides SRT origins and callers for tests, built on gosrt.
 package srttest
 
 import (
@@ -32,9 +30,8 @@ type Seen struct {
 	Remote    string
 }
 
-// Origin is an SRT server that gives what is published under a path to those
-// who request the path: stream ids are #!::r=PATH,m=publish and the like. It
-// also accepts TCP connections and closes them, as liveness is probed over TCP.
+// Origin is an SRT server that forwards each published path to its players. It also accepts TCP
+// connections, for liveness probes.
 type Origin struct {
 	config OriginConfig
 	srt    gosrt.Listener
@@ -57,7 +54,7 @@ func StartOrigin(tb testing.TB, config OriginConfig) *Origin {
 	if o.srt, err = gosrt.Listen("srt", config.Addr, gosrt.DefaultConfig()); err != nil {
 		tb.Fatalf("start origin: %v", err)
 	}
-	makeRoom(o.srt.Addr())
+	growReadBuffer(o.srt.Addr())
 	host, _, err := net.SplitHostPort(config.Addr)
 	if err != nil {
 		tb.Fatalf("start origin: %v", err)
@@ -71,13 +68,12 @@ func StartOrigin(tb testing.TB, config OriginConfig) *Origin {
 	return o
 }
 
-// makeRoom gives the socket of a port as much room as that of a peer has. gosrt leaves it the
-// system's default, which fifty callers fill in 50 ms: each says 100 times a second what it has
-// got. Handshakes would be lost among that whenever the machine has other things to do.
-func makeRoom(at net.Addr) {
-	const room = 4 << 20 // bytes
+// growReadBuffer enlarges a port's receive buffer. The ACKs of fifty callers fill the default in 50
+// ms, so a busy machine would lose handshakes.
+func growReadBuffer(at net.Addr) {
+	const size = 4 << 20 // bytes
 	port := netip.MustParseAddrPort(at.String()).Port()
-	files, _ := os.ReadDir("/dev/fd") // gosrt does not tell which it is
+	files, _ := os.ReadDir("/dev/fd") // gosrt does not expose its socket
 	for _, file := range files {
 		fd, _ := strconv.Atoi(file.Name())
 		name, err := syscall.Getsockname(fd)
@@ -88,12 +84,12 @@ func makeRoom(at net.Addr) {
 			continue
 		}
 		if own, ok := name.(*syscall.SockaddrInet4); ok && own.Port == int(port) {
-			_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF, room)
+			_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF, size)
 		}
 	}
 }
 
-// Close ends the origin and tells its callers.
+// Close stops the origin and shuts down its connections.
 func (o *Origin) Close() {
 	o.srt.Close()
 	_ = o.tcp.Close()

@@ -59,7 +59,7 @@ func TestConclusionOfGosrtIsRead(t *testing.T) {
 	}
 }
 
-// reader is gosrt as the reader of what we write.
+// reader parses our packet with gosrt.
 func reader(t *testing.T, p []byte) (packet.Packet, *packet.CIFHandshake) {
 	t.Helper()
 	read, err := packet.NewPacketFromData(&net.UDPAddr{}, p)
@@ -103,7 +103,7 @@ func TestGosrtReadsOurAnswers(t *testing.T) {
 	}
 }
 
-func TestKindsTellRejections(t *testing.T) {
+func TestRejectionKinds(t *testing.T) {
 	for kind, want := range map[wire.Kind]wire.Reason{1000: 0, 1002: 2, 2403: 1403, 3001: 2001} {
 		if got, ok := kind.Rejects(); !ok || got != want {
 			t.Errorf("%d rejects for %d, %v; want %d", kind, got, ok, want)
@@ -200,7 +200,7 @@ func TestExtensionsOfWrongSizesAreRefused(t *testing.T) {
 	}
 }
 
-func TestOtherPacketsAreNoHandshakes(t *testing.T) {
+func TestOtherPacketsAreNotHandshakes(t *testing.T) {
 	p := conclusion(t, "x")
 	p[1] = 2 // ACK
 	if _, err := wire.ParseHandshake(p); !errors.Is(err, wire.ErrHandshake) {
@@ -245,8 +245,8 @@ func FuzzHandshake(f *testing.F) {
 	})
 }
 
-// requireGosrtAgrees compares with gosrt where it reads the same: it takes no
-// heed of the flag, and refuses in other extensions what is none of our business.
+// requireGosrtAgrees skips cases where gosrt differs: it ignores the flag and validates other
+// extensions.
 func requireGosrtAgrees(t *testing.T, p []byte, h wire.Handshake, id string, idErr error) {
 	t.Helper()
 	if h.Kind != wire.Conclusion || h.Extension&4 == 0 || idErr != nil || len(p) == wire.HandshakeSize {

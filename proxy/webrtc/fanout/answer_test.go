@@ -10,14 +10,14 @@ import (
 
 var local = Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}
 
-// offerOf is a browser's, with its lines of media.
+// offerOf builds a browser's offer from media sections.
 func offerOf(lines ...string) []byte {
 	return []byte("v=0\r\no=- 1 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=fingerprint:sha-256 AB:CD\r\n" + strings.Join(lines, "\r\n") + "\r\n")
 }
 
 const (
-	sound   = "m=audio 9 UDP/TLS/RTP/SAVPF 111 0\r\na=mid:0\r\na=recvonly\r\na=rtpmap:111 opus/48000/2\r\na=fmtp:111 useinbandfec=1\r\na=rtpmap:0 PCMU/8000"
-	picture = "m=video 9 UDP/TLS/RTP/SAVPF 98 102 104 106 45\r\na=mid:1\r\na=recvonly\r\na=rtcp-fb:* nack\r\n" +
+	audioSection = "m=audio 9 UDP/TLS/RTP/SAVPF 111 0\r\na=mid:0\r\na=recvonly\r\na=rtpmap:111 opus/48000/2\r\na=fmtp:111 useinbandfec=1\r\na=rtpmap:0 PCMU/8000"
+	videoSection = "m=video 9 UDP/TLS/RTP/SAVPF 98 102 104 106 45\r\na=mid:1\r\na=recvonly\r\na=rtcp-fb:* nack\r\n" +
 		"a=rtpmap:98 VP8/90000\r\na=rtcp-fb:98 nack pli\r\na=rtcp-fb:98 transport-cc\r\n" +
 		"a=rtpmap:102 H264/90000\r\na=fmtp:102 packetization-mode=0;profile-level-id=42e01f\r\n" +
 		"a=rtpmap:104 H264/90000\r\na=fmtp:104 packetization-mode=1;profile-level-id=640c1f\r\n" +
@@ -40,7 +40,7 @@ func TestViewerGetsTheFormatThatSuitsTheSource(t *testing.T) {
 		"H.264, single units":  {h264("packetization-mode=0;profile-level-id=42e01f"), 102},
 		"H.264, of no profile": {h264("packetization-mode=1"), 104},
 	} {
-		a, err := accept(offerOf(sound, picture), c.codecs, local, "FF")
+		a, err := accept(offerOf(audioSection, videoSection), c.codecs, local, "FF")
 		if err != nil {
 			t.Errorf("%s: %v", what, err)
 			continue
@@ -51,8 +51,8 @@ func TestViewerGetsTheFormatThatSuitsTheSource(t *testing.T) {
 	}
 }
 
-func TestAnswerSaysWhatIsServed(t *testing.T) {
-	a, err := accept(offerOf(sound, picture, data), sourceCodecs(), local, "FF:EE")
+func TestAnswerListsSupportedMedia(t *testing.T) {
+	a, err := accept(offerOf(audioSection, videoSection, data), sourceCodecs(), local, "FF:EE")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestAnswerSaysWhatIsServed(t *testing.T) {
 		}
 	}
 	if strings.Contains(a.answer, "transport-cc") {
-		t.Error("promises to listen to what it does not")
+		t.Error("the answer advertises unsupported feedback")
 	}
 }
 
@@ -84,11 +84,11 @@ func TestOfferThatCannotBeServedIsRefused(t *testing.T) {
 		codecs []Codec
 		want   error
 	}{
-		"no SDP":                  {[]byte("hello"), sourceCodecs(), ErrOffer},
-		"no fingerprint":          {[]byte("v=0\r\no=- 1 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n" + sound + "\r\n"), sourceCodecs(), ErrOffer},
-		"no codec":                {offerOf(sound, picture), h265, ErrCodec},
-		"sends":                   {offerOf(strings.ReplaceAll(picture, "recvonly", "sendonly")), sourceCodecs(), ErrCodec},
-		"no video, which is none": {offerOf(sound), h265, nil},
+		"no SDP":         {[]byte("hello"), sourceCodecs(), ErrOffer},
+		"no fingerprint": {[]byte("v=0\r\no=- 1 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\n" + audioSection + "\r\n"), sourceCodecs(), ErrOffer},
+		"no codec":       {offerOf(audioSection, videoSection), h265, ErrCodec},
+		"sends":          {offerOf(strings.ReplaceAll(videoSection, "recvonly", "sendonly")), sourceCodecs(), ErrCodec},
+		"audio only":     {offerOf(audioSection), h265, nil},
 	} {
 		if _, err := accept(c.offer, c.codecs, local, "FF"); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v; want %v", what, err, c.want)
@@ -98,17 +98,16 @@ func TestOfferThatCannotBeServedIsRefused(t *testing.T) {
 
 func TestCodecsAreThoseOfTheAnswer(t *testing.T) {
 	answer := []byte("v=0\r\no=- 1 2 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\nm=audio 0 UDP/TLS/RTP/SAVPF 111\r\nm=video 9 UDP/TLS/RTP/SAVPF 106\r\na=rtpmap:106 H264/90000\r\n")
-	codecs, err := NegotiatedCodecs(offerOf(sound, picture), answer)
+	codecs, err := NegotiatedCodecs(offerOf(audioSection, videoSection), answer)
 	want := Codec{Kind: Video, Payload: 106, Map: "H264/90000", Format: "packetization-mode=1;profile-level-id=42e01f"}
 	if err != nil || len(codecs) != 1 || codecs[0] != want {
 		t.Errorf("Agreed = %+v, %v; want %+v", codecs, err, want)
 	}
 }
 
-// Whatever is offered, an answer is SDP with as many media, and says nothing in the
-// client's name.
+// Any accepted offer gets a valid answer with the same number of media sections.
 func FuzzOffer(f *testing.F) {
-	f.Add(offerOf(sound, picture, data))
+	f.Add(offerOf(audioSection, videoSection, data))
 	f.Add(offerOf("m=video 9 X 200 -1 98", "a=rtpmap:98 VP8/90000", "m=", "a=mid:\x00"))
 	f.Fuzz(func(t *testing.T, offer []byte) {
 		a, err := accept(offer, sourceCodecs(), local, "FF")
@@ -124,7 +123,7 @@ func FuzzOffer(f *testing.F) {
 }
 
 func TestFeedbackMayEndWithASpace(t *testing.T) {
-	a, err := accept(offerOf(sound, strings.Replace(picture, "* nack", "* nack ", 1)), sourceCodecs(), local, "FF")
+	a, err := accept(offerOf(audioSection, strings.Replace(videoSection, "* nack", "* nack ", 1)), sourceCodecs(), local, "FF")
 	if err != nil || !strings.Contains(a.answer, " nack\r\n") {
 		t.Errorf("answer without nack: %s, %v", a.answer, err)
 	}

@@ -2,33 +2,33 @@ package fanout
 
 import "testing"
 
-func TestPicturesToStartWithAreFound(t *testing.T) {
+func TestKeyFrameDetection(t *testing.T) {
 	for what, c := range map[string]struct {
 		codec string
 		b     []byte
 		want  bool
 	}{
-		"H.264 parameter sets":           {"H264", []byte{0x67, 0x42}, true},
-		"H.264 parameter sets, together": {"H264", []byte{0x78, 0, 9, 0x67, 0x42}, true},
-		"H.264 IDR":                      {"H264", []byte{0x65, 0x88}, true},
-		"H.264 IDR, first piece":         {"H264", []byte{0x7c, 0x85, 1}, true},
-		"H.264 IDR, second piece":        {"H264", []byte{0x7c, 0x05, 1}, false},
-		"H.264 slice":                    {"H264", []byte{0x61, 0x88}, false},
-		"H.265 parameter sets":           {"H265", []byte{0x40, 1, 0}, true},
-		"H.265 IDR, first piece":         {"H265", []byte{0x62, 1, 0x93, 0}, true},
-		"H.265 IDR, last piece":          {"H265", []byte{0x62, 1, 0x53, 0}, false},
-		"H.265 slice":                    {"H265", []byte{0x02, 1, 0}, false},
-		"VP8 key frame":                  {"VP8", []byte{0x10, 0x50}, true},
-		"VP8 key frame of a browser":     {"VP8", []byte{0x90, 0xe0, 0x81, 2, 3, 4, 0x50}, true},
-		"VP8 frame of a browser":         {"VP8", []byte{0x90, 0xe0, 0x81, 2, 3, 4, 0x51}, false},
-		"VP8, further on":                {"VP8", []byte{0x00, 0x50}, false},
-		"VP8, cut off":                   {"VP8", []byte{0x90, 0xff}, false},
-		"VP9 key frame":                  {"VP9", []byte{0x8b, 0x81, 2, 3}, true},
-		"VP9 frame":                      {"VP9", []byte{0xcb, 0x81, 2, 3}, false},
-		"VP9 key frame, upper layer":     {"VP9", []byte{0xab, 0x81, 2, 0x02}, false},
-		"AV1 sequence":                   {"AV1", []byte{0x18, 1}, true},
-		"AV1 frame":                      {"AV1", []byte{0x10, 1}, false},
-		"of a codec that nobody knows":   {"X", []byte{0, 0}, true},
+		"H.264 parameter sets":             {"H264", []byte{0x67, 0x42}, true},
+		"H.264 parameter sets, aggregated": {"H264", []byte{0x78, 0, 9, 0x67, 0x42}, true},
+		"H.264 IDR":                        {"H264", []byte{0x65, 0x88}, true},
+		"H.264 IDR, first fragment":        {"H264", []byte{0x7c, 0x85, 1}, true},
+		"H.264 IDR, second fragment":       {"H264", []byte{0x7c, 0x05, 1}, false},
+		"H.264 slice":                      {"H264", []byte{0x61, 0x88}, false},
+		"H.265 parameter sets":             {"H265", []byte{0x40, 1, 0}, true},
+		"H.265 IDR, first fragment":        {"H265", []byte{0x62, 1, 0x93, 0}, true},
+		"H.265 IDR, last fragment":         {"H265", []byte{0x62, 1, 0x53, 0}, false},
+		"H.265 slice":                      {"H265", []byte{0x02, 1, 0}, false},
+		"VP8 key frame":                    {"VP8", []byte{0x10, 0x50}, true},
+		"VP8 key frame of a browser":       {"VP8", []byte{0x90, 0xe0, 0x81, 2, 3, 4, 0x50}, true},
+		"VP8 frame of a browser":           {"VP8", []byte{0x90, 0xe0, 0x81, 2, 3, 4, 0x51}, false},
+		"VP8, continuation":                {"VP8", []byte{0x00, 0x50}, false},
+		"VP8, cut off":                     {"VP8", []byte{0x90, 0xff}, false},
+		"VP9 key frame":                    {"VP9", []byte{0x8b, 0x81, 2, 3}, true},
+		"VP9 frame":                        {"VP9", []byte{0xcb, 0x81, 2, 3}, false},
+		"VP9 key frame, upper layer":       {"VP9", []byte{0xab, 0x81, 2, 0x02}, false},
+		"AV1 sequence":                     {"AV1", []byte{0x18, 1}, true},
+		"AV1 frame":                        {"AV1", []byte{0x10, 1}, false},
+		"unknown codec":                    {"X", []byte{0, 0}, true},
 	} {
 		if got := startsKeyFrame(c.codec, c.b); got != c.want {
 			t.Errorf("%s: %t; want %t", what, got, c.want)

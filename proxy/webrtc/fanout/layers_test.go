@@ -11,7 +11,7 @@ import (
 // simulcast is a source that sends its video in three sizes.
 type simulcast struct{ layers []*source }
 
-// The first frame number of each layer, by which its packets are known.
+// Frame numbers identify the layer. These are the first ones.
 const small, middle, large = 0, 1 << 20, 2 << 20
 
 func newSimulcast(s *Stream) simulcast {
@@ -22,8 +22,7 @@ func newSimulcast(s *Stream) simulcast {
 	}}
 }
 
-// send sends frames in real time, a key frame whenever somebody wants one. The larger the
-// layer the more packets has a picture.
+// send sends frames in real time, with key frames on request. Larger layers have more packets.
 func (m simulcast) send(frames int) {
 	for range frames {
 		kind := byte(delta)
@@ -45,24 +44,24 @@ func (m simulcast) send(frames int) {
 	}
 }
 
-// requireLayer wants the last packet to be of a layer.
-func (a *audience) requireLayer(first uint32) {
+// requireLayer checks the layer of the last packet.
+func (a *testViewer) requireLayer(first uint32) {
 	a.t.Helper()
 	a.requireOrder()
 	if len(a.got) == 0 {
-		a.t.Fatal("nothing has come")
+		a.t.Fatal("no packets received")
 	}
 	if got := frame(a.got[len(a.got)-1]) >> 20 << 20; got != first {
 		a.t.Errorf("the viewer gets layer %d; want %d", got>>20, first>>20)
 	}
 }
 
-// reports has the viewer report for some seconds that it loses a share of 256.
-func (a *audience) reports(from simulcast, seconds int, lost uint8) {
+// reports sends one receiver report per second, with a loss of lost/256.
+func (a *testViewer) reports(from simulcast, seconds int, lost uint8) {
 	a.t.Helper()
 	for range seconds {
 		from.send(30)
-		a.say(&rtcp.ReceiverReport{Reports: []rtcp.ReceptionReport{{SSRC: Video.ssrc(), FractionLost: lost}}})
+		a.sendRTCP(&rtcp.ReceiverReport{Reports: []rtcp.ReceptionReport{{SSRC: Video.ssrc(), FractionLost: lost}}})
 	}
 }
 
@@ -76,7 +75,7 @@ func TestViewerGetsTheLayerThatItsPathCarries(t *testing.T) {
 		v.requireLayer(large)
 		v.reports(from, 2, 100)
 		v.requireLayer(middle)
-		v.reports(from, 1, 0) // which is of both
+		v.reports(from, 1, 0) // this report spans both layers
 		v.reports(from, 2, 100)
 		v.requireLayer(small)
 		v.reports(from, 12, 0)
@@ -95,11 +94,11 @@ func TestViewerGetsTheLayerThatItAsksFor(t *testing.T) {
 		s := newStream()
 		from := newSimulcast(s)
 		from.send(30)
-		v, stranger := watch(t, s), watch(t, s)
-		v.selector.requested, stranger.selector.requested = "q", "none of these"
+		v, fallback := watch(t, s), watch(t, s)
+		v.selector.requested, fallback.selector.requested = "q", "none of these"
 		v.reports(from, 15, 0)
 		v.requireLayer(small)
-		stranger.requireLayer(large)
+		fallback.requireLayer(large)
 	})
 }
 

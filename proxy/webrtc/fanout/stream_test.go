@@ -7,7 +7,7 @@ import (
 	"github.com/pion/rtcp"
 )
 
-func TestWhoJoinsLateStartsWithAKeyFrameAndCatchesUp(t *testing.T) {
+func TestLateViewerStartsAtKeyFrameAndCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
 		from := &source{to: s, sequence: 65_530}
@@ -22,7 +22,7 @@ func TestWhoJoinsLateStartsWithAKeyFrameAndCatchesUp(t *testing.T) {
 			t.Errorf("the first picture is of %d ticks ago; want it to look new", from.stamp-first)
 		}
 		if n := len(late.got); n > 5*perFrame {
-			t.Errorf("%d packets at once; want them bit by bit", n)
+			t.Errorf("%d packets at once; want them paced", n)
 		}
 		from.send(30, delta)
 		late.requireOrder()
@@ -39,14 +39,14 @@ func TestLostPacketsAreRepaired(t *testing.T) {
 		v := watch(t, s)
 		from.send(20, key)
 		first, n := v.got[0].SequenceNumber, len(v.got)
-		v.say(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{first + 3, first + 9, first - 1, first + 5000})})
+		v.sendRTCP(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{first + 3, first + 9, first - 1, first + 5000})})
 		if again := v.got[n:]; len(again) != 2 || again[0].SequenceNumber != first+3 || again[1].SequenceNumber != first+9 {
 			t.Errorf("%d packets for a NACK; want the two that there were", len(again))
 		}
 	})
 }
 
-// What upstream repairs reaches those who were passed by.
+// A retransmission from upstream reaches viewers that are already past it.
 func TestLatePacketsArePassedOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
@@ -66,7 +66,7 @@ func TestLatePacketsArePassedOn(t *testing.T) {
 	})
 }
 
-func TestAnotherSourceGoesOnWhereTheFormerEnded(t *testing.T) {
+func TestNewSourceContinuesSequenceAndTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
 		v := watch(t, s)
@@ -81,11 +81,11 @@ func TestAnotherSourceGoesOnWhereTheFormerEnded(t *testing.T) {
 		select {
 		case <-s.KeyFrames():
 		default:
-			t.Error("nobody asks for a key frame")
+			t.Error("no key frame was requested")
 		}
 		next.send(30, key)
 		v.requireOrder()
-		v.say(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{old.SequenceNumber})})
+		v.sendRTCP(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{old.SequenceNumber})})
 		if step := v.got[30*perFrame].Timestamp - old.Timestamp; step > 10*frameTicks {
 			t.Errorf("time goes on after %d ticks; want what has passed", step)
 		}
@@ -95,7 +95,7 @@ func TestAnotherSourceGoesOnWhereTheFormerEnded(t *testing.T) {
 	})
 }
 
-func TestSourceWithoutKeyFramesIsShownInTheEnd(t *testing.T) {
+func TestViewerStartsAfterKeyFrameTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
 		v := watch(t, s)
@@ -111,13 +111,13 @@ func TestSourceWithoutKeyFramesIsShownInTheEnd(t *testing.T) {
 	})
 }
 
-func TestLossOfPicturesIsToldUpstreamOnce(t *testing.T) {
+func TestKeyFrameRequestsAreCoalesced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
 		a, b := watch(t, s), watch(t, s)
 		(&source{to: s}).send(3, key)
-		a.say(&rtcp.PictureLossIndication{MediaSSRC: Video.ssrc()})
-		b.say(&rtcp.FullIntraRequest{MediaSSRC: Video.ssrc()})
+		a.sendRTCP(&rtcp.PictureLossIndication{MediaSSRC: Video.ssrc()})
+		b.sendRTCP(&rtcp.FullIntraRequest{MediaSSRC: Video.ssrc()})
 		<-s.KeyFrames()
 		select {
 		case <-s.KeyFrames():
@@ -128,10 +128,10 @@ func TestLossOfPicturesIsToldUpstreamOnce(t *testing.T) {
 }
 
 // More viewers than one goroutine serves.
-func TestAllOfManyViewersGetEverything(t *testing.T) {
+func TestManyViewersGetAllPackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
-		var viewers []*audience
+		var viewers []*testViewer
 		for range 200 {
 			viewers = append(viewers, watch(t, s))
 		}
@@ -144,23 +144,22 @@ func TestAllOfManyViewersGetEverything(t *testing.T) {
 	})
 }
 
-func TestViewerGetsNoMoreAgainThanItWasSent(t *testing.T) {
+func TestRetransmissionsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
 		v := watch(t, s)
 		(&source{to: s}).send(10, key)
 		sent := len(v.got)
 		for range 5 {
-			v.say(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: []rtcp.NackPair{{PacketID: v.got[0].SequenceNumber, LostPackets: 0xffff}}})
+			v.sendRTCP(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: []rtcp.NackPair{{PacketID: v.got[0].SequenceNumber, LostPackets: 0xffff}}})
 		}
 		if again := len(v.got) - sent; again != sent {
-			t.Errorf("%d packets were repeated; want the %d that were sent to be the most", again, sent)
+			t.Errorf("%d packets were retransmitted; want %d", again, sent)
 		}
 	})
 }
 
-// Whatever a source sends, viewers get well-formed packets, and none twice under one
-// number.
+// For any input, viewers get well-formed packets and no sequence number is reused.
 func FuzzSource(f *testing.F) {
 	plain := &source{}
 	var seed []byte
@@ -182,7 +181,7 @@ func FuzzSource(f *testing.F) {
 		}
 		if len(v.got) > 0 {
 			first := v.got[0].SequenceNumber
-			v.say(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: []rtcp.NackPair{{PacketID: first, LostPackets: 0xffff}}})
+			v.sendRTCP(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: []rtcp.NackPair{{PacketID: first, LostPackets: 0xffff}}})
 		}
 	})
 }

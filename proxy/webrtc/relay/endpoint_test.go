@@ -34,8 +34,8 @@ func (e *echo) Receive(b []byte, out *datagram.Sender) {
 
 func (e *echo) Close() { e.closed <- struct{}{} }
 
-// expectHere signals a session whose media ends at the bench's peer.
-func (b *bench) expectHere(tb testing.TB, t Ticket, end Endpoint) *fakeSession {
+// expectLocal signals a session that terminates at the relay.
+func (b *fixture) expectLocal(tb testing.TB, t Ticket, end Endpoint) *fakeSession {
 	tb.Helper()
 	s, err := b.lb.open(tb.Context(), proxy.Request{Stream: t.Stream})
 	if err != nil {
@@ -47,7 +47,7 @@ func (b *bench) expectHere(tb testing.TB, t Ticket, end Endpoint) *fakeSession {
 	return s
 }
 
-// requireAnswer has a client check and wants an answer that it can trust.
+// requireAnswer sends a check and requires an authenticated response.
 func requireAnswer(tb testing.TB, c *client, t Ticket) {
 	tb.Helper()
 	request := check(tb, t, useCandidate{})
@@ -62,10 +62,10 @@ func requireAnswer(tb testing.TB, c *client, t Ticket) {
 	}
 }
 
-func TestMediaMayEndHere(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
-	ticket, end := b.own(false), newEcho()
-	s := b.expectHere(t, ticket, end)
+func TestLocalEndpoint(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket, end := b.unroutedTicket(false), newEcho()
+	s := b.expectLocal(t, ticket, end)
 	c := b.client(t)
 	requireAnswer(t, c, ticket)
 	c.send(media(7))
@@ -76,25 +76,24 @@ func TestMediaMayEndHere(t *testing.T) {
 	again := ticket
 	again.Ufrag, again.Password = "after", "0123456789abcdef0123456789abcdeg"
 	if !b.RestartLocal(ticket.ID, again.Ufrag, again.Password) || b.RestartLocal("other", again.Ufrag, again.Password) {
-		t.Error("Restart does not tell sessions that there are from others")
+		t.Error("RestartLocal must succeed only for a known session")
 	}
 	requireAnswer(t, c, again)
 
-	if said := b.Answer([]byte(`{"find":"` + ticket.Ufrag + `"}`)); said != nil {
-		t.Errorf("another peer is told %s; want nothing: it could not carry that", said)
+	if reply := b.Answer([]byte(`{"find":"` + ticket.Ufrag + `"}`)); reply != nil {
+		t.Errorf("another peer got %s; want no ticket for a local session", reply)
 	}
 	end.ends = errors.New("done")
 	end.Close()
 	requireEnd(t, s, end.ends)
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-// An endpoint is closed, too, when nobody ever came.
 func TestEndpointWithoutAClientIsClosed(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	end := newEcho()
-	s := b.expectHere(t, b.own(false), end)
-	b.End(b.own(false).ID)
+	s := b.expectLocal(t, b.unroutedTicket(false), end)
+	b.End(b.unroutedTicket(false).ID)
 	requireEnd(t, s, nil)
 	<-end.closed
 }

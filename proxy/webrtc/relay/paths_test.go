@@ -8,7 +8,7 @@ import (
 )
 
 func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(true)
 	var clients []*client
 	var checks [][]byte
@@ -20,7 +20,7 @@ func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
 		_, at = receive(t, b.origin)
 		clients, checks = append(clients, c), append(checks, request)
 	}
-	for i := range checks { // in another order than they came
+	for i := range checks { // in reverse order
 		i = len(checks) - 1 - i
 		b.originSends(t, at, success(t, checks[i]))
 	}
@@ -29,7 +29,7 @@ func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
 			t.Errorf("client %d got the answer to another's check", i)
 		}
 	}
-	// An answer is for one request, and one nobody asked for is for nobody.
+	// Duplicate and unsolicited responses are dropped.
 	b.originSends(t, at, success(t, checks[0]))
 	b.originSends(t, at, success(t, check(t, ticket)))
 	b.originSends(t, at, media(7))
@@ -39,7 +39,7 @@ func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
 }
 
 func TestMediaGoesWhereTheClientNominates(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
 	first, second, third := b.client(t), b.client(t), b.client(t)
 	at := b.join(t, first, ticket)
@@ -63,11 +63,10 @@ func TestMediaGoesWhereTheClientNominates(t *testing.T) {
 	receive(t, b.origin)
 	arrives(third, 7, "the nomination stands")
 	b.join(t, second, ticket, useCandidate{})
-	arrives(second, 8, "nominated anew")
+	arrives(second, 8, "nominated again")
 }
 
-// A client whose address changed below it goes on from the new one, soon by its
-// media and later by its checks alone.
+// After an address change, media moves the flow sooner than checks alone.
 func TestFlowFollowsAChangedAddress(t *testing.T) {
 	for name, c := range map[string]struct {
 		silence time.Duration
@@ -78,17 +77,17 @@ func TestFlowFollowsAChangedAddress(t *testing.T) {
 		"check soon": {checkSilence / 2, false, false}, "check": {checkSilence * 2, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, "127.0.0.1:0", Config{})
+			b := newFixture(t, "127.0.0.1:0", Config{})
 			ticket := b.ticket(false)
 			before, after := b.client(t), b.client(t)
 			at := b.join(t, before, ticket, useCandidate{})
-			b.pass(c.silence)
+			b.advance(c.silence)
 			after.send(media(1))
 			b.join(t, after, ticket)
 			if c.media {
 				after.send(media(2))
 				if got, _ := receive(t, b.origin); !bytes.Equal(got, media(2)) {
-					t.Fatalf("the origin got %x; want what came after the address proved itself", got)
+					t.Fatalf("the origin got %x; want what came after the address was authenticated", got)
 				}
 			}
 			b.originSends(t, at, media(3))
@@ -103,9 +102,8 @@ func TestFlowFollowsAChangedAddress(t *testing.T) {
 	}
 }
 
-// A check that was seen on the wire is no use from elsewhere.
 func TestReplayedCheckIsDropped(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
 	c, thief := b.client(t), b.client(t)
 	at := b.join(t, c, ticket)
@@ -125,13 +123,13 @@ func TestReplayedCheckIsDropped(t *testing.T) {
 }
 
 func TestPathsOfAClientAreBounded(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
 	chosen := b.client(t)
 	at := b.join(t, chosen, ticket, useCandidate{})
 	var others []*client
 	for range 3 * maxPaths {
-		b.pass(tick)
+		b.advance(tick)
 		c := b.client(t)
 		b.join(t, c, ticket)
 		others = append(others, c)
@@ -142,25 +140,25 @@ func TestPathsOfAClientAreBounded(t *testing.T) {
 	if paths != maxPaths {
 		t.Errorf("%d paths; want %d", paths, maxPaths)
 	}
-	others[0].send(media(1)) // one that had to go is a stranger
+	others[0].send(media(1)) // an evicted path is unauthenticated again
 	eventually(t, "its media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
 	b.originSends(t, at, media(2))
 	if got, _ := receive(t, chosen.conn); !bytes.Equal(got, media(2)) {
 		t.Errorf("the chosen path got %x; want the media", got)
 	}
-	b.pass(pathTimeout + time.Second)
+	b.advance(pathTimeout + time.Second)
 	b.join(t, chosen, ticket)
-	b.look()
+	b.sweepNow()
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if len(b.paths) != 1 {
-		t.Errorf("%d paths a minute later; want the one that lives", len(b.paths))
+		t.Errorf("%d paths a minute later; want only the active one", len(b.paths))
 	}
 }
 
 // A browser tab may use its port for the next session.
 func TestPortIsUsedForAnotherSession(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c := b.client(t)
 	first := b.join(t, c, b.ticket(true))
 	second := b.join(t, c, b.ticket(true))
@@ -168,17 +166,17 @@ func TestPortIsUsedForAnotherSession(t *testing.T) {
 	if _, from := receive(t, b.origin); from != second {
 		t.Errorf("media comes from %v; want the second session's %v, not the first's %v", from, second, first)
 	}
-	b.originSends(t, first, media(2)) // nobody listens there any more
+	b.originSends(t, first, media(2)) // the first flow has no path now
 	b.originSends(t, second, media(3))
 	if got, _ := receive(t, c.conn); !bytes.Equal(got, media(3)) {
 		t.Errorf("got %x; want the second session's media", got)
 	}
 }
 
-// A socket at all addresses answers from the one that was asked.
+// A wildcard socket replies from the address that the client used.
 func TestAnswersLeaveFromTheAddressThatWasAsked(t *testing.T) {
 	for _, listen := range []string{"0.0.0.0:0", "[::]:0"} {
-		b := newBench(t, listen, Config{})
+		b := newFixture(t, listen, Config{})
 		ticket := b.ticket(true)
 		var at netip.AddrPort
 		for _, ip := range []string{"127.0.0.1", "127.0.0.2", "127.3.3.3"} {
@@ -199,7 +197,7 @@ func TestAnswersLeaveFromTheAddressThatWasAsked(t *testing.T) {
 }
 
 func TestIPv6(t *testing.T) {
-	b := newBench(t, "[::]:0", Config{})
+	b := newFixture(t, "[::]:0", Config{})
 	c := newClient(t, "::1", netip.AddrPortFrom(netip.MustParseAddr("::1"), b.front.Port()))
 	ticket := b.ticket(true)
 	request := check(t, ticket)

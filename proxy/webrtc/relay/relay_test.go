@@ -17,7 +17,7 @@ import (
 )
 
 func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, ticket := b.client(t), b.ticket(true)
 	at := b.join(t, c, ticket)
 	for _, first := range []byte{20, 22, 63, 128, 144, 191} { // DTLS, SRTP and SRTCP
@@ -33,9 +33,9 @@ func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
 	}
 }
 
-// Two sessions have two addresses at the origin, which tells them apart by that.
+// Origins identify sessions by source address.
 func TestEachSessionHasItsOwnAddressAtTheOrigin(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, d := b.client(t), b.client(t)
 	if first, second := b.join(t, c, b.ticket(true)), b.join(t, d, b.ticket(false)); first == second {
 		t.Errorf("both sessions come from %v", first)
@@ -45,8 +45,8 @@ func TestEachSessionHasItsOwnAddressAtTheOrigin(t *testing.T) {
 	}
 }
 
-// strange is what comes from those who do not know the password of a session.
-func strange(t *testing.T, ticket Ticket) map[string][]byte {
+// invalidDatagrams returns datagrams that must not open a path.
+func invalidDatagrams(t *testing.T, ticket Ticket) map[string][]byte {
 	t.Helper()
 	valid := check(t, ticket, useCandidate{})
 	wrong := ticket
@@ -82,16 +82,15 @@ func strange(t *testing.T, ticket Ticket) map[string][]byte {
 	return cases
 }
 
-// Nothing that does not know the password gets anywhere.
-func TestStrangersLeaveNothing(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+func TestInvalidDatagramsLeaveNoState(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(true)
-	cases := strange(t, ticket)
+	cases := invalidDatagrams(t, ticket)
 	c := b.client(t)
 	for _, what := range cases {
 		c.send(what)
 	}
-	// When this one comes through, all the others have been looked at.
+	// Datagrams are handled in order, so this waits for all of them.
 	b.join(t, c, ticket)
 	other := b.client(t) // now that there is a flow
 	for _, what := range cases {
@@ -110,21 +109,20 @@ func TestStrangersLeaveNothing(t *testing.T) {
 	}
 }
 
-// Whoever forges the address of a victim has nothing sent there, and not more
-// than three times of what he sends himself if he knows a session's password.
+// A spoofed address gets nothing, or with a valid password at most three times the request's size.
 func TestNoAmplification(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(true)
 	victim := b.client(t)
-	for _, what := range strange(t, ticket) {
+	for _, what := range invalidDatagrams(t, ticket) {
 		victim.send(what)
 	}
 	request := check(t, ticket)
 	owner := b.client(t)
-	b.join(t, owner, ticket) // by now all the others have been looked at
+	b.join(t, owner, ticket) // waits for the earlier datagrams
 	_ = victim.conn.SetReadDeadline(time.Now().Add(time.Millisecond))
 	if n, _, err := victim.conn.ReadFrom(make([]byte, 2048)); err == nil {
-		t.Errorf("a stranger was sent %d bytes; want none", n)
+		t.Errorf("an unauthenticated address was sent %d bytes; want none", n)
 	}
 	victim.send(request)
 	got, from := receive(t, b.origin)
@@ -132,8 +130,7 @@ func TestNoAmplification(t *testing.T) {
 	if answer, _ := receive(t, victim.conn); len(answer) > 3*len(request) {
 		t.Errorf("%d bytes are answered by %d; want at most three times as many", len(request), len(answer))
 	}
-	// The path of media is another's, until this one shows by more than a check
-	// that somebody is there.
+	// A check alone does not redirect media.
 	b.originSends(t, from, media(1))
 	receive(t, owner.conn)
 	_ = victim.conn.SetReadDeadline(time.Now().Add(time.Millisecond))
@@ -142,9 +139,8 @@ func TestNoAmplification(t *testing.T) {
 	}
 }
 
-// A hundred thousand addresses cost nothing, whatever they send.
 func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	wrong := b.ticket(true)
 	wrong.Password += "x"
 	unknown := Ticket{Ufrag: "abcdefgh", Password: wrong.Password}
@@ -155,22 +151,22 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 		for _, what := range datagrams {
 			from := source{socket: socket, way: datagram.Way{Remote: netip.AddrPortFrom(addr, uint16(i))}}
 			if p := b.fromClient(from, nil, what, nil); p != nil {
-				t.Fatal("a stranger has a path")
+				t.Fatal("an unauthenticated address has a path")
 			}
 		}
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if n := len(b.open) + len(b.paths) + len(b.flows) + len(b.pending) + len(b.ended) + len(b.dialling); n != 0 {
-		t.Errorf("%d things are kept; want none", n)
+		t.Errorf("%d entries remain; want none", n)
 	}
-	if n := len(b.asked); n > lookupBurst+lookupRate*int(patience/time.Second) || n == 0 {
+	if n := len(b.asked); n > lookupBurst+lookupRate*int(testTimeout/time.Second) || n == 0 {
 		t.Errorf("the peers were asked %d times", n)
 	}
 }
 
 func TestSteadyMediaAllocatesNothing(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, ticket := b.client(t), b.ticket(true)
 	b.join(t, c, ticket, useCandidate{})
 	b.mu.RLock()
@@ -195,14 +191,14 @@ func TestSteadyMediaAllocatesNothing(t *testing.T) {
 }
 
 func TestOriginsChecksReachTheClient(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
 	first, second := b.client(t), b.client(t)
 	at := b.join(t, first, ticket)
 	b.join(t, second, ticket)
 	own, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername("client:"+ticket.Ufrag), pion.NewShortTermIntegrity("theirs"), pion.Fingerprint)
 	b.originSends(t, at, own.Raw)
-	for _, c := range []*client{first, second} { // any of the two may be what works
+	for _, c := range []*client{first, second} { // either path may be the working one
 		if got, _ := receive(t, c.conn); !bytes.Equal(got, own.Raw) {
 			t.Errorf("got %x; want the origin's check", got)
 		}
@@ -213,15 +209,14 @@ func TestOriginsChecksReachTheClient(t *testing.T) {
 	}
 }
 
-// What an origin sends that is nothing of WebRTC stays here.
 func TestOriginSendsNonsense(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c := b.client(t)
 	at := b.join(t, c, b.ticket(false))
 	for _, what := range [][]byte{{}, {0}, {64, 1, 2}, append([]byte{0}, random(40)...), random(1)[:0]} {
 		b.originSends(t, at, what)
 	}
-	b.originSends(t, at, append([]byte{0x80}, random(maxDatagram+100)...)) // cut off
+	b.originSends(t, at, append([]byte{0x80}, random(maxDatagram+100)...)) // too long
 	b.originSends(t, at, media(1))
 	got, _ := receive(t, c.conn)
 	if !bytes.Equal(got, media(1)) {
@@ -231,7 +226,7 @@ func TestOriginSendsNonsense(t *testing.T) {
 
 // An origin whose port is closed for a moment loses no session.
 func TestOriginsPortMayCloseForAMoment(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c := b.client(t)
 	at := b.join(t, c, b.ticket(true))
 	addr := net.UDPAddrFromAddrPort(identify.AddrPortOf(b.origin.LocalAddr()))

@@ -13,8 +13,8 @@ import (
 	"srsx/proxy"
 )
 
-// expect signals a session at the bench's peer.
-func (b *bench) expect(tb testing.TB, t Ticket) *fakeSession {
+// expect signals a session at the relay.
+func (b *fixture) expect(tb testing.TB, t Ticket) *fakeSession {
 	tb.Helper()
 	s, err := b.lb.open(tb.Context(), proxy.Request{Stream: t.Stream, Publish: t.Publish})
 	if err != nil {
@@ -26,8 +26,8 @@ func (b *bench) expect(tb testing.TB, t Ticket) *fakeSession {
 	return s
 }
 
-// own is a session whose origin chose its credentials.
-func (b *bench) own(publish bool) Ticket {
+// unroutedTicket is a session whose origin chose its credentials.
+func (b *fixture) unroutedTicket(publish bool) Ticket {
 	t := b.ticket(publish)
 	t.ID, t.Ufrag, t.Password = "4pb5zu90", "4pb5zu90", "0123456789abcdef0123456789abcdef"
 	return t
@@ -41,7 +41,7 @@ func requireEnd(tb testing.TB, s *fakeSession, want error) {
 	}
 }
 
-func requireNothingKept(tb testing.TB, b *bench) {
+func requireNoState(tb testing.TB, b *fixture) {
 	tb.Helper()
 	eventually(tb, "no flow, path or ufrag is left", func() bool {
 		b.mu.RLock()
@@ -50,12 +50,12 @@ func requireNothingKept(tb testing.TB, b *bench) {
 	})
 }
 
-// The session of the signalling is the flow's, and there is no other.
+// The flow adopts the session that signalling opened.
 func TestMediaTakesTheSessionOver(t *testing.T) {
 	for name, publish := range map[string]bool{"publish": true, "play": false} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, "127.0.0.1:0", Config{})
-			ticket := b.own(publish)
+			b := newFixture(t, "127.0.0.1:0", Config{})
+			ticket := b.unroutedTicket(publish)
 			s := b.expect(t, ticket)
 			c := b.client(t)
 			at := b.join(t, c, ticket, useCandidate{})
@@ -65,7 +65,7 @@ func TestMediaTakesTheSessionOver(t *testing.T) {
 				b.originSends(t, at, media(n))
 				receive(t, c.conn)
 			}
-			b.look()
+			b.sweepNow()
 			s.mu.Lock()
 			in, out := s.in, s.out
 			s.mu.Unlock()
@@ -75,35 +75,35 @@ func TestMediaTakesTheSessionOver(t *testing.T) {
 			if n := len(b.lb.opened()); n != 1 {
 				t.Errorf("%d sessions were opened; want 1", n)
 			}
-			b.pass(31 * time.Second)
-			b.look()
+			b.advance(31 * time.Second)
+			b.sweepNow()
 			requireEnd(t, s, errIdle)
-			requireNothingKept(t, b)
+			requireNoState(t, b)
 		})
 	}
 }
 
 func TestSessionWithoutMediaEnds(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{AwaitTime: 10 * time.Second})
-	s := b.expect(t, b.own(true))
+	b := newFixture(t, "127.0.0.1:0", Config{AwaitTime: 10 * time.Second})
+	s := b.expect(t, b.unroutedTicket(true))
 	b.sweep(time.Now().Add(9 * time.Second))
 	if ended, _ := s.end(); ended {
 		t.Fatal("the session ended before its time")
 	}
 	b.sweep(time.Now().Add(11 * time.Second))
 	requireEnd(t, s, errNoMedia)
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-func TestSessionsOfOneUfragAreOne(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
-	ticket := b.own(true)
+func TestReusedUfragReplacesSession(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket := b.unroutedTicket(true)
 	previous, later := b.expect(t, ticket), b.expect(t, ticket)
 	requireEnd(t, previous, errReplaced)
 	if ended, _ := later.end(); ended {
 		t.Error("the later session ended")
 	}
-	// Also when the former has its media.
+	// The same holds for a session with media.
 	b.join(t, b.client(t), ticket)
 	last := b.expect(t, ticket)
 	requireEnd(t, later, errReplaced)
@@ -113,23 +113,23 @@ func TestSessionsOfOneUfragAreOne(t *testing.T) {
 	}
 	b.endLocal(ticket.ID)
 	requireEnd(t, last, nil)
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
 func TestRestartWithTheUfragOfAnotherSessionReplacesIt(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
-	waiting := b.own(true)
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	waiting := b.unroutedTicket(true)
 	s := b.expect(t, waiting)
 	restarted := waiting
 	restarted.ID = "elsewhere"
 	b.Restart(restarted)
 	requireEnd(t, s, errReplaced)
 	b.endLocal("elsewhere")
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-func TestSessionsThatWaitAreBounded(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+func TestPendingSessionsAreBounded(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	for n := range maxPending {
 		b.Restart(Ticket{ID: "id", Ufrag: fmt.Sprintf("ufrag%d", n)})
 	}
@@ -137,63 +137,61 @@ func TestSessionsThatWaitAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ticket := b.own(true)
+	ticket := b.unroutedTicket(true)
 	if err = b.Expect(ticket, s); !errors.Is(err, lb.ErrLimit) {
 		t.Errorf("Expect = %v; want %v", err, lb.ErrLimit)
 	}
 	requireEnd(t, s, lb.ErrLimit)
-	if told := <-b.told; told.ID != ticket.ID {
-		t.Errorf("the origin is told of %q; want %q", told.ID, ticket.ID)
+	if notified := <-b.notified; notified.ID != ticket.ID {
+		t.Errorf("the origin was notified of %q; want %q", notified.ID, ticket.ID)
 	}
 	b.endLocal("id")
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-// Whoever lives keeps its session, be it by checks alone.
 func TestChecksKeepASession(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
-	ticket := b.own(false)
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket := b.unroutedTicket(false)
 	s := b.expect(t, ticket)
 	c := b.client(t)
 	for range 10 {
 		b.join(t, c, ticket)
-		b.pass(20 * time.Second)
-		b.look()
+		b.advance(20 * time.Second)
+		b.sweepNow()
 	}
 	if ended, err := s.end(); ended {
 		t.Errorf("the session ended: %v", err)
 	}
 }
 
-func TestAlertIsGoodbye(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
-	ticket := b.own(false)
+func TestDTLSAlertEndsSession(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket := b.unroutedTicket(false)
 	s := b.expect(t, ticket)
 	c := b.client(t)
 	alert := append([]byte{dtlsAlert, 0xfe, 0xfd}, random(40)...)
 	b.join(t, c, ticket)
 	c.send(alert)
 	receive(t, b.origin)
-	b.pass(alertGrace - time.Second)
-	b.join(t, c, ticket) // it was not meant
-	b.pass(2 * time.Second)
-	b.look()
+	b.advance(alertGrace - time.Second)
+	b.join(t, c, ticket) // a check cancels the alert
+	b.advance(2 * time.Second)
+	b.sweepNow()
 	if ended, _ := s.end(); ended {
 		t.Fatal("a client that still checks is taken to be gone")
 	}
 	c.send(alert)
 	receive(t, b.origin)
-	b.pass(alertGrace + time.Second)
-	b.look()
+	b.advance(alertGrace + time.Second)
+	b.sweepNow()
 	requireEnd(t, s, nil)
 }
 
-// An operator's kick ends the media at once, tells origin and peers, and the
-// client's next checks start nothing.
+// A kick ends the flow, notifies origin and peers, and blocks later checks.
 func TestKickedSessionStaysEnded(t *testing.T) {
 	for name, media := range map[string]bool{"with media": true, "before media": false} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, "127.0.0.1:0", Config{})
+			b := newFixture(t, "127.0.0.1:0", Config{})
 			ticket := b.ticket(true)
 			s := b.expect(t, ticket)
 			c := b.client(t)
@@ -203,14 +201,14 @@ func TestKickedSessionStaysEnded(t *testing.T) {
 			s.cancel(proxy.ErrKicked)
 			requireEnd(t, s, nil)
 			select {
-			case told := <-b.told:
-				if told.Resource != ticket.Resource {
-					t.Errorf("the origin is told to end %q; want %q", told.Resource, ticket.Resource)
+			case notified := <-b.notified:
+				if notified.Resource != ticket.Resource {
+					t.Errorf("the origin is told to end %q; want %q", notified.Resource, ticket.Resource)
 				}
-			case <-time.After(patience):
-				t.Error("the origin is not told")
+			case <-time.After(testTimeout):
+				t.Error("the origin was not notified")
 			}
-			eventually(t, "the peers are told", func() bool {
+			eventually(t, "the peers are notified", func() bool {
 				select {
 				case q := <-b.asked:
 					return strings.Contains(q, `"ended":"`+ticket.ID+`"`)
@@ -218,32 +216,30 @@ func TestKickedSessionStaysEnded(t *testing.T) {
 					return false
 				}
 			})
-			requireNothingKept(t, b)
+			requireNoState(t, b)
 			c.send(check(t, ticket))
 			eventually(t, "the next check is dropped", func() bool { return b.dropped(dropEnded) == 1 })
 		})
 	}
 }
 
-// A peer that stops does not end sessions at their origins: it, or another in its
-// place, may be back before the clients give up.
-func TestShutdownTellsNoOrigin(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+// The peer may be back before its clients give up.
+func TestShutdownDoesNotNotifyOrigin(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(true)
 	s := b.expect(t, ticket)
 	b.join(t, b.client(t), ticket)
 	s.cancel(proxy.ErrShutdown)
 	requireEnd(t, s, nil)
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 	b.work.Wait()
-	if len(b.told)+len(b.asked) != 0 {
-		t.Error("origin or peers are told of a shutdown")
+	if len(b.notified)+len(b.asked) != 0 {
+		t.Error("origin or peers are notified of a shutdown")
 	}
 }
 
-// While the peer drains, who was signalled here still comes, and nobody else.
 func TestDrainLetsOwnSessionsBegin(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	here, elsewhere := b.ticket(true), b.ticket(false)
 	b.expect(t, here)
 	b.Drain()
@@ -253,7 +249,7 @@ func TestDrainLetsOwnSessionsBegin(t *testing.T) {
 }
 
 func TestFlowsAreBounded(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{MaxFlows: 3})
+	b := newFixture(t, "127.0.0.1:0", Config{MaxFlows: 3})
 	for range 3 {
 		b.join(t, b.client(t), b.ticket(true))
 	}
@@ -264,13 +260,12 @@ func TestFlowsAreBounded(t *testing.T) {
 	}
 }
 
-// After an ICE restart the client checks by other credentials, and the flow stays
-// the same, wherever the restart was signalled.
+// An ICE restart changes the credentials but not the flow, at whichever peer it was signalled.
 func TestRestartKeepsTheFlow(t *testing.T) {
 	for _, where := range []string{"here", "at another peer", "before media"} {
 		t.Run(where, func(t *testing.T) {
-			b := newBench(t, "127.0.0.1:0", Config{})
-			ticket := b.own(true)
+			b := newFixture(t, "127.0.0.1:0", Config{})
+			ticket := b.unroutedTicket(true)
 			s := b.expect(t, ticket)
 			again := ticket
 			again.Ufrag, again.Password = "again123", "fedcba9876543210fedcba9876543210"
@@ -288,7 +283,7 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 			default:
 				at := b.join(t, c, ticket)
 				answer, _ := json.Marshal(again)
-				b.answers(func([]byte) []byte { return answer })
+				b.setPeers(func([]byte) []byte { return answer })
 				request := check(t, again)
 				c.send(request)
 				<-b.asked
@@ -316,20 +311,19 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 			b.mu.RUnlock()
 			b.endLocal(ticket.ID)
 			requireEnd(t, s, nil)
-			requireNothingKept(t, b)
+			requireNoState(t, b)
 		})
 	}
 }
 
-// Peers tell each other of origins, but one that is not registered, or has been
-// restarted, gets nothing.
+// A ticket cannot send media to an unregistered or restarted origin.
 func TestOnlyRegisteredOriginsGetMedia(t *testing.T) {
 	for name, change := range map[string]func(t *Ticket){
 		"unknown":   func(t *Ticket) { t.Origin = "other" },
 		"restarted": func(t *Ticket) { t.Incarnation = proxy.Fingerprint{1} },
 	} {
-		b := newBench(t, "127.0.0.1:0", Config{})
-		ticket := b.own(true)
+		b := newFixture(t, "127.0.0.1:0", Config{})
+		ticket := b.unroutedTicket(true)
 		change(&ticket)
 		b.expect(t, ticket)
 		b.client(t).send(check(t, ticket))
@@ -340,9 +334,9 @@ func TestOnlyRegisteredOriginsGetMedia(t *testing.T) {
 	}
 }
 
-// An origin with a host name is looked up beside the datagrams.
+// A host name is resolved in the background.
 func TestOriginWithAName(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	_, port, _ := net.SplitHostPort(b.origin.LocalAddr().String())
 	b.lb.serveAt("udp://localhost:" + port)
 	ticket := b.ticket(true)

@@ -20,8 +20,8 @@ import (
 	"srsx/proxy/webrtc/stun"
 )
 
-// overTCP has the bench take connections, too, and returns where.
-func (b *bench) overTCP(tb testing.TB) string {
+// overTCP adds a TCP listener and returns its address.
+func (b *fixture) overTCP(tb testing.TB) string {
 	tb.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -55,7 +55,7 @@ func dial(tb testing.TB, addr string) *framedConn {
 func (f *framedConn) next(tb testing.TB) []byte {
 	tb.Helper()
 	b := make([]byte, maxDatagram)
-	_ = f.SetReadDeadline(time.Now().Add(patience))
+	_ = f.SetReadDeadline(time.Now().Add(testTimeout))
 	n, err := f.read(b)
 	if err != nil {
 		tb.Fatalf("read over TCP: %v", err)
@@ -72,7 +72,7 @@ func put(tb testing.TB, f *framedConn, b []byte) {
 
 func requireClosed(tb testing.TB, f *framedConn) {
 	tb.Helper()
-	_ = f.SetReadDeadline(time.Now().Add(patience))
+	_ = f.SetReadDeadline(time.Now().Add(testTimeout))
 	if n, err := f.read(make([]byte, maxDatagram)); err == nil {
 		tb.Errorf("got %d bytes; want the end", n)
 	} else if timeout, ok := err.(net.Error); ok && timeout.Timeout() { //nolint:errorlint // as it comes from the connection
@@ -81,7 +81,7 @@ func requireClosed(tb testing.TB, f *framedConn) {
 }
 
 func TestClientOverTCP(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, ticket := dial(t, b.overTCP(t)), b.ticket(true)
 	request := check(t, ticket, useCandidate{})
 	put(t, c, request)
@@ -104,7 +104,7 @@ func TestClientOverTCP(t *testing.T) {
 			t.Errorf("the client got %d bytes; want %d", len(got), n)
 		}
 	}
-	// The end of the connection is not that of the session, which may have others.
+	// The session outlives the connection.
 	_ = c.Close()
 	eventually(t, "the path goes", func() bool {
 		b.mu.RLock()
@@ -117,15 +117,13 @@ func TestClientOverTCP(t *testing.T) {
 	b.join(t, b.client(t), ticket)
 }
 
-// A client or an origin over TCP that reads nothing loses its own media, and no
-// other waits for it.
-func TestWhoReadsNothingOverTCPHoldsUpNobody(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+func TestStalledTCPReaderBlocksNoOtherFlow(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	stuck, ticket := dial(t, b.overTCP(t)), b.ticket(false)
 	put(t, stuck, check(t, ticket, useCandidate{}))
 	_, stuckAt := receive(t, b.origin)
 
-	ln, err := net.Listen("tcp", "127.0.0.1:0") // an origin that accepts, and no more
+	ln, err := net.Listen("tcp", "127.0.0.1:0") // an origin that never reads
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,8 +141,8 @@ func TestWhoReadsNothingOverTCPHoldsUpNobody(t *testing.T) {
 	otherAt := b.join(t, other, b.ticket(true), useCandidate{})
 
 	flood := append([]byte{0x80}, random(1199)...)
-	// What the connections themselves hold has to be full first.
-	eventually(t, "as much waits as may", func() bool {
+	// The kernel's buffers must fill first.
+	eventually(t, "the queues are full", func() bool {
 		for range 100 {
 			b.originSends(t, stuckAt, flood)
 			late.send(flood)
@@ -161,8 +159,8 @@ func TestWhoReadsNothingOverTCPHoldsUpNobody(t *testing.T) {
 	}
 }
 
-// waiting returns how many bytes wait for each connection of TCP.
-func (b *bench) waiting() (waiting []int) {
+// waiting returns the queued bytes of each TCP connection.
+func (b *fixture) waiting() (waiting []int) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	add := func(f *framedConn) {
@@ -184,7 +182,7 @@ func (b *bench) waiting() (waiting []int) {
 }
 
 func TestFlowsEndClosesItsConnections(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, ticket := dial(t, b.overTCP(t)), b.ticket(true)
 	put(t, c, check(t, ticket))
 	receive(t, b.origin)
@@ -211,13 +209,13 @@ func fromOnePort(tb testing.TB, addr string) (*framedConn, *net.UDPConn) {
 
 // The port number of a client over TCP may be that of another over UDP.
 func TestTCPAndUDPFromOnePort(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, conn := fromOnePort(t, b.overTCP(t))
 	put(t, c, check(t, b.ticket(true)))
 	receive(t, b.origin)
 	other := &client{tb: t, conn: conn, to: b.front}
 	other.send(media(1))
-	eventually(t, "media of a stranger is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
+	eventually(t, "unauthenticated media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
 	second := b.join(t, other, b.ticket(true))
 	put(t, c, media(2))
 	if got, from := receive(t, b.origin); !bytes.Equal(got, media(2)) || from == second {
@@ -225,10 +223,9 @@ func TestTCPAndUDPFromOnePort(t *testing.T) {
 	}
 }
 
-// Connections that do not prove themselves end, and so do those that send
-// nonsense; none holds up another.
-func TestStrangersOverTCP(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+// Unauthenticated and malformed connections are closed, and block no others.
+func TestUnauthenticatedTCPClients(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	addr, ticket := b.overTCP(t), b.ticket(true)
 	wrong := ticket
 	wrong.Password += "x"
@@ -259,7 +256,7 @@ func TestStrangersOverTCP(t *testing.T) {
 
 // A frame may come byte by byte.
 func TestFrameInPieces(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	c, request := dial(t, b.overTCP(t)), check(t, b.ticket(true))
 	for _, one := range append(binary.BigEndian.AppendUint16(nil, uint16(len(request))), request...) {
 		if _, err := c.Write([]byte{one}); err != nil {
@@ -273,17 +270,17 @@ func TestFrameInPieces(t *testing.T) {
 
 // An origin that takes TCP only gets a connection for each session.
 func TestOriginOverTCP(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = ln.Close() })
 	b.lb.serveAt("tcp://" + ln.Addr().String())
-	ticket := b.own(true)
+	ticket := b.unroutedTicket(true)
 	s := b.expect(t, ticket)
 	c := b.client(t)
-	c.send(check(t, ticket)) // has the connection made
+	c.send(check(t, ticket)) // triggers the dial
 	conn, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -301,12 +298,11 @@ func TestOriginOverTCP(t *testing.T) {
 	}
 	_ = origin.Close()
 	requireEnd(t, s, errOrigin)
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-// A client that takes nothing holds up its own flow, for a while, and no other.
 func TestSlowClientOverTCP(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	addr, ticket := b.overTCP(t), b.ticket(false)
 	slow := dial(t, addr)
 	put(t, slow, check(t, ticket, useCandidate{}))
@@ -331,10 +327,9 @@ func TestSlowClientOverTCP(t *testing.T) {
 	}
 }
 
-// Whatever comes, by new ways and known ones, nothing breaks, and only what is
-// proved gets to the origin.
+// No datagram causes a panic, and only an authenticated check opens a path.
 func FuzzDatagrams(f *testing.F) {
-	b := newBench(f, "127.0.0.1:0", Config{})
+	b := newFixture(f, "127.0.0.1:0", Config{})
 	ticket := b.ticket(true)
 	valid := check(f, ticket, useCandidate{})
 	f.Add(valid, false)
@@ -342,7 +337,7 @@ func FuzzDatagrams(f *testing.F) {
 	f.Add(success(f, valid), true)
 	f.Add(media(1), true)
 	f.Add([]byte{dtlsAlert, 0xfe, 0xfd}, true)
-	no, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername("nobody:x"), pion.Fingerprint)
+	no, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername("unknown:x"), pion.Fingerprint)
 	f.Add(no.Raw, false)
 	b.join(f, b.client(f), ticket)
 	var known *path

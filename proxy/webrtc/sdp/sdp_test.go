@@ -12,8 +12,7 @@ import (
 	"srsx/proxy/webrtc/sdp"
 )
 
-// srsAnswer has the shape of SRS's: candidates in each media, and lines that
-// nobody but SRS writes.
+// srsAnswer is like SRS's: candidates in each section, and SRS-specific lines.
 const srsAnswer = "v=0\r\no=SRS/7.0.18(Kai) 107408542208384 2 IN IP4 0.0.0.0\r\ns=SRSPublishSession\r\nt=0 0\r\na=ice-lite\r\n" +
 	"a=group:BUNDLE 0 1\r\na=msid-semantic: WMS live/cam\r\n" +
 	"m=audio 9 UDP/TLS/RTP/SAVPF 111\r\nc=IN IP4 0.0.0.0\r\na=ice-ufrag:4pb5zu90\r\na=ice-pwd:0123456789abcdef0123456789abcdef\r\n" +
@@ -30,13 +29,13 @@ var ours = []sdp.Candidate{
 }
 
 func withoutCandidateLines(text string) string {
-	var kept strings.Builder
+	var rest strings.Builder
 	for line := range strings.Lines(text) {
 		if !strings.HasPrefix(line, "a=candidate:") {
-			kept.WriteString(line)
+			rest.WriteString(line)
 		}
 	}
-	return kept.String()
+	return rest.String()
 }
 
 func TestOnlyCandidatesOfAnAnswerChange(t *testing.T) {
@@ -58,7 +57,6 @@ func TestOnlyCandidatesOfAnAnswerChange(t *testing.T) {
 	}
 }
 
-// Others read what we write: the lines as such, and the priorities in order.
 func TestCandidatesAreValid(t *testing.T) {
 	var description pion.SessionDescription
 	if err := description.Unmarshal(sdp.WithCandidates([]byte(srsAnswer), ours)); err != nil {
@@ -132,7 +130,7 @@ func TestCredentialsAreRead(t *testing.T) {
 	}
 }
 
-func TestGarbageIsNoSDP(t *testing.T) {
+func TestCheckRejectsGarbage(t *testing.T) {
 	if err := sdp.Check([]byte(srsAnswer)); err != nil {
 		t.Errorf("Check of an answer = %v; want nil", err)
 	}
@@ -166,7 +164,7 @@ func FuzzRewrite(f *testing.F) {
 		if n := bytes.Count(answer, []byte("a=candidate:1 1 udp 2130706431 203.0.113.9 ")); n == 0 {
 			t.Fatalf("WithCandidates of %q has none of ours", b)
 		}
-		// Again changes nothing: ours take the place of ours.
+		// Rewriting is idempotent.
 		if again := sdp.WithCandidates(answer, ours); !bytes.Equal(again, answer) {
 			t.Fatalf("WithCandidates again = %q; want %q", again, answer)
 		}

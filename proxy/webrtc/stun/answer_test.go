@@ -9,7 +9,7 @@ import (
 	"srsx/proxy/webrtc/stun"
 )
 
-func TestAnswerIsOneThatAgentsTake(t *testing.T) {
+func TestBindingResponseIsValid(t *testing.T) {
 	b := check(t)
 	m, err := stun.Parse(b)
 	if err != nil {

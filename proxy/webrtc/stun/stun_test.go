@@ -14,7 +14,6 @@ import (
 
 const password = "a-password-of-the-session-0123456"
 
-// build makes a message with pion, which is what many clients are made of.
 func build(tb testing.TB, setters ...pion.Setter) []byte {
 	tb.Helper()
 	m, err := pion.Build(setters...)
@@ -73,7 +72,7 @@ func TestCheckIsRead(t *testing.T) {
 	}
 }
 
-func TestClassesAreTold(t *testing.T) {
+func TestMessageClasses(t *testing.T) {
 	for kind, want := range map[pion.MessageType]stun.Class{
 		pion.BindingRequest: stun.Request, pion.BindingSuccess: stun.Success, pion.BindingError: stun.Failure,
 		pion.NewType(pion.MethodBinding, pion.ClassIndication):    stun.Indication,
@@ -88,7 +87,6 @@ func TestClassesAreTold(t *testing.T) {
 	}
 }
 
-// Every prefix of a valid message is refused and harms nothing.
 func TestTruncatedIsRefused(t *testing.T) {
 	b := check(t, useCandidate{})
 	for n := range b {
@@ -98,8 +96,7 @@ func TestTruncatedIsRefused(t *testing.T) {
 	}
 }
 
-// One bit flipped anywhere is noticed: by the form, the CRC or the MAC.
-func TestChangedIsRefused(t *testing.T) {
+func TestFlippedBitIsRefused(t *testing.T) {
 	b := check(t, useCandidate{})
 	verifier := stun.NewVerifier(password)
 	for i := range b {
@@ -113,7 +110,7 @@ func TestChangedIsRefused(t *testing.T) {
 	}
 }
 
-func TestOddMessagesAreRefused(t *testing.T) {
+func TestMalformedSTUNIsRefused(t *testing.T) {
 	header := func(length byte, rest ...byte) []byte {
 		return append([]byte{0, 1, 0, length, 0x21, 0x12, 0xa4, 0x42, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12}, rest...)
 	}
@@ -152,8 +149,8 @@ func TestOddMessagesAreRefused(t *testing.T) {
 	}
 }
 
-// What stands behind MESSAGE-INTEGRITY anybody can have put there.
-func TestNothingIsBelievedBehindIntegrity(t *testing.T) {
+// An attacker can append attributes after MESSAGE-INTEGRITY.
+func TestAttributesAfterIntegrityAreIgnored(t *testing.T) {
 	b := build(t, pion.TransactionID, pion.BindingRequest, pion.NewUsername("server:client"),
 		pion.NewShortTermIntegrity(password), useCandidate{}, pion.NewUsername("other:client"), pion.Fingerprint)
 	m, err := stun.Parse(b)
@@ -189,7 +186,7 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 8, 0x21, 0x12, 0xa4, 0x42, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 0, 6, 0, 5, 'a', 'b', 'c', 'd'})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = stun.Parse(b)
-		b = seal(b) // so that what is behind the CRC is reached
+		b = seal(b) // to get past the CRC check
 		m, err := stun.Parse(b)
 		if err != nil {
 			return
@@ -209,7 +206,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// seal makes b the attributes of a request with a right header and fingerprint.
+// seal wraps attributes in a request with a valid header and fingerprint.
 func seal(b []byte) []byte {
 	b = b[:min(len(b), 2000)&^3]
 	m := binary.BigEndian.AppendUint16([]byte{0, 1}, uint16(len(b)+8))

@@ -29,7 +29,7 @@ func TestRouteIsReadBackUntilItExpires(t *testing.T) {
 			}
 		}
 		if _, _, ok := key.Read([]byte(name), now.Add(7*24*time.Hour+11*time.Minute)); ok {
-			t.Error("an expired ufrag is believed")
+			t.Error("an expired ufrag is accepted")
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestUfragsOfOneRouteDiffer(t *testing.T) {
 	}
 }
 
-func TestChangedUfragIsNotBelieved(t *testing.T) {
+func TestChangedUfragIsRejected(t *testing.T) {
 	name, _ := key.Make(route, now.Add(time.Hour))
 	for i := range name {
 		for _, c := range []byte("ab7A1+:\x00") {
@@ -67,19 +67,19 @@ func TestChangedUfragIsNotBelieved(t *testing.T) {
 			}
 			changed[i] = c
 			if r, _, ok := key.Read(changed, now); ok {
-				t.Errorf("%q, made of %q, is believed to be %+v", changed, name, r)
+				t.Errorf("%q, made of %q, is accepted as %+v", changed, name, r)
 			}
 		}
 	}
 	for _, text := range []string{"", "abcd", name[:31], name + "a", strings.ToUpper(name)} {
 		if _, _, ok := key.Read([]byte(text), now); ok {
-			t.Errorf("%q is believed", text)
+			t.Errorf("%q is accepted", text)
 		}
 	}
 	for i := range 200 { // some of these keys have the same id
 		other := ufrag.Key{9, byte(i)}
 		if _, _, ok := other.Read([]byte(name), now); ok {
-			t.Errorf("another key believes %q", name)
+			t.Errorf("another key accepts %q", name)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte("n1origin2abcd"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, _, ok := key.Read(b, now); ok && r != route {
-			t.Fatalf("%q, which nobody made, is believed to be %+v", b, r)
+			t.Fatalf("forged %q is accepted as %+v", b, r)
 		}
 	})
 }
@@ -103,7 +103,7 @@ func BenchmarkReadForged(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, _, ok := key.Read(forged, now); ok {
-			b.Fatal("a forged ufrag is believed")
+			b.Fatal("a forged ufrag is accepted")
 		}
 	}
 }

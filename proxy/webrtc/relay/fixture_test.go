@@ -23,36 +23,35 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = 10 * time.Second
+const testTimeout = 10 * time.Second
 
 var (
 	key    = ufrag.Key{1, 2, 3}
 	stream = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 )
 
-// bench is a relay between an origin, which is a plain socket, and clients. Its
-// clock and its sweeps are the test's.
-type bench struct {
+// fixture is a relay whose origin is a plain socket. The test drives its clock and sweeps.
+type fixture struct {
 	*Relay
 
-	lb     *fakeLB
-	front  netip.AddrPort
-	origin *net.UDPConn
-	asked  chan string // questions to peers
-	told   chan Ticket // Ended
+	lb       *fakeLB
+	front    netip.AddrPort
+	origin   *net.UDPConn
+	asked    chan string // messages to peers
+	notified chan Ticket // calls of Config.Ended
 
 	answering sync.Mutex
 	answer    func(q []byte) []byte // guarded by answering
 }
 
-// answers has the other peers answer questions.
-func (b *bench) answers(answer func(q []byte) []byte) {
+// setPeers sets how the other peers answer.
+func (b *fixture) setPeers(answer func(q []byte) []byte) {
 	b.answering.Lock()
 	defer b.answering.Unlock()
 	b.answer = answer
 }
 
-// fakeLB is a balancer with one origin and what a router makes of it.
+// fakeLB is a balancer and router with one origin.
 type fakeLB struct {
 	mu       sync.Mutex
 	origin   lb.Origin          // guarded by mu
@@ -119,7 +118,7 @@ func (f *fakeLB) open(ctx context.Context, r proxy.Request) (*fakeSession, error
 	return s, nil
 }
 
-// refuse has whoever comes get an error.
+// refuse makes Open fail.
 func (f *fakeLB) refuse(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,7 +143,6 @@ func (f *fakeLB) Origins() []lb.OriginStatus {
 	return []lb.OriginStatus{{Origin: f.origin}}
 }
 
-// place places a stream on the origin.
 func (f *fakeLB) place(s lb.Stream) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -180,10 +178,10 @@ func (f *fakeLB) Placements() iter.Seq[lb.PlacementStatus] {
 	}
 }
 
-// newBench makes a relay whose front listens at addr until the test ends.
-func newBench(tb testing.TB, addr string, config Config) *bench {
+// newFixture runs a relay at addr until the test ends.
+func newFixture(tb testing.TB, addr string, config Config) *fixture {
 	tb.Helper()
-	b := &bench{asked: make(chan string, 1000), told: make(chan Ticket, 10)}
+	b := &fixture{asked: make(chan string, 1000), notified: make(chan Ticket, 10)}
 	origin, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		tb.Fatal(err)
@@ -204,7 +202,7 @@ func newBench(tb testing.TB, addr string, config Config) *bench {
 		}
 		return b.answer(q)
 	}
-	config.Ended = func(t Ticket) { b.told <- t }
+	config.Ended = func(t Ticket) { b.notified <- t }
 	b.Relay = New(config)
 	socket, err := datagram.Listen(context.Background(), addr, "rtc")
 	if err != nil {
@@ -226,14 +224,12 @@ func newBench(tb testing.TB, addr string, config Config) *bench {
 	return b
 }
 
-// pass lets time pass by the relay's clock.
-func (b *bench) pass(d time.Duration) { b.clock.Add(int64(d)) }
+func (b *fixture) advance(d time.Duration) { b.clock.Add(int64(d)) }
 
-// look sweeps at the relay's time.
-func (b *bench) look() { b.sweep(time.Unix(0, b.clock.Load())) }
+func (b *fixture) sweepNow() { b.sweep(time.Unix(0, b.clock.Load())) }
 
 // ticket makes a session with a routing ufrag.
-func (b *bench) ticket(publish bool) Ticket {
+func (b *fixture) ticket(publish bool) Ticket {
 	print := proxy.FingerprintOf(b.lb.origin.ID, b.lb.origin.Incarnation)
 	name, password := key.Make(ufrag.Route{Origin: print.Short(), Stream: ufrag.HashStream(stream), Publish: publish}, time.Now().Add(time.Hour))
 	return Ticket{
@@ -249,7 +245,7 @@ type client struct {
 	to   netip.AddrPort
 }
 
-func (b *bench) client(tb testing.TB) *client {
+func (b *fixture) client(tb testing.TB) *client {
 	tb.Helper()
 	return newClient(tb, "127.0.0.1", b.front)
 }
@@ -271,11 +267,11 @@ func (c *client) send(b []byte) {
 	}
 }
 
-// receive returns the next datagram and who sent it.
+// receive returns the next datagram and its source.
 func receive(tb testing.TB, conn *net.UDPConn) ([]byte, netip.AddrPort) {
 	tb.Helper()
 	b := make([]byte, 65536)
-	_ = conn.SetReadDeadline(time.Now().Add(patience))
+	_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 	n, from, err := conn.ReadFromUDPAddrPort(b)
 	if err != nil {
 		tb.Fatalf("receive: %v", err)
@@ -323,8 +319,8 @@ func media(n int) []byte {
 	return b
 }
 
-// join has a client's address prove itself and returns where the origin sees it.
-func (b *bench) join(tb testing.TB, c *client, t Ticket, more ...pion.Setter) netip.AddrPort {
+// join authenticates a client and returns the flow's address as the origin sees it.
+func (b *fixture) join(tb testing.TB, c *client, t Ticket, more ...pion.Setter) netip.AddrPort {
 	tb.Helper()
 	request := check(tb, t, more...)
 	c.send(request)
@@ -339,7 +335,7 @@ func (b *bench) join(tb testing.TB, c *client, t Ticket, more ...pion.Setter) ne
 	return from
 }
 
-func (b *bench) originSends(tb testing.TB, to netip.AddrPort, what []byte) {
+func (b *fixture) originSends(tb testing.TB, to netip.AddrPort, what []byte) {
 	tb.Helper()
 	if _, err := b.origin.WriteToUDPAddrPort(what, to); err != nil {
 		tb.Fatal(err)
@@ -348,7 +344,7 @@ func (b *bench) originSends(tb testing.TB, to netip.AddrPort, what []byte) {
 
 func eventually(tb testing.TB, what string, is func() bool) {
 	tb.Helper()
-	proxytest.Within(tb, patience, what, is)
+	proxytest.Within(tb, testTimeout, what, is)
 }
 
 func addrOf(n int) netip.Addr {
@@ -361,4 +357,4 @@ func random(n int) []byte {
 	return b
 }
 
-func (b *bench) dropped(reason dropReason) int64 { return b.drops[reason].Load() }
+func (b *fixture) dropped(reason dropReason) int64 { return b.drops[reason].Load() }

@@ -26,28 +26,27 @@ const (
 		"a=ice-ufrag:oooo\r\na=ice-pwd:0123456789abcdef01234567\r\na=x-own:kept\r\na=candidate:0 1 udp 1 10.9.8.7 8000 typ host\r\n"
 )
 
-// heard is a request as an origin gets it.
-type heard struct {
+type originRequest struct {
 	method, uri, body string
 	header            http.Header
 }
 
-// origin is the HTTP side of one, which answers by a script.
+// origin is a scripted HTTP API.
 type origin struct {
 	lb.Origin
 
 	mu     sync.Mutex
 	script http.HandlerFunc // guarded by mu
-	seen   []heard          // guarded by mu
+	seen   []originRequest  // guarded by mu
 }
 
 func startOrigin(t *testing.T, id lb.OriginID) *origin {
 	t.Helper()
-	o := &origin{script: agrees}
+	o := &origin{script: answerLikeSRS}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		o.mu.Lock()
-		o.seen = append(o.seen, heard{r.Method, r.RequestURI, string(body), r.Header.Clone()})
+		o.seen = append(o.seen, originRequest{r.Method, r.RequestURI, string(body), r.Header.Clone()})
 		script := o.script
 		o.mu.Unlock()
 		script(w, r)
@@ -59,8 +58,8 @@ func startOrigin(t *testing.T, id lb.OriginID) *origin {
 	return o
 }
 
-// agrees answers as SRS does.
-func agrees(w http.ResponseWriter, r *http.Request) {
+// answerLikeSRS is the default script.
+func answerLikeSRS(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	switch r.Method {
 	case http.MethodPost:
@@ -77,18 +76,18 @@ func agrees(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (o *origin) behave(script http.HandlerFunc) {
+func (o *origin) setScript(script http.HandlerFunc) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.script = script
 }
 
-func (o *origin) last(t *testing.T) heard {
+func (o *origin) last(t *testing.T) originRequest {
 	t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.seen) == 0 {
-		t.Fatal("the origin has heard nothing")
+		t.Fatal("the origin got no request")
 	}
 	return o.seen[len(o.seen)-1]
 }
@@ -99,21 +98,21 @@ func (o *origin) requests() int {
 	return len(o.seen)
 }
 
-// stand is a peer in front of origins.
-type stand struct {
+// fixture is a peer in front of origins.
+type fixture struct {
 	*proxytest.Fixture
 
 	url string
 }
 
-func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *stand {
+func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixture {
 	t.Helper()
 	list := make([]lb.Origin, len(origins))
 	for i, o := range origins {
 		list[i] = o.Origin
 	}
 	place := proxytest.Timeout
-	if len(list) == 0 { // it is waited for in vain
+	if len(list) == 0 { // placement will time out
 		place = 200 * time.Millisecond
 	}
 	f := proxytest.New(t, routing.Config{PlaceTimeout: place}, list...)
@@ -138,17 +137,16 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *stand
 		cancel()
 		running.Wait()
 	})
-	return &stand{Fixture: f, url: front.URL}
+	return &fixture{Fixture: f, url: front.URL}
 }
 
-// reply is an answer, whole.
 type reply struct {
 	status int
 	header http.Header
 	body   string
 }
 
-func (s *stand) call(t *testing.T, method, target, body string, header ...string) reply {
+func (s *fixture) call(t *testing.T, method, target, body string, header ...string) reply {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, s.url+target, strings.NewReader(body))
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 const whip = "/rtc/v1/whip/?app=live&stream=cam&token=x%2By"
 
 func withoutCandidates(text string) string {
-	var kept strings.Builder
+	var rest strings.Builder
 	for line := range strings.Lines(text) {
 		if !strings.HasPrefix(line, "a=candidate:") {
-			kept.WriteString(line)
+			rest.WriteString(line)
 		}
 	}
-	return kept.String()
+	return rest.String()
 }
 
 func TestOfferGoesToTheOriginAndItsAnswerComesBack(t *testing.T) {
@@ -93,7 +93,7 @@ func TestResourceWorksAtAnyPeer(t *testing.T) {
 	if seen := o.last(t); seen.method != http.MethodDelete || seen.uri != own {
 		t.Errorf("the origin saw %s %s; want DELETE %s", seen.method, seen.uri, own)
 	}
-	// One peer alone knows of the session, and ends it when it is the one asked.
+	// Only the first peer holds the session.
 	if got := first.call(t, http.MethodDelete, location, ""); got.status != http.StatusOK || first.Sessions() != 0 {
 		t.Errorf("DELETE where it was signalled = %d, %d sessions left", got.status, first.Sessions())
 	}
@@ -116,22 +116,22 @@ func TestResourceWorksThroughTwoPeers(t *testing.T) {
 	}
 }
 
-func TestNobodyEndsTheSessionOfAnother(t *testing.T) {
+func TestInvalidHintEndsNoSession(t *testing.T) {
 	o := startOrigin(t, "o")
 	s := serve(t, nil, o)
 	location := s.call(t, http.MethodPost, whip, offer).header.Get("Location")
-	stranger := serve(t, func(c *webrtc.Config) { c.Secret = func() webrtc.Secret { return webrtc.Secret{8} } }, o)
+	otherCluster := serve(t, func(c *webrtc.Config) { c.Secret = func() webrtc.Secret { return webrtc.Secret{8} } }, o)
 	before := o.requests()
 	path, hint, _ := strings.Cut(location, "&srsx=")
 	flipped := []byte(hint)
 	flipped[len(flipped)/2] ^= 1
 	for what, got := range map[string]reply{
-		"a hint of another key":      stranger.call(t, http.MethodDelete, location, ""),
-		"a hint that is forged":      s.call(t, http.MethodDelete, path+"&srsx="+string(flipped), ""),
-		"the hint of another one":    s.call(t, http.MethodDelete, strings.Replace(path, "s1", "s2", 1)+"&srsx="+hint, ""),
-		"a hint that is cut off":     s.call(t, http.MethodDelete, path+"&srsx="+hint[:10], ""),
-		"no base64":                  s.call(t, http.MethodDelete, path+"&srsx=%00%ff", ""),
-		"a hint of a thousand lines": s.call(t, http.MethodDelete, path+"&srsx="+strings.Repeat("A", 5000), ""),
+		"a hint of another key":  otherCluster.call(t, http.MethodDelete, location, ""),
+		"a hint that is forged":  s.call(t, http.MethodDelete, path+"&srsx="+string(flipped), ""),
+		"another session's hint": s.call(t, http.MethodDelete, strings.Replace(path, "s1", "s2", 1)+"&srsx="+hint, ""),
+		"a hint that is cut off": s.call(t, http.MethodDelete, path+"&srsx="+hint[:10], ""),
+		"no base64":              s.call(t, http.MethodDelete, path+"&srsx=%00%ff", ""),
+		"an oversized hint":      s.call(t, http.MethodDelete, path+"&srsx="+strings.Repeat("A", 5000), ""),
 	} {
 		if got.status != http.StatusNotFound {
 			t.Errorf("DELETE with %s = %d; want 404", what, got.status)
@@ -141,7 +141,7 @@ func TestNobodyEndsTheSessionOfAnother(t *testing.T) {
 		t.Errorf("POST to a resource = %d; want 405", got.status)
 	}
 	if after := o.requests(); after != before || s.Sessions() != 1 {
-		t.Errorf("the origin heard of %d of them, %d sessions; want none, and the one", after-before, s.Sessions())
+		t.Errorf("%d requests reached the origin, %d sessions; want 0 and 1", after-before, s.Sessions())
 	}
 }
 
@@ -156,9 +156,9 @@ func TestPreflightIsAnsweredHere(t *testing.T) {
 	}
 }
 
-func TestOlderAPIKeepsItsEnvelope(t *testing.T) {
+func TestJSONAPIPreservesOtherFields(t *testing.T) {
 	o := startOrigin(t, "o")
-	o.behave(func(w http.ResponseWriter, _ *http.Request) {
+	o.setScript(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]any{"code": 0, "server": "vid-1", "sessionid": "s:1", "sdp": answer, "own": []int{1}})
 	})
 	s := serve(t, nil, o)
@@ -167,24 +167,24 @@ func TestOlderAPIKeepsItsEnvelope(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := s.call(t, http.MethodPost, "/rtc/v1/play/", string(asked), "X-Forwarded-For", "192.0.2.44")
-	var said struct {
+	var decoded struct {
 		Code                   int
 		Server, SessionID, SDP string
 		Own                    []int
 	}
-	if err := json.Unmarshal([]byte(got.body), &said); err != nil || said.Server != "vid-1" || said.SessionID != "s:1" || len(said.Own) != 1 {
+	if err := json.Unmarshal([]byte(got.body), &decoded); err != nil || decoded.Server != "vid-1" || decoded.SessionID != "s:1" || len(decoded.Own) != 1 {
 		t.Errorf("answer = %s, %v; want the origin's envelope", got.body, err)
 	}
-	if !strings.Contains(said.SDP, "203.0.113.9") || strings.Contains(said.SDP, "10.9.8.7") {
-		t.Errorf("answer's sdp = %s; want this peer's candidates", said.SDP)
+	if !strings.Contains(decoded.SDP, "203.0.113.9") || strings.Contains(decoded.SDP, "10.9.8.7") {
+		t.Errorf("answer's sdp = %s; want this peer's candidates", decoded.SDP)
 	}
 	var sent map[string]string
 	seen := o.last(t)
 	if err := json.Unmarshal([]byte(seen.body), &sent); err != nil || sent["clientip"] != "192.0.2.44" || sent["tid"] != "7" || strings.Contains(sent["sdp"], "198.51.100.7") {
 		t.Errorf("the origin got %s, %v; want clientip, all other fields, and no candidates", seen.body, err)
 	}
-	// A refusal of the origin is in the envelope: nothing is held for it.
-	o.behave(func(w http.ResponseWriter, _ *http.Request) {
+	// The origin refuses inside the JSON body. The session must end.
+	o.setScript(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"code":400,"server":"vid-1"}`)
 	})
 	sessions := s.Sessions()

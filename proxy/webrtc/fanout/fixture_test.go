@@ -39,8 +39,8 @@ type source struct {
 	layer    string
 	sequence uint16
 	stamp    uint32
-	frame    uint32 // counts, and is in each packet
-	extra    int    // packets in a frame, besides the usual
+	frame    uint32 // frame counter, sent in each packet
+	extra    int    // additional packets per frame
 }
 
 // packets makes the next frame.
@@ -66,7 +66,7 @@ func (s *source) packets(kind byte) [][]byte {
 	return all
 }
 
-// send sends frames in real time, the first as a key frame if it says so.
+// send sends frames in real time. first is the type of the first frame.
 func (s *source) send(frames int, first byte) {
 	for i := range frames {
 		kind := byte(delta)
@@ -80,19 +80,19 @@ func (s *source) send(frames int, first byte) {
 	}
 }
 
-// audience is a viewer whose network and keys are the test's.
-type audience struct {
+// testViewer is a viewer with fixed keys and no network.
+type testViewer struct {
 	*Viewer
 
-	open *srtp.Context // reads what the viewer is sent
-	back *srtp.Context // writes what it says
+	open *srtp.Context // decrypts received media
+	back *srtp.Context // encrypts feedback
 	got  []rtp.Packet
-	seen map[uint64]string // what was encrypted, by index: to do that to another would give the key away
+	seen map[uint64]string // plaintext by index, to detect nonce reuse
 	last uint64
 	t    *testing.T
 }
 
-func watch(t *testing.T, s *Stream) *audience {
+func watch(t *testing.T, s *Stream) *testViewer {
 	t.Helper()
 	profile := srtp.ProtectionProfileAeadAes128Gcm
 	context := func(b byte, options ...srtp.ContextOption) *srtp.Context {
@@ -104,7 +104,7 @@ func watch(t *testing.T, s *Stream) *audience {
 		}
 		return c
 	}
-	a := &audience{Viewer: &Viewer{stream: s, end: func(err error) { t.Errorf("viewer ended: %v", err) }}, open: context(1, srtp.SRTPNoReplayProtection()), back: context(2), seen: make(map[uint64]string), t: t}
+	a := &testViewer{Viewer: &Viewer{stream: s, end: func(err error) { t.Errorf("viewer ended: %v", err) }}, open: context(1, srtp.SRTPNoReplayProtection()), back: context(2), seen: make(map[uint64]string), t: t}
 	a.out, a.in = context(1), context(2)
 	for k := range kinds {
 		types, _ := match(ofKind(s.codecs, k), []format{{payload: 100, rtpmap: "VP8/90000"}, {payload: 101, rtpmap: "opus/48000/2"}})
@@ -115,7 +115,7 @@ func watch(t *testing.T, s *Stream) *audience {
 	return a
 }
 
-func (a *audience) take(b []byte, _ *datagram.Sender) {
+func (a *testViewer) take(b []byte, _ *datagram.Sender) {
 	if b[1] >= 192 && b[1] < 224 {
 		return // RTCP
 	}
@@ -134,7 +134,7 @@ func (a *audience) take(b []byte, _ *datagram.Sender) {
 	}
 	index := extend(a.last, p.SequenceNumber)
 	a.last = max(a.last, index)
-	if former, again := a.seen[index]; again && former != string(plain) {
+	if previous, again := a.seen[index]; again && previous != string(plain) {
 		a.t.Errorf("number %d was used for two packets", p.SequenceNumber)
 	}
 	a.seen[index] = string(plain)
@@ -144,8 +144,7 @@ func (a *audience) take(b []byte, _ *datagram.Sender) {
 // frame is the number that a packet's frame has at the source.
 func frame(p rtp.Packet) uint32 { return binary.BigEndian.Uint32(p.Payload[3:]) }
 
-// say has the viewer send RTCP.
-func (a *audience) say(packets ...rtcp.Packet) {
+func (a *testViewer) sendRTCP(packets ...rtcp.Packet) {
 	a.t.Helper()
 	b, err := rtcp.Marshal(packets)
 	if err == nil {
@@ -157,8 +156,8 @@ func (a *audience) say(packets ...rtcp.Packet) {
 	a.Receive(b, nil)
 }
 
-// requireOrder wants no packet missing, time that never goes back, and one time for a frame.
-func (a *audience) requireOrder() {
+// requireOrder requires no gaps, monotonic timestamps and one timestamp per frame.
+func (a *testViewer) requireOrder() {
 	a.t.Helper()
 	for i := 1; i < len(a.got); i++ {
 		before, now := a.got[i-1], a.got[i]

@@ -28,16 +28,16 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m, srttest.LeftBehind()) }
 
-// soon is the 2.5 s that a caller is made to wait at most, on a busy machine.
+// soon is the default handshake timeout plus slack for a busy machine.
 const soon = 5 * time.Second
 
-// usual is for tests of origins that are silent: it is how long the peer waits for them.
-func usual() srt.Config {
+// defaultTimeouts is for tests with silent origins.
+func defaultTimeouts() srt.Config {
 	return srt.Config{HandshakeTimeout: 2500 * time.Millisecond, OriginTimeout: time.Second}
 }
 
-// stand is a server of SRT in front of origins.
-type stand struct {
+// fixture is an SRT server in front of origins.
+type fixture struct {
 	*proxytest.Fixture
 
 	addr     netip.AddrPort
@@ -45,12 +45,11 @@ type stand struct {
 	stop     func() // ends Serve and waits
 }
 
-// serve runs a server until the test ends. The port is that of loopback unless
-// listen says otherwise. Origins have all the time that a caller waits: a busy one
-// is not silent.
-func serve(tb testing.TB, listen string, router routing.Config, config srt.Config, origins ...*testOrigin) *stand {
+// serve runs a server until the test ends, by default on loopback. Unset timeouts are long, so that
+// a busy origin does not count as silent.
+func serve(tb testing.TB, listen string, router routing.Config, config srt.Config, origins ...*testOrigin) *fixture {
 	tb.Helper()
-	s := &stand{registry: prometheus.NewRegistry()}
+	s := &fixture{registry: prometheus.NewRegistry()}
 	list := make([]lb.Origin, 0, len(origins))
 	for _, o := range origins {
 		list = append(list, o.origin())
@@ -85,9 +84,8 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	return s
 }
 
-// count returns a counter or gauge of the server, the sum over its labels or of
-// those series that have the label value.
-func (s *stand) count(tb testing.TB, name, label string) float64 {
+// count sums a metric over the series with a label value, or over all if label is empty.
+func (s *fixture) count(tb testing.TB, name, label string) float64 {
 	tb.Helper()
 	families, err := s.registry.Gather()
 	if err != nil {
@@ -107,7 +105,7 @@ func (s *stand) count(tb testing.TB, name, label string) float64 {
 	return sum
 }
 
-func (s *stand) dropped(tb testing.TB, reason string) int {
+func (s *fixture) dropped(tb testing.TB, reason string) int {
 	tb.Helper()
 	return int(s.count(tb, "srsx_srt_packets_dropped_total", reason))
 }
@@ -146,7 +144,7 @@ type testCaller struct {
 	peer  uint32 // the id of the origin's socket, once connected
 }
 
-// quiet is how long a test waits for what must not come.
+// quiet is how long a test waits to see that nothing arrives.
 const quiet = 150 * time.Millisecond
 
 // call opens a client's socket towards a server.
@@ -208,8 +206,7 @@ func (c *testCaller) induce() uint32 {
 	return h.Cookie
 }
 
-// conclusion is a conclusion with a stream id, a request for latency, and an
-// extension that nobody knows.
+// conclusion builds a packet with a stream ID, a latency request and an unknown extension.
 func (c *testCaller) conclusion(cookie uint32, streamID string) []byte {
 	p := c.hello(wire.Conclusion, cookie).Append(nil)
 	p = append(p, 0, 1, 0, 3, 0, 1, 5, 1, 0, 0, 0, 0xbf, 0, 120, 0, 120)
@@ -238,7 +235,7 @@ func (c *testCaller) ask(streamID string) wire.Handshake {
 func (c *testCaller) connect(streamID string) *testCaller {
 	c.tb.Helper()
 	if h := c.ask(streamID); h.Kind != wire.Conclusion {
-		c.tb.Fatalf("answer = %+v; want consent", h)
+		c.tb.Fatalf("answer = %+v; want a conclusion", h)
 	}
 	return c
 }
@@ -291,16 +288,15 @@ type testOrigin struct {
 
 	tcp     net.Listener
 	packets chan arrival // all but handshakes
-	asked   chan arrival // conclusions, but for copies
+	asked   chan arrival // without duplicates
 
-	given map[asker]uint32 // ids of its sockets; run's
+	given map[callerKey]uint32 // socket IDs; used only by run
 
 	mu     sync.Mutex
 	script script // guarded by mu
 }
 
-// asker is whose conclusion it is.
-type asker struct {
+type callerKey struct {
 	from netip.AddrPort
 	id   uint32
 }
@@ -311,15 +307,15 @@ type arrival struct {
 	at   time.Time
 }
 
-// script is how an origin answers; the zero value consents.
+// script controls an origin. The zero value accepts every caller.
 type script struct {
-	silent    bool      // says nothing at all
-	hangs     bool      // answers the induction only
-	reject    wire.Kind // refuses, by this kind
-	garbage   []byte    // answers this
-	id        uint32    // gives its sockets this id; 0: new ones
-	greets    [][]byte  // follows its consent at once; for the client's socket
-	whenAsked func()    // runs before the answer to a conclusion
+	silent       bool      // says nothing at all
+	hangs        bool      // answers the induction only
+	reject       wire.Kind // refuses, by this kind
+	garbage      []byte    // answers this
+	id           uint32    // gives its sockets this id; 0: new ones
+	earlyMedia   [][]byte  // sent right after the conclusion
+	onConclusion func()    // runs before the answer to a conclusion
 }
 
 const firstOriginID = 0x40000000
@@ -338,7 +334,7 @@ func startOriginAt(tb testing.TB, ip string, s script) *testOrigin {
 	}
 	_ = conn.SetReadBuffer(4 << 20)
 	o := &testOrigin{
-		udp: udp{tb, conn}, script: s, given: make(map[asker]uint32),
+		udp: udp{tb, conn}, script: s, given: make(map[callerKey]uint32),
 		packets: make(chan arrival, 1<<16), asked: make(chan arrival, 1<<12),
 	}
 	// Liveness is probed over TCP.
@@ -372,8 +368,7 @@ func (o *testOrigin) origin() lb.Origin {
 
 func (o *testOrigin) id() lb.OriginID { return o.origin().ID }
 
-// behave replaces the script.
-func (o *testOrigin) behave(s script) {
+func (o *testOrigin) setScript(s script) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.script = s
@@ -386,7 +381,7 @@ func (o *testOrigin) send(p []byte, to netip.AddrPort) {
 	}
 }
 
-// packet returns the next packet that is no handshake.
+// packet returns the next packet other than a handshake.
 func (o *testOrigin) packet() arrival {
 	o.tb.Helper()
 	return receive(o.tb, o.packets, "a packet at the origin")
@@ -404,7 +399,7 @@ func receive(tb testing.TB, from chan arrival, what string) arrival {
 	case a := <-from:
 		return a
 	case <-time.After(proxytest.Timeout):
-		tb.Fatalf("%s has not come", what)
+		tb.Fatalf("timed out waiting for %s", what)
 		return arrival{}
 	}
 }
@@ -423,7 +418,7 @@ func (o *testOrigin) run() {
 		}
 		select {
 		case o.packets <- arrival{slices.Clone(b[:n]), from, time.Now()}:
-		default: // nobody counts
+		default: // the test is not reading
 		}
 	}
 }
@@ -446,8 +441,8 @@ func (o *testOrigin) answer(h wire.Handshake, a arrival) {
 	case h.Kind == wire.Induction:
 		o.send(h.InductionResponse(originCookie).Append(nil), a.from)
 	case h.Kind == wire.Conclusion:
-		client := asker{a.from, h.SocketID}
-		if o.given[client] == 0 { // else it is said again, as the answer took its time
+		client := callerKey{a.from, h.SocketID}
+		if o.given[client] == 0 { // otherwise a retransmission
 			o.given[client] = cmp.Or(s.id, firstOriginID+1+uint32(len(o.given)))
 			o.asked <- a
 		}
@@ -456,8 +451,8 @@ func (o *testOrigin) answer(h wire.Handshake, a arrival) {
 }
 
 func (o *testOrigin) conclude(s script, h wire.Handshake, a arrival) {
-	if s.whenAsked != nil {
-		s.whenAsked()
+	if s.onConclusion != nil {
+		s.onConclusion()
 	}
 	h.Destination = h.SocketID
 	switch {
@@ -467,11 +462,11 @@ func (o *testOrigin) conclude(s script, h wire.Handshake, a arrival) {
 		o.send(h.Append(nil), a.from)
 	default:
 		caller := h.SocketID
-		h.Timestamp, h.SocketID = 900, o.given[asker{a.from, caller}]
+		h.Timestamp, h.SocketID = 900, o.given[callerKey{a.from, caller}]
 		o.send(append(h.Append(nil), a.p[wire.HandshakeSize:]...), a.from)
-		for _, greeting := range s.greets {
-			binary.BigEndian.PutUint32(greeting[12:], caller)
-			o.send(greeting, a.from)
+		for _, media := range s.earlyMedia {
+			binary.BigEndian.PutUint32(media[12:], caller)
+			o.send(media, a.from)
 		}
 	}
 }

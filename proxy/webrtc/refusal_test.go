@@ -33,11 +33,11 @@ func TestBadRequestsGetOneClearError(t *testing.T) {
 		"DELETE without a hint": {http.MethodDelete, "/live/cam/whip", "", http.StatusMethodNotAllowed},
 	} {
 		got := s.call(t, c.method, c.target, c.body)
-		var said struct {
+		var decoded struct {
 			Code  int
 			Error string
 		}
-		if err := json.Unmarshal([]byte(got.body), &said); err != nil || got.status != c.want || said.Code != c.want || said.Error == "" {
+		if err := json.Unmarshal([]byte(got.body), &decoded); err != nil || got.status != c.want || decoded.Code != c.want || decoded.Error == "" {
 			t.Errorf("%s = %d %s; want %d and a reason", what, got.status, got.body, c.want)
 		}
 	}
@@ -46,15 +46,15 @@ func TestBadRequestsGetOneClearError(t *testing.T) {
 	}
 }
 
-// Ten megabytes are refused when they are announced, or when that much has come.
+// An oversized body is refused by its Content-Length, or once the limit has been read.
 func TestLongBodiesAreRefused(t *testing.T) {
 	o := startOrigin(t, "o")
 	s := serve(t, func(c *webrtc.Config) { c.BodyTimeout = time.Second }, o)
 	for _, target := range []string{whip, "/rtc/v1/play/"} {
 		for how, sent := range map[string]string{
-			"announced":   "Content-Length: 10485760\r\n\r\nv=0\r\n",
-			"in chunks":   "Transfer-Encoding: chunked\r\n\r\n41000\r\n" + strings.Repeat("v=0\r\n ", 0x41000/6+1),
-			"in no hurry": "Content-Length: 9\r\n\r\nv=0",
+			"announced": "Content-Length: 10485760\r\n\r\nv=0\r\n",
+			"in chunks": "Transfer-Encoding: chunked\r\n\r\n41000\r\n" + strings.Repeat("v=0\r\n ", 0x41000/6+1),
+			"stalled":   "Content-Length: 9\r\n\r\nv=0",
 		} {
 			conn, err := net.Dial("tcp", strings.TrimPrefix(s.url, "http://"))
 			if err != nil {
@@ -68,7 +68,7 @@ func TestLongBodiesAreRefused(t *testing.T) {
 				t.Fatalf("%s %s: %v", target, how, err)
 			}
 			want := http.StatusRequestEntityTooLarge
-			if how == "in no hurry" {
+			if how == "stalled" {
 				want = http.StatusBadRequest
 			}
 			if response.StatusCode != want {
@@ -91,18 +91,18 @@ func TestBadOriginsGetOneClearError(t *testing.T) {
 		retry  bool
 	}{
 		"refuses": {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusForbidden) }, http.StatusForbidden, false},
-		"sends elsewhere": {func(w http.ResponseWriter, r *http.Request) {
+		"redirects": {func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "http://10.9.8.7/", http.StatusFound)
 		}, http.StatusBadGateway, false},
 		"answers no SDP":    {func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello") }, http.StatusBadGateway, false},
 		"answers endlessly": {func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, strings.Repeat(answer, 2000)) }, http.StatusBadGateway, false},
 		"hangs":             {func(http.ResponseWriter, *http.Request) { <-hangs }, http.StatusGatewayTimeout, true},
-		"tells where it is": {func(w http.ResponseWriter, r *http.Request) {
+		"reveals its address": {func(w http.ResponseWriter, r *http.Request) {
 			http.Error(w, fmt.Sprint("at ", r.Context().Value(http.LocalAddrContextKey)), http.StatusNotFound)
 		}, http.StatusNotFound, false},
 	} {
 		o := startOrigin(t, "o")
-		o.behave(c.script)
+		o.setScript(c.script)
 		s := serve(t, func(c *webrtc.Config) {
 			if c.AnswerTimeout = proxytest.Timeout; what == "hangs" {
 				c.AnswerTimeout = 300 * time.Millisecond
@@ -119,9 +119,9 @@ func TestBadOriginsGetOneClearError(t *testing.T) {
 			close(hangs)
 		}
 	}
-	nobody := serve(t, nil)
-	if got := nobody.call(t, http.MethodPost, whip, offer); got.status != http.StatusServiceUnavailable || got.header.Get("Retry-After") == "" {
-		t.Errorf("without an origin: %d %v; want 503 and when to try again", got.status, got.header)
+	empty := serve(t, nil)
+	if got := empty.call(t, http.MethodPost, whip, offer); got.status != http.StatusServiceUnavailable || got.header.Get("Retry-After") == "" {
+		t.Errorf("without an origin: %d %v; want 503 with Retry-After", got.status, got.header)
 	}
 }
 
@@ -130,6 +130,6 @@ func TestRelayLoopIsRefused(t *testing.T) {
 	s := serve(t, nil, o)
 	got := s.call(t, http.MethodPost, whip, offer, proxy.HopHeader, "this-peer")
 	if got.status < 400 || o.requests() != 0 {
-		t.Errorf("a request that was here before = %d, and %d reached the origin", got.status, o.requests())
+		t.Errorf("a looping request = %d, and %d reached the origin", got.status, o.requests())
 	}
 }

@@ -13,18 +13,17 @@ import (
 	"srsx/proxy/webrtc/ufrag"
 )
 
-// A flow that was signalled elsewhere, or before this peer was restarted, gets a
-// session: by what the peers know, or by the stream's hash among the placed.
+// The stream is learned from the peers, or by finding its hash among the placements.
 func TestFlowOfAnotherPeerGetsASession(t *testing.T) {
-	for name, known := range map[string]bool{"a peer knows it": true, "nobody knows it": false} {
+	for name, known := range map[string]bool{"a peer knows it": true, "no peer knows it": false} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, "127.0.0.1:0", Config{})
+			b := newFixture(t, "127.0.0.1:0", Config{})
 			ticket := b.ticket(true)
 			if known {
-				told := ticket
-				told.Kind = "whip"
-				answer, _ := json.Marshal(told)
-				b.answers(func([]byte) []byte { return answer })
+				remote := ticket
+				remote.Kind = "whip"
+				answer, _ := json.Marshal(remote)
+				b.setPeers(func([]byte) []byte { return answer })
 			}
 			b.lb.place(lb.Stream{VHost: "v", App: "live", Name: "other"})
 			b.join(t, b.client(t), ticket)
@@ -33,8 +32,8 @@ func TestFlowOfAnotherPeerGetsASession(t *testing.T) {
 			if r := s.request; r.Stream != stream || !r.Publish || r.Kind != "whip" || r.Protocol != lb.RTC || !r.Client.IsValid() {
 				t.Errorf("the session is for %+v; want the stream's publisher", r)
 			}
-			b.pass(31 * time.Second)
-			b.look()
+			b.advance(31 * time.Second)
+			b.sweepNow()
 			requireEnd(t, s, errIdle)
 		})
 	}
@@ -42,19 +41,18 @@ func TestFlowOfAnotherPeerGetsASession(t *testing.T) {
 
 // A refusal of the router ends the flow.
 func TestFlowOfAnotherPeerCountsAgainstLimits(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	b.lb.refuse(fmt.Errorf("open: %w", &proxy.LimitError{Limit: "sessions per address"}))
 	b.client(t).send(check(t, b.ticket(true)))
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-// A stream that is not placed is not placed for the sake of a flow: it might go
-// to another origin.
+// Placing the stream could send it to another origin.
 func TestFlowPlacesNothing(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(true)
 	answer, _ := json.Marshal(ticket)
-	b.answers(func([]byte) []byte { return answer })
+	b.setPeers(func([]byte) []byte { return answer })
 	b.lb.mu.Lock()
 	clear(b.lb.placed)
 	b.lb.mu.Unlock()
@@ -72,26 +70,26 @@ func TestFlowPlacesNothing(t *testing.T) {
 }
 
 func TestUnknownUfragIsAskedOnce(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
-	ticket := b.own(true)
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket := b.unroutedTicket(true)
 	answer, _ := json.Marshal(ticket)
-	b.answers(func(q []byte) []byte {
+	b.setPeers(func(q []byte) []byte {
 		if strings.Contains(string(q), ticket.Ufrag) {
 			return answer
 		}
 		return nil
 	})
 	c := b.client(t)
-	stranger := ticket
-	stranger.Ufrag = "unknown1"
+	unknown := ticket
+	unknown.Ufrag = "unknown1"
 	for range 50 {
-		c.send(check(t, stranger))
+		c.send(check(t, unknown))
 	}
 	eventually(t, "50 checks are dropped", func() bool { return b.dropped(dropUnknown) == 50 })
-	if first := <-b.asked; !strings.Contains(first, stranger.Ufrag) {
-		t.Errorf("the peers were asked %s; want %s", first, stranger.Ufrag)
+	if first := <-b.asked; !strings.Contains(first, unknown.Ufrag) {
+		t.Errorf("the peers were asked %s; want %s", first, unknown.Ufrag)
 	}
-	// ICE repeats its checks, and one of them finds the session known.
+	// ICE retransmits, and a later check finds the ticket.
 	eventually(t, "the session of another peer has its flow here", func() bool {
 		c.send(check(t, ticket))
 		return b.Flows() == 1
@@ -100,15 +98,13 @@ func TestUnknownUfragIsAskedOnce(t *testing.T) {
 		t.Errorf("asked %s; want the ufrag", q)
 	}
 	for len(b.asked) > 0 {
-		if again := <-b.asked; strings.Contains(again, stranger.Ufrag) {
+		if again := <-b.asked; strings.Contains(again, unknown.Ufrag) {
 			t.Errorf("the peers were asked twice about one ufrag: %s", again)
 		}
 	}
 }
 
-// One address cannot have us ask all the time, and all together not more than a
-// bucket allows.
-func TestStrangersQuestionsAreLimited(t *testing.T) {
+func TestLookupsAreRateLimited(t *testing.T) {
 	a := newLookupLimiter()
 	now := time.Now()
 	asked := func(addrs, each int) (n int) {
@@ -122,14 +118,14 @@ func TestStrangersQuestionsAreLimited(t *testing.T) {
 		return n
 	}
 	if n := asked(1, 1000); n != lookupsPerAddr {
-		t.Errorf("one address: %d questions in a second; want %d", n, lookupsPerAddr)
+		t.Errorf("one address: %d lookups in a second; want %d", n, lookupsPerAddr)
 	}
 	if n := asked(1000, 3); n != lookupBurst-lookupsPerAddr {
-		t.Errorf("a thousand addresses: %d questions; want the rest of the burst, %d", n, lookupBurst-lookupsPerAddr)
+		t.Errorf("a thousand addresses: %d lookups; want the rest of the burst, %d", n, lookupBurst-lookupsPerAddr)
 	}
 	now = now.Add(time.Second)
 	if n := asked(1000, 3); n != lookupRate {
-		t.Errorf("a second later: %d questions; want %d", n, lookupRate)
+		t.Errorf("a second later: %d lookups; want %d", n, lookupRate)
 	}
 	for range 1000 {
 		now = now.Add(time.Second)
@@ -140,13 +136,13 @@ func TestStrangersQuestionsAreLimited(t *testing.T) {
 	}
 }
 
-func TestPeerAnswersForWhatItKnows(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+func TestPeerReturnsKnownTickets(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	find := func(name string) (t Ticket, ok bool) {
 		answer := b.Answer([]byte(`{"find":"` + name + `"}`))
 		return t, json.Unmarshal(answer, &t) == nil
 	}
-	waits, runs := b.own(true), b.ticket(false)
+	waits, runs := b.unroutedTicket(true), b.ticket(false)
 	s := b.expect(t, waits)
 	b.join(t, b.client(t), runs)
 	for _, want := range []Ticket{waits, runs} {
@@ -166,12 +162,11 @@ func TestPeerAnswersForWhatItKnows(t *testing.T) {
 	b.sweep(time.Now().Add(handoverGrace + time.Second))
 	requireEnd(t, s, errNoMedia)
 	b.Answer([]byte(`{"ended":"` + runs.ID + `"}`))
-	requireNothingKept(t, b)
+	requireNoState(t, b)
 }
 
-// All flows that do not know their stream are named by one look at the placed.
-func TestNamingLooksOnceForAll(t *testing.T) {
-	b := newBench(t, "127.0.0.1:0", Config{})
+func TestConcurrentStreamSearches(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	for n := range 100 {
 		b.lb.place(lb.Stream{VHost: "v", App: "live", Name: strconv.Itoa(n)})
 	}
@@ -193,7 +188,7 @@ func TestNamingLooksOnceForAll(t *testing.T) {
 		}
 	}
 	if s, ok := b.streams.find(t.Context(), streamKey{"o", ufrag.StreamHash{1}}); ok {
-		t.Errorf("found %v for a hash of nothing", s)
+		t.Errorf("found %v for an unknown hash", s)
 	}
 	if s, ok := b.streams.find(t.Context(), streamKey{"p", ufrag.HashStream(stream)}); ok {
 		t.Errorf("found %v on another origin", s)
