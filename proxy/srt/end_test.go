@@ -122,6 +122,7 @@ func TestClosedPortEndsServe(t *testing.T) {
 }
 
 func TestIdleFlowsTimeOut(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{IdleTimeout: 2 * time.Second}, o) // longer than a scheduling pause on a busy machine
 	silentClient := call(t, s.addr, 1).connect("live/a")
@@ -198,6 +199,7 @@ func closedOrigin(t *testing.T) *testOrigin {
 
 // The origin still passes the TCP probe, so its stream stays and new callers are rejected.
 func TestPlacedStreamStaysWithItsSilentOrigin(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, defaultTimeouts(), o)
 	c := call(t, s.addr, 1).connect("live/cam")

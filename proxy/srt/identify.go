@@ -3,6 +3,7 @@ package srt
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"srsx/lb"
@@ -20,7 +21,7 @@ func identifyCaller(vhosts identify.VHosts, text string) (r proxy.Request, hops 
 	hops, query := cutHopMark(id.Query)
 	target, err := vhosts.IdentifyNames(id.Host, "", id.Path, query)
 	if err != nil {
-		return r, "", fmt.Errorf("stream id: %w", err)
+		return r, "", fmt.Errorf("%w: %w", wire.ErrStreamID, err)
 	}
 	srs := readAsSRS(text)
 	if srs.Publish && !id.Publish || strings.ContainsRune(text, 0) { // libsrt stops at a zero byte
@@ -56,4 +57,22 @@ func playsOnly(text string, stream lb.Stream) bool {
 	}
 	r, _, err := identifyCaller(vhosts, text)
 	return err == nil && !r.Publish && r.Stream == stream && len(r.Aliases) == 0 && cmp.Or(readAsSRS(text).Host, lb.DefaultVHost) == stream.VHost
+}
+
+// hopKey carries the hop mark in a stream ID. Peers are joined by "+", since a comma ends a value.
+const hopKey = "srsxhop"
+
+// cutHopMark separates the hop mark from the viewer's own parameters.
+func cutHopMark(query string) (mark, rest string) {
+	parts := strings.Split(query, "&")
+	at := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, hopKey+"=") })
+	if at < 0 {
+		return "", query
+	}
+	mark = strings.ReplaceAll(strings.TrimPrefix(parts[at], hopKey+"="), "+", ",")
+	return mark, strings.Join(slices.Delete(parts, at, at+1), "&")
+}
+
+func hopParameter(mark, self string) string {
+	return hopKey + "=" + strings.ReplaceAll(proxy.AppendHop(mark, self), ",", "+")
 }

@@ -1,6 +1,7 @@
 package srt
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/identify"
 	"srsx/proxy/srt/wire"
@@ -158,4 +161,26 @@ func FuzzPort(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestRejectionCodes(t *testing.T) {
+	_, _, badName := identifyCaller(identify.VHosts{}, "live/../cam")
+	for err, want := range map[error]wire.Reason{
+		badName:              wire.BadRequest,
+		errOldVersion:        wire.OldVersion,
+		errBadReply:          wire.BadGateway,
+		rejectedError{77}:    77,
+		wire.ErrHandshake:    wire.Rogue,
+		wire.ErrMode:         wire.BadMode,
+		proxy.ErrForbidden:   wire.Forbidden,
+		proxy.ErrLoop:        wire.Loop,
+		proxy.ErrUnreachable: wire.BadGateway,
+		&proxy.LimitError{}:  wire.Overload,
+		lb.ErrNotFound:       wire.NotFound,
+		lb.ErrNoOrigin:       wire.Down,
+	} {
+		if got := reasonOf(fmt.Errorf("wrapped: %w", err)); got != want {
+			t.Errorf("reasonOf(%v) = %s; want %s", err, got, want)
+		}
+	}
 }

@@ -2,6 +2,7 @@ package srt
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"srsx/proxy/srt/wire"
 )
@@ -28,27 +29,23 @@ type Metrics struct {
 	halfOpen prometheus.Gauge
 }
 
-// NewMetrics makes the metrics and registers them; nil registers nowhere. It
-// panics when they are registered already, as that is a mistake of wiring.
+// NewMetrics registers the metrics, unless registerer is nil. It panics on duplicates.
 func NewMetrics(registerer prometheus.Registerer) *Metrics {
-	if registerer == nil {
-		registerer = prometheus.NewRegistry()
-	}
-	drops := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "srsx_srt_packets_dropped_total", Help: "SRT packets that went no further, by reason.",
+	factory := promauto.With(registerer)
+	drops := factory.NewCounterVec(prometheus.CounterOpts{
+		Name: "srsx_srt_packets_dropped_total", Help: "Dropped SRT packets, by reason.",
 	}, []string{"reason"})
 	m := &Metrics{
-		rejects: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "srsx_srt_rejections_total", Help: "SRT handshakes rejected, by libsrt's word for the reason.",
+		rejects: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "srsx_srt_rejections_total", Help: "SRT handshakes rejected, by libsrt's name for the reason.",
 		}, []string{"reason"}),
-		halfOpen: prometheus.NewGauge(prometheus.GaugeOpts{
+		halfOpen: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "srsx_srt_half_open", Help: "SRT handshakes that wait for an origin.",
 		}),
 	}
 	for reason := range numDropReasons {
 		m.dropped[reason] = drops.WithLabelValues(reason.String())
 	}
-	registerer.MustRegister(drops, m.rejects, m.halfOpen)
 	return m
 }
 

@@ -8,37 +8,31 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// reasonOf puts the refusal of a caller into libsrt's codes.
+var errOldVersion = proxy.Refusal{
+	Status: http.StatusHTTPVersionNotSupported, Reason: "caller speaks only version 4 of the handshake, which has no stream id",
+}
+
+// reasonOf returns the rejection code for an error. An origin's own code passes through.
 func reasonOf(err error) wire.Reason {
-	if rejected := (rejectedError{}); errors.As(err, &rejected) {
+	if rejected, ok := errors.AsType[rejectedError](err); ok {
 		return rejected.reason
 	}
-	for _, known := range []struct {
-		err    error
-		reason wire.Reason
-	}{
-		{errOldVersion, wire.OldVersion},
-		{wire.ErrHandshake, wire.Rogue},
-		{wire.ErrMode, wire.BadMode},
-		{wire.ErrStreamID, wire.BadRequest},
-		{proxy.ErrStreamName, wire.BadRequest},
-	} {
-		if errors.Is(err, known.err) {
-			return known.reason
-		}
-	}
-	switch proxy.RefusalOf(err).Status {
+	switch status := proxy.RefusalOf(err).Status; status {
+	case http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed,
+		http.StatusServiceUnavailable, http.StatusLoopDetected:
+		return wire.HTTPBase + wire.Reason(status)
 	case http.StatusTooManyRequests:
 		return wire.Overload
-	case http.StatusForbidden:
-		return wire.Forbidden
-	case http.StatusNotFound:
-		return wire.NotFound
-	case http.StatusLoopDetected:
-		return wire.Loop
-	case http.StatusServiceUnavailable:
-		return wire.Down
+	case wire.ErrHandshake.Status:
+		return wire.Rogue
+	case errOldVersion.Status:
+		return wire.OldVersion
 	default:
 		return wire.BadGateway
 	}
 }
+
+// rejectedError is a rejection by the origin.
+type rejectedError struct{ reason wire.Reason }
+
+func (r rejectedError) Error() string { return "origin rejected the handshake: " + r.reason.String() }

@@ -75,6 +75,7 @@ func TestRendezvousIsRefused(t *testing.T) {
 }
 
 func TestNoOriginIsReportedBeforeCallerTimesOut(t *testing.T) {
+	t.Parallel()
 	s := serve(t, "", routing.Config{PlaceTimeout: time.Minute}, defaultTimeouts())
 	c := call(t, s.addr, 7)
 	cookie, started := c.induce(), time.Now()
@@ -128,6 +129,7 @@ func TestOriginsReasonReachesTheCaller(t *testing.T) {
 }
 
 func TestInvalidCookieIsNotAnswered(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)
@@ -154,6 +156,7 @@ func TestInvalidCookieIsNotAnswered(t *testing.T) {
 }
 
 func TestHalfOpenLimits(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{hangs: true})
 	s := serve(t, "", routing.Config{}, srt.Config{HalfOpen: 5, HalfOpenPerClient: 3, HandshakeTimeout: soon}, o)
 	second := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), s.addr.Port())
@@ -235,6 +238,7 @@ func TestNoReplyIsLongerThanItsRequest(t *testing.T) {
 }
 
 func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
@@ -261,6 +265,7 @@ func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 }
 
 func TestRetransmittedConclusionOpensNoFlow(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7)

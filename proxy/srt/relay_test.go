@@ -80,6 +80,7 @@ func TestHandshakeChangesOnlyCookieAddressAndTime(t *testing.T) {
 
 // Time spent waiting for an origin must not become latency; see wire.Delay.
 func TestDelayedConclusionAdvancesTimestamp(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{})
 	c := call(t, s.addr, 7)

@@ -4,6 +4,7 @@
 package srt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -52,19 +53,11 @@ func (c Config) withDefaults() Config {
 	if c.Metrics == nil {
 		c.Metrics = NewMetrics(nil)
 	}
-	for timeout, standard := range map[*time.Duration]time.Duration{
-		&c.HandshakeTimeout: 2500 * time.Millisecond, &c.OriginTimeout: time.Second, &c.IdleTimeout: 30 * time.Second,
-	} {
-		if *timeout <= 0 {
-			*timeout = standard
-		}
-	}
-	if c.HalfOpen <= 0 {
-		c.HalfOpen = 10_000
-	}
-	if c.HalfOpenPerClient <= 0 {
-		c.HalfOpenPerClient = 3000
-	}
+	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 2500*time.Millisecond)
+	c.OriginTimeout = cmp.Or(c.OriginTimeout, time.Second)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, 30*time.Second)
+	c.HalfOpen = cmp.Or(c.HalfOpen, 10_000)
+	c.HalfOpenPerClient = cmp.Or(c.HalfOpenPerClient, 3000)
 	return c
 }
 

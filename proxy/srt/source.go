@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	gosrt "github.com/datarhei/gosrt"
 
@@ -20,9 +19,6 @@ import (
 // Source pulls streams from upstream for an edge.
 type Source struct {
 	NodeID string // of this peer, in the hop mark
-	// Latency is how long upstream may take to repair a loss; default 120 ms, or what
-	// upstream asks for if that is more.
-	Latency time.Duration
 }
 
 var _ edge.Source = Source{}
@@ -56,9 +52,6 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Ask) (gosrt
 	}
 	config := gosrt.DefaultConfig()
 	config.StreamId = s.streamIDOf(ask)
-	if s.Latency > 0 {
-		config.ReceiverLatency = s.Latency
-	}
 	conn, err := gosrt.Dial("srt", addrs[0].String(), config)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, dialError(err))

@@ -2,6 +2,7 @@ package srt
 
 import (
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,7 +20,7 @@ type table struct {
 	mu       sync.RWMutex
 	byCaller map[caller]*flow
 	// byID is keyed by the origin's socket ID. Different origins may choose the same one.
-	byID       map[uint32]*flow
+	byID       map[uint32][]*flow
 	halfOpen   int
 	halfOpenBy map[netip.Prefix]int // half-open flows per client
 	outcomes   outcomeCache
@@ -28,18 +29,21 @@ type table struct {
 func newTable(limit, limitPerClient int, gauge prometheus.Gauge) *table {
 	return &table{
 		limit: limit, limitPerClient: limitPerClient, gauge: gauge,
-		byCaller: make(map[caller]*flow), byID: make(map[uint32]*flow), halfOpenBy: make(map[netip.Prefix]int),
+		byCaller: make(map[caller]*flow), byID: make(map[uint32][]*flow), halfOpenBy: make(map[netip.Prefix]int),
 	}
 }
 
 // find returns a packet's flow. known is true if the ID is in use, even by another address.
-func (t *table) find(id uint32, from netip.AddrPort) (f *flow, known bool) {
+func (t *table) find(id uint32, from netip.AddrPort) (_ *flow, known bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	first := t.byID[id]
-	for f = first; f != nil && f.caller.addr != from; f = f.sameID {
+	flows := t.byID[id]
+	for _, f := range flows {
+		if f.caller.addr == from {
+			return f, true
+		}
 	}
-	return f, first != nil
+	return nil, len(flows) > 0
 }
 
 // lookup returns a caller's flow, or its recent outcome.
@@ -83,13 +87,10 @@ func (t *table) endHandshake(f *flow) {
 func (t *table) join(f *flow) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for other := t.byID[f.originID]; other != nil; other = other.sameID {
-		if other.caller.addr == f.caller.addr {
-			return false
-		}
+	if slices.ContainsFunc(t.byID[f.originID], func(other *flow) bool { return other.caller.addr == f.caller.addr }) {
+		return false
 	}
-	f.sameID = t.byID[f.originID]
-	t.byID[f.originID] = f
+	t.byID[f.originID] = append(t.byID[f.originID], f)
 	return true
 }
 
@@ -99,28 +100,15 @@ func (t *table) remove(f *flow, result outcome, at time.Time) {
 	defer t.mu.Unlock()
 	delete(t.byCaller, f.caller)
 	t.outcomes.put(f.caller, result, at)
-	for link := t.byID[f.originID]; link != nil; link = link.sameID {
-		if link == f {
-			t.unchain(f)
-			return
-		}
-	}
+	removeValue(t.byID, f.originID, f)
 }
 
-// unchain takes a flow out of byID. The lock is held.
-func (t *table) unchain(f *flow) {
-	if first := t.byID[f.originID]; first != f {
-		for first.sameID != f {
-			first = first.sameID
-		}
-		first.sameID = f.sameID
-		return
+// removeValue removes v from m[key], and the key with its last value.
+func removeValue[K, V comparable](m map[K][]V, key K, v V) {
+	m[key] = slices.DeleteFunc(m[key], func(other V) bool { return other == v })
+	if len(m[key]) == 0 {
+		delete(m, key)
 	}
-	if f.sameID == nil {
-		delete(t.byID, f.originID)
-		return
-	}
-	t.byID[f.originID] = f.sameID
 }
 
 // flows returns the established flows.

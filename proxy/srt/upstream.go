@@ -1,6 +1,7 @@
 package srt
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -90,16 +91,10 @@ func (s *upstreams) release(u *upstream, f *flow) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.flows, f.caller.id)
-	if len(u.flows) > 0 {
-		return
+	if len(u.flows) == 0 {
+		_ = u.socket.Close()
+		removeValue(s.byAddr, u.addr, u)
 	}
-	_ = u.socket.Close()
-	left := slices.DeleteFunc(s.byAddr[u.addr], func(other *upstream) bool { return other == u })
-	if len(left) == 0 {
-		delete(s.byAddr, u.addr)
-		return
-	}
-	s.byAddr[u.addr] = left
 }
 
 func (u *upstream) packet(p []byte, _ datagram.Way, out *datagram.Sender) {
@@ -123,10 +118,7 @@ func (u *upstream) send(p []byte) { _ = u.socket.Send(p, datagram.Way{}) }
 // refused fails all flows when the origin's port is closed.
 func (u *upstream) refused(err error) {
 	u.mu.RLock()
-	flows := make([]*flow, 0, len(u.flows))
-	for _, f := range u.flows {
-		flows = append(flows, f)
-	}
+	flows := slices.Collect(maps.Values(u.flows))
 	u.mu.RUnlock()
 	for _, f := range flows {
 		f.originClosed(u, err)

@@ -2,10 +2,13 @@ package wire
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
+
+	"srsx/proxy"
 )
 
 // Kind is the "handshake type" field (draft section 3.2.1). It also encodes rejections.
@@ -53,7 +56,7 @@ const extensionStreamID = 5
 const maxStreamID = 512
 
 // ErrHandshake reports a malformed handshake.
-var ErrHandshake = errors.New("malformed handshake")
+var ErrHandshake = proxy.Refusal{Status: http.StatusUnprocessableEntity, Reason: "malformed handshake"}
 
 // Handshake is the fixed part of a handshake.
 type Handshake struct {
@@ -188,8 +191,5 @@ func StreamIDOf(p []byte) (string, error) {
 func streamID(content []byte) string {
 	text := slices.Clone(content)
 	reverseWords(text)
-	for len(text) > 0 && text[len(text)-1] == 0 {
-		text = text[:len(text)-1]
-	}
-	return string(text)
+	return strings.TrimRight(string(text), "\x00")
 }

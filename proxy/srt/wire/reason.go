@@ -1,6 +1,9 @@
 package wire
 
-import "strconv"
+import (
+	"cmp"
+	"strconv"
+)
 
 // Reason is a rejection code. Codes below 1000 are libsrt's SRT_REJ_*. The others are the
 // SRT_REJX_* codes of its access control guidelines, which follow HTTP statuses.
@@ -11,7 +14,7 @@ const (
 	Rogue         Reason = 4    // incorrect data in the handshake
 	Backlog       Reason = 5    // too many handshakes in progress
 	OldVersion    Reason = 8    // of the handshake
-	Timeout       Reason = 16   // no answer from the one behind
+	HTTPBase      Reason = 1000 // plus an HTTP status
 	BadRequest    Reason = 1400 // syntax of the stream id
 	Overload      Reason = 1402
 	Forbidden     Reason = 1403
@@ -37,8 +40,5 @@ func (r Reason) Name() string {
 		1424: "failed_depend", 1500: "ise", 1501: "unimplemented", 1502: "gw", 1503: "down", 1505: "version",
 		1507: "noroom", Loop: "loop",
 	}
-	if name, ok := names[r]; ok {
-		return name
-	}
-	return "other"
+	return cmp.Or(names[r], "other")
 }

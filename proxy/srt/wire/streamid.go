@@ -1,15 +1,17 @@
 package wire
 
 import (
-	"errors"
 	"fmt"
+	"net/http"
 	"strings"
+
+	"srsx/proxy"
 )
 
 // The errors of [ParseStreamID].
 var (
-	ErrStreamID = errors.New("malformed stream id")
-	ErrMode     = errors.New("stream id asks for a mode other than publish and request")
+	ErrStreamID = proxy.Refusal{Status: http.StatusBadRequest, Reason: "malformed stream id"}
+	ErrMode     = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "stream id asks for a mode other than publish and request"}
 )
 
 // StreamID is a parsed stream ID.

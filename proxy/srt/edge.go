@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -38,27 +39,27 @@ func (s *Server) listenLocal() (*localOrigin, error) {
 	return &localOrigin{server: s, listener: listener, addr: identify.AddrPortOf(listener.Addr())}, nil
 }
 
-func (i *localOrigin) serve(ctx context.Context) {
+func (o *localOrigin) serve(ctx context.Context) {
 	var viewers sync.WaitGroup
 	defer viewers.Wait()
-	defer context.AfterFunc(ctx, i.listener.Close)()
+	defer context.AfterFunc(ctx, o.listener.Close)()
 	for {
-		request, err := i.listener.Accept2()
+		request, err := o.listener.Accept2()
 		if err != nil {
 			return
 		}
-		f := i.server.origins.find(i.addr, identify.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
+		f := o.server.origins.find(o.addr, identify.AddrPortOf(request.RemoteAddr()), request.PeerSocketId())
 		if f == nil {
 			request.Reject(gosrt.REJ_PEER) // another process on this host
 			continue
 		}
-		viewers.Go(func() { i.serveViewer(f, request) }) //nolint:contextcheck // it lasts as long as its session
+		viewers.Go(func() { o.serveViewer(f, request) }) //nolint:contextcheck // it lasts as long as its session
 	}
 }
 
-func (i *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
+func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 	ctx := f.session.Context()
-	watcher, err := i.server.config.Edge.Watch(ctx, edge.Ask{Stream: f.request.Stream, Client: f.request.Client, Query: f.request.Query, Hops: f.hops})
+	watcher, err := o.server.config.Edge.Watch(ctx, edge.Ask{Stream: f.request.Stream, Client: f.request.Client, Query: f.request.Query, Hops: f.hops})
 	if err != nil {
 		request.Reject(gosrt.RejectionReason(reasonOf(err).Kind()))
 		return
@@ -76,7 +77,7 @@ func (i *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 		}
 	}
 	if !errors.Is(err, context.Canceled) {
-		i.server.config.Log.DebugContext(ctx, "SRT viewer ended", "client", f.request.Client, "err", err)
+		o.server.config.Log.DebugContext(ctx, "SRT viewer ended", "client", f.request.Client, "err", err)
 	}
 }
 
@@ -84,7 +85,7 @@ func (i *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 func write(ctx context.Context, conn gosrt.Conn, batch []edge.Message) error {
 	sent := 0
 	for _, m := range batch {
-		for b := m.Data; len(b) > 0; b = b[min(payloadSize, len(b)):] {
+		for payload := range slices.Chunk(m.Data, payloadSize) {
 			if sent++; sent%burst == 0 {
 				select {
 				case <-ctx.Done():
@@ -92,7 +93,7 @@ func write(ctx context.Context, conn gosrt.Conn, batch []edge.Message) error {
 				case <-time.After(burstPause):
 				}
 			}
-			if _, err := conn.Write(b[:min(payloadSize, len(b))]); err != nil {
+			if _, err := conn.Write(payload); err != nil {
 				return err
 			}
 		}

@@ -53,7 +53,6 @@ type flow struct {
 	up       atomic.Bool // once true, upstream and originID never change
 	upstream *upstream
 	originID uint32
-	sameID   *flow // guarded by the table
 
 	closed                 atomic.Bool
 	clientIdle, originIdle atomic.Int32 // ticks of expire since the last packet

@@ -24,16 +24,10 @@ const (
 )
 
 var (
-	errOldVersion = errors.New("caller speaks only version 4 of the handshake, which has no stream id")
-	errSilent     = errors.New("origin does not answer the handshake")
-	errBadReply   = errors.New("origin's answer is not a version 5 handshake")
-	errCollision  = errors.New("origin chose a socket id already in use for the client's address")
+	errSilent    = errors.New("origin does not answer the handshake")
+	errBadReply  = errors.New("origin's answer is not a version 5 handshake")
+	errCollision = errors.New("origin chose a socket id already in use for the client's address")
 )
-
-// rejectedError is a rejection by the origin.
-type rejectedError struct{ reason wire.Reason }
-
-func (r rejectedError) Error() string { return "origin rejected the handshake: " + r.reason.String() }
 
 // attempt is one handshake with one address of an origin.
 type attempt struct {
