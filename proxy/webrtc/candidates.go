@@ -1,33 +1,36 @@
 package webrtc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
+	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"srsx/proxy/hostnet"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/sdp"
 )
 
 const (
-	resolveTime  = 2 * time.Second
-	resolvedTime = 10 * time.Second // that the addresses of a name are used again
+	resolveTimeout = 2 * time.Second
+	resolvedTTL    = 10 * time.Second
 )
 
-// errCandidates means that no name of this peer could be resolved.
-var errCandidates = errors.New("addresses of this peer are not known")
+var validHostname = regexp.MustCompile(`^[a-zA-Z0-9._-]+$`)
 
-// candidates are where clients reach the media port of this peer.
+// candidates finds the addresses at which clients reach this peer's media port.
 type candidates struct {
-	hosts []hostPort
-	port  uint16
-	tcp   bool
-	// resolve looks a name up.
+	hosts   []hostPort
+	port    uint16
 	resolve func(ctx context.Context, host string) ([]netip.Addr, error)
 
 	mu    sync.Mutex
@@ -45,8 +48,7 @@ type resolved struct {
 	until time.Time
 }
 
-// ParseCandidate reads where clients reach the media port: an address or a name,
-// maybe with a port of its own; port is 0 without one.
+// ParseCandidate parses an IP address or host name with an optional port, which defaults to 0.
 func ParseCandidate(text string) (host string, port uint16, err error) {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		return addr.String(), 0, usable(addr)
@@ -65,12 +67,7 @@ func ParseCandidate(text string) (host string, port uint16, err error) {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return addr.String(), port, usable(addr)
 	}
-	for _, c := range host {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '.' && c != '_' {
-			return "", 0, fmt.Errorf("%q is neither an address nor a host name", text)
-		}
-	}
-	if host == "" {
+	if !validHostname.MatchString(host) {
 		return "", 0, fmt.Errorf("%q is neither an address nor a host name", text)
 	}
 	return host, port, nil
@@ -78,33 +75,27 @@ func ParseCandidate(text string) (host string, port uint16, err error) {
 
 func usable(addr netip.Addr) error {
 	if addr.IsUnspecified() || addr.IsMulticast() || addr.Zone() != "" {
-		return fmt.Errorf("%s is no address that clients can reach", addr)
+		return fmt.Errorf("%s is not an address that clients can reach", addr)
 	}
 	return nil
 }
 
-// newCandidates takes texts that ParseCandidate does.
-func newCandidates(texts []string, port uint16, tcp bool) *candidates {
-	c := &candidates{port: port, tcp: tcp, names: make(map[string]resolved), resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
+// newCandidates skips texts that ParseCandidate rejects.
+func newCandidates(texts []string, port uint16) *candidates {
+	c := &candidates{port: port, names: make(map[string]resolved), resolve: func(ctx context.Context, host string) ([]netip.Addr, error) {
 		return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	}}
 	for _, text := range texts {
-		host, own, err := ParseCandidate(text)
-		if err != nil {
-			continue
+		if host, own, err := ParseCandidate(text); err == nil {
+			c.hosts = append(c.hosts, hostPort{host, cmp.Or(own, port)})
 		}
-		if own == 0 {
-			own = port
-		}
-		c.hosts = append(c.hosts, hostPort{host, own})
 	}
 	return c
 }
 
-// list returns the candidates for an answer: UDP in the order of the
-// configuration, then TCP.
+// list resolves the configured candidates, in order.
 func (c *candidates) list(ctx context.Context) ([]sdp.Candidate, error) {
-	ctx, cancel := context.WithTimeout(ctx, resolveTime)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	var list []netip.AddrPort
 	var failed []error
@@ -120,26 +111,23 @@ func (c *candidates) list(ctx context.Context) ([]sdp.Candidate, error) {
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%w: %w", errCandidates, errors.Join(failed...))
 	}
-	return c.byTransport(list), nil
+	return byTransport(list), nil
 }
 
-// byTransport returns each address once for UDP, and then once for TCP.
-func (c *candidates) byTransport(addrs []netip.AddrPort) (list []sdp.Candidate) {
+// byTransport lists each address once for UDP, then once for TCP.
+func byTransport(addrs []netip.AddrPort) (list []sdp.Candidate) {
 	for i, addr := range addrs {
 		if !slices.Contains(addrs[:i], addr) {
 			list = append(list, sdp.Candidate{Addr: addr})
 		}
 	}
-	if c.tcp {
-		for _, udp := range list {
-			list = append(list, sdp.Candidate{Addr: udp.Addr, TCP: true})
-		}
+	for _, udp := range list {
+		list = append(list, sdp.Candidate{Addr: udp.Addr, TCP: true})
 	}
 	return list
 }
 
-// addrs returns the addresses of a host. Those of a name are kept for a while,
-// and longer when it cannot be resolved any more.
+// addrs resolves a host through the cache. On failure it also returns the stale addresses.
 func (c *candidates) addrs(ctx context.Context, host string) ([]netip.Addr, error) {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{addr}, nil
@@ -166,5 +154,83 @@ func (c *candidates) remember(host string, addrs []netip.Addr) {
 	if len(c.names) >= maxNames {
 		clear(c.names)
 	}
-	c.names[host] = resolved{addrs, time.Now().Add(resolvedTime)}
+	c.names[host] = resolved{addrs, time.Now().Add(resolvedTTL)}
+}
+
+// maxDiscovered bounds the addresses per name and per host, because a client checks every pair.
+const maxDiscovered = 8
+
+// candidatesFor returns the candidates for the answer to a request: the configured ones, else
+// the address that the client used and those of this host, as SRS offers them.
+func (s *Server) candidatesFor(ctx context.Context, r *http.Request) ([]sdp.Candidate, error) {
+	c := s.candidates
+	if len(c.hosts) > 0 {
+		return c.list(ctx)
+	}
+	var list []netip.AddrPort
+	for _, addr := range s.discover(ctx, r) {
+		list = append(list, netip.AddrPortFrom(addr, c.port))
+	}
+	if len(list) == 0 {
+		return nil, fmt.Errorf("%w: set -rtc-candidate", errCandidates)
+	}
+	return byTransport(list), nil
+}
+
+// discover returns where a client may reach the media port, the most likely address first.
+// An address may come twice.
+func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
+	bound, client := s.config.Bound, s.config.Trusted.ClientOf(r).Addr()
+	if bound.IsLoopback() {
+		return []netip.Addr{bound}
+	}
+	addrs := s.candidates.ofHostHeader(ctx, r.Host, client)
+	if bound.IsValid() { // an address that this host lacks may lead to it through NAT
+		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
+	}
+	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
+	if local := identify.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || local.IsLoopback() && client.IsLoopback() {
+		addrs = append(addrs, local)
+	}
+	addrs = append(addrs, s.candidates.ofThisHost()...)
+	// Loopback goes last: srs-bench tries the first candidate only, and cannot reach loopback.
+	return append(slices.DeleteFunc(slices.Clone(addrs), netip.Addr.IsLoopback), addrs...)
+}
+
+// ofHostHeader resolves a Host header. A public client gets no private addresses, which would let
+// it read internal DNS.
+func (c *candidates) ofHostHeader(ctx context.Context, header string, client netip.Addr) (addrs []netip.Addr) {
+	const maxName, lookupTimeout = 253, 500 * time.Millisecond
+	host, _, err := ParseCandidate((&url.URL{Host: header}).Hostname())
+	if err != nil || len(host) > maxName {
+		return nil
+	}
+	if addr, notLiteral := netip.ParseAddr(host); notLiteral == nil {
+		return []netip.Addr{addr.Unmap()}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout) // other clients use the result
+	defer cancel()
+	found, err := c.addrs(ctx, host)
+	if err != nil {
+		c.remember(host, found) // cache the failure, so that later clients do not wait
+	}
+	for _, addr := range found[:min(len(found), maxDiscovered)] {
+		if addr = addr.Unmap(); usable(addr) == nil && (isPublic(addr) || !isPublic(client)) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+func isPublic(addr netip.Addr) bool { return addr.IsGlobalUnicast() && !addr.IsPrivate() }
+
+// ofThisHost returns the addresses of this host. The caller must not change them.
+func (c *candidates) ofThisHost() []netip.Addr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := time.Now(); now.After(c.own.until) {
+		addrs := slices.Concat(hostnet.Addrs())
+		c.own = resolved{addrs[:min(len(addrs), maxDiscovered)], now.Add(resolvedTTL)}
+	}
+	return c.own.addrs
 }

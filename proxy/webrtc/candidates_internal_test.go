@@ -28,7 +28,7 @@ func TestClientIsOfferedTheAddressThatItUsed(t *testing.T) {
 		{"live.example", visitor, "10.0.0.5", "10.0.0.5 203.0.113.5"},
 	} {
 		bound, _ := netip.ParseAddr(c.bound)
-		s := &Server{config: Config{Bound: bound}, candidates: newCandidates(nil, 18000, false)}
+		s := &Server{config: Config{Bound: bound}, candidates: newCandidates(nil, 18000)}
 		s.candidates.own = resolved{[]netip.Addr{netip.MustParseAddr(own)}, time.Now().Add(time.Hour)}
 		s.candidates.resolve = func(_ context.Context, host string) ([]netip.Addr, error) {
 			addr, err := netip.ParseAddr(names[host])
@@ -36,7 +36,7 @@ func TestClientIsOfferedTheAddressThatItUsed(t *testing.T) {
 		}
 		list, err := s.candidatesFor(t.Context(), &http.Request{Host: c.host, RemoteAddr: c.client + ":4000"})
 		var got []string
-		for _, candidate := range list {
+		for _, candidate := range list[:len(list)/2] { // the second half repeats them for TCP
 			got = append(got, candidate.Addr.Addr().String())
 		}
 		if err != nil || strings.Join(got, " ") != c.want {

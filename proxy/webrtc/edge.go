@@ -1,63 +1,97 @@
 package webrtc
 
 import (
-	"context"
 	"errors"
+	"net/http"
+	"net/url"
+
+	pion "github.com/pion/webrtc/v4"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
 	"srsx/proxy/webrtc/fanout"
-	"srsx/proxy/webrtc/fetch"
+	"srsx/proxy/webrtc/sdp"
 )
 
-// Edge has those who play a stream share what one session brings from upstream. Each of
-// them talks to this peer alone.
+// layerParameter selects a simulcast layer.
+const layerParameter = "layer"
+
+// Edge terminates WebRTC for viewers, so that they share one upstream session per stream.
 type Edge struct {
 	opener   proxy.Opener
-	client   *fetch.Client
+	api      *pion.API
 	identity *fanout.Identity
 }
 
 // NewEdge returns an edge for a [Config]. opener finds upstream.
 func NewEdge(opener proxy.Opener) (*Edge, error) {
-	client, clientErr := fetch.NewClient()
+	api, apiErr := newPlayerAPI()
 	identity, err := fanout.NewIdentity()
-	return &Edge{opener, client, identity}, errors.Join(clientErr, err)
+	return &Edge{opener: opener, api: api, identity: identity}, errors.Join(apiErr, err)
 }
 
-// newPulls returns the streams that a server fetches for its viewers.
-func (s *Server) newPulls() *edge.Pulls[*fetched] {
-	return edge.NewPulls(edge.PullConfig{Opener: s.config.Edge.opener, Protocol: lb.RTC, Query: s.config.UpstreamQuery, Kind: "webrtc", Board: s.config.Board}, func(edge.Ask) (*fetched, error) {
-		return &fetched{server: s, Stream: fanout.New()}, nil
-	})
+func (s *Server) newPulls() *edge.Pulls[*source] {
+	c := s.config
+	return edge.NewPulls(edge.PullConfig{
+		Opener: c.Edge.opener, Protocol: lb.RTC, Query: c.UpstreamQuery, Kind: "webrtc", Board: c.Board,
+	}, func(edge.Ask) (*source, error) { return &source{server: s, Stream: fanout.New()}, nil })
 }
 
-// fetched is a stream that this peer plays at upstream.
-type fetched struct {
-	*fanout.Stream
+// viewer is a relay.Endpoint that holds a share of a pull.
+type viewer struct {
+	*fanout.Viewer
 
-	server *Server
+	share *edge.Share[*source]
 }
 
-// Fetch implements edge.Stream.
-func (f *fetched) Fetch(ctx context.Context, session proxy.Session, ask edge.Ask, progress edge.Progress) error {
-	var resource string
-	up, err := f.server.config.Edge.client.Open(func(offer []byte) (answer []byte, err error) {
-		answer, resource, err = f.server.offerUpstream(ctx, session, ask, offer)
-		return answer, err
-	})
-	if resource != "" {
-		defer f.server.deleteResource(resource, ask.Stream) //nolint:contextcheck // ctx may have ended
+// Run reports upstream's reason if the stream ends.
+func (v viewer) Run(send func(b []byte, out *datagram.Sender)) error {
+	err := v.Viewer.Run(send)
+	if errors.Is(err, fanout.ErrEnded) {
+		err = v.share.Reason()
 	}
+	return err
+}
+
+func (v viewer) Close() {
+	v.Viewer.Close()
+	v.share.Leave()
+}
+
+// answerFromEdge joins the viewer to the stream's pull and answers its offer locally.
+func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.Session) error {
+	r := o.request
+	share, err := s.pulls.Join(r.Context(), edge.Ask{
+		Stream: o.target.Stream, Client: o.client, Hops: r.Header.Get(proxy.HopHeader),
+		Query:         without(withoutReserved(o.target.Query), "app", "stream", layerParameter),
+		Authorization: r.Header.Get("Authorization"),
+	}, func(*source) (leave func(), err error) { return func() {}, nil })
 	if err != nil {
 		return err
 	}
-	defer up.Close() //nolint:errcheck // it is over
-	f.Begin(up.Codecs())
-	progress.Granted()
-	return up.Carry(ctx, f.Stream, progress.Flows, func(bytes int) { session.Count(int64(bytes), 0) })
+	credentials := sdp.NewCredentials()
+	v, text, err := share.Stream().Join(o.sdp, r.URL.Query().Get(layerParameter), s.config.Edge.identity, credentials)
+	if err != nil {
+		share.Leave()
+		return err
+	}
+	t := o.ticket(credentials, lb.Origin{})
+	if err = s.Expect(t, session, viewer{v, share}); err != nil {
+		return err
+	}
+	answer := sdp.WithCandidates([]byte(text), o.candidates)
+	if o.jsonAPI {
+		reply := envelope{"code": []byte("0")}
+		reply.set("server", s.config.NodeID)
+		reply.set("sessionid", t.ID)
+		w.Header().Set("Content-Type", "application/json")
+		writeBody(w, http.StatusOK, reply.withSDP(answer))
+		return nil
+	}
+	w.Header().Set("Location", s.location(resource{id: t.ID, stream: t.Stream}, "/rtc/v1/whep/?session="+url.QueryEscape(t.ID)))
+	w.Header().Set("Content-Type", "application/sdp")
+	writeBody(w, http.StatusCreated, answer)
+	return nil
 }
-
-// Close implements edge.Stream.
-func (f *fetched) Close() { f.End() }

@@ -16,6 +16,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/edge"
 	"srsx/proxy/routing"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
@@ -26,8 +27,9 @@ import (
 type edgePeer struct {
 	*proxytest.Fixture
 
-	url string
-	rtc string // host:port of the media
+	board *edge.Board
+	url   string
+	rtc   string // host:port of the media
 }
 
 // serveEdge runs an edge in front of origins until the test ends.
@@ -47,9 +49,10 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	if err != nil {
 		t.Fatal(err)
 	}
+	board := new(edge.Board)
 	s := webrtc.NewServer(webrtc.Config{
-		Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
-		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), NoTCP: true, Log: f.Logger, Edge: shared, UpstreamQuery: "viewer",
+		Board: board, Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
+		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), Log: f.Logger, Edge: shared, UpstreamQuery: "viewer",
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -63,20 +66,22 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 		_ = udp.Close()
 		running.Wait()
 	})
-	return &edgePeer{Fixture: f, url: front.URL, rtc: "127.0.0.1:" + strconv.Itoa(int(udp.Addr().Port()))}
+	return &edgePeer{Fixture: f, board: board, url: front.URL, rtc: "127.0.0.1:" + strconv.Itoa(int(udp.Addr().Port()))}
 }
 
 const whep = "/rtc/v1/whep/?app=live&stream=cam"
 
 func TestViewersShareOneSession(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]rtctest.Config{"as SRS": {}, "full ICE": {Full: true}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			origin := rtctest.Start(t, config)
-			edge := serveEdge(t, origin)
-			rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
+			peer := serveEdge(t, origin)
+			rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 			var viewers []*rtctest.Client
 			for range 10 {
-				viewers = append(viewers, rtctest.Play(t, rtctest.Dial{URL: edge.url + whep}))
+				viewers = append(viewers, rtctest.Play(t, rtctest.Dial{URL: peer.url + whep}))
 			}
 			for _, v := range viewers {
 				requireUnbroken(t, v, 100)
@@ -148,10 +153,11 @@ func lossy(t *testing.T, to string, nth int) string {
 }
 
 func TestEdgeRetransmitsLostPackets(t *testing.T) {
+	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{})
-	edge := serveEdge(t, origin)
-	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
-	viewer := rtctest.Play(t, rtctest.Dial{URL: edge.url + whep, Answer: rtctest.MediaAt(edge.rtc, lossy(t, edge.rtc, 10))})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
+	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 10))})
 	const enough = 300
 	seen := make(map[uint64]bool)
 	proxytest.Eventually(t, "every packet", func() bool {
@@ -175,10 +181,11 @@ func TestEdgeRetransmitsLostPackets(t *testing.T) {
 }
 
 func TestViewerRestartsICEAndLeaves(t *testing.T) {
+	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{})
-	edge := serveEdge(t, origin)
-	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
-	viewer := rtctest.Play(t, rtctest.Dial{URL: edge.url + whep})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
+	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep})
 	requireUnbroken(t, viewer, 50)
 	viewer.Restart(t, viewer.Resource)
 	before := len(viewer.Received()) // packets are lost during the restart
@@ -186,15 +193,16 @@ func TestViewerRestartsICEAndLeaves(t *testing.T) {
 	if status := viewer.Delete(t, viewer.Resource); status != http.StatusOK {
 		t.Errorf("DELETE = %d", status)
 	}
-	proxytest.Eventually(t, "only the publisher and the pull are left", func() bool { return edge.Sessions() == 2 })
+	proxytest.Eventually(t, "only the publisher and the pull are left", func() bool { return peer.Sessions() == 2 })
 }
 
 func TestJSONAPIAtAnEdge(t *testing.T) {
+	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{})
-	edge := serveEdge(t, origin)
-	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 	for range 2 {
-		viewer := rtctest.Play(t, rtctest.Dial{URL: edge.url + "/rtc/v1/play/", Stream: "webrtc://127.0.0.1/live/cam?token=x"})
+		viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + "/rtc/v1/play/", Stream: "webrtc://127.0.0.1/live/cam?token=x"})
 		requireUnbroken(t, viewer, 50)
 	}
 	asked := origin.Seen(http.MethodPost)
@@ -206,32 +214,34 @@ func TestJSONAPIAtAnEdge(t *testing.T) {
 // The browser gets an error instead of a black picture.
 func TestViewerWithoutTheCodecIsRefused(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
-	edge := serveEdge(t, origin)
-	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 	offer := "v=0\r\no=- 1 2 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\na=fingerprint:sha-256 AB\r\na=ice-ufrag:cccc\r\na=ice-pwd:0123456789abcdef01234567\r\n" +
 		"m=video 9 UDP/TLS/RTP/SAVPF 35\r\na=mid:0\r\na=recvonly\r\na=rtpmap:35 H266/90000\r\n"
-	reply, err := rtctest.Call(http.MethodPost, edge.url+whep, offer, http.Header{"Content-Type": {"application/sdp"}})
+	reply, err := rtctest.Call(http.MethodPost, peer.url+whep, offer, http.Header{"Content-Type": {"application/sdp"}})
 	if err != nil || reply.Status != http.StatusNotAcceptable {
 		t.Errorf("%d %s, %v; want 406", reply.Status, reply.Body, err)
 	}
 	// The pull may linger, so look only for the viewer's session.
 	proxytest.Eventually(t, "the refused viewer's session ends", func() bool {
-		return !slices.ContainsFunc(edge.Router.Sessions(), func(s routing.SessionInfo) bool { return s.Kind == "whep" })
+		return !slices.ContainsFunc(peer.Router.Sessions(), func(s routing.SessionInfo) bool { return s.Kind == "whep" })
 	})
 }
 
 func TestViewersLeaveNothingBehind(t *testing.T) {
 	origin := rtctest.Start(t, rtctest.Config{})
-	edge := serveEdge(t, origin)
+	peer := serveEdge(t, origin)
+	peer.board.Drain() // so that the pull does not linger
 	watched := func(rounds int) {
-		publisher := rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
+		publisher := rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 		defer publisher.Close()
-		stays := rtctest.Play(t, rtctest.Dial{URL: edge.url + whep})
+		defer publisher.Delete(t, publisher.Resource) // a DTLS alert alone takes seconds to end the session
+		stays := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep})
 		defer stays.Close()
 		for range rounds {
 			var viewers []*rtctest.Client
 			for range 10 {
-				viewers = append(viewers, rtctest.Play(t, rtctest.Dial{URL: edge.url + whep}))
+				viewers = append(viewers, rtctest.Play(t, rtctest.Dial{URL: peer.url + whep}))
 			}
 			for _, v := range viewers {
 				requireUnbroken(t, v, 5)
@@ -241,7 +251,7 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 		requireUnbroken(t, stays, len(stays.Received())+10)
 	}
 	watched(1) // warm up connections and pools
-	proxytest.Eventually(t, "all sessions end", func() bool { return edge.Sessions() == 0 })
+	proxytest.Eventually(t, "all sessions end", func() bool { return peer.Sessions() == 0 })
 	before := proxytest.Measure(t)
 	watched(2)
 	before.Require(t)
@@ -249,11 +259,12 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 
 // With simulcast, a viewer gets the layer that it names, or else the largest.
 func TestViewersGetOneLayerEach(t *testing.T) {
+	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "h", "f"}})
-	edge := serveEdge(t, origin)
-	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 	for query, want := range map[string]uint16{"": 3, "&layer=q": 1, "&layer=h": 2} {
-		viewer := rtctest.Play(t, rtctest.Dial{URL: edge.url + whep + query})
+		viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep + query})
 		proxytest.Eventually(t, "layer "+query, func() bool {
 			all := viewer.Received()
 			return len(all) > 100 && all[len(all)-1].Layer == want && all[len(all)-100].Layer == want
@@ -265,10 +276,11 @@ func TestViewersGetOneLayerEach(t *testing.T) {
 }
 
 func TestViewerBehindABadPathGetsASmallerLayer(t *testing.T) {
+	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "f"}})
-	edge := serveEdge(t, origin)
-	rtctest.Publish(t, rtctest.Dial{URL: edge.url + whip})
-	viewer := rtctest.Play(t, rtctest.Dial{URL: edge.url + whep, Answer: rtctest.MediaAt(edge.rtc, lossy(t, edge.rtc, 3))})
+	peer := serveEdge(t, origin)
+	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
+	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 3))})
 	proxytest.Eventually(t, "the larger layer", func() bool {
 		return slices.ContainsFunc(viewer.Received(), func(p rtctest.Received) bool { return p.Layer == 2 })
 	})

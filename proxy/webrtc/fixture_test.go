@@ -156,6 +156,7 @@ func (s *fixture) call(t *testing.T, method, target, body string, header ...stri
 		r.Header.Set(header[i], header[i+1])
 	}
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: proxytest.Timeout}
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	response, err := client.Do(r)
 	if err != nil {
 		t.Fatal(err)

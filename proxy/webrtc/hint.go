@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -15,36 +14,34 @@ import (
 	"srsx/proxy"
 )
 
-// hintParameter is the query parameter that tells where the session of a
-// resource is.
+// hintParameter carries a signed resource, so that any peer can route PATCH and DELETE.
 const hintParameter = "srsx"
 
 const (
-	sessionLife = 7 * 24 * time.Hour // that a route starts flows and a hint ends sessions
+	sessionTTL  = 7 * 24 * time.Hour // lifetime of routes and hints
 	macSize     = 16                 // bytes
 	hintHead    = 1 + 8 + 4 + 1      // flags, incarnation, expiry, length of the id
 	publishFlag = 1
-	longestHint = 2048
+	maxHint     = 2048
 )
 
 // resource is the session behind a Location.
 type resource struct {
-	origin  proxy.Fingerprint
-	id      string // see relay.Ticket
+	origin  proxy.Fingerprint // zero: an edge's viewer
+	id      string            // see relay.Ticket
 	stream  lb.Stream
 	publish bool
 }
 
-// sign makes the hint of a resource: its flags, incarnation, expiry, id and
-// stream, and a MAC over these and the path and query at the origin.
+// sign returns a resource's hint. The MAC also covers target, the path and query at the origin.
 func (k Secret) sign(r resource, target string, now time.Time) string {
 	b := []byte{0}
 	if r.publish {
 		b[0] = publishFlag
 	}
 	b = append(b, r.origin[:]...)
-	b = binary.BigEndian.AppendUint32(b, uint32(now.Add(sessionLife).Unix())) //nolint:gosec // until 2106
-	b = append(b, byte(len(r.id)))                                            //nolint:gosec // ufrags are that short
+	b = binary.BigEndian.AppendUint32(b, uint32(now.Add(sessionTTL).Unix())) //nolint:gosec // until 2106
+	b = append(b, byte(len(r.id)))                                           //nolint:gosec // ufrags are that short
 	b = append(b, r.id...)
 	b = append(b, r.stream.String()...)
 	return base64.RawURLEncoding.EncodeToString(append(b, k.mac(b, target)...))
@@ -59,10 +56,9 @@ func (k Secret) mac(b []byte, target string) []byte {
 	return mac.Sum(nil)[:macSize]
 }
 
-// verify reads a hint for a path and query; ok is false for one that is forged,
-// expired, for another target or of another key.
+// verify rejects a hint that is forged, expired or meant for another target.
 func (k Secret) verify(hint, target string, now time.Time) (r resource, ok bool) {
-	if len(hint) > longestHint || strings.ContainsAny(hint, "\r\n") { // which base64 would skip
+	if len(hint) > maxHint || strings.ContainsAny(hint, "\r\n") { // which base64 would skip
 		return resource{}, false
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(hint)
@@ -83,11 +79,7 @@ func (k Secret) verify(hint, target string, now time.Time) (r resource, ok bool)
 	}, err == nil
 }
 
-// hinted reports whether a request is for a resource.
-func hinted(r *http.Request) bool { return r.URL.Query().Get(hintParameter) != "" }
-
-// splitHint returns the path and query that a hint is for, and the hint. That is the last
-// one: a peer further on has left its own before it.
+// splitHint removes the last hint from a URL. Earlier ones belong to peers further upstream.
 func splitHint(u *url.URL) (target, hint string) {
 	parts := strings.Split(u.RawQuery, "&")
 	for i, part := range slices.Backward(parts) {
@@ -105,20 +97,8 @@ func targetText(path, query string) string {
 	return path + "?" + query
 }
 
-// locate returns the Location at any peer of a session whose origin says
-// location in answer to a request; empty for one that leads elsewhere.
-func (s *Server) locate(location string, request *http.Request, res resource) (ours, target string) {
-	u, ok := located(location, request)
-	if !ok {
-		return "", ""
-	}
-	target = targetText(u.EscapedPath(), u.RawQuery)
-	hint := s.config.Secret().sign(res, target, time.Now())
-	return targetText(u.EscapedPath(), join(u.RawQuery, hintParameter+"="+hint)), target
-}
-
-// located reads a Location; ok is false for one that leads elsewhere.
-func located(location string, request *http.Request) (u *url.URL, ok bool) {
-	u, err := request.URL.Parse(location)
-	return u, err == nil && location != "" && (u.Host == request.URL.Host || u.Host == request.Host)
+// location returns the URL at which any peer serves a resource.
+func (s *Server) location(res resource, target string) string {
+	path, query, _ := strings.Cut(target, "?")
+	return targetText(path, join(query, hintParameter+"="+s.config.Secret().sign(res, target, time.Now())))
 }

@@ -18,7 +18,7 @@ import (
 )
 
 func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
-	c := newCandidates([]string{"198.51.100.1:9000", "peer.example.com"}, 18000, true)
+	c := newCandidates([]string{"198.51.100.1:9000", "peer.example.com"}, 18000)
 	asked, down := 0, errors.New("no such host")
 	var fails error
 	c.resolve = func(context.Context, string) ([]netip.Addr, error) {
@@ -42,7 +42,7 @@ func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
 	if list, err := c.list(t.Context()); err != nil || len(list) != 6 {
 		t.Errorf("after a DNS failure: %v, %v; want the cached addresses", list, err)
 	}
-	never := newCandidates([]string{"peer.example.com"}, 18000, true)
+	never := newCandidates([]string{"peer.example.com"}, 18000)
 	never.resolve = func(context.Context, string) ([]netip.Addr, error) { return nil, down }
 	if _, err := never.list(t.Context()); !errors.Is(err, errCandidates) {
 		t.Errorf("a name that was never resolved: %v; want %v", err, errCandidates)
@@ -64,10 +64,10 @@ var someResource = resource{
 func TestHintExpires(t *testing.T) {
 	key, now := Secret{7}, time.Now()
 	hint := key.sign(someResource, "/r?s=1", now)
-	if got, ok := key.verify(hint, "/r?s=1", now.Add(sessionLife-time.Second)); !ok || got != someResource {
+	if got, ok := key.verify(hint, "/r?s=1", now.Add(sessionTTL-time.Second)); !ok || got != someResource {
 		t.Errorf("verify = %+v, %t; want what was signed", got, ok)
 	}
-	if _, ok := key.verify(hint, "/r?s=1", now.Add(sessionLife+time.Second)); ok {
+	if _, ok := key.verify(hint, "/r?s=1", now.Add(sessionTTL+time.Second)); ok {
 		t.Error("a hint that has expired is valid")
 	}
 }
@@ -94,10 +94,10 @@ func FuzzTarget(f *testing.F) {
 	f.Add("/live/cam/whip", "ice%2Dufrag=x&ice-pw%64=y")
 	f.Fuzz(func(t *testing.T, path, query string) {
 		c, ok := callOf(path)
-		if ok && !c.legacy && c.general != "" && strings.Trim(c.general, "/") == "" {
+		if ok && !c.jsonAPI && c.streamPath != "" && strings.Trim(c.streamPath, "/") == "" {
 			t.Errorf("callOf(%q) = %+v; want a stream in it", path, c)
 		}
-		for part := range strings.SplitSeq(without(query, "ice-ufrag", "ice-pwd", hintParameter), "&") {
+		for part := range strings.SplitSeq(withoutReserved(query), "&") {
 			name, _, _ := strings.Cut(part, "=")
 			if plain, err := url.QueryUnescape(name); err == nil {
 				name = plain
@@ -121,13 +121,9 @@ func FuzzEnvelope(f *testing.F) {
 			return
 		}
 		before := maps.Clone(e)
-		e.set("sdp", "v=0")
-		out, err := json.Marshal(e)
-		if err != nil {
-			t.Fatalf("%q is not written again: %v", body, err)
-		}
+		out := e.withSDP([]byte("v=0"))
 		var again envelope
-		if err = json.Unmarshal(out, &again); err != nil || again.text("sdp") != "v=0" {
+		if err := json.Unmarshal(out, &again); err != nil || again.text("sdp") != "v=0" {
 			t.Fatalf("%q became %q", body, out)
 		}
 		for name := range before {

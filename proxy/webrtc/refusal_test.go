@@ -48,6 +48,7 @@ func TestBadRequestsGetOneClearError(t *testing.T) {
 
 // An oversized body is refused by its Content-Length, or once the limit has been read.
 func TestLongBodiesAreRefused(t *testing.T) {
+	t.Parallel()
 	o := startOrigin(t, "o")
 	s := serve(t, func(c *webrtc.Config) { c.BodyTimeout = time.Second }, o)
 	for _, target := range []string{whip, "/rtc/v1/play/"} {
@@ -84,6 +85,7 @@ func TestLongBodiesAreRefused(t *testing.T) {
 }
 
 func TestBadOriginsGetOneClearError(t *testing.T) {
+	t.Parallel()
 	hangs := make(chan struct{})
 	for what, c := range map[string]struct {
 		script http.HandlerFunc

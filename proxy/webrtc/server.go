@@ -1,14 +1,18 @@
-// Package webrtc serves WebRTC clients: it signals for them at the origin of
-// their stream (WHIP, RFC 9725; WHEP; SRS's older API), says in the answer that
-// media goes to this peer, and relays it.
+// Package webrtc proxies WebRTC signalling: WHIP (RFC 9725), WHEP and SRS's JSON API. It forwards
+// an offer to the stream's origin and rewrites the answer, so that media passes through this peer's
+// relay. An edge answers its viewers itself.
 package webrtc
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"sync"
 	"time"
 
@@ -17,68 +21,72 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/relay"
-	"srsx/proxy/webrtc/ufrag"
 )
 
-// Secret is what routes and hints are signed with. Every peer of a cluster has
-// the same.
+var (
+	errBody       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "body not read"}
+	errJSON       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "not a JSON object with streamurl and sdp"}
+	errNoResource = proxy.Refusal{Status: http.StatusNotFound, Reason: "no such resource"}
+	errMethod     = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "method not served here"}
+	errOtherPeer  = proxy.Refusal{Status: http.StatusConflict, Reason: "session is at another peer"}
+	errTooLong    = proxy.Refusal{Status: http.StatusRequestEntityTooLarge, Reason: fmt.Sprintf("body of more than %d bytes", maxBody)}
+	errPatchOffer = proxy.Refusal{Status: http.StatusUnprocessableEntity, Reason: "PATCH takes ICE candidates and credentials, not an offer"}
+	errAnswer     = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin's answer is not usable"}
+	errCandidates = proxy.Refusal{Status: http.StatusServiceUnavailable, Retryable: true, Reason: "addresses of this peer are not known"}
+	errTimeout    = proxy.Refusal{Status: http.StatusGatewayTimeout, Retryable: true, Reason: "origin does not answer in time"}
+)
+
+// Secret signs routes and hints. All peers of a cluster share it.
 type Secret [32]byte
 
-// Paths are where an origin takes WHIP and WHEP, with {vhost}, {app} and {stream}
-// for the parts of the stream. Empty: SRS's own.
+// Paths are an origin's URL templates, with {vhost}, {app} and {stream}. Empty means SRS's paths.
 type Paths struct{ WHIP, WHEP string }
 
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
 	Opener  proxy.Opener  // required
 	Finder  relay.Finder  // required
-	Secret  func() Secret // required; may change once the peer is in its cluster
+	Secret  func() Secret // required; may change when the peer joins its cluster
 	VHosts  identify.VHosts
-	Trusted identify.Networks // whose X-Forwarded-For and clientip are believed
+	Trusted identify.Networks // may set X-Forwarded-For and clientip
 	NodeID  string            // of this peer, in the hop mark
 
-	// Candidates are where clients reach the media port of this peer: addresses
-	// or host names, each with a port if it is another than Port. Default: the address that
-	// the client used, and those of this host.
+	// Candidates are the public addresses of the media port; see [ParseCandidate]. Default: the
+	// address that the client used, and those of this host.
 	Candidates []string
-	Bound      netip.Addr // the one address of the media port; zero: it listens on all
-	Port       uint16     // of media, UDP and, unless NoTCP is set, TCP
-	NoTCP      bool
+	Bound      netip.Addr // listen address of the media port; zero: all
+	Port       uint16     // media port, UDP and TCP
 
-	// PathsOf returns where an origin takes WHIP and WHEP. Default: as SRS.
+	// PathsOf returns an origin's paths. Default: SRS's.
 	PathsOf func(lb.Origin) Paths
-	// Ask puts a question to the other peers; see relay.Config.
+	// Ask sends a message to the other peers; see [relay.Config].
 	Ask func(ctx context.Context, question []byte) (answer []byte)
 
 	AnswerTimeout time.Duration // for an origin's answer; default 15 s
 	BodyTimeout   time.Duration // for a client to send its offer; default 10 s
-	IdleTime      time.Duration // see relay.Config
-	AwaitTime     time.Duration // see relay.Config
-	MaxFlows      int           // see relay.Config
 	Log           *slog.Logger  // default: none
 
-	// Edge serves those who play. Default: each has a session at the origin.
+	// Edge serves viewers from one upstream session. Default: each has a session at the origin.
 	Edge          *Edge
-	UpstreamQuery string // with which it asks; see [edge.PullConfig]
-	// Board shows what the edge fetches; default: none.
+	UpstreamQuery string // see [edge.PullConfig]
+	// Board lists the edge's pulls. Optional.
 	Board *edge.Board
 }
 
-// Server is the WebRTC side of a peer: a handler for the port of the HTTP API,
-// and a relay for the port of the media.
+// Server is the signalling handler together with its media relay.
 type Server struct {
 	*relay.Relay
 
 	config     Config
 	transport  *http.Transport
 	candidates *candidates
-	prints     proxy.OriginIndex
+	origins    proxy.OriginIndex
 	refusals   *proxy.RefusalLog
 
-	pulls *edge.Pulls[*fetched] // nil: players have sessions at the origin
+	pulls *edge.Pulls[*source] // nil unless this is an edge
 }
 
-// NewServer returns a server. Run has to run.
+// NewServer returns a server. The caller must call Run.
 func NewServer(config Config) *Server {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
@@ -86,20 +94,15 @@ func NewServer(config Config) *Server {
 	if config.PathsOf == nil {
 		config.PathsOf = func(lb.Origin) Paths { return Paths{} }
 	}
-	if config.AnswerTimeout <= 0 {
-		config.AnswerTimeout = 15 * time.Second
-	}
-	if config.BodyTimeout <= 0 {
-		config.BodyTimeout = 10 * time.Second
-	}
+	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, 15*time.Second)
+	config.BodyTimeout = cmp.Or(config.BodyTimeout, 10*time.Second)
 	s := &Server{
 		config: config, transport: newTransport(),
-		candidates: newCandidates(config.Candidates, config.Port, !config.NoTCP),
+		candidates: newCandidates(config.Candidates, config.Port),
 		refusals:   proxy.NewRefusalLog(config.Log, "webrtc"),
 	}
 	s.Relay = relay.New(relay.Config{
-		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, Ended: s.tellOrigin,
-		IdleTime: config.IdleTime, AwaitTime: config.AwaitTime, MaxFlows: config.MaxFlows, Log: config.Log,
+		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, Ended: s.endAtOrigin, Log: config.Log,
 	})
 	if config.Edge != nil {
 		s.pulls = s.newPulls()
@@ -112,20 +115,17 @@ func (s *Server) Run(ctx context.Context) error {
 	defer s.transport.CloseIdleConnections()
 	if s.pulls != nil {
 		var pulling sync.WaitGroup
-		pulling.Go(func() { _ = s.pulls.Run(ctx) }) // it has no errors
+		pulling.Go(func() { _ = s.pulls.Run(ctx) }) // never fails
 		defer pulling.Wait()
 	}
 	return s.Relay.Run(ctx)
 }
 
-func (s *Server) routeKey() ufrag.Key { return ufrag.Key(s.config.Secret()) }
+func (s *Server) routeKey() relay.Key { return relay.Key(s.config.Secret()) }
 
-// errMethod refuses a method.
-var errMethod = errors.New("method not served here")
-
-// ServeHTTP routes one request of the HTTP API's port.
+// ServeHTTP handles a signalling request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	allowEverywhere(w.Header())
+	allowCORS(w.Header())
 	if r.Method == http.MethodOptions {
 		preflight(w, r)
 		return
@@ -134,31 +134,27 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = s.serve(w, r)
 	}
-	// net/http takes a body that does not come for a client that has gone.
+	// A body timeout cancels the context too, although the client is still there.
 	if err != nil && (r.Context().Err() == nil || errors.Is(err, errBody)) {
 		s.refusals.Log(s.config.Trusted.ClientOf(r), err)
-		refusalOf(err).Write(w)
+		proxy.RefusalOf(err).Write(w)
 	}
 }
 
-// serve answers a request, or returns why it does not.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
-	if hinted(r) {
+	if r.URL.Query().Get(hintParameter) != "" {
 		return s.serveResource(w, r)
 	}
 	c, ok := callOf(r.URL.Path)
-	if c.publish && !c.legacy && c.general == "" {
+	if c.publish && !c.jsonAPI && c.streamPath == "" {
 		c.publish = publishesAtSRS(identify.SRSQuery(r.URL.RawQuery))
 	}
-	c.came = time.Now()
 	switch {
 	case !ok:
 		return errNoResource
 	case r.Method != http.MethodPost:
 		w.Header().Set("Allow", "POST, OPTIONS")
 		return errMethod
-	case c.legacy:
-		return s.serveLegacy(w, r, c)
 	default:
 		return s.serveOffer(w, r, c)
 	}
@@ -166,9 +162,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 
 const methods = "POST, PATCH, DELETE, OPTIONS"
 
-// allowEverywhere lets pages of any site publish and play: there are no cookies
-// here that could be misused, and a token they have to know.
-func allowEverywhere(h http.Header) {
+// allowCORS admits every site. That is safe because access depends on tokens, not on cookies.
+func allowCORS(h http.Header) {
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Access-Control-Expose-Headers", "Location, Link, ETag, Accept-Patch, Content-Length, Date, Retry-After")
 }
@@ -183,4 +178,29 @@ func preflight(w http.ResponseWriter, r *http.Request) {
 	h.Set("Accept-Post", "application/sdp")
 	h.Set("Allow", methods)
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// readBody reads a request body within the size and time limits.
+func (s *Server) readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	if r.ContentLength > maxBody {
+		w.Header().Set("Connection", "close") // and do not read it
+		return nil, errTooLong
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.config.BodyTimeout))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	if err != nil {
+		w.Header().Set("Connection", "close")
+		return nil, fmt.Errorf("%w: %w", errBody, err)
+	}
+	if len(body) > maxBody {
+		w.Header().Set("Connection", "close")
+		return nil, errTooLong
+	}
+	return body, nil
+}
+
+func writeBody(w http.ResponseWriter, status int, body []byte) {
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	_, _ = w.Write(body)
 }

@@ -1,97 +1,198 @@
 package webrtc
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
-	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/edge"
 	"srsx/proxy/identify"
-	"srsx/proxy/webrtc/sdp"
+	"srsx/proxy/webrtc/relay"
 )
 
-// askOfViewer reads what a viewer asks for.
-func (s *Server) askOfViewer(r *http.Request, target identify.Target) edge.Ask {
-	return edge.Ask{
-		Stream: target.Stream, Client: s.config.Trusted.ClientOf(r), Hops: r.Header.Get(proxy.HopHeader),
-		Query:         without(target.Query, "app", "stream", "ice-ufrag", "ice-pwd", hintParameter, layerParameter),
-		Authorization: r.Header.Get("Authorization"),
+const (
+	maxHeader = 64 << 10  // bytes of an origin's response header
+	maxBody   = 256 << 10 // bytes; a typical offer has 10 KB
+)
+
+func newTransport() *http.Transport {
+	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
+	return &http.Transport{
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			dialled := proxy.Step(ctx, "dial")
+			conn, err := dialer.DialContext(ctx, network, addr)
+			dialled(err)
+			return conn, err
+		},
+		MaxResponseHeaderBytes: maxHeader,
+		MaxIdleConnsPerHost:    64,
+		IdleConnTimeout:        30 * time.Second,
+		DisableCompression:     true,
 	}
 }
 
-// refusedError is that upstream answers an offer with a status.
-type refusedError struct{ status int }
+// response is an origin's fully read response.
+type response struct {
+	request *http.Request
+	status  int
+	header  http.Header
+	body    []byte
+}
 
-func (e refusedError) Error() string { return "the origin refused: " + http.StatusText(e.status) }
+func (resp *response) ok() bool { return resp.status >= 200 && resp.status < 300 }
 
-// offerUpstream puts an offer to where a session leads. It returns the answer, and the URL
-// by which upstream is told that the session is over; empty: upstream has named none.
-func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask edge.Ask, offer []byte) (answer []byte, resource string, err error) {
-	r, err := requestOf(ctx, ask)
+// forward sends a client's request to an origin, with another target and body.
+func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path, query string, body []byte) (*response, error) {
+	if len(o.Endpoints.API) == 0 {
+		return nil, proxy.ErrNotServed
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.config.AnswerTimeout)
+	defer cancel()
+	out, err := http.NewRequestWithContext(ctx, r.Method, "/", bytes.NewReader(body))
 	if err != nil {
-		return nil, "", err
+		return nil, fmt.Errorf("build origin request: %w", err)
 	}
-	a, origin, err := s.askOf(r, session, func(o lb.Origin) (path, query string, body []byte, err error) {
-		if template := s.config.PathsOf(o).WHEP; template != "" {
-			return fill(template, ask.Stream), ask.Query, offer, nil
-		}
-		path, query = pathOfSRS("whep", ask.Stream, ask.Query)
-		return path, query, offer, checkSRSQuery(path, query, ask.Query, call{}, ask.Stream)
-	})
+	plain, err := url.PathUnescape(path)
 	if err != nil {
-		return nil, "", err
+		return nil, fmt.Errorf("%w: %w", proxy.ErrStreamName, err)
 	}
-	if !a.ok() {
-		return nil, "", refusedError{a.status}
+	// Build the URL directly: parsing it again would change the query.
+	out.URL = &url.URL{Scheme: "http", Host: o.Endpoints.API[0], Path: plain, RawPath: path, RawQuery: query}
+	out.Host = r.Host
+	out.Header = r.Header.Clone()
+	identify.DropHopByHop(out.Header)
+	out.Header.Del("Content-Length")
+	out.Header.Del("Expect")
+	s.config.Trusted.SetForwarded(out.Header, r)
+	if out.Header.Get("User-Agent") == "" {
+		out.Header.Set("User-Agent", "") // suppress net/http's default
 	}
-	if u, ok := located(a.header.Get("Location"), a.request); ok {
-		resource = resourceAt(origin, targetText(u.EscapedPath(), u.RawQuery))
-	}
-	return reachable(a.body, origin), resource, nil
+	out.Header.Set("Accept-Encoding", "identity")
+	out.Header.Set(proxy.HopHeader, proxy.AppendHop(r.Header.Get(proxy.HopHeader), s.config.NodeID))
+	return s.exchange(out)
 }
 
-// requestOf makes the request by which a viewer's stream is asked for.
-func requestOf(ctx context.Context, ask edge.Ask) (*http.Request, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", http.NoBody)
+func (s *Server) exchange(out *http.Request) (*response, error) {
+	resp, err := s.transport.RoundTrip(out)
 	if err != nil {
-		return nil, fmt.Errorf("ask upstream: %w", err)
+		return nil, originError(err)
 	}
-	if ask.Stream.VHost != lb.DefaultVHost {
-		r.Host = ask.Stream.VHost
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errAnswer, originError(err))
 	}
-	r.RemoteAddr = ask.Client.String()
-	r.Header.Set("Content-Type", "application/sdp")
-	for name, value := range map[string]string{"Authorization": ask.Authorization, proxy.HopHeader: ask.Hops} {
-		if value != "" {
-			r.Header.Set(name, value)
-		}
+	if len(body) > maxBody || resp.StatusCode < 200 || resp.StatusCode > 599 {
+		return nil, fmt.Errorf("%w: status %d, %d bytes", errAnswer, resp.StatusCode, len(body))
 	}
-	return r, nil
+	return &response{request: out, status: resp.StatusCode, header: resp.Header, body: body}, nil
 }
 
-// pathOfSRS is where SRS takes offers for a stream.
-func pathOfSRS(kind string, stream lb.Stream, query string) (path, withStream string) {
-	own := "app=" + url.QueryEscape(stream.App) + "&stream=" + url.QueryEscape(stream.Name)
-	return "/rtc/v1/" + kind + "/", join(own, query)
-}
+// targetFunc returns the path and query of a request to an origin.
+type targetFunc func(lb.Origin) (path, query string, err error)
 
-// reachable returns an answer with the origin's media address as it is registered,
-// where it is: what the origin says of itself may hold on its own host only.
-func reachable(answer []byte, o lb.Origin) []byte {
-	var list []sdp.Candidate
-	for _, endpoint := range o.Endpoints.RTC {
-		network, text, _ := strings.Cut(endpoint, "://")
-		if addr, err := netip.ParseAddrPort(text); err == nil {
-			list = append(list, sdp.Candidate{Addr: addr, TCP: network == "tcp"})
+// sendOffer forwards a request to the session's origin, and fails over if the dial fails.
+func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, target targetFunc) (*response, error) {
+	const tries = 3
+	for try := 1; ; try++ {
+		origin := session.Origin()
+		path, query, err := target(origin)
+		if err != nil {
+			return nil, err
+		}
+		resp, err := s.forward(proxy.Traced(r.Context(), session), r, origin, path, query, body)
+		if !isDialError(err) || try == tries || r.Context().Err() != nil {
+			return resp, err
+		}
+		if err = session.Unreachable(r.Context(), err); err != nil {
+			return nil, err
 		}
 	}
-	if len(list) == 0 {
-		return answer
+}
+
+func isDialError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
+}
+
+// originError turns a transport error into a refusal. A dial error stays as it is, for failover.
+func originError(err error) error {
+	if isDialError(err) {
+		return err
 	}
-	return sdp.WithCandidates(answer, list)
+	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+		return errTimeout
+	}
+	return fmt.Errorf("%w: %w", errAnswer, err)
+}
+
+// resource returns the path and query of the Location header, or "" if it is not at the origin.
+func (resp *response) resource() string {
+	location := resp.header.Get("Location")
+	u, err := resp.request.URL.Parse(location)
+	if err != nil || location == "" || u.Host != resp.request.URL.Host && u.Host != resp.request.Host {
+		return ""
+	}
+	return targetText(u.EscapedPath(), u.RawQuery)
+}
+
+// refusal describes a response that is not ok.
+func (resp *response) refusal() proxy.Refusal {
+	refusal := proxy.Refusal{Status: resp.status, Reason: "the origin refused: " + http.StatusText(resp.status)}
+	if resp.status < http.StatusBadRequest {
+		refusal.Status = http.StatusBadGateway // a redirect would bypass the proxy
+	}
+	return refusal
+}
+
+// write sends the response to the client without revealing the origin. The caller sets Location.
+func (resp *response) write(w http.ResponseWriter) {
+	reveals := func(text string) bool { return identify.RevealsAddress(text, resp.request.URL.Host) }
+	if !resp.ok() && (resp.status < http.StatusBadRequest || reveals(string(resp.body))) {
+		resp.refusal().Write(w)
+		return
+	}
+	identify.DropHopByHop(resp.header)
+	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Location", "Content-Location"} {
+		resp.header.Del(name)
+	}
+	for name, values := range resp.header {
+		// We set our own CORS headers. Link may name a TURN server on the origin's host.
+		if !strings.HasPrefix(name, "Access-Control-") && (name == "Link" || !slices.ContainsFunc(values, reveals)) {
+			w.Header()[name] = values
+		}
+	}
+	writeBody(w, resp.status, resp.body)
+}
+
+// endAtOrigin deletes the resource of a session that this peer ended. It is best effort.
+func (s *Server) endAtOrigin(t relay.Ticket) {
+	o, known := s.config.Finder.Origin(t.Origin)
+	if !known || t.Resource == "" || len(o.Endpoints.API) == 0 || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
+		return
+	}
+	s.deleteResource(resourceAt(o.Origin, t.Resource), t.Stream)
+}
+
+func resourceAt(o lb.Origin, target string) string { return "http://" + o.Endpoints.API[0] + target }
+
+func (s *Server) deleteResource(at string, stream lb.Stream) {
+	ctx, cancel := context.WithTimeout(context.Background(), s.config.AnswerTimeout)
+	defer cancel()
+	out, err := http.NewRequestWithContext(ctx, http.MethodDelete, at, http.NoBody)
+	if err == nil {
+		_, err = s.exchange(out)
+	}
+	if err != nil {
+		s.config.Log.InfoContext(ctx, "deleting session at origin failed", "stream", stream, "err", err)
+	}
 }

@@ -10,8 +10,10 @@ import (
 
 // Proxy tests rely on these origins working without a proxy.
 func TestOriginsServe(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]rtctest.Config{"as SRS": {}, "full ICE": {Full: true}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			o := rtctest.Start(t, config)
 			base := "http://" + o.API() + "/rtc/v1/"
 			rtctest.Publish(t, rtctest.Dial{URL: base + "whip/?app=live&stream=cam"})

@@ -1,19 +1,25 @@
 package fanout
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
-	"github.com/pion/sdp/v3"
+	pionsdp "github.com/pion/sdp/v3"
+
+	"srsx/proxy"
+	"srsx/proxy/webrtc/sdp"
 )
 
 // Negotiation errors.
 var (
-	ErrOffer  = errors.New("offer not understood")
-	ErrAnswer = errors.New("answer of upstream not understood")
-	ErrCodec  = errors.New("the stream has no codec that the offer has")
+	ErrOffer  = proxy.Refusal{Status: http.StatusBadRequest, Reason: "offer not understood"}
+	ErrAnswer = proxy.Refusal{Status: http.StatusBadGateway, Reason: "answer of upstream not understood"}
+	ErrCodec  = proxy.Refusal{Status: http.StatusNotAcceptable, Reason: "the stream has no codec that the offer has"}
 )
 
 type negotiation struct {
@@ -24,7 +30,7 @@ type negotiation struct {
 
 // media is one m= section of an offer.
 type media struct {
-	*sdp.MediaDescription
+	*pionsdp.MediaDescription
 
 	mid     string
 	kind    Kind
@@ -33,8 +39,8 @@ type media struct {
 }
 
 // accept answers an offer with the source's codecs. The answer has no candidates yet.
-func accept(offer []byte, codecs []Codec, local Credentials, fingerprint string) (negotiation, error) {
-	var o sdp.SessionDescription
+func accept(offer []byte, codecs []Codec, local sdp.Credentials, fingerprint string) (negotiation, error) {
+	var o pionsdp.SessionDescription
 	if err := o.Unmarshal(offer); err != nil {
 		return negotiation{}, fmt.Errorf("%w: %w", ErrOffer, err)
 	}
@@ -79,18 +85,18 @@ func ofKind(codecs []Codec, k Kind) []Codec {
 	return slices.DeleteFunc(slices.Clone(codecs), func(c Codec) bool { return c.Kind != k })
 }
 
-func readMedia(d *sdp.MediaDescription) media {
+func readMedia(d *pionsdp.MediaDescription) media {
 	m := media{MediaDescription: d, kind: kinds}
 	m.mid, _ = d.Attribute("mid")
 	if at := slices.Index([]string{"audio", "video"}, d.MediaName.Media); at >= 0 {
 		m.kind = Kind(at) //nolint:gosec // 0 or 1
 	}
 	for _, text := range d.MediaName.Formats {
-		payload, ok := payloadType(text)
-		if !ok {
+		payload, err := strconv.ParseUint(text, 10, 7)
+		if err != nil {
 			continue
 		}
-		f := format{payload: payload}
+		f := format{payload: uint8(payload)}
 		for _, a := range d.Attributes {
 			of, value, _ := strings.Cut(a.Value, " ")
 			if of != text && of != "*" {
@@ -113,17 +119,14 @@ func readMedia(d *sdp.MediaDescription) media {
 }
 
 func (m media) receives() bool {
-	for _, direction := range []string{"sendonly", "inactive"} {
-		if _, is := m.Attribute(direction); is {
-			return false
-		}
-	}
-	return true
+	_, sendOnly := m.Attribute("sendonly")
+	_, inactive := m.Attribute("inactive")
+	return !sendOnly && !inactive
 }
 
 // writeAnswer describes one bundled ICE-lite transport. The client starts DTLS (RFC 8842 section
 // 5.3).
-func writeAnswer(sections []media, bundle []string, local Credentials, fingerprint string) string {
+func writeAnswer(sections []media, bundle []string, local sdp.Credentials, fingerprint string) string {
 	var b strings.Builder
 	b.WriteString("v=0\r\no=srsx 1 1 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\na=ice-lite\r\n" +
 		"a=group:BUNDLE " + strings.Join(bundle, " ") + "\r\na=msid-semantic: WMS *\r\n")
@@ -163,7 +166,7 @@ func (f format) write(b *strings.Builder) {
 
 // NegotiatedCodecs returns the codecs that upstream may send after an offer and its answer.
 func NegotiatedCodecs(offer, answer []byte) ([]Codec, error) {
-	var o, a sdp.SessionDescription
+	var o, a pionsdp.SessionDescription
 	if err := errors.Join(o.Unmarshal(offer), a.Unmarshal(answer)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrAnswer, err)
 	}
@@ -181,13 +184,8 @@ func NegotiatedCodecs(offer, answer []byte) ([]Codec, error) {
 		}
 		for _, f := range m.formats {
 			offered, ok := formats[f.payload]
-			if f.rtpmap == "" {
-				f.rtpmap = offered.rtpmap
-			}
-			if f.fmtp == "" {
-				f.fmtp = offered.fmtp
-			}
-			if codec := (Codec{Kind: m.kind, Payload: f.payload, Map: f.rtpmap, Format: f.fmtp}); ok && codec.isMedia() {
+			codec := Codec{Kind: m.kind, Payload: f.payload, Map: cmp.Or(f.rtpmap, offered.rtpmap), Format: cmp.Or(f.fmtp, offered.fmtp)}
+			if ok && codec.isMedia() {
 				codecs = append(codecs, codec)
 			}
 		}

@@ -5,10 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pion/sdp/v3"
+	pionsdp "github.com/pion/sdp/v3"
+
+	"srsx/proxy/webrtc/sdp"
 )
 
-var local = Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}
+var local = sdp.Credentials{Ufrag: "oooo", Password: "0123456789abcdef01234567"}
 
 // offerOf builds a browser's offer from media sections.
 func offerOf(lines ...string) []byte {
@@ -56,7 +58,7 @@ func TestAnswerListsSupportedMedia(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var parsed sdp.SessionDescription
+	var parsed pionsdp.SessionDescription
 	if err = parsed.UnmarshalString(a.answer); err != nil {
 		t.Fatalf("%v in\n%s", err, a.answer)
 	}
@@ -114,7 +116,7 @@ func FuzzOffer(f *testing.F) {
 		if err != nil {
 			return
 		}
-		var o, parsed sdp.SessionDescription
+		var o, parsed pionsdp.SessionDescription
 		if err = errors.Join(o.Unmarshal(offer), parsed.UnmarshalString(a.answer)); err != nil || len(parsed.MediaDescriptions) != len(o.MediaDescriptions) {
 			t.Errorf("%v: %q is answered by %q", err, offer, a.answer)
 		}

@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,35 +62,29 @@ func (c Codec) score(offered format) int {
 	case "H264":
 		// The packetization mode matters most: the default, 0, has no fragments (RFC 6184 section
 		// 8.1). Levels may differ, and decoders accept more profiles than they offer.
-		like := 1
+		score := 1
 		if ours["packetization-mode"] == theirs["packetization-mode"] {
-			like += 4
+			score += 4
 		}
 		if a, b := ours["profile-level-id"], theirs["profile-level-id"]; len(a) == 6 && len(b) == 6 && strings.EqualFold(a[:2], b[:2]) {
-			like += 2
+			score += 2
 			if strings.EqualFold(a[2:4], b[2:4]) {
-				like++
+				score++
 			}
 		}
-		return like
+		return score
 	case "VP9":
-		return like(ours["profile-id"], theirs["profile-id"], "0")
+		return scoreProfile(ours["profile-id"], theirs["profile-id"])
 	case "AV1":
-		return like(ours["profile"], theirs["profile"], "0")
+		return scoreProfile(ours["profile"], theirs["profile"])
 	default:
 		return 1
 	}
 }
 
-// like compares a parameter that has to be the same.
-func like(a, b, absent string) int {
-	if a == "" {
-		a = absent
-	}
-	if b == "" {
-		b = absent
-	}
-	if a != b {
+// scoreProfile requires equal profiles. The default is 0.
+func scoreProfile(a, b string) int {
+	if cmp.Or(a, "0") != cmp.Or(b, "0") {
 		return 0
 	}
 	return 1
@@ -121,12 +116,11 @@ const mappedBit = 0x80
 // match picks the best offered format for each codec. chosen is in source order, without
 // duplicates.
 func match(codecs []Codec, offered []format) (types payloadMap, chosen []format) {
-	taken := make(map[uint8]bool)
 	for _, codec := range codecs {
-		best, likeness := -1, 0
+		best, bestScore := -1, 0
 		for i, f := range offered {
-			if buf := codec.score(f); buf > likeness {
-				best, likeness = i, buf
+			if score := codec.score(f); score > bestScore {
+				best, bestScore = i, score
 			}
 		}
 		if best < 0 {
@@ -134,16 +128,9 @@ func match(codecs []Codec, offered []format) (types payloadMap, chosen []format)
 		}
 		f := offered[best]
 		types[codec.Payload&127] = f.payload | mappedBit
-		if !taken[f.payload] {
-			taken[f.payload] = true
+		if !slices.ContainsFunc(chosen, func(c format) bool { return c.payload == f.payload }) {
 			chosen = append(chosen, f)
 		}
 	}
 	return types, chosen
-}
-
-// payloadType reads one.
-func payloadType(text string) (uint8, bool) {
-	n, err := strconv.ParseUint(text, 10, 7)
-	return uint8(n), err == nil
 }

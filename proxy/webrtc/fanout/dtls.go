@@ -2,7 +2,7 @@ package fanout
 
 import (
 	"context"
-	"crypto"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -24,7 +24,6 @@ const (
 	handshakeTimeout = 15 * time.Second
 	flightInterval   = 250 * time.Millisecond
 	maxHandshake     = 32 // queued DTLS datagrams
-	maxRecord        = 8192
 )
 
 var errFingerprint = errors.New("certificate does not match the offer's fingerprint")
@@ -41,12 +40,8 @@ func NewIdentity() (*Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("certificate for DTLS: %w", err)
 	}
-	parsed, err := x509.ParseCertificate(certificate.Certificate[0])
-	if err != nil {
-		return nil, fmt.Errorf("certificate for DTLS: %w", err)
-	}
-	digest, err := fingerprint.Fingerprint(parsed, crypto.SHA256)
-	return &Identity{certificate, strings.ToUpper(digest)}, err
+	digest := fmt.Sprintf("% X", sha256.Sum256(certificate.Certificate[0]))
+	return &Identity{certificate, strings.ReplaceAll(digest, " ", ":")}, nil
 }
 
 // Run completes the DTLS handshake, then serves the stream until either side closes.

@@ -1,5 +1,7 @@
 package fanout
 
+import "github.com/pion/rtp/codecs"
+
 // startsKeyFrame reports whether an RTP payload begins a key frame or its parameter sets. With an
 // unknown codec, any packet may.
 func startsKeyFrame(codec string, b []byte) bool {
@@ -12,7 +14,10 @@ func startsKeyFrame(codec string, b []byte) bool {
 	case "H265":
 		return startsH265(b)
 	case "VP8":
-		return startsVP8(b)
+		// RFC 7741 section 4.3: the start of partition 0, without the inter-frame bit.
+		var p codecs.VP8Packet
+		frame, err := p.Unmarshal(b)
+		return err == nil && p.S == 1 && p.PID == 0 && len(frame) > 0 && frame[0]&1 == 0
 	case "VP9":
 		// RFC 9628 section 4.2: the start of an unpredicted frame in the base layer.
 		const predicted, layers, begins, picture = 0x40, 0x20, 0x08, 0x80
@@ -70,36 +75,4 @@ func startsH265(b []byte) bool {
 	default:
 	}
 	return kind >= firstIRAP && kind <= lastIRAP || kind == vps || kind == sps
-}
-
-// startsVP8 reads over the payload descriptor (RFC 7741 section 4.2) to the frame's
-// own header.
-func startsVP8(b []byte) bool {
-	const extended, start, partition = 0x80, 0x10, 0x07
-	if b[0]&start == 0 || b[0]&partition != 0 {
-		return false
-	}
-	at := 1
-	if b[0]&extended != 0 {
-		at = 2 + extensionsVP8(b[1], b[2:])
-	}
-	return at < len(b) && b[at]&1 == 0
-}
-
-// extensionsVP8 returns the length of the fields that has announces.
-func extensionsVP8(has byte, b []byte) (length int) {
-	const picture, long, tl0, layer, key = 0x80, 0x80, 0x40, 0x20, 0x10
-	if has&picture != 0 {
-		length++
-		if len(b) > 0 && b[0]&long != 0 {
-			length++
-		}
-	}
-	if has&tl0 != 0 {
-		length++
-	}
-	if has&(layer|key) != 0 {
-		length++
-	}
-	return length
 }

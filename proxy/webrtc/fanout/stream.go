@@ -112,8 +112,9 @@ func (s *Stream) each(do func(*sendBuffer, *Viewer)) {
 }
 
 func serve(viewers []*Viewer, do func(*sendBuffer, *Viewer)) {
-	buf := takeLane()
-	defer buf.release()
+	buf, _ := sendBuffers.Get().(*sendBuffer)
+	defer sendBuffers.Put(buf)
+	defer buf.flush()
 	for _, v := range viewers {
 		do(buf, v)
 	}
@@ -136,13 +137,6 @@ func (s *Stream) Report(k Kind, layer string, ntp uint64, stamp uint32) {
 	for _, v := range s.viewers {
 		v.report(t, ntp, mapped)
 	}
-}
-
-// Viewers returns how many are watching.
-func (s *Stream) Viewers() int {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return len(s.viewers)
 }
 
 func (s *Stream) join(v *Viewer) {

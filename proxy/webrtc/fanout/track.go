@@ -119,8 +119,8 @@ func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 	return t.kind == Audio || head.Marker || t.next-t.sent >= maxBatch || now.Sub(t.batchStart) >= batchDelay, 0
 }
 
-// parse splits a packet into its header and what it carries, which may be nothing:
-// publishers send padding to find out how much a network takes.
+// parse splits an RTP packet. The payload may be empty: publishers probe bandwidth with padding.
+// Unlike rtp.Packet it accepts a padding length of 0.
 func parse(b []byte) (head rtp.Header, payload []byte, ok bool) {
 	size, err := head.Unmarshal(b)
 	if err != nil {

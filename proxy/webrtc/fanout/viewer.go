@@ -2,9 +2,7 @@ package fanout
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/binary"
-	"encoding/hex"
 	"slices"
 	"sync"
 	"time"
@@ -13,12 +11,12 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/datagram"
+	"srsx/proxy/webrtc/sdp"
 )
 
 // Viewer is one client of a stream. It implements relay.Endpoint.
 type Viewer struct {
 	stream      *Stream
-	credentials Credentials
 	fingerprint string // of the client's certificate
 	identity    *Identity
 	handshake   chan []byte // incoming DTLS datagrams
@@ -32,22 +30,9 @@ type Viewer struct {
 	in, out  *srtp.Context // nil until the handshake completes
 }
 
-// Credentials are what a client checks a viewer's end by (RFC 8445 section 5.3).
-type Credentials struct{ Ufrag, Password string }
-
-// NewCredentials returns new ones.
-func NewCredentials() Credentials {
-	var b [24]byte
-	_, _ = rand.Read(b[:]) // never fails
-	text := hex.EncodeToString(b[:])
-	return Credentials{Ufrag: text[:16], Password: text[16:]}
-}
-
-// Join answers an offer. The answer has no candidates yet. layer is the name of the one that
-// the viewer wants if the source has several; empty: the largest that its path carries.
+// Join answers an offer, without candidates. layer selects a simulcast layer; empty means automatic.
 // Errors are [ErrOffer] and [ErrCodec].
-func (s *Stream) Join(offer []byte, layer string, local *Identity) (v *Viewer, answer string, err error) {
-	credentials := NewCredentials()
+func (s *Stream) Join(offer []byte, layer string, local *Identity, credentials sdp.Credentials) (v *Viewer, answer string, err error) {
 	s.mu.RLock()
 	codecs := s.codecs
 	s.mu.RUnlock()
@@ -56,7 +41,7 @@ func (s *Stream) Join(offer []byte, layer string, local *Identity) (v *Viewer, a
 		return nil, "", err
 	}
 	v = &Viewer{
-		stream: s, credentials: credentials, fingerprint: a.fingerprint, identity: local,
+		stream: s, fingerprint: a.fingerprint, identity: local,
 		handshake: make(chan []byte, maxHandshake), selector: layerSelector{requested: layer},
 	}
 	v.ctx, v.end = context.WithCancelCause(context.Background())
@@ -76,9 +61,6 @@ func (v *Viewer) supports(codecs []Codec) bool {
 	}
 	return true
 }
-
-// Credentials returns those of the answer.
-func (v *Viewer) Credentials() Credentials { return v.credentials }
 
 // Close ends the viewer.
 func (v *Viewer) Close() { v.end(nil) }

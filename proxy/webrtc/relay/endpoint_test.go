@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	pion "github.com/pion/stun/v4"
+	"github.com/pion/stun/v4"
 
 	"srsx/proxy"
 	"srsx/proxy/datagram"
@@ -41,7 +41,7 @@ func (b *fixture) expectLocal(tb testing.TB, t Ticket, end Endpoint) *fakeSessio
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err = b.ExpectAt(t, s, end); err != nil {
+	if err = b.Expect(t, s, end); err != nil {
 		tb.Fatal(err)
 	}
 	return s
@@ -53,11 +53,11 @@ func requireAnswer(tb testing.TB, c *client, t Ticket) {
 	request := check(tb, t, useCandidate{})
 	c.send(request)
 	got, _ := receive(tb, c.conn)
-	answer := &pion.Message{Raw: got}
+	answer := &stun.Message{Raw: got}
 	if err := answer.Decode(); err != nil {
 		tb.Fatal(err)
 	}
-	if err := answer.Check(pion.NewShortTermIntegrity(t.Password), pion.Fingerprint); err != nil || answer.Type != pion.BindingSuccess {
+	if err := answer.Check(stun.NewShortTermIntegrity(t.Password), stun.Fingerprint); err != nil || answer.Type != stun.BindingSuccess {
 		tb.Errorf("the check is answered by %s, %v; want success", answer, err)
 	}
 }

@@ -6,18 +6,18 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"iter"
+	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
 	"testing"
 	"time"
 
-	pion "github.com/pion/stun/v4"
+	"github.com/pion/stun/v4"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
-	"srsx/proxy/webrtc/ufrag"
 	"srsx/test/proxytest"
 )
 
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 const testTimeout = 10 * time.Second
 
 var (
-	key    = ufrag.Key{1, 2, 3}
+	key    = Key{1, 2, 3}
 	stream = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 )
 
@@ -192,7 +192,7 @@ func newFixture(tb testing.TB, addr string, config Config) *fixture {
 		Endpoints: lb.Endpoints{RTC: []string{"udp://" + origin.LocalAddr().String()}},
 	}}
 	config.Opener, config.Finder = b.lb, b.lb
-	config.Key = func() ufrag.Key { return key }
+	config.Key = func() Key { return key }
 	config.Ask = func(_ context.Context, q []byte) []byte {
 		b.asked <- string(q)
 		b.answering.Lock()
@@ -203,6 +203,7 @@ func newFixture(tb testing.TB, addr string, config Config) *fixture {
 		return b.answer(q)
 	}
 	config.Ended = func(t Ticket) { b.notified <- t }
+	config.Log = slog.New(slog.DiscardHandler)
 	b.Relay = New(config)
 	socket, err := datagram.Listen(context.Background(), addr, "rtc")
 	if err != nil {
@@ -231,7 +232,7 @@ func (b *fixture) sweepNow() { b.sweep(time.Unix(0, b.clock.Load())) }
 // ticket makes a session with a routing ufrag.
 func (b *fixture) ticket(publish bool) Ticket {
 	print := proxy.FingerprintOf(b.lb.origin.ID, b.lb.origin.Incarnation)
-	name, password := key.Make(ufrag.Route{Origin: print.Short(), Stream: ufrag.HashStream(stream), Publish: publish}, time.Now().Add(time.Hour))
+	name, password := key.Make(Route{Origin: print.Short(), Stream: HashStream(stream), Publish: publish}, time.Now().Add(time.Hour))
 	return Ticket{
 		ID: name, Ufrag: name, Password: password, Origin: "o", Incarnation: print,
 		Stream: stream, Publish: publish, Kind: "whip", Resource: "/rtc/v1/whip/?session=x",
@@ -281,16 +282,16 @@ func receive(tb testing.TB, conn *net.UDPConn) ([]byte, netip.AddrPort) {
 
 type useCandidate struct{}
 
-func (useCandidate) AddTo(m *pion.Message) error {
-	m.Add(pion.AttrUseCandidate, nil)
+func (useCandidate) AddTo(m *stun.Message) error {
+	m.Add(stun.AttrUseCandidate, nil)
 	return nil
 }
 
 // check is a client's connectivity check.
-func check(tb testing.TB, t Ticket, more ...pion.Setter) []byte {
+func check(tb testing.TB, t Ticket, more ...stun.Setter) []byte {
 	tb.Helper()
-	setters := append([]pion.Setter{pion.TransactionID, pion.BindingRequest, pion.NewUsername(t.Ufrag + ":client")}, more...)
-	m, err := pion.Build(append(setters, pion.NewShortTermIntegrity(t.Password), pion.Fingerprint)...)
+	setters := append([]stun.Setter{stun.TransactionID, stun.BindingRequest, stun.NewUsername(t.Ufrag + ":client")}, more...)
+	m, err := stun.Build(append(setters, stun.NewShortTermIntegrity(t.Password), stun.Fingerprint)...)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -300,11 +301,11 @@ func check(tb testing.TB, t Ticket, more ...pion.Setter) []byte {
 // success is the origin's answer to a check.
 func success(tb testing.TB, request []byte) []byte {
 	tb.Helper()
-	m := &pion.Message{Raw: request}
+	m := &stun.Message{Raw: request}
 	if err := m.Decode(); err != nil {
 		tb.Fatal(err)
 	}
-	answer, err := pion.Build(m, pion.BindingSuccess, pion.Fingerprint)
+	answer, err := stun.Build(m, stun.BindingSuccess, stun.Fingerprint)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -320,7 +321,7 @@ func media(n int) []byte {
 }
 
 // join authenticates a client and returns the flow's address as the origin sees it.
-func (b *fixture) join(tb testing.TB, c *client, t Ticket, more ...pion.Setter) netip.AddrPort {
+func (b *fixture) join(tb testing.TB, c *client, t Ticket, more ...stun.Setter) netip.AddrPort {
 	tb.Helper()
 	request := check(tb, t, more...)
 	c.send(request)

@@ -3,14 +3,15 @@ package relay
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/pion/stun/v4"
+
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
-	"srsx/proxy/webrtc/stun"
 )
 
 const (
@@ -60,39 +61,30 @@ type flow struct {
 }
 
 type credentials struct {
-	name     string
-	password string
-	verifier *stun.Verifier
+	ufrag    string
+	password stun.MessageIntegrity
 }
 
 // transaction is an unanswered check. Its response must return on the same path.
 type transaction struct {
-	id   stun.TransactionID
+	id   transactionID
 	path *path // nil: free slot
 }
 
-// ticketFor returns the ticket with the credentials of the named ufrag.
-func (f *flow) ticketFor(name string) (Ticket, bool) {
+// currentTicket returns a copy of the ticket, which hold may still complete.
+func (f *flow) currentTicket() Ticket {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	t := f.ticket
-	for _, u := range f.ufrags {
-		if u.name == name {
-			t.Ufrag, t.Password = u.name, u.password
-			return t, true
-		}
-	}
-	return Ticket{}, false
+	return f.ticket
 }
 
-// verifier returns what checks requests for a ufrag; nil for one that is not, or
-// no longer, of the flow.
-func (f *flow) verifier(name []byte) *stun.Verifier {
+// password returns nil if the ufrag does not belong to the flow.
+func (f *flow) password(ufrag []byte) stun.MessageIntegrity {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i := range f.ufrags {
-		if f.ufrags[i].name == string(name) {
-			return f.ufrags[i].verifier
+	for _, c := range f.ufrags {
+		if c.ufrag == string(ufrag) {
+			return c.password
 		}
 	}
 	return nil
@@ -102,123 +94,17 @@ func (f *flow) verifier(name []byte) *stun.Verifier {
 func (r *Relay) addUfragLocked(f *flow, name, password string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, u := range f.ufrags {
-		if u.name == name {
-			return
-		}
+	if slices.ContainsFunc(f.ufrags, func(c credentials) bool { return c.ufrag == name }) {
+		return
 	}
-	f.ufrags = append(f.ufrags, credentials{name, password, stun.NewVerifier(password)})
+	f.ufrags = append(f.ufrags, credentials{name, stun.NewShortTermIntegrity(password)})
 	r.flows[name] = f
 	// Keep the first ufrag: peers use it as the session ID.
 	if len(f.ufrags) > maxUfrags {
-		if oldest := f.ufrags[1].name; r.flows[oldest] == f {
+		if oldest := f.ufrags[1].ufrag; r.flows[oldest] == f {
 			delete(r.flows, oldest)
 		}
 		f.ufrags = append(f.ufrags[:1], f.ufrags[2:]...)
-	}
-}
-
-// trackCheck records an authenticated check. It returns false for a replay from another path.
-func (f *flow) trackCheck(p *path, m *stun.Message) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	at := -1
-	for i := range f.transactions {
-		if t := &f.transactions[i]; t.path != nil && t.id == m.Transaction {
-			if t.path != p {
-				return false
-			}
-			at = i
-		}
-	}
-	if at < 0 {
-		at = f.next
-		f.next = (f.next + 1) % maxTransactions
-	}
-	f.transactions[at] = transaction{m.Transaction, p}
-	f.followCheck(p, m.UseCandidate)
-	return true
-}
-
-// followCheck chooses the path of media by a check. The lock is held.
-func (f *flow) followCheck(p *path, nominates bool) {
-	previous := f.selected.Load()
-	now := f.relay.clock.Load()
-	switch {
-	case nominates:
-		f.selected.Store(p)
-		f.nominated = true
-	case previous == nil:
-		f.selected.Store(p)
-	case previous != p && previous.idleFor(now, checkSilence):
-		f.selected.Store(p)
-	default:
-	}
-}
-
-// followMedia may select the path on which media arrived: a client sends on its chosen pair.
-func (f *flow) followMedia(p *path) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	previous := f.selected.Load()
-	if previous == nil || !f.nominated || previous.idleFor(f.relay.clock.Load(), mediaSilence) {
-		f.selected.Store(p)
-	}
-}
-
-// takeTransaction completes a check and returns its path, or nil if the check is unknown.
-func (f *flow) takeTransaction(id stun.TransactionID) *path {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for i := range f.transactions {
-		if t := &f.transactions[i]; t.path != nil && t.id == id {
-			p := t.path
-			t.path = nil
-			return p
-		}
-	}
-	return nil
-}
-
-func (f *flow) fromOrigin(b []byte, _ datagram.Way, out *datagram.Sender) {
-	if len(b) > maxDatagram {
-		f.relay.drops.count(dropLong)
-		return
-	}
-	switch kindOf(b) {
-	case kindSTUN:
-		f.stunFromOrigin(b, out)
-	case kindMedia, kindDTLS:
-		if p := f.selected.Load(); p != nil {
-			p.send(b, out)
-			f.bytesOut.Add(int64(len(b)))
-		}
-	default:
-		f.relay.drops.count(dropOrigin)
-	}
-}
-
-func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
-	m, err := stun.Parse(b)
-	if err != nil {
-		f.relay.drops.count(dropOrigin)
-		return
-	}
-	if m.Class == stun.Success || m.Class == stun.Failure {
-		if p := f.takeTransaction(m.Transaction); p != nil {
-			p.send(b, out)
-		}
-		return
-	}
-	// The origin's own check. Before nomination it may be meant for any path.
-	f.mu.Lock()
-	paths := f.paths
-	if f.nominated {
-		paths = []*path{f.selected.Load()}
-	}
-	f.mu.Unlock()
-	for _, p := range paths {
-		p.send(b, out)
 	}
 }
 
@@ -236,8 +122,8 @@ func (f *flow) end(reason error) {
 	close(f.done)
 	delete(r.open, f)
 	for _, u := range f.ufrags {
-		if r.flows[u.name] == f {
-			delete(r.flows, u.name)
+		if r.flows[u.ufrag] == f {
+			delete(r.flows, u.ufrag)
 		}
 	}
 	for _, p := range f.paths {
@@ -247,20 +133,16 @@ func (f *flow) end(reason error) {
 	f.mu.Unlock()
 	r.mu.Unlock()
 
-	_ = f.upstream.close()
+	f.upstream.Close()
 	for _, p := range paths {
 		p.close()
 	}
 	if session != nil {
-		f.endSession(session, ticket, reason)
+		f.unwatch()
+		f.report(session)
+		r.propagateEnd(ticket, session)
+		session.End(reason)
 	}
-}
-
-func (f *flow) endSession(session proxy.Session, t Ticket, reason error) {
-	f.unwatch()
-	f.report(session)
-	f.relay.propagateEnd(t, session)
-	session.End(reason)
 }
 
 // propagateEnd notifies the peers and the origin if the router cancelled the session, as on a kick.
@@ -292,17 +174,11 @@ func (f *flow) adopt(session proxy.Session) bool {
 // report counts the bytes since the last call, in the direction of the media only.
 func (f *flow) report(session proxy.Session) {
 	from, to := f.bytesIn.Swap(0), f.bytesOut.Swap(0)
-	if f.publishes() {
+	if f.currentTicket().Publish {
 		session.Count(from, 0)
 	} else {
 		session.Count(0, to)
 	}
-}
-
-func (f *flow) publishes() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.ticket.Publish
 }
 
 // request describes the flow to the router. It returns false while the stream is unknown.
@@ -318,4 +194,79 @@ func (f *flow) request() (proxy.Request, bool) {
 		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client,
 		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
+}
+
+// addFlow starts a flow, or returns the session's existing one. It returns nil if it is refused.
+func (r *Relay) addFlow(t Ticket, up upstream) *flow {
+	_, local := up.(localUpstream)
+	f := &flow{relay: r, upstream: up, local: local, ticket: t, done: make(chan struct{})}
+	f.lastSeen.Store(r.clock.Load())
+	r.mu.Lock()
+	if other := r.flows[t.ID]; other != nil {
+		r.addUfragLocked(other, t.Ufrag, t.Password)
+		r.mu.Unlock()
+		if other.upstream != up {
+			up.Close()
+		}
+		return other
+	}
+	if reason := r.admitLocked(t); reason != dropNone {
+		r.mu.Unlock()
+		up.Close()
+		r.drops.count(reason)
+		return nil
+	}
+	r.open[f] = struct{}{}
+	r.addUfragLocked(f, t.ID, t.Password)
+	r.addUfragLocked(f, t.Ufrag, t.Password)
+	e := r.takePendingLocked(t)
+	f.needsSession = e == nil
+	err := f.startUpstream()
+	r.mu.Unlock()
+
+	if err != nil {
+		defer f.end(err)
+	}
+	if e != nil {
+		e.unwatch()
+		f.adopt(e.session)
+	}
+	return f
+}
+
+// admitLocked returns dropNone if the session may open a flow.
+func (r *Relay) admitLocked(t Ticket) dropReason {
+	_, ended := r.ended[t.ID]
+	e := r.pending[t.Ufrag]
+	here := e != nil && e.session != nil
+	switch {
+	case r.ctx.Err() != nil, ended, r.draining && !here:
+		return dropEnded
+	case len(r.open) >= r.config.MaxFlows:
+		return dropFull
+	default:
+		return dropNone
+	}
+}
+
+func (f *flow) sweep(now int64) {
+	f.mu.Lock()
+	session, paths := f.session, f.paths
+	f.mu.Unlock()
+	for _, p := range paths {
+		if p.idleFor(now, pathTimeout) {
+			f.relay.dropPath(p)
+		}
+	}
+	if session != nil {
+		f.report(session)
+	}
+	alertAt := f.alertAt.Load()
+	switch {
+	case alertAt != 0 && now-alertAt > int64(alertGrace):
+		f.end(nil)
+	case now-f.lastSeen.Load() > int64(idleTimeout):
+		f.end(errIdle)
+	default:
+	}
 }

@@ -1,29 +1,25 @@
 package relay
 
 import (
-	"context"
 	"errors"
+	"iter"
+	"sync"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/webrtc/ufrag"
 )
 
 const (
-	holdRetry    = 5 * time.Second
-	maxHolding   = 64 // concurrent attempts
-	learnTimeout = 10 * time.Second
+	holdRetry  = 5 * time.Second
+	maxHolding = 64 // concurrent attempts
 )
 
 // hold opens a session for a flow that was signalled at another peer or before a restart. The
 // session holds the stream and makes the flow visible to operators. Media does not wait for it.
 func (f *flow) hold() {
 	r := f.relay
-	for {
-		if f.tryHold() {
-			return
-		}
+	for !f.tryHold() {
 		select {
 		case <-f.done:
 			return
@@ -43,12 +39,15 @@ func (f *flow) tryHold() bool {
 	case <-f.done:
 		return true
 	}
-	f.learn()
+	t := f.currentTicket()
+	if t.Stream.IsZero() {
+		f.completeTicket(t)
+	}
 	request, ok := f.request()
 	if !ok {
 		return false
 	}
-	if _, o, placed := r.config.Finder.Lookup(request.Stream); !placed || o.ID != f.origin() {
+	if _, o, placed := r.config.Finder.Lookup(request.Stream); !placed || o.ID != t.Origin {
 		return false // acquiring would place the stream, perhaps on another origin
 	}
 	session, err := r.config.Opener.Open(r.ctx, request)
@@ -60,7 +59,7 @@ func (f *flow) tryHold() bool {
 	default:
 		return false
 	}
-	if session.Origin().ID != f.origin() {
+	if session.Origin().ID != t.Origin {
 		// The stream has moved. Keep relaying, but hold nothing.
 		session.End(nil)
 		return true
@@ -69,43 +68,68 @@ func (f *flow) tryHold() bool {
 	return true
 }
 
-// learn finds out what the flow's ufrag does not say.
-func (f *flow) learn() {
+// completeTicket fills in what a ufrag omits: from a peer, or else from the placements.
+func (f *flow) completeTicket(t Ticket) {
 	r := f.relay
-	ctx, cancel := context.WithTimeout(r.ctx, learnTimeout)
-	defer cancel()
-	f.mu.Lock()
-	t := f.ticket
-	f.mu.Unlock()
-	if !t.Stream.IsZero() {
-		return
-	}
-	told, ok := r.lookup(ctx, t.Ufrag)
-	if !ok || told.Origin != t.Origin {
+	full, ok := r.lookup(r.ctx, t.Ufrag)
+	if !ok || full.Origin != t.Origin {
 		key := r.config.Key()
 		route, _, valid := key.Read([]byte(t.Ufrag), time.Now())
 		if !valid {
 			return
 		}
-		if told.Stream, ok = r.streams.find(ctx, streamKey{t.Origin, route.Stream}); !ok {
-			return
-		}
-		told.Kind, told.Publish = t.Kind, t.Publish
+		full = t
+		full.Stream = r.streams.find(streamKey{t.Origin, route.Stream})
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ticket.Stream, f.ticket.Kind, f.ticket.Publish = told.Stream, told.Kind, told.Publish
-	f.ticket.Client, f.ticket.Resource = told.Client, told.Resource
-}
-
-func (f *flow) origin() lb.OriginID {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.ticket.Origin
+	f.ticket.Stream, f.ticket.Kind, f.ticket.Publish = full.Stream, full.Kind, full.Publish
+	f.ticket.Client, f.ticket.Resource = full.Client, full.Resource
 }
 
 // streamKey is as much of a placement as fits into a ufrag.
 type streamKey struct {
 	origin lb.OriginID
-	hash   ufrag.StreamHash
+	hash   StreamHash
+}
+
+// streamFinder searches all placements for stream hashes. Concurrent searches share one scan.
+type streamFinder struct {
+	placements func() iter.Seq[lb.PlacementStatus]
+	scanning   sync.Mutex // held during a scan, while the next batch fills
+
+	mu   sync.Mutex
+	next *streamBatch // guarded by mu
+}
+
+type streamBatch struct {
+	once    sync.Once
+	streams map[streamKey]lb.Stream
+}
+
+// find returns the zero stream if there is no match.
+func (s *streamFinder) find(key streamKey) lb.Stream {
+	s.mu.Lock()
+	if s.next == nil {
+		s.next = &streamBatch{streams: make(map[streamKey]lb.Stream)}
+	}
+	batch := s.next
+	batch.streams[key] = lb.Stream{}
+	s.mu.Unlock()
+	batch.once.Do(func() { s.scan(batch) })
+	return batch.streams[key]
+}
+
+func (s *streamFinder) scan(batch *streamBatch) {
+	s.scanning.Lock()
+	defer s.scanning.Unlock()
+	s.mu.Lock()
+	s.next = nil
+	s.mu.Unlock()
+	for p := range s.placements() {
+		key := streamKey{p.Origin, HashStream(p.Stream)}
+		if _, wanted := batch.streams[key]; wanted {
+			batch.streams[key] = p.Stream
+		}
+	}
 }

@@ -3,14 +3,15 @@ package relay
 import (
 	"encoding/json"
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/webrtc/ufrag"
 )
 
 // The stream is learned from the peers, or by finding its hash among the placements.
@@ -178,8 +179,8 @@ func TestConcurrentStreamSearches(t *testing.T) {
 	for n := range 100 {
 		go func() {
 			s := lb.Stream{VHost: "v", App: "live", Name: strconv.Itoa(n)}
-			got, ok := b.streams.find(t.Context(), streamKey{"o", ufrag.HashStream(s)})
-			results <- found{got, ok && got == s}
+			got := b.streams.find(streamKey{"o", HashStream(s)})
+			results <- found{got, got == s}
 		}()
 	}
 	for range 100 {
@@ -187,10 +188,35 @@ func TestConcurrentStreamSearches(t *testing.T) {
 			t.Errorf("found %v", r.stream)
 		}
 	}
-	if s, ok := b.streams.find(t.Context(), streamKey{"o", ufrag.StreamHash{1}}); ok {
+	if s := b.streams.find(streamKey{"o", StreamHash{1}}); !s.IsZero() {
 		t.Errorf("found %v for an unknown hash", s)
 	}
-	if s, ok := b.streams.find(t.Context(), streamKey{"p", ufrag.HashStream(stream)}); ok {
+	if s := b.streams.find(streamKey{"p", HashStream(stream)}); !s.IsZero() {
 		t.Errorf("found %v on another origin", s)
+	}
+}
+
+func TestWaitingSearchesShareOneScan(t *testing.T) {
+	const searches = 20
+	scans := 0
+	finder := streamFinder{placements: func() iter.Seq[lb.PlacementStatus] {
+		scans++
+		return func(func(lb.PlacementStatus) bool) {}
+	}}
+	finder.scanning.Lock() // an earlier scan is running
+	var searching sync.WaitGroup
+	for n := range byte(searches) {
+		searching.Go(func() { finder.find(streamKey{"o", StreamHash{n}}) })
+	}
+	eventually(t, "all searches join the batch", func() bool {
+		finder.mu.Lock()
+		defer finder.mu.Unlock()
+		return finder.next != nil && len(finder.next.streams) == searches
+	})
+	finder.scanning.Unlock()
+	searching.Wait()
+	finder.find(streamKey{})
+	if scans != 2 {
+		t.Errorf("%d scans; want one for the batch and one for the later search", scans)
 	}
 }

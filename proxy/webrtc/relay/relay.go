@@ -4,10 +4,13 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,11 +19,10 @@ import (
 	"srsx/lb/ticks"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
-	"srsx/proxy/webrtc/ufrag"
 )
 
 const (
-	errIdle    = timeoutError("nothing comes from the client any more")
+	errIdle    = timeoutError("client is silent")
 	errNoMedia = timeoutError("no media came after the answer")
 )
 
@@ -47,9 +49,9 @@ type Finder interface {
 
 // Config of a [Relay]. Zero values mean the defaults.
 type Config struct {
-	Opener proxy.Opener     // required
-	Finder Finder           // required
-	Key    func() ufrag.Key // required; may change when the peer joins its cluster
+	Opener proxy.Opener // required
+	Finder Finder       // required
+	Key    func() Key   // required; may change when the peer joins its cluster
 
 	// Ask sends a message to [Relay.Answer] at the other peers. It returns the first non-empty
 	// answer, or nil when ctx ends. Default: no other peers.
@@ -57,10 +59,8 @@ type Config struct {
 	// Ended is called for a session that this peer ended, to notify the origin. Required.
 	Ended func(t Ticket)
 
-	IdleTime  time.Duration // without anything from a client until its session ends; default 30 s, as consent (RFC 7675)
-	AwaitTime time.Duration // for the first media after the answer; default 30 s
-	MaxFlows  int           // at once; default 20000
-	Log       *slog.Logger  // default: none
+	MaxFlows int          // at once; default 20000
+	Log      *slog.Logger // required
 }
 
 // Relay serves the media port. It needs Run, and is safe for concurrent use.
@@ -91,21 +91,7 @@ type Relay struct {
 
 // New returns a relay.
 func New(config Config) *Relay {
-	if config.IdleTime <= 0 {
-		config.IdleTime = 30 * time.Second
-	}
-	if config.AwaitTime <= 0 {
-		config.AwaitTime = 30 * time.Second
-	}
-	if config.MaxFlows <= 0 {
-		config.MaxFlows = 20_000
-	}
-	if config.Ended == nil {
-		config.Ended = func(Ticket) {}
-	}
-	if config.Log == nil {
-		config.Log = slog.New(slog.DiscardHandler)
-	}
+	config.MaxFlows = cmp.Or(config.MaxFlows, 20_000)
 	r := &Relay{
 		config:   config,
 		paths:    make(map[datagram.Way]*path),
@@ -126,6 +112,9 @@ func New(config Config) *Relay {
 const (
 	tick      = 250 * time.Millisecond
 	sweepTick = 2 // ticks between sweeps
+
+	idleTimeout  = 30 * time.Second // consent expiry (RFC 7675)
+	mediaTimeout = 30 * time.Second // from the answer to the first check
 )
 
 // Run advances the clock and expires sessions. When ctx ends it ends all sessions.
@@ -154,7 +143,7 @@ func (r *Relay) shutdown() {
 		f.end(proxy.ErrShutdown)
 	}
 	r.work.Wait()
-	r.removePending(func(*pendingSession) (bool, error) { return true, proxy.ErrShutdown })
+	r.removePending(proxy.ErrShutdown, func(*pendingSession) bool { return true })
 }
 
 // Drain refuses new flows for sessions that were signalled at other peers.
@@ -176,11 +165,7 @@ func (r *Relay) spawn(work func()) {
 func (r *Relay) all() []*flow {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	list := make([]*flow, 0, len(r.open))
-	for f := range r.open {
-		list = append(list, f)
-	}
-	return list
+	return slices.Collect(maps.Keys(r.open))
 }
 
 // Flows returns how many sessions have media at this peer.
@@ -188,4 +173,20 @@ func (r *Relay) Flows() int {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return len(r.open)
+}
+
+// sweep expires idle state and reports byte counts.
+func (r *Relay) sweep(now time.Time) {
+	nano := now.UnixNano()
+	for _, f := range r.all() {
+		f.sweep(nano)
+	}
+	r.removePending(errNoMedia, func(e *pendingSession) bool { return now.After(e.until) })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	deleteExpired(r.ended, now)
+}
+
+func deleteExpired(m map[string]time.Time, now time.Time) {
+	maps.DeleteFunc(m, func(_ string, until time.Time) bool { return !now.Before(until) })
 }

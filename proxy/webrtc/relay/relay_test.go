@@ -8,12 +8,11 @@ import (
 	"testing"
 	"time"
 
-	pion "github.com/pion/stun/v4"
+	"github.com/pion/stun/v4"
 
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/identify"
-	"srsx/proxy/webrtc/ufrag"
 )
 
 func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
@@ -57,18 +56,18 @@ func invalidDatagrams(t *testing.T, ticket Ticket) map[string][]byte {
 		forged.Ufrag = "b" + ticket.Ufrag[1:]
 	}
 	elsewhere := ticket
-	name, password := key.Make(ufrag.Route{Origin: proxy.ShortFingerprint{9}}, time.Now().Add(time.Hour))
+	name, password := key.Make(Route{Origin: proxy.ShortFingerprint{9}}, time.Now().Add(time.Hour))
 	elsewhere.Ufrag, elsewhere.Password = name, password
 	expired := ticket
-	expired.Ufrag, expired.Password = key.Make(ufrag.Route{
-		Origin: ticket.Incarnation.Short(), Stream: ufrag.HashStream(stream),
+	expired.Ufrag, expired.Password = key.Make(Route{
+		Origin: ticket.Incarnation.Short(), Stream: HashStream(stream),
 	}, time.Now().Add(-time.Hour))
-	noName, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewShortTermIntegrity(ticket.Password), pion.Fingerprint)
-	noColon, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername(ticket.Ufrag),
-		pion.NewShortTermIntegrity(ticket.Password), pion.Fingerprint)
-	noIntegrity, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername(ticket.Ufrag+":c"), pion.Fingerprint)
-	allocate, _ := pion.Build(pion.TransactionID, pion.NewType(pion.MethodAllocate, pion.ClassRequest), pion.NewUsername(ticket.Ufrag+":c"),
-		pion.NewShortTermIntegrity(ticket.Password), pion.Fingerprint)
+	noName, _ := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewShortTermIntegrity(ticket.Password), stun.Fingerprint)
+	noColon, _ := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(ticket.Ufrag),
+		stun.NewShortTermIntegrity(ticket.Password), stun.Fingerprint)
+	noIntegrity, _ := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(ticket.Ufrag+":c"), stun.Fingerprint)
+	allocate, _ := stun.Build(stun.TransactionID, stun.NewType(stun.MethodAllocate, stun.ClassRequest), stun.NewUsername(ticket.Ufrag+":c"),
+		stun.NewShortTermIntegrity(ticket.Password), stun.Fingerprint)
 	cases := map[string][]byte{
 		"empty": {}, "one byte": {0}, "DTLS": append([]byte{22, 0xfe, 0xfd}, random(100)...), "RTP": media(1), "RTCP": append([]byte{0x80, 201}, random(30)...),
 		"TURN": append([]byte{0x40, 0}, random(30)...), "other": random(1)[:0:0], "long": append([]byte{0x80}, random(maxDatagram)...),
@@ -181,12 +180,14 @@ func TestSteadyMediaAllocatesNothing(t *testing.T) {
 	for name, pass := range map[string]func(){
 		"from the client": func() { b.fromClient(from, p, up, &out) },
 		"from the origin": func() { p.flow.fromOrigin(down, datagram.Way{}, &out) },
-		"a check":         func() { b.fromClient(from, p, request, &out) },
 	} {
 		pass()
 		if n := testing.AllocsPerRun(200, func() { pass(); out.Flush() }); n > 0 {
 			t.Errorf("%s: %v allocations a datagram; want none", name, n)
 		}
+	}
+	if n := fewestAllocs(func() { b.fromClient(from, p, request, &out); out.Flush() }); n > 0 {
+		t.Errorf("%v allocations per check; want none", n)
 	}
 }
 
@@ -196,7 +197,7 @@ func TestOriginsChecksReachTheClient(t *testing.T) {
 	first, second := b.client(t), b.client(t)
 	at := b.join(t, first, ticket)
 	b.join(t, second, ticket)
-	own, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername("client:"+ticket.Ufrag), pion.NewShortTermIntegrity("theirs"), pion.Fingerprint)
+	own, _ := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername("client:"+ticket.Ufrag), stun.NewShortTermIntegrity("theirs"), stun.Fingerprint)
 	b.originSends(t, at, own.Raw)
 	for _, c := range []*client{first, second} { // either path may be the working one
 		if got, _ := receive(t, c.conn); !bytes.Equal(got, own.Raw) {

@@ -20,7 +20,7 @@ func (b *fixture) expect(tb testing.TB, t Ticket) *fakeSession {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err = b.Expect(t, s); err != nil {
+	if err = b.Expect(t, s, nil); err != nil {
 		tb.Fatal(err)
 	}
 	return s
@@ -84,13 +84,13 @@ func TestMediaTakesTheSessionOver(t *testing.T) {
 }
 
 func TestSessionWithoutMediaEnds(t *testing.T) {
-	b := newFixture(t, "127.0.0.1:0", Config{AwaitTime: 10 * time.Second})
+	b := newFixture(t, "127.0.0.1:0", Config{})
 	s := b.expect(t, b.unroutedTicket(true))
-	b.sweep(time.Now().Add(9 * time.Second))
+	b.sweep(time.Now().Add(mediaTimeout - time.Second))
 	if ended, _ := s.end(); ended {
 		t.Fatal("the session ended before its time")
 	}
-	b.sweep(time.Now().Add(11 * time.Second))
+	b.sweep(time.Now().Add(mediaTimeout + time.Second))
 	requireEnd(t, s, errNoMedia)
 	requireNoState(t, b)
 }
@@ -138,7 +138,7 @@ func TestPendingSessionsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	ticket := b.unroutedTicket(true)
-	if err = b.Expect(ticket, s); !errors.Is(err, lb.ErrLimit) {
+	if err = b.Expect(ticket, s, nil); !errors.Is(err, lb.ErrLimit) {
 		t.Errorf("Expect = %v; want %v", err, lb.ErrLimit)
 	}
 	requireEnd(t, s, lb.ErrLimit)

@@ -67,6 +67,16 @@ func (f *framedConn) queue(b []byte) {
 	f.more.Signal()
 }
 
+// startWriter runs writeLoop. stop closes the connection and waits for the loop.
+func (f *framedConn) startWriter() (stop func()) {
+	var writer sync.WaitGroup
+	writer.Go(f.writeLoop)
+	return func() {
+		_ = f.Close()
+		writer.Wait()
+	}
+}
+
 // writeLoop writes queued frames until the connection closes or a write times out.
 func (f *framedConn) writeLoop() {
 	var frames []byte
@@ -128,10 +138,7 @@ func (r *Relay) ServeTCP(ctx context.Context, ln net.Listener) error {
 // serveClient serves a connection, which is a path of one flow at a time.
 func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
 	frames := newFramedConn(conn)
-	var draining sync.WaitGroup
-	draining.Go(frames.writeLoop)
-	defer draining.Wait()
-	defer frames.Close() //nolint:errcheck // nothing to recover
+	defer frames.startWriter()()
 	defer context.AfterFunc(ctx, func() { _ = frames.Close() })()
 	if conn.SetReadDeadline(time.Now().Add(firstCheckTimeout)) != nil {
 		return

@@ -13,11 +13,10 @@ import (
 	"testing"
 	"time"
 
-	pion "github.com/pion/stun/v4"
+	"github.com/pion/stun/v4"
 
 	"srsx/proxy/datagram"
 	"srsx/proxy/identify"
-	"srsx/proxy/webrtc/stun"
 )
 
 // overTCP adds a TCP listener and returns its address.
@@ -175,7 +174,7 @@ func (b *fixture) waiting() (waiting []int) {
 			}
 		}
 		if up, ok := f.upstream.(tcpUpstream); ok {
-			add(up.framedConn)
+			add(up.conn)
 		}
 	}
 	return waiting
@@ -337,7 +336,7 @@ func FuzzDatagrams(f *testing.F) {
 	f.Add(success(f, valid), true)
 	f.Add(media(1), true)
 	f.Add([]byte{dtlsAlert, 0xfe, 0xfd}, true)
-	no, _ := pion.Build(pion.TransactionID, pion.BindingRequest, pion.NewUsername("unknown:x"), pion.Fingerprint)
+	no, _ := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername("unknown:x"), stun.Fingerprint)
 	f.Add(no.Raw, false)
 	b.join(f, b.client(f), ticket)
 	var known *path
@@ -345,6 +344,7 @@ func FuzzDatagrams(f *testing.F) {
 	for _, known = range b.paths {
 	}
 	b.mu.RUnlock()
+	sink := identify.AddrPortOf(newClient(f, "0.0.0.0", b.front).conn.LocalAddr()).Port() // receives replies to new paths
 	port := uint16(0)
 	f.Fuzz(func(t *testing.T, what []byte, isKnown bool) {
 		if len(what) > maxDatagram {
@@ -356,17 +356,17 @@ func FuzzDatagrams(f *testing.F) {
 			return
 		}
 		port++
-		from := source{socket: known.socket, way: datagram.Way{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 9, byte(port >> 8), byte(port)}), 9)}}
+		from := source{socket: known.socket, way: datagram.Way{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 9, byte(port >> 8), byte(port)}), sink)}}
 		p := b.fromClient(from, nil, what, nil)
 		if p == nil {
 			return
 		}
-		m, err := stun.Parse(what)
-		if err != nil {
+		var m stunMessage
+		if !m.parse(what) {
 			t.Fatalf("%x opened a path", what)
 		}
-		name, _, _ := m.Halves()
-		if _, password, ok := key.Read(name, time.Now()); !ok || !stun.NewVerifier(password).Verify(&m) {
+		name, _ := m.ufrag()
+		if _, password, ok := key.Read(name, time.Now()); !ok || !m.signedWith([]byte(password)) {
 			t.Fatalf("%x opened a path", what)
 		}
 	})

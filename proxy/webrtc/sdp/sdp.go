@@ -4,15 +4,21 @@ package sdp
 
 import (
 	"bytes"
-	"errors"
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
-	"iter"
+	"net/http"
 	"net/netip"
+	"regexp"
+	"slices"
 	"strconv"
+	"strings"
+
+	"srsx/proxy"
 )
 
 // ErrNotSDP is the error of [Check].
-var ErrNotSDP = errors.New("not a session description")
+var ErrNotSDP = proxy.Refusal{Status: http.StatusBadRequest, Reason: "not a session description"}
 
 // Credentials authenticate an ICE agent (RFC 8445 section 5.3).
 type Credentials struct {
@@ -20,9 +26,10 @@ type Credentials struct {
 	Password string
 }
 
-const (
-	minUfrag, minPassword = 4, 22 // RFC 8839 section 5.4
-	maxCredential         = 256
+// RFC 8839 section 5.4.
+var (
+	validUfrag    = regexp.MustCompile(`^[a-zA-Z0-9+/]{4,256}$`)
+	validPassword = regexp.MustCompile(`^[a-zA-Z0-9+/]{22,256}$`)
 )
 
 // Candidate is an ICE host candidate: UDP, or passive TCP (RFC 6544).
@@ -38,7 +45,7 @@ func Check(b []byte) error {
 		return ErrNotSDP
 	}
 	media := false
-	for line := range lines(b) {
+	for line := range bytes.Lines(b) {
 		text := trim(line)
 		if len(text) > 0 && (len(text) < 2 || text[1] != '=') {
 			return fmt.Errorf("%w: a line that is not x=", ErrNotSDP)
@@ -56,7 +63,7 @@ func Check(b []byte) error {
 
 // CredentialsOf returns the first credentials in b. WHIP bundles all media on one transport.
 func CredentialsOf(b []byte) (c Credentials, ok bool) {
-	for line := range lines(b) {
+	for line := range bytes.Lines(b) {
 		text := trim(line)
 		if value, found := bytes.CutPrefix(text, []byte("a=ice-ufrag:")); found && c.Ufrag == "" {
 			c.Ufrag = string(value)
@@ -65,20 +72,7 @@ func CredentialsOf(b []byte) (c Credentials, ok bool) {
 			c.Password = string(value)
 		}
 	}
-	return c, isCredential(c.Ufrag, minUfrag) && isCredential(c.Password, minPassword)
-}
-
-// isCredential tells ice-chars (RFC 8839 section 5.4) of a length that agents take.
-func isCredential(text string, least int) bool {
-	if len(text) < least || len(text) > maxCredential {
-		return false
-	}
-	for _, c := range []byte(text) {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '+' && c != '/' {
-			return false
-		}
-	}
-	return true
+	return c, validUfrag.MatchString(c.Ufrag) && validPassword.MatchString(c.Password)
 }
 
 // WithCandidates replaces the candidates of each section with ours. If b has no candidates, ours go
@@ -88,7 +82,7 @@ func WithCandidates(b []byte, ours []Candidate) []byte {
 	out := make([]byte, 0, len(b)+len(block))
 	done := make(map[int]bool) // sections that have ours
 	section, open, end := 0, false, -1
-	for line := range lines(b) {
+	for line := range bytes.Lines(b) {
 		if isMedia(line) {
 			section++
 			if end < 0 && open {
@@ -114,7 +108,7 @@ func WithCandidates(b []byte, ours []Candidate) []byte {
 		}
 		end = len(out)
 	}
-	return append(out[:end:end], append(block, out[end:]...)...)
+	return slices.Insert(out, end, block...)
 }
 
 // appendCandidates prefers earlier candidates, and UDP to TCP (RFC 8445 section 5.1.2.1, RFC 6544
@@ -141,7 +135,7 @@ func appendCandidates(b []byte, list []Candidate, end string) []byte {
 // Candidates are dropped, and m=, c= and a=rtcp get placeholders (RFC 8840 section 4.1.1).
 func WithoutAddresses(b []byte) []byte {
 	out := make([]byte, 0, len(b))
-	for line := range lines(b) {
+	for line := range bytes.Lines(b) {
 		text := trim(line)
 		rest := line[len(text):]
 		switch {
@@ -187,9 +181,6 @@ func isRejected(line []byte) bool {
 	return err == nil && port == 0
 }
 
-// lines yields the lines with their ends, which may be LF alone.
-func lines(b []byte) iter.Seq[[]byte] { return bytes.Lines(b) }
-
 func trim(line []byte) []byte { return bytes.TrimRight(line, "\r\n") }
 
 func lineEnding(b []byte) string {
@@ -197,4 +188,27 @@ func lineEnding(b []byte) string {
 		return "\n"
 	}
 	return "\r\n"
+}
+
+// NewCredentials returns random credentials.
+func NewCredentials() Credentials {
+	var b [24]byte
+	_, _ = rand.Read(b[:]) // never fails
+	text := hex.EncodeToString(b[:])
+	return Credentials{Ufrag: text[:16], Password: text[16:]}
+}
+
+// FirstMedia returns the m= and a=mid lines of the first media section.
+func FirstMedia(fragment []byte) string {
+	media, mid := "", ""
+	for line := range strings.Lines(string(fragment)) {
+		line = strings.TrimRight(line, "\r\n")
+		if media == "" && strings.HasPrefix(line, "m=") {
+			media = line + "\r\n"
+		}
+		if media != "" && mid == "" && strings.HasPrefix(line, "a=mid:") {
+			mid = line + "\r\n"
+		}
+	}
+	return media + mid
 }

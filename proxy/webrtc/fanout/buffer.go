@@ -23,16 +23,6 @@ type sendBuffer struct {
 
 var sendBuffers = sync.Pool{New: func() any { return new(sendBuffer) }} //nolint:gochecknoglobals // shared by all streams
 
-func takeLane() *sendBuffer {
-	buf, _ := sendBuffers.Get().(*sendBuffer) // it has nothing else
-	return buf
-}
-
-func (buf *sendBuffer) release() {
-	buf.flush()
-	sendBuffers.Put(buf)
-}
-
 // reserve returns space for a packet. Committed packets stay valid until flush.
 func (buf *sendBuffer) reserve(size int) []byte {
 	if buf.used+size+overhead > len(buf.data) {

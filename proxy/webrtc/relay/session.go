@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/webrtc/sdp"
 )
 
 // Ticket holds everything needed to relay one session. Peers exchange it as JSON.
@@ -29,6 +30,23 @@ type Ticket struct {
 	Resource string `json:"resource,omitempty"`
 }
 
+// NewTicket returns the ticket of a session at an origin, without stream, client and resource.
+func NewTicket(c sdp.Credentials, o lb.Origin, publish bool) Ticket {
+	return Ticket{
+		ID: c.Ufrag, Ufrag: c.Ufrag, Password: c.Password,
+		Origin: o.ID, Incarnation: proxy.FingerprintOf(o.ID, o.Incarnation),
+		Publish: publish, Kind: SessionKind(publish),
+	}
+}
+
+// SessionKind names a session in logs and metrics.
+func SessionKind(publish bool) string { //nolint:revive // the flag is the value to name
+	if publish {
+		return "whip"
+	}
+	return "whep"
+}
+
 const maxPending = 50_000
 
 // pendingSession is a signalled session that has no media at this peer yet.
@@ -40,17 +58,11 @@ type pendingSession struct {
 	until    time.Time
 }
 
-// Expect takes a session whose answer is about to go to the client: its first
-// media takes the proxy.Session over, and until then the relay ends it. The error
-// is lb.ErrLimit when too many wait already; the session is over then.
-//
-// A ufrag is all that the first datagram of a client says. If the origin has given
-// the credentials of another session again, that one is over.
-func (r *Relay) Expect(t Ticket, session proxy.Session) error { return r.ExpectAt(t, session, nil) }
-
-// ExpectAt is Expect for a session whose media ends at this peer.
-func (r *Relay) ExpectAt(t Ticket, session proxy.Session, end Endpoint) error {
-	e := &pendingSession{ticket: t, session: session, endpoint: end, until: time.Now().Add(r.config.AwaitTime)}
+// Expect takes ownership of a signalled session before its answer is sent. Its media goes to endpoint,
+// or to the origin if that is nil. An older session with the same ufrag ends, because the ufrag is
+// all that identifies a client. If too many sessions are pending, this one ends with lb.ErrLimit.
+func (r *Relay) Expect(t Ticket, session proxy.Session, endpoint Endpoint) error {
+	e := &pendingSession{ticket: t, session: session, endpoint: endpoint}
 	e.unwatch = context.AfterFunc(session.Context(), func() { r.cancelPending(e) })
 	r.mu.Lock()
 	flow := r.flows[t.Ufrag]
@@ -78,7 +90,7 @@ func (r *Relay) Restart(t Ticket) {
 		r.addUfragLocked(f, t.Ufrag, t.Password)
 		return
 	}
-	r.expectLocked(&pendingSession{ticket: t, until: time.Now().Add(r.config.AwaitTime)})
+	r.expectLocked(&pendingSession{ticket: t})
 }
 
 // expectLocked adds e, replacing an entry with the same ufrag. It returns false at the limit.
@@ -88,6 +100,7 @@ func (r *Relay) expectLocked(e *pendingSession) bool {
 	if previous == nil && len(r.pending) >= maxPending {
 		return false
 	}
+	e.until = time.Now().Add(mediaTimeout)
 	r.pending[name] = e
 	if previous != nil && previous.session != nil {
 		r.work.Go(func() { previous.finish(errReplaced) })
@@ -97,27 +110,26 @@ func (r *Relay) expectLocked(e *pendingSession) bool {
 
 // cancelPending removes a session that the router ended before its media arrived.
 func (r *Relay) cancelPending(e *pendingSession) {
-	if r.removePending(func(other *pendingSession) (bool, error) { return other == e, nil }) > 0 {
+	if r.removePending(nil, func(other *pendingSession) bool { return other == e }) > 0 {
 		r.propagateEnd(e.ticket, e.session)
 	}
 }
 
-// removePending forgets those that over names, with the reason of their end, and
-// returns how many those are.
-func (r *Relay) removePending(closed func(*pendingSession) (is bool, reason error)) int {
-	gone := make(map[*pendingSession]error)
+// removePending ends the pending sessions that match, and returns their number.
+func (r *Relay) removePending(reason error, match func(*pendingSession) bool) int {
+	var removed []*pendingSession
 	r.mu.Lock()
 	for name, e := range r.pending {
-		if is, reason := closed(e); is {
+		if match(e) {
 			delete(r.pending, name)
-			gone[e] = reason
+			removed = append(removed, e)
 		}
 	}
 	r.mu.Unlock()
-	for e, reason := range gone {
+	for _, e := range removed {
 		e.finish(reason)
 	}
-	return len(gone)
+	return len(removed)
 }
 
 // finish ends the session if this peer owns it. Relay.mu must not be held.
@@ -135,7 +147,9 @@ func (e *pendingSession) finish(reason error) {
 // ticketLocked finds a ticket for another peer, which cannot carry sessions that terminate here.
 func (r *Relay) ticketLocked(name string) (Ticket, bool) {
 	if f := r.flows[name]; f != nil && !f.local {
-		return f.ticketFor(name)
+		t := f.currentTicket()
+		t.Ufrag, t.Password = name, string(f.password([]byte(name)))
+		return t, t.Password != ""
 	}
 	if e := r.pending[name]; e != nil && e.endpoint == nil {
 		return e.ticket, true
@@ -154,13 +168,31 @@ func (r *Relay) fromRoute(name []byte, now time.Time) (Ticket, bool) {
 	if !ok {
 		return Ticket{}, false
 	}
-	kind := "whep"
-	if route.Publish {
-		kind = "whip"
+	return NewTicket(sdp.Credentials{Ufrag: string(name), Password: password}, o, route.Publish), true
+}
+
+// RestartLocal adds the credentials of an ICE restart to a flow that terminates at this peer. It
+// reports whether there is such a flow.
+func (r *Relay) RestartLocal(id, ufrag, password string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f := r.flows[id]
+	if f == nil || !f.local {
+		return false
 	}
-	return Ticket{
-		ID: string(name), Ufrag: string(name), Password: password,
-		Origin: o.ID, Incarnation: proxy.FingerprintOf(o.ID, o.Incarnation),
-		Publish: route.Publish, Kind: kind,
-	}, true
+	r.addUfragLocked(f, ufrag, password)
+	return true
+}
+
+// takePendingLocked removes a session's pending entries and returns the one with a proxy.Session.
+func (r *Relay) takePendingLocked(t Ticket) (holder *pendingSession) {
+	for _, name := range []string{t.Ufrag, t.ID} {
+		if e := r.pending[name]; e != nil {
+			delete(r.pending, name)
+			if e.session != nil {
+				holder = e
+			}
+		}
+	}
+	return holder
 }

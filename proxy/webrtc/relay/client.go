@@ -5,12 +5,40 @@ import (
 	"net"
 	"time"
 
+	"github.com/pion/stun/v4"
+
 	"srsx/proxy/datagram"
-	"srsx/proxy/webrtc/stun"
 )
 
 // maxDatagram is the size limit in bytes. Media senders stay below the Ethernet MTU.
 const maxDatagram = 2048
+
+// packetKind classifies a datagram by its first byte (RFC 7983 section 7).
+type packetKind uint8
+
+const (
+	kindOther packetKind = iota
+	kindSTUN
+	kindDTLS
+	kindMedia // SRTP and SRTCP
+)
+
+func kindOf(b []byte) packetKind {
+	switch {
+	case len(b) == 0:
+		return kindOther
+	case b[0] < 4:
+		return kindSTUN
+	case b[0] >= 20 && b[0] < 64:
+		return kindDTLS
+	case b[0] >= 128 && b[0] < 192:
+		return kindMedia
+	default:
+		return kindOther
+	}
+}
+
+const dtlsAlert = 21 // content type (RFC 9147 section 4.1)
 
 // source is the UDP address pair or TCP connection on which a client datagram arrived.
 type source struct {
@@ -62,7 +90,7 @@ func (r *Relay) fromClient(from source, known *path, b []byte, out *datagram.Sen
 	return known
 }
 
-func (f *flow) mediaFromClient(p *path, kind kind, b []byte, out *datagram.Sender) {
+func (f *flow) mediaFromClient(p *path, kind packetKind, b []byte, out *datagram.Sender) {
 	f.touch(p)
 	if kind == kindDTLS && b[0] == dtlsAlert {
 		f.alertAt.Store(f.relay.clock.Load())
@@ -70,29 +98,24 @@ func (f *flow) mediaFromClient(p *path, kind kind, b []byte, out *datagram.Sende
 	if f.selected.Load() != p {
 		f.followMedia(p)
 	}
-	f.upstream.write(b, out)
+	f.upstream.Receive(b, out)
 	f.bytesIn.Add(int64(len(b)))
 }
 
 func (r *Relay) stunFromClient(from source, known *path, b []byte, out *datagram.Sender) *path {
-	m, err := stun.Parse(b)
-	if err != nil || m.Class == stun.Request && !m.Binding {
+	m := acquireSTUN()
+	defer m.release()
+	switch {
+	case !m.parse(b):
 		r.drops.count(dropMalformed)
-		return known
+	case m.Type.Class == stun.ClassRequest:
+		return r.check(from, known, m, b, out)
+	case known != nil: // a response or an indication, which the origin verifies
+		known.flow.touch(known)
+		known.flow.upstream.Receive(b, out)
+	case !from.handOff(b):
+		r.drops.count(dropUnauthenticated)
 	}
-	if m.Class == stun.Request {
-		return r.check(from, known, &m, b, out)
-	}
-	if known == nil {
-		if !from.handOff(b) {
-			r.drops.count(dropUnauthenticated)
-		}
-		return nil
-	}
-	// The answer to a check of the origin's, or an indication. The origin looks
-	// at what vouches for it.
-	known.flow.touch(known)
-	known.flow.upstream.write(b, out)
 	return known
 }
 
@@ -105,26 +128,22 @@ func (f *flow) touch(p *path) {
 	}
 }
 
-// check handles a request for a connectivity check, which alone can open paths
-// and flows.
-func (r *Relay) check(from source, known *path, m *stun.Message, b []byte, out *datagram.Sender) *path {
-	name, _, ok := m.Halves()
-	if !ok || !m.HasIntegrity() {
+// check handles an ICE connectivity check, the only datagram that can open a path or a flow.
+func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *datagram.Sender) *path {
+	ufrag, ok := m.ufrag()
+	if !ok {
 		r.drops.count(dropMalformed)
 		return known
 	}
 	r.mu.RLock()
-	f := r.flows[string(name)]
-	isNew := f == nil && r.pending[string(name)] == nil
+	f, pending := r.flows[string(ufrag)], r.pending[string(ufrag)]
 	r.mu.RUnlock()
-	if isNew && from.handOff(b) {
+	if f != nil && !m.signedWith(f.password(ufrag)) {
+		r.drops.count(dropIntegrity)
 		return known
 	}
-	if f == nil {
-		f = r.meet(from, name, m)
-	} else if v := f.verifier(name); v == nil || !v.Verify(m) {
-		r.drops.count(dropIntegrity)
-		f = nil
+	if f == nil && (pending != nil || !from.handOff(b)) {
+		f = r.firstCheck(from, ufrag, m, pending)
 	}
 	if f == nil {
 		return known
@@ -139,71 +158,33 @@ func (r *Relay) check(from source, known *path, m *stun.Message, b []byte, out *
 		return known
 	}
 	f.touch(known)
-	if f.local {
-		f.answer(known, name, m)
-	} else {
-		f.upstream.write(b, out)
+	if !f.local {
+		f.upstream.Receive(b, out)
+	} else if response, err := m.response(from.way.Remote, f.password(ufrag)); err == nil {
+		f.takeTransaction(m.TransactionID)
+		known.send(response.Raw, nil)
 	}
 	return known
 }
 
-// meet opens the flow of a session that has none here yet. It returns nil when
-// there is nothing to be opened, or not now: the client will check again.
-func (r *Relay) meet(from source, name []byte, m *stun.Message) *flow {
-	now := time.Now()
-	r.mu.RLock()
-	e := r.pending[string(name)]
-	r.mu.RUnlock()
-	var t Ticket
-	var end Endpoint
-	if e != nil {
-		t, end = e.ticket, e.endpoint
-	} else {
-		var ok bool
-		if t, ok = r.fromRoute(name, now); !ok {
+// firstCheck authenticates a session that has no flow here, and opens one. It may return nil.
+func (r *Relay) firstCheck(from source, ufrag []byte, m *stunMessage, pending *pendingSession) *flow {
+	if pending == nil {
+		now := time.Now()
+		t, ok := r.fromRoute(ufrag, now)
+		if !ok {
 			r.drops.count(dropUnknown)
-			r.lookupAsync(name, from.way.Remote.Addr(), now)
+			r.lookupAsync(ufrag, from.way.Remote.Addr(), now)
 			return nil
 		}
+		pending = &pendingSession{ticket: t}
 	}
-	if !stun.NewVerifier(t.Password).Verify(m) {
+	if !m.signedWith(stun.NewShortTermIntegrity(pending.ticket.Password)) {
 		r.drops.count(dropIntegrity)
 		return nil
 	}
-	return r.openFlow(t, end)
-}
-
-// addPath returns nil if the flow is closed.
-func (r *Relay) addPath(f *flow, from source) *path {
-	p := &path{flow: f, way: from.way, conn: from.conn, socket: from.socket}
-	p.lastSeen.Store(r.clock.Load())
-	r.mu.Lock()
-	if previous := r.paths[p.way]; previous != nil && p.socket != nil {
-		previous.flow.removePath(previous) // the client reuses its port for another session
+	if pending.endpoint != nil {
+		return r.addFlow(pending.ticket, localUpstream{pending.endpoint})
 	}
-	f.mu.Lock()
-	closed := f.closed
-	var evicted *path
-	if !closed {
-		if f.needsSession { // only now is the client's address known
-			f.needsSession = false
-			defer r.spawn(f.hold)
-		}
-		evicted = f.appendPathLocked(p)
-		if p.socket != nil {
-			r.paths[p.way] = p
-		}
-		if evicted != nil {
-			r.forgetPathLocked(evicted)
-		}
-	}
-	f.mu.Unlock()
-	r.mu.Unlock()
-	if evicted != nil {
-		evicted.close()
-	}
-	if closed {
-		return nil
-	}
-	return p
+	return r.openFlow(pending.ticket)
 }

@@ -35,23 +35,14 @@ type drops [dropKinds]atomic.Int64
 func (d *drops) count(reason dropReason) { d[reason].Add(1) }
 
 // Describe implements prometheus.Collector.
-func (*Relay) Describe(descs chan<- *prometheus.Desc) {
-	descs <- droppedDesc()
-	descs <- flowsDesc()
-}
+func (r *Relay) Describe(descs chan<- *prometheus.Desc) { prometheus.DescribeByCollect(r, descs) }
 
 // Collect implements prometheus.Collector.
 func (r *Relay) Collect(metrics chan<- prometheus.Metric) {
-	metrics <- prometheus.MustNewConstMetric(flowsDesc(), prometheus.GaugeValue, float64(r.Flows()))
+	flows := prometheus.NewDesc("srsx_webrtc_flows", "WebRTC sessions with media at this peer.", nil, nil)
+	dropped := prometheus.NewDesc("srsx_webrtc_dropped_total", "Dropped datagrams, by reason.", []string{"reason"}, nil)
+	metrics <- prometheus.MustNewConstMetric(flows, prometheus.GaugeValue, float64(r.Flows()))
 	for reason := dropNone + 1; reason < dropKinds; reason++ {
-		metrics <- prometheus.MustNewConstMetric(droppedDesc(), prometheus.CounterValue, float64(r.drops[reason].Load()), reason.String())
+		metrics <- prometheus.MustNewConstMetric(dropped, prometheus.CounterValue, float64(r.drops[reason].Load()), reason.String())
 	}
-}
-
-func droppedDesc() *prometheus.Desc {
-	return prometheus.NewDesc("srsx_webrtc_dropped_total", "Dropped datagrams, by reason.", []string{"reason"}, nil)
-}
-
-func flowsDesc() *prometheus.Desc {
-	return prometheus.NewDesc("srsx_webrtc_flows", "WebRTC sessions with media at this peer.", nil, nil)
 }

@@ -5,31 +5,22 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/identify"
 )
 
-// call is what a path asks for.
+// call is the API operation that a path selects.
 type call struct {
-	publish bool
-	legacy  bool   // SRS's JSON API
-	general string // the path before /whip or /whep; empty: SRS's form
-	came    time.Time
+	publish    bool
+	jsonAPI    bool   // SRS's JSON API
+	streamPath string // the path before /whip or /whep; empty: SRS's form
 }
 
-// kind is the session's kind in logs and metrics.
-func (c call) kind() string {
-	if c.publish {
-		return "whip"
-	}
-	return "whep"
-}
-
-// callOf reads a path: SRS's own, or APP/STREAM/whip as of other origins.
+// callOf parses one of SRS's paths, or APP/STREAM/whip and /whep.
 func callOf(path string) (call, bool) {
 	if own, ok := strings.CutPrefix(path, "/rtc/v1/"); ok {
 		switch strings.TrimSuffix(own, "/") {
@@ -38,9 +29,9 @@ func callOf(path string) (call, bool) {
 		case "whep", "whip-play":
 			return call{}, true
 		case "publish":
-			return call{publish: true, legacy: true}, true
+			return call{publish: true, jsonAPI: true}, true
 		case "play":
-			return call{legacy: true}, true
+			return call{jsonAPI: true}, true
 		default:
 			return call{}, false
 		}
@@ -48,16 +39,16 @@ func callOf(path string) (call, bool) {
 	path = strings.TrimSuffix(path, "/")
 	for suffix, publish := range map[string]bool{"/whip": true, "/whep": false} {
 		if stream, ok := strings.CutSuffix(path, suffix); ok && strings.Trim(stream, "/") != "" {
-			return call{publish: publish, general: stream}, true
+			return call{publish: publish, streamPath: stream}, true
 		}
 	}
 	return call{}, false
 }
 
-// targetOf tells which stream a WHIP or WHEP request means.
+// targetOf identifies the stream of a WHIP or WHEP request.
 func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
-	app, name := "", c.general
-	if c.general == "" {
+	app, name := "", c.streamPath
+	if c.streamPath == "" {
 		q := r.URL.Query()
 		app, name = q.Get("app"), cmp.Or(q.Get("stream"), defaultStream)
 	}
@@ -91,8 +82,7 @@ func checkSRSQuery(path, query, own string, c call, stream lb.Stream) error {
 	return nil
 }
 
-// targetOfURL tells which stream a URL of SRS's JSON API means, such as
-// webrtc://host:1985/live/cam?token=x.
+// targetOfURL identifies a JSON API streamurl, such as webrtc://host:1985/live/cam?token=x.
 func (s *Server) targetOfURL(text string) (identify.Target, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" {
@@ -106,33 +96,7 @@ func (s *Server) targetOfURL(text string) (identify.Target, error) {
 	return target, err
 }
 
-// uriOf is the path and query at an origin that a client's request becomes,
-// without credentials of the client's choice.
-func (s *Server) uriOf(r *http.Request, c call, stream lb.Stream, o lb.Origin) (path, query string) {
-	query = without(r.URL.RawQuery, "ice-ufrag", "ice-pwd", hintParameter)
-	paths := s.config.PathsOf(o)
-	template := paths.WHEP
-	if c.publish {
-		template = paths.WHIP
-	}
-	switch {
-	case template != "":
-		return fill(template, stream), query
-	case c.general == "":
-		return r.URL.EscapedPath(), query
-	default:
-		return pathOfSRS(c.kind(), stream, query)
-	}
-}
-
-// isSRS reports whether an origin takes SRS's own paths, and with them, as far as
-// can be known, credentials of our choice.
-func (s *Server) isSRS(o lb.Origin, c call) bool {
-	paths := s.config.PathsOf(o)
-	return c.publish && paths.WHIP == "" || !c.publish && paths.WHEP == ""
-}
-
-// fill puts a stream into a path template. The slashes of an app stay.
+// fill expands a path template. Slashes in the app are not escaped.
 func fill(template string, s lb.Stream) string {
 	app := strings.ReplaceAll(url.PathEscape(s.App), "%2F", "/")
 	return strings.NewReplacer(
@@ -140,24 +104,25 @@ func fill(template string, s lb.Stream) string {
 	).Replace(template)
 }
 
-// without removes parameters from a query and leaves the rest, order and spelling
-// included: it may be signed.
+// withoutReserved removes the parameters that only the proxy may set.
+func withoutReserved(query string) string {
+	return without(query, "ice-ufrag", "ice-pwd", hintParameter)
+}
+
+// without removes query parameters. The rest keeps its order and escaping, because it may be
+// signed.
 func without(query string, names ...string) string {
-	var kept []string
+	var rest []string
 	for part := range strings.SplitSeq(query, "&") {
 		name, _, _ := strings.Cut(part, "=")
 		if plain, err := url.QueryUnescape(name); err == nil {
 			name = plain
 		}
-		drop := false
-		for _, other := range names {
-			drop = drop || name == other
-		}
-		if !drop {
-			kept = append(kept, part)
+		if !slices.Contains(names, name) {
+			rest = append(rest, part)
 		}
 	}
-	return strings.Join(kept, "&")
+	return strings.Join(rest, "&")
 }
 
 func join(a, b string) string {
@@ -165,4 +130,9 @@ func join(a, b string) string {
 		return a + b
 	}
 	return a + "&" + b
+}
+
+func pathOfSRS(kind string, stream lb.Stream, query string) (path, withStream string) {
+	own := "app=" + url.QueryEscape(stream.App) + "&stream=" + url.QueryEscape(stream.Name)
+	return "/rtc/v1/" + kind + "/", join(own, query)
 }

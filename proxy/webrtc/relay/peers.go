@@ -48,37 +48,33 @@ func newLookupLimiter() lookupLimiter {
 }
 
 // allow reports whether a ufrag may be looked up now, and records the lookup.
-func (a *lookupLimiter) allow(name []byte, from netip.Addr, now time.Time) bool {
+func (l *lookupLimiter) allow(name []byte, from netip.Addr, now time.Time) bool {
 	if len(name) < minUfrag || len(name) > maxUfrag {
 		return false
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if until, asked := a.unknown[string(name)]; asked && now.Before(until) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if until, cached := l.unknown[string(name)]; cached && now.Before(until) {
 		return false
 	}
-	if now.Sub(a.since) >= time.Second {
-		a.since = now
-		clear(a.byAddr)
-		for other, until := range a.unknown {
-			if !now.Before(until) {
-				delete(a.unknown, other)
-			}
-		}
+	if now.Sub(l.since) >= time.Second {
+		l.since = now
+		clear(l.byAddr)
+		deleteExpired(l.unknown, now)
 	}
 	network := ratelimit.ClientOf(from)
-	if len(a.unknown) >= maxUnknown || a.byAddr[network] >= lookupsPerAddr || !a.limiter.AllowN(now, 1) {
+	if len(l.unknown) >= maxUnknown || l.byAddr[network] >= lookupsPerAddr || !l.limiter.AllowN(now, 1) {
 		return false
 	}
-	a.byAddr[network]++
-	a.unknown[string(name)] = now.Add(unknownTTL)
+	l.byAddr[network]++
+	l.unknown[string(name)] = now.Add(unknownTTL)
 	return true
 }
 
-func (a *lookupLimiter) forget(name string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.unknown, name)
+func (l *lookupLimiter) forget(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.unknown, name)
 }
 
 // lookupAsync asks the peers about an unknown ufrag. The client's next check finds the result.
@@ -96,7 +92,7 @@ func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
 		if f := r.flows[t.ID]; f != nil {
 			r.addUfragLocked(f, t.Ufrag, t.Password)
 		} else if r.pending[text] == nil {
-			r.expectLocked(&pendingSession{ticket: t, until: time.Now().Add(r.config.AwaitTime)})
+			r.expectLocked(&pendingSession{ticket: t})
 		}
 		r.mu.Unlock()
 		r.lookups.forget(text)
@@ -109,32 +105,29 @@ func (r *Relay) lookup(ctx context.Context, name string) (Ticket, bool) {
 	return t, json.Unmarshal(answer, &t) == nil && t.Ufrag == name && t.ID != ""
 }
 
-func (r *Relay) broadcast(ctx context.Context, q peerMessage) []byte {
+func (r *Relay) broadcast(ctx context.Context, message peerMessage) []byte {
 	if r.config.Ask == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	b, err := json.Marshal(q)
-	if err != nil {
-		return nil // two texts always marshal
-	}
+	b, _ := json.Marshal(message) // cannot fail
 	return r.config.Ask(ctx, b)
 }
 
 // Answer handles a message from another peer. It returns nil if it has no answer.
-func (r *Relay) Answer(asked []byte) []byte {
-	var q peerMessage
-	if json.Unmarshal(asked, &q) != nil {
+func (r *Relay) Answer(request []byte) []byte {
+	var message peerMessage
+	if json.Unmarshal(request, &message) != nil {
 		return nil
 	}
-	if q.Ended != "" {
-		r.endLocal(q.Ended)
+	if message.Ended != "" {
+		r.endLocal(message.Ended)
 		return nil
 	}
 	r.mu.Lock()
-	t, ok := r.ticketLocked(q.Find)
-	if e := r.pending[q.Find]; ok && e != nil && e.session != nil {
+	t, ok := r.ticketLocked(message.Find)
+	if e := r.pending[message.Find]; ok && e != nil && e.session != nil {
 		// The media arrived at the other peer, which will hold the stream.
 		if soon := time.Now().Add(handoverGrace); soon.Before(e.until) {
 			e.until = soon
@@ -144,10 +137,7 @@ func (r *Relay) Answer(asked []byte) []byte {
 	if !ok {
 		return nil
 	}
-	b, err := json.Marshal(t)
-	if err != nil {
-		return nil // texts and an address always marshal
-	}
+	b, _ := json.Marshal(t) // cannot fail
 	return b
 }
 
@@ -175,5 +165,5 @@ func (r *Relay) endLocal(id string) {
 	if f != nil {
 		f.end(nil)
 	}
-	r.removePending(func(e *pendingSession) (bool, error) { return e.ticket.ID == id, nil })
+	r.removePending(nil, func(e *pendingSession) bool { return e.ticket.ID == id })
 }

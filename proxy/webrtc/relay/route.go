@@ -1,7 +1,4 @@
-// Package ufrag makes and reads ICE user fragments that carry a route: where
-// the media of a session goes, signed, so that any peer can tell it from the
-// first datagram.
-package ufrag
+package relay
 
 import (
 	"crypto/hmac"
@@ -15,8 +12,8 @@ import (
 	"srsx/proxy"
 )
 
-// Size is the length of a ufrag and of its password. SRS accepts up to 32 characters.
-const Size = 32
+// ufragSize is the length of a ufrag and of its password. SRS accepts up to 32 characters.
+const ufragSize = 32
 
 // Layout of a decoded ufrag.
 const (
@@ -26,16 +23,16 @@ const (
 	atStream    = 8    // hash
 	atNonce     = 12
 	atMAC       = 16
-	size        = 20
+	routeSize   = 20
 	passwordLen = 20
 )
 
-// step is the unit of the expiry. 16 bits wrap after 455 days, so a lifetime must be below half of
+// expiryStep is the unit of the expiry. 16 bits wrap after 455 days, so a lifetime must be below half of
 // that.
-const step = 10 * time.Minute
+const expiryStep = 10 * time.Minute
 
-// coding uses only letters and digits, which pass through a URL query unescaped.
-var coding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding) //nolint:gochecknoglobals // a constant
+// ufragEncoding uses only letters and digits, which pass through a URL query unescaped.
+var ufragEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding) //nolint:gochecknoglobals // a constant
 
 // Key signs routes. All peers of a cluster share it.
 type Key [32]byte
@@ -58,7 +55,7 @@ func HashStream(s lb.Stream) StreamHash {
 
 // Make returns a new ufrag and its password. The ufrag can open flows until expiry.
 func (k *Key) Make(r Route, expiry time.Time) (ufrag, password string) {
-	var b [size]byte
+	var b [routeSize]byte
 	b[0] = k.id()
 	if r.Publish {
 		b[0] |= publishBit
@@ -69,24 +66,24 @@ func (k *Key) Make(r Route, expiry time.Time) (ufrag, password string) {
 	_, _ = rand.Read(b[atNonce:atMAC]) // never fails
 	sum := k.sum(b[:atMAC])
 	copy(b[atMAC:], sum[:])
-	return coding.EncodeToString(b[:]), password32(sum)
+	return ufragEncoding.EncodeToString(b[:]), password32(sum)
 }
 
 // Read returns the route and password of a ufrag, unless it is expired or forged. A 32-bit MAC is
 // enough: an attacker that guesses it still lacks the password.
 func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bool) {
-	var b [size]byte
-	if len(ufrag) != Size {
+	var b [routeSize]byte
+	if len(ufrag) != ufragSize {
 		return Route{}, "", false
 	}
-	if _, err := coding.Decode(b[:], ufrag); err != nil || b[0]&^publishBit != k.id() {
+	if _, err := ufragEncoding.Decode(b[:], ufrag); err != nil || b[0]&^publishBit != k.id() {
 		return Route{}, "", false
 	}
 	if int16(binary.BigEndian.Uint16(b[atExpiry:])-steps(now)) < 0 { //nolint:gosec // a difference that wraps
 		return Route{}, "", false
 	}
 	sum := k.sum(b[:atMAC])
-	if !hmac.Equal(sum[:size-atMAC], b[atMAC:]) {
+	if !hmac.Equal(sum[:routeSize-atMAC], b[atMAC:]) {
 		return Route{}, "", false
 	}
 	return Route{
@@ -94,7 +91,7 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 	}, password32(sum), true
 }
 
-func steps(t time.Time) uint16 { return uint16(t.Unix() / int64(step/time.Second)) } //nolint:gosec // wraps on purpose
+func steps(t time.Time) uint16 { return uint16(t.Unix() / int64(expiryStep/time.Second)) } //nolint:gosec // wraps on purpose
 
 // id is a 7-bit fingerprint of the key.
 func (k *Key) id() byte {
@@ -111,5 +108,5 @@ func (k *Key) sum(b []byte) [sha256.Size]byte {
 }
 
 func password32(sum [sha256.Size]byte) string {
-	return coding.EncodeToString(sum[size-atMAC:][:passwordLen])
+	return ufragEncoding.EncodeToString(sum[routeSize-atMAC:][:passwordLen])
 }

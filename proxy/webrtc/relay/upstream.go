@@ -1,0 +1,187 @@
+package relay
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/pion/stun/v4"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/datagram"
+)
+
+// dialTimeout applies to origins that have a host name or accept only TCP.
+const dialTimeout = 3 * time.Second
+
+// upstream is the far side of a flow: a udpUpstream, or an [Endpoint], which needs a goroutine.
+type upstream interface {
+	// Receive handles a client datagram. It must not block or retain b.
+	Receive(b []byte, out *datagram.Sender)
+	Close()
+}
+
+// Endpoint exchanges datagrams with one client. The relay chooses the client's path.
+type Endpoint interface {
+	upstream
+	// Run starts at the first valid check and returns why the session ended. Close stops it, and may
+	// be called first. send queues b in out, or sends it at once if out is nil.
+	Run(send func(b []byte, out *datagram.Sender)) error
+}
+
+// localUpstream terminates the session at this peer, so the relay answers its checks.
+type localUpstream struct{ Endpoint }
+
+// udpUpstream ignores a closed origin port, which may reopen soon.
+type udpUpstream struct{ socket *datagram.Socket }
+
+func (u udpUpstream) Receive(b []byte, out *datagram.Sender) { out.Queue(u.socket, b, datagram.Way{}) }
+
+func (u udpUpstream) Close() { _ = u.socket.Close() }
+
+type tcpUpstream struct{ conn *framedConn }
+
+func (t tcpUpstream) Receive(b []byte, _ *datagram.Sender) { t.conn.queue(b) }
+
+func (t tcpUpstream) Close() { _ = t.conn.Close() }
+
+func (t tcpUpstream) Run(send func(b []byte, out *datagram.Sender)) error {
+	defer t.conn.startWriter()()
+	b := make([]byte, maxDatagram)
+	for {
+		n, err := t.conn.read(b)
+		if err != nil {
+			return fmt.Errorf("%w: %v", errOrigin, err) //nolint:errorlint // hide io.EOF, which means the client left
+		}
+		send(b[:n], nil)
+	}
+}
+
+// startUpstream begins relaying to the client.
+func (f *flow) startUpstream() error {
+	switch up := f.upstream.(type) {
+	case udpUpstream:
+		return up.socket.Start(f.fromOrigin)
+	case Endpoint:
+		f.relay.work.Go(func() {
+			f.end(up.Run(func(b []byte, out *datagram.Sender) { f.fromOrigin(b, datagram.Way{}, out) }))
+		})
+	}
+	return nil
+}
+
+// openFlow returns nil on failure, or if the origin is dialled in the background. The client then
+// repeats its check.
+func (r *Relay) openFlow(t Ticket) *flow {
+	o, known := r.config.Finder.Origin(t.Origin)
+	network, addr, served := mediaEndpoint(o.Origin)
+	if !known || !served || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
+		r.drops.count(dropOrigin)
+		return nil
+	}
+	if to, err := netip.ParseAddrPort(addr); err == nil && network == "udp" {
+		socket, err := datagram.Dial(to, nil)
+		if err != nil {
+			r.drops.count(dropOrigin)
+			return nil
+		}
+		return r.addFlow(t, udpUpstream{socket})
+	}
+	r.dialAsync(t, network, addr)
+	return nil
+}
+
+// mediaEndpoint returns the origin's WebRTC address, preferring UDP.
+func mediaEndpoint(o lb.Origin) (network, addr string, ok bool) {
+	for _, network := range []string{"udp", "tcp"} {
+		for _, endpoint := range o.Endpoints.RTC {
+			if addr, found := strings.CutPrefix(endpoint, network+"://"); found {
+				return network, addr, true
+			}
+		}
+	}
+	return "", "", false
+}
+
+// dialAsync opens a flow in the background, with at most one dial per session.
+func (r *Relay) dialAsync(t Ticket, network, addr string) {
+	const maxDials = 256
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.dialling[t.ID] || len(r.dialling) >= maxDials || r.ctx.Err() != nil {
+		return
+	}
+	r.dialling[t.ID] = true
+	r.work.Go(func() {
+		conn, err := r.dial(network, addr)
+		if err != nil {
+			r.config.Log.Info("origin not reached", "kind", t.Kind, "origin", t.Origin, "err", err)
+		} else {
+			r.addFlow(t, conn)
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.dialling, t.ID)
+	})
+}
+
+func (r *Relay) dial(network, addr string) (upstream, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, dialTimeout)
+	defer cancel()
+	conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
+	}
+	if udp, ok := conn.(*net.UDPConn); ok {
+		socket, err := datagram.New(udp, nil)
+		return udpUpstream{socket}, err
+	}
+	return tcpUpstream{newFramedConn(conn)}, nil
+}
+
+func (f *flow) fromOrigin(b []byte, _ datagram.Way, out *datagram.Sender) {
+	if len(b) > maxDatagram {
+		f.relay.drops.count(dropLong)
+		return
+	}
+	switch kindOf(b) {
+	case kindSTUN:
+		f.stunFromOrigin(b, out)
+	case kindMedia, kindDTLS:
+		if p := f.selected.Load(); p != nil {
+			p.send(b, out)
+			f.bytesOut.Add(int64(len(b)))
+		}
+	default:
+		f.relay.drops.count(dropOrigin)
+	}
+}
+
+func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
+	m := acquireSTUN()
+	defer m.release()
+	if !m.parse(b) {
+		f.relay.drops.count(dropOrigin)
+		return
+	}
+	if m.Type.Class == stun.ClassSuccessResponse || m.Type.Class == stun.ClassErrorResponse {
+		if p := f.takeTransaction(m.TransactionID); p != nil {
+			p.send(b, out)
+		}
+		return
+	}
+	// The origin's own check. Before nomination it may be meant for any path.
+	f.mu.Lock()
+	paths := f.paths
+	if f.nominated {
+		paths = []*path{f.selected.Load()}
+	}
+	f.mu.Unlock()
+	for _, p := range paths {
+		p.send(b, out)
+	}
+}

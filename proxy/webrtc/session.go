@@ -1,0 +1,163 @@
+package webrtc
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/webrtc/relay"
+	"srsx/proxy/webrtc/sdp"
+)
+
+// offer is a request for a new session, in any of the APIs.
+type offer struct {
+	call
+
+	request    *http.Request
+	client     netip.AddrPort
+	target     identify.Target
+	sdp        []byte
+	envelope   envelope        // JSON API only
+	candidates []sdp.Candidate // ours, for the answer
+}
+
+// serveOffer admits a client and answers its offer. On success the relay owns the session.
+func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) error {
+	arrived := time.Now()
+	o, err := s.readOffer(w, r, c)
+	if err != nil {
+		return err
+	}
+	if o.candidates, err = s.candidatesFor(r.Context(), r); err != nil {
+		return err
+	}
+	shared := s.pulls != nil && !c.publish
+	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), proxy.Request{
+		Stream: o.target.Stream, Protocol: lb.RTC, Kind: relay.SessionKind(c.publish), Publish: c.publish,
+		Client: o.client, Connected: arrived, Shared: shared,
+		Host: o.target.Host, Query: o.target.Query, Page: r.Referer(), Aliases: o.target.Aliases,
+	})
+	if err != nil {
+		return err
+	}
+	answer := s.answerFromOrigin
+	if shared {
+		answer = s.answerFromEdge
+	}
+	if err = answer(w, o, session); err != nil {
+		session.End(err) // a no-op if the relay has ended it
+	}
+	return err
+}
+
+func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*offer, error) {
+	body, err := s.readBody(w, r)
+	if err != nil {
+		return nil, err
+	}
+	o := &offer{call: c, request: r, client: s.config.Trusted.ClientOf(r), sdp: body}
+	if c.jsonAPI {
+		if o.envelope, err = parseEnvelope(body); err != nil {
+			return nil, err
+		}
+		o.sdp = []byte(o.envelope.text("sdp"))
+	}
+	if err = sdp.Check(o.sdp); err != nil {
+		return nil, err
+	}
+	if c.jsonAPI {
+		o.target, err = s.targetOfURL(o.envelope.text("streamurl"))
+	} else {
+		o.target, err = s.targetOf(r, c)
+	}
+	return o, err
+}
+
+// answerFromOrigin forwards the offer, and returns the origin's answer with our candidates.
+func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy.Session) error {
+	resp, err := s.sendOffer(o.request, session, s.originBody(o), func(origin lb.Origin) (string, string, error) {
+		return s.originTarget(o, origin)
+	})
+	if err != nil {
+		return err
+	}
+	switch {
+	case !resp.ok():
+		session.End(fmt.Errorf("origin answers %d", resp.status))
+	case o.jsonAPI:
+		err = s.acceptJSON(o, session, resp)
+	default:
+		err = s.acceptSDP(w.Header(), o, session, resp)
+	}
+	if err == nil {
+		resp.write(w)
+	}
+	return err
+}
+
+func (s *Server) originBody(o *offer) []byte {
+	body := sdp.WithoutAddresses(o.sdp)
+	if !o.jsonAPI {
+		return body
+	}
+	// Accept clientip only from a direct, trusted caller: a proxy forwards whatever its client wrote.
+	r := o.request
+	if o.envelope.text("clientip") == "" || identify.IsForwarded(r) || !s.config.Trusted.Contains(identify.PeerOf(r).Addr()) {
+		o.envelope.set("clientip", o.client.Addr().String())
+	}
+	return o.envelope.withSDP(body)
+}
+
+// originTarget returns an offer's path and query at an origin. SRS lets us choose the ICE
+// credentials for WHIP and WHEP, so it gets a ufrag by which any peer can route the media.
+func (s *Server) originTarget(o *offer, origin lb.Origin) (path, query string, err error) {
+	path, query = o.request.URL.EscapedPath(), withoutReserved(o.request.URL.RawQuery)
+	stream, paths := o.target.Stream, s.config.PathsOf(origin)
+	template := paths.WHEP
+	if o.publish {
+		template = paths.WHIP
+	}
+	switch {
+	case o.jsonAPI:
+		return path, query, nil
+	case template != "":
+		return fill(template, stream), query, nil
+	case o.streamPath != "":
+		path, query = pathOfSRS(relay.SessionKind(o.publish), stream, query)
+	}
+	key := s.routeKey()
+	ufrag, password := key.Make(relay.Route{
+		Origin: proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), Stream: relay.HashStream(stream), Publish: o.publish,
+	}, time.Now().Add(sessionTTL))
+	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
+	return path, query, checkSRSQuery(path, query, o.target.Query, o.call, stream)
+}
+
+// acceptSDP hands a WHIP or WHEP session to the relay, and rewrites the answer and its Location.
+func (s *Server) acceptSDP(header http.Header, o *offer, session proxy.Session, resp *response) error {
+	credentials, ok := sdp.CredentialsOf(resp.body)
+	if !ok {
+		return errAnswer
+	}
+	t := o.ticket(credentials, session.Origin())
+	t.Resource = resp.resource()
+	if err := s.Expect(t, session, nil); err != nil {
+		return err
+	}
+	if t.Resource != "" {
+		header.Set("Location", s.location(resource{origin: t.Incarnation, id: t.ID, stream: t.Stream, publish: t.Publish}, t.Resource))
+	}
+	resp.body = sdp.WithCandidates(resp.body, o.candidates)
+	return nil
+}
+
+func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Ticket {
+	t := relay.NewTicket(credentials, origin, o.publish)
+	t.Stream, t.Client = o.target.Stream, o.client
+	return t
+}

@@ -1,0 +1,259 @@
+package webrtc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pion/ice/v4"
+	"github.com/pion/interceptor"
+	"github.com/pion/rtcp"
+	pion "github.com/pion/webrtc/v4"
+	"golang.org/x/time/rate"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/edge"
+	"srsx/proxy/webrtc/fanout"
+	"srsx/proxy/webrtc/sdp"
+)
+
+const (
+	// upstreamTimeout bounds upstream's silence. It allows for one lost keepalive.
+	upstreamTimeout   = 3 * time.Second
+	keepaliveInterval = time.Second
+	// keyFrameInterval limits key frame requests, which cost the publisher and all viewers
+	// bandwidth.
+	keyFrameInterval = time.Second
+	maxPacket        = 1500 // Ethernet MTU
+)
+
+var (
+	errUpstreamSilent = errors.New("upstream is silent")
+	errUpstreamEnded  = errors.New("upstream ended the session")
+)
+
+// newPlayerAPI configures pion for playing from upstream.
+func newPlayerAPI() (*pion.API, error) {
+	var settings pion.SettingEngine
+	settings.SetICETimeouts(upstreamTimeout, upstreamTimeout, keepaliveInterval)
+	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
+	settings.SetIncludeLoopbackCandidate(true) // upstream may be on this host
+	settings.SetIPFilter(func(ip net.IP) bool { return !ip.IsLinkLocalUnicast() })
+	var media pion.MediaEngine
+	if err := media.RegisterDefaultCodecs(); err != nil {
+		return nil, fmt.Errorf("codecs: %w", err)
+	}
+	// The default interceptors send NACKs and receiver reports.
+	var interceptors interceptor.Registry
+	if err := pion.RegisterDefaultInterceptors(&media, &interceptors); err != nil {
+		return nil, fmt.Errorf("interceptors: %w", err)
+	}
+	return pion.NewAPI(
+		pion.WithSettingEngine(settings), pion.WithMediaEngine(&media), pion.WithInterceptorRegistry(&interceptors),
+	), nil
+}
+
+// source is a stream that an edge plays from upstream by WHEP.
+type source struct {
+	*fanout.Stream
+
+	server *Server
+}
+
+// Close implements edge.Stream.
+func (s *source) Close() { s.End() }
+
+// Fetch implements edge.Stream.
+func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Ask, progress edge.Progress) error {
+	pc, err := s.server.config.Edge.api.NewPeerConnection(pion.Configuration{})
+	if err != nil {
+		return fmt.Errorf("play at upstream: %w", err)
+	}
+	var resourceURL string
+	defer func() { //nolint:contextcheck // ctx may have ended
+		_ = pc.GracefulClose() // first, so that media stops even if DELETE is slow
+		if resourceURL != "" {
+			s.server.deleteResource(resourceURL, ask.Stream)
+		}
+	}()
+	offer, err := createOffer(pc)
+	if err != nil {
+		return fmt.Errorf("offer: %w", err)
+	}
+	answer, resourceURL, err := s.server.offerUpstream(ctx, session, ask, offer)
+	if err != nil {
+		return err
+	}
+	codecs, err := fanout.NegotiatedCodecs(offer, answer)
+	if err != nil {
+		return err
+	}
+	s.Begin(codecs)
+	progress.Granted()
+	return s.play(ctx, pc, answer, session, progress.Flows)
+}
+
+// createOffer does not wait for candidates: upstream learns our address from our checks.
+func createOffer(pc *pion.PeerConnection) ([]byte, error) {
+	for _, kind := range []pion.RTPCodecType{pion.RTPCodecTypeAudio, pion.RTPCodecTypeVideo} {
+		if _, err := pc.AddTransceiverFromKind(kind, pion.RTPTransceiverInit{Direction: pion.RTPTransceiverDirectionRecvonly}); err != nil {
+			return nil, err
+		}
+	}
+	offer, err := pc.CreateOffer(nil)
+	if err != nil {
+		return nil, err
+	}
+	return []byte(offer.SDP), pc.SetLocalDescription(offer)
+}
+
+// play feeds the stream until the connection or ctx ends. It calls onMedia at the first track.
+func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byte, session proxy.Session, onMedia func()) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	firstTrack := make(chan struct{}, 1)
+	var once sync.Once
+	pc.OnTrack(func(track *pion.TrackRemote, receiver *pion.RTPReceiver) {
+		once.Do(func() { firstTrack <- struct{}{} })
+		go s.readReports(track, receiver)
+		s.readMedia(track, session)
+	})
+	pc.OnConnectionStateChange(func(state pion.PeerConnectionState) {
+		switch state {
+		case pion.PeerConnectionStateDisconnected, pion.PeerConnectionStateFailed:
+			end(errUpstreamSilent)
+		case pion.PeerConnectionStateClosed:
+			end(errUpstreamEnded)
+		default:
+		}
+	})
+	if err := pc.SetRemoteDescription(pion.SessionDescription{Type: pion.SDPTypeAnswer, SDP: string(answer)}); err != nil {
+		return fmt.Errorf("answer of upstream: %w", err)
+	}
+	keyFrames := rate.Sometimes{Interval: keyFrameInterval}
+	for {
+		select {
+		case <-firstTrack:
+			onMedia()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-s.KeyFrames():
+			keyFrames.Do(func() { requestKeyFrame(pc) })
+		}
+	}
+}
+
+func requestKeyFrame(pc *pion.PeerConnection) {
+	for _, receiver := range pc.GetReceivers() {
+		for _, track := range receiver.Tracks() { // one for each layer
+			if track.Kind() == pion.RTPCodecTypeVideo && track.SSRC() != 0 {
+				_ = pc.WriteRTCP([]rtcp.Packet{&rtcp.PictureLossIndication{MediaSSRC: uint32(track.SSRC())}}) // fails only after the session ended
+			}
+		}
+	}
+}
+
+func kindOf(kind pion.RTPCodecType) fanout.Kind {
+	if kind == pion.RTPCodecTypeAudio {
+		return fanout.Audio
+	}
+	return fanout.Video
+}
+
+func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
+	kind, b := kindOf(track.Kind()), make([]byte, maxPacket)
+	for {
+		n, _, err := track.Read(b)
+		if err != nil {
+			return
+		}
+		session.Count(int64(n), 0)
+		s.Write(kind, track.RID(), b[:n])
+	}
+}
+
+func (s *source) readReports(track *pion.TrackRemote, receiver *pion.RTPReceiver) {
+	next := receiver.ReadRTCP
+	if layer := track.RID(); layer != "" {
+		next = func() ([]rtcp.Packet, interceptor.Attributes, error) { return receiver.ReadSimulcastRTCP(layer) }
+	}
+	for {
+		packets, _, err := next()
+		if err != nil {
+			return
+		}
+		for _, p := range packets {
+			if report, ok := p.(*rtcp.SenderReport); ok {
+				s.Report(kindOf(track.Kind()), track.RID(), report.NTPTime, report.RTPTime)
+			}
+		}
+	}
+}
+
+// offerUpstream sends a WHEP offer. It returns the answer and the resource URL, which may be empty.
+func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask edge.Ask, offer []byte) (answer []byte, resource string, err error) {
+	r, err := requestOf(ctx, ask)
+	if err != nil {
+		return nil, "", err
+	}
+	resp, err := s.sendOffer(r, session, offer, func(o lb.Origin) (path, query string, err error) {
+		if template := s.config.PathsOf(o).WHEP; template != "" {
+			return fill(template, ask.Stream), ask.Query, nil
+		}
+		path, query = pathOfSRS("whep", ask.Stream, ask.Query)
+		return path, query, checkSRSQuery(path, query, ask.Query, call{}, ask.Stream)
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	if !resp.ok() {
+		return nil, "", resp.refusal()
+	}
+	origin := session.Origin()
+	if target := resp.resource(); target != "" {
+		resource = resourceAt(origin, target)
+	}
+	return reachable(resp.body, origin), resource, nil
+}
+
+// requestOf builds a request on behalf of the viewer that started the pull.
+func requestOf(ctx context.Context, ask edge.Ask) (*http.Request, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", http.NoBody)
+	if err != nil {
+		return nil, fmt.Errorf("build upstream request: %w", err)
+	}
+	if ask.Stream.VHost != lb.DefaultVHost {
+		r.Host = ask.Stream.VHost
+	}
+	r.RemoteAddr = ask.Client.String()
+	r.Header.Set("Content-Type", "application/sdp")
+	for name, value := range map[string]string{"Authorization": ask.Authorization, proxy.HopHeader: ask.Hops} {
+		if value != "" {
+			r.Header.Set(name, value)
+		}
+	}
+	return r, nil
+}
+
+// reachable puts the origin's registered addresses into its answer. Its own candidates may work
+// only on its host.
+func reachable(answer []byte, o lb.Origin) []byte {
+	var list []sdp.Candidate
+	for _, endpoint := range o.Endpoints.RTC {
+		network, text, _ := strings.Cut(endpoint, "://")
+		if addr, err := netip.ParseAddrPort(text); err == nil {
+			list = append(list, sdp.Candidate{Addr: addr, TCP: network == "tcp"})
+		}
+	}
+	if len(list) == 0 {
+		return answer
+	}
+	return sdp.WithCandidates(answer, list)
+}
