@@ -72,10 +72,8 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 const whep = "/rtc/v1/whep/?app=live&stream=cam"
 
 func TestViewersShareOneSession(t *testing.T) {
-	t.Parallel()
 	for name, config := range map[string]rtctest.Config{"as SRS": {}, "full ICE": {Full: true}} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			origin := rtctest.Start(t, config)
 			peer := serveEdge(t, origin)
 			rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
@@ -258,8 +256,8 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 }
 
 // With simulcast, a viewer gets the layer that it names, or else the largest.
+// Not parallel: a starved reader loses packets, and the edge would rightly step down.
 func TestViewersGetOneLayerEach(t *testing.T) {
-	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "h", "f"}})
 	peer := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})

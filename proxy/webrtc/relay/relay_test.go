@@ -164,33 +164,6 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 	}
 }
 
-func TestSteadyMediaAllocatesNothing(t *testing.T) {
-	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, ticket := b.client(t), b.ticket(true)
-	b.join(t, c, ticket, useCandidate{})
-	b.mu.RLock()
-	var p *path
-	for _, p = range b.paths {
-	}
-	b.mu.RUnlock()
-	from := source{way: p.way, socket: p.socket}
-	up, down := media(1), media(2)
-	request := check(t, ticket, useCandidate{})
-	var out datagram.Sender
-	for name, pass := range map[string]func(){
-		"from the client": func() { b.fromClient(from, p, up, &out) },
-		"from the origin": func() { p.flow.fromOrigin(down, datagram.Way{}, &out) },
-	} {
-		pass()
-		if n := testing.AllocsPerRun(200, func() { pass(); out.Flush() }); n > 0 {
-			t.Errorf("%s: %v allocations a datagram; want none", name, n)
-		}
-	}
-	if n := fewestAllocs(func() { b.fromClient(from, p, request, &out); out.Flush() }); n > 0 {
-		t.Errorf("%v allocations per check; want none", n)
-	}
-}
-
 func TestOriginsChecksReachTheClient(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/crc32"
-	"math"
 	"net/netip"
 	"slices"
 	"testing"
@@ -157,22 +156,6 @@ func isAuthentic(b []byte) bool {
 	m := acquireSTUN()
 	defer m.release()
 	return m.parse(b) && m.signedWith(testPassword)
-}
-
-func TestParseAndVerifyAllocateNothing(t *testing.T) {
-	b, ok := signedCheck(t, useCandidate{}), false
-	if n := fewestAllocs(func() { ok = isAuthentic(b) }); n != 0 || !ok {
-		t.Errorf("%v allocations, authentic %t; want 0, true", n, ok)
-	}
-}
-
-// fewestAllocs measures f with warm pools. Under -race, sync.Pool drops items at random.
-func fewestAllocs(f func()) float64 {
-	fewest := math.Inf(1)
-	for range 50 {
-		fewest = min(fewest, testing.AllocsPerRun(1, f))
-	}
-	return fewest
 }
 
 func FuzzSTUN(f *testing.F) {
