@@ -2,9 +2,6 @@ package fsm
 
 import "time"
 
-// maxRecycled limits the number of results that GiveBack retains.
-const maxRecycled = 2048
-
 // Command is one change of the state. Every command is idempotent, because a proposer retries when
 // it does not learn the outcome.
 type Command interface {
@@ -58,7 +55,8 @@ type Change struct {
 func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result {
 	s.index = index
 	s.now = max(s.now, min(at.UnixMilli(), maxMillis))
-	results := s.newResults(len(commands))
+	results := make([]Result, len(commands))
+	s.changes = make([]Change, 0, 2*len(commands)) // one allocation for all results
 	for i, c := range commands {
 		s.sequence++
 		from := len(s.changes)
@@ -68,29 +66,6 @@ func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result 
 		}
 	}
 	return results
-}
-
-// newResults returns zeroed results and prepares s.changes. It reuses memory only after GiveBack,
-// since callers may retain earlier results.
-func (s *State) newResults(count int) []Result {
-	results := s.recycled
-	s.recycled = nil
-	if results == nil || cap(results) < count {
-		s.changes = make([]Change, 0, 2*count)
-		return make([]Result, count)
-	}
-	return results[:count]
-}
-
-// GiveBack lets the next Apply reuse the results of the last one. The caller must no longer use
-// them. This saves about 450 bytes of garbage per command.
-func (s *State) GiveBack(results []Result) {
-	if len(results) > maxRecycled || len(s.changes) > 2*maxRecycled {
-		return
-	}
-	clear(results) // their strings pin whole log entries
-	clear(s.changes)
-	s.recycled, s.changes = results, s.changes[:0]
 }
 
 // emit adds a change to the result of the current command.

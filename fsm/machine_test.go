@@ -216,21 +216,12 @@ func TestStateFollowsTheModel(t *testing.T) {
 	})
 }
 
-// Reused results must be zeroed, and retained results must not be overwritten.
-func TestResultsAreReusedSafely(t *testing.T) {
+func TestLaterEntriesDoNotOverwriteResults(t *testing.T) {
 	s := twoOrigins()
-	s.GiveBack(s.Apply(3, epoch, placeOn("a", "1"), placeOn("a", "2"), placeOn("a", "3")))
-	retained := s.Apply(4, epoch, placeOn("b", "4"), placeOn("b", "4"))
-	want := []Change{{Kind: Placed, Stream: named("4"), Origin: "b", Generation: 6}}
-	if got := retained[0].Changes; !slices.Equal(got, want) || retained[1].Changes != nil || retained[1].Created {
-		t.Errorf("got %+v; want %+v, and nothing by the second command", retained, want)
-	}
-	s.GiveBack(s.Apply(4, epoch)) // as after a backup: an entry without commands
-	s.Apply(5, epoch, placeOn("a", "5"), placeOn("a", "6"))
-	if got := retained[0].Changes; !slices.Equal(got, want) {
-		t.Errorf("the next entry changed retained results: %+v; want %+v", got, want)
-	}
-	if allocs := testing.AllocsPerRun(100, func() { s.GiveBack(s.Apply(6, epoch, placeOn("b", "4"))) }); allocs > 1 {
-		t.Errorf("%v allocations for an entry that changes nothing", allocs)
+	results := s.Apply(2, epoch, placeOn("b", "1"), placeOn("b", "1"))
+	s.Apply(3, epoch, placeOn("a", "2"), placeOn("a", "3"))
+	want := []Change{{Kind: Placed, Stream: named("1"), Origin: "b", Generation: 3}}
+	if !slices.Equal(results[0].Changes, want) || results[1].Changes != nil || results[1].Created {
+		t.Errorf("results = %+v; want %+v, and no change by the second command", results, want)
 	}
 }

@@ -35,8 +35,7 @@ type State struct {
 	perVHost  map[string]int
 	perHolder map[Holder]int
 
-	changes  []Change // of the entry being applied
-	recycled []Result // see GiveBack
+	changes []Change // of the entry being applied
 }
 
 // NewState returns an empty state.

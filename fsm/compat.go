@@ -1,0 +1,4 @@
+package fsm
+
+// GiveBack does nothing.
+func (*State) GiveBack([]Result) {}
