@@ -11,7 +11,6 @@
 //	Successor.Run         <------>   Predecessor.Run
 //
 // The two may be different versions, so file names, messages and frames must stay compatible.
-// EnvInherited is the variable that names the files a successor inherits, from descriptor 3 on.
 package handover
 
 import (
@@ -29,6 +28,7 @@ import (
 	"srsx/proxy/listen"
 )
 
+// EnvInherited is the variable that names the files a successor inherits, from descriptor 3 on.
 const EnvInherited = "SRSX_INHERITED"
 
 const (

@@ -19,7 +19,7 @@ import (
 // Main runs a command line as the binary does, and returns the exit code.
 func Main(ctx context.Context, p command.Process) int {
 	p.Version = "dev"
-	return command.Run(ctx, p, append(operator.Commands(p), agent.Command(p)))
+	return command.Run(ctx, p, append(operator.Commands(p), agent.Command(p))) //nolint:contextcheck // cli.Context carries ctx
 }
 
 // NoEnv is an empty environment.

@@ -251,7 +251,7 @@ func TestInsecurePeerWarnsOnce(t *testing.T) {
 		"on loopback only": {nil, false},
 		"cluster":          {cluster("0.0.0.0"), true},
 		"with a key":       {append(cluster("0.0.0.0"), "-encrypt", keyring.Generate().Encode()), false},
-		"key kept before":  {append(cluster("0.0.0.0"), "-data-dir", saved), false},
+		"with a saved key": {append(cluster("0.0.0.0"), "-data-dir", saved), false},
 		"cluster here":     {cluster("127.0.0.1"), false},
 	} {
 		p := agenttest.Start(t, agenttest.Options{Flags: test.flags})

@@ -1,6 +1,5 @@
 // Package agent runs a peer. It wires the other packages together, starts and stops them in order,
 // and handles the signals for reload and hot restart. Start reading at agent.run.
-// agent is one running peer. Plain fields are set during the start and not changed afterwards.
 package agent
 
 import (
@@ -37,6 +36,7 @@ import (
 	"srsx/proxy/webrtc"
 )
 
+// agent is one running peer. Plain fields are set during the start and not changed afterwards.
 type agent struct {
 	process  command.Process
 	source   config.Source

@@ -61,7 +61,7 @@ func (a *agent) openBackend(ctx context.Context) error {
 	if c.LB == "redis" {
 		return a.openRedis(ctx)
 	}
-	return a.openLocal() //nolint:contextcheck // it outlives ctx; Close ends it
+	return a.openLocal()
 }
 
 func (a *agent) openLocal() error {
@@ -101,9 +101,9 @@ func (a *agent) closeBackend(ctx context.Context) {
 		if a.raft == nil {
 			return
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
-		if err := a.raft.Shutdown(ctx); err != nil {
+		if err := a.raft.Shutdown(closing); err != nil {
 			a.log.WarnContext(ctx, "cluster shutdown failed", "err", err)
 		}
 	})

@@ -35,7 +35,7 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 			Do: "look for a firewall between the two; srsx origin inspect " + string(id) + " shows its ports",
 		})
 	}
-	peers := a.doctorPeers() //nolint:contextcheck // has its own timeout
+	peers := a.doctorPeers()
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {
 			host, _, _ := net.SplitHostPort(a.config.Cluster) // the advertised host may not be local

@@ -1,4 +1,3 @@
-// Command returns the command "srsx agent".
 package agent
 
 import (
@@ -15,6 +14,7 @@ import (
 	"srsx/proxy/certs"
 )
 
+// Command returns the command "srsx agent".
 func Command(p command.Process) *cli.Command {
 	file := &cli.StringFlag{Name: "config", Usage: "configuration file (YAML)"}
 	return &cli.Command{

@@ -257,7 +257,7 @@ func TestNodeNameIsSaved(t *testing.T) {
 		t.Errorf("name = %s; want the one given", got)
 	}
 	if got := name(); got != "given" {
-		t.Errorf("name after a start without = %s; want it kept", got)
+		t.Errorf("name after a start without -node = %s; want the saved one", got)
 	}
 }
 

@@ -1,6 +1,5 @@
 // Package command has what all commands of srsx share: the process they run in, argument parsing,
 // usage errors and exit codes.
-// Process is a command's view of the process. Tests supply their own.
 package command
 
 import (
@@ -15,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
+// Process is a command's view of the process. Tests supply their own.
 type Process struct {
 	Version        string
 	Args           []string

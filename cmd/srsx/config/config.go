@@ -1,9 +1,5 @@
 // Package config reads and validates the settings from flags, the environment, .env and the
 // configuration file. No other package looks up environment variables by itself.
-// Config is the validated configuration of a peer.
-//
-// To add a setting, add a field with the tags that [Setting] describes. The flag, the variable, the
-// key in the file and the help follow from it. "go test ./cmd/srsx -update" updates the docs.
 package config
 
 import (
@@ -25,6 +21,10 @@ import (
 	"srsx/proxy/identify"
 )
 
+// Config is the validated configuration of a peer.
+//
+// To add a setting, add a field with the tags that [Setting] describes. The flag, the variable, the
+// key in the file and the help follow from it. "go test ./cmd/srsx -update" updates the docs.
 type Config struct {
 	LB string `flag:"lb" env:"PROXY_LOAD_BALANCER_TYPE" default:"memory" as:"enum memory redis raft" help:"where placements are stored: memory, redis or raft; -join, -retry-join and -bootstrap-expect imply raft"`
 

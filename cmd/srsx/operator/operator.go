@@ -1,6 +1,5 @@
 // Package operator has the commands for operators. Most call the system API of a running peer;
 // the others work on keys, certificates and snapshots.
-// Commands returns all operator commands.
 package operator
 
 import (
@@ -21,6 +20,7 @@ import (
 	"srsx/proxy/admin"
 )
 
+// Commands returns all operator commands.
 func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
 	return append([]*cli.Command{
