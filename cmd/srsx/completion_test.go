@@ -17,7 +17,7 @@ import (
 func runCompletion(args ...string) (code int, stdout, stderr string) {
 	var out, errs strings.Builder
 	p := command.Process{Args: append([]string{"srsx", "completion"}, args...), Stdout: &out, Stderr: &errs}
-	code = command.Run(context.Background(), p, commands(p))
+	code = agenttest.RunCommands(context.Background(), p, commands(p))
 	return code, out.String(), errs.String()
 }
 

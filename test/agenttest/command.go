@@ -6,9 +6,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/agent"
 	"srsx/cmd/srsx/command"
@@ -16,10 +19,34 @@ import (
 	"srsx/test/proxytest"
 )
 
+// parsing serializes argument parsing, because urfave/cli writes to its global help flag.
+var parsing sync.Mutex //nolint:gochecknoglobals // guards a global
+
 // Main runs a command line as the binary does, and returns the exit code.
 func Main(ctx context.Context, p command.Process) int {
 	p.Version = "dev"
-	return command.Run(ctx, p, append(operator.Commands(p), agent.Command(p))) //nolint:contextcheck // cli.Context carries ctx
+	return RunCommands(ctx, p, append(operator.Commands(p), agent.Command(p))) //nolint:contextcheck // cli.Context carries ctx
+}
+
+// RunCommands is a [command.Run] that is safe for parallel tests.
+func RunCommands(ctx context.Context, p command.Process, commands []*cli.Command) int {
+	parsing.Lock()
+	unlock := sync.OnceFunc(parsing.Unlock)
+	defer unlock()
+	beforeActions(commands, unlock)
+	return command.Run(ctx, p, commands)
+}
+
+func beforeActions(commands []*cli.Command, before func()) {
+	for _, c := range commands {
+		if action := c.Action; action != nil {
+			c.Action = func(args *cli.Context) error {
+				before()
+				return action(args)
+			}
+		}
+		beforeActions(c.Subcommands, before)
+	}
 }
 
 // NoEnv is an empty environment.
