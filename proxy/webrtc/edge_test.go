@@ -233,9 +233,7 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 	watched := func(rounds int) {
 		publisher := rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 		defer publisher.Close()
-		defer publisher.Delete(t, publisher.Resource) // a DTLS alert alone takes seconds to end the session
 		stays := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep})
-		defer stays.Close()
 		for range rounds {
 			var viewers []*rtctest.Client
 			for range 10 {
@@ -247,6 +245,10 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 			}
 		}
 		requireUnbroken(t, stays, len(stays.Received())+10)
+		stays.Close()
+		// Two DELETEs at once would leave a second idle connection to the origin.
+		proxytest.Eventually(t, "only the publisher is left", func() bool { return peer.Sessions() == 1 })
+		publisher.Delete(t, publisher.Resource) // a DTLS alert alone takes seconds to end the session
 	}
 	watched(1) // warm up connections and pools
 	proxytest.Eventually(t, "all sessions end", func() bool { return peer.Sessions() == 0 })
