@@ -26,6 +26,7 @@ import (
 	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
 	"srsx/proxy/handover"
+	"srsx/proxy/hls"
 	"srsx/proxy/hook"
 	"srsx/proxy/httpstream"
 	"srsx/proxy/identify"
@@ -62,7 +63,7 @@ type agent struct {
 	hooks     *hook.Hooks
 
 	vhosts       identify.VHosts
-	localKey     httpstream.HintKey // signs while there is no shared secret
+	localKey     hls.HintKey // signs while there is no shared secret
 	admin        *admin.Server
 	board        edge.Board
 	http         *httpstream.Server // nil if off

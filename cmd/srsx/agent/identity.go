@@ -18,7 +18,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
 	"srsx/proxy/certs"
-	"srsx/proxy/httpstream"
+	"srsx/proxy/hls"
 )
 
 const nodeNameFile = "node-name"
@@ -44,7 +44,7 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 	if a.address, err = a.chooseAddress(ctx); err != nil {
 		return err
 	}
-	if a.localKey, err = httpstream.LoadHintKey(a.dir.Path("hls-hint.key")); err != nil {
+	if a.localKey, err = hls.LoadHintKey(a.dir.Path("hls-hint.key")); err != nil {
 		return err
 	}
 	return a.openCertificates()

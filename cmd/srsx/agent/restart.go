@@ -73,7 +73,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	}
 	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running()}
 	if a.http != nil {
-		state.Playlists = a.http.Playlists().Save()
+		state.Playlists = a.http.HLS.Playlists().Save()
 	}
 	if err := next.HandOver(ctx, state); err != nil {
 		return fmt.Errorf("the new process failed after it had taken over: %w", err)

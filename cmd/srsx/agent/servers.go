@@ -9,6 +9,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
+	"srsx/proxy/hls"
 	"srsx/proxy/hostnet"
 	"srsx/proxy/httpstream"
 	"srsx/proxy/identify"
@@ -67,7 +68,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	cfg := httpstream.Config{
 		Opener: a.router, Finder: a.balancer, VHosts: a.vhosts, Trusted: c.Trusted, NodeID: a.dir.NodeID(), Log: a.log,
 		HintKey: signingKey(a.group, "hls hints", a.localKey), Static: player.FS(), Versions: a.admin.Versions(),
-		Engine: engine, Cache: c.CacheSize(), CacheDir: c.EdgeCacheDir, Metrics: httpstream.NewMetrics(a.registry),
+		Engine: engine, Cache: c.CacheSize(), CacheDir: c.EdgeCacheDir, Metrics: hls.NewMetrics(a.registry),
 		Upstream: a.upstreamOpener(), UpstreamQuery: c.UpstreamQuery, Authorize: a.authorizePlayer,
 	}
 	if c.Static != "" {
@@ -83,8 +84,8 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg)
-	a.http.Playlists().Load(a.inherited.Playlists)
-	a.board.Show(a.http.Pulls)
+	a.http.HLS.Playlists().Load(a.inherited.Playlists)
+	a.board.Show(a.http.HLS.Pulls)
 	a.serveTCP(ctx, "http", a.http.Serve)
 	return nil
 }
@@ -153,7 +154,7 @@ func (a *agent) setPeerHandlers() {
 		func(request []byte) []byte { return admin.AnswerPeer(a.node, a.router, request) },
 	}
 	if a.http != nil {
-		handlers = append(handlers, a.http.Playlists().Answer)
+		handlers = append(handlers, a.http.HLS.Playlists().Answer)
 	}
 	if a.webrtc != nil {
 		handlers = append(handlers, a.webrtc.Answer)

@@ -121,7 +121,7 @@ func (a *agent) shutdown(ctx, forced context.Context, delay time.Duration) error
 	a.resignLeadership(ctx)
 	a.closing.Store(true)
 	a.closeTCP(net.Listener.Close, "rtmp", "rtc")
-	if a.http != nil && !a.http.HasViewers() { // HLS viewers keep opening connections
+	if a.http != nil && !a.http.HLS.HasViewers() { // HLS viewers keep opening connections
 		a.closeTCP(net.Listener.Close, "http")
 	}
 	total, _ := a.router.Counts()
