@@ -2,14 +2,9 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 )
-
-// The reply to a question: error, or 0 and the place up to which the leader had
-// applied the log when it had answered, then the answer. Who asked can apply as
-// much, see hints, and so need not wait for raft to learn of what the answer says.
 
 // serve answers the other peers.
 func (n *Node) serve() {
@@ -20,7 +15,6 @@ func (n *Node) serve() {
 	n.config.RPC.Handle(kindChange, n.answerChange)
 	n.config.RPC.Handle(kindPosition, n.answerPosition)
 	n.config.RPC.Handle(kindDeath, n.answerDeath)
-	n.config.RPC.Handle(kindCommitted, n.answerCommitted)
 	n.config.RPC.Handle(kindWitness, n.answerWitness)
 	n.config.RPC.Handle(kindRestore, n.answerRestore)
 	n.config.RPC.Handle(kindBackup, n.answerBackup)
@@ -65,11 +59,10 @@ func (n *Node) ask(ctx context.Context, leader string, question []byte) ([]byte,
 	if err := m.problem(); err != nil {
 		return nil, err
 	}
-	at := place{index: m.uvarint(), term: m.uvarint()}
+	_, _ = m.uvarint(), m.uvarint() // unused index and term
 	if m.failed {
 		return nil, malformed("answer", leader)
 	}
-	n.hints.add(at)
 	return m.rest, nil
 }
 
@@ -91,9 +84,6 @@ func (n *Node) answerAsk(ctx context.Context, from string, question []byte) ([]b
 	if err != nil {
 		return appendError(nil, err), nil
 	}
-	at := n.machine.last()
-	const head = 1 + 2*binary.MaxVarintLen64
-	reply := append(make([]byte, 0, head+len(answer)), codeNone)
-	reply = binary.AppendUvarint(binary.AppendUvarint(reply, at.index), at.term)
-	return append(reply, answer...), nil
+	// Older followers expect an index and a term before the answer. Zero means unknown.
+	return append([]byte{codeNone, 0, 0}, answer...), nil
 }

@@ -7,72 +7,48 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// flights counts what raft was handed and has not answered. Raft never answers
-// what it had not looked at when it was shut down.
+// flights tracks the goroutines that wait for raft. Raft never answers a request that is still
+// queued when it shuts down, so Close drains these first.
 type flights struct {
-	idle chan struct{} // of size 1: has a value when nothing is under way any more
+	running sync.WaitGroup
 
-	mu     sync.Mutex
-	count  int
-	landed chan struct{} // closed when count is 0 again; nil: nobody waits
-	closed bool          // nothing is to be handed to raft any more
+	mu       sync.Mutex
+	draining bool // guarded by mu
 }
 
-// watch calls wait, which waits for raft's answer. It reports false, and does
-// nothing, once settle has been called.
-func (f *flights) watch(wait func()) bool {
+// start runs wait in a goroutine. After drain it does nothing and returns false.
+func (f *flights) start(wait func()) bool {
 	f.mu.Lock()
-	if f.closed {
-		f.mu.Unlock()
-		return false
+	defer f.mu.Unlock()
+	if !f.draining {
+		f.running.Go(wait)
 	}
-	f.count++
-	f.mu.Unlock()
-	go func() {
-		wait()
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if f.count--; f.count > 0 {
-			return
-		}
-		select {
-		case f.idle <- struct{}{}:
-		default:
-		}
-		if f.landed != nil {
-			close(f.landed)
-			f.landed = nil
-		}
-	}()
-	return true
+	return !f.draining
 }
 
-// settle waits until all is answered, and lets nothing more be asked.
-func (f *flights) settle() {
-	f.mu.Lock()
-	f.closed = true
-	if f.count == 0 {
-		f.mu.Unlock()
-		return
-	}
-	if f.landed == nil {
-		f.landed = make(chan struct{})
-	}
-	landed := f.landed
-	f.mu.Unlock()
-	<-landed
-}
-
-// answered asks raft and waits for its answer, which may never come.
-func (f *flights) answered(ctx context.Context, ask func() raft.Future) error {
-	answer := make(chan error, 1)
-	if !f.watch(func() { answer <- ask().Error() }) {
+// do returns the result of call, which may block forever, unless ctx ends first.
+func (f *flights) do(ctx context.Context, call func() error) error {
+	result := make(chan error, 1)
+	if !f.start(func() { result <- call() }) {
 		return ErrClosed
 	}
 	select {
-	case err := <-answer:
+	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return ctx.Err()
+		return context.Cause(ctx)
 	}
+}
+
+func (f *flights) drain() {
+	f.mu.Lock()
+	f.draining = true
+	f.mu.Unlock()
+	f.running.Wait()
+}
+
+// Answered sends a request to raft and waits for its future or for the end of ctx. Use it for
+// every future, because raft does not answer while its disk hangs or after Close.
+func (n *Node) Answered(ctx context.Context, request func() raft.Future) error {
+	return n.flights.do(ctx, func() error { return request().Error() })
 }

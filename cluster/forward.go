@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"srsx/fsm"
@@ -85,74 +85,89 @@ func (n *Node) answerPropose(ctx context.Context, from string, request []byte) (
 	return reply, nil
 }
 
-// forward sends a batch to the leader and settles it. It gives up when the
-// leader changes: what the old one did with the batch is then not known, and it
-// may take long to say so. sent is called when the next batch may go.
-func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, changed <-chan struct{}, sent func()) {
-	release := n.machine.remember()
-	defer release()
+// forward sends a batch to the leader and completes its proposals. It gives up when the leader
+// changes, because the old one may never reply. It calls release when the next batch may go.
+func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, changed <-chan struct{}, release func()) {
 	ctx, cancel := context.WithTimeout(ctx, n.config.Timeout)
 	defer cancel()
+	var recorded recorder
+	stopRecording := n.machine.record(&recorded)
 	call, done := until(ctx, changed, errLeaderChanged)
-	reply, err := n.config.RPC.Call(call, leader, kindPropose, encodeProposals(batch))
+	outcomes, last, err := n.sendProposals(call, leader, batch)
 	done()
-	sent()
-	switch {
-	case errors.Is(err, ErrUnsent):
-		n.retry(batch)
-	case err != nil:
-		settle(batch, verdict{err: fmt.Errorf("%w: forward to %s: %w", ErrUnknownOutcome, leader, err)})
-	default:
-		n.finish(ctx, batch, leader, reply)
+	release()
+	if err != nil {
+		outcomes = slices.Repeat([]verdict{{err: err}}, len(batch))
 	}
-}
-
-// finish waits until this peer has applied what the leader's reply names, and
-// gives each proposal its results.
-func (n *Node) finish(ctx context.Context, batch []*proposal, leader string, reply []byte) {
-	m := &message{rest: reply}
-	places := make([]verdict, len(batch))
-	var last place
-	for i := range places {
-		if places[i].err = m.problem(); places[i].err != nil {
-			continue
-		}
-		at := place{index: m.uvarint(), term: m.uvarint(), offset: int(m.uvarint())} //nolint:gosec // checked in resultsAt
-		places[i].place = at
-		if at.index > last.index {
-			last = at
-		}
-	}
-	if m.end() != nil {
-		settle(batch, verdict{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))})
-		return
-	}
-	err := n.catchUp(ctx, last)
+	notApplied := n.Await(ctx, last)
+	stopRecording()
 	var refused []*proposal
 	for i, p := range batch {
-		v := places[i]
+		o := outcomes[i]
 		switch {
-		case v.err != nil && refusedWhole(v.err):
+		case refusedWhole(o.err):
 			refused = append(refused, p)
 			continue
-		case v.err != nil:
-		case err != nil:
-			v.err = fmt.Errorf("%w: applied by the leader, not here: %w", ErrUnknownOutcome, err)
+		case o.err != nil:
+		case notApplied != nil:
+			o.err = fmt.Errorf("%w: applied by the leader, not here: %w", ErrUnknownOutcome, notApplied)
 		default:
-			v.results, v.err = n.resultsAt(v.place, p.count)
+			o.results, o.err = recorded.resultsAt(o.place, p.count)
 		}
-		p.done <- v
+		p.done <- o
 	}
-	if len(refused) > 0 {
-		n.retry(refused)
+	n.retry(refused)
+}
+
+// sendProposals returns the location or error of each proposal, and the highest index among them.
+func (n *Node) sendProposals(ctx context.Context, leader string, batch []*proposal) (outcomes []verdict, last uint64, err error) {
+	m, err := n.call(ctx, leader, kindPropose, encodeProposals(batch))
+	if err != nil {
+		return nil, 0, err
+	}
+	for range batch {
+		o := verdict{err: m.problem()}
+		if o.err == nil {
+			o.place = place{index: m.uvarint(), term: m.uvarint(), offset: int(m.uvarint())}
+			last = max(last, o.place.index)
+		}
+		outcomes = append(outcomes, o)
+	}
+	if m.end() != nil {
+		return nil, 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))
+	}
+	return outcomes, last, nil
+}
+
+// maxRecorded bounds the results that a recorder holds, to about 50 MB.
+const maxRecorded = 1 << 18
+
+// recorder collects results while a forwarded batch is in flight. The leader's reply only names an
+// entry, and this peer may apply that entry before the reply arrives.
+type recorder struct {
+	entries []recordedEntry // oldest first
+	count   int             // results in all entries
+}
+
+type recordedEntry struct {
+	index   uint64
+	results []fsm.Result
+}
+
+func (r *recorder) add(index uint64, results []fsm.Result) {
+	r.entries = append(r.entries, recordedEntry{index, results})
+	for r.count += len(results); r.count > maxRecorded; r.entries = r.entries[1:] {
+		r.count -= len(r.entries[0].results)
+		r.entries[0].results = nil
 	}
 }
 
-// resultsAt returns what the commands at a place of the log did.
-func (n *Node) resultsAt(at place, count int) ([]fsm.Result, error) {
-	results, ok := n.machine.recall(at.index)
-	if !ok || at.offset < 0 || at.offset > len(results)-count {
-		return nil, fmt.Errorf("%w: applied, but the results are not known here any more", ErrUnknownOutcome)
+// resultsAt fails if the entry arrived in a snapshot or was evicted.
+func (r *recorder) resultsAt(at place, count int) ([]fsm.Result, error) {
+	for _, e := range slices.Backward(r.entries) {
+		if e.index == at.index && at.offset >= 0 && at.offset <= len(e.results)-count {
+			return e.results[at.offset:][:count:count], nil
+		}
 	}
-	return results[at.offset : at.offset+count : at.offset+count], nil
+	return nil, fmt.Errorf("%w: applied, but the results are no longer available", ErrUnknownOutcome)
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -53,5 +54,33 @@ func TestErrorsKeepTheirMeaningOnTheWire(t *testing.T) {
 		if err := (&message{rest: cut}).problem(); err == nil {
 			t.Errorf("%v is read as no error", cut)
 		}
+	}
+}
+
+// fixedReply is an RPC that gives the same reply to every call.
+type fixedReply struct {
+	RPC
+
+	reply string
+}
+
+func (r fixedReply) Call(context.Context, string, byte, []byte) ([]byte, error) {
+	return []byte(r.reply), nil
+}
+
+// Older releases send and expect an index and a term before the answer.
+func TestAnswerFormatIsFixed(t *testing.T) {
+	n := &Node{machine: newTestMachine(), leaders: &leaders{current: Leadership{Leader: "self", Established: true}}}
+	n.config.Answer = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
+	if reply, err := n.answerAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
+		t.Errorf("reply = %q, %v; want three zeros and the answer", reply, err)
+	}
+	n.config.RPC = fixedReply{reply: "\x00\x81\x01\x03answer"}
+	if answer, err := n.ask(t.Context(), "leader", nil); err != nil || string(answer) != "answer" {
+		t.Errorf("answer of an older leader = %q, %v", answer, err)
+	}
+	n.config.RPC = fixedReply{reply: "\x00\x01"}
+	if _, err := n.ask(t.Context(), "leader", nil); !errors.Is(err, errTruncated) {
+		t.Errorf("truncated answer = %v; want %v", err, errTruncated)
 	}
 }

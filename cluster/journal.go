@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"sync/atomic"
-
 	"github.com/hashicorp/raft"
 )
 
@@ -11,8 +9,6 @@ type journal struct {
 	raft.LogStore
 	tracking raft.CommitTrackingLogStore // the same log, where it tracks commits
 	stable   raft.StableStore
-	// appended is called after entries up to last were stored.
-	appended atomic.Pointer[func(last uint64)]
 }
 
 func newJournal(logs raft.LogStore, stable raft.StableStore) *journal {
@@ -20,20 +16,6 @@ func newJournal(logs raft.LogStore, stable raft.StableStore) *journal {
 	j.tracking, _ = logs.(raft.CommitTrackingLogStore)
 	return j
 }
-
-// StoreLogs implements raft.LogStore.
-func (j *journal) StoreLogs(entries []*raft.Log) error {
-	if err := j.LogStore.StoreLogs(entries); err != nil {
-		return err
-	}
-	if f := j.appended.Load(); f != nil && len(entries) > 0 {
-		(*f)(entries[len(entries)-1].Index)
-	}
-	return nil
-}
-
-// StoreLog implements raft.LogStore.
-func (j *journal) StoreLog(entry *raft.Log) error { return j.StoreLogs([]*raft.Log{entry}) }
 
 // IsMonotonic implements raft.MonotonicLogStore.
 func (j *journal) IsMonotonic() bool {

@@ -26,8 +26,6 @@ type Node struct {
 	queue     *queue
 	clock     clock
 	reads     *readers
-	hints     *hints
-	tellings  tellings
 	leaders   *leaders
 	transfers transfers
 	deaths    deaths
@@ -50,25 +48,23 @@ type Node struct {
 func Open(ctx context.Context, config Config) (*Node, error) {
 	config = config.withDefaults()
 	settings := config.raftConfig()
-	transport := &mended{Transport: config.Transport, timeout: settings.ElectionTimeout}
+	m := newMachine(config.Observer, config.Log)
+	transport := &retryingTransport{Transport: config.Transport, electionTimeout: settings.ElectionTimeout, machine: m}
 	config.Transport = transport
 	n := &Node{
 		config:  config,
 		log:     config.Log,
-		machine: newMachine(config.Observer, config.Log),
+		machine: m,
 		journal: newJournal(config.Logs, config.Stable),
 		queue:   newQueue(),
 		reads:   newReaders(),
-		hints:   newHints(),
 		clock:   clock{started: time.Now()},
 		deaths:  deaths{backing: config.stretch(backing)},
-		flights: flights{idle: make(chan struct{}, 1)},
 
 		restoring: make(chan struct{}, 1),
 		closing:   make(chan struct{}),
 		down:      make(chan struct{}),
 	}
-	n.machine.onSettled = n.hints.rouse
 	n.stable = &insistent{StableStore: config.Stable, log: config.Log, refuses: make(chan bool, 1), down: n.down}
 	snapshots := &readableSnapshots{SnapshotStore: config.Snapshots}
 	err := n.recover(snapshots)
@@ -83,7 +79,6 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	transport.raft.Store(&n.raft)
 	n.leaders = newLeaders(n.raft)
-	n.journal.appended.Store(new(n.hints.appended))
 	n.serve()
 
 	ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -92,8 +87,6 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.watching.Go(func() { n.watchLeadership(ctx, led, tell) })
 	n.running.Go(func() { n.dispatch(ctx) })
 	n.running.Go(func() { n.reads.run(ctx, n.readIndex) })
-	n.running.Go(func() { n.followHints(ctx) })
-	n.running.Go(func() { n.tellCommitted(ctx) })
 	n.running.Go(func() { n.keepHouse(ctx) })
 	n.running.Go(func() { n.keepHighWater(ctx) })
 	n.running.Go(func() { n.watchDisk(ctx) })
@@ -134,7 +127,7 @@ func (n *Node) close() error {
 	if n.fenced.Load() {
 		timeout = 0 // raft does not answer
 	}
-	waitFor(timeout/10, n.flights.settle)
+	waitFor(timeout/10, n.flights.drain)
 	down := n.raft.Shutdown()
 	close(n.down)
 	n.watching.Wait()

@@ -120,16 +120,14 @@ func (n *Node) append(batch []*proposal, landed func()) {
 		future    raft.ApplyFuture
 	}
 	at, version := n.Now(), n.version()
-	release := n.machine.remember()
 	var flights []flight
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
 		entry, rest = cut(rest, n.config.EntrySize)
 		flights = append(flights, flight{entry, n.raft.Apply(encodeEntry(version, at, entry), n.config.Timeout)})
 	}
-	n.flights.watch(func() {
+	n.flights.start(func() {
 		defer landed()
-		defer release()
 		var refused []*proposal
 		for _, f := range flights {
 			if err := f.future.Error(); notTaken(err) {
@@ -138,9 +136,7 @@ func (n *Node) append(batch []*proposal, landed func()) {
 				deliver(f.proposals, f.future, err)
 			}
 		}
-		if len(refused) > 0 {
-			n.retry(refused)
-		}
+		n.retry(refused)
 	})
 }
 
@@ -179,9 +175,9 @@ func notTaken(err error) bool {
 
 // deliver gives each proposal of an entry its share of what the entry did.
 func deliver(proposals []*proposal, future raft.ApplyFuture, err error) {
-	var out outcome
+	var out applyResponse
 	if err == nil {
-		out, _ = future.Response().(outcome)
+		out, _ = future.Response().(applyResponse)
 		err = out.err
 	}
 	if err != nil {
@@ -198,6 +194,9 @@ func deliver(proposals []*proposal, future raft.ApplyFuture, err error) {
 // retry puts proposals back that no leader took. Those of other peers go back to
 // where they came from, which may know better who leads.
 func (n *Node) retry(refused []*proposal) {
+	if len(refused) == 0 {
+		return
+	}
 	mine := bounce(refused)
 	// Raft may not have told yet that it does not lead any more.
 	select {

@@ -10,19 +10,22 @@ import (
 
 // Await waits until this peer has applied the log up to index.
 func (n *Node) Await(ctx context.Context, index uint64) error {
-	w := n.machine.await(index)
-	select {
-	case err := <-w.done:
-		return err
-	case <-ctx.Done():
-	case <-n.closing:
-	}
-	n.machine.leave(w)
-	select {
-	case <-n.closing:
-		return ErrClosed
-	default:
-		return fmt.Errorf("wait for entry %d: %w", index, context.Cause(ctx))
+	for {
+		changed := n.machine.nextChange()
+		applied, halted := n.machine.position()
+		if applied >= index {
+			return nil
+		}
+		if halted != nil {
+			return halted
+		}
+		select {
+		case <-changed:
+		case <-n.closing:
+			return ErrClosed
+		case <-ctx.Done():
+			return fmt.Errorf("wait for entry %d: %w", index, context.Cause(ctx))
+		}
 	}
 }
 

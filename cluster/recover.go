@@ -90,7 +90,6 @@ func restoreOne(m *machine, snapshots raft.SnapshotStore, meta *raft.SnapshotMet
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = max(m.applied, meta.Index)
-	m.settled = true
 	return nil
 }
 

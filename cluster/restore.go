@@ -97,7 +97,7 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	size := backup.Len()
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: state.Index(), Size: int64(size)}
 	restored := make(chan error, 1)
-	n.flights.watch(func() { restored <- n.raft.Restore(meta, &backup, 0) })
+	n.flights.start(func() { restored <- n.raft.Restore(meta, &backup, 0) })
 	select {
 	case err := <-restored:
 		// Raft also says so of what it has taken, when it is succeeded then.
@@ -117,7 +117,7 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 // knows its place in the log again, which it does not from the backup.
 func (n *Node) mark(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
-	err = n.flights.answered(ctx, func() raft.Future {
+	err = n.Answered(ctx, func() raft.Future {
 		entry = n.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), n.config.Timeout)
 		return entry
 	})

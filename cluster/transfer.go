@@ -90,7 +90,7 @@ func (n *Node) transferHere(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	err = n.flights.answered(ctx, func() raft.Future {
+	err = n.Answered(ctx, func() raft.Future {
 		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr))
 	})
 	if err != nil && n.raft.State() == raft.Leader {

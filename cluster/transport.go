@@ -8,95 +8,120 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// mended is a transport without three defects that hashicorp/raft 1.8.0 has
-// together with its own NetworkTransport.
-type mended struct {
+// retryingTransport adapts how hashicorp/raft 1.8.0 uses its transport. See ADR 0011.
+type retryingTransport struct {
 	Transport
-	timeout time.Duration             // of an election
-	raft    atomic.Pointer[Consensus] // nil until it has started
+
+	electionTimeout time.Duration
+	machine         *machine
+	raft            atomic.Pointer[Consensus] // nil until raft has started
 }
 
-// AppendEntries implements raft.Transport.
-//
-// Raft waits before it sends entries again to a follower that was not reached,
-// each time twice as long and up to ten seconds, while its heartbeats go on: a
-// follower that is back would hear the leader at once and have nothing of what it
-// missed for as long as it was away. So entries are tried here for as long as they
-// are to go there, at the pace of heartbeats, and raft counts no failure.
-//
-// Heartbeats wait for a common beat: a process that is woken for one follower sends
-// those of all. That is most of what an idle leader costs.
-func (t *mended) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	heartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0 && q.LeaderCommitIndex == 0 // as raft's own transport tells
-	if heartbeat {
-		t.awaitBeat()
+// AppendEntries retries at the heartbeat interval while the follower is unreachable. Raft's own
+// backoff grows to ten seconds, and a follower that came back would stay stale that long.
+func (t *retryingTransport) AppendEntries(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 {
+		t.alignHeartbeat()
+		return t.Transport.AppendEntries(id, addr, req, resp)
 	}
-	for {
-		err := t.Transport.AppendEntries(id, to, q, a)
-		if err == nil || heartbeat || !t.sends(id, q.Term) {
-			return err
+	err := t.Transport.AppendEntries(id, addr, req, resp)
+	for err != nil && t.replicatesTo(id, req.Term) {
+		time.Sleep(t.heartbeatInterval())
+		err = t.Transport.AppendEntries(id, addr, req, resp)
+	}
+	if err != nil || !resp.Success || len(req.Entries) == 0 {
+		return err
+	}
+	if last := req.Entries[len(req.Entries)-1]; last.Index > req.LeaderCommitIndex {
+		go t.sendOnCommit(id, addr, &raft.AppendEntriesRequest{
+			RPCHeader: req.RPCHeader, Term: req.Term,
+			PrevLogEntry: last.Index, PrevLogTerm: last.Term, LeaderCommitIndex: last.Index,
+		})
+	}
+	return nil
+}
+
+// sendOnCommit sends an empty AppendEntries as soon as its LeaderCommitIndex is committed. Raft
+// sends the same message, but only after CommitTimeout. If more entries follow, they carry the
+// commit index instead.
+func (t *retryingTransport) sendOnCommit(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest) {
+	r := t.raft.Load()
+	for r != nil && (*r).LastIndex() == req.LeaderCommitIndex {
+		applied := t.machine.nextChange()
+		// Check the term last: a later leader may commit a different entry at this index.
+		committed := (*r).CommitIndex() >= req.LeaderCommitIndex
+		if !t.replicatesTo(id, req.Term) {
+			return
 		}
-		time.Sleep(t.timeout / 5)
+		if committed {
+			_ = t.Transport.AppendEntries(id, addr, req, &raft.AppendEntriesResponse{}) // raft repeats it
+			return
+		}
+		select {
+		case <-applied:
+		case <-time.After(retryPause): // raft's no-ops and barriers do not reach the machine
+		}
 	}
 }
 
-// awaitBeat sleeps until the next multiple of a fifth of the timeout. Raft comes after
-// between half of that and all of it: who is just late goes at once, so that the pause
-// is the same each time.
-func (t *mended) awaitBeat() {
-	beat := t.timeout / 5
-	if since := time.Duration(time.Now().UnixNano()) % beat; since > beat/4 {
-		time.Sleep(beat - since)
+func (t *retryingTransport) heartbeatInterval() time.Duration { return t.electionTimeout / 5 }
+
+// alignHeartbeat sleeps until the next multiple of the heartbeat interval, so that one wake-up
+// serves all followers. Wake-ups are most of the cost of an idle leader. A heartbeat that is just
+// late goes at once.
+func (t *retryingTransport) alignHeartbeat() {
+	interval := t.heartbeatInterval()
+	if late := time.Duration(time.Now().UnixNano()) % interval; late > interval/4 {
+		time.Sleep(interval - late)
 	}
 }
 
-// sends reports whether raft, as the leader of a term, sends a peer its entries.
-func (t *mended) sends(id raft.ServerID, term uint64) bool {
+// replicatesTo reports whether this peer still leads in term and id is still a member.
+func (t *retryingTransport) replicatesTo(id raft.ServerID, term uint64) bool {
 	r := t.raft.Load()
 	if r == nil || (*r).State() != raft.Leader || (*r).CurrentTerm() != term {
 		return false
 	}
-	return slices.ContainsFunc((*r).GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return s.ID == id })
+	servers := (*r).GetConfiguration().Configuration().Servers
+	return slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id })
 }
 
-// AppendEntriesPipeline implements raft.Transport: there are no pipelines. Raft
-// waits for a follower's answer then before it sends more; what comes meanwhile
-// goes with the next message, so that costs nothing that could be measured.
-//
-// A pipeline that ends, because the follower said no, ends its reader first. If
-// the sender is then about to add a message, it waits for that reader for ever:
-// the follower gets heartbeats but no entries as long as this peer leads, and raft
-// cannot be shut down.
-func (*mended) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+// AppendEntriesPipeline disables pipelining. When a follower rejects entries, raft stops the
+// pipeline's reader first, and the sender can block on it forever. The follower then gets no more
+// entries in this term, and raft cannot shut down.
+func (*retryingTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// RequestVote implements raft.Transport.
-func (t *mended) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return t.insist(func() error { return t.Transport.RequestVote(id, to, q, a) })
+func (t *retryingTransport) RequestVote(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
+) error {
+	return t.retry(func() error { return t.Transport.RequestVote(id, addr, req, resp) })
 }
 
-// RequestPreVote implements raft.WithPreVote.
-func (t *mended) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return t.insist(func() error { return t.Transport.RequestPreVote(id, to, q, a) })
+func (t *retryingTransport) RequestPreVote(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
+) error {
+	return t.retry(func() error { return t.Transport.RequestPreVote(id, addr, req, resp) })
 }
 
-// TimeoutNow implements raft.Transport.
-func (t *mended) TimeoutNow(id raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return t.insist(func() error { return t.Transport.TimeoutNow(id, to, q, a) })
+func (t *retryingTransport) TimeoutNow(
+	id raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
+	return t.retry(func() error { return t.Transport.TimeoutNow(id, addr, req, resp) })
 }
 
-// maxPooled is how many connections to one peer a transport keeps at most.
+// maxPooled is the most idle connections that a transport has to one peer.
 const maxPooled = 4
 
-// insist repeats a call that failed at once. The transport keeps connections, and
-// learns that a peer was restarted only when it uses one of the old. Raft asks
-// each voter once an election; with one vote lost that way, of two, it would wait
-// for the next.
-func (t *mended) insist(call func() error) error {
+// retry repeats a call that failed quickly, because a pooled connection may date from before the
+// peer's restart. Raft asks each voter only once, so a stale connection could cost an election.
+func (t *retryingTransport) retry(call func() error) error {
 	began := time.Now()
 	for range maxPooled {
-		if err := call(); err == nil || time.Since(began) > t.timeout/2 {
+		if err := call(); err == nil || time.Since(began) > t.electionTimeout/2 {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ const (
 	kindWitness   byte = 8  // a question of this program's that is answered by yes or no, to each voter
 	kindRestore   byte = 9  // have the leader restore a backup that the asker offers
 	kindBackup    byte = 10 // a part of it, to who offers it
-	kindCommitted byte = 11 // up to where the log is committed, to each member
+// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
 )
 
 // ErrUnsent is what an [RPC]'s error matches when the peer cannot have seen the
@@ -158,4 +159,13 @@ func refusedWhole(err error) bool {
 
 func malformed(kind string, from string) error {
 	return fmt.Errorf("%s from %s: %w", kind, from, errTruncated)
+}
+
+// call sends a request that may change something. Its error matches ErrUnsent or ErrUnknownOutcome.
+func (n *Node) call(ctx context.Context, to string, kind byte, request []byte) (*message, error) {
+	reply, err := n.config.RPC.Call(ctx, to, kind, request)
+	if err != nil && !errors.Is(err, ErrUnsent) {
+		err = fmt.Errorf("%w: ask %s: %w", ErrUnknownOutcome, to, err)
+	}
+	return &message{rest: reply}, err
 }

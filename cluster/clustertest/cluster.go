@@ -110,6 +110,7 @@ func (p *Peer) Dir() string { return filepath.Join(p.cluster.dir, p.ID) }
 
 // TryStart is like Start but returns the error.
 func (p *Peer) TryStart() error {
+	time.Sleep(time.Millisecond) // snapshot names contain the time, so a fake clock must advance
 	disk, err := openDisk(p.Dir())
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
@@ -43,5 +44,21 @@ func TestSilentFollowerDoesNotDelayOthers(t *testing.T) {
 		c.WaitLeader()
 		propose(t, c.Leader(), place("healed", other.ID))
 		c.Eventually("the silent one knows", func() bool { return known(silent, "healed", "silence-49") == 2 })
+	})
+}
+
+func TestSingleCallerAtAFollowerWaitsForNoTimer(t *testing.T) {
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
+		propose(t, c.Leader(), putOrigin())
+		c.RequireSame()
+		for _, p := range c.Followers() {
+			began := time.Now()
+			propose(t, p, place(p.ID, p.ID))
+			if took := time.Since(began); took != 0 {
+				t.Errorf("Propose at %s took %v on the fake clock; want 0", p.ID, took)
+			}
+		}
 	})
 }
