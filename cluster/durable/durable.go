@@ -1,5 +1,4 @@
-// Package durable writes the small files that a peer must find whole after a
-// crash: its identity, its keys.
+// Package durable writes small files atomically, such as a peer's identity and keys.
 package durable
 
 import (
@@ -9,39 +8,36 @@ import (
 	"path/filepath"
 )
 
-// WriteFile replaces the file at path by data, mode 0600. When it returns nil
-// the data outlive a loss of power; a crash before leaves the old file whole,
-// or none where there was none.
+// WriteFile replaces the file at path with data, mode 0600. On success the data survives a power
+// loss. A crash leaves the old file intact.
 func WriteFile(path string, data []byte) error {
-	return through(path, data, 0o600, os.Rename)
+	return writeViaTemp(path, data, 0o600, os.Rename)
 }
 
-// CreateFile is WriteFile for a file that must not be there yet: its error then
-// matches [fs.ErrExist], and what is there stays as it is. It needs a file system
-// that has hard links.
+// CreateFile is like WriteFile but fails with [fs.ErrExist] if the file exists. It needs a file
+// system with hard links.
 func CreateFile(path string, data []byte, mode fs.FileMode) error {
-	return through(path, data, mode, os.Link)
+	return writeViaTemp(path, data, mode, os.Link)
 }
 
-// through writes a temporary file beside path and has place put it there.
-func through(path string, data []byte, mode fs.FileMode, place func(from, to string) error) error {
+func writeViaTemp(path string, data []byte, mode fs.FileMode, publish func(from, to string) error) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp-*")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(tmp.Name()) }() // gone already after a rename
+	defer func() { _ = os.Remove(tmp.Name()) }() // fails after a rename
 	_, err = tmp.Write(data)
 	if err = errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	if err := place(tmp.Name(), path); err != nil {
+	if err := publish(tmp.Name(), path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
 }
 
-// syncDir makes the rename itself durable: a directory is a file too.
-func syncDir(path string) error {
+// SyncDir makes the entries of a directory durable.
+func SyncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"srsx/cluster/durable"
 )
 
-func TestFileIsReplacedWholeAndPrivate(t *testing.T) {
+func TestWriteFileReplacesTheContentAndMode(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "file")
 	if err := os.WriteFile(path, []byte("a longer text that was there before"), 0o644); err != nil {

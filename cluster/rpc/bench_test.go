@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// BenchmarkCalls is calls of 100 bytes over loopback, TLS and all, by so many
-// callers that each wait for their answer.
+// BenchmarkCalls measures calls of 100 bytes over TLS on loopback.
 func BenchmarkCalls(b *testing.B) {
 	for _, callers := range []int{1, 64, 2048} {
 		b.Run(fmt.Sprintf("callers-%d", callers), func(b *testing.B) {

@@ -5,15 +5,12 @@ import (
 	"fmt"
 )
 
-// What an error of Call says about the request. Every error of Call matches
-// exactly one of these, or is a [CallError] by the handler, which has run.
+// Every error of Call matches one of these, or is the [CallError] of a handler that has run.
 var (
-	// ErrNotExecuted means that no handler has seen the request, nor ever will:
-	// it is safe to ask again, here or elsewhere.
+	// ErrNotExecuted means that no handler saw the request or ever will. A retry is safe.
 	ErrNotExecuted = errors.New("request was not executed")
-	// ErrUnknownOutcome means that the request was sent and no answer came: it
-	// may have been executed, may be at this moment, or never. Only what is safe
-	// to repeat may be asked again.
+	// ErrUnknownOutcome means that the request was sent but no reply came. Retry it only if it is
+	// idempotent.
 	ErrUnknownOutcome = errors.New("request may or may not have been executed")
 )
 
@@ -22,21 +19,19 @@ var (
 	errLinkEnded = errors.New("connection ended")
 )
 
-// Code tells errors apart across the wire. Those below [FirstCode] are the
-// exchange's own.
+// Code identifies an error on the wire.
 type Code uint16
 
-// The codes of the exchange. Numbers never change.
+// The numbers never change.
 const (
 	CodeFailed      Code = 1  // a handler's error without a code
-	CodeUnknownKind Code = 2  // nobody handles the kind; not executed
-	CodeBusy        Code = 3  // too much open for this peer; not executed
-	FirstCode       Code = 16 // and above: the application's
+	CodeUnknownKind Code = 2  // no handler for the kind; not executed
+	CodeBusy        Code = 3  // too many requests in flight; not executed
+	FirstCode       Code = 16 // the lowest code for applications
 )
 
-// CallError is the answer of a handler, or of the exchange in its place, that
-// has no reply to give. A handler that returns one sends its code; any other
-// error is sent as [CodeFailed] with its text.
+// CallError is an error from the remote peer. A handler returns one to choose the code. Any other
+// error is sent as [CodeFailed].
 type CallError struct {
 	Code Code
 	Text string // up to 4 KB
@@ -49,7 +44,7 @@ func (e *CallError) Error() string {
 	case CodeUnknownKind:
 		return "peer does not know this kind of request"
 	case CodeBusy:
-		return "peer is busy with other requests of ours"
+		return "too many requests in flight to this peer"
 	default:
 		return fmt.Sprintf("%s (code %d)", e.Text, e.Code)
 	}
@@ -60,7 +55,6 @@ func (e *CallError) Is(target error) bool {
 	return target == ErrNotExecuted && (e.Code == CodeUnknownKind || e.Code == CodeBusy)
 }
 
-// asCallError returns err as it travels.
 func asCallError(err error) *CallError {
 	if e := (*CallError)(nil); errors.As(err, &e) {
 		return e
@@ -68,8 +62,8 @@ func asCallError(err error) *CallError {
 	return &CallError{Code: CodeFailed, Text: err.Error()}
 }
 
-func endedBy(why error) error { return fmt.Errorf("%w: %w", errLinkEnded, why) }
+func endedBy(cause error) error { return fmt.Errorf("%w: %w", errLinkEnded, cause) }
 
-func notExecuted(why error) error { return fmt.Errorf("%w: %w", ErrNotExecuted, why) }
+func notExecuted(cause error) error { return fmt.Errorf("%w: %w", ErrNotExecuted, cause) }
 
-func unknownOutcome(why error) error { return fmt.Errorf("%w: %w", ErrUnknownOutcome, why) }
+func unknownOutcome(cause error) error { return fmt.Errorf("%w: %w", ErrUnknownOutcome, cause) }

@@ -12,33 +12,31 @@ import (
 // MaxPayload bounds a request and a reply, in bytes.
 const MaxPayload = 16 << 20
 
-// A frame is length 4, id 4, type 1 and a body; the length counts all that
-// follows it. Integers are big endian. Either side asks by ids of its own; an
-// answer carries the id of its question.
+// A frame is a length (4 bytes), an id (4), a type (1) and a body, big endian. The length counts
+// all that follows it. Each side numbers its own requests, and a reply repeats the id. The bodies:
 //
-//	request  kind 1, timeout 4 (ms, 0 for none), payload
-//	reply    payload
-//	failure  code 2, text
-//	cancel   nothing: the asker no longer waits
-//	beat     nothing, id 0: the sender is alive and has nothing to say
+//	request    kind 1, timeout 4 (ms, 0 for none), payload
+//	reply      payload
+//	failure    code 2, text
+//	cancel     empty; the caller has given up
+//	keepalive  empty, with id 0
 const (
 	typeRequest = 1 + iota
 	typeReply
 	typeFailure
 	typeCancel
-	typeBeat
+	typeKeepalive
 )
 
 const (
-	frameHead   = 5                                         // bytes that the length counts before the body
-	requestHead = 5                                         // bytes of a request before its payload
-	maxFrame    = frameHead + requestHead + MaxPayload      // bytes that the length may count
-	readStep    = 64 << 10                                  // bytes believed of a length before they have come
+	frameHead   = 5                                         // bytes of id and type
+	requestHead = 5                                         // bytes of kind and timeout
+	maxFrame    = frameHead + requestHead + MaxPayload      // largest valid length
+	readStep    = 64 << 10                                  // bytes allocated before any have arrived
 	maxTimeout  = time.Duration(1<<32-1) * time.Millisecond // fits the field
 )
 
-// errProtocol means that the peer sent what no peer sends.
-var errProtocol = errors.New("not a frame of ours")
+var errProtocol = errors.New("invalid frame")
 
 type frame struct {
 	id   uint32
@@ -46,8 +44,7 @@ type frame struct {
 	body []byte
 }
 
-// readFrame reads one frame. Memory grows with what has arrived, not with what
-// a length claims.
+// readFrame allocates as data arrives, so that a false length cannot exhaust memory.
 func readFrame(r io.Reader) (frame, error) {
 	var head [4 + frameHead]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -55,11 +52,11 @@ func readFrame(r io.Reader) (frame, error) {
 	}
 	length := binary.BigEndian.Uint32(head[:])
 	if length < frameHead || length > maxFrame {
-		return frame{}, fmt.Errorf("%w: it claims %d bytes", errProtocol, length)
+		return frame{}, fmt.Errorf("%w: length %d", errProtocol, length)
 	}
 	f := frame{id: binary.BigEndian.Uint32(head[4:]), typ: head[8]}
-	if f.typ < typeRequest || f.typ > typeBeat {
-		return frame{}, fmt.Errorf("%w: it is of type %d", errProtocol, f.typ)
+	if f.typ < typeRequest || f.typ > typeKeepalive {
+		return frame{}, fmt.Errorf("%w: type %d", errProtocol, f.typ)
 	}
 	size := int(length) - frameHead
 	for have := 0; have < size; have = len(f.body) {
@@ -84,15 +81,13 @@ func appendFrame(b []byte, id uint32, typ byte, head, payload []byte) []byte {
 	return append(b, payload...)
 }
 
-// request is the body of a request.
 type request struct {
 	kind    byte
 	timeout time.Duration // 0 for none
 	payload []byte
 }
 
-// head returns what stands before the payload. A timeout is rounded up, so that
-// the asker is always the first to give up.
+// head encodes kind and timeout. It rounds the timeout up, so that the caller gives up first.
 func (r request) head() []byte {
 	ms := uint32((min(r.timeout, maxTimeout) + time.Millisecond - 1) / time.Millisecond)
 	return binary.BigEndian.AppendUint32([]byte{r.kind}, ms)
@@ -109,7 +104,7 @@ func parseRequest(body []byte) (request, error) {
 	}, nil
 }
 
-// maxFailureText bounds what an error may say across the wire, in bytes.
+// maxFailureText bounds the text of an error on the wire, in bytes.
 const maxFailureText = 4 << 10
 
 func (e *CallError) body() []byte {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Peers of different versions talk in these bytes: they never change.
+// Peers of different releases depend on these bytes.
 func TestWireIsFixed(t *testing.T) {
 	for name, c := range map[string]struct {
 		got  []byte
@@ -19,7 +19,7 @@ func TestWireIsFixed(t *testing.T) {
 		"reply":   {appendFrame(nil, 7, typeReply, nil, []byte("hi")), "00000007" + "00000007" + "02" + "6869"},
 		"failure": {appendFrame(nil, 7, typeFailure, nil, (&CallError{Code: 16, Text: "no"}).body()), "00000009" + "00000007" + "03" + "0010" + "6e6f"},
 		"cancel":  {appendFrame(nil, 7, typeCancel, nil, nil), "00000005" + "00000007" + "04"},
-		"beat":    {appendFrame(nil, 0, typeBeat, nil, nil), "00000005" + "00000000" + "05"},
+		"beat":    {appendFrame(nil, 0, typeKeepalive, nil, nil), "00000005" + "00000000" + "05"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {
 			t.Errorf("%s = %s; want %s", name, got, c.want)
@@ -39,10 +39,10 @@ func TestTimeoutsAreRoundedUpAndBounded(t *testing.T) {
 	}
 }
 
-// endless claims a large frame and sends what it is asked for, up to a limit.
-type endless struct{ left, largest int }
+// countingReader returns a limited number of bytes and records the largest read.
+type countingReader struct{ left, largest int }
 
-func (e *endless) Read(b []byte) (int, error) {
+func (e *countingReader) Read(b []byte) (int, error) {
 	e.largest = max(e.largest, len(b))
 	if e.left == 0 {
 		return 0, io.EOF
@@ -52,9 +52,9 @@ func (e *endless) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-func TestMemoryFollowsWhatHasArrived(t *testing.T) {
+func TestFalseLengthDoesNotAllocate(t *testing.T) {
 	head := appendFrame(nil, 1, typeReply, nil, make([]byte, MaxPayload))[:9]
-	short := &endless{left: 1000}
+	short := &countingReader{left: 1000}
 	_, err := readFrame(io.MultiReader(bytes.NewReader(head), short))
 	if !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("cut frame = %v; want ErrUnexpectedEOF", err)
@@ -67,7 +67,7 @@ func TestMemoryFollowsWhatHasArrived(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	f.Add(appendFrame(nil, 1, typeRequest, request{kind: 1, timeout: time.Second}.head(), []byte("payload")))
 	f.Add(appendFrame(appendFrame(nil, 1, typeReply, nil, []byte("x")), 2, typeFailure, nil, (&CallError{Code: 2, Text: "y"}).body()))
-	f.Add(appendFrame(nil, 0, typeBeat, nil, nil))
+	f.Add(appendFrame(nil, 0, typeKeepalive, nil, nil))
 	f.Add([]byte("\xff\xff\xff\xff\x00\x00\x00\x00\x01"))
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -14,30 +14,28 @@ import (
 )
 
 const (
-	// maxOpen bounds what may be open between two peers, each way: 64 MB, or 4096
-	// requests, as even the smallest counts for minCost.
+	// maxOpen bounds the requests in flight between two peers in each direction, in bytes. Each
+	// request counts at least minCost, which allows 4096.
 	maxOpen = 64 << 20
 	minCost = 16 << 10
 
-	maxBatch  = 256 << 10 // bytes that go out in one write; a larger frame goes alone
-	maxBuffer = 1 << 20   // bytes kept between writes
-	// silence is so many beats without one: the peer is dead or unreachable.
+	maxBatch    = 256 << 10 // bytes in one write; a larger frame is sent alone
+	maxBuffer   = 1 << 20   // largest write buffer that is reused
 	silentBeats = 4
 )
 
 func cost(payload []byte) int64 { return max(int64(len(payload)), minCost) }
 
-// link is one connection to a peer. Both sides ask over it and both answer.
-// A reader and a writer goroutine own the two directions; those who ask and
-// handle put frames into the queue.
+// link is one connection to a peer, with one reader and one writer goroutine. Callers and handlers
+// queue frames for the writer.
 type link struct {
 	conn net.Conn
 	peer port.Peer
 	beat time.Duration
 
-	open *semaphore.Weighted // cost of what we have asked and not heard of
-	load load                // cost of what we do for the peer
-	wake chan struct{}       // there is something in the queue
+	open *semaphore.Weighted // cost of our requests in flight
+	load load                // cost of the peer's requests in flight
+	wake chan struct{}       // signals a non-empty queue
 	done chan struct{}       // closed by end
 	work sync.WaitGroup      // the writer, and handlers
 
@@ -45,7 +43,7 @@ type link struct {
 	queue   []outgoing // guarded by mu, as all below
 	calls   map[uint32]*call
 	lastID  uint32
-	serving map[uint32]context.CancelFunc // what we do for the peer
+	serving map[uint32]context.CancelFunc // running handlers, by request id
 	ended   error
 }
 
@@ -54,15 +52,15 @@ type outgoing struct {
 	id            uint32
 	typ           byte
 	head, payload []byte
-	call          *call // of a request
-	weight        int64 // of an answer: the cost of its request
+	call          *call // set for a request
+	weight        int64 // set for a reply: the cost of its request
 }
 
-// call is a request of ours.
+// call is an outgoing request.
 type call struct {
-	answer chan answer // has room for the one that comes
-	sent   bool        // guarded by link.mu: its bytes may have left
-	gone   bool        // guarded by link.mu: nobody waits any more
+	answer chan answer // capacity 1
+	sent   bool        // may have reached the peer; guarded by link.mu
+	abandoned   bool        // guarded by link.mu
 }
 
 type answer struct {
@@ -82,8 +80,7 @@ func newLink(conn net.Conn, peer port.Peer, beat time.Duration, ofPeer *atomic.I
 	}
 }
 
-// run is the life of a link. It returns why the link ended, when its handlers
-// have too.
+// run serves the link until it ends, waits for its handlers and returns the cause.
 func (l *link) run(ctx context.Context, handler func(kind byte) Handler) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer l.load.clear()
@@ -95,18 +92,18 @@ func (l *link) run(ctx context.Context, handler func(kind byte) Handler) error {
 	return l.cause()
 }
 
-// end closes the link for a reason, the first one counts, and answers all calls.
-func (l *link) end(why error) {
+// end closes the link and fails all calls. The first cause wins.
+func (l *link) end(cause error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended != nil {
 		return
 	}
-	l.ended = why
+	l.ended = cause
 	close(l.done)
 	_ = l.conn.Close()
 	for id, c := range l.calls {
-		failed := endedBy(why)
+		failed := endedBy(cause)
 		if c.sent {
 			failed = unknownOutcome(failed)
 		} else {
@@ -122,7 +119,6 @@ func (l *link) cause() error {
 	return l.ended
 }
 
-// alive reports whether the link has not ended.
 func (l *link) alive() bool {
 	select {
 	case <-l.done:
@@ -132,8 +128,6 @@ func (l *link) alive() bool {
 	}
 }
 
-// call asks the peer. Errors match [ErrNotExecuted] or [ErrUnknownOutcome], or
-// are the peer's.
 func (l *link) call(ctx context.Context, r request) ([]byte, error) {
 	if err := l.open.Acquire(ctx, cost(r.payload)); err != nil {
 		return nil, notExecuted(context.Cause(ctx))
@@ -143,7 +137,7 @@ func (l *link) call(ctx context.Context, r request) ([]byte, error) {
 		r.timeout = max(time.Until(deadline), time.Millisecond)
 	}
 	c := &call{answer: make(chan answer, 1)}
-	id, err := l.ask(c, r)
+	id, err := l.enqueue(c, r)
 	if err != nil {
 		return nil, notExecuted(err)
 	}
@@ -155,22 +149,20 @@ func (l *link) call(ctx context.Context, r request) ([]byte, error) {
 	}
 }
 
-// ask puts a request into the queue.
-func (l *link) ask(c *call, r request) (uint32, error) {
+func (l *link) enqueue(c *call, r request) (uint32, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended != nil {
 		return 0, endedBy(l.ended)
 	}
-	for l.lastID++; l.calls[l.lastID] != nil; l.lastID++ { // 2^32 later some may still be open
+	for l.lastID++; l.calls[l.lastID] != nil; l.lastID++ { // after a wrap-around, skip ids in use
 	}
 	l.calls[l.lastID] = c
 	l.push(outgoing{id: l.lastID, typ: typeRequest, head: r.head(), payload: r.payload, call: c})
 	return l.lastID, nil
 }
 
-// abandon ends a call that nobody waits for any more, unless its answer is just
-// there.
+// abandon cancels a call, unless its reply has just arrived.
 func (l *link) abandon(ctx context.Context, id uint32, c *call) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -180,7 +172,7 @@ func (l *link) abandon(ctx context.Context, id uint32, c *call) ([]byte, error) 
 	default:
 	}
 	delete(l.calls, id)
-	c.gone = true
+	c.abandoned = true
 	if !c.sent {
 		return nil, notExecuted(context.Cause(ctx))
 	}
@@ -188,7 +180,7 @@ func (l *link) abandon(ctx context.Context, id uint32, c *call) ([]byte, error) 
 	return nil, unknownOutcome(context.Cause(ctx))
 }
 
-// finish answers a call, if it is still open. The caller holds l.mu.
+// finish completes a call that is still open. The caller holds l.mu.
 func (l *link) finish(id uint32, a answer) {
 	if c := l.calls[id]; c != nil {
 		delete(l.calls, id)
@@ -205,11 +197,10 @@ func (l *link) push(o outgoing) {
 	}
 }
 
-// read takes frames from the peer until one of them is wrong or late. It never
-// waits for a handler or for the queue, so that beats and cancellations get
-// through whatever else goes on.
+// read dispatches frames until an error or timeout. It never waits for a handler or the writer, so
+// keepalives and cancellations always get through.
 func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error {
-	r := bufio.NewReaderSize(impatient{l.conn, silentBeats * l.beat}, readStep)
+	r := bufio.NewReaderSize(idleReader{l.conn, silentBeats * l.beat}, readStep)
 	for {
 		f, err := readFrame(r)
 		if err != nil {
@@ -217,19 +208,19 @@ func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error 
 		}
 		switch f.typ {
 		case typeRequest:
-			var asked request
-			if asked, err = parseRequest(f.body); err == nil {
-				err = l.serve(ctx, f.id, asked, handler(asked.kind))
+			var req request
+			if req, err = parseRequest(f.body); err == nil {
+				err = l.serve(ctx, f.id, req, handler(req.kind))
 			}
 		case typeReply:
-			l.heard(f.id, answer{reply: f.body})
+			l.deliver(f.id, answer{reply: f.body})
 		case typeFailure:
 			var failure *CallError
 			if failure, err = parseFailure(f.body); err == nil {
-				l.heard(f.id, answer{err: failure})
+				l.deliver(f.id, answer{err: failure})
 			}
 		case typeCancel:
-			l.cancelled(f.id)
+			l.cancelHandler(f.id)
 		}
 		if err != nil {
 			return err
@@ -237,19 +228,19 @@ func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error 
 	}
 }
 
-func (l *link) heard(id uint32, a answer) {
+func (l *link) deliver(id uint32, a answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.finish(id, a)
 }
 
-// impatient is a connection whose reads end when nothing comes for so long.
-type impatient struct {
+// idleReader fails a read after idleTimeout without data.
+type idleReader struct {
 	conn    net.Conn
 	silence time.Duration
 }
 
-func (i impatient) Read(b []byte) (int, error) {
+func (i idleReader) Read(b []byte) (int, error) {
 	if err := i.conn.SetReadDeadline(time.Now().Add(i.silence)); err != nil {
 		return 0, err
 	}

@@ -20,8 +20,7 @@ import (
 	"srsx/cluster/port"
 )
 
-// stub is a connection whose writes the test decides and whose reads wait for
-// its end.
+// stub is a connection with scripted writes. Reads block until it is closed.
 type stub struct {
 	net.Conn
 	write  func([]byte) (int, error)
@@ -76,7 +75,7 @@ func requests(stream []byte) []string {
 	}
 }
 
-func TestWhatWaitsGoesOutInOneWrite(t *testing.T) {
+func TestQueuedRequestsShareOneWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes [][]string
 		release := make(chan struct{})
@@ -132,7 +131,7 @@ func TestABatchIsBounded(t *testing.T) {
 
 // A write that fails within the second of three requests: the first may have
 // arrived, the others cannot have.
-func TestBrokenWriteTellsWhatCannotHaveArrived(t *testing.T) {
+func TestPartialWriteReportsUnsentRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		blocked := true
 		release := make(chan struct{})
@@ -202,12 +201,12 @@ func TestAbandonedRequestIsNeverSent(t *testing.T) {
 	})
 }
 
-func TestQuietLinkLivesOn(t *testing.T) {
+func TestIdleLinkStaysOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		echo := func(_ context.Context, _ port.Peer, payload []byte) ([]byte, error) { return payload, nil }
 		a, b := runLink(t, near, nil), runLink(t, far, echo)
-		time.Sleep(24 * time.Hour) // of the bubble
+		time.Sleep(24 * time.Hour)
 		if !a.alive() || !b.alive() {
 			t.Fatalf("link ended by %v and %v; want it alive", a.cause(), b.cause())
 		}
@@ -217,13 +216,13 @@ func TestQuietLinkLivesOn(t *testing.T) {
 	})
 }
 
-func TestDeadPeerIsFoundWithinFourBeats(t *testing.T) {
-	for name, deaf := range map[string]bool{"silent": false, "silent and deaf": true} {
+func TestDeadPeerIsDetectedAfterTheIdleTimeout(t *testing.T) {
+	for name, blocked := range map[string]bool{"silent": false, "silent and not reading": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				near, far := net.Pipe()
 				l := runLink(t, near, nil)
-				if !deaf {
+				if !blocked {
 					go func() { _, _ = io.Copy(io.Discard, far) }()
 				}
 				began := time.Now()
@@ -240,9 +239,8 @@ func TestDeadPeerIsFoundWithinFourBeats(t *testing.T) {
 	}
 }
 
-// A peer that asks and never reads the answers is cut when a write does not
-// get through, and holds no more until then than it may have open.
-func TestPeerThatDoesNotReadIsCut(t *testing.T) {
+// A peer that never reads its replies hits the write timeout. Until then, maxOpen applies.
+func TestPeerThatDoesNotReadIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		var running atomic.Int64
@@ -257,7 +255,7 @@ func TestPeerThatDoesNotReadIsCut(t *testing.T) {
 			}
 			synctest.Wait()
 			if id%1000 == 0 {
-				time.Sleep(time.Second) // of the bubble
+				time.Sleep(time.Second)
 			}
 		}
 		if got := running.Load(); got > maxOpen/minCost {
@@ -269,8 +267,8 @@ func TestPeerThatDoesNotReadIsCut(t *testing.T) {
 	})
 }
 
-// talk sends frames to a link and returns the answers to them.
-func talk(t *testing.T, handle Handler, frames ...[]byte) (answers []frame, l *link) {
+// exchangeFrames sends frames to a link and returns the replies.
+func exchangeFrames(t *testing.T, handle Handler, frames ...[]byte) (answers []frame, l *link) {
 	t.Helper()
 	near, far := net.Pipe()
 	l = runLink(t, near, handle)
@@ -282,7 +280,7 @@ func talk(t *testing.T, handle Handler, frames ...[]byte) (answers []frame, l *l
 			if err != nil {
 				return
 			}
-			if f.typ != typeBeat {
+			if f.typ != typeKeepalive {
 				answers = append(answers, f)
 			}
 		}
@@ -315,7 +313,7 @@ func TestTooManyOpenRequestsAreRefusedUnexecuted(t *testing.T) {
 				for id := range uint32(c.fit + 3) {
 					frames = append(frames, appendFrame(nil, id, typeRequest, request{}.head(), payload))
 				}
-				answers, l := talk(t, block, frames...)
+				answers, l := exchangeFrames(t, block, frames...)
 				if got := running.Load(); got != int64(c.fit) {
 					t.Errorf("%d requests run; want %d", got, c.fit)
 				}
@@ -357,7 +355,7 @@ func TestGarbageEndsTheLink(t *testing.T) {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				}
-				_, l := talk(t, block, good, garbage)
+				_, l := exchangeFrames(t, block, good, garbage)
 				if err := l.cause(); !errors.Is(err, errProtocol) {
 					t.Errorf("link ended by %v; want errProtocol", err)
 				}
@@ -366,10 +364,10 @@ func TestGarbageEndsTheLink(t *testing.T) {
 	}
 }
 
-func TestAnswersToNobodyAreIgnored(t *testing.T) {
+func TestRepliesWithUnknownIDsAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		echo := func(_ context.Context, _ port.Peer, payload []byte) ([]byte, error) { return payload, nil }
-		answers, _ := talk(t, echo,
+		answers, _ := exchangeFrames(t, echo,
 			appendFrame(nil, 77, typeReply, nil, []byte("x")),
 			appendFrame(nil, 78, typeFailure, nil, []byte{0, 1}),
 			appendFrame(nil, 79, typeCancel, nil, nil),

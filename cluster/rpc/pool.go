@@ -10,11 +10,11 @@ import (
 	"srsx/cluster/port"
 )
 
-// remote is a peer to whom there are links, the newest last: that one is asked,
-// as the others may be left over from before a restart or a partition.
+// remote holds the links to one peer, newest last. Calls use the newest, because the others may
+// date from before a restart or partition.
 type remote struct {
 	links    []*link
-	handling atomic.Int64 // cost of what we do for it
+	handling atomic.Int64 // cost of its requests in flight
 }
 
 // dialing is a dial that all wait for who need its link.
@@ -64,8 +64,8 @@ func (x *Exchange) find(to port.Target) *link {
 		}
 		return nil
 	}
-	if far := x.peers[to.ID]; far != nil {
-		for _, l := range slices.Backward(far.links) {
+	if peer := x.peers[to.ID]; peer != nil {
+		for _, l := range slices.Backward(peer.links) {
 			if l.alive() {
 				return l
 			}
@@ -79,7 +79,7 @@ func (x *Exchange) find(to port.Target) *link {
 func (x *Exchange) dial(to port.Target, d *dialing) {
 	conn, err := x.port.Dial(x.life, port.KindRPC, to)
 	if err == nil {
-		if d.link = x.begin(conn, to); d.link == nil {
+		if d.link = x.register(conn, to); d.link == nil {
 			err = errClosed
 		}
 	}
@@ -93,9 +93,8 @@ func (x *Exchange) dial(to port.Target, d *dialing) {
 	}
 }
 
-// begin takes a connection into the pool, or closes it when the exchange is
-// closed. Accepted ones have no target.
-func (x *Exchange) begin(conn *port.Conn, to port.Target) *link {
+// register adds a connection to the pool. After Close, it closes the connection and returns nil.
+func (x *Exchange) register(conn *port.Conn, to port.Target) *link {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
@@ -103,13 +102,13 @@ func (x *Exchange) begin(conn *port.Conn, to port.Target) *link {
 		return nil
 	}
 	id := conn.Peer().ID
-	far := x.peers[id]
-	if far == nil {
-		far = &remote{}
-		x.peers[id] = far
+	peer := x.peers[id]
+	if peer == nil {
+		peer = &remote{}
+		x.peers[id] = peer
 	}
-	l := newLink(conn, conn.Peer(), x.beat, &far.handling)
-	far.links = append(far.links, l)
+	l := newLink(conn, conn.Peer(), x.beat, &peer.handling)
+	peer.links = append(peer.links, l)
 	if to.ID == "" && to.Addr != "" {
 		x.byAddr[to.Addr] = l
 	}
@@ -117,11 +116,11 @@ func (x *Exchange) begin(conn *port.Conn, to port.Target) *link {
 	return l
 }
 
-// run is the rest of a link's life.
+// run serves a registered link and then removes it from the pool.
 func (x *Exchange) run(ctx context.Context, l *link) {
 	defer x.work.Done()
 	err := l.run(ctx, x.handler)
-	x.forget(l)
+	x.unregister(l)
 	level := x.log.DebugContext
 	if errors.Is(err, errProtocol) {
 		level = x.log.WarnContext
@@ -131,12 +130,12 @@ func (x *Exchange) run(ctx context.Context, l *link) {
 	}
 }
 
-func (x *Exchange) forget(l *link) {
+func (x *Exchange) unregister(l *link) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	far := x.peers[l.peer.ID]
-	far.links = slices.DeleteFunc(far.links, func(other *link) bool { return other == l })
-	if len(far.links) == 0 {
+	peer := x.peers[l.peer.ID]
+	peer.links = slices.DeleteFunc(peer.links, func(other *link) bool { return other == l })
+	if len(peer.links) == 0 {
 		delete(x.peers, l.peer.ID)
 	}
 	for addr, other := range x.byAddr {

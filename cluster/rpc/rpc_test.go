@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const patience = 10 * time.Second // for what happens at once on an idle machine
+const testTimeout = 10 * time.Second // generous, for a busy machine
 
 // Kinds of the tests.
 const (
@@ -35,18 +35,18 @@ const (
 	kindUnknown
 )
 
-type journal struct {
+type logBuffer struct {
 	mu    sync.Mutex
 	lines strings.Builder
 }
 
-func (j *journal) Write(b []byte) (int, error) {
+func (j *logBuffer) Write(b []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.lines.Write(b)
 }
 
-func (j *journal) has(text string) bool {
+func (j *logBuffer) has(text string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return strings.Contains(j.lines.String(), text)
@@ -56,7 +56,7 @@ type peer struct {
 	*rpc.Exchange
 	port *port.Port
 	keys *keyring.Ring
-	log  *journal
+	log  *logBuffer
 }
 
 func (p *peer) target() port.Target {
@@ -66,10 +66,10 @@ func (p *peer) target() port.Target {
 // start serves an exchange at addr until the test ends.
 func start(tb testing.TB, id, addr string, keys *keyring.Ring) *peer {
 	tb.Helper()
-	log := &journal{}
+	log := &logBuffer{}
 	logger := slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	p, err := port.Listen(tb.Context(), addr, port.Config{
-		NodeID: id, NodeName: id[:8], ClusterName: "test", Keys: keys, HandshakeTimeout: patience, Log: logger,
+		NodeID: id, NodeName: id[:8], ClusterName: "test", Keys: keys, HandshakeTimeout: testTimeout, Log: logger,
 	})
 	if err != nil {
 		tb.Fatal(err)
@@ -100,12 +100,12 @@ func pair(tb testing.TB) (a, b *peer) {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	proxytest.Within(t, patience, what, holds)
+	proxytest.Within(t, testTimeout, what, holds)
 }
 
 func call(t *testing.T, from *peer, to port.Target, kind byte, payload string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	reply, err := from.Call(ctx, to, kind, []byte(payload))
 	if err != nil {
@@ -247,7 +247,7 @@ func TestCancelledCallEndsItsHandler(t *testing.T) {
 		if !errors.Is(got, context.Canceled) {
 			t.Errorf("handler's context ended by %v; want Canceled", got)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("handler goes on after its caller")
 	}
 }
@@ -300,7 +300,7 @@ func TestCallByAddressAloneUsesOneConnection(t *testing.T) {
 	}
 }
 
-func TestNobodyThereIsNotExecuted(t *testing.T) {
+func TestCallToAnAbsentPeerIsNotExecuted(t *testing.T) {
 	a, b := pair(t)
 	to := b.target()
 	_ = b.port.Close()
@@ -313,7 +313,7 @@ func TestNobodyThereIsNotExecuted(t *testing.T) {
 	}
 }
 
-func TestRestartedPeerIsDialedAfresh(t *testing.T) {
+func TestRestartedPeerIsRedialed(t *testing.T) {
 	a, b := pair(t)
 	call(t, a, b.target(), kindEcho, "x")
 	id, addr := b.port.NodeID(), b.port.Addr().String()

@@ -6,13 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// load is what a link does for its peer, counted among all links to that peer.
+// load is one link's share of a peer's requests in flight.
 type load struct {
 	ofLink atomic.Int64
 	ofPeer *atomic.Int64
 }
 
-// take reports whether there is room for more.
+// take reserves cost if the peer is below its limit.
 func (l *load) take(cost int64) bool {
 	if l.ofPeer.Add(cost) > maxOpen {
 		l.ofPeer.Add(-cost)
@@ -27,11 +27,11 @@ func (l *load) drop(cost int64) {
 	l.ofPeer.Add(-cost)
 }
 
-// clear drops what is left when the link has ended.
+// clear releases the share of a link that has ended.
 func (l *load) clear() { l.drop(l.ofLink.Load()) }
 
-// serve begins to handle a request. Its cost is held until the answer is out, so
-// a peer that asks and does not read has soon asked enough.
+// serve starts a handler. The request counts until its reply is written, which bounds the memory
+// for a peer that does not read.
 func (l *link) serve(ctx context.Context, id uint32, r request, handle Handler) error {
 	if handle == nil {
 		l.refuse(id, CodeUnknownKind)
@@ -42,28 +42,27 @@ func (l *link) serve(ctx context.Context, id uint32, r request, handle Handler) 
 		l.refuse(id, CodeBusy)
 		return nil
 	}
-	ctx, cancel := r.patience(ctx)
-	if !l.begin(id, cancel) {
+	ctx, cancel := r.withTimeout(ctx)
+	if !l.trackHandler(id, cancel) {
 		cancel()
 		return fmt.Errorf("%w: id %d is in use", errProtocol, id)
 	}
 	l.work.Go(func() {
 		defer cancel()
 		reply, err := handle(ctx, l.peer, r.payload)
-		l.answer(id, reply, err, weight)
+		l.reply(id, reply, err, weight)
 	})
 	return nil
 }
 
-// patience is how long the asker waits.
-func (r request) patience(ctx context.Context) (context.Context, context.CancelFunc) {
+func (r request) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if r.timeout > 0 {
 		return context.WithTimeout(ctx, r.timeout)
 	}
 	return context.WithCancel(ctx)
 }
 
-func (l *link) begin(id uint32, cancel context.CancelFunc) bool {
+func (l *link) trackHandler(id uint32, cancel context.CancelFunc) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.serving[id] != nil {
@@ -73,8 +72,7 @@ func (l *link) begin(id uint32, cancel context.CancelFunc) bool {
 	return true
 }
 
-// cancelled is the peer's word that it waits no longer.
-func (l *link) cancelled(id uint32) {
+func (l *link) cancelHandler(id uint32) {
 	l.mu.Lock()
 	cancel := l.serving[id]
 	l.mu.Unlock()
@@ -83,7 +81,7 @@ func (l *link) cancelled(id uint32) {
 	}
 }
 
-func (l *link) answer(id uint32, reply []byte, err error, weight int64) {
+func (l *link) reply(id uint32, reply []byte, err error, weight int64) {
 	if err == nil && len(reply) > MaxPayload {
 		err = fmt.Errorf("reply has %d bytes; at most %d can be sent", len(reply), MaxPayload)
 	}

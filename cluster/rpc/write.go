@@ -5,31 +5,29 @@ import (
 	"time"
 )
 
-// write sends what is queued until the link ends. What comes while one write is
-// under way goes out together in the next, so that batches are as large as the
-// connection is slow and nobody waits for a timer.
+// write sends queued frames until the link ends. Frames that arrive during one write are batched
+// into the next.
 func (l *link) write() error {
 	ticker := time.NewTicker(l.beat)
 	defer ticker.Stop()
 	var out batch
-	for quiet := false; ; {
+	for idle := false; ; {
 		select {
 		case <-l.done:
 			return nil
 		case <-ticker.C:
-			if quiet {
-				l.sendBeat()
+			if idle {
+				l.sendKeepalive()
 			}
-			quiet = true
+			idle = true
 		case <-l.wake:
 		}
-		// Whoever can run now and has something to send joins this write: at 64
-		// callers that is twice the calls a second, and one alone loses nothing.
+		// Let runnable goroutines join this write. It doubles the throughput at 64 callers.
 		runtime.Gosched()
 		for l.take(&out); len(out.bytes) > 0; l.take(&out) {
-			quiet = false
+			idle = false
 			if sent, err := l.send(out.bytes); err != nil {
-				l.unsent(out.requests, sent)
+				l.markUnsent(out.requests, sent)
 				return err
 			}
 			l.load.drop(out.weight)
@@ -37,15 +35,15 @@ func (l *link) write() error {
 	}
 }
 
-// batch is what goes out in one write.
+// batch is the content of one write.
 type batch struct {
 	bytes    []byte
-	requests []placed
-	weight   int64 // of the answers
+	requests []batchedCall
+	weight   int64 // cost that the replies release
 }
 
-// placed is a request whose frame ends at a place in a batch.
-type placed struct {
+// batchedCall is a request and the offset at which its frame ends.
+type batchedCall struct {
 	call *call
 	end  int
 }
@@ -64,15 +62,14 @@ func (l *link) take(b *batch) {
 			break
 		}
 		taken++
-		if o.call != nil && o.call.gone {
+		if o.call != nil && o.call.abandoned {
 			continue
 		}
-		// Copied here and not later: a caller that gives up may use its payload
-		// for something else as soon as l.mu is free.
+		// Copy now: a caller that gives up may reuse its payload once l.mu is released.
 		b.bytes = appendFrame(b.bytes, o.id, o.typ, o.head, o.payload)
 		if o.call != nil {
 			o.call.sent = true
-			b.requests = append(b.requests, placed{o.call, len(b.bytes)})
+			b.requests = append(b.requests, batchedCall{o.call, len(b.bytes)})
 		}
 		b.weight += o.weight
 	}
@@ -82,8 +79,7 @@ func (l *link) take(b *batch) {
 	}
 }
 
-// send writes a batch and returns how many bytes of it have surely gone to the
-// system. A peer that takes nothing for as long as it may be silent has ended.
+// send returns how many bytes the connection accepted. Each chunk has its own write timeout.
 func (l *link) send(b []byte) (int, error) {
 	sent := 0
 	for sent < len(b) {
@@ -98,10 +94,8 @@ func (l *link) send(b []byte) (int, error) {
 	return sent, nil
 }
 
-// unsent corrects what take assumed: a request that did not go to the system as
-// a whole will never be executed. Under TLS the same holds of records, and the
-// peer can read no part of one.
-func (l *link) unsent(requests []placed, sent int) {
+// markUnsent marks the requests that were not written completely. The peer cannot execute them.
+func (l *link) markUnsent(requests []batchedCall, sent int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range requests {
@@ -111,8 +105,8 @@ func (l *link) unsent(requests []placed, sent int) {
 	}
 }
 
-func (l *link) sendBeat() {
+func (l *link) sendKeepalive() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.push(outgoing{typ: typeBeat})
+	l.push(outgoing{typ: typeKeepalive})
 }

@@ -24,8 +24,8 @@ type ahead struct {
 	tail []*raft.Log  // what the file has and bolt has not, without a gap behind bolt's last
 }
 
-// aheadKey is the setting that says that there is a write-ahead file.
-const aheadKey = "SrsxWriteAhead"
+// walKey is the setting that says that there is a write-ahead file.
+const walKey = "SrsxWriteAhead"
 
 // openAhead opens the write-ahead file at path beside a log whose last entry is
 // the last of bolt.

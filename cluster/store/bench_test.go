@@ -27,9 +27,8 @@ func median(of []time.Duration) time.Duration {
 	return of[len(of)/2]
 }
 
-// BenchmarkStoreLogs writes the same entries in turns to the whole stack and to
-// raft-boltdb as it comes, each in its own file on the same disk, so that what
-// else the machine does hits both. ratio is that of the medians.
+// BenchmarkStoreLogs alternates between the store and plain raft-boltdb, so that other load affects
+// both. It reports the ratio of the medians.
 func BenchmarkStoreLogs(b *testing.B) {
 	for _, batch := range []int{1, 32, 256} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {
@@ -49,7 +48,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 
 			data := make([]byte, benchEntry)
 			var took [2][]time.Duration
-			const kept = 4096
+			const retained = 4096
 			for next := uint64(1); b.Loop(); next += uint64(batch) {
 				for i, store := range []raft.LogStore{s, bare} {
 					logs := benchLogs(next, batch, data)
@@ -58,8 +57,8 @@ func BenchmarkStoreLogs(b *testing.B) {
 						b.Fatal(err)
 					}
 					took[i] = append(took[i], time.Since(began))
-					if next%kept < uint64(batch) && next > 2*kept { // keep the files at a size
-						if err := store.DeleteRange(next-2*kept, next-kept); err != nil {
+					if next%retained < uint64(batch) && next > 2*retained { // bounds the file size
+						if err := store.DeleteRange(next-2*retained, next-retained); err != nil {
 							b.Fatal(err)
 						}
 					}
@@ -73,8 +72,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen opens a log of the length that the settings allow for, all of
-// it read and checked, and one of small entries.
+// BenchmarkOpen opens a long log of large entries and one of small entries.
 func BenchmarkOpen(b *testing.B) {
 	for name, size := range map[string]int{"12288x16KB": benchEntry, "12288x300B": 300} {
 		b.Run(name, func(b *testing.B) {
@@ -103,7 +101,7 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
-// BenchmarkDeleteRange removes what one snapshot makes superfluous.
+// BenchmarkDeleteRange deletes the entries that one snapshot covers.
 func BenchmarkDeleteRange(b *testing.B) {
 	s, err := Open(b.TempDir(), Options{})
 	if err != nil {

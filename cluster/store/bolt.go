@@ -14,29 +14,27 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 )
 
-// boltDisk is raft-boltdb as it comes.
 type boltDisk = raftboltdb.BoltStore
 
-// createLog makes the log under another name and moves it into place, so that a
-// log cut to nothing is never taken for one that is new. The settings are there
-// from the first day: without them the log is damaged.
+// createLog builds the file under a temporary name, so that an empty file always means damage. For
+// the same reason, it already contains the settings record.
 func createLog(path string, lockTimeout time.Duration) error {
-	making := path + ".new"
-	if err := os.Remove(making); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	temp := path + ".new"
+	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("create raft log: %w", err)
 	}
-	disk, err := openBolt(making, lockTimeout)
+	disk, err := openBolt(temp, lockTimeout)
 	if err != nil {
 		return fmt.Errorf("create raft log: %w", err)
 	}
 	err = disk.Set([]byte(settingsKey), settings(nil).encode())
 	if err = errors.Join(err, disk.Close()); err != nil {
-		return fmt.Errorf("create raft log %s: %w", making, err)
+		return fmt.Errorf("create raft log %s: %w", temp, err)
 	}
-	if err := os.Rename(making, path); err != nil {
+	if err := os.Rename(temp, path); err != nil {
 		return fmt.Errorf("create raft log: %w", err)
 	}
-	if err := syncDir(filepath.Dir(path)); err != nil { // bbolt itself never does
+	if err := syncDir(filepath.Dir(path)); err != nil { // bbolt does not
 		return fmt.Errorf("create raft log: %w", err)
 	}
 	return nil
@@ -50,12 +48,10 @@ func syncDir(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// mappedAtOnce is how much of a file is mapped from the start, in bytes of address
-// space. bbolt maps a file that outgrows it anew, twice as much each time.
-const mappedAtOnce = 256 << 20
+// initialMmapSize avoids remapping, which copies all data that the current transaction has read.
+const initialMmapSize = 256 << 20
 
-// openBolt opens a file that does not exist or that [inspect] has passed.
-// It still contains a panic, in case the two of us disagree about the format.
+// openBolt opens a new file or one that has passed [inspect]. It still recovers from a panic.
 func openBolt(path string, lockTimeout time.Duration) (disk *boltDisk, err error) {
 	var file *os.File
 	openFile := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
@@ -63,14 +59,13 @@ func openBolt(path string, lockTimeout time.Duration) (disk *boltDisk, err error
 		return file, err
 	}
 	panicked := true
-	err = contain(func() error {
+	err = catchPanic(func() error {
 		disk, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
-			Timeout:        lockTimeout,
-			NoFreelistSync: true, // one page less to write and sync; the open scans the file instead
-			FreelistType:   bbolt.FreelistMapType,
-			OpenFile:       openFile,
-			// To map anew copies all that the present transaction has read.
-			InitialMmapSize: mappedAtOnce,
+			Timeout:         lockTimeout,
+			NoFreelistSync:  true, // saves a page in each write; Open scans the file instead
+			FreelistType:    bbolt.FreelistMapType,
+			OpenFile:        openFile,
+			InitialMmapSize: initialMmapSize,
 		}})
 		panicked = false
 		return err
@@ -79,7 +74,7 @@ func openBolt(path string, lockTimeout time.Duration) (disk *boltDisk, err error
 	case errors.Is(err, berrors.ErrTimeout):
 		return nil, fmt.Errorf("lock %s: %w", path, ErrLocked)
 	case panicked:
-		_ = file.Close() // and with it the lock, which would outlive the failure
+		_ = file.Close() // releases bbolt's lock
 		return nil, damaged(path, err)
 	case err != nil:
 		return nil, fmt.Errorf("open raft log %s: %w", path, err)
@@ -87,9 +82,9 @@ func openBolt(path string, lockTimeout time.Duration) (disk *boltDisk, err error
 	return disk, nil
 }
 
-// contain turns a panic in f, and a fault when it reads a mapped file that is
-// shorter than it says, into an error. It cannot do so for goroutines that f starts.
-func contain(f func() error) (err error) {
+// catchPanic turns a panic or a memory fault in f into an error. It does not cover goroutines that
+// f starts.
+func catchPanic(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil {

@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// twins is a Store and raft's in-memory store, which gets the same calls.
-type twins struct {
+// storePair sends the same calls to a Store and to raft's in-memory store.
+type storePair struct {
 	dir    string
 	store  *Store
 	memory *raft.InmemStore
@@ -25,23 +25,23 @@ type twins struct {
 	committed map[uint64]uint64 // staged when the entry was stored
 }
 
-func (w *twins) reopen(t *rapid.T) {
+func (w *storePair) reopen(t *rapid.T) {
 	if w.store != nil {
 		if err := w.store.Close(); err != nil {
 			t.Fatalf("Close: %v", err)
 		}
 	}
 	var err error
-	if w.store, err = Open(w.dir, Options{MaxAppendEntries: 1 << 30}); err != nil {
+	if w.store, err = Open(w.dir, Options{}); err != nil {
 		t.Fatalf("Open: %v", err)
 	}
-	// What was staged and never stored is gone.
+	// A staged commit index does not survive a restart.
 	w.staged = w.committed[w.bounds(t).last]
 }
 
 type bounds struct{ first, last uint64 }
 
-func (w *twins) bounds(t *rapid.T) bounds {
+func (w *storePair) bounds(t *rapid.T) bounds {
 	var b bounds
 	for _, index := range []struct {
 		name  string
@@ -65,7 +65,7 @@ func drawBytes(t *rapid.T, name string, longest int) []byte {
 	return rapid.SliceOfN(rapid.Byte(), 0, longest).Draw(t, name)
 }
 
-func (w *twins) storeLogs(t *rapid.T) {
+func (w *storePair) storeLogs(t *rapid.T) {
 	b := w.bounds(t)
 	next := b.last + 1
 	if b.last == 0 {
@@ -101,7 +101,7 @@ func (w *twins) storeLogs(t *rapid.T) {
 
 // snapshot takes one that ends with index, as raft does before it removes
 // entries up to there.
-func (w *twins) snapshot(t *rapid.T, index uint64) {
+func (w *storePair) snapshot(t *rapid.T, index uint64) {
 	if index <= w.covered {
 		return
 	}
@@ -116,7 +116,7 @@ func (w *twins) snapshot(t *rapid.T, index uint64) {
 	}
 }
 
-func (w *twins) deleteRange(t *rapid.T, lowest, highest uint64) {
+func (w *storePair) deleteRange(t *rapid.T, lowest, highest uint64) {
 	if err := w.memory.DeleteRange(lowest, highest); err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func (w *twins) deleteRange(t *rapid.T, lowest, highest uint64) {
 	}
 }
 
-func (w *twins) requireSame(t *rapid.T) {
+func (w *storePair) requireSame(t *rapid.T) {
 	b := w.bounds(t)
 	for index := max(b.first, 2) - 2; index <= b.last+2; index++ {
 		var got, want raft.Log
@@ -150,7 +150,7 @@ func (w *twins) requireSame(t *rapid.T) {
 	}
 }
 
-func (w *twins) set(t *rapid.T) {
+func (w *storePair) set(t *rapid.T) {
 	key := rapid.SampledFrom([]string{"a", "CurrentTerm", "LastVoteCand"}).Draw(t, "key")
 	value := append([]byte{}, drawBytes(t, "value", 40)...)
 	w.keys[key] = true
@@ -159,8 +159,8 @@ func (w *twins) set(t *rapid.T) {
 	}
 }
 
-// setNumber uses keys of its own: in memory, numbers live apart.
-func (w *twins) setNumber(t *rapid.T) {
+// setNumber uses separate keys, because the in-memory store has a separate map for numbers.
+func (w *storePair) setNumber(t *rapid.T) {
 	key := fmt.Appendf(nil, "n%d", rapid.IntRange(0, 2).Draw(t, "key"))
 	value := rapid.Uint64().Draw(t, "value")
 	if err := errors.Join(w.memory.SetUint64(key, value), w.store.SetUint64(key, value)); err != nil {
@@ -173,13 +173,12 @@ func (w *twins) setNumber(t *rapid.T) {
 	}
 }
 
-// Any sequence of calls that raft may make gives what raft's in-memory store
-// gives, also when the process ends in between.
+// Any sequence of raft's calls, with restarts in between, matches raft's in-memory store.
 func TestStoreActsLikeRaftsInMemoryStore(t *testing.T) {
 	root, checks := memoryDir(t), 0
 	rapid.Check(t, func(rt *rapid.T) {
 		checks++
-		w := &twins{
+		w := &storePair{
 			dir: filepath.Join(root, strconv.Itoa(checks)), memory: raft.NewInmemStore(),
 			keys: make(map[string]bool), committed: make(map[uint64]uint64),
 		}

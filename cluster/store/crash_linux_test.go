@@ -18,71 +18,69 @@ import (
 )
 
 var (
-	liveIn   = flag.String("live", "", "for a recording: change the store in this directory")
-	liveSeed = flag.Uint64("live.seed", 0, "by this seed")
+	workloadDir   = flag.String("workload", "", "for a recording: change the store in this directory")
+	workloadSeed = flag.Uint64("workload.seed", 0, "by this seed")
 )
 
-// changes is how many changes a store lives through.
+// changes is the length of one workload.
 const changes = 60
 
-// Not under the race detector: there is one goroutine, and it would take minutes.
+// After a crash or power loss, every acknowledged change is present and none is partial. The test
+// records the system calls of a workload and opens the files as a crash could have states them. Some
+// of those states then run a second workload.
 //
-// Power fails at any moment, or the process dies: what was acknowledged is there,
-// and nothing is half done. A store goes through a life of changes, of which every
-// write is recorded; then it is opened as each of them could have left it. From
-// some of these it goes on to a second life.
+// It is not built with the race detector: it has one goroutine and would take minutes.
 func TestAcknowledgedChangesSurviveEveryCrash(t *testing.T) {
-	if *liveIn != "" {
-		live(t)
+	if *workloadDir != "" {
+		runWorkload(t)
 		return
 	}
 	r := rand.New(rand.NewPCG(11, 12))
-	left := crash(t, memoryDir(t), r, 50)
+	states := crash(t, memoryDir(t), r, 50)
 	for range 3 {
 		dir := memoryDir(t)
-		left[r.IntN(len(left))].write(t, dir)
+		states[r.IntN(len(states))].write(t, dir)
 		crash(t, dir, r, 30)
 	}
 }
 
-// live is the process that is recorded.
-func live(t *testing.T) {
+// runWorkload is the recorded process.
+func runWorkload(t *testing.T) {
 	t.Helper()
-	s := open(t, *liveIn)
-	r, h := rand.New(rand.NewPCG(*liveSeed, 1)), holds(t, s)
+	s := open(t, *workloadDir)
+	r, h := rand.New(rand.NewPCG(*workloadSeed, 1)), readModel(t, s)
 	for range changes {
 		c := h.next(r)
 		if err := c.do(s); err != nil {
 			t.Fatal(err)
 		}
 		h = c.after
-		if _, err := os.Stdout.WriteString(spokenLine); err != nil {
+		if _, err := os.Stdout.WriteString(ackLine); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// crash records a life in dir and opens the store as it may have been at some
-// moments of it. It returns what it opened.
-func crash(t *testing.T, dir string, r *rand.Rand, moments int) (left []*files) {
+// crash records a workload in dir and checks a crash at random points. It returns the crash states.
+func crash(t *testing.T, dir string, r *rand.Rand, moments int) (states []*files) {
 	t.Helper()
 	seed := r.Uint64()
 	now := readFiles(t, dir)
-	acts := record(t, dir, "-test.run=^"+t.Name()+"$", "-live="+dir, "-live.seed="+strconv.FormatUint(seed, 10))
+	ops := record(t, dir, "-test.run=^"+t.Name()+"$", "-workload="+dir, "-workload.seed="+strconv.FormatUint(seed, 10))
 	start, try := memoryDir(t), filepath.Join(memoryDir(t), "raft")
 	now.write(t, start)
-	expected := []holding{holds(t, open(t, start))} // after so many changes
+	expected := []model{readModel(t, open(t, start))} // by number of changes
 	for plan := rand.New(rand.NewPCG(seed, 1)); len(expected) <= changes; {
 		expected = append(expected, expected[len(expected)-1].next(plan).after)
 	}
 	chosen := make(map[int]bool)
 	for range moments {
-		chosen[r.IntN(len(acts))] = true
+		chosen[r.IntN(len(ops))] = true
 	}
 	done := 0
-	for i, a := range acts {
+	for i, a := range ops {
 		now.do(a)
-		if a.verb == said {
+		if a.kind == opAck {
 			done++
 		}
 		if !chosen[i] {
@@ -95,17 +93,17 @@ func crash(t *testing.T, dir string, r *rand.Rand, moments int) (left []*files) 
 			files.write(t, try)
 			when := fmt.Sprintf("%s after %d changes and %s", []string{"killed", "without power"}[how], done, a)
 			check(t, try, when, expected[done:min(done+2, len(expected))])
-			left = append(left, files)
+			states = append(states, files)
 		}
 	}
 	if done != changes {
-		t.Fatalf("recorded %d changes in %d acts; want %d", done, len(acts), changes)
+		t.Fatalf("recorded %d changes in %d acts; want %d", done, len(ops), changes)
 	}
-	return left
+	return states
 }
 
-// check makes sure that the store in dir holds one of what is expected.
-func check(t *testing.T, dir, when string, expected []holding) {
+// check requires the store in dir to match one of the expected models.
+func check(t *testing.T, dir, when string, expected []model) {
 	t.Helper()
 	defer func() { _ = os.RemoveAll(dir) }()
 	s, err := Open(dir, Options{})
@@ -114,32 +112,31 @@ func check(t *testing.T, dir, when string, expected []holding) {
 		return
 	}
 	defer func() { _ = s.Close() }()
-	var unlike []error
+	var mismatches []error
 	for _, h := range expected {
-		unlike = append(unlike, h.compare(s))
+		mismatches = append(mismatches, h.compare(s))
 	}
-	if !slices.Contains(unlike, nil) {
-		t.Errorf("%s: %v", when, errors.Join(unlike...))
+	if !slices.Contains(mismatches, nil) {
+		t.Errorf("%s: %v", when, errors.Join(mismatches...))
 	}
 }
 
-// files are those of a directory as acts leave them: what is durable, and what a
-// loss of power may take.
+// files models a directory with its synced and unsynced changes.
 type files struct {
-	// versions are the names since the last sync of a directory, the last of them
-	// those of now. nil content: a directory.
+	// versions holds each listing since the last directory sync, the current one last. A nil
+	// content is a directory.
 	versions []map[string]*content
 }
 
-// content is that of one file, whatever it is called.
+// content is the data of one inode.
 type content struct {
 	durable []byte
-	pending []act // wrote and cut since its last sync
+	pending []fileOp // writes and truncations since the last sync
 }
 
 func always() bool { return true }
 
-// with returns what is durable and, of the rest, the sectors that keep wants.
+// with returns the synced data plus the unsynced sectors that keep selects.
 func (c *content) with(keep func() bool) []byte {
 	if len(c.pending) == 0 {
 		return c.durable
@@ -147,7 +144,7 @@ func (c *content) with(keep func() bool) []byte {
 	b := bytes.Clone(c.durable)
 	resize := func(size int) { b = append(b[:min(size, len(b))], make([]byte, max(0, size-len(b)))...) }
 	for _, a := range c.pending {
-		if a.verb == cut && keep() {
+		if a.kind == opTruncate && keep() {
 			resize(int(a.at))
 		}
 		for from := 0; from < len(a.data); {
@@ -165,30 +162,29 @@ func (c *content) with(keep func() bool) []byte {
 
 func (f *files) names() map[string]*content { return f.versions[len(f.versions)-1] }
 
-// do takes over an act.
-func (f *files) do(a act) {
+func (f *files) do(a fileOp) {
 	file := f.names()[a.path]
 	switch {
-	case a.verb == said || a.verb == made && file != nil:
+	case a.kind == opAck || a.kind == opCreate && file != nil:
 		return
-	case a.verb == wrote || a.verb == cut:
+	case a.kind == opWrite || a.kind == opTruncate:
 		file.pending = append(file.pending, a)
 		return
-	case a.verb == synced && file != nil:
+	case a.kind == opSync && file != nil:
 		file.durable, file.pending = file.with(always), nil
 		return
 	}
 	next := maps.Clone(f.names())
-	switch a.verb {
-	case synced: // a directory
+	switch a.kind {
+	case opSync: // a directory
 		f.versions = nil
-	case made:
+	case opCreate:
 		next[a.path] = &content{}
-	case folder:
+	case opMkdir:
 		next[a.path] = nil
-	case removed:
+	case opRemove:
 		delete(next, a.path)
-	case moved:
+	case opRename:
 		for path, c := range f.names() {
 			if below, ok := strings.CutPrefix(path, a.path); ok && (below == "" || below[0] == '/') {
 				delete(next, path)
@@ -200,7 +196,7 @@ func (f *files) do(a act) {
 	f.versions = append(f.versions, next)
 }
 
-// freeze returns files of which all is durable that names and keep say.
+// freeze returns the state after a crash that preserves names and the sectors that keep selects.
 func (f *files) freeze(names map[string]*content, keep func() bool) *files {
 	frozen := make(map[string]*content)
 	for _, path := range slices.Sorted(maps.Keys(names)) {

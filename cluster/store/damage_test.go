@@ -16,14 +16,14 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// past is a log with some history, and what is durable in it.
-type past struct {
+// sampleLog is a log file with some history, and its expected content.
+type sampleLog struct {
 	path   string
-	tries  string // where damaged files are tried
+	scratch  string // directory for damaged copies
 	file   []byte
 	ahead  []byte               // the write-ahead file, empty
 	logs   []*raft.Log          // from entry 1 on
-	before []*raft.Log          // those before their tail was replaced
+	before []*raft.Log          // the entries before the tail was replaced
 	commit map[*raft.Log]uint64 // stored with it
 	pages  []uint64             // in use, besides the two meta pages
 	high   uint64               // pages in use or free
@@ -31,15 +31,15 @@ type past struct {
 }
 
 const (
-	pastTerm = 41
-	pastVote = "peer-c"
+	sampleTerm = 41
+	sampleVote = "peer-c"
 )
 
-func newPast(t *testing.T) *past {
+func newSampleLog(t *testing.T) *sampleLog {
 	t.Helper()
 	dir := t.TempDir()
 	s := open(t, dir)
-	p := &past{path: s.path, tries: memoryDir(t), commit: make(map[*raft.Log]uint64)}
+	p := &sampleLog{path: s.path, scratch: memoryDir(t), commit: make(map[*raft.Log]uint64)}
 	store := func(logs []*raft.Log) {
 		commit := logs[0].Index - 1
 		if err := s.StageCommitIndex(commit); err != nil {
@@ -53,14 +53,13 @@ func newPast(t *testing.T) *past {
 	}
 	store(entries(1, 40, 100))
 	settle(t, s)
-	if err := s.SetUint64([]byte("CurrentTerm"), pastTerm-1); err != nil {
+	if err := s.SetUint64([]byte("CurrentTerm"), sampleTerm-1); err != nil {
 		t.Fatal(err)
 	}
 	store(entries(41, 44, 16<<10))
 	settle(t, s)
 	store(entries(45, 100, 120))
-	// A new leader has overwritten the tail of the old one: what it replaced is
-	// still in the file, seals and all.
+	// A new leader overwrites the tail. The old entries remain in free pages, with valid seals.
 	p.before = slices.Clone(p.logs)
 	if err := s.DeleteRange(81, 100); err != nil {
 		t.Fatal(err)
@@ -68,28 +67,28 @@ func newPast(t *testing.T) *past {
 	for index := uint64(81); index < 110; index += 3 {
 		logs := entries(index, index+2, 80)
 		for _, l := range logs {
-			l.Term = pastTerm
+			l.Term = sampleTerm
 		}
 		store(logs)
 		settle(t, s)
 	}
-	if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), pastTerm), s.Set([]byte("LastVoteCand"), []byte(pastVote)), s.disk.settle(), s.Close()); err != nil {
+	if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), sampleTerm), s.Set([]byte("LastVoteCand"), []byte(sampleVote)), s.disk.settle(), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	p.read(t)
 	return p
 }
 
-func (p *past) read(t *testing.T) {
+func (p *sampleLog) read(t *testing.T) {
 	t.Helper()
 	var err error
 	if p.file, err = os.ReadFile(p.path); err != nil {
 		t.Fatal(err)
 	}
-	if p.ahead, err = os.ReadFile(filepath.Join(filepath.Dir(p.path), aheadFile)); err != nil {
+	if p.ahead, err = os.ReadFile(filepath.Join(filepath.Dir(p.path), walFile)); err != nil {
 		t.Fatal(err)
 	}
-	f := newInspection(bytes.NewReader(p.file), int64(len(p.file)))
+	f := newInspector(bytes.NewReader(p.file), int64(len(p.file)))
 	if err := f.run(); err != nil {
 		t.Fatalf("inspect: %v", err)
 	}
@@ -98,7 +97,7 @@ func (p *past) read(t *testing.T) {
 	}
 	slices.Sort(p.pages)
 	p.size, p.high = f.pageSize, f.pages
-	const unused = 8 // of the pages that bbolt has not come to yet
+	const unused = 8 // pages beyond the high-water mark
 	p.file = p.file[:min(uint64(len(p.file)), (p.high+unused)*p.size)]
 }
 
@@ -110,48 +109,48 @@ func writeSparse(path string, content []byte) error {
 	return os.Truncate(path, int64(len(content)))
 }
 
-// outcome is what came of a damaged file.
+// outcome is the result of opening a damaged file.
 type outcome int
 
 const (
 	refused outcome = iota
 	prefix          // fewer entries than were durable
-	whole
+	intact
 )
 
-// try opens the store with content as its log. Whatever comes of it, it must
-// be what some of lives hold, whole or in part.
-func (p *past) try(t *testing.T, content []byte, what string, lives ...[]*raft.Log) outcome {
+// try opens a store with content as its log. If that succeeds, the store must hold a prefix of one
+// of histories.
+func (p *sampleLog) try(t *testing.T, content []byte, what string, histories ...[]*raft.Log) outcome {
 	t.Helper()
-	dir := filepath.Join(p.tries, "raft")
+	dir := filepath.Join(p.scratch, "raft")
 	err := errors.Join(os.Mkdir(dir, 0o700), writeSparse(filepath.Join(dir, logFile), content),
-		writeSparse(filepath.Join(dir, aheadFile), p.ahead))
+		writeSparse(filepath.Join(dir, walFile), p.ahead))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // there are hundreds
 	s, err := Open(dir, Options{})
 	if err != nil {
-		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Join(dir, logFile)) || !strings.Contains(err.Error(), wayOut) {
-			t.Errorf("%s: Open = %v; want %v, the file and the way out", what, err, ErrDamaged)
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), filepath.Join(dir, logFile)) || !strings.Contains(err.Error(), recoveryAdvice) {
+			t.Errorf("%s: Open = %v; want %v, the file and the advice", what, err, ErrDamaged)
 		}
 		return refused
 	}
 	defer func() { _ = s.Close() }()
-	var unlike []error
-	for _, logs := range lives {
-		unlike = append(unlike, p.compare(s, logs))
+	var mismatches []error
+	for _, logs := range histories {
+		mismatches = append(mismatches, p.compare(s, logs))
 	}
-	if !slices.Contains(unlike, nil) {
-		t.Errorf("%s: %v", what, errors.Join(unlike...))
+	if !slices.Contains(mismatches, nil) {
+		t.Errorf("%s: %v", what, errors.Join(mismatches...))
 	}
 	if _, last, _ := s.bounds(); last < uint64(len(p.logs)) {
 		return prefix
 	}
-	return whole
+	return intact
 }
 
-func (p *past) compare(s *Store, logs []*raft.Log) error {
+func (p *sampleLog) compare(s *Store, logs []*raft.Log) error {
 	first, last, err := s.bounds()
 	if err != nil || first != 1 || last > uint64(len(logs)) {
 		return fmt.Errorf("log from %d to %d, %w; want a prefix of 1 to %d", first, last, err, len(logs))
@@ -165,19 +164,18 @@ func (p *past) compare(s *Store, logs []*raft.Log) error {
 	if commit, err := s.GetCommitIndex(); err != nil || last > 0 && commit != p.commit[logs[last-1]] {
 		return fmt.Errorf("commit index %d, %w; want that of entry %d", commit, err, last)
 	}
-	if term, err := s.GetUint64([]byte("CurrentTerm")); err != nil || term != pastTerm {
-		return fmt.Errorf("term %d, %w; want %d", term, err, pastTerm)
+	if term, err := s.GetUint64([]byte("CurrentTerm")); err != nil || term != sampleTerm {
+		return fmt.Errorf("term %d, %w; want %d", term, err, sampleTerm)
 	}
-	if vote, err := s.Get([]byte("LastVoteCand")); err != nil || string(vote) != pastVote {
-		return fmt.Errorf("vote %q, %w; want %q", vote, err, pastVote)
+	if vote, err := s.Get([]byte("LastVoteCand")); err != nil || string(vote) != sampleVote {
+		return fmt.Errorf("vote %q, %w; want %q", vote, err, sampleVote)
 	}
 	return nil
 }
 
-// A file that was cut anywhere is refused, except behind the last page that was
-// ever used.
+// Truncation is harmless only beyond the high-water mark.
 func TestTruncatedLogIsRefused(t *testing.T) {
-	p := newPast(t)
+	p := newSampleLog(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	lengths := []int{0, 1, 16, 80, 4095, len(p.file) - 1}
 	for page := 1; page < len(p.file)/int(p.size); page++ {
@@ -191,8 +189,8 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 	}
 }
 
-// turn is a bit to turn, and where in the file.
-type turn struct {
+// bitFlip is one bit of the file.
+type bitFlip struct {
 	at  int
 	bit byte
 }
@@ -200,29 +198,28 @@ type turn struct {
 // region is a part of the file.
 type region struct {
 	name  string
-	turns []turn
-	// refused: every turned bit has to be. Elsewhere it may make no difference:
-	// the last value of a page may grow into the unused rest of the page, and a
-	// field whose name is no longer known may have been zero.
+	flips []bitFlip
+	// refused means that every flip must be refused. Elsewhere a flip may be harmless: a value may
+	// grow into padding, or a zero field may lose its name.
 	refused bool
 }
 
 func (r *region) everyBit(from, to int) {
 	for at := from; at < to; at++ {
 		for bit := range 8 {
-			r.turns = append(r.turns, turn{at, 1 << bit})
+			r.flips = append(r.flips, bitFlip{at, 1 << bit})
 		}
 	}
 }
 
-// someBits turns one bit in about every 400 bytes.
+// someBits flips one bit in about every 400 bytes.
 func (r *region) someBits(from, to int, random *rand.Rand) {
 	for at := from + random.IntN(800); at < to; at += 1 + random.IntN(800) {
-		r.turns = append(r.turns, turn{at, 1 << random.IntN(8)})
+		r.flips = append(r.flips, bitFlip{at, 1 << random.IntN(8)})
 	}
 }
 
-func (p *past) regions(random *rand.Rand) []region {
+func (p *sampleLog) regions(random *rand.Rand) []region {
 	meta := region{name: "meta pages", refused: true}
 	heads := region{name: "page headers and elements"}
 	content := region{name: "keys and values"}
@@ -237,7 +234,7 @@ func (p *past) regions(random *rand.Rand) []region {
 		switch {
 		case !slices.Contains(p.pages, uint64(at/size)):
 			unused.someBits(at, at+size, random)
-		case h.id != uint64(at/size): // the middle of an entry that flows over several pages
+		case h.id != uint64(at/size): // an overflow page
 			content.someBits(at, at+size, random)
 		default:
 			elements := at + pageHeader + int(h.count)*elementSize
@@ -248,9 +245,9 @@ func (p *past) regions(random *rand.Rand) []region {
 	return []region{meta, heads, content, unused}
 }
 
-// pointers returns the offsets of page numbers. One that is turned may be that of
-// an older version of the same page, as good as new but for what was stored since.
-func (p *past) pointers() map[int]bool {
+// pointers returns the offsets of page numbers. A flip there may select a valid older version of
+// the page.
+func (p *sampleLog) pointers() map[int]bool {
 	found := make(map[int]bool)
 	note := func(from int) {
 		for i := range 8 {
@@ -266,7 +263,7 @@ func (p *past) pointers() map[int]bool {
 			case h.id != page:
 			case h.flags == branchPage:
 				note(element + 8)
-			case binary.NativeEndian.Uint32(p.file[element:]) == leafOfBucket:
+			case binary.NativeEndian.Uint32(p.file[element:]) == bucketFlag:
 				note(element + int(binary.NativeEndian.Uint32(p.file[element+4:])) + len("logs"))
 			}
 		}
@@ -274,39 +271,38 @@ func (p *past) pointers() map[int]bool {
 	return found
 }
 
-// Every bit of what describes the data, and a sample of the data, is turned.
-func TestTurnedBitsAreNoticed(t *testing.T) {
-	p := newPast(t)
+// The test flips every bit of the structure and a sample of the data.
+func TestBitFlipsAreDetected(t *testing.T) {
+	p := newSampleLog(t)
 	pointers := p.pointers()
 	for _, r := range p.regions(rand.New(rand.NewPCG(3, 4))) {
 		t.Run(r.name, func(t *testing.T) {
-			var came [whole + 1]int
+			var counts [intact + 1]int
 			content := slices.Clone(p.file)
-			for _, turn := range r.turns {
-				content[turn.at] ^= turn.bit
-				if newInspection(bytes.NewReader(content), int64(len(content))).run() != nil {
-					came[refused]++ // as Open does; but there are thousands
+			for _, flip := range r.flips {
+				content[flip.at] ^= flip.bit
+				if newInspector(bytes.NewReader(content), int64(len(content))).run() != nil {
+					counts[refused]++ // cheaper than Open, which would refuse it too
 				} else {
-					what := fmt.Sprintf("bit %#x of byte %d in page %d", turn.bit, turn.at%int(p.size), turn.at/int(p.size))
-					lives := [][]*raft.Log{p.logs}
-					if pointers[turn.at] {
-						lives = append(lives, p.before)
+					what := fmt.Sprintf("bit %#x of byte %d in page %d", flip.bit, flip.at%int(p.size), flip.at/int(p.size))
+					histories := [][]*raft.Log{p.logs}
+					if pointers[flip.at] {
+						histories = append(histories, p.before)
 					}
-					got := p.try(t, content, what, lives...)
-					came[got]++
-					if got == whole && r.refused || got == prefix && !pointers[turn.at] {
+					got := p.try(t, content, what, histories...)
+					counts[got]++
+					if got == intact && r.refused || got == prefix && !pointers[flip.at] {
 						t.Errorf("%s: outcome %d", what, got)
 					}
 				}
-				content[turn.at] ^= turn.bit
+				content[flip.at] ^= flip.bit
 			}
-			t.Logf("%d refused, %d gave a prefix, %d made no difference", came[refused], came[prefix], came[whole])
+			t.Logf("%d refused, %d gave a prefix, %d made no difference", counts[refused], counts[prefix], counts[intact])
 		})
 	}
 }
 
-// Term and vote, each bit of their record.
-func TestTurnedBitsOfSettingsAreNoticed(t *testing.T) {
+func TestBitFlipsInSettingsAreDetected(t *testing.T) {
 	stored := settings{"CurrentTerm": {0, 0, 0, 0, 0, 0, 0, 41}, "LastVoteCand": []byte("peer-c"), "empty": {}}
 	record := stored.encode()
 	got, err := decodeSettings(record)
@@ -314,10 +310,10 @@ func TestTurnedBitsOfSettingsAreNoticed(t *testing.T) {
 		t.Fatalf("decoded %v, %v; want %v", got, err, stored)
 	}
 	for i := range len(record) * 8 {
-		turned := slices.Clone(record)
-		turned[i/8] ^= 1 << (i % 8)
-		if got, err := decodeSettings(turned); err == nil {
-			t.Errorf("bit %d turned: %v; want an error", i, got)
+		flipped := slices.Clone(record)
+		flipped[i/8] ^= 1 << (i % 8)
+		if got, err := decodeSettings(flipped); err == nil {
+			t.Errorf("bit %d flipped: %v; want an error", i, got)
 		}
 	}
 	for length := range record {
@@ -327,7 +323,6 @@ func TestTurnedBitsOfSettingsAreNoticed(t *testing.T) {
 	}
 }
 
-// A whole entry in the place of another.
 func TestEntryUnderAnotherIndexIsRefused(t *testing.T) {
 	s := open(t, t.TempDir())
 	mustStore(t, s, entries(1, 5, 10))
@@ -347,5 +342,5 @@ func TestEntryUnderAnotherIndexIsRefused(t *testing.T) {
 	if err = errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}
-	requireDamage(t, filepath.Dir(s.path), "entry 7: it says that it is entry 5")
+	requireDamage(t, filepath.Dir(s.path), "entry 7: contains index 5")
 }

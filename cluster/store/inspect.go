@@ -38,24 +38,21 @@ const (
 	metaPage     = 0x04
 	freelistPage = 0x10
 
-	leafOfBucket = 0x01 // flag of a leaf element whose value is a bucket
+	bucketFlag = 0x01 // flag of a leaf element whose value is a bucket
 )
 
-// inspection reads a bbolt file without mapping it.
-type inspection struct {
+// inspector reads a bbolt file without mapping it.
+type inspector struct {
 	file     io.ReaderAt
 	size     uint64
 	pageSize uint64
-	pages    uint64 // below this are the pages in use or free
+	pages    uint64 // high-water mark of allocated pages
 	freelist uint64 // page of the list of free pages, or noFreelist
 	seen     map[uint64]bool
 }
 
-// inspect reads the whole tree of a log and returns an error matching
-// [ErrDamaged] unless it is exactly as bbolt writes it. bbolt itself trusts the
-// file: it maps it, so that one that is cut short ends the process with SIGBUS,
-// and looks for free pages on a goroutine of its own, whose panic nobody can
-// recover. This is why what follows is done before bbolt sees the file.
+// inspect validates the structure of a log file before bbolt maps it. bbolt trusts the file: a
+// truncated one causes SIGBUS, and a corrupt page panics in a goroutine that we cannot recover.
 func inspect(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -66,25 +63,25 @@ func inspect(path string) error {
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)
 	}
-	if err := newInspection(file, info.Size()).run(); err != nil {
+	if err := newInspector(file, info.Size()).run(); err != nil {
 		return damaged(path, err)
 	}
 	return nil
 }
 
-func newInspection(file io.ReaderAt, size int64) *inspection {
-	return &inspection{file: file, size: uint64(size), seen: make(map[uint64]bool)}
+func newInspector(file io.ReaderAt, size int64) *inspector {
+	return &inspector{file: file, size: uint64(size), seen: make(map[uint64]bool)}
 }
 
-func (f *inspection) run() error {
+func (f *inspector) run() error {
 	root, err := f.metas()
 	if err != nil {
 		return err
 	}
 	buckets := make(map[string]element)
 	err = f.tree(root, span{}, func(e element) error {
-		if e.flags != leafOfBucket {
-			return fmt.Errorf("%q beside the buckets is none", e.key)
+		if e.flags != bucketFlag {
+			return fmt.Errorf("top-level key %q is not a bucket", e.key)
 		}
 		e.key, e.value = bytes.Clone(e.key), bytes.Clone(e.value)
 		buckets[string(e.key)] = e
@@ -102,13 +99,13 @@ func (f *inspection) run() error {
 	}{
 		{"logs", func(e element) error {
 			if e.flags != 0 || len(e.key) != 8 {
-				return fmt.Errorf("%q is no entry", e.key)
+				return fmt.Errorf("%q is not a log entry", e.key)
 			}
 			return nil
 		}},
 		{"conf", func(e element) error {
 			if e.flags != 0 {
-				return fmt.Errorf("%q is no setting", e.key)
+				return fmt.Errorf("%q is not a setting", e.key)
 			}
 			return nil
 		}},
@@ -117,30 +114,29 @@ func (f *inspection) run() error {
 			return fmt.Errorf("bucket %q: %w", bucket.name, err)
 		}
 	}
-	return f.free()
+	return f.checkFreelist()
 }
 
-// free inspects the list of free pages. We write none, but `bbolt compact` and
-// whatever else opens the file for writing does.
-func (f *inspection) free() error {
+// checkFreelist validates the free list. We write none, but `bbolt compact` does.
+func (f *inspector) checkFreelist() error {
 	if f.freelist == noFreelist {
 		return nil
 	}
 	page, h, err := f.page(f.freelist, freelistPage)
 	if err != nil {
-		return fmt.Errorf("list of free pages: %w", err)
+		return fmt.Errorf("free list: %w", err)
 	}
 	list, count := page[pageHeader:], uint64(h.count)
-	if h.count == 0xFFFF { // then the first says how many follow
+	if h.count == 0xFFFF { // the first element holds the real count
 		count, list = binary.NativeEndian.Uint64(list), list[8:]
 	}
 	if count > uint64(len(list))/8 {
-		return fmt.Errorf("list of free pages: %d in %d bytes", count, len(list))
+		return fmt.Errorf("free list: %d in %d bytes", count, len(list))
 	}
 	for range count {
 		id := binary.NativeEndian.Uint64(list)
 		if id < 2 || id >= f.pages || f.seen[id] {
-			return fmt.Errorf("list of free pages: page %d is not free", id)
+			return fmt.Errorf("free list: page %d is not free", id)
 		}
 		f.seen[id] = true
 		list = list[8:]
@@ -148,13 +144,11 @@ func (f *inspection) free() error {
 	return nil
 }
 
-// metas reads both meta pages and returns the page of the root bucket.
+// metas validates both meta pages and returns the page of the root bucket.
 //
-// bbolt makes do with one that is whole. But the other was written and synced
-// as well, and if it was the newer, then with it went a vote or entries that
-// others count on. A write that power loss has cut in two is no excuse: the 64
-// bytes lie in one sector.
-func (f *inspection) metas() (root uint64, err error) {
+// bbolt falls back to the other page when one is corrupt, which may silently lose a vote. A torn
+// write cannot be the cause, because the 64 bytes lie in one sector.
+func (f *inspector) metas() (root uint64, err error) {
 	first, err := f.meta(0, 0)
 	if err != nil {
 		return 0, err
@@ -180,7 +174,7 @@ func (f *inspection) metas() (root uint64, err error) {
 	return binary.NativeEndian.Uint64(newest[root0:]), nil
 }
 
-func (f *inspection) meta(number, offset uint64) ([]byte, error) {
+func (f *inspector) meta(number, offset uint64) ([]byte, error) {
 	page := make([]byte, pageHeader+metaSize+8)
 	if _, err := f.file.ReadAt(page, int64(offset)); err != nil {
 		return nil, fmt.Errorf("meta page %d: %w", number, err)
@@ -190,11 +184,11 @@ func (f *inspection) meta(number, offset uint64) ([]byte, error) {
 	_, _ = sum.Write(meta)
 	switch {
 	case binary.NativeEndian.Uint64(page) != number || binary.NativeEndian.Uint16(page[8:]) != metaPage:
-		return nil, fmt.Errorf("meta page %d is none", number)
+		return nil, fmt.Errorf("meta page %d: invalid header", number)
 	case binary.NativeEndian.Uint32(meta) != boltMagic || binary.NativeEndian.Uint32(meta[4:]) != boltVersion:
-		return nil, fmt.Errorf("meta page %d is of no bbolt file, or of another version", number)
+		return nil, fmt.Errorf("meta page %d: wrong magic number or version", number)
 	case binary.NativeEndian.Uint64(page[pageHeader+metaSize:]) != sum.Sum64():
-		return nil, fmt.Errorf("meta page %d: its checksum is wrong", number)
+		return nil, fmt.Errorf("meta page %d: checksum mismatch", number)
 	}
 	return meta, nil
 }
@@ -205,46 +199,44 @@ type element struct {
 	key, value []byte
 }
 
-// span says between which keys those of a page lie: from, included, to below.
-// nil leaves that side open.
+// span is the half-open key range of a page. A nil bound is unlimited.
 type span struct{ from, below []byte }
 
-func (s span) holds(key []byte) bool {
+func (s span) contains(key []byte) bool {
 	return bytes.Compare(key, s.from) >= 0 && (s.below == nil || bytes.Compare(key, s.below) < 0)
 }
 
 // bucket inspects the tree behind the value of a bucket.
-func (f *inspection) bucket(value []byte, visit func(element) error) error {
+func (f *inspector) bucket(value []byte, visit func(element) error) error {
 	if len(value) < bucketHeader {
-		return errors.New("its head is cut off")
+		return errors.New("truncated header")
 	}
 	root := binary.NativeEndian.Uint64(value)
 	switch sequence := binary.NativeEndian.Uint64(value[8:]); {
 	case sequence != 0:
-		return fmt.Errorf("its sequence is %d, never used by this program", sequence)
+		return fmt.Errorf("unexpected sequence %d", sequence)
 	case root != 0 && len(value) != bucketHeader:
-		return fmt.Errorf("its head has %d bytes", len(value))
+		return fmt.Errorf("header of %d bytes", len(value))
 	case root != 0:
 		return f.tree(root, span{}, visit)
 	}
 	page := value[bucketHeader:]
 	if len(page) < pageHeader {
-		return errors.New("its inner page is cut off")
+		return errors.New("truncated inline page")
 	}
 	h := headerOf(page)
 	if h.id != 0 || h.flags != leafPage || h.overflow != 0 {
-		return errors.New("its inner page is no leaf")
+		return errors.New("inline page is not a leaf")
 	}
 	used, err := h.leaf(page, span{}, visit)
 	if err == nil && used != uint64(len(page)) {
-		err = fmt.Errorf("its inner page has %d bytes, %d of them used", len(page), used)
+		err = fmt.Errorf("inline page has %d bytes, %d of them used", len(page), used)
 	}
 	return err
 }
 
-// tree inspects a page and all below it and visits the elements of the leaves
-// in the order of their keys.
-func (f *inspection) tree(id uint64, within span, visit func(element) error) error {
+// tree validates a subtree and visits its leaf elements in key order.
+func (f *inspector) tree(id uint64, within span, visit func(element) error) error {
 	page, h, err := f.page(id, leafPage, branchPage)
 	if err != nil {
 		return err
@@ -257,7 +249,7 @@ func (f *inspection) tree(id uint64, within span, visit func(element) error) err
 		used, children, err = h.branch(page, within)
 	}
 	if err == nil && (used+f.pageSize-1)/f.pageSize != 1+uint64(h.overflow) {
-		err = fmt.Errorf("%d bytes used in %d more pages", used, h.overflow)
+		err = fmt.Errorf("%d bytes used with %d overflow pages", used, h.overflow)
 	}
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
@@ -270,8 +262,8 @@ func (f *inspection) tree(id uint64, within span, visit func(element) error) err
 	return nil
 }
 
-// page reads a page of one of the kinds with those that it flows over to.
-func (f *inspection) page(id uint64, kinds ...uint16) ([]byte, header, error) {
+// page reads a page, with its overflow pages, and checks that it is one of kinds.
+func (f *inspector) page(id uint64, kinds ...uint16) ([]byte, header, error) {
 	if id < 2 || id >= f.pages {
 		return nil, header{}, fmt.Errorf("page %d is not among the %d in use", id, f.pages)
 	}
@@ -282,11 +274,11 @@ func (f *inspection) page(id uint64, kinds ...uint16) ([]byte, header, error) {
 	h := headerOf(head)
 	run := 1 + uint64(h.overflow)
 	if h.id != id || !slices.Contains(kinds, h.flags) || run > f.pages-id {
-		return nil, header{}, fmt.Errorf("page %d says that it is page %d of kind %#x with %d more", id, h.id, h.flags, h.overflow)
+		return nil, header{}, fmt.Errorf("page %d: invalid header: id %d, flags %#x, overflow %d", id, h.id, h.flags, h.overflow)
 	}
 	for i := id; i < id+run; i++ {
 		if f.seen[i] {
-			return nil, header{}, fmt.Errorf("page %d has two owners", i)
+			return nil, header{}, fmt.Errorf("page %d is referenced twice", i)
 		}
 		f.seen[i] = true
 	}

@@ -63,7 +63,7 @@ func (p *packing) take(begin, keySize, valueSize uint64, within span) (key, valu
 	}
 	key = p.page[begin:][:keySize]
 	value = p.page[begin+keySize:][:valueSize]
-	if !within.holds(key) || p.last != nil && bytes.Compare(key, p.last) <= 0 {
+	if !within.contains(key) || p.last != nil && bytes.Compare(key, p.last) <= 0 {
 		return nil, nil, fmt.Errorf("key %x is out of order", key)
 	}
 	p.next, p.last = begin+keySize+valueSize, key

@@ -6,12 +6,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// stored is what the cache reads from and writes to. By the time it is asked to
-// write, the entries are on disk: raft.LogCache turns an error of the store
-// below it into text, and a full disk should stay recognisable as ENOSPC.
-type stored struct{ raft.LogStore }
+// skipWrites lets StoreLogs write to disk first and then fill the cache. raft.LogCache flattens
+// write errors to text, which would hide ENOSPC.
+type skipWrites struct{ raft.LogStore }
 
-func (stored) StoreLogs([]*raft.Log) error { return nil }
+func (skipWrites) StoreLogs([]*raft.Log) error { return nil }
 
 // FirstIndex returns the index of the oldest entry, 0 when there is none.
 func (s *Store) FirstIndex() (uint64, error) { return s.cached.FirstIndex() }
@@ -19,14 +18,12 @@ func (s *Store) FirstIndex() (uint64, error) { return s.cached.FirstIndex() }
 // LastIndex returns the index of the newest entry, 0 when there is none.
 func (s *Store) LastIndex() (uint64, error) { return s.cached.LastIndex() }
 
-// IsMonotonic tells raft that the log has no gaps, so that it removes the
-// entries before an installed snapshot. A missing entry is damage then, and
-// Open can tell.
+// IsMonotonic makes raft delete the entries before an installed snapshot. The log then has no gaps,
+// and a missing entry means damage.
 func (s *Store) IsMonotonic() bool { return true }
 
-// GetLog reads one entry into l. Its slices are shared with other readers.
-// It returns [raft.ErrLogNotFound] when there is no such entry and an error
-// matching [ErrDamaged] when the entry is not what was stored.
+// GetLog reads an entry, whose slices are shared with other readers. It returns
+// [raft.ErrLogNotFound] for a missing entry and [ErrDamaged] for a corrupt one.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
 	entry, _, err := s.read(s.cached, index)
 	if err != nil {
@@ -39,13 +36,7 @@ func (s *Store) GetLog(index uint64, l *raft.Log) error {
 // StoreLog stores one entry as StoreLogs does.
 func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs writes entries with consecutive indexes, and with them the staged
-// commit index, all or nothing, and returns when they are durable. After an
-// error the entries before these are as they were.
-//
-// Entries that leave a gap behind the newest one take the place of the whole
-// log: a snapshot covers what was there. Raft removes the old entries itself
-// after it has installed a snapshot, unless it is killed in between.
+// StoreLogs durably and atomically writes consecutive entries with the staged commit index.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
@@ -68,7 +59,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	return s.cached.StoreLogs(sealed)
 }
 
-// closeGap sees to it that the entries from..to will touch what is stored.
+// closeGap deletes the whole log if the new entries would leave a gap after it. That happens when
+// the peer crashed after raft installed a snapshot and before it deleted the old entries.
 func (s *Store) closeGap(from, to uint64) error {
 	first, last, err := s.bounds()
 	if err != nil || last == 0 || from <= last+1 && to+1 >= first {
@@ -104,7 +96,7 @@ func (s *Store) DeleteRange(lowest, highest uint64) error {
 	lowest, highest = max(lowest, first), min(highest, last)
 	step := highest - lowest + 1
 	if lowest == first {
-		step = removedAtOnce
+		step = deleteBatch
 	}
 	for ; lowest <= highest; lowest += step {
 		through := min(highest, lowest+step-1)
@@ -115,21 +107,18 @@ func (s *Store) DeleteRange(lowest, highest uint64) error {
 	return nil
 }
 
-// removedAtOnce is how many entries of the head go in one transaction. Those of
-// a snapshot, 8192, take 30 to 150 ms together, and StoreLogs waits for as long.
-// The tail goes in one, or a crash in between would leave a hole in it.
-const removedAtOnce = 512
+// deleteBatch bounds one transaction that deletes from the head, because it blocks StoreLogs. The
+// tail needs a single transaction, or a crash could leave a hole.
+const deleteBatch = 512
 
-// StageCommitIndex keeps index until the next StoreLogs takes it to disk
-// together with its entries.
+// StageCommitIndex sets the commit index that the next StoreLogs writes.
 func (s *Store) StageCommitIndex(index uint64) error {
 	s.staged.Store(index)
 	return nil
 }
 
-// GetCommitIndex returns the commit index that went to disk with the newest
-// entry, or 0 when there is none. It is never above the newest index, and never
-// more than [MaxReplay] above the snapshot that raft starts from.
+// GetCommitIndex returns the commit index stored with the last entry, capped at that entry's index.
+// Do not let raft 1.8.0 replay up to it: see ADR 0007.
 func (s *Store) GetCommitIndex() (uint64, error) {
 	last, err := s.LastIndex()
 	if err != nil || last == 0 {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// smallDisk mounts a file system of 12 MiB. It takes a user who may mount.
+// smallDisk mounts a file system of 12 MiB. It needs root.
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -84,12 +84,12 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	s = reopen(t, s)
 	requireBounds(t, s, 1, last+20)
 	requireLogs(t, s, all)
-	if err := s.Close(); err != nil { // before the file system goes
+	if err := s.Close(); err != nil { // before the unmount
 		t.Fatal(err)
 	}
 }
 
-// A peer starts on a full disk with what it has; a new one says what is wrong.
+// An existing store opens on a full disk. A new one reports ENOSPC.
 func TestOpenOnAFullDisk(t *testing.T) {
 	dir := smallDisk(t)
 	if err := os.MkdirAll(filepath.Join(dir, "raft"), 0o700); err != nil {

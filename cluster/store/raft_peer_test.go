@@ -18,15 +18,14 @@ import (
 	"srsx/test/proxytest"
 )
 
-// ledger is a state machine that knows how many commands it has applied and
-// whether they were the same as another's.
-type ledger struct {
+// hashFSM counts and hashes the commands that it applies.
+type hashFSM struct {
 	mu      sync.Mutex
 	applied uint64
 	sum     uint64
 }
 
-func (f *ledger) Apply(l *raft.Log) any {
+func (f *hashFSM) Apply(l *raft.Log) any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h := fnv.New64a()
@@ -37,18 +36,18 @@ func (f *ledger) Apply(l *raft.Log) any {
 	return nil
 }
 
-func (f *ledger) state() (applied, sum uint64) {
+func (f *hashFSM) state() (applied, sum uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.applied, f.sum
 }
 
-func (f *ledger) Snapshot() (raft.FSMSnapshot, error) {
+func (f *hashFSM) Snapshot() (raft.FSMSnapshot, error) {
 	applied, sum := f.state()
-	return page(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, applied), sum)), nil
+	return hashSnapshot(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, applied), sum)), nil
 }
 
-func (f *ledger) Restore(r io.ReadCloser) error {
+func (f *hashFSM) Restore(r io.ReadCloser) error {
 	content, err := io.ReadAll(r)
 	if err = errors.Join(err, r.Close()); err != nil {
 		return err
@@ -62,16 +61,16 @@ func (f *ledger) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-type page []byte
+type hashSnapshot []byte
 
-func (p page) Persist(sink raft.SnapshotSink) error {
+func (p hashSnapshot) Persist(sink raft.SnapshotSink) error {
 	_, err := sink.Write(p)
 	return err
 }
 
-func (page) Release() {}
+func (hashSnapshot) Release() {}
 
-// raftConfig is for peers that are alone. They elect themselves soon.
+// raftConfig has short timeouts, for a single peer.
 func raftConfig(id raft.ServerID) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = id
@@ -84,8 +83,8 @@ func raftConfig(id raft.ServerID) *raft.Config {
 	return c
 }
 
-// patientConfig is for peers with others, on a machine that does much else.
-func patientConfig(id raft.ServerID) *raft.Config {
+// clusterConfig has long timeouts, for several peers.
+func clusterConfig(id raft.ServerID) *raft.Config {
 	c := raftConfig(id)
 	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
 	return c
@@ -94,7 +93,7 @@ func patientConfig(id raft.ServerID) *raft.Config {
 // peer is a raft peer on a Store, or in memory.
 type peer struct {
 	*raft.Raft
-	ledger    ledger
+	fsm    hashFSM
 	transport *raft.InmemTransport
 }
 
@@ -113,7 +112,7 @@ func startPeer(t *testing.T, c *raft.Config, logs raft.LogStore, stable raft.Sta
 	started := make(chan error)
 	go func() {
 		var err error
-		p.Raft, err = raft.NewRaft(c, &p.ledger, logs, stable, snapshots, p.transport)
+		p.Raft, err = raft.NewRaft(c, &p.fsm, logs, stable, snapshots, p.transport)
 		started <- err
 	}()
 	select {
@@ -135,7 +134,7 @@ func startOn(t *testing.T, s *Store, c *raft.Config) *peer {
 
 func startInMemory(t *testing.T, id raft.ServerID) *peer {
 	t.Helper()
-	c := patientConfig(id)
+	c := clusterConfig(id)
 	c.RestoreCommittedLogs = false
 	memory := raft.NewInmemStore()
 	return startPeer(t, c, memory, memory, raft.NewDiscardSnapshotStore())
@@ -156,7 +155,7 @@ func (p *peer) bootstrap(t *testing.T, ids ...raft.ServerID) {
 	eventually(t, string(ids[0])+" leads", func() bool { return p.State() == raft.Leader })
 }
 
-// apply has commands applied by a number of callers, each one after the other.
+// apply applies commands from concurrent callers.
 func (p *peer) apply(t *testing.T, commands, callers int) {
 	t.Helper()
 	var callersDone sync.WaitGroup
@@ -181,14 +180,14 @@ func connect(peers map[raft.ServerID]*peer) {
 	}
 }
 
-// crashed copies the directory of a store while it is open: what is on disk.
+// crashed opens a copy of a running store's directory.
 func crashed(t *testing.T, s *Store) *Store {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(dir, os.DirFS(filepath.Dir(s.path))); err != nil {
 		t.Fatal(err)
 	}
-	alone, err := Open(dir, Options{MaxAppendEntries: raftConfig("a").MaxAppendEntries})
+	alone, err := Open(dir, Options{})
 	if err != nil {
 		t.Fatalf("Open of the copy: %v", err)
 	}

@@ -12,28 +12,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A peer killed as leader or as follower, and started when both others are gone,
-// knows again what it knew.
-func TestPeerRestartedAloneKnowsWhatItKnew(t *testing.T) {
+func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 	const commands = 20_000
 	for name, order := range map[string][]raft.ServerID{"leader": {"a", "b", "c"}, "follower": {"b", "a", "c"}} {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, memoryDir(t))
 			peers := map[raft.ServerID]*peer{
-				"a": startOn(t, s, patientConfig("a")), "b": startInMemory(t, "b"), "c": startInMemory(t, "c"),
+				"a": startOn(t, s, clusterConfig("a")), "b": startInMemory(t, "b"), "c": startInMemory(t, "c"),
 			}
 			connect(peers)
-			peers[order[0]].bootstrap(t, order...) // the first is the only one that knows the others, so it leads
+			peers[order[0]].bootstrap(t, order...) // only the first knows the others, so it wins
 			peers[order[0]].apply(t, commands, 8)
-			eventually(t, "a has applied all", func() bool { n, _ := peers["a"].ledger.state(); return n == commands })
+			eventually(t, "a has applied all", func() bool { n, _ := peers["a"].fsm.state(); return n == commands })
 
 			began := time.Now()
 			alone := startOn(t, crashed(t, s), raftConfig("a"))
 			eventually(t, "99.9 % are applied again", func() bool {
-				n, _ := alone.ledger.state()
+				n, _ := alone.fsm.state()
 				return n >= commands*999/1000
 			})
-			n, _ := alone.ledger.state()
+			n, _ := alone.fsm.state()
 			t.Logf("%d of %d again after %s", n, commands, time.Since(began))
 			if alone.State() == raft.Leader || alone.Leader() != "" {
 				t.Error("the peer leads, or follows a leader; want it alone")
@@ -42,9 +40,8 @@ func TestPeerRestartedAloneKnowsWhatItKnew(t *testing.T) {
 	}
 }
 
-// This is raft's defect, not ours: it is why the owner of raft has to apply what
-// is committed before NewRaft, and give raft 0 for GetCommitIndex. Once raft
-// knows its members here, that can go.
+// This defect of raft is one reason why the node replays the log itself. The test fails once raft
+// fixes it.
 func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
 	s := open(t, t.TempDir())
 	before := startOn(t, s, raftConfig("a"))
@@ -54,25 +51,25 @@ func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
 	config := raftConfig("a")
 	restored := startOn(t, crashed(t, s), config)
 	if got := restored.GetConfiguration().Configuration().Servers; len(got) != 0 {
-		t.Errorf("raft restores what is committed and knows %+v; it used to know nobody", got)
+		t.Errorf("members after raft's replay = %+v; raft 1.8.0 has none", got)
 	}
 	config.RestoreCommittedLogs = false
 	waiting := startOn(t, crashed(t, s), config)
 	eventually(t, "a leads when it does not restore", func() bool { return waiting.State() == raft.Leader })
 }
 
-// Replacing the members by hand works on a log without a snapshot as well.
-func TestMembersAreReplacedByHand(t *testing.T) {
+// RecoverCluster also works without a snapshot.
+func TestRecoverClusterReplacesTheMembers(t *testing.T) {
 	s := open(t, t.TempDir())
 	before := startOn(t, s, raftConfig("a"))
 	before.bootstrap(t, "a")
 	before.apply(t, 10, 1)
 	before.stop()
-	applied, sum := before.ledger.state()
+	applied, sum := before.fsm.state()
 
 	s = reopen(t, s)
 	_, transport := raft.NewInmemTransport("a")
-	err := raft.RecoverCluster(raftConfig("a"), &ledger{}, s, s, s.Snapshots(), transport, servers("a", "z"))
+	err := raft.RecoverCluster(raftConfig("a"), &hashFSM{}, s, s, s.Snapshots(), transport, servers("a", "z"))
 	if err != nil {
 		t.Fatalf("RecoverCluster: %v", err)
 	}
@@ -81,7 +78,7 @@ func TestMembersAreReplacedByHand(t *testing.T) {
 	if got := after.GetConfiguration().Configuration(); !reflect.DeepEqual(got, servers("a", "z")) {
 		t.Errorf("members %+v; want a and z", got)
 	}
-	if gotApplied, got := after.ledger.state(); gotApplied != applied || got != sum {
+	if gotApplied, got := after.fsm.state(); gotApplied != applied || got != sum {
 		t.Errorf("%d commands with state %x; want %d with %x", gotApplied, got, applied, sum)
 	}
 }
@@ -110,7 +107,7 @@ func TestRaftStartsHoweverMuchIsCommitted(t *testing.T) {
 	}
 	p := startOn(t, s, config)
 	eventually(t, "what can be replayed is applied", func() bool {
-		n, _ := p.ledger.state()
+		n, _ := p.fsm.state()
 		return n == limit-1 // the first entry is the configuration
 	})
 	if queue := uint64(reflect.ValueOf(p.Raft).Elem().FieldByName("fsmMutateCh").Cap()); queue*maxAppendEntries != limit {
@@ -142,11 +139,11 @@ func snapshotted(t *testing.T, dir string, trailing uint64) (applied, sum uint64
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	applied, sum = p.ledger.state()
+	applied, sum = p.fsm.state()
 	return applied, sum, []string{list[0].ID, list[1].ID}
 }
 
-func TestDamagedSnapshotGivesWayToTheOneBefore(t *testing.T) {
+func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
 			dir := t.TempDir()
@@ -155,8 +152,8 @@ func TestDamagedSnapshotGivesWayToTheOneBefore(t *testing.T) {
 				t.Fatal(err)
 			}
 			p := startOn(t, open(t, dir), raftConfig("a"))
-			eventually(t, "all is applied again", func() bool { n, _ := p.ledger.state(); return n == applied })
-			if _, got := p.ledger.state(); got != sum {
+			eventually(t, "all is applied again", func() bool { n, _ := p.fsm.state(); return n == applied })
+			if _, got := p.fsm.state(); got != sum {
 				t.Errorf("state %x; want %x as before", got, sum)
 			}
 		})
@@ -188,7 +185,7 @@ func requireDamage(t *testing.T, dir string, words ...string) {
 	if !errors.Is(err, ErrDamaged) {
 		t.Fatalf("Open = %v; want %v", err, ErrDamaged)
 	}
-	for _, word := range append(words, wayOut) {
+	for _, word := range append(words, recoveryAdvice) {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("Open = %v; want %q in it", err, word)
 		}

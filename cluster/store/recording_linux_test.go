@@ -14,35 +14,34 @@ import (
 	"testing"
 )
 
-// act is one thing that a process did to the files below a directory.
-type act struct {
-	verb verb
-	path string // from the directory
-	to   string // of moved
-	at   int64  // of wrote; of cut: the size
-	data []byte // of wrote
+// fileOp is one operation on the files in a directory.
+type fileOp struct {
+	kind opKind
+	path string // relative to the directory
+	to   string // for opRename
+	at   int64  // offset for opWrite, size for opTruncate
+	data []byte // for opWrite
 }
 
-type verb int
+type opKind int
 
 const (
-	said   verb = iota // a line on standard output: the change before is done
-	made               // a file, if there was none
-	folder             // a directory was made
-	wrote
-	cut
-	synced
-	moved
-	removed
+	opAck opKind = iota // the workload acknowledged a change
+	opCreate
+	opMkdir
+	opWrite
+	opTruncate
+	opSync
+	opRename
+	opRemove
 )
 
-// spokenLine is what a recorded process writes when it has done something.
-const spokenLine = "done\n"
+// ackLine is printed by the workload after each change.
+const ackLine = "done\n"
 
-// record runs this test binary with args and returns what it did to the files
-// below dir, in order. It is the kernel's word, by strace: what a program believes
-// to have written says nothing about a sync that it has forgotten.
-func record(t *testing.T, dir string, args ...string) []act {
+// record runs this test binary under strace and returns its operations on the files in dir. Only
+// the system calls reveal a forgotten sync.
+func record(t *testing.T, dir string, args ...string) []fileOp {
 	t.Helper()
 	trace := filepath.Join(t.TempDir(), "trace")
 	command := append([]string{
@@ -66,15 +65,15 @@ func record(t *testing.T, dir string, args ...string) []act {
 		}
 		r.read(strings.TrimSuffix(line, "\n"))
 	}
-	return r.acts
+	return r.ops
 }
 
-// recorder reads what strace wrote.
+// recorder parses the output of strace.
 type recorder struct {
 	dir        string
 	open       map[string]int64  // where the next write goes, by descriptor
 	unfinished map[string]string // the beginning of a call that another interrupted, by thread
-	acts       []act
+	ops       []fileOp
 }
 
 func (r *recorder) read(line string) {
@@ -98,7 +97,7 @@ func (r *recorder) read(line string) {
 	}
 }
 
-// unescape decodes \x41 and so on; strace writes all text so.
+// unescape decodes strace's hexadecimal strings.
 func unescape(text string) string {
 	b, err := hex.DecodeString(strings.ReplaceAll(strings.Trim(text, `"`), `\x`, ""))
 	if err != nil {
@@ -113,13 +112,13 @@ func descriptor(arg string) (fd, path string) {
 	return fd, unescape(path)
 }
 
-func (r *recorder) note(a act, path string) {
+func (r *recorder) note(a fileOp, path string) {
 	below, err := filepath.Rel(r.dir, path)
 	if err != nil || strings.HasPrefix(below, "..") {
 		return
 	}
 	a.path = below
-	r.acts = append(r.acts, a)
+	r.ops = append(r.ops, a)
 }
 
 func (r *recorder) call(name string, args []string, result, opened string) {
@@ -136,34 +135,34 @@ func (r *recorder) call(name string, args []string, result, opened string) {
 	case "openat":
 		r.open[result] = 0
 		if strings.Contains(args[2], "O_CREAT") {
-			r.note(act{verb: made}, opened)
+			r.note(fileOp{kind: opCreate}, opened)
 		}
 		if strings.Contains(args[2], "O_TRUNC") {
-			r.note(act{verb: cut}, opened)
+			r.note(fileOp{kind: opTruncate}, opened)
 		}
 	case "write":
 		data := unescape(args[1])
-		if fd == "1" && data == spokenLine {
-			r.acts = append(r.acts, act{verb: said})
+		if fd == "1" && data == ackLine {
+			r.ops = append(r.ops, fileOp{kind: opAck})
 		}
-		r.note(act{verb: wrote, at: r.open[fd], data: []byte(data)}, path)
+		r.note(fileOp{kind: opWrite, at: r.open[fd], data: []byte(data)}, path)
 		r.open[fd] += int64(len(data))
 	case "pwrite64":
-		r.note(act{verb: wrote, at: number(3), data: []byte(unescape(args[1]))}, path)
+		r.note(fileOp{kind: opWrite, at: number(3), data: []byte(unescape(args[1]))}, path)
 	case "fsync", "fdatasync":
-		r.note(act{verb: synced}, path)
+		r.note(fileOp{kind: opSync}, path)
 	case "ftruncate":
-		r.note(act{verb: cut, at: number(1)}, path)
+		r.note(fileOp{kind: opTruncate, at: number(1)}, path)
 	case "renameat":
 		to, _ := filepath.Rel(r.dir, named(3))
-		r.note(act{verb: moved, to: to}, named(1))
+		r.note(fileOp{kind: opRename, to: to}, named(1))
 	case "unlinkat":
-		r.note(act{verb: removed}, named(1))
+		r.note(fileOp{kind: opRemove}, named(1))
 	case "mkdirat":
-		r.note(act{verb: folder}, named(1))
+		r.note(fileOp{kind: opMkdir}, named(1))
 	}
 }
 
-func (a act) String() string {
-	return fmt.Sprintf("%s %s at %d, %d bytes", [...]string{"said", "made", "made folder", "wrote", "cut", "synced", "moved", "removed"}[a.verb], a.path, a.at, len(a.data))
+func (a fileOp) String() string {
+	return fmt.Sprintf("%s %s at %d, %d bytes", [...]string{"ack", "create", "mkdir", "write", "truncate", "sync", "rename", "remove"}[a.kind], a.path, a.at, len(a.data))
 }

@@ -9,19 +9,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A seal ends the Extensions of every entry on disk:
+// A seal is a trailer in the Extensions of every entry on disk, big endian:
 //
-//	what others had put there | commit index, 8 bytes | CRC-32C, 4 bytes | version, 1 byte
+//	original extensions | commit index, 8 bytes | CRC-32C, 4 bytes | version, 1 byte
 //
-// all big endian. The checksum covers every field of the entry and the commit
-// index. On the wire and above the store the Extensions are as others left them.
+// The checksum covers all fields of the entry and the commit index. The seal never leaves the
+// store.
 const (
 	sealSize    = 13
 	sealVersion = 1
 )
 
-// seal returns a copy of l with the commit index added. l itself is in use by
-// raft's replication at the same time.
+// seal returns a sealed copy, because raft's replication reads l concurrently.
 func seal(l *raft.Log, commit uint64) *raft.Log {
 	sealed := *l
 	extensions := make([]byte, len(l.Extensions), len(l.Extensions)+sealSize)
@@ -33,16 +32,15 @@ func seal(l *raft.Log, commit uint64) *raft.Log {
 	return &sealed
 }
 
-// unseal takes the seal off l and returns the commit index in it, or an error
-// when l is not as it was sealed. Empty Extensions come back as nil.
+// unseal verifies and removes the seal and returns its commit index. Empty Extensions become nil.
 func unseal(l *raft.Log) (commit uint64, err error) {
 	own := len(l.Extensions) - sealSize
 	if own < 0 {
-		return 0, errors.New("it carries no seal")
+		return 0, errors.New("seal is missing")
 	}
 	tail := l.Extensions[own:]
 	if version := tail[sealSize-1]; version != sealVersion {
-		return 0, fmt.Errorf("its seal has version %d, not %d", version, sealVersion)
+		return 0, fmt.Errorf("seal has version %d, not %d", version, sealVersion)
 	}
 	commit = binary.BigEndian.Uint64(tail)
 	l.Extensions = l.Extensions[:own:own]
@@ -50,7 +48,7 @@ func unseal(l *raft.Log) (commit uint64, err error) {
 		l.Extensions = nil
 	}
 	if binary.BigEndian.Uint32(tail[8:]) != entryChecksum(l, commit) {
-		return 0, errors.New("its checksum is wrong")
+		return 0, errors.New("checksum mismatch")
 	}
 	return commit, nil
 }
@@ -69,5 +67,5 @@ func entryChecksum(l *raft.Log, commit uint64) uint32 {
 	return crc32.Update(sum, castagnoli(), l.Data)
 }
 
-// castagnoli has hardware support, and the package makes its table once.
+// castagnoli is cheap: package crc32 builds the table only once.
 func castagnoli() *crc32.Table { return crc32.MakeTable(crc32.Castagnoli) }

@@ -42,7 +42,7 @@ func TestSealCoversTheWholeEntry(t *testing.T) {
 		sealed := seal(entry(), commit)
 		sealed.Extensions[bit/8] ^= 1 << (bit % 8)
 		if _, err := unseal(sealed); err == nil {
-			t.Errorf("bit %d of the extensions turned: unseal succeeds", bit)
+			t.Errorf("bit %d of the extensions flipped: unseal succeeds", bit)
 		}
 	}
 }

@@ -17,43 +17,40 @@ import (
 	"srsx/cluster/durable"
 )
 
-const keptSnapshots = 2
+const retainSnapshots = 2
 
-// snapshots is raft's file snapshot store, with errors that name the file.
+// snapshots adds checksums and file names in errors to raft's file snapshot store.
 type snapshots struct {
 	*raft.FileSnapshotStore
 	dir string
 }
 
-// openSnapshots also removes what a crash has left of a snapshot half written:
-// raft passes over it for ever.
+// openSnapshots also removes unfinished snapshots, which raft would leave forever.
 func openSnapshots(dir string, logger hclog.Logger) (*snapshots, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, logger)
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, logger)
 	if err != nil {
 		return nil, fmt.Errorf("open snapshots in %s: %w", dir, err)
 	}
 	s := &snapshots{FileSnapshotStore: files, dir: filepath.Join(dir, "snapshots")}
-	halves, err := filepath.Glob(filepath.Join(s.dir, "*.tmp"))
+	unfinished, err := filepath.Glob(filepath.Join(s.dir, "*.tmp"))
 	if err != nil {
 		return nil, fmt.Errorf("look for unfinished snapshots: %w", err)
 	}
-	for _, half := range halves {
-		if err := os.RemoveAll(half); err != nil {
+	for _, path := range unfinished {
+		if err := os.RemoveAll(path); err != nil {
 			return nil, fmt.Errorf("remove unfinished snapshot: %w", err)
 		}
 	}
 	return s, nil
 }
 
-// The description of a snapshot names the members of the cluster, and raft keeps no
-// checksum of it. So a file beside it does, made when the snapshot is whole. One
-// without that file is of an older version, or power failed just then.
+// A snapshot's metadata lists the members, but raft does not checksum it. We write the checksum
+// last, so it may be missing after a power loss.
 const (
-	descriptionFile = "meta.json"
-	descriptionSum  = "meta.crc"
+	metaFile = "meta.json"
+	metaChecksumFile  = "meta.crc"
 )
 
-// Create implements raft.SnapshotStore.
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, members, membersIndex, transport)
 	if err != nil {
@@ -62,25 +59,24 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, mem
 	return &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.dir, sink.ID())}, nil
 }
 
-// snapshotSink seals the description of a snapshot that has become whole.
+// snapshotSink writes the checksum of the metadata on Close.
 type snapshotSink struct {
 	raft.SnapshotSink
 	dir   string
-	ended bool // raft closes it again
+	closed bool // raft calls Close twice
 }
 
-// Close implements raft.SnapshotSink.
 func (s *snapshotSink) Close() error {
-	if s.ended {
+	if s.closed {
 		return nil
 	}
-	s.ended = true
+	s.closed = true
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
-	sum, err := sumOfFile(filepath.Join(s.dir, descriptionFile))
+	sum, err := fileChecksum(filepath.Join(s.dir, metaFile))
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(s.dir, descriptionSum), sum)
+		err = durable.WriteFile(filepath.Join(s.dir, metaChecksumFile), sum)
 	}
 	if err != nil {
 		return fmt.Errorf("seal snapshot %s: %w", s.dir, err)
@@ -88,34 +84,31 @@ func (s *snapshotSink) Close() error {
 	return nil
 }
 
-// Cancel implements raft.SnapshotSink.
 func (s *snapshotSink) Cancel() error {
-	s.ended = true
+	s.closed = true
 	return s.SnapshotSink.Cancel()
 }
 
-func sumOfFile(path string) ([]byte, error) {
+func fileChecksum(path string) ([]byte, error) {
 	content, err := os.ReadFile(path)
 	return fmt.Appendf(nil, "%08x\n", crc32.Checksum(content, castagnoli())), err
 }
 
-// checkDescription compares a description with its checksum, if it has one.
-func (s *snapshots) checkDescription(id string) error {
-	sealed, err := os.ReadFile(filepath.Join(s.dir, id, descriptionSum))
+func (s *snapshots) checkMeta(id string) error {
+	sealed, err := os.ReadFile(filepath.Join(s.dir, id, metaChecksumFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	sum, readErr := sumOfFile(filepath.Join(s.dir, id, descriptionFile))
+	sum, readErr := fileChecksum(filepath.Join(s.dir, id, metaFile))
 	if err = errors.Join(err, readErr); err == nil && !bytes.Equal(sum, sealed) {
-		err = fmt.Errorf("%s does not match %s", descriptionFile, descriptionSum)
+		err = fmt.Errorf("%s does not match %s", metaFile, metaChecksumFile)
 	}
 	return err
 }
 
-// Open checks the whole snapshot against its checksums before it returns it.
-// The error of one that is damaged matches [ErrDamaged].
+// Open verifies the snapshot's checksums first. A mismatch is [ErrDamaged].
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	err := s.checkDescription(id)
+	err := s.checkMeta(id)
 	var meta *raft.SnapshotMeta
 	var content io.ReadCloser
 	if err == nil {
@@ -127,23 +120,22 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, content, nil
 }
 
-// survey is what the snapshots on disk amount to.
-type survey struct {
-	usable uint64  // index of the newest that is whole: raft starts from it. 0: none
-	newest uint64  // index of the newest there is, damaged or not. 0: none
-	faults []error // why those in between are no good
+// snapshotScan summarizes the snapshots on disk. An index of 0 means none.
+type snapshotScan struct {
+	usable uint64  // index of the newest intact snapshot, from which raft starts
+	newest uint64  // index of the newest snapshot, damaged or not
+	faults []error // errors of the snapshots after usable
 }
 
-func (s survey) any() bool { return s.newest > 0 }
+func (s snapshotScan) any() bool { return s.newest > 0 }
 
-// survey goes the way that raft goes at its start: from the newest snapshot back
-// to the first that is whole. It fails when none is.
-func (s *snapshots) survey() (survey, error) {
+// scan finds the newest intact snapshot, as raft does. It fails if all snapshots are damaged.
+func (s *snapshots) scan() (snapshotScan, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
-		return survey{}, fmt.Errorf("list snapshots: %w", err)
+		return snapshotScan{}, fmt.Errorf("list snapshots: %w", err)
 	}
-	var found survey
+	var found snapshotScan
 	var newest string
 	for _, entry := range entries {
 		if index, ok := snapshotIndex(entry.Name()); ok && entry.IsDir() && index >= found.newest {
@@ -152,7 +144,7 @@ func (s *snapshots) survey() (survey, error) {
 	}
 	listed, err := s.List()
 	if err != nil {
-		return survey{}, fmt.Errorf("list snapshots in %s: %w", s.dir, err)
+		return snapshotScan{}, fmt.Errorf("list snapshots in %s: %w", s.dir, err)
 	}
 	for _, meta := range listed {
 		err := s.check(meta)
@@ -163,20 +155,20 @@ func (s *snapshots) survey() (survey, error) {
 		found.faults = append(found.faults, err)
 	}
 	if found.usable < found.newest && len(found.faults) == 0 {
-		// Raft passes over a snapshot whose description it cannot read.
+		// Raft silently skips a snapshot with unreadable metadata.
 		found.faults = append(found.faults, fmt.Errorf("snapshot %s is %w: meta.json cannot be read", filepath.Join(s.dir, newest), ErrDamaged))
 	}
 	if found.any() && found.usable == 0 {
-		return survey{}, damaged(s.dir, errors.Join(found.faults...))
+		return snapshotScan{}, damaged(s.dir, errors.Join(found.faults...))
 	}
 	return found, nil
 }
 
-// check reads one snapshot through. What its description shares with the name of
-// its directory is compared, too: those of older versions have no checksum.
+// check verifies a snapshot. It compares the metadata with the directory name too, in case the
+// checksum file is missing.
 func (s *snapshots) check(meta *raft.SnapshotMeta) error {
 	if !strings.HasPrefix(meta.ID, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
-		return fmt.Errorf("snapshot %s is %w: it says that it ends with entry %d of term %d",
+		return fmt.Errorf("snapshot %s is %w: metadata names entry %d of term %d",
 			filepath.Join(s.dir, meta.ID), ErrDamaged, meta.Index, meta.Term)
 	}
 	_, content, err := s.Open(meta.ID)
@@ -186,7 +178,7 @@ func (s *snapshots) check(meta *raft.SnapshotMeta) error {
 	return content.Close()
 }
 
-// snapshotIndex reads the index from a name that raft gave: term-index-milliseconds.
+// snapshotIndex parses raft's directory name, term-index-milliseconds.
 func snapshotIndex(name string) (uint64, bool) {
 	var term, index, made uint64
 	if n, err := fmt.Sscanf(name, "%d-%d-%d", &term, &index, &made); err != nil || n != 3 {
@@ -195,10 +187,9 @@ func snapshotIndex(name string) (uint64, bool) {
 	return index, !strings.Contains(name, ".")
 }
 
-// meet tells whether the log, with the entries first to last, goes on where the
-// usable snapshot ends, and still has what newer, damaged ones would have held.
-// If not, raft would panic on the missing entries, or do without them silently.
-func (s survey) meet(first, last uint64, path string) error {
+// checkLog verifies that the log continues the usable snapshot and covers any newer, damaged one.
+// Otherwise raft would panic on the missing entries or silently lose them.
+func (s snapshotScan) checkLog(first, last uint64, path string) error {
 	reachesBack := last > 0 && first <= s.usable+1
 	switch {
 	case last > 0 && !reachesBack:

@@ -36,7 +36,7 @@ func TestOpeningADamagedSnapshotNamesIt(t *testing.T) {
 	}
 }
 
-// What is missing here, raft would not miss: it would start with less, and vote.
+// Raft would not notice these losses. It would start with less data and vote.
 func TestMissingFilesAreRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		damage func(t *testing.T, dir, older, newer string) error
@@ -60,13 +60,13 @@ func TestMissingFilesAreRefused(t *testing.T) {
 			},
 			[]string{"snapshots"},
 		},
-		"both descriptions are cut short": {
+		"both metadata files are truncated": {
 			func(_ *testing.T, _, older, newer string) error {
 				return errors.Join(os.Truncate(filepath.Join(older, "meta.json"), 9), os.Truncate(filepath.Join(newer, "meta.json"), 9))
 			},
 			[]string{"snapshots", "meta.json"},
 		},
-		"a description lies": {
+		"the metadata is wrong": {
 			func(t *testing.T, _, _, newer string) error {
 				t.Helper()
 				path := filepath.Join(newer, "meta.json")
@@ -80,7 +80,7 @@ func TestMissingFilesAreRefused(t *testing.T) {
 				}
 				return os.WriteFile(path, changed, 0o600)
 			},
-			[]string{"begins with entry 15", "it says that it ends with entry 70"},
+			[]string{"begins with entry 15", "metadata names entry 70"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,7 +92,7 @@ func TestMissingFilesAreRefused(t *testing.T) {
 			if err := errors.Join(s.DeleteRange(1, 14), s.Close()); err != nil {
 				t.Fatal(err)
 			}
-			if err := open(t, dir).Close(); err != nil { // up to here it is whole
+			if err := open(t, dir).Close(); err != nil { // still intact
 				t.Fatal(err)
 			}
 			snapshots := filepath.Join(dir, "snapshots")
@@ -133,9 +133,8 @@ func TestDamagedFirstSnapshotIsRefused(t *testing.T) {
 	requireDamage(t, dir, first)
 }
 
-// Every byte of every file of two snapshots has a bit turned: the peer starts from
-// what was stored, or says which file is damaged.
-func TestTurnedBitsOfSnapshotsAreNoticed(t *testing.T) {
+// After a bit flip in any byte of a snapshot, the store still offers an intact one.
+func TestBitFlipsInSnapshotsAreDetected(t *testing.T) {
 	dir := memoryDir(t)
 	s := open(t, dir)
 	mustStore(t, s, entries(1, 30, 10))
@@ -152,12 +151,12 @@ func TestTurnedBitsOfSnapshotsAreNoticed(t *testing.T) {
 				t.Fatal(err)
 			}
 			for at := range content {
-				turned := bytes.Clone(content)
-				turned[at] ^= 1 << random.IntN(8)
-				if err := os.WriteFile(path, turned, 0o600); err != nil {
+				flipped := bytes.Clone(content)
+				flipped[at] ^= 1 << random.IntN(8)
+				if err := os.WriteFile(path, flipped, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				if !startsRight(t, dir, stored) {
+				if !opensIntact(t, dir, stored) {
 					refused++
 				}
 			}
@@ -171,14 +170,13 @@ func TestTurnedBitsOfSnapshotsAreNoticed(t *testing.T) {
 	}
 }
 
-// startsRight reports whether the store opens, and then requires that raft finds
-// a snapshot in it which is as it was stored.
-func startsRight(t *testing.T, dir string, stored map[string]string) bool {
+// opensIntact reports whether the store opens. If so, it requires an intact snapshot.
+func opensIntact(t *testing.T, dir string, stored map[string]string) bool {
 	t.Helper()
 	s, err := Open(dir, Options{})
 	if err != nil {
-		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "snapshots") || !strings.Contains(err.Error(), wayOut) {
-			t.Errorf("Open = %v; want %v, the file and the way out", err, ErrDamaged)
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "snapshots") || !strings.Contains(err.Error(), recoveryAdvice) {
+			t.Errorf("Open = %v; want %v, the file and the advice", err, ErrDamaged)
 		}
 		return false
 	}

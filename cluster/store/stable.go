@@ -12,15 +12,13 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// settings is what raft keeps outside its log: its term and its vote. All of it
-// is one record with one checksum, because a vote that is missing is as bad as
-// one that is wrong, and a record by itself cannot say that another is gone.
+// settings is raft's stable store: term and vote. It is one record with one checksum, so that a
+// missing key is detected as well as a wrong value.
 type settings map[string][]byte
 
 const settingsKey = "settings"
 
-// ErrKeyNotFound is what Get and GetUint64 return for a key never set. Raft
-// knows it by its text.
+// ErrKeyNotFound means that a key was never set. Raft matches its text.
 var ErrKeyNotFound = raftboltdb.ErrKeyNotFound
 
 // Set stores a value and returns when it is durable.
@@ -35,7 +33,7 @@ func (s *Store) Set(key, value []byte) error {
 	return nil
 }
 
-// Get returns a value of its own, or [ErrKeyNotFound].
+// Get returns a copy of a value, or [ErrKeyNotFound].
 func (s *Store) Get(key []byte) ([]byte, error) {
 	value, ok := (*s.settings.Load())[string(key)]
 	if !ok {
@@ -56,7 +54,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, fmt.Errorf("%s in %s has %d bytes and is no number", key, s.path, len(value))
+		return 0, fmt.Errorf("%s in %s has %d bytes, not 8", key, s.path, len(value))
 	}
 	return binary.BigEndian.Uint64(value), nil
 }
@@ -81,8 +79,8 @@ func (v settings) with(key string, value []byte) settings {
 	return next
 }
 
-// encode writes, in the order of keys, each key and value behind their lengths
-// (uvarint), and a CRC-32C of it all, big endian.
+// encode writes the sorted keys and their values, each prefixed by a uvarint length, then a
+// big-endian CRC-32C.
 func (v settings) encode() []byte {
 	var record []byte
 	for _, key := range slices.Sorted(maps.Keys(v)) {
@@ -97,21 +95,21 @@ func (v settings) encode() []byte {
 func decodeSettings(record []byte) (settings, error) {
 	end := len(record) - crc32.Size
 	if end < 0 {
-		return nil, errors.New("the record is cut off")
+		return nil, errors.New("truncated record")
 	}
 	rest := record[:end]
 	if binary.BigEndian.Uint32(record[end:]) != crc32.Checksum(rest, castagnoli()) {
-		return nil, errors.New("the checksum is wrong")
+		return nil, errors.New("checksum mismatch")
 	}
 	v := make(settings)
 	for len(rest) > 0 {
 		key, afterKey, ok := cutField(rest)
 		if !ok {
-			return nil, errors.New("a key is cut off")
+			return nil, errors.New("truncated key")
 		}
 		value, afterValue, ok := cutField(afterKey)
 		if !ok {
-			return nil, fmt.Errorf("the value of %s is cut off", key)
+			return nil, fmt.Errorf("truncated value of %s", key)
 		}
 		v[string(key)] = bytes.Clone(value)
 		rest = afterValue

@@ -16,14 +16,13 @@ import (
 
 const (
 	logFile      = "raft.db"
-	aheadFile    = "raft.wal"
-	cacheEntries = 256 // of 16 KB when there is much to do; followers ask for the newest
+	walFile    = "raft.wal"
+	cacheEntries = 256 // up to 16 KB each; replication reads the newest
 )
 
-// Options of [Open]. The zero value of each field means the default.
+// Options configures [Open]. Zero values select the defaults.
 type Options struct {
-	// LockTimeout is how long Open waits for another process to let go of the
-	// directory; 2 s by default, for a peer that is restarted.
+	// LockTimeout is how long Open waits for another process to release the directory; default 2 s.
 	LockTimeout time.Duration
 
 	// MaxAppendEntries is the raft.Config field of the same name, 64 by default
@@ -33,12 +32,11 @@ type Options struct {
 	// StallLimit is how long a write may take before OnStall; 4 s by default.
 	StallLimit time.Duration
 
-	// OnStall is called once when a write has not returned within StallLimit,
-	// OnRecover when it has returned after all and no other is overdue. Both run
-	// on one goroutine of the store, one after the other, and must not call Close.
+	// OnStall is called when a write exceeds stallLimit, and OnRecover when no write is overdue any
+	// more. The calls alternate and never overlap.
 	OnStall, OnRecover func(Stall)
 
-	// Logger receives what raft's snapshot store has to say; nil discards it.
+	// Logger is for raft's snapshot store; nil discards.
 	Logger hclog.Logger
 }
 
@@ -64,8 +62,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Store is the log, the stable store and the snapshots of one raft peer. Its
-// methods may be called from several goroutines at once, as raft does.
+// Store holds the log, stable store and snapshots of one peer. It is safe for concurrent use.
 type Store struct {
 	path      string // of the log file
 	lock      *os.File
@@ -74,10 +71,10 @@ type Store struct {
 	cached    *raft.LogCache
 	snapshots *snapshots
 
-	staged  atomic.Uint64 // commit index that goes out with the next StoreLogs
+	staged  atomic.Uint64 // commit index for the next StoreLogs
 	promise uint64        // GetCommitIndex never says more: see MaxReplay
 
-	settingMu sync.Mutex // held over the whole of one Set
+	settingMu sync.Mutex // serializes Set; readers must not wait for the disk
 	settings  atomic.Pointer[settings]
 
 	closeOnce sync.Once
@@ -90,11 +87,8 @@ var (
 	_ raft.StableStore            = (*Store)(nil)
 )
 
-// Open locks dir, made where it does not exist, and opens the log and the
-// snapshots in it after reading all of both: what Open returns has been found
-// whole. It returns an error matching [ErrLocked] when another process has the
-// directory, and one matching [ErrDamaged] when what is there is not what was
-// stored. The latter names the file and says what an operator can do.
+// Open creates and locks dir and verifies the log and snapshots in it. It returns [ErrLocked] if
+// another process uses dir, and [ErrDamaged] with the file name and advice if verification fails.
 func Open(dir string, o Options) (*Store, error) {
 	o = o.withDefaults()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -115,36 +109,35 @@ func (s *Store) open(dir string, o Options) (err error) {
 	if s.snapshots, err = openSnapshots(dir, o.Logger); err != nil {
 		return err
 	}
-	kept, err := s.snapshots.survey()
+	found, err := s.snapshots.scan()
 	if err != nil {
 		return err
 	}
-	if err = s.openLog(kept, o.LockTimeout); err != nil {
+	if err = s.openLog(found, o.LockTimeout); err != nil {
 		return err
 	}
 	s.watched = watch(s.disk, o.StallLimit, o.OnStall, o.OnRecover)
-	if s.cached, err = raft.NewLogCache(cacheEntries, stored{s.watched}); err != nil {
+	if s.cached, err = raft.NewLogCache(cacheEntries, skipWrites{s.watched}); err != nil {
 		return err
 	}
 	first, last, err := s.verify()
 	if err != nil {
 		return err
 	}
-	if err = kept.meet(first, last, s.path); err != nil {
+	if err = found.checkLog(first, last, s.path); err != nil {
 		return err
 	}
-	s.promise = kept.usable + MaxReplay(o.MaxAppendEntries)
+	s.promise = found.usable + MaxReplay(o.MaxAppendEntries)
 	return nil
 }
 
-// openLog makes the log where there never was one, and otherwise opens it only
-// after [inspect] has found it safe to map.
-func (s *Store) openLog(kept survey, lockTimeout time.Duration) error {
+// openLog creates the log in a new directory, or inspects and opens the existing one.
+func (s *Store) openLog(found snapshotScan, lockTimeout time.Duration) error {
 	_, err := os.Stat(s.path)
-	_, noAhead := os.Stat(s.beside(aheadFile))
+	_, noAhead := os.Stat(s.beside(walFile))
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && (kept.any() || noAhead == nil):
-		return damaged(s.path, errors.New("the log is missing beside what belongs to it"))
+	case errors.Is(err, fs.ErrNotExist) && (found.any() || noAhead == nil):
+		return damaged(s.path, errors.New("the log is missing from a directory that was in use"))
 	case errors.Is(err, fs.ErrNotExist):
 		err = createLog(s.path, lockTimeout)
 	case err == nil:
@@ -166,16 +159,16 @@ func (s *Store) openLog(kept survey, lockTimeout time.Duration) error {
 // openAhead opens the write-ahead file, which is made the first time. A setting
 // says that it was: if it is gone later, so are entries.
 func (s *Store) openAhead(bolt *boltDisk) (err error) {
-	if err = contain(func() error { return s.loadSettings(bolt) }); err != nil {
+	if err = catchPanic(func() error { return s.loadSettings(bolt) }); err != nil {
 		return damaged(s.path, err)
 	}
-	path := s.beside(aheadFile)
+	path := s.beside(walFile)
 	known := *s.settings.Load()
-	if _, made := known[aheadKey]; !made {
+	if _, made := known[walKey]; !made {
 		if err = createWAL(path); err != nil {
 			return err
 		}
-		next := known.with(aheadKey, []byte{1})
+		next := known.with(walKey, []byte{1})
 		if err = bolt.Set([]byte(settingsKey), next.encode()); err != nil {
 			return fmt.Errorf("store settings in %s: %w", s.path, err)
 		}
@@ -190,7 +183,7 @@ func (s *Store) beside(name string) string { return filepath.Join(filepath.Dir(s
 // verify reads every entry once. Raft panics on an entry that it
 // cannot read; here the operator gets an error instead.
 func (s *Store) verify() (first, last uint64, err error) {
-	err = contain(func() (err error) {
+	err = catchPanic(func() (err error) {
 		if first, err = s.disk.FirstIndex(); err != nil {
 			return err
 		}
@@ -221,14 +214,12 @@ func (s *Store) readAll(first, last uint64) error {
 	return nil
 }
 
-// read returns the entry as it was given to StoreLogs, and the commit index
-// that was stored with it.
+// read returns an unsealed entry and its commit index.
 func (s *Store) read(from interface {
 	GetLog(index uint64, log *raft.Log) error
 }, index uint64,
 ) (raft.Log, uint64, error) {
-	// Decoded into a fresh value: bolt's decoder fills slices that it finds, and
-	// those of a value used before may belong to the cache.
+	// Use a fresh value: the decoder overwrites existing slices, which may belong to the cache.
 	var l raft.Log
 	if err := from.GetLog(index, &l); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
@@ -238,7 +229,7 @@ func (s *Store) read(from interface {
 	}
 	commit, err := unseal(&l)
 	if err == nil && l.Index != index {
-		err = fmt.Errorf("it says that it is entry %d", l.Index)
+		err = fmt.Errorf("contains index %d", l.Index)
 	}
 	if err != nil {
 		return l, 0, damaged(s.path, fmt.Errorf("entry %d: %w", index, err))
@@ -246,11 +237,10 @@ func (s *Store) read(from interface {
 	return l, commit, nil
 }
 
-// Snapshots returns the snapshot store beside the log.
+// Snapshots returns the snapshot store.
 func (s *Store) Snapshots() raft.SnapshotStore { return s.snapshots }
 
-// Close waits for writes under way, a stalled one too, and gives up the
-// directory. It may be called more than once.
+// Close waits for all writes, even stalled ones, and unlocks the directory. It is idempotent.
 func (s *Store) Close() error {
 	s.closeOnce.Do(func() {
 		var errs []error

@@ -14,8 +14,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// memoryDir is a directory in memory where there is one: for tests that open a
-// store very often and are not about what survives.
+// memoryDir returns a directory on tmpfs if possible, for tests that open a store many times.
 func memoryDir(t *testing.T) string {
 	t.Helper()
 	const memory = "/dev/shm"
@@ -52,7 +51,7 @@ func reopen(t *testing.T, s *Store) *Store {
 	return open(t, filepath.Dir(s.path))
 }
 
-// entries returns entries whose content tells them apart.
+// entries returns entries with distinct content.
 func entries(from, to uint64, size int) []*raft.Log {
 	logs := make([]*raft.Log, 0, to-from+1)
 	for index := from; index <= to; index++ {
@@ -124,7 +123,7 @@ func takeSnapshot(t *testing.T, s *Store, index uint64, content string) (id stri
 	return sink.ID()
 }
 
-func TestCommitIndexTravelsWithTheEntries(t *testing.T) {
+func TestCommitIndexIsStoredWithTheEntries(t *testing.T) {
 	s := open(t, t.TempDir())
 	requireCommit(t, s, 0)
 	stage := func(index uint64) {
@@ -133,7 +132,7 @@ func TestCommitIndexTravelsWithTheEntries(t *testing.T) {
 		}
 	}
 	stage(3)
-	requireCommit(t, s, 0) // nothing has taken it to disk
+	requireCommit(t, s, 0) // not written yet
 	mustStore(t, s, entries(1, 5, 10))
 	requireCommit(t, s, 3)
 	stage(9) // a leader may commit more than this peer has
@@ -143,10 +142,10 @@ func TestCommitIndexTravelsWithTheEntries(t *testing.T) {
 
 	s = reopen(t, s)
 	requireCommit(t, s, 8)
-	mustStore(t, s, entries(9, 9, 10)) // without a word from raft, as its bootstrap does
+	mustStore(t, s, entries(9, 9, 10)) // without staging, as in raft's bootstrap
 	requireCommit(t, s, 9)
 
-	// The tail of a batch goes; what its head says about the commit stays.
+	// The rest of a truncated batch still carries the commit index.
 	if err := s.DeleteRange(7, 9); err != nil {
 		t.Fatal(err)
 	}
@@ -172,8 +171,7 @@ func TestExtensionsOfOthersSurvive(t *testing.T) {
 	}
 }
 
-// A variable that raft uses for one entry after another must not let the second
-// write into the first, which the cache still holds.
+// Raft reuses one variable for many reads. A later read must not overwrite a cached entry.
 func TestReadersDoNotWriteIntoTheCache(t *testing.T) {
 	s := open(t, t.TempDir())
 	logs := entries(1, cacheEntries+10, 64) // the cache has lost the first
@@ -208,22 +206,21 @@ func TestLogHasNoHoles(t *testing.T) {
 
 func TestHeadOfManyTransactionsIsRemoved(t *testing.T) {
 	s := open(t, memoryDir(t))
-	const last = 3*removedAtOnce + 100
+	const last = 3*deleteBatch + 100
 	logs := entries(1, last, 10)
 	mustStore(t, s, logs)
-	if err := s.DeleteRange(0, 2*removedAtOnce+1); err != nil {
+	if err := s.DeleteRange(0, 2*deleteBatch+1); err != nil {
 		t.Fatal(err)
 	}
-	requireBounds(t, s, 2*removedAtOnce+2, last)
-	requireLogs(t, s, logs[2*removedAtOnce+1:])
+	requireBounds(t, s, 2*deleteBatch+2, last)
+	requireLogs(t, s, logs[2*deleteBatch+1:])
 	if err := s.DeleteRange(1, 1<<63); err != nil {
 		t.Fatal(err)
 	}
 	requireBounds(t, s, 0, 0)
 }
 
-// A peer killed between the installation of a snapshot and the removal of the
-// entries before it goes on behind the snapshot.
+// The peer crashed after it installed a snapshot and before it deleted the old entries.
 func TestEntriesBehindAGapReplaceTheLog(t *testing.T) {
 	s := open(t, t.TempDir())
 	mustStore(t, s, entries(1, 10, 10))
@@ -250,7 +247,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	if waited := time.Since(began); waited < 100*time.Millisecond {
 		t.Errorf("refused after %s; want a wait of 100ms", waited)
 	}
-	// One that waits gets its turn.
+	// Open waits for the lock.
 	second := make(chan error)
 	go func() {
 		waiting, err := Open(dir, Options{LockTimeout: time.Minute})
@@ -286,7 +283,7 @@ func TestFileHeldByABoltToolIsRefused(t *testing.T) {
 
 // An operator shrinks the file with `bbolt compact`, which writes a list of free
 // pages into the copy.
-func TestCompactedFileIsWhole(t *testing.T) {
+func TestCompactedFileIsAccepted(t *testing.T) {
 	s := open(t, t.TempDir())
 	logs := entries(1, 400, 600)
 	mustStore(t, s, logs)
@@ -344,9 +341,9 @@ func TestFailedOpenLeavesTheDirectoryFree(t *testing.T) {
 	}
 }
 
-func TestLogIsMadeInOneStep(t *testing.T) {
+func TestLogIsCreatedAtomically(t *testing.T) {
 	dir := t.TempDir()
-	// What a crash while it was made leaves.
+	// Left by a crash during creation.
 	if err := os.WriteFile(filepath.Join(dir, logFile+".new"), []byte("half"), 0o600); err != nil {
 		t.Fatal(err)
 	}

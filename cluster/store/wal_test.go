@@ -23,7 +23,7 @@ func written(t *testing.T, writes ...[]*raft.Log) (dir string, file []byte) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	file, err := os.ReadFile(filepath.Join(dir, aheadFile))
+	file, err := os.ReadFile(filepath.Join(dir, walFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,7 @@ func written(t *testing.T, writes ...[]*raft.Log) (dir string, file []byte) {
 
 func putAhead(t *testing.T, dir string, file []byte) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, aheadFile), file, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, walFile), file, 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -87,20 +87,20 @@ func TestTurnedBitsAheadAreNoticed(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(3, 4))
 	for at := 0; at < used; at += 1 + random.IntN(40) {
-		turned := slices.Clone(file)
-		turned[at] ^= 1 << random.IntN(8)
-		putAhead(t, dir, turned)
-		requireDamage(t, dir, aheadFile)
+		flipped := slices.Clone(file)
+		flipped[at] ^= 1 << random.IntN(8)
+		putAhead(t, dir, flipped)
+		requireDamage(t, dir, walFile)
 	}
 	for _, length := range []int{0, 1, used, walSize - 1} {
 		putAhead(t, dir, file[:length])
-		requireDamage(t, dir, aheadFile)
+		requireDamage(t, dir, walFile)
 	}
 	lost := slices.Clone(file) // a sector that the disk never wrote, though it said so
 	clear(lost[2*sectorSize : 3*sectorSize])
 	putAhead(t, dir, lost)
 	requireDamage(t, dir, "is missing before write")
-	if err := os.Remove(filepath.Join(dir, aheadFile)); err != nil {
+	if err := os.Remove(filepath.Join(dir, walFile)); err != nil {
 		t.Fatal(err)
 	}
 	requireDamage(t, dir, "it is missing beside the log")

@@ -27,8 +27,8 @@ func (d *slowDisk) StoreLogs([]*raft.Log) error      { return <-d.gate }
 func (d *slowDisk) DeleteRange(uint64, uint64) error { return <-d.removing }
 func (d *slowDisk) Set([]byte, []byte) error         { return <-d.gate }
 
-// bench is a watchdog with a limit of 4 s over a slowDisk, in a synctest bubble.
-type bench struct {
+// watchedDisk is a watchdog over a slowDisk that records its events.
+type watchedDisk struct {
 	*watchdog
 	disk *slowDisk
 
@@ -36,14 +36,14 @@ type bench struct {
 	events []string
 }
 
-func (b *bench) note(event string) {
+func (b *watchedDisk) note(event string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.events = append(b.events, event)
 }
 
 // take returns what has happened since the last call.
-func (b *bench) take() []string {
+func (b *watchedDisk) take() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	taken := b.events
@@ -51,9 +51,9 @@ func (b *bench) take() []string {
 	return taken
 }
 
-func newBench(t *testing.T) *bench {
+func newWatchedDisk(t *testing.T) *watchedDisk {
 	t.Helper()
-	b := &bench{disk: newSlowDisk()}
+	b := &watchedDisk{disk: newSlowDisk()}
 	b.watchdog = watch(b.disk, 4*time.Second,
 		func(s Stall) { b.note("stall " + s.String()) },
 		func(s Stall) { b.note("recover " + s.String()) },
@@ -62,7 +62,7 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-func (b *bench) store(from, to uint64) {
+func (b *watchedDisk) store(from, to uint64) {
 	logs := make([]*raft.Log, 0, to-from+1)
 	for index := from; index <= to; index++ {
 		logs = append(logs, &raft.Log{Index: index})
@@ -70,12 +70,12 @@ func (b *bench) store(from, to uint64) {
 	_ = b.StoreLogs(logs)
 }
 
-func (b *bench) after(d time.Duration) {
-	time.Sleep(d) // in a bubble: until the clock has got there
+func (b *watchedDisk) after(d time.Duration) {
+	time.Sleep(d)
 	synctest.Wait()
 }
 
-func (b *bench) requireEvents(t *testing.T, want ...string) {
+func (b *watchedDisk) requireEvents(t *testing.T, want ...string) {
 	t.Helper()
 	if got := b.take(); !slices.Equal(got, want) {
 		t.Fatalf("events %q; want %q", got, want)
@@ -84,7 +84,7 @@ func (b *bench) requireEvents(t *testing.T, want ...string) {
 
 func TestWriteWithinTheLimitIsNoStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newWatchedDisk(t)
 		for i := range uint64(20) { // 80 s of writing, never more than 4 s at once
 			go b.store(i, i)
 			b.after(3999 * time.Millisecond)
@@ -97,7 +97,7 @@ func TestWriteWithinTheLimitIsNoStall(t *testing.T) {
 
 func TestStalledWriteIsReportedOnceAndItsReturnToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newWatchedDisk(t)
 		go b.store(7, 9)
 		b.after(3999 * time.Millisecond)
 		b.requireEvents(t)
@@ -120,14 +120,14 @@ func TestStalledWriteIsReportedOnceAndItsReturnToo(t *testing.T) {
 }
 
 func TestEveryKindOfWriteIsWatched(t *testing.T) {
-	for doing, write := range map[string]func(*bench) error{
-		"storing entries 3 to 3":  func(b *bench) error { return b.StoreLog(&raft.Log{Index: 3}) },
-		"removing entries 1 to 8": func(b *bench) error { return b.DeleteRange(1, 8) },
-		"storing settings":        func(b *bench) error { return b.Set([]byte("settings"), nil) },
+	for doing, write := range map[string]func(*watchedDisk) error{
+		"storing entries 3 to 3":  func(b *watchedDisk) error { return b.StoreLog(&raft.Log{Index: 3}) },
+		"removing entries 1 to 8": func(b *watchedDisk) error { return b.DeleteRange(1, 8) },
+		"storing settings":        func(b *watchedDisk) error { return b.Set([]byte("settings"), nil) },
 	} {
 		t.Run(doing, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newWatchedDisk(t)
 				result := make(chan error)
 				go func() { result <- write(b) }()
 				b.after(4 * time.Second)
@@ -148,7 +148,7 @@ func TestEveryKindOfWriteIsWatched(t *testing.T) {
 // A stall is over when nothing is overdue any more, not when the first returns.
 func TestWritesBehindAStalledOneBelongToTheSameStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newWatchedDisk(t)
 		go func() { _ = b.DeleteRange(1, 5) }()
 		b.after(time.Millisecond)
 		go b.store(6, 6)
@@ -163,9 +163,9 @@ func TestWritesBehindAStalledOneBelongToTheSameStall(t *testing.T) {
 	})
 }
 
-func TestMoreWritersThanSlotsAreStillWatched(t *testing.T) {
+func TestManyStalledWritesAreOneStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newWatchedDisk(t)
 		const writers = 20
 		for i := range uint64(writers) {
 			go b.store(i+1, i+1)
@@ -186,20 +186,20 @@ func TestMoreWritersThanSlotsAreStillWatched(t *testing.T) {
 
 // close waits for the watcher, and a bubble with a goroutine left would not end.
 func TestWatcherEndsWithClose(t *testing.T) {
-	for name, before := range map[string]func(*bench){
-		"idle": func(*bench) {},
-		"while a write is under way": func(b *bench) {
+	for name, before := range map[string]func(*watchedDisk){
+		"idle": func(*watchedDisk) {},
+		"while a write is under way": func(b *watchedDisk) {
 			go b.store(1, 1)
 			b.after(time.Second)
 		},
-		"while a write is stalled": func(b *bench) {
+		"while a write is stalled": func(b *watchedDisk) {
 			go b.store(1, 1)
 			b.after(5 * time.Second)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(_ *testing.T) {
-				b := &bench{disk: newSlowDisk()}
+				b := &watchedDisk{disk: newSlowDisk()}
 				b.watchdog = watch(b.disk, 4*time.Second, func(Stall) {}, func(Stall) {})
 				before(b)
 				b.close()

@@ -14,21 +14,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// holding is what a store should hold. Its changes are never made in place.
-type holding struct {
+// model is the expected content of a store. It is immutable.
+type model struct {
 	logs     []*raft.Log // without a gap
 	term     uint64
 	vote     string
 	snapshot uint64 // index of the newest
 }
 
-// change is one call of raft, and what the store holds afterwards.
+// change is one call by raft and the resulting model.
 type change struct {
 	do    func(*Store) error
-	after holding
+	after model
 }
 
-func (h holding) last() uint64 {
+func (h model) last() uint64 {
 	if len(h.logs) == 0 {
 		return h.snapshot
 	}
@@ -36,7 +36,7 @@ func (h holding) last() uint64 {
 }
 
 // next is a change that raft could make. It depends on nothing but r and h.
-func (h holding) next(r *rand.Rand) change {
+func (h model) next(r *rand.Rand) change {
 	after := h
 	switch n := r.IntN(20); {
 	case n < 2:
@@ -45,7 +45,7 @@ func (h holding) next(r *rand.Rand) change {
 	case n < 4:
 		after.vote = fmt.Sprint("peer-", r.IntN(1000))
 		return change{func(s *Store) error { return s.Set([]byte("LastVoteCand"), []byte(after.vote)) }, after}
-	case n < 6 && len(h.logs) > 5: // what a former leader left is wrong
+	case n < 6 && len(h.logs) > 5: // a new leader truncates the tail
 		left := len(h.logs) - 1 - r.IntN(5)
 		after.logs = h.logs[:left:left]
 		return change{func(s *Store) error { return s.DeleteRange(h.logs[left].Index, h.last()) }, after}
@@ -55,14 +55,14 @@ func (h holding) next(r *rand.Rand) change {
 	case n < 8 && len(h.logs) > 5 && h.logs[5].Index <= h.snapshot:
 		after.logs = h.logs[5:]
 		return change{func(s *Store) error { return s.DeleteRange(h.logs[0].Index, h.logs[4].Index) }, after}
-	case n < 9: // fills a lap of the write-ahead file in two or three
+	case n < 9: // a large batch
 		return h.stored(r, 100, 16<<10)
 	default:
 		return h.stored(r, 1+r.IntN(8), 1+r.IntN(1500))
 	}
 }
 
-func (h holding) stored(r *rand.Rand, count, size int) change {
+func (h model) stored(r *rand.Rand, count, size int) change {
 	after := h
 	after.logs = slices.Clone(h.logs)
 	for range count {
@@ -82,10 +82,9 @@ func snapshotAt(s *Store, index uint64) error {
 	return errors.Join(err, sink.Close())
 }
 
-// holds reads what a store has.
-func holds(t *testing.T, s *Store) holding {
+func readModel(t *testing.T, s *Store) model {
 	t.Helper()
-	h := holding{}
+	h := model{}
 	h.term, _ = s.GetUint64([]byte("CurrentTerm"))
 	vote, _ := s.Get([]byte("LastVoteCand"))
 	h.vote = string(vote)
@@ -105,7 +104,7 @@ func holds(t *testing.T, s *Store) holding {
 }
 
 // compare returns how a store differs.
-func (h holding) compare(s *Store) error {
+func (h model) compare(s *Store) error {
 	first, last, err := s.bounds()
 	if count := uint64(len(h.logs)); err != nil || count == 0 && last != 0 || count > 0 && (last != h.last() || first != h.logs[0].Index) {
 		return fmt.Errorf("entries %d to %d, %w; want %d to %d", first, last, err, h.last()-count+1, h.last())
