@@ -8,7 +8,8 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"srsx/cluster/port"
 )
@@ -19,47 +20,34 @@ type Handler func(ctx context.Context, from port.Peer, payload []byte) (reply []
 
 // Config configures an [Exchange].
 type Config struct {
-	// Beat is how often a side that has nothing to say tells that it is alive;
-	// default 1 s. After four times that a silent peer counts as dead.
-	Beat time.Duration
-	Log  *slog.Logger // default: none
+	Log *slog.Logger // default: none
 }
 
 // Exchange sends and serves the calls of one peer. It is safe for concurrent use.
 type Exchange struct {
 	port     *port.Port
-	beat     time.Duration
 	log      *slog.Logger
 	handlers [256]atomic.Pointer[Handler]
 
-	life context.Context //nolint:containedctx // dials are shared, so only Close cancels them
-	stop context.CancelCauseFunc
-	work sync.WaitGroup // dials and links
+	life  context.Context //nolint:containedctx // dials are shared, so only Close cancels them
+	stop  context.CancelCauseFunc
+	work  sync.WaitGroup // links
+	dials singleflight.Group
 
-	mu      sync.Mutex
-	peers   map[string]*remote // by node id; guarded by mu
-	byAddr  map[string]*link   // for targets without an id
-	dialing map[port.Target]*dialing
-	closed  bool
+	mu     sync.Mutex
+	peers  map[string]*remote // by node id; guarded by mu
+	closed bool               // guarded by mu
 }
 
 // New creates the exchange of a port. Call it before the port serves.
 func New(p *port.Port, config Config) *Exchange {
-	x := &Exchange{
-		port: p, beat: config.Beat, log: config.Log,
-		peers:   make(map[string]*remote),
-		byAddr:  make(map[string]*link),
-		dialing: make(map[port.Target]*dialing),
-	}
-	if x.beat <= 0 {
-		x.beat = time.Second
-	}
+	x := &Exchange{port: p, log: config.Log, peers: make(map[string]*remote)}
 	if x.log == nil {
 		x.log = slog.New(slog.DiscardHandler)
 	}
 	x.life, x.stop = context.WithCancelCause(context.Background())
 	p.Handle(port.KindRPC, func(ctx context.Context, c *port.Conn) {
-		if l := x.register(c, port.Target{}); l != nil {
+		if l := x.register(c); l != nil {
 			x.run(ctx, l)
 		}
 	})
@@ -69,7 +57,8 @@ func New(p *port.Port, config Config) *Exchange {
 // Handle registers h for a kind of request. Each request runs in its own goroutine.
 func (x *Exchange) Handle(kind byte, h Handler) { x.handlers[kind].Store(&h) }
 
-// Call sends a request and returns the reply. It uses an existing connection, whichever side opened
+// Call sends a request to the peer with the id to.ID and returns the reply.
+// It uses an existing connection, whichever side opened
 // it, or dials. If the connection breaks before the request is sent, Call tries one more. It never
 // sends a request twice.
 //

@@ -19,9 +19,11 @@ const (
 	maxOpen = 64 << 20
 	minCost = 16 << 10
 
-	maxBatch    = 256 << 10 // bytes in one write; a larger frame is sent alone
-	maxBuffer   = 1 << 20   // largest write buffer that is reused
-	silentBeats = 4
+	maxBatch  = 256 << 10 // bytes in one write; a larger frame is sent alone
+	maxBuffer = 1 << 20   // largest write buffer that is reused
+
+	keepaliveInterval = time.Second
+	idleTimeout       = 4 * keepaliveInterval
 )
 
 func cost(payload []byte) int64 { return max(int64(len(payload)), minCost) }
@@ -31,7 +33,6 @@ func cost(payload []byte) int64 { return max(int64(len(payload)), minCost) }
 type link struct {
 	conn net.Conn
 	peer port.Peer
-	beat time.Duration
 
 	open *semaphore.Weighted // cost of our requests in flight
 	load load                // cost of the peer's requests in flight
@@ -58,9 +59,9 @@ type outgoing struct {
 
 // call is an outgoing request.
 type call struct {
-	answer chan answer // capacity 1
-	sent   bool        // may have reached the peer; guarded by link.mu
-	abandoned   bool        // guarded by link.mu
+	answer    chan answer // capacity 1
+	sent      bool        // may have reached the peer; guarded by link.mu
+	abandoned bool        // guarded by link.mu
 }
 
 type answer struct {
@@ -68,9 +69,9 @@ type answer struct {
 	err   error
 }
 
-func newLink(conn net.Conn, peer port.Peer, beat time.Duration, ofPeer *atomic.Int64) *link {
+func newLink(conn net.Conn, peer port.Peer, ofPeer *atomic.Int64) *link {
 	return &link{
-		conn: conn, peer: peer, beat: beat,
+		conn: conn, peer: peer,
 		load:    load{ofPeer: ofPeer},
 		open:    semaphore.NewWeighted(maxOpen),
 		wake:    make(chan struct{}, 1),
@@ -119,6 +120,7 @@ func (l *link) cause() error {
 	return l.ended
 }
 
+// alive does not take l.mu, which end holds while it closes the connection.
 func (l *link) alive() bool {
 	select {
 	case <-l.done:
@@ -200,7 +202,7 @@ func (l *link) push(o outgoing) {
 // read dispatches frames until an error or timeout. It never waits for a handler or the writer, so
 // keepalives and cancellations always get through.
 func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error {
-	r := bufio.NewReaderSize(idleReader{l.conn, silentBeats * l.beat}, readStep)
+	r := bufio.NewReaderSize(idleReader{l.conn}, readStep)
 	for {
 		f, err := readFrame(r)
 		if err != nil {
@@ -235,13 +237,10 @@ func (l *link) deliver(id uint32, a answer) {
 }
 
 // idleReader fails a read after idleTimeout without data.
-type idleReader struct {
-	conn    net.Conn
-	silence time.Duration
-}
+type idleReader struct{ conn net.Conn }
 
 func (i idleReader) Read(b []byte) (int, error) {
-	if err := i.conn.SetReadDeadline(time.Now().Add(i.silence)); err != nil {
+	if err := i.conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 		return 0, err
 	}
 	return i.conn.Read(b)

@@ -48,7 +48,7 @@ func (s *stub) Close() error {
 // runLink runs a link over a connection until the test ends.
 func runLink(t *testing.T, conn net.Conn, handle Handler) *link {
 	t.Helper()
-	l := newLink(conn, port.Peer{Name: "far"}, time.Second, new(atomic.Int64))
+	l := newLink(conn, port.Peer{Name: "far"}, new(atomic.Int64))
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

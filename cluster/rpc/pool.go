@@ -17,54 +17,27 @@ type remote struct {
 	handling atomic.Int64 // cost of its requests in flight
 }
 
-// dialing is a dial that all wait for who need its link.
-type dialing struct {
-	done chan struct{}
-	link *link // as err, set before done is closed
-	err  error
-}
-
-// link returns a link to a peer, dialed if need be.
+// link returns a link to a peer. Concurrent callers share one dial.
 func (x *Exchange) link(ctx context.Context, to port.Target) (*link, error) {
-	l, d, err := x.findOrDial(to)
-	if l != nil || err != nil {
-		return l, err
+	if to.ID == "" {
+		return nil, errors.New("target has no node id")
+	}
+	if l := x.find(to.ID); l != nil {
+		return l, nil
 	}
 	select {
-	case <-d.done:
-		return d.link, d.err
+	case result := <-x.dials.DoChan(to.ID, func() (any, error) { return x.dial(to) }):
+		l, _ := result.Val.(*link)
+		return l, result.Err
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-func (x *Exchange) findOrDial(to port.Target) (*link, *dialing, error) {
+func (x *Exchange) find(id string) *link {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.closed {
-		return nil, nil, errClosed
-	}
-	if l := x.find(to); l != nil {
-		return l, nil, nil
-	}
-	d := x.dialing[to]
-	if d == nil {
-		d = &dialing{done: make(chan struct{})}
-		x.dialing[to] = d
-		x.work.Go(func() { x.dial(to, d) })
-	}
-	return nil, d, nil
-}
-
-// find returns a living link to a peer, or nil. The caller holds x.mu.
-func (x *Exchange) find(to port.Target) *link {
-	if to.ID == "" {
-		if l := x.byAddr[to.Addr]; l != nil && l.alive() {
-			return l
-		}
-		return nil
-	}
-	if peer := x.peers[to.ID]; peer != nil {
+	if peer := x.peers[id]; peer != nil {
 		for _, l := range slices.Backward(peer.links) {
 			if l.alive() {
 				return l
@@ -74,27 +47,24 @@ func (x *Exchange) find(to port.Target) *link {
 	return nil
 }
 
-// dial is the life of a dialed link. The dial itself is nobody's in particular,
-// so only the port's own deadline ends it.
-func (x *Exchange) dial(to port.Target, d *dialing) {
+func (x *Exchange) dial(to port.Target) (*link, error) {
+	if l := x.find(to.ID); l != nil { // another dial has just finished
+		return l, nil
+	}
 	conn, err := x.port.Dial(x.life, port.KindRPC, to)
-	if err == nil {
-		if d.link = x.register(conn, to); d.link == nil {
-			err = errClosed
-		}
+	if err != nil {
+		return nil, err
 	}
-	d.err = err
-	x.mu.Lock()
-	delete(x.dialing, to)
-	x.mu.Unlock()
-	close(d.done)
-	if d.link != nil {
-		x.run(x.life, d.link)
+	l := x.register(conn)
+	if l == nil {
+		return nil, errClosed
 	}
+	go x.run(x.life, l)
+	return l, nil
 }
 
 // register adds a connection to the pool. After Close, it closes the connection and returns nil.
-func (x *Exchange) register(conn *port.Conn, to port.Target) *link {
+func (x *Exchange) register(conn *port.Conn) *link {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.closed {
@@ -107,11 +77,8 @@ func (x *Exchange) register(conn *port.Conn, to port.Target) *link {
 		peer = &remote{}
 		x.peers[id] = peer
 	}
-	l := newLink(conn, conn.Peer(), x.beat, &peer.handling)
+	l := newLink(conn, conn.Peer(), &peer.handling)
 	peer.links = append(peer.links, l)
-	if to.ID == "" && to.Addr != "" {
-		x.byAddr[to.Addr] = l
-	}
 	x.work.Add(1)
 	return l
 }
@@ -137,11 +104,6 @@ func (x *Exchange) unregister(l *link) {
 	peer.links = slices.DeleteFunc(peer.links, func(other *link) bool { return other == l })
 	if len(peer.links) == 0 {
 		delete(x.peers, l.peer.ID)
-	}
-	for addr, other := range x.byAddr {
-		if other == l {
-			delete(x.byAddr, addr)
-		}
 	}
 }
 

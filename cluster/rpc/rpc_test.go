@@ -288,13 +288,12 @@ func TestConnectionServesBothSides(t *testing.T) {
 	}
 }
 
-func TestCallByAddressAloneUsesOneConnection(t *testing.T) {
+func TestCallNeedsANodeID(t *testing.T) {
 	a, b := pair(t)
-	to := port.Target{Addr: b.port.Addr().String()}
-	first := call(t, a, to, kindAddr, "")
-	if second := call(t, a, to, kindAddr, ""); second != first {
-		t.Errorf("second call came from %s; want %s", second, first)
+	if _, err := a.Call(t.Context(), port.Target{Addr: b.target().Addr}, kindEcho, nil); !errors.Is(err, rpc.ErrNotExecuted) {
+		t.Errorf("Call by address alone = %v; want ErrNotExecuted", err)
 	}
+	first := call(t, a, b.target(), kindAddr, "")
 	if byID := call(t, a, port.Target{ID: b.port.NodeID()}, kindAddr, ""); byID != first {
 		t.Errorf("call by id came from %s; want %s", byID, first)
 	}

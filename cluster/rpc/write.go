@@ -8,7 +8,7 @@ import (
 // write sends queued frames until the link ends. Frames that arrive during one write are batched
 // into the next.
 func (l *link) write() error {
-	ticker := time.NewTicker(l.beat)
+	ticker := time.NewTicker(keepaliveInterval)
 	defer ticker.Stop()
 	var out batch
 	for idle := false; ; {
@@ -83,7 +83,7 @@ func (l *link) take(b *batch) {
 func (l *link) send(b []byte) (int, error) {
 	sent := 0
 	for sent < len(b) {
-		if err := l.conn.SetWriteDeadline(time.Now().Add(silentBeats * l.beat)); err != nil {
+		if err := l.conn.SetWriteDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return sent, err
 		}
 		n, err := l.conn.Write(b[sent:min(len(b), sent+maxBatch)])
