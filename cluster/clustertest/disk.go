@@ -24,7 +24,7 @@ const stallLimit = 200 * time.Millisecond
 
 func openDisk(dir string) (*Disk, error) {
 	d := &Disk{stalls: make(chan bool, 1)}
-	s, err := store.Open(dir, store.Options{MaxAppendEntries: 1024})
+	s, err := store.Open(dir, store.Options{})
 	d.Store = s
 	return d, err
 }

@@ -3,11 +3,12 @@ package store
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"time"
+
+	"srsx/cluster/durable"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
@@ -20,7 +21,7 @@ type boltDisk = raftboltdb.BoltStore
 // the same reason, it already contains the settings record.
 func createLog(path string, lockTimeout time.Duration) error {
 	temp := path + ".new"
-	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.RemoveAll(temp); err != nil {
 		return fmt.Errorf("create raft log: %w", err)
 	}
 	disk, err := openBolt(temp, lockTimeout)
@@ -34,22 +35,11 @@ func createLog(path string, lockTimeout time.Duration) error {
 	if err := os.Rename(temp, path); err != nil {
 		return fmt.Errorf("create raft log: %w", err)
 	}
-	if err := syncDir(filepath.Dir(path)); err != nil { // bbolt does not
+	if err := durable.SyncDir(filepath.Dir(path)); err != nil { // bbolt does not
 		return fmt.Errorf("create raft log: %w", err)
 	}
 	return nil
 }
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// initialMmapSize avoids remapping, which copies all data that the current transaction has read.
-const initialMmapSize = 256 << 20
 
 // openBolt opens a new file or one that has passed [inspect]. It still recovers from a panic.
 func openBolt(path string, lockTimeout time.Duration) (disk *boltDisk, err error) {
@@ -61,11 +51,10 @@ func openBolt(path string, lockTimeout time.Duration) (disk *boltDisk, err error
 	panicked := true
 	err = catchPanic(func() error {
 		disk, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{
-			Timeout:         lockTimeout,
-			NoFreelistSync:  true, // saves a page in each write; Open scans the file instead
-			FreelistType:    bbolt.FreelistMapType,
-			OpenFile:        openFile,
-			InitialMmapSize: initialMmapSize,
+			Timeout:        lockTimeout,
+			NoFreelistSync: true, // saves a page in each write; Open scans the file instead
+			FreelistType:   bbolt.FreelistMapType,
+			OpenFile:       openFile,
 		}})
 		panicked = false
 		return err

@@ -18,16 +18,15 @@ import (
 
 // sampleLog is a log file with some history, and its expected content.
 type sampleLog struct {
-	path   string
-	scratch  string // directory for damaged copies
-	file   []byte
-	ahead  []byte               // the write-ahead file, empty
-	logs   []*raft.Log          // from entry 1 on
-	before []*raft.Log          // the entries before the tail was replaced
-	commit map[*raft.Log]uint64 // stored with it
-	pages  []uint64             // in use, besides the two meta pages
-	high   uint64               // pages in use or free
-	size   uint64               // of a page
+	path    string
+	scratch string // directory for damaged copies
+	file    []byte
+	logs    []*raft.Log          // from entry 1 on
+	before  []*raft.Log          // the entries before the tail was replaced
+	commit  map[*raft.Log]uint64 // stored with it
+	pages   []uint64             // in use, besides the two meta pages
+	high    uint64               // pages in use or free
+	size    uint64               // of a page
 }
 
 const (
@@ -52,12 +51,10 @@ func newSampleLog(t *testing.T) *sampleLog {
 		p.logs = append(p.logs[:logs[0].Index-1], logs...)
 	}
 	store(entries(1, 40, 100))
-	settle(t, s)
 	if err := s.SetUint64([]byte("CurrentTerm"), sampleTerm-1); err != nil {
 		t.Fatal(err)
 	}
 	store(entries(41, 44, 16<<10))
-	settle(t, s)
 	store(entries(45, 100, 120))
 	// A new leader overwrites the tail. The old entries remain in free pages, with valid seals.
 	p.before = slices.Clone(p.logs)
@@ -70,9 +67,8 @@ func newSampleLog(t *testing.T) *sampleLog {
 			l.Term = sampleTerm
 		}
 		store(logs)
-		settle(t, s)
 	}
-	if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), sampleTerm), s.Set([]byte("LastVoteCand"), []byte(sampleVote)), s.disk.settle(), s.Close()); err != nil {
+	if err := errors.Join(s.SetUint64([]byte("CurrentTerm"), sampleTerm), s.Set([]byte("LastVoteCand"), []byte(sampleVote)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	p.read(t)
@@ -83,9 +79,6 @@ func (p *sampleLog) read(t *testing.T) {
 	t.Helper()
 	var err error
 	if p.file, err = os.ReadFile(p.path); err != nil {
-		t.Fatal(err)
-	}
-	if p.ahead, err = os.ReadFile(filepath.Join(filepath.Dir(p.path), walFile)); err != nil {
 		t.Fatal(err)
 	}
 	f := newInspector(bytes.NewReader(p.file), int64(len(p.file)))
@@ -123,8 +116,7 @@ const (
 func (p *sampleLog) try(t *testing.T, content []byte, what string, histories ...[]*raft.Log) outcome {
 	t.Helper()
 	dir := filepath.Join(p.scratch, "raft")
-	err := errors.Join(os.Mkdir(dir, 0o700), writeSparse(filepath.Join(dir, logFile), content),
-		writeSparse(filepath.Join(dir, walFile), p.ahead))
+	err := errors.Join(os.Mkdir(dir, 0o700), writeSparse(filepath.Join(dir, logFile), content))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +319,7 @@ func TestEntryUnderAnotherIndexIsRefused(t *testing.T) {
 	s := open(t, t.TempDir())
 	mustStore(t, s, entries(1, 5, 10))
 	takeSnapshot(t, s, 10, "")
-	if err := errors.Join(s.DeleteRange(1, 4), s.disk.settle(), s.Close()); err != nil {
+	if err := errors.Join(s.DeleteRange(1, 4), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	db, err := bbolt.Open(s.path, 0o600, nil)

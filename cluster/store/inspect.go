@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -83,7 +84,6 @@ func (f *inspector) run() error {
 		if e.flags != bucketFlag {
 			return fmt.Errorf("top-level key %q is not a bucket", e.key)
 		}
-		e.key, e.value = bytes.Clone(e.key), bytes.Clone(e.value)
 		buckets[string(e.key)] = e
 		return nil
 	})
@@ -93,25 +93,15 @@ func (f *inspector) run() error {
 	if len(buckets) != 2 {
 		return fmt.Errorf("it has %d buckets, not 2", len(buckets))
 	}
-	for _, bucket := range []struct {
-		name  string
-		visit func(element) error
-	}{
-		{"logs", func(e element) error {
-			if e.flags != 0 || len(e.key) != 8 {
-				return fmt.Errorf("%q is not a log entry", e.key)
+	for _, name := range []string{"logs", "conf"} {
+		err := f.bucket(buckets[name].value, func(e element) error {
+			if e.flags != 0 || name == "logs" && len(e.key) != 8 {
+				return fmt.Errorf("invalid element %q", e.key)
 			}
 			return nil
-		}},
-		{"conf", func(e element) error {
-			if e.flags != 0 {
-				return fmt.Errorf("%q is not a setting", e.key)
-			}
-			return nil
-		}},
-	} {
-		if err := f.bucket(buckets[bucket.name].value, bucket.visit); err != nil {
-			return fmt.Errorf("bucket %q: %w", bucket.name, err)
+		})
+		if err != nil {
+			return fmt.Errorf("bucket %q: %w", name, err)
 		}
 	}
 	return f.checkFreelist()
@@ -193,12 +183,6 @@ func (f *inspector) meta(number, offset uint64) ([]byte, error) {
 	return meta, nil
 }
 
-// element is one element of a leaf page; what it points to is only lent.
-type element struct {
-	flags      uint32
-	key, value []byte
-}
-
 // span is the half-open key range of a page. A nil bound is unlimited.
 type span struct{ from, below []byte }
 
@@ -228,9 +212,12 @@ func (f *inspector) bucket(value []byte, visit func(element) error) error {
 	if h.id != 0 || h.flags != leafPage || h.overflow != 0 {
 		return errors.New("inline page is not a leaf")
 	}
-	used, err := h.leaf(page, span{}, visit)
+	elements, used, err := h.elements(page, span{})
 	if err == nil && used != uint64(len(page)) {
 		err = fmt.Errorf("inline page has %d bytes, %d of them used", len(page), used)
+	}
+	for _, e := range elements {
+		err = cmp.Or(err, visit(e))
 	}
 	return err
 }
@@ -241,21 +228,23 @@ func (f *inspector) tree(id uint64, within span, visit func(element) error) erro
 	if err != nil {
 		return err
 	}
-	var used uint64
-	var children []child
-	if h.flags == leafPage {
-		used, err = h.leaf(page, within, visit)
-	} else {
-		used, children, err = h.branch(page, within)
-	}
+	elements, used, err := h.elements(page, within)
 	if err == nil && (used+f.pageSize-1)/f.pageSize != 1+uint64(h.overflow) {
 		err = fmt.Errorf("%d bytes used with %d overflow pages", used, h.overflow)
 	}
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
 	}
-	for _, c := range children {
-		if err := f.tree(c.page, c.within, visit); err != nil {
+	for i, e := range elements {
+		switch {
+		case h.flags == leafPage:
+			err = visit(e)
+		case i+1 < len(elements):
+			err = f.tree(e.child, span{e.key, elements[i+1].key}, visit)
+		default:
+			err = f.tree(e.child, span{e.key, within.below}, visit)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -39,10 +39,10 @@ func TestPagesWithKeysOutOfPlaceAreRefused(t *testing.T) {
 	} {
 		page := leafOf(c.keys...)
 		visited := ""
-		used, err := headerOf(page).leaf(page, c.within, func(e element) error {
+		elements, used, err := headerOf(page).elements(page, c.within)
+		for _, e := range elements {
 			visited += fmt.Sprintf("%s=%s ", e.key, e.value)
-			return nil
-		})
+		}
 		if (err == nil) != c.want {
 			t.Errorf("keys %q within %q: %v; want them accepted: %t", c.keys, c.within, err, c.want)
 		}

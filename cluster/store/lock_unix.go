@@ -12,9 +12,8 @@ import (
 
 const lockRetry = 20 * time.Millisecond
 
-// lockDir locks the directory itself until the returned file is closed or the
-// process ends, so that there is no lock file to lose. It returns ErrLocked
-// when another has it for longer than timeout.
+// lockDir locks a directory until the returned file is closed or the process exits. It returns
+// ErrLocked after timeout.
 func lockDir(path string, timeout time.Duration) (*os.File, error) {
 	dir, err := os.Open(path)
 	if err != nil {

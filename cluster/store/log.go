@@ -25,7 +25,7 @@ func (s *Store) IsMonotonic() bool { return true }
 // GetLog reads an entry, whose slices are shared with other readers. It returns
 // [raft.ErrLogNotFound] for a missing entry and [ErrDamaged] for a corrupt one.
 func (s *Store) GetLog(index uint64, l *raft.Log) error {
-	entry, _, err := s.read(s.cached, index)
+	entry, _, err := s.read(index)
 	if err != nil {
 		return err
 	}
@@ -124,24 +124,9 @@ func (s *Store) GetCommitIndex() (uint64, error) {
 	if err != nil || last == 0 {
 		return 0, err
 	}
-	_, commit, err := s.read(s.cached, last)
+	_, commit, err := s.read(last)
 	if err != nil {
 		return 0, err
 	}
-	return min(commit, last, s.promise), nil
-}
-
-// MaxReplay returns how many entries after the newest snapshot raft 1.8.0 can
-// apply in NewRaft with RestoreCommittedLogs. It hands them to the state machine
-// in batches of maxAppendEntries through a channel of 128 batches, but starts
-// the reader of that channel only afterwards: one batch more and NewRaft never
-// returns. [Store.GetCommitIndex] therefore promises no more than that, and what
-// lies above waits for a quorum, as it would without commit tracking.
-//
-// Let snapshots come well before: SnapshotThreshold, plus what arrives in one
-// SnapshotInterval and while a snapshot is written, must stay below MaxReplay
-// for a peer that restarts alone to know all that it knew.
-func MaxReplay(maxAppendEntries int) uint64 {
-	const fsmQueue = 128 // raft 1.8.0, api.go: capacity of fsmMutateCh
-	return fsmQueue * uint64(max(maxAppendEntries, 1))
+	return min(commit, last), nil
 }

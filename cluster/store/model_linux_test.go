@@ -55,8 +55,8 @@ func (h model) next(r *rand.Rand) change {
 	case n < 8 && len(h.logs) > 5 && h.logs[5].Index <= h.snapshot:
 		after.logs = h.logs[5:]
 		return change{func(s *Store) error { return s.DeleteRange(h.logs[0].Index, h.logs[4].Index) }, after}
-	case n < 9: // a large batch
-		return h.stored(r, 100, 16<<10)
+	case n < 9: // overflow pages, and the file grows
+		return h.stored(r, 8, 16<<10)
 	default:
 		return h.stored(r, 1+r.IntN(8), 1+r.IntN(1500))
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -93,7 +94,7 @@ func clusterConfig(id raft.ServerID) *raft.Config {
 // peer is a raft peer on a Store, or in memory.
 type peer struct {
 	*raft.Raft
-	fsm    hashFSM
+	fsm       hashFSM
 	transport *raft.InmemTransport
 }
 
@@ -193,4 +194,12 @@ func crashed(t *testing.T, s *Store) *Store {
 	}
 	t.Cleanup(func() { _ = alone.Close() })
 	return alone
+}
+
+func onFakeClock(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a timeout
+		test(t)
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,26 +15,27 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 	const commands = 20_000
 	for name, order := range map[string][]raft.ServerID{"leader": {"a", "b", "c"}, "follower": {"b", "a", "c"}} {
 		t.Run(name, func(t *testing.T) {
-			s := open(t, memoryDir(t))
-			peers := map[raft.ServerID]*peer{
-				"a": startOn(t, s, clusterConfig("a")), "b": startInMemory(t, "b"), "c": startInMemory(t, "c"),
-			}
-			connect(peers)
-			peers[order[0]].bootstrap(t, order...) // only the first knows the others, so it wins
-			peers[order[0]].apply(t, commands, 8)
-			eventually(t, "a has applied all", func() bool { n, _ := peers["a"].fsm.state(); return n == commands })
+			onFakeClock(t, func(t *testing.T) {
+				s := open(t, memoryDir(t))
+				peers := map[raft.ServerID]*peer{
+					"a": startOn(t, s, clusterConfig("a")), "b": startInMemory(t, "b"), "c": startInMemory(t, "c"),
+				}
+				connect(peers)
+				peers[order[0]].bootstrap(t, order...) // only the first knows the others, so it wins
+				peers[order[0]].apply(t, commands, 8)
+				eventually(t, "a has applied all", func() bool { n, _ := peers["a"].fsm.state(); return n == commands })
 
-			began := time.Now()
-			alone := startOn(t, crashed(t, s), raftConfig("a"))
-			eventually(t, "99.9 % are applied again", func() bool {
+				alone := startOn(t, crashed(t, s), raftConfig("a"))
+				eventually(t, "99.9 % are applied again", func() bool {
+					n, _ := alone.fsm.state()
+					return n >= commands*999/1000
+				})
 				n, _ := alone.fsm.state()
-				return n >= commands*999/1000
+				t.Logf("%d of %d recovered", n, commands)
+				if alone.State() == raft.Leader || alone.Leader() != "" {
+					t.Error("the peer leads, or follows a leader; want it alone")
+				}
 			})
-			n, _ := alone.fsm.state()
-			t.Logf("%d of %d again after %s", n, commands, time.Since(began))
-			if alone.State() == raft.Leader || alone.Leader() != "" {
-				t.Error("the peer leads, or follows a leader; want it alone")
-			}
 		})
 	}
 }
@@ -43,76 +43,48 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 // This defect of raft is one reason why the node replays the log itself. The test fails once raft
 // fixes it.
 func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
-	s := open(t, t.TempDir())
-	before := startOn(t, s, raftConfig("a"))
-	before.bootstrap(t, "a")
-	before.apply(t, 10, 1)
+	onFakeClock(t, func(t *testing.T) {
+		s := open(t, t.TempDir())
+		before := startOn(t, s, raftConfig("a"))
+		before.bootstrap(t, "a")
+		before.apply(t, 10, 1)
 
-	config := raftConfig("a")
-	restored := startOn(t, crashed(t, s), config)
-	if got := restored.GetConfiguration().Configuration().Servers; len(got) != 0 {
-		t.Errorf("members after raft's replay = %+v; raft 1.8.0 has none", got)
-	}
-	config.RestoreCommittedLogs = false
-	waiting := startOn(t, crashed(t, s), config)
-	eventually(t, "a leads when it does not restore", func() bool { return waiting.State() == raft.Leader })
+		config := raftConfig("a")
+		restored := startOn(t, crashed(t, s), config)
+		if got := restored.GetConfiguration().Configuration().Servers; len(got) != 0 {
+			t.Errorf("members after raft's replay = %+v; raft 1.8.0 has none", got)
+		}
+		config.RestoreCommittedLogs = false
+		waiting := startOn(t, crashed(t, s), config)
+		eventually(t, "a leads when it does not restore", func() bool { return waiting.State() == raft.Leader })
+	})
 }
 
 // RecoverCluster also works without a snapshot.
 func TestRecoverClusterReplacesTheMembers(t *testing.T) {
-	s := open(t, t.TempDir())
-	before := startOn(t, s, raftConfig("a"))
-	before.bootstrap(t, "a")
-	before.apply(t, 10, 1)
-	before.stop()
-	applied, sum := before.fsm.state()
+	onFakeClock(t, func(t *testing.T) {
+		s := open(t, t.TempDir())
+		before := startOn(t, s, raftConfig("a"))
+		before.bootstrap(t, "a")
+		before.apply(t, 10, 1)
+		before.stop()
+		applied, sum := before.fsm.state()
 
-	s = reopen(t, s)
-	_, transport := raft.NewInmemTransport("a")
-	err := raft.RecoverCluster(raftConfig("a"), &hashFSM{}, s, s, s.Snapshots(), transport, servers("a", "z"))
-	if err != nil {
-		t.Fatalf("RecoverCluster: %v", err)
-	}
-	s = reopen(t, s)
-	after := startOn(t, s, raftConfig("a"))
-	if got := after.GetConfiguration().Configuration(); !reflect.DeepEqual(got, servers("a", "z")) {
-		t.Errorf("members %+v; want a and z", got)
-	}
-	if gotApplied, got := after.fsm.state(); gotApplied != applied || got != sum {
-		t.Errorf("%d commands with state %x; want %d with %x", gotApplied, got, applied, sum)
-	}
-}
-
-// A log with more committed entries than raft can replay.
-func TestRaftStartsHoweverMuchIsCommitted(t *testing.T) {
-	const maxAppendEntries = 4
-	s, err := Open(t.TempDir(), Options{MaxAppendEntries: maxAppendEntries})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close() }()
-	config := raftConfig("a")
-	config.MaxAppendEntries = maxAppendEntries
-	_, transport := raft.NewInmemTransport("a")
-	if err := raft.BootstrapCluster(config, s, s, s.Snapshots(), transport, servers("a", "b", "c")); err != nil {
-		t.Fatal(err)
-	}
-	limit := MaxReplay(maxAppendEntries)
-	logs := entries(2, limit+100, 10)
-	for _, l := range logs {
-		l.Term = 1
-	}
-	if err := errors.Join(s.StageCommitIndex(limit+90), s.StoreLogs(logs)); err != nil {
-		t.Fatal(err)
-	}
-	p := startOn(t, s, config)
-	eventually(t, "what can be replayed is applied", func() bool {
-		n, _ := p.fsm.state()
-		return n == limit-1 // the first entry is the configuration
+		s = reopen(t, s)
+		_, transport := raft.NewInmemTransport("a")
+		err := raft.RecoverCluster(raftConfig("a"), &hashFSM{}, s, s, s.Snapshots(), transport, servers("a", "z"))
+		if err != nil {
+			t.Fatalf("RecoverCluster: %v", err)
+		}
+		s = reopen(t, s)
+		after := startOn(t, s, raftConfig("a"))
+		if got := after.GetConfiguration().Configuration(); !reflect.DeepEqual(got, servers("a", "z")) {
+			t.Errorf("members %+v; want a and z", got)
+		}
+		if gotApplied, got := after.fsm.state(); gotApplied != applied || got != sum {
+			t.Errorf("%d commands with state %x; want %d with %x", gotApplied, got, applied, sum)
+		}
 	})
-	if queue := uint64(reflect.ValueOf(p.Raft).Elem().FieldByName("fsmMutateCh").Cap()); queue*maxAppendEntries != limit {
-		t.Errorf("raft queues %d batches; MaxReplay counts on %d", queue, limit/maxAppendEntries)
-	}
 }
 
 // snapshotted runs one voter on a store until there are two snapshots and
@@ -146,16 +118,18 @@ func snapshotted(t *testing.T, dir string, trailing uint64) (applied, sum uint64
 func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
-			dir := t.TempDir()
-			applied, sum, ids := snapshotted(t, dir, 1000)
-			if err := os.Truncate(filepath.Join(dir, "snapshots", ids[0], file), 7); err != nil {
-				t.Fatal(err)
-			}
-			p := startOn(t, open(t, dir), raftConfig("a"))
-			eventually(t, "all is applied again", func() bool { n, _ := p.fsm.state(); return n == applied })
-			if _, got := p.fsm.state(); got != sum {
-				t.Errorf("state %x; want %x as before", got, sum)
-			}
+			onFakeClock(t, func(t *testing.T) {
+				dir := t.TempDir()
+				applied, sum, ids := snapshotted(t, dir, 1000)
+				if err := os.Truncate(filepath.Join(dir, "snapshots", ids[0], file), 7); err != nil {
+					t.Fatal(err)
+				}
+				p := startOn(t, open(t, dir), raftConfig("a"))
+				eventually(t, "all is applied again", func() bool { n, _ := p.fsm.state(); return n == applied })
+				if _, got := p.fsm.state(); got != sum {
+					t.Errorf("state %x; want %x as before", got, sum)
+				}
+			})
 		})
 	}
 }
@@ -165,13 +139,15 @@ func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 func TestDamagedSnapshotThatTheLogCannotReplaceIsRefused(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
-			dir := t.TempDir()
-			_, _, ids := snapshotted(t, dir, 10)
-			newest := filepath.Join(dir, "snapshots", ids[0])
-			if err := os.Truncate(filepath.Join(newest, file), 7); err != nil {
-				t.Fatal(err)
-			}
-			requireDamage(t, dir, newest, "it begins with entry")
+			onFakeClock(t, func(t *testing.T) {
+				dir := t.TempDir()
+				_, _, ids := snapshotted(t, dir, 10)
+				newest := filepath.Join(dir, "snapshots", ids[0])
+				if err := os.Truncate(filepath.Join(newest, file), 7); err != nil {
+					t.Fatal(err)
+				}
+				requireDamage(t, dir, newest, "it begins with entry")
+			})
 		})
 	}
 }

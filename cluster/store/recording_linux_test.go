@@ -43,7 +43,7 @@ const ackLine = "done\n"
 // the system calls reveal a forgotten sync.
 func record(t *testing.T, dir string, args ...string) []fileOp {
 	t.Helper()
-	trace := filepath.Join(t.TempDir(), "trace")
+	trace := filepath.Join(memoryDir(t), "trace")
 	command := append([]string{
 		"-f", "--seccomp-bpf", "-y", "-xx", "-s", strconv.Itoa(64 << 20), "-o", trace,
 		"-e", "trace=openat,close,write,pwrite64,fsync,fdatasync,ftruncate,renameat,unlinkat,mkdirat", os.Args[0],
@@ -73,7 +73,7 @@ type recorder struct {
 	dir        string
 	open       map[string]int64  // where the next write goes, by descriptor
 	unfinished map[string]string // the beginning of a call that another interrupted, by thread
-	ops       []fileOp
+	ops        []fileOp
 }
 
 func (r *recorder) read(line string) {

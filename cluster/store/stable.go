@@ -25,11 +25,11 @@ var ErrKeyNotFound = raftboltdb.ErrKeyNotFound
 func (s *Store) Set(key, value []byte) error {
 	s.settingMu.Lock()
 	defer s.settingMu.Unlock()
-	next := s.settings.Load().with(string(key), value)
-	if err := s.watched.Set([]byte(settingsKey), next.encode()); err != nil {
+	next := maps.Clone(*s.settings.Load())
+	next[string(key)] = bytes.Clone(value)
+	if err := s.saveSettings(next); err != nil {
 		return fmt.Errorf("store %s in %s: %w", key, s.path, err)
 	}
-	s.settings.Store(&next)
 	return nil
 }
 
@@ -59,24 +59,25 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-func (s *Store) loadSettings(bolt *boltDisk) error {
-	record, err := bolt.Get([]byte(settingsKey))
+func (s *Store) loadSettings() error {
+	record, err := s.disk.Get([]byte(settingsKey))
 	if err != nil {
-		return fmt.Errorf("raft's term and vote: %w", err)
+		return err
 	}
 	loaded, err := decodeSettings(record)
 	if err != nil {
-		return fmt.Errorf("raft's term and vote: %w", err)
+		return err
 	}
 	s.settings.Store(&loaded)
 	return nil
 }
 
-// with returns settings in which one value is another.
-func (v settings) with(key string, value []byte) settings {
-	next := maps.Clone(v)
-	next[key] = bytes.Clone(value)
-	return next
+func (s *Store) saveSettings(next settings) error {
+	if err := s.watched.Set([]byte(settingsKey), next.encode()); err != nil {
+		return err
+	}
+	s.settings.Store(&next)
+	return nil
 }
 
 // encode writes the sorted keys and their values, each prefixed by a uvarint length, then a

@@ -68,14 +68,6 @@ func mustStore(t *testing.T, s *Store, logs []*raft.Log) {
 	}
 }
 
-// settle has bolt take over what is ahead of it.
-func settle(t *testing.T, s *Store) {
-	t.Helper()
-	if err := s.disk.settle(); err != nil {
-		t.Fatalf("settle: %v", err)
-	}
-}
-
 func sameLog(a, b raft.Log) bool {
 	return a.Index == b.Index && a.Term == b.Term && a.Type == b.Type && a.AppendedAt.Equal(b.AppendedAt) &&
 		bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Extensions, b.Extensions)
@@ -349,8 +341,8 @@ func TestLogIsCreatedAtomically(t *testing.T) {
 	}
 	s := open(t, dir)
 	requireBounds(t, s, 0, 0)
-	if names := fmt.Sprint(readNames(t, dir)); names != "[raft.db raft.wal snapshots]" {
-		t.Errorf("directory holds %s; want [raft.db raft.wal snapshots]", names)
+	if names := fmt.Sprint(readNames(t, dir)); names != "[raft.db snapshots]" {
+		t.Errorf("directory holds %s; want [raft.db snapshots]", names)
 	}
 }
 

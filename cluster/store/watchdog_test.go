@@ -54,11 +54,10 @@ func (b *watchedDisk) take() []string {
 func newWatchedDisk(t *testing.T) *watchedDisk {
 	t.Helper()
 	b := &watchedDisk{disk: newSlowDisk()}
-	b.watchdog = watch(b.disk, 4*time.Second,
-		func(s Stall) { b.note("stall " + s.String()) },
-		func(s Stall) { b.note("recover " + s.String()) },
-	)
-	t.Cleanup(b.close)
+	note := func(event string) func(Stall) {
+		return func(s Stall) { b.note(fmt.Sprintf("%s %s for %s", event, s.Doing, s.For)) }
+	}
+	b.watchdog = &watchdog{disk: b.disk, onStall: note("stall"), onRecover: note("recover")}
 	return b
 }
 
@@ -121,7 +120,7 @@ func TestStalledWriteIsReportedOnceAndItsReturnToo(t *testing.T) {
 
 func TestEveryKindOfWriteIsWatched(t *testing.T) {
 	for doing, write := range map[string]func(*watchedDisk) error{
-		"storing entries 3 to 3":  func(b *watchedDisk) error { return b.StoreLog(&raft.Log{Index: 3}) },
+		"storing entries 3 to 3":  func(b *watchedDisk) error { return b.StoreLogs([]*raft.Log{{Index: 3}}) },
 		"removing entries 1 to 8": func(b *watchedDisk) error { return b.DeleteRange(1, 8) },
 		"storing settings":        func(b *watchedDisk) error { return b.Set([]byte("settings"), nil) },
 	} {
@@ -184,8 +183,8 @@ func TestManyStalledWritesAreOneStall(t *testing.T) {
 	})
 }
 
-// close waits for the watcher, and a bubble with a goroutine left would not end.
-func TestWatcherEndsWithClose(t *testing.T) {
+// synctest fails if a goroutine remains.
+func TestWatchdogLeaksNoGoroutine(t *testing.T) {
 	for name, before := range map[string]func(*watchedDisk){
 		"idle": func(*watchedDisk) {},
 		"while a write is under way": func(b *watchedDisk) {
@@ -200,9 +199,8 @@ func TestWatcherEndsWithClose(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(_ *testing.T) {
 				b := &watchedDisk{disk: newSlowDisk()}
-				b.watchdog = watch(b.disk, 4*time.Second, func(Stall) {}, func(Stall) {})
+				b.watchdog = &watchdog{disk: b.disk}
 				before(b)
-				b.close()
 				close(b.disk.gate)
 			})
 		})
@@ -213,28 +211,26 @@ func TestSlowCallbackDelaysNoWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newSlowDisk()
 		let := make(chan struct{})
-		w := watch(d, 4*time.Second, func(Stall) { <-let }, func(Stall) {})
-		defer w.close()
+		w := &watchdog{disk: d, onStall: func(Stall) { <-let }}
 		defer close(let)
-		go func() { _ = w.StoreLog(&raft.Log{Index: 1}) }()
+		go func() { _ = w.StoreLogs([]*raft.Log{{Index: 1}}) }()
 		time.Sleep(5 * time.Second)
 		d.gate <- nil
 		began := time.Now()
 		for i := range uint64(100) {
 			go func() { d.gate <- nil }()
-			if err := w.StoreLog(&raft.Log{Index: i + 2}); err != nil {
+			if err := w.StoreLogs([]*raft.Log{{Index: i + 2}}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if took := time.Since(began); took != 0 {
-			t.Errorf("100 writes took %s of a clock that only waiting moves; want 0", took)
+			t.Errorf("100 writes took %s on the fake clock; want 0", took)
 		}
 	})
 }
 
 func BenchmarkWatch(b *testing.B) {
-	w := watch(nopDisk{}, 4*time.Second, func(Stall) {}, func(Stall) {})
-	defer w.close()
+	w := &watchdog{disk: nopDisk{}}
 	logs := []*raft.Log{{Index: 1}}
 	b.ReportAllocs()
 	for b.Loop() {

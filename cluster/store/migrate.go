@@ -1,0 +1,139 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Earlier releases wrote the newest entries to a write-ahead file before bolt. The file is a
+// sequence of numbered writes, followed by stale or zeroed sectors. Each write starts a sector:
+//
+//	CRC-32C of the rest, 4 bytes | write number, 8 | final flag and length, 2 | data, 498
+//
+// All integers are big endian. A sector is written atomically, so a bad checksum means damage. A
+// last write with missing sectors was torn by a power loss and was never acknowledged.
+const (
+	walFile = "raft.wal"
+	walKey  = "SrsxWriteAhead" // this setting exists while the file is part of the log
+	walSize = 4 << 20
+
+	sectorSize  = 512
+	sectorHead  = 14
+	sectorFinal = 1 << 15 // marks the last sector of a write
+)
+
+// migrateWAL moves the entries of a write-ahead file into bolt and removes the file. After a crash
+// at any step, this release and earlier ones can open the directory: both skip entries that bolt
+// already has, and both ignore the file once the setting is gone.
+func (s *Store) migrateWAL(path string) error {
+	if next := maps.Clone(*s.settings.Load()); next[walKey] != nil {
+		if err := s.importWAL(path); err != nil {
+			return err
+		}
+		delete(next, walKey)
+		if err := s.saveSettings(next); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(path)
+}
+
+func (s *Store) importWAL(path string) error {
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return damaged(path, errors.New("the file is missing"))
+	}
+	if err != nil {
+		return err
+	}
+	last, err := s.disk.LastIndex()
+	if err != nil {
+		return err
+	}
+	data, err := joinWrites(content)
+	if err != nil {
+		return damaged(path, err)
+	}
+	entries, err := decodeEntries(data, last)
+	if err != nil {
+		return damaged(path, err)
+	}
+	return s.disk.StoreLogs(entries) // they are already sealed
+}
+
+// joinWrites returns the concatenated data of the complete writes in a write-ahead file.
+func joinWrites(content []byte) ([]byte, error) {
+	if len(content) != walSize {
+		return nil, fmt.Errorf("%d bytes instead of %d", len(content), walSize)
+	}
+	next := binary.BigEndian.Uint64(content[4:])
+	if next == 0 {
+		return nil, errors.New("the first write is missing")
+	}
+	var data []byte
+	complete, ended := 0, false
+	for i := range walSize / sectorSize {
+		sector := content[i*sectorSize:][:sectorSize]
+		number, flags := binary.BigEndian.Uint64(sector[4:]), binary.BigEndian.Uint16(sector[12:])
+		end := sectorHead + int(flags&^sectorFinal)
+		switch {
+		case [sectorSize]byte(sector) == [sectorSize]byte{}:
+			ended = true
+		case binary.BigEndian.Uint32(sector) != crc32.Checksum(sector[4:], castagnoli()) || end > sectorSize:
+			return nil, fmt.Errorf("sector %d is corrupt", i)
+		case number > next:
+			return nil, fmt.Errorf("write %d is missing before write %d", next, number)
+		case number < next || ended:
+			ended = true
+		default:
+			data = append(data, sector[sectorHead:end]...)
+			if flags&sectorFinal != 0 {
+				complete, next = len(data), next+1
+			}
+		}
+	}
+	return data[:complete], nil
+}
+
+// decodeEntries returns the entries that follow index last, which is 0 for an empty log.
+func decodeEntries(data []byte, last uint64) ([]*raft.Log, error) {
+	var entries []*raft.Log
+	for len(data) > 0 {
+		entry, rest, ok := cutEntry(data)
+		switch {
+		case !ok:
+			return nil, errors.New("truncated entry")
+		case last == 0 || entry.Index == last+1:
+			entries, last = append(entries, entry), entry.Index
+		case entry.Index > last || len(entries) > 0:
+			return nil, fmt.Errorf("entry %d follows %d", entry.Index, last)
+		}
+		data = rest
+	}
+	return entries, nil
+}
+
+// cutEntry decodes index and term (uvarint), type (1 byte), Unix seconds (8), nanoseconds (4),
+// extensions and data (length-prefixed).
+func cutEntry(b []byte) (entry *raft.Log, rest []byte, ok bool) {
+	index, n := binary.Uvarint(b)
+	term, m := binary.Uvarint(b[max(n, 0):])
+	if n <= 0 || m <= 0 || len(b) < n+m+13 {
+		return nil, nil, false
+	}
+	b = b[n+m:]
+	at := time.Unix(int64(binary.BigEndian.Uint64(b[1:])), int64(binary.BigEndian.Uint32(b[9:])))
+	entry = &raft.Log{Index: index, Term: term, Type: raft.LogType(b[0]), AppendedAt: at}
+	if entry.Extensions, rest, ok = cutField(b[13:]); ok {
+		entry.Data, rest, ok = cutField(rest)
+	}
+	return entry, rest, ok
+}
