@@ -1,24 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 )
-
-// serve answers the other peers.
-func (n *Node) serve() {
-	n.config.RPC.Handle(kindPropose, n.answerPropose)
-	n.config.RPC.Handle(kindAsk, n.answerAsk)
-	n.config.RPC.Handle(kindReadIndex, n.answerReadIndex)
-	n.config.RPC.Handle(kindConfirm, n.answerConfirm)
-	n.config.RPC.Handle(kindChange, n.answerChange)
-	n.config.RPC.Handle(kindPosition, n.answerPosition)
-	n.config.RPC.Handle(kindDeath, n.answerDeath)
-	n.config.RPC.Handle(kindWitness, n.answerWitness)
-	n.config.RPC.Handle(kindRestore, n.answerRestore)
-	n.config.RPC.Handle(kindBackup, n.answerBackup)
-}
 
 // errNoAnswer means that the program set no Config.Answer.
 var errNoAnswer = errors.New("no questions are answered here")
@@ -33,7 +19,7 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	if err := n.refused(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var answer []byte
 	err := n.tryLeaders(ctx, func(ctx context.Context, leader string) (err error) {
@@ -48,15 +34,8 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 }
 
 func (n *Node) ask(ctx context.Context, leader string, question []byte) ([]byte, error) {
-	reply, err := n.config.RPC.Call(ctx, leader, kindAsk, question)
-	if errors.Is(err, ErrUnsent) {
-		return nil, err
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: ask %s: %w", ErrUnknownOutcome, leader, err)
-	}
-	m := &message{rest: reply}
-	if err := m.problem(); err != nil {
+	m, err := n.call(ctx, leader, kindAsk, question)
+	if err = cmp.Or(err, m.problem()); err != nil {
 		return nil, err
 	}
 	_, _ = m.uvarint(), m.uvarint() // unused index and term

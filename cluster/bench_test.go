@@ -10,32 +10,21 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/clustertest"
 )
 
 // BenchmarkPropose measures new placements in three durable nodes in one process.
 func BenchmarkPropose(b *testing.B) {
-	for _, design := range []struct {
-		name string
-		tune func(*cluster.Config)
-	}{
-		{"batched", func(*cluster.Config) {}},
-		{"plain", func(c *cluster.Config) { c.EntrySize, c.Depth = 1, 4096 }},
-	} {
-		for _, at := range []string{"leader", "follower"} {
-			for _, callers := range []int{1, 64, 2048} {
-				b.Run(fmt.Sprintf("%s/%s/%d", design.name, at, callers), func(b *testing.B) {
-					c := clustertest.Start(b, clustertest.Config{
-						Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) { design.tune(c) },
-					})
-					p := c.Leader()
-					if at == "follower" {
-						p = c.Followers()[0]
-					}
-					proposeAll(b, p, callers)
-				})
-			}
+	for _, at := range []string{"leader", "follower"} {
+		for _, callers := range []int{1, 64, 2048} {
+			b.Run(fmt.Sprintf("%s/%d", at, callers), func(b *testing.B) {
+				c := clustertest.Start(b, clustertest.Config{Voters: 3})
+				p := c.Leader()
+				if at == "follower" {
+					p = c.Followers()[0]
+				}
+				proposeAll(b, p, callers)
+			})
 		}
 	}
 }

@@ -59,20 +59,14 @@ type Config struct {
 	// Multiplier stretches the timeouts of raft, and of what peers ask each other
 	// about it, for slow or distant hosts, 1 to 10.
 	Multiplier int
-	// Timeout bounds a proposal, a question or a read, together with its
-	// context; default 10 s.
-	Timeout time.Duration
 	// EntrySize bounds a log entry in bytes, unless one command is larger;
 	// default 16 KB.
 	EntrySize int
-	// Depth is how many batches are under way at once; default 2.
-	Depth int
 	// SnapshotEntries and SnapshotBytes of log are followed by a snapshot;
 	// defaults 8192 and 8 MB. TrailingEntries stay in the log behind it; by
 	// default twice as many, so that the snapshot before and the log are the
 	// state too, should the newest be damaged.
 	SnapshotEntries uint64
-	SnapshotBytes   int64
 	TrailingEntries uint64
 	// BackupSize bounds what may be restored, in bytes; default 1 GB.
 	BackupSize int64
@@ -118,13 +112,12 @@ type Observer interface {
 }
 
 const (
-	defaultTimeout         = 10 * time.Second
 	defaultEntrySize       = 16 << 10 // bytes
-	defaultDepth           = 2
 	defaultSnapshotEntries = 8192
-	defaultSnapshotBytes   = 8 << 20 // some 400,000 placements
 	defaultBackupSize      = 1 << 30 // a million placements take 45 MB
 
+	// requestTimeout bounds a proposal, a question or a read, in addition to its context.
+	requestTimeout   = 10 * time.Second
 	heartbeatTimeout = 500 * time.Millisecond
 	leaseTimeout     = 250 * time.Millisecond
 	// defaultCommitTimeout is how long followers may not know that an entry is
@@ -133,17 +126,15 @@ const (
 	defaultCommitTimeout = 500 * time.Millisecond
 	// snapshotInterval is how often raft looks whether a snapshot is due.
 	snapshotInterval = time.Second
+	snapshotBytes    = 8 << 20 // of log; about 400,000 placements
 	maxAppendEntries = 256
 	maxMultiplier    = 10
 )
 
 func (c Config) withDefaults() Config {
 	c.Multiplier = min(max(c.Multiplier, 1), maxMultiplier)
-	c.Timeout = cmp.Or(c.Timeout, defaultTimeout)
 	c.EntrySize = cmp.Or(c.EntrySize, defaultEntrySize)
-	c.Depth = cmp.Or(c.Depth, defaultDepth)
 	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, defaultSnapshotEntries)
-	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, defaultSnapshotBytes)
 	c.TrailingEntries = cmp.Or(c.TrailingEntries, 2*c.SnapshotEntries)
 	c.BackupSize = cmp.Or(c.BackupSize, defaultBackupSize)
 	c.commitTimeout = cmp.Or(c.commitTimeout, defaultCommitTimeout)

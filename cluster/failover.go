@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"strconv"
@@ -100,14 +101,7 @@ type standing struct {
 }
 
 func (s standing) further(o standing) bool {
-	switch {
-	case s.term != o.term:
-		return s.term > o.term
-	case s.last != o.last:
-		return s.last > o.last
-	default:
-		return s.id < o.id
-	}
+	return cmp.Or(cmp.Compare(s.term, o.term), cmp.Compare(s.last, o.last), cmp.Compare(o.id, s.id)) > 0
 }
 
 func (n *Node) standing() standing {
@@ -141,7 +135,7 @@ func (n *Node) succeed(ctx context.Context, dead Leadership) {
 	defer cancel()
 	term, elected := dead.Term, time.Time{}
 	for {
-		if l, _ := n.leaders.now(); l.Leader != "" && l.Leader != dead.Leader || l.Term > dead.Term && l.Leader != "" {
+		if l, _ := n.leaders.now(); l.Leader != "" && (l.Leader != dead.Leader || l.Term > dead.Term) {
 			return
 		}
 		if t := n.raft.CurrentTerm(); t != term {
@@ -151,9 +145,7 @@ func (n *Node) succeed(ctx context.Context, dead Leadership) {
 			n.elect(ctx, dead)
 			return
 		}
-		select {
-		case <-time.After(deathPause):
-		case <-ctx.Done():
+		if !sleep(ctx, deathPause) {
 			return
 		}
 	}
@@ -167,7 +159,7 @@ func (n *Node) backedByMajority(ctx context.Context, dead Leadership) bool {
 		return false
 	}
 	request := binary.AppendUvarint(appendBytes(nil, []byte(dead.Leader)), dead.Term)
-	request = binary.AppendUvarint(binary.AppendUvarint(request, self.term), self.last)
+	request = appendUvarints(request, self.term, self.last)
 	ctx, cancel := context.WithTimeout(ctx, n.deaths.backing)
 	defer cancel()
 	return n.majority(ctx, func(ctx context.Context, id string) bool {

@@ -23,7 +23,7 @@ func (n *Node) fence(ctx context.Context, shut bool) { //nolint:revive // the st
 	if n.fenced.Swap(shut) == shut {
 		return
 	}
-	n.leaders.resign(shut)
+	n.leaders.refresh(0)
 	if n.config.Fence != nil {
 		n.config.Fence(shut)
 	}
@@ -32,6 +32,5 @@ func (n *Node) fence(ctx context.Context, shut bool) { //nolint:revive // the st
 		return
 	}
 	n.queue.refuse(ErrFenced)
-	n.reads.refuse(ErrFenced)
 	n.log.ErrorContext(ctx, "the disk of the log takes no writes; this peer takes no part in consensus until it works again")
 }

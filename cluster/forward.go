@@ -23,7 +23,7 @@ func encodeProposals(batch []*proposal) []byte {
 	}
 	b := binary.AppendUvarint(make([]byte, 0, size), uint64(len(batch)))
 	for _, p := range batch {
-		b = binary.AppendUvarint(b, uint64(p.count)) //nolint:gosec // a length
+		b = binary.AppendUvarint(b, uint64(p.count))
 		b = appendBytes(b, p.encoded)
 	}
 	return b
@@ -34,13 +34,12 @@ func encodeProposals(batch []*proposal) []byte {
 func decodeProposals(request []byte) ([]*proposal, error) {
 	m := &message{rest: request}
 	proposals := make([]*proposal, 0, m.count())
-	batch, commands := []byte(nil), 0
+	var batch []byte
 	for range cap(proposals) {
-		count := int(m.uvarint()) //nolint:gosec // checked against the commands below
+		count := int(m.uvarint())
 		p := newProposal(m.bytes(), count)
 		p.relayed = true
 		proposals = append(proposals, p)
-		commands += count
 	}
 	if err := m.end(); err != nil {
 		return nil, err
@@ -62,24 +61,19 @@ func (n *Node) answerPropose(ctx context.Context, from string, request []byte) (
 	if err != nil {
 		return nil, fmt.Errorf("proposals from %s: %w", from, err)
 	}
-	if err = n.mayPropose(); err == nil {
-		if l, _ := n.leaders.now(); l.Leader != n.config.ID {
-			err = ErrNotLeader
-		}
+	if err = n.mayPropose(); err == nil && !n.isLeader() {
+		err = ErrNotLeader
 	}
 	if err != nil {
-		settle(proposals, verdict{err: err})
+		failAll(proposals, err)
 	} else {
 		n.queue.put(proposals...)
 	}
-	const usual = 16 // bytes
-	reply := make([]byte, 0, usual*len(proposals))
+	var reply []byte
 	for _, p := range proposals {
 		v := p.await(ctx)
 		if reply = appendError(reply, v.err); v.err == nil {
-			reply = binary.AppendUvarint(reply, v.place.index)
-			reply = binary.AppendUvarint(reply, v.place.term)
-			reply = binary.AppendUvarint(reply, uint64(v.place.offset)) //nolint:gosec // a position in a slice
+			reply = appendUvarints(reply, v.place.index, v.place.term, uint64(v.place.offset))
 		}
 	}
 	return reply, nil
@@ -88,7 +82,7 @@ func (n *Node) answerPropose(ctx context.Context, from string, request []byte) (
 // forward sends a batch to the leader and completes its proposals. It gives up when the leader
 // changes, because the old one may never reply. It calls release when the next batch may go.
 func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, changed <-chan struct{}, release func()) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var recorded recorder
 	stopRecording := n.machine.record(&recorded)

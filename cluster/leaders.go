@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,19 +20,16 @@ type Leadership struct {
 	Established bool
 }
 
-// leaders tells who leads, and when that changes.
+// leaders tracks the current leader.
 type leaders struct {
-	raft Consensus
+	raft   Consensus
+	fenced *atomic.Bool // a fenced peer knows no leader
 
-	mu       sync.Mutex
-	resigned bool // this peer is fenced off: whoever leads is out of reach
-	current  Leadership
-	changed  chan struct{} // closed and replaced at each change
-	since    time.Time     // of the last time that nobody led; zero: somebody leads
-}
-
-func newLeaders(r Consensus) *leaders {
-	return &leaders{raft: r, changed: make(chan struct{}), since: time.Now()}
+	mu          sync.Mutex // guards all below
+	current     Leadership
+	established uint64        // the last term in which this peer was an established leader
+	changed     chan struct{} // closed and replaced when current changes
+	since       time.Time     // when the leader was lost; zero while there is one
 }
 
 // now returns who leads and a channel that is closed when that changes.
@@ -48,19 +46,19 @@ func (l *leaders) leaderless() time.Time {
 	return l.since
 }
 
-// look brings current up to what raft knows. established is the term in which
-// this peer is known to lead, 0 for none.
-func (l *leaders) look(established uint64) Leadership {
-	_, id := l.raft.LeaderWithID()
-	next := Leadership{Leader: string(id), Term: l.raft.CurrentTerm()}
-	next.Established = established != 0 && established == next.Term && l.raft.State() == raft.Leader
+// refresh reads the leader from raft. A non-zero argument marks that term as established.
+func (l *leaders) refresh(established uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.resigned {
-		next = Leadership{Term: next.Term}
+	l.established = max(l.established, established)
+	_, id := l.raft.LeaderWithID()
+	leads := l.raft.State() == raft.Leader
+	next := Leadership{Term: l.raft.CurrentTerm()}
+	if !l.fenced.Load() {
+		next.Leader, next.Established = string(id), leads && l.established == next.Term
 	}
 	if next == l.current {
-		return next
+		return
 	}
 	switch {
 	case next.Leader != "":
@@ -71,15 +69,6 @@ func (l *leaders) look(established uint64) Leadership {
 	l.current = next
 	close(l.changed)
 	l.changed = make(chan struct{})
-	return next
-}
-
-// resign makes nobody lead, as seen from here, until it is called with false.
-func (l *leaders) resign(yes bool) {
-	l.mu.Lock()
-	l.resigned = yes
-	l.mu.Unlock()
-	l.look(0)
 }
 
 // await waits until ok accepts who leads, or ctx is done.
@@ -97,12 +86,17 @@ func (l *leaders) await(ctx context.Context, ok func(Leadership) bool) (Leadersh
 	}
 }
 
+func (n *Node) isLeader() bool {
+	l, _ := n.leaders.now()
+	return l.Leader == n.config.ID
+}
+
 func somebody(l Leadership) bool { return l.Leader != "" }
 
 // watchLeadership keeps n.leaders up to date and has tellLeadership know. Raft
 // blocks until its notices are taken: nothing here waits, and it goes on until
 // raft has been told to stop.
-func (n *Node) watchLeadership(ctx context.Context, led <-chan bool, tell chan Leadership) {
+func (n *Node) watchLeadership(ctx context.Context, led <-chan bool) {
 	poke := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(poke, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -114,17 +108,13 @@ func (n *Node) watchLeadership(ctx context.Context, led <-chan bool, tell chan L
 	})
 	n.raft.RegisterObserver(observer)
 	defer n.raft.DeregisterObserver(observer)
-	terms := make(chan uint64, 1)
-	established := uint64(0)
 	for {
-		replaceIn(tell, n.leaders.look(established))
+		n.leaders.refresh(0)
 		select {
 		case leads := <-led:
-			established = 0
 			if leads {
-				n.watching.Go(func() { n.establish(ctx, terms) })
+				n.watching.Go(func() { n.establish(ctx) })
 			}
-		case established = <-terms:
 		case <-poke:
 		case <-n.down:
 			return
@@ -132,65 +122,35 @@ func (n *Node) watchLeadership(ctx context.Context, led <-chan bool, tell chan L
 	}
 }
 
-// replaceIn leaves only the newest value in a channel of size 1.
-func replaceIn[T any](c chan T, v T) {
-	select {
-	case <-c:
-	default:
-	}
-	c <- v
-}
-
-func (n *Node) tellLeadership(ctx context.Context, tell <-chan Leadership) {
+// reportLeadership logs each change and calls Config.OnLeadership.
+func (n *Node) reportLeadership(ctx context.Context) {
 	var last Leadership
 	for {
-		select {
-		case l := <-tell:
-			if l == last {
-				continue
-			}
-			last = l
-			n.log.InfoContext(ctx, "leadership changed", "leader", l.Leader, "term", l.Term, "established", l.Established)
-			if n.config.OnLeadership != nil {
-				n.config.OnLeadership(l)
-			}
-		case <-ctx.Done():
+		l, _, err := n.leaders.await(ctx, func(l Leadership) bool { return l != last })
+		if err != nil {
 			return
+		}
+		last = l
+		n.log.InfoContext(ctx, "leadership changed", "leader", l.Leader, "term", l.Term, "established", l.Established)
+		if n.config.OnLeadership != nil {
+			n.config.OnLeadership(l)
 		}
 	}
 }
 
 // establish waits until an entry of this peer's term is committed and all before
 // it are applied here: until then its state may be that of a former leader's.
-func (n *Node) establish(ctx context.Context, terms chan<- uint64) {
+func (n *Node) establish(ctx context.Context) {
 	for n.raft.State() == raft.Leader {
 		term := n.raft.CurrentTerm()
-		if err := n.Answered(ctx, func() raft.Future { return n.raft.Barrier(n.config.Timeout) }); err == nil {
-			select {
-			case terms <- term:
-			case <-ctx.Done():
-			}
+		if n.Answered(ctx, func() raft.Future { return n.raft.Barrier(requestTimeout) }) == nil {
+			n.leaders.refresh(term)
 			return
 		}
-		select {
-		case <-time.After(retryPause):
-		case <-ctx.Done():
+		if !sleep(ctx, retryPause) {
 			return
 		}
 	}
-}
-
-// until returns a context that ends with ctx and when over is closed, for why.
-func until(ctx context.Context, over <-chan struct{}, why error) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	go func() {
-		select {
-		case <-over:
-			cancel(why)
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, func() { cancel(context.Canceled) }
 }
 
 var errLeaderChanged = errors.New("leader changed meanwhile")
@@ -199,7 +159,7 @@ var errLeaderChanged = errors.New("leader changed meanwhile")
 // not worth another try, or Config.Timeout has passed and do is not under way. The
 // context of do also ends when the leader changes.
 func (n *Node) tryLeaders(ctx context.Context, do func(ctx context.Context, leader string) error, again func(error) bool) error {
-	patience, cancel := context.WithTimeout(ctx, n.config.Timeout)
+	patience, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
 		leader, changed, err := n.leaders.await(patience, somebody)
@@ -237,7 +197,3 @@ func (n *Node) awaitEstablished(ctx context.Context) (term uint64, err error) {
 		return l.Term, nil
 	}
 }
-
-// retryPause is how long to wait before something is tried again that raft has
-// just refused and says nothing more about.
-const retryPause = 10 * time.Millisecond

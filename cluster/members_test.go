@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/test/proxytest"
@@ -32,7 +34,7 @@ func TestPeerJoinsIsPromotedAndLeaves(t *testing.T) {
 		if has, err := joiner.Node.HasState(); has || err != nil {
 			t.Errorf("HasState of a new peer = %t, %v; want false", has, err)
 		}
-		if err := caller.Node.AddNonvoter(testContext(t), joiner.ID, joiner.ID); err != nil {
+		if err := addNonvoter(t, c, joiner.ID); err != nil {
 			t.Fatal(err)
 		}
 		c.WaitLeader()
@@ -47,10 +49,10 @@ func TestPeerJoinsIsPromotedAndLeaves(t *testing.T) {
 			do    func() error
 			voter bool
 		}{
-			{func() error { return caller.Node.Promote(testContext(t), joiner.ID) }, true},
-			{func() error { return caller.Node.Promote(testContext(t), joiner.ID) }, true},
-			{func() error { return caller.Node.AddNonvoter(testContext(t), joiner.ID, joiner.ID) }, true},
-			{func() error { return caller.Node.Demote(testContext(t), joiner.ID) }, false},
+			{func() error { return promote(t, c, joiner.ID) }, true},
+			{func() error { return promote(t, c, joiner.ID) }, true},
+			{func() error { return addNonvoter(t, c, joiner.ID) }, true},
+			{func() error { return demote(t, c, joiner.ID) }, false},
 		} {
 			if err := step.do(); err != nil {
 				t.Fatal(err)
@@ -59,14 +61,11 @@ func TestPeerJoinsIsPromotedAndLeaves(t *testing.T) {
 				t.Errorf("the joiner is %+v, %t; want voter %t", s, ok, step.voter)
 			}
 		}
-		if err := caller.Node.Remove(testContext(t), joiner.ID); err != nil {
+		if err := remove(t, c, joiner.ID); err != nil {
 			t.Fatal(err)
 		}
 		if _, ok := serverOf(c.Leader(), joiner.ID); ok {
 			t.Error("the peer is still a member")
-		}
-		if err := caller.Node.Remove(testContext(t), joiner.ID); !errors.Is(err, cluster.ErrUnknownMember) {
-			t.Errorf("Remove of an unknown peer = %v; want ErrUnknownMember", err)
 		}
 		self := []cluster.Server{{ID: caller.ID, Addr: caller.ID, Voter: true}}
 		if err := caller.Node.Bootstrap(testContext(t), self); !errors.Is(err, cluster.ErrHasState) {
@@ -81,7 +80,7 @@ func TestLeaderRemovesItself(t *testing.T) {
 		c := clustertest.Start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		old := c.Leader()
-		if err := old.Node.Remove(testContext(t), old.ID); err != nil {
+		if err := remove(t, c, old.ID); err != nil {
 			t.Fatal(err)
 		}
 		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != old })
@@ -161,16 +160,18 @@ func TestChurn(t *testing.T) {
 			l := startLoad(t, steady, 4)
 			leaver := c.Leader()
 			joiner := c.NewPeer()
-			if err := steady.Node.AddNonvoter(testContext(t), joiner.ID, joiner.ID); err != nil {
+			if err := addNonvoter(t, c, joiner.ID); err != nil {
 				t.Fatal(err)
 			}
-			if err := steady.Node.Promote(testContext(t), joiner.ID); err != nil {
+			if err := promote(t, c, joiner.ID); err != nil {
 				t.Fatal(err)
 			}
 			if round%2 == 0 {
 				leaver.Kill()
 			}
-			remove(t, c, steady, leaver.ID)
+			if err := remove(t, c, leaver.ID); err != nil {
+				t.Fatal(err)
+			}
 			if leaver.Node != nil {
 				leaver.Stop()
 			}
@@ -196,15 +197,38 @@ func TestChurn(t *testing.T) {
 	})
 }
 
-// remove retries until the member is removed.
-func remove(t *testing.T, c *clustertest.Cluster, by *clustertest.Peer, id string) {
+// reconfigure changes the membership at the leader, as package quorum does.
+func reconfigure(t *testing.T, c *clustertest.Cluster, change func(cluster.Consensus) raft.Future) error {
 	t.Helper()
-	c.Eventually("remove "+id, func() bool {
-		err := by.Node.Remove(testContext(t), id)
-		if err != nil && !errors.Is(err, cluster.ErrUnknownOutcome) && !errors.Is(err, cluster.ErrUnknownMember) {
-			t.Fatal(err)
-		}
-		_, ok := serverOf(by, id)
-		return !ok
+	c.Eventually("elect a leader", func() bool { return c.Leader() != nil })
+	node := c.Leader().Node
+	return node.Answered(testContext(t), func() raft.Future { return change(node.Raft()) })
+}
+
+func addNonvoter(t *testing.T, c *clustertest.Cluster, id string) error {
+	t.Helper()
+	return reconfigure(t, c, func(r cluster.Consensus) raft.Future {
+		return r.AddNonvoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)
+	})
+}
+
+func promote(t *testing.T, c *clustertest.Cluster, id string) error {
+	t.Helper()
+	return reconfigure(t, c, func(r cluster.Consensus) raft.Future {
+		return r.AddVoter(raft.ServerID(id), raft.ServerAddress(id), 0, 0)
+	})
+}
+
+func demote(t *testing.T, c *clustertest.Cluster, id string) error {
+	t.Helper()
+	return reconfigure(t, c, func(r cluster.Consensus) raft.Future {
+		return r.DemoteVoter(raft.ServerID(id), 0, 0)
+	})
+}
+
+func remove(t *testing.T, c *clustertest.Cluster, id string) error {
+	t.Helper()
+	return reconfigure(t, c, func(r cluster.Consensus) raft.Future {
+		return r.RemoveServer(raft.ServerID(id), 0, 0)
 	})
 }

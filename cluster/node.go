@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"srsx/fsm"
 )
 
@@ -24,13 +22,18 @@ type Node struct {
 	stable    *insistent
 	raft      Consensus
 	queue     *queue
-	clock     clock
-	reads     *readers
+	reads     chan chan readResult // readers that wait for the next round
 	leaders   *leaders
 	transfers transfers
 	deaths    deaths
-	offers    offers
-	restoring chan struct{} // of size 1: held while a backup is being restored here
+
+	backups    sync.Map // []byte by number, for the leader to fetch
+	lastBackup atomic.Uint64
+	restoring  chan struct{} // of size 1: held while a backup is being restored here
+
+	started time.Time
+	paceMu  sync.Mutex
+	pace    fsm.Pace // guarded by paceMu
 
 	fenced   atomic.Bool
 	closing  chan struct{} // closed when Close begins
@@ -56,16 +59,19 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		log:     config.Log,
 		machine: m,
 		journal: newJournal(config.Logs, config.Stable),
-		queue:   newQueue(),
-		reads:   newReaders(),
-		clock:   clock{started: time.Now()},
+		queue:   &queue{ready: make(chan struct{}, 1)},
+		reads:   make(chan chan readResult, maxReadRound),
+		started: time.Now(),
 		deaths:  deaths{backing: config.stretch(backing)},
 
 		restoring: make(chan struct{}, 1),
 		closing:   make(chan struct{}),
 		down:      make(chan struct{}),
 	}
-	n.stable = &insistent{StableStore: config.Stable, log: config.Log, refuses: make(chan bool, 1), down: n.down}
+	n.stable = &insistent{
+		StableStore: config.Stable, log: config.Log, down: n.down,
+		refuses: make(chan bool, 1), writing: make(chan struct{}, 1),
+	}
 	snapshots := &readableSnapshots{SnapshotStore: config.Snapshots}
 	err := n.recover(snapshots)
 	if err != nil {
@@ -78,22 +84,29 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
 	transport.raft.Store(&n.raft)
-	n.leaders = newLeaders(n.raft)
+	n.leaders = &leaders{raft: n.raft, fenced: &n.fenced, changed: make(chan struct{}), since: time.Now()}
 	n.serve()
 
 	ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
-	tell := make(chan Leadership, 1)
-	n.running.Go(func() { n.tellLeadership(ctx, tell) })
-	n.watching.Go(func() { n.watchLeadership(ctx, led, tell) })
+	n.running.Go(func() { n.reportLeadership(ctx) })
+	n.watching.Go(func() { n.watchLeadership(ctx, led) })
 	n.running.Go(func() { n.dispatch(ctx) })
-	n.running.Go(func() { n.reads.run(ctx, n.readIndex) })
-	n.running.Go(func() { n.keepHouse(ctx) })
-	n.running.Go(func() { n.keepHighWater(ctx) })
+	n.running.Go(func() { n.runReadRounds(ctx) })
+	n.running.Go(func() { n.maintain(ctx) })
+	n.running.Go(func() { n.saveCommitIndex(ctx) })
 	n.running.Go(func() { n.watchDisk(ctx) })
 	if config.Processes != nil {
 		n.running.Go(func() { n.watchLeader(ctx) })
 	}
 	return n, nil
+}
+
+func (n *Node) maintain(ctx context.Context) {
+	for sleep(ctx, snapshotInterval) {
+		n.Now() // fsm.Pace needs regular samples
+		n.snapshotByBytes(ctx)
+		n.stepAside(ctx)
+	}
 }
 
 // ID returns the id of this peer.
@@ -120,8 +133,7 @@ func (n *Node) Close() error {
 func (n *Node) close() error {
 	close(n.closing)
 	n.stop()
-	n.queue.close(ErrClosed)
-	n.reads.close(ErrClosed)
+	n.queue.refuse(ErrClosed)
 	n.running.Wait()
 	timeout := closeTimeout
 	if n.fenced.Load() {
@@ -144,31 +156,10 @@ func (n *Node) close() error {
 // Shutdown hands leadership over, if this peer leads, and closes. The others then
 // need not miss it first. The peer stays a member.
 func (n *Node) Shutdown(ctx context.Context) error {
-	if n.raft.State() == raft.Leader && !n.fenced.Load() {
-		transferring, cancel := context.WithTimeout(ctx, n.config.Timeout)
-		defer cancel()
-		if err := n.transferHere(transferring, ""); err != nil {
-			n.log.InfoContext(ctx, "leadership not handed over", "err", err)
-		}
+	if err := n.transferHere(ctx, ""); err != nil && !errors.Is(err, ErrNotLeader) {
+		n.log.InfoContext(ctx, "leadership not handed over", "err", err)
 	}
 	return n.Close()
-}
-
-// waitFor reports whether wait returned in time.
-func waitFor(timeout time.Duration, wait func()) bool {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		wait()
-	}()
-	late := time.NewTimer(timeout)
-	defer late.Stop()
-	select {
-	case <-done:
-		return true
-	case <-late.C:
-		return false
-	}
 }
 
 // refused returns why this peer takes no request now, or nil.

@@ -27,7 +27,7 @@ func (n *Node) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Resu
 	if err := n.mayPropose(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	proposals := encode(commands, n.version(), n.config.EntrySize)
 	n.queue.put(proposals...)
@@ -78,14 +78,16 @@ func (n *Node) version() uint8 {
 // are stored by one write, which is what takes the time.
 const flightEntries = 4
 
+const maxBatchesInFlight = 2
+
 // dispatch sends on what waits: a batch is what came while the batches before it
 // were under way. So a lone caller does not wait for company, and many callers
 // share their entries, with no timer that would be wrong for one of them.
 func (n *Node) dispatch(ctx context.Context) {
-	slots := make(chan struct{}, n.config.Depth)
+	slots := make(chan struct{}, maxBatchesInFlight)
 	for {
 		select {
-		case <-n.queue.wake:
+		case <-n.queue.ready:
 		case <-ctx.Done():
 			return
 		}
@@ -124,7 +126,7 @@ func (n *Node) append(batch []*proposal, landed func()) {
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
 		entry, rest = cut(rest, n.config.EntrySize)
-		flights = append(flights, flight{entry, n.raft.Apply(encodeEntry(version, at, entry), n.config.Timeout)})
+		flights = append(flights, flight{entry, n.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
 	}
 	n.flights.start(func() {
 		defer landed()
@@ -181,7 +183,7 @@ func deliver(proposals []*proposal, future raft.ApplyFuture, err error) {
 		err = out.err
 	}
 	if err != nil {
-		settle(proposals, verdict{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, err)})
+		failAll(proposals, fmt.Errorf("%w: %w", ErrUnknownOutcome, err))
 		return
 	}
 	at := place{index: future.Index(), term: out.term}
@@ -214,4 +216,13 @@ func bounce(proposals []*proposal) []*proposal {
 		}
 		return p.relayed
 	})
+}
+
+// Now returns the timestamp that this peer would give to a new entry.
+func (n *Node) Now() time.Time {
+	var agreed time.Time
+	n.View(func(s *fsm.State) { agreed = s.Now() })
+	n.paceMu.Lock()
+	defer n.paceMu.Unlock()
+	return n.pace.Now(agreed, time.Now(), time.Since(n.started))
 }

@@ -2,7 +2,11 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"srsx/fsm"
@@ -78,21 +82,43 @@ func (p *proposal) await(ctx context.Context) verdict {
 	}
 }
 
-// queue holds the proposals that wait while others are under way.
-type queue struct{ lobby[*proposal] }
+// queue holds the proposals that wait for the next batch.
+type queue struct {
+	ready chan struct{} // capacity 1; signals a non-empty queue
 
-func newQueue() *queue {
-	return &queue{newLobby(func(p *proposal, why error) { p.done <- verdict{err: why} })}
+	mu      sync.Mutex // guards all below
+	waiting []*proposal
+	closed  bool
 }
 
-// putBack returns proposals that left and were not taken, to go first.
+func (q *queue) put(proposals ...*proposal) { q.insert(math.MaxInt, proposals) }
+
+// putBack returns refused proposals to the head of the queue.
 func (q *queue) putBack(proposals []*proposal) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
 	for _, p := range proposals {
 		p.stage.Store(waiting)
 	}
 	q.insert(0, proposals)
+}
+
+func (q *queue) insert(at int, proposals []*proposal) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		failAll(proposals, ErrClosed)
+		return
+	}
+	q.waiting = slices.Insert(q.waiting, min(at, len(q.waiting)), proposals...)
+	replaceIn(q.ready, struct{}{})
+}
+
+// refuse fails the waiting proposals. After ErrClosed, it also fails all later ones.
+func (q *queue) refuse(err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	failAll(q.waiting, err)
+	q.waiting = nil
+	q.closed = q.closed || errors.Is(err, ErrClosed)
 }
 
 // take removes proposals of at most size bytes together, at least one if there
@@ -104,7 +130,7 @@ func (q *queue) take(size int) []*proposal {
 	for i, p := range q.waiting {
 		if len(taken) > 0 && size < len(p.encoded) {
 			q.waiting = q.waiting[i:]
-			q.rouse()
+			replaceIn(q.ready, struct{}{})
 			return taken
 		}
 		if p.stage.CompareAndSwap(waiting, left) {
@@ -116,8 +142,8 @@ func (q *queue) take(size int) []*proposal {
 	return taken
 }
 
-func settle(proposals []*proposal, v verdict) {
+func failAll(proposals []*proposal, err error) {
 	for _, p := range proposals {
-		p.done <- v
+		p.done <- verdict{err: err}
 	}
 }

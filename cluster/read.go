@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -36,63 +37,63 @@ func (n *Node) Barrier(ctx context.Context) error {
 	if err := n.refused(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	index, err := n.reads.join(ctx)
+	index, err := n.joinReadRound(ctx)
 	if err != nil {
 		return err
 	}
 	return n.Await(ctx, index)
 }
 
-// readers share the question up to where a read has to have applied. Who comes
-// while it is under way waits for the next one: the answer may already be older
-// than the read.
-type readers struct{ lobby[chan bound] }
+// maxReadRound bounds the readers that queue for one round. Others wait for a later one.
+const maxReadRound = 4096
 
-// bound is the answer: the last entry that a reader's state has to have.
-type bound struct {
+type readResult struct {
 	index uint64
 	err   error
 }
 
-func newReaders() *readers {
-	return &readers{newLobby(func(reader chan bound, why error) { reader <- bound{err: why} })}
-}
-
-func (r *readers) join(ctx context.Context) (uint64, error) {
-	reader := make(chan bound, 1)
-	r.put(reader)
-	select {
-	case answer := <-reader:
-		return answer.index, answer.err
-	case <-ctx.Done():
-		return 0, fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))
+// joinReadRound returns the read index of the next round. A round that has already started will
+// not do, because its index may predate the read.
+func (n *Node) joinReadRound(ctx context.Context) (uint64, error) {
+	result := make(chan readResult, 1)
+	for join := n.reads; ; join = nil {
+		select {
+		case join <- result:
+		case r := <-result:
+			return r.index, r.err
+		case <-n.closing:
+			return 0, ErrClosed
+		case <-ctx.Done():
+			return 0, fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))
+		}
 	}
 }
 
-// run asks one question after the other.
-func (r *readers) run(ctx context.Context, ask func(context.Context) (uint64, error)) {
+// runReadRounds gets one read index for all readers that are waiting, one round at a time.
+func (n *Node) runReadRounds(ctx context.Context) {
 	for {
+		var readers []chan readResult
 		select {
-		case <-r.wake:
+		case first := <-n.reads:
+			readers = append(readers, first)
 		case <-ctx.Done():
 			return
 		}
-		round := r.takeAll()
-		if len(round) == 0 {
-			continue
+		for range len(n.reads) {
+			readers = append(readers, <-n.reads)
 		}
-		index, err := ask(ctx)
-		for _, reader := range round {
-			reader <- bound{index, err}
+		index, err := n.readIndex(ctx)
+		for _, reader := range readers {
+			reader <- readResult{index, err}
 		}
 	}
 }
 
 // readIndex asks whoever leads, until one answers.
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var index uint64
 	err := n.tryLeaders(ctx, func(ctx context.Context, leader string) (err error) {
@@ -108,27 +109,18 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 
 func (n *Node) askIndex(ctx context.Context, leader string) (uint64, error) {
 	reply, err := n.config.RPC.Call(ctx, leader, kindReadIndex, nil)
-	if err != nil {
-		return 0, err
-	}
 	m := &message{rest: reply}
-	if err := m.problem(); err != nil {
+	if err = cmp.Or(err, m.problem()); err != nil {
 		return 0, err
 	}
-	index := m.uvarint()
-	return index, m.end()
+	return m.uvarint(), m.end()
 }
 
 func (n *Node) answerReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
-	if l, _ := n.leaders.now(); l.Leader != n.config.ID {
+	if !n.isLeader() {
 		return appendError(nil, ErrNotLeader), nil
 	}
-	index, err := n.reads.join(ctx)
-	reply := appendError(nil, err)
-	if err == nil {
-		reply = binary.AppendUvarint(reply, index)
-	}
-	return reply, nil
+	return indexReply(n.joinReadRound(ctx)), nil
 }
 
 // proveIndex returns the index that the state of a linearizable read has to

@@ -1,14 +1,9 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -108,55 +103,6 @@ func checkContinues(j *journal, snapshot uint64) error {
 	return nil
 }
 
-// quiet is how long nothing is applied before it is kept how far that was.
-const quiet = 250 * time.Millisecond
-
-// keepHighWater sees to it that a peer restarted alone knows also the last
-// entries before a pause, which are the most when many were placed at once.
-func (n *Node) keepHighWater(ctx context.Context) {
-	for kept, _ := n.machine.position(); ; {
-		applied, paused := n.awaitPause(ctx, kept)
-		if !paused {
-			return
-		}
-		if err := n.keepWithin(ctx, applied); err != nil {
-			n.log.DebugContext(ctx, "commit index not kept", "err", err)
-			continue
-		}
-		kept = applied
-	}
-}
-
-// awaitPause waits until more than kept is applied, and then nothing for a while. It
-// returns how far that was, or false when ctx is done.
-func (n *Node) awaitPause(ctx context.Context, kept uint64) (applied uint64, paused bool) {
-	for before := kept; ; before = applied {
-		if before == kept {
-			_ = n.Await(ctx, kept+1) // a peer at rest is not woken. One that is halted looks again and again
-		}
-		select {
-		case <-time.After(quiet):
-		case <-ctx.Done():
-			return 0, false
-		}
-		if applied, _ = n.machine.position(); applied != kept && applied == before {
-			return applied, true
-		}
-	}
-}
-
-// keepWithin does not wait for a disk that hangs any longer than ctx.
-func (n *Node) keepWithin(ctx context.Context, applied uint64) error {
-	kept := make(chan error, 1)
-	go func() { kept <- n.journal.keep(applied) }()
-	select {
-	case err := <-kept:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // readableSnapshots leaves out snapshots that could not be read.
 type readableSnapshots struct {
 	raft.SnapshotStore
@@ -194,72 +140,6 @@ func undoHalfBootstrap(c Config) error {
 	c.Log.Info("the founding of a cluster was cut short; it begins anew")
 	if err := c.Stable.SetUint64([]byte(raftTerm), 0); err != nil {
 		return fmt.Errorf("undo half a founding: %w", err)
-	}
-	return nil
-}
-
-// The files of a manual recovery, in Config.RecoveryDir.
-const (
-	peersFile     = "peers.json"
-	peersInfo     = "peers.info"
-	peersIngested = "peers.json.ingested"
-)
-
-const peersHelp = `When a majority of the peers is lost for good, the rest can go on without them:
-
-1. Stop all peers that are left.
-2. On each of them put a file peers.json beside this file, the same on all, that
-   lists those that are left:
-
-   [
-     {"id": "<node id>", "address": "<host:port of -cluster>", "non_voter": false}
-   ]
-
-   The node id is in the file node-id of each peer's data directory.
-3. Start them. Each reads the file once and renames it to peers.json.ingested.
-
-All entries in the logs count as agreed then, also those that no majority had.
-`
-
-// recoverPeers carries out peers.json, if there is one: the servers in it become
-// the members, whatever the log says. The file is renamed afterwards; after a
-// crash in between it is carried out once more, which changes nothing.
-func recoverPeers(c Config, j *journal, snapshots *readableSnapshots) error {
-	if c.RecoveryDir == "" {
-		return nil
-	}
-	if err := explainPeers(filepath.Join(c.RecoveryDir, peersInfo)); err != nil {
-		return err
-	}
-	path := filepath.Join(c.RecoveryDir, peersFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	configuration, err := raft.ReadConfigJSON(path)
-	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	m := newMachine(nobody{}, c.Log)
-	if _, err := restoreLatest(m, j, snapshots); err != nil {
-		return err
-	}
-	if err := raft.RecoverCluster(c.raftConfig(), m, j, c.Stable, snapshots, c.Transport, configuration); err != nil {
-		return fmt.Errorf("recover by %s: %w", path, err)
-	}
-	if err := os.Rename(path, filepath.Join(c.RecoveryDir, peersIngested)); err != nil {
-		return fmt.Errorf("mark %s as done: %w", path, err)
-	}
-	c.Log.Warn("membership replaced by file", "file", path, "servers", len(configuration.Servers))
-	return nil
-}
-
-func explainPeers(path string) error {
-	_, err := os.Stat(path)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := os.WriteFile(path, []byte(peersHelp), 0o600); err != nil {
-		return fmt.Errorf("write help for recovery: %w", err)
 	}
 	return nil
 }

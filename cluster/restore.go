@@ -2,12 +2,11 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -96,21 +95,15 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	}
 	size := backup.Len()
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: state.Index(), Size: int64(size)}
-	restored := make(chan error, 1)
-	n.flights.start(func() { restored <- n.raft.Restore(meta, &backup, 0) })
-	select {
-	case err := <-restored:
-		// Raft also says so of what it has taken, when it is succeeded then.
-		if notTaken(err) && backup.Len() == size {
-			return fmt.Errorf("%w: %w", ErrNotLeader, err)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", ErrUnknownOutcome, context.Cause(ctx))
+	err := n.flights.do(ctx, func() error { return n.raft.Restore(meta, &backup, 0) })
+	// Raft also returns ErrNotLeader when it loses leadership after it has read the backup.
+	if notTaken(err) && backup.Len() == size {
+		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+	}
+	return nil
 }
 
 // mark appends an entry without commands and returns its index. The state then
@@ -118,7 +111,7 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 func (n *Node) mark(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
 	err = n.Answered(ctx, func() raft.Future {
-		entry = n.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), n.config.Timeout)
+		entry = n.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
 		return entry
 	})
 	if err != nil {
@@ -138,42 +131,6 @@ func (n *Node) mark(ctx context.Context) (index uint64, err error) {
 // backupPart bounds a part, in bytes: what the cluster port sends in one write.
 const backupPart = 256 << 10
 
-// offers are the backups that this peer has leaders fetch.
-type offers struct {
-	mu      sync.Mutex // guards what follows
-	last    uint64
-	backups map[uint64][]byte
-}
-
-// add offers a backup until withdraw is called.
-func (o *offers) add(backup []byte) (number uint64, withdraw func()) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.backups == nil {
-		o.backups = make(map[uint64][]byte)
-	}
-	o.last++
-	number = o.last
-	o.backups[number] = backup
-	return number, func() {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		delete(o.backups, number)
-	}
-}
-
-// part returns what a backup has from an offset on, up to a part of it.
-func (o *offers) part(number, offset uint64) ([]byte, bool) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	backup, offered := o.backups[number]
-	if !offered || offset > uint64(len(backup)) {
-		return nil, false
-	}
-	rest := backup[offset:]
-	return rest[:min(len(rest), backupPart)], true
-}
-
 // sendBackup has the leader restore a state, and returns the index at which a
 // peer has it.
 func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
@@ -181,18 +138,11 @@ func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) 
 	if _, err = state.Snapshot().For(n.version()).WriteTo(&backup); err != nil {
 		return 0, err
 	}
-	number, withdraw := n.offers.add(backup.Bytes())
-	defer withdraw()
-	request := binary.AppendUvarint(binary.AppendUvarint(nil, number), uint64(backup.Len())) //nolint:gosec // a length
-	reply, err := n.config.RPC.Call(ctx, leader, kindRestore, request)
-	if errors.Is(err, ErrUnsent) {
-		return 0, err
-	}
-	if err != nil {
-		return 0, fmt.Errorf("%w: send to %s: %w", ErrUnknownOutcome, leader, err)
-	}
-	m := &message{rest: reply}
-	if err = m.problem(); err != nil {
+	number := n.lastBackup.Add(1)
+	n.backups.Store(number, backup.Bytes())
+	defer n.backups.Delete(number)
+	m, err := n.call(ctx, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
+	if err = cmp.Or(err, m.problem()); err != nil {
 		return 0, err
 	}
 	if index = m.uvarint(); m.end() != nil {
@@ -210,16 +160,12 @@ func (n *Node) answerRestore(ctx context.Context, from string, request []byte) (
 	if err := n.refused(); err != nil && !errors.Is(err, ErrHalted) {
 		return appendError(nil, err), nil
 	}
-	if b.size > uint64(n.config.BackupSize) { //nolint:gosec // not negative
+	if b.size > uint64(n.config.BackupSize) {
 		return appendError(nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, b.size)), nil
 	}
 	n.log.WarnContext(ctx, "a peer has the state of the cluster replaced by a backup", "peer", from, "bytes", b.size)
 	index, err := n.restoreHere(ctx, func() (*fsm.State, error) { return n.readBackup(b) })
-	reply := appendError(nil, err)
-	if err == nil {
-		reply = binary.AppendUvarint(reply, index)
-	}
-	return reply, nil
+	return indexReply(index, err), nil
 }
 
 func (n *Node) answerBackup(_ context.Context, from string, request []byte) ([]byte, error) {
@@ -228,11 +174,12 @@ func (n *Node) answerBackup(_ context.Context, from string, request []byte) ([]b
 	if m.end() != nil {
 		return nil, malformed("request for a backup", from)
 	}
-	part, ok := n.offers.part(number, offset)
-	if !ok {
+	value, _ := n.backups.Load(number)
+	backup, ok := value.([]byte)
+	if !ok || offset > uint64(len(backup)) {
 		return nil, fmt.Errorf("backup %d is not on offer any more", number)
 	}
-	return part, nil
+	return backup[offset:min(offset+backupPart, uint64(len(backup)))], nil
 }
 
 // remoteBackup reads a backup that another peer offers.
@@ -251,7 +198,7 @@ func (b *remoteBackup) Read(p []byte) (int, error) {
 		if b.offset >= b.size {
 			return 0, io.EOF
 		}
-		request := binary.AppendUvarint(binary.AppendUvarint(nil, b.number), b.offset)
+		request := appendUvarints(nil, b.number, b.offset)
 		part, err := b.node.config.RPC.Call(b.ctx, b.from, kindBackup, request)
 		if err != nil {
 			return 0, fmt.Errorf("fetch backup from %s: %w", b.from, err)

@@ -232,9 +232,7 @@ func TestRestoreHasLimits(t *testing.T) {
 func TestRestoreWithoutALeaderDoesNothing(t *testing.T) {
 	t.Parallel()
 	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-			c.Timeout = time.Second
-		}})
+		c := clustertest.Start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		backup := save(t, c.Leader())
 		alone := c.Followers()[0]

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"log/slog"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,8 +19,7 @@ type insistent struct {
 	log     *slog.Logger
 	refuses chan bool       // of size 1: the newest word on whether the disk refuses a write
 	down    <-chan struct{} // closed when raft has been told to stop
-
-	mu sync.Mutex // held by the write under way: heartbeats bring terms beside raft's main loop
+	writing chan struct{}   // a lock that can be held over a fake clock's sleep; heartbeats also write terms
 }
 
 // refusedPause is how long to wait before a write is tried again that the disk has
@@ -46,8 +44,8 @@ func (s *insistent) SetUint64(key []byte, value uint64) error {
 }
 
 func (s *insistent) insist(key []byte, write func() error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
 	err := write()
 	if err == nil {
 		return

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"fmt"
 	"strings"
 	"time"
 
@@ -53,4 +55,40 @@ func (n *Node) Decisive() error {
 		return ErrNoLeader
 	}
 	return nil
+}
+
+// Position is how far a peer is.
+type Position struct {
+	Term    uint64 // the latest it knows of
+	Last    uint64 // index of its last log entry
+	Applied uint64
+	// Healthy means that it is neither fenced nor halted.
+	Healthy bool
+}
+
+// Position asks a peer how far it is.
+func (n *Node) Position(ctx context.Context, id string) (Position, error) {
+	if id == n.config.ID {
+		return n.position(), nil
+	}
+	reply, err := n.config.RPC.Call(ctx, id, kindPosition, nil)
+	if err != nil {
+		return Position{}, fmt.Errorf("ask %s for its position: %w", id, err)
+	}
+	m := &message{rest: reply}
+	p := Position{Term: m.uvarint(), Last: m.uvarint(), Applied: m.uvarint(), Healthy: m.octet() == 1}
+	if m.end() != nil {
+		return Position{}, malformed("position", id)
+	}
+	return p, nil
+}
+
+func (n *Node) position() Position {
+	applied, halted := n.machine.position()
+	return Position{Term: n.raft.CurrentTerm(), Last: n.raft.LastIndex(), Applied: applied, Healthy: halted == nil && !n.fenced.Load()}
+}
+
+func (n *Node) answerPosition(context.Context, string, []byte) ([]byte, error) {
+	p := n.position()
+	return append(appendUvarints(nil, p.Term, p.Last, p.Applied), yesOrNo(p.Healthy)...), nil
 }

@@ -1,8 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,44 +12,38 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Position is how far a peer is.
-type Position struct {
-	Term    uint64 // the latest it knows of
-	Last    uint64 // index of its last log entry
-	Applied uint64
-	// Healthy means that it is neither fenced nor halted.
-	Healthy bool
-}
-
-// Position asks a peer how far it is.
-func (n *Node) Position(ctx context.Context, id string) (Position, error) {
-	if id == n.config.ID {
-		return n.position(), nil
+// TransferLeadership makes the given voter the leader, or the most up-to-date one if id is empty.
+// Any peer may call it. ErrNotFresh means that the voter lags or does not answer.
+func (n *Node) TransferLeadership(ctx context.Context, id string) error {
+	if err := n.refused(); err != nil && !errors.Is(err, ErrHalted) {
+		return err
 	}
-	reply, err := n.config.RPC.Call(ctx, id, kindPosition, nil)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	// The context from tryLeaders would cancel the call exactly when it succeeds.
+	err := n.tryLeaders(ctx, func(_ context.Context, leader string) error {
+		if leader == n.config.ID {
+			return n.transferHere(ctx, id)
+		}
+		m, err := n.call(ctx, leader, kindChange, appendBytes(appendBytes([]byte{opTransfer}, []byte(id)), nil))
+		return cmp.Or(err, m.problem())
+	}, refusedWhole)
 	if err != nil {
-		return Position{}, fmt.Errorf("ask %s for its position: %w", id, err)
+		return fmt.Errorf("transfer leadership to %s: %w", id, err)
 	}
-	m := &message{rest: reply}
-	p := Position{Term: m.uvarint(), Last: m.uvarint(), Applied: m.uvarint(), Healthy: m.octet() == 1}
-	if m.end() != nil {
-		return Position{}, malformed("position", id)
-	}
-	return p, nil
+	return nil
 }
 
-func (n *Node) position() Position {
-	applied, halted := n.machine.position()
-	return Position{Term: n.raft.CurrentTerm(), Last: n.raft.LastIndex(), Applied: applied, Healthy: halted == nil && !n.fenced.Load()}
-}
+// opTransfer starts a transfer request. The target's id and an unused string follow.
+const opTransfer = 5
 
-func (n *Node) answerPosition(context.Context, string, []byte) ([]byte, error) {
-	p := n.position()
-	b := binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(nil, p.Term), p.Last), p.Applied)
-	if p.Healthy {
-		return append(b, 1), nil
+func (n *Node) answerChange(ctx context.Context, from string, request []byte) ([]byte, error) {
+	m := &message{rest: request}
+	op, id, _ := m.octet(), m.text(), m.text()
+	if m.end() != nil || op != opTransfer {
+		return nil, malformed("transfer request", from)
 	}
-	return append(b, 0), nil
+	return appendError(nil, n.transferHere(ctx, id)), nil
 }
 
 // freshLag is how many entries behind the leader a server may be to take over:
@@ -86,6 +81,14 @@ func (t *transfers) fail(id string) {
 // transferHere hands leadership to the given voter, or to the freshest. It
 // returns once this peer does not lead any more.
 func (n *Node) transferHere(ctx context.Context, id string) error {
+	if n.raft.State() != raft.Leader || n.fenced.Load() {
+		return ErrNotLeader
+	}
+	if id != "" && !slices.ContainsFunc(n.Servers(), func(s Server) bool { return s.ID == id }) {
+		return ErrUnknownMember
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	to, err := n.freshest(ctx, id)
 	if err != nil {
 		return err
@@ -110,11 +113,12 @@ func (n *Node) freshest(ctx context.Context, id string) (Server, error) {
 		position Position
 		err      error
 	}
-	answers := make(chan answer, len(n.Servers()))
+	voters := n.voters()
+	answers := make(chan answer, len(voters))
 	asked := 0
 	term := n.raft.CurrentTerm()
-	for _, s := range n.Servers() {
-		if !s.Voter || s.ID == n.config.ID || id != "" && s.ID != id || !n.transfers.mayTry(term, s.ID) {
+	for _, s := range voters {
+		if s.ID == n.config.ID || id != "" && s.ID != id || !n.transfers.mayTry(term, s.ID) {
 			continue
 		}
 		asked++
@@ -132,4 +136,16 @@ func (n *Node) freshest(ctx context.Context, id string) (Server, error) {
 		}
 	}
 	return best.server, best.err
+}
+
+// stepAside hands leadership over when this peer is halted: it still counts and
+// stores for the others, but can neither answer nor propose. When all are halted
+// at the same entry, none is fit to take over, and it stays.
+func (n *Node) stepAside(ctx context.Context) {
+	if _, halted := n.machine.position(); halted == nil || n.raft.State() != raft.Leader {
+		return
+	}
+	if err := n.transferHere(ctx, ""); err != nil && ctx.Err() == nil {
+		n.log.WarnContext(ctx, "leads although halted", "err", err)
+	}
 }

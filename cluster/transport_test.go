@@ -41,7 +41,7 @@ func TestRemovedPeerIsSentNothing(t *testing.T) {
 		propose(t, c.Leader(), putOrigin())
 		away := c.Followers()[0]
 		away.Stop()
-		if err := c.Leader().Node.Remove(testContext(t), away.ID); err != nil {
+		if err := remove(t, c, away.ID); err != nil {
 			t.Fatal(err)
 		}
 		names := placeMany(t, c.Leader(), "without it", 10)

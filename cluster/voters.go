@@ -3,20 +3,31 @@ package cluster
 import (
 	"context"
 	"fmt"
-
-	"github.com/hashicorp/raft"
+	"slices"
 )
 
-// voters returns the ids of those whose votes count, by the latest configuration
-// in this peer's log.
-func (n *Node) voters() []string {
-	var ids []string
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
-		if s.Suffrage == raft.Voter {
-			ids = append(ids, string(s.ID))
+// Majority asks all voters, which answer with Config.Witness, and returns nil as soon as a majority
+// says yes. Otherwise it returns ErrNoMajority. ctx should have a deadline.
+func (n *Node) Majority(ctx context.Context, question []byte) error {
+	return n.majority(ctx, func(ctx context.Context, id string) bool {
+		if id == n.config.ID {
+			return n.witness(ctx, id, question)
 		}
-	}
-	return ids
+		return n.askYes(ctx, id, kindWitness, question)
+	})
+}
+
+// witness needs no consensus, so a fenced or halted peer answers too.
+func (n *Node) witness(ctx context.Context, from string, question []byte) bool {
+	return n.config.Witness != nil && n.config.Witness(ctx, from, question)
+}
+
+func (n *Node) answerWitness(ctx context.Context, from string, question []byte) ([]byte, error) {
+	return yesOrNo(n.witness(ctx, from, question)), nil
+}
+
+func (n *Node) voters() []Server {
+	return slices.DeleteFunc(n.Servers(), func(s Server) bool { return !s.Voter })
 }
 
 // majority asks all voters at once and returns nil as soon as a majority of them
@@ -28,8 +39,8 @@ func (n *Node) majority(ctx context.Context, ask func(ctx context.Context, id st
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan bool, len(voters))
-	for _, id := range voters {
-		go func() { answers <- ask(ctx, id) }()
+	for _, voter := range voters {
+		go func() { answers <- ask(ctx, voter.ID) }()
 	}
 	yes := 0
 	for asked := range voters {

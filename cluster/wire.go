@@ -22,6 +22,20 @@ const (
 // 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
 )
 
+// serve answers the other peers.
+func (n *Node) serve() {
+	n.config.RPC.Handle(kindPropose, n.answerPropose)
+	n.config.RPC.Handle(kindAsk, n.answerAsk)
+	n.config.RPC.Handle(kindReadIndex, n.answerReadIndex)
+	n.config.RPC.Handle(kindConfirm, n.answerConfirm)
+	n.config.RPC.Handle(kindChange, n.answerChange)
+	n.config.RPC.Handle(kindPosition, n.answerPosition)
+	n.config.RPC.Handle(kindDeath, n.answerDeath)
+	n.config.RPC.Handle(kindWitness, n.answerWitness)
+	n.config.RPC.Handle(kindRestore, n.answerRestore)
+	n.config.RPC.Handle(kindBackup, n.answerBackup)
+}
+
 // ErrUnsent is what an [RPC]'s error matches when the peer cannot have seen the
 // request.
 var ErrUnsent = errors.New("request not sent")
@@ -59,11 +73,26 @@ func appendError(b []byte, err error) []byte {
 	code := codeOther
 	for i, known := range codes() {
 		if errors.Is(err, known) {
-			code = byte(i + 1) //nolint:gosec // a handful
+			code = byte(i + 1)
 			break
 		}
 	}
 	return appendBytes(append(b, code), []byte(err.Error()))
+}
+
+// indexReply is the reply to kindReadIndex and kindRestore.
+func indexReply(index uint64, err error) []byte {
+	if err != nil {
+		return appendError(nil, err)
+	}
+	return appendUvarints([]byte{codeNone}, index)
+}
+
+func appendUvarints(b []byte, values ...uint64) []byte {
+	for _, v := range values {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
 }
 
 func appendBytes(b, data []byte) []byte {
@@ -100,11 +129,7 @@ func (m *message) octet() byte {
 }
 
 func (m *message) bytes() []byte {
-	n := m.uvarint()
-	if n > uint64(len(m.rest)) {
-		m.fail()
-		return nil
-	}
+	n := m.count()
 	b := m.rest[:n:n]
 	m.rest = m.rest[n:]
 	return b
@@ -119,7 +144,7 @@ func (m *message) count() int {
 		m.fail()
 		return 0
 	}
-	return int(n) //nolint:gosec // at most the length of a slice
+	return int(n)
 }
 
 // problem reads what appendError appended.

@@ -68,7 +68,7 @@ func (h model) stored(r *rand.Rand, count, size int) change {
 	for range count {
 		index := after.last() + 1
 		data := bytes.Repeat([]byte{byte(r.Uint32())}, size)
-		after.logs = append(after.logs, &raft.Log{Index: index, Term: h.term, Data: data, AppendedAt: time.Unix(1e9, int64(index))}) //nolint:gosec // small
+		after.logs = append(after.logs, &raft.Log{Index: index, Term: h.term, Data: data, AppendedAt: time.Unix(1e9, int64(index))})
 	}
 	return change{func(s *Store) error { return s.StoreLogs(after.logs[len(h.logs):]) }, after}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -29,41 +28,13 @@ func (n *Node) SaveSnapshot(w io.Writer) (index uint64, err error) {
 	return s.Index(), err
 }
 
-// keepHouse does once a second what nobody asks for.
-func (n *Node) keepHouse(ctx context.Context) {
-	tick := time.NewTicker(snapshotInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			n.Now() // wants to be asked
-			n.snapshotByBytes(ctx)
-			n.stepAside(ctx)
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // snapshotByBytes takes a snapshot when much was logged, though in few entries:
 // raft looks at their number only.
 func (n *Node) snapshotByBytes(ctx context.Context) {
-	if n.machine.bytes.Load() < n.config.SnapshotBytes {
+	if n.machine.bytes.Load() < snapshotBytes {
 		return
 	}
 	if err := n.SnapshotNow(ctx); err != nil && ctx.Err() == nil {
 		n.log.WarnContext(ctx, "no snapshot taken", "err", err)
-	}
-}
-
-// stepAside hands leadership over when this peer is halted: it still counts and
-// stores for the others, but can neither answer nor propose. When all are halted
-// at the same entry, none is fit to take over, and it stays.
-func (n *Node) stepAside(ctx context.Context) {
-	if _, halted := n.machine.position(); halted == nil || n.raft.State() != raft.Leader {
-		return
-	}
-	if err := n.transferHere(ctx, ""); err != nil && ctx.Err() == nil {
-		n.log.WarnContext(ctx, "leads although halted", "err", err)
 	}
 }

@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"context"
+	"time"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -66,10 +69,27 @@ func (j *journal) highWater() (uint64, error) {
 	return index, err
 }
 
-// keep stores that the log is committed up to index. The log itself says so of
-// each entry only with the entries that follow, so that is for when none do. An
-// entry that is committed stays so, and what takes its place in the log after a
-// recovery by hand has higher indexes: what is kept never turns false.
-func (j *journal) keep(index uint64) error {
-	return j.stable.SetUint64([]byte(highWaterKey), index)
+const saveCommitInterval = 250 * time.Millisecond
+
+// saveCommitIndex writes the applied index to the stable store after it changes. The log marks an
+// entry as committed only in later entries, so a peer that restarts alone would miss the last ones.
+// The value stays true even after a manual recovery, whose new entries have higher indexes.
+func (n *Node) saveCommitIndex(ctx context.Context) {
+	saved, _ := n.machine.position()
+	for {
+		_ = n.Await(ctx, saved+1) // an idle peer sleeps here, a halted one polls
+		if !sleep(ctx, saveCommitInterval) {
+			return
+		}
+		applied, _ := n.machine.position()
+		if applied == saved {
+			continue
+		}
+		err := n.flights.do(ctx, func() error { return n.config.Stable.SetUint64([]byte(highWaterKey), applied) })
+		if err != nil {
+			n.log.DebugContext(ctx, "saving the commit index failed", "err", err)
+			continue
+		}
+		saved = applied
+	}
 }
