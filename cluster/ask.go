@@ -6,47 +6,45 @@ import (
 	"errors"
 )
 
-// errNoAnswer means that the program set no Config.Answer.
-var errNoAnswer = errors.New("no questions are answered here")
+var errNoAnswer = errors.New("no handler for questions")
 
-// Ask puts a question to the leader, which answers by its Config.Answer, with
-// all applied that is agreed; here, when this peer leads. While nobody leads, it
-// waits. An answer's error comes back as its text.
+// Ask sends a question to the leader, which may be this peer, and waits for one if necessary. The
+// leader calls Config.Answer once it is established. An error of Answer comes back as text.
 //
-// ErrNoLeader, ErrFenced, ErrHalted, ErrClosed: the question was not put.
-// ErrUnknownOutcome: the leader was lost meanwhile.
+// ErrUnknownOutcome means that the leader was lost during the call. After ErrNoLeader, ErrFenced,
+// ErrHalted or ErrClosed, the question was not answered.
 func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
-	if err := n.refused(); err != nil {
+	if err := n.unavailable(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var answer []byte
-	err := n.tryLeaders(ctx, func(ctx context.Context, leader string) (err error) {
+	err := n.withLeader(ctx, func(ctx context.Context, leader string) (err error) {
 		if leader == n.config.ID {
 			answer, err = n.answer(ctx, leader, question)
 		} else {
 			answer, err = n.ask(ctx, leader, question)
 		}
 		return err
-	}, refusedWhole)
+	}, safeToRetry)
 	return answer, err
 }
 
 func (n *Node) ask(ctx context.Context, leader string, question []byte) ([]byte, error) {
-	m, err := n.call(ctx, leader, kindAsk, question)
-	if err = cmp.Or(err, m.problem()); err != nil {
+	d, err := n.call(ctx, leader, kindAsk, question)
+	if err = cmp.Or(err, d.remoteErr()); err != nil {
 		return nil, err
 	}
-	_, _ = m.uvarint(), m.uvarint() // unused index and term
-	if m.failed {
+	_, _ = d.uvarint(), d.uvarint() // unused index and term
+	if d.failed {
 		return nil, malformed("answer", leader)
 	}
-	return m.rest, nil
+	return d.rest, nil
 }
 
 func (n *Node) answer(ctx context.Context, from string, question []byte) ([]byte, error) {
-	if err := n.refused(); err != nil {
+	if err := n.unavailable(); err != nil {
 		return nil, err
 	}
 	if n.config.Answer == nil {
@@ -58,7 +56,7 @@ func (n *Node) answer(ctx context.Context, from string, question []byte) ([]byte
 	return n.config.Answer(ctx, from, question)
 }
 
-func (n *Node) answerAsk(ctx context.Context, from string, question []byte) ([]byte, error) {
+func (n *Node) handleAsk(ctx context.Context, from string, question []byte) ([]byte, error) {
 	answer, err := n.answer(ctx, from, question)
 	if err != nil {
 		return appendError(nil, err), nil

@@ -11,72 +11,64 @@ import (
 	"srsx/fsm"
 )
 
-// Config of a [Node]. Zero values mean the defaults.
+// Config configures a [Node]. Zero values select the defaults, and callbacks may be nil.
 type Config struct {
-	// ID is the UUID of this peer, the same for ever.
+	// ID is the permanent UUID of this peer.
 	ID string
-	// RecoveryDir is where an operator puts peers.json, see [Open]; none: "".
+	// RecoveryDir is where [Open] looks for peers.json. Empty disables manual recovery.
 	RecoveryDir string
 
-	// Logs should be a [raft.CommitTrackingLogStore]: else a peer restarted
-	// alone knows only its last snapshot.
+	// Logs should be a [raft.CommitTrackingLogStore], so that a peer that restarts alone can replay
+	// its log.
 	Logs      raft.LogStore
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
 
-	// Start starts raft; default: [raft.NewRaft]. Simulations have one of their own.
+	// Start replaces [raft.NewRaft] in simulations.
 	Start StartConsensus
-	// Transport carries raft. It is closed with the node.
+	// Transport carries raft's messages. The node closes it.
 	Transport Transport
-	// RPC carries all else between the peers.
+	// RPC carries all other requests between peers.
 	RPC RPC
 
-	// Observer is told what is applied; nil: nobody.
 	Observer Observer
-	// Answer answers what any peer asks the leader, see [Node.Ask]. It runs
-	// on the leader, with all that is committed applied; nil: none.
+	// Answer handles [Node.Ask] on the established leader.
 	Answer func(ctx context.Context, from string, question []byte) ([]byte, error)
-	// Witness answers yes or no to what any peer asks the voters, see
-	// [Node.Majority]; nil: no.
+	// Witness handles [Node.Majority] on each voter. The default answers no.
 	Witness func(ctx context.Context, from string, question []byte) bool
-	// OnLeadership is called whenever [Leadership] changes, by one goroutine
-	// that may skip values that were replaced meanwhile; nil: nobody.
+	// OnLeadership is called from one goroutine when [Leadership] changes. It may skip values.
 	OnLeadership func(Leadership)
-	// Understood returns the latest version of batches that every member
-	// reads; nil: all read what this peer writes.
+	// Understood returns the highest batch version that every member reads.
 	Understood func() uint8
 
-	// Stalled tells that a write to the log's disk takes too long, and when it
-	// is over. Fence then cuts this peer's raft off from the others, so that
-	// they elect a leader whose disk works, and lets it back. nil: never.
+	// Stalled reports the start and end of a disk stall. The node then calls Fence to cut or
+	// restore raft's connections, so that the others can elect a leader with a working disk.
 	Stalled <-chan bool
-	Fence   func(shut bool)
+	Fence   func(fenced bool)
 
-	// Processes tells when a peer has died; nil: a dead leader is found out by
-	// its silence.
+	// Processes enables fast failover. Without it, only a timeout detects a dead leader.
 	Processes Processes
 
-	// Multiplier stretches the timeouts of raft, and of what peers ask each other
-	// about it, for slow or distant hosts, 1 to 10.
+	// Multiplier scales raft's timeouts and those of related RPCs for slow or distant hosts; 1 to
+	// 10.
 	Multiplier int
 	// EntrySize bounds a log entry in bytes, unless one command is larger;
 	// default 16 KB.
 	EntrySize int
-	// SnapshotEntries and SnapshotBytes of log are followed by a snapshot;
-	// defaults 8192 and 8 MB. TrailingEntries stay in the log behind it; by
-	// default twice as many, so that the snapshot before and the log are the
-	// state too, should the newest be damaged.
+	// SnapshotEntries is the number of entries between snapshots; default 8192. TrailingEntries
+	// stay in the log after a snapshot. The default is twice as many, so that the previous snapshot
+	// and the log can replace a damaged one.
 	SnapshotEntries uint64
 	TrailingEntries uint64
-	// BackupSize bounds what may be restored, in bytes; default 1 GB.
+	// BackupSize is the largest backup to restore, in bytes; default 1 GB.
 	BackupSize int64
 
 	Log *slog.Logger // default: discards
 
-	commitTimeout time.Duration // of raft; tests make it long
+	commitTimeout time.Duration // overridden by tests
 }
 
-// Transport is what raft needs, as [raft.NetworkTransport] has it.
+// Transport is the part of [raft.NetworkTransport] that a node uses.
 type Transport interface {
 	raft.Transport
 	raft.WithPreVote
@@ -88,26 +80,25 @@ type RPC interface {
 	// Call sends a request to a peer and returns its reply. An error that
 	// matches [ErrUnsent] means that the peer cannot have seen it.
 	Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error)
-	// Handle sets who answers requests of a kind.
+	// Handle registers the handler for a kind of request.
 	Handle(kind byte, answer func(ctx context.Context, from string, request []byte) ([]byte, error))
 }
 
-// Processes tells whether the process of a peer has died, as seen from here: its
-// host refuses connections to it. Silence is no death.
+// Processes detects that a peer's process has died: its host refuses connections. A silent peer
+// does not count as dead.
 type Processes interface {
-	// AwaitDeath returns nil once the process has died, else when ctx is done.
+	// AwaitDeath returns nil when the process has died, or an error when ctx ends.
 	AwaitDeath(ctx context.Context, id string) error
-	// Dead looks now.
+	// Dead probes the process once.
 	Dead(ctx context.Context, id string) bool
 }
 
-// Observer follows the state. It is called by whoever applies, in the order of
-// the log and under the lock of [Node.View]: it must not call the node.
+// Observer receives state changes in log order. It runs under the lock of [Node.View] and must not
+// call the node.
 type Observer interface {
-	// Applied tells what the commands of one entry did. The results are only lent: their
-	// memory serves a later entry.
+	// Applied reports the results of one entry. It must not modify them.
 	Applied(state *fsm.State, at time.Time, results []fsm.Result)
-	// Restored tells that a snapshot has replaced the state.
+	// Restored reports that a snapshot replaced the state.
 	Restored(state *fsm.State)
 }
 
@@ -120,11 +111,10 @@ const (
 	requestTimeout   = 10 * time.Second
 	heartbeatTimeout = 500 * time.Millisecond
 	leaseTimeout     = 250 * time.Millisecond
-	// defaultCommitTimeout is how long followers may not know that an entry is
-	// committed when no other follows it and the leader's word got lost, see
-	// tellCommitted. It is the pace of raft's empty messages, too.
+	// defaultCommitTimeout is how often an idle leader repeats its commit index. It can be long,
+	// because sendOnCommit sends each new one at once.
 	defaultCommitTimeout = 500 * time.Millisecond
-	// snapshotInterval is how often raft looks whether a snapshot is due.
+	// snapshotInterval is how often to check whether a snapshot is due.
 	snapshotInterval = time.Second
 	snapshotBytes    = 8 << 20 // of log; about 400,000 placements
 	maxAppendEntries = 256
@@ -142,7 +132,7 @@ func (c Config) withDefaults() Config {
 		c.Start = startRaft
 	}
 	if c.Observer == nil {
-		c.Observer = nobody{}
+		c.Observer = nopObserver{}
 	}
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
@@ -150,19 +140,16 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// stretch returns how long something may take here that takes so long on hosts that are
-// near each other and at leisure: a message and its answer, or a write to disk.
-func (c Config) stretch(d time.Duration) time.Duration { return d * time.Duration(c.Multiplier) }
+func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(c.Multiplier) }
 
-// raftConfig returns raft's settings. Pre-vote is on: without it most elections
-// after a partition took more than one term.
+// raftConfig leaves pre-vote on. Without it, most elections after a partition need several terms.
 func (c Config) raftConfig() *raft.Config {
 	return &raft.Config{
 		ProtocolVersion:    raft.ProtocolVersionMax,
 		LocalID:            raft.ServerID(c.ID),
-		HeartbeatTimeout:   c.stretch(heartbeatTimeout),
-		ElectionTimeout:    c.stretch(heartbeatTimeout),
-		LeaderLeaseTimeout: c.stretch(leaseTimeout),
+		HeartbeatTimeout:   c.scale(heartbeatTimeout),
+		ElectionTimeout:    c.scale(heartbeatTimeout),
+		LeaderLeaseTimeout: c.scale(leaseTimeout),
 		CommitTimeout:      c.commitTimeout,
 		MaxAppendEntries:   maxAppendEntries,
 		BatchApplyCh:       true,
@@ -171,17 +158,16 @@ func (c Config) raftConfig() *raft.Config {
 		TrailingLogs:       c.TrailingEntries,
 		NoLegacyTelemetry:  true,
 		Logger:             NewRaftLogger(c.Log),
-		// A removed peer goes on relaying, so raft does not shut itself down.
+		// A removed peer continues to relay media.
 		ShutdownOnRemove: false,
-		// The state is recovered before raft starts, see recover.go. What
-		// is left of RestoreCommittedLogs is that raft tells the log what
-		// is committed.
+		// The node recovers the state before raft starts. RestoreCommittedLogs only makes raft
+		// stage the commit index in the log store.
 		NoSnapshotRestoreOnStart: true,
 		RestoreCommittedLogs:     true,
 	}
 }
 
-type nobody struct{}
+type nopObserver struct{}
 
-func (nobody) Applied(*fsm.State, time.Time, []fsm.Result) {}
-func (nobody) Restored(*fsm.State)                         {}
+func (nopObserver) Applied(*fsm.State, time.Time, []fsm.Result) {}
+func (nopObserver) Restored(*fsm.State)                         {}

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Consensus is what a node needs of raft; [*raft.Raft] is one.
+// Consensus is the part of [*raft.Raft] that the cluster uses. Simulations replace it.
 type Consensus interface {
 	State() raft.RaftState
 	Stats() map[string]string

@@ -1,7 +1,6 @@
-// Package cluster is one peer's part in what the cluster agrees on: its identity,
-// which outlives restarts and changes of address, and [Node], which proposes,
-// applies and answers. How the peers find and reach each other is in the packages
-// below it; cluster/peer puts all of it together.
+// Package cluster replicates the state machine with Raft. [Node] proposes commands, applies the log
+// and serves reads. [DataDir] holds the peer's identity. The subpackages provide storage, transport
+// and membership, and cluster/peer wires them together.
 package cluster
 
 import (
@@ -26,17 +25,15 @@ const (
 	nodeIDFile = "node-id"
 )
 
-// DataDir is the directory in which a peer keeps what must outlive a restart.
-// It is locked from OpenDataDir until Close, or the end of the process.
+// DataDir is a peer's persistent directory. It stays locked until Close or the end of the process.
 type DataDir struct {
 	path   string
 	nodeID string
 	lock   *os.File
 }
 
-// OpenDataDir creates path where it does not exist (mode 0700), locks it and
-// reads the peer's identity, made now on the first start. It returns an error
-// matching [ErrLocked] when another process has the directory.
+// OpenDataDir creates (mode 0700) and locks path and reads the node id, which it generates on the
+// first start. It returns [ErrLocked] if another process holds the lock.
 func OpenDataDir(path string) (*DataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
@@ -61,14 +58,14 @@ func openLocked(path string, lock *os.File) (*DataDir, error) {
 	return &DataDir{path: path, nodeID: nodeID, lock: lock}, nil
 }
 
-// InheritDataDir is OpenDataDir for a process that got the lock from another one, by its
-// Lock: the directory is locked until the last of them has closed it.
+// InheritDataDir is like OpenDataDir but takes the [DataDir.Lock] of another process. The directory
+// stays locked until both have closed it.
 func InheritDataDir(path string, lock *os.File) (*DataDir, error) {
 	locked, err := lock.Stat()
 	if err == nil {
-		var there fs.FileInfo
-		if there, err = os.Stat(filepath.Join(path, lockFile)); err == nil && !os.SameFile(locked, there) {
-			err = errors.New("is not the one that is locked")
+		var current fs.FileInfo
+		if current, err = os.Stat(filepath.Join(path, lockFile)); err == nil && !os.SameFile(locked, current) {
+			err = errors.New("the inherited lock belongs to another directory")
 		}
 	}
 	if err != nil {
@@ -78,16 +75,16 @@ func InheritDataDir(path string, lock *os.File) (*DataDir, error) {
 	return openLocked(path, lock)
 }
 
-// Lock returns the file by which the directory is locked.
+// Lock returns the lock file.
 func (d *DataDir) Lock() *os.File { return d.lock }
 
 // NodeID returns the UUID of this peer, the same after every restart.
 func (d *DataDir) NodeID() string { return d.nodeID }
 
-// Path returns where a file of the given name lives in the directory.
+// Path returns the path of a file in the directory.
 func (d *DataDir) Path(name string) string { return filepath.Join(d.path, name) }
 
-// Close gives up the lock.
+// Close releases the lock.
 func (d *DataDir) Close() error { return d.lock.Close() }
 
 func readOrMakeNodeID(dir string) (string, error) {
@@ -106,15 +103,14 @@ func readOrMakeNodeID(dir string) (string, error) {
 	return id.String(), nil
 }
 
-// makeNodeID writes a new identity so that a crash leaves either none or all of
-// it: the peers count on it never to change once it was told to any of them.
+// makeNodeID writes the id atomically, because it must never change once a peer has seen it.
 func makeNodeID(path string) (string, error) {
 	id, err := uuid.NewRandom()
 	if err != nil {
 		return "", fmt.Errorf("make node id: %w", err)
 	}
 	if err := durable.WriteFile(path, []byte(id.String()+"\n")); err != nil {
-		return "", fmt.Errorf("keep node id: %w", err)
+		return "", fmt.Errorf("save node id: %w", err)
 	}
 	return id.String(), nil
 }

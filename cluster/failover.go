@@ -11,113 +11,106 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A leader whose process dies is missed by its heartbeats within a second. But
-// its kernel closes its connections at once and refuses new ones, which cannot
-// be mistaken for a slow host. When a majority of the voters sees that, they need
-// not wait: one of them starts an election right away.
+// Fast failover. When a leader's process dies, its kernel closes and refuses connections at once,
+// long before the heartbeat timeout. If a majority of the voters sees this, one starts an election.
 //
-// Such an election goes past pre-vote and past the voters' loyalty to a leader,
-// so it must never rest on what one peer sees: behind a firewall that resets
-// connections a healthy leader looks dead. And it must be one election: two that
-// start at once split the votes, and then all wait for the timeout after all. So
-// each voter backs one candidate at a time, and a candidate needs a majority.
+// That election bypasses pre-vote and leader stickiness, so one peer's view is not enough: a
+// firewall that resets connections makes a healthy leader look dead. Two simultaneous elections
+// would split the vote, so each voter endorses one candidate at a time.
 
 const (
-	// deathRest is how long a peer waits between two elections of this kind.
-	deathRest  = 10 * time.Second
-	deathPause = 5 * time.Millisecond
+	// failoverCooldown is the minimum time between two fast elections of one peer.
+	failoverCooldown  = 10 * time.Second
+	failoverRetry = 5 * time.Millisecond
 
-	// Both are stretched, see Config.stretch.
+	// Config.Multiplier scales the next two.
 
-	// deathPatience is how long a peer tries, before the ordinary election is
-	// left to do it.
-	deathPatience = time.Second
-	// backing is how long a voter backs a candidate, and how long an election
-	// gets: a message and a write to disk, which may be slow.
-	backing = 250 * time.Millisecond
+	// failoverTimeout bounds the attempt. After it, raft's ordinary election takes over.
+	failoverTimeout = time.Second
+	// endorsementTTL allows an election one round trip and one disk write.
+	endorsementTTL = 250 * time.Millisecond
 )
 
-// deaths is what this peer knows of the death of a leader.
-type deaths struct {
-	backing time.Duration
+// failover is this peer's state in a fast failover.
+type failover struct {
+	ttl time.Duration
 
 	mu     sync.Mutex
-	seen   Leadership // whose death this peer has seen
-	backed string     // the candidate that this peer backs, perhaps itself
-	until  time.Time  // when that ends
-	last   time.Time  // when this peer last started an election
+	dead   Leadership // the last leader that this peer saw die
+	endorsed string     // the candidate, which may be this peer
+	until  time.Time  // when the endorsement expires
+	lastElection   time.Time
 }
 
-func (d *deaths) see(l Leadership) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.seen = l
+func (f *failover) noteDead(l Leadership) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dead = l
 }
 
-func (d *deaths) saw(id string, term uint64) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.seen.Leader == id && d.seen.Term == term
+func (f *failover) isDead(id string, term uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.dead.Leader == id && f.dead.Term == term
 }
 
-// back reports whether this peer backs a candidate, which may be itself. It goes
-// over from itself to one that is further, and never from another.
-func (d *deaths) back(candidate, self standing) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// endorse reports whether this peer endorses a candidate. It may withdraw its own candidacy for a
+// better one, but never withdraws from another peer before the endorsement expires.
+func (f *failover) endorse(candidate, self candidacy) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	now := time.Now()
-	rested := d.last.IsZero() || now.Sub(d.last) >= deathRest
-	started := !d.last.IsZero() && now.Sub(d.last) < d.backing
-	switch free := d.backed == "" || now.After(d.until); {
+	eligible := f.lastElection.IsZero() || now.Sub(f.lastElection) >= failoverCooldown
+	started := !f.lastElection.IsZero() && now.Sub(f.lastElection) < f.ttl
+	switch free := f.endorsed == "" || now.After(f.until); {
 	case started:
 		return false
-	case candidate.id == self.id && !rested:
+	case candidate.id == self.id && !eligible:
 		return false
-	case candidate.id != self.id && rested && self.further(candidate):
-		return false // this peer is the better one, and able to
-	case !free && d.backed != candidate.id && d.backed != self.id:
+	case candidate.id != self.id && eligible && self.beats(candidate):
+		return false // this peer is the better candidate
+	case !free && f.endorsed != candidate.id && f.endorsed != self.id:
 		return false
 	}
-	d.backed, d.until = candidate.id, now.Add(d.backing)
+	f.endorsed, f.until = candidate.id, now.Add(f.ttl)
 	return true
 }
 
-// start reports whether this peer may start its election now, and notes it. From
-// then on it does not go over to another.
-func (d *deaths) start(self string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.backed != self {
+// start reports whether this peer may start its election. If so, it stops endorsing others.
+func (f *failover) start(self string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.endorsed != self {
 		return false
 	}
-	d.last = time.Now()
+	f.lastElection = time.Now()
 	return true
 }
 
-// standing is how far the log of a voter is, by which raft's voters judge.
-type standing struct {
+// candidacy is a voter and the end of its log, which raft compares in an election.
+type candidacy struct {
 	id         string
 	term, last uint64 // of the last entry
 }
 
-func (s standing) further(o standing) bool {
+func (s candidacy) beats(o candidacy) bool {
 	return cmp.Or(cmp.Compare(s.term, o.term), cmp.Compare(s.last, o.last), cmp.Compare(o.id, s.id)) > 0
 }
 
-func (n *Node) standing() standing {
-	term, _ := strconv.ParseUint(n.raft.Stats()["last_log_term"], 10, 64) // raft tells it nowhere else
-	return standing{id: n.config.ID, term: term, last: n.raft.LastIndex()}
+func (n *Node) candidacy() candidacy {
+	term, _ := strconv.ParseUint(n.raft.Stats()["last_log_term"], 10, 64) // raft has no getter
+	return candidacy{id: n.config.ID, term: term, last: n.raft.LastIndex()}
 }
 
-// watchLeader waits for the death of whoever leads.
+// watchLeader starts a fast failover when the leader's process dies.
 func (n *Node) watchLeader(ctx context.Context) {
 	for ctx.Err() == nil {
-		leader, changed := n.leaders.now()
+		leader, changed := n.leaders.get()
 		if leader.Leader != "" && leader.Leader != n.config.ID {
-			watch, done := until(ctx, changed, errLeaderChanged)
+			watch, done := cancelOn(ctx, changed, errLeaderChanged)
 			if n.config.Processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil {
-				n.deaths.see(leader)
-				n.succeed(ctx, leader)
+				n.failover.noteDead(leader)
+				n.campaign(ctx, leader)
 			}
 			done()
 		}
@@ -128,39 +121,36 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
-// succeed starts an election once a majority of the voters has seen the leader
-// die too and backs this peer, until somebody leads.
-func (n *Node) succeed(ctx context.Context, dead Leadership) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.stretch(deathPatience))
+// campaign starts an election once a majority endorses this peer, unless another peer wins first.
+func (n *Node) campaign(ctx context.Context, dead Leadership) {
+	ctx, cancel := context.WithTimeout(ctx, n.config.scale(failoverTimeout))
 	defer cancel()
 	term, elected := dead.Term, time.Time{}
 	for {
-		if l, _ := n.leaders.now(); l.Leader != "" && (l.Leader != dead.Leader || l.Term > dead.Term) {
+		if l, _ := n.leaders.get(); l.Leader != "" && (l.Leader != dead.Leader || l.Term > dead.Term) {
 			return
 		}
 		if t := n.raft.CurrentTerm(); t != term {
-			term, elected = t, time.Now() // somebody's election is on
+			term, elected = t, time.Now() // another election is running
 		}
-		if time.Since(elected) > n.deaths.backing && n.backedByMajority(ctx, dead) && n.deaths.start(n.config.ID) {
-			n.elect(ctx, dead)
+		if time.Since(elected) > n.failover.ttl && n.endorsedByMajority(ctx, dead) && n.failover.start(n.config.ID) {
+			n.startElection(ctx, dead)
 			return
 		}
-		if !sleep(ctx, deathPause) {
+		if !sleep(ctx, failoverRetry) {
 			return
 		}
 	}
 }
 
-// backedByMajority asks the voters whether they saw the leader die, and back
-// this peer.
-func (n *Node) backedByMajority(ctx context.Context, dead Leadership) bool {
-	self := n.standing()
-	if !n.deaths.back(self, self) {
+func (n *Node) endorsedByMajority(ctx context.Context, dead Leadership) bool {
+	self := n.candidacy()
+	if !n.failover.endorse(self, self) {
 		return false
 	}
 	request := binary.AppendUvarint(appendBytes(nil, []byte(dead.Leader)), dead.Term)
 	request = appendUvarints(request, self.term, self.last)
-	ctx, cancel := context.WithTimeout(ctx, n.deaths.backing)
+	ctx, cancel := context.WithTimeout(ctx, n.failover.ttl)
 	defer cancel()
 	return n.majority(ctx, func(ctx context.Context, id string) bool {
 		switch id {
@@ -169,34 +159,31 @@ func (n *Node) backedByMajority(ctx context.Context, dead Leadership) bool {
 		case dead.Leader:
 			return false
 		}
-		return n.askYes(ctx, id, kindDeath, request)
+		return n.askYes(ctx, id, kindEndorse, request)
 	}) == nil
 }
 
-func (n *Node) answerDeath(ctx context.Context, from string, request []byte) ([]byte, error) {
-	m := &message{rest: request}
-	leader, term := m.text(), m.uvarint()
-	candidate := standing{id: from, term: m.uvarint(), last: m.uvarint()}
-	if m.end() != nil {
-		return nil, malformed("inquest", from)
+func (n *Node) handleEndorse(ctx context.Context, from string, request []byte) ([]byte, error) {
+	d := &decoder{rest: request}
+	leader, term := d.text(), d.uvarint()
+	candidate := candidacy{id: from, term: d.uvarint(), last: d.uvarint()}
+	if d.end() != nil {
+		return nil, malformed("endorsement request", from)
 	}
-	return yesOrNo(n.sawDeath(ctx, leader, term) && n.deaths.back(candidate, n.standing())), nil
+	return yesOrNo(n.sawDeath(ctx, leader, term) && n.failover.endorse(candidate, n.candidacy())), nil
 }
 
-// sawDeath reports whether this peer sees that the leader of a term has died, and
-// knows of none since.
+// sawDeath reports whether the leader of term is dead and has no known successor.
 func (n *Node) sawDeath(ctx context.Context, leader string, term uint64) bool {
-	if l, _ := n.leaders.now(); l.Leader != "" && (l.Leader != leader || l.Term != term) {
+	if l, _ := n.leaders.get(); l.Leader != "" && (l.Leader != leader || l.Term != term) {
 		return false
 	}
-	return n.deaths.saw(leader, term) || n.config.Processes != nil && n.config.Processes.Dead(ctx, leader)
+	return n.failover.isDead(leader, term) || n.config.Processes != nil && n.config.Processes.Dead(ctx, leader)
 }
 
-// elect starts an election of this peer.
-func (n *Node) elect(ctx context.Context, dead Leadership) {
+func (n *Node) startElection(ctx context.Context, dead Leadership) {
 	n.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", dead.Leader, "term", dead.Term)
-	// Raft offers no other way to start one than the message by which a leader
-	// names its successor.
+	// TimeoutNow, the message of a leadership transfer, is the only way to make raft start one.
 	self := n.config.Transport.LocalAddr()
 	err := n.config.Transport.TimeoutNow(raft.ServerID(n.config.ID), self, &raft.TimeoutNowRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.config.ID)},

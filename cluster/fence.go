@@ -2,16 +2,15 @@ package cluster
 
 import "context"
 
-// watchDisk fences this peer off while its disk hangs, or refuses what raft cannot do
-// without. Raft's main loop is stuck in a write then, but heartbeats do not need it: a
-// leader would stay leader and agree to nothing, for as long as that lasts. So the
-// others are made to miss it. Views, status and all that needs no consensus go on.
+// watchDisk fences this peer while its disk hangs or refuses to store a term or vote. Raft's main
+// loop is then blocked, but its heartbeats continue, so a leader would stay in office and commit
+// nothing. Local reads continue while the peer is fenced.
 func (n *Node) watchDisk(ctx context.Context) {
 	hangs, refuses := false, false
 	for {
 		select {
 		case hangs = <-n.config.Stalled:
-		case refuses = <-n.stable.refuses:
+		case refuses = <-n.stable.failing:
 		case <-ctx.Done():
 			return
 		}
@@ -19,15 +18,15 @@ func (n *Node) watchDisk(ctx context.Context) {
 	}
 }
 
-func (n *Node) fence(ctx context.Context, shut bool) { //nolint:revive // the state itself, not a mode
-	if n.fenced.Swap(shut) == shut {
+func (n *Node) fence(ctx context.Context, fenced bool) { //nolint:revive // the state itself, not a mode
+	if n.fenced.Swap(fenced) == fenced {
 		return
 	}
 	n.leaders.refresh(0)
 	if n.config.Fence != nil {
-		n.config.Fence(shut)
+		n.config.Fence(fenced)
 	}
-	if !shut {
+	if !fenced {
 		n.log.WarnContext(ctx, "the disk of the log works again; this peer is back")
 		return
 	}

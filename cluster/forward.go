@@ -10,11 +10,11 @@ import (
 	"srsx/fsm"
 )
 
-// A request to propose:
+// encodeProposals builds a kindPropose request:
 //
 //	count of proposals; for each: count of commands, length, commands
 //
-// Its reply, for each proposal: error, or 0 and index, term, offset.
+// The reply has, for each proposal, an error or 0, index, term and offset.
 
 func encodeProposals(batch []*proposal) []byte {
 	size := 0
@@ -29,19 +29,18 @@ func encodeProposals(batch []*proposal) []byte {
 	return b
 }
 
-// decodeProposals reads what a peer proposes. What it cannot read must not enter
-// the log: all peers would halt at it.
+// decodeProposals also validates the commands. An unreadable entry would halt every peer.
 func decodeProposals(request []byte) ([]*proposal, error) {
-	m := &message{rest: request}
-	proposals := make([]*proposal, 0, m.count())
+	d := &decoder{rest: request}
+	proposals := make([]*proposal, 0, d.count())
 	var batch []byte
 	for range cap(proposals) {
-		count := int(m.uvarint())
-		p := newProposal(m.bytes(), count)
-		p.relayed = true
+		count := int(d.uvarint())
+		p := newProposal(d.bytes(), count)
+		p.forwarded = true
 		proposals = append(proposals, p)
 	}
-	if err := m.end(); err != nil {
+	if err := d.end(); err != nil {
 		return nil, err
 	}
 	for _, p := range proposals {
@@ -54,9 +53,8 @@ func decodeProposals(request []byte) ([]*proposal, error) {
 	return proposals, nil
 }
 
-// answerPropose appends the commands of another peer to the log and says where
-// they are.
-func (n *Node) answerPropose(ctx context.Context, from string, request []byte) ([]byte, error) {
+// handlePropose queues a follower's proposals and replies with their locations in the log.
+func (n *Node) handlePropose(ctx context.Context, from string, request []byte) ([]byte, error) {
 	proposals, err := decodeProposals(request)
 	if err != nil {
 		return nil, fmt.Errorf("proposals from %s: %w", from, err)
@@ -71,9 +69,9 @@ func (n *Node) answerPropose(ctx context.Context, from string, request []byte) (
 	}
 	var reply []byte
 	for _, p := range proposals {
-		v := p.await(ctx)
-		if reply = appendError(reply, v.err); v.err == nil {
-			reply = appendUvarints(reply, v.place.index, v.place.term, uint64(v.place.offset))
+		o := p.await(ctx)
+		if reply = appendError(reply, o.err); o.err == nil {
+			reply = appendUvarints(reply, o.at.index, o.at.term, uint64(o.at.offset))
 		}
 	}
 	return reply, nil
@@ -86,12 +84,12 @@ func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, ch
 	defer cancel()
 	var recorded recorder
 	stopRecording := n.machine.record(&recorded)
-	call, done := until(ctx, changed, errLeaderChanged)
+	call, done := cancelOn(ctx, changed, errLeaderChanged)
 	outcomes, last, err := n.sendProposals(call, leader, batch)
 	done()
 	release()
 	if err != nil {
-		outcomes = slices.Repeat([]verdict{{err: err}}, len(batch))
+		outcomes = slices.Repeat([]outcome{{err: err}}, len(batch))
 	}
 	notApplied := n.Await(ctx, last)
 	stopRecording()
@@ -99,14 +97,14 @@ func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, ch
 	for i, p := range batch {
 		o := outcomes[i]
 		switch {
-		case refusedWhole(o.err):
+		case safeToRetry(o.err):
 			refused = append(refused, p)
 			continue
 		case o.err != nil:
 		case notApplied != nil:
 			o.err = fmt.Errorf("%w: applied by the leader, not here: %w", ErrUnknownOutcome, notApplied)
 		default:
-			o.results, o.err = recorded.resultsAt(o.place, p.count)
+			o.results, o.err = recorded.resultsAt(o.at, p.count)
 		}
 		p.done <- o
 	}
@@ -114,20 +112,20 @@ func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, ch
 }
 
 // sendProposals returns the location or error of each proposal, and the highest index among them.
-func (n *Node) sendProposals(ctx context.Context, leader string, batch []*proposal) (outcomes []verdict, last uint64, err error) {
-	m, err := n.call(ctx, leader, kindPropose, encodeProposals(batch))
+func (n *Node) sendProposals(ctx context.Context, leader string, batch []*proposal) (outcomes []outcome, last uint64, err error) {
+	d, err := n.call(ctx, leader, kindPropose, encodeProposals(batch))
 	if err != nil {
 		return nil, 0, err
 	}
 	for range batch {
-		o := verdict{err: m.problem()}
+		o := outcome{err: d.remoteErr()}
 		if o.err == nil {
-			o.place = place{index: m.uvarint(), term: m.uvarint(), offset: int(m.uvarint())}
-			last = max(last, o.place.index)
+			o.at = location{index: d.uvarint(), term: d.uvarint(), offset: int(d.uvarint())}
+			last = max(last, o.at.index)
 		}
 		outcomes = append(outcomes, o)
 	}
-	if m.end() != nil {
+	if d.end() != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))
 	}
 	return outcomes, last, nil
@@ -157,7 +155,7 @@ func (r *recorder) add(index uint64, results []fsm.Result) {
 }
 
 // resultsAt fails if the entry arrived in a snapshot or was evicted.
-func (r *recorder) resultsAt(at place, count int) ([]fsm.Result, error) {
+func (r *recorder) resultsAt(at location, count int) ([]fsm.Result, error) {
 	for _, e := range slices.Backward(r.entries) {
 		if e.index == at.index && at.offset >= 0 && at.offset <= len(e.results)-count {
 			return e.results[at.offset:][:count:count], nil

@@ -26,7 +26,7 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 		}
 		commands := 0
 		for i, p := range proposals {
-			if commands += p.count; !bytes.Equal(p.encoded, again[i].encoded) || p.count != again[i].count || !p.relayed {
+			if commands += p.count; !bytes.Equal(p.encoded, again[i].encoded) || p.count != again[i].count || !p.forwarded {
 				t.Fatalf("proposal %d is %+v, then %+v", i, p, again[i])
 			}
 		}
@@ -38,8 +38,8 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 }
 
 func TestErrorsKeepTheirMeaningOnTheWire(t *testing.T) {
-	for _, known := range append(codes(), errors.New("something else")) {
-		err := (&message{rest: appendError(nil, known)}).problem()
+	for _, known := range append(wireErrors(), errors.New("something else")) {
+		err := (&decoder{rest: appendError(nil, known)}).remoteErr()
 		if err == nil || err.Error() != known.Error() {
 			t.Errorf("%v arrives as %v", known, err)
 		}
@@ -47,11 +47,11 @@ func TestErrorsKeepTheirMeaningOnTheWire(t *testing.T) {
 			t.Errorf("%v arrives as %v, which matches: %t", known, err, is)
 		}
 	}
-	if err := (&message{rest: appendError(nil, nil)}).problem(); err != nil {
+	if err := (&decoder{rest: appendError(nil, nil)}).remoteErr(); err != nil {
 		t.Errorf("no error arrives as %v", err)
 	}
 	for _, cut := range [][]byte{nil, {1}, {1, 200, 'x'}, {250}} {
-		if err := (&message{rest: cut}).problem(); err == nil {
+		if err := (&decoder{rest: cut}).remoteErr(); err == nil {
 			t.Errorf("%v is read as no error", cut)
 		}
 	}
@@ -70,9 +70,9 @@ func (r fixedReply) Call(context.Context, string, byte, []byte) ([]byte, error) 
 
 // Older releases send and expect an index and a term before the answer.
 func TestAnswerFormatIsFixed(t *testing.T) {
-	n := &Node{machine: newTestMachine(), leaders: &leaders{current: Leadership{Leader: "self", Established: true}}}
+	n := &Node{machine: newTestMachine(), leaders: &leaderTracker{current: Leadership{Leader: "self", Established: true}}}
 	n.config.Answer = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
-	if reply, err := n.answerAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
+	if reply, err := n.handleAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
 		t.Errorf("reply = %q, %v; want three zeros and the answer", reply, err)
 	}
 	n.config.RPC = fixedReply{reply: "\x00\x81\x01\x03answer"}
@@ -80,7 +80,7 @@ func TestAnswerFormatIsFixed(t *testing.T) {
 		t.Errorf("answer of an older leader = %q, %v", answer, err)
 	}
 	n.config.RPC = fixedReply{reply: "\x00\x01"}
-	if _, err := n.ask(t.Context(), "leader", nil); !errors.Is(err, errTruncated) {
-		t.Errorf("truncated answer = %v; want %v", err, errTruncated)
+	if _, err := n.ask(t.Context(), "leader", nil); !errors.Is(err, errMalformed) {
+		t.Errorf("truncated answer = %v; want %v", err, errMalformed)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// flights tracks the goroutines that wait for raft. Raft never answers a request that is still
+// pendingFutures tracks the goroutines that wait for raft. Raft never answers a request that is still
 // queued when it shuts down, so Close drains these first.
-type flights struct {
+type pendingFutures struct {
 	running sync.WaitGroup
 
 	mu       sync.Mutex
@@ -17,7 +17,7 @@ type flights struct {
 }
 
 // start runs wait in a goroutine. After drain it does nothing and returns false.
-func (f *flights) start(wait func()) bool {
+func (f *pendingFutures) start(wait func()) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.draining {
@@ -27,7 +27,7 @@ func (f *flights) start(wait func()) bool {
 }
 
 // do returns the result of call, which may block forever, unless ctx ends first.
-func (f *flights) do(ctx context.Context, call func() error) error {
+func (f *pendingFutures) do(ctx context.Context, call func() error) error {
 	result := make(chan error, 1)
 	if !f.start(func() { result <- call() }) {
 		return ErrClosed
@@ -40,7 +40,7 @@ func (f *flights) do(ctx context.Context, call func() error) error {
 	}
 }
 
-func (f *flights) drain() {
+func (f *pendingFutures) drain() {
 	f.mu.Lock()
 	f.draining = true
 	f.mu.Unlock()
@@ -50,5 +50,5 @@ func (f *flights) drain() {
 // Answered sends a request to raft and waits for its future or for the end of ctx. Use it for
 // every future, because raft does not answer while its disk hangs or after Close.
 func (n *Node) Answered(ctx context.Context, request func() raft.Future) error {
-	return n.flights.do(ctx, func() error { return request().Error() })
+	return n.futures.do(ctx, func() error { return request().Error() })
 }

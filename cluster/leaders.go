@@ -11,17 +11,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Leadership says who leads, as far as this peer knows.
+// Leadership is this peer's view of the leader.
 type Leadership struct {
-	Leader string // id; "": nobody known
-	Term   uint64 // in which that was learnt
-	// Established means that this peer leads, and has applied all that was
-	// agreed before its term.
+	Leader string // node id; empty if unknown
+	Term   uint64
+	// Established means that this peer leads and has applied all entries of earlier terms.
 	Established bool
 }
 
-// leaders tracks the current leader.
-type leaders struct {
+// leaderTracker publishes the current Leadership.
+type leaderTracker struct {
 	raft   Consensus
 	fenced *atomic.Bool // a fenced peer knows no leader
 
@@ -32,22 +31,21 @@ type leaders struct {
 	since       time.Time     // when the leader was lost; zero while there is one
 }
 
-// now returns who leads and a channel that is closed when that changes.
-func (l *leaders) now() (Leadership, <-chan struct{}) {
+// get also returns a channel that is closed at the next change.
+func (l *leaderTracker) get() (Leadership, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current, l.changed
 }
 
-// leaderless returns since when nobody leads; zero: somebody does.
-func (l *leaders) leaderless() time.Time {
+func (l *leaderTracker) leaderlessSince() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.since
 }
 
 // refresh reads the leader from raft. A non-zero argument marks that term as established.
-func (l *leaders) refresh(established uint64) {
+func (l *leaderTracker) refresh(established uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.established = max(l.established, established)
@@ -71,10 +69,10 @@ func (l *leaders) refresh(established uint64) {
 	l.changed = make(chan struct{})
 }
 
-// await waits until ok accepts who leads, or ctx is done.
-func (l *leaders) await(ctx context.Context, ok func(Leadership) bool) (Leadership, <-chan struct{}, error) {
+// await blocks until ok accepts the leadership or ctx ends.
+func (l *leaderTracker) await(ctx context.Context, ok func(Leadership) bool) (Leadership, <-chan struct{}, error) {
 	for {
-		current, changed := l.now()
+		current, changed := l.get()
 		if ok(current) {
 			return current, changed, nil
 		}
@@ -87,18 +85,17 @@ func (l *leaders) await(ctx context.Context, ok func(Leadership) bool) (Leadersh
 }
 
 func (n *Node) isLeader() bool {
-	l, _ := n.leaders.now()
+	l, _ := n.leaders.get()
 	return l.Leader == n.config.ID
 }
 
-func somebody(l Leadership) bool { return l.Leader != "" }
+func hasLeader(l Leadership) bool { return l.Leader != "" }
 
-// watchLeadership keeps n.leaders up to date and has tellLeadership know. Raft
-// blocks until its notices are taken: nothing here waits, and it goes on until
-// raft has been told to stop.
-func (n *Node) watchLeadership(ctx context.Context, led <-chan bool) {
-	poke := make(chan raft.Observation, 1)
-	observer := raft.NewObserver(poke, false, func(o *raft.Observation) bool {
+// watchLeadership refreshes n.leaders. Raft blocks until its notifications are received, so this
+// loop must not block and must run until raft shuts down.
+func (n *Node) watchLeadership(ctx context.Context, leaderCh <-chan bool) {
+	observations := make(chan raft.Observation, 1)
+	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.LeaderObservation, raft.RaftState:
 			return true
@@ -111,11 +108,11 @@ func (n *Node) watchLeadership(ctx context.Context, led <-chan bool) {
 	for {
 		n.leaders.refresh(0)
 		select {
-		case leads := <-led:
+		case leads := <-leaderCh:
 			if leads {
 				n.watching.Go(func() { n.establish(ctx) })
 			}
-		case <-poke:
+		case <-observations:
 		case <-n.down:
 			return
 		}
@@ -138,8 +135,7 @@ func (n *Node) reportLeadership(ctx context.Context) {
 	}
 }
 
-// establish waits until an entry of this peer's term is committed and all before
-// it are applied here: until then its state may be that of a former leader's.
+// establish waits for a barrier in the new term. Until then, the leader's state may be stale.
 func (n *Node) establish(ctx context.Context) {
 	for n.raft.State() == raft.Leader {
 		term := n.raft.CurrentTerm()
@@ -153,39 +149,37 @@ func (n *Node) establish(ctx context.Context) {
 	}
 }
 
-var errLeaderChanged = errors.New("leader changed meanwhile")
+var errLeaderChanged = errors.New("leader changed")
 
-// tryLeaders calls do with the leader until it returns nil or an error that is
-// not worth another try, or Config.Timeout has passed and do is not under way. The
-// context of do also ends when the leader changes.
-func (n *Node) tryLeaders(ctx context.Context, do func(ctx context.Context, leader string) error, again func(error) bool) error {
-	patience, cancel := context.WithTimeout(ctx, requestTimeout)
+// withLeader calls do with the current leader and retries on retryable errors. It starts no attempt
+// after requestTimeout. The context of do also ends when the leader changes.
+func (n *Node) withLeader(ctx context.Context, do func(ctx context.Context, leader string) error, retryable func(error) bool) error {
+	retrying, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
-		leader, changed, err := n.leaders.await(patience, somebody)
+		leader, changed, err := n.leaders.await(retrying, hasLeader)
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(patience))
+			return fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(retrying))
 		}
-		call, done := until(ctx, changed, errLeaderChanged)
+		call, done := cancelOn(ctx, changed, errLeaderChanged)
 		err = do(call, leader.Leader)
 		done()
-		if err == nil || !again(err) {
+		if err == nil || !retryable(err) {
 			return err
 		}
 		select {
 		case <-changed:
 		case <-time.After(retryPause):
-		case <-patience.Done():
+		case <-retrying.Done():
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
-		if refused := n.refused(); refused != nil {
+		if refused := n.unavailable(); refused != nil {
 			return refused
 		}
 	}
 }
 
-// awaitEstablished waits until this peer leads with all applied that was agreed
-// before, and returns its term. ErrNotLeader: somebody else leads.
+// awaitEstablished returns the term once this peer is an established leader, or ErrNotLeader.
 func (n *Node) awaitEstablished(ctx context.Context) (term uint64, err error) {
 	l, _, err := n.leaders.await(ctx, func(l Leadership) bool { return l.Established || l.Leader != n.config.ID })
 	switch {

@@ -9,8 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockExclusively takes the lock that the kernel drops with the process, so a
-// crash leaves nothing to clean up.
+// lockExclusively uses flock, which the kernel releases when the process exits.
 func lockExclusively(f *os.File) error {
 	err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {

@@ -7,63 +7,58 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// journal is the log as raft sees it.
-type journal struct {
+// logStore is the log that raft uses. It hides the stored commit index from raft.
+type logStore struct {
 	raft.LogStore
-	tracking raft.CommitTrackingLogStore // the same log, where it tracks commits
+	tracking raft.CommitTrackingLogStore // the same log; nil if it does not track commits
 	stable   raft.StableStore
 }
 
-func newJournal(logs raft.LogStore, stable raft.StableStore) *journal {
-	j := &journal{LogStore: logs, stable: stable}
-	j.tracking, _ = logs.(raft.CommitTrackingLogStore)
-	return j
+func newLogStore(logs raft.LogStore, stable raft.StableStore) *logStore {
+	s := &logStore{LogStore: logs, stable: stable}
+	s.tracking, _ = logs.(raft.CommitTrackingLogStore)
+	return s
 }
 
-// IsMonotonic implements raft.MonotonicLogStore.
-func (j *journal) IsMonotonic() bool {
-	m, ok := j.LogStore.(raft.MonotonicLogStore)
+func (s *logStore) IsMonotonic() bool {
+	m, ok := s.LogStore.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()
 }
 
-// StageCommitIndex implements raft.CommitTrackingLogStore.
-func (j *journal) StageCommitIndex(index uint64) error {
-	if j.tracking == nil {
+func (s *logStore) StageCommitIndex(index uint64) error {
+	if s.tracking == nil {
 		return nil
 	}
-	return j.tracking.StageCommitIndex(index)
+	return s.tracking.StageCommitIndex(index)
 }
 
-// GetCommitIndex implements raft.CommitTrackingLogStore. It returns 0: the node
-// has applied what is committed before raft starts. If raft 1.8.0 did, it would
-// take no configuration from the entries that it applied, and so know of no
-// peers; and it would block for ever on more than 32,768 entries, since it fills
-// a channel before it starts the reader.
-func (j *journal) GetCommitIndex() (uint64, error) { return 0, nil }
+// GetCommitIndex returns 0, because the node replays the log itself. Raft 1.8.0 would ignore the
+// configurations among the replayed entries, and deadlock on more than 128 batches.
+func (s *logStore) GetCommitIndex() (uint64, error) { return 0, nil }
 
-// committed returns up to where this peer's disk says that the log is committed.
-func (j *journal) committed() (uint64, error) {
-	index, err := j.highWater()
+// committed returns the highest commit index on disk.
+func (s *logStore) committed() (uint64, error) {
+	index, err := s.savedCommitIndex()
 	if err != nil {
 		return 0, err
 	}
-	if j.tracking != nil {
+	if s.tracking != nil {
 		var tracked uint64
-		if tracked, err = j.tracking.GetCommitIndex(); err != nil {
+		if tracked, err = s.tracking.GetCommitIndex(); err != nil {
 			return 0, err
 		}
 		index = max(index, tracked)
 	}
-	last, err := j.LastIndex()
+	last, err := s.LastIndex()
 	return min(index, last), err
 }
 
-// highWaterKey is where the stable store holds what mark kept.
-const highWaterKey = "SrsxCommitted"
+// commitIndexKey is written by saveCommitIndex.
+const commitIndexKey = "SrsxCommitted"
 
-func (j *journal) highWater() (uint64, error) {
-	index, err := j.stable.GetUint64([]byte(highWaterKey))
-	if err != nil && err.Error() == "not found" { // as raft asks, which defines no error for it
+func (s *logStore) savedCommitIndex() (uint64, error) {
+	index, err := s.stable.GetUint64([]byte(commitIndexKey))
+	if err != nil && err.Error() == "not found" { // raft defines no error value for this
 		return 0, nil
 	}
 	return index, err
@@ -85,7 +80,7 @@ func (n *Node) saveCommitIndex(ctx context.Context) {
 		if applied == saved {
 			continue
 		}
-		err := n.flights.do(ctx, func() error { return n.config.Stable.SetUint64([]byte(highWaterKey), applied) })
+		err := n.futures.do(ctx, func() error { return n.config.Stable.SetUint64([]byte(commitIndexKey), applied) })
 		if err != nil {
 			n.log.DebugContext(ctx, "saving the commit index failed", "err", err)
 			continue

@@ -46,16 +46,14 @@ func newMachine(observer Observer, log *slog.Logger) *machine {
 	}
 }
 
-// Apply implements raft.FSM.
 func (m *machine) Apply(entry *raft.Log) any { return m.apply(entry) }
 
-// ApplyBatch implements raft.BatchingFSM.
 func (m *machine) ApplyBatch(entries []*raft.Log) []any {
-	outcomes := make([]any, len(entries))
+	responses := make([]any, len(entries))
 	for i, entry := range entries {
-		outcomes[i] = m.apply(entry)
+		responses[i] = m.apply(entry)
 	}
-	return outcomes
+	return responses
 }
 
 // apply locks for one entry at a time, so that readers do not wait for a whole batch.
@@ -103,9 +101,8 @@ func (m *machine) nextChange() <-chan struct{} {
 	return m.changed
 }
 
-// Snapshot implements raft.FSM. A halted machine takes none: raft believes it to
-// be further than it is. Raft also sends it to members that are behind, so it is written
-// as all of them read it.
+// Snapshot uses a version that all members read, because raft sends snapshots to lagging members. A
+// halted machine takes none: raft would label it with an index that it has not reached.
 func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -116,8 +113,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot{m.state.Snapshot().For(m.version)}, nil
 }
 
-// Restore implements raft.FSM. It also ends a halt: the snapshot comes from a
-// peer that has gone past the entry.
+// Restore also ends a halt, because the snapshot comes from a peer that got past the entry.
 func (m *machine) Restore(source io.ReadCloser) error {
 	state, err := fsm.Restore(source)
 	if err != nil {
@@ -132,22 +128,20 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	return nil
 }
 
-// capture returns the state as it is now, cheaply.
+// capture returns a cheap copy of the state.
 func (m *machine) capture() *fsm.Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.state.Snapshot()
 }
 
-// view calls f with the state, which does not change meanwhile.
 func (m *machine) view(f func(*fsm.State)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	f(m.state)
 }
 
-// position returns the index of the last entry applied, and why no more are.
-func (m *machine) position() (uint64, error) {
+func (m *machine) position() (applied uint64, halted error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.applied, m.halted

@@ -12,7 +12,7 @@ import (
 	"srsx/fsm"
 )
 
-func newTestMachine() *machine { return newMachine(nobody{}, slog.New(slog.DiscardHandler)) }
+func newTestMachine() *machine { return newMachine(nopObserver{}, slog.New(slog.DiscardHandler)) }
 
 func commandEntry(index uint64) *raft.Log {
 	data := fsm.AppendBatch(nil, fsm.BatchVersion, time.UnixMilli(1), []fsm.Command{fsm.Forget{}})
@@ -36,10 +36,10 @@ func TestResultsAreRecordedUntilStop(t *testing.T) {
 	m.apply(commandEntry(2))
 	stop()
 	m.apply(commandEntry(3))
-	if results, err := r.resultsAt(place{index: 2}, 1); err != nil || len(results) != 1 {
+	if results, err := r.resultsAt(location{index: 2}, 1); err != nil || len(results) != 1 {
 		t.Errorf("resultsAt(2) = %v, %v; want one result", results, err)
 	}
-	for _, at := range []place{{index: 1}, {index: 3}, {index: 2, offset: 1}, {index: 2, offset: -1}} {
+	for _, at := range []location{{index: 1}, {index: 3}, {index: 2, offset: 1}, {index: 2, offset: -1}} {
 		if _, err := r.resultsAt(at, 1); !errors.Is(err, ErrUnknownOutcome) {
 			t.Errorf("resultsAt(%+v) = %v; want ErrUnknownOutcome", at, err)
 		}
@@ -54,7 +54,7 @@ func TestRecordedResultsAreBounded(t *testing.T) {
 	if r.count > maxRecorded || len(r.entries) != 4 {
 		t.Errorf("%d results of %d entries; want at most %d", r.count, len(r.entries), maxRecorded)
 	}
-	if _, err := r.resultsAt(place{index: 10}, 1); err != nil {
+	if _, err := r.resultsAt(location{index: 10}, 1); err != nil {
 		t.Errorf("newest entry: %v", err)
 	}
 }

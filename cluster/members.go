@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Server is one member as raft knows it.
+// Server is a member of raft's configuration.
 type Server struct {
 	ID    string
-	Addr  string // host:port of its cluster port
+	Addr  string // must not change: raft 1.8.0 reads it without a lock
 	Voter bool   // otherwise a replica
 }
 
@@ -24,8 +24,8 @@ func (n *Node) Servers() []Server {
 	return servers
 }
 
-// Bootstrap founds a cluster of the given servers, of which this peer must be
-// one that votes. ErrHasState: the peer has a log or a snapshot.
+// Bootstrap creates a cluster of servers, which must include this peer as a voter. It returns
+// ErrHasState if the peer has a log or a snapshot.
 func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
 	var c raft.Configuration
 	for _, s := range servers {
@@ -45,11 +45,10 @@ func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
 	return nil
 }
 
-// HasState reports whether this peer has a log, a snapshot or a term: whether it
-// is part of a cluster, or was.
+// HasState reports whether this peer has a log, a snapshot or a term.
 func (n *Node) HasState() (bool, error) {
 	return raft.HasExistingState(n.config.Logs, n.config.Stable, n.config.Snapshots)
 }
 
-// Raft is what keeps the members in line with who is there: see package quorum.
+// Raft gives package quorum access to membership changes.
 func (n *Node) Raft() Consensus { return n.raft }

@@ -12,24 +12,24 @@ import (
 	"srsx/fsm"
 )
 
-// Node is one peer's part in consensus: it proposes commands to the leader,
-// whoever that is, applies what is agreed, and answers from its own copy.
+// Node is one peer's part in consensus. It proposes commands to the leader, applies committed
+// entries and serves reads from its own copy of the state.
 type Node struct {
 	config    Config
 	log       *slog.Logger
 	machine   *machine
-	journal   *journal
-	stable    *insistent
+	logs   *logStore
+	stable    *retryingStableStore
 	raft      Consensus
 	queue     *queue
 	reads     chan chan readResult // readers that wait for the next round
-	leaders   *leaders
+	leaders   *leaderTracker
 	transfers transfers
-	deaths    deaths
+	failover    failover
 
 	backups    sync.Map // []byte by number, for the leader to fetch
 	lastBackup atomic.Uint64
-	restoring  chan struct{} // of size 1: held while a backup is being restored here
+	restoring  chan struct{} // semaphore for one restore at a time
 
 	started time.Time
 	paceMu  sync.Mutex
@@ -37,17 +37,16 @@ type Node struct {
 
 	fenced   atomic.Bool
 	closing  chan struct{} // closed when Close begins
-	down     chan struct{} // closed when raft has been told to stop
+	down     chan struct{} // closed after the call of raft.Shutdown
 	stop     context.CancelFunc
-	running  sync.WaitGroup // what stop ends
-	watching sync.WaitGroup // what the closing of down ends
-	flights  flights
+	running  sync.WaitGroup // goroutines that end on stop
+	watching sync.WaitGroup // goroutines that end on down
+	futures  pendingFutures
 	once     sync.Once
 }
 
-// Open recovers the state from disk and takes part in consensus until Close. A
-// peers.json in the recovery directory replaces the membership first. A peer
-// that has state serves it at once, see [Node.View], and needs nobody for that.
+// Open recovers the state from disk and starts raft. A peers.json in the recovery directory
+// replaces the membership first. [Node.View] works at once, without other peers.
 func Open(ctx context.Context, config Config) (*Node, error) {
 	config = config.withDefaults()
 	settings := config.raftConfig()
@@ -58,38 +57,38 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		config:  config,
 		log:     config.Log,
 		machine: m,
-		journal: newJournal(config.Logs, config.Stable),
+		logs: newLogStore(config.Logs, config.Stable),
 		queue:   &queue{ready: make(chan struct{}, 1)},
 		reads:   make(chan chan readResult, maxReadRound),
 		started: time.Now(),
-		deaths:  deaths{backing: config.stretch(backing)},
+		failover:  failover{ttl: config.scale(endorsementTTL)},
 
 		restoring: make(chan struct{}, 1),
 		closing:   make(chan struct{}),
 		down:      make(chan struct{}),
 	}
-	n.stable = &insistent{
+	n.stable = &retryingStableStore{
 		StableStore: config.Stable, log: config.Log, down: n.down,
-		refuses: make(chan bool, 1), writing: make(chan struct{}, 1),
+		failing: make(chan bool, 1), writing: make(chan struct{}, 1),
 	}
 	snapshots := &readableSnapshots{SnapshotStore: config.Snapshots}
 	err := n.recover(snapshots)
 	if err != nil {
 		return nil, err
 	}
-	led := make(chan bool, 1)
-	settings.NotifyCh = led
-	n.raft, err = config.Start(settings, n.machine, n.journal, n.stable, snapshots, config.Transport)
+	leaderCh := make(chan bool, 1)
+	settings.NotifyCh = leaderCh
+	n.raft, err = config.Start(settings, n.machine, n.logs, n.stable, snapshots, config.Transport)
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
 	transport.raft.Store(&n.raft)
-	n.leaders = &leaders{raft: n.raft, fenced: &n.fenced, changed: make(chan struct{}), since: time.Now()}
-	n.serve()
+	n.leaders = &leaderTracker{raft: n.raft, fenced: &n.fenced, changed: make(chan struct{}), since: time.Now()}
+	n.registerHandlers()
 
 	ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.running.Go(func() { n.reportLeadership(ctx) })
-	n.watching.Go(func() { n.watchLeadership(ctx, led) })
+	n.watching.Go(func() { n.watchLeadership(ctx, leaderCh) })
 	n.running.Go(func() { n.dispatch(ctx) })
 	n.running.Go(func() { n.runReadRounds(ctx) })
 	n.running.Go(func() { n.maintain(ctx) })
@@ -104,28 +103,26 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 func (n *Node) maintain(ctx context.Context) {
 	for sleep(ctx, snapshotInterval) {
 		n.Now() // fsm.Pace needs regular samples
-		n.snapshotByBytes(ctx)
-		n.stepAside(ctx)
+		n.snapshotIfLarge(ctx)
+		n.stepDownIfHalted(ctx)
 	}
 }
 
 // ID returns the id of this peer.
 func (n *Node) ID() string { return n.config.ID }
 
-// View calls f with the state as far as this peer has applied it. It does not
-// change meanwhile, so f should be short and must not call the node.
+// View calls f with the local state under a read lock. f should be short and must not call the
+// node.
 func (n *Node) View(f func(*fsm.State)) { n.machine.view(f) }
 
-// closeTimeout bounds how long Close waits for raft, which takes no notice while
-// its disk hangs. A tenth of it is for what raft has not looked at yet; all else
-// it answers when it is shut down.
+// closeTimeout bounds the wait for raft, which cannot stop while its disk hangs. Pending futures
+// get a tenth of it before the shutdown.
 const closeTimeout = 5 * time.Second
 
-// Close ends this peer's part in consensus without a word to the others, who
-// find out by its silence; see [Node.Shutdown]. It does not wait for a stalled
-// disk: raft may then go on using the stores.
+// Close stops the node without a leadership transfer; see [Node.Shutdown]. It does not wait for a
+// stalled disk, so raft may still use the stores afterwards.
 func (n *Node) Close() error {
-	err := error(nil)
+	var err error
 	n.once.Do(func() { err = n.close() })
 	return err
 }
@@ -139,7 +136,7 @@ func (n *Node) close() error {
 	if n.fenced.Load() {
 		timeout = 0 // raft does not answer
 	}
-	waitFor(timeout/10, n.flights.drain)
+	waitFor(timeout/10, n.futures.drain)
 	down := n.raft.Shutdown()
 	close(n.down)
 	n.watching.Wait()
@@ -153,17 +150,16 @@ func (n *Node) close() error {
 	}
 }
 
-// Shutdown hands leadership over, if this peer leads, and closes. The others then
-// need not miss it first. The peer stays a member.
+// Shutdown transfers leadership if this peer leads, then closes the node. The peer stays a member.
 func (n *Node) Shutdown(ctx context.Context) error {
-	if err := n.transferHere(ctx, ""); err != nil && !errors.Is(err, ErrNotLeader) {
+	if err := n.transferAsLeader(ctx, ""); err != nil && !errors.Is(err, ErrNotLeader) {
 		n.log.InfoContext(ctx, "leadership not handed over", "err", err)
 	}
 	return n.Close()
 }
 
-// refused returns why this peer takes no request now, or nil.
-func (n *Node) refused() error {
+// unavailable returns the reason why this peer accepts no requests, or nil.
+func (n *Node) unavailable() error {
 	select {
 	case <-n.closing:
 		return ErrClosed

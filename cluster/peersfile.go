@@ -33,14 +33,13 @@ const peersHelp = `When a majority of the peers is lost for good, the rest can g
 All entries in the logs count as agreed then, also those that no majority had.
 `
 
-// recoverPeers carries out peers.json, if there is one: the servers in it become
-// the members, whatever the log says. The file is renamed afterwards; after a
-// crash in between it is carried out once more, which changes nothing.
-func recoverPeers(c Config, j *journal, snapshots *readableSnapshots) error {
+// recoverPeers replaces the membership with peers.json, if it exists, and renames the file. It is
+// safe to repeat after a crash between the two steps.
+func recoverPeers(c Config, logs *logStore, snapshots *readableSnapshots) error {
 	if c.RecoveryDir == "" {
 		return nil
 	}
-	if err := explainPeers(filepath.Join(c.RecoveryDir, peersInfo)); err != nil {
+	if err := writePeersInfo(filepath.Join(c.RecoveryDir, peersInfo)); err != nil {
 		return err
 	}
 	path := filepath.Join(c.RecoveryDir, peersFile)
@@ -51,11 +50,11 @@ func recoverPeers(c Config, j *journal, snapshots *readableSnapshots) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	m := newMachine(nobody{}, c.Log)
-	if _, err := restoreLatest(m, j, snapshots); err != nil {
+	m := newMachine(nopObserver{}, c.Log)
+	if _, err := restoreLatest(m, logs, snapshots); err != nil {
 		return err
 	}
-	if err := raft.RecoverCluster(c.raftConfig(), m, j, c.Stable, snapshots, c.Transport, configuration); err != nil {
+	if err := raft.RecoverCluster(c.raftConfig(), m, logs, c.Stable, snapshots, c.Transport, configuration); err != nil {
 		return fmt.Errorf("recover by %s: %w", path, err)
 	}
 	if err := os.Rename(path, filepath.Join(c.RecoveryDir, peersIngested)); err != nil {
@@ -65,7 +64,7 @@ func recoverPeers(c Config, j *journal, snapshots *readableSnapshots) error {
 	return nil
 }
 
-func explainPeers(path string) error {
+func writePeersInfo(path string) error {
 	_, err := os.Stat(path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err

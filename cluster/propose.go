@@ -12,14 +12,12 @@ import (
 	"srsx/fsm"
 )
 
-// Propose replicates commands and returns what each did, once a majority has
-// stored them and this peer has applied them. They stay together and in order
-// unless they exceed an entry. A follower sends them to the leader; as long as
-// there is none, they wait.
+// Propose replicates commands and returns their results once a majority has stored them and this
+// peer has applied them. The commands stay together and in order unless they exceed one entry. A
+// follower forwards them, and waits for a leader if necessary.
 //
-// ErrNoLeader: nothing was done. ErrUnknownOutcome: some, all or none of the
-// commands may have been applied, or may yet be; all commands are safe to
-// repeat. ErrMixedVersions, ErrFenced, ErrHalted, ErrClosed: nothing was done.
+// After ErrUnknownOutcome, any of the commands may be applied, now or later. All commands are safe
+// to retry. After any other error, none was applied.
 func (n *Node) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
 	if len(commands) == 0 {
 		return nil, nil
@@ -33,31 +31,30 @@ func (n *Node) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Resu
 	n.queue.put(proposals...)
 	results := make([]fsm.Result, 0, len(commands))
 	for i, p := range proposals {
-		v := p.await(ctx)
-		if v.err == nil {
-			results = append(results, v.results...)
+		o := p.await(ctx)
+		if o.err == nil {
+			results = append(results, o.results...)
 			continue
 		}
-		if none := abandon(proposals[i+1:]); i > 0 || !none {
-			return nil, fmt.Errorf("%w: after %d of %d commands: %w", ErrUnknownOutcome, len(results), len(commands), v.err)
+		if all := withdraw(proposals[i+1:]); i > 0 || !all {
+			return nil, fmt.Errorf("%w: after %d of %d commands: %w", ErrUnknownOutcome, len(results), len(commands), o.err)
 		}
-		return nil, v.err
+		return nil, o.err
 	}
 	return results, nil
 }
 
-// abandon withdraws proposals and reports whether none of them has left.
-func abandon(proposals []*proposal) bool {
-	none := true
+// withdraw cancels proposals and reports whether all were still queued.
+func withdraw(proposals []*proposal) bool {
+	all := true
 	for _, p := range proposals {
-		none = p.stage.CompareAndSwap(waiting, withdrawn) && none
+		all = p.stage.CompareAndSwap(stageQueued, stageWithdrawn) && all
 	}
-	return none
+	return all
 }
 
-// mayPropose returns why a proposal must not enter the log, or nil.
 func (n *Node) mayPropose() error {
-	if err := n.refused(); err != nil {
+	if err := n.unavailable(); err != nil {
 		return err
 	}
 	if n.version() < fsm.FirstVersion {
@@ -74,15 +71,13 @@ func (n *Node) version() uint8 {
 	return min(n.config.Understood(), fsm.BatchVersion)
 }
 
-// flightEntries is how many full entries of a batch are handed to raft at once. They
-// are stored by one write, which is what takes the time.
-const flightEntries = 4
+// batchEntries is the number of full entries in a batch. They share one disk write.
+const batchEntries = 4
 
 const maxBatchesInFlight = 2
 
-// dispatch sends on what waits: a batch is what came while the batches before it
-// were under way. So a lone caller does not wait for company, and many callers
-// share their entries, with no timer that would be wrong for one of them.
+// dispatch sends the queued proposals whenever a slot is free. A single caller never waits, and
+// concurrent callers share entries, without a batching timer.
 func (n *Node) dispatch(ctx context.Context) {
 	slots := make(chan struct{}, maxBatchesInFlight)
 	for {
@@ -96,43 +91,42 @@ func (n *Node) dispatch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		leader, changed, err := n.leaders.await(ctx, somebody)
+		leader, changed, err := n.leaders.await(ctx, hasLeader)
 		if err != nil {
 			return
 		}
-		batch := n.queue.take(flightEntries * n.config.EntrySize)
+		batch := n.queue.take(batchEntries * n.config.EntrySize)
 		if len(batch) == 0 {
 			<-slots
 			continue
 		}
-		landed := func() { <-slots }
+		release := func() { <-slots }
 		if leader.Leader == n.config.ID {
-			n.append(batch, landed)
+			n.append(batch, release)
 			continue
 		}
-		n.running.Go(func() { n.forward(ctx, bounce(batch), leader.Leader, changed, landed) })
+		n.running.Go(func() { n.forward(ctx, rejectForwarded(batch), leader.Leader, changed, release) })
 	}
 }
 
-// append hands a batch to raft, in order, and returns; landed is called when it
-// has answered.
-func (n *Node) append(batch []*proposal, landed func()) {
-	type flight struct {
+// append submits a batch to raft without waiting. It calls release when raft has answered.
+func (n *Node) append(batch []*proposal, release func()) {
+	type submitted struct {
 		proposals []*proposal
 		future    raft.ApplyFuture
 	}
 	at, version := n.Now(), n.version()
-	var flights []flight
+	var entries []submitted
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
-		entry, rest = cut(rest, n.config.EntrySize)
-		flights = append(flights, flight{entry, n.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
+		entry, rest = nextEntry(rest, n.config.EntrySize)
+		entries = append(entries, submitted{entry, n.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
 	}
-	n.flights.start(func() {
-		defer landed()
+	n.futures.start(func() {
+		defer release()
 		var refused []*proposal
-		for _, f := range flights {
-			if err := f.future.Error(); notTaken(err) {
+		for _, f := range entries {
+			if err := f.future.Error(); rejectedByRaft(err) {
 				refused = append(refused, f.proposals...)
 			} else {
 				deliver(f.proposals, f.future, err)
@@ -142,8 +136,8 @@ func (n *Node) append(batch []*proposal, landed func()) {
 	})
 }
 
-// cut splits off the proposals that fit into one entry.
-func cut(proposals []*proposal, size int) (entry, rest []*proposal) {
+// nextEntry splits off the proposals that fit into one entry.
+func nextEntry(proposals []*proposal, size int) (entry, rest []*proposal) {
 	count := entryCommands
 	for i, p := range proposals {
 		size -= len(p.encoded)
@@ -168,14 +162,13 @@ func encodeEntry(version uint8, at time.Time, proposals []*proposal) []byte {
 	return b
 }
 
-// notTaken reports whether an error of raft means that an entry has not entered
-// the log and will not.
-func notTaken(err error) bool {
+// rejectedByRaft reports whether err means that the entry will never be in the log.
+func rejectedByRaft(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) ||
 		errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// deliver gives each proposal of an entry its share of what the entry did.
+// deliver gives each proposal of an entry its results.
 func deliver(proposals []*proposal, future raft.ApplyFuture, err error) {
 	var out applyResponse
 	if err == nil {
@@ -186,35 +179,34 @@ func deliver(proposals []*proposal, future raft.ApplyFuture, err error) {
 		failAll(proposals, fmt.Errorf("%w: %w", ErrUnknownOutcome, err))
 		return
 	}
-	at := place{index: future.Index(), term: out.term}
+	at := location{index: future.Index(), term: out.term}
 	for _, p := range proposals {
-		p.done <- verdict{results: out.results[at.offset : at.offset+p.count : at.offset+p.count], place: at}
+		p.done <- outcome{results: out.results[at.offset : at.offset+p.count : at.offset+p.count], at: at}
 		at.offset += p.count
 	}
 }
 
-// retry puts proposals back that no leader took. Those of other peers go back to
-// where they came from, which may know better who leads.
+// retry queues refused proposals again. Forwarded ones return to their senders.
 func (n *Node) retry(refused []*proposal) {
 	if len(refused) == 0 {
 		return
 	}
-	mine := bounce(refused)
-	// Raft may not have told yet that it does not lead any more.
+	own := rejectForwarded(refused)
+	// Raft may not have reported the loss of leadership yet.
 	select {
 	case <-time.After(retryPause):
 	case <-n.closing:
 	}
-	n.queue.putBack(mine)
+	n.queue.putBack(own)
 }
 
-// bounce gives the proposals of other peers back to them and returns the rest.
-func bounce(proposals []*proposal) []*proposal {
+// rejectForwarded fails the proposals of other peers and returns the rest.
+func rejectForwarded(proposals []*proposal) []*proposal {
 	return slices.DeleteFunc(proposals, func(p *proposal) bool {
-		if p.relayed {
-			p.done <- verdict{err: ErrNotLeader}
+		if p.forwarded {
+			p.done <- outcome{err: ErrNotLeader}
 		}
-		return p.relayed
+		return p.forwarded
 	})
 }
 

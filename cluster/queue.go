@@ -12,46 +12,43 @@ import (
 	"srsx/fsm"
 )
 
-// proposal is a run of commands of one caller that goes into one entry.
+// proposal is a sequence of one caller's commands that goes into one entry.
 type proposal struct {
-	encoded []byte // count commands by fsm.AppendCommands
+	encoded []byte // by fsm.AppendCommands
 	count   int
-	// relayed means that another peer sent it, and wants to know the place of
-	// its commands rather than what they did.
-	relayed bool
+	// forwarded means that the proposal came from another peer.
+	forwarded bool
 	stage   atomic.Int32
-	done    chan verdict // of size 1
+	done    chan outcome // capacity 1
 }
 
-// The stages of a proposal. Until it has left, its caller may withdraw it.
+// The stages of a proposal. Its caller can withdraw it only while it is queued.
 const (
-	waiting int32 = iota
-	left
-	withdrawn
+	stageQueued int32 = iota
+	stageSent
+	stageWithdrawn
 )
 
-// verdict ends a proposal.
-type verdict struct {
+type outcome struct {
 	results []fsm.Result
-	place   place
+	at   location
 	err     error
 }
 
-// place is where in the log the commands of a proposal are.
-type place struct {
+// location is the position of a proposal in the log.
+type location struct {
 	index, term uint64
 	offset      int // of the first command in the entry
 }
 
 func newProposal(encoded []byte, count int) *proposal {
-	return &proposal{encoded: encoded, count: count, done: make(chan verdict, 1)}
+	return &proposal{encoded: encoded, count: count, done: make(chan outcome, 1)}
 }
 
-// entryCommands bounds the commands of an entry: nobody reads the state while one is
-// applied.
+// entryCommands bounds the commands in an entry, because applying it blocks readers.
 const entryCommands = 256
 
-// encode cuts the commands of one call into proposals that fit into an entry.
+// encode splits commands into proposals that each fit into an entry.
 func encode(commands []fsm.Command, version uint8, entrySize int) []*proposal {
 	if len(commands) <= entryCommands {
 		encoded := fsm.AppendCommands(nil, version, commands)
@@ -63,22 +60,22 @@ func encode(commands []fsm.Command, version uint8, entrySize int) []*proposal {
 	return append(encode(commands[:half], version, entrySize), encode(commands[half:], version, entrySize)...)
 }
 
-// await waits for the verdict. A proposal that is still waiting when ctx is done
-// is withdrawn; one that has left has an unknown outcome.
-func (p *proposal) await(ctx context.Context) verdict {
+// await returns the outcome. When ctx ends, a queued proposal is withdrawn, and a sent one has an
+// unknown outcome.
+func (p *proposal) await(ctx context.Context) outcome {
 	select {
-	case v := <-p.done:
-		return v
+	case o := <-p.done:
+		return o
 	case <-ctx.Done():
 	}
-	if p.stage.CompareAndSwap(waiting, withdrawn) {
-		return verdict{err: fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))}
+	if p.stage.CompareAndSwap(stageQueued, stageWithdrawn) {
+		return outcome{err: fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(ctx))}
 	}
 	select {
-	case v := <-p.done:
-		return v
+	case o := <-p.done:
+		return o
 	default:
-		return verdict{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, context.Cause(ctx))}
+		return outcome{err: fmt.Errorf("%w: %w", ErrUnknownOutcome, context.Cause(ctx))}
 	}
 }
 
@@ -96,7 +93,7 @@ func (q *queue) put(proposals ...*proposal) { q.insert(math.MaxInt, proposals) }
 // putBack returns refused proposals to the head of the queue.
 func (q *queue) putBack(proposals []*proposal) {
 	for _, p := range proposals {
-		p.stage.Store(waiting)
+		p.stage.Store(stageQueued)
 	}
 	q.insert(0, proposals)
 }
@@ -109,7 +106,7 @@ func (q *queue) insert(at int, proposals []*proposal) {
 		return
 	}
 	q.waiting = slices.Insert(q.waiting, min(at, len(q.waiting)), proposals...)
-	replaceIn(q.ready, struct{}{})
+	sendLatest(q.ready, struct{}{})
 }
 
 // refuse fails the waiting proposals. After ErrClosed, it also fails all later ones.
@@ -121,8 +118,7 @@ func (q *queue) refuse(err error) {
 	q.closed = q.closed || errors.Is(err, ErrClosed)
 }
 
-// take removes proposals of at most size bytes together, at least one if there
-// is one, and marks them as left.
+// take removes up to size bytes of proposals, but at least one, and marks them as sent.
 func (q *queue) take(size int) []*proposal {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -130,10 +126,10 @@ func (q *queue) take(size int) []*proposal {
 	for i, p := range q.waiting {
 		if len(taken) > 0 && size < len(p.encoded) {
 			q.waiting = q.waiting[i:]
-			replaceIn(q.ready, struct{}{})
+			sendLatest(q.ready, struct{}{})
 			return taken
 		}
-		if p.stage.CompareAndSwap(waiting, left) {
+		if p.stage.CompareAndSwap(stageQueued, stageSent) {
 			taken = append(taken, p)
 			size -= len(p.encoded)
 		}
@@ -144,6 +140,6 @@ func (q *queue) take(size int) []*proposal {
 
 func failAll(proposals []*proposal, err error) {
 	for _, p := range proposals {
-		p.done <- verdict{err: err}
+		p.done <- outcome{err: err}
 	}
 }

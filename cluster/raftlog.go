@@ -10,9 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftSink passes what raft logs on to slog. Raft reports each retry as an error
-// and warns of its ordinary steps; what an operator has to know, the node itself
-// says.
+// raftSink forwards raft's log to slog at lower levels. Raft logs each retry as an error, and the
+// node itself logs the events that matter to an operator.
 type raftSink struct{ handler slog.Handler }
 
 // NewRaftLogger returns a logger for raft and its parts that writes to log.
@@ -22,7 +21,6 @@ func NewRaftLogger(log *slog.Logger) hclog.Logger {
 	return l
 }
 
-// Accept implements hclog.SinkAdapter.
 func (s raftSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	if level >= hclog.Error {
@@ -39,5 +37,5 @@ func (s raftSink) Accept(name string, level hclog.Level, msg string, args ...any
 		}
 	}
 	r.Add(args...)
-	_ = s.handler.Handle(ctx, r) // a log that cannot be written has nowhere to say so
+	_ = s.handler.Handle(ctx, r) // nowhere to report a failure
 }

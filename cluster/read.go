@@ -30,11 +30,10 @@ func (n *Node) Await(ctx context.Context, index uint64) error {
 	}
 }
 
-// Barrier returns once this peer's state has all that any peer had proved to be
-// agreed before the call: a [Node.View] after it is linearizable. ErrNoLeader:
-// no leader could prove that it still leads.
+// Barrier waits until this peer has applied every entry committed before the call. A [Node.View]
+// after it is linearizable. ErrNoLeader means that no leader could confirm its term.
 func (n *Node) Barrier(ctx context.Context) error {
-	if err := n.refused(); err != nil {
+	if err := n.unavailable(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -91,14 +90,17 @@ func (n *Node) runReadRounds(ctx context.Context) {
 	}
 }
 
-// readIndex asks whoever leads, until one answers.
+// readIndex gets the read index from the leader and retries on any error.
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
+	if err := n.unavailable(); err != nil {
+		return 0, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var index uint64
-	err := n.tryLeaders(ctx, func(ctx context.Context, leader string) (err error) {
+	err := n.withLeader(ctx, func(ctx context.Context, leader string) (err error) {
 		if leader == n.config.ID {
-			index, err = n.proveIndex(ctx)
+			index, err = n.leaderReadIndex(ctx)
 		} else {
 			index, err = n.askIndex(ctx, leader)
 		}
@@ -109,28 +111,26 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 
 func (n *Node) askIndex(ctx context.Context, leader string) (uint64, error) {
 	reply, err := n.config.RPC.Call(ctx, leader, kindReadIndex, nil)
-	m := &message{rest: reply}
-	if err = cmp.Or(err, m.problem()); err != nil {
+	d := &decoder{rest: reply}
+	if err = cmp.Or(err, d.remoteErr()); err != nil {
 		return 0, err
 	}
-	return m.uvarint(), m.end()
+	return d.uvarint(), d.end()
 }
 
-func (n *Node) answerReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+func (n *Node) handleReadIndex(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 	if !n.isLeader() {
 		return appendError(nil, ErrNotLeader), nil
 	}
 	return indexReply(n.joinReadRound(ctx)), nil
 }
 
-// proveIndex returns the index that the state of a linearizable read has to
-// have, which is that of the last entry committed before the call.
-func (n *Node) proveIndex(ctx context.Context) (uint64, error) {
-	if err := n.refused(); err != nil {
+// leaderReadIndex implements ReadIndex: it notes the commit index and then confirms the term.
+func (n *Node) leaderReadIndex(ctx context.Context) (uint64, error) {
+	if err := n.unavailable(); err != nil {
 		return 0, err
 	}
-	// Before an entry of its own term is committed, a leader does not know
-	// which entries of former terms are.
+	// A new leader knows the commit index only after it has committed an entry of its own.
 	term, err := n.awaitEstablished(ctx)
 	if err != nil {
 		return 0, err
@@ -142,13 +142,13 @@ func (n *Node) proveIndex(ctx context.Context) (uint64, error) {
 	return n.lastApplicable(committed), nil
 }
 
-// lastApplicable returns the last entry up to index that reaches the state: raft
-// keeps its no-ops and barriers to itself.
+// lastApplicable returns the last entry up to index that reaches the machine. Raft's no-ops and
+// barriers do not.
 func (n *Node) lastApplicable(index uint64) uint64 {
 	for ; index > 0; index-- {
 		var entry raft.Log
-		if err := n.journal.GetLog(index, &entry); err != nil {
-			applied, _ := n.machine.position() // a snapshot has it, so it is applied
+		if err := n.logs.GetLog(index, &entry); err != nil {
+			applied, _ := n.machine.position() // compacted, and therefore applied
 			return applied
 		}
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
@@ -158,13 +158,11 @@ func (n *Node) lastApplicable(index uint64) uint64 {
 	return 0
 }
 
-// confirmTerm returns nil once a majority of the voters, this peer included, has
-// said after the call that it knows of no later term. Whoever was elected since
-// has the vote of one of them, given after its answer.
+// confirmTerm returns nil once a majority of the voters, asked after the call began, is still in
+// term. Any newer leader needs a vote from one of them.
 //
-// Raft's own VerifyLeader does not prove as much: it counts the answers of
-// non-voters, and answers to messages sent before the call, such as a leader
-// finds in its sockets after it was stopped for a while and succeeded.
+// Raft's VerifyLeader is weaker. It counts non-voters, and replies to earlier messages, which a
+// paused and deposed leader may still find in its sockets.
 func (n *Node) confirmTerm(ctx context.Context, term uint64) error {
 	request := binary.AppendUvarint(nil, term)
 	err := n.majority(ctx, func(ctx context.Context, id string) bool {
@@ -179,10 +177,10 @@ func (n *Node) confirmTerm(ctx context.Context, term uint64) error {
 	return nil
 }
 
-func (n *Node) answerConfirm(_ context.Context, from string, request []byte) ([]byte, error) {
-	m := &message{rest: request}
-	term := m.uvarint()
-	if m.end() != nil {
+func (n *Node) handleConfirm(_ context.Context, from string, request []byte) ([]byte, error) {
+	d := &decoder{rest: request}
+	term := d.uvarint()
+	if d.end() != nil {
 		return nil, malformed("confirmation", from)
 	}
 	return yesOrNo(n.raft.CurrentTerm() == term), nil

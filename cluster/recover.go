@@ -8,35 +8,34 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// recover reads what there is on disk, before raft does.
+// recover runs before raft starts.
 func (n *Node) recover(snapshots *readableSnapshots) error {
-	if err := recoverPeers(n.config, n.journal, snapshots); err != nil {
+	if err := recoverPeers(n.config, n.logs, snapshots); err != nil {
 		return err
 	}
-	if err := undoHalfBootstrap(n.config); err != nil {
+	if err := undoPartialBootstrap(n.config); err != nil {
 		return err
 	}
-	if err := recoverState(n.machine, n.journal, snapshots); err != nil {
+	if err := recoverState(n.machine, n.logs, snapshots); err != nil {
 		return fmt.Errorf("recover state: %w", err)
 	}
 	return nil
 }
 
-// recoverState brings m to what this peer's disk says is agreed: the latest
-// snapshot that can be read and all entries behind it that are known to be
-// committed. A peer restarted without a majority so serves what it knew.
-func recoverState(m *machine, j *journal, snapshots *readableSnapshots) error {
-	index, err := restoreLatest(m, j, snapshots)
+// recoverState restores the newest readable snapshot and replays the committed entries after it. A
+// peer can then serve its state without a majority.
+func recoverState(m *machine, logs *logStore, snapshots *readableSnapshots) error {
+	index, err := restoreLatest(m, logs, snapshots)
 	if err != nil {
 		return err
 	}
-	committed, err := j.committed()
+	committed, err := logs.committed()
 	if err != nil {
 		return fmt.Errorf("read commit index: %w", err)
 	}
 	for next := index + 1; next <= committed; next++ {
 		var entry raft.Log
-		if err := j.GetLog(next, &entry); err != nil {
+		if err := logs.GetLog(next, &entry); err != nil {
 			return fmt.Errorf("read committed log entry %d: %w", next, err)
 		}
 		if errors.Is(m.apply(&entry).err, ErrHalted) {
@@ -46,10 +45,9 @@ func recoverState(m *machine, j *journal, snapshots *readableSnapshots) error {
 	return nil
 }
 
-// restoreLatest restores the latest snapshot that can be read, and returns its
-// index, 0 if there is none. Those that cannot be read are left out of snapshots:
-// raft takes the first it sees.
-func restoreLatest(m *machine, j *journal, snapshots *readableSnapshots) (index uint64, err error) {
+// restoreLatest restores the newest readable snapshot and returns its index, or 0. It hides the
+// unreadable ones, because raft uses the first that is listed.
+func restoreLatest(m *machine, logs *logStore, snapshots *readableSnapshots) (index uint64, err error) {
 	list, err := snapshots.List()
 	if err != nil {
 		return 0, fmt.Errorf("list snapshots: %w", err)
@@ -62,10 +60,10 @@ func restoreLatest(m *machine, j *journal, snapshots *readableSnapshots) (index 
 			break
 		}
 		m.log.Warn("snapshot cannot be read", "snapshot", meta.ID, "err", err)
-		snapshots.without = append(snapshots.without, meta.ID)
+		snapshots.hidden = append(snapshots.hidden, meta.ID)
 		unread = errors.Join(unread, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 	}
-	if err := checkContinues(j, index); err != nil {
+	if err := checkContinues(logs, index); err != nil {
 		return 0, errors.Join(err, unread)
 	}
 	return index, nil
@@ -77,22 +75,20 @@ func restoreOne(m *machine, snapshots raft.SnapshotStore, meta *raft.SnapshotMet
 		return err
 	}
 	err = m.Restore(source)
-	_ = source.Close() // read to its end or useless
+	_ = source.Close()
 	if err != nil {
 		return err
 	}
-	// The snapshot may stand for an index that its state has not heard of.
+	// The snapshot's index may be higher than that of its last command.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = max(m.applied, meta.Index)
 	return nil
 }
 
-// checkContinues makes sure that the log goes on where the snapshot ends. A
-// later snapshot that cannot be read took the entries between with it; raft
-// would find out when it needs them, and panic.
-func checkContinues(j *journal, snapshot uint64) error {
-	first, err := j.FirstIndex()
+// checkContinues fails on a gap between the snapshot and the log, at which raft would panic.
+func checkContinues(logs *logStore, snapshot uint64) error {
+	first, err := logs.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("read first index of log: %w", err)
 	}
@@ -103,28 +99,25 @@ func checkContinues(j *journal, snapshot uint64) error {
 	return nil
 }
 
-// readableSnapshots leaves out snapshots that could not be read.
+// readableSnapshots hides the snapshots that could not be read.
 type readableSnapshots struct {
 	raft.SnapshotStore
-	without []string
+	hidden []string
 }
 
-// List implements raft.SnapshotStore.
 func (s *readableSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	list, err := s.SnapshotStore.List()
 	return slices.DeleteFunc(list, func(meta *raft.SnapshotMeta) bool {
-		return slices.Contains(s.without, meta.ID)
+		return slices.Contains(s.hidden, meta.ID)
 	}), err
 }
 
-// undoHalfBootstrap makes a peer new again that crashed while it founded a cluster,
-// so that it can found it once more: raft stores the term 1 first, and then the
-// entry that names the members. Nobody is ever elected for that term, so this peer
-// has promised nothing in it.
-func undoHalfBootstrap(c Config) error {
+// undoPartialBootstrap resets a peer that crashed during Bootstrap. Raft stores term 1 first and
+// then the configuration. No election uses term 1, so the reset cannot lose a vote.
+func undoPartialBootstrap(c Config) error {
 	const raftTerm = "CurrentTerm"
 	if term, _ := c.Stable.GetUint64([]byte(raftTerm)); term != 1 {
-		return nil // an error is most likely that there is none; of others raft tells next
+		return nil // raft reports any read error when it starts
 	}
 	last, err := c.Logs.LastIndex()
 	if err != nil {
@@ -137,9 +130,9 @@ func undoHalfBootstrap(c Config) error {
 	if last > 0 || len(snapshots) > 0 {
 		return nil
 	}
-	c.Log.Info("the founding of a cluster was cut short; it begins anew")
+	c.Log.Info("cluster bootstrap was interrupted; starting over")
 	if err := c.Stable.SetUint64([]byte(raftTerm), 0); err != nil {
-		return fmt.Errorf("undo half a founding: %w", err)
+		return fmt.Errorf("undo partial bootstrap: %w", err)
 	}
 	return nil
 }

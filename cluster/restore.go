@@ -14,31 +14,30 @@ import (
 	"srsx/fsm"
 )
 
-// RestoreSnapshot replaces the state of the whole cluster by a backup, all but
-// the cluster's own identity. It may be called at any peer, and returns once this
-// one has the new state; only ctx bounds how long that takes. What was proposed
-// meanwhile has an unknown outcome.
+// RestoreSnapshot replaces the cluster's state, except its identity, with a backup. Any peer may
+// call it. It returns when this peer has the new state, and only ctx bounds the wait. Concurrent
+// proposals have an unknown outcome.
 //
-// An error of fsm.Restore, ErrTooLarge, ErrNoLeader: nothing was done.
+// After ErrTooLarge, ErrNoLeader or an error of fsm.Restore, nothing has changed.
 func (n *Node) RestoreSnapshot(ctx context.Context, r io.Reader) error {
-	if err := n.refused(); err != nil && !errors.Is(err, ErrHalted) {
+	if err := n.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
 		return err
 	}
-	state, err := n.readBackup(r) // before anybody is bothered with it
+	state, err := n.readBackup(r)
 	if err != nil {
 		return err
 	}
-	ctx, done := until(ctx, n.closing, ErrClosed)
+	ctx, done := cancelOn(ctx, n.closing, ErrClosed)
 	defer done()
 	var index uint64
-	err = n.tryLeaders(ctx, func(ctx context.Context, leader string) (err error) {
+	err = n.withLeader(ctx, func(ctx context.Context, leader string) (err error) {
 		if leader == n.config.ID {
-			index, err = n.restoreHere(ctx, func() (*fsm.State, error) { return state, nil })
+			index, err = n.restoreAsLeader(ctx, func() (*fsm.State, error) { return state, nil })
 		} else {
 			index, err = n.sendBackup(ctx, leader, state)
 		}
 		return err
-	}, refusedWhole)
+	}, safeToRetry)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -48,7 +47,7 @@ func (n *Node) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 	return nil
 }
 
-// readBackup reads a backup whole: raft panics on one that it cannot read.
+// readBackup decodes the whole backup first, because raft panics on an unreadable one.
 func (n *Node) readBackup(r io.Reader) (*fsm.State, error) {
 	limited := &io.LimitedReader{R: r, N: n.config.BackupSize + 1}
 	state, err := fsm.Restore(limited)
@@ -58,10 +57,9 @@ func (n *Node) readBackup(r io.Reader) (*fsm.State, error) {
 	return state, err
 }
 
-// restoreHere makes the state that read returns that of the cluster, if this peer
-// leads, and returns the index at which a peer has it. One at a time: each needs
-// memory for another two states.
-func (n *Node) restoreHere(ctx context.Context, read func() (*fsm.State, error)) (index uint64, err error) {
+// restoreAsLeader installs the state that read returns. A peer has that state once it has applied
+// the returned index. Restores run one at a time, because each needs memory for two more states.
+func (n *Node) restoreAsLeader(ctx context.Context, read func() (*fsm.State, error)) (index uint64, err error) {
 	select {
 	case n.restoring <- struct{}{}:
 		defer func() { <-n.restoring }()
@@ -76,17 +74,17 @@ func (n *Node) restoreHere(ctx context.Context, read func() (*fsm.State, error))
 		return 0, err
 	}
 	n.View(state.Succeed)
-	// What is placed until raft has the backup is lost, but not the sessions on it: their
-	// generations must not be given again.
-	state.SkipTo(state.Sequence() + lostAtMost)
+	// Placements made from now until the restore are lost, but their sessions continue. Their
+	// generations must not be reused.
+	state.SkipTo(state.Sequence() + generationGap)
 	if err = n.replaceState(ctx, state); err != nil {
 		return 0, err
 	}
-	return n.mark(ctx)
+	return n.appendEmpty(ctx)
 }
 
-// lostAtMost is more commands than are applied while a backup takes over.
-const lostAtMost = 1 << 32
+// generationGap exceeds the number of commands that can be applied during a restore.
+const generationGap = 1 << 32
 
 func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	var backup bytes.Buffer
@@ -95,9 +93,9 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	}
 	size := backup.Len()
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: state.Index(), Size: int64(size)}
-	err := n.flights.do(ctx, func() error { return n.raft.Restore(meta, &backup, 0) })
+	err := n.futures.do(ctx, func() error { return n.raft.Restore(meta, &backup, 0) })
 	// Raft also returns ErrNotLeader when it loses leadership after it has read the backup.
-	if notTaken(err) && backup.Len() == size {
+	if rejectedByRaft(err) && backup.Len() == size {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	if err != nil {
@@ -106,9 +104,8 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	return nil
 }
 
-// mark appends an entry without commands and returns its index. The state then
-// knows its place in the log again, which it does not from the backup.
-func (n *Node) mark(ctx context.Context) (index uint64, err error) {
+// appendEmpty commits an empty entry. It gives the restored state its index in this log.
+func (n *Node) appendEmpty(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
 	err = n.Answered(ctx, func() raft.Future {
 		entry = n.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
@@ -120,19 +117,16 @@ func (n *Node) mark(ctx context.Context) (index uint64, err error) {
 	return entry.Index(), nil
 }
 
-// A backup goes to the leader in parts, which the leader fetches when it is ready
-// for them: so nothing of it waits in queues in front of what is urgent, and the
-// leader keeps nothing for a peer that is gone.
+// The leader pulls a backup in parts. A large backup therefore delays no other RPC, and the leader
+// holds nothing for a peer that has gone.
 //
-// The request to restore: number of the backup, its size. Its reply: error, or 0
-// and index. The request for a part: number of the backup, offset. Its reply: the
-// part, empty at the end.
+//	kindRestore  backup number, size    -> error, or 0 and index
+//	kindBackup   backup number, offset  -> the part, empty at the end
 
-// backupPart bounds a part, in bytes: what the cluster port sends in one write.
+// backupPart is the size of a part in bytes, and of one write on the cluster port.
 const backupPart = 256 << 10
 
-// sendBackup has the leader restore a state, and returns the index at which a
-// peer has it.
+// sendBackup asks the leader to fetch and restore a state.
 func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
 	var backup bytes.Buffer
 	if _, err = state.Snapshot().For(n.version()).WriteTo(&backup); err != nil {
@@ -141,43 +135,43 @@ func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) 
 	number := n.lastBackup.Add(1)
 	n.backups.Store(number, backup.Bytes())
 	defer n.backups.Delete(number)
-	m, err := n.call(ctx, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
-	if err = cmp.Or(err, m.problem()); err != nil {
+	d, err := n.call(ctx, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
+	if err = cmp.Or(err, d.remoteErr()); err != nil {
 		return 0, err
 	}
-	if index = m.uvarint(); m.end() != nil {
+	if index = d.uvarint(); d.end() != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))
 	}
 	return index, nil
 }
 
-func (n *Node) answerRestore(ctx context.Context, from string, request []byte) ([]byte, error) {
-	m := &message{rest: request}
-	b := &remoteBackup{node: n, ctx: ctx, from: from, number: m.uvarint(), size: m.uvarint()}
-	if m.end() != nil {
+func (n *Node) handleRestore(ctx context.Context, from string, request []byte) ([]byte, error) {
+	d := &decoder{rest: request}
+	b := &remoteBackup{node: n, ctx: ctx, from: from, number: d.uvarint(), size: d.uvarint()}
+	if d.end() != nil {
 		return nil, malformed("restore", from)
 	}
-	if err := n.refused(); err != nil && !errors.Is(err, ErrHalted) {
+	if err := n.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
 		return appendError(nil, err), nil
 	}
 	if b.size > uint64(n.config.BackupSize) {
 		return appendError(nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, b.size)), nil
 	}
-	n.log.WarnContext(ctx, "a peer has the state of the cluster replaced by a backup", "peer", from, "bytes", b.size)
-	index, err := n.restoreHere(ctx, func() (*fsm.State, error) { return n.readBackup(b) })
+	n.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", from, "bytes", b.size)
+	index, err := n.restoreAsLeader(ctx, func() (*fsm.State, error) { return n.readBackup(b) })
 	return indexReply(index, err), nil
 }
 
-func (n *Node) answerBackup(_ context.Context, from string, request []byte) ([]byte, error) {
-	m := &message{rest: request}
-	number, offset := m.uvarint(), m.uvarint()
-	if m.end() != nil {
+func (n *Node) handleBackup(_ context.Context, from string, request []byte) ([]byte, error) {
+	d := &decoder{rest: request}
+	number, offset := d.uvarint(), d.uvarint()
+	if d.end() != nil {
 		return nil, malformed("request for a backup", from)
 	}
 	value, _ := n.backups.Load(number)
 	backup, ok := value.([]byte)
 	if !ok || offset > uint64(len(backup)) {
-		return nil, fmt.Errorf("backup %d is not on offer any more", number)
+		return nil, fmt.Errorf("backup %d is no longer available", number)
 	}
 	return backup[offset:min(offset+backupPart, uint64(len(backup)))], nil
 }
@@ -185,14 +179,13 @@ func (n *Node) answerBackup(_ context.Context, from string, request []byte) ([]b
 // remoteBackup reads a backup that another peer offers.
 type remoteBackup struct {
 	node         *Node
-	ctx          context.Context //nolint:containedctx // of the request that it is for
+	ctx          context.Context //nolint:containedctx // Read takes no context
 	from         string
 	number, size uint64
-	offset       uint64 // of what comes after part
+	offset       uint64 // of the next part
 	part         []byte
 }
 
-// Read implements io.Reader.
 func (b *remoteBackup) Read(p []byte) (int, error) {
 	if len(b.part) == 0 {
 		if b.offset >= b.size {

@@ -9,8 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// SnapshotNow writes a snapshot to this peer's disk and shortens its log. It does
-// nothing when nothing has changed since the last.
+// SnapshotNow writes a snapshot and compacts the log, unless nothing has changed.
 func (n *Node) SnapshotNow(ctx context.Context) error {
 	err := n.Answered(ctx, func() raft.Future { return n.raft.Snapshot() })
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
@@ -19,22 +18,20 @@ func (n *Node) SnapshotNow(ctx context.Context) error {
 	return nil
 }
 
-// SaveSnapshot writes this peer's state to w, as a backup, and returns the index
-// of its last entry. It needs no leader; after [Node.Barrier] the backup has all
-// that was agreed before.
+// SaveSnapshot writes the local state to w as a backup and returns its index. It needs no leader.
+// Call [Node.Barrier] first for an up-to-date backup.
 func (n *Node) SaveSnapshot(w io.Writer) (index uint64, err error) {
 	s := n.machine.capture()
 	_, err = s.WriteTo(w)
 	return s.Index(), err
 }
 
-// snapshotByBytes takes a snapshot when much was logged, though in few entries:
-// raft looks at their number only.
-func (n *Node) snapshotByBytes(ctx context.Context) {
+// snapshotIfLarge takes a snapshot after snapshotBytes of log. Raft only counts entries.
+func (n *Node) snapshotIfLarge(ctx context.Context) {
 	if n.machine.bytes.Load() < snapshotBytes {
 		return
 	}
 	if err := n.SnapshotNow(ctx); err != nil && ctx.Err() == nil {
-		n.log.WarnContext(ctx, "no snapshot taken", "err", err)
+		n.log.WarnContext(ctx, "snapshot failed", "err", err)
 	}
 }

@@ -9,58 +9,52 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// insistent is the stable store as raft has it. Raft ends the process, and media with
-// it, when it cannot store its term. So a write that the disk refuses does not fail: it
-// is tried again until the disk takes it, and meanwhile this peer is fenced off as by a
-// write that hangs.
-type insistent struct {
+// retryingStableStore retries a failed write until it succeeds, and the peer is fenced meanwhile.
+// Raft would panic if it could not store its term, which would cut all media.
+type retryingStableStore struct {
 	raft.StableStore
 
 	log     *slog.Logger
-	refuses chan bool       // of size 1: the newest word on whether the disk refuses a write
-	down    <-chan struct{} // closed when raft has been told to stop
-	writing chan struct{}   // a lock that can be held over a fake clock's sleep; heartbeats also write terms
+	failing chan bool       // capacity 1; the latest state of the disk
+	down    <-chan struct{} // closed after the call of raft.Shutdown
+	writing chan struct{}   // serializes writes; unlike a mutex, it lets a fake clock advance
 }
 
-// refusedPause is how long to wait before a write is tried again that the disk has
-// refused: room is made by hand.
-const refusedPause = 100 * time.Millisecond
+const diskRetryPause = 100 * time.Millisecond
 
-// Set implements raft.StableStore. What is stored already needs no disk: raft stores its
-// term again whenever it starts.
-func (s *insistent) Set(key, value []byte) error {
+// Set skips an unchanged value, as SetUint64 does. Raft rewrites its term at every start, which
+// must work on a full disk.
+func (s *retryingStableStore) Set(key, value []byte) error {
 	if old, err := s.Get(key); err != nil || !bytes.Equal(old, value) {
-		s.insist(key, func() error { return s.StableStore.Set(key, value) })
+		s.retry(key, func() error { return s.StableStore.Set(key, value) })
 	}
 	return nil
 }
 
-// SetUint64 implements raft.StableStore.
-func (s *insistent) SetUint64(key []byte, value uint64) error {
+func (s *retryingStableStore) SetUint64(key []byte, value uint64) error {
 	if old, err := s.GetUint64(key); err != nil || old != value {
-		s.insist(key, func() error { return s.StableStore.SetUint64(key, value) })
+		s.retry(key, func() error { return s.StableStore.SetUint64(key, value) })
 	}
 	return nil
 }
 
-func (s *insistent) insist(key []byte, write func() error) {
+func (s *retryingStableStore) retry(key []byte, write func() error) {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
 	err := write()
 	if err == nil {
 		return
 	}
-	s.log.Error("the disk refuses what raft has to store; trying until it does not", "key", string(key), "err", err)
-	replaceIn(s.refuses, true)
+	s.log.Error("cannot store raft's term or vote; retrying", "key", string(key), "err", err)
+	sendLatest(s.failing, true)
 	for err != nil {
 		select {
-		case <-time.After(refusedPause):
+		case <-time.After(diskRetryPause):
 			err = write()
 		case <-s.down:
-			// Raft must neither go on as if it had stored this nor get an error. The
-			// goroutine that waits here has nothing left to do but to end.
+			// Raft must not continue as if the write had succeeded, and it panics on an error.
 			runtime.Goexit()
 		}
 	}
-	replaceIn(s.refuses, false)
+	sendLatest(s.failing, false)
 }

@@ -9,32 +9,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Status is how a peer stands in the cluster.
+// Status is a peer's consensus state.
 type Status struct {
 	ID    string
 	State string // leader, follower, candidate or shutdown
 	Leadership
 	Applied   uint64 // last entry in the state
-	Committed uint64 // last entry known to be agreed
+	Committed uint64 // last entry known to be committed
 	Last      uint64 // last entry in the log, or in a snapshot
-	// LastContact is when the leader was heard last; zero: never, or it is us.
+	// LastContact is the last contact with the leader. It is zero on the leader.
 	LastContact time.Time
-	// LeaderlessSince is since when nobody is known to lead; zero: somebody is.
+	// LeaderlessSince is zero while a leader is known.
 	LeaderlessSince time.Time
 	Fenced          bool
-	Halted          error // why no entry is applied any more; nil: they are
+	Halted          error // non-nil after an unreadable entry
 }
 
-// Status returns how this peer stands now.
+// Status returns the current status.
 func (n *Node) Status() Status {
-	l, _ := n.leaders.now()
+	l, _ := n.leaders.get()
 	s := Status{
 		ID:              n.config.ID,
 		State:           strings.ToLower(n.raft.State().String()),
 		Leadership:      l,
 		Committed:       n.raft.CommitIndex(),
 		Last:            n.raft.LastIndex(),
-		LeaderlessSince: n.leaders.leaderless(),
+		LeaderlessSince: n.leaders.leaderlessSince(),
 		Fenced:          n.fenced.Load(),
 	}
 	s.Applied, s.Halted = n.machine.position()
@@ -45,28 +45,27 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Decisive returns nil when something new can be agreed as far as this peer
-// knows, else why not.
+// Decisive returns nil if this peer can propose and knows a leader, or else the reason.
 func (n *Node) Decisive() error {
-	if err := n.refused(); err != nil {
+	if err := n.unavailable(); err != nil {
 		return err
 	}
-	if l, _ := n.leaders.now(); l.Leader == "" {
+	if l, _ := n.leaders.get(); l.Leader == "" {
 		return ErrNoLeader
 	}
 	return nil
 }
 
-// Position is how far a peer is.
+// Position is a peer's replication progress.
 type Position struct {
-	Term    uint64 // the latest it knows of
+	Term    uint64
 	Last    uint64 // index of its last log entry
 	Applied uint64
 	// Healthy means that it is neither fenced nor halted.
 	Healthy bool
 }
 
-// Position asks a peer how far it is.
+// Position asks a peer for its progress.
 func (n *Node) Position(ctx context.Context, id string) (Position, error) {
 	if id == n.config.ID {
 		return n.position(), nil
@@ -75,9 +74,9 @@ func (n *Node) Position(ctx context.Context, id string) (Position, error) {
 	if err != nil {
 		return Position{}, fmt.Errorf("ask %s for its position: %w", id, err)
 	}
-	m := &message{rest: reply}
-	p := Position{Term: m.uvarint(), Last: m.uvarint(), Applied: m.uvarint(), Healthy: m.octet() == 1}
-	if m.end() != nil {
+	d := &decoder{rest: reply}
+	p := Position{Term: d.uvarint(), Last: d.uvarint(), Applied: d.uvarint(), Healthy: d.octet() == 1}
+	if d.end() != nil {
 		return Position{}, malformed("position", id)
 	}
 	return p, nil
@@ -88,7 +87,7 @@ func (n *Node) position() Position {
 	return Position{Term: n.raft.CurrentTerm(), Last: n.raft.LastIndex(), Applied: applied, Healthy: halted == nil && !n.fenced.Load()}
 }
 
-func (n *Node) answerPosition(context.Context, string, []byte) ([]byte, error) {
+func (n *Node) handlePosition(context.Context, string, []byte) ([]byte, error) {
 	p := n.position()
 	return append(appendUvarints(nil, p.Term, p.Last, p.Applied), yesOrNo(p.Healthy)...), nil
 }

@@ -15,19 +15,19 @@ import (
 // TransferLeadership makes the given voter the leader, or the most up-to-date one if id is empty.
 // Any peer may call it. ErrNotFresh means that the voter lags or does not answer.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	if err := n.refused(); err != nil && !errors.Is(err, ErrHalted) {
+	if err := n.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	// The context from tryLeaders would cancel the call exactly when it succeeds.
-	err := n.tryLeaders(ctx, func(_ context.Context, leader string) error {
+	// The context from withLeader would cancel the call exactly when it succeeds.
+	err := n.withLeader(ctx, func(_ context.Context, leader string) error {
 		if leader == n.config.ID {
-			return n.transferHere(ctx, id)
+			return n.transferAsLeader(ctx, id)
 		}
-		m, err := n.call(ctx, leader, kindChange, appendBytes(appendBytes([]byte{opTransfer}, []byte(id)), nil))
-		return cmp.Or(err, m.problem())
-	}, refusedWhole)
+		d, err := n.call(ctx, leader, kindTransfer, appendBytes(appendBytes([]byte{opTransfer}, []byte(id)), nil))
+		return cmp.Or(err, d.remoteErr())
+	}, safeToRetry)
 	if err != nil {
 		return fmt.Errorf("transfer leadership to %s: %w", id, err)
 	}
@@ -37,26 +37,23 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 // opTransfer starts a transfer request. The target's id and an unused string follow.
 const opTransfer = 5
 
-func (n *Node) answerChange(ctx context.Context, from string, request []byte) ([]byte, error) {
-	m := &message{rest: request}
-	op, id, _ := m.octet(), m.text(), m.text()
-	if m.end() != nil || op != opTransfer {
+func (n *Node) handleTransfer(ctx context.Context, from string, request []byte) ([]byte, error) {
+	d := &decoder{rest: request}
+	op, id, _ := d.octet(), d.text(), d.text()
+	if d.end() != nil || op != opTransfer {
 		return nil, malformed("transfer request", from)
 	}
-	return appendError(nil, n.transferHere(ctx, id)), nil
+	return appendError(nil, n.transferAsLeader(ctx, id)), nil
 }
 
-// freshLag is how many entries behind the leader a server may be to take over:
-// it has to get them all while nobody's proposals are taken.
-const freshLag = 1024
+// maxTransferLag is how many entries the target may lag. Proposals wait while it catches up.
+const maxTransferLag = 1024
 
-// positionTimeout bounds how long a server may take to say how far it is, see
-// Config.stretch.
+// positionTimeout bounds a Position call, before Config.Multiplier applies.
 const positionTimeout = 250 * time.Millisecond
 
-// transfers remembers to whom leadership could not be handed over in this term.
-// A second transfer to a server that hangs would block in hashicorp/raft for
-// ever, and with it every proposal (issue 696 there).
+// transfers records the failed transfers of this term. A second transfer to a hanging server blocks
+// raft and every proposal forever (hashicorp/raft#696).
 type transfers struct {
 	mu     sync.Mutex
 	term   uint64
@@ -78,9 +75,8 @@ func (t *transfers) fail(id string) {
 	t.failed = append(t.failed, id)
 }
 
-// transferHere hands leadership to the given voter, or to the freshest. It
-// returns once this peer does not lead any more.
-func (n *Node) transferHere(ctx context.Context, id string) error {
+// transferAsLeader returns once this peer has stepped down.
+func (n *Node) transferAsLeader(ctx context.Context, id string) error {
 	if n.raft.State() != raft.Leader || n.fenced.Load() {
 		return ErrNotLeader
 	}
@@ -89,7 +85,7 @@ func (n *Node) transferHere(ctx context.Context, id string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	to, err := n.freshest(ctx, id)
+	to, err := n.transferTarget(ctx, id)
 	if err != nil {
 		return err
 	}
@@ -103,10 +99,10 @@ func (n *Node) transferHere(ctx context.Context, id string) error {
 	return nil
 }
 
-// freshest returns the voter, other than this peer, that is furthest among those
-// that may take over; or the given one, if it may.
-func (n *Node) freshest(ctx context.Context, id string) (Server, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.stretch(positionTimeout))
+// transferTarget returns the eligible voter with the longest log. A non-empty id restricts the
+// choice.
+func (n *Node) transferTarget(ctx context.Context, id string) (Server, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.config.scale(positionTimeout))
 	defer cancel()
 	type answer struct {
 		server   Server
@@ -130,7 +126,7 @@ func (n *Node) freshest(ctx context.Context, id string) (Server, error) {
 	best := answer{err: ErrNotFresh}
 	for range asked {
 		a := <-answers
-		fresh := a.err == nil && a.position.Healthy && a.position.Last+freshLag >= n.raft.LastIndex()
+		fresh := a.err == nil && a.position.Healthy && a.position.Last+maxTransferLag >= n.raft.LastIndex()
 		if fresh && (best.err != nil || a.position.Last > best.position.Last) {
 			best = a
 		}
@@ -138,14 +134,13 @@ func (n *Node) freshest(ctx context.Context, id string) (Server, error) {
 	return best.server, best.err
 }
 
-// stepAside hands leadership over when this peer is halted: it still counts and
-// stores for the others, but can neither answer nor propose. When all are halted
-// at the same entry, none is fit to take over, and it stays.
-func (n *Node) stepAside(ctx context.Context) {
+// stepDownIfHalted transfers leadership, because a halted peer can neither answer nor propose. If
+// all peers are halted, it stays the leader.
+func (n *Node) stepDownIfHalted(ctx context.Context) {
 	if _, halted := n.machine.position(); halted == nil || n.raft.State() != raft.Leader {
 		return
 	}
-	if err := n.transferHere(ctx, ""); err != nil && ctx.Err() == nil {
-		n.log.WarnContext(ctx, "leads although halted", "err", err)
+	if err := n.transferAsLeader(ctx, ""); err != nil && ctx.Err() == nil {
+		n.log.WarnContext(ctx, "halted leader cannot step down", "err", err)
 	}
 }

@@ -22,7 +22,7 @@ func (n *Node) witness(ctx context.Context, from string, question []byte) bool {
 	return n.config.Witness != nil && n.config.Witness(ctx, from, question)
 }
 
-func (n *Node) answerWitness(ctx context.Context, from string, question []byte) ([]byte, error) {
+func (n *Node) handleWitness(ctx context.Context, from string, question []byte) ([]byte, error) {
 	return yesOrNo(n.witness(ctx, from, question)), nil
 }
 
@@ -30,9 +30,7 @@ func (n *Node) voters() []Server {
 	return slices.DeleteFunc(n.Servers(), func(s Server) bool { return !s.Voter })
 }
 
-// majority asks all voters at once and returns nil as soon as a majority of them
-// has said yes. It waits no longer than until that is decided. ErrNoMajority: it
-// is not so.
+// majority asks all voters in parallel and returns as soon as the result is certain.
 func (n *Node) majority(ctx context.Context, ask func(ctx context.Context, id string) bool) error {
 	voters := n.voters()
 	needed := len(voters)/2 + 1

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// retryPause is how long to wait before something is tried again that raft has
-// just refused and says nothing more about.
+// retryPause is the wait before a retry when raft offers no event to wait for.
 const retryPause = 10 * time.Millisecond
 
 // sleep returns false if ctx ends first.
@@ -19,13 +18,13 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// until returns a context that ends with ctx and when over is closed, for why.
-func until(ctx context.Context, over <-chan struct{}, why error) (context.Context, context.CancelFunc) {
+// cancelOn returns a context that is also cancelled, with cause, when done is closed.
+func cancelOn(ctx context.Context, done <-chan struct{}, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		select {
-		case <-over:
-			cancel(why)
+		case <-done:
+			cancel(cause)
 		case <-ctx.Done():
 		}
 	}()
@@ -47,8 +46,8 @@ func waitFor(timeout time.Duration, wait func()) bool {
 	}
 }
 
-// replaceIn leaves only the newest value in a channel of size 1.
-func replaceIn[T any](c chan T, v T) {
+// sendLatest replaces the value in a channel of capacity 1. It allows one sender at a time.
+func sendLatest[T any](c chan T, v T) {
 	select {
 	case <-c:
 	default:

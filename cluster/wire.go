@@ -9,42 +9,39 @@ import (
 
 // The kinds of requests between peers. The numbers never change.
 const (
-	kindPropose   byte = 1  // commands, to the leader
-	kindAsk       byte = 2  // a question of this program's, to the leader
-	kindReadIndex byte = 3  // up to where a reader has to have applied, to the leader
-	kindConfirm   byte = 4  // whether a term is still the latest, to each voter
-	kindChange    byte = 5  // a change of membership, to the leader
-	kindPosition  byte = 6  // how far a peer is
-	kindDeath     byte = 7  // whether a peer saw the leader die, to each voter
-	kindWitness   byte = 8  // a question of this program's that is answered by yes or no, to each voter
-	kindRestore   byte = 9  // have the leader restore a backup that the asker offers
-	kindBackup    byte = 10 // a part of it, to who offers it
+	kindPropose   byte = 1  // to the leader: forwarded commands
+	kindAsk       byte = 2  // to the leader: Node.Ask
+	kindReadIndex byte = 3  // to the leader: Node.Barrier
+	kindConfirm   byte = 4  // to each voter: is this term current?
+	kindTransfer    byte = 5  // to the leader: Node.TransferLeadership
+	kindPosition  byte = 6  // to any peer: Node.Position
+	kindEndorse     byte = 7  // to each voter: fast failover
+	kindWitness   byte = 8  // to each voter: Node.Majority
+	kindRestore   byte = 9  // to the leader: Node.RestoreSnapshot
+	kindBackup    byte = 10 // from the leader: fetch a part of a backup
 // 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
 )
 
-// serve answers the other peers.
-func (n *Node) serve() {
-	n.config.RPC.Handle(kindPropose, n.answerPropose)
-	n.config.RPC.Handle(kindAsk, n.answerAsk)
-	n.config.RPC.Handle(kindReadIndex, n.answerReadIndex)
-	n.config.RPC.Handle(kindConfirm, n.answerConfirm)
-	n.config.RPC.Handle(kindChange, n.answerChange)
-	n.config.RPC.Handle(kindPosition, n.answerPosition)
-	n.config.RPC.Handle(kindDeath, n.answerDeath)
-	n.config.RPC.Handle(kindWitness, n.answerWitness)
-	n.config.RPC.Handle(kindRestore, n.answerRestore)
-	n.config.RPC.Handle(kindBackup, n.answerBackup)
+func (n *Node) registerHandlers() {
+	n.config.RPC.Handle(kindPropose, n.handlePropose)
+	n.config.RPC.Handle(kindAsk, n.handleAsk)
+	n.config.RPC.Handle(kindReadIndex, n.handleReadIndex)
+	n.config.RPC.Handle(kindConfirm, n.handleConfirm)
+	n.config.RPC.Handle(kindTransfer, n.handleTransfer)
+	n.config.RPC.Handle(kindPosition, n.handlePosition)
+	n.config.RPC.Handle(kindEndorse, n.handleEndorse)
+	n.config.RPC.Handle(kindWitness, n.handleWitness)
+	n.config.RPC.Handle(kindRestore, n.handleRestore)
+	n.config.RPC.Handle(kindBackup, n.handleBackup)
 }
 
-// ErrUnsent is what an [RPC]'s error matches when the peer cannot have seen the
-// request.
+// ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
 var ErrUnsent = errors.New("request not sent")
 
-// errTruncated means that a peer sent a message that no version sends.
-var errTruncated = errors.New("malformed message of a peer")
+var errMalformed = errors.New("malformed message")
 
-// codes lists the errors that are told to other peers. The order never changes.
-func codes() []error {
+// wireErrors lists the errors that have a code, which is the position from 1. Only append to it.
+func wireErrors() []error {
 	return []error{
 		ErrNotLeader, ErrNoLeader, ErrUnknownOutcome, ErrClosed, ErrFenced, ErrHalted, ErrMixedVersions,
 		ErrUnknownMember, ErrNotFresh, ErrHasState, ErrTooLarge,
@@ -56,7 +53,7 @@ const (
 	codeOther byte = 255
 )
 
-// remoteError is an error as another peer told it.
+// remoteError is an error received from another peer.
 type remoteError struct {
 	matches error // may be nil
 	text    string
@@ -71,7 +68,7 @@ func appendError(b []byte, err error) []byte {
 		return append(b, codeNone)
 	}
 	code := codeOther
-	for i, known := range codes() {
+	for i, known := range wireErrors() {
 		if errors.Is(err, known) {
 			code = byte(i + 1)
 			break
@@ -99,81 +96,79 @@ func appendBytes(b, data []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
 }
 
-// message takes values from the front of what a peer sent. The first that is not
-// there ends it: all later ones are zero.
-type message struct {
+// decoder reads the fields of a message. After the first failure, all reads return zero.
+type decoder struct {
 	rest   []byte
 	failed bool
 }
 
-func (m *message) fail() { m.rest, m.failed = nil, true }
+func (d *decoder) fail() { d.rest, d.failed = nil, true }
 
-func (m *message) uvarint() uint64 {
-	v, n := binary.Uvarint(m.rest)
+func (d *decoder) uvarint() uint64 {
+	v, n := binary.Uvarint(d.rest)
 	if n <= 0 {
-		m.fail()
+		d.fail()
 		return 0
 	}
-	m.rest = m.rest[n:]
+	d.rest = d.rest[n:]
 	return v
 }
 
-func (m *message) octet() byte {
-	if len(m.rest) == 0 {
-		m.fail()
+func (d *decoder) octet() byte {
+	if len(d.rest) == 0 {
+		d.fail()
 		return 0
 	}
-	b := m.rest[0]
-	m.rest = m.rest[1:]
+	b := d.rest[0]
+	d.rest = d.rest[1:]
 	return b
 }
 
-func (m *message) bytes() []byte {
-	n := m.count()
-	b := m.rest[:n:n]
-	m.rest = m.rest[n:]
+func (d *decoder) bytes() []byte {
+	n := d.count()
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
 	return b
 }
 
-func (m *message) text() string { return string(m.bytes()) }
+func (d *decoder) text() string { return string(d.bytes()) }
 
-// count reads how many items follow, each of a byte at least.
-func (m *message) count() int {
-	n := m.uvarint()
-	if n > uint64(len(m.rest)) {
-		m.fail()
+// count reads a length, which cannot exceed the remaining bytes.
+func (d *decoder) count() int {
+	n := d.uvarint()
+	if n > uint64(len(d.rest)) {
+		d.fail()
 		return 0
 	}
 	return int(n)
 }
 
-// problem reads what appendError appended.
-func (m *message) problem() error {
-	code := m.octet()
-	if m.failed {
-		return errTruncated
+// remoteErr reads the output of appendError.
+func (d *decoder) remoteErr() error {
+	code := d.octet()
+	if d.failed {
+		return errMalformed
 	}
 	if code == codeNone {
 		return nil
 	}
-	e := &remoteError{text: m.text()}
-	if all := codes(); int(code) <= len(all) {
+	e := &remoteError{text: d.text()}
+	if all := wireErrors(); int(code) <= len(all) {
 		e.matches = all[code-1]
 	}
 	return e
 }
 
-// end returns an error unless the message was read whole and nothing is left.
-func (m *message) end() error {
-	if m.failed || len(m.rest) > 0 {
-		return errTruncated
+// end fails if the message was truncated or has trailing bytes.
+func (d *decoder) end() error {
+	if d.failed || len(d.rest) > 0 {
+		return errMalformed
 	}
 	return nil
 }
 
-// refusedWhole reports whether an error of a leader says that it did nothing,
-// and that another leader may.
-func refusedWhole(err error) bool {
+// safeToRetry reports whether a request had no effect and another leader may accept it.
+func safeToRetry(err error) bool {
 	for _, e := range []error{ErrNotLeader, ErrNoLeader, ErrClosed, ErrFenced, ErrHalted, ErrUnsent} {
 		if errors.Is(err, e) {
 			return true
@@ -183,14 +178,14 @@ func refusedWhole(err error) bool {
 }
 
 func malformed(kind string, from string) error {
-	return fmt.Errorf("%s from %s: %w", kind, from, errTruncated)
+	return fmt.Errorf("%s from %s: %w", kind, from, errMalformed)
 }
 
 // call sends a request that may change something. Its error matches ErrUnsent or ErrUnknownOutcome.
-func (n *Node) call(ctx context.Context, to string, kind byte, request []byte) (*message, error) {
+func (n *Node) call(ctx context.Context, to string, kind byte, request []byte) (*decoder, error) {
 	reply, err := n.config.RPC.Call(ctx, to, kind, request)
 	if err != nil && !errors.Is(err, ErrUnsent) {
 		err = fmt.Errorf("%w: ask %s: %w", ErrUnknownOutcome, to, err)
 	}
-	return &message{rest: reply}, err
+	return &decoder{rest: reply}, err
 }
