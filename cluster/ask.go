@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 )
 
 var errNoAnswer = errors.New("no handler for questions")
@@ -52,6 +53,11 @@ func (n *Node) answer(ctx context.Context, from string, question []byte) ([]byte
 	}
 	if _, err := n.awaitEstablished(ctx); err != nil {
 		return nil, err
+	}
+	// A follower may apply a committed entry before the leader does. The answer must not be older
+	// than the follower's state, or the follower would wait for a change that it has already seen.
+	if err := n.Await(ctx, n.lastApplicable(n.raft.CommitIndex())); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoLeader, err)
 	}
 	return n.config.Answer(ctx, from, question)
 }

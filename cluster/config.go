@@ -32,7 +32,7 @@ type Config struct {
 	RPC RPC
 
 	Observer Observer
-	// Answer handles [Node.Ask] on the established leader.
+	// Answer handles [Node.Ask] on the leader, after it has applied all committed entries.
 	Answer func(ctx context.Context, from string, question []byte) ([]byte, error)
 	// Witness handles [Node.Majority] on each voter. The default answers no.
 	Witness func(ctx context.Context, from string, question []byte) bool

@@ -70,7 +70,7 @@ func (r fixedReply) Call(context.Context, string, byte, []byte) ([]byte, error) 
 
 // Older releases send and expect an index and a term before the answer.
 func TestAnswerFormatIsFixed(t *testing.T) {
-	n := &Node{machine: newTestMachine(), leaders: &leaderTracker{current: Leadership{Leader: "self", Established: true}}}
+	n := &Node{raft: &fakeLeader{}, machine: newTestMachine(), leaders: &leaderTracker{current: Leadership{Leader: "self", Established: true}}}
 	n.config.Answer = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
 	if reply, err := n.handleAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
 		t.Errorf("reply = %q, %v; want three zeros and the answer", reply, err)

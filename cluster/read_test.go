@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 )
@@ -236,6 +238,38 @@ func TestAwaitEndsWithItsContextAndTheNode(t *testing.T) {
 		p.Stop()
 		if err := <-closed; !errors.Is(err, cluster.ErrClosed) {
 			t.Errorf("Await over a close = %v; want ErrClosed", err)
+		}
+	})
+}
+
+// slowFSM delays each batch of entries.
+type slowFSM struct{ raft.BatchingFSM }
+
+func (f slowFSM) ApplyBatch(entries []*raft.Log) []any {
+	time.Sleep(100 * time.Millisecond)
+	return f.BatchingFSM.ApplyBatch(entries)
+}
+
+func TestAnswerIsNeverOlderThanTheAskersState(t *testing.T) {
+	t.Parallel()
+	clustertest.Run(t, func(t *testing.T) {
+		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+			if p.ID != "peer-0" {
+				return
+			}
+			c.Answer = func(context.Context, string, []byte) ([]byte, error) { return fmt.Append(nil, known(p, "new")), nil }
+			c.Start = func(
+				settings *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore, tr raft.Transport,
+			) (cluster.Consensus, error) {
+				batching, _ := m.(raft.BatchingFSM)
+				return raft.NewRaft(settings, slowFSM{batching}, logs, stable, snapshots, tr)
+			}
+		}})
+		leader, follower := c.Leader().Node, c.Followers()[0]
+		go func() { _, _ = leader.Propose(t.Context(), putOrigin(), place("new", "peer")) }()
+		c.Eventually("apply the entry at a follower", func() bool { return known(follower, "new") == 1 })
+		if answer, err := follower.Node.Ask(t.Context(), nil); err != nil || string(answer) != "1" {
+			t.Errorf("Ask = %q, %v; want the leader to know the placement", answer, err)
 		}
 	})
 }
