@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster"
@@ -11,8 +12,8 @@ import (
 
 func TestFollowersLearnOfACommitWithoutFurtherEntries(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{
 			Voters: 3, Replicas: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) { cluster.DisableCommitTimeout(c) },
 		})
 		propose(t, c.Leader(), putOrigin())
@@ -28,8 +29,8 @@ func TestFollowersLearnOfACommitWithoutFurtherEntries(t *testing.T) {
 
 func TestSilentFollowerDoesNotDelayOthers(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{
 			Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) { cluster.DisableCommitTimeout(c) },
 		})
 		propose(t, c.Leader(), putOrigin())
@@ -49,8 +50,8 @@ func TestSilentFollowerDoesNotDelayOthers(t *testing.T) {
 
 func TestSingleCallerAtAFollowerWaitsForNoTimer(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1})
 		propose(t, c.Leader(), putOrigin())
 		c.RequireSame()
 		for _, p := range c.Followers() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster"
@@ -26,9 +27,9 @@ func (r slowRPC) Call(ctx context.Context, to string, kind byte, request []byte)
 // Config.Multiplier must also stretch the RPCs of leadership transfer and fast failover.
 func TestMultiplierCoversTransferAndFailover(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log := &proxytest.Log{}
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			longTimeouts(p, c)
 			c.RPC, c.Log = slowRPC{c.RPC}, slog.New(slog.NewTextHandler(log, nil))
 		}})

@@ -20,8 +20,8 @@ import (
 
 const (
 	// failoverCooldown is the minimum time between two fast elections of one peer.
-	failoverCooldown  = 10 * time.Second
-	failoverRetry = 5 * time.Millisecond
+	failoverCooldown = 10 * time.Second
+	failoverRetry    = 5 * time.Millisecond
 
 	// Config.Multiplier scales the next two.
 
@@ -35,11 +35,11 @@ const (
 type failover struct {
 	ttl time.Duration
 
-	mu     sync.Mutex
-	dead   Leadership // the last leader that this peer saw die
-	endorsed string     // the candidate, which may be this peer
-	until  time.Time  // when the endorsement expires
-	lastElection   time.Time
+	mu           sync.Mutex
+	dead         Leadership // the last leader that this peer saw die
+	endorsed     string     // the candidate, which may be this peer
+	until        time.Time  // when the endorsement expires
+	lastElection time.Time
 }
 
 func (f *failover) noteDead(l Leadership) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster"
@@ -21,8 +22,8 @@ func longTimeouts(_ *clustertest.Peer, c *cluster.Config) { c.Multiplier = longM
 
 func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: longTimeouts})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: longTimeouts})
 		propose(t, c.Leader(), putOrigin())
 		var took []time.Duration
 		for range 4 {
@@ -69,8 +70,8 @@ func proposeWithRetry(t *testing.T, p *clustertest.Peer, command fsm.Command) {
 
 func TestOneFalseDeathReportDoesNotDeposeTheLeader(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		leader, term := c.Leader(), c.Leader().Node.Status().Term
 		c.Reset(c.Followers()[0], leader)
@@ -90,8 +91,8 @@ func TestOneWayCutDoesNotDeposeTheLeader(t *testing.T) {
 		"follower is partitioned": func(c *clustertest.Cluster, _, f *clustertest.Peer) { c.Partition(f) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			clustertest.Run(t, func(t *testing.T) {
-				c := clustertest.Start(t, clustertest.Config{Voters: 3})
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, clustertest.Config{Voters: 3})
 				propose(t, c.Leader(), putOrigin())
 				leader, follower := c.Leader(), c.Followers()[0]
 				term := leader.Node.Status().Term
@@ -115,8 +116,8 @@ func TestOneWayCutDoesNotDeposeTheLeader(t *testing.T) {
 
 func TestMajorityOfDeathReportsDeposesTheLeader(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 5, Tune: longTimeouts})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 5, Tune: longTimeouts})
 		leader := c.Leader()
 		for _, p := range c.Followers()[:2] {
 			c.Reset(p, leader)

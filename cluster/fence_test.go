@@ -6,6 +6,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster"
@@ -14,8 +15,8 @@ import (
 
 func TestStalledDiskFencesThePeer(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		names := placeMany(t, c.Leader(), "before", 10)
 		old := c.Leader()
@@ -60,8 +61,8 @@ func TestStalledDiskFencesThePeer(t *testing.T) {
 
 func TestCloseDoesNotWaitForAStalledDisk(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		old := c.Leader()
 		release := old.Disk().Hang()
@@ -83,8 +84,8 @@ func TestCloseDoesNotWaitForAStalledDisk(t *testing.T) {
 
 func TestFullDiskMovesTheLeadership(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		old := c.Leader()
 		old.Disk().Fail(syscall.ENOSPC)
@@ -103,8 +104,8 @@ func TestFullDiskMovesTheLeadership(t *testing.T) {
 // Raft panics if it cannot store a new term.
 func TestPeerThatCannotStoreItsTermIsFenced(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		placeMany(t, c.Leader(), "before", 2)
 		c.RequireSame()
@@ -131,8 +132,8 @@ func TestPeerThatCannotStoreItsTermIsFenced(t *testing.T) {
 // With pipelining, raft would stop replicating to this follower.
 func TestFollowerCatchesUpAfterAFullDisk(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		leader, follower := c.Leader(), c.Followers()[0]
 		l := startLoad(t, leader, 16)

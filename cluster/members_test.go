@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -25,8 +26,8 @@ func serverOf(p *clustertest.Peer, id string) (cluster.Server, bool) {
 
 func TestPeerJoinsIsPromotedAndLeaves(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		names := placeMany(t, c.Leader(), "before", 10)
 		caller := c.Followers()[0]
@@ -76,8 +77,8 @@ func TestPeerJoinsIsPromotedAndLeaves(t *testing.T) {
 
 func TestLeaderRemovesItself(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		old := c.Leader()
 		if err := remove(t, c, old.ID); err != nil {
@@ -93,8 +94,8 @@ func TestLeaderRemovesItself(t *testing.T) {
 
 func TestLeadershipMovesToAFreshPeerOnly(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1})
 		propose(t, c.Leader(), putOrigin())
 		old, to := c.Leader(), c.Followers()[0]
 		if to.ID == c.Peer(3).ID {
@@ -127,9 +128,9 @@ func TestLeadershipMovesToAFreshPeerOnly(t *testing.T) {
 
 func TestShutdownHandsOver(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log := &proxytest.Log{}
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			longTimeouts(p, c)
 			c.Processes = nil // disables fast failover
 			c.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -151,8 +152,8 @@ func TestShutdownHandsOver(t *testing.T) {
 
 func TestChurn(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 5})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 5})
 		propose(t, c.Leader(), putOrigin())
 		var acked []string
 		for round := range 4 {

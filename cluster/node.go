@@ -18,14 +18,14 @@ type Node struct {
 	config    Config
 	log       *slog.Logger
 	machine   *machine
-	logs   *logStore
+	logs      *logStore
 	stable    *retryingStableStore
 	raft      Consensus
 	queue     *queue
 	reads     chan chan readResult // readers that wait for the next round
 	leaders   *leaderTracker
 	transfers transfers
-	failover    failover
+	failover  failover
 
 	backups    sync.Map // []byte by number, for the leader to fetch
 	lastBackup atomic.Uint64
@@ -54,14 +54,14 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	transport := &retryingTransport{Transport: config.Transport, electionTimeout: settings.ElectionTimeout, machine: m}
 	config.Transport = transport
 	n := &Node{
-		config:  config,
-		log:     config.Log,
-		machine: m,
-		logs: newLogStore(config.Logs, config.Stable),
-		queue:   &queue{ready: make(chan struct{}, 1)},
-		reads:   make(chan chan readResult, maxReadRound),
-		started: time.Now(),
-		failover:  failover{ttl: config.scale(endorsementTTL)},
+		config:   config,
+		log:      config.Log,
+		machine:  m,
+		logs:     newLogStore(config.Logs, config.Stable),
+		queue:    &queue{ready: make(chan struct{}, 1)},
+		reads:    make(chan chan readResult, maxReadRound),
+		started:  time.Now(),
+		failover: failover{ttl: config.scale(endorsementTTL)},
 
 		restoring: make(chan struct{}, 1),
 		closing:   make(chan struct{}),

@@ -18,6 +18,13 @@ const origin = fsm.OriginID("origin-1")
 // heartbeat is raft's heartbeat timeout before Config.Multiplier applies.
 const heartbeat = 500 * time.Millisecond
 
+// start starts a cluster inside a synctest bubble.
+func start(t *testing.T, config clustertest.Config) *clustertest.Cluster {
+	t.Helper()
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
+	return clustertest.Start(t, config)
+}
+
 func incarnation() fsm.Incarnation {
 	return fsm.Incarnation{Server: string(origin), Service: "service", PID: "1"}
 }

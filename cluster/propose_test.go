@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -70,9 +71,9 @@ func observers() (byPeer func(id string) *countingObserver, tune func(*clusterte
 
 func TestConcurrentProposalsAreAppliedOnceEverywhere(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		observerOf, tune := observers()
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: tune})
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: tune})
 		propose(t, c.Leader(), putOrigin())
 		const callers, each = 8, 50
 		var running sync.WaitGroup
@@ -113,8 +114,8 @@ func TestConcurrentProposalsAreAppliedOnceEverywhere(t *testing.T) {
 
 func TestRacingPlacementsHaveOneWinner(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		const streams = 100
 		var mu sync.Mutex
@@ -151,8 +152,8 @@ func TestRacingPlacementsHaveOneWinner(t *testing.T) {
 
 func TestEachCommandGetsItsOwnResult(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		for _, p := range c.Peers() {
 			results, err := p.Node.Propose(testContext(t),
@@ -182,8 +183,8 @@ func TestEachCommandGetsItsOwnResult(t *testing.T) {
 
 func TestCallLargerThanAnEntryIsSplit(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{
 			Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) { c.EntrySize = 1 << 10 },
 		})
 		propose(t, c.Leader(), putOrigin())
@@ -200,8 +201,8 @@ func TestCallLargerThanAnEntryIsSplit(t *testing.T) {
 
 func TestLeaderDeathLosesNothingAcknowledged(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		for range 3 {
 			leader := c.WaitLeader()
@@ -252,8 +253,8 @@ func survivors(c *clustertest.Cluster, loads []*load) []*load {
 
 func TestMinorityRefusesAndHeals(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		names := placeMany(t, c.Leader(), "before", 10)
 		leader := c.Leader()
@@ -293,9 +294,9 @@ func TestMinorityRefusesAndHeals(t *testing.T) {
 
 func TestNewerCommandsWaitForEveryMember(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var version uint8
-		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.Understood = func() uint8 { return version }
 		}})
 		if _, err := c.Leader().Node.Propose(testContext(t), putOrigin()); !errors.Is(err, cluster.ErrMixedVersions) {
@@ -308,10 +309,10 @@ func TestNewerCommandsWaitForEveryMember(t *testing.T) {
 
 func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		version := uint8(fsm.FirstVersion)
 		var logs raft.LogStore
-		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.Understood, logs = func() uint8 { return version }, c.Logs
 		}})
 		propose(t, c.Leader(), putOrigin())
@@ -337,10 +338,10 @@ func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 // Raft sends snapshots to lagging members, which may run an older release.
 func TestSnapshotsUseTheVersionThatAllMembersRead(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		version := uint8(fsm.FirstVersion)
 		var snapshots raft.SnapshotStore
-		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.Understood, snapshots = func() uint8 { return version }, c.Snapshots
 		}})
 		propose(t, c.Leader(), putOrigin())
@@ -383,8 +384,8 @@ func newestSnapshot(t *testing.T, snapshots raft.SnapshotStore) uint8 {
 
 func TestUnreadableEntryHalts(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		names := placeMany(t, c.Leader(), "before", 10)
 		if err := c.Leader().Node.AppendRaw([]byte{fsm.BatchVersion + 1, 0, 0}); err != nil {
@@ -436,9 +437,9 @@ func (m *corruptingLog) GetLog(index uint64, entry *raft.Log) error {
 
 func TestHaltedPeerDoesNotLead(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var logs corruptingLog
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			if p.ID == "peer-2" {
 				logs.LogStore = c.Logs
 				c.Logs = &logs

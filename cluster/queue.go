@@ -18,8 +18,8 @@ type proposal struct {
 	count   int
 	// forwarded means that the proposal came from another peer.
 	forwarded bool
-	stage   atomic.Int32
-	done    chan outcome // capacity 1
+	stage     atomic.Int32
+	done      chan outcome // capacity 1
 }
 
 // The stages of a proposal. Its caller can withdraw it only while it is queued.
@@ -31,7 +31,7 @@ const (
 
 type outcome struct {
 	results []fsm.Result
-	at   location
+	at      location
 	err     error
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,8 +17,8 @@ import (
 
 func TestBarrierShowsEarlierCommits(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1})
 		propose(t, c.Leader(), putOrigin())
 		var running sync.WaitGroup
 		for i, writer := range c.Peers() {
@@ -69,8 +70,8 @@ func depose(c *clustertest.Cluster, side ...*clustertest.Peer) (old, successor *
 func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 	for replicas := range 3 {
 		t.Run(fmt.Sprintf("with %d replicas on its side", replicas), func(t *testing.T) {
-			clustertest.Run(t, func(t *testing.T) {
-				c := clustertest.Start(t, clustertest.Config{
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, clustertest.Config{
 					Voters: 3, Replicas: replicas,
 					// Lengthen the old leader's lease.
 					Tune: func(_ *clustertest.Peer, c *cluster.Config) { c.Multiplier = 10 },
@@ -101,8 +102,8 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 
 func TestVotersOfALaterTermRefuseToConfirm(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: longTimeouts})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: longTimeouts})
 		propose(t, c.Leader(), putOrigin())
 		c.RequireSame()
 		old, followers := c.Leader(), c.Followers()
@@ -130,8 +131,8 @@ func TestVotersOfALaterTermRefuseToConfirm(t *testing.T) {
 
 func TestAskReachesTheLeaderWithItsFreshState(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			c.Answer = func(_ context.Context, from string, question []byte) ([]byte, error) {
 				if string(question) == "bad" {
 					return nil, errors.New("bad question")
@@ -163,10 +164,10 @@ func TestAskReachesTheLeaderWithItsFreshState(t *testing.T) {
 
 func TestAskWaitsForALeader(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		times := make(map[string]int)
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.Answer = func(_ context.Context, _ string, question []byte) ([]byte, error) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -189,9 +190,9 @@ func TestAskWaitsForALeader(t *testing.T) {
 
 func TestLostLeaderLeavesAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		asked := make(chan struct{})
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.Answer = func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 				close(asked)
 				<-ctx.Done()
@@ -219,8 +220,8 @@ func TestLostLeaderLeavesAnUnknownOutcome(t *testing.T) {
 
 func TestAwaitEndsWithItsContextAndTheNode(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 1})
 		p := c.Leader()
 		propose(t, p, putOrigin())
 		applied := p.Node.Status().Applied
@@ -252,8 +253,8 @@ func (f slowFSM) ApplyBatch(entries []*raft.Log) []any {
 
 func TestAnswerIsNeverOlderThanTheAskersState(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			if p.ID != "peer-0" {
 				return
 			}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -19,8 +20,8 @@ import (
 
 func TestAllRestartAndNothingIsLost(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1})
 		propose(t, c.Leader(), putOrigin())
 		for _, p := range c.Peers() {
 			placeMany(t, p, p.ID, 100)
@@ -52,8 +53,8 @@ func TestAllRestartAndNothingIsLost(t *testing.T) {
 // The peer crashed after raft stored the term and before it stored the configuration.
 func TestInterruptedBootstrapCanBeRetried(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 1})
 		for _, crash := range []struct {
 			term     uint64
 			hasState bool
@@ -79,9 +80,9 @@ func TestInterruptedBootstrapCanBeRetried(t *testing.T) {
 
 func TestPeerRestartedAloneServesItsState(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const count = 5000
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.EntrySize = 256 // as many entries as thrice the calls
 		}})
 		propose(t, c.Leader(), putOrigin())
@@ -112,8 +113,8 @@ func TestPeerRestartedAloneServesItsState(t *testing.T) {
 
 func TestSnapshotAndLogTogetherAreTheState(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.TrailingEntries = 1
 		}})
 		propose(t, c.Leader(), putOrigin())
@@ -152,9 +153,9 @@ func TestSnapshotAndLogTogetherAreTheState(t *testing.T) {
 
 func TestPeerFarBehindGetsASnapshot(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		observerOf, observe := observers()
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			observe(p, c)
 			c.TrailingEntries = 1
 		}})
@@ -209,8 +210,8 @@ func (u *unreadableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser
 
 func TestLogReplacesAnUnreadableSnapshot(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 1})
 		p := c.Leader()
 		propose(t, p, putOrigin())
 		names := placeMany(t, p, "a", 20)
@@ -232,11 +233,11 @@ func TestLogReplacesAnUnreadableSnapshot(t *testing.T) {
 	})
 }
 
-func TestOlderSnapshotAndTheLogReplaceANewOne(t *testing.T) {
+func TestOlderSnapshotAndTheLogReplaceTheLatest(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const every = 20
-		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.SnapshotEntries = every
 		}})
 		p := c.Leader()
@@ -263,8 +264,8 @@ func TestOlderSnapshotAndTheLogReplaceANewOne(t *testing.T) {
 
 func TestPeersFileReplacesTheMembersOnce(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		names := placeMany(t, c.Leader(), "before", 50)
 		c.RequireSame()
@@ -303,8 +304,8 @@ func TestPeersFileReplacesTheMembersOnce(t *testing.T) {
 
 func TestPeersFileWorksWithAnUnreadableSnapshot(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		names := placeMany(t, c.Leader(), "before", 50)
 		c.RequireSame()
@@ -330,8 +331,8 @@ func TestPeersFileWorksWithAnUnreadableSnapshot(t *testing.T) {
 
 func TestDamagedPeersFileFailsTheStart(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 1})
 		p := c.Peer(0)
 		p.Stop()
 		file := filepath.Join(p.Dir(), "peers.json")

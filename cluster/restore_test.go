@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,9 +21,9 @@ import (
 
 func TestBackupIsRestoredEverywhere(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		observerOf, observe := observers()
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: observe})
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: observe})
 		propose(t, c.Leader(), fsm.Found{ID: "this cluster", Secret: fsm.Secret{1}}, putOrigin())
 		names := placeMany(t, c.Leader(), "saved", 100)
 		var backup strings.Builder
@@ -86,9 +87,9 @@ func (r restoreHook) Restore(meta *raft.SnapshotMeta, backup io.Reader, timeout 
 // one of their generations.
 func TestGenerationsAreNotReusedAfterARestore(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var lost uint64
-		c := clustertest.Start(t, clustertest.Config{Voters: 1, Tune: func(p *clustertest.Peer, config *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(p *clustertest.Peer, config *cluster.Config) {
 			config.Start = func(
 				settings *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore, tr raft.Transport,
 			) (cluster.Consensus, error) {
@@ -113,8 +114,8 @@ func TestGenerationsAreNotReusedAfterARestore(t *testing.T) {
 
 func TestBackupOfAnotherClusterLeavesTheIdentity(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		other := clustertest.Start(t, clustertest.Config{Voters: 1})
+	synctest.Test(t, func(t *testing.T) {
+		other := start(t, clustertest.Config{Voters: 1})
 		propose(t, other.Leader(), fsm.Found{ID: "other cluster", Secret: fsm.Secret{2}}, putOrigin())
 		for i := range 20 { // its log is longer than that of the new one
 			placeMany(t, other.Leader(), fmt.Sprintf("saved-%d", i), 2)
@@ -123,7 +124,7 @@ func TestBackupOfAnotherClusterLeavesTheIdentity(t *testing.T) {
 		if _, err := other.Leader().Node.SaveSnapshot(&backup); err != nil {
 			t.Fatal(err)
 		}
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), fsm.Found{ID: "this cluster", Secret: fsm.Secret{1}})
 		if err := c.Leader().Node.RestoreSnapshot(testContext(t), strings.NewReader(backup.String())); err != nil {
 			t.Fatal(err)
@@ -173,9 +174,9 @@ func (r rpcHook) Call(ctx context.Context, to string, kind byte, request []byte)
 
 func TestAnyPeerRestores(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var parts atomic.Int32
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.RPC = rpcHook{c.RPC, kindBackup, func(context.Context) { parts.Add(1) }}
 		}})
 		propose(t, c.Leader(), putOrigin())
@@ -207,8 +208,8 @@ func TestRestoreHasLimits(t *testing.T) {
 	const limit = 500 // bytes
 	for name, small := range map[string]string{"of the leader": "peer-0", "of the peer that is asked": "peer-1"} {
 		t.Run(name, func(t *testing.T) {
-			clustertest.Run(t, func(t *testing.T) {
-				c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+			synctest.Test(t, func(t *testing.T) {
+				c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 					if p.ID == small {
 						c.BackupSize = limit
 					}
@@ -231,8 +232,8 @@ func TestRestoreHasLimits(t *testing.T) {
 
 func TestRestoreWithoutALeaderDoesNothing(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		backup := save(t, c.Leader())
 		alone := c.Followers()[0]
@@ -250,9 +251,9 @@ func TestRestoreWithoutALeaderDoesNothing(t *testing.T) {
 // The caller gets ErrUnknownOutcome, and the peers still agree.
 func TestLeaderLostWhileItFetches(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fetching := make(chan struct{}, 1)
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.RPC = rpcHook{c.RPC, kindBackup, func(ctx context.Context) {
 				fetching <- struct{}{}
 				<-ctx.Done()
@@ -280,10 +281,10 @@ func TestLeaderLostWhileItFetches(t *testing.T) {
 
 func TestOneRestoreAtATime(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var fetches atomic.Int32
 		release := make(chan struct{})
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
 			c.RPC = rpcHook{c.RPC, kindBackup, func(context.Context) {
 				fetches.Add(1)
 				<-release
@@ -315,8 +316,8 @@ func TestOneRestoreAtATime(t *testing.T) {
 
 func TestRestoreEndsWithTheNode(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		backup := save(t, c.Leader())
 		p := c.Followers()[0]

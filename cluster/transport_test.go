@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster/clustertest"
@@ -11,12 +12,12 @@ import (
 // A returning follower must not wait for raft's backoff.
 func TestReturningPeerIsSentEntriesAtOnce(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const (
 			absent = 6 * time.Second // raft's backoff would add four more seconds
 			limit  = 3 * time.Second
 		)
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		away := c.Followers()[0]
 		away.Stop()
@@ -36,8 +37,8 @@ func TestReturningPeerIsSentEntriesAtOnce(t *testing.T) {
 // The transport stops retrying when an unreachable peer is removed.
 func TestRemovedPeerIsSentNothing(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 3})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		away := c.Followers()[0]
 		away.Stop()

@@ -13,9 +13,9 @@ const (
 	kindAsk       byte = 2  // to the leader: Node.Ask
 	kindReadIndex byte = 3  // to the leader: Node.Barrier
 	kindConfirm   byte = 4  // to each voter: is this term current?
-	kindTransfer    byte = 5  // to the leader: Node.TransferLeadership
+	kindTransfer  byte = 5  // to the leader: Node.TransferLeadership
 	kindPosition  byte = 6  // to any peer: Node.Position
-	kindEndorse     byte = 7  // to each voter: fast failover
+	kindEndorse   byte = 7  // to each voter: fast failover
 	kindWitness   byte = 8  // to each voter: Node.Majority
 	kindRestore   byte = 9  // to the leader: Node.RestoreSnapshot
 	kindBackup    byte = 10 // from the leader: fetch a part of a backup

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"srsx/cluster"
@@ -40,9 +41,9 @@ func (w *witnesses) say(yes ...*clustertest.Peer) {
 
 func TestMajorityIsThatOfTheVoters(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &witnesses{yes: make(map[string]bool), got: make(map[string][]string)}
-		c := clustertest.Start(t, clustertest.Config{Voters: 3, Replicas: 2, Tune: w.tune})
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 2, Tune: w.tune})
 		voters, replicas := []*clustertest.Peer{c.Peer(0), c.Peer(1), c.Peer(2)}, []*clustertest.Peer{c.Peer(3), c.Peer(4)}
 		for _, p := range c.Peers() {
 			c.Eventually("know the members", func() bool { return len(p.Node.Servers()) == len(c.Peers()) })
@@ -81,8 +82,8 @@ func TestMajorityIsThatOfTheVoters(t *testing.T) {
 
 func TestPeerWithoutWitnessSaysNo(t *testing.T) {
 	t.Parallel()
-	clustertest.Run(t, func(t *testing.T) {
-		c := clustertest.Start(t, clustertest.Config{Voters: 1})
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 1})
 		if err := c.Leader().Node.Majority(testContext(t), nil); !errors.Is(err, cluster.ErrNoMajority) {
 			t.Errorf("Majority = %v; want ErrNoMajority", err)
 		}

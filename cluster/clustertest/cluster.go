@@ -1,5 +1,6 @@
 // Package clustertest runs clusters in one process, on an in-memory network and disks that a test
-// can break. Inside [Run], a cluster runs on a fake clock.
+// can break. It works inside testing/synctest. There, a loop that generates load must sleep, and
+// the test must sleep for a minute after the cluster stops, until raft's last goroutines exit.
 package clustertest
 
 import (
@@ -11,13 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
+	"srsx/fsm"
 )
 
 // Patience bounds each wait of a test. It allows for a slow machine.
@@ -54,15 +55,6 @@ type Peer struct {
 
 	transport raft.Transport
 	tune      func(*cluster.Config) // for the next start
-}
-
-// Run runs test in a synctest bubble. The fake clock advances only while all goroutines block, so
-// a loop that generates load must sleep.
-func Run(t *testing.T, test func(*testing.T)) {
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
-		test(t)
-	})
 }
 
 // Start bootstraps a cluster and waits for a leader. The cluster stops at the end of the test.
@@ -295,6 +287,12 @@ func (c *Cluster) RequireSame() {
 	c.t.Helper()
 	c.Eventually("apply the same entries", func() bool {
 		indexes, states := make(map[uint64]bool), make(map[string][]string)
+		for _, p := range c.Peers() {
+			p.Node.View(func(s *fsm.State) { indexes[s.Index()] = true })
+		}
+		if len(indexes) > 1 {
+			return false // not worth hashing yet
+		}
 		for _, p := range c.Peers() {
 			index, state := p.state()
 			indexes[index] = true

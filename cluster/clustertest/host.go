@@ -46,7 +46,7 @@ func (h *host) kill() {
 }
 
 // fence closes raft's connections and refuses new ones, as the cluster port does.
-func (h *host) fence(fenced bool) {
+func (h *host) fence(fenced bool) { //nolint:revive // the state itself, not a mode
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.fenced = fenced; h.fenced {
@@ -126,7 +126,7 @@ func (h *host) handler(kind byte) handler {
 func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(h.life, func() { cancel(net.ErrClosed) })()
+	defer context.AfterFunc(h.life, func() { cancel(net.ErrClosed) })() //nolint:contextcheck // merges two contexts
 	target, err := h.net.reach(ctx, h.id, to)
 	if err != nil {
 		return nil, err

@@ -57,10 +57,9 @@ func New(p *port.Port, config Config) *Exchange {
 // Handle registers h for a kind of request. Each request runs in its own goroutine.
 func (x *Exchange) Handle(kind byte, h Handler) { x.handlers[kind].Store(&h) }
 
-// Call sends a request to the peer with the id to.ID and returns the reply.
-// It uses an existing connection, whichever side opened
-// it, or dials. If the connection breaks before the request is sent, Call tries one more. It never
-// sends a request twice.
+// Call sends a request to the peer to.ID and returns the reply. It uses an existing connection,
+// whichever side opened it, or dials. If the connection breaks before the request is sent, Call
+// tries one more. It never sends a request twice.
 //
 // The error is a handler's [*CallError], or matches [ErrNotExecuted] or [ErrUnknownOutcome]. The
 // caller may reuse payload after Call returns.

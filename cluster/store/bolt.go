@@ -8,11 +8,11 @@ import (
 	"runtime/debug"
 	"time"
 
-	"srsx/cluster/durable"
-
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
+
+	"srsx/cluster/durable"
 )
 
 type boltDisk = raftboltdb.BoltStore

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	workloadDir   = flag.String("workload", "", "for a recording: change the store in this directory")
+	workloadDir  = flag.String("workload", "", "for a recording: change the store in this directory")
 	workloadSeed = flag.Uint64("workload.seed", 0, "by this seed")
 )
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -38,16 +39,16 @@ func TestPagesWithKeysOutOfPlaceAreRefused(t *testing.T) {
 		{[]string{"b", "c"}, span{below: []byte("c")}, false},
 	} {
 		page := leafOf(c.keys...)
-		visited := ""
+		var visited strings.Builder
 		elements, used, err := headerOf(page).elements(page, c.within)
 		for _, e := range elements {
-			visited += fmt.Sprintf("%s=%s ", e.key, e.value)
+			fmt.Fprintf(&visited, "%s=%s ", e.key, e.value)
 		}
 		if (err == nil) != c.want {
 			t.Errorf("keys %q within %q: %v; want them accepted: %t", c.keys, c.within, err, c.want)
 		}
-		if err == nil && (used != uint64(len(page)) || visited != "b=v c=v d=v ") {
-			t.Errorf("keys %q: visited %q, used %d of %d bytes", c.keys, visited, used, len(page))
+		if err == nil && (used != uint64(len(page)) || visited.String() != "b=v c=v d=v ") {
+			t.Errorf("keys %q: visited %q, used %d of %d bytes", c.keys, visited.String(), used, len(page))
 		}
 	}
 }

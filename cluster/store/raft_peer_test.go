@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -124,7 +123,10 @@ func startPeer(t *testing.T, c *raft.Config, logs raft.LogStore, stable raft.Sta
 	case <-time.After(time.Minute):
 		t.Fatal("NewRaft does not return")
 	}
-	t.Cleanup(p.stop)
+	t.Cleanup(func() {
+		p.stop()
+		time.Sleep(10 * time.Second) // of the fake clock; some of raft's goroutines exit after a timeout
+	})
 	return p
 }
 
@@ -194,12 +196,4 @@ func crashed(t *testing.T, s *Store) *Store {
 	}
 	t.Cleanup(func() { _ = alone.Close() })
 	return alone
-}
-
-func onFakeClock(t *testing.T, test func(*testing.T)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a timeout
-		test(t)
-	})
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -15,7 +16,7 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 	const commands = 20_000
 	for name, order := range map[string][]raft.ServerID{"leader": {"a", "b", "c"}, "follower": {"b", "a", "c"}} {
 		t.Run(name, func(t *testing.T) {
-			onFakeClock(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s := open(t, memoryDir(t))
 				peers := map[raft.ServerID]*peer{
 					"a": startOn(t, s, clusterConfig("a")), "b": startInMemory(t, "b"), "c": startInMemory(t, "c"),
@@ -43,8 +44,8 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 // This defect of raft is one reason why the node replays the log itself. The test fails once raft
 // fixes it.
 func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
-	onFakeClock(t, func(t *testing.T) {
-		s := open(t, t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, memoryDir(t))
 		before := startOn(t, s, raftConfig("a"))
 		before.bootstrap(t, "a")
 		before.apply(t, 10, 1)
@@ -62,8 +63,8 @@ func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
 
 // RecoverCluster also works without a snapshot.
 func TestRecoverClusterReplacesTheMembers(t *testing.T) {
-	onFakeClock(t, func(t *testing.T) {
-		s := open(t, t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, memoryDir(t))
 		before := startOn(t, s, raftConfig("a"))
 		before.bootstrap(t, "a")
 		before.apply(t, 10, 1)
@@ -118,8 +119,8 @@ func snapshotted(t *testing.T, dir string, trailing uint64) (applied, sum uint64
 func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
-			onFakeClock(t, func(t *testing.T) {
-				dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				dir := memoryDir(t)
 				applied, sum, ids := snapshotted(t, dir, 1000)
 				if err := os.Truncate(filepath.Join(dir, "snapshots", ids[0], file), 7); err != nil {
 					t.Fatal(err)
@@ -139,8 +140,8 @@ func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 func TestDamagedSnapshotThatTheLogCannotReplaceIsRefused(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
-			onFakeClock(t, func(t *testing.T) {
-				dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				dir := memoryDir(t)
 				_, _, ids := snapshotted(t, dir, 10)
 				newest := filepath.Join(dir, "snapshots", ids[0])
 				if err := os.Truncate(filepath.Join(newest, file), 7); err != nil {

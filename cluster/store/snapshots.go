@@ -47,8 +47,8 @@ func openSnapshots(dir string, logger hclog.Logger) (*snapshots, error) {
 // A snapshot's metadata lists the members, but raft does not checksum it. We write the checksum
 // last, so it may be missing after a power loss.
 const (
-	metaFile = "meta.json"
-	metaChecksumFile  = "meta.crc"
+	metaFile         = "meta.json"
+	metaChecksumFile = "meta.crc"
 )
 
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, transport raft.Transport) (raft.SnapshotSink, error) {
@@ -62,7 +62,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, mem
 // snapshotSink writes the checksum of the metadata on Close.
 type snapshotSink struct {
 	raft.SnapshotSink
-	dir   string
+	dir    string
 	closed bool // raft calls Close twice
 }
 
