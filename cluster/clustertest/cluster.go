@@ -219,11 +219,17 @@ func (c *Cluster) Elect(p *Peer) {
 	c.t.Helper()
 	before := p.Node.Status().Term
 	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-	err := p.transport.TimeoutNow(raft.ServerID(p.ID), raft.ServerAddress(p.ID), request, &raft.TimeoutNowResponse{})
-	if err != nil {
-		c.t.Fatalf("elect %s: %v", p.ID, err)
-	}
-	c.Eventually("elect "+p.ID, func() bool { return c.WaitLeader().Node.Status().Term > before })
+	var sent time.Time
+	c.Eventually("elect "+p.ID, func() bool {
+		if time.Since(sent) > 10*time.Second { // raft may drop the request during another election
+			sent = time.Now()
+			err := p.transport.TimeoutNow(raft.ServerID(p.ID), raft.ServerAddress(p.ID), request, &raft.TimeoutNowResponse{})
+			if err != nil {
+				c.t.Fatalf("elect %s: %v", p.ID, err)
+			}
+		}
+		return c.WaitLeader().Node.Status().Term > before
+	})
 }
 
 // ElectFreshest elects the running voter with the longest log, without an election timeout.
