@@ -1,4 +1,0 @@
-package fsm
-
-// GiveBack does nothing.
-func (*State) GiveBack([]Result) {}
