@@ -326,6 +326,9 @@ func (p *member) advance() {
 	if term, _ := p.termAt(agreed); agreed > p.commit && term == p.term {
 		p.commit = agreed
 		p.wake()
+		for _, id := range p.group.ids {
+			p.replicate(id) // sends the new commit index
+		}
 	}
 }
 
