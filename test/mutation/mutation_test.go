@@ -27,7 +27,7 @@ func mutations() map[string]mutation {
 	rules := []string{"srsx/fsm", "-run", "^TestRules$"}
 	return map[string]mutation{
 		"a write is synced": {
-			"cluster/store/wal.go", "err := syncData(w.file)", "err := error(nil)",
+			"cluster/store/bolt.go", "raftboltdb.Options{", "raftboltdb.Options{NoSync: true, ",
 			crashes, "without power after",
 		},
 		"the first placement wins": {
