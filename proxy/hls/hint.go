@@ -125,7 +125,7 @@ func hintHeadOf(id byte, origin proxy.Fingerprint, now time.Time) []byte {
 	// The expiry moves in steps, so a file keeps its URI across reloads (RFC 8216 section 6.2.1).
 	// Players then fetch it once, and caches can store it.
 	expiry := now.Truncate(hintTTL).Add(2 * hintTTL)
-	return binary.BigEndian.AppendUint32(append([]byte{id}, origin[:]...), uint32(expiry.Unix())) //nolint:gosec // the expiry fits until 2106
+	return binary.BigEndian.AppendUint32(append([]byte{id}, origin[:]...), uint32(expiry.Unix())) // the expiry fits until 2106
 }
 
 func encodeHint(head, text, mac []byte) string {
@@ -135,7 +135,7 @@ func encodeHint(head, text, mac []byte) string {
 func (k HintKey) mac(head, text []byte, scope string) []byte {
 	mac := hmac.New(sha256.New, k[:])
 	var length [4]byte
-	binary.BigEndian.PutUint32(length[:], uint32(len(head)+len(text))) //nolint:gosec
+	binary.BigEndian.PutUint32(length[:], uint32(len(head)+len(text)))
 	_, _ = mac.Write(length[:])
 	_, _ = mac.Write(head)
 	_, _ = mac.Write(text)

@@ -55,7 +55,7 @@ func (r *request) coveredSeries() series {
 
 // Bounds of an edge's shared targets.
 const (
-	maxTargets   = 1 << 13
+	maxTargets   = 1 << 12
 	maxTargetKey = 1 << 10 // bytes
 	targetTTL    = time.Minute
 )

@@ -131,7 +131,7 @@ func parseSeconds(text []byte) time.Duration {
 	if err != nil {
 		return 0
 	}
-	return time.Duration(n) * time.Second //nolint:gosec
+	return time.Duration(n) * time.Second
 }
 
 // uri appends a URI, with the hint if it leads to the origin. Most are plain file names of one

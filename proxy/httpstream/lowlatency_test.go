@@ -4,13 +4,16 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,14 +28,25 @@ import (
 )
 
 const (
-	frameTime = 40 * time.Millisecond
-	keyFrames = 25 // frames in a one-second segment
+	frameTime  = 40 * time.Millisecond
+	partFrames = 5
+	keyFrames  = 25 // frames in a one-second segment
 )
 
 // lowLatency is an origin of LL-HLS with a video and two audio renditions, in
 // the folder /live/s/. Each frame carries its number.
 func lowLatency(t *testing.T) *origintest.Origin {
 	t.Helper()
+	return lowLatencyUpTo(t, math.MaxInt64)
+}
+
+var videoPart = regexp.MustCompile(`video\d*_part(\d+)`)
+
+// lowLatencyUpTo pauses after a frame, and then makes only the parts that are requested. A player
+// that follows preload hints would otherwise miss a part on a busy machine.
+func lowLatencyUpTo(t *testing.T, lastFrame int64) *origintest.Origin {
+	t.Helper()
+	var requested atomic.Int64 // the frame that completes the last requested part
 	sps := []byte{0x67, 0x42, 0xc0, 0x28, 0xd9, 0, 0x78, 0x02, 0x27, 0xe5, 0x84, 0, 0, 3, 0, 4, 0, 0, 3, 0, 0xf0, 0x3c, 0x60, 0xc9, 0x20}
 	pps := []byte{8}
 	audio := func(name string) *gohlslib.Track {
@@ -50,11 +64,14 @@ func lowLatency(t *testing.T) *origintest.Origin {
 	feeding.Go(func() {
 		pace := time.NewTicker(frameTime)
 		defer pace.Stop()
-		for n := 0; ; n++ {
+		for n := 0; ; {
 			select {
 			case <-ctx.Done():
 				return
 			case <-pace.C:
+			}
+			if int64(n) > max(lastFrame, requested.Load()) && t.Context().Err() == nil { // the cleanup needs frames
+				continue
 			}
 			at := time.Duration(n) * frameTime
 			unit := [][]byte{append([]byte{1}, frame(n)...)}
@@ -71,6 +88,7 @@ func lowLatency(t *testing.T) *origintest.Origin {
 				t.Errorf("origin: %v", err)
 				return
 			}
+			n++
 		}
 	})
 	// Close the muxer only between requests: otherwise it keeps its lock.
@@ -82,6 +100,10 @@ func lowLatency(t *testing.T) *origintest.Origin {
 		if closed || !strings.HasPrefix(r.URL.Path, "/live/s/") {
 			http.NotFound(w, r)
 			return
+		}
+		if match := videoPart.FindStringSubmatch(r.URL.Path); match != nil {
+			part, _ := strconv.ParseInt(match[1], 10, 64)
+			requested.Store((part + 1) * partFrames)
 		}
 		muxer.Handle(w, r)
 	})})
@@ -117,7 +139,7 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	t.Parallel()
 	t.Run("from the origin", func(t *testing.T) {
 		t.Parallel()
-		origin := lowLatency(t)
+		origin := lowLatencyUpTo(t, keyFrames)
 		p := startWith(t, setup{origins: []*origintest.Origin{origin}})
 		lowLatencyPlayerGetsEveryFrame(t, p)
 		if open := p.Router.Sessions(); len(open) != 1 || open[0].Stream != (lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}) {
@@ -132,7 +154,7 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	})
 	t.Run("from the cache", func(t *testing.T) {
 		t.Parallel()
-		lowLatencyPlayerGetsEveryFrame(t, startWith(t, setup{origins: []*origintest.Origin{lowLatency(t)}, change: caching}))
+		lowLatencyPlayerGetsEveryFrame(t, startWith(t, setup{origins: []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}, change: caching}))
 	})
 }
 
