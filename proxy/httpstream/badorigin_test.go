@@ -33,7 +33,6 @@ func rawOrigin(text string, silent bool) origintest.Script { //nolint:revive // 
 }
 
 func TestBadOriginsBecomeOneClearError(t *testing.T) {
-	t.Parallel()
 	const ok, broken = 200, -1 // broken: a 200 whose body breaks off
 	head := "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n"
 	half := head + "#EXTM3U\n#EXTINF:1,\ns-1.ts\n"
@@ -108,7 +107,6 @@ func dribble(head, little string) origintest.Script {
 }
 
 func TestHostilePlaylistsEnd(t *testing.T) {
-	t.Parallel()
 	const broken = -1
 	comment := "#" + strings.Repeat("x", 98) + "\n"
 	var peers []*peer
