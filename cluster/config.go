@@ -38,8 +38,8 @@ type Config struct {
 	Witness func(ctx context.Context, from string, question []byte) bool
 	// OnLeadership is called from one goroutine when [Leadership] changes. It may skip values.
 	OnLeadership func(Leadership)
-	// Understood returns the highest batch version that every member reads.
-	Understood func() uint8
+	// CommonVersion returns the highest batch version that every member reads.
+	CommonVersion func() uint8
 
 	// Stalled reports the start and end of a disk stall. The node then calls Fence to cut or
 	// restore raft's connections, so that the others can elect a leader with a working disk.

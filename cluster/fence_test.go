@@ -75,7 +75,7 @@ func TestCloseDoesNotWaitForAStalledDisk(t *testing.T) {
 			if !errors.Is(err, cluster.ErrFenced) {
 				t.Errorf("Shutdown = %v; want ErrFenced", err)
 			}
-		case <-time.After(clustertest.Patience):
+		case <-time.After(clustertest.WaitTimeout):
 			t.Error("Shutdown waits for the disk")
 		}
 		release()

@@ -47,8 +47,8 @@ func (f *pendingFutures) drain() {
 	f.running.Wait()
 }
 
-// Answered sends a request to raft and waits for its future or for the end of ctx. Use it for
+// AwaitFuture sends a request to raft and waits for its future or for the end of ctx. Use it for
 // every future, because raft does not answer while its disk hangs or after Close.
-func (n *Node) Answered(ctx context.Context, request func() raft.Future) error {
+func (n *Node) AwaitFuture(ctx context.Context, request func() raft.Future) error {
 	return n.futures.do(ctx, func() error { return request().Error() })
 }

@@ -139,7 +139,7 @@ func (n *Node) reportLeadership(ctx context.Context) {
 func (n *Node) establish(ctx context.Context) {
 	for n.raft.State() == raft.Leader {
 		term := n.raft.CurrentTerm()
-		if n.Answered(ctx, func() raft.Future { return n.raft.Barrier(requestTimeout) }) == nil {
+		if n.AwaitFuture(ctx, func() raft.Future { return n.raft.Barrier(requestTimeout) }) == nil {
 			n.leaders.refresh(term)
 			return
 		}

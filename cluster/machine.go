@@ -110,7 +110,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, m.halted
 	}
 	m.bytes.Store(0)
-	return snapshot{m.state.Snapshot().For(m.version)}, nil
+	return snapshot{m.state.Snapshot().ForVersion(m.version)}, nil
 }
 
 // Restore also ends a halt, because the snapshot comes from a peer that got past the entry.

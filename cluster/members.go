@@ -35,7 +35,7 @@ func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
 		}
 		c.Servers = append(c.Servers, member)
 	}
-	err := n.Answered(ctx, func() raft.Future { return n.raft.BootstrapCluster(c) })
+	err := n.AwaitFuture(ctx, func() raft.Future { return n.raft.BootstrapCluster(c) })
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		err = ErrHasState
 	}

@@ -203,7 +203,7 @@ func reconfigure(t *testing.T, c *clustertest.Cluster, change func(cluster.Conse
 	t.Helper()
 	c.Eventually("elect a leader", func() bool { return c.Leader() != nil })
 	node := c.Leader().Node
-	return node.Answered(testContext(t), func() raft.Future { return change(node.Raft()) })
+	return node.AwaitFuture(testContext(t), func() raft.Future { return change(node.Raft()) })
 }
 
 func addNonvoter(t *testing.T, c *clustertest.Cluster, id string) error {

@@ -33,7 +33,7 @@ type Node struct {
 
 	started time.Time
 	paceMu  sync.Mutex
-	pace    fsm.Pace // guarded by paceMu
+	pace    fsm.LogClock // guarded by paceMu
 
 	fenced   atomic.Bool
 	closing  chan struct{} // closed when Close begins

@@ -46,7 +46,7 @@ func place(name, peer string) fsm.Command {
 
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clustertest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), clustertest.WaitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -65,10 +65,10 @@ func (n *Node) mayPropose() error {
 
 // version returns the newest version of batches that every member reads.
 func (n *Node) version() uint8 {
-	if n.config.Understood == nil {
+	if n.config.CommonVersion == nil {
 		return fsm.BatchVersion
 	}
-	return min(n.config.Understood(), fsm.BatchVersion)
+	return min(n.config.CommonVersion(), fsm.BatchVersion)
 }
 
 // batchEntries is the number of full entries in a batch. They share one disk write.

@@ -297,7 +297,7 @@ func TestNewerCommandsWaitForEveryMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var version uint8
 		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-			c.Understood = func() uint8 { return version }
+			c.CommonVersion = func() uint8 { return version }
 		}})
 		if _, err := c.Leader().Node.Propose(testContext(t), putOrigin()); !errors.Is(err, cluster.ErrMixedVersions) {
 			t.Errorf("Propose without a common version = %v; want ErrMixedVersions", err)
@@ -313,7 +313,7 @@ func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 		version := uint8(fsm.FirstVersion)
 		var logs raft.LogStore
 		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-			c.Understood, logs = func() uint8 { return version }, c.Logs
+			c.CommonVersion, logs = func() uint8 { return version }, c.Logs
 		}})
 		propose(t, c.Leader(), putOrigin())
 		for ; version <= fsm.BatchVersion; version++ {
@@ -342,7 +342,7 @@ func TestSnapshotsUseTheVersionThatAllMembersRead(t *testing.T) {
 		version := uint8(fsm.FirstVersion)
 		var snapshots raft.SnapshotStore
 		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-			c.Understood, snapshots = func() uint8 { return version }, c.Snapshots
+			c.CommonVersion, snapshots = func() uint8 { return version }, c.Snapshots
 		}})
 		propose(t, c.Leader(), putOrigin())
 		for ; version <= fsm.BatchVersion; version++ {

@@ -212,7 +212,7 @@ func TestLostLeaderLeavesAnUnknownOutcome(t *testing.T) {
 			if !errors.Is(err, cluster.ErrUnknownOutcome) {
 				t.Errorf("Ask = %v; want ErrUnknownOutcome", err)
 			}
-		case <-time.After(clustertest.Patience):
+		case <-time.After(clustertest.WaitTimeout):
 			t.Error("Ask does not notice that the leader is gone")
 		}
 	})

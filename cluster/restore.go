@@ -73,7 +73,7 @@ func (n *Node) restoreAsLeader(ctx context.Context, read func() (*fsm.State, err
 	if err != nil {
 		return 0, err
 	}
-	n.View(state.Succeed)
+	n.View(state.MergeLive)
 	// Placements made from now until the restore are lost, but their sessions continue. Their
 	// generations must not be reused.
 	state.SkipTo(state.Sequence() + generationGap)
@@ -88,7 +88,7 @@ const generationGap = 1 << 32
 
 func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	var backup bytes.Buffer
-	if _, err := state.Snapshot().For(n.version()).WriteTo(&backup); err != nil {
+	if _, err := state.Snapshot().ForVersion(n.version()).WriteTo(&backup); err != nil {
 		return err
 	}
 	size := backup.Len()
@@ -107,7 +107,7 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 // appendEmpty commits an empty entry. It gives the restored state its index in this log.
 func (n *Node) appendEmpty(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
-	err = n.Answered(ctx, func() raft.Future {
+	err = n.AwaitFuture(ctx, func() raft.Future {
 		entry = n.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
 		return entry
 	})
@@ -129,7 +129,7 @@ const backupPart = 256 << 10
 // sendBackup asks the leader to fetch and restore a state.
 func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
 	var backup bytes.Buffer
-	if _, err = state.Snapshot().For(n.version()).WriteTo(&backup); err != nil {
+	if _, err = state.Snapshot().ForVersion(n.version()).WriteTo(&backup); err != nil {
 		return 0, err
 	}
 	number := n.lastBackup.Add(1)

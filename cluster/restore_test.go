@@ -331,7 +331,7 @@ func TestRestoreEndsWithTheNode(t *testing.T) {
 			if err == nil {
 				t.Error("RestoreSnapshot without the others succeeded")
 			}
-		case <-time.After(clustertest.Patience):
+		case <-time.After(clustertest.WaitTimeout):
 			t.Error("RestoreSnapshot goes on after the node was closed")
 		}
 	})

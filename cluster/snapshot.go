@@ -11,7 +11,7 @@ import (
 
 // SnapshotNow writes a snapshot and compacts the log, unless nothing has changed.
 func (n *Node) SnapshotNow(ctx context.Context) error {
-	err := n.Answered(ctx, func() raft.Future { return n.raft.Snapshot() })
+	err := n.AwaitFuture(ctx, func() raft.Future { return n.raft.Snapshot() })
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("take snapshot: %w", err)
 	}

@@ -89,7 +89,7 @@ func (n *Node) transferAsLeader(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	err = n.Answered(ctx, func() raft.Future {
+	err = n.AwaitFuture(ctx, func() raft.Future {
 		return n.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr))
 	})
 	if err != nil && n.raft.State() == raft.Leader {

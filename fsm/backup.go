@@ -1,12 +1,12 @@
 package fsm
 
-// Succeed prepares s, a restored backup, to replace live, the state of a running
+// MergeLive prepares s, a restored backup, to replace live, the state of a running
 // cluster, without cutting or misrouting a session (ADR 0030).
 //
 // The cluster's identity and origins stay as they are, except for weights. Origins
 // that only the backup has are added. All placements become orphans until peers
 // reclaim them. Generations continue above both states.
-func (s *State) Succeed(live *State) {
+func (s *State) MergeLive(live *State) {
 	if c, founded := live.Cluster(); founded {
 		s.cluster = c
 	}

@@ -21,7 +21,7 @@ func TestBackupIsMergedWithRunningState(t *testing.T) {
 		applyEach(now, placeOn("a", "later"), Forget{named("later")})
 	}
 
-	s.Succeed(now)
+	s.MergeLive(now)
 	if c, _ := s.Cluster(); c.ID != "now" {
 		t.Errorf("cluster = %s; want the one that runs", c.ID)
 	}

@@ -2,18 +2,18 @@ package fsm
 
 import "time"
 
-// Pace is the clock that stamps log entries. Expiry needs a time that always advances, but wall
+// LogClock is the clock that stamps log entries. Expiry needs a time that always advances, but wall
 // clocks jump and differ between peers. Pace therefore advances with the proposer's uptime and
 // slews towards its wall clock: at half speed while ahead, at 1.5 times while behind. The zero
 // value is ready to use. It is not safe for concurrent use.
-type Pace struct {
+type LogClock struct {
 	now time.Time
 	up  time.Duration // uptime at the last call
 }
 
 // Now returns the time for an entry, given the state machine's time, the wall clock and the uptime.
 // Call it at least once a second, since the time between calls limits each correction.
-func (p *Pace) Now(agreed, clock time.Time, up time.Duration) time.Time {
+func (p *LogClock) Now(agreed, clock time.Time, up time.Duration) time.Time {
 	clock = clock.Round(0) // strip the monotonic reading
 	if p.now.IsZero() {
 		p.now, p.up = clock, up

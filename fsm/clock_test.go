@@ -18,7 +18,7 @@ func TestPaceAdvancesWhenClocksJump(t *testing.T) {
 	} {
 		s := NewState()
 		s.Apply(1, start.Add(c.agreed))
-		var p Pace
+		var p LogClock
 		pass := func(from, to, wrong time.Duration) {
 			for up := from; up <= to; up += 100 * time.Millisecond {
 				s.Apply(s.Index()+1, p.Now(s.Now(), start.Add(up+wrong), up))

@@ -2,11 +2,11 @@ package fsm
 
 import "slices"
 
-// Missing returns the commands that import into s what only other has: origins, newer incarnations
+// ImportCommands returns the commands that import into s what only other has: origins, newer incarnations
 // and held placements. Imported placements are orphans, and are imported again after half of
 // OrphanAfter. A stream that is held in s stays on its origin; conflicts counts those that other
 // holds on a different one.
-func (s *State) Missing(other *State) (commands []Command, conflicts int) {
+func (s *State) ImportCommands(other *State) (commands []Command, conflicts int) {
 	var settings []Command // last, because a draining origin refuses streams
 	for _, o := range other.Origins() {
 		mine, known := s.Origin(o.ID)
@@ -38,10 +38,10 @@ func (s *State) Missing(other *State) (commands []Command, conflicts int) {
 	return slices.Concat(commands, s.importPlacements(held), settings), conflicts
 }
 
-// Regain returns the commands that repair s after its log lost entries. before is the state before
+// RecoveryCommands returns the commands that repair s after its log lost entries. before is the state before
 // the loss; from lists the origins at the point where the log resumed. Operator settings and a
 // cluster identity that s got since then are preserved.
-func (s *State) Regain(before *State, from []Origin) []Command {
+func (s *State) RecoveryCommands(before *State, from []Origin) []Command {
 	var commands []Command
 	if c, founded := before.Cluster(); founded {
 		commands = append(commands, Found(c))
@@ -64,7 +64,7 @@ func (s *State) Regain(before *State, from []Origin) []Command {
 			}
 		}
 	}
-	missing, _ := s.Missing(before)
+	missing, _ := s.ImportCommands(before)
 	return slices.Concat(commands, missing, settings)
 }
 

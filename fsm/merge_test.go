@@ -8,7 +8,7 @@ import (
 
 // importFrom applies s.Missing(other) and returns the number of commands.
 func importFrom(s, other *State) int {
-	commands, _ := s.Missing(other)
+	commands, _ := s.ImportCommands(other)
 	applyEach(s, commands...)
 	return len(commands)
 }
@@ -59,7 +59,7 @@ func TestMissingLeavesStreamsWhereTheyAre(t *testing.T) {
 	other, s := twoOrigins(), twoOrigins()
 	applyEach(other, placeOn("a", "s"))
 	applyEach(s, placeOn("b", "s"))
-	if commands, conflicts := s.Missing(other); len(commands) != 0 || conflicts != 1 {
+	if commands, conflicts := s.ImportCommands(other); len(commands) != 0 || conflicts != 1 {
 		t.Errorf("Missing = %v, %d conflicts; want no command and one conflict", commands, conflicts)
 	}
 }
@@ -123,7 +123,7 @@ func TestRegainRestoresLostState(t *testing.T) {
 		name string
 	}{{old, from, "first"}, {blank, nil, "first"}, {renamed, nil, "second"}} {
 		now := test.now
-		applyEach(now, now.Regain(before, test.from)...)
+		applyEach(now, now.RecoveryCommands(before, test.from)...)
 		for _, want := range before.Origins() {
 			got, _ := now.Origin(want.ID)
 			got.UpSince = want.UpSince
@@ -137,7 +137,7 @@ func TestRegainRestoresLostState(t *testing.T) {
 		if c, _ := now.Cluster(); c.ID != test.name {
 			t.Errorf("cluster = %q; want %s", c.ID, test.name)
 		}
-		if again := now.Regain(before, test.from); len(again) > 1 { // Found is always included
+		if again := now.RecoveryCommands(before, test.from); len(again) > 1 { // Found is always included
 			t.Errorf("%v is missing still", again)
 		}
 	}
@@ -148,7 +148,7 @@ func TestRegainUndrainsBeforePlacing(t *testing.T) {
 	before, s := twoOrigins(), twoOrigins()
 	applyEach(s, Drain{ID: "a"})
 	applyEach(before, Drain{ID: "a"}, Ready{ID: "a"}, placeOn("a", "s"))
-	applyEach(s, s.Regain(before, s.Origins())...)
+	applyEach(s, s.RecoveryCommands(before, s.Origins())...)
 	if p, _ := s.Placement(named("s")); p.Origin != "a" {
 		t.Errorf("placement = %+v; want it on a", p)
 	}
@@ -159,7 +159,7 @@ func TestRegainKeepsNewerSettings(t *testing.T) {
 	applyEach(before, Weigh{ID: "a", Weight: 7}, Drain{ID: "a"})
 	from := s.Origins()
 	applyEach(s, Weigh{ID: "a", Weight: 9}, Drain{ID: "b"})
-	applyEach(s, s.Regain(before, from)...)
+	applyEach(s, s.RecoveryCommands(before, from)...)
 	a, _ := s.Origin("a")
 	b, _ := s.Origin("b")
 	if a.Weight != 9 || a.State != Draining || b.State != Draining {

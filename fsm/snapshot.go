@@ -33,9 +33,9 @@ func (s *State) Snapshot() *Snapshot {
 	return snapshot
 }
 
-// For returns the snapshot in a format for peers that read batches up to a
+// ForVersion returns the snapshot in a format for peers that read batches up to a
 // version. They read snapshots up to the same version.
-func (s *Snapshot) For(batchVersion uint8) *Snapshot {
+func (s *Snapshot) ForVersion(batchVersion uint8) *Snapshot {
 	return &Snapshot{view: s.view, version: min(max(batchVersion, FirstVersion), SnapshotVersion)}
 }
 

@@ -21,8 +21,8 @@ import (
 	"srsx/fsm"
 )
 
-// Patience bounds each wait of a test. It allows for a slow machine.
-const Patience = 30 * time.Second
+// WaitTimeout bounds each wait of a test. It allows for a slow machine.
+const WaitTimeout = 30 * time.Second
 
 // multiplier stretches raft's timeouts. On the real clock, a leader that shares few cores with many
 // tests may not run for the length of the default lease.
@@ -333,8 +333,8 @@ func (c *Cluster) Eventually(what string, ok func() bool) {
 	c.t.Helper()
 	began := time.Now()
 	for !ok() {
-		if time.Since(began) > Patience {
-			c.t.Fatalf("peers did not %s within %s:\n%s", what, Patience, c.statuses())
+		if time.Since(began) > WaitTimeout {
+			c.t.Fatalf("peers did not %s within %s:\n%s", what, WaitTimeout, c.statuses())
 		}
 		time.Sleep(time.Millisecond + time.Since(began)/50)
 	}

@@ -37,8 +37,8 @@ func readClusterID(dir *cluster.DataDir) (string, error) {
 	return id.String(), nil
 }
 
-// Belongs reports whether dir belongs to a member of a cluster.
-func Belongs(dir *cluster.DataDir) bool {
+// IsMemberDir reports whether dir belongs to a member of a cluster.
+func IsMemberDir(dir *cluster.DataDir) bool {
 	id, err := readClusterID(dir)
 	return id != "" || err != nil
 }

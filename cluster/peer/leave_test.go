@@ -78,7 +78,7 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	t.Parallel()
 	leads, others := leader(t, startCluster(t)...)
 	follower, dead := others[0], others[1]
-	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrItself)
+	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrSelf)
 	requireIs(t, "ForceLeave of an unknown peer", follower.ForceLeave(t.Context(), "unknown"), cluster.ErrUnknownMember)
 	requireIs(t, "Remove of an unknown peer", leads.Remove(t.Context(), "unknown"), cluster.ErrUnknownMember)
 	dead.kill(t)

@@ -85,7 +85,7 @@ func (p *Peer) lookUp(name string) (gossip.Member, error) {
 func (p *Peer) find(name string) (gossip.Member, error) {
 	m, err := p.lookUp(name)
 	if err == nil && m.ID == p.id {
-		err = ErrItself
+		err = ErrSelf
 	}
 	return m, err
 }
@@ -93,8 +93,8 @@ func (p *Peer) find(name string) (gossip.Member, error) {
 // peersFile is where gossip keeps the members for the next start.
 const peersFile = "peers"
 
-// RememberedAddrs returns the other members' addresses as saved by the previous run.
-func RememberedAddrs(dir *cluster.DataDir) (addrs []netip.Addr) {
+// SavedAddrs returns the other members' addresses as saved by the previous run.
+func SavedAddrs(dir *cluster.DataDir) (addrs []netip.Addr) {
 	members, _ := gossip.ReadMembers(dir.Path(peersFile)) // gossip reports it when it opens
 	for _, m := range members {
 		if m.ID != dir.NodeID() && m.State != gossip.Left && m.Gossip.IsValid() {

@@ -72,19 +72,15 @@ func (p *Peer) openRing() (*keyring.Ring, error) {
 	return keyring.Open(p.config.Dir.Path("keyring"), key)
 }
 
-// maxAppendEntries must match Raft's setting in package cluster.
-const maxAppendEntries = 256
-
 // openDisk opens the log and snapshots. stalled always holds the disk's latest status.
 func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 	return store.Open(p.config.Dir.Path("raft"), store.Options{
-		MaxAppendEntries: maxAppendEntries,
 		OnStall: func(s store.Stall) {
-			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on", "doing", s.Doing, "for", s.For)
+			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on", "doing", s.Operation, "for", s.Duration)
 			replaceIn(stalled, true)
 		},
 		OnRecover: func(s store.Stall) {
-			p.log.Warn("disk answers again", "was", s.Doing, "for", s.For)
+			p.log.Warn("disk answers again", "was", s.Operation, "for", s.Duration)
 			replaceIn(stalled, false)
 		},
 		Logger: cluster.NewRaftLogger(p.log),
@@ -129,7 +125,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 			ID: p.id, Name: p.config.Name, Cluster: clusterID, ClusterAddr: addr, SystemAddr: p.config.SystemAddr,
 			Version: p.config.Version, Epoch: p.config.Epoch, Commands: p.config.maxVersion,
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
-			Media: p.config.Serves, MediaHosts: p.config.MediaHosts,
+			Media: p.config.MediaPorts, MediaHosts: p.config.MediaHosts,
 		},
 		Label: p.config.ClusterName, Listen: p.config.GossipListen, Keyring: p.ring.Gossip(), Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
 		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founding.Deliver, Log: p.log,
@@ -168,7 +164,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
-		Understood: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
+		CommonVersion: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
 		Multiplier: p.config.Multiplier, Log: p.log,
 	})
 	if err != nil {

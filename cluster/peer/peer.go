@@ -37,7 +37,7 @@ type Config struct {
 	Advertise       string       // host by which others reach the cluster port; default: the one of Listen
 	GossipAdvertise string       // the same for the gossip port; default: Advertise
 	SystemAddr      string       // of the system API, for others to show; required
-	Serves          gossip.Ports // where edges pull streams; zero if they cannot
+	MediaPorts      gossip.Ports // where edges pull streams; zero if they cannot
 	MediaHosts      gossip.Hosts // of the ports in Serves
 
 	Join        []string      // one of these seeds must answer, unless this peer is a member

@@ -47,7 +47,7 @@ func (p *Peer) lead(ctx context.Context) {
 		}
 	}
 	reconciler := quorum.NewReconciler(quorum.Config{
-		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.Answered,
+		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.AwaitFuture,
 		Cluster: p.clusterID, Commands: p.commandVersion,
 		Peers: p.quorumPeers, Contacts: p.contacts, Changed: p.gossip.Changed(), Log: p.log,
 	})

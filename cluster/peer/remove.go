@@ -26,8 +26,8 @@ const (
 
 // Errors of ForceLeave and Remove.
 var (
-	ErrItself   = errors.New("that is this peer itself: srsx leave takes it out")
-	ErrNoMember = errors.New("this peer is in no cluster: ask one that is")
+	ErrSelf      = errors.New("that is this peer itself: srsx leave takes it out")
+	ErrNotMember = errors.New("this peer is in no cluster: ask one that is")
 )
 
 // ForceLeave removes another peer, by name or id, from gossip and Raft. That peer can rejoin only
@@ -41,7 +41,7 @@ func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	switch {
 	case err != nil:
 	case other.Cluster != "" && !p.inCluster():
-		err = ErrNoMember
+		err = ErrNotMember
 	default:
 		err = p.gossip.ForceLeave(ctx, other.ID)
 	}

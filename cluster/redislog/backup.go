@@ -51,11 +51,11 @@ func (l *Log) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 	}
 	var last position
 	l.View(func(now *fsm.State) {
-		state.Succeed(now)
+		state.MergeLive(now)
 		last = l.position
 	})
 	if err := l.replace(ctx, last, state); err != nil {
-		return fmt.Errorf("%w: %w", ErrOutOfReach, err)
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	return l.Barrier(ctx)
 }

@@ -58,7 +58,7 @@ func (n *Node) call(ctx context.Context, to string, kind kind, question []byte) 
 	n.View(func(s *fsm.State) { m.Applied = s.Index() })
 	subscribers, err := n.send(ctx, to, m)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOutOfReach, err)
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	if subscribers == 0 {
 		return nil, errNoPeer
@@ -94,7 +94,7 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	case "":
 		return nil, errNoLeader
 	case n.config.ID:
-		return n.config.Balancer.Answer(ctx, leader, question)
+		return n.config.Handler.HandleRequest(ctx, leader, question)
 	}
 	answer, err := n.call(ctx, leader, kindAsk, question)
 	if errors.Is(err, errNoPeer) {
@@ -103,14 +103,14 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 	return answer, err
 }
 
-// Majority returns nil once [Handler.Witness] has returned true on a majority of the peers.
+// Majority returns nil once [Handler.HandlePoll] has returned true on a majority of the peers.
 func (n *Node) Majority(ctx context.Context, question []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	peers, votes := n.Peers(), 0
 	for _, yes := range async.FanOut(peers, func(p Peer) (string, bool) {
 		if p.ID == n.config.ID {
-			return p.ID, n.config.Balancer.Witness(ctx, p.ID, question)
+			return p.ID, n.config.Handler.HandlePoll(ctx, p.ID, question)
 		}
 		answer, _ := n.call(ctx, p.ID, kindWitness, question) // a failure counts as no
 		return p.ID, len(answer) > 0
@@ -207,9 +207,9 @@ func (n *Node) answer(ctx context.Context, m message) {
 	switch m.Kind {
 	case kindAsk:
 		n.catchUp(ctx, m.Applied)
-		reply.Body, err = n.config.Balancer.Answer(ctx, m.From, m.Body)
+		reply.Body, err = n.config.Handler.HandleRequest(ctx, m.From, m.Body)
 	case kindWitness:
-		if n.config.Balancer.Witness(ctx, m.From, m.Body) {
+		if n.config.Handler.HandlePoll(ctx, m.From, m.Body) {
 			reply.Body = []byte("yes")
 		}
 	case kindMedia:

@@ -147,8 +147,8 @@ func (l *Log) explain(err error) error {
 	return err
 }
 
-// ErrOutOfReach means that Redis is unreachable or failing. A proposal's outcome is unknown.
-var ErrOutOfReach = errors.New("redis is out of reach")
+// ErrUnreachable means that Redis is unreachable or failing. A proposal's outcome is unknown.
+var ErrUnreachable = errors.New("redis is out of reach")
 
 // contact tracks whether Redis is reachable.
 type contact struct {
@@ -158,7 +158,7 @@ type contact struct {
 
 func (c *contact) err() error {
 	if reason := c.reason.Load(); reason != nil {
-		return fmt.Errorf("%w: %w", ErrOutOfReach, *reason)
+		return fmt.Errorf("%w: %w", ErrUnreachable, *reason)
 	}
 	return nil
 }

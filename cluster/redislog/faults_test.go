@@ -99,7 +99,7 @@ func awaitReached(t *testing.T, peers ...*peer) {
 func killed(t *testing.T, s *redistest.Server) (repair func()) {
 	t.Helper()
 	s.Kill()
-	return func() { s.Again(t) }
+	return func() { s.Restart(t) }
 }
 
 func hanging(t *testing.T, s *redistest.Server) (repair func()) {
@@ -134,7 +134,7 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 				t.Errorf("known stream without Redis is on %s; want %s", l.Origin.ID, held.Origin.ID)
 			}
 			proxytest.Eventually(t, "the peers say that Redis is out of reach", func() bool {
-				return errors.Is(a.Decisive(), lb.ErrUndecided) && errors.Is(b.Decisive(), redislog.ErrOutOfReach)
+				return errors.Is(a.Decisive(), lb.ErrUndecided) && errors.Is(b.Decisive(), redislog.ErrUnreachable)
 			})
 			a.requireUndecided(t, "new")
 
@@ -164,21 +164,21 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	t.Parallel()
 	master, replica := redistest.Start(t), redistest.Start(t)
-	toA, toB, link := redistest.AddressOf(t, master), redistest.AddressOf(t, master), redistest.AddressOf(t, master)
+	toA, toB, link := redistest.NewProxy(t, master), redistest.NewProxy(t, master), redistest.NewProxy(t, master)
 	a, b := startPair(t, toA.Addr, toB.Addr)
 	replica.Follow(t, master, link.Addr)
 
-	toB.LeadTo(nil)
-	link.LeadTo(nil)
+	toB.RouteTo(nil)
+	link.RouteTo(nil)
 	first := want("s")
 	first.Avoid = []lb.OriginID{"o2"}
 	mine := a.acquire(t, first)
 	alone := a.acquire(t, want("alone")) // placed only by a
 	master.Kill()
-	toA.LeadTo(nil)
+	toA.RouteTo(nil)
 	replica.Promote(t)
 
-	toB.LeadTo(replica)
+	toB.RouteTo(replica)
 	second := want("s")
 	second.Avoid = []lb.OriginID{"o1"}
 	theirs := b.acquire(t, second)
@@ -187,7 +187,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	}
 	events, cancel := b.Events()
 	defer cancel()
-	toA.LeadTo(replica)
+	toA.RouteTo(replica)
 	awaitOn(t, "o1", 1, "s", a, b)
 	awaitOn(t, alone.Origin.ID, 1, "alone", a, b)
 	if n := a.Conflicts(); n != 1 {
@@ -211,7 +211,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 func TestLostCommandsAreProposedAgain(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
+	toA, toB := redistest.NewProxy(t, s), redistest.NewProxy(t, s)
 	a, b := startPair(t, toA.Addr, toB.Addr)
 	weigh := func(p *peer, id lb.OriginID, weight uint32) {
 		t.Helper()
@@ -220,14 +220,14 @@ func TestLostCommandsAreProposedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	toA.LeadTo(nil)
+	toA.RouteTo(nil)
 	weigh(b, "o1", 7)
 	s.Kill()
-	toB.LeadTo(nil)
-	s.Again(t)
-	toA.LeadTo(s)
+	toB.RouteTo(nil)
+	s.Restart(t)
+	toA.RouteTo(s)
 	weigh(a, "o2", 9)
-	toB.LeadTo(s)
+	toB.RouteTo(s)
 	for _, p := range []*peer{a, b} {
 		proxytest.Eventually(t, "both weights are known", func() bool {
 			o1, _ := p.Origin("o1")
@@ -244,7 +244,7 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 		t.Run(map[bool]string{false: "empty", true: "from an old dump"}[saved], func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
-			toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
+			toA, toB := redistest.NewProxy(t, s), redistest.NewProxy(t, s)
 			a, b := startPair(t, toA.Addr, toB.Addr)
 			if saved {
 				s.Save(t)
@@ -261,9 +261,9 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 			awaitOn(t, "o1", 1, "held", a, b)
 			awaitOn(t, plain.Origin.ID, 1, "plain", a, b)
 			s.Kill()
-			toA.LeadTo(nil)
-			toB.LeadTo(nil)
-			s.Again(t)
+			toA.RouteTo(nil)
+			toB.RouteTo(nil)
+			s.Restart(t)
 
 			c := join(t, redislog.At(s.Addr, "", 0), "c")
 			c.awaitReady(t)
@@ -279,8 +279,8 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 			if l := c.acquire(t, other); l.Origin.ID != "o2" {
 				t.Fatalf("placed on %s by the uninformed peer; want o2", l.Origin.ID)
 			}
-			toA.LeadTo(s)
-			toB.LeadTo(s)
+			toA.RouteTo(s)
+			toB.RouteTo(s)
 
 			awaitOn(t, held.Origin.ID, 1, "held", a, b, c)
 			awaitOn(t, plain.Origin.ID, 1, "plain", a, b, c)
@@ -307,14 +307,14 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	toA, toB := redistest.AddressOf(t, s), redistest.AddressOf(t, s)
+	toA, toB := redistest.NewProxy(t, s), redistest.NewProxy(t, s)
 	a, b := startPair(t, toA.Addr, toB.Addr)
 	held, name := a.acquire(t, want("held")), a.cluster()
 	awaitOn(t, held.Origin.ID, 1, "held", a, b)
 	s.Kill()
-	toA.LeadTo(nil)
-	toB.LeadTo(nil)
-	s.Again(t)
+	toA.RouteTo(nil)
+	toB.RouteTo(nil)
+	s.Restart(t)
 
 	waiting := config(redislog.At(s.Addr, "", 0), "c", nil)
 	waiting.RecoveryWait = time.Hour
@@ -327,8 +327,8 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 		l, _ := c.Acquire(ctx, want("held"))
 		placed <- l.Origin.ID
 	}()
-	toA.LeadTo(s)
-	toB.LeadTo(s)
+	toA.RouteTo(s)
+	toB.RouteTo(s)
 	if id := <-placed; id != held.Origin.ID {
 		t.Errorf("placed on %q by the waiting peer; want %s, where it is", id, held.Origin.ID)
 	}
@@ -342,16 +342,16 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	toA := redistest.AddressOf(t, s)
+	toA := redistest.NewProxy(t, s)
 	a, b := startPair(t, toA.Addr, s.Addr)
 	s.Save(t)
 	first := want("s")
 	first.Avoid = []lb.OriginID{"o2"}
 	a.acquire(t, first)
-	toA.LeadTo(nil)
+	toA.RouteTo(nil)
 	s.Kill()
 	_ = b.Close()
-	s.Again(t)
+	s.Restart(t)
 
 	c := join(t, redislog.At(s.Addr, "", 0), "c")
 	c.awaitReady(t)
@@ -363,7 +363,7 @@ func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
 	}
 	events, cancel := c.Events()
 	defer cancel()
-	toA.LeadTo(s)
+	toA.RouteTo(s)
 	proxytest.Eventually(t, "the conflict is counted", func() bool { return a.Conflicts() == 1 })
 	for _, p := range []*peer{a, a, c} { // a's backlog is appended by the next exchange
 		if err := p.Barrier(t.Context()); err != nil {

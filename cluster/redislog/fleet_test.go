@@ -62,10 +62,10 @@ func TestPeersRaceAndAgree(t *testing.T) {
 func TestLogGetsANewBase(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	toB := redistest.AddressOf(t, s)
+	toB := redistest.NewProxy(t, s)
 	a, b := startPair(t, s.Addr, toB.Addr)
 	held := a.acquire(t, want("held"))
-	toB.LeadTo(nil)
+	toB.RouteTo(nil)
 	if err := a.SetWeight(t.Context(), "o1", 7); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestLogGetsANewBase(t *testing.T) {
 	if err := s.XTrimMaxLen(t.Context(), "srsx:{test}:log", 0).Err(); err != nil {
 		t.Fatal(err)
 	}
-	toB.LeadTo(s)
+	toB.RouteTo(s)
 	for _, p := range []*peer{b, join(t, redislog.At(s.Addr, "", 0), "c")} {
 		awaitReached(t, p)
 		awaitOn(t, held.Origin.ID, 1, "held", p)
@@ -230,7 +230,7 @@ func TestRedisClusterGivesOurKeysToAnotherNode(t *testing.T) {
 	requireFleet(t, a, b)
 	for _, s := range masters {
 		if s.Exists(t.Context(), "srsx:{test}:log").Val() == 1 { // the others redirect
-			s.Relieve(t)
+			s.FailOver(t)
 		}
 	}
 	awaitHeard(t, a, b)
@@ -345,7 +345,7 @@ func TestSentinelFailover(t *testing.T) {
 	a, b := join(t, server, "a"), join(t, server, "b")
 	requireFleet(t, a, b)
 	held := a.acquire(t, want("s"))
-	replica.AwaitSame(t, master)
+	replica.AwaitSync(t, master)
 	master.Kill()
 	proxytest.Eventually(t, "a replica is master", func() bool {
 		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "role:master")

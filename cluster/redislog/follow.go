@@ -83,7 +83,7 @@ func (l *Log) follow(ctx context.Context) {
 			continue
 		}
 		for _, p := range batch {
-			p.settle(outcome{err: fmt.Errorf("%w: %w", ErrOutOfReach, err)})
+			p.settle(outcome{err: fmt.Errorf("%w: %w", ErrUnreachable, err)})
 			if p.internal {
 				l.backlog = append(p.commands, l.backlog...)
 			}

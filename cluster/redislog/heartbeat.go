@@ -65,7 +65,7 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		if holdsLease != leads && (leads || n.Barrier(ctx) == nil) { // catch up before leading
 			leads = holdsLease
 			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
-			n.config.Balancer.Lead(leads)
+			n.config.Handler.SetLeader(leads)
 		}
 		if leads && length > compactAfter {
 			n.needsBase.Store(true)

@@ -88,7 +88,7 @@ var rebaseScript string
 // baseOf encodes a base. Like entries it uses the first version: these peers do not negotiate.
 func baseOf(s *fsm.Snapshot) ([]byte, error) {
 	var base bytes.Buffer
-	_, err := s.For(fsm.FirstVersion).WriteTo(&base)
+	_, err := s.ForVersion(fsm.FirstVersion).WriteTo(&base)
 	return base.Bytes(), err
 }
 
@@ -133,7 +133,7 @@ func (l *Log) lostCommands(found contents) ([]fsm.Command, error) {
 		}
 	// A position before the base may just have been trimmed, unless the fleet's id differs.
 	case found.base.compare(l.position) < 0, named && is.ID != was.ID:
-		missing = found.state.Regain(l.state, found.common)
+		missing = found.state.RecoveryCommands(l.state, found.common)
 	}
 	if len(missing) == 0 {
 		return nil, nil

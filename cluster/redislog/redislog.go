@@ -13,11 +13,11 @@ import (
 // Handler is the application on top of the log.
 type Handler interface {
 	Observer
-	// Lead reports that this peer gained or lost leadership.
-	Lead(leads bool)
-	// Answer serves [Node.Ask] on the leader. Witness serves [Node.Majority] on each peer.
-	Answer(ctx context.Context, from string, question []byte) ([]byte, error)
-	Witness(ctx context.Context, from string, question []byte) bool
+	// SetLeader reports that this peer gained or lost leadership.
+	SetLeader(leads bool)
+	// HandleRequest serves [Node.Ask] on the leader. HandlePoll serves [Node.Majority] on each peer.
+	HandleRequest(ctx context.Context, from string, question []byte) ([]byte, error)
+	HandlePoll(ctx context.Context, from string, question []byte) bool
 }
 
 // Peer is the information that a peer publishes with its heartbeat.
@@ -36,7 +36,7 @@ type Peer struct {
 type Config struct {
 	LogConfig // ID is required; Open sets Observer to the handler
 
-	Balancer Handler
+	Handler Handler
 	// Self returns this peer's information; the node fills in ID.
 	Self func() Peer
 	// Media answers another peer's [Node.AskMedia].
@@ -59,7 +59,7 @@ type Node struct {
 
 // Open returns a node that is ready for Run. It fails as [OpenLog] does.
 func Open(ctx context.Context, config Config) (*Node, error) {
-	config.Observer = config.Balancer
+	config.Observer = config.Handler
 	log, err := OpenLog(ctx, config.LogConfig)
 	if err != nil {
 		return nil, err

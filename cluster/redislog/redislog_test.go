@@ -49,9 +49,9 @@ func config(server redislog.Server, id string, b redislog.Handler) redislog.Conf
 			RecoveryWait: time.Nanosecond, // no other peer has state to restore
 			PollInterval: 200 * time.Millisecond,
 		},
-		Balancer: b,
-		Self:     func() redislog.Peer { return redislog.Peer{Name: id} },
-		Media:    func(question []byte) []byte { return append([]byte(id+" heard "), question...) },
+		Handler: b,
+		Self:    func() redislog.Peer { return redislog.Peer{Name: id} },
+		Media:   func(question []byte) []byte { return append([]byte(id+" heard "), question...) },
 	}
 }
 
@@ -68,7 +68,7 @@ func joinWith(t *testing.T, c redislog.Config) *peer {
 	epoch := uint64(time.Now().UnixMilli())
 	p.Balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second})
 	var err error
-	c.Balancer, c.Log = p.Balancer, slog.New(slog.NewTextHandler(p.log, nil))
+	c.Handler, c.Log = p.Balancer, slog.New(slog.NewTextHandler(p.log, nil))
 	if p.Node, err = redislog.Open(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}

@@ -25,8 +25,6 @@ type Options struct {
 	// LockTimeout is how long Open waits for another process to release the directory; default 2 s.
 	LockTimeout time.Duration
 
-	MaxAppendEntries int // ignored
-
 	// OnStall is called when a write exceeds stallLimit, and OnRecover when no write is overdue any
 	// more. The calls alternate and never overlap.
 	OnStall, OnRecover func(Stall)

@@ -13,8 +13,8 @@ const stallLimit = 4 * time.Second
 
 // Stall describes an overdue write.
 type Stall struct {
-	Doing string // "storing entries 7 to 9"
-	For   time.Duration
+	Operation string // "storing entries 7 to 9"
+	Duration  time.Duration
 }
 
 type disk interface {
@@ -82,6 +82,6 @@ func (w *watchdog) removeOverdue() {
 
 func (w *watchdog) report(callback func(Stall)) {
 	if callback != nil {
-		callback(Stall{Doing: w.doing, For: time.Since(w.began)})
+		callback(Stall{Operation: w.doing, Duration: time.Since(w.began)})
 	}
 }

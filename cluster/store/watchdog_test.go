@@ -55,7 +55,7 @@ func newWatchedDisk(t *testing.T) *watchedDisk {
 	t.Helper()
 	b := &watchedDisk{disk: newSlowDisk()}
 	note := func(event string) func(Stall) {
-		return func(s Stall) { b.note(fmt.Sprintf("%s %s for %s", event, s.Doing, s.For)) }
+		return func(s Stall) { b.note(fmt.Sprintf("%s %s for %s", event, s.Operation, s.Duration)) }
 	}
 	b.watchdog = &watchdog{disk: b.disk, onStall: note("stall"), onRecover: note("recover")}
 	return b

@@ -23,9 +23,9 @@ type Config struct {
 	Limits lb.Limits
 	TTL    time.Duration   // silence after which an origin is probed; default 30 s
 	Probe  liveness.Prober // default: liveness.Probe
-	// Former is the state that the previous process saved, or nil. Its holds are
+	// Previous is the state that the previous process saved, or nil. Its holds are
 	// released; inherited sessions take them again.
-	Former *fsm.State
+	Previous *fsm.State
 }
 
 // Balancer implements lb.Balancer in memory.
@@ -40,7 +40,7 @@ func New(config Config) *Balancer {
 	b := replicated.New(replicated.Config{
 		Holder: self, Policy: config.Policy, Limits: config.Limits, TTL: config.TTL, Probe: config.Probe,
 	})
-	log := &memoryLog{balancer: b, started: time.Now(), state: cmp.Or(config.Former, fsm.NewState())}
+	log := &memoryLog{balancer: b, started: time.Now(), state: cmp.Or(config.Previous, fsm.NewState())}
 	for _, stream := range log.state.HeldBy(self) {
 		p, _ := log.state.Placement(stream)
 		log.state.Apply(log.state.Index()+1, log.Now(),
@@ -66,7 +66,7 @@ type memoryLog struct {
 
 	mu    sync.Mutex
 	state *fsm.State
-	clock fsm.Pace
+	clock fsm.LogClock
 }
 
 func (l *memoryLog) Propose(_ context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
@@ -91,7 +91,7 @@ func (l *memoryLog) View(read func(*fsm.State)) {
 }
 
 func (l *memoryLog) Ask(ctx context.Context, request []byte) ([]byte, error) {
-	return l.balancer.Answer(ctx, "", request)
+	return l.balancer.HandleRequest(ctx, "", request)
 }
 
 func (*memoryLog) Majority(context.Context, []byte) error { return errors.ErrUnsupported }

@@ -77,7 +77,7 @@ func TestSavedStateIsHeldOnlyByInheritedSessions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := local.New(local.Config{Peer: "p", Former: state})
+	b := local.New(local.Config{Peer: "p", Previous: state})
 	defer func() { _ = b.Close() }()
 	requireHolds(t, b, l, 0, false)
 	b.Inherit(l)

@@ -24,9 +24,9 @@ type Node interface {
 	// Propose returns the results of commands once they are committed and
 	// applied on this peer.
 	Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error)
-	// Ask sends a request to the leader's [Balancer.Answer].
+	// Ask sends a request to the leader's [Balancer.HandleRequest].
 	Ask(ctx context.Context, request []byte) (reply []byte, err error)
-	// Majority returns nil once [Balancer.Witness] has confirmed a request on a
+	// Majority returns nil once [Balancer.HandlePoll] has confirmed a request on a
 	// majority of the voters.
 	Majority(ctx context.Context, request []byte) error
 	// Await returns when this peer has applied the entry at index.
@@ -62,7 +62,7 @@ type Balancer struct {
 	policy     atomic.Pointer[fsm.Policy]
 	node       atomic.Pointer[Node]   // set by Run
 	leader     atomic.Pointer[leader] // nil unless this peer leads
-	leadership chan bool              // the latest argument of Lead
+	leadership chan bool              // the latest argument of SetLeader
 
 	ctx    context.Context //nolint:containedctx // the balancer's lifetime
 	cancel context.CancelFunc

@@ -38,8 +38,8 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 			f(p.ID, &config)
 		}
 		b := replicated.New(config)
-		c.Observer, c.Answer, c.Witness = b, b.Answer, b.Witness
-		c.OnLeadership = func(l cluster.Leadership) { b.Lead(l.Established) }
+		c.Observer, c.Answer, c.Witness = b, b.HandleRequest, b.HandlePoll
+		c.OnLeadership = func(l cluster.Leadership) { b.SetLeader(l.Established) }
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.balancers[p.ID] = b

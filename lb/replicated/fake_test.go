@@ -55,7 +55,7 @@ func peers(t *testing.T, n int, tune ...func(i int, c *replicated.Config)) []*pe
 			f(i, &config)
 		}
 		p := &peer{log: l, state: fsm.NewState(), Balancer: replicated.New(config)}
-		p.Lead(i == 0)
+		p.SetLeader(i == 0)
 		l.peers = append(l.peers, p)
 	}
 	for _, p := range l.peers {
@@ -136,7 +136,7 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	answer, err := p.log.peers[0].Answer(ctx, "", request)
+	answer, err := p.log.peers[0].HandleRequest(ctx, "", request)
 	if request[0] == 6 && err != nil {
 		p.refused.Add(1)
 	}
@@ -146,7 +146,7 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 func (p *peer) Majority(ctx context.Context, request []byte) error {
 	yes := 0
 	for _, voter := range p.log.peers {
-		if (voter == p || !voter.isCut() && !p.isCut()) && voter.Witness(ctx, "", request) {
+		if (voter == p || !voter.isCut() && !p.isCut()) && voter.HandlePoll(ctx, "", request) {
 			yes++
 		}
 	}
@@ -226,7 +226,7 @@ func (l *log) restore(t *testing.T, backup []byte) {
 			t.Fatal(err)
 		}
 		p.mu.Lock()
-		state.Succeed(p.state)
+		state.MergeLive(p.state)
 		state.Apply(uint64(len(l.entries)), mark.at)
 		p.state = state
 		p.Restored(state)

@@ -37,9 +37,9 @@ type leader struct {
 	running sync.WaitGroup
 }
 
-// Lead reports a change of leadership. A new leader must have applied all earlier
+// SetLeader reports a change of leadership. A new leader must have applied all earlier
 // entries. Calls must not be concurrent.
-func (b *Balancer) Lead(leads bool) {
+func (b *Balancer) SetLeader(leads bool) {
 	select {
 	case <-b.leadership: // drop an outdated value
 	default:
@@ -154,8 +154,8 @@ func (l *leader) proposeTransition(c fsm.SetUp) {
 	_, _ = l.node.Propose(ctx, c) // retried after the next probe
 }
 
-// Answer handles a peer's request to the leader.
-func (b *Balancer) Answer(ctx context.Context, _ string, request []byte) ([]byte, error) {
+// HandleRequest handles a peer's request to the leader.
+func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) ([]byte, error) {
 	l := b.awaitLeader(ctx)
 	if l == nil {
 		return nil, errNotLeader

@@ -55,8 +55,8 @@ func (l *leader) askVoters(q probeRequest) error {
 	return l.node.Majority(ctx, request)
 }
 
-// Witness probes an origin for the leader and reports whether it confirms the claim.
-func (b *Balancer) Witness(ctx context.Context, _ string, request []byte) bool {
+// HandlePoll probes an origin for the leader and reports whether it confirms the claim.
+func (b *Balancer) HandlePoll(ctx context.Context, _ string, request []byte) bool {
 	node, err := b.runningNode()
 	if err != nil {
 		return false

@@ -279,13 +279,13 @@ func TestWitnessValidatesRequest(t *testing.T) {
 			`{"Origin":`: false,
 			``:           false,
 		} {
-			if got := w.peers[1].Witness(w.Context(), "", []byte(request)); got != want {
+			if got := w.peers[1].HandlePoll(w.Context(), "", []byte(request)); got != want {
 				w.Errorf("Witness(%s) = %t; want %t", request, got, want)
 			}
 		}
 		ended, cancel := context.WithCancel(w.Context())
 		cancel()
-		if w.peers[1].Witness(ended, "", []byte(`{"Origin":"x","Incarnation":{"Server":"x","PID":"1"}}`)) {
+		if w.peers[1].HandlePoll(ended, "", []byte(`{"Origin":"x","Incarnation":{"Server":"x","PID":"1"}}`)) {
 			w.Error("a probe that was cut off found the origin dead")
 		}
 	})

@@ -112,11 +112,11 @@ func TestEndingsAreFetchedFromNewLeader(t *testing.T) {
 		if _, err := all[0].Propose(t.Context(), fsm.PeerGone{Holder: fsm.Holder{Peer: "c", Epoch: 1}}); err != nil {
 			t.Fatal(err)
 		}
-		all[0].Lead(false)
-		eventually(t, "the leader has stopped", func() bool { _, err := all[0].Answer(t.Context(), "", []byte("\x02{}")); return err != nil })
+		all[0].SetLeader(false)
+		eventually(t, "the leader has stopped", func() bool { _, err := all[0].HandleRequest(t.Context(), "", []byte("\x02{}")); return err != nil })
 		all[2].reconnectBySnapshot(t)
 		eventually(t, "the request is refused", func() bool { return all[2].refused.Load() > 0 })
-		all[0].Lead(true)
+		all[0].SetLeader(true)
 		eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live), []string{"c"}) })
 		if p, _, placed := all[0].Lookup(forgotten); placed {
 			t.Errorf("the forgotten stream is on %s again", p.Origin)

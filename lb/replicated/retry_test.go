@@ -34,7 +34,7 @@ func TestAcquireRetriesPromptlyAfterElection(t *testing.T) {
 func TestRequestWaitsForStartingLeader(t *testing.T) {
 	withProbes(t, 3, func(w *probeFixture) {
 		next := w.peers[0]
-		next.Lead(false)
+		next.SetLeader(false)
 		synctest.Wait()
 		registered := make(chan error, 1)
 		go func() {
@@ -42,7 +42,7 @@ func TestRequestWaitsForStartingLeader(t *testing.T) {
 			registered <- w.peers[1].Register(w.Context(), lb.Registration{Origin: o})
 		}()
 		synctest.Wait()
-		next.Lead(true)
+		next.SetLeader(true)
 		if err := <-registered; err != nil {
 			w.Errorf("Register = %v; want it to wait for the leader", err)
 		}

@@ -14,7 +14,7 @@ type standalone struct {
 	placing sync.Mutex // lets each choice see the previous placement
 }
 
-// StartStandalone replaces Run and Lead for a peer that has the log to itself. Call
+// StartStandalone replaces Run and SetLeader for a peer that has the log to itself. Call
 // it before b is shared. Close waits for the background work to end.
 func (b *Balancer) StartStandalone(node Node) {
 	b.standalone = &standalone{}

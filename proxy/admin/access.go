@@ -113,14 +113,14 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 			return token.Name, true, nil
 		}
 	}
-	if !a.AnybodyRegisters() {
+	if !a.RegistrationIsOpen() {
 		return "", false, refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN")
 	}
 	return "anybody", false, nil
 }
 
-// AnybodyRegisters reports whether registration needs no token.
-func (a Access) AnybodyRegisters() bool {
+// RegistrationIsOpen reports whether registration needs no token.
+func (a Access) RegistrationIsOpen() bool {
 	return a.RegisterToken == "" && !slices.ContainsFunc(a.Tokens, func(t Token) bool { return t.Role == Register })
 }
 

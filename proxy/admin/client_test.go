@@ -60,7 +60,7 @@ func TestEventsContinueAfterHotRestart(t *testing.T) {
 	proxytest.Eventually(t, "the last one", func() bool { return knows("last") })
 	serving.Store(&next)
 	register(next, "between")
-	former.GiveWay()
+	former.CloseEventStreams()
 	register(next, "after")
 	proxytest.Eventually(t, "those of the next process", func() bool { return knows("after") })
 	cancel()

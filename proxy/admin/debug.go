@@ -22,7 +22,7 @@ import (
 )
 
 func (s *Server) examine(r *http.Request) (object, error) {
-	return withData(object{"findings": append(s.config.Examine(r.Context()), s.refusalFindings(r.Context())...)}), nil
+	return withData(object{"findings": append(s.config.Diagnose(r.Context()), s.refusalFindings(r.Context())...)}), nil
 }
 
 const maxProfile = time.Minute
@@ -47,7 +47,7 @@ func (s *Server) debug(w http.ResponseWriter, r *http.Request) {
 		"heap.pprof":      capture(func(w io.Writer) error { return pprof.Lookup("heap").WriteTo(w, 0) }),
 		"goroutines.txt":  capture(func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }),
 	}
-	maps.Copy(files, s.config.Notes()) // last, so that the log covers the time of the profile
+	maps.Copy(files, s.config.DebugFiles()) // last, so that the log covers the time of the profile
 	w.Header().Set("Content-Type", "application/gzip")
 	if writeArchive(w, files) != nil {
 		panic(http.ErrAbortHandler) // the client must see that the file is truncated

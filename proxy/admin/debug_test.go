@@ -18,8 +18,8 @@ import (
 func TestDebugBundleHasAllFiles(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		c.Access.Token = "secret"
-		c.Examine = func(context.Context) []doctor.Finding { return nil }
-		c.Notes = func() map[string][]byte { return map[string][]byte{"log.txt": []byte("line")} }
+		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
+		c.DebugFiles = func() map[string][]byte { return map[string][]byte{"log.txt": []byte("line")} }
 	})
 	r, w := httptest.NewRequest(http.MethodGet, "/api/v1/debug?seconds=0", nil), httptest.NewRecorder()
 	r.Header.Set("Authorization", "Bearer secret")

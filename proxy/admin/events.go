@@ -71,8 +71,8 @@ func leaderEvent(name string) eventView {
 	return eventView{At: time.Now(), Kind: "leader", Peer: name}
 }
 
-// GiveWay ends all event streams for a hot restart. Their clients reconnect to the new process.
-func (s *Server) GiveWay() {
+// CloseEventStreams ends all event streams for a hot restart. Their clients reconnect to the new process.
+func (s *Server) CloseEventStreams() {
 	s.timeline.closed.Store(true)
 	s.timeline.dropAll()
 }

@@ -125,7 +125,7 @@ func TestEventStreamsEndOnHotRestart(t *testing.T) {
 	for _, when := range []string{"a current subscriber", "a later subscriber"} {
 		if readEvents(t, client, server, func(line string) bool {
 			if line == ": live" {
-				a.GiveWay()
+				a.CloseEventStreams()
 			}
 			return strings.HasPrefix(line, ": quiet")
 		}) {

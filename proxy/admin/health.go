@@ -37,8 +37,8 @@ func (s *Server) undecidedFor() (time.Duration, error) {
 	return time.Duration(now - cmp.Or(s.undecidedSince.Load(), now)), err
 }
 
-// IsWatched reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
-func (s *Server) IsWatched() bool {
+// IsHealthChecked reports whether a load balancer seems to poll /readyz: twice in the last two minutes.
+func (s *Server) IsHealthChecked() bool {
 	const often = time.Minute
 	return time.Since(time.Unix(0, s.previousCheck.Load())) < 2*often
 }

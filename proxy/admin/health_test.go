@@ -71,18 +71,18 @@ func TestSlowHealthChecksAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, nil)
 		check := func() { a.call("GET", "/readyz", "", "9.9.9.9") }
-		if check(); a.IsWatched() {
+		if check(); a.IsHealthChecked() {
 			t.Error("a single check counts as a load balancer")
 		}
 		for range 3 {
 			time.Sleep(30 * time.Second)
 			check()
 			time.Sleep(29 * time.Second)
-			if !a.IsWatched() {
+			if !a.IsHealthChecked() {
 				t.Error("checks at an interval of up to a minute do not count")
 			}
 		}
-		if time.Sleep(3 * time.Minute); a.IsWatched() {
+		if time.Sleep(3 * time.Minute); a.IsHealthChecked() {
 			t.Error("a load balancer that has gone still counts")
 		}
 	})

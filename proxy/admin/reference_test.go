@@ -54,8 +54,8 @@ func TestReferenceHasEveryRoute(t *testing.T) {
 func TestReferenceMatchesAccessRules(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
 		c.Access = admin.Access{Tokens: []admin.Token{{Name: "r", Role: admin.Read, Secret: "r"}}}
-		c.Examine = func(context.Context) []doctor.Finding { return nil }
-		c.Notes = func() map[string][]byte { return nil }
+		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
+		c.DebugFiles = func() map[string][]byte { return nil }
 	})
 	ask := func(route, token string) int {
 		method, path, _ := strings.Cut(route, " ")

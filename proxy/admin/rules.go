@@ -135,7 +135,7 @@ func (o OriginRules) admit(origin lb.Origin, caller registrant, own string) erro
 			return err
 		}
 	}
-	return withRemedy(o.RefuseOwn(origin), "give the origin other ports than this peer has")
+	return withRemedy(o.CheckNotSelf(origin), "give the origin other ports than this peer has")
 }
 
 func (o OriginRules) admitHost(field, host string, caller registrant, own string) error {
@@ -159,8 +159,8 @@ func (o OriginRules) admitHost(field, host string, caller registrant, own string
 	}
 }
 
-// RefuseOwn returns an error if an endpoint is one of this peer's listeners.
-func (o OriginRules) RefuseOwn(origin lb.Origin) error {
+// CheckNotSelf returns an error if an endpoint is one of this peer's listeners.
+func (o OriginRules) CheckNotSelf(origin lb.Origin) error {
 	for _, e := range endpointsOf(origin) {
 		if o.isOwn(e.host, e.port) {
 			return refuse(http.StatusForbidden, "field "+e.field+" names this peer's own listener: it would relay to itself")

@@ -93,10 +93,10 @@ type Config struct {
 	Version   string
 	Log       *slog.Logger // default: none
 
-	// Examine runs the doctor's checks. Notes returns more files for the debug bundle, by name and
+	// Diagnose runs the doctor's checks. Notes returns more files for the debug bundle, by name and
 	// without secrets. Both are required.
-	Examine func(ctx context.Context) []doctor.Finding
-	Notes   func() map[string][]byte
+	Diagnose   func(ctx context.Context) []doctor.Finding
+	DebugFiles func() map[string][]byte
 
 	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration

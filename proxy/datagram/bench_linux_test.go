@@ -26,7 +26,7 @@ func BenchmarkSender(b *testing.B) {
 	b.SetBytes(int64(len(content)))
 	for b.Loop() {
 		for i := range frame {
-			out.Queue(s, content[i*datagram:][:datagram], Way{})
+			out.Queue(s, content[i*datagram:][:datagram], Path{})
 		}
 		out.Flush()
 	}

@@ -10,24 +10,24 @@ import (
 )
 
 // parseControl returns a datagram's local address and, for a merged run, the segment size.
-func parseControl(control []byte) (way Way, segment int) {
+func parseControl(control []byte) (path Path, segment int) {
 	for len(control) >= unix.CmsgLen(0) {
 		header, data, rest, err := unix.ParseOneSocketControlMessage(control)
 		if err != nil {
-			return way, segment
+			return path, segment
 		}
 		switch {
 		case header.Level == unix.SOL_UDP && header.Type == unix.UDP_GRO && len(data) >= 4:
 			segment = int(binary.NativeEndian.Uint32(data))
 		case header.Level == unix.IPPROTO_IPV6 && header.Type == unix.IPV6_PKTINFO && len(data) >= unix.SizeofInet6Pktinfo:
-			way.Local = netip.AddrFrom16([16]byte(data)).Unmap()
+			path.Local = netip.AddrFrom16([16]byte(data)).Unmap()
 		case header.Level == unix.IPPROTO_IP && header.Type == unix.IP_PKTINFO && len(data) >= unix.SizeofInet4Pktinfo:
-			way.Local = netip.AddrFrom4([4]byte(data[4:])) // ipi_spec_dst
+			path.Local = netip.AddrFrom4([4]byte(data[4:])) // ipi_spec_dst
 		default:
 		}
 		control = rest
 	}
-	return way, segment
+	return path, segment
 }
 
 // sendControlSize is the space for the control messages of one send, in bytes.

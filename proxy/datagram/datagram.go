@@ -22,16 +22,16 @@ const (
 	maxLength = 1<<16 - 1
 )
 
-// Way is the address pair of a datagram. It is zero for a connected socket.
-type Way struct {
+// Path is the address pair of a datagram. It is zero for a connected socket.
+type Path struct {
 	Remote netip.AddrPort
 	// Local is the address that replies must come from. It is set for wildcard sockets only.
 	Local netip.Addr
 }
 
-// Take handles one datagram and must not block. b is valid until it returns, and while b is queued
+// Handler handles one datagram and must not block. b is valid until it returns, and while b is queued
 // in out. It may be changed but not extended.
-type Take func(b []byte, from Way, out *Sender)
+type Handler func(b []byte, from Path, out *Sender)
 
 // Listen opens a port for clients; see [listen.UDP].
 func Listen(ctx context.Context, addr, name string) (*Socket, error) {

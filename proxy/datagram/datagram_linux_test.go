@@ -23,7 +23,7 @@ func TestRunAboveTheMTUIsSentSeparately(t *testing.T) {
 	var out Sender
 	const longer = 2000 // exceeds the MTU
 	for n := range 7 {
-		out.Queue(s, numbered(n, longer), Way{})
+		out.Queue(s, numbered(n, longer), Path{})
 	}
 	if out.queued != 1 {
 		t.Fatalf("7 datagrams are %d messages; want one run", out.queued)
@@ -79,7 +79,7 @@ func TestFullSocketIsWaitedForOnce(t *testing.T) {
 	var out Sender
 	flush := func() time.Duration {
 		for n := range maxMessages {
-			out.Queue(s, numbered(n, 100), Way{})
+			out.Queue(s, numbered(n, 100), Path{})
 		}
 		out.Flush()
 		return out.waited
@@ -93,7 +93,7 @@ func TestFullSocketIsWaitedForOnce(t *testing.T) {
 	for b, err := make([]byte, 100), error(nil); err == nil; {
 		_, err = unix.Read(other, b)
 	}
-	out.Queue(s, numbered(0, 100), Way{})
+	out.Queue(s, numbered(0, 100), Path{})
 	if out.Flush(); s.full.Load() {
 		t.Error("a writable socket still counts as full")
 	}
@@ -118,19 +118,19 @@ func TestFloodDoesNotStarveOtherSockets(t *testing.T) {
 		t.Helper()
 		from := dial(t, loopback(to), nil)
 		for range times {
-			if err := from.Send([]byte("x"), Way{}); err != nil {
+			if err := from.Send([]byte("x"), Path{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	const flood = 5 * slots
 	held, free := make(chan struct{}), make(chan struct{})
-	start(t, busy, func([]byte, Way, *Sender) { close(held); <-free })
+	start(t, busy, func([]byte, Path, *Sender) { close(held); <-free })
 	send(busy, 1)
 	<-held // the loop is blocked until all datagrams are queued
 	taken, before := 0, make(chan int, 1)
-	start(t, flooded, func([]byte, Way, *Sender) { taken++ })
-	start(t, quiet, func([]byte, Way, *Sender) { before <- taken })
+	start(t, flooded, func([]byte, Path, *Sender) { taken++ })
+	start(t, quiet, func([]byte, Path, *Sender) { before <- taken })
 	send(flooded, flood)
 	send(quiet, 1)
 	close(free)

@@ -39,9 +39,9 @@ func dial(t *testing.T, to netip.AddrPort, refused func(error)) *Socket {
 	return s
 }
 
-func start(t *testing.T, s *Socket, take Take) {
+func start(t *testing.T, s *Socket, handler Handler) {
 	t.Helper()
-	if err := s.Start(take); err != nil {
+	if err := s.Start(handler); err != nil {
 		t.Error(err)
 	}
 }
@@ -50,7 +50,7 @@ func start(t *testing.T, s *Socket, take Take) {
 func received(t *testing.T, s *Socket) <-chan []byte {
 	t.Helper()
 	got := make(chan []byte, 1000)
-	start(t, s, func(b []byte, _ Way, _ *Sender) { got <- bytes.Clone(b) })
+	start(t, s, func(b []byte, _ Path, _ *Sender) { got <- bytes.Clone(b) })
 	return got
 }
 
@@ -81,7 +81,7 @@ func numbered(n, length int) []byte {
 func relay(t *testing.T, addr string, to netip.AddrPort) *Socket {
 	t.Helper()
 	front, upstream := listenUDP(t, addr), dial(t, to, nil)
-	start(t, front, func(b []byte, _ Way, out *Sender) { out.Queue(upstream, b, Way{}) })
+	start(t, front, func(b []byte, _ Path, out *Sender) { out.Queue(upstream, b, Path{}) })
 	return front
 }
 
@@ -111,7 +111,7 @@ func TestDatagramsKeepTheirBoundsAndOrder(t *testing.T) {
 		seed := rand.Uint64()
 		var out Sender
 		for n, length := range lengthsOf(rand.New(rand.NewPCG(seed, 0))) {
-			out.Queue(source, numbered(n, length), Way{})
+			out.Queue(source, numbered(n, length), Path{})
 			if n%40 != 39 {
 				continue
 			}
@@ -151,13 +151,13 @@ func TestRepliesComeFromTheRequestedAddress(t *testing.T) {
 		"[::]:0":    {"::1"},
 	} {
 		server := listenUDP(t, listens)
-		start(t, server, func(b []byte, from Way, out *Sender) { out.Queue(server, b, from) })
+		start(t, server, func(b []byte, from Path, out *Sender) { out.Queue(server, b, from) })
 		for _, host := range at {
 			// A connected socket drops replies from any other address.
 			client := dial(t, netip.AddrPortFrom(netip.MustParseAddr(host), server.Addr().Port()), nil)
 			got := received(t, client)
 			for n := range 3 {
-				if err := client.Send(numbered(n, 100), Way{}); err != nil {
+				if err := client.Send(numbered(n, 100), Path{}); err != nil {
 					t.Fatal(err)
 				}
 				if b := next(t, got); !bytes.Equal(b, numbered(n, 100)) {
@@ -171,10 +171,10 @@ func TestRepliesComeFromTheRequestedAddress(t *testing.T) {
 func TestSenderKeepsOrderForEachDestination(t *testing.T) {
 	front := listenUDP(t, "127.0.0.1:0")
 	var clients [3]<-chan []byte
-	var ways [3]Way
+	var ways [3]Path
 	for i := range clients {
 		client := listenUDP(t, "127.0.0.1:0")
-		clients[i], ways[i] = received(t, client), Way{Remote: client.Addr()}
+		clients[i], ways[i] = received(t, client), Path{Remote: client.Addr()}
 	}
 	var out Sender
 	const each = 30
@@ -201,7 +201,7 @@ func TestSocketReportsClosedPortAndKeepsReading(t *testing.T) {
 		if time.Now().After(deadline) {
 			t.Fatalf("closed port reported %d times; want 3", refusals.Load())
 		}
-		out.Queue(s, []byte("knock"), Way{})
+		out.Queue(s, []byte("knock"), Path{})
 		out.Flush()
 	}
 	back, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
@@ -234,20 +234,20 @@ func TestSocketClosesInAnyState(t *testing.T) {
 	})
 	t.Run("from its handler", func(t *testing.T) {
 		s := listenUDP(t, "127.0.0.1:0")
-		start(t, s, func([]byte, Way, *Sender) { _ = s.Close() })
-		if err := s.Send([]byte("x"), Way{Remote: s.Addr()}); err != nil {
+		start(t, s, func([]byte, Path, *Sender) { _ = s.Close() })
+		if err := s.Send([]byte("x"), Path{Remote: s.Addr()}); err != nil {
 			t.Fatal(err)
 		}
 		requireClosed(t, s)
 	})
 	t.Run("stopped", func(t *testing.T) {
 		s := listenUDP(t, "127.0.0.1:0")
-		start(t, s, func([]byte, Way, *Sender) { t.Error("a datagram came after Stop") })
+		start(t, s, func([]byte, Path, *Sender) { t.Error("a datagram came after Stop") })
 		s.Stop()
 		other := listenUDP(t, "127.0.0.1:0")
 		got := received(t, other)
 		for _, to := range []*Socket{s, other} {
-			if err := s.Send([]byte("x"), Way{Remote: to.Addr()}); err != nil {
+			if err := s.Send([]byte("x"), Path{Remote: to.Addr()}); err != nil {
 				t.Errorf("Send after Stop = %v", err)
 			}
 		}
@@ -262,12 +262,12 @@ func TestStopWaitsForTheHandler(t *testing.T) {
 	s := listenUDP(t, "127.0.0.1:0")
 	began, end := make(chan struct{}), make(chan struct{})
 	var ended atomic.Bool
-	start(t, s, func([]byte, Way, *Sender) {
+	start(t, s, func([]byte, Path, *Sender) {
 		close(began)
 		<-end
 		ended.Store(true)
 	})
-	if err := s.Send([]byte("x"), Way{Remote: s.Addr()}); err != nil {
+	if err := s.Send([]byte("x"), Path{Remote: s.Addr()}); err != nil {
 		t.Fatal(err)
 	}
 	<-began
@@ -295,7 +295,7 @@ func requireClosed(t *testing.T, s *Socket) {
 	case <-time.After(testTimeout):
 		t.Fatal("the socket is not done")
 	}
-	if err := s.Send([]byte("x"), Way{Remote: s.Addr()}); !errors.Is(err, net.ErrClosed) {
+	if err := s.Send([]byte("x"), Path{Remote: s.Addr()}); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Send = %v; want net.ErrClosed", err)
 	}
 	if err := s.Close(); !errors.Is(err, net.ErrClosed) {
@@ -315,11 +315,11 @@ func TestManySocketsComeAndGo(t *testing.T) {
 		all.Go(func() {
 			for n := range 50 {
 				echo := listenUDP(t, "127.0.0.1:0")
-				start(t, echo, func(b []byte, from Way, out *Sender) { out.Queue(echo, b, from) })
+				start(t, echo, func(b []byte, from Path, out *Sender) { out.Queue(echo, b, from) })
 				client := dial(t, echo.Addr(), nil)
 				got := make(chan []byte, 1)
-				start(t, client, func(b []byte, _ Way, _ *Sender) { got <- bytes.Clone(b) })
-				if err := client.Send(numbered(n, 1200), Way{}); err != nil {
+				start(t, client, func(b []byte, _ Path, _ *Sender) { got <- bytes.Clone(b) })
+				if err := client.Send(numbered(n, 1200), Path{}); err != nil {
 					t.Error(err)
 					return
 				}
@@ -349,16 +349,16 @@ func TestPortInUseIsNamed(t *testing.T) {
 func TestRelayDoesNotAllocate(t *testing.T) {
 	sink := listenUDP(t, "127.0.0.1:0")
 	arrived := make(chan struct{}, 6)
-	start(t, sink, func([]byte, Way, *Sender) { arrived <- struct{}{} })
+	start(t, sink, func([]byte, Path, *Sender) { arrived <- struct{}{} })
 	front := listenUDP(t, "127.0.0.1:0")
-	to := Way{Remote: sink.Addr()}
-	start(t, front, func(b []byte, _ Way, out *Sender) { out.Queue(front, b, to) })
+	to := Path{Remote: sink.Addr()}
+	start(t, front, func(b []byte, _ Path, out *Sender) { out.Queue(front, b, to) })
 	source := dial(t, front.Addr(), nil)
 	var out Sender
 	b := make([]byte, 6*1316)
 	frame := func() {
 		for i := range 6 {
-			out.Queue(source, b[i*1316:][:1316], Way{})
+			out.Queue(source, b[i*1316:][:1316], Path{})
 		}
 		out.Flush()
 		for range 6 {

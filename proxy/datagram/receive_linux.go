@@ -97,19 +97,19 @@ func (r *receiver) read(s *Socket) (int, unix.Errno) {
 func (r *receiver) deliver(s *Socket, n int) {
 	for i := range n {
 		m := &r.messages[i]
-		way, segment := parseControl(r.control[i][:m.header.Controllen])
+		path, segment := parseControl(r.control[i][:m.header.Controllen])
 		if !s.connected {
-			way.Remote = addressOf(&r.names[i])
+			path.Remote = addressOf(&r.names[i])
 		}
 		content := r.content[i*slotSize:][:m.length]
 		if segment <= 0 {
 			segment = len(content)
 		}
 		for len(content) > segment {
-			s.take(content[:segment], way, &r.out)
+			s.handler(content[:segment], path, &r.out)
 			content = content[segment:]
 		}
-		s.take(content, way, &r.out)
+		s.handler(content, path, &r.out)
 	}
 	r.out.Flush()
 }

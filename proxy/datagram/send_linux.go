@@ -36,7 +36,7 @@ type Sender struct {
 
 // run is consecutive datagrams that go out as one message.
 type run struct {
-	to     Way
+	to     Path
 	count  int
 	size   int // of each datagram; a shorter one ends the run
 	total  int
@@ -44,7 +44,7 @@ type run struct {
 }
 
 // Queue queues a datagram. b must not change until Flush.
-func (o *Sender) Queue(s *Socket, b []byte, to Way) {
+func (o *Sender) Queue(s *Socket, b []byte, to Path) {
 	if o == nil {
 		_ = s.Send(b, to)
 		return
@@ -69,7 +69,7 @@ func (o *Sender) Queue(s *Socket, b []byte, to Way) {
 }
 
 // extendRun adds a datagram to the last run if it fits.
-func (o *Sender) extendRun(b []byte, to Way) bool {
+func (o *Sender) extendRun(b []byte, to Path) bool {
 	last := &o.runs[o.queued-1]
 	if len(b) > last.size || last.total < last.count*last.size || last.count == maxSegments ||
 		last.total+len(b) > maxMessage || last.to != to || !o.to.canSegment.Load() {

@@ -6,7 +6,7 @@ import (
 
 // Fallback receives a datagram that belongs to no flow of this process, and reports whether it
 // forwarded the datagram. It must not block or keep b.
-type Fallback func(b []byte, from Way) bool
+type Fallback func(b []byte, from Path) bool
 
 // shared is the state of a socket whose port other processes also use. Socket.serving guards it.
 type shared struct{ fallback Fallback }
@@ -20,7 +20,7 @@ func (s *Socket) SetFallback(fallback Fallback) {
 
 // Unknown offers a datagram to the fallback, and reports whether it was forwarded. Only the
 // socket's handler may call it.
-func (s *Socket) Unknown(b []byte, from Way) bool {
+func (s *Socket) Unknown(b []byte, from Path) bool {
 	return s.shared.fallback != nil && s.shared.fallback(b, from)
 }
 
@@ -29,13 +29,13 @@ func (s *Socket) Started() <-chan struct{} { return s.started }
 
 // Inject passes datagrams to the handler of a started socket, as if the socket had read them.
 // For these datagrams, Unknown uses the given fallback.
-func (s *Socket) Inject(datagrams iter.Seq2[[]byte, Way], out *Sender, fallback Fallback) {
+func (s *Socket) Inject(datagrams iter.Seq2[[]byte, Path], out *Sender, fallback Fallback) {
 	s.serving.Lock()
 	defer s.serving.Unlock()
 	previous := s.shared.fallback
 	s.shared.fallback = fallback
 	for b, from := range datagrams {
-		s.take(b, from, out)
+		s.handler(b, from, out)
 	}
 	s.shared.fallback = previous
 	out.Flush()

@@ -28,10 +28,10 @@ type Socket struct {
 	shared  shared
 
 	// mu guards what follows. Hold it while using fd: after Close the number is reused.
-	mu   sync.RWMutex
-	fd   int // -1: closed
-	take Take
-	loop *netloop.Loop[*receiver] // nil: not started, or stopped
+	mu      sync.RWMutex
+	fd      int // -1: closed
+	handler Handler
+	loop    *netloop.Loop[*receiver] // nil: not started, or stopped
 }
 
 // New takes over a connection and closes the original. See [Dial] for refused.
@@ -93,13 +93,13 @@ func (s *Socket) Control(use func(fd uintptr)) error {
 func (s *Socket) Addr() netip.AddrPort { return s.addr }
 
 // Start begins to deliver datagrams. Call it at most once.
-func (s *Socket) Start(take Take) (err error) {
+func (s *Socket) Start(handler Handler) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fd < 0 {
 		return net.ErrClosed
 	}
-	s.take = take
+	s.handler = handler
 	if s.loop, err = loops.Acquire(); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (s *Socket) Close() error {
 func (s *Socket) Done() <-chan struct{} { return s.done }
 
 // Send sends one datagram at once. It never blocks.
-func (s *Socket) Send(b []byte, to Way) error {
+func (s *Socket) Send(b []byte, to Path) error {
 	var sockaddr unix.Sockaddr
 	if to.Remote.IsValid() {
 		sockaddr = s.sockaddr(to.Remote)

@@ -43,7 +43,7 @@ type timeouts struct {
 // New returns an origin.
 func New(log *slog.Logger) *Origin {
 	return &Origin{
-		hub: edge.New(0), log: log, hls: make(map[string]*segmenter),
+		hub: edge.NewHub(0), log: log, hls: make(map[string]*segmenter),
 		timeouts: timeouts{step: 10 * time.Second, idle: 60 * time.Second, write: 10 * time.Second},
 	}
 }

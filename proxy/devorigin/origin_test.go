@@ -114,7 +114,7 @@ func TestClipLoopsWithoutAGap(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		hub := edge.New(0)
+		hub := edge.NewHub(0)
 		p, err := hub.Publish("s")
 		if err != nil {
 			t.Fatal(err)

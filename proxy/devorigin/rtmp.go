@@ -154,8 +154,8 @@ func (c *session) play(ctx context.Context, command wire.Command) error {
 	end := command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended")
 	ended := make(chan error, 1)
 	v.Serve(ctx, edge.Output{
-		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, Patience: c.origin.timeouts.write,
-		Last: func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
+		Conn: c.Conn.Conn, Format: rtmp.Chunks{Stream: command.StreamID}, WriteTimeout: c.origin.timeouts.write,
+		Trailer: func(error) []byte { return end.AppendChunks(nil, wire.LargeChunkSize) },
 	}, func(err error) { ended <- err })
 	return cmp.Or(<-ended, io.EOF) // the player has left
 }

@@ -74,14 +74,14 @@ func TestCodecChangeKeepsHeadersInOrder(t *testing.T) {
 
 func TestViewersWaitForTheFirstKeyFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up, board := startListedEdge(t)
+		e, up, monitor := startListedEdge(t)
 		w := watch(t, e)
 		defer w.Close()
 		up.last().send(1, 24, 0)
 		if got := frames(t, w); len(got) != 0 {
 			t.Errorf("a viewer gets %d frames before a key frame", len(got))
 		}
-		if cached := board.Pulls()[0].Buffer; cached != 0 {
+		if cached := monitor.Pulls()[0].Buffer; cached != 0 {
 			t.Errorf("%d bytes are cached without a key frame", cached)
 		}
 		up.last().send(24, 30, 0)

@@ -14,7 +14,7 @@ import (
 type Source interface {
 	// Open requests a stream from the session's origin and returns once that has accepted. ctx also
 	// bounds the feed.
-	Open(ctx context.Context, session proxy.Session, req Ask) (Feed, error)
+	Open(ctx context.Context, session proxy.Session, req Request) (Feed, error)
 }
 
 // Feed is a stream from one upstream connection.
@@ -32,7 +32,7 @@ type Config struct {
 	Protocol lb.Protocol  // see PullConfig
 	Query    string       // see PullConfig
 	Kind     string       // see PullConfig
-	Board    *Board       // see PullConfig
+	Monitor  *Monitor     // see PullConfig
 
 	// Merge is the time for which media is batched before it is written to viewers.
 	Merge time.Duration
@@ -47,9 +47,9 @@ type Edge struct {
 
 // NewEdge returns an edge. The caller must run [Edge.Run].
 func NewEdge(config Config) *Edge {
-	e := &Edge{source: config.Source, hub: New(config.Merge)}
+	e := &Edge{source: config.Source, hub: NewHub(config.Merge)}
 	e.pulls = NewPulls(PullConfig{
-		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Board: config.Board,
+		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
 	}, e.newHubStream)
 	return e
 }
@@ -58,16 +58,16 @@ func NewEdge(config Config) *Edge {
 func (e *Edge) Run(ctx context.Context) error { return e.pulls.Run(ctx) }
 
 // Watch joins a viewer to the pull of its stream; see [Pulls.Join].
-func (e *Edge) Watch(ctx context.Context, req Ask) (*Watcher, error) {
+func (e *Edge) Watch(ctx context.Context, req Request) (*Watcher, error) {
 	w := &Watcher{}
-	share, err := e.pulls.Join(ctx, req, func(*hubStream) (leave func(), err error) {
+	subscription, err := e.pulls.Join(ctx, req, func(*hubStream) (leave func(), err error) {
 		w.Viewer = e.hub.Play(req.Stream.String())
 		return w.Viewer.Close, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	w.share = share
+	w.subscription = subscription
 	return w, nil
 }
 
@@ -75,7 +75,7 @@ func (e *Edge) Watch(ctx context.Context, req Ask) (*Watcher, error) {
 type Watcher struct {
 	*Viewer
 
-	share *Share[*hubStream]
+	subscription *Subscription[*hubStream]
 }
 
 // Next is [Viewer.Next], but returns the pull's error if upstream was lost.
@@ -86,15 +86,15 @@ func (w *Watcher) Next(ctx context.Context) ([]Message, error) {
 
 func (w *Watcher) pullError(err error) error {
 	if errors.Is(err, io.EOF) {
-		return w.share.Reason()
+		return w.subscription.Reason()
 	}
 	return err
 }
 
 // Serve is [Viewer.Serve], with the errors of [Watcher.Next].
 func (w *Watcher) Serve(ctx context.Context, out Output, ended func(error)) {
-	if last := out.Last; last != nil {
-		out.Last = func(reason error) []byte { return last(w.pullError(reason)) }
+	if last := out.Trailer; last != nil {
+		out.Trailer = func(reason error) []byte { return last(w.pullError(reason)) }
 	}
 	w.Viewer.Serve(ctx, out, func(reason error) {
 		w.Close()
@@ -103,7 +103,7 @@ func (w *Watcher) Serve(ctx context.Context, out Output, ended func(error)) {
 }
 
 // Close ends the subscription.
-func (w *Watcher) Close() { w.share.Leave() }
+func (w *Watcher) Close() { w.subscription.Leave() }
 
 // A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
 // doubles while reconnecting brings no new media (ADR 0032).
@@ -126,12 +126,12 @@ type hubStream struct {
 	isDraining   func() bool // if so, a reconnect would be refused
 }
 
-func (e *Edge) newHubStream(req Ask) (*hubStream, error) {
+func (e *Edge) newHubStream(req Request) (*hubStream, error) {
 	publisher, err := e.hub.Publish(req.Stream.String())
 	return &hubStream{source: e.source, publisher: publisher, counters: tsCounters{}, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
 }
 
-func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Ask, progress Progress) error {
+func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Request, progress Progress) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	feed, err := f.source.Open(ctx, session, req)
@@ -139,7 +139,7 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Ask, p
 		return err
 	}
 	defer feed.Close() //nolint:errcheck // only read from
-	progress.Granted()
+	progress.Accepted()
 	f.timeline.startFeed()
 	silent := time.AfterFunc(f.silenceLimit, func() {
 		if !f.isDraining() {
@@ -157,7 +157,7 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Ask, p
 			return err
 		}
 		if first {
-			progress.Flows()
+			progress.FirstMedia()
 		}
 		session.Count(int64(len(received.Data)), 0)
 		f.publish(received)

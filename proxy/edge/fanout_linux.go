@@ -143,7 +143,7 @@ func (s *slot) leaveFastPath() {
 
 func (s *slot) reportSent() {
 	if s.sent > 0 {
-		s.output.Sent(s.sent)
+		s.output.OnSent(s.sent)
 		s.sent = 0
 	}
 }

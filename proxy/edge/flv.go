@@ -10,9 +10,9 @@ type Framing uint8
 
 // Framings.
 const (
-	Bare   Framing = iota // the body ends with the connection
-	Chunks                // HTTP/1.1 chunks (RFC 9112 section 7.1)
-	Frames                // WebSocket frames (RFC 6455 section 5.2)
+	Unframed  Framing = iota // the body ends with the connection
+	Chunked                  // HTTP/1.1 chunks (RFC 9112 section 7.1)
+	WebSocket                // WebSocket frames (RFC 6455 section 5.2)
 )
 
 // FLV is the format of HTTP-FLV (FLV 10.1, annex E).
@@ -42,7 +42,7 @@ func (f FLV) Append(b []byte, m Message) []byte {
 
 // Trailer returns the bytes that end a complete body.
 func (f Framing) Trailer() []byte {
-	if f != Chunks {
+	if f != Chunked {
 		return nil
 	}
 	return []byte("0\r\n\r\n")
@@ -51,10 +51,10 @@ func (f Framing) Trailer() []byte {
 // appendFramed frames the size bytes that appendBytes appends.
 func (f Framing) appendFramed(b []byte, size int, appendBytes func([]byte) []byte) []byte {
 	switch f {
-	case Chunks:
+	case Chunked:
 		b = append(strconv.AppendInt(b, int64(size), 16), "\r\n"...)
 		return append(appendBytes(b), "\r\n"...)
-	case Frames:
+	case WebSocket:
 		const binaryData = 2
 		return appendBytes(AppendFrameHeader(b, binaryData, size))
 	default:

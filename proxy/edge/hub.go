@@ -35,9 +35,9 @@ type Hub struct {
 	streams map[string]*stream // guarded by mu
 }
 
-// New returns an empty hub. It batches messages for the merge window, which costs much less than a
+// NewHub returns an empty hub. It batches messages for the merge window, which costs much less than a
 // write for each. With 0 it writes them at once.
-func New(merge time.Duration) *Hub {
+func NewHub(merge time.Duration) *Hub {
 	return &Hub{merge: merge, loops: newLoopGroup(), streams: make(map[string]*stream)}
 }
 

@@ -3,7 +3,7 @@ package edge
 import "testing"
 
 func TestUnusedStreamsAreDeleted(t *testing.T) {
-	h := New(0)
+	h := NewHub(0)
 	h.Play("never published").Close()
 	for _, publisherFirst := range []bool{true, false} {
 		p, err := h.Publish("published")

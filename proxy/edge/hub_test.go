@@ -63,7 +63,7 @@ func play(t *testing.T, h *edge.Hub) *edge.Viewer {
 }
 
 func TestLateViewerStartsWithHeadersAndAKeyFrame(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	for n := range group + 10 {
 		p.Write(frame(n, 100))
@@ -78,7 +78,7 @@ func TestLateViewerStartsWithHeadersAndAKeyFrame(t *testing.T) {
 }
 
 func TestSecondPublisherIsRefused(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	if _, err := h.Publish("s"); !errors.Is(err, edge.ErrBusy) {
 		t.Errorf("second Publish = %v; want ErrBusy", err)
@@ -88,7 +88,7 @@ func TestSecondPublisherIsRefused(t *testing.T) {
 }
 
 func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	slow, fast := play(t, h), play(t, h)
 	got := 0
@@ -109,7 +109,7 @@ func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
 }
 
 func TestLaggingViewerResumesAtAKeyFrame(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	v := play(t, h)
 	next(t, v)
@@ -123,7 +123,7 @@ func TestLaggingViewerResumesAtAKeyFrame(t *testing.T) {
 }
 
 func TestClosingThePublisherEndsTheStream(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	v := play(t, h)
 	next(t, v)
@@ -137,7 +137,7 @@ func TestClosingThePublisherEndsTheStream(t *testing.T) {
 }
 
 func TestManyViewersComeAndGo(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	var viewers sync.WaitGroup
 	for range 200 {
@@ -168,7 +168,7 @@ func TestManyViewersComeAndGo(t *testing.T) {
 }
 
 func BenchmarkFanOut(b *testing.B) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p, _ := h.Publish("s")
 	var viewers sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())

@@ -11,8 +11,8 @@ import (
 	"srsx/lb"
 )
 
-// Board lists the pulls of all protocols and is their [prometheus.Collector]. The zero value is ready.
-type Board struct {
+// Monitor lists the pulls of all protocols and is their [prometheus.Collector]. The zero value is ready.
+type Monitor struct {
 	mu     sync.Mutex // guards what follows
 	pulls  []pullSet
 	others []func() []PullInfo
@@ -37,21 +37,21 @@ type PullInfo struct {
 // HitRatio is the share of viewers that found the pull already open.
 func (p PullInfo) HitRatio() float64 { return float64(p.Joined-1) / float64(max(p.Joined, 1)) }
 
-func (b *Board) add(set pullSet) {
+func (b *Monitor) add(set pullSet) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pulls = append(b.pulls, set)
 }
 
-// Show adds pulls that have their own metrics, such as those of the HLS cache, to the list.
-func (b *Board) Show(list func() []PullInfo) {
+// AddList adds pulls that have their own metrics, such as those of the HLS cache, to the list.
+func (b *Monitor) AddList(list func() []PullInfo) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.others = append(b.others, list)
 }
 
 // Drain makes each pull end with its last viewer instead of lingering.
-func (b *Board) Drain() {
+func (b *Monitor) Drain() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, set := range b.pulls {
@@ -60,7 +60,7 @@ func (b *Board) Drain() {
 }
 
 // Pulls returns the pulls, sorted by stream.
-func (b *Board) Pulls() (infos []PullInfo) {
+func (b *Monitor) Pulls() (infos []PullInfo) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, set := range b.pulls {
@@ -76,12 +76,12 @@ func (b *Board) Pulls() (infos []PullInfo) {
 }
 
 // Describe implements [prometheus.Collector].
-func (*Board) Describe(descs chan<- *prometheus.Desc) {
+func (*Monitor) Describe(descs chan<- *prometheus.Desc) {
 	prometheus.CollectorFunc(stats{}.collect).Describe(descs)
 }
 
 // Collect implements [prometheus.Collector].
-func (b *Board) Collect(metrics chan<- prometheus.Metric) {
+func (b *Monitor) Collect(metrics chan<- prometheus.Metric) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, set := range b.pulls {

@@ -38,19 +38,19 @@ func gatherMetrics(t *testing.T, c prometheus.Collector) map[string]float64 {
 
 func TestMetricsCountPullsAndViewers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		board := &edge.Board{}
+		monitor := &edge.Monitor{}
 		_, up := startEdge(t)
-		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Kind: "flv", Board: board})
+		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Kind: "flv", Monitor: monitor})
 		viewers := []*edge.Watcher{watch(t, e), watch(t, e), watch(t, e)}
 		up.last().send(0, 10, 0)
 		frames(t, viewers[0])
 		viewers[0].Close()
 		up.refuse(errors.New("no such stream"))
-		other := edge.Ask{Stream: lb.Stream{VHost: cam.VHost, App: cam.App, Name: "other"}}
+		other := edge.Request{Stream: lb.Stream{VHost: cam.VHost, App: cam.App, Name: "other"}}
 		for range 3 {
 			_, _ = e.Watch(t.Context(), other)
 		}
-		got := gatherMetrics(t, board)
+		got := gatherMetrics(t, monitor)
 		for name, want := range map[string]float64{
 			"pulls flv": 1, "viewers flv": 2, "buffer_bytes flv": 100,
 			"requests_total flv hit": 2, "requests_total flv miss": 2, "requests_total flv refused": 2,
@@ -59,7 +59,7 @@ func TestMetricsCountPullsAndViewers(t *testing.T) {
 				t.Errorf("%s = %v; want %v", name, got[name], want)
 			}
 		}
-		board.Drain()
+		monitor.Drain()
 		viewers[1].Close()
 		viewers[2].Close()
 		synctest.Wait()
@@ -69,11 +69,11 @@ func TestMetricsCountPullsAndViewers(t *testing.T) {
 // A draining peer cannot open a new session, so it must keep the silent one.
 func TestPausedStreamKeepsItsViewersWhileThePeerDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up, board := startListedEdge(t)
+		e, up, monitor := startListedEdge(t)
 		w := watch(t, e)
 		up.last().send(0, 10, 0)
 		frames(t, w)
-		board.Drain()
+		monitor.Drain()
 		up.refuse(proxy.ErrShutdown)
 		time.Sleep(time.Minute)
 		up.last().send(10, 20, 0)

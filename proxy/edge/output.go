@@ -20,15 +20,15 @@ type Output struct {
 	Conn   net.Conn
 	Format Format
 	Head   []byte // goes before the stream
-	// Last returns the final bytes. reason is io.EOF at the end of the stream.
-	Last func(reason error) []byte
-	// Heard receives the viewer's bytes. Its reply goes out between two messages and replaces an
+	// Trailer returns the final bytes. reason is io.EOF at the end of the stream.
+	Trailer func(reason error) []byte
+	// OnRead receives the viewer's bytes. Its reply goes out between two messages and replaces an
 	// earlier one that is still unsent. An error ends the output.
-	Heard func(b []byte) (answer []byte, err error)
-	// Sent counts written bytes, up to a second late.
-	Sent func(n int)
-	// Patience ends the output when a write makes no progress; default 10 s.
-	Patience time.Duration
+	OnRead func(b []byte) (answer []byte, err error)
+	// OnSent counts written bytes, up to a second late.
+	OnSent func(n int)
+	// WriteTimeout ends the output when a write makes no progress; default 10 s.
+	WriteTimeout time.Duration
 }
 
 // Serve starts writing the stream to a connection: on an event loop for plain TCP on Linux,
@@ -38,15 +38,15 @@ type Output struct {
 // gets nil if the viewer left, io.EOF at the end of the stream, [proxy.ErrSlow], the cause of ctx,
 // or an error from a callback or the system.
 func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
-	out.Patience = cmp.Or(out.Patience, 10*time.Second)
-	if out.Heard == nil {
-		out.Heard = func([]byte) ([]byte, error) { return nil, nil }
+	out.WriteTimeout = cmp.Or(out.WriteTimeout, 10*time.Second)
+	if out.OnRead == nil {
+		out.OnRead = func([]byte) ([]byte, error) { return nil, nil }
 	}
-	if out.Last == nil {
-		out.Last = func(error) []byte { return nil }
+	if out.Trailer == nil {
+		out.Trailer = func(error) []byte { return nil }
 	}
-	if out.Sent == nil {
-		out.Sent = func(int) {}
+	if out.OnSent == nil {
+		out.OnSent = func(int) {}
 	}
 	if v.serveOnLoop(ctx, out, ended) {
 		return
@@ -92,7 +92,7 @@ func readViewer(ctx context.Context, out Output) error {
 	for {
 		n, err := out.Conn.Read(buf)
 		if n > 0 {
-			answer, refused := out.Heard(buf[:n])
+			answer, refused := out.OnRead(buf[:n])
 			if refused != nil {
 				return refused
 			}
@@ -110,7 +110,7 @@ func (v *Viewer) write(ctx context.Context, out Output) error {
 		var s *segment
 		if s, err = v.await(ctx); err != nil {
 			if wantsTrailer(err) {
-				_ = send(context.WithoutCancel(ctx), out, out.Last(err)) // best effort
+				_ = send(context.WithoutCancel(ctx), out, out.Trailer(err)) // best effort
 			}
 			return err
 		}
@@ -128,12 +128,12 @@ func send(ctx context.Context, out Output, b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	_ = out.Conn.SetWriteDeadline(time.Now().Add(out.Patience)) // Write reports a closed connection
-	if ctx.Err() != nil {                                       // we may have overwritten the deadline that cancellation set
+	_ = out.Conn.SetWriteDeadline(time.Now().Add(out.WriteTimeout)) // Write reports a closed connection
+	if ctx.Err() != nil {                                           // we may have overwritten the deadline that cancellation set
 		return context.Cause(ctx)
 	}
 	n, err := out.Conn.Write(b)
-	out.Sent(n)
+	out.OnSent(n)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return proxy.ErrSlow
 	}

@@ -80,7 +80,7 @@ func (o *output) Ready(events uint32, _ time.Time) {
 func (o *output) Sweep(now time.Time) {
 	o.loop.State.mu.Lock()
 	defer o.loop.State.mu.Unlock()
-	if o.blocked() && now.Sub(o.lastWrite) > o.Patience {
+	if o.blocked() && now.Sub(o.lastWrite) > o.WriteTimeout {
 		o.finish(proxy.ErrSlow)
 	} else if o.ended != nil {
 		o.slot().reportSent()
@@ -91,7 +91,7 @@ func (o *output) read() {
 	buf := o.loop.State.readBuf[:]
 	switch n, errno := netloop.Read(o.fd, buf); {
 	case n > 0:
-		if reply, err := o.Heard(buf[:n]); err != nil {
+		if reply, err := o.OnRead(buf[:n]); err != nil {
 			o.finish(err)
 		} else if len(reply) > 0 {
 			o.reply = reply
@@ -175,7 +175,7 @@ func (o *output) gather() (size int) {
 		case s == nil:
 			return size
 		case s.last:
-			add(o.Last(io.EOF))
+			add(o.Trailer(io.EOF))
 		default:
 			add(s.encode(o.Format))
 		}
@@ -186,7 +186,7 @@ func (o *output) gather() (size int) {
 // consume advances the cursor past n written bytes.
 func (o *output) consume(n int) {
 	defer clear(o.loop.State.steps) // a cursor pins all later segments in memory
-	o.Sent(n)
+	o.OnSent(n)
 	o.unsent = nil
 	for _, s := range o.loop.State.steps {
 		o.pos = s.pos
@@ -211,7 +211,7 @@ func (o *output) finish(reason error) {
 		return
 	}
 	if wantsTrailer(reason) && !errors.Is(reason, io.EOF) && !o.blocked() && len(o.unsent) == 0 {
-		if b := o.Last(reason); len(b) > 0 {
+		if b := o.Trailer(reason); len(b) > 0 {
 			_, _ = netloop.Write(o.fd, b) // best effort
 		}
 	}

@@ -47,7 +47,7 @@ func contract(t *testing.T, test func(s *fixture)) {
 				t.Fatal(err)
 			}
 			defer ln.Close()
-			test(&fixture{T: t, hub: edge.New(merge), wrap: wrap, ln: ln})
+			test(&fixture{T: t, hub: edge.NewHub(merge), wrap: wrap, ln: ln})
 		})
 	}
 	plain := func(c net.Conn) net.Conn { return c }
@@ -208,8 +208,8 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 		}
 		var sent int
 		w := s.watch(func(o *edge.Output) {
-			o.Head, o.Last = []byte("head"), func(error) []byte { return []byte("tail") }
-			o.Sent = func(n int) { sent += n }
+			o.Head, o.Trailer = []byte("head"), func(error) []byte { return []byte("tail") }
+			o.OnSent = func(n int) { sent += n }
 		})
 		p.Close()
 		all, err := io.ReadAll(w)
@@ -234,8 +234,8 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 func TestSlowConnectionsDoNotAffectOthers(t *testing.T) {
 	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
-		longTimeout := func(o *edge.Output) { o.Patience = proxytest.Timeout }
-		idle, slow := s.watch(func(o *edge.Output) { o.Patience = 300 * time.Millisecond }), s.watch(longTimeout)
+		longTimeout := func(o *edge.Output) { o.WriteTimeout = proxytest.Timeout }
+		idle, slow := s.watch(func(o *edge.Output) { o.WriteTimeout = 300 * time.Millisecond }), s.watch(longTimeout)
 		good := s.watch(longTimeout)
 		_, _ = idle.SetReadBuffer(4096), slow.SetReadBuffer(4096)
 		over := make(chan struct{})
@@ -314,7 +314,7 @@ func TestOutputReportsWhyItEnded(t *testing.T) {
 		errRejected := errors.New("rejected")
 		gone, stopped := s.watch(nil), s.watch(nil)
 		refused := s.watch(func(o *edge.Output) {
-			o.Heard = func(b []byte) ([]byte, error) {
+			o.OnRead = func(b []byte) ([]byte, error) {
 				if string(b) == "no" {
 					return nil, errRejected
 				}
@@ -343,7 +343,7 @@ func TestRepliesNeverSplitAMessage(t *testing.T) {
 			if conn, ok := o.Conn.(*net.TCPConn); ok {
 				_ = conn.SetWriteBuffer(16 << 10) // so that messages go out in parts
 			}
-			o.Heard = func(b []byte) ([]byte, error) {
+			o.OnRead = func(b []byte) ([]byte, error) {
 				return plain{}.Append(nil, edge.Message{Type: answerType, Data: b}), nil
 			}
 		})
@@ -397,7 +397,7 @@ func TestClosedViewersDoNotLeak(t *testing.T) {
 }
 
 func TestBatchIsFlushedWithoutAVideoFrame(t *testing.T) {
-	h := edge.New(50 * time.Millisecond)
+	h := edge.NewHub(50 * time.Millisecond)
 	p := publish(t, h)
 	p.Write(frame(0, 100))
 	v := play(t, h)

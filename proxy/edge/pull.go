@@ -13,7 +13,7 @@ import (
 // pull fetches one stream, with a new session each time upstream is lost.
 type pull[S Stream] struct {
 	pulls  *Pulls[S]
-	req    Ask // of the first viewer
+	req    Request // of the first viewer
 	stream S
 	cancel context.CancelCauseFunc
 
@@ -28,8 +28,8 @@ type pull[S Stream] struct {
 	reason   error         // why it ended; set before the stream is closed
 
 	// Used by run only.
-	granted bool
-	lostAt  time.Time // when upstream was lost; zero while media flows
+	accepted bool
+	lostAt   time.Time // when upstream was lost; zero while media flows
 }
 
 var (
@@ -47,7 +47,7 @@ const (
 )
 
 // start opens a pull for its first viewer. The caller holds p.mu.
-func (p *Pulls[S]) start(ctx context.Context, req Ask, stream S) *pull[S] {
+func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
 	entry := &pull[S]{pulls: p, req: req, stream: stream, cancel: cancel, started: time.Now(), answered: make(chan struct{})}
 	p.counts.opened++
@@ -108,7 +108,7 @@ func (p *pull[S]) end(reason error) {
 	p.reason = reason
 	p.unlist()
 	p.pulls.mu.Unlock()
-	if !p.granted {
+	if !p.accepted {
 		p.refusal = reason
 		close(p.answered)
 	}
@@ -119,7 +119,7 @@ func (p *pull[S]) run(ctx context.Context) error {
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		began := time.Now()
 		final, err := p.fetch(ctx)
-		if final || !p.granted {
+		if final || !p.accepted {
 			return err
 		}
 		if errors.Is(err, errSilent) && p.lostAt.IsZero() {
@@ -173,9 +173,9 @@ func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, s
 	stopTimer := func() bool { return true }
 	defer func() { stopTimer() }()
 	err := p.stream.Fetch(ctx, session, p.req, Progress{
-		Granted: func() {
-			if !p.granted {
-				p.granted = true
+		Accepted: func() {
+			if !p.accepted {
+				p.accepted = true
 				close(p.answered)
 			}
 			if p.hasMedia.Load() && !p.lostAt.IsZero() {
@@ -183,13 +183,13 @@ func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, s
 				stopTimer = time.AfterFunc(left, func() { cancel(errFailoverTimeout) }).Stop
 			}
 		},
-		Flows: func() {
+		FirstMedia: func() {
 			stopTimer()
 			p.lostAt = time.Time{}
 			p.hasMedia.Store(true)
 		},
 	})
-	if !p.granted && ctx.Err() == nil {
+	if !p.accepted && ctx.Err() == nil {
 		p.pulls.cacheRefusal(p.req, err)
 	}
 	return err

@@ -24,20 +24,20 @@ func startEdge(t *testing.T) (*edge.Edge, *upstream) {
 }
 
 // startListedEdge is startEdge, and also returns the list of pulls.
-func startListedEdge(t *testing.T) (*edge.Edge, *upstream, *edge.Board) {
+func startListedEdge(t *testing.T) (*edge.Edge, *upstream, *edge.Monitor) {
 	t.Helper()
-	up, board := &upstream{ends: make(map[string]int)}, &edge.Board{}
-	e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Board: board})
+	up, monitor := &upstream{ends: make(map[string]int)}, &edge.Monitor{}
+	e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Monitor: monitor})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = e.Run(ctx) })
 	t.Cleanup(func() { cancel(); running.Wait() })
-	return e, up, board
+	return e, up, monitor
 }
 
 func watch(t *testing.T, e *edge.Edge) *edge.Watcher {
 	t.Helper()
-	w, err := e.Watch(t.Context(), edge.Ask{Stream: cam})
+	w, err := e.Watch(t.Context(), edge.Request{Stream: cam})
 	if err != nil {
 		t.Fatalf("Watch: %v", err)
 	}
@@ -64,7 +64,7 @@ func TestConcurrentViewersShareOnePull(t *testing.T) {
 		all.Add(1000)
 		for range 1000 {
 			viewers.Go(func() {
-				w, err := e.Watch(t.Context(), edge.Ask{Stream: cam})
+				w, err := e.Watch(t.Context(), edge.Request{Stream: cam})
 				if err != nil {
 					t.Error(err)
 				}
@@ -112,11 +112,11 @@ func TestPullLingersAfterItsLastViewer(t *testing.T) {
 
 func TestPullDoesNotLingerWhileDraining(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e, up, board := startListedEdge(t)
+		e, up, monitor := startListedEdge(t)
 		w := watch(t, e)
 		up.last().send(0, 10, 0)
 		frames(t, w)
-		board.Drain()
+		monitor.Drain()
 		synctest.Wait()
 		if up.endings("") != 0 {
 			t.Fatal("a pull with a viewer has ended")
@@ -135,7 +135,7 @@ func TestRefusalIsCachedForASecond(t *testing.T) {
 		e, up := startEdge(t)
 		up.refuse(refusal)
 		for range 100 {
-			if _, err := e.Watch(t.Context(), edge.Ask{Stream: cam}); !errors.Is(err, refusal) {
+			if _, err := e.Watch(t.Context(), edge.Request{Stream: cam}); !errors.Is(err, refusal) {
 				t.Fatalf("Watch = %v; want upstream's refusal", err)
 			}
 		}
@@ -154,11 +154,11 @@ func TestRefusalIsCachedPerQuery(t *testing.T) {
 		_, up := startEdge(t)
 		e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Query: edge.ViewersQuery})
 		up.refuse(errors.New("bad token"))
-		if _, err := e.Watch(t.Context(), edge.Ask{Stream: cam, Query: "token=bad"}); err == nil {
+		if _, err := e.Watch(t.Context(), edge.Request{Stream: cam, Query: "token=bad"}); err == nil {
 			t.Fatal("a bad token was let in")
 		}
 		up.refuse(nil)
-		w, err := e.Watch(t.Context(), edge.Ask{Stream: cam, Query: "token=good"})
+		w, err := e.Watch(t.Context(), edge.Request{Stream: cam, Query: "token=good"})
 		if err != nil {
 			t.Fatalf("Watch with a good token = %v", err)
 		}
@@ -173,7 +173,7 @@ func TestCanceledViewerEndsPendingPull(t *testing.T) {
 		up.wait = true
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := e.Watch(ctx, edge.Ask{Stream: cam}); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := e.Watch(ctx, edge.Request{Stream: cam}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("Watch = %v; want the viewer's own end", err)
 		}
 		synctest.Wait()
@@ -364,7 +364,7 @@ func TestShutdownEndsPullsAndViewers(t *testing.T) {
 		if _, err := w.Next(t.Context()); !errors.Is(err, proxy.ErrShutdown) {
 			t.Errorf("Next = %v; want ErrShutdown", err)
 		}
-		if _, err := e.Watch(t.Context(), edge.Ask{Stream: cam}); !errors.Is(err, proxy.ErrShutdown) {
+		if _, err := e.Watch(t.Context(), edge.Request{Stream: cam}); !errors.Is(err, proxy.ErrShutdown) {
 			t.Errorf("Watch = %v; want ErrShutdown", err)
 		}
 	})

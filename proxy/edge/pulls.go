@@ -14,7 +14,7 @@ import (
 type Stream interface {
 	// Fetch receives the stream from the session's origin. io.EOF means that the stream has ended.
 	// Any other error means that upstream is lost, and Fetch may be called again.
-	Fetch(ctx context.Context, session proxy.Session, req Ask, progress Progress) error
+	Fetch(ctx context.Context, session proxy.Session, req Request, progress Progress) error
 	// Close ends the stream for its viewers. It may be called twice.
 	Close()
 }
@@ -24,12 +24,12 @@ type cachingStream interface{ Buffered() int64 }
 
 // Progress holds callbacks that [Stream.Fetch] calls once each, on its own goroutine.
 type Progress struct {
-	Granted func() // upstream accepted the request
-	Flows   func() // the first media arrived
+	Accepted   func() // upstream accepted the request
+	FirstMedia func() // the first media arrived
 }
 
-// Ask is a viewer's request for a stream.
-type Ask struct {
+// Request is a viewer's request for a stream.
+type Request struct {
 	Stream        lb.Stream
 	Client        netip.AddrPort
 	Query         string // parameters, which may hold a token
@@ -43,14 +43,14 @@ type PullConfig struct {
 	Protocol lb.Protocol  // that upstream must serve
 	Query    string       // sent upstream, or [ViewersQuery]; default: none
 	Kind     string       // label in lists and metrics
-	Board    *Board       // optional
+	Monitor  *Monitor     // optional
 }
 
 // ViewersQuery sends the first viewer's query upstream. Upstream never sees later viewers.
 const ViewersQuery = "viewer"
 
 // key is the part of a request that upstream bases a refusal on.
-func (a Ask) key() Ask {
+func (a Request) key() Request {
 	a.Client = netip.AddrPort{}
 	return a
 }
@@ -59,22 +59,22 @@ func (a Ask) key() Ask {
 // it closes some seconds after the last. It is safe for concurrent use.
 type Pulls[S Stream] struct {
 	config  PullConfig
-	create  func(Ask) (S, error)
+	create  func(Request) (S, error)
 	running sync.WaitGroup
 
 	mu       sync.Mutex
 	open     map[lb.Stream]*pull[S] // guarded by mu
-	refused  map[Ask]error          // guarded by mu; see cacheRefusal
+	refused  map[Request]error      // guarded by mu; see cacheRefusal
 	closed   bool                   // guarded by mu
 	draining bool                   // guarded by mu
 	counts   stats                  // guarded by mu
 }
 
 // NewPulls returns an empty set of pulls. The caller must run [Pulls.Run].
-func NewPulls[S Stream](config PullConfig, create func(Ask) (S, error)) *Pulls[S] {
-	p := &Pulls[S]{config: config, create: create, open: make(map[lb.Stream]*pull[S]), refused: make(map[Ask]error)}
-	if config.Board != nil {
-		config.Board.add(p)
+func NewPulls[S Stream](config PullConfig, create func(Request) (S, error)) *Pulls[S] {
+	p := &Pulls[S]{config: config, create: create, open: make(map[lb.Stream]*pull[S]), refused: make(map[Request]error)}
+	if config.Monitor != nil {
+		config.Monitor.add(p)
 	}
 	return p
 }
@@ -127,7 +127,7 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 // Join adds a viewer to a stream's pull, opening it if needed, and waits until upstream has
 // accepted. enter runs before the wait, so that the viewer cannot miss the end of the stream. Its
 // leave runs when the viewer leaves or Join fails. [proxy.RefusalOf] translates the errors.
-func (p *Pulls[S]) Join(ctx context.Context, req Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
+func (p *Pulls[S]) Join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const tries = 3
 	if p.config.Query != ViewersQuery {
 		req.Query = p.config.Query
@@ -154,7 +154,7 @@ func (p *Pulls[S]) Join(ctx context.Context, req Ask, enter func(S) (leave func(
 	}
 }
 
-func (p *Pulls[S]) join(ctx context.Context, req Ask, enter func(S) (leave func(), err error)) (*Share[S], error) {
+func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -178,14 +178,14 @@ func (p *Pulls[S]) join(ctx context.Context, req Ask, enter func(S) (leave func(
 	}
 	entry.addViewer()
 	p.counts.joined++
-	return &Share[S]{pull: entry, leave: sync.OnceFunc(func() {
+	return &Subscription[S]{pull: entry, leave: sync.OnceFunc(func() {
 		leave()
 		entry.removeViewer()
 	})}, nil
 }
 
 // cacheRefusal keeps repeated requests for a missing stream away from upstream for a second.
-func (p *Pulls[S]) cacheRefusal(req Ask, err error) {
+func (p *Pulls[S]) cacheRefusal(req Request, err error) {
 	const maxRefusals = 10_000
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -199,17 +199,17 @@ func (p *Pulls[S]) cacheRefusal(req Ask, err error) {
 	}
 }
 
-// Share is one viewer's reference to a pull.
-type Share[S Stream] struct {
+// Subscription is one viewer's reference to a pull.
+type Subscription[S Stream] struct {
 	pull  *pull[S]
 	leave func()
 }
 
 // Stream returns the shared stream.
-func (s *Share[S]) Stream() S { return s.pull.stream }
+func (s *Subscription[S]) Stream() S { return s.pull.stream }
 
 // Reason returns why the stream ended. It is valid after [Stream.Close].
-func (s *Share[S]) Reason() error { return s.pull.reason }
+func (s *Subscription[S]) Reason() error { return s.pull.reason }
 
 // Leave releases the reference. It may be called twice.
-func (s *Share[S]) Leave() { s.leave() }
+func (s *Subscription[S]) Leave() { s.leave() }

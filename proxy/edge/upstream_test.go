@@ -16,7 +16,7 @@ type upstream struct {
 	wait    bool                      // guarded by mu; never answers
 	cached  int                       // guarded by mu; frames with which each feed begins
 	feeds   []*feed                   // guarded by mu
-	asked   []edge.Ask                // guarded by mu
+	asked   []edge.Request            // guarded by mu
 	opened  int                       // guarded by mu; sessions
 	ends    map[string]int            // guarded by mu; by reason
 	cancels []context.CancelCauseFunc // guarded by mu; of the sessions
@@ -54,7 +54,7 @@ func (u *upstream) Open(ctx context.Context, _ proxy.Request) (proxy.Session, er
 // source is upstream as an edge.Source.
 type source struct{ *upstream }
 
-func (u source) Open(ctx context.Context, _ proxy.Session, req edge.Ask) (edge.Feed, error) {
+func (u source) Open(ctx context.Context, _ proxy.Session, req edge.Request) (edge.Feed, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.asked = append(u.asked, req)

@@ -56,7 +56,7 @@ func TestLateViewerGetsWhatItNeeds(t *testing.T) {
 		"changed headers":           {[]edge.Message{avc, avcKey, message(9, 0, 0x17, 0, 9), avcKey}, []edge.Message{message(9, 0, 0x17, 0, 9), avcKey}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := edge.New(0)
+			h := edge.NewHub(0)
 			p, err := h.Publish("s")
 			if err != nil {
 				t.Fatal(err)
@@ -82,7 +82,7 @@ func TestLateViewerGetsWhatItNeeds(t *testing.T) {
 }
 
 func TestViewerThatLaggedStillHasItsHeaders(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	v := play(t, h) // its first Next comes late
 	for n := range 2*group + 5 {
@@ -111,7 +111,7 @@ func TestPublisherCannotFillMemory(t *testing.T) {
 		"frames of one time": func(n int) edge.Message { m := frame(n, 64<<10); m.Timestamp = 0; return m },
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := edge.New(0)
+			h := edge.NewHub(0)
 			p := publish(t, h)
 			p.Write(frame(0, 100))
 			v := play(t, h)
@@ -133,7 +133,7 @@ func TestPublisherCannotFillMemory(t *testing.T) {
 // delayed, which makes more than half of all frames.
 func TestMergeWindowBatchesFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := edge.New(63 * time.Millisecond) // as -edge-merge has it
+		h := edge.NewHub(63 * time.Millisecond) // as -edge-merge has it
 		p := publish(t, h)
 		v := play(t, h)
 		writes := 0
@@ -165,7 +165,7 @@ func TestMergeWindowBatchesFrames(t *testing.T) {
 }
 
 func TestEndedViewerDoesNotGetTheNextPublisher(t *testing.T) {
-	h := edge.New(0)
+	h := edge.NewHub(0)
 	p := publish(t, h)
 	v := play(t, h)
 	next(t, v)
@@ -183,7 +183,7 @@ func TestEndedViewerDoesNotGetTheNextPublisher(t *testing.T) {
 // A stream with a low bitrate never reaches the byte limit.
 func TestLagIsBoundedByTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := edge.New(0)
+		h := edge.NewHub(0)
 		p := publish(t, h)
 		v := play(t, h)
 		next(t, v)

@@ -43,7 +43,7 @@ func start(t *testing.T, snapshot []byte) process {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config.Former = state
+		config.Previous = state
 	}
 	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })

@@ -58,11 +58,11 @@ func (s *sharedSocket) share(conn net.Conn) {
 	go s.receive(conn, s.forward)
 }
 
-func (s *sharedSocket) forward(b []byte, from datagram.Way) bool {
+func (s *sharedSocket) forward(b []byte, from datagram.Path) bool {
 	return s.predecessor.Load().send(b, from) || s.toSuccessor(b, from)
 }
 
-func (s *sharedSocket) toSuccessor(b []byte, from datagram.Way) bool {
+func (s *sharedSocket) toSuccessor(b []byte, from datagram.Path) bool {
 	return s.successor.Load().send(b, from)
 }
 
@@ -76,7 +76,7 @@ func (s *sharedSocket) receive(conn net.Conn, fallback datagram.Fallback) {
 			return
 		}
 		frame, rest := cutFrame(buf[:filled+n])
-		s.Inject(func(yield func([]byte, datagram.Way) bool) {
+		s.Inject(func(yield func([]byte, datagram.Path) bool) {
 			for ; frame != nil; frame, rest = cutFrame(rest) {
 				if b, from, err := parseFrame(frame); err == nil && !yield(b, from) {
 					return
@@ -108,7 +108,7 @@ func newTunnel(conn net.Conn, done <-chan struct{}) *tunnel {
 }
 
 // send queues a datagram, or drops it if the queue is full. It reports false only for a nil tunnel.
-func (t *tunnel) send(b []byte, from datagram.Way) bool {
+func (t *tunnel) send(b []byte, from datagram.Path) bool {
 	if t == nil {
 		return false
 	}
@@ -159,7 +159,7 @@ func cutFrame(b []byte) (frame, rest []byte) {
 	return b[4:end:end], b[end:]
 }
 
-func parseFrame(frame []byte) (b []byte, from datagram.Way, err error) {
+func parseFrame(frame []byte) (b []byte, from datagram.Path, err error) {
 	for _, part := range []encoding.BinaryUnmarshaler{&from.Local, &from.Remote} {
 		if len(frame) == 0 || len(frame) <= int(frame[0]) {
 			return nil, from, errors.New("truncated frame")

@@ -24,7 +24,7 @@ func TestUDPFlowsSurviveRestarts(t *testing.T) {
 			}
 			t.Cleanup(func() { _ = s.Close() })
 			port = cmp.Or(port, s.Addr().Port())
-			err = s.Start(func(b []byte, from datagram.Way, out *datagram.Sender) {
+			err = s.Start(func(b []byte, from datagram.Path, out *datagram.Sender) {
 				if string(b) == flow || !s.Unknown(b, from) {
 					out.Queue(s, []byte(flow), from)
 				}

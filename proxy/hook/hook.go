@@ -100,8 +100,8 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 	return err
 }
 
-// AsksPlayers reports whether an on_play hook is configured.
-func (h *Hooks) AsksPlayers() bool { return len(h.config.Load().OnPlay) > 0 }
+// HasOnPlay reports whether an on_play hook is configured.
+func (h *Hooks) HasOnPlay() bool { return len(h.config.Load().OnPlay) > 0 }
 
 // mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/lb/ticks"
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/identify"
 )
@@ -102,7 +102,7 @@ func (s *Server) sweep(now time.Time) {
 func StartSweep(sweep func(now time.Time)) (stop func()) {
 	done := make(chan struct{})
 	go func() {
-		ticker := ticks.Every(500 * time.Millisecond)
+		ticker := lb.NewAlignedTicker(500 * time.Millisecond)
 		defer ticker.Stop()
 		for {
 			select {

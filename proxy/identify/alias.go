@@ -45,8 +45,8 @@ func SRSQuery(query string) map[string]string {
 	return SRSPairs(query)
 }
 
-// OfSRS returns the vhost that SRS picks for a host. SRS compares byte for byte.
-func (v VHosts) OfSRS(host string) string {
+// ForSRS returns the vhost that SRS picks for a host. SRS compares byte for byte.
+func (v VHosts) ForSRS(host string) string {
 	if name := v.Of(host); name == host {
 		return name
 	}
@@ -71,7 +71,7 @@ func (v VHosts) AddHTTPAlias(t *Target) {
 	if strings.Contains(t.Query, "://") {
 		host = "" // SRS takes such a request for an absolute URL, and ignores Host
 	}
-	t.AddAlias(v.OfSRS(cmp.Or(query["vhost"], query["domain"], host)), t.Stream.App+"/"+t.Stream.Name)
+	t.AddAlias(v.ForSRS(cmp.Or(query["vhost"], query["domain"], host)), t.Stream.App+"/"+t.Stream.Name)
 }
 
 // AddURLAlias adds the stream that SRS finds in a tcUrl and a name.
@@ -95,7 +95,7 @@ func (v VHosts) AddURLAlias(t *Target, tcURL, name string) {
 	if vhost == "" || vhost == lb.DefaultVHost {
 		vhost = BareHost(host)
 	}
-	t.AddAlias(v.OfSRS(vhost), unescape(strings.ReplaceAll(path, "/"+instanceApp, "")))
+	t.AddAlias(v.ForSRS(vhost), unescape(strings.ReplaceAll(path, "/"+instanceApp, "")))
 }
 
 // addAppAlias adds the stream that nginx-rtmp finds: it reads the app of connect, not its tcUrl.

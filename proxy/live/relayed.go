@@ -51,8 +51,8 @@ func (s *Server) join(w *http1.Writer, response *http1.Response, session proxy.S
 		_, _ = client.Write(head)
 		ctx, slot := session.Context(), listen.SlotOf(client)
 		joined := s.Engine.Join(
-			relay.Side{Conn: client, Look: forwardNothing, Patience: s.WriteTimeout},
-			relay.Side{Conn: origin, Ahead: buffered, Look: body.inspect},
+			relay.Side{Conn: client, Filter: forwardNothing, WriteTimeout: s.WriteTimeout},
+			relay.Side{Conn: origin, Buffered: buffered, Filter: body.inspect},
 			func(end relay.End) {
 				session.End(body.endReason(ctx, end))
 				slot.Release()
@@ -90,7 +90,7 @@ func (r *relayedBody) endReason(ctx context.Context, end relay.End) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case byClient && end.Taking && errors.Is(end.Err, os.ErrDeadlineExceeded):
+	case byClient && end.Writing && errors.Is(end.Err, os.ErrDeadlineExceeded):
 		return proxy.ErrSlow
 	case byClient:
 		return nil

@@ -14,7 +14,7 @@ import (
 
 // serveShared serves a viewer from the stream that the edge pulls for all.
 func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Session, target identify.Target) error {
-	watcher, err := s.Edges[target.Ext].Watch(session.Context(), edge.Ask{
+	watcher, err := s.Edges[target.Ext].Watch(session.Context(), edge.Request{
 		Stream: target.Stream, Client: r.Client, Query: target.Query, Hops: r.Header.Get(proxy.HopHeader),
 	})
 	if err != nil {
@@ -32,8 +32,8 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 		watcher.Close()
 		return err
 	}
-	out.Patience = s.WriteTimeout
-	out.Sent = func(n int) { session.Count(0, int64(n)) }
+	out.WriteTimeout = s.WriteTimeout
+	out.OnSent = func(n int) { session.Count(0, int64(n)) }
 	w.Hijack(func(conn net.Conn, done func()) {
 		out.Conn = conn
 		watcher.Serve(session.Context(), out, func(reason error) {
@@ -57,15 +57,15 @@ func contentType(ext string) string {
 
 // newOutput chooses the framing by the request, and the container by the extension.
 func newOutput(w *http1.Writer, r *http1.Request, ext string) (out edge.Output, err error) {
-	framing := edge.Bare
+	framing := edge.Unframed
 	switch {
 	case isWebSocket(r.Request):
-		framing, out.Heard, out.Last = edge.Frames, new(frameReader).receive, closeFrame
+		framing, out.OnRead, out.Trailer = edge.WebSocket, new(frameReader).receive, closeFrame
 		out.Head, err = acceptWebSocket(r.Request)
 	case r.ProtoAtLeast(1, 1):
-		framing, out.Head, out.Last = edge.Chunks, w.StreamHead(true), lastChunk
+		framing, out.Head, out.Trailer = edge.Chunked, w.StreamHead(true), lastChunk
 	default:
-		out.Head, out.Last = w.StreamHead(false), func(error) []byte { return nil }
+		out.Head, out.Trailer = w.StreamHead(false), func(error) []byte { return nil }
 	}
 	if ext == ".ts" {
 		out.Format = edge.TS{Framing: framing}
@@ -81,5 +81,5 @@ func lastChunk(reason error) []byte {
 	if !errors.Is(reason, io.EOF) {
 		return nil
 	}
-	return edge.Chunks.Trailer()
+	return edge.Chunked.Trailer()
 }

@@ -19,7 +19,7 @@ import (
 type Source struct{ Client *http1.Client }
 
 // Open implements [edge.Source].
-func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (edge.Feed, error) {
+func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
 	const maxTries = 3
 	file := &url.URL{Path: "/" + ask.Stream.App + "/" + ask.Stream.Name + ".ts"}
 	request := s.Client.Pull(ask.Stream, file, ask.Query, ask.Hops)

@@ -90,7 +90,7 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	j := s.join(e, func(client, origin *relay.Side) {
 		allowHalfClose(client, origin)
 		if stalled < 2 {
-			client.Patience, origin.Patience = 100*time.Millisecond, 100*time.Millisecond
+			client.WriteTimeout, origin.WriteTimeout = 100*time.Millisecond, 100*time.Millisecond
 		}
 	}, nil)
 	var sent, received [2]int
@@ -128,8 +128,8 @@ func TestStopBetweenFilterAndWrite(t *testing.T) {
 	var unsent, held []byte
 	started := make(chan struct{})
 	j = s.join(s.engine(), func(client, _ *relay.Side) {
-		client.Ahead = []byte("ha")
-		client.Look = func(b []byte) (pass int, err error) {
+		client.Buffered = []byte("ha")
+		client.Filter = func(b []byte) (pass int, err error) {
 			if pass, err = lines(b); pass > 0 {
 				<-started
 				j.Stop(errStop)

@@ -73,13 +73,13 @@ func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, side := range sides {
-		side.Conn, side.Ahead = nil, nil
+		side.Conn, side.Buffered = nil, nil
 		r.sides[i] = endpoint{Side: side, relay: r, index: i, fd: fds[i], lastRead: r.now}
 		l.Register(fds[i], &r.sides[i])
 	}
 	for i, side := range sides {
-		if len(side.Ahead) > 0 && r.ended != nil {
-			r.sides[i].forward(side.Ahead)
+		if len(side.Buffered) > 0 && r.ended != nil {
+			r.sides[i].forward(side.Buffered)
 		}
 	}
 	r.update()
@@ -167,7 +167,7 @@ func (e *endpoint) flush() {
 func (e *endpoint) write(b []byte) int {
 	n, errno := netloop.Write(e.fd, b)
 	if netloop.IsFatal(errno) {
-		e.relay.finish(End{Side: e.index, Taking: true, Err: errno})
+		e.relay.finish(End{Side: e.index, Writing: true, Err: errno})
 	}
 	return n
 }
@@ -217,11 +217,11 @@ func (e *endpoint) Sweep(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case len(e.unsent) > 0 && now.Sub(e.lastWrite) > e.Patience:
+	case len(e.unsent) > 0 && now.Sub(e.lastWrite) > e.WriteTimeout:
 		if other := e.other(); len(other.unsent) > 0 && other.lastWrite.Before(e.lastWrite) {
 			e = other // blame the side that stalled first
 		}
-		r.finish(End{Side: e.index, Taking: true, Err: os.ErrDeadlineExceeded})
+		r.finish(End{Side: e.index, Writing: true, Err: os.ErrDeadlineExceeded})
 	case e.ReadTimeout > 0 && e.events&unix.EPOLLIN != 0 && now.Sub(e.lastRead) > e.ReadTimeout,
 		r.halfClosed != nil && now.After(r.closeAt):
 		r.finish(End{Side: e.index, Err: os.ErrDeadlineExceeded})

@@ -45,7 +45,7 @@ func startPumps(sides [2]Side, ended func(End)) Relay {
 func (p *pumps) pump(from int) {
 	const size = 16 << 10 // one TLS record, the most that a read returns
 	side, to := &p.sides[from], &p.sides[1-from]
-	b := append(make([]byte, 0, size), side.Ahead...)
+	b := append(make([]byte, 0, size), side.Buffered...)
 	for {
 		p.filterMu.Lock()
 		pass, err := side.filter(b)
@@ -54,7 +54,7 @@ func (p *pumps) pump(from int) {
 			n, writeErr := p.write(to, b[:pass])
 			if writeErr != nil {
 				p.unsent[1-from], p.held[from] = bytes.Clone(b[n:pass]), b[pass:]
-				p.finish(End{Side: 1 - from, Taking: true, Err: normalize(writeErr)})
+				p.finish(End{Side: 1 - from, Writing: true, Err: normalize(writeErr)})
 				return
 			}
 		}
@@ -72,7 +72,7 @@ func (p *pumps) pump(from int) {
 
 // write does not write after the end, because a failed write breaks a TLS connection for good.
 func (p *pumps) write(to *Side, b []byte) (n int, err error) {
-	if err = p.setDeadline(to.Conn.SetWriteDeadline, to.Patience); err != nil {
+	if err = p.setDeadline(to.Conn.SetWriteDeadline, to.WriteTimeout); err != nil {
 		return 0, err
 	}
 	return to.Conn.Write(b)

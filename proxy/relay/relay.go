@@ -22,16 +22,16 @@ type Side struct {
 	// Conn belongs to the relay after [Engine.Join]. A wrapper around it may be closed once the
 	// relay has ended.
 	Conn net.Conn
-	// Ahead was already read from Conn and is forwarded first.
-	Ahead []byte
-	// Look sees the side's bytes, may change them, and returns how many may pass. It sees the rest
+	// Buffered was already read from Conn and is forwarded first.
+	Buffered []byte
+	// Filter sees the side's bytes, may change them, and returns how many may pass. It sees the rest
 	// again with the next read. An error ends the relay after the passed bytes are delivered. It
 	// must not block, and never runs concurrently within one relay. Optional.
-	Look func(b []byte) (pass int, err error)
+	Filter func(b []byte) (pass int, err error)
 	// ReadTimeout ends the relay when the side sends nothing for that long; 0: never.
 	ReadTimeout time.Duration
-	// Patience ends the relay when a write to the side makes no progress; default 10 s.
-	Patience time.Duration
+	// WriteTimeout ends the relay when a write to the side makes no progress; default 10 s.
+	WriteTimeout time.Duration
 	// HalfCloseTimeout is how long the other side may keep sending after this side's EOF.
 	HalfCloseTimeout time.Duration
 }
@@ -43,10 +43,10 @@ const maxHeld = 128 << 10
 var ErrHeld = errors.New("relay holds back too much")
 
 func (s *Side) filter(b []byte) (pass int, err error) {
-	if s.Look == nil || len(b) == 0 {
+	if s.Filter == nil || len(b) == 0 {
 		return len(b), nil
 	}
-	if pass, err = s.Look(b); len(b)-pass > maxHeld {
+	if pass, err = s.Filter(b); len(b)-pass > maxHeld {
 		err = ErrHeld
 	}
 	return pass, err
@@ -54,8 +54,8 @@ func (s *Side) filter(b []byte) (pass int, err error) {
 
 // End describes how a relay ended.
 type End struct {
-	Side   int  // the side that ended it
-	Taking bool // a write to that side failed, not a read
+	Side    int  // the side that ended it
+	Writing bool // a write to that side failed, not a read
 	// Err is io.EOF, [os.ErrDeadlineExceeded], or an error from a filter, Stop or the system.
 	Err error
 
@@ -101,8 +101,8 @@ const defaultWriteTimeout = 10 * time.Second
 
 // Join starts a relay. ended is called once, in a goroutine of its own.
 func (e *Engine) Join(client, origin Side, ended func(End)) Relay {
-	client.Patience = cmp.Or(client.Patience, defaultWriteTimeout)
-	origin.Patience = cmp.Or(origin.Patience, defaultWriteTimeout)
+	client.WriteTimeout = cmp.Or(client.WriteTimeout, defaultWriteTimeout)
+	origin.WriteTimeout = cmp.Or(origin.WriteTimeout, defaultWriteTimeout)
 	sides := [2]Side{client, origin}
 	if r := joinOnLoop(e.loops, sides, ended); r != nil {
 		return r

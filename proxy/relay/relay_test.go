@@ -126,8 +126,8 @@ const anySide = -1
 
 func requireEnd(t *testing.T, got, want relay.End) {
 	t.Helper()
-	if want.Side != anySide && got.Side != want.Side || got.Taking != want.Taking || !errors.Is(got.Err, want.Err) {
-		t.Errorf("ended by side %d, writing %v: %v; want %d, %v: %v", got.Side, got.Taking, got.Err, want.Side, want.Taking, want.Err)
+	if want.Side != anySide && got.Side != want.Side || got.Writing != want.Writing || !errors.Is(got.Err, want.Err) {
+		t.Errorf("ended by side %d, writing %v: %v; want %d, %v: %v", got.Side, got.Writing, got.Err, want.Side, want.Writing, want.Err)
 	}
 }
 
@@ -269,7 +269,7 @@ func TestResetIsPassedOn(t *testing.T) {
 func TestStalledReaderTimesOut(t *testing.T) {
 	contract(t, func(s *fixture) {
 		e := s.engine()
-		j := s.join(e, func(client, _ *relay.Side) { client.Patience = 500 * time.Millisecond }, nil)
+		j := s.join(e, func(client, _ *relay.Side) { client.WriteTimeout = 500 * time.Millisecond }, nil)
 		beside := s.join(e, allowHalfClose, nil)
 		const sockets = 32 << 20 // bytes: four buffers of the kernel
 		sent := 0
@@ -283,7 +283,7 @@ func TestStalledReaderTimesOut(t *testing.T) {
 			}
 		}
 		exchange(s.T, beside, 1, 1000, 1000, 0)
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Taking: true, Err: os.ErrDeadlineExceeded})
+		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Writing: true, Err: os.ErrDeadlineExceeded})
 		beside.await(s.T)
 	})
 }
@@ -355,7 +355,7 @@ func TestFilterDecidesWhatPasses(t *testing.T) {
 	contract(t, func(s *fixture) {
 		var held []byte
 		j := s.join(s.engine(), func(client, _ *relay.Side) {
-			client.Look, client.Ahead = lines, []byte("ahead\nof")
+			client.Filter, client.Buffered = lines, []byte("ahead\nof")
 		}, func(end relay.End) { held = end.Held(relay.Client) })
 		for _, piece := range []string{" all\nhal", "f a line", "\nlast\nstop\nnever"} {
 			if _, err := j.client.Write([]byte(piece)); err != nil {
@@ -376,7 +376,7 @@ func TestFilterDecidesWhatPasses(t *testing.T) {
 
 func TestHeldBytesAreBounded(t *testing.T) {
 	contract(t, func(s *fixture) {
-		j := s.join(s.engine(), func(client, _ *relay.Side) { client.Look = lines }, nil)
+		j := s.join(s.engine(), func(client, _ *relay.Side) { client.Filter = lines }, nil)
 		_, err := j.client.Write(make([]byte, 1<<20))
 		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: relay.ErrHeld})
 		_ = err // it may have been reset meanwhile

@@ -266,7 +266,7 @@ func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 	p2 := startPeer(t, func(c *rtmp.Config) {
 		c.Opener = p.Router
 		c.Registered = func(addr string) (lb.Origin, bool) { return b, addr == second.RTMP() }
-		c.TellClient = func(o lb.Origin) bool { return o.ID == "b" }
+		c.SendClientAddress = func(o lb.Origin) bool { return o.ID == "b" }
 	})
 	p2.publish(t, "s")
 	if !second.Publishing("live/s") {
@@ -303,7 +303,7 @@ func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
 		"untrusted": {nil, []byte{0xf3, 0, 4, 203, 0, 113, 7}, "127.0.0.1"},
 		"none":      {trusted, nil, "127.0.0.1"},
 	} {
-		p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.Trusted, c.TellClient = test.trusted, tell })
+		p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.Trusted, c.SendClientAddress = test.trusted, tell })
 		c, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: p.addr, TCURL: "rtmp://h/live", Prefix: test.prefix})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)

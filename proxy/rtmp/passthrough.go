@@ -49,9 +49,9 @@ func (x *exchange) startPassThrough(ctx context.Context) {
 	sender.Await(firstMediaTimeout)
 	client, origin := relay.Side{Conn: x.client.conn.Conn}, relay.Side{Conn: x.up.conn.Conn}
 	x.slot = listen.SlotOf(client.Conn)
-	x.chunks.up, client.Ahead = x.client.conn.Follow(x.fromClient)
+	x.chunks.up, client.Buffered = x.client.conn.Follow(x.fromClient)
 	x.chunks.up.Guard()
-	x.chunks.down, origin.Ahead = x.up.conn.Follow(x.fromOrigin)
+	x.chunks.down, origin.Buffered = x.up.conn.Follow(x.fromOrigin)
 	x.reply = func(m *wire.Message) error {
 		x.chunks.pending = m
 		return errInject
@@ -71,17 +71,17 @@ func (x *exchange) dropSetupState() {
 
 func (x *exchange) startRelay(ctx context.Context, client, origin relay.Side) {
 	config := x.client.config
-	client.Patience, origin.Patience = config.WriteTimeout, config.WriteTimeout
+	client.WriteTimeout, origin.WriteTimeout = config.WriteTimeout, config.WriteTimeout
 	client.HalfCloseTimeout = halfCloseTimeout
 	if x.start.publish {
 		client.ReadTimeout = config.IdleTimeout
 	}
-	client.Look = func(b []byte) (int, error) {
+	client.Filter = func(b []byte) (int, error) {
 		pass, err := x.chunks.up.Follow(b)
 		x.session.Count(x.chunks.up.Media(), 0)
 		return pass, err
 	}
-	origin.Look = func(b []byte) (int, error) {
+	origin.Filter = func(b []byte) (int, error) {
 		pass, err := x.chunks.down.Follow(b)
 		x.session.Count(0, x.chunks.down.Media())
 		return pass, err
@@ -114,10 +114,10 @@ func (x *exchange) relayEnded(end relay.End) {
 
 func (x *exchange) relayError(end relay.End) error {
 	err := end.Err
-	if end.Taking {
+	if end.Writing {
 		err = writeError{err}
 	}
-	if (end.Side == relay.Client) != end.Taking {
+	if (end.Side == relay.Client) != end.Writing {
 		return x.clientError(err)
 	}
 	return x.originError(err)
@@ -142,8 +142,8 @@ func (x *exchange) inject(ctx context.Context, end relay.End) error {
 		_, _ = client.Close(), origin.Close()
 		return fmt.Errorf("resume after a refusal: %w", err)
 	}
-	x.startRelay(ctx, relay.Side{Conn: client.Conn, Ahead: end.Held(relay.Client)},
-		relay.Side{Conn: origin, Ahead: end.Held(relay.Origin)})
+	x.startRelay(ctx, relay.Side{Conn: client.Conn, Buffered: end.Held(relay.Client)},
+		relay.Side{Conn: origin, Buffered: end.Held(relay.Origin)})
 	return nil
 }
 

@@ -33,8 +33,8 @@ type Config struct {
 
 	// Registered finds the origin at a redirect's address. Default: no redirect is followed.
 	Registered func(addr string) (origin lb.Origin, ok bool)
-	// TellClient selects the origins that get the client's address in an F3 header. Optional.
-	TellClient func(origin lb.Origin) bool
+	// SendClientAddress selects the origins that get the client's address in an F3 header. Optional.
+	SendClientAddress func(origin lb.Origin) bool
 	// SendProxy selects the origins that get a PROXY protocol v2 header. Optional.
 	SendProxy func(origin lb.Origin) bool
 

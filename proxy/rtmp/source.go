@@ -22,7 +22,7 @@ type Source struct{ config Config }
 func NewSource(config Config) *Source { return &Source{config: NewServer(config).config} }
 
 // Open implements edge.Source.
-func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (edge.Feed, error) {
+func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
 	player, play := s.player(session.Origin(), ask)
 	// A name that a viewer has escaped must not turn into another one upstream.
 	target, err := player.identify(play.command)
@@ -44,7 +44,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) 
 }
 
 // player returns a client without a connection, as if it had just sent play.
-func (s *Source) player(origin lb.Origin, ask edge.Ask) (*client, start) {
+func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	host := ask.Stream.VHost
 	if host == lb.DefaultVHost && len(origin.Endpoints.RTMP) > 0 {
 		host = origin.Endpoints.RTMP[0]

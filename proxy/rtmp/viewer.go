@@ -11,7 +11,7 @@ import (
 
 // serveFromEdge hands a player to the edge, or refuses it.
 func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s start) {
-	watcher, err := c.config.Edge.Watch(ctx, edge.Ask{Stream: s.target.Stream, Client: c.addr, Query: s.target.Query, Hops: c.hops()})
+	watcher, err := c.config.Edge.Watch(ctx, edge.Request{Stream: s.target.Stream, Client: c.addr, Query: s.target.Query, Hops: c.hops()})
 	if err != nil {
 		c.fail(session, s, cause(ctx, err))
 		return
@@ -39,9 +39,9 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		return
 	}
 	watcher.Serve(ctx, edge.Output{
-		Conn: conn, Format: Chunks{play.command.StreamID}, Heard: onRead, Patience: c.config.WriteTimeout,
-		Sent: func(n int) { session.Count(0, int64(n)) },
-		Last: func(reason error) []byte { return statusOf(play, reason).AppendChunks(nil, wire.LargeChunkSize) },
+		Conn: conn, Format: Chunks{play.command.StreamID}, OnRead: onRead, WriteTimeout: c.config.WriteTimeout,
+		OnSent:  func(n int) { session.Count(0, int64(n)) },
+		Trailer: func(reason error) []byte { return statusOf(play, reason).AppendChunks(nil, wire.LargeChunkSize) },
 	}, ended)
 }
 

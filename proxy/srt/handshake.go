@@ -11,7 +11,7 @@ import (
 
 // handshake handles a packet for the listener. Its source may be spoofed, so no reply is longer
 // than the request.
-func (s *Server) handshake(ctx context.Context, p []byte, from datagram.Way) {
+func (s *Server) handshake(ctx context.Context, p []byte, from datagram.Path) {
 	h, err := wire.ParseHandshake(p)
 	if err != nil || h.SocketID == 0 {
 		s.metrics.drop(dropMalformed)
@@ -34,7 +34,7 @@ func (s *Server) handshake(ctx context.Context, p []byte, from datagram.Way) {
 }
 
 // conclude handles the second step of the handshake, which carries the stream ID.
-func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from datagram.Way) {
+func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from datagram.Path) {
 	now, client := time.Now(), caller{from.Remote, h.SocketID}
 	if !s.cookies.valid(h.Cookie, client, now) {
 		if !s.port.Unknown(p, from) { // the other process of a hot restart may have issued it
@@ -64,7 +64,7 @@ func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from 
 	s.running.Go(func() { f.open(ctx) })
 }
 
-func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.Time) (*flow, error) {
+func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time.Time) (*flow, error) {
 	if h.Old() {
 		return nil, errOldVersion
 	}
@@ -90,7 +90,7 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Way, at time.
 	}, nil
 }
 
-func (s *Server) reject(h wire.Handshake, to datagram.Way, reason wire.Reason) {
+func (s *Server) reject(h wire.Handshake, to datagram.Path, reason wire.Reason) {
 	s.metrics.rejected(reason)
 	answer := h.Rejection(reason)
 	answer.PeerIP = wire.EncodeIP(to.Remote.Addr())

@@ -30,7 +30,7 @@ func identifyCaller(vhosts identify.VHosts, text string) (r proxy.Request, hops 
 	if !strings.Contains(srs.Path, "/") {
 		srs.Path = "live/" + srs.Path
 	}
-	target.AddAlias(vhosts.OfSRS(srs.Host), srs.Path)
+	target.AddAlias(vhosts.ForSRS(srs.Host), srs.Path)
 	return proxy.Request{
 		Stream: target.Stream, Protocol: lb.SRT, Kind: "srt", Publish: id.Publish,
 		Host: target.Host, Query: target.Query, Aliases: target.Aliases, MayPlay: id.Publish && !srs.Publish,

@@ -103,7 +103,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		s.running.Go(func() { s.local.serve(ctx) })
 	}
 	s.running.Go(func() { s.expire(ctx) })
-	err := s.port.Start(func(p []byte, from datagram.Way, out *datagram.Sender) { s.packet(ctx, p, from, out) })
+	err := s.port.Start(func(p []byte, from datagram.Path, out *datagram.Sender) { s.packet(ctx, p, from, out) })
 	if err != nil {
 		return fmt.Errorf("port %s: %w", s.port.Addr(), err)
 	}
@@ -120,9 +120,9 @@ func (s *Server) Serve(ctx context.Context) error {
 }
 
 // send is best effort: SRT recovers from loss.
-func (s *Server) send(p []byte, to datagram.Way) { _ = s.port.Send(p, to) }
+func (s *Server) send(p []byte, to datagram.Path) { _ = s.port.Send(p, to) }
 
-func (s *Server) packet(ctx context.Context, p []byte, from datagram.Way, out *datagram.Sender) {
+func (s *Server) packet(ctx context.Context, p []byte, from datagram.Path, out *datagram.Sender) {
 	if len(p) < wire.HeaderSize || len(p) > maxDatagram {
 		s.metrics.drop(dropSize)
 		return

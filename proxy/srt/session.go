@@ -34,7 +34,7 @@ const (
 type flow struct {
 	server  *Server
 	caller  caller
-	client  datagram.Way
+	client  datagram.Path
 	request proxy.Request
 	hops    string        // the caller's hop mark
 	exempt  bool          // from the per-client limit
@@ -66,7 +66,7 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 	if !wire.IsControl(p) {
 		f.session.Count(int64(len(p)-wire.HeaderSize), 0)
 	}
-	out.Queue(f.upstream.socket, p, datagram.Way{})
+	out.Queue(f.upstream.socket, p, datagram.Path{})
 	if wire.IsA(p, wire.ControlShutdown) {
 		out.Flush() // end may close the socket
 		f.end(nil, 0)

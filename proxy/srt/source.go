@@ -24,7 +24,7 @@ type Source struct {
 var _ edge.Source = Source{}
 
 // Open implements edge.Source.
-func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (edge.Feed, error) {
+func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
 	if !playsOnly(s.streamIDOf(ask), ask.Stream) {
 		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
@@ -45,7 +45,7 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Ask) (
 	}
 }
 
-func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Ask) (gosrt.Conn, error) {
+func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (gosrt.Conn, error) {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
@@ -60,7 +60,7 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Ask) (gosrt
 }
 
 // streamIDOf builds a play request with the viewer's parameters.
-func (s Source) streamIDOf(ask edge.Ask) string {
+func (s Source) streamIDOf(ask edge.Request) string {
 	keys := []string{"#!::r=" + ask.Stream.App + "/" + ask.Stream.Name, "m=request", hopParameter(ask.Hops, s.NodeID)}
 	if ask.Stream.VHost != lb.DefaultVHost {
 		keys = append(keys, "h="+ask.Stream.VHost)

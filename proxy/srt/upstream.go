@@ -97,7 +97,7 @@ func (s *upstreams) release(u *upstream, f *flow) {
 	}
 }
 
-func (u *upstream) packet(p []byte, _ datagram.Way, out *datagram.Sender) {
+func (u *upstream) packet(p []byte, _ datagram.Path, out *datagram.Sender) {
 	if len(p) < wire.HeaderSize || len(p) > maxDatagram {
 		u.pool.metrics.drop(dropSize)
 		return
@@ -113,7 +113,7 @@ func (u *upstream) packet(p []byte, _ datagram.Way, out *datagram.Sender) {
 }
 
 // send is best effort. A closed port is reported to refused.
-func (u *upstream) send(p []byte) { _ = u.socket.Send(p, datagram.Way{}) }
+func (u *upstream) send(p []byte) { _ = u.socket.Send(p, datagram.Path{}) }
 
 // refused fails all flows when the origin's port is closed.
 func (u *upstream) refused(err error) {

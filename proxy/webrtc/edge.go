@@ -35,15 +35,15 @@ func NewEdge(opener proxy.Opener) (*Edge, error) {
 func (s *Server) newPulls() *edge.Pulls[*source] {
 	c := s.config
 	return edge.NewPulls(edge.PullConfig{
-		Opener: c.Edge.opener, Protocol: lb.RTC, Query: c.UpstreamQuery, Kind: "webrtc", Board: c.Board,
-	}, func(edge.Ask) (*source, error) { return &source{server: s, Stream: fanout.New()}, nil })
+		Opener: c.Edge.opener, Protocol: lb.RTC, Query: c.UpstreamQuery, Kind: "webrtc", Monitor: c.Board,
+	}, func(edge.Request) (*source, error) { return &source{server: s, Stream: fanout.New()}, nil })
 }
 
 // viewer is a relay.Endpoint that holds a share of a pull.
 type viewer struct {
 	*fanout.Viewer
 
-	share *edge.Share[*source]
+	share *edge.Subscription[*source]
 }
 
 // Run reports upstream's reason if the stream ends.
@@ -63,7 +63,7 @@ func (v viewer) Close() {
 // answerFromEdge joins the viewer to the stream's pull and answers its offer locally.
 func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.Session) error {
 	r := o.request
-	share, err := s.pulls.Join(r.Context(), edge.Ask{
+	share, err := s.pulls.Join(r.Context(), edge.Request{
 		Stream: o.target.Stream, Client: o.client, Hops: r.Header.Get(proxy.HopHeader),
 		Query:         without(withoutReserved(o.target.Query), "app", "stream", layerParameter),
 		Authorization: r.Header.Get("Authorization"),

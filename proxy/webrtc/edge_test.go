@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
 	"srsx/proxy/routing"
+	"srsx/proxy/sessions"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 	"srsx/test/rtctest"
@@ -27,7 +28,7 @@ import (
 type edgePeer struct {
 	*proxytest.Fixture
 
-	board *edge.Board
+	board *edge.Monitor
 	url   string
 	rtc   string // host:port of the media
 }
@@ -49,7 +50,7 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	board := new(edge.Board)
+	board := new(edge.Monitor)
 	s := webrtc.NewServer(webrtc.Config{
 		Board: board, Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
 		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), Log: f.Logger, Edge: shared, UpstreamQuery: "viewer",
@@ -222,7 +223,7 @@ func TestViewerWithoutTheCodecIsRefused(t *testing.T) {
 	}
 	// The pull may linger, so look only for the viewer's session.
 	proxytest.Eventually(t, "the refused viewer's session ends", func() bool {
-		return !slices.ContainsFunc(peer.Router.Sessions(), func(s routing.SessionInfo) bool { return s.Kind == "whep" })
+		return !slices.ContainsFunc(peer.Router.Sessions(), func(s sessions.Info) bool { return s.Kind == "whep" })
 	})
 }
 

@@ -70,7 +70,7 @@ type Config struct {
 	Edge          *Edge
 	UpstreamQuery string // see [edge.PullConfig]
 	// Board lists the edge's pulls. Optional.
-	Board *edge.Board
+	Board *edge.Monitor
 }
 
 // Server is the signalling handler together with its media relay.

@@ -71,7 +71,7 @@ type source struct {
 func (s *source) Close() { s.End() }
 
 // Fetch implements edge.Stream.
-func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Ask, progress edge.Progress) error {
+func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Request, progress edge.Progress) error {
 	pc, err := s.server.config.Edge.api.NewPeerConnection(pion.Configuration{})
 	if err != nil {
 		return fmt.Errorf("play at upstream: %w", err)
@@ -96,8 +96,8 @@ func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Ask,
 		return err
 	}
 	s.Begin(codecs)
-	progress.Granted()
-	return s.play(ctx, pc, answer, session, progress.Flows)
+	progress.Accepted()
+	return s.play(ctx, pc, answer, session, progress.FirstMedia)
 }
 
 // createOffer does not wait for candidates: upstream learns our address from our checks.
@@ -198,7 +198,7 @@ func (s *source) readReports(track *pion.TrackRemote, receiver *pion.RTPReceiver
 }
 
 // offerUpstream sends a WHEP offer. It returns the answer and the resource URL, which may be empty.
-func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask edge.Ask, offer []byte) (answer []byte, resource string, err error) {
+func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask edge.Request, offer []byte) (answer []byte, resource string, err error) {
 	r, err := requestOf(ctx, ask)
 	if err != nil {
 		return nil, "", err
@@ -224,7 +224,7 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 }
 
 // requestOf builds a request on behalf of the viewer that started the pull.
-func requestOf(ctx context.Context, ask edge.Ask) (*http.Request, error) {
+func requestOf(ctx context.Context, ask edge.Request) (*http.Request, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", http.NoBody)
 	if err != nil {
 		return nil, fmt.Errorf("build upstream request: %w", err)

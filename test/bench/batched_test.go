@@ -42,8 +42,8 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 		Dir: dir, Name: o.Name, ClusterName: "bench", Epoch: epoch,
 		Listen: o.Cluster, GossipListen: o.Gossip, Advertise: "127.0.0.1", SystemAddr: o.Cluster,
 		RetryJoin: strings.Split(o.Seeds, ","), Expect: expect,
-		Observer: b.balancer, Answer: b.balancer.Answer,
-		OnLeadership: func(l cluster.Leadership) { b.balancer.Lead(l.Established) },
+		Observer: b.balancer, Answer: b.balancer.HandleRequest,
+		OnLeadership: func(l cluster.Leadership) { b.balancer.SetLeader(l.Established) },
 		Log:          b.log,
 	})
 	if err != nil {

@@ -138,7 +138,7 @@ func (d *Drive) Place(o One, p *Placed) error {
 	s := stream(o.Prefix, o.Number)
 	p.Known = d.design.lookup(s)
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), placeTimeout)
 	defer cancel()
 	lease, err := d.design.place(ctx, lb.Want{Stream: s, Protocol: lb.RTMP, Publish: o.Publish})
 	p.Took, p.At = time.Since(began), time.Now().UnixNano()
@@ -146,8 +146,8 @@ func (d *Drive) Place(o One, p *Placed) error {
 	return err
 }
 
-// patience limits one placement.
-const patience = 10 * time.Second
+// placeTimeout limits one placement.
+const placeTimeout = 10 * time.Second
 
 // Range is streams by their numbers.
 type Range struct {

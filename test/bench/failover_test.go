@@ -36,7 +36,7 @@ func failover(b *testing.B, r *report) {
 	b.Logf("SIGTERM: %v", stopped)
 	b.Logf("SIGSTOP: %v", halted)
 	r.add(within(fmt.Sprintf("leader killed (-9), new stream at a follower, median of %d", kills), median(killed), 50*time.Millisecond))
-	r.add(within(fmt.Sprintf("leader killed (-9), new stream at a follower, longest of %d", kills), slices.Max(killed), 150*time.Millisecond))
+	r.add(within(fmt.Sprintf("leader killed (-9), new stream at a follower, longest of %d", kills), slices.Max(killed), 100*time.Millisecond))
 	r.add(within(fmt.Sprintf("leader stops (SIGTERM), longest of %d", stops), slices.Max(stopped), 50*time.Millisecond))
 	r.add(within(fmt.Sprintf("leader's host stands still (SIGSTOP), longest of %d", halts), slices.Max(halted), 1500*time.Millisecond))
 }

@@ -124,7 +124,7 @@ func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 
 // publish publishes a new stream at a peer for a moment.
 func (f *fleet) publish(p *peertest.Peer) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), placeTimeout)
 	defer cancel()
 	c, err := mediatest.Dial(ctx, mediatest.Target{Addr: p.RTMP, App: "live", From: f.from})
 	if err != nil {

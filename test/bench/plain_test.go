@@ -131,7 +131,7 @@ func (p *plain) propose(ctx context.Context, c fsm.Command) (index uint64, resul
 }
 
 func (p *plain) apply(entry []byte) (index uint64, result fsm.Result, err error) {
-	future := p.raft.Apply(entry, patience)
+	future := p.raft.Apply(entry, placeTimeout)
 	if err = future.Error(); err != nil {
 		return 0, result, err
 	}

@@ -63,7 +63,7 @@ func srtAnswer(p []byte) []byte {
 	}
 	client := h.SocketID
 	if h.Kind == wire.Induction {
-		return h.Induced(cookieOfOrigin).Append(nil)
+		return h.InductionResponse(cookieOfOrigin).Append(nil)
 	}
 	h.Destination, h.SocketID, h.Extension = client, originID(client), 0
 	return h.Append(nil)
@@ -76,12 +76,12 @@ func joinSRT(_ testing.TB, _ *peertest.Peer, to direction) func(*udpFlow, string
 		if err := giveUpReading(f.socket, unix.Timeval{Sec: 3}); err != nil {
 			return err
 		}
-		h := wire.Handshake{SocketID: f.id, MTU: 1500, Window: 8192}.Inducing()
+		h := wire.Handshake{SocketID: f.id, MTU: 1500, Window: 8192}.InductionRequest()
 		h, err := say(f.socket, h.Append(nil))
 		if err != nil {
 			return fmt.Errorf("induction: %w", err)
 		}
-		if !h.Induces() {
+		if !h.IsInductionResponse() {
 			return fmt.Errorf("induction is answered by %+v", h)
 		}
 		const config = 4 // there is a stream id

@@ -79,5 +79,4 @@ func (b *build) withShortLogs(tb testing.TB) {
 	tb.Helper()
 	source := filepath.Join(peertest.Root(tb), "cluster")
 	b.edit(tb, filepath.Join(source, "config.go"), "defaultSnapshotEntries = 8192", "defaultSnapshotEntries = 256")
-	b.edit(tb, filepath.Join(source, "store", "wal.go"), "walSectors  = 8192", "walSectors  = 256")
 }

@@ -23,8 +23,8 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 		streams = append(streams, fmt.Sprintf("s%d", i))
 	}
 	master, replica := redistest.Start(t), redistest.Start(t)
-	toA, toB, link := redistest.AddressOf(t, master), redistest.AddressOf(t, master), redistest.AddressOf(t, master)
-	start := func(node string, redis *redistest.Address) *peertest.Peer {
+	toA, toB, link := redistest.NewProxy(t, master), redistest.NewProxy(t, master), redistest.NewProxy(t, master)
+	start := func(node string, redis *redistest.Proxy) *peertest.Peer {
 		return peertest.Start(t, peertest.Options{Node: node, Flags: []string{"-lb", "redis", "-redis-url", "redis://" + redis.Addr}})
 	}
 	a, b := start("a", toA), start("b", toB)
@@ -35,14 +35,14 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	b.AwaitOrigins(t, 2)
 	replica.Follow(t, master, link.Addr)
 
-	toB.LeadTo(nil)
-	link.LeadTo(nil)
+	toB.RouteTo(nil)
+	link.RouteTo(nil)
 	openAll(t, a, streams, (*mediatest.Client).Publish)
 	before := a.Placements(t)
 	master.Kill()
-	toA.LeadTo(nil)
+	toA.RouteTo(nil)
 	replica.Promote(t)
-	toB.LeadTo(replica)
+	toB.RouteTo(replica)
 	slices.Reverse(streams) // or the same choice would be made again
 	openAll(t, b, streams, (*mediatest.Client).Play)
 	conflicts := 0
@@ -51,7 +51,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 			conflicts++
 		}
 	}
-	toA.LeadTo(replica)
+	toA.RouteTo(replica)
 
 	for _, p := range []*peertest.Peer{a, b} {
 		peertest.Eventually(t, 30*time.Second, "each stream is where it was first, at "+p.Node, func() bool {

@@ -169,7 +169,7 @@ func TestConsoleTellsThatRedisIsDead(t *testing.T) {
 	awaitTrue(t, ctx, "that all is well", quiet)
 	server.Kill()
 	awaitTrue(t, ctx, "a banner tells of the dead Redis", "!document.getElementById('banner').hidden && document.getElementById('banner').innerText.includes('redis is out of reach')")
-	server.Again(t)
+	server.Restart(t)
 	awaitTrue(t, ctx, "the banner goes when Redis is back", quiet)
 }
 

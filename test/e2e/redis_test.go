@@ -50,7 +50,7 @@ func TestFleetGoesOnWithoutItsRedis(t *testing.T) {
 	requireWhole(t, viewers, 40)
 	requireWhole(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 10) // who comes now
 	requireRefusals(t, f.peers[0], &net.Dialer{})
-	server.Again(t)
+	server.Restart(t)
 	for _, p := range f.peers {
 		p.AwaitReady(t)
 		peertest.Eventually(t, 30*time.Second, "new streams are placed again", func() bool {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Address is a TCP proxy in front of a Redis. Like a virtual IP, it can be moved or cut off.
-type Address struct {
+// Proxy is a TCP proxy in front of a Redis. Like a virtual IP, it can be moved or cut off.
+type Proxy struct {
 	Addr string // host:port
 
 	mu     sync.Mutex // guards what follows
@@ -17,14 +17,14 @@ type Address struct {
 	conns  map[net.Conn]struct{}
 }
 
-// AddressOf returns a proxy to s that runs until the test ends.
-func AddressOf(tb testing.TB, s *Server) *Address {
+// NewProxy returns a proxy to s that runs until the test ends.
+func NewProxy(tb testing.TB, s *Server) *Proxy {
 	tb.Helper()
 	ln, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
 	}
-	a := &Address{Addr: ln.Addr().String(), server: s, conns: make(map[net.Conn]struct{})}
+	a := &Proxy{Addr: ln.Addr().String(), server: s, conns: make(map[net.Conn]struct{})}
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
@@ -37,14 +37,14 @@ func AddressOf(tb testing.TB, s *Server) *Address {
 	})
 	tb.Cleanup(func() {
 		_ = ln.Close()
-		a.LeadTo(nil)
+		a.RouteTo(nil)
 		running.Wait()
 	})
 	return a
 }
 
-// LeadTo closes all connections and routes new ones to s, or nowhere if s is nil.
-func (a *Address) LeadTo(s *Server) {
+// RouteTo closes all connections and routes new ones to s, or nowhere if s is nil.
+func (a *Proxy) RouteTo(s *Server) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.server = s
@@ -55,13 +55,13 @@ func (a *Address) LeadTo(s *Server) {
 }
 
 // Resolve routes only new connections to s, as a DNS change does.
-func (a *Address) Resolve(s *Server) {
+func (a *Proxy) Resolve(s *Server) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.server = s
 }
 
-func (a *Address) relay(client net.Conn) {
+func (a *Proxy) relay(client net.Conn) {
 	defer client.Close()
 	a.mu.Lock()
 	server := a.server

@@ -53,8 +53,8 @@ func (s *Server) meet(tb testing.TB, other *Server) {
 	}
 }
 
-// Relieve fails a cluster master over to a new node. The old master becomes its replica.
-func (s *Server) Relieve(tb testing.TB) *Server {
+// FailOver fails a cluster master over to a new node. The old master becomes its replica.
+func (s *Server) FailOver(tb testing.TB) *Server {
 	tb.Helper()
 	ctx := context.Background()
 	next := Start(tb, "--cluster-enabled", "yes", "--cluster-port", peertest.FreePort(tb))
@@ -64,7 +64,7 @@ func (s *Server) Relieve(tb testing.TB) *Server {
 		return next.Do(ctx, "CLUSTER", "REPLICATE", id).Err() == nil
 	})
 	next.awaitSlots(tb) // it only takes over slots that it knows
-	next.AwaitSame(tb, s)
+	next.AwaitSync(tb, s)
 	if err := next.Do(ctx, "CLUSTER", "FAILOVER", "TAKEOVER").Err(); err != nil { // without a vote
 		tb.Fatal(err)
 	}

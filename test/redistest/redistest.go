@@ -34,7 +34,7 @@ func Start(tb testing.TB, flags ...string) *Server {
 	s := &Server{Addr: net.JoinHostPort("127.0.0.1", peertest.FreePort(tb)), dir: tb.TempDir(), flags: flags}
 	s.Client = redis.NewClient(&redis.Options{Addr: s.Addr, MaxRetries: -1, Password: s.flag("--requirepass")})
 	tb.Cleanup(func() { _ = s.Close() })
-	s.Again(tb)
+	s.Restart(tb)
 	return s
 }
 
@@ -57,8 +57,8 @@ func (s *Server) flag(name string) string {
 	return ""
 }
 
-// Again restarts a killed server on the same port, from its last Save.
-func (s *Server) Again(tb testing.TB) {
+// Restart restarts a killed server on the same port, from its last Save.
+func (s *Server) Restart(tb testing.TB) {
 	tb.Helper()
 	_, port, _ := net.SplitHostPort(s.Addr)
 	s.run = peertest.Run(tb, peertest.Command{Path: Binary(tb), Args: append([]string{
@@ -94,11 +94,11 @@ func (s *Server) Follow(tb testing.TB, master *Server, addr string) {
 	if err := s.SlaveOf(context.Background(), host, port).Err(); err != nil {
 		tb.Fatal(err)
 	}
-	s.AwaitSame(tb, master)
+	s.AwaitSync(tb, master)
 }
 
-// AwaitSame waits until a replica has caught up with its master.
-func (s *Server) AwaitSame(tb testing.TB, master *Server) {
+// AwaitSync waits until a replica has caught up with its master.
+func (s *Server) AwaitSync(tb testing.TB, master *Server) {
 	tb.Helper()
 	offset := func(of *Server, field string) string {
 		_, rest, _ := strings.Cut(of.Info(context.Background(), "replication").Val(), field+":")

@@ -84,8 +84,8 @@ func (p *peer) start() {
 			return w.group.join(r.host, c, m, l, s, sn)
 		},
 		Observer: &observer{checker: w.checker, peer: p.id, Balancer: r.balancer},
-		Answer:   r.balancer.Answer, Witness: r.balancer.Witness,
-		OnLeadership: func(l cluster.Leadership) { r.balancer.Lead(l.Established) },
+		Answer:   r.balancer.HandleRequest, Witness: r.balancer.HandlePoll,
+		OnLeadership: func(l cluster.Leadership) { r.balancer.SetLeader(l.Established) },
 	})
 	if err != nil {
 		w.checker.violated("%s does not start: %v", p.id, err)

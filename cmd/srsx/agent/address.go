@@ -31,7 +31,7 @@ func (a *agent) chooseAddress(ctx context.Context) (string, error) {
 		}
 	}
 	// A member stays on its cluster's network, even if the seeds are on another.
-	for _, peer := range clusterpeer.RememberedAddrs(a.dir) {
+	for _, peer := range clusterpeer.SavedAddrs(a.dir) {
 		if source, ok := hostnet.SourceTo(peer); ok && !hostnet.Has(peer) && source.IsPrivate() == peer.IsPrivate() {
 			return source.String(), nil
 		}

@@ -65,7 +65,7 @@ type agent struct {
 	vhosts       identify.VHosts
 	localKey     hls.HintKey // signs while there is no shared secret
 	admin        *admin.Server
-	board        edge.Board
+	board        edge.Monitor
 	http         *httpstream.Server // nil if off
 	webrtc       *webrtc.Server     // nil if off
 	peerHandlers atomic.Pointer[[]func(request []byte) []byte]
@@ -99,7 +99,7 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 	}
 	a.level.Set(c.LogLevel)
 	a.log = newLogger(p.Stderr, &a.logTail, &a.level)
-	a.openRegistration.Store(c.Access().AnybodyRegisters())
+	a.openRegistration.Store(c.Access().RegistrationIsOpen())
 	return a
 }
 

@@ -55,7 +55,7 @@ func (a *agent) openBackend(ctx context.Context) error {
 	if c.Clustered() {
 		return a.openRaft(ctx)
 	}
-	if clusterpeer.Belongs(a.dir) {
+	if clusterpeer.IsMemberDir(a.dir) {
 		a.log.WarnContext(ctx, "this peer belongs to a cluster and runs without it: start it with -lb raft", "data_dir", a.config.DataDir)
 	}
 	if c.LB == "redis" {
@@ -69,10 +69,10 @@ func (a *agent) openLocal() error {
 	cfg := local.Config{Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State()}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
-		if cfg.Former, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot)); err != nil {
+		if cfg.Previous, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot)); err != nil {
 			return fmt.Errorf("restore the state of the old process: %w", err)
 		}
-		for _, o := range cfg.Former.Origins() {
+		for _, o := range cfg.Previous.Origins() {
 			if o.Static { // so that applyStatic removes it if it is no longer configured
 				a.static[o.ID] = lb.Registration{Origin: o}
 			}

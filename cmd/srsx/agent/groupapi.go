@@ -24,11 +24,11 @@ func apiError(err error) error {
 	case errors.Is(err, cluster.ErrUnknownMember), errors.Is(err, gossip.ErrUnknownMember), errors.Is(err, keyring.ErrUnknownKey):
 		return fmt.Errorf("%w: %w", lb.ErrNotFound, err)
 	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, cluster.ErrFenced),
-		errors.Is(err, cluster.ErrNotLeader), errors.Is(err, cluster.ErrClosed), errors.Is(err, redislog.ErrOutOfReach),
+		errors.Is(err, cluster.ErrNotLeader), errors.Is(err, cluster.ErrClosed), errors.Is(err, redislog.ErrUnreachable),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, errStopped):
 		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
 	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, keyring.ErrNoKeys),
-		errors.Is(err, clusterpeer.ErrItself), errors.Is(err, clusterpeer.ErrNoMember), errors.Is(err, clusterpeer.ErrLeaving),
+		errors.Is(err, clusterpeer.ErrSelf), errors.Is(err, clusterpeer.ErrNotMember), errors.Is(err, clusterpeer.ErrLeaving),
 		errors.As(err, new(*quorum.NeededError)):
 		return fmt.Errorf("%w: %w", lb.ErrConflict, err)
 	default:
@@ -72,7 +72,7 @@ type SharedLog interface {
 // Merge adds the origins and placements of other that the log's state lacks.
 func Merge(ctx context.Context, log SharedLog, other *fsm.State) (merged admin.Learnt, err error) {
 	var commands []fsm.Command
-	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.Missing(other) })
+	log.View(func(s *fsm.State) { commands, merged.Conflicts = s.ImportCommands(other) })
 	const batchSize = 1000
 	for batch := range slices.Chunk(commands, batchSize) {
 		if _, err := log.Propose(ctx, batch...); err != nil {

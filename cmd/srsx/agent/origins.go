@@ -58,7 +58,7 @@ func (a *agent) applyStatic(ctx context.Context, list []lb.Registration) error {
 		if before, ok := a.static[id]; ok && reflect.DeepEqual(before, r) {
 			continue
 		}
-		err := rules.RefuseOwn(r.Origin)
+		err := rules.CheckNotSelf(r.Origin)
 		if err == nil {
 			err = a.balancer.Register(ctx, r)
 		}

@@ -29,10 +29,10 @@ func (a *agent) openRaft(ctx context.Context) error {
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
 		Dir: a.dir, Name: a.node, ClusterName: c.ClusterName, Version: a.process.Version, Epoch: epoch,
 		Listen: c.Cluster, GossipListen: c.Gossip, Advertise: a.advertisedHost(c.Cluster), GossipAdvertise: a.advertisedHost(c.Gossip),
-		SystemAddr: a.systemAddress(), Serves: a.mediaPorts(), MediaHosts: a.mediaHosts(),
+		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
-		Observer: b, Answer: b.Answer, Witness: b.Witness, OnLeadership: func(l cluster.Leadership) { b.Lead(l.Established) },
+		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l cluster.Leadership) { b.SetLeader(l.Established) },
 		Vitals: a.vitals, Media: a.answerPeer, Log: a.log,
 	})
 	if err != nil {

@@ -31,7 +31,7 @@ func (a *agent) openRedis(ctx context.Context) error {
 		LogConfig: redislog.LogConfig{
 			Server: c.RedisServer, Fleet: c.ClusterName, ID: a.dir.NodeID(), Log: a.log,
 		},
-		Balancer: b, Self: a.redisPeer, Media: a.answerPeer,
+		Handler: b, Self: a.redisPeer, Media: a.answerPeer,
 	})
 	if err != nil {
 		return err

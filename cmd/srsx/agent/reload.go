@@ -22,7 +22,7 @@ func (a *agent) reload(ctx context.Context) {
 	}
 	access := next.Access(a.config.Advertise, a.node)
 	a.admin.SetAccess(access)
-	a.openRegistration.Store(access.AnybodyRegisters())
+	a.openRegistration.Store(access.RegistrationIsOpen())
 	a.hooks.Configure(next.Hooks.Config())
 	a.level.Set(next.LogLevel)
 	a.log.InfoContext(ctx, "configuration reloaded", "static_origins", len(next.StaticOrigins), "rules", len(next.Rules))

@@ -52,7 +52,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 	a.log.InfoContext(ctx, "handing over", "to", next.PID)
 	a.closing.Store(true)
 	a.closeTCP(listen.StopAccepting, "system-api", "api", "pprof")
-	a.admin.GiveWay()
+	a.admin.CloseEventStreams()
 	if a.config.SystemAPI != "" {
 		select {
 		case <-a.adminDone:

@@ -43,7 +43,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge {
 	cfg := rtmp.Config{
 		Opener: a.router, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
-		TellClient: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
+		SendClientAddress: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
 	}
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
 	a.serveTCP(ctx, "rtmp", rtmp.NewServer(cfg).Serve)
@@ -85,14 +85,14 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg)
 	a.http.HLS.Playlists().Load(a.inherited.Playlists)
-	a.board.Show(a.http.HLS.Pulls)
+	a.board.AddList(a.http.HLS.Pulls)
 	a.serveTCP(ctx, "http", a.http.Serve)
 	return nil
 }
 
 // authorizePlayer calls the on_play hook, if any, for a request within a session.
 func (a *agent) authorizePlayer(ctx context.Context, r proxy.Request) error {
-	if !a.hooks.AsksPlayers() {
+	if !a.hooks.HasOnPlay() {
 		return nil
 	}
 	return a.router.Authorize(ctx, r)

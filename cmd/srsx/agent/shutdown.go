@@ -77,7 +77,7 @@ func (a *agent) awaitStop(ctx context.Context) (delay time.Duration, err error) 
 // drainDelay returns the time that load balancers get to notice a shutdown, or 0 if none polls
 // /readyz.
 func (a *agent) drainDelay() time.Duration {
-	if !a.admin.IsWatched() {
+	if !a.admin.IsHealthChecked() {
 		return 0
 	}
 	return a.config.DrainDelay

@@ -122,7 +122,7 @@ func (m *migration) sync(ctx context.Context) error {
 	}
 	for i, target := range m.sides {
 		other := states[1-i]
-		missing, conflicts := states[i].Missing(other)
+		missing, conflicts := states[i].ImportCommands(other)
 		if i == 1 && conflicts != m.conflicts {
 			m.conflicts = conflicts
 			_, _ = fmt.Fprintf(m.process.Stdout, "%d streams are on one origin by %s and on another by %s\n", conflicts, m.names[0], m.names[1])

@@ -32,7 +32,7 @@ func TestSteadyMediaAllocatesNothing(t *testing.T) {
 	var out datagram.Sender
 	for name, pass := range map[string]func(){
 		"from the client": func() { b.fromClient(from, p, up, &out) },
-		"from the origin": func() { p.flow.fromOrigin(down, datagram.Way{}, &out) },
+		"from the origin": func() { p.flow.fromOrigin(down, datagram.Path{}, &out) },
 		"a check":         func() { b.fromClient(from, p, request, &out) },
 	} {
 		pass()

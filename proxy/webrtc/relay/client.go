@@ -42,7 +42,7 @@ const dtlsAlert = 21 // content type (RFC 9147 section 4.1)
 
 // source is the UDP address pair or TCP connection on which a client datagram arrived.
 type source struct {
-	way    datagram.Way
+	way    datagram.Path
 	socket *datagram.Socket // nil for TCP
 	conn   *framedConn
 }
@@ -52,7 +52,7 @@ func (s source) handOff(b []byte) bool { return s.socket != nil && s.socket.Unkn
 
 // ServeUDP relays datagrams until the socket is closed.
 func (r *Relay) ServeUDP(s *datagram.Socket) error {
-	err := s.Start(func(b []byte, way datagram.Way, out *datagram.Sender) {
+	err := s.Start(func(b []byte, way datagram.Path, out *datagram.Sender) {
 		if len(b) > maxDatagram {
 			r.drops.count(dropLong)
 			return

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/ticks"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 )
@@ -80,7 +79,7 @@ type Relay struct {
 
 	// mu guards the fields below. Datagrams on known paths take only the read lock.
 	mu       sync.RWMutex
-	paths    map[datagram.Way]*path
+	paths    map[datagram.Path]*path
 	flows    map[string]*flow // by ufrag; a flow may have several
 	open     map[*flow]struct{}
 	dialling map[string]bool            // by session ID
@@ -94,7 +93,7 @@ func New(config Config) *Relay {
 	config.MaxFlows = cmp.Or(config.MaxFlows, 20_000)
 	r := &Relay{
 		config:   config,
-		paths:    make(map[datagram.Way]*path),
+		paths:    make(map[datagram.Path]*path),
 		flows:    make(map[string]*flow),
 		open:     make(map[*flow]struct{}),
 		dialling: make(map[string]bool),
@@ -119,7 +118,7 @@ const (
 
 // Run advances the clock and expires sessions. When ctx ends it ends all sessions.
 func (r *Relay) Run(ctx context.Context) error {
-	ticker := ticks.Every(tick)
+	ticker := lb.NewAlignedTicker(tick)
 	defer ticker.Stop()
 	defer r.shutdown() //nolint:contextcheck // sessions have contexts of their own
 	for n := 1; ; n++ {

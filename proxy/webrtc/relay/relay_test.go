@@ -148,7 +148,7 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 	for i := range 100_000 {
 		addr := netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})
 		for _, what := range datagrams {
-			from := source{socket: socket, way: datagram.Way{Remote: netip.AddrPortFrom(addr, uint16(i))}}
+			from := source{socket: socket, way: datagram.Path{Remote: netip.AddrPortFrom(addr, uint16(i))}}
 			if p := b.fromClient(from, nil, what, nil); p != nil {
 				t.Fatal("an unauthenticated address has a path")
 			}

@@ -143,7 +143,7 @@ func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
 	if conn.SetReadDeadline(time.Now().Add(firstCheckTimeout)) != nil {
 		return
 	}
-	from := source{conn: frames, way: datagram.Way{Remote: identify.AddrPortOf(conn.RemoteAddr())}}
+	from := source{conn: frames, way: datagram.Path{Remote: identify.AddrPortOf(conn.RemoteAddr())}}
 	var known *path
 	defer func() {
 		if known != nil {

@@ -356,7 +356,7 @@ func FuzzDatagrams(f *testing.F) {
 			return
 		}
 		port++
-		from := source{socket: known.socket, way: datagram.Way{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 9, byte(port >> 8), byte(port)}), sink)}}
+		from := source{socket: known.socket, way: datagram.Path{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 9, byte(port >> 8), byte(port)}), sink)}}
 		p := b.fromClient(from, nil, what, nil)
 		if p == nil {
 			return

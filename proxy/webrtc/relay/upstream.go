@@ -39,7 +39,7 @@ type localUpstream struct{ Endpoint }
 // udpUpstream ignores a closed origin port, which may reopen soon.
 type udpUpstream struct{ socket *datagram.Socket }
 
-func (u udpUpstream) Receive(b []byte, out *datagram.Sender) { out.Queue(u.socket, b, datagram.Way{}) }
+func (u udpUpstream) Receive(b []byte, out *datagram.Sender) { out.Queue(u.socket, b, datagram.Path{}) }
 
 func (u udpUpstream) Close() { _ = u.socket.Close() }
 
@@ -68,7 +68,7 @@ func (f *flow) startUpstream() error {
 		return up.socket.Start(f.fromOrigin)
 	case Endpoint:
 		f.relay.work.Go(func() {
-			f.end(up.Run(func(b []byte, out *datagram.Sender) { f.fromOrigin(b, datagram.Way{}, out) }))
+			f.end(up.Run(func(b []byte, out *datagram.Sender) { f.fromOrigin(b, datagram.Path{}, out) }))
 		})
 	}
 	return nil
@@ -143,7 +143,7 @@ func (r *Relay) dial(network, addr string) (upstream, error) {
 	return tcpUpstream{newFramedConn(conn)}, nil
 }
 
-func (f *flow) fromOrigin(b []byte, _ datagram.Way, out *datagram.Sender) {
+func (f *flow) fromOrigin(b []byte, _ datagram.Path, out *datagram.Sender) {
 	if len(b) > maxDatagram {
 		f.relay.drops.count(dropLong)
 		return

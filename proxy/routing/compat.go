@@ -1,8 +1,0 @@
-package routing
-
-import (
-	"srsx/proxy/sessions"
-)
-
-// SessionInfo is [sessions.Info].
-type SessionInfo = sessions.Info
