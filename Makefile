@@ -48,33 +48,34 @@ $(GOLANGCI):
 lint: $(GOLANGCI) ## golangci-lint with .golangci.yml
 	$(GOLANGCI) run ./...
 
-cross: ## it compiles for the other systems of a release
+cross: ## compile for the other platforms of a release
 	GOOS=linux GOARCH=arm64 go build -o /dev/null ./cmd/srsx
 	GOOS=darwin GOARCH=arm64 go build -o /dev/null ./cmd/srsx
 
-tidy-check: ## go.mod and go.sum are what the sources need
+tidy-check: ## check that go.mod and go.sum are tidy
 	go mod tidy -diff
 
-unit: ## unit, contract and arrow tests
-	go test -timeout 15m $(UNIT) $(HARNESS)
+# Tests on real sockets mostly wait, so more of them run at once than there are cores.
+unit: ## unit, contract and layout tests
+	go test -p 4 -parallel 8 -timeout 15m $(UNIT) $(HARNESS)
 
 race: export CGO_ENABLED = 1
 race: ## the unit tests under the race detector
-	go test -race -timeout 20m $(UNIT)
+	go test -race -parallel 4 -timeout 20m $(UNIT)
 
 unraced: ## what `make race` leaves out of the unit tests
-	go test -timeout 15m $(UNRACED)
+	go test -parallel 8 -timeout 15m $(UNRACED)
 
 simulate: ## clusters on a fake clock and network, SEEDS of them (10000)
 	go test -count=1 -timeout 60m ./test/simulation -run 'TestSeeds$$' -v -seeds $(SEEDS)
 
-mutate: ## promises broken in the source, one at a time: a test has to notice each
+mutate: ## inject bugs one at a time and check that a test catches each
 	go test -count=1 -timeout 30m ./test/mutation -v
 
 # One test waits for five minutes: it begins first, and the others run beside it.
 LONG := OutliveASplit
-# Media passes as it should, whatever a tick of the relays is.
-TICKED := PlaysByEveryProtocol|BytesAreThoseOfTheOrigin|RelayedMessageForMessage|PublishedAgainOnItsConnection|LeaderIsKilledWhileStreamsFlow|WhoHasConnectedIsServed
+# These media tests also run with other values of -relay-tick.
+TICKED := PlaysByEveryProtocol|BytesAreThoseOfTheOrigin|RelayedMessageForMessage|PublishedAgainOnItsConnection|LeaderIsKilledWhileStreamsFlow|ConnectedClientsAreServed
 e2e: build ## the real binary, real origins and encoders, hosts in network namespaces
 	go test -count=1 -timeout 30m -run $(LONG) ./test/e2e & long=$$!; \
 	go test -count=1 -timeout 30m -parallel 4 -skip $(LONG) ./test/netns/... ./test/e2e/...; others=$$?; \
@@ -84,7 +85,7 @@ e2e: build ## the real binary, real origins and encoders, hosts in network names
 faults: ## a short form of chaos
 	go test -count=1 -timeout 10m -parallel 2 ./test/chaos
 
-chaos: simulate mutate ## a cluster while everything fails that can, in turns; writes docs/reliability.md
+chaos: simulate mutate ## inject every kind of fault into a cluster; writes docs/reliability.md
 	go test -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
 
 soak: ## a cluster for an hour, or SOAK=10m; writes docs/reliability.md, and heap profiles to test/artifacts
@@ -107,10 +108,10 @@ bench-micro: $(BENCHSTAT) ## micro-benchmarks, COUNT times each (6), summed up b
 $(BENCHSTAT):
 	GOBIN=$(TOOLS) $(AGAIN) go install golang.org/x/perf/cmd/benchstat@$(BENCHSTAT_V)
 
-bench-quick: ## what a frame and a session may cost in calls, allocations and memory; two minutes
+bench-quick: ## check the limits on system calls, allocations and memory; two minutes
 	go test -count=1 -v ./test/bench
 
-manifests: ## those of docs/deploy by the types of Kubernetes, in a module of its own
+manifests: ## validate docs/deploy against the Kubernetes API types
 	cd test/deploy && go test ./...
 
 release: $(CYCLONEDX) ## static binaries with checksums and bills of materials, into dist/; PLATFORMS=linux/amd64 for some

@@ -1,9 +1,9 @@
-// Package arch holds the import arrows of the house as a test:
+// Package arch checks the layout of the repository: imports, documentation links and wording.
 //
-//	cmd -> proxy -> lb -> fsm,  lb/replicated -> cluster -> fsm
+//	cmd -> proxy -> lb -> fsm
+//	cmd -> cluster -> fsm
 //
-// It parses the sources itself: a test that asks the go tool is cached and
-// would miss a new violation.
+// It parses the sources itself. A test that ran the go tool would be cached and miss a new import.
 package arch
 
 import (
@@ -56,40 +56,20 @@ func denies(targets ...string) func(file, string) bool {
 func rules() []rule {
 	return []rule{
 		{from: "fsm", deny: denies(module), why: "fsm is pure and imports nothing of ours"},
-		{from: "cluster", deny: denies("srsx/lb", "srsx/proxy", "srsx/cmd"), why: "cluster lies below lb and proxy"},
-		{from: "lb", deny: denies("srsx/proxy", "srsx/cmd"), why: "lb lies below proxy"},
-		{from: "lb", except: []string{"lb/replicated"}, deny: denies("srsx/cluster"), why: "only replicated knows the cluster"},
-		{from: "lb", deny: otherBackend, why: "backends do not import each other, nor the root a backend"},
-		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm", "srsx/cmd"), why: "the proxy knows only lb"},
-		{from: "proxy", deny: isBackend, why: "the proxy knows the Balancer, not a backend"},
-		{from: "proxy", deny: otherProtocol, why: "no protocol imports another"},
-		{from: "proxy/edge", deny: isProtocol, why: "the hub carries every protocol and knows none"},
+		{from: "cluster", deny: denies("srsx/lb", "srsx/proxy"), why: "cluster knows only fsm"},
+		{from: "lb", deny: denies("srsx/cluster", "srsx/proxy"), why: "lb knows only fsm"},
+		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm"), why: "the proxy knows only lb"},
+		{from: "proxy", deny: denies("srsx/lb/local", "srsx/lb/replicated"), why: "the proxy knows the Balancer, not a backend"},
+		{from: "proxy", except: []string{"proxy/httpstream", "proxy/devorigin"}, deny: otherProtocol, why: "neither shared code nor another protocol imports a protocol"},
+		{from: "proxy", except: []string{"proxy/handover"}, deny: denies("srsx/proxy/routing"), why: "protocols reach the router through proxy.Opener"},
 		{from: ".", except: []string{"cluster"}, deny: denies("github.com/hashicorp/raft", "github.com/hashicorp/memberlist"), why: "consensus belongs to cluster"},
-		{from: ".", deny: denies("srsx/cmd"), why: "nothing imports cmd"},
+		{from: ".", except: []string{"cmd"}, deny: denies("srsx/cmd"), why: "nothing imports cmd"},
 		{from: ".", deny: denies("srsx/test"), why: "the product does not import its tests"},
 	}
 }
 
-func backend(dir string) string {
-	for _, b := range []string{"lb/local", "lb/replicated"} {
-		if within(dir, b) {
-			return b
-		}
-	}
-	return ""
-}
-
-func isBackend(_ file, imported string) bool {
-	return backend(strings.TrimPrefix(imported, module+"/")) != ""
-}
-
-func otherBackend(f file, imported string) bool {
-	b := backend(strings.TrimPrefix(imported, module+"/"))
-	return b != "" && b != backend(f.dir)
-}
-
 func protocol(dir string) string {
-	for _, p := range []string{"proxy/rtmp", "proxy/httpstream", "proxy/webrtc", "proxy/srt"} {
+	for _, p := range []string{"proxy/rtmp", "proxy/httpstream", "proxy/live", "proxy/hls", "proxy/webrtc", "proxy/srt"} {
 		if within(dir, p) {
 			return p
 		}
@@ -97,13 +77,9 @@ func protocol(dir string) string {
 	return ""
 }
 
-func isProtocol(_ file, imported string) bool {
-	return protocol(strings.TrimPrefix(imported, module+"/")) != ""
-}
-
 func otherProtocol(f file, imported string) bool {
 	p := protocol(strings.TrimPrefix(imported, module+"/"))
-	return p != "" && protocol(f.dir) != "" && p != protocol(f.dir)
+	return p != "" && p != protocol(f.dir)
 }
 
 func (r rule) covers(f file) bool {
@@ -185,14 +161,14 @@ func TestImportsRunOneWay(t *testing.T) {
 	}
 }
 
-// The rules themselves: each of these arrows has to be refused.
 func TestWrongArrowsAreFound(t *testing.T) {
 	for _, f := range []file{
 		{name: "fsm/x.go", dir: "fsm", imports: []string{"srsx/lb"}},
 		{name: "cluster/x.go", dir: "cluster", imports: []string{"srsx/lb"}},
 		{name: "lb/local/x.go", dir: "lb/local", imports: []string{"srsx/cluster"}},
 		{name: "cluster/redislog/x.go", dir: "cluster/redislog", imports: []string{"srsx/lb/local"}},
-		{name: "lb/x.go", dir: "lb", imports: []string{"srsx/lb/local"}},
+		{name: "proxy/hls/x.go", dir: "proxy/hls", imports: []string{"srsx/proxy/live"}},
+		{name: "proxy/srt/x.go", dir: "proxy/srt", imports: []string{"srsx/proxy/routing"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/fsm"}},
 		{name: "proxy/rtmp/x.go", dir: "proxy/rtmp", imports: []string{"srsx/proxy/srt"}},
 		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},
@@ -210,7 +186,6 @@ func TestWrongArrowsAreFound(t *testing.T) {
 	}
 }
 
-// The top level is fixed, so that a newcomer finds each room where it was.
 func TestTopLevelIsFixed(t *testing.T) {
 	known := map[string]bool{
 		"go.mod": true, "go.sum": true, "Makefile": true, "README.md": true, "LICENSE": true,
@@ -223,7 +198,39 @@ func TestTopLevelIsFixed(t *testing.T) {
 	}
 	for _, e := range entries {
 		if name := e.Name(); !known[name] && !strings.HasPrefix(name, ".") {
-			t.Errorf("%s stands at the top level; it belongs in one of the rooms", name)
+			t.Errorf("%s is at the top level; move it into an existing folder", name)
+		}
+	}
+}
+
+// imports.txt lists the imports between our packages, so that a review sees each new one.
+func TestImportsAreListed(t *testing.T) {
+	text, err := os.ReadFile("imports.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	used := make(map[[2]string]bool)
+	for line := range strings.Lines(string(text)) {
+		from, targets, _ := strings.Cut(line, ":")
+		for to := range strings.FieldsSeq(targets) {
+			used[[2]string{from, to}] = false
+		}
+	}
+	for _, f := range sources(t) {
+		for _, imported := range f.imports {
+			to, ours := strings.CutPrefix(imported, module+"/")
+			if !ours || f.test() {
+				continue
+			}
+			if _, listed := used[[2]string{f.dir, to}]; !listed {
+				t.Errorf("%s imports %s, which test/arch/imports.txt does not list", f.name, to)
+			}
+			used[[2]string{f.dir, to}] = true
+		}
+	}
+	for pair, exists := range used {
+		if !exists {
+			t.Errorf("%s no longer imports %s: remove it from test/arch/imports.txt", pair[0], pair[1])
 		}
 	}
 }
