@@ -39,8 +39,8 @@ func NewCA(tb testing.TB) *CA {
 	return ca
 }
 
-// Issue writes a certificate for names and addresses, and its key behind it, into one
-// file. What the file held before is replaced.
+// Issue replaces file with a certificate for the given DNS names and IP addresses, followed by its
+// key.
 func (ca *CA) Issue(tb testing.TB, file string, names ...string) {
 	tb.Helper()
 	key := newKey(tb)
@@ -96,7 +96,7 @@ func sign(tb testing.TB, template, parent *x509.Certificate, key, parentKey *ecd
 	return cert
 }
 
-// write replaces a file whole, as those who renew certificates do.
+// write replaces a file atomically, as certificate renewal tools do.
 func write(tb testing.TB, file string, blocks ...pem.Block) {
 	tb.Helper()
 	var text []byte

@@ -1,4 +1,4 @@
-// Package deploy checks the manifests of docs/deploy by the types of Kubernetes.
+// Package deploy checks the manifests in docs/deploy against the Kubernetes API types.
 package deploy
 
 import (
@@ -48,13 +48,13 @@ func decode(t *testing.T) (services map[string]*corev1.Service, set *appsv1.Stat
 	return services, set
 }
 
-func TestManifestsAreThoseOfACluster(t *testing.T) {
+func TestManifestsDescribeACluster(t *testing.T) {
 	services, set := decode(t)
 	if set == nil {
 		t.Fatal("no StatefulSet")
 	}
 	if set.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
-		t.Error("pods wait for each other, and none gets ready alone")
+		t.Error("podManagementPolicy must be Parallel: the first pod cannot become ready alone")
 	}
 	peers := services[set.Spec.ServiceName]
 	if peers == nil || peers.Spec.ClusterIP != corev1.ClusterIPNone || !peers.Spec.PublishNotReadyAddresses {
@@ -90,7 +90,7 @@ func TestManifestsAreThoseOfACluster(t *testing.T) {
 	}
 	for _, m := range container.VolumeMounts {
 		if !claims[m.Name] {
-			t.Errorf("volume %s is mounted and not there", m.Name)
+			t.Errorf("volume %s is mounted but not defined", m.Name)
 		}
 	}
 }

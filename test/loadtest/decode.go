@@ -5,13 +5,13 @@ import (
 	"errors"
 )
 
-// decoder finds the frames in what a connection brings.
+// decoder extracts frames from the bytes of a connection.
 type decoder interface {
-	// strip removes, in place, what surrounds the media, and returns how much of b
-	// is left. Each byte is seen once.
+	// strip removes transport framing in place and returns the new length of b. It sees each byte
+	// once.
 	strip(b []byte) int
-	// take gives to each frame that is whole, which is valid during the call, and
-	// returns how many bytes it is done with. The others come again, with more.
+	// take passes each complete frame to the session and returns the bytes consumed. A frame is
+	// valid only during the call. The next call starts with the remaining bytes.
 	take(b []byte, to *session) (int, error)
 }
 
@@ -23,7 +23,7 @@ type rtmpDecoder struct {
 	streams map[uint32]*chunkStream
 }
 
-// chunkStream is what the last header on it said, and what came of its message.
+// chunkStream holds the last header and the partial message of a chunk stream.
 type chunkStream struct {
 	kind     byte
 	extended bool
@@ -47,14 +47,14 @@ func (d *rtmpDecoder) take(b []byte, to *session) (taken int, err error) {
 	}
 }
 
-var errChunk = errors.New("no RTMP chunk")
+var errChunk = errors.New("invalid RTMP chunk")
 
 // chunk reads one chunk if it is whole, and returns its size (RTMP 1.0 section
 // 5.3.1): a basic header of 1 to 3 bytes; a message header of 11, 7, 3 or none;
 // an extended timestamp if the 24 bits of the last one are all set; payload.
 func (d *rtmpDecoder) chunk(b []byte, to *session) (int, error) {
 	const longest = 3 + 11 + 4
-	var padded [longest]byte // a header that is not whole looks as if it were
+	var padded [longest]byte // so that parsing a partial header stays in bounds
 	copy(padded[:], b)
 	format, id, at := padded[0]>>6, uint32(padded[0]&0x3f), 1
 	switch id {
@@ -116,11 +116,11 @@ func (d *rtmpDecoder) payload(s *chunkStream, b []byte, to *session) error {
 
 func uint24(b []byte) int { return int(b[0])<<16 | int(b[1])<<8 | int(b[2]) }
 
-// flvDecoder reads the tags in the body of an HTTP answer.
+// flvDecoder reads the tags in an HTTP response body.
 type flvDecoder struct {
 	chunked bool
 	left    int // of the HTTP chunk
-	size    int // as far as the line that announces the next chunk has come
+	size    int // of the next chunk, as parsed so far
 	begun   bool
 }
 
@@ -128,21 +128,20 @@ func (d *flvDecoder) strip(b []byte) int {
 	if !d.chunked {
 		return len(b)
 	}
-	kept := 0
+	length := 0
 	for at := 0; at < len(b); {
 		if d.left == 0 {
 			d.line(b[at])
 			at++
 			continue
 		}
-		n := copy(b[kept:], b[at:min(at+d.left, len(b))])
-		kept, at, d.left = kept+n, at+n, d.left-n
+		n := copy(b[length:], b[at:min(at+d.left, len(b))])
+		length, at, d.left = length+n, at+n, d.left-n
 	}
-	return kept
+	return length
 }
 
-// line takes one byte of what stands between chunks: the end of the line before,
-// and the next size in hexadecimal.
+// line consumes one byte between HTTP chunks: a line ending, or the next size in hexadecimal.
 func (d *flvDecoder) line(c byte) {
 	switch {
 	case c >= '0' && c <= '9':
@@ -154,7 +153,7 @@ func (d *flvDecoder) line(c byte) {
 	}
 }
 
-var errFLV = errors.New("no FLV")
+var errFLV = errors.New("invalid FLV header")
 
 const (
 	flvStart = "FLV\x01\x01\x00\x00\x00\x09\x00\x00\x00\x00" // video only; no tag before the first

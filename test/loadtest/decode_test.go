@@ -13,7 +13,7 @@ import (
 
 const testFrame = 1000 // bytes
 
-// received has a session read what a connection brings, in pieces of a size.
+// received feeds all to a session, piece bytes at a time.
 func received(tb testing.TB, d decoder, all []byte, piece int) Tally {
 	tb.Helper()
 	s := newSession(Play, 7, &meter{})
@@ -29,7 +29,7 @@ func received(tb testing.TB, d decoder, all []byte, piece int) Tally {
 	return s.meter.take()
 }
 
-// sent returns frames of a stream as they travel over a protocol.
+// sent returns frames in wire format.
 func sent(p *packet, frames int) (all []byte) {
 	s := newSession(Play, 7, &meter{})
 	for range frames {
@@ -38,8 +38,8 @@ func sent(p *packet, frames int) (all []byte) {
 	return all
 }
 
-// rechunked is what a relay may make of RTMP: chunks of 128 bytes, with short
-// headers, between which there are other messages.
+// rechunked splits RTMP messages as a relay may: into 128-byte chunks with short headers,
+// interleaved with other messages.
 func rechunked(all []byte, size int) []byte {
 	var c mediatest.Chunks
 	for i, unit := range slices.Collect(slices.Chunk(all, size)) {
@@ -54,7 +54,7 @@ func rechunked(all []byte, size int) []byte {
 	return c.Bytes()
 }
 
-func TestFramesAreFoundHoweverTheyCome(t *testing.T) {
+func TestDecodersHandleAnyFragmentation(t *testing.T) {
 	const frames = 12
 	rtmp, flv := rtmpPacket(newFrame(testFrame), 1), flvPacket(newFrame(testFrame), 1)
 	plain := sent(rtmp, frames)
@@ -79,11 +79,11 @@ func TestFramesAreFoundHoweverTheyCome(t *testing.T) {
 	}
 }
 
-func TestWhatIsLostOrChangedIsCounted(t *testing.T) {
+func TestLostAndCorruptFramesAreCounted(t *testing.T) {
 	p := rtmpPacket(newFrame(100), 1) // a frame in the chunk size that holds before any other
 	all, size := sent(p, 10), len(p.bytes)
 	for name, c := range map[string]struct {
-		harm      func(b []byte) []byte
+		corrupt   func(b []byte) []byte
 		lost, bad int
 	}{
 		"nothing":       {func(b []byte) []byte { return b }, 0, 0},
@@ -95,14 +95,14 @@ func TestWhatIsLostOrChangedIsCounted(t *testing.T) {
 			return slices.Insert(b, 4*size, p.mark(other, time.Now())...)
 		}, 0, 1},
 	} {
-		got := received(t, newRTMPDecoder(), c.harm(slices.Clone(all)), 1000)
+		got := received(t, newRTMPDecoder(), c.corrupt(slices.Clone(all)), 1000)
 		if got.Lost != c.lost || got.Bad != c.bad {
 			t.Errorf("%s = %d lost, %d bad; want %d, %d", name, got.Lost, got.Bad, c.lost, c.bad)
 		}
 	}
 }
 
-// await returns once so many frames have arrived.
+// await waits for the given number of frames, or for a bad one.
 func (m *meter) await(t *testing.T, frames int) {
 	t.Helper()
 	proxytest.Eventually(t, fmt.Sprintf("%d frames arrive", frames), func() bool {
@@ -112,7 +112,7 @@ func (m *meter) await(t *testing.T, frames int) {
 	})
 }
 
-func TestAnswersOfHLSAreWhole(t *testing.T) {
+func TestHLSResponsesAreComplete(t *testing.T) {
 	for _, forSegments := range []bool{false, true} {
 		d := Start(t)
 		v := d.Watch(t, d.HTTP, 2, forSegments)

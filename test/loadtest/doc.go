@@ -1,9 +1,7 @@
-// Package loadtest puts media through a relay and tells what became of it:
-// thousands of sessions of RTMP and HTTP-FLV, whose clients and whose origin are
-// both here, and requests for HLS.
+// Package loadtest sends media through a relay and measures loss and latency. It acts as both the
+// clients and the origin of thousands of RTMP, HTTP-FLV and HLS sessions.
 //
-// It shares the machine with the relay that is measured, so it is thrifty: one
-// thread sends the frames of all sessions when they are due, one reads all
-// sockets, and neither allocates. Every frame carries its stream, its number, when
-// it was sent and a checksum, and each of them is looked at where it arrives.
+// It shares the machine with the relay, so it must use little CPU: one thread sends all paced
+// frames, one reads all sockets, and neither allocates. Every frame carries its stream, sequence
+// number, send time and checksum, which the receiver checks.
 package loadtest

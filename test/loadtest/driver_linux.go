@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// streamName is what streams are called, by their number.
+// streamName formats a stream's number as its name.
 const streamName = "s%06d"
 
-// greeting is the size of a session's first frames, in bytes.
-const greeting = 1000
+// warmupSize is the size of a session's first frames, in bytes.
+const warmupSize = 1000
 
-// Driver is the origin of all relays, and reads what arrives at either end.
+// Driver is the origin for all relays. It reads the media at both ends.
 type Driver struct {
 	RTMP, HTTP string // where the origin listens, host:port
 
@@ -71,14 +71,14 @@ func (d *Driver) listen(ctx context.Context, tb testing.TB, serve func(net.Conn)
 			d.running.Go(func() {
 				defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 				defer conn.Close()
-				_ = serve(conn) // a client without its media is missed at the other end
+				_ = serve(conn) // the client reports the failure
 			})
 		}
 	})
 	return ln.Addr().String()
 }
 
-// packet returns units frames of a size as those of a kind travel.
+// packet returns units frames of size bytes in the wire format of kind.
 func (d *Driver) packet(kind Kind, size, units int) *packet {
 	if kind == FLV {
 		return flvPacket(newFrame(size), units)
@@ -86,7 +86,7 @@ func (d *Driver) packet(kind Kind, size, units int) *packet {
 	return rtmpPacket(newFrame(size), units)
 }
 
-// expect makes a session whose client is about to come.
+// expect registers a session before its client connects.
 func (d *Driver) expect(kind Kind, m *meter) (s *session, name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

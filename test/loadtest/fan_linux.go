@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Fan is one stream on its way to many viewers.
+// Fan is one stream with many viewers.
 type Fan struct {
 	// Took is, for each viewer, the time from its connect to the arrival of its first
 	// frame, while the stream flows.
@@ -19,16 +19,16 @@ type Fan struct {
 	source  *session // without a client
 	viewers []*session
 	meter   meter
-	wake    func() // ends a rest
+	wake    func() // stops keepAlive
 }
 
-// The sound of a stream.
+// The audio track of a stream.
 const (
 	soundRate = 43  // messages a second: AAC at 44.1 kHz
 	soundSize = 372 // bytes: 128 kbit/s
 )
 
-// Fan opens viewers of one stream, at a relay that asks the driver for it by RTMP.
+// Fan connects viewers of one stream to a relay that pulls it from the driver over RTMP.
 func (d *Driver) Fan(tb testing.TB, c Clients) *Fan {
 	tb.Helper()
 	f := &Fan{driver: d, viewers: make([]*session, c.Count), Took: make([]time.Duration, c.Count)}
@@ -43,16 +43,16 @@ func (d *Driver) Fan(tb testing.TB, c Clients) *Fan {
 		}
 		f.Took[i] = s.first.Sub(s.began)
 	}
-	join(0) // has the relay ask for the stream
+	join(0) // makes the relay pull the stream
 	close(source.arrived)
 	if tb.Failed() {
 		tb.FailNow()
 	}
-	<-source.greeted
-	f.rest()
-	// The more there are the less each gets, so that the relay has time for those who come. SRS
-	// takes a pause of more than 250 ms for a clock that jumps.
-	l := Load{Frame: greeting, PerSecond: max(5, 30*100/max(100, c.Count))}
+	<-source.warmedUp
+	f.keepAlive()
+	// With more viewers, lower the frame rate so that the relay has time to accept them. SRS treats
+	// a gap of more than 250 ms as a clock jump.
+	l := Load{Frame: warmupSize, PerSecond: max(5, 30*100/max(100, c.Count))}
 	l.Group = int(c.Group.Seconds() * float64(l.PerSecond))
 	stop := f.Start(l)
 	var next atomic.Int64
@@ -66,7 +66,7 @@ func (d *Driver) Fan(tb testing.TB, c Clients) *Fan {
 	}
 	joining.Wait()
 	if lost := stop(); lost > 0 {
-		tb.Errorf("%d frames were lost while viewers came to %s", lost, c.Addr)
+		tb.Errorf("%d frames were lost while viewers connected to %s", lost, c.Addr)
 	}
 	if tb.Failed() {
 		tb.FailNow()
@@ -74,15 +74,15 @@ func (d *Driver) Fan(tb testing.TB, c Clients) *Fan {
 	return f
 }
 
-// rest has a frame flow now and then until f.wake is called: SRS asks anew for a stream of
-// which nothing comes for 5 s.
-func (f *Fan) rest() {
+// keepAlive sends a frame every second until f.wake is called. SRS reconnects when a stream is idle
+// for 5 s.
+func (f *Fan) keepAlive() {
 	wake, awake := make(chan struct{}), make(chan struct{})
 	f.wake = func() {
 		close(wake)
 		<-awake
 	}
-	p := rtmpPacket(newFrame(greeting), 1)
+	p := rtmpPacket(newFrame(warmupSize), 1)
 	f.driver.running.Go(func() {
 		defer close(awake)
 		tick := time.NewTicker(time.Second)
@@ -94,16 +94,16 @@ func (f *Fan) rest() {
 			case <-f.driver.done:
 				return
 			case <-tick.C:
-				_ = write(f.source.out, p.mark(f.source, time.Now())) // then it does not arrive, which counts
+				_ = write(f.source.out, p.mark(f.source, time.Now())) // a failed write counts as a lost frame
 			}
 		}
 	})
 }
 
-// joinLate connects a viewer to a stream that flows.
+// joinLate connects a viewer to a running stream.
 func (d *Driver) joinLate(s *session, addr, name string) error {
 	s.late = true
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), firstFrameTimeout)
 	defer cancel()
 	connect := d.joinRTMP
 	if s.kind == FLV {
@@ -120,22 +120,22 @@ func (d *Driver) joinLate(s *session, addr, name string) error {
 	}
 }
 
-// Start has the stream flow until stop is called, which returns what was lost on the way.
+// Start sends the stream until stop is called. stop returns the number of lost frames.
 func (f *Fan) Start(l Load) (stop func() (lost int)) {
 	f.wake()
 	done := make(chan struct{})
-	key, between := rtmpPacket(newFrame(l.Frame), 1), rtmpPacket(newFrame(l.Frame).between(), 1)
+	key, inter := rtmpPacket(newFrame(l.Frame), 1), rtmpPacket(newFrame(l.Frame).inter(), 1)
 	var writing sync.Mutex
 	var sending sync.WaitGroup
 	send := func(next func() []byte) {
 		writing.Lock()
 		defer writing.Unlock()
-		_ = write(f.source.out, next()) // then it does not arrive, which counts
+		_ = write(f.source.out, next()) // a failed write counts as a lost frame
 	}
 	sending.Go(func() {
 		Pace(done, l.PerSecond, func() {
 			send(func() []byte {
-				p := between
+				p := inter
 				if l.Group == 0 || f.source.sent%uint64(l.Group) == 0 {
 					p = key
 				}
@@ -149,9 +149,9 @@ func (f *Fan) Start(l Load) (stop func() (lost int)) {
 		})
 	}
 	return func() int {
-		defer f.rest()
+		defer f.keepAlive()
 		defer sending.Wait()
-		defer close(done) // until then it flows: some relays hold back the last frames
+		defer close(done) // keep sending until then: some relays hold back the last frames
 		writing.Lock()
 		last := f.source.sent
 		writing.Unlock()
@@ -159,8 +159,7 @@ func (f *Fan) Start(l Load) (stop func() (lost int)) {
 	}
 }
 
-// outstanding waits for what is on its way of the first frames, so many, and counts what does
-// not come.
+// outstanding waits for the first sent frames and returns how many did not arrive.
 func (f *Fan) outstanding(sent uint64) int {
 	return f.meter.outstanding(func() (frames int) {
 		for _, viewer := range f.viewers {
@@ -172,7 +171,7 @@ func (f *Fan) outstanding(sent uint64) int {
 	})
 }
 
-// Take returns what has arrived since the last time.
+// Take returns the tally and resets it.
 func (f *Fan) Take() Tally { return f.meter.take() }
 
 // Close ends the stream and its viewers.

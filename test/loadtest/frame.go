@@ -6,24 +6,24 @@ import (
 	"hash/crc32"
 )
 
-// A frame is the payload of one video message: a tag header that makes it a key
-// frame of H.264, so that no relay finds a reason to leave it out; filler; and the
-// mark, which is last so that a sender need not sum the filler again.
+// A frame is the payload of one video message: a tag header, filler and a mark. The header declares
+// an H.264 key frame, so that no relay drops it. The mark comes last, so that the sender can reuse
+// the checksum of the filler.
 const (
 	tagSize  = 10
 	markSize = 24
 )
 
-// mark is what a frame says of itself.
+// mark identifies a frame.
 type mark struct {
 	stream uint32
 	number uint64 // in its stream, from 0 on
 	sent   int64  // Unix time in nanoseconds
 }
 
-var errBadFrame = errors.New("frame does not have its checksum")
+var errBadFrame = errors.New("frame checksum mismatch")
 
-// frame is the frames of one size, of which only the mark differs.
+// frame is a template for frames of one size, which differ only in their mark.
 type frame struct {
 	bytes []byte
 	sum   uint32 // of all before the mark
@@ -41,14 +41,14 @@ func newFrame(size int) frame {
 	return frame{b, crc32.Checksum(b[:len(b)-markSize], castagnoli)}
 }
 
-// between makes it a frame that is no key frame.
-func (f frame) between() frame {
+// inter turns a key frame into an inter frame.
+func (f frame) inter() frame {
 	f.bytes[0] = 0x27
 	f.sum = crc32.Checksum(f.bytes[:len(f.bytes)-markSize], castagnoli)
 	return f
 }
 
-// castagnoli is the sum that processors have an instruction for.
+// castagnoli selects CRC-32C, which processors compute in hardware.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli) //nolint:gochecknoglobals // constant
 
 // put writes a mark to the end of b, which is a copy of the frame.

@@ -24,8 +24,7 @@ func answer(kind string, body []byte) []byte {
 	return append([]byte(head), body...)
 }
 
-// Files are what the origin answers to a request for a playlist and for a segment, for who
-// is to have them already.
+// Files returns the playlist and the segment that the origin serves, for use as static files.
 func Files() (list, segment []byte) { return playlistText(), segmentBytes() }
 
 func playlistAnswer() []byte { return answer("application/vnd.apple.mpegurl", playlistText()) }
@@ -41,14 +40,14 @@ func playlistText() []byte {
 
 func segmentAnswer() []byte { return answer("video/MP2T", segmentBytes()) }
 
-// segmentBytes is a frame, which has its checksum.
+// segmentBytes returns one large frame, so that the segment has a checksum.
 func segmentBytes() []byte {
 	f := newFrame(segmentSize)
 	f.put(f.bytes, mark{})
 	return f.bytes
 }
 
-// Viewers ask a relay for HLS, each on a connection of its own.
+// Viewers request HLS from a relay, each on its own connection.
 type Viewers struct {
 	all   []*viewer
 	meter meter
@@ -63,8 +62,7 @@ type viewer struct {
 	onSegment bool
 }
 
-// Watch connects viewers, each with a stream of its own, that will ask for
-// playlists or for segments.
+// Watch connects viewers that will request either playlists or segments, each of its own stream.
 func (d *Driver) Watch(tb testing.TB, addr string, count int, forSegments bool) *Viewers {
 	tb.Helper()
 	all := &Viewers{}
@@ -77,7 +75,7 @@ func (d *Driver) Watch(tb testing.TB, addr string, count int, forSegments bool) 
 		_, name := d.expect(HLS, &all.meter)
 		v := &viewer{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), playlist: "/live/" + name + ".m3u8", onSegment: forSegments}
 		all.all = append(all.all, v)
-		if err = v.ask(v.playlist); err == nil {
+		if err = v.get(v.playlist); err == nil {
 			err = v.choose()
 		}
 		if err != nil {
@@ -87,10 +85,10 @@ func (d *Driver) Watch(tb testing.TB, addr string, count int, forSegments bool) 
 	return all
 }
 
-// ask reads what is at a path into v.body.
-func (v *viewer) ask(path string) error {
-	const patience = 20 * time.Second
-	_ = v.conn.SetDeadline(time.Now().Add(patience))
+// get reads the response for path into v.body.
+func (v *viewer) get(path string) error {
+	const timeout = 20 * time.Second
+	_ = v.conn.SetDeadline(time.Now().Add(timeout))
 	if _, err := io.WriteString(v.conn, "GET "+path+" HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
 		return err
 	}
@@ -121,7 +119,7 @@ func (v *viewer) ask(path string) error {
 
 var errPlaylist = errors.New("no playlist")
 
-// choose takes the last segment of a playlist, and checks that all are there.
+// choose selects the last segment of the playlist and checks that none is missing.
 func (v *viewer) choose() error {
 	found := 0
 	for line := range strings.Lines(string(v.body)) {
@@ -140,37 +138,37 @@ func (v *viewer) choose() error {
 	return nil
 }
 
-// once asks for one thing and checks it.
+// once makes one request and checks the response.
 func (v *viewer) once() error {
 	if !v.onSegment {
-		if err := v.ask(v.playlist); err != nil {
+		if err := v.get(v.playlist); err != nil {
 			return err
 		}
 		return v.choose()
 	}
-	if err := v.ask(v.segment); err != nil {
+	if err := v.get(v.segment); err != nil {
 		return err
 	}
 	_, err := readFrame(v.body)
 	return err
 }
 
-// Start has all viewers ask until stop is called, which returns how many had to give up: as
-// often as the load says, or as fast as they are answered. A frame of theirs is an answer,
-// which is late from when it was to be asked for.
+// Start sends requests until stop is called, at the rate of l or back to back. Each response counts
+// as a frame, with its latency measured from the scheduled time of the request. A failure counts as
+// a bad frame, so stop always returns 0.
 func (v *Viewers) Start(l Load) (stop func() (lost int)) {
 	done := make(chan struct{})
 	var asking sync.WaitGroup
 	for i, one := range v.all {
 		asking.Go(func() {
 			began := time.Now()
-			if l.PerSecond > 0 { // not all in one moment
+			if l.PerSecond > 0 { // stagger the viewers
 				began = began.Add(time.Second / time.Duration(l.PerSecond) * time.Duration(i) / time.Duration(len(v.all)))
 			}
 			for !isClosed(done) {
 				time.Sleep(time.Until(began))
 				if err := one.once(); err != nil {
-					v.meter.spoilt()
+					v.meter.countBad()
 					return
 				}
 				v.meter.answered(len(one.body), time.Since(began))
@@ -189,5 +187,5 @@ func (v *Viewers) Start(l Load) (stop func() (lost int)) {
 	}
 }
 
-// Take returns what has been answered since the last time.
+// Take returns the tally and resets it.
 func (v *Viewers) Take() Tally { return v.meter.take() }

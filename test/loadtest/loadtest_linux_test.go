@@ -2,7 +2,7 @@ package loadtest
 
 import "testing"
 
-func TestWhatIsSentArrives(t *testing.T) {
+func TestAllFramesArrive(t *testing.T) {
 	d := Start(t)
 	for name, c := range map[string]Clients{
 		"publish": {Kind: Publish, Addr: d.RTMP}, "play": {Kind: Play, Addr: d.RTMP}, "flv": {Kind: FLV, Addr: d.HTTP},

@@ -14,7 +14,7 @@ import (
 	"srsx/test/mediatest"
 )
 
-// serveRTMP is one client, until its media is the reader's or the sender's.
+// serveRTMP serves a client until the reader or the sender takes over its socket.
 func (d *Driver) serveRTMP(conn net.Conn) error {
 	t := &tape{Conn: conn}
 	if _, _, err := handshake.DoServer(t, false); err != nil {
@@ -64,11 +64,10 @@ func (d *Driver) start(c *mediatest.Conn, t *tape, command mediatest.Command) er
 	if s.kind == Publish {
 		return d.receive(s, t.Conn, newRTMPDecoder(), t.afterHandshake())
 	}
-	return d.greet(s, t.Conn)
+	return d.warmUp(s, t.Conn)
 }
 
-// session returns the one whose stream has a name, of which a query is no part. A relay
-// has one attempt.
+// session looks up a session by stream name, ignoring the query. A relay may connect only once.
 func (d *Driver) session(name string) (*session, error) {
 	name, _, _ = strings.Cut(name, "?")
 	var stream uint32
@@ -80,14 +79,14 @@ func (d *Driver) session(name string) (*session, error) {
 	s := d.sessions[stream]
 	switch {
 	case s == nil:
-		return nil, fmt.Errorf("nobody is to publish or play %q", name)
+		return nil, fmt.Errorf("unexpected stream %q", name)
 	case s.origin.Swap(true):
-		return nil, fmt.Errorf("a relay has lost %q and connects again", name)
+		return nil, fmt.Errorf("relay reconnected for stream %q", name)
 	}
 	return s, nil
 }
 
-// serveHTTP answers requests, of which one for a live stream is the last.
+// serveHTTP serves requests until one asks for an FLV stream.
 func (d *Driver) serveHTTP(conn net.Conn) error {
 	in := bufio.NewReaderSize(conn, 2048)
 	for {
@@ -122,17 +121,17 @@ func (d *Driver) startFLV(conn net.Conn, name string) error {
 	if _, err = fmt.Fprintf(conn, head+"%x\r\n%s\r\n", len(flvStart), flvStart); err != nil {
 		return err
 	}
-	return d.greet(s, conn)
+	return d.warmUp(s, conn)
 }
 
-// greet makes a connection the sender's end of a session, and sends a frame again
-// and again until one has arrived: some relays hold back what is little.
-func (d *Driver) greet(s *session, conn net.Conn) (err error) {
+// warmUp makes conn the sending end of a session. It sends frames until one arrives, because some
+// relays buffer small writes.
+func (d *Driver) warmUp(s *session, conn net.Conn) (err error) {
 	if s.out, err = detach(conn); err != nil {
 		return err
 	}
-	defer close(s.greeted)
-	p := d.packet(s.kind, greeting, 1)
+	defer close(s.warmedUp)
+	p := d.packet(s.kind, warmupSize, 1)
 	tick := time.NewTicker(time.Second / 30)
 	defer tick.Stop()
 	for {

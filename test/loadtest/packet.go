@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// packet is frames as they travel, ready to be written in one piece.
+// packet holds frames in wire format, ready for a single write.
 type packet struct {
 	frame  frame
 	bytes  []byte
 	units  int // frames in it
-	body   int // where in a unit its frame begins
-	stamp  int // where in a unit the low 24 bits of its timestamp are
-	stream int // where in a unit the message stream's number is; 0: nowhere
+	body   int // offset of the frame in a unit
+	stamp  int // offset of the timestamp's low 24 bits
+	stream int // offset of the message stream ID; 0: none
 }
 
-// unit returns the bytes of frame i and what surrounds it.
+// unit returns frame i with its framing.
 func (p *packet) unit(i int) []byte {
 	size := len(p.bytes) / p.units
 	return p.bytes[i*size : (i+1)*size]
@@ -28,7 +28,7 @@ func (p *packet) repeat(unit []byte) {
 	}
 }
 
-// rtmpPacket has each frame in one chunk, which is of a size that [mediatest]
+// rtmpPacket puts each frame into one chunk. It relies on the chunk size that [mediatest]
 // announces.
 func rtmpPacket(f frame, units int) *packet {
 	p := &packet{frame: f, units: units, body: 12, stamp: 1, stream: 8}
@@ -39,7 +39,7 @@ func rtmpPacket(f frame, units int) *packet {
 	return p
 }
 
-// flvPacket has each frame in a tag and a chunk of HTTP of its own, as SRS does.
+// flvPacket puts each frame into its own tag and HTTP chunk, as SRS does.
 func flvPacket(f frame, units int) *packet {
 	size := uint32(len(f.bytes))
 	line := fmt.Sprintf("%x\r\n", flvHead+size+flvTail)
@@ -50,7 +50,7 @@ func flvPacket(f frame, units int) *packet {
 	return p
 }
 
-// mark makes the packet the next frames of a stream, and returns it.
+// mark stamps the packet as the next frames of s and returns its bytes.
 func (p *packet) mark(s *session, now time.Time) []byte {
 	for i := range p.units {
 		unit := p.unit(i)
@@ -65,7 +65,7 @@ func (p *packet) mark(s *session, now time.Time) []byte {
 	return p.bytes
 }
 
-// sound is a message with AAC, as it travels by RTMP.
+// sound returns an AAC message in RTMP wire format.
 func sound(s *session) []byte {
 	const chunkStream, typeAudio = 4, 8
 	at := uint32(time.Since(s.began).Milliseconds())

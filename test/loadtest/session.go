@@ -9,7 +9,7 @@ import (
 // Kind is how media goes through a relay.
 type Kind int
 
-// What is published goes to the origin, what is played comes from there.
+// Publish sends media to the origin. The other kinds receive it from there.
 const (
 	Publish Kind = iota // RTMP
 	Play                // RTMP
@@ -19,8 +19,7 @@ const (
 
 func (k Kind) String() string { return [...]string{"RTMP publish", "RTMP play", "HTTP-FLV", "HLS"}[k] }
 
-// session is one stream between a client and the origin: one of them writes it to
-// its socket, the other reads it from its own.
+// session is one stream between a client and the origin. It holds the sockets of both ends.
 type session struct {
 	kind   Kind
 	stream uint32
@@ -28,33 +27,32 @@ type session struct {
 	meter  *meter
 	origin atomic.Bool // a relay has connected to its origin
 
-	// Belong to the sender.
-	out     int    // socket
-	message uint32 // message stream of RTMP
-	sent    uint64 // frames
-	greeted chan struct{}
+	// Owned by the sender.
+	out      int    // socket
+	message  uint32 // message stream of RTMP
+	sent     uint64 // frames
+	warmedUp chan struct{}
 
-	// Belong to the reader.
+	// Owned by the reader.
 	in      int // socket
 	decoder decoder
-	rest    []byte // what has come and is no whole chunk or tag yet
+	rest    []byte // incomplete chunk or tag
 	now     time.Time
 	next    uint64 // number of the next frame
-	late    bool   // it may begin with any
+	late    bool   // joined mid-stream, so any frame may be the first
 
-	first   time.Time     // when the first frame arrived: once arrived is closed
-	arrived chan struct{} //
+	first   time.Time     // when the first frame arrived; valid once arrived is closed
+	arrived chan struct{} // closed at the first frame
 }
 
 func newSession(kind Kind, stream uint32, m *meter) *session {
 	return &session{
 		kind: kind, stream: stream, began: time.Now(), meter: m, out: -1, in: -1, message: 1,
-		greeted: make(chan struct{}), arrived: make(chan struct{}),
+		warmedUp: make(chan struct{}), arrived: make(chan struct{}),
 	}
 }
 
-// decode takes what has come: b, of whose bytes the first ones were already here
-// the last time.
+// decode consumes b, of which b[:before] is left over from the previous call.
 func (s *session) decode(b []byte, before int) error {
 	s.now = time.Now()
 	b = b[:before+s.decoder.strip(b[before:])]
@@ -63,7 +61,7 @@ func (s *session) decode(b []byte, before int) error {
 	return err
 }
 
-// frame counts one that is whole.
+// frame checks and counts a complete frame.
 func (s *session) frame(b []byte) {
 	m, err := readFrame(b)
 	s.meter.mu.Lock()
@@ -85,22 +83,22 @@ func (s *session) frame(b []byte) {
 	t.arrived(len(b), time.Duration(s.now.UnixNano()-m.sent))
 }
 
-// meter counts what arrives of the sessions through one relay.
+// meter counts the frames received through one relay.
 type meter struct {
 	mu    sync.Mutex
 	tally Tally // guarded by mu
 }
 
-// Tally is what arrived in some time.
+// Tally counts the frames received in an interval.
 type Tally struct {
 	Frames, Bytes int
-	// Lost frames left a gap in their stream. Bad ones had another checksum than
-	// they were sent with, or were of another stream, or came twice.
+	// Lost frames left a gap in their stream. Bad frames had a wrong checksum, belonged to another
+	// stream or were duplicates.
 	Lost, Bad int
 	Late      []time.Duration // from the write of a frame to the read of its last byte
 }
 
-// maxSample bounds the times that are kept, which is more than come in a window.
+// maxSample limits the latency samples. A measuring window yields fewer.
 const maxSample = 1 << 18
 
 func (t *Tally) arrived(bytes int, late time.Duration) {
@@ -118,7 +116,7 @@ func (m *meter) answered(bytes int, took time.Duration) {
 	m.tally.arrived(bytes, took)
 }
 
-// take returns what has arrived since the last time.
+// take returns the tally and resets it.
 func (m *meter) take() Tally {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -127,8 +125,8 @@ func (m *meter) take() Tally {
 	return t
 }
 
-// spoilt counts a connection that no longer makes sense.
-func (m *meter) spoilt() {
+// countBad counts a failed request or an undecodable connection.
+func (m *meter) countBad() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tally.Bad++
@@ -143,8 +141,8 @@ func isClosed(done <-chan struct{}) bool {
 	}
 }
 
-// outstanding waits some seconds until count, called with the lock held, finds that
-// nothing is on its way any more, and returns what it found last.
+// outstanding waits up to 5 s for count to report no frames in flight, and returns the last count.
+// It calls count with m.mu held.
 func (m *meter) outstanding(count func() int) (frames int) {
 	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		m.mu.Lock()

@@ -14,15 +14,14 @@ import (
 	"srsx/test/mediatest"
 )
 
-// Clients say what sessions to open.
+// Clients describes the sessions to open.
 type Clients struct {
 	Kind   Kind
 	Addr   string // of the relay, host:port
 	Count  int
-	AtOnce int // how many are on their way in
+	AtOnce int // concurrent connection attempts
 
-	// Group is how far apart the key frames are of a [Fan] while its viewers come; 0: each
-	// frame is one.
+	// Group is the key frame interval of a [Fan] while its viewers connect; 0: only key frames.
 	Group time.Duration
 }
 
@@ -31,14 +30,14 @@ type Load struct {
 	Frame     int // bytes
 	PerSecond int // frames; 0: as many as the relay takes, several in a write
 
-	// Of a [Fan] only.
-	Group int  // frames from one key frame to the next; 0: each is one
-	Sound bool // there are messages of sound between the frames
+	// Only a [Fan] uses these.
+	Group int  // frames from one key frame to the next; 0: only key frames
+	Sound bool // interleave audio messages
 }
 
-// Sessions are those through one relay.
+// Sessions is a set of sessions through one relay.
 type Sessions struct {
-	// Took is, for each, the time from its connect to the arrival of its first frame.
+	// Took is each session's time from connect to first frame.
 	Took []time.Duration
 
 	driver *Driver
@@ -47,10 +46,9 @@ type Sessions struct {
 	meter  meter
 }
 
-// patience is how long the first frame of a session may take.
-const patience = 20 * time.Second
+const firstFrameTimeout = 20 * time.Second
 
-// Open opens sessions, each with its first frame through.
+// Open opens sessions and waits for the first frame of each.
 func (d *Driver) Open(tb testing.TB, c Clients) *Sessions {
 	tb.Helper()
 	all := &Sessions{driver: d, kind: c.Kind, all: make([]*session, c.Count), Took: make([]time.Duration, c.Count)}
@@ -77,7 +75,7 @@ func (d *Driver) Open(tb testing.TB, c Clients) *Sessions {
 
 // join connects a client, and waits for the first frame at the other end.
 func (d *Driver) join(s *session, addr, name string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), firstFrameTimeout)
 	defer cancel()
 	connect := d.joinRTMP
 	if s.kind == FLV {
@@ -87,7 +85,7 @@ func (d *Driver) join(s *session, addr, name string) error {
 		return err
 	}
 	select {
-	case <-s.greeted:
+	case <-s.warmedUp:
 	case <-ctx.Done():
 		return errors.New("no frame has arrived")
 	}
@@ -116,7 +114,7 @@ func (d *Driver) joinRTMP(ctx context.Context, s *session, addr, name string) er
 		return err
 	}
 	s.message = c.Stream
-	return d.greet(s, t.Conn)
+	return d.warmUp(s, t.Conn)
 }
 
 func (d *Driver) joinFLV(ctx context.Context, s *session, addr, name string) error {
@@ -129,22 +127,22 @@ func (d *Driver) joinFLV(ctx context.Context, s *session, addr, name string) err
 		return err
 	}
 	in := bufio.NewReader(&t)
-	answer, err := http.ReadResponse(in, nil) //nolint:bodyclose // it goes on for as long as the session
+	answer, err := http.ReadResponse(in, nil) //nolint:bodyclose // the body lasts as long as the session
 	if err != nil {
 		return err
 	}
 	if answer.StatusCode != http.StatusOK {
 		return fmt.Errorf("GET %s.flv = %s", name, answer.Status)
 	}
-	behind, err := in.Peek(in.Buffered())
+	buffered, err := in.Peek(in.Buffered())
 	if err != nil {
 		return err
 	}
-	return d.receive(s, t.Conn, &flvDecoder{chunked: len(answer.TransferEncoding) > 0}, behind)
+	return d.receive(s, t.Conn, &flvDecoder{chunked: len(answer.TransferEncoding) > 0}, buffered)
 }
 
-// Start has all sessions send, until stop is called, which returns what was lost
-// on the way: what has not arrived some seconds later is.
+// Start sends on all sessions until stop is called. stop waits for frames in flight and returns how
+// many did not arrive.
 func (s *Sessions) Start(l Load) (stop func() (lost int)) {
 	done := make(chan struct{})
 	var sending sync.WaitGroup
@@ -162,7 +160,7 @@ func (s *Sessions) Start(l Load) (stop func() (lost int)) {
 		sending.Go(func() {
 			Pace(done, l.PerSecond*len(s.all), func() {
 				one := s.all[i%len(s.all)]
-				_ = write(one.out, p.mark(one, time.Now())) // then it does not arrive, which counts
+				_ = write(one.out, p.mark(one, time.Now())) // a failed write counts as a lost frame
 				i++
 			})
 		})
@@ -174,7 +172,7 @@ func (s *Sessions) Start(l Load) (stop func() (lost int)) {
 	}
 }
 
-// outstanding waits for what is on its way and counts what does not come.
+// outstanding waits for frames in flight and returns how many did not arrive.
 func (s *Sessions) outstanding() int {
 	return s.meter.outstanding(func() (frames int) {
 		for _, one := range s.all {
@@ -184,7 +182,7 @@ func (s *Sessions) outstanding() int {
 	})
 }
 
-// Take returns what has arrived since the last time.
+// Take returns the tally and resets it.
 func (s *Sessions) Take() Tally { return s.meter.take() }
 
 // Close ends the sessions.

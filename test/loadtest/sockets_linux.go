@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// detach takes a socket out of Go's poller, which would wake a thread for all that
-// arrives, and closes conn.
+// detach duplicates the socket and closes conn. This removes it from Go's poller, which would wake
+// a thread for every packet.
 func detach(conn net.Conn) (fd int, err error) {
 	defer conn.Close()
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
-		return -1, fmt.Errorf("%T is no TCP connection", conn)
+		return -1, fmt.Errorf("%T is not a TCP connection", conn)
 	}
 	raw, err := tcp.SyscallConn()
 	if err != nil {
@@ -27,9 +27,9 @@ func detach(conn net.Conn) (fd int, err error) {
 	return fd, errors.Join(err, dupErr)
 }
 
-var errStuck = errors.New("the relay takes nothing")
+var errStuck = errors.New("write to the relay timed out")
 
-// write writes all of b to a socket that does not block, as to one that does.
+// write writes all of b to a non-blocking socket, waiting when its buffer is full.
 func write(fd int, b []byte) error {
 	for len(b) > 0 {
 		n, err := unix.Write(fd, b)
@@ -37,9 +37,9 @@ func write(fd int, b []byte) error {
 		case err == nil:
 			b = b[n:]
 		case errors.Is(err, unix.EAGAIN):
-			const patience = 10_000 // ms
+			const timeout = 10_000 // ms
 			ready := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
-			if n, err = unix.Poll(ready, patience); n == 0 && err == nil {
+			if n, err = unix.Poll(ready, timeout); n == 0 && err == nil {
 				return errStuck
 			}
 		case !errors.Is(err, unix.EINTR):
@@ -62,7 +62,7 @@ func newReader() (*reader, error) {
 	return &reader{epoll: epoll, sessions: make(map[int32]*session)}, err
 }
 
-// add has a session read from its socket, of which some has been read before.
+// add decodes the bytes already read from a session's socket, then starts polling it.
 func (r *reader) add(s *session, d decoder, before []byte) error {
 	s.decoder = d
 	if err := s.decode(before, 0); err != nil {
@@ -88,11 +88,11 @@ func (r *reader) end(s *session) {
 
 // run reads until done is closed.
 func (r *reader) run(done <-chan struct{}) {
-	// A chunk or tag is taken only when it is here as a whole.
+	// The buffer must hold a complete chunk or tag.
 	buffer, ready := make([]byte, 128<<10), make([]unix.EpollEvent, 256)
-	const look = 100 // ms, to see that it is over
+	const pollTimeout = 100 // ms, between checks of done
 	for !isClosed(done) {
-		n, err := unix.EpollWait(r.epoll, ready, look)
+		n, err := unix.EpollWait(r.epoll, ready, pollTimeout)
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			return
 		}
@@ -118,18 +118,18 @@ func (s *session) read(buffer []byte) bool {
 		return false
 	}
 	if err := s.decode(buffer[:before+n], before); err != nil {
-		s.meter.spoilt()
+		s.meter.countBad()
 		return false
 	}
 	return true
 }
 
-// Pace calls do so many times a second, evenly spread, until done is closed.
+// Pace calls do perSecond times a second, evenly spaced, until done is closed.
 func Pace(done <-chan struct{}, perSecond int, do func()) {
 	step := time.Second / time.Duration(perSecond)
 	for due := time.Now(); !isClosed(done); due = due.Add(step) {
 		for wait := time.Until(due); wait > 0; wait = time.Until(due) { // again after a signal
-			// time.Sleep is good for milliseconds, in which several are due.
+			// time.Sleep has millisecond resolution, which is too coarse.
 			sleep := unix.NsecToTimespec(wait.Nanoseconds())
 			_ = unix.Nanosleep(&sleep, nil)
 		}

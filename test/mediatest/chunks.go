@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-// Message is one RTMP message with all that its chunks say of it.
+// Message is one RTMP message with its chunk header fields.
 type Message struct {
 	CSID      uint32
 	Type      uint8
@@ -94,15 +94,15 @@ func (c *Chunks) basicHeader(format byte, csid uint32) {
 	}
 }
 
-// ChunkReader reads messages from any chunks, as the specification has it, for
-// what gortmplib does not read: chunk streams above 63 and message streams.
+// ChunkReader reads any valid chunk sequence. Unlike gortmplib, it handles chunk streams above 63
+// and message stream IDs.
 type ChunkReader struct {
 	r       *bufio.Reader
 	size    int
 	streams map[uint32]*partial
 }
 
-// partial is what is known of a chunk stream.
+// partial is the state of a chunk stream.
 type partial struct {
 	Message
 	length int
@@ -110,7 +110,7 @@ type partial struct {
 	left   int // bytes of the message that are still to come
 }
 
-// NewChunkReader reads from behind a handshake.
+// NewChunkReader reads from r, which must be past the handshake.
 func NewChunkReader(r io.Reader) *ChunkReader {
 	return &ChunkReader{r: bufio.NewReader(r), size: 128, streams: make(map[uint32]*partial)}
 }

@@ -17,7 +17,7 @@ import (
 // answerTimeout bounds every wait for an answer of the other side.
 const answerTimeout = 15 * time.Second
 
-// Target is where a client goes and what it says of itself.
+// Target holds the address and connect parameters of a client.
 type Target struct {
 	Addr    string // to dial
 	From    Dialer // nil: this machine
@@ -27,7 +27,7 @@ type Target struct {
 	Prefix  []byte // sent before C0: an F3 or PROXY protocol header
 }
 
-// Dialer is where connections come from.
+// Dialer opens a client's connections.
 type Dialer interface {
 	DialContext(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -41,7 +41,7 @@ type Client struct {
 	stop        func() bool
 }
 
-// StatusError is a refusal in the peer's own words.
+// StatusError is an error status sent by the server.
 type StatusError struct {
 	Code        string
 	Description string
@@ -287,7 +287,7 @@ func (c *Client) Send(ctx context.Context, p *Pattern) error {
 			return err
 		case <-ctx.Done():
 			c.Close()
-			<-ended //nolint:errcheck // the end that we made
+			<-ended //nolint:errcheck // caused by our Close
 			return context.Cause(ctx)
 		}
 	}

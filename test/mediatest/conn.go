@@ -1,6 +1,5 @@
-// Package mediatest is the tests' own media: an RTMP connection and client
-// written on another implementation than the product's, FLV tags, and streams
-// whose every frame tells which stream it is of and its place in it.
+// Package mediatest provides media for tests: an RTMP connection and client that share no code with
+// the product, FLV tags, and streams whose frames carry their stream name and sequence number.
 package mediatest
 
 import (
@@ -32,15 +31,14 @@ const (
 // wireChunkSize is what both ends of the tests announce, as SRS does.
 const wireChunkSize = 60000 // bytes
 
-var errNotACommand = errors.New("message is no command")
+var errNotACommand = errors.New("message is not a command")
 
 // Conn carries whole RTMP messages after a handshake. Reading and writing are
 // independent; writes may come from several goroutines.
 type Conn struct {
 	net.Conn
 
-	// Stream is the message stream of what is sent on one: commands of the
-	// stream, data and media. Default: 1.
+	// Stream is the message stream ID for stream commands, data and media. Default: 1.
 	Stream uint32
 
 	reader *rawmessage.Reader
@@ -83,8 +81,8 @@ func (c *Conn) ReadMessage() (*rawmessage.Message, error) {
 	return m, nil
 }
 
-// streamField is Stream as rawmessage spells it: the field is little endian on
-// the wire, it writes it big endian.
+// streamField returns Stream byte-swapped. The field is little endian on the wire, but rawmessage
+// writes it big endian.
 func (c *Conn) streamField() uint32 { return bits.ReverseBytes32(c.Stream) }
 
 // WriteMessage sends one message.
@@ -99,7 +97,7 @@ func (c *Conn) WriteControl(kind uint8, body ...byte) error {
 	return c.WriteMessage(&rawmessage.Message{ChunkStreamID: 2, Type: kind, Body: body})
 }
 
-// AnnounceChunkSize makes what this end writes travel in large chunks.
+// AnnounceChunkSize switches this end to large chunks.
 func (c *Conn) AnnounceChunkSize() error {
 	err := c.WriteControl(TypeSetChunkSize, binary.BigEndian.AppendUint32(nil, wireChunkSize)...)
 	if err != nil {
@@ -150,7 +148,7 @@ type Command struct {
 	Args        []any
 }
 
-// Object returns argument i as an object, empty when it is none.
+// Object returns argument i as an object, empty if it is not one.
 func (c Command) Object(i int) amf0.Object {
 	if i >= len(c.Args) {
 		return nil
@@ -165,7 +163,7 @@ func (c Command) Object(i int) amf0.Object {
 	}
 }
 
-// Text returns argument i as a string, empty when it is none.
+// Text returns argument i as a string, empty if it is not one.
 func (c Command) Text(i int) string {
 	if i >= len(c.Args) {
 		return ""
@@ -174,7 +172,7 @@ func (c Command) Text(i int) string {
 	return s
 }
 
-// Number returns argument i as a number, zero when it is none.
+// Number returns argument i as a number, zero if it is not one.
 func (c Command) Number(i int) float64 {
 	if i >= len(c.Args) {
 		return 0
@@ -206,7 +204,7 @@ func ParseCommand(m *rawmessage.Message) (Command, error) {
 	return Command{Name: name, Transaction: transaction, Args: values[2:]}, nil
 }
 
-// TagOf returns the FLV tag that a media message is.
+// TagOf converts a media message to an FLV tag.
 func TagOf(m *rawmessage.Message) (Tag, bool) {
 	switch m.Type {
 	case TypeAudio, TypeVideo, TypeData:

@@ -18,9 +18,8 @@ const (
 	keyGap   = 25 // frames
 )
 
-// Pattern is a synthetic stream. Its media decode to nothing, but each frame
-// carries the stream's name and its number, so that a frame of another stream,
-// a lost one and a changed byte are all seen.
+// Pattern is a synthetic stream that cannot be decoded. Each frame carries the stream's name, a
+// sequence number and a checksum, so tests detect misrouted, lost and corrupt frames.
 type Pattern struct {
 	Group uint32 // frames from one key frame to the next; 0: keyGap
 
@@ -77,7 +76,7 @@ func (p *Pattern) Next() Tag {
 	return Tag{Type: TypeVideo, Timestamp: n * frameGap, Data: append(data, nal...)}
 }
 
-// Skip leaves out the frames of a time in which nobody was there to take them.
+// Skip drops the frames for a duration d, as a disconnected encoder does.
 func (p *Pattern) Skip(d time.Duration) { p.next += uint32(d.Milliseconds() / frameGap) }
 
 func checksum(b []byte) uint32 {

@@ -16,22 +16,21 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/rawmessage"
 )
 
-// Recorder is an origin that answers what a client needs and keeps every
-// message that it says.
+// Recorder is a minimal origin that records the messages of its clients.
 type Recorder struct {
 	Addr string // host:port
 
 	onStart  func(conn net.Conn, name string)
-	sessions chan []Message // each when its client has left
+	sessions chan []Message // sent when a client disconnects
 
-	mu    sync.Mutex
-	heard map[uint8]int // guarded by mu; by type
+	mu     sync.Mutex
+	counts map[uint8]int // guarded by mu; by type
 }
 
-// What a recorder keeps is more than any test compares.
+// These limits exceed the needs of every test.
 const (
 	maxSessions = 1000
-	maxKept     = 5000 // messages of a session
+	maxMessages = 5000 // messages of a session
 )
 
 // Record runs a recorder until the test ends. onStart, unless it is nil, answers
@@ -42,7 +41,7 @@ func Record(tb testing.TB, onStart func(conn net.Conn, name string)) *Recorder {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	r := &Recorder{Addr: ln.Addr().String(), onStart: onStart, sessions: make(chan []Message, maxSessions), heard: make(map[uint8]int)}
+	r := &Recorder{Addr: ln.Addr().String(), onStart: onStart, sessions: make(chan []Message, maxSessions), counts: make(map[uint8]int)}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -66,8 +65,8 @@ func (r *Recorder) serve(conn net.Conn) {
 	if _, _, err := handshake.DoServer(conn, false); err != nil {
 		return // a probe
 	}
-	var kept []Message
-	defer func() { r.sessions <- kept }()
+	var recorded []Message
+	defer func() { r.sessions <- recorded }()
 	answers := NewConn(conn)
 	messages := NewChunkReader(conn)
 	created := 0.0
@@ -76,11 +75,11 @@ func (r *Recorder) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		if len(kept) < maxKept {
-			kept = append(kept, m)
+		if len(recorded) < maxMessages {
+			recorded = append(recorded, m)
 		}
 		r.mu.Lock()
-		r.heard[m.Type]++
+		r.counts[m.Type]++
 		r.mu.Unlock()
 		command, err := m.Command()
 		if err != nil {
@@ -109,38 +108,36 @@ func (r *Recorder) serve(conn net.Conn) {
 	}
 }
 
-// Next waits for the next client to leave and returns what it has said, as far
-// as that is not about the connection itself.
+// Next waits for the next client to disconnect and returns its [Relayed] messages.
 func (r *Recorder) Next(tb testing.TB) []Message {
 	tb.Helper()
-	const patience = 20 * time.Second
+	const timeout = 20 * time.Second
 	select {
 	case all := <-r.sessions:
 		return Relayed(all)
-	case <-time.After(patience):
-		tb.Fatalf("no session has ended at the origin within %s", patience)
+	case <-time.After(timeout):
+		tb.Fatalf("no session has ended at the origin within %s", timeout)
 		return nil
 	}
 }
 
-// Heard returns how many messages of a type all clients have said so far.
+// Heard returns how many messages of a type all clients have sent so far.
 func (r *Recorder) Heard(kind uint8) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.heard[kind]
+	return r.counts[kind]
 }
 
-// Relayed leaves out what is between the two ends of one connection: chunk
-// sizes, aborts, acknowledgements, windows.
+// Relayed filters out hop-by-hop messages: chunk sizes, aborts, acknowledgements and windows.
 func Relayed(all []Message) []Message {
 	const userControl, lastControl = 4, 6
-	var kept []Message
+	var recorded []Message
 	for _, m := range all {
 		if m.Type == 0 || m.Type == userControl || m.Type > lastControl {
-			kept = append(kept, m)
+			recorded = append(recorded, m)
 		}
 	}
-	return kept
+	return recorded
 }
 
 // Command decodes a command message.
@@ -148,12 +145,12 @@ func (m Message) Command() (Command, error) {
 	return ParseCommand(&rawmessage.Message{Type: m.Type, Body: m.Body})
 }
 
-// String describes m for people who compare.
+// String describes m for failure messages.
 func (m Message) String() string {
 	return fmt.Sprintf("type %d csid %d stream %d at %d: %d bytes %.40q", m.Type, m.CSID, m.StreamID, m.Timestamp, len(m.Body), m.Body)
 }
 
-// List is a line a message.
+// List formats messages, one per line.
 func List(messages []Message) string {
 	var b strings.Builder
 	for _, m := range messages {
@@ -162,8 +159,8 @@ func List(messages []Message) string {
 	return b.String()
 }
 
-// Compare returns an error unless both sessions are the same messages, but for
-// the property that a relay adds last to connect.
+// Compare returns an error unless both sessions have the same messages. It ignores the property
+// mark, which a relay appends to connect.
 func Compare(straight, through []Message, mark string) error {
 	for i := range min(len(straight), len(through)) {
 		want, got := straight[i], through[i]
@@ -183,8 +180,7 @@ func Compare(straight, through []Message, mark string) error {
 	return nil
 }
 
-// withoutLast encodes a connect without the last property, which has to be one
-// of that name.
+// withoutLast encodes connect without its last property, which must have the given name.
 func withoutLast(connect Command, name string) ([]byte, error) {
 	object := connect.Object(0)
 	if len(object) == 0 || object[len(object)-1].Key != name {

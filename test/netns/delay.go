@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Delay holds up every frame that the host sends or is sent, for as long as given,
-// until the returned function is called. The host's cable then leads through this
-// process.
+// Delay delays every frame to or from the host until end is called. It does so by forwarding the
+// host's traffic through this process.
 func (h *Host) Delay(tb testing.TB, by time.Duration) (end func()) {
 	tb.Helper()
 	lan, far, near := h.network.lan, h.port+"far", h.port+"near"
@@ -30,8 +29,8 @@ func (h *Host) Delay(tb testing.TB, by time.Duration) (end func()) {
 		ends[i] = file
 	}
 	var passing sync.WaitGroup
-	passing.Go(func() { passLate(ends[0], ends[1], by) })
-	passing.Go(func() { passLate(ends[1], ends[0], by) })
+	passing.Go(func() { forwardDelayed(ends[0], ends[1], by) })
+	passing.Go(func() { forwardDelayed(ends[1], ends[0], by) })
 	stop := sync.OnceFunc(func() {
 		for _, file := range ends {
 			_ = file.Close()
@@ -46,17 +45,15 @@ func (h *Host) Delay(tb testing.TB, by time.Duration) (end func()) {
 	}
 }
 
-// maxFrame is what a device may hand over at once, as it leaves the cutting into
-// packets to the next one.
+// maxFrame is the largest frame that a device delivers with segmentation offload.
 const maxFrame = 64<<10 + 256 // bytes, with headers
 
-// tap opens a device of a namespace: what comes in by it is read, what is written
-// goes out. Each frame is preceded by what is left to do on it: its checksum, its
-// cutting into packets.
+// tap opens a packet socket on a device in a namespace. Each frame starts with a virtio-net header,
+// which describes its pending checksum and segmentation offload.
 func tap(s space, device string) (*os.File, error) {
 	var file *os.File
 	err := s.do(func() error {
-		all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8) // in the order of the network
+		all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8) // network byte order
 		fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
 			return fmt.Errorf("open packet socket: %w", err)
@@ -87,19 +84,19 @@ func ifIndex(fd int, device string) (int, error) {
 	return int(request.Uint32()), nil
 }
 
-// passLate writes to one tap what the other reads, later, until either is closed.
-func passLate(from, to *os.File, by time.Duration) {
+// forwardDelayed copies frames between taps with a delay, until from is closed.
+func forwardDelayed(from, to *os.File, by time.Duration) {
 	type frame struct {
 		due  time.Time
 		data []byte
 	}
-	const queue = 10000 // frames: more than come in any delay
+	const queue = 10000 // frames: enough for any delay
 	frames := make(chan frame, queue)
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		for f := range frames {
 			time.Sleep(time.Until(f.due))
-			_, _ = to.Write(f.data) // a frame that is lost is sent again
+			_, _ = to.Write(f.data) // the sender retransmits a lost frame
 		}
 	})
 	defer writing.Wait()

@@ -8,27 +8,26 @@ import (
 	"testing"
 )
 
-// A firewall has at most one set of rules: a new one takes the place of the old
-// at once, for connections that stand as for new ones.
+// A firewall has at most one rule set. A new set replaces the old one at once, and also applies to
+// established connections.
 
-// Cut drops all between the host and others, both ways.
+// Cut drops all packets between the host and others, in both directions.
 func (h *Host) Cut(tb testing.TB, others ...*Host) {
 	tb.Helper()
 	h.filter(tb, "ip saddr %s drop", "ip daddr %s drop", others)
 }
 
-// Deafen drops what others send to the host. What it sends arrives.
+// Deafen drops inbound packets from others. Outbound packets still pass.
 func (h *Host) Deafen(tb testing.TB, others ...*Host) {
 	tb.Helper()
 	h.filter(tb, "ip saddr %s drop", "", others)
 }
 
-// Reset ends the connections between the host and others with a reset, as the
-// host sees it, and answers every TCP segment between them with one, to whichever
-// side has sent it; UDP passes.
+// Reset resets the host's connections to others, and answers every further TCP segment in either
+// direction with a reset. UDP passes.
 func (h *Host) Reset(tb testing.TB, others ...*Host) {
 	tb.Helper()
-	// The reset itself comes by here as well.
+	// Exempt resets, which pass through these chains too.
 	const reject = "tcp flags & rst == 0 reject with tcp reset"
 	h.filter(tb, "ip saddr %s "+reject, "ip daddr %s "+reject, others)
 	for _, o := range others {
@@ -59,7 +58,7 @@ func (h *Host) Lost(tb testing.TB) (packets int) {
 	}
 	_, count, found := strings.Cut(printed, "counter packets ")
 	if _, err = fmt.Sscanf(count, "%d", &packets); err != nil || !found {
-		tb.Fatalf("nft counts nothing: %s", printed)
+		tb.Fatalf("no counter in nft output: %s", printed)
 	}
 	return packets
 }
@@ -87,7 +86,7 @@ func (h *Host) filter(tb testing.TB, in, out string, others []*Host) {
 // load replaces the rules by chains, which may be none.
 func (h *Host) load(tb testing.TB, chains string) {
 	tb.Helper()
-	rules := "table inet cut\ndelete table inet cut\n" // the first line for the second not to fail
+	rules := "table inet cut\ndelete table inet cut\n" // create it first, so that delete cannot fail
 	if chains != "" {
 		rules += "table inet cut {\n" + chains + "}\n"
 	}

@@ -20,11 +20,11 @@ import (
 	"srsx/test/netns"
 )
 
-// patience is how long anything may take on a busy machine.
-const patience = 30 * time.Second
+// timeout is long enough for a busy machine.
+const timeout = 30 * time.Second
 
-// pair is two hosts, and a port of the second that sends back what it gets.
-func pair(t *testing.T) (a, b *netns.Host, addr string, heard <-chan string) {
+// pair returns two hosts and the address of an echo server on the second.
+func pair(t *testing.T) (a, b *netns.Host, addr string, received <-chan string) {
 	t.Helper()
 	n := netns.New(t)
 	a, b = n.Host(t), n.Host(t)
@@ -32,7 +32,7 @@ func pair(t *testing.T) (a, b *netns.Host, addr string, heard <-chan string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := make(chan string, 100)
+	incoming := make(chan string, 100)
 	var served sync.WaitGroup
 	t.Cleanup(func() { _ = ln.Close(); served.Wait() })
 	served.Go(func() {
@@ -43,21 +43,21 @@ func pair(t *testing.T) (a, b *netns.Host, addr string, heard <-chan string) {
 			}
 			served.Go(func() {
 				defer conn.Close()
-				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })() // it may be told of no end
+				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })() // the firewall may drop the FIN
 				for buffer := make([]byte, 1); ; {
 					if _, err := io.ReadFull(conn, buffer); err != nil {
 						return
 					}
-					said <- string(buffer)
+					incoming <- string(buffer)
 					_, _ = conn.Write(buffer)
 				}
 			})
 		}
 	})
-	return a, b, ln.Addr().String(), said
+	return a, b, ln.Addr().String(), incoming
 }
 
-// connect dials who is to be reached, however busy the machine is.
+// connect dials an address that should be reachable, with no timeout.
 func connect(t *testing.T, from *netns.Host, addr string) net.Conn {
 	t.Helper()
 	conn, err := from.DialContext(t.Context(), "tcp", addr)
@@ -68,7 +68,7 @@ func connect(t *testing.T, from *netns.Host, addr string) net.Conn {
 	return conn
 }
 
-// dial is for who is not to be reached, and gives up soon.
+// dial dials an address that should be unreachable, with a short timeout.
 func dial(t *testing.T, from *netns.Host, addr string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -94,13 +94,13 @@ func echo(conn net.Conn, within time.Duration) error {
 func TestFirewallsCutAndHeal(t *testing.T) {
 	a, b, addr, _ := pair(t)
 	conn := connect(t, a, addr)
-	err := echo(conn, patience)
+	err := echo(conn, timeout)
 	if err != nil {
 		t.Fatalf("echo = %v; want hosts to reach each other", err)
 	}
 	for name, cut := range map[string]func(){
 		"cut here": func() { a.Cut(t, b) }, "cut there": func() { b.Cut(t, a) },
-		"deaf here": func() { a.Deafen(t, b) }, "deaf there": func() { b.Deafen(t, a) },
+		"drop inbound here": func() { a.Deafen(t, b) }, "drop inbound there": func() { b.Deafen(t, a) },
 	} {
 		cut()
 		if err = dial(t, a, addr); !errors.Is(err, context.DeadlineExceeded) && !os.IsTimeout(err) {
@@ -108,43 +108,41 @@ func TestFirewallsCutAndHeal(t *testing.T) {
 		}
 		a.Heal(t)
 		b.Heal(t)
-		if err = echo(conn, patience); err != nil {
+		if err = echo(conn, timeout); err != nil {
 			t.Errorf("%s: echo = %v; want the connection to outlive it", name, err)
 		}
 	}
 	a.Reset(t, b)
 	if _, err = conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("read = %v; want a reset, without a word of this side", err)
+		t.Errorf("read = %v; want a reset without a write", err)
 	}
 	if _, err = a.DialContext(t.Context(), "tcp", addr); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("dial = %v; want it refused", err)
 	}
 }
 
-// Deafness is one-way: what the deaf host sends arrives.
-func TestTheDeafAreHeard(t *testing.T) {
-	a, b, addr, heard := pair(t)
+func TestInboundDropLetsOutboundPass(t *testing.T) {
+	a, b, addr, received := pair(t)
 	conn := connect(t, a, addr)
 	a.Deafen(t, b)
 	if err := echo(conn, 300*time.Millisecond); !os.IsTimeout(err) {
 		t.Errorf("echo = %v; want no answer", err)
 	}
 	select {
-	case <-heard:
-	case <-time.After(patience):
-		t.Error("the other host has heard nothing")
+	case <-received:
+	case <-time.After(timeout):
+		t.Error("the other host has received nothing")
 	}
 }
 
-// A connection outlives the delay and its end, and what is too large for one packet
-// passes too.
-func TestTheDelayedAnswerLate(t *testing.T) {
+// A connection survives the start and end of a delay, and writes larger than a packet pass.
+func TestDelayAddsLatency(t *testing.T) {
 	a, b, addr, _ := pair(t)
 	conn := connect(t, a, addr)
 	const by = 50 * time.Millisecond
 	end := b.Delay(t, by)
 	began := time.Now()
-	if err := echo(conn, patience); err != nil {
+	if err := echo(conn, timeout); err != nil {
 		t.Fatalf("echo = %v; want it late", err)
 	}
 	if took := time.Since(began); took < 2*by {
@@ -153,12 +151,12 @@ func TestTheDelayedAnswerLate(t *testing.T) {
 	requireWhole(t, a, b)
 	end()
 	requireWhole(t, a, b)
-	if err := echo(conn, patience); err != nil {
+	if err := echo(conn, timeout); err != nil {
 		t.Errorf("echo after the end = %v", err)
 	}
 }
 
-// requireWhole has one host send more to another than any queue holds.
+// requireWhole checks that a transfer larger than any queue arrives intact.
 func requireWhole(t *testing.T, from, to *netns.Host) {
 	t.Helper()
 	ln, err := to.Listen(t.Context(), "tcp", to.IP()+":0")
@@ -190,7 +188,7 @@ func requireWhole(t *testing.T, from, to *netns.Host) {
 	}
 }
 
-func TestTheLossyLoseTheirShare(t *testing.T) {
+func TestLoseDropsTheGivenPercentage(t *testing.T) {
 	n := netns.New(t)
 	a, b := n.Host(t), n.Host(t)
 	port, err := b.ListenPacket(t.Context(), b.IP()+":7")
@@ -203,7 +201,7 @@ func TestTheLossyLoseTheirShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	// arrive counts what arrives of some packets, until none is on its way any more.
+	// arrive sends packets, waits until none is in flight, and returns how many arrived.
 	arrive := func(sent int, lost func(testing.TB) int) (n int) {
 		t.Helper()
 		before := lost(t)
@@ -212,7 +210,7 @@ func TestTheLossyLoseTheirShare(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for end := time.Now().Add(patience); n+lost(t)-before < sent && time.Now().Before(end); {
+		for end := time.Now().Add(timeout); n+lost(t)-before < sent && time.Now().Before(end); {
 			if err := port.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
 				t.Fatal(err)
 			}
@@ -263,7 +261,7 @@ func TestProgramsRunAtTheirHost(t *testing.T) {
 	}
 }
 
-func TestNothingIsLeft(t *testing.T) {
+func TestNamespacesDoNotLeak(t *testing.T) {
 	before := spaces(t)
 	t.Run("test", func(t *testing.T) {
 		n := netns.New(t)

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Package netns gives tests hosts: network namespaces on one Ethernet of their
-// own, with firewalls that cut them off from each other. A test's process stays
-// where it is and opens its sockets, and starts its programs, at these hosts.
-// It takes root, ip and nft; nothing outlives the test, however it ends.
+// Package netns simulates hosts as network namespaces on a private Ethernet, with firewalls that
+// can partition them. The test process stays in its own namespace, and opens sockets and starts
+// programs on the hosts. It needs root, ip and nft. Nothing outlives the test, even after a crash.
 package netns
 
 import (
@@ -20,8 +19,7 @@ import (
 	"time"
 )
 
-// Network is hosts on one Ethernet, each of which reaches all others. No other
-// network is reached from it.
+// Network is a set of hosts on one isolated Ethernet.
 type Network struct {
 	lan   space // holds the bridge
 	names string
@@ -31,7 +29,7 @@ type Network struct {
 	hosts int // guarded by mu
 }
 
-// New makes a network without hosts, for the time of the test.
+// New creates an empty network that lasts until the test ends.
 func New(tb testing.TB) *Network {
 	tb.Helper()
 	n := &Network{lan: open(tb), names: filepath.Join(tb.TempDir(), "hosts")}
@@ -61,7 +59,7 @@ func configure(tb testing.TB, s space, program string, args ...string) {
 func run(s space, stdin, program string, args ...string) (out string, err error) {
 	path, err := exec.LookPath(program)
 	if err != nil {
-		path = "/usr/sbin/" + program // not in the path of everybody
+		path = "/usr/sbin/" + program // not in every user's PATH
 	}
 	cmd := exec.Command(path, args...) //nolint:noctx // ends at once
 	cmd.Stdin = strings.NewReader(stdin)
@@ -88,7 +86,7 @@ func (n *Network) Name(tb testing.TB, name string, addresses ...string) {
 	for _, address := range addresses {
 		lines = append(lines, address+" "+name+"\n")
 	}
-	// Written in place: the hosts have this very file in the place of theirs.
+	// Write in place: the hosts bind-mount this file over /etc/hosts.
 	if err = os.WriteFile(n.names, []byte(strings.Join(lines, "")), 0o600); err != nil {
 		tb.Fatal(err)
 	}
@@ -98,7 +96,7 @@ func (n *Network) Name(tb testing.TB, name string, addresses ...string) {
 type Host struct {
 	network *Network
 	space   space
-	port    string // the device at the other end of its cable
+	port    string // the bridge's end of the veth pair
 	ip      string
 }
 
@@ -113,15 +111,15 @@ func (n *Network) Host(tb testing.TB) *Host {
 	configure(tb, n.lan, "ip", "link", "add", h.port, "up", "master", "lan", "type", "veth",
 		"peer", "name", device, "netns", h.space.path())
 	configure(tb, h.space, "ip", "link", "set", "lo", "up")
-	// Only the one address that others are told of.
+	// Disable the IPv6 link-local address, so that the host has only one address.
 	configure(tb, h.space, "ip", "link", "set", device, "addrgenmode", "none", "up")
 	h.Move(tb)
 	n.awaitPort(tb, h.port)
 	return h
 }
 
-// awaitPort waits until the bridge has noticed that a port is up, for which it may take
-// a second and before which it drops all.
+// awaitPort waits until the bridge forwards on a port. This can take a second, during which the
+// bridge drops all frames.
 func (n *Network) awaitPort(tb testing.TB, port string) {
 	tb.Helper()
 	const limit = 30 * time.Second
@@ -138,8 +136,7 @@ func (n *Network) awaitPort(tb testing.TB, port string) {
 
 const device = "eth0"
 
-// Move gives the host another address instead of the one it has, as a new lease
-// would. Its connections of before are dead, and say so to nobody.
+// Move changes the host's address, as a new DHCP lease would. Existing connections die silently.
 func (h *Host) Move(tb testing.TB) {
 	tb.Helper()
 	h.network.mu.Lock()
@@ -158,7 +155,7 @@ func (h *Host) Configure(tb testing.TB, lines ...string) {
 	}
 }
 
-// SetIP gives the host an address of a /24 in place of all that it has.
+// SetIP replaces all addresses of the host with ip/24.
 func (h *Host) SetIP(tb testing.TB, ip string) {
 	tb.Helper()
 	h.Configure(tb, "addr flush dev $DEV", "addr add "+ip+"/24 dev $DEV")
@@ -168,7 +165,7 @@ func (h *Host) SetIP(tb testing.TB, ip string) {
 // IP returns the address of the host.
 func (h *Host) IP() string { return h.ip }
 
-// Start starts cmd at the host, where it looks names up in those of the network.
+// Start starts cmd on the host, with the network's names as its /etc/hosts.
 func (h *Host) Start(cmd *exec.Cmd) error {
 	const own = `mount --bind "$0" /etc/hosts && exec "$@"`
 	unshare, err := exec.LookPath("unshare")
@@ -207,6 +204,5 @@ func (h *Host) ListenPacket(ctx context.Context, addr string) (conn net.PacketCo
 	return conn, err
 }
 
-// At calls f at the host: the sockets that it opens itself, not by another
-// goroutine, are the host's.
+// At calls f on the host. Only sockets opened on f's own goroutine belong to the host.
 func (h *Host) At(f func() error) error { return h.space.do(f) }

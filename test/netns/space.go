@@ -10,9 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// space is a network namespace without a name: it lasts as long as its file, a
-// socket or a process in it, so that neither a crash nor another run of the
-// tests meets anything of it.
+// space is an anonymous network namespace. It lasts only while its file, a socket or a process
+// refers to it, so a crash leaves nothing behind and test runs cannot collide.
 type space struct{ file *os.File }
 
 // threadSpace is the namespace of the calling thread.
@@ -20,9 +19,9 @@ const threadSpace = "/proc/thread-self/ns/net"
 
 func newSpace() (space, error) {
 	var s space
-	err := aside(func() error {
+	err := restoreAfter(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("make a network namespace, which takes root: %w", err)
+			return fmt.Errorf("make a network namespace, which needs root: %w", err)
 		}
 		file, err := os.Open(threadSpace)
 		s.file = file
@@ -31,10 +30,10 @@ func newSpace() (space, error) {
 	return s, err
 }
 
-// do calls f on a thread in the namespace. What f opens and starts there itself,
-// not by another goroutine, belongs to the namespace for good.
+// do calls f on a thread in the namespace. Sockets and processes created on f's own goroutine stay
+// in the namespace.
 func (s space) do(f func() error) error {
-	return aside(func() error {
+	return restoreAfter(func() error {
 		if err := unix.Setns(int(s.file.Fd()), unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("enter the network namespace: %w", err)
 		}
@@ -45,20 +44,19 @@ func (s space) do(f func() error) error {
 // path names the namespace to other programs, while this process lives.
 func (s space) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), s.file.Fd()) }
 
-// aside calls f, which changes the namespace of its thread, and changes it back.
-// The thread must not be thrown away instead: with it would die, by their
-// parent-death signal, the processes that f has started.
-func aside(f func() error) error {
+// restoreAfter calls f, which changes its thread's namespace, then restores the namespace.
+// Discarding the thread instead would send the parent-death signal to the processes that f started.
+func restoreAfter(f func() error) error {
 	runtime.LockOSThread()
-	home, err := os.Open(threadSpace)
+	original, err := os.Open(threadSpace)
 	if err != nil {
 		runtime.UnlockOSThread()
 		return err
 	}
-	defer func() { _ = home.Close() }()
+	defer func() { _ = original.Close() }()
 	err = f()
-	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		panic(fmt.Sprintf("a thread is lost in a network namespace: %v", back))
+	if back := unix.Setns(int(original.Fd()), unix.CLONE_NEWNET); back != nil {
+		panic(fmt.Sprintf("restore the thread's network namespace: %v", back))
 	}
 	runtime.UnlockOSThread()
 	return err

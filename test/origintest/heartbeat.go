@@ -47,8 +47,8 @@ func (o *Origin) Heartbeat() map[string]any {
 	return body
 }
 
-// heartbeat registers until ctx ends. As SRS it looks at neither status nor
-// body, but does not go on before there is an answer.
+// heartbeat registers until ctx ends. Like SRS, it waits for each response and continues whatever
+// the status or body.
 func (o *Origin) heartbeat(ctx context.Context) {
 	wait := time.NewTimer(firstBeat)
 	defer wait.Stop()
@@ -67,7 +67,7 @@ func (o *Origin) heartbeat(ctx context.Context) {
 	}
 }
 
-// Beat sends one heartbeat now and returns what was wrong with the answer.
+// Beat sends one heartbeat now. It returns an error unless the status is 200.
 func (o *Origin) Beat(ctx context.Context) error { return o.beat(ctx) }
 
 func (o *Origin) beat(ctx context.Context) error {

@@ -17,9 +17,9 @@ import (
 
 // The HLS of the origin: segments of one second, the last few listed.
 const (
-	segmentTime  = time.Second
-	segmentsKept = 4
-	packetSize   = 188 // bytes: MPEG-TS
+	segmentTime    = time.Second
+	playlistLength = 4
+	packetSize     = 188 // bytes: MPEG-TS
 )
 
 func (o *Origin) serveHTTP(r *run, ln net.Listener) { serve(r, ln, http.HandlerFunc(o.media)) }
@@ -46,7 +46,7 @@ func serve(r *run, ln net.Listener, h http.Handler) {
 	_ = server.Serve(ln) // ends when Kill closes the listener
 }
 
-// media answers what SRS's HTTP server answers.
+// media imitates the HTTP server of SRS.
 func (o *Origin) media(w http.ResponseWriter, r *http.Request) {
 	o.saw(Seen{Kind: "http", Remote: r.RemoteAddr, Request: r.Clone(context.WithoutCancel(r.Context()))})
 	if script := o.behaviour().HTTP; script != nil && script(w, r) {
@@ -98,9 +98,8 @@ func segmentOf(key string) (stream string, n int, ok bool) {
 
 const flvType = "video/x-flv"
 
-// live sends a published stream as it comes: FLV, or for every other type the
-// packets of [Segment], of which each carries its number. An unpublished one is
-// not found.
+// live sends a published stream as FLV or, for any other type, as numbered packets like those of
+// [Segment]. An unpublished stream gets 404.
 func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) {
 	if !o.Publishing(key) {
 		http.NotFound(w, r)
@@ -159,8 +158,8 @@ func Segment(stream string, n int) []byte {
 	return b
 }
 
-// playlist answers a master without hls_ctx, or with one that this incarnation
-// did not give out, and a media playlist otherwise.
+// playlist serves a master playlist if hls_ctx is missing or unknown to this incarnation, and a
+// media playlist otherwise.
 func (o *Origin) playlist(w http.ResponseWriter, r *http.Request, key string) {
 	if !o.Publishing(key) {
 		http.NotFound(w, r)
@@ -183,7 +182,7 @@ func (o *Origin) playlist(w http.ResponseWriter, r *http.Request, key string) {
 		return
 	}
 	now := int(time.Now().Unix() % 1000000)
-	first := now - segmentsKept
+	first := now - playlistLength
 	_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-VERSION:3\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXT-X-TARGETDURATION:2\n", first)
 	for n := first; n < now; n++ {
 		_, _ = fmt.Fprintf(w, "#EXTINF:%.3f, no desc\n%s-%d.ts?hls_ctx=%s\n", segmentTime.Seconds(), path.Base(key), n, viewer)
@@ -192,13 +191,13 @@ func (o *Origin) playlist(w http.ResponseWriter, r *http.Request, key string) {
 
 // withoutContext drops hls_ctx from a query and keeps the rest as it was.
 func withoutContext(query string) string {
-	var kept []string
+	var params []string
 	for part := range strings.SplitSeq(query, "&") {
 		if part != "" && !strings.HasPrefix(part, "hls_ctx=") {
-			kept = append(kept, part)
+			params = append(params, part)
 		}
 	}
-	return strings.Join(kept, "&")
+	return strings.Join(params, "&")
 }
 
 func (o *Origin) api(w http.ResponseWriter, r *http.Request) {

@@ -1,6 +1,5 @@
-// Package origintest is an origin for tests that registers and answers as SRS
-// does, and that can be told to refuse, to be silent, to answer half and to
-// die: what a real origin cannot be made to show on demand.
+// Package origintest provides a fake origin that registers and responds like SRS. Unlike a real
+// origin, it can refuse, hang, send half a response or crash on demand.
 package origintest
 
 import (
@@ -53,7 +52,7 @@ func (*loopback) IP() string { return "127.0.0.1" }
 // Stage is a point in the life of an RTMP connection.
 type Stage int
 
-// The stages at which a [Script] may strike. Nowhere is the zero value.
+// The stages at which a [Script] can inject a fault. Nowhere is the zero value.
 const (
 	Nowhere      Stage = iota
 	AtAccept           // before any byte
@@ -73,9 +72,9 @@ type Status struct {
 
 // Script says where an origin differs from a healthy one.
 type Script struct {
-	SilentAt  Stage // reads on, answers nothing more
+	SilentAt  Stage // keeps reading but stops responding
 	DieAt     Stage // resets the connection
-	GarbageAt Stage // answers bytes that are no RTMP
+	GarbageAt Stage // responds with invalid RTMP
 
 	RefuseConnect *Status
 	RefusePublish *Status
@@ -85,7 +84,7 @@ type Script struct {
 	HTTP func(w http.ResponseWriter, r *http.Request) bool
 }
 
-// Seen is one thing that a client did at the origin.
+// Seen records one client request.
 type Seen struct {
 	Kind   string // connect, publish, play, http
 	Remote string
@@ -112,7 +111,7 @@ type Origin struct {
 	seen    []Seen    // guarded by mu
 	run     *run      // guarded by mu; nil: stopped
 	ports   [3]string // guarded by mu; rtmp, http, api: kept over restarts
-	held    []func()  // guarded by mu; free the ports that are kept while nothing runs
+	held    []func()  // guarded by mu; release the ports reserved while stopped
 	beats   int       // guarded by mu
 	lastErr error     // guarded by mu; of the heartbeat
 
@@ -196,7 +195,7 @@ func (o *Origin) start() error {
 	return nil
 }
 
-// free lets go of the ports that were kept. o.mu is held.
+// free releases the reserved ports. The caller holds o.mu.
 func (o *Origin) free() {
 	for _, free := range o.held {
 		free()
@@ -204,11 +203,11 @@ func (o *Origin) free() {
 	o.held = nil
 }
 
-// listen opens a port, "0" for any. One that was closed a moment ago may be in use yet: a
-// process that the test is starting has all that was open here until it is another program.
+// listen opens a port, "0" for any. It retries while the port is in use, because a forked child
+// holds copies of our closed listeners until it calls exec.
 func (o *Origin) listen(ctx context.Context, port string) (net.Listener, error) {
-	const patience = 10 * time.Second
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	const timeout = 10 * time.Second
+	for end := time.Now().Add(timeout); ; time.Sleep(time.Millisecond) {
 		ln, err := o.config.Host.Listen(ctx, "tcp", net.JoinHostPort(o.config.Host.IP(), port))
 		if port == "0" || !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) {
 			return ln, err
@@ -216,7 +215,7 @@ func (o *Origin) listen(ctx context.Context, port string) (net.Listener, error) 
 	}
 }
 
-// Kill ends the origin as kill -9 does: no word to anybody, connections reset.
+// Kill stops the origin as kill -9 does: it resets connections without notice.
 func (o *Origin) Kill() {
 	o.mu.Lock()
 	r := o.run
@@ -239,8 +238,7 @@ func (o *Origin) Kill() {
 	o.hub.clear()
 }
 
-// hold keeps the ports for the next start. On a Host that is another machine nobody else
-// takes any.
+// hold reserves the ports for the next start. Only on loopback can another process take them.
 func (o *Origin) hold() {
 	if _, here := o.config.Host.(*loopback); !here {
 		return
@@ -282,7 +280,7 @@ func (r *run) track(c net.Conn) (forget func()) {
 	}
 }
 
-// Behave replaces the script for what comes from now on.
+// Behave replaces the script for new connections and requests.
 func (o *Origin) Behave(s Script) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -301,7 +299,7 @@ func (o *Origin) saw(s Seen) {
 	o.seen = append(o.seen, s)
 }
 
-// Seen returns what clients of one kind did so far, oldest first.
+// Seen returns the recorded requests of one kind, oldest first.
 func (o *Origin) Seen(kind string) []Seen {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -317,7 +315,7 @@ func (o *Origin) Seen(kind string) []Seen {
 // Server returns the server id.
 func (o *Origin) Server() string { return o.config.Server }
 
-// Service returns the service id of this incarnation, PID its process id.
+// Service returns the service id of this incarnation.
 func (o *Origin) Service() string { return fmt.Sprintf("s%07d", o.incarnation.Load()) }
 
 // PID returns the process id of this incarnation, as registered.

@@ -52,7 +52,7 @@ func get(t *testing.T, url string) (status int, content string) {
 	return r.StatusCode, string(body)
 }
 
-func TestViewerWhoComesFirstGetsTheStream(t *testing.T) {
+func TestViewerCanConnectBeforePublisher(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{})
 	viewer, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: o.RTMP(), App: "live"})
 	if err != nil {
@@ -74,7 +74,7 @@ func TestViewerWhoComesFirstGetsTheStream(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreSaidInSRSsWords(t *testing.T) {
+func TestRefusalsMatchSRS(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{Script: origintest.Script{
 		RefusePublish: &origintest.Status{Code: "NetStream.Publish.BadName", Description: "no"},
 		RefuseConnect: nil,
@@ -129,7 +129,7 @@ func TestFLVCarriesThePublishedFrames(t *testing.T) {
 	}
 }
 
-func TestHLSStartsWithAMasterAndAnUnknownContextGetsOneAgain(t *testing.T) {
+func TestMissingOrUnknownHLSContextGetsMasterPlaylist(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{})
 	publish(t, o, "h1")
 	proxytest.Eventually(t, "publisher", func() bool { return o.Publishing("live/h1") })
@@ -155,7 +155,7 @@ func TestHLSStartsWithAMasterAndAnUnknownContextGetsOneAgain(t *testing.T) {
 	}
 }
 
-func TestHeartbeatIsSRSsAndARestartChangesTheIncarnation(t *testing.T) {
+func TestHeartbeatMatchesSRSAcrossRestart(t *testing.T) {
 	beats := make(chan map[string]any, 100)
 	register := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body map[string]any
@@ -172,7 +172,7 @@ func TestHeartbeatIsSRSsAndARestartChangesTheIncarnation(t *testing.T) {
 	first := <-beats
 	for _, field := range []string{"ip", "server", "service", "pid", "device_id"} {
 		if s, ok := first[field].(string); !ok || s == "" {
-			t.Errorf("%s = %v; want a text", field, first[field])
+			t.Errorf("%s = %v; want a string", field, first[field])
 		}
 	}
 	o.Restart(t)
@@ -182,8 +182,8 @@ func TestHeartbeatIsSRSsAndARestartChangesTheIncarnation(t *testing.T) {
 	})
 }
 
-// A process that is being started has the port for a moment.
-func TestOriginIsBackOnAPortThatIsHeldForAMoment(t *testing.T) {
+// A forked child holds the port until it calls exec.
+func TestRestartWaitsForBusyPort(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{})
 	addr := o.HTTP()
 	o.Kill()
@@ -194,6 +194,6 @@ func TestOriginIsBackOnAPortThatIsHeldForAMoment(t *testing.T) {
 	time.AfterFunc(10*time.Millisecond, func() { _ = held.Close() })
 	o.Restart(t)
 	if o.HTTP() != addr {
-		t.Errorf("it is back at %s; want %s", o.HTTP(), addr)
+		t.Errorf("origin restarted at %s; want %s", o.HTTP(), addr)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"srsx/test/origintest"
 )
 
-func TestPortsOfADeadOriginStayItsOwn(t *testing.T) {
+func TestKilledOriginReservesItsPorts(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{})
 	o.Kill()
 	for _, addr := range []string{o.RTMP(), o.HTTP(), o.API()} {

@@ -50,8 +50,8 @@ type rtmpSession struct {
 	publishing string // hub key while publishing
 }
 
-// strike does what the script wants at a stage.
-func (s *rtmpSession) strike(at Stage) error {
+// injectFault injects the script's fault for a stage, if it has one.
+func (s *rtmpSession) injectFault(at Stage) error {
 	switch at {
 	case s.script.DieAt:
 		reset(s.raw)
@@ -68,7 +68,7 @@ func (s *rtmpSession) strike(at Stage) error {
 }
 
 func (s *rtmpSession) serve() error {
-	if err := s.strike(AtAccept); err != nil {
+	if err := s.injectFault(AtAccept); err != nil {
 		return err
 	}
 	_ = s.raw.SetReadDeadline(time.Now().Add(30 * time.Second)) // as SRS
@@ -102,7 +102,7 @@ func (s *rtmpSession) serve() error {
 	}
 }
 
-// withoutSetDataFrame strips what only a publisher says before its metadata.
+// withoutSetDataFrame strips the prefix that publishers put before metadata.
 func withoutSetDataFrame(t mediatest.Tag) mediatest.Tag {
 	const prefix = "\x02\x00\x0d@setDataFrame"
 	if t.Type == mediatest.TypeData {
@@ -145,7 +145,7 @@ func (s *rtmpSession) handshake() error {
 		if _, err := s.raw.Write(append([]byte{3}, make([]byte, 768)...)); err != nil {
 			return err
 		}
-		return s.strike(AtHandshake)
+		return s.injectFault(AtHandshake)
 	}
 	conn := buffered{Conn: s.raw, r: r}
 	if _, _, err := handshake.DoServer(conn, false); err != nil {
@@ -160,7 +160,7 @@ func (s *rtmpSession) command(cmd mediatest.Command) error {
 	case "connect":
 		return s.onConnect(cmd)
 	case "createStream":
-		if err := s.strike(AtStream); err != nil {
+		if err := s.injectFault(AtStream); err != nil {
 			return err
 		}
 		return s.conn.WriteCommand(false, "_result", cmd.Transaction, nil, 1.0)
@@ -190,7 +190,7 @@ func (s *rtmpSession) onConnect(cmd mediatest.Command) error {
 	s.tcURL, _ = s.connect.GetString("tcUrl")
 	s.app, _ = s.connect.GetString("app")
 	s.saw("connect", "")
-	if err := s.strike(AtConnect); err != nil {
+	if err := s.injectFault(AtConnect); err != nil {
 		return err
 	}
 	if r := s.script.RefuseConnect; r != nil {
@@ -270,7 +270,7 @@ func status(code, description string) amf0.Object {
 func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 	name := cmd.Text(1)
 	s.saw("publish", name)
-	if err := s.strike(AtStart); err != nil {
+	if err := s.injectFault(AtStart); err != nil {
 		return err
 	}
 	refused := s.script.RefusePublish
@@ -291,7 +291,7 @@ func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 	if err := s.conn.WriteCommand(true, "onStatus", 0.0, nil, started); err != nil {
 		return err
 	}
-	return s.strike(AfterSuccess)
+	return s.injectFault(AfterSuccess)
 }
 
 func (s *rtmpSession) onUnpublish(cmd mediatest.Command) error {
@@ -312,7 +312,7 @@ func (s *rtmpSession) onUnpublish(cmd mediatest.Command) error {
 func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 	name := cmd.Text(1)
 	s.saw("play", name)
-	if err := s.strike(AtStart); err != nil {
+	if err := s.injectFault(AtStart); err != nil {
 		return err
 	}
 	if r := s.script.RefusePlay; r != nil {
@@ -321,7 +321,7 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 		}
 		return errScripted
 	}
-	tags, leave := s.origin.hub.play(s.key(name)) // whoever hears of the start misses nothing
+	tags, leave := s.origin.hub.play(s.key(name)) // subscribe before Play.Start, so that no tag is missed
 	defer leave()
 	if err := s.conn.WriteControl(mediatest.TypeUserControl, 0, 0, 0, 0, 0, 1); err != nil { // StreamBegin 1
 		return err
@@ -337,7 +337,7 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 	if err := s.conn.WriteData("|RtmpSampleAccess", true, true); err != nil {
 		return err
 	}
-	if err := s.strike(AfterSuccess); err != nil {
+	if err := s.injectFault(AfterSuccess); err != nil {
 		return err
 	}
 	return s.play(tags)

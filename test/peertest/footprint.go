@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Footprint is what a peer takes of the machine.
+// Footprint is the resource usage of a peer.
 type Footprint struct {
 	Goroutines, Descriptors int
 	Heap                    float64 // bytes, after a collection
@@ -35,7 +35,7 @@ func (p *Peer) pprof(tb testing.TB, path string) []byte {
 	return body
 }
 
-// Profile writes to a file what the peer's processors do for so long from now.
+// Profile records a CPU profile of the peer and writes it to file.
 func (p *Peer) Profile(tb testing.TB, file string, during time.Duration) {
 	tb.Helper()
 	profile := p.pprof(tb, fmt.Sprintf("profile?seconds=%d", int(during.Seconds())))
@@ -44,8 +44,7 @@ func (p *Peer) Profile(tb testing.TB, file string, during time.Duration) {
 	}
 }
 
-// HeapProfile writes to a file what the peer's memory holds after a garbage
-// collection.
+// HeapProfile writes the peer's heap profile to file, after a garbage collection.
 func (p *Peer) HeapProfile(tb testing.TB, file string) {
 	tb.Helper()
 	if err := os.WriteFile(file, p.pprof(tb, "heap?gc=1"), 0o600); err != nil {
@@ -68,17 +67,16 @@ func (p *Peer) Footprint(tb testing.TB) Footprint {
 	}
 }
 
-// Exceeds reports whether f is more than before, give or take what the measuring
-// itself needs.
+// Exceeds reports whether f is larger than before, allowing for measurement overhead.
 func (f Footprint) Exceeds(before Footprint) bool {
 	const (
-		slack     = 6        // goroutines, descriptors: connections of the measuring
+		slack     = 6        // goroutines, descriptors: our own connections
 		heapSlack = 12 << 20 // bytes: pools and tables that stay warm
 	)
 	return f.Goroutines > before.Goroutines+slack || f.Descriptors > before.Descriptors+slack || f.Heap > before.Heap+heapSlack
 }
 
-// RequireBaseline waits until the peer takes no more than before.
+// RequireBaseline waits until the peer's footprint no longer exceeds before.
 func (p *Peer) RequireBaseline(tb testing.TB, before Footprint) {
 	tb.Helper()
 	var now Footprint

@@ -31,8 +31,8 @@ func portsAt(h Host) *Ports {
 	}
 }
 
-// system is the system API as reached from the peer's own host, where one may
-// do more than from others.
+// system returns the address of the system API on the peer's own host. Local callers have more
+// rights than remote ones.
 func (p *Peer) system() string {
 	if p.Host == nil {
 		return p.System
@@ -40,8 +40,8 @@ func (p *Peer) system() string {
 	return "127.0.0.1:12025"
 }
 
-// client makes calls from the peer's own host: no kept connection that would
-// count as a leak.
+// client dials from the peer's own host. Keep-alive is off, because an idle connection would count
+// as a leak.
 func (p *Peer) client() *http.Client {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if p.Host != nil {

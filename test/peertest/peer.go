@@ -72,8 +72,7 @@ var ports struct { //nolint:gochecknoglobals // shared by all tests of a process
 	used map[string]bool
 }
 
-// FreePort returns a loopback port that nobody listens on, over TCP or UDP,
-// below the range from which the system takes ports for outgoing connections.
+// FreePort returns a port below the ephemeral range that is free for both TCP and UDP.
 func FreePort(tb testing.TB) string {
 	tb.Helper()
 	ports.Lock()
@@ -107,7 +106,7 @@ func isFree(addr string) bool {
 
 // Options are how a peer differs from the default.
 type Options struct {
-	Binary string // another srsx than the one that Main has built; empty: that one
+	Binary string // path of srsx; empty: the one that Main built
 	Flags  []string
 	Env    []string
 	Config string // YAML, written to a file
@@ -119,11 +118,10 @@ type Options struct {
 	Host     Host   // nil: this machine
 }
 
-// Ports are the listeners of a peer as host:port, to be had again after a
-// restart.
+// Ports holds the host:port of each listener of a peer, for reuse after a restart.
 type Ports struct{ RTMP, HTTP, API, RTC, SRT, System, Pprof, Cluster, Gossip string }
 
-// FreePorts returns ports that nobody listens on.
+// FreePorts returns a free loopback port for each listener.
 func FreePorts(tb testing.TB) *Ports {
 	tb.Helper()
 	addr := func() string { return "127.0.0.1:" + FreePort(tb) }
@@ -169,7 +167,7 @@ func Start(tb testing.TB, o Options) *Peer {
 	}
 	p.Process = Run(tb, Command{
 		Path: cmp.Or(o.Binary, binary), Args: append(args, o.Flags...),
-		// Nobody waits for load balancers that are not there.
+		// Tests have no load balancer, so skip the drain delay.
 		Env: append([]string{"GO_PPROF=" + p.Pprof, "PROXY_DRAIN_DELAY=0"}, o.Env...), Host: p.Host,
 	})
 	if !o.NotReady {
@@ -297,8 +295,7 @@ type MemberState struct {
 	Leader            bool
 }
 
-// Members returns the peers that this one knows, by name. Of a name that was given to
-// another after its peer had left, the one that is alive.
+// Members returns the peers that this one knows, by name. If a name was reused, the live peer wins.
 func (p *Peer) Members(ctx context.Context) (map[string]MemberState, error) {
 	_, body, err := p.Try(ctx, http.MethodGet, "/api/v1/members", nil)
 	if err != nil {
@@ -346,7 +343,7 @@ func (p *Peer) AwaitOrigins(tb testing.TB, n int) {
 	})
 }
 
-// Metric returns the sum of the series of a metric whose labels hold text.
+// Metric sums the series of a metric that contain the substring labels.
 func (p *Peer) Metric(tb testing.TB, name, labels string) float64 {
 	tb.Helper()
 	_, body := p.Call(tb, http.MethodGet, "/metrics", nil)
@@ -371,7 +368,7 @@ func (p *Peer) CLI(tb testing.TB, args ...string) (stdout, stderr string, code i
 	return runCLI(tb, p.Host, []string{"SRSX_ADDR=http://" + p.system()}, args...)
 }
 
-// StartCLI starts a command of srsx that goes on for ever against the peer.
+// StartCLI starts a long-running srsx command against the peer.
 func (p *Peer) StartCLI(tb testing.TB, args ...string) *Process {
 	tb.Helper()
 	return Run(tb, Command{Path: binary, Args: args, Env: []string{"SRSX_ADDR=http://" + p.system()}, Host: p.Host})

@@ -23,7 +23,7 @@ type Process struct {
 type Command struct {
 	Path string
 	Args []string
-	Env  []string // besides this process's own, which loses what would configure srsx
+	Env  []string // added to the inherited environment, which excludes srsx settings
 	Dir  string   // empty: a temporary folder
 	Host Host     // nil: this machine
 }
@@ -47,7 +47,7 @@ func Run(tb testing.TB, c Command) *Process {
 	}
 	go func() {
 		defer close(p.done)
-		_ = p.cmd.Wait() // Code tells how it ended
+		_ = p.cmd.Wait() // Code reports the exit status
 	}()
 	tb.Cleanup(func() {
 		p.Kill()
@@ -67,8 +67,8 @@ func tail(text string) string {
 	return text
 }
 
-// environment is ours without what would configure a peer. What is to configure all of a
-// run is called TEST_PROXY_RELAY_TICK, for example.
+// environment returns this process's environment without srsx settings. To configure every peer in
+// a run, prefix a PROXY_ variable with TEST_, as in TEST_PROXY_RELAY_TICK.
 func environment() []string {
 	var env []string
 	for _, e := range os.Environ() {

@@ -9,19 +9,19 @@ import (
 	"testing"
 )
 
-// Shell runs lines of a shell in a folder, where srsx is the built binary, and
-// returns what they print. The first one that fails ends the test.
+// Shell runs shell commands in dir, with the built srsx in PATH, and returns their output. The
+// first failing command fails the test.
 func Shell(tb testing.TB, dir, lines string) string {
 	tb.Helper()
 	return Desk{Dir: dir}.Shell(tb, lines)
 }
 
-// Desk is where an operator sits: a folder at a host, with srsx in the path and,
-// as after make build, in bin.
+// Desk is an operator's working directory on a host. It has srsx in PATH and, as after make build,
+// in bin.
 type Desk struct {
 	Host Host // nil: this machine
 	Dir  string
-	Env  []string // besides this process's own, which loses what would configure srsx
+	Env  []string // added to the inherited environment, which excludes srsx settings
 }
 
 // NewDesk returns a desk in a folder of its own.
@@ -41,7 +41,7 @@ func (d Desk) environment() []string {
 	return append(environment(), append(d.Env, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))...)
 }
 
-// Shell runs lines to their end, as the function of that name does.
+// Shell is like the function [Shell], but runs in d.
 func (d Desk) Shell(tb testing.TB, lines string) string {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
@@ -60,8 +60,7 @@ func (d Desk) Shell(tb testing.TB, lines string) string {
 	return out.String()
 }
 
-// Agent starts the agent that a line of a shell runs, with the default ports, and
-// waits until it is ready.
+// Agent starts an agent on the default ports from a shell command and waits until it is ready.
 func (d Desk) Agent(tb testing.TB, node, line string) *Peer {
 	tb.Helper()
 	p := d.Unready(tb, node, line)

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# Runs a command that downloads, and again if it fails: servers hang up half way, or say no
-# more, and go takes the first for the end and waits for ever at the second. What a command
-# has got it keeps.
+# Runs a download command with a timeout and retries. go gives up when a server
+# disconnects, and waits forever when one stalls. Finished downloads stay cached.
 #
 #   test/tools/again.sh COMMAND...
 set -u

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Runs every fuzz target of the module for so many executions each (500000x).
-# Not for so much time: before Go 1.27 a target that is at work when the time
-# ends may fail for that alone (go.dev/issue/75804).
-# Go fuzzes one target of one package a call, so the targets are listed first.
+# Runs every fuzz target for a fixed number of executions (default 500000x).
+# A time limit can cause spurious failures before Go 1.27 (go.dev/issue/75804).
+# go test fuzzes only one target at a time, so the targets are listed first.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 count=${1:-500000x}

@@ -1,16 +1,15 @@
 #!/usr/bin/env bash
-# Installs the real parts that the tests run against: origins, encoders,
-# players, a browser. Quick when all is there; safe to run again.
-# Debian packages go into the system (as root or with sudo), what is built
-# from Go sources goes into .tools/bin of the checkout. The modules that srsx and
-# its tests are built of come along.
+# Installs the programs that the tests use: origins, encoders, players and a
+# browser. Safe to run again, and quick when nothing is missing.
+# Debian packages are installed system-wide (as root or with sudo), Go programs
+# into .tools/bin. Also downloads the Go modules of srsx and its tests.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 tools=$root/.tools/bin
 again=$root/test/tools/again.sh
 
-# One line a part: the file that proves it is there, then its package.
+# Each line names a file to check for, then the package that provides it.
 # dri is software OpenGL, without which OBS does not start under Xvfb.
 parts='
 /usr/bin/ffmpeg                      ffmpeg
@@ -66,7 +65,7 @@ install_packages() {
     # their own.
     local apt=("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get
         -o DPkg::Lock::Timeout=600 -o Acquire::Retries=3 -qq)
-    # To apt-get an update that gets half of the lists is none that fails, unless told so.
+    # By default, apt-get update succeeds even if some lists fail to download.
     "$again" "${apt[@]}" -o APT::Update::Error-Mode=any update || echo "some lists of packages are old" >&2
     "$again" "${apt[@]}" install -y --no-install-recommends --download-only "${missing[@]}"
     "${apt[@]}" install -y --no-install-recommends "${missing[@]}"
@@ -90,7 +89,7 @@ build() {
 }
 
 "$again" go -C "$root" mod download
-"$again" go -C "$root" list -test all >/dev/null # which go mod tidy wants as well
+"$again" go -C "$root" list -test all >/dev/null # go mod tidy needs these too
 "$again" go -C "$root/test/deploy" mod download
 install_packages
 build lal github.com/q191201771/lal/app/lalserver
