@@ -18,14 +18,14 @@ import (
 	"srsx/test/peertest"
 )
 
-// pebble is a CA that speaks ACME (RFC 8555) and looks for all names on this host.
+// pebble is an ACME CA (RFC 8555) that resolves every name to this host.
 type pebble struct {
 	directory  string       // URL
 	management string       // URL
 	ca         *certtest.CA // of its own server
 }
 
-// startPebble starts it. It proves names at these ports instead of 80 and 443.
+// startPebble starts the CA. It validates challenges on these ports instead of 80 and 443.
 func startPebble(t *testing.T, httpPort, tlsPort string) pebble {
 	t.Helper()
 	ports, ca, dir := peertest.FreePorts(t), certtest.NewCA(t), t.TempDir()
@@ -49,12 +49,12 @@ func startPebble(t *testing.T, httpPort, tlsPort string) pebble {
 	if err = os.WriteFile(file, config, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	peertest.Run(t, peertest.Command{Path: part(t, "pebble-challtestsrv"), Args: []string{
+	peertest.Run(t, peertest.Command{Path: toolPath(t, "pebble-challtestsrv"), Args: []string{
 		"-defaultIPv4", "127.0.0.1", "-defaultIPv6", "", "-dnsserver", ports.SRT, "-management", ports.System,
 		"-http01", "", "-https01", "", "-tlsalpn01", "", "-doh", "",
 	}})
 	peertest.Run(t, peertest.Command{
-		Path: part(t, "pebble"), Args: []string{"-config", file, "-dnsserver", ports.SRT}, Env: []string{"PEBBLE_VA_NOSLEEP=1"},
+		Path: toolPath(t, "pebble"), Args: []string{"-config", file, "-dnsserver", ports.SRT}, Env: []string{"PEBBLE_VA_NOSLEEP=1"},
 	})
 	p := pebble{directory: "https://" + ports.HTTP + "/dir", management: "https://" + ports.API, ca: ca}
 	peertest.Eventually(t, 30*time.Second, "pebble answers", func() bool { _, err := p.get(p.directory); return err == nil })
@@ -71,8 +71,7 @@ func (p pebble) get(url string) ([]byte, error) {
 	return io.ReadAll(response.Body)
 }
 
-// A peer gets a certificate by itself, whichever port of its name leads to it, and has it
-// after a restart without asking again.
+// A peer obtains a certificate by either challenge and reuses it after a restart.
 func TestACMEGetsACertificate(t *testing.T) {
 	for name, reached := range map[string]struct{ http, tls bool }{"port 80": {http: true}, "port 443": {tls: true}} {
 		t.Run(name, func(t *testing.T) {
@@ -90,12 +89,12 @@ func TestACMEGetsACertificate(t *testing.T) {
 				Flags: []string{"-acme", "media.example.com", "-acme-url", ca.directory},
 			}
 			peer := peertest.Start(t, options)
-			first := shownBy(t, peer, ca)
+			first := awaitCertificate(t, peer, ca)
 			peer.Signal(t, syscall.SIGTERM)
 			if code := peer.Code(t, 30*time.Second); code != 0 {
 				t.Errorf("the peer ended with %d", code)
 			}
-			if again := shownBy(t, peertest.Start(t, options), ca); !again.Equal(first) {
+			if again := awaitCertificate(t, peertest.Start(t, options), ca); !again.Equal(first) {
 				t.Error("after a restart the peer has got another certificate")
 			}
 		})
@@ -111,8 +110,8 @@ func portOf(t *testing.T, addr string) string {
 	return port
 }
 
-// shownBy waits until a client that trusts pebble trusts the peer, and returns its certificate.
-func shownBy(t *testing.T, peer *peertest.Peer, ca pebble) *x509.Certificate {
+// awaitCertificate waits until a client that trusts pebble trusts the peer, and returns its certificate.
+func awaitCertificate(t *testing.T, peer *peertest.Peer, ca pebble) *x509.Certificate {
 	t.Helper()
 	root, err := ca.get(ca.management + "/roots/0")
 	if err != nil {

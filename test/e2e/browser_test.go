@@ -17,28 +17,28 @@ import (
 func browser(t *testing.T, more ...chromedp.ExecAllocatorOption) context.Context {
 	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(part(t, "chromium")), chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.ExecPath(toolPath(t, "chromium")), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(960, 720), chromedp.WSURLReadTimeout(time.Minute),
 	)
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(options, more...)...)
 	t.Cleanup(stop)
-	ctx, stop = context.WithTimeout(ctx, 10*time.Minute) // for what hangs: waits on a page have limits of their own
+	ctx, stop = context.WithTimeout(ctx, 10*time.Minute) // catches hangs; each wait on a page has its own timeout
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)
 	return ctx
 }
 
-// playerState is what the player page tells its tests.
+// playerState is the state that the player page exposes to tests.
 type playerState struct {
 	Frames float64 `json:"frames"`
 	Time   float64 `json:"time"`
 	Error  string  `json:"error"`
 }
 
-func TestDemoClipPlaysInTheBrowser(t *testing.T) { //nolint:tparallel // its parts follow each other
+func TestDemoClipPlaysInTheBrowser(t *testing.T) { //nolint:tparallel // subtests run in order
 	t.Parallel()
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	for _, via := range []string{"flv", "hls"} {
@@ -46,8 +46,8 @@ func TestDemoClipPlaysInTheBrowser(t *testing.T) { //nolint:tparallel // its par
 	}
 }
 
-// An edge plays by the same page, from one pull and from its cache.
-func TestDemoClipPlaysAtAnEdgeInTheBrowser(t *testing.T) { //nolint:tparallel // its parts follow each other
+// An edge serves the same page, and plays from one pull and its cache.
+func TestDemoClipPlaysAtAnEdgeInTheBrowser(t *testing.T) { //nolint:tparallel // subtests run in order
 	t.Parallel()
 	edge := edgeBefore(t, peertest.Start(t, peertest.Options{Flags: []string{"-dev"}}))
 	for _, via := range []string{"flv", "hls"} {
@@ -55,7 +55,7 @@ func TestDemoClipPlaysAtAnEdgeInTheBrowser(t *testing.T) { //nolint:tparallel //
 	}
 }
 
-// playInBrowser has the page of a peer show three seconds of a stream.
+// playInBrowser plays three seconds of a stream in a peer's player page.
 func playInBrowser(t *testing.T, peer *peertest.Peer, stream, via string) {
 	t.Helper()
 	ctx := browser(t)
@@ -78,8 +78,8 @@ func playInBrowser(t *testing.T, peer *peertest.Peer, stream, via string) {
 	screenshot(t, ctx, path.Base(stream)+"-"+via+".png")
 }
 
-// screenshot keeps what the page looks like.
-func screenshot(t *testing.T, ctx context.Context, name string) { //nolint:revive // a test comes first
+// screenshot saves an image of the page as an artifact.
+func screenshot(t *testing.T, ctx context.Context, name string) { //nolint:revive // t comes first
 	t.Helper()
 	picture, err := chromedp.Run(ctx, chromedp.CaptureScreenshot())
 	if err != nil {

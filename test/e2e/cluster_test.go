@@ -37,7 +37,7 @@ func startFleet(t *testing.T, n int, flags ...string) *fleet {
 	return startFleetOf(t, n, fleet{flags: flags})
 }
 
-// startFleetOf runs n peers that are like a fleet without any.
+// startFleetOf runs n peers with the settings of like.
 func startFleetOf(t *testing.T, n int, like fleet) *fleet {
 	t.Helper()
 	ports := make([]*peertest.Ports, n)
@@ -70,14 +70,14 @@ func (f *fleet) start(t *testing.T, o peertest.Options) *peertest.Peer {
 	return peertest.Start(t, o)
 }
 
-// again starts a peer that has ended, on its ports and its data.
-func (f *fleet) again(t *testing.T, i int) {
+// startAgain starts a stopped peer with its old ports and data.
+func (f *fleet) startAgain(t *testing.T, i int) {
 	t.Helper()
-	f.againUnready(t, i)
+	f.startAgainUnready(t, i)
 	f.peers[i].AwaitReady(t)
 }
 
-func (f *fleet) againUnready(t *testing.T, i int) {
+func (f *fleet) startAgainUnready(t *testing.T, i int) {
 	t.Helper()
 	old := f.peers[i]
 	o := peertest.Options{Node: old.Node, Ports: old.Ports, DataDir: old.DataDir, Host: old.Host, NotReady: true}
@@ -98,7 +98,7 @@ func (f *fleet) stop(t *testing.T) {
 	}
 }
 
-// requireEnd checks that a peer that was told to stop does.
+// requireEnd checks that a stopping peer exits with code 0.
 func requireEnd(t *testing.T, p *peertest.Peer) {
 	t.Helper()
 	if code := p.Code(t, 40*time.Second); code != 0 {
@@ -106,11 +106,11 @@ func requireEnd(t *testing.T, p *peertest.Peer) {
 	}
 }
 
-// allAgain starts all peers at once after they have ended.
-func (f *fleet) allAgain(t *testing.T) {
+// startAllAgain starts all peers at once after they have ended.
+func (f *fleet) startAllAgain(t *testing.T) {
 	t.Helper()
 	for i := range f.peers {
-		f.againUnready(t, i)
+		f.startAgainUnready(t, i)
 	}
 	for _, p := range f.peers {
 		p.AwaitReady(t)
@@ -164,7 +164,7 @@ func (f *fleet) leader(t *testing.T, by int) int {
 	return leads
 }
 
-// register has an origin's heartbeats go to one of the peers.
+// register starts origins that each send heartbeats to one peer.
 func register(t *testing.T, f *fleet, ids ...string) []*origintest.Origin {
 	t.Helper()
 	var origins []*origintest.Origin
@@ -214,9 +214,8 @@ func TestPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 	}
 }
 
-// What a publisher was told of its stream, a consistent read at another peer
-// knows at once.
-func TestConsistentReadKnowsWhatWasSaid(t *testing.T) {
+// Once a publish is accepted, a consistent read at another peer sees it.
+func TestConsistentReadSeesAcceptedPublish(t *testing.T) {
 	f := startFleet(t, 3)
 	register(t, f, "o1", "o2")
 	for i := range 60 {
@@ -242,11 +241,11 @@ type viewer struct {
 	mu           sync.Mutex
 	frames, lost uint32        // guarded by mu
 	longest      time.Duration // guarded by mu; between two frames
-	cuts         int           // guarded by mu; ends that were not ours
+	cuts         int           // guarded by mu; unexpected disconnects
 	err          error         // guarded by mu; why it ended last
 }
 
-// run plays once. What it misses before it begins is not lost.
+// run plays once. Frames before the first received one do not count as lost.
 func (v *viewer) run(ctx context.Context, of mediatest.Target, name string) {
 	c, err := mediatest.Dial(ctx, of)
 	if err == nil {
@@ -290,8 +289,7 @@ func startViewers(t *testing.T, of mediatest.Target, prefix string, n int) []*vi
 	return startViewing(t, prefix, n, func(ctx context.Context, v *viewer, name string) { v.run(ctx, of, name) })
 }
 
-// startReturningViewers plays n streams of encoders until the test ends, and
-// comes back whenever it is cut off.
+// startReturningViewers is like startViewers, but the viewers reconnect.
 func startReturningViewers(t *testing.T, of mediatest.Target, prefix string, n int) []*viewer {
 	t.Helper()
 	return startViewing(t, prefix, n, func(ctx context.Context, v *viewer, name string) {
@@ -318,15 +316,15 @@ func startViewing(t *testing.T, prefix string, n int, run func(ctx context.Conte
 	return viewers
 }
 
-// requireWhole checks that viewers got more frames than before, each of them.
-func requireWhole(t *testing.T, viewers []*viewer, more uint32) {
+// requireNoLoss checks that each viewer receives more frames and has lost none.
+func requireNoLoss(t *testing.T, viewers []*viewer, more uint32) {
 	t.Helper()
 	starts := make([]uint32, len(viewers))
 	for i, v := range viewers {
 		starts[i], _, _, _ = v.seen()
 	}
 	for i, v := range viewers {
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("viewer %d goes on", i), func() bool {
+		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("viewer %d continues", i), func() bool {
 			frames, _, _, err := v.seen()
 			return err != nil || frames >= starts[i]+more
 		})
@@ -347,7 +345,7 @@ func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
 		peertest.Eventually(t, 30*time.Second, e.name+" is published", e.publishing)
 	}
 	viewers := append(startViewers(t, live(b.RTMP), "s", 20), startViewers(t, live(a.RTMP), "s", 20)...)
-	requireWhole(t, viewers, 20)
+	requireNoLoss(t, viewers, 20)
 
 	f.peers[doomed].Kill()
 	killed := time.Now()
@@ -362,16 +360,16 @@ func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
 		return n == 5
 	})
 	t.Logf("new streams placed %v after the leader was killed", time.Since(killed).Round(time.Millisecond))
-	requireWhole(t, viewers, 40)
+	requireNoLoss(t, viewers, 40)
 	for _, e := range encoders {
 		if _, cuts := e.measured(); cuts > 0 {
 			t.Errorf("%s was cut off; want it to go on", e.name)
 		}
 	}
 
-	f.again(t, doomed)
+	f.startAgain(t, doomed)
 	f.awaitMembers(t, 3)
-	peertest.Eventually(t, 30*time.Second, "the peer that was killed knows all", func() bool {
+	peertest.Eventually(t, 30*time.Second, "the killed peer catches up", func() bool {
 		return len(f.peers[doomed].Placements(t)) == len(b.Placements(t))
 	})
 }
@@ -389,7 +387,7 @@ func TestWholeClusterStopsAndComesBack(t *testing.T) {
 	}
 	before := clusterOf(t, f.peers[2])
 	f.stop(t)
-	f.allAgain(t)
+	f.startAllAgain(t)
 	if after := clusterOf(t, f.peers[0]); after != before {
 		t.Errorf("cluster = %s; want the same, %s", after, before)
 	}
@@ -424,28 +422,28 @@ func TestMinorityServesWhatItKnowsAndRefusesTheRest(t *testing.T) {
 	peertest.Eventually(t, 30*time.Second, "published", encoder.publishing)
 	peertest.Eventually(t, 30*time.Second, "known everywhere", func() bool { return len(f.peers[0].Placements(t)) == 1 })
 	viewers := startViewers(t, live(f.peers[0].RTMP), "s", 1)
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 	f.peers[1].Kill()
 	f.peers[2].Kill()
-	requireWhole(t, viewers, 40)
+	requireNoLoss(t, viewers, 40)
 	if _, errs, code := f.peers[0].CLI(t, "placement", "get", "live/s000"); code != 0 {
 		t.Errorf("placement get = %d %s; want what this peer knows", code, errs)
 	}
 	if _, errs, code := f.peers[0].CLI(t, "placement", "get", "-consistent", "live/s000"); code != 1 || !strings.Contains(errs, "undecided") {
-		t.Errorf("placement get -consistent = %d %s; want a refusal for want of a majority", code, errs)
+		t.Errorf("placement get -consistent = %d %s; want a refusal without a majority", code, errs)
 	}
-	requireWhole(t, startViewers(t, live(f.peers[0].RTMP), "s", 1), 10) // who comes now
+	requireNoLoss(t, startViewers(t, live(f.peers[0].RTMP), "s", 1), 10) // a new viewer
 	awaitOK(t, "http://"+f.peers[0].HTTP+"/live/s000.m3u8")
 	requireRefusals(t, f.peers[0], &net.Dialer{})
-	f.again(t, 1)
+	f.startAgain(t, 1)
 	peertest.Eventually(t, 30*time.Second, "a majority places again", func() bool {
 		return publishOnce(t, live(f.peers[0].RTMP), "again") == nil
 	})
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 }
 
-// requireRefusals checks what a peer without a majority tells those who bring a
-// new stream, and those who watch over it.
+// requireRefusals checks that a peer without a majority refuses new streams and reports it in
+// /readyz.
 func requireRefusals(t *testing.T, p *peertest.Peer, from mediatest.Dialer) {
 	t.Helper()
 	target := live(p.RTMP)

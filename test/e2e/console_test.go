@@ -18,7 +18,7 @@ import (
 )
 
 // openConsole opens the console of a peer at a place such as streams/VHOST/APP/NAME.
-func openConsole(t *testing.T, ctx context.Context, p *peertest.Peer, place string) { //nolint:revive // a test comes first
+func openConsole(t *testing.T, ctx context.Context, p *peertest.Peer, place string) { //nolint:revive // t comes first
 	t.Helper()
 	if err := chromedp.Do(ctx, chromedp.Navigate("http://"+p.System+"/#"+place)); err != nil {
 		t.Fatalf("open the console: %v", err)
@@ -27,7 +27,7 @@ func openConsole(t *testing.T, ctx context.Context, p *peertest.Peer, place stri
 
 // awaitTrue waits until an expression is true on the page, whose parts may still be
 // missing.
-func awaitTrue(t *testing.T, ctx context.Context, what, expression string) { //nolint:revive // a test comes first
+func awaitTrue(t *testing.T, ctx context.Context, what, expression string) { //nolint:revive // t comes first
 	t.Helper()
 	peertest.Eventually(t, 45*time.Second, what, func() bool {
 		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("(() => { try { return !!("+expression+") } catch { return false } })()"))
@@ -38,8 +38,8 @@ func awaitTrue(t *testing.T, ctx context.Context, what, expression string) { //n
 	})
 }
 
-// read returns the text that an expression is on the page.
-func read(t *testing.T, ctx context.Context, expression string) string { //nolint:revive // a test comes first
+// read evaluates a string expression on the page.
+func read(t *testing.T, ctx context.Context, expression string) string { //nolint:revive // t comes first
 	t.Helper()
 	text, err := chromedp.Run(ctx, chromedp.Evaluate[string]("String("+expression+")"))
 	if err != nil {
@@ -48,8 +48,8 @@ func read(t *testing.T, ctx context.Context, expression string) string { //nolin
 	return text
 }
 
-// requirePlays has the player in the console show two seconds of pictures.
-func requirePlays(t *testing.T, ctx context.Context, tab string) { //nolint:revive // a test comes first
+// requirePlays checks that the console's player shows two seconds of video.
+func requirePlays(t *testing.T, ctx context.Context, tab string) { //nolint:revive // t comes first
 	t.Helper()
 	button := fmt.Sprintf("[...document.querySelectorAll('[role=tab]')].find(b => b.textContent === %q)", tab)
 	awaitTrue(t, ctx, "a tab for "+tab, button)
@@ -70,7 +70,7 @@ func TestConsolePlaysStreams(t *testing.T) {
 	awaitTrue(t, ctx, "its session in the picture", "document.querySelector('.route').innerText.includes('1 hls')")
 	screenshot(t, ctx, "console-player.png")
 	read(t, ctx, "document.getElementById('close').click()")
-	peertest.Eventually(t, 60*time.Second, "the viewer left with the picture", func() bool { return peer.Metric(t, "srsx_sessions", `direction="play"`) == 0 })
+	peertest.Eventually(t, 60*time.Second, "the play session ends", func() bool { return peer.Metric(t, "srsx_sessions", `direction="play"`) == 0 })
 }
 
 func TestConsolePlaysWebRTC(t *testing.T) {
@@ -95,8 +95,7 @@ func TestConsolePlaysWebRTC(t *testing.T) {
 	requirePlays(t, tab, "WHEP")
 }
 
-// What the console shows is what the API says; it drains an origin, and tells when
-// the majority is lost.
+// The console matches the API, drains an origin, and warns when the majority is lost.
 func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
@@ -136,7 +135,7 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	awaitTrue(t, ctx, "a button to drain", "document.getElementById('drain-origin-a')")
 	read(t, ctx, "document.getElementById('drain-origin-a').click()")
 	if state := f.peers[1].Origins(t)["origin-a"].State; state != "up" {
-		t.Errorf("origin is %s before anybody has confirmed", state)
+		t.Errorf("origin is %s before the confirmation", state)
 	}
 	read(t, ctx, "document.getElementById('confirm').click()")
 	peertest.Eventually(t, 20*time.Second, "the origin drains", func() bool { return f.peers[1].Origins(t)["origin-a"].State == "draining" })
@@ -151,15 +150,15 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	awaitTrue(t, ctx, "a banner tells of the lost majority", "document.getElementById('banner').innerText.includes('cluster has no leader in reach')")
 	screenshot(t, ctx, "console-no-majority.png")
 	openConsole(t, ctx, f.peers[0], "peers")
-	awaitTrue(t, ctx, "who is dead", "[...document.querySelectorAll('main tr')].filter((row) => row.innerText.includes('failed')).length === 2")
+	awaitTrue(t, ctx, "the failed peers", "[...document.querySelectorAll('main tr')].filter((row) => row.innerText.includes('failed')).length === 2")
 	openConsole(t, ctx, f.peers[0], "events")
 	for _, dead := range f.peers[1:] {
 		awaitTrue(t, ctx, "that "+dead.Node+" failed", fmt.Sprintf("[...document.querySelectorAll('main tr')].some((row) => row.innerText.includes('peer failed') && row.innerText.includes(%q))", dead.Node))
 	}
 }
 
-// Over Redis the console tells when new streams have to wait for it, and when no more.
-func TestConsoleTellsThatRedisIsDead(t *testing.T) {
+// The console warns while Redis is down and clears the warning afterwards.
+func TestConsoleWarnsWhileRedisIsDown(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	f := startRedisFleet(t, server, 1)

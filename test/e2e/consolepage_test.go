@@ -24,14 +24,14 @@ import (
 	"srsx/test/peertest"
 )
 
-// page is the console in front of a peer's own API, in this process: there may be
-// any number of streams, without anybody who publishes them.
+// page serves the console and the admin API in this process, so streams need no publishers.
 type page struct {
 	address  string
 	balancer *local.Balancer
 }
 
-// servePage has two origins and n streams. Whoever asks is on another host, if there are tokens.
+// servePage serves two origins and n streams. With tokens, requests appear to come from another
+// host.
 func servePage(t *testing.T, n int, access admin.Access) *page {
 	t.Helper()
 	b := local.New(local.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
@@ -89,8 +89,8 @@ func (p *page) fill(t *testing.T, n int) {
 	}
 }
 
-// fillBefore does so while the page looks, which has n events of it then.
-func (p *page) fillBefore(t *testing.T, ctx context.Context, n int) { //nolint:revive // a test comes first
+// fillWhileOpen places n streams while the page is open, so it receives n events.
+func (p *page) fillWhileOpen(t *testing.T, ctx context.Context, n int) { //nolint:revive // t comes first
 	t.Helper()
 	p.open(t, ctx, "overview")
 	awaitTrue(t, ctx, "the event that a leader is there", "window.srsx.model.events.length")
@@ -98,14 +98,14 @@ func (p *page) fillBefore(t *testing.T, ctx context.Context, n int) { //nolint:r
 	awaitTrue(t, ctx, "the events", fmt.Sprintf("window.srsx.model.events.length > %d", n))
 }
 
-func (p *page) open(t *testing.T, ctx context.Context, place string) { //nolint:revive // a test comes first
+func (p *page) open(t *testing.T, ctx context.Context, place string) { //nolint:revive // t comes first
 	t.Helper()
 	if err := chromedp.Do(ctx, chromedp.Navigate(p.address+"/console/#"+place)); err != nil {
 		t.Fatalf("open the console: %v", err)
 	}
 }
 
-func press(t *testing.T, ctx context.Context, keys string) { //nolint:revive // a test comes first
+func press(t *testing.T, ctx context.Context, keys string) { //nolint:revive // t comes first
 	t.Helper()
 	if err := chromedp.Do(ctx, chromedp.KeyEvent(keys)); err != nil {
 		t.Fatalf("press %q: %v", keys, err)
@@ -128,20 +128,20 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 
 	press(t, ctx, "/")
 	awaitTrue(t, ctx, "the focus on the filter", "document.activeElement.id === 'filter'")
-	read(t, ctx, "document.activeElement.value = ''") // a key of the driver may be typed though the page took it
+	read(t, ctx, "document.activeElement.value = ''") // the driver may type a key that the page has already handled
 	press(t, ctx, "vid cam-00042")
 	awaitTrue(t, ctx, "one stream", "document.getElementById('found').innerText.startsWith('1 of') && "+first+" === 'live/cam-00042'")
 
-	// What happens shows without anybody asking for it.
+	// Changes appear without a reload.
 	p.place(t, "cam-00042-late")
 	awaitTrue(t, ctx, "the stream that came", "document.getElementById('found').innerText === '2 of 100,001'")
 }
 
-func TestConsoleIsUsedByKeys(t *testing.T) {
+func TestConsoleKeyboardNavigation(t *testing.T) {
 	t.Parallel()
 	p := servePage(t, 0, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
-	p.fillBefore(t, ctx, 40)
+	p.fillWhileOpen(t, ctx, 40)
 	const focused = "document.activeElement.getAttribute('href')"
 	awaitTrue(t, ctx, "the latest events", "document.querySelector('table[aria-label=Events] a')")
 	read(t, ctx, "document.querySelector('table[aria-label=Events] tbody tr:nth-child(3) a').focus()")
@@ -171,7 +171,7 @@ func TestConsoleIsUsedByKeys(t *testing.T) {
 	awaitTrue(t, ctx, "the peers", "document.querySelector('table[aria-label=Peers]').innerText.includes('10.0.0.1:12026')")
 }
 
-func TestConsoleTellsOfAStream(t *testing.T) {
+func TestConsoleShowsStreamDetails(t *testing.T) {
 	t.Parallel()
 	p := servePage(t, 1, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 900))
@@ -204,24 +204,24 @@ func TestConsoleAsksForATokenAndReadsWithIt(t *testing.T) {
 	p.open(t, ctx, "origins")
 	awaitTrue(t, ctx, "the question for a token", "document.getElementById('token')")
 	if read(t, ctx, "document.getElementById('banner').hidden") != "true" {
-		t.Error("a banner warns of what a token is missing for")
+		t.Error("a warning banner shows although only the token is missing")
 	}
 	read(t, ctx, "document.getElementById('token').focus()")
 	press(t, ctx, "look"+kb.Enter)
 	awaitTrue(t, ctx, "the origins", "document.querySelectorAll('table[aria-label=Origins] tbody tr').length === 2")
 	if read(t, ctx, "document.getElementById('access').innerText") != "read only" || read(t, ctx, "document.querySelectorAll('main button').length") != "0" {
-		t.Error("who may only read is offered buttons, or not told")
+		t.Error("a read-only user sees buttons or no read-only notice")
 	}
-	if kept := read(t, ctx, "sessionStorage.length + ' ' + localStorage.length + ' ' + document.cookie"); kept != "1 0 " {
-		t.Errorf("the browser keeps %q for the tab, for ever and in cookies; want the token for the tab alone", kept)
+	if stored := read(t, ctx, "sessionStorage.length + ' ' + localStorage.length + ' ' + document.cookie"); stored != "1 0 " {
+		t.Errorf("the browser keeps %q for the tab, for ever and in cookies; want the token for the tab alone", stored)
 	}
 }
 
-func TestConsoleIsDarkWhereTheSystemIs(t *testing.T) {
+func TestConsoleFollowsSystemColorScheme(t *testing.T) {
 	t.Parallel()
 	p := servePage(t, 0, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
-	p.fillBefore(t, ctx, 25)
+	p.fillWhileOpen(t, ctx, 25)
 	brightness := func() string { return read(t, ctx, "getComputedStyle(document.body).backgroundColor") }
 	for scheme, want := range map[string]string{"light": "rgb(247, 249, 249)", "dark": "rgb(15, 22, 25)"} {
 		err := chromedp.Do(ctx, chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
@@ -248,7 +248,7 @@ func TestConsoleIsDarkWhereTheSystemIs(t *testing.T) {
 	}
 }
 
-// A connection that is lost without a word is given up, and made anew.
+// The console drops a silent connection and reconnects.
 func TestConsoleNoticesThatEventsAreSilent(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()

@@ -13,37 +13,37 @@ import (
 	"srsx/test/peertest"
 )
 
-// The unit is right for systemd, and gives away little.
+// The systemd unit is valid and has a low exposure score.
 func TestUnitIsHardened(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "deploy", "srsx.service"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	unit := filepath.Join(t.TempDir(), "srsx.service")
-	installed := strings.Replace(string(text), "/usr/bin/srsx", part(t, "true"), 1) // srsx is not installed here
+	installed := strings.Replace(string(text), "/usr/bin/srsx", toolPath(t, "true"), 1) // srsx is not installed here
 	if err = os.WriteFile(unit, []byte(installed), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	analyze := part(t, "systemd-analyze")
+	analyze := toolPath(t, "systemd-analyze")
 	out, err := exec.CommandContext(t.Context(), analyze, "verify", "--man=no", unit).CombinedOutput()
 	if err != nil || len(out) > 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
-	// From 0, locked up, to 10. Tenths.
+	// The score runs from 0 (locked down) to 10. The threshold is in tenths.
 	out, err = exec.CommandContext(t.Context(), analyze, "security", "--offline=true", "--threshold=15", "--no-pager", unit).CombinedOutput()
 	if err != nil {
 		t.Errorf("systemd-analyze security: %v\n%s", err, out)
 	}
 }
 
-// The image has the binary and a folder for its user, who is not root.
+// The image holds the binary and a writable directory for its non-root user.
 func TestImageRunsWithoutRoot(t *testing.T) {
 	t.Parallel()
 	inCheckout(t, "make build")
 	store := t.TempDir()
 	buildah := func(args ...string) string {
 		t.Helper()
-		run := exec.CommandContext(t.Context(), part(t, "buildah"), append([]string{
+		run := exec.CommandContext(t.Context(), toolPath(t, "buildah"), append([]string{
 			"--root", store + "/root", "--runroot", store + "/run", "--storage-driver", "vfs",
 		}, args...)...)
 		run.Dir = peertest.Root(t)
@@ -62,13 +62,13 @@ func TestImageRunsWithoutRoot(t *testing.T) {
 	root := buildah("mount", container)
 	for _, command := range []string{"agent -check", "tls ca create -out /data"} { // which writes there
 		args := append([]string{"--userspec=65532:65532", root, "/srsx"}, strings.Fields(command)...)
-		if out, err := exec.CommandContext(t.Context(), part(t, "chroot"), args...).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(t.Context(), toolPath(t, "chroot"), args...).CombinedOutput(); err != nil {
 			t.Errorf("srsx %s in the image: %v\n%s", command, err, out)
 		}
 	}
 }
 
-// The same sources give the same files, and what is in them runs.
+// The release build is reproducible, and its binary runs.
 func TestReleaseCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	platform := runtime.GOOS + "/" + runtime.GOARCH
@@ -91,7 +91,7 @@ func TestReleaseCanBeRepeated(t *testing.T) {
 	inCheckout(t, "cd dist && tar xf "+name+".tar.gz && "+name+"/srsx version | grep -F v1.2.3")
 }
 
-// inCheckout runs a line of a shell at the root of the checkout, however long it takes.
+// inCheckout runs a shell command at the repository root, without a timeout.
 func inCheckout(t *testing.T, line string) {
 	t.Helper()
 	run := exec.CommandContext(t.Context(), "sh", "-c", line)

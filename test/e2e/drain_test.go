@@ -9,7 +9,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// A drain is the cluster's: who gave the command, and who led then, may be gone.
+// A drain is replicated, so it outlives the leader and the peer that took the command.
 func TestDrainSurvivesTheLossOfTheLeader(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
@@ -39,7 +39,7 @@ func TestDrainSurvivesTheLossOfTheLeader(t *testing.T) {
 	peertest.Eventually(t, 30*time.Second, "the encoder is back", encoder.publishing)
 }
 
-// `srsx leave` is no cut: load balancers notice first, and sessions run out.
+// `srsx leave` is graceful: readiness fails first, then sessions finish.
 func TestLeavingPeerLetsItsSessionsRunOut(t *testing.T) {
 	t.Parallel()
 	f := startFleetOf(t, 3, fleet{env: []string{"PROXY_DRAIN_DELAY=5s", "PROXY_GRACE_QUIT_TIMEOUT=8s"}})
@@ -47,8 +47,8 @@ func TestLeavingPeerLetsItsSessionsRunOut(t *testing.T) {
 	startEncoders(t, live(f.peers[0].RTMP), "s", 1)
 	leaves := f.peers[2]
 	viewers := startViewers(t, live(leaves.RTMP), "s", 1)
-	requireWhole(t, viewers, 10)
-	leaves.AwaitReady(t) // once more: who asks only once is no load balancer
+	requireNoLoss(t, viewers, 10)
+	leaves.AwaitReady(t) // a second probe: one alone does not count as a load balancer
 	leave := leaves.StartCLI(t, "leave")
 	peertest.Eventually(t, 10*time.Second, "readyz fails", func() bool {
 		status, _ := leaves.Call(t, http.MethodGet, "/readyz", nil)
@@ -60,7 +60,7 @@ func TestLeavingPeerLetsItsSessionsRunOut(t *testing.T) {
 	if code := leave.Code(t, 30*time.Second); code != 0 {
 		t.Fatalf("leave = %d %s", code, leave.Output())
 	}
-	requireWhole(t, viewers, 20)
+	requireNoLoss(t, viewers, 20)
 	requireEnd(t, leaves)
 	f.drop(2)
 	f.awaitVoters(t, 2)

@@ -21,8 +21,8 @@ import (
 	"srsx/test/srttest"
 )
 
-// before runs a peer in front of others, or of origins, by their addresses.
-func before(t *testing.T, o peertest.Options, upstreams ...[2]string) *peertest.Peer {
+// startInFrontOf runs a peer in front of others, or of origins, by their addresses.
+func startInFrontOf(t *testing.T, o peertest.Options, upstreams ...[2]string) *peertest.Peer {
 	t.Helper()
 	var conf strings.Builder
 	conf.WriteString("origins:\n")
@@ -33,7 +33,7 @@ func before(t *testing.T, o peertest.Options, upstreams ...[2]string) *peertest.
 	return peertest.Start(t, o)
 }
 
-// asUpstream is where another peer finds one.
+// asUpstream returns a peer's RTMP and HTTP addresses.
 func asUpstream(p *peertest.Peer) [2]string { return [2]string{p.RTMP, p.HTTP} }
 
 // publishPattern publishes a numbered stream until the test ends.
@@ -42,8 +42,8 @@ func publishPattern(t *testing.T, rtmp, name string) {
 	publishGroups(t, rtmp, name, 0)
 }
 
-// longGroup outlasts the change from one upstream to another: of a group that has ended in
-// between, the origin has nothing more to send.
+// longGroup outlasts an upstream failover. The origin cannot resend a group of pictures that ended
+// during the failover.
 const longGroup = 200 // frames: 8 s
 
 // publishGroups is publishPattern with so many frames in each group of pictures.
@@ -142,8 +142,7 @@ func (f *frames) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// follow reads what a viewer gets first: metadata, both headers, a key frame, and then
-// every frame after it.
+// follow expects metadata, both headers, a key frame, and then every later frame.
 func follow(next tags, stream string, frames int) error {
 	heads := make(map[uint8]bool)
 	last := uint32(0)
@@ -173,11 +172,11 @@ func follow(next tags, stream string, frames int) error {
 
 func TestEdgeFetchesAStreamOnceForAllItsViewers(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
-	proxy := before(t, peertest.Options{}, [2]string{origin.RTMP(), origin.HTTP()})
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
+	proxy := startInFrontOf(t, peertest.Options{}, [2]string{origin.RTMP(), origin.HTTP()})
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
 	publishPattern(t, edge.RTMP, "cam") // straight through to the origin
 	if !origin.Publishing("live/cam") {
-		t.Fatal("what is published at an edge has not reached the origin")
+		t.Fatal("the stream published at the edge has not reached the origin")
 	}
 	var viewers sync.WaitGroup
 	for range 5 {
@@ -219,10 +218,10 @@ func TestEdgeReplacesALostUpstream(t *testing.T) {
 	proxies := make(map[string]*peertest.Peer)
 	var upstreams [][2]string
 	for _, id := range []string{"up1", "up2"} {
-		proxies[id] = before(t, peertest.Options{Node: id}, [2]string{origin.RTMP(), origin.HTTP()})
+		proxies[id] = startInFrontOf(t, peertest.Options{Node: id}, [2]string{origin.RTMP(), origin.HTTP()})
 		upstreams = append(upstreams, asUpstream(proxies[id]))
 	}
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
 	publishGroups(t, origin.RTMP(), "cam", longGroup)
 	var viewers sync.WaitGroup
 	for _, next := range []tags{watchRTMP(t, edge, "cam"), watchFLV(t, edge, "cam")} {
@@ -230,7 +229,7 @@ func TestEdgeReplacesALostUpstream(t *testing.T) {
 			t.Fatal(err)
 		}
 		viewers.Go(func() {
-			if err := goOn(next, 200); err != nil {
+			if err := readContinuous(next, 200); err != nil {
 				t.Error(err)
 			}
 		})
@@ -243,8 +242,8 @@ func TestEdgeReplacesALostUpstream(t *testing.T) {
 	}
 }
 
-// goOn reads frames without a gap or a repetition, at times that go on.
-func goOn(next tags, frames int) error {
+// readContinuous expects frames without gaps or duplicates, with advancing timestamps.
+func readContinuous(next tags, frames int) error {
 	var last uint32
 	var at uint32
 	for seen := 0; seen < frames; {
@@ -265,12 +264,12 @@ func goOn(next tags, frames int) error {
 	return nil
 }
 
-// What upstream refuses is told in the viewer's protocol, and costs upstream one question.
+// An upstream refusal reaches the viewer in its own protocol and costs one upstream request.
 func TestEdgePassesOnARefusal(t *testing.T) {
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{RefusePlay: missing}})
-	proxy := before(t, peertest.Options{}, [2]string{origin.RTMP(), origin.HTTP()})
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
+	proxy := startInFrontOf(t, peertest.Options{}, [2]string{origin.RTMP(), origin.HTTP()})
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
 	c, err := mediatest.Dial(t.Context(), live(edge.RTMP))
 	if err != nil {
 		t.Fatal(err)
@@ -278,19 +277,18 @@ func TestEdgePassesOnARefusal(t *testing.T) {
 	defer c.Close()
 	var status *mediatest.StatusError
 	if err = c.Play("cam"); !errors.As(err, &status) || status.Code != missing.Code || status.Description != missing.Description {
-		t.Errorf("RTMP play = %v; want the origin's own words", err)
+		t.Errorf("RTMP play = %v; want the origin's status", err)
 	}
 	if status := statusAt(t, "http://"+edge.HTTP+"/live/cam.flv"); status != http.StatusNotFound {
 		t.Errorf("HTTP-FLV = %d; want 404", status)
 	}
 }
 
-// Edges may stand in front of others: near the viewers a small one, behind it one for many
-// of those.
+// Edges can be chained in tiers.
 func TestEdgeFetchesFromAnotherEdge(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
-	near := before(t, peertest.Options{Node: "near", Flags: []string{"-role", "edge"}}, [2]string{origin.RTMP(), origin.HTTP()})
-	far := before(t, peertest.Options{Node: "far", Flags: []string{"-role", "edge"}}, asUpstream(near))
+	near := startInFrontOf(t, peertest.Options{Node: "near", Flags: []string{"-role", "edge"}}, [2]string{origin.RTMP(), origin.HTTP()})
+	far := startInFrontOf(t, peertest.Options{Node: "far", Flags: []string{"-role", "edge"}}, asUpstream(near))
 	publishPattern(t, far.RTMP, "cam")
 	for name, next := range map[string]tags{
 		"RTMP": watchRTMP(t, far, "cam"), "FLV": watchFLV(t, far, "cam"), "FLV on the way": watchFLV(t, near, "cam"),
@@ -340,18 +338,18 @@ func statusAt(t *testing.T, url string) int {
 	return response.StatusCode
 }
 
-// ffmpeg decodes what an edge sends, in every format, while the peer it comes from dies. The
-// group of pictures outlasts that, as a longGroup does.
+// ffmpeg decodes every format from an edge while its upstream dies. The group of pictures outlasts
+// the failover; see longGroup.
 func TestPlayersOfAnEdgeSeeNoUpstreamDie(t *testing.T) {
 	t.Parallel()
 	lal := startLAL(t, "lal1")
 	proxies := make(map[string]*peertest.Peer)
 	var upstreams [][2]string
 	for _, id := range []string{"up1", "up2"} {
-		proxies[id] = before(t, peertest.Options{Node: id}, [2]string{lal.rtmp, lal.http})
+		proxies[id] = startInFrontOf(t, peertest.Options{Node: id}, [2]string{lal.rtmp, lal.http})
 		upstreams = append(upstreams, asUpstream(proxies[id]))
 	}
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
 	encode(t, "rtmp://"+lal.rtmp+"/lal/cam", "-g", "1000")
 	awaitOK(t, "http://"+lal.http+"/lal/cam.flv")
 	const seconds = 8

@@ -23,13 +23,13 @@ import (
 // edgeAt runs an edge in front of one origin.
 func edgeAt(t *testing.T, origin *origintest.Origin, config string) *peertest.Peer {
 	t.Helper()
-	return before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}, Config: config}, [2]string{origin.RTMP(), origin.HTTP()})
+	return startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}, Config: config}, [2]string{origin.RTMP(), origin.HTTP()})
 }
 
 // unlimited is the configuration of a peer whose clients are all at one address.
 const unlimited = "limits: {session_rate: -1, session_rate_per_client: -1, connection_rate_per_address: -1}\n"
 
-// publisher sends what a test makes up.
+// publisher sends tags that a test builds.
 type publisher struct {
 	*mediatest.Client
 
@@ -58,13 +58,13 @@ func (p publisher) send(tags ...mediatest.Tag) {
 	}
 }
 
-// ballast is a picture of a size that depends on others.
-func ballast(at uint32, size int) mediatest.Tag {
+// interFrame returns a non-key frame of the given size.
+func interFrame(at uint32, size int) mediatest.Tag {
 	return mediatest.Tag{Type: mediatest.TypeVideo, Timestamp: at, Data: append([]byte{0x27, 1, 0, 0, 0}, make([]byte, size)...)}
 }
 
-// ask opens a connection and asks for a path by HTTP.
-func ask(ctx context.Context, peer *peertest.Peer, path string) (net.Conn, error) {
+// sendGet opens a connection and sends an HTTP request for path.
+func sendGet(ctx context.Context, peer *peertest.Peer, path string) (net.Conn, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", peer.HTTP)
 	if err == nil {
 		_, err = io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: edge\r\n\r\n")
@@ -72,8 +72,8 @@ func ask(ctx context.Context, peer *peertest.Peer, path string) (net.Conn, error
 	return conn, err
 }
 
-// Who reads a byte a second is cut off. Nobody else loses a frame by that.
-func TestEdgeCutsViewersWhoHardlyRead(t *testing.T) {
+// A viewer that reads one byte a second is disconnected. Other viewers lose no frame.
+func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, "")
@@ -81,12 +81,12 @@ func TestEdgeCutsViewersWhoHardlyRead(t *testing.T) {
 	encoder.send(pattern.Head()...)
 	encoder.send(pattern.Next())
 	good := watchFLV(t, edge, "cam")
-	slow, err := ask(t.Context(), edge, "/live/cam.flv")
+	slow, err := sendGet(t.Context(), edge, "/live/cam.flv")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer slow.Close()
-	if err = slow.(*net.TCPConn).SetReadBuffer(4096); err != nil { //nolint:errcheck,forcetypeassert // it is
+	if err = slow.(*net.TCPConn).SetReadBuffer(4096); err != nil { //nolint:errcheck,forcetypeassert // the type is known
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -106,11 +106,11 @@ func TestEdgeCutsViewersWhoHardlyRead(t *testing.T) {
 	others.Go(func() {
 		for pace := time.NewTicker(40 * time.Millisecond); ctx.Err() == nil; <-pace.C {
 			frame := pattern.Next()
-			encoder.send(frame, ballast(frame.Timestamp, 200_000))
+			encoder.send(frame, interFrame(frame.Timestamp, 200_000))
 		}
 	})
 	watched := make(chan error, 1)
-	go func() { watched <- goOn(good, 500) }()
+	go func() { watched <- readContinuous(good, 500) }()
 	peertest.Eventually(t, time.Minute, "the slow viewer is cut off", func() bool {
 		return slices.ContainsFunc(strings.Split(edge.Output(), "\n"), func(line string) bool {
 			return strings.Contains(line, slow.LocalAddr().String()) && strings.Contains(line, "client reads too slowly")
@@ -121,7 +121,7 @@ func TestEdgeCutsViewersWhoHardlyRead(t *testing.T) {
 	}
 }
 
-func TestEdgeForgetsTenThousandViewersWhoLeave(t *testing.T) {
+func TestEdgeCleansUpAfterTenThousandViewers(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, unlimited)
 	publishPattern(t, origin.RTMP(), "cam")
@@ -130,7 +130,7 @@ func TestEdgeForgetsTenThousandViewersWhoLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	watched := make(chan error, 1)
-	go func() { watched <- goOn(stays, 100) }()
+	go func() { watched <- readContinuous(stays, 100) }()
 	footprint := edge.Footprint(t)
 	var left atomic.Int64
 	left.Store(10_000)
@@ -147,7 +147,7 @@ func TestEdgeForgetsTenThousandViewersWhoLeave(t *testing.T) {
 	}
 	viewers.Wait()
 	if err := <-watched; err != nil {
-		t.Errorf("who stays: %v", err)
+		t.Errorf("the remaining viewer: %v", err)
 	}
 	edge.RequireBaseline(t, footprint)
 	if plays := len(origin.Seen("play")); plays != 1 {
@@ -155,9 +155,9 @@ func TestEdgeForgetsTenThousandViewersWhoLeave(t *testing.T) {
 	}
 }
 
-// visit has a viewer come, and leave: some before they get anything.
+// visit connects a viewer and disconnects it, sometimes before the response.
 func visit(ctx context.Context, edge *peertest.Peer, n int) error {
-	conn, err := ask(ctx, edge, "/live/cam.flv")
+	conn, err := sendGet(ctx, edge, "/live/cam.flv")
 	if err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func visit(ctx context.Context, edge *peertest.Peer, n int) error {
 	if n%3 == 0 {
 		return nil
 	}
-	response, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // which would read it to its end, and there is none
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // Close would drain the endless body
 	if err != nil {
 		return err
 	}
@@ -176,21 +176,20 @@ func visit(ctx context.Context, edge *peertest.Peer, n int) error {
 	return err
 }
 
-// Whoever makes up names costs upstream no more than the limits let through, and leaves
-// nothing.
+// Requests for unknown streams are rate-limited towards the upstream and leave no state.
 func TestEdgeForgetsHundredThousandNamesThatDoNotExist(t *testing.T) {
 	t.Parallel()
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{RefusePlay: missing}})
 	edge := edgeAt(t, origin, "trusted: 192.0.2.1\nlimits: {placement_rate_per_client: 50, session_rate: -1, session_rate_per_client: -1}\n")
 	footprint := edge.Footprint(t)
-	const names, askers = 100_000, 256 // some more than can wait for their turn
-	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: askers}}
+	const names, clients = 100_000, 256 // slightly more than the limiter queues
+	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	began := time.Now()
 	var left atomic.Int64
 	left.Store(names)
 	var asking sync.WaitGroup
-	for range askers {
+	for range clients {
 		asking.Go(func() {
 			for n := left.Add(-1); n >= 0; n = left.Add(-1) {
 				ext := []string{".flv", ".ts", ".m3u8"}[n%3]
@@ -218,9 +217,9 @@ func TestEdgeForgetsHundredThousandNamesThatDoNotExist(t *testing.T) {
 	edge.RequireBaseline(t, footprint)
 }
 
-// What an encoder may do wrong, the edge mends or waits out: viewers get frames that they
-// can decode, at times that go on.
-func TestEdgeMendsWhatEncodersDoWrong(t *testing.T) {
+// The edge repairs or waits out encoder faults. Viewers get decodable frames with advancing
+// timestamps.
+func TestEdgeToleratesEncoderFaults(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, "")
 
@@ -250,7 +249,7 @@ func TestEdgeMendsWhatEncodersDoWrong(t *testing.T) {
 				encoder.send(frame)
 			}
 		}
-		if err := goOn(viewer, 200); err != nil {
+		if err := readContinuous(viewer, 200); err != nil {
 			t.Error(err)
 		}
 	})
@@ -284,14 +283,14 @@ func TestEdgeMendsWhatEncodersDoWrong(t *testing.T) {
 		}
 	})
 	t.Run("group without an end", func(t *testing.T) {
-		const room, size = 16 << 20, 500_000 // bytes that are kept, and of a picture
+		const room, size = 16 << 20, 500_000 // bytes of the buffer and of one frame
 		encoder, pattern := publishAt(t, origin.RTMP(), "endless"), mediatest.NewPattern("endless")
 		encoder.send(pattern.Head()...)
 		encoder.send(pattern.Next())
 		viewer := watchFLV(t, edge, "endless")
 		before := edge.Footprint(t)
 		for n := range uint32(100) {
-			encoder.send(ballast(40*n, size))
+			encoder.send(interFrame(40*n, size))
 			for got := 0; got < size; { // at the viewer's pace
 				tag, err := viewer()
 				if err != nil {
@@ -299,8 +298,8 @@ func TestEdgeMendsWhatEncodersDoWrong(t *testing.T) {
 				}
 				got = len(tag.Data)
 			}
-			if kept := edge.Metric(t, "srsx_edge_buffer_bytes", `kind="flv"`); kept > room {
-				t.Fatalf("%.0f bytes are kept; want %d at the most", kept, room)
+			if buffered := edge.Metric(t, "srsx_edge_buffer_bytes", `kind="flv"`); buffered > room {
+				t.Fatalf("%.0f bytes are buffered; want %d at the most", buffered, room)
 			}
 		}
 		if after := edge.Footprint(t); after.Heap > before.Heap+2*room {

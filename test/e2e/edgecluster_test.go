@@ -26,8 +26,7 @@ func edgeOf(t *testing.T, f *fleet) *peertest.Peer {
 	}})
 }
 
-// carrier returns which peer a stream comes by that an edge fetches; kind is that of its
-// sessions.
+// carrier returns the index of the peer that the edge pulls from; kind is the session kind.
 func (f *fleet) carrier(t *testing.T, kind string) int {
 	t.Helper()
 	used := slices.IndexFunc(f.peers, func(p *peertest.Peer) bool {
@@ -39,8 +38,7 @@ func (f *fleet) carrier(t *testing.T, kind string) int {
 	return used
 }
 
-// An edge of a cluster finds its proxies by itself: a stream comes by one of them, and by
-// another when that dies.
+// An edge in a cluster discovers the proxies, pulls from one, and fails over to another.
 func TestEdgeOfAClusterFetchesFromItsProxies(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
@@ -65,13 +63,13 @@ func TestEdgeOfAClusterFetchesFromItsProxies(t *testing.T) {
 		"STREAM": "__defaultVhost__/live/cam", "KIND": "flv", "FROM": origin.Server(), "VIEWERS": "2", "HIT_RATIO": "0.5",
 	})
 	f.peers[f.carrier(t, "rtmp")].Kill()
-	if err := goOn(next, 150); err != nil {
-		t.Errorf("after the death of the peer by which the stream came: %v", err)
+	if err := readContinuous(next, 150); err != nil {
+		t.Errorf("after the upstream peer died: %v", err)
 	}
 }
 
-// requireListed checks what stream list shows of the only stream that an edge fetches, and
-// that something of it is kept.
+// requireListed checks the `stream list` row of an edge's only stream, including a non-empty
+// buffer.
 func requireListed(t *testing.T, edge *peertest.Peer, want map[string]string) {
 	t.Helper()
 	out, _, _ := edge.CLI(t, "stream", "list")
@@ -89,13 +87,13 @@ func requireListed(t *testing.T, edge *peertest.Peer, want map[string]string) {
 			t.Errorf("stream list: %s = %q; want %q", column, shown[column], value)
 		}
 	}
-	if kept, err := strconv.ParseFloat(shown["BUFFER"], 64); err != nil || kept <= 0 {
-		t.Errorf("stream list: BUFFER = %q; want the bytes that are kept", shown["BUFFER"])
+	if buffered, err := strconv.ParseFloat(shown["BUFFER"], 64); err != nil || buffered <= 0 {
+		t.Errorf("stream list: BUFFER = %q; want the buffered bytes", shown["BUFFER"])
 	}
 }
 
-// HLS comes by the proxies as well, and by another of them when one dies: no player's
-// request fails. Names that do not tell their stream find it by the proxy's own hints.
+// HLS fails over between proxies without a failed request. The proxy's hints route file names that
+// do not identify their stream.
 func TestEdgeOfAClusterFetchesHLSFromItsProxies(t *testing.T) {
 	f := startFleet(t, 3)
 	origin := origintest.Start(t, origintest.Config{
@@ -121,7 +119,7 @@ func TestEdgeOfAClusterFetchesHLSFromItsProxies(t *testing.T) {
 	}
 	used := f.carrier(t, "hls")
 	f.peers[used].Kill()
-	peertest.Eventually(t, 30*time.Second, "new segments by way of another peer", func() bool { return play() != first })
+	peertest.Eventually(t, 30*time.Second, "new segments through another peer", func() bool { return play() != first })
 	f.peers = slices.Delete(f.peers, used, used+1)
 	f.carrier(t, "hls") // fails the test unless it is one of the others
 	for stream := range edge.Placements(t) {
@@ -134,8 +132,7 @@ func TestEdgeOfAClusterFetchesHLSFromItsProxies(t *testing.T) {
 	}
 }
 
-// variants answers as an origin whose stream live/cam has a playlist of its own for each
-// size, with a new segment each second.
+// variants serves live/cam with one playlist per rendition and a new segment each second.
 func variants(w http.ResponseWriter, r *http.Request) bool {
 	switch r.URL.Path {
 	case "/live/cam.m3u8":
@@ -153,7 +150,7 @@ func variants(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// So do WebRTC and SRT, which have no connection that would end with a peer.
+// WebRTC and SRT fail over too, although no connection closes when a peer dies.
 func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 	overSRT := srttest.StartOrigin(t, srttest.OriginConfig{})
 	f := startFleetOf(t, 3, fleet{config: srtOrigins(overSRT)})
@@ -174,14 +171,14 @@ func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 		used := f.carrier(t, kind)
 		f.peers[used].Kill()
 		before := received()
-		peertest.Eventually(t, 30*time.Second, kind+" by way of another peer", func() bool {
+		peertest.Eventually(t, 30*time.Second, kind+" through another peer", func() bool {
 			return received() > before+200
 		})
-		f.again(t, used)
+		f.startAgain(t, used)
 	}
 }
 
-// listen has a caller play a path until the test ends. It returns how many messages came.
+// listen plays a path over SRT until the test ends and counts the messages.
 func listen(t *testing.T, peer *peertest.Peer, path string) *atomic.Int64 {
 	t.Helper()
 	conn, err := srttest.Call(peer.SRT, srttest.Request(path), "")

@@ -12,9 +12,9 @@ import (
 	"srsx/test/peertest"
 )
 
-// Whoever dies of those who carry a stream, the encoder comes back, by another edge or to
-// another origin, and those who watch at an edge that lives see no more than a pause.
-func TestViewersOfAnEdgeOutliveWhoCarriesTheirStream(t *testing.T) {
+// When a server on the stream's path dies, the encoder reconnects through another edge or to
+// another origin. Viewers at a surviving edge see only a pause.
+func TestEdgeViewersSurviveFailuresOnThePublishPath(t *testing.T) {
 	for name, kill := range map[string]func(t *testing.T, f edges){
 		"origin": func(t *testing.T, f edges) {
 			t.Helper()
@@ -34,10 +34,10 @@ func TestViewersOfAnEdgeOutliveWhoCarriesTheirStream(t *testing.T) {
 				"RTMP": watchRTMP(t, f.edges[1], "cam"), "FLV": watchFLV(t, f.edges[1], "cam"), "WebSocket": watchWebSocket(t, f.edges[1], "cam"),
 			} {
 				viewers.Go(func() {
-					err := goOn(next, 20)
+					err := readContinuous(next, 20)
 					watching <- struct{}{}
 					if err == nil {
-						err = outlive(next)
+						err = readPastOutage(next)
 					}
 					if err != nil {
 						t.Errorf("%s: %v", kind, err)
@@ -50,13 +50,13 @@ func TestViewersOfAnEdgeOutliveWhoCarriesTheirStream(t *testing.T) {
 			kill(t, f)
 			viewers.Wait()
 			if err := follow(watchRTMP(t, f.edges[1], "cam"), "cam", 5); err != nil {
-				t.Errorf("who comes afterwards: %v", err)
+				t.Errorf("a later viewer: %v", err)
 			}
 		})
 	}
 }
 
-// edges are two in front of a peer that has two origins.
+// edges is two edges in front of a peer with two origins.
 type edges struct {
 	origins map[string]*origintest.Origin // by id
 	proxy   *peertest.Peer
@@ -72,13 +72,13 @@ func startEdges(t *testing.T) edges {
 	}
 	f.proxy.AwaitOrigins(t, len(f.origins))
 	for i := range f.edges {
-		f.edges[i] = before(t, peertest.Options{Node: fmt.Sprintf("edge%d", i+1), Flags: []string{"-role", "edge"}}, asUpstream(f.proxy))
+		f.edges[i] = startInFrontOf(t, peertest.Options{Node: fmt.Sprintf("edge%d", i+1), Flags: []string{"-role", "edge"}}, asUpstream(f.proxy))
 	}
 	return f
 }
 
-// publishAnywhere publishes a pattern until the test ends, at the first address that takes
-// it. What it would have sent during a break is lost.
+// publishAnywhere publishes a pattern at the first address that accepts it, until the test ends.
+// Frames due during an outage are lost.
 func publishAnywhere(t *testing.T, pattern *mediatest.Pattern, addrs ...string) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
@@ -102,9 +102,8 @@ func publishAnywhere(t *testing.T, pattern *mediatest.Pattern, addrs ...string) 
 	})
 }
 
-// outlive reads more frames than were on their way when a stream broke off: each is later
-// than the one before.
-func outlive(next tags) error {
+// readPastOutage reads more frames than were in flight at an outage, and checks their order.
+func readPastOutage(next tags) error {
 	var last, at uint32
 	for seen := 0; seen < 75; {
 		tag, err := next()

@@ -8,13 +8,13 @@ import (
 	"srsx/test/peertest"
 )
 
-// An encoder publishes at an edge, nginx cuts its stream into segments, and players watch
-// it at the edge: nginx is asked by the peer in between, and that by the edge.
-func TestEdgePlaysHLS(t *testing.T) { //nolint:tparallel // its parts follow each other
+// An encoder publishes at an edge and nginx segments the stream. Players fetch it through the edge
+// and the peer behind it.
+func TestEdgePlaysHLS(t *testing.T) { //nolint:tparallel // subtests run in order
 	t.Parallel()
 	origin := startNginx(t, "nginx1")
-	proxy := before(t, peertest.Options{}, [2]string{origin.rtmp, origin.http})
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
+	proxy := startInFrontOf(t, peertest.Options{}, [2]string{origin.rtmp, origin.http})
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
 	encode(t, "rtmp://"+edge.RTMP+"/nginx/cam")
 	playlist := "http://" + edge.HTTP + "/nginx/cam.m3u8?token=x"
 	awaitOK(t, playlist)
@@ -33,17 +33,16 @@ func TestEdgePlaysHLS(t *testing.T) { //nolint:tparallel // its parts follow eac
 	requireListed(t, edge, map[string]string{"STREAM": "__defaultVhost__/nginx/cam", "KIND": "hls", "VIEWERS": "1"})
 }
 
-// Players learn of new segments although the peer that the edge asks dies: none of their
-// requests fails.
+// Players get new segments, with no failed request, when the edge's upstream dies.
 func TestEdgeGoesOnWithHLSFromAnotherUpstream(t *testing.T) {
 	origin := startNginx(t, "nginx1")
 	proxies := make(map[string]*peertest.Peer)
 	var upstreams [][2]string
 	for _, id := range []string{"up1", "up2"} {
-		proxies[id] = before(t, peertest.Options{Node: id}, [2]string{origin.rtmp, origin.http})
+		proxies[id] = startInFrontOf(t, peertest.Options{Node: id}, [2]string{origin.rtmp, origin.http})
 		upstreams = append(upstreams, asUpstream(proxies[id]))
 	}
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
 	encode(t, "rtmp://"+origin.rtmp+"/nginx/cam")
 	playlist := "http://" + edge.HTTP + "/nginx/cam.m3u8"
 	awaitOK(t, playlist)

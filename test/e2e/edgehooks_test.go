@@ -23,25 +23,25 @@ import (
 	"srsx/test/srttest"
 )
 
-// doorman is a web server that an edge asks: it lets in whoever says pass=yes.
-type doorman struct {
+// authServer is a hook endpoint that admits clients with pass=yes.
+type authServer struct {
 	*httptest.Server
 
 	mu    sync.Mutex
-	asked map[string]int // guarded by mu; about players, by their parameter who
+	asked map[string]int // guarded by mu; hook calls by player
 }
 
-func hireDoorman(t *testing.T) *doorman {
+func startAuthServer(t *testing.T) *authServer {
 	t.Helper()
-	d := &doorman{asked: make(map[string]int)}
+	d := &authServer{asked: make(map[string]int)}
 	d.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var said struct{ Action, Param string }
 		if err := json.NewDecoder(r.Body).Decode(&said); err != nil || said.Action != "on_play" {
-			t.Errorf("the doorman is asked for %q, %v", said.Action, err)
+			t.Errorf("hook request for %q, %v", said.Action, err)
 		}
 		param, err := url.ParseQuery(strings.TrimPrefix(said.Param, "?"))
 		if err != nil {
-			t.Errorf("the doorman is told %q: %v", said.Param, err)
+			t.Errorf("hook body %q: %v", said.Param, err)
 		}
 		d.mu.Lock()
 		d.asked[param.Get("who")]++
@@ -55,19 +55,18 @@ func hireDoorman(t *testing.T) *doorman {
 	return d
 }
 
-func (d *doorman) count(who string) int {
+func (d *authServer) count(client string) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.asked[who]
+	return d.asked[client]
 }
 
-// The origin sees one player, so the edge asks about each: whoever comes first does not
-// open the door for those after him.
+// The origin sees only one player, so the edge must authorize each viewer separately.
 func TestEdgeAsksAboutEachViewer(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
 	overRTC := rtctest.Start(t, rtctest.Config{})
 	overSRT := srttest.StartOrigin(t, srttest.OriginConfig{})
-	d := hireDoorman(t)
+	d := startAuthServer(t)
 	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "both"}, Config: srtOrigins(overSRT) + fmt.Sprintf(
 		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q]}\n  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\nhooks: {on_play: [%q]}\n",
 		origin.RTMP(), origin.HTTP(), overRTC.API(), overRTC.API(), overRTC.RTC(), d.URL)})
@@ -80,7 +79,7 @@ func TestEdgeAsksAboutEachViewer(t *testing.T) {
 	viewers := 0
 	byHTTP := func(ext string) func(string) error {
 		return func(query string) error {
-			viewers++ // those of HLS are told apart by their addresses
+			viewers++ // HLS viewers are identified by address
 			from := http.Header{"X-Forwarded-For": {fmt.Sprintf("203.0.113.%d", viewers)}}
 			return admitted(t, "http://"+edge.HTTP+"/live/cam"+ext+"?"+query, from)
 		}
@@ -121,25 +120,25 @@ func TestEdgeAsksAboutEachViewer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, viewer := range []string{"first", "second"} {
-				who := viewer + name
-				if err := protocol.play("pass=yes&who=" + who); err != nil {
+				client := viewer + name
+				if err := protocol.play("pass=yes&who=" + client); err != nil {
 					t.Errorf("the %s is refused: %v", viewer, err)
 				}
-				if n := d.count(who); n != 1 {
-					t.Errorf("the doorman is asked %d times about the %s; want once", n, viewer)
+				if n := d.count(client); n != 1 {
+					t.Errorf("the hook was called %d times about the %s; want once", n, viewer)
 				}
 			}
 			if err := protocol.play("who=stranger"); err == nil || !strings.Contains(err.Error(), protocol.refusal) {
-				t.Errorf("a stranger is told %v; want %s", err, protocol.refusal)
+				t.Errorf("an unauthorized viewer got %v; want %s", err, protocol.refusal)
 			}
 		})
 	}
 	if n := d.count(""); n != 0 {
-		t.Errorf("the doorman is asked %d times about the edge itself", n)
+		t.Errorf("the hook was called %d times about the edge itself", n)
 	}
 }
 
-// admitted asks for a stream by HTTP. Its error tells the status if that is not 200.
+// admitted requests a stream over HTTP. Any status but 200 is an error.
 func admitted(t *testing.T, where string, header http.Header) error {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, where, http.NoBody)

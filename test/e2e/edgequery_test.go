@@ -10,11 +10,11 @@ import (
 	"srsx/test/peertest"
 )
 
-// What the edge says upstream is its own, and a viewer's token is nobody else's: neither
-// the origin nor another viewer gets to see it.
+// The edge sends its own token upstream. A viewer's token reaches neither the origin nor other
+// viewers.
 func TestEdgeAsksWithItsOwnToken(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge", "-upstream-query", "token=abc"}}, [2]string{origin.RTMP(), origin.HTTP()})
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge", "-upstream-query", "token=abc"}}, [2]string{origin.RTMP(), origin.HTTP()})
 	publishPattern(t, origin.RTMP(), "cam")
 	for _, viewer := range []string{"alice", "bob"} {
 		c, err := mediatest.Dial(t.Context(), live(edge.RTMP))
@@ -32,10 +32,10 @@ func TestEdgeAsksWithItsOwnToken(t *testing.T) {
 		}
 		playlist := string(get(t, "http://"+edge.HTTP+"/live/cam.m3u8?token="+viewer))
 		if !strings.Contains(playlist, "/live/cam-") && !strings.Contains(playlist, "\ncam-") || strings.Contains(playlist, "token=") {
-			t.Errorf("%s has a playlist without segments, or with somebody's token:\n%s", viewer, playlist)
+			t.Errorf("%s has a playlist without segments, or with a leaked token:\n%s", viewer, playlist)
 		}
 	}
-	heard := make(map[string]int) // by what was asked for
+	heard := make(map[string]int) // by requested resource
 	for _, seen := range origin.Seen("play") {
 		_, query, _ := strings.Cut(seen.Name, "?")
 		heard["RTMP "+query]++
@@ -55,6 +55,6 @@ func TestEdgeAsksWithItsOwnToken(t *testing.T) {
 		delete(heard, asked+" token=abc")
 	}
 	if len(heard) > 0 {
-		t.Errorf("the origin heard besides: %v", heard)
+		t.Errorf("unexpected requests at the origin: %v", heard)
 	}
 }

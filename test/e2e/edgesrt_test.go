@@ -10,7 +10,7 @@ import (
 	"srsx/test/srttest"
 )
 
-// players counts the callers at an origin who play.
+// players counts the playing callers at an origin.
 func players(o *srttest.Origin) (n int) {
 	for _, seen := range o.Seen() {
 		if strings.Contains(seen.StreamID, "m=request") {
@@ -25,7 +25,7 @@ func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
 	proxy := srtPeer(t, origin)
 	edge := edgeBefore(t, proxy)
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam")) // straight through to the origin
-	peertest.Eventually(t, 20*time.Second, "the origin has it", func() bool { return origin.Publishing("live/cam") })
+	peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	var viewers sync.WaitGroup
 	for _, latency := range []string{"120000", "500000", "1000000"} { // us
 		viewers.Go(func() {
@@ -33,19 +33,19 @@ func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
 		})
 	}
 	viewers.Wait()
-	requireContinuous(t, decodeSRT(t, edge.SRT, "live/cam", 2), 2) // who comes late has tables and a picture to start with
+	requireContinuous(t, decodeSRT(t, edge.SRT, "live/cam", 2), 2) // a late viewer starts with tables and a key frame
 	if n := players(origin); n != 1 {
 		t.Errorf("%d callers played at the origin; want one for four viewers", n)
 	}
 }
 
-// An edge cannot read what is encrypted: each player has the origin for itself.
+// An edge cannot read encrypted SRT, so each player gets its own origin session.
 func TestEdgePassesEncryptedSRTOn(t *testing.T) {
 	secret := []string{"-passphrase", "correct horse", "-pbkeylen", "16"}
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: secret[1]})
 	edge := edgeBefore(t, srtPeer(t, origin))
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam"), secret...)
-	peertest.Eventually(t, 20*time.Second, "the origin has it", func() bool { return origin.Publishing("live/cam") })
+	peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	for range 2 {
 		requireContinuous(t, decodeSRT(t, edge.SRT, srttest.Request("live/cam"), 2, secret...), 2)
 	}
@@ -60,7 +60,7 @@ func TestEdgePassesOnARefusalBySRT(t *testing.T) {
 	requireRejected(t, edgeBefore(t, srtPeer(t, origin)), srttest.Request("live/cam"), "forbidden")
 }
 
-// requireRejected wants a peer to refuse a caller for a reason, by libsrt's name.
+// requireRejected checks that a peer rejects a caller; reason is libsrt's name.
 func requireRejected(t *testing.T, peer *peertest.Peer, streamID, reason string) {
 	t.Helper()
 	if conn, err := srttest.Call(peer.SRT, streamID, ""); err == nil {

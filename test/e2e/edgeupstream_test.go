@@ -16,9 +16,8 @@ import (
 	"srsx/test/peertest"
 )
 
-// An edge that knows of its upstreams only the hosts finds their ports. One that hangs or
-// cannot be reached any more closes no connection: its streams are fetched from the other
-// all the same.
+// An edge that is given only hosts discovers their ports. It fails over from a hung or unreachable
+// upstream, although no connection closes.
 func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 	t.Parallel()
 	lan := netns.New(t)
@@ -68,7 +67,7 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		{"cut off", func(host string) { hosts[host].Cut(t, at) }, func(host string) { hosts[host].Heal(t) }},
 		{"killed", func(host string) { peers[host].Kill() }, func(string) {}},
 	} {
-		if err = outlive(player.NextTag); err != nil {
+		if err = readPastOutage(player.NextTag); err != nil {
 			t.Fatalf("before one is %s: %v", silence.name, err)
 		}
 		used := edge.Placements(t)["live/cam"].Origin
@@ -77,7 +76,7 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		}
 		silence.begin(used)
 		began := time.Now()
-		peertest.Eventually(t, 30*time.Second, "the stream by way of the other", func() bool {
+		peertest.Eventually(t, 30*time.Second, "the stream through the other", func() bool {
 			now := edge.Placements(t)["live/cam"].Origin
 			return now != "" && now != used
 		})
@@ -85,7 +84,7 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		requirePlaylist()
 		silence.end(used)
 	}
-	if err = outlive(player.NextTag); err != nil {
+	if err = readPastOutage(player.NextTag); err != nil {
 		t.Errorf("at last: %v", err)
 	}
 }

@@ -58,8 +58,7 @@ func TestEdgePlaysOneSessionToManyByWebRTC(t *testing.T) {
 	}
 }
 
-// Who watches by WebRTC at an edge does not signal anew when a peer in front of the
-// origin dies.
+// A WebRTC viewer at an edge needs no new signalling when the upstream peer dies.
 func TestEdgeReplacesALostUpstreamOfWebRTC(t *testing.T) {
 	proxies := map[string]*peertest.Peer{}
 	var list []*peertest.Peer
@@ -80,7 +79,7 @@ func TestEdgeReplacesALostUpstreamOfWebRTC(t *testing.T) {
 	proxies[used].Kill()
 	before := viewer.Received()
 	last := before[len(before)-1].Number
-	peertest.Eventually(t, 30*time.Second, "packets by way of the other peer", func() bool {
+	peertest.Eventually(t, 30*time.Second, "packets through the other peer", func() bool {
 		all := viewer.Received()
 		return all[len(all)-1].Number > last+1000
 	})

@@ -33,12 +33,12 @@ func TestNewStreamsArePlacedSoonAfterTheLeaderFallsSilent(t *testing.T) {
 		encoders := startEncoders(t, h.live(h.others(leader)[0]), name, 3)
 		awaitPublishing(t, encoders)
 		viewers := startViewers(t, h.live(h.others(leader)[1]), name, 3)
-		requireWhole(t, viewers, 5)
+		requireNoLoss(t, viewers, 5)
 
 		silence.begin(leader)
 		began := time.Now()
 		for i, peer := range h.others(leader) {
-			publish(t, h.live(peer), fmt.Sprintf("%s-new%d", name, i)) // for as long as it takes until the leader knows it
+			publish(t, h.live(peer), fmt.Sprintf("%s-new%d", name, i)) // stays published, so the old leader has time to learn of it
 			if i == 0 {
 				t.Logf("new stream placed %v after the leader was %s", time.Since(began).Round(time.Millisecond), name)
 			}
@@ -46,14 +46,14 @@ func TestNewStreamsArePlacedSoonAfterTheLeaderFallsSilent(t *testing.T) {
 		if took := time.Since(began); took > 4*time.Second {
 			t.Errorf("%s: new streams took %v; want a moment", name, took)
 		}
-		requireWhole(t, viewers, 50)
+		requireNoLoss(t, viewers, 50)
 		silence.end(leader)
 		h.awaitMembers(t, 3)
 		peertest.Eventually(t, 30*time.Second, "the silent leader knows what was placed", func() bool {
 			_, known := h.peers[leader].Placements(t)["live/"+name+"-new0"]
 			return known
 		})
-		requireWhole(t, viewers, 10)
+		requireNoLoss(t, viewers, 10)
 		requireUncut(t, encoders)
 		t.Logf("the longest time between two frames was %v", longestGap(viewers))
 	}

@@ -15,9 +15,8 @@ import (
 // videoRate is the frames a second that the encoders send.
 const videoRate = 25
 
-// playerPatience is how long ffmpeg may take for some seconds of a stream: where much else runs,
-// its start alone may take many.
-const playerPatience = 3 * time.Minute
+// playerTimeout bounds one ffmpeg playback. On a busy machine, start-up alone takes many seconds.
+const playerTimeout = 3 * time.Minute
 
 // encode publishes a test picture and a tone by ffmpeg until the test ends.
 func encode(t *testing.T, url string, options ...string) *peertest.Process {
@@ -28,7 +27,7 @@ func encode(t *testing.T, url string, options ...string) *peertest.Process {
 		"-c:v", "libx264", "-preset", "ultrafast", "-tune", "zerolatency", "-pix_fmt", "yuv420p", "-g", "25", "-threads", "1",
 		"-c:a", "aac", "-b:a", "64k", "-f", "flv",
 	}, options...)
-	return peertest.Run(t, peertest.Command{Path: part(t, "ffmpeg"), Args: append(args, url)})
+	return peertest.Run(t, peertest.Command{Path: toolPath(t, "ffmpeg"), Args: append(args, url)})
 }
 
 // frame is one decoded picture or block of sound.
@@ -40,10 +39,10 @@ type frame struct {
 // decode plays a URL by ffmpeg for some seconds and returns what it decoded.
 func decode(t *testing.T, url string, seconds int) (frames []frame, messages string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), playerPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), playerTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, part(t, "ffmpeg"),
-		append([]string{"-hide_banner", "-loglevel", "error", "-i", url}, decoded(seconds)...)...)
+	cmd := exec.CommandContext(ctx, toolPath(t, "ffmpeg"),
+		append([]string{"-hide_banner", "-loglevel", "error", "-i", url}, frameReportArgs(seconds)...)...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Run(); err != nil {
@@ -52,15 +51,15 @@ func decode(t *testing.T, url string, seconds int) (frames []frame, messages str
 	return framesOf(t, out.String()), errs.String()
 }
 
-// decoded are the options by which ffmpeg tells of each frame of its input.
-func decoded(seconds int) []string {
+// frameReportArgs returns the options that make ffmpeg report each input frame.
+func frameReportArgs(seconds int) []string {
 	return []string{
 		"-t", strconv.Itoa(seconds), "-map", "0:v:0", "-map", "0:a:0", "-fps_mode", "passthrough", "-copyts", "-start_at_zero",
 		"-enc_time_base:v", "1:1000", "-f", "framecrc", "-",
 	}
 }
 
-// framesOf reads what ffmpeg tells.
+// framesOf parses ffmpeg's framecrc output.
 func framesOf(t *testing.T, framecrc string) (frames []frame) {
 	t.Helper()
 	base := make(map[string]float64)
@@ -89,9 +88,8 @@ func number(t *testing.T, text string) float64 {
 	return v
 }
 
-// requireContinuous checks that picture and sound were decoded without a gap,
-// with timestamps that never go back, for all the time but the group of
-// pictures in whose middle an origin without a cache starts.
+// requireContinuous checks that video and audio have no gaps and that timestamps never go back. The
+// first group of pictures may be missing: an origin without a cache starts mid-group.
 func requireContinuous(t *testing.T, frames []frame, seconds int) {
 	t.Helper()
 	first, last, count := make(map[string]float64), make(map[string]float64), make(map[string]int)

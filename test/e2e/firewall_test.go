@@ -24,12 +24,12 @@ import (
 	"srsx/test/peertest"
 )
 
-// Whatever stands between one peer and the leader, the third hears it: it leads
-// on, and the one places streams again as soon as it is reached.
-func TestAFirewallDeposesNobody(t *testing.T) {
+// A firewall between one peer and the leader causes no change of leader, because the third peer
+// still reaches it. The blocked peer places streams again once the firewall is gone.
+func TestFirewallDoesNotDeposeTheLeader(t *testing.T) {
 	t.Parallel()
-	// With the usual timeouts a leader that hears one peer alone steps down when that one, or it
-	// itself, is held up for a quarter of a second.
+	// With default timeouts, a leader with one reachable follower steps down if either stalls for
+	// 250 ms.
 	h := startHosted(t, 3, "-raft-multiplier", "2")
 	h.register(t, "o1", 0)
 	leader := h.leader(t, 0)
@@ -37,7 +37,7 @@ func TestAFirewallDeposesNobody(t *testing.T) {
 	encoders := append(startEncoders(t, h.live(barred), "b", 2), startEncoders(t, h.live(leader), "l", 2)...)
 	awaitPublishing(t, encoders)
 	viewers := append(startViewers(t, h.live(barred), "l", 2), startViewers(t, h.live(witness), "b", 2)...)
-	requireWhole(t, viewers, 5)
+	requireNoLoss(t, viewers, 5)
 	steady := []int{leader, witness}
 	before := make(map[int]int)
 	for _, i := range steady {
@@ -50,13 +50,12 @@ func TestAFirewallDeposesNobody(t *testing.T) {
 		raise func()
 		lasts time.Duration
 	}{
-		// The first lasts longer than a peer rests between two elections that it
-		// starts because the leader's process seems to be dead, the others longer than it
-		// misses a leader before it starts one.
+		// The first barrier outlasts the pause between the elections that a peer starts when the
+		// leader's process seems dead. The others outlast the election timeout.
 		{"reset", func() { b.Reset(t, l) }, 12 * time.Second},
-		{"deaf to all", func() { b.Deafen(t, l, w) }, 8 * time.Second},
-		{"heard by nobody", func() { l.Deafen(t, b); w.Deafen(t, b) }, 8 * time.Second},
-		{"deaf to the leader", func() { b.Deafen(t, l) }, 8 * time.Second},
+		{"inbound blocked", func() { b.Deafen(t, l, w) }, 8 * time.Second},
+		{"outbound blocked", func() { l.Deafen(t, b); w.Deafen(t, b) }, 8 * time.Second},
+		{"inbound from the leader blocked", func() { b.Deafen(t, l) }, 8 * time.Second},
 		{"not heard by the leader", func() { l.Deafen(t, b) }, 8 * time.Second},
 	} {
 		barrier.raise()
@@ -73,7 +72,7 @@ func TestAFirewallDeposesNobody(t *testing.T) {
 			return err == nil
 		})
 		t.Logf("%s: the peer placed again after %v", barrier.name, time.Since(healed).Round(time.Millisecond))
-		requireWhole(t, viewers, 10)
+		requireNoLoss(t, viewers, 10)
 		for _, i := range steady {
 			if said := leaderships(t, h.peers[i]); len(said) != before[i] {
 				t.Errorf("%s: leaders at %s: %v; want none after the first %d", barrier.name, h.peers[i].Node, said, before[i])
@@ -88,10 +87,10 @@ func TestAFirewallDeposesNobody(t *testing.T) {
 	requireUncut(t, encoders)
 }
 
-// placesWithin reports whether a peer places a new stream before its client has enough.
-func (h *hosted) placesWithin(t *testing.T, i int, patience time.Duration) bool {
+// placesWithin reports whether a peer places a new stream within the timeout.
+func (h *hosted) placesWithin(t *testing.T, i int, timeout time.Duration) bool {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	c, err := mediatest.Dial(ctx, h.live(i))
 	if err != nil {
@@ -115,8 +114,7 @@ func (h *hosted) placeFor(t *testing.T, lasts time.Duration, through []int) {
 	}
 }
 
-// The rules that docs/security.md has against floods of UDP drop what one address sends too
-// fast, and nothing of another.
+// The UDP flood rules in docs/security.md drop one address's excess packets and none from another.
 func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "security.md"))
@@ -131,13 +129,13 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 	}
 	lan := netns.New(t)
 	peer, flooder, other := lan.Host(t), lan.Host(t), lan.Host(t)
-	// What comes in is counted before those rules and after them.
+	// Count packets before and after the rules.
 	count := func(name, priority string) string {
 		return " chain " + name + " {\n  type filter hook input priority " + priority + "\n" +
 			"  ip saddr " + flooder.IP() + " counter\n  ip saddr " + other.IP() + " counter\n }\n"
 	}
 	nft(t, peer, "table inet media {"+rules+"table inet count {\n"+count("before", "-10")+count("after", "10")+"}\n")
-	port, err := peer.ListenPacket(t.Context(), peer.IP()+":20080") // nobody reads it: the rules stand before it
+	port, err := peer.ListenPacket(t.Context(), peer.IP()+":20080") // never read: the rules apply first
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +147,7 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 			return
 		}
 		defer conn.Close()
-		inRuns(t, conn)
+		enableGSO(t, conn)
 		for range times {
 			_, _ = conn.Write(make([]byte, length))
 		}
@@ -178,7 +176,7 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 		return packets
 	}
 	peertest.Eventually(t, time.Minute, "the flood is cut", func() bool {
-		before := passed("before", flooder) // first: what then passed is counted after them by now
+		before := passed("before", flooder) // read first, so the second counter includes these packets
 		return before > passed("after", flooder)
 	})
 	const few = 50
@@ -186,12 +184,12 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 	peertest.Eventually(t, 10*time.Second, "all of the other arrives", func() bool { return passed("after", other) == few })
 }
 
-// inRuns has what is written to a UDP connection at once pass as one packet, which stands for
-// many: in fragments a busy host sends hardly more than the rules allow.
-func inRuns(t *testing.T, conn net.Conn) {
+// enableGSO sends each write as one segmented packet. With fragments, a busy host barely exceeds
+// the rate limit.
+func enableGSO(t *testing.T, conn net.Conn) {
 	t.Helper()
 	const size = 1400                             // bytes of each
-	raw, err := conn.(*net.UDPConn).SyscallConn() //nolint:errcheck // it is one
+	raw, err := conn.(*net.UDPConn).SyscallConn() //nolint:errcheck // the type is known
 	if err == nil {
 		var failed error
 		err = errors.Join(raw.Control(func(fd uintptr) {
@@ -207,7 +205,7 @@ func inRuns(t *testing.T, conn net.Conn) {
 func nft(t *testing.T, at *netns.Host, commands string) string {
 	t.Helper()
 	var printed strings.Builder
-	cmd := exec.Command(part(t, "nft"), "-f", "-")
+	cmd := exec.Command(toolPath(t, "nft"), "-f", "-")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(commands), &printed, &printed
 	err := at.Start(cmd)
 	if err == nil {

@@ -27,8 +27,8 @@ func startUDPFlows(t *testing.T, publish, play *peertest.Peer) udpFlows {
 	return f
 }
 
-// requireWhole wants all flows to go on as if nothing had happened.
-func (f udpFlows) requireWhole(t *testing.T) {
+// requireNoLoss checks that all flows continue undisturbed.
+func (f udpFlows) requireNoLoss(t *testing.T) {
 	t.Helper()
 	requireAllFlowing(t, f.rtc, 50)
 	requireSRTWhole(t, f.srt, 25)
@@ -53,8 +53,8 @@ func TestLeaderIsKilledWhileUDPFlows(t *testing.T) {
 	a, b := f.peers[(doomed+1)%3], f.peers[(doomed+2)%3]
 	flows := startUDPFlows(t, a, b)
 	f.peers[doomed].Kill()
-	flows.requireWhole(t)
-	// A new one waits for the next leader no longer than its caller does.
+	flows.requireNoLoss(t)
+	// A new flow waits for the next leader only until the caller's timeout.
 	late, err := srttest.Call(b.SRT, srttest.Publish("live/late"), "")
 	if err != nil {
 		t.Errorf("a new stream of SRT after the leader's death: %v", err)
@@ -62,11 +62,11 @@ func TestLeaderIsKilledWhileUDPFlows(t *testing.T) {
 		_ = late.Close()
 	}
 	requireAllFlowing(t, startWebRTCFlows(t, b, a, "late", 1), 20)
-	flows.requireWhole(t)
+	flows.requireNoLoss(t)
 }
 
-// Those that flow through a peer that ends are told, where the protocol has a word
-// for it, or go on through its next run. The others do not notice.
+// Flows through a stopping peer get a shutdown message if the protocol has one, or resume after the
+// restart. Other flows are unaffected.
 func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 	f, _ := startUDPFleet(t)
 	a, b := f.peers[0], f.peers[1]
@@ -88,10 +88,10 @@ func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 	if took := time.Since(ended); took > 3*time.Second {
 		t.Errorf("players learnt %v later that their peer has ended; want a shutdown, not their own timeout", took)
 	}
-	f.again(t, 1)
+	f.startAgain(t, 1)
 	for i, p := range through {
 		before := len(p.Received())
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("flow %d goes on through the restarted peer", i), func() bool {
+		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("flow %d continues through the restarted peer", i), func() bool {
 			return len(p.Received()) > before+20
 		})
 	}
@@ -99,7 +99,7 @@ func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 		broken[i] = srttest.StartPlayer(t, f.peers[1].SRT, srtName(i))
 	}
 	requireSRTWhole(t, broken, 10)
-	flows.requireWhole(t)
+	flows.requireNoLoss(t)
 }
 
 func TestOriginIsSilentWhileUDPFlows(t *testing.T) {
@@ -117,5 +117,5 @@ func TestOriginIsSilentWhileUDPFlows(t *testing.T) {
 	}
 	flows.rtc = elsewhere
 	origins[0].Silence(true)
-	flows.requireWhole(t)
+	flows.requireNoLoss(t)
 }

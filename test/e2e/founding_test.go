@@ -26,17 +26,17 @@ func TestFivePeersThatExpectThreeFoundOneCluster(t *testing.T) {
 	for _, p := range h.peers {
 		p.Kill()
 	}
-	h.allAgain(t)
+	h.startAllAgain(t)
 	requireOne("when all were killed and came back")
 
 	host := h.lan.Host(t)
-	nobody := h.lan.Host(t).IP() + ":12027"
-	lost := peertest.Start(t, peertest.Options{Node: "peer6", Host: host, NotReady: true, Flags: []string{"-join", nobody}})
-	if code := lost.Code(t, time.Minute); code != 1 || !strings.Contains(lost.Output(), nobody) {
-		t.Errorf("-join of nobody = %d %s; want 1, and whom it did not reach", code, lost.Output())
+	unreachable := h.lan.Host(t).IP() + ":12027"
+	lost := peertest.Start(t, peertest.Options{Node: "peer6", Host: host, NotReady: true, Flags: []string{"-join", unreachable}})
+	if code := lost.Code(t, time.Minute); code != 1 || !strings.Contains(lost.Output(), unreachable) {
+		t.Errorf("-join with unreachable seeds = %d %s; want 1, and their addresses", code, lost.Output())
 	}
 	h.hosts = append(h.hosts, host)
 	h.peers = append(h.peers, h.start(t, peertest.Options{Node: "peer6", Host: host, DataDir: lost.DataDir}))
 	h.awaitMembers(t, 6)
-	requireOne("when a peer came that had met nobody before")
+	requireOne("after an isolated peer joined")
 }

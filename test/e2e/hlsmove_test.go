@@ -20,14 +20,14 @@ import (
 func TestHLSPlayersOutliveAMoveAndADeath(t *testing.T) {
 	origins := map[string]origin{"a": startNginx(t, "a"), "b": startNginx(t, "b"), "c": startNginx(t, "c")}
 	proxy := startPeer(t, slices.Collect(maps.Values(origins))...)
-	edge := before(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
+	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
 	publish := "rtmp://" + proxy.RTMP + "/nginx/cam"
 	encoder := encode(t, publish)
 	frames := make(map[string]func() int)
 	for _, p := range []*peertest.Peer{proxy, edge} {
 		playlist := "http://" + p.HTTP + "/nginx/cam.m3u8"
 		awaitOK(t, playlist)
-		ffmpeg := peertest.Run(t, peertest.Command{Path: part(t, "ffmpeg"), Args: []string{
+		ffmpeg := peertest.Run(t, peertest.Command{Path: toolPath(t, "ffmpeg"), Args: []string{
 			"-loglevel", "error", "-i", playlist, "-an", "-fps_mode", "passthrough", "-flush_packets", "1", "-f", "framecrc", "-",
 		}})
 		frames["ffmpeg at "+p.Node] = func() int { return strings.Count(ffmpeg.Output(), "\n0,") }

@@ -17,8 +17,8 @@ import (
 	"srsx/test/peertest"
 )
 
-// hosted is a fleet whose every peer is a host of its own, with the default
-// ports and timeouts. The seeds of all are one name.
+// hosted is a fleet with one host per peer and default ports and timeouts. All peers use one seed
+// name.
 type hosted struct {
 	*fleet
 
@@ -53,7 +53,7 @@ func startHosted(t *testing.T, n int, flags ...string) *hosted {
 	return h
 }
 
-// nameSeeds lets the name of the seeds stand for where the peers are now.
+// nameSeeds points the seed name at the peers' current addresses.
 func (h *hosted) nameSeeds(t *testing.T) {
 	t.Helper()
 	addresses := make([]string, len(h.hosts))
@@ -101,7 +101,7 @@ func awaitPublishing(t *testing.T, encoders []*encoder) {
 	}
 }
 
-// requireUncut checks that encoders went on.
+// requireUncut checks that no encoder was disconnected.
 func requireUncut(t *testing.T, encoders []*encoder) {
 	t.Helper()
 	for _, e := range encoders {
@@ -121,22 +121,21 @@ func longestGap(viewers []*viewer) time.Duration {
 	return longest.Round(time.Millisecond)
 }
 
-// place publishes a stream that nobody has heard of, for a moment, through peer
-// i, and returns its name.
+// place briefly publishes a new stream through peer i and returns its name.
 func (h *hosted) place(t *testing.T, i int) (name string, err error) {
 	t.Helper()
 	name = fmt.Sprintf("new%d", h.placed.Add(1))
 	return name, publishOnce(t, h.live(i), name)
 }
 
-// leadership is what a peer has last said of who leads.
+// leadership is a leader change in a peer's log.
 type leadership struct {
 	Leader      string
 	Term        int
 	Established bool
 }
 
-// leaderships returns what a peer has said of who leads since it started.
+// leaderships returns the leader changes that a peer has logged.
 func leaderships(t *testing.T, p *peertest.Peer) []leadership {
 	t.Helper()
 	var said []leadership

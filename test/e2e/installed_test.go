@@ -62,7 +62,7 @@ func (p *installed) replace(t *testing.T, program string) {
 	}
 }
 
-// script writes a program that is no srsx.
+// script writes a stand-in for the binary.
 func (p *installed) script(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "script")
@@ -70,8 +70,8 @@ func (p *installed) script(t *testing.T, text string) string {
 	return path
 }
 
-// writeScript writes a program. No other is started meanwhile: until it runs it would have the
-// file open as well, and what is open to be written cannot be run.
+// writeScript writes an executable while forks are blocked. A forked child would hold the file open
+// for writing until its exec, which causes ETXTBSY.
 func writeScript(t *testing.T, path, text string) {
 	t.Helper()
 	syscall.ForkLock.RLock()
@@ -105,7 +105,7 @@ func (p *installed) serving(t *testing.T) int {
 	return pid
 }
 
-// restart has another process take over, and returns the one that did before.
+// restart performs a hot restart and returns the old process ID.
 func (p *installed) restart(t *testing.T) (former int) {
 	t.Helper()
 	former = p.pid
@@ -138,7 +138,7 @@ func requireGone(t *testing.T, pids ...int) {
 	}
 }
 
-// callers connect all the time, by each protocol over TCP, and want an answer.
+// callers connect continuously over each TCP protocol and expect an answer.
 type callers struct {
 	stop func()
 
@@ -155,8 +155,8 @@ func (p *installed) call(t *testing.T, prefix string) *callers {
 	c := &callers{stop: func() { cancel(); calling.Wait() }}
 	t.Cleanup(c.stop)
 	once := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	kept := &http.Client{Transport: &http.Transport{}}
-	t.Cleanup(kept.CloseIdleConnections)
+	keepAlive := &http.Client{Transport: &http.Transport{}}
+	t.Cleanup(keepAlive.CloseIdleConnections)
 	get := func(client *http.Client, url string) func(int) error {
 		return func(int) error {
 			request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, url, nil)
@@ -175,7 +175,7 @@ func (p *installed) call(t *testing.T, prefix string) *callers {
 		}
 	}
 	for _, call := range []func(i int) error{
-		get(once, "http://"+p.HTTP+"/"), get(kept, "http://"+p.HTTP+"/"),
+		get(once, "http://"+p.HTTP+"/"), get(keepAlive, "http://"+p.HTTP+"/"),
 		get(once, "http://"+p.API+"/api/v1/versions"), get(once, "http://"+p.System+"/readyz"),
 		func(i int) error {
 			client, err := mediatest.Dial(context.Background(), live(p.RTMP))
@@ -207,16 +207,16 @@ func (p *installed) call(t *testing.T, prefix string) *callers {
 	return c
 }
 
-// awaitMore returns when each caller may have called a few times more.
+// awaitMore waits for 50 more calls.
 func (c *callers) awaitMore(t *testing.T) {
 	t.Helper()
-	soFar := func() int {
+	stats := func() int {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.calls
 	}
-	start := soFar()
-	peertest.Eventually(t, 30*time.Second, "clients call", func() bool { return soFar() >= start+50 })
+	start := stats()
+	peertest.Eventually(t, 30*time.Second, "clients call", func() bool { return stats() >= start+50 })
 }
 
 func (c *callers) requireServed(t *testing.T) {
@@ -236,6 +236,6 @@ func (p *installed) startFlows(t *testing.T, prefix string, n int) (flows []*enc
 	flows = startEncoders(t, live(p.RTMP), prefix, n)
 	awaitPublishing(t, flows)
 	seen = startViewers(t, live(p.RTMP), prefix, n)
-	requireWhole(t, seen, 10)
+	requireNoLoss(t, seen, 10)
 	return flows, seen
 }

@@ -13,7 +13,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// key is one of `keyring list`.
+// key is an entry of `keyring list`.
 type key struct {
 	Fingerprint           string
 	Primary, Peers, Total int
@@ -32,8 +32,8 @@ func keysOf(t *testing.T, p *peertest.Peer) []key {
 	return answer.Data.Keys
 }
 
-// The key is rotated by the commands of the docs while streams flow and one peer
-// is away. That one comes back as the docs say.
+// The documented commands rotate the key while streams flow and one peer is down. That peer then
+// rejoins as documented.
 func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
 	blocks := docCommands(t, "### Rotate the key")
@@ -72,10 +72,10 @@ func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	if last := keysOf(t, f.peers[1]); len(last) != 1 || last[0].Fingerprint != both[1].Fingerprint || last[0].Primary != 2 {
 		t.Errorf("keys at the end = %+v; want the new one alone", last)
 	}
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 
 	f.peers = append(f.peers, away)
-	f.againUnready(t, 2)
+	f.startAgainUnready(t, 2)
 	late := f.peers[2]
 	awaitLine(t, late, "peer not accepted", "key")
 	late.Signal(t, syscall.SIGTERM)
@@ -84,11 +84,11 @@ func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.flags = append(f.flags, "-encrypt", "@"+filepath.Join(dir, "next.key"))
-	f.again(t, 2)
+	f.startAgain(t, 2)
 	f.awaitMembers(t, 3)
 	peertest.Eventually(t, 30*time.Second, "all three use the new key", func() bool {
 		keys := keysOf(t, f.peers[2])
 		return len(keys) == 1 && keys[0].Fingerprint == both[1].Fingerprint && keys[0].Primary == 3
 	})
-	requireWhole(t, viewers, 20)
+	requireNoLoss(t, viewers, 20)
 }

@@ -14,8 +14,8 @@ import (
 
 func TestMain(m *testing.M) { peertest.Main(m) }
 
-// part returns the path of a program that `make deps` installs.
-func part(t *testing.T, name string) string {
+// toolPath returns the path of a program that `make deps` installs.
+func toolPath(t *testing.T, name string) string {
 	t.Helper()
 	own := filepath.Join(peertest.Root(t), ".tools", "bin", name)
 	if _, err := os.Stat(own); err == nil {

@@ -27,13 +27,12 @@ type block struct {
 
 const operations = "docs/operations.md"
 
-// excused is how many blocks may say why they are not run. Rather run yours.
+// excused is the number of blocks marked as not run. Prefer running a new block.
 const excused = 9
 
 var excuse = regexp.MustCompile(`^\s*<!-- not run: (.+) -->$`)
 
-// isCommands tells by the language of a fenced block whether it may hold commands: what
-// is none of those that are known not to.
+// isCommands reports whether a fenced block may hold commands. Unknown languages count as commands.
 func isCommands(language string) bool {
 	switch language {
 	case "text", "json", "yaml", "nginx":
@@ -81,7 +80,7 @@ func manual(t *testing.T, page string) []block {
 	return blocks
 }
 
-// Whoever adds commands to the documentation adds to a test here that runs them.
+// Every command in the documentation needs a test here that runs it.
 func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 	runs := map[string]func(*testing.T){
 		"README.md ## Try it":                                TestReadmeIsTrue,
@@ -122,13 +121,13 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 	}
 }
 
-// script is the commands under a heading, of which a test has to take every line.
+// script holds the commands under a heading. A test must consume every line.
 type script struct {
 	t     *testing.T
 	lines []string
 }
 
-// commandsUnder returns those of a page below a heading. What the test leaves over fails it.
+// commandsUnder returns a page's commands under a heading. Unused ones fail the test.
 func commandsUnder(t *testing.T, page, heading string) *script {
 	t.Helper()
 	s := &script{t: t}
@@ -176,13 +175,13 @@ func newSite(t *testing.T, n int) *site {
 	t.Helper()
 	s := &site{fleet: &fleet{}, lan: netns.New(t)}
 	for range n {
-		s.more(t)
+		s.addHost(t)
 	}
 	return s
 }
 
-// more adds a host without a peer.
-func (s *site) more(t *testing.T) {
+// addHost adds a host without a peer.
+func (s *site) addHost(t *testing.T) {
 	t.Helper()
 	host := s.lan.Host(t)
 	s.hosts = append(s.hosts, host)
@@ -192,7 +191,7 @@ func (s *site) more(t *testing.T) {
 
 func (s *site) name(i int) string { return fmt.Sprintf("peer%d", i+1) }
 
-// begin starts a peer at host i by a line.
+// begin starts a peer on host i with a command line.
 func (s *site) begin(t *testing.T, i int, line string) *peertest.Peer {
 	t.Helper()
 	p := s.desks[i].Unready(t, s.name(i), line)
@@ -203,7 +202,7 @@ func (s *site) begin(t *testing.T, i int, line string) *peertest.Peer {
 	return p
 }
 
-// ready waits until the peers are those of one cluster.
+// ready waits until the peers form one cluster.
 func (s *site) ready(t *testing.T) {
 	t.Helper()
 	for _, p := range s.peers {
@@ -357,7 +356,7 @@ func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	s.peers[2].Kill()
 	s.desks[0].Shell(t, replace.next())
 	s.drop(2)
-	s.more(t)
+	s.addHost(t)
 	s.hosts[2], s.desks[2] = s.hosts[3], s.desks[3]
 	s.peers = append(s.peers, s.desks[2].Unready(t, "peer4", replace.next()))
 	s.ready(t)
@@ -407,18 +406,18 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 
 	for _, heading := range []string{"## Streams", "### Drain, weigh, remove", "### Reading explain", "## At two in the morning"} {
 		for _, line := range commandsUnder(t, operations, heading).rest() {
-			if heading != "### Reading explain" || strings.HasPrefix(line, "$ ") { // else it is what that answers
+			if heading != "### Reading explain" || strings.HasPrefix(line, "$ ") { // other lines are sample output
 				s.operate(t, encoder, strings.TrimPrefix(line, "$ "))
 			}
 		}
 	}
 	s.peers[0].AwaitOrigins(t, 4) // one was removed, and comes back
 	for _, line := range commandsUnder(t, "docs/api.md", "# The system API").rest() {
-		s.operate(t, encoder, strings.Replace(line, "curl -s ", "curl -sf ", 1)) // a refusal is to fail
+		s.operate(t, encoder, strings.Replace(line, "curl -s ", "curl -sf ", 1)) // fail on HTTP errors
 	}
 }
 
-// operate runs a command of the docs at a site of one peer, once what it needs is there.
+// operate runs a documented command on a single-peer site once its preconditions hold.
 func (s *site) operate(t *testing.T, encoder *encoder, line string) {
 	t.Helper()
 	switch {

@@ -62,8 +62,8 @@ func (e *encoder) attempt(ctx context.Context, to mediatest.Target) {
 	e.mu.Unlock()
 }
 
-// forget starts a new measurement.
-func (e *encoder) forget() {
+// resetStats starts a new measurement.
+func (e *encoder) resetStats() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.longest, e.cuts = 0, 0
@@ -138,7 +138,7 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 	}
 
 	for _, e := range encoders {
-		e.forget()
+		e.resetStats()
 	}
 	doomed.Kill()
 	peertest.Eventually(t, 30*time.Second, "all streams published without the dead origin", func() bool {

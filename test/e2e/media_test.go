@@ -33,7 +33,7 @@ func awaitOK(t *testing.T, url string) {
 	})
 }
 
-func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) { //nolint:tparallel // its parts follow each other
+func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) { //nolint:tparallel // subtests run in order
 	t.Parallel()
 	peer := startPeer(t, startLAL(t, "lal1"), startLAL(t, "lal2"), startNginx(t, "nginx1"))
 	const seconds = 3
@@ -63,7 +63,7 @@ func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) { //nolint:tparallel 
 	requireChunks(t, peer)
 }
 
-// readFLV reads tags of a live body until n of them.
+// readFLV reads n tags from a live stream.
 func readFLV(t *testing.T, url string, n int) []mediatest.Tag {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -103,8 +103,7 @@ func TestMediaBytesAreThoseOfTheOrigin(t *testing.T) {
 	compareTags(t, <-straight, through)
 }
 
-// compareTags requires that both hold the same headers and, from the first
-// frame that both have on, the same tags.
+// compareTags requires equal headers, and equal tags from the first common frame on.
 func compareTags(t *testing.T, straight, through []mediatest.Tag) {
 	t.Helper()
 	key := func(tag mediatest.Tag) string { return fmt.Sprint(tag.Type, tag.Timestamp, string(tag.Data)) }

@@ -10,8 +10,8 @@ import (
 	"srsx/test/redistest"
 )
 
-// The steps of docs/operations, "From Redis to a cluster, and back". While the peers
-// are restarted one after the other, whoever plays finds the stream at any of them.
+// Follows docs/operations, "From Redis to a cluster, and back". The stream plays at every peer
+// throughout the rolling restart.
 func TestRunningFleetMigratesAndBack(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
@@ -29,8 +29,8 @@ func TestRunningFleetMigratesAndBack(t *testing.T) {
 	for i, p := range f.peers {
 		p.Signal(t, syscall.SIGTERM)
 		requireEnd(t, p)
-		f.again(t, i)
-		f.requireCarried(t, i, encoder, origin)
+		f.startAgain(t, i)
+		f.requireMigrated(t, i, encoder, origin)
 	}
 	endMigration(t, migration)
 	must(t, founder, "leave")
@@ -46,19 +46,19 @@ func TestRunningFleetMigratesAndBack(t *testing.T) {
 			p.Signal(t, syscall.SIGTERM)
 		}
 		requireEnd(t, p)
-		f.again(t, i)
-		f.requireCarried(t, i, encoder, origin)
+		f.startAgain(t, i)
+		f.requireMigrated(t, i, encoder, origin)
 	}
 	endMigration(t, migration)
 	f.awaitMembers(t, 3)
 }
 
-// requireCarried wants a peer that has just changed sides to know all that the others do.
-func (f *fleet) requireCarried(t *testing.T, i int, encoder *encoder, origin string) {
+// requireMigrated checks that a peer has the full state after it switches backends.
+func (f *fleet) requireMigrated(t *testing.T, i int, encoder *encoder, origin string) {
 	t.Helper()
 	p := f.peers[i]
 	peertest.Eventually(t, 60*time.Second, "the stream is published", encoder.publishing)
-	requireWhole(t, startViewers(t, live(p.RTMP), "s", 1), 25)
+	requireNoLoss(t, startViewers(t, live(p.RTMP), "s", 1), 25)
 	if placed := p.Placements(t)["live/"+encoder.name]; placed.Origin != origin {
 		t.Errorf("at %s the stream is on %q; want %s, where it was", p.Node, placed.Origin, origin)
 	}
@@ -70,8 +70,8 @@ func (f *fleet) requireCarried(t *testing.T, i int, encoder *encoder, origin str
 func startMigration(t *testing.T, cluster *peertest.Peer, server *redistest.Server, from, to string) *peertest.Process {
 	t.Helper()
 	m := cluster.StartCLI(t, "migrate", "-from", from, "-to", to, "-redis-url", "redis://"+server.Addr)
-	peertest.Eventually(t, 30*time.Second, "both know the same", func() bool {
-		return strings.Contains(m.Output(), "both know the same")
+	peertest.Eventually(t, 30*time.Second, "both backends are in sync", func() bool {
+		return strings.Contains(m.Output(), "both backends are in sync")
 	})
 	return m
 }

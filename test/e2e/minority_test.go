@@ -47,5 +47,5 @@ func TestSRTAndWebRTCInAMinority(t *testing.T) {
 		t.Errorf("a new stream over WHIP = %d %v, %v; want 503 with Retry-After", reply.Status, reply.Header, err)
 	}
 	requireServed(srt, webrtc)
-	requireServed(play()) // who comes now
+	requireServed(play()) // a new viewer
 }

@@ -25,7 +25,7 @@ func monitoringFile(t *testing.T, name string) string {
 
 func TestAlertsFireWhenTheyShould(t *testing.T) {
 	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"test", "rules", "alerts.test.yml"}} {
-		cmd := exec.CommandContext(t.Context(), part(t, "promtool"), args...)
+		cmd := exec.CommandContext(t.Context(), toolPath(t, "promtool"), args...)
 		cmd.Dir = filepath.Join(peertest.Root(t), "docs", "deploy", "monitoring")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
@@ -33,8 +33,8 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 	}
 }
 
-// What rules and dashboard ask for is what a peer serves: docs/operations.md lists
-// that, which another test holds against a peer.
+// Rules and dashboard use only metrics listed in docs/operations.md. Another test compares that
+// list with a running peer.
 func TestMonitoringKnowsTheMetrics(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "operations.md"))
 	if err != nil {
@@ -56,8 +56,7 @@ func TestMonitoringKnowsTheMetrics(t *testing.T) {
 	}
 }
 
-// What the dashboard asks for Prometheus understands.
-func TestDashboardAsksWhatPrometheusUnderstands(t *testing.T) {
+func TestDashboardQueriesAreValidPromQL(t *testing.T) {
 	var dashboard any
 	if err := json.Unmarshal([]byte(monitoringFile(t, "grafana.json")), &dashboard); err != nil {
 		t.Fatal(err)
@@ -89,7 +88,7 @@ func TestDashboardAsksWhatPrometheusUnderstands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), part(t, "promtool"), "check", "rules", file).CombinedOutput(); err != nil || len(rules) < 10 {
+	if out, err := exec.CommandContext(t.Context(), toolPath(t, "promtool"), "check", "rules", file).CombinedOutput(); err != nil || len(rules) < 10 {
 		t.Errorf("%d queries: %v\n%s", len(rules), err, out)
 	}
 }

@@ -41,24 +41,24 @@ func TestPeersComeBackAtNewAddresses(t *testing.T) {
 		host.Move(t)
 	}
 	h.nameSeeds(t)
-	h.allAgain(t)
+	h.startAllAgain(t)
 	requireSame("when all have moved")
 
-	// The seeds keep the addresses of before: those who stay are known otherwise.
+	// The seeds keep the old addresses, so the remaining peers must be found without them.
 	for i := range h.peers {
 		stay := h.others(i)
 		encoders := startEncoders(t, h.live(stay[0]), h.peers[i].Node, 2)
 		awaitPublishing(t, encoders)
 		viewers := slices.Concat(startViewers(t, h.live(stay[0]), h.peers[i].Node, 2), startViewers(t, h.live(stay[1]), h.peers[i].Node, 2))
-		requireWhole(t, viewers, 10)
+		requireNoLoss(t, viewers, 10)
 		h.peers[i].Signal(t, syscall.SIGTERM)
 		if code := h.peers[i].Code(t, 40*time.Second); code != 0 {
 			t.Errorf("%s ended with %d; want 0", h.peers[i].Node, code)
 		}
 		h.hosts[i].Move(t)
-		h.again(t, i)
+		h.startAgain(t, i)
 		requireSame("when " + h.peers[i].Node + " has moved")
-		requireWhole(t, viewers, 10)
+		requireNoLoss(t, viewers, 10)
 		requireUncut(t, encoders)
 	}
 }

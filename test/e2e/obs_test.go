@@ -11,8 +11,8 @@ import (
 	"srsx/test/peertest"
 )
 
-// obsGlobal keeps OBS from asking a newcomer's questions, obsProfile makes it
-// send small pictures with a keyframe each second.
+// obsGlobal disables the first-run wizard. obsProfile selects small frames and one key frame a
+// second.
 const (
 	obsGlobal = `[General]
 FirstRun=true
@@ -50,7 +50,7 @@ SampleRate=44100
 // display starts an X server without a screen and returns its name.
 func display(t *testing.T) string {
 	t.Helper()
-	x := peertest.Run(t, peertest.Command{Path: part(t, "Xvfb"), Args: []string{
+	x := peertest.Run(t, peertest.Command{Path: toolPath(t, "Xvfb"), Args: []string{
 		"-displayfd", "1", "-screen", "0", "1024x768x24", "-nolisten", "tcp",
 	}})
 	number := regexp.MustCompile(`(?m)^\d+$`)
@@ -89,7 +89,7 @@ func obs(t *testing.T, server, key string) *peertest.Process {
 		}
 	}
 	return peertest.Run(t, peertest.Command{
-		Path: part(t, "obs"), Dir: home,
+		Path: toolPath(t, "obs"), Dir: home,
 		Args: []string{
 			"--startstreaming", "--minimize-to-tray", "--multi", "--disable-updater", "--disable-shutdown-check",
 			"--profile", "srsx", "--collection", "srsx",
@@ -97,7 +97,7 @@ func obs(t *testing.T, server, key string) *peertest.Process {
 		Env: []string{
 			"HOME=" + home, "XDG_CONFIG_HOME=" + home, "XDG_RUNTIME_DIR=" + home, "DISPLAY=" + display(t),
 			"QT_QPA_PLATFORM=xcb", "LIBGL_ALWAYS_SOFTWARE=1",
-			// Its plugins ask the web for news; nobody answers on this port.
+			// Its plugins check for updates; nothing listens on this port.
 			"https_proxy=http://127.0.0.1:9", "http_proxy=http://127.0.0.1:9",
 		},
 	})

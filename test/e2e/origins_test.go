@@ -64,7 +64,7 @@ func startLAL(t *testing.T, id string) origin {
 	if err := os.WriteFile(file, conf, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o.Process = peertest.Run(t, peertest.Command{Path: part(t, "lalserver"), Args: []string{"-c", file}, Dir: dir})
+	o.Process = peertest.Run(t, peertest.Command{Path: toolPath(t, "lalserver"), Args: []string{"-c", file}, Dir: dir})
 	awaitPort(t, o.Process, o.rtmp)
 	awaitPort(t, o.Process, o.http)
 	return o
@@ -101,7 +101,7 @@ http {
 	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o.Process = peertest.Run(t, peertest.Command{Path: part(t, "nginx"), Args: []string{"-p", dir, "-c", file}, Dir: dir})
+	o.Process = peertest.Run(t, peertest.Command{Path: toolPath(t, "nginx"), Args: []string{"-p", dir, "-c", file}, Dir: dir})
 	awaitPort(t, o.Process, o.rtmp)
 	awaitPort(t, o.Process, o.http)
 	return o

@@ -15,8 +15,8 @@ import (
 	"srsx/test/peertest"
 )
 
-// rented returns a host with a public address, and the bridge of Docker before it.
-func rented(t *testing.T, lan *netns.Network, n int) *netns.Host {
+// publicHost returns a host with a Docker bridge listed before its public address.
+func publicHost(t *testing.T, lan *netns.Network, n int) *netns.Host {
 	t.Helper()
 	h := lan.Host(t)
 	h.SetIP(t, fmt.Sprint("203.0.113.", n))
@@ -27,7 +27,7 @@ func rented(t *testing.T, lan *netns.Network, n int) *netns.Host {
 func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
 	t.Parallel()
 	lan := netns.New(t)
-	hosts := []*netns.Host{rented(t, lan, 1), rented(t, lan, 2), rented(t, lan, 3)}
+	hosts := []*netns.Host{publicHost(t, lan, 1), publicHost(t, lan, 2), publicHost(t, lan, 3)}
 	hosts[1].Configure(t, "link add storage up type bridge", "addr add 10.99.0.2/24 dev storage") // leads to no peer
 	hosts[0].Configure(t, "addr add 203.0.113.101/24 dev $DEV")
 	f := &fleet{}
@@ -73,7 +73,7 @@ func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
 
 func TestPeerWithoutAWayToItsSeedsNamesTheFlag(t *testing.T) {
 	t.Parallel()
-	host := rented(t, netns.New(t), 1)
+	host := publicHost(t, netns.New(t), 1)
 	host.Configure(t, "addr flush dev $DEV")
 	p := peertest.Start(t, peertest.Options{Host: host, Flags: []string{"-retry-join", "203.0.113.2"}, NotReady: true})
 	if code := p.Code(t, 30*time.Second); code == 0 || !strings.Contains(p.Output(), "set -advertise") {

@@ -14,8 +14,8 @@ import (
 
 // The sequences of docs/operations, "When peers are lost", as they stand there.
 
-// more starts a peer that joins those that run.
-func (f *fleet) more(t *testing.T, name string) *peertest.Peer {
+// addPeer starts a peer that joins those that run.
+func (f *fleet) addPeer(t *testing.T, name string) *peertest.Peer {
 	t.Helper()
 	var seeds []string
 	for _, p := range f.peers {
@@ -31,7 +31,7 @@ func (f *fleet) more(t *testing.T, name string) *peertest.Peer {
 // drop forgets a peer that has ended.
 func (f *fleet) drop(i int) { f.peers = append(f.peers[:i:i], f.peers[i+1:]...) }
 
-// must runs a command of the CLI at a peer, which succeeds.
+// must runs a CLI command at a peer and requires success.
 func must(t *testing.T, p *peertest.Peer, args ...string) string {
 	t.Helper()
 	out, errs, code := p.CLI(t, args...)
@@ -64,10 +64,10 @@ func TestDeadPeerIsReplaced(t *testing.T) {
 	f.peers[2].Kill()
 	must(t, f.peers[0], "force-leave", f.peers[2].Node)
 	f.drop(2)
-	f.more(t, "peer4")
+	f.addPeer(t, "peer4")
 	f.awaitMembers(t, 3)
 	f.awaitVoters(t, 3)
-	requireWhole(t, startViewers(t, live(f.peers[2].RTMP), "s", 1), 10)
+	requireNoLoss(t, startViewers(t, live(f.peers[2].RTMP), "s", 1), 10)
 	if list := must(t, f.peers[1], "raft", "list-peers"); strings.Contains(list, "peer3") || !strings.Contains(list, "peer4") {
 		t.Errorf("raft list-peers = %s; want peer4 and no peer3", list)
 	}
@@ -96,18 +96,18 @@ func TestMajorityIsLostForGood(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.peers = f.peers[:1]
-	f.again(t, 0)
+	f.startAgain(t, 0)
 	if after := clusterOf(t, f.peers[0]); after != before {
 		t.Errorf("cluster = %s; want the same, %s", after, before)
 	}
 	peertest.Eventually(t, 60*time.Second, "the stream is published again", encoder.publishing)
-	f.more(t, "peer4")
-	f.more(t, "peer5")
+	f.addPeer(t, "peer4")
+	f.addPeer(t, "peer5")
 	f.awaitVoters(t, 3)
-	requireWhole(t, startViewers(t, live(f.peers[2].RTMP), "s", 1), 10)
+	requireNoLoss(t, startViewers(t, live(f.peers[2].RTMP), "s", 1), 10)
 }
 
-// What was placed or moved since the backup flows on, and is found where it flows.
+// Streams placed or moved since the backup keep flowing and are found at their current origins.
 func TestBackupIsRestoredWhileStreamsFlow(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
@@ -144,7 +144,7 @@ func TestBackupIsRestoredWhileStreamsFlow(t *testing.T) {
 	}
 	awaitWhere("where they were moved")
 	viewers := append(startViewers(t, live(f.peers[1].RTMP), "s", 4), startViewers(t, live(f.peers[2].RTMP), "t", 2)...)
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 	cuts := func() (all int) {
 		for _, e := range append(encoders, later...) {
 			_, n := e.measured()
@@ -156,13 +156,13 @@ func TestBackupIsRestoredWhileStreamsFlow(t *testing.T) {
 
 	must(t, f.peers[2], "snapshot", "restore", file)
 	awaitWhere("where they flow")
-	requireWhole(t, append(viewers, startViewers(t, live(f.peers[2].RTMP), "s", 4)...), 20)
+	requireNoLoss(t, append(viewers, startViewers(t, live(f.peers[2].RTMP), "s", 4)...), 20)
 	if after := cuts(); after != before {
 		t.Errorf("encoders were cut off %d times; want them to go on", after-before)
 	}
 }
 
-// A backup of one cluster starts another, whose identity it leaves alone.
+// Restoring a backup into another cluster keeps that cluster's identity.
 func TestBackupIsRestored(t *testing.T) {
 	f := startFleet(t, 3)
 	origins := register(t, f, "o1", "o2")

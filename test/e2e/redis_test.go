@@ -29,7 +29,7 @@ func TestStreamIsPlayedAtAnotherPeerOverRedis(t *testing.T) {
 	register(t, f, "o1", "o2")
 	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)
 	awaitPublishing(t, encoder)
-	requireWhole(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 25)
+	requireNoLoss(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 25)
 }
 
 func TestWebRTCAtThreePeersOverRedis(t *testing.T) {
@@ -45,10 +45,10 @@ func TestFleetGoesOnWithoutItsRedis(t *testing.T) {
 	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)
 	awaitPublishing(t, encoder)
 	viewers := startViewers(t, live(f.peers[1].RTMP), "s", 1)
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 	server.Kill()
-	requireWhole(t, viewers, 40)
-	requireWhole(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 10) // who comes now
+	requireNoLoss(t, viewers, 40)
+	requireNoLoss(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 10) // a new viewer
 	requireRefusals(t, f.peers[0], &net.Dialer{})
 	server.Restart(t)
 	for _, p := range f.peers {
@@ -57,7 +57,7 @@ func TestFleetGoesOnWithoutItsRedis(t *testing.T) {
 			return publishOnce(t, live(p.RTMP), "again-"+p.Node) == nil
 		})
 	}
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 	requireUncut(t, encoder)
 }
 
@@ -77,7 +77,7 @@ func TestLeaderOverRedisIsKilled(t *testing.T) {
 	}
 }
 
-func TestWrongRedisPasswordIsSaidAtTheStart(t *testing.T) {
+func TestWrongRedisPasswordIsReportedAtStart(t *testing.T) {
 	t.Parallel()
 	const wrong = "open-sesame"
 	server := redistest.Start(t, "--requirepass", "secret")
@@ -89,7 +89,7 @@ func TestWrongRedisPasswordIsSaidAtTheStart(t *testing.T) {
 	}
 }
 
-// What an operator does with a cluster works over Redis, where it means anything.
+// Operator commands work over Redis where they apply.
 func TestCommandsOverRedis(t *testing.T) {
 	t.Parallel()
 	f := startRedisFleet(t, redistest.Start(t), 2)

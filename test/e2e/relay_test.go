@@ -18,7 +18,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// tap stands between a client and a peer and keeps what the client says.
+// tap relays between a client and a peer and records the client's bytes.
 type tap struct {
 	addr string
 
@@ -59,14 +59,14 @@ func startTap(t *testing.T, addr string) *tap {
 	return tap
 }
 
-// Write keeps p.
+// Write records p.
 func (tap *tap) Write(p []byte) (int, error) {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
 	return tap.heard.Write(p)
 }
 
-// messages returns what the client has said in whole messages so far.
+// messages returns the complete messages that the client has sent.
 func (tap *tap) messages() []mediatest.Message {
 	tap.mu.Lock()
 	b := bytes.Clone(tap.heard.Bytes())
@@ -96,8 +96,7 @@ func grantInLargeChunks(conn net.Conn, _ string) {
 	}
 }
 
-// What a real encoder says to a peer is what its origin hears, message for
-// message, however long the peer collects it.
+// The origin receives a real encoder's messages unchanged, whatever the relay tick.
 func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 	const enough = 150 // messages: some seconds
 	ticks := map[string]string{"ffmpeg": "0", "GStreamer's rtmp2sink": "20ms"}
@@ -134,7 +133,7 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 	}
 }
 
-// requireChunks checks that no client of a peer needs its chunks made anew.
+// requireChunks checks that the peer relayed all media without rechunking.
 func requireChunks(t *testing.T, peer *peertest.Peer) {
 	t.Helper()
 	const name = "srsx_rtmp_exchanges_total"
@@ -144,9 +143,8 @@ func requireChunks(t *testing.T, peer *peertest.Peer) {
 	}
 }
 
-// An encoder that goes on after a break need not connect anew, where its origin
-// allows that; lal does not: it ends the whole process, straight or through a
-// peer.
+// An encoder can publish again on the same connection if the origin allows it. lal does not: its
+// process exits, with or without a peer.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 	nginx := startNginx(t, "nginx1")
 	peer := startPeer(t, nginx)

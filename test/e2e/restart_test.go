@@ -25,7 +25,7 @@ import (
 	"srsx/test/srttest"
 )
 
-func TestRestartRefusesAndCutsNobody(t *testing.T) {
+func TestRestartRefusesAndCutsNoClient(t *testing.T) {
 	p := install(t, peertest.Options{})
 	for _, id := range []string{"o1", "o2"} {
 		origintest.Start(t, origintest.Config{Server: id, Register: p.Register(), Interval: time.Second})
@@ -41,7 +41,7 @@ func TestRestartRefusesAndCutsNobody(t *testing.T) {
 		pids = append(pids, p.restart(t))
 		callers.awaitMore(t)
 		fresh := startViewers(t, live(p.RTMP), "s", 20)
-		requireWhole(t, fresh, 10)
+		requireNoLoss(t, fresh, 10)
 		pids = append(pids, p.restart(t)) // while the first still has its sessions
 		callers.awaitMore(t)
 		callers.requireServed(t)
@@ -51,7 +51,7 @@ func TestRestartRefusesAndCutsNobody(t *testing.T) {
 				t.Errorf("%s is %+v; want 3 sessions where it was: %+v", name, now, was)
 			}
 		}
-		requireWhole(t, append(old, fresh...), 20)
+		requireNoLoss(t, append(old, fresh...), 20)
 		requireUncut(t, encoders)
 		for _, pid := range pids {
 			if !runs(pid) {
@@ -66,10 +66,10 @@ func TestRestartRefusesAndCutsNobody(t *testing.T) {
 		return now <= descriptors+2
 	})
 	_, after := p.startFlows(t, "after", 2)
-	requireWhole(t, after, 10)
+	requireNoLoss(t, after, 10)
 }
 
-// Whoever changes something meanwhile, or registers, is answered by one of the processes.
+// One of the two processes answers every change and registration during a restart.
 func TestRestartsRefuseNoChange(t *testing.T) {
 	t.Parallel()
 	p := install(t, peertest.Options{})
@@ -98,7 +98,7 @@ func TestRestartsRefuseNoChange(t *testing.T) {
 	}
 }
 
-// A new binary that is none, or never comes to an answer, changes nothing.
+// A new binary that is invalid or hangs leaves the old process serving.
 func TestABinaryThatDoesNotStartChangesNothing(t *testing.T) {
 	t.Parallel()
 	p := install(t, peertest.Options{})
@@ -119,18 +119,18 @@ func TestABinaryThatDoesNotStartChangesNothing(t *testing.T) {
 		})
 	}
 	callers.requireServed(t)
-	requireWhole(t, seen, 10)
+	requireNoLoss(t, seen, 10)
 	requireUncut(t, encoders)
 	if now := p.serving(t); now != p.pid {
 		t.Errorf("process %d serves; want %d, as before", now, p.pid)
 	}
 	p.replace(t, peertest.Binary())
 	p.restart(t)
-	requireWhole(t, seen, 10)
+	requireNoLoss(t, seen, 10)
 	requireUncut(t, encoders)
 }
 
-// An edge fetches a stream once; who came before the restart shares it in the former process.
+// Viewers from before the restart keep sharing one pull in the old process.
 func TestViewersOfAnEdgeGoOn(t *testing.T) {
 	t.Parallel()
 	p := install(t, peertest.Options{Flags: []string{"-role", "both"}})
@@ -138,14 +138,14 @@ func TestViewersOfAnEdgeGoOn(t *testing.T) {
 	p.AwaitOrigins(t, 1)
 	encoders, seen := p.startFlows(t, "s", 3)
 	seen = append(seen, startViewers(t, live(p.RTMP), "s", 3)...)
-	requireWhole(t, seen, 10)
+	requireNoLoss(t, seen, 10)
 	p.restart(t)
-	requireWhole(t, append(seen, startViewers(t, live(p.RTMP), "s", 3)...), 20)
+	requireNoLoss(t, append(seen, startViewers(t, live(p.RTMP), "s", 3)...), 20)
 	requireUncut(t, encoders)
 }
 
-// Who watches by FLV keeps his connection to the former process. Who watches by HLS comes to the
-// new one, with links out of playlists of the former.
+// An FLV viewer stays connected to the old process. An HLS viewer reaches the new process with
+// links from the old one's playlists.
 func TestPlayersOverHTTPGoOnThroughARestart(t *testing.T) {
 	t.Parallel()
 	p := install(t, peertest.Options{})
@@ -172,11 +172,11 @@ func TestPlayersOverHTTPGoOnThroughARestart(t *testing.T) {
 		}
 	}
 	if !runs(former) {
-		t.Error("the former process has ended, though somebody watches")
+		t.Error("the former process has ended, though it has a viewer")
 	}
 }
 
-// lastOf returns where the last entry of a playlist is.
+// lastOf returns the URL of a playlist's last entry.
 func lastOf(t *testing.T, playlist string) string {
 	t.Helper()
 	at, err := url.Parse(playlist)
@@ -198,7 +198,7 @@ func TestUDPFlowsGoOnThroughRestarts(t *testing.T) {
 		flows := startUDPFlows(t, p.Peer, p.Peer)
 		for range 2 {
 			pids = append(pids, p.restart(t))
-			flows.requireWhole(t)
+			flows.requireNoLoss(t)
 			late, err := srttest.Call(p.SRT, srttest.Publish(fmt.Sprintf("live/late%d", p.pid)), "")
 			if err != nil {
 				t.Errorf("a new stream of SRT after a restart: %v", err)
@@ -207,12 +207,12 @@ func TestUDPFlowsGoOnThroughRestarts(t *testing.T) {
 			requireAllFlowing(t, startWebRTCFlows(t, p.Peer, p.Peer, fmt.Sprintf("late%d-", p.pid), 1), 20)
 			_ = late.Close()
 		}
-		flows.requireWhole(t)
+		flows.requireNoLoss(t)
 	})
 	requireGone(t, pids...)
 }
 
-func TestAClusterIsUpgradedPeerByPeer(t *testing.T) { //nolint:tparallel // its parts follow each other
+func TestAClusterIsUpgradedPeerByPeer(t *testing.T) { //nolint:tparallel // subtests run in order
 	t.Parallel()
 	var peers []*installed
 	f := startFleetOf(t, 3, fleet{env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, begin: func(t *testing.T, o peertest.Options) *peertest.Peer {
@@ -232,17 +232,17 @@ func TestAClusterIsUpgradedPeerByPeer(t *testing.T) { //nolint:tparallel // its 
 			seen = append(seen, startViewers(t, live(peers[(i+1)%3].RTMP), p.Node+"-", 7)...)
 			calling = append(calling, p.call(t, p.Node+"-new"))
 		}
-		requireWhole(t, seen, 10)
+		requireNoLoss(t, seen, 10)
 		before := peers[0].Placements(t)
 		for i, p := range peers {
 			led := f.leader(t, i) == i
 			pids = append(pids, p.restart(t))
 			if led && !strings.Contains(p.log(t), `"leadership handed over"`) {
-				t.Errorf("%s led, and did not have another lead before it gave way", p.Node)
+				t.Errorf("%s did not transfer leadership before the handover", p.Node)
 			}
 			p.AwaitReady(t)
 			f.awaitMembers(t, 3)
-			requireWhole(t, seen, 10)
+			requireNoLoss(t, seen, 10)
 		}
 		for _, c := range calling {
 			c.awaitMore(t)
@@ -255,7 +255,7 @@ func TestAClusterIsUpgradedPeerByPeer(t *testing.T) { //nolint:tparallel // its 
 				t.Errorf("%s is %+v; want it where it was: %+v", name, now, was)
 			}
 		}
-		// Who does not want to wait for the last session ends a former process by itself.
+		// An operator can stop an old process without waiting for its last session.
 		if err := syscall.Kill(pids[0], syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
@@ -271,9 +271,8 @@ type connected struct{ net.Conn }
 
 func (c connected) DialContext(context.Context, string, string) (net.Conn, error) { return c.Conn, nil }
 
-// Who has connected and not yet said what he wants is served, by a port that has to look
-// whether he encrypts, too.
-func TestWhoHasConnectedIsServed(t *testing.T) {
+// A client that has connected but sent nothing is still served, also on a port that detects TLS.
+func TestConnectedClientsAreServed(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "cert.pem")
 	certtest.NewCA(t).Issue(t, file, "127.0.0.1")
@@ -297,7 +296,7 @@ func TestWhoHasConnectedIsServed(t *testing.T) {
 				err = client.Publish(fmt.Sprintf("late%d", i))
 			}
 			if err != nil {
-				t.Fatalf("%s: client %d, who had connected before the restart: %v", name, i, err)
+				t.Fatalf("%s: client %d, connected before the restart: %v", name, i, err)
 			}
 			defer client.Close()
 		}
@@ -327,8 +326,7 @@ func TestSIGTERMAfterARestartEndsBothProcesses(t *testing.T) {
 	}
 }
 
-// A process that dies leaves nothing that hinders the next, though the one before still has
-// its sessions.
+// After a crash the next process starts, even while an older one still has sessions.
 func TestACrashAfterARestartHindersNothing(t *testing.T) {
 	t.Parallel()
 	p := install(t, peertest.Options{})
@@ -342,16 +340,16 @@ func TestACrashAfterARestartHindersNothing(t *testing.T) {
 	peertest.Eventually(t, 10*time.Second, "the former process knows", func() bool { return strings.Contains(p.log(t), "has ended: sessions over TCP go on") })
 	next := peertest.Start(t, peertest.Options{Ports: p.Ports, DataDir: p.DataDir})
 	next.AwaitOrigins(t, 1)
-	requireWhole(t, seen, 20)
+	requireNoLoss(t, seen, 20)
 	requireUncut(t, encoders)
 	if !runs(former) {
 		t.Error("the former process has ended, though it had sessions")
 	}
-	requireWhole(t, startViewers(t, live(next.RTMP), "s", 3), 10)
+	requireNoLoss(t, startViewers(t, live(next.RTMP), "s", 3), 10)
 }
 
 // systemd follows the process that serves.
-func TestSystemdIsToldWhoServes(t *testing.T) {
+func TestSystemdIsNotifiedOfTheMainPID(t *testing.T) {
 	t.Parallel()
 	socket := filepath.Join(t.TempDir(), "notify")
 	told, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
@@ -392,7 +390,7 @@ func TestARedisFleetIsRestarted(t *testing.T) {
 	p.restart(t)
 	callers.awaitMore(t)
 	callers.requireServed(t)
-	requireWhole(t, seen, 20)
+	requireNoLoss(t, seen, 20)
 	requireUncut(t, encoders)
 	if now := p.Placements(t)["live/s000"]; now.Epoch != before.Epoch || now.Sessions != 2 || !now.Publishing {
 		t.Errorf("placement is %+v; want that of before, %+v", now, before)

@@ -38,11 +38,11 @@ func TestRollingRestartLosesNothingElsewhere(t *testing.T) {
 
 	for i := range h.peers {
 		stay := h.others(i)
-		before := make(map[*viewer]viewed)
+		before := make(map[*viewer]viewerStats)
 		for _, j := range stay {
 			for _, k := range stay {
 				for _, v := range viewers[j][k] {
-					before[v] = v.soFar()
+					before[v] = v.stats()
 				}
 			}
 		}
@@ -51,7 +51,7 @@ func TestRollingRestartLosesNothingElsewhere(t *testing.T) {
 		if code := h.peers[i].Code(t, 40*time.Second); code != 0 {
 			t.Errorf("%s ended with %d; want 0", h.peers[i].Node, code)
 		}
-		h.again(t, i)
+		h.startAgain(t, i)
 		h.awaitMembers(t, 3)
 		awaitPublishing(t, encoders[i])
 		for j := range h.peers {
@@ -61,7 +61,7 @@ func TestRollingRestartLosesNothingElsewhere(t *testing.T) {
 		}
 		placer.stop(t, "restart of "+h.peers[i].Node)
 		for v, was := range before {
-			if now := v.soFar(); now.cuts != was.cuts || now.lost != was.lost {
+			if now := v.stats(); now.cuts != was.cuts || now.lost != was.lost {
 				t.Errorf("restart of %s: a player elsewhere was cut %d times and lost %d frames (%v); want neither",
 					h.peers[i].Node, now.cuts-was.cuts, now.lost-was.lost, now.err)
 			}
@@ -70,34 +70,34 @@ func TestRollingRestartLosesNothingElsewhere(t *testing.T) {
 			requireUncut(t, encoders[j])
 		}
 		for _, e := range encoders[i] {
-			e.forget() // it was its own peer that was restarted
+			e.resetStats() // it was its own peer that was restarted
 		}
 	}
 }
 
-// viewed is what a viewer has seen so far.
-type viewed struct {
+// viewerStats is a snapshot of a viewer's counters.
+type viewerStats struct {
 	frames, lost uint32
 	cuts         int
 	err          error
 }
 
-func (v *viewer) soFar() viewed {
+func (v *viewer) stats() viewerStats {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return viewed{v.frames, v.lost, v.cuts, v.err}
+	return viewerStats{v.frames, v.lost, v.cuts, v.err}
 }
 
 // requireFlow waits until viewers get frames.
 func requireFlow(t *testing.T, viewers []*viewer) {
 	t.Helper()
 	for i, v := range viewers {
-		start := v.soFar().frames
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("viewer %d gets frames", i), func() bool { return v.soFar().frames > start })
+		start := v.stats().frames
+		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("viewer %d gets frames", i), func() bool { return v.stats().frames > start })
 	}
 }
 
-func TestALeaderThatStopsRefusesNobody(t *testing.T) {
+func TestStoppingLeaderRefusesNoStream(t *testing.T) {
 	t.Parallel()
 	h := startHosted(t, 3)
 	h.register(t, "o1", 0)
@@ -108,7 +108,7 @@ func TestALeaderThatStopsRefusesNobody(t *testing.T) {
 		if code := h.peers[leader].Code(t, 40*time.Second); code != 0 {
 			t.Errorf("%s ended with %d; want 0", h.peers[leader].Node, code)
 		}
-		h.again(t, leader)
+		h.startAgain(t, leader)
 		h.awaitMembers(t, 3)
 		placer.stop(t, "stop of the leader")
 	}
@@ -182,7 +182,7 @@ func (p *placer) count(took time.Duration) {
 	p.slowest = max(p.slowest, took)
 }
 
-func (p *placer) soFar() (placed int, slowest time.Duration) {
+func (p *placer) stats() (placed int, slowest time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.placed, p.slowest
@@ -192,12 +192,12 @@ func (p *placer) soFar() (placed int, slowest time.Duration) {
 func (p *placer) stop(t *testing.T, what string) {
 	t.Helper()
 	const more = 50
-	before, _ := p.soFar()
+	before, _ := p.stats()
 	peertest.Eventually(t, 30*time.Second, "more streams are placed", func() bool {
-		placed, _ := p.soFar()
+		placed, _ := p.stats()
 		return placed >= before+more
 	})
 	p.end()
-	placed, slowest := p.soFar()
+	placed, slowest := p.stats()
 	t.Logf("%s: %d new streams placed meanwhile, the slowest in %v", what, placed, slowest.Round(time.Millisecond))
 }

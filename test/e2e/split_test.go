@@ -15,12 +15,10 @@ import (
 	"srsx/test/peertest"
 )
 
-// splitLasts outlasts the leases of peers, the TTL of origins and every pause
-// between two attempts, by far.
+// splitLasts far exceeds peer leases, the origin TTL and every retry backoff.
 const splitLasts = 5 * time.Minute
 
-// The peer that is cut off has led, and has an origin whose heartbeats only it
-// gets.
+// The isolated peer was the leader, and is the only one to receive one origin's heartbeats.
 func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	t.Parallel()
 	h := startHosted(t, 3, "-place-timeout", "2s", "-ready-grace", "2s")
@@ -34,11 +32,11 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	awaitPublishing(t, encoders)
 	ending := publish(t, h.live(alone), "ending")
 	viewers := slices.Concat(
-		startViewers(t, h.live(alone), "within", 4), startViewers(t, h.live(b), "within", 2), // two have nobody outside
+		startViewers(t, h.live(alone), "within", 4), startViewers(t, h.live(b), "within", 2), // two streams have no viewer on the majority side
 		startViewers(t, h.live(alone), "without", 2), startViewers(t, h.live(b), "without", 4),
 	)
-	requireWhole(t, viewers, 10)
-	publish(t, h.live(alone), "again").Close() // late: it is forgotten ten seconds after
+	requireNoLoss(t, viewers, 10)
+	publish(t, h.live(alone), "again").Close() // done last: it expires after ten seconds
 	peertest.Eventually(t, 30*time.Second, "live/again has no publisher", func() bool { return !publishing(t, h.peers[alone], "live/again")() })
 	before := h.awaitAgreement(t, "live/ending", "live/again")
 
@@ -70,7 +68,7 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 			split = false
 		case <-time.After(5 * time.Second):
 		}
-		requireWhole(t, viewers, 50)
+		requireNoLoss(t, viewers, 50)
 		if t.Failed() {
 			t.FailNow()
 		}
@@ -88,25 +86,25 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	t.Logf("all members were together again after %v", time.Since(healed).Round(time.Millisecond))
 	h.awaitAgreement(t)
 	t.Logf("all agreed after %v", time.Since(healed).Round(time.Millisecond))
-	requireWhole(t, viewers, 250) // longer than a stream is kept after its last holder
+	requireNoLoss(t, viewers, 250) // longer than a stream is kept after its last holder
 	requireUncut(t, encoders)
 	t.Logf("the longest time between two frames was %v", longestGap(viewers))
 	after := h.awaitAgreement(t)
 	for _, e := range encoders {
 		name := "live/" + e.name
 		got, want := after[name], before[name]
-		want.Sessions = got.Sessions // more have come to watch
+		want.Sessions = got.Sessions // more viewers have joined
 		if got != want {
 			t.Errorf("%s = %+v; want it as before, %+v", name, got, want)
 		}
 	}
 	for _, name := range append(placed, "live/again") {
 		if p, ok := after[name]; ok {
-			t.Errorf("%s = %+v; want it gone: nobody has it", name, p)
+			t.Errorf("%s = %+v; want it gone: it has no holder", name, p)
 		}
 	}
-	// That nobody held it any more was known only to the peer that was given up:
-	// it goes ten minutes after.
+	// Only the expired peer knew that the stream had no holder, so the placement stays for ten
+	// minutes.
 	if p := after["live/ending"]; p.Publishing {
 		t.Errorf("live/ending = %+v; want no publisher", p)
 	}

@@ -174,13 +174,13 @@ func TestRestartedSRSLosesItsPlacements(t *testing.T) {
 		encoder := startEncoders(t, live(peer.RTMP), "s", 1)[0]
 		peertest.Eventually(t, 20*time.Second, "publisher", encoder.publishing)
 		placed := peer.Placements(t)["live/s000"]
-		encoder.forget()
+		encoder.resetStats()
 		origin.restart()
 		peertest.Eventually(t, 20*time.Second, "new incarnation", func() bool {
 			now := peer.Origins(t)["vid-e2e0001"]
 			return now.State == "up" && now.Service+now.PID != before.Service+before.PID
 		})
-		// It may come back before the new run has registered, and is sent away then.
+		// The encoder is disconnected again if it returns before the restarted origin registers.
 		peertest.Eventually(t, 20*time.Second, "the encoder is back, by a newer placement", func() bool {
 			_, cuts := encoder.measured()
 			return cuts > 0 && encoder.publishing() && peer.Placements(t)["live/s000"].Epoch > placed.Epoch
@@ -193,7 +193,7 @@ func TestSecondPublisherHearsSRSItself(t *testing.T) {
 		encode(t, "rtmp://"+peer.RTMP+"/live/cam")
 		awaitOK(t, "http://"+peer.HTTP+"/live/cam.flv")
 		said := make(map[string]string)
-		for who, addr := range map[string]string{"origin": origin.rtmp, "peer": peer.RTMP} {
+		for client, addr := range map[string]string{"origin": origin.rtmp, "peer": peer.RTMP} {
 			c, err := mediatest.Dial(t.Context(), live(addr))
 			if err != nil {
 				t.Fatal(err)
@@ -201,10 +201,10 @@ func TestSecondPublisherHearsSRSItself(t *testing.T) {
 			defer c.Close()
 			err = c.Publish("cam")
 			if err == nil {
-				t.Fatalf("a second publisher was accepted by the %s", who)
+				t.Fatalf("a second publisher was accepted by the %s", client)
 			}
 			if status := (*mediatest.StatusError)(nil); errors.As(err, &status) {
-				said[who] = status.Code
+				said[client] = status.Code
 			}
 		}
 		if said["origin"] != "" && said["peer"] != said["origin"] {

@@ -41,16 +41,16 @@ func encodeSRT(t *testing.T, addr, streamID string, options ...string) *peertest
 		"-c:v", "libx264", "-preset", "ultrafast", "-tune", "zerolatency", "-pix_fmt", "yuv420p", "-g", "25", "-threads", "1",
 		"-c:a", "aac", "-b:a", "64k", "-f", "mpegts", "-srt_streamid", streamID,
 	}, options...)
-	return peertest.Run(t, peertest.Command{Path: part(t, "ffmpeg"), Args: append(args, "srt://"+addr)})
+	return peertest.Run(t, peertest.Command{Path: toolPath(t, "ffmpeg"), Args: append(args, "srt://"+addr)})
 }
 
 // decodeSRT plays a stream by ffmpeg for some seconds.
 func decodeSRT(t *testing.T, addr, streamID string, seconds int, options ...string) []frame {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), playerPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), playerTimeout)
 	defer cancel()
 	args := append([]string{"-hide_banner", "-loglevel", "error", "-analyzeduration", "1M", "-srt_streamid", streamID}, options...)
-	cmd := exec.CommandContext(ctx, part(t, "ffmpeg"), append(append(args, "-i", "srt://"+addr), decoded(seconds)...)...)
+	cmd := exec.CommandContext(ctx, toolPath(t, "ffmpeg"), append(append(args, "-i", "srt://"+addr), frameReportArgs(seconds)...)...)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Run(); err != nil {
@@ -73,7 +73,7 @@ func TestSRTIsPublishedAndPlayed(t *testing.T) {
 			origin := srttest.StartOrigin(t, config)
 			peer := srtPeer(t, origin)
 			encodeSRT(t, peer.SRT, srttest.Publish("live/cam"), options...)
-			peertest.Eventually(t, 20*time.Second, "the origin has it", func() bool { return origin.Publishing("live/cam") })
+			peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 			if p := peer.Placements(t)["live/cam"]; !p.Publishing || p.Origin != "o1" {
 				t.Errorf("placement = %+v; want it published at o1", p)
 			}
@@ -90,8 +90,8 @@ func TestSRTIsPublishedAndPlayed(t *testing.T) {
 	}
 }
 
-// libsrt says for which reason it was refused. It has words for its own, and one
-// for all of those that only applications have.
+// libsrt prints the rejection reason. It has a text for each of its own codes, and one for all
+// application codes.
 func TestLibsrtLearnsWhyItIsRefused(t *testing.T) {
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: "correct horse", Reject: func(id string) uint32 {
 		if strings.Contains(id, "forbidden") {
@@ -107,7 +107,7 @@ func TestLibsrtLearnsWhyItIsRefused(t *testing.T) {
 		"streamid=live/cam&passphrase=wrong+one+one": "Incorrect passphrase",
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		out, _ := exec.CommandContext(ctx, part(t, "srt-live-transmit"), "-a:no", "-ll:note", "srt://"+peer.SRT+"?"+options, "file://con").CombinedOutput()
+		out, _ := exec.CommandContext(ctx, toolPath(t, "srt-live-transmit"), "-a:no", "-ll:note", "srt://"+peer.SRT+"?"+options, "file://con").CombinedOutput()
 		cancel()
 		if !strings.Contains(string(out), want) {
 			t.Errorf("srt-live-transmit with %s says\n%s; want %s in it", options, out, want)
@@ -160,8 +160,8 @@ func startSRTFlows(t *testing.T, publish, play *peertest.Peer, n int) (publisher
 	return publishers, players
 }
 
-// requireSRTWhole checks that players get more messages than before, and all but
-// those that a busy machine has too late for the latency of the connection.
+// requireSRTWhole checks that players receive more messages. It tolerates the few that a busy
+// machine delivers too late for the connection's latency.
 func requireSRTWhole(t *testing.T, players []*srttest.Player, more uint32) {
 	t.Helper()
 	starts := make([]srttest.Played, len(players))
@@ -169,7 +169,7 @@ func requireSRTWhole(t *testing.T, players []*srttest.Player, more uint32) {
 		starts[i] = p.Seen()
 	}
 	for i, p := range players {
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("player %d goes on", i), func() bool {
+		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("player %d continues", i), func() bool {
 			seen := p.Seen()
 			return seen.Err != nil || seen.Messages >= starts[i].Messages+more
 		})
@@ -188,14 +188,14 @@ func requireSRTUncut(t *testing.T, publishers []*srttest.Publisher) {
 	}
 }
 
-// A process that hangs still has a kernel that accepts packets, and says
-// nothing. What flows elsewhere does not notice.
+// The kernel of a hung origin still accepts packets and reports no error. Flows at other origins
+// are unaffected.
 func TestOriginHangsWhileSRTFlows(t *testing.T) {
 	good := srttest.StartOrigin(t, srttest.OriginConfig{})
-	alive := srttest.StartOrigin(t, srttest.OriginConfig{}).TCP() // the other's liveness
+	alive := srttest.StartOrigin(t, srttest.OriginConfig{}).TCP() // answers the other origin's liveness check
 	port := peertest.FreePort(t)
 	hung := peertest.Run(t, peertest.Command{
-		Path: "/bin/sh", Args: []string{"-c", "exec " + part(t, "srt-live-transmit") + " -q 'srt://127.0.0.1:" + port + "?mode=listener' file://con > /dev/null"},
+		Path: "/bin/sh", Args: []string{"-c", "exec " + toolPath(t, "srt-live-transmit") + " -q 'srt://127.0.0.1:" + port + "?mode=listener' file://con > /dev/null"},
 	})
 	config := srtOrigins(good) + fmt.Sprintf("  - {id: hung, rtmp: [%q], srt: [\"127.0.0.1:%s\"], labels: [hung]}\n", alive, port) +
 		"rules: [{match: \"__defaultVhost__/hung/*\", pool: hung}, {match: \"*/*/*\", pool: srttest}]\n"

@@ -17,8 +17,8 @@ import (
 
 const lossyFlows = 5
 
-// What the network loses the two ends make good by themselves: a peer between
-// them is in the way of none of it. Direct flows beside show what they can.
+// The endpoints retransmit lost packets, and a peer between them must not interfere. Direct flows
+// are the baseline.
 func TestSRTRecoversWhatIsLostAsItDoesDirectly(t *testing.T) {
 	for _, percent := range []int{1, 10} {
 		t.Run(fmt.Sprintf("%d percent", percent), func(t *testing.T) {
@@ -66,12 +66,11 @@ func startLossy(t *testing.T, origin *srttest.Origin, addr, prefix string) (play
 	return players
 }
 
-// Haivision's own programs: a live stream by one and a file by the other, for
-// which libsrt speaks the same protocol in another way.
+// This test and the next use Haivision's tools, in libsrt's live mode and file mode.
 func TestSRTProgramsPassLiveStreams(t *testing.T) {
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: "correct-horse"})
 	peer := srtPeer(t, origin)
-	transmit, ffmpeg := part(t, "srt-live-transmit"), part(t, "ffmpeg")
+	transmit, ffmpeg := toolPath(t, "srt-live-transmit"), toolPath(t, "ffmpeg")
 	uri := func(id string) string {
 		return "'srt://" + peer.SRT + "?passphrase=correct-horse&pbkeylen=32&streamid=" + id + "'"
 	}
@@ -79,9 +78,9 @@ func TestSRTProgramsPassLiveStreams(t *testing.T) {
 		"%s -hide_banner -loglevel warning -re -f lavfi -i testsrc2=s=320x240:r=%d -f lavfi -i sine=440:r=44100 "+
 			"-c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 25 -threads 1 -c:a aac -f mpegts - | "+
 			"%s -q -chunk:1316 file://con %s", ffmpeg, videoRate, transmit, uri("#!::r=live/cam,m=publish"))}})
-	peertest.Eventually(t, 20*time.Second, "the origin has it", func() bool { return origin.Publishing("live/cam") })
+	peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	out := peertest.Shell(t, t.TempDir(), fmt.Sprintf("%s -q -to:8 %s file://con 2>/dev/null | %s -hide_banner -loglevel error -f mpegts -i - %s",
-		transmit, uri("#!::r=live/cam,m=request"), ffmpeg, strings.Join(decoded(3), " ")))
+		transmit, uri("#!::r=live/cam,m=request"), ffmpeg, strings.Join(frameReportArgs(3), " ")))
 	requireContinuous(t, framesOf(t, out), 3)
 }
 
@@ -97,13 +96,13 @@ func TestSRTFilesArriveWhole(t *testing.T) {
 	}
 	for _, options := range []string{"", "&passphrase=correct-horse&pbkeylen=32"} {
 		out := filepath.Join(t.TempDir(), "in")                                                 // the sender's stream id is the name of its file
-		port, tcp := peertest.FreePort(t), srttest.StartOrigin(t, srttest.OriginConfig{}).TCP() // whose TCP port is the other's liveness
+		port, tcp := peertest.FreePort(t), srttest.StartOrigin(t, srttest.OriginConfig{}).TCP() // the TCP port answers the liveness check
 		receiver := peertest.Run(t, peertest.Command{
-			Path: part(t, "srt-file-transmit"), Args: []string{"srt://127.0.0.1:" + port + "?mode=listener" + options, "file://" + filepath.Dir(out) + "/"},
+			Path: toolPath(t, "srt-file-transmit"), Args: []string{"srt://127.0.0.1:" + port + "?mode=listener" + options, "file://" + filepath.Dir(out) + "/"},
 		})
 		peer := peertest.Start(t, peertest.Options{Config: fmt.Sprintf("origins: [{id: files, rtmp: [%q], srt: [\"127.0.0.1:%s\"]}]\n", tcp, port)})
 		peer.AwaitOrigins(t, 1)
-		peertest.Shell(t, dir, part(t, "srt-file-transmit")+" file://"+filepath.Join(dir, "in")+" 'srt://"+peer.SRT+"?streamid=in"+options+"'")
+		peertest.Shell(t, dir, toolPath(t, "srt-file-transmit")+" file://"+filepath.Join(dir, "in")+" 'srt://"+peer.SRT+"?streamid=in"+options+"'")
 		if code := receiver.Code(t, 30*time.Second); code != 0 {
 			t.Errorf("receiver ended with %d:\n%s", code, receiver.Output())
 		}

@@ -72,7 +72,7 @@ func startCertified(t *testing.T, dir string) *fleet {
 	return f
 }
 
-// newcomer starts a peer that wants to be let in and founds nothing.
+// newcomer starts a peer that joins and never bootstraps.
 func (f *fleet) newcomer(t *testing.T, node string, env []string) *peertest.Peer {
 	t.Helper()
 	return peertest.Start(t, peertest.Options{
@@ -81,7 +81,7 @@ func (f *fleet) newcomer(t *testing.T, node string, env []string) *peertest.Peer
 	})
 }
 
-// flow has streams flow from each peer to the next until the test ends.
+// flow publishes at each peer and plays at the next until the test ends.
 func (f *fleet) flow(t *testing.T) []*viewer {
 	t.Helper()
 	var viewers []*viewer
@@ -92,7 +92,7 @@ func (f *fleet) flow(t *testing.T) []*viewer {
 		}
 		viewers = append(viewers, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), prefix, 4)...)
 	}
-	requireWhole(t, viewers, 10)
+	requireNoLoss(t, viewers, 10)
 	return viewers
 }
 
@@ -132,8 +132,8 @@ func requireLetIn(t *testing.T, p *peertest.Peer) {
 	})
 }
 
-// requireShutOut checks that a newcomer hears why it stays out, the cluster
-// logs it too, and it never gets what the cluster knows.
+// requireShutOut checks that both sides log why a newcomer is rejected, and that it receives no
+// state.
 func (f *fleet) requireShutOut(t *testing.T, p *peertest.Peer, reason string) {
 	t.Helper()
 	awaitLine(t, p, "peer not accepted", reason)
@@ -168,12 +168,12 @@ func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 	peertest.Eventually(t, 30*time.Second, "peer1 takes its new certificate", func() bool {
 		return len(logLines(f.peers[0], "certificates in use", "peer1.srsx.srsx")) == 2
 	})
-	// What the folder of the old CA gives to one that comes late.
+	// A late joiner's files, from the old CA's directory.
 	peertest.Shell(t, dir, "mkdir old; srsx tls cert create -node late -out old; cp srsx-ca.pem old")
 
 	peertest.Shell(t, dir, trustBoth)
 	f.awaitLine(t, "certificates in use", `"ca":["srsx CA","next"]`)
-	// One who trusts the new CA alone shows which certificates the others use.
+	// A peer that trusts only the new CA reveals which certificates the others use.
 	peertest.Shell(t, dir, `mkdir modern; cp next/srsx-ca.pem modern
 		srsx tls cert create -ca next/srsx-ca.pem -key next/srsx-ca-key.pem -node modern -out modern`)
 	modern := f.newcomer(t, "modern", certified(filepath.Join(dir, "modern"), "modern"))
@@ -186,7 +186,7 @@ func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 	peertest.Shell(t, dir, trustNew)
 	f.awaitLine(t, "certificates in use", `"issuer":"next","ca":["next"]`)
 	f.requireShutOut(t, f.newcomer(t, "late", certified(filepath.Join(dir, "old"), "late")), "unknown authority")
-	requireWhole(t, viewers, 20)
+	requireNoLoss(t, viewers, 20)
 	for _, p := range f.peers {
 		if bad := logLines(p, "other peers will refuse"); len(bad) > 0 {
 			t.Errorf("%s logs %s", p.Node, bad[0])
@@ -198,7 +198,7 @@ func TestPeersThatCannotBeTrustedAreShutOut(t *testing.T) {
 	now := time.Now()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	// Made by hand: the command makes nothing that has expired.
+	// Built directly: the command cannot create an expired certificate.
 	authority, err := pki.NewCA("test", now.AddDate(0, 0, -9), 99)
 	if err == nil {
 		err = authority.Write(in("srsx-ca.pem"), in("srsx-ca-key.pem"))
@@ -239,7 +239,7 @@ func TestPeersThatCannotBeTrustedAreShutOut(t *testing.T) {
 			}
 		}
 	}
-	requireWhole(t, viewers, 20)
+	requireNoLoss(t, viewers, 20)
 	if status, _ := f.peers[1].Call(t, http.MethodGet, "/readyz", nil); status != http.StatusOK {
 		t.Errorf("/readyz of a member = %d; want 200", status)
 	}

@@ -83,7 +83,7 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 	t.Helper()
 	for i, p := range f.peers {
 		awaitPublishing(t, startEncoders(t, live(p.RTMP), prefix+p.Node, 1))
-		requireWhole(t, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), prefix+p.Node, 1), 5)
+		requireNoLoss(t, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), prefix+p.Node, 1), 5)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
 				encoders = append(encoders, published...)
 				viewers = slices.Concat(viewers, played, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), p.Node+"-", 4))
 			}
-			requireWhole(t, viewers, 10)
+			requireNoLoss(t, viewers, 10)
 			placements := f.peers[0].Placements(t)
 			master := "http://" + f.peers[0].HTTP + "/live/peer1-000.m3u8"
 			awaitOK(t, master)
@@ -119,7 +119,7 @@ func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
 				clients.requireServed(t)
 				f.requireNewStreams(t, "after-"+p.Node)
 				f.requirePlacements(t, placements)
-				requireWhole(t, viewers, 10)
+				requireNoLoss(t, viewers, 10)
 			}
 			requireUncut(t, encoders)
 			if len(get(t, lastOf(t, playlist))) == 0 {
@@ -139,7 +139,7 @@ func TestUpgradeFromFirstReleaseKeepsUDPFlows(t *testing.T) {
 	flows := startUDPFlows(t, p.Peer, p.Peer)
 	p.upgrade(t)
 	requireAllFlowing(t, startWebRTCFlows(t, p.Peer, p.Peer, "late", 1), 20)
-	flows.requireWhole(t)
+	flows.requireNoLoss(t)
 }
 
 func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
@@ -177,7 +177,7 @@ func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
 			p.Kill()
 		}
 		f.binary = binary
-		f.allAgain(t)
+		f.startAllAgain(t)
 		f.requireNewStreams(t, fmt.Sprintf("after%d-", i))
 		f.requirePlacements(t, placements)
 		for _, p := range f.peers {

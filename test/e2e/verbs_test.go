@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// Every command about the cluster does the same at the leader and at a follower,
-// and its exit code tells a script what has become of it: 0 done, 1 refused, 2 not
-// understood.
+// Cluster commands behave the same at the leader and at a follower. Exit codes: 0 done, 1 refused,
+// 2 usage error.
 func TestCommandsOfTheClusterAtAnyPeer(t *testing.T) {
 	f := startFleet(t, 3)
 	leader := f.leader(t, 0)
@@ -21,7 +20,7 @@ func TestCommandsOfTheClusterAtAnyPeer(t *testing.T) {
 		for _, c := range []struct {
 			args []string
 			code int
-			says []string // all of it, on standard output, or on standard error when refused
+			says []string // expected on stdout, or on stderr when refused
 		}{
 			{[]string{"members"}, 0, append([]string{"leader", "voter", "alive"}, names...)},
 			{[]string{"raft", "list-peers"}, 0, append([]string{"VOTER"}, names...)},
@@ -60,7 +59,7 @@ func TestCommandsOfTheClusterAtAnyPeer(t *testing.T) {
 			}
 		}
 	}
-	// Who leads is handed over from wherever it is asked for.
+	// Any peer accepts a leadership transfer.
 	for range 2 {
 		before := f.leader(t, 0)
 		if _, stderr, code := f.peers[(before+1)%len(f.peers)].CLI(t, "raft", "transfer-leader"); code != 0 {

@@ -16,7 +16,7 @@ const (
 	whep = "/rtc/v1/whep/?app=live&stream=cam"
 )
 
-// requireUnbroken waits for n more packets and wants each of them in its order.
+// requireUnbroken waits for n more packets and requires them in order, without gaps.
 func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	t.Helper()
 	before := len(player.Received())
@@ -29,7 +29,7 @@ func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	}
 }
 
-// requireDeleted ends sessions and wants each to have been there.
+// requireDeleted deletes sessions and requires that each existed.
 func requireDeleted(t *testing.T, clients ...*rtctest.Client) {
 	t.Helper()
 	for _, c := range clients {
@@ -70,7 +70,7 @@ func TestWHIPAndWHEPThroughAPeer(t *testing.T) {
 	}
 }
 
-// Browsers give pages a camera only by HTTPS, and those call nothing else.
+// Browsers allow the camera only on HTTPS pages, which can call only HTTPS URLs.
 func TestWHIPAndWHEPByHTTPS(t *testing.T) {
 	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "127.0.0.1")
@@ -86,8 +86,7 @@ func TestWHIPAndWHEPByHTTPS(t *testing.T) {
 
 func TestWebRTCAtThreePeers(t *testing.T) { requireWebRTCAtThreePeers(t, startFleet(t, 3)) }
 
-// requireWebRTCAtThreePeers has signalling, media and the end of a session each at
-// another peer.
+// requireWebRTCAtThreePeers uses a different peer for signalling, media and DELETE.
 func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 	t.Helper()
 	for name, config := range map[string]rtctest.Config{

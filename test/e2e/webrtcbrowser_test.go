@@ -52,8 +52,8 @@ type conferenceState struct {
 	Error             string
 }
 
-// A browser publishes its camera and plays it, with signalling of each and the end
-// of both at another peer than the media.
+// A browser publishes its camera and plays it. Signalling and DELETE use other peers than the
+// media.
 func TestBrowserPublishesAndPlaysThroughPeers(t *testing.T) {
 	f := startFleet(t, 3)
 	origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
@@ -67,7 +67,7 @@ func TestBrowserPublishesAndPlaysThroughPeers(t *testing.T) {
 	}
 }
 
-// A browser plays what an edge sends by itself.
+// A browser plays WebRTC that the edge itself terminates.
 func TestBrowserPlaysAtAnEdge(t *testing.T) {
 	t.Parallel()
 	proxy := peertest.Start(t, peertest.Options{Node: "proxy"})
@@ -78,8 +78,8 @@ func TestBrowserPlaysAtAnEdge(t *testing.T) {
 	peertest.Eventually(t, 30*time.Second, "the edge stops fetching", func() bool { return origin.Sessions() == 0 })
 }
 
-// requireConference has a browser publish at one peer, play at another and end both at
-// a third.
+// requireConference publishes from a browser at one peer, plays at another and deletes both
+// sessions at a third.
 func requireConference(t *testing.T, publish, play, end *peertest.Peer, picture string) {
 	t.Helper()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -39,7 +39,7 @@ func TestWebRTCClientsOfEveryNetwork(t *testing.T) {
 			requireUnbroken(t, player, 50)
 		})
 	}
-	// One with several addresses, and a peer with several, find a way each time.
+	// A client and a peer with several addresses each always connect.
 	const runs = 50
 	everything := only(pion.NetworkTypeUDP4, pion.NetworkTypeUDP6, pion.NetworkTypeTCP4, pion.NetworkTypeTCP6)
 	for range runs {
@@ -58,8 +58,7 @@ func TestICERestartAtAnotherPeer(t *testing.T) {
 	requireUnbroken(t, player, 50)
 	for _, p := range f.peers {
 		player.Restart(t, player.ResourceAt(p.API))
-		// The origin sends nothing while it finds its way anew, so what it sent
-		// meanwhile is gone.
+		// Packets are lost while the origin restarts ICE.
 		before := len(player.Received())
 		peertest.Eventually(t, 20*time.Second, "media after the restart", func() bool { return len(player.Received()) > before+20 })
 		requireFlowing(t, player, len(player.Received()), 100)
@@ -83,8 +82,7 @@ func startWebRTCFlows(t *testing.T, publish, play *peertest.Peer, prefix string,
 	t.Helper()
 	const (
 		atOnce = 5 // DTLS takes a busy machine a while
-		// every leaves a machine of two processors enough of them that it is not
-		// itself what loses packets.
+		// every is long enough that a two-core machine does not drop packets itself.
 		every = 40 * time.Millisecond
 	)
 	players, errs := make([]*rtctest.Client, n), make([]error, n)
@@ -108,8 +106,8 @@ func startWebRTCFlows(t *testing.T, publish, play *peertest.Peer, prefix string,
 	return players
 }
 
-// requireFlowing waits for n more packets and wants no more of them lost, from an
-// index on, than a busy machine drops of UDP.
+// requireFlowing waits for n more packets. From index from on, it tolerates only the UDP loss of a
+// busy machine.
 func requireFlowing(t *testing.T, player *rtctest.Client, from, n int) {
 	t.Helper()
 	requireMore(t, player, from, len(player.Received())+n)

@@ -34,8 +34,7 @@ func TestOlderAPIOfSRS(t *testing.T) {
 	})
 }
 
-// Origins of other makes have paths of their own, and clients ask in their form
-// or in SRS's.
+// Other origin servers have their own paths. Clients may use those or the paths of SRS.
 func TestWebRTCByPathTemplates(t *testing.T) {
 	for name, paths := range map[string]rtctest.Config{
 		"MediaMTX": {WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep"},
@@ -63,7 +62,7 @@ func TestWebRTCByPathTemplates(t *testing.T) {
 	}
 }
 
-// A client may ask an origin with SRS's paths in the form of others.
+// A client may use the general path form with an SRS origin.
 func TestGeneralFormReachesSRS(t *testing.T) {
 	eachWebRTC(t, func(t *testing.T, peer *peertest.Peer) {
 		publisher := rtctest.Publish(t, rtctest.Dial{URL: "http://" + peer.API + "/live/cam/whip", H264: true})
@@ -84,7 +83,7 @@ func TestWebRTCOverIPv6(t *testing.T) {
 	peer := peertest.Start(t, peertest.Options{Ports: ports, Flags: []string{"-rtc-candidate", "::1"}})
 	rtctest.Start(t, rtctest.Config{Register: peer.Register()})
 	peer.AwaitOrigins(t, 1)
-	// pion has no candidate for ::1 of its own accord.
+	// pion does not offer ::1 as a candidate by default.
 	over6 := func(s *pion.SettingEngine) {
 		conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
 		if err != nil {
