@@ -38,7 +38,7 @@ func BenchmarkAgainst(b *testing.B) {
 		b.Run(load.name, func(b *testing.B) {
 			d := loadtest.Start(b)
 			compareBuilds(b, func(binary string) func() float64 {
-				peer := startBinaryBefore(b, binary, d, "-role", load.role)
+				peer := startProxyBinary(b, binary, d, "-role", load.role)
 				relay := &tcpRelay{name: binary, pid: peer.PID(), addr: load.protocol.pick(peer.RTMP, peer.HTTP)}
 				l := &tcpLane{tcpRelay: relay, traffic: load.row.open(b, d, relay)}
 				return func() float64 {

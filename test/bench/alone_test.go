@@ -11,10 +11,9 @@ const (
 	aloneCallers = 2048
 )
 
-// alone places streams, kills all three peers at once while the last are hardly
-// placed, and measures how many of the streams one of them still routes when it is
-// started by itself. What it lacks is the batches that no later one followed, some
-// hundred placements, however many there were.
+// alone places streams, kills all three peers at once, restarts one, and counts the streams
+// that it still routes. Only the last batches are missing: a few hundred placements,
+// whatever the total.
 func alone(b *testing.B, r *report) {
 	routed, took := routedAlone(b, aloneStreams)
 	share := 100 * float64(routed) / aloneStreams
@@ -24,8 +23,8 @@ func alone(b *testing.B, r *report) {
 	})
 }
 
-// routedAlone returns how many streams a peer routes that was killed as soon as
-// they were placed, and started without the others, and how long it took to open.
+// routedAlone returns the number of streams that the restarted peer routes, and its startup
+// time.
 func routedAlone(tb testing.TB, streams int) (routed int, opened time.Duration) {
 	tb.Helper()
 	t := start(tb, roleBatched, originCount)

@@ -58,8 +58,8 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 	return Server{ID: dir.NodeID(), Addr: o.Cluster}, nil
 }
 
-// found has nothing to do: the peers meet by gossip.
-func (b *batched) found(context.Context, []Server) error { return nil }
+// bootstrap does nothing: the peers meet by gossip.
+func (b *batched) bootstrap(context.Context, []Server) error { return nil }
 
 func (b *batched) status() Status {
 	s := b.peer.Status()

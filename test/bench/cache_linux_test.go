@@ -10,15 +10,15 @@ import (
 	"srsx/test/peertest"
 )
 
-// cachedRows are requests for what any server has at hand.
+// cachedRows are loads of requests that hit the cache.
 func cachedRows() []tcpRow {
 	row := func(name string, viewers int, forSegments bool, figures ...tcpFigure) tcpRow {
 		return tcpRow{name: name, figures: figures, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
 			return d.Watch(tb, relay.addr, viewers, forSegments)
 		}}
 	}
-	wanted := []promise{{0.8, nginx}}
-	late := tcpFigure{unit: "answered within, p99 ms", of: latest, wanted: []promise{{limit: 10}}}
+	wanted := []target{{0.8, nginx}}
+	late := tcpFigure{unit: "answered within, p99 ms", of: latencyP99, wanted: []target{{limit: 10}}}
 	paced := func(r tcpRow, viewers int) tcpRow {
 		r.share, r.clients = 0.7, viewers
 		return r
@@ -35,8 +35,8 @@ func cachedRows() []tcpRow {
 
 func answers(r tcpReading) float64 { return float64(r.Frames) / r.window.Seconds() }
 
-// startFiles has nginx serve what the origin does, from files in memory: any playlist and
-// segment is one of two.
+// startFiles starts nginx on a tmpfs, with one file for all playlists and one for all
+// segments.
 func startFiles(tb testing.TB, listen string) *peertest.Process {
 	tb.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "srsx-bench-") //nolint:usetesting // the test's own folder is on a disk

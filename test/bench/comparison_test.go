@@ -9,43 +9,43 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 )
 
-// What every table has.
+// Relays that every comparison includes.
 const (
-	ourselves = "srsx"
-	directly  = "direct" // no relay
+	relaySrsx   = "srsx"
+	relayDirect = "direct" // no relay
 )
 
-// comparison is one load of several relays, and what each takes for it.
+// comparison is a table row: one metric of several relays under the same load.
 type comparison struct {
 	what   string
 	unit   string
 	by     map[string]float64 // relay
-	loses  map[string]bool    // relays that lose or spoil media, whose figures are worth nothing
-	wanted []promise
-	more   bool // of which there should be more
+	loses  map[string]bool    // relays that lose or corrupt media; their figures are invalid
+	wanted []target
+	more   bool // higher is better
 }
 
-// promise is what srsx has to reach: so much, or so much of what a relay takes.
-type promise struct {
+// target is a limit for srsx: absolute, or a ratio to another relay.
+type target struct {
 	limit float64
-	of    string // relay; empty: nobody
+	of    string // relay; empty: the limit is absolute
 }
 
-// compared is a table of comparisons, of which each column is a relay.
-type compared struct {
+// relayTable has a row per comparison and a column per relay.
+type relayTable struct {
 	title  string
 	relays []string // besides srsx
 	rows   []comparison
-	on     string // what it was measured on, when, and beside what
+	on     string // machine, date and load average
 
-	answered float64 // a second, by srsx in the last load
+	answered float64 // responses per second of srsx in the previous row
 }
 
-func (c *compared) add(row comparison) { c.rows = append(c.rows, row) }
+func (c *relayTable) add(row comparison) { c.rows = append(c.rows, row) }
 
-func (c *compared) table() table.Writer {
+func (c *relayTable) table() table.Writer {
 	t := table.NewWriter()
-	header := table.Row{c.title, ourselves}
+	header := table.Row{c.title, relaySrsx}
 	for _, relay := range c.relays {
 		header = append(header, relay)
 	}
@@ -55,16 +55,16 @@ func (c *compared) table() table.Writer {
 		for _, relay := range c.relays {
 			cells = append(cells, row.beside(relay))
 		}
-		t.AppendRow(append(cells, row.promised(), row.verdict()))
+		t.AppendRow(append(cells, row.targets(), row.verdict()))
 	}
 	return t
 }
 
-// lessDirect leaves of each figure what the relay adds to it.
-func (r comparison) lessDirect() {
+// subtractDirect reduces each figure to the relay's overhead.
+func (r comparison) subtractDirect() {
 	for relay := range r.by {
-		if relay != directly {
-			r.by[relay] = max(0, r.by[relay]-r.by[directly])
+		if relay != relayDirect {
+			r.by[relay] = max(0, r.by[relay]-r.by[relayDirect])
 		}
 	}
 }
@@ -72,13 +72,13 @@ func (r comparison) lessDirect() {
 const losesMedia = "loses media"
 
 func (r comparison) own() string {
-	if r.loses[ourselves] {
+	if r.loses[relaySrsx] {
 		return losesMedia
 	}
-	return short(r.by[ourselves])
+	return short(r.by[relaySrsx])
 }
 
-// beside says what another relay takes, and what srsx takes of that.
+// beside formats another relay's figure and the ratio of srsx to it.
 func (r comparison) beside(relay string) string {
 	theirs, ok := r.by[relay]
 	switch {
@@ -86,10 +86,10 @@ func (r comparison) beside(relay string) string {
 		return losesMedia
 	case !ok:
 		return "absent"
-	case theirs == 0, r.loses[ourselves]:
+	case theirs == 0, r.loses[relaySrsx]:
 		return short(theirs)
 	}
-	return fmt.Sprintf("%s (%.2f)", short(theirs), r.by[ourselves]/theirs)
+	return fmt.Sprintf("%s (%.2f)", short(theirs), r.by[relaySrsx]/theirs)
 }
 
 func (r comparison) sign() string {
@@ -99,7 +99,7 @@ func (r comparison) sign() string {
 	return "<="
 }
 
-func (r comparison) promised() string {
+func (r comparison) targets() string {
 	var all []string
 	for _, p := range r.wanted {
 		text := r.sign() + " " + strconv.FormatFloat(p.limit, 'g', -1, 64)
@@ -111,19 +111,18 @@ func (r comparison) promised() string {
 	return strings.Join(all, ", ")
 }
 
-// verdict leaves out what relays that are absent would have told, and names those that tell
-// nothing because they lose media.
+// verdict checks the targets. It skips absent relays and names those that lose media.
 func (r comparison) verdict() string {
-	if r.loses[ourselves] {
+	if r.loses[relaySrsx] {
 		return "MISSED"
 	}
-	var verdict, untold []string
+	var verdict, lossy []string
 	for _, p := range r.wanted {
-		measured := r.by[ourselves]
+		measured := r.by[relaySrsx]
 		if p.of != "" {
 			theirs, ok := r.by[p.of]
 			if r.loses[p.of] {
-				untold = append(untold, p.of+" "+losesMedia)
+				lossy = append(lossy, p.of+" "+losesMedia)
 			}
 			if !ok {
 				continue
@@ -135,10 +134,10 @@ func (r comparison) verdict() string {
 		}
 		verdict = []string{"met"}
 	}
-	return strings.Join(append(verdict, untold...), "; ")
+	return strings.Join(append(verdict, lossy...), "; ")
 }
 
-// short writes three digits that mean something.
+// short formats f with about three significant digits.
 func short(f float64) string {
 	switch {
 	case f == 0:
@@ -154,7 +153,7 @@ func short(f float64) string {
 	}
 }
 
-func (c *compared) print(to io.Writer) {
+func (c *relayTable) print(to io.Writer) {
 	t := c.table()
 	t.SetOutputMirror(to)
 	t.SetStyle(table.StyleLight)

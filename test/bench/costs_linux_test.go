@@ -15,26 +15,25 @@ import (
 	"srsx/test/peertest"
 )
 
-// costs is what srsx takes for media, in what does not depend on how fast the
-// machine is or what else it does.
+// costs are resource counts that do not depend on the machine's speed or load.
 type costs struct {
-	calls   float64 // of the system, a frame or datagram
-	mallocs float64 // likewise
+	calls   float64 // system calls per frame or datagram
+	mallocs float64 // allocations per frame or datagram
 	held    float64 // KB a session
 }
 
 const (
 	costSessions = 100
-	costRate     = 50 // frames a second in each: what asking the peer allocates is little beside them
+	costRate     = 50 // frames per second and session; enough to outweigh the allocations of a scrape
 	costWindow   = 2 * time.Second
 )
 
-// TestCosts holds the costs below limits, which are some way above what there is:
-// lower them when it gets less.
+// TestCosts checks limits that are a little above the current costs. Lower them when the
+// costs fall.
 func TestCosts(t *testing.T) {
 	for _, c := range []struct {
-		kind loadtest.Kind
-		most costs
+		kind  loadtest.Kind
+		limit costs
 	}{
 		{loadtest.Publish, costs{2.8, 0.5, 40}},
 		{loadtest.Play, costs{2.8, 0.5, 40}},
@@ -42,9 +41,9 @@ func TestCosts(t *testing.T) {
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
-			p := startPeerBefore(t, d)
+			p := startProxy(t, d)
 			idle, before := allocations(t, p), inUse(t, p)
-			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: costSessions, AtOnce: mostAtOnce})
+			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: costSessions, AtOnce: maxConnecting})
 			got := costs{held: (inUse(t, p) - before) / costSessions / 1000}
 			stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: costRate})
 			bad := 0
@@ -54,16 +53,16 @@ func TestCosts(t *testing.T) {
 				return tally.Frames
 			})
 			if lost := stop(); lost+bad > 0 {
-				t.Errorf("%d frames are lost, %d left out or spoilt", lost, bad)
+				t.Errorf("%d frames are lost, %d skipped or corrupted", lost, bad)
 			}
-			got.require(t, c.most)
+			got.require(t, c.limit)
 		})
 	}
 	t.Run("one stream to many", func(t *testing.T) {
 		d := loadtest.Start(t)
-		p := startPeerBefore(t, d, "-role", "edge", "-edge-merge", "0ms")
+		p := startProxy(t, d, "-role", "edge", "-edge-merge", "0ms")
 		idle, before := allocations(t, p), inUse(t, p)
-		s := d.Fan(t, loadtest.Clients{Kind: loadtest.Play, Addr: p.RTMP, Count: 5 * costSessions, AtOnce: mostAtOnce})
+		s := d.Fan(t, loadtest.Clients{Kind: loadtest.Play, Addr: p.RTMP, Count: 5 * costSessions, AtOnce: maxConnecting})
 		got := costs{held: (inUse(t, p) - before) / (5 * costSessions) / 1000}
 		stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60})
 		got.measure(t, p, idle, func() int { return s.Take().Frames })
@@ -72,7 +71,7 @@ func TestCosts(t *testing.T) {
 	})
 	t.Run("playlists", func(t *testing.T) {
 		d := loadtest.Start(t)
-		p := startPeerBefore(t, d)
+		p := startProxy(t, d)
 		idle := allocations(t, p)
 		v := d.Watch(t, p.HTTP, 2, false)
 		stop := v.Start(loadtest.Load{})
@@ -84,7 +83,7 @@ func TestCosts(t *testing.T) {
 	for _, kind := range udpKinds() {
 		t.Run(kind.name, func(t *testing.T) {
 			row := udpRow{kind: kind, to: up, flows: costSessions}
-			l := &lane{row: row, relay: ourselves, origin: startUDPOrigin(t, kind.answer)}
+			l := &lane{row: row, relay: relaySrsx, origin: startUDPOrigin(t, kind.answer)}
 			p, at := row.startPeer(t, peertest.Binary(), l.origin)
 			idle, before := allocations(t, p), inUse(t, p)
 			openLane(t, l, at, kind.joins(t, p, up))
@@ -100,13 +99,13 @@ func TestCosts(t *testing.T) {
 	}
 }
 
-// TestSessionsAreSmall holds what a session keeps while it relays, and what its coming
-// allocates, below limits: the more there is of the latter, the more room the former takes.
+// TestSessionsAreSmall limits the memory that a session retains and that its setup
+// allocates. Garbage from setup fragments the heap.
 func TestSessionsAreSmall(t *testing.T) {
-	const sessions = 2000 // beside which the measuring itself is little
+	const sessions = 2000 // enough to outweigh the measurement's overhead
 	for _, c := range []struct {
-		kind       loadtest.Kind
-		kept, made float64 // KB
+		kind                loadtest.Kind
+		retained, allocated float64 // KB
 	}{
 		{loadtest.Publish, 6, 20},
 		{loadtest.Play, 6, 20},
@@ -114,7 +113,7 @@ func TestSessionsAreSmall(t *testing.T) {
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
-			p := startPeerBefore(t, d)
+			p := startProxy(t, d)
 			live := func() float64 {
 				return least(func() float64 {
 					p.Footprint(t) // see inUse
@@ -122,15 +121,15 @@ func TestSessionsAreSmall(t *testing.T) {
 					return p.Metric(t, "go_memstats_heap_alloc_bytes", "")
 				})
 			}
-			made := func() float64 { return p.Metric(t, "go_memstats_alloc_bytes_total", "") }
-			before, begun := live(), made()
-			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: mostAtOnce})
+			allocated := func() float64 { return p.Metric(t, "go_memstats_alloc_bytes_total", "") }
+			before, begun := live(), allocated()
+			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
 			defer s.Close()
-			born := (made() - begun) / sessions / 1000
-			kept := (live() - before) / sessions / 1000
-			t.Logf("a session keeps %.1f KB of %.1f that its coming allocates", kept, born)
-			if kept > c.kept || born > c.made {
-				t.Errorf("want at most %v of %v", c.kept, c.made)
+			setup := (allocated() - begun) / sessions / 1000
+			retained := (live() - before) / sessions / 1000
+			t.Logf("a session retains %.1f KB of %.1f allocated in setup", retained, setup)
+			if retained > c.retained || setup > c.allocated {
+				t.Errorf("want at most %v of %v", c.retained, c.allocated)
 			}
 		})
 	}
@@ -140,13 +139,13 @@ func TestSessionsAreSmall(t *testing.T) {
 func inUse(t *testing.T, p *peertest.Peer) float64 {
 	t.Helper()
 	return least(func() float64 {
-		p.Footprint(t) // what pools keep is gone after the second collection
+		p.Footprint(t) // pools are empty after the second collection
 		return p.Footprint(t).Heap + p.Metric(t, "go_memstats_stack_inuse_bytes", "")
 	})
 }
 
-// least returns the smallest of some readings of memory. Each has more or less of what the
-// asking itself takes: up to three compressors, of 850 KB each.
+// least returns the smallest of several memory readings. Each includes up to three
+// compressors of 850 KB from the scrape itself.
 func least(read func() float64) float64 {
 	const readings = 6
 	smallest := read()
@@ -156,8 +155,7 @@ func least(read func() float64) float64 {
 	return smallest
 }
 
-// allocations returns how many a peer makes in a window, those for being asked
-// included.
+// allocations counts a peer's allocations during costWindow, including the scrape's.
 func allocations(t *testing.T, p *peertest.Peer) float64 {
 	t.Helper()
 	before := p.Metric(t, "go_memstats_mallocs_total", "")
@@ -165,19 +163,19 @@ func allocations(t *testing.T, p *peertest.Peer) float64 {
 	return p.Metric(t, "go_memstats_mallocs_total", "") - before
 }
 
-// measure fills in what passing media takes beyond what an idle peer allocates.
-// arrived returns how much of it has arrived since the last time.
+// measure sets the costs per frame, less the allocations of an idle peer. arrived returns
+// the number of frames since its last call.
 func (c *costs) measure(t *testing.T, p *peertest.Peer, idle float64, arrived func() int) {
 	t.Helper()
-	time.Sleep(settling)
+	time.Sleep(warmup)
 	arrived()
 	c.mallocs = max(0, allocations(t, p)-idle) / float64(arrived())
 	calls, frames := systemCalls(t, p.PID(), arrived)
 	c.calls = float64(calls) / float64(frames)
 }
 
-// systemCalls has strace count the calls of a process for a while, and returns how
-// much media arrived meanwhile.
+// systemCalls counts a process's system calls with strace, and the frames that arrive in the
+// same period.
 func systemCalls(t *testing.T, pid int, arrived func() int) (calls, frames int) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "calls")
@@ -200,10 +198,10 @@ func systemCalls(t *testing.T, pid int, arrived func() int) (calls, frames int) 
 	return calls, frames
 }
 
-func (c costs) require(t *testing.T, most costs) {
+func (c costs) require(t *testing.T, limit costs) {
 	t.Helper()
 	t.Logf("%.2f system calls and %.3f allocations a frame or datagram, %.1f KB a session", c.calls, c.mallocs, c.held)
-	if c.calls > most.calls || c.mallocs > most.mallocs || c.held > most.held {
-		t.Errorf("want at most %v, %v and %v", most.calls, most.mallocs, most.held)
+	if c.calls > limit.calls || c.mallocs > limit.mallocs || c.held > limit.held {
+		t.Errorf("want at most %v, %v and %v", limit.calls, limit.mallocs, limit.held)
 	}
 }

@@ -1,13 +1,10 @@
-// Package bench measures the figures of a cluster: three peers in processes of
-// their own on this machine, with durable logs, beside the plain design in the
-// same run. What media costs is measured at one peer, beside other relays that
-// carry the same. `make bench` prints all of it as tables, and writes those of the
-// relays into docs/performance.md.
+// Package bench measures a cluster of three local peer processes with durable logs against a
+// plain Raft design. It also compares one peer's media costs with those of other relays.
+// `make bench` prints the results and writes the relay tables into docs/performance.md.
 //
-// `go test` alone holds what srsx takes for a frame and a session below limits, in
-// system calls, allocations and memory, which are the same on any machine.
+// Plain `go test` checks limits on system calls, allocations and memory, which do not depend
+// on the machine.
 //
-// A process is this test binary, run again with a role. It does the measuring
-// within itself and is driven over its standard input and output, so that what
-// is measured is the cluster and not the drive.
+// A peer process is this test binary, started with a role and controlled by RPC over
+// standard input and output. It measures itself, so results exclude the RPC.
 package bench

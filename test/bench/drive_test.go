@@ -40,7 +40,7 @@ type None struct{ Nothing bool } // gob wants a field
 // design is an implementation of replicated placements.
 type design interface {
 	open(ctx context.Context, o Options) (Server, error)
-	found(ctx context.Context, servers []Server) error
+	bootstrap(ctx context.Context, servers []Server) error
 	status() Status
 	register(ctx context.Context, o lb.Registration) error
 	place(ctx context.Context, w lb.Want) (lb.Lease, error)
@@ -81,9 +81,9 @@ func (d *Drive) Open(o Options, s *Server) (err error) {
 	return err
 }
 
-// Found makes a cluster of the peers that are open.
-func (d *Drive) Found(servers []Server, _ *None) error {
-	return d.design.found(context.Background(), servers)
+// Bootstrap forms a cluster of the open peers.
+func (d *Drive) Bootstrap(servers []Server, _ *None) error {
+	return d.design.bootstrap(context.Background(), servers)
 }
 
 // Status returns the peer's status.
@@ -117,8 +117,8 @@ func stream(prefix string, i int) lb.Stream {
 
 func publish(s lb.Stream) lb.Want { return lb.Want{Stream: s, Protocol: lb.RTMP, Publish: true} }
 
-// One is one session to place.
-type One struct {
+// Request describes a session to place.
+type Request struct {
 	Prefix  string
 	Number  int
 	Publish bool
@@ -127,14 +127,14 @@ type One struct {
 // Placed is the result of Place.
 type Placed struct {
 	Took    time.Duration
-	At      int64 // Unix time in nanoseconds, when it was known here
+	At      int64 // completion time, in Unix nanoseconds
 	Origin  string
 	Created bool
-	Known   bool // before it was asked for
+	Known   bool // the peer knew the stream before the request
 }
 
 // Place places one stream, or finds where it is.
-func (d *Drive) Place(o One, p *Placed) error {
+func (d *Drive) Place(o Request, p *Placed) error {
 	s := stream(o.Prefix, o.Number)
 	p.Known = d.design.lookup(s)
 	began := time.Now()
@@ -149,7 +149,7 @@ func (d *Drive) Place(o One, p *Placed) error {
 // placeTimeout limits one placement.
 const placeTimeout = 10 * time.Second
 
-// Range is streams by their numbers.
+// Range is a set of numbered streams.
 type Range struct {
 	Prefix string
 	Count  int
@@ -167,7 +167,7 @@ func (d *Drive) Count(r Range, known *int) error {
 
 // Hot measures repeated lookups of one stream, and acquiring it for a
 // session.
-func (d *Drive) Hot(o One, h *Hotness) error {
+func (d *Drive) Hot(o Request, h *HotResult) error {
 	s := stream(o.Prefix, o.Number)
 	missed := false
 	h.Allocations = testing.AllocsPerRun(1000, func() { missed = missed || !d.design.lookup(s) })
@@ -186,17 +186,17 @@ func (d *Drive) Hot(o One, h *Hotness) error {
 	return h.hold(d.batched.balancer, lb.Want{Stream: s, Protocol: lb.RTMP})
 }
 
-// Hotness is the result of Hot.
-type Hotness struct {
+// HotResult is the result of Hot.
+type HotResult struct {
 	Took        time.Duration
 	Allocations float64
 
-	Session time.Duration // to acquire and release it
-	Made    float64       // allocations of that
+	Session       time.Duration // to acquire and release it
+	SessionAllocs float64       // per session
 }
 
-// hold measures sessions that come and go while another one stays.
-func (h *Hotness) hold(b lb.Balancer, w lb.Want) error {
+// hold measures acquire and release while another session holds the stream.
+func (h *HotResult) hold(b lb.Balancer, w lb.Want) error {
 	stays, err := b.Acquire(context.Background(), w)
 	if err != nil {
 		return err
@@ -208,7 +208,7 @@ func (h *Hotness) hold(b lb.Balancer, w lb.Want) error {
 			b.Release(l)
 		}
 	}
-	h.Made = testing.AllocsPerRun(1000, acquireAndRelease)
+	h.SessionAllocs = testing.AllocsPerRun(1000, acquireAndRelease)
 	const turns = 200_000
 	began := time.Now()
 	for range turns {

@@ -14,8 +14,8 @@ const (
 	kills = 30
 	stops = 10
 	halts = 5
-	// rest is between a peer's return and the next harm.
-	rest = time.Second
+	// recoveryPause separates a peer's return from the next fault.
+	recoveryPause = time.Second
 )
 
 // failover measures how long new streams wait when the leader ends.
@@ -23,13 +23,13 @@ func failover(b *testing.B, r *report) {
 	f := startFleet(b)
 	var killed, stopped, halted []time.Duration
 	for range kills {
-		killed = append(killed, f.lose(b, syscall.SIGKILL))
+		killed = append(killed, f.terminate(b, syscall.SIGKILL))
 	}
 	for range stops {
-		stopped = append(stopped, f.lose(b, syscall.SIGTERM))
+		stopped = append(stopped, f.terminate(b, syscall.SIGTERM))
 	}
 	for range halts {
-		time.Sleep(rest)
+		time.Sleep(recoveryPause)
 		halted = append(halted, f.halt(b))
 	}
 	b.Logf("kill -9: %v", killed)
@@ -41,17 +41,17 @@ func failover(b *testing.B, r *report) {
 	r.add(within(fmt.Sprintf("leader's host stands still (SIGSTOP), longest of %d", halts), slices.Max(halted), 1500*time.Millisecond))
 }
 
-// lose ends the leader by a signal and starts it again.
-func (f *fleet) lose(b *testing.B, s syscall.Signal) time.Duration {
+// terminate signals the leader, restarts it and returns the outage.
+func (f *fleet) terminate(b *testing.B, s syscall.Signal) time.Duration {
 	b.Helper()
-	time.Sleep(rest)
+	time.Sleep(recoveryPause)
 	var lost *peertest.Peer
 	longest := f.outage(b, func(leader *peertest.Peer) {
 		lost = leader
 		leader.Signal(b, s)
 	}, 500*time.Millisecond)
 	lost.Kill()
-	f.again(b, lost)
+	f.restart(b, lost)
 	return longest
 }
 

@@ -12,15 +12,14 @@ import (
 	"srsx/test/peertest"
 )
 
-// fanAtOnce is how many viewers are on their way in: nginx-rtmp lets each wait for a key
-// frame.
+// fanAtOnce is the number of viewers that connect concurrently. nginx-rtmp makes each wait
+// for a key frame.
 const fanAtOnce = 50
 
-// fanWindow has fifty writes to each viewer: with a third of that, costs differ by a tenth
-// from one time to the next.
+// fanWindow covers 50 writes per viewer. With a third of that, results vary by 10 %.
 const fanWindow = 3 * time.Second
 
-// nginxPullConfig pulls what is played.
+// nginxPullConfig pulls streams from the origin on demand.
 const nginxPullConfig = `rtmp {
   access_log off; chunk_size 60000; max_message 10M;
   server { listen %[1]s; application live { live on; pull rtmp://%[2]s/live; } }
@@ -29,35 +28,35 @@ const nginxPullConfig = `rtmp {
 
 // fanOut compares edges: one stream, many viewers.
 func fanOut(b *testing.B, r *report) {
-	c := &compared{title: "one stream, many viewers", relays: []string{nginxRTMP, srsEdge}}
-	r.compared = append(r.compared, c)
+	c := &relayTable{title: "one stream, many viewers", relays: []string{nginxRTMP, srsEdge}}
+	r.tables = append(r.tables, c)
 	for i, row := range []struct {
-		what    string
-		kind    loadtest.Kind
-		viewers int
-		sound   bool
-		merge   string
-		most    []promise
-		latest  float64 // ms; 0: whatever it is
+		what       string
+		kind       loadtest.Kind
+		viewers    int
+		sound      bool
+		merge      string
+		targets    []target
+		maxLatency float64 // ms; 0: no target
 	}{
-		{"RTMP", loadtest.Play, 1000, false, "63ms", []promise{{0.6, nginxRTMP}}, 30},
-		{"HTTP-FLV", loadtest.FLV, 1000, false, "63ms", []promise{{0.6, nginxRTMP}}, 30},
-		{"RTMP with sound", loadtest.Play, 300, true, "63ms", []promise{{0.6, nginxRTMP}}, 30},
-		{"RTMP, not merged", loadtest.Play, 1000, false, "0ms", []promise{{0.8, nginxRTMP}}, 30},
-		{"RTMP, merged for 350 ms", loadtest.Play, 1000, false, "350ms", []promise{{0.35, nginxRTMP}, {1, srsEdge}}, 0},
-		{"HTTP-FLV, merged for 350 ms", loadtest.FLV, 1000, false, "350ms", []promise{{0.35, nginxRTMP}, {1, srsEdge}}, 0},
+		{"RTMP", loadtest.Play, 1000, false, "63ms", []target{{0.6, nginxRTMP}}, 30},
+		{"HTTP-FLV", loadtest.FLV, 1000, false, "63ms", []target{{0.6, nginxRTMP}}, 30},
+		{"RTMP with sound", loadtest.Play, 300, true, "63ms", []target{{0.6, nginxRTMP}}, 30},
+		{"RTMP, not merged", loadtest.Play, 1000, false, "0ms", []target{{0.8, nginxRTMP}}, 30},
+		{"RTMP, merged for 350 ms", loadtest.Play, 1000, false, "350ms", []target{{0.35, nginxRTMP}, {1, srsEdge}}, 0},
+		{"HTTP-FLV, merged for 350 ms", loadtest.FLV, 1000, false, "350ms", []target{{0.35, nginxRTMP}, {1, srsEdge}}, 0},
 	} {
-		cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: row.most}
-		late := tcpFigure{unit: "latency, p50 ms", of: usual}
-		if row.latest > 0 {
-			late.wanted = []promise{{limit: row.latest}}
+		cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: row.targets}
+		late := tcpFigure{unit: "latency, p50 ms", of: latencyP50}
+		if row.maxLatency > 0 {
+			late.wanted = []target{{limit: row.maxLatency}}
 		}
 		load := loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60, Sound: row.sound}
 		w := tcpRow{
 			name: fmt.Sprintf("%s, %d viewers", row.what, row.viewers), load: load, window: fanWindow, figures: []tcpFigure{cost, late},
 			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
 				kind := row.kind
-				if relay.name != ourselves { // which others do not have, or have for more
+				if relay.name != relaySrsx { // the others lack HTTP-FLV or serve it at a higher cost
 					kind = loadtest.Play
 				}
 				return d.Fan(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: row.viewers, AtOnce: fanAtOnce})
@@ -68,36 +67,36 @@ func fanOut(b *testing.B, r *report) {
 		}
 		b.Run(strconv.Itoa(i), func(b *testing.B) {
 			w.measure(b, start, c)
-			b.ReportMetric(0, "ns/op") // the table has it
+			b.ReportMetric(0, "ns/op") // results are in the table
 		})
 	}
 	for _, kind := range []loadtest.Kind{loadtest.Play, loadtest.FLV} {
 		b.Run("join"+strconv.Itoa(int(kind)), func(b *testing.B) {
 			joinFan(b, c, kind)
-			b.ReportMetric(0, "ns/op") // the table has it
+			b.ReportMetric(0, "ns/op") // results are in the table
 		})
 	}
 }
 
-// joinFan measures how soon a viewer sees something of a stream with a key frame every two
-// seconds, and what it holds.
-func joinFan(b *testing.B, c *compared, kind loadtest.Kind) {
+// joinFan measures a viewer's memory and time to first frame, with a key frame every two
+// seconds.
+func joinFan(b *testing.B, c *relayTable, kind loadtest.Kind) {
 	d := loadtest.Start(b)
-	first := comparison{what: kind.String(), unit: "first frame after connect, p50 ms", by: make(map[string]float64), wanted: []promise{{limit: 60}}}
-	held := comparison{what: kind.String(), unit: "KB held a viewer", by: make(map[string]float64), wanted: []promise{{limit: 24}}}
-	for _, name := range append([]string{ourselves}, c.relays...) {
+	first := comparison{what: kind.String(), unit: "first frame after connect, p50 ms", by: make(map[string]float64), wanted: []target{{limit: 60}}}
+	held := comparison{what: kind.String(), unit: "KB held a viewer", by: make(map[string]float64), wanted: []target{{limit: 24}}}
+	for _, name := range append([]string{relaySrsx}, c.relays...) {
 		relay := startFan(b, name, protocolOf(kind), "63ms", d)
 		if relay == nil {
 			continue
 		}
-		if name != ourselves {
+		if name != relaySrsx {
 			kind = loadtest.Play
 		}
 		few := d.Fan(b, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: 30, AtOnce: 1, Group: 2 * time.Second})
 		first.by[name] = median(few.Took[1:]).Seconds() * 1000 // the first one waits for the stream
-		before := anonymous(b, relay.pid)
+		before := anonMemory(b, relay.pid)
 		many := d.Fan(b, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: heldCount, AtOnce: fanAtOnce})
-		held.by[name] = (anonymous(b, relay.pid) - before) / heldCount / 1000
+		held.by[name] = (anonMemory(b, relay.pid) - before) / heldCount / 1000
 		many.Close()
 		few.Close()
 	}
@@ -111,16 +110,16 @@ func startFan(tb testing.TB, name string, of protocol, merge string, d *loadtest
 	r := &tcpRelay{name: name, addr: "127.0.0.1:" + peertest.FreePort(tb)}
 	var p *peertest.Process
 	switch name {
-	case ourselves:
-		peer := startPeerBefore(tb, d, "-role", "edge", "-edge-merge", merge)
+	case relaySrsx:
+		peer := startProxy(tb, d, "-role", "edge", "-edge-merge", merge)
 		return &tcpRelay{name: name, pid: peer.PID(), addr: of.pick(peer.RTMP, peer.HTTP), peer: peer}
-	case nginxRTMP: // each worker would fetch it
+	case nginxRTMP: // one worker, because each would pull the stream
 		p = startNginxWith(tb, 1, fmt.Sprintf(nginxPullConfig, r.addr, d.RTMP))
 	case srsEdge:
 		if os.Getenv("SRS_BIN") == "" {
 			return nil
 		}
-		p = startEdge(tb, overRTMP, r.addr, d, "play { mw_latency "+strings.TrimSuffix(merge, "ms")+"; mw_msgs 0; }") // however few messages it is
+		p = startEdge(tb, overRTMP, r.addr, d, "play { mw_latency "+strings.TrimSuffix(merge, "ms")+"; mw_msgs 0; }") // merge by time only
 	default:
 		return nil // an origin is no edge
 	}

@@ -35,12 +35,12 @@ func startFleet(b *testing.B) *fleet {
 		seeds[i] = places[i].Ports.Gossip
 	}
 	f := &fleet{seeds: strings.Join(seeds, ",")}
-	f.found(b, origin, places)
+	f.bootstrap(b, origin, places)
 	return f
 }
 
-// found starts a peer at each place, and waits until they are a cluster.
-func (f *fleet) found(b *testing.B, origin *origintest.Origin, places []peertest.Options) {
+// bootstrap starts the peers and waits until they form a cluster.
+func (f *fleet) bootstrap(b *testing.B, origin *origintest.Origin, places []peertest.Options) {
 	b.Helper()
 	f.yaml = fmt.Sprintf("origins: [{id: origin, rtmp: [%q], http: [%q]}]\n", origin.RTMP(), origin.HTTP())
 	for i, o := range places {
@@ -59,7 +59,7 @@ func (f *fleet) start(b *testing.B, o peertest.Options) *peertest.Peer {
 	return peertest.Start(b, o)
 }
 
-// settle waits until each peer has new streams placed by a leader of three.
+// settle waits until each peer sees all voters and a leader, and can place a stream.
 func (f *fleet) settle(b *testing.B) {
 	b.Helper()
 	for _, p := range f.peers {
@@ -99,7 +99,7 @@ func (f *fleet) read(b *testing.B, p *peertest.Peer, path string, into any) {
 	}
 }
 
-// leader returns the peer that leads, as another says, and that other one.
+// leader returns the leader, as the first peer reports it, and a follower.
 func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 	b.Helper()
 	peertest.Eventually(b, time.Minute, "a leader", func() bool {
@@ -135,20 +135,19 @@ func (f *fleet) publish(p *peertest.Peer) error {
 	return c.Publish(fmt.Sprintf("s%06d", f.next))
 }
 
-// outage does something to the leader and returns the longest that a new stream
-// had to wait at a follower since, of those that came within a time. A stream that
-// is refused waits on, as the next one.
-func (f *fleet) outage(b *testing.B, harm func(leader *peertest.Peer), within time.Duration) time.Duration {
+// outage injects a fault at the leader, publishes at a follower for the given time, and
+// returns the longest wait. A wait includes refused attempts.
+func (f *fleet) outage(b *testing.B, fault func(leader *peertest.Peer), within time.Duration) time.Duration {
 	b.Helper()
 	leader, follower := f.leader(b)
 	began := time.Now()
-	harm(leader)
+	fault(leader)
 	longest, asked := time.Duration(0), began
 	for asked.Sub(began) < within {
 		if err := f.publish(follower); err != nil {
-			b.Logf("publish %v after the harm: %v", time.Since(began), err)
+			b.Logf("publish %v after the fault: %v", time.Since(began), err)
 			if time.Since(began) > time.Minute {
-				b.Fatal("nothing is placed any more")
+				b.Fatal("no placement for a minute")
 			}
 			continue
 		}
@@ -158,8 +157,8 @@ func (f *fleet) outage(b *testing.B, harm func(leader *peertest.Peer), within ti
 	return longest
 }
 
-// again starts a peer that has ended, on its ports and its data.
-func (f *fleet) again(b *testing.B, ended *peertest.Peer) {
+// restart starts a stopped peer with the same ports and data.
+func (f *fleet) restart(b *testing.B, ended *peertest.Peer) {
 	b.Helper()
 	for i, p := range f.peers {
 		if p == ended {
@@ -169,8 +168,8 @@ func (f *fleet) again(b *testing.B, ended *peertest.Peer) {
 	f.settle(b)
 }
 
-// processorOf returns the processor time that a process has used.
-func processorOf(b *testing.B, pid int) time.Duration {
+// coarseCPUTime returns the processor time that a process has used.
+func coarseCPUTime(b *testing.B, pid int) time.Duration {
 	b.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

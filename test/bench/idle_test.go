@@ -18,27 +18,27 @@ const (
 	manyPeers   = 30
 )
 
-// idle measures what three peers do when nothing happens but heartbeats of an origin.
+// idle measures three peers whose only traffic is an origin's heartbeats.
 func idle(b *testing.B, r *report) {
 	f := startFleet(b)
 	beats := origintest.Start(b, origintest.Config{Register: f.peers[0].Register(), Interval: time.Second})
 	for _, p := range f.peers {
 		peertest.Eventually(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[beats.Server()].State == "up" })
 	}
-	time.Sleep(idleSettled) // until what the streams of the start held is released
+	time.Sleep(idleSettled) // until the streams from setup are released
 	peertest.Eventually(b, time.Minute, "no streams", func() bool { return len(f.peers[0].Placements(b)) == 0 })
 	applied := f.applied(b)
 	used := make([]time.Duration, len(f.peers))
 	for i, p := range f.peers {
-		used[i] = processorOf(b, p.PID())
+		used[i] = coarseCPUTime(b, p.PID())
 	}
 	began := time.Now()
 	time.Sleep(idleFor)
-	most := time.Duration(0)
+	busiest := time.Duration(0)
 	for i, p := range f.peers {
-		most = max(most, processorOf(b, p.PID())-used[i])
+		busiest = max(busiest, coarseCPUTime(b, p.PID())-used[i])
 	}
-	share := 100 * most.Seconds() / time.Since(began).Seconds()
+	share := 100 * busiest.Seconds() / time.Since(began).Seconds()
 	entries := f.applied(b) - applied
 	r.add(figure{what: "idle but for an origin's heartbeats, log entries", measured: strconv.FormatUint(entries, 10), wanted: "0", met: entries == 0})
 	r.add(figure{
@@ -60,8 +60,8 @@ func (f *fleet) applied(b *testing.B) uint64 {
 	return reply.Data.Freshness.Applied
 }
 
-// converge measures how long it takes until thirty peers, each a process, all
-// started at once to join a cluster of three, know each other and are members.
+// converge grows a cluster from 3 to 30 peers at once, and measures the time until each sees
+// all as members.
 func converge(b *testing.B, r *report) {
 	t := start(b, roleBatched, 1)
 	joining := make([]*process, manyPeers-len(t))
@@ -86,7 +86,7 @@ func converge(b *testing.B, r *report) {
 	var last int64
 	for _, p := range append(t[:], joining...) {
 		var at int64
-		p.call(b, "Meet", manyPeers, &at)
+		p.call(b, "AwaitMembers", manyPeers, &at)
 		last = max(last, at)
 	}
 	f := within(fmt.Sprintf("%d peers (processes) know each other and are members", manyPeers), time.Unix(0, last).Sub(began), 5*time.Second)
@@ -94,9 +94,8 @@ func converge(b *testing.B, r *report) {
 	r.add(f)
 }
 
-// Meet waits until so many peers are members and known by gossip, and returns
-// when that was.
-func (d *Drive) Meet(n int, at *int64) error {
+// AwaitMembers waits until n peers are members and known by gossip, and returns the time.
+func (d *Drive) AwaitMembers(n int, at *int64) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		servers, named := d.batched.peer.Servers(), 0
 		for _, s := range servers {

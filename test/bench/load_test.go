@@ -80,7 +80,7 @@ func (l Load) run(d design) (r Result, err error) {
 				asked := time.Now()
 				lease, err := d.place(own, publish(streams[i]))
 				if err == nil && !lease.Created {
-					err = errors.New("it was placed before")
+					err = errors.New("already placed")
 				}
 				if err != nil {
 					fail(fmt.Errorf("place %v: %w", streams[i], err))

@@ -61,14 +61,14 @@ func millionStreams(b *testing.B, r *report) {
 		measured: fmt.Sprintf("%d MB live, %d MB of the process", full.Heap>>20, full.Resident>>20),
 		wanted:   "<= 250 MB live", met: full.Heap <= 250<<20,
 	})
-	var hot Hotness
-	followers[0].call(b, "Hot", One{Prefix: "million", Number: 4711}, &hot)
+	var hot HotResult
+	followers[0].call(b, "Hot", Request{Prefix: "million", Number: 4711}, &hot)
 	r.add(figure{
 		what: "hot lookup among a million streams", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Took.Nanoseconds(), hot.Allocations),
 		wanted: "<= 1000 ns, 0", met: hot.Took <= time.Microsecond && hot.Allocations == 0,
 	})
 	r.add(figure{
-		what: "acquire and release of one more session", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Session.Nanoseconds(), hot.Made),
+		what: "acquire and release of one more session", measured: fmt.Sprintf("%d ns, %.0f allocations", hot.Session.Nanoseconds(), hot.SessionAllocs),
 	})
 	file := filepath.Join(b.TempDir(), "snapshot")
 	leader.call(b, "Snapshot", file, &None{})

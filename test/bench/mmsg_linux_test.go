@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	roomOfDatagram = 2048     // bytes
-	socketBuffer   = 32 << 20 // bytes: what is lost is the relay's, never the driver's
+	maxDatagram  = 2048     // bytes
+	socketBuffer = 32 << 20 // bytes; large, so that the driver itself drops nothing
 )
 
 // mmsg is a set of datagrams for recvmmsg(2) and sendmmsg(2), one call for all.
@@ -34,7 +34,7 @@ func newMmsg(datagrams int) *mmsg {
 		buffers: make([][]byte, datagrams), peers: make([]unix.RawSockaddrInet4, datagrams),
 	}
 	for i := range m.headers {
-		m.buffers[i] = make([]byte, roomOfDatagram)
+		m.buffers[i] = make([]byte, maxDatagram)
 		m.vectors[i].Base = &m.buffers[i][0]
 		m.headers[i].Iov = &m.vectors[i]
 		m.headers[i].SetIovlen(1)
@@ -42,7 +42,7 @@ func newMmsg(datagrams int) *mmsg {
 	return m
 }
 
-// address has datagram i go to peer; nil: to where the socket is connected.
+// address sets the destination of datagram i. nil means the connected address.
 func (m *mmsg) address(i int, peer *unix.RawSockaddrInet4) {
 	m.headers[i].Name, m.headers[i].Namelen = nil, 0
 	if peer != nil {
@@ -50,10 +50,10 @@ func (m *mmsg) address(i int, peer *unix.RawSockaddrInet4) {
 	}
 }
 
-// receive fills the set with what has come, and with who sent it.
+// receive reads datagrams and their source addresses.
 func (m *mmsg) receive(fd, flags int) (int, error) {
 	for i := range m.headers {
-		m.vectors[i].SetLen(roomOfDatagram)
+		m.vectors[i].SetLen(maxDatagram)
 		m.address(i, &m.peers[i])
 	}
 	for {
@@ -69,7 +69,7 @@ func (m *mmsg) receive(fd, flags int) (int, error) {
 
 func (m *mmsg) received(i int) []byte { return m.buffers[i][:m.headers[i].n] }
 
-// send sends datagrams from to until. What the kernel refuses is lost.
+// send sends the datagrams in [from, until) and drops those that the kernel refuses.
 func (m *mmsg) send(fd, from, until int) {
 	for from < until {
 		n, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, uintptr(fd), uintptr(unsafe.Pointer(&m.headers[from])), uintptr(until-from), 0, 0, 0)
@@ -83,8 +83,7 @@ func (m *mmsg) send(fd, from, until int) {
 	}
 }
 
-// udpSocket is a socket of IPv4 that blocks, with large buffers. Either address
-// may be the zero value.
+// udpSocket opens a blocking IPv4 socket with large buffers. Either address may be zero.
 func udpSocket(bind, connect netip.AddrPort) (int, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -112,7 +111,6 @@ func sockaddr(a netip.AddrPort) *unix.SockaddrInet4 {
 	return &unix.SockaddrInet4{Addr: a.Addr().As4(), Port: int(a.Port())}
 }
 
-// giveUpReading has reads of a socket end after a time.
-func giveUpReading(fd int, after unix.Timeval) error {
+func setReadTimeout(fd int, after unix.Timeval) error {
 	return unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &after)
 }

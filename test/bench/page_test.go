@@ -19,7 +19,7 @@ var page = flag.String("page", "", "Markdown file into which the tables of relay
 //	<!-- until here -->
 //
 // The rest of the page stays.
-func (c *compared) write(file string) error {
+func (c *relayTable) write(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -28,12 +28,12 @@ func (c *compared) write(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.title, err)
 	}
-	return os.WriteFile(file, []byte(whole), 0o644) //nolint:gosec // a page is for everybody
+	return os.WriteFile(file, []byte(whole), 0o644) //nolint:gosec // documentation is public
 }
 
 var errNoMarks = errors.New("the page has no marks for it")
 
-// between replaces what is between two marks, the second of which is the next one.
+// between replaces the text between begin and the next end.
 func between(text, begin, end, part string) (string, error) {
 	before, rest, ok := strings.Cut(text, begin)
 	_, after, ended := strings.Cut(rest, end)
@@ -43,15 +43,15 @@ func between(text, begin, end, part string) (string, error) {
 	return before + begin + "\n" + part + "\n\n" + end + after, nil
 }
 
-// machine says in one line on what and when something was measured that is over now, and how
-// busy it was before.
+// machine describes the date, hardware, versions and load of a finished run. before is the
+// load average at its start.
 func machine(before string) string {
 	return fmt.Sprintf("%s, %d processors (%s), %s, %s, %s, %s; load average %s before, %s after.",
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), firstMatch("/proc/cpuinfo", "model name"), said("uname", "-sr"), runtime.Version(),
-		strings.TrimPrefix(said("/usr/sbin/nginx", "-v"), "nginx version: "), said("/usr/sbin/haproxy", "-v"), before, loadAverage())
+		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), firstMatch("/proc/cpuinfo", "model name"), firstLine("uname", "-sr"), runtime.Version(),
+		strings.TrimPrefix(firstLine("/usr/sbin/nginx", "-v"), "nginx version: "), firstLine("/usr/sbin/haproxy", "-v"), before, loadAverage())
 }
 
-// loadAverage is that of the last minute.
+// loadAverage returns the one-minute load average.
 func loadAverage() string {
 	text, err := os.ReadFile("/proc/loadavg")
 	if err != nil {
@@ -61,18 +61,18 @@ func loadAverage() string {
 	return last
 }
 
-// said returns the first line that a program prints.
-func said(name string, args ...string) string {
+// firstLine returns the first line that a program prints.
+func firstLine(name string, args ...string) string {
 	out, err := exec.Command(name, args...).CombinedOutput()
 	if err != nil {
 		return name + " absent"
 	}
 	line, _, _ := strings.Cut(string(out), "\n")
-	line, _, _ = strings.Cut(line, " - ") // where it lives
+	line, _, _ = strings.Cut(line, " - ") // drop the URL
 	return line
 }
 
-// firstMatch returns the value of the first line of a file that has a name.
+// firstMatch returns the value of the first "name: value" line of a file.
 func firstMatch(file, name string) string {
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -14,23 +14,23 @@ import (
 
 const partitions = 5
 
-// partition measures how long new streams wait when the leader's host is cut off from all
-// others. To them it is silent, as one that stands still, but it goes on by itself.
+// partition measures how long new streams wait when the leader's host is cut off. Unlike a
+// paused leader, it keeps running.
 func partition(b *testing.B, r *report) {
 	lan := netns.New(b)
-	crowd, media := lan.Host(b), lan.Host(b)
+	encoders, media := lan.Host(b), lan.Host(b)
 	places, seeds := make([]peertest.Options, 3), make([]string, 3)
-	hosts := []*netns.Host{crowd, media}
+	hosts := []*netns.Host{encoders, media}
 	for i := range places {
 		host := lan.Host(b)
 		places[i].Host, seeds[i] = host, host.IP()
 		hosts = append(hosts, host)
 	}
-	f := &fleet{seeds: strings.Join(seeds, ","), from: crowd}
-	f.found(b, origintest.Start(b, origintest.Config{Host: media}), places)
+	f := &fleet{seeds: strings.Join(seeds, ","), from: encoders}
+	f.bootstrap(b, origintest.Start(b, origintest.Config{Host: media}), places)
 	var cut []time.Duration
 	for range partitions {
-		time.Sleep(rest)
+		time.Sleep(recoveryPause)
 		var alone *netns.Host
 		cut = append(cut, f.outage(b, func(leader *peertest.Peer) {
 			alone = hosts[slices.IndexFunc(hosts, func(h *netns.Host) bool { return h.IP() == leader.Host.IP() })]

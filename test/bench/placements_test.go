@@ -8,18 +8,17 @@ import (
 	"time"
 )
 
-var profiles = flag.String("profiles", "", "folder for profiles of the processor, of peers while placements are made and while they relay")
+var profiles = flag.String("profiles", "", "directory for CPU profiles of the peers")
 
 const (
-	rounds      = 5
-	crowd       = 2048    // callers at once
-	crowdCount  = 100_000 // placements a round
-	loneCount   = 500     // placements of a single caller a round
-	originCount = 10
+	rounds          = 5
+	concurrency     = 2048    // callers at once
+	concurrentCount = 100_000 // placements a round
+	loneCount       = 500     // placements of a single caller a round
+	originCount     = 10
 )
 
-// placements compares new placements of both designs, in turns, so that what else
-// the machine does hits both.
+// placements measures both designs in turns, so that background load affects both.
 func placements(b *testing.B, r *report) {
 	designs := []string{roleBatched, rolePlain}
 	clusters := map[string]trio{}
@@ -33,7 +32,7 @@ func placements(b *testing.B, r *report) {
 	for round := range rounds {
 		for _, role := range designs {
 			leader, followers := clusters[role].byRole(b)
-			result, cost := clusters[role].crowd(b, leader, round)
+			result, cost := clusters[role].loadConcurrently(b, leader, round)
 			rate[role] = append(rate[role], result.PerSecond())
 			alone[role] = append(alone[role], leader.load(b, fmt.Sprintf("alone%d", round), 1, loneCount).P50)
 			following[role] = append(following[role], followers[0].load(b, fmt.Sprintf("from%d", round), 1, loneCount).P50)
@@ -44,18 +43,18 @@ func placements(b *testing.B, r *report) {
 	}
 	ours, theirs := medianOf(rate[roleBatched]), medianOf(rate[rolePlain])
 	r.add(figure{
-		what: fmt.Sprintf("new placements a second, %d callers", crowd), measured: fmt.Sprintf("%.0f", ours),
+		what: fmt.Sprintf("new placements a second, %d callers", concurrency), measured: fmt.Sprintf("%.0f", ours),
 		wanted: ">= 2.0 of plain", beside: fmt.Sprintf("%.1f times plain (%.0f)", ours/theirs, theirs), met: ours >= 2*theirs,
 	})
 	for _, f := range []struct {
-		what string
-		took map[string][]time.Duration
-		most time.Duration
+		what  string
+		took  map[string][]time.Duration
+		limit time.Duration
 	}{
 		{"a single caller at the leader, p50", alone, 2 * time.Millisecond},
 		{"a single caller at a follower, p50", following, 2 * time.Millisecond},
 	} {
-		line := within(f.what, median(f.took[roleBatched]), f.most)
+		line := within(f.what, median(f.took[roleBatched]), f.limit)
 		other := median(f.took[rolePlain])
 		line.beside = fmt.Sprintf("%.1f times plain (%s)", other.Seconds()/median(f.took[roleBatched]).Seconds(), ms(other))
 		r.add(line)
@@ -70,9 +69,9 @@ func medianOf(of []float64) float64 {
 	return float64(median(durations)) / 1000
 }
 
-// crowd has many callers place streams at once, and returns what that takes of
-// the processors of all three.
-func (t trio) crowd(tb testing.TB, at *process, round int) (r Result, cost time.Duration) {
+// loadConcurrently places streams from many callers. cost is the cluster's CPU time per
+// placement.
+func (t trio) loadConcurrently(tb testing.TB, at *process, round int) (r Result, cost time.Duration) {
 	tb.Helper()
 	for _, p := range t {
 		if *profiles != "" {
@@ -80,8 +79,8 @@ func (t trio) crowd(tb testing.TB, at *process, round int) (r Result, cost time.
 		}
 	}
 	before := t.processor(tb)
-	r = at.load(tb, fmt.Sprintf("crowd%d", round), crowd, crowdCount)
-	cost = (t.processor(tb) - before) / crowdCount
+	r = at.load(tb, fmt.Sprintf("crowd%d", round), concurrency, concurrentCount)
+	cost = (t.processor(tb) - before) / concurrentCount
 	for _, p := range t {
 		if *profiles != "" {
 			p.call(tb, "Profile", "", &None{})
@@ -100,7 +99,7 @@ func (t trio) processor(tb testing.TB) (sum time.Duration) {
 	return sum
 }
 
-// load has a process place streams.
+// load places streams at the process.
 func (p *process) load(tb testing.TB, prefix string, callers, count int) (r Result) {
 	tb.Helper()
 	p.call(tb, "Load", Load{Range: Range{Prefix: prefix, Count: count}, Callers: callers}, &r)

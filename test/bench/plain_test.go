@@ -89,7 +89,7 @@ func (p *plain) openRaft(dir *cluster.DataDir, stream *port.RaftStream) error {
 	return err
 }
 
-func (p *plain) found(_ context.Context, servers []Server) error {
+func (p *plain) bootstrap(_ context.Context, servers []Server) error {
 	var configuration raft.Configuration
 	for _, s := range servers {
 		p.addrs.Store(s.ID, s.Addr)

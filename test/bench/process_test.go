@@ -15,7 +15,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// roleVariable names the design that a process is to run; empty: it measures.
+// roleVariable selects the role of a child process. It is empty in the test process.
 const roleVariable = "SRSX_BENCH_ROLE"
 
 const (
@@ -42,7 +42,7 @@ type process struct {
 	ended   chan struct{}
 }
 
-// launch starts a process of a role, which opens its peer when it is told to.
+// launch starts a child process. Its peer starts with the Open call.
 func launch(tb testing.TB, role string, o Options) *process {
 	tb.Helper()
 	own, err := os.Executable()
@@ -52,8 +52,8 @@ func launch(tb testing.TB, role string, o Options) *process {
 	p := &process{options: o, role: role, ended: make(chan struct{})}
 	p.cmd = exec.Command(own)
 	p.cmd.Env = append(os.Environ(), roleVariable+"="+role)
-	var said bytes.Buffer
-	p.cmd.Stderr = &said
+	var stderr bytes.Buffer
+	p.cmd.Stderr = &stderr
 	in, err := p.cmd.StdinPipe()
 	if err != nil {
 		tb.Fatal(err)
@@ -73,7 +73,7 @@ func launch(tb testing.TB, role string, o Options) *process {
 	tb.Cleanup(func() {
 		p.kill()
 		if tb.Failed() {
-			tb.Logf("%s %s said:\n%s", role, o.Name, tail(said.String()))
+			tb.Logf("%s %s stderr:\n%s", role, o.Name, tail(stderr.String()))
 		}
 	})
 	return p
@@ -81,18 +81,17 @@ func launch(tb testing.TB, role string, o Options) *process {
 
 // tail keeps the log of a failure readable.
 func tail(text string) string {
-	const most = 4000 // bytes
-	return text[max(0, len(text)-most):]
+	const limit = 4000 // bytes
+	return text[max(0, len(text)-limit):]
 }
 
-// pipes is the drive's end of a process's standard input and output, or the other
-// way round.
+// pipes joins standard input and output into an RPC connection.
 type pipes struct {
 	io.Reader
 	io.WriteCloser
 }
 
-// call has the process do something and fails the test if it cannot.
+// call makes an RPC and fails the test on an error.
 func (p *process) call(tb testing.TB, method string, args, reply any) {
 	tb.Helper()
 	if err := p.try(method, args, reply); err != nil {
@@ -131,16 +130,15 @@ func start(tb testing.TB, role string, registered int) trio {
 		p.call(tb, "Open", p.options, &servers[i])
 	}
 	for _, p := range t {
-		p.call(tb, "Found", servers, &None{})
+		p.call(tb, "Bootstrap", servers, &None{})
 	}
 	t.settle(tb)
-	// A cluster that has just got its name drops the links of those that did not
-	// know it.
+	// Retry: a newly named cluster drops links to peers that did not know the name.
 	peertest.Eventually(tb, time.Minute, "origins register", func() bool { return t[0].try("Register", registered, &None{}) == nil })
 	return t
 }
 
-// settle waits until one leads and all know it.
+// settle waits until all peers know the leader.
 func (t trio) settle(tb testing.TB) {
 	tb.Helper()
 	peertest.Eventually(tb, time.Minute, "a leader that all know", func() bool {
@@ -172,12 +170,12 @@ func (t trio) byRole(tb testing.TB) (leader *process, followers []*process) {
 		}
 	}
 	if leader == nil {
-		tb.Fatal("nobody leads")
+		tb.Fatal("no leader")
 	}
 	return leader, followers
 }
 
-// each has all processes do the same at once.
+// each calls a method on all processes concurrently.
 func (t trio) each(tb testing.TB, method string, args any) {
 	tb.Helper()
 	var all sync.WaitGroup

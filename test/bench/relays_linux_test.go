@@ -2,7 +2,7 @@ package bench
 
 import "srsx/test/loadtest"
 
-// onLinux are the parts that need Linux: hosts of their own, and srsx as a relay beside others.
+// onLinux returns the parts that need Linux: partitions and relay comparisons.
 func onLinux() []part {
 	return []part{
 		{"partition", partition},
@@ -22,7 +22,7 @@ func tcpRelays(of protocol) []string {
 	if of == fromCache {
 		return []string{nginx}
 	}
-	all := []string{nginx, haproxy, roleTCPSplice, roleTCPPool, existing}
+	all := []string{nginx, haproxy, roleTCPSplice, roleTCPPool, srsProxy}
 	if of == overRTMP {
 		all = append(all, nginxRTMP)
 	}

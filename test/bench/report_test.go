@@ -13,22 +13,22 @@ import (
 type figure struct {
 	what     string
 	measured string
-	wanted   string // empty: nothing was promised
-	beside   string // what plain ways to do it reach in the same run; empty: not compared
+	wanted   string // empty: no target
+	beside   string // baseline from the same run; empty: none
 	met      bool
 }
 
-// report is what was measured, in order.
+// report holds the results in order.
 type report struct {
-	figures  []figure
-	compared []*compared
+	figures []figure
+	tables  []*relayTable
 }
 
 func (r *report) add(f figure) { r.figures = append(r.figures, f) }
 
 // print writes the report as one table.
 func (r *report) print() {
-	for _, c := range r.compared {
+	for _, c := range r.tables {
 		fmt.Println()
 		c.print(os.Stdout)
 	}
@@ -57,12 +57,12 @@ func (r *report) print() {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%.2f ms", d.Seconds()*1000) }
 
-// within is a figure that is met by a time of at most so long.
-func within(what string, measured, most time.Duration) figure {
-	return figure{what: what, measured: ms(measured), wanted: "<= " + ms(most), met: measured <= most}
+// within returns a figure whose target is a maximum duration.
+func within(what string, measured, limit time.Duration) figure {
+	return figure{what: what, measured: ms(measured), wanted: "<= " + ms(limit), met: measured <= limit}
 }
 
-// part is what can be measured by itself.
+// part is a benchmark that can run alone.
 type part struct {
 	name    string
 	measure func(*testing.B, *report)
@@ -83,14 +83,14 @@ func BenchmarkFigures(b *testing.B) {
 		{"webrtc", webrtcTrip},
 		{"whep", whepToMany},
 	}, onLinux()...) {
-		load, tables := loadAverage(), len(r.compared)
+		load, tables := loadAverage(), len(r.tables)
 		whole := b.Run(part.name, func(b *testing.B) {
 			part.measure(b, &r)
-			b.ReportMetric(0, "ns/op") // the table has it
+			b.ReportMetric(0, "ns/op") // results are in the table
 		})
-		for _, c := range r.compared[tables:] {
+		for _, c := range r.tables[tables:] {
 			c.on = machine(load)
-			if *page == "" || !whole { // what the page has is better than a table with holes
+			if *page == "" || !whole { // never write an incomplete table
 				continue
 			}
 			if err := c.write(*page); err != nil {

@@ -35,8 +35,7 @@ func routable(b *testing.B, r *report) {
 	})
 }
 
-// publish places streams at one peer and returns how much later each of the
-// others knew of each.
+// publish places streams at one peer and returns the delays until the others saw them.
 func (t trio) publish(b *testing.B, at *process) []time.Duration {
 	b.Helper()
 	prefix := "from-" + at.options.Name
@@ -44,7 +43,7 @@ func (t trio) publish(b *testing.B, at *process) []time.Duration {
 	placed := make([]int64, publications)
 	for i := range placed {
 		var p Placed
-		at.call(b, "Place", One{Prefix: prefix, Number: i, Publish: true}, &p)
+		at.call(b, "Place", Request{Prefix: prefix, Number: i, Publish: true}, &p)
 		placed[i] = p.At
 		time.Sleep(publicationPace)
 	}
@@ -65,15 +64,15 @@ func (t trio) publish(b *testing.B, at *process) []time.Duration {
 	return late
 }
 
-// playAtOnce plays each stream at a follower as soon as it is published at the
-// leader. It returns how many plays found it where it was published, and how
-// many of them had to ask.
+// playAtOnce plays each stream at a follower right after its placement at the leader. It
+// counts the plays that found the right origin, and those among them that had to ask the
+// leader.
 func (t trio) playAtOnce(b *testing.B, leader *process, followers []*process) (played, asked int) {
 	b.Helper()
 	for i := range publications {
 		var published, play Placed
-		leader.call(b, "Place", One{Prefix: "at-once", Number: i, Publish: true}, &published)
-		if err := followers[i%2].try("Place", One{Prefix: "at-once", Number: i}, &play); err != nil {
+		leader.call(b, "Place", Request{Prefix: "at-once", Number: i, Publish: true}, &published)
+		if err := followers[i%2].try("Place", Request{Prefix: "at-once", Number: i}, &play); err != nil {
 			b.Logf("play %d: %v", i, err)
 			continue
 		}

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// family returns a process and its children, as nginx has them.
-func family(tb testing.TB, pid int) []string {
+// withChildren returns the IDs of a process and its children, such as nginx workers.
+func withChildren(tb testing.TB, pid int) []string {
 	tb.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%[1]d/task/%[1]d/children", pid))
 	if err != nil {
@@ -22,12 +22,11 @@ func family(tb testing.TB, pid int) []string {
 	return append(strings.Fields(string(text)), strconv.Itoa(pid))
 }
 
-// scheduled returns the time that a process and its children have had of
-// processors, to the nanosecond: a tick of [processorOf] is more than one flow
-// takes in a second.
-func scheduled(tb testing.TB, pid int) (sum time.Duration) {
+// cpuTime returns the CPU time of a process and its children, to the nanosecond. One flow
+// uses less than a tick of [coarseCPUTime] per second.
+func cpuTime(tb testing.TB, pid int) (sum time.Duration) {
 	tb.Helper()
-	for _, one := range family(tb, pid) {
+	for _, one := range withChildren(tb, pid) {
 		tasks, err := filepath.Glob("/proc/" + one + "/task/*/schedstat")
 		if err != nil || len(tasks) == 0 {
 			tb.Fatalf("no tasks of process %s: %v", one, err)
@@ -51,11 +50,10 @@ func scheduled(tb testing.TB, pid int) (sum time.Duration) {
 	return sum
 }
 
-// anonymous returns the memory that a process and its children share with nobody
-// and no file, in bytes.
-func anonymous(tb testing.TB, pid int) (sum float64) {
+// anonMemory returns the anonymous memory (PSS) of a process and its children, in bytes.
+func anonMemory(tb testing.TB, pid int) (sum float64) {
 	tb.Helper()
-	for _, one := range family(tb, pid) {
+	for _, one := range withChildren(tb, pid) {
 		text, err := os.ReadFile("/proc/" + one + "/smaps_rollup")
 		if err != nil {
 			tb.Fatal(err)
@@ -70,14 +68,14 @@ func anonymous(tb testing.TB, pid int) (sum float64) {
 	return sum
 }
 
-// settled is anonymous as soon as the process gives nothing back any more.
-func settled(tb testing.TB, pid int) float64 {
+// settledMemory returns anonMemory once it has stopped shrinking.
+func settledMemory(tb testing.TB, pid int) float64 {
 	tb.Helper()
-	const look, little = 500 * time.Millisecond, 100e3
-	for before := anonymous(tb, pid); ; {
-		time.Sleep(look)
-		now := anonymous(tb, pid)
-		if before-now < little {
+	const poll, tolerance = 500 * time.Millisecond, 100e3
+	for before := anonMemory(tb, pid); ; {
+		time.Sleep(poll)
+		now := anonMemory(tb, pid)
+		if before-now < tolerance {
 			return now
 		}
 		before = now

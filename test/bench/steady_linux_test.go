@@ -7,15 +7,15 @@ import (
 	"srsx/test/loadtest"
 )
 
-// BenchmarkSteady has 2,000 sessions for ten minutes, half of them publishers: what a peer
-// takes of the machine in the second minute it takes in the last, and no frame is lost.
+// BenchmarkSteady runs 1,000 publishers and 1,000 players for ten minutes. Resource use must
+// not grow after the first minute, and no frame may be lost.
 func BenchmarkSteady(b *testing.B) {
 	const each, minutes = 1000, 10
 	d := loadtest.Start(b)
-	p := startPeerBefore(b, d)
+	p := startProxy(b, d)
 	var ends []func()
 	for _, kind := range []loadtest.Kind{loadtest.Publish, loadtest.Play} {
-		s := d.Open(b, loadtest.Clients{Kind: kind, Addr: p.RTMP, Count: each, AtOnce: mostAtOnce})
+		s := d.Open(b, loadtest.Clients{Kind: kind, Addr: p.RTMP, Count: each, AtOnce: maxConnecting})
 		defer s.Close()
 		stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: 3})
 		ends = append(ends, func() {
@@ -32,13 +32,13 @@ func BenchmarkSteady(b *testing.B) {
 		time.Sleep(time.Minute)
 		now := p.Footprint(b)
 		b.Logf("minute %d: %d descriptors, %d goroutines, %.0f MB of heap, %.0f MB of memory",
-			minute, now.Descriptors, now.Goroutines, now.Heap/1e6, anonymous(b, p.PID())/1e6)
+			minute, now.Descriptors, now.Goroutines, now.Heap/1e6, anonMemory(b, p.PID())/1e6)
 		if now.Exceeds(before) {
-			b.Errorf("takes %+v; after a minute %+v", now, before)
+			b.Errorf("footprint is %+v; after the first minute it was %+v", now, before)
 		}
 	}
 	for _, end := range ends {
 		end()
 	}
-	b.ReportMetric(0, "ns/op") // the log has it
+	b.ReportMetric(0, "ns/op") // results are in the log
 }

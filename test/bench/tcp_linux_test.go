@@ -13,14 +13,14 @@ import (
 	"srsx/test/loadtest"
 )
 
-// protocol is what a relay is asked to carry.
+// protocol is the kind of traffic through a relay.
 type protocol int
 
 const (
 	overRTMP  protocol = iota
-	overFLV            // HTTP that never ends
-	overHLS            // HTTP a request at a time
-	fromCache          // likewise, of what is at hand
+	overFLV            // streaming HTTP
+	overHLS            // short HTTP requests
+	fromCache          // HLS from a cache
 )
 
 func protocolOf(kind loadtest.Kind) protocol {
@@ -37,18 +37,18 @@ func (p protocol) pick(rtmp, http string) string {
 func (p protocol) origin(d *loadtest.Driver) string { return p.pick(d.RTMP, d.HTTP) }
 
 const (
-	tcpRounds  = 3
-	tcpWindow  = time.Second
-	tcpProfile = 3 * time.Second
-	mostAtOnce = 8 // clients on their way in
+	tcpRounds     = 3
+	tcpWindow     = time.Second
+	tcpProfile    = 3 * time.Second
+	maxConnecting = 8 // clients that connect concurrently
 )
 
-// tcpRow is one load, and what is told of it.
+// tcpRow is a load and the figures to report for it.
 type tcpRow struct {
 	name    string
 	load    loadtest.Load
-	share   float64       // of what srsx answered in the row before, as the load of all
-	clients int           // for that
+	share   float64       // request rate, as a fraction of srsx's rate in the previous row
+	clients int           // clients that share this rate
 	window  time.Duration // of each measurement; 0: tcpWindow
 	flags   []string      // of srsx
 	open    func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic
@@ -59,33 +59,33 @@ type tcpRow struct {
 type tcpFigure struct {
 	unit   string
 	of     func(r tcpReading) float64
-	wanted []promise
+	wanted []target
 	more   bool
-	added  bool // to what it is without a relay
+	added  bool // subtract the figure of a direct connection
 }
 
-// traffic is what goes through one relay.
+// traffic generates and counts the load on one relay.
 type traffic interface {
 	Start(l loadtest.Load) (stop func() (lost int))
 	Take() loadtest.Tally
 }
 
-// tcpReading is what one relay did in a window.
+// tcpReading is the measurement of one relay in one window.
 type tcpReading struct {
 	loadtest.Tally
 
-	window, used time.Duration // used: of processors, by the relay
+	window, used time.Duration // used: the relay's CPU time
 }
 
 func perGigabyte(r tcpReading) float64 { return r.used.Seconds() / float64(r.Bytes) * 1e9 }
 func perAnswer(r tcpReading) float64   { return r.used.Seconds() / float64(r.Frames) * 1e6 }
 func megabytes(r tcpReading) float64   { return float64(r.Bytes) / r.window.Seconds() / 1e6 }
-func latest(r tcpReading) float64 {
+func latencyP99(r tcpReading) float64 {
 	_, p99, _ := quantiles(r.Late)
 	return p99.Seconds() * 1000
 }
 
-func usual(r tcpReading) float64 { return median(r.Late).Seconds() * 1000 }
+func latencyP50(r tcpReading) float64 { return median(r.Late).Seconds() * 1000 }
 
 // liveRows are loads of live media: 2 Mbit/s a session in 30 frames a second, and
 // a few sessions that send as fast as the relay takes it.
@@ -94,28 +94,28 @@ func liveRows(kind loadtest.Kind) (rows []tcpRow) {
 		rows = append(rows, tcpRow{
 			name: fmt.Sprintf("%s, %d sessions", kind, sessions), load: load, figures: figures,
 			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-				return d.Open(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: sessions, AtOnce: mostAtOnce})
+				return d.Open(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: sessions, AtOnce: maxConnecting})
 			},
 		})
 	}
-	cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []promise{{0.85, nginx}, {0.60, roleTCPSplice}, {0.25, existing}}}
-	late := tcpFigure{unit: "added latency, p99 ms", of: latest, added: true}
+	cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{0.85, nginx}, {0.60, roleTCPSplice}, {0.25, srsProxy}}}
+	late := tcpFigure{unit: "added latency, p99 ms", of: latencyP99, added: true}
 	for _, sessions := range []int{50, 200, 1000} {
-		if late.wanted = nil; sessions == 200 { // with a thousand it is the machine that is late
-			late.wanted = []promise{{limit: 7}}
+		if late.wanted = nil; sessions == 200 { // at 1,000 sessions the machine's load dominates
+			late.wanted = []target{{limit: 7}}
 		}
 		row(sessions, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
 	}
 	cost.wanted = nil
-	late.wanted = []promise{{limit: 0.5}}
+	late.wanted = []target{{limit: 0.5}}
 	row(200, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
 	atOnce := &rows[len(rows)-1]
 	atOnce.name, atOnce.flags = atOnce.name+", no tick", []string{"-relay-tick", "0"}
-	row(4, loadtest.Load{Frame: 16384}, cost, tcpFigure{unit: "MB/s", of: megabytes, more: true, wanted: []promise{{1.2, nginx}}})
+	row(4, loadtest.Load{Frame: 16384}, cost, tcpFigure{unit: "MB/s", of: megabytes, more: true, wanted: []target{{1.2, nginx}}})
 	return rows
 }
 
-// hlsRows are requests one after the other, on connections that stay.
+// hlsRows are loads of sequential requests on keep-alive connections.
 func hlsRows() []tcpRow {
 	row := func(name string, viewers int, forSegments bool, figure tcpFigure, flags ...string) tcpRow {
 		return tcpRow{name: name, flags: flags, figures: []tcpFigure{figure}, open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
@@ -123,50 +123,51 @@ func hlsRows() []tcpRow {
 		}}
 	}
 	return []tcpRow{
-		row("HLS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []promise{{1.2, haproxy}}}),
+		row("HLS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{1.2, haproxy}}}),
 		row("HLS playlists, cached by srsx", 16, false,
-			tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []promise{{0.7, haproxy}}}, "-edge-cache", "64MB"),
-		row("HLS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []promise{{1.2, roleTCPSplice}}}),
+			tcpFigure{unit: "us of a core each", of: perAnswer, wanted: []target{{0.7, haproxy}}}, "-edge-cache", "64MB"),
+		row("HLS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{1.2, roleTCPSplice}}}),
 	}
 }
 
-// overTCP compares the relays at some loads, and others beside them.
+// overTCP compares the usual relays, plus others, under each load.
 func overTCP(of protocol, title string, rows []tcpRow, others ...string) func(*testing.B, *report) {
 	return func(b *testing.B, r *report) {
-		c := &compared{title: title, relays: append(tcpRelays(of), others...)}
-		r.compared = append(r.compared, c)
+		c := &relayTable{title: title, relays: append(tcpRelays(of), others...)}
+		r.tables = append(r.tables, c)
 		for i, w := range rows {
 			b.Run(strconv.Itoa(i), func(b *testing.B) {
 				w.measure(b, func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
 					return startTCPRelay(tb, name, of, d, w.flags...)
 				}, c)
-				b.ReportMetric(0, "ns/op") // the table has it
+				b.ReportMetric(0, "ns/op") // results are in the table
 			})
 		}
 	}
 }
 
-// tcpLane is one relay and what goes through it.
+// tcpLane is a relay with its traffic.
 type tcpLane struct {
 	*tcpRelay
 	traffic
 
 	rounds []tcpReading
-	lost   int // or spoilt
+	lost   int // frames lost or corrupted
 }
 
-// starting starts a relay by its name; nil: it is not on this machine, or not for this.
-type starting func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay
+// startFunc starts the named relay. It returns nil if the relay is absent or does not
+// support the load.
+type startFunc func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay
 
-// measure measures all relays in turn, and again.
-func (w tcpRow) measure(b *testing.B, start starting, c *compared) {
+// measure measures the relays in turn, for several rounds.
+func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 	d := loadtest.Start(b)
 	var lanes []*tcpLane
-	for _, name := range append([]string{directly, ourselves}, c.relays...) {
+	for _, name := range append([]string{relayDirect, relaySrsx}, c.relays...) {
 		if relay := start(b, name, d); relay != nil {
 			l := &tcpLane{tcpRelay: relay, traffic: w.open(b, d, relay)}
-			// Some relays drop what comes before they have reached the origin.
-			if early := l.Take(); name == ourselves {
+			// Some relays drop frames until they have connected to the origin.
+			if early := l.Take(); name == relaySrsx {
 				l.lost = early.Lost + early.Bad
 			}
 			lanes = append(lanes, l)
@@ -180,28 +181,28 @@ func (w tcpRow) measure(b *testing.B, start starting, c *compared) {
 			l.measure(b, w.load, cmp.Or(w.window, tcpWindow))
 		}
 	}
-	if *profiles != "" { // after the measuring, which it would be part of
-		lanes[slices.IndexFunc(lanes, func(l *tcpLane) bool { return l.name == ourselves })].profile(b, w)
+	if *profiles != "" { // last, because profiling would distort the results
+		lanes[slices.IndexFunc(lanes, func(l *tcpLane) bool { return l.name == relaySrsx })].profile(b, w)
 	}
 	for _, l := range lanes {
 		switch {
 		case l.lost == 0:
-		case l.name == nginxRTMP, l.name == srsEdge: // a media server may: it makes room for what is newer
+		case l.name == nginxRTMP, l.name == srsEdge: // media servers may drop old frames
 			b.Logf("%s: %s lost %d frames", w.name, l.name, l.lost)
 		default:
-			b.Errorf("%s: %s lost or spoilt %d frames", w.name, l.name, l.lost)
+			b.Errorf("%s: %s lost or corrupted %d frames", w.name, l.name, l.lost)
 		}
 	}
 	for _, f := range w.figures {
 		c.add(f.compare(w.name, lanes))
 	}
-	c.answered = tcpFigure{of: answers}.compare("", lanes).by[ourselves]
+	c.answered = tcpFigure{of: answers}.compare("", lanes).by[relaySrsx]
 }
 
 func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration) {
 	b.Helper()
 	stop := l.Start(load)
-	time.Sleep(settling)
+	time.Sleep(warmup)
 	before, from, began := l.Take(), l.used(b), time.Now()
 	time.Sleep(window)
 	r := tcpReading{Tally: l.Take(), window: time.Since(began), used: l.used(b) - from}
@@ -217,7 +218,7 @@ func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration
 	l.rounds = append(l.rounds, r)
 }
 
-// profile writes what the processors did in srsx under a load.
+// profile writes a CPU profile of srsx under load.
 func (l *tcpLane) profile(b *testing.B, w tcpRow) {
 	b.Helper()
 	stop := l.Start(w.load)
@@ -240,7 +241,7 @@ func (f tcpFigure) compare(name string, lanes []*tcpLane) comparison {
 		c.by[l.name] = middle(rounds)
 	}
 	if f.added {
-		c.lessDirect()
+		c.subtractDirect()
 	}
 	return c
 }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Relays of Go that know no protocol: what moving bytes costs by itself.
+// Baseline relays in Go that only copy bytes.
 const (
 	roleTCPSplice = "splice" // io.Copy: the kernel moves the pages
 	roleTCPPool   = "pool"   // a read and a write, with buffers that all share
@@ -19,7 +19,7 @@ const (
 func relaySpliced(listen, origin netip.AddrPort) error { return relayTCP(listen, origin, splice) }
 func relayPooled(listen, origin netip.AddrPort) error  { return relayTCP(listen, origin, pooled) }
 
-// relayTCP is a relay of Go that knows no protocol.
+// relayTCP copies bytes between each client and the origin.
 func relayTCP(listen, origin netip.AddrPort, move func(to, from *net.TCPConn)) error {
 	ln, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(listen))
 	if err != nil {
@@ -31,12 +31,12 @@ func relayTCP(listen, origin netip.AddrPort, move func(to, from *net.TCPConn)) e
 			return err
 		}
 		go func() {
-			defer client.Close() //nolint:errcheck // it has said all
+			defer client.Close() //nolint:errcheck // the copy is complete
 			up, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(origin))
 			if err != nil {
 				return
 			}
-			defer up.Close() //nolint:errcheck // likewise
+			defer up.Close() //nolint:errcheck // the copy is complete
 			var back sync.WaitGroup
 			back.Go(func() {
 				move(client, up)
@@ -68,7 +68,7 @@ func pooled(to, from *net.TCPConn) {
 
 // moveOnce reports whether there was anything to move.
 func moveOnce(to *net.TCPConn, from int) (bool, error) {
-	b := pool.Get().(*[]byte) //nolint:errcheck // it has nothing else
+	b := pool.Get().(*[]byte) //nolint:errcheck // the pool holds one type
 	defer pool.Put(b)
 	n, err := unix.Read(from, *b)
 	switch {

@@ -13,50 +13,49 @@ import (
 	"srsx/test/peertest"
 )
 
-// The relays beside which srsx is measured where media goes over TCP, and the two
-// of tcpfloors.
+// Third-party TCP relays to compare with.
 const (
 	nginx     = "nginx"
 	nginxRTMP = "nginx-rtmp"
 	haproxy   = "haproxy"
-	existing  = "SRS's Go proxy" // where OLD_PROXY_BIN names it
-	// srsEdge is there where SRS_BIN names it. What many play it has to keep alive: after 5 s
-	// without media it asks the origin again, and each relay rests while others are measured.
+	srsProxy  = "SRS's Go proxy" // needs OLD_PROXY_BIN
+	// srsEdge needs SRS_BIN. It reconnects to the origin after 5 s without media, so a shared
+	// stream must stay active while other relays are measured.
 	srsEdge = "SRS edge"
 )
 
 // tcpRelay is a relay that runs.
 type tcpRelay struct {
 	name string
-	pid  int            // 0: there is none, clients are at the origin
+	pid  int            // 0: direct connection
 	addr string         // for clients
 	peer *peertest.Peer // nil: it is another relay
 }
 
-// used returns the time that the relay has had of processors.
+// used returns the relay's CPU time.
 func (r *tcpRelay) used(tb testing.TB) time.Duration {
 	tb.Helper()
 	if r.pid == 0 {
 		return 0
 	}
-	return scheduled(tb, r.pid)
+	return cpuTime(tb, r.pid)
 }
 
-// startTCPRelay starts a relay for a protocol before an origin. It returns nil
-// for one that is not on this machine, or does not know the protocol. The flags are for srsx.
+// startTCPRelay starts a relay in front of an origin. It returns nil if the relay is absent
+// or lacks the protocol. The flags are for srsx.
 func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, flags ...string) *tcpRelay {
 	tb.Helper()
 	origin := of.origin(d)
 	r := &tcpRelay{name: name, addr: "127.0.0.1:" + peertest.FreePort(tb)}
 	var p *peertest.Process
 	switch name {
-	case directly:
+	case relayDirect:
 		return &tcpRelay{name: name, addr: origin}
-	case ourselves:
+	case relaySrsx:
 		if of == fromCache {
 			flags = []string{"-role", "edge"}
 		}
-		peer := startPeerBefore(tb, d, flags...)
+		peer := startProxy(tb, d, flags...)
 		return &tcpRelay{name: name, pid: peer.PID(), addr: of.pick(peer.RTMP, peer.HTTP), peer: peer}
 	case roleTCPSplice, roleTCPPool:
 		relay, listens := startRelay(tb, name, netip.MustParseAddrPort(origin))
@@ -74,11 +73,11 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 			return nil
 		}
 		p = startNginx(tb, fmt.Sprintf(nginxRTMPConfig, r.addr, origin))
-	case existing:
+	case srsProxy:
 		if os.Getenv("OLD_PROXY_BIN") == "" {
 			return nil
 		}
-		p = startExisting(tb, of, r.addr, d)
+		p = startSRSProxy(tb, of, r.addr, d)
 	case srsEdge:
 		if os.Getenv("SRS_BIN") == "" {
 			return nil
@@ -90,14 +89,14 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 	return r
 }
 
-// startPeerBefore starts srsx before an origin. Its clients are one, and come at
-// once.
-func startPeerBefore(tb testing.TB, d *loadtest.Driver, flags ...string) *peertest.Peer {
+// startProxy starts srsx in front of an origin. Rate limits are off, because all clients
+// connect at once from one address.
+func startProxy(tb testing.TB, d *loadtest.Driver, flags ...string) *peertest.Peer {
 	tb.Helper()
-	return startBinaryBefore(tb, peertest.Binary(), d, flags...)
+	return startProxyBinary(tb, peertest.Binary(), d, flags...)
 }
 
-func startBinaryBefore(tb testing.TB, binary string, d *loadtest.Driver, flags ...string) *peertest.Peer {
+func startProxyBinary(tb testing.TB, binary string, d *loadtest.Driver, flags ...string) *peertest.Peer {
 	tb.Helper()
 	peer := peertest.Start(tb, peertest.Options{
 		Binary: binary, Flags: flags,
@@ -113,7 +112,7 @@ func awaitPort(tb testing.TB, p *peertest.Process, addr string) {
 	peertest.Eventually(tb, time.Minute, addr+" listens", func() bool {
 		select {
 		case <-p.Done():
-			tb.Fatalf("it has ended:\n%s", p.Output())
+			tb.Fatalf("process exited:\n%s", p.Output())
 		default:
 		}
 		conn, err := net.DialTimeout("tcp", addr, time.Second)
@@ -124,8 +123,8 @@ func awaitPort(tb testing.TB, p *peertest.Process, addr string) {
 	})
 }
 
-// configured starts a program whose configuration is a file.
-func configured(tb testing.TB, path, text string, args ...string) *peertest.Process {
+// runWithConfig writes a configuration file and starts a program with it.
+func runWithConfig(tb testing.TB, path, text string, args ...string) *peertest.Process {
 	tb.Helper()
 	dir := tb.TempDir()
 	file := filepath.Join(dir, "conf")
@@ -147,8 +146,8 @@ load_module /usr/lib/nginx/modules/ngx_stream_module.so;
 load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
 events { worker_connections 10000; }
 `
-	dir := tb.TempDir() // where it keeps what it does not keep in memory
-	return configured(tb, "/usr/sbin/nginx", common+config, "-p", dir, "-c")
+	dir := tb.TempDir() // for temporary files
+	return runWithConfig(tb, "/usr/sbin/nginx", common+config, "-p", dir, "-c")
 }
 
 func nginxConfig(of protocol, listen, origin string) string {
@@ -163,8 +162,7 @@ func nginxConfig(of protocol, listen, origin string) string {
 `, listen, origin)
 }
 
-// nginxRTMPConfig relays what is published, and pulls what is played and is not
-// here.
+// nginxRTMPConfig pushes published streams to the origin and pulls missing ones.
 const nginxRTMPConfig = `rtmp {
   access_log off; chunk_size 60000; max_message 10M;
   server { listen %[1]s; application live { live on; push rtmp://%[2]s/live; pull rtmp://%[2]s/live; } }
@@ -184,7 +182,7 @@ defaults
   timeout http-request 1h
   option splice-auto
 `
-	return configured(tb, "/usr/sbin/haproxy", common+config, "-db", "-f")
+	return runWithConfig(tb, "/usr/sbin/haproxy", common+config, "-db", "-f")
 }
 
 func haproxyConfig(of protocol, listen, origin string) string {
@@ -195,8 +193,8 @@ func haproxyConfig(of protocol, listen, origin string) string {
 	return fmt.Sprintf("listen relay\n  bind %s\n  %s\n  server origin %s\n", listen, mode, origin)
 }
 
-// startExisting starts SRS's own proxy of Go.
-func startExisting(tb testing.TB, of protocol, listen string, d *loadtest.Driver) *peertest.Process {
+// startSRSProxy starts SRS's Go proxy.
+func startSRSProxy(tb testing.TB, of protocol, listen string, d *loadtest.Driver) *peertest.Process {
 	tb.Helper()
 	free := func() string { return "127.0.0.1:" + peertest.FreePort(tb) }
 	return peertest.Run(tb, peertest.Command{Path: os.Getenv("OLD_PROXY_BIN"), Env: []string{
@@ -208,9 +206,8 @@ func startExisting(tb testing.TB, of protocol, listen string, d *loadtest.Driver
 	}})
 }
 
-// startEdge starts SRS as an edge, which pulls what is played and passes on what is
-// published. Publishers are silent while it is the others' turn. vhost is what else is
-// configured of its streams.
+// startEdge starts SRS as an edge, with extra vhost settings. The publish timeout is long
+// because publishers idle while other relays are measured.
 func startEdge(tb testing.TB, of protocol, listen string, d *loadtest.Driver, vhost string) *peertest.Process {
 	tb.Helper()
 	const config = `listen %s; daemon off; srs_log_tank console; srs_log_level error; pid srs.pid; max_connections 5000;
@@ -222,5 +219,5 @@ vhost __defaultVhost__ {
 }
 `
 	free := "127.0.0.1:" + peertest.FreePort(tb)
-	return configured(tb, os.Getenv("SRS_BIN"), fmt.Sprintf(config, of.pick(listen, free), of.pick(free, listen), d.RTMP, vhost), "-c")
+	return runWithConfig(tb, os.Getenv("SRS_BIN"), fmt.Sprintf(config, of.pick(listen, free), of.pick(free, listen), d.RTMP, vhost), "-c")
 }

@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	datagramsOfFrame = 6 // 30 times a second 2 Mbit/s
-	udpRounds        = 3
-	udpWindow        = time.Second
-	shortWindow      = 600 * time.Millisecond // of what is even: one flow, no relay
+	datagramsPerFrame = 6 // 2 Mbit/s at 30 frames per second
+	udpRounds         = 3
+	udpWindow         = time.Second
+	shortWindow       = 600 * time.Millisecond // for stable loads: one flow, or no relay
 )
 
 // udpRow is one load.
@@ -31,8 +31,8 @@ func (w udpRow) String() string {
 	return fmt.Sprintf("%s %s, %s", w.kind.name, w.to, flows)
 }
 
-// rate is how many frames a flow has in a second. Thousands at 30 would measure
-// what the driver leaves of the machine to the relay.
+// rate returns a flow's frames per second. With thousands of flows at 30, the driver would
+// starve the relay of CPU.
 func (w udpRow) rate() int {
 	if w.flows > 500 {
 		return 3
@@ -40,33 +40,32 @@ func (w udpRow) rate() int {
 	return 30
 }
 
-// udpRelay measures what a datagram of SRT and WebRTC costs, and what the relay
-// adds to its time, beside relays that know no protocol.
+// udpRelay compares the CPU cost and added latency of SRT and WebRTC datagrams with those of
+// baseline relays.
 func udpRelay(b *testing.B, r *report) {
-	c := &compared{title: "SRT and WebRTC", relays: []string{roleUDPMmsg, roleUDPPlain}}
-	r.compared = append(r.compared, c)
+	c := &relayTable{title: "SRT and WebRTC", relays: []string{roleUDPMmsg, roleUDPPlain}}
+	r.tables = append(r.tables, c)
 	for _, kind := range udpKinds() {
 		for _, to := range []direction{up, down} {
 			for _, flows := range []int{1, 100, 2000} {
 				row := udpRow{kind, to, flows}
 				b.Run(fmt.Sprintf("%s/%s/%d", kind.name, to, flows), func(b *testing.B) {
 					row.measure(b, c)
-					b.ReportMetric(0, "ns/op") // the table has it
+					b.ReportMetric(0, "ns/op") // results are in the table
 				})
 			}
 		}
 	}
 }
 
-// mostOfMmsg is the promise: what a datagram costs, of what it costs the relay
-// that knows no protocol.
-const mostOfMmsg = 0.85
+// maxMmsgRatio is the target cost of a datagram, relative to the mmsg relay.
+const maxMmsgRatio = 0.85
 
-// measure measures all relays in turn, and again.
-func (w udpRow) measure(b *testing.B, c *compared) {
+// measure measures the relays in turn, for several rounds.
+func (w udpRow) measure(b *testing.B, c *relayTable) {
 	cost := comparison{what: w.String(), unit: "us of a core a datagram", by: make(map[string]float64), loses: make(map[string]bool)}
-	if w.flows > 1 { // one flow is a load of nothing: what else the process does counts as its
-		cost.wanted = []promise{{mostOfMmsg, roleUDPMmsg}}
+	if w.flows > 1 { // with one flow, background work dominates
+		cost.wanted = []target{{maxMmsgRatio, roleUDPMmsg}}
 	}
 	late := comparison{what: w.String(), unit: "added latency, p99 ms", by: make(map[string]float64), loses: cost.loses}
 	lanes := w.open(b)
@@ -74,30 +73,30 @@ func (w udpRow) measure(b *testing.B, c *compared) {
 	for range udpRounds {
 		for i, l := range lanes {
 			window := udpWindow
-			if l.relay == directly || w.flows == 1 {
+			if l.relay == relayDirect || w.flows == 1 {
 				window = shortWindow
 			}
 			of[i].add(b, l, l.measure(b, window))
 		}
 	}
 	for i, l := range lanes {
-		if share := float64(of[i].lost) / float64(of[i].sent); share > mostLost {
+		if share := float64(of[i].lost) / float64(of[i].sent); share > maxLoss {
 			b.Logf("%s: %s loses %.1f %%", w, l.relay, 100*share)
 			cost.loses[l.relay] = true
 			continue
 		}
 		cost.by[l.relay], late.by[l.relay] = middle(of[i].each), middle(of[i].late)
 	}
-	late.lessDirect()
+	late.subtractDirect()
 	c.add(cost)
 	c.add(late)
 }
 
-// mostLost is the share of datagrams that may get lost on a busy machine before a figure is
-// worth nothing: who delivers less saves the work.
-const mostLost = 0.001
+// maxLoss is the loss ratio above which a figure is invalid, because dropping datagrams
+// saves work.
+const maxLoss = 0.001
 
-// readings are those of one relay, one each round.
+// readings holds one relay's results, one per round.
 type readings struct {
 	each       []float64 // us of a processor for a datagram
 	late       []float64 // p99, ms
@@ -110,7 +109,7 @@ func (s *readings) add(tb testing.TB, l *lane, r reading) {
 		tb.Fatalf("nothing arrives through %s", l.relay)
 	}
 	if r.bad > 0 {
-		tb.Errorf("%s, %s: %d datagrams are changed, or somebody else's", l.row, l.relay, r.bad)
+		tb.Errorf("%s, %s: %d datagrams are corrupted or misrouted", l.row, l.relay, r.bad)
 	}
 	_, p99, _ := quantiles(r.late)
 	s.each = append(s.each, r.used.Seconds()*1e6/float64(r.got))
@@ -118,7 +117,7 @@ func (s *readings) add(tb testing.TB, l *lane, r reading) {
 	s.sent, s.lost = s.sent+r.sent, s.lost+r.lost
 }
 
-// open starts the relays and has their clients come up.
+// open starts the relays and connects their clients.
 func (w udpRow) open(b *testing.B) (lanes []*lane) {
 	origin := startUDPOrigin(b, w.kind.answer)
 	add := func(relay string, pid int, at netip.AddrPort, join func(*udpFlow, string) error) {
@@ -127,22 +126,22 @@ func (w udpRow) open(b *testing.B) (lanes []*lane) {
 		lanes = append(lanes, l)
 	}
 	peer, at := w.startPeer(b, peertest.Binary(), origin)
-	add(ourselves, peer.PID(), at, w.kind.joins(b, peer, w.to))
+	add(relaySrsx, peer.PID(), at, w.kind.joins(b, peer, w.to))
 	for _, role := range []string{roleUDPMmsg, roleUDPPlain} {
 		relay, at := startRelay(b, role, origin.addr)
 		add(role, relay.PID(), at, nil)
 	}
-	add(directly, 0, origin.addr, nil)
+	add(relayDirect, 0, origin.addr, nil)
 	return lanes
 }
 
-// startPeer starts srsx, whose ports are those of all addresses as they are by
-// default, and returns where clients reach it.
+// startPeer starts srsx with wildcard UDP listeners, as by default, and returns its address
+// for clients.
 func (w udpRow) startPeer(b testing.TB, binary string, origin *udpOrigin) (*peertest.Peer, netip.AddrPort) {
 	ports, api := peertest.FreePorts(b), startAPI(b)
 	peer := peertest.Start(b, peertest.Options{
 		Binary: binary, Ports: ports, Flags: []string{"-srt", portOf(ports.SRT), "-rtc", portOf(ports.RTC)},
-		// All clients are one, and come at once.
+		// No rate limits: all clients connect at once from one address.
 		Config: fmt.Sprintf("origins: [{id: origin, rtmp: [%q], api: [%q], srt: [%q], rtc: [%q]}]\n", api, api, origin.addr, origin.addr) +
 			"limits: {session_rate: -1, session_rate_per_client: -1, placement_rate: -1, placement_rate_per_client: -1}\n",
 	})

@@ -17,34 +17,32 @@ import (
 type direction int
 
 const (
-	up   direction = iota // from clients, who publish
-	down                  // to clients, who play
+	up   direction = iota // from publishers
+	down                  // to players
 )
 
 func (d direction) String() string { return [...]string{"up", "down"}[d] }
 
-// udpFlow is one client and what the origin knows of it.
+// udpFlow holds the client's and the origin's state of one flow.
 type udpFlow struct {
-	id, originID uint32 // by which either end is addressed, as SRT does
+	id, originID uint32 // socket IDs, as in SRT
 	socket       int    // the client's
-	check        []byte // WebRTC: what opens the relay to the client; nil: nothing does
-	ways         [2]way
-	// peer is where the origin sends to. It is set before anything counts as
-	// arrived at the origin.
+	check        []byte // WebRTC: the STUN check that opens the path; otherwise nil
+	ways         [2]sequence
+	// peer is the origin's destination. It is set before the first arrival is counted.
 	peer unix.RawSockaddrInet4
 }
 
-// way is one direction of a flow.
-type way struct {
-	sent uint64        // datagrams; only the sender of the moment looks
+// sequence numbers the datagrams of one direction of a flow.
+type sequence struct {
+	sent uint64        // datagrams; only the current sender accesses it
 	next atomic.Uint64 // number of the next datagram that is to arrive
 }
 
 func (f *udpFlow) isUp() bool { return f.ways[up].next.Load() > 0 && f.ways[down].next.Load() > 0 }
 
-// The mark in each datagram, behind the protocol's header, which relays may change: what it
-// is, flow, number, when it was sent in nanoseconds, and the sum of all that and of what
-// follows it.
+// Each datagram has a mark after the protocol header, which relays may rewrite: magic, flow
+// ID, sequence number, send time in nanoseconds, and a checksum of these and the payload.
 const (
 	markAt  = 16
 	markEnd = markAt + 28
@@ -59,13 +57,13 @@ func mark(b []byte, flow uint32, number uint64, at int64) {
 	for i := markEnd; i < len(b); i++ {
 		b[i] = byte(i * 7)
 	}
-	binary.BigEndian.PutUint32(b[markAt+24:], sumOf(b))
+	binary.BigEndian.PutUint32(b[markAt+24:], checksum(b))
 }
 
-// castagnoli is the sum that processors have an instruction for.
+// castagnoli is the CRC with hardware support.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func sumOf(b []byte) uint32 {
+func checksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[markAt:markEnd-4], castagnoli), castagnoli, b[markEnd:])
 }
 
@@ -77,23 +75,23 @@ func flowOf(b []byte) (id uint32, ok bool) {
 	return binary.BigEndian.Uint32(b[markAt+4:]), true
 }
 
-// meter counts what arrives at one end.
+// meter counts the datagrams that arrive at one end.
 type meter struct {
 	mu sync.Mutex
 	tally
 }
 
-// tally is what arrived in some time.
+// tally holds the counts of one period.
 type tally struct {
 	got, lost int // datagrams
-	bad       int // changed on the way, or another's
+	bad       int // corrupted or misrouted
 	late      []time.Duration
 }
 
-// maxSample bounds the times that are kept, which is more than come in a window.
+// maxSample limits the latency samples. A window produces fewer.
 const maxSample = 1 << 18
 
-// take returns what has arrived since the last time.
+// take returns the tally and resets it.
 func (m *meter) take() tally {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -102,10 +100,10 @@ func (m *meter) take() tally {
 	return t
 }
 
-// arrivedLocked counts a datagram. One that comes twice or late does not count,
-// which leaves it lost.
-func (m *meter) arrivedLocked(w *way, b []byte, now int64) {
-	if sumOf(b) != binary.BigEndian.Uint32(b[markAt+24:]) {
+// arrivedLocked counts a datagram. It ignores duplicates, and a reordered datagram stays
+// lost.
+func (m *meter) arrivedLocked(w *sequence, b []byte, now int64) {
+	if checksum(b) != binary.BigEndian.Uint32(b[markAt+24:]) {
 		m.bad++
 		return
 	}
@@ -127,7 +125,7 @@ type udpOrigin struct {
 
 	socket int
 	addr   netip.AddrPort
-	answer func(p []byte) []byte // to what is not ours; nil: none
+	answer func(p []byte) []byte // replies to unmarked datagrams; may be nil
 	done   chan struct{}
 	flows  map[uint32]*udpFlow // guarded by mu
 }
@@ -150,7 +148,7 @@ func startUDPOrigin(tb testing.TB, answer func([]byte) []byte) *udpOrigin {
 		tb.Fatalf("bound to %v", bound)
 	}
 	o.addr = netip.AddrPortFrom(netip.AddrFrom4(at.Addr), uint16(at.Port))
-	if err = giveUpReading(o.socket, unix.Timeval{Usec: 100_000}); err != nil { // to see that the test ends
+	if err = setReadTimeout(o.socket, unix.Timeval{Usec: 100_000}); err != nil { // to see that the test ends
 		tb.Fatal(err)
 	}
 	var reading sync.WaitGroup
@@ -175,7 +173,7 @@ func (o *udpOrigin) read() {
 	for !isClosed(o.done) {
 		n, err := set.receive(o.socket, unix.MSG_WAITFORONE)
 		if err != nil {
-			continue // nothing came, or an ICMP message
+			continue // timeout or ICMP error
 		}
 		now := time.Now().UnixNano()
 		o.mu.Lock()
@@ -249,9 +247,9 @@ func startClients(tb testing.TB, flows []*udpFlow) *clients {
 
 func (c *clients) read(done <-chan struct{}) {
 	set, ready := newMmsg(16), make([]unix.EpollEvent, 256)
-	const look = 100 // ms, to see that the test ends
+	const poll = 100 // ms, to see that the test ends
 	for !isClosed(done) {
-		n, err := unix.EpollWait(c.epoll, ready, look)
+		n, err := unix.EpollWait(c.epoll, ready, poll)
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			return
 		}

@@ -25,11 +25,11 @@ import (
 type udpKind struct {
 	name string
 	size int // of a datagram, in bytes
-	// header writes what a receiver is addressed by.
+	// header writes the protocol header with the receiver's ID.
 	header func(b []byte, id uint32, number uint64)
-	// answer is the origin's, to what is no media; nil: none.
+	// answer returns the origin's reply to a control packet. It may be nil.
 	answer func(p []byte) []byte
-	// joins returns how a client comes in at a peer.
+	// joins returns a function that connects a client to the peer.
 	joins func(tb testing.TB, p *peertest.Peer, to direction) func(f *udpFlow, stream string) error
 }
 
@@ -52,8 +52,8 @@ func rtpHeader(b []byte, id uint32, number uint64) {
 	binary.BigEndian.PutUint32(b[8:], id)
 }
 
-// cookieOfOrigin is what makes an answered induction out of a handshake.
-const cookieOfOrigin = 0x5a5a5a5a
+// originCookie is the SYN cookie in the origin's induction response.
+const originCookie = 0x5a5a5a5a
 
 // srtAnswer answers handshakes as far as a relay looks at them.
 func srtAnswer(p []byte) []byte {
@@ -63,21 +63,21 @@ func srtAnswer(p []byte) []byte {
 	}
 	client := h.SocketID
 	if h.Kind == wire.Induction {
-		return h.InductionResponse(cookieOfOrigin).Append(nil)
+		return h.InductionResponse(originCookie).Append(nil)
 	}
 	h.Destination, h.SocketID, h.Extension = client, originID(client), 0
 	return h.Append(nil)
 }
 
-// joinSRT has callers do the handshake.
+// joinSRT returns a function that performs the caller's handshake.
 func joinSRT(_ testing.TB, _ *peertest.Peer, to direction) func(*udpFlow, string) error {
 	mode := [...]string{up: "publish", down: "request"}[to]
 	return func(f *udpFlow, stream string) error {
-		if err := giveUpReading(f.socket, unix.Timeval{Sec: 3}); err != nil {
+		if err := setReadTimeout(f.socket, unix.Timeval{Sec: 3}); err != nil {
 			return err
 		}
 		h := wire.Handshake{SocketID: f.id, MTU: 1500, Window: 8192}.InductionRequest()
-		h, err := say(f.socket, h.Append(nil))
+		h, err := exchange(f.socket, h.Append(nil))
 		if err != nil {
 			return fmt.Errorf("induction: %w", err)
 		}
@@ -87,7 +87,7 @@ func joinSRT(_ testing.TB, _ *peertest.Peer, to direction) func(*udpFlow, string
 		const config = 4 // there is a stream id
 		h.Destination, h.SocketID, h.Kind, h.Extension = 0, f.id, wire.Conclusion, config
 		conclusion := appendStreamID(h.Append(nil), fmt.Sprintf("#!::h=127.0.0.1,r=live/%s,m=%s", stream, mode))
-		if h, err = say(f.socket, conclusion); err != nil {
+		if h, err = exchange(f.socket, conclusion); err != nil {
 			return fmt.Errorf("conclusion: %w", err)
 		}
 		if h.Kind != wire.Conclusion || h.SocketID != f.originID {
@@ -110,8 +110,8 @@ func appendStreamID(p []byte, id string) []byte {
 	return p
 }
 
-// say sends a handshake and returns the answer.
-func say(socket int, p []byte) (wire.Handshake, error) {
+// exchange sends a handshake and returns the response.
+func exchange(socket int, p []byte) (wire.Handshake, error) {
 	if _, err := unix.Write(socket, p); err != nil {
 		return wire.Handshake{}, err
 	}
@@ -131,8 +131,8 @@ const description = "v=0\r\no=- 1 1 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:
 	"m=video 9 UDP/TLS/RTP/SAVPF 96\r\nc=IN IP4 0.0.0.0\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\n" +
 	"a=setup:%s\r\na=mid:0\r\na=rtcp-mux\r\na=rtpmap:96 H264/90000\r\n"
 
-// joinWebRTC has clients make their offers; what opens the relay to a client is
-// its first check, which carries the answer's credentials.
+// joinWebRTC returns a function that sends an offer and builds the first STUN check from the
+// answer's credentials.
 func joinWebRTC(tb testing.TB, p *peertest.Peer, to direction) func(*udpFlow, string) error {
 	tb.Helper()
 	transport := &http.Transport{MaxIdleConnsPerHost: joiners}
@@ -160,22 +160,22 @@ func joinWebRTC(tb testing.TB, p *peertest.Peer, to direction) func(*udpFlow, st
 		if !ok {
 			return errors.New("answer has no credentials")
 		}
-		f.check, err = checkBy(credentials, own)
+		f.check, err = bindingRequest(credentials, own)
 		return err
 	}
 }
 
-// nominates is the attribute without which a relay has to guess the path.
-type nominates struct{}
+// useCandidate is the STUN attribute that nominates a path.
+type useCandidate struct{}
 
 // AddTo implements [stun.Setter].
-func (nominates) AddTo(m *stun.Message) error {
+func (useCandidate) AddTo(m *stun.Message) error {
 	m.Add(stun.AttrUseCandidate, nil)
 	return nil
 }
 
-func checkBy(c sdp.Credentials, own string) ([]byte, error) {
-	m, err := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(c.Ufrag+":"+own), nominates{},
+func bindingRequest(c sdp.Credentials, own string) ([]byte, error) {
+	m, err := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername(c.Ufrag+":"+own), useCandidate{},
 		stun.NewShortTermIntegrity(c.Password), stun.Fingerprint)
 	if err != nil {
 		return nil, err

@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	settling = 200 * time.Millisecond
-	draining = 100 * time.Millisecond
-	// joiners is how many clients are on their way in at once.
+	warmup    = 200 * time.Millisecond
+	drainTime = 100 * time.Millisecond
+	// joiners is the number of clients that connect concurrently.
 	joiners = 32
 )
 
-// lane is one relay with its clients, between which and the origin media goes.
+// lane is a UDP relay with its clients and origin.
 type lane struct {
 	row     udpRow
 	relay   string
-	pid     int // 0: there is none between
+	pid     int // 0: direct connection
 	origin  *udpOrigin
 	clients *clients
 	flows   []*udpFlow
 }
 
-// reading is what a lane measured.
+// reading is one measurement of a lane.
 type reading struct {
 	tally
 
-	used time.Duration // of processors, by the relay
-	sent int           // datagrams in all, of which lost did not arrive
+	used time.Duration // the relay's CPU time
+	sent int           // datagrams, including lost ones
 }
 
-// openLane has clients of a relay at an address come up, each by join.
+// openLane connects the lane's clients to a relay, using join if it is not nil.
 func openLane(tb testing.TB, l *lane, at netip.AddrPort, join func(f *udpFlow, stream string) error) {
 	tb.Helper()
-	first := uint32(len(l.origin.flows)) + 1 // ids are the origin's, not the lane's
+	first := uint32(len(l.origin.flows)) + 1 // IDs are unique across the origin's lanes
 	for i := range l.row.flows {
 		socket, err := udpSocket(netip.AddrPort{}, at)
 		if err != nil {
@@ -53,7 +53,7 @@ func openLane(tb testing.TB, l *lane, at netip.AddrPort, join func(f *udpFlow, s
 	}
 	l.origin.add(l.flows)
 	l.clients = startClients(tb, l.flows)
-	l.comeUp(tb)
+	l.awaitFlows(tb)
 }
 
 // originID is the id that the origin gives its end of a flow.
@@ -78,14 +78,14 @@ func (l *lane) join(tb testing.TB, join func(f *udpFlow, stream string) error) {
 	}
 }
 
-// comeUp waits until something of each flow has arrived at both ends.
-func (l *lane) comeUp(tb testing.TB) {
+// awaitFlows waits until each flow has delivered a datagram in both directions.
+func (l *lane) awaitFlows(tb testing.TB) {
 	tb.Helper()
 	set := newMmsg(1)
 	missing := len(l.flows)
 	for deadline := time.Now().Add(15 * time.Second); missing > 0; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			tb.Fatalf("%s: nothing arrives of %d of %d flows", l.relay, missing, len(l.flows))
+			tb.Fatalf("%s: no datagrams on %d of %d flows", l.relay, missing, len(l.flows))
 		}
 		missing = 0
 		for i, f := range l.flows {
@@ -100,10 +100,10 @@ func (l *lane) comeUp(tb testing.TB) {
 			if f.ways[up].next.Load() > 0 {
 				l.send(set, f, down, 1)
 			}
-			unhurried(i)
+			pace(i)
 		}
 	}
-	time.Sleep(draining)
+	time.Sleep(drainTime)
 }
 
 // send sends datagrams of a flow in one call.
@@ -124,20 +124,20 @@ func (l *lane) send(set *mmsg, f *udpFlow, d direction, datagrams int) {
 	set.send(socket, 0, datagrams)
 }
 
-// measure has all flows send, and reads what arrives in a window.
+// measure sends on all flows and counts the arrivals in a window.
 func (l *lane) measure(tb testing.TB, window time.Duration) (r reading) {
 	tb.Helper()
-	before := l.greet()
+	before := l.keepAlive()
 	done := make(chan struct{})
 	var sending sync.WaitGroup
 	sending.Go(func() { l.stream(done) })
-	time.Sleep(settling)
-	from, used := l.end().take(), l.processors(tb)
+	time.Sleep(warmup)
+	from, used := l.end().take(), l.cpuTime(tb)
 	time.Sleep(window)
-	r.tally, r.used = l.end().take(), l.processors(tb)-used
+	r.tally, r.used = l.end().take(), l.cpuTime(tb)-used
 	close(done)
 	sending.Wait()
-	time.Sleep(draining)
+	time.Sleep(drainTime)
 	r.sent = l.sent() - before
 	after := l.end().take()
 	r.lost += from.lost + after.lost + l.outstanding()
@@ -145,7 +145,7 @@ func (l *lane) measure(tb testing.TB, window time.Duration) (r reading) {
 	return r
 }
 
-// end is where media arrives.
+// end returns the receiver's meter.
 func (l *lane) end() *meter {
 	if l.row.to == up {
 		return &l.origin.meter
@@ -160,7 +160,7 @@ func (l *lane) sent() (datagrams int) {
 	return datagrams
 }
 
-// outstanding counts what was sent and has not been followed by what arrived.
+// outstanding counts the datagrams sent after each flow's last arrival.
 func (l *lane) outstanding() (datagrams int) {
 	for _, f := range l.flows {
 		w := &f.ways[l.row.to]
@@ -169,9 +169,9 @@ func (l *lane) outstanding() (datagrams int) {
 	return datagrams
 }
 
-// greet sends something of each flow both ways, since nobody may be silent for
-// half a minute. It forgets what was lost before, and returns what was sent.
-func (l *lane) greet() (before int) {
+// keepAlive sends a datagram both ways on each flow, to avoid the 30 s idle timeout. It
+// resets the losses and returns the number of datagrams sent before.
+func (l *lane) keepAlive() (before int) {
 	for _, f := range l.flows {
 		for d := range f.ways {
 			f.ways[d].sent = f.ways[d].next.Load()
@@ -184,13 +184,13 @@ func (l *lane) greet() (before int) {
 		for d := range f.ways {
 			l.send(set, f, direction(d), 1)
 		}
-		unhurried(i)
+		pace(i)
 	}
 	return before
 }
 
-// unhurried lets a loop over flows be no flood, which is not what is measured.
-func unhurried(i int) {
+// pace slows a loop over flows, to avoid a burst.
+func pace(i int) {
 	if i%16 == 0 {
 		time.Sleep(time.Millisecond)
 	}
@@ -199,25 +199,25 @@ func unhurried(i int) {
 // stream sends the frames of all flows, evenly spread in time, until done is
 // closed.
 func (l *lane) stream(done <-chan struct{}) {
-	set := newMmsg(datagramsOfFrame)
+	set := newMmsg(datagramsPerFrame)
 	step := time.Second / time.Duration(l.row.rate()*len(l.flows))
 	due := time.Now()
 	for i := 0; !isClosed(done); i = (i + 1) % len(l.flows) {
 		for wait := time.Until(due); wait > 0; wait = time.Until(due) { // again after a signal
-			// time.Sleep is good for milliseconds, in which several are due.
+			// time.Sleep is too coarse: several frames are due per millisecond.
 			sleep := unix.NsecToTimespec(wait.Nanoseconds())
 			_ = unix.Nanosleep(&sleep, nil)
 		}
-		l.send(set, l.flows[i], l.row.to, datagramsOfFrame)
+		l.send(set, l.flows[i], l.row.to, datagramsPerFrame)
 		due = due.Add(step)
 	}
 }
 
-// processors returns the time that the relay has had of processors.
-func (l *lane) processors(tb testing.TB) time.Duration {
+// cpuTime returns the relay's CPU time.
+func (l *lane) cpuTime(tb testing.TB) time.Duration {
 	tb.Helper()
 	if l.pid == 0 {
 		return 0
 	}
-	return scheduled(tb, l.pid)
+	return cpuTime(tb, l.pid)
 }

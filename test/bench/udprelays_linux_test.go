@@ -15,15 +15,14 @@ import (
 	"srsx/test/peertest"
 )
 
-// The relays beside which srsx is measured. They know no protocol and give each
-// client address a socket to the origin, which has to tell flows apart.
+// Baseline UDP relays. They parse nothing, and open an upstream socket per client address so
+// that the origin can distinguish flows.
 const (
-	roleUDPPlain = "Go's net" // a call a datagram
-	roleUDPMmsg  = "mmsg"     // a call for all that is there
+	roleUDPPlain = "Go's net" // one system call per datagram
+	roleUDPMmsg  = "mmsg"     // one system call per batch
 )
 
-// relayVariable has where such a relay listens and where its origin is,
-// separated by a comma.
+// relayVariable holds a baseline relay's addresses as "listen,origin".
 const relayVariable = "SRSX_BENCH_RELAY"
 
 // startRelay starts a relay as a process of its own, until the test ends.
@@ -39,12 +38,12 @@ func startRelay(tb testing.TB, role string, origin netip.AddrPort) (relay *peert
 	}), listens
 }
 
-// serveRelay is such a process; it reports whether role is one.
+// serveRelay runs a baseline relay forever. It returns false if role is not a relay.
 func serveRelay(role string) bool {
 	serve, ok := map[string]func(listen, origin netip.AddrPort) error{
-		roleUDPPlain: relayPlainly, roleUDPMmsg: relayBatches,
+		roleUDPPlain: relayPlain, roleUDPMmsg: relayBatches,
 		roleTCPSplice: relaySpliced, roleTCPPool: relayPooled,
-		roleFanPlain: fanPlainly,
+		roleFanPlain: fanPlain,
 	}[role]
 	if !ok {
 		return false
@@ -53,15 +52,15 @@ func serveRelay(role string) bool {
 	panic(serve(netip.MustParseAddrPort(listen), netip.MustParseAddrPort(origin)))
 }
 
-// relayPlainly is what Go's own package does, a goroutine for each way back.
-func relayPlainly(listen, origin netip.AddrPort) error {
+// relayPlain relays with package net and a goroutine per flow for replies.
+func relayPlain(listen, origin netip.AddrPort) error {
 	front, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(listen))
 	if err != nil {
 		return err
 	}
 	_ = front.SetReadBuffer(socketBuffer)
 	back := make(map[netip.AddrPort]*net.UDPConn)
-	b := make([]byte, roomOfDatagram)
+	b := make([]byte, maxDatagram)
 	for {
 		n, client, err := front.ReadFromUDPAddrPort(b)
 		if err != nil {
@@ -81,7 +80,7 @@ func relayPlainly(listen, origin netip.AddrPort) error {
 }
 
 func relayBack(front, conn *net.UDPConn, client netip.AddrPort) {
-	b := make([]byte, roomOfDatagram)
+	b := make([]byte, maxDatagram)
 	for {
 		n, err := conn.Read(b)
 		switch {
@@ -93,26 +92,25 @@ func relayBack(front, conn *net.UDPConn, client netip.AddrPort) {
 	}
 }
 
-// batches is a relay of one thread: recvmmsg, then sendmmsg for each run of
-// datagrams of one flow.
-type batches struct {
+// batchRelay is single-threaded: recvmmsg, then sendmmsg for each run of datagrams of one
+// flow.
+type batchRelay struct {
 	epoll, front int
 	origin       netip.AddrPort
 	set          *mmsg
-	byClient     map[unix.RawSockaddrInet4]*relayed
-	bySocket     map[int32]*relayed
+	byClient     map[unix.RawSockaddrInet4]*relayFlow
+	bySocket     map[int32]*relayFlow
 }
 
-// relayed is one flow.
-type relayed struct {
+type relayFlow struct {
 	back   int
 	client unix.RawSockaddrInet4
 }
 
 func relayBatches(listen, origin netip.AddrPort) error {
-	r := &batches{
+	r := &batchRelay{
 		origin: origin, set: newMmsg(64),
-		byClient: make(map[unix.RawSockaddrInet4]*relayed), bySocket: make(map[int32]*relayed),
+		byClient: make(map[unix.RawSockaddrInet4]*relayFlow), bySocket: make(map[int32]*relayFlow),
 	}
 	var err error
 	if r.front, err = udpSocket(listen, netip.AddrPort{}); err != nil {
@@ -131,7 +129,7 @@ func relayBatches(listen, origin netip.AddrPort) error {
 			return err
 		}
 		for _, event := range ready[:max(n, 0)] {
-			if err = r.turn(event.Fd); err != nil {
+			if err = r.forward(event.Fd); err != nil {
 				return err
 			}
 		}
@@ -142,8 +140,8 @@ func watch(epoll, fd int) error {
 	return unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
 }
 
-// turn relays what one socket has.
-func (r *batches) turn(fd int32) error {
+// forward relays one batch from a socket.
+func (r *batchRelay) forward(fd int32) error {
 	n, err := r.set.receive(int(fd), unix.MSG_DONTWAIT)
 	if err != nil {
 		return nil //nolint:nilerr // an ICMP message, which the next read does not see
@@ -161,7 +159,7 @@ func (r *batches) turn(fd int32) error {
 	return nil
 }
 
-func (r *batches) up(n int) error {
+func (r *batchRelay) up(n int) error {
 	for from := 0; from < n; {
 		until := from
 		for ; until < n && r.set.peers[until] == r.set.peers[from]; until++ {
@@ -177,7 +175,7 @@ func (r *batches) up(n int) error {
 	return nil
 }
 
-func (r *batches) flow(client unix.RawSockaddrInet4) (*relayed, error) {
+func (r *batchRelay) flow(client unix.RawSockaddrInet4) (*relayFlow, error) {
 	if f := r.byClient[client]; f != nil {
 		return f, nil
 	}
@@ -185,7 +183,7 @@ func (r *batches) flow(client unix.RawSockaddrInet4) (*relayed, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &relayed{back: fd, client: client}
+	f := &relayFlow{back: fd, client: client}
 	r.byClient[client], r.bySocket[int32(fd)] = f, f
 	return f, watch(r.epoll, fd)
 }

@@ -2,18 +2,18 @@ package bench
 
 import "testing"
 
-func TestNothingIsMetByWhoLosesMedia(t *testing.T) {
-	wanted := []promise{{0.85, nginx}, {0.6, haproxy}}
+func TestVerdictExcludesRelaysThatLoseMedia(t *testing.T) {
+	wanted := []target{{0.85, nginx}, {0.6, haproxy}}
 	for name, test := range map[string]struct {
 		by            map[string]float64
 		loses         string
 		verdict, cell string
 	}{
-		"all deliver": {map[string]float64{ourselves: 1, nginx: 2, haproxy: 2}, "", "met", "2.00 (0.50)"},
-		"srsx loses":  {map[string]float64{nginx: 2, haproxy: 2}, ourselves, "MISSED", "2.00"},
-		"nginx loses": {map[string]float64{ourselves: 1, haproxy: 2}, nginx, "met; nginx loses media", "loses media"},
-		"too much":    {map[string]float64{ourselves: 2, haproxy: 2}, nginx, "MISSED", "loses media"},
-		"one absent":  {map[string]float64{ourselves: 1, haproxy: 2}, "", "met", "absent"},
+		"all deliver": {map[string]float64{relaySrsx: 1, nginx: 2, haproxy: 2}, "", "met", "2.00 (0.50)"},
+		"srsx loses":  {map[string]float64{nginx: 2, haproxy: 2}, relaySrsx, "MISSED", "2.00"},
+		"nginx loses": {map[string]float64{relaySrsx: 1, haproxy: 2}, nginx, "met; nginx loses media", "loses media"},
+		"too much":    {map[string]float64{relaySrsx: 2, haproxy: 2}, nginx, "MISSED", "loses media"},
+		"one absent":  {map[string]float64{relaySrsx: 1, haproxy: 2}, "", "met", "absent"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := comparison{by: test.by, loses: map[string]bool{test.loses: true}, wanted: wanted}

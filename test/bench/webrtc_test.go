@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	// rtcStreams is how many go each way: more would measure what is left of the
-	// machine, since each is encrypted or decrypted four times.
+	// rtcStreams is the number of streams per path. More would saturate the machine, since each
+	// is encrypted or decrypted four times.
 	rtcStreams = 3
 	rtcFor     = 20 * time.Second
 )
 
-// rtcWay is how streams get from publishers to players.
-type rtcWay struct {
+// rtcPath is a route from publishers to players.
+type rtcPath struct {
 	name          string
 	publish, play string                     // HTTP address of the API
-	elsewhere     func(answer string) string // has a publisher send its media to another peer
+	redirect      func(answer string) string // redirects the publisher's media to another peer
 	players       []*rtctest.Client
 }
 
-// webrtcTrip measures media that pion sends through an origin back to the same
-// process: what peers add to its round trip, and to how much that varies.
+// webrtcTrip measures the round-trip time and jitter that peers add to media sent through an
+// origin.
 func webrtcTrip(b *testing.B, r *report) {
 	f := startFleet(b)
 	o := rtctest.Start(b, rtctest.Config{Register: f.peers[0].Register()})
@@ -34,25 +34,25 @@ func webrtcTrip(b *testing.B, r *report) {
 		peertest.Eventually(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[o.Server()].State == "up" })
 	}
 	one, two, three := f.peers[0], f.peers[1], f.peers[2]
-	ways := []*rtcWay{
+	paths := []*rtcPath{
 		{name: "direct", publish: o.API(), play: o.API()},
 		{name: "two peers", publish: one.API, play: two.API},
-		{name: "three peers", publish: one.API, play: three.API, elsewhere: rtctest.MediaAt(one.RTC, two.RTC)},
+		{name: "three peers", publish: one.API, play: three.API, redirect: rtctest.MediaAt(one.RTC, two.RTC)},
 	}
-	// In turns, and all at once: none has the machine for itself.
+	// All paths run together, so they see the same load.
 	for n := range rtcStreams {
-		for i, w := range ways {
+		for i, w := range paths {
 			w.start(b, fmt.Sprintf("trip-%d-%d", i, n))
 		}
 	}
-	for _, w := range ways {
+	for _, w := range paths {
 		for _, p := range w.players {
 			peertest.Eventually(b, time.Minute, "media "+w.name, func() bool { return len(p.Received()) > 100 })
 		}
 	}
 	time.Sleep(rtcFor)
-	direct := ways[0].measure(b)
-	for _, w := range ways[1:] {
+	direct := paths[0].measure(b)
+	for _, w := range paths[1:] {
 		got := w.measure(b)
 		add := func(what string, index int) {
 			f := within(fmt.Sprintf("WebRTC through %s, added %s, p99", w.name, what), got[index][1]-direct[index][1], time.Millisecond)
@@ -65,17 +65,16 @@ func webrtcTrip(b *testing.B, r *report) {
 	}
 }
 
-func (w *rtcWay) start(b *testing.B, name string) {
+func (w *rtcPath) start(b *testing.B, name string) {
 	b.Helper()
 	query := "/?app=live&stream=" + name
-	rtctest.Publish(b, rtctest.Dial{URL: "http://" + w.publish + "/rtc/v1/whip" + query, Answer: w.elsewhere})
+	rtctest.Publish(b, rtctest.Dial{URL: "http://" + w.publish + "/rtc/v1/whip" + query, Answer: w.redirect})
 	w.players = append(w.players, rtctest.Play(b, rtctest.Dial{URL: "http://" + w.play + "/rtc/v1/whep" + query}))
 }
 
-// measure returns p50 and p99 of the time that media took, and of the difference
-// between two packets that follow each other. The first hundred are not counted:
-// the machine is still at the handshakes then.
-func (w *rtcWay) measure(b *testing.B) (trip [2][2]time.Duration) {
+// measure returns p50 and p99 of latency and of jitter. It skips the first 100 packets,
+// which overlap with handshakes.
+func (w *rtcPath) measure(b *testing.B) (trip [2][2]time.Duration) {
 	b.Helper()
 	var took, jitter []time.Duration
 	for _, p := range w.players {

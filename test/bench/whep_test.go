@@ -30,8 +30,7 @@ const (
 	fanProfile = 5 * time.Second
 )
 
-// whepToMany measures what it costs to send one stream to many by WebRTC: an edge, and
-// beside it what is written in an hour with pion.
+// whepToMany compares the WebRTC fan-out cost of an edge with that of a simple pion server.
 func whepToMany(b *testing.B, r *report) {
 	origin := rtctest.Start(b, rtctest.Config{})
 	rtctest.Publish(b, rtctest.Dial{URL: "http://" + origin.API() + "/rtc/v1/whip/?app=live&stream=fan", Every: fanFrame, Packets: fanPackets})
@@ -45,7 +44,7 @@ func whepToMany(b *testing.B, r *report) {
 	plain := peertest.Run(b, peertest.Command{
 		Path: own, Env: []string{roleVariable + "=" + roleFanPlain, relayVariable + "=" + listens + "," + origin.API()},
 	})
-	peertest.Eventually(b, time.Minute, "the plain one listens", func() bool {
+	peertest.Eventually(b, time.Minute, "the pion server listens", func() bool {
 		conn, err := net.Dial("tcp", listens)
 		if err == nil {
 			_ = conn.Close()
@@ -66,9 +65,9 @@ func whepToMany(b *testing.B, r *report) {
 	})
 }
 
-// costOfViewer returns the processor time that a process takes for a viewer in a second.
-// While they watch on, look looks at the process.
-func costOfViewer(b *testing.B, api string, pid int, look func()) time.Duration {
+// costOfViewer returns a process's CPU time per viewer and second. It calls inspect before
+// the viewers disconnect.
+func costOfViewer(b *testing.B, api string, pid int, inspect func()) time.Duration {
 	b.Helper()
 	var viewers []*rtctest.Client
 	for range fanViewers {
@@ -81,25 +80,25 @@ func costOfViewer(b *testing.B, api string, pid int, look func()) time.Duration 
 		return n
 	}
 	peertest.Eventually(b, time.Minute, "media at each viewer", func() bool { return received() > 100*fanViewers })
-	time.Sleep(2 * time.Second) // for those who caught up
-	before, at, spent := received(), time.Now(), processorOf(b, pid)
+	time.Sleep(2 * time.Second) // let viewers catch up
+	before, at, spent := received(), time.Now(), coarseCPUTime(b, pid)
 	time.Sleep(fanFor)
 	got, took := received()-before, time.Since(at)
-	spent = processorOf(b, pid) - spent
-	// On a busy machine some are lost between the two processes, after they were paid for.
+	spent = coarseCPUTime(b, pid) - spent
+	// A busy machine drops some packets after the server has spent CPU time on them.
 	b.Logf("%s: %v for %d packets, of %d", api, spent, got, int(took/fanFrame)*fanPackets*fanViewers)
-	look()
+	inspect()
 	for _, v := range viewers {
 		v.Close()
 	}
 	return time.Duration(float64(spent) / took.Seconds() / fanViewers)
 }
 
-// roleFanPlain is a process that plays a stream to many as fanPlainly does.
+// roleFanPlain is the role that runs fanPlain.
 const roleFanPlain = "fan-plain"
 
-// fanPlainly plays a stream with pion and writes each packet to each viewer.
-func fanPlainly(listen, origin netip.AddrPort) error {
+// fanPlain plays a stream with pion and writes each packet to each viewer.
+func fanPlain(listen, origin netip.AddrPort) error {
 	track, err := playWithPion(origin.String())
 	if err != nil {
 		return err
