@@ -13,14 +13,14 @@ import (
 	"srsx/test/peertest"
 )
 
-// build is a srsx for one test, of sources some of which are replaced.
+// build compiles srsx with an overlay of patched sources.
 type build struct {
 	dir      string
-	replaced map[string]string // files by what they are for the compiler
+	replaced map[string]string // source path to its replacement
 }
 
-// buildFor builds the srsx that a stage needs; empty: the one that all others have.
-func buildFor(tb testing.TB, s Stage) (binary string) {
+// buildFor builds the binary that s needs. It returns "" if the default binary will do.
+func buildFor(tb testing.TB, s Setup) (binary string) {
 	tb.Helper()
 	b := &build{dir: tb.TempDir(), replaced: make(map[string]string)}
 	if s.Clocks {
@@ -40,28 +40,28 @@ func buildFor(tb testing.TB, s Stage) (binary string) {
 	command := exec.CommandContext(tb.Context(), "go", "build", "-overlay", b.write(tb, "overlay.json", string(overlay)), "-o", binary, "srsx/cmd/srsx")
 	command.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := command.CombinedOutput(); err != nil {
-		tb.Fatalf("build for the stage: %v: %s", err, out)
+		tb.Fatalf("build patched binary: %v: %s", err, out)
 	}
 	return binary
 }
 
-// add puts a file that does not exist among the sources.
+// add puts a file into the overlay.
 func (b *build) add(tb testing.TB, path, text string) {
 	tb.Helper()
 	b.replaced[path] = b.write(tb, filepath.Base(path), text)
 }
 
-// edit has one place of a source file read otherwise.
-func (b *build) edit(tb testing.TB, path, is, becomes string) {
+// edit replaces the only occurrence of a string in a source file.
+func (b *build) edit(tb testing.TB, path, old, replacement string) {
 	tb.Helper()
 	source, err := os.ReadFile(path)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if strings.Count(string(source), is) != 1 {
-		tb.Fatalf("%s is written in another way than this test knows: it has no %q", path, is)
+	if strings.Count(string(source), old) != 1 {
+		tb.Fatalf("%s must contain %q exactly once", path, old)
 	}
-	b.add(tb, path, strings.Replace(string(source), is, becomes, 1))
+	b.add(tb, path, strings.Replace(string(source), old, replacement, 1))
 }
 
 func (b *build) write(tb testing.TB, name, text string) (path string) {
@@ -73,8 +73,8 @@ func (b *build) write(tb testing.TB, name, text string) (path string) {
 	return path
 }
 
-// withShortLogs has a peer do after some hundred entries of the log what it does
-// otherwise after thousands, which take minutes on a busy machine.
+// withShortLogs lowers the snapshot threshold. The default takes minutes to reach on a busy
+// machine.
 func (b *build) withShortLogs(tb testing.TB) {
 	tb.Helper()
 	source := filepath.Join(peertest.Root(tb), "cluster")

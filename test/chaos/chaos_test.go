@@ -16,10 +16,10 @@ import (
 func TestMain(m *testing.M) { peertest.Main(m) }
 
 var (
-	full = flag.Bool("full", false, "let every nemesis loose, not only a few, and write the table of docs/reliability.md")
+	full = flag.Bool("full", false, "run every nemesis and write the table of docs/reliability.md")
 	runs = flag.Int("runs", 1, "how often each nemesis runs")
-	srsx = flag.String("srsx", "", "binary to try instead of the one that is built from the sources")
-	soak = flag.Duration("soak", 0, "how long clients come and go without any nemesis; the table of docs/reliability.md is written")
+	srsx = flag.String("srsx", "", "binary to test (default: built from source)")
+	soak = flag.Duration("soak", 0, "run the soak for this long and write its table in docs/reliability.md")
 )
 
 func TestPromisesHoldUnderFaults(t *testing.T) {
@@ -41,7 +41,7 @@ func TestPromisesHoldUnderFaults(t *testing.T) {
 				for _, v := range r.Violations {
 					t.Error(v)
 				}
-				t.Logf("%d questions, %d frames lost, longest gap %v, whole after %v", r.Questions, r.FramesLost, r.LongestGap, r.Recovery)
+				t.Logf("%d operations, %d frames lost, longest gap %v, recovered after %v", r.Operations, r.FramesLost, r.LongestGap, r.Recovery)
 				mu.Lock()
 				defer mu.Unlock()
 				reports[i] = append(reports[i], r)
@@ -50,7 +50,7 @@ func TestPromisesHoldUnderFaults(t *testing.T) {
 	}
 }
 
-// publish writes the table, if all nemeses have run.
+// publish writes the table if every nemesis has run.
 func publish(t *testing.T, reports [][]Report) {
 	t.Helper()
 	if slices.ContainsFunc(reports, func(of []Report) bool { return len(of) == 0 }) {
@@ -66,14 +66,14 @@ func page(t *testing.T) string {
 	return filepath.Join(peertest.Root(t), "docs", "reliability.md")
 }
 
-// A short soak shows nothing but that a long one would work.
+// Without -soak this is only a smoke test of the soak.
 func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 	t.Parallel()
-	lasts := *soak
-	if lasts == 0 {
-		lasts = 12 * time.Second
+	duration := *soak
+	if duration == 0 {
+		duration = 12 * time.Second
 	}
-	taken, violations := Soak(t, lasts)
+	taken, violations := Soak(t, duration)
 	for _, v := range violations {
 		t.Error(v)
 	}
@@ -82,7 +82,7 @@ func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 	if *soak == 0 {
 		return
 	}
-	const most = 0.1 // garbage is not collected at the same point each time, leaders have more connections
+	const most = 0.1 // allows for GC timing and a leader's extra connections
 	for what, of := range map[string]func(peertest.Footprint) float64{
 		"the heap":                  func(f peertest.Footprint) float64 { return f.Heap },
 		"the number of goroutines":  func(f peertest.Footprint) float64 { return float64(f.Goroutines) },

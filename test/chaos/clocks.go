@@ -13,8 +13,8 @@ import (
 	"srsx/test/peertest"
 )
 
-// Clocks are set in the standard library that a peer is built with, so that all of
-// the peer lives by them, and nothing in its own sources knows.
+// The offset is patched into the standard library, so it affects the whole peer and production code
+// needs no hook.
 const (
 	realNow = "	sec, nsec, mono := runtimeNow()\n	if mono == 0 {"
 	setNow  = "	sec, nsec, mono := runtimeNow()\n	sec += Offset.Load()\n	if mono == 0 {"
@@ -23,10 +23,10 @@ const (
 
 import "sync/atomic"
 
-// Offset is by how many seconds the clock is wrong.
+// Offset is the clock error in seconds.
 var Offset atomic.Int64
 `
-	follower = `package main
+	clockPoller = `package main
 
 import (
 	"os"
@@ -47,16 +47,16 @@ func init() {
 	clockFile = "CHAOS_CLOCK" // names the file that holds the offset
 )
 
-// withClock adds what makes the clock of a peer one that can be set.
+// withClock makes the peer's wall clock adjustable.
 func (b *build) withClock(tb testing.TB) {
 	tb.Helper()
 	library := filepath.Join(runtime.GOROOT(), "src", "time") //nolint:staticcheck // the test runs where it was built
 	b.edit(tb, filepath.Join(library, "time.go"), realNow, setNow)
 	b.add(tb, filepath.Join(library, "offset.go"), offset)
-	b.add(tb, filepath.Join(peertest.Root(tb), "cmd", "srsx", "chaosclock.go"), follower)
+	b.add(tb, filepath.Join(peertest.Root(tb), "cmd", "srsx", "chaosclock.go"), clockPoller)
 }
 
-// setClock makes the clock of peer i wrong.
+// setClock sets the clock offset of peer i.
 func (f *Fleet) setClock(tb testing.TB, i int, by time.Duration) {
 	tb.Helper()
 	if err := os.WriteFile(f.clocks[i], []byte(strconv.Itoa(int(by.Seconds()))), 0o600); err != nil {
@@ -64,10 +64,9 @@ func (f *Fleet) setClock(tb testing.TB, i int, by time.Duration) {
 	}
 }
 
-// StepClocks sets the leader's clock forward and a follower's back, by an hour, and
-// in the end both right.
+// StepClocks steps the leader's clock an hour forward and a follower's an hour back.
 func StepClocks() Nemesis {
-	return Nemesis{Name: "clocks step by an hour", Stage: Stage{Clocks: true}, Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "clocks step by an hour", Setup: Setup{Clocks: true}, Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		voters := f.voters(tb)
 		f.setClock(tb, voters[0], time.Hour)

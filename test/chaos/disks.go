@@ -16,8 +16,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// disk is a small file system of its own, which can be filled and frozen. It takes
-// root.
+// disk is a small loop-mounted file system that can be filled and frozen. It requires root.
 type disk struct{ dir string }
 
 const diskSize = 128 << 20 // bytes: ext4's journal, and a log
@@ -32,7 +31,7 @@ func newDisk(tb testing.TB) *disk {
 		tb.Fatal(err)
 	}
 	for _, command := range [][]string{{"/sbin/mkfs.ext4", "-q", "-m", "0", image}, {"mount", "-o", "loop", image, dir}} {
-		if out, err := exec.CommandContext(tb.Context(), command[0], command[1:]...).CombinedOutput(); err != nil { //nolint:gosec // our own words
+		if out, err := exec.CommandContext(tb.Context(), command[0], command[1:]...).CombinedOutput(); err != nil { //nolint:gosec // fixed commands
 			tb.Fatalf("%q: %v: %s", command, err, out)
 		}
 	}
@@ -44,7 +43,7 @@ func newDisk(tb testing.TB) *disk {
 	return &disk{dir}
 }
 
-// fill leaves no room on the disk until it is emptied.
+// fill uses up all free space until empty is called.
 func (d *disk) fill(tb testing.TB) (empty func()) {
 	tb.Helper()
 	ballast, err := os.Create(filepath.Join(d.dir, "ballast"))
@@ -68,9 +67,8 @@ func (d *disk) fill(tb testing.TB) (empty func()) {
 	}
 }
 
-// freeze has every write wait until the disk is thawed. That is done by a program of
-// its own, which notices the end of this process: nobody could end who waits for a
-// frozen disk.
+// freeze blocks all writes until thaw is called. A child process holds the freeze and lifts it if
+// the test dies, because a process blocked on a frozen disk cannot be killed.
 func (d *disk) freeze(tb testing.TB) (thaw func()) {
 	tb.Helper()
 	const script = `fsfreeze --freeze "$0" && echo frozen && cat; fsfreeze --unfreeze "$0"`
@@ -80,7 +78,7 @@ func (d *disk) freeze(tb testing.TB) (thaw func()) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	said, err := freezer.StdoutPipe()
+	stdout, err := freezer.StdoutPipe()
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -94,25 +92,25 @@ func (d *disk) freeze(tb testing.TB) (thaw func()) {
 		}
 	})
 	tb.Cleanup(thaw)
-	if _, err = said.Read(make([]byte, 1)); err != nil {
+	if _, err = stdout.Read(make([]byte, 1)); err != nil {
 		tb.Fatalf("freeze %s: %v", d.dir, err)
 	}
 	return thaw
 }
 
-// FillDisk leaves the leader no room for its log. The file that takes the latest
-// entries has its room already, so that a write fails only once that is full.
+// FillDisk fills the leader's disk. Writes fail only when the log file needs new blocks, so it
+// appends entries until then.
 func FillDisk() Nemesis {
-	return Nemesis{Name: "no space left for the leader's log", Stage: Stage{Disks: true, ShortLogs: true}, Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "no space left for the leader's log", Setup: Setup{Disks: true, ShortLogs: true}, Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		leader := f.leader(tb)
 		empty := f.disks[leader].fill(tb)
-		stop := f.scribble(tb, leader)
-		peertest.Eventually(tb, patience, "a write to the log fails", func() bool {
-			return f.said(leader, "failed to commit logs", unix.ENOSPC.Error())
+		stop := f.growLog(tb, leader)
+		peertest.Eventually(tb, waitTimeout, "a write to the log fails", func() bool {
+			return f.logged(leader, "failed to commit logs", unix.ENOSPC.Error())
 		})
 		stop()
-		f.expect(patience, "another peer leads than the one whose disk is full", func() bool {
+		f.expect(waitTimeout, "the leader with the full disk is replaced", func() bool {
 			now := f.leaderBy((leader + 1) % fleetSize)
 			return now != "" && now != f.peer(leader).Node
 		})
@@ -120,16 +118,16 @@ func FillDisk() Nemesis {
 	}}
 }
 
-// StallDisk has the leader's log hang: not an error, no answer.
+// StallDisk blocks the leader's log writes without an error.
 func StallDisk() Nemesis {
-	return Nemesis{Name: "the disk of the leader's log hangs", Stage: Stage{Disks: true}, Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "the disk of the leader's log hangs", Setup: Setup{Disks: true}, Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		i := f.leader(tb)
-		f.leaves(i) // it may take itself for the leader for some seconds
+		f.markAway(i) // it may claim leadership for a few more seconds
 		thaw := f.disks[i].freeze(tb)
 		return func() {
 			thaw()
-			f.returns(i)
+			f.markPresent(i)
 		}
 	}}
 }

@@ -19,47 +19,45 @@ import (
 	"srsx/test/peertest"
 )
 
-// Fleet is peers of one cluster, each at a host of its own, and the origins behind
-// them. Its methods that take a test are for the goroutine of that test, the
-// others for any.
+// Fleet is a cluster, one peer per host, and its origins. Methods that take a testing.TB must run
+// on the test's goroutine. The others are safe for concurrent use.
 type Fleet struct {
-	binary string
-	config string
-	lan    *netns.Network
-	crowd  *netns.Host   // where all clients are
-	hosts  []*netns.Host // of the peers
+	binary     string
+	config     string
+	lan        *netns.Network
+	clientHost *netns.Host
+	hosts      []*netns.Host // by peer
 
-	disks  []*disk  // of the peers; none: folders
-	clocks []string // of the peers: files with seconds to add; none: right ones
-	begun  int      // peers started on new data
+	disks  []*disk  // by peer; nil: plain directories
+	clocks []string // by peer: files with an offset in seconds; nil: real clocks
+	begun  int      // data directories created on disks
 
-	steady []*origintest.Origin // never harmed; they have the streams of histories
-	media  []*origintest.Origin // they have the streams that are watched
+	steady []*origintest.Origin // never faulted; serve the streams whose histories are checked
+	media  []*origintest.Origin // serve the streams that carry media
 
 	mu    sync.Mutex
-	peers []*peertest.Peer // guarded by mu: a peer that is started again is another
-	away  map[int]bool     // guarded by mu: peers that answer nobody at present
-	hit   map[int]bool     // guarded by mu: peers whose sessions may have suffered
-	moved bool             // guarded by mu: streams of the media may have got other origins
-	wrong []string         // guarded by mu: violations that nemeses have seen
+	peers []*peertest.Peer // guarded by mu: a restart replaces the element
+	away  map[int]bool     // guarded by mu: unavailable peers
+	hit   map[int]bool     // guarded by mu: peers whose sessions may be cut
+	moved bool             // guarded by mu: media streams may have changed origin
+	wrong []string         // guarded by mu: violations
 }
 
 const (
-	fleetSize = 5
-	patience  = 90 * time.Second // two cores run all peers, origins and clients
-	seeds     = "peers.test"
+	fleetSize   = 5
+	waitTimeout = 90 * time.Second // two cores run all peers, origins and clients
+	seeds       = "peers.test"
 
-	steadyApp = "register" // the app of the streams of histories
+	steadyApp = "register" // app of the streams whose histories are checked
 	mediaApp  = "live"
-	servedBy  = "X-Served-By" // the header by which an origin says who it is
+	servedBy  = "X-Served-By" // response header with the origin's ID
 )
 
-// startFleet founds a cluster of a binary, or of the one that the test has built if
-// that is empty.
-func startFleet(tb testing.TB, binary string, needs Stage) *Fleet {
+// startFleet bootstraps a cluster. An empty binary selects the one that peertest.Main built.
+func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 	tb.Helper()
 	lan := netns.New(tb)
-	f := &Fleet{binary: binary, lan: lan, crowd: lan.Host(tb), away: make(map[int]bool), hit: make(map[int]bool)}
+	f := &Fleet{binary: binary, lan: lan, clientHost: lan.Host(tb), away: make(map[int]bool), hit: make(map[int]bool)}
 	f.startSteady(tb)
 	if needs.Datagrams {
 		f.config += f.startSRT(tb) + f.startRTC(tb)
@@ -78,20 +76,20 @@ func startFleet(tb testing.TB, binary string, needs Stage) *Fleet {
 	for i := range f.hosts {
 		f.peers = append(f.peers, f.start(tb, i, f.dataDir(tb, i)))
 	}
-	f.awaitWhole()
+	f.awaitConverged()
 	for i := range 2 {
 		id := fmt.Sprintf("media%d", i+1)
 		f.media = append(f.media, origintest.Start(tb, origintest.Config{
 			Server: id, Register: f.peers[i].Register(), Interval: time.Second, Host: lan.Host(tb),
 		}))
 		for _, p := range f.peers {
-			peertest.Eventually(tb, patience, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })
+			peertest.Eventually(tb, waitTimeout, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })
 		}
 	}
 	return f
 }
 
-// startSteady starts the origins that the configuration of the peers names.
+// startSteady starts the statically configured origins.
 func (f *Fleet) startSteady(tb testing.TB) {
 	tb.Helper()
 	var config strings.Builder
@@ -110,8 +108,7 @@ func (f *Fleet) startSteady(tb testing.TB) {
 	f.config = config.String()
 }
 
-// serveAs answers every player at once, with a name and without media, until the
-// player leaves.
+// serveAs sends the origin's ID and no media, then waits for the player to leave.
 func serveAs(id string) func(w http.ResponseWriter, r *http.Request) bool {
 	return func(w http.ResponseWriter, r *http.Request) bool {
 		w.Header().Set(servedBy, id)
@@ -131,7 +128,7 @@ func (f *Fleet) steadyIDs() []string {
 	return ids
 }
 
-// nameSeeds lets the name of the seeds stand for where the peers are now.
+// nameSeeds points the seed name at the peers' current addresses.
 func (f *Fleet) nameSeeds(tb testing.TB) {
 	tb.Helper()
 	addresses := make([]string, len(f.hosts))
@@ -153,7 +150,7 @@ func (f *Fleet) dataDir(tb testing.TB, i int) string {
 
 func (f *Fleet) start(tb testing.TB, i int, dataDir string) *peertest.Peer {
 	tb.Helper()
-	env := []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"} // for sessions of peers that stop
+	env := []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"} // short drain on shutdown
 	if f.clocks != nil {
 		env = append(env, clockFile+"="+f.clocks[i])
 	}
@@ -164,13 +161,13 @@ func (f *Fleet) start(tb testing.TB, i int, dataDir string) *peertest.Peer {
 	})
 }
 
-// again starts a peer that has ended, on its data.
-func (f *Fleet) again(tb testing.TB, i int) {
+// restart starts a stopped peer on its old data.
+func (f *Fleet) restart(tb testing.TB, i int) {
 	tb.Helper()
 	f.replace(i, f.start(tb, i, f.peer(i).DataDir))
 }
 
-// replace puts a running peer in the place of one that is away.
+// replace installs p as peer i and marks it available.
 func (f *Fleet) replace(i int, p *peertest.Peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -184,8 +181,8 @@ func (f *Fleet) peer(i int) *peertest.Peer {
 	return f.peers[i]
 }
 
-// leaves marks peers that answer nobody from now on.
-func (f *Fleet) leaves(peers ...int) {
+// markAway marks peers as unavailable.
+func (f *Fleet) markAway(peers ...int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, i := range peers {
@@ -193,15 +190,15 @@ func (f *Fleet) leaves(peers ...int) {
 	}
 }
 
-// returns takes leaves back.
-func (f *Fleet) returns(i int) {
+// markPresent undoes markAway.
+func (f *Fleet) markPresent(i int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(f.away, i)
 }
 
-// harms marks peers whose sessions may be cut by what happens next.
-func (f *Fleet) harms(peers ...int) {
+// markHarmed records that the fault may cut these peers' sessions.
+func (f *Fleet) markHarmed(peers ...int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, i := range peers {
@@ -209,9 +206,9 @@ func (f *Fleet) harms(peers ...int) {
 	}
 }
 
-// harmsMedia marks the origins of the media as such that may lose streams.
-func (f *Fleet) harmsMedia() {
-	f.harms(f.present()...) // whose streams all are on one of them
+// markMediaHarmed records that the media origins may lose streams.
+func (f *Fleet) markMediaHarmed() {
+	f.markHarmed(f.present()...) // every peer relays from these origins
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.moved = true
@@ -229,7 +226,7 @@ func (f *Fleet) harmed(i int) bool {
 	return f.hit[i]
 }
 
-// violated keeps what a nemesis has seen and the cluster had promised would not be.
+// violated records a violation.
 func (f *Fleet) violated(format string, args ...any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -242,7 +239,7 @@ func (f *Fleet) violations() []string {
 	return slices.Clone(f.wrong)
 }
 
-// present are the peers that are not away.
+// present returns the available peers.
 func (f *Fleet) present() []int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -255,8 +252,8 @@ func (f *Fleet) present() []int {
 	return present
 }
 
-// agree reports whether most of some voters are present, so that they can decide.
-func (f *Fleet) agree(voters []int) bool {
+// hasQuorum reports whether a majority of voters is available.
+func (f *Fleet) hasQuorum(voters []int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	present := 0
@@ -268,8 +265,8 @@ func (f *Fleet) agree(voters []int) bool {
 	return present > len(voters)/2
 }
 
-// said reports whether peer i has logged a line that has all these words.
-func (f *Fleet) said(i int, words ...string) bool {
+// logged reports whether one log line of peer i contains all words.
+func (f *Fleet) logged(i int, words ...string) bool {
 	for line := range strings.Lines(f.peer(i).Output()) {
 		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
 			return true
@@ -278,17 +275,16 @@ func (f *Fleet) said(i int, words ...string) bool {
 	return false
 }
 
-// members returns what peer i says of all.
+// members returns peer i's view of the membership.
 func (f *Fleet) members(i int) map[string]peertest.MemberState {
 	const limit = 5 * time.Second
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	members, _ := f.peer(i).Members(ctx) // none: it does not answer
+	members, _ := f.peer(i).Members(ctx) // empty if the peer does not answer
 	return members
 }
 
-// expect waits until something holds that the cluster has promised. If that does not
-// come, it is a violation.
+// expect records a violation unless the condition holds within the timeout.
 func (f *Fleet) expect(within time.Duration, what string, holds func() bool) {
 	for deadline := time.Now().Add(within); !holds(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -298,20 +294,20 @@ func (f *Fleet) expect(within time.Duration, what string, holds func() bool) {
 	}
 }
 
-// awaitWhole waits until every peer sees all as members, with one leader.
-func (f *Fleet) awaitWhole() {
-	f.expect(patience, "all peers are one cluster", func() bool {
+// awaitConverged waits until every peer sees all members and one leader.
+func (f *Fleet) awaitConverged() {
+	f.expect(waitTimeout, "all peers are one cluster", func() bool {
 		for i := range f.hosts {
-			leaders, seated := 0, 0
+			leaders, joined := 0, 0
 			for _, m := range f.members(i) {
 				if m.Leader {
 					leaders++
 				}
 				if m.State == "alive" && m.Role != "none" {
-					seated++
+					joined++
 				}
 			}
-			if leaders != 1 || seated != len(f.hosts) {
+			if leaders != 1 || joined != len(f.hosts) {
 				return false
 			}
 		}
@@ -319,11 +315,11 @@ func (f *Fleet) awaitWhole() {
 	})
 }
 
-// voters returns the peers that vote and are present, the leader first.
+// voters returns the available voters, leader first.
 func (f *Fleet) voters(tb testing.TB) []int {
 	tb.Helper()
 	var voters []int
-	peertest.Eventually(tb, patience, "a leader who is present", func() bool {
+	peertest.Eventually(tb, waitTimeout, "a leader is available", func() bool {
 		present := f.present()
 		for _, by := range present {
 			members := f.members(by)
@@ -347,13 +343,12 @@ func (f *Fleet) voters(tb testing.TB) []int {
 	return voters
 }
 
-// leader returns the peer that leads.
 func (f *Fleet) leader(tb testing.TB) int {
 	tb.Helper()
 	return f.voters(tb)[0]
 }
 
-// leaderBy returns the name of the peer that leads, as peer i sees it; empty: none.
+// leaderBy returns the leader's name as peer i sees it, or "".
 func (f *Fleet) leaderBy(i int) string {
 	for name, m := range f.members(i) {
 		if m.Leader {

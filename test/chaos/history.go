@@ -11,17 +11,15 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// history is what clients asked about one stream and were told. Its methods are safe
-// for concurrent use.
+// history records the operations on one stream. It is safe for concurrent use.
 type history struct {
 	mu        sync.Mutex
 	exchanges []exchange // guarded by mu
 }
 
-// exchange is a question and what came of it.
 type exchange struct {
-	asked question
-	told  answer
+	in  invocation
+	out outcome
 }
 
 func (h *history) record(e exchange) {
@@ -30,16 +28,15 @@ func (h *history) record(e exchange) {
 	h.exchanges = append(h.exchanges, e)
 }
 
-// checkTime is how long one history may take: a dozen questions take milliseconds,
-// unless most of them have no answer.
-const checkTime = 20 * time.Second
+// checkTimeout bounds one check. A dozen operations take milliseconds, unless most are unanswered.
+const checkTimeout = 20 * time.Second
 
-// check returns how many questions there were, and what is wrong unless some order
-// of them explains all answers. Origins are those that may get streams.
-func (h *history) check(origins []string) (questions int, wrong string) {
+// check returns the number of operations and, unless they are linearizable, a violation. Streams
+// may be placed on any of origins.
+func (h *history) check(origins []string) (checked int, wrong string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch porcupine.CheckOperationsTimeout(promise(origins), operations(h.exchanges), checkTime) {
+	switch porcupine.CheckOperationsTimeout(placementModel(origins), operations(h.exchanges), checkTimeout) {
 	case porcupine.Ok:
 	case porcupine.Illegal:
 		wrong = "placements are not linearizable:\n" + list(h.exchanges)
@@ -49,19 +46,18 @@ func (h *history) check(origins []string) (questions int, wrong string) {
 	return len(h.exchanges), wrong
 }
 
-// operations puts exchanges into the words of the checker, and adds what clients do
-// not see: a peer whose player has just lost the placement that was made for it,
-// because somebody forgot the stream, places it again, and one whose stream somebody
-// moved is served by another origin than it was placed on. So each play may have placed
-// the stream once more for each of those beside it.
+// operations converts exchanges for Porcupine and adds the steps that clients cannot see. After a
+// concurrent forget, a peer places the stream again. After a concurrent move, the player reaches a
+// different origin than was first chosen. So a play gets one optional extra placement for each
+// overlapping forget or move.
 func operations(exchanges []exchange) []porcupine.Operation {
 	var all []porcupine.Operation
 	for _, e := range exchanges {
-		all = append(all, porcupine.Operation{Input: e.asked, Call: int64(e.asked.at), Output: e.told, Return: int64(e.told.at)})
+		all = append(all, porcupine.Operation{Input: e.in, Call: int64(e.in.at), Output: e.out, Return: int64(e.out.at)})
 		for _, other := range exchanges {
-			if e.asked.action == play && other.unsettles() && e.beside(other) {
+			if e.in.action == play && other.displaces() && e.overlaps(other) {
 				all = append(all, porcupine.Operation{
-					Input: e.asked, Call: int64(e.asked.at), Output: answer{at: never}, Return: int64(e.told.at),
+					Input: e.in, Call: int64(e.in.at), Output: outcome{at: never}, Return: int64(e.out.at),
 				})
 			}
 		}
@@ -69,26 +65,25 @@ func operations(exchanges []exchange) []porcupine.Operation {
 	return all
 }
 
-// unsettles reports whether e ended or moved a placement, or may have.
-func (e exchange) unsettles() bool {
-	return (e.asked.action == forget || e.asked.action == move) && (e.told.found || e.told.at == never)
+// displaces reports whether e may have ended or moved a placement.
+func (e exchange) displaces() bool {
+	return (e.in.action == forget || e.in.action == move) && (e.out.found || e.out.at == never)
 }
 
-// beside reports whether two exchanges went on at the same time.
-func (e exchange) beside(other exchange) bool {
-	return e.asked.at <= other.told.at && other.asked.at <= e.told.at
+func (e exchange) overlaps(other exchange) bool {
+	return e.in.at <= other.out.at && other.in.at <= e.out.at
 }
 
-// list is a line a question, in the order in which they were asked.
+// list formats one exchange per line, in order of invocation.
 func list(exchanges []exchange) string {
-	byTime := func(a, b exchange) int { return cmp.Compare(a.asked.at, b.asked.at) }
+	byTime := func(a, b exchange) int { return cmp.Compare(a.in.at, b.in.at) }
 	var b strings.Builder
 	for _, e := range slices.SortedFunc(slices.Values(exchanges), byTime) {
 		end := "..."
-		if e.told.at != never {
-			end = fmt.Sprintf("%.3f", e.told.at.Seconds())
+		if e.out.at != never {
+			end = fmt.Sprintf("%.3f", e.out.at.Seconds())
 		}
-		_, _ = fmt.Fprintf(&b, "  %8.3f - %8s  %s\n", e.asked.at.Seconds(), end, describe(e.asked, e.told))
+		_, _ = fmt.Fprintf(&b, "  %8.3f - %8s  %s\n", e.in.at.Seconds(), end, describe(e.in, e.out))
 	}
 	return b.String()
 }

@@ -14,14 +14,13 @@ import (
 	"time"
 )
 
-// hlsViewers fetch the playlists and the segments of streams that are published, at
-// any peer. HLS has no connection whose end tells that a viewer has left.
+// hlsViewers fetch playlists and segments from all peers. In HLS no disconnect signals that a
+// viewer has left.
 type hlsViewers struct {
 	clients  *clients
 	segments atomic.Int64 // fetched so far
 }
 
-// run goes on until ctx ends.
 func (v *hlsViewers) run(ctx context.Context) {
 	const refresh = time.Second
 	var watching sync.WaitGroup
@@ -78,7 +77,7 @@ func (v *hlsViewers) last(ctx context.Context, playlist string) (address string,
 }
 
 func (v *hlsViewers) get(ctx context.Context, address string) (body string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -90,7 +89,7 @@ func (v *hlsViewers) get(ctx context.Context, address string) (body string, err 
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("GET %s: %s", address, response.Status) //nolint:err113 // for nobody but its reader
+		return "", fmt.Errorf("GET %s: %s", address, response.Status) //nolint:err113 // never matched
 	}
 	text, err := io.ReadAll(response.Body)
 	return string(text), err

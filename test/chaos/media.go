@@ -19,38 +19,36 @@ const (
 	reconnectAfter = 200 * time.Millisecond
 )
 
-// media is encoders and players at all peers. Whoever is cut off, or refused, goes
-// on to the next peer. Every frame is numbered, those too that nobody was there to
-// take.
+// media runs encoders and players on all peers. A disconnected or refused client moves to the next
+// peer. Frame numbers advance even while an encoder is disconnected.
 type media struct {
 	fleet    *Fleet
 	encoders []*encoder
 	players  []*player
 }
 
-// guest is at one peer at a time.
-type guest struct {
-	peer atomic.Int32
-	home int // where it was when the measurement began
+// mediaClient tracks the peer that an encoder or player uses.
+type mediaClient struct {
+	peer      atomic.Int32
+	firstPeer int // at the start of the measurement
 }
 
 // encoder publishes one stream.
 type encoder struct {
-	guest
+	mediaClient
 	name string
 }
 
 // player plays one stream.
 type player struct {
-	guest
+	mediaClient
 	of *encoder
 
-	mu   sync.Mutex
-	seen seen // guarded by mu
+	mu    sync.Mutex
+	stats playerStats // guarded by mu
 }
 
-// seen is what a player got.
-type seen struct {
+type playerStats struct {
 	frames, lost int
 	cuts         int
 	longest      time.Duration // between two frames
@@ -65,72 +63,70 @@ func newMedia(f *Fleet) *media {
 		e.peer.Store(int32(i % fleetSize))
 		m.encoders = append(m.encoders, e)
 	}
-	for i := range players { // those of one stream at different peers
-		p := &player{of: m.encoders[i%encoders], seen: seen{last: -1}}
+	for i := range players { // spread each stream's players over the peers
+		p := &player{of: m.encoders[i%encoders], stats: playerStats{last: -1}}
 		p.peer.Store(int32((i + i/encoders) % fleetSize))
 		m.players = append(m.players, p)
 	}
 	return m
 }
 
-// run goes on until ctx ends.
 func (m *media) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for _, e := range m.encoders {
 		running.Go(func() {
 			pattern := mediatest.NewPattern(e.name)
-			m.visit(ctx, &e.guest, func(to mediatest.Target) { e.publish(ctx, to, pattern) }, pattern.Skip)
+			m.rotate(ctx, &e.mediaClient, func(to mediatest.Target) { e.publish(ctx, to, pattern) }, pattern.Skip)
 		})
 	}
 	for _, p := range m.players {
 		running.Go(func() {
-			m.visit(ctx, &p.guest, func(at mediatest.Target) { p.play(ctx, at) }, func(time.Duration) {})
+			m.rotate(ctx, &p.mediaClient, func(at mediatest.Target) { p.play(ctx, at) }, func(time.Duration) {})
 		})
 	}
 }
 
-// visit has a guest stay at one peer after the other until ctx ends, and tells how
-// long it was on its way.
-func (m *media) visit(ctx context.Context, g *guest, stay func(mediatest.Target), travelled func(time.Duration)) {
+// rotate runs a session on each peer in turn until ctx ends. It reports each pause between
+// sessions.
+func (m *media) rotate(ctx context.Context, g *mediaClient, stay func(mediatest.Target), onPause func(time.Duration)) {
 	for ctx.Err() == nil {
 		at := int(g.peer.Load())
-		stay(mediatest.Target{Addr: m.fleet.peer(at).RTMP, From: m.fleet.crowd, App: mediaApp})
+		stay(mediatest.Target{Addr: m.fleet.peer(at).RTMP, From: m.fleet.clientHost, App: mediaApp})
 		left := time.Now()
 		g.peer.Store(int32((at + 1) % fleetSize))
 		select {
 		case <-ctx.Done():
 		case <-time.After(reconnectAfter):
 		}
-		travelled(time.Since(left))
+		onPause(time.Since(left))
 	}
 }
 
-// enterLimit is how long a guest waits for a peer to let it in: a peer that was
-// stopped takes connections and says nothing.
-const enterLimit = 3 * time.Second
+// connectTimeout bounds session setup: a paused peer accepts connections but never answers.
+const connectTimeout = 3 * time.Second
 
-// enter connects and does what comes before media, or gives up.
-func enter(ctx context.Context, to mediatest.Target, begin func(*mediatest.Client) error) (*mediatest.Client, error) {
-	entering, giveUp := context.WithCancel(ctx)
-	late := time.AfterFunc(enterLimit, giveUp)
-	c, err := mediatest.Dial(entering, to)
+// connect dials and runs begin within connectTimeout.
+func connect(ctx context.Context, to mediatest.Target, begin func(*mediatest.Client) error) (*mediatest.Client, error) {
+	dialCtx, cancel := context.WithCancel(ctx)
+	late := time.AfterFunc(connectTimeout, cancel)
+	c, err := mediatest.Dial(dialCtx, to)
 	if err != nil {
-		giveUp()
+		cancel()
 		return nil, err
 	}
 	if err = begin(c); err != nil || !late.Stop() {
-		giveUp()
+		cancel()
 		c.Close()
-		return nil, fmt.Errorf("not let in: %w", err)
+		return nil, fmt.Errorf("start session: %w", err)
 	}
-	context.AfterFunc(ctx, giveUp)
+	context.AfterFunc(ctx, cancel)
 	return c, nil
 }
 
 func (e *encoder) publish(ctx context.Context, to mediatest.Target, p *mediatest.Pattern) {
 	began := time.Now()
-	c, err := enter(ctx, to, func(c *mediatest.Client) error { return c.Publish(e.name) })
+	c, err := connect(ctx, to, func(c *mediatest.Client) error { return c.Publish(e.name) })
 	p.Skip(time.Since(began))
 	if err != nil {
 		return
@@ -140,7 +136,7 @@ func (e *encoder) publish(ctx context.Context, to mediatest.Target, p *mediatest
 }
 
 func (p *player) play(ctx context.Context, at mediatest.Target) {
-	c, err := enter(ctx, at, func(c *mediatest.Client) error { return c.Play(p.of.name) })
+	c, err := connect(ctx, at, func(c *mediatest.Client) error { return c.Play(p.of.name) })
 	if err != nil {
 		return
 	}
@@ -151,18 +147,18 @@ func (p *player) play(ctx context.Context, at mediatest.Target) {
 			break
 		}
 		p.mu.Lock()
-		p.seen.frame(int64(number))
+		p.stats.frame(int64(number))
 		p.mu.Unlock()
 	}
 	if ctx.Err() == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.seen.cuts++
+		p.stats.cuts++
 	}
 }
 
-// frame counts one frame. An origin repeats some to who comes back.
-func (s *seen) frame(number int64) {
+// frame counts one frame. It ignores frames that the origin repeats after a reconnect.
+func (s *playerStats) frame(number int64) {
 	if number <= s.last {
 		return
 	}
@@ -179,11 +175,11 @@ func (s *seen) frame(number int64) {
 func (m *media) awaitFlow() {
 	before := make([]int, len(m.players))
 	for i, p := range m.players {
-		before[i] = p.soFar().frames
+		before[i] = p.snapshot().frames
 	}
-	m.fleet.expect(patience, "everybody who plays gets frames", func() bool {
+	m.fleet.expect(waitTimeout, "every player receives frames", func() bool {
 		for i, p := range m.players {
-			if p.soFar().frames == before[i] {
+			if p.snapshot().frames == before[i] {
 				return false
 			}
 		}
@@ -191,38 +187,38 @@ func (m *media) awaitFlow() {
 	})
 }
 
-func (p *player) soFar() seen {
+func (p *player) snapshot() playerStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.seen
+	return p.stats
 }
 
-// forget begins a measurement.
-func (m *media) forget() {
+// resetStats starts a measurement.
+func (m *media) resetStats() {
 	for _, e := range m.encoders {
-		e.home = int(e.peer.Load())
+		e.firstPeer = int(e.peer.Load())
 	}
 	for _, p := range m.players {
-		p.home = int(p.peer.Load())
+		p.firstPeer = int(p.peer.Load())
 		p.mu.Lock()
-		p.seen.lost, p.seen.cuts, p.seen.longest = 0, 0, 0
+		p.stats.lost, p.stats.cuts, p.stats.longest = 0, 0, 0
 		p.mu.Unlock()
 	}
 }
 
-// losses returns what all players have missed since forget. Those whose stream came
-// through no peer that was harmed must not have missed anything.
+// losses sums the players' losses since resetStats. A loss is a violation unless the fault harmed
+// the player's or the encoder's peer.
 func (m *media) losses() (lost int, longest time.Duration, violations []string) {
 	for _, p := range m.players {
-		s := p.soFar()
+		s := p.snapshot()
 		lost += s.lost
 		longest = max(longest, s.longest, time.Since(s.at))
-		if m.fleet.harmed(p.home) || m.fleet.harmed(p.of.home) || s.lost == 0 && s.cuts == 0 {
+		if m.fleet.harmed(p.firstPeer) || m.fleet.harmed(p.of.firstPeer) || s.lost == 0 && s.cuts == 0 {
 			continue
 		}
 		violations = append(violations, fmt.Sprintf(
 			"%s, published at peer%d and played at peer%d, lost %d frames and was cut %d times; neither peer was harmed",
-			p.of.name, p.of.home+1, p.home+1, s.lost, s.cuts))
+			p.of.name, p.of.firstPeer+1, p.firstPeer+1, s.lost, s.cuts))
 	}
 	slices.Sort(violations)
 	return lost, longest, violations

@@ -16,15 +16,15 @@ import (
 	"srsx/test/peertest"
 )
 
-// TransferLeadership has another peer lead every second.
+// TransferLeadership transfers leadership every second.
 func TransferLeadership() Nemesis {
-	return Nemesis{Name: "transfers of leadership", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "transfers of leadership", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		return inBackground(tb, func(ctx context.Context) {
 			pace := time.NewTicker(time.Second)
 			defer pace.Stop()
 			for i := 0; ; i++ {
-				// It may fail for want of a leader, as all may.
+				// The request may fail while there is no leader.
 				_, _, _ = f.peer(i%fleetSize).Try(ctx, http.MethodPost, "/api/v1/raft/transfer-leader", struct{}{})
 				select {
 				case <-ctx.Done():
@@ -36,48 +36,47 @@ func TransferLeadership() Nemesis {
 	}}
 }
 
-// Replace has the leader and a follower leave for good, one after the other, and new
-// peers take their places.
+// Replace removes the leader, then a follower, and starts a new peer for each.
 func Replace() Nemesis {
-	return Nemesis{Name: "leave and join", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "leave and join", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		for _, i := range f.voters(tb)[:2] {
-			f.harms(i)
-			f.leaves(i)
-			f.must(tb, i, "/api/v1/cluster/leave", struct{}{})
-			f.awaitEnd(tb, i)
-			f.renew(tb, i)
+			f.markHarmed(i)
+			f.markAway(i)
+			f.mustPost(tb, i, "/api/v1/cluster/leave", struct{}{})
+			f.awaitExit(tb, i)
+			f.startFresh(tb, i)
 		}
 		return func() {}
 	}}
 }
 
-// ReplaceDead has a voter die and its host lost with it.
+// ReplaceDead kills a voter and replaces it with a peer that has no data.
 func ReplaceDead() Nemesis {
-	return Nemesis{Name: "a dead peer is replaced", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "a dead peer is replaced", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		voters := f.voters(tb)
 		lost := voters[1]
-		f.harms(lost)
-		f.leaves(lost)
+		f.markHarmed(lost)
+		f.markAway(lost)
 		f.peer(lost).Kill()
-		f.must(tb, voters[0], "/api/v1/cluster/force-leave", map[string]string{"node": f.peer(lost).Node})
-		f.renew(tb, lost)
+		f.mustPost(tb, voters[0], "/api/v1/cluster/force-leave", map[string]string{"node": f.peer(lost).Node})
+		f.startFresh(tb, lost)
 		return func() {}
 	}}
 }
 
-// renew starts a new peer in the place of one that is no member any more.
-func (f *Fleet) renew(tb testing.TB, i int) {
+// startFresh replaces a removed peer with one that has no data.
+func (f *Fleet) startFresh(tb testing.TB, i int) {
 	tb.Helper()
 	f.replace(i, f.start(tb, i, f.dataDir(tb, i)))
-	f.awaitWhole()
+	f.awaitConverged()
 }
 
-// must has a peer do what an operator asks, who asks again if there is no leader.
-func (f *Fleet) must(tb testing.TB, i int, path string, body any) {
+// mustPost retries an operator's request until it succeeds, since there may be no leader yet.
+func (f *Fleet) mustPost(tb testing.TB, i int, path string, body any) {
 	tb.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
 		status, text, err := f.peer(i).Try(tb.Context(), http.MethodPost, path, body)
 		if err == nil && status == http.StatusOK {
 			return
@@ -88,50 +87,50 @@ func (f *Fleet) must(tb testing.TB, i int, path string, body any) {
 	}
 }
 
-// ChangeAddress has the leader's host come back with another address.
+// ChangeAddress restarts the leader with a new IP address.
 func ChangeAddress() Nemesis {
-	return Nemesis{Name: "change of address", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "change of address", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		i := f.leader(tb)
-		f.harms(i)
-		f.leaves(i)
+		f.markHarmed(i)
+		f.markAway(i)
 		f.signal(i, syscall.SIGTERM)
-		f.awaitEnd(tb, i)
+		f.awaitExit(tb, i)
 		f.hosts[i].Move(tb)
 		f.nameSeeds(tb)
-		f.again(tb, i)
+		f.restart(tb, i)
 		return func() {}
 	}}
 }
 
-// InstallSnapshot has a peer cut off for so long that the others no longer have the
-// part of the log that it missed. Its sessions go on.
+// InstallSnapshot isolates a follower until the entries it missed are compacted. Its sessions
+// continue.
 func InstallSnapshot() Nemesis {
-	return Nemesis{Name: "a snapshot is installed", Stage: Stage{ShortLogs: true}, Lasts: time.Second, Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "a snapshot is installed", Setup: Setup{ShortLogs: true}, Duration: time.Second, Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		const enough = 1500 // entries: a snapshot comes within 256 and a second, and leaves 512 in the log
 		voters := f.voters(tb)
 		leader, behind := voters[0], voters[1]
 		installed := func() int { return strings.Count(f.peer(behind).Output(), "a snapshot has replaced the state") }
 		before := installed()
-		f.leaves(behind)
+		f.markAway(behind)
 		f.hosts[behind].Cut(tb, f.others(behind)...)
-		missed := f.copyOf(tb, leader).Index()
-		stop := f.scribble(tb, leader)
-		peertest.Eventually(tb, patience, "the log has moved on", func() bool {
+		missed := f.fetchState(tb, leader).Index()
+		stop := f.growLog(tb, leader)
+		peertest.Eventually(tb, waitTimeout, "the log has moved on", func() bool {
 			pause(tb, time.Second)
-			return f.copyOf(tb, leader).Index() > missed+enough
+			return f.fetchState(tb, leader).Index() > missed+enough
 		})
 		stop()
 		return func() {
 			f.heal(tb)
-			peertest.Eventually(tb, patience, "a snapshot is installed", func() bool { return installed() > before })
+			peertest.Eventually(tb, waitTimeout, "a snapshot is installed", func() bool { return installed() > before })
 		}
 	}}
 }
 
-// scribble has a peer fill the log until the returned function is called.
-func (f *Fleet) scribble(tb testing.TB, peer int) (stop func()) {
+// growLog appends log entries through a peer until stop is called.
+func (f *Fleet) growLog(tb testing.TB, peer int) (stop func()) {
 	tb.Helper()
 	var writing []func(context.Context)
 	for origin := range f.steady {
@@ -140,7 +139,7 @@ func (f *Fleet) scribble(tb testing.TB, peer int) (stop func()) {
 	return inBackground(tb, writing...)
 }
 
-// reweigh changes the weight of an origin again and again. Each time is an entry.
+// reweigh toggles an origin's weight in a loop. Each change is one log entry.
 func (f *Fleet) reweigh(peer, origin int) func(context.Context) {
 	return func(ctx context.Context) {
 		transport := &http.Transport{DialContext: f.hosts[peer].DialContext}
@@ -161,13 +160,13 @@ func (f *Fleet) reweigh(peer, origin int) func(context.Context) {
 	}
 }
 
-// copyOf returns the state as peer i has it, which answers.
-func (f *Fleet) copyOf(tb testing.TB, i int) *fsm.State {
+// fetchState returns the state of peer i, retrying until it answers.
+func (f *Fleet) fetchState(tb testing.TB, i int) *fsm.State {
 	tb.Helper()
 	var s *fsm.State
-	peertest.Eventually(tb, patience, f.peer(i).Node+" shows its state", func() bool {
+	peertest.Eventually(tb, waitTimeout, f.peer(i).Node+" shows its state", func() bool {
 		var err error
-		s, err = copyOf(tb.Context(), f.peer(i))
+		s, err = fetchState(tb.Context(), f.peer(i))
 		return err == nil
 	})
 	return s

@@ -11,85 +11,84 @@ import (
 	"srsx/fsm"
 )
 
-// action is what a client wants of one stream.
+// action is a kind of operation on a stream.
 type action string
 
 const (
 	play   action = "play"   // places the stream, unless it is placed
 	move   action = "move"   // places it elsewhere, if it is placed
 	forget action = "forget" // ends its placement
-	read   action = "read"   // where it is, as agreed
-	look   action = "look"   // where it is, as far as one peer knows
+	read   action = "read"   // consistent read
+	look   action = "look"   // local read, possibly stale
 )
 
-// question is one wish and when it was uttered.
-type question struct {
+// invocation is the start of an operation.
+type invocation struct {
 	action action
 	peer   string
-	to     string // of move: the origin; of forget empty, which is nowhere
+	to     string // target origin of a move; empty for forget
 	at     time.Duration
-	// since is the moment from which on the answer may be: a peer that looks into
-	// its own copy may lag. For all that has to be agreed it is at.
+	// since is the earliest time that the outcome may reflect. It equals at, unless the peer may
+	// answer from its local state.
 	since time.Duration
 }
 
-// answer is what came of it.
-type answer struct {
-	at     time.Duration // never: it is not known whether it was carried out
+// outcome is the result of an invocation.
+type outcome struct {
+	at     time.Duration // never: the outcome is unknown
 	placed placement     // of play, read and look; zero: nowhere
-	found  bool          // of move and forget: the stream was placed, so that it was carried out
-	// applied is the entry of the log up to which the peer knew all; 0: it did not say.
+	found  bool          // of move and forget: the stream was placed, so the operation took effect
+	// applied is the peer's applied log index, or 0 if not reported.
 	applied uint64
 }
 
 const never = time.Duration(math.MaxInt64)
 
-// placement is where a stream is.
 type placement struct {
 	origin string // empty: nowhere
-	epoch  uint64 // grows from one placement to the next; 0: nobody has seen it yet
+	epoch  uint64 // grows with each placement; 0: not observed yet
 }
 
-// state is a stream as one linear history leaves it.
+// state is a stream's state in one linearization.
 type state struct {
-	now     placement
-	past    []former
-	least   uint64        // later placements have a higher epoch
-	touched time.Duration // when somebody last came, at the earliest
-	lapsed  bool          // nobody may have held it for so long that it is released, so that anything is right
+	now        placement
+	past       []pastPlacement
+	epochFloor uint64        // later placements have a higher epoch
+	touched    time.Duration // lower bound of the last use
+	lapsed     bool          // the placement may have expired, so any outcome is legal
 }
 
-// former is a placement that was replaced.
-type former struct {
+// pastPlacement is a placement that was replaced.
+type pastPlacement struct {
 	placement
 	until time.Duration // at the latest
 }
 
 func equal(a, b any) bool {
-	s, t := a.(state), b.(state) //nolint:errcheck,forcetypeassert // the model's own
-	return s.now == t.now && s.least == t.least && s.touched == t.touched && s.lapsed == t.lapsed && slices.Equal(s.past, t.past)
+	s, t := a.(state), b.(state) //nolint:errcheck,forcetypeassert // the model fixes the types
+	return s.now == t.now && s.epochFloor == t.epochFloor && s.touched == t.touched && s.lapsed == t.lapsed && slices.Equal(s.past, t.past)
 }
 
-// promise is what the histories of streams are held against: one place at a time,
-// which changes only by what clients ask. Origins are those that may get streams.
-func promise(origins []string) porcupine.Model {
+// placementModel specifies that a stream has one placement at a time, which only client operations
+// change. Streams may be placed on any of origins.
+func placementModel(origins []string) porcupine.Model {
 	model := porcupine.NondeterministicModel{
 		Init: func() []any { return []any{state{}} },
 		Step: func(s, in, out any) []any {
 			var next []any
-			for _, n := range step(s.(state), in.(question), out.(answer), origins) { //nolint:errcheck,forcetypeassert // the model's own
+			for _, n := range step(s.(state), in.(invocation), out.(outcome), origins) { //nolint:errcheck,forcetypeassert // the model fixes the types
 				next = append(next, n)
 			}
 			return next
 		},
 		Equal:             equal,
-		DescribeOperation: func(in, out any) string { return describe(in.(question), out.(answer)) }, //nolint:errcheck,forcetypeassert // the model's own
+		DescribeOperation: func(in, out any) string { return describe(in.(invocation), out.(outcome)) }, //nolint:errcheck,forcetypeassert // the model fixes the types
 		DescribeState:     func(s any) string { return fmt.Sprint(s) },
 	}
 	return model.ToModel()
 }
 
-func describe(q question, a answer) string {
+func describe(q invocation, a outcome) string {
 	what := fmt.Sprintf("%s at %s", q.action, q.peer)
 	if q.to != "" {
 		what += " to " + q.to
@@ -108,18 +107,17 @@ func describe(q question, a answer) string {
 	}
 }
 
-// step returns the states in which a stream can be after q was answered by a.
-// None: a would have been a lie.
-func step(s state, q question, a answer, origins []string) []state {
+// step returns the possible states after q ends with a, or none if a is illegal.
+func step(s state, q invocation, a outcome, origins []string) []state {
 	if s.lapsed || a.at != never && s.now.origin != "" && a.at-s.touched > fsm.ReleaseAfter-time.Second {
 		return []state{{lapsed: true}}
 	}
 	if a.at == never {
-		return append(perhaps(s, q, origins), s)
+		return append(stepUnknown(s, q, origins), s)
 	}
 	switch q.action {
 	case play:
-		return played(s, q, a)
+		return stepPlay(s, q, a)
 	case move, forget:
 		if a.found != (s.now.origin != "") {
 			return nil
@@ -127,40 +125,38 @@ func step(s state, q question, a answer, origins []string) []state {
 		if !a.found || s.now.origin == q.to { // refused, or moved to where it is
 			return []state{s}
 		}
-		return []state{s.become(placement{origin: q.to}, q.at, a.at)}
+		return []state{s.replace(placement{origin: q.to}, q.at, a.at)}
 	case read:
-		return s.show(a.placed)
+		return s.observe(a.placed)
 	case look:
-		if s.showed(a.placed, q.since) {
-			return append(s.show(a.placed), s)
+		if s.hadSince(a.placed, q.since) {
+			return append(s.observe(a.placed), s)
 		}
-		return s.show(a.placed)
+		return s.observe(a.placed)
 	default:
 		return nil
 	}
 }
 
-// perhaps returns the states in which q would leave a stream if it were, or came
-// to be, carried out.
-func perhaps(s state, q question, origins []string) []state {
+// stepUnknown returns the possible states if the unanswered q takes effect.
+func stepUnknown(s state, q invocation, origins []string) []state {
 	switch {
 	case q.action == play && s.now.origin == "":
 		var next []state
 		for _, o := range origins {
-			next = append(next, s.become(placement{origin: o}, q.at, never))
+			next = append(next, s.replace(placement{origin: o}, q.at, never))
 		}
 		return next
 	case (q.action == move || q.action == forget) && s.now.origin != "" && s.now.origin != q.to:
-		return []state{s.become(placement{origin: q.to}, q.at, never)}
+		return []state{s.replace(placement{origin: q.to}, q.at, never)}
 	default:
 		return nil
 	}
 }
 
-// played is for a player that was served by an origin: that of the stream, or
-// where its peer still thought it was.
-func played(s state, q question, a answer) (next []state) {
-	if s.showed(a.placed, q.since) {
+// stepPlay accepts the current origin, or an earlier one within the peer's allowed lag.
+func stepPlay(s state, q invocation, a outcome) (next []state) {
+	if s.hadSince(a.placed, q.since) {
 		next = append(next, s)
 	}
 	switch s.now.origin {
@@ -168,27 +164,26 @@ func played(s state, q question, a answer) (next []state) {
 		s.touched = max(s.touched, q.at)
 		return append(next, s)
 	case "":
-		return append(next, s.become(a.placed, q.at, a.at))
+		return append(next, s.replace(a.placed, q.at, a.at))
 	default:
 		return next
 	}
 }
 
-// become replaces the placement by an operation between two moments.
-func (s state) become(p placement, begin, end time.Duration) state {
-	s.past = append(slices.Clone(s.past), former{s.now, end})
-	s.least = max(s.least, s.now.epoch)
+// replace changes the placement at some time between begin and end.
+func (s state) replace(p placement, begin, end time.Duration) state {
+	s.past = append(slices.Clone(s.past), pastPlacement{s.now, end})
+	s.epochFloor = max(s.epochFloor, s.now.epoch)
 	s.now, s.touched = p, begin
 	return s
 }
 
-// show returns the state in which p is the placement: as it is, or with the epoch
-// that was not known before.
-func (s state) show(p placement) []state {
+// observe returns s if p matches its placement, and fills in an unknown epoch.
+func (s state) observe(p placement) []state {
 	switch {
 	case p == s.now:
 		return []state{s}
-	case p.origin == s.now.origin && s.now.epoch == 0 && p.epoch > s.least:
+	case p.origin == s.now.origin && s.now.epoch == 0 && p.epoch > s.epochFloor:
 		s.now.epoch = p.epoch
 		return []state{s}
 	default:
@@ -196,9 +191,9 @@ func (s state) show(p placement) []state {
 	}
 }
 
-// showed reports whether p was the placement at since or later.
-func (s state) showed(p placement, since time.Duration) bool {
-	return slices.ContainsFunc(s.past, func(f former) bool {
+// hadSince reports whether p is a past placement that may have lasted until since.
+func (s state) hadSince(p placement, since time.Duration) bool {
+	return slices.ContainsFunc(s.past, func(f pastPlacement) bool {
 		return f.until >= since && f.origin == p.origin && (f.epoch == p.epoch || f.epoch == 0 || p.epoch == 0)
 	})
 }

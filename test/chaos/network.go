@@ -11,51 +11,50 @@ import (
 	"srsx/test/netns"
 )
 
-// What follows harms no session: media goes between clients, peers and origins, and
-// only what peers say to each other is lost.
+// These faults drop only traffic between peers, so they must not cut any session.
 
-// CutLeaderOff has the leader alone on its side.
+// CutLeaderOff isolates the leader.
 func CutLeaderOff() Nemesis {
 	return network("partition: the leader alone", func(tb testing.TB, f *Fleet, leader int) {
 		tb.Helper()
-		f.leaves(leader)
+		f.markAway(leader)
 		f.hosts[leader].Cut(tb, f.others(leader)...)
 	})
 }
 
-// CutInTwo has the leader in the smaller half.
+// CutInTwo partitions the cluster with the leader in the minority.
 func CutInTwo() Nemesis {
 	return network("partition: two and three", func(tb testing.TB, f *Fleet, leader int) {
 		tb.Helper()
-		company := (leader + 1) % fleetSize
-		f.leaves(leader, company)
-		rest := f.others(leader, company)
+		follower := (leader + 1) % fleetSize
+		f.markAway(leader, follower)
+		rest := f.others(leader, follower)
 		f.hosts[leader].Cut(tb, rest...)
-		f.hosts[company].Cut(tb, rest...)
+		f.hosts[follower].Cut(tb, rest...)
 	})
 }
 
-// DeafenLeader has the leader heard and not hear.
-func DeafenLeader() Nemesis {
-	return network("one-way partition: the leader hears nobody", func(tb testing.TB, f *Fleet, leader int) {
+// DropToLeader drops packets from other peers to the leader.
+func DropToLeader() Nemesis {
+	return network("one-way partition: the leader cannot receive", func(tb testing.TB, f *Fleet, leader int) {
 		tb.Helper()
-		f.leaves(leader)
+		f.markAway(leader)
 		f.hosts[leader].Deafen(tb, f.others(leader)...)
 	})
 }
 
-// MuteLeader has the leader hear and not be heard.
-func MuteLeader() Nemesis {
-	return network("one-way partition: nobody hears the leader", func(tb testing.TB, f *Fleet, leader int) {
+// DropFromLeader drops packets from the leader to other peers.
+func DropFromLeader() Nemesis {
+	return network("one-way partition: the leader cannot send", func(tb testing.TB, f *Fleet, leader int) {
 		tb.Helper()
-		f.leaves(leader)
+		f.markAway(leader)
 		for _, host := range f.others(leader) {
 			host.Deafen(tb, f.hosts[leader])
 		}
 	})
 }
 
-// Bridge has two halves that do not see each other, and one peer that sees both.
+// Bridge partitions the cluster into two halves and one peer that reaches both.
 func Bridge() Nemesis {
 	return network("bridge partition", func(tb testing.TB, f *Fleet, leader int) {
 		tb.Helper()
@@ -65,17 +64,17 @@ func Bridge() Nemesis {
 	})
 }
 
-// ResetFollower has a firewall refuse one voter's connections with the leader, as if
-// the leader's process had died. The others see that it has not.
+// ResetFollower resets one voter's connections to the leader, as if the leader had died. This must
+// not depose the leader.
 func ResetFollower() Nemesis {
-	return Nemesis{Name: "resets between a follower and the leader", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "resets between a follower and the leader", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		voters := f.voters(tb)
 		leader, barred, witness := voters[0], voters[1], voters[2]
 		f.hosts[barred].Reset(tb, f.hosts[leader])
 		return func() {
 			var now string
-			f.expect(patience, "the witness knows a leader", func() bool { now = f.leaderBy(witness); return now != "" })
+			f.expect(waitTimeout, "the witness knows a leader", func() bool { now = f.leaderBy(witness); return now != "" })
 			if now != f.peer(leader).Node {
 				f.violated("%s was deposed by a firewall: %q leads", f.peer(leader).Node, now)
 			}
@@ -84,8 +83,8 @@ func ResetFollower() Nemesis {
 	}}
 }
 
-// LoseAShare has a share, in percent, of all packets between peers lost.
-func LoseAShare(percent int) Nemesis {
+// PacketLoss drops a percentage of the packets between peers.
+func PacketLoss(percent int) Nemesis {
 	return network(fmt.Sprintf("%d %% loss between peers", percent), func(tb testing.TB, f *Fleet, _ int) {
 		tb.Helper()
 		for i, host := range f.hosts {
@@ -94,17 +93,17 @@ func LoseAShare(percent int) Nemesis {
 	})
 }
 
-// Delay has everything to and from the leader take longer.
+// Delay adds latency to and from the leader.
 func Delay() Nemesis {
-	return Nemesis{Name: "100 ms delay around the leader", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "100 ms delay around the leader", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		return f.hosts[f.leader(tb)].Delay(tb, 50*time.Millisecond)
 	}}
 }
 
-// network is a nemesis that is over when all firewalls are down.
+// network returns a nemesis that ends by removing all firewall rules.
 func network(name string, raise func(tb testing.TB, f *Fleet, leader int)) Nemesis {
-	return Nemesis{Name: name, Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: name, Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		raise(tb, f, f.leader(tb))
 		return func() { f.heal(tb) }
@@ -116,11 +115,11 @@ func (f *Fleet) heal(tb testing.TB) {
 	tb.Helper()
 	for i, host := range f.hosts {
 		host.Heal(tb)
-		f.returns(i)
+		f.markPresent(i)
 	}
 }
 
-// others are the hosts of all peers but some.
+// others returns the hosts of all peers except the given ones.
 func (f *Fleet) others(but ...int) []*netns.Host {
 	var others []*netns.Host
 	for i, host := range f.hosts {

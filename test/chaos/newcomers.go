@@ -14,27 +14,25 @@ import (
 	"srsx/fsm"
 )
 
-// newcomers are players of streams that nobody has had before, one after the other.
-// Each goes to a peer that is there, and to another one if it is refused, as behind a
-// load balancer. Those who came before trouble stay, and come back when they are cut
-// off; the others leave at once.
+// newcomers play one new stream after another. A refused player retries on a random available peer,
+// as behind a load balancer. Players that arrive before the fault stay and reconnect; later ones
+// leave at once.
 type newcomers struct {
 	clients *clients
 
-	mu      sync.Mutex
-	trouble time.Time         // guarded by mu; since when there is some; zero: there was none
-	homes   map[string]string // guarded by mu: the origin of each who stays, by stream
-	last    time.Time         // guarded by mu: when the last one who was let in had come
-	waited  time.Duration     // guarded by mu: the longest since trouble began
+	mu         sync.Mutex
+	faultStart time.Time         // guarded by mu: zero before the fault
+	origins    map[string]string // guarded by mu: by stream, for players that stay
+	last       time.Time         // guarded by mu: arrival of the last admitted player
+	waited     time.Duration     // guarded by mu: longest wait since faultStart
 }
 
 const newcomerPace = 100 * time.Millisecond
 
 func newNewcomers(c *clients) *newcomers {
-	return &newcomers{clients: c, homes: make(map[string]string)}
+	return &newcomers{clients: c, origins: make(map[string]string)}
 }
 
-// run goes on until ctx ends.
 func (n *newcomers) run(ctx context.Context) {
 	var staying sync.WaitGroup
 	defer staying.Wait()
@@ -43,9 +41,9 @@ func (n *newcomers) run(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		name := fmt.Sprintf("new%d", i)
 		visit, leave := context.WithCancel(ctx)
-		came := time.Now()
-		origin, left, err := n.enter(visit, name)
-		if err == nil && n.letIn(name, origin, came) {
+		arrived := time.Now()
+		origin, left, err := n.connect(visit, name)
+		if err == nil && n.admit(name, origin, arrived) {
 			staying.Go(func() { defer leave(); n.stay(visit, name, left) })
 		} else {
 			leave()
@@ -57,8 +55,8 @@ func (n *newcomers) run(ctx context.Context) {
 	}
 }
 
-// enter has a player let in by some peer, however long that takes.
-func (n *newcomers) enter(ctx context.Context, name string) (origin string, left <-chan struct{}, err error) {
+// connect retries until a peer admits the player or ctx ends.
+func (n *newcomers) connect(ctx context.Context, name string) (origin string, left <-chan struct{}, err error) {
 	for ctx.Err() == nil {
 		if present := n.clients.fleet.present(); len(present) > 0 {
 			peer := n.clients.fleet.peer(present[rand.IntN(len(present))])
@@ -66,8 +64,8 @@ func (n *newcomers) enter(ctx context.Context, name string) (origin string, left
 			if err == nil {
 				return origin, left, nil
 			}
-			if !errors.Is(err, errNothingDone) && !errors.Is(err, errUnknown) {
-				n.clients.wonder(err)
+			if !errors.Is(err, errNotSent) && !errors.Is(err, errUnknown) {
+				n.clients.recordUnexpected(err)
 			}
 		}
 		select {
@@ -78,20 +76,20 @@ func (n *newcomers) enter(ctx context.Context, name string) (origin string, left
 	return "", nil, ctx.Err()
 }
 
-// letIn notes that a newcomer has an origin, and reports whether it stays.
-func (n *newcomers) letIn(name, origin string, came time.Time) (stays bool) {
+// admit records an admitted player and reports whether it stays.
+func (n *newcomers) admit(name, origin string, arrived time.Time) (stays bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.last = came
-	if stays = n.trouble.IsZero(); stays {
-		n.homes[name] = origin
+	n.last = arrived
+	if stays = n.faultStart.IsZero(); stays {
+		n.origins[name] = origin
 	} else {
-		n.waited = max(n.waited, time.Since(came))
+		n.waited = max(n.waited, time.Since(arrived))
 	}
 	return stays
 }
 
-// stay is for a player that has been let in, until ctx ends.
+// stay keeps a player connected until ctx ends.
 func (n *newcomers) stay(ctx context.Context, name string, left <-chan struct{}) {
 	for {
 		select {
@@ -100,35 +98,35 @@ func (n *newcomers) stay(ctx context.Context, name string, left <-chan struct{})
 		case <-left:
 		}
 		var err error
-		if _, left, err = n.enter(ctx, name); err != nil {
+		if _, left, err = n.connect(ctx, name); err != nil {
 			return
 		}
 	}
 }
 
-// begin says that trouble begins: who comes from now on leaves again.
-func (n *newcomers) begin() {
+// beginFault makes later players leave at once.
+func (n *newcomers) beginFault() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.trouble = time.Now()
+	n.faultStart = time.Now()
 }
 
-// cameAfter reports whether somebody was let in who had come after a moment.
-func (n *newcomers) cameAfter(moment time.Time) bool {
+// admittedSince reports whether a player that arrived after moment was admitted.
+func (n *newcomers) admittedSince(moment time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.last.After(moment)
 }
 
-// wait returns the longest that anybody has waited since trouble began.
-func (n *newcomers) wait() time.Duration {
+// longestWait returns the longest admission time since the fault began.
+func (n *newcomers) longestWait() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.waited
 }
 
-// lost holds the state after trouble against that before. The streams of those who
-// stayed, and the published ones, must be where they were, by the same decision.
+// lost compares the states before and after the fault. Streams that stayed in use must keep their
+// origin and generation.
 func (n *newcomers) lost(before, now *fsm.State) (violations []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,13 +134,13 @@ func (n *newcomers) lost(before, now *fsm.State) (violations []string) {
 	for p := range now.Placements() {
 		after[p.Stream.Name] = p
 	}
-	for name, home := range n.homes {
-		if is := after[name]; home != string(is.Origin) {
-			violations = append(violations, fmt.Sprintf("%s was placed at %s and is at %q", name, home, is.Origin))
+	for name, origin := range n.origins {
+		if is := after[name]; origin != string(is.Origin) {
+			violations = append(violations, fmt.Sprintf("%s was placed at %s and is at %q", name, origin, is.Origin))
 		}
 	}
 	for p := range before.Placements() {
-		stays := n.homes[p.Stream.Name] != "" || p.Stream.App == mediaApp && !n.clients.fleet.mediaHarmed()
+		stays := n.origins[p.Stream.Name] != "" || p.Stream.App == mediaApp && !n.clients.fleet.mediaHarmed()
 		if is := after[p.Stream.Name]; stays && (is.Origin != p.Origin || is.Generation != p.Generation) {
 			violations = append(violations, fmt.Sprintf("%s was placed at %s in epoch %d and is at %q in epoch %d",
 				p.Stream.Name, p.Origin, p.Generation, is.Origin, is.Generation))

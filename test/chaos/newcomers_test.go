@@ -9,7 +9,7 @@ import (
 	"srsx/fsm"
 )
 
-// after returns the state that a log leads to, whose origins are a and b.
+// after applies commands to a state with origins a and b.
 func after(commands ...fsm.Command) *fsm.State {
 	s := fsm.NewState()
 	now := time.Unix(1e9, 0)
@@ -22,7 +22,7 @@ func after(commands ...fsm.Command) *fsm.State {
 	return s
 }
 
-func TestLostPlacementsAreNoticed(t *testing.T) {
+func TestLostPlacementsAreDetected(t *testing.T) {
 	t.Parallel()
 	stream := fsm.Stream{VHost: fsm.DefaultVHost, App: steadyApp, Name: "new1"}
 	place := func(at fsm.OriginID) fsm.Command {
@@ -30,15 +30,15 @@ func TestLostPlacementsAreNoticed(t *testing.T) {
 	}
 	before := after(place("a"))
 	n := newNewcomers(&clients{fleet: &Fleet{}})
-	n.letIn("new1", "a", time.Now())
+	n.admit("new1", "a", time.Now())
 	for name, c := range map[string]struct {
 		now  *fsm.State
 		lost bool
 	}{
-		"it is as it was":                 {after(place("a")), false},
-		"it is gone":                      {after(), true},
-		"it was made again elsewhere":     {after(place("b")), true},
-		"it was made again at its origin": {after(fsm.Weigh{ID: "a", Weight: 7}, place("a")), true},
+		"unchanged":                  {after(place("a")), false},
+		"it is gone":                 {after(), true},
+		"placed again elsewhere":     {after(place("b")), true},
+		"placed again at its origin": {after(fsm.Weigh{ID: "a", Weight: 7}, place("a")), true},
 	} {
 		if wrong := n.lost(before, c.now); (len(wrong) > 0) != c.lost {
 			t.Errorf("%s: violations %q; want some: %v", name, wrong, c.lost)

@@ -9,12 +9,11 @@ import (
 	"srsx/test/origintest"
 )
 
-// RestartOrigins has both origins of the media come back as new incarnations, again
-// and again, one at a time.
+// RestartOrigins restarts the two media origins in turn, three times each.
 func RestartOrigins() Nemesis {
-	return Nemesis{Name: "origins restart in turns", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "origins restart in turns", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
-		f.harmsMedia()
+		f.markMediaHarmed()
 		for i := range 6 {
 			f.media[i%len(f.media)].Restart(tb)
 			pause(tb, time.Second)
@@ -23,11 +22,11 @@ func RestartOrigins() Nemesis {
 	}}
 }
 
-// HangOrigins has an origin restart and then take connections and not answer.
+// HangOrigins restarts an origin, which then accepts connections but ignores stream requests.
 func HangOrigins() Nemesis {
-	return Nemesis{Name: "an origin answers half", Strike: func(tb testing.TB, f *Fleet) func() {
+	return Nemesis{Name: "an origin hangs after connect", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
-		f.harmsMedia()
+		f.markMediaHarmed()
 		o := f.media[0]
 		o.Behave(origintest.Script{SilentAt: origintest.AtStream})
 		o.Restart(tb)

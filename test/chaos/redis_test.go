@@ -14,8 +14,8 @@ import (
 	"srsx/test/redistest"
 )
 
-// A master of Redis dies with placements that it has acknowledged and its replica lacks.
-// Before the peer that made them is back, another one places the same streams.
+// The Redis master dies before it replicates acknowledged placements. A second peer places the same
+// streams before the first one reconnects.
 func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	t.Parallel()
 	var streams []string
@@ -43,7 +43,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	toA.RouteTo(nil)
 	replica.Promote(t)
 	toB.RouteTo(replica)
-	slices.Reverse(streams) // or the same choice would be made again
+	slices.Reverse(streams) // so that b picks different origins
 	openAll(t, b, streams, (*mediatest.Client).Play)
 	conflicts := 0
 	for stream, p := range b.Placements(t) {
@@ -54,7 +54,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	toA.RouteTo(replica)
 
 	for _, p := range []*peertest.Peer{a, b} {
-		peertest.Eventually(t, 30*time.Second, "each stream is where it was first, at "+p.Node, func() bool {
+		peertest.Eventually(t, 30*time.Second, "each stream is back on its first origin at "+p.Node, func() bool {
 			now := p.Placements(t)
 			for stream, first := range before {
 				if now[stream].Origin != first.Origin {
@@ -65,7 +65,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 		})
 	}
 	counted := int(a.Metric(t, "srsx_redis_conflicts_total", "") + b.Metric(t, "srsx_redis_conflicts_total", ""))
-	table := fmt.Sprintf("| placements lost by Redis | made again elsewhere | conflicts counted | streams lost |\n|---|---|---|---|\n| %d | %d | %d | 0 |\n",
+	table := fmt.Sprintf("| placements lost by Redis | placed again elsewhere | conflicts counted | streams lost |\n|---|---|---|---|\n| %d | %d | %d | 0 |\n",
 		len(streams), conflicts, counted)
 	t.Logf("\n%s", table)
 	if conflicts == 0 || counted != conflicts {

@@ -11,15 +11,15 @@ import (
 // Report is what a [Run] found.
 type Report struct {
 	Nemesis    string
-	Questions  int      // of clients, whose answers were checked
-	Violations []string // of what the cluster promises; empty: it keeps its word
-	FramesLost int      // by all players, those of peers that were harmed included
+	Operations int // client operations checked
+	Violations []string
+	FramesLost int // by all players, including those on harmed peers
 	LongestGap time.Duration
-	Wait       time.Duration // of players of new streams, at most
-	Recovery   time.Duration // from the end of the nemesis until all peers were one cluster again
+	Wait       time.Duration // longest wait for a new stream
+	Recovery   time.Duration // from the end of the fault until the cluster converges and media flows
 }
 
-var errNoTable = errors.New("page has no place for the table")
+var errNoTable = errors.New("page has no markers for the table")
 
 // writeTable replaces the named table in a page of the documentation.
 func writeTable(page, name, table string) error {
@@ -36,8 +36,7 @@ func writeTable(page, name, table string) error {
 	return os.WriteFile(page, []byte(head+begins+table+ends+tail), 0o600)
 }
 
-// tableOf has a line for each nemesis, in the order of the reports. Several runs of
-// one are added up.
+// tableOf formats one row per nemesis, in report order. It merges repeated runs.
 func tableOf(reports []Report) string {
 	var names []string
 	sums, runs := make(map[string]Report), make(map[string]int)
@@ -47,7 +46,7 @@ func tableOf(reports []Report) string {
 		}
 		runs[r.Nemesis]++
 		sum := sums[r.Nemesis]
-		sum.Questions += r.Questions
+		sum.Operations += r.Operations
 		sum.Violations = append(sum.Violations, r.Violations...)
 		sum.FramesLost += r.FramesLost
 		sum.LongestGap = max(sum.LongestGap, r.LongestGap)
@@ -56,12 +55,12 @@ func tableOf(reports []Report) string {
 		sums[r.Nemesis] = sum
 	}
 	var b strings.Builder
-	b.WriteString("| nemesis | runs | operations checked | violations | frames lost | longest gap | new streams wait | whole again after |\n" +
+	b.WriteString("| nemesis | runs | operations checked | violations | frames lost | longest gap | new streams wait | recovery time |\n" +
 		"|---|---|---|---|---|---|---|---|\n")
 	for _, name := range names {
 		sum := sums[name]
 		_, _ = fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %.1f s | %.1f s | %.1f s |\n", name, runs[name],
-			sum.Questions, len(sum.Violations), sum.FramesLost, sum.LongestGap.Seconds(), sum.Wait.Seconds(), sum.Recovery.Seconds())
+			sum.Operations, len(sum.Violations), sum.FramesLost, sum.LongestGap.Seconds(), sum.Wait.Seconds(), sum.Recovery.Seconds())
 	}
 	return b.String()
 }

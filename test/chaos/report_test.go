@@ -32,11 +32,11 @@ func TestTableIsReplaced(t *testing.T) {
 func TestRunsOfOneNemesisAreAddedUp(t *testing.T) {
 	t.Parallel()
 	got := tableOf([]Report{
-		{Nemesis: "storm", Questions: 10, FramesLost: 1, LongestGap: 300 * time.Millisecond, Wait: 2 * time.Second, Recovery: time.Second},
-		{Nemesis: "calm", Questions: 5},
-		{Nemesis: "storm", Questions: 7, Violations: []string{"a", "b"}, FramesLost: 2, LongestGap: 200 * time.Millisecond},
+		{Nemesis: "storm", Operations: 10, FramesLost: 1, LongestGap: 300 * time.Millisecond, Wait: 2 * time.Second, Recovery: time.Second},
+		{Nemesis: "calm", Operations: 5},
+		{Nemesis: "storm", Operations: 7, Violations: []string{"a", "b"}, FramesLost: 2, LongestGap: 200 * time.Millisecond},
 	})
-	want := "| nemesis | runs | operations checked | violations | frames lost | longest gap | new streams wait | whole again after |\n" +
+	want := "| nemesis | runs | operations checked | violations | frames lost | longest gap | new streams wait | recovery time |\n" +
 		"|---|---|---|---|---|---|---|---|\n" +
 		"| storm | 2 | 17 | 2 | 3 | 0.3 s | 2.0 s | 1.0 s |\n" +
 		"| calm | 1 | 5 | 0 | 0 | 0.0 s | 0.0 s | 0.0 s |\n"

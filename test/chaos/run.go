@@ -17,80 +17,76 @@ import (
 
 // Config of a [Run].
 type Config struct {
-	// Binary is another srsx than the one that peertest.Main has built; empty: that
-	// one, or what the stage needs.
+	// Binary is the srsx to test. Empty selects a build that suits the nemesis.
 	Binary  string
 	Nemesis Nemesis
 }
 
-// calm is how long all is well before the nemesis, and after it.
-const calm = 2 * time.Second
+// quietPeriod is the fault-free time before and after the nemesis.
+const quietPeriod = 2 * time.Second
 
-// Run founds a cluster, lets the nemesis loose on it while clients are at work, and
-// checks what was promised. It fails the test only where the stage cannot be set or a
-// nemesis cannot do its work.
+// Run starts a cluster, injects the fault under load and reports violations. It fails the test only
+// if setup or fault injection fails.
 func Run(tb testing.TB, c Config) Report {
 	tb.Helper()
 	if c.Binary == "" {
-		c.Binary = buildFor(tb, c.Nemesis.Stage)
+		c.Binary = buildFor(tb, c.Nemesis.Setup)
 	}
-	f := startFleet(tb, c.Binary, c.Nemesis.Stage)
+	f := startFleet(tb, c.Binary, c.Nemesis.Setup)
 	before := f.footprints(tb)
-	watched, clients, copies := newMedia(f), newClients(f), newCopies(f)
+	watched, clients, replicas := newMedia(f), newClients(f), newReplicas(f)
 	newcomers := newNewcomers(clients)
-	leave := inBackground(tb, watched.run, clients.run, newcomers.run, copies.follow)
+	leave := inBackground(tb, watched.run, clients.run, newcomers.run, replicas.follow)
 	watched.awaitFlow()
-	watched.forget()
-	pause(tb, calm)
+	watched.resetStats()
+	pause(tb, quietPeriod)
 
-	clients.trust(false)
-	newcomers.begin()
-	agreed := f.copyOf(tb, f.leader(tb))
-	f.endure(tb, c, newcomers)
+	clients.setHealthy(false)
+	newcomers.beginFault()
+	agreed := f.fetchState(tb, f.leader(tb))
+	f.runFault(tb, c, newcomers)
 	ended := time.Now()
-	f.awaitWhole()
+	f.awaitConverged()
 	watched.awaitFlow()
-	report := Report{Nemesis: c.Nemesis.Name, Wait: newcomers.wait(), Recovery: time.Since(ended)}
-	clients.trust(true)
-	pause(tb, calm)
+	report := Report{Nemesis: c.Nemesis.Name, Wait: newcomers.longestWait(), Recovery: time.Since(ended)}
+	clients.setHealthy(true)
+	pause(tb, quietPeriod)
 	var cut []string
 	report.FramesLost, report.LongestGap, cut = watched.losses()
-	lost := newcomers.lost(agreed, f.copyOf(tb, f.leader(tb)))
+	lost := newcomers.lost(agreed, f.fetchState(tb, f.leader(tb)))
 	leave()
-	report.Questions, report.Violations = f.end(tb, before, clients, copies)
+	report.Operations, report.Violations = f.finish(tb, before, clients, replicas)
 	report.Violations = slices.Concat(report.Violations, cut, lost)
 	return report
 }
 
-// endure lets the nemesis loose and ends it. As long as most voters reach each other,
-// new streams have to be placed meanwhile.
-func (f *Fleet) endure(tb testing.TB, c Config, n *newcomers) {
+// runFault injects the fault and ends it. While a quorum remains, new streams must still be placed.
+func (f *Fleet) runFault(tb testing.TB, c Config, n *newcomers) {
 	tb.Helper()
-	const limit = 20 * time.Second // elections take some, two cores run all
+	const limit = 20 * time.Second // allows for elections on a busy machine
 	voters := f.voters(tb)
-	end := c.Nemesis.Strike(tb, f)
-	struck := time.Now()
-	pause(tb, cmp.Or(c.Nemesis.Lasts, 8*time.Second))
-	if f.agree(voters) {
-		f.expect(limit, "a new stream is placed in spite of "+c.Nemesis.Name, func() bool { return n.cameAfter(struck) })
+	end := c.Nemesis.Inject(tb, f)
+	injected := time.Now()
+	pause(tb, cmp.Or(c.Nemesis.Duration, 8*time.Second))
+	if f.hasQuorum(voters) {
+		f.expect(limit, "a new stream is placed in spite of "+c.Nemesis.Name, func() bool { return n.admittedSince(injected) })
 	}
 	end()
 }
 
-// end waits for all to be as before anybody came, and returns what was found.
-func (f *Fleet) end(tb testing.TB, before []peertest.Footprint, c *clients, s *copies) (questions int, violations []string) {
+// finish waits until placements and resources are released, and returns the results.
+func (f *Fleet) finish(tb testing.TB, before []peertest.Footprint, c *clients, s *replicas) (checked int, violations []string) {
 	tb.Helper()
-	s.settle(tb.Context(), "nothing is placed once everybody has left", func(s *fsm.State) bool {
-		f.comeBack(tb, c, s)
+	s.settle(tb.Context(), "no placement remains after all clients have left", func(s *fsm.State) bool {
+		f.playOrphans(tb, c, s)
 		return s.Len() == 0
 	})
 	leaks := f.leaks(tb, before)
-	questions, violations = c.found()
-	return questions, slices.Concat(violations, f.violations(), leaks)
+	checked, violations = c.results()
+	return checked, slices.Concat(violations, f.violations(), leaks)
 }
 
-// inBackground starts what goes on until the returned function is called, or the
-// test ends.
+// inBackground runs the functions until stop is called or the test ends.
 func inBackground(tb testing.TB, run ...func(context.Context)) (stop func()) {
 	tb.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -111,21 +107,21 @@ func pause(tb testing.TB, d time.Duration) {
 	}
 }
 
-// comeBack has somebody play the orphans of a state for a moment: the streams of a
-// peer that was lost wait for their clients much longer than others.
-func (f *Fleet) comeBack(tb testing.TB, c *clients, s *fsm.State) {
+// playOrphans briefly plays each orphaned stream. A lost peer's placements would otherwise take
+// much longer to expire.
+func (f *Fleet) playOrphans(tb testing.TB, c *clients, s *fsm.State) {
 	tb.Helper()
 	ctx, leave := context.WithCancel(tb.Context())
 	defer c.players.Wait()
 	defer leave()
 	for p := range s.Placements() {
 		if p.Orphaned {
-			_, _, _ = c.play(ctx, f.peer(0), p.Stream.App+"/"+p.Stream.Name) // else again at the next look
+			_, _, _ = c.play(ctx, f.peer(0), p.Stream.App+"/"+p.Stream.Name) // the next poll retries
 		}
 	}
 }
 
-// footprints returns what each peer takes of the machine.
+// footprints returns each peer's resource usage.
 func (f *Fleet) footprints(tb testing.TB) []peertest.Footprint {
 	tb.Helper()
 	all := make([]peertest.Footprint, fleetSize)
@@ -135,27 +131,25 @@ func (f *Fleet) footprints(tb testing.TB) []peertest.Footprint {
 	return all
 }
 
-// leaks waits until the peers take no more than before, and returns what they take
-// if that does not come. A leader has more connections than others and leadership
-// wanders: the largest is compared with the largest, and so on.
+// leaks reports a violation unless resource usage returns to the baseline. A leader has more
+// connections and leadership moves, so peers are compared by rank.
 //
-// Who has led keeps some of its connections for the next time, as do those at their
-// other ends, and each has a goroutine. All keep the latest entries of the log in
-// memory, and the latest events, which become full in an hour.
+// The margins cover a former leader's pooled connections, with a goroutine at each end, and the
+// caches of recent log entries and events, which fill within an hour.
 func (f *Fleet) leaks(tb testing.TB, before []peertest.Footprint) []string {
 	tb.Helper()
 	bySize := func(a, b peertest.Footprint) int { return cmp.Compare(a.Goroutines, b.Goroutines) }
 	before = slices.SortedFunc(slices.Values(before), bySize)
 	const (
-		kept   = 3 * 2 * (fleetSize - 1) // connections
+		pooled = 3 * 2 * (fleetSize - 1) // connections
 		latest = 6 << 20                 // bytes
 	)
 	for i := range before {
-		before[i].Descriptors += kept
-		before[i].Goroutines += kept
+		before[i].Descriptors += pooled
+		before[i].Goroutines += pooled
 		before[i].Heap += latest
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Second) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Second) {
 		now := slices.SortedFunc(slices.Values(f.footprints(tb)), bySize)
 		grown := false
 		for i := range now {
@@ -165,7 +159,7 @@ func (f *Fleet) leaks(tb testing.TB, before []peertest.Footprint) []string {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return []string{fmt.Sprintf("the peers take %+v after everybody has left; want %+v at most", now, before)}
+			return []string{fmt.Sprintf("the peers use %+v after all clients have left; want %+v at most", now, before)}
 		}
 	}
 }

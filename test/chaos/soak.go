@@ -13,56 +13,54 @@ import (
 	"srsx/test/peertest"
 )
 
-// Sample is what a cluster takes after some time, all its peers together.
+// Sample is the total resource usage of all peers at one time.
 type Sample struct {
 	After      time.Duration
-	Takes      peertest.Footprint
+	Usage      peertest.Footprint
 	Placements int
 	Snapshot   int // bytes of the agreed state
-	Questions  int // answered so far
+	Operations int // answered so far
 }
 
-// samples is how many lines the report of a soak has.
+// samples is the number of rows in a soak report.
 const samples = 12
 
-// Soak has clients come and go for a long time, and measures. It returns what was
-// violated; whether the lines are flat is for the reader of the samples, and for
-// [Growth]. What the peers' memory holds in the end is among the artifacts of the test.
-func Soak(tb testing.TB, lasts time.Duration) (taken []Sample, violations []string) {
+// Soak runs client churn and samples resource usage. Use [Growth] to check the samples for a trend.
+// The final heap profiles are saved as test artifacts.
+func Soak(tb testing.TB, duration time.Duration) (taken []Sample, violations []string) {
 	tb.Helper()
-	f := startFleet(tb, "", Stage{Datagrams: true})
+	f := startFleet(tb, "", Setup{Datagrams: true})
 	before := f.footprints(tb)
-	watched, clients, copies := newMedia(f), newClients(f), newCopies(f)
+	watched, clients, replicas := newMedia(f), newClients(f), newReplicas(f)
 	hls, srt, rtc := hlsViewers{clients: clients}, srtClients{fleet: f}, rtcClients{clients: clients}
-	leave := inBackground(tb, watched.churn, hls.run, srt.run, rtc.run, clients.run, copies.follow)
+	leave := inBackground(tb, watched.churn, hls.run, srt.run, rtc.run, clients.run, replicas.follow)
 	began := time.Now()
 	for len(taken) < samples {
-		pause(tb, time.Until(began.Add(lasts*time.Duration(len(taken)+1)/samples)))
+		pause(tb, time.Until(began.Add(duration*time.Duration(len(taken)+1)/samples)))
 		now := f.sample(tb, clients, time.Since(began))
 		taken = append(taken, now)
 		if most := stateLimit(now.Placements); now.Snapshot > most {
 			f.violated("after %v the agreed state has %d bytes for %d placements; want %d at most", now.After, now.Snapshot, now.Placements, most)
 		}
 	}
-	f.expect(patience, "media comes by HLS, SRT and WebRTC", func() bool {
+	f.expect(waitTimeout, "media comes by HLS, SRT and WebRTC", func() bool {
 		return hls.segments.Load() > 0 && srt.messages.Load() > 0 && rtc.packets.Load() > 0
 	})
 	leave()
-	_, violations = f.end(tb, before, clients, copies)
+	_, violations = f.finish(tb, before, clients, replicas)
 	for i := range fleetSize {
 		f.peer(i).HeapProfile(tb, filepath.Join(tb.ArtifactDir(), fmt.Sprintf("peer%d.heap", i)))
 	}
 	return taken, violations
 }
 
-// stateLimit returns how many bytes the agreed state may have: it keeps nothing of
-// streams that are gone.
+// stateLimit bounds the snapshot size in bytes. Ended streams must leave nothing behind.
 func stateLimit(placements int) int {
-	const others, each = 2 << 10, 100 // origins, members; a placement with who holds it
+	const others, each = 2 << 10, 100 // origins and members; one placement with its holders
 	return others + each*placements
 }
 
-// churn has guests come, stay for a while, and leave all at once.
+// churn repeatedly connects all media clients and disconnects them together.
 func (m *media) churn(ctx context.Context) {
 	const stay = 20 * time.Second
 	for ctx.Err() == nil {
@@ -76,20 +74,20 @@ func (f *Fleet) sample(tb testing.TB, c *clients, after time.Duration) Sample {
 	tb.Helper()
 	s := Sample{After: after}
 	for _, one := range f.footprints(tb) {
-		s.Takes.Goroutines += one.Goroutines
-		s.Takes.Descriptors += one.Descriptors
-		s.Takes.Heap += one.Heap
+		s.Usage.Goroutines += one.Goroutines
+		s.Usage.Descriptors += one.Descriptors
+		s.Usage.Heap += one.Heap
 	}
-	state := f.copyOf(tb, 0)
+	state := f.fetchState(tb, 0)
 	s.Placements = state.Len()
 	var size counter
-	_, _ = state.Snapshot().WriteTo(&size) // a counter takes everything
+	_, _ = state.Snapshot().WriteTo(&size) // cannot fail
 	s.Snapshot = int(size)
-	s.Questions, _ = c.found()
+	s.Operations, _ = c.results()
 	return s
 }
 
-// counter counts what is written.
+// counter counts written bytes.
 type counter int
 
 func (c *counter) Write(p []byte) (int, error) {
@@ -97,8 +95,8 @@ func (c *counter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Growth returns by which share something of the second half is above that of the
-// first, where the first sample is left out: what stays warm is not warm yet.
+// Growth returns a metric's relative increase from the first half of the samples to the second. It
+// skips the first sample as warm-up.
 func Growth(taken []Sample, of func(peertest.Footprint) float64) float64 {
 	half := len(taken) / 2
 	return average(taken[half:], of)/average(taken[1:half], of) - 1
@@ -107,7 +105,7 @@ func Growth(taken []Sample, of func(peertest.Footprint) float64) float64 {
 func average(taken []Sample, of func(peertest.Footprint) float64) float64 {
 	sum := 0.0
 	for _, s := range taken {
-		sum += of(s.Takes)
+		sum += of(s.Usage)
 	}
 	return sum / float64(len(taken))
 }
@@ -118,7 +116,7 @@ func soakTable(taken []Sample) string {
 		"|---|---|---|---|---|---|---|\n")
 	for _, s := range taken {
 		_, _ = fmt.Fprintf(&b, "| %v | %.0f MB | %d | %d | %d | %d KB | %d |\n", s.After.Round(time.Second),
-			s.Takes.Heap/(1<<20), s.Takes.Goroutines, s.Takes.Descriptors, s.Placements, s.Snapshot>>10, s.Questions)
+			s.Usage.Heap/(1<<20), s.Usage.Goroutines, s.Usage.Descriptors, s.Placements, s.Snapshot>>10, s.Operations)
 	}
 	return b.String()
 }

@@ -18,7 +18,7 @@ import (
 
 const srtApp = "srt" // the app of the streams that are published by SRT
 
-// startSRT starts an origin of SRT and returns its line of the configuration.
+// startSRT starts an SRT origin and returns its configuration line.
 func (f *Fleet) startSRT(tb testing.TB) string {
 	tb.Helper()
 	host := f.lan.Host(tb)
@@ -33,13 +33,12 @@ func (f *Fleet) startSRT(tb testing.TB) string {
 	return fmt.Sprintf(" - {id: srt1, labels: [srt], rtmp: [%q], srt: [%q]}\n", o.TCP(), o.Addr())
 }
 
-// srtClients publish and play by SRT at all peers. Nobody stays for long.
+// srtClients run short SRT sessions on all peers.
 type srtClients struct {
 	fleet    *Fleet
-	messages atomic.Int64 // that players have got so far
+	messages atomic.Int64 // received by players
 }
 
-// run goes on until ctx ends.
 func (s *srtClients) run(ctx context.Context) {
 	const (
 		streams = 4
@@ -51,14 +50,14 @@ func (s *srtClients) run(ctx context.Context) {
 	for i := range streams {
 		path := fmt.Sprintf("%s/cam%d", srtApp, i)
 		running.Go(func() {
-			s.visit(ctx, i, 10*time.Second, srttest.Publish(path), func(c gosrt.Conn) error {
+			s.rotate(ctx, i, 10*time.Second, srttest.Publish(path), func(c gosrt.Conn) error {
 				wait(ctx, pace)
 				_, err := c.Write(make([]byte, packet))
 				return err
 			})
 		})
 		running.Go(func() {
-			s.visit(ctx, i+1, 3*time.Second, srttest.Request(path), func(c gosrt.Conn) error {
+			s.rotate(ctx, i+1, 3*time.Second, srttest.Request(path), func(c gosrt.Conn) error {
 				_, err := c.Read(make([]byte, 2*packet))
 				if err == nil {
 					s.messages.Add(1)
@@ -69,16 +68,16 @@ func (s *srtClients) run(ctx context.Context) {
 	}
 }
 
-// visit calls one peer after the other until ctx ends, and goes on at each until a
-// step fails or its time is over.
-func (s *srtClients) visit(ctx context.Context, at int, stay time.Duration, streamID string, step func(gosrt.Conn) error) {
+// rotate calls each peer in turn until ctx ends. A session lasts until step fails or stay has
+// passed.
+func (s *srtClients) rotate(ctx context.Context, at int, stay time.Duration, streamID string, step func(gosrt.Conn) error) {
 	for ; ctx.Err() == nil; at++ {
 		var conn gosrt.Conn
-		err := s.fleet.crowd.At(func() (err error) {
+		err := s.fleet.clientHost.At(func() (err error) {
 			conn, err = srttest.Call(s.fleet.peer(at%fleetSize).SRT, streamID, "")
 			return err
 		})
-		if err != nil { // nobody publishes at present
+		if err != nil { // no publisher yet
 			wait(ctx, time.Second)
 			continue
 		}

@@ -23,7 +23,7 @@ import (
 
 const rtcApp = "rtc" // the app of the streams that are published by WebRTC
 
-// startRTC starts an origin of WebRTC and returns its line of the configuration.
+// startRTC starts a WebRTC origin and returns its configuration line.
 func (f *Fleet) startRTC(tb testing.TB) string {
 	tb.Helper()
 	host := f.lan.Host(tb)
@@ -38,18 +38,17 @@ func (f *Fleet) startRTC(tb testing.TB) string {
 	return fmt.Sprintf(" - {id: rtc1, labels: [rtc], rtmp: [%q], api: [%q], rtc: [%q]}\n", o.API(), o.API(), o.RTC())
 }
 
-// rtcClients publish and play by WebRTC at all peers. Nobody stays for long.
+// rtcClients run short WebRTC sessions on all peers.
 type rtcClients struct {
 	clients *clients
-	packets atomic.Int64 // that players have got so far
+	packets atomic.Int64 // received by players
 	sending sync.WaitGroup
 }
 
-// run goes on until ctx ends.
 func (r *rtcClients) run(ctx context.Context) {
 	const streams = 4
-	crowd := r.clients.fleet.crowd
-	port, err := crowd.ListenPacket(ctx, net.JoinHostPort(crowd.IP(), "0"))
+	clientHost := r.clients.fleet.clientHost
+	port, err := clientHost.ListenPacket(ctx, net.JoinHostPort(clientHost.IP(), "0"))
 	if err != nil {
 		return
 	}
@@ -64,16 +63,16 @@ func (r *rtcClients) run(ctx context.Context) {
 	defer running.Wait()
 	for i := range streams {
 		running.Go(func() {
-			r.visit(ctx, api, i, 10*time.Second, fmt.Sprintf("whip/?app=%s&stream=cam%d", rtcApp, i), r.publish)
+			r.rotate(ctx, api, i, 10*time.Second, fmt.Sprintf("whip/?app=%s&stream=cam%d", rtcApp, i), r.publish)
 		})
 		running.Go(func() {
-			r.visit(ctx, api, i+1, 3*time.Second, fmt.Sprintf("whep/?app=%s&stream=cam%d", rtcApp, i), r.play)
+			r.rotate(ctx, api, i+1, 3*time.Second, fmt.Sprintf("whep/?app=%s&stream=cam%d", rtcApp, i), r.play)
 		})
 	}
 }
 
-// visit has a client at one peer after the other until ctx ends.
-func (r *rtcClients) visit(
+// rotate runs a session on each peer in turn until ctx ends.
+func (r *rtcClients) rotate(
 	ctx context.Context, api *webrtc.API, at int, stay time.Duration, path string, begin func(context.Context, *webrtc.PeerConnection) error,
 ) {
 	for ; ctx.Err() == nil; at++ {
@@ -86,7 +85,7 @@ func (r *rtcClients) visit(
 		if err = begin(visit, connection); err == nil {
 			session, err = r.signal(visit, connection, "http://"+r.clients.fleet.peer(at%fleetSize).API+"/rtc/v1/"+path)
 		}
-		if err != nil { // nobody publishes at present
+		if err != nil { // no publisher yet
 			wait(visit, time.Second)
 			leave()
 		}
@@ -99,7 +98,7 @@ func (r *rtcClients) visit(
 	}
 }
 
-// signal does offer and answer, and returns the address of the session.
+// signal exchanges offer and answer, and returns the session URL.
 func (r *rtcClients) signal(ctx context.Context, connection *webrtc.PeerConnection, address string) (session string, err error) {
 	offer, err := connection.CreateOffer(nil)
 	if err != nil {
@@ -117,9 +116,9 @@ func (r *rtcClients) signal(ctx context.Context, connection *webrtc.PeerConnecti
 	return session, connection.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer})
 }
 
-// call returns the answer to a request, and the address that it names.
+// call returns the Location and the body of the response.
 func (r *rtcClients) call(ctx context.Context, method, address, body string) (location, answer string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
 	if err != nil {
@@ -136,7 +135,7 @@ func (r *rtcClients) call(ctx context.Context, method, address, body string) (lo
 		return "", "", err
 	}
 	if response.StatusCode >= http.StatusBadRequest {
-		return "", "", errors.New(response.Status) //nolint:err113 // for nobody but its reader
+		return "", "", errors.New(response.Status) //nolint:err113 // never matched
 	}
 	if at, err := response.Location(); err == nil {
 		location = at.String()
@@ -163,7 +162,7 @@ func (r *rtcClients) publish(ctx context.Context, connection *webrtc.PeerConnect
 	return nil
 }
 
-// play counts what comes until the connection ends.
+// play counts packets until the connection ends.
 func (r *rtcClients) play(_ context.Context, connection *webrtc.PeerConnection) error {
 	connection.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
 		for {

@@ -19,7 +19,7 @@ func TestChaosDetectsMutation(t *testing.T) {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	r := chaos.Run(t, chaos.Config{Binary: binary, Nemesis: chaos.PauseLeader()})
-	if found := strings.Join(r.Violations, "\n"); !strings.Contains(found, "nothing is placed once everybody has left") {
+	if found := strings.Join(r.Violations, "\n"); !strings.Contains(found, "no placement remains after all clients have left") {
 		t.Errorf("violations = %q; want one about leaked placements", found)
 	}
 }

@@ -14,38 +14,35 @@ import (
 	"srsx/test/peertest"
 )
 
-// copies is what the peers have of the agreed state, from time to time: equal at
-// equal places of the log, on every peer, always. Its methods are safe for
-// concurrent use.
-type copies struct {
+// replicas samples the peers' states and checks that they are equal at equal log indexes. It is
+// safe for concurrent use.
+type replicas struct {
 	fleet *Fleet
 
 	mu      sync.Mutex
-	hashes  map[uint64]sight // guarded by mu; by index
-	origins map[owned]string // guarded by mu
+	hashes  map[uint64]stateSample // guarded by mu; by index
+	origins map[streamEpoch]string // guarded by mu
 }
 
-// sight is one look at a state.
-type sight struct {
+type stateSample struct {
 	hash uint64
 	peer string
 }
 
-// owned is a placement that may have one origin only.
-type owned struct {
+// streamEpoch identifies a placement, which must have only one origin.
+type streamEpoch struct {
 	stream fsm.Stream
 	epoch  uint64
 }
 
-func newCopies(f *Fleet) *copies {
-	return &copies{fleet: f, hashes: make(map[uint64]sight), origins: make(map[owned]string)}
+func newReplicas(f *Fleet) *replicas {
+	return &replicas{fleet: f, hashes: make(map[uint64]stateSample), origins: make(map[streamEpoch]string)}
 }
 
-// copyPace is how often each peer is asked for all it has.
-const copyPace = time.Second
+const sampleInterval = time.Second
 
-// follow compares the copies of all peers until ctx ends.
-func (c *copies) follow(ctx context.Context) {
+// follow compares the states of all peers until ctx ends.
+func (c *replicas) follow(ctx context.Context) {
 	var following sync.WaitGroup
 	defer following.Wait()
 	for i := range fleetSize {
@@ -53,8 +50,8 @@ func (c *copies) follow(ctx context.Context) {
 	}
 }
 
-func (c *copies) followOne(ctx context.Context, i int) {
-	pace := time.NewTicker(copyPace)
+func (c *replicas) followOne(ctx context.Context, i int) {
+	pace := time.NewTicker(sampleInterval)
 	defer pace.Stop()
 	var before uint64 // index
 	var of *peertest.Peer
@@ -68,21 +65,20 @@ func (c *copies) followOne(ctx context.Context, i int) {
 		if p != of {
 			before, of = 0, p
 		}
-		s, err := copyOf(ctx, p)
-		if err != nil || ended(p) {
-			continue // it is dead, or cannot be sure
+		s, err := fetchState(ctx, p)
+		if err != nil || exited(p) {
+			continue // the peer is down or cannot confirm its state
 		}
 		if s.Index() < before {
-			c.fleet.violated("%s knew entry %d of the log and then only %d", p.Node, before, s.Index())
+			c.fleet.violated("%s went back from index %d to %d", p.Node, before, s.Index())
 		}
 		before = s.Index()
 		c.compare(p.Node, s)
 	}
 }
 
-// copyOf returns the state as a peer has it.
-func copyOf(ctx context.Context, p *peertest.Peer) (*fsm.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+func fetchState(ctx context.Context, p *peertest.Peer) (*fsm.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	status, body, err := p.Try(ctx, http.MethodGet, "/api/v1/snapshot", nil)
 	if err != nil {
@@ -94,18 +90,18 @@ func copyOf(ctx context.Context, p *peertest.Peer) (*fsm.State, error) {
 	return fsm.Restore(bytes.NewReader(body))
 }
 
-// compare holds a copy against what others had.
-func (c *copies) compare(peer string, s *fsm.State) {
+// compare checks a state against earlier samples.
+func (c *replicas) compare(peer string, s *fsm.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := sight{s.Hash(), peer}
+	now := stateSample{s.Hash(), peer}
 	if first, seen := c.hashes[s.Index()]; !seen {
 		c.hashes[s.Index()] = now
 	} else if first.hash != now.hash {
 		c.fleet.violated("%s and %s differ at entry %d of the log", first.peer, peer, s.Index())
 	}
 	for p := range s.Placements() {
-		o := owned{p.Stream, p.Generation}
+		o := streamEpoch{p.Stream, p.Generation}
 		if first, seen := c.origins[o]; !seen {
 			c.origins[o] = string(p.Origin)
 		} else if first != string(p.Origin) {
@@ -114,11 +110,11 @@ func (c *copies) compare(peer string, s *fsm.State) {
 	}
 }
 
-// settle waits until all peers have one state that fits.
-func (c *copies) settle(ctx context.Context, what string, fits func(*fsm.State) bool) {
-	// A new leader waits for a lost peer for a minute, and whoever plays its streams then
-	// holds them a little longer.
-	const limit = patience + time.Minute
+// settle waits until all peers have the same state and it satisfies fits.
+func (c *replicas) settle(ctx context.Context, what string, fits func(*fsm.State) bool) {
+	// A new leader waits a minute for a lost peer. Playing its streams then holds them a little
+	// longer.
+	const limit = waitTimeout + time.Minute
 	var last []string
 	for deadline := time.Now().Add(limit); ; time.Sleep(100 * time.Millisecond) {
 		last = last[:0]
@@ -126,7 +122,7 @@ func (c *copies) settle(ctx context.Context, what string, fits func(*fsm.State) 
 		agreed := true
 		for i := range fleetSize {
 			p := c.fleet.peer(i)
-			s, err := copyOf(ctx, p)
+			s, err := fetchState(ctx, p)
 			if err != nil {
 				agreed, last = false, append(last, fmt.Sprintf("%s: %v", p.Node, err))
 				continue
