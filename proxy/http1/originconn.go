@@ -36,6 +36,7 @@ type originConn struct {
 	ctx      context.Context //nolint:containedctx // of the current request
 	timeLeft time.Duration   // only reading uses it up: the client may be the slow side
 	lastRead time.Time
+	lastHead string // see readHead
 	call     socketCall
 }
 

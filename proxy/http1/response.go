@@ -38,7 +38,7 @@ type Response struct {
 func (c *originConn) readResponse(request *OriginRequest) (*Response, error) {
 	const maxInterim = 5 // an origin may send 100 or 103 first
 	for range maxInterim {
-		head, err := readHead(c.in)
+		head, err := c.readHead()
 		if err != nil {
 			return nil, err
 		}
@@ -62,18 +62,22 @@ func (c *originConn) readResponse(request *OriginRequest) (*Response, error) {
 	return nil, errNoFinal
 }
 
-// readHead reads up to and including an empty line.
-func readHead(in *bufio.Reader) (string, error) {
+// readHead reads up to and including an empty line. Playlists of the same second mostly have
+// equal heads, which then share one string.
+func (c *originConn) readHead() (string, error) {
 	head, lineStart := make([]byte, 0, 512), 0
 	for len(head) < maxHead {
-		part, err := in.ReadSlice('\n')
+		part, err := c.in.ReadSlice('\n')
 		head = append(head, part...)
 		switch line := head[lineStart:]; {
 		case errors.Is(err, bufio.ErrBufferFull):
 		case err != nil:
 			return "", err
 		case string(line) == "\r\n", string(line) == "\n":
-			return string(head), nil
+			if c.lastHead != string(head) {
+				c.lastHead = string(head)
+			}
+			return c.lastHead, nil
 		default:
 			lineStart = len(head)
 		}
@@ -154,7 +158,7 @@ func (r *Response) Read(p []byte) (int, error) {
 
 func (r *Response) skipTrailer() (err error) {
 	if r.Chunked {
-		_, err = readHead(r.conn.in)
+		_, err = r.conn.readHead()
 	}
 	return err
 }
