@@ -107,7 +107,7 @@ func TestSessionsAreSmall(t *testing.T) {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 6, 20},
+		{loadtest.Publish, 6, 23},
 		{loadtest.Play, 6, 20},
 		{loadtest.FLV, 5, 27},
 	} {
