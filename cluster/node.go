@@ -102,7 +102,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 
 func (n *Node) maintain(ctx context.Context) {
 	for sleep(ctx, snapshotInterval) {
-		n.Now() // fsm.Pace needs regular samples
+		n.Now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)
 	}

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Registers a media server that cannot do it itself, for as long as it runs on
 # this host. Nothing is sent while the process is not there, so that srsx sees
-# it die; a restarted process is a new run, whose streams are placed anew.
+# it die; a restarted process is a new run, whose streams are placed again.
 #
 #   PROCESS=nginx IP=10.0.0.5 RTMP=1935 HTTP=8080 PEER=http://10.0.0.1:12025 sh register-origin.sh
 set -eu

@@ -3,7 +3,7 @@ package fsm
 import "time"
 
 // LogClock is the clock that stamps log entries. Expiry needs a time that always advances, but wall
-// clocks jump and differ between peers. Pace therefore advances with the proposer's uptime and
+// clocks jump and differ between peers. LogClock therefore advances with the proposer's uptime and
 // slews towards its wall clock: at half speed while ahead, at 1.5 times while behind. The zero
 // value is ready to use. It is not safe for concurrent use.
 type LogClock struct {

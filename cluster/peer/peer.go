@@ -38,7 +38,7 @@ type Config struct {
 	GossipAdvertise string       // the same for the gossip port; default: Advertise
 	SystemAddr      string       // of the system API, for others to show; required
 	MediaPorts      gossip.Ports // where edges pull streams; zero if they cannot
-	MediaHosts      gossip.Hosts // of the ports in Serves
+	MediaHosts      gossip.Hosts // of the ports in MediaPorts
 
 	Join        []string      // one of these seeds must answer, unless this peer is a member
 	JoinTimeout time.Duration // default 30 s, because seeds may still be starting

@@ -31,7 +31,7 @@ var (
 )
 
 // ForceLeave removes another peer, by name or id, from gossip and Raft. That peer can rejoin only
-// after a restart. Errors match cluster.ErrUnknownMember, ErrItself, ErrNoMember or
+// after a restart. Errors match cluster.ErrUnknownMember, ErrSelf, ErrNotMember or
 // [*quorum.NeededError].
 func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	other, err := p.find(name)

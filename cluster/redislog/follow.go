@@ -42,7 +42,7 @@ type outcome struct {
 func (p *proposal) settle(o outcome) { async.TrySend(p.answer, o) }
 
 // Propose appends commands and returns their results once this peer has applied them. After
-// ErrOutOfReach they may still be in the log.
+// ErrUnreachable they may still be in the log.
 func (l *Log) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()

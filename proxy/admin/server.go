@@ -93,7 +93,7 @@ type Config struct {
 	Version   string
 	Log       *slog.Logger // default: none
 
-	// Diagnose runs the doctor's checks. Notes returns more files for the debug bundle, by name and
+	// Diagnose runs the doctor's checks. DebugFiles returns more files for the debug bundle, by name and
 	// without secrets. Both are required.
 	Diagnose   func(ctx context.Context) []doctor.Finding
 	DebugFiles func() map[string][]byte

@@ -49,7 +49,7 @@ type loopRelay struct {
 
 // endpoint is one connection of a loopRelay, and its [netloop.Handler].
 type endpoint struct {
-	Side // without Conn and Ahead
+	Side // without Conn and Buffered
 
 	relay  *loopRelay
 	index  int    // Client or Origin

@@ -35,7 +35,7 @@ func NewEdge(opener proxy.Opener) (*Edge, error) {
 func (s *Server) newPulls() *edge.Pulls[*source] {
 	c := s.config
 	return edge.NewPulls(edge.PullConfig{
-		Opener: c.Edge.opener, Protocol: lb.RTC, Query: c.UpstreamQuery, Kind: "webrtc", Monitor: c.Board,
+		Opener: c.Edge.opener, Protocol: lb.RTC, Query: c.UpstreamQuery, Kind: "webrtc", Monitor: c.Monitor,
 	}, func(edge.Request) (*source, error) { return &source{server: s, Stream: fanout.New()}, nil })
 }
 

@@ -52,7 +52,7 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	}
 	board := new(edge.Monitor)
 	s := webrtc.NewServer(webrtc.Config{
-		Board: board, Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
+		Monitor: board, Opener: f.Router, Finder: f.Balancer, Secret: func() webrtc.Secret { return webrtc.Secret{7} },
 		NodeID: "edge", Candidates: []string{"127.0.0.1"}, Port: udp.Addr().Port(), Log: f.Logger, Edge: shared, UpstreamQuery: "viewer",
 	})
 	ctx, cancel := context.WithCancel(context.Background())

@@ -69,8 +69,8 @@ type Config struct {
 	// Edge serves viewers from one upstream session. Default: each has a session at the origin.
 	Edge          *Edge
 	UpstreamQuery string // see [edge.PullConfig]
-	// Board lists the edge's pulls. Optional.
-	Board *edge.Monitor
+	// Monitor lists the edge's pulls. Optional.
+	Monitor *edge.Monitor
 }
 
 // Server is the signalling handler together with its media relay.

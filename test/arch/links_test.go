@@ -11,8 +11,9 @@ import (
 
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
-// anchors are the places within a page that a link may lead to, named as GitHub
-// names them.
+var codeBlock = regexp.MustCompile("(?s)```.*?```")
+
+// anchors returns the link targets in a page, named as GitHub names them.
 func anchors(page string) map[string]bool {
 	known := map[string]bool{"": true}
 	fenced := false
@@ -53,9 +54,9 @@ func TestNoLinkIsDead(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		for _, found := range link.FindAllStringSubmatch(string(text), -1) {
+		for _, found := range link.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
 			if strings.Contains(found[1], "://") {
-				continue // the network is not asked
+				continue // external links are not checked
 			}
 			links++
 			to, anchor, _ := strings.Cut(found[1], "#")

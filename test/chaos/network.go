@@ -39,7 +39,7 @@ func DropToLeader() Nemesis {
 	return network("one-way partition: the leader cannot receive", func(tb testing.TB, f *Fleet, leader int) {
 		tb.Helper()
 		f.markAway(leader)
-		f.hosts[leader].Deafen(tb, f.others(leader)...)
+		f.hosts[leader].DropIncoming(tb, f.others(leader)...)
 	})
 }
 
@@ -49,7 +49,7 @@ func DropFromLeader() Nemesis {
 		tb.Helper()
 		f.markAway(leader)
 		for _, host := range f.others(leader) {
-			host.Deafen(tb, f.hosts[leader])
+			host.DropIncoming(tb, f.hosts[leader])
 		}
 	})
 }

@@ -53,10 +53,10 @@ func TestFirewallDoesNotDeposeTheLeader(t *testing.T) {
 		// The first barrier outlasts the pause between the elections that a peer starts when the
 		// leader's process seems dead. The others outlast the election timeout.
 		{"reset", func() { b.Reset(t, l) }, 12 * time.Second},
-		{"inbound blocked", func() { b.Deafen(t, l, w) }, 8 * time.Second},
-		{"outbound blocked", func() { l.Deafen(t, b); w.Deafen(t, b) }, 8 * time.Second},
-		{"inbound from the leader blocked", func() { b.Deafen(t, l) }, 8 * time.Second},
-		{"not heard by the leader", func() { l.Deafen(t, b) }, 8 * time.Second},
+		{"inbound blocked", func() { b.DropIncoming(t, l, w) }, 8 * time.Second},
+		{"outbound blocked", func() { l.DropIncoming(t, b); w.DropIncoming(t, b) }, 8 * time.Second},
+		{"inbound from the leader blocked", func() { b.DropIncoming(t, l) }, 8 * time.Second},
+		{"not heard by the leader", func() { l.DropIncoming(t, b) }, 8 * time.Second},
 	} {
 		barrier.raise()
 		h.placeFor(t, barrier.lasts, steady)

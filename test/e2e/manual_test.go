@@ -35,7 +35,7 @@ var excuse = regexp.MustCompile(`^\s*<!-- not run: (.+) -->$`)
 // isCommands reports whether a fenced block may hold commands. Unknown languages count as commands.
 func isCommands(language string) bool {
 	switch language {
-	case "text", "json", "yaml", "nginx":
+	case "text", "json", "yaml", "nginx", "go":
 		return false
 	default:
 		return true
@@ -168,7 +168,7 @@ type site struct {
 
 	lan   *netns.Network
 	hosts []*netns.Host
-	desks []peertest.Desk
+	desks []peertest.Terminal
 }
 
 func newSite(t *testing.T, n int) *site {
@@ -186,7 +186,7 @@ func (s *site) addHost(t *testing.T) {
 	host := s.lan.Host(t)
 	s.hosts = append(s.hosts, host)
 	s.lan.Name(t, s.name(len(s.hosts)-1), host.IP())
-	s.desks = append(s.desks, peertest.NewDesk(t, host))
+	s.desks = append(s.desks, peertest.NewTerminal(t, host))
 }
 
 func (s *site) name(i int) string { return fmt.Sprintf("peer%d", i+1) }

@@ -121,8 +121,8 @@ func (r *Recorder) Next(tb testing.TB) []Message {
 	}
 }
 
-// Heard returns how many messages of a type all clients have sent so far.
-func (r *Recorder) Heard(kind uint8) int {
+// CountOfType returns how many messages of a type all clients have sent so far.
+func (r *Recorder) CountOfType(kind uint8) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.counts[kind]

@@ -17,8 +17,8 @@ func (h *Host) Cut(tb testing.TB, others ...*Host) {
 	h.filter(tb, "ip saddr %s drop", "ip daddr %s drop", others)
 }
 
-// Deafen drops inbound packets from others. Outbound packets still pass.
-func (h *Host) Deafen(tb testing.TB, others ...*Host) {
+// DropIncoming drops inbound packets from others. Outbound packets still pass.
+func (h *Host) DropIncoming(tb testing.TB, others ...*Host) {
 	tb.Helper()
 	h.filter(tb, "ip saddr %s drop", "", others)
 }

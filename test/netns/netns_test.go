@@ -100,7 +100,7 @@ func TestFirewallsCutAndHeal(t *testing.T) {
 	}
 	for name, cut := range map[string]func(){
 		"cut here": func() { a.Cut(t, b) }, "cut there": func() { b.Cut(t, a) },
-		"drop inbound here": func() { a.Deafen(t, b) }, "drop inbound there": func() { b.Deafen(t, a) },
+		"drop inbound here": func() { a.DropIncoming(t, b) }, "drop inbound there": func() { b.DropIncoming(t, a) },
 	} {
 		cut()
 		if err = dial(t, a, addr); !errors.Is(err, context.DeadlineExceeded) && !os.IsTimeout(err) {
@@ -124,7 +124,7 @@ func TestFirewallsCutAndHeal(t *testing.T) {
 func TestInboundDropLetsOutboundPass(t *testing.T) {
 	a, b, addr, received := pair(t)
 	conn := connect(t, a, addr)
-	a.Deafen(t, b)
+	a.DropIncoming(t, b)
 	if err := echo(conn, 300*time.Millisecond); !os.IsTimeout(err) {
 		t.Errorf("echo = %v; want no answer", err)
 	}

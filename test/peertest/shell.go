@@ -13,21 +13,21 @@ import (
 // first failing command fails the test.
 func Shell(tb testing.TB, dir, lines string) string {
 	tb.Helper()
-	return Desk{Dir: dir}.Shell(tb, lines)
+	return Terminal{Dir: dir}.Shell(tb, lines)
 }
 
-// Desk is an operator's working directory on a host. It has srsx in PATH and, as after make build,
+// Terminal is an operator's working directory on a host. It has srsx in PATH and, as after make build,
 // in bin.
-type Desk struct {
+type Terminal struct {
 	Host Host // nil: this machine
 	Dir  string
 	Env  []string // added to the inherited environment, which excludes srsx settings
 }
 
-// NewDesk returns a desk in a folder of its own.
-func NewDesk(tb testing.TB, at Host, env ...string) Desk {
+// NewTerminal returns a desk in a folder of its own.
+func NewTerminal(tb testing.TB, at Host, env ...string) Terminal {
 	tb.Helper()
-	d := Desk{Host: at, Dir: tb.TempDir(), Env: env}
+	d := Terminal{Host: at, Dir: tb.TempDir(), Env: env}
 	if err := os.Mkdir(filepath.Join(d.Dir, "bin"), 0o700); err != nil {
 		tb.Fatal(err)
 	}
@@ -37,12 +37,12 @@ func NewDesk(tb testing.TB, at Host, env ...string) Desk {
 	return d
 }
 
-func (d Desk) environment() []string {
+func (d Terminal) environment() []string {
 	return append(environment(), append(d.Env, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))...)
 }
 
 // Shell is like the function [Shell], but runs in d.
-func (d Desk) Shell(tb testing.TB, lines string) string {
+func (d Terminal) Shell(tb testing.TB, lines string) string {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
@@ -61,7 +61,7 @@ func (d Desk) Shell(tb testing.TB, lines string) string {
 }
 
 // Agent starts an agent on the default ports from a shell command and waits until it is ready.
-func (d Desk) Agent(tb testing.TB, node, line string) *Peer {
+func (d Terminal) Agent(tb testing.TB, node, line string) *Peer {
 	tb.Helper()
 	p := d.Unready(tb, node, line)
 	p.AwaitReady(tb)
@@ -69,7 +69,7 @@ func (d Desk) Agent(tb testing.TB, node, line string) *Peer {
 }
 
 // Unready is Agent without the wait. The line is one command.
-func (d Desk) Unready(tb testing.TB, node, line string) *Peer {
+func (d Terminal) Unready(tb testing.TB, node, line string) *Peer {
 	tb.Helper()
 	run := Run(tb, Command{
 		Path: "/bin/sh", Args: []string{"-c", "exec " + line}, // signals are for the peer

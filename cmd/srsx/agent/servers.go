@@ -125,7 +125,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"),
-		PathsOf: a.config.WHIPPaths, Log: a.log, Board: &a.board, UpstreamQuery: a.config.UpstreamQuery,
+		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
 	}
 	if a.group != nil {
 		cfg.Ask = a.group.AskMedia
