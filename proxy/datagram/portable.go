@@ -24,7 +24,7 @@ type Socket struct {
 	end       sync.Once
 
 	serving sync.Mutex // held while the handler runs
-	take    Take
+	handler Handler
 	shared  shared
 }
 
@@ -51,8 +51,8 @@ func (s *Socket) Control(use func(fd uintptr)) error {
 func (s *Socket) Addr() netip.AddrPort { return identify.AddrPortOf(s.conn.LocalAddr()) }
 
 // Start begins to deliver datagrams. Call it at most once.
-func (s *Socket) Start(take Take) error {
-	s.take = take
+func (s *Socket) Start(handler Handler) error {
+	s.handler = handler
 	s.receiving.Go(s.receive)
 	close(s.started)
 	return nil
@@ -64,12 +64,12 @@ func (s *Socket) receive() {
 		n, from, err := s.conn.ReadFromUDPAddrPort(b)
 		switch {
 		case err == nil:
-			way := Way{}
+			path := Path{}
 			if !s.connected {
-				way.Remote = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
+				path.Remote = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 			}
 			s.serving.Lock()
-			s.take(b[:n], way, nil)
+			s.handler(b[:n], path, nil)
 			s.serving.Unlock()
 		case isTransient(err):
 			s.reportRefused(err)
@@ -95,7 +95,7 @@ func (s *Socket) Close() error {
 func (s *Socket) Done() <-chan struct{} { return s.done }
 
 // Send sends one datagram at once. The system picks the source address.
-func (s *Socket) Send(b []byte, to Way) error {
+func (s *Socket) Send(b []byte, to Path) error {
 	_, _, err := s.conn.WriteMsgUDPAddrPort(b, nil, to.Remote)
 	s.reportRefused(err)
 	return err
@@ -111,7 +111,7 @@ func (s *Socket) reportRefused(err error) {
 type Sender struct{}
 
 // Queue sends a datagram.
-func (*Sender) Queue(s *Socket, b []byte, to Way) { _ = s.Send(b, to) }
+func (*Sender) Queue(s *Socket, b []byte, to Path) { _ = s.Send(b, to) }
 
 // Flush does nothing.
 func (*Sender) Flush() {}

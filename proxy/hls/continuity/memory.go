@@ -10,7 +10,7 @@ const (
 	maxMemory    = 128 << 20
 	playlistCost = 512 // bytes, beside its name
 
-	// TTLtimes after the last use.
+	// Lifetimes after the last use.
 	viewTTL       = time.Minute // and three target durations
 	renumberedTTL = time.Hour   // a paused player comes back
 	sweepInterval = 10 * time.Second
