@@ -43,7 +43,8 @@ func (p *Peer) system() string {
 // client dials from the peer's own host. Keep-alive is off, because an idle connection would count
 // as a leak.
 func (p *Peer) client() *http.Client {
-	transport := &http.Transport{DisableKeepAlives: true}
+	// A gzip writer takes 0.8 MB in the peer, which would disturb measurements of its memory.
+	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
 	if p.Host != nil {
 		transport.DialContext = p.Host.DialContext
 	}
