@@ -151,3 +151,21 @@ func TestFollowerCatchesUpAfterAFullDisk(t *testing.T) {
 		c.RequireSame()
 	})
 }
+
+func TestFollowerCatchesUpPromptlyAfterALongDiskOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		c.RequireSame()
+		follower := c.Followers()[0]
+		follower.Disk().Fail(syscall.ENOSPC)
+		placeMany(t, c.Leader(), "missed", 1)
+		time.Sleep(12 * time.Second) // raft's backoff would be ten seconds by now
+		follower.Disk().Fail(nil)
+		time.Sleep(2 * time.Second)
+		if known(follower, "missed-0") != 1 {
+			t.Error("the follower is still stale two seconds after its disk was freed")
+		}
+	})
+}

@@ -17,8 +17,8 @@ type retryingTransport struct {
 	raft            atomic.Pointer[Consensus] // nil until raft has started
 }
 
-// AppendEntries retries at the heartbeat interval while the follower is unreachable. Raft's own
-// backoff grows to ten seconds, and a follower that came back would stay stale that long.
+// AppendEntries retries at the heartbeat interval while the follower is unreachable or cannot store.
+// Raft's own backoff grows to ten seconds, and a follower that recovered would stay stale that long.
 func (t *retryingTransport) AppendEntries(
 	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
@@ -27,7 +27,7 @@ func (t *retryingTransport) AppendEntries(
 		return t.Transport.AppendEntries(id, addr, req, resp)
 	}
 	err := t.Transport.AppendEntries(id, addr, req, resp)
-	for err != nil && t.replicatesTo(id, req.Term) {
+	for (err != nil || failedToStore(req, resp)) && t.replicatesTo(id, req.Term) {
 		time.Sleep(t.heartbeatInterval())
 		err = t.Transport.AppendEntries(id, addr, req, resp)
 	}
@@ -41,6 +41,12 @@ func (t *retryingTransport) AppendEntries(
 		})
 	}
 	return nil
+}
+
+// failedToStore reports whether a follower rejected entries that continue its log, as it does
+// while its disk is full. Raft sets NoRetryBackoff when the logs do not match.
+func failedToStore(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) bool {
+	return !resp.Success && !resp.NoRetryBackoff && resp.Term == req.Term && resp.LastLog == req.PrevLogEntry
 }
 
 // sendOnCommit sends an empty AppendEntries as soon as its LeaderCommitIndex is committed. Raft
