@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	against = flag.String("against", peertest.FirstRelease, "commit that BenchmarkAgainst compares with")
-	pairs   = flag.Int("pairs", 10, "pairs of measurements for each load of BenchmarkAgainst")
+	against       = flag.String("against", peertest.FirstRelease, "commit that BenchmarkAgainst compares with")
+	againstRounds = flag.Int("rounds", 5, "rounds of four measurements for each load of BenchmarkAgainst")
 )
 
 // BenchmarkAgainst compares the processor time for media with that of another commit.
@@ -67,16 +67,16 @@ func BenchmarkAgainst(b *testing.B) {
 	}
 }
 
-// compareBuilds measures both builds in turns and reports the median and the quartiles of their
-// ratio. The order alternates, so that a drift of the machine favors neither.
+// compareBuilds reports the median and the quartiles of the ratio of two builds. Each round measures
+// old, new, new, old, so that neither the order nor a drift of the machine favors one.
 func compareBuilds(b *testing.B, start func(binary string) (measure func() float64)) {
 	b.Helper()
 	builds := [2]func() float64{start(peertest.BuildCommit(b, *against)), start(peertest.Binary())}
-	ratios := make([]float64, max(1, *pairs))
+	ratios := make([]float64, max(1, *againstRounds))
 	for i := range ratios {
 		var cost [2]float64
-		for _, build := range []int{i % 2, 1 - i%2} {
-			cost[build] = builds[build]()
+		for _, build := range []int{0, 1, 1, 0} {
+			cost[build] += builds[build]()
 		}
 		ratios[i] = cost[1] / cost[0]
 	}
