@@ -71,7 +71,7 @@ func startMigration(t *testing.T, cluster *peertest.Peer, server *redistest.Serv
 	t.Helper()
 	m := cluster.StartCLI(t, "migrate", "-from", from, "-to", to, "-redis-url", "redis://"+server.Addr)
 	peertest.Eventually(t, 30*time.Second, "both backends are in sync", func() bool {
-		return strings.Contains(m.Output(), "both backends are in sync")
+		return strings.Contains(m.Output(), "both know the same")
 	})
 	return m
 }
