@@ -45,6 +45,9 @@ type Request struct {
 	Host  string // without port
 	Query string // raw, without the question mark; may hold secrets, so never log it
 	Page  string // URL of the page that embeds the player
+	// TcURL is the tcUrl that SRS would give its hooks: for RTMP the client's own, with port and
+	// query. Empty: the hooks get one made of Host and the app. Never log it.
+	TcURL string
 	// Aliases are other streams that an origin may read the request as. MayPlay means that an
 	// origin may treat this publisher as a player. [Admission] must allow each variant.
 	Aliases []lb.Stream
