@@ -48,6 +48,8 @@ type Request struct {
 	// TcURL is the tcUrl that SRS would give its hooks: for RTMP the client's own, with port and
 	// query. Empty: the hooks get one made of Host and the app. Never log it.
 	TcURL string
+	// Bearer is the token of the header "Authorization: Bearer". Never log it.
+	Bearer string
 	// Aliases are other streams that an origin may read the request as. MayPlay means that an
 	// origin may treat this publisher as a player. [Admission] must allow each variant.
 	Aliases []lb.Stream
@@ -55,6 +57,8 @@ type Request struct {
 	// Admitted skips [Admission]: the client has proved that a peer admitted it, or the session is
 	// a pull whose viewers are checked separately.
 	Admitted bool
+	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
+	NeverPublished bool
 }
 
 // Direction returns "publish" or "play", as metrics and traces name it.

@@ -172,7 +172,9 @@ func hasMoved(end error) bool {
 func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session) error {
 	stopTimer := func() bool { return true }
 	defer func() { stopTimer() }()
-	err := p.stream.Fetch(ctx, session, p.req, Progress{
+	req := p.req
+	req.Query = proxy.PullQuery(session, req.Query)
+	err := p.stream.Fetch(ctx, session, req, Progress{
 		Accepted: func() {
 			if !p.accepted {
 				p.accepted = true

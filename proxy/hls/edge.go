@@ -147,7 +147,7 @@ func (r *request) bypassCache(w *http1.Writer) error {
 		return err
 	}
 	defer s.pulls.leave(pull)
-	response, _, err := s.fetch(r.Context(), pull, r.hint, s.config.Client.Forward(r.Request, r.resource.query))
+	response, _, err := s.fetch(r.Context(), pull, r.hint, s.config.Client.Forward(r.Request, proxy.PullQuery(pull, r.resource.query)))
 	if err != nil {
 		return err
 	}

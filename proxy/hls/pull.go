@@ -112,7 +112,7 @@ func (r *resource) fetch(ctx context.Context, pull *session, query string, offse
 	if r.guess && pull.wrongGuesses.Tokens() < 1 {
 		return nil, lb.Origin{}, errTooManyGuesses
 	}
-	out := r.server.config.Client.Pull(r.stream, r.file, query, r.hops)
+	out := r.server.config.Client.Pull(r.stream, r.file, proxy.PullQuery(pull, query), r.hops)
 	if offset > 0 {
 		out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"srsx/proxy"
 )
 
 // Query parameters.
@@ -12,6 +14,7 @@ const (
 	paramHint    = "srsx"
 	paramRun     = "srsxrun" // keeps the URIs of a stream's runs apart; see [continuity.Section]
 	paramContext = "hls_ctx" // SRS's session id
+	paramPull    = proxy.PullParameter
 
 	// Delivery directives of low-latency HLS (rfc8216bis section 6.2.5).
 	directivePrefix = "_HLS_"
@@ -21,7 +24,9 @@ const (
 )
 
 // OriginQuery removes the parameters that a peer has added to a playlist's URIs.
-func OriginQuery(query string) string { return without(query, paramHint+"=", paramRun+"=") }
+func OriginQuery(query string) string {
+	return without(query, paramHint+"=", paramRun+"=", paramPull+"=")
+}
 
 // viewerQuery returns the viewer's own parameters, such as its token.
 func viewerQuery(query string) string {
@@ -30,7 +35,9 @@ func viewerQuery(query string) string {
 }
 
 // resourceQuery returns the parameters that distinguish files of one path.
-func resourceQuery(query string) string { return without(query, paramContext+"=", paramHint+"=") }
+func resourceQuery(query string) string {
+	return without(query, paramContext+"=", paramHint+"=", paramPull+"=")
+}
 
 // without removes parameters by prefix. The others keep their order and spelling, because they
 // may be signed.
