@@ -7,6 +7,10 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/devorigin"
@@ -32,24 +36,56 @@ func (a *agent) startDev(ctx context.Context) (lb.Registration, error) {
 	}}, nil
 }
 
+// printDevHelp prints addresses and commands that work as printed, for the listeners that are on.
 func (a *agent) printDevHelp(w io.Writer) {
-	at := func(flag string) netip.AddrPort {
-		bound, _ := hostnet.Bound(a.config.Listeners()[flag])
-		return netip.AddrPortFrom(cmp.Or(bound, hostnet.Loopback()), a.port(flag))
+	web, rtmp, system := a.localURL("http", "http"), a.localURL("rtmp", "rtmp"), a.localURL("http", "system-api")
+	line := func(url, text string) {
+		if url != "" {
+			_, _ = fmt.Fprintln(w, text)
+		}
 	}
-	_, _ = fmt.Fprintf(w, `
-srsx is running: one peer, with a small origin inside and a test clip at live/demo.
+	_, _ = fmt.Fprint(w, "\nsrsx is running with a built-in origin and a test clip. Ctrl-C stops it.\n\n")
+	line(web, "  player    "+web+"/")
+	line(system, "  console   "+system+"/")
+	line(rtmp, "  RTMP      "+rtmp+"/live/demo")
+	line(web, "  HTTP-FLV  "+web+"/live/demo.flv")
+	line(web, "  HLS       "+web+"/live/demo.m3u8")
+	line(rtmp, "\nPublish your own stream:\n  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440"+
+		" -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv "+rtmp+"/live/mine")
 
-  watch     http://%[2]s/
-  RTMP      rtmp://%[1]s/live/demo
-  HTTP-FLV  http://%[2]s/live/demo.flv
-  HLS       http://%[2]s/live/demo.m3u8
-  publish   rtmp://%[1]s/live/mine
+	srsx, addr := commandName(a.process.Args[0]), ""
+	if system != "http://127.0.0.1:12025" { // the default of -addr
+		addr = " -addr " + shellQuote(system)
+	}
+	line(system, "\nList the origins and the streams:\n  "+srsx+" origin list"+addr+"\n  "+srsx+" placement list"+addr+"\n")
+}
 
-  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440 -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv rtmp://%[1]s/live/mine
+// localURL returns a listener's URL for clients on this host, or "" if the listener is off.
+func (a *agent) localURL(scheme, flag string) string {
+	port := a.port(flag)
+	if port == 0 {
+		return ""
+	}
+	if slices.Contains(a.config.TLSOnly, flag) {
+		scheme += "s"
+	}
+	bound, _ := hostnet.Bound(a.config.Listeners()[flag])
+	return scheme + "://" + netip.AddrPortFrom(cmp.Or(bound, hostnet.Loopback()), port).String()
+}
 
-  srsx origin list        list the origins
-  srsx placement list     list the streams and their origins
+// commandName returns a word that starts this program from a shell in any directory.
+func commandName(arg0 string) string {
+	if abs, err := filepath.Abs(arg0); err == nil && strings.Contains(arg0, "/") {
+		arg0 = abs
+	}
+	return shellQuote(arg0)
+}
 
-`, at("rtmp"), at("http"))
+var plainWord = regexp.MustCompile(`^[\w./:@+-]+$`)
+
+func shellQuote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

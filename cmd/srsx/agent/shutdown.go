@@ -24,22 +24,28 @@ const (
 	forcedTimeout = 500 * time.Millisecond
 )
 
+// stopRequest says how the peer was asked to stop.
+type stopRequest struct {
+	delay time.Duration // in which clients are still accepted
+	ctrlC bool
+}
+
 // handleSignals runs until the peer has shut down. A second signal or the force timeout cancels
 // forced.
 func (a *agent) handleSignals(ctx, forced context.Context, force context.CancelCauseFunc) error {
-	delay, err := a.awaitStop(ctx)
+	how, err := a.awaitStop(ctx)
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
 	overdue := time.AfterFunc(a.config.ForceQuit, func() { force(errForceTimeout) })
 	context.AfterFunc(forced, func() { overdue.Stop() })
 	go a.forceOnSignal(forced, force)
-	return a.shutdown(ctx, forced, delay)
+	return a.shutdown(ctx, forced, how)
 }
 
-// awaitStop handles reloads and restarts until the peer must stop, and returns the drain delay. It
-// returns errStopped when the last session after a handover has ended.
-func (a *agent) awaitStop(ctx context.Context) (delay time.Duration, err error) {
+// awaitStop handles reloads and restarts until the peer must stop. It returns errStopped when
+// the last session after a handover has ended.
+func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 	var drained <-chan struct{} // nil until a handover
 	var left <-chan struct{}
 	if a.raft != nil {
@@ -48,14 +54,14 @@ func (a *agent) awaitStop(ctx context.Context) (delay time.Duration, err error) 
 	for {
 		select {
 		case <-ctx.Done():
-			return 0, nil
+			return how, nil
 		case <-left: // leave has already waited for the drain delay
-			return 0, nil
+			return how, nil
 		case <-drained:
-			return 0, errStopped
+			return how, errStopped
 		case next := <-a.successors:
 			if err = a.handOver(ctx, next); err != nil {
-				return 0, err
+				return how, err
 			}
 			drained = a.drainAfterHandover(ctx, next)
 		case s := <-a.process.Signals:
@@ -66,9 +72,9 @@ func (a *agent) awaitStop(ctx context.Context) (delay time.Duration, err error) 
 				a.restart(ctx)
 			case s == syscall.SIGHUP: // only the successor reloads
 			case s == syscall.SIGTERM && drained == nil: // SIGINT comes from a terminal and has no delay
-				return a.drainDelay(), nil
+				return stopRequest{delay: a.drainDelay()}, nil
 			default:
-				return 0, nil
+				return stopRequest{ctrlC: s == syscall.SIGINT}, nil
 			}
 		}
 	}
@@ -101,17 +107,17 @@ func (a *agent) forceOnSignal(forced context.Context, force context.CancelCauseF
 	}
 }
 
-// shutdown fails /readyz and keeps accepting clients for delay. Then it refuses new sessions, and
+// shutdown fails /readyz and keeps accepting clients for the delay. Then it refuses new sessions, and
 // ends the remaining ones after the grace period. The API listeners stay open for /readyz.
-func (a *agent) shutdown(ctx, forced context.Context, delay time.Duration) error {
+func (a *agent) shutdown(ctx, forced context.Context, how stopRequest) error {
 	grace, stop := context.WithTimeout(ctx, a.config.GraceQuit)
 	defer stop()
 	defer context.AfterFunc(forced, stop)()
 	a.admin.Drain()
-	if delay > 0 {
-		a.log.InfoContext(ctx, "draining", "delay", delay)
+	if how.delay > 0 {
+		a.log.InfoContext(ctx, "draining", "delay", how.delay)
 		a.resignLeadership(ctx)
-		sleep(grace, delay)
+		sleep(grace, how.delay)
 	}
 	a.router.Close()
 	a.board.Drain()
@@ -126,6 +132,12 @@ func (a *agent) shutdown(ctx, forced context.Context, delay time.Duration) error
 	}
 	total, _ := a.router.Counts()
 	a.log.InfoContext(ctx, "stopping", "sessions", total, "grace", a.config.GraceQuit)
+	switch {
+	case how.ctrlC && a.config.Dev:
+		a.router.CloseAll(proxy.ErrShutdown)
+	case how.ctrlC && total > 0:
+		a.logConnected(ctx)
+	}
 
 	if err := a.router.Wait(grace); err != nil && ctx.Err() == nil && forced.Err() == nil {
 		left, byOrigin := a.router.Counts()
@@ -137,6 +149,17 @@ func (a *agent) shutdown(ctx, forced context.Context, delay time.Duration) error
 	defer context.AfterFunc(forced, stop)()
 	_ = a.router.Wait(closing)
 	return errStopped
+}
+
+// logConnected lists the first clients that the shutdown waits for.
+func (a *agent) logConnected(ctx context.Context) {
+	const maxListed = 10
+	open := a.router.All()
+	for _, s := range open[:min(len(open), maxListed)] {
+		r := s.Request
+		a.log.WarnContext(ctx, "still connected", "client", r.Client, "direction", r.Direction(), "kind", r.Kind, "stream", r.Stream.String())
+	}
+	a.log.WarnContext(ctx, "waiting for clients to leave; press Ctrl-C again to stop at once", "sessions", len(open), "grace", a.config.GraceQuit)
 }
 
 // wait waits for the tasks, and returns nil after a clean shutdown.
