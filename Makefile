@@ -2,7 +2,7 @@
 # itself is installed by `make deps`, into the system (apt) or into .tools/.
 
 SHELL       := /bin/bash
-VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo $$(cat cmd/srsx/VERSION)-dev)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 TOOLS       := $(CURDIR)/.tools/bin
 AGAIN       := test/tools/again.sh
@@ -12,6 +12,8 @@ BENCHSTAT   := $(TOOLS)/benchstat
 BENCHSTAT_V := v0.0.0-20260709024250-82a0b07e230d
 CYCLONEDX   := $(TOOLS)/cyclonedx-gomod
 CYCLONEDX_V := v1.9.0
+NFPM        := $(TOOLS)/nfpm
+NFPM_V      := v2.45.2
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
 HARNESS     := ./test/arch/... ./test/loadtest/... ./test/origintest/... ./test/simulation/...
 UNRACED      = $(sort $(dir $(shell git grep -l '^//go:build.*!race' -- '*_test.go' | sed 's,^,./,'))) $(HARNESS)
@@ -25,13 +27,21 @@ SEEDS       ?= 10000
 export CGO_ENABLED ?= 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test deps lint cross unit race unraced simulate mutate e2e faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
+.PHONY: help build install run test deps lint cross unit race unraced simulate mutate e2e faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
 
 build: ## build bin/srsx, one static binary
-	go build -trimpath -ldflags '$(LDFLAGS)' -o bin/srsx ./cmd/srsx
+	@echo "building bin/srsx $(VERSION); the first build downloads and compiles its libraries, which takes a minute or two"
+	@test/tools/build.sh -trimpath -ldflags '$(LDFLAGS)' -o bin/srsx ./cmd/srsx
+
+# An up-to-date binary is not built again: it may have its own VERSION, and sudo often hides Go.
+install: bin/srsx ## install under PREFIX (/usr/local); packagers also set DESTDIR
+	docs/deploy/package/install.sh
+
+bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o -type f -print)
+	$(MAKE) build
 
 run: build ## one peer with a small origin inside and a test clip at live/demo
 	exec bin/srsx agent -dev
@@ -39,7 +49,7 @@ run: build ## one peer with a small origin inside and a test clip at live/demo
 test: deps tidy-check lint cross race unraced manifests e2e faults bench-quick ## install what the tests need and run all that must hold
 	$(MAKE) fuzz FUZZTIME=10000x
 
-deps: $(GOLANGCI) ## install the real parts: origins, encoders, players, browser
+deps: $(GOLANGCI) $(CYCLONEDX) $(NFPM) ## install the real parts: origins, encoders, players, browser
 	test/tools/install.sh
 
 $(GOLANGCI):
@@ -114,11 +124,14 @@ bench-quick: ## check the limits on system calls, allocations and memory; two mi
 manifests: ## validate docs/deploy against the Kubernetes API types
 	cd test/deploy && go test ./...
 
-release: $(CYCLONEDX) ## static binaries with checksums and bills of materials, into dist/; PLATFORMS=linux/amd64 for some
+release: $(CYCLONEDX) $(NFPM) ## packages, archives, checksums and bills of materials, into dist/; PLATFORMS=linux/amd64 for some
 	.ci/release $(VERSION) $(PLATFORMS)
 
 $(CYCLONEDX):
 	GOBIN=$(TOOLS) $(AGAIN) go install github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@$(CYCLONEDX_V)
+
+$(NFPM):
+	GOBIN=$(TOOLS) $(AGAIN) go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_V)
 
 clean: ## remove what was built
 	rm -rf bin dist .tools test/artifacts

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -66,29 +65,6 @@ func TestImageRunsWithoutRoot(t *testing.T) {
 			t.Errorf("srsx %s in the image: %v\n%s", command, err, out)
 		}
 	}
-}
-
-// The release build is reproducible, and its binary runs.
-func TestReleaseCanBeRepeated(t *testing.T) {
-	t.Parallel()
-	platform := runtime.GOOS + "/" + runtime.GOARCH
-	sums := filepath.Join(peertest.Root(t), "dist", "SHA256SUMS")
-	t.Cleanup(func() { _ = os.RemoveAll(filepath.Dir(sums)) })
-	var built [2]string
-	for i := range built {
-		inCheckout(t, "make release VERSION=v1.2.3 PLATFORMS="+platform)
-		text, err := os.ReadFile(sums)
-		if err != nil {
-			t.Fatal(err)
-		}
-		built[i] = string(text)
-	}
-	if built[0] != built[1] {
-		t.Errorf("built twice it is\n%sand\n%s", built[0], built[1])
-	}
-	name := "srsx-v1.2.3-" + strings.ReplaceAll(platform, "/", "-")
-	inCheckout(t, "cd dist && sha256sum -c SHA256SUMS && grep -q github.com/hashicorp/raft "+name+".cdx.json")
-	inCheckout(t, "cd dist && tar xf "+name+".tar.gz && "+name+"/srsx version | grep -F v1.2.3")
 }
 
 // inCheckout runs a shell command at the repository root, without a timeout.

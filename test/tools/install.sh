@@ -29,6 +29,7 @@ parts='
 /usr/bin/pgrep                       procps
 /usr/bin/buildah                     buildah
 /usr/bin/systemd-analyze             systemd
+/usr/bin/rpm                         rpm
 /usr/bin/obs                         obs-studio
 /usr/bin/Xvfb                        xvfb
 /usr/lib/*/dri/swrast_dri.so         libgl1-mesa-dri

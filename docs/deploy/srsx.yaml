@@ -1,0 +1,40 @@
+# Configuration of srsx. Every key is optional. Remove the "#" to use a line.
+#
+#   check it:   srsx agent -check -config /etc/srsx/srsx.yaml
+#   apply it:   systemctl reload srsx    (the log names changes that need a restart)
+#   all keys:   srsx agent -h            (each flag is also a key)
+
+# Ports for clients: a port, ip:port, or off. These are the defaults.
+#rtmp: 11935
+#http: 18080        # player page, HTTP-FLV, HTTP-TS, HLS
+#api: 11985         # WHIP, WHEP and SRS's HTTP API
+#rtc: 18000         # WebRTC media, UDP and TCP
+#srt: 20080         # UDP
+
+# Console, metrics and heartbeats. Keep this port off the internet.
+#system-api: 12025
+
+# The console and the commands need this token from other hosts.
+# "@FILE" reads a secret from a file. The user srsx must be able to read it.
+#token: "@/etc/srsx/token"
+
+# SRS registers by its heartbeat: "srsx origin list" prints the block for srs.conf.
+# With this token, only origins that know it can register.
+#register-token: "@/etc/srsx/register-token"
+
+# Origins that send no heartbeat.
+#origins:
+#- id: nginx-1
+#  rtmp: 10.0.0.5:1935
+#  http: 10.0.0.5:8080
+
+# RTMPS and HTTPS, on the same ports.
+#cert: /etc/srsx/fullchain.pem
+#cert-key: /etc/srsx/privkey.pem
+
+# A cluster: the same three lines on every peer. Make the key with "srsx keygen".
+#bootstrap-expect: 3
+#retry-join: [peer1, peer2, peer3]
+#encrypt: "@/etc/srsx/cluster.key"
+
+#log-level: info

@@ -1,0 +1,103 @@
+//go:build linux
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+)
+
+// The release is reproducible, and each of its forms installs a working service.
+func TestRelease(t *testing.T) {
+	t.Parallel()
+	dist := filepath.Join(peertest.Root(t), "dist")
+	t.Cleanup(func() { _ = os.RemoveAll(dist) })
+	release := "make release VERSION=v1.2.3-rc1 PLATFORMS=linux/" + runtime.GOARCH
+	sums := filepath.Join(t.TempDir(), "sums")
+	inCheckout(t, release+" && cp dist/SHA256SUMS "+sums)
+	inCheckout(t, release+" && diff dist/SHA256SUMS "+sums)
+	inCheckout(t, "cd dist && sha256sum -c SHA256SUMS && grep -q github.com/hashicorp/raft *.cdx.json")
+
+	const removed = `
+		test ! -e /usr/bin/srsx
+		test -s /var/lib/srsx/node-id`
+	for name, form := range map[string]struct{ prefix, install, remove string }{
+		"deb": {"/usr", "dpkg --no-triggers -i srsx_1.2.3~rc1_*.deb", "dpkg --no-triggers -r srsx" + removed + `
+			grep -q edited /etc/srsx/srsx.yaml
+			dpkg --no-triggers -P srsx
+			test ! -e /var/lib/srsx
+			test ! -e /etc/srsx`},
+		"rpm":     {"/usr", "rpm --dbpath /run/rpm -U --nodeps --replacepkgs *.rpm", "rpm --dbpath /run/rpm -e srsx" + removed},
+		"archive": {"/usr/local", "tar -C /run -xf *.tar.gz; sh /run/srsx-*/install.sh", "grep -q install.sh /run/srsx-*/README.md"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			onScratchSystem(t, dist, strings.Join([]string{
+				"prefix=" + form.prefix, form.install, "echo '# edited' >>/etc/srsx/srsx.yaml", form.install, checkInstalled, form.remove,
+			}, "\n"))
+		})
+	}
+}
+
+// checkInstalled checks the installed files, and runs the unit's command as the unit's user.
+const checkInstalled = `
+	$prefix/bin/srsx version | grep -F v1.2.3-rc1
+	ls $prefix/share/man/man1/srsx.1* $prefix/share/bash-completion/completions/srsx
+	ls $prefix/share/zsh/site-functions/_srsx $prefix/share/fish/vendor_completions.d/srsx.fish
+	grep -q edited /etc/srsx/srsx.yaml
+	test "$(stat -c '%U:%G %a' /etc/srsx/srsx.yaml)" = 'root:srsx 640'
+	test "$(stat -c '%U:%G %a' /var/lib/srsx)" = 'srsx:srsx 700'
+	unit=$prefix/lib/systemd/system/srsx.service
+	systemd-analyze verify --man=no $unit
+	user=$(sed -n s/^User=//p $unit)
+	setpriv --reuid "$user" --regid "$user" --clear-groups sh -c "cd /; exec $(sed -n s/^ExecStart=//p $unit)" &
+	curl -fs --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:12025/readyz
+	kill -INT $!
+	wait $!`
+
+// onScratchSystem runs a script in its own namespaces. Its changes to /etc, /usr and /var, and its
+// processes, disappear when it ends.
+func onScratchSystem(t *testing.T, dir, script string) {
+	t.Helper()
+	const isolate = `
+		mount -t tmpfs tmpfs /run
+		for d in etc usr var; do
+			mkdir /run/$d /run/$d.work
+			mount -t overlay overlay -o lowerdir=/$d,upperdir=/run/$d,workdir=/run/$d.work /$d
+		done
+		rm -f /etc/dpkg/dpkg.cfg.d/* # small images exclude manuals there
+		ip link set lo up
+	`
+	run := exec.CommandContext(t.Context(), toolPath(t, "unshare"), "--mount-proc", "--net", "--pid", "--kill-child", "sh", "-exc", isolate+script)
+	run.Dir = dir
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
+func TestMakeInstallStagesForPackagers(t *testing.T) {
+	t.Parallel()
+	inCheckout(t, `set -ex; stage="`+t.TempDir()+`/with space"
+		make install PREFIX=/opt/srsx DESTDIR="$stage"
+		cd "$stage/opt/srsx"
+		bin/srsx agent -check -config etc/srsx/srsx.yaml
+		grep -F '="/opt/srsx/bin/srsx" agent -config "/opt/srsx/etc/srsx/srsx.yaml"' lib/systemd/system/srsx.service`)
+}
+
+func TestGoInstallKnowsItsVersion(t *testing.T) {
+	t.Parallel()
+	inCheckout(t, `set -ex; export GOBIN=`+t.TempDir()+` CGO_ENABLED=0
+		git clone -q . $GOBIN/clone
+		cd $GOBIN/clone
+		git tag v1.99.0
+		go install -trimpath -buildvcs=auto ./cmd/srsx
+		test "$(../srsx version)" = "srsx v1.99.0"
+		go install -trimpath -buildvcs=false ./cmd/srsx
+		test "$(../srsx version)" = "srsx $(cat cmd/srsx/VERSION)-dev"`)
+}
