@@ -2,14 +2,11 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"mime"
 	"net/http"
-	"reflect"
 	"strconv"
 	"time"
 
@@ -24,12 +21,13 @@ func withData(v any) object { return object{"data": v} }
 type action func(r *http.Request) (object, error)
 
 func (do action) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := do(r)
-	reply(w, body, err)
+	var warnings []string
+	body, err := do(r.WithContext(context.WithValue(r.Context(), warningsKey{}, &warnings)))
+	reply(w, body, err, warnings...)
 }
 
 // reply sends {"code":0, ...body}, or the error.
-func reply(w http.ResponseWriter, body object, err error) {
+func reply(w http.ResponseWriter, body object, err error, warnings ...string) {
 	if a, ok := w.(*auditWriter); ok {
 		a.err = err
 	}
@@ -38,6 +36,9 @@ func reply(w http.ResponseWriter, body object, err error) {
 	if err != nil {
 		status = proxy.APIStatus(err)
 		response = object{"code": status, "error": err.Error()}
+	}
+	if len(warnings) > 0 {
+		response["warnings"] = warnings
 	}
 	text, err := json.Marshal(response)
 	if err != nil {
@@ -68,42 +69,6 @@ const (
 	snapshotType    = "application/octet-stream"
 	snapshotTimeout = 10 * time.Minute // allows for a slow link
 )
-
-// decode reads a JSON body.
-func decode(r *http.Request, into any) error {
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		return refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
-	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
-	if err != nil {
-		return refuse(http.StatusBadRequest, "body cannot be read")
-	}
-	if len(body) > maxBody {
-		return refuse(http.StatusRequestEntityTooLarge, "body is larger than 64 KB")
-	}
-	err = json.Unmarshal(body, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return badField(wrong.Field, "is a "+wrong.Value+"; want a "+jsonName(wrong.Type.Kind()))
-	}
-	if err != nil {
-		return refuse(http.StatusBadRequest, "body: "+err.Error())
-	}
-	return nil
-}
-
-// jsonName returns the JSON term for a kind.
-func jsonName(kind reflect.Kind) string {
-	switch kind {
-	case reflect.String:
-		return "string"
-	case reflect.Slice:
-		return "list of strings"
-	case reflect.Struct:
-		return "object"
-	default:
-		return "number"
-	}
-}
 
 // intParam reads a query parameter that must not be negative.
 func intParam(r *http.Request, name string, fallback int) (int, error) {

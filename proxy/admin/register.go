@@ -30,6 +30,7 @@ const registerPath = "/api/v1/srs/register"
 func (s *Server) serveRegistration(r *http.Request) (object, error) {
 	var beat Heartbeat
 	answer, err := s.register(r, &beat)
+	s.logHeartbeatWarnings(r, beat)
 	if err != nil {
 		s.reportRefusal(r, beat, err)
 		return nil, err

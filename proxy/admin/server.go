@@ -115,6 +115,7 @@ type Server struct {
 	rates   *ratelimit.Buckets // of registrations, since each may cost a probe
 	callers callers
 	refused *lru.Cache[refusalKey, RefusedRegistration]
+	warned  *lru.Cache[string, time.Time] // when a warning about heartbeats was last logged
 
 	originClient http.Client                        // uses no proxy and follows no redirect
 	timedOut     *lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
@@ -154,6 +155,7 @@ func newServer(config Config) *Server {
 		},
 	}
 	s.refused, _ = lru.New[refusalKey, RefusedRegistration](maxRefused) // fails only for a size below 1
+	s.warned, _ = lru.New[string, time.Time](maxRefused)
 	s.timedOut, _ = lru.New[lb.OriginID, time.Time](maxTracked)
 	s.SetAccess(config.Access)
 	return s
