@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"srsx/cluster/durable"
+	"srsx/cluster/textfile"
 )
 
 // ErrLocked means that another process uses the data directory. Two peers with
@@ -89,7 +90,7 @@ func (d *DataDir) Close() error { return d.lock.Close() }
 
 func readOrMakeNodeID(dir string) (string, error) {
 	path := filepath.Join(dir, nodeIDFile)
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return makeNodeID(path)
 	}

@@ -43,12 +43,12 @@ func recoverPeers(c Config, logs *logStore, snapshots *readableSnapshots) error 
 		return err
 	}
 	path := filepath.Join(c.RecoveryDir, peersFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	configuration, err := readPeers(path, c.ID)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	configuration, err := raft.ReadConfigJSON(path)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
+		return err
 	}
 	m := newMachine(nopObserver{}, c.Log)
 	if _, err := restoreLatest(m, logs, snapshots); err != nil {

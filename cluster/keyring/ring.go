@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
 
 	"srsx/cluster/durable"
+	"srsx/cluster/textfile"
 )
 
 // maxKeys bounds the keys that a handshake has to try.
@@ -64,7 +64,7 @@ func Open(path string, key Key) (*Ring, error) {
 
 // read parses Serf's and Consul's format: a JSON array of base64 keys, the primary first.
 func read(path string) ([]Key, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read keyring: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/durable"
 	"srsx/cluster/gossip"
+	"srsx/cluster/textfile"
 	"srsx/fsm"
 )
 
@@ -23,7 +23,7 @@ const clusterIDFile = "cluster-id"
 
 // readClusterID returns the saved cluster UUID, or "" for a newcomer.
 func readClusterID(dir *cluster.DataDir) (string, error) {
-	text, err := os.ReadFile(dir.Path(clusterIDFile))
+	text, err := textfile.Read(dir.Path(clusterIDFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}

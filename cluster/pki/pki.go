@@ -12,7 +12,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
-	"os"
 	"time"
 )
 
@@ -56,7 +55,7 @@ func ReadCA(certFile, keyFile string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	secret, err := os.ReadFile(keyFile)
+	secret, err := readPEM(keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +75,7 @@ func ReadCA(certFile, keyFile string) (*CA, error) {
 
 // ReadCertificates reads all certificates of a PEM file, at least one.
 func ReadCertificates(file string) ([]*x509.Certificate, error) {
-	rest, err := os.ReadFile(file)
+	rest, err := readPEM(file)
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (c *Certificates) reload() error {
 	if err != nil || stamps == c.stamps {
 		return err
 	}
-	own, err := tls.LoadX509KeyPair(c.files.Cert, c.files.Key)
+	own, err := pki.ReadKeyPair(c.files.Cert, c.files.Key)
 	if err != nil {
 		return fmt.Errorf("certificate %s with key %s: %w", c.files.Cert, c.files.Key, err)
 	}

@@ -20,6 +20,8 @@ import (
 type File struct {
 	Cert string
 	Key  string // may be the same file
+	// Read reads both files. The default is [tls.LoadX509KeyPair].
+	Read func(cert, key string) (tls.Certificate, error)
 }
 
 // Store picks a certificate by server name (SNI). It is safe for concurrent use.
@@ -139,7 +141,10 @@ func (f File) load(before loaded) (fresh loaded, changed bool, err error) {
 	if before.cert != nil && !before.recent && fresh.stamps == before.stamps {
 		return before, false, nil
 	}
-	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	if f.Read == nil {
+		f.Read = tls.LoadX509KeyPair
+	}
+	pair, err := f.Read(f.Cert, f.Key)
 	if err != nil {
 		return before, false, fmt.Errorf("certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"srsx/cluster"
+	"srsx/cluster/textfile"
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
 	"srsx/proxy/certs"
@@ -52,7 +53,7 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 
 // nodeName returns the given name, else the saved one, else the host name.
 func nodeName(path, given string) (name, saved string, err error) {
-	content, err := os.ReadFile(path)
+	content, err := textfile.Read(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", "", fmt.Errorf("read node name: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"srsx/cluster/pki"
 	clusterport "srsx/cluster/port"
 	"srsx/cluster/redislog"
 	"srsx/fsm"
@@ -168,7 +169,7 @@ func (c *Config) HasTLS() bool { return len(c.Certs)+len(c.ACME) > 0 }
 func (c *Config) CertificateFiles() []certs.File {
 	files := make([]certs.File, len(c.Certs))
 	for i, cert := range c.Certs {
-		files[i] = certs.File{Cert: cert, Key: cert}
+		files[i] = certs.File{Cert: cert, Key: cert, Read: pki.ReadKeyPair}
 		if len(c.CertKeys) > 0 {
 			files[i].Key = c.CertKeys[i]
 		}

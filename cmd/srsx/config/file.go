@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
+
+	"srsx/cluster/textfile"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
@@ -17,7 +18,7 @@ import (
 // readFile reads the YAML file. It decodes the sections, and returns the settings as written, so
 // that 007 stays 007.
 func readFile(path string, into *Sections) (map[string]string, error) {
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"reflect"
 	"strings"
 
+	"srsx/cluster/textfile"
 	"srsx/proxy/handover"
 )
 
@@ -77,7 +77,7 @@ func (src Source) lookup(s Setting, dotenv, file map[string]string) (value, wher
 
 // readDotEnv reads NAME=value lines, with # comments and optional quotes. The file is optional.
 func readDotEnv(path string) (map[string]string, error) {
-	content, err := os.ReadFile(path)
+	content, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"srsx/cluster/gossip"
 	"srsx/cluster/keyring"
+	"srsx/cluster/textfile"
 	"srsx/proxy/certs"
 	"srsx/proxy/identify"
 	"srsx/proxy/webrtc"
@@ -98,7 +98,7 @@ func secret(check func(string) error) syntax {
 func ReadSecret(value string) (string, error) {
 	path, ok := strings.CutPrefix(value, "@")
 	if ok {
-		content, err := os.ReadFile(path)
+		content, err := textfile.Read(path)
 		if err != nil {
 			return "", fmt.Errorf("read secret: %w", err)
 		}
