@@ -3,6 +3,7 @@ package edge
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -60,8 +61,8 @@ func (e *Edge) Run(ctx context.Context) error { return e.pulls.Run(ctx) }
 // Watch joins a viewer to the pull of its stream; see [Pulls.Join].
 func (e *Edge) Watch(ctx context.Context, req Request) (*Watcher, error) {
 	w := &Watcher{}
-	subscription, err := e.pulls.Join(ctx, req, func(*hubStream) (leave func(), err error) {
-		w.Viewer = e.hub.Play(req.Stream.String())
+	subscription, err := e.pulls.Join(ctx, req, func(pulled *hubStream) (leave func(), err error) {
+		w.Viewer = e.hub.Play(pulled.publisher.stream.name)
 		return w.Viewer.Close, nil
 	})
 	if err != nil {
@@ -127,7 +128,10 @@ type hubStream struct {
 }
 
 func (e *Edge) newHubStream(req Request) (*hubStream, error) {
-	publisher, err := e.hub.Publish(req.Stream.String())
+	publisher, err := e.hub.Publish(fmt.Sprintf("%q %q %q", req.Stream, req.Upstream, req.Site))
+	if err == nil && req.surplus {
+		publisher.stream.maxGroup = 0 // it has no viewer yet
+	}
 	return &hubStream{source: e.source, publisher: publisher, counters: tsCounters{}, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
 }
 

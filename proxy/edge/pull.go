@@ -51,7 +51,8 @@ func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
 	entry := &pull[S]{pulls: p, req: req, stream: stream, cancel: cancel, started: time.Now(), answered: make(chan struct{})}
 	p.counts.opened++
-	p.open[req.Stream] = entry
+	p.open[req.pullKey()] = entry
+	p.variants[req.Stream]++
 	p.running.Go(func() {
 		defer cancel(nil)
 		entry.end(entry.run(ctx))
@@ -76,7 +77,7 @@ func (p *pull[S]) removeViewer() {
 	if p.viewers--; p.viewers > 0 {
 		return
 	}
-	if !p.hasMedia.Load() || p.pulls.draining {
+	if !p.hasMedia.Load() || p.pulls.draining || p.req.surplus {
 		p.abandon()
 		return
 	}
@@ -97,8 +98,11 @@ func (p *pull[S]) abandon() {
 
 // unlist closes the pull to new viewers. The caller holds pulls.mu.
 func (p *pull[S]) unlist() {
-	if p.pulls.open[p.req.Stream] == p {
-		delete(p.pulls.open, p.req.Stream)
+	if p.pulls.open[p.req.pullKey()] == p {
+		delete(p.pulls.open, p.req.pullKey())
+		if p.pulls.variants[p.req.Stream]--; p.pulls.variants[p.req.Stream] == 0 {
+			delete(p.pulls.variants, p.req.Stream)
+		}
 	}
 	p.stream.Close()
 }

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"sync"
@@ -30,12 +31,29 @@ type Progress struct {
 
 // Request is a viewer's request for a stream.
 type Request struct {
-	Stream        lb.Stream
+	Stream        lb.Stream // the key of its placement
+	Upstream      lb.Stream // what a source asks for: may name a vhost that only the origin knows; default Stream
+	Page          string    // URL of the page that embeds the player
+	Site          string    // host of Page, if the origin may check it
 	Client        netip.AddrPort
 	Query         string // parameters, which may hold a token
 	Hops          string // hop mark, for loop detection
 	Authorization string // HTTP header
+
+	surplus bool // see maxVariants
 }
+
+// pullKey is equal for the viewers that may share a pull.
+type pullKey struct {
+	stream, upstream lb.Stream
+	site             string
+}
+
+func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Site} }
+
+// maxVariants bounds the pulls of one stream that linger and cache a group of pictures. Clients
+// choose host names freely, so each further pull must cost no more than a relayed player.
+const maxVariants = 16
 
 // PullConfig configures [Pulls].
 type PullConfig struct {
@@ -51,7 +69,7 @@ const ViewersQuery = "viewer"
 
 // key is the part of a request that upstream bases a refusal on.
 func (a Request) key() Request {
-	a.Client = netip.AddrPort{}
+	a.Client, a.surplus = netip.AddrPort{}, false
 	return a
 }
 
@@ -63,16 +81,20 @@ type Pulls[S Stream] struct {
 	running sync.WaitGroup
 
 	mu       sync.Mutex
-	open     map[lb.Stream]*pull[S] // guarded by mu
-	refused  map[Request]error      // guarded by mu; see cacheRefusal
-	closed   bool                   // guarded by mu
-	draining bool                   // guarded by mu
-	counts   stats                  // guarded by mu
+	open     map[pullKey]*pull[S] // guarded by mu
+	variants map[lb.Stream]int    // guarded by mu; open pulls
+	refused  map[Request]error    // guarded by mu; see cacheRefusal
+	closed   bool                 // guarded by mu
+	draining bool                 // guarded by mu
+	counts   stats                // guarded by mu
 }
 
 // NewPulls returns an empty set of pulls. The caller must run [Pulls.Run].
 func NewPulls[S Stream](config PullConfig, create func(Request) (S, error)) *Pulls[S] {
-	p := &Pulls[S]{config: config, create: create, open: make(map[lb.Stream]*pull[S]), refused: make(map[Request]error)}
+	p := &Pulls[S]{
+		config: config, create: create,
+		open: make(map[pullKey]*pull[S]), variants: make(map[lb.Stream]int), refused: make(map[Request]error),
+	}
 	if config.Monitor != nil {
 		config.Monitor.add(p)
 	}
@@ -84,8 +106,8 @@ func (p *Pulls[S]) stats() stats {
 	defer p.mu.Unlock()
 	s := p.counts
 	s.kind = p.config.Kind
-	for stream, entry := range p.open {
-		info := PullInfo{Stream: stream, Kind: p.config.Kind, Started: entry.started, Viewers: entry.viewers, Joined: entry.joined}
+	for key, entry := range p.open {
+		info := PullInfo{Stream: key.stream, Kind: p.config.Kind, Started: entry.started, Viewers: entry.viewers, Joined: entry.joined}
 		if cache, ok := any(entry.stream).(cachingStream); ok {
 			info.Buffer = cache.Buffered()
 		}
@@ -129,6 +151,7 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 // leave runs when the viewer leaves or Join fails. [proxy.RefusalOf] translates the errors.
 func (p *Pulls[S]) Join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
 	const tries = 3
+	req.Upstream = cmp.Or(req.Upstream, req.Stream)
 	if p.config.Query != ViewersQuery {
 		req.Query = p.config.Query
 	}
@@ -160,12 +183,13 @@ func (p *Pulls[S]) join(ctx context.Context, req Request, enter func(S) (leave f
 	if p.closed {
 		return nil, proxy.ErrShutdown
 	}
-	entry := p.open[req.Stream]
+	entry := p.open[req.pullKey()]
 	if entry == nil {
 		if err := p.refused[req.key()]; err != nil {
 			p.counts.refused++
 			return nil, err
 		}
+		req.surplus = p.variants[req.Stream] >= maxVariants
 		stream, err := p.create(req)
 		if err != nil {
 			return nil, err

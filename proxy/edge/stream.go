@@ -16,8 +16,9 @@ const (
 
 // stream exists from its first viewer or publisher until the publisher ends or all have left.
 type stream struct {
-	hub  *Hub
-	name string
+	hub      *Hub
+	name     string
+	maxGroup int64 // bytes
 
 	mu        sync.Mutex // guards what follows
 	publisher *Publisher
@@ -48,7 +49,7 @@ const maxHeaders = 64
 type listener interface{ notify() }
 
 func newStream(h *Hub, name string) *stream {
-	return &stream{hub: h, name: name, latest: &segment{}, listeners: make(map[listener]struct{})}
+	return &stream{hub: h, name: name, maxGroup: maxGroup, latest: &segment{}, listeners: make(map[listener]struct{})}
 }
 
 func (s *stream) add(m Message) {
@@ -135,7 +136,7 @@ func (s *stream) seal() {
 	if next.kind == keyFrame {
 		s.group = s.latest
 	}
-	if s.group != nil && next.end-s.group.end > maxGroup {
+	if s.group != nil && next.end-s.group.end > s.maxGroup {
 		s.group = nil // too large to cache
 	}
 	s.latest.next.Store(next)
