@@ -2,14 +2,12 @@ package admin
 
 import (
 	"net/http"
-	"strings"
 	"time"
-
-	"srsx/lb"
 )
 
 var (
-	errAlone     = refuse(http.StatusConflict, "this peer is alone: it was started without a cluster")
+	errAlone = refuse(http.StatusConflict, "this peer is alone: it was started without a cluster; "+
+		"restart it with -bootstrap-expect 1 to found one, or with -retry-join ADDR to join one")
 	errNoCluster = refuse(http.StatusConflict, "this peer shares Redis with others, and there is no cluster to manage")
 )
 
@@ -170,7 +168,7 @@ func (s *Server) members(*http.Request) (object, error) {
 func (s *Server) leader(*http.Request) (object, error) {
 	body := object{"leader": s.config.Leader()}
 	if err := s.config.Sessions.Decisive(); err != nil {
-		body["undecided"] = strings.TrimPrefix(err.Error(), lb.ErrUndecided.Error()+": ")
+		body["undecided"], body["do"] = causeOf(err)
 	}
 	return withData(body), nil
 }

@@ -21,10 +21,6 @@ import (
 	"srsx/lb"
 )
 
-func (s *Server) examine(r *http.Request) (object, error) {
-	return withData(object{"findings": append(s.config.Diagnose(r.Context()), s.refusalFindings(r.Context())...)}), nil
-}
-
 const maxProfile = time.Minute
 
 // debug sends a .tar.gz of diagnostics without secrets. ?seconds is the length of the CPU profile.

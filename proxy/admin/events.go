@@ -18,6 +18,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer ticker.Stop()
 	events, cancel := s.config.Balancer.Events()
 	defer func() { cancel() }()
+	s.rememberNames()
 	var leader string
 	var peers map[string]string // nil before the first poll
 	for {
@@ -26,11 +27,12 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		case e, ok := <-events:
 			if ok {
-				s.timeline.add(viewEvent(e))
+				s.timeline.add(s.viewEvent(e))
 				continue
 			}
 			events = nil // we were too slow, or the balancer is closing
 		case <-ticker.C:
+			s.config.Sessions.Sample(time.Now())
 			_, _ = s.undecidedFor()
 			oldLeader, oldPeers := leader, peers
 			leader, peers = s.config.Leader(), s.config.States()
@@ -43,6 +45,7 @@ func (s *Server) Run(ctx context.Context) error {
 			if events == nil {
 				cancel()
 				events, cancel = s.config.Balancer.Events()
+				s.rememberNames()
 				s.timeline.dropAll() // the subscribers have missed events too
 			}
 		}

@@ -73,3 +73,10 @@ func (s *Server) checkAccess(r *http.Request) (object, error) {
 	_, err := s.rules.Load().admit(write)
 	return withData(object{"write": err == nil}), nil
 }
+
+// Admits reports whether the access rules of the API would allow a request.
+func (s *Server) Admits(r *http.Request) bool {
+	rules := s.rules.Load()
+	_, err := rules.admit(r)
+	return err == nil && rules.allowsAddr(r)
+}

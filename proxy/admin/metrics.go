@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"strings"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
@@ -9,6 +11,7 @@ import (
 // NewCollector returns the metrics of origins and placements. It reads the balancer at each
 // scrape, so a removed origin leaves no series behind.
 func NewCollector(b lb.Balancer) prometheus.Collector {
+	info := prometheus.NewDesc("srsx_origin_info", "1, with the name of the origin: its device id, or else its id.", []string{"name", "origin"}, nil)
 	up := prometheus.NewDesc("srsx_origin_up", "1 when the origin takes new streams, else 0.", []string{"origin"}, nil)
 	state := prometheus.NewDesc("srsx_origin_state", "1 for the state that the origin is in, 0 for the others.", []string{"origin", "state"}, nil)
 	streams := prometheus.NewDesc("srsx_origin_streams", "Streams placed on the origin.", []string{"origin"}, nil)
@@ -27,6 +30,7 @@ func NewCollector(b lb.Balancer) prometheus.Collector {
 			for _, s := range []lb.OriginState{lb.Up, lb.Down, lb.Draining} {
 				gauge(state, oneIf[o.State == s], id, s.String())
 			}
+			gauge(info, 1, strings.ToValidUTF8(o.Name(), "?"), id)
 			gauge(up, oneIf[o.State == lb.Up], id)
 			gauge(streams, o.Streams, id)
 			gauge(weight, int(o.Weight), id)

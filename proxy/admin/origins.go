@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 // originView is an origin as the API shows it. Times are RFC 3339.
 type originView struct {
+	Name       string       `json:"name"`
 	ID         lb.OriginID  `json:"id"`
 	DeviceID   string       `json:"device_id"`
 	IP         string       `json:"ip"`
@@ -32,7 +34,7 @@ type originView struct {
 
 func viewOrigin(o lb.OriginStatus) originView {
 	v := originView{
-		ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
+		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
 		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load,
 	}
@@ -45,7 +47,11 @@ func viewOrigin(o lb.OriginStatus) originView {
 	return v
 }
 
-func (s *Server) listOrigins(*http.Request) (object, error) {
+func (s *Server) listOrigins(r *http.Request) (object, error) {
+	part, err := pageOf(r, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
 	all := s.config.Balancer.Origins()
 	views, alive := make([]originView, 0, len(all)), 0
 	for _, o := range all {
@@ -54,11 +60,11 @@ func (s *Server) listOrigins(*http.Request) (object, error) {
 			alive++
 		}
 	}
-	return withData(s.withFreshness(object{"total": len(all), "alive": alive, "origins": views})), nil
+	return withData(s.withFreshness(object{"total": len(all), "alive": alive, "origins": cut(views, part)})), nil
 }
 
-func (s *Server) getOrigin(r *http.Request) (object, error) {
-	o, ok := s.config.Balancer.Origin(lb.OriginID(r.PathValue("id")))
+func (s *Server) getOrigin(r *http.Request, id lb.OriginID) (object, error) {
+	o, ok := s.config.Balancer.Origin(id)
 	if !ok {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
@@ -71,8 +77,7 @@ func (s *Server) getOrigin(r *http.Request) (object, error) {
 const MaxWeight = 10000
 
 // changeOrigin serves drain, ready and weight.
-func (s *Server) changeOrigin(r *http.Request) (object, error) {
-	id := lb.OriginID(r.PathValue("id"))
+func (s *Server) changeOrigin(r *http.Request, id lb.OriginID) (object, error) {
 	var body struct {
 		Deadline string  `json:"deadline"` // duration; empty: none
 		Weight   *uint32 `json:"weight"`
@@ -96,7 +101,7 @@ func (s *Server) changeOrigin(r *http.Request) (object, error) {
 	default:
 		return nil, refuse(http.StatusNotFound, "no such path: want drain, ready or weight")
 	}
-	return nil, wrap(err, "origin %q", id)
+	return nil, wrap(err, "origin %q", r.PathValue("id"))
 }
 
 // drain ends the origin's remaining sessions after the given duration, if there is one.
@@ -116,24 +121,32 @@ func (s *Server) drain(r *http.Request, id lb.OriginID, after string) error {
 const maxPlan = 10000
 
 // planDrain says where the streams of an origin would go, and changes nothing.
-func (s *Server) planDrain(r *http.Request) (object, error) {
-	id := lb.OriginID(r.PathValue("id"))
-	shifts, err := s.config.Balancer.PlanDrain(r.Context(), id, maxPlan)
+func (s *Server) planDrain(r *http.Request, id lb.OriginID) (object, error) {
+	count, err := intParam(r, "count", maxPlan)
+	if err != nil {
+		return nil, err
+	}
+	shifts, err := s.config.Balancer.PlanDrain(r.Context(), id, min(count, maxPlan))
 	if err != nil {
 		return nil, fmt.Errorf("origin %q: %w", id, err)
 	}
 	streams, takers := make([]object, 0, len(shifts)), make(map[lb.OriginID]int)
+	nameOf := s.cachedNames()
 	for _, shift := range shifts {
-		streams = append(streams, object{"stream": shift.Stream.String(), "to": shift.To, "reason": shift.Reason})
+		streams = append(streams, object{
+			"stream": shift.Stream.String(), "display": shift.Stream.Short(), "to": shift.To, "to_name": nameOf(shift.To), "reason": shift.Reason,
+		})
 		takers[shift.To]++
 	}
 	unplaceable := takers[""]
 	delete(takers, "")
 	o, _ := s.config.Balancer.Origin(id)
-	return withData(object{"origin": id, "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams}), nil
+	return withData(object{
+		"origin": id, "origin_name": o.Name(), "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams,
+	}), nil
 }
 
-func (s *Server) removeOrigin(r *http.Request) (object, error) {
-	err := s.config.Balancer.Remove(r.Context(), lb.OriginID(r.PathValue("id")))
+func (s *Server) removeOrigin(r *http.Request, id lb.OriginID) (object, error) {
+	err := s.config.Balancer.Remove(r.Context(), id)
 	return nil, wrap(err, "origin %q", r.PathValue("id"))
 }

@@ -4,13 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
-	"maps"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"srsx/lb"
@@ -26,12 +22,13 @@ const (
 
 // peerQuery is the message of [AskPeers]. Ask selects which other fields apply.
 type peerQuery struct {
-	Ask     string   `json:"ask"`               // traffic, sessions, count, kick or refused
+	Ask     string   `json:"ask"`               // traffic, rates, sessions, count, kick or refused
 	Stream  string   `json:"stream,omitempty"`  // sessions, count: only this stream
 	Streams []string `json:"streams,omitempty"` // count: only these
 	Prefix  string   `json:"prefix,omitempty"`  // count: see lb.Stream.HasPrefix
 	Peer    string   `json:"peer,omitempty"`    // kick: only at this peer; empty: at any
 	ID      uint64   `json:"id,omitempty"`      // kick: the session
+	Limit   int      `json:"limit,omitempty"`   // sessions: list only so many; 0: the maximum
 }
 
 // streamTraffic is the rate of one stream, in bytes a second.
@@ -51,6 +48,7 @@ type peerAnswer struct {
 	Unlisted int             `json:"unlisted,omitempty"` // streams omitted from Traffic
 	Listed   []sessionView   `json:"listed,omitempty"`
 	Counts   map[string]int  `json:"counts,omitempty"` // sessions by stream
+	Rates    []sessions.Rate `json:"rates,omitempty"`
 	Kicked   bool            `json:"kicked,omitempty"`
 
 	Refused []RefusedRegistration `json:"refused,omitempty"`
@@ -58,16 +56,18 @@ type peerAnswer struct {
 
 // sessionView is a session as the API shows it.
 type sessionView struct {
-	ID       string         `json:"id"` // unique in the cluster
-	Peer     string         `json:"peer"`
-	Stream   string         `json:"stream"`
-	Origin   lb.OriginID    `json:"origin"`
-	Kind     string         `json:"kind"`
-	Publish  bool           `json:"publish"`
-	Client   netip.AddrPort `json:"client"`
-	Started  time.Time      `json:"started"`
-	BytesIn  int64          `json:"bytes_in"`
-	BytesOut int64          `json:"bytes_out"`
+	ID         string         `json:"id"` // unique in the cluster
+	Peer       string         `json:"peer"`
+	Stream     string         `json:"stream"`
+	Display    string         `json:"display,omitempty"` // set by the receiver, like Peer and OriginName
+	Origin     lb.OriginID    `json:"origin"`
+	OriginName string         `json:"origin_name,omitempty"`
+	Kind       string         `json:"kind"`
+	Publish    bool           `json:"publish"`
+	Client     netip.AddrPort `json:"client"`
+	Started    time.Time      `json:"started"`
+	BytesIn    int64          `json:"bytes_in"`
+	BytesOut   int64          `json:"bytes_out"`
 }
 
 // AnswerPeer answers a peer's query about this node's sessions. It returns nil for other queries.
@@ -91,21 +91,27 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 				a.Unlisted++
 			}
 		}
+	case "rates":
+		a.Rates = table.Rates()
 	case "sessions":
-		for _, i := range table.Sessions() {
-			if q.Stream != "" && i.Stream.String() != q.Stream {
-				continue
-			}
-			if a.Sessions++; len(a.Listed) < maxSessionsListed {
-				a.Listed = append(a.Listed, viewSession(i))
-			}
-		}
+		a.Listed, a.Sessions = listOwn(table, q)
 	case "count":
 		a.Counts = countOwn(table, q)
 	case "kick":
 		a.Kicked = (q.Peer == "" || q.Peer == node) && table.Kick(q.ID)
 	}
 	return a
+}
+
+// listOwn returns this peer's oldest sessions that match q, and the number of all matches.
+func listOwn(table Sessions, q peerQuery) (listed []sessionView, total int) {
+	limit := min(cmp.Or(max(q.Limit, 0), maxSessionsListed), maxSessionsListed)
+	stream, _ := lb.ParseStream(q.Stream) // empty: all streams
+	oldest, total := table.Oldest(stream, limit)
+	for _, i := range oldest {
+		listed = append(listed, viewSession(i))
+	}
+	return listed, total
 }
 
 // countOwn counts this peer's sessions of the named streams, or else of those with the prefix.
@@ -170,69 +176,4 @@ func (s *Server) countSessions(ctx context.Context, of peerQuery) map[string]int
 		}
 	}
 	return sum
-}
-
-// traffic returns the current rates by peer and by stream.
-func (s *Server) traffic(r *http.Request) (object, error) {
-	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "traffic"})
-	byStream := make(map[string]streamTraffic)
-	peers := make([]object, 0, len(answers))
-	unlisted := 0
-	for _, a := range answers {
-		unlisted += a.Unlisted
-		peers = append(peers, object{"name": a.Peer, "sessions": a.Sessions, "in": a.In, "out": a.Out})
-		for _, t := range a.Traffic {
-			sum := byStream[t.Stream]
-			byStream[t.Stream] = streamTraffic{t.Stream, sum.Sessions + t.Sessions, sum.In + t.In, sum.Out + t.Out}
-		}
-	}
-	streams := slices.AppendSeq([]streamTraffic{}, maps.Values(byStream))
-	slices.SortFunc(streams, func(a, b streamTraffic) int {
-		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Stream, b.Stream))
-	})
-	return withData(object{"peers": peers, "streams": streams, "silent": silent, "unlisted": unlisted}), nil
-}
-
-// listSessions lists the sessions of all peers, optionally filtered by ?stream=.
-func (s *Server) listSessions(r *http.Request) (object, error) {
-	wanted := r.URL.Query().Get("stream")
-	if wanted != "" {
-		stream, err := lb.ParseStream(wanted)
-		if err != nil {
-			return nil, badField("stream", err.Error())
-		}
-		wanted = stream.String()
-	}
-	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "sessions", Stream: wanted})
-	total, views := 0, []sessionView{}
-	for _, a := range answers {
-		total += a.Sessions
-		for _, view := range a.Listed {
-			view.Peer = a.Peer
-			views = append(views, view)
-		}
-	}
-	return withData(object{"total": total, "sessions": views, "silent": silent}), nil
-}
-
-// kick ends a session at any peer, or only at ?peer=.
-func (s *Server) kick(r *http.Request) (object, error) {
-	text, peer := r.PathValue("id"), r.URL.Query().Get("peer")
-	auditDetail(r, "peer", peer)
-	silent := ""
-	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
-		answers, others := s.askPeers(r.Context(), peerQuery{Ask: "kick", Peer: peer, ID: id})
-		if slices.ContainsFunc(answers, func(a peerAnswer) bool { return a.Kicked }) {
-			return nil, nil
-		}
-		if len(others) > 0 { // one of them may have it
-			silent = "; no answer from " + strings.Join(others, ", ")
-		}
-	}
-	return nil, fmt.Errorf("session %q: %w%s", text, lb.ErrNotFound, silent)
-}
-
-func (s *Server) pulls(*http.Request) (object, error) {
-	pulls := append([]Pull{}, s.config.Pulls()...)
-	return withData(object{"total": len(pulls), "streams": pulls}), nil
 }

@@ -51,7 +51,7 @@ func TestAnyPeerAnswersForTheSessionsOfAll(t *testing.T) {
 		p, _ := twoPeers(t)
 		_, body := p.call("GET", "/api/v1/traffic", "", "127.0.0.1")
 		want := "map[peers:[map[in:0 name:p out:1000 sessions:1] map[in:0 name:q out:1000 sessions:1]] silent:[r] " +
-			"streams:[map[in:0 out:2000 sessions:2 stream:__defaultVhost__/live/cam]] unlisted:0]"
+			"streams:[map[display:live/cam in:0 out:2000 peers:[p q] sessions:2 stream:__defaultVhost__/live/cam]] unlisted:0]"
 		if got := fmt.Sprint(body["data"]); got != want {
 			t.Errorf("traffic = %s; want %s", got, want)
 		}

@@ -1,9 +1,7 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"net/http"
 	"time"
@@ -14,10 +12,12 @@ import (
 // placementView is a placement as the API shows it.
 type placementView struct {
 	Stream     string      `json:"stream"`
+	Display    string      `json:"display"`
 	VHost      string      `json:"vhost"`
 	App        string      `json:"app"`
 	Name       string      `json:"name"`
 	Origin     lb.OriginID `json:"origin"`
+	OriginName string      `json:"origin_name"`
 	Epoch      uint64      `json:"epoch"`
 	PlacedAt   time.Time   `json:"placed_at"`
 	Publishing bool        `json:"publishing"`
@@ -25,11 +25,11 @@ type placementView struct {
 	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
 }
 
-func viewPlacement(p lb.Placement, counts map[string]int) placementView {
+func viewPlacement(p lb.Placement, originName string, counts map[string]int) placementView {
 	name := p.Stream.String()
 	return placementView{
-		Stream: name, VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
-		Origin: p.Origin, Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing, Sessions: counts[name],
+		Stream: name, Display: p.Stream.Short(), VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
+		Origin: p.Origin, OriginName: originName, Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing, Sessions: counts[name],
 	}
 }
 
@@ -38,7 +38,11 @@ func (s *Server) listPlacements(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	prefix, origin := r.URL.Query().Get("prefix"), lb.OriginID(r.URL.Query().Get("origin"))
+	origin, err := s.resolveOrigin(r.URL.Query().Get("origin"))
+	if err != nil {
+		return nil, err
+	}
+	prefix := r.URL.Query().Get("prefix")
 	listed, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.start, Count: part.count})
 	views := s.viewPlacements(r.Context(), prefix, listed)
 	return withData(s.withFreshness(object{"total": total, "placements": views})), nil
@@ -47,19 +51,23 @@ func (s *Server) listPlacements(r *http.Request) (object, error) {
 // viewPlacements adds the session counts. For a short list, peers look up each stream. For a long
 // one they scan their sessions for the prefix, as older releases always do.
 func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.Placement) []placementView {
-	const maxNamed = 500 // keeps a query below 1 MB
+	const maxNamed = 700 << 10 // bytes: keeps a query below 1 MB
 	views, query := make([]placementView, len(listed)), peerQuery{Prefix: prefix}
 	if len(listed) == 0 {
 		return views
 	}
-	if len(listed) <= maxNamed {
-		for _, p := range listed {
-			query.Streams = append(query.Streams, p.Stream.String())
+	size := 0
+	for _, p := range listed {
+		name := p.Stream.String()
+		if size += len(name); size > maxNamed {
+			query.Streams = nil
+			break
 		}
+		query.Streams = append(query.Streams, name)
 	}
-	counts := s.countSessions(ctx, query)
+	counts, nameOf := s.countSessions(ctx, query), s.cachedNames()
 	for i, p := range listed {
-		views[i] = viewPlacement(p, counts)
+		views[i] = viewPlacement(p, nameOf(p.Origin), counts)
 	}
 	return views
 }
@@ -73,51 +81,29 @@ func (s *Server) getPlacement(r *http.Request) (object, error) {
 	counts := s.countSessions(r.Context(), peerQuery{Stream: streamOf(r).String()})
 	p, _, ok := s.config.Balancer.Lookup(streamOf(r))
 	if !ok {
-		return nil, wrap(lb.ErrNotFound, "placement of %s", streamOf(r))
+		return nil, wrap(lb.ErrNotFound, "placement of %s", streamOf(r).Short())
 	}
-	view := viewPlacement(p, counts)
+	view := viewPlacement(p, s.nameOf(p.Origin), counts)
 	view.Freshness = s.freshness()
 	return withData(view), nil
-}
-
-// explain takes this peer's view: it skips ejected origins.
-func (s *Server) explain(r *http.Request) (object, error) {
-	protocols := map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.API, "srt": lb.SRT, "rtc": lb.RTC}
-	protocol, ok := protocols[cmp.Or(r.URL.Query().Get("protocol"), "rtmp")]
-	if !ok {
-		return nil, badField("protocol", "is none of rtmp, http, api, srt, rtc")
-	}
-	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: s.config.Sessions.Ejected()}
-	e, err := s.config.Balancer.Explain(r.Context(), want)
-	if err != nil {
-		return nil, fmt.Errorf("explain %s: %w", want.Stream, err)
-	}
-	body := object{
-		"stream": e.Stream.String(), "protocol": want.Protocol.String(), "rule": e.Rule, "pool": e.Pool,
-		"candidates": e.Candidates, "placed": nil,
-	}
-	if e.Placed != nil {
-		body["placed"] = viewPlacement(*e.Placed, s.countSessions(r.Context(), peerQuery{Stream: e.Stream.String()}))
-	}
-	return withData(body), nil
 }
 
 func (s *Server) history(r *http.Request) (object, error) {
 	views := []eventView{}
 	for _, e := range s.config.Balancer.History(streamOf(r)) {
-		views = append(views, viewEvent(e))
+		views = append(views, s.viewEvent(e))
 	}
 	return withData(object{"stream": streamOf(r).String(), "events": views}), nil
 }
 
 func (s *Server) forget(r *http.Request) (object, error) {
 	err := s.config.Balancer.Forget(r.Context(), streamOf(r))
-	return nil, wrap(err, "placement of %s", streamOf(r))
+	return nil, wrap(err, "placement of %s", streamOf(r).Short())
 }
 
 func (s *Server) move(r *http.Request) (object, error) {
 	var body struct {
-		Origin lb.OriginID `json:"origin"`
+		Origin string `json:"origin"`
 	}
 	if err := decode(r, &body); err != nil {
 		return nil, err
@@ -126,6 +112,15 @@ func (s *Server) move(r *http.Request) (object, error) {
 		return nil, badField("origin", "is missing")
 	}
 	auditDetail(r, "origin", body.Origin)
-	err := s.config.Balancer.Move(r.Context(), streamOf(r), body.Origin)
-	return nil, wrap(err, "move %s", streamOf(r))
+	to, err := s.resolveOrigin(body.Origin)
+	if err == nil {
+		err = s.config.Balancer.Move(r.Context(), streamOf(r), to)
+	}
+	return nil, wrap(err, "move %s", streamOf(r).Short())
+}
+
+// cut returns one page of a list.
+func cut[T any](all []T, p page) []T {
+	all = all[min(p.start, len(all)):]
+	return all[:min(p.count, len(all))]
 }

@@ -174,8 +174,8 @@ func (s *Server) AnswerRefused(query []byte) []byte {
 	return answer
 }
 
-// allRefused returns the refusals of all peers that answer: a heartbeat goes to one of them.
-func (s *Server) allRefused(ctx context.Context) []RefusedRegistration {
+// Refused returns the refusals of all peers that answer: a heartbeat goes to one of them.
+func (s *Server) Refused(ctx context.Context) []RefusedRegistration {
 	all := append([]RefusedRegistration{}, s.recentlyRefused()...)
 	answers, _ := s.askPeers(ctx, peerQuery{Ask: askRefused})
 	for _, a := range answers {
@@ -186,12 +186,12 @@ func (s *Server) allRefused(ctx context.Context) []RefusedRegistration {
 }
 
 func (s *Server) listRefused(r *http.Request) (object, error) {
-	return withData(object{"refused": s.allRefused(r.Context())}), nil
+	return withData(object{"refused": s.Refused(r.Context()), "heartbeat": s.HeartbeatBlock()}), nil
 }
 
 // refusalFindings are only warnings: an unauthenticated caller must not make doctor fail.
 func (s *Server) refusalFindings(ctx context.Context) (findings []doctor.Finding) {
-	for _, r := range s.allRefused(ctx) {
+	for _, r := range s.Refused(ctx) {
 		findings = append(findings, doctor.Finding{Check: "registration", Level: doctor.Warn, What: r.String(), Do: r.Remedy})
 	}
 	return findings

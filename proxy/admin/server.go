@@ -23,8 +23,11 @@ import (
 // Sessions is the part of the router that the API uses.
 type Sessions interface {
 	Sessions() []sessions.Info
+	Oldest(of lb.Stream, limit int) (oldest []sessions.Info, total int)
 	OfStream(s lb.Stream) []*sessions.Entry
 	Traffic() []sessions.StreamTraffic
+	Sample(now time.Time)
+	Rates() []sessions.Rate
 	Kick(id uint64) bool
 	Ejected() []lb.OriginID
 	// Decisive returns nil while new streams can be placed.
@@ -81,6 +84,7 @@ type Config struct {
 	// States returns each peer's state by name, from local knowledge; default: none.
 	States   func() map[string]string
 	Node     string              // this peer's name
+	URL      string              // at which origins reach this API, such as http://10.0.0.1:12025
 	AskPeers AskPeers            // nil: this peer is alone
 	Shared   Shared              // nil: this peer is alone
 	Cluster  Cluster             // nil: no Raft cluster
@@ -112,6 +116,8 @@ type Server struct {
 	logLimit *rate.Limiter // for refused requests
 	timeline timeline
 
+	lastNames *lru.Cache[lb.OriginID, string] // see nameOf
+
 	rates   *ratelimit.Buckets // of registrations, since each may cost a probe
 	callers callers
 	refused *lru.Cache[refusalKey, RefusedRegistration]
@@ -128,7 +134,7 @@ type Server struct {
 const (
 	registerRate  = 100              // a second from one address
 	registerBurst = 10 * time.Second // a host may run many origins
-	maxTracked    = 4096             // entries of rates and timedOut
+	maxTracked    = 4096             // entries of rates, timedOut and lastNames
 	maxRefused    = 100
 )
 
@@ -157,6 +163,7 @@ func newServer(config Config) *Server {
 	s.refused, _ = lru.New[refusalKey, RefusedRegistration](maxRefused) // fails only for a size below 1
 	s.warned, _ = lru.New[string, time.Time](maxRefused)
 	s.timedOut, _ = lru.New[lb.OriginID, time.Time](maxTracked)
+	s.lastNames, _ = lru.New[lb.OriginID, string](maxTracked)
 	s.SetAccess(config.Access)
 	return s
 }

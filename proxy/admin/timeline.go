@@ -19,12 +19,17 @@ type eventView struct {
 	Peer   string      `json:"peer,omitempty"` // for leader and peer events
 	Epoch  uint64      `json:"epoch,omitempty"`
 	Reason string      `json:"reason,omitempty"`
+
+	Display    string `json:"display,omitempty"`
+	OriginName string `json:"origin_name,omitempty"`
+	FromName   string `json:"from_name,omitempty"`
 }
 
-func viewEvent(e lb.Event) eventView {
+func (s *Server) viewEvent(e lb.Event) eventView {
 	v := eventView{At: e.At, Kind: string(e.Kind), Origin: e.Origin, From: e.From, Epoch: e.Generation, Reason: e.Reason}
+	v.OriginName, v.FromName = s.nameOf(e.Origin), s.nameOf(e.From)
 	if !e.Stream.IsZero() {
-		v.Stream = e.Stream.String()
+		v.Stream, v.Display = e.Stream.String(), e.Stream.Short()
 	}
 	return v
 }

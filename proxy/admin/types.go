@@ -75,6 +75,18 @@ func (f Freshness) MarshalJSON() ([]byte, error) {
 	return json.Marshal(object{"applied": f.Applied, "last_contact_ms": f.LastContact.Milliseconds(), "stale": f.Stale})
 }
 
+// UnmarshalJSON reads LastContact in milliseconds.
+func (f *Freshness) UnmarshalJSON(text []byte) error {
+	type plain Freshness
+	var read plain
+	if err := json.Unmarshal(text, &read); err != nil {
+		return err
+	}
+	read.LastContact *= time.Millisecond
+	*f = Freshness(read)
+	return nil
+}
+
 // RefusedRegistration is the last refusal of an origin that has not registered since.
 type RefusedRegistration struct {
 	Peer     string     `json:"peer"` // the peer that refused

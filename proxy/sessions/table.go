@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/tidwall/btree"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -25,12 +27,14 @@ const minID, maxID = 1e15, 9e15
 
 // Table holds the open sessions. It is safe for concurrent use.
 type Table struct {
-	lastID atomic.Uint64
-	closed atomic.Bool
-	meter  meter
+	lastID  atomic.Uint64
+	closed  atomic.Bool
+	meter   meter
+	history history
 
 	mu       sync.Mutex // guards the fields below
 	byID     map[uint64]*Entry
+	byAge    *btree.BTreeG[*Entry]
 	byStream map[lb.Stream]map[uint64]*Entry
 	ended    totals        // so that Entry.Count writes nothing that sessions share
 	removed  chan struct{} // closed and replaced by Remove
@@ -40,6 +44,7 @@ type Table struct {
 func NewTable(registerer prometheus.Registerer) *Table {
 	t := &Table{
 		byID:     make(map[uint64]*Entry),
+		byAge:    btree.NewBTreeGOptions(func(a, b *Entry) bool { return compareAge(a, b) < 0 }, btree.Options{NoLocks: true}),
 		byStream: make(map[lb.Stream]map[uint64]*Entry),
 		ended:    make(totals),
 		removed:  make(chan struct{}),
@@ -64,6 +69,7 @@ func (t *Table) Add(e *Entry) error {
 		t.byStream[stream] = make(map[uint64]*Entry)
 	}
 	t.byID[e.ID], t.byStream[stream][e.ID] = e, e
+	t.byAge.Set(e)
 	return nil
 }
 
@@ -75,6 +81,7 @@ func (t *Table) Remove(e *Entry) {
 		return
 	}
 	stream := e.Request.Stream
+	t.byAge.Delete(e)
 	delete(t.byID, e.ID)
 	delete(t.byStream[stream], e.ID)
 	if len(t.byStream[stream]) == 0 {
@@ -101,13 +108,37 @@ func (t *Table) OfStream(s lb.Stream) []*Entry {
 
 // Sessions lists the open sessions, oldest first.
 func (t *Table) Sessions() []Info {
-	all := t.All()
-	infos := make([]Info, len(all))
-	for i, e := range all {
-		infos[i] = e.Info()
+	all, _ := t.Oldest(lb.Stream{}, math.MaxInt)
+	return all
+}
+
+// Oldest lists up to limit open sessions, oldest first, and counts all. A stream that is not zero
+// selects its own sessions.
+func (t *Table) Oldest(of lb.Stream, limit int) (oldest []Info, total int) {
+	var entries []*Entry
+	if of.IsZero() {
+		t.mu.Lock()
+		t.byAge.Scan(func(e *Entry) bool {
+			entries = append(entries, e)
+			return len(entries) < limit
+		})
+		total = len(t.byID)
+		t.mu.Unlock()
+	} else {
+		entries = t.OfStream(of)
+		slices.SortFunc(entries, compareAge)
+		total = len(entries)
 	}
-	slices.SortFunc(infos, func(a, b Info) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) })
-	return infos
+	oldest = make([]Info, min(limit, len(entries)))
+	for i := range oldest {
+		oldest[i] = entries[i].Info()
+	}
+	return oldest, total
+}
+
+// compareAge uses the wall clock, because inherited sessions have no monotonic time.
+func compareAge(a, b *Entry) int {
+	return cmp.Or(cmp.Compare(a.Started.UnixNano(), b.Started.UnixNano()), cmp.Compare(a.ID, b.ID))
 }
 
 // Counts returns the number of open sessions, in total and by origin.
@@ -168,12 +199,15 @@ func (t *Table) Wait(ctx context.Context) error {
 	}
 }
 
-func (t *Table) collect(metrics chan<- prometheus.Metric) {
+func (t *Table) collect(metrics chan<- prometheus.Metric) { t.totals().export(metrics) }
+
+// totals sums the open and the ended sessions.
+func (t *Table) totals() totals {
 	t.mu.Lock()
 	sum := maps.Clone(t.ended)
 	for _, e := range t.byID {
 		sum.add(e, 1)
 	}
 	t.mu.Unlock()
-	sum.export(metrics)
+	return sum
 }

@@ -18,7 +18,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console.Handler(a.consolePorts()),
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
-		OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
+		URL: a.systemURL(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },
 	}

@@ -1,13 +1,16 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
+	"net/url"
 	"os"
+	"slices"
 
 	"srsx/proxy/datagram"
 	"srsx/proxy/doctor"
@@ -23,18 +26,8 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 	for flag, socket := range a.udp {
 		findings = append(findings, doctor.Bound(flag, socket.Addr().String()))
 	}
-	if err := a.balancer.Decisive(); err != nil {
-		findings = append(findings, doctor.Finding{
-			Check: "new streams", Level: doctor.Bad, What: err.Error(), Do: "see the checks below for missing peers; placed streams continue",
-		})
-	}
+	slices.SortFunc(findings, func(a, b doctor.Finding) int { return cmp.Compare(a.Check, b.Check) })
 	findings = append(findings, doctor.Host(a.config.HostNeeds())...)
-	for _, id := range a.router.Ejected() {
-		findings = append(findings, doctor.Finding{
-			Check: "origin " + string(id), Level: doctor.Bad, What: "is not reached from this peer",
-			Do: "look for a firewall between the two; srsx origin inspect " + string(id) + " shows its ports",
-		})
-	}
 	peers := a.doctorPeers()
 	for _, p := range peers {
 		if p.Self && p.Cluster != "" {
@@ -109,4 +102,16 @@ func isLoopback(listener string) bool {
 	host, _, _ := net.SplitHostPort(listener)
 	addr, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && addr.IsLoopback()
+}
+
+// systemURL returns the URL at which origins reach the system API.
+func (a *agent) systemURL() string {
+	u := url.URL{Scheme: "http", Host: a.systemAddress()}
+	if slices.Contains(a.config.TLSOnly, "system-api") {
+		u.Scheme = "https"
+	}
+	if ln := a.tcp["system-api"]; ln != nil && isLoopback(a.config.SystemAPI) { // -advertise does not lead there
+		u.Host = ln.Addr().String()
+	}
+	return u.String()
 }

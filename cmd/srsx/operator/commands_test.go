@@ -179,7 +179,7 @@ func TestCommandErrorsAndExitCodes(t *testing.T) {
 		code int
 		text string
 	}{
-		"placement get live/none":                  {command.ExitFailed, "placement of __defaultVhost__/live/none: not found"},
+		"placement get live/none":                  {command.ExitFailed, "placement of live/none: not found"},
 		"placement history":                        {command.ExitUsage, "placement history needs STREAM"},
 		"placement get":                            {command.ExitUsage, "placement get needs STREAM"},
 		"placement get live":                       {command.ExitUsage, "not a stream name"},

@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"srsx/lb"
+)
+
+type candidateView struct {
+	lb.Candidate
+
+	OriginName string `json:"origin_name"`
+}
+
+// explain takes this peer's view: it skips ejected origins.
+func (s *Server) explain(r *http.Request) (object, error) {
+	protocols := map[string]lb.Protocol{"rtmp": lb.RTMP, "http": lb.HTTP, "api": lb.API, "srt": lb.SRT, "rtc": lb.RTC}
+	protocol, ok := protocols[cmp.Or(r.URL.Query().Get("protocol"), "rtmp")]
+	if !ok {
+		return nil, badField("protocol", "is none of rtmp, http, api, srt, rtc")
+	}
+	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: s.config.Sessions.Ejected()}
+	e, err := s.config.Balancer.Explain(r.Context(), want)
+	if err != nil {
+		return nil, fmt.Errorf("explain %s: %w", want.Stream.Short(), err)
+	}
+	candidates := make([]candidateView, len(e.Candidates))
+	for i, c := range e.Candidates {
+		candidates[i] = candidateView{c, s.nameOf(c.Origin)}
+	}
+	why, do := s.why(e, want)
+	body := object{
+		"stream": want.Stream.String(), "display": want.Stream.Short(), "protocol": protocol.String(), "rule": e.Rule, "pool": e.Pool,
+		"candidates": candidates, "placed": nil, "summary": want.Stream.Short() + " " + why + ".", "do": do,
+	}
+	if p := e.Placed; p != nil {
+		body["placed"] = viewPlacement(*p, s.nameOf(p.Origin), s.countSessions(r.Context(), peerQuery{Stream: want.Stream.String()}))
+	}
+	return withData(body), nil
+}
+
+// why returns the rest of a sentence about the stream, and the next step if a session would fail.
+func (s *Server) why(e lb.Explanation, want lb.Want) (why, do string) {
+	if e.Placed == nil {
+		return s.whyNext(e, want.Protocol)
+	}
+	o, _ := s.config.Balancer.Origin(e.Placed.Origin)
+	on := "is on " + s.nameOf(e.Placed.Origin)
+	switch {
+	case o.State == lb.Down:
+		why, do = s.whyNext(e, want.Protocol)
+		return on + ", which is down; it " + why, do
+	case len(o.Endpoints.Of(want.Protocol)) == 0:
+		return on + ", which does not serve " + want.Protocol.String(), enableProtocol(want.Protocol) + ", or use srsx placement move"
+	case slices.Contains(want.Avoid, o.ID):
+		return on + ", which is not reached from this peer", "srsx doctor"
+	case o.State == lb.Draining:
+		return on + ", which is draining and keeps it until its sessions end", ""
+	default:
+		return on + " because " + s.whyPlaced(*e.Placed), ""
+	}
+}
+
+// whyPlaced reads the cause from the stream's history, which may no longer have it.
+func (s *Server) whyPlaced(p lb.Placement) string {
+	for _, e := range slices.Backward(s.config.Balancer.History(p.Stream)) {
+		switch {
+		case e.Generation != p.Generation:
+		case e.Kind == lb.StreamMoved:
+			return "an operator moved it there from " + s.nameOf(e.From)
+		case e.Kind == lb.StreamReplaced:
+			return "its previous origin, " + s.nameOf(e.From) + ", was lost"
+		case e.Kind == lb.StreamPlaced:
+			return "its first session was sent there, and a stream keeps its origin while it is in use"
+		}
+	}
+	return "a stream keeps its origin while it is in use"
+}
+
+// whyNext describes what a new placement would do.
+func (s *Server) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string) {
+	if err := s.config.Sessions.Decisive(); err != nil {
+		why, do = causeOf(err)
+		return "cannot be placed: " + why, cmp.Or(do, "srsx doctor")
+	}
+	eligible := slices.DeleteFunc(slices.Clone(e.Candidates), func(c lb.Candidate) bool { return c.Reason != "" })
+	chosen := slices.IndexFunc(eligible, func(c lb.Candidate) bool { return c.Chosen })
+	if chosen < 0 {
+		why, do = s.whyNoOrigin(e, protocol)
+		return "cannot be placed: " + why, do
+	}
+	why = "would go to " + s.nameOf(eligible[chosen].Origin)
+	if len(eligible) == 1 {
+		return why + ", the only origin" + inPool(e.Pool) + " that can take it", ""
+	}
+	return fmt.Sprintf("%s, the least loaded of %d origins%s", why, len(eligible), inPool(e.Pool)), ""
+}
+
+// whyNoOrigin names the first requirement that no origin meets.
+func (s *Server) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do string) {
+	left := s.config.Balancer.Origins()
+	none := func(meets func(lb.OriginStatus) bool) bool {
+		left = slices.DeleteFunc(left, func(o lb.OriginStatus) bool { return !meets(o) })
+		return len(left) == 0
+	}
+	switch {
+	case len(left) == 0:
+		return noOrigin, "srsx origin list shows what to add to srs.conf"
+	case none(func(o lb.OriginStatus) bool { return e.Pool == "" || slices.Contains(o.Labels, e.Pool) }):
+		return fmt.Sprintf("rule %s wants pool %s, and no origin has that label", e.Rule, e.Pool),
+			"add the label under origins in the configuration file"
+	case none(func(o lb.OriginStatus) bool { return len(o.Endpoints.Of(protocol)) > 0 }):
+		return "no origin" + inPool(e.Pool) + " serves " + protocol.String(), enableProtocol(protocol)
+	}
+	var causes []string
+	for _, o := range left {
+		cause, remedy := s.obstacleOf(o)
+		causes, do = append(causes, o.Name()+" "+cmp.Or(cause, notReached)), cmp.Or(do, remedy)
+	}
+	return firstFew(causes), cmp.Or(do, "srsx doctor")
+}
+
+func inPool(pool string) string {
+	if pool == "" {
+		return ""
+	}
+	return " in pool " + pool
+}
+
+func enableProtocol(p lb.Protocol) string {
+	section := [...]string{lb.RTMP: "listen", lb.HTTP: "http_server", lb.API: "http_api", lb.SRT: "srt_server", lb.RTC: "rtc_server"}[p]
+	return fmt.Sprintf("enable %s in srs.conf (a static origin needs its %s port in the configuration)", section, p)
+}
