@@ -70,6 +70,7 @@ func NewServer(c Config) *Server {
 	if c.Engine == nil {
 		c.Engine = relay.New(0)
 	}
+	c.VHosts = c.VHosts.With(c.Finder)
 	s := &Server{config: c, client: newClient(c)}
 	s.live = &live.Server{
 		Opener: c.Opener, VHosts: c.VHosts, Client: s.client,

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy"
 )
 
 // An origin gets a request as the client wrote it, and reads it in its own way. Where that
@@ -53,12 +52,19 @@ func (v VHosts) ForSRS(host string) string {
 	return lb.DefaultVHost
 }
 
-// AddAlias adds the stream at path, app/name, unless it is invalid or the target itself.
+// AddAlias adds the stream at path, app/name, unless it is invalid or the target itself. A name
+// with a media extension counts with and without it.
 func (t *Target) AddAlias(vhost, path string) {
-	app, name, err := splitStream(path)
-	alias := lb.Stream{VHost: vhost, App: app, Name: name}
-	if err == nil && app != "" && alias != t.Stream && !slices.Contains(t.Aliases, alias) {
-		t.Aliases = append(t.Aliases, alias)
+	if app, name, err := splitStream(path); err == nil && app != "" {
+		t.addAliases(lb.Stream{VHost: vhost, App: app, Name: name}, lb.Stream{VHost: vhost, App: app, Name: TrimMediaExt(name)})
+	}
+}
+
+func (t *Target) addAliases(streams ...lb.Stream) {
+	for _, alias := range streams {
+		if alias != t.Stream && !slices.Contains(t.Aliases, alias) {
+			t.Aliases = append(t.Aliases, alias)
+		}
 	}
 }
 
@@ -71,56 +77,26 @@ func (v VHosts) AddHTTPAlias(t *Target) {
 	if strings.Contains(t.Query, "://") {
 		host = "" // SRS takes such a request for an absolute URL, and ignores Host
 	}
-	t.AddAlias(v.ForSRS(cmp.Or(query["vhost"], query["domain"], host)), t.Stream.App+"/"+t.Stream.Name)
+	t.AddAlias(v.ForSRS(cmp.Or(query["vhost"], query["domain"], host)), t.Upstream.App+"/"+t.Upstream.Name)
 }
 
 // AddURLAlias adds the stream that SRS finds in a tcUrl and a name.
 func (v VHosts) AddURLAlias(t *Target, tcURL, name string) {
-	host, rest := splitTcURL(strings.ReplaceAll(tcURL, "...vhost...", "?vhost="))
-	path, query := splitQuery(rest + "/" + name)
-	if before, behind, found := cutLast(query, "/"); found { // SRS reads the name after the last slash
-		last, lastQuery := splitQuery(behind)
-		if query = before; lastQuery != "" {
-			query = lastQuery + "?" + before
-		}
-		if app, own, _ := splitStream(unescape(path)); app != t.Stream.App || own != t.Stream.Name {
-			path += "/" + last // otherwise the slash may be part of a token: see PossibleAliases
-		}
+	v.addSRSAlias(t, srsURL{}.read(tcURL, name))
+}
+
+func (v VHosts) addSRSAlias(t *Target, u srsURL) {
+	name, _ := splitQuery(u.name)
+	if app, own, _ := splitStream(u.app); app == t.Upstream.App && own == t.Upstream.Name {
+		name = "" // the slash may be part of a token: see PossibleAliases
 	}
-	if _, after, found := strings.Cut(query, "?"); found {
-		query = after
-	}
-	pairs := SRSQuery(query)
-	vhost := cmp.Or(pairs["vhost"], pairs["domain"])
-	if vhost == "" || vhost == lb.DefaultVHost {
-		vhost = BareHost(host)
-	}
-	t.AddAlias(v.ForSRS(vhost), unescape(strings.ReplaceAll(path, "/"+instanceApp, "")))
+	t.AddAlias(v.ForSRS(u.vhost), u.app+"/"+name)
 }
 
 // addAppAlias adds the stream that nginx-rtmp finds: it reads the app of connect, not its tcUrl.
 func (t *Target) addAppAlias(app, name string) {
-	app, _ = splitQuery(strings.ReplaceAll(app, "...vhost...", "?"))
+	app, _ = splitQuery(strings.ReplaceAll(app, dottedVHost, "?"))
 	if name, _ = splitQuery(name); app != "" && name != "" {
-		t.AddAlias(t.Stream.VHost, unescape(app)+"/"+unescape(name))
+		t.AddAlias(t.Stream.VHost, app+"/"+name)
 	}
-}
-
-// PossibleAliases are the streams that SRS would serve for ordinary requests which other
-// origins take literally: SRS drops the extension of a name, and appends to the name what
-// follows a slash in the parameters.
-func PossibleAliases(r proxy.Request) (streams []lb.Stream) {
-	s := r.Stream
-	withoutExt := func(name string) string {
-		name, _, _ = cutLast(name, ".")
-		return name
-	}
-	if name := withoutExt(s.Name); name != s.Name {
-		streams = append(streams, lb.Stream{VHost: s.VHost, App: s.App, Name: name})
-	}
-	if _, last, found := cutLast(r.Query, "/"); found {
-		last, _ = splitQuery(last)
-		streams = append(streams, lb.Stream{VHost: s.VHost, App: s.App + "/" + s.Name, Name: withoutExt(last)})
-	}
-	return streams
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,7 +16,11 @@ const instanceApp = "_definst_" // Flash Media Server's default application inst
 
 // Target is a client's request in canonical form.
 type Target struct {
+	// Stream is the key for placements, sessions and hooks.
 	Stream lb.Stream
+	// Upstream is what an edge asks upstream for. Its vhost may be one that only the origin knows,
+	// and its name keeps an extension. Viewers share a pull only if this is equal.
+	Upstream lb.Stream
 	// Host is the host that the client used, without port or brackets. It may be empty.
 	Host string
 	// Query holds the raw parameters, without the question mark. For RTMP, those of the name come
@@ -27,35 +32,7 @@ type Target struct {
 	Aliases []lb.Stream
 }
 
-// VHosts is the set of configured virtual hosts. Any other host belongs to the default vhost, as in
-// SRS. The zero value is empty.
-type VHosts struct {
-	byHost map[string]string // canonical host to the configured spelling
-}
-
-// NewVHosts builds the set from the configured names.
-func NewVHosts(names ...string) (VHosts, error) {
-	v := VHosts{byHost: make(map[string]string, len(names))}
-	for _, name := range names {
-		if name == "" || strings.ContainsAny(name, "/?#%@ ") || hasControl(name) {
-			return VHosts{}, fmt.Errorf("vhost %q: not a host name", name)
-		}
-		if name != lb.DefaultVHost {
-			v.byHost[canonicalHost(name)] = name
-		}
-	}
-	return v, nil
-}
-
-// Of returns the vhost that a host, with or without port, belongs to.
-func (v VHosts) Of(host string) string {
-	if name, ok := v.byHost[canonicalHost(host)]; ok {
-		return name
-	}
-	return lb.DefaultVHost
-}
-
-// splitStream splits an unescaped path at its last slash. Like SRS, it drops empty parts, _definst_
+// splitStream splits a path at its last slash. Like SRS, it drops empty parts, _definst_
 // and spaces. app may be empty.
 func splitStream(text string) (app, name string, err error) {
 	text = strings.ReplaceAll(text, " ", "")
@@ -126,12 +103,31 @@ func queryVHost(query string) string {
 	return domain
 }
 
-// unescape decodes percent escapes if they are valid. RTMP allows a literal percent sign.
-func unescape(text string) string {
+// firstValue returns a parameter as it is written.
+func firstValue(query, key string) string {
+	for pair := range strings.SplitSeq(query, "&") {
+		if value, ok := strings.CutPrefix(pair, key+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
+// Unescape decodes the valid percent escapes and keeps any other percent sign.
+func Unescape(text string) string {
 	if plain, err := url.PathUnescape(text); err == nil {
 		return plain
 	}
-	return text
+	return percentEscape.ReplaceAllStringFunc(text, Unescape)
+}
+
+// hasNeedlessEscape reports whether a letter, a digit or the like is escaped. No ordinary client
+// does that (RFC 3986, section 2.3).
+func hasNeedlessEscape(text string) bool {
+	return strings.Contains(text, "%") &&
+		slices.ContainsFunc(percentEscape.FindAllString(text, -1), func(escape string) bool { return isHostName(Unescape(escape)) })
 }
 
 // BareHost removes port and brackets.

@@ -1,0 +1,76 @@
+package identify
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+)
+
+// VHosts is the set of configured virtual hosts. Any other host belongs to the default vhost, as in
+// SRS. The zero value is empty.
+type VHosts struct {
+	byHost     map[string]string // canonical host to the configured spelling
+	complete   bool              // the origins have no other vhosts
+	placements Placements        // may be nil
+}
+
+// NewVHosts builds the set from the configured names. A list that includes the default vhost is
+// complete, so an edge shares one pull among all other hosts.
+func NewVHosts(names ...string) (VHosts, error) {
+	v := VHosts{byHost: make(map[string]string, len(names)), complete: slices.Contains(names, lb.DefaultVHost)}
+	for _, name := range names {
+		if name == "" || strings.ContainsAny(name, "/?#%@ ") || hasControl(name) {
+			return VHosts{}, fmt.Errorf("vhost %q: not a host name", name)
+		}
+		if name != lb.DefaultVHost {
+			v.byHost[canonicalHost(name)] = name
+		}
+	}
+	return v, nil
+}
+
+// Of returns the vhost that a host, with or without port, belongs to.
+func (v VHosts) Of(host string) string {
+	if name, ok := v.byHost[canonicalHost(host)]; ok {
+		return name
+	}
+	return lb.DefaultVHost
+}
+
+// With returns a copy that asks placements which reading of an [HTTP] path is published.
+func (v VHosts) With(placements Placements) VHosts {
+	v.placements = placements
+	return v
+}
+
+func (v VHosts) isPublished(s lb.Stream) bool {
+	return v.placements != nil && isPublished(v.placements, s)
+}
+
+// upstreamOf returns the vhost to ask an origin for. Any host name may be one of the origin's
+// vhosts. An IP address or localhost counts only if it is listed.
+func (v VHosts) upstreamOf(host string) string {
+	vhost, host := v.Of(host), BareHost(host)
+	if vhost != lb.DefaultVHost || v.complete || host == "localhost" || !isHostName(host) || net.ParseIP(host) != nil {
+		return vhost
+	}
+	return host
+}
+
+func isHostName(text string) bool {
+	const maxLength = 253 // RFC 1035, section 2.3.4
+	return text != "" && len(text) <= maxLength &&
+		strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_") == ""
+}
+
+// PullQuery returns a viewer's query for a pull that others share. It drops each parameter that
+// could select another vhost than the given one at SRS.
+func PullQuery(query, vhost string) string {
+	return strings.Join(slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
+		fields := strings.FieldsFunc(pair, func(r rune) bool { return strings.ContainsRune("=,;?#", r) })
+		return pair != "vhost="+vhost && pair != "domain="+vhost && (slices.Contains(fields, "vhost") || slices.Contains(fields, "domain"))
+	}), "&")
+}
