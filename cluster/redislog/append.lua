@@ -1,11 +1,15 @@
 -- Appends an entry and returns all entries after the caller's last one. Does
 -- nothing if the log lacks that entry, because it was trimmed or lost.
 --
--- KEYS  log, base
+-- The client of Redis Cluster repeats a call whose reply was lost, whatever its
+-- options say. So the caller numbers its entries, and its receipt holds the last
+-- number that was appended.
+--
+-- KEYS  log, base, caller's receipt
 -- ARGV  caller's last entry, nonce, new entry (may be empty), key TTL in ms,
---       channel to notify, maximum number of entries to return
+--       channel to notify, maximum number of entries to return, new entry's number
 -- Returns the newest id and, if the caller's last entry exists, the entries.
-local log, base = KEYS[1], KEYS[2]
+local log, base, receipt = KEYS[1], KEYS[2], KEYS[3]
 local known, entry = ARGV[1], ARGV[3]
 
 local start = redis.call('HGET', base, 'id') or '0-0'
@@ -15,11 +19,12 @@ newest = newest and newest[1] or start
 if known ~= start and #redis.call('XRANGE', log, known, known) == 0 then
   return {newest}
 end
-if entry ~= '' then
+if entry ~= '' and tonumber(ARGV[7]) > tonumber(redis.call('GET', receipt) or 0) then
   -- Microseconds since 1970 that never go back, whatever the clock does.
   local now = redis.call('TIME')
   local at = math.max(now[1] * 1000000 + now[2], string.match(newest, '%d+') + 1)
   newest = redis.call('XADD', log, string.format('%.0f-%s', at, ARGV[2]), 'b', entry)
+  redis.call('SET', receipt, ARGV[7], 'EX', 600) -- outlasts any retry
   redis.call('PEXPIRE', log, ARGV[4])
   redis.call('PUBLISH', ARGV[5], '')
 end

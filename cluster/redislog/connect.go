@@ -93,7 +93,7 @@ func (s Server) client() redis.UniversalClient {
 		o.TLSConfig.ServerName = "" // verify each server by its own name
 	}
 	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = dialTimeout, callTimeout, callTimeout
-	o.MaxRetries = -1 // only the caller knows what is safe to retry
+	o.MaxRetries = -1 // only the caller knows what is safe to retry; for Redis Cluster see append.lua
 	o.ContextTimeoutEnabled = true
 	o.ClientName = "srsx"
 	return redis.NewUniversalClient(&o)

@@ -137,6 +137,7 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 
 // exchange appends a batch and applies all new entries.
 func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
+	l.exchanges.Add(1)
 	entry, nonce := encode(batch), rand.Uint64()
 	awaited := entry != nil // until our entry is applied
 	for {

@@ -3,6 +3,7 @@ package redislog
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -54,6 +55,7 @@ type Log struct {
 	contact    contact
 	refusal    atomic.Pointer[error] // non-nil while Redis refuses writes
 	conflicts  atomic.Int64
+	exchanges  atomic.Uint64 // numbers this process's entries
 
 	mu       sync.RWMutex // guards the fields below and the observer's data
 	state    *fsm.State
@@ -63,13 +65,14 @@ type Log struct {
 }
 
 // keys are a fleet's key and channel names. The hash tag puts them on one Redis Cluster node.
-type keys struct{ log, base, peers, leader, news, peer string }
+type keys struct{ log, base, peers, leader, news, peer, receipt string }
 
 func keysOf(fleet string) keys {
 	prefix := "srsx:{" + fleet + "}:"
 	return keys{
 		log: prefix + "log", base: prefix + "base", peers: prefix + "peers", leader: prefix + "leader",
 		news: prefix + "news", peer: prefix + "peer:",
+		receipt: prefix + "receipt:" + rand.Text(), // of this process
 	}
 }
 

@@ -8,6 +8,9 @@ local log, base = KEYS[1], KEYS[2]
 local last = ARGV[1]
 
 local start = redis.call('HGET', base, 'id') or '0-0'
+if string.match(start, '%d+$') == ARGV[3] then
+  return 1 -- a repeated call; see append.lua
+end
 if last ~= start and #redis.call('XRANGE', log, last, last) == 0 then
   return 0
 end
