@@ -3,15 +3,14 @@
 package otlp
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -24,29 +23,31 @@ import (
 // Traces is a tracer that sends its spans in batches. It is safe for concurrent use.
 type Traces struct {
 	trace.Tracer
-	provider *sdk.TracerProvider
+	provider    *sdk.TracerProvider
+	stopRetries func()
 }
 
 // Open configures tracing from the standard OTEL_ variables, and returns nil if they name no
 // collector. The SDK itself reads the variables for service, sampler and batching.
 func Open(ctx context.Context, version string, env func(string) (string, bool)) (*Traces, error) {
 	get := func(name string) string { value, _ := env(name); return value }
+	is := func(name, value string) bool { return strings.EqualFold(strings.TrimSpace(get(name)), value) }
 	endpoint := get("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")
 	if base := get("OTEL_EXPORTER_OTLP_ENDPOINT"); endpoint == "" && base != "" {
 		endpoint = strings.TrimRight(base, "/") + "/v1/traces"
 	}
-	if endpoint == "" || get("OTEL_SDK_DISABLED") == "true" || get("OTEL_TRACES_EXPORTER") == "none" {
+	if endpoint == "" || is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none") {
 		return nil, nil // nothing is traced
 	}
 	if u, err := url.Parse(endpoint); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT is neither http:// nor https://")
 	}
 	for _, name := range []string{"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"} {
-		if get(name) == "grpc" {
+		if is(name, "grpc") {
 			return nil, fmt.Errorf("%s: traces are sent over http only, usually to port 4318", name)
 		}
 	}
-	e := &exporter{endpoint: endpoint, header: make(http.Header)}
+	e := &exporter{endpoint: endpoint, header: make(http.Header), closing: make(chan struct{})}
 	for pair := range strings.SplitSeq(get("OTEL_EXPORTER_OTLP_HEADERS")+","+get("OTEL_EXPORTER_OTLP_TRACES_HEADERS"), ",") {
 		if name, value, ok := strings.Cut(pair, "="); ok {
 			if plain, err := url.PathUnescape(value); err == nil {
@@ -61,46 +62,13 @@ func Open(ctx context.Context, version string, env func(string) (string, bool)) 
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
 	provider := sdk.NewTracerProvider(sdk.WithBatcher(e), sdk.WithResource(res))
-	return &Traces{Tracer: provider.Tracer("srsx"), provider: provider}, nil
+	return &Traces{Tracer: provider.Tracer("srsx"), provider: provider, stopRetries: sync.OnceFunc(func() { close(e.closing) })}, nil
 }
 
-// Close flushes the remaining spans.
-func (t *Traces) Close(ctx context.Context) error { return t.provider.Shutdown(ctx) }
-
-// exporter posts batches of spans.
-type exporter struct {
-	client   http.Client
-	endpoint string
-	header   http.Header
-}
-
-// ExportSpans implements the SDK's SpanExporter. The SDK bounds the time.
-func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
-	body, err := json.Marshal(encode(spans))
-	if err != nil {
-		return fmt.Errorf("encode spans: %w", err)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, e.endpoint, bytes.NewReader(body))
-	if err != nil {
-		return fmt.Errorf("send spans: %w", err)
-	}
-	request.Header = e.header.Clone()
-	request.Header.Set("Content-Type", "application/json")
-	response, err := e.client.Do(request)
-	if err != nil {
-		return fmt.Errorf("send spans: %w", err)
-	}
-	_ = response.Body.Close()
-	if response.StatusCode >= http.StatusMultipleChoices {
-		return fmt.Errorf("send spans: collector answered %s", response.Status)
-	}
-	return nil
-}
-
-// Shutdown implements the SDK's SpanExporter.
-func (e *exporter) Shutdown(context.Context) error {
-	e.client.CloseIdleConnections()
-	return nil
+// Close flushes the remaining spans, without retries.
+func (t *Traces) Close(ctx context.Context) error {
+	t.stopRetries()
+	return t.provider.Shutdown(ctx)
 }
 
 // object is a JSON object. Names are lowerCamelCase, ids are hexadecimal, and 64-bit numbers are
