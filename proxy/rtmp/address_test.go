@@ -6,7 +6,17 @@ import (
 	"io"
 	"net/netip"
 	"testing"
+
+	"srsx/lb"
 )
+
+func TestSRSGetsOnlyIPv4Addresses(t *testing.T) {
+	for addr, want := range map[string]bool{"203.0.113.7": true, "::ffff:203.0.113.7": true, "2001:db8::7": false} {
+		if got := readsAddress(lb.Origin{}, netip.MustParseAddr(addr)); got != want {
+			t.Errorf("%s is sent: %t; want %t", addr, got, want)
+		}
+	}
+}
 
 func FuzzClientAddress(f *testing.F) {
 	f.Add([]byte{3, 1, 2, 3})
@@ -25,6 +35,9 @@ func FuzzClientAddress(f *testing.F) {
 			t.Fatal(err)
 		}
 		if !addr.IsValid() {
+			if b[0] == addressMark { // too short for an address
+				b = b[3+b[2]:]
+			}
 			if !bytes.Equal(rest, b) {
 				t.Fatalf("without a header % x is read as % x", b, rest)
 			}

@@ -82,7 +82,7 @@ func badClients() map[string]struct {
 		"silence after C1":      {raw(append([]byte{3}, make([]byte, 1536)...)), "read C2: "},
 		"half C2":               {raw(append([]byte{3}, make([]byte, 2*1536-100)...)), "read C2: "},
 		"half F3":               {raw([]byte{0xf3, 0}), "read client address: "},
-		"F3 of an odd length":   {raw([]byte{0xf3, 0, 5, 1, 2, 3, 4, 5}), "not 4 or 16 bytes"},
+		"F3 that is too long":   {raw([]byte{0xf3, 4, 1, 1, 2, 3, 4, 5}), "longer than 1024 bytes"},
 		"silence after C2":      {afterHandshake("", nil), "read command: "},
 		"silence after connect": {afterHandshake(connectFirst, nil), "read command: "},
 		"silence after createStream": {

@@ -300,6 +300,9 @@ func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
 	}{
 		"IPv4":      {trusted, []byte{0xf3, 0, 4, 203, 0, 113, 7}, "203.0.113.7"},
 		"IPv6":      {trusted, append([]byte{0xf3, 0, 16}, netip.MustParseAddr("2001:db8::7").AsSlice()...), "2001:db8::7"},
+		"longer":    {trusted, append([]byte{0xf3, 4, 0, 203, 0, 113, 7}, make([]byte, 1020)...), "203.0.113.7"},
+		"shorter":   {trusted, []byte{0xf3, 0, 2, 203, 0}, "127.0.0.1"},
+		"empty":     {trusted, []byte{0xf3, 0, 0}, "127.0.0.1"},
 		"untrusted": {nil, []byte{0xf3, 0, 4, 203, 0, 113, 7}, "127.0.0.1"},
 		"none":      {trusted, nil, "127.0.0.1"},
 	} {

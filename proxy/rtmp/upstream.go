@@ -162,7 +162,7 @@ func (u *upstream) handshake(c *client, origin lb.Origin, s start) error {
 			return handshakeError{fmt.Errorf("send PROXY header: %w", err)}
 		}
 	}
-	if send := c.config.SendClientAddress; send != nil && send(origin) {
+	if send := c.config.SendClientAddress; send != nil && send(origin) && readsAddress(origin, c.addr.Addr()) {
 		_, _ = u.conn.Write(appendClientAddress(nil, c.addr.Addr()))
 	}
 	if err := wire.Connect(u.conn); err != nil {
