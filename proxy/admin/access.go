@@ -26,6 +26,7 @@ type Access struct {
 	Tokens        []Token           // further, named tokens
 	Hosts         []string          // allowed Host names, besides localhost and IP addresses
 	From          identify.Networks // allowed callers, besides this host; empty: all
+	Origins       OriginAuth
 }
 
 // Token is a secret that grants a role.

@@ -31,17 +31,22 @@ func (s *Server) guarded(do action) http.Handler { return s.guard(do.ServeHTTP) 
 func (s *Server) guard(handle http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		by, err := s.rules.Load().admit(r)
-		if isWrite(r) {
-			written := &auditWriter{ResponseWriter: w}
-			defer s.audit(r, by, err != nil, written)
-			w, r = written, r.WithContext(context.WithValue(r.Context(), auditKey{}, written))
-		}
-		if err != nil {
-			reply(w, nil, err)
-			return
-		}
-		handle(w, r)
+		s.serveAudited(w, r, by, err, handle)
 	})
+}
+
+// serveAudited serves the caller named by, unless err refuses it.
+func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, by string, err error, handle http.HandlerFunc) {
+	if isWrite(r) {
+		written := &auditWriter{ResponseWriter: w}
+		defer s.audit(r, by, err != nil, written)
+		w, r = written, r.WithContext(context.WithValue(r.Context(), auditKey{}, written))
+	}
+	if err != nil {
+		reply(w, nil, err)
+		return
+	}
+	handle(w, r)
 }
 
 // audit logs a finished write. Refused writes are logged at a limited rate.

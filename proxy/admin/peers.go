@@ -177,3 +177,11 @@ func (s *Server) countSessions(ctx context.Context, of peerQuery) map[string]int
 	}
 	return sum
 }
+
+// HasPublisher reports whether another peer has a publisher of the stream that started before a time.
+func (s *Server) HasPublisher(ctx context.Context, stream lb.Stream, before time.Time) bool {
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: "sessions", Stream: stream.String()})
+	return slices.ContainsFunc(answers[1:], func(a peerAnswer) bool {
+		return slices.ContainsFunc(a.Listed, func(v sessionView) bool { return v.Publish && v.Started.Before(before) })
+	})
+}

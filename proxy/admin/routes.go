@@ -45,6 +45,7 @@ func (s *Server) routes() {
 	s.mux.Handle("PUT /api/v1/placements/{vhost}/{app}/{name}", guarded(s.move))
 	s.mux.Handle("GET /api/v1/sessions", guarded(s.listSessions))
 	s.mux.Handle("DELETE /api/v1/sessions/{id}", guarded(s.kick))
+	s.mux.Handle("POST /api/v1/sign", guarded(s.sign))
 	s.mux.Handle("GET /api/v1/pulls", guarded(s.pulls))
 	s.mux.Handle("GET /api/v1/access", guarded(s.checkAccess))
 	s.mux.Handle("GET /api/v1/traffic", guarded(s.traffic))

@@ -24,6 +24,7 @@ import (
 type Sessions interface {
 	Sessions() []sessions.Info
 	Oldest(of lb.Stream, limit int) (oldest []sessions.Info, total int)
+	All() []*sessions.Entry
 	OfStream(s lb.Stream) []*sessions.Entry
 	Traffic() []sessions.StreamTraffic
 	Sample(now time.Time)
@@ -101,6 +102,10 @@ type Config struct {
 	// without secrets. Both are required.
 	Diagnose   func(ctx context.Context) []doctor.Finding
 	DebugFiles func() map[string][]byte
+
+	Role   string              // edge and both list their own viewers in SRS's API
+	Sign   Signer              // required
+	Redact func(string) string // removes clients' credentials from a URL; default: none
 
 	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration

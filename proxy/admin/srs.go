@@ -1,132 +1,59 @@
 package admin
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/sessions"
 )
 
-// SRS returns a handler for SRS's own HTTP API. It merges the responses of all origins.
+const versionsPath = "/api/v1/versions"
+
+// SRS returns a handler for SRS's own HTTP API and web console, at /api/ and /console/. It merges
+// the responses of all origins.
 func (s *Server) SRS() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /api/v1/vhosts", s.guarded(s.vhosts))
-	mux.Handle("GET /api/v1/vhosts/{$}", s.guarded(s.vhosts))
-	mux.Handle("GET /api/v1/vhosts/{id}", s.guarded(s.vhost))
-	for _, list := range []struct{ many, one string }{{"streams", "stream"}, {"clients", "client"}} {
-		all := s.guarded(func(r *http.Request) (object, error) { return s.listOfOrigins(r, list.many) })
-		mux.Handle("GET /api/v1/"+list.many, all)
-		mux.Handle("GET /api/v1/"+list.many+"/{$}", all) // SRS's canonical path
-		mux.Handle("GET /api/v1/"+list.many+"/{id}", s.guarded(func(r *http.Request) (object, error) {
-			return s.fromOneOrigin(r, list.one)
-		}))
+	handle := func(pattern string, do action) { mux.Handle(pattern, s.guardSRS(do.ServeHTTP)) }
+	for _, name := range []string{"vhosts", "streams", "clients"} {
+		all := func(r *http.Request) (object, error) { return s.srsList(r, name) }
+		handle("GET /api/v1/"+name, all)
+		handle("GET /api/v1/"+name+"/{$}", all) // SRS's canonical path
+		handle("GET /api/v1/"+name+"/{id}", func(r *http.Request) (object, error) { return s.srsEntry(r, name) })
 	}
-	mux.Handle("DELETE /api/v1/clients/{id}", s.guarded(s.kickClient))
-	mux.Handle("GET /api/v1/summaries", s.guarded(s.summaries))
+	handle("DELETE /api/v1/clients/{id}", s.kickClient)
+	handle("GET /api/v1/summaries", s.summaries)
+	for _, path := range []string{
+		"{$}", "v1/{$}", "v1/authors", "v1/features", "v1/rusages", "v1/meminfos", "v1/self_proc_stats", "v1/system_proc_stats", "v1/raw",
+	} {
+		handle("GET /api/"+path, s.fromAnyOrigin)
+	}
+	handle("GET /api/v1/clusters", s.clusters)
+	mux.Handle("GET /console/", s.guardSRS(s.serveSRSConsole))
+	guarded, versions := withJSONP(mux), s.Versions()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.checkAddr(w, r) {
-			mux.ServeHTTP(w, r)
+		if err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), ""); err != nil { // edges that list each other
+			reply(w, nil, proxy.RefusalOf(err))
+			return
+		}
+		if r.URL.Path == versionsPath {
+			s.addCORS(w, r)
+			versions.ServeHTTP(w, r)
+		} else if s.checkAddr(w, r) {
+			if s.addCORS(w, r); r.Method != http.MethodOptions {
+				guarded.ServeHTTP(w, r)
+			}
 		}
 	})
 }
 
-const (
-	srsPageSize     = 10 // the default of SRS
-	originTimeout   = 2 * time.Second
-	maxOriginAnswer = 64 << 20 // bytes
-	// timeoutBackoff is how long an origin is skipped after a timeout, so that only one request
-	// waits.
-	timeoutBackoff = 10 * time.Second
-)
-
-// srsAnswer is one origin's response.
-type srsAnswer struct {
-	origin lb.OriginID
-	body   object
-	err    error
-}
-
-var errOriginTimeout = errors.New("did not answer in time")
-
-// askOrigins sends a request to all origins concurrently. The answers are ordered by origin id.
-func (s *Server) askOrigins(ctx context.Context, method, path string) []srsAnswer {
-	origins := s.config.Balancer.Origins()
-	answers := make([]srsAnswer, len(origins))
-	var wg sync.WaitGroup
-	for i, o := range origins {
-		answers[i].origin = o.ID
-		timedOut, _ := s.timedOut.Get(o.ID)
-		switch {
-		case o.State == lb.Down:
-			answers[i].err = errors.New("is down")
-		case len(o.Endpoints.API) == 0:
-			answers[i].err = errors.New("has no HTTP API")
-		case time.Since(timedOut) < timeoutBackoff:
-			answers[i].err = errOriginTimeout
-		default:
-			wg.Go(func() { answers[i].body, answers[i].err = s.askOrigin(ctx, o.Origin, method, path) })
-		}
-	}
-	wg.Wait()
-	return answers
-}
-
-// askOrigin returns an origin's response, which must be JSON with code 0.
-func (s *Server) askOrigin(ctx context.Context, origin lb.Origin, method, path string) (object, error) {
-	ctx, cancel := context.WithTimeout(ctx, originTimeout)
-	defer cancel()
-	status, text, err := s.fetch(ctx, method, "http://"+origin.Endpoints.API[0]+path)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		s.timedOut.Add(origin.ID, time.Now())
-		return nil, errOriginTimeout
-	}
-	if err != nil {
-		return nil, errors.New("is out of reach")
-	}
-	var body object
-	if json.Unmarshal(text, &body) != nil {
-		return nil, fmt.Errorf("answered %d without JSON", status)
-	}
-	if code, ok := body["code"].(float64); !ok || code != 0 || status != http.StatusOK {
-		return nil, fmt.Errorf("answered %d with code %v", status, body["code"])
-	}
-	return body, nil
-}
-
-func (s *Server) fetch(ctx context.Context, method, address string) (status int, body []byte, err error) {
-	request, err := http.NewRequestWithContext(ctx, method, address, http.NoBody)
-	if err != nil {
-		return 0, nil, err
-	}
-	response, err := s.originClient.Do(request)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer response.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(response.Body, maxOriginAnswer))
-	return response.StatusCode, body, err
-}
-
-// failedOrigins lists the origins that failed.
-func failedOrigins(answers []srsAnswer) []object {
-	list := []object{}
-	for _, a := range answers {
-		if a.err != nil {
-			list = append(list, object{"origin": a.origin, "error": a.err.Error()})
-		}
-	}
-	return list
-}
+const srsPageSize = 10 // the default of SRS
 
 // identity adds the fields that every SRS response has.
 func (s *Server) identity(more object) object {
@@ -149,18 +76,40 @@ func entriesOf(answers []srsAnswer, name string) []object {
 	return all
 }
 
-func (s *Server) listOfOrigins(r *http.Request, name string) (object, error) {
+// srsList serves the vhosts, streams or clients.
+func (s *Server) srsList(r *http.Request, name string) (object, error) {
 	part, err := pageOf(r, srsPageSize)
 	if err != nil {
 		return nil, err
 	}
-	answers := s.askOrigins(r.Context(), http.MethodGet, "/api/v1/"+name+"/?start=0&count="+strconv.Itoa(part.start+part.count))
-	return s.identity(object{name: part.of(entriesOf(answers, name)), "missing": failedOrigins(answers)}), nil
+	entries, answers := s.srsEntries(r, name, part.start+part.count)
+	return s.identity(object{name: part.of(entries), "missing": failedOrigins(answers)}), nil
+}
+
+// srsEntries returns at least the first count entries of a list.
+func (s *Server) srsEntries(r *http.Request, name string, count int) ([]object, []srsAnswer) {
+	switch s.config.Role {
+	case "edge":
+		return s.edgeEntries(r, name), nil
+	case "both":
+		return s.entriesWithViewers(r, name)
+	default:
+		return s.originEntries(r, name, count)
+	}
+}
+
+func (s *Server) originEntries(r *http.Request, name string, count int) ([]object, []srsAnswer) {
+	if name == "vhosts" {
+		merged, _, answers := s.askVHosts(r)
+		return merged, answers
+	}
+	answers := s.askOrigins(r, http.MethodGet, "/api/v1/"+name+"/?start=0&count="+strconv.Itoa(count))
+	return entriesOf(answers, name), answers
 }
 
 // askVHosts merges the origins' vhosts by name. byID finds a vhost by its id on any origin.
-func (s *Server) askVHosts(ctx context.Context) (merged []object, byID map[string]object, answers []srsAnswer) {
-	answers = s.askOrigins(ctx, http.MethodGet, "/api/v1/vhosts/?start=0&count=10000")
+func (s *Server) askVHosts(r *http.Request) (merged []object, byID map[string]object, answers []srsAnswer) {
+	answers = s.askOrigins(r, http.MethodGet, "/api/v1/vhosts/?start=0&count=10000")
 	merged, byID = []object{}, make(map[string]object)
 	byName := make(map[string]object)
 	for _, entry := range entriesOf(answers, "vhosts") {
@@ -183,34 +132,73 @@ func (s *Server) askVHosts(ctx context.Context) (merged []object, byID map[strin
 	return merged, byID, answers
 }
 
-func (s *Server) vhosts(r *http.Request) (object, error) {
-	part, err := pageOf(r, srsPageSize)
+// srsEntry serves one entry of a list.
+func (s *Server) srsEntry(r *http.Request, list string) (object, error) {
+	id, name := r.PathValue("id"), strings.TrimSuffix(list, "s")
+	var entries []object
+	if s.config.Role == "edge" || s.config.Role == "both" {
+		entries, _ = s.srsEntries(r, list, allEntries)
+	}
+	if list == "clients" { // hooks name a client by its session
+		entries = append(entries, s.ownClients(func(e *sessions.Entry) bool { return strconv.FormatUint(e.ID, 10) == id })...)
+	}
+	entry := indexBy(entries, "id")[id]
+	if entry == nil {
+		entry = s.originEntry(r, name, id)
+	}
+	if entry == nil {
+		return nil, fmt.Errorf("%s %q: %w", name, id, lb.ErrNotFound)
+	}
+	return s.identity(object{name: entry}), nil
+}
+
+// originEntry returns an entry from the origin that knows its id, or nil.
+func (s *Server) originEntry(r *http.Request, name, id string) object {
+	if name == "vhost" {
+		_, byID, _ := s.askVHosts(r)
+		return byID[id]
+	}
+	for _, a := range s.askOrigins(r, http.MethodGet, "/api/v1/"+name+"s/"+url.PathEscape(id)) {
+		if fields, ok := a.body[name].(object); ok {
+			fields["origin"] = a.origin
+			return fields
+		}
+	}
+	return nil
+}
+
+// fromAnyOrigin serves what describes one process and cannot be merged.
+func (s *Server) fromAnyOrigin(r *http.Request) (object, error) {
+	path := r.URL.Path
+	if path == "/api/v1/raw" {
+		if r.URL.Query().Get("rpc") != "raw" { // the others change an origin by a GET
+			return nil, refuse(http.StatusForbidden, "only rpc=raw is served here: reload each origin at its own API")
+		}
+		path += "?rpc=raw"
+	}
+	response, err := s.fetchAny(r, http.MethodGet, path)
 	if err != nil {
 		return nil, err
 	}
-	merged, _, answers := s.askVHosts(r.Context())
-	return s.identity(object{"vhosts": part.of(merged), "missing": failedOrigins(answers)}), nil
-}
-
-func (s *Server) vhost(r *http.Request) (object, error) {
-	_, byID, _ := s.askVHosts(r.Context())
-	entry, known := byID[r.PathValue("id")]
-	if !known {
-		return nil, fmt.Errorf("vhost %q: %w", r.PathValue("id"), lb.ErrNotFound)
+	body, err := s.decodeResponse(response)
+	if err != nil {
+		return nil, refuse(http.StatusBadGateway, fmt.Sprintf("origin %s %v", response.origin, err))
 	}
-	return s.identity(object{"vhost": entry}), nil
+	body["origin"] = response.origin
+	return s.identity(body), nil
 }
 
-// fromOneOrigin returns an entry from the origin that knows its id.
-func (s *Server) fromOneOrigin(r *http.Request, name string) (object, error) {
-	path := "/api/v1/" + name + "s/" + url.PathEscape(r.PathValue("id"))
-	for _, a := range s.askOrigins(r.Context(), http.MethodGet, path) {
-		if fields, ok := a.body[name].(object); ok {
-			fields["origin"] = a.origin
-			return s.identity(object{name: fields}), nil
+// clusters serves the answer of the origin that has the stream in the query.
+func (s *Server) clusters(r *http.Request) (object, error) {
+	query := r.URL.Query()
+	query.Del("callback")
+	answers, found := s.askOrigins(r, http.MethodGet, r.URL.Path+"?"+query.Encode()), object{}
+	for _, a := range answers {
+		if data, ok := a.body["data"].(object); ok && found["origin"] == nil {
+			found = data
 		}
 	}
-	return nil, fmt.Errorf("%s %q: %w", name, r.PathValue("id"), lb.ErrNotFound)
+	return s.identity(object{"data": found, "missing": failedOrigins(answers)}), nil
 }
 
 // kickClient ends a session of this peer or a client of an origin. SRS's ids have eight characters,
@@ -220,7 +208,7 @@ func (s *Server) kickClient(r *http.Request) (object, error) {
 	if own, err := strconv.ParseUint(id, 10, 64); err == nil && strconv.FormatUint(own, 10) == id && s.config.Sessions.Kick(own) {
 		return s.identity(object{}), nil
 	}
-	for _, a := range s.askOrigins(r.Context(), http.MethodDelete, "/api/v1/clients/"+url.PathEscape(id)) {
+	for _, a := range s.askOrigins(r, http.MethodDelete, "/api/v1/clients/"+url.PathEscape(id)) {
 		if a.err == nil {
 			return s.identity(object{"origin": a.origin}), nil
 		}
@@ -230,7 +218,7 @@ func (s *Server) kickClient(r *http.Request) (object, error) {
 
 // summaries merges the origins' load reports.
 func (s *Server) summaries(r *http.Request) (object, error) {
-	answers := s.askOrigins(r.Context(), http.MethodGet, "/api/v1/summaries")
+	answers := s.askOrigins(r, http.MethodGet, "/api/v1/summaries")
 	sum := object{"ok": true, "now_ms": time.Now().UnixMilli()}
 	count := 0
 	for _, a := range answers {
@@ -274,11 +262,11 @@ func addUp(sum, more object, nth int) {
 // Versions serves /api/v1/versions in SRS's format.
 func (s *Server) Versions() http.Handler {
 	numbers := versionNumbers(s.config.Version)
-	return action(func(*http.Request) (object, error) {
+	return withJSONP(action(func(*http.Request) (object, error) {
 		return s.identity(withData(object{
 			"name": "srsx", "version": s.config.Version, "major": numbers[0], "minor": numbers[1], "revision": numbers[2],
 		})), nil
-	})
+	}))
 }
 
 // versionNumbers returns major, minor and revision of a version such as v1.2.3-4-gabcdef.

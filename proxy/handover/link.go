@@ -31,6 +31,7 @@ type State struct {
 	Snapshot  []byte            `json:"state,omitempty"` // of the balancer, for -lb memory
 	Sessions  []routing.Running `json:"sessions,omitempty"`
 	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers
+	Visits    []byte            `json:"visits,omitempty"`    // clients that may reconnect with an expired address
 }
 
 // message is one line of JSON with one field set. Unknown fields are ignored.

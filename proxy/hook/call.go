@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"srsx/lb"
 	"srsx/proxy"
 )
 
@@ -62,23 +61,12 @@ func (h *caller) callOf(action string, id uint64, r proxy.Request) call {
 		Action:   action,
 		ServerID: h.server, ServiceID: h.service, ClientID: strconv.FormatUint(id, 10), IP: r.Client.Addr().String(),
 		VHost: r.Stream.VHost, App: r.Stream.App, Stream: r.Stream.Name, PageURL: r.Page,
-		TcURL:     scheme(r.Protocol) + "://" + r.Host + "/" + r.Stream.App,
-		StreamURL: "/" + r.Stream.App + "/" + r.Stream.Name,
-	}
-	if r.Stream.VHost != lb.DefaultVHost {
-		c.StreamURL = r.Stream.VHost + c.StreamURL
+		TcURL: r.TcURLOrDefault(), StreamURL: proxy.StreamURL(r.Stream),
 	}
 	if r.Query != "" {
 		c.Param = "?" + r.Query
 	}
 	return c
-}
-
-func scheme(p lb.Protocol) string {
-	if p == lb.RTC {
-		return "webrtc"
-	}
-	return p.String()
 }
 
 const maxResponse = 64 << 10 // bytes
@@ -125,15 +113,16 @@ func (h *caller) post(ctx context.Context, to string, c call) error {
 	return parseResponse(name, response.StatusCode, answer)
 }
 
-// parseResponse reads a response as SRS does. Status 200 with 0 or {"code": 0} allows. Another
-// code, or a 4xx status, denies. Anything else is no decision.
+// parseResponse reads a response as SRS does. Status 200 or 201 with 0 or {"code": 0} allows.
+// Another code, or a 4xx status, denies. Anything else is no decision.
 func parseResponse(name string, status int, answer []byte) error {
 	if status >= http.StatusBadRequest && status < http.StatusInternalServerError {
 		return fmt.Errorf("%w: %s answers status %d", proxy.ErrForbidden, name, status)
 	}
-	if status != http.StatusOK {
+	if status != http.StatusOK && status != http.StatusCreated {
 		return fmt.Errorf("%s answers status %d", name, status)
 	}
+	answer = bytes.TrimPrefix(answer, []byte("\uFEFF")) // a PHP file saved on Windows
 	var body struct{ Code *int }
 	if json.Unmarshal(answer, &body) != nil && json.Unmarshal(answer, &body.Code) != nil {
 		return fmt.Errorf("%s answers neither a code nor an object with one", name)

@@ -100,6 +100,9 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 	return err
 }
 
+// HasOnPublish reports whether an on_publish hook is configured.
+func (h *Hooks) HasOnPublish() bool { return len(h.config.Load().OnPublish) > 0 }
+
 // HasOnPlay reports whether an on_play hook is configured.
 func (h *Hooks) HasOnPlay() bool { return len(h.config.Load().OnPlay) > 0 }
 
@@ -143,7 +146,7 @@ func (h *Hooks) Left(id uint64, r proxy.Request) {
 	if r.Publish {
 		action = "on_unpublish"
 	}
-	if len(h.urlsOf(action)) == 0 {
+	if len(h.urlsOf(action)) == 0 || r.Publish && r.NeverPublished {
 		return
 	}
 	c := h.callOf(action, id, r)

@@ -6,36 +6,42 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
+	"srsx/proxy/access"
 	"srsx/proxy/ratelimit"
 )
 
-// gate admits clients by the limits and the hooks.
+// gate admits clients by the limits, the access rules and the hooks.
 type gate struct {
 	sessions, placements *ratelimit.Limiter
+	rules                *access.Guard
 	admission            proxy.Admission // may be nil
 	balancer             func() lb.Balancer
 }
 
-// admit checks a client and completes req.Aliases. After success the caller must call leave.
-func (g *gate) admit(ctx context.Context, id uint64, req *proxy.Request) (err error) {
-	if err = g.sessions.Acquire(ctx, req.Client.Addr()); err != nil || !g.needsAdmission(*req) {
+// admit checks a client. After success the caller must call leave.
+func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (err error) {
+	if err = g.sessions.Acquire(ctx, req.Client.Addr()); err != nil {
 		return err
 	}
-	for _, alias := range identify.PossibleAliases(*req) {
-		if !req.Publish && g.isPublished(alias) && !g.isPublished(req.Stream) {
-			req.Aliases = append(slices.Clip(req.Aliases), alias)
-		}
+	if err = g.rules.Check(req); err == nil && g.needsAdmission(req) {
+		err = g.askHooks(ctx, id, req)
 	}
+	if err != nil {
+		g.sessions.Release(req.Client.Addr())
+	}
+	return err
+}
+
+func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (err error) {
 	done := proxy.Step(ctx, "hooks")
 	defer func() { done(err) }()
-	variants := variantsOf(*req)
+	variants := variantsOf(req)
 	for i, variant := range variants {
 		if err = g.admission.Admit(ctx, id, variant); err != nil {
 			for _, admitted := range variants[:i] {
+				admitted.NeverPublished = g.isPublished(admitted.Stream)
 				g.admission.Left(id, admitted)
 			}
-			g.sessions.Release(req.Client.Addr())
 			return err
 		}
 	}

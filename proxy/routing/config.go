@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/access"
 	"srsx/proxy/listen"
 	"srsx/proxy/ratelimit"
 )
@@ -22,7 +23,11 @@ type Config struct {
 	Metrics   prometheus.Registerer // default: registered nowhere
 	Tracer    trace.Tracer          // default: no traces
 	Admission proxy.Admission       // default: all clients are allowed
+	Access    *access.Guard         // checks clients before Admission; default: no rules
 	Limits    ratelimit.Limits
+	// PublishedElsewhere reports whether another peer has a publisher of the stream that started
+	// before a time. It must have a timeout. nil: this peer is alone.
+	PublishedElsewhere func(ctx context.Context, stream lb.Stream, before time.Time) bool
 
 	// PlaceTimeout is how long a client waits for an origin; default 5 s.
 	PlaceTimeout time.Duration
@@ -36,6 +41,9 @@ func (c Config) withDefaults() Config {
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.Metrics == nil {
 		c.Metrics = prometheus.NewRegistry()
+	}
+	if c.Access == nil {
+		c.Access = access.New(access.Config{}, access.Peers{})
 	}
 	if c.PlaceTimeout <= 0 {
 		c.PlaceTimeout = 5 * time.Second

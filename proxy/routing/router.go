@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-	"go.opentelemetry.io/otel/trace"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 	"srsx/proxy/sessions"
 )
 
@@ -37,7 +37,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	r.SetBalancer(balancer)
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
-		admission: config.Admission, balancer: r.Balancer,
+		rules: config.Access, admission: config.Admission, balancer: r.Balancer,
 	}
 	promauto.With(config.Metrics).NewGaugeFunc(
 		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
@@ -66,8 +66,8 @@ func (r *Router) Run(ctx context.Context) error {
 func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
 	defer cancel()
-	id := r.NewID()
-	if err := r.gate.admit(ctx, id, &req); err != nil {
+	id, req := r.NewID(), identify.Resolve(req, r.Balancer())
+	if err := r.gate.admit(ctx, id, req); err != nil {
 		return r.refuse(id, req, err)
 	}
 	r.gate.leave(id, req)
@@ -76,6 +76,10 @@ func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
 
 // Open implements [proxy.Opener]. Admission and placement share one place timeout.
 func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
+	req = identify.Resolve(req, r.Balancer())
+	if stream := req.Stream; req.Kind == "pull" {
+		ctx = proxy.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
+	}
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
 		Entry: sessions.Entry{ID: r.NewID(), Request: req, Cancel: cancel},
@@ -83,7 +87,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	}
 	if err := r.open(ctx, s); err != nil {
 		cancel(err)
-		proxy.EndSpan(trace.SpanFromContext(ctx), err)
+		endRefusedTrace(ctx, r.config.Access.RedactStream(req.Stream), err)
 		return nil, r.refuse(s.ID, req, err)
 	}
 	r.metrics.opened.WithLabelValues(req.Kind, req.Direction()).Inc()
@@ -100,9 +104,10 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := r.gate.admit(ctx, s.ID, &s.Request); err != nil {
+	if err := r.gate.admit(ctx, s.ID, s.Request); err != nil {
 		return err
 	}
+	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	err := r.place(ctx, s)
 	if err == nil {
 		s.Started = time.Now()
@@ -110,7 +115,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	if err != nil {
 		r.release(&s.Entry)
-		r.gate.leave(s.ID, s.Request)
+		r.leave(s, s.contested)
 		return err
 	}
 	s.endIfMoved()
@@ -133,7 +138,7 @@ func (r *Router) place(ctx context.Context, s *session) error {
 
 func (r *Router) refuse(id uint64, req proxy.Request, err error) error {
 	r.metrics.refused(req, err)
-	return &proxy.OpenError{ID: id, Stream: req.Stream, Err: err}
+	return &proxy.OpenError{ID: id, Stream: r.config.Access.RedactStream(req.Stream), Err: err}
 }
 
 // finish logs a session and notifies the hooks before it removes the session, because a draining
@@ -145,6 +150,7 @@ func (r *Router) finish(s *session, err error) {
 		"id", info.ID,
 		"client", info.Client,
 		"stream", info.Stream,
+		"origin_name", s.Origin().Name(),
 		"origin", info.Origin,
 		"kind", info.Kind,
 		"publish", info.Publish,
@@ -153,7 +159,7 @@ func (r *Router) finish(s *session, err error) {
 		"duration", time.Since(info.Started).Round(time.Millisecond),
 		"reason", proxy.ReasonText(err),
 	)
-	endTrace(s.ctx, info, err)
-	r.gate.leave(s.ID, s.Request)
+	endTrace(s.ctx, info, s.Origin().Name(), err)
+	r.notifyEnd(s, err)
 	r.Remove(&s.Entry)
 }

@@ -24,12 +24,13 @@ var errStillUp = errors.New("origin not declared down")
 // session implements [proxy.Session].
 type session struct {
 	sessions.Entry
-	ctx      context.Context //nolint:containedctx // returned by Context
-	upstream *upstream
-	onEnd    func(*session, error)
-	end      sync.Once
-	counted  atomic.Bool // Count has been called
-	leaseMu  sync.Mutex  // held to change the lease: a session may have several connections
+	ctx       context.Context //nolint:containedctx // returned by Context
+	upstream  *upstream
+	onEnd     func(*session, error)
+	contested bool // a publisher that found its stream published
+	end       sync.Once
+	counted   atomic.Bool // Count has been called
+	leaseMu   sync.Mutex  // held to change the lease: a session may have several connections
 }
 
 func (s *session) Context() context.Context { return s.ctx }

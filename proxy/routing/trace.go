@@ -7,6 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/sessions"
 )
@@ -25,11 +26,19 @@ func startTrace(ctx context.Context, tracer trace.Tracer, req proxy.Request) con
 	return ctx
 }
 
-func endTrace(ctx context.Context, info sessions.Info, err error) {
+func endTrace(ctx context.Context, info sessions.Info, originName string, err error) {
 	if span := trace.SpanFromContext(ctx); span.IsRecording() {
 		span.SetAttributes(
+			attribute.String("srsx.origin_name", originName),
 			attribute.String("srsx.origin", string(info.Origin)), attribute.String("srsx.session", strconv.FormatUint(info.ID, 10)),
 			attribute.Int64("srsx.bytes_in", info.BytesIn), attribute.Int64("srsx.bytes_out", info.BytesOut))
 		proxy.EndSpan(span, err)
 	}
+}
+
+// endRefusedTrace replaces the stream's name by one that holds no mistyped key.
+func endRefusedTrace(ctx context.Context, redacted lb.Stream, err error) {
+	span := trace.SpanFromContext(ctx)
+	span.SetAttributes(attribute.String("srsx.stream", redacted.String()))
+	proxy.EndSpan(span, err)
 }

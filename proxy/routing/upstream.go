@@ -83,7 +83,7 @@ func (u *upstream) release(e *sessions.Entry) {
 func (u *upstream) dialOrigin(ctx context.Context, origin lb.Origin, protocol lb.Protocol) (net.Conn, error) {
 	endpoints := origin.Endpoints.Of(protocol)
 	if len(endpoints) == 0 {
-		return nil, fmt.Errorf("dial origin %s: %w: %s", origin.ID, proxy.ErrNotServed, protocol)
+		return nil, fmt.Errorf("dial origin %s: %w: %s", origin.Name(), proxy.ErrNotServed, protocol)
 	}
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -91,7 +91,7 @@ func (u *upstream) dialOrigin(ctx context.Context, origin lb.Origin, protocol lb
 	conn, err := u.config.Dial(ctx, "tcp", endpoints[0])
 	u.metrics.dialled(protocol, time.Since(started), err)
 	if err != nil {
-		return nil, fmt.Errorf("dial origin %s: %w: %w", origin.ID, proxy.ErrUnreachable, err)
+		return nil, fmt.Errorf("dial origin %s: %w: %w", origin.Name(), proxy.ErrUnreachable, err)
 	}
 	u.ejected.readmit(keyOf(origin.ID, protocol))
 	return conn, nil
@@ -107,7 +107,7 @@ func (u *upstream) suspect(origin lb.Origin, protocol lb.Protocol, cause error) 
 		endpoint = endpoints[0]
 	}
 	if u.ejected.eject(keyOf(origin.ID, protocol), endpoint) {
-		u.config.Log.Warn("origin ejected", "origin", origin.ID, "protocol", protocol, "reason", proxy.ReasonText(cause))
+		u.config.Log.Warn("origin ejected", "origin_name", origin.Name(), "origin", origin.ID, "protocol", protocol, "reason", proxy.ReasonText(cause))
 	}
 	u.Balancer().Suspect(origin.ID, cause)
 }
@@ -166,7 +166,7 @@ func (u *upstream) probe(ctx context.Context, key ejectionKey, endpoint string) 
 		probe = u.probeTCP
 	}
 	if probe(ctx, endpoint) == nil && u.ejected.readmit(key) {
-		u.config.Log.InfoContext(ctx, "origin readmitted", "origin", key.origin, "protocol", key.transport)
+		u.config.Log.InfoContext(ctx, "origin readmitted", "origin_name", origin.Name(), "origin", key.origin, "protocol", key.transport)
 	}
 }
 

@@ -25,6 +25,9 @@ parts='
 /bin/ping                            iputils-ping
 /usr/bin/chromium                    chromium
 /usr/bin/curl                        curl
+/usr/bin/php                         php-cli
+/usr/bin/python3                     python3
+/usr/bin/node                        nodejs
 /usr/bin/promtool                    prometheus
 /usr/bin/pgrep                       procps
 /usr/bin/buildah                     buildah

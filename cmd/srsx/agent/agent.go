@@ -21,6 +21,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/lb"
+	"srsx/proxy/access"
 	"srsx/proxy/admin"
 	"srsx/proxy/certs"
 	"srsx/proxy/datagram"
@@ -61,6 +62,7 @@ type agent struct {
 	peerAddrs peerAddrs
 	router    *routing.Router
 	hooks     *hook.Hooks
+	guard     *access.Guard
 
 	vhosts       identify.VHosts
 	localKey     hls.HintKey // signs while there is no shared secret
@@ -146,12 +148,13 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 	c := a.config
 	a.hooks = hook.New(a.node, a.log, a.registry)
 	a.hooks.Configure(c.Hooks.Config())
+	a.guard = a.newGuard()
 	limits := c.Limits.Clients()
 	limits.Exempt = a.isProxyOrPeer
 	a.router = routing.New(a.balancer, routing.Config{
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
-		Tracer: tracer,
+		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
 	})
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)
@@ -182,6 +185,7 @@ func (a *agent) serve(ctx context.Context) error {
 	a.tasks.Go(func() error { return a.router.Run(ctx) })
 	a.tasks.Go(func() error { return a.admin.Run(ctx) })
 	a.tasks.Go(func() error { return a.hooks.Run(ctx) })
+	a.tasks.Go(func() error { return a.guard.Run(ctx, a.router.Sessions) })
 	if err := a.startServing(ctx); err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
+		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },
 	}
@@ -38,8 +39,10 @@ func (a *agent) startAPIs(ctx context.Context) {
 	})
 
 	api := http.NewServeMux()
-	api.Handle("/api/v1/versions", a.admin.Versions())
-	api.Handle("/api/v1/", a.admin.SRS())
+	srs := a.admin.SRS()
+	for _, pattern := range []string{"/api/{$}", "/api/v1/", "GET /console/"} { // api and console may also be apps
+		api.Handle(pattern, srs)
+	}
 	if a.webrtc != nil {
 		api.Handle("/", a.webrtc)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 )
 
-// reload reads the configuration again and applies static origins, rules, hooks, tokens and the
+// reload reads the configuration again and applies static origins, rules, access, hooks, tokens and the
 // settings tagged "reload". An invalid configuration changes nothing.
 func (a *agent) reload(ctx context.Context) {
 	next, err := a.source.Load()
@@ -24,8 +24,10 @@ func (a *agent) reload(ctx context.Context) {
 	a.admin.SetAccess(access)
 	a.openRegistration.Store(access.RegistrationIsOpen())
 	a.hooks.Configure(next.Hooks.Config())
+	a.guard.Configure(next.ClientAccess)
 	a.level.Set(next.LogLevel)
-	a.log.InfoContext(ctx, "configuration reloaded", "static_origins", len(next.StaticOrigins), "rules", len(next.Rules))
+	a.log.InfoContext(ctx, "configuration reloaded", "static_origins", len(next.StaticOrigins), "rules", len(next.Rules),
+		"publish_rules", len(next.ClientAccess.Publish), "play_rules", len(next.ClientAccess.Play))
 	if waiting := a.config.NeedsRestart(next); len(waiting) > 0 {
 		a.log.WarnContext(ctx, "changed settings wait for a restart", "settings", waiting)
 	}

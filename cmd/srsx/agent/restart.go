@@ -71,7 +71,7 @@ func (a *agent) handOver(ctx context.Context, next *handover.Successor) error {
 			return err
 		}
 	}
-	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running()}
+	state := handover.State{Epoch: a.inherited.Epoch, Snapshot: snapshot.Bytes(), Sessions: a.router.Running(), Visits: a.guard.Save()}
 	if a.http != nil {
 		state.Playlists = a.http.HLS.Playlists().Save()
 	}

@@ -90,9 +90,9 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	return nil
 }
 
-// authorizePlayer calls the on_play hook, if any, for a request within a session.
+// authorizePlayer applies the access rules and the on_play hook, if any, to a request within a session.
 func (a *agent) authorizePlayer(ctx context.Context, r proxy.Request) error {
-	if !a.hooks.HasOnPlay() {
+	if !a.hooks.HasOnPlay() && !a.guard.HasRules(false) {
 		return nil
 	}
 	return a.router.Authorize(ctx, r)
@@ -150,7 +150,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 
 func (a *agent) setPeerHandlers() {
 	handlers := []func([]byte) []byte{
-		a.admin.AnswerRefused,
+		a.admin.AnswerRefused, a.guard.Answer,
 		func(request []byte) []byte { return admin.AnswerPeer(a.node, a.router, request) },
 	}
 	if a.http != nil {

@@ -14,6 +14,7 @@ import (
 	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/proxy/access"
 	"srsx/proxy/admin"
 	"srsx/proxy/certs"
 	"srsx/proxy/datagram"
@@ -51,6 +52,7 @@ type Config struct {
 
 	Token         string `flag:"token" env:"PROXY_TOKEN" as:"secret" reload:"true" help:"bearer token of the system API"`
 	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
+	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password of the origins' HTTP API; also admits callers of SRS's API at -api"`
 
 	ReadyGrace   time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
 	OriginTTL    time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
@@ -111,6 +113,7 @@ type Config struct {
 
 	// Derived during validation.
 	StaticOrigins []lb.Registration
+	ClientAccess  access.Config
 	RedisServer   redislog.Server
 	tokens        []admin.Token
 
@@ -159,7 +162,7 @@ func (c *Config) CacheSize() int64 {
 
 // Access returns the access rules of the system API for a peer with these host names.
 func (c *Config) Access(hosts ...string) admin.Access {
-	return admin.Access{Token: c.Token, RegisterToken: c.RegisterToken, Tokens: c.tokens, From: c.SystemAllow, Hosts: hosts}
+	return admin.Access{Token: c.Token, RegisterToken: c.RegisterToken, Tokens: c.tokens, From: c.SystemAllow, Hosts: hosts, Origins: c.originAuth()}
 }
 
 // HasTLS reports whether clients can use TLS.

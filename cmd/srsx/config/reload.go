@@ -24,6 +24,7 @@ func (c *Config) fixedValues() map[string]any {
 	clientHeader, sendProxy, paths := map[string]bool{}, map[string]bool{}, map[string][2]string{}
 	for _, o := range c.Origins {
 		if !o.isStatic() {
+			o.APIAuth = ""
 			overrides = append(overrides, o)
 			continue
 		}

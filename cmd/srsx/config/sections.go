@@ -30,10 +30,12 @@ type Sections struct {
 	Limits  Limits
 	Hooks   Hooks
 	Tokens  []Token
+
+	AccessRules AccessRules
 }
 
 func (s *Sections) byKey() map[string]any {
-	return map[string]any{"vhosts": &s.VHosts, "rules": &s.Rules, "origins": &s.Origins, "limits": &s.Limits, "hooks": &s.Hooks, "tokens": &s.Tokens}
+	return map[string]any{"vhosts": &s.VHosts, "rules": &s.Rules, "origins": &s.Origins, "limits": &s.Limits, "hooks": &s.Hooks, "tokens": &s.Tokens, "access": &s.AccessRules}
 }
 
 // Rule is an entry of the section "rules".

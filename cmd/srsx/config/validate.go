@@ -17,7 +17,7 @@ import (
 // validate checks the sections and the combinations of settings, and fills the derived fields.
 // It returns the first error.
 func (c *Config) validate() error {
-	return cmp.Or(c.checkSections(), c.checkOrigins(), c.checkCombinations(), c.resolveRedis(), c.resolveStaticOrigins())
+	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.checkOrigins(), c.checkCombinations(), c.resolveRedis(), c.resolveStaticOrigins())
 }
 
 func (c *Config) checkSections() error {

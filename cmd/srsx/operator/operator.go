@@ -26,7 +26,7 @@ func Commands(p command.Process) []*cli.Command {
 	return append([]*cli.Command{
 		b.command("members", "list the peers",
 			list("/api/v1/members", "members", columns{"name", "addr", "state", "role", "version", "streams", "sessions", "insecure"})),
-		b.originCommand(), b.placementCommand(), b.streamCommand(), b.planCommand(), b.sessionCommand(),
+		b.originCommand(), b.placementCommand(), b.streamCommand(), b.planCommand(), b.sessionCommand(), b.signCommand(),
 		b.monitorCommand(), b.doctorCommand(), b.debugCommand(),
 	}, b.clusterCommands()...)
 }

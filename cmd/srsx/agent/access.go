@@ -1,0 +1,27 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/access"
+)
+
+func (a *agent) newGuard() *access.Guard {
+	const purpose = "access of pulls"
+	var peers access.Peers
+	if a.group != nil {
+		peers = access.Peers{Key: signingKey(a.group, purpose, deriveKey(a.localKey, purpose)), Ask: a.group.AskEach}
+	}
+	guard := access.New(a.config.ClientAccess, peers)
+	guard.Answer(a.inherited.Visits)
+	return guard
+}
+
+func (a *agent) publishedElsewhere(ctx context.Context, stream lb.Stream, before time.Time) bool {
+	return a.group != nil && a.admin.HasPublisher(ctx, stream, before)
+}
+
+// guardsPublishing reports whether a publisher needs this peer's permission.
+func (a *agent) guardsPublishing() bool { return a.hooks.HasOnPublish() || a.guard.HasRules(true) }

@@ -1,0 +1,147 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"srsx/proxy/access"
+	"srsx/proxy/admin"
+	"srsx/proxy/identify"
+)
+
+const (
+	defaultReconnect = 2 * time.Minute
+	minSecret        = 16 // characters; one signed address is enough to search for a short secret
+	// keyDelimiters end or change a parameter in the address of at least one protocol.
+	keyDelimiters = `/?&#%=,;"`
+)
+
+// AccessRules is the section "access".
+type AccessRules struct {
+	Publish   []AccessRule   `yaml:"publish"`
+	Play      []AccessRule   `yaml:"play"`
+	Reconnect *time.Duration `yaml:"reconnect"`
+}
+
+// AccessRule is an entry of its lists.
+type AccessRule struct {
+	Match   []string `yaml:"match"`
+	From    []string `yaml:"from"`
+	Keys    []string `yaml:"keys" secret:"true"`
+	Secrets []string `yaml:"secrets" secret:"true"`
+	Allow   string   `yaml:"allow"`
+}
+
+// resolveAccess validates the section and loads its secrets. Errors never contain a secret.
+func (c *Config) resolveAccess() (err error) {
+	section, into := c.AccessRules, &c.ClientAccess
+	into.Reconnect = defaultReconnect
+	if section.Reconnect != nil {
+		into.Reconnect = *section.Reconnect
+	}
+	if into.Reconnect != 0 && into.Reconnect < time.Second {
+		return errors.New("access: reconnect: want 0, or at least 1s")
+	}
+	if into.Publish, err = readAccessRules("publish", section.Publish); err == nil {
+		into.Play, err = readAccessRules("play", section.Play)
+	}
+	return err
+}
+
+func readAccessRules(direction string, entries []AccessRule) (rules []access.Rule, err error) {
+	for i, entry := range entries {
+		rule, err := entry.read()
+		if i > 0 && len(rules[i-1].Match)+len(rules[i-1].From) == 0 {
+			err = errors.New("has no effect, because the rule before it has neither match nor from, and so decides for all clients")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("access: %s[%d]: %w", direction, i, err)
+		}
+		rules = append(rules, rule)
+	}
+	return rules, nil
+}
+
+// check refuses an entry that would admit more clients than it seems to.
+func (e AccessRule) check() error {
+	for key, list := range map[string][]string{"match": e.Match, "from": e.From, "keys": e.Keys, "secrets": e.Secrets} {
+		if list != nil && len(list) == 0 {
+			return fmt.Errorf("%s: is empty; to refuse all clients, write allow: none", key)
+		}
+	}
+	switch credentials := len(e.Keys) + len(e.Secrets); {
+	case e.Allow != "" && e.Allow != "all" && e.Allow != "none":
+		return fmt.Errorf("allow: %q is neither all nor none", e.Allow)
+	case e.Allow != "" && credentials > 0:
+		return errors.New("allow: cannot be used with keys or secrets")
+	case e.Allow == "" && credentials+len(e.From) == 0:
+		return errors.New("needs from, keys, secrets, allow: all or allow: none")
+	default:
+		return nil
+	}
+}
+
+func (e AccessRule) read() (rule access.Rule, err error) {
+	if err = e.check(); err != nil {
+		return rule, err
+	}
+	rule.Deny = e.Allow == "none"
+	for _, text := range e.Match {
+		text = strings.TrimPrefix(text, "/")
+		if text != "*" && !strings.Contains(text, "/") || strings.HasSuffix(text, "/") || strings.ContainsAny(text, "? ") || strings.Contains(text, "//") {
+			return rule, errors.New("match: want app/name or vhost/app/name, such as live/*")
+		}
+		rule.Match = append(rule.Match, access.NewPattern(text))
+	}
+	if rule.From, err = identify.ParseNetworks(e.From...); err != nil {
+		return rule, fmt.Errorf("from: %w", err)
+	}
+	if rule.Keys, err = readCredentials("keys", e.Keys, 1, keyDelimiters); err == nil {
+		rule.Secrets, err = readCredentials("secrets", e.Secrets, minSecret, "")
+	}
+	return rule, err
+}
+
+func readCredentials(key string, entries []string, minSize int, forbidden string) (list []string, err error) {
+	const remedy = "openssl rand -hex 16 makes a good one"
+	for i, entry := range entries {
+		text, err := ReadSecret(entry)
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("%s[%d]: %w", key, i, err)
+		case len(text) < minSize:
+			return nil, fmt.Errorf("%s[%d]: has %d characters and needs at least %d; %s", key, i, len(text), minSize, remedy)
+		case strings.ContainsAny(text, forbidden):
+			return nil, fmt.Errorf("%s[%d]: has one of %s which not every protocol can carry; %s", key, i, forbidden, remedy)
+		}
+		list = append(list, text)
+	}
+	return list, nil
+}
+
+// checkAPIAuth validates the credentials for the origins' APIs, and loads those that are in files.
+func (c *Config) checkAPIAuth() (err error) {
+	if c.OriginAPIAuth != "" && !strings.Contains(c.OriginAPIAuth, ":") {
+		return errors.New("origin-api-auth: want user:password")
+	}
+	for i := range c.Origins {
+		auth := &c.Origins[i].APIAuth
+		if *auth, err = ReadSecret(*auth); err != nil {
+			return fmt.Errorf("origins[%d]: api_auth: %w", i, err)
+		}
+		if *auth != "" && !strings.Contains(*auth, ":") {
+			return fmt.Errorf("origins[%d]: api_auth: want user:password", i)
+		}
+	}
+	return nil
+}
+
+func (c *Config) originAuth() admin.OriginAuth {
+	auth := admin.OriginAuth{Default: c.OriginAPIAuth, ByID: make(map[string]string)}
+	for _, o := range c.Origins {
+		auth.ByID[o.ID] = o.APIAuth
+	}
+	return auth
+}

@@ -1,0 +1,43 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/proxy/admin"
+)
+
+func (b builder) signCommand() *cli.Command {
+	return b.command("sign STREAM", "print addresses of a stream that expire", sign,
+		&cli.DurationFlag{Name: "for", Value: time.Hour, Usage: "how long the addresses admit new clients"},
+		&cli.BoolFlag{Name: "publish", Usage: "sign for a publisher instead of players"},
+		&cli.StringFlag{Name: "host", Usage: "host name in the addresses (default: the peer's)"})
+}
+
+// sign prints one address a line, so that scripts can pick one.
+func sign(ctx context.Context, c call) error {
+	const path = "/api/v1/sign"
+	request := admin.SignRequest{Stream: c.Args().First(), For: c.Duration("for").String(), Publish: c.Bool("publish"), Host: c.String("host")}
+	if c.wantsJSON() {
+		return c.send(ctx, http.MethodPost, path, request)
+	}
+	answer, err := c.api.Call(ctx, http.MethodPost, path, request)
+	if err != nil {
+		return err
+	}
+	var signed struct{ Data admin.Signed }
+	if err = json.Unmarshal(answer, &signed); err != nil {
+		return fmt.Errorf("read signed addresses: %w", err)
+	}
+	for _, address := range signed.Data.Addresses {
+		if _, err = fmt.Fprintln(c.process.Stdout, address.URL); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+// Package access decides by configured rules which clients may publish and play: by network, by a
+// key in the URL, or by a signed address that expires. docs/access.md describes them for operators.
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/identify"
+)
+
+// Config holds the rules. The zero value admits all clients.
+type Config struct {
+	// The first rule that fits the stream and the client decides. If none fits, the client is
+	// refused, unless the list is empty.
+	Publish, Play []Rule
+	// Reconnect is how long after its session a client may still use an expired address.
+	Reconnect time.Duration
+}
+
+func (c *Config) rules(publish bool) []Rule {
+	if publish {
+		return c.Publish
+	}
+	return c.Play
+}
+
+// Peers connects a guard to the other peers of its cluster. The zero value is for a single peer.
+type Peers struct {
+	Key func() [32]byte // shared by all; signs the pulls of edges
+	// Ask sends a message to [Guard.Answer] of each.
+	Ask func(ctx context.Context, message []byte) iter.Seq2[string, []byte]
+}
+
+// Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
+type Guard struct {
+	config atomic.Pointer[Config]
+	peers  Peers
+	visits *visits
+}
+
+// New returns a guard.
+func New(config Config, peers Peers) *Guard {
+	g := &Guard{peers: peers, visits: newVisits()}
+	g.Configure(config)
+	return g
+}
+
+// Configure replaces the rules. Open sessions continue.
+func (g *Guard) Configure(config Config) {
+	g.config.Store(&config)
+	g.visits.wake()
+}
+
+// HasRules reports whether publishers, or else players, are checked.
+func (g *Guard) HasRules(publish bool) bool { return len(g.config.Load().rules(publish)) > 0 }
+
+// Check returns nil if the rules allow every stream and direction that an origin may read the
+// request as. Its error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
+//
+// An HLS viewer that a peer has admitted needs no credentials, because the URIs in playlists lose
+// them. Its network still counts, and so do credentials that have been withdrawn.
+func (g *Guard) Check(r proxy.Request) error {
+	config := g.config.Load()
+	if len(config.Publish)+len(config.Play) == 0 || r.Admitted && r.Kind != "hls" {
+		return nil
+	}
+	c := check{guard: g, config: config, request: r, credentials: credentialsOf(r)}
+	for i, stream := range streamsOf(r) {
+		err := c.allow(stream, r.Publish)
+		if err == nil && r.MayPlay {
+			err = c.allow(stream, false)
+		}
+		if err != nil && i > 0 {
+			return fmt.Errorf("%w: an origin may read the request as another stream: %w", proxy.ErrForbidden, err)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
+		}
+	}
+	if c.usedSignature && config.Reconnect > 0 {
+		g.visits.begin(visitOf(r, c.signature), config.Reconnect)
+	}
+	return nil
+}
+
+// streamsOf returns the streams that a request may reach, except for those of [byStem].
+func streamsOf(r proxy.Request) []lb.Stream {
+	streams := []lb.Stream{canonical(r.Stream)}
+	for _, alias := range r.Aliases {
+		streams = append(streams, canonical(alias))
+	}
+	for _, alias := range identify.PossibleAliases(r) {
+		if alias.App != r.Stream.App && (r.Protocol == lb.RTMP || r.Protocol == lb.RTC) { // room?x=/cam
+			streams = append(streams, canonical(alias))
+		}
+	}
+	return streams
+}
+
+// canonical returns the name that rules and signatures use: without escapes and media extension.
+func canonical(s lb.Stream) lb.Stream {
+	s.App, s.Name = identify.Unescape(s.App), identify.TrimMediaExt(identify.Unescape(s.Name))
+	return s
+}
+
+// check is one call of [Guard.Check].
+type check struct {
+	credentials
+
+	guard         *Guard
+	config        *Config
+	request       proxy.Request
+	usedSignature bool
+}
+
+func (c *check) allow(stream lb.Stream, publish bool) error {
+	rules := c.config.rules(publish)
+	if len(rules) == 0 || !publish && c.provesPull(stream, c.guard.clusterKeys()) {
+		return nil
+	}
+	for _, how := range []reading{literally, byStem} {
+		at := slices.IndexFunc(rules, func(r Rule) bool { return r.appliesTo(c.request.Client.Addr()) && r.covers(stream, how) })
+		if at < 0 {
+			return fmt.Errorf("access: no %s rule is for this stream and network", directionOf(publish))
+		}
+		if err := c.apply(rules[at], stream, publish); err != nil {
+			return fmt.Errorf("access: %s rule %d: %w", directionOf(publish), at+1, err)
+		}
+	}
+	return nil
+}
+
+func (c *check) apply(rule Rule, stream lb.Stream, publish bool) error {
+	switch {
+	case rule.Deny:
+		return errors.New("allows no client")
+	case len(rule.Keys)+len(rule.Secrets) == 0, c.hasKey(rule.Keys):
+		return nil
+	case !publish && (c.provesPull(stream, rule.Secrets) || c.provesPull(stream, rule.Keys)):
+		return nil
+	case c.signature != "" && len(rule.Secrets) > 0:
+		return c.verify(rule.Secrets, stream, publish)
+	case len(c.keys) > 0 && len(rule.Keys) > 0:
+		return errors.New("wrong key")
+	case c.request.Admitted:
+		return nil
+	case c.pull != "":
+		return errors.New("the edge has other keys or secrets, or a wrong clock")
+	case len(rule.Secrets) == 0:
+		return errors.New("the address has no key")
+	default:
+		return errors.New("the address is not signed")
+	}
+}
+
+// verify checks a signed address.
+func (c *check) verify(secrets []string, stream lb.Stream, publish bool) error {
+	if !c.isSigned(secrets, stream, publish) {
+		if c.isSigned(secrets, stream, !publish) {
+			return errors.New("the address is signed to " + directionOf(!publish))
+		}
+		return errors.New("wrong signature")
+	}
+	late := time.Since(time.Unix(c.expires, 0))
+	switch {
+	case c.expires > maxExpires:
+		return errors.New("expires must be in seconds, not milliseconds")
+	case late <= 0, c.config.Reconnect > 0 && c.guard.visits.has(visitOf(c.request, c.signature)):
+		c.usedSignature = true
+	case !c.request.Admitted:
+		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
+	}
+	return nil
+}
+
+func directionOf(publish bool) string { return proxy.Request{Publish: publish}.Direction() }

@@ -1,0 +1,79 @@
+package access
+
+import (
+	"cmp"
+	"crypto/subtle"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// credentials are what a client presents. Of a repeated parameter, the first counts.
+type credentials struct {
+	keys      []string // from the query and the bearer token
+	expires   int64    // Unix seconds
+	signature string   // in lower case
+	pull      string   // see [Guard.SignPull]
+}
+
+func credentialsOf(r proxy.Request) (c credentials) {
+	for _, key := range []string{parameter(r.Query, "key"), r.Bearer} {
+		if key != "" {
+			c.keys = append(c.keys, key)
+		}
+	}
+	c.expires, _ = strconv.ParseInt(parameter(r.Query, "expires"), 10, 64) // if invalid, the signature does not match
+	c.signature, c.pull = strings.ToLower(parameter(r.Query, "sign")), parameter(r.Query, proxy.PullParameter)
+	return c
+}
+
+// parameter returns a decoded value. A plus stays, and a question mark also separates parameters,
+// because RTMP clients join two queries.
+func parameter(query, name string) string {
+	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == '?' }) {
+		if key, value, _ := strings.Cut(pair, "="); key == name {
+			plain, _ := url.PathUnescape(value)
+			return cmp.Or(plain, value)
+		}
+	}
+	return ""
+}
+
+func (c credentials) hasKey(valid []string) bool {
+	return slices.ContainsFunc(c.keys, func(key string) bool { return containsSecret(valid, key) })
+}
+
+// containsSecret compares in constant time.
+func containsSecret(list []string, text string) bool {
+	return slices.ContainsFunc(list, func(s string) bool { return subtle.ConstantTimeCompare([]byte(s), []byte(text)) == 1 })
+}
+
+// credentialPattern matches a credential in a URL, also in one that is escaped or mistyped.
+var credentialPattern = regexp.MustCompile(`(?i)((?:key|sign|` + proxy.PullParameter + `)(?:=|%3D))[^&,/\s"]+`)
+
+const redacted = "..."
+
+// Redact removes credentials from a text with URLs. Without rules it changes nothing.
+func (g *Guard) Redact(text string) string {
+	if config := g.config.Load(); len(config.Publish)+len(config.Play) == 0 || !strings.ContainsAny(text, "=%") {
+		return text
+	}
+	return credentialPattern.ReplaceAllString(text, "${1}"+redacted)
+}
+
+// RedactStream returns the name to log for a refused client. People type cam&key=K for cam?key=K,
+// and put a bare key into an encoder's field "stream key".
+func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
+	s.App, s.Name = g.Redact(s.App), g.Redact(s.Name)
+	for _, publish := range []bool{true, false} {
+		if slices.ContainsFunc(g.config.Load().rules(publish), func(r Rule) bool { return containsSecret(r.Keys, s.Name) }) {
+			s.Name = redacted
+		}
+	}
+	return s
+}

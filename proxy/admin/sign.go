@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/identify"
+)
+
+// SignRequest is the body of POST /api/v1/sign.
+type SignRequest struct {
+	Stream  string `json:"stream"`
+	For     string `json:"for"` // a duration
+	Publish bool   `json:"publish"`
+	Host    string `json:"host"` // for the addresses; optional
+}
+
+// Signed is the response.
+type Signed struct {
+	Stream    string    `json:"stream"`
+	Expires   time.Time `json:"expires"`
+	Query     string    `json:"query"`
+	Addresses []Address `json:"addresses"`
+}
+
+// Address is a signed address for one protocol.
+type Address struct {
+	Kind string `json:"kind"`
+	URL  string `json:"url"`
+}
+
+// Signer answers a request, whose stream and duration have been parsed. called is the host at which
+// the request arrived.
+type Signer func(r SignRequest, stream lb.Stream, until time.Time, called string) (Signed, error)
+
+func (s *Server) sign(r *http.Request) (object, error) {
+	request := SignRequest{For: "1h"}
+	if err := decode(r, &request); err != nil {
+		return nil, err
+	}
+	stream, err := lb.ParseStream(request.Stream)
+	if err != nil {
+		return nil, badField("stream", "is not app/name or vhost/app/name")
+	}
+	valid, err := time.ParseDuration(request.For)
+	if err != nil || valid < time.Second {
+		return nil, badField("for", "is not a duration of at least a second, such as 90s or 48h")
+	}
+	if strings.Contains(request.Host, "/") || identify.BareHost(request.Host) != request.Host {
+		return nil, badField("host", "is not a name or an IP address without scheme and port")
+	}
+	auditDetail(r, "stream", stream.Short())
+	auditDetail(r, "publish", request.Publish)
+	auditDetail(r, "for", request.For)
+	signed, err := s.config.Sign(request, stream, time.Now().Add(valid).Round(time.Second), identify.BareHost(r.Host))
+	return withData(signed), err
+}

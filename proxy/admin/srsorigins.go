@@ -1,0 +1,176 @@
+package admin
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+const (
+	originTimeout   = 2 * time.Second
+	maxOriginAnswer = 64 << 20 // bytes
+	// timeoutBackoff is how long an origin is skipped after a timeout, so that only one request
+	// waits.
+	timeoutBackoff = 10 * time.Second
+)
+
+// srsAnswer is one origin's response.
+type srsAnswer struct {
+	origin lb.OriginID
+	body   object
+	err    error
+}
+
+var (
+	errOriginTimeout = errors.New("did not answer in time")
+	errOutOfReach    = errors.New("is out of reach")
+)
+
+// askOrigins sends a request to all origins concurrently. The answers are ordered by origin id.
+func (s *Server) askOrigins(r *http.Request, method, path string) []srsAnswer {
+	origins := s.config.Balancer.Origins()
+	answers := make([]srsAnswer, len(origins))
+	var wg sync.WaitGroup
+	for i, o := range origins {
+		if answers[i] = (srsAnswer{origin: o.ID, err: s.whyNotAsk(o)}); answers[i].err == nil {
+			wg.Go(func() { answers[i].body, answers[i].err = s.askOrigin(r, o.Origin, method, path) })
+		}
+	}
+	wg.Wait()
+	return answers
+}
+
+func (s *Server) whyNotAsk(o lb.OriginStatus) error {
+	switch timedOut, _ := s.timedOut.Get(o.ID); {
+	case o.State == lb.Down:
+		return errors.New("is down")
+	case len(o.Endpoints.API) == 0:
+		return errors.New("has no HTTP API")
+	case time.Since(timedOut) < timeoutBackoff:
+		return errOriginTimeout
+	default:
+		return nil
+	}
+}
+
+// askOrigin returns an origin's response, which must be JSON with code 0.
+func (s *Server) askOrigin(r *http.Request, origin lb.Origin, method, path string) (object, error) {
+	response, err := s.fetch(r, origin, method, path)
+	if err != nil {
+		return nil, err
+	}
+	body, err := s.decodeResponse(response)
+	if code, ok := body["code"].(float64); err == nil && (!ok || code != 0 || response.status != http.StatusOK) {
+		return nil, fmt.Errorf("answered %d with code %v", response.status, body["code"])
+	}
+	return body, err
+}
+
+// originResponse is a complete response of an origin's API.
+type originResponse struct {
+	origin lb.OriginID
+	status int
+	header http.Header
+	body   []byte
+}
+
+func (s *Server) decodeResponse(response originResponse) (body object, err error) {
+	if response.status == http.StatusUnauthorized {
+		return nil, errors.New("answered 401: give its user and password in -origin-api-auth")
+	}
+	if json.Unmarshal(response.body, &body) != nil || body == nil {
+		return nil, fmt.Errorf("answered %d without JSON", response.status)
+	}
+	s.redact(body)
+	return body, nil
+}
+
+// redact removes clients' credentials from the URLs in a JSON value.
+func (s *Server) redact(value any) {
+	switch value := value.(type) {
+	case []any:
+		for _, entry := range value {
+			s.redact(entry)
+		}
+	case object:
+		for name, field := range value {
+			if text, ok := field.(string); ok && s.config.Redact != nil {
+				value[name] = s.config.Redact(text)
+			}
+			s.redact(field)
+		}
+	}
+}
+
+// fetchAny returns the response of the first origin that can be reached.
+func (s *Server) fetchAny(r *http.Request, method, path string) (originResponse, error) {
+	for _, o := range s.config.Balancer.Origins() {
+		if s.whyNotAsk(o) != nil {
+			continue
+		}
+		if response, err := s.fetch(r, o.Origin, method, path); err == nil {
+			return response, nil
+		}
+	}
+	return originResponse{}, refuse(http.StatusNotFound, "only an origin has this path, and no origin's API is in reach")
+}
+
+// fetch sends a request to an origin on behalf of the caller of r.
+func (s *Server) fetch(r *http.Request, origin lb.Origin, method, path string) (got originResponse, err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), originTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+origin.Endpoints.API[0]+path, http.NoBody)
+	if err != nil {
+		return got, errOutOfReach
+	}
+	request.Header = s.originHeader(r, origin, path)
+	response, err := s.originClient.Do(request)
+	if err == nil {
+		defer response.Body.Close()
+		got = originResponse{origin: origin.ID, status: response.StatusCode, header: response.Header}
+		got.body, err = io.ReadAll(io.LimitReader(response.Body, maxOriginAnswer))
+	}
+	switch {
+	case err == nil:
+		return got, nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		s.timedOut.Add(origin.ID, time.Now())
+		return got, errOriginTimeout
+	default:
+		return got, errOutOfReach
+	}
+}
+
+func (s *Server) originHeader(r *http.Request, origin lb.Origin, path string) http.Header {
+	header := http.Header{proxy.HopHeader: {proxy.AppendHop(r.Header.Get(proxy.HopHeader), "api")}}
+	if auth := s.rules.Load().credentialsFor(origin, r); auth != "" {
+		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(auth)))
+	}
+	for name, values := range r.Header {
+		if path == versionsPath && (name == "Origin" || strings.HasPrefix(name, "Access-Control-Request-")) { // see addCORS
+			header[name] = values
+		}
+	}
+	return header
+}
+
+// failedOrigins lists the origins that failed.
+func failedOrigins(answers []srsAnswer) []object {
+	list := []object{}
+	for _, a := range answers {
+		if a.err != nil {
+			list = append(list, object{"origin": a.origin, "error": a.err.Error()})
+		}
+	}
+	return list
+}

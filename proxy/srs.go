@@ -1,0 +1,25 @@
+package proxy
+
+import (
+	"cmp"
+
+	"srsx/lb"
+)
+
+// StreamURL returns SRS's name of a stream: /app/name, after the vhost unless that is the default.
+func StreamURL(s lb.Stream) string {
+	path := "/" + s.App + "/" + s.Name
+	if s.VHost == lb.DefaultVHost {
+		return path
+	}
+	return s.VHost + path
+}
+
+// TcURLOrDefault returns the tcUrl for hooks and SRS's API. It may hold secrets.
+func (r Request) TcURLOrDefault() string {
+	scheme := r.Protocol.String()
+	if r.Protocol == lb.RTC {
+		scheme = "webrtc"
+	}
+	return cmp.Or(r.TcURL, scheme+"://"+r.Host+"/"+r.Stream.App)
+}
