@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"encoding/json"
 	"net/url"
 	"strings"
 	"unicode"
@@ -35,4 +36,31 @@ func readable(part string) string {
 		}
 	}
 	return text.String()
+}
+
+// streamJSON is a stream in the messages between peers and processes. A JSON string holds only
+// UTF-8, so other names are repeated in Escaped, which older releases ignore.
+type streamJSON struct {
+	VHost, App, Name string
+	Escaped          string `json:",omitempty"`
+}
+
+// MarshalJSON preserves names that are not UTF-8.
+func (s Stream) MarshalJSON() ([]byte, error) {
+	encoded := streamJSON{VHost: s.VHost, App: s.App, Name: s.Name}
+	if !utf8.ValidString(s.VHost) || !utf8.ValidString(s.App) || !utf8.ValidString(s.Name) {
+		encoded.Escaped = s.String()
+	}
+	return json.Marshal(encoded)
+}
+
+// UnmarshalJSON reads the result of MarshalJSON.
+func (s *Stream) UnmarshalJSON(text []byte) error {
+	var encoded streamJSON
+	err := json.Unmarshal(text, &encoded)
+	*s = Stream{encoded.VHost, encoded.App, encoded.Name}
+	if err == nil && encoded.Escaped != "" {
+		*s, err = ParseStream(encoded.Escaped)
+	}
+	return err
 }

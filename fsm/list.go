@@ -3,13 +3,17 @@ package fsm
 import (
 	"iter"
 	"net/url"
+	"regexp"
+	"slices"
 	"sort"
 	"strings"
+
+	"github.com/tidwall/btree"
 )
 
 // ListQuery selects a page of placements.
 type ListQuery struct {
-	Prefix string   // see [Stream.HasPrefix]
+	Prefix string   // see [EscapePrefix] and [Stream.HasPrefix]
 	Origin OriginID // empty: any
 	Start  int      // matches to skip
 	Count  int      // maximum length of the page
@@ -22,88 +26,111 @@ func (s Stream) HasPrefix(prefix string) bool {
 	return strings.HasPrefix(text, prefix) || strings.HasPrefix(strings.TrimPrefix(text, DefaultVHost+"/"), prefix)
 }
 
-// List returns one page of placements, ordered by stream, and the number of
-// matches on all pages. Its cost is proportional to the page, unless q has an
-// origin or a prefix with escapes: then it scans the range of the prefix.
-func (v *view) List(q ListQuery) (page []Placement, total int) {
-	literal := literalPrefix(q.Prefix)
-	matches := func(r *record) bool {
-		return (q.Origin == "" || r.origin.id == q.Origin) && (literal == q.Prefix || r.stream.HasPrefix(q.Prefix))
-	}
-	for _, span := range v.prefixSpans(literal) {
-		if q.Origin == "" && literal == q.Prefix {
-			skip := min(max(q.Start-total, 0), span.len)
-			for r := range v.recordsAt(span.start+skip, min(span.len-skip, q.Count-len(page))) {
-				page = append(page, v.placement(r))
-			}
-			total += span.len
-			continue
+var (
+	openEscape  = regexp.MustCompile(`%[[:xdigit:]]?$`)
+	prefixToken = regexp.MustCompile(`%[[:xdigit:]]{2}|[^/]`)
+)
+
+// EscapePrefix writes the start of a stream's name as [Stream.String] would. Each character of
+// prefix may be plain or escaped, and the last escape may be incomplete.
+func EscapePrefix(prefix string) string {
+	open := openEscape.FindString(prefix)
+	return prefixToken.ReplaceAllStringFunc(strings.TrimSuffix(prefix, open), func(token string) string {
+		if plain, err := url.PathUnescape(token); err == nil {
+			token = plain
 		}
-		for r := range v.recordsAt(span.start, span.len) {
-			if !matches(r) {
-				continue
-			}
-			if total++; total > q.Start && len(page) < q.Count {
-				page = append(page, v.placement(r))
-			}
-		}
-	}
-	return page, total
+		return url.PathEscape(token)
+	}) + strings.ToUpper(open)
 }
 
-// literalPrefix cuts prefix at the first character that [Stream.String] would escape.
-func literalPrefix(prefix string) string {
-	for i, c := range prefix {
-		if c != '/' && url.PathEscape(string(c)) != string(c) {
-			return prefix[:i]
-		}
+// List returns one page of placements, ordered by stream, and the number of matches on all pages.
+// Its cost is proportional to the page. The page may be read while the state changes again.
+func (s *State) List(q ListQuery) (page iter.Seq[Placement], total int) {
+	tree := s.byStream
+	if o := s.findOrigin(q.Origin); o != nil && q.Origin != "" {
+		tree = o.placed.records
+	} else if q.Origin != "" {
+		tree = newTree(lessByStream)
 	}
-	return prefix
+	var records []*record
+	for _, span := range prefixSpans(tree, EscapePrefix(q.Prefix)) {
+		skip := min(max(q.Start-total, 0), span.len)
+		records = appendRecords(records, tree, span.start+skip, min(span.len-skip, q.Count-len(records)))
+		total += span.len
+	}
+	frozen := view{origins: s.origins}
+	return func(yield func(Placement) bool) {
+		for _, r := range records {
+			if !yield(frozen.placement(r)) {
+				return
+			}
+		}
+	}, total
 }
 
-// span is a range of positions in the placements ordered by stream.
+// span is a range of positions in a tree.
 type span struct{ start, len int }
 
 // prefixSpans returns the ordered, disjoint spans of the streams that start with
-// a literal prefix, with or without the default vhost.
-func (v *view) prefixSpans(prefix string) []span {
-	a, b := v.prefixSpan(prefix), v.prefixSpan(DefaultVHost+"/"+prefix)
-	if b.start < a.start {
-		a, b = b, a
+// an escaped prefix, with or without the default vhost.
+func prefixSpans(tree *btree.BTreeG[*record], prefix string) (spans []span) {
+	for _, whole := range closeEscape(prefix) {
+		spans = append(spans, prefixSpan(tree, whole), prefixSpan(tree, DefaultVHost+"/"+whole))
 	}
-	overlap := min(max(a.start+a.len-b.start, 0), b.len)
-	return []span{a, {b.start + overlap, b.len - overlap}}
+	slices.SortFunc(spans, func(a, b span) int { return a.start - b.start })
+	end := 0
+	for i, s := range spans {
+		start := max(s.start, end)
+		end = max(s.start+s.len, end)
+		spans[i] = span{start, end - start}
+	}
+	return spans
 }
 
-func (v *view) prefixSpan(prefix string) span {
+// closeEscape returns prefix or, if it ends within an escape, each way to complete that.
+func closeEscape(prefix string) (whole []string) {
+	open := openEscape.FindString(prefix)
+	if open == "" {
+		return []string{prefix}
+	}
+	for b := range 256 {
+		if rest, ok := strings.CutPrefix(url.PathEscape(string([]byte{byte(b)})), open); ok {
+			whole = append(whole, prefix+rest)
+		}
+	}
+	return whole
+}
+
+func prefixSpan(tree *btree.BTreeG[*record], prefix string) span {
 	var parts [3]string
 	given := strings.Split(prefix, "/")
 	if len(given) > len(parts) {
 		return span{}
 	}
-	copy(parts[:], given)
+	for i, part := range given {
+		parts[i], _ = url.PathUnescape(part) // its escapes are complete
+	}
+	search := func(reached func(Stream) bool) int {
+		return sort.Search(tree.Len(), func(i int) bool {
+			r, _ := tree.GetAt(i)
+			return reached(r.stream)
+		})
+	}
 	first := Stream{parts[0], parts[1], parts[2]}
-	start := v.search(func(s Stream) bool { return s.Compare(first) >= 0 })
-	end := v.search(func(s Stream) bool { return s.Compare(first) >= 0 && !strings.HasPrefix(s.String(), prefix) })
+	start := search(func(s Stream) bool { return s.Compare(first) >= 0 })
+	end := search(func(s Stream) bool { return s.Compare(first) >= 0 && !strings.HasPrefix(s.String(), prefix) })
 	return span{start, end - start}
 }
 
-// search is sort.Search over the placed streams.
-func (v *view) search(reached func(Stream) bool) int {
-	return sort.Search(v.Len(), func(i int) bool {
-		r, _ := v.byStream.GetAt(i)
-		return reached(r.stream)
-	})
-}
-
-// recordsAt yields up to count records from a position on.
-func (v *view) recordsAt(start, count int) iter.Seq[*record] {
-	return func(yield func(*record) bool) {
-		if first, ok := v.byStream.GetAt(start); ok {
-			v.byStream.Ascend(first, func(r *record) bool {
-				count--
-				return count >= 0 && yield(r)
-			})
-		}
+// appendRecords appends up to count records from a position on.
+func appendRecords(to []*record, tree *btree.BTreeG[*record], start, count int) []*record {
+	if first, ok := tree.GetAt(start); ok && count > 0 {
+		to = slices.Grow(to, min(count, tree.Len()-start))
+		tree.Ascend(first, func(r *record) bool {
+			to = append(to, r)
+			count--
+			return count > 0
+		})
 	}
+	return to
 }

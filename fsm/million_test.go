@@ -128,13 +128,15 @@ func BenchmarkMillion(b *testing.B) {
 	b.Run("page of ten", func(b *testing.B) {
 		defer cpu(b)()
 		for b.Loop() {
-			s.List(ListQuery{Prefix: "app3/", Start: 100_000, Count: 10})
+			page, _ := s.List(ListQuery{Prefix: "app3/", Start: 100_000, Count: 10})
+			_ = slices.Collect(page)
 		}
 	})
 	b.Run("list by origin", func(b *testing.B) {
 		defer cpu(b)()
 		for b.Loop() {
-			s.List(ListQuery{Origin: "origin-3", Count: 10})
+			page, _ := s.List(ListQuery{Origin: "origin-3", Count: 10})
+			_ = slices.Collect(page)
 		}
 	})
 	b.Run("apply", func(b *testing.B) { applyBatches(b, s) })

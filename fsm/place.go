@@ -59,7 +59,7 @@ func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
 		return nil, ErrOriginDown
 	case o.State == Draining:
 		return nil, ErrDraining
-	case o.MaxStreams > 0 && len(o.placed.records) >= int(o.MaxStreams):
+	case o.MaxStreams > 0 && o.placed.records.Len() >= int(o.MaxStreams):
 		return nil, ErrFull
 	default:
 		return o, nil

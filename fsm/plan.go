@@ -1,5 +1,7 @@
 package fsm
 
+import "slices"
+
 // Shift is the planned destination of one stream of a draining origin.
 type Shift struct {
 	Stream Stream
@@ -13,7 +15,7 @@ type scenario struct {
 	moved    map[OriginID]int // streams planned for each origin so far
 }
 
-// PlanDrain predicts where the oldest limit streams of an origin would go if it drained. It calls
+// PlanDrain predicts where the first limit streams of an origin would go if it drained. It calls
 // [Policy.Choose] with the first protocol that the origin serves, and changes nothing.
 func (p Policy) PlanDrain(s *State, id OriginID, limit int, q Query) []Shift {
 	o := s.findOrigin(id)
@@ -24,9 +26,9 @@ func (p Policy) PlanDrain(s *State, id OriginID, limit int, q Query) []Shift {
 		q.Protocol++
 	}
 	q.scenario = &scenario{draining: id, moved: make(map[OriginID]int)}
-	records := o.placed.oldestFirst()
+	records := appendRecords(nil, o.placed.records, 0, limit)
 	shifts := []Shift{}
-	for _, r := range records[:min(max(limit, 0), len(records))] {
+	for _, r := range sortByGeneration(slices.Values(records)) {
 		q.Stream = r.stream
 		chosen, err := p.Choose(s, q)
 		shift := Shift{Stream: q.Stream, To: chosen.Origin}
@@ -43,7 +45,7 @@ func (s *scenario) drains(o *originEntry) bool { return s != nil && s.draining =
 
 func (s *scenario) streams(o *originEntry) int {
 	if s == nil {
-		return len(o.placed.records)
+		return o.placed.records.Len()
 	}
-	return len(o.placed.records) + s.moved[o.ID]
+	return o.placed.records.Len() + s.moved[o.ID]
 }

@@ -46,6 +46,7 @@ type Query struct {
 // Candidate is the evaluation of one origin.
 type Candidate struct {
 	Origin      OriginID
+	Name        string // see [Origin.Name]
 	Incarnation Incarnation
 	Score       float64 // load per weight; the lowest wins
 	Reason      string  // why it was excluded; empty: it was eligible
@@ -69,7 +70,7 @@ func (d Decision) Chosen() (Candidate, error) {
 			return c, nil
 		}
 		if len(reasons) < maxReasons {
-			reasons = append(reasons, fmt.Sprintf("%s: %s", c.Origin, c.Reason))
+			reasons = append(reasons, fmt.Sprintf("%s: %s", c.Name, c.Reason))
 		}
 	}
 	if more := len(d.Candidates) - len(reasons); more > 0 {
@@ -94,7 +95,7 @@ func (p Policy) Choose(s *State, q Query) (Candidate, error) {
 	if o == nil {
 		return p.Explain(s, q).Chosen()
 	}
-	return Candidate{Origin: o.ID, Incarnation: o.Incarnation, Score: score, Chosen: true}, nil
+	return Candidate{Origin: o.ID, Name: o.Name(), Incarnation: o.Incarnation, Score: score, Chosen: true}, nil
 }
 
 // Explain decides as Choose does and returns the evaluation of every origin.
@@ -112,7 +113,7 @@ func (p Policy) explain(s *State, q *Query, pool string) (d Decision, ok bool) {
 	d = Decision{Pool: pool, Candidates: make([]Candidate, 0, len(s.origins))}
 	chosen, _ := p.best(s, q, pool, func(o *originEntry, score float64, why exclusion) {
 		d.Candidates = append(d.Candidates, Candidate{
-			Origin: o.ID, Incarnation: o.Incarnation, Score: score, Reason: why.reason(o, q, pool),
+			Origin: o.ID, Name: o.Name(), Incarnation: o.Incarnation, Score: score, Reason: why.reason(o, q, pool),
 		})
 	})
 	if chosen == nil {

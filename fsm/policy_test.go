@@ -222,9 +222,9 @@ func TestExplainShowsEveryOrigin(t *testing.T) {
 	load(s, "a", 3)
 	p := Policy{Rules: []Rule{{Match: "*/li*/*", Pool: "eu"}}}
 	want := Decision{Rule: "*/li*/*", Pool: "eu", Candidates: []Candidate{
-		{Origin: "a", Incarnation: incarnation("1"), Reason: "not in pool eu"},
-		{Origin: "b", Incarnation: incarnation("2"), Score: 1. / 300, Chosen: true},
-		{Origin: "c", Incarnation: incarnation("1"), Reason: "not in pool eu"},
+		{Origin: "a", Name: "a", Incarnation: incarnation("1"), Reason: "not in pool eu"},
+		{Origin: "b", Name: "rack-3", Incarnation: incarnation("2"), Score: 1. / 300, Chosen: true},
+		{Origin: "c", Name: "c", Incarnation: incarnation("1"), Reason: "not in pool eu"},
 	}}
 	if got := p.Explain(s, Query{Stream: named("s")}); !reflect.DeepEqual(got, want) {
 		t.Errorf("Explain = %+v; want %+v", got, want)

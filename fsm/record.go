@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"iter"
-	"maps"
 	"slices"
 	"unique"
 
@@ -25,10 +24,10 @@ type record struct {
 // originIndex is the placements on one origin. Snapshots may read only id.
 type originIndex struct {
 	id      OriginID
-	records map[uint64]*record // by generation
+	records *btree.BTreeG[*record] // by stream
 }
 
-func (x *originIndex) oldestFirst() []*record { return sortByGeneration(maps.Values(x.records)) }
+func (x *originIndex) oldestFirst() []*record { return sortByGeneration(x.records.Scan) }
 
 // sortByGeneration puts records in the order in which commands and snapshots
 // process them. That order is part of the protocol between peers.

@@ -58,7 +58,7 @@ func (s *State) LenIn(vhost string) int { return s.perVHost[vhost] }
 // StreamsOn returns the number of placements on an origin.
 func (s *State) StreamsOn(id OriginID) int {
 	if o := s.findOrigin(id); o != nil {
-		return len(o.placed.records)
+		return o.placed.records.Len()
 	}
 	return 0
 }
@@ -81,11 +81,11 @@ func (s *State) update(r *record, modify func(*record)) *record {
 func (s *State) put(r *record) (replaced *record) {
 	if replaced, _ = s.byStream.Set(r); replaced != nil {
 		s.unindex(replaced)
+		if replaced.origin != r.origin {
+			replaced.origin.records.Delete(replaced)
+		}
 	}
-	if r.origin.records == nil {
-		r.origin.records = make(map[uint64]*record)
-	}
-	r.origin.records[r.generation] = r
+	r.origin.records.Set(r)
 	if r.idleSince != 0 {
 		s.byExpiry.Set(r)
 	}
@@ -98,14 +98,11 @@ func (s *State) put(r *record) (replaced *record) {
 
 func (s *State) remove(r *record) {
 	s.byStream.Delete(r)
+	r.origin.records.Delete(r)
 	s.unindex(r)
 }
 
 func (s *State) unindex(r *record) {
-	delete(r.origin.records, r.generation)
-	if len(r.origin.records) == 0 {
-		r.origin.records = nil // a map never shrinks
-	}
 	if r.idleSince != 0 {
 		s.byExpiry.Delete(r)
 	}

@@ -101,7 +101,7 @@ func TestIndexesDoNotLeak(t *testing.T) {
 		applyEach(s, place(i))
 	}
 	index := s.findOrigin("a").placed
-	numbers := func() [4]int { return [4]int{s.Len(), len(index.records), len(s.perVHost), len(s.perHolder)} }
+	numbers := func() [4]int { return [4]int{s.Len(), index.records.Len(), len(s.perVHost), len(s.perHolder)} }
 	full := numbers()
 	for i := range 10 * many {
 		p, _ := s.Placement(stream(i))
@@ -117,7 +117,7 @@ func TestIndexesDoNotLeak(t *testing.T) {
 		t.Errorf("%d placements wait to expire; none is idle", got)
 	}
 	applyEach(s, RemoveOrigin{"a"})
-	if left := numbers(); left != [4]int{} || index.records != nil {
+	if left := numbers(); left != [4]int{} {
 		t.Errorf("index sizes of an empty state = %v", left)
 	}
 }

@@ -29,7 +29,7 @@ type originEntry struct {
 }
 
 func newOriginEntry(o Origin) *originEntry {
-	return &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID)), placed: &originIndex{id: o.ID}}
+	return &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID)), placed: &originIndex{id: o.ID, records: newTree(lessByStream)}}
 }
 
 // Index returns the log index of the last applied entry.

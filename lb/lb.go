@@ -40,3 +40,6 @@ const (
 
 // ParseStream reads [vhost/]app/name; see [fsm.ParseStream].
 func ParseStream(text string) (Stream, error) { return fsm.ParseStream(text) }
+
+// EscapePrefix writes the start of a stream's name with escapes; see [fsm.EscapePrefix].
+func EscapePrefix(prefix string) string { return fsm.EscapePrefix(prefix) }

@@ -3,6 +3,8 @@ package replicated
 import (
 	"context"
 	"errors"
+	"iter"
+	"slices"
 	"time"
 
 	"srsx/fsm"
@@ -35,6 +37,17 @@ func (b *Balancer) originStatus(o lb.Origin) lb.OriginStatus {
 		(*node).View(func(s *fsm.State) { status.Streams = s.StreamsOn(o.ID) })
 	}
 	return status
+}
+
+// List implements lb.Balancer. It reads the state, because snapshots have no index by origin.
+func (b *Balancer) List(q lb.ListQuery) (page []lb.Placement, total int) {
+	node := b.node.Load()
+	if node == nil {
+		return nil, 0
+	}
+	var listed iter.Seq[lb.Placement]
+	(*node).View(func(s *fsm.State) { listed, total = s.List(q) })
+	return slices.Collect(listed), total
 }
 
 // Drain implements lb.Balancer.

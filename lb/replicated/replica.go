@@ -99,11 +99,6 @@ func (r *replica) Lookup(s lb.Stream) (p lb.Placement, o lb.Origin, ok bool) {
 	return p, o, ok
 }
 
-// List implements lb.Balancer.
-func (r *replica) List(q lb.ListQuery) (page []lb.Placement, total int) {
-	return r.snapshot.Load().List(q)
-}
-
 // Placements implements lb.Balancer.
 func (r *replica) Placements() iter.Seq[lb.PlacementStatus] {
 	return func(yield func(lb.PlacementStatus) bool) {

@@ -42,7 +42,7 @@ func (s *Server) listPlacements(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	prefix := r.URL.Query().Get("prefix")
+	prefix := lb.EscapePrefix(r.URL.Query().Get("prefix")) // the form that all releases match
 	listed, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix, Origin: origin, Start: part.start, Count: part.count})
 	views := s.viewPlacements(r.Context(), prefix, listed)
 	return withData(s.withFreshness(object{"total": total, "placements": views})), nil

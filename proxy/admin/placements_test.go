@@ -100,7 +100,7 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 		}
 		defer s.End(nil)
 	}
-	for query, want := range map[string]int{"start=700&count=10": 10, "prefix=live/012": 10, "count=0": 0, "prefix=x": 0, "": streams} {
+	for query, want := range map[string]int{"start=700&count=10": 10, "prefix=live/012": 10, "prefix=live/0012é": 1, "count=600": 600, "count=0": 0, "prefix=x": 0, "": streams} {
 		balancer.read, table.read = 0, 0
 		_, body := a.call("GET", "/api/v1/placements?"+query, "", "127.0.0.1")
 		if got := strings.Count(fmt.Sprint(body), "sessions:2 "); got != want || balancer.read != want || table.read != want {
