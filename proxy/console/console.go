@@ -6,14 +6,11 @@ import (
 	"embed"
 	"encoding/json"
 	"io/fs"
-	"maps"
-	"net"
 	"net/http"
 	"net/netip"
 	"regexp"
 	"strings"
 
-	"srsx/proxy/hostnet"
 	"srsx/proxy/identify"
 	"srsx/proxy/player"
 )
@@ -24,33 +21,8 @@ var files embed.FS
 // Root is the URL path of the page.
 const Root = "/console/"
 
-// Ports are this peer's media ports, for the page's player. An empty port is disabled.
-type Ports struct {
-	RTMP string `json:"rtmp"`
-	HTTP string `json:"http"`
-	API  string `json:"api"` // WebRTC signalling
-	SRT  string `json:"srt"`
-
-	TLSOnly []string `json:"tls_only"` // listeners that refuse plain clients
-
-	// Hosts are the addresses of the listeners that are bound to one, by the names above.
-	Hosts map[string]netip.Addr `json:"hosts,omitempty"`
-}
-
-// seenBy leaves out the hosts that the browser reaches by the name of the page itself. That
-// name may be needed for a certificate, or lead through NAT or a proxy.
-func (p Ports) seenBy(r *http.Request) Ports {
-	var local netip.Addr
-	if addr, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
-		local, _ = hostnet.Bound(addr.String())
-	}
-	p.Hosts = maps.Clone(p.Hosts)
-	maps.DeleteFunc(p.Hosts, func(_ string, host netip.Addr) bool { return host == local || host.IsLoopback() && !local.IsLoopback() })
-	return p
-}
-
 // Handler serves the page without authentication. The system API guards the data.
-func Handler(ports Ports) http.Handler {
+func Handler(ports player.Ports) http.Handler {
 	page, err := fs.Sub(files, "files")
 	if err != nil {
 		panic(err) // the folder is embedded above
@@ -60,12 +32,12 @@ func Handler(ports Ports) http.Handler {
 	mux.Handle("GET "+Root+"player/", http.StripPrefix(Root+"player/", http.FileServerFS(player.FS())))
 	mux.HandleFunc("GET "+Root+"ports.json", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(ports.seenBy(r))
+		_ = json.NewEncoder(w).Encode(ports.SeenBy(r))
 	})
 	mux.Handle("GET /", http.RedirectHandler(Root, http.StatusFound))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy(r.Host, ports.seenBy(r)))
+		h.Set("Content-Security-Policy", policy(r.Host, ports.SeenBy(r)))
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-cache") // a new release has a new page
 		mux.ServeHTTP(w, r)
@@ -73,7 +45,7 @@ func Handler(ports Ports) http.Handler {
 }
 
 // policy lets the page load its own files only, and talk to this peer only.
-func policy(host string, ports Ports) string {
+func policy(host string, ports player.Ports) string {
 	own := []string{"'self'"}
 	for _, listener := range []struct{ name, port string }{{"http", ports.HTTP}, {"api", ports.API}} {
 		name := hostname(host)

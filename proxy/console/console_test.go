@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"srsx/proxy/console"
+	"srsx/proxy/player"
 )
 
 func get(host, target string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, target, http.NoBody)
 	r.Host = host
 	w := httptest.NewRecorder()
-	console.Handler(console.Ports{HTTP: "18080", API: "11985"}).ServeHTTP(w, r)
+	console.Handler(player.Ports{HTTP: "18080", API: "11985"}).ServeHTTP(w, r)
 	return w
 }
 

@@ -28,6 +28,8 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 		return standard(r, preflight)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		return standard(r, refuseMethod)
+	case r.URL.Path == "/player.json" && s.config.Player != nil:
+		return standard(r, s.config.Player.ServeHTTP)
 	case strings.HasPrefix(r.URL.Path, "/.well-known/acme-challenge/") && s.config.Challenges != nil:
 		return standard(r, s.config.Challenges.ServeHTTP)
 	}

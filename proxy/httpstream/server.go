@@ -31,6 +31,7 @@ type Config struct {
 	Log     *slog.Logger
 
 	Static     fs.FS
+	Player     http.Handler // serves /player.json
 	Versions   http.Handler // serves /api/v1/versions
 	Challenges http.Handler // serves /.well-known/acme-challenge/
 

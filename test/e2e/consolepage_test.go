@@ -20,6 +20,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy/admin"
 	"srsx/proxy/console"
+	"srsx/proxy/player"
 	"srsx/proxy/routing"
 	"srsx/test/peertest"
 )
@@ -53,7 +54,7 @@ func servePage(t *testing.T, n int, access admin.Access) *page {
 		Members: func() []admin.Member {
 			return []admin.Member{{Name: "peer1", Addr: "10.0.0.1:12026", State: "alive", Role: "leader", Leader: true, Version: "v1"}}
 		},
-		Console: console.Handler(console.Ports{RTMP: "11935", HTTP: "18080", API: "11985", SRT: "20080", TLSOnly: []string{"rtmp"}}),
+		Console: console.Handler(player.Ports{RTMP: "11935", HTTP: "18080", API: "11985", SRT: "20080", TLSOnly: []string{"rtmp"}}),
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -252,7 +253,7 @@ func TestConsoleFollowsSystemColorScheme(t *testing.T) {
 func TestConsoleNoticesThatEventsAreSilent(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
-	mux.Handle("/console/", console.Handler(console.Ports{}))
+	mux.Handle("/console/", console.Handler(player.Ports{}))
 	mux.HandleFunc("/api/v1/events", func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte(": live\n\n"))
 		_ = http.NewResponseController(w).Flush()

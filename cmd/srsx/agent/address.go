@@ -10,7 +10,6 @@ import (
 
 	"srsx/cluster/gossip"
 	clusterpeer "srsx/cluster/peer"
-	"srsx/proxy/console"
 	"srsx/proxy/hostnet"
 	"srsx/proxy/identify"
 )
@@ -119,21 +118,3 @@ func (a *agent) mediaHosts() gossip.Hosts {
 }
 
 // consolePorts returns the listeners that the console plays from.
-func (a *agent) consolePorts() console.Ports {
-	port := func(flag string) string {
-		if a.port(flag) == 0 {
-			return ""
-		}
-		return strconv.Itoa(int(a.port(flag)))
-	}
-	ports := console.Ports{
-		RTMP: port("rtmp"), HTTP: port("http"), API: port("api"), SRT: port("srt"),
-		TLSOnly: a.config.TLSOnly, Hosts: make(map[string]netip.Addr),
-	}
-	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
-		if addr, ok := hostnet.Bound(a.config.Listeners()[flag]); ok {
-			ports.Hosts[flag] = addr
-		}
-	}
-	return ports
-}

@@ -8,14 +8,13 @@ import (
 	"time"
 
 	"srsx/proxy/admin"
-	"srsx/proxy/console"
 	"srsx/proxy/listen"
 )
 
 func (a *agent) newAdmin() *admin.Server {
 	a.registry.MustRegister(admin.NewCollector(a.balancer), &a.board)
 	cfg := admin.Config{
-		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: console.Handler(a.consolePorts()),
+		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: a.consoleHandler(),
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,

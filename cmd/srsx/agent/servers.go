@@ -71,10 +71,10 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Engine: engine, Cache: c.CacheSize(), CacheDir: c.EdgeCacheDir, Metrics: hls.NewMetrics(a.registry),
 		Upstream: a.upstreamOpener(), UpstreamQuery: c.UpstreamQuery, Authorize: a.authorizePlayer,
 	}
-	if c.Static != "" {
-		if cfg.Static, err = httpstream.StaticFiles(c.Static); err != nil {
-			return err
-		}
+	if c.Static == "" {
+		cfg.Player = a.playerPage()
+	} else if cfg.Static, err = httpstream.StaticFiles(c.Static); err != nil {
+		return err
 	}
 	if a.acme != nil {
 		cfg.Challenges = a.acme.Challenges()

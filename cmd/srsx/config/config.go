@@ -63,6 +63,8 @@ type Config struct {
 	GraceQuit    time.Duration `env:"PROXY_GRACE_QUIT_TIMEOUT" default:"20s" help:"grace period for open sessions after SIGTERM"`
 	ForceQuit    time.Duration `env:"PROXY_FORCE_QUIT_TIMEOUT" default:"30s" help:"time after SIGTERM at which the process exits, even with open sessions"`
 
+	PlayerList identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
+
 	Static   string     `flag:"static" env:"PROXY_STATIC_FILES" help:"directory served by -http (default: built-in player page)"`
 	LogLevel slog.Level `flag:"log-level" env:"PROXY_LOG_LEVEL" default:"info" reload:"true" help:"debug, info, warn or error"`
 	Dev      bool       `flag:"dev" help:"run a small origin in this process, with a test clip at live/demo"`

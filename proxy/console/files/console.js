@@ -1,27 +1,34 @@
-// The shell of the console: which page is shown, the banner, keys.
+// The shell of the console: which page is shown, and the banner.
 import { setToken } from './api.js';
 import { detail, closeDetail } from './detail.js';
-import { h, show } from './dom.js';
+import { events } from './events.js';
 import { origins, peers } from './fleet.js';
+import { onKey } from './keys.js';
 import { model, onChange, refresh, start } from './model.js';
-import { events, overview } from './overview.js';
-import { streams, focusFilter } from './streams.js';
+import { overview } from './overview.js';
+import { link } from './parts.js';
+import { $, h, show } from './player/dom.js';
+import { route } from './route.js';
+import { streams } from './streams.js';
+import { moment } from './words.js';
 
-const $ = (id) => document.getElementById(id);
 const pages = { overview, peers, origins, streams, events };
+let shownPage = '';
 
-// place parses the address: a page and, after a slash, a stream.
-function place() {
-  const [page, ...stream] = location.hash.slice(1).split('/');
-  return { page: pages[page] ? page : 'overview', stream: stream.join('/') };
-}
-
-function problem() {
+// problem returns the most serious problem, or null.
+function problem(page) {
+  const say = (headline, ...rest) => [h('strong', null, headline), ' ', rest];
   if (model.refused) return null; // the page asks for a token
-  if (!model.connected) return 'This peer does not answer. What you see is as old as that.';
-  if (model.undecided) return `New streams are refused, and nothing can be changed: ${model.undecided}. Known streams go on.`;
-  if (model.silent.length) return `No figures from ${model.silent.join(', ')}: sums are without them.`;
-  if (model.refusedOrigins.length) return 'The registration of an origin was refused. The page Origins says why.';
+  if (!model.connected) return say('This peer does not answer.', model.rates.length > 0 && `The page shows the state at ${moment(model.rates.at(-1).at)}.`);
+  if (model.undecided) {
+    return say('New streams are refused:', `${model.undecided.replace('placement undecided: ', '')}. Placed streams continue. `,
+      link('peers', {}, 'See the peers'), model.remedy && h('small', null, `What to do: ${model.remedy}`));
+  }
+  if (model.origins.size && ![...model.origins.values()].some((o) => o.state === 'up')) {
+    return say('New streams are refused:', 'every origin is down or draining. ', link('origins', {}, 'See the origins'));
+  }
+  if (model.silent.length) return say(`No figures from ${model.silent.join(', ')}.`, 'Sums and lists are incomplete.');
+  if (model.refusedOrigins.length && page !== 'overview' && page !== 'origins') return say('An origin could not register.', link('origins', {}, 'See why'));
   return null;
 }
 
@@ -31,50 +38,54 @@ function askForToken() {
     setToken(new FormData(event.target).get('token'));
     location.reload();
   };
-  return h('form', { class: 'token', onsubmit: enter },
-    h('label', { for: 'token' }, `${model.refused.message}.`),
+  return h('form', { class: 'card teach token', onsubmit: enter }, h('h2', null, 'Enter a token'),
+    h('label', { for: 'token', class: 'soft' }, `The peer says: ${model.refused.message}. Use the value of its -token setting.`),
     h('input', { id: 'token', name: 'token', type: 'password', autocomplete: 'off', placeholder: 'token', required: true }),
     h('button', { class: 'main' }, 'Continue'));
 }
 
-function draw() {
-  const { page, stream } = place();
-  for (const link of document.querySelectorAll('nav a')) {
-    if (link.hash === `#${page}`) link.setAttribute('aria-current', 'page');
-    else link.removeAttribute('aria-current');
+function drawHeader(page) {
+  for (const tab of document.querySelectorAll('nav a')) {
+    if (tab.hash === `#${page}`) tab.setAttribute('aria-current', 'page');
+    else tab.removeAttribute('aria-current');
   }
-  const wrong = problem();
-  const banner = $('banner');
-  if (banner.textContent !== (wrong ?? '')) banner.textContent = wrong ?? '';
-  banner.hidden = !wrong;
-  $('link').textContent = model.connected ? 'live' : 'no connection';
-  $('link').className = model.connected ? 'state good' : 'state bad';
-  $('access').textContent = model.connected && !model.write ? 'read only' : '';
-  document.title = `${page} · srsx`;
-  if (model.refused) {
-    if (!$('token')) show($('page'), askForToken());
+  const wrong = problem(page);
+  show($('banner'), wrong);
+  $('banner').hidden = !wrong;
+  show($('link'), !model.refused && h('span', { class: `state ${model.connected ? 'good' : 'bad'}` }, model.connected ? 'connected' : 'no connection'));
+  show($('access'), model.connected && !model.write && 'read only');
+  Object.assign($('player'), { hidden: !model.bases.http, href: `${model.bases.http}/` });
+  document.title = `${wrong ? '⚠ ' : ''}${page} · srsx`;
+}
+
+function draw() {
+  if (model.connected === null) return;
+  const { page: wanted, stream, params } = route();
+  const page = Object.hasOwn(pages, wanted) ? wanted : 'overview';
+  drawHeader(page);
+  $('page').classList.toggle('stale', !model.connected && !model.refused);
+  if (model.refused || !model.round) {
+    show($('page'), model.refused && askForToken());
     closeDetail();
     return;
   }
-  pages[page]($('page'));
-  if (stream) detail(stream, () => { location.hash = page; });
+  if (page !== shownPage) {
+    shownPage = page;
+    $('page').replaceChildren();
+    scrollTo(0, 0);
+  }
+  pages[page]($('page'), params);
+  for (const field of document.querySelectorAll('[data-param]')) {
+    const value = params[field.dataset.param] ?? '';
+    if (field.value !== value) field.value = value;
+  }
+  if (stream) detail(stream);
   else closeDetail();
 }
 
-addEventListener('hashchange', ({ oldURL }) => {
-  draw();
-  if (new URL(oldURL).hash.split('/')[0] !== location.hash.split('/')[0]) scrollTo(0, 0);
-});
-addEventListener('keydown', (event) => {
-  if (event.ctrlKey || event.metaKey || event.altKey || /^(INPUT|SELECT|TEXTAREA)$/.test(event.target.tagName)) return;
-  const page = Object.keys(pages)[Number(event.key) - 1];
-  if (page) location.hash = page;
-  else if (event.key === '/') {
-    event.preventDefault();
-    location.hash = 'streams';
-    setTimeout(focusFilter);
-  } else if (event.key === 'Escape' && place().stream) location.hash = place().page;
-});
+addEventListener('hashchange', draw);
+addEventListener('resize', draw);
+addEventListener('keydown', onKey);
 onChange(draw);
 window.srsx = { model, refresh }; // for tests and debugging
 start();

@@ -1,124 +1,118 @@
-// The panel of one stream: route, placement, URLs, player and history.
+// The panel of one stream: route, player, addresses, placement, sessions and history.
+import { kick, move } from './actions.js';
 import { get } from './api.js';
-import { h, show, state, table } from './dom.js';
-import { model } from './model.js';
-import { closePlayer, player } from './player.js';
-import { address, clock, number, rate, saying, title } from './words.js';
+import { timeline } from './events.js';
+import { model, stateOf } from './model.js';
+import { action, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
+import { closePlayer, drawPlayer, playerFrame } from './player.js';
+import { addressList, playAddresses } from './player/addresses.js';
+import { $, h, show } from './player/dom.js';
+import { asGBK, title } from './player/names.js';
+import { withStream } from './route.js';
+import { ago, counted, number, rate } from './words.js';
 
-const aside = document.getElementById('detail');
-const pause = 4000; // ms between refreshes
-let shown = '';
-let timer = 0;
-let ports;
+const aside = $('detail');
+const maxSessions = 10; // rows
+let panel = null; // {stream, round, loading, sessions, why, history}
 
 // closeDetail gives the focus back to the stream's link in the page.
 export function closeDetail() {
-  if (!shown) return;
+  if (!panel) return;
   const held = aside.contains(document.activeElement);
-  const link = held && document.querySelector(`#page a[href$="/${CSS.escape(shown)}"]`);
-  shown = '';
-  clearInterval(timer);
+  const link = document.querySelector(`#page a[href="${CSS.escape(withStream(panel.stream))}"]`);
+  panel = null;
   closePlayer();
   aside.hidden = true;
   aside.replaceChildren();
-  if (held) (link || document.getElementById('page')).focus({ preventScroll: true });
+  if (held) (link ?? $('page')).focus({ preventScroll: true });
 }
 
-// detail shows a stream until closeDetail. close handles its close button.
-export function detail(stream, close) {
-  if (shown === stream) return;
+// detail opens or updates the panel. It loads once for each refresh of the model.
+export function detail(stream) {
+  if (panel?.stream !== stream) open(stream);
+  if (panel.round !== model.round && !panel.loading) load(panel);
+  draw();
+}
+
+function open(stream) {
   closeDetail();
-  shown = stream;
+  panel = { stream };
+  const section = (id) => h('section', { id, class: 'teach' });
   aside.hidden = false;
-  aside.replaceChildren(
-    h('div', { class: 'bar' }, h('h2', null, title(stream)), h('button', { id: 'close', 'aria-label': 'Close', onclick: close }, '✕')),
-    h('div', { id: 'route' }), h('div', { id: 'player' }), h('div', { id: 'addresses' }), h('div', { id: 'why' }), h('div', { id: 'history' }));
-  aside.focus(); // not its button, which an Enter held down would press
-  showMedia(stream);
-  look(stream);
-  timer = setInterval(() => look(stream), pause);
+  aside.replaceChildren(h('div', { id: 'title', class: 'bar' }), section('route'), playerFrame(), ...['why', 'sessions', 'history'].map(section));
+  aside.focus(); // not a button, which an Enter held down would press
 }
 
-async function showMedia(stream) {
-  ports ??= await (await fetch('ports.json')).json();
-  if (shown !== stream) return;
-  const urls = addresses(stream);
-  show(document.getElementById('addresses'), h('h3', null, 'Addresses'), h('dl', { class: 'urls' }, urls.map(([name, url]) => [
-    h('dt', null, name), h('dd', null, h('code', null, url), h('button', { 'aria-label': `Copy ${name}`, onclick: (event) => copy(event.target, url) }, 'Copy'))])));
-  player(document.getElementById('player'), Object.fromEntries(urls));
+// load keeps the old sessions and history if a request fails.
+async function load(into) {
+  Object.assign(into, { round: model.round, loading: true });
+  const { stream } = into;
+  const [sessions, why, history] = await Promise.allSettled(
+    [`sessions?stream=${encodeURIComponent(stream)}`, `placements/${stream}/explain`, `placements/${stream}/history`].map(get));
+  Object.assign(into, {
+    loading: false, sessions: sessions.value ?? into.sessions, why: why.value ?? { summary: why.reason.message }, history: history.value ?? into.history,
+  });
+  if (panel === into) draw();
 }
 
-function addresses(stream) {
-  const { path, app, name, vhost, query } = address(stream);
-  const host = (bound) => (bound?.includes(':') ? `[${bound}]` : bound ?? location.hostname);
-  const at = (scheme, kind) => `${scheme}://${host(ports.hosts?.[kind])}:${ports[kind]}`;
-  const only = (kind) => ports.tls_only?.includes(kind);
-  const web = (kind) => (location.protocol === 'https:' || only(kind) ? 'https' : 'http');
-  const list = [];
-  if (ports.rtmp) list.push(['RTMP', `${at(only('rtmp') ? 'rtmps' : 'rtmp', 'rtmp')}/${path}${query}`]);
-  if (ports.http) {
-    for (const [kind, end] of [['FLV', 'flv'], ['HLS', 'm3u8'], ['TS', 'ts']]) list.push([kind, `${at(web('http'), 'http')}/${path}.${end}${query}`]);
-  }
-  if (ports.api) {
-    const more = query && `&${query.slice(1)}`;
-    list.push(['WHEP', `${at(web('api'), 'api')}/rtc/v1/whep/?app=${encodeURIComponent(app)}&stream=${encodeURIComponent(name)}${more}`]);
-  }
-  if (ports.srt) list.push(['SRT', `${at('srt', 'srt')}?streamid=#!::${vhost && `h=${vhost},`}r=${path},m=request`]);
-  return list;
+function draw() {
+  const { stream, sessions, why, history } = panel;
+  const placement = model.streams.get(stream);
+  const origin = model.origins.get(placement?.origin);
+  const urls = playAddresses(stream, model.bases, (origin ? [origin] : [...model.origins.values()]).flatMap((o) => Object.keys(o.endpoints)));
+  show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream)),
+    h('button', { id: 'close', 'aria-label': 'Close', onclick: () => { location.hash = withStream(''); } }, '✕'));
+  drawPlayer(urls);
+  show($('addresses'), addressList(urls));
+  show($('route'), sessions && route(sessions.sessions, origin));
+  show($('why'), why && explain(why));
+  show($('sessions'), sessions && sessionList(sessions));
+  show($('history'), history && [h('h3', null, 'History'), timeline(history.events.toReversed(), { omit: 'Name' })]);
 }
 
-async function copy(button, text) {
-  // navigator.clipboard exists only on https and localhost.
-  if (navigator.clipboard) await navigator.clipboard.writeText(text);
-  else {
-    getSelection().selectAllChildren(button.previousSibling);
-    document.execCommand('copy');
-  }
-  button.textContent = 'Copied';
-  setTimeout(() => { button.textContent = 'Copy'; }, 1500);
-}
-
-async function look(stream) {
-  const [sessions, why, past] = await Promise.allSettled([
-    get(`sessions?stream=${encodeURIComponent(stream)}`), get(`placements/${stream}/explain`), get(`placements/${stream}/history`)]);
-  if (shown !== stream) return;
-  if (sessions.value) show(document.getElementById('route'), route(stream, sessions.value));
-  if (why.value) show(document.getElementById('why'), explain(why.value));
-  if (past.value) show(document.getElementById('history'), history(past.value.events));
+function heading(stream, placement) {
+  const traffic = model.traffic.get(stream), gbk = asGBK(stream);
+  return h('div', null, h('h2', null, title(stream)), gbk && h('small', null, `Not UTF-8. In GBK it reads ${gbk}`),
+    h('p', { class: 'soft' }, state(placement ? stateOf(placement) : 'not placed'), traffic && ` · ${rate(traffic.in)} in · ${rate(traffic.out)} out`));
 }
 
 // route is the picture publisher -> peer -> origin -> peers with their viewers.
-function route(stream, { total, sessions }) {
+function route(sessions, origin) {
   const publishers = sessions.filter((s) => s.publish);
   const viewers = Map.groupBy(sessions.filter((s) => !s.publish), (s) => s.peer);
-  const placement = model.streams.get(stream);
-  const origin = placement && model.origins.find((o) => o.id === placement.origin);
-  const carried = model.traffic.get(stream);
-  const stop = (heading, cards) => h('div', { class: 'stop' }, h('h4', null, heading), cards.length ? cards : h('p', { class: 'soft' }, 'none'));
-  const card = (name, ...notes) => h('div', { class: 'card' }, name, notes.filter(Boolean).map((note) => h('small', null, note)));
+  const stop = (name, cards) => h('div', { class: 'stop' }, h('h4', null, name), cards.length ? cards : h('div', { class: 'card soft' }, 'none'));
+  const card = (name, note) => h('div', { class: 'card' }, name, h('small', null, note));
   const kinds = (of) => [...Map.groupBy(of, (s) => s.kind)].map(([kind, { length }]) => `${number(length)} ${kind}`).join(', ');
+  return h('div', { class: 'route' },
+    stop('Publisher', publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
+    stop('Peer', publishers.map((s) => card(peerLink(s.peer), `for ${ago(s.started)}`))),
+    stop('Origin', origin ? [card(originLink(origin.id), state(origin.state))] : []),
+    stop('Viewers', [...viewers].map(([peer, of]) => card(peerLink(peer), kinds(of)))));
+}
+
+const explain = ({ summary, do: next, placed, candidates }) => [
+  h('h3', null, 'Why there'), h('p', null, summary), next && h('p', { class: 'soft' }, next),
+  candidates?.length > 0 && table('Candidates', [
+    ['Origin', 'text', (c) => originLink(c.origin)],
+    ['Load', 'number', (c) => c.score.toFixed(2)],
+    ['Result', 'soft', (c) => (c.origin === placed?.origin && 'has the stream') || c.reason || (c.chosen ? 'next choice' : 'eligible')],
+  ], candidates),
+];
+
+function sessionList({ total, sessions }) {
+  const filter = $('client')?.value, matches = matcher(filter);
+  const rows = sessions.filter((s) => !filter || matches(searchable(s.client, s.kind, s.peer))).sort((a, b) => b.publish - a.publish).slice(0, maxSessions);
   return [
-    h('div', { class: 'route' },
-      stop('Publisher', publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
-      stop('Peer', publishers.map((s) => card(s.peer, carried && rate(carried.in)))),
-      stop('Origin', placement ? [card(placement.origin, origin ? state(origin.state) : 'unknown')] : []),
-      stop('Viewers', [...viewers].map(([peer, of]) => card(peer, kinds(of))))),
-    h('p', { class: 'soft' }, `${number(total)} ${total === 1 ? 'session' : 'sessions'}, ${rate(carried?.out)} out`),
+    h('div', { class: 'bar' }, h('h3', null, 'Sessions'),
+      (total > maxSessions || filter) && h('input', { id: 'client', type: 'search', placeholder: 'Find a client', 'aria-label': 'Find a client', oninput: draw })),
+    table('Sessions', [
+      ['Client', 'text', (s) => s.client],
+      ['Role', '', (s) => `${s.kind} ${s.publish ? 'publisher' : 'viewer'}`],
+      ['Peer', 'optional', (s) => peerLink(s.peer)],
+      ['Age', 'number optional', (s) => ago(s.started)],
+      ['', 'action', (s) => model.write && h('button', { id: `kick-${s.id}`, onclick: () => kick(s) }, 'Kick…')], // needs no majority
+    ], rows),
+    rows.length < total && h('p', { class: 'soft' }, `${rows.length} of ${counted(total, 'session')} shown.`,
+      sessions.length < total && ` The route and the search cover the oldest ${number(sessions.length)}.`),
   ];
 }
-
-function explain({ placed, rule, pool, candidates }) {
-  const because = placed ? `It is on ${placed.origin} since ${clock(placed.placed_at)}: the first placement wins.` : 'It is not placed. It would go to the one marked.';
-  return [h('h3', null, 'Why there'), h('p', null, because, rule && ` Rule ${rule} wants pool ${pool}.`),
-    candidates?.length > 0 && table('Candidates', [
-      ['Origin', '', (c) => (c.chosen ? h('strong', null, c.origin) : c.origin)],
-      ['Load', 'number', (c) => c.score.toFixed(2)],
-      ['', 'soft', (c) => (c.chosen ? 'chosen' : c.reason || 'eligible')],
-    ], candidates)];
-}
-
-const history = (events) => [h('h3', null, 'History'), table('History', [
-  ['Time', 'time', (e) => clock(e.at)],
-  ['Event', '', (e) => saying(e.kind)],
-  ['', 'soft', (e) => [e.origin && `on ${e.origin}`, e.from && `from ${e.from}`, e.reason].filter(Boolean).join(', ')],
-], events.toReversed())];

@@ -1,75 +1,71 @@
 // Peers and origins.
-import { put } from './api.js';
-import { h, show, state, table } from './dom.js';
-import { model, refresh } from './model.js';
-import { ago, number, rate } from './words.js';
+import { drain, ready } from './actions.js';
+import { model, originName } from './model.js';
+import { action, commas, link, originLink, peerLink, state, table } from './parts.js';
+import { h, show } from './player/dom.js';
+import { firstOrigin, heartbeatSteps, refusals } from './player/setup.js';
+import { ago, known, moment, number, rate } from './words.js';
 
-export function peers(page) {
-  show(page, h('h2', null, 'Peers'), table('Peers', [
-    ['Peer', 'name', (m) => m.name],
-    ['State', '', (m) => state(m.state)],
-    ['Role', '', (m) => m.role],
-    ['Sessions', 'number', (m) => number(m.sessions)],
-    ['In', 'number', (m) => rate(model.peers.get(m.name)?.in)],
-    ['Out', 'number', (m) => rate(model.peers.get(m.name)?.out)],
-    ['Address', 'soft', (m) => m.addr],
-    ['Version', 'soft', (m) => m.version],
-    ['', '', (m) => m.insecure && h('span', { class: 'state bad' }, 'insecure')],
-  ], model.members));
+const protocolNames = { rtmp: 'RTMP', http: 'HTTP', rtc: 'WebRTC', srt: 'SRT' };
+const maxLinks = 4; // in one cell
+
+// flows returns one {peer, origin} for each stream and each peer with sessions on it.
+const flows = () => [...model.traffic.values()].flatMap((t) => (t.peers ?? []).map((peer) => ({ peer, origin: model.streams.get(t.stream)?.origin })));
+
+function links(list, key, linkTo) {
+  const names = [...new Set(list?.map((flow) => flow[key]))].filter(Boolean).sort();
+  if (!names.length) return '–';
+  return [commas(names.slice(0, maxLinks).map((name) => linkTo(name))), names.length > maxLinks && ` and ${names.length - maxLinks} more`];
 }
+
+export function peerTable(members) {
+  const byPeer = Map.groupBy(flows(), (flow) => flow.peer);
+  const figure = (format, key) => (m) => known(format, model.peers.get(m.name)?.[key], true);
+  return h('div', { class: 'card fleet' }, table('Peers', [
+    ['Peer', 'name', (m) => [peerLink(m.name), h('small', null, m.addr)]],
+    ['State', '', (m) => [state(m.state), m.insecure && h('small', { class: 'error', title: 'Other hosts can reach it without a token. Run srsx doctor.' }, 'insecure')]],
+    ['Role', '', (m) => m.role],
+    ['Streams', 'number', (m) => link('streams', { peer: m.name }, number(byPeer.get(m.name)?.length))],
+    ['Sessions', 'number', figure(number, 'sessions')],
+    ['In', 'number', figure(rate, 'in')],
+    ['Out', 'number', figure(rate, 'out')],
+    ['Origins', 'wide', (m) => links(byPeer.get(m.name), 'origin', originLink)],
+    ['Version', 'soft', (m) => m.version],
+    ['', 'action', (m) => link('events', { q: m.name }, 'Events')],
+  ], members, 'This peer is not in the cluster.'));
+}
+
+function originAction({ id, state: now }) {
+  if (now === 'draining') return action(`ready-${id}`, 'Take back', () => ready(id));
+  return now === 'up' && action(`drain-${id}`, 'Drain…', () => drain(id));
+}
+
+export function originTable(list) {
+  const byOrigin = Map.groupBy(flows(), (flow) => flow.origin);
+  const most = Math.max(1, ...[...model.origins.values()].map((o) => o.streams));
+  return h('div', { class: 'card fleet' }, table('Origins', [
+    ['Origin', 'name', (o) => [originLink(o.id), h('small', null, originName(o.id) !== o.id && `${o.id} · `, o.endpoints.rtmp?.[0] ?? o.ip)]],
+    ['State', '', (o) => [state(o.state), o.drain_until && h('small', null, `until ${moment(o.drain_until)}`)]],
+    ['Streams', 'number', (o) => [link('streams', { origin: o.id }, number(o.streams)), h('meter', { max: most, value: o.streams, 'aria-label': 'share of streams' })]],
+    ['Weight', 'number', (o) => number(o.weight)],
+    ['CPU', 'number', (o) => (o.load ? `${Math.round(o.load.CPUPercent)} %` : '–')],
+    ['Serves', 'wide', (o) => commas(Object.entries(protocolNames).map(([key, name]) => o.endpoints[key] && name))],
+    ['Heartbeat', '', (o) => (o.static ? 'static' : known((time) => `${ago(time)} ago`, o.last_seen, true))],
+    ['Peers', 'wide', (o) => links(byOrigin.get(o.id), 'peer', peerLink)],
+    ['', 'action', (o) => [originAction(o), link('events', { q: originName(o.id) }, 'Events')]],
+  ], list, 'This origin is not registered.'));
+}
+
+// setup shows the refused registrations, and how to register while there is no origin.
+export const setup = () => h('div', { class: 'stack' }, refusals(model.refusedOrigins), !model.origins.size && firstOrigin(model.heartbeat));
+
+const heading = (text, n) => h('div', { class: 'bar top' }, h('h2', null, `${text} `, h('span', { class: 'soft' }, number(n))));
+
+export function peers(page) { show(page, heading('Peers', model.members.length), peerTable(model.members)); }
 
 export function origins(page) {
-  const most = Math.max(1, ...model.origins.map((o) => o.streams));
-  show(page, h('h2', null, 'Origins'), table('Origins', [
-    ['Origin', 'name', (o) => [o.id, o.device_id && h('small', null, o.device_id)]],
-    ['State', '', (o) => [state(o.state), o.drain_until && h('small', null, `until ${new Date(o.drain_until).toLocaleTimeString('en-GB')}`)]],
-    ['Streams', 'number', (o) => number(o.streams)],
-    ['', 'meter', (o) => h('meter', { max: most, value: o.streams, 'aria-label': 'share of streams' })],
-    ['Weight', 'number', (o) => number(o.weight)],
-    ['CPU', 'number', (o) => o.load ? `${Math.round(o.load.CPUPercent)} %` : '–'],
-    ['Heard', 'number', (o) => o.static ? 'static' : ago(o.last_seen)],
-    ['Address', 'soft', (o) => o.endpoints.rtmp?.[0] ?? o.ip],
-    ['', 'action', (o) => model.write && (o.state === 'draining'
-      ? h('button', { id: `ready-${o.id}`, onclick: () => steer(o.id, 'ready', {}) }, 'Take back')
-      : h('button', { id: `drain-${o.id}`, disabled: o.state === 'down', onclick: () => confirmDrain(o.id) }, 'Drain…'))],
-  ], model.origins), ...refusedOrigins());
-}
-
-function refusedOrigins() {
-  if (!model.refusedOrigins.length) return [];
-  return [h('h2', { class: 'next' }, 'Refused registrations'), table('Refused registrations', [
-    ['Origin', 'name', (r) => [r.device_id || r.server || 'unnamed', h('small', null, r.ip || r.client)]],
-    ['Reason', 'sentence', (r) => r.reason],
-    ['To allow it', 'sentence', (r) => r.remedy],
-    ['Peer', 'soft', (r) => r.peer],
-    ['Heard', 'number', (r) => ago(r.at)],
-  ], model.refusedOrigins)];
-}
-
-async function steer(id, verb, body) {
-  try {
-    await put(`origins/${encodeURIComponent(id)}/${verb}`, body);
-  } catch (refusal) {
-    showMessage(`${verb} ${id}`, refusal.message);
-  }
-  await refresh();
-}
-
-function showMessage(heading, text) {
-  const dialog = document.getElementById('dialog');
-  dialog.replaceChildren(h('form', { method: 'dialog' }, h('h2', null, heading), h('p', null, text), h('menu', null, h('button', { class: 'main' }, 'Close'))));
-  dialog.showModal();
-}
-
-function confirmDrain(id) {
-  const streams = model.origins.find((o) => o.id === id)?.streams ?? 0;
-  const dialog = document.getElementById('dialog');
-  const drain = () => steer(id, 'drain', { deadline: dialog.querySelector('select').value });
-  dialog.replaceChildren(h('form', { method: 'dialog' },
-    h('h2', null, `Drain ${id}?`),
-    h('p', null, `It gets no new stream. What it has goes on: ${number(streams)} ${streams === 1 ? 'stream' : 'streams'}.`),
-    h('label', null, 'End what is left ', h('select', null,
-      [['', 'never'], ['5m', 'after 5 minutes'], ['30m', 'after 30 minutes'], ['2h', 'after 2 hours']].map(([value, text]) => h('option', { value }, text)))),
-    h('menu', null, h('button', { autofocus: true }, 'Cancel'), h('button', { class: 'main', id: 'confirm', onclick: drain }, 'Drain'))));
-  dialog.showModal();
+  show(page, heading('Origins', model.origins.size), setup(), model.origins.size > 0 && [
+    originTable([...model.origins.values()]),
+    h('details', { open: page.querySelector('details')?.open }, h('summary', null, 'Add an origin'), h('div', { class: 'card teach' }, heartbeatSteps(model.heartbeat))),
+  ]);
 }

@@ -1,27 +1,35 @@
 // The page's copy of the cluster state. Events update the streams, rates are polled every two
 // seconds, and the rest is fetched after a related event.
 import * as api from './api.js';
+import { basesOf } from './player/addresses.js';
 
 export const model = {
+  round: 0, // counts the successful refreshes
+  bases: {}, // of this peer's media listeners
   write: false,
-  connected: false,
+  connected: null, // until the first answer or failure
   refused: null, // why the API denies access
   members: [],
   leader: '',
   undecided: '', // why no new stream is placed
-  origins: [],
+  remedy: '', // for undecided
+  origins: new Map(), // id -> origin, ordered by name
+  heartbeat: '', // the block for srs.conf
   refusedOrigins: [], // registrations that a peer has refused
   streams: new Map(), // stream -> placement
-  traffic: new Map(), // stream -> {sessions, in, out}
+  streamsLoaded: false,
+  traffic: new Map(), // stream -> {sessions, in, out, peers}
   peers: new Map(), // name -> {sessions, in, out}
   silent: [], // peers that did not report their traffic
   unlisted: 0, // streams omitted from traffic
-  events: [], // newest first
+  streamEvents: [], // newest first
+  clusterEvents: [], // kept apart, so that stream events cannot push them out
   rates: [], // {at, in, out} of the last minutes
 };
 
-const eventsKept = 500;
-const ratesKept = 150;
+export const eventsKept = 200; // of each list, as at the peer
+const ratesKept = 15 * 60000; // ms
+const maxRateGap = 30000; // ms
 const pause = 2000; // ms
 const changed = new EventTarget();
 
@@ -37,29 +45,51 @@ export const totals = () => {
   return sum;
 };
 
+export const originName = (id) => model.origins.get(id)?.name ?? id;
+
+// stateOf also calls a stream live that reaches its origin without a peer, if viewers get media.
+export function stateOf({ stream, origin, publishing }) {
+  if (model.origins.get(origin)?.state === 'down') return 'origin down';
+  return publishing || model.traffic.get(stream)?.out > 0 ? 'live' : 'waiting';
+}
+
+// fillRates loads the peers' history when the page opens, and after it slept or lost its connection.
+async function fillRates() {
+  const last = model.rates.at(-1)?.at ?? 0;
+  if (Date.now() - last < maxRateGap) return;
+  const { step, rates } = await api.get('traffic/history');
+  const dated = rates.map((r, i) => ({ ...r, at: Date.now() - 1000 * step * (rates.length - i) }));
+  model.rates = [...model.rates.filter((r) => r.at <= last), ...dated.filter((r) => r.at > last)];
+}
+
+async function loadPorts() {
+  if (!('http' in model.bases)) model.bases = basesOf(await (await fetch('ports.json')).json());
+}
+
+const byName = new Intl.Collator('en', { numeric: true });
+
 // refresh fetches everything but the streams. A failed request keeps the old value.
 export async function refresh() {
   const [access, members, leader, origins, traffic, registrations] = await Promise.allSettled(
-    ['access', 'members', 'status/leader', 'origins', 'traffic', 'registrations/refused'].map(api.get));
+    [...['access', 'members', 'status/leader', 'origins', 'traffic', 'registrations/refused'].map(api.get), fillRates(), loadPorts()]);
   const refusal = access.status === 'rejected' ? access.reason : null;
-  model.refused = refusal instanceof api.Refusal ? refusal : null;
+  model.refused = refusal instanceof api.Refusal && refusal.status < 500 ? refusal : null;
   model.connected = !refusal;
-  if (access.value) model.write = access.value.write;
+  if (access.value) Object.assign(model, { write: access.value.write, round: model.round + 1 });
   if (members.value) model.members = members.value.members;
   if (leader.value) {
     model.leader = leader.value.leader;
     model.undecided = leader.value.undecided ?? '';
+    model.remedy = leader.value.do ?? '';
   }
-  if (origins.value) model.origins = origins.value.origins;
-  if (registrations.value) model.refusedOrigins = registrations.value.refused;
+  if (origins.value) model.origins = new Map(origins.value.origins.sort((a, b) => byName.compare(a.name, b.name)).map((o) => [o.id, o]));
+  if (registrations.value) Object.assign(model, { refusedOrigins: registrations.value.refused, heartbeat: registrations.value.heartbeat });
   if (traffic.value) {
     model.traffic = new Map(traffic.value.streams.map((t) => [t.stream, t]));
     model.peers = new Map(traffic.value.peers.map((p) => [p.name, p]));
     model.silent = traffic.value.silent;
     model.unlisted = traffic.value.unlisted;
-    const { in: bytesIn, out } = totals();
-    model.rates.push({ at: Date.now(), in: bytesIn, out });
-    model.rates.splice(0, model.rates.length - ratesKept);
+    model.rates = [...model.rates.filter((r) => r.at > Date.now() - ratesKept), { at: Date.now(), ...totals() }];
   }
   notify();
 }
@@ -99,21 +129,25 @@ function apply(event) {
 async function follow() {
   for (;;) {
     let onStreamEvent = null; // handles stream events; null while past events arrive
+    const events = { streamEvents: [], clusterEvents: [] };
+    let order = 0;
     const load = async () => {
+      Object.assign(model, events); // the old ones stay while the peer is down
       const early = [];
       onStreamEvent = (event) => early.push(event);
       const { placements } = await api.get('placements');
       model.streams = new Map(placements.map((p) => [p.stream, p]));
+      model.streamsLoaded = true;
       early.forEach(apply);
       onStreamEvent = apply;
       notify();
     };
     const connection = new AbortController();
     try {
-      model.events = [];
       await api.events((event) => {
-        model.events.unshift(event);
-        model.events.length = Math.min(model.events.length, eventsKept);
+        const list = event.stream ? events.streamEvents : events.clusterEvents;
+        list.unshift({ ...event, order: order++ });
+        list.splice(eventsKept);
         if (event.stream) onStreamEvent?.(event);
         else if (onStreamEvent) askNow();
         soon();
@@ -125,7 +159,7 @@ async function follow() {
 
 let planned = 0;
 function soon() {
-  planned ||= setTimeout(() => { planned = 0; notify(); }, 100);
+  planned ||= setTimeout(() => { planned = 0; notify(); }, 250);
 }
 
 export function start() {

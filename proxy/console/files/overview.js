@@ -1,59 +1,60 @@
-// The overview and the event list.
-import { h, show, svg, table } from './dom.js';
+// The overview.
+import { chart } from './chart.js';
+import { newestFirst, timeline } from './events.js';
+import { setup } from './fleet.js';
 import { model, totals } from './model.js';
-import { clock, number, rate, saying, title } from './words.js';
+import { link, originLink, state, streamLink, table } from './parts.js';
+import { h, show } from './player/dom.js';
+import { noStreams } from './streams.js';
+import { counted, number, rate } from './words.js';
 
-const tile = (name, value, note) => h('div', { class: 'tile', 'data-name': name },
-  h('dt', null, name), h('dd', null, value, note && h('small', null, note)));
+const rows = 8; // of each list
+
+const tile = (name, value, note, target, bad) => h('a', { class: `card tile${bad ? ' bad' : ''}`, href: target, 'data-name': name },
+  h('span', { class: 'soft' }, name), h('strong', null, value), h('small', null, note));
+
+const section = (heading, more, body) => h('section', { class: 'card teach' }, h('div', { class: 'bar' }, h('h2', null, heading), more), body);
+const count = (list, wanted) => list.filter((item) => item.state === wanted).length;
+
+function tiles(origins) {
+  const sum = totals();
+  const members = model.members.filter((m) => m.state !== 'left');
+  const unusual = ['down', 'draining'].filter((word) => count(origins, word)).map((word) => `${count(origins, word)} ${word}`).join(', ');
+  return h('div', { class: 'tiles' },
+    tile('Peers', `${count(members, 'alive')} of ${members.length}`, model.leader ? `${model.leader} leads` : 'no leader', '#peers', !model.leader || count(members, 'failed')),
+    origins.length ? tile('Origins', `${count(origins, 'up')} of ${origins.length}`, unusual || 'all up', '#origins', count(origins, 'down'))
+      : tile('Origins', '0', 'none registered', '#origins'),
+    tile('Streams', number(model.streams.size), `on ${counted(origins.filter((o) => o.streams).length, 'origin')}`, '#streams'),
+    tile('Sessions', number(sum.sessions), 'publishers and viewers', '#streams?sort=-sessions'),
+    tile('In', rate(sum.in), 'from publishers', '#streams?sort=-in'),
+    tile('Out', rate(sum.out), 'to viewers', '#streams?sort=-out'));
+}
+
+// latestEvents reserves half of the rows for origins and peers, which busy streams would bury.
+function latestEvents() {
+  const reserved = model.clusterEvents.slice(0, Math.max(rows / 2, rows - model.streamEvents.length));
+  return newestFirst(reserved, model.streamEvents.slice(0, rows - reserved.length));
+}
+
+const busiest = () => table('Busiest streams', [
+  ['Stream', 'text', (t) => streamLink(t.stream)],
+  ['Sessions', 'number', (t) => number(t.sessions)],
+  ['Out', 'number', (t) => rate(t.out)],
+], [...model.traffic.values()].slice(0, rows), 'No stream has a session.');
+
+const health = (origins) => table('Origins', [
+  ['Origin', 'text', (o) => originLink(o.id)],
+  ['State', '', (o) => state(o.state)],
+  ['Streams', 'number', (o) => number(o.streams)],
+], origins.toSorted((a, b) => (a.state === 'up') - (b.state === 'up')).slice(0, rows));
 
 export function overview(page) {
-  const sum = totals();
-  const alive = model.members.filter((m) => m.state === 'alive').length;
-  const up = model.origins.filter((o) => o.state === 'up').length;
-  const busiest = [...model.traffic.values()].slice(0, 10);
-  show(page,
-    h('dl', { class: 'tiles' },
-      tile('Leader', model.leader || 'none', `${alive} of ${model.members.length} peers alive`),
-      tile('In', rate(sum.in)),
-      tile('Out', rate(sum.out)),
-      tile('Streams', number(model.streams.size), `on ${up} of ${model.origins.length} origins`),
-      tile('Sessions', number(sum.sessions))),
+  const origins = [...model.origins.values()];
+  show(page, tiles(origins), setup(), (origins.length > 0 || model.streams.size > 0) && [
     chart(model.rates),
-    h('div', { class: 'halves' },
-      h('section', null, h('h2', null, 'Busiest streams'), table('Busiest streams', [
-        ['Stream', '', (t) => h('a', { href: `#overview/${t.stream}` }, title(t.stream))],
-        ['Sessions', 'number', (t) => number(t.sessions)],
-        ['In', 'number', (t) => rate(t.in)],
-        ['Out', 'number', (t) => rate(t.out)],
-      ], busiest)),
-      h('section', null, h('h2', null, 'Latest events'), timeline(model.events.slice(0, 10)))));
+    h('div', { class: 'columns' },
+      section('Busiest streams', link('streams', { sort: '-out' }, `All ${number(model.streams.size)}`), model.streams.size ? busiest() : noStreams()),
+      section('Origins', link('origins', {}, `All ${number(origins.length)}`), health(origins)),
+      section('Latest events', link('events', {}, 'All'), timeline(latestEvents(), { omit: 'Details' }))),
+  ]);
 }
-
-// chart draws the rates of the last minutes, now at its right edge: out as an area, in
-// as a line.
-function chart(rates) {
-  const width = 1000, height = 120;
-  const top = Math.max(1, ...rates.map((r) => Math.max(r.in, r.out)));
-  const now = rates.at(-1)?.at ?? 0, span = Math.max(60000, now - (rates[0]?.at ?? 0));
-  const x = (r) => (width - width * (now - r.at) / span).toFixed(1);
-  const points = (key) => rates.map((r) => `${x(r)},${(height - (height - 4) * r[key] / top).toFixed(1)}`);
-  const base = rates.length ? [`${width},${height}`, `${x(rates[0])},${height}`] : [];
-  return h('figure', { class: 'chart' },
-    svg('svg', { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': `rates of the last minutes, up to ${rate(top)}` },
-      svg('polygon', { points: [...points('out'), ...base].join(' '), class: 'out' }),
-      svg('polyline', { points: points('in').join(' '), class: 'in' })),
-    h('figcaption', null, h('span', { class: 'key out' }, 'out'), h('span', { class: 'key in' }, 'in'), `peak ${rate(top <= 1 ? 0 : top)}`));
-}
-
-const tone = { 'leader-lost': 'bad', 'origin-down': 'bad', 'replaced': 'warn', 'origin-draining': 'warn', 'leader': 'accent', 'peer-failed': 'bad', 'peer-left': 'warn' };
-
-function timeline(list) {
-  return table('Events', [
-    ['Time', 'time', (e) => h('time', { datetime: e.at }, clock(e.at))],
-    ['Event', '', (e) => h('span', { class: `mark ${tone[e.kind] ?? ''}` }, saying(e.kind))],
-    ['Of', '', (e) => e.stream ? h('a', { href: `#events/${e.stream}` }, title(e.stream)) : e.peer ?? e.origin ?? ''],
-    ['', 'soft', (e) => [e.from && `from ${e.from}`, e.stream && e.origin && `on ${e.origin}`, e.reason].filter(Boolean).join(', ')],
-  ], list);
-}
-
-export function events(page) { show(page, h('h2', null, 'Events'), timeline(model.events)); }

@@ -1,32 +1,34 @@
-// The player of a stream: a tab for each protocol that a browser can play.
-import { h } from './dom.js';
-import { playFLV, playHLS, playWHEP } from './player/media.js';
+// The player in a stream's panel. It plays only on request, so that inspecting a stream adds no viewer.
+import { $, h, show } from './player/dom.js';
+import { play, players } from './player/media.js';
 
-const ways = { FLV: playFLV, HLS: playHLS, WHEP: playWHEP };
-let stop = () => {};
+let playing = null; // {protocol, stop}
+let urls = {};
 
 export function closePlayer() {
-  stop();
-  stop = () => {};
+  playing?.stop();
+  playing = null;
 }
 
-// player shows a tab for each playable URL. It plays only on request, so that inspecting a stream
-// adds no viewer.
-export function player(element, urls) {
-  const video = h('video', { muted: true, controls: true, playsinline: true });
-  const said = h('p', { class: 'soft', role: 'status' }, 'Choose how to play it.');
-  const say = (text) => { said.textContent = text; };
-  video.muted = true; // the attribute counts for the parser only
-  video.addEventListener('playing', () => say('playing'));
-  video.addEventListener('waiting', () => say('waiting for media'));
-  const tabs = Object.keys(ways).filter((name) => urls[name]).map((name) => h('button', {
-    role: 'tab', 'aria-selected': 'false', onclick: (event) => {
-      closePlayer();
-      for (const tab of tabs) tab.setAttribute('aria-selected', String(tab === event.target));
-      say('connecting');
-      stop = ways[name](video, urls[name], say);
-      video.play().catch(() => {}); // a browser may want a click first
-    },
-  }, name));
-  element.replaceChildren(h('div', { class: 'tabs', role: 'tablist', 'aria-label': 'Play by' }, tabs), video, said);
+export const playerFrame = () => h('section', { class: 'teach' },
+  h('div', { class: 'bar' }, h('h3', null, 'Play'), h('div', { id: 'tabs', role: 'group', 'aria-label': 'Play by' })),
+  Object.assign(h('video', { id: 'video', controls: true, playsinline: true, hidden: true }), { muted: true }),
+  h('p', { id: 'status', role: 'status' }), h('div', { id: 'addresses' }));
+
+const say = (text, failed) => Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
+
+function toggle(protocol) {
+  const wanted = playing?.protocol !== protocol;
+  closePlayer();
+  say('');
+  $('video').hidden = !wanted;
+  if (wanted) playing = { protocol, stop: play($('video'), protocol, urls[protocol], say) };
+  drawPlayer(urls);
+}
+
+// drawPlayer shows a button for each address that a browser can play.
+export function drawPlayer(addresses) {
+  urls = addresses;
+  show($('tabs'), Object.keys(players).filter((name) => urls[name]).map((name) => (
+    h('button', { id: `play-${name}`, 'aria-pressed': String(playing?.protocol === name), onclick: () => toggle(name) }, name))));
 }

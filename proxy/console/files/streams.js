@@ -1,110 +1,108 @@
 // The stream list. Only the visible rows are rendered.
-import { h } from './dom.js';
-import { model } from './model.js';
-import { ago, known, number, rate, title } from './words.js';
+import { originTable, peerTable, setup } from './fleet.js';
+import { model, originName, stateOf } from './model.js';
+import { filterField, link, matcher, originLink, searchable, state, streamLink } from './parts.js';
+import { $, h, show } from './player/dom.js';
+import { asGBK, title } from './player/names.js';
+import { firstStream } from './player/setup.js';
+import { route, setParams } from './route.js';
+import { ago, known, number, rate } from './words.js';
 
-const rowHeight = 30; // px, as in the style sheet
 const spare = 10; // rows rendered above and below the visible ones
 
 const traffic = (p) => model.traffic.get(p.stream);
-// carried shows a figure, which may be unknown: peers report only their busiest streams.
-const carried = (show, name) => (p) => known(show, traffic(p)?.[name], model.unlisted);
+const nameOf = (p) => (p.title ??= title(p.stream));
+// figure is a column whose value may be unknown: peers report only their busiest streams.
+const figure = (id, format) => ({ id, kind: 'number', key: (p) => traffic(p)?.[id] ?? 0, cell: (p) => known(format, traffic(p)?.[id], model.unlisted) });
 const columns = [
-  { name: 'Stream', key: (p) => p.stream, text: (p) => title(p.stream) },
-  { name: 'Origin', key: (p) => p.origin, text: (p) => p.origin },
-  { name: 'State', key: (p) => (p.publishing ? 0 : 1), text: (p) => (p.publishing ? 'live' : 'waiting') },
-  { name: 'Sessions', kind: 'number', key: (p) => -(traffic(p)?.sessions ?? 0), text: carried(number, 'sessions') },
-  { name: 'In', kind: 'number', key: (p) => -(traffic(p)?.in ?? 0), text: carried(rate, 'in') },
-  { name: 'Out', kind: 'number', key: (p) => -(traffic(p)?.out ?? 0), text: carried(rate, 'out') },
-  { name: 'Age', kind: 'number', key: (p) => p.placed_at, text: (p) => ago(p.placed_at) },
+  { id: 'stream', key: nameOf, cell: (p) => streamLink(p.stream) },
+  { id: 'state', key: stateOf, cell: (p) => state(stateOf(p)) },
+  { id: 'origin', key: (p) => originName(p.origin), cell: (p) => originLink(p.origin) },
+  figure('sessions', number),
+  figure('in', rate),
+  figure('out', rate),
+  { id: 'age', kind: 'number', key: (p) => -Date.parse(p.placed_at), cell: (p) => ago(p.placed_at) },
 ];
 
-const view = { filter: '', column: 0, down: false, rows: [], at: 0, made: null };
+const view = { rows: [], at: 0, params: null };
 
-export const focusFilter = () => document.getElementById('filter')?.focus();
+// orderOf reads the parameter sort: a column, after a minus sign for descending order.
+const orderOf = ({ sort = '' }) => ({ column: columns.find(({ id }) => id === sort.replace('-', '')) ?? columns[0], descending: sort.startsWith('-') });
+
+function select({ q, origin, peer }) {
+  const matches = matcher(q);
+  const textOf = (p) => (p.text ??= searchable(nameOf(p), p.stream.includes('%') ? [p.stream, asGBK(p.stream)] : '', originName(p.origin), p.origin));
+  return [...model.streams.values()].filter((p) => (
+    (!origin || p.origin === origin) && (!peer || traffic(p)?.peers?.includes(peer)) && (!q || matches(textOf(p)))));
+}
 
 // arrange filters and sorts the rows. A long list is sorted at most every three seconds.
-function arrange() {
-  const made = `${view.filter}\n${view.column}\n${view.down}`;
-  const interval = view.rows.length > 5000 ? 3000 : 0; // ms
-  if (view.made === made && Date.now() - view.at < interval) return;
-  const wanted = view.filter.toLowerCase().split(/\s+/).filter(Boolean);
-  const { key } = columns[view.column];
-  const rows = [];
-  for (const p of model.streams.values()) {
-    if (wanted.length) {
-      p.text ??= `${title(p.stream)} ${p.origin}`.toLowerCase(); // cached across keystrokes
-      if (!wanted.every((word) => p.text.includes(word))) continue;
-    }
-    rows.push([key(p), p]);
-  }
-  const sign = view.down ? -1 : 1;
+function arrange(params) {
+  if (view.params !== JSON.stringify(params)) $('list').scrollTop = 0;
+  else if (view.rows.length > 5000 && Date.now() - view.at < 3000) return;
+  const { column, descending } = orderOf(params);
+  const sign = descending ? -1 : 1;
+  const rows = select(params).map((p) => [column.key(p), p]);
   rows.sort(([a, p], [b, q]) => sign * (a < b ? -1 : a > b ? 1 : 0) || (p.stream < q.stream ? -1 : 1));
-  Object.assign(view, { rows: rows.map(([, p]) => p), made, at: Date.now() });
+  Object.assign(view, { rows: rows.map(([, p]) => p), params: JSON.stringify(params), at: Date.now() });
 }
 
-export function streams(page) {
-  if (!document.getElementById('list')) page.replaceChildren(...frame());
-  arrange();
-  const unlisted = model.unlisted ? `, figures of the busiest only` : '';
-  document.getElementById('found').textContent = `${number(view.rows.length)} of ${number(model.streams.size)}${unlisted}`;
-  drawHead();
+export const noStreams = () => (model.streamsLoaded ? [
+  h('p', null, 'No stream has a publisher or a viewer.'), firstStream(model.bases),
+  model.bases.http && h('p', null, h('a', { href: `${model.bases.http}/` }, 'Open the player page'), ' to play, or to publish from this browser.'),
+] : h('p', { class: 'soft' }, 'Loading…'));
+
+function emptyList() {
+  if (model.streams.size) return h('p', { class: 'card soft' }, 'No stream matches. ', link('streams', {}, 'Show all streams'));
+  return model.origins.size ? h('div', { class: 'card teach' }, noStreams()) : setup();
+}
+
+export function streams(page, params) {
+  if (!$('list')) page.replaceChildren(...frame());
+  arrange(params);
+  const { origin, peer } = params;
+  show($('scope'), origin && originTable([model.origins.get(origin)].filter(Boolean)), peer && peerTable(model.members.filter((m) => m.name === peer)));
+  show($('heading'), 'Streams', origin && ` on ${originName(origin)}`, peer && ` through ${peer}`, ' ',
+    h('span', { id: 'found', class: 'soft' }, `${number(view.rows.length)} of ${number(model.streams.size)}`, model.unlisted > 0 && ', figures of the busiest only'));
+  show($('empty'), !view.rows.length && emptyList());
+  $('list').hidden = !view.rows.length;
+  show($('head'), columns.map((column) => header(column, orderOf(params))));
   drawRows();
 }
 
-function frame() {
-  const changed = (event) => { view.filter = event.target.value; list.scrollTop = 0; redraw(); };
-  const list = h('div', { id: 'list', class: 'grid', role: 'table', 'aria-label': 'Streams', onscroll: drawRows, onkeydown: walk },
-    h('div', { id: 'head', class: 'row', role: 'row' }), h('div', { class: 'rows', role: 'rowgroup' }));
-  return [
-    h('div', { class: 'bar' }, h('h2', null, 'Streams'),
-      h('input', { id: 'filter', type: 'search', placeholder: 'Filter by name or origin   /', 'aria-label': 'Filter', value: view.filter, oninput: changed }),
-      h('span', { id: 'found', class: 'soft', role: 'status' })),
-    list,
-  ];
+const frame = () => [
+  h('div', { id: 'scope', class: 'stack' }),
+  h('div', { class: 'bar top' }, h('h2', { id: 'heading' }), filterField('Filter by name or origin')),
+  h('div', { id: 'empty' }),
+  h('div', { id: 'list', class: 'card', role: 'table', 'aria-label': 'Streams', onscroll: drawRows },
+    h('div', { id: 'head', class: 'row', role: 'row' }), h('div', { id: 'rows', role: 'rowgroup' })),
+];
+
+// header sorts by its column. Figures start with the largest.
+function header({ id, kind }, { column, descending }) {
+  const order = column.id !== id ? 'none' : descending ? 'descending' : 'ascending';
+  const sort = order === 'ascending' || (order === 'none' && kind === 'number') ? `-${id}` : id;
+  return h('button', { id: `sort-${id}`, role: 'columnheader', class: kind, 'aria-sort': order, onclick: () => setParams({ sort }) }, id);
 }
 
-function redraw() { streams(document.getElementById('page')); }
-
-function drawHead() {
-  const head = document.getElementById('head');
-  if (!head.children.length) {
-    head.replaceChildren(...columns.map(({ name, kind }, i) => h('button', {
-      role: 'columnheader', class: kind, onclick: () => {
-        Object.assign(view, { down: view.column === i && !view.down, column: i });
-        redraw();
-      },
-    }, name)));
-  }
-  [...head.children].forEach((cell, i) => cell.setAttribute('aria-sort', i !== view.column ? 'none' : view.down ? 'descending' : 'ascending'));
-}
+const rowHeight = () => parseInt(getComputedStyle($('list')).getPropertyValue('--row'), 10);
 
 function drawRows() {
-  const list = document.getElementById('list');
-  const rows = list.lastChild;
-  rows.style.height = `${view.rows.length * rowHeight}px`;
-  const first = Math.max(0, Math.floor(list.scrollTop / rowHeight) - spare);
-  const seen = view.rows.slice(first, first + Math.ceil(list.clientHeight / rowHeight) + 2 * spare);
-  const focused = document.activeElement?.dataset.stream;
-  rows.replaceChildren(...seen.map((p, i) => {
-    const row = h('a', { class: 'row', role: 'row', href: `#streams/${p.stream}`, 'data-stream': p.stream, 'data-index': first + i },
-      columns.map(({ kind, text }) => h('span', { role: 'cell', class: kind }, text(p))));
-    row.style.top = `${(first + i) * rowHeight}px`;
-    return row;
-  }));
-  if (focused) [...rows.children].find((row) => row.dataset.stream === focused)?.focus({ preventScroll: true });
+  const height = rowHeight(), open = route().stream;
+  Object.assign($('rows').style, { height: `${view.rows.length * height}px`, paddingTop: 0 }); // may shorten scrollTop
+  const first = Math.max(0, Math.floor($('list').scrollTop / height) - spare);
+  $('rows').style.paddingTop = `${first * height}px`;
+  show($('rows'), view.rows.slice(first, first + Math.ceil(innerHeight / height) + 2 * spare).map((p, i) => (
+    h('div', { class: 'row', role: 'row', title: nameOf(p), 'data-stream': p.stream, 'data-index': first + i, 'aria-current': p.stream === open && 'true' },
+      columns.map(({ kind, cell }) => h('span', { role: 'cell', class: kind }, cell(p)))))));
 }
 
-// walk moves the focus by the arrow keys.
-function walk(event) {
-  const step = { ArrowDown: 1, ArrowUp: -1, PageDown: 15, PageUp: -15 }[event.key];
-  const from = Number(document.activeElement?.dataset.index);
-  if (!step || Number.isNaN(from)) return;
-  event.preventDefault();
-  const to = Math.min(Math.max(from + step, 0), view.rows.length - 1);
-  const list = event.currentTarget;
-  // Below the head, which has the height of a row.
-  list.scrollTop = Math.min(Math.max(list.scrollTop, (to + 2) * rowHeight - list.clientHeight), to * rowHeight);
+// stepRows moves the focus by some rows. From outside the list it goes to the first visible row.
+export function stepRows(step) {
+  const list = $('list'), height = rowHeight();
+  const from = document.activeElement.closest('[data-index]')?.dataset.index;
+  const to = Math.min(Math.max(from ? Number(from) + step : Math.ceil(list.scrollTop / height), 0), view.rows.length - 1);
+  list.scrollTop = Math.min(Math.max(list.scrollTop, (to + 1) * height + $('head').offsetHeight - list.clientHeight), to * height);
   drawRows();
-  list.querySelector(`[data-index="${to}"]`)?.focus({ preventScroll: true });
+  list.querySelector(`[data-index="${to}"] a`)?.focus({ preventScroll: true });
 }

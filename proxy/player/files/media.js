@@ -1,48 +1,76 @@
-// Players for a URL in a video element. Each returns a stop function, and calls failed on a fatal
-// error.
+// Plays a URL in a video element.
+import { connect } from './rtc.js';
 
-export function playFLV(video, url, failed) {
+// Each player returns a stop function. On a fatal error it calls failed with a sentence and, if
+// known, the HTTP status.
+
+function playFLV(video, url, failed) {
+  if (!mpegts.isSupported()) {
+    failed('This browser cannot play FLV. Choose HLS.');
+    return () => {};
+  }
   const player = mpegts.createPlayer({ type: 'flv', isLive: true, url }, { liveBufferLatencyChasing: true });
-  player.on(mpegts.Events.ERROR, (kind, detail) => failed(`${kind}: ${detail}`));
+  player.on(mpegts.Events.ERROR, (kind, detail, info) => failed(`${kind}: ${detail}.`, info?.code));
   player.attachMediaElement(video);
   player.load();
   return () => player.destroy();
 }
 
-export function playHLS(video, url, failed) {
+function playHLS(video, url, failed) {
   if (!Hls.isSupported()) {
     video.src = url;
-    return () => video.removeAttribute('src');
+    return () => { video.removeAttribute('src'); video.load(); };
   }
   const hls = new Hls({ enableWorker: false }); // a blob worker would need a weaker Content-Security-Policy
-  hls.on(Hls.Events.ERROR, (_, e) => { if (e.fatal) failed(`${e.type}: ${e.details}`); });
+  hls.on(Hls.Events.ERROR, (_, e) => { if (e.fatal) failed(`${e.type}: ${e.details}.`, e.response?.code); });
   hls.loadSource(url);
   hls.attachMedia(video);
   return () => hls.destroy();
 }
 
-export function playWHEP(video, url, failed) {
+function playWHEP(video, url, failed) {
   const connection = new RTCPeerConnection();
-  let resource;
-  connection.addTransceiver('video', { direction: 'recvonly' });
-  connection.addTransceiver('audio', { direction: 'recvonly' });
-  const media = new MediaStream();
-  connection.ontrack = ({ track }) => media.addTrack(track);
-  connection.onconnectionstatechange = () => { if (connection.connectionState === 'failed') failed('connection lost'); };
-  video.srcObject = media;
-  const end = () => { if (resource) fetch(resource, { method: 'DELETE' }).catch(() => {}); };
-  const connect = async () => {
-    await connection.setLocalDescription(await connection.createOffer());
-    const answer = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/sdp' }, body: connection.localDescription.sdp });
-    if (!answer.ok) throw new Error(`the peer answered ${answer.status}: ${await answer.text()}`);
-    resource = new URL(answer.headers.get('Location'), url);
-    if (connection.signalingState === 'closed') end(); // stopped during the request
-    else await connection.setRemoteDescription({ type: 'answer', sdp: await answer.text() });
-  };
-  connect().catch((error) => { if (connection.signalingState !== 'closed') failed(error.message); });
+  video.srcObject = new MediaStream(['video', 'audio'].map((kind) => connection.addTransceiver(kind, { direction: 'recvonly' }).receiver.track));
+  const end = connect(connection, url, failed);
   return () => {
-    connection.close();
     end();
     video.srcObject = null;
+  };
+}
+
+// players has, for each protocol, its player and the settings that srs.conf needs for it.
+export const players = {
+  FLV: { start: playFLV, needs: 'http_remux (and rtc_to_rtmp for a WebRTC publisher)' },
+  HLS: { start: playHLS, needs: 'hls (and rtc_to_rtmp for a WebRTC publisher)' },
+  WHEP: { start: playWHEP, needs: 'rtc (and rtmp_to_rtc for an RTMP publisher)' },
+};
+
+const startTimeout = 8000; // ms without a picture before a hint appears
+
+// play returns a stop function. It reports through say(text, failed).
+export function play(video, protocol, url, say) {
+  const { start, needs } = players[protocol];
+  const hint = `Check that the stream is live, and that srs.conf enables ${needs}.`;
+  const refusals = {
+    403: 'Not allowed. This stream needs a valid key or a signed address.',
+    404: `Not found. ${hint}`,
+    502: `The origin is unreachable or does not serve ${protocol}.`,
+    503: 'No origin can serve this stream now.',
+  };
+  const timer = setTimeout(() => say(`No media yet. ${hint}`), startTimeout);
+  const settle = (text, failed) => {
+    clearTimeout(timer);
+    video.onwaiting = failed ? null : () => say('Waiting for media');
+    say(text, failed);
+  };
+  video.onplaying = () => settle('Playing');
+  video.onended = () => settle('The stream has ended.');
+  say('Connecting');
+  const stop = start(video, url, (text, status) => settle(refusals[status] ?? text, true));
+  video.play().catch(() => {}); // a browser may want a click first
+  return () => {
+    clearTimeout(timer);
+    video.onplaying = video.onwaiting = video.onended = null;
+    stop();
   };
 }

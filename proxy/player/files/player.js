@@ -1,10 +1,17 @@
-// Plays ?stream=app/name&via=flv|hls from the peer that served the page.
-import { playFLV, playHLS } from './media.js';
+// The player page. It lists the live streams, and plays one on request or for
+// ?stream=app/name&via=flv|hls|whep&key=KEY.
+import { addressList, playAddresses } from './addresses.js';
+import { $, h, show } from './dom.js';
+import { play } from './media.js';
+import { pathOf, title } from './names.js';
+import { peer, protocolsOf, targetOf, update } from './peer.js';
+import { drawPublisher } from './publish.js';
+import { firstOrigin, firstStream, refusals } from './setup.js';
 
-const $ = (id) => document.getElementById(id);
 const video = $('video');
 const form = $('form');
-let stop = () => {};
+const pause = 3000; // ms between updates
+let playing = null; // {stream, query, stop}
 
 // State for tests of the page.
 window.srsx = {
@@ -14,27 +21,98 @@ window.srsx = {
 };
 
 function say(text, failed = false) {
-  $('status').textContent = text;
+  Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
   window.srsx.error = failed ? text : '';
 }
 
-function play() {
-  stop();
-  const { stream, via } = Object.fromEntries(new FormData(form));
-  const path = stream.split('/').map(encodeURIComponent).join('/');
-  const url = new URL(`/${path}.${via === 'hls' ? 'm3u8' : 'flv'}`, location.href).href;
-  $('url').textContent = url;
-  say('connecting');
-  stop = (via === 'hls' ? playHLS : playFLV)(video, url, (reason) => say(reason, true));
-  video.play().catch(() => {}); // a browser may want a click first
+function start() {
+  playing?.stop?.();
+  playing = targetOf(form);
+  const protocol = (form.elements.via.value || 'flv').toUpperCase();
+  const url = playAddresses(playing.stream, peer.bases, ['http', 'rtc'], playing.query)[protocol];
+  if (url) playing.stop = play(video, protocol, url, say);
+  else say('WebRTC is off at this peer.', true);
+  video.controls = $('idle').hidden = true;
+  draw();
 }
 
-video.addEventListener('playing', () => say('playing'));
-video.addEventListener('waiting', () => say('waiting for media'));
-form.addEventListener('submit', (event) => { event.preventDefault(); play(); });
+const linkTo = (stream) => `?${new URLSearchParams({ stream: pathOf(stream), via: form.elements.via.value })}`;
 
+function listed({ stream }) {
+  const choose = (event) => {
+    if (event.ctrlKey || event.metaKey) return; // opens a tab
+    event.preventDefault();
+    form.elements.stream.value = pathOf(stream);
+    offerProtocols(protocolsOf(stream));
+    form.requestSubmit();
+    video.scrollIntoView({ block: 'nearest' });
+  };
+  return h('li', null, h('a', { href: linkTo(stream), 'aria-current': stream === playing?.stream && 'true', onclick: choose }, title(stream)));
+}
+
+const note = (...text) => h('p', { class: 'soft' }, text);
+
+function listNote() {
+  if (!peer.ports) return null;
+  if (!peer.listed) {
+    return note('Stream names are private. They are listed at ', h('code', null, `localhost:${peer.ports.http}`),
+      ' on the peer’s own machine. To list them here, add your network to ', h('code', null, '-player-list'), '.');
+  }
+  if (peer.more) return note('There are more. Type the start of a name to find it.');
+  if (peer.streams.length) return null;
+  if (peer.prefix) return note(`No live stream starts with “${peer.prefix}”.`);
+  return [h('p', null, 'No stream is live.'), peer.protocols.includes('rtmp') && firstStream(peer.bases)];
+}
+
+function setup() {
+  if (!peer.no_origin) return null;
+  if (peer.heartbeat) return firstOrigin(peer.heartbeat);
+  return h('section', { class: 'card teach' }, h('h2', null, 'No origin is registered'),
+    note('On the peer’s own machine, this page and ', h('code', null, 'srsx origin list'), ' show what to paste into srs.conf.'));
+}
+
+// offerProtocols leaves only the served protocols in the form, unless that leaves none.
+function offerProtocols(served) {
+  const options = [...form.elements.via.options];
+  const usable = options.filter(({ dataset }) => served.includes(dataset.needs) && peer.bases[dataset.needs]);
+  for (const option of options) option.hidden = option.disabled = usable.length > 0 && !usable.includes(option);
+  if (usable.length && !usable.some((option) => option.selected)) usable[0].selected = true;
+}
+
+function draw() {
+  offerProtocols(protocolsOf(targetOf(form).stream));
+  Object.assign($('console'), { hidden: !peer.consoleURL, href: peer.consoleURL });
+  $('find').hidden &&= !peer.more && peer.streams.length < 8;
+  show($('setup'), refusals(peer.refused ?? []), setup());
+  show($('live'), h('ul', null, peer.streams.map(listed)), listNote());
+  show($('addresses'), playing && addressList(playAddresses(playing.stream, peer.bases, protocolsOf(playing.stream), playing.query)));
+  drawPublisher();
+}
+
+async function refresh() {
+  $('offline').hidden = await update($('find').value.trim()).then(() => true, () => false);
+  draw();
+}
+
+// poll pauses while a viewer without a list watches, so that a crowd costs no requests.
+async function poll() {
+  if (!document.hidden && (peer.listed || !playing)) await refresh();
+  setTimeout(poll, pause);
+}
+
+form.onsubmit = (event) => {
+  event.preventDefault();
+  start();
+  history.replaceState(null, '', linkTo(playing.stream)); // without the key
+};
+form.elements.via.onchange = () => { if (playing) form.requestSubmit(); };
+$('find').oninput = refresh;
+addEventListener('pagehide', () => { playing?.stop?.(); playing = null; });
+
+await refresh();
 const wanted = new URLSearchParams(location.search);
-for (const name of ['stream', 'via']) {
+for (const name of ['stream', 'via', 'key']) {
   if (wanted.get(name)) form.elements[name].value = wanted.get(name);
 }
-play();
+if (wanted.get('stream')) start();
+setTimeout(poll, pause);

@@ -1,5 +1,7 @@
 // Helpers that create and update elements.
 
+export const $ = (id) => document.getElementById(id);
+
 // h makes an element: h('td', {class: 'number'}, 'text', child). Properties that
 // begin with "on" are listeners.
 export function h(tag, properties, ...children) {
@@ -23,10 +25,10 @@ function fill(element, properties, children) {
 
 // show replaces an element's children. Unchanged nodes stay, with their focus and selection. If the
 // focused link or button is removed, the focus moves to the nearest equivalent one, or else to the
-// one in its position.
+// one in its position. A node that stays keeps its listeners, so give a button an id that names
+// what it acts on.
 export function show(element, ...children) {
-  const next = element.cloneNode(false);
-  next.append(...children.flat(Infinity).filter((child) => child != null && child !== false));
+  const next = fill(element.cloneNode(false), null, children);
   const active = document.activeElement;
   const place = targets(element).indexOf(active);
   renew(element, next);
@@ -52,16 +54,17 @@ function renew(element, next) {
   olds.slice(news.length).forEach((child) => child.remove());
 }
 
-// table makes a table of columns [title, class, cell(row)].
-export function table(caption, columns, rows) {
-  return h('table', { 'aria-label': caption },
-    h('thead', null, h('tr', null, columns.map(([title, kind]) => h('th', { class: kind, scope: 'col' }, title)))),
-    h('tbody', null, rows.length === 0 && h('tr', null, h('td', { colspan: columns.length, class: 'soft' }, 'none')),
-      rows.map((row) => h('tr', null, columns.map(([, kind, cell]) => h('td', { class: kind }, cell(row)))))));
-}
+// copyable shows code with a button that copies it. tag is code or pre.
+export const copyable = (name, text, tag = 'code') => h('div', { class: 'copyable' },
+  h(tag, null, text), h('button', { type: 'button', 'aria-label': `Copy ${name}`, onclick: ({ target }) => copy(target) }, 'Copy'));
 
-// state shows one word with its colour.
-export function state(word) {
-  const tone = { up: 'good', alive: 'good', live: 'good', draining: 'warn', down: 'bad', failed: 'bad' }[word] ?? 'idle';
-  return h('span', { class: `state ${tone}` }, word);
+async function copy(button) {
+  try {
+    await navigator.clipboard.writeText(button.previousSibling.textContent);
+  } catch { // the clipboard API exists only on https and localhost
+    getSelection().selectAllChildren(button.previousSibling);
+    document.execCommand('copy');
+  }
+  button.textContent = 'Copied';
+  setTimeout(() => { button.textContent = 'Copy'; }, 1500);
 }

@@ -1,0 +1,43 @@
+package agent
+
+import (
+	"net/http"
+	"net/netip"
+	"strconv"
+
+	"srsx/proxy/console"
+	"srsx/proxy/hostnet"
+	"srsx/proxy/player"
+)
+
+// consoleHandler serves the console, and the operator's view of the built-in player page.
+func (a *agent) consoleHandler() http.Handler {
+	page, mux := a.playerPage(), http.NewServeMux()
+	mux.Handle("/", console.Handler(page.Ports))
+	if a.config.HTTP != "" && a.config.Static == "" {
+		mux.HandleFunc("GET "+console.Root+"player.json", func(w http.ResponseWriter, r *http.Request) { page.ServeOperator(w, r, a.admin) })
+	}
+	return mux
+}
+
+func (a *agent) playerPage() *player.Page {
+	port := func(flag string) string {
+		if a.port(flag) == 0 {
+			return ""
+		}
+		return strconv.Itoa(int(a.port(flag)))
+	}
+	ports := player.Ports{RTMP: port("rtmp"), HTTP: port("http"), SRT: port("srt"), TLSOnly: a.config.TLSOnly, Hosts: make(map[string]netip.Addr)}
+	if a.config.RTC != "" {
+		ports.API = port("api")
+	}
+	for _, flag := range []string{"rtmp", "http", "api", "srt"} {
+		if addr, ok := hostnet.Bound(a.config.Listeners()[flag]); ok {
+			ports.Hosts[flag] = addr
+		}
+	}
+	return &player.Page{
+		Balancer: a.balancer, Pulls: a.pulls, Ports: ports, System: port("system-api"),
+		Dev: a.config.Dev, ListTo: a.config.PlayerList, Trusted: a.config.Trusted,
+	}
+}

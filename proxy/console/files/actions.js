@@ -1,0 +1,57 @@
+// The changes that an operator can make. Those that affect clients need a confirmation.
+import { put, remove } from './api.js';
+import { model, originName, refresh } from './model.js';
+import { $, h } from './player/dom.js';
+import { title } from './player/names.js';
+import { counted } from './words.js';
+
+function showDialog(heading, body, ...buttons) {
+  $('dialog').replaceChildren(h('form', { method: 'dialog', class: 'teach' }, h('h2', { id: 'question' }, heading), body, h('menu', null, buttons)));
+  $('dialog').showModal();
+}
+
+const tell = (heading, text) => showDialog(heading, h('p', null, text), h('button', { class: 'main' }, 'Close'));
+
+async function perform(verb, subject, request) {
+  await request().catch((error) => tell(`Could not ${verb.toLowerCase()} ${subject}`, error.message));
+  await refresh();
+}
+
+// ask calls request after a confirmation, with the value of the choice if there is one.
+function ask({ verb, subject, effect, choice, request }) {
+  const confirmed = () => perform(verb, subject, () => request(choice?.control.value));
+  showDialog(`${verb} ${subject}?`, [h('p', null, effect), choice],
+    h('button', { autofocus: true }, 'Cancel'), h('button', { class: 'main', id: 'confirm', onclick: confirmed }, verb));
+}
+
+const choose = (label, options) => h('label', null, `${label} `, h('select', null, options.map(([value, text]) => h('option', { value }, text))));
+
+export const ready = (id) => perform('Take back', originName(id), () => put(`origins/${encodeURIComponent(id)}/ready`, {}));
+
+export const drain = (id) => ask({
+  verb: 'Drain',
+  subject: originName(id),
+  effect: `It gets no new streams, and keeps its ${counted(model.origins.get(id)?.streams, 'stream')}.`,
+  choice: choose('End the remaining sessions', [['', 'never'], ['5m', 'after 5 minutes'], ['30m', 'after 30 minutes'], ['2h', 'after 2 hours']]),
+  request: (deadline) => put(`origins/${encodeURIComponent(id)}/drain`, { deadline }),
+});
+
+export function move(stream) {
+  const from = model.streams.get(stream)?.origin;
+  const others = [...model.origins.values()].filter((o) => o.state === 'up' && o.id !== from).sort((a, b) => a.streams - b.streams);
+  if (!others.length) return tell(`Cannot move ${title(stream)}`, 'No other origin is up.');
+  return ask({
+    verb: 'Move',
+    subject: title(stream),
+    effect: `This ends ${counted(model.traffic.get(stream)?.sessions, 'session')} on ${originName(from)}. Clients that reconnect reach the new origin.`,
+    choice: choose('Move to', others.map((o) => [o.id, `${originName(o.id)} (${counted(o.streams, 'stream')})`])),
+    request: (origin) => put(`placements/${stream}`, { origin }),
+  });
+}
+
+export const kick = (session) => ask({
+  verb: 'Kick',
+  subject: `the ${session.publish ? 'publisher' : 'viewer'} ${session.client}`,
+  effect: `This ends its session${session.publish ? ', and all viewers lose the picture' : ''}. The client may reconnect.`,
+  request: () => remove(`sessions/${session.id}?${new URLSearchParams({ peer: session.peer })}`),
+});

@@ -1,0 +1,57 @@
+// The event list and its filters.
+import { eventsKept, model, originName } from './model.js';
+import { bound, commas, filterField, matcher, originLink, peerLink, searchable, streamLink, table } from './parts.js';
+import { h, show } from './player/dom.js';
+import { asGBK, title } from './player/names.js';
+import { moment, number } from './words.js';
+
+// kinds has the text of each kind of event, and a tone if it is a problem.
+const kinds = {
+  'origin-up': ['origin up'], 'origin-down': ['origin down', 'bad'], 'origin-draining': ['origin draining', 'warn'],
+  'origin-drained': ['origin drained'], 'origin-removed': ['origin removed', 'warn'],
+  'leader': ['new leader'], 'leader-lost': ['no leader', 'bad'],
+  'peer-alive': ['peer joined'], 'peer-failed': ['peer failed', 'bad'], 'peer-left': ['peer left', 'warn'],
+  'placed': ['placed'], 'published': ['published'], 'unpublished': ['publisher left'], 'released': ['released'],
+  'moved': ['moved'], 'replaced': ['placed again'], 'forgotten': ['forgotten'],
+};
+
+const groups = new Map([
+  ['problems', (e) => kinds[e.kind]?.[1]],
+  ['origins', (e) => !e.stream && e.origin],
+  ['peers', (e) => !e.stream && !e.origin],
+  ['streams', (e) => e.stream],
+]);
+
+const saying = (e) => kinds[e.kind]?.[0] ?? e.kind;
+const subject = (e) => (e.stream && streamLink(e.stream)) || (e.peer && peerLink(e.peer)) || (e.origin && originLink(e.origin, e.origin_name));
+const details = (e) => commas([
+  e.from && ['from ', originLink(e.from, e.from_name)], e.stream && e.origin && [e.from ? 'to ' : 'on ', originLink(e.origin, e.origin_name)], e.reason]);
+
+export const newestFirst = (...lists) => lists.flat().sort((a, b) => b.order - a.order);
+
+// timeline is a table of events, without the column named omit.
+export const timeline = (list, { omit, empty = 'No events yet.' }) => h('div', { class: 'timeline' }, table('Events', [
+  ['Time', 'time', (e) => h('time', { datetime: e.at }, moment(e.at))],
+  ['Event', 'kind', (e) => h('span', { class: `mark ${kinds[e.kind]?.[1] ?? ''}` }, saying(e))],
+  ['Name', 'text', subject],
+  ['Details', 'text soft', details],
+].filter(([name]) => name !== omit), list, empty));
+
+const textOf = (e) => (e.text ??= searchable(
+  e.stream && [title(e.stream), asGBK(e.stream)], e.peer, e.origin, e.origin_name ?? originName(e.origin), e.from, e.from_name, e.reason));
+
+export function events(page, { kind, q }) {
+  const all = newestFirst(model.streamEvents, model.clusterEvents);
+  const matches = matcher(q);
+  const found = all.filter(groups.get(kind) ?? ((e) => !kind || e.kind === kind)).filter((e) => matches(textOf(e)));
+  const cut = Math.max(model.streamEvents.length, model.clusterEvents.length) >= eventsKept;
+  show(page,
+    h('div', { class: 'bar top' },
+      h('h2', null, 'Events ', h('span', { id: 'found', class: 'soft' }, `${number(found.length)} of ${number(all.length)}`)),
+      h('select', { id: 'kind', 'aria-label': 'Kind', ...bound('kind') }, h('option', { value: '' }, 'all kinds'),
+        [...groups.keys()].map((value) => h('option', { value }, value)),
+        h('optgroup', { label: 'One kind' }, Object.entries(kinds).map(([value, [text]]) => h('option', { value }, text)))),
+      filterField('Filter by name')),
+    cut && h('p', { class: 'soft' }, `Older events are cut: the list keeps ${eventsKept} of streams, and ${eventsKept} of origins and peers.`),
+    h('div', { class: 'card' }, timeline(found, { empty: 'No event matches.' })));
+}

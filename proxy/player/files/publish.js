@@ -1,0 +1,126 @@
+// Publishes the camera or the screen by WHIP.
+import { addressList, playAddresses, rtcAddress } from './addresses.js';
+import { $, copyable, h, show } from './dom.js';
+import { pathOf } from './names.js';
+import { peer, protocolsOf, targetOf } from './peer.js';
+import { connect } from './rtc.js';
+import { heartbeatSteps } from './setup.js';
+
+const form = $('publish');
+let session = null; // {stream, media, connection, end} while publishing
+let failure = '';
+
+const rtcBlock = `http_api { enabled on; }
+rtc_server { enabled on; }
+vhost __defaultVhost__ {
+    rtc { enabled on; rtc_to_rtmp on; }
+}`;
+
+const code = (text) => h('code', null, text);
+
+const insecurePage = () => [
+  h('p', null, 'Browsers allow the camera and the screen only on https and on localhost. Do one of these:'),
+  h('ul', null,
+    h('li', null, 'On the peer’s own machine, open ', code(`http://localhost:${peer.ports.http}/`), '.'),
+    h('li', null, 'Start srsx with ', code('-acme'), ', or with ', code('-cert'), ' and ', code('-cert-key'), ', and open ', code(`https://${location.host}/`), '.'),
+    h('li', null, 'For a test in Chrome, add ', code(location.origin), ' to ', code('chrome://flags/#unsafely-treat-insecure-origin-as-secure'), '.')),
+];
+
+const noWebRTC = () => [
+  h('p', null, peer.dev ? 'The built-in origin of -dev takes RTMP only. ' : 'No origin serves WebRTC. ',
+    'A browser needs an SRS origin with this in ', code('srs.conf'), ':'),
+  copyable('the WebRTC settings', rtcBlock, 'pre'),
+  peer.dev && peer.heartbeat && heartbeatSteps(peer.heartbeat),
+];
+
+// obstacles explains what prevents publishing, before the browser asks for the camera.
+function obstacles() {
+  if (!peer.ports) return [h('p', null, 'The peer does not answer at ', code('/player.json'), '.')];
+  return [
+    !isSecureContext && insecurePage(),
+    !peer.bases.rtc && h('p', null, 'WebRTC is off at this peer. It needs ', code('-api'), ' and ', code('-rtc'), '.'),
+    !peer.protocols.includes('rtc') && noWebRTC(),
+  ].filter(Boolean);
+}
+
+const captureErrors = {
+  NotAllowedError: 'The browser was not allowed to capture. Allow it with the icon in the address bar, and try again.',
+  NotFoundError: 'No camera was found. Connect one, or share the screen.',
+  NotReadableError: 'The device cannot be opened. Close other programs that use it.',
+};
+
+function capture(source) {
+  const devices = navigator.mediaDevices;
+  if (source === 'screen') return devices.getDisplayMedia({ video: true, audio: true });
+  const video = { width: 1280, height: 720 };
+  return devices.getUserMedia({ video, audio: true }).catch(() => devices.getUserMedia({ video })); // without a microphone
+}
+
+// send offers H.264 first, because SRS converts it to RTMP and HLS.
+function send(connection, track, media) {
+  const transceiver = connection.addTransceiver(track, { direction: 'sendonly', streams: [media] });
+  const rank = (codec) => (codec.mimeType === 'video/H264' ? 0 : 1);
+  transceiver.setCodecPreferences?.(RTCRtpReceiver.getCapabilities(track.kind).codecs.toSorted((a, b) => rank(a) - rank(b)));
+  track.onended = () => stop(); // the browser's "Stop sharing", or an unplugged camera
+}
+
+function advice(status) {
+  if (!status || status === 503) return '';
+  if (status === 401 || status === 403) return ' Enter a valid key.';
+  if (!RTCRtpSender.getCapabilities('video').codecs.some((codec) => codec.mimeType === 'video/H264')) return ' This browser cannot send H.264, which SRS needs.';
+  return ' The name may be in use, or rtc may be off in the origin’s vhost.';
+}
+
+async function start(source) {
+  const { stream, query } = targetOf(form);
+  const media = await capture(source);
+  stop(); // a second click may have started a session during the prompt
+  const connection = new RTCPeerConnection();
+  session = { stream, media, connection };
+  for (const track of media.getTracks()) send(connection, track, media);
+  connection.addEventListener('connectionstatechange', drawPublisher);
+  session.end = connect(connection, rtcAddress(peer.bases.rtc, 'whip', stream, query), (text, status) => stop(text + advice(status)));
+  $('preview').srcObject = media;
+  drawPublisher();
+}
+
+function stop(reason = '') {
+  session?.end?.();
+  session?.media.getTracks().forEach((track) => track.stop());
+  session = $('preview').srcObject = null;
+  failure = reason;
+  drawPublisher();
+}
+
+// published lists the addresses for viewers. They never contain the publisher's key.
+function published(stream) {
+  const page = `${location.origin}/?${new URLSearchParams({ stream: pathOf(stream), via: 'whep' })}`.replaceAll('%2F', '/');
+  return [
+    addressList({ Page: page, ...playAddresses(stream, peer.bases, protocolsOf(stream).filter((protocol) => protocol !== 'srt')) }),
+    h('small', null, 'FLV, HLS and RTMP need ', code('rtc_to_rtmp on'), ' at the origin.'),
+  ];
+}
+
+export function drawPublisher() {
+  const blocked = session ? [] : obstacles();
+  const live = session?.connection.connectionState === 'connected';
+  form.hidden = blocked.length > 0 || !!session;
+  $('sending').hidden = !session;
+  show($('obstacles'), blocked);
+  show($('publish-error'), failure || null);
+  show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${pathOf(session.stream)}` : 'Connecting'));
+  show($('published'), live && published(session.stream));
+}
+
+$('screen').hidden = !navigator.mediaDevices?.getDisplayMedia; // phones have none
+$('open-publisher').onclick = () => {
+  $('open-publisher').hidden = true;
+  $('publisher').hidden = false;
+  form.elements.stream.focus();
+};
+form.onsubmit = (event) => {
+  event.preventDefault();
+  start(event.submitter.id).catch((error) => stop(captureErrors[error.name] ?? error.message));
+};
+$('stop').onclick = () => stop();
+addEventListener('pagehide', () => stop()); // frees the name at once

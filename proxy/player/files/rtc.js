@@ -1,0 +1,35 @@
+// The signalling that WHIP (RFC 9725) and WHEP share.
+
+// connect negotiates a connection at a URL and returns a function that ends the session. It calls
+// failed with a sentence, and with the HTTP status if the peer refused.
+export function connect(connection, url, failed) {
+  let resource;
+  const closed = () => connection.signalingState === 'closed';
+  const release = () => { if (resource) fetch(resource, { method: 'DELETE', keepalive: true }).catch(() => {}); };
+  const negotiate = async () => {
+    await connection.setLocalDescription();
+    const response = await post(url, connection.localDescription.sdp);
+    if (response.headers.has('Location')) resource = new URL(response.headers.get('Location'), url);
+    if (closed()) release(); // stopped during the request
+    else await connection.setRemoteDescription({ type: 'answer', sdp: await response.text() });
+  };
+  let failure = 'No media gets through. Open the UDP port of -rtc in the firewall, and set -rtc-candidate behind NAT.';
+  connection.addEventListener('connectionstatechange', () => {
+    if (connection.connectionState === 'connected') failure = 'The connection was lost.';
+    if (connection.connectionState === 'failed') failed(failure);
+  });
+  negotiate().catch((error) => { if (!closed()) failed(error.message, error.status); });
+  return () => {
+    connection.close();
+    release();
+  };
+}
+
+async function post(url, sdp) {
+  const response = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/sdp' }, body: sdp }).catch(() => {
+    throw new Error(`${new URL(url).origin} does not answer. Open the port of -api, or let your reverse proxy forward /rtc/ to it.`);
+  });
+  if (response.ok) return response;
+  const { error = response.statusText } = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(`The peer answered ${response.status}: ${error}.`), { status: response.status });
+}
