@@ -7,6 +7,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -23,6 +24,9 @@ type grant struct {
 	stream lb.Stream
 	query  string
 }
+
+// anySegment, as the query of a grant, makes its stream another name of the session's own.
+const anySegment = separator
 
 // grantSet holds the hashes of a session's grants. It is safe for concurrent use.
 type grantSet struct {
@@ -77,18 +81,18 @@ func (r *request) authorize(stream lb.Stream) error {
 // checkAccess authorizes a playlist without a hint, and a file of another stream or vhost.
 func (r *request) checkAccess() error {
 	own, listed := r.stream, r.isListed()
-	named, err := r.server.config.VHosts.IdentifyHTTP(r.Host, r.URL)
+	named, err := r.named()
 	if err != nil {
 		if listed {
 			return nil // an origin may keep its files anywhere
 		}
 		return r.authorize(lb.Stream{VHost: own.VHost, App: path.Dir(r.URL.Path), Name: path.Base(r.URL.Path)})
 	}
-	stream := own
-	if !listed {
-		stream = r.owner(named.Stream)
-	}
 	for _, reading := range append(named.Aliases, named.Stream) {
+		stream := own
+		if !listed {
+			stream = r.owner(reading)
+		}
 		if stream.VHost = reading.VHost; stream.VHost == lb.DefaultVHost && (listed || r.hinted && !r.isPlaylist) {
 			stream.VHost = own.VHost // the URIs in a playlist lose ?vhost=
 		}
@@ -97,13 +101,16 @@ func (r *request) checkAccess() error {
 				return err
 			}
 		}
+		if r.isPlaylist && !r.hinted {
+			r.session.grants.add(grant{stream, anySegment})
+		}
 	}
 	return nil
 }
 
 // checkUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
 func (r *request) checkUnsized() error {
-	named, err := r.server.config.VHosts.IdentifyHTTP(r.Host, r.URL)
+	named, err := r.named()
 	if err == nil && kindOf(named.Ext) == liveOrSegmentFile && (!r.hinted || r.server.isPlaced(named.Stream)) {
 		return r.authorize(named.Stream)
 	}
@@ -112,8 +119,8 @@ func (r *request) checkUnsized() error {
 
 // isListed reports whether the request proves that a playlist of its stream lists such a file.
 func (r *request) isListed() bool {
-	if r.hint.run != "" {
-		return true // a sealed hint is for one file
+	if r.hint.run != "" || r.hint.short {
+		return true // it is for one file or series
 	}
 	values := r.params[paramHint]
 	return r.hinted && len(values) > 1 && hmac.Equal([]byte(values[1]), []byte(r.key.prove(values[0], r.URL.Path)))
@@ -127,10 +134,16 @@ func (r *request) owner(named lb.Stream) lb.Stream {
 	if named.App == r.stream.App && named.Name == r.stream.Name {
 		return r.stream
 	}
-	if p, _, _ := r.server.config.Finder.Lookup(named); !p.Publishing && isNamedAfter(r.stream, r.URL.Path) {
+	if p, _, _ := r.server.config.Finder.Lookup(named); !p.Publishing && (isNamedAfter(r.stream, r.URL.Path) || r.isSegmentOfAlias(named)) {
 		return r.stream
 	}
 	return r.server.streamOfPlaylist(named)
+}
+
+// isSegmentOfAlias reports whether the session may play a playlist of this name or folder.
+func (r *request) isSegmentOfAlias(named lb.Stream) bool {
+	folder, _ := folderOf(named)
+	return !r.isPlaylist && (r.session.grants.has(grant{named, anySegment}) || r.session.grants.has(grant{folder, anySegment}))
 }
 
 // segmentSuffix matches the number, and perhaps a Unix time, that follow a stream's name.
@@ -158,6 +171,9 @@ func seriesOf(file string) series {
 	stem := strings.TrimRight(name, "0123456789")
 	return series{stem: stem, ext: ext, numbered: stem != name}
 }
+
+// scope is the series as a MAC covers it.
+func (s series) scope() string { return s.stem + "/" + s.ext + "/" + strconv.FormatBool(s.numbered) }
 
 // contains is a cheaper form of s == seriesOf(file).
 func (s series) contains(file []byte) bool {

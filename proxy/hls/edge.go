@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -35,12 +36,17 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return r.bypassCache(w)
 	case found.err != nil:
 		return found.err
-	case found.status != http.StatusOK:
+	case found.status != http.StatusOK && found.location == "":
+		w.CORS = r.server.config.CORS.Known(r.Request, r.stream)
 		w.Refuse(http1.OriginRefusal(found.status))
 		return nil
 	}
 	if err := r.admit(w); err != nil {
 		return err
+	}
+	if found.location != "" {
+		r.sendRedirect(w, found.entry)
+		return nil
 	}
 	if found.unsized {
 		if err := r.checkUnsized(); err != nil {
@@ -105,11 +111,12 @@ func (r *request) latestPlaylist(at *position) lookup {
 }
 
 // getShared returns the item that all viewers share. If its fetch failed because of another
-// viewer's token or limits, this viewer gets a fetch of its own.
+// viewer's token or limits, this viewer gets a fetch of its own. So it does after a redirect, which
+// may repeat that token.
 func (r *request) getShared() lookup {
 	res := r.resource
 	found := r.get(res.key, res.fill)
-	otherRefused := found.err == nil && found.status >= http.StatusBadRequest &&
+	otherRefused := found.err == nil && found.status != http.StatusOK &&
 		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == ""
 	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
 	if !otherRefused && !otherLimited {
@@ -159,34 +166,48 @@ func (r *request) bypassCache(w *http1.Writer) error {
 
 func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	r.server.viewers.setTarget(r.session, found.media.target)
-	if found.master != nil {
-		return r.sendMaster(w, found)
+	if found.templates != nil {
+		return r.sendPersonal(w, found)
+	}
+	offset, deltaSize := int64(0), found.item.Size()-found.fullSize-found.gzipSize
+	if found.gzipSize > 0 {
+		w.Header.Add("Vary", "Accept-Encoding")
+	}
+	switch w.Length = found.fullSize; {
+	case deltaSize > 0 && r.params.Has(paramSkip):
+		offset, w.Length = found.fullSize, deltaSize
+	case found.gzipSize > 0 && r.AcceptsGzip():
+		offset, w.Length = found.fullSize+deltaSize, found.gzipSize
+		w.Header.Add("Content-Encoding", "gzip")
 	}
 	body := found.item.NewReader(r.Context())
-	w.Length = found.fullSize
-	if r.params.Has(paramSkip) && found.item.Size() > found.fullSize {
-		w.Length = found.item.Size() - found.fullSize
-		_, _ = body.Seek(found.fullSize, io.SeekStart) // it is in range
+	if offset > 0 {
+		_, _ = body.Seek(offset, io.SeekStart) // it is in range
 	}
 	return sendBody(w, body, w.Length)
 }
 
-// sendMaster sends a master playlist with the viewer's own query in each URI.
-func (r *request) sendMaster(w *http1.Writer, found lookup) error {
-	text, err := io.ReadAll(found.item.NewReader(r.Context()))
-	if err != nil {
-		return err
-	}
-	own := *found.master
-	if own.viewerQuery = r.resource.viewerQuery; own.viewerQuery != "" {
+// sendPersonal rewrites a playlist with the viewer's variables. The URIs of a master also get the
+// viewer's own query.
+func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
+	if r.resource.viewerQuery != "" {
 		w.Header.Set("Cache-Control", privateCache)
 	}
-	if text, err = own.appendAll(nil, text); err != nil {
-		return err
+	in := r.server.readers.Get().(*bufio.Reader) //nolint:errcheck // the pool holds nothing else
+	defer r.server.readers.Put(in)
+	body := found.item.NewReader(r.Context())
+	var with *rewriter
+	for _, t := range found.templates {
+		with = new(*t.with).after(with)
+		if with.viewer.query = r.URL.RawQuery; found.media.target == 0 {
+			with.viewerQuery = r.resource.viewerQuery
+		}
+		in.Reset(io.LimitReader(body, t.size))
+		if err := with.stream(w, in); err != nil {
+			return err
+		}
 	}
-	w.Length = int64(len(text))
-	_, err = w.Write(text)
-	return err
+	return nil
 }
 
 func (r *request) sendSegment(w *http1.Writer, found lookup) error {

@@ -15,7 +15,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -30,6 +29,7 @@ type hint struct {
 	origin proxy.Fingerprint
 	stream lb.Stream
 	fresh  bool // it has not expired
+	short  bool // see shorthint.go
 
 	// Only in the sealed hints of an edge.
 	run   string // changes when the stream restarts and reuses its file names
@@ -101,9 +101,7 @@ func (k HintKey) seal(h hint, file string, now time.Time) string {
 
 // prove signs that the stream of a hint has the series of a file.
 func (k HintKey) prove(encoded, file string) string {
-	s := seriesOf(file)
-	scope := s.stem + "/" + s.ext + "/" + strconv.FormatBool(s.numbered)
-	return base64.RawURLEncoding.EncodeToString(k.mac([]byte("listed"), []byte(encoded), scope))
+	return base64.RawURLEncoding.EncodeToString(k.mac([]byte("listed"), []byte(encoded), seriesOf(file).scope()))
 }
 
 // signer returns a function that makes a proxy's hint for a file. If the file is not named after

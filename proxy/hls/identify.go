@@ -5,10 +5,11 @@ import (
 	"net/http"
 	"path"
 	"strings"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/http1"
+	"srsx/proxy/identify"
 )
 
 var (
@@ -47,7 +48,7 @@ func kindOf(file string) fileKind {
 func (r *request) identify() error {
 	s, kind := r.server, kindOf(r.URL.Path)
 	r.isPlaylist = kind == playlistFile
-	r.hint, r.hinted = r.key.verify(r.params.Get(paramHint), r.URL.Path, time.Now())
+	r.hint, r.hinted = r.readHint()
 	switch {
 	case kind == liveFile, kind == unknownFile && !r.hinted:
 		return errNotHLS
@@ -55,14 +56,15 @@ func (r *request) identify() error {
 		r.stream = r.hint.stream
 		return nil
 	}
-	named, err := s.config.VHosts.IdentifyHTTP(r.Host, r.URL)
+	named, err := r.named()
 	if r.isPlaylist {
-		r.stream = s.streamOfPlaylist(named.Stream)
+		play := proxy.Request{Stream: s.streamOfPlaylist(named.Stream), Aliases: named.Aliases}
+		r.stream = identify.Resolve(play, s.config.Finder).Stream
 		return err
 	}
 	found := false
 	if err == nil {
-		r.stream, found = s.streamOfSegment(named.Stream)
+		r.stream, found = s.guessStream(named)
 	}
 	switch {
 	case kind == liveOrSegmentFile && !r.params.Has(paramContext) && (!found || s.isPlaced(named.Stream)):
@@ -71,6 +73,35 @@ func (r *request) identify() error {
 		return errNoSegment
 	}
 	return nil
+}
+
+// named reads the request's URL as the address of a stream.
+func (r *request) named() (identify.Target, error) {
+	return r.server.config.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
+}
+
+// StreamOf returns the stream that a request is for, be it HLS or live; zero: none.
+func (s *Server) StreamOf(from *http1.Request) lb.Stream {
+	r := s.newRequest(from)
+	if r.identify() == nil || kindOf(r.URL.Path) == unknownFile {
+		return r.stream
+	}
+	named, _ := r.named() // an error leaves zero
+	return named.Stream
+}
+
+// guessStream tries each reading of a segment's path. The first folder may be a mount point.
+func (s *Server) guessStream(named identify.Target) (lb.Stream, bool) {
+	readings := append([]lb.Stream{named.Stream}, named.Aliases...)
+	if _, app, nested := strings.Cut(named.Stream.App, "/"); nested {
+		readings = append(readings, lb.Stream{VHost: named.Stream.VHost, App: app, Name: named.Stream.Name})
+	}
+	for _, reading := range readings {
+		if stream, found := s.streamOfSegment(reading); found {
+			return stream, true
+		}
+	}
+	return named.Stream, false
 }
 
 // streamOfPlaylist handles origins that give all playlists one name, in a folder for each stream.

@@ -33,8 +33,8 @@ func contextQuery(text []byte, requested string) (query string) {
 		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
-		u, err := (&url.URL{Path: requested}).Parse(string(line))
-		if err != nil || u.Path != requested || !u.Query().Has(paramContext) || query != "" {
+		u, err := parseURI(string(line))
+		if err != nil || (&url.URL{Path: requested}).ResolveReference(u).Path != requested || !u.Query().Has(paramContext) || query != "" {
 			return ""
 		}
 		query = u.RawQuery

@@ -17,9 +17,12 @@ import (
 	"srsx/proxy/http1"
 )
 
-// trackedRequest names a playlist for the tracker. Requests with equal credentials are one
-// audience. Peers exchange these names, so their form must not change.
-func trackedRequest(stream lb.Stream, u *url.URL, credentials ...string) continuity.Request {
+// trackedRequest names a playlist for the tracker. Requests with equal credentials and unlisted
+// vhost are one audience. Peers exchange these names, so their form must not change.
+func trackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials ...string) continuity.Request {
+	if unlisted != "" {
+		credentials = append(credentials, unlisted)
+	}
 	sum := sha256.Sum256([]byte(strings.Join(credentials, separator)))
 	return continuity.Request{Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now()}
 }

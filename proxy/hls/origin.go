@@ -34,6 +34,10 @@ func (r *request) proxySegment(w *http1.Writer) error {
 		w.Refuse(errSegmentLost)
 		return nil
 	}
+	if isRedirect(response.Status) {
+		r.relayRedirect(w, response, origin)
+		return nil
+	}
 	return r.relaySegment(w, response)
 }
 

@@ -2,6 +2,7 @@ package hls
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -15,10 +16,11 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/hls/continuity"
 	"srsx/proxy/http1"
+	"srsx/proxy/identify"
 )
 
 const (
-	maxPlaylist   = 4 << 20  // bytes; a day of two-second segments has about 2 MB
+	maxPlaylist   = 8 << 20  // bytes; a day of two-second segments has up to 5 MB with hints
 	maxLine       = 64 << 10 // bytes
 	maxLongMemory = 6 << 20  // bytes for all long playlists of streams that have not moved
 
@@ -50,8 +52,9 @@ type playlistProxy struct {
 
 func newPlaylistProxy(r *request) *playlistProxy {
 	own := resourceQuery(viewerQuery(r.URL.RawQuery))
-	tracked := trackedRequest(r.stream, r.URL, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
-	tracked.Context, tracked.Self = r.params.Get(paramContext), r.URL.EscapedPath()+"?"
+	unlisted := r.server.config.VHosts.Unlisted(r.Host, r.URL.RawQuery)
+	tracked := trackedRequest(r.stream, r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
+	tracked.Context, tracked.Self = r.params.Get(paramContext), identify.RawPath(r.URL)+"?"
 	if own != "" {
 		tracked.Self += own + "&"
 	}
@@ -84,6 +87,7 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	}
 	defer response.Close()
 	p.setOrigin(origin)
+	s.config.CORS.Learn(p.Request, p.stream, response)
 	if sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status); sections != nil {
 		return p.writeFallback(w, sections)
 	}
@@ -91,6 +95,8 @@ func (p *playlistProxy) relay(w *http1.Writer) error {
 	case response.Status >= http.StatusBadRequest:
 		s.viewers.end(p.session, http1.StatusError(response.Status)) // there is no stream to hold
 		w.RelayError(response)
+	case isRedirect(response.Status):
+		p.relayRedirect(w, response, origin)
 	case response.Status != http.StatusOK:
 		return w.Relay(response)
 	case p.Method == http.MethodHead:
@@ -117,14 +123,18 @@ func (p *playlistProxy) originRequest() *http1.OriginRequest {
 func (p *playlistProxy) setOrigin(o lb.Origin) {
 	if o.ID != p.origin.ID || o.Incarnation != p.origin.Incarnation || !slices.Equal(o.Endpoints.HTTP, p.origin.Endpoints.HTTP) {
 		p.origin, p.fingerprint = o, fingerprintOf(o)
-		p.rewriter = p.newRewriter(continuity.Section{Origin: p.fingerprint})
+		p.rewriter = p.newRewriter(continuity.Section{Origin: p.fingerprint}, o)
 	}
 }
 
-func (p *playlistProxy) newRewriter(section continuity.Section) *rewriter {
-	r := p.server.newRewriter(section, p.URL.Path, append([]string{p.Host}, p.origin.Endpoints.HTTP...))
-	r.sign = p.key.signer(section.Origin, p.stream)
-	return r
+// newRewriter returns a proxy's rewriter for a response of an origin.
+func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewriter {
+	with := r.server.newRewriter(section, r.URL.Path, append([]string{r.Host}, from.Endpoints.HTTP...))
+	with.sign, with.viewer.query = r.key.signer(section.Origin, r.stream), r.URL.RawQuery
+	with.shorten = func(l link) string {
+		return r.key.shorten(hint{origin: section.Origin, stream: r.stream}, l.file, time.Now())
+	}
+	return with
 }
 
 func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) error {
@@ -154,12 +164,12 @@ func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) err
 // or if there is memory. Otherwise it streams it, and leaves the tracking to other requests.
 func (p *playlistProxy) relayLong(w *http1.Writer, in *bufio.Reader, size int64) error {
 	s := p.server
-	if size < 0 {
-		size = maxPlaylist
+	if size < 0 || size > maxLongMemory {
+		size = maxLongMemory
 	}
 	if _, renumbered, known := s.playlists.Offset(p.tracked, p.fingerprint); known && !renumbered {
 		if !s.longMemory.TryAcquire(size) {
-			return p.writeStreamed(w, in)
+			return p.writeStreamed(w, in, size)
 		}
 		defer s.longMemory.Release(size)
 	}
@@ -181,21 +191,14 @@ func readPlaylist(body io.Reader) ([]byte, error) {
 	return text, http1.OriginFailure(err)
 }
 
-func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader) error {
-	for size := 0; ; {
-		line, err := in.ReadSlice('\n')
-		switch size += len(line); {
-		case size > maxPlaylist, errors.Is(err, bufio.ErrBufferFull):
-			return errPlaylistTooLong
-		case errors.Is(err, io.EOF):
-			return p.writeLines(w, p.rewriter, line)
-		case err != nil:
-			return http1.OriginFailure(err)
-		}
-		if err = p.rewriter.write(w, line); err != nil {
-			return err
-		}
+// writeStreamed sends a playlist of at most size bytes. Its start shows whether it is long.
+func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader, size int64) error {
+	start, _ := in.Peek(in.Size())
+	p.rewriter.begin(int64(bytes.Count(start, []byte(segmentTag)))*size > longPlaylist*int64(len(start)))
+	if err := p.rewriter.stream(w, in); err != nil {
+		return err
 	}
+	return p.writeLines(w, p.rewriter, nil)
 }
 
 // write sends the origin's playlist, renumbered if the stream has moved.
@@ -207,18 +210,22 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 		w.Header.Del("Etag", "Last-Modified")
 		return p.writeSections(w, sections)
 	}
+	p.rewriter.begin(isLong(text))
 	return p.writeLines(w, p.rewriter, text)
 }
 
 func (p *playlistProxy) writeFallback(w *http1.Writer, sections []continuity.Section) error {
+	w.CORS = p.server.config.CORS.Known(p.Request, p.stream)
 	w.Header.Add("Content-Type", playlistType)
 	w.Header.Add("Cache-Control", privateCache)
 	return p.writeSections(w, sections)
 }
 
 func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Section) error {
+	var with *rewriter
 	for _, section := range sections {
-		if err := p.writeLines(w, p.newRewriter(section), section.Text); err != nil {
+		with = p.newRewriter(section, p.origin).after(with)
+		if err := p.writeLines(w, with, section.Text); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,9 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/hls/cache"
+	"srsx/proxy/hls/continuity"
 	"srsx/proxy/http1"
+	"srsx/proxy/identify"
 )
 
 const (
@@ -46,14 +48,22 @@ type entry struct {
 	created     time.Time    // at the origin
 	unsized     bool         // a segment that came without a length
 	viewerQuery string       // of the viewer that caused the fetch
+	location    string       // of a redirect
+	templates   []template   // if set, the body or location is rewritten for each viewer
 
 	// Playlists only.
 	media      mediaInfo
-	run        string    // see hint
-	query      string    // that upstream answered
-	fullSize   int64     // bytes of the full playlist; a delta update may follow in the body
-	master     *rewriter // a master playlist is rewritten for each viewer
-	preloadKey string    // cache key of the announced part, if any
+	run        string // see hint
+	query      string // that upstream answered
+	fullSize   int64  // bytes of the full playlist; a delta update may follow in the body
+	gzipSize   int64  // bytes of a compressed copy at the end of the body; 0: none
+	preloadKey string // cache key of the announced part, if any
+}
+
+// template is a section of a cached body that has no hints yet.
+type template struct {
+	with *rewriter // copy it before use
+	size int64     // bytes
 }
 
 // resource is a file as an edge fetches it for all viewers. It is immutable, because a fetch may
@@ -61,9 +71,11 @@ type entry struct {
 type resource struct {
 	server *Server
 	stream lb.Stream
+	vhost  string   // for upstream; it may be one that this peer does not list
+	host   string   // the viewer's Host header if it names vhost, else vhost
 	file   *url.URL // only the path
 	hint   hint
-	guess  bool   // a segment without a hint
+	guess  bool   // a segment without a hint of its own
 	query  string // for upstream
 	key    string // in the cache
 	fill   cache.Fetch[*entry]
@@ -77,8 +89,12 @@ type resource struct {
 func newResource(r *request) *resource {
 	res := &resource{
 		server: r.server, stream: r.stream, file: &url.URL{Path: r.URL.Path, RawPath: r.URL.RawPath},
-		hint: r.hint, query: r.hint.query, key: cacheKey(r.stream, r.hint.run, r.URL.Path, r.hint.query),
+		hint: r.hint, query: r.hint.query, guess: r.hint.short, vhost: r.upstreamVHost(),
 		client: r.Client, hops: r.Header.Get(proxy.HopHeader), viewerQuery: viewerQuery(r.URL.RawQuery),
+	}
+	res.key, res.host = res.cacheKey(r.hint.run, r.URL, r.hint.query), res.vhost
+	if identify.BareHost(r.Host) == res.vhost {
+		res.host = r.Host
 	}
 	if !r.hinted {
 		res.query, res.guess = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery), !r.isPlaylist
@@ -95,8 +111,35 @@ func newResource(r *request) *resource {
 }
 
 // cacheKey names a file. query is the one that the origin wrote in its playlist.
-func cacheKey(stream lb.Stream, run, file, query string) string {
-	return strings.Join([]string{stream.VHost, run, file, resourceQuery(query)}, separator)
+func (r *resource) cacheKey(run string, file *url.URL, query string) string {
+	return strings.Join([]string{r.vhost, run, identify.RawPath(file), resourceQuery(query)}, separator)
+}
+
+// upstreamVHost returns the vhost that the origin would see in this request at a proxy.
+func (r *request) upstreamVHost() string {
+	vhosts, own := r.server.config.VHosts, r.stream.VHost
+	isInPath := strings.HasPrefix(r.URL.Path, "/"+own+"/"+r.stream.App+"/") && vhosts.Of(r.Host) != own
+	if own != lb.DefaultVHost && !isInPath {
+		return own
+	}
+	return cmp.Or(vhosts.Unlisted(r.Host, joinQuery(r.hint.query, r.URL.RawQuery)), lb.DefaultVHost)
+}
+
+// newRewriter returns an edge's rewriter for a response from hosts.
+func (r *resource) newRewriter(section continuity.Section, hosts []string, run string) *rewriter {
+	with := r.server.newRewriter(section, r.file.Path, append([]string{r.vhost, r.host}, hosts...))
+	key, origin, stream := r.server.config.HintKey(), section.Origin, r.stream
+	hintOf := func(l link) hint {
+		h := hint{origin: origin, stream: stream, query: l.query}
+		if !l.chosen {
+			h.run = run
+		}
+		return h
+	}
+	with.seal = func(l link) string { return key.seal(hintOf(l), l.file, time.Now()) }
+	with.shorten = func(l link) string { return key.shorten(hintOf(l), l.file, time.Now()) }
+	with.upstream.query = r.query
+	return with
 }
 
 // enterPull joins or opens the stream's upstream session. The caller must leave it.
@@ -112,7 +155,7 @@ func (r *resource) fetch(ctx context.Context, pull *session, query string, offse
 	if r.guess && pull.wrongGuesses.Tokens() < 1 {
 		return nil, lb.Origin{}, errTooManyGuesses
 	}
-	out := r.server.config.Client.Pull(r.stream, r.file, proxy.PullQuery(pull, query), r.hops)
+	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
 	if offset > 0 {
 		out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
@@ -132,8 +175,12 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 	if age, err := strconv.ParseUint(response.Header.Get("Age"), 10, 31); err == nil { // RFC 9111 section 4.2.3
 		e.created = e.created.Add(-min(time.Duration(age)*time.Second, 24*time.Hour))
 	}
+	if isRedirect(e.status) {
+		header := response.AppendHeader(nil)
+		e.location = header.Get("Location")
+	}
 	if e.status == http.StatusOK {
-		e.header = response.AppendHeader(nil)
+		e.header = slices.DeleteFunc(response.AppendHeader(nil), http1.IsCORS) // they depend on the viewer
 		e.header.Del("Accept-Ranges", "Age", "Cache-Control", "Date", "Expires", "Pragma", "X-Cache")
 	}
 	if e.header.Get("Content-Type") == "" {
@@ -162,6 +209,8 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) e
 		return errSegmentLost
 	case e.status >= http.StatusBadRequest:
 		return item.Begin(e, 0, errorTTL)
+	case e.location != "":
+		return r.storeRedirect(item, e, origin)
 	case e.status != http.StatusOK, slices.ContainsFunc(response.Header, forbidsSharing):
 		return errUncacheable
 	}

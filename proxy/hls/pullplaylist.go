@@ -3,6 +3,7 @@ package hls
 import (
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"io"
 	"net/http"
@@ -25,7 +26,7 @@ type playlistPull struct {
 	// Results.
 	entry    *entry
 	sections []continuity.Section // nil: upstream refused
-	hosts    []string             // upstream's names
+	origin   lb.Origin
 }
 
 // fillPlaylist fetches the latest playlist, or the first one that has the position of reload.
@@ -45,6 +46,9 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 		}
 		p.entry = p.newEntry(&http1.Response{})
 	}
+	if p.entry.location != "" {
+		return p.storeRedirect(item, p.entry, p.origin)
+	}
 	if p.sections == nil {
 		return item.Begin(p.entry, 0, errorTTL)
 	}
@@ -54,7 +58,7 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 // run fetches the playlist and renumbers it.
 func (p *playlistPull) run(ctx context.Context) error {
 	s := p.server
-	p.tracked = trackedRequest(p.stream, p.file, resourceQuery(p.hint.query))
+	p.tracked = trackedRequest(p.stream, p.file, s.config.VHosts.Unlisted(p.vhost, ""), resourceQuery(p.hint.query))
 	pull, err := p.enterPull(ctx)
 	if err != nil {
 		return err
@@ -69,7 +73,9 @@ func (p *playlistPull) run(ctx context.Context) error {
 		return err
 	}
 	fingerprint := fingerprintOf(origin)
-	p.hosts = append([]string{p.stream.VHost}, origin.Endpoints.HTTP...)
+	if p.origin = origin; p.entry.location != "" {
+		return nil
+	}
 	if status := p.entry.status; status != http.StatusOK {
 		if p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status); p.sections == nil {
 			s.pulls.end(pull, http1.StatusError(status)) // there is no stream to hold
@@ -115,7 +121,8 @@ func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, or
 	return text, origin, err
 }
 
-// store puts the playlist into the cache with sealed hints, followed by its delta update.
+// store puts the playlist into the cache with sealed hints, followed by its delta update and
+// its compressed copy.
 func (p *playlistPull) store(item *cacheItem) (err error) {
 	var text []byte
 	for _, section := range p.sections {
@@ -127,18 +134,14 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	e.preloadKey = p.preloadKey(last)
 	e.header.Del("Content-Md5", "Digest", "Etag", "Last-Modified")
 	e.header.Add("Cache-Control", maxAge(e.media.ttl()))
-	if isMaster(text) {
-		e.master = p.newRewriter(last)
-	} else if isM3U(text) {
-		text = text[:0]
-		for _, section := range p.sections {
-			if text, err = p.newRewriter(section).appendAll(text, section.Text); err != nil {
-				return err
-			}
-		}
+	if text, err = p.addHints(text); err != nil {
+		return err
 	}
-	e.fullSize = int64(len(text))
-	text = append(text, e.media.delta(text)...)
+	if e.fullSize = int64(len(text)); e.templates == nil {
+		compressed := compressLong(text)
+		text = append(append(text, e.media.delta(text)...), compressed...)
+		e.gzipSize = int64(len(compressed))
+	}
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
 	if err = item.Begin(e, int64(len(text)), e.media.ttl()); err == nil {
@@ -147,13 +150,35 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	return err
 }
 
-func (p *playlistPull) newRewriter(section continuity.Section) *rewriter {
-	r := p.server.newRewriter(section, p.file.Path, p.hosts)
-	key, origin, stream, run := p.server.config.HintKey(), section.Origin, p.stream, p.entry.run
-	r.seal = func(file, query string) string {
-		return key.seal(hint{origin: origin, stream: stream, run: run, query: query}, file, time.Now())
+// addHints rewrites the text of all sections. If the result depends on the viewer, it sets the entry's
+// templates instead.
+func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
+	if !isM3U(text) {
+		return text, nil
 	}
-	return r
+	var with *rewriter
+	isPersonal := isMaster(text) || needsURL(text)
+	for _, section := range p.sections {
+		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry.run).after(with)
+		if isPersonal {
+			hinted, p.entry.templates = text, append(p.entry.templates, template{with, int64(len(section.Text))})
+		} else if hinted, err = with.appendAll(hinted, section.Text); err != nil {
+			return nil, err
+		}
+	}
+	return hinted, nil
+}
+
+// compressLong returns a long playlist in gzip, where equal hints take no room, or nil.
+func compressLong(text []byte) []byte {
+	if !isLong(text) {
+		return nil
+	}
+	var out bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&out, gzip.BestSpeed) // the level is valid, and a buffer never fails
+	_, _ = w.Write(text)
+	_ = w.Close()
+	return out.Bytes()
 }
 
 // preloadKey returns the cache key of the part that the playlist announces, or "".
@@ -166,15 +191,18 @@ func (p *playlistPull) preloadKey(last continuity.Section) string {
 	if !ok || err != nil || p.entry.media.target == 0 {
 		return ""
 	}
-	return cacheKey(p.stream, p.entry.run, u.Path, withRun(u.RawQuery, last.Run))
+	return p.cacheKey(p.entry.run, u, withRun(u.RawQuery, last.Run))
 }
+
+// permanentRun is the run of the names in a master playlist.
+const permanentRun = "0"
 
 // runOf names the run of a playlist. A restarted stream reuses its names for other media. So a
 // new run starts when the sequence goes back, or could have done so unseen.
 func runOf(previous *entry, now mediaInfo) string {
 	switch last := previous.media; {
-	case now.target == 0: // the names in a master playlist are permanent
-		return "0"
+	case now.target == 0:
+		return permanentRun
 	case last.ended && last == now: // a recording
 		return previous.run
 	case last.target > 0 && previous.isRecent() && now.first >= last.first && !last.next.after(now.next):

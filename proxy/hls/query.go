@@ -89,3 +89,5 @@ func withReload(query string, at *position) string {
 	}
 	return query
 }
+
+func hasHint(query string) bool { return strings.Contains("&"+query, "&"+paramHint+"=") }

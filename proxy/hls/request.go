@@ -37,9 +37,13 @@ type request struct {
 	series     series   // see coveredSeries
 }
 
+func (s *Server) newRequest(from *http1.Request) *request {
+	return &request{Request: from, server: s, key: s.config.HintKey(), params: from.URL.Query()}
+}
+
 // Route returns the handler of a request, or nil if the request is not for HLS.
 func (s *Server) Route(from *http1.Request) http1.Handler {
-	r := &request{Request: from, server: s, key: s.config.HintKey(), params: from.URL.Query()}
+	r := s.newRequest(from)
 	r.reload = reloadPosition(r.params)
 	switch err := r.identify(); {
 	case errors.Is(err, errNotHLS):
@@ -76,6 +80,7 @@ func (r *request) Serve(w *http1.Writer) {
 // fail refuses the request. The reason goes to the log by ending the session, if there is one.
 // A player that drops one request keeps its session.
 func (r *request) fail(w *http1.Writer, err error) {
+	w.CORS = r.server.config.CORS.Known(r.Request, r.stream)
 	if r.session == nil {
 		w.RefuseAndLog(err)
 		return
@@ -114,6 +119,7 @@ func (r *request) admit(w *http1.Writer) error {
 	}
 	if shared {
 		s.pulls.countViewer(viewer)
+		w.CORS = s.config.CORS.For(r.Request, r.stream, r.resource.query)
 	}
 	w.Session = viewer.Session
 	return nil

@@ -1,10 +1,11 @@
 package hls
 
 import (
+	"bufio"
 	"bytes"
+	"errors"
+	"io"
 	"net/url"
-	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,8 +25,19 @@ type rewriter struct {
 	// A proxy sets sign, whose hint follows the origin's query. An edge sets seal, whose hint
 	// replaces that query and is followed by viewerQuery.
 	sign        func(file string) string
-	seal        func(file, query string) string
+	seal        func(link) string
+	shorten     func(link) string // in place of either, in a long playlist
 	viewerQuery string
+
+	// The viewer's variables decide the file. An edge's own fill the query that it seals.
+	viewer, upstream variables
+
+	long      bool // see longPlaylist
+	sequence  int  // of the next segment
+	lastShort struct {
+		series      series
+		query, hint string
+	}
 
 	lastSeries series        // of the last plain file name
 	lastParams string        // added to that name
@@ -35,7 +47,24 @@ type rewriter struct {
 // newRewriter returns a rewriter without sign and seal. The playlist was fetched from hosts.
 func (s *Server) newRewriter(section continuity.Section, playlist string, hosts []string) *rewriter {
 	origin, _ := s.findOrigin(section.Origin)
-	return &rewriter{base: &url.URL{Path: playlist}, hosts: slices.Concat(hosts, origin.Endpoints.HTTP), run: section.Run}
+	return &rewriter{base: &url.URL{Path: playlist}, hosts: slices.Concat(hosts, origin.Endpoints.HTTP), run: section.Run, long: isLong(section.Text)}
+}
+
+// begin prepares the rewriter for the first line of a playlist.
+func (r *rewriter) begin(long bool) {
+	if r.long || long || r.viewer.known != nil {
+		r.lastSeries = series{}
+	}
+	r.long, r.sequence = long, 0
+	r.viewer, r.upstream = variables{query: r.viewer.query}, variables{query: r.upstream.query}
+}
+
+// after makes r continue the playlist of the previous section, whose rewriter may be nil.
+func (r *rewriter) after(previous *rewriter) *rewriter {
+	if previous != nil {
+		r.viewer, r.upstream = previous.viewer, previous.upstream
+	}
+	return r
 }
 
 // write sends rewritten lines one by one: hints make a hostile playlist many times longer.
@@ -51,10 +80,28 @@ func (r *rewriter) write(w *http1.Writer, text []byte) error {
 	return nil
 }
 
+// stream is write for a playlist that is not in memory.
+func (r *rewriter) stream(w *http1.Writer, in *bufio.Reader) error {
+	for size := 0; ; {
+		line, err := in.ReadSlice('\n')
+		switch size += len(line); {
+		case size > maxPlaylist, errors.Is(err, bufio.ErrBufferFull):
+			return errPlaylistTooLong
+		case errors.Is(err, io.EOF):
+			return r.write(w, line)
+		case err != nil:
+			return http1.OriginFailure(err)
+		}
+		if err = r.write(w, line); err != nil {
+			return err
+		}
+	}
+}
+
 // appendAll appends rewritten lines, up to a limit.
 func (r *rewriter) appendAll(to, text []byte) ([]byte, error) {
 	for line := range bytes.Lines(text) {
-		if len(line) > maxLine || len(to) > 8*maxPlaylist {
+		if len(line) > maxLine || len(to) > 4*maxPlaylist {
 			return nil, errPlaylistTooLong
 		}
 		to = r.line(to, line)
@@ -78,7 +125,11 @@ func (r *rewriter) line(to, line []byte) []byte {
 	case len(bytes.TrimSpace(text)) == 0:
 		return append(to, line...)
 	default:
-		return append(r.uri(to, text), line[end:]...)
+		to = r.uri(to, text)
+		if r.sequence++; r.sequence == longPlaylist {
+			r.lastSeries = series{}
+		}
+		return append(to, line[end:]...)
 	}
 }
 
@@ -86,9 +137,11 @@ func (r *rewriter) line(to, line []byte) []byte {
 // list.
 func (r *rewriter) tag(to, tag []byte) []byte {
 	colon := bytes.IndexByte(tag, ':') + 1
-	if string(tag[:colon]) == "#EXT-X-TARGETDURATION:" {
-		r.target = parseSeconds(tag[colon:])
+	if string(tag[:colon]) == defineTag {
+		return append(to, r.define(tag)...)
 	}
+	r.note(tag[:colon], tag[colon:])
+	isReport := string(tag[:colon]) == "#EXT-X-RENDITION-REPORT:"
 	if bytes.IndexByte(tag, '"') < 0 {
 		return append(to, tag...)
 	}
@@ -110,15 +163,32 @@ func (r *rewriter) tag(to, tag []byte) []byte {
 			break
 		}
 		to = append(to, '"')
-		if text := tag[1 : 1+length]; isURI(string(name)) {
-			to = r.uri(to, text)
-		} else {
+		switch text := tag[1 : 1+length]; {
+		case !isURI(string(name)):
 			to = append(to, text...)
+		case isReport:
+			to = append(to, r.reported(string(text))...)
+		default:
+			to = r.uri(to, text)
 		}
 		to = append(to, '"')
 		tag = tag[length+2:]
 	}
 	return append(to, tag...)
+}
+
+// note reads a tag that applies to the whole playlist.
+func (r *rewriter) note(tag, value []byte) {
+	switch string(tag) {
+	case "#EXT-X-TARGETDURATION:":
+		r.target = parseSeconds(value)
+	case "#EXT-X-MEDIA-SEQUENCE:":
+		if r.long {
+			r.sequence, _ = strconv.Atoi(string(bytes.TrimSpace(value)))
+		}
+	case "#EXT-X-SERVER-CONTROL:":
+		r.long = false // a delta update is short, and must have the same URIs
+	}
 }
 
 // isURI covers URI itself and the attributes of EXT-X-DATERANGE and EXT-X-CONTENT-STEERING.
@@ -132,74 +202,4 @@ func parseSeconds(text []byte) time.Duration {
 		return 0
 	}
 	return time.Duration(n) * time.Second
-}
-
-// uri appends a URI, with the hint if it leads to the origin. Most are plain file names of one
-// series, which need no resolving and share their hint.
-func (r *rewriter) uri(to, text []byte) []byte {
-	name, query, hasQuery := bytes.Cut(text, []byte("?"))
-	sameSeries := len(name) > 0 && r.lastSeries.contains(name)
-	if r.seal != nil || !sameSeries && !plainName.Match(name) || hasQuery && !isPlainQuery(query) {
-		return append(to, r.resolve(string(text))...)
-	}
-	if !sameSeries {
-		r.lastSeries = seriesOf(string(name))
-		r.lastParams = r.signedParams(path.Join(path.Dir(r.base.Path), string(name)))
-	}
-	delimiter := byte('?')
-	if hasQuery {
-		delimiter = '&'
-	}
-	return append(append(append(to, text...), delimiter), r.lastParams...)
-}
-
-func (r *rewriter) signedParams(file string) string {
-	return withRun(paramHint+"="+r.sign(file), r.run)
-}
-
-// plainName matches a file name that needs no escaping and is not only dots.
-var plainName = regexp.MustCompile(`^\.*[\w-][\w.-]*$`)
-
-func isPlainQuery(query []byte) bool {
-	isSpecial := func(c byte) bool { return c <= ' ' || c >= 0x7f || c == '#' }
-	return !slices.ContainsFunc(query, isSpecial) && !bytes.Contains(query, []byte(paramHint+"="))
-}
-
-// resolve returns a URI with the hint, if it leads to the origin.
-func (r *rewriter) resolve(text string) string {
-	if strings.HasPrefix(text, "{$") {
-		return text // a variable: its value may be another host's
-	}
-	u, err := url.Parse(text)
-	if err != nil || u.Opaque != "" || r.seal == nil && without(u.RawQuery, paramHint+"=") != u.RawQuery {
-		return text
-	}
-	if u.Host != "" {
-		if !http1.HasHost(u, r.hosts...) {
-			return text
-		}
-		// Players cannot reach the origin's address, so keep only the path.
-		_, behind, _ := strings.Cut(text, "//")
-		at := strings.IndexAny(behind, "/?#")
-		if at < 0 || behind[at] != '/' {
-			return text
-		}
-		text = behind[at:]
-	} else if u.Scheme != "" || u.Path == "" {
-		return text
-	}
-	text, fragment, hasFragment := strings.Cut(text, "#")
-	file := r.base.ResolveReference(&url.URL{Path: u.Path}).Path
-	switch name, _, hasQuery := strings.Cut(text, "?"); {
-	case r.seal != nil:
-		text = name + "?" + joinQuery(paramHint+"="+r.seal(file, withRun(u.RawQuery, r.run)), r.viewerQuery)
-	case hasQuery:
-		text += "&" + r.signedParams(file)
-	default:
-		text += "?" + r.signedParams(file)
-	}
-	if hasFragment {
-		text += "#" + fragment
-	}
-	return text
 }

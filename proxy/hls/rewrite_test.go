@@ -33,6 +33,7 @@ func TestOnlyURIsOfTheOriginAreChanged(t *testing.T) {
 	for in, want := range map[string]string{
 		"a.ts":                                           "a.ts?srsx=HINT.live",
 		"a.ts?x=1":                                       "a.ts?x=1&srsx=HINT.live",
+		"100%-1.ts":                                      "100%-1.ts?srsx=HINT.live",
 		"a.ts#f":                                         "a.ts?srsx=HINT.live#f",
 		"/b/a.ts":                                        "/b/a.ts?srsx=HINT.b",
 		"../a.ts\r":                                      "../a.ts?srsx=HINT.\r",
@@ -50,7 +51,7 @@ func TestOnlyURIsOfTheOriginAreChanged(t *testing.T) {
 		`#EXTINF:1.0,URI="x"`:                            `#EXTINF:1.0,URI="x"`,
 		`#EXT-X-DATERANGE:X-C="a,URI=",ID="b"`:           `#EXT-X-DATERANGE:X-C="a,URI=",ID="b"`,
 		`#EXT-X-MEDIA:TYPE=AUDIO,URI="a.m3u8",X=1`:       `#EXT-X-MEDIA:TYPE=AUDIO,URI="a.m3u8?srsx=HINT.live",X=1`,
-		`#EXT-X-RENDITION-REPORT:URI="../b.m3u8"`:        `#EXT-X-RENDITION-REPORT:URI="../b.m3u8?srsx=HINT."`,
+		`#EXT-X-RENDITION-REPORT:URI="../b.m3u8"`:        `#EXT-X-RENDITION-REPORT:URI="../b.m3u8"`,
 		`#EXT-X-I-FRAME-STREAM-INF:URI="i.m3u8"`:         `#EXT-X-I-FRAME-STREAM-INF:URI="i.m3u8?srsx=HINT.live"`,
 		`#EXT-X-SESSION-KEY:METHOD=X,URI="/k"`:           `#EXT-X-SESSION-KEY:METHOD=X,URI="/k?srsx=HINT."`,
 		`#EXT-X-SESSION-KEY:URI="skd://10.0.0.1:8080/k"`: `#EXT-X-SESSION-KEY:URI="skd://10.0.0.1:8080/k"`,

@@ -38,12 +38,13 @@ type Finder interface {
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
 }
 
-// Config configures a [Server]. Opener, Finder, Client, IsStatic and HintKey are required.
+// Config configures a [Server]. Opener, Finder, Client, CORS, IsStatic and HintKey are required.
 type Config struct {
 	Opener   proxy.Opener
 	Finder   Finder
 	VHosts   identify.VHosts
 	Client   *http1.Client
+	CORS     *http1.CORS
 	IsStatic func(path string) bool // such a file wins over a segment
 	HintKey  func() HintKey         // may change when the peer joins its cluster
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,8 +83,13 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 	return out
 }
 
-// Pull returns a request that this peer makes for all viewers of a stream.
+// Pull returns a request that this peer makes for all viewers of a stream. The query cannot change
+// its vhost.
 func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *OriginRequest {
+	query = identify.PullQuery(query, stream.VHost)
+	if stream.VHost != lb.DefaultVHost {
+		query = strings.ReplaceAll(query, "://", "%3A//") // SRS would ignore Host
+	}
 	out := c.newRequest(file, query, http.Header{"User-Agent": {"srsx"}}, hops)
 	if stream.VHost != lb.DefaultVHost {
 		out.Host = stream.VHost
@@ -95,6 +101,10 @@ func (c *Client) newRequest(file *url.URL, query string, header http.Header, hop
 	header.Set("Accept-Encoding", "identity") // playlists are rewritten, and media is compressed
 	header.Set(proxy.HopHeader, proxy.AppendHop(hops, c.NodeID))
 	target := &url.URL{Path: file.Path, RawPath: file.RawPath, RawQuery: query}
+	// SRS decodes nothing, so the path must stay as it is written, unless that would end it early.
+	if raw := file.RawPath; !strings.ContainsAny(raw, " \t?#\\") && !strings.HasPrefix(raw, "//") {
+		target.Opaque = raw
+	}
 	return &OriginRequest{Request: http.Request{URL: target, Header: header}, Timeout: c.Timeout}
 }
 
@@ -113,7 +123,7 @@ func (r *OriginRequest) encode(addr string) error {
 
 // SetPath changes the path to one that needs no escaping.
 func (r *OriginRequest) SetPath(path string) {
-	r.URL.Path, r.URL.RawPath = path, ""
+	r.URL.Path, r.URL.RawPath, r.URL.Opaque = path, "", ""
 	if r.wire != nil {
 		start := bytes.IndexByte(r.wire, ' ') + 1
 		r.wire = slices.Replace(r.wire, start, start+bytes.IndexAny(r.wire[start:], "? "), []byte(path)...)
@@ -123,8 +133,8 @@ func (r *OriginRequest) SetPath(path string) {
 // ErrDial wraps the errors of [Client.Do] that come from connecting.
 var ErrDial = errors.New("connect to origin")
 
-// Do sends a request on a pooled or a new connection. A dial shows in the session's trace. The
-// caller must close the response.
+// Do sends a request on a pooled or a new connection. A dial shows in the trace of session,
+// which may be nil. The caller must close the response.
 func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *OriginRequest) (*Response, error) {
 	if err := r.encode(addr); err != nil {
 		return nil, err
@@ -137,7 +147,11 @@ func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *
 		}
 	}
 	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
-	dialed := proxy.Step(proxy.Traced(ctx, session), "dial")
+	traced := ctx
+	if session != nil {
+		traced = proxy.Traced(ctx, session)
+	}
+	dialed := proxy.Step(traced, "dial")
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	dialed(err)
 	if err != nil {

@@ -1,6 +1,7 @@
 package http1
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -86,7 +87,7 @@ func (c *clientConn) run() {
 		c.hijacker(c.Conn, done)
 		return
 	}
-	if c.state == stateReading && len(c.in) > 0 {
+	if c.state == stateReading && len(bytes.TrimSpace(c.in)) > 0 { // a health check may send an empty line
 		s.refusals.Log(identify.AddrPortOf(c.RemoteAddr()), errMalformed)
 	}
 	if c.unread || len(c.in) > 0 {

@@ -83,8 +83,8 @@ func (r *Response) AppendHeader(to Header) Header {
 		case "Location", "Content-Location":
 			f.Value = r.hideOrigin(f.Value)
 		}
-		isCORS := strings.HasPrefix(f.Name, "Access-Control-") // the server sends its own
-		if !isCORS && !hasToken(r.connection, f.Name) && !strings.Contains(f.Value, r.conn.secret) {
+		reveals := strings.Contains(f.Value, r.conn.secret) && (f.Name != allowOrigin || f.Value != r.request.Header.Get("Origin"))
+		if !reveals && !hasToken(r.connection, f.Name) {
 			to = append(to, f)
 		}
 	}

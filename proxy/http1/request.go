@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 var (
@@ -27,6 +28,9 @@ type Request struct {
 
 	Client netip.AddrPort // the real one, behind trusted proxies
 }
+
+// AcceptsGzip reports whether the client takes gzip without reservation.
+func (r *Request) AcceptsGzip() bool { return hasToken(r.Header.Get("Accept-Encoding"), "gzip") }
 
 // route is a parsed request with its handler.
 type route struct {
@@ -133,7 +137,7 @@ func parseRequest(head string) (*http.Request, error) {
 		return nil, errMalformed
 	}
 	hasHost := slices.ContainsFunc(fields, func(f Field) bool { return f.Name == "Host" })
-	r, err := http.ReadRequest(bufio.NewReaderSize(strings.NewReader(head), len(head)))
+	r, err := readRequest(head)
 	switch {
 	case err != nil && fields.Get("Transfer-Encoding") != "":
 		return nil, errEncoding
@@ -143,4 +147,21 @@ func parseRequest(head string) (*http.Request, error) {
 		return nil, errVersion
 	}
 	return r, nil
+}
+
+// readRequest also accepts a bare percent sign in the path, as SRS does.
+func readRequest(head string) (*http.Request, error) {
+	_, target, _ := strings.Cut(head, " ")
+	target, _, _ = strings.Cut(target, " ")
+	path, _, _ := strings.Cut(target, "?")
+	escaped := identify.EscapeBarePercent(path)
+	isBare := escaped != path && strings.HasPrefix(path, "/")
+	if isBare {
+		head = strings.Replace(head, " "+path, " "+escaped, 1)
+	}
+	r, err := http.ReadRequest(bufio.NewReaderSize(strings.NewReader(head), len(head)))
+	if err == nil && isBare {
+		r.RequestURI, r.URL.RawPath = target, path
+	}
+	return r, err
 }

@@ -52,7 +52,7 @@ func TestOnlyEndToEndFieldsReachTheClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := r.AppendHeader(nil), (Header{{"X-B", "2"}, {"Location", "/a"}}); !slices.Equal(got, want) {
+	if got, want := r.AppendHeader(nil), (Header{{"X-B", "2"}, {"Access-Control-Max-Age", "1"}, {"Location", "/a"}}); !slices.Equal(got, want) {
 		t.Errorf("header = %v; want %v", got, want)
 	}
 }

@@ -45,7 +45,7 @@ func Refuse(err error) Handler { return HandlerFunc(func(w *Writer) { w.RefuseAn
 // Server serves one listener. Set its fields before Serve.
 type Server struct {
 	Route   func(*Request) Handler
-	Header  Header            // starts every response
+	Header  Header            // each field goes into every response that lacks it
 	Trusted identify.Networks // proxies that may name the client
 	Log     *slog.Logger
 

@@ -33,6 +33,7 @@ type exchange struct {
 	Status  int           // default 200
 	Length  int64         // of the body; default -1: unknown
 	Session proxy.Session // counts the body's bytes; may be nil
+	CORS    Header        // sent unless Header has its own; it survives Reset
 
 	conn    *clientConn
 	request *Request
@@ -45,7 +46,7 @@ type exchange struct {
 
 func (w *Writer) reset() {
 	w.Status, w.Length, w.body = http.StatusOK, -1, w.body[:0]
-	w.Header = append(w.Header[:0], w.conn.server.Header...)
+	w.Header = w.Header[:0]
 }
 
 // Reset discards the response so far. It reports false if the client has a part of it.
@@ -146,8 +147,16 @@ func (w *Writer) start(b []byte) []byte {
 func (w *Writer) appendHead(b []byte) []byte {
 	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(w.Status), 10)
 	b = append(append(b, ' '), http.StatusText(w.Status)...)
+	if w.CORS != nil && w.Header.Get(allowOrigin) == "" {
+		w.Header = append(w.Header, w.CORS...)
+	}
 	for _, f := range w.Header {
 		b = appendField(b, f.Name, f.Value)
+	}
+	for _, f := range w.conn.server.Header {
+		if w.Header.Get(f.Name) == "" {
+			b = appendField(b, f.Name, f.Value)
+		}
 	}
 	if w.Header.Get("Date") == "" {
 		if now := time.Now(); now.Unix() != w.dateSecond {

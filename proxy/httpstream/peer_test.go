@@ -30,12 +30,13 @@ const testTimeout = proxytest.Timeout
 
 // setup holds a test's options for its peer.
 type setup struct {
-	key     string        // file of the hint key; empty: a new one
-	place   time.Duration // place timeout; default: testTimeout
-	listen  listen.Config
-	limits  ratelimit.Limits
-	change  func(*httpstream.Config)
-	origins []*origintest.Origin
+	key      string        // file of the hint key; empty: a new one
+	place    time.Duration // place timeout; default: testTimeout
+	listen   listen.Config
+	limits   ratelimit.Limits
+	change   func(*httpstream.Config)
+	origins  []*origintest.Origin
+	upstream *peer // if set, it stands between this peer and the origins
 }
 
 // peer is one Server in front of its origins.
@@ -63,6 +64,9 @@ func startWith(t *testing.T, with setup) *peer {
 	origins := make([]lb.Origin, len(with.origins))
 	for i, o := range with.origins {
 		origins[i] = static(o)
+	}
+	if with.upstream != nil {
+		origins = []lb.Origin{proxytest.StaticOrigin("upstream", with.origins[0].RTMP(), strings.TrimPrefix(with.upstream.url, "http://"))}
 	}
 	if with.key == "" {
 		with.key = filepath.Join(t.TempDir(), "key")
@@ -147,6 +151,7 @@ func (p *peer) try(t *testing.T, method, path string, header ...string) (reply, 
 	for i := 0; i+1 < len(header); i += 2 {
 		request.Header.Add(header[i], header[i+1])
 	}
+	request.Host = request.Header.Get("Host")
 	response, err := p.client.Do(request)
 	if err != nil {
 		return reply{}, "", err

@@ -286,34 +286,3 @@ func TestHTTP10ClientsGetNoChunks(t *testing.T) {
 		}
 	}
 }
-
-func TestCORSAllowsAnySite(t *testing.T) {
-	t.Parallel()
-	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Access-Control-Allow-Origin", "https://only.example")
-		w.Header().Set("Access-Control-Allow-Credentials", "true")
-		if strings.Contains(r.URL.Path, "missing") {
-			w.WriteHeader(http.StatusNotFound)
-			return
-		}
-		_, _ = io.WriteString(w, media)
-	}))
-	p.place(t, "s")
-	for _, path := range []string{"/live/s.flv", "/live/s.m3u8", "/live/s-1.m4s", "/live/missing.m3u8", "/", "/no/such.file", "/s.flv"} {
-		response, _ := p.do(t, http.MethodGet, path, "Origin", "https://page.example")
-		if got := response.Header.Values("Access-Control-Allow-Origin"); len(got) != 1 || got[0] != "*" || response.Header.Get("Access-Control-Allow-Credentials") != "" {
-			t.Errorf("%s: %v; want ours and not the origin's", path, response.Header)
-		}
-		before := len(p.origin.Seen("http"))
-		response, _ = p.do(t, http.MethodOptions, path, "Origin", "https://page.example",
-			"Access-Control-Request-Method", "GET", "Access-Control-Request-Headers", "range, x-token")
-		h := response.Header
-		if response.StatusCode != http.StatusNoContent || h.Get("Access-Control-Allow-Origin") != "*" ||
-			h.Get("Access-Control-Allow-Headers") != "range, x-token" || !strings.Contains(h.Get("Access-Control-Allow-Methods"), "GET") {
-			t.Errorf("preflight of %s: status %d, %v", path, response.StatusCode, h)
-		}
-		if len(p.origin.Seen("http")) != before {
-			t.Errorf("preflight of %s reached the origin", path)
-		}
-	}
-}

@@ -5,16 +5,15 @@ import (
 	"path"
 	"strings"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/hls"
 	"srsx/proxy/http1"
 )
 
-const methods = "GET, HEAD, OPTIONS"
-
 var (
 	errBody     = proxy.Refusal{Status: http.StatusBadRequest, Reason: "no body is taken here"}
-	errMethod   = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "only " + methods + " are served here"}
+	errMethod   = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "only " + http1.Methods + " are served here"}
 	errNotFound = proxy.Refusal{Status: http.StatusNotFound, Reason: "no such stream or file"}
 )
 
@@ -25,7 +24,7 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	case r.ContentLength != 0: // all ways to smuggle a request need a body
 		return http1.Refuse(errBody)
 	case r.Method == http.MethodOptions:
-		return standard(r, preflight)
+		return s.preflight(r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		return standard(r, refuseMethod)
 	case r.URL.Path == "/player.json" && s.config.Player != nil:
@@ -66,11 +65,11 @@ func standard(r *http1.Request, serve http.HandlerFunc) http1.Handler {
 }
 
 func refuseMethod(w http.ResponseWriter, _ *http.Request) {
-	w.Header().Set("Allow", methods)
+	w.Header().Set("Allow", http1.Methods)
 	errMethod.Write(w)
 }
 
-// corsHeader lets pages of any site play. This port has no cookies that they could misuse.
+// corsHeader lets pages of any site play without credentials, unless the origin sends its own.
 func corsHeader() http1.Header {
 	return http1.Header{
 		{Name: "Access-Control-Allow-Origin", Value: "*"},
@@ -78,13 +77,10 @@ func corsHeader() http1.Header {
 	}
 }
 
-func preflight(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	h.Set("Access-Control-Allow-Methods", methods)
-	if requested := r.Header.Get("Access-Control-Request-Headers"); requested != "" {
-		h.Set("Access-Control-Allow-Headers", requested)
+func (s *Server) preflight(r *http1.Request) http1.Handler {
+	var stream lb.Stream
+	if !s.isFile(r.URL.Path) && proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID) == nil {
+		stream = s.HLS.StreamOf(r)
 	}
-	h.Set("Access-Control-Max-Age", "86400")
-	h.Set("Allow", methods)
-	w.WriteHeader(http.StatusNoContent)
+	return http1.HandlerFunc(func(w *http1.Writer) { s.cors.Preflight(w, r, stream) })
 }

@@ -62,6 +62,7 @@ type Server struct {
 
 	config Config
 	client *http1.Client
+	cors   *http1.CORS
 	live   *live.Server
 }
 
@@ -73,12 +74,13 @@ func NewServer(c Config) *Server {
 	}
 	c.VHosts = c.VHosts.With(c.Finder)
 	s := &Server{config: c, client: newClient(c)}
+	s.cors = http1.NewCORS(s.client, c.Finder)
 	s.live = &live.Server{
 		Opener: c.Opener, VHosts: c.VHosts, Client: s.client,
 		Engine: c.Engine, Edges: c.Edges, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{
-		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, IsStatic: s.isFile,
+		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors, IsStatic: s.isFile,
 		HintKey: c.HintKey, Authorize: c.Authorize, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -113,21 +112,17 @@ func firstValue(query, key string) string {
 	return ""
 }
 
-var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
-
 // Unescape decodes the valid percent escapes and keeps any other percent sign.
 func Unescape(text string) string {
-	if plain, err := url.PathUnescape(text); err == nil {
-		return plain
-	}
-	return percentEscape.ReplaceAllStringFunc(text, Unescape)
+	plain, _ := url.PathUnescape(EscapeBarePercent(text)) // all its escapes are valid
+	return plain
 }
 
 // hasNeedlessEscape reports whether a letter, a digit or the like is escaped. No ordinary client
 // does that (RFC 3986, section 2.3).
 func hasNeedlessEscape(text string) bool {
 	return strings.Contains(text, "%") &&
-		slices.ContainsFunc(percentEscape.FindAllString(text, -1), func(escape string) bool { return isHostName(Unescape(escape)) })
+		slices.ContainsFunc(percentSign.FindAllString(text, -1), func(escape string) bool { return isHostName(Unescape(escape)) })
 }
 
 // BareHost removes port and brackets.

@@ -42,7 +42,8 @@ func stem(name string) string {
 }
 
 // Resolve completes a request whose own stream is not published. Each of its [PossibleAliases] that
-// is placed becomes an alias. A player goes to the first alias that is published.
+// is placed becomes an alias. A player goes to the first alias that is published. Any client goes
+// to a placement that awaits its publisher under the key of an earlier release.
 //
 // Aliases that are not placed are left out, or a hook that allows exactly john.doe would have to
 // allow john too.
@@ -56,9 +57,21 @@ func Resolve(r proxy.Request, placements Placements) proxy.Request {
 		return !placed
 	})
 	r.Aliases = slices.Concat(r.Aliases, possible)
-	at := slices.IndexFunc(r.Aliases, func(s lb.Stream) bool { return isPublished(placements, s) })
-	if at >= 0 && !r.Publish {
+	_, _, ownPlaced := placements.Lookup(r.Stream)
+	at := slices.IndexFunc(r.Aliases, func(s lb.Stream) bool {
+		placement, _, placed := placements.Lookup(s)
+		if placed && placement.Publishing {
+			return !r.Publish
+		}
+		return placed && !ownPlaced && plainKey(s) == plainKey(r.Stream)
+	})
+	if at >= 0 {
 		r.Stream, r.Aliases[at] = r.Aliases[at], r.Stream
 	}
 	return r
+}
+
+// plainKey is equal for the keys that releases give to one address.
+func plainKey(s lb.Stream) lb.Stream {
+	return lb.Stream{VHost: s.VHost, App: Unescape(s.App), Name: TrimMediaExt(Unescape(s.Name))}
 }

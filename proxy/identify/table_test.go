@@ -32,11 +32,13 @@ func show(streams ...lb.Stream) string {
 	return strings.Join(all, " ")
 }
 
-// published lists streams as show writes them.
+// published lists streams as show writes them. One with a final ? awaits its publisher.
 type published string
 
 func (p published) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
-	return lb.Placement{Publishing: true}, lb.Origin{}, slices.Contains(strings.Fields(string(p)), show(s))
+	all := strings.Fields(string(p))
+	live := slices.Contains(all, show(s))
+	return lb.Placement{Publishing: live}, lb.Origin{}, live || slices.Contains(all, show(s)+"?")
 }
 
 func TestTableOfNames(t *testing.T) {
@@ -86,6 +88,8 @@ func TestTableOfNames(t *testing.T) {
 		"RTMP escaped letter":          {at: rtmp("rtmp://h/live", "", "%63am"), want: "|live|%63am", aliases: "|live|cam"},
 		"RTMP extension":               {at: rtmp("rtmp://h/live", "", "s.flv"), want: "|live|s", aliases: "|live|s.flv", upstream: "h|live|s.flv"},
 		"RTMP placed with extension":   {at: rtmp("rtmp://h/live", "", "s.flv"), live: "|live|s.flv", want: "|live|s.flv", aliases: "|live|s"},
+		"RTMP awaited with extension":  {at: rtmp("rtmp://h/live", "", "s.flv"), live: "|live|s.flv?", publish: true, want: "|live|s.flv", aliases: "|live|s"},
+		"RTMP dot, stem is awaited":    {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s?", want: "|live|s.x", aliases: "|live|s"},
 		"RTMP dot":                     {at: rtmp("rtmp://h/live", "", "s.x"), want: "|live|s.x"},
 		"RTMP dot, stem is live":       {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s", want: "|live|s", aliases: "|live|s.x"},
 		"RTMP dot, both are live":      {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s |live|s.x", want: "|live|s.x"},

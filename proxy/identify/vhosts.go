@@ -1,6 +1,7 @@
 package identify
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -58,6 +59,14 @@ func (v VHosts) upstreamOf(host string) string {
 		return vhost
 	}
 	return host
+}
+
+// Unlisted returns the vhost of an HTTP request if only the origin can know it, else "".
+func (v VHosts) Unlisted(host, query string) string {
+	if vhost := v.upstreamOf(cmp.Or(queryVHost(query), host)); v.Of(vhost) != vhost {
+		return vhost
+	}
+	return ""
 }
 
 func isHostName(text string) bool {
