@@ -19,7 +19,7 @@ func (o *Origin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch published := o.hub.Published(name); {
 	case ext == ".flv" && published:
 		w.Header().Set("Content-Type", "video/x-flv")
-		o.serveLive(w, r, name, edge.FLV{}.Header(), edge.FLV{}.Append)
+		o.serveLive(w, r, name, edge.FLV{}.Header, edge.FLV{}.Append)
 	case ext == ".ts" && published:
 		w.Header().Set("Content-Type", "video/MP2T")
 		o.serveLive(w, r, name, nil, new(muxer).append)
@@ -32,13 +32,22 @@ func (o *Origin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveLive writes head and then the stream, with one write for each batch of messages.
-func (o *Origin) serveLive(w http.ResponseWriter, r *http.Request, name string, head []byte, encode func([]byte, edge.Message) []byte) {
+// serveLive writes a header, unless that is nil, and then the stream, with one write for each batch of messages.
+func (o *Origin) serveLive(w http.ResponseWriter, r *http.Request, name string, header func(edge.Tracks) []byte, encode func([]byte, edge.Message) []byte) {
 	if r.Method == http.MethodHead {
 		return
 	}
 	v := o.hub.Play(name)
 	defer v.Close()
+	var head []byte
+	if header != nil {
+		_ = http.NewResponseController(w).Flush() // the next write fails too
+		tracks, err := v.Tracks(r.Context())
+		if err != nil {
+			return
+		}
+		head = header(tracks)
+	}
 	for out, control := head, http.NewResponseController(w); ; {
 		_ = control.SetWriteDeadline(time.Now().Add(o.timeouts.write))
 		if _, err := w.Write(out); err != nil || control.Flush() != nil {

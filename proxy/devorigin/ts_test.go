@@ -253,14 +253,14 @@ func FuzzMuxer(f *testing.F) {
 
 func FuzzFLV(f *testing.F) {
 	f.Add(clip[:2000])
-	f.Add(append(edge.FLV{}.Header(), edge.FLV{}.Append(nil, edge.Message{Type: 9, Timestamp: 0x01020304, Data: []byte("x")})...))
+	f.Add(append(edge.FLV{}.Header(edge.Audio|edge.Video), edge.FLV{}.Append(nil, edge.Message{Type: 9, Timestamp: 0x01020304, Data: []byte("x")})...))
 	f.Add([]byte("FLV"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		tags, err := readFLV(b)
 		if err != nil {
 			return
 		}
-		again := edge.FLV{}.Header()
+		again := edge.FLV{}.Header(edge.Audio | edge.Video)
 		for _, tag := range tags {
 			again = edge.FLV{}.Append(again, tag)
 		}

@@ -138,3 +138,17 @@ func parseEnhanced(b []byte, multitrack uint8) (packet, id uint8) {
 	}
 	return b[0] & 0x0f, b[atID]
 }
+
+// codecOf returns the codec ID of an audio or video message that is not empty. All codecs of
+// enhanced RTMP count as one.
+func codecOf(m Message) uint8 {
+	const enhanced = 0x80
+	switch first := m.Data[0]; {
+	case m.Type == audioType:
+		return first >> 4
+	case first&enhanced != 0:
+		return enhanced
+	default:
+		return first & 0x0f
+	}
+}

@@ -3,7 +3,6 @@ package edge
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -21,7 +20,8 @@ type Source interface {
 // Feed is a stream from one upstream connection.
 type Feed interface {
 	// Next returns the next message, which the caller owns. io.EOF means that the stream has ended;
-	// any other error means that upstream is lost.
+	// any other error means that upstream is lost. The zero message means that upstream is alive but
+	// has no media.
 	Next() (Message, error)
 	Close() error
 }
@@ -105,90 +105,3 @@ func (w *Watcher) Serve(ctx context.Context, out Output, ended func(error)) {
 
 // Close ends the subscription.
 func (w *Watcher) Close() { w.subscription.Leave() }
-
-// A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
-// doubles while reconnecting brings no new media (ADR 0032).
-const (
-	minSilence = 4 * time.Second
-	maxSilence = time.Minute
-)
-
-// errSilent ends a session, but does not count as losing the stream.
-var errSilent = errors.New("upstream sends nothing")
-
-// hubStream is the [Stream] that publishes successive feeds to the hub.
-type hubStream struct {
-	source       Source
-	publisher    *Publisher
-	timeline     timeline
-	counters     tsCounters
-	silenceLimit time.Duration
-	lastMedia    time.Time   // when the last new frame arrived
-	isDraining   func() bool // if so, a reconnect would be refused
-}
-
-func (e *Edge) newHubStream(req Request) (*hubStream, error) {
-	publisher, err := e.hub.Publish(fmt.Sprintf("%q %q %q", req.Stream, req.Upstream, req.Site))
-	if err == nil && req.surplus {
-		publisher.stream.maxGroup = 0 // it has no viewer yet
-	}
-	return &hubStream{source: e.source, publisher: publisher, counters: tsCounters{}, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
-}
-
-func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Request, progress Progress) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	feed, err := f.source.Open(ctx, session, req)
-	if err != nil {
-		return err
-	}
-	defer feed.Close() //nolint:errcheck // only read from
-	progress.Accepted()
-	f.timeline.startFeed()
-	silent := time.AfterFunc(f.silenceLimit, func() {
-		if !f.isDraining() {
-			cancel(errSilent)
-		}
-	})
-	defer silent.Stop()
-	for first := true; ; first = false {
-		received, err := feed.Next()
-		if errors.Is(context.Cause(ctx), errSilent) {
-			f.silenceLimit = min(2*f.silenceLimit, maxSilence)
-			return errSilent
-		}
-		if err != nil {
-			return err
-		}
-		if first {
-			progress.FirstMedia()
-		}
-		session.Count(int64(len(received.Data)), 0)
-		f.publish(received)
-		silent.Reset(f.silenceLimit)
-	}
-}
-
-// publish retimes and delivers a message unless it is a duplicate.
-func (f *hubStream) publish(received Message) {
-	before := f.timeline.latest
-	m, ok := f.timeline.retime(received)
-	if !ok {
-		return
-	}
-	if isTS(m) {
-		f.counters.rewrite(m.Data, m.Timestamp-received.Timestamp)
-	}
-	f.publisher.Write(m)
-	if f.timeline.latest != before {
-		now := time.Now()
-		if now.Sub(f.lastMedia) < minSilence { // an occasional frame does not reset the backoff
-			f.silenceLimit = minSilence
-		}
-		f.lastMedia = now
-	}
-}
-
-func (f *hubStream) Close() { f.publisher.Close() }
-
-func (f *hubStream) Buffered() int64 { return f.publisher.Buffered() }

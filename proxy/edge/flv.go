@@ -16,20 +16,26 @@ const (
 )
 
 // FLV is the format of HTTP-FLV (FLV 10.1, annex E).
-type FLV struct{ Framing Framing }
+type FLV struct {
+	Framing Framing
+	Omit    Tracks // their messages are left out
+}
 
 const (
 	tagHeader  = 11 // bytes before the payload of a tag
 	tagTrailer = 4  // bytes after it: its size
 )
 
-// Header returns the FLV header, which announces audio and video.
-func (f FLV) Header() []byte {
-	return f.Framing.appendFramed(nil, 13, func(b []byte) []byte { return append(b, 'F', 'L', 'V', 1, 5, 0, 0, 0, 9, 0, 0, 0, 0) })
+// Header returns the FLV header, which announces the tracks.
+func (f FLV) Header(tracks Tracks) []byte {
+	return f.Framing.appendFramed(nil, 13, func(b []byte) []byte { return append(b, 'F', 'L', 'V', 1, byte(tracks), 0, 0, 0, 9, 0, 0, 0, 0) })
 }
 
 // Append implements [Format].
 func (f FLV) Append(b []byte, m Message) []byte {
+	if f.Omit&tracksOf(m.Type) != 0 {
+		return b
+	}
 	size := tagHeader + len(m.Data) + tagTrailer
 	return f.Framing.appendFramed(b, size, func(b []byte) []byte {
 		n := len(m.Data)

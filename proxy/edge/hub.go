@@ -85,8 +85,7 @@ func (h *Hub) Play(name string) *Viewer {
 	s := h.streamOf(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seal() // start at the newest key frame
-	v := &Viewer{stream: s, pos: cursor{at: s.bounds().entry(), waiting: true}, ready: make(chan struct{}, 1)}
+	v := &Viewer{stream: s, pos: s.newCursor(), ready: make(chan struct{}, 1)}
 	s.viewers++
 	s.listeners[v] = struct{}{}
 	return v

@@ -20,6 +20,11 @@ type Output struct {
 	Conn   net.Conn
 	Format Format
 	Head   []byte // goes before the stream
+	// Begin replaces Format if that depends on the stream's tracks. Its header follows Head as soon as
+	// they are known.
+	Begin    func(Tracks) (format Format, header []byte)
+	Playback *Playback     // optional
+	Duration time.Duration // of media after which the output ends; 0: no limit
 	// Trailer returns the final bytes. reason is io.EOF at the end of the stream.
 	Trailer func(reason error) []byte
 	// OnRead receives the viewer's bytes. Its reply goes out between two messages and replaces an
@@ -35,8 +40,8 @@ type Output struct {
 // otherwise with two goroutines.
 //
 // ended is called once, in its own goroutine, after the connection and the viewer are closed. It
-// gets nil if the viewer left, io.EOF at the end of the stream, [proxy.ErrSlow], the cause of ctx,
-// or an error from a callback or the system.
+// gets nil if the viewer left, io.EOF at the end of the stream, [ErrDuration], [proxy.ErrSlow], the
+// cause of ctx, or an error from a callback or the system.
 func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	out.WriteTimeout = cmp.Or(out.WriteTimeout, 10*time.Second)
 	if out.OnRead == nil {
@@ -48,7 +53,44 @@ func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 	if out.OnSent == nil {
 		out.OnSent = func(int) {}
 	}
-	if v.serveOnLoop(ctx, out, ended) {
+	out.Playback = cmp.Or(out.Playback, &Playback{})
+	if out.Begin == nil {
+		v.serve(ctx, out, ended)
+	} else if tracks, _ := v.stream.tracks(); tracks != 0 {
+		v.serve(ctx, out.with(tracks), ended)
+	} else {
+		go v.serveLater(ctx, out, ended)
+	}
+}
+
+func (out Output) with(tracks Tracks) Output {
+	format, header := out.Begin(tracks)
+	out.Format, out.Head, out.Begin = format, append(out.Head, header...), nil
+	return out
+}
+
+// serveLater sends the head, then answers the viewer until the tracks are known.
+func (v *Viewer) serveLater(ctx context.Context, out Output, ended func(error)) {
+	waiting, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	_ = v.send(ctx, out, out.Head) // the read fails too
+	var reading sync.WaitGroup
+	reading.Go(func() { cancel(v.read(ctx, out)) })
+	tracks, err := v.Tracks(waiting)
+	_ = out.Conn.SetReadDeadline(time.Now()) // fails on a closed connection only
+	reading.Wait()
+	if out.Head = nil; err == nil {
+		v.serve(ctx, out.with(tracks), ended)
+		return
+	}
+	v.sendTrailer(ctx, out, err)
+	_ = out.Conn.Close()
+	v.Close()
+	ended(ignoreDisconnect(err))
+}
+
+func (v *Viewer) serve(ctx context.Context, out Output, ended func(error)) {
+	if out.Duration <= 0 && v.serveOnLoop(ctx, out, ended) { // a loop does not look at timestamps
 		return
 	}
 	go func() {
@@ -66,10 +108,11 @@ func (v *Viewer) pump(ctx context.Context, out Output) error {
 	v.stream.mu.Unlock()
 	_ = out.Conn.SetDeadline(time.Time{}) // Read reports a closed connection
 	defer context.AfterFunc(ctx, func() { _ = out.Conn.SetDeadline(time.Now()) })()
+	v.control(out.Playback)
 	var reading sync.WaitGroup
-	reading.Go(func() { cancel(readViewer(ctx, out)) })
+	reading.Go(func() { cancel(v.read(ctx, out)) })
 	err := v.write(ctx, out)
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, io.EOF) {
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, io.EOF) && !errors.Is(err, ErrDuration) {
 		err = cause // it interrupted the write
 	}
 	_ = out.Conn.Close()
@@ -87,7 +130,7 @@ func ignoreDisconnect(err error) error {
 	return err
 }
 
-func readViewer(ctx context.Context, out Output) error {
+func (v *Viewer) read(ctx context.Context, out Output) error {
 	buf := make([]byte, 512)
 	for {
 		n, err := out.Conn.Read(buf)
@@ -96,7 +139,11 @@ func readViewer(ctx context.Context, out Output) error {
 			if refused != nil {
 				return refused
 			}
-			_ = send(ctx, out, answer) // the next read fails too
+			if out.Playback.Paused { // pause before the answer, but resume after it
+				v.control(out.Playback)
+			}
+			_ = v.send(ctx, out, answer) // the next read fails too
+			v.control(out.Playback)
 		}
 		if err != nil {
 			return errViewerLeft
@@ -105,18 +152,29 @@ func readViewer(ctx context.Context, out Output) error {
 }
 
 func (v *Viewer) write(ctx context.Context, out Output) error {
-	err := send(ctx, out, out.Head)
+	var watch stopwatch
+	err := v.send(ctx, out, out.Head)
 	for err == nil {
 		var s *segment
 		if s, err = v.await(ctx); err != nil {
-			if wantsTrailer(err) {
-				_ = send(context.WithoutCancel(ctx), out, out.Trailer(err)) // best effort
-			}
+			v.sendTrailer(ctx, out, err)
 			return err
 		}
-		err = send(ctx, out, s.encode(out.Format))
+		if err = v.send(ctx, out, s.encode(out.Format)); err == nil && out.Duration > 0 {
+			if watch.add(s); watch.played >= out.Duration {
+				err = ErrDuration
+				v.sendTrailer(ctx, out, err)
+			}
+		}
 	}
 	return err
+}
+
+func (v *Viewer) sendTrailer(ctx context.Context, out Output, reason error) {
+	if wantsTrailer(reason) {
+		v.paused.Store(false)                                            // for the short timeout
+		_ = v.send(context.WithoutCancel(ctx), out, out.Trailer(reason)) // best effort
+	}
 }
 
 // wantsTrailer reports whether the viewer is still there to read a trailer.
@@ -124,9 +182,12 @@ func wantsTrailer(reason error) bool {
 	return ignoreDisconnect(reason) != nil && !errors.Is(reason, proxy.ErrSlow)
 }
 
-func send(ctx context.Context, out Output, b []byte) error {
+func (v *Viewer) send(ctx context.Context, out Output, b []byte) error {
 	if len(b) == 0 {
 		return nil
+	}
+	if v.paused.Load() {
+		out.WriteTimeout = pausedTimeout
 	}
 	_ = out.Conn.SetWriteDeadline(time.Now().Add(out.WriteTimeout)) // Write reports a closed connection
 	if ctx.Err() != nil {                                           // we may have overwritten the deadline that cancellation set

@@ -47,7 +47,7 @@ func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error))
 		return false
 	}
 	o := &output{Output: out, viewer: v, loop: l, fd: fds[0], ended: ended, unsent: out.Head}
-	o.Conn, o.Head = nil, nil
+	o.Conn, o.Head, o.Playback.Restart = nil, nil, false
 	l.State.mu.Lock()
 	defer l.State.mu.Unlock()
 	l.Register(o.fd, o)
@@ -80,7 +80,11 @@ func (o *output) Ready(events uint32, _ time.Time) {
 func (o *output) Sweep(now time.Time) {
 	o.loop.State.mu.Lock()
 	defer o.loop.State.mu.Unlock()
-	if o.blocked() && now.Sub(o.lastWrite) > o.WriteTimeout {
+	timeout := o.WriteTimeout
+	if o.Playback.Paused {
+		timeout = pausedTimeout
+	}
+	if o.blocked() && now.Sub(o.lastWrite) > timeout {
 		o.finish(proxy.ErrSlow)
 	} else if o.ended != nil {
 		o.slot().reportSent()
@@ -91,15 +95,7 @@ func (o *output) read() {
 	buf := o.loop.State.readBuf[:]
 	switch n, errno := netloop.Read(o.fd, buf); {
 	case n > 0:
-		if reply, err := o.OnRead(buf[:n]); err != nil {
-			o.finish(err)
-		} else if len(reply) > 0 {
-			o.reply = reply
-			o.slot().leaveFastPath()
-			if !o.blocked() {
-				o.write()
-			}
-		}
+		o.onRead(buf[:n])
 	case errno == 0:
 		o.finish(nil)
 	case netloop.IsFatal(errno):
@@ -107,9 +103,39 @@ func (o *output) read() {
 	}
 }
 
+// onRead passes the viewer's bytes on, and applies its commands.
+func (o *output) onRead(b []byte) {
+	before := *o.Playback
+	reply, err := o.OnRead(b)
+	if err != nil {
+		o.finish(err)
+		return
+	}
+	if len(reply) > 0 {
+		o.reply = reply
+	} else if *o.Playback == before {
+		return
+	}
+	o.slot().leaveFastPath()
+	if before.Paused && !o.Playback.Paused {
+		o.lastWrite = time.Now()
+	}
+	if s := o.viewer.stream; o.Playback.Restart {
+		s.mu.Lock()
+		o.pos, o.Playback.Restart = s.newCursor(), false
+		s.mu.Unlock()
+	}
+	if !o.blocked() {
+		o.write()
+	}
+}
+
 // catchUp is the slow path for new segments.
 func (o *output) catchUp(b bounds) {
-	if !b.limitLag(&o.pos) {
+	o.Playback.Paused = o.Playback.Paused && !b.latest.last
+	if o.Playback.Paused {
+		b.hold(&o.pos)
+	} else if !b.limitLag(&o.pos) {
 		o.finish(proxy.ErrSlow)
 	} else if !o.blocked() {
 		o.write()
@@ -146,7 +172,7 @@ func (o *output) caughtUp() {
 		o.finish(io.EOF)
 		return
 	}
-	if !o.pos.waiting {
+	if !o.pos.waiting && !o.Playback.Paused {
 		o.slot().at, o.pos = o.pos.at, cursor{}
 	}
 	o.watch(unix.EPOLLIN)
@@ -170,7 +196,7 @@ func (o *output) gather() (size int) {
 		}
 	}
 	add(o.unsent)
-	for len(state.steps) < maxSteps {
+	for len(state.steps) < maxSteps && !o.Playback.Paused && o.reply == nil {
 		switch s := pos.next(); {
 		case s == nil:
 			return size

@@ -23,12 +23,15 @@ type pull[S Stream] struct {
 	idle     *time.Timer // guarded by pulls.mu; ends the pull when the last viewer has left
 	hasMedia atomic.Bool // media has arrived
 
-	answered chan struct{} // closed when upstream first accepts or refuses
-	refusal  error         // set before answered is closed
-	reason   error         // why it ended; set before the stream is closed
+	answered chan struct{}   // closed when upstream first accepts or refuses
+	flowing  chan struct{}   // closed with hasMedia
+	done     <-chan struct{} // closed when the pull ends
+	refusal  error           // set before answered is closed
+	reason   error           // why it ended; set before the stream is closed
 
 	// Used by run only.
 	accepted bool
+	refusals int       // in a row
 	lostAt   time.Time // when upstream was lost; zero while media flows
 }
 
@@ -44,12 +47,16 @@ const (
 	// The backoff counts from the start of an attempt, so a long session is retried at once.
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = time.Second
+
+	// hookTime bounds the time that an origin's hook usually takes to refuse.
+	hookTime = 5 * time.Second
 )
 
 // start opens a pull for its first viewer. The caller holds p.mu.
 func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
-	entry := &pull[S]{pulls: p, req: req, stream: stream, cancel: cancel, started: time.Now(), answered: make(chan struct{})}
+	entry := &pull[S]{pulls: p, req: req, stream: stream, cancel: cancel, started: time.Now()}
+	entry.answered, entry.flowing, entry.done = make(chan struct{}), make(chan struct{}), ctx.Done()
 	p.counts.opened++
 	p.open[req.pullKey()] = entry
 	p.variants[req.Stream]++
@@ -126,14 +133,21 @@ func (p *pull[S]) run(ctx context.Context) error {
 		if final || !p.accepted {
 			return err
 		}
+		if p.isRefused(err) {
+			p.pulls.cacheRefusal(p.req, err)
+			return err
+		}
 		if errors.Is(err, errSilent) && p.lostAt.IsZero() {
 			continue
 		}
-		if p.lostAt.IsZero() {
+		if p.lostAt.IsZero() || !p.hasMedia.Load() && time.Since(began) > failoverTimeout { // a long wait for a publisher
 			p.lostAt, backoff = time.Now(), minBackoff
 		}
 		if time.Since(p.lostAt) > failoverTimeout {
 			return err
+		}
+		if p.refusals > 1 {
+			backoff = maxBackoff
 		}
 		select {
 		case <-ctx.Done():
@@ -143,10 +157,23 @@ func (p *pull[S]) run(ctx context.Context) error {
 	}
 }
 
+// isRefused counts refusals and reports whether one is final. An upstream that closes late may have
+// died instead, so it gets a second try. A stream that had media gets the whole failover timeout,
+// since an origin cluster refuses while the encoder reconnects.
+func (p *pull[S]) isRefused(err error) bool {
+	if !errors.Is(err, proxy.ErrRefused) {
+		p.refusals = 0
+		return false
+	}
+	p.refusals++
+	return !p.hasMedia.Load() && (p.refusals > 1 || time.Since(p.started) < hookTime)
+}
+
 // fetch runs one upstream session. final means that there is no point in a retry.
 func (p *pull[S]) fetch(ctx context.Context) (final bool, err error) {
 	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
 		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: "pull", Client: p.req.Client, Admitted: true,
+		Aliases: p.req.aliases(),
 	})
 	if err != nil {
 		return false, err
@@ -172,10 +199,14 @@ func hasMoved(end error) bool {
 	return errors.Is(end, proxy.ErrMoved) || errors.Is(end, proxy.ErrDrained) || errors.Is(end, proxy.ErrRemoved)
 }
 
-// receive runs [Stream.Fetch]. It cancels a failover that is accepted but brings no media in time.
+// receive runs [Stream.Fetch]. It cancels a failover that brings no media in time.
 func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session) error {
 	stopTimer := func() bool { return true }
-	defer func() { stopTimer() }()
+	if p.hasMedia.Load() && !p.lostAt.IsZero() {
+		left := max(time.Until(p.lostAt.Add(failoverTimeout)), maxBackoff)
+		stopTimer = time.AfterFunc(left, func() { cancel(errFailoverTimeout) }).Stop
+	}
+	defer stopTimer()
 	req := p.req
 	req.Query = proxy.PullQuery(session, req.Query)
 	err := p.stream.Fetch(ctx, session, req, Progress{
@@ -184,15 +215,13 @@ func (p *pull[S]) receive(ctx context.Context, cancel context.CancelCauseFunc, s
 				p.accepted = true
 				close(p.answered)
 			}
-			if p.hasMedia.Load() && !p.lostAt.IsZero() {
-				left := time.Until(p.lostAt.Add(failoverTimeout))
-				stopTimer = time.AfterFunc(left, func() { cancel(errFailoverTimeout) }).Stop
-			}
 		},
 		FirstMedia: func() {
 			stopTimer()
 			p.lostAt = time.Time{}
-			p.hasMedia.Store(true)
+			if !p.hasMedia.Swap(true) {
+				close(p.flowing)
+			}
 		},
 	})
 	if !p.accepted && ctx.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ type Stream interface {
 // cachingStream is a [Stream] that caches media for late viewers.
 type cachingStream interface{ Buffered() int64 }
 
-// Progress holds callbacks that [Stream.Fetch] calls once each, on its own goroutine.
+// Progress holds callbacks that [Stream.Fetch] calls once each, in this order, before it returns.
 type Progress struct {
 	Accepted   func() // upstream accepted the request
 	FirstMedia func() // the first media arrived
@@ -34,7 +35,7 @@ type Request struct {
 	Stream        lb.Stream // the key of its placement
 	Upstream      lb.Stream // what a source asks for: may name a vhost that only the origin knows; default Stream
 	Page          string    // URL of the page that embeds the player
-	Site          string    // host of Page, if the origin may check it
+	Variant       string    // anything else that changes upstream's answer, such as a codec
 	Client        netip.AddrPort
 	Query         string // parameters, which may hold a token
 	Hops          string // hop mark, for loop detection
@@ -46,10 +47,18 @@ type Request struct {
 // pullKey is equal for the viewers that may share a pull.
 type pullKey struct {
 	stream, upstream lb.Stream
-	site             string
+	variant          string
 }
 
-func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Site} }
+func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant} }
+
+// aliases returns the name as written, if that differs: an origin may keep an extension.
+func (a Request) aliases() []lb.Stream {
+	if a.Upstream.Name == a.Stream.Name {
+		return nil
+	}
+	return []lb.Stream{{VHost: a.Stream.VHost, App: a.Upstream.App, Name: a.Upstream.Name}}
+}
 
 // maxVariants bounds the pulls of one stream that linger and cache a group of pictures. Clients
 // choose host names freely, so each further pull must cost no more than a relayed player.
@@ -150,8 +159,9 @@ func (p *Pulls[S]) Run(ctx context.Context) error {
 // accepted. enter runs before the wait, so that the viewer cannot miss the end of the stream. Its
 // leave runs when the viewer leaves or Join fails. [proxy.RefusalOf] translates the errors.
 func (p *Pulls[S]) Join(ctx context.Context, req Request, enter func(S) (leave func(), err error)) (*Subscription[S], error) {
-	const tries = 3
+	const tries, maxPage = 3, 1024
 	req.Upstream = cmp.Or(req.Upstream, req.Stream)
+	req.Page, _, _ = strings.Cut(req.Page[:min(len(req.Page), maxPage)], "?") // parameters may hold tokens
 	if p.config.Query != ViewersQuery {
 		req.Query = p.config.Query
 	}

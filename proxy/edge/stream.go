@@ -2,7 +2,6 @@ package edge
 
 import (
 	"cmp"
-	"slices"
 	"sync"
 	"time"
 )
@@ -28,6 +27,11 @@ type stream struct {
 	headers       []trackHeader // in force: metadata first, then codec configurations
 	headerSegment *segment      // the same as a segment
 	hasVideo      bool
+	dormant       []trackHeader // withheld from new viewers until their track has a frame
+	suspended     bool          // see Publisher.suspend
+	run           run
+	lastWrite     time.Time
+	resumedAt     time.Time // end of the last silence
 
 	latest     *segment
 	group      *segment    // the segment before the cached key frame, or nil
@@ -36,14 +40,6 @@ type stream struct {
 	due        time.Time   // end of the merge window
 	flushTimer *time.Timer // flushes if no video frame does
 }
-
-type trackHeader struct {
-	track   track
-	message Message
-}
-
-// maxHeaders exceeds the number of tracks of any encoder.
-const maxHeaders = 64
 
 // listener is notified of new segments. It must not block, since the stream is locked.
 type listener interface{ notify() }
@@ -54,6 +50,16 @@ func newStream(h *Hub, name string) *stream {
 
 func (s *stream) add(m Message) {
 	role, tr := classify(m)
+	now := time.Now()
+	s.observe(m, role, tr, now)
+	s.batch(m, role, tr)
+	if s.isDue(tr, now) {
+		s.flush()
+	}
+}
+
+// batch appends a message to the open batch.
+func (s *stream) batch(m Message, role kind, tr track) {
 	s.hasVideo = s.hasVideo || tr.isVideo()
 	if role == frame && m.Type == audioType && !s.hasVideo {
 		role = keyFrame // an audio-only stream can start anywhere
@@ -70,31 +76,14 @@ func (s *stream) add(m Message) {
 	if role == header {
 		s.cacheHeader(trackHeader{tr, m})
 	}
-	if s.isDue(tr) {
-		s.flush()
-	}
-}
-
-func (s *stream) cacheHeader(h trackHeader) {
-	s.headers = slices.DeleteFunc(s.headers, func(known trackHeader) bool { return known.track == h.track })
-	if h.track.typ == dataType {
-		s.headers = slices.Insert(s.headers, 0, h)
-	} else if len(s.headers) < maxHeaders {
-		s.headers = append(s.headers, h)
-	}
-	s.headerSegment = &segment{}
-	for _, known := range s.headers {
-		s.headerSegment.messages = append(s.headerSegment.messages, known.message)
-	}
 }
 
 // isDue reports whether to flush. The first video frame after a merge window ends the batch, so
 // that frame is not delayed at all.
-func (s *stream) isDue(tr track) bool {
+func (s *stream) isDue(tr track, now time.Time) bool {
 	if s.hub.merge <= 0 || s.size >= maxBatch {
 		return true
 	}
-	now := time.Now()
 	if now.Before(s.due) || s.hasVideo && !tr.isVideo() {
 		return false
 	}

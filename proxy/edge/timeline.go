@@ -93,13 +93,15 @@ func (t *timeline) isDiscontinuity(tr track, at uint32) bool {
 }
 
 // retimeHeader gives a header the current time, since its own is often zero. It drops headers that a
-// new feed repeats.
+// new feed repeats. Metadata is at zero, as at SRS: ffmpeg takes any other for a subtitle track.
 func (t *timeline) retimeHeader(m Message, tr track) (Message, bool) {
 	if t.joining && bytes.Equal(t.headers[tr], m.Data) {
 		return m, false
 	}
 	t.headers[tr] = m.Data
-	if t.started {
+	if m.Type == dataType {
+		m.Timestamp = 0
+	} else if t.started {
 		m.Timestamp = t.latest
 	}
 	return m, true

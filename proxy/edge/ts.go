@@ -67,12 +67,8 @@ func hashFrame(seed maphash.Seed, m Message) uint64 {
 	h.SetSeed(seed)
 	first := pidOf(m.Data)
 	for b := m.Data; len(b) >= tsPacket; b = b[tsPacket:] {
-		payload := payloadOf(b[:tsPacket])
-		if startsUnit(b) && len(payload) > pesHeader {
-			payload = payload[min(pesHeader+int(payload[pesHeader-1]), len(payload)):]
-		}
 		if pidOf(b) == first {
-			_, _ = h.Write(payload)
+			_, _ = h.Write(elementaryOf(b[:tsPacket]))
 		}
 	}
 	return h.Sum64()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
@@ -149,4 +150,43 @@ func FuzzTSReader(f *testing.F) {
 			c.rewrite(m.Data, 77)
 		}
 	})
+}
+
+// SRS sets no random access indicator. The growing SEI moves the slice across packet boundaries.
+func TestKeyFramesAreFoundByNALType(t *testing.T) {
+	for name, test := range map[string]struct {
+		hevc bool
+		unit []byte
+		want uint8
+	}{
+		"H.264 IDR":            {false, []byte{0x65, 0x88}, tsKeyFrame},
+		"H.264 recovery point": {false, []byte{0x06, 6}, tsKeyFrame},
+		"H.264 P":              {false, []byte{0x41, 0x9a}, tsVideo},
+		"HEVC IDR":             {true, []byte{19 << 1, 1}, tsKeyFrame},
+		"HEVC CRA":             {true, []byte{21 << 1, 1}, tsKeyFrame},
+		"HEVC trailing":        {true, []byte{1 << 1, 1}, tsVideo},
+	} {
+		var b bytes.Buffer
+		video := &mpegts.Track{Codec: &codecs.H264{}}
+		w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{video}}
+		write, sei := w.WriteH264, []byte{6, 5}
+		if test.hevc {
+			video.Codec, write, sei = &codecs.H265{}, w.WriteH265, []byte{39 << 1, 1}
+		}
+		err := w.Initialize()
+		const pictures = 400
+		for n := range int64(pictures + 1) {
+			sei = append(sei, 0x65)
+			err = errors.Join(err, write(video, n, n, [][]byte{sei, test.unit}))
+		}
+		for p := range slices.Chunk(b.Bytes(), tsPacket) {
+			if p[3]&0x20 != 0 && p[4] > 0 {
+				p[5] &^= 0x40
+			}
+		}
+		got := slices.DeleteFunc(readAll(t, b.Bytes()), func(m Message) bool { return m.Type != test.want })
+		if err != nil || len(got) != pictures {
+			t.Errorf("%s: %d of %d pictures have type %#x, %v", name, len(got), pictures, test.want, err)
+		}
+	}
 }

@@ -26,10 +26,12 @@ var (
 type TSReader struct {
 	r *bufio.Reader
 
-	pat   []byte // until the PMT comes
-	pmt   int    // its PID, -1: unknown
-	video int    // PID; -1: no video
-	ticks uint64 // unwrapped time of the last unit
+	pat   []byte     // until the PMT comes
+	pmt   int        // its PID, -1: unknown
+	video int        // PID; -1: no video
+	codec uint8      // its stream type
+	scan  nalScanner // of the current unit
+	ticks uint64     // unwrapped time of the last unit
 	unit  Message
 }
 
@@ -78,12 +80,16 @@ func (t *TSReader) addPacket(p []byte) error {
 		t.pat = append([]byte(nil), p...)
 		return nil // the PMT follows
 	case pid == t.pmt:
-		t.video = videoPID(payloadOf(p))
+		t.video, t.codec = videoPID(payloadOf(p))
 		t.unit = Message{Type: tsTables, Data: t.pat}
 		t.pat = nil
 	default:
 		t.unit.Type = t.kindOf(p, pid)
+		t.scan = nalScanner{codec: t.codec}
 		t.advance(payloadOf(p))
+	}
+	if t.unit.Type == tsVideo && pid == t.video && t.scan.findsKeyFrame(elementaryOf(p)) {
+		t.unit.Type = tsKeyFrame
 	}
 	t.unit.Timestamp = uint32(t.ticks / ticksPerMS)
 	t.unit.Data = append(t.unit.Data, p...)
@@ -170,26 +176,35 @@ func firstProgram(payload []byte) int {
 	return -1
 }
 
-// videoPID returns the first video PID in a PMT, or -1.
-func videoPID(payload []byte) int {
+// videoPID returns the first video PID in a PMT, or -1, and its stream type.
+func videoPID(payload []byte) (pid int, streamType uint8) {
 	const head, entry = 9, 5
 	table := section(payload)
 	if len(table) < head {
-		return -1
+		return -1, 0
 	}
 	at := head + int(table[7]&0x0f)<<8 + int(table[8])
 	for at+entry <= len(table) {
 		switch table[at] {
-		case 0x01, 0x02, 0x10, 0x1b, 0x24, 0x33: // MPEG-1, MPEG-2, MPEG-4, AVC, HEVC, VVC
-			return int(table[at+1]&0x1f)<<8 | int(table[at+2])
+		case 0x01, 0x02, 0x10, 0x33, streamAVC, streamHEVC: // MPEG-1, MPEG-2, MPEG-4, VVC
+			return int(table[at+1]&0x1f)<<8 | int(table[at+2]), table[at]
 		}
 		at += entry + int(table[at+3]&0x0f)<<8 + int(table[at+4])
 	}
-	return -1
+	return -1, 0
 }
 
 // pesHeader is the fixed part of a PES header. Its last byte is the length of the rest.
 const pesHeader = 9
+
+// elementaryOf returns a packet's payload without the PES header.
+func elementaryOf(p []byte) []byte {
+	payload := payloadOf(p)
+	if startsUnit(p) && len(payload) >= pesHeader {
+		return payload[min(pesHeader+int(payload[pesHeader-1]), len(payload)):]
+	}
+	return payload
+}
 
 // stampsOf returns the PTS and DTS fields that a PES packet has (section 2.4.3.6).
 func stampsOf(pes []byte) [][]byte {

@@ -14,6 +14,7 @@ type upstream struct {
 	mu      sync.Mutex
 	refusal error                     // guarded by mu
 	wait    bool                      // guarded by mu; never answers
+	alive   bool                      // guarded by mu; each feed begins with a sign of life
 	cached  int                       // guarded by mu; frames with which each feed begins
 	feeds   []*feed                   // guarded by mu
 	asked   []edge.Request            // guarded by mu
@@ -68,6 +69,9 @@ func (u source) Open(ctx context.Context, _ proxy.Session, req edge.Request) (ed
 		return nil, u.refusal
 	}
 	f := &feed{ctx: ctx, messages: make(chan edge.Message, 1000), end: make(chan error, 1)}
+	if u.alive {
+		f.messages <- edge.Message{}
+	}
 	if u.cached > 0 {
 		f.send(0, u.cached, 0)
 	}

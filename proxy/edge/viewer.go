@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"srsx/proxy"
 )
@@ -11,20 +12,27 @@ import (
 // Viewer is a subscription to a stream. Use either Next or Serve.
 type Viewer struct {
 	stream *stream
-	pos    cursor // guarded by stream.mu, like all below
+	paused atomic.Bool // unused on an event loop
+	pos    cursor      // guarded by stream.mu, like all below
 	closed bool
 	cancel context.CancelCauseFunc // interrupts a blocked write; may be nil
 	ready  chan struct{}
 }
 
 func (v *Viewer) notify() {
-	if !v.stream.bounds().limitLag(&v.pos) {
+	if b := v.stream.bounds(); v.paused.Load() {
+		b.hold(&v.pos)
+	} else if !b.limitLag(&v.pos) {
 		v.pos.at = &segment{} // unpin the stream's segments
 		delete(v.stream.listeners, v)
 		if v.cancel != nil {
 			v.cancel(proxy.ErrSlow)
 		}
 	}
+	v.wake()
+}
+
+func (v *Viewer) wake() {
 	select {
 	case v.ready <- struct{}{}:
 	default:
@@ -71,6 +79,8 @@ func (v *Viewer) poll() (*segment, error) {
 		return nil, proxy.ErrSlow
 	case v.pos.at.last:
 		return nil, io.EOF
+	case v.paused.Load() && !v.stream.latest.last:
+		return nil, nil
 	}
 	s := v.pos.next()
 	if s == nil && !v.pos.waiting {

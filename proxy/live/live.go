@@ -28,7 +28,7 @@ type Server struct {
 
 // Serve serves one viewer. A relayed request reaches the origin with originQuery.
 func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
-	target, err := s.VHosts.IdentifyHTTP(r.Host, r.URL)
+	target, err := s.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
 	if err != nil {
 		w.RefuseAndLog(err)
 		return

@@ -17,7 +17,7 @@ import (
 
 // serveRelayed gives a viewer its own connection to the origin.
 func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query string) error {
-	response, err := s.Client.Stream(session.Context(), session, s.Client.Forward(r, query))
+	response, err := openStream(session.Context(), s.Client, session, s.Client.Forward(r, query))
 	if err != nil {
 		return err
 	}

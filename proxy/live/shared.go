@@ -1,11 +1,15 @@
 package live
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
@@ -14,9 +18,7 @@ import (
 
 // serveShared serves a viewer from the stream that the edge pulls for all.
 func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Session, target identify.Target) error {
-	watcher, err := s.Edges[target.Ext].Watch(session.Context(), edge.Request{
-		Stream: target.Stream, Client: r.Client, Query: target.Query, Hops: r.Header.Get(proxy.HopHeader),
-	})
+	watcher, err := s.watch(session.Context(), r, target)
 	if err != nil {
 		return err
 	}
@@ -48,6 +50,24 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 	return nil
 }
 
+func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Target) (*edge.Watcher, error) {
+	literal := edge.Request{
+		Stream: target.Stream, Upstream: target.Upstream, Client: r.Client, Query: target.Query,
+		Hops: r.Header.Get(proxy.HopHeader), Page: r.Referer(),
+	}
+	// FLV is pulled by RTMP, where no origin decodes the escapes that a browser has to use.
+	decoded := literal
+	decoded.Stream, decoded.Upstream = unescaped(target.Stream), unescaped(target.Upstream)
+	if target.Ext == ".flv" && slices.Contains(target.Aliases, decoded.Stream) {
+		return s.Edges[target.Ext].WatchEither(ctx, literal, decoded)
+	}
+	return s.Edges[target.Ext].Watch(ctx, literal)
+}
+
+func unescaped(s lb.Stream) lb.Stream {
+	return lb.Stream{VHost: s.VHost, App: identify.Unescape(s.App), Name: identify.Unescape(s.Name)}
+}
+
 func contentType(ext string) string {
 	if ext == ".ts" {
 		return "video/MP2T"
@@ -70,10 +90,23 @@ func newOutput(w *http1.Writer, r *http1.Request, ext string) (out edge.Output, 
 	if ext == ".ts" {
 		out.Format = edge.TS{Framing: framing}
 	} else {
-		flv := edge.FLV{Framing: framing}
-		out.Format, out.Head = flv, append(out.Head, flv.Header()...)
+		out.Begin = beginFLV(framing, r.UserAgent())
 	}
 	return out, err
+}
+
+// beginFLV returns an [edge.Output.Begin]. A browser gets only the tracks in the FLV header, as from
+// SRS: the codec header of a silent track would make it wait forever. Other players can add a track
+// that starts late.
+func beginFLV(framing edge.Framing, userAgent string) func(edge.Tracks) (edge.Format, []byte) {
+	isBrowser := strings.HasPrefix(userAgent, "Mozilla/")
+	return func(tracks edge.Tracks) (edge.Format, []byte) {
+		flv := edge.FLV{Framing: framing}
+		if isBrowser {
+			flv.Omit = (edge.Audio | edge.Video) &^ tracks
+		}
+		return flv, flv.Header(tracks)
+	}
 }
 
 // lastChunk ends a complete body only, so that the client notices an incomplete one.

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
+	"srsx/proxy/identify"
 )
 
 // Source pulls streams for an edge as HTTP-TS.
@@ -21,10 +22,10 @@ type Source struct{ Client *http1.Client }
 // Open implements [edge.Source].
 func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
 	const maxTries = 3
-	file := &url.URL{Path: "/" + ask.Stream.App + "/" + ask.Stream.Name + ".ts"}
-	request := s.Client.Pull(ask.Stream, file, ask.Query, ask.Hops)
+	path := "/" + ask.Upstream.App + "/" + ask.Upstream.Name + ".ts"
+	request := s.Client.Pull(ask.Upstream, &url.URL{Path: identify.Unescape(path), RawPath: path}, ask.Query, ask.Hops)
 	for try := 1; ; try++ {
-		response, err := s.Client.Stream(ctx, session, request)
+		response, err := openStream(ctx, s.Client, session, request)
 		if err == nil {
 			return newFeed(response)
 		}

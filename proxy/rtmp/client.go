@@ -31,6 +31,7 @@ type client struct {
 	preludeSize    int          // bytes of the prelude
 	maxTransaction float64      // highest transaction ID so far
 	streams        uint32       // message streams created
+	redirects      int          // followed so far
 
 	handedOff bool   // the relay or the edge now owns the connection
 	onClose   func() // called when the connection is closed
@@ -79,6 +80,9 @@ func (c *client) handshake() error {
 	}
 	if claimed.IsValid() && c.config.Trusted.Contains(c.addr.Addr()) {
 		c.addr = netip.AddrPortFrom(claimed, 0)
+	}
+	if c.sendsProxyHeader() {
+		return errUntrustedProxy
 	}
 	c.conn.SetLimit(wire.MaxCommand)
 	return wire.Accept(c.conn)
@@ -162,7 +166,7 @@ func (c *client) answer(s rawCommand) error {
 func (s rawCommand) isCreateStream() bool { return s.command.Name == "createStream" }
 
 func (c *client) identify(command wire.Command) (identify.Target, error) {
-	return c.config.VHosts.IdentifyRTMP(c.tcURL, c.app, command.Text(0))
+	return c.config.VHosts.Identify(identify.RTMP{TcURL: c.tcURL, App: c.app, Name: command.Text(0)})
 }
 
 func (c *client) startSession(ctx context.Context, first rawCommand) error {
@@ -196,7 +200,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	c.restrictPrelude(*s)
 	return c.config.Opener.Open(ctx, proxy.Request{
 		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.acceptedAt, Shared: c.isShared(*s),
-		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases,
+		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases, TcURL: c.tcURL,
 	})
 }
 
@@ -209,13 +213,22 @@ func (c *client) isShared(s start) bool { return !s.publish && c.config.Edge != 
 // serve connects to the origin and relays. In pass-through mode it returns at once.
 func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 	up, err := c.openUpstream(ctx, session, s)
-	if err != nil {
-		c.fail(session, s, cause(ctx, err))
-		return
+	for err == nil {
+		x := newExchange(c, up, session, s)
+		if err = x.awaitStart(); !isRedirect(err) {
+			c.relay(ctx, x, err)
+			return
+		}
+		_ = up.Close()
+		up, err = c.followRedirects(ctx, err, s)
 	}
+	c.fail(session, s, cause(ctx, err))
+}
+
+// relay runs an exchange whose start ended with err.
+func (c *client) relay(ctx context.Context, x *exchange, err error) {
+	up := x.up
 	defer up.stop()
-	x := newExchange(c, up, session, s)
-	err = x.awaitStart()
 	if err == nil && x.refusal == "" && x.align() {
 		c.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
 		c.handedOff = true

@@ -1,6 +1,7 @@
 package rtmp
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -40,6 +41,7 @@ type exchange struct {
 
 	// Used by the origin-to-client direction.
 	answered    bool   // the origin has answered publish or play
+	hasMedia    bool   // the stream has begun during awaitStart
 	streamEnded bool   // the origin has announced the end of the stream
 	refusal     string // the origin's status if it refused
 }
@@ -59,23 +61,43 @@ func (x *exchange) awaitStart() error {
 	// Do this first: afterwards it would disturb the last headers.
 	client.Expect(origin)
 	for !x.answered {
-		m, err := origin.ReadMessage()
-		if err != nil {
-			return x.originError(err)
+		if err := x.forwardOne(); err != nil {
+			return err
 		}
-		pass, err := x.fromOrigin(m)
-		if err == nil && pass {
-			// A peer as the origin announces its final chunk size only now.
-			client.MatchChunkSize(origin)
-			err = failedWrite(client.Send(m))
-		}
-		if err != nil {
-			return x.originError(err)
+	}
+	if !x.start.publish && x.refusal == "" {
+		if err := x.awaitMedia(); err != nil {
+			return err
 		}
 	}
 	client.SetLimit(wire.MaxMessage)
 	if err := errors.Join(client.SetReadDeadline(time.Time{}), origin.SetReadDeadline(time.Time{})); err != nil {
 		return fmt.Errorf("reach client and origin: %w", err)
+	}
+	return nil
+}
+
+// forwardOne forwards the origin's next message, or returns it as an error if it is a redirect.
+func (x *exchange) forwardOne() error {
+	client, origin := x.client.conn, x.up.conn
+	m, err := origin.ReadMessage()
+	if err != nil {
+		return x.originError(err)
+	}
+	if bytes.Contains(m.Body, []byte("redirect")) { // saves parsing each status twice
+		if _, err = playStatus(m); isRedirect(err) {
+			return err
+		}
+	}
+	x.hasMedia = m.IsMedia() && !bytes.HasPrefix(m.Body, []byte(sampleAccess))
+	pass, err := x.fromOrigin(m)
+	if err == nil && pass {
+		// A peer as the origin announces its final chunk size only now.
+		client.MatchChunkSize(origin)
+		err = failedWrite(client.Send(m))
+	}
+	if err != nil {
+		return x.originError(err)
 	}
 	return nil
 }

@@ -70,9 +70,7 @@ func (x *exchange) refuseOther(command wire.Command) error {
 	if x.otherStarts++; x.otherStarts > maxOtherStarts {
 		return errTooManyStarts
 	}
-	other := start{rawCommand: rawCommand{command: command}, publish: command.Name == "publish"}
-	const reason = "a connection publishes or plays one stream: use another for this one"
-	return x.reply(refusalStatus(other, reason))
+	return x.reply(otherStreamStatus(command))
 }
 
 // fromOrigin filters a message on its way to the client.

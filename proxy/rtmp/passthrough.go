@@ -42,11 +42,9 @@ func (x *exchange) align() bool {
 
 // startPassThrough hands both connections to the relay engine.
 func (x *exchange) startPassThrough(ctx context.Context) {
-	sender := x.up.conn
-	if x.start.publish {
-		sender = x.client.conn
+	if x.start.publish { // awaitMedia has waited for a player
+		x.client.conn.Await(firstMediaTimeout)
 	}
-	sender.Await(firstMediaTimeout)
 	client, origin := relay.Side{Conn: x.client.conn.Conn}, relay.Side{Conn: x.up.conn.Conn}
 	x.slot = listen.SlotOf(client.Conn)
 	x.chunks.up, client.Buffered = x.client.conn.Follow(x.fromClient)
@@ -56,17 +54,16 @@ func (x *exchange) startPassThrough(ctx context.Context) {
 		x.chunks.pending = m
 		return errInject
 	}
-	x.dropSetupState()
+	x.client.dropSetupState(&x.start)
+	x.up = upstream{unanswered: slices.Clone(x.up.unanswered)}
 	x.startRelay(ctx, client, origin)
 }
 
 // dropSetupState frees the memory that only the command phase needs.
-func (x *exchange) dropSetupState() {
-	c, s := x.client, &x.start
+func (c *client) dropSetupState(s *start) {
 	c.conn, c.prelude, c.connect = nil, nil, wire.Command{}
 	s.rawCommand = rawCommand{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
-	s.target = identify.Target{Stream: s.target.Stream, Aliases: s.target.Aliases}
-	x.up = upstream{unanswered: slices.Clone(x.up.unanswered)}
+	s.target = identify.Target{Stream: s.target.Stream, Upstream: s.target.Upstream, Aliases: s.target.Aliases}
 }
 
 func (x *exchange) startRelay(ctx context.Context, client, origin relay.Side) {

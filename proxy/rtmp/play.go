@@ -1,8 +1,6 @@
 package rtmp
 
 import (
-	"encoding/binary"
-
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp/wire"
 )
@@ -24,9 +22,8 @@ func (c Chunks) Append(b []byte, m edge.Message) []byte {
 
 // PlayResponse returns the messages that precede a player's media (RTMP 1.0 section 7.2.2.1).
 func PlayResponse(play wire.Command) []*wire.Message {
-	event := binary.BigEndian.AppendUint32([]byte{0, wire.EventStreamBegin}, play.StreamID)
 	return []*wire.Message{
-		{Type: wire.TypeUserControl, CSID: wire.CSIDControl, Body: event},
+		wire.Event(wire.EventStreamBegin, play.StreamID),
 		play.Status("status", "NetStream.Play.Reset", "playing and resetting the stream"),
 		play.Status("status", "NetStream.Play.Start", "playing the stream"),
 	}

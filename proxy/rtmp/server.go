@@ -6,11 +6,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -46,8 +47,9 @@ type Config struct {
 
 // Server serves RTMP on one listener.
 type Server struct {
-	config   Config
-	refusals *proxy.RefusalLog
+	config    Config
+	refusals  *proxy.RefusalLog
+	proxyHint *rate.Limiter // for errUntrustedProxy
 }
 
 // NewServer returns a server.
@@ -62,7 +64,7 @@ func NewServer(config Config) *Server {
 	if config.Registered == nil {
 		config.Registered = func(string) (lb.Origin, bool) { return lb.Origin{}, false }
 	}
-	return &Server{config: config, refusals: proxy.NewRefusalLog(config.Log, "rtmp")}
+	return &Server{config: config, refusals: proxy.NewRefusalLog(config.Log, "rtmp"), proxyHint: rate.NewLimiter(rate.Every(time.Hour), 1)}
 }
 
 // Serve accepts clients until ln is closed, then waits for them. Ending ctx disconnects them.
@@ -112,7 +114,7 @@ func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 	if c.handedOff {
 		return
 	}
-	if err != nil && !errors.Is(err, io.EOF) && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && s.isWorthLogging(c, err) {
 		s.refusals.Log(identify.AddrPortOf(conn.RemoteAddr()), err)
 	}
 	_ = conn.Close()

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"srsx/proxy"
+	"srsx/proxy/edge"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -31,6 +32,12 @@ func refusalStatus(s start, reason string) *wire.Message {
 	return s.command.Status("error", "NetStream.Play.Failed", reason)
 }
 
+// otherStreamStatus refuses a second stream or direction on a connection.
+func otherStreamStatus(command wire.Command) *wire.Message {
+	other := start{rawCommand: rawCommand{command: command}, publish: command.Name == "publish"}
+	return refusalStatus(other, "a connection publishes or plays one stream: use another for this one")
+}
+
 // statusOf returns the status for a session that ended or failed to start.
 func statusOf(s start, err error) *wire.Message {
 	switch refused, byOrigin := errors.AsType[refusedError](err); {
@@ -42,6 +49,8 @@ func statusOf(s start, err error) *wire.Message {
 		return refusalStatus(s, proxy.ErrUnreachable.Error())
 	case errors.Is(err, errOriginEnded) && !s.publish, errors.Is(err, io.EOF):
 		return s.command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended at its origin")
+	case errors.Is(err, edge.ErrDuration):
+		return s.command.Status("status", "NetStream.Play.Stop", err.Error())
 	default:
 		return refusalStatus(s, proxy.RefusalOf(err).Reason)
 	}

@@ -1,13 +1,11 @@
 package rtmp
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -22,7 +20,8 @@ import (
 // upstream is a connection to an origin.
 type upstream struct {
 	conn       *wire.Conn
-	stop       func() bool  // detaches conn from the session's context
+	stop       func() bool // detaches conn from the session's context
+	isSRS      bool
 	streamID   uint32       // 0 if the client sent no createStream
 	unanswered transactions // answered by this peer, so the origin's replies are dropped
 }
@@ -54,8 +53,7 @@ type handshakeError struct{ error }
 func (e handshakeError) Unwrap() error { return e.error }
 
 const (
-	maxRedirects = 2 // that a session follows
-	maxOrigins   = 3 // that a session tries
+	maxOrigins = 3 // that a session tries
 
 	// handshakeTimeout is short for edges, so that they fail over before their viewers give up.
 	handshakeTimeout = 3 * time.Second
@@ -70,11 +68,10 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 			return nil, err
 		}
 		up, err := c.setUpOrigin(ctx, conn, session.Origin(), s)
-		var refused refusedError
 		var failed handshakeError
 		switch {
-		case errors.As(err, &refused):
-			return c.followRedirects(ctx, refused, s)
+		case isRedirect(err):
+			return c.followRedirects(ctx, err, s)
 		case errors.As(err, &failed) && ctx.Err() == nil && tried < maxOrigins:
 			if unreachable := session.Unreachable(ctx, err); unreachable != nil {
 				return nil, unreachable
@@ -83,46 +80,6 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 			return up, err
 		}
 	}
-}
-
-// followRedirects returns the refusal unless it is a redirect. It dials registered origins only,
-// so that an origin cannot point this peer at an arbitrary address.
-func (c *client) followRedirects(ctx context.Context, refused refusedError, s start) (*upstream, error) {
-	dialer := net.Dialer{Timeout: c.config.StepTimeout}
-	for followed := 0; ; followed++ {
-		addr := redirectOf(refused.info)
-		if addr == "" {
-			return nil, refused
-		}
-		if followed == maxRedirects {
-			return nil, errRedirectLoop
-		}
-		origin, ok := c.config.Registered(addr)
-		if !ok {
-			return nil, errRedirect
-		}
-		conn, err := dialer.DialContext(ctx, "tcp", addr)
-		if err != nil {
-			return nil, fmt.Errorf("follow redirect: %w", err)
-		}
-		if up, err := c.setUpOrigin(ctx, conn, origin, s); !errors.As(err, &refused) {
-			return up, err
-		}
-	}
-}
-
-// redirectOf returns the address of a 302 redirect, or "".
-func redirectOf(info wire.Object) string {
-	ex, ok := info.Get("ex").(wire.Object)
-	if !ok || ex.Get("code") != 302.0 {
-		return ""
-	}
-	for _, name := range []string{"redirect2", "redirect"} {
-		if u, err := url.Parse(ex.Text(name)); err == nil && u.Host != "" {
-			return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "1935"))
-		}
-	}
-	return ""
 }
 
 // setUpOrigin runs everything up to publish or play on a new connection, and closes it on failure.
@@ -245,7 +202,7 @@ func (u *upstream) await(connect float64, create *float64) error {
 		case err != nil:
 			return err
 		case !connected && answer.Transaction == connect:
-			connected = true
+			connected, u.isSRS = true, isSRS(answer)
 		case create != nil && answer.Transaction == *create:
 			id, ok := streamOf(answer)
 			if !ok {

@@ -3,6 +3,9 @@ package rtmp
 import (
 	"context"
 	"errors"
+	"math"
+	"net/url"
+	"time"
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
@@ -11,7 +14,11 @@ import (
 
 // serveFromEdge hands a player to the edge, or refuses it.
 func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s start) {
-	watcher, err := c.config.Edge.Watch(ctx, edge.Request{Stream: s.target.Stream, Client: c.addr, Query: s.target.Query, Hops: c.hops()})
+	page := c.connectObject().Text("pageUrl")
+	watcher, err := c.config.Edge.Watch(ctx, edge.Request{
+		Stream: s.target.Stream, Upstream: s.target.Upstream, Client: c.addr, Query: s.target.Query, Hops: c.hops(),
+		Page: page, Variant: siteOf(page),
+	})
 	if err != nil {
 		c.fail(session, s, cause(ctx, err))
 		return
@@ -23,47 +30,43 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		return
 	}
 	c.handedOff = true
-	play, onClose, conn := start{rawCommand: rawCommand{command: s.command}}, c.onClose, c.conn.Conn
-	onRead := playerCommands(c.conn)
+	conn := c.conn.Conn
+	p := newPlayer(c, s)
 	ended := func(reason error) {
-		if errors.Is(reason, errClientLeft) {
+		if errors.Is(reason, errClientLeft) || errors.Is(reason, edge.ErrDuration) {
 			reason = nil
 		}
 		session.End(reason)
 		_ = conn.Close()
-		onClose()
+		c.onClose()
 	}
-	if _, err = onRead(nil); err != nil { // bytes that arrived with play
+	head, err := p.read(nil) // bytes that arrived with play
+	if err != nil {
 		watcher.Close()
 		ended(err)
 		return
 	}
 	watcher.Serve(ctx, edge.Output{
-		Conn: conn, Format: Chunks{play.command.StreamID}, OnRead: onRead, WriteTimeout: c.config.WriteTimeout,
+		Conn: conn, Format: Chunks{s.command.StreamID}, Head: head, WriteTimeout: c.config.WriteTimeout,
+		OnRead: p.read, Playback: &p.playback, Duration: durationOf(s.command),
 		OnSent:  func(n int) { session.Count(0, int64(n)) },
-		Trailer: func(reason error) []byte { return statusOf(play, reason).AppendChunks(nil, wire.LargeChunkSize) },
+		Trailer: func(reason error) []byte { return statusOf(p.start, reason).AppendChunks(nil, wire.LargeChunkSize) },
 	}, ended)
 }
 
-// playerCommands takes over reading from conn. The function it returns parses the player's
-// bytes, and fails when the player is done.
-func playerCommands(conn *wire.Conn) func(b []byte) (reply []byte, err error) {
-	follower, held := conn.Follow(func(m *wire.Message) (pass bool, err error) {
-		switch wire.CommandName(m) {
-		case "deleteStream", "closeStream":
-			return true, errClientLeft
-		case "play", "publish":
-			return true, errTooManyStarts // a connection plays one stream
-		default:
-			return true, nil
-		}
-	})
-	return func(b []byte) ([]byte, error) {
-		b = append(held, b...)
-		done, err := follower.Follow(b)
-		if held = append([]byte(nil), b[done:]...); err == nil && len(held) > wire.MaxCommand {
-			err = wire.ErrCommandSize
-		}
-		return nil, err
+// siteOf returns the host of a page, which SRS's refer setting checks for RTMP players.
+func siteOf(page string) string {
+	if u, err := url.Parse(page); err == nil {
+		return u.Host
 	}
+	return ""
+}
+
+// durationOf returns the duration that play asks for, or 0. Clients send it in ms. The start before
+// it means nothing for a live stream.
+func durationOf(play wire.Command) time.Duration {
+	if ms := play.Number(2); ms >= 1 && ms <= math.MaxInt32 {
+		return time.Duration(ms) * time.Millisecond
+	}
+	return 0
 }

@@ -67,7 +67,7 @@ const (
 type Status struct {
 	Code        string
 	Description string
-	Redirect    string // connect only: the tcUrl of a 302
+	Redirect    string // the tcUrl of a 302; as at SRS, that for play follows NetStream.Play.Start
 }
 
 // Script says where an origin differs from a healthy one.
@@ -79,6 +79,7 @@ type Script struct {
 	RefuseConnect *Status
 	RefusePublish *Status
 	RefusePlay    *Status
+	DenyPlay      bool // closes after NetStream.Play.Start, as SRS does when on_play refuses
 
 	// HTTP takes over a request; false lets the origin answer as usual.
 	HTTP func(w http.ResponseWriter, r *http.Request) bool

@@ -194,13 +194,7 @@ func (s *rtmpSession) onConnect(cmd mediatest.Command) error {
 		return err
 	}
 	if r := s.script.RefuseConnect; r != nil {
-		info := refusal(r)
-		if r.Redirect != "" {
-			info = append(info, amf0.ObjectEntry{Key: "ex", Value: amf0.Object{
-				{Key: "code", Value: 302.0}, {Key: "redirect", Value: r.Redirect},
-			}})
-		}
-		if err := s.conn.WriteCommand(false, "_error", cmd.Transaction, nil, info); err != nil {
+		if err := s.conn.WriteCommand(false, "_error", cmd.Transaction, nil, refusal(r)); err != nil {
 			return err
 		}
 		return errScripted
@@ -253,9 +247,11 @@ func (s *rtmpSession) saw(kind, name string) {
 }
 
 func refusal(r *Status) amf0.Object {
-	return amf0.Object{
-		{Key: "level", Value: "error"}, {Key: "code", Value: r.Code}, {Key: "description", Value: r.Description},
+	info := amf0.Object{{Key: "level", Value: "error"}, {Key: "code", Value: r.Code}, {Key: "description", Value: r.Description}}
+	if r.Redirect != "" {
+		info = append(info, amf0.ObjectEntry{Key: "ex", Value: amf0.Object{{Key: "code", Value: 302.0}, {Key: "redirect", Value: r.Redirect}}})
 	}
+	return info
 }
 
 func status(code, description string) amf0.Object {
@@ -315,7 +311,7 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 	if err := s.injectFault(AtStart); err != nil {
 		return err
 	}
-	if r := s.script.RefusePlay; r != nil {
+	if r := s.script.RefusePlay; r != nil && r.Redirect == "" {
 		if err := s.conn.WriteCommand(true, "onStatus", 0.0, nil, refusal(r)); err != nil {
 			return err
 		}
@@ -339,6 +335,12 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 	}
 	if err := s.injectFault(AfterSuccess); err != nil {
 		return err
+	}
+	if r := s.script.RefusePlay; r != nil {
+		return errors.Join(errScripted, s.conn.WriteCommand(false, "onStatus", 0.0, nil, refusal(r)))
+	}
+	if s.script.DenyPlay {
+		return errScripted
 	}
 	return s.play(tags)
 }

@@ -87,6 +87,9 @@ func (c Command) Text(i int) string { return valueAt[string](c.Args, i) }
 // Number returns argument i if it is a number.
 func (c Command) Number(i int) float64 { return valueAt[float64](c.Args, i) }
 
+// Bool returns argument i if it is a boolean.
+func (c Command) Bool(i int) bool { return valueAt[bool](c.Args, i) }
+
 // Info returns argument i if it is an object or an ECMA array.
 func (c Command) Info(i int) Object {
 	if props := valueAt[ECMAArray](c.Args, i); props != nil {

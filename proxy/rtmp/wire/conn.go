@@ -137,6 +137,28 @@ func (c *Conn) Await(timeout time.Duration) {
 	}
 }
 
+// PeekType waits for the next chunk and returns the type of its message, or 0 if the header omits
+// it. It consumes nothing, so a timeout does no harm.
+func (c *Conn) PeekType() (uint8, error) {
+	const typeAt = 6 // in a message header of format 0 or 1
+	b, err := c.Peek(1)
+	if err != nil || b[0]>>6 > 1 {
+		return 0, err
+	}
+	_, _, n := basicHeader(b)
+	if b, err = c.Peek(n + typeAt + 1); err != nil {
+		return 0, err
+	}
+	return b[n+typeAt], nil
+}
+
+// AwaitClose returns the error that ends the input, or nil once the read buffer is full. It consumes
+// nothing.
+func (c *Conn) AwaitClose() error {
+	_, err := c.Peek(bufferSize)
+	return err
+}
+
 // ReplyError is a write error that occurred while reading, such as for a pong.
 type ReplyError struct{ error }
 
@@ -190,11 +212,10 @@ func (c *Conn) handleControl(m *Message) (handled bool, err error) {
 	case TypeAck, TypePeerBandwidth:
 		return true, nil
 	case TypeUserControl:
-		if binary.BigEndian.Uint16(m.Body) != EventPing {
-			return false, nil
+		if pong := Pong(m); pong != nil {
+			return true, c.Reply(pong)
 		}
-		pong := append(binary.BigEndian.AppendUint16(nil, EventPong), m.Body[2:]...)
-		return true, c.Reply(&Message{Type: TypeUserControl, CSID: CSIDControl, Body: pong})
+		return false, nil
 	default:
 		return false, nil
 	}

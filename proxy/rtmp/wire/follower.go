@@ -25,6 +25,7 @@ type Follower struct {
 	holding int // messages that are held back
 	seen    int // held bytes that are already parsed
 
+	events  bool // see ShowEvents
 	guarded bool // see Guard
 	copied  int  // total length of the messages that Guard is copying
 }
@@ -71,7 +72,7 @@ func (f *Follower) begin(cs *chunkStream, offset int) {
 		return
 	}
 	switch {
-	case isHeld(cs.message.Type):
+	case f.isHeld(cs.message.Type):
 		cs.message.Body, cs.offset = []byte{}, offset
 		f.holding++
 	case f.guarded && mayDisguise(cs.message.Type):
@@ -81,15 +82,19 @@ func (f *Follower) begin(cs *chunkStream, offset int) {
 }
 
 // isHeld reports whether messages of a type pass only when complete.
-func isHeld(kind uint8) bool {
-	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeCommand || kind == TypeCommandAMF3
+func (f *Follower) isHeld(kind uint8) bool {
+	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeCommand || kind == TypeCommandAMF3 ||
+		f.events && kind == TypeUserControl
 }
+
+// ShowEvents makes the filter see user control messages too. It must pass them.
+func (f *Follower) ShowEvents() { f.events = true }
 
 // release forgets a chunk stream's current message.
 func (f *Follower) release(cs *chunkStream) {
 	switch {
 	case cs.message.Body == nil:
-	case isHeld(cs.message.Type):
+	case f.isHeld(cs.message.Type):
 		f.holding--
 	default:
 		f.copied -= cs.length
@@ -109,14 +114,14 @@ func (f *Follower) consume(b []byte) {
 }
 
 func (f *Follower) complete(held []byte) error {
-	if !isHeld(f.current.message.Type) {
+	if !f.isHeld(f.current.message.Type) {
 		f.release(f.current)
 		return nil
 	}
 	m := f.current.message
 	f.release(f.current)
 	switch {
-	case m.Type == TypeCommand || m.Type == TypeCommandAMF3:
+	case m.Type == TypeCommand || m.Type == TypeCommandAMF3 || m.Type == TypeUserControl:
 		pass, err := f.filter(&m)
 		if !pass {
 			err = errors.Join(err, maskName(&m, held[f.current.offset:]))

@@ -2,7 +2,10 @@
 // much as a relay needs, so unknown properties, message types and codecs pass through.
 package wire
 
-import "encoding/binary"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // The message types (RTMP 1.0 sections 5.4 and 7.1).
 const (
@@ -24,6 +27,7 @@ const (
 // The user control events (RTMP 1.0 section 7.1.7).
 const (
 	EventStreamBegin = 0
+	EventStreamEOF   = 1
 	EventPing        = 6
 	EventPong        = 7
 
@@ -65,6 +69,20 @@ func (m *Message) isControl() bool { return m.Type <= TypePeerBandwidth }
 
 func controlMessage(kind uint8, value uint32) *Message {
 	return &Message{Type: kind, CSID: CSIDControl, Body: binary.BigEndian.AppendUint32(nil, value)}
+}
+
+// Event returns a user control message.
+func Event(event uint16, value uint32) *Message {
+	return &Message{Type: TypeUserControl, CSID: CSIDControl, Body: binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint16(nil, event), value)}
+}
+
+// Pong returns the reply to a user control message, or nil if that is not a ping.
+func Pong(m *Message) *Message {
+	data, ok := bytes.CutPrefix(m.Body, []byte{0, EventPing})
+	if !ok {
+		return nil
+	}
+	return &Message{Type: TypeUserControl, CSID: CSIDControl, Body: append([]byte{0, EventPong}, data...)}
 }
 
 // AppendChunks appends the message in chunks of size bytes. The first has a full header.

@@ -1,0 +1,40 @@
+package edge
+
+import "context"
+
+// WatchEither is [Edge.Watch] for a URL with two readings. It waits until one of the streams has
+// media, and prefers the first. Both requests must have an Upstream.
+func (e *Edge) WatchEither(ctx context.Context, first, second Request) (*Watcher, error) {
+	if e.pulls.hasMedia(second) && !e.pulls.hasMedia(first) {
+		return e.Watch(ctx, second)
+	}
+	a, err := e.Watch(ctx, first)
+	if err != nil {
+		return e.Watch(ctx, second)
+	}
+	if e.pulls.hasMedia(first) {
+		return a, nil
+	}
+	b, err := e.Watch(ctx, second)
+	if err != nil {
+		return a, nil //nolint:nilerr // the first reading remains
+	}
+	select {
+	case <-ctx.Done(): // the caller notices
+	case <-a.subscription.pull.flowing:
+	case <-b.subscription.pull.done:
+	case <-b.subscription.pull.flowing:
+		a, b = b, a
+	case <-a.subscription.pull.done:
+		a, b = b, a
+	}
+	b.Close()
+	return a, nil
+}
+
+func (p *Pulls[S]) hasMedia(req Request) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	entry := p.open[req.pullKey()]
+	return entry != nil && entry.hasMedia.Load()
+}

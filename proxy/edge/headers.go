@@ -1,0 +1,137 @@
+package edge
+
+import (
+	"bytes"
+	"slices"
+	"time"
+)
+
+// SRS does not tell a player that the encoder has changed: new headers just follow the old frames.
+// A stream infers it, and withholds the old headers from new viewers. A wrong guess does no harm,
+// since a track's next frame brings its header back.
+
+const (
+	maxHeaders = 64 // exceeds the number of tracks of any encoder
+
+	// A header starts a new run if it comes within restartWindow after a silence of restartSilence.
+	// The window covers the old encoder's last frames, which SRS holds back until then.
+	restartSilence = time.Second
+	restartWindow  = 200 * time.Millisecond
+)
+
+type trackHeader struct {
+	track   track
+	message Message
+}
+
+func (h trackHeader) isMetadata() bool { return h.track.typ == dataType }
+
+// describes reports whether a frame needs the header.
+func (h trackHeader) describes(m Message) bool {
+	return h.message.Type == m.Type && len(m.Data) > 0 && codecOf(h.message) == codecOf(m)
+}
+
+// observe updates the headers and the run before a message is delivered.
+func (s *stream) observe(m Message, role kind, tr track, now time.Time) {
+	if now.Sub(s.lastWrite) >= restartSilence {
+		s.resumedAt = now
+	}
+	s.lastWrite = now
+	if role == header {
+		s.observeHeader(trackHeader{tr, m}, now)
+	} else if m.Type != dataType {
+		s.observeFrame(m)
+	}
+	if s.run.started.IsZero() && (role != header || m.Type != dataType) {
+		s.run.started = now
+	}
+}
+
+func (s *stream) observeHeader(h trackHeader, now time.Time) {
+	switch {
+	case !s.run.hasFrames():
+	case now.Sub(s.resumedAt) <= restartWindow:
+		s.restart(anyHeader)
+	case h.isMetadata():
+		s.run.newMetadata = !bytes.Equal(s.metadata(), h.message.Data)
+	case s.run.newMetadata:
+		s.restart(func(old trackHeader) bool { return !old.isMetadata() })
+	}
+	s.suspended = false
+	s.dormant = slices.DeleteFunc(s.dormant, func(old trackHeader) bool { return old.track == h.track || old.isMetadata() })
+}
+
+func (s *stream) observeFrame(m Message) {
+	s.dormant = slices.DeleteFunc(s.dormant, func(h trackHeader) bool {
+		needed := s.suspended || h.describes(m)
+		if needed {
+			if !h.isMetadata() {
+				h.message.Timestamp = m.Timestamp
+			}
+			s.batch(h.message, header, h.track)
+		}
+		return needed
+	})
+	s.suspended = false
+	if stopped := s.run.add(m); stopped != 0 {
+		s.withhold(func(h trackHeader) bool { return h.track.typ == stopped })
+		s.hasVideo = stopped != videoType
+	}
+}
+
+func anyHeader(trackHeader) bool { return true }
+
+// restart begins a new run: new viewers get neither the stale headers nor the cached frames.
+func (s *stream) restart(isStale func(trackHeader) bool) {
+	s.withhold(isStale)
+	s.group, s.hasVideo, s.run = nil, false, run{}
+}
+
+func (s *stream) withhold(isStale func(trackHeader) bool) {
+	s.seal()
+	s.setHeaders(slices.DeleteFunc(s.headers, func(h trackHeader) bool {
+		if isStale(h) && len(s.dormant) < maxHeaders {
+			s.dormant = append(s.dormant, h)
+		}
+		return isStale(h)
+	}))
+	s.open = &segment{kind: header} // empty: it only carries the remaining headers
+	s.flush()
+}
+
+func (s *stream) cacheHeader(h trackHeader) {
+	headers := slices.DeleteFunc(s.headers, func(known trackHeader) bool { return known.track == h.track })
+	if h.isMetadata() {
+		headers = slices.Insert(headers, 0, h)
+	} else if len(headers) < maxHeaders {
+		headers = append(headers, h)
+	}
+	s.setHeaders(headers)
+}
+
+func (s *stream) setHeaders(headers []trackHeader) {
+	s.headers, s.headerSegment = headers, &segment{}
+	for _, h := range headers {
+		s.headerSegment.messages = append(s.headerSegment.messages, h.message)
+	}
+}
+
+// metadata returns the onMetaData in force, or nil.
+func (s *stream) metadata() []byte {
+	if len(s.headers) == 0 || !s.headers[0].isMetadata() {
+		return nil
+	}
+	return s.headers[0].message.Data
+}
+
+// suspend hides the cache from new viewers, because the encoder seems to be gone. If frames follow
+// without new headers, it had only stalled, and all headers return.
+func (p *Publisher) suspend() {
+	s := p.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.publisher == p && !s.suspended && (s.group != nil || s.run.hasFrames()) {
+		s.restart(anyHeader)
+		s.suspended = true
+	}
+}

@@ -1,0 +1,122 @@
+package edge
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"time"
+)
+
+// Tracks is a set of media types, with the bits of the FLV header (FLV 10.1, annex E.2).
+type Tracks uint8
+
+// Media types.
+const (
+	Video Tracks = 1
+	Audio Tracks = 4
+)
+
+func tracksOf(messageType uint8) Tracks {
+	switch messageType {
+	case audioType:
+		return Audio
+	case videoType:
+		return Video
+	default:
+		return 0
+	}
+}
+
+const (
+	// A stream that starts with one track gets this long to show the other.
+	trackWait          = 300 * time.Millisecond
+	announcedTrackWait = time.Second // if a header or the metadata names it
+
+	// A track has stopped when the other has run alone this long. Slide shows have rare pictures.
+	audioTimeout = 4 * time.Second
+	videoTimeout = 10 * time.Second
+)
+
+// run is what one encoder has sent so far. It ignores MPEG-TS, whose tables list the tracks.
+type run struct {
+	started     time.Time     // of the first message other than metadata
+	tracks      Tracks        // with recent frames
+	current     Tracks        // of the last frame
+	since       uint32        // timestamp from which that track has run alone
+	alone       time.Duration // on its own clock, which may differ from the other track's
+	newMetadata bool          // the metadata has changed since the last frame
+}
+
+func (r *run) hasFrames() bool { return r.tracks != 0 }
+
+// add records a frame. It returns the message type of a track that has just stopped, or 0.
+func (r *run) add(m Message) (stopped uint8) {
+	if track := tracksOf(m.Type); track != r.current {
+		r.current, r.since = track, m.Timestamp
+	}
+	r.alone, r.newMetadata = millis(m.Timestamp-r.since), false
+	switch {
+	case r.tracks != Audio|Video:
+	case r.current == Audio && r.alone > videoTimeout:
+		stopped = videoType
+	case r.current == Video && r.alone > audioTimeout:
+		stopped = audioType
+	}
+	r.tracks = (r.tracks | r.current) &^ tracksOf(stopped)
+	return stopped
+}
+
+// millis converts a difference of timestamps, which may be negative.
+func millis(difference uint32) time.Duration {
+	return time.Duration(int32(difference)) * time.Millisecond
+}
+
+// tracks returns the stream's tracks, or 0 and the time after which to ask again. As at SRS, frames
+// decide: some cameras announce sound and never send any.
+func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	announced := s.announced()
+	if wait = trackWait; announced&^s.run.tracks != 0 {
+		wait = announcedTrackWait
+	}
+	switch age := time.Since(s.run.started); {
+	case s.latest.last || s.run.tracks == Audio|Video:
+	case s.run.started.IsZero():
+		return 0, time.Hour // the first message wakes the viewer
+	case max(age, s.run.alone) < wait:
+		return 0, wait - age
+	}
+	return cmp.Or(s.run.tracks, announced, Audio|Video), 0
+}
+
+// announced returns the tracks that the headers and the metadata name.
+func (s *stream) announced() (tracks Tracks) {
+	for _, h := range s.headers {
+		tracks |= tracksOf(h.track.typ)
+	}
+	if bytes.Contains(s.metadata(), []byte("audiocodecid")) {
+		tracks |= Audio
+	}
+	if bytes.Contains(s.metadata(), []byte("videocodecid")) {
+		tracks |= Video
+	}
+	return tracks
+}
+
+// Tracks waits until the stream's tracks are known: at most a second after its first media. It
+// fails with the cause of ctx.
+func (v *Viewer) Tracks(ctx context.Context) (Tracks, error) {
+	for {
+		tracks, wait := v.stream.tracks()
+		if tracks != 0 {
+			return tracks, nil
+		}
+		select {
+		case <-ctx.Done():
+			return 0, context.Cause(ctx)
+		case <-v.ready:
+		case <-time.After(wait):
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net/http"
+	"net/url"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http1"
+)
+
+// openStream requests a live body. SRS sends no response head until the stream has a publisher, and
+// refuses by closing the connection. Both look like a failed origin, so a second request tells them
+// apart: the viewer of a healthy origin keeps waiting, or gets [proxy.ErrRefused].
+func openStream(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
+	ctx, abort := context.WithCancelCause(ctx) // otherwise it ends with the session
+	waiting, answered := context.WithCancel(ctx)
+	defer answered()
+	defer time.AfterFunc(client.Timeout/2, func() {
+		if hangs(waiting, client, session) {
+			abort(http1.ErrTimeout)
+		}
+	}).Stop()
+	request.Timeout = math.MaxInt64
+	response, err := client.Stream(ctx, session, request)
+	switch {
+	case err == nil && response.Status >= http.StatusMultipleChoices:
+		time.AfterFunc(client.Timeout, func() { abort(http1.ErrTimeout) }) // bounds the error page
+	case err != nil && ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case errors.Is(err, io.ErrUnexpectedEOF) && isHealthy(ctx, client, session):
+		err = proxy.ErrRefused
+	}
+	return response, err
+}
+
+// hangs checks the origin until it fails or ctx ends.
+func hangs(ctx context.Context, client *http1.Client, session proxy.Session) bool {
+	for healthy := true; healthy; {
+		next := time.After(client.Timeout / 2) // an origin without that path still gets the whole timeout
+		healthy = isHealthy(ctx, client, session)
+		select {
+		case <-ctx.Done():
+			return false
+		case <-next:
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// isHealthy requests a path that SRS and peers serve on their HTTP port.
+func isHealthy(ctx context.Context, client *http1.Client, session proxy.Session) bool {
+	addrs := session.Origin().Endpoints.HTTP
+	if len(addrs) == 0 {
+		return false
+	}
+	request := client.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
+	request.Timeout = client.Timeout / 2
+	response, err := client.Do(ctx, session, addrs[0], request)
+	if err != nil {
+		return false
+	}
+	defer response.Close()
+	return response.Status == http.StatusOK
+}

@@ -1,0 +1,149 @@
+package rtmp
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/edge"
+	"srsx/proxy/rtmp/wire"
+)
+
+// feed is a stream that this peer plays at upstream.
+type feed struct {
+	*upstream
+
+	timeout  time.Duration // for the answer to play
+	redirect func(status error) (*upstream, error)
+	probe    *probe        // nil before the start
+	early    *edge.Message // media that arrived before NetStream.Play.Start
+}
+
+// start waits until an origin accepts play.
+func (f *feed) start() error {
+	if err := f.awaitStart(); err != nil {
+		return f.follow(err)
+	}
+	f.probe = startProbe(f.conn)
+	return nil
+}
+
+// follow starts again at another origin if err is a redirect. Otherwise it returns err.
+func (f *feed) follow(err error) error {
+	if !isRedirect(err) {
+		return err
+	}
+	_ = f.Close()
+	up, err := f.redirect(err)
+	if err != nil {
+		return err
+	}
+	f.upstream = up
+	return f.start()
+}
+
+func (f *feed) Close() error {
+	if f.probe != nil {
+		f.probe.stop()
+	}
+	return f.upstream.Close()
+}
+
+// awaitStart waits until upstream accepts play or sends media.
+func (f *feed) awaitStart() error {
+	f.setTimeout(f.timeout)
+	for started := false; !started; {
+		m, err := f.conn.ReadMessage()
+		if isTimeout(err) {
+			return errOriginTimeout
+		} else if err != nil {
+			return originEOF(err)
+		}
+		if media, ok := MediaOf(m); ok {
+			f.early = &media
+			break
+		}
+		if started, err = playStatus(m); errors.Is(err, io.EOF) {
+			return errOriginEnded
+		} else if err != nil {
+			return err
+		}
+	}
+	return f.conn.SetReadDeadline(time.Time{}) // the edge detects silence
+}
+
+// playStatus interprets an onStatus message. It returns io.EOF at the end of the stream.
+func playStatus(m *wire.Message) (started bool, err error) {
+	if wire.CommandName(m) != "onStatus" {
+		return false, nil
+	}
+	command, err := wire.ParseCommand(m)
+	if err != nil {
+		return false, err
+	}
+	info := command.Info(0)
+	code := info.Text("code")
+	switch {
+	case info.Text("level") == "error":
+		return false, refusedError{"play", info}
+	case code == "NetStream.Play.UnpublishNotify", code == "NetStream.Play.Stop":
+		return false, io.EOF
+	default:
+		return strings.HasSuffix(code, ".Start"), nil
+	}
+}
+
+func (f *feed) Next() (edge.Message, error) {
+	for f.early == nil {
+		m, err := f.conn.ReadMessage()
+		if errors.Is(err, io.EOF) {
+			err = errLost
+		}
+		if err != nil {
+			return edge.Message{}, err
+		}
+		if media, ok := MediaOf(m); ok {
+			f.probe.heard.Store(true)
+			return media, nil
+		}
+		if isReply(wire.CommandName(m)) && f.probe.pending.Swap(false) {
+			return edge.Message{}, nil
+		}
+		if _, err = playStatus(m); errors.Is(err, proxy.ErrUnreachable) {
+			err = proxy.ErrUnreachable // only a proxy's word for a close, which may be a refusal
+		}
+		if err = f.follow(err); err != nil {
+			return edge.Message{}, err
+		}
+	}
+	early := *f.early
+	f.early = nil
+	return early, nil
+}
+
+var errLost = errors.New("upstream closed the connection")
+
+const sampleAccess = "\x02\x00\x11|RtmpSampleAccess"
+
+// MediaOf copies a media message for viewers. It strips @setDataFrame from metadata and drops
+// |RtmpSampleAccess, which only Flash uses.
+func MediaOf(m *wire.Message) (edge.Message, bool) {
+	const verb = "\x02\x00\x0d@setDataFrame"
+	kind, body := m.Type, m.Body
+	switch m.Type {
+	case wire.TypeAudio, wire.TypeVideo:
+	case wire.TypeData, wire.TypeDataAMF3:
+		if kind == wire.TypeDataAMF3 { // AMF0 after an optional zero byte
+			kind, body = wire.TypeData, bytes.TrimPrefix(body, []byte{0})
+		}
+		if body = bytes.TrimPrefix(body, []byte(verb)); bytes.HasPrefix(body, []byte(sampleAccess)) {
+			return edge.Message{}, false
+		}
+	default:
+		return edge.Message{}, false
+	}
+	return edge.Message{Type: kind, Timestamp: m.Timestamp, Data: bytes.Clone(body)}, true
+}

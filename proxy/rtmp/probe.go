@@ -1,0 +1,39 @@
+package rtmp
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/proxy/rtmp/wire"
+)
+
+// probe asks a silent upstream for a sign of life, so that the edge need not reconnect, which would
+// repeat the origin's on_play. It uses a command, because SRS answers pings only along with media.
+// All origins tolerate getStreamLength, which ffmpeg sends; SRS and peers answer it.
+type probe struct {
+	heard   atomic.Bool // media has arrived in this interval
+	pending atomic.Bool // a command awaits its reply
+	stop    func()
+}
+
+const probeInterval = time.Second
+
+func startProbe(conn *wire.Conn) *probe {
+	stopped := make(chan struct{})
+	p := &probe{stop: sync.OnceFunc(func() { close(stopped) })}
+	go func() {
+		command := wire.Command{Name: "getStreamLength", Transaction: 4, Args: []any{""}}
+		for tick := time.Tick(probeInterval); ; {
+			select {
+			case <-stopped:
+				return
+			case <-tick:
+				if !p.heard.Swap(false) && !p.pending.Swap(true) {
+					_ = conn.Send(command.Message(wire.CSIDCommand)) // the feed's next read fails too
+				}
+			}
+		}
+	}()
+	return p
+}

@@ -1,0 +1,128 @@
+package rtmp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"syscall"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/rtmp/wire"
+)
+
+const (
+	maxRedirects = 2 // that a session follows
+
+	// redirectWait bounds the time in which a proxy follows a redirect after NetStream.Play.Start. SRS
+	// asks on_play and its coworkers first. A later redirect reaches the player.
+	redirectWait = 2 * time.Second
+)
+
+func isRedirect(err error) bool {
+	refused, _ := errors.AsType[refusedError](err)
+	return redirectOf(refused.info) != ""
+}
+
+// redirectOf returns the address of a 302 redirect, or "".
+func redirectOf(info wire.Object) string {
+	ex, ok := info.Get("ex").(wire.Object)
+	if !ok || ex.Get("code") != 302.0 {
+		return ""
+	}
+	for _, name := range []string{"redirect2", "redirect"} {
+		if u, err := url.Parse(ex.Text(name)); err == nil && u.Host != "" {
+			return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "1935"))
+		}
+	}
+	return ""
+}
+
+// followRedirects repeats the client's commands at the origin that a redirect names. Only the address
+// is taken from it, so the stream stays the one that was admitted.
+func (c *client) followRedirects(ctx context.Context, err error, s start) (up *upstream, _ error) {
+	for isRedirect(err) {
+		if c.redirects++; c.redirects > maxRedirects {
+			return nil, errRedirectLoop
+		}
+		refused, _ := errors.AsType[refusedError](err)
+		conn, origin, dialErr := c.dialRegistered(ctx, redirectOf(refused.info))
+		if dialErr != nil {
+			return nil, dialErr
+		}
+		up, err = c.setUpOrigin(ctx, conn, origin, s)
+	}
+	return up, err
+}
+
+// dialRegistered dials registered origins only, so that an origin cannot point this peer at an
+// arbitrary address. A host name counts if it resolves to one: origins register by IP address, but
+// often know their coworkers by name.
+func (c *client) dialRegistered(ctx context.Context, addr string) (net.Conn, lb.Origin, error) {
+	origin, known := c.config.Registered(addr)
+	dialer := net.Dialer{Timeout: c.config.StepTimeout, FallbackDelay: -1} // one address at a time
+	if !known {
+		dialer.Control = func(_, resolved string, _ syscall.RawConn) error { // runs before connecting
+			if origin, known = c.config.Registered(resolved); !known {
+				return errRedirect
+			}
+			return nil
+		}
+	}
+	conn, err := dialer.DialContext(ctx, "tcp", addr)
+	if err != nil && !known {
+		err = errRedirect
+	}
+	if err != nil {
+		return nil, origin, fmt.Errorf("follow redirect to %.100q: %w", addr, err)
+	}
+	return conn, origin, nil
+}
+
+// isSRS reports whether SRS sent this reply to connect.
+func isSRS(reply wire.Command) bool {
+	data, _ := reply.Info(0).Get("data").(wire.ECMAArray)
+	return wire.Object{Props: data}.Text("srs_version") != ""
+}
+
+// awaitMedia forwards the origin's messages until a player's media begins, since a redirect may
+// still come. It gives up after a while: the stream may have no publisher yet.
+func (x *exchange) awaitMedia() error {
+	deadline := time.Now().Add(firstMediaTimeout)
+	if x.up.isSRS {
+		deadline = time.Now().Add(redirectWait)
+		defer x.watchClient()()
+	}
+	for {
+		_ = x.up.conn.SetReadDeadline(deadline) // the read reports a closed connection
+		kind, err := x.up.conn.PeekType()
+		if err != nil || x.hasMedia || kind != wire.TypeCommand && kind != wire.TypeData {
+			return nil //nolint:nilerr // the relay gets any error but the timeout again
+		}
+		x.up.setTimeout(x.client.config.StepTimeout)
+		if err = x.forwardOne(); err != nil {
+			return err
+		}
+	}
+}
+
+// watchClient ends the wait for the origin if the client leaves. It costs nothing when media comes
+// at once.
+func (x *exchange) watchClient() (stop func()) {
+	client, origin, done := x.client.conn, x.up.conn, make(chan struct{})
+	timer := time.AfterFunc(firstMediaTimeout, func() {
+		defer close(done)
+		if !isTimeout(client.AwaitClose()) {
+			_ = origin.SetReadDeadline(time.Now()) // fails on a closed connection only
+		}
+	})
+	return func() {
+		if !timer.Stop() {
+			_ = client.SetReadDeadline(time.Now()) // as above
+			<-done
+		}
+	}
+}
