@@ -17,9 +17,15 @@ import (
 
 var (
 	errClientLeft  = errors.New("client left") // a normal end
-	errRefused     = errors.New("origin refused")
 	errOriginEnded = errors.New("origin ended the stream")
 )
+
+// relayedRefusalError is an origin's error status that the client has already received.
+type relayedRefusalError string
+
+func (e relayedRefusalError) Error() string { return "origin refused: " + string(e) }
+
+func (relayedRefusalError) Unwrap() error { return proxy.ErrRefused }
 
 // halfCloseTimeout lets the origin answer deleteStream after the client's EOF.
 const halfCloseTimeout = 500 * time.Millisecond
@@ -126,7 +132,7 @@ func (x *exchange) relayMessages() error {
 	client.StopReading(time.Now())
 	upwards.Wait()
 	if x.refusal != "" { // regardless of which side closed first
-		return fmt.Errorf("%w: %s", errRefused, x.refusal)
+		return relayedRefusalError(x.refusal)
 	}
 	return <-ended
 }
@@ -213,7 +219,7 @@ func (x *exchange) finish(err error) {
 	case errors.Is(err, errClientLeft):
 		err = nil
 	case c.conn == nil, errors.Is(err, proxy.ErrSlow): // the client would not read it
-	case errors.Is(err, errRefused), errors.Is(err, errOriginEnded) && x.streamEnded: // the origin has sent its own status
+	case errors.Is(err, proxy.ErrRefused), errors.Is(err, errOriginEnded) && x.streamEnded: // the origin has sent its own status
 		c.linger()
 	default:
 		c.refuse(statusOf(x.start, err))
