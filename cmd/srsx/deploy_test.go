@@ -49,7 +49,7 @@ func requireValidArgs(t *testing.T, where string, args []string, env map[string]
 		}
 		args[i] = strings.ReplaceAll(args[i], "$(NAME)", "srsx-0")
 	}
-	if code, _, errs := agenttest.RunEnv(env, append(args, "-check")...); code != command.ExitOK {
+	if code, _, errs := agenttest.RunEnv(env, append(args, "-check", "-data-dir", t.TempDir())...); code != command.ExitOK {
 		t.Errorf("%s: srsx %s = %s", where, strings.Join(args, " "), errs)
 	}
 }

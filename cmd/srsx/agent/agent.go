@@ -109,6 +109,7 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 func (a *agent) run(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	a.warnIgnored(ctx, a.config)
 	if err = a.openDataDir(); err != nil {
 		return err
 	}

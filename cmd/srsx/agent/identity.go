@@ -22,7 +22,10 @@ import (
 	"srsx/proxy/hls"
 )
 
-const nodeNameFile = "node-name"
+const (
+	nodeNameFile = "node-name"
+	hintKeyFile  = "hls-hint.key"
+)
 
 // openDataDir locks the data directory, or inherits the predecessor's lock.
 func (a *agent) openDataDir() (err error) {
@@ -45,7 +48,7 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 	if a.address, err = a.chooseAddress(ctx); err != nil {
 		return err
 	}
-	if a.localKey, err = hls.LoadHintKey(a.dir.Path("hls-hint.key")); err != nil {
+	if a.localKey, err = hls.LoadHintKey(a.dir.Path(hintKeyFile)); err != nil {
 		return err
 	}
 	return a.openCertificates()

@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+
+	"srsx/cmd/srsx/config"
 )
 
 // reload reads the configuration again and applies static origins, rules, access, hooks, tokens and the
@@ -12,6 +14,7 @@ func (a *agent) reload(ctx context.Context) {
 		a.log.ErrorContext(ctx, "configuration not reloaded", "err", err)
 		return
 	}
+	a.warnIgnored(ctx, next)
 	if err = a.applyStatic(ctx, next.StaticOrigins); err != nil {
 		a.log.ErrorContext(ctx, "configuration not reloaded whole", "err", err)
 		return
@@ -30,5 +33,12 @@ func (a *agent) reload(ctx context.Context) {
 		"publish_rules", len(next.ClientAccess.Publish), "play_rules", len(next.ClientAccess.Play))
 	if waiting := a.config.NeedsRestart(next); len(waiting) > 0 {
 		a.log.WarnContext(ctx, "changed settings wait for a restart", "settings", waiting)
+	}
+}
+
+// warnIgnored logs the parts of a configuration that have no effect.
+func (a *agent) warnIgnored(ctx context.Context, c *config.Config) {
+	for _, warning := range c.Warnings {
+		a.log.WarnContext(ctx, "check the configuration", "why", warning)
 	}
 }

@@ -42,7 +42,7 @@ type Config struct {
 	Pprof     string `env:"GO_PPROF" as:"listener" help:"Go's profiler"`
 
 	Node          string   `flag:"node" env:"PROXY_NODE" as:"name" help:"unique name of this peer, saved in -data-dir (default: host name)"`
-	Advertise     string   `flag:"advertise" env:"PROXY_ADVERTISE" help:"address at which others reach this peer (default: the IP of -cluster, else the one that routes to the other peers)"`
+	Advertise     string   `flag:"advertise" env:"PROXY_ADVERTISE" as:"host" help:"address at which others reach this peer (default: the IP of -cluster, else the one that routes to the other peers)"`
 	RTCCandidates []string `flag:"rtc-candidate" env:"PROXY_RTC_CANDIDATE" as:"candidates" help:"comma-separated host[:port] at which WebRTC clients reach -rtc (default: -advertise, else the address the client used and this host's addresses)"`
 	DataDir       string   `flag:"data-dir" env:"PROXY_DATA_DIR" default:"./srsx-data" help:"directory for the peer's identity, keys and Raft log"`
 
@@ -70,13 +70,13 @@ type Config struct {
 	Dev      bool       `flag:"dev" help:"run a small origin in this process, with a test clip at live/demo"`
 	Check    bool       `flag:"check" help:"validate the configuration and exit"`
 
-	BackendEnabled bool   `env:"PROXY_DEFAULT_BACKEND_ENABLED" as:"switch" reload:"true" help:"on: add the default backend, a static origin"`
-	BackendIP      string `env:"PROXY_DEFAULT_BACKEND_IP" as:"address" reload:"true" help:"address of the default backend"`
-	BackendRTMP    string `env:"PROXY_DEFAULT_BACKEND_RTMP" as:"address" reload:"true" help:"its RTMP endpoint, as in a heartbeat"`
+	BackendEnabled bool   `env:"PROXY_DEFAULT_BACKEND_ENABLED" reload:"true" help:"on: add the default backend, a static origin"`
+	BackendIP      string `env:"PROXY_DEFAULT_BACKEND_IP" as:"address" reload:"true" help:"address of the default backend (default: 127.0.0.1)"`
+	BackendRTMP    string `env:"PROXY_DEFAULT_BACKEND_RTMP" as:"address" reload:"true" help:"its RTMP endpoint, as in a heartbeat (default: 1935)"`
 	BackendHTTP    string `env:"PROXY_DEFAULT_BACKEND_HTTP" as:"address" reload:"true" help:"its HTTP endpoint"`
-	BackendAPI     string `env:"PROXY_DEFAULT_BACKEND_API" as:"address" reload:"true" help:"its API endpoint"`
-	BackendRTC     string `env:"PROXY_DEFAULT_BACKEND_RTC" as:"address" reload:"true" help:"its WebRTC endpoint"`
-	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint"`
+	BackendAPI     string `env:"PROXY_DEFAULT_BACKEND_API" as:"address" reload:"true" help:"its API endpoint, or off (default: 1985, unless RTMP is set)"`
+	BackendRTC     string `env:"PROXY_DEFAULT_BACKEND_RTC" as:"address" reload:"true" help:"its WebRTC endpoint, or off (default: 8000, unless RTMP is set)"`
+	BackendSRT     string `env:"PROXY_DEFAULT_BACKEND_SRT" as:"address" reload:"true" help:"its SRT endpoint, or off (default: 10080, unless RTMP is set)"`
 
 	Role          string        `flag:"role" env:"PROXY_ROLE" default:"proxy" as:"enum proxy edge both" help:"proxy: relay each client; edge: pull each stream once from -upstream for all viewers; both: pull it once from its origin"`
 	Upstream      []string      `flag:"upstream" env:"PROXY_UPSTREAM" as:"hosts" help:"comma-separated peers to pull from, at their default ports (for other ports, list them as origins in the file)"`
@@ -85,14 +85,14 @@ type Config struct {
 	EdgeCacheDir  string        `flag:"edge-cache-dir" env:"PROXY_EDGE_CACHE_DIR" help:"directory for cached HLS segments (default: memory)"`
 	EdgeMerge     time.Duration `flag:"edge-merge" env:"PROXY_EDGE_MERGE" default:"63ms" help:"how long an edge batches media for viewers; 0: lowest latency, 350ms: least CPU"`
 
-	RedisHost     string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" help:"Redis host, for -lb redis"`
+	RedisHost     string `flag:"redis-host" env:"PROXY_REDIS_HOST" default:"127.0.0.1" as:"host" help:"Redis host or host:port, for -lb redis"`
 	RedisPort     int    `flag:"redis-port" env:"PROXY_REDIS_PORT" default:"6379" as:"range 1 65535" help:"Redis port"`
 	RedisPassword string `flag:"redis-password" env:"PROXY_REDIS_PASSWORD" as:"secret" help:"Redis password"`
 	RedisDB       int    `flag:"redis-db" env:"PROXY_REDIS_DB" default:"0" as:"range 0 1048576" help:"Redis database"`
 	RedisURL      string `flag:"redis-url" env:"PROXY_REDIS_URL" as:"secret" help:"replaces the other Redis settings: redis://[user:password@]host:port[/db], rediss:// for TLS, ?master=NAME for Sentinel, ?cluster=true for Redis Cluster"`
 
-	Certs     []string `flag:"cert" env:"PROXY_CERT" help:"certificate chains (PEM) that enable TLS on -rtmp, -http, -api and -system-api, on the same ports; chosen by SNI"`
-	CertKeys  []string `flag:"cert-key" env:"PROXY_CERT_KEY" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
+	Certs     []string `flag:"cert" env:"PROXY_CERT" as:"files" help:"certificate chains (PEM) that enable TLS on -rtmp, -http, -api and -system-api, on the same ports; chosen by SNI"`
+	CertKeys  []string `flag:"cert-key" env:"PROXY_CERT_KEY" as:"files" help:"keys (PEM) for -cert, in the same order (default: in the same files)"`
 	TLSOnly   []string `flag:"tls-only" env:"PROXY_TLS_ONLY" as:"subset rtmp http api system-api" help:"listeners that refuse clients without TLS: any of rtmp, http, api and system-api"`
 	ACME      []string `flag:"acme" env:"PROXY_ACME" as:"domains" help:"domains to get certificates for by ACME; the CA must reach -http at port 80, or a TLS listener at 443"`
 	ACMEURL   string   `flag:"acme-url" env:"PROXY_ACME_URL" as:"https" help:"ACME directory URL of the CA (default: Let's Encrypt)"`
@@ -124,7 +124,10 @@ type Config struct {
 	NotifySocket string // see sd_notify(3)
 	OTelEnv      Env    // for OpenTelemetry's OTEL_*
 
-	values map[string]string // each setting as given, by Setting.name; includes secrets
+	Warnings []string // about input that has no effect, each with its FILE:LINE
+
+	values map[string]given // by Setting.name; includes secrets
+	places places
 }
 
 // Clustered reports whether the peer runs Raft.
@@ -205,7 +208,7 @@ func (c *Config) Listeners() map[string]string {
 func (c *Config) Redacted() []byte {
 	values := make(map[string]string)
 	for _, s := range Settings[Config]() {
-		value := c.values[s.name()]
+		value := c.values[s.name()].text
 		if s.Secret && value != "" && !strings.HasPrefix(value, "@") {
 			value = "(set)"
 		}

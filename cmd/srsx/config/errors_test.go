@@ -76,11 +76,11 @@ func TestEnvironmentErrorsNameTheVariable(t *testing.T) {
 	code, _, errs := agenttest.RunEnv(map[string]string{"PROXY_GRACE_QUIT_TIMEOUT": "40s"}, "agent", "-check")
 	agenttest.RequireOneLine(t, "grace above force", code, command.ExitFailed, errs, "PROXY_GRACE_QUIT_TIMEOUT", "PROXY_FORCE_QUIT_TIMEOUT")
 	code, _, errs = agenttest.RunEnv(map[string]string{
-		"PROXY_DEFAULT_BACKEND_ENABLED": "on", "PROXY_DEFAULT_BACKEND_RTMP": "1935",
+		"PROXY_DEFAULT_BACKEND_ENABLED": "on", "PROXY_DEFAULT_BACKEND_RTMP": "x",
 	}, "agent", "-check")
-	agenttest.RequireOneLine(t, "backend without an address", code, command.ExitFailed, errs, "PROXY_DEFAULT_BACKEND_", "rtmp", "no host")
+	agenttest.RequireOneLine(t, "backend without a port", code, command.ExitFailed, errs, "PROXY_DEFAULT_BACKEND_", "rtmp", "no port")
 	t.Chdir(t.TempDir())
-	for text, want := range map[string]string{"PROXY_RTMP_SERVER=x\n": ".env: PROXY_RTMP_SERVER", "nonsense\n": ".env:1"} {
+	for text, want := range map[string]string{"PROXY_RTMP_SERVER=x\n": ".env:1: PROXY_RTMP_SERVER", "nonsense\n": ".env:1"} {
 		if err := os.WriteFile(".env", []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -99,7 +99,7 @@ func TestFileErrorsNameLineAndKey(t *testing.T) {
 		"rtmp: 1\nrtmp: 2\n":                      {"rtmp"},
 		"- a\n":                                   {"key: value"},
 		"a: [\n":                                  {"line"},
-		"vhosts: 5\n":                             {"vhosts"},
+		"vhosts: {a: 5}\n":                        {"vhosts"},
 		"vhosts: [\"a/b\"]\n":                     {"vhosts", "a/b"},
 		"origins:\n  - {id: a, port: 1}\n":        {"origins", "port", "allowed", "rtmp", "max_streams"},
 		"origins:\n  - {rtmp: [\"h:1\"]}\n":       {"origins[0]", "id is missing"},
@@ -107,7 +107,7 @@ func TestFileErrorsNameLineAndKey(t *testing.T) {
 		"origins:\n  - {id: a, rtmp: [1935]}\n":   {`origin "a"`, "rtmp", "no host"},
 		"origins:\n  - {id: a, http: [\"h:1\"]}":  {`origin "a"`, "rtmp is missing"},
 		"origins:\n  - {id: a, weight: 20000}\n":  {`origin "a"`, "weight"},
-		"origins:\n  - {id: a, weight: -1}\n":     {"origins", "line 2"},
+		"origins:\n  - {id: a, weight: -1}\n":     {":2: origins[0]: weight"},
 		"origins:\n  - {id: a, address: \"h:1\"}": {`origin "a"`, "address"},
 		"rules:\n  - {match: live, pool: x}\n":    {"rules[0]", "vhost/app/name"},
 		"rules:\n  - {match: \"*/*/*\"}\n":        {"rules[0]"},

@@ -1,83 +1,173 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"srsx/cluster/textfile"
-
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
 )
 
-// readFile reads the YAML file. It decodes the sections, and returns the settings as written, so
-// that 007 stays 007.
-func readFile(path string, into *Sections) (map[string]string, error) {
-	b, err := textfile.Read(path)
-	if err != nil {
-		return nil, fmt.Errorf("configuration: %w", err)
-	}
-	document, err := parser.ParseBytes(b, 0)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %s", path, withoutExcerpt(err))
-	}
-	values := make(map[string]string)
-	for _, doc := range document.Docs {
-		if doc.Body == nil {
-			continue
-		}
-		mapping, ok := doc.Body.(*ast.MappingNode)
-		if !ok {
-			return nil, fmt.Errorf("%s: want key: value", path)
-		}
-		for _, entry := range mapping.Values {
-			if err := readEntry(entry, values, into); err != nil {
-				return nil, fmt.Errorf("%s:%d: %w", path, entry.Key.GetToken().Position.Line, err)
-			}
-		}
-	}
-	return values, nil
+// configFile is what has been read from the YAML file.
+type configFile struct {
+	path     string
+	settings map[string]given // by key
+	places   places           // of the values in the sections
 }
 
-func readEntry(entry *ast.MappingValueNode, values map[string]string, into *Sections) (err error) {
-	key := entry.Key.GetToken().Value
-	if section, ok := into.byKey()[key]; ok {
-		return readSection(key, entry.Value, section)
+// read decodes the sections and collects the settings. Later documents override earlier ones.
+func (f configFile) read(into *Sections) error {
+	text, err := textfile.Read(f.path)
+	if err != nil {
+		return fmt.Errorf("configuration: %w", err)
 	}
-	if !slices.Contains(fileKeys(), key) {
-		return fmt.Errorf("unknown key %q; allowed: %s", key, strings.Join(fileKeys(), ", "))
+	// Text from a web page has no-break spaces, which YAML would take for a part of the key.
+	documents, err := parseYAML(plainSpaces(string(text)))
+	for i := 0; err == nil && i < len(documents); i++ {
+		err = f.readDocument(documents[i], into)
 	}
-	if values[key], err = scalar(entry.Value); err != nil {
-		return fmt.Errorf("%s: %w", key, err)
+	if at, ok := errors.AsType[lineError](err); ok {
+		return fmt.Errorf("%s: %w", f.place(at.line), err)
+	}
+	return err
+}
+
+var indentAndKey = regexp.MustCompile(`(?m)^[- \x{a0}]*([\w-]+:\x{a0}+)?`)
+
+// plainSpaces replaces the no-break spaces that come before a value.
+func plainSpaces(text string) string {
+	if !strings.Contains(text, "\u00a0") {
+		return text
+	}
+	return indentAndKey.ReplaceAllStringFunc(text, strings.NewReplacer("\u00a0", " ").Replace)
+}
+
+func (f configFile) place(line int) string { return fmt.Sprintf("%s:%d", f.path, line) }
+
+func (f configFile) readDocument(document node, into *Sections) (err error) {
+	if document.kind != mappingNode && document.kind != nullNode {
+		return errorAt(document.line, "want key: value, with a space after the colon, such as rtmp: 1935")
+	}
+	for _, n := range document.items {
+		switch section, isSection := into.byKey()[n.key]; {
+		case isSection:
+			err = f.decode(n, n.key, reflect.ValueOf(section).Elem())
+		case strings.HasPrefix(n.key, "x-"): // a place for anchors, as in Compose files
+		case slices.Contains(fileKeys(), n.key):
+			err = f.readSetting(n)
+		default:
+			err = lineError{unknownFileKey(n.key), n.line}
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-func readSection(key string, node ast.Node, section any) error {
-	err := yaml.NodeToValue(node, section, yaml.Strict())
-	if err == nil {
-		return nil
+// readSetting keeps a value as written. It joins a list with commas.
+func (f configFile) readSetting(n node) error {
+	var parts []string
+	for _, item := range n.asList() {
+		if err := checkScalar(item); err != nil {
+			return errorAt(item.line, "%s: %w", n.key, err)
+		}
+		parts = append(parts, item.text)
 	}
-	text := key + ": " + withoutExcerpt(err)
-	if _, ok := errors.AsType[*yaml.UnknownFieldError](err); ok {
-		text += "; allowed: " + strings.Join(keysOf(reflect.TypeOf(section)), ", ")
-	}
-	return errors.New(text)
+	f.settings[n.key] = given{text: strings.Join(parts, ","), name: n.key, place: f.place(n.line)}
+	return nil
 }
 
-// keysOf lists the keys allowed in a section or in its entries.
-func keysOf(t reflect.Type) []string {
+func checkScalar(n node) error {
+	switch {
+	case n.kind == listNode:
+		return errors.New("want a value, not a list")
+	case n.kind == mappingNode:
+		return errors.New("want a value, not key: value pairs")
+	case strings.ContainsRune(n.text, utf8.RuneError):
+		return errors.New("the value is not UTF-8; save the file as UTF-8")
+	}
+	return checkQuotes(n.text)
+}
+
+// checkQuotes refuses the quotes of a word processor, which would become a part of the value.
+func checkQuotes(text string) error {
+	if strings.IndexAny(text, "“”„‘’") == 0 {
+		return errors.New(`the value has typographic quotes; use " or '`)
+	}
+	return nil
+}
+
+// decode stores a part of a section. path names it, as in "origins[0]: weight". A list whose key
+// is present is never nil.
+func (f configFile) decode(n node, path string, into reflect.Value) error {
+	f.places[path] = f.place(n.line)
+	switch {
+	case into.Kind() == reflect.Slice && (n.kind != nullNode || into.IsNil()):
+		return f.decodeList(n, path, into)
+	case n.kind == nullNode:
+		return nil
+	case into.Kind() == reflect.Pointer:
+		into.Set(reflect.New(into.Type().Elem()))
+		return f.decode(n, path, into.Elem())
+	case into.Kind() == reflect.Struct:
+		return f.decodeStruct(n, path, into)
+	}
+	if err := cmp.Or(checkScalar(n), setScalar(into, trim(n.text))); err != nil {
+		return errorAt(n.line, "%s: %w", path, err)
+	}
+	return nil
+}
+
+func (f configFile) decodeList(n node, path string, into reflect.Value) error {
+	if into.Type().Elem().Kind() == reflect.String && len(splitList(n.text)) > 1 {
+		return errorAt(n.line, `%s: write several values as [a, b], and one with a comma or space as ["a, b"]`, path)
+	}
+	items := n.asList()
+	into.Set(reflect.MakeSlice(into.Type(), len(items), len(items)))
+	for i, item := range items {
+		if err := f.decode(item, fmt.Sprintf("%s[%d]", path, i), into.Index(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f configFile) decodeStruct(n node, path string, into reflect.Value) error {
+	keys := keysOf(into.Type())
+	if n.kind != mappingNode {
+		return errorAt(n.line, "%s: want key: value pairs; allowed: %s", path, strings.Join(keys, ", "))
+	}
+	for _, item := range n.items {
+		i := slices.Index(keys, item.key)
+		if i < 0 {
+			return errorAt(item.line, "%s: %w", path, unknownKey(item.key, keys))
+		}
+		if err := f.decode(item, path+": "+item.key, into.Field(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keysOf lists the keys allowed in a section or in its entries. Fields without one must come last.
+func keysOf(t reflect.Type) (keys []string) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
-	var keys []string
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
 	for field := range t.Fields() {
-		keys = append(keys, field.Tag.Get("yaml"))
+		if key := field.Tag.Get("yaml"); key != "" {
+			keys = append(keys, key)
+		}
 	}
 	return keys
 }
@@ -91,43 +181,4 @@ func fileKeys() []string {
 		}
 	}
 	return keys
-}
-
-// withoutExcerpt returns the message and line of a YAML error. The library would also quote the
-// file, which may contain secrets.
-func withoutExcerpt(err error) string {
-	if at, ok := errors.AsType[yaml.Error](err); ok {
-		if token := at.GetToken(); token != nil {
-			return fmt.Sprintf("line %d: %s", token.Position.Line, at.GetMessage())
-		}
-		return at.GetMessage()
-	}
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
-}
-
-// scalar returns a value as written. It joins a list with commas.
-func scalar(node ast.Node) (string, error) {
-	switch n := node.(type) {
-	case *ast.NullNode:
-		return "", nil
-	case *ast.StringNode:
-		return n.Value, nil
-	case *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
-		return n.GetToken().Value, nil
-	case *ast.SequenceNode:
-		parts := make([]string, len(n.Values))
-		for i, value := range n.Values {
-			if _, nested := value.(*ast.SequenceNode); nested {
-				return "", errors.New("a list within a list")
-			}
-			var err error
-			if parts[i], err = scalar(value); err != nil {
-				return "", err
-			}
-		}
-		return strings.Join(parts, ","), nil
-	default:
-		return "", errors.New("want a value or a list of values")
-	}
 }

@@ -1,13 +1,11 @@
 package config
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"reflect"
+	"slices"
 	"strings"
 
-	"srsx/cluster/textfile"
 	"srsx/proxy/handover"
 )
 
@@ -21,89 +19,96 @@ type Source struct {
 	File  string // optional
 }
 
+// given is the text of a setting and its source.
+type given struct {
+	text  string
+	name  string // the flag, variable or key; empty for a default
+	place string // FILE:LINE; empty outside a file
+}
+
+func (g given) wrap(err error) error {
+	if g.place == "" {
+		return fmt.Errorf("%s: %w", g.name, err)
+	}
+	return fmt.Errorf("%s: %s: %w", g.place, g.name, err)
+}
+
 // Load reads and validates the configuration of a peer.
 func (src Source) Load() (*Config, error) {
-	c := &Config{OTelEnv: src.Env}
+	c := &Config{OTelEnv: src.otelEnv, places: make(places)}
 	c.Inherited, _ = src.Env(handover.EnvInherited)
 	c.NotifySocket, _ = src.Env("NOTIFY_SOCKET")
-	dotenv, err := readDotEnv(".env")
+	dotenv, err := c.readDotEnv(".env")
 	if err != nil {
 		return nil, err
 	}
-	var file map[string]string
+	file := configFile{path: src.File, settings: make(map[string]given), places: c.places}
 	if src.File != "" {
-		if file, err = readFile(src.File, &c.Sections); err != nil {
+		if err = file.read(&c.Sections); err != nil {
 			return nil, err
 		}
 	}
-	if c.values, err = fill(c, src, dotenv, file); err != nil {
+	if c.values, err = fill(c, src, dotenv, file.settings); err != nil {
 		return nil, err
 	}
-	return c, c.validate()
+	for name, value := range c.values {
+		c.places[name] = value.place
+	}
+	c.useRedisLink(src.Env)
+	return c, c.Locate(c.validate())
+}
+
+// IsSet reports whether any source sets a flag.
+func (c *Config) IsSet(flag string) bool { return c.values[flag].name != "" }
+
+// otelEnv reads OpenTelemetry's variables, whose specification has booleans and choices in any case.
+func (src Source) otelEnv(name string) (string, bool) {
+	value, ok := src.Env(name)
+	if slices.Contains([]string{"DISABLED", "EXPORTER", "PROTOCOL"}, name[strings.LastIndex(name, "_")+1:]) {
+		value = strings.ToLower(value)
+	}
+	return strings.TrimSpace(value), ok
 }
 
 // fill parses every setting into its field, and returns the unparsed values by name.
-func fill[T Config | Client](into *T, src Source, dotenv, file map[string]string) (map[string]string, error) {
-	values := make(map[string]string)
+func fill[T Config | Client](into *T, src Source, dotenv, file map[string]given) (map[string]given, error) {
+	values := make(map[string]given)
 	for _, s := range Settings[T]() {
-		text, where := src.lookup(s, dotenv, file)
-		value, err := s.parse(text)
+		v := src.lookup(s, dotenv, file)
+		if !s.keepSpaces {
+			v.text = trim(v.text)
+		}
+		value, err := s.parse(v.text)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", where, err)
+			return nil, v.wrap(err)
 		}
 		reflect.ValueOf(into).Elem().FieldByIndex(s.field.Index).Set(reflect.ValueOf(value))
-		values[s.name()] = text
+		values[s.name()] = v
 	}
 	return values, nil
 }
 
-// lookup returns the value with the highest precedence, and where it was set.
-func (src Source) lookup(s Setting, dotenv, file map[string]string) (value, where string) {
+// lookup returns the value with the highest precedence.
+func (src Source) lookup(s Setting, dotenv, file map[string]given) given {
 	isSet := func(key, v string) bool { return key != "" && (v != "" || s.allowEmpty) }
 	if v, ok := src.Flags[s.Flag]; ok {
-		return v, "-" + s.Flag
+		return given{text: v, name: "-" + s.Flag}
 	}
-	if v, ok := src.Env(s.Env); ok && isSet(s.Env, v) {
-		return v, s.Env
+	if v, ok := src.Env(s.Env); ok && isSet(s.Env, v) && !isServiceLink(s.Env, v) {
+		return given{text: v, name: s.Env}
 	}
-	if v, ok := dotenv[s.Env]; ok && isSet(s.Env, v) {
-		return v, ".env: " + s.Env
+	if v, ok := dotenv[s.Env]; ok && isSet(s.Env, v.text) {
+		return v
 	}
-	if v, ok := file[s.Flag]; ok && isSet(s.Flag, v) {
-		return v, src.File + ": " + s.Flag
+	if v, ok := file[s.Flag]; ok && isSet(s.Flag, v.text) {
+		return v
 	}
-	return s.Default, "default of " + s.name()
+	return given{text: s.Default}
 }
 
-// readDotEnv reads NAME=value lines, with # comments and optional quotes. The file is optional.
-func readDotEnv(path string) (map[string]string, error) {
-	content, err := textfile.Read(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read environment file: %w", err)
-	}
-	values := make(map[string]string)
-	n := 0
-	for line := range strings.Lines(string(content)) {
-		n++
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
-		if !ok {
-			return nil, fmt.Errorf("%s:%d: no NAME=value", path, n)
-		}
-		values[strings.TrimSpace(name)] = unquote(strings.TrimSpace(value))
-	}
-	return values, nil
-}
-
-func unquote(value string) string {
-	if len(value) > 1 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0] {
-		return value[1 : len(value)-1]
-	}
-	return value
+// isServiceLink recognizes NAME_PORT=tcp://IP:PORT, which Kubernetes sets for each Service in a
+// pod's namespace. No setting is named like its other variables.
+func isServiceLink(name, value string) bool {
+	scheme, _, ok := strings.Cut(value, "://")
+	return ok && strings.HasSuffix(name, "_PORT") && slices.Contains([]string{"tcp", "udp", "sctp"}, scheme)
 }

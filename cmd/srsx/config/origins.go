@@ -1,9 +1,8 @@
 package config
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"net/netip"
 	"strings"
 
 	"srsx/lb"
@@ -85,60 +84,34 @@ func (c *Config) checkOrigins() error {
 			return fmt.Errorf("origins[%d]: id is missing", i)
 		case seen[o.ID]:
 			return fmt.Errorf("origins[%d]: id %q is used twice", i, o.ID)
-		case o.Weight != nil && *o.Weight > admin.MaxWeight:
-			return fmt.Errorf("origin %q: weight is not a number from 0 to %d", o.ID, admin.MaxWeight)
-		}
-		for _, template := range []string{o.WHIP, o.WHEP} {
-			if template != "" && (template[0] != '/' || !strings.Contains(template, "{stream}") || strings.ContainsAny(template, "?# ")) {
-				return fmt.Errorf("origin %q: %q is not a path with {stream} in it", o.ID, template)
-			}
 		}
 		seen[o.ID] = true
-		if _, err := netip.ParseAddr(o.Address); err != nil && strings.ContainsAny(o.Address, ":/ ") {
-			return fmt.Errorf("origin %q: address %q is neither an IP address nor a host name", o.ID, o.Address)
+		c.Origins[i].Address = unbracket(o.Address)
+		if err := c.Origins[i].check(); err != nil {
+			return o.wrap(i, err)
 		}
 	}
 	return nil
 }
 
-// resolveStaticOrigins collects the origins that send no heartbeat.
-func (c *Config) resolveStaticOrigins() error {
-	rules := admin.OriginRules{Overrides: c.Overrides()}
-	var errs []error
-	add := func(where string, heartbeat admin.Heartbeat) {
-		r, err := rules.Static(heartbeat)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", where, err))
-		}
-		c.StaticOrigins = append(c.StaticOrigins, r)
+func (o Origin) check() error {
+	if o.Weight != nil && *o.Weight > admin.MaxWeight {
+		return fmt.Errorf("weight is not a number from 0 to %d", admin.MaxWeight)
 	}
-	for _, o := range c.Origins {
-		if o.isStatic() {
-			add(fmt.Sprintf("origin %q", o.ID), admin.Heartbeat{
-				IP: o.Address, Server: o.ID, Service: "static", PID: "0", DeviceID: o.ID,
-				RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC,
-			})
-		}
+	if err := checkHost(o.Address); err != nil {
+		return fmt.Errorf("address %w", err)
 	}
-	for _, host := range c.Upstream { // to an edge, an upstream peer is an origin
-		add(fmt.Sprintf("upstream %q", host), admin.Heartbeat{
-			IP: host, Server: host, Service: "upstream", PID: "0",
-			RTMP: []string{"11935"}, HTTP: []string{"18080"}, API: []string{"11985"}, SRT: []string{"20080"}, RTC: []string{"18000"},
-		})
-	}
-	if c.BackendEnabled {
-		add("PROXY_DEFAULT_BACKEND_*", admin.Heartbeat{
-			IP: c.BackendIP, Server: defaultBackendID, Service: "static", PID: "0",
-			RTMP: optional(c.BackendRTMP), HTTP: optional(c.BackendHTTP), API: optional(c.BackendAPI),
-			SRT: optional(c.BackendSRT), RTC: optional(c.BackendRTC),
-		})
-	}
-	return errors.Join(errs...)
+	return cmp.Or(checkTemplate("whip", o.WHIP), checkTemplate("whep", o.WHEP))
 }
 
-func optional(endpoint string) []string {
-	if endpoint == "" {
-		return nil
+func checkTemplate(key, template string) error {
+	if template != "" && (template[0] != '/' || !strings.Contains(template, "{stream}") || strings.ContainsAny(template, "?# ")) {
+		return fmt.Errorf("%s: %q is not a path with {stream} in it", key, template)
 	}
-	return []string{endpoint}
+	return nil
+}
+
+// wrap names entry i in an error that starts with a key, or with the API's "field KEY".
+func (o Origin) wrap(i int, err error) error {
+	return fmt.Errorf("origins[%d]: %s (origin %q)", i, strings.TrimPrefix(err.Error(), "field "), o.ID)
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"reflect"
 	"slices"
+	"strings"
 )
 
 // NeedsRestart returns the names of the settings that differ in next and that a reload cannot apply.
@@ -39,12 +40,12 @@ func (c *Config) fixedValues() map[string]any {
 		}
 	}
 	values := map[string]any{
-		"vhosts": c.VHosts, "limits": c.Limits, "origins (of those that register)": overrides,
+		"vhosts": strings.Join(c.VHosts, ","), "limits": c.Limits, "origins (of those that register)": overrides,
 		"origins (client_header)": clientHeader, "origins (send_proxy)": sendProxy, "origins (whip, whep)": paths,
 	}
 	for _, s := range Settings[Config]() {
 		if !s.reload {
-			values[s.name()] = c.values[s.name()]
+			values[s.name()] = c.values[s.name()].text
 		}
 	}
 	return values

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"srsx/lb"
@@ -93,16 +95,16 @@ type Hooks struct {
 }
 
 func (h Hooks) check() error {
-	for _, text := range slices.Concat(h.OnPublish, h.OnPlay, h.OnUnpublish, h.OnStop) {
-		// The error omits the URL, because its query may contain secrets.
-		if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return errors.New("every URL must start with http:// or https://")
+	urls := map[string][]string{"on_publish": h.OnPublish, "on_play": h.OnPlay, "on_unpublish": h.OnUnpublish, "on_stop": h.OnStop}
+	for _, key := range slices.Sorted(maps.Keys(urls)) {
+		for i, text := range urls[key] {
+			// The error omits the URL, because its query may contain secrets.
+			if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+				return fmt.Errorf("%s[%d]: every URL must start with http:// or https://", key, i)
+			}
 		}
 	}
-	if h.Timeout < 0 || h.Cache < 0 {
-		return errors.New("timeout and cache cannot be negative")
-	}
-	if h.Fail != "" && h.Fail != "open" && h.Fail != "closed" {
+	if fail := strings.ToLower(h.Fail); fail != "" && fail != "open" && fail != "closed" {
 		return fmt.Errorf("fail: %q is neither open nor closed", h.Fail)
 	}
 	return nil
@@ -112,7 +114,7 @@ func (h Hooks) check() error {
 func (h Hooks) Config() hook.Config {
 	return hook.Config{
 		OnPublish: h.OnPublish, OnPlay: h.OnPlay, OnUnpublish: h.OnUnpublish, OnStop: h.OnStop,
-		Timeout: h.Timeout, Cache: h.Cache, FailOpen: h.Fail == "open",
+		Timeout: h.Timeout, Cache: h.Cache, FailOpen: strings.EqualFold(h.Fail, "open"),
 	}
 }
 
@@ -126,7 +128,7 @@ type Token struct {
 
 // read validates the entry and loads its secret. Errors never contain the secret.
 func (e Token) read() (token admin.Token, err error) {
-	token = admin.Token{Name: e.Name, Role: admin.Role(e.Role)}
+	token = admin.Token{Name: e.Name, Role: admin.Role(strings.ToLower(e.Role))}
 	switch {
 	case e.Name == "":
 		return token, errors.New("name is missing")

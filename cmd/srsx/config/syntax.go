@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/netip"
 	"net/url"
+	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
+	"unicode"
 
-	"srsx/cluster/gossip"
 	"srsx/cluster/keyring"
 	"srsx/cluster/textfile"
 	"srsx/proxy/certs"
@@ -28,6 +25,7 @@ type syntax struct {
 	parse      func(text string) (any, error) // returns the type of the field
 	hint       string                         // appended to the help
 	allowEmpty bool                           // an empty variable or key is a value; otherwise it counts as unset
+	keepSpaces bool                           // spaces around the value are a part of it
 	repeatable bool                           // the flag may be given several times
 }
 
@@ -35,33 +33,42 @@ type syntax struct {
 func syntaxOf(tag string) syntax {
 	name, args, _ := strings.Cut(tag, " ")
 	return map[string]syntax{
-		"string":   {parse: checked(acceptAny), allowEmpty: true},
+		"string":   {parse: checked(acceptAny), allowEmpty: true, keepSpaces: true},
+		"host":     {parse: func(text string) (any, error) { return unbracket(text), nil }, allowEmpty: true},
 		"address":  {parse: checked(acceptAny)},
-		"enum":     {parse: checked(oneOf(args))},
+		"enum":     {parse: anyCase(checked(oneOf(args)))},
 		"name":     {parse: checked(CheckName)},
 		"https":    {parse: checked(checkHTTPS)},
-		"listener": {parse: parseListener, allowEmpty: true, hint: " (port or ip:port, off disables)"},
+		"listener": {parse: typed(parseListener), allowEmpty: true, hint: " (port or ip:port, off disables)"},
 
 		"secret":      secret(acceptAny),
 		"path-secret": secret(checkPathSegment),
 		"key":         secret(checkKey),
 
 		"[]string":   {parse: listOf(acceptAny), allowEmpty: true},
-		"subset":     {parse: listOf(oneOf(args)), allowEmpty: true},
+		"files":      {parse: parseFiles, allowEmpty: true},
+		"subset":     {parse: anyCase(listOf(oneOf(args))), allowEmpty: true},
 		"hosts":      {parse: listOf(checkUpstream), allowEmpty: true},
 		"domains":    {parse: listOf(certs.CheckName), allowEmpty: true},
 		"candidates": {parse: listOf(checkCandidate), allowEmpty: true},
-		"seeds":      {parse: listOf(gossip.CheckSeed), allowEmpty: true, repeatable: true},
+		"seeds":      {parse: listOf(checkSeed), allowEmpty: true, repeatable: true},
 		"networks":   {parse: parseNetworks},
 
-		"bool":          {parse: parseBool},
-		"switch":        {parse: parseSwitch},
+		"bool":          {parse: typed(parseBool)},
 		"range":         {parse: inRange(args)},
-		"size":          {parse: parseSize},
-		"time.Duration": {parse: parseDuration},
-		"timeout":       {parse: parseTimeout},
-		"slog.Level":    {parse: parseLevel},
+		"size":          {parse: typed(parseSize)},
+		"time.Duration": {parse: typed(ParseDuration)},
+		"timeout":       {parse: typed(parseTimeout)},
+		"slog.Level":    {parse: anyCase(parseLevel)},
 	}[name]
+}
+
+func typed[T any](parse func(string) (T, error)) func(string) (any, error) {
+	return func(text string) (any, error) { return parse(text) }
+}
+
+func anyCase(parse func(string) (any, error)) func(string) (any, error) {
+	return func(text string) (any, error) { return parse(strings.ToLower(text)) }
 }
 
 func checked(check func(string) error) func(string) (any, error) {
@@ -81,7 +88,20 @@ func listOf(check func(string) error) func(string) (any, error) {
 }
 
 func splitList(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// parseFiles is like splitList, but keeps the spaces in the name of a file that exists.
+func parseFiles(text string) (any, error) {
+	var files []string
+	for part := range strings.SplitSeq(text, ",") {
+		if _, err := os.Stat(trim(part)); err == nil {
+			files = append(files, trim(part))
+		} else {
+			files = append(files, splitList(part)...)
+		}
+	}
+	return files, nil
 }
 
 func secret(check func(string) error) syntax {
@@ -105,6 +125,9 @@ func ReadSecret(value string) (string, error) {
 		if value = strings.TrimSpace(string(content)); value == "" {
 			return "", fmt.Errorf("%s is empty", path)
 		}
+		if strings.Contains(value, "\n") {
+			return "", fmt.Errorf("%s has several lines; want only the secret", path)
+		}
 	}
 	if strings.ContainsFunc(value, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return "", errors.New("contains a space or a non-ASCII character, which a request cannot carry")
@@ -117,7 +140,7 @@ func acceptAny(string) error { return nil }
 func oneOf(choices string) func(string) error {
 	return func(text string) error {
 		if allowed := strings.Fields(choices); !slices.Contains(allowed, text) {
-			return fmt.Errorf("%q is none of %s", text, strings.Join(allowed, ", "))
+			return fmt.Errorf("%.64q is none of %s", text, strings.Join(allowed, ", "))
 		}
 		return nil
 	}
@@ -128,7 +151,7 @@ func CheckName(name string) error {
 	if len(name) > 255 || strings.ContainsFunc(name, func(r rune) bool {
 		return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_", r)
 	}) {
-		return fmt.Errorf("%q is not a name of letters, digits, dot, dash and underscore", name)
+		return fmt.Errorf("%.64q is not a name of letters, digits, dot, dash and underscore", name)
 	}
 	return nil
 }
@@ -157,100 +180,21 @@ func checkCandidate(text string) error {
 	return err
 }
 
-func checkUpstream(host string) error {
-	if _, err := netip.ParseAddr(host); err != nil && strings.ContainsAny(host, ":/[]@") {
-		return fmt.Errorf("%q is neither an IP address nor a host name; for other ports, list the peer as an origin in the file", host)
-	}
-	return nil
-}
-
-// parseListener returns host:port, or an empty string for off.
-func parseListener(value string) (any, error) {
-	if value == "" || value == "off" {
-		return "", nil
-	}
-	host, port, err := net.SplitHostPort(value)
-	if err != nil {
-		host, port = "", value
-	}
-	_, hostErr := netip.ParseAddr(host)
-	known := host == "" || host == "localhost" || hostErr == nil
-	if _, err := strconv.ParseUint(port, 10, 16); err != nil || !known {
-		return "", fmt.Errorf("%q is not a port, ip:port or off", value)
-	}
-	return net.JoinHostPort(host, port), nil
-}
-
 func parseNetworks(text string) (any, error) { return identify.ParseNetworks(splitList(text)...) }
-
-func parseBool(text string) (any, error) {
-	b, err := strconv.ParseBool(cmp.Or(text, "false"))
-	if err != nil {
-		return nil, fmt.Errorf("%q is neither true nor false", text)
-	}
-	return b, nil
-}
-
-func parseSwitch(text string) (any, error) {
-	switch text {
-	case "on", "true", "1":
-		return true, nil
-	case "", "off", "false", "0":
-		return false, nil
-	}
-	return nil, fmt.Errorf("%q is neither on nor off", text)
-}
 
 func inRange(bounds string) func(string) (any, error) {
 	return func(text string) (any, error) {
-		var low, high int
+		var low, high int64
 		_, _ = fmt.Sscan(bounds, &low, &high) // a constant from a tag
-		n, err := strconv.Atoi(text)
-		if err != nil || n < low || n > high {
-			return nil, fmt.Errorf("%q is not a number from %d to %d", text, low, high)
-		}
-		return n, nil
+		n, err := parseBetween(text, low, high)
+		return int(n), err
 	}
-}
-
-// parseSize reads a size such as 256MB as bytes. It returns 0 for unset and -1 for off.
-func parseSize(value string) (any, error) {
-	switch value {
-	case "":
-		return int64(0), nil
-	case "off":
-		return int64(-1), nil
-	}
-	number, shift := value, 0
-	for unit, bits := range map[string]int{"KB": 10, "MB": 20, "GB": 30} {
-		if before, ok := strings.CutSuffix(strings.ToUpper(value), unit); ok {
-			number, shift = before, bits
-		}
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 32)
-	if err != nil || n <= 0 || shift == 0 {
-		return nil, fmt.Errorf("%q is not a size such as 256MB, or off", value)
-	}
-	return n << shift, nil
-}
-
-func parseDuration(text string) (any, error) {
-	d, err := time.ParseDuration(text)
-	if err != nil || d < 0 {
-		return nil, fmt.Errorf("%q is not a duration such as 30s", text)
-	}
-	return d, nil
-}
-
-func parseTimeout(text string) (any, error) {
-	d, err := parseDuration(text)
-	if d == time.Duration(0) {
-		return nil, fmt.Errorf("%q is not above zero", text)
-	}
-	return d, err
 }
 
 func parseLevel(text string) (any, error) {
+	if text == "warning" {
+		text = "warn"
+	}
 	var level slog.Level
 	err := cmp.Or(oneOf("debug info warn error")(text), level.UnmarshalText([]byte(text)))
 	return level, err

@@ -4,20 +4,19 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
+	"math"
 	"os"
 	"slices"
-	"strconv"
 
-	"srsx/cluster/redislog"
 	"srsx/fsm"
 	"srsx/proxy/identify"
 )
 
 // validate checks the sections and the combinations of settings, and fills the derived fields.
-// It returns the first error.
+// It returns the first error. Each error starts with the path of its value; see [Config.Locate].
 func (c *Config) validate() error {
-	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.checkOrigins(), c.checkCombinations(), c.resolveRedis(), c.resolveStaticOrigins())
+	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.checkOrigins(), c.checkCombinations(), c.checkSockets(), c.checkAdvertise(),
+		c.resolveRedis(), c.resolveStaticOrigins())
 }
 
 func (c *Config) checkSections() error {
@@ -26,8 +25,10 @@ func (c *Config) checkSections() error {
 			return fmt.Errorf("rules[%d]: %w", i, err)
 		}
 	}
-	if _, err := identify.NewVHosts(c.VHosts...); err != nil {
-		return fmt.Errorf("vhosts: %w", err)
+	for i, name := range c.VHosts {
+		if _, err := identify.NewVHosts(name); err != nil {
+			return fmt.Errorf("vhosts[%d]: %w", i, err)
+		}
 	}
 	for i, entry := range c.Tokens {
 		token, err := entry.read()
@@ -59,6 +60,8 @@ func (c *Config) checkCombinations() error {
 		return errors.New("tls-ca, tls-cert and tls-key must be set together")
 	case c.ClusterName == "":
 		return errors.New("cluster-name is empty")
+	case c.Clustered() && len(c.ClusterName) > math.MaxUint8:
+		return errors.New("cluster-name is longer than 255 bytes")
 	case c.Clustered() && (c.Cluster == "" || c.Gossip == ""):
 		return errors.New("a peer of a cluster needs the listeners -cluster and -gossip")
 	case c.Clustered() && c.LB == "redis":
@@ -74,15 +77,4 @@ func (c *Config) checkCombinations() error {
 func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
-}
-
-func (c *Config) resolveRedis() (err error) {
-	if c.RedisURL == "" {
-		c.RedisServer = redislog.At(net.JoinHostPort(c.RedisHost, strconv.Itoa(c.RedisPort)), c.RedisPassword, c.RedisDB)
-		return nil
-	}
-	if c.RedisServer, err = redislog.ParseURL(c.RedisURL); err != nil {
-		return fmt.Errorf("redis-url: %w", err)
-	}
-	return nil
 }

@@ -1,0 +1,109 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/admin"
+)
+
+// resolveStaticOrigins collects the origins that send no heartbeat.
+func (c *Config) resolveStaticOrigins() error {
+	rules := admin.OriginRules{Overrides: c.Overrides()}
+	for i, o := range c.Origins {
+		if !o.isStatic() {
+			continue
+		}
+		err := c.addStatic(rules, admin.Heartbeat{
+			IP: o.Address, Server: o.ID, Service: "static", PID: "0", DeviceID: o.ID,
+			RTMP: o.RTMP, HTTP: o.HTTP, API: o.API, SRT: o.SRT, RTC: o.RTC,
+		})
+		if err != nil {
+			return o.wrap(i, err)
+		}
+	}
+	for _, host := range c.Upstream { // to an edge, an upstream peer is an origin
+		err := c.addStatic(rules, admin.Heartbeat{
+			IP: host, Server: host, Service: "upstream", PID: "0",
+			RTMP: []string{"11935"}, HTTP: []string{"18080"}, API: []string{"11985"}, SRT: []string{"20080"}, RTC: []string{"18000"},
+		})
+		if err != nil {
+			return fmt.Errorf("upstream %q: %w", host, err)
+		}
+	}
+	if c.BackendEnabled {
+		if err := c.addStatic(rules, c.defaultBackend()); err != nil {
+			return fmt.Errorf("PROXY_DEFAULT_BACKEND_*: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *Config) addStatic(rules admin.OriginRules, heartbeat admin.Heartbeat) error {
+	r, err := rules.Static(heartbeat)
+	if err != nil {
+		return err
+	}
+	for protocol, endpoints := range r.Origin.Endpoints.Lists() {
+		for _, endpoint := range endpoints {
+			if err := checkHost(hostOf(endpoint)); err != nil {
+				return fmt.Errorf("%s: %w", lb.Protocol(protocol), err)
+			}
+		}
+	}
+	c.StaticOrigins = append(c.StaticOrigins, r)
+	return nil
+}
+
+// defaultBackend has the defaults of SRS's Go proxy. With its RTMP endpoint set, it may be any RTMP
+// server and gets only the endpoints that are set: a probe of an API that it lacks would mark it down.
+func (c *Config) defaultBackend() admin.Heartbeat {
+	endpoint := func(text, atSRS string) []string {
+		if c.BackendRTMP == "" {
+			text = cmp.Or(text, atSRS)
+		}
+		if text == "" || isOff(text) {
+			return nil
+		}
+		return []string{text}
+	}
+	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.BackendRTMP, "tcp://"))
+	if slices.Contains([]string{"", "*", "0.0.0.0", "::"}, host) {
+		host = "127.0.0.1"
+	}
+	return admin.Heartbeat{
+		IP: cmp.Or(unbracket(c.BackendIP), host), Server: defaultBackendID, Service: "static", PID: "0",
+		RTMP: endpoint(c.BackendRTMP, "1935"), HTTP: endpoint(c.BackendHTTP, ""), API: endpoint(c.BackendAPI, "1985"),
+		SRT: endpoint(c.BackendSRT, "10080"), RTC: endpoint(c.BackendRTC, "8000"),
+	}
+}
+
+// CheckStaticOrigins finds the static origins that registration would refuse: more than the limit
+// allows, or one that is this peer. ownNames are the peer's host names.
+func (c *Config) CheckStaticOrigins(ownNames ...string) error {
+	rules := admin.OriginRules{OwnNames: ownNames}
+	for _, s := range c.Sockets() {
+		rules.Own = append(rules.Own, s.Addr)
+	}
+	ids := make(map[lb.OriginID]bool)
+	if c.Dev {
+		ids["dev"] = true
+	}
+	for _, r := range c.StaticOrigins {
+		ids[r.Origin.ID] = true
+		if err := rules.CheckNotSelf(r.Origin); err != nil {
+			if i := slices.IndexFunc(c.Origins, func(o Origin) bool { return o.ID == string(r.Origin.ID) }); i >= 0 {
+				return c.Origins[i].wrap(i, err)
+			}
+			return fmt.Errorf("origin %q: %w", r.Origin.ID, err)
+		}
+	}
+	if limit := c.Limits.State().Origins; limit > 0 && len(ids) > limit {
+		return fmt.Errorf("origins: %d origins are configured, but the limit is %d; raise origins in the section limits", len(ids), limit)
+	}
+	return nil
+}

@@ -1,0 +1,282 @@
+package config
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
+	"github.com/goccy/go-yaml/lexer"
+	"github.com/goccy/go-yaml/parser"
+	"github.com/goccy/go-yaml/token"
+)
+
+// node is a YAML value with its aliases and merges resolved. A scalar keeps its text, so that the
+// key decides whether 007 is a name or a number.
+type node struct {
+	kind  nodeKind
+	key   string // in the parent mapping
+	line  int    // of the key, if there is one
+	text  string // of a scalar
+	items []node // of a list or a mapping
+	size  int    // nodes below this one, with aliases expanded
+}
+
+type nodeKind int
+
+const (
+	nullNode nodeKind = iota
+	scalarNode
+	listNode
+	mappingNode
+)
+
+// Bounds that no configuration reaches. The parser's time is quadratic in the last two.
+const (
+	maxNodes = 500_000
+	maxDepth = 32
+	maxKeys  = 1000 // of one mapping
+)
+
+// lineError is an error at a line of the configuration file.
+type lineError struct {
+	error
+
+	line int
+}
+
+func errorAt(line int, format string, args ...any) error {
+	return lineError{fmt.Errorf(format, args...), line}
+}
+
+// parseYAML returns the documents of a file. Errors never quote a value, which may be a secret.
+func parseYAML(text string) ([]node, error) {
+	marks := 0 // an estimate of the tokens, each of which takes hundreds of bytes
+	for _, mark := range []string{"[", "]", "{", "}", ",", ":", "- ", "\n"} {
+		marks += strings.Count(text, mark)
+	}
+	if marks > maxNodes {
+		return nil, errorAt(1, "more than %d lines and punctuation marks", maxNodes)
+	}
+	tokens := lexer.Tokenize(text)
+	if err := checkShape(tokens); err != nil {
+		return nil, err
+	}
+	file, err := parser.Parse(tokens, 0)
+	if err != nil {
+		return nil, syntaxError(text, err)
+	}
+	var documents []node
+	named := make(anchors)
+	for _, document := range file.Docs {
+		n, err := named.resolve(document.Body)
+		if err != nil {
+			return nil, err
+		}
+		documents = append(documents, n)
+	}
+	return documents, nil
+}
+
+// checkShape enforces maxDepth and maxKeys before the parser runs.
+func checkShape(tokens token.Tokens) error {
+	type block struct{ column, keys int }
+	var blocks []block // open block collections, outermost first
+	flows := 0         // open brackets
+	for _, t := range tokens {
+		isKey := t.NextType() == token.MappingValueType
+		switch {
+		case t.Type == token.SequenceStartType || t.Type == token.MappingStartType:
+			flows++
+		case t.Type == token.SequenceEndType || t.Type == token.MappingEndType:
+			flows--
+		case flows == 0 && (isKey || t.Type == token.SequenceEntryType):
+			blocks = slices.DeleteFunc(blocks, func(b block) bool { return b.column > t.Position.Column })
+			if len(blocks) == 0 || blocks[len(blocks)-1].column < t.Position.Column {
+				blocks = append(blocks, block{column: t.Position.Column})
+			}
+			if inner := &blocks[len(blocks)-1]; isKey || t.NextType() == token.SequenceEntryType {
+				if inner.keys++; inner.keys > maxKeys {
+					return errorAt(t.Position.Line, "more than %d keys or empty items at one level", maxKeys)
+				}
+			}
+		}
+		if len(blocks)+flows > maxDepth {
+			return errorAt(t.Position.Line, "more than %d levels of nesting", maxDepth)
+		}
+	}
+	return nil
+}
+
+const useQuotes = "put quotes around a value that starts with one of @ * & ! % [ { or contains a colon and a space"
+
+var leadingKey = regexp.MustCompile(`^[-\s]*([a-z_-]{1,40}: )`)
+
+// syntaxError adds the key and advice to an error of the parser, and drops its excerpt of the file.
+func syntaxError(text string, err error) error {
+	at, ok := errors.AsType[yaml.Error](err)
+	if !ok || at.GetToken() == nil {
+		return errorAt(1, "not YAML; want key: value on each line")
+	}
+	lines := strings.Split(text, "\n")
+	number := max(1, min(at.GetToken().Position.Line, len(lines)))
+	line, key, message := lines[number-1], "", at.GetMessage()
+	if found := leadingKey.FindStringSubmatch(line); found != nil {
+		key = found[1]
+	}
+	switch {
+	case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
+		message = "the line is indented with a tab; use spaces"
+	case strings.Contains(message, "already defined"):
+	case strings.Contains(line, `\`):
+		message = "not valid YAML; put single quotes around a value with a backslash"
+	case strings.Contains(message, "header option"): // it quotes the value
+		message = "put quotes around a value that starts with | or >"
+	default:
+		message += "; want key: value on each line, indented like its neighbours; " + useQuotes
+	}
+	return errorAt(number, "%s%.300s", key, message)
+}
+
+// anchors holds the values that &name has marked so far.
+type anchors map[string]node
+
+func (a anchors) resolve(from ast.Node) (node, error) {
+	if from == nil {
+		return node{}, nil
+	}
+	line := from.GetToken().Position.Line
+	switch v := from.(type) {
+	case *ast.NullNode, *ast.DirectiveNode, *ast.CommentGroupNode:
+		return node{line: line}, nil
+	case *ast.AnchorNode:
+		n, err := a.resolve(v.Value)
+		if err == nil && n.kind == nullNode {
+			return n, errorAt(line, "anchor without a value; %s", useQuotes)
+		}
+		a[v.Name.GetToken().Value] = n
+		return n, err
+	case *ast.AliasNode:
+		n, ok := a[v.Value.GetToken().Value]
+		if !ok {
+			return n, errorAt(line, "alias without an anchor above it; %s", useQuotes)
+		}
+		return n, nil
+	case *ast.TagNode:
+		return a.resolveTag(v, line)
+	case *ast.MappingKeyNode:
+		return a.resolve(v.Value)
+	case *ast.SequenceNode:
+		return a.resolveList(v, line)
+	case *ast.MappingNode:
+		return a.resolveMapping(v.Values, line)
+	case *ast.MappingValueNode:
+		return a.resolveMapping([]*ast.MappingValueNode{v}, line)
+	case *ast.LiteralNode:
+		return node{kind: scalarNode, line: line, text: strings.TrimSpace(v.Value.Value)}, nil
+	default:
+		return node{kind: scalarNode, line: line, text: from.GetToken().Value}, nil
+	}
+}
+
+// resolveTag accepts the standard tags. Others, such as !secret, expect a program that replaces them.
+func (a anchors) resolveTag(tag *ast.TagNode, line int) (node, error) {
+	n, err := a.resolve(tag.Value)
+	switch tag.Start.Value {
+	case "!!str", "!!int", "!!float", "!!bool", "!!seq", "!!map":
+		return n, err
+	case "!!null":
+		return node{line: line}, err
+	case "!!binary":
+		if plain, invalid := base64.StdEncoding.DecodeString(n.text); invalid == nil {
+			n.text = string(plain)
+			return n, err
+		}
+	}
+	return n, errorAt(line, "unsupported tag; %s", useQuotes)
+}
+
+// resolveList drops empty items, which remain when a value is commented out.
+func (a anchors) resolveList(from *ast.SequenceNode, line int) (node, error) {
+	list := node{kind: listNode, line: line}
+	for _, value := range from.Values {
+		item, err := a.resolve(value)
+		if err == nil && item.kind != nullNode {
+			err = list.add(item)
+		}
+		if err != nil {
+			return list, err
+		}
+	}
+	return list, nil
+}
+
+func (a anchors) resolveMapping(entries []*ast.MappingValueNode, line int) (node, error) {
+	mapping := node{kind: mappingNode, line: line}
+	var merged []node
+	for _, entry := range entries {
+		key, err := a.resolve(entry.Key)
+		if err != nil {
+			return mapping, err
+		}
+		value, err := a.resolve(entry.Value)
+		if at, ok := errors.AsType[lineError](err); ok {
+			return mapping, errorAt(at.line, "%s: %w", shownKey(key.text), err)
+		}
+		value.key, value.line = key.text, key.line
+		if entry.Key.IsMergeKey() {
+			merged = append(merged, value.asList()...)
+		} else if err = mapping.add(value); err != nil {
+			return mapping, err
+		}
+	}
+	err := mapping.merge(merged)
+	return mapping, err
+}
+
+// merge implements the key <<: a mapping's own keys come first, then those of earlier sources.
+func (n *node) merge(sources []node) error {
+	taken := make(map[string]bool)
+	for _, item := range n.items {
+		taken[item.key] = true
+	}
+	for _, source := range sources {
+		if source.kind != mappingNode {
+			return errorAt(source.line, "<<: want an alias of key: value pairs")
+		}
+		if err := n.count(source); err != nil {
+			return err
+		}
+		for _, item := range source.items {
+			if !taken[item.key] {
+				n.items, taken[item.key] = append(n.items, item), true
+			}
+		}
+	}
+	return nil
+}
+
+func (n *node) add(item node) error {
+	n.items = append(n.items, item)
+	return n.count(item)
+}
+
+// count adds an item to the size. A long text counts as several nodes.
+func (n *node) count(item node) error {
+	if n.size += 1 + item.size + len(item.text)/64; n.size > maxNodes {
+		return errorAt(item.line, "more than %d values, with aliases expanded", maxNodes)
+	}
+	return nil
+}
+
+// asList returns the items of a list, or a single value as the only item.
+func (n *node) asList() []node {
+	if n.kind == listNode || n.kind == nullNode {
+		return n.items
+	}
+	return []node{*n}
+}
