@@ -11,7 +11,7 @@ description: |
   Relays RTMP, HTTP-FLV, HTTP-TS, HLS, WebRTC and SRT between clients and
   SRS or other origins.
 contents:
-  - {src: dist/root/usr/, dst: /usr/}
+  - {src: dist/root/usr, dst: /usr}
   - {src: dist/root/etc/srsx/srsx.yaml, dst: /etc/srsx/srsx.yaml, type: config|noreplace, packager: deb}
   # rpm resets the permissions on each upgrade.
   - src: dist/root/etc/srsx/srsx.yaml
