@@ -38,6 +38,8 @@ type Config struct {
 	Witness func(ctx context.Context, from string, question []byte) bool
 	// OnLeadership is called from one goroutine when [Leadership] changes. It may skip values.
 	OnLeadership func(Leadership)
+	// NameOf returns the name of a peer for messages, or "".
+	NameOf func(id string) string
 	// CommonVersion returns the highest batch version that every member reads.
 	CommonVersion func() uint8
 
@@ -138,6 +140,14 @@ func (c Config) withDefaults() Config {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	return c
+}
+
+// name returns a peer's name, or else its id.
+func (c Config) name(id string) string {
+	if c.NameOf == nil {
+		return id
+	}
+	return cmp.Or(c.NameOf(id), id)
 }
 
 func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(c.Multiplier) }

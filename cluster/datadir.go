@@ -82,6 +82,12 @@ func (d *DataDir) Lock() *os.File { return d.lock }
 // NodeID returns the UUID of this peer, the same after every restart.
 func (d *DataDir) NodeID() string { return d.nodeID }
 
+// RenewNodeID gives this peer a new identity. It must not run concurrently with NodeID.
+func (d *DataDir) RenewNodeID() (err error) {
+	d.nodeID, err = makeNodeID(d.Path(nodeIDFile))
+	return err
+}
+
 // Path returns the path of a file in the directory.
 func (d *DataDir) Path(name string) string { return filepath.Join(d.path, name) }
 

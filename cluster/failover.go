@@ -182,7 +182,7 @@ func (n *Node) sawDeath(ctx context.Context, leader string, term uint64) bool {
 }
 
 func (n *Node) startElection(ctx context.Context, dead Leadership) {
-	n.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", dead.Leader, "term", dead.Term)
+	n.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", n.config.name(dead.Leader), "term", dead.Term)
 	// TimeoutNow, the message of a leadership transfer, is the only way to make raft start one.
 	self := n.config.Transport.LocalAddr()
 	err := n.config.Transport.TimeoutNow(raft.ServerID(n.config.ID), self, &raft.TimeoutNowRequest{

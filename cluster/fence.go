@@ -1,6 +1,9 @@
 package cluster
 
-import "context"
+import (
+	"cmp"
+	"context"
+)
 
 // watchDisk fences this peer while its disk hangs or refuses to store a term or vote. Raft's main
 // loop is then blocked, but its heartbeats continue, so a leader would stay in office and commit
@@ -14,11 +17,11 @@ func (n *Node) watchDisk(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		n.fence(ctx, hangs || refuses)
+		n.fence(hangs || refuses)
 	}
 }
 
-func (n *Node) fence(ctx context.Context, fenced bool) { //nolint:revive // the state itself, not a mode
+func (n *Node) fence(fenced bool) { //nolint:revive // the state itself, not a mode
 	if n.fenced.Swap(fenced) == fenced {
 		return
 	}
@@ -26,10 +29,15 @@ func (n *Node) fence(ctx context.Context, fenced bool) { //nolint:revive // the 
 	if n.config.Fence != nil {
 		n.config.Fence(fenced)
 	}
-	if !fenced {
-		n.log.WarnContext(ctx, "the disk of the log works again; this peer is back")
-		return
+	if fenced {
+		n.queue.refuse(ErrFenced)
 	}
-	n.queue.refuse(ErrFenced)
-	n.log.ErrorContext(ctx, "the disk of the log takes no writes; this peer takes no part in consensus until it works again")
+}
+
+// WriteError returns why the disk refused the latest write of entries, term or vote, or nil.
+func (n *Node) WriteError() error {
+	if err := cmp.Or(n.stable.refusal.Load(), n.logs.refusal.Load()); err != nil {
+		return *err
+	}
+	return nil
 }

@@ -162,8 +162,14 @@ func TestFollowerCatchesUpPromptlyAfterALongDiskOutage(t *testing.T) {
 		follower.Disk().Fail(syscall.ENOSPC)
 		placeMany(t, c.Leader(), "missed", 1)
 		time.Sleep(12 * time.Second) // raft's backoff would be ten seconds by now
+		if err := follower.Node.WriteError(); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("WriteError = %v; want ENOSPC", err)
+		}
 		follower.Disk().Fail(nil)
 		time.Sleep(2 * time.Second)
+		if err := follower.Node.WriteError(); err != nil {
+			t.Errorf("WriteError after the disk was freed = %v", err)
+		}
 		if known(follower, "missed-0") != 1 {
 			t.Error("the follower is still stale two seconds after its disk was freed")
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -128,7 +129,11 @@ func (n *Node) reportLeadership(ctx context.Context) {
 			return
 		}
 		last = l
-		n.log.InfoContext(ctx, "leadership changed", "leader", l.Leader, "term", l.Term, "established", l.Established)
+		level := slog.LevelInfo
+		if l.Leader == "" || l.Leader == n.config.ID && !l.Established {
+			level = slog.LevelDebug // the election is not over
+		}
+		n.log.Log(ctx, level, "leadership changed", "leader", n.config.name(l.Leader), "term", l.Term, "established", l.Established)
 		if n.config.OnLeadership != nil {
 			n.config.OnLeadership(l)
 		}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,12 +13,22 @@ type logStore struct {
 	raft.LogStore
 	tracking raft.CommitTrackingLogStore // the same log; nil if it does not track commits
 	stable   raft.StableStore
+	refusal  atomic.Pointer[error] // of the latest StoreLogs; nil if it succeeded
 }
 
 func newLogStore(logs raft.LogStore, stable raft.StableStore) *logStore {
 	s := &logStore{LogStore: logs, stable: stable}
 	s.tracking, _ = logs.(raft.CommitTrackingLogStore)
 	return s
+}
+
+func (s *logStore) StoreLogs(entries []*raft.Log) error {
+	if err := s.LogStore.StoreLogs(entries); err != nil {
+		s.refusal.Store(new(err))
+		return err
+	}
+	s.refusal.Store(nil)
+	return nil
 }
 
 func (s *logStore) IsMonotonic() bool {

@@ -68,7 +68,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		down:      make(chan struct{}),
 	}
 	n.stable = &retryingStableStore{
-		StableStore: config.Stable, log: config.Log, down: n.down,
+		StableStore: config.Stable, down: n.down,
 		failing: make(chan bool, 1), writing: make(chan struct{}, 1),
 	}
 	snapshots := &readableSnapshots{SnapshotStore: config.Snapshots}
@@ -152,7 +152,7 @@ func (n *Node) close() error {
 
 // Shutdown transfers leadership if this peer leads, then closes the node. The peer stays a member.
 func (n *Node) Shutdown(ctx context.Context) error {
-	if err := n.transferAsLeader(ctx, ""); err != nil && !errors.Is(err, ErrNotLeader) {
+	if err := n.transferAsLeader(ctx, ""); err != nil && !errors.Is(err, ErrNotLeader) && len(n.voters()) > 1 {
 		n.log.InfoContext(ctx, "leadership not handed over", "err", err)
 	}
 	return n.Close()

@@ -5,26 +5,36 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"time"
+
+	"srsx/cluster/internal/throttle"
 
 	"github.com/hashicorp/go-hclog"
 )
 
-// raftSink forwards raft's log to slog at lower levels. Raft logs each retry as an error, and the
-// node itself logs the events that matter to an operator.
-type raftSink struct{ handler slog.Handler }
+// raftSink forwards raft's log to slog. Only unexpected errors are warnings, each once a minute.
+type raftSink struct {
+	handler  slog.Handler
+	warnings *throttle.Throttle
+}
+
+// retryMessage matches the errors that raft logs for each attempt while a peer or the disk has
+// failed. Package peer logs those events once.
+var retryMessage = regexp.MustCompile(`^(peer has newer term|failed to (heartbeat|append|commit logs|make requestVote|` +
+	`decode incoming|flush response|(send|install) snapshot))`)
 
 // NewRaftLogger returns a logger for raft and its parts that writes to log.
 func NewRaftLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Off})
-	l.RegisterSink(raftSink{log.Handler()})
+	l.RegisterSink(raftSink{log.Handler(), throttle.New(time.Minute)})
 	return l
 }
 
 func (s raftSink) Accept(name string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
-	if level >= hclog.Error {
-		to = slog.LevelInfo
+	if level >= hclog.Error && !retryMessage.MatchString(msg) && s.warnings.Allow(msg) {
+		to = slog.LevelWarn
 	}
 	ctx := context.Background()
 	if !s.handler.Enabled(ctx, to) {

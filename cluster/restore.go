@@ -157,7 +157,7 @@ func (n *Node) handleRestore(ctx context.Context, from string, request []byte) (
 	if b.size > uint64(n.config.BackupSize) {
 		return appendError(nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, b.size)), nil
 	}
-	n.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", from, "bytes", b.size)
+	n.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", n.config.name(from), "bytes", b.size)
 	index, err := n.restoreAsLeader(ctx, func() (*fsm.State, error) { return n.readBackup(b) })
 	return indexReply(index, err), nil
 }

@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"bytes"
-	"log/slog"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,10 +14,10 @@ import (
 type retryingStableStore struct {
 	raft.StableStore
 
-	log     *slog.Logger
-	failing chan bool       // capacity 1; the latest state of the disk
-	down    <-chan struct{} // closed after the call of raft.Shutdown
-	writing chan struct{}   // serializes writes; unlike a mutex, it lets a fake clock advance
+	refusal atomic.Pointer[error] // non-nil during retries
+	failing chan bool             // capacity 1; the latest state of the disk
+	down    <-chan struct{}       // closed after the call of raft.Shutdown
+	writing chan struct{}         // serializes writes; unlike a mutex, it lets a fake clock advance
 }
 
 const diskRetryPause = 100 * time.Millisecond
@@ -26,26 +26,27 @@ const diskRetryPause = 100 * time.Millisecond
 // must work on a full disk.
 func (s *retryingStableStore) Set(key, value []byte) error {
 	if old, err := s.Get(key); err != nil || !bytes.Equal(old, value) {
-		s.retry(key, func() error { return s.StableStore.Set(key, value) })
+		s.retry(func() error { return s.StableStore.Set(key, value) })
 	}
 	return nil
 }
 
 func (s *retryingStableStore) SetUint64(key []byte, value uint64) error {
 	if old, err := s.GetUint64(key); err != nil || old != value {
-		s.retry(key, func() error { return s.StableStore.SetUint64(key, value) })
+		s.retry(func() error { return s.StableStore.SetUint64(key, value) })
 	}
 	return nil
 }
 
-func (s *retryingStableStore) retry(key []byte, write func() error) {
+func (s *retryingStableStore) retry(write func() error) {
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
 	err := write()
 	if err == nil {
 		return
 	}
-	s.log.Error("cannot store raft's term or vote; retrying", "key", string(key), "err", err)
+	s.refusal.Store(new(err))
+	defer s.refusal.Store(nil)
 	sendLatest(s.failing, true)
 	for err != nil {
 		select {

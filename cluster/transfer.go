@@ -29,7 +29,7 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 		return cmp.Or(err, d.remoteErr())
 	}, safeToRetry)
 	if err != nil {
-		return fmt.Errorf("transfer leadership to %s: %w", id, err)
+		return fmt.Errorf("transfer leadership to %s: %w", cmp.Or(n.config.name(id), "another voter"), err)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func (n *Node) transferAsLeader(ctx context.Context, id string) error {
 	})
 	if err != nil && n.raft.State() == raft.Leader {
 		n.transfers.fail(to.ID)
-		return fmt.Errorf("hand over to %s: %w", to.ID, err)
+		return fmt.Errorf("hand over to %s: %w", n.config.name(to.ID), err)
 	}
 	return nil
 }

@@ -112,5 +112,5 @@ func (m *Machine) names(ids []string) string {
 		all[i] = m.peer(id).Name
 	}
 	slices.Sort(all)
-	return strings.Join(all, ", ")
+	return strings.Join(slices.Compact(all), ", ")
 }

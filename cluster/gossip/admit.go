@@ -19,6 +19,7 @@ const (
 	refusalTTL         = time.Minute // after this time Why no longer reports a refusal
 	refusalLogInterval = time.Minute // one line a minute for each refused peer
 	maxRefusals        = 64
+	namesakeTTL        = 12 * time.Second // longer than a round of joins with a silent seed
 )
 
 // refusal is the latest reason why a peer and this one could not join.
@@ -41,7 +42,7 @@ func (r *roster) admit(m Member) error {
 		}
 		return err
 	}
-	if holder, taken := r.holderLocked(m.Name); taken && holder.ID != m.ID {
+	if holder, taken := r.holderLocked(m); taken {
 		return r.refuseNameLocked(m, holder)
 	}
 	return nil
@@ -57,13 +58,18 @@ func (r *roster) checkClusterLocked(m Member) error {
 	return fmt.Errorf("%w: %s", errOtherCluster, text)
 }
 
-// holderLocked returns the member with a name. A failed peer keeps its name: it may return.
-func (r *roster) holderLocked(name string) (Member, bool) {
-	if name == r.self.Name {
+// holderLocked returns the peer that keeps m from using its name. A failed peer may return, so it
+// yields only to a peer without data. Both are then listed, until the leader has chosen one.
+func (r *roster) holderLocked(m Member) (Member, bool) {
+	if m.Name == r.self.Name {
 		return r.self, true
 	}
+	if k, ok := r.known[m.ID]; ok && k.Name == m.Name && k.State != Left {
+		return Member{}, false
+	}
 	for _, k := range r.known {
-		if k.Name == name && k.State != Left && !k.foreign {
+		yields := k.State == Failed && m.Cluster == "" || k.Cluster == "" && m.Cluster != ""
+		if k.Name == m.Name && k.State != Left && !k.foreign && !yields {
 			return k.Member, true
 		}
 	}
@@ -71,14 +77,40 @@ func (r *roster) holderLocked(name string) (Member, bool) {
 }
 
 func (r *roster) refuseNameLocked(m, holder Member) error {
-	text := fmt.Sprintf("peer %s at %s calls itself %s, as does peer %s at %s", m.ID, m.Gossip, m.Name, holder.ID, holder.Gossip)
+	if holder.ID == r.self.ID {
+		r.namesake, r.namesakeSeen = m, time.Now()
+	}
+	if m.Gossip == holder.Gossip && holder.State == Alive { // one of them is dead, and will soon have failed
+		return fmt.Errorf("%w by the previous %s at this address, until the others notice its death", errNameTaken, m.Name)
+	}
+	text := fmt.Sprintf("two peers are called %s, at %s and at %s", m.Name, holder.Gossip, m.Gossip)
 	if holder.State == Failed {
-		text += ", which has failed; if it will not return: srsx force-leave " + holder.Name
+		text += "; the first has failed; if it will not return: srsx force-leave " + holder.Name
 	} else {
-		text += "; give one of them another -node"
+		text += "; an empty peer replaces a dead one within seconds; if both run, give one another -node"
 	}
 	r.refuseLocked(m.ID, text)
 	return fmt.Errorf("%w: %s", errNameTaken, text)
+}
+
+// Namesake returns another peer that was recently reported alive under this peer's name. It is
+// not among the members.
+func (g *Gossip) Namesake() (Member, bool) {
+	g.roster.mu.Lock()
+	defer g.roster.mu.Unlock()
+	return g.roster.namesake, time.Since(g.roster.namesakeSeen) < namesakeTTL
+}
+
+// Removed reports whether another peer has declared this run of this peer gone.
+func (g *Gossip) Removed() bool {
+	g.roster.mu.Lock()
+	defer g.roster.mu.Unlock()
+	return g.roster.removedLocked()
+}
+
+func (r *roster) removedLocked() bool {
+	d, out := r.departed[r.self.ID]
+	return out && d.epoch >= r.self.Epoch && !r.self.Leaving
 }
 
 // mergeWith checks the other side's member list before a join. Both sides run it.
@@ -119,7 +151,7 @@ func (r *roster) checkIdentity(m Member) {
 func (r *roster) refuseLocked(id, text string) {
 	r.refusals.Add(id, refusal{text, time.Now()})
 	if r.refusalLog.Allow(text) {
-		r.log.Error("peer refused", "reason", text)
+		r.log.Warn("peer refused", "reason", text)
 	}
 }
 
@@ -128,7 +160,7 @@ func (r *roster) why() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var reasons []string
-	if d, out := r.departed[r.self.ID]; out && d.epoch >= r.self.Epoch && !r.self.Leaving {
+	if r.removedLocked() {
 		reasons = append(reasons, "this peer was declared gone by force-leave or remove-peer; start it again to rejoin")
 	}
 	for _, f := range r.refusals.Values() {

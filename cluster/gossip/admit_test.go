@@ -118,20 +118,23 @@ func TestKeyRotation(t *testing.T) {
 func TestFirstHolderKeepsName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a, b := lan.start(t, "a", inCluster(clusterA)), lan.start(t, "b", inCluster(clusterA))
 		b.joins(t, a)
 		eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 		imposter := lan.start(t, "b")
 		requireRefusal(t, imposter, []string{a.Addr().String()}, "name is taken")
-		if why := imposter.Why(); !strings.Contains(why, "-node") || !strings.Contains(why, b.cfg.Meta.ID) {
+		if why := imposter.Why(); !strings.Contains(why, "-node") || !strings.Contains(why, b.Addr().String()) {
 			t.Errorf("Why = %q; want it to name the holder and the setting", why)
 		}
-		eventually(t, "a logs it", func() bool { return strings.Contains(a.log.String(), imposter.cfg.Meta.ID) })
+		eventually(t, "a logs it", func() bool { return strings.Contains(a.log.String(), imposter.Addr().String()) })
 		if m, _ := a.member("b"); m.ID != b.cfg.Meta.ID {
 			t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
 		}
 
-		// A failed peer keeps its name until a forced leave.
+		// A failed peer keeps its name against a peer with data, until a forced leave.
+		if err := imposter.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterA }); err != nil {
+			t.Fatal(err)
+		}
 		b.stop()
 		eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
 		eventually(t, "Why names the command that frees the name", func() bool {

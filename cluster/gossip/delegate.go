@@ -9,7 +9,10 @@ import (
 
 // delegate implements memberlist's callbacks. They run concurrently and mostly under memberlist's
 // lock, so they must not block or call memberlist.
-type delegate struct{ g *Gossip }
+type delegate struct {
+	g  *Gossip
+	of *instance
+}
 
 func (d delegate) NodeMeta(int) []byte {
 	encoded, _ := d.g.roster.own().encode() // checked by Open and UpdateMeta
@@ -56,7 +59,11 @@ func (d delegate) NotifyUpdate(node *memberlist.Node) {
 }
 
 // NotifyLeave is called for both failed and departed peers; memberlist does not say which.
-func (d delegate) NotifyLeave(node *memberlist.Node) { d.g.roster.unreachable(node.Name) }
+func (d delegate) NotifyLeave(node *memberlist.Node) {
+	if !d.of.retired.Load() {
+		d.g.roster.unreachable(node.Name)
+	}
+}
 
 // LocalState adds departures to each state exchange, to reach partitioned and new peers.
 func (d delegate) LocalState(bool) []byte { return d.g.roster.departures() }

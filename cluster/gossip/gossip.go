@@ -43,10 +43,10 @@ const (
 
 // Config configures a [Gossip]. Zero values select the defaults.
 type Config struct {
-	Meta    Meta
-	Label   string // cluster name; traffic with another label is dropped
-	Listen  string // ip:port, or :port for every address; port 0 takes a free one
-	Keyring *memberlist.Keyring
+	Meta   Meta
+	Label  string // cluster name; traffic with another label is dropped
+	Listen string // ip:port, or :port for every address; port 0 takes a free one
+	Encryption
 
 	// Advertise is the host at which others reach this peer. A name is resolved once, by Open. The
 	// default is the address of Listen, unless that is a wildcard.
@@ -61,6 +61,9 @@ type Config struct {
 
 	// OnMessage receives the payloads of [Gossip.Send]. It must not block.
 	OnMessage func(from string, payload []byte)
+
+	// OnClosedPort is called when an address refuses the connection of a newcomer. Joins wait for it.
+	OnClosedPort func(ctx context.Context, addr netip.AddrPort)
 
 	// Rejoin is the interval between attempts to reach missing peers; default 30 s, plus jitter.
 	Rejoin time.Duration
@@ -80,8 +83,12 @@ type Gossip struct {
 	log    *slog.Logger
 	addr   netip.AddrPort
 	roster *roster
-	list   *memberlist.Memberlist
+	list   atomic.Pointer[instance]
 	calls  sync.WaitGroup // see await
+
+	// lifecycle is held exclusively to replace or close list, and shared by calls that need it running.
+	lifecycle sync.RWMutex
+	closed    bool // guarded by lifecycle
 
 	rejoinNow chan struct{}
 	joinError atomic.Pointer[string] // of the last round, if it reached no peer
@@ -113,35 +120,10 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 		tried:     make(chan struct{}),
 	}
 	g.loadMembers()
-	if err := g.start(advertise); err != nil {
+	if g.addr, err = g.start(cfg.Listen, advertise, cfg.Encryption); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	return g, nil
-}
-
-func (g *Gossip) start(advertise netip.Addr) (err error) {
-	mc := memberlist.DefaultLANConfig()
-	mc.Name = g.id
-	mc.Label = g.cfg.Label
-	mc.Keyring = g.cfg.Keyring
-	mc.Logger = memberlistLogger(g.log)
-	mc.DeadNodeReclaimTime = time.Millisecond // ids are unique, so a failed peer may move at once
-	d := delegate{g}
-	mc.Delegate, mc.Events, mc.Alive, mc.Merge, mc.Conflict = d, d, d, d, d
-	if g.cfg.tune != nil {
-		g.cfg.tune(mc)
-	}
-	if mc.Transport == nil {
-		if mc.Transport, err = listen(g.cfg.Listen, g.cfg.Label, advertise); err != nil {
-			return err
-		}
-	}
-	_, mc.BindPort, _ = mc.Transport.FinalAdvertiseAddr("", 0) // for messages without a port
-	g.addr = netip.AddrPortFrom(advertise, uint16(mc.BindPort))
-	if g.list, err = memberlist.Create(mc); err != nil {
-		_ = mc.Transport.Shutdown()
-	}
-	return err
 }
 
 // Serve rejoins missing peers and saves the member list until ctx ends.
@@ -156,7 +138,10 @@ func (g *Gossip) Serve(ctx context.Context) error {
 // Close stops listening. Without [Gossip.Leave], others see this peer as failed. Serve must have
 // returned.
 func (g *Gossip) Close() error {
-	err := g.list.Shutdown()
+	g.lifecycle.Lock()
+	defer g.lifecycle.Unlock()
+	g.closed = true
+	err := g.list.Load().Shutdown()
 	g.calls.Wait()
 	return err
 }
@@ -201,7 +186,9 @@ func (g *Gossip) UpdateMeta(change func(*Meta)) error {
 	if err := g.roster.update(change); err != nil {
 		return err
 	}
-	if err := g.list.UpdateNode(broadcastTimeout); err != nil {
+	g.lifecycle.RLock()
+	defer g.lifecycle.RUnlock()
+	if err := g.list.Load().UpdateNode(broadcastTimeout); err != nil {
 		g.log.Debug("no peer has confirmed the new metadata yet", "err", err)
 	}
 	return nil
@@ -219,7 +206,12 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, max(time.Until(deadline), time.Millisecond))
 	}
-	if leaveErr := g.list.Leave(timeout); err == nil && leaveErr != nil {
+	g.lifecycle.RLock()
+	defer g.lifecycle.RUnlock()
+	if g.list.Load().retired.Load() {
+		return err // SetEncryption could not reopen the port
+	}
+	if leaveErr := g.list.Load().Leave(timeout); err == nil && leaveErr != nil {
 		err = fmt.Errorf("leave: %w", leaveErr)
 	}
 	return err
@@ -266,7 +258,7 @@ func (g *Gossip) Send(ctx context.Context, to string, payload []byte) error {
 
 func (g *Gossip) send(ctx context.Context, to Member, message []byte) error {
 	node := &memberlist.Node{Name: to.ID, Addr: to.Gossip.Addr().AsSlice(), Port: to.Gossip.Port()}
-	return g.await(ctx, func() error { return g.list.SendReliable(node, message) })
+	return g.await(ctx, func() error { return g.list.Load().SendReliable(node, message) })
 }
 
 // await makes a blocking memberlist call cancelable. Close waits for abandoned calls.

@@ -38,6 +38,9 @@ const (
 // errNoAnswer means that a seed closed the connection, as memberlist does on a wrong label.
 var errNoAnswer = errors.New("hung up; does it use another -cluster-name or -encrypt?")
 
+// errClosedPort is what a newcomer gets from a peer that was started without a cluster.
+var errClosedPort = errors.New("if srsx runs there, it lacks -bootstrap-expect")
+
 // refusedError means that a peer was reached, but one side refused the other.
 type refusedError struct{ error }
 
@@ -69,10 +72,11 @@ func (g *Gossip) rejoinLoop(ctx context.Context) {
 			tried()
 		}
 		pause := jittered(g.cfg.Rejoin)
+		_, contested := g.Namesake() // the name is free as soon as its holder has failed
 		switch settling, moved := g.roster.churn(); {
 		case settling:
 			pause = min(pause, jittered(settlePause*time.Duration(1+len(g.live())/settlePeers)))
-		case moved:
+		case moved, contested:
 			pause = min(pause, movedPause)
 		case len(g.live()) == 0:
 			pause = min(pause, jittered(backoff))
@@ -133,6 +137,9 @@ func (g *Gossip) joinAll(ctx context.Context, addrs []netip.AddrPort) (reached i
 	for i, addr := range addrs {
 		exchanges.Go(func() error {
 			errs[i] = g.await(ctx, func() error { return g.exchange(addr) })
+			if errors.Is(errs[i], errClosedPort) && g.cfg.OnClosedPort != nil {
+				g.cfg.OnClosedPort(ctx, addr)
+			}
 			return nil
 		})
 	}
@@ -152,7 +159,7 @@ func (g *Gossip) joinAll(ctx context.Context, addrs []netip.AddrPort) (reached i
 
 // exchange joins one address. memberlist flattens errors, so the cause is parsed from text.
 func (g *Gossip) exchange(addr netip.AddrPort) error {
-	_, err := g.list.Join([]string{addr.String()})
+	_, err := g.list.Load().Join([]string{addr.String()})
 	if err == nil {
 		return nil
 	}
@@ -165,6 +172,8 @@ func (g *Gossip) exchange(addr netip.AddrPort) error {
 	switch {
 	case strings.Contains(text, errSelf.Error()):
 		return errSelf
+	case strings.HasSuffix(text, "connection refused") && g.roster.own().Cluster == "":
+		return fmt.Errorf("%s (%w)", text, errClosedPort)
 	case strings.HasPrefix(text, "dial "):
 		return errors.New(text)
 	case strings.HasSuffix(text, "EOF"), strings.HasSuffix(text, "connection reset by peer"):

@@ -1,57 +1,44 @@
 package gossip
 
 import (
-	"context"
 	"log"
 	"log/slog"
 	"strings"
 
-	"golang.org/x/time/rate"
-)
-
-// Any host can make memberlist log, so its output is rate limited.
-const (
-	logRate  = 2 // lines per second
-	logBurst = 20
+	"srsx/cluster/internal/throttle"
 )
 
 func memberlistLogger(to *slog.Logger) *log.Logger {
-	return log.New(&logWriter{to: to, limit: rate.NewLimiter(logRate, logBurst)}, "", 0)
+	return log.New(logWriter{to, throttle.New(refusalLogInterval)}, "", 0)
 }
 
-// logWriter forwards memberlist's lines to slog. [log.Logger] serializes the calls.
+// logWriter forwards memberlist's lines to slog. Most are for debugging: they come from health
+// checks and scanners, or repeat that a peer has failed. A wrong setting is a warning, once a minute.
 type logWriter struct {
-	to      *slog.Logger
-	limit   *rate.Limiter
-	dropped int
+	to       *slog.Logger
+	warnings *throttle.Throttle
 }
 
-func (w *logWriter) Write(line []byte) (int, error) {
-	ctx := context.Background()
-	level, text := splitLevel(strings.TrimSuffix(string(line), "\n"))
-	switch {
-	case !w.to.Enabled(ctx, level):
-	case !w.limit.Allow():
-		w.dropped++
-	case w.dropped > 0:
-		w.to.Log(ctx, level, "memberlist", "text", text, "lines_dropped", w.dropped)
-		w.dropped = 0
-	default:
-		w.to.Log(ctx, level, "memberlist", "text", text)
+func (w logWriter) Write(line []byte) (int, error) {
+	text := strings.TrimSpace(string(line))
+	if setting := mismatch(text); setting != "" && w.warnings.Allow(setting) {
+		_, from, _ := strings.Cut(text, " from=")
+		w.to.Warn("peer refused", "reason", "its "+setting+" differs from this peer's", "addr", from)
 	}
+	w.to.Debug("memberlist", "text", text)
 	return len(line), nil
 }
 
-// splitLevel maps memberlist's errors to warnings: they are faults of the network or other hosts.
-func splitLevel(line string) (slog.Level, string) {
-	tag, text, _ := strings.Cut(line, "] ")
-	text = strings.TrimPrefix(text, "memberlist: ")
-	switch tag {
-	case "[DEBUG", "[INFO":
-		return slog.LevelDebug, text
-	case "[WARN", "[ERR", "[ERROR":
-		return slog.LevelWarn, text
+// mismatch returns the setting in which another peer differs according to a line, or "".
+func mismatch(line string) string {
+	switch {
+	case !strings.HasPrefix(line, "[ERR"):
+		return ""
+	case strings.Contains(line, "crypt"):
+		return "-encrypt"
+	case strings.Contains(line, "unacceptable label") && !strings.Contains(line, `label ""`):
+		return "-cluster-name"
 	default:
-		return slog.LevelWarn, line
+		return ""
 	}
 }

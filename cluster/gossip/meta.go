@@ -29,6 +29,7 @@ type Meta struct {
 	Expect      uint16 `json:"expect,omitempty"`  // -bootstrap-expect; 0 never founds
 	NonVoter    bool   `json:"non_voter,omitempty"`
 	Leaving     bool   `json:"leaving,omitempty"` // about to leave permanently
+	DiskFailed  bool   `json:"-"`                 // its disk hangs or refuses writes
 	Media       Ports  `json:"media,omitzero"`    // where edges pull streams; zero if they cannot
 	MediaHosts  Hosts  `json:"media_hosts,omitzero"`
 }
@@ -61,6 +62,7 @@ const (
 	flagSameHost   // the system API shares the cluster port's host; only its port follows
 	flagMedia      // ports of media follow the system address
 	flagMediaHosts // their addresses follow
+	flagDiskFailed
 )
 
 var errMetaShort = errors.New("peer metadata is truncated")
@@ -84,6 +86,9 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if m.Leaving {
 		flags |= flagLeaving
+	}
+	if m.DiskFailed {
+		flags |= flagDiskFailed
 	}
 	if m.Cluster != "" {
 		flags |= flagCluster
@@ -138,8 +143,9 @@ func decodeMeta(b []byte) (Meta, error) {
 	flags := b[1]
 	r := reader{left: b[2:]}
 	m := Meta{
-		NonVoter: flags&flagNonVoter != 0,
-		Leaving:  flags&flagLeaving != 0,
+		NonVoter:   flags&flagNonVoter != 0,
+		Leaving:    flags&flagLeaving != 0,
+		DiskFailed: flags&flagDiskFailed != 0,
 	}
 	m.ID = r.uuid()
 	if flags&flagCluster != 0 {

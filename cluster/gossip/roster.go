@@ -35,6 +35,8 @@ type roster struct {
 	refusals      *simplelru.LRU[string, refusal]
 	lastJoin      time.Time // of another peer
 	staleAddrSeen time.Time // when a peer last listed the address of our previous run
+	namesake      Member    // see Gossip.Namesake
+	namesakeSeen  time.Time
 }
 
 type record struct {
@@ -151,8 +153,8 @@ func (r *roster) departLocked(id string, epoch uint64) {
 		return
 	}
 	r.departed[id] = departure{epoch: epoch, at: time.Now()}
-	if id == r.self.ID && epoch >= r.self.Epoch && !r.self.Leaving {
-		r.log.Error("this peer was declared gone; start it again to rejoin")
+	if id == r.self.ID && r.removedLocked() {
+		r.log.Error("this peer was declared gone; start it again to rejoin", "event", "removed")
 	}
 	if k, ok := r.known[id]; ok && k.Epoch <= epoch {
 		r.setState(k, Left)

@@ -126,26 +126,19 @@ func TestChangesAreCoalesced(t *testing.T) {
 	}
 }
 
-func TestMemberlistLogIsRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var out strings.Builder
-		log := memberlistLogger(slog.New(slog.NewTextHandler(&out, nil)))
-		for range 1000 {
-			log.Print("[ERR] memberlist: Decrypt packet failed")
-		}
-		log.Print("[DEBUG] memberlist: not shown at this level, and not counted")
-		if got := strings.Count(out.String(), "\n"); got != logBurst {
-			t.Errorf("%d lines of 1000; want %d", got, logBurst)
-		}
-		if !strings.Contains(out.String(), `level=WARN msg=memberlist text="Decrypt packet failed"`) {
-			t.Errorf("log = %q; want the level and the text apart", out.String())
-		}
-		time.Sleep(time.Second)
-		log.Print("[WARN] memberlist: next")
-		if !strings.Contains(out.String(), "text=next lines_dropped=980") {
-			t.Errorf("log ends in %q; want the count of what was dropped", out.String()[len(out.String())-100:])
-		}
-	})
+func TestMemberlistLogsOnlyWrongSettings(t *testing.T) {
+	var out strings.Builder
+	log := memberlistLogger(slog.New(slog.NewTextHandler(&out, nil)))
+	for range 1000 {
+		log.Print("[ERR] memberlist: Decrypt packet failed from=10.0.0.1:7")
+		log.Print(`[ERR] memberlist: discarding stream with unacceptable label "other": from=10.0.0.2:7`)
+		log.Print(`[ERR] memberlist: discarding stream with unacceptable label "": from=10.0.0.3:7`)
+		log.Print("[WARN] memberlist: Got ping for unexpected node")
+	}
+	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+	if len(lines) != 2 || !strings.Contains(lines[0], "-encrypt") || !strings.Contains(lines[1], "-cluster-name") {
+		t.Errorf("log = %q; want one line for each setting", lines)
+	}
 }
 
 func TestRefusalsAreBounded(t *testing.T) {

@@ -116,11 +116,8 @@ func TestKeyNeverPrints(t *testing.T) {
 func TestNoKeyIsAnEmptyRing(t *testing.T) {
 	path := ringFile(t)
 	r := open(t, path, keyring.Key{})
-	if !r.Empty() || r.Gossip() != nil || len(r.List()) != 0 {
+	if !r.Has(keyring.None) || r.Gossip() != nil || len(r.List()) != 0 {
 		t.Errorf("ring without a key = %v; want it empty", r.List())
-	}
-	if err := r.Install(keyring.Generate()); !errors.Is(err, keyring.ErrNoKeys) {
-		t.Errorf("Install into an empty ring = %v; want ErrNoKeys", err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("file of an empty ring: %v; want none", err)
@@ -272,5 +269,31 @@ func TestOnRemoveIsCalled(t *testing.T) {
 	}
 	if !slices.Equal(callbacks, prints(second)) {
 		t.Errorf("removed %v; want %v alone", callbacks, prints(second))
+	}
+}
+
+func TestEachStepOfTurningEncryptionOnSurvivesARestart(t *testing.T) {
+	path, key := ringFile(t), keyring.Generate()
+	r := open(t, path, keyring.Key{})
+	for i, step := range []struct {
+		do             func() error
+		sends, accepts bool
+	}{
+		{func() error { return r.Install(key) }, true, true},
+		{func() error { return r.Remove(key.Fingerprint()) }, true, true}, // abandons the change
+		{func() error { return r.Install(key) }, true, true},
+		{func() error { return r.Use(key.Fingerprint()) }, false, true},
+		{func() error { return r.Remove(keyring.None) }, false, false},
+	} {
+		if err := step.do(); err != nil {
+			t.Fatalf("step %d: %v", i, err)
+		}
+		r = open(t, path, keyring.Key{})
+		if sends, accepts := r.Plain(); sends != step.sends || accepts != step.accepts {
+			t.Errorf("step %d: Plain = %t, %t; want %t, %t", i, sends, accepts, step.sends, step.accepts)
+		}
+	}
+	if err := r.Use(keyring.None); !errors.Is(err, keyring.ErrUnknownKey) {
+		t.Errorf("Use(None) once encryption is on = %v; want ErrUnknownKey", err)
 	}
 }

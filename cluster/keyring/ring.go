@@ -1,13 +1,15 @@
 // Package keyring stores the cluster keys that a peer accepts and the primary key that it uses. To
 // rotate a key without an outage, finish each step on all peers before the next: install the new
-// key, use it, remove the old one.
+// key, use it, remove the old one. The same steps turn encryption on, with [None] as the old key.
 package keyring
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"slices"
 	"sync"
 
@@ -20,9 +22,14 @@ import (
 // maxKeys bounds the keys that a handshake has to try.
 const maxKeys = 8
 
+// None stands for unencrypted traffic. A ring lists it like a key while encryption is turned on.
+const None Fingerprint = "none"
+
+// name returns the key's entry in a list: its fingerprint, or None for the zero Key.
+func (k Key) name() Fingerprint { return cmp.Or(k.Fingerprint(), None) }
+
 // Errors of changes to a ring.
 var (
-	ErrNoKeys     = errors.New("this peer has no cluster key; start every peer with -encrypt")
 	ErrUnknownKey = errors.New("no such key in the ring")
 	ErrPrimaryKey = errors.New("key is in use; use another one first")
 	ErrRingFull   = fmt.Errorf("ring holds %d keys already; remove one that is out of use", maxKeys)
@@ -30,11 +37,11 @@ var (
 
 // Ring is a peer's set of cluster keys, backed by a file. It is safe for concurrent use.
 type Ring struct {
-	path   string
-	gossip *memberlist.Keyring
+	path string
 
 	mu       sync.Mutex
 	keys     []Key // guarded by mu, as all below; the primary first, empty without encryption
+	gossip   *memberlist.Keyring
 	onRemove []func(Fingerprint)
 }
 
@@ -52,14 +59,34 @@ func Open(path string, key Key) (*Ring, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw := make([][]byte, len(r.keys))
-	for i, k := range r.keys {
-		raw[i] = []byte(k.secret)
+	return r, r.renewGossip()
+}
+
+// renewGossip replaces memberlist's keyring.
+func (r *Ring) renewGossip() (err error) {
+	var raw [][]byte
+	for _, k := range r.keys {
+		if !k.IsZero() {
+			raw = append(raw, []byte(k.secret))
+		}
 	}
-	if r.gossip, err = memberlist.NewKeyring(raw, raw[0]); err != nil {
-		return nil, fmt.Errorf("keyring for gossip: %w", err)
+	if r.gossip = nil; len(raw) > 0 {
+		r.gossip, err = memberlist.NewKeyring(raw, raw[0])
 	}
-	return r, nil
+	return err
+}
+
+// change saves keys. If encryption is fully on, inGossip makes the same change in memberlist's
+// keyring; otherwise that is replaced. The caller holds r.mu.
+func (r *Ring) change(keys []Key, inGossip func() error) error {
+	plain := r.acceptsPlain()
+	if err := r.save(keys); err != nil {
+		return err
+	}
+	if plain {
+		return r.renewGossip()
+	}
+	return inGossip()
 }
 
 // read parses Serf's and Consul's format: a JSON array of base64 keys, the primary first.
@@ -81,7 +108,7 @@ func read(path string) ([]Key, error) {
 	}
 	keys := make([]Key, len(texts))
 	for i, text := range texts {
-		if keys[i], err = Parse(text); err != nil {
+		if keys[i], err = Parse(text); err != nil && text != string(None) {
 			return nil, damaged(fmt.Sprintf("entry %d: %v", i+1, err))
 		}
 		if slices.Contains(keys[:i], keys[i]) {
@@ -93,9 +120,16 @@ func read(path string) ([]Key, error) {
 
 // save replaces the keys, on disk first: a peer that lost a key in a restart would be locked out.
 func (r *Ring) save(keys []Key) error {
+	if len(keys) == 1 && keys[0].IsZero() { // a file without a key would override -encrypt
+		if err := os.Remove(r.path); err != nil {
+			return fmt.Errorf("save keyring: %w", err)
+		}
+		r.keys = nil
+		return nil
+	}
 	texts := make([]string, len(keys))
 	for i, k := range keys {
-		texts[i] = k.Encode()
+		texts[i] = cmp.Or(k.Encode(), string(None))
 	}
 	data, err := json.Marshal(texts)
 	if err == nil {
@@ -108,11 +142,22 @@ func (r *Ring) save(keys []Key) error {
 	return nil
 }
 
-// Empty reports whether the ring has no key, so that nothing is encrypted.
-func (r *Ring) Empty() bool { return r.gossip == nil }
+// Plain reports whether this peer sends and accepts traffic that no key protects.
+func (r *Ring) Plain() (sends, accepts bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.keys) == 0 || r.keys[0].IsZero(), r.acceptsPlain()
+}
 
-// Gossip returns memberlist's keyring, which tracks every change, or nil for an empty ring.
-func (r *Ring) Gossip() *memberlist.Keyring { return r.gossip }
+func (r *Ring) acceptsPlain() bool { return len(r.keys) == 0 || slices.Contains(r.keys, Key{}) }
+
+// Gossip returns memberlist's keyring, or nil for an empty ring. Once encryption is fully on, it
+// tracks every change.
+func (r *Ring) Gossip() *memberlist.Keyring {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.gossip
+}
 
 // List returns the fingerprints of the keys, the primary first.
 func (r *Ring) List() []Fingerprint {
@@ -120,13 +165,16 @@ func (r *Ring) List() []Fingerprint {
 	defer r.mu.Unlock()
 	list := make([]Fingerprint, len(r.keys))
 	for i, k := range r.keys {
-		list[i] = k.Fingerprint()
+		list[i] = k.name()
 	}
 	return list
 }
 
-// Has reports whether a key is in the ring.
-func (r *Ring) Has(name Fingerprint) bool { return slices.Contains(r.List(), name) }
+// Has reports whether a key is in the ring. An empty ring has only None.
+func (r *Ring) Has(name Fingerprint) bool {
+	list := r.List()
+	return slices.Contains(list, name) || len(list) == 0 && name == None
+}
 
 // Derived is a subkey for one purpose.
 type Derived struct {
@@ -138,9 +186,11 @@ type Derived struct {
 func (r *Ring) Derive(label string) []Derived {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	derived := make([]Derived, len(r.keys))
-	for i, k := range r.keys {
-		derived[i] = Derived{From: k.Fingerprint(), Secret: k.derive(label)}
+	var derived []Derived
+	for _, k := range r.keys {
+		if !k.IsZero() {
+			derived = append(derived, Derived{From: k.Fingerprint(), Secret: k.derive(label)})
+		}
 	}
 	return derived
 }
@@ -152,8 +202,8 @@ func (r *Ring) OnRemove(f func(Fingerprint)) {
 	r.onRemove = append(r.onRemove, f)
 }
 
-// Install adds a key that is accepted but not yet used. It is idempotent. It returns [ErrNoKeys],
-// [ErrRingFull], or [ErrBadKey] for the zero Key.
+// Install adds a key that is accepted but not yet used. It is idempotent. It returns [ErrRingFull],
+// or [ErrBadKey] for the zero Key.
 func (r *Ring) Install(key Key) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,17 +211,14 @@ func (r *Ring) Install(key Key) error {
 	case key.IsZero():
 		return ErrBadKey
 	case len(r.keys) == 0:
-		return ErrNoKeys
+		return r.change([]Key{{}, key}, nil)
 	case slices.Contains(r.keys, key):
 		return nil
 	case len(r.keys) >= maxKeys:
 		return ErrRingFull
 	}
 	changed := append(slices.Clone(r.keys), key)
-	if err := r.save(changed); err != nil {
-		return err
-	}
-	return r.gossip.AddKey([]byte(key.secret))
+	return r.change(changed, func() error { return r.gossip.AddKey([]byte(key.secret)) })
 }
 
 // Use makes an installed key the primary, or returns [ErrUnknownKey].
@@ -184,10 +231,7 @@ func (r *Ring) Use(name Fingerprint) error {
 	}
 	key := r.keys[i]
 	changed := slices.Insert(slices.Delete(slices.Clone(r.keys), i, i+1), 0, key)
-	if err := r.save(changed); err != nil {
-		return err
-	}
-	return r.gossip.UseKey([]byte(key.secret))
+	return r.change(changed, func() error { return r.gossip.UseKey([]byte(key.secret)) })
 }
 
 // Remove deletes a key, or returns [ErrUnknownKey] or [ErrPrimaryKey].
@@ -214,16 +258,13 @@ func (r *Ring) remove(name Fingerprint) (callbacks []func(Fingerprint), err erro
 	}
 	key := r.keys[i]
 	changed := slices.Delete(slices.Clone(r.keys), i, i+1)
-	if err := r.save(changed); err != nil {
-		return nil, err
-	}
-	return slices.Clone(r.onRemove), r.gossip.RemoveKey([]byte(key.secret))
+	return slices.Clone(r.onRemove), r.change(changed, func() error { return r.gossip.RemoveKey([]byte(key.secret)) })
 }
 
 // find returns the index of a key. The caller holds r.mu.
 func (r *Ring) find(name Fingerprint) (int, error) {
 	for i, k := range r.keys {
-		if k.Fingerprint() == name {
+		if k.name() == name {
 			return i, nil
 		}
 	}

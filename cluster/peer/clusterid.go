@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/google/uuid"
+	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
 	"srsx/cluster/durable"
@@ -19,7 +21,11 @@ import (
 	"srsx/fsm"
 )
 
-const clusterIDFile = "cluster-id"
+const (
+	clusterIDFile = "cluster-id"
+	foundingFile  = "founding"
+	leftFile      = "left" // exists from a leave until the next start in a cluster
+)
 
 // readClusterID returns the saved cluster UUID, or "" for a newcomer.
 func readClusterID(dir *cluster.DataDir) (string, error) {
@@ -37,11 +43,45 @@ func readClusterID(dir *cluster.DataDir) (string, error) {
 	return id.String(), nil
 }
 
-// IsMemberDir reports whether dir belongs to a member of a cluster.
+// loadIdentity sets p.id and returns the saved cluster UUID. A member that has lost its log has
+// forgotten its votes and acknowledged entries, so it starts over with a new id.
+func (p *Peer) loadIdentity(ctx context.Context) (clusterID string, err error) {
+	dir := p.config.Dir
+	if clusterID, err = readClusterID(dir); err != nil {
+		return "", err
+	}
+	hasLog, err := raft.HasExistingState(p.disk, p.disk, p.disk.Snapshots())
+	if err != nil {
+		return "", fmt.Errorf("read raft log: %w", err)
+	}
+	stale := []string{leftFile}
+	if clusterID != "" && !hasLog {
+		p.log.WarnContext(ctx, "the Raft log is missing: this peer joins as an empty one", "dir", dir.Path("raft"))
+		if err := dir.RenewNodeID(); err != nil { // first, so that a crash repeats these steps
+			return "", err
+		}
+		clusterID, stale = "", append(stale, foundingFile, clusterIDFile)
+	}
+	for _, name := range stale {
+		if err := os.RemoveAll(dir.Path(name)); err != nil {
+			return "", err
+		}
+	}
+	p.id = dir.NodeID()
+	return clusterID, nil
+}
+
+// IsMemberDir reports whether dir belongs to a member of a cluster that has not left it.
 func IsMemberDir(dir *cluster.DataDir) bool {
+	if _, err := os.Stat(dir.Path(leftFile)); err == nil {
+		return false
+	}
 	id, err := readClusterID(dir)
 	return id != "" || err != nil
 }
+
+// MarkLeft makes IsMemberDir false until the next Open. A failure only costs a warning at the next start.
+func MarkLeft(dir *cluster.DataDir) { _ = durable.WriteFile(dir.Path(leftFile), nil) }
 
 // observer watches the state for the cluster UUID. It runs under the state's lock and must not block.
 type observer struct {

@@ -3,22 +3,33 @@ package peer
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"srsx/cluster"
 	"srsx/cluster/founding"
 	"srsx/cluster/gossip"
+	"srsx/cluster/internal/async"
 	"srsx/cluster/quorum"
 )
 
 func (p *Peer) newFounding() *founding.Participant {
 	return founding.NewParticipant(founding.Config{
 		Self:  founding.Peer{ID: p.id, Name: p.config.Name, Expect: p.config.Expect, NonVoter: p.config.NonVoter},
-		File:  p.config.Dir.Path("founding"),
+		File:  p.config.Dir.Path(foundingFile),
 		View:  p.foundingView,
 		Send:  func(ctx context.Context, to string, message []byte) error { return p.gossip.Send(ctx, to, message) },
 		Found: p.bootstrap,
 		Log:   p.log,
 	})
+}
+
+// callerWait is how long a single peer listens before it founds a cluster. If it replaces a member,
+// a leader or candidate dials its address within that time.
+const callerWait = time.Second
+
+// scale applies Config.Multiplier.
+func (p *Peer) scale(d time.Duration) time.Duration {
+	return d * time.Duration(max(p.config.Multiplier, 1))
 }
 
 // joinOrFound joins the seeds of -join and then runs the founding protocol. A failed join never
@@ -33,6 +44,7 @@ func (p *Peer) joinOrFound(ctx context.Context) error {
 		p.log.WarnContext(ctx, "no seed answers yet", "err", err)
 	}
 	if p.config.Expect == 1 && !member {
+		async.Sleep(ctx, p.scale(callerWait))
 		select {
 		case <-p.gossip.Tried():
 		case <-ctx.Done():
@@ -62,7 +74,17 @@ func (p *Peer) mayHaveLog() bool {
 
 func (p *Peer) foundingView() founding.View {
 	v := founding.View{Member: p.mayHaveLog()}
-	for _, m := range p.gossip.Members() {
+	// These two show a running cluster before gossip lets this peer in.
+	if m, ok := p.gossip.Namesake(); ok && m.Cluster != "" {
+		v.Peers = append(v.Peers, founding.Peer{ID: m.ID, Name: m.Name, Cluster: m.Cluster})
+	} else if name, id, ok := p.port.Caller(); ok {
+		v.Peers = append(v.Peers, founding.Peer{ID: name, Name: name, Cluster: id})
+	}
+	members := p.gossip.Members()
+	for _, m := range members {
+		if superseded(m, members) {
+			m.Cluster = "" // if that holds for all members, their cluster is gone
+		}
 		if m.ID != p.id {
 			v.Peers = append(v.Peers, founding.Peer{
 				ID: m.ID, Name: m.Name, Present: m.State == gossip.Alive, Gone: m.State == gossip.Left,

@@ -146,7 +146,12 @@ func startCluster(t *testing.T, change ...func(*Config)) []*testPeer {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	proxytest.Eventually(t, what, holds)
+	// Gossip takes up to half a minute to fail a peer.
+	for deadline := time.Now().Add(90 * time.Second); !holds(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out: %s", what)
+		}
+	}
 }
 
 // votes returns a condition: these are the voters, as the peer knows.

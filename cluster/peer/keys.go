@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"srsx/cluster/gossip"
 	"srsx/cluster/keyring"
@@ -34,6 +35,42 @@ func (c ringChange) apply(ring *keyring.Ring) error {
 	}
 }
 
+// ErrKeysDiffer means that a change would cut off a peer that has not finished the previous step.
+var ErrKeysDiffer = errors.New("the previous step has not reached every peer")
+
+func (p *Peer) encryption() gossip.Encryption {
+	sends, accepts := p.ring.Plain()
+	return gossip.Encryption{Keyring: p.ring.Gossip(), SendPlain: sends, AcceptPlain: accepts}
+}
+
+// Encrypted reports whether this peer refuses all cluster traffic that no key protects.
+func (p *Peer) Encrypted() bool { return !p.ring.Has(keyring.None) }
+
+func (p *Peer) changeOwnRing(ctx context.Context, change ringChange) error {
+	p.rekeying.Lock()
+	defer p.rekeying.Unlock()
+	was := p.Encrypted()
+	if err := errors.Join(change.apply(p.ring), p.gossip.SetEncryption(ctx, p.encryption())); err != nil {
+		return err
+	}
+	if !was && p.Encrypted() {
+		p.log.InfoContext(ctx, "encryption is on: peers without the key are refused", "event", "encrypted")
+	}
+	return nil
+}
+
+// checkRings fails if this peer's ring is ready for a change and another live peer's is not. The
+// change itself reports this peer's error, and the peers that do not answer.
+func (p *Peer) checkRings(ctx context.Context, step string, ready func([]keyring.Fingerprint) bool) error {
+	rings, _ := p.Keys(ctx)
+	for name, ring := range rings {
+		if !ready(ring) && ready(p.ring.List()) {
+			return fmt.Errorf("%w: repeat srsx keyring %s for %s", ErrKeysDiffer, step, name)
+		}
+	}
+	return nil
+}
+
 // changeRings applies a change at each live peer and returns the new rings by peer name. The error
 // names the peers that failed.
 func (p *Peer) changeRings(ctx context.Context, change ringChange) (map[string][]keyring.Fingerprint, error) {
@@ -59,22 +96,29 @@ func (p *Peer) changeRings(ctx context.Context, change ringChange) (map[string][
 
 func (p *Peer) changeRing(ctx context.Context, m gossip.Member, change ringChange, request []byte) (ring []keyring.Fingerprint, err error) {
 	if m.ID == p.id {
-		err = change.apply(p.ring)
+		err = p.changeOwnRing(ctx, change)
 		return p.ring.List(), err
 	}
 	answer, err := p.calls.Call(ctx, port.Target{ID: m.ID}, kindRing, request)
+	if err != nil && change.Remove != "" {
+		// A removal closes the connections that use the key, perhaps the one for the reply.
+		ring, listErr := p.changeRing(ctx, m, ringChange{}, []byte("{}"))
+		if listErr == nil && !slices.Contains(ring, change.Remove) {
+			return ring, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
 	return ring, json.Unmarshal(answer, &ring)
 }
 
-func (p *Peer) answerRing(_ context.Context, _ port.Peer, request []byte) ([]byte, error) {
+func (p *Peer) answerRing(ctx context.Context, _ port.Peer, request []byte) ([]byte, error) {
 	var change ringChange
 	if err := json.Unmarshal(request, &change); err != nil {
 		return nil, err
 	}
-	if err := change.apply(p.ring); err != nil {
+	if err := p.changeOwnRing(ctx, change); err != nil {
 		return nil, err
 	}
 	return json.Marshal(p.ring.List())
@@ -93,12 +137,22 @@ func (p *Peer) InstallKey(ctx context.Context, key string) error {
 
 // UseKey makes an installed key the primary at each live peer.
 func (p *Peer) UseKey(ctx context.Context, name keyring.Fingerprint) error {
+	installed := func(ring []keyring.Fingerprint) bool { return slices.Contains(ring, name) }
+	if err := p.checkRings(ctx, "install", installed); err != nil {
+		return err
+	}
 	_, err := p.changeRings(ctx, ringChange{Use: name})
 	return err
 }
 
 // RemoveKey deletes an unused key at each live peer.
 func (p *Peer) RemoveKey(ctx context.Context, name keyring.Fingerprint) error {
+	unused := func(ring []keyring.Fingerprint) bool {
+		return len(ring) > 0 && ring[0] != name || len(ring) == 0 && name != keyring.None
+	}
+	if err := p.checkRings(ctx, "use", unused); err != nil {
+		return err
+	}
 	_, err := p.changeRings(ctx, ringChange{Remove: name})
 	return err
 }

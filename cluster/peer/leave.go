@@ -30,6 +30,7 @@ func (p *Peer) Leave(ctx context.Context) error {
 	if err := p.leaveRaft(ctx); err != nil {
 		return fmt.Errorf("leave: %w", err)
 	}
+	MarkLeft(p.config.Dir)
 	p.announceLeave(ctx)
 	return nil
 }

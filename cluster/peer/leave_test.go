@@ -45,6 +45,9 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 			t.Errorf("%s has left, and Left is open", step.leaver.config.Name)
 		}
 		eventually(t, step.leaver.config.Name+" is out and d votes", d.votes(step.voters...))
+		if IsMemberDir(step.leaver.dir) {
+			t.Errorf("%s has left, and its directory is still a member's", step.leaver.config.Name)
+		}
 		step.leaver.shutDown(t)
 	}
 	place(t, d, "two")
@@ -92,6 +95,8 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	if err := follower.Remove(t.Context(), leads.id); err != nil {
 		t.Fatalf("Remove of the leader = %v", err)
 	}
+	eventually(t, "it knows that it is out", func() bool { return errors.Is(leads.Ready(), errRemoved) })
+	requireIs(t, "Decisive of a removed peer", leads.Decisive(), errRemoved)
 	place(t, follower, "s")
 	eventually(t, "one is left", follower.votes(follower.config.Name))
 	if !follower.replicas()() {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/netip"
@@ -33,7 +34,7 @@ const vitalsTimeout = 500 * time.Millisecond
 func (p *Peer) Members(ctx context.Context) []Member {
 	ctx, cancel := context.WithTimeout(ctx, vitalsTimeout)
 	defer cancel()
-	known := p.gossip.Members()
+	known := p.Known()
 	members := make([]Member, len(known))
 	var asking sync.WaitGroup
 	for i, m := range known {
@@ -54,12 +55,25 @@ func (p *Peer) Members(ctx context.Context) []Member {
 	return members
 }
 
-// Known returns all peers that gossip knows, without calling them.
-func (p *Peer) Known() []gossip.Member { return p.gossip.Members() }
+// Known returns the holder of each name that gossip knows, ordered by name, without calling them.
+// A name passes to a replacement when the former holder has left.
+func (p *Peer) Known() []gossip.Member {
+	rank := func(m gossip.Member) int {
+		return slices.Index([]bool{m.ID == p.id, p.isServer(m.ID), m.State == gossip.Failed, m.State == gossip.Alive, true}, true)
+	}
+	members := p.gossip.Members()
+	slices.SortStableFunc(members, func(a, b gossip.Member) int {
+		if a.Name != b.Name {
+			return cmp.Compare(a.Name, b.Name)
+		}
+		return cmp.Compare(rank(a), rank(b))
+	})
+	return slices.CompactFunc(members, func(a, b gossip.Member) bool { return a.Name == b.Name })
+}
 
 // Alive returns the other live peers according to gossip.
 func (p *Peer) Alive() []gossip.Member {
-	return slices.DeleteFunc(p.Known(), func(m gossip.Member) bool { return m.ID == p.id || m.State != gossip.Alive })
+	return slices.DeleteFunc(p.gossip.Members(), func(m gossip.Member) bool { return m.ID == p.id || m.State != gossip.Alive })
 }
 
 // NameOf returns the name of the member with an id, or "".
@@ -70,10 +84,13 @@ func (p *Peer) NameOf(id string) string {
 
 // lookUp finds a peer by name or id, in gossip or else in the Raft configuration.
 func (p *Peer) lookUp(name string) (gossip.Member, error) {
-	for _, m := range p.gossip.Members() {
-		if m.Name == name || m.ID == name {
+	for _, m := range p.Known() {
+		if m.Name == name {
 			return m, nil
 		}
+	}
+	if m, ok := p.gossip.Member(name); ok {
+		return m, nil
 	}
 	if p.isServer(name) {
 		return gossip.Member{Meta: gossip.Meta{ID: name}}, nil

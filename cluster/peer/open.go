@@ -25,7 +25,7 @@ import (
 func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
 	p := &Peer{
-		config: config, log: config.Log, id: config.Dir.NodeID(),
+		config: config, log: config.Log,
 		opened: make(chan struct{}), founded: make(chan string, 1),
 		leadership: make(chan cluster.Leadership, 1), left: make(chan struct{}),
 	}
@@ -43,7 +43,7 @@ func (p *Peer) open(ctx context.Context) (err error) {
 	if p.disk, err = p.openDisk(stalled); err != nil {
 		return err
 	}
-	clusterID, err := readClusterID(p.config.Dir)
+	clusterID, err := p.loadIdentity(ctx)
 	if err != nil {
 		return err
 	}
@@ -57,6 +57,7 @@ func (p *Peer) open(ctx context.Context) (err error) {
 	if err = p.openNode(ctx, stalled); err != nil {
 		return err
 	}
+	p.wasMember = p.isServer(p.id)
 	close(p.opened)
 	return nil
 }
@@ -76,11 +77,11 @@ func (p *Peer) openRing() (*keyring.Ring, error) {
 func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 	return store.Open(p.config.Dir.Path("raft"), store.Options{
 		OnStall: func(s store.Stall) {
-			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on", "doing", s.Operation, "for", s.Duration)
+			p.log.Error("disk stalled: this peer takes no part in decisions, media goes on", "event", "disk-failed", "doing", s.Operation, "for", s.Duration)
 			replaceIn(stalled, true)
 		},
 		OnRecover: func(s store.Stall) {
-			p.log.Warn("disk answers again", "was", s.Operation, "for", s.Duration)
+			p.log.Info("disk answers again", "event", "disk-ok", "was", s.Operation, "for", s.Duration)
 			replaceIn(stalled, false)
 		},
 		Logger: cluster.NewRaftLogger(p.log),
@@ -127,8 +128,9 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
 			Media: p.config.MediaPorts, MediaHosts: p.config.MediaHosts,
 		},
-		Label: p.config.ClusterName, Listen: p.config.GossipListen, Keyring: p.ring.Gossip(), Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
-		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founding.Deliver, Log: p.log,
+		Label: p.config.ClusterName, Listen: p.config.GossipListen, Encryption: p.encryption(), Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
+		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founding.Deliver,
+		OnClosedPort: p.config.OnClosedPort, Log: p.log,
 	})
 	if err != nil {
 		return fmt.Errorf("-gossip: %w", err)
@@ -165,7 +167,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
 		CommonVersion: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
-		Multiplier: p.config.Multiplier, Log: p.log,
+		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Log: p.log,
 	})
 	if err != nil {
 		_ = transport.Close()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,6 +46,10 @@ type Config struct {
 	RetryJoin   []string      // seeds that are retried forever
 	Expect      int           // number of peers that found a cluster; 0: never found
 	NonVoter    bool
+	// StartReady lets a former member pass [Peer.Ready] before it has caught up.
+	StartReady bool
+	// OnClosedPort reports a seed that refuses connections; see gossip.Config.
+	OnClosedPort func(ctx context.Context, addr netip.AddrPort)
 
 	Key          string                // base64; empty: none
 	Certificates port.CertificateFiles // empty: none
@@ -102,6 +107,10 @@ type Peer struct {
 	reconciler atomic.Pointer[quorum.Reconciler] // while this peer leads
 	versions   atomic.Pointer[cachedVersion]     // see commandVersion
 
+	wasMember bool        // when it opened
+	joined    atomic.Bool // see awaitJoined
+	rekeying  sync.Mutex  // keeps the ring and gossip in step
+
 	leaving sync.Mutex    // held by Leave
 	left    chan struct{} // see Left
 }
@@ -111,6 +120,7 @@ func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		p.port.Serve, p.gossip.Serve, p.joinOrFound, p.followClusterID, p.reconcile, p.explainWaiting,
+		p.awaitJoined, p.logEvents,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}
@@ -153,6 +163,11 @@ func (p *Peer) inCluster() bool { return len(p.Servers()) > 0 }
 // isServer reports whether id is in this peer's Raft configuration.
 func (p *Peer) isServer(id string) bool {
 	return slices.ContainsFunc(p.Servers(), func(s cluster.Server) bool { return s.ID == id })
+}
+
+// isVoter is isServer for a server that votes.
+func (p *Peer) isVoter(id string) bool {
+	return slices.ContainsFunc(p.Servers(), func(s cluster.Server) bool { return s.ID == id && s.Voter })
 }
 
 // resolve returns a peer's cluster address from gossip, or else from the Raft configuration.

@@ -53,12 +53,19 @@ func (p *Peer) lead(ctx context.Context) {
 	})
 	p.reconciler.Store(reconciler)
 	defer p.reconciler.Store(nil)
+	var replacing sync.WaitGroup
+	defer replacing.Wait()
+	replacing.Go(func() { p.replaceDead(ctx) })
 	reconciler.Run(ctx)
 }
 
 func (p *Peer) quorumPeers() []quorum.Peer {
 	var peers []quorum.Peer
-	for _, m := range p.gossip.Members() {
+	members := p.gossip.Members()
+	for _, m := range members {
+		if p.awaitsName(m, members) {
+			continue
+		}
 		peers = append(peers, quorum.Peer{
 			ID: raft.ServerID(m.ID), Name: m.Name, Address: raft.ServerAddress(m.ClusterAddr),
 			Alive: m.State == gossip.Alive, Left: m.State == gossip.Left, Leaving: m.Leaving,

@@ -177,6 +177,15 @@ func (p *Peer) TransferLeadership(ctx context.Context, name string) error {
 		return p.Node.TransferLeadership(ctx, "")
 	}
 	other, err := p.lookUp(name)
+	switch {
+	case err != nil:
+	case other.ID == p.Status().Leader:
+		return nil
+	case p.isServer(other.ID) && !p.isVoter(other.ID):
+		err = fmt.Errorf("%w: it is a replica, and only a voter can lead", cluster.ErrNotFresh)
+	case other.State == gossip.Failed && p.isServer(other.ID):
+		err = fmt.Errorf("%w: it has failed", cluster.ErrNotFresh)
+	}
 	if err != nil {
 		return fmt.Errorf("transfer leadership to %s: %w", name, err)
 	}

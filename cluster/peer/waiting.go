@@ -19,7 +19,7 @@ const (
 
 // explainWaiting periodically logs why this peer is not in a cluster.
 func (p *Peer) explainWaiting(ctx context.Context) error {
-	for pause := waitingDelay; async.Sleep(ctx, pause); pause = waitingInterval {
+	for pause := waitingDelay + p.scale(callerWait); async.Sleep(ctx, pause); pause = waitingInterval {
 		reason, misconfigured := p.waiting()
 		level := slog.LevelWarn
 		if misconfigured {
@@ -37,6 +37,10 @@ func (p *Peer) explainWaiting(ctx context.Context) error {
 func (p *Peer) waiting() (reason string, misconfigured bool) {
 	if p.inCluster() {
 		return "", false
+	}
+	if m, ok := p.gossip.Namesake(); ok {
+		taken := p.nameTaken(m)
+		return taken.Error() + "; " + taken.Remedy(), false
 	}
 	status := p.founding.Status()
 	reason, misconfigured = status.Waiting, status.Misconfigured

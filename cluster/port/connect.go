@@ -8,6 +8,8 @@ import (
 	"net"
 	"strings"
 
+	"srsx/cluster/keyring"
+
 	"github.com/google/uuid"
 )
 
@@ -88,6 +90,10 @@ func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
 	p.pending.remove(tcp)
 	if err != nil {
 		_ = h.conn.Close()
+		if r, ok := errors.AsType[*refusal](err); ok && r.remote && errors.Is(err, ErrWrongNode) && h.peer.cluster != uuid.Nil {
+			p.noteCaller(h.peer)
+			return // routine while this peer replaces a member
+		}
 		p.logFailure(ctx, h, err)
 		return
 	}
@@ -97,7 +103,7 @@ func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
 // logFailure warns of refusals between peers. Other failures, such as port scans, are routine.
 func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
 	addr := h.conn.tcp.RemoteAddr()
-	if !errors.As(err, new(*refusal)) {
+	if !errors.As(err, new(*refusal)) || errors.Is(err, ErrFenced) {
 		p.config.Log.DebugContext(ctx, "handshake ended", "addr", addr, "err", err)
 		return
 	}
@@ -113,6 +119,9 @@ func (p *Port) admit(h *handshake) error {
 	c := h.conn
 	c.kind, c.cluster = h.prelude.kind, h.peer.cluster
 	c.peer = Peer{ID: h.peer.node.String(), Name: h.peer.nodeName, Addr: c.tcp.RemoteAddr().String()}
+	if h.prelude.auth&authKey == 0 {
+		c.key = keyring.None
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,7 +131,7 @@ func (p *Port) admit(h *handshake) error {
 	switch {
 	case h.self.cluster != p.cluster && c.cluster != p.cluster:
 		return refuse(ErrOtherCluster, "node %q joined a cluster during the handshake", h.self.nodeName)
-	case h.prelude.auth&authKey != 0 && !p.config.Keys.Has(c.key):
+	case !p.config.Keys.Has(c.key):
 		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, h.self.nodeName)
 	case h.role == roleAcceptor:
 		if c.serve = p.services[c.kind]; c.serve == nil {

@@ -19,16 +19,17 @@ import (
 
 // handshake is the state of a connection before it is authenticated. One goroutine uses it.
 type handshake struct {
-	port    *Port
-	role    string
-	conn    *Conn // filled in as the handshake proceeds
-	prelude prelude
-	keys    []keyring.Derived // primary first; one zero value if no key is set
-	want    uuid.UUID         // the node that was dialed; zero for any
-	self    hello
-	peer    hello
-	tls     tls.ConnectionState // zero without authentication
-	proved  bool                // the dialer has sent its last message
+	port     *Port
+	role     string
+	conn     *Conn // filled in as the handshake proceeds
+	prelude  prelude
+	keys     []keyring.Derived // primary first; one zero value if no key is set
+	optional authMode          // what a dialer may use or omit, while encryption is turned on
+	want     uuid.UUID         // the node that was dialed; zero for any
+	self     hello
+	peer     hello
+	tls      tls.ConnectionState // zero without authentication
+	proved   bool                // the dialer has sent its last message
 }
 
 func (p *Port) newHandshake(tcp net.Conn, role string, kind Kind) *handshake {
@@ -43,9 +44,15 @@ func (p *Port) newHandshake(tcp net.Conn, role string, kind Kind) *handshake {
 	if p.config.Certs != nil {
 		h.prelude.auth |= authCert
 	}
-	if keys := p.config.Keys; keys != nil && !keys.Empty() {
-		h.prelude.auth |= authKey
-		h.keys = keys.Derive(keyLabel)
+	if keys := p.config.Keys.Derive(keyLabel); len(keys) > 0 {
+		sendsPlain, acceptsPlain := p.config.Keys.Plain()
+		h.keys = keys
+		if !sendsPlain {
+			h.prelude.auth |= authKey
+		}
+		if acceptsPlain {
+			h.optional = authKey
+		}
 	}
 	_, _ = rand.Read(h.self.nonce[:]) // never fails
 	p.mu.Lock()
@@ -124,7 +131,7 @@ func (h *handshake) readPrelude() error {
 	switch {
 	case got.version != protocolVersion:
 		return refuse(ErrIncompatible, "version %d was offered, node %q speaks %d", got.version, h.self.nodeName, protocolVersion)
-	case got.auth != wanted:
+	case got.auth|h.optional != wanted|h.optional:
 		return refuse(ErrUntrusted, "node %q wants %v, and was offered %v", h.self.nodeName, wanted, got.auth)
 	case !h.port.serves(got.kind):
 		return refuse(ErrUnserved, "kind %d at node %q", got.kind, h.self.nodeName)

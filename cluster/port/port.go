@@ -66,6 +66,7 @@ func (c Config) withDefaults() Config {
 	if c.Resolve == nil {
 		c.Resolve = func(string) string { return "" }
 	}
+	c.Keys = cmp.Or(c.Keys, &keyring.Ring{})
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
@@ -84,6 +85,8 @@ type Port struct {
 	cluster  uuid.UUID // guarded by mu, as all below; zero for a newcomer
 	services map[Kind]func(context.Context, *Conn)
 	conns    map[*Conn]struct{}
+	caller   hello // see Caller
+	called   time.Time
 	fenced   bool // no raft, in or out
 	closed   bool // as done
 }
@@ -105,11 +108,9 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 	if p.throwaway, err = throwawayCertificate(); err != nil {
 		return nil, fmt.Errorf("certificate of the cluster port: %w", err)
 	}
-	if config.Keys != nil {
-		config.Keys.OnRemove(func(key keyring.Fingerprint) {
-			p.closeWhere(func(c *Conn) bool { return c.key == key })
-		})
-	}
+	config.Keys.OnRemove(func(key keyring.Fingerprint) {
+		p.closeWhere(func(c *Conn) bool { return c.key == key })
+	})
 	p.Handle(KindLiveness, serveLiveness)
 	p.listener, err = (&net.ListenConfig{KeepAliveConfig: keepAlive()}).Listen(ctx, "tcp", addr)
 	if err != nil {
@@ -168,6 +169,23 @@ func (p *Port) SetClusterID(id string) error {
 		p.closeWhere(func(c *Conn) bool { return c.cluster != cluster })
 	}
 	return nil
+}
+
+// callerTTL is longer than the pause between a leader's or candidate's calls to a missing member.
+const callerTTL = 10 * time.Second
+
+// Caller returns the name and cluster of a member that recently dialed this address and expected
+// another node. This peer has then taken the address of a member. The claim is not authenticated.
+func (p *Port) Caller() (name, cluster string, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.caller.nodeName, p.caller.cluster.String(), time.Since(p.called) < callerTTL
+}
+
+func (p *Port) noteCaller(h hello) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.caller, p.called = h, time.Now()
 }
 
 // Handle registers serve for a kind; nil removes it. serve runs in its own goroutine, owns the

@@ -24,6 +24,8 @@ func Next(s Situation) (*Step, []Note) {
 	return nil, p.notes
 }
 
+const reasonLeft = "it has left"
+
 // removeGone removes a departing peer if a majority remains. A leader must hand over first.
 func (p *planner) removeGone() *Step {
 	for _, server := range p.Config.Servers {
@@ -34,7 +36,7 @@ func (p *planner) removeGone() *Step {
 			p.note(server.ID, p.name(server.ID)+" wants to leave, but without it there would be no majority: "+p.unhealthyVoters(server.ID))
 			continue
 		}
-		return p.step(Remove, server.ID, "it has left")
+		return p.step(Remove, server.ID, reasonLeft)
 	}
 	return nil
 }

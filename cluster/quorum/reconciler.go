@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -15,7 +16,7 @@ import (
 const (
 	reconcileInterval = time.Second
 	stepTimeout       = 5 * time.Second // for Raft to accept a step
-	noteInterval      = 10 * time.Second
+	noteInterval      = time.Hour
 )
 
 // Raft is the part of [*raft.Raft] that a Reconciler uses.
@@ -126,7 +127,7 @@ func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	step, notes := Next(s)
 	for _, n := range notes {
 		if r.noteLog.Allow(n.Text) {
-			r.cfg.Log.WarnContext(ctx, "peer is left as it is", "id", n.ID, "reason", n.Text)
+			r.cfg.Log.WarnContext(ctx, "peer is left as it is", "peer", newPlanner(s).name(n.ID), "reason", n.Text)
 		}
 	}
 	if step == nil {
@@ -183,8 +184,12 @@ func (r *Reconciler) apply(ctx context.Context, s Step) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("%s %s: %w", s.Do, s.ID, err)
+		return fmt.Errorf("%s %s: %w", s.Do, cmp.Or(s.Name, string(s.ID)), err)
 	}
-	r.cfg.Log.InfoContext(ctx, "membership changed", "action", s.Do, "peer", s.Name, "id", s.ID, "reason", s.Reason)
+	level := slog.LevelInfo
+	if s.Do == Add || s.Do == Promote || s.Reason == reasonLeft {
+		level = slog.LevelDebug // every peer logs the result, and the reason adds nothing
+	}
+	r.cfg.Log.Log(ctx, level, "membership changed", "action", s.Do, "peer", cmp.Or(s.Name, string(s.ID)), "reason", s.Reason)
 	return nil
 }

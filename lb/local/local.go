@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -23,6 +24,7 @@ type Config struct {
 	Limits lb.Limits
 	TTL    time.Duration   // silence after which an origin is probed; default 30 s
 	Probe  liveness.Prober // default: liveness.Probe
+	Log    *slog.Logger    // default: none
 	// Previous is the state that the previous process saved, or nil. Its holds are
 	// released; inherited sessions take them again.
 	Previous *fsm.State
@@ -38,7 +40,7 @@ type Balancer struct {
 func New(config Config) *Balancer {
 	self := fsm.Holder{Peer: config.Peer, Epoch: 1}
 	b := replicated.New(replicated.Config{
-		Holder: self, Policy: config.Policy, Limits: config.Limits, TTL: config.TTL, Probe: config.Probe,
+		Holder: self, Policy: config.Policy, Limits: config.Limits, TTL: config.TTL, Probe: config.Probe, Log: config.Log,
 	})
 	log := &memoryLog{balancer: b, started: time.Now(), state: cmp.Or(config.Previous, fsm.NewState())}
 	for _, stream := range log.state.HeldBy(self) {

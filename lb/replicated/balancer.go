@@ -10,6 +10,7 @@ package replicated
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,6 +48,7 @@ type Config struct {
 	TTL      time.Duration   // silence after which an origin is probed; default 30 s
 	Probe    liveness.Prober // default: liveness.Probe
 	LeaseTTL time.Duration   // silence after which a peer loses its holds; default 30 s
+	Log      *slog.Logger    // for the state of origins; default: none
 }
 
 // Balancer implements lb.Balancer on a shared log. It places nothing before Run.
@@ -57,6 +59,7 @@ type Balancer struct {
 	batcher    *batcher
 	reconciler *reconciler
 	heartbeats *heartbeats
+	originLog  originLog
 	standalone *standalone // nil in a cluster
 
 	policy     atomic.Pointer[fsm.Policy]
@@ -84,6 +87,7 @@ func New(config Config) *Balancer {
 		batcher:    newBatcher(),
 		reconciler: newReconciler(),
 		heartbeats: newHeartbeats(),
+		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
 	}
 	b.policy.Store(&config.Policy)
@@ -102,6 +106,9 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	loops.Go(func() { b.batchLoop(ctx, node) })
 	loops.Go(func() { b.reconcileLoop(ctx, node) })
 	loops.Go(func() { b.reportLoop(ctx, node) })
+	if b.config.Log != nil {
+		loops.Go(func() { b.originLogLoop(ctx) })
+	}
 	b.leadershipLoop(ctx, node)
 }
 
@@ -152,6 +159,7 @@ func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
 			if l != nil {
 				l.observe(s, change)
 			}
+			b.originLog.observe(change)
 			b.checkChange(s, &results[i], change)
 		}
 	}
@@ -163,6 +171,7 @@ func (b *Balancer) Restored(s *fsm.State) {
 	if l := b.leader.Load(); l != nil {
 		l.reset(s)
 	}
+	signal(b.originLog.changed)
 	b.reconciler.markAll()
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ type leader struct {
 	decider *decider
 	tracker *liveness.Tracker
 	leases  *leases
+	audit   *publisherAudit
 	polls   singleflight.Group
 	ctx     context.Context //nolint:containedctx // ends with the term
 	cancel  context.CancelFunc
@@ -66,7 +68,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &leader{
 		node: node, decider: newDecider(b.policy.Load, b.config.Limits), leases: newLeases(b.config.LeaseTTL),
-		ctx: ctx, cancel: cancel,
+		audit: newPublisherAudit(), ctx: ctx, cancel: cancel,
 	}
 	config, interval := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}, expiryInterval
 	if b.standalone != nil { // no voters to poll, and entries are cheap
@@ -112,6 +114,7 @@ func (l *leader) reset(s *fsm.State) {
 
 func (l *leader) observe(s *fsm.State, change fsm.Change) {
 	l.decider.observe(change)
+	l.audit.observe(change)
 	if change.Origin == "" || !change.Stream.IsZero() {
 		return
 	}
@@ -127,7 +130,7 @@ func (l *leader) index() (index uint64) {
 	return index
 }
 
-// expiryLoop ends overdue drains, idle placements and leases.
+// expiryLoop ends overdue drains, idle placements, lost publications and leases.
 func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 	ticker := lb.NewAlignedTicker(interval)
 	defer ticker.Stop()
@@ -139,7 +142,8 @@ func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 			var commands []fsm.Command
 			logTime := l.node.Now()
 			l.node.View(func(s *fsm.State) {
-				commands = append(s.Due(now, logTime, expiryBatch), l.leases.due(s, now)...)
+				expired := l.leases.due(s, now)
+				commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired)
 			})
 			if len(commands) > 0 {
 				_, _ = l.node.Propose(ctx, commands...) // retried at the next tick

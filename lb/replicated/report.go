@@ -19,6 +19,8 @@ type report struct {
 	Holder   fsm.Holder
 	Beats    map[lb.OriginID]beat
 	Suspects map[lb.OriginID]string // to the reason
+	// Publishing lists the generations with a local publisher, during a [publisherAudit].
+	Publishing []uint64 `json:",omitempty"`
 }
 
 // beat is an origin's last heartbeat on the wire. It has an age, since clocks differ.
@@ -128,6 +130,9 @@ func (b *Balancer) sendReport(ctx context.Context, node Node) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r := b.heartbeats.takeReport(b.config.Holder)
+	if !b.heartbeats.of(auditKey).at.IsZero() {
+		r.Publishing = b.published()
+	}
 	var beats map[lb.OriginID]beat
 	if call(ctx, node, requestReport, r, &beats) != nil {
 		b.heartbeats.requeue(r)
@@ -147,6 +152,9 @@ func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 		l.tracker.Suspect(id, reason)
 	}
 	beats := make(map[lb.OriginID]beat)
+	if l.audit.record(r, time.Now()) {
+		beats[auditKey] = beat{}
+	}
 	l.node.View(func(s *fsm.State) {
 		for _, o := range s.Origins() {
 			if at := l.tracker.LastBeat(o.ID); !at.IsZero() {

@@ -9,19 +9,37 @@ import (
 	"srsx/lb"
 )
 
-func (s *Server) livez(*http.Request) (object, error) { return nil, nil }
+func (s *Server) livez(r *http.Request) (object, error) {
+	s.noteJoin(r)
+	return nil, nil
+}
 
 func (s *Server) readyz(*http.Request) (object, error) {
 	if s.draining.Load() > 0 {
 		return nil, refuse(http.StatusServiceUnavailable, "peer is draining")
 	}
 	s.previousCheck.Store(s.lastCheck.Swap(time.Now().UnixNano()))
+	if s.config.Joined != nil {
+		if err := s.config.Joined(); err != nil {
+			return nil, notReady(err)
+		}
+	}
 	lasted, err := s.undecidedFor()
 	grace := s.config.ReadyGrace
 	if err == nil || !errors.Is(err, lb.ErrClosed) && (grace == 0 || lasted < grace) {
 		return object{"ready": true}, nil // an election is not an outage
 	}
-	return nil, refuse(http.StatusServiceUnavailable, err.Error())
+	return nil, notReady(err)
+}
+
+// notReady is the answer for a cause, with its remedy if it has one.
+func notReady(cause error) error {
+	text := cause.Error()
+	var known interface{ Remedy() string }
+	if errors.As(cause, &known) {
+		text += "; " + known.Remedy()
+	}
+	return refuse(http.StatusServiceUnavailable, text)
 }
 
 // undecidedFor returns for how long no new stream could be placed, and why. [Server.Run] calls

@@ -109,6 +109,8 @@ type Config struct {
 
 	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration
+	// Joined returns why this peer is not a member of its group, which fails /readyz at once; may be nil.
+	Joined func() error
 }
 
 // Server serves the system API.
@@ -134,6 +136,7 @@ type Server struct {
 	draining                 atomic.Int32 // calls of Drain that are not undone
 	undecidedSince           atomic.Int64 // Unix ns; 0 while streams can be placed
 	lastCheck, previousCheck atomic.Int64 // Unix ns of the last two calls of /readyz
+	joinLogged               atomic.Int64 // Unix ns; see noteJoin
 }
 
 const (

@@ -107,7 +107,7 @@ func FillDisk() Nemesis {
 		empty := f.disks[leader].fill(tb)
 		stop := f.growLog(tb, leader)
 		peertest.Eventually(tb, waitTimeout, "a write to the log fails", func() bool {
-			return f.logged(leader, "failed to commit logs", unix.ENOSPC.Error())
+			return f.logged(leader, "disk full", unix.ENOSPC.Error())
 		})
 		stop()
 		f.expect(waitTimeout, "the leader with the full disk is replaced", func() bool {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"srsx/test/netns"
 	"srsx/test/peertest"
 )
 
@@ -39,4 +40,14 @@ func TestFivePeersThatExpectThreeFoundOneCluster(t *testing.T) {
 	h.peers = append(h.peers, h.start(t, peertest.Options{Node: "peer6", Host: host, DataDir: lost.DataDir}))
 	h.awaitMembers(t, 6)
 	requireOne("after an isolated peer joined")
+}
+
+func TestPeerWithoutAClusterNamesTheFlagToBeJoined(t *testing.T) {
+	t.Parallel()
+	lan := netns.New(t)
+	host := lan.Host(t)
+	alone := peertest.Start(t, peertest.Options{Host: host})
+	joiner := peertest.Start(t, peertest.Options{Node: "peer2", Host: lan.Host(t), NotReady: true, Flags: []string{"-retry-join", host.IP()}})
+	awaitLine(t, alone, "wants to join", "-bootstrap-expect 1", "peer2")
+	awaitLine(t, joiner, "it lacks -bootstrap-expect")
 }

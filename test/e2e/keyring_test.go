@@ -92,3 +92,31 @@ func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	})
 	requireNoLoss(t, viewers, 20)
 }
+
+func TestEncryptionIsTurnedOnWhileStreamsFlow(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 3)
+	register(t, f, "o1")
+	viewers := f.flow(t)
+	must(t, f.peers[0], "keyring", "install", clusterKey)
+	if _, _, code := f.peers[1].CLI(t, "keyring", "remove", "none"); code != 1 {
+		t.Errorf("keyring remove none before keyring use = %d; want 1", code)
+	}
+	must(t, f.peers[1], "keyring", "use", keysOf(t, f.peers[1])[1].Fingerprint)
+	must(t, f.peers[2], "keyring", "remove", "none")
+
+	plain := f.start(t, peertest.Options{Node: "plain", NotReady: true})
+	awaitLine(t, plain, "not in a cluster yet", "crypt")
+	f.flags = append(f.flags, "-encrypt", clusterKey)
+	f.peers = append(f.peers, f.start(t, peertest.Options{Node: "peer4"}))
+	f.awaitMembers(t, 4)
+	for _, p := range f.peers {
+		if err := publishOnce(t, live(p.RTMP), "new-at-"+p.Node); err != nil {
+			t.Errorf("publish at %s: %v", p.Node, err)
+		}
+		if _, listed := membersAt(t, p)["plain"]; listed || len(logLines(p, "peer-failed")) > 0 {
+			t.Errorf("%s lists the peer without the key, or saw a failure:\n%s", p.Node, p.Output())
+		}
+	}
+	requireNoLoss(t, viewers, 10)
+}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,6 +51,11 @@ func TestFleetGoesOnWithoutItsRedis(t *testing.T) {
 	requireNoLoss(t, viewers, 40)
 	requireNoLoss(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 10) // a new viewer
 	requireRefusals(t, f.peers[0], &net.Dialer{})
+	late := peertest.Start(t, peertest.Options{Node: "late", NotReady: true, Flags: f.flags[:4]})
+	awaitLine(t, late, `"ready"`)
+	if status, body := late.Call(t, http.MethodGet, "/readyz", nil); status != http.StatusServiceUnavailable {
+		t.Errorf("/readyz of a peer that has never reached Redis = %d %s; want 503", status, body)
+	}
 	server.Restart(t)
 	for _, p := range f.peers {
 		p.AwaitReady(t)
@@ -66,6 +72,9 @@ func TestLeaderOverRedisIsKilled(t *testing.T) {
 	f := startRedisFleet(t, redistest.Start(t), 3)
 	register(t, f, "o1")
 	leader := f.leader(t, 0)
+	for _, p := range f.peers {
+		awaitLine(t, p, "joined; peers alive: 3")
+	}
 	f.peers[leader].Kill()
 	other := f.peers[(leader+1)%3]
 	began := time.Now()
@@ -75,6 +84,7 @@ func TestLeaderOverRedisIsKilled(t *testing.T) {
 	if took := time.Since(began); took > 2*time.Second {
 		t.Errorf("it took %s; want a moment", took)
 	}
+	awaitLine(t, other, f.peers[leader].Node+" failed or stopped; 2 of 3 peers left")
 }
 
 func TestWrongRedisPasswordIsReportedAtStart(t *testing.T) {

@@ -72,7 +72,6 @@ type agent struct {
 	webrtc       *webrtc.Server     // nil if off
 	peerHandlers atomic.Pointer[[]func(request []byte) []byte]
 
-	unencrypted      bool        // the cluster has no key
 	openRegistration atomic.Bool // origins register without a token
 
 	tasks         *errgroup.Group // the first error stops the peer

@@ -24,6 +24,7 @@ func (a *agent) newAdmin() *admin.Server {
 	}
 	if g := a.group; g != nil {
 		cfg.AskPeers, cfg.Leader, cfg.States, cfg.Shared = g.AskEach, g.leader, g.states, stateAPI{g}
+		cfg.Joined = g.Ready
 	}
 	if a.raft != nil {
 		cfg.Cluster = clusterAPI{a.raft.Peer, a.leave}

@@ -34,6 +34,7 @@ type peerGroup interface {
 	runBalancer(ctx context.Context)
 
 	Decisive() error
+	Ready() error // nil while this peer is a member
 	Barrier(ctx context.Context) error
 	Freshness() admin.Freshness
 	writeSnapshot(w io.Writer) error
@@ -55,18 +56,34 @@ func (a *agent) openBackend(ctx context.Context) error {
 	if c.Clustered() {
 		return a.openRaft(ctx)
 	}
-	if clusterpeer.IsMemberDir(a.dir) {
-		a.log.WarnContext(ctx, "this peer belongs to a cluster and runs without it: start it with -lb raft", "data_dir", a.config.DataDir)
-	}
+	a.warnIfMember(ctx)
 	if c.LB == "redis" {
 		return a.openRedis(ctx)
 	}
 	return a.openLocal()
 }
 
+// warnIfMember warns a member of a cluster that starts without it. Redis is never a forgotten flag,
+// so then it warns once, and only if other members remain.
+func (a *agent) warnIfMember(ctx context.Context) {
+	if !clusterpeer.IsMemberDir(a.dir) {
+		return
+	}
+	if a.config.LB == "redis" {
+		if clusterpeer.MarkLeft(a.dir); len(clusterpeer.SavedAddrs(a.dir)) == 0 {
+			return
+		}
+	}
+	a.log.WarnContext(ctx, "this peer belongs to a cluster and runs without it: start it with -lb raft", "data_dir", a.config.DataDir)
+}
+
+// startsReady reports whether /readyz may pass before this peer has caught up with its group. A hot
+// restart must not take it out of a load balancer, and -ready-grace 0 ignores outages.
+func (a *agent) startsReady() bool { return a.predecessor != nil || a.config.ReadyGrace == 0 }
+
 func (a *agent) openLocal() error {
 	c := a.config
-	cfg := local.Config{Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State()}
+	cfg := local.Config{Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
 		if cfg.Previous, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot)); err != nil {
@@ -89,7 +106,7 @@ func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
 	a.inherited.Epoch = cmp.Or(a.inherited.Epoch, epoch)
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
-		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL,
+		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
 	})
 }
 

@@ -3,13 +3,10 @@ package agent
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 
 	"srsx/proxy/datagram"
@@ -77,7 +74,7 @@ func (a *agent) securityWarnings() []string {
 			"any host that reaches it may register an origin in -origin-allow and get streams")
 	}
 	switch {
-	case !a.unencrypted:
+	case !a.lacksClusterKey():
 	case a.config.TLSCert == "":
 		warnings = append(warnings, "-encrypt is not set: any host that reaches -gossip and -cluster may join, "+
 			"read and change the cluster state, and remove peers")
@@ -88,14 +85,9 @@ func (a *agent) securityWarnings() []string {
 	return warnings
 }
 
-// lacksClusterKey reports whether other hosts can reach the cluster ports and there is no key,
-// neither configured nor saved.
+// lacksClusterKey reports whether other hosts can use the cluster ports without a key.
 func (a *agent) lacksClusterKey() bool {
-	if a.config.Encrypt != "" || isLoopback(a.config.Gossip) && isLoopback(a.config.Cluster) {
-		return false
-	}
-	_, err := os.Stat(a.dir.Path("keyring")) // written by cluster/peer
-	return errors.Is(err, fs.ErrNotExist)
+	return a.raft != nil && !a.raft.Encrypted() && (!isLoopback(a.config.Gossip) || !isLoopback(a.config.Cluster))
 }
 
 func isLoopback(listener string) bool {

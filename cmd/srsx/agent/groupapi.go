@@ -27,7 +27,7 @@ func apiError(err error) error {
 		errors.Is(err, cluster.ErrNotLeader), errors.Is(err, cluster.ErrClosed), errors.Is(err, redislog.ErrUnreachable),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, errStopped):
 		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
-	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, keyring.ErrNoKeys),
+	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, clusterpeer.ErrKeysDiffer),
 		errors.Is(err, clusterpeer.ErrSelf), errors.Is(err, clusterpeer.ErrNotMember), errors.Is(err, clusterpeer.ErrLeaving),
 		errors.As(err, new(*quorum.NeededError)):
 		return fmt.Errorf("%w: %w", lb.ErrConflict, err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
 	"srsx/fsm"
 	"srsx/lb"
 )
@@ -52,20 +51,6 @@ func TestStoppingPeerReportsUndecided(t *testing.T) {
 		if err := apiError(fmt.Errorf("wait for entry 7: %w", why)); !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("%v = %v; want it undecided", why, err)
 		}
-	}
-}
-
-// A peer with an emptied data directory has a new id and its old name.
-func TestStateByNamePrefersCurrentPeer(t *testing.T) {
-	t.Parallel()
-	old, now := gossip.Member{Meta: gossip.Meta{ID: "2", Name: "b"}, State: gossip.Left}, gossip.Member{Meta: gossip.Meta{ID: "1", Name: "b"}, State: gossip.Alive}
-	for _, known := range [][]gossip.Member{{old, now}, {now, old}} {
-		if got := statesByName(known)["b"]; got != "alive" {
-			t.Errorf("state = %s; want alive", got)
-		}
-	}
-	if got := statesByName([]gossip.Member{old})["b"]; got != "left" {
-		t.Errorf("state = %s; want left", got)
 	}
 }
 

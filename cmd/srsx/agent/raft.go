@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
@@ -23,7 +22,6 @@ type raftGroup struct {
 
 func (a *agent) openRaft(ctx context.Context) error {
 	c := a.config
-	a.unencrypted = a.lacksClusterKey()
 	epoch := newEpoch()
 	b := a.newReplicated(epoch)
 	opened, err := clusterpeer.Open(ctx, clusterpeer.Config{
@@ -33,7 +31,7 @@ func (a *agent) openRaft(ctx context.Context) error {
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
 		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l cluster.Leadership) { b.SetLeader(l.Established) },
-		Vitals: a.vitals, Media: a.answerPeer, Log: a.log,
+		Vitals: a.vitals, Media: a.answerPeer, StartReady: a.startsReady(), OnClosedPort: a.tellSeed, Log: a.log,
 	})
 	if err != nil {
 		return err
@@ -43,18 +41,23 @@ func (a *agent) openRaft(ctx context.Context) error {
 	return nil
 }
 
-func (g *raftGroup) serve(ctx context.Context) error { return g.Serve(ctx) }
-func (g *raftGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Node) }
-func (g *raftGroup) leader() string                  { return g.NameOf(g.Status().Leader) }
-func (g *raftGroup) states() map[string]string       { return statesByName(g.Known()) }
+// tellSeed lets a peer that runs without a cluster log that this one wants to join it. Such a peer
+// has no gossip port. Its system API is known only if it uses the default ports.
+func (a *agent) tellSeed(ctx context.Context, seed netip.AddrPort) {
+	const defaultGossip, defaultSystemAPI = 12027, 12025
+	if seed.Port() == defaultGossip {
+		admin.AnnounceJoin(ctx, netip.AddrPortFrom(seed.Addr(), defaultSystemAPI), a.node)
+	}
+}
 
-// statesByName prefers a current peer to one that left under the same name.
-func statesByName(peers []gossip.Member) map[string]string {
+func (g *raftGroup) serve(ctx context.Context) error { return g.Serve(ctx) }
+func (g *raftGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Peer) }
+func (g *raftGroup) leader() string                  { return g.NameOf(g.Status().Leader) }
+
+func (g *raftGroup) states() map[string]string {
 	states := make(map[string]string)
-	for _, known := range peers {
-		if _, taken := states[known.Name]; !taken || known.State != gossip.Left {
-			states[known.Name] = known.State.String()
-		}
+	for _, known := range g.Known() {
+		states[known.Name] = known.State.String()
 	}
 	return states
 }

@@ -3,7 +3,10 @@ package agent
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net/netip"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,6 +24,8 @@ type redisGroup struct {
 
 	id       string // of this peer
 	balancer *replicated.Balancer
+	log      *slog.Logger
+	joined   atomic.Bool // Redis has accepted this peer
 }
 
 func (a *agent) openRedis(ctx context.Context) error {
@@ -39,7 +44,9 @@ func (a *agent) openRedis(ctx context.Context) error {
 	a.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "srsx_redis_conflicts_total", Help: "Streams found on two origins after Redis had lost placements.",
 	}, func() float64 { return float64(node.Conflicts()) }))
-	a.balancer, a.group = b, &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b}
+	g := &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b, log: a.log}
+	g.joined.Store(a.startsReady())
+	a.balancer, a.group = b, g
 	return nil
 }
 
@@ -51,11 +58,40 @@ func (a *agent) redisPeer() redislog.Peer {
 }
 
 func (g *redisGroup) serve(ctx context.Context) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { g.logPeers(ctx) })
 	g.Run(ctx)
 	return nil
 }
 
-func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Node) }
+// Ready fails until this peer has read the state from Redis.
+func (g *redisGroup) Ready() error {
+	if err := g.Decisive(); err != nil && !g.joined.Load() {
+		return err
+	}
+	g.joined.Store(true)
+	return nil
+}
+
+// Decisive adds a remedy to the node's error.
+func (g *redisGroup) Decisive() error {
+	if err := g.Node.Decisive(); err != nil {
+		return redisError{err}
+	}
+	return nil
+}
+
+type redisError struct{ error }
+
+func (e redisError) Unwrap() error { return e.error }
+
+// Remedy returns the operator's next step.
+func (redisError) Remedy() string {
+	return "check Redis from this host (redis-cli -h HOST ping); the peer reconnects by itself"
+}
+
+func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
 func (g *redisGroup) writeSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
 
 func (g *redisGroup) Freshness() admin.Freshness {

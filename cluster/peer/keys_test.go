@@ -1,0 +1,37 @@
+package peer
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"time"
+
+	"srsx/cluster/keyring"
+	"srsx/cluster/port"
+	"srsx/test/proxytest"
+)
+
+func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {
+	t.Parallel()
+	ctx, key := t.Context(), keyring.Generate()
+	a, outsider := start(t, "a", nil), start(t, "outsider", nil)
+	b := start(t, "b", seededBy(a))
+	eventually(t, "they have met", func() bool { return len(a.Alive()) == 1 })
+	target := port.Target{Addr: b.port.Addr().String()}
+	plain, err := outsider.port.Dial(ctx, port.KindLiveness, target)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err = a.changeOwnRing(ctx, ringChange{Install: key.Encode()}); err != nil {
+		t.Fatal(err)
+	}
+	requireIs(t, "UseKey while b lacks it", a.UseKey(ctx, key.Fingerprint()), ErrKeysDiffer)
+	if err = errors.Join(a.InstallKey(ctx, key.Encode()), a.UseKey(ctx, key.Fingerprint()), a.RemoveKey(ctx, keyring.None)); err != nil {
+		t.Fatal(err)
+	}
+	_ = plain.SetReadDeadline(time.Now().Add(proxytest.Timeout))
+	_, err = plain.Read(make([]byte, 1))
+	requireIs(t, "Read of an unencrypted connection", err, io.EOF)
+	_, err = outsider.port.Dial(ctx, port.KindLiveness, target)
+	requireIs(t, "Dial without the key", err, port.ErrUntrusted)
+}

@@ -1,0 +1,68 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"srsx/cluster/redislog"
+	"srsx/lb"
+)
+
+// redisAbsence is how many polls, one a second, may miss a peer. After a restart of Redis the list
+// is incomplete until all peers have reconnected.
+const redisAbsence = 3
+
+// logPeers logs the peers that come, go and lead, until ctx ends.
+func (g *redisGroup) logPeers(ctx context.Context) {
+	ticker := lb.NewAlignedTicker(time.Second)
+	defer ticker.Stop()
+	events := redisEvents{log: g.log, self: g.id, missed: make(map[string]int)}
+	for polls := 1; ; polls++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		switch err := g.Ready(); {
+		case g.Decisive() == nil:
+			events.observe(ctx, g.Peers())
+		case err != nil && polls == redisAbsence+1:
+			g.log.WarnContext(ctx, "not among the peers yet", "err", err)
+		}
+	}
+}
+
+// redisEvents is what the log has said about the peers.
+type redisEvents struct {
+	log    *slog.Logger
+	self   string         // id
+	leader string         // id
+	missed map[string]int // polls since each peer was listed, by name
+}
+
+//nolint:sloglint // scripts match the event
+func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
+	first := len(e.missed) == 0
+	for name := range e.missed {
+		e.missed[name]++
+	}
+	for _, p := range peers {
+		if _, known := e.missed[p.Name]; !known && (!first || p.ID == e.self) {
+			e.log.InfoContext(ctx, fmt.Sprintf("%s joined; peers alive: %d", p.Name, len(peers)), "event", "peer-joined", "peer", p.Name)
+		}
+		e.missed[p.Name] = 0
+		if p.Leads && p.ID != e.leader {
+			if e.leader = p.ID; p.ID != e.self { // the node logs its own leadership
+				e.log.InfoContext(ctx, "leadership changed", "leader", p.Name, "leads", false)
+			}
+		}
+	}
+	for name, polls := range e.missed {
+		if polls > redisAbsence {
+			delete(e.missed, name)
+			e.log.WarnContext(ctx, fmt.Sprintf("%s failed or stopped; %d of %d peers left", name, len(e.missed), len(e.missed)+1), "event", "peer-failed", "peer", name)
+		}
+	}
+}

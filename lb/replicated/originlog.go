@@ -1,0 +1,118 @@
+package replicated
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// originLogDelay lets a peer that catches up skip the states that origins had in the past.
+const originLogDelay = 100 * time.Millisecond
+
+// originLog logs each change of an origin's state once. It compares snapshots, so replaying the
+// log at a start does not repeat old events.
+type originLog struct {
+	changed chan struct{} // capacity 1
+	reasons sync.Map      // lb.OriginID to the reason of its latest failure
+}
+
+func (l *originLog) observe(change fsm.Change) {
+	if !change.Stream.IsZero() {
+		return
+	}
+	switch change.Kind {
+	case fsm.OriginWentDown:
+		l.reasons.Store(change.Origin, change.Reason)
+	case fsm.OriginCameUp, fsm.OriginRemoved:
+		l.reasons.Delete(change.Origin)
+	default:
+	}
+	signal(l.changed)
+}
+
+func (b *Balancer) originLogLoop(ctx context.Context) {
+	logged := make(map[lb.OriginID]lb.Origin)
+	for wait(ctx, b, b.originLog.changed) && wait(ctx, b, time.After(originLogDelay)) {
+		origins := b.snapshot.Load().Origins()
+		count := originCount{total: len(origins)}
+		current := make(map[lb.OriginID]lb.Origin, len(origins))
+		for _, o := range origins {
+			current[o.ID] = o
+			if o.State == lb.Up {
+				count.up++
+			}
+		}
+		for _, o := range origins {
+			if kind, what := b.originLog.describe(logged[o.ID], o); what != "" {
+				b.logOrigin(ctx, o, kind, what, count)
+			}
+			delete(logged, o.ID)
+		}
+		for _, o := range logged {
+			b.logOrigin(ctx, o, lb.OriginRemoved, "removed", count)
+		}
+		logged = current
+	}
+}
+
+type originCount struct{ up, total int }
+
+// describe returns what happened between two states of an origin, or "". was is zero for a new one.
+func (l *originLog) describe(was, o lb.Origin) (kind lb.EventKind, what string) {
+	switch same := was.ID != "" && was.State == o.State; {
+	case same && was.Incarnation == o.Incarnation:
+		return kind, ""
+	case o.State == lb.Down:
+		reason, _ := l.reasons.Load(o.ID)
+		text, _ := reason.(string)
+		return lb.OriginDown, "down: " + rootCause(text)
+	case same:
+		return lb.OriginUp, "restarted"
+	case o.State == lb.Draining:
+		return lb.OriginDraining, "draining"
+	case was.ID != "":
+		return lb.OriginUp, "up again"
+	default:
+		return lb.OriginUp, "up"
+	}
+}
+
+// rootCause shortens the reason of an fsm.SetUp, a chain of errors, to its last link.
+func rootCause(reason string) string {
+	reason = strings.TrimSuffix(reason, "; "+errSeenDead.Error())
+	if i := strings.LastIndex(reason, ": "); i >= 0 {
+		reason = reason[i+2:]
+	}
+	switch reason {
+	case "", context.DeadlineExceeded.Error(), os.ErrDeadlineExceeded.Error():
+		return "no answer"
+	case io.EOF.Error():
+		return "connection closed"
+	default:
+		return reason
+	}
+}
+
+func (b *Balancer) logOrigin(ctx context.Context, o lb.Origin, kind lb.EventKind, what string, count originCount) {
+	level, rest := slog.LevelInfo, "left"
+	switch {
+	case kind == lb.OriginUp:
+		rest = "up"
+	case kind == lb.OriginDown && count.up == 0:
+		level = slog.LevelError
+	case kind == lb.OriginDown:
+		level = slog.LevelWarn
+	}
+	// The origin chose its name, and a terminal gets the message as it is.
+	text := strconv.Quote(fmt.Sprintf("origin %s %s; %d of %d %s", o.Name(), what, count.up, count.total, rest))
+	b.config.Log.Log(ctx, level, text[1:len(text)-1], "event", kind, "origin", o.ID, "ip", o.IP) //nolint:sloglint // scripts match the event
+}

@@ -1,0 +1,114 @@
+package replicated
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+const (
+	// doubtAfter is the silence after which a peer's publishers are in doubt. It is far shorter
+	// than its lease, because a mistake is harmless: the peer marks its streams as published again.
+	doubtAfter = 5 * reportInterval
+	// claimWindow covers one report that learns of an audit, and one that answers it.
+	claimWindow = 3 * reportInterval
+	// auditKey in the reply to a report asks for report.Publishing. No origin has this id, so
+	// older peers ignore it.
+	auditKey lb.OriginID = ""
+)
+
+// publisherAudit finds the publishers that died with their peer. The state does not record which
+// holder of a placement publishes, so the leader asks the remaining peers.
+type publisherAudit struct {
+	mu     sync.Mutex
+	heard  map[fsm.Holder]time.Time // last report; zero once its placements are in doubt
+	doubts map[uint64]doubt         // by generation
+}
+
+// doubt is a stream that is unpublished at the deadline, unless a peer claims it.
+type doubt struct {
+	stream   lb.Stream
+	deadline time.Time
+}
+
+func newPublisherAudit() *publisherAudit {
+	return &publisherAudit{heard: make(map[fsm.Holder]time.Time), doubts: make(map[uint64]doubt)}
+}
+
+// record notes a report and its claims, and reports whether doubts remain.
+func (a *publisherAudit) record(r report, now time.Time) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.heard[r.Holder] = now
+	for _, generation := range r.Publishing {
+		delete(a.doubts, generation)
+	}
+	return len(a.doubts) > 0
+}
+
+// due returns up to expiryBatch commands for unclaimed streams, and repeats each until it is
+// applied. expired are the commands of leases.due, after which the state has forgotten the holds.
+func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command) (commands []fsm.Command) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	holders := s.Holders()
+	maps.DeleteFunc(a.heard, func(h fsm.Holder, _ time.Time) bool { return !slices.Contains(holders, h) })
+	for _, h := range holders {
+		switch heard, known := a.heard[h]; {
+		case slices.Contains(expired, fsm.Command(fsm.PeerGone{Holder: h})), !heard.IsZero() && now.Sub(heard) > doubtAfter:
+			a.doubtLocked(s, h, now)
+		case !known:
+			a.heard[h] = now
+		}
+	}
+	for _, generation := range slices.Sorted(maps.Keys(a.doubts)) {
+		d := a.doubts[generation]
+		if len(commands) == expiryBatch {
+			break
+		}
+		if now.Before(d.deadline) {
+			continue
+		}
+		if p, _ := s.Placement(d.stream); p.Generation == generation && p.Publishing {
+			commands = append(commands, fsm.Unpublish{Stream: d.stream, Generation: generation})
+		} else {
+			delete(a.doubts, generation)
+		}
+	}
+	return commands
+}
+
+func (a *publisherAudit) doubtLocked(s *fsm.State, h fsm.Holder, now time.Time) {
+	a.heard[h] = time.Time{}
+	for _, stream := range s.HeldBy(h) {
+		if p, _ := s.Placement(stream); p.Publishing {
+			a.doubts[p.Generation] = doubt{stream, now.Add(claimWindow)}
+		}
+	}
+}
+
+// observe ends a doubt with the publication, so that it cannot affect the next one.
+func (a *publisherAudit) observe(change fsm.Change) {
+	if change.Kind == fsm.Unpublished {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.doubts, change.Generation)
+	}
+}
+
+// published returns the generations of the placements that have a local publisher.
+func (r *replica) published() (generations []uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.sessions {
+		if s.publishers > 0 {
+			generations = append(generations, s.generation)
+		}
+	}
+	slices.Sort(generations) // simulations must be repeatable
+	return generations
+}
