@@ -9,8 +9,9 @@ import (
 // auditWriter records the outcome of a write for the audit log.
 type auditWriter struct {
 	http.ResponseWriter
-	err     error
-	details []any // keys and values for the log
+	err      error
+	details  []any    // keys and values for the log
+	warnings []string // about keys that were ignored
 }
 
 // Unwrap is for http.ResponseController.

@@ -53,6 +53,8 @@ func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, by string,
 func (s *Server) audit(r *http.Request, by string, refused bool, written *auditWriter) {
 	attrs := append([]any{"method", r.Method, "path", withoutToken(r.URL.Path), "client", r.RemoteAddr, "by", by, "err", written.err}, written.details...)
 	switch {
+	case len(written.warnings) > 0:
+		s.auditLog.WarnContext(r.Context(), "changed by API", append(attrs, "warnings", written.warnings)...)
 	case !refused:
 		s.auditLog.InfoContext(r.Context(), "changed by API", attrs...)
 	case s.logLimit.Allow():

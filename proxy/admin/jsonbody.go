@@ -38,7 +38,9 @@ func decode(r *http.Request, into any) error {
 	}
 	if warnings := ignoredKeys(r, body, jsonKeys(into)); len(warnings) > 0 {
 		*warningsOf(r) = warnings
-		auditDetail(r, "warnings", warnings)
+		if written, ok := r.Context().Value(auditKey{}).(*auditWriter); ok {
+			written.warnings = warnings
+		}
 	}
 	if err = json.Unmarshal(body, into); err != nil {
 		return badBody(body, err)
