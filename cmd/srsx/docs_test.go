@@ -37,30 +37,35 @@ func readDoc(t *testing.T, name string) string {
 
 func settingsTable() string {
 	var b strings.Builder
-	b.WriteString("| flag | environment | default | meaning |\n|---|---|---|---|\n")
 	code := func(text string) string {
 		if text == "" {
 			return ""
 		}
 		return "`" + text + "`"
 	}
-	for _, s := range config.Settings[config.Config]() {
-		name := s.Flag
-		if name != "" {
-			name = "-" + name
+	for _, topic := range config.Topics() {
+		fmt.Fprintf(&b, "\n### %s\n\n| flag | environment | default | meaning |\n|---|---|---|---|\n", topic.Title)
+		for _, s := range topic.Settings {
+			if s.Reloads() {
+				s.Help += " ↻"
+			}
+			name := s.Flag
+			if name != "" {
+				name = "-" + name
+			}
+			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(name), code(s.Env), code(s.Default), s.Help)
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", code(name), code(s.Env), code(s.Default), s.Help)
 	}
 	return b.String()
 }
 
 func TestDocsListEverySetting(t *testing.T) {
 	const begin, end = "-update` -->\n", "<!-- /settings -->"
-	text := readDoc(t, "operations.md")
+	text := readDoc(t, "settings.md")
 	from, to := strings.Index(text, begin)+len(begin), strings.Index(text, end)
 	if want := settingsTable(); text[from:to] != want {
 		if *update {
-			if err := os.WriteFile(filepath.Join(docs, "operations.md"), []byte(text[:from]+want+text[to:]), 0o600); err != nil {
+			if err := os.WriteFile(filepath.Join(docs, "settings.md"), []byte(text[:from]+want+text[to:]), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			return
@@ -69,7 +74,7 @@ func TestDocsListEverySetting(t *testing.T) {
 	}
 	for _, field := range append(reflect.VisibleFields(reflect.TypeFor[config.Limits]()), reflect.VisibleFields(reflect.TypeFor[config.Origin]())...) {
 		if key := field.Tag.Get("yaml"); !strings.Contains(text, key) {
-			t.Errorf("operations.md does not mention %s", key)
+			t.Errorf("settings.md does not mention %s", key)
 		}
 	}
 }
@@ -96,7 +101,7 @@ func fenced(text, language string) []string {
 
 func TestDocsConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
-	blocks := fenced(readDoc(t, "operations.md"), "yaml")
+	blocks := fenced(readDoc(t, "operations.md")+readDoc(t, "settings.md"), "yaml")
 	if len(blocks) == 0 {
 		t.Fatal("no YAML block found")
 	}
