@@ -47,7 +47,7 @@ func requireValidArgs(t *testing.T, where string, args []string, env map[string]
 		if flag, _, mounted := strings.Cut(arg, "@/"); mounted {
 			args[i] = flag + "@" + secret
 		}
-		args[i] = strings.ReplaceAll(args[i], "$(NAME)", "srsx-0")
+		args[i] = strings.NewReplacer("$(NAME)", "srsx-0", "$(IP)", "10.0.0.1").Replace(args[i])
 	}
 	if code, _, errs := agenttest.RunEnv(env, append(args, "-check", "-data-dir", t.TempDir())...); code != command.ExitOK {
 		t.Errorf("%s: srsx %s = %s", where, strings.Join(args, " "), errs)

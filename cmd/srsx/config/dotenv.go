@@ -47,9 +47,7 @@ func (c *Config) readDotEnv(path string) (map[string]given, error) {
 		if value.text, err = dotEnvValue(found[2], settings[i]); err != nil {
 			return nil, value.wrap(err)
 		}
-		if strings.Contains(value.text, "${") {
-			c.warn("%s: %s: ${...} is not expanded; write the value itself", place, value.name)
-		}
+		c.warnUnexpanded(value)
 		values[value.name] = value
 	}
 	return values, nil
@@ -94,12 +92,4 @@ func (c *Config) warnIgnored(v given, settings []Setting) {
 		}
 	}
 	c.warn("%s: unknown variable %s%s", v.place, shownKey(v.name), suggest(v.name, names))
-}
-
-const maxWarnings = 20
-
-func (c *Config) warn(format string, args ...any) {
-	if len(c.Warnings) < maxWarnings {
-		c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
-	}
 }

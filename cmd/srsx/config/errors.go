@@ -80,3 +80,18 @@ func suggest(word string, known []string) string {
 	}
 	return advice
 }
+
+const maxWarnings = 20
+
+func (c *Config) warn(format string, args ...any) {
+	if len(c.Warnings) < maxWarnings {
+		c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
+	}
+}
+
+// warnUnexpanded warns of ${NAME} in a file. It is no error, because a password may look like that.
+func (c *Config) warnUnexpanded(v given) {
+	if strings.Contains(v.text, "${") {
+		c.warn("%s: %s: ${...} is not expanded; write the value itself, or @FILE for a secret", v.place, v.name)
+	}
+}

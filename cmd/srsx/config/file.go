@@ -18,11 +18,12 @@ import (
 type configFile struct {
 	path     string
 	settings map[string]given // by key
-	places   places           // of the values in the sections
+	keys     []string         // allowed at the top level
+	config   *Config          // receives the sections, their places and the warnings
 }
 
 // read decodes the sections and collects the settings. Later documents override earlier ones.
-func (f configFile) read(into *Sections) error {
+func (f configFile) read() error {
 	text, err := textfile.Read(f.path)
 	if err != nil {
 		return fmt.Errorf("configuration: %w", err)
@@ -30,7 +31,7 @@ func (f configFile) read(into *Sections) error {
 	// Text from a web page has no-break spaces, which YAML would take for a part of the key.
 	documents, err := parseYAML(plainSpaces(string(text)))
 	for i := 0; err == nil && i < len(documents); i++ {
-		err = f.readDocument(documents[i], into)
+		err = f.readDocument(documents[i])
 	}
 	if at, ok := errors.AsType[lineError](err); ok {
 		return fmt.Errorf("%s: %w", f.place(at.line), err)
@@ -50,16 +51,16 @@ func plainSpaces(text string) string {
 
 func (f configFile) place(line int) string { return fmt.Sprintf("%s:%d", f.path, line) }
 
-func (f configFile) readDocument(document node, into *Sections) (err error) {
+func (f configFile) readDocument(document node) (err error) {
 	if document.kind != mappingNode && document.kind != nullNode {
 		return errorAt(document.line, "want key: value, with a space after the colon, such as rtmp: 1935")
 	}
 	for _, n := range document.items {
-		switch section, isSection := into.byKey()[n.key]; {
+		switch section, isSection := f.config.byKey()[n.key]; {
 		case isSection:
 			err = f.decode(n, n.key, reflect.ValueOf(section).Elem())
 		case strings.HasPrefix(n.key, "x-"): // a place for anchors, as in Compose files
-		case slices.Contains(fileKeys(), n.key):
+		case slices.Contains(f.keys, n.key):
 			err = f.readSetting(n)
 		default:
 			err = lineError{unknownFileKey(n.key), n.line}
@@ -81,6 +82,7 @@ func (f configFile) readSetting(n node) error {
 		parts = append(parts, item.text)
 	}
 	f.settings[n.key] = given{text: strings.Join(parts, ","), name: n.key, place: f.place(n.line)}
+	f.config.warnUnexpanded(f.settings[n.key])
 	return nil
 }
 
@@ -107,7 +109,7 @@ func checkQuotes(text string) error {
 // decode stores a part of a section. path names it, as in "origins[0]: weight". A list whose key
 // is present is never nil.
 func (f configFile) decode(n node, path string, into reflect.Value) error {
-	f.places[path] = f.place(n.line)
+	f.config.places[path] = f.place(n.line)
 	switch {
 	case into.Kind() == reflect.Slice && (n.kind != nullNode || into.IsNil()):
 		return f.decodeList(n, path, into)
@@ -119,6 +121,7 @@ func (f configFile) decode(n node, path string, into reflect.Value) error {
 	case into.Kind() == reflect.Struct:
 		return f.decodeStruct(n, path, into)
 	}
+	f.config.warnUnexpanded(given{text: n.text, name: path, place: f.place(n.line)})
 	if err := cmp.Or(checkScalar(n), setScalar(into, trim(n.text))); err != nil {
 		return errorAt(n.line, "%s: %w", path, err)
 	}

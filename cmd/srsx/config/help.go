@@ -24,7 +24,7 @@ func Topics() []Topic {
 		{"Access", "origin-allow"},
 		{"Cluster", "lb cluster bootstrap-expect"},
 		{"Edge", "role"},
-		{"TLS for clients", "cert"},
+		{"Certificates for clients", "cert"},
 		{"Redis", "redis-host"},
 		{"Timing and shutdown", "ready-grace"},
 		{"Default backend", "PROXY_DEFAULT_BACKEND_ENABLED"},

@@ -42,9 +42,9 @@ func (src Source) Load() (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := configFile{path: src.File, settings: make(map[string]given), places: c.places}
+	file := configFile{path: src.File, settings: make(map[string]given), keys: fileKeys(), config: c}
 	if src.File != "" {
-		if err = file.read(&c.Sections); err != nil {
+		if err = file.read(); err != nil {
 			return nil, err
 		}
 	}

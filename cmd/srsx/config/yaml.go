@@ -4,15 +4,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/lexer"
 	"github.com/goccy/go-yaml/parser"
-	"github.com/goccy/go-yaml/token"
 )
 
 // node is a YAML value with its aliases and merges resolved. A scalar keeps its text, so that the
@@ -55,15 +50,8 @@ func errorAt(line int, format string, args ...any) error {
 
 // parseYAML returns the documents of a file. Errors never quote a value, which may be a secret.
 func parseYAML(text string) ([]node, error) {
-	marks := 0 // an estimate of the tokens, each of which takes hundreds of bytes
-	for _, mark := range []string{"[", "]", "{", "}", ",", ":", "- ", "\n"} {
-		marks += strings.Count(text, mark)
-	}
-	if marks > maxNodes {
-		return nil, errorAt(1, "more than %d lines and punctuation marks", maxNodes)
-	}
-	tokens := lexer.Tokenize(text)
-	if err := checkShape(tokens); err != nil {
+	tokens, err := tokenize(text)
+	if err != nil {
 		return nil, err
 	}
 	file, err := parser.Parse(tokens, 0)
@@ -80,66 +68,6 @@ func parseYAML(text string) ([]node, error) {
 		documents = append(documents, n)
 	}
 	return documents, nil
-}
-
-// checkShape enforces maxDepth and maxKeys before the parser runs.
-func checkShape(tokens token.Tokens) error {
-	type block struct{ column, keys int }
-	var blocks []block // open block collections, outermost first
-	flows := 0         // open brackets
-	for _, t := range tokens {
-		isKey := t.NextType() == token.MappingValueType
-		switch {
-		case t.Type == token.SequenceStartType || t.Type == token.MappingStartType:
-			flows++
-		case t.Type == token.SequenceEndType || t.Type == token.MappingEndType:
-			flows--
-		case flows == 0 && (isKey || t.Type == token.SequenceEntryType):
-			blocks = slices.DeleteFunc(blocks, func(b block) bool { return b.column > t.Position.Column })
-			if len(blocks) == 0 || blocks[len(blocks)-1].column < t.Position.Column {
-				blocks = append(blocks, block{column: t.Position.Column})
-			}
-			if inner := &blocks[len(blocks)-1]; isKey || t.NextType() == token.SequenceEntryType {
-				if inner.keys++; inner.keys > maxKeys {
-					return errorAt(t.Position.Line, "more than %d keys or empty items at one level", maxKeys)
-				}
-			}
-		}
-		if len(blocks)+flows > maxDepth {
-			return errorAt(t.Position.Line, "more than %d levels of nesting", maxDepth)
-		}
-	}
-	return nil
-}
-
-const useQuotes = "put quotes around a value that starts with one of @ * & ! % [ { or contains a colon and a space"
-
-var leadingKey = regexp.MustCompile(`^[-\s]*([a-z_-]{1,40}: )`)
-
-// syntaxError adds the key and advice to an error of the parser, and drops its excerpt of the file.
-func syntaxError(text string, err error) error {
-	at, ok := errors.AsType[yaml.Error](err)
-	if !ok || at.GetToken() == nil {
-		return errorAt(1, "not YAML; want key: value on each line")
-	}
-	lines := strings.Split(text, "\n")
-	number := max(1, min(at.GetToken().Position.Line, len(lines)))
-	line, key, message := lines[number-1], "", at.GetMessage()
-	if found := leadingKey.FindStringSubmatch(line); found != nil {
-		key = found[1]
-	}
-	switch {
-	case strings.HasPrefix(strings.TrimLeft(line, " "), "\t"):
-		message = "the line is indented with a tab; use spaces"
-	case strings.Contains(message, "already defined"):
-	case strings.Contains(line, `\`):
-		message = "not valid YAML; put single quotes around a value with a backslash"
-	case strings.Contains(message, "header option"): // it quotes the value
-		message = "put quotes around a value that starts with | or >"
-	default:
-		message += "; want key: value on each line, indented like its neighbours; " + useQuotes
-	}
-	return errorAt(number, "%s%.300s", key, message)
 }
 
 // anchors holds the values that &name has marked so far.
