@@ -101,7 +101,7 @@ func TestPolicyChooses(t *testing.T) {
 		},
 		"another protocol": {state: stateWith(origin("a"), fullOrigin("b")), query: Query{Protocol: SRT}, want: "b"},
 		"no such protocol": {state: stateWith(origin("a")), query: Query{Protocol: RTC}, want: "a: does not serve rtc"},
-		"unknown protocol": {state: stateWith(fullOrigin("a")), query: Query{Protocol: 77}, want: "a: does not serve protocol(77)"},
+		"unknown protocol": {state: stateWith(fullOrigin("a")), query: Query{Protocol: 77}, want: "rack-3: does not serve protocol(77)"},
 		"not reached": {
 			state: stateWith(origin("a"), origin("b")), query: Query{Avoid: []OriginID{"a"}}, want: "b",
 		},
