@@ -22,8 +22,7 @@ func completionCommand() *cli.Command {
 			if err != nil {
 				return command.UsageErrorf("no completion for %q; bash, zsh and fish have one", c.Args().First())
 			}
-			_, err = c.App.Writer.Write(script)
-			return err
+			return command.Print(c, string(script), map[string]any{"script": string(script)})
 		},
 	}
 }

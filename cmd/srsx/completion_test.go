@@ -12,13 +12,11 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
+	"srsx/test/origintest"
 )
 
 func runCompletion(args ...string) (code int, stdout, stderr string) {
-	var out, errs strings.Builder
-	p := command.Process{Args: append([]string{"srsx", "completion"}, args...), Stdout: &out, Stderr: &errs}
-	code = agenttest.RunCommands(context.Background(), p, commands(p))
-	return code, out.String(), errs.String()
+	return run(context.Background(), nil, append([]string{"completion"}, args...)...)
 }
 
 func TestCompletionNeedsAKnownShell(t *testing.T) {
@@ -47,7 +45,11 @@ func TestCompletionScriptsAreValid(t *testing.T) {
 }
 
 // This runs a real bash, with the test binary as srsx.
-func TestBashCompletesCommandsAndFlags(t *testing.T) {
+func TestBashCompletesCommandsFlagsAndNames(t *testing.T) {
+	p := agenttest.Start(t, agenttest.Options{})
+	p.StartOrigin(t, origintest.Config{Server: "vid-1", DeviceID: "origin-1"})
+	p.Publish(t, "cam$(true)")
+	at := " -addr http://" + p.System
 	dir := t.TempDir()
 	self, err := os.Executable()
 	if err != nil {
@@ -59,16 +61,20 @@ func TestBashCompletesCommandsAndFlags(t *testing.T) {
 	}
 	_, script, _ := runCompletion("bash")
 	for typed, want := range map[string][]string{
-		"srsx ":            {"agent", "placement", "origin", "session", "completion", "monitor", "tls"},
-		"srsx tls ":        {"ca", "cert", "inspect"},
-		"srsx tls cert ":   {"create"},
-		"srsx pl":          {"placement"},
-		"srsx placement ":  {"list", "get", "explain", "move", "forget", "history", "watch"},
-		"srsx placement m": {"move"},
-		"srsx agent -sys":  {"-system-api"},
-		"srsx agent --sys": {"--system-api"},
-		"srsx agent --":    {"--rtmp", "--system-api"},
-		"srsx members -":   {"--addr", "--format"},
+		"srsx ":                                      {"agent", "placement", "origin", "session", "completion", "monitor", "tls"},
+		"srsx origin drain" + at + " ":               {"origin-1", "vid-1"},
+		"srsx placement get" + at + " live/c":        {`live/cam\$\(true\)`},
+		"srsx placement move live/a" + at + " -to o": {"origin-1"},
+		"srsx force-leave" + at + " ":                {"peer1"},
+		"srsx tls ":                                  {"ca", "cert", "inspect"},
+		"srsx tls cert ":                             {"create"},
+		"srsx pl":                                    {"placement"},
+		"srsx placement ":                            {"list", "get", "explain", "move", "forget", "history", "watch"},
+		"srsx placement m":                           {"move"},
+		"srsx agent -sys":                            {"-system-api"},
+		"srsx agent --sys":                           {"--system-api"},
+		"srsx agent --":                              {"--rtmp", "--system-api"},
+		"srsx members -":                             {"--addr", "--format"},
 	} {
 		words := strings.Split(typed, " ")
 		ask := fmt.Sprintf("%s\nCOMP_WORDS=(%s '%s'); COMP_CWORD=%d; _srsx; printf '%%s\\n' \"${COMPREPLY[@]}\"",

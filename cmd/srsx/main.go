@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
@@ -25,5 +26,5 @@ func main() {
 }
 
 func commands(p command.Process) []*cli.Command {
-	return append(operator.Commands(p), agent.Command(p), completionCommand())
+	return slices.Concat([]*cli.Command{agent.Command(p)}, operator.Commands(p), []*cli.Command{completionCommand()})
 }

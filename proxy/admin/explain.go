@@ -2,12 +2,18 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
+	"time"
 
 	"srsx/lb"
 )
+
+// leaderTimeout is how long a dry run waits for the leader before it uses the local state.
+const leaderTimeout = 2 * time.Second
 
 type candidateView struct {
 	lb.Candidate
@@ -23,7 +29,9 @@ func (s *Server) explain(r *http.Request) (object, error) {
 		return nil, badField("protocol", "is none of rtmp, http, api, srt, rtc")
 	}
 	want := lb.Want{Stream: streamOf(r), Protocol: protocol, Avoid: s.config.Sessions.Ejected()}
-	e, err := s.config.Balancer.Explain(r.Context(), want)
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
+	defer cancel()
+	e, err := s.config.Balancer.Explain(ctx, want)
 	if err != nil {
 		return nil, fmt.Errorf("explain %s: %w", want.Stream.Short(), err)
 	}
@@ -60,24 +68,34 @@ func (s *Server) why(e lb.Explanation, want lb.Want) (why, do string) {
 	case o.State == lb.Draining:
 		return on + ", which is draining and keeps it until its sessions end", ""
 	default:
-		return on + " because " + s.whyPlaced(*e.Placed), ""
+		return on + " because " + s.whyPlaced(e, o.Origin), ""
 	}
 }
 
-// whyPlaced reads the cause from the stream's history, which may no longer have it.
-func (s *Server) whyPlaced(p lb.Placement) string {
-	for _, e := range slices.Backward(s.config.Balancer.History(p.Stream)) {
-		switch {
-		case e.Generation != p.Generation:
-		case e.Kind == lb.StreamMoved:
-			return "an operator moved it there from " + s.nameOf(e.From)
-		case e.Kind == lb.StreamReplaced:
-			return "its previous origin, " + s.nameOf(e.From) + ", was lost"
-		case e.Kind == lb.StreamPlaced:
-			return "its first session was sent there, and a stream keeps its origin while it is in use"
-		}
+// whyPlaced reads the cause from the stream's history, which may no longer have it. The scores
+// of that time are not stored.
+func (s *Server) whyPlaced(e lb.Explanation, o lb.Origin) string {
+	history := s.config.Balancer.History(e.Stream)
+	var cause lb.Event
+	if i := slices.IndexFunc(history, func(past lb.Event) bool { return past.Generation == e.Placed.Generation }); i >= 0 {
+		cause = history[i]
 	}
-	return "a stream keeps its origin while it is in use"
+	choice := "that was the least loaded origin that could take it"
+	if slices.Contains(o.Labels, e.Pool) {
+		choice += inPool(e.Pool) + " (rule " + e.Rule + ")"
+	}
+	switch {
+	case cause.Kind == lb.StreamMoved:
+		return "an operator moved it there from " + s.nameOf(cause.From)
+	case cause.Kind == lb.StreamReplaced:
+		return choice + " when " + s.nameOf(cause.From) + " went down"
+	case len(e.Candidates) == 1:
+		return "that is the only origin"
+	case cause.Kind == lb.StreamPlaced:
+		return choice + " when the stream started"
+	default:
+		return "a stream keeps its origin while it is in use; this peer no longer has the first reason"
+	}
 }
 
 // whyNext describes what a new placement would do.
@@ -85,6 +103,9 @@ func (s *Server) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string
 	if err := s.config.Sessions.Decisive(); err != nil {
 		why, do = causeOf(err)
 		return "cannot be placed: " + why, cmp.Or(do, "srsx doctor")
+	}
+	if key := s.reachedLimit(e.Stream); key != "" && e.Placed == nil {
+		return "cannot be placed: the limit of placements is reached", "raise " + key + " in the configuration file"
 	}
 	eligible := slices.DeleteFunc(slices.Clone(e.Candidates), func(c lb.Candidate) bool { return c.Reason != "" })
 	chosen := slices.IndexFunc(eligible, func(c lb.Candidate) bool { return c.Chosen })
@@ -97,6 +118,25 @@ func (s *Server) whyNext(e lb.Explanation, protocol lb.Protocol) (why, do string
 		return why + ", the only origin" + inPool(e.Pool) + " that can take it", ""
 	}
 	return fmt.Sprintf("%s, the least loaded of %d origins%s", why, len(eligible), inPool(e.Pool)), ""
+}
+
+// reachedLimit returns the setting that allows no further placement, or "". It assumes that the
+// leader has the same limits as this peer.
+func (s *Server) reachedLimit(stream lb.Stream) string {
+	count := func(prefix string) int {
+		_, total := s.config.Balancer.List(lb.ListQuery{Prefix: prefix})
+		return total
+	}
+	vhost := url.PathEscape(stream.VHost) + "/"
+	inVHost := count(vhost) - count(lb.DefaultVHost+"/"+vhost) // the prefix also matches an app of that name
+	switch limits := s.config.Limits; {
+	case limits.Placements > 0 && count("") >= limits.Placements:
+		return "limits.placements"
+	case limits.PlacementsPerVHost > 0 && inVHost >= limits.PlacementsPerVHost:
+		return "limits.placements_per_vhost"
+	default:
+		return ""
+	}
 }
 
 // whyNoOrigin names the first requirement that no origin meets.

@@ -23,7 +23,12 @@ func (s *Server) examine(r *http.Request) (object, error) {
 	findings := s.config.Diagnose(r.Context())
 	if err := s.config.Balancer.Decisive(); err != nil {
 		cause, do := causeOf(err)
-		findings = slices.Insert(findings, 0, doctor.Finding{
+		for i, f := range findings {
+			if f.Check == "quorum" && f.Level == doctor.Bad && do != "" { // that check sees only the symptom
+				findings[i].Do = do
+			}
+		}
+		findings = append(findings, doctor.Finding{
 			Check: "new streams", Level: doctor.Bad, What: cause, Do: cmp.Or(do, "srsx members shows missing peers; placed streams continue"),
 		})
 	}
@@ -47,7 +52,8 @@ func causeOf(err error) (cause, do string) {
 // originFindings only warns about missing origins: scripts run doctor before the first one starts.
 func (s *Server) originFindings(origins []lb.OriginStatus) (findings []doctor.Finding) {
 	if len(origins) == 0 {
-		return []doctor.Finding{{Check: "origins", Level: doctor.Warn, What: noOrigin, Do: "add a heartbeat to srs.conf, with the url " + s.registerURL()}}
+		oneLine := strings.Join(strings.Fields(s.HeartbeatBlock()), " ")
+		return []doctor.Finding{{Check: "origins", Level: doctor.Warn, What: noOrigin, Do: "add to srs.conf: " + oneLine}}
 	}
 	ejected := s.config.Sessions.Ejected()
 	for _, o := range origins {
@@ -104,24 +110,17 @@ func (s *Server) argumentFor(o lb.Origin) string {
 // HeartbeatBlock returns the section of srs.conf that registers an origin at this peer. It never
 // contains a token.
 func (s *Server) HeartbeatBlock() string {
-	note := ""
+	url, note := s.config.URL+registerPath, ""
 	if !s.rules.Load().RegistrationIsOpen() {
-		note = "    # Replace TOKEN with the register token.\n"
+		url, note = url+"/TOKEN", "# Replace TOKEN with the register token.\n"
 	}
 	return `heartbeat {
     enabled   on;
     interval  9;
-` + note + `    url       ` + s.registerURL() + `;
+    url       ` + url + `;
     device_id origin-1;
     ports     on;
     summaries on;
 }
-`
-}
-
-func (s *Server) registerURL() string {
-	if s.rules.Load().RegistrationIsOpen() {
-		return s.config.URL + registerPath
-	}
-	return s.config.URL + registerPath + "/TOKEN"
+` + note
 }

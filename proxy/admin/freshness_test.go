@@ -1,11 +1,17 @@
 package admin_test
 
 import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
+	"srsx/proxy/doctor"
 	"srsx/proxy/routing"
 )
 
@@ -31,6 +37,35 @@ func TestPartitionedPeerMarksResponsesStale(t *testing.T) {
 		data, _ := body["data"].(map[string]any)
 		if freshness, _ := data["freshness"].(map[string]any); status != 200 || freshness["stale"] != true {
 			t.Errorf("%s = %d %v; want freshness that is stale", path, status, body)
+		}
+	}
+}
+
+func TestFreshnessSurvivesJSON(t *testing.T) {
+	var got admin.Freshness
+	want := admin.Freshness{Applied: 7, LastContact: 1500 * time.Millisecond, Stale: true}
+	if text, _ := json.Marshal(want); json.Unmarshal(text, &got) != nil || got != want {
+		t.Errorf("%s is read as %+v; want %+v", text, got, want)
+	}
+}
+
+type diskFullError struct{}
+
+func (diskFullError) Error() string  { return "disk full" }
+func (diskFullError) Remedy() string { return "free some space" }
+
+type fenced struct{ lb.Balancer }
+
+func (fenced) Decisive() error { return fmt.Errorf("%w: %w", lb.ErrUndecided, diskFullError{}) }
+
+func TestUndecidedPeerGivesCauseAndRemedy(t *testing.T) {
+	a := start(t, func(c *admin.Config) {
+		c.Balancer, c.Diagnose = fenced{c.Balancer}, func(context.Context) []doctor.Finding { return nil }
+	})
+	for _, path := range []string{"doctor", "status/leader", "placements/v/live/cam/explain"} {
+		_, body := a.call("GET", "/api/v1/"+path, "", "127.0.0.1")
+		if got := fmt.Sprint(body); !strings.Contains(got, "disk full") || !strings.Contains(got, "do:free some space") {
+			t.Errorf("%s = %s; want the cause and the remedy", path, got)
 		}
 	}
 }

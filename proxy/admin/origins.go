@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -78,37 +79,48 @@ const MaxWeight = 10000
 
 // changeOrigin serves drain, ready and weight.
 func (s *Server) changeOrigin(r *http.Request, id lb.OriginID) (object, error) {
-	var body struct {
-		Deadline string  `json:"deadline"` // duration; empty: none
-		Weight   *uint32 `json:"weight"`
-	}
-	if err := decode(r, &body); err != nil {
-		return nil, err
-	}
 	var err error
 	switch r.PathValue("verb") {
 	case "drain":
-		auditDetail(r, "deadline", body.Deadline)
-		err = s.drain(r, id, body.Deadline)
+		err = s.drain(r, id)
 	case "ready":
-		err = s.config.Balancer.Ready(r.Context(), id)
-	case "weight":
-		if body.Weight == nil || *body.Weight > MaxWeight {
-			return nil, badField("weight", fmt.Sprintf("is not a number from 0 to %d", MaxWeight))
+		if err = decode(r, &struct{}{}); err == nil {
+			err = s.config.Balancer.Ready(r.Context(), id)
 		}
-		auditDetail(r, "weight", *body.Weight)
-		err = s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
+	case "weight":
+		err = s.setWeight(r, id)
 	default:
 		return nil, refuse(http.StatusNotFound, "no such path: want drain, ready or weight")
 	}
 	return nil, wrap(err, "origin %q", r.PathValue("id"))
 }
 
+func (s *Server) setWeight(r *http.Request, id lb.OriginID) error {
+	var body struct {
+		Weight *uint32 `json:"weight"`
+	}
+	if err := decode(r, &body); err != nil {
+		return err
+	}
+	if body.Weight == nil || *body.Weight > MaxWeight {
+		return badField("weight", fmt.Sprintf("is not a number from 0 to %d", MaxWeight))
+	}
+	auditDetail(r, "weight", *body.Weight)
+	return s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
+}
+
 // drain ends the origin's remaining sessions after the given duration, if there is one.
-func (s *Server) drain(r *http.Request, id lb.OriginID, after string) error {
+func (s *Server) drain(r *http.Request, id lb.OriginID) error {
+	var body struct {
+		Deadline string `json:"deadline"`
+	}
+	if err := decode(r, &body); err != nil {
+		return err
+	}
+	auditDetail(r, "deadline", body.Deadline)
 	var deadline time.Time
-	if after != "" {
-		d, err := time.ParseDuration(after)
+	if body.Deadline != "" {
+		d, err := time.ParseDuration(body.Deadline)
 		if err != nil || d < 0 {
 			return badField("deadline", "is not a duration such as 10m")
 		}
@@ -126,7 +138,9 @@ func (s *Server) planDrain(r *http.Request, id lb.OriginID) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	shifts, err := s.config.Balancer.PlanDrain(r.Context(), id, min(count, maxPlan))
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
+	defer cancel()
+	shifts, err := s.config.Balancer.PlanDrain(ctx, id, min(count, maxPlan))
 	if err != nil {
 		return nil, fmt.Errorf("origin %q: %w", id, err)
 	}

@@ -28,8 +28,10 @@ type peerQuery struct {
 	Prefix  string   `json:"prefix,omitempty"`  // count: see lb.Stream.HasPrefix
 	Peer    string   `json:"peer,omitempty"`    // kick: only at this peer; empty: at any
 	ID      uint64   `json:"id,omitempty"`      // kick: the session
-	Limit   int      `json:"limit,omitempty"`   // sessions: list only so many; 0: the maximum
+	Limit   int      `json:"limit,omitempty"`   // traffic, sessions: list only so many; 0: the maximum
 }
+
+func (q peerQuery) limitUpTo(most int) int { return min(cmp.Or(max(q.Limit, 0), most), most) }
 
 // streamTraffic is the rate of one stream, in bytes a second.
 type streamTraffic struct {
@@ -85,7 +87,7 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 	case "traffic":
 		for _, t := range table.Traffic() {
 			a.Sessions, a.In, a.Out = a.Sessions+t.Sessions, a.In+t.In, a.Out+t.Out
-			if len(a.Traffic) < maxTrafficListed {
+			if len(a.Traffic) < q.limitUpTo(maxTrafficListed) {
 				a.Traffic = append(a.Traffic, streamTraffic{t.Stream.String(), t.Sessions, t.In, t.Out})
 			} else {
 				a.Unlisted++
@@ -105,9 +107,8 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 
 // listOwn returns this peer's oldest sessions that match q, and the number of all matches.
 func listOwn(table Sessions, q peerQuery) (listed []sessionView, total int) {
-	limit := min(cmp.Or(max(q.Limit, 0), maxSessionsListed), maxSessionsListed)
 	stream, _ := lb.ParseStream(q.Stream) // empty: all streams
-	oldest, total := table.Oldest(stream, limit)
+	oldest, total := table.Oldest(stream, q.limitUpTo(maxSessionsListed))
 	for _, i := range oldest {
 		listed = append(listed, viewSession(i))
 	}

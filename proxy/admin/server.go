@@ -93,6 +93,7 @@ type Config struct {
 	Console  http.Handler        // nil: no web console
 	Access   Access
 	Origins  OriginRules
+	Limits   lb.Limits // only to explain refusals
 	// OriginTTL is the heartbeat timeout after which an origin may be replaced; default 30 s.
 	OriginTTL time.Duration
 	Version   string

@@ -28,7 +28,8 @@ func (s *Server) traffic(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "traffic"})
+	const margin = 1000 // a stream of the page may rank lower at some peers
+	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "traffic", Limit: part.start + part.count + margin})
 	byStream := make(map[string]trafficView)
 	peers := make([]object, 0, len(answers))
 	unlisted := 0

@@ -99,7 +99,7 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 		ports: handover.Inherit(c.Inherited), successors: make(chan *handover.Successor, 1),
 	}
 	a.level.Set(c.LogLevel)
-	a.log = newLogger(p.Stderr, &a.logTail, &a.level)
+	a.log = newLogger(p, &a.logTail, &a.level)
 	a.openRegistration.Store(c.Access().RegistrationIsOpen())
 	return a
 }
@@ -218,7 +218,7 @@ func (a *agent) announce(ctx context.Context) {
 	for _, warning := range a.securityWarnings() {
 		a.log.WarnContext(ctx, "INSECURE", "why", warning)
 	}
-	if a.config.Dev {
+	if a.config.Dev && !a.process.JSON {
 		a.printDevHelp(a.process.Stdout)
 	}
 	// This line comes last, because scripts wait for it before they read the others.

@@ -17,7 +17,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Node: a.node, Version: a.process.Version, Log: a.log, Gatherer: a.registry, Console: a.consoleHandler(),
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
-		URL: a.systemURL(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
+		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact,
 		Leader: func() string { return a.node },
 		States: func() map[string]string { return map[string]string{} },

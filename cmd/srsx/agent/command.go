@@ -20,9 +20,13 @@ func Command(p command.Process) *cli.Command {
 				return err
 			}
 			if !c.Check {
+				p.JSON = command.WantsJSON(args)
 				return newAgent(p, source, c).run(args.Context)
 			}
-			return checkStart(args.Context, p, c)
+			if err = checkStart(args.Context, p, c); err != nil {
+				return err
+			}
+			return command.Print(args, "configuration is valid\n", map[string]any{"valid": true})
 		}),
 	}
 }

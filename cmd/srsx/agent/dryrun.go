@@ -36,11 +36,7 @@ func checkStart(ctx context.Context, p command.Process, c *config.Config) error 
 	for i, err := range errs {
 		errs[i] = c.Locate(err)
 	}
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintln(p.Stdout, "configuration is valid")
-	return err
+	return errors.Join(errs...)
 }
 
 // checkBindable asks the kernel about each listener's address. It uses the real port only if that

@@ -18,9 +18,9 @@ import (
 )
 
 // newLogger writes text to a terminal and JSON to anything else, with a copy to tail.
-func newLogger(w io.Writer, tail *logTail, level slog.Leveler) *slog.Logger {
-	both := io.MultiWriter(w, tail)
-	if command.IsTerminal(w) {
+func newLogger(p command.Process, tail *logTail, level slog.Leveler) *slog.Logger {
+	both := io.MultiWriter(p.Stderr, tail)
+	if command.IsTerminal(p.Stderr) && !p.JSON {
 		return slog.New(tint.NewTextHandler(both, &tint.Options{Level: level, TimeFormat: time.TimeOnly}))
 	}
 	return slog.New(slog.NewJSONHandler(both, &slog.HandlerOptions{Level: level, ReplaceAttr: stringifyAttr}))

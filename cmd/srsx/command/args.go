@@ -20,27 +20,6 @@ func WithArgs(action cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// flagError turns a parse error into a usage error. For an unknown flag it lists the valid ones.
-func flagError(c *cli.Context, err error, _ bool) error {
-	text := err.Error()
-	if name, ok := strings.CutPrefix(text, "flag provided but not defined: "); ok {
-		text = "unknown flag " + name
-		if c.Command != nil && len(c.Command.Flags) > 0 {
-			text += "; allowed: " + strings.Join(flagNames(c.Command.Flags), ", ")
-		}
-	}
-	return UsageErrorf("%s", text)
-}
-
-func flagNames(flags []cli.Flag) []string {
-	var names []string
-	for _, f := range flags {
-		names = append(names, "-"+f.Names()[0])
-	}
-	slices.Sort(names)
-	return names
-}
-
 // flagsFirst moves the flags before the arguments, because the library stops at the first argument.
 func flagsFirst(app *cli.App, args []string) ([]string, error) {
 	if len(args) == 0 || args[len(args)-1] == "--generate-bash-completion" {
@@ -67,7 +46,7 @@ func flagsFirst(app *cli.App, args []string) ([]string, error) {
 			arguments = append(arguments, arg)
 		default:
 			options = append(options, arg)
-			if takesValue(flags, arg) {
+			if TakesValue(flags, arg) {
 				if i++; i == len(rest) {
 					return nil, UsageErrorf("%s needs a value", arg)
 				}
@@ -82,7 +61,8 @@ func flagsFirst(app *cli.App, args []string) ([]string, error) {
 	return append(done, arguments...), nil
 }
 
-func takesValue(flags []cli.Flag, arg string) bool {
+// TakesValue reports whether arg is a flag whose value is the next argument.
+func TakesValue(flags []cli.Flag, arg string) bool {
 	name := strings.TrimLeft(arg, "-")
 	for _, f := range flags {
 		if slices.Contains(f.Names(), name) {

@@ -1,5 +1,5 @@
 // Package command has what all commands of srsx share: the process they run in, argument parsing,
-// usage errors and exit codes.
+// output formats, usage errors and exit codes.
 package command
 
 import (
@@ -10,7 +10,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v2"
 )
 
@@ -22,6 +21,7 @@ type Process struct {
 	Stdin          io.Reader // may be nil
 	Stdout, Stderr io.Writer
 	Signals        <-chan os.Signal
+	JSON           bool // the agent prints only JSON, even at a terminal
 }
 
 // The documented exit codes.
@@ -46,7 +46,7 @@ func Run(ctx context.Context, p Process, commands []*cli.Command) int {
 	if err == nil {
 		return ExitOK
 	}
-	_, _ = fmt.Fprintf(p.Stderr, "srsx: %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
+	_, _ = fmt.Fprintf(p.Stderr, "srsx: %s\n", Printable(strings.ReplaceAll(err.Error(), "\n", "; ")))
 	if _, ok := errors.AsType[cli.ExitCoder](err); ok { // from UsageErrorf or from the library
 		return ExitUsage
 	}
@@ -55,9 +55,8 @@ func Run(ctx context.Context, p Process, commands []*cli.Command) int {
 
 // NewApp returns the application with these commands and "version".
 func NewApp(p Process, commands []*cli.Command) *cli.App {
-	showVersion := WithArgs(func(*cli.Context) error {
-		_, err := fmt.Fprintf(p.Stdout, "srsx %s\n", p.Version)
-		return err
+	showVersion := WithArgs(func(c *cli.Context) error {
+		return Print(c, "srsx "+p.Version+"\n", map[string]any{"version": p.Version})
 	})
 	app := &cli.App{
 		Name: "srsx", Usage: "a media proxy in front of SRS and other origins", Version: p.Version, HideVersion: true,
@@ -82,6 +81,8 @@ func setDefaults(commands []*cli.Command) {
 		c.OnUsageError = flagError
 		if c.Action == nil {
 			c.Action = groupAction
+		} else {
+			c.Flags = append(c.Flags, formatFlag())
 		}
 		setDefaults(c.Subcommands)
 	}
@@ -90,24 +91,10 @@ func setDefaults(commands []*cli.Command) {
 // groupAction is the action of a command that only has subcommands.
 func groupAction(c *cli.Context) error {
 	if c.Args().Present() {
-		return UsageErrorf("no command %q; see %s help", c.Args().First(), c.Command.HelpName)
+		return unknownCommand(c.Command, c.Args().First())
 	}
 	if len(c.Lineage()) <= 2 { // the app itself
 		return cli.ShowAppHelp(c)
 	}
 	return cli.ShowSubcommandHelp(c)
-}
-
-// IsTerminal reports whether a stream is a terminal. /dev/null is not.
-func IsTerminal(stream any) (is bool) {
-	f, ok := stream.(*os.File)
-	if !ok {
-		return false
-	}
-	raw, err := f.SyscallConn()
-	if err != nil {
-		return false
-	}
-	err = raw.Control(func(fd uintptr) { is = isatty.IsTerminal(fd) })
-	return is && err == nil
 }

@@ -1,17 +1,8 @@
-# Completion of srsx for fish: the binary supplies the candidates.
+# Completion of srsx for fish: the binary supplies the candidates, or fails to ask for files.
 function __srsx_complete
     set -l words (commandline -opc)
-    set -l cur (commandline -ct)
-    switch $cur
-        case -- # a bare -- would end the flags
-            set -a words -
-        case '-*'
-            set -a words $cur
-    end
-    set -l found (command srsx $words[2..-1] --generate-bash-completion 2>/dev/null)
-    if string match -qr '^-[^-]' -- $cur
-        set found (string replace -r '^--' - -- $found)
-    end
-    printf '%s\n' $found
+    set -l cur (commandline -ct | string unescape)
+    command srsx __complete -- $words[2..-1] "$cur" 2>/dev/null
+    or __fish_complete_path "$cur"
 end
 complete -c srsx -f -a '(__srsx_complete)'

@@ -1,16 +1,12 @@
 #compdef srsx
-# Completion of srsx for zsh: the binary supplies the candidates.
+# Completion of srsx for zsh: the binary supplies the candidates, or fails to ask for files.
 _srsx() {
-  local cur="${words[CURRENT]}"
-  local -a ask found
-  ask=("${(@)words[1,CURRENT-1]}")
-  case "$cur" in
-    --) ask+=(-) ;; # a bare -- would end the flags
-    -*) ask+=("$cur") ;;
-  esac
-  found=("${(@f)$("${ask[@]}" --generate-bash-completion 2>/dev/null)}")
-  [[ "$cur" == -[^-]* ]] && found=("${(@)found/#--/-}")
-  compadd -a found
+  local found
+  if found=$(${~words[1]} __complete -- "${(@Q)words[2,CURRENT-1]}" "${(Q)PREFIX}" 2>/dev/null); then
+    compadd -- ${(f)found}
+  else
+    _files
+  fi
 }
 if [ "$funcstack[1]" = "_srsx" ]; then
   _srsx # autoloaded from fpath

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -20,20 +21,77 @@ func (b builder) clusterCommands() []*cli.Command {
 		b.destructive("leave", "remove the peer from the cluster permanently and stop it", func(ctx context.Context, c call) error {
 			return c.send(ctx, "POST", "/api/v1/cluster/leave", struct{}{})
 		}),
-		b.destructive("force-leave NODE", "remove another peer permanently", func(ctx context.Context, c call) error {
+		b.peerRemoval("force-leave NODE", "remove another peer permanently", func(ctx context.Context, c call) error {
 			return c.send(ctx, "POST", "/api/v1/cluster/force-leave", map[string]string{"node": c.Args().First()})
 		}),
 		b.raftCommand(), b.snapshotCommand(), b.migrateCommand(),
 		{Name: "keygen", Usage: "generate a key for -encrypt", Action: command.WithArgs(keygen)},
-		b.keyringCommand(), tlsCommand(),
+		b.keyringCommand(), b.tlsCommand(),
 	}
+}
+
+const (
+	membersPath   = "/api/v1/members"
+	raftPeersPath = "/api/v1/raft/peers"
+)
+
+func membersLayout() layout {
+	return layout{
+		[]string{"name", "addr", "state", "role", "version", "streams", "sessions", "insecure"},
+		[]column{
+			field("name"), field("addr"), field("state"), field("role"), optional(field("version")),
+			optional(field("streams")), field("sessions"), yesNo("insecure"),
+		},
+	}
+}
+
+// peerRemoval is a destructive command that first says if the peer is alive.
+func (b builder) peerRemoval(synopsis, help string, do action) *cli.Command {
+	return b.command(synopsis, help, func(ctx context.Context, c call) error {
+		member, alive := c.livingMember(ctx, c.Args().First())
+		warning := fmt.Sprintf("%s is alive (sessions: %s); to retire a living peer, run srsx leave there", member.text("name"), member.text("sessions"))
+		if alive && c.isInteractive() {
+			c.note("%s", warning)
+		}
+		if err := c.confirm(ctx); err != nil {
+			return err
+		}
+		err := do(ctx, c)
+		if alive && !c.isInteractive() && err == nil { // a script gets one line for an error
+			c.note("removed, although %s", warning)
+		}
+		return err
+	}, yesFlag())
+}
+
+// livingMember finds a peer by name or Raft id. It leaves errors for the removal to report.
+func (c call) livingMember(ctx context.Context, name string) (member row, alive bool) {
+	servers, _ := c.fetch(ctx, raftPeersPath, "peers")
+	for _, server := range servers.rows {
+		if server["id"] == name {
+			name = server.text("name")
+		}
+	}
+	members, _ := c.fetch(ctx, membersPath, "members")
+	for _, m := range members.rows {
+		if m["name"] == name && m["state"] == "alive" {
+			return m, true
+		}
+	}
+	return nil, false
 }
 
 func (b builder) raftCommand() *cli.Command {
 	return &cli.Command{Name: "raft", Usage: "manage Raft membership and leadership", Subcommands: []*cli.Command{
-		b.command("list-peers", "list the Raft members", list("/api/v1/raft/peers", "peers", columns{"name", "id", "addr", "voter", "leader"})),
-		b.destructive("remove-peer NODE", "remove a peer, by name or id", func(ctx context.Context, c call) error {
-			return c.send(ctx, "DELETE", "/api/v1/raft/peers/"+url.PathEscape(c.Args().First()), nil)
+		b.command("list-peers", "list the Raft members", list(raftPeersPath, "peers", layout{
+			[]string{"name", "id", "addr", "voter", "leader"},
+			[]column{
+				{header: "name", value: func(r row) string { return cmp.Or(r.text("name"), r.text("id")) }},
+				field("addr"), yesNo("voter"), yesNo("leader"), optional(field("id")),
+			},
+		})),
+		b.peerRemoval("remove-peer NODE", "remove a peer, by name or id", func(ctx context.Context, c call) error {
+			return c.send(ctx, "DELETE", raftPeersPath+"/"+url.PathEscape(c.Args().First()), nil)
 		}),
 		b.command("transfer-leader", "make another peer the leader", func(ctx context.Context, c call) error {
 			return c.send(ctx, "POST", "/api/v1/raft/transfer-leader", map[string]string{"node": c.String("to")})
@@ -42,13 +100,16 @@ func (b builder) raftCommand() *cli.Command {
 }
 
 func keygen(c *cli.Context) error {
-	_, err := fmt.Fprintln(c.App.Writer, keyring.Generate().Encode())
-	return err
+	key := keyring.Generate().Encode()
+	return command.Print(c, key+"\n", row{"key": key})
 }
 
 func (b builder) keyringCommand() *cli.Command {
 	return &cli.Command{Name: "keyring", Usage: "rotate the cluster key", Subcommands: []*cli.Command{
-		b.command("list", "list the keys by fingerprint", list("/api/v1/keyring", "keys", columns{"fingerprint", "primary", "peers", "total"})),
+		b.command("list", "list the keys by fingerprint", list("/api/v1/keyring", "keys", layout{
+			[]string{"fingerprint", "primary", "peers", "total"},
+			[]column{field("fingerprint"), field("primary"), field("peers"), field("total")},
+		})),
 		b.command("install KEY", "add a key on every peer", func(ctx context.Context, c call) error {
 			key, err := config.ReadSecret(c.Args().First())
 			if err != nil {

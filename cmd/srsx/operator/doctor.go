@@ -9,25 +9,33 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/proxy/admin"
 	"srsx/proxy/doctor"
 )
 
 func (b builder) doctorCommand() *cli.Command {
-	return b.command("doctor", "check ports, limits, clocks, quorum and versions, and suggest fixes", runDoctor,
+	return b.command("doctor", "check the peer, its cluster and its origins, and suggest fixes", runDoctor,
 		&cli.StringFlag{Name: "config", Usage: "configuration file to check if no peer is running"})
 }
 
 // runDoctor prints the peer's findings. If no peer answers, it checks whether one could start.
 func runDoctor(ctx context.Context, c call) error {
-	var response struct{ Findings []doctor.Finding }
+	var response struct {
+		Findings  []doctor.Finding
+		Heartbeat string
+	}
 	err := c.api.Get(ctx, "/api/v1/doctor", &response)
 	if err == nil {
+		if command.WantsShort(c.Context) { // the other formats have it in a finding
+			defer c.noteHeartbeat(response.Heartbeat)
+		}
 		return printFindings(c, response.Findings)
 	}
 	if _, answered := errors.AsType[*admin.CallError](err); answered {
@@ -38,7 +46,7 @@ func runDoctor(ctx context.Context, c call) error {
 		return configErr
 	}
 	_ = printFindings(c, preflight(ctx, peer)) // the missing peer is the error to report
-	return err
+	return fmt.Errorf("%w; start one with srsx agent, or name another with -addr", err)
 }
 
 func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
@@ -61,24 +69,46 @@ func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
 
 // printFindings returns an error if any finding is bad.
 func printFindings(c call, findings []doctor.Finding) error {
-	bad, rows := 0, make([]map[string]any, len(findings))
+	bad, rows := 0, make([]row, len(findings))
 	for i, f := range findings {
 		if f.Level == doctor.Bad {
 			bad++
 		}
-		rows[i] = map[string]any{"check": f.Check, "result": f.Level, "what": f.What, "do": cmp.Or(f.Do, "-")}
+		rows[i] = row{"check": f.Check, "result": f.Level, "what": f.What, "do": cmp.Or(f.Do, "-")}
 	}
-	if c.wantsJSON() {
-		if err := json.NewEncoder(c.process.Stdout).Encode(findings); err != nil {
+	switch {
+	case c.wantsJSON():
+		encoded, _ := json.Marshal(findings) // cannot fail
+		if err := c.printJSON(append(encoded, '\n')); err != nil {
 			return err
 		}
-	} else {
-		printTable(c.process.Stdout, columns{"check", "result", "what", "do"}, rows)
+	case command.WantsShort(c.Context):
+		printForPeople(c, findings)
+	default:
+		c.printTable(layout{wide: []string{"check", "result", "what", "do"}}, rows)
 	}
 	if bad > 0 {
 		return fmt.Errorf("%d of %d checks are bad", bad, len(findings))
 	}
 	return nil
+}
+
+// printForPeople prints the worst findings last, where they stay on the screen.
+func printForPeople(c call, findings []doctor.Finding) {
+	for _, level := range []doctor.Level{doctor.OK, doctor.Unknown, doctor.Warn, doctor.Bad} {
+		for _, f := range findings {
+			if f.Level != level {
+				continue
+			}
+			if strings.HasPrefix(f.Check, "origin ") { // What has its name
+				f.Check = "origin"
+			}
+			c.printLabelled(fmt.Sprintf("%-8s", f.Level), f.Check+": "+f.What)
+			if f.Do != "" && !strings.Contains(f.Do, "heartbeat {") { // that block follows in full
+				c.printLabelled("        next: ", f.Do)
+			}
+		}
+	}
 }
 
 func (b builder) debugCommand() *cli.Command {
@@ -92,6 +122,5 @@ func saveDebugBundle(ctx context.Context, c call) error {
 	if err := c.download(ctx, "/api/v1/debug?seconds="+strconv.Itoa(c.Int("seconds")), path); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintln(c.process.Stdout, path)
-	return err
+	return command.Print(c.Context, path+"\n", row{"file": path})
 }

@@ -62,6 +62,7 @@ func TestDebugBundleOmitsOnlySecrets(t *testing.T) {
 	if len(env) < 6 {
 		t.Fatalf("secrets are %v; want all tokens, keys and passwords", env)
 	}
+	env["PROXY_ORIGIN_API_AUTH"] = "user:" + secret
 	env["PROXY_ENCRYPT"], env["PROXY_REDIS_URL"] = key, "redis://user:"+secret+"@127.0.0.1:6379/0"
 	p := agenttest.Start(t, agenttest.Options{Env: env})
 	p.StartOrigin(t, origintest.Config{Server: "o1", Register: "http://" + p.System + agenttest.RegisterPath + "/" + secret})

@@ -26,7 +26,7 @@ func (b builder) migrateCommand() *cli.Command {
 	redis := slices.DeleteFunc(config.Settings[config.Config](), func(s config.Setting) bool {
 		return !strings.HasPrefix(s.Flag, "redis-") && s.Flag != "cluster-name"
 	})
-	return b.command("migrate", "keep Redis and a Raft cluster in sync while peers move between them", migrate, append([]cli.Flag{
+	return b.command("migrate", "keep Redis and Raft in sync while peers move between them", migrate, append([]cli.Flag{
 		&cli.StringFlag{Name: "from", Usage: "current backend: redis or raft"},
 		&cli.StringFlag{Name: "to", Usage: "new backend: raft or redis"},
 		&cli.BoolFlag{Name: "once", Usage: "sync once and exit"},
@@ -53,11 +53,14 @@ func migrate(ctx context.Context, c call) error {
 	go func() { defer close(ended); log.Run(ctx) }()
 
 	sides := map[string]side{"redis": redisSide{log}, "raft": raftSide{c.api}}
-	m := migration{process: c.process, names: [2]string{from, to}, sides: [2]side{sides[from], sides[to]}}
-	if err := m.sync(ctx); err != nil || c.Bool("once") {
+	m := migration{call: c, names: [2]string{from, to}, sides: [2]side{sides[from], sides[to]}}
+	if err := m.sync(ctx); err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintln(c.process.Stdout, "both know the same, and will until you interrupt this: restart the peers one after the other")
+	if c.Bool("once") {
+		return command.Print(c.Context, "", row{"synced": true})
+	}
+	_ = command.Print(c.Context, "both know the same, and will until you interrupt this: restart the peers one after the other\n", row{"synced": true})
 	return m.run(ctx)
 }
 
@@ -82,7 +85,7 @@ func (nopObserver) Restored(*fsm.State)                         {}
 
 // migration syncs two backends in both directions.
 type migration struct {
-	process   command.Process
+	call      call
 	names     [2]string
 	sides     [2]side
 	conflicts int // as last printed
@@ -96,7 +99,7 @@ func (m *migration) run(ctx context.Context) error {
 		began := time.Now()
 		err := m.sync(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
-			_, _ = fmt.Fprintf(m.process.Stderr, "srsx: %v; trying again\n", err)
+			_, _ = fmt.Fprintf(m.call.process.Stderr, "srsx: %v; trying again\n", err)
 		}
 		failing = err != nil
 		select {
@@ -125,7 +128,8 @@ func (m *migration) sync(ctx context.Context) error {
 		missing, conflicts := states[i].ImportCommands(other)
 		if i == 1 && conflicts != m.conflicts {
 			m.conflicts = conflicts
-			_, _ = fmt.Fprintf(m.process.Stdout, "%d streams are on one origin by %s and on another by %s\n", conflicts, m.names[0], m.names[1])
+			text := fmt.Sprintf("%d streams are on one origin by %s and on another by %s\n", conflicts, m.names[0], m.names[1])
+			_ = command.Print(m.call.Context, text, row{"conflicts": conflicts})
 		}
 		if len(missing) == 0 {
 			continue
@@ -134,7 +138,8 @@ func (m *migration) sync(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.names[i], err)
 		}
-		_, _ = fmt.Fprintf(m.process.Stdout, "%s learnt %d changes from %s\n", m.names[i], merged.Changes, m.names[1-i])
+		text := fmt.Sprintf("%s learnt %d changes from %s\n", m.names[i], merged.Changes, m.names[1-i])
+		_ = command.Print(m.call.Context, text, row{"to": m.names[i], "changes": merged.Changes, "from": m.names[1-i]})
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,12 +17,20 @@ import (
 func watch(ctx context.Context, c call) error {
 	return c.api.Events(ctx, func(event []byte) error {
 		if c.wantsJSON() {
-			_, err := fmt.Fprintf(c.process.Stdout, "%s\n", event)
-			return err
+			return c.printJSON(fmt.Appendf(nil, "%s\n", event))
 		}
-		var e struct{ At, Kind, Stream, Origin, From, Peer, Reason string }
+		var e struct {
+			At, Kind, Stream, Display, Origin, From, Peer, Reason string
+
+			OriginName string `json:"origin_name"`
+			FromName   string `json:"from_name"`
+		}
 		if err := json.Unmarshal(event, &e); err != nil {
 			return fmt.Errorf("event: %w", err)
+		}
+		if at, err := time.Parse(time.RFC3339, e.At); err == nil && command.WantsShort(c.Context) {
+			e.At = at.Local().Format(time.TimeOnly)
+			e.Stream, e.Origin, e.From = cmp.Or(e.Display, e.Stream), cmp.Or(e.OriginName, e.Origin), cmp.Or(e.FromName, e.From)
 		}
 		line := fmt.Sprintf("%s  %-14s %s", e.At, e.Kind, strings.TrimSpace(e.Stream+" "+e.Origin+e.Peer))
 		if e.From != "" {
@@ -30,8 +39,7 @@ func watch(ctx context.Context, c call) error {
 		if e.Reason != "" {
 			line += "  (" + e.Reason + ")"
 		}
-		_, err := fmt.Fprintln(c.process.Stdout, line)
-		return err
+		return c.printLine(line)
 	})
 }
 
@@ -49,21 +57,7 @@ func monitor(ctx context.Context, c call) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for n := 1; ; n++ {
-		// One write per refresh, so that the terminal does not flicker.
-		var screen bytes.Buffer
-		if command.IsTerminal(c.process.Stdout) {
-			screen.WriteString("\x1b[H\x1b[2J") // clear the screen
-		}
-		page := c
-		page.process.Stdout, page.process.Stderr = &screen, &screen
-		err := page.printList(ctx, "/api/v1/members", "members", columns{"name", "state", "role", "streams", "sessions"})
-		if err == nil {
-			screen.WriteByte('\n')
-			err = page.printList(ctx, "/api/v1/origins", "origins", columns{"id", "state", "weight", "streams", "last_seen"})
-		}
-		if err == nil {
-			_, err = c.process.Stdout.Write(append(screen.Bytes(), '\n'))
-		}
+		err := refresh(ctx, c)
 		if ctx.Err() != nil {
 			return nil // an interrupt is the normal way to exit
 		}
@@ -76,4 +70,25 @@ func monitor(ctx context.Context, c call) error {
 		case <-ticker.C:
 		}
 	}
+}
+
+// refresh prints one screen in one write, so that the terminal does not flicker.
+func refresh(ctx context.Context, c call) error {
+	var screen bytes.Buffer
+	if command.IsTerminal(c.process.Stdout) && !c.wantsJSON() {
+		screen.WriteString("\x1b[H\x1b[2J") // clear the screen
+	}
+	page := c
+	page.process.Stdout, page.process.Stderr = &screen, &screen
+	members := layout{[]string{"name", "state", "role", "streams", "sessions"}, membersLayout().short}
+	if err := page.printList(ctx, membersPath, "members", members); err != nil {
+		return err
+	}
+	screen.WriteByte('\n')
+	origins := layout{[]string{"id", "state", "weight", "streams", "last_seen"}, originColumns()}
+	if err := page.printList(ctx, originsPath, "origins", origins); err != nil {
+		return err
+	}
+	_, err := c.process.Stdout.Write(append(screen.Bytes(), '\n'))
+	return err
 }

@@ -132,3 +132,14 @@ func TestMonitorContinuesWithoutALeader(t *testing.T) {
 		t.Errorf("monitor = %d, %q, %q; want two refreshes that may be out of date", code, out, errs)
 	}
 }
+
+func TestRemarksOfThePeerArePrinted(t *testing.T) {
+	t.Parallel()
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"warnings":["unknown key"],"data":{"total":25040,"sessions":[{}],"silent":["peer2"]}}`)
+	}))
+	defer peer.Close()
+	p := &agenttest.Peer{System: peer.Listener.Addr().String()}
+	requireOutput(t, p, "origin drain a", "warning: unknown key")
+	requireOutput(t, p, "session list", "1 of 25040 sessions", "peer2 did not answer")
+}

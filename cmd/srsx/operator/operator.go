@@ -20,14 +20,13 @@ import (
 	"srsx/proxy/admin"
 )
 
-// Commands returns all operator commands.
+// Commands returns all operator commands, the most used first.
 func Commands(p command.Process) []*cli.Command {
 	b := builder{p}
 	return append([]*cli.Command{
-		b.command("members", "list the peers",
-			list("/api/v1/members", "members", columns{"name", "addr", "state", "role", "version", "streams", "sessions", "insecure"})),
-		b.originCommand(), b.placementCommand(), b.streamCommand(), b.planCommand(), b.sessionCommand(), b.signCommand(),
-		b.monitorCommand(), b.doctorCommand(), b.debugCommand(),
+		b.doctorCommand(), b.command("members", "list the peers", list(membersPath, "members", membersLayout())),
+		b.originCommand(), b.placementCommand(), b.sessionCommand(), b.streamCommand(), b.planCommand(), b.signCommand(),
+		b.monitorCommand(), b.debugCommand(), b.completeCommand(),
 	}, b.clusterCommands()...)
 }
 
@@ -47,10 +46,9 @@ type action func(ctx context.Context, c call) error
 // command builds a command from a synopsis such as "weight ID N".
 func (b builder) command(synopsis, help string, do action, flags ...cli.Flag) *cli.Command {
 	name, args, _ := strings.Cut(synopsis, " ")
-	format := &cli.StringFlag{Name: "format", Value: "table", Usage: "table or json"}
 	return &cli.Command{
 		Name: name, Usage: help, ArgsUsage: args,
-		Flags:  slices.Concat(config.Flags(config.Settings[config.Client]()), []cli.Flag{format}, flags),
+		Flags:  slices.Concat(flags, config.Flags(config.Settings[config.Client]())),
 		Action: command.WithArgs(func(c *cli.Context) error { return b.run(c, do) }),
 	}
 }
@@ -66,9 +64,6 @@ func (b builder) destructive(synopsis, help string, do action, flags ...cli.Flag
 }
 
 func (b builder) run(c *cli.Context, do action) error {
-	if f := c.String("format"); f != "table" && f != "json" {
-		return command.UsageErrorf("-format %q is neither table nor json", f)
-	}
 	api, err := newClient(config.Source{Flags: config.GivenFlags(c), Env: b.process.Env})
 	if err != nil {
 		return err
@@ -109,14 +104,18 @@ func newClient(source config.Source) (*admin.Client, error) {
 
 func yesFlag() cli.Flag { return &cli.BoolFlag{Name: "yes", Usage: "skip the confirmation"} }
 
+func (c call) isInteractive() bool {
+	return !c.Bool("yes") && command.IsTerminal(c.process.Stdin) && command.IsTerminal(c.process.Stderr)
+}
+
 // confirm asks the user at a terminal whether to proceed. Scripts and -yes are not asked. The
 // prompt repeats the command with the given flags.
 func (c call) confirm(ctx context.Context, flags ...string) error {
-	if c.Bool("yes") || !command.IsTerminal(c.process.Stdin) || !command.IsTerminal(c.process.Stderr) {
+	if !c.isInteractive() {
 		return nil
 	}
 	words := slices.Concat([]string{c.Command.HelpName}, c.Args().Slice(), flags)
-	_, _ = fmt.Fprintf(c.process.Stderr, "%s: %s\nAre you sure? [y/N] ", strings.Join(words, " "), c.Command.Usage)
+	_, _ = fmt.Fprintf(c.process.Stderr, "%s: %s\nAre you sure? [y/N] ", command.Printable(strings.Join(words, " ")), c.Command.Usage)
 	answered := make(chan string, 1)
 	go func() { // may leak: the read cannot be cancelled, but the process exits soon
 		line, _ := bufio.NewReader(c.process.Stdin).ReadString('\n')

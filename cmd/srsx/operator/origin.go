@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,15 +14,14 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"srsx/cmd/srsx/command"
+	"srsx/lb"
 	"srsx/proxy/admin"
 )
 
 func (b builder) originCommand() *cli.Command {
-	return &cli.Command{Name: "origin", Usage: "list and manage origins", Subcommands: []*cli.Command{
+	return &cli.Command{Name: "origin", Usage: "list and manage origins, by device_id or id", Subcommands: []*cli.Command{
 		b.command("list", "list the origins", listOrigins),
-		b.command("inspect ID", "show one origin", func(ctx context.Context, c call) error {
-			return c.printObject(ctx, c.originPath())
-		}),
+		b.command("inspect ID", "show one origin", inspectOrigin),
 		b.command("drain ID", "take no new streams; end the others at the deadline", drainOrigin,
 			&cli.DurationFlag{Name: "deadline", Usage: "time until sessions are ended, such as 10m", DefaultText: "never"},
 			&cli.BoolFlag{Name: "wait", Usage: "wait until no stream is left, and show progress"}, yesFlag()),
@@ -37,18 +37,71 @@ func (b builder) originCommand() *cli.Command {
 
 func (c call) originPath() string { return admin.OriginPath(c.Args().First()) }
 
-// listOrigins prints refused registrations to standard error, so that scripts get only the table.
+const originsPath = "/api/v1/origins"
+
+func originColumns() []column {
+	state := column{header: "state", value: func(r row) string {
+		if until := timeAgo("", "drain_until").value(r); until != "" {
+			return r.text("state") + ", deadline " + until
+		}
+		return r.text("state")
+	}}
+	return []column{
+		{header: "name", value: nameOfOrigin}, state, field("streams"), field("weight"), field("ip"), timeAgo("seen", "last_seen"), field("id"),
+	}
+}
+
+func inspectOrigin(ctx context.Context, c call) error {
+	within := func(header, object, key string) column {
+		return column{header: header, value: func(r row) string {
+			if inner, ok := r[object].(map[string]any); ok {
+				r = inner
+			}
+			return strings.TrimSuffix(strings.TrimPrefix(r.text(key), "["), "]") // a list
+		}}
+	}
+	short := append(originColumns(), field("service"), field("pid"), timeAgo("up", "up_since"), yesNo("static"), field("max_streams"),
+		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("connections", "load", "Connections"))
+	for p := lb.RTMP; p <= lb.RTC; p++ {
+		short = append(short, within(p.String(), "endpoints", p.String()))
+	}
+	return c.printObject(ctx, c.originPath(), short)
+}
+
+// listOrigins also says how to register the first origin, and why a registration was refused.
 func listOrigins(ctx context.Context, c call) error {
-	cols := columns{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
-	if err := c.printList(ctx, "/api/v1/origins", "origins", cols); err != nil {
+	origins, err := c.fetch(ctx, originsPath, "origins")
+	if err != nil {
 		return err
 	}
-	var answer struct{ Refused []admin.RefusedRegistration }
-	_ = c.api.Get(ctx, "/api/v1/registrations/refused", &answer) // an older peer has no such path
-	for _, r := range answer.Refused {
-		_, _ = fmt.Fprintf(c.process.Stderr, "%s\n  to allow it: %s\n", r, r.Remedy)
+	if command.WantsShort(c.Context) {
+		slices.SortStableFunc(origins.rows, func(a, b row) int { return cmp.Compare(nameOfOrigin(a), nameOfOrigin(b)) })
 	}
-	return nil
+	wide := []string{"id", "device_id", "ip", "state", "weight", "streams", "drain_until", "last_seen"}
+	err = c.printListing(origins, "origins", layout{wide, originColumns()})
+	var answer struct {
+		Refused   []admin.RefusedRegistration
+		Heartbeat string
+	}
+	_ = c.api.Get(ctx, "/api/v1/registrations/refused", &answer) // an older peer has no such path
+	if len(origins.rows) == 0 {
+		c.noteHeartbeat(answer.Heartbeat)
+	}
+	for _, r := range answer.Refused {
+		c.note("%s", r)
+		c.note("  to allow it: %s", r.Remedy)
+	}
+	return err
+}
+
+func (c call) noteHeartbeat(block string) {
+	if block == "" || c.wantsJSON() {
+		return
+	}
+	const advice = "\nNo origin is registered. Add this to each srs.conf, with its own device_id,\nand restart SRS:\n\n"
+	for line := range strings.SplitSeq(advice+block, "\n") {
+		c.note("%s", line)
+	}
 }
 
 func setWeight(ctx context.Context, c call) error {
@@ -95,7 +148,7 @@ func awaitDrained(ctx context.Context, c call, path string) error {
 			if until := origin.DrainUntil; until != nil && left > 0 {
 				line += ", ended at " + until.Local().Format(time.TimeOnly)
 			}
-			_, _ = fmt.Fprintln(c.process.Stdout, line)
+			_ = command.Print(c.Context, line+"\n", row{"streams": left, "drain_until": origin.DrainUntil})
 			before = left
 		}
 		if before == 0 {
@@ -118,20 +171,21 @@ func (b builder) planCommand() *cli.Command {
 func planDrain(ctx context.Context, c call) error {
 	path := c.originPath() + "/plan"
 	if c.wantsJSON() {
-		return c.printObject(ctx, path)
+		return c.send(ctx, "GET", path, nil)
 	}
 	var plan struct {
 		Total    int
 		Unplaced int            `json:"homeless"`
 		ByOrigin map[string]int `json:"takers"`
-		Streams  []map[string]any
+		Streams  []row
 	}
 	if err := c.api.Get(ctx, path, &plan); err != nil {
 		return err
 	}
+	names := c.originNames(ctx)
 	var shares []string
 	for _, id := range slices.Sorted(maps.Keys(plan.ByOrigin)) {
-		shares = append(shares, fmt.Sprintf("%d to %s", plan.ByOrigin[id], id))
+		shares = append(shares, fmt.Sprintf("%d to %s", plan.ByOrigin[id], cmp.Or(names[id], id)))
 	}
 	if plan.Unplaced > 0 {
 		shares = append(shares, fmt.Sprintf("%d to no origin", plan.Unplaced))
@@ -139,9 +193,9 @@ func planDrain(ctx context.Context, c call) error {
 	if more := plan.Total - len(plan.Streams); more > 0 {
 		shares = append(shares, fmt.Sprintf("%d not looked at", more))
 	}
-	_, _ = fmt.Fprintln(c.process.Stdout, strings.TrimSuffix(plural(plan.Total, "stream")+": "+strings.Join(shares, ", "), ": "))
+	_ = c.printLine(strings.TrimSuffix(plural(plan.Total, "stream")+": "+strings.Join(shares, ", "), ": "))
 	if len(plan.Streams) > 0 {
-		printTable(c.process.Stdout, columns{"stream", "to", "reason"}, plan.Streams)
+		c.printTable(layout{[]string{"stream", "to", "reason"}, []column{streamName(), names.column("to"), field("reason")}}, plan.Streams)
 	}
 	return nil
 }

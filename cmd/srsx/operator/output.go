@@ -1,84 +1,143 @@
 package operator
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
+	"srsx/cmd/srsx/command"
 )
 
-// columns are the API fields that a table shows.
-type columns []string
+func (c call) wantsJSON() bool { return command.WantsJSON(c.Context) }
 
-func (c call) wantsJSON() bool { return c.String("format") == "json" }
+// note prints a remark to standard error, so that scripts get only the table.
+func (c call) note(format string, args ...any) {
+	_, _ = fmt.Fprintln(c.process.Stderr, command.Printable(fmt.Sprintf(format, args...)))
+}
+
+func (c call) printLine(line string) error {
+	_, err := fmt.Fprintln(c.process.Stdout, command.Printable(line))
+	return err
+}
+
+func (c call) printJSON(encoded []byte) error {
+	_, err := io.WriteString(c.process.Stdout, command.PrintableJSON(encoded))
+	return err
+}
+
+// listing is a response that has a list.
+type listing struct {
+	body []byte
+	data row
+	rows []row
+}
+
+// fetch gets a response whose list is under key.
+func (c call) fetch(ctx context.Context, path, key string) (l listing, err error) {
+	if l.body, err = c.api.Call(ctx, "GET", path, nil); err != nil {
+		return l, err
+	}
+	decoder := json.NewDecoder(bytes.NewReader(l.body))
+	decoder.UseNumber()
+	if err = decoder.Decode(&struct{ Data *row }{&l.data}); err != nil {
+		return l, fmt.Errorf("answer of the peer: %w", err)
+	}
+	items, _ := l.data[key].([]any) // null means empty
+	l.rows = make([]row, len(items))
+	for i, item := range items {
+		l.rows[i], _ = item.(map[string]any)
+	}
+	return l, nil
+}
+
+// total returns the number of rows on all pages.
+func (l listing) total() int {
+	total, _ := strconv.Atoi(l.data.text("total"))
+	return max(total, len(l.rows))
+}
 
 // list returns an action that calls printList.
-func list(path, key string, cols columns) action {
-	return func(ctx context.Context, c call) error { return c.printList(ctx, path, key, cols) }
+func list(path, key string, table layout) action {
+	return func(ctx context.Context, c call) error { return c.printList(ctx, path, key, table) }
 }
 
-// printList prints the array under key in the response as a table.
-func (c call) printList(ctx context.Context, path, key string, cols columns) error {
-	if c.wantsJSON() {
-		return c.printObject(ctx, path)
-	}
-	var data map[string]any
-	if err := c.api.Get(ctx, path, &data); err != nil {
+// printList prints the list under key in the response.
+func (c call) printList(ctx context.Context, path, key string, table layout) error {
+	l, err := c.fetch(ctx, path, key)
+	if err != nil {
 		return err
 	}
-	list, _ := data[key].([]any) // null means empty
-	rows := make([]map[string]any, len(list))
-	for i := range list {
-		rows[i], _ = list[i].(map[string]any)
-	}
-	printTable(c.process.Stdout, cols, rows)
-	if freshness, _ := data["freshness"].(map[string]any); freshness["stale"] == true {
-		_, _ = fmt.Fprintln(c.process.Stderr, "may be out of date: the peer has no leader in reach")
-	}
-	return nil
+	return c.printListing(l, key, table)
 }
 
-func printTable(w io.Writer, cols columns, rows []map[string]any) {
-	t := table.NewWriter()
-	t.SetOutputMirror(w)
-	style := table.StyleDefault
-	style.Options = table.OptionsNoBordersAndSeparators
-	t.SetStyle(style)
-	header := make(table.Row, len(cols))
-	for i, col := range cols {
-		header[i] = strings.ToUpper(col)
+// printListing also says what the list lacks.
+func (c call) printListing(l listing, noun string, table layout) (err error) {
+	if c.wantsJSON() {
+		err = c.printJSON(l.body)
+	} else {
+		c.printTable(table, l.rows)
 	}
-	t.AppendHeader(header)
-	for _, row := range rows {
-		cells := make(table.Row, len(cols))
-		for i, col := range cols {
-			if cells[i] = row[col]; cells[i] == nil {
-				cells[i] = "-"
+	if len(l.rows) < l.total() {
+		c.note("the list is cut: %d of %d %s; see %s -h", len(l.rows), l.total(), noun, c.Command.HelpName)
+	}
+	silent, _ := l.data["silent"].([]any)
+	for _, peer := range silent {
+		c.note("the list is incomplete: %v did not answer", peer)
+	}
+	c.noteStale(l.data)
+	return err
+}
+
+func (c call) noteStale(data row) {
+	if freshness, _ := data["freshness"].(map[string]any); freshness["stale"] == true && !c.wantsJSON() {
+		c.note("may be out of date: the peer has no leader in reach")
+	}
+}
+
+// printObject prints the data of the response, one field per line. The wide form is indented JSON.
+func (c call) printObject(ctx context.Context, path string, short []column) error {
+	l, err := c.fetch(ctx, path, "")
+	switch {
+	case err != nil:
+		return err
+	case c.wantsJSON():
+		return c.printJSON(l.body)
+	case command.WantsShort(c.Context):
+		for _, col := range short {
+			if value := col.value(l.data); value != "" {
+				c.printLabelled(fmt.Sprintf("%-13s", col.header), value)
 			}
 		}
-		t.AppendRow(cells)
+		c.noteStale(l.data)
+		return nil
 	}
-	t.Render()
-}
-
-// printObject prints the data of the response, one field per line.
-func (c call) printObject(ctx context.Context, path string) error {
-	if c.wantsJSON() {
-		return c.send(ctx, "GET", path, nil)
-	}
-	var data json.RawMessage
-	if err := c.api.Get(ctx, path, &data); err != nil {
+	var response struct{ Data json.RawMessage }
+	var indented bytes.Buffer
+	if err = json.Unmarshal(l.body, &response); err != nil {
 		return err
 	}
-	out := json.NewEncoder(c.process.Stdout)
-	out.SetIndent("", "  ")
-	out.SetEscapeHTML(false)
-	return out.Encode(data)
+	if err = json.Indent(&indented, response.Data, "", "  "); err != nil {
+		return err
+	}
+	return c.printJSON(append(indented.Bytes(), '\n'))
+}
+
+// withQuery appends those of the named flags that are set.
+func (c call) withQuery(path string, flags ...string) string {
+	query := url.Values{}
+	for _, name := range flags {
+		if value := c.Value(name); c.IsSet(name) && value != false {
+			query.Set(name, fmt.Sprint(value))
+		}
+	}
+	return strings.TrimSuffix(path+"?"+query.Encode(), "?")
 }
 
 // send makes a request. It prints nothing, except the response with -format json.
@@ -87,8 +146,13 @@ func (c call) send(ctx context.Context, method, path string, body any) error {
 	if err != nil {
 		return err
 	}
+	var response struct{ Warnings []string }
+	_ = json.Unmarshal(answer, &response) // the request has succeeded either way
+	for _, warning := range response.Warnings {
+		c.note("srsx: warning: %s", warning)
+	}
 	if c.wantsJSON() {
-		_, err = c.process.Stdout.Write(answer)
+		err = c.printJSON(answer)
 	}
 	return err
 }

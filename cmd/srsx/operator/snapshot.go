@@ -2,9 +2,11 @@ package operator
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -18,7 +20,10 @@ const snapshotPath = "/api/v1/snapshot"
 func (b builder) snapshotCommand() *cli.Command {
 	return &cli.Command{Name: "snapshot", Usage: "back up and restore the cluster state", Subcommands: []*cli.Command{
 		b.command("save FILE", "write a snapshot to a file", func(ctx context.Context, c call) error {
-			return c.download(ctx, snapshotPath, c.Args().First())
+			if err := c.download(ctx, snapshotPath, c.Args().First()); err != nil {
+				return err
+			}
+			return command.Print(c.Context, "", row{"file": c.Args().First()})
 		}),
 		b.destructive("restore FILE", "restore a snapshot on all peers", restoreSnapshot),
 		{Name: "inspect", Usage: "verify and summarize a snapshot file", ArgsUsage: "FILE", Action: command.WithArgs(inspectSnapshot)},
@@ -55,11 +60,14 @@ func inspectSnapshot(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	id := "-"
-	if cluster, founded := state.Cluster(); founded {
-		id = cluster.ID
+	cluster, _ := state.Cluster()
+	summary := row{
+		"cluster": cluster.ID, "index": state.Index(), "written": state.Now().Format(time.RFC3339),
+		"origins": state.OriginCount(), "placements": state.Len(), "hash": fmt.Sprintf("%016x", state.Hash()),
 	}
-	_, err = fmt.Fprintf(c.App.Writer, "cluster     %s\nindex       %d\nwritten     %s\norigins     %d\nplacements  %d\nhash        %016x\n",
-		id, state.Index(), state.Now().Format(time.RFC3339), len(state.Origins()), state.Len(), state.Hash())
-	return err
+	var text strings.Builder
+	for _, key := range []string{"cluster", "index", "written", "origins", "placements", "hash"} {
+		fmt.Fprintf(&text, "%-12s%s\n", key, cmp.Or(field(key).of(summary), "-"))
+	}
+	return command.Print(c, text.String(), summary)
 }

@@ -1,8 +1,9 @@
 package operator
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"net"
 	"net/url"
 
 	"github.com/urfave/cli/v2"
@@ -17,18 +18,16 @@ func (b builder) placementCommand() *cli.Command {
 	return &cli.Command{Name: "placement", Usage: "list and change the origins of streams", Subcommands: []*cli.Command{
 		b.command("list", "list the placements", listPlacements, consistent,
 			&cli.StringFlag{Name: "origin", Usage: "only streams on this origin"},
-			&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}),
+			&cli.StringFlag{Name: "prefix", Usage: "only streams with this prefix, with or without the vhost"}, startFlag(), countFlag()),
 		b.command("get STREAM", "show the placement of a stream", onPlacement(getPlacement), consistent),
 		b.command("explain STREAM", "show how an origin is chosen for a stream", onPlacement(explain),
 			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: "rtmp, http, api, srt or rtc"}),
-		b.command("move STREAM", "place a stream on another origin; its clients have to reconnect", onPlacement(move),
-			&cli.StringFlag{Name: "to", Usage: "id of the origin"}, yesFlag()),
+		b.command("move STREAM", "place a stream on another origin; its clients must reconnect", onPlacement(move),
+			&cli.StringFlag{Name: "to", Usage: "device_id or id of the origin"}, yesFlag()),
 		b.destructive("forget STREAM", "remove a placement and end its sessions", onPlacement(func(ctx context.Context, c call, path string) error {
 			return c.send(ctx, "DELETE", path, nil)
 		})),
-		b.command("history STREAM", "list the events of a stream", onPlacement(func(ctx context.Context, c call, path string) error {
-			return c.printList(ctx, path+"/history", "events", columns{"at", "kind", "origin", "from", "epoch", "reason"})
-		})),
+		b.command("history STREAM", "list the events of a stream", onPlacement(history)),
 		b.command("watch", "follow the events of streams and origins", watch),
 	}}
 }
@@ -44,49 +43,91 @@ func onPlacement(do func(ctx context.Context, c call, path string) error) action
 	}
 }
 
+const (
+	placementsPath = "/api/v1/placements"
+	sessionsPath   = "/api/v1/sessions"
+)
+
+func startFlag() cli.Flag { return &cli.UintFlag{Name: "start", Usage: "skip this many"} }
+
+func countFlag() cli.Flag {
+	return &cli.UintFlag{Name: "count", Usage: "list at most this many", DefaultText: "all"}
+}
+
+func placementColumns(names originNames) []column {
+	return []column{streamName(), names.column("origin"), yesNo("publishing"), field("sessions"), timeAgo("placed", "placed_at")}
+}
+
 func listPlacements(ctx context.Context, c call) error {
-	query := url.Values{}
-	for _, name := range []string{"origin", "prefix"} {
-		if v := c.String(name); v != "" {
-			query.Set(name, v)
-		}
-	}
-	if c.Bool("consistent") {
-		query.Set("consistent", "")
-	}
-	return c.printList(ctx, "/api/v1/placements?"+query.Encode(), "placements",
-		columns{"stream", "origin", "epoch", "publishing", "sessions", "placed_at"})
+	return c.printList(ctx, c.withQuery(placementsPath, "origin", "prefix", "consistent", "start", "count"), "placements",
+		layout{[]string{"stream", "origin", "epoch", "publishing", "sessions", "placed_at"}, placementColumns(c.originNames(ctx))})
 }
 
 func getPlacement(ctx context.Context, c call, path string) error {
-	if c.Bool("consistent") {
-		path += "?consistent"
+	return c.printObject(ctx, c.withQuery(path, "consistent"), append(placementColumns(c.originNames(ctx)), field("epoch")))
+}
+
+func history(ctx context.Context, c call, path string) error {
+	names := c.originNames(ctx)
+	return c.printList(ctx, path+"/history", "events", layout{
+		[]string{"at", "kind", "origin", "from", "epoch", "reason"},
+		[]column{timeAgo("when", "at"), field("kind"), names.column("origin"), names.column("from"), field("reason")},
+	})
+}
+
+type explanation struct {
+	Summary, Do string // empty from an older peer
+	Rule, Pool  string
+	Placed      *struct{ Origin string }
+	Candidates  []row
+}
+
+// headline is the first line of the wide form. Scripts may read its first clause.
+func (e explanation) headline() string {
+	state, outlook := "not placed", "it would go where chosen is true"
+	if e.Placed != nil {
+		state, outlook = "placed on "+e.Placed.Origin, "a new placement would go where chosen is true"
 	}
-	return c.printObject(ctx, path)
+	if e.Do != "" {
+		outlook = e.Summary + " Next: " + e.Do
+	}
+	return state + "; " + outlook
 }
 
 func explain(ctx context.Context, c call, path string) error {
-	path += "/explain?protocol=" + url.QueryEscape(c.String("protocol"))
+	path = c.withQuery(path+"/explain", "protocol")
 	if c.wantsJSON() {
-		return c.printObject(ctx, path)
+		return c.send(ctx, "GET", path, nil)
 	}
-	var stream struct {
-		Rule, Pool string
-		Placed     *struct{ Origin string }
-		Candidates []map[string]any
-	}
-	if err := c.api.Get(ctx, path, &stream); err != nil {
+	var e explanation
+	if err := c.api.Get(ctx, path, &e); err != nil {
 		return err
 	}
-	if p := stream.Placed; p != nil {
-		_, _ = fmt.Fprintf(c.process.Stdout, "placed on %s; a new placement would go where chosen is true\n", p.Origin)
+	if command.WantsShort(c.Context) {
+		c.printLabelled("", cmp.Or(e.Summary, e.headline()))
+		if e.Do != "" {
+			c.printLabelled("next: ", e.Do)
+		}
+		if len(e.Candidates) == 0 {
+			return nil
+		}
+		_ = c.printLine("")
 	} else {
-		_, _ = fmt.Fprintln(c.process.Stdout, "not placed; it would go where chosen is true")
+		_ = c.printLine(e.headline())
 	}
-	if stream.Rule != "" {
-		_, _ = fmt.Fprintf(c.process.Stdout, "rule %s wants pool %s\n", stream.Rule, stream.Pool)
+	if e.Rule != "" {
+		_ = c.printLine("rule " + e.Rule + " wants pool " + e.Pool)
 	}
-	printTable(c.process.Stdout, columns{"origin", "score", "chosen", "reason"}, stream.Candidates)
+	verdict := column{header: "for a new placement", value: func(r row) string {
+		if r["chosen"] == true {
+			return "chosen"
+		}
+		return cmp.Or(r.text("reason"), "eligible")
+	}}
+	c.printTable(layout{
+		[]string{"origin", "score", "chosen", "reason"},
+		[]column{c.originNames(ctx).column("origin"), number("score", "score", "%.3f", 1), verdict},
+	}, e.Candidates)
 	return nil
 }
 
@@ -102,22 +143,46 @@ func move(ctx context.Context, c call, path string) error {
 
 func (b builder) streamCommand() *cli.Command {
 	return &cli.Command{Name: "stream", Usage: "list the streams of an edge", Subcommands: []*cli.Command{
-		b.command("list", "list the streams that this peer pulls once for all their viewers",
-			list("/api/v1/pulls", "streams", columns{"stream", "kind", "from", "viewers", "hit_ratio", "buffer", "started"})),
+		b.command("list", "list the streams that this peer pulls once for all their viewers", listPulls),
 	}}
+}
+
+func listPulls(ctx context.Context, c call) error {
+	return c.printList(ctx, "/api/v1/pulls", "streams", layout{
+		[]string{"stream", "kind", "from", "viewers", "hit_ratio", "buffer", "started"},
+		[]column{
+			streamName(), field("kind"), c.originNames(ctx).column("from"), field("viewers"),
+			optional(number("hits", "hit_ratio", "%.0f%%", 100)), optional(number("buffer", "buffer", "%.0f kB", 1e-3)), timeAgo("started", "started"),
+		},
+	})
 }
 
 func (b builder) sessionCommand() *cli.Command {
 	return &cli.Command{Name: "session", Usage: "list and end sessions", Subcommands: []*cli.Command{
-		b.command("list", "list the sessions of all peers", list("/api/v1/sessions", "sessions",
-			columns{"id", "peer", "stream", "origin", "kind", "publish", "client", "bytes_in", "bytes_out", "started"})),
+		b.command("list", "list the sessions of all peers, up to 20000 of each", listSessions,
+			&cli.StringFlag{Name: "stream", Usage: "only sessions of this stream"}, startFlag(), countFlag()),
 		b.destructive("kick ID", "end a session", kick,
 			&cli.StringFlag{Name: "peer", Usage: "peer that has the session", DefaultText: "any"}),
 	}}
 }
 
+func listSessions(ctx context.Context, c call) error {
+	kind := column{header: "kind", value: func(r row) string { return r.text("kind") + map[any]string{true: " in", false: " out"}[r["publish"]] }}
+	client := column{header: "client", value: func(r row) string {
+		host, _, _ := net.SplitHostPort(r.text("client"))
+		return host
+	}}
+	return c.printList(ctx, c.withQuery(sessionsPath, "stream", "start", "count"), "sessions", layout{
+		[]string{"id", "peer", "stream", "origin", "kind", "publish", "client", "bytes_in", "bytes_out", "started"},
+		[]column{
+			field("id"), streamName(), kind, client,
+			optional(c.originNames(ctx).column("origin")), optional(field("peer")), timeAgo("started", "started"),
+		},
+	})
+}
+
 func kick(ctx context.Context, c call) error {
-	path := "/api/v1/sessions/" + url.PathEscape(c.Args().First())
+	path := sessionsPath + "/" + url.PathEscape(c.Args().First())
 	if peer := c.String("peer"); peer != "" {
 		path += "?peer=" + url.QueryEscape(peer)
 	}

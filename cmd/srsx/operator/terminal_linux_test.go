@@ -3,6 +3,8 @@ package operator_test
 import (
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -128,6 +130,45 @@ func TestEndingSessionsAsksForConfirmation(t *testing.T) {
 		})
 		if shown := terminal.all(); !strings.Contains(shown, asked) || strings.Contains(shown, "[y/N]") != (asked != "") {
 			t.Errorf("%s: shows %q; want the question %q", line, shown, asked)
+		}
+	}
+}
+
+func TestATerminalGetsShortTablesOfItsWidth(t *testing.T) {
+	t.Parallel()
+	p := twoOrigins(t)
+	p.Publish(t, "one")
+	for width, want := range map[uint16]string{200: "dev-o", 60: "no room for PEER, ORIGIN"} {
+		terminal := openTerminal(t)
+		if err := unix.IoctlSetWinsize(int(terminal.program.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: width}); err != nil {
+			t.Fatal(err)
+		}
+		agenttest.Main(t.Context(), command.Process{
+			Args: []string{"srsx", "session", "list", "-addr", p.System}, Env: agenttest.NoEnv, Stdout: terminal.program, Stderr: terminal.program,
+		})
+		if shown := terminal.all(); !strings.Contains(shown, want) {
+			t.Errorf("%d columns show\n%s\nwant %q", width, shown, want)
+		}
+	}
+}
+
+func TestRemovingALivingPeerSaysSo(t *testing.T) {
+	t.Parallel()
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"data":{"peers":[{"name":"a","id":"7"}],"members":[{"name":"a","state":"alive"},{"name":"b","state":"failed"}]}}`)
+	}))
+	defer peer.Close()
+	for line, alive := range map[string]bool{"force-leave a": true, "raft remove-peer 7": true, "force-leave b": false} {
+		args, terminal := strings.Fields("srsx "+line+" -addr "+peer.URL), openTerminal(t)
+		if _, err := terminal.screen.WriteString("n\n"); err != nil {
+			t.Fatal(err)
+		}
+		code := agenttest.Main(t.Context(), command.Process{Args: args, Env: agenttest.NoEnv, Stdin: terminal.program, Stdout: io.Discard, Stderr: terminal.program})
+		if before, _, asked := strings.Cut(terminal.all(), "[y/N]"); !asked || code != command.ExitFailed || strings.Contains(before, "is alive") != alive {
+			t.Errorf("%s at a terminal = %d, %q", line, code, before)
+		}
+		if code, _, errs := agenttest.Run(args[1:]...); code != command.ExitOK || strings.Contains(errs, "is alive") != alive {
+			t.Errorf("%s in a script = %d, %q", line, code, errs)
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 	maxDays  = 100 * 365
 )
 
-func tlsCommand() *cli.Command {
+func (b builder) tlsCommand() *cli.Command {
 	days := func(value int) cli.Flag {
 		return &cli.IntFlag{Name: "days", Value: value, Usage: "validity in days"}
 	}
@@ -52,7 +52,7 @@ func tlsCommand() *cli.Command {
 			},
 			Action: createAction(createCertificate),
 		}}},
-		{Name: "inspect", Usage: "list the certificates in a file", ArgsUsage: "FILE", Action: inspectCertificates},
+		{Name: "inspect", Usage: "list the certificates in a file", ArgsUsage: "FILE", Action: b.inspectCertificates},
 	}}
 }
 
@@ -113,11 +113,11 @@ func writeCertificate(c *cli.Context, issued pki.Issued, certFile, keyFile, subj
 	if err := issued.Write(certFile, keyFile); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(c.App.Writer, "wrote %s and %s: %s until %s\n", certFile, keyFile, subject, issued.Cert.NotAfter.UTC().Format(time.DateOnly))
-	return err
+	text := fmt.Sprintf("wrote %s and %s: %s until %s\n", certFile, keyFile, subject, issued.Cert.NotAfter.UTC().Format(time.DateOnly))
+	return command.Print(c, text, row{"cert_file": certFile, "key_file": keyFile, "name": subject, "until": issued.Cert.NotAfter.UTC()})
 }
 
-func inspectCertificates(c *cli.Context) error {
+func (b builder) inspectCertificates(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return command.UsageErrorf("tls inspect needs FILE")
 	}
@@ -125,19 +125,25 @@ func inspectCertificates(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	var rows []map[string]any
+	var rows []row
 	for _, cert := range certs {
 		sum := sha256.Sum256(cert.Raw)
 		kind, names := "peer", strings.Join(cert.DNSNames, " ")
 		if cert.IsCA {
 			kind, names = "CA", cert.Subject.CommonName
 		}
-		rows = append(rows, map[string]any{
+		rows = append(rows, row{
 			"kind": kind, "name": names, "issuer": cert.Issuer.CommonName,
 			"from": cert.NotBefore.UTC().Format(time.DateOnly), "until": cert.NotAfter.UTC().Format(time.DateOnly),
 			"sha256": hex.EncodeToString(sum[:])[:16],
 		})
 	}
-	printTable(c.App.Writer, columns{"kind", "name", "issuer", "from", "until", "sha256"}, rows)
+	if command.WantsJSON(c) {
+		return command.Print(c, "", row{"certificates": rows})
+	}
+	call{Context: c, process: b.process}.printTable(layout{
+		[]string{"kind", "name", "issuer", "from", "until", "sha256"},
+		[]column{field("kind"), field("name"), field("issuer"), field("from"), field("until"), optional(field("sha256"))},
+	}, rows)
 	return nil
 }

@@ -25,6 +25,8 @@ tests:
         values: "0x4 1x20"
       - series: 'srsx_origin_state{instance="peer2", origin="a", state="down"}'
         values: "0x4 1x20"
+      - series: 'srsx_origin_info{instance="peer1", origin="a", name="origin-1"}'
+        values: "1x24"
       - series: 'srsx_origin_state{instance="peer1", origin="b", state="draining"}'
         values: "1x24"
     alert_rule_test:
@@ -33,7 +35,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, origin: a}
             exp_annotations:
-              summary: "origin a is down"
+              summary: "origin origin-1 is down"
               description: "Its streams are placed again when their publishers reconnect."
 
   # One refused client does not alert; one per second does.

@@ -24,7 +24,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "origin {{ $labels.origin }} is down"
+          summary: >-
+            origin {{ with printf "srsx_origin_info{origin=%q}" $labels.origin | query }}{{ . | first | label "name" }}{{ else }}{{ $labels.origin }}{{ end }} is down
           description: "Its streams are placed again when their publishers reconnect."
 
       - alert: SrsxOriginNotReached

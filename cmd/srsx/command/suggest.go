@@ -1,0 +1,66 @@
+package command
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"github.com/xrash/smetrics"
+)
+
+// closest returns the known word that a mistyped or shortened one probably means, or "".
+func closest(word string, known []string) (best string) {
+	const boostAbove, prefixLength = 0.7, 4 // Winkler's values
+	highest := 0.8
+	for _, candidate := range known {
+		if score := smetrics.JaroWinkler(strings.ToLower(word), candidate, boostAbove, prefixLength); score > highest {
+			best, highest = candidate, score
+		}
+	}
+	return best
+}
+
+// flagError turns a parse error into a usage error. For an unknown flag it suggests a valid one,
+// or else lists them.
+func flagError(c *cli.Context, err error, _ bool) error {
+	name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -")
+	if !unknown {
+		return UsageErrorf("%v", err)
+	}
+	var names []string
+	for _, f := range c.Command.Flags {
+		names = append(names, f.Names()[0])
+	}
+	slices.Sort(names)
+	meant := closest(name, names)
+	if slices.Contains(Formats(), name) && slices.Contains(names, "format") {
+		meant = "format " + name
+	}
+	switch {
+	case meant != "":
+		return UsageErrorf("unknown flag -%s; did you mean -%s?", name, meant)
+	case !slices.Contains(names, "format"): // only a group lacks it
+		return UsageErrorf("unknown flag -%s; flags follow the command, see %s help", name, c.Command.HelpName)
+	default:
+		return UsageErrorf("unknown flag -%s; allowed: -%s", name, strings.Join(names, ", -"))
+	}
+}
+
+// unknownCommand suggests a similar command, also from the level below: "drain" is "origin drain".
+func unknownCommand(group *cli.Command, name string) error {
+	paths := make(map[string][]string)
+	for _, c := range group.VisibleCommands() {
+		paths[c.Name] = append(paths[c.Name], strconv.Quote(c.Name))
+		for _, sub := range c.VisibleCommands() {
+			paths[sub.Name] = append(paths[sub.Name], strconv.Quote(c.Name+" "+sub.Name))
+		}
+	}
+	synonyms := map[string]string{"ls": "list", "rm": "remove", "delete": "remove", "status": "doctor", "peers": "members"}
+	if meant := closest(cmp.Or(synonyms[name], name), slices.Sorted(maps.Keys(paths))); meant != "" {
+		return UsageErrorf("no command %q; did you mean %s?", name, strings.Join(paths[meant], " or "))
+	}
+	return UsageErrorf("no command %q; see %s help", name, group.HelpName)
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/urfave/cli/v2"
+
+	"srsx/cmd/srsx/command"
+	"srsx/fsm"
+	"srsx/test/agenttest"
+	"srsx/test/redistest"
+)
+
+func run(ctx context.Context, env map[string]string, args ...string) (code int, stdout, stderr string) {
+	var out, errs strings.Builder
+	p := command.Process{Args: append([]string{"srsx"}, args...), Env: agenttest.Env(env), Stdout: &out, Stderr: &errs}
+	code = agenttest.RunCommands(ctx, p, commands(p)) //nolint:contextcheck // cli.Context carries ctx
+	return code, out.String(), errs.String()
+}
+
+// eachCommand visits the commands that have no subcommands, in the order of the help.
+func eachCommand(path string, commands []*cli.Command, visit func(path string, c *cli.Command)) {
+	for _, c := range commands {
+		if len(c.Subcommands) == 0 && !c.Hidden {
+			visit(path+c.Name, c)
+		}
+		eachCommand(path+c.Name+" ", c.Subcommands, visit)
+	}
+}
+
+// agreeablePeer accepts every request. It sends one event, and calls stop when the client reconnects.
+func agreeablePeer(stop func()) *httptest.Server {
+	var sent atomic.Bool
+	return httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch route := r.Method + " " + r.URL.Path; {
+		case route == "GET /api/v1/snapshot":
+			_, _ = fsm.NewState().Snapshot().WriteTo(w)
+		case route != "GET /api/v1/events":
+			_, _ = io.WriteString(w, `{"code":0,"data":{"findings":[],"freshness":{"stale":true}}}`+"\n")
+		case sent.Swap(true):
+			stop()
+		default:
+			_, _ = io.WriteString(w, ": live\n\ndata: {}\n\n")
+		}
+	}))
+}
+
+func TestEveryCommandPrintsJSON(t *testing.T) {
+	host, port, _ := net.SplitHostPort(redistest.Start(t).Addr)
+	t.Chdir(t.TempDir())
+	arguments := map[string]string{
+		"agent": "-check", "origin drain": "a -wait", "origin weight": "a 1", "placement move": "live/a -to a", "monitor": "-count 1",
+		"tls cert create": "-node a", "tls inspect": "a.pem", "completion": "bash",
+		"migrate": "-from redis -to raft -once -redis-host " + host + " -redis-port " + port,
+	}
+	eachCommand("", command.NewApp(command.Process{}, commands(command.Process{})).Commands, func(path string, c *cli.Command) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		peer := agreeablePeer(stop)
+		defer peer.Close()
+		line := path + " -format json " + cmp.Or(arguments[path], strings.ReplaceAll(c.ArgsUsage, "STREAM", "live/a"))
+		code, out, errs := run(ctx, map[string]string{"SRSX_ADDR": peer.URL}, strings.Fields(line)...)
+		notJSON := func(text string) bool { return text != "" && !json.Valid([]byte(text)) }
+		if code != command.ExitOK || out == "" || slices.ContainsFunc(strings.Split(out, "\n"), notJSON) {
+			t.Errorf("%s = %d, %q, %q; want JSON", line, code, out, errs)
+		}
+	})
+}
+
+func TestHelpBeginsWithWhatIsUsedMost(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{"-h": `COMMANDS:\s+agent .*\s+doctor `, "origin drain -h": `OPTIONS:\s+-+deadline `} {
+		if _, out, _ := run(t.Context(), nil, strings.Fields(line)...); !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("srsx %s does not match %s:\n%s", line, want, out)
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/jedib0t/go-pretty/v6/text"
+
+	"srsx/cmd/srsx/command"
+)
+
+// row is one object of a response.
+type row map[string]any
+
+// text returns a field, or "" if the row lacks it.
+func (r row) text(key string) string {
+	if r[key] == nil {
+		return ""
+	}
+	return fmt.Sprint(r[key])
+}
+
+// layout is the two forms of a table; see [command.WantsShort].
+type layout struct {
+	wide  []string // API fields; scripts depend on their order and values
+	short []column
+}
+
+func (c call) printTable(l layout, rows []row) {
+	if command.WantsShort(c.Context) {
+		c.printShort(l.short, rows)
+		return
+	}
+	t := newTable(c.process.Stdout)
+	t.AppendHeader(cellsOf(l.wide, func(key string) any { return key }))
+	for _, r := range rows {
+		t.AppendRow(cellsOf(l.wide, func(key string) any {
+			if value, ok := r[key].(string); ok {
+				return command.Printable(value)
+			}
+			return cmp.Or[any](r[key], "-")
+		}))
+	}
+	t.Render()
+}
+
+func newTable(w io.Writer) table.Writer {
+	t := table.NewWriter()
+	t.SetOutputMirror(w)
+	t.Style().Options = table.OptionsNoBordersAndSeparators
+	return t
+}
+
+func cellsOf[T any](columns []T, cell func(T) any) table.Row {
+	cells := make(table.Row, len(columns))
+	for i, col := range columns {
+		cells[i] = cell(col)
+	}
+	return cells
+}
+
+const gap = "  " // between short columns
+
+// printShort omits the columns that are empty in every row, and fits the others to the terminal.
+func (c call) printShort(all []column, rows []row) {
+	var columns []column
+	for _, col := range all {
+		for _, r := range rows {
+			col.width = max(col.width, text.StringWidth(col.of(r)))
+		}
+		if col.width > 0 || len(rows) == 0 {
+			col.width = max(col.width, len(col.header))
+			columns = append(columns, col)
+		}
+	}
+	columns, dropped := fit(columns, command.Width(c.App.Writer))
+	t := newTable(c.process.Stdout)
+	t.Style().Box.PaddingLeft, t.Style().Box.PaddingRight = "", gap
+	t.SuppressTrailingSpaces()
+	t.AppendHeader(cellsOf(columns, func(col column) any { return col.header }))
+	for _, r := range rows {
+		t.AppendRow(cellsOf(columns, func(col column) any { return wrap(cmp.Or(col.of(r), "-"), col.width) }))
+	}
+	t.Render()
+	if len(dropped) > 0 {
+		c.note("no room for %s: see -format wide", strings.Join(dropped, ", "))
+	}
+}
+
+// fit drops optional columns from the right, and then narrows the widest. Their cells wrap, since
+// names that were cut could not be told apart.
+func fit(columns []column, width int) (kept []column, dropped []string) {
+	excess := -width - len(gap)
+	for _, col := range columns {
+		excess += col.width + len(gap)
+	}
+	for i := len(columns) - 1; i >= 0 && excess > 0; i-- {
+		if col := columns[i]; col.optional {
+			excess -= col.width + len(gap)
+			columns, dropped = slices.Delete(columns, i, i+1), append(dropped, strings.ToUpper(col.header))
+		}
+	}
+	const narrowest = 10
+	for ; excess > 0; excess-- {
+		widest := &columns[0]
+		for i := range columns {
+			if columns[i].width >= widest.width {
+				widest = &columns[i]
+			}
+		}
+		widest.width = max(widest.width-1, narrowest)
+	}
+	return columns, dropped
+}
+
+// wrap breaks a line at spaces, and within words that are too long. It counts terminal columns.
+func wrap(line string, width int) string {
+	var wrapped strings.Builder
+	start, used := 0, 0
+	for i, r := range line {
+		if used += text.RuneWidth(r); used <= width || i == start {
+			continue
+		}
+		end, next := i, i
+		if space := strings.LastIndexByte(line[start:i+1], ' '); space > 0 {
+			end, next = start+space, start+space+1
+		}
+		wrapped.WriteString(line[start:end] + "\n")
+		start, used = next, text.StringWidth(line[next:i+utf8.RuneLen(r)])
+	}
+	return wrapped.String() + line[start:]
+}
+
+// printLabelled prints a text that wraps beside its label.
+func (c call) printLabelled(label, value string) {
+	wrapped := wrap(command.Printable(value), command.Width(c.App.Writer)-len(label))
+	_, _ = fmt.Fprintln(c.process.Stdout, label+strings.ReplaceAll(wrapped, "\n", "\n"+strings.Repeat(" ", len(label))))
+}
