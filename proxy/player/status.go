@@ -124,9 +124,10 @@ func (p *Page) listLive(s *status, prefix string) {
 	}
 }
 
+// protocolsOf leaves out SRT, which SRS plays only from an SRT publisher.
 func protocolsOf(origins ...lb.OriginStatus) []string {
 	names := []string{}
-	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.RTC, lb.SRT} {
+	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.RTC} {
 		if slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.State != lb.Down && len(o.Endpoints.Of(protocol)) > 0 }) {
 			names = append(names, protocol.String())
 		}

@@ -2,11 +2,15 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 
 	"srsx/test/peertest"
@@ -87,5 +91,87 @@ func screenshot(t *testing.T, ctx context.Context, name string) { //nolint:reviv
 	}
 	if err := os.WriteFile(artifact(t, name), picture, 0o600); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// tab drives one page of a browser.
+type tab struct {
+	t   *testing.T
+	ctx context.Context //nolint:containedctx // chromedp's handle of the page
+}
+
+func newTab(t *testing.T, more ...chromedp.ExecAllocatorOption) tab {
+	t.Helper()
+	b := tab{t, browser(t, more...)}
+	b.emulate(1280, "light")
+	return b
+}
+
+// emulate sets the width in pixels and the system's colour scheme.
+func (b tab) emulate(width int64, scheme string) {
+	b.t.Helper()
+	err := chromedp.Do(b.ctx, chromedp.EmulateViewport(width, 800), chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
+		_, err := cdp.Call(ctx, target, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+		})
+		return err
+	}))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b tab) open(url string) {
+	b.t.Helper()
+	if err := chromedp.Do(b.ctx, chromedp.Navigate(url)); err != nil {
+		b.t.Fatalf("open %s: %v", url, err)
+	}
+}
+
+func element(selector string) string { return fmt.Sprintf("document.querySelector(%q)", selector) }
+
+func (b tab) await(expression string) {
+	b.t.Helper()
+	awaitTrue(b.t, b.ctx, expression, expression)
+}
+
+// sees waits until the first match of a selector is visible and has the texts.
+func (b tab) sees(selector string, texts ...string) {
+	b.t.Helper()
+	b.await(element(selector) + ".checkVisibility()")
+	for _, text := range texts {
+		b.await(fmt.Sprintf("%s.innerText.includes(%q)", element(selector), text))
+	}
+}
+
+// lacks checks that an element does not show a text now.
+func (b tab) lacks(selector, text string) {
+	b.t.Helper()
+	if shown := read(b.t, b.ctx, element(selector)+".innerText"); strings.Contains(shown, text) {
+		b.t.Errorf("%s shows %q:\n%s", selector, text, shown)
+	}
+}
+
+func (b tab) click(selector string) {
+	b.t.Helper()
+	b.sees(selector)
+	read(b.t, b.ctx, element(selector)+".click()")
+}
+
+func (b tab) fill(selector, value string) {
+	b.t.Helper()
+	b.sees(selector)
+	read(b.t, b.ctx, fmt.Sprintf("Object.assign(%s, {value: %q}).dispatchEvent(new Event('input'))", element(selector), value))
+}
+
+// look saves a screenshot, and checks that nothing is cut off or scrolls sideways.
+func (b tab) look(name string) {
+	b.t.Helper()
+	screenshot(b.t, b.ctx, name+".png")
+	const cut = `[...document.querySelectorAll('html, nav, aside, .card, #rows .row > :first-child')]
+		.filter((e) => e.scrollWidth > e.clientWidth + 1 || e.role === 'cell' && e.scrollHeight > e.clientHeight + 1)
+		.map((e) => e.outerHTML.slice(0, 200))`
+	if found := read(b.t, b.ctx, cut); found != "" {
+		b.t.Errorf("%s: too wide: %s", name, found)
 	}
 }

@@ -51,7 +51,7 @@ func read(t *testing.T, ctx context.Context, expression string) string { //nolin
 // requirePlays checks that the console's player shows two seconds of video.
 func requirePlays(t *testing.T, ctx context.Context, tab string) { //nolint:revive // t comes first
 	t.Helper()
-	button := fmt.Sprintf("[...document.querySelectorAll('[role=tab]')].find(b => b.textContent === %q)", tab)
+	button := fmt.Sprintf("[...document.querySelectorAll('#tabs button')].find(b => b.textContent === %q)", tab)
 	awaitTrue(t, ctx, "a tab for "+tab, button)
 	read(t, ctx, button+".click()")
 	awaitTrue(t, ctx, tab+" plays",
@@ -115,7 +115,7 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	}
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
 	openConsole(t, ctx, f.peers[0], "streams")
-	awaitTrue(t, ctx, "six streams", "document.querySelectorAll('.rows .row').length === 6")
+	awaitTrue(t, ctx, "six streams", "document.querySelectorAll('#rows .row').length === 6")
 	for name, want := range f.peers[0].Placements(t) {
 		row := read(t, ctx, fmt.Sprintf("document.querySelector('[data-stream=\"__defaultVhost__/%s\"]')?.innerText", name))
 		if !strings.Contains(row, name) || !strings.Contains(row, want.Origin) || !strings.Contains(row, "live") {
@@ -124,12 +124,15 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	}
 	screenshot(t, ctx, "console-streams.png")
 	openConsole(t, ctx, f.peers[0], "overview")
-	awaitTrue(t, ctx, "the sessions of all peers", "document.querySelector('[data-name=Sessions] dd').innerText === '33'")
-	if shown, leads := read(t, ctx, "document.querySelector('[data-name=Leader] dd').firstChild.data"), f.peers[f.leader(t, 0)].Node; shown != leads {
+	awaitTrue(t, ctx, "the sessions of all peers", "document.querySelector('[data-name=Sessions] strong').innerText === '33'")
+	if shown, leads := read(t, ctx, "document.querySelector('[data-name=Peers] small').innerText"), f.peers[f.leader(t, 0)].Node; shown != leads+" leads" {
 		t.Errorf("leader shown = %s; want %s", shown, leads)
 	}
-	awaitTrue(t, ctx, "a curve of rates", "window.srsx.model.rates.length >= 8")
 	screenshot(t, ctx, "console.png")
+	b := tab{t, ctx}
+	requireLinks(b, f)
+	requireKickAndMove(b, f)
+	requireChartHistory(b, f.peers[1])
 
 	openConsole(t, ctx, f.peers[0], "origins")
 	awaitTrue(t, ctx, "a button to drain", "document.getElementById('drain-origin-a')")
@@ -148,13 +151,60 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	f.peers[1].Kill()
 	f.peers[2].Kill()
 	awaitTrue(t, ctx, "a banner tells of the lost majority", "document.getElementById('banner').innerText.includes('cluster has no leader in reach')")
-	screenshot(t, ctx, "console-no-majority.png")
+	b.sees("#ready-origin-a:disabled")
+	b.click("nav a")
+	b.sees(".tile.bad", "1 of 3", "no leader")
+	b.look("console-no-majority")
 	openConsole(t, ctx, f.peers[0], "peers")
 	awaitTrue(t, ctx, "the failed peers", "[...document.querySelectorAll('main tr')].filter((row) => row.innerText.includes('failed')).length === 2")
 	openConsole(t, ctx, f.peers[0], "events")
 	for _, dead := range f.peers[1:] {
 		awaitTrue(t, ctx, "that "+dead.Node+" failed", fmt.Sprintf("[...document.querySelectorAll('main tr')].some((row) => row.innerText.includes('peer failed') && row.innerText.includes(%q))", dead.Node))
 	}
+}
+
+// requireLinks goes from a peer to its streams, to an origin, and back to a peer.
+func requireLinks(b tab, f *fleet) {
+	b.t.Helper()
+	peer := f.peers[2].Node // has no session of live/news
+	b.click("nav [href='#peers']")
+	b.click("[href='#streams?peer=" + peer + "']")
+	b.sees("#heading", "through "+peer, "5 of 6")
+	b.lacks("#rows", "live/news")
+	origin := f.peers[0].Placements(b.t)["live/match"].Origin
+	b.click("#scope [href='#streams?origin=" + origin + "']")
+	b.sees("#heading", fmt.Sprintf("%d of 6", f.peers[0].Origins(b.t)[origin].Streams))
+	b.sees("#scope [href='#streams?peer=" + peer + "']")
+}
+
+func requireKickAndMove(b tab, f *fleet) {
+	b.t.Helper()
+	const cancel, lastViewer = "dialog [autofocus]", "#sessions tbody tr:last-child button"
+	openConsole(b.t, b.ctx, f.peers[0], "streams/live/sport")
+	b.click("#move")
+	b.sees("dialog", "Move live/sport?", "4 sessions")
+	b.click(cancel)
+	b.click("#sessions tbody button")
+	b.sees("dialog", "Kick the publisher")
+	b.click(cancel)
+	b.click(lastViewer)
+	b.click("#confirm")
+	b.await("document.querySelectorAll('#sessions tbody tr').length === 3")
+	b.sees("#sessions", "publisher")
+	b.lacks("#history", "moved")
+	b.click("#move")
+	b.click("#confirm")
+	b.sees("#history", "moved")
+}
+
+// requireChartHistory checks that a new page draws traffic from before it was opened.
+func requireChartHistory(b tab, p *peertest.Peer) {
+	b.t.Helper()
+	b.await("performance.now() > 11000") // two of the peers' samples
+	openConsole(b.t, b.ctx, p, "overview")
+	b.await("window.srsx.model.rates.some((r) => r.out > 0 && r.at < performance.timeOrigin)")
+	b.sees(".axis.y", "kbit/s")
+	b.sees(".axis.x", ":", "now")
 }
 
 // The console warns while Redis is down and clears the warning afterwards.
@@ -164,7 +214,7 @@ func TestConsoleWarnsWhileRedisIsDown(t *testing.T) {
 	f := startRedisFleet(t, server, 1)
 	ctx := browser(t)
 	openConsole(t, ctx, f.peers[0], "overview")
-	const quiet = "document.getElementById('link').innerText === 'live' && document.getElementById('banner').hidden"
+	const quiet = "document.getElementById('link').innerText === 'connected' && document.getElementById('banner').hidden"
 	awaitTrue(t, ctx, "that all is well", quiet)
 	server.Kill()
 	awaitTrue(t, ctx, "a banner tells of the dead Redis", "!document.getElementById('banner').hidden && document.getElementById('banner').innerText.includes('redis is out of reach')")
@@ -172,13 +222,17 @@ func TestConsoleWarnsWhileRedisIsDown(t *testing.T) {
 	awaitTrue(t, ctx, "the banner goes when Redis is back", quiet)
 }
 
-func TestConsoleShowsARefusedRegistration(t *testing.T) {
+func TestPagesWithoutAnOriginShowHowToRegister(t *testing.T) {
 	t.Parallel()
 	peer := peertest.Start(t, peertest.Options{})
 	origintest.Start(t, origintest.Config{DeviceID: "<b>origin-a", IP: "203.0.113.5", Register: peer.Register()})
-	ctx := browser(t)
-	openConsole(t, ctx, peer, "origins")
-	awaitTrue(t, ctx, "the refusal and its remedy",
-		"['<b>origin-a', 'add 203.0.113.5 to -origin-allow'].every((text) => document.body.innerText.includes(text))")
-	screenshot(t, ctx, "console-refused.png")
+	b := newTab(t)
+	b.emulate(phoneWidth, "light")
+	for name, address := range map[string]string{
+		"console": peer.System, "origins": peer.System + "/#origins", "streams": peer.System + "/#streams", "player": peer.HTTP,
+	} {
+		b.open("http://" + address)
+		b.sees("main", "heartbeat {", peer.Register(), "<b>origin-a", "add 203.0.113.5 to -origin-allow")
+		b.look("empty-" + name)
+	}
 }

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/prometheus/client_golang/prometheus"
@@ -31,16 +29,20 @@ type page struct {
 	balancer *local.Balancer
 }
 
-// servePage serves two origins and n streams. With tokens, requests appear to come from another
-// host.
+// servePage serves n streams and two origins, of which the first has only RTMP. With tokens,
+// requests appear to come from another host.
 func servePage(t *testing.T, n int, access admin.Access) *page {
 	t.Helper()
 	b := local.New(local.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
 	t.Cleanup(func() { _ = b.Close() })
+	at := []string{"127.0.0.1:1"}
 	for _, id := range []lb.OriginID{"vid-1", "vid-2"} {
 		origin := lb.Origin{
 			ID: id, IP: "127.0.0.1", Weight: lb.DefaultWeight, Static: true, Incarnation: lb.Incarnation{Server: string(id)},
-			Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1"}},
+			DeviceID: strings.Replace(string(id), "vid", "origin", 1), Endpoints: lb.Endpoints{RTMP: at},
+		}
+		if id == "vid-2" {
+			origin.Endpoints = lb.Endpoints{RTMP: at, HTTP: at, API: at, SRT: at, RTC: at}
 		}
 		if err := b.Register(t.Context(), lb.Registration{Origin: origin, Replace: true}); err != nil {
 			t.Fatal(err)
@@ -94,9 +96,9 @@ func (p *page) fill(t *testing.T, n int) {
 func (p *page) fillWhileOpen(t *testing.T, ctx context.Context, n int) { //nolint:revive // t comes first
 	t.Helper()
 	p.open(t, ctx, "overview")
-	awaitTrue(t, ctx, "the event that a leader is there", "window.srsx.model.events.length")
+	awaitTrue(t, ctx, "the event that a leader is there", "window.srsx.model.clusterEvents.length")
 	p.fill(t, n) //nolint:contextcheck // that is the browser's
-	awaitTrue(t, ctx, "the events", fmt.Sprintf("window.srsx.model.events.length > %d", n))
+	awaitTrue(t, ctx, "the events", fmt.Sprintf("window.srsx.model.streamEvents.length >= %d", n))
 }
 
 func (p *page) open(t *testing.T, ctx context.Context, place string) { //nolint:revive // t comes first
@@ -120,10 +122,10 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
 	p.open(t, ctx, "streams")
 	awaitTrue(t, ctx, "all streams", "document.getElementById('found').innerText === '100,000 of 100,000'")
-	if rows := read(t, ctx, "document.querySelectorAll('.rows .row').length < 100"); rows != "true" {
+	if rows := read(t, ctx, "document.querySelectorAll('#rows .row').length < 100"); rows != "true" {
 		t.Error("rows out of sight exist")
 	}
-	const first = "document.querySelector('.rows .row span').innerText"
+	const first = "document.querySelector('#rows .row span').innerText"
 	read(t, ctx, "document.querySelector('#head button').click()") // from ascending to descending
 	awaitTrue(t, ctx, "the last stream first", first+" === 'live/cam-99999'")
 
@@ -132,6 +134,17 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 	read(t, ctx, "document.activeElement.value = ''") // the driver may type a key that the page has already handled
 	press(t, ctx, "vid cam-00042")
 	awaitTrue(t, ctx, "one stream", "document.getElementById('found').innerText.startsWith('1 of') && "+first+" === 'live/cam-00042'")
+
+	// The address alone restores the view.
+	b, address := tab{t, ctx}, read(t, ctx, "location.href")
+	if !strings.HasSuffix(address, "#streams?sort=-stream&q=vid+cam-00042") {
+		t.Errorf("address = %s; want the order and the filter in it", address)
+	}
+	b.click("nav [href='#streams']")
+	b.sees("#found", "100,000 of")
+	b.open(address)
+	b.await("document.getElementById('filter').value === 'vid cam-00042'")
+	b.sees("#sort-stream[aria-sort=descending]")
 
 	// Changes appear without a reload.
 	p.place(t, "cam-00042-late")
@@ -155,21 +168,28 @@ func TestConsoleKeyboardNavigation(t *testing.T) {
 	}
 
 	press(t, ctx, "4")
-	awaitTrue(t, ctx, "the streams", "document.querySelector('.rows .row')")
-	read(t, ctx, "document.querySelector('.rows .row').focus()")
+	awaitTrue(t, ctx, "the streams", "document.querySelector('#rows .row')")
+	press(t, ctx, kb.ArrowDown)
 	press(t, ctx, kb.ArrowDown)
 	press(t, ctx, kb.ArrowDown)
 	press(t, ctx, kb.Enter)
 	awaitTrue(t, ctx, "the third stream", "document.querySelector('aside h2').innerText === 'live/cam-00002'")
 	press(t, ctx, kb.Escape)
 	awaitTrue(t, ctx, "the list again", "document.getElementById('detail').hidden")
-	if now := read(t, ctx, "document.activeElement.dataset.stream"); now != "__defaultVhost__/live/cam-00002" {
+	if now := read(t, ctx, "document.activeElement.closest('.row').dataset.stream"); now != "__defaultVhost__/live/cam-00002" {
 		t.Errorf("the focus is on %s once the stream is closed; want its row", now)
 	}
+	b := tab{t, ctx}
+	press(t, ctx, "/")
+	b.fill("#filter:focus", "cam-0003")
+	press(t, ctx, kb.Enter)
+	b.sees("aside h2", "live/cam-00030")
 	press(t, ctx, "5")
 	awaitTrue(t, ctx, "the events", "location.hash === '#events' && document.querySelectorAll('tbody tr').length >= 40")
 	press(t, ctx, "2")
 	awaitTrue(t, ctx, "the peers", "document.querySelector('table[aria-label=Peers]').innerText.includes('10.0.0.1:12026')")
+	press(t, ctx, kb.ArrowDown+kb.Enter)
+	b.sees("#heading", "through peer1")
 }
 
 func TestConsoleShowsStreamDetails(t *testing.T) {
@@ -177,7 +197,8 @@ func TestConsoleShowsStreamDetails(t *testing.T) {
 	p := servePage(t, 1, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 900))
 	p.open(t, ctx, "streams/__defaultVhost__/live/cam-00000")
-	awaitTrue(t, ctx, "why it is there", "document.getElementById('why').innerText.includes('the first placement wins')")
+	b := tab{t, ctx}
+	b.sees("#why h3 + p", "live/cam-00000 is on origin-", "because")
 	awaitTrue(t, ctx, "both candidates", "document.querySelectorAll('#why tbody tr').length === 2")
 	awaitTrue(t, ctx, "its history", "document.getElementById('history').innerText.includes('placed')")
 	// The clipboard is the system's, so the test has its own.
@@ -185,8 +206,16 @@ func TestConsoleShowsStreamDetails(t *testing.T) {
 	read(t, ctx, "document.querySelector('[aria-label=\"Copy RTMP\"]').click()")
 	awaitTrue(t, ctx, "an address is copied", "window.copied === 'rtmps://127.0.0.1:11935/live/cam-00000'")
 
+	for origin, protocols := range map[lb.OriginID]string{"vid-1": "RTMP", "vid-2": "FLV,HLS,WHEP,FLV,HLS,WHEP,RTMP,SRT"} {
+		if err := p.balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam-00000"}, origin); err != nil {
+			t.Fatal(err)
+		}
+		b.await("[...document.querySelectorAll('#tabs button, .urls dt')].map((e) => e.innerText).join() === '" + protocols + "'")
+	}
+
 	p.open(t, ctx, "streams/v.example.com/live/cam")
-	awaitTrue(t, ctx, "addresses", "document.querySelectorAll('.urls code').length === 6")
+	b.sees("aside h2", "v.example.com/live/cam")
+	awaitTrue(t, ctx, "addresses", "document.querySelectorAll('.urls code').length === 5")
 	shown := read(t, ctx, "[...document.querySelectorAll('.urls code')].map((c) => c.innerText).join(' ')")
 	for _, want := range []string{
 		"rtmps://127.0.0.1:11935/live/cam?vhost=v.example.com", "http://127.0.0.1:18080/live/cam.flv?vhost=v.example.com",
@@ -210,42 +239,90 @@ func TestConsoleAsksForATokenAndReadsWithIt(t *testing.T) {
 	read(t, ctx, "document.getElementById('token').focus()")
 	press(t, ctx, "look"+kb.Enter)
 	awaitTrue(t, ctx, "the origins", "document.querySelectorAll('table[aria-label=Origins] tbody tr').length === 2")
-	if read(t, ctx, "document.getElementById('access').innerText") != "read only" || read(t, ctx, "document.querySelectorAll('main button').length") != "0" {
+	if read(t, ctx, "document.getElementById('access').innerText") != "read only" || read(t, ctx, "document.querySelectorAll('table button').length") != "0" {
 		t.Error("a read-only user sees buttons or no read-only notice")
 	}
+	b := tab{t, ctx}
+	p.open(t, ctx, "streams/live/cam-00000")
+	b.sees("#title .good")
+	b.lacks("aside", "Move")
 	if stored := read(t, ctx, "sessionStorage.length + ' ' + localStorage.length + ' ' + document.cookie"); stored != "1 0 " {
 		t.Errorf("the browser keeps %q for the tab, for ever and in cookies; want the token for the tab alone", stored)
 	}
 }
 
-func TestConsoleFollowsSystemColorScheme(t *testing.T) {
+const phoneWidth = 360 // pixels
+
+func TestConsoleInLightDarkAndOnAPhone(t *testing.T) {
+	t.Parallel()
+	const long = "a_main_hall_keynote_camera_left_1080p_backup"
+	p := servePage(t, 9_999, admin.Access{})
+	b := newTab(t)
+	p.open(t, b.ctx, "overview")
+	b.sees("[data-name=Streams]", "9,999")
+	p.place(t, long)
+	for _, look := range []struct {
+		name, scheme, background string
+		width                    int64
+	}{{"light", "light", "247, 249, 249", 1280}, {"dark", "dark", "15, 22, 25", 1280}, {"phone", "light", "247, 249, 249", phoneWidth}} {
+		b.emulate(look.width, look.scheme)
+		b.await("getComputedStyle(document.body).backgroundColor === 'rgb(" + look.background + ")'")
+		for _, view := range [][3]string{
+			{"peers", "[aria-label=Peers]", "peer1"}, {"origins", ".name a", "origin-1"}, {"overview", ".tiles", "10,000"},
+			{"streams", "#rows", long}, {"events", "[aria-label=Events]", long}, {"streams/live/" + long, "#history", "on origin-"},
+		} {
+			p.open(t, b.ctx, view[0])
+			b.sees(view[1], view[2])
+			b.lacks("body", lb.DefaultVHost)
+			b.look("console-" + look.name + "-" + strings.TrimSuffix(view[0], "s/live/"+long))
+		}
+	}
+}
+
+func TestConsoleKeepsAnOriginsEventAmongManyPublishes(t *testing.T) {
 	t.Parallel()
 	p := servePage(t, 0, admin.Access{})
-	ctx := browser(t, chromedp.WindowSize(1280, 800))
-	p.fillWhileOpen(t, ctx, 25)
-	brightness := func() string { return read(t, ctx, "getComputedStyle(document.body).backgroundColor") }
-	for scheme, want := range map[string]string{"light": "rgb(247, 249, 249)", "dark": "rgb(15, 22, 25)"} {
-		err := chromedp.Do(ctx, chromedp.Func(func(ctx context.Context, target *chromedp.Target) error {
-			_, err := cdp.Call(ctx, target, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-				Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
-			})
-			return err
-		}))
-		if err != nil {
-			t.Fatal(err)
+	b := newTab(t)
+	p.fillWhileOpen(t, b.ctx, 1)
+	if err := p.balancer.Remove(t.Context(), "vid-2"); err != nil {
+		t.Fatal(err)
+	}
+	b.sees(".timeline", "origin removed")
+	p.fill(t, 340)
+	b.sees(".timeline", "live/cam-00339", "origin removed")
+	p.open(t, b.ctx, "events")
+	b.sees("main", "Older events are cut")
+	b.fill("#kind", "problems")
+	b.sees("tbody tr:only-child", "origin removed", "origin-2")
+	b.await("location.hash === '#events?kind=problems'")
+	p.open(t, b.ctx, "events?kind=placed&q=cam-00338")
+	b.sees("tbody tr:only-child", "placed", "live/cam-00338")
+}
+
+func TestConsoleShowsAndFindsAnyName(t *testing.T) {
+	t.Parallel()
+	p := servePage(t, 0, admin.Access{})
+	b := newTab(t)
+	p.fillWhileOpen(t, b.ctx, 1)
+	if err := p.balancer.Remove(t.Context(), "vid-1"); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ name, shown, filter, address string }{
+		{"直播", "直播", "live/直", "11935/live/直播"},
+		{"\xd6\xb1\xb2\xa5", "%D6%B1%B2%A5", "live/%d6", "/live/%D6%B1%B2%A5.flv"},
+		{"a(1),b'c", "a(1),b'c", "live/a(", "11935/live/a(1),b'c"},
+		{"<i>x\u202e", "<i>x%E2%80%AE", "<i>", "/live/%3Ci%3Ex%E2%80%AE.m3u8"},
+		{"50%41", "50%2541", "50%", "11935/live/50%41"},
+	} {
+		p.place(t, c.name)
+		for _, page := range []string{"events", "overview", "streams"} {
+			p.open(t, b.ctx, page)
+			b.await("document.title.includes('" + page + "')")
+			b.sees("main", "live/"+c.shown)
 		}
-		for _, place := range []string{"overview", "peers", "origins", "streams", "events", "streams/__defaultVhost__/live/cam-00003"} {
-			p.open(t, ctx, place)
-			awaitTrue(t, ctx, "the page "+place, "document.querySelector('main tbody, .rows .row') && document.getElementById('link').innerText === 'live'")
-			if strings.Contains(place, "/") {
-				awaitTrue(t, ctx, "its history", "document.querySelector('#history td')")
-			}
-			name, _, _ := strings.Cut(strings.ReplaceAll(place, "streams/", "stream/"), "/")
-			screenshot(t, ctx, "console-"+scheme+"-"+name+".png")
-		}
-		if got := brightness(); got != want {
-			t.Errorf("the page is %s where the system is %s; want %s", got, scheme, want)
-		}
+		b.fill("#filter", c.filter)
+		b.click("#rows .row:only-child a")
+		b.sees("aside", "live/"+c.shown+" is on origin-2", c.address)
 	}
 }
 

@@ -47,7 +47,10 @@ export async function events(each, live, signal, timeout = 40000) {
   try {
     const response = await request('events?recent', { signal: AbortSignal.any([signal, silence.signal]) });
     let rest = '';
-    for await (const text of response.body.pipeThrough(new TextDecoderStream())) {
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader(); // Safari cannot iterate a stream
+    for (;;) {
+      const { value: text, done } = await reader.read();
+      if (done) return;
       heard();
       const lines = (rest + text).split('\n');
       rest = lines.pop();

@@ -28,8 +28,8 @@ function point(event) {
   show($('legend'), legend());
 }
 
-// chart draws samples {at, in, out}, oldest first.
-export function chart(rates) {
+// chart draws samples {at, in, out}, oldest first, with an optional note.
+export function chart(rates, note) {
   const now = rates.at(-1)?.at ?? Date.now();
   const span = spans.find((ms) => ms >= now - (rates[0]?.at ?? now)) ?? spans.at(-1);
   const top = ceiling(Math.max(0, ...rates.map((r) => Math.max(r.in, r.out))));
@@ -38,7 +38,7 @@ export function chart(rates) {
   const line = (key) => rates.map((r) => `${x(r)},${(size - size * r[key] / top).toFixed(1)}`).join(' ');
   const levels = [1, 0.75, 0.5, 0.25, 0];
   return h('figure', { class: 'card chart' },
-    h('figcaption', { class: 'bar' }, h('h2', null, 'Traffic'), h('span', { id: 'legend', class: 'soft' }, legend())),
+    h('figcaption', { class: 'bar' }, h('h2', null, 'Traffic', note && h('small', null, note)), h('span', { id: 'legend', class: 'soft' }, legend())),
     h('div', { class: 'axis y' }, levels.map((level) => h('span', null, rate(top * level).replace('.0 ', ' ')))),
     svg('svg', { viewBox: `0 0 ${size} ${size}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': 'Traffic over time', onpointermove: point, onpointerleave: point },
       levels.map((level) => svg('line', { x2: size, y1: size * level, y2: size * level })),

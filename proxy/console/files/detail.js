@@ -19,7 +19,7 @@ let panel = null; // {stream, round, loading, sessions, why, history}
 export function closeDetail() {
   if (!panel) return;
   const held = aside.contains(document.activeElement);
-  const link = document.querySelector(`#page a[href="${CSS.escape(withStream(panel.stream))}"]`);
+  const link = [...$('page').querySelectorAll('a')].find((a) => a.hash === withStream(panel.stream));
   panel = null;
   closePlayer();
   aside.hidden = true;
@@ -59,7 +59,7 @@ function draw() {
   const { stream, sessions, why, history } = panel;
   const placement = model.streams.get(stream);
   const origin = model.origins.get(placement?.origin);
-  const urls = playAddresses(stream, model.bases, (origin ? [origin] : [...model.origins.values()]).flatMap((o) => Object.keys(o.endpoints)));
+  const urls = playAddresses(stream, model.bases, protocols(origin, sessions?.sessions.find((s) => s.publish)));
   show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream)),
     h('button', { id: 'close', 'aria-label': 'Close', onclick: () => { location.hash = withStream(''); } }, '✕'));
   drawPlayer(urls);
@@ -68,6 +68,13 @@ function draw() {
   show($('why'), why && explain(why));
   show($('sessions'), sessions && sessionList(sessions));
   show($('history'), history && [h('h3', null, 'History'), timeline(history.events.toReversed(), { omit: 'Name' })]);
+}
+
+// protocols lists what the stream's origin serves, or any origin while it is not placed. SRS plays
+// SRT only from an SRT publisher.
+function protocols(origin, publisher) {
+  const served = (origin ? [origin] : [...model.origins.values()]).flatMap((o) => Object.keys(o.endpoints));
+  return served.filter((protocol) => protocol !== 'srt' || !publisher || publisher.kind === 'srt');
 }
 
 function heading(stream, placement) {
@@ -91,7 +98,7 @@ function route(sessions, origin) {
 }
 
 const explain = ({ summary, do: next, placed, candidates }) => [
-  h('h3', null, 'Why there'), h('p', null, summary), next && h('p', { class: 'soft' }, next),
+  h('h3', null, 'Why there'), h('p', null, summary), next && h('p', { class: 'soft' }, `What to do: ${next}`),
   candidates?.length > 0 && table('Candidates', [
     ['Origin', 'text', (c) => originLink(c.origin)],
     ['Load', 'number', (c) => c.score.toFixed(2)],

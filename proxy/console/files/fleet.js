@@ -57,14 +57,14 @@ export function originTable(list) {
 }
 
 // setup shows the refused registrations, and how to register while there is no origin.
-export const setup = () => h('div', { class: 'stack' }, refusals(model.refusedOrigins), !model.origins.size && firstOrigin(model.heartbeat));
+export const setup = (maxRefused) => h('div', { class: 'stack' }, refusals(model.refusedOrigins, maxRefused), !model.origins.size && firstOrigin(model.heartbeat));
 
 const heading = (text, n) => h('div', { class: 'bar top' }, h('h2', null, `${text} `, h('span', { class: 'soft' }, number(n))));
 
 export function peers(page) { show(page, heading('Peers', model.members.length), peerTable(model.members)); }
 
 export function origins(page) {
-  show(page, heading('Origins', model.origins.size), setup(), model.origins.size > 0 && [
+  show(page, heading('Origins', model.origins.size), setup(Infinity), model.origins.size > 0 && [
     originTable([...model.origins.values()]),
     h('details', { open: page.querySelector('details')?.open }, h('summary', null, 'Add an origin'), h('div', { class: 'card teach' }, heartbeatSteps(model.heartbeat))),
   ]);

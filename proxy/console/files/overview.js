@@ -51,7 +51,7 @@ const health = (origins) => table('Origins', [
 export function overview(page) {
   const origins = [...model.origins.values()];
   show(page, tiles(origins), setup(), (origins.length > 0 || model.streams.size > 0) && [
-    chart(model.rates),
+    chart(model.rates, count(model.members, 'failed') > 0 && 'The history may lack the traffic of failed peers.'),
     h('div', { class: 'columns' },
       section('Busiest streams', link('streams', { sort: '-out' }, `All ${number(model.streams.size)}`), model.streams.size ? busiest() : noStreams()),
       section('Origins', link('origins', {}, `All ${number(origins.length)}`), health(origins)),

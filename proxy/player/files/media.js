@@ -1,6 +1,8 @@
 // Plays a URL in a video element.
 import { connect } from './rtc.js';
 
+const ended = 'The stream has ended.';
+
 // Each player returns a stop function. On a fatal error it calls failed with a sentence and, if
 // known, the HTTP status.
 
@@ -10,7 +12,8 @@ function playFLV(video, url, failed) {
     return () => {};
   }
   const player = mpegts.createPlayer({ type: 'flv', isLive: true, url }, { liveBufferLatencyChasing: true });
-  player.on(mpegts.Events.ERROR, (kind, detail, info) => failed(`${kind}: ${detail}.`, info?.code));
+  player.on(mpegts.Events.ERROR, (kind, detail, info) => (
+    failed(detail === mpegts.ErrorDetails.NETWORK_UNRECOVERABLE_EARLY_EOF ? ended : `${kind}: ${detail}.`, info?.code)));
   player.attachMediaElement(video);
   player.load();
   return () => player.destroy();
@@ -64,7 +67,7 @@ export function play(video, protocol, url, say) {
     say(text, failed);
   };
   video.onplaying = () => settle('Playing');
-  video.onended = () => settle('The stream has ended.');
+  video.onended = () => settle(ended);
   say('Connecting');
   const stop = start(video, url, (text, status) => settle(refusals[status] ?? text, true));
   video.play().catch(() => {}); // a browser may want a click first

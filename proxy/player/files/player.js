@@ -83,6 +83,7 @@ function draw() {
   offerProtocols(protocolsOf(targetOf(form).stream));
   Object.assign($('console'), { hidden: !peer.consoleURL, href: peer.consoleURL });
   $('find').hidden &&= !peer.more && peer.streams.length < 8;
+  $('stage').hidden = !!peer.no_origin && !playing;
   show($('setup'), refusals(peer.refused ?? []), setup());
   show($('live'), h('ul', null, peer.streams.map(listed)), listNote());
   show($('addresses'), playing && addressList(playAddresses(playing.stream, peer.bases, protocolsOf(playing.stream), playing.query)));

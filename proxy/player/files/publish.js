@@ -21,9 +21,9 @@ const code = (text) => h('code', null, text);
 const insecurePage = () => [
   h('p', null, 'Browsers allow the camera and the screen only on https and on localhost. Do one of these:'),
   h('ul', null,
-    h('li', null, 'On the peer’s own machine, open ', code(`http://localhost:${peer.ports.http}/`), '.'),
-    h('li', null, 'Start srsx with ', code('-acme'), ', or with ', code('-cert'), ' and ', code('-cert-key'), ', and open ', code(`https://${location.host}/`), '.'),
-    h('li', null, 'For a test in Chrome, add ', code(location.origin), ' to ', code('chrome://flags/#unsafely-treat-insecure-origin-as-secure'), '.')),
+    h('li', null, 'On the peer’s own machine, open ', code(`http://localhost:${peer.ports.http}/`)),
+    h('li', null, 'Start srsx with ', code('-acme'), ', or with ', code('-cert'), ' and ', code('-cert-key'), ', and open ', code(`https://${location.host}/`)),
+    h('li', null, 'For a test in Chrome, add ', code(location.origin), ' to ', code('chrome://flags/#unsafely-treat-insecure-origin-as-secure'))),
 ];
 
 const noWebRTC = () => [
@@ -96,7 +96,7 @@ function stop(reason = '') {
 function published(stream) {
   const page = `${location.origin}/?${new URLSearchParams({ stream: pathOf(stream), via: 'whep' })}`.replaceAll('%2F', '/');
   return [
-    addressList({ Page: page, ...playAddresses(stream, peer.bases, protocolsOf(stream).filter((protocol) => protocol !== 'srt')) }),
+    addressList({ Page: page, ...playAddresses(stream, peer.bases, protocolsOf(stream)) }),
     h('small', null, 'FLV, HLS and RTMP need ', code('rtc_to_rtmp on'), ' at the origin.'),
   ];
 }

@@ -12,11 +12,12 @@ export const firstOrigin = (block) => h('section', { class: 'card teach' },
   heartbeatSteps(block),
   h('p', { class: 'soft' }, 'To try it without SRS, run ', h('code', null, 'srsx agent -dev'), '.'));
 
-export const refusals = (list) => list.length > 0 && h('section', { class: 'card teach refused' },
+export const refusals = (list, max = 3) => list.length > 0 && h('section', { class: 'card teach refused' },
   h('h2', null, 'Refused registrations'),
-  list.map((r) => h('div', null,
+  list.slice(0, max).map((r) => h('div', null,
     h('p', null, h('strong', null, r.device_id || r.server || 'An origin'), ` at ${r.ip || r.client} was refused by ${r.peer}: ${r.reason}.`),
-    h('p', null, h('span', { class: 'soft' }, 'To allow it: '), `${r.remedy}.`))));
+    h('p', null, h('span', { class: 'soft' }, 'To allow it: '), `${r.remedy}.`))),
+  list.length > max && h('p', { class: 'soft' }, `${list.length - max} more are on the console’s page Origins.`));
 
 export const firstStream = (bases) => bases.rtmp && [
   h('p', { class: 'soft' }, 'Point OBS or ffmpeg at this address, with a name of your choice:'),

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"srsx/test/peertest"
+	"srsx/test/rtctest"
+)
+
+func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
+	t.Parallel()
+	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
+	publishPattern(t, peer.RTMP, "secret")
+	publishPattern(t, peer.RTMP, "\xd6\xb1\xb2\xa5")
+	b := newTab(t, chromedp.Flag("host-resolver-rules", "MAP media.test 127.0.0.1"), chromedp.Flag("no-proxy-server", true))
+	b.open("http://" + peer.HTTP)
+	b.sees("#live", "live/demo", "live/secret", "live/%D6%B1%B2%A5")
+	b.click("#open-publisher")
+	b.sees("#obstacles", "-dev takes RTMP only", "rtc_server", "heartbeat {")
+	b.look("player-dev")
+	if _, placed := peer.Placements(t)["live/demo"]; placed {
+		t.Error("the page placed live/demo without a request")
+	}
+	b.click("#live a")
+	b.await("window.srsx.decodedFrames > 0")
+	b.sees("#addresses", "rtmp://"+peer.RTMP+"/live/demo")
+	b.lacks("#addresses", "WHEP")
+
+	// Like nginx by default, this proxy leaves no trace of the visitor in the request.
+	front := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: peer.HTTP}) }})
+	defer front.Close()
+	b.emulate(phoneWidth, "dark")
+	b.open(strings.Replace(front.URL, "127.0.0.1", "media.test", 1))
+	b.sees("#live", "live/demo", "-player-list")
+	b.click("#open-publisher")
+	b.sees("#obstacles", "only on https and on localhost", "-cert")
+	b.lacks("main", "secret")
+	b.lacks("main", "heartbeat")
+	b.look("player-visitor")
+}
+
+func TestPlayerPublishesTheCamera(t *testing.T) {
+	peer := peertest.Start(t, peertest.Options{Config: "access: {publish: [{keys: [open-sesame]}]}"})
+	origin := rtctest.Start(t, rtctest.Config{Register: peer.Register()})
+	peer.AwaitOrigins(t, 1)
+	b := newTab(t, chromedp.Flag("use-fake-device-for-media-stream", true), chromedp.Flag("use-fake-ui-for-media-stream", true),
+		chromedp.Flag("allow-loopback-in-peer-connection", true))
+	b.open("http://" + peer.HTTP)
+	b.sees("#live", "No stream is live")
+	b.click("#open-publisher")
+	b.fill("#publish [name=stream]", "desk")
+	b.click("#camera")
+	b.sees("#publish-error", "Enter a valid key")
+	b.fill("#publish [name=key]", "open-sesame")
+	b.click("#camera")
+	b.sees("#sending", "Live as live/desk", "http://"+peer.API+"/rtc/v1/whep/?app=live&stream=desk")
+	b.lacks("#sending", "open-sesame")
+	b.fill("[name=via]", "whep")
+	b.click("#live a")
+	b.await("window.srsx.decodedFrames >= 10")
+	b.look("player-publishing")
+	b.click("#stop")
+	b.sees("#live", "No stream is live")
+	b.open("about:blank")
+	peertest.Eventually(t, 20*time.Second, "leaving the page ends its session", func() bool { return origin.Sessions() == 0 })
+}
