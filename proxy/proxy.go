@@ -54,6 +54,8 @@ type Request struct {
 	// origin may treat this publisher as a player. [Admission] must allow each variant.
 	Aliases []lb.Stream
 	MayPlay bool
+	// Implied are those of Stream and Aliases that only respell another. [Admission] skips them.
+	Implied []lb.Stream
 	// Admitted skips [Admission]: the client has proved that a peer admitted it, or the session is
 	// a pull whose viewers are checked separately.
 	Admitted bool

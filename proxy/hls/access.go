@@ -13,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
 )
 
 // A session covers an address and a stream, and a hint covers a folder. Both are too coarse for
@@ -88,7 +89,7 @@ func (r *request) checkAccess() error {
 		}
 		return r.authorize(lb.Stream{VHost: own.VHost, App: path.Dir(r.URL.Path), Name: path.Base(r.URL.Path)})
 	}
-	for _, reading := range append(named.Aliases, named.Stream) {
+	for _, reading := range r.server.readingsOf(named) {
 		stream := own
 		if !listed {
 			stream = r.owner(reading)
@@ -106,6 +107,19 @@ func (r *request) checkAccess() error {
 		}
 	}
 	return nil
+}
+
+// readingsOf returns the streams that a viewer needs permission for.
+func (s *Server) readingsOf(named identify.Target) []lb.Stream {
+	implied := identify.Resolve(proxy.Request{Stream: named.Stream, Aliases: named.Aliases}, s.config.Finder).Implied
+	return slices.DeleteFunc(append(named.Aliases, named.Stream), func(reading lb.Stream) bool {
+		if !slices.Contains(implied, reading) {
+			return false
+		}
+		owner, _ := s.streamOfSegment(reading)
+		placement, _, _ := s.config.Finder.Lookup(owner)
+		return !placement.Publishing
+	})
 }
 
 // checkUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.

@@ -48,6 +48,7 @@ func stem(name string) string {
 // Aliases that are not placed are left out, or a hook that allows exactly john.doe would have to
 // allow john too.
 func Resolve(r proxy.Request, placements Placements) proxy.Request {
+	r.Implied = implied(r, placements)
 	possible := PossibleAliases(r)
 	if len(possible)+len(r.Aliases) == 0 || isPublished(placements, r.Stream) {
 		return r
@@ -69,6 +70,23 @@ func Resolve(r proxy.Request, placements Placements) proxy.Request {
 		r.Stream, r.Aliases[at] = r.Aliases[at], r.Stream
 	}
 	return r
+}
+
+// implied returns the readings that only drop an extension or decode a name. SRS's hooks get the name
+// as written. A player still needs permission for a reading that is published, or cam.flv would get
+// past a hook that guards cam.
+func implied(r proxy.Request, placements Placements) (streams []lb.Stream) {
+	all := append([]lb.Stream{r.Stream}, r.Aliases...)
+	for _, s := range all {
+		isWrittenForm := func(written lb.Stream) bool {
+			path := written.App + "/" + written.Name
+			return len(path) > len(s.App+"/"+s.Name) && plainKey(written) == plainKey(s) && !hasNeedlessEscape(path)
+		}
+		if slices.ContainsFunc(all, isWrittenForm) && (r.Publish || !isPublished(placements, s)) {
+			streams = append(streams, s)
+		}
+	}
+	return streams
 }
 
 // plainKey is equal for the keys that releases give to one address.

@@ -159,3 +159,24 @@ func TestPullQueryNamesNoOtherVHost(t *testing.T) {
 		t.Errorf("PullQuery = %q; want %q", got, want)
 	}
 }
+
+func TestHooksGetTheNameAsWritten(t *testing.T) {
+	for _, tc := range []struct {
+		at      identify.Address
+		live    published
+		publish bool
+		implied string
+	}{
+		{at: whip("stream=s.flv"), publish: true, implied: "|live|s"},
+		{at: whip("stream=s.flv"), implied: "|live|s"},
+		{at: whip("stream=s.flv"), live: "|live|s"},
+		{at: get("h", "/live/caf%C3%A9.flv"), implied: "|live|café"},
+		{at: get("h", "/live/%63am.flv")},
+	} {
+		got, err := vhosts(t).Identify(tc.at)
+		r := identify.Resolve(proxy.Request{Stream: got.Stream, Aliases: got.Aliases, Publish: tc.publish}, tc.live)
+		if err != nil || show(r.Implied...) != tc.implied {
+			t.Errorf("%+v: hooks skip %q, %v; want %q", tc, show(r.Implied...), err, tc.implied)
+		}
+	}
+}

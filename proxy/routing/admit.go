@@ -67,9 +67,12 @@ func (g *gate) admitPlacement(ctx context.Context, req proxy.Request) error {
 
 // variantsOf returns the request and every other request that an origin may read it as.
 func variantsOf(r proxy.Request) []proxy.Request {
-	all := []proxy.Request{r}
-	for _, r.Stream = range r.Aliases {
-		all = append(all, r)
+	var all []proxy.Request
+	for _, stream := range append([]lb.Stream{r.Stream}, r.Aliases...) {
+		if !slices.Contains(r.Implied, stream) {
+			r.Stream = stream
+			all = append(all, r)
+		}
 	}
 	if r.MayPlay { // of the last alias, which is the stream that SRS reads
 		r.Publish = false
