@@ -76,7 +76,7 @@ func NewServer(c Config) *Server {
 	s := &Server{config: c, client: newClient(c)}
 	s.cors = http1.NewCORS(s.client, c.Finder)
 	s.live = &live.Server{
-		Opener: c.Opener, VHosts: c.VHosts, Client: s.client,
+		Opener: c.Opener, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
 		Engine: c.Engine, Edges: c.Edges, WriteTimeout: c.WriteTimeout,
 	}
 	s.HLS = hls.NewServer(hls.Config{

@@ -21,6 +21,7 @@ type Server struct {
 	Opener       proxy.Opener
 	VHosts       identify.VHosts
 	Client       *http1.Client
+	CORS         *http1.CORS
 	Engine       *relay.Engine
 	Edges        map[string]*edge.Edge // by extension; other streams are relayed
 	WriteTimeout time.Duration

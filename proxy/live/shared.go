@@ -22,6 +22,9 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 	if err != nil {
 		return err
 	}
+	if !isWebSocket(r.Request) {
+		w.CORS = s.CORS.For(r, target.Stream, target.Query)
+	}
 	w.Header.Add("Cache-Control", "no-store")
 	w.Header.Add("Content-Type", contentType(target.Ext))
 	if r.Method == http.MethodHead {
