@@ -5,6 +5,8 @@ package live
 import (
 	"context"
 	"errors"
+	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -38,7 +40,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 		Stream: target.Stream, Protocol: lb.HTTP, Kind: strings.TrimPrefix(target.Ext, "."), Client: r.Client,
 		Host: target.Host, Query: target.Query, Page: r.Referer(), Aliases: target.Aliases,
 	}
-	if s.Edges[target.Ext] != nil {
+	if s.Edges[target.Ext] != nil && !isRecording(r.Request) {
 		request.Shared, request.Host, request.Query = true, r.Host, r.URL.RawQuery
 	}
 	session, err := s.Opener.Open(r.Context(), request)
@@ -55,6 +57,15 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	if err != nil {
 		fail(w, r, session, err)
 	}
+}
+
+// recordingName matches SRS's default dvr_path, [stream].[timestamp].flv.
+var recordingName = regexp.MustCompile(`\.\d{13}\.flv$`)
+
+// isRecording reports whether a request is for a recorded file, which an edge relays. Pulled by
+// RTMP, SRS would read its name as that of the live stream.
+func isRecording(r *http.Request) bool {
+	return recordingName.MatchString(r.URL.Path) && !isWebSocket(r)
 }
 
 // fail ends the response and the session.

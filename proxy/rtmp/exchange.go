@@ -47,7 +47,6 @@ type exchange struct {
 
 	// Used by the origin-to-client direction.
 	answered    bool   // the origin has answered publish or play
-	hasMedia    bool   // the stream has begun during awaitStart
 	streamEnded bool   // the origin has announced the end of the stream
 	refusal     string // the origin's status if it refused
 }
@@ -95,7 +94,6 @@ func (x *exchange) forwardOne() error {
 			return err
 		}
 	}
-	x.hasMedia = m.IsMedia() && !bytes.HasPrefix(m.Body, []byte(sampleAccess))
 	pass, err := x.fromOrigin(m)
 	if err == nil && pass {
 		// A peer as the origin announces its final chunk size only now.

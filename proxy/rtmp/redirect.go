@@ -96,10 +96,11 @@ func (x *exchange) awaitMedia() error {
 		deadline = time.Now().Add(redirectWait)
 		defer x.watchClient()()
 	}
-	for {
+	for time.Now().Before(deadline) {
 		_ = x.up.conn.SetReadDeadline(deadline) // the read reports a closed connection
-		kind, err := x.up.conn.PeekType()
-		if err != nil || x.hasMedia || kind != wire.TypeCommand && kind != wire.TypeData {
+		kind, length, err := x.up.conn.PeekHeader()
+		isSampleAccess := kind == wire.TypeData && length == len(sampleAccess)+4 // with two booleans
+		if err != nil || kind != wire.TypeCommand && !isSampleAccess {           // reading media could prevent pass-through
 			return nil //nolint:nilerr // the relay gets any error but the timeout again
 		}
 		x.up.setTimeout(x.client.config.StepTimeout)
@@ -107,6 +108,7 @@ func (x *exchange) awaitMedia() error {
 			return err
 		}
 	}
+	return nil
 }
 
 // watchClient ends the wait for the origin if the client leaves. It costs nothing when media comes

@@ -137,19 +137,19 @@ func (c *Conn) Await(timeout time.Duration) {
 	}
 }
 
-// PeekType waits for the next chunk and returns the type of its message, or 0 if the header omits
-// it. It consumes nothing, so a timeout does no harm.
-func (c *Conn) PeekType() (uint8, error) {
-	const typeAt = 6 // in a message header of format 0 or 1
+// PeekHeader waits for the next chunk and returns the type and length of its message, or zeros if
+// the header omits them. It consumes nothing, so a timeout does no harm.
+func (c *Conn) PeekHeader() (kind uint8, length int, err error) {
+	const lengthAt, typeAt = 3, 6 // in a message header of format 0 or 1
 	b, err := c.Peek(1)
 	if err != nil || b[0]>>6 > 1 {
-		return 0, err
+		return 0, 0, err
 	}
 	_, _, n := basicHeader(b)
 	if b, err = c.Peek(n + typeAt + 1); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	return b[n+typeAt], nil
+	return b[n+typeAt], int(uint24(b[n+lengthAt:])), nil
 }
 
 // AwaitClose returns the error that ends the input, or nil once the read buffer is full. It consumes
