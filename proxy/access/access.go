@@ -65,14 +65,27 @@ func (g *Guard) HasRules(publish bool) bool { return len(g.config.Load().rules(p
 // Check returns nil if the rules allow every stream and direction that an origin may read the
 // request as. Its error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
 //
-// An HLS viewer that a peer has admitted needs no credentials, because the URIs in playlists lose
-// them. Its network still counts, and so do credentials that have been withdrawn.
+// The link of an HLS segment stands for credentials, so only its client's network counts.
 func (g *Guard) Check(r proxy.Request) error {
-	config := g.config.Load()
-	if len(config.Publish)+len(config.Play) == 0 || r.Admitted && r.Kind != "hls" {
+	if r.Admitted && r.Kind != "hls" {
 		return nil
 	}
-	c := check{guard: g, config: config, request: r, credentials: credentialsOf(r)}
+	return g.check(r, 0)
+}
+
+// CheckLink is [Guard.Check] for a playlist that another playlist links to. Its link alone is not
+// enough, because each playlist gives new links. But it shows that a peer has admitted the viewer,
+// which may since have paused or changed networks, so an expired address is valid for longer.
+func (g *Guard) CheckLink(r proxy.Request) error { return g.check(r, linkGrace) }
+
+const linkGrace = 6 * time.Hour
+
+func (g *Guard) check(r proxy.Request, grace time.Duration) error {
+	config := g.config.Load()
+	if len(config.Publish)+len(config.Play) == 0 {
+		return nil
+	}
+	c := check{guard: g, config: config, request: r, credentials: credentialsOf(r), grace: grace}
 	for i, stream := range streamsOf(r) {
 		err := c.allow(stream, r.Publish)
 		if err == nil && r.MayPlay {
@@ -118,6 +131,7 @@ type check struct {
 	guard         *Guard
 	config        *Config
 	request       proxy.Request
+	grace         time.Duration // after an address has expired
 	usedSignature bool
 }
 
@@ -142,7 +156,7 @@ func (c *check) apply(rule Rule, stream lb.Stream, publish bool) error {
 	switch {
 	case rule.Deny:
 		return errors.New("allows no client")
-	case len(rule.Keys)+len(rule.Secrets) == 0, c.hasKey(rule.Keys):
+	case len(rule.Keys)+len(rule.Secrets) == 0, c.request.Admitted, c.hasKey(rule.Keys):
 		return nil
 	case !publish && (c.provesPull(stream, rule.Secrets) || c.provesPull(stream, rule.Keys)):
 		return nil
@@ -150,8 +164,6 @@ func (c *check) apply(rule Rule, stream lb.Stream, publish bool) error {
 		return c.verify(rule.Secrets, stream, publish)
 	case len(c.keys) > 0 && len(rule.Keys) > 0:
 		return errors.New("wrong key")
-	case c.request.Admitted:
-		return nil
 	case c.pull != "":
 		return errors.New("the edge has other keys or secrets, or a wrong clock")
 	case len(rule.Secrets) == 0:
@@ -175,7 +187,7 @@ func (c *check) verify(secrets []string, stream lb.Stream, publish bool) error {
 		return errors.New("expires must be in seconds, not milliseconds")
 	case late <= 0, c.config.Reconnect > 0 && c.guard.visits.has(visitOf(c.request, c.signature)):
 		c.usedSignature = true
-	case !c.request.Admitted:
+	case late > c.grace:
 		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
 	}
 	return nil

@@ -44,6 +44,20 @@ func parameter(query, name string) string {
 	return ""
 }
 
+// Credentials returns the parameters of a viewer's query that [Guard.CheckLink] needs, escaped.
+func (g *Guard) Credentials(query string) string {
+	if !g.HasRules(false) {
+		return ""
+	}
+	found := url.Values{}
+	for _, name := range []string{"key", "expires", "sign"} {
+		if value := parameter(query, name); value != "" {
+			found.Set(name, value)
+		}
+	}
+	return found.Encode()
+}
+
 func (c credentials) hasKey(valid []string) bool {
 	return slices.ContainsFunc(c.keys, func(key string) bool { return containsSecret(valid, key) })
 }

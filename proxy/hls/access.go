@@ -81,6 +81,9 @@ func (r *request) authorize(stream lb.Stream) error {
 
 // checkAccess authorizes a playlist without a hint, and a file of another stream or vhost.
 func (r *request) checkAccess() error {
+	if err := r.checkLink(); err != nil {
+		return err
+	}
 	own, listed := r.stream, r.isListed()
 	named, err := r.named()
 	if err != nil {

@@ -28,6 +28,7 @@ type rewriter struct {
 	seal        func(link) string
 	shorten     func(link) string // in place of either, in a long playlist
 	viewerQuery string
+	rules       Rules // of a proxy; may be nil
 
 	// The viewer's variables decide the file. An edge's own fill the query that it seals.
 	viewer, upstream variables

@@ -49,6 +49,7 @@ type Config struct {
 	HintKey  func() HintKey         // may change when the peer joins its cluster
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
 	Authorize func(context.Context, proxy.Request) error
+	Rules     Rules // may be nil
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
 	HoldTime time.Duration // least life of a session after its last request; default 30 s

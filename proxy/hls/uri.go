@@ -17,7 +17,7 @@ import (
 func (r *rewriter) uri(to, text []byte) []byte {
 	name, query, hasQuery := bytes.Cut(text, []byte("?"))
 	sameSeries := len(name) > 0 && r.lastSeries.contains(name)
-	if r.seal != nil || !sameSeries && !plainName.Match(name) || hasQuery && !isPlainQuery(query) {
+	if r.seal != nil || !sameSeries && (!plainName.Match(name) || kindOf(string(name)) == playlistFile) || hasQuery && !isPlainQuery(query) {
 		return append(to, r.resolve(string(text))...)
 	}
 	if !sameSeries {
@@ -121,7 +121,7 @@ func (r *rewriter) signedParams(l link) string {
 	}
 	params := withRun(paramHint+"="+hint, r.run)
 	if kindOf(l.file) == playlistFile {
-		return joinQuery(params, r.viewer.exports)
+		return joinQuery(joinQuery(params, r.viewer.exports), r.credentialsFor(l))
 	}
 	return params
 }

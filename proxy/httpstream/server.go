@@ -47,6 +47,7 @@ type Config struct {
 	// See [hls.Config].
 	HintKey       func() hls.HintKey
 	Authorize     func(context.Context, proxy.Request) error
+	Rules         hls.Rules
 	AskPeers      func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
 	HoldTime      time.Duration
 	Cache         int64
@@ -81,7 +82,7 @@ func NewServer(c Config) *Server {
 	}
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors, IsStatic: s.isFile,
-		HintKey: c.HintKey, Authorize: c.Authorize, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
+		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
 	return s

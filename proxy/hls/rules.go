@@ -1,0 +1,41 @@
+package hls
+
+import (
+	"srsx/proxy"
+)
+
+// Rules are the access rules. Unlike the hooks, they also decide on a playlist with a hint.
+// Otherwise one link would renew itself for ever, after its key or signature is gone.
+type Rules interface {
+	// Credentials returns the part of a viewer's query that links to playlists must keep.
+	Credentials(query string) string
+	CheckLink(proxy.Request) error
+}
+
+// checkLink applies the rules to a playlist with a hint, once per session.
+func (r *request) checkLink() error {
+	rules := r.server.config.Rules
+	if rules == nil || !r.isPlaylist || !r.hinted {
+		return nil
+	}
+	key := r.grantFor(r.stream)
+	if key.query += separator + "link"; r.session.grants.has(key) { // the hooks have not granted it
+		return nil
+	}
+	err := rules.CheckLink(r.playRequest(r.stream))
+	if err == nil {
+		r.session.grants.add(key)
+	}
+	return err
+}
+
+// credentialsFor returns the viewer's credentials, unless the origin has put them in the link.
+func (r *rewriter) credentialsFor(l link) string {
+	if r.rules == nil {
+		return ""
+	}
+	if own := r.rules.Credentials(r.viewer.query); own != r.rules.Credentials(l.query) {
+		return own
+	}
+	return ""
+}
