@@ -222,6 +222,9 @@ func (x *exchange) finish(err error) {
 	default:
 		c.refuse(statusOf(x.start, err))
 	}
+	if x.start.publish && errors.Is(err, errOriginClosed) { // how SRS refuses a second publisher
+		err = fmt.Errorf("%w: %w", err, proxy.ErrRefused)
+	}
 	x.session.End(err)
 }
 
