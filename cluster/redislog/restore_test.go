@@ -3,8 +3,12 @@ package redislog_test
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -111,5 +115,36 @@ func TestReloadRetriesWhenBaseChanges(t *testing.T) {
 	<-changed
 	if lines := b.log.Lines("out of reach"); len(lines) > 0 {
 		t.Errorf("the peer complains of Redis: %s", lines)
+	}
+}
+
+// repeater sends an append twice, as the client of Redis Cluster does after a lost reply.
+type repeater struct {
+	afterBase
+	appends atomic.Int32
+}
+
+func (h *repeater) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, c redis.Cmder) error {
+		if strings.Contains(fmt.Sprintf("%s", c.Args()), "only-once") {
+			h.appends.Add(1)
+			_ = next(ctx, c)
+		}
+		return next(ctx, c)
+	}
+}
+
+func TestRepeatedAppendAddsOneEntry(t *testing.T) {
+	t.Parallel()
+	s, twice := redistest.Start(t), &repeater{}
+	_, b := startPair(t, s.Addr)
+	b.Hook(twice)
+	if _, err := b.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "only-once"}}); err != nil || twice.appends.Load() == 0 {
+		t.Fatalf("Propose = %v, after %d repeated calls", err, twice.appends.Load())
+	}
+	entries := s.XRange(t.Context(), s.Keys(t.Context(), "*:log").Val()[0], "-", "+").Val()
+	entries = slices.DeleteFunc(entries, func(e redis.XMessage) bool { return !strings.Contains(fmt.Sprint(e.Values), "only-once") })
+	if len(entries) != 1 {
+		t.Errorf("the log has the entry %d times; want once", len(entries))
 	}
 }

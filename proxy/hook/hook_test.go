@@ -257,3 +257,26 @@ func TestSessionsEndingAtShutdownAreNotified(t *testing.T) {
 		t.Errorf("the hook was notified of %d clients; want the one", n)
 	}
 }
+
+func TestCreatedAllowsAndTcURLIsTheClients(t *testing.T) {
+	const tcURL = "rtmp://cdn.example.com:1936/live?a=b"
+	for body, want := range map[string]error{"0": nil, "\uFEFF{\"code\":0}": nil, `{"code":1}`: proxy.ErrForbidden} {
+		s := newServer(t, respond(http.StatusCreated, body))
+		err := open(t, hook.Config{OnPlay: []string{s.URL}}).Admit(t.Context(), 1, request(func(r *proxy.Request) { r.TcURL = tcURL }))
+		if got := s.calls("on_play")[0]["tcUrl"]; !errors.Is(err, want) || got != tcURL {
+			t.Errorf("201 %q = %v with tcUrl %s; want %v", body, err, got, want)
+		}
+	}
+}
+
+func TestRefusedPublisherCausesNoUnpublish(t *testing.T) {
+	s := newServer(t, respond(200, "0"))
+	t.Run("until the queue is empty", func(t *testing.T) {
+		h := open(t, hook.Config{OnUnpublish: []string{s.URL}})
+		h.Left(1, request(func(r *proxy.Request) { r.Publish, r.NeverPublished = true, true }))
+		h.Left(2, request(func(r *proxy.Request) { r.Publish = true }))
+	})
+	if calls := s.calls("on_unpublish"); len(calls) != 1 || calls[0]["client_id"] != "2" {
+		t.Errorf("calls = %v; want one, for client 2", calls)
+	}
+}

@@ -1,8 +1,10 @@
 package listen_test
 
 import (
+	"bytes"
 	"context"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"testing"
@@ -44,5 +46,25 @@ func TestRequestThatEndsTheProcessIsAnswered(t *testing.T) {
 	}
 	if err := <-served; err != nil {
 		t.Error(err)
+	}
+}
+
+func TestHealthCheckOfATLSPortLogsNothing(t *testing.T) {
+	var logged bytes.Buffer
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+	config, _ := tlsConfigs(t)
+	ln := newListener(t, listen.Config{TLS: config, OnlyTLS: true})
+	conn, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.Close()
+	err = listen.ServeHTTP(t.Context(), ln, &http.Server{ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
+		_ = ln.Close()
+		return ctx
+	}})
+	if err != nil || logged.Len() > 0 {
+		t.Errorf("ServeHTTP = %v and logs %q", err, &logged)
 	}
 }

@@ -92,3 +92,55 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 		t.Errorf("%d clients are active after all have gone; want none", n)
 	}
 }
+
+// endings receives whether each client that leaves ends a stream.
+type endings chan bool
+
+func (endings) Admit(context.Context, uint64, proxy.Request) error { return nil }
+
+func (e endings) Left(_ uint64, r proxy.Request) { e <- !r.NeverPublished }
+
+// published reports every stream as published, as a placement does that lags.
+type published struct{ lb.Balancer }
+
+func (b published) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
+	p, o, _ := b.Balancer.Lookup(s)
+	p.Publishing = true
+	return p, o, true
+}
+
+func TestRefusedPublisherEndsNoStream(t *testing.T) {
+	ended, elsewhere := make(endings, 1), false
+	r := routing.New(published{newFake(liveOrigin("a"))}, routing.Config{
+		Admission: ended, PublishedElsewhere: func(context.Context, lb.Stream, time.Time) bool { return elsewhere },
+	})
+	publish := func() proxy.Session {
+		req := request()
+		req.Publish = true
+		s, err := r.Open(t.Context(), req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	expect := func(what string, s proxy.Session, cause error, want bool) {
+		if s.End(cause); <-ended != want {
+			t.Errorf("%s ends the stream: %t", what, !want)
+		}
+	}
+	first, second, third := publish(), publish(), publish()
+	expect("a second publisher", second, nil, false)
+	expect("the first publisher", first, nil, true)
+	expect("a publisher that the origin refuses", third, proxy.ErrRefused, false)
+	elsewhere = true
+	expect("a second publisher at another peer", publish(), nil, false)
+}
+
+func TestLogNamesTheOrigin(t *testing.T) {
+	origin, log := liveOrigin("vid-1"), &bytes.Buffer{}
+	origin.DeviceID = "studio"
+	open(t, routing.New(newFake(origin), routing.Config{Log: slog.New(slog.NewTextHandler(log, nil))})).End(nil)
+	if !strings.Contains(log.String(), "origin_name=studio origin=vid-1") {
+		t.Errorf("log = %s; want the name and the id", log)
+	}
+}

@@ -61,21 +61,31 @@ func (d *authServer) count(client string) int {
 	return d.asked[client]
 }
 
-// The origin sees only one player, so the edge must authorize each viewer separately.
-func TestEdgeAsksAboutEachViewer(t *testing.T) {
+// startStreamsOfAllKinds publishes the streams of [viewerKinds], and returns the section "origins".
+func startStreamsOfAllKinds(t *testing.T) string {
+	t.Helper()
 	origin := origintest.Start(t, origintest.Config{})
 	overRTC := rtctest.Start(t, rtctest.Config{})
 	overSRT := srttest.StartOrigin(t, srttest.OriginConfig{})
-	d := startAuthServer(t)
-	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "both"}, Config: srtOrigins(overSRT) + fmt.Sprintf(
-		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q]}\n  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\nhooks: {on_play: [%q]}\n",
-		origin.RTMP(), origin.HTTP(), overRTC.API(), overRTC.API(), overRTC.RTC(), d.URL)})
-	edge.AwaitOrigins(t, 3)
 	publishPattern(t, origin.RTMP(), "cam")
 	rtctest.Publish(t, rtctest.Dial{URL: "http://" + overRTC.API() + strings.Replace(whip, "cam", "call", 1)})
 	encodeSRT(t, overSRT.Addr(), srttest.Publish("live/film"))
 	peertest.Eventually(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
 
+	return srtOrigins(overSRT) + fmt.Sprintf(
+		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q]}\n  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\n",
+		origin.RTMP(), origin.HTTP(), overRTC.API(), overRTC.API(), overRTC.RTC())
+}
+
+// viewerKind plays a stream by one protocol. refusal is in the error of a viewer that is not allowed.
+type viewerKind struct {
+	stream  string
+	play    func(query string) error
+	refusal string
+}
+
+func viewerKinds(t *testing.T, edge *peertest.Peer) map[string]viewerKind {
+	t.Helper()
 	viewers := 0
 	byHTTP := func(ext string) func(string) error {
 		return func(query string) error {
@@ -84,11 +94,8 @@ func TestEdgeAsksAboutEachViewer(t *testing.T) {
 			return admitted(t, "http://"+edge.HTTP+"/live/cam"+ext+"?"+query, from)
 		}
 	}
-	for name, protocol := range map[string]struct {
-		play    func(query string) error
-		refusal string
-	}{
-		"RTMP": {func(query string) error {
+	return map[string]viewerKind{
+		"RTMP": {"live/cam", func(query string) error {
 			c, err := mediatest.Dial(t.Context(), live(edge.RTMP))
 			if err != nil {
 				return err
@@ -96,28 +103,37 @@ func TestEdgeAsksAboutEachViewer(t *testing.T) {
 			t.Cleanup(c.Close)
 			return c.Play("cam?" + query)
 		}, "NetStream.Play.Failed: not allowed"},
-		"HTTP-FLV": {byHTTP(".flv"), "403"},
-		"HTTP-TS":  {byHTTP(".ts"), "403"},
-		"HLS":      {byHTTP(".m3u8"), "403"},
-		"WebSocket-FLV": {func(query string) error {
+		"HTTP-FLV": {"live/cam", byHTTP(".flv"), "403"},
+		"HTTP-TS":  {"live/cam", byHTTP(".ts"), "403"},
+		"HLS":      {"live/cam", byHTTP(".m3u8"), "403"},
+		"WebSocket-FLV": {"live/cam", func(query string) error {
 			conn, _, _, err := ws.Dial(t.Context(), "ws://"+edge.HTTP+"/live/cam.flv?"+query)
 			if err == nil {
 				_ = conn.Close()
 			}
 			return err
 		}, "403"},
-		"WHEP": {func(query string) error {
+		"WHEP": {"live/call", func(query string) error {
 			_, err := rtctest.TryPlay(t, rtctest.Dial{URL: "http://" + edge.API + strings.Replace(whep, "cam", "call", 1) + "&" + query})
 			return err
 		}, "403"},
-		"SRT": {func(query string) error {
+		"SRT": {"live/film", func(query string) error {
 			conn, err := srttest.Call(edge.SRT, srttest.Request("live/film")+","+strings.ReplaceAll(query, "&", ","), "")
 			if err == nil {
 				_ = conn.Close()
 			}
 			return err
 		}, "REJECT (" + strconv.FormatInt(2403, 32) + ")"}, // as gosrt writes SRT_REJX_FORBIDDEN
-	} {
+	}
+}
+
+// The origin sees only one player, so the edge must authorize each viewer separately.
+func TestEdgeAsksAboutEachViewer(t *testing.T) {
+	d := startAuthServer(t)
+	config := startStreamsOfAllKinds(t) + fmt.Sprintf("hooks: {on_play: [%q]}\n", d.URL)
+	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "both"}, Config: config})
+	edge.AwaitOrigins(t, 3)
+	for name, protocol := range viewerKinds(t, edge) {
 		t.Run(name, func(t *testing.T) {
 			for _, viewer := range []string{"first", "second"} {
 				client := viewer + name

@@ -1,0 +1,117 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/proxy/admin"
+	"srsx/test/origintest"
+	"srsx/test/peertest"
+)
+
+const (
+	accessSecret = "0123456789abcdef"
+	accessRules  = "access: {play: [{keys: hushed, secrets: " + accessSecret + "}]}\n"
+)
+
+func signAt(t *testing.T, p *peertest.Peer, args ...string) admin.Signed {
+	t.Helper()
+	out, errs, _ := p.CLI(t, append([]string{"sign", "-format", "json"}, args...)...)
+	var answer struct{ Data admin.Signed }
+	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+		t.Fatalf("sign %v: %v %s", args, err, errs)
+	}
+	return answer.Data
+}
+
+func TestAccessRulesHoldAtAProxyAndItsEdge(t *testing.T) {
+	proxy := peertest.Start(t, peertest.Options{Config: startStreamsOfAllKinds(t) + accessRules})
+	proxy.AwaitOrigins(t, 3)
+	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge", "-upstream-query", "a=b"}, Config: accessRules + fmt.Sprintf(
+		"origins: [{id: proxy, rtmp: %q, http: %q, api: %q, rtc: %q, srt: %q}]", proxy.RTMP, proxy.HTTP, proxy.API, proxy.RTC, proxy.SRT)})
+	other := signAt(t, proxy, "live/other").Query
+	for _, p := range []*peertest.Peer{edge, proxy} {
+		for name, kind := range viewerKinds(t, p) {
+			if p == proxy && name == "WebSocket-FLV" { // only an edge serves it
+				continue
+			}
+			for _, query := range []string{signAt(t, proxy, kind.stream).Query, "key=hushed"} {
+				if err := kind.play(query); err != nil {
+					t.Errorf("%s at %s with %s: %v", name, p.Node, query, err)
+				}
+			}
+			for _, query := range []string{"a=b", "key=hushed2", other} {
+				if err := kind.play(query); err == nil || !strings.Contains(err.Error(), kind.refusal) {
+					t.Errorf("%s at %s with %s: %v; want %s", name, p.Node, query, err, kind.refusal)
+				}
+			}
+		}
+		if log := p.Output(); strings.Contains(log, "hushed") || strings.Contains(log, "sign=") {
+			t.Errorf("the log of %s has credentials", p.Node)
+		}
+	}
+}
+
+// publishedOrigin returns the section "origins" for an origin with live/cam.
+func publishedOrigin(t *testing.T) string {
+	t.Helper()
+	origin := origintest.Start(t, origintest.Config{})
+	publishPattern(t, origin.RTMP(), "cam")
+	return fmt.Sprintf("origins: [{id: o, rtmp: %q, http: %q}]\n", origin.RTMP(), origin.HTTP())
+}
+
+func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
+	config := publishedOrigin(t) + accessRules
+	survivor := peertest.Start(t, peertest.Options{Config: config, Flags: []string{"-bootstrap-expect", "1"}})
+	first := peertest.Start(t, peertest.Options{Node: "peer2", Config: config, Flags: []string{"-non-voter", "-retry-join", survivor.Gossip}})
+	first.AwaitOrigins(t, 1)
+	signed := signAt(t, survivor, "live/cam", "-for", "6s")
+	play := func(p *peertest.Peer, ext, client string) error {
+		return admitted(t, "http://"+p.HTTP+"/live/cam"+ext+"?"+signed.Query, http.Header{"X-Forwarded-For": {client}})
+	}
+	if err := play(first, ".m3u8", "203.0.113.1"); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(time.Until(signed.Expires) + time.Second)
+	first.Kill()
+	for _, ext := range []string{".m3u8", ".flv"} {
+		if viewer, stranger := play(survivor, ext, "203.0.113.1"), play(survivor, ext, "203.0.113.2"); viewer != nil || stranger == nil {
+			t.Errorf("%s: the viewer gets %v, and a new client %v", ext, viewer, stranger)
+		}
+	}
+}
+
+func TestSamplesOfTheAccessPageWork(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "access.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, dir := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules}), t.TempDir()
+	for language, command := range map[string]string{
+		"php": "php", "python": "python3", "js": "node", "go": "go run", "yaml": "srsx agent -check -config",
+	} {
+		blocks := regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllSubmatch(page, -1)
+		if len(blocks) == 0 {
+			t.Errorf("no sample in %s", language)
+		}
+		for _, block := range blocks {
+			if err = os.WriteFile(filepath.Join(dir, "sample."+language), block[1], 0o600); err != nil {
+				t.Fatal(err)
+			}
+			out := peertest.Shell(t, dir, "SECRET="+accessSecret+" "+command+" sample."+language)
+			if language == "yaml" {
+				continue
+			}
+			if err = admitted(t, strings.Replace(strings.TrimSpace(out), "localhost:18080", p.HTTP, 1), http.Header{}); err != nil {
+				t.Errorf("%s prints %s: %v", language, out, err)
+			}
+		}
+	}
+}
