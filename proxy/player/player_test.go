@@ -31,3 +31,14 @@ func TestPageIsComplete(t *testing.T) {
 		}
 	}
 }
+
+func TestPageAvoidsWhatOlderPhonesLack(t *testing.T) {
+	recent := regexp.MustCompile(`light-dark\(|color-mix\(|:has\(|\.(toSorted|toReversed|groupBy|at|requestSubmit|timeout|any)\(`)
+	names, _ := fs.Glob(player.FS(), "*")
+	for _, name := range names {
+		text, _ := fs.ReadFile(player.FS(), name)
+		if name != "hls.min.js" && name != "mpegts.js" && recent.Match(text) {
+			t.Errorf("%s uses %s, which iOS 15 lacks", name, recent.Find(text))
+		}
+	}
+}

@@ -16,6 +16,7 @@ type Ports struct {
 	API  string `json:"api"` // WebRTC signalling
 	SRT  string `json:"srt"`
 
+	Edge    bool     `json:"edge"`     // the peer makes HTTP-FLV from an origin's RTMP
 	TLSOnly []string `json:"tls_only"` // listeners that refuse plain clients
 
 	// Hosts are the addresses of the listeners that are bound to one, by the names above.

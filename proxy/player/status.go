@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/admin"
@@ -48,7 +49,8 @@ type status struct {
 
 type liveStream struct {
 	Stream    string   `json:"stream"`
-	Protocols []string `json:"protocols,omitempty"` // of its origin, if known
+	Protocols []string `json:"protocols"` // of its origin
+	SRS       bool     `json:"srs"`       // its origin sends heartbeats
 }
 
 // ServeHTTP serves the status at the public port. It contains no address of the peer or an origin.
@@ -94,10 +96,14 @@ func (p *Page) status(r *http.Request, listed bool) status {
 	prefix := r.URL.Query().Get("prefix")
 	demo := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "demo"}
 	if p.Dev && demo.HasPrefix(prefix) { // no secret, and live without a placement
-		s.Streams = append(s.Streams, liveStream{demo.String(), []string{lb.RTMP.String(), lb.HTTP.String()}})
+		s.Streams = append(s.Streams, liveStream{Stream: demo.String(), Protocols: []string{lb.RTMP.String(), lb.HTTP.String()}})
 	}
 	if listed {
 		p.listLive(&s, prefix)
+		// A browser publishes under the escaped form of a name.
+		if escaped := (&url.URL{Path: prefix, RawPath: prefix}).EscapedPath(); escaped != prefix {
+			p.listLive(&s, strings.ReplaceAll(escaped, "%", "%25"))
+		}
 	}
 	return s
 }
@@ -109,7 +115,7 @@ func (p *Page) listLive(s *status, prefix string) {
 		pulled[pull.Stream] = pulled[pull.Stream] || pull.Buffer > 0
 	}
 	placements, total := p.Balancer.List(lb.ListQuery{Prefix: prefix, Count: maxScanned})
-	s.More = total > len(placements)
+	s.More = s.More || total > len(placements)
 	for _, placement := range placements {
 		key := placement.Stream.String()
 		if !placement.Publishing && !pulled[key] || slices.ContainsFunc(s.Streams, func(l liveStream) bool { return l.Stream == key }) {
@@ -120,7 +126,7 @@ func (p *Page) listLive(s *status, prefix string) {
 			return
 		}
 		origin, _ := p.Balancer.Origin(placement.Origin)
-		s.Streams = append(s.Streams, liveStream{key, protocolsOf(origin)})
+		s.Streams = append(s.Streams, liveStream{Stream: key, Protocols: protocolsOf(origin), SRS: !origin.Static})
 	}
 }
 

@@ -24,7 +24,7 @@ func TestListHasOnlyLiveStreamsAndSaysWhenCut(t *testing.T) {
 	if err := b.Register(t.Context(), lb.Registration{Origin: origin}); err != nil {
 		t.Fatal(err)
 	}
-	published := map[string]bool{"直播": true, "awaited": false, "pulled": false}
+	published := map[string]bool{"直播": true, url.PathEscape("直到"): true, "awaited": false, "pulled": false}
 	for i := range 101 {
 		published[fmt.Sprintf("cam%03d", i)] = true
 	}
@@ -38,7 +38,7 @@ func TestListHasOnlyLiveStreamsAndSaysWhenCut(t *testing.T) {
 		Balancer: b, ListTo: all, Ports: player.Ports{Hosts: map[string]netip.Addr{"rtmp": netip.MustParseAddr("10.0.0.7")}},
 		Pulls: func() []admin.Pull { return []admin.Pull{{Stream: lb.DefaultVHost + "/live/pulled", Buffer: 1}} },
 	}
-	for prefix, want := range map[string]int{"": 100, "live/cam0": 100, "live/直": 1, "live/awaited": 0, "live/pulled": 1} {
+	for prefix, want := range map[string]int{"": 100, "live/cam0": 100, "live/直": 2, "live/awaited": 0, "live/pulled": 1} {
 		w := httptest.NewRecorder()
 		page.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/player.json?prefix="+url.QueryEscape(prefix), http.NoBody))
 		body := w.Body.String()

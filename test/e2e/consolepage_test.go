@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -310,9 +311,10 @@ func TestConsoleShowsAndFindsAnyName(t *testing.T) {
 	for _, c := range []struct{ name, shown, filter, address string }{
 		{"直播", "直播", "live/直", "11935/live/直播"},
 		{"\xd6\xb1\xb2\xa5", "%D6%B1%B2%A5", "live/%d6", "/live/%D6%B1%B2%A5.flv"},
-		{"a(1),b'c", "a(1),b'c", "live/a(", "11935/live/a(1),b'c"},
+		{"a(1),b'c", "a(1),b'c", "live/a(", "/live/a(1),b'c.flv"},
 		{"<i>x\u202e", "<i>x%E2%80%AE", "<i>", "/live/%3Ci%3Ex%E2%80%AE.m3u8"},
-		{"50%41", "50%2541", "50%", "11935/live/50%41"},
+		{"50%41", "50%41", "50%", "/live/50%41.flv"},
+		{"%E4%BC%9A", "会", "live/会", "11935/live/%E4%BC%9A"}, // as a browser publishes it
 	} {
 		p.place(t, c.name)
 		for _, page := range []string{"events", "overview", "streams"} {
@@ -322,8 +324,19 @@ func TestConsoleShowsAndFindsAnyName(t *testing.T) {
 		}
 		b.fill("#filter", c.filter)
 		b.click("#rows .row:only-child a")
-		b.sees("aside", "live/"+c.shown+" is on origin-2", c.address)
+		b.sees("aside", "live/"+c.shown, " is on origin-2", c.address)
 	}
+
+	// SRS, which registers by heartbeat, decodes no escapes.
+	origin, _ := p.balancer.Origin("vid-2")
+	origin.ID, origin.Static = "vid-3", false
+	if err := errors.Join(p.balancer.Register(t.Context(), lb.Registration{Origin: origin.Origin}), p.balancer.Remove(t.Context(), "vid-2")); err != nil {
+		t.Fatal(err)
+	}
+	p.place(t, "é")
+	p.open(t, b.ctx, "streams/live/é")
+	b.sees("#addresses", "11935/live/é", "Publish it as live/%C3%A9")
+	b.lacks("#addresses", "m3u8")
 }
 
 // The console drops a silent connection and reconnects.

@@ -26,7 +26,7 @@ async function request(path, { method = 'GET', body, signal } = {}) {
 }
 
 export async function get(path) {
-  return (await (await request(path, { signal: AbortSignal.timeout(20000) })).json()).data;
+  return (await (await request(path, { signal: AbortSignal.timeout?.(20000) })).json()).data;
 }
 
 export async function put(path, body) { await request(path, { method: 'PUT', body }); }
@@ -38,6 +38,7 @@ export async function remove(path) { await request(path, { method: 'DELETE' }); 
 // (EventSource cannot send a token.)
 export async function events(each, live, signal, timeout = 40000) {
   const silence = new AbortController();
+  signal.addEventListener('abort', () => silence.abort());
   let watchdog;
   const heard = () => {
     clearTimeout(watchdog);
@@ -45,7 +46,7 @@ export async function events(each, live, signal, timeout = 40000) {
   };
   heard();
   try {
-    const response = await request('events?recent', { signal: AbortSignal.any([signal, silence.signal]) });
+    const response = await request('events?recent', { signal: silence.signal });
     let rest = '';
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader(); // Safari cannot iterate a stream
     for (;;) {

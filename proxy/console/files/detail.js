@@ -3,11 +3,11 @@ import { kick, move } from './actions.js';
 import { get } from './api.js';
 import { timeline } from './events.js';
 import { model, stateOf } from './model.js';
-import { action, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
+import { action, groupBy, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
 import { closePlayer, drawPlayer, playerFrame } from './player.js';
-import { addressList, playAddresses } from './player/addresses.js';
+import { addressList, nameAdvice, playAddresses } from './player/addresses.js';
 import { $, h, show } from './player/dom.js';
-import { asGBK, title } from './player/names.js';
+import { asGBK, exactName, title } from './player/names.js';
 import { withStream } from './route.js';
 import { ago, counted, number, rate } from './words.js';
 
@@ -59,15 +59,16 @@ function draw() {
   const { stream, sessions, why, history } = panel;
   const placement = model.streams.get(stream);
   const origin = model.origins.get(placement?.origin);
-  const urls = playAddresses(stream, model.bases, protocols(origin, sessions?.sessions.find((s) => s.publish)));
+  const serves = { protocols: protocols(origin, sessions?.sessions.find((s) => s.publish)), srs: origin && !origin.static };
+  const urls = playAddresses(stream, model.bases, serves);
   show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream)),
     h('button', { id: 'close', 'aria-label': 'Close', onclick: () => { location.hash = withStream(''); } }, '✕'));
   drawPlayer(urls);
-  show($('addresses'), addressList(urls));
+  show($('addresses'), addressList(urls), nameAdvice(stream, model.bases, serves));
   show($('route'), sessions && route(sessions.sessions, origin));
   show($('why'), why && explain(why));
   show($('sessions'), sessions && sessionList(sessions));
-  show($('history'), history && [h('h3', null, 'History'), timeline(history.events.toReversed(), { omit: 'Name' })]);
+  show($('history'), history && [h('h3', null, 'History'), timeline([...history.events].reverse(), { omit: 'Name' })]);
 }
 
 // protocols lists what the stream's origin serves, or any origin while it is not placed. SRS plays
@@ -80,16 +81,17 @@ function protocols(origin, publisher) {
 function heading(stream, placement) {
   const traffic = model.traffic.get(stream), gbk = asGBK(stream);
   return h('div', null, h('h2', null, title(stream)), gbk && h('small', null, `Not UTF-8. In GBK it reads ${gbk}`),
+    exactName(stream) !== title(stream) && h('small', null, `In commands: ${exactName(stream)}`),
     h('p', { class: 'soft' }, state(placement ? stateOf(placement) : 'not placed'), traffic && ` · ${rate(traffic.in)} in · ${rate(traffic.out)} out`));
 }
 
 // route is the picture publisher -> peer -> origin -> peers with their viewers.
 function route(sessions, origin) {
   const publishers = sessions.filter((s) => s.publish);
-  const viewers = Map.groupBy(sessions.filter((s) => !s.publish), (s) => s.peer);
+  const viewers = groupBy(sessions.filter((s) => !s.publish), (s) => s.peer);
   const stop = (name, cards) => h('div', { class: 'stop' }, h('h4', null, name), cards.length ? cards : h('div', { class: 'card soft' }, 'none'));
   const card = (name, note) => h('div', { class: 'card' }, name, h('small', null, note));
-  const kinds = (of) => [...Map.groupBy(of, (s) => s.kind)].map(([kind, { length }]) => `${number(length)} ${kind}`).join(', ');
+  const kinds = (of) => [...groupBy(of, (s) => s.kind)].map(([kind, { length }]) => `${number(length)} ${kind}`).join(', ');
   return h('div', { class: 'route' },
     stop('Publisher', publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
     stop('Peer', publishers.map((s) => card(peerLink(s.peer), `for ${ago(s.started)}`))),

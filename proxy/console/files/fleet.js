@@ -1,7 +1,7 @@
 // Peers and origins.
 import { drain, ready } from './actions.js';
 import { model, originName } from './model.js';
-import { action, commas, link, originLink, peerLink, state, table } from './parts.js';
+import { action, commas, groupBy, link, originLink, peerLink, state, table } from './parts.js';
 import { h, show } from './player/dom.js';
 import { firstOrigin, heartbeatSteps, refusals } from './player/setup.js';
 import { ago, known, moment, number, rate } from './words.js';
@@ -19,7 +19,7 @@ function links(list, key, linkTo) {
 }
 
 export function peerTable(members) {
-  const byPeer = Map.groupBy(flows(), (flow) => flow.peer);
+  const byPeer = groupBy(flows(), (flow) => flow.peer);
   const figure = (format, key) => (m) => known(format, model.peers.get(m.name)?.[key], true);
   return h('div', { class: 'card fleet' }, table('Peers', [
     ['Peer', 'name', (m) => [peerLink(m.name), h('small', null, m.addr)]],
@@ -41,7 +41,7 @@ function originAction({ id, state: now }) {
 }
 
 export function originTable(list) {
-  const byOrigin = Map.groupBy(flows(), (flow) => flow.origin);
+  const byOrigin = groupBy(flows(), (flow) => flow.origin);
   const most = Math.max(1, ...[...model.origins.values()].map((o) => o.streams));
   return h('div', { class: 'card fleet' }, table('Origins', [
     ['Origin', 'name', (o) => [originLink(o.id), h('small', null, originName(o.id) !== o.id && `${o.id} · `, o.endpoints.rtmp?.[0] ?? o.ip)]],

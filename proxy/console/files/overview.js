@@ -46,7 +46,7 @@ const health = (origins) => table('Origins', [
   ['Origin', 'text', (o) => originLink(o.id)],
   ['State', '', (o) => state(o.state)],
   ['Streams', 'number', (o) => number(o.streams)],
-], origins.toSorted((a, b) => (a.state === 'up') - (b.state === 'up')).slice(0, rows));
+], [...origins].sort((a, b) => (a.state === 'up') - (b.state === 'up')).slice(0, rows));
 
 export function overview(page) {
   const origins = [...model.origins.values()];

@@ -41,3 +41,10 @@ export function matcher(filter) {
   const words = searchable(filter).split(/\s+/);
   return (text) => words.every((word) => text.includes(word));
 }
+
+// groupBy is Map.groupBy, which browsers lack before 2024.
+export function groupBy(items, keyOf) {
+  const groups = new Map(items.map((item) => [keyOf(item), []]));
+  for (const item of items) groups.get(keyOf(item)).push(item);
+  return groups;
+}

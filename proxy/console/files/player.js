@@ -13,7 +13,7 @@ export function closePlayer() {
 export const playerFrame = () => h('section', { class: 'teach' },
   h('div', { class: 'bar' }, h('h3', null, 'Play'), h('div', { id: 'tabs', role: 'group', 'aria-label': 'Play by' })),
   Object.assign(h('video', { id: 'video', controls: true, playsinline: true, hidden: true }), { muted: true }),
-  h('p', { id: 'status', role: 'status' }), h('div', { id: 'addresses' }));
+  h('p', { id: 'status', role: 'status' }), h('div', { id: 'addresses', class: 'teach' }));
 
 const say = (text, failed) => Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
 

@@ -3,7 +3,7 @@ import { originTable, peerTable, setup } from './fleet.js';
 import { model, originName, stateOf } from './model.js';
 import { filterField, link, matcher, originLink, searchable, state, streamLink } from './parts.js';
 import { $, h, show } from './player/dom.js';
-import { asGBK, title } from './player/names.js';
+import { asGBK, exactName, title } from './player/names.js';
 import { firstStream } from './player/setup.js';
 import { route, setParams } from './route.js';
 import { ago, known, number, rate } from './words.js';
@@ -31,7 +31,7 @@ const orderOf = ({ sort = '' }) => ({ column: columns.find(({ id }) => id === so
 
 function select({ q, origin, peer }) {
   const matches = matcher(q);
-  const textOf = (p) => (p.text ??= searchable(nameOf(p), p.stream.includes('%') ? [p.stream, asGBK(p.stream)] : '', originName(p.origin), p.origin));
+  const textOf = (p) => (p.text ??= searchable(nameOf(p), p.stream.includes('%') ? [p.stream, exactName(p.stream), asGBK(p.stream)] : '', originName(p.origin), p.origin));
   return [...model.streams.values()].filter((p) => (
     (!origin || p.origin === origin) && (!peer || traffic(p)?.peers?.includes(peer)) && (!q || matches(textOf(p)))));
 }

@@ -1,8 +1,8 @@
 // The URLs of a stream at this peer. ports is the JSON of player.Ports.
 import { copyable, h } from './dom.js';
-import { decode, joinQuery, partsOf } from './names.js';
+import { decode, inURL, joinQuery, partsOf } from './names.js';
 
-// basesOf returns scheme://host:port for each enabled listener.
+// basesOf returns scheme://host:port for each enabled listener, and whether the peer is an edge.
 export function basesOf(ports) {
   const base = (listener, scheme) => {
     const bound = ports.hosts?.[listener];
@@ -10,31 +10,38 @@ export function basesOf(ports) {
     const tls = ports.tls_only?.includes(listener) || (scheme === 'http' && location.protocol === 'https:');
     return ports[listener] && `${scheme}${tls ? 's' : ''}://${host}:${ports[listener]}`;
   };
-  return { rtmp: base('rtmp', 'rtmp'), http: base('http', 'http'), rtc: base('api', 'http'), srt: base('srt', 'srt') };
+  return { rtmp: base('rtmp', 'rtmp'), http: base('http', 'http'), rtc: base('api', 'http'), srt: base('srt', 'srt'), edge: ports.edge };
 }
 
-// rtcAddress returns the URL of a stream for kind whip or whep.
+const searchOf = (vhost, query) => joinQuery(vhost && `vhost=${vhost}`, query).replace(/^./, '?$&');
+
+// rtcAddress returns the URL of a stream for kind whip or whep. A name goes into the path if a query
+// would need more escapes.
 export function rtcAddress(base, kind, stream, query) {
   const { vhost, app, name } = partsOf(stream);
-  const value = (part) => part.replace(/[&+=]/g, encodeURIComponent);
-  return `${base}/rtc/v1/${kind}/?${joinQuery(`app=${value(app)}`, `stream=${value(name)}`, vhost && `vhost=${vhost}`, query)}`;
+  const path = inURL(`${app}/${name}`), search = searchOf(vhost, query);
+  if (/['&=;]/.test(path)) return `${base}/${path}/${kind}${search}`;
+  return `${base}/rtc/v1/${kind}/?${joinQuery(`app=${inURL(app)}`, `stream=${inURL(name)}`, search.slice(1))}`;
 }
 
-// playAddresses returns URLs by protocol name. served lists the origin's protocols as its heartbeat
-// names them.
-export function playAddresses(stream, bases, served, query = '') {
+// lostInURL reports whether the origin is an SRS that cannot find the stream by any HTTP URL.
+const lostInURL = (stream, origin) => origin.srs && inURL(stream.replaceAll('%2F', '/')) !== decode(stream);
+
+// playAddresses returns URLs by protocol name. origin is {protocols, srs}: the protocols as a
+// heartbeat names them, and whether it is known to be SRS.
+export function playAddresses(stream, bases, origin, query = '') {
   const { vhost, app, name } = partsOf(stream);
-  const path = `${app}/${name}`;
-  const search = joinQuery(vhost && `vhost=${vhost}`, query).replace(/^./, '?$&');
-  const has = (protocol) => bases[protocol] && served.includes(protocol);
+  const path = inURL(`${app}/${name}`), search = searchOf(vhost, query);
+  const has = (protocol) => bases[protocol] && origin.protocols.includes(protocol);
+  const web = (protocol) => has(protocol) && !lostInURL(stream, origin);
   // RTMP and SRT have no escapes, so a name that is not text or has their separators has no address.
-  const literal = decode(path);
+  const literal = decode(`${app}/${name}`);
   const fits = (separators) => literal && !separators.test(literal);
   const srtKeys = [vhost && `h=${vhost}`, `r=${literal}`, ...query.split('&'), 'm=request'].filter(Boolean);
   return Object.fromEntries([
-    ['FLV', has('http') && `${bases.http}/${path}.flv${search}`],
-    ['HLS', has('http') && `${bases.http}/${path}.m3u8${search}`],
-    ['WHEP', has('rtc') && rtcAddress(bases.rtc, 'whep', stream, query)],
+    ['FLV', (web('http') || (bases.edge && bases.http && origin.protocols.includes('rtmp'))) && `${bases.http}/${path}.flv${search}`],
+    ['HLS', web('http') && `${bases.http}/${path}.m3u8${search}`],
+    ['WHEP', web('rtc') && rtcAddress(bases.rtc, 'whep', stream, query)],
     ['RTMP', has('rtmp') && fits(/[?#]/) && `${bases.rtmp}/${literal}${search}`],
     ['SRT', has('srt') && fits(/[,?#&;=+%]/) && `${bases.srt}?streamid=#!::${srtKeys.join(',')}`],
   ].filter(([, url]) => url));
@@ -42,3 +49,10 @@ export function playAddresses(stream, bases, served, query = '') {
 
 export const addressList = (urls) => h('dl', { class: 'urls' },
   Object.entries(urls).map(([name, url]) => [h('dt', null, name), h('dd', null, copyable(name, url))]));
+
+// nameAdvice explains the addresses that are missing because of the stream's name.
+export function nameAdvice(stream, bases, origin) {
+  const { app, name } = partsOf(stream);
+  return lostInURL(stream, origin) && h('p', { class: 'soft' }, 'SRS cannot serve this name over HTTP or WebRTC. Publish it as ',
+    h('code', null, inURL(`${app}/${name}`)), !bases.edge && [', or start srsx with ', h('code', null, '-role both'), ' to play it as FLV'], '.');
+}

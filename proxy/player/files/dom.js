@@ -35,7 +35,7 @@ export function show(element, ...children) {
   if (place < 0 || active.isConnected) return;
   const now = targets(element);
   const away = (other) => (does(other) === does(active) ? 0 : now.length) + Math.abs(now.indexOf(other) - place);
-  now.toSorted((a, b) => away(a) - away(b))[0]?.focus({ preventScroll: true });
+  [...now].sort((a, b) => away(a) - away(b))[0]?.focus({ preventScroll: true });
 }
 
 const targets = (element) => [...element.querySelectorAll('a, button')];

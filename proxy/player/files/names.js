@@ -20,6 +20,11 @@ const bytesOf = (text) => text.split(/(%[0-9a-f]{2})/i).flatMap((piece, i) => (
 const escapePart = (text) => String.fromCharCode(...bytesOf(text))
   .replace(/[^\w.~$&+=:@-]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`);
 
+const escapeLiteral = (text) => escapePart(text.replaceAll('%', '%25'));
+
+// inURL keeps only the escapes that a URL's path needs, because SRS decodes none.
+export const inURL = (escaped) => escaped.replace(/%(2[15789AC]|3B|5[BD])/g, decodeURIComponent);
+
 // parseKey reads [vhost/]app/name, with or without escapes. The default app is live.
 export function parseKey(text) {
   const [name, app = 'live', vhost = defaultVHost] = text.split('/').reverse();
@@ -27,14 +32,16 @@ export function parseKey(text) {
 }
 
 // parsePath reads a stream as a URL names it: app/name?query, where the app may have slashes and
-// the query may name the vhost. Like SRS, it drops spaces.
+// the query may name the vhost. The result is the stream that SRS sees in a browser's request: it
+// takes escapes literally.
 export function parsePath(text) {
   const [path, ...queries] = text.replaceAll(' ', '').split('?');
   const pairs = queries.join('&').split('&');
-  const parts = path.split('/').filter(Boolean);
+  const parts = path.split('/').filter(Boolean).map((part) => inURL(escapeLiteral(part)));
   const vhost = pairs.find((pair) => pair.startsWith('vhost='));
+  const name = parts.pop() ?? '';
   return {
-    stream: [vhost?.slice(6) || defaultVHost, parts.slice(0, -1).join('/') || 'live', parts.at(-1) ?? ''].map(escapePart).join('/'),
+    stream: [vhost?.slice(6) || defaultVHost, parts.join('/') || 'live', name].map(escapeLiteral).join('/'),
     query: joinQuery(...pairs.filter((pair) => pair !== vhost)),
   };
 }
@@ -47,25 +54,32 @@ export function partsOf(stream) {
   return { vhost: vhost === defaultVHost ? '' : vhost, app: app.replaceAll('%2F', '/'), name };
 }
 
-// readable keeps the escapes of invisible characters, and of a part that is not UTF-8.
-const readable = (part) => decode(part)?.replace(/[/%?\p{C}\p{Z}]/gu, encodeURIComponent) ?? part;
+const invisible = /[\p{C}\p{Z}]/gu;
 
-// title is a stream's name for people. parseKey reads it back.
-export function title(stream) {
+// withLetters decodes the escapes that a browser writes for letters outside ASCII.
+const withLetters = (text) => text.replace(/(%[89A-F][0-9A-F])+/g, (run) => decode(run)?.replace(invisible, encodeURIComponent) ?? run);
+
+function shorten(stream, format) {
   const short = stream.startsWith(`${defaultVHost}/`) ? stream.slice(defaultVHost.length + 1) : stream;
-  return short.includes('%') ? short.split('/').map(readable).join('/') : short;
+  return short.includes('%') ? short.split('/').map((part) => (decode(part) === null ? part : format(decode(part)))).join('/') : short;
 }
 
-// pathOf is the inverse of parsePath.
+// exactName is the name that the srsx commands print and take.
+export const exactName = (stream) => shorten(stream, (text) => text.replace(/[/%]/g, encodeURIComponent).replace(invisible, encodeURIComponent));
+
+// title is a stream's name for people. Invisible characters and parts that are not UTF-8 stay escaped.
+export const title = (stream) => shorten(stream, (text) => withLetters(text).replace(invisible, encodeURIComponent));
+
+// pathOf returns the text for parsePath that gives the stream's URL.
 export function pathOf(stream) {
   const { vhost, app, name } = partsOf(stream);
-  return `${app}/${name}`.split('/').map(readable).join('/') + (vhost && `?vhost=${vhost}`);
+  return withLetters(inURL(`${app}/${name}`)) + (vhost && `?vhost=${vhost}`);
 }
 
 // asGBK reads a name that is not UTF-8 as GBK, which encoders on Chinese Windows send. It returns ''
 // for other names.
 export function asGBK(stream) {
-  if (decode(stream) !== null) return '';
+  if (decode(inURL(stream).replace(/%(?![0-9a-f]{2})/gi, '')) !== null) return '';
   const text = new TextDecoder('gbk').decode(new Uint8Array(bytesOf(title(stream))));
   return text.includes('\ufffd') ? '' : text;
 }

@@ -1,6 +1,6 @@
 // What the player page knows of the peer that served it.
 import { basesOf } from './addresses.js';
-import { joinQuery, parsePath } from './names.js';
+import { joinQuery, parsePath, pathOf } from './names.js';
 
 // peer is the JSON of player.status, with the base URLs of the listeners and of the console. The
 // defaults let the page play behind a proxy that does not forward player.json.
@@ -11,7 +11,7 @@ let forwardsRTC; // a promise
 let requests = 0;
 
 async function get(base, prefix) {
-  const response = await fetch(`${base}player.json?${new URLSearchParams({ prefix })}`, { signal: AbortSignal.timeout(5000) });
+  const response = await fetch(`${base}player.json?${new URLSearchParams({ prefix })}`, { signal: AbortSignal.timeout?.(5000) });
   if (!response.ok) throw new Error(`the peer answered ${response.status}`);
   return response.json();
 }
@@ -22,7 +22,7 @@ export async function update(prefix) {
   const request = ++requests;
   let status = await get('/', prefix);
   const direct = status.ports.http === (location.port || (location.protocol === 'https:' ? '443' : '80'));
-  let consoleURL = onThisHost && status.system && `${location.protocol}//${location.hostname}:${status.system}/console/`;
+  let consoleURL = onThisHost && direct && status.system && `${location.protocol}//${location.hostname}:${status.system}/console/`;
   if (consoleURL) status = await get(consoleURL, prefix).catch(() => { consoleURL = ''; return status; });
   const bases = { ...basesOf(status.ports), http: location.origin };
   // A reverse proxy may forward /rtc/ too. Only a WHIP endpoint sends Accept-Post.
@@ -31,8 +31,10 @@ export async function update(prefix) {
   if (request === requests) Object.assign(peer, status, { bases, consoleURL, prefix });
 }
 
-// protocolsOf returns the protocols of a stream's origin if it is listed, or else of any origin.
-export const protocolsOf = (stream) => peer.streams.find((s) => s.stream === stream)?.protocols ?? peer.protocols;
+// lookUp returns {stream, protocols, srs} of the listed stream that has the same URL. For any other
+// stream, the protocols are those of all origins.
+export const lookUp = (stream) => peer.streams.find((s) => s.stream === stream)
+  ?? peer.streams.find((s) => pathOf(s.stream) === pathOf(stream)) ?? { stream, protocols: peer.protocols };
 
 // targetOf reads a form's fields stream and key. The key may be a whole query, such as token=abc.
 export function targetOf(form) {

@@ -1,10 +1,10 @@
 // The player page. It lists the live streams, and plays one on request or for
 // ?stream=app/name&via=flv|hls|whep&key=KEY.
-import { addressList, playAddresses } from './addresses.js';
+import { addressList, nameAdvice, playAddresses } from './addresses.js';
 import { $, h, show } from './dom.js';
 import { play } from './media.js';
 import { pathOf, title } from './names.js';
-import { peer, protocolsOf, targetOf, update } from './peer.js';
+import { lookUp, peer, targetOf, update } from './peer.js';
 import { drawPublisher } from './publish.js';
 import { firstOrigin, firstStream, refusals } from './setup.js';
 
@@ -29,7 +29,7 @@ function start() {
   playing?.stop?.();
   playing = targetOf(form);
   const protocol = (form.elements.via.value || 'flv').toUpperCase();
-  const url = playAddresses(playing.stream, peer.bases, ['http', 'rtc'], playing.query)[protocol];
+  const url = playAddresses(playing.stream, peer.bases, { protocols: ['http', 'rtc'] }, playing.query)[protocol];
   if (url) playing.stop = play(video, protocol, url, say);
   else say('WebRTC is off at this peer.', true);
   video.controls = $('idle').hidden = true;
@@ -43,11 +43,11 @@ function listed({ stream }) {
     if (event.ctrlKey || event.metaKey) return; // opens a tab
     event.preventDefault();
     form.elements.stream.value = pathOf(stream);
-    offerProtocols(protocolsOf(stream));
-    form.requestSubmit();
+    offerProtocols();
+    $('play').click();
     video.scrollIntoView({ block: 'nearest' });
   };
-  return h('li', null, h('a', { href: linkTo(stream), 'aria-current': stream === playing?.stream && 'true', onclick: choose }, title(stream)));
+  return h('li', null, h('a', { href: linkTo(stream), 'aria-current': playing && stream === lookUp(playing.stream).stream && 'true', onclick: choose }, title(stream)));
 }
 
 const note = (...text) => h('p', { class: 'soft' }, text);
@@ -72,21 +72,24 @@ function setup() {
 }
 
 // offerProtocols leaves only the served protocols in the form, unless that leaves none.
-function offerProtocols(served) {
+function offerProtocols() {
+  const found = lookUp(targetOf(form).stream), urls = playAddresses(found.stream, peer.bases, found);
   const options = [...form.elements.via.options];
-  const usable = options.filter(({ dataset }) => served.includes(dataset.needs) && peer.bases[dataset.needs]);
+  const usable = options.filter(({ value }) => urls[value.toUpperCase()]);
   for (const option of options) option.hidden = option.disabled = usable.length > 0 && !usable.includes(option);
   if (usable.length && !usable.some((option) => option.selected)) usable[0].selected = true;
 }
 
+const addresses = (found) => [addressList(playAddresses(found.stream, peer.bases, found, playing.query)), nameAdvice(found.stream, peer.bases, found)];
+
 function draw() {
-  offerProtocols(protocolsOf(targetOf(form).stream));
+  offerProtocols();
   Object.assign($('console'), { hidden: !peer.consoleURL, href: peer.consoleURL });
   $('find').hidden &&= !peer.more && peer.streams.length < 8;
   $('stage').hidden = !!peer.no_origin && !playing;
   show($('setup'), refusals(peer.refused ?? []), setup());
   show($('live'), h('ul', null, peer.streams.map(listed)), listNote());
-  show($('addresses'), playing && addressList(playAddresses(playing.stream, peer.bases, protocolsOf(playing.stream), playing.query)));
+  show($('addresses'), playing && addresses(lookUp(playing.stream)));
   drawPublisher();
 }
 
@@ -106,7 +109,7 @@ form.onsubmit = (event) => {
   start();
   history.replaceState(null, '', linkTo(playing.stream)); // without the key
 };
-form.elements.via.onchange = () => { if (playing) form.requestSubmit(); };
+form.elements.via.onchange = () => { if (playing) $('play').click(); };
 $('find').oninput = refresh;
 addEventListener('pagehide', () => { playing?.stop?.(); playing = null; });
 

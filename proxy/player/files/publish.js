@@ -2,7 +2,7 @@
 import { addressList, playAddresses, rtcAddress } from './addresses.js';
 import { $, copyable, h, show } from './dom.js';
 import { pathOf } from './names.js';
-import { peer, protocolsOf, targetOf } from './peer.js';
+import { lookUp, peer, targetOf } from './peer.js';
 import { connect } from './rtc.js';
 import { heartbeatSteps } from './setup.js';
 
@@ -60,7 +60,7 @@ function capture(source) {
 function send(connection, track, media) {
   const transceiver = connection.addTransceiver(track, { direction: 'sendonly', streams: [media] });
   const rank = (codec) => (codec.mimeType === 'video/H264' ? 0 : 1);
-  transceiver.setCodecPreferences?.(RTCRtpReceiver.getCapabilities(track.kind).codecs.toSorted((a, b) => rank(a) - rank(b)));
+  transceiver.setCodecPreferences?.(RTCRtpReceiver.getCapabilities(track.kind).codecs.sort((a, b) => rank(a) - rank(b)));
   track.onended = () => stop(); // the browser's "Stop sharing", or an unplugged camera
 }
 
@@ -96,7 +96,7 @@ function stop(reason = '') {
 function published(stream) {
   const page = `${location.origin}/?${new URLSearchParams({ stream: pathOf(stream), via: 'whep' })}`.replaceAll('%2F', '/');
   return [
-    addressList({ Page: page, ...playAddresses(stream, peer.bases, protocolsOf(stream)) }),
+    addressList({ Page: page, ...playAddresses(stream, peer.bases, lookUp(stream)) }),
     h('small', null, 'FLV, HLS and RTMP need ', code('rtc_to_rtmp on'), ' at the origin.'),
   ];
 }
@@ -120,7 +120,7 @@ $('open-publisher').onclick = () => {
 };
 form.onsubmit = (event) => {
   event.preventDefault();
-  start(event.submitter.id).catch((error) => stop(captureErrors[error.name] ?? error.message));
+  start(event.submitter?.id).catch((error) => stop(captureErrors[error.name] ?? error.message));
 };
 $('stop').onclick = () => stop();
 addEventListener('pagehide', () => stop()); // frees the name at once
