@@ -20,8 +20,10 @@ const (
 )
 
 type trackHeader struct {
-	track   track
-	message Message
+	track     track
+	message   Message
+	frames    int  // of the stream before it
+	suspended bool // any frame brings it back; see Publisher.suspend
 }
 
 func (h trackHeader) isMetadata() bool { return h.track.typ == dataType }
@@ -38,9 +40,9 @@ func (s *stream) observe(m Message, role kind, tr track, now time.Time) {
 	}
 	s.lastWrite = now
 	if role == header {
-		s.observeHeader(trackHeader{tr, m}, now)
+		s.observeHeader(trackHeader{track: tr, message: m}, now)
 	} else if m.Type != dataType {
-		s.observeFrame(m)
+		s.observeFrame(m, role)
 	}
 	if s.run.started.IsZero() && (role != header || m.Type != dataType) {
 		s.run.started = now
@@ -48,22 +50,31 @@ func (s *stream) observe(m Message, role kind, tr track, now time.Time) {
 }
 
 func (s *stream) observeHeader(h trackHeader, now time.Time) {
-	switch {
-	case !s.run.hasFrames():
-	case now.Sub(s.resumedAt) <= restartWindow:
-		s.restart(anyHeader)
-	case h.isMetadata():
-		s.run.newMetadata = !bytes.Equal(s.metadata(), h.message.Data)
-	case s.run.newMetadata:
-		s.restart(func(old trackHeader) bool { return !old.isMetadata() })
+	change := &s.run.change
+	change.afterSilence = change.afterSilence || now.Sub(s.resumedAt) <= restartWindow
+	change.metadata = change.metadata || h.isMetadata() && !bytes.Equal(s.metadata(), h.message.Data)
+	change.codec = change.codec || !h.isMetadata()
+	s.dormant = slices.DeleteFunc(s.dormant, func(old trackHeader) bool { return old.track == h.track })
+	for i := range s.dormant {
+		s.dormant[i].suspended = false
 	}
-	s.suspended = false
-	s.dormant = slices.DeleteFunc(s.dormant, func(old trackHeader) bool { return old.track == h.track || old.isMetadata() })
 }
 
-func (s *stream) observeFrame(m Message) {
+// headerChange describes the headers since the last frame.
+type headerChange struct{ afterSilence, metadata, codec bool }
+
+// startsRun reports whether the next frame comes from a new encoder.
+func (c headerChange) startsRun(m Message, role kind) bool {
+	continuesGroup := m.Type == videoType && role != keyFrame
+	return c.metadata && c.codec || c.afterSilence && !continuesGroup
+}
+
+func (s *stream) observeFrame(m Message, role kind) {
+	if s.run.hasFrames() && s.run.change.startsRun(m, role) {
+		s.restart()
+	}
 	s.dormant = slices.DeleteFunc(s.dormant, func(h trackHeader) bool {
-		needed := s.suspended || h.describes(m)
+		needed := h.suspended || h.describes(m)
 		if needed {
 			if !h.isMetadata() {
 				h.message.Timestamp = m.Timestamp
@@ -72,19 +83,21 @@ func (s *stream) observeFrame(m Message) {
 		}
 		return needed
 	})
-	s.suspended = false
+	s.frames++
 	if stopped := s.run.add(m); stopped != 0 {
 		s.withhold(func(h trackHeader) bool { return h.track.typ == stopped })
 		s.hasVideo = stopped != videoType
 	}
 }
 
-func anyHeader(trackHeader) bool { return true }
+// isFresh reports whether a header came after the last frame.
+func (s *stream) isFresh(h trackHeader) bool { return h.frames == s.frames }
 
-// restart begins a new run: new viewers get neither the stale headers nor the cached frames.
-func (s *stream) restart(isStale func(trackHeader) bool) {
-	s.withhold(isStale)
-	s.group, s.hasVideo, s.run = nil, false, run{}
+// restart begins a new run: new viewers get only the fresh headers, and no cached frames.
+func (s *stream) restart() {
+	s.withhold(func(h trackHeader) bool { return !s.isFresh(h) })
+	s.group, s.run = nil, run{}
+	s.hasVideo = slices.ContainsFunc(s.headers, func(h trackHeader) bool { return h.track.isVideo() })
 }
 
 func (s *stream) withhold(isStale func(trackHeader) bool) {
@@ -130,8 +143,11 @@ func (p *Publisher) suspend() {
 	s := p.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.publisher == p && !s.suspended && (s.group != nil || s.run.hasFrames()) {
-		s.restart(anyHeader)
-		s.suspended = true
+	if s.publisher != p || s.group == nil && !s.run.hasFrames() {
+		return
 	}
+	for i := range s.headers {
+		s.headers[i].suspended = !slices.ContainsFunc(s.headers, s.isFresh)
+	}
+	s.restart()
 }

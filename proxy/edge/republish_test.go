@@ -140,3 +140,14 @@ func TestAnnouncedSoundMayStartLate(t *testing.T) {
 		}
 	})
 }
+
+func TestHeaderInsideAGroupKeepsTheCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, up := startEdge(t)
+		defer watch(t, e).Close()
+		encoder{head(), true, 0}.send(up.last(), 0, 5)
+		time.Sleep(time.Second)
+		encoder{head()[1:2], true, 0}.send(up.last(), 5, 10)
+		requireStart(t, watch(t, e), edge.Video, append(head(), head()[1]), 0)
+	})
+}

@@ -28,7 +28,7 @@ type stream struct {
 	headerSegment *segment      // the same as a segment
 	hasVideo      bool
 	dormant       []trackHeader // withheld from new viewers until their track has a frame
-	suspended     bool          // see Publisher.suspend
+	frames        int           // so far
 	run           run
 	lastWrite     time.Time
 	resumedAt     time.Time // end of the last silence
@@ -74,7 +74,7 @@ func (s *stream) batch(m Message, role kind, tr track) {
 	s.open.messages = append(s.open.messages, m)
 	s.size += len(m.Data)
 	if role == header {
-		s.cacheHeader(trackHeader{tr, m})
+		s.cacheHeader(trackHeader{track: tr, message: m, frames: s.frames})
 	}
 }
 

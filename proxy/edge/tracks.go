@@ -39,12 +39,12 @@ const (
 
 // run is what one encoder has sent so far. It ignores MPEG-TS, whose tables list the tracks.
 type run struct {
-	started     time.Time     // of the first message other than metadata
-	tracks      Tracks        // with recent frames
-	current     Tracks        // of the last frame
-	since       uint32        // timestamp from which that track has run alone
-	alone       time.Duration // on its own clock, which may differ from the other track's
-	newMetadata bool          // the metadata has changed since the last frame
+	started time.Time     // of the first message other than metadata
+	tracks  Tracks        // with recent frames
+	current Tracks        // of the last frame
+	since   uint32        // timestamp from which that track has run alone
+	alone   time.Duration // on its own clock, which may differ from the other track's
+	change  headerChange
 }
 
 func (r *run) hasFrames() bool { return r.tracks != 0 }
@@ -54,7 +54,7 @@ func (r *run) add(m Message) (stopped uint8) {
 	if track := tracksOf(m.Type); track != r.current {
 		r.current, r.since = track, m.Timestamp
 	}
-	r.alone, r.newMetadata = millis(m.Timestamp-r.since), false
+	r.alone, r.change = millis(m.Timestamp-r.since), headerChange{}
 	switch {
 	case r.tracks != Audio|Video:
 	case r.current == Audio && r.alone > videoTimeout:
