@@ -47,7 +47,8 @@ func NewIdentity() (*Identity, error) {
 // Run completes the DTLS handshake, then serves the stream until either side closes.
 func (v *Viewer) Run(send func(b []byte, out *datagram.Sender)) error {
 	v.send = send
-	conn, err := dtls.ServerWithOptions(&packetConn{viewer: v, closed: make(chan struct{})}, placeholderAddr,
+	packets := &packetConn{viewer: v, closed: make(chan struct{})}
+	conn, err := dtls.ServerWithOptions(packets, placeholderAddr,
 		dtls.WithCertificates(v.identity.certificate),
 		dtls.WithClientAuth(dtls.RequireAnyClientCert),
 		dtls.WithVerifyPeerCertificate(v.verify),
@@ -60,7 +61,11 @@ func (v *Viewer) Run(send func(b []byte, out *datagram.Sender)) error {
 	defer conn.Close() //nolint:errcheck // close_notify is best effort
 	ctx, cancel := context.WithTimeout(v.ctx, handshakeTimeout)
 	defer cancel()
-	if err = conn.HandshakeContext(ctx); err != nil {
+	// pion cancels a read by a deadline, which packets does not have.
+	stop := context.AfterFunc(ctx, func() { _ = packets.Close() })
+	err = conn.HandshakeContext(ctx)
+	stop()
+	if err != nil {
 		return fmt.Errorf("DTLS handshake: %w", err)
 	}
 	if err = v.startSRTP(conn); err != nil {
