@@ -22,6 +22,7 @@ import (
 
 const (
 	resolveTimeout = 2 * time.Second
+	maxName        = 253 // bytes of a host name
 	resolvedTTL    = 10 * time.Second
 )
 
@@ -160,9 +161,37 @@ func (c *candidates) remember(host string, addrs []netip.Addr) {
 // maxDiscovered bounds the addresses per name and per host, because a client checks every pair.
 const maxDiscovered = 8
 
-// candidatesFor returns the candidates for the answer to a request: the configured ones, else
-// the address that the client used and those of this host, as SRS offers them.
+// requestedCandidate returns the host[:port] of SRS's parameter eip or candidate, if it is valid.
+func requestedCandidate(r *http.Request) string {
+	query := r.URL.Query()
+	text := cmp.Or(query.Get("eip"), query.Get("candidate"))
+	if host, _, err := ParseCandidate(text); err != nil || len(host) > maxName {
+		return ""
+	}
+	return text
+}
+
+// candidatesFor returns the candidates for the answer to a request. One that the client requested
+// comes first. Only that client sends packets to it.
 func (s *Server) candidatesFor(ctx context.Context, r *http.Request) ([]sdp.Candidate, error) {
+	own, err := s.ownCandidates(ctx, r)
+	host, port, _ := ParseCandidate(requestedCandidate(r))
+	var list []netip.AddrPort
+	for _, addr := range s.candidates.ofHostHeader(ctx, net.JoinHostPort(host, ""), s.config.Trusted.ClientOf(r).Addr()) {
+		list = append(list, netip.AddrPortFrom(addr, cmp.Or(port, s.candidates.port)))
+	}
+	if len(list) == 0 {
+		return own, err
+	}
+	for _, c := range own {
+		list = append(list, c.Addr)
+	}
+	return byTransport(list), nil
+}
+
+// ownCandidates returns the configured candidates, else the address that the client used and those
+// of this host, as SRS offers them.
+func (s *Server) ownCandidates(ctx context.Context, r *http.Request) ([]sdp.Candidate, error) {
 	c := s.candidates
 	if len(c.hosts) > 0 {
 		return c.list(ctx)
@@ -200,7 +229,7 @@ func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 // ofHostHeader resolves a Host header. A public client gets no private addresses, which would let
 // it read internal DNS.
 func (c *candidates) ofHostHeader(ctx context.Context, header string, client netip.Addr) (addrs []netip.Addr) {
-	const maxName, lookupTimeout = 253, 500 * time.Millisecond
+	const lookupTimeout = 500 * time.Millisecond
 	host, _, err := ParseCandidate((&url.URL{Host: header}).Hostname())
 	if err != nil || len(host) > maxName {
 		return nil

@@ -34,7 +34,7 @@ func TestClientIsOfferedTheAddressThatItUsed(t *testing.T) {
 			addr, err := netip.ParseAddr(names[host])
 			return []netip.Addr{addr}, err
 		}
-		list, err := s.candidatesFor(t.Context(), &http.Request{Host: c.host, RemoteAddr: c.client + ":4000"})
+		list, err := s.ownCandidates(t.Context(), &http.Request{Host: c.host, RemoteAddr: c.client + ":4000"})
 		var got []string
 		for _, candidate := range list[:len(list)/2] { // the second half repeats them for TCP
 			got = append(got, candidate.Addr.Addr().String())

@@ -3,7 +3,8 @@ package webrtc
 import (
 	"errors"
 	"net/http"
-	"net/url"
+	"slices"
+	"strings"
 
 	pion "github.com/pion/webrtc/v4"
 
@@ -11,6 +12,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
+	"srsx/proxy/identify"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -60,14 +62,43 @@ func (v viewer) Close() {
 	v.share.Leave()
 }
 
+// canShare reports whether a pull can serve the client. An edge always encrypts, and a WHEP query
+// cannot name every stream.
+func (o *offer) canShare() bool {
+	query := identify.SRSQuery(o.request.URL.RawQuery)
+	return !o.publish && query["encrypt"] != "false" && query["dtls"] != "false" &&
+		!strings.ContainsAny(o.target.Upstream.App+o.target.Upstream.Name, srsSeparators)
+}
+
+// srsSeparators each end a key or a value in SRS's reading of a query.
+const srsSeparators = "=,;&"
+
+// pullRequest leaves out the parameters that concern only this viewer's connection. SRS sends
+// only the codecs that the query names, so each choice has its own pull.
+func (o *offer) pullRequest() edge.Request {
+	r, codecs := o.request, ""
+	own := []string{"codec", "vcodec", "acodec"}
+	for _, name := range own {
+		if value := identify.SRSQuery(r.URL.RawQuery)[name]; value != "" {
+			codecs = join(codecs, name+"="+value)
+		}
+	}
+	own = append(own, "eip", "candidate", "encrypt", "dtls")
+	query := without(withoutReserved(o.target.Query), append(own, "app", "stream", layerParameter)...)
+	if hidden := identify.SRSQuery(query); slices.ContainsFunc(own, func(name string) bool { return hidden[name] != "" }) {
+		query = "" // as in a=b;dtls=false, which would break the pull for all viewers
+	}
+	return edge.Request{
+		Stream: o.target.Stream, Upstream: o.target.Upstream, Variant: codecs, Client: o.client,
+		Query: identify.PullQuery(query, o.target.Upstream.VHost),
+		Hops:  r.Header.Get(proxy.HopHeader), Authorization: r.Header.Get("Authorization"),
+	}
+}
+
 // answerFromEdge joins the viewer to the stream's pull and answers its offer locally.
 func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.Session) error {
 	r := o.request
-	share, err := s.pulls.Join(r.Context(), edge.Request{
-		Stream: o.target.Stream, Client: o.client, Hops: r.Header.Get(proxy.HopHeader),
-		Query:         without(withoutReserved(o.target.Query), "app", "stream", layerParameter),
-		Authorization: r.Header.Get("Authorization"),
-	}, func(*source) (leave func(), err error) { return func() {}, nil })
+	share, err := s.pulls.Join(r.Context(), o.pullRequest(), func(*source) (leave func(), err error) { return func() {}, nil })
 	if err != nil {
 		return err
 	}
@@ -90,7 +121,8 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 		writeBody(w, http.StatusOK, reply.withSDP(answer))
 		return nil
 	}
-	w.Header().Set("Location", s.location(resource{id: t.ID, stream: t.Stream}, "/rtc/v1/whep/?session="+url.QueryEscape(t.ID)))
+	client, _ := sdp.CredentialsOf(o.sdp)
+	s.setOwnLocation(w.Header(), r, resource{id: t.ID, stream: t.Stream}, "/rtc/v1/whep/?session="+t.ID+":"+client.Ufrag)
 	w.Header().Set("Content-Type", "application/sdp")
 	writeBody(w, http.StatusCreated, answer)
 	return nil

@@ -276,6 +276,15 @@ func TestViewersGetOneLayerEach(t *testing.T) {
 	}
 }
 
+// An RTX packet from an origin built on pion would replace its layer.
+func TestPullOffersNACKWithoutRTX(t *testing.T) {
+	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "f"}})
+	rtctest.Play(t, rtctest.Dial{URL: serveEdge(t, origin).url + whep})
+	if sent := origin.Seen(http.MethodPost)[0].Body; strings.Contains(sent, " rtx/") || !strings.Contains(sent, "a=rtcp-fb:96 nack") {
+		t.Errorf("the pull offered %s", sent)
+	}
+}
+
 func TestViewerBehindABadPathGetsASmallerLayer(t *testing.T) {
 	t.Parallel()
 	origin := rtctest.Start(t, rtctest.Config{Full: true, Layers: []string{"q", "f"}})

@@ -27,8 +27,8 @@ const (
 )
 
 type originRequest struct {
-	method, uri, body string
-	header            http.Header
+	method, host, uri, body string
+	header                  http.Header
 }
 
 // origin is a scripted HTTP API.
@@ -46,7 +46,7 @@ func startOrigin(t *testing.T, id lb.OriginID) *origin {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		o.mu.Lock()
-		o.seen = append(o.seen, originRequest{r.Method, r.RequestURI, string(body), r.Header.Clone()})
+		o.seen = append(o.seen, originRequest{r.Method, r.Host, r.RequestURI, string(body), r.Header.Clone()})
 		script := o.script
 		o.mu.Unlock()
 		script(w, r)
@@ -92,6 +92,12 @@ func (o *origin) last(t *testing.T) originRequest {
 	return o.seen[len(o.seen)-1]
 }
 
+func (o *origin) first() originRequest {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.seen[0]
+}
+
 func (o *origin) requests() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -102,7 +108,8 @@ func (o *origin) requests() int {
 type fixture struct {
 	*proxytest.Fixture
 
-	url string
+	server *webrtc.Server
+	url    string
 }
 
 func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixture {
@@ -137,7 +144,7 @@ func serve(t *testing.T, change func(*webrtc.Config), origins ...*origin) *fixtu
 		cancel()
 		running.Wait()
 	})
-	return &fixture{Fixture: f, url: front.URL}
+	return &fixture{Fixture: f, server: s, url: front.URL}
 }
 
 type reply struct {

@@ -22,6 +22,7 @@ const (
 	macSize     = 16                 // bytes
 	hintHead    = 1 + 8 + 4 + 1      // flags, incarnation, expiry, length of the id
 	publishFlag = 1
+	ownICEFlag  = 2 // earlier releases ignore it
 	maxHint     = 2048
 )
 
@@ -31,13 +32,19 @@ type resource struct {
 	id      string            // see relay.Ticket
 	stream  lb.Stream
 	publish bool
+	ownICE  bool // the peers handle PATCH, not the origin; see [Server.setOwnLocation]
 }
+
+func (r resource) atEdge() bool { return r.origin == proxy.Fingerprint{} }
 
 // sign returns a resource's hint. The MAC also covers target, the path and query at the origin.
 func (k Secret) sign(r resource, target string, now time.Time) string {
 	b := []byte{0}
 	if r.publish {
 		b[0] = publishFlag
+	}
+	if r.ownICE {
+		b[0] |= ownICEFlag
 	}
 	b = append(b, r.origin[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(now.Add(sessionTTL).Unix())) //nolint:gosec // until 2106
@@ -75,7 +82,8 @@ func (k Secret) verify(hint, target string, now time.Time) (r resource, ok bool)
 	}
 	stream, err := lb.ParseStream(string(b[end:]))
 	return resource{
-		origin: proxy.Fingerprint(b[1:9]), id: string(b[hintHead:end]), stream: stream, publish: b[0]&publishFlag != 0,
+		origin: proxy.Fingerprint(b[1:9]), id: string(b[hintHead:end]), stream: stream,
+		publish: b[0]&publishFlag != 0, ownICE: b[0]&ownICEFlag != 0,
 	}, err == nil
 }
 

@@ -2,7 +2,6 @@ package webrtc
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -47,60 +46,48 @@ func callOf(path string) (call, bool) {
 
 // targetOf identifies the stream of a WHIP or WHEP request.
 func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
-	app, name := "", c.streamPath
+	vhosts := s.config.VHosts
 	if c.streamPath == "" {
-		q := r.URL.Query()
-		app, name = q.Get("app"), cmp.Or(q.Get("stream"), defaultStream)
+		return vhosts.Identify(identify.WHIP{Host: r.Host, Query: r.URL.RawQuery})
 	}
-	target, err := s.config.VHosts.IdentifyNames(r.Host, app, name, r.URL.RawQuery)
-	if err == nil {
-		s.config.VHosts.AddHTTPAlias(&target)
+	// The name goes into a query, where it must not add parameters.
+	path := strings.NewReplacer("&", "%26", "=", "%3D", ";", "%3B", "#", "%23").Replace(c.streamPath)
+	target, err := vhosts.Identify(identify.Parts{Host: r.Host, Path: path, Query: r.URL.RawQuery})
+	if err != nil {
+		return target, err
+	}
+	_, query := pathOfSRS("", target.Upstream, without(r.URL.RawQuery, "app", "stream"))
+	read, err := vhosts.Identify(identify.WHIP{Host: r.Host, Query: query}) // SRS ends a name at a comma
+	for _, alias := range append(read.Aliases, read.Stream) {
+		target.AddAlias(alias.VHost, alias.App+"/"+alias.Name)
 	}
 	return target, err
 }
-
-// defaultStream is the name that SRS gives a stream if WHIP or WHEP has none.
-const defaultStream = "livestream"
 
 // publishesAtSRS reads the parameters of SRS's WHIP path, where any other action plays.
 func publishesAtSRS(query map[string]string) bool {
 	return cmp.Or(query["action"], "publish") == "publish"
 }
 
-// checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find the admitted stream and
+// checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find an admitted stream and the
 // direction in the query that is about to go to it, and the vhost of the client's own query.
-func checkSRSQuery(path, query, own string, c call, stream lb.Stream) error {
+func checkSRSQuery(path, query, own string, c call, admitted ...lb.Stream) error {
 	pairs, ownPairs := identify.SRSQuery(query), identify.SRSQuery(own)
-	app, appErr := url.QueryUnescape(pairs["app"])
-	name, nameErr := url.QueryUnescape(cmp.Or(pairs["stream"], defaultStream))
-	read, err := identify.VHosts{}.IdentifyNames("", app, name, "")
-	publishes := strings.TrimSuffix(path, "/") == "/rtc/v1/whip" && publishesAtSRS(pairs)
-	if errors.Join(appErr, nameErr, err) != nil || read.Stream.App != stream.App || read.Stream.Name != stream.Name ||
+	read, err := identify.VHosts{}.Identify(identify.WHIP{Query: "app=" + pairs["app"] + "&stream=" + pairs["stream"]})
+	isRead := func(s lb.Stream) bool { return s.App == read.Upstream.App && s.Name == read.Upstream.Name }
+	publishes := path == "/rtc/v1/whip/" && publishesAtSRS(pairs)
+	if err != nil || !slices.ContainsFunc(admitted, isRead) ||
 		publishes != c.publish || pairs["vhost"] != ownPairs["vhost"] || pairs["domain"] != ownPairs["domain"] {
 		return proxy.ErrAmbiguous
 	}
 	return nil
 }
 
-// targetOfURL identifies a JSON API streamurl, such as webrtc://host:1985/live/cam?token=x.
-func (s *Server) targetOfURL(text string) (identify.Target, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" {
-		return identify.Target{}, proxy.ErrStreamName
-	}
-	target, err := s.config.VHosts.IdentifyNames(u.Host, u.Path, "", u.RawQuery)
-	if err == nil {
-		last := strings.LastIndexByte(text, '/')
-		s.config.VHosts.AddURLAlias(&target, text[:last], text[last+1:])
-	}
-	return target, err
-}
-
-// fill expands a path template. Slashes in the app are not escaped.
-func fill(template string, s lb.Stream) string {
-	app := strings.ReplaceAll(url.PathEscape(s.App), "%2F", "/")
+// fill expands a path template. Slashes in the app are not escaped, and no escape is doubled.
+func fill(template, vhost string, s lb.Stream) string {
+	app := strings.ReplaceAll(url.PathEscape(identify.Unescape(s.App)), "%2F", "/")
 	return strings.NewReplacer(
-		"{vhost}", url.PathEscape(s.VHost), "{app}", app, "{stream}", url.PathEscape(s.Name),
+		"{vhost}", url.PathEscape(vhost), "{app}", app, "{stream}", url.PathEscape(identify.Unescape(s.Name)),
 	).Replace(template)
 }
 
@@ -132,7 +119,8 @@ func join(a, b string) string {
 	return a + "&" + b
 }
 
+// pathOfSRS escapes nothing, because SRS does not decode a query.
 func pathOfSRS(kind string, stream lb.Stream, query string) (path, withStream string) {
-	own := "app=" + url.QueryEscape(stream.App) + "&stream=" + url.QueryEscape(stream.Name)
+	own := "app=" + stream.App + "&stream=" + stream.Name
 	return "/rtc/v1/" + kind + "/", join(own, query)
 }

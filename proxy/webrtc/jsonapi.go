@@ -50,7 +50,7 @@ func (s *Server) acceptJSON(o *offer, session proxy.Session, resp *response) err
 	answer := []byte(reply.text("sdp"))
 	credentials, ok := sdp.CredentialsOf(answer)
 	if !ok { // a refusal, which the client gets unchanged
-		session.End(fmt.Errorf("origin answers code %s", reply["code"]))
+		session.End(fmt.Errorf("origin answers code %s: %w", reply["code"], proxy.ErrRefused))
 		return nil
 	}
 	resp.body = reply.withSDP(sdp.WithCandidates(answer, o.candidates))

@@ -2,7 +2,7 @@ package webrtc
 
 import (
 	"bytes"
-	"fmt"
+	"errors"
 	"net/http"
 	"strings"
 	"time"
@@ -20,9 +20,8 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 		w.Header().Set("Allow", "PATCH, DELETE, OPTIONS")
 		return errMethod
 	}
-	now := time.Now()
 	target, hint := splitHint(r.URL)
-	res, ok := s.config.Secret().verify(hint, target, now)
+	res, ok := s.config.Secret().verify(hint, target, time.Now())
 	if !ok {
 		return errNoResource
 	}
@@ -30,21 +29,45 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if res.origin == (proxy.Fingerprint{}) {
-		return s.serveViewerResource(w, r, res, body)
-	}
-	origin, known := s.origins.Find(res.origin, s.config.Finder, now)
-	if !known {
+	origin, known := s.origins.Find(res.origin, s.config.Finder, time.Now())
+	patches := r.Method == http.MethodPatch
+	switch {
+	case !known && !res.atEdge():
 		s.End(res.id) // its origin is gone
 		return errNoResource
+	case patches && isAtSRS(target) && bytes.Contains(body, []byte("rtpmap")) && (!res.ownICE || sdp.Check(body) == nil):
+		return errPatchOffer // SRS would answer it with a new player that we never admitted
+	case patches && res.ownICE:
+		return s.servePatch(w, r, res, target, body)
+	case !res.atEdge():
+		return s.forwardResource(w, r, res, origin, body)
+	case patches:
+		return serveTrickleOnly(w, body)
+	default:
+		s.End(res.id)
+		w.WriteHeader(http.StatusOK)
+		return nil
 	}
+}
+
+// isAtSRS reports whether a resource URL has SRS's form.
+func isAtSRS(target string) bool {
+	_, query, _ := strings.Cut(target, "?")
+	return identify.SRSQuery(query)["action"] != ""
+}
+
+// lacksMethod reports whether an origin does not implement a request's method.
+func lacksMethod(resp *response, err error) bool {
+	return errors.Is(err, errHungUp) || err == nil && (resp.status == http.StatusMethodNotAllowed || resp.status == http.StatusNotImplemented)
+}
+
+func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res resource, origin lb.Origin, body []byte) error {
+	target, _ := splitHint(r.URL)
 	path, query, _ := strings.Cut(target, "?")
-	// SRS has no PATCH. It would answer an offer here with a new player that we never admitted.
-	if r.Method == http.MethodPatch && identify.SRSQuery(query)["action"] != "" && bytes.Contains(body, []byte("rtpmap")) {
-		return errPatchOffer
-	}
 	resp, err := s.forward(r.Context(), r, origin, path, query, sdp.WithoutAddresses(body))
 	switch {
+	case r.Method == http.MethodPatch && lacksMethod(resp, err):
+		return serveTrickleOnly(w, body)
 	case isDialError(err):
 		return proxy.ErrUnreachable
 	case err != nil:
@@ -75,30 +98,4 @@ func (s *Server) acceptPatch(r *http.Request, fragment []byte, res resource, ori
 	t.Resource, _ = splitHint(r.URL)
 	s.Restart(t)
 	return sdp.WithCandidates(fragment, ours), nil
-}
-
-// serveViewerResource ends or restarts a session that terminates at an edge.
-func (s *Server) serveViewerResource(w http.ResponseWriter, r *http.Request, res resource, body []byte) error {
-	if r.Method == http.MethodDelete {
-		s.End(res.id)
-		w.WriteHeader(http.StatusOK)
-		return nil
-	}
-	if _, restarts := sdp.CredentialsOf(body); !restarts {
-		w.WriteHeader(http.StatusNoContent) // ICE-lite needs no candidates
-		return nil
-	}
-	ours, err := s.candidatesFor(r.Context(), r)
-	if err != nil {
-		return err
-	}
-	own := sdp.NewCredentials()
-	if !s.RestartLocal(res.id, own.Ufrag, own.Password) {
-		return errOtherPeer
-	}
-	fragment := fmt.Appendf(nil, "a=ice-lite\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\n%s", own.Ufrag, own.Password, sdp.FirstMedia(body))
-	fragment = sdp.WithCandidates(fragment, ours)
-	w.Header().Set("Content-Type", "application/trickle-ice-sdpfrag")
-	writeBody(w, http.StatusOK, fragment)
-	return nil
 }

@@ -28,10 +28,9 @@ var (
 	errJSON       = proxy.Refusal{Status: http.StatusBadRequest, Reason: "not a JSON object with streamurl and sdp"}
 	errNoResource = proxy.Refusal{Status: http.StatusNotFound, Reason: "no such resource"}
 	errMethod     = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "method not served here"}
-	errOtherPeer  = proxy.Refusal{Status: http.StatusConflict, Reason: "session is at another peer"}
 	errTooLong    = proxy.Refusal{Status: http.StatusRequestEntityTooLarge, Reason: fmt.Sprintf("body of more than %d bytes", maxBody)}
-	errPatchOffer = proxy.Refusal{Status: http.StatusUnprocessableEntity, Reason: "PATCH takes ICE candidates and credentials, not an offer"}
 	errAnswer     = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin's answer is not usable"}
+	errHungUp     = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin refused the request by closing the connection: see its log"}
 	errCandidates = proxy.Refusal{Status: http.StatusServiceUnavailable, Retryable: true, Reason: "addresses of this peer are not known"}
 	errTimeout    = proxy.Refusal{Status: http.StatusGatewayTimeout, Retryable: true, Reason: "origin does not answer in time"}
 )
@@ -81,6 +80,7 @@ type Server struct {
 	transport  *http.Transport
 	candidates *candidates
 	origins    proxy.OriginIndex
+	policies   policyCache
 	refusals   *proxy.RefusalLog
 
 	pulls *edge.Pulls[*source] // nil unless this is an edge
@@ -125,9 +125,9 @@ func (s *Server) routeKey() relay.Key { return relay.Key(s.config.Secret()) }
 
 // ServeHTTP handles a signalling request.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	allowCORS(w.Header())
+	s.setCORS(w.Header(), r)
 	if r.Method == http.MethodOptions {
-		preflight(w, r)
+		serveOptions(w, r)
 		return
 	}
 	err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID)
@@ -145,7 +145,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	if r.URL.Query().Get(hintParameter) != "" {
 		return s.serveResource(w, r)
 	}
-	c, ok := callOf(r.URL.Path)
+	c, ok := callOf(identify.RawPath(r.URL))
 	if c.publish && !c.jsonAPI && c.streamPath == "" {
 		c.publish = publishesAtSRS(identify.SRSQuery(r.URL.RawQuery))
 	}
@@ -158,26 +158,6 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) error {
 	default:
 		return s.serveOffer(w, r, c)
 	}
-}
-
-const methods = "POST, PATCH, DELETE, OPTIONS"
-
-// allowCORS admits every site. That is safe because access depends on tokens, not on cookies.
-func allowCORS(h http.Header) {
-	h.Set("Access-Control-Allow-Origin", "*")
-	h.Set("Access-Control-Expose-Headers", "Location, Link, ETag, Accept-Patch, Content-Length, Date, Retry-After")
-}
-
-func preflight(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	h.Set("Access-Control-Allow-Methods", methods)
-	if asked := r.Header.Get("Access-Control-Request-Headers"); asked != "" {
-		h.Set("Access-Control-Allow-Headers", asked)
-	}
-	h.Set("Access-Control-Max-Age", "86400")
-	h.Set("Accept-Post", "application/sdp")
-	h.Set("Allow", methods)
-	w.WriteHeader(http.StatusNoContent)
 }
 
 // readBody reads a request body within the size and time limits.

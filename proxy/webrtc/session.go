@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"strings"
 	"time"
 
 	"srsx/lb"
@@ -36,11 +37,12 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	if o.candidates, err = s.candidatesFor(r.Context(), r); err != nil {
 		return err
 	}
-	shared := s.pulls != nil && !c.publish
+	shared := s.pulls != nil && o.canShare()
 	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), proxy.Request{
 		Stream: o.target.Stream, Protocol: lb.RTC, Kind: relay.SessionKind(c.publish), Publish: c.publish,
 		Client: o.client, Connected: arrived, Shared: shared,
 		Host: o.target.Host, Query: o.target.Query, Page: r.Referer(), Aliases: o.target.Aliases,
+		TcURL: o.tcURL(), Bearer: bearerOf(r),
 	})
 	if err != nil {
 		return err
@@ -53,6 +55,20 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 		session.End(err) // a no-op if the relay has ended it
 	}
 	return err
+}
+
+// tcURL returns the JSON API's streamurl without the name. WHIP and WHEP have none.
+func (o *offer) tcURL() string {
+	text := o.envelope.text("streamurl")
+	return text[:max(0, strings.LastIndexByte(text, '/'))]
+}
+
+// bearerOf returns the token of RFC 9725 section 4.7.1, or "".
+func bearerOf(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(token)
+	}
+	return ""
 }
 
 func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*offer, error) {
@@ -71,7 +87,7 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 		return nil, err
 	}
 	if c.jsonAPI {
-		o.target, err = s.targetOfURL(o.envelope.text("streamurl"))
+		o.target, err = s.config.VHosts.Identify(identify.StreamURL(o.envelope.text("streamurl")))
 	} else {
 		o.target, err = s.targetOf(r, c)
 	}
@@ -88,7 +104,7 @@ func (s *Server) answerFromOrigin(w http.ResponseWriter, o *offer, session proxy
 	}
 	switch {
 	case !resp.ok():
-		session.End(fmt.Errorf("origin answers %d", resp.status))
+		session.End(fmt.Errorf("origin answers %d: %w", resp.status, proxy.ErrRefused))
 	case o.jsonAPI:
 		err = s.acceptJSON(o, session, resp)
 	default:
@@ -116,7 +132,8 @@ func (s *Server) originBody(o *offer) []byte {
 // originTarget returns an offer's path and query at an origin. SRS lets us choose the ICE
 // credentials for WHIP and WHEP, so it gets a ufrag by which any peer can route the media.
 func (s *Server) originTarget(o *offer, origin lb.Origin) (path, query string, err error) {
-	path, query = o.request.URL.EscapedPath(), withoutReserved(o.request.URL.RawQuery)
+	// Without the final slash SRS answers 302, which clients follow with GET or not at all.
+	path, query = strings.TrimSuffix(o.request.URL.Path, "/")+"/", withoutReserved(o.request.URL.RawQuery)
 	stream, paths := o.target.Stream, s.config.PathsOf(origin)
 	template := paths.WHEP
 	if o.publish {
@@ -126,16 +143,16 @@ func (s *Server) originTarget(o *offer, origin lb.Origin) (path, query string, e
 	case o.jsonAPI:
 		return path, query, nil
 	case template != "":
-		return fill(template, stream), query, nil
+		return fill(template, stream.VHost, o.target.Upstream), query, nil
 	case o.streamPath != "":
-		path, query = pathOfSRS(relay.SessionKind(o.publish), stream, query)
+		path, query = pathOfSRS(relay.SessionKind(o.publish), o.target.Upstream, query)
 	}
 	key := s.routeKey()
 	ufrag, password := key.Make(relay.Route{
 		Origin: proxy.FingerprintOf(origin.ID, origin.Incarnation).Short(), Stream: relay.HashStream(stream), Publish: o.publish,
 	}, time.Now().Add(sessionTTL))
 	query = join(query, "ice-ufrag="+ufrag+"&ice-pwd="+password)
-	return path, query, checkSRSQuery(path, query, o.target.Query, o.call, stream)
+	return path, query, checkSRSQuery(path, query, o.target.Query, o.call, append([]lb.Stream{o.target.Upstream}, o.target.Aliases...)...)
 }
 
 // acceptSDP hands a WHIP or WHEP session to the relay, and rewrites the answer and its Location.
@@ -149,8 +166,12 @@ func (s *Server) acceptSDP(header http.Header, o *offer, session proxy.Session, 
 	if err := s.Expect(t, session, nil); err != nil {
 		return err
 	}
-	if t.Resource != "" {
-		header.Set("Location", s.location(resource{origin: t.Incarnation, id: t.ID, stream: t.Stream, publish: t.Publish}, t.Resource))
+	res := resource{origin: t.Incarnation, id: t.ID, stream: t.Stream, publish: t.Publish}
+	switch {
+	case resp.header.Get("ETag") == "" && isAtSRS(t.Resource) && firstUfrag(t.Resource) != "":
+		s.setOwnLocation(header, o.request, res, t.Resource)
+	case t.Resource != "":
+		header.Set("Location", s.location(res, t.Resource))
 	}
 	resp.body = sdp.WithCandidates(resp.body, o.candidates)
 	return nil

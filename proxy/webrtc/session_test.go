@@ -150,7 +150,7 @@ func TestPreflightIsAnsweredHere(t *testing.T) {
 	s := serve(t, nil, o)
 	got := s.call(t, http.MethodOptions, whip, "", "Origin", "https://page.example.com", "Access-Control-Request-Headers", "authorization, content-type")
 	h := got.header
-	if got.status != http.StatusNoContent || h.Get("Access-Control-Allow-Headers") != "authorization, content-type" ||
+	if got.status != http.StatusOK || h.Get("Access-Control-Allow-Headers") != "authorization, content-type" ||
 		!strings.Contains(h.Get("Access-Control-Allow-Methods"), "PATCH") || o.requests() != 0 {
 		t.Errorf("preflight = %d %v, %d requests at the origin", got.status, h, o.requests())
 	}

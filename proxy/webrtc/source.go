@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -32,6 +33,8 @@ const (
 	// bandwidth.
 	keyFrameInterval = time.Second
 	maxPacket        = 1500 // Ethernet MTU
+	// replayWindow is in packets. The default of 64 discards retransmissions within one key frame.
+	replayWindow = 1024
 )
 
 var (
@@ -43,6 +46,7 @@ var (
 func newPlayerAPI() (*pion.API, error) {
 	var settings pion.SettingEngine
 	settings.SetICETimeouts(upstreamTimeout, upstreamTimeout, keepaliveInterval)
+	settings.SetSRTPReplayProtectionWindow(replayWindow)
 	settings.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
 	settings.SetIncludeLoopbackCandidate(true) // upstream may be on this host
 	settings.SetIPFilter(func(ip net.IP) bool { return !ip.IsLinkLocalUnicast() })
@@ -80,7 +84,7 @@ func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Requ
 	defer func() { //nolint:contextcheck // ctx may have ended
 		_ = pc.GracefulClose() // first, so that media stops even if DELETE is slow
 		if resourceURL != "" {
-			s.server.deleteResource(resourceURL, ask.Stream)
+			s.server.deleteResource(resourceURL, ask.Authorization, ask.Stream)
 		}
 	}()
 	offer, err := createOffer(pc)
@@ -103,7 +107,14 @@ func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Requ
 // createOffer does not wait for candidates: upstream learns our address from our checks.
 func createOffer(pc *pion.PeerConnection) ([]byte, error) {
 	for _, kind := range []pion.RTPCodecType{pion.RTPCodecTypeAudio, pion.RTPCodecTypeVideo} {
-		if _, err := pc.AddTransceiverFromKind(kind, pion.RTPTransceiverInit{Direction: pion.RTPTransceiverDirectionRecvonly}); err != nil {
+		t, err := pc.AddTransceiverFromKind(kind, pion.RTPTransceiverInit{Direction: pion.RTPTransceiverDirectionRecvonly})
+		if err != nil {
+			return nil, err
+		}
+		// Without RTX, upstream repeats a lost packet as it was. Origins built on pion give an RTX
+		// packet its layer's own RID (against RFC 8852), and it would then replace that layer.
+		isRTX := func(c pion.RTPCodecParameters) bool { return c.MimeType == pion.MimeTypeRTX }
+		if err = t.SetCodecPreferences(slices.DeleteFunc(slices.Clone(t.Receiver().GetParameters().Codecs), isRTX)); err != nil {
 			return nil, err
 		}
 	}
@@ -203,12 +214,16 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 	if err != nil {
 		return nil, "", err
 	}
+	own := join(ask.Variant, ask.Query)
+	if r.Host != "" && strings.Contains(own, "://") { // SRS then ignores Host
+		own = join("vhost="+r.Host, own)
+	}
 	resp, err := s.sendOffer(r, session, offer, func(o lb.Origin) (path, query string, err error) {
 		if template := s.config.PathsOf(o).WHEP; template != "" {
-			return fill(template, ask.Stream), ask.Query, nil
+			return fill(template, ask.Stream.VHost, ask.Upstream), own, nil
 		}
-		path, query = pathOfSRS("whep", ask.Stream, ask.Query)
-		return path, query, checkSRSQuery(path, query, ask.Query, call{}, ask.Stream)
+		path, query = pathOfSRS("whep", ask.Upstream, own)
+		return path, query, checkSRSQuery(path, query, own, call{}, ask.Upstream)
 	})
 	if err != nil {
 		return nil, "", err
@@ -229,8 +244,8 @@ func requestOf(ctx context.Context, ask edge.Request) (*http.Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("build upstream request: %w", err)
 	}
-	if ask.Stream.VHost != lb.DefaultVHost {
-		r.Host = ask.Stream.VHost
+	if ask.Upstream.VHost != lb.DefaultVHost {
+		r.Host = ask.Upstream.VHost
 	}
 	r.RemoteAddr = ask.Client.String()
 	r.Header.Set("Content-Type", "application/sdp")

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"srsx/lb"
@@ -83,6 +84,9 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 
 func (s *Server) exchange(out *http.Request) (*response, error) {
 	resp, err := s.transport.RoundTrip(out)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) { // SRS has no other way to refuse WHIP and WHEP
+		return nil, fmt.Errorf("%w: %w", errHungUp, proxy.ErrRefused)
+	}
 	if err != nil {
 		return nil, originError(err)
 	}
@@ -157,17 +161,23 @@ func (resp *response) refusal() proxy.Refusal {
 // write sends the response to the client without revealing the origin. The caller sets Location.
 func (resp *response) write(w http.ResponseWriter) {
 	reveals := func(text string) bool { return identify.RevealsAddress(text, resp.request.URL.Host) }
+	if policy := policyOf(resp.header); policy.site != "" {
+		policy.apply(w.Header())
+	}
 	if !resp.ok() && (resp.status < http.StatusBadRequest || reveals(string(resp.body))) {
 		resp.refusal().Write(w)
 		return
 	}
 	identify.DropHopByHop(resp.header)
-	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Location", "Content-Location"} {
+	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Location", "Content-Location", allowOrigin, allowCredentials} {
 		resp.header.Del(name)
 	}
 	for name, values := range resp.header {
-		// We set our own CORS headers. Link may name a TURN server on the origin's host.
-		if !strings.HasPrefix(name, "Access-Control-") && (name == "Link" || !slices.ContainsFunc(values, reveals)) {
+		switch {
+		case name != "Link" && slices.ContainsFunc(values, reveals): // Link may name a TURN server on the origin's host
+		case name == exposeHeaders, name == "Vary":
+			w.Header().Set(name, strings.Join(append(w.Header()[name], values...), ", "))
+		default:
 			w.Header()[name] = values
 		}
 	}
@@ -180,16 +190,19 @@ func (s *Server) endAtOrigin(t relay.Ticket) {
 	if !known || t.Resource == "" || len(o.Endpoints.API) == 0 || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
 		return
 	}
-	s.deleteResource(resourceAt(o.Origin, t.Resource), t.Stream)
+	s.deleteResource(resourceAt(o.Origin, t.Resource), "", t.Stream)
 }
 
 func resourceAt(o lb.Origin, target string) string { return "http://" + o.Endpoints.API[0] + target }
 
-func (s *Server) deleteResource(at string, stream lb.Stream) {
+func (s *Server) deleteResource(at, authorization string, stream lb.Stream) {
 	ctx, cancel := context.WithTimeout(context.Background(), s.config.AnswerTimeout)
 	defer cancel()
 	out, err := http.NewRequestWithContext(ctx, http.MethodDelete, at, http.NoBody)
 	if err == nil {
+		if authorization != "" {
+			out.Header.Set("Authorization", authorization)
+		}
 		_, err = s.exchange(out)
 	}
 	if err != nil {

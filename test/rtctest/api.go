@@ -30,6 +30,8 @@ func (o *Origin) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	path := strings.TrimSuffix(r.URL.Path, "/")
 	switch {
+	case r.Method == http.MethodPatch && !o.config.Full:
+		panic(http.ErrAbortHandler) // SRS closes the connection
 	case r.Method == http.MethodDelete || r.Method == http.MethodPatch:
 		o.resource(w, r, path, string(body))
 	case r.Method != http.MethodPost:
@@ -41,6 +43,8 @@ func (o *Origin) serve(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		o.whip(w, r, stream, string(body), publish)
+	case path == r.URL.Path:
+		http.Redirect(w, r, path+"/", http.StatusFound)
 	case path == "/rtc/v1/whip", path == "/rtc/v1/whep", path == "/rtc/v1/whip-play":
 		q := r.URL.Query()
 		o.whip(w, r, q.Get("app")+"/"+q.Get("stream"), string(body), path == "/rtc/v1/whip")
@@ -86,7 +90,9 @@ func (o *Origin) whip(w http.ResponseWriter, r *http.Request, stream, offer stri
 		return
 	}
 	w.Header().Set("Content-Type", "application/sdp")
-	w.Header().Set("ETag", `"`+s.token+`"`)
+	if o.config.Full {
+		w.Header().Set("ETag", `"`+s.token+`"`)
+	}
 	if len(o.paths) > 0 {
 		w.Header().Set("Location", "http://"+o.API()+strings.TrimSuffix(r.URL.Path, "/")+"/"+url.PathEscape(s.id))
 	} else {

@@ -398,7 +398,9 @@ func (c *Client) Restart(tb testing.TB, resource string) {
 			fragment.WriteString(line)
 		}
 	}
-	reply, err := c.dial.call(http.MethodPatch, resource, fragment.String(), "application/trickle-ice-sdpfrag")
+	header := c.dial.header("application/trickle-ice-sdpfrag")
+	header.Set("If-Match", "*")
+	reply, err := callTLS(c.dial.Trust, http.MethodPatch, resource, fragment.String(), header)
 	if err != nil || reply.Status != http.StatusOK {
 		tb.Fatalf("PATCH %s: %v, %d %s", resource, err, reply.Status, reply.Body)
 	}

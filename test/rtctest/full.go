@@ -27,7 +27,7 @@ func newFull(tb testing.TB, o *Origin) *full {
 	settings.SetIncludeLoopbackCandidate(true)
 	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6})
 	var media webrtc.MediaEngine
-	if err := registerCodecs(&media, o.config); err != nil {
+	if err := media.RegisterDefaultCodecs(); err != nil {
 		tb.Fatal(err)
 	}
 	var interceptors interceptor.Registry
@@ -37,20 +37,6 @@ func newFull(tb testing.TB, o *Origin) *full {
 	return &full{origin: o, api: webrtc.NewAPI(
 		webrtc.WithSettingEngine(settings), webrtc.WithMediaEngine(&media), webrtc.WithInterceptorRegistry(&interceptors),
 	)}
-}
-
-// registerCodecs leaves out RTX with simulcast. pion marks an RTX packet with the layer's own RID
-// instead of the repaired RID (RFC 8852), so a receiver takes the RTX stream for the layer.
-func registerCodecs(media *webrtc.MediaEngine, config Config) error {
-	if len(config.Layers) == 0 {
-		return media.RegisterDefaultCodecs()
-	}
-	vp8 := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8, ClockRate: 90000}
-	opus := webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2}
-	return errors.Join(
-		media.RegisterCodec(webrtc.RTPCodecParameters{RTPCodecCapability: vp8, PayloadType: 96}, webrtc.RTPCodecTypeVideo),
-		media.RegisterCodec(webrtc.RTPCodecParameters{RTPCodecCapability: opus, PayloadType: 111}, webrtc.RTPCodecTypeAudio),
-	)
 }
 
 // fullSession is a peer connection and what it plays.

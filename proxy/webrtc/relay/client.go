@@ -159,7 +159,7 @@ func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *d
 	}
 	f.touch(known)
 	if !f.local {
-		f.upstream.Receive(b, out)
+		f.upstream.Receive(f.checkForOrigin(m, ufrag, b), out)
 	} else if response, err := m.response(from.way.Remote, f.password(ufrag)); err == nil {
 		f.takeTransaction(m.TransactionID)
 		known.send(response.Raw, nil)
@@ -183,6 +183,10 @@ func (r *Relay) firstCheck(from source, ufrag []byte, m *stunMessage, pending *p
 		r.drops.count(dropIntegrity)
 		return nil
 	}
+	return r.openPending(pending)
+}
+
+func (r *Relay) openPending(pending *pendingSession) *flow {
 	if pending.endpoint != nil {
 		return r.addFlow(pending.ticket, localUpstream{pending.endpoint})
 	}

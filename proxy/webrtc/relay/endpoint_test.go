@@ -8,6 +8,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/webrtc/sdp"
 )
 
 // echo is an endpoint that sends back what it gets.
@@ -75,8 +76,9 @@ func TestLocalEndpoint(t *testing.T) {
 
 	again := ticket
 	again.Ufrag, again.Password = "after", "0123456789abcdef0123456789abcdeg"
-	if !b.RestartLocal(ticket.ID, again.Ufrag, again.Password) || b.RestartLocal("other", again.Ufrag, again.Password) {
-		t.Error("RestartLocal must succeed only for a known session")
+	restart := Restart{Own: sdp.Credentials{Ufrag: again.Ufrag, Password: again.Password}}
+	if !b.RestartHere(ticket.ID, restart) || b.RestartHere("other", restart) {
+		t.Error("RestartHere must succeed only for a known session")
 	}
 	requireAnswer(t, c, again)
 

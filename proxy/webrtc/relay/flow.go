@@ -38,8 +38,9 @@ const (
 type flow struct {
 	relay    *Relay
 	upstream upstream
-	local    bool                 // ICE terminates here: the relay answers checks
-	selected atomic.Pointer[path] // carries media to the client; may be nil
+	local    bool                    // ICE terminates here: the relay answers checks
+	selected atomic.Pointer[path]    // carries media to the client; may be nil
+	restart  atomic.Pointer[Restart] // the last one; may be nil
 
 	lastSeen atomic.Int64 // last client datagram, by Relay.clock
 	alertAt  atomic.Int64 // time of a DTLS alert; 0 if other datagrams followed

@@ -28,6 +28,7 @@ const (
 type peerMessage struct {
 	Find  string `json:"find,omitempty"`  // requests the ticket of a ufrag
 	Ended string `json:"ended,omitempty"` // announces the end of a session, by ID
+	ICE   string `json:"ice,omitempty"`   // requests the result of ClientUfrag, by ID
 }
 
 type lookupLimiter struct {
@@ -120,6 +121,9 @@ func (r *Relay) Answer(request []byte) []byte {
 	var message peerMessage
 	if json.Unmarshal(request, &message) != nil {
 		return nil
+	}
+	if message.ICE != "" {
+		return r.describeICE(message.ICE)
 	}
 	if message.Ended != "" {
 		r.endLocal(message.Ended)

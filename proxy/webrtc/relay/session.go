@@ -144,9 +144,9 @@ func (e *pendingSession) finish(reason error) {
 	e.session.End(reason)
 }
 
-// ticketLocked finds a ticket for another peer, which cannot carry sessions that terminate here.
+// ticketLocked finds a ticket for another peer, which cannot carry a session whose ICE ends here.
 func (r *Relay) ticketLocked(name string) (Ticket, bool) {
-	if f := r.flows[name]; f != nil && !f.local {
+	if f := r.flows[name]; f != nil && !f.local && f.restart.Load() == nil {
 		t := f.currentTicket()
 		t.Ufrag, t.Password = name, string(f.password([]byte(name)))
 		return t, t.Password != ""
@@ -169,19 +169,6 @@ func (r *Relay) fromRoute(name []byte, now time.Time) (Ticket, bool) {
 		return Ticket{}, false
 	}
 	return NewTicket(sdp.Credentials{Ufrag: string(name), Password: password}, o, route.Publish), true
-}
-
-// RestartLocal adds the credentials of an ICE restart to a flow that terminates at this peer. It
-// reports whether there is such a flow.
-func (r *Relay) RestartLocal(id, ufrag, password string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	f := r.flows[id]
-	if f == nil || !f.local {
-		return false
-	}
-	r.addUfragLocked(f, ufrag, password)
-	return true
 }
 
 // takePendingLocked removes a session's pending entries and returns the one with a proxy.Session.

@@ -171,6 +171,8 @@ func (f *flow) stunFromOrigin(b []byte, out *datagram.Sender) {
 	if m.Type.Class == stun.ClassSuccessResponse || m.Type.Class == stun.ClassErrorResponse {
 		if p := f.takeTransaction(m.TransactionID); p != nil {
 			p.send(b, out)
+		} else {
+			f.answerTranslated(m)
 		}
 		return
 	}

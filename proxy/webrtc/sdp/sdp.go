@@ -26,10 +26,10 @@ type Credentials struct {
 	Password string
 }
 
-// RFC 8839 section 5.4.
+// RFC 8839 section 5.4, and the URL alphabet of base64, which SRS accepts too.
 var (
-	validUfrag    = regexp.MustCompile(`^[a-zA-Z0-9+/]{4,256}$`)
-	validPassword = regexp.MustCompile(`^[a-zA-Z0-9+/]{22,256}$`)
+	validUfrag    = regexp.MustCompile(`^[a-zA-Z0-9+/_-]{4,256}$`)
+	validPassword = regexp.MustCompile(`^[a-zA-Z0-9+/_=-]{22,256}$`)
 )
 
 // Candidate is an ICE host candidate: UDP, or passive TCP (RFC 6544).
