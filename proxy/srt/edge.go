@@ -59,7 +59,7 @@ func (o *localOrigin) serve(ctx context.Context) {
 
 func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 	ctx := f.session.Context()
-	watcher, err := o.server.config.Edge.Watch(ctx, edge.Request{Stream: f.request.Stream, Client: f.request.Client, Query: f.request.Query, Hops: f.hops})
+	watcher, err := o.server.config.Edge.Watch(ctx, f.pull)
 	if err != nil {
 		request.Reject(gosrt.RejectionReason(reasonOf(err).Kind()))
 		return

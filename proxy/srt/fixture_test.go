@@ -18,6 +18,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/datagram"
+	"srsx/proxy/edge"
 	"srsx/proxy/identify"
 	"srsx/proxy/routing"
 	"srsx/proxy/srt"
@@ -45,6 +46,9 @@ type fixture struct {
 	stop     func() // ends Serve and waits
 }
 
+// edgeNode as the NodeID makes serve run an edge.
+const edgeNode = "edge"
+
 // serve runs a server until the test ends, by default on loopback. Unset timeouts are long, so that
 // a busy origin does not count as silent.
 func serve(tb testing.TB, listen string, router routing.Config, config srt.Config, origins ...*testOrigin) *fixture {
@@ -70,8 +74,14 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 		config.HandshakeTimeout = proxytest.Timeout
 	}
 	config.Opener, config.Log, config.Metrics = s.Router, s.Logger, srt.NewMetrics(s.registry)
-	server := srt.NewServer(port, config)
 	ctx, cancel := context.WithCancel(context.Background())
+	if config.NodeID == edgeNode {
+		config.Edge = edge.NewEdge(edge.Config{Opener: s.Router, Source: srt.Source{NodeID: edgeNode}, Protocol: lb.SRT})
+		var pulling sync.WaitGroup
+		pulling.Go(func() { _ = config.Edge.Run(ctx) })
+		tb.Cleanup(pulling.Wait)
+	}
+	server := srt.NewServer(port, config)
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(ctx) }()
 	s.stop = sync.OnceFunc(func() {
@@ -314,6 +324,7 @@ type script struct {
 	reject       wire.Kind // refuses, by this kind
 	garbage      []byte    // answers this
 	id           uint32    // gives its sockets this id; 0: new ones
+	flags        byte      // if not 0, answers with these options instead of an echo
 	earlyMedia   [][]byte  // sent right after the conclusion
 	onConclusion func()    // runs before the answer to a conclusion
 }
@@ -463,7 +474,11 @@ func (o *testOrigin) conclude(s script, h wire.Handshake, a arrival) {
 	default:
 		caller := h.SocketID
 		h.Timestamp, h.SocketID = 900, o.given[callerKey{a.from, caller}]
-		o.send(append(h.Append(nil), a.p[wire.HandshakeSize:]...), a.from)
+		extensions := a.p[wire.HandshakeSize:]
+		if s.flags != 0 {
+			h.Extension, extensions = 1, []byte{0, 2, 0, 3, 0, 1, 5, 3, 0, 0, 0, s.flags, 0, 0, 0, 0}
+		}
+		o.send(append(h.Append(nil), extensions...), a.from)
 		for _, media := range s.earlyMedia {
 			binary.BigEndian.PutUint32(media[12:], caller)
 			o.send(media, a.from)

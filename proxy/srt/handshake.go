@@ -2,6 +2,7 @@ package srt
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"srsx/proxy"
@@ -68,25 +69,29 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if h.Old() {
 		return nil, errOldVersion
 	}
-	text, err := wire.StreamIDOf(p)
+	text, conclusion, err := s.config.Defaults.apply(p)
 	if err != nil {
 		return nil, err
 	}
-	request, hops, err := identifyCaller(s.config.VHosts, text)
+	id, err := identifyCaller(s.config.VHosts, text)
 	if err != nil {
 		return nil, err
 	}
-	if err = proxy.CheckHops(hops, s.config.NodeID); err != nil {
+	if err = proxy.CheckHops(id.pull.Hops, s.config.NodeID); err != nil {
 		return nil, err
 	}
+	request := &id.request
+	id.pull.Client = from.Remote
 	request.Client, request.Connected, request.MaxWait = from.Remote, at, s.config.HandshakeTimeout
-	// Encryption is end to end, so an edge cannot share an encrypted stream.
-	request.Shared = s.local != nil && !request.Publish && !h.Encrypted()
+	// Encryption is end to end, so an edge cannot share an encrypted stream. gosrt lacks
+	// file mode and options such as tlpktdrop=0, so the origin serves those players too.
+	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) &&
+		!strings.ContainsAny(request.Stream.App+request.Stream.Name, "=,;&") // only a short ID can hold these
 	return &flow{
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
-		hello: h, conclusion: append([]byte(nil), p...), arrived: at, hops: hops,
-		exempt:  s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
-		request: request,
+		hello: h, conclusion: conclusion, arrived: at,
+		exempt:   s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
+		identity: id,
 	}, nil
 }
 

@@ -8,33 +8,43 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/edge"
 	"srsx/proxy/identify"
 	"srsx/proxy/srt/wire"
 )
 
-// identifyCaller turns a stream ID into a request and its hop mark.
-func identifyCaller(vhosts identify.VHosts, text string) (r proxy.Request, hops string, err error) {
+// identity is what a stream ID says about a caller.
+type identity struct {
+	request proxy.Request
+	pull    edge.Request // for an edge; without the client
+}
+
+func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error) {
 	id, err := wire.ParseStreamID(text)
 	if err != nil {
-		return r, "", err
+		return c, err
 	}
 	hops, query := cutHopMark(id.Query)
-	target, err := vhosts.IdentifyNames(id.Host, "", id.Path, query)
+	target, err := vhosts.Identify(identify.Parts{Host: id.Host, Path: id.Path, Query: query})
 	if err != nil {
-		return r, "", fmt.Errorf("%w: %w", wire.ErrStreamID, err)
+		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, err)
 	}
 	srs := readAsSRS(text)
 	if srs.Publish && !id.Publish || strings.ContainsRune(text, 0) { // libsrt stops at a zero byte
-		return r, "", fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
+		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	if !strings.Contains(srs.Path, "/") {
 		srs.Path = "live/" + srs.Path
 	}
 	target.AddAlias(vhosts.ForSRS(srs.Host), srs.Path)
-	return proxy.Request{
+	c.request = proxy.Request{
 		Stream: target.Stream, Protocol: lb.SRT, Kind: "srt", Publish: id.Publish,
 		Host: target.Host, Query: target.Query, Aliases: target.Aliases, MayPlay: id.Publish && !srs.Publish,
-	}, hops, nil
+	}
+	c.pull = edge.Request{
+		Stream: target.Stream, Upstream: target.Upstream, Query: identify.PullQuery(target.Query, target.Upstream.VHost), Hops: hops,
+	}
+	return c, nil
 }
 
 // readAsSRS returns the stream and direction that SRS finds in a stream id; zero if SRS
@@ -51,12 +61,11 @@ func readAsSRS(text string) wire.StreamID {
 // playsOnly reports whether both we and SRS read text as playing the stream. A viewer could
 // otherwise inject stream ID keys through its stream name or parameters.
 func playsOnly(text string, stream lb.Stream) bool {
-	vhosts, err := identify.NewVHosts(stream.VHost)
-	if err != nil {
-		return false
+	plays := func(id wire.StreamID) bool {
+		return !id.Publish && id.Path == stream.App+"/"+stream.Name && cmp.Or(id.Host, lb.DefaultVHost) == stream.VHost
 	}
-	r, _, err := identifyCaller(vhosts, text)
-	return err == nil && !r.Publish && r.Stream == stream && len(r.Aliases) == 0 && cmp.Or(readAsSRS(text).Host, lb.DefaultVHost) == stream.VHost
+	id, err := wire.ParseStreamID(text)
+	return err == nil && plays(id) && plays(readAsSRS(text))
 }
 
 // hopKey carries the hop mark in a stream ID. Peers are joined by "+", since a comma ends a value.

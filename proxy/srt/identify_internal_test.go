@@ -20,7 +20,7 @@ func TestViewerCannotChangeTheStreamIDOfAnEdge(t *testing.T) {
 		{lb.DefaultVHost, "secret,a=b", "", false},
 	} {
 		stream := lb.Stream{VHost: c.vhost, App: "live", Name: c.name}
-		if id := (Source{NodeID: "edge"}).streamIDOf(edge.Request{Stream: stream, Query: c.query}); playsOnly(id, stream) != c.want {
+		if id := (Source{NodeID: "edge"}).streamIDOf(edge.Request{Upstream: stream, Query: c.query}); playsOnly(id, stream) != c.want {
 			t.Errorf("%s is sent upstream: %t", id, !c.want)
 		}
 	}

@@ -164,7 +164,7 @@ func FuzzPort(f *testing.F) {
 }
 
 func TestRejectionCodes(t *testing.T) {
-	_, _, badName := identifyCaller(identify.VHosts{}, "live/../cam")
+	_, badName := identifyCaller(identify.VHosts{}, "live/../cam")
 	for err, want := range map[error]wire.Reason{
 		badName:              wire.BadRequest,
 		errOldVersion:        wire.OldVersion,

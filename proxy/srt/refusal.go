@@ -35,4 +35,6 @@ func reasonOf(err error) wire.Reason {
 // rejectedError is a rejection by the origin.
 type rejectedError struct{ reason wire.Reason }
 
+func (rejectedError) Unwrap() error { return proxy.ErrRefused }
+
 func (r rejectedError) Error() string { return "origin rejected the handshake: " + r.reason.String() }

@@ -24,7 +24,6 @@ func TestCallersLearnWhyTheyAreRefused(t *testing.T) {
 		want     wire.Reason
 	}{
 		"version 4":              {"live/cam", func(p []byte) []byte { p[19] = 4; return p }, wire.OldVersion},
-		"no stream id":           {"", nil, wire.BadRequest},
 		"no name":                {"#!::m=publish", nil, wire.BadRequest},
 		"only slashes":           {"//", nil, wire.BadRequest},
 		"dots":                   {"live/../cam", nil, wire.BadRequest},

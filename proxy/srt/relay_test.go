@@ -125,7 +125,7 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 		{"#!::h=10.0.0.1,r=live/i,m=publish,token=secret", "__defaultVhost__/live/i", true},
 		{"#!::r=live/j?vhost=own.example.com&token=secret", "own.example.com/live/j", false},
 		{"#!::r=a/b/c,m=publish", "__defaultVhost__/a%2Fb/c", true},
-		{"/live/k?k=v", "__defaultVhost__/live/k", false},
+		{"live/k?k=v", "__defaultVhost__/live/k", false},
 	} {
 		c := call(t, s.addr, uint32(100+i)).connect(test.id)
 		sessions := s.Router.Sessions()

@@ -25,12 +25,13 @@ const maxDatagram = 9000
 
 // Config of a [Server]. Zero values mean the defaults.
 type Config struct {
-	Opener  proxy.Opener // finds origins; required
-	VHosts  identify.VHosts
-	NodeID  string       // of this peer, in the hop mark
-	Log     *slog.Logger // default: none
-	Metrics *Metrics     // default: unregistered
-	Edge    *edge.Edge   // shares MPEG-TS among players; default: each connects to the origin
+	Opener   proxy.Opener // finds origins; required
+	VHosts   identify.VHosts
+	Defaults Defaults
+	NodeID   string       // of this peer, in the hop mark
+	Log      *slog.Logger // default: none
+	Metrics  *Metrics     // default: unregistered
+	Edge     *edge.Edge   // shares MPEG-TS among players; default: each connects to the origin
 
 	// HandshakeTimeout bounds a caller's wait. Default 2.5 s, because libsrt gives up after 3 s.
 	HandshakeTimeout time.Duration

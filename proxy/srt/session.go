@@ -32,11 +32,11 @@ const (
 // flow is a relayed connection. While it is half-open, the goroutine running open owns it. Once it
 // is up, the socket readers relay its packets, and any goroutine may end it.
 type flow struct {
+	identity
+
 	server  *Server
 	caller  caller
 	client  datagram.Path
-	request proxy.Request
-	hops    string        // the caller's hop mark
 	exempt  bool          // from the per-client limit
 	session proxy.Session // set before dialling
 

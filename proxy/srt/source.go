@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	gosrt "github.com/datarhei/gosrt"
 
@@ -25,15 +26,13 @@ var _ edge.Source = Source{}
 
 // Open implements edge.Source.
 func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Request) (edge.Feed, error) {
-	if !playsOnly(s.streamIDOf(ask), ask.Stream) {
+	if !playsOnly(s.streamIDOf(ask), ask.Upstream) {
 		return nil, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	for {
-		conn, err := s.dial(ctx, session.Origin(), ask)
+		f, err := s.dial(ctx, session.Origin(), ask)
 		switch {
 		case err == nil:
-			f := &feed{TSReader: edge.NewTSReader(conn), conn: conn}
-			f.stop = context.AfterFunc(ctx, func() { _ = conn.Close() })
 			return f, nil
 		case !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil:
 			return nil, err
@@ -45,25 +44,39 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 	}
 }
 
-func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (gosrt.Conn, error) {
+func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*feed, error) {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	b, err := openBridge(addrs[0], cancel)
+	if err != nil {
+		cancel()
+		return nil, fmt.Errorf("origin %s: %w: %w", origin.ID, proxy.ErrUnreachable, err)
+	}
 	config := gosrt.DefaultConfig()
 	config.StreamId = s.streamIDOf(ask)
-	conn, err := gosrt.Dial("srt", addrs[0].String(), config)
+	conn, err := gosrt.Dial("srt", b.local.Addr().String(), config)
 	if err != nil {
+		cancel()
+		b.close()
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, dialError(err))
 	}
-	return conn, nil
+	f := &feed{TSReader: edge.NewTSReader(conn), close: sync.OnceFunc(func() {
+		cancel()
+		b.shutdown(conn.PeerSocketId())
+		_ = conn.Close() // never fails
+	})}
+	context.AfterFunc(ctx, f.close)
+	return f, nil
 }
 
 // streamIDOf builds a play request with the viewer's parameters.
 func (s Source) streamIDOf(ask edge.Request) string {
-	keys := []string{"#!::r=" + ask.Stream.App + "/" + ask.Stream.Name, "m=request", hopParameter(ask.Hops, s.NodeID)}
-	if ask.Stream.VHost != lb.DefaultVHost {
-		keys = append(keys, "h="+ask.Stream.VHost)
+	keys := []string{"#!::r=" + ask.Upstream.App + "/" + ask.Upstream.Name, "m=request", hopParameter(ask.Hops, s.NodeID)}
+	if ask.Upstream.VHost != lb.DefaultVHost {
+		keys = append(keys, "h="+ask.Upstream.VHost)
 	}
 	if ask.Query != "" {
 		keys = append(keys, strings.ReplaceAll(ask.Query, "&", ","))
@@ -89,8 +102,7 @@ func dialError(err error) error {
 type feed struct {
 	*edge.TSReader
 
-	conn gosrt.Conn
-	stop func() bool
+	close func() // may be called twice
 }
 
 // Next implements edge.Feed. SRT has no end-of-stream signal, so every close counts as a failure.
@@ -104,6 +116,6 @@ func (f *feed) Next() (edge.Message, error) {
 
 // Close implements edge.Feed.
 func (f *feed) Close() error {
-	f.stop()
-	return f.conn.Close()
+	f.close()
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"srsx/cluster/textfile"
 	"srsx/proxy/certs"
 	"srsx/proxy/identify"
+	"srsx/proxy/srt"
 	"srsx/proxy/webrtc"
 )
 
@@ -42,6 +43,7 @@ func syntaxOf(tag string) syntax {
 		"listener": {parse: typed(parseListener), allowEmpty: true, hint: " (port or ip:port, off disables)"},
 
 		"secret":      secret(acceptAny),
+		"streamid":    secret(srt.CheckStreamID), // it may hold a key
 		"path-secret": secret(checkPathSegment),
 		"key":         secret(checkKey),
 

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"srsx/proxy"
 )
@@ -49,11 +48,6 @@ const (
 	flagKey    = 2 // key material is present
 	flagConfig = 4 // a stream ID may be present
 )
-
-const extensionStreamID = 5
-
-// maxStreamID is SRT's own limit, in bytes.
-const maxStreamID = 512
 
 // ErrHandshake reports a malformed handshake.
 var ErrHandshake = proxy.Refusal{Status: http.StatusUnprocessableEntity, Reason: "malformed handshake"}
@@ -157,39 +151,4 @@ func reverseWords(b []byte) {
 	for ; len(b) >= 4; b = b[4:] {
 		slices.Reverse(b[:4])
 	}
-}
-
-// StreamIDOf returns the stream ID of a conclusion, or "". Any extension with a wrong size is
-// [ErrHandshake], to protect the origin.
-func StreamIDOf(p []byte) (string, error) {
-	h, err := ParseHandshake(p)
-	if err != nil {
-		return "", err
-	}
-	id := ""
-	for rest := p[HandshakeSize:]; len(rest) > 0; {
-		if len(rest) < 4 {
-			return "", fmt.Errorf("%w: %d bytes after the last extension", ErrHandshake, len(rest))
-		}
-		kind, size := binary.BigEndian.Uint16(rest), 4*int(binary.BigEndian.Uint16(rest[2:]))
-		rest = rest[4:]
-		if size > len(rest) {
-			return "", fmt.Errorf("%w: extension %d of %d bytes, only %d remain", ErrHandshake, kind, size, len(rest))
-		}
-		if kind == extensionStreamID && h.Extension&flagConfig != 0 {
-			if size > maxStreamID {
-				return "", fmt.Errorf("%w: stream id of %d bytes", ErrHandshake, size)
-			}
-			id = streamID(rest[:size]) // the last one counts, as in libsrt
-		}
-		rest = rest[size:]
-	}
-	return id, nil
-}
-
-// streamID decodes zero-padded little-endian words.
-func streamID(content []byte) string {
-	text := slices.Clone(content)
-	reverseWords(text)
-	return strings.TrimRight(string(text), "\x00")
 }

@@ -1,0 +1,64 @@
+package srt_test
+
+import (
+	"strings"
+	"testing"
+
+	"srsx/proxy/routing"
+	"srsx/proxy/srt"
+	"srsx/proxy/srt/wire"
+	"srsx/test/proxytest"
+	"srsx/test/srttest"
+)
+
+func playAtEdge(t *testing.T, o *testOrigin, id string) *fixture {
+	t.Helper()
+	s := serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o)
+	conn, err := srttest.Call(s.addr.String(), id, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return s
+}
+
+// The origin has no publisher yet, and sends no media.
+func TestEdgePullsWhateverTheOriginsOptionsAre(t *testing.T) {
+	for name, flags := range map[string]byte{"defaults": 0xbf, "tsbpdmode off": 0xbc, "tlpktdrop off": 0xb7, "both off": 0xb4} {
+		t.Run(name, func(t *testing.T) {
+			o := startOrigin(t, script{flags: flags})
+			s := playAtEdge(t, o, "#!::h=unlisted.example,r=live/cam")
+			if id, _ := wire.StreamIDOf(o.conclusion().p); !strings.Contains(id, "srsxhop=edge,h=unlisted.example") {
+				t.Errorf("the pull asked for %q; want the viewer's vhost", id)
+			}
+			s.stop()
+			proxytest.Eventually(t, "a shutdown at the origin", func() bool { return wire.IsA(o.packet().p, wire.ControlShutdown) })
+		})
+	}
+}
+
+// SRS accepts the handshake, asks on_play, and then closes.
+func TestEdgeAsksARefusingOriginOnce(t *testing.T) {
+	o := startOrigin(t, script{flags: 0xbf, earlyMedia: [][]byte{wire.AppendShutdown(nil, 0)}})
+	s := serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o)
+	if conn, err := srttest.Call(s.addr.String(), "live/cam", ""); err == nil {
+		defer conn.Close() //nolint:errcheck // the edge has closed it
+	}
+	proxytest.Eventually(t, "the viewer and the pull end", func() bool { return s.Sessions() == 0 })
+	if n := len(o.asked); n != 1 {
+		t.Errorf("the origin was asked %d times", n)
+	}
+}
+
+func TestEdgeRelaysPlayersThatItCannotServe(t *testing.T) {
+	for id, flags := range map[string]byte{"live/no-tlpktdrop": 0xb7, "live/no-tsbpd": 0xbc, "live/file": 0xff, "live/a,b": 0xbf} {
+		o := startOrigin(t, script{})
+		c := call(t, serve(t, "", routing.Config{}, srt.Config{NodeID: edgeNode}, o).addr, 7)
+		p := c.conclusion(c.induce(), id)
+		p[wire.HandshakeSize+11] = flags
+		c.send(p)
+		if got, _ := wire.StreamIDOf(o.conclusion().p); got != id {
+			t.Errorf("the origin got %q; want the player's own %q", got, id)
+		}
+	}
+}

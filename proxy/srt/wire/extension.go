@@ -1,0 +1,117 @@
+package wire
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Types of handshake extensions (draft section 3.2.1).
+const (
+	extensionRequest    = 1 // the caller's version, flags and latency
+	extensionResponse   = 2 // the listener's
+	extensionStreamID   = 5
+	extensionCongestion = 6 // absent in live mode
+)
+
+// maxStreamID is SRT's own limit, in bytes.
+const maxStreamID = 512
+
+// libsrt's defaults for live mode (draft section 3.2.1.1.1). gosrt accepts nothing else.
+const (
+	liveVersion = 0x010401 // or later
+	liveFlags   = 0x3b     // TSBPDSND, TSBPDRCV, TLPKTDROP, PERIODICNAK, REXMITFLG
+	streamFlag  = 0x40     // bytes instead of messages
+	optionsSize = 12       // bytes of a request or response
+)
+
+type extension struct {
+	kind    uint16
+	content []byte // part of the packet
+}
+
+// extensionsOf splits a handshake. A wrong size is [ErrHandshake], to protect the origin.
+func extensionsOf(p []byte) (h Handshake, list []extension, err error) {
+	if h, err = ParseHandshake(p); err != nil {
+		return h, nil, err
+	}
+	for rest := p[HandshakeSize:]; len(rest) > 0; {
+		if len(rest) < 4 {
+			return h, nil, fmt.Errorf("%w: %d bytes after the last extension", ErrHandshake, len(rest))
+		}
+		kind, size := binary.BigEndian.Uint16(rest), 4*int(binary.BigEndian.Uint16(rest[2:]))
+		rest = rest[4:]
+		if size > len(rest) {
+			return h, nil, fmt.Errorf("%w: extension %d of %d bytes, only %d remain", ErrHandshake, kind, size, len(rest))
+		}
+		list, rest = append(list, extension{kind, rest[:size]}), rest[size:]
+	}
+	return h, list, nil
+}
+
+// StreamIDOf returns the stream ID of a conclusion, or "". Errors wrap [ErrHandshake].
+func StreamIDOf(p []byte) (id string, err error) {
+	h, list, err := extensionsOf(p)
+	for _, e := range list {
+		if e.kind != extensionStreamID || h.Extension&flagConfig == 0 {
+			continue
+		}
+		if len(e.content) > maxStreamID {
+			return "", fmt.Errorf("%w: stream id of %d bytes", ErrHandshake, len(e.content))
+		}
+		text := slices.Clone(e.content) // zero-padded little-endian words
+		reverseWords(text)
+		id = strings.TrimRight(string(text), "\x00") // the last one counts, as in libsrt
+	}
+	return id, err
+}
+
+// WithStreamID returns a copy of a conclusion with another stream ID. Errors wrap [ErrHandshake] or
+// [ErrStreamID].
+func WithStreamID(p []byte, id string) ([]byte, error) {
+	h, list, err := extensionsOf(p)
+	if err != nil {
+		return nil, err
+	}
+	text := append([]byte(id), make([]byte, -len(id)&3)...)
+	reverseWords(text)
+	list = slices.DeleteFunc(list, func(e extension) bool { return e.kind == extensionStreamID })
+	h.Extension |= flagConfig
+	out := h.Append(nil)
+	for _, e := range append(list, extension{extensionStreamID, text}) {
+		out = binary.BigEndian.AppendUint16(out, e.kind)
+		out = binary.BigEndian.AppendUint16(out, uint16(len(e.content)/4)) //nolint:gosec // checked below
+		out = append(out, e.content...)
+	}
+	if len(id) > maxStreamID || len(out) > MaxHandshake {
+		return nil, fmt.Errorf("%w: too long", ErrStreamID)
+	}
+	return out, nil
+}
+
+// HasLiveDefaults reports whether a caller's conclusion asks for live mode with its default flags.
+func HasLiveDefaults(p []byte) (live bool) {
+	_, list, _ := extensionsOf(p) // a malformed packet has none
+	for _, e := range list {
+		if e.kind == extensionCongestion {
+			return false
+		}
+		if e.kind == extensionRequest && len(e.content) >= optionsSize {
+			version, flags := binary.BigEndian.Uint32(e.content), binary.BigEndian.Uint32(e.content[4:])
+			live = version >= liveVersion && flags&(liveFlags|streamFlag) == liveFlags
+		}
+	}
+	return live
+}
+
+// SetLiveDefaults makes a listener's conclusion claim the default flags of live mode.
+func SetLiveDefaults(p []byte) {
+	_, list, _ := extensionsOf(p) // a malformed packet has none
+	for _, e := range list {
+		if e.kind == extensionResponse && len(e.content) >= optionsSize {
+			binary.BigEndian.PutUint32(e.content, max(binary.BigEndian.Uint32(e.content), liveVersion))
+			e.content[7] |= liveFlags
+		}
+	}
+}
