@@ -30,7 +30,7 @@ func ReadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 func readPEM(file string) ([]byte, error) {
 	text, err := textfile.Read(file)
 	if err != nil {
-		return nil, fmt.Errorf("read PEM: %w", err)
+		return nil, err
 	}
 	var clean []byte
 	for line := range bytes.Lines(bytes.ReplaceAll(text, []byte("----------BEGIN"), []byte("-----\n-----BEGIN"))) {

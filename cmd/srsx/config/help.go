@@ -21,7 +21,7 @@ func Topics() []Topic {
 	starts := [][2]string{
 		{"Most used", ""},
 		{"Listeners and addresses", "rtmp node static"},
-		{"Access", "origin-allow"},
+		{"Access", "origin-allow player-list"},
 		{"Cluster", "lb cluster bootstrap-expect"},
 		{"Edge", "role"},
 		{"Certificates for clients", "cert"},

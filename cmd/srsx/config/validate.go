@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
+	"strings"
+	"unicode"
 
 	"srsx/fsm"
 	"srsx/proxy/identify"
@@ -15,8 +16,8 @@ import (
 // validate checks the sections and the combinations of settings, and fills the derived fields.
 // It returns the first error. Each error starts with the path of its value; see [Config.Locate].
 func (c *Config) validate() error {
-	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.checkOrigins(), c.checkCombinations(), c.checkSockets(), c.checkAdvertise(),
-		c.resolveRedis(), c.resolveStaticOrigins())
+	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.checkOrigins(), c.checkCombinations(),
+		c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins())
 }
 
 func (c *Config) checkSections() error {
@@ -60,16 +61,29 @@ func (c *Config) checkCombinations() error {
 		return errors.New("tls-ca, tls-cert and tls-key must be set together")
 	case c.ClusterName == "":
 		return errors.New("cluster-name is empty")
-	case c.Clustered() && len(c.ClusterName) > math.MaxUint8:
-		return errors.New("cluster-name is longer than 255 bytes")
-	case c.Clustered() && (c.Cluster == "" || c.Gossip == ""):
-		return errors.New("a peer of a cluster needs the listeners -cluster and -gossip")
-	case c.Clustered() && c.LB == "redis":
-		return errors.New("lb redis and the settings that form a cluster (join, retry-join, bootstrap-expect) exclude each other")
-	case c.Clustered() && len(c.Upstream) > 0:
-		return errors.New("upstream cannot be used in a cluster: a member finds the other peers by itself")
 	case c.Role == "edge" && !hasUpstream && !c.Clustered():
 		return errors.New("role edge needs upstream, or a cluster to join; role both pulls from origins that register")
+	}
+	return nil
+}
+
+func (c *Config) checkCluster() error {
+	const maxName = 128 // bytes in the handshake of the cluster port
+	unprintable := func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }
+	switch {
+	case !c.Clustered():
+	case len(c.Node) > maxName:
+		return fmt.Errorf("node: want at most %d characters in a cluster", maxName)
+	case len(c.ClusterName) > maxName || strings.ContainsFunc(c.ClusterName, unprintable):
+		return fmt.Errorf("cluster-name: want at most %d bytes of printable UTF-8", maxName)
+	case c.SystemAPI == "":
+		return errors.New("system-api cannot be off in a cluster; 127.0.0.1:12025 keeps it to this host")
+	case (c.Cluster == "" || c.Gossip == ""):
+		return errors.New("a peer of a cluster needs the listeners -cluster and -gossip")
+	case c.LB == "redis":
+		return errors.New("lb redis and the settings that form a cluster (join, retry-join, bootstrap-expect) exclude each other")
+	case len(c.Upstream) > 0:
+		return errors.New("upstream cannot be used in a cluster: a member finds the other peers by itself")
 	}
 	return nil
 }
