@@ -7,7 +7,7 @@ import (
 )
 
 // SRS does not tell a player that the encoder has changed: new headers just follow the old frames.
-// A stream infers it, and withholds the old headers from new viewers. A wrong guess does no harm,
+// A stream infers it, and withholds the old headers from new viewers. A wrong guess costs little,
 // since a track's next frame brings its header back.
 
 const (
