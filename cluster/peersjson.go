@@ -93,12 +93,14 @@ func checkPeer(s raft.Server, before []raft.Server, self string) error {
 		return errors.New("id or address is missing; want " + peersForm)
 	case slices.ContainsFunc(before, func(b raft.Server) bool { return b.ID == s.ID || b.Address == s.Address }):
 		return fmt.Errorf("id %q or address %q is used twice", s.ID, s.Address)
-	case uuid.Validate(self) != nil:
+	case !isUUID(self):
 		return nil // a node without a data directory has its own kind of ids and addresses
-	case uuid.Validate(string(s.ID)) != nil:
+	case !isUUID(string(s.ID)):
 		return fmt.Errorf("id %q is not the content of a file %s; this peer has %s", s.ID, nodeIDFile, self)
 	case portErr != nil:
 		return fmt.Errorf("address %q is not the host:port of a peer's -cluster", s.Address)
 	}
 	return nil
 }
+
+func isUUID(text string) bool { return uuid.Validate(text) == nil }

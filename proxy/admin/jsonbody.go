@@ -121,11 +121,9 @@ func unknownKey(key string, known []string) string {
 	if len(known) == 0 {
 		return text
 	}
-	for _, k := range known {
-		if smetrics.WagnerFischer(strings.ToLower(key), k, 1, 1, 1) <= len(k)/3 {
-			text += fmt.Sprintf(" (did you mean %q?)", k)
-			break
-		}
+	similar := func(k string) bool { return smetrics.WagnerFischer(strings.ToLower(key), k, 1, 1, 1) <= len(k)/3 }
+	if i := slices.IndexFunc(known, similar); i >= 0 {
+		text += fmt.Sprintf(" (did you mean %q?)", known[i])
 	}
 	return text + "; allowed: " + strings.Join(known, ", ")
 }

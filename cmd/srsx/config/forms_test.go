@@ -93,7 +93,7 @@ func TestFileFormsMeanTheSame(t *testing.T) {
 
 func TestTextThatLooksLikeANumberStays(t *testing.T) {
 	t.Parallel()
-	for _, text := range strings.Fields("00712345 2024.10 1e5 0x1F 1_000 +12 True .inf 123456789012345678901234567890 2024-01-02") {
+	for text := range strings.FieldsSeq("00712345 2024.10 1e5 0x1F 1_000 +12 True .inf 123456789012345678901234567890 2024-01-02") {
 		c := load(t, strings.ReplaceAll("token: X\nvhosts: [X]\norigins: [{id: X}]\ntokens: [{name: a, role: read, token: X}]", "X", text), nil)
 		for _, got := range []string{c.Token, c.VHosts[0], c.Origins[0].ID, c.Access().Tokens[0].Secret} {
 			if got != text {

@@ -59,7 +59,7 @@ func Help() string {
 
   srsx agent -dev                       try it, with a built-in origin
   srsx agent -config srsx.yaml          the file's keys are the flags' names
-  srsx agent -config srsx.yaml -check   validate and exit; also with -format json
+  srsx agent -config srsx.yaml -check   validate and exit (also -format json)
   srsx agent -bootstrap-expect 3 -retry-join a,b,c -encrypt @key
 
 A flag overrides the environment, then come .env, the file and the default.
