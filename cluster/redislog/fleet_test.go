@@ -264,7 +264,7 @@ func requireFleet(t *testing.T, a, b *peer) {
 	}
 }
 
-// The user has only the permissions listed in docs/operations.md.
+// The user has only the permissions listed in docs/redis.md.
 func TestUserOverTLS(t *testing.T) {
 	t.Parallel()
 	port, dir := peertest.FreePort(t), t.TempDir()
@@ -283,17 +283,17 @@ func TestUserOverTLS(t *testing.T) {
 	requireNothingRefused(t, s)
 }
 
-// admitUser creates the user from docs/operations.md, with the password PASSWORD.
+// admitUser creates the user from docs/redis.md, with the password PASSWORD.
 func admitUser(t *testing.T, s *redistest.Server) {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/operations.md")
+	text, err := os.ReadFile("../../docs/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rule, found := strings.Cut(string(text), "ACL SETUSER ")
 	rule, _, _ = strings.Cut(rule, "\n")
 	if !found {
-		t.Fatal("docs/operations.md has no ACL SETUSER")
+		t.Fatal("docs/redis.md has no ACL SETUSER")
 	}
 	command := []any{"ACL", "SETUSER"}
 	for word := range strings.FieldsSeq(rule) {

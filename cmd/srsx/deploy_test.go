@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,4 +99,18 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 	if pods != 1 {
 		t.Errorf("kubernetes.yaml has %d containers; want one", pods)
 	}
+}
+
+// The sample is valid as it is installed, and with its lines in use.
+func TestSampleConfigurationIsValid(t *testing.T) {
+	t.Parallel()
+	sample, dir := readDoc(t, "deploy/srsx.yaml"), t.TempDir()
+	requireValidArgs(t, "srsx.yaml", []string{"agent", "-config", agenttest.WriteFile(t, sample)}, nil)
+
+	agenttest.Run("tls", "ca", "create", "-out", dir)
+	_, sample, _ = strings.Cut(sample, "# Ports")
+	sample = regexp.MustCompile(`(?m)^#(\S|  )`).ReplaceAllString("# "+sample, "$1")
+	sample = regexp.MustCompile(`@/etc/srsx/[\w.-]+`).ReplaceAllLiteralString(sample, strings.Repeat("abcd", 8))
+	sample = strings.NewReplacer("/etc/srsx/fullchain", dir+"/srsx-ca", "/etc/srsx/privkey", dir+"/srsx-ca-key").Replace(sample)
+	requireValidArgs(t, sample, []string{"agent", "-config", agenttest.WriteFile(t, sample)}, nil)
 }

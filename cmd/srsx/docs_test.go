@@ -101,7 +101,7 @@ func fenced(text, language string) []string {
 
 func TestDocsConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
-	blocks := fenced(readDoc(t, "operations.md")+readDoc(t, "settings.md"), "yaml")
+	blocks := fenced(readDoc(t, "access.md")+readDoc(t, "settings.md"), "yaml")
 	if len(blocks) == 0 {
 		t.Fatal("no YAML block found")
 	}
@@ -115,7 +115,7 @@ func TestDocsConfigurationsAreValid(t *testing.T) {
 // A documented command may fail for lack of a peer or file, but not for its syntax.
 func TestDocsCommandsAreValid(t *testing.T) {
 	seen := 0
-	blocks := append(fenced(readDoc(t, "operations.md"), ""), fenced(readDoc(t, "security.md"), "")...)
+	blocks := append(fenced(readDoc(t, "operations.md")+readDoc(t, "cluster.md")+readDoc(t, "redis.md")+readDoc(t, "settings.md"), ""), fenced(readDoc(t, "security.md"), "")...)
 	t.Chdir(t.TempDir())
 	for _, folder := range []string{"renewed", "next"} {
 		if err := os.Mkdir(folder, 0o700); err != nil {
@@ -127,7 +127,7 @@ func TestDocsCommandsAreValid(t *testing.T) {
 			line, _, _ = strings.Cut(strings.TrimSpace(line), "#")
 			line, _, _ = strings.Cut(line, " > ")
 			args := strings.Fields(strings.TrimPrefix(line, "$ "))
-			if len(args) == 0 || args[0] != "srsx" {
+			if len(args) == 0 || args[0] != "srsx" || args[1] == "agent" { // test/e2e starts the agents
 				continue
 			}
 			seen++
@@ -172,7 +172,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	documented := metricsIn(readDoc(t, "operations.md"), "(?m)^\\| `(srsx_\\w+)`")
+	documented := metricsIn(readDoc(t, "monitoring.md"), "(?m)^\\| `(srsx_\\w+)`")
 	if known := metricsIn(sources.String(), `"(srsx_\w+)"`); !slices.Equal(documented, known) {
 		t.Errorf("documented: %v\nin the sources: %v", documented, known)
 	}

@@ -28,6 +28,14 @@
 #  rtmp: 10.0.0.5:1935
 #  http: 10.0.0.5:8080
 
+# Publishers need a key: rtmp://HOST:11935/live/cam?key=KEY
+#access:
+#  publish:
+#  - keys: "@/etc/srsx/publish.key"
+
+# Networks to which the player page lists the live streams, besides this host.
+#player-list: 192.168.0.0/16
+
 # RTMPS and HTTPS, on the same ports.
 #cert: /etc/srsx/fullchain.pem
 #cert-key: /etc/srsx/privkey.pem

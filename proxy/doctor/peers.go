@@ -96,7 +96,7 @@ func checkQuorum(peers []Peer) Finding {
 	switch {
 	case alive < needed:
 		f.Level, f.What = Bad, fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
-		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/operations.md, \"A majority is lost for good\""
+		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/cluster.md, \"A majority is lost for good\""
 	case leader == "":
 		f.Level, f.What, f.Do = Bad, "there is no leader", "look for \"leadership changed\" in the logs; the cluster port has to be open between all peers"
 	case len(missing) > 0:

@@ -25,7 +25,11 @@ type block struct {
 	excuse string // why it is not run, as written before it
 }
 
-const operations = "docs/operations.md"
+const (
+	operations   = "docs/operations.md"
+	clusterPage  = "docs/cluster.md"
+	settingsPage = "docs/settings.md"
+)
 
 // excused is the number of blocks marked as not run. Prefer running a new block.
 const excused = 9
@@ -83,26 +87,28 @@ func manual(t *testing.T, page string) []block {
 // Every command in the documentation needs a test here that runs it.
 func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 	runs := map[string]func(*testing.T){
-		"README.md ## Try it":                                TestReadmeIsTrue,
-		"README.md ## Put it in front of your origins":       TestReadmeIsTrue,
-		"docs/operations.md ## Start":                        TestReadmeIsTrue,
-		"docs/operations.md ### TLS for clients":             TestEncryptedClientsByTheCommandsOfTheDocs,
-		"docs/operations.md ## A cluster":                    TestClusterByTheCommandsOfTheDocs,
-		"docs/operations.md ### Back up and restore":         TestClusterByTheCommandsOfTheDocs,
-		"docs/operations.md ### Peers move to new addresses": TestClusterByTheCommandsOfTheDocs,
-		"docs/operations.md ### One peer first":              TestRecoveryByTheCommandsOfTheDocs,
-		"docs/operations.md ### A peer is lost for good":     TestRecoveryByTheCommandsOfTheDocs,
-		"docs/operations.md ### A majority is lost for good": TestRecoveryByTheCommandsOfTheDocs,
-		"docs/operations.md ### Rotate the key":              TestKeyIsRotatedByTheCommandsOfTheDocs,
-		"docs/operations.md ### Mutual TLS":                  TestCertificatesByTheCommandsOfTheDocs,
-		"docs/operations.md ### Drain, weigh, remove":        TestOperatingByTheCommandsOfTheDocs,
-		"docs/operations.md ## Streams":                      TestOperatingByTheCommandsOfTheDocs,
-		"docs/operations.md ### Reading explain":             TestOperatingByTheCommandsOfTheDocs,
-		"docs/operations.md ## At two in the morning":        TestOperatingByTheCommandsOfTheDocs,
-		"docs/api.md # The system API":                       TestOperatingByTheCommandsOfTheDocs,
+		"README.md # srsx": TestReadmeIsTrue,
+		"README.md ## Put it in front of your origins":   TestReadmeIsTrue,
+		"docs/operations.md ## First peer":               TestReadmeIsTrue,
+		"docs/settings.md ## TLS for clients":            TestEncryptedClientsByTheCommandsOfTheDocs,
+		"docs/operations.md ## Form a cluster":           TestClusterByTheCommandsOfTheDocs,
+		"docs/operations.md ## Back up and restore":      TestClusterByTheCommandsOfTheDocs,
+		"docs/cluster.md ## Peers move to new addresses": TestClusterByTheCommandsOfTheDocs,
+		"docs/cluster.md ## One peer first":              TestRecoveryByTheCommandsOfTheDocs,
+		"docs/operations.md ## Replace a peer":           TestRecoveryByTheCommandsOfTheDocs,
+		"docs/cluster.md ## A majority is lost for good": TestRecoveryByTheCommandsOfTheDocs,
+		"docs/cluster.md ## Rotate the key":              TestKeyIsRotatedByTheCommandsOfTheDocs,
+		"docs/cluster.md ## Mutual TLS":                  TestCertificatesByTheCommandsOfTheDocs,
+		"docs/operations.md ## Drain, weigh, remove":     TestOperatingByTheCommandsOfTheDocs,
+		"docs/operations.md ## Streams":                  TestOperatingByTheCommandsOfTheDocs,
+		"docs/operations.md ## Reading explain":          TestOperatingByTheCommandsOfTheDocs,
+		"docs/operations.md ## At two in the morning":    TestOperatingByTheCommandsOfTheDocs,
+		"docs/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
+		"docs/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
 	}
 	excuses, seen := 0, make(map[string]bool)
-	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, "docs/operations.md"), manual(t, "docs/api.md")) {
+	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
+		manual(t, settingsPage), manual(t, "docs/redis.md"), manual(t, "docs/api.md")) {
 		switch {
 		case b.excuse != "":
 			excuses++
@@ -220,7 +226,7 @@ func (s *site) end(t *testing.T, i int) {
 func (s *site) origin(t *testing.T, id string) *origintest.Origin {
 	t.Helper()
 	return origintest.Start(t, origintest.Config{
-		Server: id, Register: s.peers[0].Register(), Interval: time.Second, Host: s.lan.Host(t),
+		Server: id, DeviceID: strings.Replace(id, "vid", "origin", 1), Register: s.peers[0].Register(), Interval: time.Second, Host: s.lan.Host(t),
 	})
 }
 
@@ -228,31 +234,28 @@ func TestReadmeIsTrue(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
 	root := peertest.Root(t)
-	var try, front []string
-	for _, b := range manual(t, "README.md") {
-		switch {
-		case b.excuse != "":
-		case strings.HasSuffix(b.place, "## Try it"):
-			try = append(try, strings.Split(strings.TrimSpace(b.text), "\n")...)
-		case strings.HasSuffix(b.place, "## Put it in front of your origins"):
-			front = append(front, strings.Split(strings.TrimSpace(b.text), "\n")...)
-		}
-	}
-	start := commandsUnder(t, operations, "## Start").rest()
-	if len(try) != 1 || len(front) != 2 || len(start) != 2 || !strings.HasPrefix(start[0], front[0]) {
-		t.Fatalf("README.md has %q and %q, operations.md %q; want make run, make build, the agent", try, front, start)
-	}
-	inCheckout(t, front[0])
+	try := commandsUnder(t, "README.md", "# srsx").take(2)
+	front := commandsUnder(t, "README.md", "## Put it in front of your origins").next()
+	start := commandsUnder(t, operations, "## First peer").next()
+	inCheckout(t, "make build")
 	made := s.desks[0]
 	made.Env = []string{"PROXY_DATA_DIR=" + filepath.Join(made.Dir, "data")}
 	made.Dir = root
-	first := made.Agent(t, "dev", try[0])
+	first := made.Agent(t, "dev", try[1])
 	if clip := made.Shell(t, "curl -sN -m 10 http://127.0.0.1:18080/live/demo.flv | head -c 3"); clip != "FLV" {
 		t.Errorf("the test clip begins with %q; want FLV", clip)
 	}
+	listed := ""
+	for _, printed := range regexp.MustCompile(`(?m)^  (.*srsx origin list.*|.*srsx placement list.*)$`).FindAllString(first.Output(), -1) {
+		listed += s.desks[0].Shell(t, "PATH=; "+printed)
+	}
+	if !strings.Contains(listed, "WEIGHT") || !strings.Contains(listed, "PUBLISHING") {
+		t.Errorf("the banner's commands print %q; want both lists", listed)
+	}
 	first.Kill()
+	s.desks[1].Agent(t, "installed", try[0]).Kill()
 
-	configuration, err := os.ReadFile(filepath.Join(root, "docs", "operations.md"))
+	configuration, err := os.ReadFile(filepath.Join(root, settingsPage))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,14 +265,14 @@ func TestReadmeIsTrue(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(desk.Dir, "srsx.yaml"), []byte(yaml), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	check, run, _ := strings.Cut(start[1], " && ")
+	check, run, _ := strings.Cut(start, " && ")
 	desk.Shell(t, check)
 	configured := desk.Agent(t, "configured", run)
 	if _, known := configured.Origins(t)["nginx-1"]; !known {
 		t.Error("the origin of the configuration is not known")
 	}
 	configured.Kill()
-	desk.Agent(t, "plain", front[1])
+	desk.Agent(t, "plain", front)
 }
 
 func TestEncryptedClientsByTheCommandsOfTheDocs(t *testing.T) {
@@ -279,14 +282,14 @@ func TestEncryptedClientsByTheCommandsOfTheDocs(t *testing.T) {
 		srsx tls cert create -node media
 		mv media.pem fullchain.pem
 		mv media-key.pem privkey.pem`)
-	desk.Agent(t, "media", commandsUnder(t, operations, "### TLS for clients").next())
+	desk.Agent(t, "media", commandsUnder(t, settingsPage, "## TLS for clients").next())
 	desk.Shell(t, "curl -fsk https://127.0.0.1:12025/livez")
 }
 
 func TestClusterByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3)
-	found := commandsUnder(t, operations, "## A cluster")
+	found := commandsUnder(t, operations, "## Form a cluster")
 	s.desks[0].Shell(t, found.next())
 	key, err := os.ReadFile(filepath.Join(s.desks[0].Dir, "cluster.key"))
 	if err != nil {
@@ -303,14 +306,14 @@ func TestClusterByTheCommandsOfTheDocs(t *testing.T) {
 	s.origin(t, "vid-1")
 	s.peers[2].AwaitOrigins(t, 1)
 
-	backup := commandsUnder(t, operations, "### Back up and restore")
+	backup := commandsUnder(t, operations, "## Back up and restore")
 	s.desks[1].Shell(t, "srsx origin weight vid-1 7")
 	s.desks[1].Shell(t, strings.Join(backup.take(2), "\n"))
 	s.desks[2].Shell(t, "srsx origin weight vid-1 9")
 	s.desks[1].Shell(t, backup.next())
 	s.awaitWeight(t, 7)
 
-	move := commandsUnder(t, operations, "### Peers move to new addresses")
+	move := commandsUnder(t, clusterPage, "## Peers move to new addresses")
 	agent, list := move.next(), move.next()
 	s.stop(t)
 	for i, host := range s.hosts {
@@ -329,6 +332,20 @@ func TestClusterByTheCommandsOfTheDocs(t *testing.T) {
 	}
 }
 
+func TestEncryptionByTheCommandsOfTheDocs(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2)
+	for i := range s.hosts {
+		s.begin(t, i, "srsx agent -bootstrap-expect 2 -retry-join peer1,peer2")
+	}
+	s.ready(t)
+	steps := strings.Join(commandsUnder(t, clusterPage, "## Turn on encryption").rest(), "\n")
+	s.desks[0].Shell(t, strings.Replace(steps, "FINGERPRINT", `$(srsx keyring list | awk 'NR > 1 && $1 != "none" {print $1}')`, 1))
+	peertest.Eventually(t, 30*time.Second, "the other peer encrypts", func() bool {
+		return strings.Contains(s.peers[1].Output(), "encryption is on")
+	})
+}
+
 func (s *site) awaitWeight(t *testing.T, weight int) {
 	t.Helper()
 	for _, p := range s.peers {
@@ -341,7 +358,7 @@ func (s *site) awaitWeight(t *testing.T, weight int) {
 func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3)
-	for i, line := range commandsUnder(t, operations, "### One peer first").rest() {
+	for i, line := range commandsUnder(t, clusterPage, "## One peer first").rest() {
 		s.begin(t, i, line)
 		s.ready(t)
 	}
@@ -352,7 +369,7 @@ func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	identity := clusterOf(t, s.peers[0])
 
 	// peer3 dies, and a new host takes its place.
-	replace := commandsUnder(t, operations, "### A peer is lost for good")
+	replace := commandsUnder(t, operations, "## Replace a peer")
 	s.peers[2].Kill()
 	s.desks[0].Shell(t, replace.next())
 	s.drop(2)
@@ -366,7 +383,7 @@ func TestRecoveryByTheCommandsOfTheDocs(t *testing.T) {
 	}
 
 	// Two of three die, and the one that is left goes on alone.
-	alone := commandsUnder(t, operations, "### A majority is lost for good")
+	alone := commandsUnder(t, clusterPage, "## A majority is lost for good")
 	s.peers[1].Kill()
 	s.peers[2].Kill()
 	s.end(t, 0)
@@ -404,9 +421,9 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 	encoder := startEncoder(t, to, "cam")
 	peertest.Eventually(t, 30*time.Second, "live/cam is published", encoder.publishing)
 
-	for _, heading := range []string{"## Streams", "### Drain, weigh, remove", "### Reading explain", "## At two in the morning"} {
+	for _, heading := range []string{"## Streams", "## Drain, weigh, remove", "## Reading explain", "## At two in the morning"} {
 		for _, line := range commandsUnder(t, operations, heading).rest() {
-			if heading != "### Reading explain" || strings.HasPrefix(line, "$ ") { // other lines are sample output
+			if heading != "## Reading explain" || strings.HasPrefix(line, "$ ") { // other lines are sample output
 				s.operate(t, encoder, strings.TrimPrefix(line, "$ "))
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"srsx/test/redistest"
 )
 
-// Follows docs/operations, "From Redis to a cluster, and back". The stream plays at every peer
+// Follows docs/redis.md, "From Redis to a cluster, and back". The stream plays at every peer
 // throughout the rolling restart.
 func TestRunningFleetMigratesAndBack(t *testing.T) {
 	t.Parallel()

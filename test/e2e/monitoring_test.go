@@ -33,10 +33,10 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 	}
 }
 
-// Rules and dashboard use only metrics listed in docs/operations.md. Another test compares that
+// Rules and dashboard use only metrics listed in docs/monitoring.md. Another test compares that
 // list with a running peer.
 func TestMonitoringKnowsTheMetrics(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "operations.md"))
+	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "monitoring.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestMonitoringKnowsTheMetrics(t *testing.T) {
 	for _, name := range regexp.MustCompile(`srsx_\w+`).FindAllString(dashboard+monitoringFile(t, "alerts.yml"), -1) {
 		seen++
 		if !strings.Contains(string(page), "| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
-			t.Errorf("%s is not in docs/operations.md", name)
+			t.Errorf("%s is not in docs/monitoring.md", name)
 		}
 	}
 	if seen < 20 {

@@ -12,7 +12,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// The sequences of docs/operations, "When peers are lost", as they stand there.
+// Recovery after lost peers, as in docs/cluster.md.
 
 // addPeer starts a peer that joins those that run.
 func (f *fleet) addPeer(t *testing.T, name string) *peertest.Peer {

@@ -17,16 +17,16 @@ import (
 const clusterKey = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
 
 // docCommands returns the blocks of commands below a heading of
-// docs/operations.md, so that what is written there is what is tested.
+// docs/cluster.md, so that what is written there is what is tested.
 func docCommands(t *testing.T, heading string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "operations.md"))
+	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "cluster.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(text), "\n"+heading+"\n")
 	if !found {
-		t.Fatalf("operations.md has no %q", heading)
+		t.Fatalf("cluster.md has no %q", heading)
 	}
 	if at := strings.Index(section, "\n#"); at >= 0 {
 		section = section[:at]
@@ -153,7 +153,7 @@ func (f *fleet) requireShutOut(t *testing.T, p *peertest.Peer, reason string) {
 
 func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 	t.Parallel()
-	blocks := docCommands(t, "### Mutual TLS")
+	blocks := docCommands(t, "## Mutual TLS")
 	if len(blocks) != 5 {
 		t.Fatalf("%d blocks of commands; want create, renew and three steps to another CA", len(blocks))
 	}
