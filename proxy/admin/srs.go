@@ -36,17 +36,17 @@ func (s *Server) SRS() http.Handler {
 	}
 	handle("GET /api/v1/clusters", s.clusters)
 	mux.Handle("GET /console/", s.guardSRS(s.serveSRSConsole))
-	guarded, versions := withJSONP(mux), s.Versions()
+	guarded, versions, cors := withJSONP(mux), s.Versions(), newAPICORS(s)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), ""); err != nil { // edges that list each other
 			reply(w, nil, proxy.RefusalOf(err))
 			return
 		}
 		if r.URL.Path == versionsPath {
-			s.addCORS(w, r)
+			cors.add(w, r)
 			versions.ServeHTTP(w, r)
 		} else if s.checkAddr(w, r) {
-			if s.addCORS(w, r); r.Method != http.MethodOptions {
+			if cors.add(w, r); r.Method != http.MethodOptions {
 				guarded.ServeHTTP(w, r)
 			}
 		}

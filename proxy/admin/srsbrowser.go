@@ -2,14 +2,39 @@ package admin
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/http"
 	"regexp"
 	"strings"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/time/rate"
 )
 
-// addCORS copies the CORS headers that an origin sends to the caller's page.
-func (s *Server) addCORS(w http.ResponseWriter, r *http.Request) {
+// apiCORS repeats the CORS headers that an origin sends to a page. Anonymous clients cause its
+// requests, so it caches the answers and limits their rate.
+type apiCORS struct {
+	server *Server
+	known  *lru.Cache[[sha256.Size]byte, corsAnswer] // by the page's question
+	limit  *rate.Limiter
+}
+
+type corsAnswer struct {
+	header http.Header
+	at     time.Time
+}
+
+func newAPICORS(s *Server) *apiCORS {
+	const pages, perSecond = 256, 10
+	known, _ := lru.New[[sha256.Size]byte, corsAnswer](pages) // fails only for a size below 1
+	return &apiCORS{server: s, known: known, limit: rate.NewLimiter(perSecond, 2*perSecond)}
+}
+
+func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
+	const ttl = 10 * time.Second
 	w.Header().Add("Vary", "Origin")
 	if r.Header.Get("Origin") == "" {
 		return
@@ -18,12 +43,16 @@ func (s *Server) addCORS(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodOptions {
 		method = r.Method
 	}
-	response, _ := s.fetchAny(r, method, versionsPath) // without an origin, no page is allowed
-	for name, values := range response.header {
-		if strings.HasPrefix(name, "Access-Control-") {
-			w.Header()[name] = values
+	key := sha256.Sum256(fmt.Append(nil, method, r.Header["Origin"], r.Header["Access-Control-Request-Method"], r.Header["Access-Control-Request-Headers"]))
+	answer, _ := c.known.Get(key)
+	if time.Since(answer.at) > ttl && c.limit.Allow() {
+		if response, err := c.server.fetchAny(r, method, versionsPath); err == nil {
+			maps.DeleteFunc(response.header, func(name string, _ []string) bool { return !strings.HasPrefix(name, "Access-Control-") })
+			answer = corsAnswer{response.header, time.Now()}
+			c.known.Add(key, answer)
 		}
 	}
+	maps.Copy(w.Header(), answer.header)
 }
 
 // serveSRSConsole relays a file of the web console that comes with SRS.

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy/admin"
@@ -99,5 +100,24 @@ func TestSRSAPIServesToolsAndPages(t *testing.T) {
 		if got := fmt.Sprint(w.Header(), w.Body); w.Code != c.status || !strings.Contains(got, c.want) {
 			t.Errorf("%s with %s = %d %s; want %d %s", c.request, c.headers, w.Code, got, c.status, c.want)
 		}
+	}
+}
+
+func TestAnonymousPagesCauseFewOriginRequests(t *testing.T) {
+	t.Parallel()
+	handler, start, answered := protectedAPI(t, admin.OriginAuth{}), time.Now(), 0
+	allows := func(page int) bool {
+		r, w := httptest.NewRequest(http.MethodGet, "/api/v1/versions", http.NoBody), httptest.NewRecorder()
+		r.Header.Set("Origin", fmt.Sprintf("http://%d.example", page))
+		handler.ServeHTTP(w, r)
+		return w.Header().Get("Access-Control-Allow-Origin") == r.Header.Get("Origin")
+	}
+	for page := range 200 {
+		if allows(page) {
+			answered++
+		}
+	}
+	if limit := 21 + int(10*time.Since(start).Seconds()); answered > limit || !allows(0) {
+		t.Errorf("the origin was asked about %d pages; want up to %d, and the first from the cache", answered, limit)
 	}
 }

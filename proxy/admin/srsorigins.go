@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -156,9 +155,10 @@ func (s *Server) originHeader(r *http.Request, origin lb.Origin, path string) ht
 	if auth := s.rules.Load().credentialsFor(origin, r); auth != "" {
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(auth)))
 	}
-	for name, values := range r.Header {
-		if path == versionsPath && (name == "Origin" || strings.HasPrefix(name, "Access-Control-Request-")) { // see addCORS
-			header[name] = values
+	const maxValue = 1024 // bytes; an origin may repeat them, and apiCORS stores its answer
+	for _, name := range []string{"Origin", "Access-Control-Request-Method", "Access-Control-Request-Headers"} {
+		if value := r.Header.Get(name); path == versionsPath && value != "" && len(value) <= maxValue {
+			header.Set(name, value)
 		}
 	}
 	return header
