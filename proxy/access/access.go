@@ -25,8 +25,14 @@ type Config struct {
 	Reconnect time.Duration
 }
 
-func (c *Config) rules(publish bool) []Rule {
-	if publish {
+// The directions, as signatures and errors name them.
+const (
+	publishing = "publish"
+	playing    = "play"
+)
+
+func (c *Config) rules(direction string) []Rule {
+	if direction == publishing {
 		return c.Publish
 	}
 	return c.Play
@@ -60,7 +66,9 @@ func (g *Guard) Configure(config Config) {
 }
 
 // HasRules reports whether publishers, or else players, are checked.
-func (g *Guard) HasRules(publish bool) bool { return len(g.config.Load().rules(publish)) > 0 }
+func (g *Guard) HasRules(publish bool) bool {
+	return len(g.config.Load().rules(directionOf(publish))) > 0
+}
 
 // Check returns nil if the rules allow every stream and direction that an origin may read the
 // request as. Its error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
@@ -87,9 +95,9 @@ func (g *Guard) check(r proxy.Request, grace time.Duration) error {
 	}
 	c := check{guard: g, config: config, request: r, credentials: credentialsOf(r), grace: grace}
 	for i, stream := range streamsOf(r) {
-		err := c.allow(stream, r.Publish)
+		err := c.allow(stream, r.Direction())
 		if err == nil && r.MayPlay {
-			err = c.allow(stream, false)
+			err = c.allow(stream, playing)
 		}
 		if err != nil && i > 0 {
 			return fmt.Errorf("%w: an origin may read the request as another stream: %w", proxy.ErrForbidden, err)
@@ -135,33 +143,33 @@ type check struct {
 	usedSignature bool
 }
 
-func (c *check) allow(stream lb.Stream, publish bool) error {
-	rules := c.config.rules(publish)
-	if len(rules) == 0 || !publish && c.provesPull(stream, c.guard.clusterKeys()) {
+func (c *check) allow(stream lb.Stream, direction string) error {
+	rules := c.config.rules(direction)
+	if len(rules) == 0 || direction == playing && c.provesPull(stream, c.guard.clusterKeys()) {
 		return nil
 	}
 	for _, how := range []reading{literally, byStem} {
 		at := slices.IndexFunc(rules, func(r Rule) bool { return r.appliesTo(c.request.Client.Addr()) && r.covers(stream, how) })
 		if at < 0 {
-			return fmt.Errorf("access: no %s rule is for this stream and network", directionOf(publish))
+			return fmt.Errorf("access: no %s rule is for this stream and network", direction)
 		}
-		if err := c.apply(rules[at], stream, publish); err != nil {
-			return fmt.Errorf("access: %s rule %d: %w", directionOf(publish), at+1, err)
+		if err := c.apply(rules[at], stream, direction); err != nil {
+			return fmt.Errorf("access: %s rule %d: %w", direction, at+1, err)
 		}
 	}
 	return nil
 }
 
-func (c *check) apply(rule Rule, stream lb.Stream, publish bool) error {
+func (c *check) apply(rule Rule, stream lb.Stream, direction string) error {
 	switch {
 	case rule.Deny:
 		return errors.New("allows no client")
 	case len(rule.Keys)+len(rule.Secrets) == 0, c.request.Admitted, c.hasKey(rule.Keys):
 		return nil
-	case !publish && (c.provesPull(stream, rule.Secrets) || c.provesPull(stream, rule.Keys)):
+	case direction == playing && (c.provesPull(stream, rule.Secrets) || c.provesPull(stream, rule.Keys)):
 		return nil
 	case c.signature != "" && len(rule.Secrets) > 0:
-		return c.verify(rule.Secrets, stream, publish)
+		return c.verify(rule.Secrets, stream, direction)
 	case len(c.keys) > 0 && len(rule.Keys) > 0:
 		return errors.New("wrong key")
 	case c.pull != "":
@@ -174,10 +182,10 @@ func (c *check) apply(rule Rule, stream lb.Stream, publish bool) error {
 }
 
 // verify checks a signed address.
-func (c *check) verify(secrets []string, stream lb.Stream, publish bool) error {
-	if !c.isSigned(secrets, stream, publish) {
-		if c.isSigned(secrets, stream, !publish) {
-			return errors.New("the address is signed to " + directionOf(!publish))
+func (c *check) verify(secrets []string, stream lb.Stream, direction string) error {
+	if !c.isSigned(secrets, stream, direction) {
+		if other := directionOf(direction == playing); c.isSigned(secrets, stream, other) {
+			return errors.New("the address is signed to " + other)
 		}
 		return errors.New("wrong signature")
 	}

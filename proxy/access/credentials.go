@@ -84,8 +84,8 @@ func (g *Guard) Redact(text string) string {
 // and put a bare key into an encoder's field "stream key".
 func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
 	s.App, s.Name = g.Redact(s.App), g.Redact(s.Name)
-	for _, publish := range []bool{true, false} {
-		if slices.ContainsFunc(g.config.Load().rules(publish), func(r Rule) bool { return containsSecret(r.Keys, s.Name) }) {
+	for _, direction := range []string{publishing, playing} {
+		if slices.ContainsFunc(g.config.Load().rules(direction), func(r Rule) bool { return containsSecret(r.Keys, s.Name) }) {
 			s.Name = redacted
 		}
 	}

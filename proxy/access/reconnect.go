@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -37,7 +38,7 @@ type visit struct {
 
 func digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
-	return fmt.Sprintf("%x", sum[:12])
+	return hex.EncodeToString(sum[:12])
 }
 
 func clientDigest(addr netip.Addr, stream lb.Stream, publish bool) string {
@@ -178,7 +179,7 @@ func (g *Guard) announce(ctx context.Context, list []notice) {
 	defer sending.Wait()
 	for part := range slices.Chunk(list, perMessage) {
 		sending.Go(func() {
-			for range g.peers.Ask(ctx, encode(part)) { //nolint:revive // the answers are empty
+			for range g.peers.Ask(ctx, encode(part)) { // the answers are empty
 			}
 		})
 	}

@@ -29,7 +29,7 @@ func signatureOf(secret, purpose string, expires int64, s lb.Stream) string {
 // rule for the stream has secrets.
 func (g *Guard) Sign(stream lb.Stream, publish bool, until time.Time) (string, error) {
 	stream, direction := canonical(stream), directionOf(publish)
-	for _, rule := range reachable(g.config.Load().rules(publish), stream, literally) {
+	for _, rule := range reachable(g.config.Load().rules(direction), stream, literally) {
 		if len(rule.Secrets) > 0 {
 			return fmt.Sprintf("expires=%d&sign=%s", until.Unix(), signatureOf(rule.Secrets[0], direction, until.Unix(), stream)), nil
 		}
@@ -38,9 +38,9 @@ func (g *Guard) Sign(stream lb.Stream, publish bool, until time.Time) (string, e
 		direction, stream.Short())
 }
 
-func (c credentials) isSigned(secrets []string, stream lb.Stream, publish bool) bool {
+func (c credentials) isSigned(secrets []string, stream lb.Stream, direction string) bool {
 	return slices.ContainsFunc(secrets, func(secret string) bool {
-		return hmac.Equal([]byte(c.signature), []byte(signatureOf(secret, directionOf(publish), c.expires, stream)))
+		return hmac.Equal([]byte(c.signature), []byte(signatureOf(secret, direction, c.expires, stream)))
 	})
 }
 

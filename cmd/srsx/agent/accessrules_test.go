@@ -71,7 +71,7 @@ func TestSignedAddressesNameTheirVHost(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{Config: "vhosts: [a.example]\naccess: {publish: [{secrets: 0123456789abcdef}]}"})
 	p.StartOrigin(t, origintest.Config{})
 	for _, args := range [][]string{{"live/café"}, {"a.example/live/cam"}, {"live/third.flv", "-host", "a.example"}} {
-		addresses := strings.Fields(p.MustRun(t, append([]string{"sign", "-publish"}, args...)...))
+		addresses := strings.Fields(p.MustRun(t, append([]string{"sign", "-publish", "-for", "7d"}, args...)...))
 		_, name, _ := strings.Cut(addresses[0], "/live/")
 		p.Publish(t, name)
 	}

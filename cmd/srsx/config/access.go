@@ -29,8 +29,8 @@ type AccessRules struct {
 type AccessRule struct {
 	Match   []string `yaml:"match"`
 	From    []string `yaml:"from"`
-	Keys    []string `yaml:"keys" secret:"true"`
-	Secrets []string `yaml:"secrets" secret:"true"`
+	Keys    []string `yaml:"keys"`
+	Secrets []string `yaml:"secrets"`
 	Allow   string   `yaml:"allow"`
 }
 

@@ -9,12 +9,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"srsx/cmd/srsx/command"
+	"srsx/cmd/srsx/config"
 	"srsx/proxy/admin"
 )
 
 func (b builder) signCommand() *cli.Command {
 	return b.command("sign STREAM", "print addresses of a stream that expire", sign,
-		&cli.DurationFlag{Name: "for", Value: time.Hour, Usage: "how long the addresses admit new clients"},
+		&cli.StringFlag{Name: "for", Value: "1h", Usage: "how long the addresses admit new clients, such as 10m or 7d"},
 		&cli.BoolFlag{Name: "publish", Usage: "sign for a publisher instead of players"},
 		&cli.StringFlag{Name: "host", Usage: "host name in the addresses (default: the peer's)"})
 }
@@ -22,7 +24,11 @@ func (b builder) signCommand() *cli.Command {
 // sign prints one address a line, so that scripts can pick one.
 func sign(ctx context.Context, c call) error {
 	const path = "/api/v1/sign"
-	request := admin.SignRequest{Stream: c.Args().First(), For: c.Duration("for").String(), Publish: c.Bool("publish"), Host: c.String("host")}
+	valid, err := config.ParseDuration(c.String("for"))
+	if err != nil || valid < time.Second {
+		return command.UsageErrorf("-for %q is not a duration of at least a second, such as 10m or 7d", c.String("for"))
+	}
+	request := admin.SignRequest{Stream: c.Args().First(), For: valid.String(), Publish: c.Bool("publish"), Host: c.String("host")}
 	if c.wantsJSON() {
 		return c.send(ctx, http.MethodPost, path, request)
 	}
