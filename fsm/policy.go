@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -271,9 +272,20 @@ func (r Rule) parts() (vhost, app, name string, ok bool) {
 	return vhost, app, name, ok && !strings.Contains(name, "/")
 }
 
+// matches also accepts other spellings that clients use for a stream: decoded percent escapes, and
+// a name without wildcards that ends in .flv or .mp4.
 func (r Rule) matches(stream Stream) bool {
 	vhost, app, name, ok := r.parts()
-	return ok && glob(vhost, stream.VHost) && glob(app, stream.App) && glob(name, stream.Name)
+	if !ok || !glob(vhost, stream.VHost) || !globDecoded(app, stream.App) {
+		return false
+	}
+	extension, named := strings.CutPrefix(name, stream.Name)
+	return globDecoded(name, stream.Name) || named && (extension == ".flv" || extension == ".mp4")
+}
+
+func globDecoded(pattern, text string) bool {
+	decoded, err := url.PathUnescape(text)
+	return glob(pattern, text) || err == nil && decoded != text && glob(pattern, decoded)
 }
 
 // glob matches text against a pattern in which * stands for any run.

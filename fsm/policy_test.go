@@ -260,6 +260,9 @@ func TestRulesMatch(t *testing.T) {
 		{"*/live/a*b*c", Stream{"v", "live", "a-c-b"}, false},
 		{"*/live/a*a", Stream{"v", "live", "a"}, false},
 		{"*/live*/x", Stream{"v", "live/hd", "x"}, true},
+		{"v/a/café*", Stream{"v", "a", "caf%C3%A9-1"}, true},
+		{"v/a/cam.flv", Stream{"v", "a", "cam"}, true},
+		{"v/a/*.flv", Stream{"v", "a", "cam"}, false},
 		{"a/b", Stream{"a", "b", ""}, false},
 	} {
 		if got := (Rule{Match: c.match}).matches(c.stream); got != c.want {
