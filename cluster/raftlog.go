@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"time"
 
-	"srsx/cluster/internal/throttle"
-
 	"github.com/hashicorp/go-hclog"
+
+	"srsx/cluster/internal/throttle"
 )
 
 // raftSink forwards raft's log to slog. Only unexpected errors are warnings, each once a minute.

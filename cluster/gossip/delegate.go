@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/memberlist"
+
+	"srsx/cluster/internal/async"
 )
 
 // delegate implements memberlist's callbacks. They run concurrently and mostly under memberlist's
@@ -62,6 +64,7 @@ func (d delegate) NotifyUpdate(node *memberlist.Node) {
 func (d delegate) NotifyLeave(node *memberlist.Node) {
 	if !d.of.retired.Load() {
 		d.g.roster.unreachable(node.Name)
+		async.TrySend(d.g.rejoinNow, struct{}{}) // its replacement may have no seeds
 	}
 }
 

@@ -102,9 +102,9 @@ func (p *Peer) changeRing(ctx context.Context, m gossip.Member, change ringChang
 	answer, err := p.calls.Call(ctx, port.Target{ID: m.ID}, kindRing, request)
 	if err != nil && change.Remove != "" {
 		// A removal closes the connections that use the key, perhaps the one for the reply.
-		ring, listErr := p.changeRing(ctx, m, ringChange{}, []byte("{}"))
-		if listErr == nil && !slices.Contains(ring, change.Remove) {
-			return ring, nil
+		now, listErr := p.changeRing(ctx, m, ringChange{}, []byte("{}"))
+		if listErr == nil && !slices.Contains(now, change.Remove) {
+			return now, nil
 		}
 	}
 	if err != nil {

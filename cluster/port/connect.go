@@ -8,9 +8,9 @@ import (
 	"net"
 	"strings"
 
-	"srsx/cluster/keyring"
-
 	"github.com/google/uuid"
+
+	"srsx/cluster/keyring"
 )
 
 // Target names a peer by node id, address or both. With an ID, any other node at the address is

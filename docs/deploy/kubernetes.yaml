@@ -3,6 +3,7 @@
 #   kubectl create secret generic srsx --from-literal=cluster.key="$(srsx keygen)"
 #   kubectl apply -f kubernetes.yaml
 #
+# A pod that returns with an empty volume replaces its predecessor, and is ready when it votes.
 # Origins register at http://srsx-peers:12025/api/v1/srs/register.
 apiVersion: v1
 kind: Service

@@ -57,6 +57,9 @@ func TestRunningFleetMigratesAndBack(t *testing.T) {
 func (f *fleet) requireMigrated(t *testing.T, i int, encoder *encoder, origin string) {
 	t.Helper()
 	p := f.peers[i]
+	if lines := logLines(p, "runs without it"); len(lines) > 0 {
+		t.Errorf("%s warns of a cluster that it has left: %s", p.Node, lines)
+	}
 	peertest.Eventually(t, 60*time.Second, "the stream is published", encoder.publishing)
 	requireNoLoss(t, startViewers(t, live(p.RTMP), "s", 1), 25)
 	if placed := p.Placements(t)["live/"+encoder.name]; placed.Origin != origin {
