@@ -21,7 +21,8 @@ const (
 // examine adds the findings about placement and origins to those of the agent.
 func (s *Server) examine(r *http.Request) (object, error) {
 	findings := s.config.Diagnose(r.Context())
-	if err := s.config.Balancer.Decisive(); err != nil {
+	err := s.config.Balancer.Decisive()
+	if err != nil {
 		cause, do := causeOf(err)
 		for i, f := range findings {
 			if f.Check == "quorum" && f.Level == doctor.Bad && do != "" { // that check sees only the symptom
@@ -33,8 +34,11 @@ func (s *Server) examine(r *http.Request) (object, error) {
 		})
 	}
 	origins := s.config.Balancer.Origins()
-	body := object{"findings": slices.Concat(findings, s.originFindings(origins), s.refusalFindings(r.Context()))}
-	if len(origins) == 0 {
+	if err == nil || len(origins) > 0 { // a peer outside its cluster may not know the origins
+		findings = append(findings, s.originFindings(origins)...)
+	}
+	body := object{"findings": append(findings, s.refusalFindings(r.Context())...)}
+	if err == nil && len(origins) == 0 {
 		body["heartbeat"] = s.HeartbeatBlock()
 	}
 	return withData(body), nil

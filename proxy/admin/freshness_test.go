@@ -64,8 +64,8 @@ func TestUndecidedPeerGivesCauseAndRemedy(t *testing.T) {
 	})
 	for _, path := range []string{"doctor", "status/leader", "placements/v/live/cam/explain"} {
 		_, body := a.call("GET", "/api/v1/"+path, "", "127.0.0.1")
-		if got := fmt.Sprint(body); !strings.Contains(got, "disk full") || !strings.Contains(got, "do:free some space") {
-			t.Errorf("%s = %s; want the cause and the remedy", path, got)
+		if got := fmt.Sprint(body); !strings.Contains(got, "disk full") || !strings.Contains(got, "do:free some space") || strings.Contains(got, "heartbeat") {
+			t.Errorf("%s = %s; want only the cause and the remedy", path, got)
 		}
 	}
 }

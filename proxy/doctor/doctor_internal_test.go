@@ -13,3 +13,11 @@ func TestPrivilegedPortSuggestsTheCapability(t *testing.T) {
 		t.Errorf("port 935: %+v; want the capability named", f)
 	}
 }
+
+func TestWildcardsAreDialedWithoutALookup(t *testing.T) {
+	for _, addr := range []string{":80", "0.0.0.0:80", "[::]:80"} {
+		if got := dialAddr(addr); got != "127.0.0.1:80" {
+			t.Errorf("dialAddr(%s) = %s; want the loopback address", addr, got)
+		}
+	}
+}

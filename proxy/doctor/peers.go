@@ -124,7 +124,7 @@ func checkPorts(ctx context.Context, p Peer) Finding {
 	if p.State != "alive" {
 		return Finding{
 			check, Bad, "-cluster accepts connections from here, but -gossip does not find it",
-			fmt.Sprintf("open %s (TCP and UDP) between all peers", p.Gossip),
+			fmt.Sprintf("open %s (TCP and UDP) between all peers, unless an empty peer runs there and waits for a majority", p.Gossip),
 		}
 	}
 	return Finding{Check: check, Level: OK, What: "-cluster and -gossip are reached from here"}

@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"net"
 	"time"
+
+	"srsx/proxy/hostnet"
 )
 
 // Listener checks that a TCP listener on this host accepts connections.
@@ -27,11 +29,11 @@ func tryDial(ctx context.Context, addr string, timeout time.Duration) error {
 	return err
 }
 
-// dialAddr replaces a wildcard host with localhost.
+// dialAddr replaces a wildcard host with the loopback address. A host may lack the name localhost.
 func dialAddr(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if ip := net.ParseIP(host); err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
-		return net.JoinHostPort("localhost", port)
+		return net.JoinHostPort(hostnet.Loopback().String(), port)
 	}
 	return addr
 }

@@ -84,7 +84,7 @@ func listOrigins(ctx context.Context, c call) error {
 		Heartbeat string
 	}
 	_ = c.api.Get(ctx, "/api/v1/registrations/refused", &answer) // an older peer has no such path
-	if len(origins.rows) == 0 {
+	if len(origins.rows) == 0 && !origins.isStale() {
 		c.noteHeartbeat(answer.Heartbeat)
 	}
 	for _, r := range answer.Refused {

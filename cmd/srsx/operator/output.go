@@ -91,12 +91,17 @@ func (c call) printListing(l listing, noun string, table layout) (err error) {
 	for _, peer := range silent {
 		c.note("the list is incomplete: %v did not answer", peer)
 	}
-	c.noteStale(l.data)
+	c.noteStale(l)
 	return err
 }
 
-func (c call) noteStale(data row) {
-	if freshness, _ := data["freshness"].(map[string]any); freshness["stale"] == true && !c.wantsJSON() {
+func (l listing) isStale() bool {
+	freshness, _ := l.data["freshness"].(map[string]any)
+	return freshness["stale"] == true
+}
+
+func (c call) noteStale(l listing) {
+	if l.isStale() && !c.wantsJSON() {
 		c.note("may be out of date: the peer has no leader in reach")
 	}
 }
@@ -115,7 +120,7 @@ func (c call) printObject(ctx context.Context, path string, short []column) erro
 				c.printLabelled(fmt.Sprintf("%-13s", col.header), value)
 			}
 		}
-		c.noteStale(l.data)
+		c.noteStale(l)
 		return nil
 	}
 	var response struct{ Data json.RawMessage }
