@@ -109,7 +109,7 @@ func TestSampleConfigurationIsValid(t *testing.T) {
 
 	agenttest.Run("tls", "ca", "create", "-out", dir)
 	_, sample, _ = strings.Cut(sample, "# Ports")
-	sample = regexp.MustCompile(`(?m)^#(\S|  )`).ReplaceAllString("# "+sample, "$1")
+	sample = regexp.MustCompile(`(?m)^#(\S|  )`).ReplaceAllString("# Ports"+sample, "$1")
 	sample = regexp.MustCompile(`@/etc/srsx/[\w.-]+`).ReplaceAllLiteralString(sample, strings.Repeat("abcd", 8))
 	sample = strings.NewReplacer("/etc/srsx/fullchain", dir+"/srsx-ca", "/etc/srsx/privkey", dir+"/srsx-ca-key").Replace(sample)
 	requireValidArgs(t, sample, []string{"agent", "-config", agenttest.WriteFile(t, sample)}, nil)
