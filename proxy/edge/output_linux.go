@@ -133,11 +133,12 @@ func (o *output) onRead(b []byte) {
 // catchUp is the slow path for new segments.
 func (o *output) catchUp(b bounds) {
 	o.Playback.Paused = o.Playback.Paused && !b.latest.last
-	if o.Playback.Paused {
+	switch {
+	case o.Playback.Paused:
 		b.hold(&o.pos)
-	} else if !b.limitLag(&o.pos) {
+	case !b.limitLag(&o.pos):
 		o.finish(proxy.ErrSlow)
-	} else if !o.blocked() {
+	case !o.blocked():
 		o.write()
 	}
 }

@@ -101,7 +101,7 @@ func (x *exchange) awaitMedia() error {
 		kind, length, err := x.up.conn.PeekHeader()
 		isSampleAccess := kind == wire.TypeData && length == len(sampleAccess)+4 // with two booleans
 		if err != nil || kind != wire.TypeCommand && !isSampleAccess {           // reading media could prevent pass-through
-			return nil //nolint:nilerr // the relay gets any error but the timeout again
+			return nil // the relay gets any error but the timeout again
 		}
 		x.up.setTimeout(x.client.config.StepTimeout)
 		if err = x.forwardOne(); err != nil {
