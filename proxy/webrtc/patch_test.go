@@ -73,6 +73,7 @@ func TestPatchFollowsRFC9725(t *testing.T) {
 			for ifMatch, want := range map[string]int{tag: 204, `"x", ` + tag: 204, "*": 204, `"*"`: 204, `"x"`: 412, "": 428} {
 				patch(at, trickle, ifMatch, want)
 			}
+			patch(at, trickle, "", 204, "Origin", "https://app.example")
 			patch(at, candidate, "", 204)
 			patch(at, "hello", tag, 400)
 			patch(at, trickle, tag, 415, "Content-Type", "text/plain")

@@ -1,6 +1,7 @@
 package webrtc
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -229,6 +230,9 @@ func (s *Server) offerUpstream(ctx context.Context, session proxy.Session, ask e
 		return nil, "", err
 	}
 	if !resp.ok() {
+		if bytes.Contains(resp.body, []byte(errHungUp.Reason)) { // from a peer in front of SRS
+			return nil, "", errHungUp
+		}
 		return nil, "", resp.refusal()
 	}
 	origin := session.Origin()
