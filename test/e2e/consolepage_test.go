@@ -335,7 +335,7 @@ func TestConsoleShowsAndFindsAnyName(t *testing.T) {
 	}
 	p.place(t, "é")
 	p.open(t, b.ctx, "streams/live/é")
-	b.sees("#addresses", "11935/live/é", "Publish it as live/%C3%A9")
+	b.sees("#addresses", "11935/live/é", "typed out, as live/%C3%A9")
 	b.lacks("#addresses", "m3u8")
 }
 

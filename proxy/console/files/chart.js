@@ -3,7 +3,7 @@ import { $, h, show, svg } from './player/dom.js';
 import { clock, rate } from './words.js';
 
 const size = 1000; // of the drawing, in both directions
-const spans = [1, 3, 6, 15].map((minutes) => minutes * 60000);
+const minSpan = 30000; // ms
 let drawn; // {rates, now, span}
 let pointer = null; // from 0 at the left edge to 1
 
@@ -31,7 +31,7 @@ function point(event) {
 // chart draws samples {at, in, out}, oldest first, with an optional note.
 export function chart(rates, note) {
   const now = rates.at(-1)?.at ?? Date.now();
-  const span = spans.find((ms) => ms >= now - (rates[0]?.at ?? now)) ?? spans.at(-1);
+  const span = Math.max(minSpan, now - (rates[0]?.at ?? now));
   const top = ceiling(Math.max(0, ...rates.map((r) => Math.max(r.in, r.out))));
   drawn = { rates, now, span };
   const x = (r) => (size - size * (now - r.at) / span).toFixed(1);

@@ -15,12 +15,12 @@ export function basesOf(ports) {
 
 const searchOf = (vhost, query) => joinQuery(vhost && `vhost=${vhost}`, query).replace(/^./, '?$&');
 
-// rtcAddress returns the URL of a stream for kind whip or whep. A name goes into the path if a query
-// would need more escapes.
+// rtcAddress returns the URL of a stream for kind whip or whep. A browser would escape an apostrophe in
+// a query, so such a name goes into the path.
 export function rtcAddress(base, kind, stream, query) {
   const { vhost, app, name } = partsOf(stream);
   const path = inURL(`${app}/${name}`), search = searchOf(vhost, query);
-  if (/['&=;]/.test(path)) return `${base}/${path}/${kind}${search}`;
+  if (path.includes("'")) return `${base}/${path}/${kind}${search}`;
   return `${base}/rtc/v1/${kind}/?${joinQuery(`app=${inURL(app)}`, `stream=${inURL(name)}`, search.slice(1))}`;
 }
 
@@ -41,7 +41,7 @@ export function playAddresses(stream, bases, origin, query = '') {
   return Object.fromEntries([
     ['FLV', (web('http') || (bases.edge && bases.http && origin.protocols.includes('rtmp'))) && `${bases.http}/${path}.flv${search}`],
     ['HLS', web('http') && `${bases.http}/${path}.m3u8${search}`],
-    ['WHEP', web('rtc') && rtcAddress(bases.rtc, 'whep', stream, query)],
+    ['WHEP', web('rtc') && !/[,;&=]/.test(path) && rtcAddress(bases.rtc, 'whep', stream, query)],
     ['RTMP', has('rtmp') && fits(/[?#]/) && `${bases.rtmp}/${literal}${search}`],
     ['SRT', has('srt') && fits(/[,?#&;=+%]/) && `${bases.srt}?streamid=#!::${srtKeys.join(',')}`],
   ].filter(([, url]) => url));
@@ -53,6 +53,6 @@ export const addressList = (urls) => h('dl', { class: 'urls' },
 // nameAdvice explains the addresses that are missing because of the stream's name.
 export function nameAdvice(stream, bases, origin) {
   const { app, name } = partsOf(stream);
-  return lostInURL(stream, origin) && h('p', { class: 'soft' }, 'SRS cannot serve this name over HTTP or WebRTC. Publish it as ',
+  return lostInURL(stream, origin) && h('p', { class: 'soft' }, 'SRS cannot serve this name over HTTP or WebRTC. Publish it with the escapes typed out, as ',
     h('code', null, inURL(`${app}/${name}`)), !bases.edge && [', or start srsx with ', h('code', null, '-role both'), ' to play it as FLV'], '.');
 }

@@ -25,6 +25,11 @@ const escapeLiteral = (text) => escapePart(text.replaceAll('%', '%25'));
 // inURL keeps only the escapes that a URL's path needs, because SRS decodes none.
 export const inURL = (escaped) => escaped.replace(/%(2[15789AC]|3B|5[BD])/g, decodeURIComponent);
 
+// forWHIP returns the stream under which a browser can publish a name. SRS would cut it at a comma
+// or another separator of a query, so their escapes become part of the name.
+export const forWHIP = (stream) => stream.replace(/[&=]/g, encodeURIComponent).replace(queryMarks, '%25$1');
+const queryMarks = /%(2[67C]|3[BD])/g; // & ' , ; =
+
 // parseKey reads [vhost/]app/name, with or without escapes. The default app is live.
 export function parseKey(text) {
   const [name, app = 'live', vhost = defaultVHost] = text.split('/').reverse();
@@ -68,7 +73,7 @@ function shorten(stream, format) {
 export const exactName = (stream) => shorten(stream, (text) => text.replace(/[/%]/g, encodeURIComponent).replace(invisible, encodeURIComponent));
 
 // title is a stream's name for people. Invisible characters and parts that are not UTF-8 stay escaped.
-export const title = (stream) => shorten(stream, (text) => withLetters(text).replace(invisible, encodeURIComponent));
+export const title = (stream) => shorten(stream, (text) => withLetters(text).replace(queryMarks, decodeURIComponent).replace(invisible, encodeURIComponent));
 
 // pathOf returns the text for parsePath that gives the stream's URL.
 export function pathOf(stream) {

@@ -1,6 +1,6 @@
 // What the player page knows of the peer that served it.
 import { basesOf } from './addresses.js';
-import { joinQuery, parsePath, pathOf } from './names.js';
+import { forWHIP, joinQuery, parsePath, pathOf } from './names.js';
 
 // peer is the JSON of player.status, with the base URLs of the listeners and of the console. The
 // defaults let the page play behind a proxy that does not forward player.json.
@@ -31,10 +31,12 @@ export async function update(prefix) {
   if (request === requests) Object.assign(peer, status, { bases, consoleURL, prefix });
 }
 
-// lookUp returns {stream, protocols, srs} of the listed stream that has the same URL. For any other
+// lookUp returns {stream, protocols, srs} of the listed stream that a typed name means. For any other
 // stream, the protocols are those of all origins.
 export const lookUp = (stream) => peer.streams.find((s) => s.stream === stream)
-  ?? peer.streams.find((s) => pathOf(s.stream) === pathOf(stream)) ?? { stream, protocols: peer.protocols };
+  ?? peer.streams.find((s) => pathOf(s.stream) === pathOf(stream))
+  ?? peer.streams.find((s) => s.stream === forWHIP(stream))
+  ?? { stream, protocols: peer.protocols };
 
 // targetOf reads a form's fields stream and key. The key may be a whole query, such as token=abc.
 export function targetOf(form) {

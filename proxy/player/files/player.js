@@ -27,11 +27,12 @@ function say(text, failed = false) {
 
 function start() {
   playing?.stop?.();
-  playing = targetOf(form);
+  const { stream, query } = targetOf(form);
+  playing = { stream: lookUp(stream).stream, query };
   const protocol = (form.elements.via.value || 'flv').toUpperCase();
   const url = playAddresses(playing.stream, peer.bases, { protocols: ['http', 'rtc'] }, playing.query)[protocol];
   if (url) playing.stop = play(video, protocol, url, say);
-  else say('WebRTC is off at this peer.', true);
+  else say('WebRTC is not available for this stream. Choose another protocol.', true);
   video.controls = $('idle').hidden = true;
   draw();
 }
@@ -47,7 +48,7 @@ function listed({ stream }) {
     $('play').click();
     video.scrollIntoView({ block: 'nearest' });
   };
-  return h('li', null, h('a', { href: linkTo(stream), 'aria-current': playing && stream === lookUp(playing.stream).stream && 'true', onclick: choose }, title(stream)));
+  return h('li', null, h('a', { href: linkTo(stream), 'aria-current': stream === playing?.stream && 'true', onclick: choose }, title(stream)));
 }
 
 const note = (...text) => h('p', { class: 'soft' }, text);

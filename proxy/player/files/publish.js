@@ -1,7 +1,7 @@
 // Publishes the camera or the screen by WHIP.
 import { addressList, playAddresses, rtcAddress } from './addresses.js';
 import { $, copyable, h, show } from './dom.js';
-import { pathOf } from './names.js';
+import { forWHIP, pathOf, title } from './names.js';
 import { lookUp, peer, targetOf } from './peer.js';
 import { connect } from './rtc.js';
 import { heartbeatSteps } from './setup.js';
@@ -72,7 +72,7 @@ function advice(status) {
 }
 
 async function start(source) {
-  const { stream, query } = targetOf(form);
+  const { stream: typed, query } = targetOf(form), stream = forWHIP(typed);
   const media = await capture(source);
   stop(); // a second click may have started a session during the prompt
   const connection = new RTCPeerConnection();
@@ -108,7 +108,7 @@ export function drawPublisher() {
   $('sending').hidden = !session;
   show($('obstacles'), blocked);
   show($('publish-error'), failure || null);
-  show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${pathOf(session.stream)}` : 'Connecting'));
+  show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${title(session.stream)}` : 'Connecting'));
   show($('published'), live && published(session.stream));
 }
 
