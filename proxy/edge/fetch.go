@@ -70,8 +70,12 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Reques
 	if !f.confirmed {
 		silent.Stop() // viewers wait for a publisher, and a reconnect would only repeat on_play
 	}
+	opened := time.Now()
 	firstMedia := sync.OnceFunc(func() {
 		stale.Stop()
+		if time.Since(opened) >= staleAfter { // upstream had no cache, so it repeats nothing
+			clear(f.timeline.keys[:])
+		}
 		progress.FirstMedia()
 	})
 	m, err := firstMessage(feed, progress.Accepted)

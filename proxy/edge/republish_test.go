@@ -151,3 +151,18 @@ func TestHeaderInsideAGroupKeepsTheCache(t *testing.T) {
 		requireStart(t, watch(t, e), edge.Video, append(head(), head()[1]), 0)
 	})
 }
+
+func TestClipThatIsPublishedAgainIsNoDuplicate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, up := startEdge(t)
+		w := watch(t, e)
+		defer w.Close()
+		up.last().send(0, 40, 0)
+		frames(t, w)
+		time.Sleep(18 * time.Second)
+		up.last().send(0, 50, 0)
+		if got := frames(t, w); len(got) != 50 {
+			t.Errorf("%d frames of the second run; want all 50", len(got))
+		}
+	})
+}
