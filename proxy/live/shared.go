@@ -62,6 +62,9 @@ func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Ta
 	decoded := literal
 	decoded.Stream, decoded.Upstream = unescaped(target.Stream), unescaped(target.Upstream)
 	if target.Ext == ".flv" && slices.Contains(target.Aliases, decoded.Stream) {
+		if name := decoded.Upstream; unescaped(name) != name || strings.ContainsAny(name.App+name.Name, "?#") {
+			return nil, proxy.ErrAmbiguous // upstream could read a third name
+		}
 		return s.Edges[target.Ext].WatchEither(ctx, literal, decoded)
 	}
 	return s.Edges[target.Ext].Watch(ctx, literal)
