@@ -53,10 +53,11 @@ func (s *Server) newRewriter(section continuity.Section, playlist string, hosts 
 
 // begin prepares the rewriter for the first line of a playlist.
 func (r *rewriter) begin(long bool) {
-	if r.long || long || r.viewer.known != nil {
+	wasLong := r.long
+	r.long, r.sequence = long, 0
+	if wasLong || r.long || r.viewer.known != nil {
 		r.lastSeries = series{}
 	}
-	r.long, r.sequence = long, 0
 	r.viewer, r.upstream = variables{query: r.viewer.query}, variables{query: r.upstream.query}
 }
 

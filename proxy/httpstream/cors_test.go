@@ -48,6 +48,7 @@ func TestCORSOfTheOriginPasses(t *testing.T) {
 		_, _ = io.WriteString(w, listing("s-1.ts"))
 	}
 	inEachRole(t, origin, nil, func(t *testing.T, p *peer) {
+		t.Helper()
 		response, _ := p.do(t, http.MethodOptions, "/live/s.m3u8", "Origin", page)
 		if requireCORS(t, "preflight", response, page); p.Sessions() != 0 {
 			t.Error("a preflight opened a session")

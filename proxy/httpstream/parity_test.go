@@ -21,7 +21,6 @@ import (
 // inEachRole runs a test at a proxy, at an edge, and at an edge before a proxy. change may be nil.
 func inEachRole(t *testing.T, serve http.HandlerFunc, change func(*httpstream.Config), test func(*testing.T, *peer)) {
 	t.Helper()
-	t.Parallel()
 	for _, roles := range []string{"proxy", "edge", "proxy+edge"} {
 		t.Run(roles, func(t *testing.T) {
 			with := setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: answer(serve)})}}
@@ -88,6 +87,7 @@ func TestRedirectsKeepTheirStream(t *testing.T) {
 	inEachRole(t, files(map[string]string{
 		"/live/cam.m3u8": "-> http://ORIGIN/store/list.m3u8?token=1", "/store/list.m3u8": listing("a.ts"), "/store/a.ts": "-> /disk/b.ts?k=v",
 	}), onlyCam, func(t *testing.T, p *peer) {
+		t.Helper()
 		p.requireBody(t, "/store/"+lastLine(p.read(t, "/live/cam.m3u8")), "/disk/b.ts?k=v")
 	})
 }
@@ -99,6 +99,7 @@ func TestRecordingOfADay(t *testing.T) {
 		day = fmt.Appendf(day, "#EXTINF:2.0,\ncam-%d.ts\n", i)
 	}
 	inEachRole(t, files(map[string]string{"/live/cam.m3u8": string(day)}), onlyCam, func(t *testing.T, p *peer) {
+		t.Helper()
 		text := p.read(t, "/live/cam.m3u8")
 		if got := strings.Count(text, ".ts?srsx="); got != segments {
 			t.Errorf("%d segments have a hint; want %d", got, segments)
@@ -128,6 +129,7 @@ func TestVariablesInURIs(t *testing.T) {
 		"/minted/v.m3u8":   listing("/minted/a.ts?d={$dir}", dir),
 		"/chosen/cam.m3u8": listing("/chosen/{$dir}-1.ts", dir),
 	}), onlyCam, func(t *testing.T, p *peer) {
+		t.Helper()
 		player := strings.NewReplacer("{$token}", "first", "{$dir}", "cam")
 		for app, want := range map[string]string{
 			"name": "/disk/a.ts", "query": "/query/a.ts?t=first", "import": "/import/cam/a.ts?t=first", "minted": "/minted/a.ts?d=cam",
@@ -157,6 +159,7 @@ func TestRenditionReportStartsTheURIOfTheMaster(t *testing.T) {
 		"/live/cam.m3u8": "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1\nlow.m3u8?s=1\n",
 		"/live/low.m3u8": listing("a.ts", `#EXT-X-RENDITION-REPORT:URI="low.m3u8?s=1",LAST-MSN=1`),
 	}), nil, func(t *testing.T, p *peer) {
+		t.Helper()
 		variant := lastLine(p.read(t, "/live/cam.m3u8?token=x"))
 		if report := strings.Split(p.read(t, "/live/"+variant), `"`)[1]; !strings.HasPrefix(variant, report) {
 			t.Errorf("report %q does not start %q", report, variant)
@@ -169,6 +172,7 @@ func TestUnlistedVHostsStayApart(t *testing.T) {
 		vhost := cmp.Or(identify.SRSQuery(r.URL.RawQuery)["vhost"], r.Host)
 		_, _ = io.WriteString(w, listing("cam-1.ts", "#of "+vhost))
 	}, nil, func(t *testing.T, p *peer) {
+		t.Helper()
 		p.read(t, "/live/cam.m3u8?vhost=a.example&vhost=b.example")
 		for _, host := range []string{"a.example", "b.example"} {
 			_, text := p.do(t, http.MethodGet, "/live/cam.m3u8", "Host", host)
@@ -182,6 +186,7 @@ func TestUnlistedVHostsStayApart(t *testing.T) {
 
 func TestEscapesReachTheOriginAsWritten(t *testing.T) {
 	inEachRole(t, files(nil), nil, func(t *testing.T, p *peer) {
+		t.Helper()
 		conn, in := p.raw(t, "")
 		for _, path := range []string{"/live/aA.m3u8", "/live/a%41.m3u8", "/live/%D6%D0.m3u8", "/live/\xd6\xd0.m3u8", "/live/a|b.m3u8"} {
 			if status, got := ask(t, conn, in, path); got != path {
@@ -192,7 +197,6 @@ func TestEscapesReachTheOriginAsWritten(t *testing.T) {
 }
 
 func TestHealthChecksLeaveNoLine(t *testing.T) {
-	t.Parallel()
 	var log bytes.Buffer
 	t.Run("peer", func(t *testing.T) {
 		p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: func(c *httpstream.Config) {

@@ -80,11 +80,7 @@ func (v VHosts) AddHTTPAlias(t *Target) {
 	t.AddAlias(v.ForSRS(cmp.Or(query["vhost"], query["domain"], host)), t.Upstream.App+"/"+t.Upstream.Name)
 }
 
-// AddURLAlias adds the stream that SRS finds in a tcUrl and a name.
-func (v VHosts) AddURLAlias(t *Target, tcURL, name string) {
-	v.addSRSAlias(t, srsURL{}.read(tcURL, name))
-}
-
+// addSRSAlias adds the stream that SRS finds in a URL.
 func (v VHosts) addSRSAlias(t *Target, u srsURL) {
 	name, _ := splitQuery(u.name)
 	if app, own, _ := splitStream(u.app); app == t.Upstream.App && own == t.Upstream.Name {

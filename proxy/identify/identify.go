@@ -5,7 +5,6 @@ package identify
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"path"
 	"strings"
 
@@ -142,24 +141,9 @@ func (a StreamURL) read(v VHosts) (Target, error) {
 	t, err := Parts{host, streamPath, query}.read(v)
 	if err == nil {
 		tcURL, name, _ := cutLast(string(a), "/")
-		v.AddURLAlias(&t, tcURL, name)
+		v.addSRSAlias(&t, srsURL{}.read(tcURL, name))
 	}
 	return t, err
-}
-
-// IdentifyRTMP is Identify for [RTMP].
-func (v VHosts) IdentifyRTMP(tcURL, app, name string) (Target, error) {
-	return v.Identify(RTMP{tcURL, app, name})
-}
-
-// IdentifyHTTP is Identify for [HTTP].
-func (v VHosts) IdentifyHTTP(host string, u *url.URL) (Target, error) {
-	return v.Identify(HTTP{host, u})
-}
-
-// IdentifyNames is Identify for [Parts].
-func (v VHosts) IdentifyNames(host, app, name, query string) (Target, error) {
-	return v.Identify(Parts{host, app + "/" + name, query})
 }
 
 // TrimMediaExt removes an extension such as .flv from a name.

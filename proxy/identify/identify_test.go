@@ -22,11 +22,11 @@ func vhosts(tb testing.TB, names ...string) identify.VHosts {
 
 func TestPublishAndPlayByTwoNamesIsOneStream(t *testing.T) {
 	v := vhosts(t)
-	publish, err := v.IdentifyRTMP("rtmp://ingest.example.com:1935/live", "live", "cam?token=secret")
+	publish, err := v.Identify(rtmp("rtmp://ingest.example.com:1935/live", "live", "cam?token=secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	play, err := v.IdentifyHTTP("cdn.example.com", &url.URL{Path: "/live/cam.flv", RawQuery: "token=other"})
+	play, err := v.Identify(identify.HTTP{Host: "cdn.example.com", URL: &url.URL{Path: "/live/cam.flv", RawQuery: "token=other"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,25 +77,25 @@ func requireKey(t *testing.T, v identify.VHosts, host, parameters string, want l
 		}
 	}
 	for _, app := range []string{"live", "live/", "live/_definst_", "/live"} {
-		got, err := v.IdentifyRTMP("rtmp://"+host+"/"+app, app, "cam"+mark+parameters)
+		got, err := v.Identify(rtmp("rtmp://"+host+"/"+app, app, "cam"+mark+parameters))
 		check("RTMP, parameters of the name", got, err)
 	}
-	got, err := v.IdentifyRTMP("rtmp://"+host+"/live"+mark+parameters, "live"+mark+parameters, "cam")
+	got, err := v.Identify(rtmp("rtmp://"+host+"/live"+mark+parameters, "live"+mark+parameters, "cam"))
 	check("RTMP, parameters of the app", got, err)
 	if parameters != "" { // without them the start of the name is ambiguous
-		got, err = v.IdentifyRTMP("rtmp://"+host+"/live?"+parameters+"/cam", "", "")
+		got, err = v.Identify(rtmp("rtmp://"+host+"/live?"+parameters+"/cam", "", ""))
 		check("RTMP, name behind the parameters", got, err)
 	}
-	got, err = v.IdentifyRTMP("rtmps://user:pw@"+host+"/live", "", "/cam"+mark+parameters)
+	got, err = v.Identify(rtmp("rtmps://user:pw@"+host+"/live", "", "/cam"+mark+parameters))
 	check("RTMPS with a user", got, err)
-	got, err = v.IdentifyNames(host, "live", "cam", parameters)
+	got, err = v.Identify(identify.Parts{Host: host, Path: "live/cam", Query: parameters})
 	check("names", got, err)
 	for _, path := range []string{"/live/cam.flv", "/live/cam.m3u8", "/live/cam.TS", "//live//cam.mp3", "/live/_definst_/cam.aac"} {
-		got, err = v.IdentifyHTTP(host, &url.URL{Path: path, RawQuery: parameters})
+		got, err = v.Identify(identify.HTTP{Host: host, URL: &url.URL{Path: path, RawQuery: parameters}})
 		check(path, got, err)
 	}
 	if vhost, ok := strings.CutPrefix(parameters, "vhost="); ok {
-		got, err = v.IdentifyRTMP("rtmp://"+host+"/live...vhost..."+vhost, "", "cam")
+		got, err = v.Identify(rtmp("rtmp://"+host+"/live...vhost..."+vhost, "", "cam"))
 		check("RTMP, vhost in the app", got, err)
 	}
 }
@@ -115,13 +115,13 @@ func TestIdentifyRefusesInvalidNames(t *testing.T) {
 		{"rtmp://h\r/live", "", "s"},
 		{"", "", ""},
 	} {
-		if got, err := v.IdentifyRTMP(tc[0], tc[1], tc[2]); !errors.Is(err, proxy.ErrStreamName) {
-			t.Errorf("IdentifyRTMP(%.40q) = %+v, %v; want ErrStreamName", tc, got, err)
+		if got, err := v.Identify(rtmp(tc[0], tc[1], tc[2])); !errors.Is(err, proxy.ErrStreamName) {
+			t.Errorf("Identify(%.40q) = %+v, %v; want ErrStreamName", tc, got, err)
 		}
 	}
 	for _, path := range []string{"", "/", "/s.flv", "/live/.flv", "/live/\x00.flv", "/live/../s.flv", "/live/..flv", "/live/...flv", "/a/b/.flv", "/a/b/ .flv", "/live/_definst_.flv", "/live/" + strings.Repeat("n", 600)} {
-		if got, err := v.IdentifyHTTP("h", &url.URL{Path: path}); !errors.Is(err, proxy.ErrStreamName) {
-			t.Errorf("IdentifyHTTP(%.40q) = %+v, %v; want ErrStreamName", path, got, err)
+		if got, err := v.Identify(identify.HTTP{Host: "h", URL: &url.URL{Path: path}}); !errors.Is(err, proxy.ErrStreamName) {
+			t.Errorf("Identify(%.40q) = %+v, %v; want ErrStreamName", path, got, err)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func FuzzIdentify(f *testing.F) {
 	f.Add("rtmp://h", "", strings.Repeat("n", 512)) // too long with the default app
 	v := vhosts(f, "own.example.com")
 	f.Fuzz(func(t *testing.T, tcURL, app, name string) {
-		target, err := v.IdentifyRTMP(tcURL, app, name)
+		target, err := v.Identify(rtmp(tcURL, app, name))
 		if err != nil {
 			return
 		}
@@ -158,7 +158,7 @@ func FuzzIdentifyHTTP(f *testing.F) {
 	f.Add("OWN.example.com.", "/live/..flv", "a=%zz;b")
 	v := vhosts(f, "own.example.com")
 	f.Fuzz(func(t *testing.T, host, path, query string) {
-		target, err := v.IdentifyHTTP(host, &url.URL{Path: path, RawQuery: query})
+		target, err := v.Identify(identify.HTTP{Host: host, URL: &url.URL{Path: path, RawQuery: query}})
 		if err != nil {
 			return
 		}
@@ -182,19 +182,21 @@ func checkForms(t *testing.T, v identify.VHosts, s lb.Stream) {
 	}
 	app, file := s.App, "/"+s.App+"/"+s.Name
 	for form, parse := range map[string]func() (identify.Target, error){
-		"names": func() (identify.Target, error) { return v.IdentifyNames(s.VHost, s.App, s.Name, "") },
-		"RTMP": func() (identify.Target, error) {
-			return v.IdentifyRTMP("rtmp://"+s.VHost+"/"+app, "", s.Name)
+		"names": func() (identify.Target, error) {
+			return v.Identify(identify.Parts{Host: s.VHost, Path: s.App + "/" + s.Name, Query: ""})
 		},
-		"RTMP app": func() (identify.Target, error) { return v.IdentifyRTMP("rtmp://"+s.VHost, app, s.Name) },
+		"RTMP": func() (identify.Target, error) {
+			return v.Identify(rtmp("rtmp://"+s.VHost+"/"+app, "", s.Name))
+		},
+		"RTMP app": func() (identify.Target, error) { return v.Identify(rtmp("rtmp://"+s.VHost, app, s.Name)) },
 		"HTTP": func() (identify.Target, error) {
-			return v.IdentifyHTTP(s.VHost, rawURL(file+".flv"))
+			return v.Identify(identify.HTTP{Host: s.VHost, URL: rawURL(file + ".flv")})
 		},
 		"HTTP, another spelling of the host": func() (identify.Target, error) {
-			return v.IdentifyHTTP(strings.ToUpper(s.VHost)+".:1935", rawURL(file+".TS"))
+			return v.Identify(identify.HTTP{Host: strings.ToUpper(s.VHost) + ".:1935", URL: rawURL(file + ".TS")})
 		},
 		"HTTP, vhost as a parameter": func() (identify.Target, error) {
-			return v.IdentifyHTTP("h", rawURL(file+".m3u8?vhost="+s.VHost))
+			return v.Identify(identify.HTTP{Host: "h", URL: rawURL(file + ".m3u8?vhost=" + s.VHost)})
 		},
 	} {
 		if again, err := parse(); err != nil || again.Stream != s {

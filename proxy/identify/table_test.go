@@ -14,6 +14,7 @@ import (
 func rtmp(tcURL, app, name string) identify.Address {
 	return identify.RTMP{TcURL: tcURL, App: app, Name: name}
 }
+
 func whip(query string) identify.Address       { return identify.WHIP{Host: "h:1985", Query: query} }
 func srt(host, path string) identify.Address   { return identify.Parts{Host: host, Path: path} }
 func get(host, target string) identify.Address { return identify.HTTP{Host: host, URL: rawURL(target)} }
