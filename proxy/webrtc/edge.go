@@ -1,6 +1,7 @@
 package webrtc
 
 import (
+	"bytes"
 	"errors"
 	"net/http"
 	"slices"
@@ -62,11 +63,12 @@ func (v viewer) Close() {
 	v.share.Leave()
 }
 
-// canShare reports whether a pull can serve the client. An edge always encrypts, and a WHEP query
-// cannot name every stream.
+// canShare reports whether a pull can serve the client. An edge always encrypts and never starts
+// DTLS, and a WHEP query cannot name every stream.
 func (o *offer) canShare() bool {
 	query := identify.SRSQuery(o.request.URL.RawQuery)
 	return !o.publish && query["encrypt"] != "false" && query["dtls"] != "false" &&
+		!bytes.Contains(o.sdp, []byte("a=setup:passive")) &&
 		!strings.ContainsAny(o.target.Upstream.App+o.target.Upstream.Name, srsSeparators)
 }
 

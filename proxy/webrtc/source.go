@@ -70,6 +70,7 @@ type source struct {
 	*fanout.Stream
 
 	server *Server
+	tracks trackWatch
 }
 
 // Close implements edge.Stream.
@@ -101,6 +102,7 @@ func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Requ
 		return err
 	}
 	s.Begin(codecs)
+	s.tracks.begin()
 	progress.Accepted()
 	return s.play(ctx, pc, answer, session, progress.FirstMedia)
 }
@@ -150,8 +152,14 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 		return fmt.Errorf("answer of upstream: %w", err)
 	}
 	keyFrames := rate.Sometimes{Interval: keyFrameInterval}
+	ticker := time.NewTicker(trackTick)
+	defer ticker.Stop()
 	for {
 		select {
+		case <-ticker.C:
+			if s.tracks.tick() {
+				return errTracksChanged
+			}
 		case <-firstTrack:
 			onMedia()
 		case <-ctx.Done():
@@ -187,6 +195,7 @@ func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
 			return
 		}
 		session.Count(int64(n), 0)
+		s.tracks.note(kind)
 		s.Write(kind, track.RID(), b[:n])
 	}
 }

@@ -119,3 +119,16 @@ func TestAdmissionSeesOffersOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestEdgeAnswersEveryOfferThatSRSAnswers(t *testing.T) {
+	eachRole(t, func(t *testing.T, s *fixture, _ *origin) {
+		const video = "a=rtpmap:96 VP8/90000\r\n"
+		got := s.call(t, http.MethodPost, whep, playOffer+"m=video 9 UDP/TLS/RTP/SAVPF 96\r\na=mid:1\r\n"+video)
+		if got.status != http.StatusCreated || strings.Contains(got.body, "m=video") != strings.Contains(got.body, video) {
+			t.Errorf("a stream without video: %s; want an rtpmap for each payload type", got.body)
+		}
+		if got = s.call(t, http.MethodPost, whep, playOffer+"a=setup:passive\r\n"); !strings.Contains(got.body, "o=SRS") {
+			t.Errorf("a passive client got %s; want the origin's answer", got.body)
+		}
+	})
+}

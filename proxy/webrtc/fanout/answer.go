@@ -135,6 +135,11 @@ func writeAnswer(sections []media, bundle []string, local sdp.Credentials, finge
 		if len(m.chosen) == 0 {
 			fmt.Fprintf(&b, "m=%s 0 %s %s\r\nc=IN IP4 0.0.0.0\r\na=mid:%s\r\na=inactive\r\n",
 				m.MediaName.Media, protocols, strings.Join(m.MediaName.Formats, " "), m.mid)
+			for _, f := range m.formats {
+				if f.rtpmap != "" { // pion refuses a payload type without one, even here
+					f.write(&b)
+				}
+			}
 			continue
 		}
 		fmt.Fprintf(&b, "m=%s 9 %s", m.MediaName.Media, protocols)
