@@ -59,12 +59,6 @@ func entityTag(id, clientUfrag string) string {
 // matchesAny reports If-Match: *. Many clients quote it, as the example in RFC 9725 does.
 func matchesAny(r *http.Request) bool { return strings.Trim(r.Header.Get("If-Match"), `"`) == "*" }
 
-// isWebPlayer reports a WHEP client in a browser. The common library whep.js trickles without
-// If-Match, and throws an exception at 428.
-func isWebPlayer(r *http.Request, res resource) bool {
-	return !res.publish && r.Header.Get("Origin") != ""
-}
-
 func hasCandidates(fragment []byte) bool {
 	return bytes.Contains(fragment, []byte("a=candidate:")) || bytes.Contains(fragment, []byte("a=end-of-candidates"))
 }
@@ -96,11 +90,13 @@ func (s *Server) servePatch(w http.ResponseWriter, r *http.Request, res resource
 		return errNoResource
 	case tags != "" && !matchesAny(r) && !strings.Contains(tags, entityTag(res.id, current)):
 		return errStaleTag
-	case changed && (tags != "" || res.atEdge()): // an edge has never needed If-Match for this
+	case changed && tags != "":
 		return s.restartICE(w, r, res, firstUfrag(target), fragment)
-	case tags == "" && (ufrag == current && !isWebPlayer(r, res) || !hasCandidates(fragment)):
+	case tags == "" && (!hasCandidates(fragment) || changed && res.atEdge()):
 		return errNoTag
-	default: // candidates that do not name the current ICE session need no precondition
+	default:
+		// Discarding candidates needs no precondition, and clients such as whep.js send none. At SRS
+		// that holds for any credentials, since its clients do not expect a restart.
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}

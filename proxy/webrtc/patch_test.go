@@ -70,10 +70,10 @@ func TestPatchFollowsRFC9725(t *testing.T) {
 		}
 		trickle := credentials("cccc") + candidate
 		for _, at := range []*fixture{s, other, serve(t, nil, o)} {
-			for ifMatch, want := range map[string]int{tag: 204, `"x", ` + tag: 204, "*": 204, `"*"`: 204, `"x"`: 412, "": 428} {
+			for ifMatch, want := range map[string]int{tag: 204, `"x", ` + tag: 204, "*": 204, `"*"`: 204, `"x"`: 412, "": 204} {
 				patch(at, trickle, ifMatch, want)
 			}
-			patch(at, trickle, "", 204, "Origin", "https://app.example")
+			patch(at, credentials("dddd"), "", 428)
 			patch(at, candidate, "", 204)
 			patch(at, "hello", tag, 400)
 			patch(at, trickle, tag, 415, "Content-Type", "text/plain")
