@@ -57,7 +57,7 @@ func BenchmarkLists(b *testing.B) {
 		state.Apply(1, time.Now(), fsm.Place{Stream: stream(i), Origin: id, Holder: lb.Holder{Peer: "other"}})
 	}
 	balancer := local.New(local.Config{Peer: "p", Previous: state, Probe: func(context.Context, lb.Origin) error { return nil }})
-	defer balancer.Close()
+	b.Cleanup(func() { _ = balancer.Close() })
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(admin.NewCollector(balancer))
 	router := routing.New(balancer, routing.Config{Metrics: registry})

@@ -82,7 +82,7 @@ func (f *Freshness) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &read); err != nil {
 		return err
 	}
-	read.LastContact *= time.Millisecond
+	read.LastContact *= time.Millisecond //nolint:durationcheck // it was read as a plain number
 	*f = Freshness(read)
 	return nil
 }
