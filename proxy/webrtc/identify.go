@@ -48,6 +48,9 @@ func callOf(path string) (call, bool) {
 func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
 	vhosts := s.config.VHosts
 	if c.streamPath == "" {
+		if namesTwoStreams(r.URL.RawQuery) {
+			return identify.Target{}, proxy.ErrAmbiguous
+		}
 		return vhosts.Identify(identify.WHIP{Host: r.Host, Query: r.URL.RawQuery})
 	}
 	// The name goes into a query, where it must not add parameters.
@@ -62,6 +65,16 @@ func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
 		target.AddAlias(alias.VHost, alias.App+"/"+alias.Name)
 	}
 	return target, err
+}
+
+// namesTwoStreams reports an app or stream parameter that SRS overrides with another. Other origins
+// take the first.
+func namesTwoStreams(query string) bool {
+	read := identify.SRSQuery(query)
+	return slices.ContainsFunc(strings.Split(query, "&"), func(pair string) bool {
+		key, _, _ := strings.Cut(pair, "=")
+		return (key == "app" || key == "stream") && read[key] != "" && identify.SRSPairs(pair)[key] != read[key]
+	})
 }
 
 // publishesAtSRS reads the parameters of SRS's WHIP path, where any other action plays.
