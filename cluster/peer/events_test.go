@@ -9,7 +9,7 @@ import (
 
 func TestOutageIsLoggedOnceWithItsEnd(t *testing.T) {
 	t.Parallel()
-	p, others := leader(t, startCluster(t)...)
+	p, others := leader(t, startCluster(t, fixedPorts(t))...)
 	eventually(t, "it has joined", p.logged("joined the cluster as a voter"))
 	for _, addr := range []string{p.port.Addr().String(), p.gossip.Addr().String()} {
 		check, err := net.Dial("tcp", addr) // a load balancer's health check
@@ -28,7 +28,7 @@ func TestOutageIsLoggedOnceWithItsEnd(t *testing.T) {
 	if !ok || !strings.Contains(why.Error(), "no majority: 1 of 3") || !strings.Contains(why.Remedy(), first+", "+second) {
 		t.Errorf("Decisive = %v; want the count and the peers to start", why)
 	}
-	start(t, first, func(c *Config) { seededBy(p)(c); c.Dir = dataDir(t, others[0].dir.Path(".")) })
+	start(t, first, func(c *Config) { at(others[0], c); seededBy(p)(c); c.Dir = dataDir(t, others[0].dir.Path(".")) })
 	eventually(t, "the return", p.logged(first+" is back; 2 of 3"))
 	eventually(t, "the end", p.logged("majority restored"))
 	for text, want := range map[string]int{" failed; ": 2, "majority lost": 1, "raft": 0, "memberlist": 0, "peer refused": 0, "not accepted": 0, p.id: 0, others[0].id: 0} {

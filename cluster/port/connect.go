@@ -100,10 +100,13 @@ func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
 	h.conn.serve(ctx, h.conn)
 }
 
+// joinedMeanwhile ends a routine refusal: the next attempt succeeds.
+const joinedMeanwhile = "joined a cluster during the handshake"
+
 // logFailure warns of refusals between peers. Other failures, such as port scans, are routine.
 func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
 	addr := h.conn.tcp.RemoteAddr()
-	if !errors.As(err, new(*refusal)) || errors.Is(err, ErrFenced) {
+	if !errors.As(err, new(*refusal)) || errors.Is(err, ErrFenced) || strings.HasSuffix(err.Error(), joinedMeanwhile) {
 		p.config.Log.DebugContext(ctx, "handshake ended", "addr", addr, "err", err)
 		return
 	}
@@ -130,7 +133,7 @@ func (p *Port) admit(h *handshake) error {
 	}
 	switch {
 	case h.self.cluster != p.cluster && c.cluster != p.cluster:
-		return refuse(ErrOtherCluster, "node %q joined a cluster during the handshake", h.self.nodeName)
+		return refuse(ErrOtherCluster, "node %q %s", h.self.nodeName, joinedMeanwhile)
 	case !p.config.Keys.Has(c.key):
 		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, h.self.nodeName)
 	case h.role == roleAcceptor:
