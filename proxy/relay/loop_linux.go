@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -74,11 +75,11 @@ func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
 	defer r.mu.Unlock()
 	for i, side := range sides {
 		side.Conn, side.Buffered = nil, nil
-		r.sides[i] = endpoint{Side: side, relay: r, index: i, fd: fds[i], lastRead: r.now}
+		r.sides[i] = endpoint{Side: side, relay: r, index: i, fd: fds[i], held: sides[i].Buffered, lastRead: r.now}
 		l.Register(fds[i], &r.sides[i])
 	}
 	for i, side := range sides {
-		if len(side.Buffered) > 0 && r.ended != nil {
+		if r.sides[i].held = nil; len(side.Buffered) > 0 && r.ended != nil {
 			r.sides[i].forward(side.Buffered)
 		}
 	}
@@ -88,6 +89,9 @@ func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
 
 // move moves a relay, with both its endpoints, to another loop.
 func move(h netloop.Handler, to *loop) bool {
+	if s, ok := h.(*loopSocket); ok {
+		return s.move(to)
+	}
 	r := h.(*endpoint).relay //nolint:errcheck // the group has no other handlers
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -125,14 +129,23 @@ func (e *endpoint) Ready(events uint32, now time.Time) {
 // read reads only once: other relays are waiting, and a second read rarely finds data.
 func (e *endpoint) read() {
 	r, buf := e.relay, e.relay.loop.State
-	held := copy(buf, e.held)
-	switch n, errno := netloop.Read(e.fd, buf[held:]); {
+	room := len(e.held) // for the held bytes, in front of the new ones
+	if room > readSize/2 {
+		room = 0
+	}
+	switch n, errno := netloop.Read(e.fd, buf[room:]); {
 	case n > 0:
 		if n >= bulkRead {
 			r.loop.SkipTick()
 		}
 		e.lastRead = r.now
-		e.forward(buf[:held+n])
+		if room == len(e.held) && room <= n { // copy the shorter part
+			copy(buf, e.held)
+			e.forward(buf[:room+n])
+		} else {
+			e.held = append(e.held, buf[room:room+n]...)
+			e.forward(e.held)
+		}
 	case errno == 0:
 		e.readErr = io.EOF
 	case netloop.IsFatal(errno):
@@ -144,18 +157,22 @@ func (e *endpoint) read() {
 func (e *endpoint) forward(b []byte) {
 	var pass int
 	pass, e.readErr = e.filter(b)
-	e.held = append([]byte(nil), b[pass:]...)
-	if pass == 0 {
-		return
+	to, n, errno := e.other(), 0, unix.Errno(0)
+	if pass > 0 {
+		n, errno = netloop.Write(to.fd, b[:pass])
 	}
-	to := e.other()
-	if n := to.write(b[:pass]); n < pass {
+	if n < pass {
 		to.unsent, to.lastWrite = bytes.Clone(b[n:pass]), e.relay.now
 	}
+	if e.held = append(e.held[:0], b[pass:]...); len(e.held) == 0 { // b may be e.held
+		e.held = nil
+	}
+	to.checkWrite(errno)
 }
 
 func (e *endpoint) flush() {
-	if n := e.write(e.unsent); n > 0 {
+	n, errno := netloop.Write(e.fd, e.unsent)
+	if e.checkWrite(errno); n > 0 {
 		e.unsent, e.lastWrite = e.unsent[n:], e.relay.now
 	}
 	if len(e.unsent) == 0 {
@@ -164,12 +181,10 @@ func (e *endpoint) flush() {
 	}
 }
 
-func (e *endpoint) write(b []byte) int {
-	n, errno := netloop.Write(e.fd, b)
+func (e *endpoint) checkWrite(errno unix.Errno) {
 	if netloop.IsFatal(errno) {
 		e.relay.finish(End{Side: e.index, Writing: true, Err: errno})
 	}
-	return n
 }
 
 // update advances the relay's state after reads and writes.
@@ -235,6 +250,14 @@ func (r *loopRelay) Stop(reason error) {
 	r.finish(End{Err: reason})
 }
 
+func (r *loopRelay) Pause(reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.halfClosed == nil && r.sides[Client].readErr == nil { // otherwise it is about to end
+		r.finish(End{Err: cmp.Or(r.sides[Origin].readErr, reason), Side: Origin})
+	}
+}
+
 // finish ends the relay. After a half-close the reason is always that EOF.
 func (r *loopRelay) finish(end End) {
 	ended := r.ended
@@ -259,13 +282,15 @@ func (r *loopRelay) finish(end End) {
 	}()
 }
 
-// take turns the descriptor back into an ordinary connection.
-func (e *endpoint) take() (net.Conn, error) {
-	if e.fd < 0 {
+func (e *endpoint) take() (net.Conn, error) { return takeDescriptor(&e.fd) }
+
+// takeDescriptor turns a descriptor back into an ordinary connection, and sets it to -1.
+func takeDescriptor(fd *int32) (net.Conn, error) {
+	if *fd < 0 {
 		return nil, net.ErrClosed
 	}
-	file := os.NewFile(uintptr(e.fd), "tcp")
-	e.fd = -1
+	file := os.NewFile(uintptr(*fd), "tcp")
+	*fd = -1
 	defer file.Close() //nolint:errcheck // the connection has its own copy
 	return net.FileConn(file)
 }

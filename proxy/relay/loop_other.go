@@ -2,10 +2,15 @@
 
 package relay
 
-import "time"
+import (
+	"net"
+	"time"
+)
 
 type loopGroup struct{}
 
 func newLoopGroup(time.Duration) *loopGroup { return nil }
 
 func joinOnLoop(*loopGroup, [2]Side, func(End)) Relay { return nil }
+
+func attachToLoop(*loopGroup, net.Conn, SocketConfig) Socket { return nil }

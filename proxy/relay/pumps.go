@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -12,6 +13,8 @@ import (
 
 	"srsx/proxy/listen"
 )
+
+const recordSize = 16 << 10 // bytes of a TLS record, the most that a read returns
 
 // pumps is a relay of two goroutines, one for each direction.
 type pumps struct {
@@ -43,9 +46,8 @@ func startPumps(sides [2]Side, ended func(End)) Relay {
 
 // pump copies in one direction.
 func (p *pumps) pump(from int) {
-	const size = 16 << 10 // one TLS record, the most that a read returns
 	side, to := &p.sides[from], &p.sides[1-from]
-	b := append(make([]byte, 0, size), side.Buffered...)
+	b := append(make([]byte, 0, recordSize), side.Buffered...)
 	for {
 		p.filterMu.Lock()
 		pass, err := side.filter(b)
@@ -59,6 +61,9 @@ func (p *pumps) pump(from int) {
 			}
 		}
 		b = append(b[:0], b[pass:]...)
+		if len(b) <= recordSize && cap(b) > 16*recordSize { // a large frame was held back
+			b = append(make([]byte, 0, recordSize), b...)
+		}
 		p.held[from] = b
 		if err == nil {
 			b, err = p.read(side, b)
@@ -139,6 +144,15 @@ func (p *pumps) Stop(reason error) {
 	p.finish(End{Err: reason})
 }
 
+func (p *pumps) Pause(reason error) {
+	p.mu.Lock()
+	halfClosed := p.halfClosed
+	p.mu.Unlock()
+	if !halfClosed {
+		p.finish(End{Side: Origin, Err: reason})
+	}
+}
+
 // finish stops both pumps. After a half-close the reason is always that EOF.
 func (p *pumps) finish(e End) {
 	p.mu.Lock()
@@ -150,8 +164,11 @@ func (p *pumps) finish(e End) {
 	if !p.halfClosed {
 		p.end = e
 	}
-	for _, side := range p.sides {
-		_ = side.Conn.SetDeadline(time.Unix(1, 0))
+	past, client := time.Unix(1, 0), p.sides[Client].Conn
+	_ = p.sides[Origin].Conn.SetDeadline(past)
+	_ = client.SetReadDeadline(past)
+	if _, encrypted := client.(*tls.Conn); !encrypted || e.Side == Client { // see Pause
+		_ = client.SetWriteDeadline(past)
 	}
 }
 

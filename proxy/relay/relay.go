@@ -1,6 +1,7 @@
 // Package relay copies bytes between two connections until one of them ends. On Linux, plain TCP
 // relays run on event loops and need no goroutine or buffer of their own. All others use two
-// goroutines each.
+// goroutines each. A [Socket] runs one connection in the same way, for a caller that joins more
+// than two.
 package relay
 
 import (
@@ -28,6 +29,8 @@ type Side struct {
 	// again with the next read. An error ends the relay after the passed bytes are delivered. It
 	// must not block, and never runs concurrently within one relay. Optional.
 	Filter func(b []byte) (pass int, err error)
+	// MaxHeld is how many bytes Filter may hold back; default 128 KiB.
+	MaxHeld int
 	// ReadTimeout ends the relay when the side sends nothing for that long; 0: never.
 	ReadTimeout time.Duration
 	// WriteTimeout ends the relay when a write to the side makes no progress; default 10 s.
@@ -36,8 +39,7 @@ type Side struct {
 	HalfCloseTimeout time.Duration
 }
 
-// maxHeld is how many bytes a filter may hold back.
-const maxHeld = 128 << 10
+const defaultMaxHeld = 128 << 10
 
 // ErrHeld means that a filter held back too many bytes.
 var ErrHeld = errors.New("relay holds back too much")
@@ -46,7 +48,7 @@ func (s *Side) filter(b []byte) (pass int, err error) {
 	if s.Filter == nil || len(b) == 0 {
 		return len(b), nil
 	}
-	if pass, err = s.Filter(b); len(b)-pass > maxHeld {
+	if pass, err = s.Filter(b); len(b)-pass > cmp.Or(s.MaxHeld, defaultMaxHeld) {
 		err = ErrHeld
 	}
 	return pass, err
@@ -86,6 +88,9 @@ func (e End) Take(side int) (conn net.Conn, unsent []byte, err error) {
 type Relay interface {
 	// Stop ends the relay, unless it has already ended.
 	Stop(reason error)
+	// Pause is Stop for a caller that goes on with the connections. It waits for a write to a TLS
+	// client, which cannot be interrupted and resumed, and it does nothing after a half-close.
+	Pause(reason error)
 }
 
 // Engine runs relays. It is safe for concurrent use and needs no shutdown.
