@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/splice"
 )
 
 // A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
@@ -34,8 +35,7 @@ var errSilent = errors.New("upstream sends nothing")
 type hubStream struct {
 	source       Source
 	publisher    *Publisher
-	timeline     timeline
-	counters     tsCounters
+	timeline     splice.Timeline
 	silenceLimit time.Duration
 	lastMedia    time.Time   // when the last new frame arrived
 	confirmed    bool        // a feed has brought media or a sign of life
@@ -47,7 +47,7 @@ func (e *Edge) newHubStream(req Request) (*hubStream, error) {
 	if err == nil && req.surplus {
 		publisher.stream.maxGroup = 0 // it has no viewer yet
 	}
-	return &hubStream{source: e.source, publisher: publisher, counters: tsCounters{}, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
+	return &hubStream{source: e.source, publisher: publisher, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
 }
 
 func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Request, progress Progress) error {
@@ -60,7 +60,7 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Reques
 		return err
 	}
 	defer feed.Close() //nolint:errcheck // only read from
-	f.timeline.startFeed()
+	f.timeline.Switch()
 	silent := time.AfterFunc(f.silenceLimit, func() {
 		if !f.isDraining() {
 			cancel(errSilent)
@@ -74,7 +74,7 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, req Reques
 	firstMedia := sync.OnceFunc(func() {
 		stale.Stop()
 		if time.Since(opened) >= staleAfter { // upstream had no cache, so it repeats nothing
-			clear(f.timeline.keys[:])
+			f.timeline.Forget()
 		}
 		progress.FirstMedia()
 	})
@@ -115,16 +115,13 @@ func firstMessage(feed Feed, accept func()) (Message, error) {
 
 // publish retimes and delivers a message unless it is a duplicate.
 func (f *hubStream) publish(received Message) {
-	before := f.timeline.latest
-	m, ok := f.timeline.retime(received)
+	before := f.timeline.Latest()
+	m, ok := f.timeline.Retime(received)
 	if !ok {
 		return
 	}
-	if isTS(m) {
-		f.counters.rewrite(m.Data, m.Timestamp-received.Timestamp)
-	}
 	f.publisher.Write(m)
-	if f.timeline.latest != before {
+	if f.timeline.Latest() != before {
 		now := time.Now()
 		if now.Sub(f.lastMedia) < minSilence { // an occasional frame does not reset the backoff
 			f.silenceLimit = minSilence

@@ -80,3 +80,11 @@ func AppendFrameHeader(b []byte, opcode byte, size int) []byte {
 		return binary.BigEndian.AppendUint64(append(b, 127), uint64(size))
 	}
 }
+
+// TS is the format of HTTP-TS.
+type TS struct{ Framing Framing }
+
+// Append implements [Format].
+func (f TS) Append(b []byte, m Message) []byte {
+	return f.Framing.appendFramed(b, len(m.Data), func(b []byte) []byte { return append(b, m.Data...) })
+}

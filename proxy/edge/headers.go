@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"srsx/proxy/splice"
 )
 
 // SRS does not tell a player that the encoder has changed: new headers just follow the old frames.
@@ -20,31 +22,31 @@ const (
 )
 
 type trackHeader struct {
-	track     track
+	track     splice.Track
 	message   Message
 	frames    int  // of the stream before it
 	suspended bool // any frame brings it back; see Publisher.suspend
 }
 
-func (h trackHeader) isMetadata() bool { return h.track.typ == dataType }
+func (h trackHeader) isMetadata() bool { return h.track.Type == splice.Data }
 
 // describes reports whether a frame needs the header.
 func (h trackHeader) describes(m Message) bool {
-	return h.message.Type == m.Type && len(m.Data) > 0 && codecOf(h.message) == codecOf(m)
+	return h.message.Type == m.Type && len(m.Data) > 0 && splice.CodecOf(h.message) == splice.CodecOf(m)
 }
 
 // observe updates the headers and the run before a message is delivered.
-func (s *stream) observe(m Message, role kind, tr track, now time.Time) {
+func (s *stream) observe(m Message, role splice.Kind, tr splice.Track, now time.Time) {
 	if now.Sub(s.lastWrite) >= restartSilence {
 		s.resumedAt = now
 	}
 	s.lastWrite = now
-	if role == header {
+	if role == splice.Header {
 		s.observeHeader(trackHeader{track: tr, message: m}, now)
-	} else if m.Type != dataType {
+	} else if m.Type != splice.Data {
 		s.observeFrame(m, role)
 	}
-	if s.run.started.IsZero() && (role != header || m.Type != dataType) {
+	if s.run.started.IsZero() && (role != splice.Header || m.Type != splice.Data) {
 		s.run.started = now
 	}
 }
@@ -64,12 +66,12 @@ func (s *stream) observeHeader(h trackHeader, now time.Time) {
 type headerChange struct{ afterSilence, metadata, codec bool }
 
 // startsRun reports whether the next frame comes from a new encoder.
-func (c headerChange) startsRun(m Message, role kind) bool {
-	continuesGroup := m.Type == videoType && role != keyFrame
+func (c headerChange) startsRun(m Message, role splice.Kind) bool {
+	continuesGroup := m.Type == splice.Video && role != splice.KeyFrame
 	return c.metadata && c.codec || c.afterSilence && !continuesGroup
 }
 
-func (s *stream) observeFrame(m Message, role kind) {
+func (s *stream) observeFrame(m Message, role splice.Kind) {
 	if s.run.hasFrames() && s.run.change.startsRun(m, role) {
 		s.restart()
 	}
@@ -79,14 +81,14 @@ func (s *stream) observeFrame(m Message, role kind) {
 			if !h.isMetadata() {
 				h.message.Timestamp = m.Timestamp
 			}
-			s.batch(h.message, header, h.track)
+			s.batch(h.message, splice.Header, h.track)
 		}
 		return needed
 	})
 	s.frames++
 	if stopped := s.run.add(m); stopped != 0 {
-		s.withhold(func(h trackHeader) bool { return h.track.typ == stopped })
-		s.hasVideo = stopped != videoType
+		s.withhold(func(h trackHeader) bool { return h.track.Type == stopped })
+		s.hasVideo = stopped != splice.Video
 	}
 }
 
@@ -97,7 +99,7 @@ func (s *stream) isFresh(h trackHeader) bool { return h.frames == s.frames }
 func (s *stream) restart() {
 	s.withhold(func(h trackHeader) bool { return !s.isFresh(h) })
 	s.group, s.run = nil, run{}
-	s.hasVideo = slices.ContainsFunc(s.headers, func(h trackHeader) bool { return h.track.isVideo() })
+	s.hasVideo = slices.ContainsFunc(s.headers, func(h trackHeader) bool { return h.track.IsVideo() })
 }
 
 func (s *stream) withhold(isStale func(trackHeader) bool) {
@@ -108,7 +110,7 @@ func (s *stream) withhold(isStale func(trackHeader) bool) {
 		}
 		return isStale(h)
 	}))
-	s.open = &segment{kind: header} // empty: it only carries the remaining headers
+	s.open = &segment{kind: splice.Header} // empty: it only carries the remaining headers
 	s.flush()
 }
 

@@ -7,17 +7,15 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"srsx/proxy/splice"
 )
 
 // ErrBusy means that a stream has a publisher already.
 var ErrBusy = errors.New("stream is already being published")
 
 // Message is one FLV tag or RTMP media message. Data is shared and must not change.
-type Message struct {
-	Type      uint8  // 8 audio, 9 video, 18 data
-	Timestamp uint32 // ms
-	Data      []byte
-}
+type Message = splice.Message
 
 const (
 	maxGroup    = 16 << 20        // bytes cached for late viewers

@@ -3,6 +3,8 @@ package edge
 import (
 	"errors"
 	"time"
+
+	"srsx/proxy/splice"
 )
 
 // ErrDuration ends an output that has played for its [Output.Duration].
@@ -53,7 +55,7 @@ type stopwatch struct {
 
 func (w *stopwatch) add(s *segment) {
 	for _, m := range s.messages {
-		if role, _ := classify(m); role == header || m.Type == dataType {
+		if role, _ := splice.Classify(m); role == splice.Header || m.Type == splice.Data {
 			continue
 		}
 		if !w.started {

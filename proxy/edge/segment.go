@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"srsx/proxy/splice"
 )
 
 // Format encodes messages for a connection. Viewers with equal formats share the encoded bytes.
@@ -16,11 +18,11 @@ type Format interface {
 type segment struct {
 	next     atomic.Pointer[segment] // nil at the live end
 	messages []Message
-	headers  *segment  // all headers in force after this segment, or nil
-	kind     kind      // of the first message; headers never share a segment with frames
-	last     bool      // an empty segment that ends the stream
-	end      int64     // stream offset of its end, in bytes
-	sealedAt time.Time // when it became complete
+	headers  *segment    // all headers in force after this segment, or nil
+	kind     splice.Kind // of the first message; headers never share a segment with frames
+	last     bool        // an empty segment that ends the stream
+	end      int64       // stream offset of its end, in bytes
+	sealedAt time.Time   // when it became complete
 
 	mu        sync.Mutex
 	encodings []encoding // guarded by mu
@@ -77,10 +79,10 @@ func (c *cursor) next() *segment {
 			return nil
 		}
 		c.at = next
-		if next.kind == keyFrame || next.last || c.waiting && c.waitExpired(next) {
+		if next.kind == splice.KeyFrame || next.last || c.waiting && c.waitExpired(next) {
 			c.waiting = false
 		}
-		if !c.waiting || next.kind == header {
+		if !c.waiting || next.kind == splice.Header {
 			c.headers = next.headers
 			return next
 		}
@@ -88,7 +90,7 @@ func (c *cursor) next() *segment {
 }
 
 func (c *cursor) waitExpired(next *segment) bool {
-	if next.kind == header {
+	if next.kind == splice.Header {
 		return false
 	}
 	if c.waitingSince.IsZero() {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"sync"
 	"time"
+
+	"srsx/proxy/splice"
 )
 
 const (
@@ -49,7 +51,7 @@ func newStream(h *Hub, name string) *stream {
 }
 
 func (s *stream) add(m Message) {
-	role, tr := classify(m)
+	role, tr := splice.Classify(m)
 	now := time.Now()
 	s.observe(m, role, tr, now)
 	s.batch(m, role, tr)
@@ -59,12 +61,12 @@ func (s *stream) add(m Message) {
 }
 
 // batch appends a message to the open batch.
-func (s *stream) batch(m Message, role kind, tr track) {
-	s.hasVideo = s.hasVideo || tr.isVideo()
-	if role == frame && m.Type == audioType && !s.hasVideo {
-		role = keyFrame // an audio-only stream can start anywhere
+func (s *stream) batch(m Message, role splice.Kind, tr splice.Track) {
+	s.hasVideo = s.hasVideo || tr.IsVideo()
+	if role == splice.Frame && m.Type == splice.Audio && !s.hasVideo {
+		role = splice.KeyFrame // an audio-only stream can start anywhere
 	}
-	if role == keyFrame && m.Type != audioType || s.open != nil && (role == header) != (s.open.kind == header) {
+	if role == splice.KeyFrame && m.Type != splice.Audio || s.open != nil && (role == splice.Header) != (s.open.kind == splice.Header) {
 		s.seal()
 	}
 	if s.open == nil {
@@ -73,18 +75,18 @@ func (s *stream) batch(m Message, role kind, tr track) {
 	}
 	s.open.messages = append(s.open.messages, m)
 	s.size += len(m.Data)
-	if role == header {
+	if role == splice.Header {
 		s.cacheHeader(trackHeader{track: tr, message: m, frames: s.frames})
 	}
 }
 
 // isDue reports whether to flush. The first video frame after a merge window ends the batch, so
 // that frame is not delayed at all.
-func (s *stream) isDue(tr track, now time.Time) bool {
+func (s *stream) isDue(tr splice.Track, now time.Time) bool {
 	if s.hub.merge <= 0 || s.size >= maxBatch {
 		return true
 	}
-	if now.Before(s.due) || s.hasVideo && !tr.isVideo() {
+	if now.Before(s.due) || s.hasVideo && !tr.IsVideo() {
 		return false
 	}
 	// Windows are back to back, regardless of when frames arrive.
@@ -122,7 +124,7 @@ func (s *stream) seal() {
 	}
 	next := s.open
 	next.headers, next.sealedAt, next.end = s.headerSegment, time.Now(), s.latest.end+int64(s.size)
-	if next.kind == keyFrame {
+	if next.kind == splice.KeyFrame {
 		s.group = s.latest
 	}
 	if s.group != nil && next.end-s.group.end > s.maxGroup {

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"srsx/proxy/splice"
 )
 
 // Tracks is a set of media types, with the bits of the FLV header (FLV 10.1, annex E.2).
@@ -18,9 +20,9 @@ const (
 
 func tracksOf(messageType uint8) Tracks {
 	switch messageType {
-	case audioType:
+	case splice.Audio:
 		return Audio
-	case videoType:
+	case splice.Video:
 		return Video
 	default:
 		return 0
@@ -58,9 +60,9 @@ func (r *run) add(m Message) (stopped uint8) {
 	switch {
 	case r.tracks != Audio|Video:
 	case r.current == Audio && r.alone > videoTimeout:
-		stopped = videoType
+		stopped = splice.Video
 	case r.current == Video && r.alone > audioTimeout:
-		stopped = audioType
+		stopped = splice.Audio
 	}
 	r.tracks = (r.tracks | r.current) &^ tracksOf(stopped)
 	return stopped
@@ -93,7 +95,7 @@ func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
 // announced returns the tracks that the headers and the metadata name.
 func (s *stream) announced() (tracks Tracks) {
 	for _, h := range s.headers {
-		tracks |= tracksOf(h.track.typ)
+		tracks |= tracksOf(h.track.Type)
 	}
 	if bytes.Contains(s.metadata(), []byte("audiocodecid")) {
 		tracks |= Audio

@@ -1,4 +1,4 @@
-package edge
+package splice
 
 // Stream types of a PMT (ISO 13818-1, table 2-34).
 const (

@@ -1,4 +1,4 @@
-package edge
+package splice
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ func muxTS(tb testing.TB, from int64, pictures int) []byte {
 	}
 	for n := range pictures {
 		at := from + int64(n)*40*ticksPerMS
-		nal := append([]byte{1, byte(n)}, make([]byte, 500)...)
+		nal := append([]byte{1, byte(n)}, bytes.Repeat([]byte{byte(n + 2)}, 500)...)
 		if n%10 == 0 {
 			nal[0] = 5
 		}
@@ -59,12 +59,12 @@ func TestTSIsSplitIntoFrames(t *testing.T) {
 	stream := muxTS(t, clockWrap-1000*ticksPerMS, 50) // the clock wraps on the way
 	var all []byte
 	counts := make(map[uint8]int)
-	last := make(map[track]uint32)
+	last := make(map[Track]uint32)
 	for _, m := range readAll(t, stream) {
 		all = append(all, m.Data...)
 		counts[m.Type]++
-		role, tr := classify(m)
-		if before, ok := last[tr]; ok && role != header && m.Timestamp != before+40 {
+		role, tr := Classify(m)
+		if before, ok := last[tr]; ok && role != Header && m.Timestamp != before+40 {
 			t.Errorf("a message of type %#x at %d follows one at %d", m.Type, m.Timestamp, before)
 		}
 		last[tr] = m.Timestamp
@@ -72,8 +72,8 @@ func TestTSIsSplitIntoFrames(t *testing.T) {
 	if !bytes.HasPrefix(stream, all) || len(all) < len(stream)-2*tsPacket {
 		t.Error("the messages are not what the stream was")
 	}
-	if counts[tsTables] == 0 || counts[tsKeyFrame] != 5 || counts[tsVideo] != 45 || counts[tsOther] != 49 {
-		t.Errorf("messages by type: %v; want tables, 5 key frames, 45 other pictures, 49 of sound", counts)
+	if counts[tsTables] == 0 || counts[tsKeyFrame] != 5 || counts[tsVideo] != 45 || counts[tsOther] != 50 {
+		t.Errorf("messages by type: %v; want tables, 5 key frames, 45 other pictures, 50 of sound", counts)
 	}
 }
 
@@ -119,16 +119,14 @@ func TestRewriteJoinsTSFeeds(t *testing.T) {
 }
 
 func TestFrameHashIgnoresCountersAndTimestamps(t *testing.T) {
-	var line timeline
-	line.startFeed()
 	a, b := readAll(t, muxTS(t, 0, 11)), readAll(t, muxTS(t, 12345*ticksPerMS, 11))
 	c := tsCounters{}
 	c.rewrite(b[0].Data, 0) // different counters
-	sums := make(map[uint64]int)
+	sums := make(map[uint32]int)
 	for _, messages := range [][]Message{a, b} {
 		for _, m := range messages {
 			if m.Type == tsKeyFrame {
-				sums[hashFrame(line.seed, m)]++
+				sums[sumTS(m.Data)]++
 			}
 		}
 	}

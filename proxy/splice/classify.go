@@ -1,51 +1,62 @@
-package edge
+package splice
 
 import (
 	"bytes"
 	"encoding/binary"
 )
 
+// Message is one FLV tag, RTMP media message or unit of MPEG-TS.
+type Message struct {
+	Type      uint8  // Audio, Video, Data, or a type of [TSSplitter]
+	Timestamp uint32 // ms
+	Data      []byte
+}
+
 // Message types of RTMP and FLV.
 const (
-	audioType = 8
-	videoType = 9
-	dataType  = 18
+	Audio = 8
+	Video = 9
+	Data  = 18
 )
 
-// kind is a message's role for a viewer that joins or skips ahead.
-type kind uint8
+// Kind is a message's role for a viewer that joins or skips ahead.
+type Kind uint8
 
+// Kinds of messages.
 const (
-	frame    kind = iota
-	keyFrame      // a viewer may start here
-	header        // metadata or codec configuration, which later frames need
+	Frame    Kind = iota
+	KeyFrame      // a viewer may start here
+	Header        // metadata or codec configuration, which later frames need
 )
 
-// track identifies an ordered sequence of frames. A header replaces the track's previous one.
-type track struct {
-	typ  uint8 // message type
+// Track identifies an ordered sequence of frames. A header replaces the track's previous one.
+type Track struct {
+	Type uint8 // message type
 	id   uint8 // multitrack ID; the first is 0
 	part uint8 // packet type, where a track has several headers
 }
 
-func (t track) isVideo() bool { return t.typ == videoType }
+// IsVideo reports whether the track holds pictures.
+func (t Track) IsVideo() bool { return t.Type == Video }
 
-// classify reads a message's tag header (FLV 10.1 annex E.4; enhanced RTMP v2).
-func classify(m Message) (kind, track) {
+// Classify reads a message's tag header (FLV 10.1 annex E.4; enhanced RTMP v2).
+func Classify(m Message) (Kind, Track) {
 	switch m.Type {
-	case audioType:
+	case Audio:
 		return classifyAudio(m.Data)
-	case videoType:
+	case Video:
 		return classifyVideo(m.Data)
 	case tsKeyFrame:
-		return keyFrame, track{typ: videoType}
+		return KeyFrame, Track{Type: Video}
+	case tsOther:
+		return Frame, Track{Type: tsOther, id: uint8(pidOf(m.Data))}
 	case tsVideo:
-		return frame, track{typ: videoType}
+		return Frame, Track{Type: Video}
 	}
-	if m.Type == tsTables || m.Type == dataType && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData")) {
-		return header, track{typ: m.Type}
+	if m.Type == tsTables || m.Type == Data && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData")) {
+		return Header, Track{Type: m.Type}
 	}
-	return frame, track{typ: m.Type}
+	return Frame, Track{Type: m.Type}
 }
 
 // Packet types of enhanced RTMP, for both audio and video.
@@ -57,28 +68,28 @@ const (
 	modEx         = 7 // extensions precede the real packet type
 )
 
-func classifyAudio(b []byte) (kind, track) {
+func classifyAudio(b []byte) (Kind, Track) {
 	const aac, enhanced, multitrack = 10, 9, 5
-	tr := track{typ: audioType}
+	tr := Track{Type: Audio}
 	if len(b) < 2 {
-		return frame, tr
+		return Frame, tr
 	}
 	switch b[0] >> 4 {
 	case aac:
 		if b[1] == 0 {
-			return header, tr
+			return Header, tr
 		}
 	case enhanced:
 		var packet uint8
 		if packet, tr.id = parseEnhanced(b, multitrack); packet == sequenceStart || packet == extraHeader {
 			tr.part = packet
-			return header, tr
+			return Header, tr
 		}
 	}
-	return frame, tr
+	return Frame, tr
 }
 
-func classifyVideo(b []byte) (kind, track) {
+func classifyVideo(b []byte) (Kind, Track) {
 	const (
 		avc, hevc, av1 = 7, 12, 13 // the last two are unofficial but common
 		key, command   = 1, 5      // frame types; a command marks the start or end of a seek
@@ -86,9 +97,9 @@ func classifyVideo(b []byte) (kind, track) {
 		framesX        = 3         // codedFrames without a composition time
 		multitrack     = 6
 	)
-	tr := track{typ: videoType}
+	tr := Track{Type: Video}
 	if len(b) < 2 {
-		return frame, tr
+		return Frame, tr
 	}
 	frameType, codec, packet := b[0]>>4&7, b[0]&0x0f, b[1]
 	isKey := frameType == key
@@ -97,7 +108,7 @@ func classifyVideo(b []byte) (kind, track) {
 		packet, tr.id = parseEnhanced(b, multitrack)
 		if packet == extraHeader {
 			tr.part = packet
-			return header, tr
+			return Header, tr
 		}
 		isKey = isKey && (packet == codedFrames || packet == framesX)
 	case codec == avc, codec == hevc, codec == av1:
@@ -107,11 +118,11 @@ func classifyVideo(b []byte) (kind, track) {
 	}
 	switch {
 	case packet == sequenceStart && frameType != command:
-		return header, tr
+		return Header, tr
 	case isKey && tr.id == 0: // key frames of other tracks follow this one
-		return keyFrame, tr
+		return KeyFrame, tr
 	default:
-		return frame, tr
+		return Frame, tr
 	}
 }
 
@@ -139,12 +150,12 @@ func parseEnhanced(b []byte, multitrack uint8) (packet, id uint8) {
 	return b[0] & 0x0f, b[atID]
 }
 
-// codecOf returns the codec ID of an audio or video message that is not empty. All codecs of
+// CodecOf returns the codec ID of an audio or video message that is not empty. All codecs of
 // enhanced RTMP count as one.
-func codecOf(m Message) uint8 {
+func CodecOf(m Message) uint8 {
 	const enhanced = 0x80
 	switch first := m.Data[0]; {
-	case m.Type == audioType:
+	case m.Type == Audio:
 		return first >> 4
 	case first&enhanced != 0:
 		return enhanced

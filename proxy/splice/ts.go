@@ -1,0 +1,92 @@
+package splice
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// Types of messages that hold whole MPEG-TS packets.
+const (
+	tsTables   = 0x40 + iota // PAT and PMT
+	tsKeyFrame               // random access point: a key frame, or any audio without video
+	tsVideo
+	tsOther
+	tsLoose // packets that start no unit, such as further tables; they go with the message before
+)
+
+func isTS(m Message) bool { return m.Type >= tsTables && m.Type <= tsLoose }
+
+// tsCounters holds the last continuity counter of each PID, across feeds.
+type tsCounters []tsCounter
+
+type tsCounter struct {
+	pid  uint16
+	last byte
+}
+
+// of returns the counter of a packet's PID. Beyond maxTracks, a PID keeps its own numbers.
+func (c *tsCounters) of(p []byte) *byte {
+	pid := uint16(pidOf(p))
+	for i := range *c {
+		if (*c)[i].pid == pid {
+			return &(*c)[i].last
+		}
+	}
+	*c = append((*c)[:min(len(*c), maxTracks)], tsCounter{pid, (p[3] - 1) & 0x0f})
+	return &(*c)[len(*c)-1].last
+}
+
+// note records the counters of packets that pass unchanged.
+func (c *tsCounters) note(b []byte) {
+	for ; len(b) >= tsPacket; b = b[tsPacket:] {
+		*c.of(b) = b[3] & 0x0f
+	}
+}
+
+// rewrite renumbers packets and shifts their PCR, PTS and DTS by shift ms.
+func (c *tsCounters) rewrite(b []byte, shift uint32) {
+	ticks := uint64(int64(int32(shift)) * ticksPerMS)
+	for ; len(b) >= tsPacket; b = b[tsPacket:] {
+		p := b[:tsPacket]
+		last := c.of(p)
+		if p[3]&0x10 != 0 { // there is a payload
+			*last = (*last + 1) & 0x0f
+		}
+		p[3] = p[3]&0xf0 | *last
+		if ticks == 0 {
+			continue
+		}
+		if p[3]&0x20 != 0 && p[4] >= 7 && p[5]&0x10 != 0 {
+			shiftPCR(p[6:12], ticks)
+		}
+		if startsUnit(p) {
+			for stamp := range slices.Chunk(stampsOf(payloadOf(p)), stampSize) {
+				writeStamp(stamp, readStamp(stamp)+ticks)
+			}
+		}
+	}
+}
+
+// shiftPCR shifts the 33-bit base of a PCR.
+func shiftPCR(pcr []byte, ticks uint64) {
+	base := uint64(binary.BigEndian.Uint32(pcr))<<1 | uint64(pcr[4]>>7)
+	base = (base + ticks) % clockWrap
+	binary.BigEndian.PutUint32(pcr, uint32(base>>1))
+	pcr[4] = pcr[4]&0x7f | byte(base&1)<<7
+}
+
+// sumTS is [sumOf] for a PES packet. It leaves out counters and timestamps, which differ between
+// feeds, and reads the end of the frame, since parameter sets fill its start.
+func sumTS(b []byte) uint32 {
+	var tail [HeadSize]byte
+	free, size, pid := len(tail), 0, pidOf(b)
+	for ; len(b) >= tsPacket; b = b[:len(b)-tsPacket] {
+		if p := b[len(b)-tsPacket:]; pidOf(p) == pid {
+			part := elementaryOf(p)
+			size += len(part)
+			part = part[max(len(part)-free, 0):]
+			free -= copy(tail[free-len(part):], part)
+		}
+	}
+	return checksum(tail[free:]) + uint32(size)
+}

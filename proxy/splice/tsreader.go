@@ -1,0 +1,51 @@
+package splice
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"io"
+	"slices"
+)
+
+// TSReader reads MPEG-TS as the messages of a [TSSplitter], but with PAT and PMT in one.
+type TSReader struct {
+	units   *bufio.Scanner
+	unit    Message
+	pat     []byte // until the PMT comes
+	started bool
+}
+
+// NewTSReader returns a reader.
+func NewTSReader(r io.Reader) *TSReader {
+	t, splitter := &TSReader{units: bufio.NewScanner(r)}, NewTSSplitter()
+	t.units.Buffer(make([]byte, 64<<10), 2*maxUnit)
+	t.units.Split(func(b []byte, atEOF bool) (size int, token []byte, err error) {
+		if t.unit, size, err = splitter.Split(b); size == 0 && err == nil && atEOF && len(b)%tsPacket != 0 {
+			err = io.ErrUnexpectedEOF
+		}
+		return size, t.unit.Data, err
+	})
+	return t
+}
+
+// Next returns the next message, which the caller owns.
+func (t *TSReader) Next() (Message, error) {
+	for t.units.Scan() {
+		m := t.unit
+		switch {
+		case m.Type == tsLoose && !t.started:
+			continue // we missed the start of this unit
+		case m.Type != tsTables:
+			m.Data = bytes.Clone(m.Data)
+		case pidOf(m.Data) == 0:
+			t.pat = bytes.Clone(m.Data)
+			continue
+		default:
+			m.Data, t.pat = slices.Concat(t.pat, m.Data), nil
+		}
+		t.started = true
+		return m, nil
+	}
+	return Message{}, cmp.Or(t.units.Err(), io.EOF)
+}
