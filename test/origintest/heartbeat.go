@@ -58,6 +58,7 @@ func (o *Origin) heartbeat(ctx context.Context) {
 			return
 		case <-wait.C:
 		}
+		o.gate.wait()
 		err := o.beat(ctx)
 		o.mu.Lock()
 		o.beats++

@@ -3,6 +3,7 @@ package origintest
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"hash/fnv"
 	"net"
@@ -32,9 +33,7 @@ func serve(r *run, ln net.Listener, h http.Handler) {
 		ConnState: func(c net.Conn, s http.ConnState) {
 			switch s { //nolint:exhaustive // only the ends of a connection's life matter
 			case http.StateNew:
-				r.mu.Lock()
-				r.conns[c] = struct{}{}
-				r.mu.Unlock()
+				r.track(c)
 			case http.StateClosed, http.StateHijacked:
 				r.mu.Lock()
 				delete(r.conns, c)
@@ -112,6 +111,7 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 	tags, leave := o.hub.play(key)
 	defer leave()
 	control := http.NewResponseController(w)
+	retime := o.playerClock()
 	var out []byte
 	if kind == flvType {
 		out = mediatest.FLVHeader()
@@ -125,7 +125,7 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 				return
 			}
 			if kind == flvType {
-				out = mediatest.AppendTag(out, t)
+				out = mediatest.AppendTag(out, retime(t))
 			} else {
 				out = append(out, packet(key, n)...)
 			}
@@ -201,6 +201,10 @@ func withoutContext(query string) string {
 }
 
 func (o *Origin) api(w http.ResponseWriter, r *http.Request) {
+	if o.config.ListStreams && r.URL.Path == "/api/v1/streams/" {
+		o.listStreams(w, r)
+		return
+	}
 	if r.URL.Path != "/api/v1/versions" {
 		http.NotFound(w, r)
 		return
@@ -208,4 +212,23 @@ func (o *Origin) api(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = fmt.Fprintf(w, `{"code":0,"server":%q,"service":%q,"pid":%q,"data":{"major":7,"minor":0,"revision":18,"version":"7.0.18"}}`,
 		o.Server(), o.Service(), o.PID())
+}
+
+// listStreams answers with a page of the published streams. As at SRS, count is at least 10.
+func (o *Origin) listStreams(w http.ResponseWriter, r *http.Request) {
+	start, _ := strconv.Atoi(r.FormValue("start"))
+	count, _ := strconv.Atoi(r.FormValue("count"))
+	streams := []map[string]any{}
+	for i, key := range o.hub.published() {
+		if i < start || i >= start+max(count, 10) {
+			continue
+		}
+		streams = append(streams, map[string]any{
+			"id": "vid-" + key, "name": path.Base(key), "vhost": "vid-default", "app": path.Dir(key),
+			"tcUrl": "rtmp://" + o.RTMP() + "/" + path.Dir(key), "url": "/" + key,
+			"publish": map[string]any{"active": true, "cid": "c" + key},
+		})
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(map[string]any{"code": 0, "server": o.Server(), "service": o.Service(), "pid": o.PID(), "streams": streams})
 }

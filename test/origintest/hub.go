@@ -1,6 +1,7 @@
 package origintest
 
 import (
+	"slices"
 	"sync"
 
 	"srsx/test/mediatest"
@@ -8,6 +9,8 @@ import (
 
 // hub hands the tags of publishers to players. A player may come first.
 type hub struct {
+	noGOPCache bool
+
 	mu      sync.Mutex
 	streams map[string]*stream // guarded by mu
 	viewers map[string]bool    // guarded by mu; the hls_ctx given out
@@ -66,6 +69,7 @@ func (h *hub) send(key string, t mediatest.Tag) {
 	switch {
 	case t.Type == mediatest.TypeData || t.Header():
 		s.head = append(s.head, t)
+	case h.noGOPCache:
 	case t.Keyframe():
 		s.group = append(s.group[:0:0], t)
 	default:
@@ -109,16 +113,17 @@ func (h *hub) publishing(key string) bool {
 	return s != nil && s.publisher
 }
 
-func (h *hub) count() int {
+// published returns the keys that have a publisher, sorted.
+func (h *hub) published() (keys []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	n := 0
-	for _, s := range h.streams {
+	for key, s := range h.streams {
 		if s.publisher {
-			n++
+			keys = append(keys, key)
 		}
 	}
-	return n
+	slices.Sort(keys)
+	return keys
 }
 
 func (h *hub) clear() {
@@ -141,4 +146,25 @@ func (h *hub) adopt(viewer string) {
 		h.viewers = make(map[string]bool)
 	}
 	h.viewers[viewer] = true
+}
+
+// playerClock returns the function that sets the timestamps for one player.
+func (o *Origin) playerClock() func(mediatest.Tag) mediatest.Tag {
+	var last, now uint32 // ms: the publisher's and the player's time of the last frame
+	started := false
+	return func(t mediatest.Tag) mediatest.Tag {
+		if !o.config.ZeroTime {
+			return t
+		}
+		if t.Type != mediatest.TypeData && !t.Header() {
+			const maxStep, afterJump = 250, 10 // ms, as SRS
+			step := int32(t.Timestamp - last)
+			if !started || step > maxStep || step < -maxStep {
+				step = afterJump
+			}
+			last, now, started = t.Timestamp, uint32(max(0, int32(now)+step)), true
+		}
+		t.Timestamp = now
+		return t
+	}
 }

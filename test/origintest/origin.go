@@ -31,6 +31,10 @@ type Config struct {
 	FullAddr bool          // register rtmp, http and api as ip:port, not as a port
 	Summary  map[string]any
 	Script   Script
+
+	ListStreams bool // answer GET /api/v1/streams/
+	ZeroTime    bool // start each player's timestamps at 0, as SRS's time_jitter full
+	NoGOPCache  bool // start players at the next frame, as SRS's gop_cache off
 }
 
 // Host is a machine with one address.
@@ -105,6 +109,7 @@ type Seen struct {
 type Origin struct {
 	config Config
 	hub    hub
+	gate   gate
 	client http.Client
 
 	mu      sync.Mutex
@@ -125,8 +130,9 @@ type run struct {
 	done   sync.WaitGroup
 	closes []func()
 
-	mu    sync.Mutex
-	conns map[net.Conn]struct{} // guarded by mu
+	mu     sync.Mutex
+	conns  map[net.Conn]struct{} // guarded by mu
+	killed bool                  // guarded by mu
 }
 
 // originCount makes server ids unique within a test process.
@@ -148,6 +154,7 @@ func Start(tb testing.TB, config Config) *Origin {
 		config.Interval = 9 * time.Second
 	}
 	o := &Origin{config: config, script: config.Script, ports: [3]string{"0", "0", "0"}}
+	o.hub.noGOPCache = config.NoGOPCache
 	o.client.Transport = &http.Transport{DisableKeepAlives: true, DialContext: config.Host.DialContext} // SRS dials each time
 	if err := o.start(); err != nil {
 		tb.Fatalf("start origin: %v", err)
@@ -186,7 +193,7 @@ func (o *Origin) start() error {
 		r.closes = append(r.closes, func() { _ = ln.Close() })
 	}
 	for i, s := range serve {
-		r.done.Go(func() { s(r, listeners[i]) })
+		r.done.Go(func() { s(r, gatedListener{listeners[i], &o.gate}) })
 	}
 	if o.config.Register != "" {
 		r.done.Go(func() { o.heartbeat(ctx) })
@@ -231,10 +238,12 @@ func (o *Origin) Kill() {
 	}
 	o.hold()
 	r.mu.Lock()
+	r.killed = true
 	for c := range r.conns {
 		reset(c)
 	}
 	r.mu.Unlock()
+	o.Resume()
 	r.done.Wait()
 	o.hub.clear()
 }
@@ -263,6 +272,9 @@ func (o *Origin) Restart(tb testing.TB) {
 
 // reset closes c so that the other side sees a reset, not an orderly end.
 func reset(c net.Conn) {
+	if gated, ok := c.(gatedConn); ok {
+		c = gated.Conn
+	}
 	if t, ok := c.(*net.TCPConn); ok {
 		_ = t.SetLinger(0)
 	}
@@ -273,6 +285,9 @@ func reset(c net.Conn) {
 func (r *run) track(c net.Conn) (forget func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.killed {
+		reset(c) // accepted just before the listener closed
+	}
 	r.conns[c] = struct{}{}
 	return func() {
 		r.mu.Lock()
@@ -341,4 +356,4 @@ func (o *Origin) addr(i int) string {
 func (o *Origin) Publishing(key string) bool { return o.hub.publishing(key) }
 
 // Streams returns the number of streams that are published here.
-func (o *Origin) Streams() int { return o.hub.count() }
+func (o *Origin) Streams() int { return len(o.hub.published()) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 	"github.com/bluenviron/gortmplib/pkg/handshake"
+	"github.com/bluenviron/gortmplib/pkg/rawmessage"
 
 	"srsx/test/mediatest"
 )
@@ -92,6 +93,7 @@ func (s *rtmpSession) serve() error {
 			}
 			continue
 		}
+		s.answerPing(m)
 		cmd, err := mediatest.ParseCommand(m)
 		if err != nil {
 			continue
@@ -99,6 +101,14 @@ func (s *rtmpSession) serve() error {
 		if err := s.command(cmd); err != nil {
 			return err
 		}
+	}
+}
+
+// answerPing answers a PingRequest (RTMP 1.0 section 7.1.7). SRS does so even before connect.
+func (s *rtmpSession) answerPing(m *rawmessage.Message) {
+	const request, response = 6, 7
+	if m.Type == mediatest.TypeUserControl && len(m.Body) == 6 && m.Body[1] == request {
+		_ = s.conn.WriteControl(mediatest.TypeUserControl, append([]byte{0, response}, m.Body[2:]...)...) // the next read fails too
 	}
 }
 
@@ -347,6 +357,7 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 
 // play sends the stream until the client leaves.
 func (s *rtmpSession) play(tags <-chan mediatest.Tag) error {
+	retime := s.origin.playerClock()
 	gone := make(chan struct{})
 	go func() {
 		defer close(gone)
@@ -355,6 +366,7 @@ func (s *rtmpSession) play(tags <-chan mediatest.Tag) error {
 			if err != nil {
 				return
 			}
+			s.answerPing(m)
 			if cmd, err := mediatest.ParseCommand(m); err == nil && (cmd.Name == "deleteStream" || cmd.Name == "closeStream") {
 				return
 			}
@@ -370,7 +382,7 @@ func (s *rtmpSession) play(tags <-chan mediatest.Tag) error {
 			if !ok {
 				return errScripted
 			}
-			if err := s.conn.WriteTag(t); err != nil {
+			if err := s.conn.WriteTag(retime(t)); err != nil {
 				return err
 			}
 		case <-gone:
