@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -371,4 +372,18 @@ func TestRefusedRegistrationsAreBoundedAndExpire(t *testing.T) {
 		time.Sleep(2*time.Minute + time.Second)
 		require(0)
 	})
+}
+
+func TestTCPAndUDPPortsOfOneNumberDiffer(t *testing.T) {
+	t.Parallel()
+	endpoint := []string{"127.0.0.1:9000"}
+	own := []netip.AddrPort{netip.MustParseAddrPort(endpoint[0])}
+	overTCP, overUDP := lb.Origin{Endpoints: lb.Endpoints{RTMP: endpoint}}, lb.Origin{Endpoints: lb.Endpoints{SRT: endpoint}}
+	tcp, udp := admin.OriginRules{Own: own}, admin.OriginRules{OwnUDP: own}
+	if tcp.CheckNotSelf(overTCP) == nil || udp.CheckNotSelf(overUDP) == nil {
+		t.Error("the peer's own port is accepted as an origin")
+	}
+	if err := errors.Join(tcp.CheckNotSelf(overUDP), udp.CheckNotSelf(overTCP)); err != nil {
+		t.Error(err)
+	}
 }

@@ -18,7 +18,8 @@ import (
 // OriginRules restrict and complete the registrations of origins.
 type OriginRules struct {
 	Allow     identify.Networks   // allowed origin addresses
-	Own       []netip.AddrPort    // this peer's listeners
+	Own       []netip.AddrPort    // this peer's TCP listeners
+	OwnUDP    []netip.AddrPort    // and its UDP ports
 	OwnNames  []string            // this peer's names and addresses, besides localhost
 	Overrides map[string]Override // by server id or device id
 }
@@ -162,7 +163,11 @@ func (o OriginRules) admitHost(field, host string, caller registrant, own string
 // CheckNotSelf returns an error if an endpoint is one of this peer's listeners.
 func (o OriginRules) CheckNotSelf(origin lb.Origin) error {
 	for _, e := range endpointsOf(origin) {
-		if o.isOwn(e.host, e.port) {
+		listeners := o.Own
+		if e.field == lb.SRT.String() || e.field == lb.RTC.String() {
+			listeners = o.OwnUDP
+		}
+		if o.isOwn(listeners, e.host, e.port) {
 			return refuse(http.StatusForbidden, "field "+e.field+" names this peer's own listener: it would relay to itself")
 		}
 	}
@@ -185,15 +190,15 @@ func endpointsOf(origin lb.Origin) (all []hostPort) {
 	return all
 }
 
-// isOwn reports whether host and port lead to a listener of this peer.
-func (o OriginRules) isOwn(host, port string) bool {
+// isOwn reports whether host and port lead to one of this peer's listeners.
+func (o OriginRules) isOwn(listeners []netip.AddrPort, host, port string) bool {
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
 		return false
 	}
 	addr, err := netip.ParseAddr(host)
 	addr = addr.Unmap().WithZone("")
-	for _, own := range o.Own {
+	for _, own := range listeners {
 		if uint64(own.Port()) != n {
 			continue
 		}

@@ -88,7 +88,7 @@ func (a *agent) originRules() admin.OriginRules {
 		rules.Own = append(rules.Own, identify.AddrPortOf(ln.Addr()))
 	}
 	for _, s := range a.udp {
-		rules.Own = append(rules.Own, s.Addr())
+		rules.OwnUDP = append(rules.OwnUDP, s.Addr())
 	}
 	return rules
 }

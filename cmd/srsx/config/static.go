@@ -87,7 +87,11 @@ func (c *Config) defaultBackend() admin.Heartbeat {
 func (c *Config) CheckStaticOrigins(ownNames ...string) error {
 	rules := admin.OriginRules{OwnNames: ownNames}
 	for _, s := range c.Sockets() {
-		rules.Own = append(rules.Own, s.Addr)
+		if s.Network == "udp" {
+			rules.OwnUDP = append(rules.OwnUDP, s.Addr)
+		} else {
+			rules.Own = append(rules.Own, s.Addr)
+		}
 	}
 	ids := make(map[lb.OriginID]bool)
 	if c.Dev {

@@ -105,9 +105,9 @@ func TestDoctorChecksAPeer(t *testing.T) {
 	// Without a peer, it checks whether one could start.
 	env := map[string]string{
 		"SRSX_ADDR": "http://127.0.0.1:1", "PROXY_RTMP_SERVER": p.RTMP, "PROXY_SRT_SERVER": p.AddrOf("srt"),
-		"PROXY_LOAD_BALANCER_TYPE": "raft", "PROXY_CLUSTER": "127.0.0.1:0", "PROXY_GOSSIP": "127.0.0.1:0",
+		"PROXY_LOAD_BALANCER_TYPE": "raft", "PROXY_CLUSTER": "127.0.0.1:0", "PROXY_GOSSIP": "127.0.0.1:0", "PROXY_SYSTEM_API": "127.0.0.1:0",
 	}
-	for _, name := range []string{"PROXY_HTTP_SERVER", "PROXY_HTTP_API", "PROXY_WEBRTC_SERVER", "PROXY_SYSTEM_API"} {
+	for _, name := range []string{"PROXY_HTTP_SERVER", "PROXY_HTTP_API", "PROXY_WEBRTC_SERVER"} {
 		env[name] = "off"
 	}
 	code, out, errs := agenttest.RunEnv(env, "doctor")
