@@ -46,9 +46,11 @@ func decodeProposals(request []byte) ([]*proposal, error) {
 	for _, p := range proposals {
 		batch = fsm.AppendBatchHead(batch[:0], fsm.BatchVersion, time.Time{}, p.count)
 		batch = append(batch, p.encoded...)
-		if _, _, err := fsm.DecodeBatch(batch); err != nil {
+		_, commands, err := fsm.DecodeBatch(batch)
+		if err != nil {
 			return nil, err
 		}
+		p.version = fsm.VersionOf(commands...)
 	}
 	return proposals, nil
 }

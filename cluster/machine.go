@@ -22,7 +22,6 @@ type machine struct {
 	mu        sync.RWMutex // guards all below, and the observer's data
 	state     *fsm.State
 	applied   uint64 // index of the last entry; raft does not pass on its no-ops and barriers
-	version   uint8  // highest batch version applied, which every member can therefore read
 	halted    error
 	changed   chan struct{} // closed and replaced when applied or halted changes
 	recorders map[*recorder]bool
@@ -76,7 +75,6 @@ func (m *machine) apply(entry *raft.Log) applyResponse {
 			m.log.Error("log entry cannot be read; this peer's state stays as it was before it", "index", entry.Index, "err", err)
 			return applyResponse{err: m.halted}
 		}
-		m.version = max(m.version, entry.Data[0])
 		m.bytes.Add(int64(len(entry.Data)))
 		results = m.state.Apply(entry.Index, at, commands...)
 		m.observer.Applied(m.state, at, results)
@@ -110,7 +108,7 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, m.halted
 	}
 	m.bytes.Store(0)
-	return snapshot{m.state.Snapshot().ForVersion(m.version)}, nil
+	return snapshot{m.state.Snapshot().ForVersion(m.state.Version())}, nil
 }
 
 // Restore also ends a halt, because the snapshot comes from a peer that got past the entry.

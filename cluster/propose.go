@@ -63,8 +63,13 @@ func (n *Node) mayPropose() error {
 	return nil
 }
 
-// version returns the newest version of batches that every member reads.
-func (n *Node) version() uint8 {
+// version returns the version of an entry whose commands need no newer one. It stays below
+// fsm.CopiesVersion, so that a rollback is possible until such a command is used.
+func (n *Node) version() uint8 { return min(n.CommonVersion(), fsm.RunsVersion) }
+
+// CommonVersion returns the newest version of batches that every member reads. The caller of Propose
+// must not exceed it.
+func (n *Node) CommonVersion() uint8 {
 	if n.config.CommonVersion == nil {
 		return fsm.BatchVersion
 	}
@@ -153,6 +158,7 @@ func encodeEntry(version uint8, at time.Time, proposals []*proposal) []byte {
 	for _, p := range proposals {
 		commands += p.count
 		size += len(p.encoded)
+		version = max(version, p.version)
 	}
 	const head = 16 // bytes, at most
 	b := fsm.AppendBatchHead(make([]byte, 0, head+size), version, at, commands)

@@ -16,6 +16,7 @@ import (
 type proposal struct {
 	encoded []byte // by fsm.AppendCommands
 	count   int
+	version uint8 // see fsm.VersionOf
 	// forwarded means that the proposal came from another peer.
 	forwarded bool
 	stage     atomic.Int32
@@ -53,7 +54,9 @@ func encode(commands []fsm.Command, version uint8, entrySize int) []*proposal {
 	if len(commands) <= entryCommands {
 		encoded := fsm.AppendCommands(nil, version, commands)
 		if len(encoded) <= entrySize || len(commands) == 1 {
-			return []*proposal{newProposal(encoded, len(commands))}
+			p := newProposal(encoded, len(commands))
+			p.version = fsm.VersionOf(commands...)
+			return []*proposal{p}
 		}
 	}
 	half := len(commands) / 2

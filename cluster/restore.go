@@ -88,7 +88,7 @@ const generationGap = 1 << 32
 
 func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 	var backup bytes.Buffer
-	if _, err := state.Snapshot().ForVersion(n.version()).WriteTo(&backup); err != nil {
+	if _, err := state.Snapshot().ForVersion(state.Version()).WriteTo(&backup); err != nil {
 		return err
 	}
 	size := backup.Len()

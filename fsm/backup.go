@@ -5,12 +5,15 @@ package fsm
 //
 // The cluster's identity and origins stay as they are, except for weights. Origins
 // that only the backup has are added. All placements become orphans until peers
-// reclaim them. Generations continue above both states.
+// reclaim them. Generations continue above both states. Copies and evacuations are work in
+// progress, so those of live continue and those of the backup end.
 func (s *State) MergeLive(live *State) {
 	if c, founded := live.Cluster(); founded {
 		s.cluster = c
 	}
 	s.sequence, s.now = max(s.sequence, live.sequence), max(s.now, live.now)
+	s.version = live.version
+	s.dropWorkInProgress()
 	for _, o := range live.origins {
 		s.mergeLiveOrigin(o.Origin)
 	}
@@ -25,6 +28,24 @@ func (s *State) MergeLive(live *State) {
 			r.setIdle(s.now)
 			r.orphaned, r.publishing = true, false
 		})
+	}
+	for l := range live.withCopies.Scan {
+		s.sequence++ // another cluster's backup may use the same generation
+		s.update(l, func(r *record) {
+			r.origin, r.generation = s.findOrigin(l.origin.id).placed.with(l.origin.copies, l.origin.unpublishedAt), s.sequence
+		})
+	}
+}
+
+func (s *State) dropWorkInProgress() {
+	for _, r := range sortByGeneration(s.withCopies.Scan) {
+		s.update(r, func(r *record) { r.origin = &r.origin.alone })
+	}
+	for _, o := range s.Origins() {
+		if o.Evacuating {
+			o.Evacuating = false
+			s.putOrigin(o)
+		}
 	}
 }
 

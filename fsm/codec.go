@@ -10,9 +10,21 @@ import (
 // changes. A new command or field needs a new version, which is written only after every peer can
 // read it. All releases read FirstVersion.
 const (
-	BatchVersion = 2
-	FirstVersion = 1
+	BatchVersion  = CopiesVersion
+	CopiesVersion = 3 // adds AddCopy, StartCopy, DropCopy, Evacuate and Adopt
+	RunsVersion   = 2 // adds runs of Place commands
+	FirstVersion  = 1
 )
+
+// VersionOf returns the oldest batch version that has all of the commands.
+func VersionOf(commands ...Command) uint8 {
+	for _, c := range commands {
+		if c.kind() >= kindAddCopy {
+			return CopiesVersion
+		}
+	}
+	return FirstVersion
+}
 
 // AppendBatch appends the commands of one log entry to b:
 //
@@ -86,6 +98,11 @@ const (
 	kindRemoveOrigin kind = 15
 	kindFound        kind = 16
 	kindPlaces       kind = 17 // a run of Place commands, see appendPlaces
+	kindAddCopy      kind = 18
+	kindStartCopy    kind = 19
+	kindDropCopy     kind = 20
+	kindEvacuate     kind = 21
+	kindAdopt        kind = 22
 )
 
 func readCommand(k kind, r *reader) Command {
@@ -122,6 +139,16 @@ func readCommand(k kind, r *reader) Command {
 		return RemoveOrigin{ID: OriginID(r.string())}
 	case kindFound:
 		return readFound(r)
+	case kindAddCopy:
+		return AddCopy{Stream: r.stream(), Generation: r.uvarint(), To: OriginID(r.string()), Incarnation: r.incarnation(), Replaces: OriginID(r.string())}
+	case kindStartCopy:
+		return StartCopy{Stream: r.stream(), Generation: r.uvarint(), Origin: OriginID(r.string())}
+	case kindDropCopy:
+		return DropCopy{Stream: r.stream(), Generation: r.uvarint(), Origin: OriginID(r.string()), Failure: r.stringCopy()}
+	case kindEvacuate:
+		return Evacuate{ID: OriginID(r.string()), Until: r.time()}
+	case kindAdopt:
+		return Adopt{Stream: r.stream(), Origin: OriginID(r.string()), Incarnation: r.incarnation()}
 	default:
 		r.fail("unknown type")
 		return nil
@@ -144,6 +171,11 @@ func (Ready) kind() kind        { return kindReady }
 func (Weigh) kind() kind        { return kindWeigh }
 func (RemoveOrigin) kind() kind { return kindRemoveOrigin }
 func (Found) kind() kind        { return kindFound }
+func (AddCopy) kind() kind      { return kindAddCopy }
+func (StartCopy) kind() kind    { return kindStartCopy }
+func (DropCopy) kind() kind     { return kindDropCopy }
+func (Evacuate) kind() kind     { return kindEvacuate }
+func (Adopt) kind() kind        { return kindAdopt }
 
 func (c Place) appendTo(b []byte) []byte {
 	b = appendText(appendStream(b, c.Stream), string(c.Origin))
@@ -229,4 +261,23 @@ func readFound(r *reader) Found {
 	c := Found{ID: r.stringCopy()}
 	copy(c.Secret[:], r.take(uint64(len(c.Secret))))
 	return c
+}
+
+func (c AddCopy) appendTo(b []byte) []byte {
+	b = appendText(appendFenced(b, c.Stream, c.Generation), string(c.To))
+	return appendText(appendIncarnation(b, c.Incarnation), string(c.Replaces))
+}
+
+func (c StartCopy) appendTo(b []byte) []byte {
+	return appendText(appendFenced(b, c.Stream, c.Generation), string(c.Origin))
+}
+
+func (c DropCopy) appendTo(b []byte) []byte {
+	return appendText(appendText(appendFenced(b, c.Stream, c.Generation), string(c.Origin)), c.Failure)
+}
+
+func (c Evacuate) appendTo(b []byte) []byte { return Drain(c).appendTo(b) }
+
+func (c Adopt) appendTo(b []byte) []byte {
+	return appendIncarnation(appendText(appendStream(b, c.Stream), string(c.Origin)), c.Incarnation)
 }

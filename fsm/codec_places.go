@@ -32,7 +32,7 @@ type target struct {
 func AppendCommands(b []byte, version uint8, commands []Command) []byte {
 	for len(commands) > 0 {
 		run := 1
-		if version >= 2 {
+		if version >= RunsVersion {
 			run = countPlaces(commands)
 		}
 		if run > 1 {

@@ -37,7 +37,12 @@ const (
 	OriginDrains
 	OriginDrained
 	OriginRemoved
-	Founded // the cluster has its name and secret
+	Founded  // the cluster has its name and secret
+	Promoted // a copy has become the primary
+	CopyJoining
+	CopyLive
+	CopyLeaving
+	CopyDropped
 )
 
 // Change is one effect of a command.
@@ -45,7 +50,7 @@ type Change struct {
 	Kind       ChangeKind
 	Stream     Stream   // zero for changes of an origin
 	Origin     OriginID // where the stream is now, or the origin concerned
-	From       OriginID // previous origin, for Replaced and Moved
+	From       OriginID // previous origin, for Replaced, Moved, Promoted and CopyJoining
 	Generation uint64   // of the placement; for OriginDrained and OriginRemoved, the upper bound of those dropped
 	Reason     string
 }
@@ -59,6 +64,7 @@ func (s *State) Apply(index uint64, at time.Time, commands ...Command) []Result 
 	s.changes = make([]Change, 0, 2*len(commands)) // one allocation for all results
 	for i, c := range commands {
 		s.sequence++
+		s.version = max(s.version, VersionOf(c))
 		from := len(s.changes)
 		results[i] = c.apply(s)
 		if to := len(s.changes); to > from {

@@ -17,7 +17,7 @@ const (
 )
 
 // Expire removes a placement that has been idle for ReleaseAfter, or for OrphanAfter if it is an
-// orphan.
+// orphan. Of any other placement it removes the overdue copies.
 type Expire struct {
 	Stream     Stream
 	Generation uint64
@@ -28,6 +28,9 @@ func (c Expire) apply(s *State) Result {
 	case !ok:
 		return Result{}
 	case r.idleSince == 0 || s.now < r.expiresAt():
+		if r.copiesDue(s.now) {
+			return s.expireCopies(r)
+		}
 		return Result{Err: ErrStale}
 	case r.orphaned:
 		return s.drop(r, Released, "peer lost, nobody came back")
@@ -69,10 +72,12 @@ func (s *State) HeldBy(h Holder) (streams []Stream) {
 	return streams
 }
 
-// Holders returns the holders of at least one placement, sorted.
-func (s *State) Holders() []Holder { return slices.SortedFunc(maps.Keys(s.perHolder), Holder.compare) }
+// Holders returns the peers that hold at least one placement, sorted.
+func (s *State) Holders() []Holder {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(s.perHolder), Holder.compare), func(h Holder) bool { return h == FoundHolder })
+}
 
-// Due returns up to limit commands that end overdue drains and idle placements.
+// Due returns up to limit commands that end overdue drains, copies and idle placements.
 // Drain deadlines follow the wall clock; placements expire by logTime, the time
 // that the next entry would get. Due repeats a command until it is applied.
 func (s *State) Due(wallTime, logTime time.Time, limit int) []Command {
@@ -80,6 +85,11 @@ func (s *State) Due(wallTime, logTime time.Time, limit int) []Command {
 	for _, o := range s.origins {
 		if o.drained(wallTime) && len(due) < limit {
 			due = append(due, DrainOver{ID: o.ID})
+		}
+	}
+	for r := range s.withCopies.Scan {
+		if len(due) < limit && r.copiesDue(logTime.UnixMilli()) {
+			due = append(due, Expire{Stream: r.stream, Generation: r.generation})
 		}
 	}
 	for r := range s.byExpiry.Scan {

@@ -5,7 +5,7 @@ import "slices"
 // ImportCommands returns the commands that import into s what only other has: origins, newer incarnations
 // and held placements. Imported placements are orphans, and are imported again after half of
 // OrphanAfter. A stream that is held in s stays on its origin; conflicts counts those that other
-// holds on a different one.
+// holds on a different one. All releases read the commands, so they import no copy or evacuation.
 func (s *State) ImportCommands(other *State) (commands []Command, conflicts int) {
 	var settings []Command // last, because a draining origin refuses streams
 	for _, o := range other.Origins() {
@@ -65,7 +65,13 @@ func (s *State) RecoveryCommands(before *State, from []Origin) []Command {
 		}
 	}
 	missing, _ := s.ImportCommands(before)
-	return slices.Concat(commands, missing, settings)
+	commands = slices.Concat(commands, missing, settings)
+	for i, c := range commands {
+		if drain, ok := c.(Drain); ok && before.findOrigin(drain.ID).Evacuating {
+			commands[i] = Evacuate(drain)
+		}
+	}
+	return commands
 }
 
 // Accepts reports whether a stream may be placed on an incarnation of an origin now.

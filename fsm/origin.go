@@ -6,13 +6,14 @@ import (
 )
 
 // PutOrigin adds or updates an origin. A new incarnation comes up and loses the placements of the
-// old one. The command's State, DrainUntil, UpSince and WeightPinned are ignored.
+// old one. The command's State, DrainUntil, Evacuating, UpSince and WeightPinned are ignored.
 type PutOrigin struct{ Origin Origin }
 
 func (c PutOrigin) apply(s *State) Result {
 	next := c.Origin
 	next.State, next.DrainUntil, next.UpSince, next.WeightPinned = Up, time.Time{}, s.Now(), false
 	old := s.findOrigin(next.ID)
+	next.Evacuating = old != nil && old.Evacuating
 	if old == nil {
 		s.putOrigin(next)
 		s.emit(Change{Kind: OriginCameUp, Origin: next.ID, Reason: "new"})
@@ -68,6 +69,8 @@ func (c SetUp) apply(s *State) Result {
 	if c.Up {
 		kind = OriginCameUp
 		next.comeUp(s.Now())
+	} else {
+		s.dropCopies(o.ID, "origin down")
 	}
 	s.putOrigin(next)
 	s.emit(Change{Kind: kind, Origin: o.ID, Reason: c.Reason})
@@ -84,17 +87,30 @@ type Drain struct {
 	Until time.Time
 }
 
-func (c Drain) apply(s *State) Result {
+func (c Drain) apply(s *State) Result { return s.changeOrigin(c.ID, OriginDrains, c.change) }
+
+func (c Drain) change(o *Origin) {
+	o.DrainUntil, o.Evacuating = timeOf(min(millisOf(c.Until), maxMillis)), false
+	if o.DrainUntil.IsZero() {
+		o.DrainUntil = forever
+	}
+	if o.State == Up {
+		o.State = Draining
+	}
+}
+
+// Evacuate is a Drain that also asks the peers to move the origin's streams away.
+type Evacuate Drain
+
+func (c Evacuate) apply(s *State) Result {
 	return s.changeOrigin(c.ID, OriginDrains, func(o *Origin) {
-		o.DrainUntil = timeOf(min(millisOf(c.Until), maxMillis))
-		if o.DrainUntil.IsZero() {
-			o.DrainUntil = forever
-		}
-		if o.State == Up {
-			o.State = Draining
-		}
+		Drain(c).change(o)
+		o.Evacuating = true
 	})
 }
+
+// HasDeadline reports whether the origin has a drain that ends its sessions at DrainUntil.
+func (o Origin) HasDeadline() bool { return !o.DrainUntil.IsZero() && !o.DrainUntil.Equal(forever) }
 
 // DrainOver drops the placements of an origin whose drain deadline has passed. This ends their
 // sessions.
@@ -118,7 +134,7 @@ func (c DrainOver) apply(s *State) Result {
 
 // drained reports whether the deadline of a drain has passed.
 func (o *Origin) drained(now time.Time) bool {
-	return !o.DrainUntil.IsZero() && !o.DrainUntil.Equal(forever) && !now.Before(o.DrainUntil)
+	return o.HasDeadline() && !now.Before(o.DrainUntil)
 }
 
 // Ready ends a drain. An origin that is down stays down.
@@ -130,7 +146,7 @@ func (c Ready) apply(s *State) Result {
 		kind = OriginChanged
 	}
 	return s.changeOrigin(c.ID, kind, func(o *Origin) {
-		o.DrainUntil = time.Time{}
+		o.DrainUntil, o.Evacuating = time.Time{}, false
 		if o.State == Draining {
 			o.State = Up
 		}
@@ -173,8 +189,10 @@ func (s *State) changeOrigin(id OriginID, kind ChangeKind, change func(*Origin))
 	return Result{}
 }
 
-// dropPlacements releases all placements on an origin, oldest first.
+// dropPlacements releases all placements on an origin, oldest first. Those with another origin
+// continue there.
 func (s *State) dropPlacements(o *originEntry, reason string) {
+	s.dropCopies(o.ID, reason)
 	for _, r := range o.placed.oldestFirst() {
 		s.drop(r, Released, reason)
 	}

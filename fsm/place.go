@@ -45,11 +45,11 @@ func (c Place) apply(s *State) Result {
 func (s Stream) tooLong() bool { return max(len(s.VHost), len(s.App), len(s.Name)) > MaxPart }
 
 func (s *State) newRecord(stream Stream, o *originEntry) *record {
-	return &record{stream: stream, origin: o.placed, generation: s.sequence, placedAt: max(s.now, 0)}
+	return &record{stream: stream, origin: &o.placed.alone, generation: s.sequence, placedAt: max(s.now, 0)}
 }
 
-// usable returns an origin if that incarnation of it can take another stream.
-func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
+// running returns an origin if that incarnation of it is not down.
+func (s *State) running(id OriginID, inc Incarnation) (*originEntry, error) {
 	switch o := s.findOrigin(id); {
 	case o == nil:
 		return nil, ErrUnknownOrigin
@@ -57,6 +57,16 @@ func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
 		return nil, ErrStale
 	case o.State == Down:
 		return nil, ErrOriginDown
+	default:
+		return o, nil
+	}
+}
+
+// usable returns an origin if that incarnation of it can take another stream.
+func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
+	switch o, err := s.running(id, inc); {
+	case err != nil:
+		return nil, err
 	case o.State == Draining:
 		return nil, ErrDraining
 	case o.MaxStreams > 0 && o.placed.records.Len() >= int(o.MaxStreams):
@@ -90,7 +100,7 @@ func (c Unpublish) apply(s *State) Result {
 		return Result{}
 	}
 	if r.publishing {
-		r = s.update(r, func(r *record) { r.publishing = false })
+		r = s.update(r, func(r *record) { r.publishing, r.origin = false, r.origin.with(r.origin.copies, s.now) })
 		s.emit(r.change(Unpublished, ""))
 	}
 	return Result{Placement: s.placement(r)}
@@ -151,15 +161,24 @@ func (c Move) apply(s *State) Result {
 	if old.Origin == c.To && old.Incarnation == c.Incarnation {
 		return Result{Placement: old}
 	}
-	to, err := s.usable(c.To, c.Incarnation)
+	check := s.usable
+	if old.StateOn(c.To) != Absent { // the copy already counts against the cap
+		check = s.running
+	}
+	to, err := check(c.To, c.Incarnation)
 	if err != nil {
 		return Result{Err: fmt.Errorf("move to %s: %w", c.To, err)}
 	}
-	r := s.newRecord(c.Stream, to)
+	return s.move(s.find(c.Stream), to, "by operator")
+}
+
+func (s *State) move(old *record, to *originEntry, reason string) Result {
+	s.setRoles(old, old.roles()[:1], reason)
+	r := s.newRecord(old.stream, to)
 	r.setIdle(s.now)
 	s.insert(r)
-	change := r.change(Moved, "by operator")
-	change.From = old.Origin
+	change := r.change(Moved, reason)
+	change.From = old.origin.id
 	s.emit(change)
 	return Result{Placement: s.placement(r)}
 }

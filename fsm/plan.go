@@ -15,22 +15,58 @@ type scenario struct {
 	moved    map[OriginID]int // streams planned for each origin so far
 }
 
+// ChooseNext chooses a further origin for a placed stream, or a successor for one of its origins
+// if replaces is not empty. It prefers origins that are not in q.Avoid and serve all protocols of the
+// primary, so that every player can follow. The last choice for a successor is a live copy.
+func (p Policy) ChooseNext(s *State, q Query, replaces OriginID) (Candidate, error) {
+	r := s.find(q.Stream)
+	if r == nil {
+		return Candidate{}, ErrUnknownStream
+	}
+	var members, lesser []OriginID
+	set, primary := r.roles(), s.findOrigin(r.origin.id)
+	for _, o := range s.origins {
+		if set.of(o.ID) != Absent {
+			members = append(members, o.ID)
+		} else if !o.Endpoints.covers(primary.Endpoints) {
+			lesser = append(lesser, o.ID)
+		}
+	}
+	q.Avoid = slices.Concat(members, lesser, q.Avoid)
+	chosen, err := p.Choose(s, q)
+	if err != nil && len(q.Avoid) > len(members) {
+		q.Avoid = members
+		chosen, err = p.Choose(s, q)
+	}
+	if err == nil || replaces == "" {
+		return chosen, err
+	}
+	for _, c := range set {
+		if o := s.findOrigin(c.Origin); c.State == Live && o.ID != replaces && !o.Evacuating {
+			return Candidate{Origin: o.ID, Name: o.Name(), Incarnation: o.Incarnation, Chosen: true}, nil
+		}
+	}
+	return chosen, err
+}
+
 // PlanDrain predicts where the first limit streams of an origin would go if it drained. It calls
-// [Policy.Choose] with the first protocol that the origin serves, and changes nothing.
+// [Policy.ChooseNext] with the first protocol that the origin serves, and changes nothing.
 func (p Policy) PlanDrain(s *State, id OriginID, limit int, q Query) []Shift {
 	o := s.findOrigin(id)
 	if o == nil {
 		return nil
 	}
-	for q.Protocol = RTMP; q.Protocol < RTC && len(o.Endpoints.Of(q.Protocol)) == 0; {
-		q.Protocol++
-	}
+	q.Protocol = o.Endpoints.First()
 	q.scenario = &scenario{draining: id, moved: make(map[OriginID]int)}
 	records := appendRecords(nil, o.placed.records, 0, limit)
 	shifts := []Shift{}
 	for _, r := range sortByGeneration(slices.Values(records)) {
 		q.Stream = r.stream
-		chosen, err := p.Choose(s, q)
+		if r.heldBy(FoundHolder) {
+			shifts = append(shifts, Shift{Stream: q.Stream, Reason: ErrFound.Error()})
+			continue
+		}
+		chosen, err := p.ChooseNext(s, q, id)
 		shift := Shift{Stream: q.Stream, To: chosen.Origin}
 		if err != nil {
 			shift.Reason = err.Error()

@@ -24,9 +24,16 @@ type Policy struct {
 // carry its label. Backup is used when no origin of the pool may take them.
 type Rule struct {
 	Match  string // vhost/app/name, * for any run of characters in one part
-	Pool   string
+	Pool   string // empty: all origins
 	Backup string // empty: none
+	Copies int    // origins that get each published stream, up to MaxCopies; 0: one
 }
+
+// MaxCopies bounds [Rule.Copies]. The publisher's peer sends the stream once for each.
+const MaxCopies = 8
+
+// Copies returns on how many origins a stream should be published.
+func (p Policy) Copies(stream Stream) int { return max(p.rule(stream).Copies, 1) }
 
 // Load is what an origin reports of itself beyond the streams placed on it.
 type Load struct {
@@ -258,10 +265,13 @@ func mix(x uint64) uint64 {
 // ErrRule is returned by [Rule.Validate].
 var ErrRule = errors.New("a rule matches vhost/app/name, with * for any run of characters in one part")
 
-// Validate reports whether the rule can match anything and names a pool.
+// Validate reports whether the rule can match anything and names a pool or a number of copies.
 func (r Rule) Validate() error {
-	if vhost, app, name, ok := r.parts(); !ok || vhost == "" || app == "" || name == "" || r.Pool == "" {
+	if vhost, app, name, ok := r.parts(); !ok || vhost == "" || app == "" || name == "" || r.Pool == "" && (r.Copies == 0 || r.Backup != "") {
 		return fmt.Errorf("%w: %q -> %q", ErrRule, r.Match, r.Pool)
+	}
+	if r.Copies < 0 || r.Copies > MaxCopies {
+		return fmt.Errorf("copies is %d, want 1 to %d", r.Copies, MaxCopies)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 // record is a stored placement. It is immutable, because snapshots share it.
 type record struct {
 	stream     Stream
-	origin     *originIndex
+	origin     *originSet
 	generation uint64
 	placedAt   int64    // Unix ms
 	holders    []Holder // sorted
@@ -24,7 +24,30 @@ type record struct {
 // originIndex is the placements on one origin. Snapshots may read only id.
 type originIndex struct {
 	id      OriginID
-	records *btree.BTreeG[*record] // by stream
+	records *btree.BTreeG[*record] // by stream; includes copies
+	alone   originSet
+}
+
+func newOriginIndex(id OriginID) *originIndex {
+	x := &originIndex{id: id, records: newTree(lessByStream)}
+	x.alone.originIndex = x
+	return x
+}
+
+// originSet is the primary and the copies of a placement. It is immutable. All placements with
+// only one origin share that origin's set, so they need no memory for copies.
+type originSet struct {
+	*originIndex
+	copies        roles
+	unpublishedAt int64 // Unix ms of the last Unpublish; only with copies
+}
+
+// with returns the set of this primary and copies.
+func (x *originIndex) with(copies roles, unpublishedAt int64) *originSet {
+	if len(copies) == 0 {
+		return &x.alone
+	}
+	return &originSet{x, copies, unpublishedAt}
 }
 
 func (x *originIndex) oldestFirst() []*record { return sortByGeneration(x.records.Scan) }

@@ -1,20 +1,24 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 )
 
-// SnapshotVersion is the newest snapshot format; all older ones are still read.
-const SnapshotVersion = 1
+// SnapshotVersion is the newest snapshot format; all older ones are still read. It has the number
+// of the batch version that introduced it, so there is no version 2.
+const SnapshotVersion = CopiesVersion
 
 // The block types, in file order.
 const (
 	blockHead       = 'h'
 	blockOrigins    = 'o' // ordered by id
 	blockPlacements = 'p' // ordered by generation
+	blockCopies     = 'c' // ordered by stream; from CopiesVersion on
 	blockEnd        = 'e' // totals for the reader to verify
 )
 
@@ -22,47 +26,66 @@ const (
 // while the state changes.
 type Snapshot struct {
 	view
-	version uint8 // format for WriteTo
+	version uint8 // format for WriteTo; 0: the oldest that holds the state
 }
 
 // Snapshot copies the state in constant time. The two share the B-tree's nodes
 // until the state modifies them. It must not run concurrently with itself.
 func (s *State) Snapshot() *Snapshot {
-	snapshot := &Snapshot{view: s.view, version: SnapshotVersion}
+	snapshot := &Snapshot{view: s.view}
 	snapshot.byStream = s.byStream.Copy()
 	return snapshot
 }
 
 // ForVersion returns the snapshot in a format for peers that read batches up to a
-// version. They read snapshots up to the same version.
+// version. A format before CopiesVersion omits copies and evacuations.
 func (s *Snapshot) ForVersion(batchVersion uint8) *Snapshot {
-	return &Snapshot{view: s.view, version: min(max(batchVersion, FirstVersion), SnapshotVersion)}
+	if batchVersion < CopiesVersion {
+		return &Snapshot{view: s.view, version: FirstVersion}
+	}
+	return &Snapshot{view: s.view, version: CopiesVersion}
+}
+
+// oldestFormat lets an older release read a state that uses nothing new.
+func (v *view) oldestFormat() uint8 {
+	if v.copies > 0 || slices.ContainsFunc(v.origins, func(o *originEntry) bool { return o.Evacuating }) {
+		return CopiesVersion
+	}
+	return FirstVersion
 }
 
 // Hash returns a digest that is equal for equal states on any peer.
 func (v *view) Hash() uint64 {
 	h := fnv.New64a()
-	_, _ = (&Snapshot{view: *v, version: SnapshotVersion}).WriteTo(h) // a hash never fails
+	_, _ = (&Snapshot{view: *v}).WriteTo(h) // a hash never fails
 	return h.Sum64()
 }
 
 // WriteTo encodes the snapshot. Equal states give equal bytes. The blocks contain:
 //
 //	head        index, sequence, now; founded, id, secret
-//	origins     registration; state, weight pinned; drain until, up since
+//	origins     registration; state, weight pinned; drain until, up since; evacuating (version 3)
 //	placements  see writeRows
+//	copies      see writeCopies (version 3)
 //	end         origins, placements, index, sequence
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	bw := newBlockWriter(w, s.version)
+	version := cmp.Or(s.version, s.oldestFormat())
+	bw := newBlockWriter(w, version)
 	bw.payload = s.appendHead(bw.payload)
 	bw.flush(blockHead)
 	for _, o := range s.origins {
 		bw.payload = appendOrigin(bw.payload, &o.Origin)
+		if version >= CopiesVersion {
+			bw.payload = append(bw.payload, boolByte(o.Evacuating))
+		}
 		bw.endEntry(blockOrigins)
 	}
 	bw.flush(blockOrigins)
 	s.writeRows(bw)
 	bw.flush(blockPlacements)
+	if version >= CopiesVersion {
+		s.writeCopies(bw)
+	}
 	for _, n := range s.totals() {
 		bw.payload = binary.AppendUvarint(bw.payload, n)
 	}
@@ -117,10 +140,11 @@ func restore(from io.Reader) (*State, error) {
 		return nil, err
 	case version > SnapshotVersion:
 		return nil, fmt.Errorf("version %d: %w", version, ErrVersion)
-	case version == 0:
-		return nil, fmt.Errorf("%w: version 0", ErrCorrupt)
+	case version != FirstVersion && version != CopiesVersion:
+		return nil, fmt.Errorf("%w: version %d", ErrCorrupt, version)
 	}
 	s := NewState()
+	s.version = version
 	var rows rowReader
 	for previous := byte(0); previous != blockEnd; {
 		kind, payload, err := br.next()
@@ -136,6 +160,10 @@ func restore(from io.Reader) (*State, error) {
 		case kind == blockPlacements && previous != 0:
 			for r.text != "" {
 				rows.read(r, s)
+			}
+		case kind == blockCopies && version >= CopiesVersion:
+			for r.text != "" {
+				s.readCopies(r)
 			}
 		case kind == blockEnd && previous != 0:
 			s.checkTotals(r)
@@ -163,6 +191,7 @@ func (s *State) readHead(r *reader) {
 func (s *State) readOrigins(r *reader) {
 	for r.text != "" {
 		o := r.origin()
+		o.Evacuating = s.version >= CopiesVersion && r.bool()
 		if n := len(s.origins); n > 0 && s.origins[n-1].ID >= o.ID {
 			r.fail("origins out of order")
 		}

@@ -110,7 +110,7 @@ func (rr *rowReader) read(r *reader, s *State) {
 	case stream.tooLong():
 		r.fail("name too long")
 	default:
-		row.stream, row.origin, row.generation, row.placedAt = stream, s.origins[origin].placed, rr.generation, rr.placedAt
+		row.stream, row.origin, row.generation, row.placedAt = stream, &s.origins[origin].placed.alone, rr.generation, rr.placedAt
 		if s.insert(&row) != nil {
 			r.fail("stream placed twice")
 		}

@@ -31,20 +31,24 @@ type State struct {
 	view
 
 	// Secondary indexes, along with each origin's originIndex. Snapshots omit them.
-	byExpiry  *btree.BTreeG[*record] // idle placements only
-	perVHost  map[string]int
-	perHolder map[Holder]int
+	byExpiry   *btree.BTreeG[*record] // idle placements only
+	withCopies *btree.BTreeG[*record]
+	perVHost   map[string]int
+	perHolder  map[Holder]int
 
+	version uint8    // see Version
 	changes []Change // of the entry being applied
 }
 
 // NewState returns an empty state.
 func NewState() *State {
 	return &State{
-		view:      view{byStream: newTree(lessByStream)},
-		byExpiry:  newTree(lessByExpiry),
-		perVHost:  make(map[string]int),
-		perHolder: make(map[Holder]int),
+		view:       view{byStream: newTree(lessByStream)},
+		byExpiry:   newTree(lessByExpiry),
+		withCopies: newTree(lessByStream),
+		version:    FirstVersion,
+		perVHost:   make(map[string]int),
+		perHolder:  make(map[Holder]int),
 	}
 }
 
@@ -52,15 +56,31 @@ func NewState() *State {
 // keep new generations above the lost ones.
 func (s *State) SkipTo(n uint64) { s.sequence = max(s.sequence, n) }
 
+// Version returns the batch version that a peer needs to follow the log of this state.
+func (s *State) Version() uint8 { return s.version }
+
 // LenIn returns the number of placements in a vhost.
 func (s *State) LenIn(vhost string) int { return s.perVHost[vhost] }
 
-// StreamsOn returns the number of placements on an origin.
+// StreamsOn returns the number of placements on an origin, including copies.
 func (s *State) StreamsOn(id OriginID) int {
 	if o := s.findOrigin(id); o != nil {
 		return o.placed.records.Len()
 	}
 	return 0
+}
+
+// Unpublished returns up to limit placements that are only on this origin and have no publisher.
+func (s *State) Unpublished(id OriginID, limit int) (list []Placement) {
+	if o := s.findOrigin(id); o != nil {
+		o.placed.records.Scan(func(r *record) bool {
+			if !r.publishing && len(r.origin.copies) == 0 && !r.heldBy(FoundHolder) {
+				list = append(list, s.placement(r))
+			}
+			return len(list) < limit
+		})
+	}
+	return list
 }
 
 // insert stores a new placement and returns the one that it replaces, or nil.
@@ -81,11 +101,16 @@ func (s *State) update(r *record, modify func(*record)) *record {
 func (s *State) put(r *record) (replaced *record) {
 	if replaced, _ = s.byStream.Set(r); replaced != nil {
 		s.unindex(replaced)
-		if replaced.origin != r.origin {
+		if replaced.origin.originIndex != r.origin.originIndex {
 			replaced.origin.records.Delete(replaced)
 		}
 	}
 	r.origin.records.Set(r)
+	for _, c := range r.origin.copies {
+		s.findOrigin(c.Origin).placed.records.Set(r)
+		s.withCopies.Set(r)
+		s.copies++
+	}
 	if r.idleSince != 0 {
 		s.byExpiry.Set(r)
 	}
@@ -103,6 +128,11 @@ func (s *State) remove(r *record) {
 }
 
 func (s *State) unindex(r *record) {
+	for _, c := range r.origin.copies {
+		s.findOrigin(c.Origin).placed.records.Delete(r)
+		s.withCopies.Delete(r)
+		s.copies--
+	}
 	if r.idleSince != 0 {
 		s.byExpiry.Delete(r)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -119,10 +120,23 @@ func (e Endpoints) Of(p Protocol) []string {
 // Lists returns the endpoints of all protocols, in the order of [Protocol].
 func (e Endpoints) Lists() [][]string { return [][]string{e.RTMP, e.HTTP, e.API, e.SRT, e.RTC} }
 
+// First returns the first protocol that is served.
+func (e Endpoints) First() (p Protocol) {
+	for p < RTC && len(e.Of(p)) == 0 {
+		p++
+	}
+	return p
+}
+
+// covers reports whether e serves every protocol that other serves.
+func (e Endpoints) covers(other Endpoints) bool {
+	return slices.EqualFunc(e.Lists(), other.Lists(), func(mine, theirs []string) bool { return len(mine) > 0 || len(theirs) == 0 })
+}
+
 // OriginState says what an origin may be used for.
 type OriginState uint8
 
-// Up accepts new streams. Draining keeps its streams until its deadline. Down is agreed to be dead:
+// Up accepts new streams. Draining accepts none. Down is agreed to be dead:
 // its streams are placed elsewhere on their next request.
 const (
 	Up OriginState = iota
@@ -164,6 +178,7 @@ type Origin struct {
 	Static       bool   // configured; sends no heartbeats
 	State        OriginState
 	DrainUntil   time.Time // when Draining: end of the grace; zero: no deadline
+	Evacuating   bool      `json:",omitempty"` // the drain moves the streams away; see [Evacuate]
 	UpSince      time.Time // start of the current time in Up, for slow start
 }
 
@@ -177,7 +192,8 @@ type Holder struct {
 // Placement is the agreed answer to "which origin has this stream".
 type Placement struct {
 	Stream      Stream
-	Origin      OriginID
+	Origin      OriginID    // the primary
+	Copies      []Copy      `json:",omitempty"` // further origins
 	Incarnation Incarnation // of the origin when the stream was placed
 	Generation  uint64      // sequence number of the command that created it; a fencing token
 	PlacedAt    time.Time

@@ -16,6 +16,7 @@ type view struct {
 	index    uint64
 	sequence uint64
 	now      int64 // Unix ms
+	copies   int   // in all placements
 	cluster  Cluster
 	origins  []*originEntry // ordered by id; copied on write
 	byStream *btree.BTreeG[*record]
@@ -29,7 +30,7 @@ type originEntry struct {
 }
 
 func newOriginEntry(o Origin) *originEntry {
-	return &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID)), placed: &originIndex{id: o.ID, records: newTree(lessByStream)}}
+	return &originEntry{Origin: o, hash: hashText(hashStart, string(o.ID)), placed: newOriginIndex(o.ID)}
 }
 
 // Index returns the log index of the last applied entry.
@@ -65,6 +66,17 @@ func (v *view) Origins() []Origin {
 	return all
 }
 
+// Evacuating yields the origins that are evacuating and not down.
+func (v *view) Evacuating() iter.Seq[Origin] {
+	return func(yield func(Origin) bool) {
+		for _, o := range v.origins {
+			if o.Evacuating && o.State != Down && !yield(o.Origin) {
+				return
+			}
+		}
+	}
+}
+
 // Placement returns the placement of a stream. It does not allocate.
 func (v *view) Placement(stream Stream) (Placement, bool) {
 	if r := v.find(stream); r != nil {
@@ -84,7 +96,7 @@ func (v *view) placement(r *record) Placement {
 	return Placement{
 		Stream: r.stream, Origin: r.origin.id, Incarnation: v.findOrigin(r.origin.id).Incarnation,
 		Generation: r.generation, PlacedAt: timeOf(r.placedAt), Publishing: r.publishing,
-		Holders: r.holders, IdleSince: timeOf(r.idleSince), Orphaned: r.orphaned,
+		Holders: r.holders, IdleSince: timeOf(r.idleSince), Orphaned: r.orphaned, Copies: r.origin.copies,
 	}
 }
 

@@ -29,6 +29,12 @@ var (
 	// ErrLimit means that a configured cap is reached.
 	ErrLimit = errors.New("limit reached")
 
+	// ErrOlderPeers means that a member's release cannot read placements with several origins.
+	ErrOlderPeers = errors.New("a peer runs an older release")
+
+	// ErrRefused, passed to FeedEnded, means that the origin works but has refused the publisher.
+	ErrRefused = errors.New("origin refused the publisher")
+
 	// ErrClosed means that the balancer has been closed.
 	ErrClosed = errors.New("balancer closed")
 )
@@ -46,18 +52,24 @@ type Want struct {
 	Stream   Stream
 	Protocol Protocol
 	Publish  bool
-	// Avoid lists origins that this peer cannot reach. It affects only new placements.
+	// Avoid lists origins that this peer cannot reach. It affects only new placements and Spread.
 	Avoid []OriginID
+	// Movable means that the session follows its placement. A publisher feeds all of its origins, and
+	// a player changes to a live one.
+	Movable bool `json:",omitempty"`
+	// Spread lets a player use any live origin, not only the primary.
+	Spread bool `json:",omitempty"`
 }
 
-// Lease is one session's hold on a placement, from Acquire until Release.
+// Lease is one session's hold on a placement, from Acquire until Release. It stays valid when
+// the placement gains or loses origins.
 type Lease struct {
 	Placement Placement
 	Origin    Origin
 	// Created means that this call made the placement.
 	Created bool
-	// Publish repeats the Want, for Release.
-	Publish bool
+	// Publish and Movable repeat the Want, for Release.
+	Publish, Movable bool
 }
 
 // Registration is an origin's parsed heartbeat. Load may be nil.
@@ -80,7 +92,7 @@ type Load struct {
 // OriginStatus is an origin as this peer sees it.
 type OriginStatus struct {
 	Origin
-	Streams  int       // placed on it
+	Streams  int       // placed on it, including copies
 	LastSeen time.Time // last heartbeat that reached the cluster; zero: static
 	Load     *Load
 }
@@ -120,6 +132,11 @@ const (
 	StreamReleased  EventKind = "released"  // last holder gone
 	StreamPublished EventKind = "published" // a publisher connected
 	StreamUnpublish EventKind = "unpublished"
+	StreamPromoted  EventKind = "promoted"     // Origin has taken over from From as the primary
+	CopyJoining     EventKind = "copy-joining" // the publisher must feed Origin
+	CopyLive        EventKind = "copy-live"
+	CopyLeaving     EventKind = "copy-leaving" // players must leave Origin
+	CopyDropped     EventKind = "copy-dropped"
 	OriginUp        EventKind = "origin-up" // new, back, or ready again
 	OriginDown      EventKind = "origin-down"
 	OriginDraining  EventKind = "origin-draining"
@@ -133,14 +150,14 @@ type Event struct {
 	Kind   EventKind
 	Stream Stream   // zero for events of an origin
 	Origin OriginID // where the stream is now, or the origin concerned
-	From   OriginID // previous origin: moved, replaced
+	From   OriginID // previous origin: moved, replaced, promoted, copy-joining
 	// Generation is that of the placement. For a drained or removed origin, sessions up to this
 	// generation end.
 	Generation uint64
 	Reason     string
 }
 
-// Balancer finds the one origin of each stream. It is safe for concurrent use. Methods with a
+// Balancer finds the origins of each stream. It is safe for concurrent use. Methods with a
 // context may wait for a majority; the others are local.
 type Balancer interface {
 	// Acquire holds the placement of w.Stream for one session. It creates one if there is none or
@@ -161,6 +178,17 @@ type Balancer interface {
 
 	// Suspect reports a failed dial. The backend probes the origin in the background.
 	Suspect(id OriginID, reason error)
+
+	// FeedStarted reports that the publisher of l has sent a key frame to a joining origin. FeedEnded
+	// reports that it has closed a leaving origin (cause is nil), or has lost any origin. If that is
+	// the primary, a copy takes over. Both return immediately, and do nothing without copies.
+	FeedStarted(l Lease, id OriginID)
+	FeedEnded(l Lease, id OriginID, cause error)
+
+	// Adopt places streams that reached an origin without srsx, and holds them until Disown. It skips
+	// streams that are published already. Disown affects only streams that were adopted there.
+	Adopt(ctx context.Context, id OriginID, streams ...Stream) error
+	Disown(ctx context.Context, id OriginID, streams ...Stream) error
 
 	// Lookup returns where s is placed, from local state, without allocation.
 	Lookup(s Stream) (Placement, Origin, bool)
@@ -188,15 +216,26 @@ type Balancer interface {
 	Remove(ctx context.Context, id OriginID) error
 	SetWeight(ctx context.Context, id OriginID, weight uint32) error
 
+	// Evacuate is a Drain that also moves the streams away, if another origin can take them. Sessions
+	// that are not Movable end when their stream moves. With a deadline, their stream stays until then.
+	Evacuate(ctx context.Context, id OriginID, deadline time.Time) error
+
+	// CanMove returns ErrOlderPeers while a member runs an older release. Until it is upgraded there
+	// are no copies, Evacuate is Drain, and Move ends the sessions.
+	CanMove() error
+
 	// Explain is a dry run of Acquire.
 	Explain(ctx context.Context, w Want) (Explanation, error)
 
 	// PlanDrain predicts where up to limit streams of an origin would go if it drained.
 	PlanDrain(ctx context.Context, id OriginID, limit int) ([]Shift, error)
 
-	// Move puts a placed stream on another origin; Forget removes its placement. Both emit an event
-	// that ends the old placement's sessions.
+	// Move makes another origin the primary of a stream. With a Movable publisher the origin joins
+	// first, and Move waits for that. It returns ErrConflict if the origin fails to join, and nil if ctx
+	// ends first: the move continues. Any other stream gets a new placement and StreamMoved.
 	Move(ctx context.Context, s Stream, to OriginID) error
+
+	// Forget removes a placement, with an event that ends its sessions.
 	Forget(ctx context.Context, s Stream) error
 
 	// History returns a stream's recent events on this peer, oldest first.
@@ -213,6 +252,9 @@ type Balancer interface {
 	// Decisive returns nil if the backend can commit new placements, or the reason why not. It does
 	// not check for origins.
 	Decisive() error
+
+	// Leads reports whether this peer is the leader. Two peers may briefly both say so.
+	Leads() bool
 
 	// Close ends the subscriptions and stops the backend's goroutines.
 	Close() error

@@ -20,6 +20,8 @@ type (
 	Shift       = fsm.Shift
 	ListQuery   = fsm.ListQuery
 	Holder      = fsm.Holder
+	Copy        = fsm.Copy
+	CopyState   = fsm.CopyState
 )
 
 // See the constants of the same names in fsm.
@@ -36,7 +38,17 @@ const (
 	Up       = fsm.Up
 	Down     = fsm.Down
 	Draining = fsm.Draining
+
+	Absent  = fsm.Absent
+	Joining = fsm.Joining
+	Live    = fsm.Live
+	Leaving = fsm.Leaving
+
+	LeaveTimeout = fsm.LeaveTimeout
 )
+
+// FoundHolder holds the streams that reached their origin without srsx; see [fsm.FoundHolder].
+var FoundHolder = fsm.FoundHolder //nolint:gochecknoglobals // a constant
 
 // ParseStream reads [vhost/]app/name; see [fsm.ParseStream].
 func ParseStream(text string) (Stream, error) { return fsm.ParseStream(text) }

@@ -48,7 +48,7 @@ func (p *Peer) lead(ctx context.Context) {
 	}
 	reconciler := quorum.NewReconciler(quorum.Config{
 		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.AwaitFuture,
-		Cluster: p.clusterID, Commands: p.commandVersion,
+		Cluster: p.clusterID, Commands: p.requiredVersion,
 		Peers: p.quorumPeers, Contacts: p.contacts, Changed: p.gossip.Changed(), Log: p.log,
 	})
 	p.reconciler.Store(reconciler)

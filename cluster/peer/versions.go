@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/cluster/quorum"
+	"srsx/fsm"
 )
 
 // oldestCommands is the command version that every release supports.
@@ -32,3 +33,10 @@ func (p *Peer) commandVersion() uint16 {
 
 // batchVersion is commandVersion in the width of a batch header.
 func (p *Peer) batchVersion() uint8 { return uint8(min(p.commandVersion(), math.MaxUint8)) }
+
+// requiredVersion returns the command version that a new member must support. A release without
+// copies may join until the cluster has used one of their commands.
+func (p *Peer) requiredVersion() (version uint16) {
+	p.View(func(s *fsm.State) { version = uint16(s.Version()) })
+	return max(version, min(p.commandVersion(), fsm.RunsVersion))
+}

@@ -185,7 +185,7 @@ func encode(batch []*proposal) []byte {
 	if len(commands) == 0 {
 		return nil
 	}
-	return fsm.AppendBatch(nil, fsm.FirstVersion, time.Time{}, commands) // Redis supplies the time
+	return fsm.AppendBatch(nil, fsm.VersionOf(commands...), time.Time{}, commands) // Redis supplies the time
 }
 
 // deliver gives each proposal its part of the results.

@@ -26,8 +26,9 @@ const (
 
 // presence is the result of the last heartbeat. It is immutable.
 type presence struct {
-	leader string // id
-	peers  []Peer // sorted by name
+	leader string               // id
+	peers  []Peer               // sorted by name
+	older  map[string]time.Time // when each peer without fsm.BatchVersion was last seen, by id
 }
 
 // errDuplicateID also occurs after a crash and restart, until the old lease expires.
@@ -86,7 +87,7 @@ var heartbeatScript string
 // heartbeat runs heartbeat.lua and stores the peer list.
 func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string, length int64, err error) {
 	self := n.config.Self()
-	self.ID = n.config.ID
+	self.ID, self.Commands = n.config.ID, fsm.BatchVersion
 	info, err := json.Marshal(self)
 	if err != nil {
 		return "", 0, err
@@ -117,7 +118,7 @@ func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string,
 		}
 	}
 	slices.SortFunc(peers, func(a, b Peer) int { return strings.Compare(a.Name, b.Name) })
-	n.presence.Store(&presence{leader, peers})
+	n.presence.Store(&presence{leader, peers, olderPeers(n.presence.Load().older, peers, time.Now())})
 	return leader, length, nil
 }
 

@@ -85,10 +85,10 @@ func (l *Log) rebase(ctx context.Context, newest position) (stored bool, err err
 //go:embed rebase.lua
 var rebaseScript string
 
-// baseOf encodes a base. Like entries it uses the first version: these peers do not negotiate.
+// baseOf encodes a base. Like entries it uses the oldest version that holds its content.
 func baseOf(s *fsm.Snapshot) ([]byte, error) {
 	var base bytes.Buffer
-	_, err := s.ForVersion(fsm.FirstVersion).WriteTo(&base)
+	_, err := s.WriteTo(&base)
 	return base.Bytes(), err
 }
 

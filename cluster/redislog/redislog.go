@@ -29,6 +29,7 @@ type Peer struct {
 	Streams  int    `json:"streams"`
 	Sessions int    `json:"sessions"`
 	Insecure bool   `json:"insecure"`
+	Commands uint8  `json:"commands"` // newest batch version that it reads; 0: a release that does not say
 	Leads    bool   `json:"-"`
 }
 
@@ -37,7 +38,7 @@ type Config struct {
 	LogConfig // ID is required; Open sets Observer to the handler
 
 	Handler Handler
-	// Self returns this peer's information; the node fills in ID.
+	// Self returns this peer's information; the node fills in ID and Commands.
 	Self func() Peer
 	// Media answers another peer's [Node.AskMedia].
 	Media func(question []byte) []byte

@@ -99,3 +99,4 @@ func (l *memoryLog) Ask(ctx context.Context, request []byte) ([]byte, error) {
 func (*memoryLog) Majority(context.Context, []byte) error { return errors.ErrUnsupported }
 func (*memoryLog) Await(context.Context, uint64) error    { return nil }
 func (*memoryLog) Decisive() error                        { return nil }
+func (*memoryLog) CommonVersion() uint8                   { return fsm.BatchVersion }

@@ -72,8 +72,11 @@ func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
 	if err := b.addSession(w, l); err != nil {
 		return err
 	}
-	if !slices.Contains(l.Placement.Holders, b.config.Holder) || w.Publish && !l.Placement.Publishing {
+	if !slices.Contains(l.Placement.Holders, b.config.Holder) || w.Publish && (!l.Placement.Publishing || l.Placement.Found()) {
 		b.reconciler.mark(w.Stream)
+	}
+	if l.Origin.Evacuating || w.Publish && (len(l.Placement.Copies) > 0 || b.policy.Load().Copies(w.Stream) > 1) {
+		b.mover.mark(w.Stream)
 	}
 	return nil
 }
@@ -116,6 +119,7 @@ func (b *Balancer) release(ctx context.Context, l *lb.Lease) (generation uint64,
 // Inherit implements lb.Balancer.
 func (b *Balancer) Inherit(l lb.Lease) {
 	b.inheritSession(&l)
+	b.mover.mark(l.Placement.Stream)
 	b.reconciler.mark(l.Placement.Stream)
 	b.syncStandalone(b.ctx)
 }

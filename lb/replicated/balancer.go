@@ -4,12 +4,14 @@
 //
 // Every peer serves placed streams from its own replica, even without a majority,
 // and its reconciler records the holds in the log afterwards. New streams go in
-// batches to the leader, whose decider chooses their origins.
+// batches to the leader, whose decider chooses their origins. Each peer's mover asks
+// the leader for the copies and moves that its publishers need.
 package replicated
 
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -38,6 +40,8 @@ type Node interface {
 	Now() time.Time
 	// Decisive returns nil if a leader is reachable, or the reason why not.
 	Decisive() error
+	// CommonVersion returns the newest batch version that every member reads.
+	CommonVersion() uint8
 }
 
 // Config of a [Balancer]. Zero values mean the defaults.
@@ -58,6 +62,8 @@ type Balancer struct {
 	config     Config
 	batcher    *batcher
 	reconciler *reconciler
+	mover      *mover
+	feeds      *feedReports
 	heartbeats *heartbeats
 	originLog  originLog
 	standalone *standalone // nil in a cluster
@@ -86,10 +92,13 @@ func New(config Config) *Balancer {
 		config:     config,
 		batcher:    newBatcher(),
 		reconciler: newReconciler(),
+		mover:      newMover(),
+		feeds:      newFeedReports(),
 		heartbeats: newHeartbeats(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),
 	}
+	b.firstTurn = crc32.ChecksumIEEE([]byte(config.Holder.Peer))
 	b.policy.Store(&config.Policy)
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	return b
@@ -106,6 +115,8 @@ func (b *Balancer) Run(ctx context.Context, node Node) {
 	loops.Go(func() { b.batchLoop(ctx, node) })
 	loops.Go(func() { b.reconcileLoop(ctx, node) })
 	loops.Go(func() { b.reportLoop(ctx, node) })
+	loops.Go(func() { b.moveLoop(ctx, node) })
+	loops.Go(func() { b.feedLoop(ctx, node) })
 	if b.config.Log != nil {
 		loops.Go(func() { b.originLogLoop(ctx) })
 	}
@@ -122,9 +133,10 @@ func (b *Balancer) Close() error {
 	return nil
 }
 
-// SetPolicy replaces the policy that this peer uses while it leads.
+// SetPolicy replaces the policy that this peer uses while it leads, and for its publishers' copies.
 func (b *Balancer) SetPolicy(p fsm.Policy) {
 	b.policy.Store(&p)
+	b.mover.markAll()
 	b.wakeWaiters()
 }
 
@@ -150,6 +162,9 @@ func (b *Balancer) Decisive() error {
 	return nil
 }
 
+// Leads implements lb.Balancer.
+func (b *Balancer) Leads() bool { return b.leader.Load() != nil }
+
 // Applied must be called after each log entry, in order and with exclusive access to s.
 func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
 	b.publish(s, results)
@@ -161,6 +176,7 @@ func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
 			}
 			b.originLog.observe(change)
 			b.checkChange(s, &results[i], change)
+			b.checkMove(change)
 		}
 	}
 }
@@ -173,6 +189,7 @@ func (b *Balancer) Restored(s *fsm.State) {
 	}
 	signal(b.originLog.changed)
 	b.reconciler.markAll()
+	b.mover.markAll()
 }
 
 // signal wakes the receiver of a channel of capacity 1 without blocking.

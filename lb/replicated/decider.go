@@ -65,6 +65,17 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	return place, nil
 }
 
+// chooseNext chooses the target of an AddCopy or Move. Call finish with that command afterwards.
+func (d *decider) chooseNext(s *fsm.State, w lb.Want, replaces lb.OriginID) (fsm.Candidate, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	chosen, err := d.policy().ChooseNext(s, d.queryLocked(w), replaces)
+	if err == nil {
+		d.pendingOn[chosen.Origin]++
+	}
+	return chosen, err
+}
+
 func checkProtocol(o *lb.Origin, p lb.Protocol) error {
 	if len(o.Endpoints.Of(p)) > 0 {
 		return nil
@@ -95,6 +106,10 @@ func (d *decider) finish(commands ...fsm.Command) {
 		case fsm.Place:
 			d.finishStreamLocked(c.Stream)
 			decrement(d.pendingOn, c.Origin)
+		case fsm.AddCopy:
+			decrement(d.pendingOn, c.To)
+		case fsm.Move:
+			decrement(d.pendingOn, c.To)
 		case fsm.PutOrigin:
 			delete(d.pendingOrigins, c.Origin.ID)
 		}

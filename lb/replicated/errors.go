@@ -20,7 +20,7 @@ type errorKind struct {
 var errorKinds = []errorKind{ //nolint:gochecknoglobals // a constant table
 	{1, lb.ErrNoOrigin, []error{fsm.ErrNoCandidate}},
 	{2, lb.ErrLimit, []error{fsm.ErrFull}},
-	{3, lb.ErrConflict, []error{fsm.ErrStale, fsm.ErrOriginDown, fsm.ErrDraining}},
+	{3, lb.ErrConflict, []error{fsm.ErrStale, fsm.ErrOriginDown, fsm.ErrDraining, fsm.ErrFound}},
 	{4, lb.ErrNotFound, []error{fsm.ErrUnknownOrigin, fsm.ErrUnknownStream}},
 	{5, lb.ErrDuplicateOrigin, nil},
 	{6, lb.ErrUndecided, nil},

@@ -249,3 +249,5 @@ func fakeOrigin(id string) lb.Origin {
 		Endpoints: lb.Endpoints{RTMP: []string{id + ".invalid:1935"}},
 	}
 }
+
+func (p *peer) CommonVersion() uint8 { return fsm.BatchVersion }

@@ -33,6 +33,7 @@ type leader struct {
 	tracker *liveness.Tracker
 	leases  *leases
 	audit   *publisherAudit
+	pacer   *pacer
 	polls   singleflight.Group
 	ctx     context.Context //nolint:containedctx // ends with the term
 	cancel  context.CancelFunc
@@ -68,7 +69,7 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 	ctx, cancel := context.WithCancel(ctx)
 	l := &leader{
 		node: node, decider: newDecider(b.policy.Load, b.config.Limits), leases: newLeases(b.config.LeaseTTL),
-		audit: newPublisherAudit(), ctx: ctx, cancel: cancel,
+		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel,
 	}
 	config, interval := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}, expiryInterval
 	if b.standalone != nil { // no voters to poll, and entries are cheap
@@ -118,6 +119,9 @@ func (l *leader) observe(s *fsm.State, change fsm.Change) {
 	if change.Origin == "" || !change.Stream.IsZero() {
 		return
 	}
+	if change.Kind == fsm.OriginDrains {
+		l.pacer.restart()
+	}
 	if o, known := s.Origin(change.Origin); known {
 		l.tracker.Watch(o)
 	} else {
@@ -130,7 +134,8 @@ func (l *leader) index() (index uint64) {
 	return index
 }
 
-// expiryLoop ends overdue drains, idle placements, lost publications and leases.
+// expiryLoop ends overdue drains and copies, idle placements, lost publications and leases. It also
+// moves the streams without a publisher off evacuating origins.
 func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 	ticker := lb.NewAlignedTicker(interval)
 	defer ticker.Stop()
@@ -143,10 +148,11 @@ func (l *leader) expiryLoop(ctx context.Context, interval time.Duration) {
 			logTime := l.node.Now()
 			l.node.View(func(s *fsm.State) {
 				expired := l.leases.due(s, now)
-				commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired)
+				commands = slices.Concat(s.Due(now, logTime, expiryBatch), l.audit.due(s, now, expired), expired, l.moveUnpublished(s, now))
 			})
 			if len(commands) > 0 {
 				_, _ = l.node.Propose(ctx, commands...) // retried at the next tick
+				l.decider.finish(commands...)
 			}
 		}
 	}
@@ -178,6 +184,8 @@ func (b *Balancer) HandleRequest(ctx context.Context, _ string, request []byte) 
 		return serveJSON(body, func(r lb.Registration) registerReply { return l.handleRegister(ctx, r) })
 	case requestReport:
 		return serveJSON(body, l.handleReport)
+	case requestMoves:
+		return serveJSON(body, func(r moveRequest) uint64 { return l.handleMoves(ctx, r) })
 	case requestEndings:
 		return json.Marshal(b.Endings())
 	default:

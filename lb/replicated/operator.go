@@ -2,7 +2,6 @@ package replicated
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"slices"
 	"time"
@@ -68,18 +67,6 @@ func (b *Balancer) Remove(ctx context.Context, id lb.OriginID) error {
 // SetWeight implements lb.Balancer.
 func (b *Balancer) SetWeight(ctx context.Context, id lb.OriginID, weight uint32) error {
 	return b.propose(ctx, fsm.Weigh{ID: id, Weight: weight})
-}
-
-// Move implements lb.Balancer. A lagging peer may name an outdated incarnation. It
-// catches up while the command is refused, and then retries.
-func (b *Balancer) Move(ctx context.Context, s lb.Stream, to lb.OriginID) error {
-	for {
-		o, _ := b.snapshot.Load().Origin(to)
-		err := b.propose(ctx, fsm.Move{Stream: s, To: to, Incarnation: o.Incarnation})
-		if now, _ := b.snapshot.Load().Origin(to); !errors.Is(err, lb.ErrConflict) || now.Incarnation == o.Incarnation {
-			return err
-		}
-	}
 }
 
 // Forget implements lb.Balancer.

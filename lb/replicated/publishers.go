@@ -85,7 +85,7 @@ func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command)
 func (a *publisherAudit) doubtLocked(s *fsm.State, h fsm.Holder, now time.Time) {
 	a.heard[h] = time.Time{}
 	for _, stream := range s.HeldBy(h) {
-		if p, _ := s.Placement(stream); p.Publishing {
+		if p, _ := s.Placement(stream); p.Publishing && !p.Found() {
 			a.doubts[p.Generation] = doubt{stream, now.Add(claimWindow)}
 		}
 	}

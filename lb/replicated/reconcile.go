@@ -155,7 +155,7 @@ func (b *Balancer) checkChange(s *fsm.State, result *fsm.Result, change fsm.Chan
 	switch change.Kind {
 	case fsm.OriginCameUp, fsm.OriginChanged: // its cap may have changed
 		b.reconciler.retryAll()
-	case fsm.Released, fsm.Forgotten:
+	case fsm.Released, fsm.Forgotten, fsm.CopyDropped:
 		b.reconciler.retryOne(change.Origin)
 	case fsm.Moved:
 		b.reconciler.retryOne(change.From)
@@ -173,7 +173,7 @@ func (b *Balancer) checkChange(s *fsm.State, result *fsm.Result, change fsm.Chan
 	if held && !inUse && b.reconciler.isPinned(change.Stream) {
 		return
 	}
-	if inUse != held || inUse && p.Generation != local.generation || local.publishers > 0 && !p.Publishing {
+	if inUse != held || inUse && p.Generation != local.generation || local.publishers > 0 && (!p.Publishing || p.Found()) {
 		b.reconciler.mark(change.Stream)
 	}
 }
@@ -249,6 +249,9 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 	}
 	if p.Publishing && p.Generation == unpublished && !publishing {
 		commands = append(commands, fsm.Unpublish{Stream: s, Generation: p.Generation})
+	}
+	if publishing && p.Found() && p.Generation == local.generation { // if the origin refuses ours, it is found again
+		commands = append(commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
 	}
 	switch {
 	case inUse && !placed:

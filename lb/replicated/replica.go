@@ -15,6 +15,8 @@ type replica struct {
 	// snapshot is read without a lock but stored under mu, so that code that
 	// holds mu sees it consistent with the sessions.
 	snapshot atomic.Pointer[fsm.Snapshot]
+	// firstTurn differs between peers, so that their first players use different copies.
+	firstTurn uint32
 
 	mu       sync.Mutex
 	sessions map[lb.Stream]*sessions
@@ -43,6 +45,9 @@ func (r *replica) publish(s *fsm.State, results []fsm.Result) {
 			if change.Kind == fsm.Forgotten {
 				delete(r.sessions, change.Stream) // they will be closed and must not reclaim it
 			}
+			if change.Kind == fsm.Promoted {
+				r.sessions[change.Stream].follow(change)
+			}
 			r.journal.add(change, s.Now())
 			wake = wake || mayUnblockAcquire(change.Kind)
 		}
@@ -54,7 +59,7 @@ func (r *replica) publish(s *fsm.State, results []fsm.Result) {
 
 func mayUnblockAcquire(kind fsm.ChangeKind) bool {
 	switch kind {
-	case fsm.OriginCameUp, fsm.OriginChanged, fsm.Released, fsm.Forgotten, fsm.Moved,
+	case fsm.OriginCameUp, fsm.OriginChanged, fsm.Released, fsm.Forgotten, fsm.Moved, fsm.Promoted, fsm.CopyLive, fsm.CopyDropped,
 		fsm.OriginWentDown: // its streams can now go to an origin with other protocols
 		return true
 	default:

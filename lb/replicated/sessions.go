@@ -4,29 +4,62 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
+	"srsx/fsm"
 	"srsx/lb"
 )
 
 // sessions counts this peer's sessions on one stream. They stay on their origin
 // when the placement ends, and adopt a new placement on the same origin.
 type sessions struct {
-	origin     lb.OriginID
+	origin     lb.OriginID // the primary, also for sessions on copies
 	generation uint64
 	earlier    []uint64 // other generations that open leases may carry
 	count      int
 	publishers int
+	fixed      int          // sessions that are not movable
+	feeders    int          // publishers that are movable
+	protocol   lb.Protocol  // of the first publisher
+	since      time.Time    // when the first publisher came
+	turn       uint32       // for spreading players
+	backoff    *feedBackoff // nil: no feed has failed
+}
+
+// add counts a lease n times.
+func (s *sessions) add(l *lb.Lease, n int) {
+	s.count += n
+	if l.Publish {
+		s.publishers += n
+	}
+	if !l.Movable {
+		s.fixed += n
+	} else if l.Publish {
+		s.feeders += n
+	}
+}
+
+// belongTo reports whether the sessions use a placement. Its primary may have changed.
+func (s *sessions) belongTo(p *lb.Placement) bool {
+	return s.origin == p.Origin || s.generation == p.Generation
+}
+
+// follow notes a promotion. s may be nil.
+func (s *sessions) follow(promoted fsm.Change) {
+	if s != nil && s.origin == promoted.From {
+		s.origin = promoted.Origin
+	}
 }
 
 func (s *sessions) covers(generation uint64) bool {
 	return s.generation == generation || slices.Contains(s.earlier, generation)
 }
 
-func (s *sessions) adopt(generation uint64) {
-	if generation != s.generation && !slices.Contains(s.earlier, s.generation) {
+func (s *sessions) adopt(p *lb.Placement) {
+	if p.Generation != s.generation && !slices.Contains(s.earlier, s.generation) {
 		s.earlier = append(s.earlier, s.generation)
 	}
-	s.generation = generation
+	s.origin, s.generation = p.Origin, p.Generation
 }
 
 // errNotPlaced means that a stream has no placement on a live origin.
@@ -44,9 +77,39 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease) error {
 	if err := checkProtocol(&l.Origin, w.Protocol); err != nil {
 		return err
 	}
-	l.Publish = w.Publish
-	r.countLocked(l)
+	l.Publish, l.Movable = w.Publish, w.Movable
+	switch s := r.countLocked(l); {
+	case w.Publish && s.publishers == 1:
+		s.protocol, s.since = w.Protocol, time.Now()
+	case w.Spread && !w.Publish && len(l.Placement.Copies) > 0:
+		s.turn++
+		r.spread(w, l, r.firstTurn+s.turn)
+	}
 	return nil
+}
+
+// spread gives the lease one of the live origins in turn. If none is usable, it keeps the primary.
+func (r *replica) spread(w lb.Want, l *lb.Lease, turn uint32) {
+	var usable []lb.Origin
+	for _, id := range liveOrigins(&l.Placement) {
+		if o, _ := r.snapshot.Load().Origin(id); !slices.Contains(w.Avoid, id) && len(o.Endpoints.Of(w.Protocol)) > 0 {
+			usable = append(usable, o)
+		}
+	}
+	if len(usable) > 0 {
+		l.Origin = usable[turn%uint32(len(usable))]
+	}
+}
+
+// liveOrigins returns the origins that players may use, the primary first.
+func liveOrigins(p *lb.Placement) []lb.OriginID {
+	live := []lb.OriginID{p.Origin}
+	for _, c := range p.Copies {
+		if c.State == lb.Live {
+			live = append(live, c.Origin)
+		}
+	}
+	return live
 }
 
 // inheritSession counts a session whose placement may be outdated. Sessions on the
@@ -55,24 +118,22 @@ func (r *replica) inheritSession(l *lb.Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	current, _, _ := r.Lookup(l.Placement.Stream)
-	if s := r.sessions[l.Placement.Stream]; s == nil || s.origin == l.Placement.Origin || s.origin != current.Origin {
+	if s := r.sessions[l.Placement.Stream]; s == nil || s.belongTo(&l.Placement) || s.origin != current.Origin {
 		r.countLocked(l)
 	}
 }
 
 // countLocked adds a session. Sessions on a previous origin no longer count.
-func (r *replica) countLocked(l *lb.Lease) {
+func (r *replica) countLocked(l *lb.Lease) *sessions {
 	p := &l.Placement
 	s := r.sessions[p.Stream]
-	if s == nil || s.origin != p.Origin {
+	if s == nil || !s.belongTo(p) {
 		s = &sessions{origin: p.Origin, generation: p.Generation}
 		r.sessions[p.Stream] = s
 	}
-	s.adopt(p.Generation)
-	s.count++
-	if l.Publish {
-		s.publishers++
-	}
+	s.adopt(p)
+	s.add(l, 1)
+	return s
 }
 
 // removeSession returns the sessions that remain after l. It returns false if l
@@ -84,10 +145,7 @@ func (r *replica) removeSession(l *lb.Lease) (remaining sessions, counted bool) 
 	if s == nil || !s.covers(l.Placement.Generation) {
 		return sessions{}, false
 	}
-	if l.Publish {
-		s.publishers--
-	}
-	if s.count--; s.count == 0 {
+	if s.add(l, -1); s.count == 0 {
 		delete(r.sessions, l.Placement.Stream)
 	}
 	return *s, true
@@ -109,8 +167,8 @@ func (r *replica) adoptPlacement(stream lb.Stream) (p lb.Placement, placed bool,
 	defer r.mu.Unlock()
 	p, placed = r.snapshot.Load().Placement(stream)
 	if s := r.sessions[stream]; s != nil {
-		if placed && s.origin == p.Origin {
-			s.adopt(p.Generation)
+		if placed && s.belongTo(&p) {
+			s.adopt(&p)
 		}
 		local = *s
 	}

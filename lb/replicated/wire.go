@@ -22,6 +22,7 @@ const (
 	requestReport   = 4
 	requestPlan     = 5
 	requestEndings  = 6
+	requestMoves    = 7
 )
 
 // errMalformed means that a request or reply cannot be decoded. Released peers

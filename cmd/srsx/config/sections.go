@@ -45,6 +45,7 @@ type Rule struct {
 	Match  string `yaml:"match"`
 	Pool   string `yaml:"pool"`
 	Backup string `yaml:"backup"`
+	Copies int    `yaml:"copies"`
 }
 
 // Limits is the section "limits". Zero selects the default, and a negative value means no limit.

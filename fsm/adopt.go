@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+)
+
+// ErrFound is the reason why a found stream stays on its origin.
+var ErrFound = errors.New("the stream reached its origin without srsx, so it cannot move")
+
+// FoundHolder holds the placements of streams that reached their origin without srsx. It has no
+// lease. Older releases take it for a peer, so found streams need no new format.
+var FoundHolder = Holder{Peer: "(origin)"} //nolint:gochecknoglobals // a constant
+
+// Found reports whether the stream reached its origin without srsx. Such a stream cannot move.
+func (p Placement) Found() bool { return slices.Contains(p.Holders, FoundHolder) }
+
+// Adopt places a found stream, unless it is published on a running origin. Unlike [Place], it also
+// accepts an origin that is draining or full, because the stream is there already.
+type Adopt struct {
+	Stream      Stream
+	Origin      OriginID
+	Incarnation Incarnation
+}
+
+func (c Adopt) apply(s *State) Result {
+	o, err := s.running(c.Origin, c.Incarnation)
+	if err != nil {
+		return Result{Err: err}
+	}
+	switch old := s.find(c.Stream); {
+	case c.Stream.tooLong():
+		return Result{Err: ErrTooLong}
+	case old == nil:
+		r := s.newRecord(c.Stream, o)
+		s.insert(r)
+		s.emit(r.change(Placed, ""))
+	case old.publishing && s.findOrigin(old.origin.id).State != Down:
+		return Result{Placement: s.placement(old)}
+	case old.origin.id != o.ID:
+		s.move(old, o, "found")
+	}
+	return s.hold(s.find(c.Stream), Place{Holder: FoundHolder, Publish: true})
+}
+
+// AdoptCommands returns the commands of a batch version that place a found stream, if it needs any.
+// Streams are found without an operator's action, so it avoids Adopt while a rollback is possible.
+func (s *State) AdoptCommands(stream Stream, o Origin, version uint8) []Command {
+	r, accepts := s.find(stream), s.Accepts(o.ID, o.Incarnation)
+	placed := r != nil && s.findOrigin(r.origin.id).State != Down
+	place := Place{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation, Holder: FoundHolder, Publish: true}
+	switch {
+	case o.State == Down, stream.tooLong(), placed && (r.publishing || len(r.origin.copies) > 0):
+		return nil
+	case placed && r.origin.id == o.ID, !placed && accepts:
+		return []Command{place}
+	case accepts && s.version < CopiesVersion: // players are waiting on another origin
+		return []Command{Move{Stream: stream, To: o.ID, Incarnation: o.Incarnation}, place}
+	case version >= CopiesVersion:
+		return []Command{Adopt{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation}}
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,135 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// maxFailure bounds the text of a feed's failure in the log, in characters. An origin may choose it.
+const maxFailure = 200
+
+// feed is a publisher's connection to one origin.
+type feed struct {
+	stream lb.Stream
+	origin lb.OriginID
+}
+
+func (f feed) compare(o feed) int {
+	return cmp.Or(f.stream.Compare(o.stream), cmp.Compare(f.origin, o.origin))
+}
+
+// feedReports holds the latest report of each feed until it is in the log.
+type feedReports struct {
+	wake chan struct{}
+
+	mu      sync.Mutex
+	pending map[feed]fsm.Command
+}
+
+func newFeedReports() *feedReports {
+	return &feedReports{wake: make(chan struct{}, 1), pending: make(map[feed]fsm.Command)}
+}
+
+func (r *feedReports) put(f feed, report fsm.Command) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.pending[f] = report
+	signal(r.wake)
+}
+
+// takeInto moves the reports to a map, where they replace older ones.
+func (r *feedReports) takeInto(unsent map[feed]fsm.Command) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.Copy(unsent, r.pending)
+	clear(r.pending)
+}
+
+// FeedStarted implements lb.Balancer.
+func (b *Balancer) FeedStarted(l lb.Lease, id lb.OriginID) {
+	if p, ok := b.copiedTo(&l, id); ok {
+		b.feeds.put(feed{p.Stream, id}, fsm.StartCopy{Stream: p.Stream, Generation: p.Generation, Origin: id})
+	}
+}
+
+// FeedEnded implements lb.Balancer.
+func (b *Balancer) FeedEnded(l lb.Lease, id lb.OriginID, cause error) {
+	p, ok := b.copiedTo(&l, id)
+	if !ok {
+		return
+	}
+	drop := fsm.DropCopy{Stream: p.Stream, Generation: p.Generation, Origin: id}
+	if cause != nil {
+		drop.Failure = fmt.Sprintf("%.*s", maxFailure, cause)
+		b.noteFailure(feed{p.Stream, id}, cause)
+	}
+	b.feeds.put(feed{p.Stream, id}, drop)
+}
+
+// copiedTo returns the current placement of a lease, if it has this origin and another.
+func (b *Balancer) copiedTo(l *lb.Lease, id lb.OriginID) (lb.Placement, bool) {
+	p, _, local := b.adoptPlacement(l.Placement.Stream)
+	current := local.generation == p.Generation && local.covers(l.Placement.Generation)
+	return p, current && len(p.Copies) > 0 && p.StateOn(id) != lb.Absent
+}
+
+func (b *Balancer) feedLoop(ctx context.Context, node Node) {
+	unsent := make(map[feed]fsm.Command)
+	for wait(ctx, b, b.feeds.wake) {
+		b.feeds.takeInto(unsent)
+		var commands []fsm.Command
+		for _, f := range slices.SortedFunc(maps.Keys(unsent), feed.compare) {
+			commands = append(commands, unsent[f])
+		}
+		if len(commands) == 0 || b.proposeCorrections(ctx, node, commands) == nil {
+			clear(unsent)
+		} else if wait(ctx, b, time.After(reconcileBackoff)) {
+			signal(b.feeds.wake)
+		}
+	}
+}
+
+// Backoff of a stream's next copy or move. The first failure has none, unless it is a refusal.
+const (
+	minFeedBackoff = time.Second
+	refusalBackoff = 10 * time.Second
+	maxFeedBackoff = time.Minute
+)
+
+// feedBackoff records the recent failures of a stream's feeds. It is immutable.
+type feedBackoff struct {
+	delay time.Duration // after the next failure
+	until time.Time
+	avoid []lb.OriginID
+}
+
+// noteFailure delays the next attempt. That avoids an origin that failed. It does not avoid one that
+// refused, or the publisher would be offered to every origin until one accepts it.
+func (r *replica) noteFailure(f feed, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.sessions[f.stream]
+	if s == nil {
+		return
+	}
+	var next feedBackoff
+	if s.backoff != nil && time.Since(s.backoff.until) < maxFeedBackoff {
+		next = *s.backoff
+	}
+	if errors.Is(cause, lb.ErrRefused) {
+		next.delay = max(next.delay, refusalBackoff)
+	} else if !slices.Contains(next.avoid, f.origin) {
+		next.avoid = slices.Concat(next.avoid, []lb.OriginID{f.origin})
+	}
+	next.until, next.delay = time.Now().Add(next.delay), min(max(2*next.delay, minFeedBackoff), maxFeedBackoff)
+	s.backoff = &next
+}

@@ -1,0 +1,65 @@
+package replicated
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+// Adopt implements lb.Balancer. It skips streams beyond this peer's limits and returns ErrLimit.
+func (b *Balancer) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stream) (refused error) {
+	node, err := b.runningNode()
+	if err != nil {
+		return err
+	}
+	var commands []fsm.Command
+	limits, version := newDecider(b.policy.Load, b.config.Limits), node.CommonVersion()
+	node.View(func(s *fsm.State) {
+		o, known := s.Origin(id)
+		if !known {
+			refused = fsm.ErrUnknownOrigin
+			return
+		}
+		for _, stream := range streams {
+			if _, placed := s.Placement(stream); !placed {
+				if full := limits.admitStreamLocked(s, stream); full != nil { // limits is not shared
+					refused = full
+					continue
+				}
+			}
+			if b.sessionsOn(stream).publishers == 0 {
+				commands = append(commands, s.AdoptCommands(stream, o, version)...)
+			}
+		}
+	})
+	return cmp.Or(proposeAll(ctx, node, commands), translate(refused))
+}
+
+// Disown implements lb.Balancer. The placements expire as after any last session.
+func (b *Balancer) Disown(ctx context.Context, id lb.OriginID, streams ...lb.Stream) error {
+	node, err := b.runningNode()
+	if err != nil {
+		return err
+	}
+	var commands []fsm.Command
+	for _, s := range streams {
+		if p, _, _ := b.Lookup(s); p.Found() && p.Origin == id {
+			commands = append(commands,
+				fsm.Unpublish{Stream: s, Generation: p.Generation}, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
+		}
+	}
+	return proposeAll(ctx, node, commands)
+}
+
+// proposeAll ignores refused commands. The state has then changed, and the caller polls again.
+func proposeAll(ctx context.Context, node Node, commands []fsm.Command) error {
+	for chunk := range slices.Chunk(commands, reconcileBatch) {
+		if _, err := node.Propose(ctx, chunk...); err != nil {
+			return undecided(err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,134 @@
+package replicated
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"srsx/fsm"
+	"srsx/lb"
+)
+
+const (
+	// movesPerSecond limits the copies and moves that start in the whole cluster. Each makes all
+	// players of a stream connect again.
+	movesPerSecond = 64
+	// fixedTTL is how long a report of sessions that cannot move is valid.
+	fixedTTL = 3 * time.Second
+	// reportTime is how long the peers get for such reports after a drain or a term has started.
+	reportTime = 4 * moveInterval
+)
+
+// moveRequest is a mover's request to the leader. The reply is the log index of the result.
+type moveRequest struct {
+	Needs []moveNeed
+	// Fixed lists the generations with sessions that cannot move and may stay until a deadline.
+	Fixed []uint64
+}
+
+// moveNeed asks for a further origin for a publisher.
+type moveNeed struct {
+	lb.Want
+	Generation uint64
+	Live       int         // live origins that the peer saw
+	Replaces   lb.OriginID // an evacuating origin; empty: a copy is missing
+}
+
+// pacer decides when the leader starts a move.
+type pacer struct {
+	limiter *rate.Limiter
+
+	mu      sync.Mutex
+	started time.Time            // of the term or the latest drain
+	fixed   map[uint64]time.Time // generation to its latest report
+}
+
+func newPacer() *pacer {
+	return &pacer{limiter: rate.NewLimiter(movesPerSecond, movesPerSecond/2), started: time.Now(), fixed: make(map[uint64]time.Time)}
+}
+
+func (p *pacer) restart() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.started = time.Now()
+}
+
+// noteFixed adds reports and drops the expired ones.
+func (p *pacer) noteFixed(generations []uint64, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.fixed, func(_ uint64, at time.Time) bool { return now.Sub(at) > fixedTTL })
+	for _, generation := range generations {
+		p.fixed[generation] = now
+	}
+}
+
+// mustWait reports whether a placement has, or may have, sessions that stay until a deadline.
+func (p *pacer) mustWait(generation uint64, now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return now.Sub(p.started) < reportTime || now.Sub(p.fixed[generation]) <= fixedTTL
+}
+
+// handleMoves starts as many of the copies and moves as the pace allows. The peer repeats the rest.
+func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) {
+	now := time.Now()
+	l.pacer.noteFixed(r.Fixed, now)
+	var commands []fsm.Command
+	l.node.View(func(s *fsm.State) {
+		for _, need := range r.Needs {
+			// Publishers that must reconnect are not paced, so that they are told first.
+			if need.Movable && l.pacer.limiter.TokensAt(now) < 1 || !l.isDue(s, need, now) {
+				continue
+			}
+			if c, ok := l.commandFor(s, need); ok {
+				l.pacer.limiter.AllowN(now, 1)
+				commands = append(commands, c)
+			}
+		}
+	})
+	if len(commands) > 0 {
+		_, _ = l.node.Propose(ctx, commands...)
+		l.decider.finish(commands...)
+	}
+	return l.index()
+}
+
+// isDue checks a need against the leader's state, because the peer's may lag.
+func (l *leader) isDue(s *fsm.State, need moveNeed, now time.Time) bool {
+	p, _ := s.Placement(need.Stream)
+	primary, _ := s.Origin(p.Origin)
+	if p.Generation != need.Generation || !p.Publishing || primary.State == lb.Down || isJoining(&p) || len(liveOrigins(&p)) != need.Live {
+		return false
+	}
+	from, _ := s.Origin(need.Replaces)
+	return need.Replaces == "" || from.Evacuating && p.StateOn(from.ID) == lb.Live && (!from.HasDeadline() || !l.pacer.mustWait(p.Generation, now))
+}
+
+// commandFor returns false if no origin can take the stream. It then stays where it is.
+func (l *leader) commandFor(s *fsm.State, need moveNeed) (fsm.Command, bool) {
+	to, err := l.decider.chooseNext(s, need.Want, need.Replaces)
+	if !need.Movable {
+		return fsm.Move{Stream: need.Stream, To: to.Origin, Incarnation: to.Incarnation}, err == nil
+	}
+	return fsm.AddCopy{Stream: need.Stream, Generation: need.Generation, To: to.Origin, Incarnation: to.Incarnation, Replaces: need.Replaces}, err == nil
+}
+
+// moveUnpublished returns the commands for the streams on evacuating origins that no mover asks for.
+func (l *leader) moveUnpublished(s *fsm.State, now time.Time) (commands []fsm.Command) {
+	for o := range s.Evacuating() {
+		for _, p := range s.Unpublished(o.ID, expiryBatch) {
+			if l.pacer.mustWait(p.Generation, now) {
+				continue
+			}
+			w := lb.Want{Stream: p.Stream, Protocol: o.Endpoints.First(), Movable: true}
+			if c, ok := l.commandFor(s, moveNeed{Want: w, Generation: p.Generation, Replaces: o.ID}); ok {
+				commands = append(commands, c)
+			}
+		}
+	}
+	return commands
+}
