@@ -36,6 +36,13 @@ type Request struct {
 	// Shared means that another session of this peer fetches the stream and holds its placement.
 	// This session has no origin.
 	Shared bool
+	// Movable means that the protocol uses the session's [Follower]. Other sessions are canceled
+	// when their stream leaves their origin.
+	Movable bool
+	// Primary keeps a player off the stream's further copies, as HLS needs.
+	Primary bool
+	// Origin, if not empty, is the copy that the client is connected to already.
+	Origin lb.OriginID
 	// MaxWait, if not 0, shortens the place timeout for clients that give up sooner.
 	MaxWait time.Duration
 	// Connected is when the client connected, for traces; zero: just now.
@@ -88,10 +95,13 @@ type Opener interface {
 
 // Session is one client's use of one stream, from Open until End.
 type Session interface {
+	Follower
+
 	// Context is canceled when the session must end. It derives from the context of Open.
 	Context() context.Context
 
-	// Origin returns the stream's origin. Dial and Unreachable may change it until media flows.
+	// Origin returns the session's origin. Dial and Unreachable may change it until media flows,
+	// and again after Recover.
 	Origin() lb.Origin
 
 	// Dial connects to the origin. On failure it ejects the origin and reports it to the balancer.

@@ -92,6 +92,7 @@ var translations = []translation{ //nolint:gochecknoglobals // a constant table
 
 	// Operators see the root cause, while clients learn first that no origin could be chosen.
 	{err: ErrUnreachable, class: "origin"},
+	{err: ErrOriginLost, class: "origin"},
 	{err: lb.ErrNoOrigin, acquire: "no_origin"},
 	{err: lb.ErrNotFound, api: 404},
 	{err: lb.ErrDuplicateOrigin, api: 409},

@@ -46,20 +46,23 @@ type message struct {
 	// To the successor.
 	Update  *update         `json:"news,omitempty"`
 	Acquire *acquireRequest `json:"want,omitempty"`
+	Reports []report        `json:"reports,omitempty"`
 
 	// To the predecessor.
-	Reply *acquireReply `json:"answer,omitempty"`
-	End   *endRequest   `json:"end,omitempty"`
+	Reply   *acquireReply `json:"answer,omitempty"`
+	End     *endRequest   `json:"end,omitempty"`
+	Changes []change      `json:"changes,omitempty"`
 }
 
 // update lists the changes in the predecessor's sessions.
 type update struct {
 	Started []routing.Running   `json:"begun,omitempty"`
 	Bytes   map[uint64][2]int64 `json:"carried,omitempty"` // in and out since the last update, by id
+	Moved   []routing.Running   `json:"moved,omitempty"`   // to another origin or placement
 	Ended   []uint64            `json:"ended,omitempty"`
 }
 
-func (u *update) isEmpty() bool { return len(u.Started)+len(u.Bytes)+len(u.Ended) == 0 }
+func (u *update) isEmpty() bool { return len(u.Started)+len(u.Bytes)+len(u.Moved)+len(u.Ended) == 0 }
 
 // acquireRequest asks for the origin of a client that connected to the predecessor before the
 // handover and named its stream after it.
@@ -85,6 +88,7 @@ type endRequest struct {
 func (e endRequest) reason() error {
 	for _, known := range []error{
 		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrShutdown,
+		proxy.ErrOriginLost, proxy.ErrReplaced,
 	} {
 		if known.Error() == e.Reason {
 			return known

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy/routing"
 )
 
@@ -17,6 +19,7 @@ type Predecessor struct {
 
 	udp     map[string]*sharedSocket
 	mirrors map[uint64]*routing.Mirror // by session id
+	changes *outbox[change]
 }
 
 // AwaitPredecessor reports that this process is ready, and waits for the predecessor's state. From
@@ -33,7 +36,7 @@ func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, erro
 	if err != nil {
 		return nil, State{}, fmt.Errorf("%s: %w", EnvInherited, err)
 	}
-	old := &Predecessor{link: newLink(conn), udp: p.udp, mirrors: make(map[uint64]*routing.Mirror)}
+	old := &Predecessor{link: newLink(conn), udp: p.udp, mirrors: make(map[uint64]*routing.Mirror), changes: newOutbox[change]()}
 	m, err := old.exchange(ctx, message{Ready: true}, func(m message) bool { return m.State != nil })
 	if err != nil {
 		return nil, State{}, errors.Join(err, conn.Close())
@@ -44,7 +47,8 @@ func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, erro
 // Mirror registers sessions of the predecessor with the router of this process.
 func (p *Predecessor) Mirror(router *routing.Router, sessions []routing.Running) {
 	for _, running := range sessions {
-		mirror, err := router.Mirror(running)
+		id, stream := running.ID, running.Stream
+		mirror, err := router.Mirror(running, func(event lb.Event) { p.changes.add(change{ID: id, Stream: stream, Event: event}) })
 		if err != nil { // this process is shutting down
 			_ = p.send(message{End: &endRequest{running.ID, err.Error()}})
 			continue
@@ -85,6 +89,7 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 			mirror.Close()
 		}
 	}()
+	requests.Go(func() { p.changes.run(ctx, func(batch []change) { p.sendChanges(router.Balancer(), batch) }) })
 	for {
 		m, err := p.receive(ctx)
 		switch {
@@ -95,6 +100,9 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 		case m.Acquire != nil:
 			requests.Go(func() { p.acquire(ctx, router, m.Acquire) })
 		}
+		for i := range m.Reports {
+			m.Reports[i].apply(router.Balancer())
+		}
 	}
 }
 
@@ -104,6 +112,14 @@ func (p *Predecessor) apply(router *routing.Router, u *update) {
 		if mirror := p.mirrors[id]; mirror != nil {
 			mirror.Count(bytes[0], bytes[1])
 		}
+	}
+	for _, running := range u.Moved {
+		if mirror := p.mirrors[running.ID]; mirror != nil {
+			mirror.Update(running)
+		}
+	}
+	for _, running := range slices.Concat(u.Started, u.Moved) {
+		router.Notify(running.ID, lb.Event{}) // events may have passed before this update
 	}
 	for _, id := range u.Ended {
 		if mirror := p.mirrors[id]; mirror != nil {

@@ -23,12 +23,22 @@ type Successor struct {
 	PID int
 
 	tunnels  map[*sharedSocket]net.Conn
-	reported map[uint64][2]int64 // bytes in and out of each session, as last sent
-	done     chan struct{}       // closed when Run returns
+	reported map[uint64]progress // of each session, as last sent
+	reports  *outbox[report]
+	done     chan struct{} // closed when Run returns
 
-	mu      sync.Mutex // guards the fields below
-	pending map[uint64]chan acquireReply
-	lastID  uint64
+	mu         sync.Mutex // guards the fields below
+	pending    map[uint64]chan acquireReply
+	lastID     uint64
+	placements map[lb.Stream]lb.Placement // as the successor has sent them
+	origins    map[lb.OriginID]lb.Origin
+}
+
+// progress is what can change in a session.
+type progress struct {
+	in, out    int64 // bytes
+	origin     lb.OriginID
+	generation uint64
 }
 
 // StartSuccessor runs cmd with the ports and the lock, and waits until it is ready. After an error
@@ -65,7 +75,8 @@ func (p *Ports) newSuccessor(start func([]*os.File) error) (*Successor, error) {
 	}
 	s := &Successor{
 		link: newLink(conn), tunnels: make(map[*sharedSocket]net.Conn),
-		done: make(chan struct{}), pending: make(map[uint64]chan acquireReply),
+		done: make(chan struct{}), pending: make(map[uint64]chan acquireReply), reports: newOutbox[report](),
+		placements: make(map[lb.Stream]lb.Placement), origins: make(map[lb.OriginID]lb.Origin),
 	}
 	files, err := p.export(s.tunnels)
 	files = append(files, theirs)
@@ -116,6 +127,7 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 	defer updates.Wait()
 	defer cancel()
 	updates.Go(func() { s.sendUpdates(ctx, router) })
+	updates.Go(func() { s.reports.run(ctx, func(batch []report) { _ = s.send(message{Reports: batch}) }) })
 	defer close(s.done)
 	for {
 		m, err := s.receive(ctx)
@@ -124,8 +136,13 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 			return
 		case m.End != nil:
 			router.End(m.End.ID, m.End.reason())
+		case m.Changes != nil:
+			s.applyChanges(router, m.Changes)
 		case m.Reply != nil:
 			s.mu.Lock()
+			if l := &m.Reply.Lease; l.Placement.Generation > s.placements[l.Placement.Stream].Generation {
+				s.placements[l.Placement.Stream], s.origins[l.Origin.ID] = l.Placement, l.Origin
+			}
 			if reply := s.pending[m.Reply.ID]; reply != nil {
 				reply <- *m.Reply // buffered
 			}
@@ -152,16 +169,20 @@ func (s *Successor) sendUpdates(ctx context.Context, router *routing.Router) {
 // diff returns the changes since its last call.
 func (s *Successor) diff(sessions []routing.Running) update {
 	u := update{Bytes: make(map[uint64][2]int64)}
-	now := make(map[uint64][2]int64, len(sessions))
+	now := make(map[uint64]progress, len(sessions))
 	for _, running := range sessions {
-		bytes := [2]int64{running.BytesIn, running.BytesOut}
-		now[running.ID] = bytes
+		p := progress{running.BytesIn, running.BytesOut, running.Origin, running.Placement.Generation}
+		now[running.ID] = p
 		before, known := s.reported[running.ID]
-		switch {
-		case !known:
+		if !known {
 			u.Started = append(u.Started, running)
-		case before != bytes:
-			u.Bytes[running.ID] = [2]int64{bytes[0] - before[0], bytes[1] - before[1]}
+			continue
+		}
+		if p != before {
+			u.Bytes[running.ID] = [2]int64{p.in - before.in, p.out - before.out}
+		}
+		if p.origin != before.origin || p.generation != before.generation {
+			u.Moved = append(u.Moved, running)
 		}
 	}
 	for id := range s.reported {
@@ -172,58 +193,3 @@ func (s *Successor) diff(sessions []routing.Running) update {
 	s.reported = now
 	return u
 }
-
-// Balancer returns a balancer that forwards Acquire to the successor. The old balancer still
-// answers reads, from its last state.
-func (s *Successor) Balancer(old lb.Balancer) lb.Balancer { return remoteBalancer{old, s} }
-
-type remoteBalancer struct {
-	lb.Balancer // closed, or about to be
-
-	successor *Successor
-}
-
-// Acquire wraps every error in lb.ErrUndecided, because a client that retries reaches the
-// successor.
-func (b remoteBalancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
-	s := b.successor
-	reply := make(chan acquireReply, 1)
-	s.mu.Lock()
-	s.lastID++
-	id := s.lastID
-	s.pending[id] = reply
-	s.mu.Unlock()
-	defer func() {
-		s.mu.Lock()
-		delete(s.pending, id)
-		s.mu.Unlock()
-	}()
-	wait := time.Minute
-	if deadline, ok := ctx.Deadline(); ok {
-		wait = time.Until(deadline)
-	}
-	if err := s.send(message{Acquire: &acquireRequest{ID: id, Want: w, Wait: wait}}); err != nil {
-		return lb.Lease{}, fmt.Errorf("%w: %w", lb.ErrUndecided, err)
-	}
-	select {
-	case a := <-reply:
-		if a.Refused != "" {
-			return lb.Lease{}, fmt.Errorf("%w: %s", lb.ErrUndecided, a.Refused)
-		}
-		return a.Lease, nil
-	case <-s.done:
-		return lb.Lease{}, fmt.Errorf("%w: the new process has exited", lb.ErrUndecided)
-	case <-ctx.Done():
-		return lb.Lease{}, fmt.Errorf("%w: %w", lb.ErrUndecided, ctx.Err())
-	}
-}
-
-// Release and Inherit do nothing, because the successor's mirrors hold the placements.
-func (remoteBalancer) Release(lb.Lease) {}
-
-func (remoteBalancer) Inherit(lb.Lease) {}
-
-// Events returns no events, because the successor decides which sessions end.
-func (remoteBalancer) Events() (events <-chan lb.Event, cancel func()) { return nil, func() {} }
-
-func (remoteBalancer) Decisive() error { return nil }

@@ -28,7 +28,14 @@ type Config struct {
 	// PublishedElsewhere reports whether another peer has a publisher of the stream that started
 	// before a time. It must have a timeout. nil: this peer is alone.
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream, before time.Time) bool
+	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
+	EvictElsewhere func(ctx context.Context, stream lb.Stream) time.Duration
 
+	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
+	PublisherGrace time.Duration
+	// CheckInterval is the time between health checks of each origin in use. By default an origin is
+	// checked only when a connection to it ends.
+	CheckInterval time.Duration
 	// PlaceTimeout is how long a client waits for an origin; default 5 s.
 	PlaceTimeout time.Duration
 	// Dial connects to an origin; default: TCP with keepalive.

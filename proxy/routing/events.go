@@ -8,16 +8,12 @@ import (
 	"srsx/proxy/sessions"
 )
 
-// followEvents ends the sessions that events affect, until the subscription or ctx ends.
+// followEvents notifies the sessions that events affect, until the subscription or ctx ends.
 func followEvents(ctx context.Context, u *upstream, table *sessions.Table) {
 	balancer := u.Balancer()
 	events, cancel := balancer.Events()
 	defer cancel()
-	// Catch up on missed events. If a placement still exists, a restored backup has brought it back.
-	endSessions(table, func(l lb.Lease) bool {
-		now, _, placed := balancer.Lookup(l.Placement.Stream)
-		return placed && now.Generation == l.Placement.Generation && now.Origin == l.Placement.Origin
-	}, balancer.Endings()...)
+	catchUp(balancer, table)
 	for {
 		select {
 		case <-ctx.Done():
@@ -29,40 +25,45 @@ func followEvents(ctx context.Context, u *upstream, table *sessions.Table) {
 			if event.Kind == lb.OriginRemoved || event.Kind == lb.OriginUp {
 				u.ejected.forget(event.Origin)
 			}
-			endSessions(table, func(lb.Lease) bool { return false }, event)
+			affected := table.OfStream(event.Stream)
+			if event.Stream.IsZero() {
+				affected = table.All()
+			}
+			for _, e := range affected {
+				// A shared session follows the one that fetches its stream. A publisher may feed any origin.
+				if !e.Request.Shared && (!event.Stream.IsZero() || e.Request.Publish || e.Origin().ID == event.Origin) {
+					e.Owner.Notify(event)
+				}
+			}
 		}
 	}
 }
 
-// endSessions cancels the sessions that events affect, except those that keep returns true for.
-// A failed origin ends no session here: the session's own connection reports that.
-func endSessions(table *sessions.Table, keep func(lb.Lease) bool, events ...lb.Event) {
-	end := func(e *sessions.Entry, event lb.Event) {
+// catchUp gives each session the ending that it has missed, if any, and a look at the current state.
+func catchUp(balancer lb.Balancer, table *sessions.Table) {
+	ofStream, ofOrigin := make(map[lb.Stream][]lb.Event), make(map[lb.OriginID]lb.Event)
+	for _, event := range balancer.Endings() {
+		if !event.Stream.IsZero() {
+			ofStream[event.Stream] = append(ofStream[event.Stream], event)
+		} else if event.Generation > ofOrigin[event.Origin].Generation {
+			ofOrigin[event.Origin] = event
+		}
+	}
+	for _, e := range table.All() {
+		if e.Request.Shared {
+			continue
+		}
 		lease, _ := e.Lease()
-		if reason := endReason(lease, event); reason != nil && !keep(lease) {
-			e.Cancel(reason)
+		// If the placement still exists, a restored backup has brought it back.
+		now, _, placed := balancer.Lookup(e.Request.Stream)
+		if placed && now.Generation == lease.Placement.Generation && now.StateOn(lease.Origin.ID) != lb.Absent {
+			e.Owner.Notify(lb.Event{})
+			continue
 		}
-	}
-	latest := make(map[lb.OriginID]lb.Event) // so that all origins need only one pass over the table
-	for _, event := range events {
-		switch event.Kind {
-		case lb.StreamMoved, lb.StreamForgotten:
-			for _, e := range table.OfStream(event.Stream) {
-				if !e.Request.Shared { // it ends with the session that fetches its stream
-					end(e, event)
-				}
-			}
-		case lb.OriginDrained, lb.OriginRemoved:
-			if event.Generation > latest[event.Origin].Generation {
-				latest[event.Origin] = event
-			}
-		default:
+		for _, event := range ofStream[e.Request.Stream] {
+			e.Owner.Notify(event)
 		}
-	}
-	if len(latest) > 0 {
-		for _, e := range table.All() {
-			end(e, latest[e.Origin().ID])
-		}
+		e.Owner.Notify(ofOrigin[lease.Origin.ID])
 	}
 }
 

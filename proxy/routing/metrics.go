@@ -17,6 +17,7 @@ import (
 type metrics struct {
 	opened    *prometheus.CounterVec   // kind, direction
 	ended     *prometheus.CounterVec   // kind, direction, reason
+	moved     *prometheus.CounterVec   // kind, direction, reason
 	refusals  *prometheus.CounterVec   // kind, direction, reason
 	dials     *prometheus.CounterVec   // protocol, result
 	dialTime  *prometheus.HistogramVec // protocol
@@ -37,6 +38,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	return &metrics{
 		opened:    counter("srsx_sessions_opened_total", "Media sessions admitted.", "kind", "direction"),
 		ended:     counter("srsx_sessions_ended_total", "Media sessions ended, by reason.", "kind", "direction", "reason"),
+		moved:     counter("srsx_sessions_moved_total", "Media sessions that went on at another origin, by reason.", "kind", "direction", "reason"),
 		refusals:  counter("srsx_refusals_total", "Media sessions refused, by reason.", "kind", "direction", "reason"),
 		dials:     counter("srsx_dials_total", "Connections to origins tried, by result.", "protocol", "result"),
 		dialTime:  histogram("srsx_dial_seconds", "Duration of connection attempts to origins, including failed ones."),

@@ -12,6 +12,7 @@ import (
 type Running struct {
 	sessions.Info
 	Placement lb.Placement // zero if the session holds none
+	Movable   bool         // see proxy.Request
 }
 
 // Running returns the open sessions, including mirrors.
@@ -19,7 +20,7 @@ func (r *Router) Running() []Running {
 	all := r.All()
 	running := make([]Running, len(all))
 	for i, e := range all {
-		running[i].Info = e.Info()
+		running[i].Info, running[i].Movable = e.Info(), e.Request.Movable
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
 		}
@@ -30,23 +31,25 @@ func (r *Router) Running() []Running {
 // Mirror stands for a session that the old process still serves after a hot restart. It is listed,
 // counted and canceled under the same id, and holds the placement. The old process does the rest.
 type Mirror struct {
-	sessions.Entry
-	ctx    context.Context //nolint:containedctx // returned by Context
-	router *Router
+	route
+	ctx     context.Context //nolint:containedctx // returned by Context
+	router  *Router
+	forward func(lb.Event)
 }
 
-// Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown].
-func (r *Router) Mirror(s Running) (*Mirror, error) {
+// Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown]. The mirror
+// of a movable session passes its events to forward, which must not block.
+func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	held := !s.Placement.Stream.IsZero()
-	lease := lb.Lease{Placement: s.Placement, Origin: lb.Origin{ID: s.Origin}, Publish: s.Publish}
-	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held}
+	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
 	ctx, cancel := context.WithCancelCause(context.Background())
-	m := &Mirror{Entry: sessions.Entry{ID: s.ID, Request: req, Started: s.Started, Cancel: cancel}, ctx: ctx, router: r}
-	m.Count(s.BytesIn, s.BytesOut)
-	m.SetLease(lease, held)
-	if held {
-		r.Balancer().Inherit(lease)
+	m := &Mirror{
+		route: route{Entry: sessions.Entry{ID: s.ID, Request: req, Started: s.Started, Cancel: cancel}, upstream: &r.upstream},
+		ctx:   ctx, router: r, forward: forward,
 	}
+	m.Owner = m
+	m.Count(s.BytesIn, s.BytesOut)
+	m.Update(s)
 	if m.takesSlot() {
 		r.gate.sessions.Inherit(s.Client.Addr())
 	}
@@ -55,6 +58,32 @@ func (r *Router) Mirror(s Running) (*Mirror, error) {
 		return nil, err
 	}
 	return m, nil
+}
+
+// Notify implements sessions.Owner.
+func (m *Mirror) Notify(event lb.Event) {
+	if m.Request.Movable {
+		m.forward(event)
+	} else {
+		m.endIfDisplaced(event)
+	}
+}
+
+// Update gives the mirror the session's current placement and origin.
+func (m *Mirror) Update(s Running) {
+	balancer := m.router.Balancer()
+	origin, _ := balancer.Origin(s.Origin)
+	origin.ID = s.Origin
+	lease := lb.Lease{Placement: s.Placement, Origin: origin.Origin, Publish: s.Publish, Movable: s.Movable}
+	if now, _, placed := balancer.Lookup(s.Stream); placed && now.Generation == s.Placement.Generation {
+		lease.Placement = now // it may have another primary
+	}
+	held := !s.Placement.Stream.IsZero()
+	if held {
+		balancer.Inherit(lease)
+	}
+	m.router.release(&m.Entry)
+	m.SetLease(lease, held)
 }
 
 // takesSlot is false for HLS, because the viewer's next request opens a session in this process.

@@ -21,7 +21,7 @@ func TestMirroredSessionKeepsItsIDAndCountsAgainstLimits(t *testing.T) {
 	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
 	s := open(t, former)
 	defer s.End(nil)
-	mirror, err := next.Mirror(former.Running()[0])
+	mirror, err := next.Mirror(former.Running()[0], nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestViewersOfHLSAreNotCountedTwiceAfterAHotRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer old.End(nil)
-	mirror, err := next.Mirror(former.Running()[0])
+	mirror, err := next.Mirror(former.Running()[0], nil)
 	if err != nil {
 		t.Fatal(err)
 	}

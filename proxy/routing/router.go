@@ -32,9 +32,13 @@ func New(balancer lb.Balancer, config Config) *Router {
 			config:  config,
 			metrics: newMetrics(config.Metrics),
 			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
+			health:  health{dial: config.Dial, byOrigin: make(map[healthKey]*originHealth)},
+			moves:   moveLog{pending: make(map[moveKey]moveCount)},
+			graces:  graces{byStream: make(map[lb.Stream]*lb.Lease)},
 		},
 	}
 	r.SetBalancer(balancer)
+	r.health.suspect = func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) }
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, balancer: r.Balancer,
@@ -45,11 +49,12 @@ func New(balancer lb.Balancer, config Config) *Router {
 	return r
 }
 
-// Run follows the balancer's events and probes ejected origins until ctx ends.
+// Run follows the balancer's events and checks origins until ctx ends.
 func (r *Router) Run(ctx context.Context) error {
 	var prober sync.WaitGroup
 	defer prober.Wait()
 	prober.Go(func() { r.probeEjected(ctx) })
+	prober.Go(func() { r.monitor(ctx) })
 	for ctx.Err() == nil {
 		followEvents(ctx, &r.upstream, r.Table)
 		// The subscription was lost or the balancer is closing.
@@ -82,9 +87,10 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	}
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
-		Entry: sessions.Entry{ID: r.NewID(), Request: req, Cancel: cancel},
-		ctx:   ctx, upstream: &r.upstream, onEnd: r.finish,
+		route: route{Entry: sessions.Entry{ID: r.NewID(), Request: req, Cancel: cancel}, upstream: &r.upstream},
+		ctx:   ctx, onEnd: r.finish,
 	}
+	s.Owner = s
 	if err := r.open(ctx, s); err != nil {
 		cancel(err)
 		endRefusedTrace(ctx, r.config.Access.RedactStream(req.Stream), err)
@@ -109,6 +115,10 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	err := r.place(ctx, s)
+	if err == nil && s.contested && r.config.PublisherGrace > 0 {
+		r.evictSilent(ctx, s.Request.Stream)
+		r.endGrace(s.Request.Stream, nil)
+	}
 	if err == nil {
 		s.Started = time.Now()
 		err = r.Add(&s.Entry)

@@ -13,7 +13,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/sessions"
 )
 
 // redialInterval is the time between dials of an origin that the balancer still considers up.
@@ -23,14 +22,19 @@ var errStillUp = errors.New("origin not declared down")
 
 // session implements [proxy.Session].
 type session struct {
-	sessions.Entry
+	route
 	ctx       context.Context //nolint:containedctx // returned by Context
-	upstream  *upstream
 	onEnd     func(*session, error)
 	contested bool // a publisher that found its stream published
 	end       sync.Once
 	counted   atomic.Bool // Count has been called
 	leaseMu   sync.Mutex  // held to change the lease: a session may have several connections
+	dialled   atomic.Bool // the session connects to origins itself
+
+	// Guarded by route.mu.
+	changed   func()  // see Watch
+	unsettled bool    // at the last Notify the session's origin was not its only target
+	outage    *outage // the last one; may be nil
 }
 
 func (s *session) Context() context.Context { return s.ctx }
@@ -45,6 +49,7 @@ func (s *session) Count(in, out int64) {
 func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := s.bounded(proxy.Traced(ctx, s))
 	defer cancel()
+	s.dialled.Store(true)
 	for {
 		origin := s.Origin()
 		done := proxy.Step(ctx, "dial")
@@ -98,7 +103,7 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause error) error {
 	s.upstream.suspect(failed, s.Request.Protocol, cause)
 	unreachable := fmt.Errorf("%w: %w", proxy.ErrUnreachable, cause)
-	if info := s.Info(); info.BytesIn+info.BytesOut > 0 {
+	if s.Bytes() > 0 && !s.Request.Movable {
 		return unreachable
 	}
 	s.leaseMu.Lock()
@@ -108,7 +113,8 @@ func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause err
 	}
 	var err error
 	switch lease, _ := s.Lease(); {
-	case lease.Created:
+	case spreads(&s.Request) && s.switchToCopy(failed.ID):
+	case lease.Created && s.Bytes() == 0:
 		err = s.replace(ctx, lease)
 	case s.upstream.awaitFailover(wait, lease):
 		err = s.reacquire(ctx)
@@ -166,8 +172,8 @@ func (s *session) reacquire(ctx context.Context) error {
 func (s *session) endIfMoved() {
 	lease, held := s.Lease()
 	now, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
-	if held && placed && now.Generation > lease.Placement.Generation && now.Origin != lease.Origin.ID {
-		s.Cancel(proxy.ErrMoved)
+	if held && placed && now.Generation > lease.Placement.Generation && !covers(&now, &lease) {
+		s.endIfDisplaced(lb.Event{Kind: lb.StreamMoved, From: lease.Origin.ID, Generation: now.Generation - 1})
 	}
 }
 
@@ -178,6 +184,9 @@ func (s *session) End(err error) {
 		}
 		s.Cancel(context.Canceled)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
+		if errors.Is(err, proxy.ErrPublisherLost) {
+			s.upstream.startGrace(&s.Entry)
+		}
 		s.upstream.release(&s.Entry)
 		s.leaseMu.Unlock()
 		s.onEnd(s, err)

@@ -19,6 +19,8 @@ const refusalTime = 15 * time.Second
 func (r *Router) notifyEnd(s *session, cause error) {
 	isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(s.Started) }
 	switch {
+	case errors.Is(cause, proxy.ErrReplaced): // the hooks have admitted its successor already
+		r.leave(s, true)
 	case !s.Request.Publish, time.Since(s.Started) > refusalTime:
 		r.leave(s, false)
 	case errors.Is(cause, proxy.ErrRefused), slices.ContainsFunc(r.OfStream(s.Request.Stream), isEarlier):

@@ -25,6 +25,9 @@ type upstream struct {
 	metrics  *metrics
 	balancer atomic.Pointer[lb.Balancer]
 	ejected  ejections
+	health   health
+	moves    moveLog
+	graces   graces
 }
 
 // Balancer returns the current balancer.
@@ -59,6 +62,7 @@ func (u *upstream) acquire(ctx context.Context, req proxy.Request) (lb.Lease, er
 		balancer := u.Balancer()
 		lease, err := balancer.Acquire(try, lb.Want{
 			Stream: req.Stream, Protocol: req.Protocol, Publish: req.Publish, Avoid: avoid,
+			Movable: req.Movable, Spread: spreads(&req),
 		})
 		timedOut := try.Err() != nil && ctx.Err() == nil
 		cancel()
@@ -66,6 +70,11 @@ func (u *upstream) acquire(ctx context.Context, req proxy.Request) (lb.Lease, er
 			errors.Is(err, context.DeadlineExceeded))
 		if again || errors.Is(err, lb.ErrClosed) && balancer != u.Balancer() {
 			continue
+		}
+		if err == nil && req.Origin != "" && lease.Placement.StateOn(req.Origin) != lb.Absent {
+			if o, known := balancer.Origin(req.Origin); known {
+				lease.Origin = o.Origin
+			}
 		}
 		u.metrics.placed(req.Protocol, time.Since(started), err)
 		return lease, err
@@ -122,7 +131,7 @@ func (u *upstream) awaitFailover(ctx context.Context, lease lb.Lease) bool {
 			return true
 		}
 		placement, _, placed := u.Balancer().Lookup(lease.Placement.Stream)
-		if !placed || placement.Origin != lease.Origin.ID {
+		if !placed || placement.StateOn(lease.Origin.ID) != lb.Live {
 			return true
 		}
 		select {

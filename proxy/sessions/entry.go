@@ -30,13 +30,26 @@ type Entry struct {
 	Request proxy.Request
 	Started time.Time
 	Cancel  context.CancelCauseFunc // asks the session's owner to end it
+	Owner   Owner
 
 	in, out atomic.Int64
 
 	mu    sync.Mutex // guards the fields below
 	lease lb.Lease
 	held  bool
+
+	heardBytes int64         // see Silence
+	heardAt    time.Duration // since Started
 }
+
+// Owner decides what a change in the balancer's state means for a session.
+type Owner interface {
+	// Notify must not block. A zero event asks only for a look at the current state.
+	Notify(event lb.Event)
+}
+
+// Bytes returns the media bytes so far, in both directions.
+func (e *Entry) Bytes() int64 { return e.in.Load() + e.out.Load() }
 
 // Count adds media bytes, in from a publisher and out to a player.
 func (e *Entry) Count(in, out int64) {
@@ -60,6 +73,13 @@ func (e *Entry) SetLease(lease lb.Lease, held bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.lease, e.held = lease, held
+}
+
+// SetOrigin moves the lease to another copy of its placement.
+func (e *Entry) SetOrigin(o lb.Origin) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lease.Origin, e.lease.Created = o, false
 }
 
 // Origin returns the origin of the last lease.

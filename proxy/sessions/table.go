@@ -165,6 +165,16 @@ func (t *Table) End(id uint64, reason error) bool {
 	return ok
 }
 
+// Notify passes an event to a session, if it is open.
+func (t *Table) Notify(id uint64, event lb.Event) {
+	t.mu.Lock()
+	e, ok := t.byID[id]
+	t.mu.Unlock()
+	if ok {
+		e.Owner.Notify(event)
+	}
+}
+
 // Kick is End on behalf of an operator.
 func (t *Table) Kick(id uint64) bool { return t.End(id, proxy.ErrKicked) }
 

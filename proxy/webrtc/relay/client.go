@@ -170,6 +170,9 @@ func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *d
 // firstCheck authenticates a session that has no flow here, and opens one. It may return nil.
 func (r *Relay) firstCheck(from source, ufrag []byte, m *stunMessage, pending *pendingSession) *flow {
 	if pending == nil {
+		if r.refuseRevoked(from, ufrag, m) {
+			return nil
+		}
 		now := time.Now()
 		t, ok := r.fromRoute(ufrag, now)
 		if !ok {

@@ -141,20 +141,23 @@ func (f *flow) end(reason error) {
 	if session != nil {
 		f.unwatch()
 		f.report(session)
-		r.propagateEnd(ticket, session)
+		if r.propagateEnd(ticket, session) {
+			f.revoke()
+		}
 		session.End(reason)
 	}
 }
 
 // propagateEnd notifies the peers and the origin if the router cancelled the session, as on a kick.
 // A shutdown is not propagated: the peer may be back before the client gives up.
-func (r *Relay) propagateEnd(t Ticket, session proxy.Session) {
+func (r *Relay) propagateEnd(t Ticket, session proxy.Session) (propagated bool) {
 	cause := context.Cause(session.Context())
 	if cause == nil || errors.Is(cause, context.Canceled) || errors.Is(cause, proxy.ErrShutdown) {
-		return
+		return false
 	}
 	r.End(t.ID)
 	r.spawn(func() { r.config.Ended(t) })
+	return true
 }
 
 // adopt attaches a session to the flow, or ends the session if the flow is closed.
@@ -192,7 +195,7 @@ func (f *flow) request() (proxy.Request, bool) {
 		client = f.paths[0].way.Remote
 	}
 	return proxy.Request{
-		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client,
+		Stream: t.Stream, Protocol: lb.RTC, Kind: t.Kind, Publish: t.Publish, Client: client, Origin: t.Origin,
 		Admitted: true, // it got its password from a peer that admitted it
 	}, !t.Stream.IsZero()
 }

@@ -47,7 +47,7 @@ func (f *flow) tryHold() bool {
 	if !ok {
 		return false
 	}
-	if _, o, placed := r.config.Finder.Lookup(request.Stream); !placed || o.ID != t.Origin {
+	if p, _, placed := r.config.Finder.Lookup(request.Stream); !placed || p.StateOn(t.Origin) == lb.Absent {
 		return false // acquiring would place the stream, perhaps on another origin
 	}
 	session, err := r.config.Opener.Open(r.ctx, request)
@@ -126,10 +126,16 @@ func (s *streamFinder) scan(batch *streamBatch) {
 	s.mu.Lock()
 	s.next = nil
 	s.mu.Unlock()
-	for p := range s.placements() {
-		key := streamKey{p.Origin, HashStream(p.Stream)}
+	match := func(origin lb.OriginID, stream lb.Stream) {
+		key := streamKey{origin, HashStream(stream)}
 		if _, wanted := batch.streams[key]; wanted {
-			batch.streams[key] = p.Stream
+			batch.streams[key] = stream
+		}
+	}
+	for p := range s.placements() {
+		match(p.Origin, p.Stream)
+		for _, c := range p.Copies {
+			match(c.Origin, p.Stream)
 		}
 	}
 }

@@ -167,6 +167,7 @@ func (r *Relay) endLocal(id string) {
 	f := r.flows[id]
 	r.mu.Unlock()
 	if f != nil {
+		f.revoke()
 		f.end(nil)
 	}
 	r.removePending(nil, func(e *pendingSession) bool { return e.ticket.ID == id })

@@ -84,6 +84,7 @@ type Relay struct {
 	open     map[*flow]struct{}
 	dialling map[string]bool            // by session ID
 	pending  map[string]*pendingSession // by ufrag
+	revoked  map[string]revocation      // by ufrag
 	ended    map[string]time.Time       // blocked session IDs, with expiry
 	draining bool
 }
@@ -98,6 +99,7 @@ func New(config Config) *Relay {
 		open:     make(map[*flow]struct{}),
 		dialling: make(map[string]bool),
 		pending:  make(map[string]*pendingSession),
+		revoked:  make(map[string]revocation),
 		ended:    make(map[string]time.Time),
 	}
 	r.lookups = newLookupLimiter()
@@ -184,6 +186,7 @@ func (r *Relay) sweep(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	deleteExpired(r.ended, now)
+	maps.DeleteFunc(r.revoked, func(_ string, v revocation) bool { return now.After(v.until) })
 }
 
 func deleteExpired(m map[string]time.Time, now time.Time) {

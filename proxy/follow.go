@@ -1,0 +1,92 @@
+package proxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"srsx/lb"
+)
+
+var (
+	// ErrOriginLost means that an origin died, hangs or no longer has the stream.
+	ErrOriginLost = errors.New("origin lost")
+	// ErrPublisherLost, wrapped in the error of [Session.End], means that an encoder's connection
+	// ended without an unpublish. The stream then counts as published for the publisher grace.
+	ErrPublisherLost = errors.New("publisher lost")
+	// ErrReplaced ends a publisher that was silent when another one came.
+	ErrReplaced = fmt.Errorf("%w: silent, and replaced by a new connection", ErrPublisherLost)
+)
+
+// Role says what a session must do about an origin.
+type Role uint8
+
+// The roles of a [Target].
+const (
+	// Gone is the role of an origin that is no target. Close its upstream and call Recover.
+	Gone Role = iota
+	// Joining asks for a further upstream: call DialOrigin, then Joined.
+	Joining
+	// Live is an origin in use. A publisher that does not feed it yet treats it as Joining.
+	Live
+	// Leaving still works. A player changes over to its Joining target. A publisher feeds it for
+	// the overlap, then closes it and calls Left.
+	Leaving
+)
+
+// Target is an origin that a session should be connected to.
+type Target struct {
+	Origin lb.Origin
+	Role   Role
+}
+
+// Targets are a publisher's copies, or a player's origin followed by the next one during a move.
+type Targets []Target
+
+// Role returns the role of an origin.
+func (t Targets) Role(id lb.OriginID) Role {
+	for i := range t {
+		if t[i].Origin.ID == id {
+			return t[i].Role
+		}
+	}
+	return Gone
+}
+
+// Follower is the part of a [Session] that outlives an origin. It needs [Request.Movable]. The
+// session keeps its id and admission throughout. All methods are safe for concurrent use.
+type Follower interface {
+	// Watch sets the function that is called when Targets may have changed, also at once if there
+	// is work already. It must not block. It is not called at rest.
+	Watch(changed func())
+
+	// Targets reads local state and does not block.
+	Targets() Targets
+
+	// Recover handles an upstream that ended, failed to start, or is Gone. It returns nil if the
+	// session goes on at Origin: a live copy, a new placement, or the same origin after a restart.
+	// Call Dial then, unless that origin is connected already.
+	//
+	// It returns cause itself if a healthy origin closed the connection on purpose. A timeout or
+	// [ErrOriginLost] never counts as that. Any other error means that there was no origin within
+	// the place timeout, which calls share until Count reports media again.
+	Recover(ctx context.Context, from lb.Origin, cause error) error
+
+	// DialOrigin connects to one target, without failover.
+	DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, error)
+
+	// Joined reports on a Joining target and does not block. nil means that a publisher has sent
+	// it a key frame, or that a player has changed over, which makes it the session's Origin. After
+	// an error the old side stays. Wrap [ErrRefused] if the origin said no.
+	Joined(origin lb.Origin, err error)
+
+	// Left reports that a publisher has closed a Leaving target. It does not block.
+	Left(origin lb.Origin)
+
+	// AwaitPublisher bounds a player's wait for media, after Recover or after the origin announced
+	// the end of the stream. The player reconnects meanwhile, and calls stop when media arrives.
+	// Otherwise ended is called once, on another goroutine: promptly after a clean unpublish, or
+	// when the publisher has not come back in time.
+	AwaitPublisher(ended func()) (stop func())
+}

@@ -1,0 +1,92 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// Notify implements sessions.Owner.
+func (s *session) Notify(event lb.Event) {
+	if s.endIfDisplaced(event); !s.Request.Movable || s.ctx.Err() != nil {
+		return
+	}
+	targets := s.Targets()
+	unsettled := len(targets) != 1 || targets.Role(s.Origin().ID) != proxy.Live
+	s.mu.Lock()
+	changed, tell := s.changed, unsettled || s.unsettled
+	s.unsettled = unsettled
+	if event.Kind == lb.StreamUnpublish && s.outage != nil {
+		s.outage.unpublished = true
+	}
+	s.mu.Unlock()
+	if tell && changed != nil {
+		changed()
+	}
+}
+
+func (s *session) Watch(changed func()) {
+	s.mu.Lock()
+	s.changed = changed
+	s.mu.Unlock()
+	s.Notify(lb.Event{})
+}
+
+func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, error) {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	s.dialled.Store(true)
+	conn, err := s.upstream.dialOrigin(ctx, origin, s.Request.Protocol)
+	if errors.Is(err, proxy.ErrUnreachable) && ctx.Err() == nil {
+		s.upstream.suspect(origin, s.Request.Protocol, err)
+	}
+	return conn, err
+}
+
+func (s *session) Joined(origin lb.Origin, err error) {
+	lease, held := s.Lease()
+	switch {
+	case !held:
+	case !s.Request.Publish && err == nil:
+		if lease.Origin.ID != origin.ID {
+			s.SetOrigin(origin)
+			s.record(planned, lease.Origin)
+		}
+	case !s.Request.Publish:
+		time.AfterFunc(redialInterval, func() { s.Notify(lb.Event{}) })
+	case err == nil:
+		s.upstream.Balancer().FeedStarted(lease, origin.ID)
+	case errors.Is(err, proxy.ErrRefused):
+		s.upstream.Balancer().FeedEnded(lease, origin.ID, lb.ErrRefused)
+	default: // operators see the text, which must not have the client's parameters
+		s.upstream.Balancer().FeedEnded(lease, origin.ID, errors.New(proxy.ReasonText(err)))
+	}
+}
+
+func (s *session) Left(origin lb.Origin) {
+	if lease, held := s.Lease(); held && s.Request.Publish {
+		if s.switchToCopy(origin.ID) {
+			s.record(planned, origin)
+		}
+		s.upstream.Balancer().FeedEnded(lease, origin.ID, nil)
+	}
+}
+
+// switchToCopy makes another live origin the session's. The lease covers all copies, so this needs
+// no consensus.
+func (s *session) switchToCopy(from lb.OriginID) bool {
+	lease, held := s.Lease()
+	p, primary, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
+	if !held || !placed || !covers(&p, &lease) {
+		return false
+	}
+	next, found := s.pickLive(s.upstream.originsOf(&p, primary), from)
+	if found {
+		s.SetOrigin(next)
+	}
+	return found
+}

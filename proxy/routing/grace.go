@@ -1,0 +1,105 @@
+package routing
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/sessions"
+)
+
+const (
+	publisherPoll = 50 * time.Millisecond  // reads only local state
+	evictionPoll  = 200 * time.Millisecond // asks all peers; also lets the origin free the name
+	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
+)
+
+// graces holds the leases of lost publishers, one for each stream. The stream then stays published,
+// which tells the players at every peer that it has not ended.
+type graces struct {
+	mu       sync.Mutex
+	byStream map[lb.Stream]*lb.Lease // guarded by mu
+}
+
+// startGrace takes over a session's lease for the publisher grace.
+func (u *upstream) startGrace(e *sessions.Entry) {
+	lease, held := e.Lease()
+	if !held || u.config.PublisherGrace <= 0 {
+		return
+	}
+	e.SetLease(lease, false)
+	stream := e.Request.Stream
+	u.graces.mu.Lock()
+	earlier := u.graces.byStream[stream]
+	u.graces.byStream[stream] = &lease
+	u.graces.mu.Unlock()
+	if earlier != nil {
+		u.Balancer().Release(*earlier)
+	}
+	time.AfterFunc(u.config.PublisherGrace, func() { u.endGrace(stream, &lease) })
+}
+
+// endGrace releases the lease that is held for a stream. If only is not nil, it must be that one.
+func (u *upstream) endGrace(stream lb.Stream, only *lb.Lease) {
+	u.graces.mu.Lock()
+	lease := u.graces.byStream[stream]
+	ends := lease != nil && (only == nil || only == lease)
+	if ends {
+		delete(u.graces.byStream, stream)
+	}
+	u.graces.mu.Unlock()
+	if ends {
+		u.Balancer().Release(*lease)
+	}
+}
+
+// evictSilent makes way for an encoder that returns while its dead connection still holds the name.
+// It returns when the earlier publisher is gone, or has sent media: the origin then refuses the new one.
+func (r *Router) evictSilent(ctx context.Context, stream lb.Stream) {
+	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
+	defer cancel()
+	for previous := time.Duration(0); ctx.Err() == nil; sleep(ctx, evictionPoll) {
+		silence := r.EvictSilent(stream)
+		if silence == 0 && r.config.EvictElsewhere != nil {
+			silence = r.config.EvictElsewhere(ctx, stream)
+		}
+		if silence < previous+evictionPoll && previous > 0 || silence == 0 {
+			return
+		}
+		previous = silence
+	}
+}
+
+func (s *session) AwaitPublisher(ended func()) (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	go func() {
+		defer cancel()
+		// Two misses in a row, because the mark flickers when an encoder changes peers.
+		for began, misses := time.Now(), 0; misses < 2; {
+			if sleep(ctx, publisherPoll); ctx.Err() != nil {
+				return
+			}
+			if misses++; s.expectsMedia(time.Since(began)) {
+				misses = 0
+			}
+		}
+		ended()
+	}()
+	return cancel
+}
+
+// expectsMedia reports whether a player that has waited for some time should go on waiting.
+func (s *session) expectsMedia(waited time.Duration) bool {
+	grace, timeout := s.upstream.config.PublisherGrace, s.upstream.config.PlaceTimeout
+	p, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
+	switch lease, _ := s.Lease(); {
+	case p.Publishing:
+		return waited < grace+timeout+keyFrameWait
+	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
+		return waited < grace+timeout
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.outage != nil && !s.outage.unpublished && time.Since(s.outage.deadline) < grace
+}

@@ -1,0 +1,184 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+)
+
+const (
+	// checkDelay batches the sessions of a dying origin, and lets it close its last socket.
+	checkDelay   = 10 * time.Millisecond
+	checkTimeout = 2 * time.Second
+	// failureMemory is how long a failure explains the end of a connection that is older than it.
+	failureMemory = 10 * time.Second
+)
+
+var errSilentOrigin = errors.New("no answer to a health check")
+
+// health is this peer's own view of the origins that it uses. It tells a failure from a deliberate
+// close. Only the balancer declares an origin down.
+type health struct {
+	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+	suspect func(lb.OriginID, error)
+
+	mu       sync.Mutex
+	byOrigin map[healthKey]*originHealth // guarded by mu
+}
+
+// healthKey has the endpoint, because a new incarnation may have another address.
+type healthKey struct {
+	origin   lb.OriginID
+	endpoint string
+}
+
+type originHealth struct {
+	// Guarded by health.mu.
+	next     chan struct{} // closed after the round that has not started yet; may be nil
+	rounds   int           // waiting or running
+	watched  bool          // keep the witness between rounds
+	failing  bool          // the last round failed
+	failedAt time.Time     // last sign of a failure or restart
+
+	running  sync.Mutex // held for a round; guards the fields below
+	witness  *witness
+	answered bool // a check has passed
+	greeted  bool // an RTMP handshake has passed
+}
+
+func healthKeyOf(o *lb.Origin) healthKey {
+	for _, endpoints := range [][]string{o.Endpoints.RTMP, o.Endpoints.HTTP, o.Endpoints.API} {
+		if len(endpoints) > 0 {
+			return healthKey{o.ID, endpoints[0]}
+		}
+	}
+	return healthKey{origin: o.ID}
+}
+
+// status reports whether the last check failed, and when the last recent failure was.
+func (h *health) status(o *lb.Origin) (failing bool, failedAt time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if state := h.byOrigin[healthKeyOf(o)]; state != nil && time.Since(state.failedAt) < failureMemory {
+		return state.failing, state.failedAt
+	}
+	return false, time.Time{}
+}
+
+// check returns the status after a round that starts after the call. Callers share rounds. If ctx
+// ends first, the origin counts as failing.
+func (h *health) check(ctx context.Context, o *lb.Origin) (failing bool, failedAt time.Time) {
+	h.mu.Lock()
+	done := h.scheduleLocked(ctx, o).next
+	h.mu.Unlock()
+	select {
+	case <-done:
+		return h.status(o)
+	case <-ctx.Done():
+		return true, time.Now()
+	}
+}
+
+// watch starts a round for each origin in use, and forgets the others.
+func (h *health) watch(ctx context.Context, inUse map[healthKey]lb.Origin) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for key, state := range h.byOrigin {
+		if _, state.watched = inUse[key]; state.watched || state.rounds > 0 {
+			continue
+		}
+		state.closeWitness()
+		if time.Since(state.failedAt) > failureMemory {
+			delete(h.byOrigin, key)
+		}
+	}
+	for _, o := range inUse {
+		h.scheduleLocked(ctx, &o).watched = true
+	}
+}
+
+func (h *health) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth {
+	key := healthKeyOf(o)
+	state := h.byOrigin[key]
+	if state == nil {
+		state = new(originHealth)
+		h.byOrigin[key] = state
+	}
+	if state.next == nil {
+		state.next = make(chan struct{})
+		state.rounds++
+		origin := *o
+		time.AfterFunc(checkDelay, func() { h.round(context.WithoutCancel(ctx), &origin, state) })
+	}
+	return state
+}
+
+func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth) {
+	state.running.Lock()
+	defer state.running.Unlock()
+	h.mu.Lock()
+	defer close(state.next)
+	state.next = nil
+	h.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	// The balancer's probe takes as long as this one, so they overlap.
+	early := time.AfterFunc(checkTimeout/2, func() { h.suspect(o.ID, errSilentOrigin) })
+	restarted, err := h.probe(ctx, o, state)
+	if early.Stop() && err != nil && state.answered {
+		h.suspect(o.ID, err)
+	}
+	state.answered = state.answered || err == nil
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if state.failing = err != nil; state.failing || restarted {
+		state.failedAt = time.Now()
+	}
+	if state.rounds--; !state.watched {
+		state.closeWitness()
+	}
+}
+
+// probe pings the witness, or else connects again.
+func (h *health) probe(ctx context.Context, o *lb.Origin, state *originHealth) (restarted bool, err error) {
+	if w := state.witness; w != nil && w.answers.Load() {
+		if err = w.ping(ctx); err == nil {
+			return false, nil
+		}
+		restarted = true
+	}
+	state.closeWitness()
+	endpoint := healthKeyOf(o).endpoint
+	if endpoint == "" || ctx.Err() != nil {
+		return restarted, err
+	}
+	conn, err := h.dial(ctx, "tcp", endpoint)
+	if err != nil {
+		return restarted, err
+	}
+	if slices.Contains(o.Endpoints.RTMP, endpoint) {
+		state.witness, err = newWitness(ctx, conn)
+		if state.greeted = state.greeted || err == nil; state.greeted || ctx.Err() != nil {
+			return restarted, err
+		}
+		// The origin is dying, or it never accepts a plain handshake. A second dial tells which.
+		if conn, err = h.dial(ctx, "tcp", endpoint); err != nil {
+			return restarted, err
+		}
+	}
+	return restarted, conn.Close()
+}
+
+func (s *originHealth) closeWitness() {
+	if s.witness != nil {
+		_ = s.witness.conn.Close()
+		s.witness = nil
+	}
+}

@@ -1,0 +1,60 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"srsx/lb"
+)
+
+// monitor does the periodic work of all sessions, so that none needs a timer.
+func (r *Router) monitor(ctx context.Context) {
+	ticker := lb.NewAlignedTicker(cmp.Or(r.config.CheckInterval, time.Second))
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		var inUse map[healthKey]lb.Origin
+		select {
+		case <-ctx.Done():
+		case <-ticker.C:
+			if r.config.CheckInterval > 0 {
+				inUse = r.survey()
+			}
+		}
+		r.health.watch(ctx, inUse)
+		r.moves.flush(ctx, r.config.Log)
+	}
+}
+
+// survey returns the origins that sessions are connected to. It also samples the publishers'
+// silence, and notifies the sessions of origins that have failed.
+func (r *Router) survey() map[healthKey]lb.Origin {
+	inUse, failed, now := make(map[healthKey]lb.Origin), make(map[healthKey]bool), time.Now()
+	use := func(o lb.Origin) (hasFailed bool) {
+		key := healthKeyOf(&o)
+		if _, seen := failed[key]; !seen {
+			_, failedAt := r.health.status(&o)
+			inUse[key], failed[key] = o, !failedAt.IsZero()
+		}
+		return failed[key]
+	}
+	for _, e := range r.All() {
+		if s, own := e.Owner.(*session); e.Request.Shared || own && e.Request.Movable && !e.Request.Publish && !s.dialled.Load() {
+			continue // an edge that fetches through a peer may have no route to the origin
+		}
+		notify := use(e.Origin())
+		if e.Request.Publish {
+			e.Silence(now)
+			p, primary, _ := r.Balancer().Lookup(e.Request.Stream)
+			if len(p.Copies) > 0 {
+				for _, t := range r.originsOf(&p, primary) {
+					notify = use(t.Origin) || notify
+				}
+			}
+		}
+		if notify {
+			e.Owner.Notify(lb.Event{})
+		}
+	}
+	return inUse
+}

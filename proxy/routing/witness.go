@@ -1,0 +1,81 @@
+package routing
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	handshakeSize = 1536 // RTMP 1.0 section 5.2
+	// A PingRequest in one chunk, and the body of its PingResponse (section 7.1.7).
+	pingRequest  = "\x02\x00\x00\x00\x00\x00\x06\x04\x00\x00\x00\x00" + "\x00\x06srsx"
+	pingResponse = "\x00\x07srsx"
+)
+
+var errWitnessClosed = errors.New("origin closed the health check's connection")
+
+// witness is an idle RTMP connection to an origin. It ends with the origin's process, so it shows
+// even a restart that no probe is quick enough to see. Its pings add nothing to the origin's log.
+type witness struct {
+	conn    net.Conn
+	answers atomic.Bool // the origin answers pings before connect, as SRS and nginx-rtmp do
+	pongs   chan struct{}
+	closed  chan struct{}
+}
+
+// newWitness does the handshake and sends a first ping. It closes conn on failure.
+func newWitness(ctx context.Context, conn net.Conn) (*witness, error) {
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
+	buf := make([]byte, 1+2*handshakeSize)
+	buf[0] = 3 // C0: the version
+	_, err := conn.Write(buf[:1+handshakeSize])
+	if err == nil {
+		_, err = io.ReadFull(conn, buf)
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, fmt.Errorf("RTMP handshake: %w", err)
+	}
+	w := &witness{conn: conn, pongs: make(chan struct{}, 1), closed: make(chan struct{})}
+	go w.read()
+	_, _ = conn.Write(append(buf[1:1+handshakeSize], pingRequest...)) // C2 echoes S1; read sees a failure
+	return w, nil
+}
+
+func (w *witness) read() {
+	defer close(w.closed)
+	buf := make([]byte, 256)
+	for kept := 0; ; {
+		n, err := w.conn.Read(buf[kept:])
+		if err != nil {
+			return
+		}
+		n += kept
+		if bytes.Contains(buf[:n], []byte(pingResponse)) && w.answers.Swap(true) {
+			select {
+			case w.pongs <- struct{}{}:
+			default:
+			}
+		}
+		kept = copy(buf, buf[max(0, n-len(pingResponse)+1):n])
+	}
+}
+
+// ping waits for one answer. After an error the witness must be closed.
+func (w *witness) ping(ctx context.Context) error {
+	_, _ = io.WriteString(w.conn, pingRequest) // read sees a failure
+	select {
+	case <-w.pongs:
+		return nil
+	case <-w.closed:
+		return errWitnessClosed
+	case <-ctx.Done():
+		return fmt.Errorf("RTMP ping: %w", ctx.Err())
+	}
+}

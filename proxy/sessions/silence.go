@@ -1,0 +1,37 @@
+package sessions
+
+import (
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// MaxSilence is how long a publisher may send nothing before another may take its stream.
+const MaxSilence = 3 * time.Second
+
+// Silence returns for how long calls have seen no new bytes from a publisher.
+func (e *Entry) Silence(now time.Time) time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if in := e.in.Load(); in != e.heardBytes {
+		e.heardBytes, e.heardAt = in, now.Sub(e.Started)
+	}
+	return now.Sub(e.Started) - e.heardAt
+}
+
+// EvictSilent cancels the publishers of a stream that have stopped sending for [MaxSilence]. It
+// returns the longest silence, which is 0 only if no publisher has sent anything.
+func (t *Table) EvictSilent(stream lb.Stream) (longest time.Duration) {
+	for _, e := range t.OfStream(stream) {
+		if !e.Request.Publish || e.in.Load() == 0 {
+			continue
+		}
+		silence := e.Silence(time.Now())
+		if silence >= MaxSilence {
+			e.Cancel(proxy.ErrReplaced)
+		}
+		longest = max(longest, silence, 1)
+	}
+	return longest
+}
