@@ -22,8 +22,8 @@ const (
 
 // peerQuery is the message of [AskPeers]. Ask selects which other fields apply.
 type peerQuery struct {
-	Ask     string   `json:"ask"`               // traffic, rates, sessions, count, kick or refused
-	Stream  string   `json:"stream,omitempty"`  // sessions, count: only this stream
+	Ask     string   `json:"ask"`               // traffic, rates, sessions, count, kick, evict or refused
+	Stream  string   `json:"stream,omitempty"`  // sessions, count, evict: only this stream
 	Streams []string `json:"streams,omitempty"` // count: only these
 	Prefix  string   `json:"prefix,omitempty"`  // count: see lb.Stream.HasPrefix
 	Peer    string   `json:"peer,omitempty"`    // kick: only at this peer; empty: at any
@@ -52,6 +52,7 @@ type peerAnswer struct {
 	Counts   map[string]int  `json:"counts,omitempty"` // sessions by stream
 	Rates    []sessions.Rate `json:"rates,omitempty"`
 	Kicked   bool            `json:"kicked,omitempty"`
+	Silence  time.Duration   `json:"silence,omitempty"`
 
 	Refused []RefusedRegistration `json:"refused,omitempty"`
 }
@@ -99,6 +100,10 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 		a.Listed, a.Sessions = listOwn(table, q)
 	case "count":
 		a.Counts = countOwn(table, q)
+	case "evict":
+		if stream, err := lb.ParseStream(q.Stream); err == nil {
+			a.Silence = table.EvictSilent(stream)
+		}
 	case "kick":
 		a.Kicked = (q.Peer == "" || q.Peer == node) && table.Kick(q.ID)
 	}
@@ -185,4 +190,13 @@ func (s *Server) HasPublisher(ctx context.Context, stream lb.Stream, before time
 	return slices.ContainsFunc(answers[1:], func(a peerAnswer) bool {
 		return slices.ContainsFunc(a.Listed, func(v sessionView) bool { return v.Publish && v.Started.Before(before) })
 	})
+}
+
+// EvictSilent calls [sessions.Table.EvictSilent] at every peer, and returns the longest silence.
+func (s *Server) EvictSilent(ctx context.Context, stream lb.Stream) (longest time.Duration) {
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: "evict", Stream: stream.String()})
+	for _, a := range answers {
+		longest = max(longest, a.Silence)
+	}
+	return longest
 }

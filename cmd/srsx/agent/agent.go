@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.opentelemetry.io/otel/trace"
@@ -155,6 +156,8 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
+		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second,
+		EvictElsewhere: func(ctx context.Context, stream lb.Stream) time.Duration { return a.admin.EvictSilent(ctx, stream) },
 	})
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)

@@ -58,14 +58,15 @@ type Config struct {
 	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
 	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password of the origins' HTTP API; also admits callers of SRS's API at -api"`
 
-	ReadyGrace   time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
-	OriginTTL    time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
-	PlaceTimeout time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a new stream waits for an origin"`
-	RelayTick    time.Duration `flag:"relay-tick" env:"PROXY_RELAY_TICK" default:"5ms" help:"how long the relay batches media; 0: lowest latency, 20ms: least CPU"`
-	SlowStart    time.Duration `flag:"slow-start" env:"PROXY_SLOW_START" default:"30s" reload:"true" help:"time over which an origin that came up grows to its full weight"`
-	DrainDelay   time.Duration `env:"PROXY_DRAIN_DELAY" default:"5s" help:"time after SIGTERM or srsx leave in which /readyz fails but clients are still accepted, so that load balancers notice; counts towards the grace period"`
-	GraceQuit    time.Duration `env:"PROXY_GRACE_QUIT_TIMEOUT" default:"20s" help:"grace period for open sessions after SIGTERM"`
-	ForceQuit    time.Duration `env:"PROXY_FORCE_QUIT_TIMEOUT" default:"30s" help:"time after SIGTERM at which the process exits, even with open sessions"`
+	ReadyGrace     time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
+	OriginTTL      time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
+	PlaceTimeout   time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a stream waits for an origin, when it is new or has lost its own"`
+	PublisherGrace time.Duration `flag:"publisher-grace" env:"PROXY_PUBLISHER_GRACE" default:"5s" help:"how long players wait for an encoder that has lost its connection; 0: not at all"`
+	RelayTick      time.Duration `flag:"relay-tick" env:"PROXY_RELAY_TICK" default:"5ms" help:"how long the relay batches media; 0: lowest latency, 20ms: least CPU"`
+	SlowStart      time.Duration `flag:"slow-start" env:"PROXY_SLOW_START" default:"30s" reload:"true" help:"time over which an origin that came up grows to its full weight"`
+	DrainDelay     time.Duration `env:"PROXY_DRAIN_DELAY" default:"5s" help:"time after SIGTERM or srsx leave in which /readyz fails but clients are still accepted, so that load balancers notice; counts towards the grace period"`
+	GraceQuit      time.Duration `env:"PROXY_GRACE_QUIT_TIMEOUT" default:"20s" help:"grace period for open sessions after SIGTERM"`
+	ForceQuit      time.Duration `env:"PROXY_FORCE_QUIT_TIMEOUT" default:"30s" help:"time after SIGTERM at which the process exits, even with open sessions"`
 
 	PlayerList identify.Networks `flag:"player-list" env:"PROXY_PLAYER_LIST" as:"networks" help:"networks to which the player page lists the live streams, besides this host; 0.0.0.0/0,::/0: all"`
 
