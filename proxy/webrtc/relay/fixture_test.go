@@ -61,6 +61,8 @@ type fakeLB struct {
 }
 
 type fakeSession struct {
+	proxy.Follower // nil: unexpected calls panic
+
 	request proxy.Request
 	origin  lb.Origin
 	ctx     context.Context //nolint:containedctx // what a session hands out
