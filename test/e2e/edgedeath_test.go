@@ -12,7 +12,7 @@ import (
 	"srsx/test/peertest"
 )
 
-// When a server on the stream's path dies, the encoder reconnects through another edge or to
+// When a server on the stream's path dies, the stream continues through another edge or at
 // another origin. Viewers at a surviving edge see only a pause.
 func TestEdgeViewersSurviveFailuresOnThePublishPath(t *testing.T) {
 	for name, kill := range map[string]func(t *testing.T, f edges){

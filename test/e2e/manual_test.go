@@ -91,6 +91,7 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"README.md ## Put it in front of your origins":   TestReadmeIsTrue,
 		"docs/operations.md ## First peer":               TestReadmeIsTrue,
 		"docs/settings.md ## TLS for clients":            TestEncryptedClientsByTheCommandsOfTheDocs,
+		"docs/operations.md ## Upgrade SRS":              TestSRSIsUpgradedByTheCommandsOfTheDocs,
 		"docs/operations.md ## Form a cluster":           TestClusterByTheCommandsOfTheDocs,
 		"docs/operations.md ## Back up and restore":      TestClusterByTheCommandsOfTheDocs,
 		"docs/cluster.md ## Peers move to new addresses": TestClusterByTheCommandsOfTheDocs,

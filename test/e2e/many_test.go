@@ -145,16 +145,10 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 		now, n := published(t, peer)
 		return n == streams && now["lal1"] == 0
 	})
-	cuts := 0
 	for _, e := range encoders {
-		longest, n := e.measured()
-		cuts += n
-		if longest > 3*time.Second {
-			t.Errorf("%s was published %v after it reconnected; want 3s at most", e.name, longest)
+		if _, cuts := e.measured(); cuts > 0 {
+			t.Errorf("%s was disconnected", e.name)
 		}
-	}
-	if cuts < byOrigin["lal1"] {
-		t.Errorf("%d encoders were cut off; want the %d of the dead origin", cuts, byOrigin["lal1"])
 	}
 
 	startEncoders(t, live(peer.RTMP), "late", 20)

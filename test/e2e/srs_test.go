@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -20,8 +22,11 @@ import (
 // srs is an origin that registers by itself. Its restart is a new incarnation
 // on the same ports.
 type srs struct {
-	rtmp    string // host:port
-	restart func()
+	rtmp, api string // host:port
+
+	kill, hang, resume func()
+	restart            func() // after a kill
+	upgrade            func() // a restart after SIGTERM
 }
 
 // srsConfig: SRS registers the address of the first interface, where it does not
@@ -54,28 +59,46 @@ func eachOf(t *testing.T, imitate func(*testing.T, *peertest.Peer) srs, test fun
 
 func imitatedSRS(t *testing.T, peer *peertest.Peer) srs {
 	t.Helper()
-	o := origintest.Start(t, origintest.Config{Server: "vid-e2e0001", DeviceID: "e2e", Register: peer.Register()})
-	return srs{rtmp: o.RTMP(), restart: func() { o.Restart(t) }}
+	return imitateSRS(t, origintest.Config{Server: "vid-e2e0001", DeviceID: "e2e", Register: peer.Register()})
 }
+
+func imitateSRS(t *testing.T, config origintest.Config) srs {
+	t.Helper()
+	config.ListStreams, config.ZeroTime = true, true
+	o := origintest.Start(t, config)
+	restart := func() { o.Restart(t) }
+	return srs{rtmp: o.RTMP(), api: o.API(), kill: o.Kill, hang: o.Hang, resume: o.Resume, restart: restart, upgrade: restart}
+}
+
+// Directives of SRS's vhost.
+const (
+	srsUDP = "rtc { enabled on; } srt { enabled on; srt_to_rtmp on; }\n"
+	srsFLV = "http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }\n"
+	srsTS  = "http_remux { enabled on; mount [vhost]/[app]/[stream].ts; }\n"
+	srsHLS = "hls { enabled on; hls_fragment 1; hls_td_ratio 1.5; hls_window 8; hls_path html; }\n"
+	// By default SRS sends to a player only every 350 ms.
+	srsLowLatency = "tcp_nodelay on; min_latency on; play { mw_latency 10; mw_msgs 0; }\n"
+	srsNoGOPCache = "play { gop_cache off; }\n"
+)
 
 func realSRS(t *testing.T, peer *peertest.Peer) srs {
 	t.Helper()
-	dir, rtmp := t.TempDir(), "127.0.0.1:"+peertest.FreePort(t)
+	return startSRS(t, peer, "vid-e2e0001", srsUDP+srsFLV+srsHLS)
+}
+
+func startSRS(t *testing.T, peer *peertest.Peer, id, vhost string) srs {
+	t.Helper()
+	dir, rtmp, api := t.TempDir(), "127.0.0.1:"+peertest.FreePort(t), "127.0.0.1:"+peertest.FreePort(t)
 	conf := fmt.Sprintf(`
-listen %[1]s; daemon off; srs_log_tank console; pid %[2]s/srs.pid; max_connections 900; server_id vid-e2e0001;
+listen %[1]s; daemon off; srs_log_tank console; pid %[2]s/srs.pid; max_connections 900; server_id %[8]s;
 http_server { enabled on; listen 127.0.0.1:%[3]s; dir %[2]s/html; }
-http_api { enabled on; listen 127.0.0.1:%[4]s; }
+http_api { enabled on; listen %[4]s; }
 rtc_server { enabled on; listen %[6]s; candidate 127.0.0.1; }
 srt_server { enabled on; listen %[7]s; }
-heartbeat { enabled on; interval 9; url %[5]s; device_id e2e; ports on; summaries on; }
+heartbeat { enabled on; interval 9; url %[5]s; device_id %[8]s; ports on; summaries on; }
 stats { network 0; }
-vhost __defaultVhost__ {
-  rtc { enabled on; }
-  srt { enabled on; srt_to_rtmp on; }
-  http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }
-  hls { enabled on; hls_fragment 1; hls_td_ratio 1.5; hls_window 8; hls_path %[2]s/html; }
-}
-`, rtmp, dir, peertest.FreePort(t), peertest.FreePort(t), peer.Register(), peertest.FreePort(t), peertest.FreePort(t))
+vhost __defaultVhost__ { %[9]s }
+`, rtmp, dir, peertest.FreePort(t), api, peer.Register(), peertest.FreePort(t), peertest.FreePort(t), id, vhost)
 	file := filepath.Join(dir, "srs.conf")
 	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
@@ -86,7 +109,20 @@ vhost __defaultVhost__ {
 		awaitPort(t, process, rtmp)
 	}
 	run()
-	return srs{rtmp: rtmp, restart: func() { process.Kill(); run() }}
+	return srs{
+		rtmp: rtmp, api: api,
+		kill:    func() { process.Kill() },
+		hang:    func() { process.Signal(t, syscall.SIGSTOP) },
+		resume:  func() { process.Signal(t, syscall.SIGCONT) },
+		restart: func() { process.Kill(); run() },
+		upgrade: func() { process.Signal(t, syscall.SIGTERM); process.Code(t, time.Minute); run() },
+	}
+}
+
+// publishers returns how many streams the origin itself lists as published.
+func (o srs) publishers(t *testing.T) int {
+	t.Helper()
+	return bytes.Count(get(t, "http://"+o.api+"/api/v1/streams/?count=10000"), []byte(`"active":true`))
 }
 
 func TestSRSRegistersAndCarriesStreams(t *testing.T) {
@@ -168,7 +204,7 @@ func TestSRSKeepsItsHLSContextThroughThePeer(t *testing.T) {
 	})
 }
 
-func TestRestartedSRSLosesItsPlacements(t *testing.T) {
+func TestRestartedSRSGetsItsStreamsAgain(t *testing.T) {
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, origin srs) {
 		before := peer.Origins(t)["vid-e2e0001"]
 		encoder := startEncoders(t, live(peer.RTMP), "s", 1)[0]
@@ -180,11 +216,12 @@ func TestRestartedSRSLosesItsPlacements(t *testing.T) {
 			now := peer.Origins(t)["vid-e2e0001"]
 			return now.State == "up" && now.Service+now.PID != before.Service+before.PID
 		})
-		// The encoder is disconnected again if it returns before the restarted origin registers.
-		peertest.Eventually(t, 20*time.Second, "the encoder is back, by a newer placement", func() bool {
-			_, cuts := encoder.measured()
-			return cuts > 0 && encoder.publishing() && peer.Placements(t)["live/s000"].Epoch > placed.Epoch
+		peertest.Eventually(t, 20*time.Second, "the stream is back, by a newer placement", func() bool {
+			return origin.publishers(t) == 1 && peer.Placements(t)["live/s000"].Epoch > placed.Epoch
 		})
+		if _, cuts := encoder.measured(); cuts > 0 {
+			t.Error("the encoder was disconnected")
+		}
 	})
 }
 

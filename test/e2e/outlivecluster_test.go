@@ -1,0 +1,169 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/test/peertest"
+	"srsx/test/proxytest"
+	"srsx/test/redistest"
+)
+
+// recordHooks returns a configuration whose publish hooks write their actions to a log.
+func recordHooks(t *testing.T) (config string, actions *proxytest.Log) {
+	t.Helper()
+	actions = &proxytest.Log{}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(actions, r.URL.Path)
+		_, _ = io.WriteString(w, "0")
+	}))
+	t.Cleanup(server.Close)
+	return fmt.Sprintf("hooks: {on_publish: [%q], on_unpublish: [%q]}\n", server.URL+"/publish", server.URL+"/unpublish"), actions
+}
+
+func TestStreamOutlivesItsOriginInACluster(t *testing.T) {
+	t.Parallel()
+	eachStarter(t, func(t *testing.T, start srsStarter) {
+		t.Helper()
+		hooks, actions := recordHooks(t)
+		f := startFleetOf(t, 3, fleet{config: showOrigins + hooks})
+		leader := f.leader(t, 0)
+		s := newShow(f.peers[(leader+1)%3], f.peers[(leader+2)%3], f.peers[leader], edgeOf(t, f))
+		s.addOrigins(t, start, 2, srsFLV)
+		s.addCameras(t, 1)
+		s.addScreens(t, 6)
+		s.moveThenKill(t)
+		if got := actions.String(); got != "/publish" {
+			t.Errorf("hook calls: %s; want one publish", got)
+		}
+		s.cameras[0].unpublish(t)
+		peertest.Eventually(t, time.Minute, "one unpublish", func() bool { return actions.String() == "/publish/unpublish" })
+	})
+}
+
+func TestStreamOutlivesItsOriginWithRedis(t *testing.T) {
+	t.Parallel()
+	f := startRedisFleet(t, redistest.Start(t), 2)
+	s := newShow(f.peers[1], f.peers...)
+	s.addOrigins(t, startImitation, 2, "")
+	s.addCameras(t, 2)
+	s.addScreens(t, 4)
+	s.moveThenKill(t)
+}
+
+func TestStreamOutlivesADrainThatLosesItsLeader(t *testing.T) {
+	t.Parallel()
+	f := startFleetOf(t, 3, fleet{config: twoCopies})
+	leader := f.leader(t, 0)
+	s := newShow(f.peers[(leader+1)%3], f.peers[(leader+2)%3])
+	s.addOrigins(t, startImitation, 2, "")
+	s.addCameras(t, 6)
+	s.awaitCopies(t, "origin-1", "origin-2")
+	s.addOrigins(t, startImitation, 1, "")
+	s.addScreens(t, 2)
+	must(t, s.peer, "origin", "drain", "origin-1")
+	peertest.Eventually(t, time.Minute, "the first move", func() bool { return s.origins["origin-3"].publishers(t) > 0 })
+	f.peers[leader].Kill()
+	s.awaitPublishers(t, 0, "origin-1")
+	s.awaitCopies(t, "origin-2", "origin-3")
+	s.requireNoLoss(t, "after the drain")
+}
+
+// The sessions stay in the old process.
+func TestStreamOutlivesItsOriginAfterAHotRestart(t *testing.T) {
+	t.Parallel()
+	p := install(t, peertest.Options{})
+	s := newShow(p.Peer, p.Peer)
+	s.addOrigins(t, startImitation, 2, "")
+	s.addCameras(t, 2)
+	s.addScreens(t, 2)
+	p.restart(t)
+	s.addScreens(t, 2)
+	s.moveThenKill(t)
+}
+
+func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
+	f := startOldFleet(t, "raft")
+	p := f.installed[(f.leader(t, 0)+1)%3]
+	p.upgrade(t)
+	f.awaitMembers(t, 3)
+	s := newShow(p.Peer, p.Peer)
+	s.addOrigins(t, startImitation, 2, "")
+	s.addCameras(t, 2)
+	s.addScreens(t, 2)
+	id := s.originOfFirst(t)
+	must(t, p.Peer, "origin", "drain", id)
+	s.requireNoLoss(t, "in a drain")
+	s.origins[id].kill()
+	s.playOn(t, "after the kill")
+	f.requireNewStreams(t, "late") // the old peers could read every entry
+}
+
+func TestPlayersOutliveTheirEncodersConnection(t *testing.T) {
+	t.Parallel()
+	eachStarter(t, func(t *testing.T, start srsStarter) {
+		t.Helper()
+		const grace = 8 * time.Second
+		f := startFleetOf(t, 3, fleet{config: showOrigins, flags: []string{"-publisher-grace", grace.String()}})
+		s := newShow(f.peers[0], f.peers[2], edgeOf(t, f))
+		s.addOrigins(t, start, 2, srsFLV)
+		s.addCameras(t, 1)
+		s.addScreens(t, 4)
+		if publishOnce(t, live(f.peers[1].RTMP), "cam0") == nil {
+			t.Fatal("a second encoder took over a healthy stream")
+		}
+		s.requireNoLoss(t, "after a second encoder")
+		comeBack := func(at *peertest.Peer, when string) {
+			time.Sleep(3 * time.Second)
+			s.cameras[0] = startCamera(t, at.RTMP, "cam0", (s.cameras[0].sent.Load()/groupFrames+10)*groupFrames)
+			for _, screen := range s.screens {
+				screen.of = s.cameras[0]
+			}
+			s.playOn(t, when)
+		}
+		s.cameras[0].Close()
+		comeBack(f.peers[1], "after a closed connection")
+		s.cameras[0].pause()
+		comeBack(f.peers[0], "after a silent connection")
+	})
+}
+
+func TestSRSIsUpgradedByTheCommandsOfTheDocs(t *testing.T) {
+	t.Parallel()
+	eachStarter(t, func(t *testing.T, start srsStarter) {
+		t.Helper()
+		s := startShow(t, "")
+		s.addOrigins(t, start, 3, srsFLV)
+		s.addCameras(t, 6)
+		s.addScreens(t, 4)
+		// This ssh asks the test for the restart, and waits for a file.
+		const ssh = `ssh() { echo "ssh $1"; until [ -e "$1" ]; do sleep 0.1; done; }; PATH=$PWD/bin:$PATH; `
+		desk := peertest.NewTerminal(t, nil)
+		loop := peertest.Run(t, peertest.Command{
+			Path: "/bin/sh", Args: []string{"-c", ssh + strings.Join(commandsUnder(t, operations, "## Upgrade SRS").rest(), "\n")},
+			Dir: desk.Dir, Env: []string{"SRSX_ADDR=http://" + s.peer.System},
+		})
+		for _, id := range slices.Sorted(maps.Keys(s.origins)) {
+			peertest.Eventually(t, time.Minute, "the turn of "+id, func() bool { return strings.Contains(loop.Output(), "ssh "+id) })
+			if n := s.origins[id].publishers(t); n > 0 {
+				t.Errorf("%s is restarted with %d publishers", id, n)
+			}
+			s.origins[id].upgrade()
+			desk.Shell(t, "touch "+id)
+		}
+		if code := loop.Code(t, time.Minute); code != 0 {
+			t.Errorf("the loop ended with %d", code)
+		}
+		s.peer.AwaitOrigins(t, 3)
+		s.requireNoLoss(t, "after the upgrade")
+	})
+}
