@@ -66,7 +66,8 @@ type Follower interface {
 
 	// Recover handles an upstream that ended, failed to start, or is Gone. It returns nil if the
 	// session goes on at Origin: a live copy, a new placement, or the same origin after a restart.
-	// Call Dial then, unless that origin is connected already.
+	// Call Dial then, unless that origin is connected already. A player also goes on if the origin
+	// closed it because its publisher was lost.
 	//
 	// It returns cause itself if a healthy origin closed the connection on purpose. A timeout or
 	// [ErrOriginLost] never counts as that. Any other error means that there was no origin within

@@ -99,3 +99,8 @@ func (b remoteBalancer) FeedEnded(l lb.Lease, id lb.OriginID, cause error) {
 	}
 	b.successor.reports.add(r)
 }
+
+// StartGrace leaves a lost publisher's grace to the successor, which outlives this process.
+func (b remoteBalancer) StartGrace(l lb.Lease) {
+	b.successor.reports.add(report{Kind: publisherLost, Lease: l})
+}

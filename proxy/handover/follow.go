@@ -49,12 +49,13 @@ func (s *Successor) applyChanges(router *routing.Router, changes []change) {
 
 // The kinds of reports.
 const (
-	suspected   = "suspected"
-	feedStarted = "feed-started"
-	feedEnded   = "feed-ended"
+	suspected     = "suspected"
+	feedStarted   = "feed-started"
+	feedEnded     = "feed-ended"
+	publisherLost = "publisher-lost"
 )
 
-// report is a call of the successor's balancer that has no result.
+// report is a call of the successor that has no result.
 type report struct {
 	Kind   string      `json:"kind"`
 	Origin lb.OriginID `json:"origin"`
@@ -62,8 +63,10 @@ type report struct {
 	Cause  string      `json:"cause,omitempty"`
 }
 
-func (r *report) apply(balancer lb.Balancer) {
-	switch {
+func (r *report) apply(router *routing.Router) {
+	switch balancer := router.Balancer(); {
+	case r.Kind == publisherLost:
+		router.StartGrace(r.Lease)
 	case r.Kind == suspected:
 		balancer.Suspect(r.Origin, errors.New(r.Cause))
 	case r.Kind == feedStarted:

@@ -47,7 +47,7 @@ func start(t *testing.T, snapshot []byte) process {
 	}
 	b := local.New(config)
 	t.Cleanup(func() { _ = b.Close() })
-	return process{ports: Inherit(""), balancer: b, router: routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second})}
+	return process{ports: Inherit(""), balancer: b, router: routing.New(b, routing.Config{PlaceTimeout: 20 * time.Second, PublisherGrace: time.Hour})}
 }
 
 func (p process) open(t *testing.T, name string, publish bool) proxy.Session {

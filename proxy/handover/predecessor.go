@@ -101,7 +101,7 @@ func (p *Predecessor) Run(ctx context.Context, router *routing.Router) {
 			requests.Go(func() { p.acquire(ctx, router, m.Acquire) })
 		}
 		for i := range m.Reports {
-			m.Reports[i].apply(router.Balancer())
+			m.Reports[i].apply(router)
 		}
 	}
 }

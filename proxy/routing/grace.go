@@ -2,8 +2,11 @@ package routing
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
 	"srsx/proxy/sessions"
@@ -18,18 +21,26 @@ const (
 // graces holds the leases of lost publishers, one for each stream. The stream then stays published,
 // which tells the players at every peer that it has not ended.
 type graces struct {
+	lookups singleflight.Group // of publishers at other peers, by stream
+
 	mu       sync.Mutex
 	byStream map[lb.Stream]*lb.Lease // guarded by mu
 }
 
-// startGrace takes over a session's lease for the publisher grace.
-func (u *upstream) startGrace(e *sessions.Entry) {
-	lease, held := e.Lease()
-	if !held || u.config.PublisherGrace <= 0 {
+// StartGrace keeps the stream of a lost publisher published for the grace. Call it before the
+// publisher's lease is released.
+func (u *upstream) StartGrace(lease lb.Lease) {
+	balancer, stream := u.Balancer(), lease.Placement.Stream
+	if successor, handedOver := balancer.(interface{ StartGrace(lb.Lease) }); handedOver {
+		successor.StartGrace(lease)
 		return
 	}
-	e.SetLease(lease, false)
-	stream := e.Request.Stream
+	p, _, placed := balancer.Lookup(stream)
+	if u.config.PublisherGrace <= 0 || !placed || !covers(&p, &lease) {
+		return
+	}
+	lease.Placement = p
+	balancer.Inherit(lease)
 	u.graces.mu.Lock()
 	earlier := u.graces.byStream[stream]
 	u.graces.byStream[stream] = &lease
@@ -64,11 +75,46 @@ func (r *Router) evictSilent(ctx context.Context, stream lb.Stream) {
 		if silence == 0 && r.config.EvictElsewhere != nil {
 			silence = r.config.EvictElsewhere(ctx, stream)
 		}
-		if silence < previous+evictionPoll && previous > 0 || silence == 0 {
+		if silence < previous+evictionPoll/2 && previous > 0 || silence == 0 {
 			return
 		}
 		previous = silence
 	}
+}
+
+// lostPublisher reports whether a player's stream is in its grace, or has just got its publisher
+// back. SRS closes an HTTP player at an unpublish exactly as it does at a kick.
+func (s *session) lostPublisher(ctx context.Context) bool {
+	if s.Request.Publish || s.Bytes() == 0 || s.upstream.config.PublisherGrace <= 0 {
+		return false
+	}
+	before := time.Now().Add(-time.Second)
+	if connected := s.connected(); connected.After(before) {
+		before = connected
+	}
+	// The publisher's session may end a moment after its upstream, and its mirror later still.
+	for _, delay := range []time.Duration{publisherPoll, 6 * publisherPoll} {
+		sleep(ctx, delay)
+		if p, _, _ := s.upstream.Balancer().Lookup(s.Request.Stream); !p.Publishing || p.Found() || ctx.Err() != nil {
+			return false
+		}
+		if !s.router.hasPublisher(ctx, s.Request.Stream, before) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasPublisher reports whether any peer has a publisher that started before a time. The players of
+// a stream share one request to the peers.
+func (r *Router) hasPublisher(ctx context.Context, stream lb.Stream, before time.Time) bool {
+	found, _, _ := r.graces.lookups.Do(stream.String(), func() (any, error) {
+		isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(before) }
+		return slices.ContainsFunc(r.OfStream(stream), isEarlier) ||
+			r.config.PublishedElsewhere != nil && r.config.PublishedElsewhere(context.WithoutCancel(ctx), stream, before), nil
+	})
+	has, _ := found.(bool)
+	return has
 }
 
 func (s *session) AwaitPublisher(ended func()) (stop func()) {

@@ -45,7 +45,7 @@ type originHealth struct {
 	failing  bool          // the last round failed
 	failedAt time.Time     // last sign of a failure or restart
 
-	running  sync.Mutex // held for a round; guards the fields below
+	running  chan struct{} // full during a round; guards the fields below
 	witness  *witness
 	answered bool // a check has passed
 	greeted  bool // an RTMP handshake has passed
@@ -106,7 +106,7 @@ func (h *health) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth
 	key := healthKeyOf(o)
 	state := h.byOrigin[key]
 	if state == nil {
-		state = new(originHealth)
+		state = &originHealth{running: make(chan struct{}, 1)}
 		h.byOrigin[key] = state
 	}
 	if state.next == nil {
@@ -119,8 +119,8 @@ func (h *health) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth
 }
 
 func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth) {
-	state.running.Lock()
-	defer state.running.Unlock()
+	state.running <- struct{}{}
+	defer func() { <-state.running }()
 	h.mu.Lock()
 	defer close(state.next)
 	state.next = nil

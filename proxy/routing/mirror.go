@@ -12,7 +12,7 @@ import (
 type Running struct {
 	sessions.Info
 	Placement lb.Placement // zero if the session holds none
-	Movable   bool         // see proxy.Request
+	Movable   bool         `json:",omitempty"` // see proxy.Request
 }
 
 // Running returns the open sessions, including mirrors.

@@ -31,6 +31,9 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	began := time.Now()
 	reason, goesOn := s.judge(ctx, &from, cause)
 	if !goesOn {
+		if s.lostPublisher(ctx) {
+			return nil
+		}
 		return cause
 	}
 	deadline, first := s.noteOutage(from.ID, began)

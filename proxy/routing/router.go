@@ -88,7 +88,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
 		route: route{Entry: sessions.Entry{ID: r.NewID(), Request: req, Cancel: cancel}, upstream: &r.upstream},
-		ctx:   ctx, onEnd: r.finish,
+		ctx:   ctx, router: r,
 	}
 	s.Owner = s
 	if err := r.open(ctx, s); err != nil {

@@ -24,7 +24,7 @@ var errStillUp = errors.New("origin not declared down")
 type session struct {
 	route
 	ctx       context.Context //nolint:containedctx // returned by Context
-	onEnd     func(*session, error)
+	router    *Router
 	contested bool // a publisher that found its stream published
 	end       sync.Once
 	counted   atomic.Bool // Count has been called
@@ -184,11 +184,11 @@ func (s *session) End(err error) {
 		}
 		s.Cancel(context.Canceled)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
-		if errors.Is(err, proxy.ErrPublisherLost) {
-			s.upstream.startGrace(&s.Entry)
+		if lease, held := s.Lease(); held && errors.Is(err, proxy.ErrPublisherLost) {
+			s.router.StartGrace(lease)
 		}
 		s.upstream.release(&s.Entry)
 		s.leaseMu.Unlock()
-		s.onEnd(s, err)
+		s.router.finish(s, err)
 	})
 }

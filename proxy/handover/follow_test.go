@@ -1,0 +1,66 @@
+package handover
+
+import (
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/test/proxytest"
+)
+
+func TestOldSessionFollowsItsStream(t *testing.T) {
+	t.Parallel()
+	old, stream := start(t, nil), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
+	register := func(p process, id lb.OriginID) {
+		if err := p.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	register(old, "a")
+	encoder, err := old.router.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true, Movable: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	encoder.Watch(func() {
+		for _, target := range encoder.Targets() {
+			switch target.Role {
+			case proxy.Joining:
+				encoder.Joined(target.Origin, nil)
+			case proxy.Leaving:
+				encoder.Left(target.Origin)
+			default:
+			}
+		}
+	})
+	next := restart(t, restart(t, old))
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = next.router.Run(t.Context()) })
+	awaitAt := func(id lb.OriginID) {
+		proxytest.Eventually(t, "stream and mirror are at "+string(id), func() bool {
+			p, _, _ := next.balancer.Lookup(stream)
+			_, sessions := next.router.Counts()
+			return p.Origin == id && p.Publishing && len(p.Copies) == 0 && sessions[id] == 1
+		})
+	}
+
+	register(next, "b")
+	if err = next.balancer.Evacuate(t.Context(), "a", time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	awaitAt("b")
+
+	register(next, "c")
+	if err = encoder.Recover(t.Context(), encoder.Origin(), io.EOF); err != nil {
+		t.Fatal(err)
+	}
+	awaitAt("c")
+
+	encoder.End(proxy.ErrPublisherLost)
+	proxytest.Eventually(t, "the mirror is gone and the grace runs", func() bool {
+		return len(next.router.Sessions()) == 0 && next.placement(t, "s").Publishing
+	})
+}

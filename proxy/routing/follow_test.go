@@ -1,0 +1,207 @@
+package routing_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+func TestCrowdFailsOverToOneOrigin(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		crowd := []*client{f.publisher()}
+		for range 50 {
+			crowd = append(crowd, f.player())
+		}
+		fixed, dead := f.open(proxy.Request{}), crowd[0].Origin().ID
+		time.Sleep(3 * time.Second)
+		if n := crowd[0].changes.Load() + crowd[1].changes.Load(); n != 0 {
+			t.Errorf("%d calls at rest; want none", n)
+		}
+		f.inflict(kill, dead)
+		began := time.Now()
+		var all sync.WaitGroup
+		for _, c := range crowd {
+			all.Go(func() {
+				if err := c.closedByOrigin(); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+		for _, c := range crowd {
+			if at := c.Origin().ID; at == dead || at != crowd[0].Origin().ID || time.Since(began) > 100*time.Millisecond {
+				t.Fatalf("at %s after %s; want the publisher's new origin within 100 ms", at, time.Since(began))
+			}
+		}
+		time.Sleep(2 * time.Second)
+		requireErr(t, "session that cannot move", context.Cause(fixed.Context()), proxy.ErrOriginLost)
+		if len(f.log.Lines("sessions moved", "reason=failover", "publishers=1 players=50")) != 1 {
+			t.Errorf("log:\n%s\nwant one line for the crowd", &f.log)
+		}
+		if families, _ := f.metrics.Gather(); !strings.Contains(fmt.Sprint(families), `"failover"`) {
+			t.Error("no metric counts the failover")
+		}
+		if crowd[0].End(nil); fmt.Sprint(f.hooks) != "[publish unpublish]" {
+			t.Errorf("hooks heard %v; want one publisher", f.hooks)
+		}
+	})
+}
+
+func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		crowd := []*client{f.publisher(), f.player(), f.player()}
+		time.Sleep(2100 * time.Millisecond)
+		before := f.pingCount()
+		var all sync.WaitGroup
+		for _, c := range crowd {
+			all.Go(func() {
+				if err := c.closedByOrigin(); !errors.Is(err, io.EOF) {
+					t.Errorf("Recover = %v; want the cause", err)
+				}
+			})
+		}
+		if all.Wait(); f.pingCount() != before+1 {
+			t.Errorf("%d checks; want 1", f.pingCount()-before)
+		}
+	})
+}
+
+func TestQuickRestartIsAFailure(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher, slow := f.publisher(), f.player()
+		time.Sleep(2100 * time.Millisecond)
+		f.inflict(restart, publisher.Origin().ID)
+		requireErr(t, "publisher", publisher.closedByOrigin(), nil)
+		time.Sleep(3 * time.Second)
+		requireErr(t, "player that notices late", slow.closedByOrigin(), nil)
+		requireErr(t, "kick after the restart", publisher.closedByOrigin(), io.EOF)
+	})
+}
+
+func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		hung := publisher.Origin()
+		time.Sleep(2100 * time.Millisecond)
+		f.inflict(hang, hung.ID)
+		time.Sleep(4 * time.Second)
+		if publisher.changes.Load() == 0 || publisher.Targets().Role(hung.ID) != proxy.Gone {
+			t.Fatal("the publisher was not told within 4 s")
+		}
+		began := time.Now()
+		requireErr(t, "Recover", publisher.Recover(t.Context(), hung, proxy.ErrOriginLost), nil)
+		if publisher.Origin().ID == hung.ID || time.Since(began) > 0 {
+			t.Errorf("at %s after %s; want another origin at once", publisher.Origin().ID, time.Since(began))
+		}
+	})
+}
+
+func TestRecoverGivesUpAtThePlaceTimeout(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		f.inflict(kill, "a", "b", "c")
+		for _, o := range f.balancer.Origins() {
+			f.balancer.Suspect(o.ID, io.EOF)
+		}
+		began := time.Now()
+		requireErr(t, "Recover", publisher.closedByOrigin(), lb.ErrNoOrigin)
+		if time.Since(began) != placeTimeout {
+			t.Errorf("gave up after %s; want %s", time.Since(began), placeTimeout)
+		}
+	})
+}
+
+func TestDrainMovesSessionsWithAnOverlap(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher, player, fixed := f.publisher(), f.player(), f.open(proxy.Request{})
+		old := publisher.Origin().ID
+		requireErr(t, "Evacuate", f.balancer.Evacuate(t.Context(), old, time.Time{}), nil)
+		next := publisher.target(t, proxy.Joining)
+		if len(player.Targets()) != 1 || fixed.Context().Err() != nil {
+			t.Fatal("players must stay until the next origin has the stream")
+		}
+		publisher.Joined(next, nil)
+		player.Joined(player.target(t, proxy.Joining), io.EOF)
+		player.Joined(player.target(t, proxy.Joining), nil) // told again after the failure
+		requireErr(t, "session that cannot move", context.Cause(fixed.Context()), proxy.ErrMoved)
+		publisher.Left(publisher.target(t, proxy.Leaving))
+		synctest.Wait()
+		_, sessions := f.router.Counts()
+		if status, _ := f.balancer.Origin(old); status.Streams != 0 || sessions[next.ID] != 2 {
+			t.Errorf("%d streams left, sessions at %v; want both at %s", status.Streams, sessions, next.ID)
+		}
+	})
+}
+
+func TestPlayersSpreadOverCopiesAndSurviveOne(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		first, second := publisher.Origin().ID, publisher.target(t, proxy.Joining)
+		publisher.Joined(second, nil)
+		synctest.Wait()
+		byOrigin := make(map[lb.OriginID]*client)
+		for range 40 {
+			c := f.player()
+			byOrigin[c.Origin().ID] = c
+		}
+		for range 4 {
+			if f.open(proxy.Request{Kind: "hls"}).Origin().ID != first || f.open(proxy.Request{Origin: second.ID}).Origin().ID != second.ID {
+				t.Fatal("want HLS at the primary, and a connected client at its own copy")
+			}
+		}
+		if len(byOrigin) != 2 {
+			t.Fatalf("players use %d origins; want 2", len(byOrigin))
+		}
+		f.inflict(kill, first)
+		began := time.Now()
+		for _, c := range []*client{byOrigin[first], publisher} {
+			requireErr(t, "Recover", c.closedByOrigin(), nil)
+			if c.Origin().ID != second.ID || time.Since(began) > 20*time.Millisecond {
+				t.Errorf("at %s after %s; want the copy at once", c.Origin().ID, time.Since(began))
+			}
+		}
+		publisher.target(t, proxy.Joining)
+	})
+}
+
+func TestPlayersWaitOnlyForALostPublisher(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher, player := f.publisher(), f.player()
+		publisher.End(proxy.ErrPublisherLost)
+		requireErr(t, "player during the grace", player.closedByOrigin(), nil)
+		if waited := player.wait(); waited.Round(time.Second) != grace {
+			t.Errorf("waited %s; want %s", waited, grace)
+		}
+		f.publisher().End(proxy.ErrPublisherLost)
+		f.publisher().End(nil)
+		requireErr(t, "player after an unpublish", player.closedByOrigin(), io.EOF)
+		if waited := player.wait(); waited > 100*time.Millisecond {
+			t.Errorf("waited %s after an unpublish; want 100 ms", waited)
+		}
+	})
+}
+
+func TestEncoderReplacesOnlyASilentOne(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		first := f.publisher()
+		time.AfterFunc(2*time.Second, func() { first.Count(1, 0) })
+		f.publisher().End(proxy.ErrRefused)
+		requireErr(t, "publisher that sends", first.Context().Err(), nil)
+		f.publisher()
+		requireErr(t, "silent publisher", context.Cause(first.Context()), proxy.ErrReplaced)
+		isUnpublish := func(e lb.Event) bool { return e.Kind == lb.StreamUnpublish }
+		if slices.Contains(f.hooks, "unpublish") || slices.ContainsFunc(f.balancer.History(stream), isUnpublish) {
+			t.Errorf("hooks heard %v; want the stream to stay published", f.hooks)
+		}
+	})
+}
