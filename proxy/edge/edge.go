@@ -52,6 +52,7 @@ func NewEdge(config Config) *Edge {
 	e := &Edge{source: config.Source, hub: NewHub(config.Merge)}
 	e.pulls = NewPulls(PullConfig{
 		Opener: config.Opener, Protocol: config.Protocol, Query: config.Query, Kind: config.Kind, Monitor: config.Monitor,
+		movable: true,
 	}, e.newHubStream)
 	return e
 }

@@ -10,7 +10,7 @@ import (
 	"srsx/proxy"
 )
 
-// pull fetches one stream, with a new session each time upstream is lost.
+// pull fetches one stream, with a new session each time that one has lost it.
 type pull[S Stream] struct {
 	pulls  *Pulls[S]
 	req    Request // of the first viewer
@@ -140,6 +140,9 @@ func (p *pull[S]) run(ctx context.Context) error {
 		if errors.Is(err, errSilent) && p.lostAt.IsZero() {
 			continue
 		}
+		if lost := (lostError{}); p.lostAt.IsZero() && errors.As(err, &lost) {
+			p.lostAt, backoff = lost.since, minBackoff
+		}
 		if p.lostAt.IsZero() || !p.hasMedia.Load() && time.Since(began) > failoverTimeout { // a long wait for a publisher
 			p.lostAt, backoff = time.Now(), minBackoff
 		}
@@ -173,7 +176,7 @@ func (p *pull[S]) isRefused(err error) bool {
 func (p *pull[S]) fetch(ctx context.Context) (final bool, err error) {
 	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
 		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: "pull", Client: p.req.Client, Admitted: true,
-		Aliases: p.req.aliases(),
+		Aliases: p.req.aliases(), Movable: p.pulls.config.movable,
 	})
 	if err != nil {
 		return false, err
@@ -196,7 +199,8 @@ func (p *pull[S]) fetch(ctx context.Context) (final bool, err error) {
 
 // hasMoved reports whether another origin may now have the stream.
 func hasMoved(end error) bool {
-	return errors.Is(end, proxy.ErrMoved) || errors.Is(end, proxy.ErrDrained) || errors.Is(end, proxy.ErrRemoved)
+	return errors.Is(end, proxy.ErrMoved) || errors.Is(end, proxy.ErrDrained) || errors.Is(end, proxy.ErrRemoved) ||
+		errors.Is(end, proxy.ErrOriginLost)
 }
 
 // receive runs [Stream.Fetch]. It cancels a failover that brings no media in time.

@@ -71,6 +71,8 @@ type PullConfig struct {
 	Query    string       // sent upstream, or [ViewersQuery]; default: none
 	Kind     string       // label in lists and metrics
 	Monitor  *Monitor     // optional
+
+	movable bool // see [proxy.Request]
 }
 
 // ViewersQuery sends the first viewer's query upstream. Upstream never sees later viewers.

@@ -3,8 +3,10 @@ package edge_test
 import (
 	"context"
 	"sync"
+	"testing/synctest"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 )
@@ -21,6 +23,13 @@ type upstream struct {
 	opened  int                       // guarded by mu; sessions
 	ends    map[string]int            // guarded by mu; by reason
 	cancels []context.CancelCauseFunc // guarded by mu; of the sessions
+
+	// The router's side of proxy.Follower, guarded by mu.
+	origin  lb.OriginID
+	targets proxy.Targets // nil: origin is live
+	spare   lb.OriginID   // what Recover finds; empty: the close was deliberate
+	grace   time.Duration
+	changed func()
 }
 
 type session struct {
@@ -41,6 +50,53 @@ func (s session) End(err error) {
 		reason = err.Error()
 	}
 	s.up.ends[reason]++
+}
+
+func (u *upstream) locked(f func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	f()
+}
+
+func (s session) Origin() (o lb.Origin) {
+	s.up.locked(func() { o.ID = s.up.origin })
+	return o
+}
+
+func (s session) Watch(changed func()) { s.up.locked(func() { s.up.changed = changed }) }
+
+func (s session) Targets() (targets proxy.Targets) {
+	if s.up.locked(func() { targets = s.up.targets }); targets == nil {
+		return proxy.Targets{{Origin: s.Origin(), Role: proxy.Live}}
+	}
+	return targets
+}
+
+func (s session) Joined(origin lb.Origin, err error) {
+	if err == nil {
+		s.up.locked(func() { s.up.origin, s.up.targets = origin.ID, nil })
+	}
+}
+
+func (s session) Recover(_ context.Context, _ lb.Origin, cause error) error {
+	s.up.locked(func() {
+		if s.up.spare != "" {
+			s.up.origin, s.up.targets, cause = s.up.spare, nil, nil
+		}
+	})
+	return cause
+}
+
+func (s session) AwaitPublisher(ended func()) (stop func()) {
+	timer := time.AfterFunc(s.up.grace, ended)
+	return func() { timer.Stop() }
+}
+
+func (u *upstream) retarget(targets proxy.Targets) {
+	var changed func()
+	u.locked(func() { u.targets, changed = targets, u.changed })
+	changed()
+	synctest.Wait()
 }
 
 func (u *upstream) Open(ctx context.Context, _ proxy.Request) (proxy.Session, error) {

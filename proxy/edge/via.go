@@ -50,6 +50,9 @@ func (v *Via) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) 
 	}
 	d := &viaSession{Session: session, via: v, request: r}
 	d.peer.Store(v.choose(r))
+	if r.Movable {
+		d.Watch(func() {})
+	}
 	return d, nil
 }
 
@@ -95,9 +98,10 @@ func mix(x uint64) uint64 {
 type viaSession struct {
 	proxy.Session
 
-	via     *Via
-	request proxy.Request
-	peer    atomic.Pointer[Peer] // nil: the origin itself
+	via       *Via
+	request   proxy.Request
+	peer      atomic.Pointer[Peer] // nil: the origin itself
+	following sync.Mutex           // held by followPlacement
 }
 
 // Origin presents the peer as an origin, without the real origin's settings. It keeps the real
@@ -139,4 +143,55 @@ func (d *viaSession) Unreachable(ctx context.Context, cause error) error {
 	d.via.mu.Unlock()
 	d.peer.Store(d.via.choose(d.request))
 	return nil
+}
+
+// Watch implements [proxy.Follower]. A peer changes origins for its clients, so a session that goes
+// through one only keeps its own hold on the placement up to date.
+func (d *viaSession) Watch(changed func()) {
+	d.Session.Watch(func() {
+		if d.peer.Load() == nil {
+			changed()
+			return
+		}
+		go func() {
+			d.followPlacement()
+			changed()
+		}()
+	})
+}
+
+func (d *viaSession) followPlacement() {
+	d.following.Lock()
+	defer d.following.Unlock()
+	switch role, next := RoleOf(d.Session); {
+	case next != nil:
+		d.Joined(*next, nil)
+	case role == proxy.Gone:
+		_ = d.Session.Recover(d.Context(), d.Session.Origin(), proxy.ErrOriginLost) // the peer reports a failure
+	}
+}
+
+// Targets implements [proxy.Follower].
+func (d *viaSession) Targets() proxy.Targets {
+	if d.peer.Load() == nil {
+		return d.Session.Targets()
+	}
+	return proxy.Targets{{Origin: d.Origin(), Role: proxy.Live}}
+}
+
+// Recover implements [proxy.Follower]. A peer that closes has already tried all origins.
+func (d *viaSession) Recover(ctx context.Context, from lb.Origin, cause error) error {
+	if d.peer.Load() == nil {
+		return d.Session.Recover(ctx, from, cause)
+	}
+	return cause
+}
+
+// AwaitPublisher implements [proxy.Follower]. A peer that announces the end has already waited.
+func (d *viaSession) AwaitPublisher(ended func()) (stop func()) {
+	if d.peer.Load() == nil {
+		return d.Session.AwaitPublisher(ended)
+	}
+	go ended()
+	return func() {}
 }

@@ -108,6 +108,9 @@ func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
 // isEntry reports whether a feed may start at a frame. In a stream without key frames, any will do.
 func (t *Timeline) isEntry(role Kind) bool { return role == KeyFrame || role == Frame && !t.hasKeys }
 
+// MaxLead bounds the bytes of headers that a caller keeps until Expect accepts a frame.
+const MaxLead = 256 << 10
+
 // Expect reports whether the next feed can start at m, and if so, watches for m in the current one.
 // Of the messages before m, only headers matter.
 func (t *Timeline) Expect(m Message) bool {

@@ -1,0 +1,42 @@
+package splice
+
+import "testing"
+
+// picture is frame n of a stream with a key frame each second. Its content repeats after period frames.
+func picture(n, period int, clock uint32) Message {
+	m := Message{Type: Video, Timestamp: uint32(n)*40 + clock, Data: []byte{0x27, 1, byte(n % period)}}
+	if n%25 == 0 {
+		m.Data[0] = 0x17
+	}
+	return m
+}
+
+func TestSwitchNeitherRepeatsNorDropsNewFrames(t *testing.T) {
+	for name, test := range map[string]struct {
+		period, from int
+		drift        uint32 // of the new clock, after its key frame
+		want         int    // the first frame after number 109
+	}{
+		"the same group":           {256, 100, 0, 110},
+		"the group before":         {256, 75, 0, 110},
+		"SRS corrects the clock":   {256, 100, 7, 110},
+		"a later group":            {256, 120, 0, 125},
+		"a still image of x264":    {50, 125, 0, 125},
+		"a loop that starts again": {125, 125, 0, 125},
+	} {
+		var line Timeline
+		for n := range 110 {
+			line.Note(picture(n, test.period, 0), 3)
+		}
+		line.Switch()
+		for n, clock := test.from, uint32(5000); n < 250; n, clock = n+1, 5000+test.drift {
+			m, ok := line.Retime(picture(n, test.period, clock))
+			if ok != (n >= test.want) || ok && m.Timestamp != uint32(110+n-test.want)*40+test.drift {
+				t.Fatalf("%s: frame %d is at %d, delivered: %v", name, n, m.Timestamp, ok)
+			}
+		}
+		if !line.Settled() {
+			t.Errorf("%s: the switch does not end", name)
+		}
+	}
+}
