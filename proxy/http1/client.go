@@ -109,7 +109,7 @@ func (c *Client) newRequest(file *url.URL, query string, header http.Header, hop
 }
 
 func (r *OriginRequest) encode(addr string) error {
-	if r.wire != nil && r.URL.Host == addr {
+	if r.wire != nil && (r.URL == nil || r.URL.Host == addr) {
 		return nil
 	}
 	r.URL.Host, r.wire = addr, nil
@@ -120,6 +120,12 @@ func (r *OriginRequest) encode(addr string) error {
 	r.wire = wire.Bytes()
 	return nil
 }
+
+// Encoded returns the request as it was last sent, which takes far less memory.
+func (r *OriginRequest) Encoded() string { return string(r.wire) }
+
+// Repeat returns a GET request from [OriginRequest.Encoded], for [Client.Stream] at any origin.
+func Repeat(encoded string) *OriginRequest { return &OriginRequest{wire: []byte(encoded)} }
 
 // SetPath changes the path to one that needs no escaping.
 func (r *OriginRequest) SetPath(path string) {

@@ -43,16 +43,20 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 	if s.Edges[target.Ext] != nil && !isRecording(r.Request) {
 		request.Shared, request.Host, request.Query = true, r.Host, r.URL.RawQuery
 	}
+	request.Movable = !request.Shared && !isRecording(r.Request)
 	session, err := s.Opener.Open(r.Context(), request)
 	if err != nil {
 		w.RefuseAndLog(err)
 		return
 	}
-	// On success these two end the session, usually after they have returned.
-	if request.Shared {
+	// On success these end the session, usually after they have returned.
+	switch {
+	case request.Shared:
 		err = s.serveShared(w, r, session, target)
-	} else {
-		err = s.serveRelayed(w, r, session, originQuery)
+	case request.Movable:
+		err = s.serveRelayed(w, r, session, originQuery, target.Ext)
+	default:
+		err = s.serveRelayed(w, r, session, originQuery, "")
 	}
 	if err != nil {
 		fail(w, r, session, err)

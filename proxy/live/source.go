@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
 	"srsx/proxy/identify"
+	"srsx/proxy/splice"
 )
 
 // Source pulls streams for an edge as HTTP-TS.
@@ -42,18 +43,23 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 // feed implements [edge.Feed].
 type feed struct {
 	response *http1.Response
-	packets  *edge.TSReader
+	packets  *splice.TSReader
 }
 
 func newFeed(response *http1.Response) (edge.Feed, error) {
 	if response.Status == http.StatusOK {
-		return &feed{response, edge.NewTSReader(response)}, nil
+		return &feed{response, splice.NewTSReader(response)}, nil
 	}
+	return nil, refusalIn(response)
+}
+
+// refusalIn reads and closes a response that brings no stream.
+func refusalIn(response *http1.Response) error {
 	defer response.Close()
 	const maxPage = 4 << 10 // bytes
 	var page struct{ Error string }
 	_ = json.NewDecoder(io.LimitReader(response, maxPage)).Decode(&page) // only a peer sends JSON
-	return nil, refusedError{response.Status, page.Error}
+	return refusedError{response.Status, page.Error}
 }
 
 var errLost = errors.New("upstream closed the connection")
