@@ -1,0 +1,188 @@
+// Package discovery finds the streams that reach an origin without srsx: published straight to it,
+// pulled by its ingest, or made by its transcoder. The leader polls each origin's API, and any peer
+// takes SRS's hooks. Both record a stream with [lb.Balancer.Adopt], so that players are routed to it.
+package discovery
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+)
+
+const (
+	tick     = 500 * time.Millisecond
+	interval = 2 * time.Second // between two polls of an origin
+	// settleTime lets the state catch up with a publisher that has just come or gone through a peer.
+	settleTime = 200 * time.Millisecond
+	// noListInterval applies to an origin that answers without a list of streams.
+	noListInterval = 20 * time.Second
+	writeTimeout   = 5 * time.Second
+)
+
+// Config configures a [Finder]. All fields but Transport are required.
+type Config struct {
+	Balancer lb.Balancer
+	// VHostOf maps an origin's vhost to the one that placements use.
+	VHostOf func(vhost string) string
+	// Credentials returns user:password for an origin's API, or "".
+	Credentials func(lb.Origin) string
+	// Relayed returns those of the streams that have a publisher at some peer, and the other names
+	// that an origin may give to them.
+	Relayed   func(ctx context.Context, streams []lb.Stream) []lb.Stream
+	Transport http.RoundTripper
+}
+
+// Finder keeps the placements of found streams up to date. It is safe for concurrent use.
+type Finder struct {
+	config   Config
+	client   http.Client
+	decoding chan struct{} // semaphore
+	hooked   chan struct{} // signals that pending has entries
+
+	mu      sync.Mutex // guards the fields below
+	watches map[lb.OriginID]*watch
+	pending map[hook]bool // true: published
+}
+
+// watch is the leader's knowledge of one run of an origin.
+type watch struct {
+	upSince time.Time
+	due     time.Time
+	busy    bool
+	status  Status
+
+	// Only the running poll uses these.
+	listings int
+	own      map[publisher]sighting
+}
+
+// Status is the result of an origin's last poll.
+type Status struct {
+	Err error
+	// Shadowed streams are published on this origin, but players get another origin's stream of that name.
+	Shadowed []lb.Stream
+}
+
+// New returns a finder, which needs [Finder.Run].
+func New(config Config) *Finder {
+	if config.Transport == nil {
+		config.Transport = &http.Transport{IdleConnTimeout: 2 * interval, MaxResponseHeaderBytes: 16 << 10, DisableCompression: true}
+	}
+	return &Finder{
+		config: config, decoding: make(chan struct{}, maxDecoding), hooked: make(chan struct{}, 1), pending: make(map[hook]bool),
+		client: http.Client{
+			Transport:     config.Transport,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
+}
+
+// Run applies hooks, and polls the origins while this peer leads, until ctx ends.
+func (f *Finder) Run(ctx context.Context) {
+	defer f.client.CloseIdleConnections()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { f.applyHooks(ctx) })
+	ticker := lb.NewAlignedTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			f.startPolls(ctx, &tasks)
+		}
+	}
+}
+
+// startPolls gives each origin that is due a goroutine, so that a hung one delays no other.
+func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
+	var origins []lb.OriginStatus
+	if f.config.Balancer.Leads() {
+		origins = f.config.Balancer.Origins()
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before, now := f.watches, time.Now()
+	f.watches = make(map[lb.OriginID]*watch, len(origins))
+	for _, o := range origins {
+		w := before[o.ID]
+		if w == nil || !w.upSince.Equal(o.UpSince) {
+			w = &watch{upSince: o.UpSince}
+		}
+		if f.watches[o.ID] = w; w.busy || now.Before(w.due) {
+			continue
+		}
+		w.busy, w.due = true, now.Add(interval-tick/2)
+		tasks.Go(func() { f.finish(w, f.poll(ctx, o.Origin, w)) })
+	}
+}
+
+func (f *Finder) finish(w *watch, status Status) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if w.busy, w.status = false, status; HasNoList(status.Err) {
+		w.due = time.Now().Add(noListInterval)
+	}
+}
+
+// Statuses returns the origins' last results. It is empty unless this peer leads.
+func (f *Finder) Statuses() map[lb.OriginID]Status {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := make(map[lb.OriginID]Status, len(f.watches))
+	for id, w := range f.watches {
+		all[id] = w.status
+	}
+	return all
+}
+
+// record writes the streams that have started and ended on an origin.
+func (f *Finder) record(ctx context.Context, id lb.OriginID, started, ended []lb.Stream) error {
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	if len(ended) > 0 {
+		if err := f.config.Balancer.Disown(ctx, id, ended...); err != nil {
+			return err
+		}
+		f.pollShadowed(setOf(ended))
+	}
+	if len(started) == 0 {
+		return nil
+	}
+	return f.config.Balancer.Adopt(ctx, id, started...)
+}
+
+// pollShadowed hastens the polls of origins that also have a stream that has ended. A transcoder's
+// output follows its moved input in this way.
+func (f *Finder) pollShadowed(ended map[lb.Stream]bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, w := range f.watches {
+		if slices.ContainsFunc(w.status.Shadowed, func(s lb.Stream) bool { return ended[s] }) {
+			w.due = time.Time{}
+		}
+	}
+}
+
+func setOf[T comparable](list []T) map[T]bool {
+	set := make(map[T]bool, len(list))
+	for _, item := range list {
+		set[item] = true
+	}
+	return set
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

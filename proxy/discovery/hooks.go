@@ -1,0 +1,126 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"srsx/lb"
+)
+
+const (
+	maxPending = 16384 // hooks that are not applied yet
+	// hookDelay batches hooks, and lets SRS start the stream: it calls on_publish before that.
+	hookDelay = 20 * time.Millisecond
+)
+
+// Callback is the body of one of SRS's HTTP hooks.
+type Callback struct {
+	Action string `json:"action"`
+	Server string `json:"server_id"`
+	VHost  Text   `json:"vhost"`
+	App    Text   `json:"app"`
+	Stream Text   `json:"stream"`
+}
+
+// IsOfPublisher reports whether the callback is on_publish or on_unpublish.
+func (c Callback) IsOfPublisher() bool { return c.Action == "on_publish" || c.Action == "on_unpublish" }
+
+// hook is the subject of a callback.
+type hook struct {
+	origin lb.OriginID
+	stream lb.Stream
+}
+
+// Notify queues a publisher's callback from an origin, or returns why not. It never waits.
+func (f *Finder) Notify(id lb.OriginID, c Callback) error {
+	stream, ok := f.streamOf(c.VHost, c.App, c.Stream)
+	if !ok {
+		return errors.New("app and stream name no valid stream")
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.queueLocked(hook{id, stream}, c.Action == "on_publish")
+}
+
+func (f *Finder) queueLocked(h hook, published bool) error {
+	if _, replaces := f.pending[h]; !replaces && len(f.pending) >= maxPending {
+		return errors.New("too many hooks are waiting")
+	}
+	f.pending[h] = published
+	select {
+	case f.hooked <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+// applyHooks applies the last callback of each stream, in batches.
+func (f *Finder) applyHooks(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.hooked:
+		}
+		sleep(ctx, hookDelay)
+		f.mu.Lock()
+		batch := f.pending
+		f.pending = make(map[hook]bool)
+		f.mu.Unlock()
+		if !f.applyBatch(ctx, batch) {
+			f.requeue(batch)
+			sleep(ctx, tick)
+		}
+	}
+}
+
+// applyBatch returns false if a retry is needed, as during an election. Ends come first, since they
+// may free a name.
+func (f *Finder) applyBatch(ctx context.Context, batch map[hook]bool) bool {
+	started, ended := make(map[lb.OriginID][]lb.Stream), make(map[lb.OriginID][]lb.Stream)
+	for h, published := range batch {
+		if published {
+			started[h.origin] = append(started[h.origin], h.stream)
+		} else {
+			ended[h.origin] = append(ended[h.origin], h.stream)
+		}
+	}
+	for id, streams := range ended {
+		if errors.Is(f.record(ctx, id, nil, streams), lb.ErrUndecided) {
+			return false
+		}
+	}
+	for id, streams := range started {
+		if errors.Is(f.record(ctx, id, f.withoutOurs(ctx, id, streams), nil), lb.ErrUndecided) {
+			return false
+		}
+	}
+	return true
+}
+
+// withoutOurs drops the streams that peers publish: SRS calls its hooks for them too.
+func (f *Finder) withoutOurs(ctx context.Context, id lb.OriginID, streams []lb.Stream) []lb.Stream {
+	streams = slices.DeleteFunc(streams, func(s lb.Stream) bool {
+		p, _, _ := f.config.Balancer.Lookup(s)
+		return p.Publishing && p.StateOn(id) != lb.Absent
+	})
+	if len(streams) == 0 {
+		return nil
+	}
+	ours, _ := f.publishedOn(id)
+	claimed := claims(streams, append(f.config.Relayed(ctx, slices.Concat(streams, ours)), ours...))
+	return slices.DeleteFunc(streams, func(s lb.Stream) bool { return claimed[srsKey(s)] })
+}
+
+// requeue keeps newer callbacks.
+func (f *Finder) requeue(batch map[hook]bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for h, published := range batch {
+		if _, newer := f.pending[h]; !newer {
+			_ = f.queueLocked(h, published) // polling finds what does not fit
+		}
+	}
+}

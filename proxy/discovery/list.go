@@ -1,0 +1,130 @@
+package discovery
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"srsx/lb"
+)
+
+const (
+	listPath    = "/api/v1/streams/?start=0&count=1000000" // without a count, SRS lists ten
+	listTimeout = 2 * time.Second
+	maxList     = 32 << 20 // bytes: some 50,000 streams
+	maxDecoding = 16       // lists in memory at once
+)
+
+var (
+	// ErrUnauthorized means that an origin's API wants other credentials.
+	ErrUnauthorized = errors.New("its API wants a user and password")
+	errNoList       = errors.New("it has no API that lists streams")
+)
+
+// HasNoList reports whether an error of [Finder.List] will last until a configuration changes.
+func HasNoList(err error) bool { return errors.Is(err, errNoList) || errors.Is(err, ErrUnauthorized) }
+
+// Listing is an origin's answer about its streams.
+type Listing struct {
+	Server, Service string // as in its heartbeat; empty from an old SRS
+
+	publishers []publisher
+}
+
+// publisher is one connection that publishes to an origin.
+type publisher struct {
+	stream lb.Stream
+	client string // the origin's id of it; may be empty
+}
+
+// Streams returns the streams that have a publisher, through srsx or not.
+func (l Listing) Streams() []lb.Stream { return streamsOf(l.publishers) }
+
+func streamsOf(publishers []publisher) []lb.Stream {
+	streams := make([]lb.Stream, len(publishers))
+	for i, pub := range publishers {
+		streams[i] = pub.stream
+	}
+	return streams
+}
+
+// List asks an origin for its streams now.
+func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
+	return f.list(ctx, o, false)
+}
+
+func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
+	if len(o.Endpoints.API) == 0 || o.Static && o.Incarnation.Service == "upstream" { // a peer of -upstream
+		return Listing{}, errNoList
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+o.Endpoints.API[0]+listPath, http.NoBody)
+	if err != nil {
+		return Listing{}, fmt.Errorf("list streams: %w", err)
+	}
+	request.Close = !keepAlive
+	if user, password, ok := strings.Cut(f.config.Credentials(o), ":"); ok {
+		request.SetBasicAuth(user, password)
+	}
+	response, err := f.client.Do(request)
+	if err != nil {
+		return Listing{}, fmt.Errorf("list streams: %w", errors.Unwrap(err)) // without the URL
+	}
+	defer response.Body.Close()
+	switch status := response.StatusCode; {
+	case status == http.StatusOK:
+		return f.decode(ctx, response.Body)
+	case status == http.StatusUnauthorized && !strings.Contains(response.Header.Get("WWW-Authenticate"), `"srsx"`):
+		return Listing{}, ErrUnauthorized
+	case status >= http.StatusInternalServerError && status != http.StatusNotImplemented:
+		return Listing{}, fmt.Errorf("list streams: status %d", status)
+	default:
+		return Listing{}, errNoList
+	}
+}
+
+// streamList is SRS's answer. Its ids are numbers before SRS 4.
+type streamList struct {
+	Code            int
+	Server, Service json.RawMessage
+	Streams         []struct {
+		App, Name Text
+		URL       string // [vhost]/app/name
+		Publish   struct {
+			Active bool
+			CID    json.RawMessage
+		}
+	}
+}
+
+func (f *Finder) decode(ctx context.Context, body io.Reader) (Listing, error) {
+	select {
+	case f.decoding <- struct{}{}:
+		defer func() { <-f.decoding }()
+	case <-ctx.Done():
+		return Listing{}, fmt.Errorf("list streams: %w", ctx.Err())
+	}
+	text, err := io.ReadAll(io.LimitReader(body, maxList))
+	if err != nil {
+		return Listing{}, fmt.Errorf("list streams: %w", err)
+	}
+	var list streamList
+	err = json.Unmarshal(text, &list)
+	l := Listing{Server: strings.Trim(string(list.Server), `"`), Service: strings.Trim(string(list.Service), `"`)}
+	if err != nil || list.Code != 0 || list.Streams == nil || l.Server == "srsx" { // a peer lists its origins' streams
+		return Listing{}, errNoList
+	}
+	for _, entry := range list.Streams {
+		vhost, _, _ := strings.Cut(entry.URL, "/")
+		if s, ok := f.streamOf(Text(vhost), entry.App, entry.Name); ok && entry.Publish.Active {
+			l.publishers = append(l.publishers, publisher{s, string(entry.Publish.CID)})
+		}
+	}
+	return l, nil
+}

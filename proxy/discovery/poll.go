@@ -1,0 +1,118 @@
+package discovery
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"srsx/lb"
+)
+
+// difference is where an origin's list and the placements disagree.
+type difference struct {
+	started  []publisher
+	ended    []lb.Stream
+	shadowed []lb.Stream
+}
+
+// poll records what differs in two lists in a row. One list is not enough: it and the state are
+// read at different times.
+func (f *Finder) poll(ctx context.Context, o lb.Origin, w *watch) Status {
+	first, err := f.compare(ctx, o, w)
+	if len(first.started)+len(first.ended) == 0 || !sleep(ctx, settleTime) {
+		return Status{Err: err, Shadowed: first.shadowed}
+	}
+	second, err := f.compare(ctx, o, w)
+	if err == nil {
+		err = f.record(ctx, o.ID, streamsOf(common(first.started, second.started)), common(first.ended, second.ended))
+	}
+	return Status{Err: err, Shadowed: second.shadowed}
+}
+
+func common[T comparable](a, b []T) []T {
+	inA := setOf(a)
+	return slices.DeleteFunc(b, func(item T) bool { return !inA[item] })
+}
+
+// listingsPerConnection bounds the reuse of a connection: after SIGQUIT, SRS waits for it to close.
+const listingsPerConnection = 4
+
+// compare fetches an origin's list. An origin that is down has no streams.
+func (f *Finder) compare(ctx context.Context, o lb.Origin, w *watch) (d difference, err error) {
+	var listing Listing
+	if o.State != lb.Down {
+		if listing, err = f.list(ctx, o, o.State == lb.Up && w.listings%listingsPerConnection != 0); err != nil {
+			return d, err
+		}
+		w.listings++
+	}
+	if _, known := f.config.Balancer.Origin(lb.OriginID(listing.Server)); known && listing.Server != string(o.ID) && !o.Static {
+		listing = Listing{} // a successor with another server id has this origin's ports
+	}
+	ours, found := f.publishedOn(o.ID)
+	listed := setOf(listing.Streams())
+	d.ended = slices.DeleteFunc(found, func(s lb.Stream) bool { return listed[s] })
+	d.started, d.shadowed = f.unplaced(o.ID, w.foreign(listing.publishers, ours))
+	if len(d.started) > 0 { // the peers know more than the state, but asking them costs more
+		ours = append(ours, f.config.Relayed(ctx, append(streamsOf(d.started), ours...))...)
+		d.started, d.shadowed = f.unplaced(o.ID, w.foreign(listing.publishers, ours))
+	}
+	return d, nil
+}
+
+// publishedOn returns the streams that the state has on an origin: through peers, and found.
+func (f *Finder) publishedOn(id lb.OriginID) (ours, found []lb.Stream) {
+	placements, _ := f.config.Balancer.List(lb.ListQuery{Origin: id, Count: math.MaxInt32})
+	for _, p := range placements {
+		if p.Found() {
+			found = append(found, p.Stream)
+		} else if p.Publishing {
+			ours = append(ours, p.Stream)
+		}
+	}
+	return ours, found
+}
+
+// unplaced returns the publishers that the state does not have on an origin, by whether their name is free.
+func (f *Finder) unplaced(id lb.OriginID, publishers []publisher) (free []publisher, shadowed []lb.Stream) {
+	for _, pub := range publishers {
+		switch p, o, _ := f.config.Balancer.Lookup(pub.stream); {
+		case !p.Publishing || o.State == lb.Down:
+			free = append(free, pub)
+		case p.StateOn(id) == lb.Absent:
+			shadowed = append(shadowed, pub.stream)
+		}
+	}
+	return free, shadowed
+}
+
+// sighting is the time in which a publisher was seen to come through a peer.
+type sighting struct{ first, last time.Time }
+
+// holds reports whether the publisher still counts as ours. An origin keeps the connection of a dead
+// or partitioned peer after the state has dropped it. A short sighting counts only shortly: a peer
+// may have relayed a second publisher, which the origin refused.
+func (s sighting) holds(now time.Time) bool {
+	return now.Sub(s.last) <= s.last.Sub(s.first)+interval/2
+}
+
+// foreign returns the publishers that do not come through a peer, and remembers the others.
+func (w *watch) foreign(all []publisher, ours []lb.Stream) (foreign []publisher) {
+	before, now, claimed := w.own, time.Now(), claims(streamsOf(all), ours)
+	w.own = make(map[publisher]sighting, len(before))
+	for _, pub := range all {
+		seen, known := before[pub]
+		switch isOurs := claimed[srsKey(pub.stream)]; {
+		case isOurs && known:
+			w.own[pub] = sighting{seen.first, now}
+		case isOurs:
+			w.own[pub] = sighting{now, now}
+		case known && pub.client != "" && seen.holds(now):
+			w.own[pub] = seen
+		default:
+			foreign = append(foreign, pub)
+		}
+	}
+	return foreign
+}
