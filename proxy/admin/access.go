@@ -115,6 +115,9 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 		}
 	}
 	if !a.RegistrationIsOpen() {
+		if strings.HasPrefix(r.URL.Path, hooksPath) {
+			return "", false, refuse(http.StatusUnauthorized, "a hook needs the register token in its path: "+hooksPath+"/TOKEN")
+		}
 		return "", false, refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN")
 	}
 	return "anybody", false, nil

@@ -27,7 +27,7 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		case e, ok := <-events:
 			if ok {
-				s.timeline.add(s.viewEvent(e))
+				s.timeline.add(s.viewLiveEvent(e))
 				continue
 			}
 			events = nil // we were too slow, or the balancer is closing

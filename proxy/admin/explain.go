@@ -40,12 +40,15 @@ func (s *Server) explain(r *http.Request) (object, error) {
 		candidates[i] = candidateView{c, s.nameOf(c.Origin)}
 	}
 	why, do := s.why(e, want)
+	if e.Placed != nil {
+		why += s.whyCopies(*e.Placed)
+	}
 	body := object{
 		"stream": want.Stream.String(), "display": want.Stream.Short(), "protocol": protocol.String(), "rule": e.Rule, "pool": e.Pool,
 		"candidates": candidates, "placed": nil, "summary": want.Stream.Short() + " " + why + ".", "do": do,
 	}
 	if p := e.Placed; p != nil {
-		body["placed"] = viewPlacement(*p, s.nameOf(p.Origin), s.countSessions(r.Context(), peerQuery{Stream: want.Stream.String()}))
+		body["placed"] = s.viewPlacement(*p, s.nameOf, s.usageOf(r.Context(), peerQuery{Stream: want.Stream.String()}))
 	}
 	return withData(body), nil
 }
@@ -65,6 +68,10 @@ func (s *Server) why(e lb.Explanation, want lb.Want) (why, do string) {
 		return on + ", which does not serve " + want.Protocol.String(), enableProtocol(want.Protocol) + ", or use srsx placement move"
 	case slices.Contains(want.Avoid, o.ID):
 		return on + ", which is not reached from this peer", "srsx doctor"
+	case e.Placed.Found():
+		return on + " because it came to that origin without srsx; it cannot move", ""
+	case o.State == lb.Draining && o.Evacuating:
+		return on + ", which is draining and moves its streams away", ""
 	case o.State == lb.Draining:
 		return on + ", which is draining and keeps it until its sessions end", ""
 	default:
@@ -80,11 +87,18 @@ func (s *Server) whyPlaced(e lb.Explanation, o lb.Origin) string {
 	if i := slices.IndexFunc(history, func(past lb.Event) bool { return past.Generation == e.Placed.Generation }); i >= 0 {
 		cause = history[i]
 	}
+	for _, past := range history {
+		if past.Kind == lb.StreamPromoted && past.Generation == e.Placed.Generation {
+			cause = past
+		}
+	}
 	choice := "that was the least loaded origin that could take it"
 	if slices.Contains(o.Labels, e.Pool) {
 		choice += inPool(e.Pool) + " (rule " + e.Rule + ")"
 	}
 	switch {
+	case cause.Kind == lb.StreamPromoted:
+		return "that origin took over from " + s.nameOf(cause.From) + " (" + cause.Reason + ")"
 	case cause.Kind == lb.StreamMoved:
 		return "an operator moved it there from " + s.nameOf(cause.From)
 	case cause.Kind == lb.StreamReplaced:

@@ -37,7 +37,10 @@ func (s *Server) examine(r *http.Request) (object, error) {
 	if err == nil || len(origins) > 0 { // a peer outside its cluster may not know the origins
 		findings = append(findings, s.originFindings(origins)...)
 	}
-	body := object{"findings": append(findings, s.refusalFindings(r.Context())...)}
+	if err == nil {
+		findings = append(findings, s.moveFindings(origins)...)
+	}
+	body := object{"findings": append(findings, s.peerFindings(r.Context())...)}
 	if err == nil && len(origins) == 0 {
 		body["heartbeat"] = s.HeartbeatBlock()
 	}

@@ -65,9 +65,10 @@ func (s *Server) audit(r *http.Request, by string, refused bool, written *auditW
 
 // withoutToken removes the register token from a path, for the log.
 func withoutToken(urlPath string) string {
-	const register = registerPath + "/"
-	if strings.HasPrefix(path.Clean(urlPath), register) {
-		return register + "..."
+	for _, prefix := range []string{registerPath + "/", hooksPath + "/"} {
+		if strings.HasPrefix(path.Clean(urlPath), prefix) {
+			return prefix + "..."
+		}
 	}
 	return urlPath
 }

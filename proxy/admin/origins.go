@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -29,6 +28,8 @@ type originView struct {
 	LastSeen   *time.Time   `json:"last_seen"` // null: no heartbeats
 	UpSince    time.Time    `json:"up_since"`
 	DrainUntil *time.Time   `json:"drain_until,omitempty"`
+	Moving     bool         `json:"moving"`          // its drain moves the streams away
+	Found      int          `json:"found,omitempty"` // streams that came without srsx; omitted in lists
 	Load       *lb.Load     `json:"load,omitempty"`
 	Freshness  *Freshness   `json:"freshness,omitempty"` // omitted in lists
 }
@@ -37,7 +38,7 @@ func viewOrigin(o lb.OriginStatus) originView {
 	v := originView{
 		Name: o.Name(), ID: o.ID, DeviceID: o.DeviceID, IP: o.IP, Server: o.Incarnation.Server, Service: o.Incarnation.Service,
 		PID: o.Incarnation.PID, State: o.State.String(), Weight: o.Weight, MaxStreams: o.MaxStreams, Labels: o.Labels,
-		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load,
+		Static: o.Static, Streams: o.Streams, Endpoints: o.Endpoints, UpSince: o.UpSince, Load: o.Load, Moving: o.Evacuating,
 	}
 	if !o.LastSeen.IsZero() {
 		v.LastSeen = &o.LastSeen
@@ -70,7 +71,7 @@ func (s *Server) getOrigin(r *http.Request, id lb.OriginID) (object, error) {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
 	view := viewOrigin(o)
-	view.Freshness = s.freshness()
+	view.Found, view.Freshness = len(s.foundOn(o)), s.freshness()
 	return withData(view), nil
 }
 
@@ -109,10 +110,12 @@ func (s *Server) setWeight(r *http.Request, id lb.OriginID) error {
 	return s.config.Balancer.SetWeight(r.Context(), id, *body.Weight)
 }
 
-// drain ends the origin's remaining sessions after the given duration, if there is one.
+// drain moves the origin's streams away, unless it is to keep them. The remaining sessions end after
+// the given duration, if there is one.
 func (s *Server) drain(r *http.Request, id lb.OriginID) error {
 	var body struct {
 		Deadline string `json:"deadline"`
+		Keep     bool   `json:"keep"`
 	}
 	if err := decode(r, &body); err != nil {
 		return err
@@ -126,38 +129,19 @@ func (s *Server) drain(r *http.Request, id lb.OriginID) error {
 		}
 		deadline = time.Now().Add(d)
 	}
-	return s.config.Balancer.Drain(r.Context(), id, deadline)
-}
-
-// maxPlan bounds the streams in a drain plan, because planning blocks other decisions.
-const maxPlan = 10000
-
-// planDrain says where the streams of an origin would go, and changes nothing.
-func (s *Server) planDrain(r *http.Request, id lb.OriginID) (object, error) {
-	count, err := intParam(r, "count", maxPlan)
-	if err != nil {
-		return nil, err
+	if body.Keep {
+		auditDetail(r, "keep", true)
+		return s.config.Balancer.Drain(r.Context(), id, deadline)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
-	defer cancel()
-	shifts, err := s.config.Balancer.PlanDrain(ctx, id, min(count, maxPlan))
-	if err != nil {
-		return nil, fmt.Errorf("origin %q: %w", id, err)
+	if err := s.config.Balancer.Evacuate(r.Context(), id, deadline); err != nil {
+		return err
 	}
-	streams, takers := make([]object, 0, len(shifts)), make(map[lb.OriginID]int)
-	nameOf := s.cachedNames()
-	for _, shift := range shifts {
-		streams = append(streams, object{
-			"stream": shift.Stream.String(), "display": shift.Stream.Short(), "to": shift.To, "to_name": nameOf(shift.To), "reason": shift.Reason,
-		})
-		takers[shift.To]++
-	}
-	unplaceable := takers[""]
-	delete(takers, "")
+	s.warnOfOlderPeers(r, "the origin keeps its streams")
 	o, _ := s.config.Balancer.Origin(id)
-	return withData(object{
-		"origin": id, "origin_name": o.Name(), "total": o.Streams, "takers": takers, "homeless": unplaceable, "streams": streams,
-	}), nil
+	if found := s.foundOn(o); len(found) > 0 {
+		warn(r, "streams that came without srsx cannot move: "+firstFew(shortNames(found)))
+	}
+	return nil
 }
 
 func (s *Server) removeOrigin(r *http.Request, id lb.OriginID) (object, error) {

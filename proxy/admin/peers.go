@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/doctor"
 	"srsx/proxy/sessions"
 )
 
@@ -22,9 +23,9 @@ const (
 
 // peerQuery is the message of [AskPeers]. Ask selects which other fields apply.
 type peerQuery struct {
-	Ask     string   `json:"ask"`               // traffic, rates, sessions, count, kick, evict or refused
+	Ask     string   `json:"ask"`               // traffic, rates, sessions, count, relayed, kick, evict or refused
 	Stream  string   `json:"stream,omitempty"`  // sessions, count, evict: only this stream
-	Streams []string `json:"streams,omitempty"` // count: only these
+	Streams []string `json:"streams,omitempty"` // count, relayed: only these
 	Prefix  string   `json:"prefix,omitempty"`  // count: see lb.Stream.HasPrefix
 	Peer    string   `json:"peer,omitempty"`    // kick: only at this peer; empty: at any
 	ID      uint64   `json:"id,omitempty"`      // kick: the session
@@ -54,7 +55,11 @@ type peerAnswer struct {
 	Kicked   bool            `json:"kicked,omitempty"`
 	Silence  time.Duration   `json:"silence,omitempty"`
 
-	Refused []RefusedRegistration `json:"refused,omitempty"`
+	Fixed   map[string]usage `json:"fixed,omitempty"` // the streams of Counts that have fixed sessions
+	Relayed []string         `json:"relayed,omitempty"`
+
+	Refused  []RefusedRegistration `json:"refused,omitempty"`
+	Findings []doctor.Finding      `json:"findings,omitempty"` // of discovery, with Refused
 }
 
 // sessionView is a session as the API shows it.
@@ -99,7 +104,9 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 	case "sessions":
 		a.Listed, a.Sessions = listOwn(table, q)
 	case "count":
-		a.Counts = countOwn(table, q)
+		a.Counts, a.Fixed = countOwn(table, q)
+	case "relayed":
+		a.Relayed = relayedNames(table, q)
 	case "evict":
 		if stream, err := lb.ParseStream(q.Stream); err == nil {
 			a.Silence = table.EvictSilent(stream)
@@ -118,25 +125,6 @@ func listOwn(table Sessions, q peerQuery) (listed []sessionView, total int) {
 		listed = append(listed, viewSession(i))
 	}
 	return listed, total
-}
-
-// countOwn counts this peer's sessions of the named streams, or else of those with the prefix.
-func countOwn(table Sessions, q peerQuery) map[string]int {
-	counts := make(map[string]int)
-	for _, name := range append([]string{q.Stream}, q.Streams...) {
-		if stream, err := lb.ParseStream(name); err == nil {
-			counts[name] = len(table.OfStream(stream))
-		}
-	}
-	if len(counts) > 0 {
-		return counts
-	}
-	for _, i := range table.Sessions() {
-		if name := i.Stream.String(); i.Stream.HasPrefix(q.Prefix) && (counts[name] > 0 || len(counts) < maxTrafficListed) {
-			counts[name]++
-		}
-	}
-	return counts
 }
 
 func viewSession(i sessions.Info) sessionView {
@@ -169,19 +157,6 @@ func (s *Server) askPeers(ctx context.Context, q peerQuery) (answers []peerAnswe
 	slices.SortFunc(answers[1:], func(a, b peerAnswer) int { return cmp.Compare(a.Peer, b.Peer) })
 	slices.Sort(silent)
 	return answers, silent
-}
-
-// countSessions sums the sessions of each stream over all peers that answer.
-func (s *Server) countSessions(ctx context.Context, of peerQuery) map[string]int {
-	of.Ask = "count"
-	answers, _ := s.askPeers(ctx, of)
-	sum := answers[0].Counts
-	for _, a := range answers[1:] {
-		for stream, n := range a.Counts {
-			sum[stream] += n
-		}
-	}
-	return sum
 }
 
 // HasPublisher reports whether another peer has a publisher of the stream that started before a time.

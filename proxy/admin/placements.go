@@ -22,14 +22,18 @@ type placementView struct {
 	PlacedAt   time.Time   `json:"placed_at"`
 	Publishing bool        `json:"publishing"`
 	Sessions   int         `json:"sessions"`
+	Source     string      `json:"source"`
+	Copies     []copyView  `json:"copies,omitempty"`
+	CannotMove string      `json:"cannot_move,omitempty"`
 	Freshness  *Freshness  `json:"freshness,omitempty"` // omitted in lists
 }
 
-func viewPlacement(p lb.Placement, originName string, counts map[string]int) placementView {
+func (s *Server) viewPlacement(p lb.Placement, nameOf func(lb.OriginID) string, uses map[string]usage) placementView {
 	name := p.Stream.String()
 	return placementView{
 		Stream: name, Display: p.Stream.Short(), VHost: p.Stream.VHost, App: p.Stream.App, Name: p.Stream.Name,
-		Origin: p.Origin, OriginName: originName, Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing, Sessions: counts[name],
+		Origin: p.Origin, OriginName: nameOf(p.Origin), Epoch: p.Generation, PlacedAt: p.PlacedAt, Publishing: p.Publishing,
+		Sessions: uses[name].Sessions, Source: sourceOf(p), Copies: viewCopies(p, nameOf), CannotMove: s.cannotMove(p, uses[name]),
 	}
 }
 
@@ -51,23 +55,16 @@ func (s *Server) listPlacements(r *http.Request) (object, error) {
 // viewPlacements adds the session counts. For a short list, peers look up each stream. For a long
 // one they scan their sessions for the prefix, as older releases always do.
 func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.Placement) []placementView {
-	const maxNamed = 700 << 10 // bytes: keeps a query below 1 MB
-	views, query := make([]placementView, len(listed)), peerQuery{Prefix: prefix}
+	views, streams := make([]placementView, len(listed)), make([]lb.Stream, len(listed))
 	if len(listed) == 0 {
 		return views
 	}
-	size := 0
-	for _, p := range listed {
-		name := p.Stream.String()
-		if size += len(name); size > maxNamed {
-			query.Streams = nil
-			break
-		}
-		query.Streams = append(query.Streams, name)
-	}
-	counts, nameOf := s.countSessions(ctx, query), s.cachedNames()
 	for i, p := range listed {
-		views[i] = viewPlacement(p, nameOf(p.Origin), counts)
+		streams[i] = p.Stream
+	}
+	uses, nameOf := s.usageOf(ctx, peerQuery{Prefix: prefix, Streams: namesForQuery(streams)}), s.cachedNames()
+	for i, p := range listed {
+		views[i] = s.viewPlacement(p, nameOf, uses)
 	}
 	return views
 }
@@ -78,12 +75,12 @@ func streamOf(r *http.Request) lb.Stream {
 }
 
 func (s *Server) getPlacement(r *http.Request) (object, error) {
-	counts := s.countSessions(r.Context(), peerQuery{Stream: streamOf(r).String()})
+	uses := s.usageOf(r.Context(), peerQuery{Stream: streamOf(r).String()})
 	p, _, ok := s.config.Balancer.Lookup(streamOf(r))
 	if !ok {
 		return nil, wrap(lb.ErrNotFound, "placement of %s", streamOf(r).Short())
 	}
-	view := viewPlacement(p, s.nameOf(p.Origin), counts)
+	view := s.viewPlacement(p, s.nameOf, uses)
 	view.Freshness = s.freshness()
 	return withData(view), nil
 }
@@ -114,9 +111,31 @@ func (s *Server) move(r *http.Request) (object, error) {
 	auditDetail(r, "origin", body.Origin)
 	to, err := s.resolveOrigin(body.Origin)
 	if err == nil {
-		err = s.config.Balancer.Move(r.Context(), streamOf(r), to)
+		err = s.moveTo(r, to)
 	}
 	return nil, wrap(err, "move %s", streamOf(r).Short())
+}
+
+// moveTimeout is how long a request waits for the next key frame. It is below the client's timeout.
+const moveTimeout = 12 * time.Second
+
+// moveTo moves the stream of the path, and warns unless it has arrived with all its clients.
+func (s *Server) moveTo(r *http.Request, to lb.OriginID) error {
+	stream := streamOf(r)
+	before, _, _ := s.config.Balancer.Lookup(stream)
+	obstacle := s.cannotMove(before, s.usageOf(r.Context(), peerQuery{Stream: stream.String()})[stream.String()])
+	ctx, cancel := context.WithTimeout(r.Context(), moveTimeout)
+	defer cancel()
+	if err := s.config.Balancer.Move(ctx, stream, to); err != nil || before.Origin == to {
+		return err
+	}
+	if obstacle != "" {
+		warn(r, obstacle)
+	}
+	if p, _, _ := s.config.Balancer.Lookup(stream); p.StateOn(to) == lb.Joining {
+		warn(r, "the move is still under way; srsx placement get shows it")
+	}
+	return nil
 }
 
 // cut returns one page of a list.

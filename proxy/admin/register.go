@@ -170,28 +170,35 @@ func (s *Server) AnswerRefused(query []byte) []byte {
 	if json.Unmarshal(query, &q) != nil || q.Ask != askRefused {
 		return nil
 	}
-	answer, _ := json.Marshal(peerAnswer{Refused: s.recentlyRefused()}) // cannot fail
+	answer, _ := json.Marshal(peerAnswer{Refused: s.recentlyRefused(), Findings: s.discoveryFindings()}) // cannot fail
 	return answer
 }
 
 // Refused returns the refusals of all peers that answer: a heartbeat goes to one of them.
 func (s *Server) Refused(ctx context.Context) []RefusedRegistration {
-	all := append([]RefusedRegistration{}, s.recentlyRefused()...)
+	all, _ := s.originProblems(ctx)
+	return all
+}
+
+// originProblems collects what only single peers know about origins.
+func (s *Server) originProblems(ctx context.Context) ([]RefusedRegistration, []doctor.Finding) {
+	all, findings := append([]RefusedRegistration{}, s.recentlyRefused()...), s.discoveryFindings()
 	answers, _ := s.askPeers(ctx, peerQuery{Ask: askRefused})
 	for _, a := range answers {
-		all = append(all, a.Refused...)
+		all, findings = append(all, a.Refused...), append(findings, a.Findings...)
 	}
 	slices.SortFunc(all, func(a, b RefusedRegistration) int { return cmp.Compare(a.String(), b.String()) })
-	return all
+	return all, findings
 }
 
 func (s *Server) listRefused(r *http.Request) (object, error) {
 	return withData(object{"refused": s.Refused(r.Context()), "heartbeat": s.HeartbeatBlock()}), nil
 }
 
-// refusalFindings are only warnings: an unauthenticated caller must not make doctor fail.
-func (s *Server) refusalFindings(ctx context.Context) (findings []doctor.Finding) {
-	for _, r := range s.Refused(ctx) {
+// peerFindings are only warnings: an unauthenticated caller must not make doctor fail.
+func (s *Server) peerFindings(ctx context.Context) []doctor.Finding {
+	refused, findings := s.originProblems(ctx)
+	for _, r := range refused {
 		findings = append(findings, doctor.Finding{Check: "registration", Level: doctor.Warn, What: r.String(), Do: r.Remedy})
 	}
 	return findings

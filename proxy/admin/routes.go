@@ -25,6 +25,8 @@ func (s *Server) routes() {
 	guarded, cluster := s.guarded, s.guardedCluster
 	s.mux.Handle("POST /api/v1/srs/register", action(s.serveRegistration))
 	s.mux.Handle("POST /api/v1/srs/register/{token}", action(s.serveRegistration))
+	s.mux.Handle("POST /api/v1/srs/hooks", action(s.serveHook))
+	s.mux.Handle("POST /api/v1/srs/hooks/{token}", action(s.serveHook))
 	s.mux.Handle("GET /api/v1/versions", s.Versions())
 	s.mux.Handle("POST /api/v1/versions", s.Versions())
 	s.mux.Handle("GET /livez", action(s.livez))
@@ -34,6 +36,7 @@ func (s *Server) routes() {
 	s.mux.Handle("GET /api/v1/origins", guarded(s.orConsistent(s.listOrigins)))
 	s.mux.Handle("GET /api/v1/origins/{id}", guarded(s.orConsistent(s.onOrigin(s.getOrigin))))
 	s.mux.Handle("GET /api/v1/origins/{id}/plan", guarded(s.onOrigin(s.planDrain)))
+	s.mux.Handle("GET /api/v1/origins/{id}/check", guarded(s.onOrigin(s.checkOrigin)))
 	s.mux.Handle("PUT /api/v1/origins/{id}/{verb}", guarded(s.onOrigin(s.changeOrigin)))
 	s.mux.Handle("DELETE /api/v1/origins/{id}", guarded(s.onOrigin(s.removeOrigin)))
 	s.mux.Handle("GET /api/v1/registrations/refused", guarded(s.listRefused))

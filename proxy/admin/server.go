@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
+	"srsx/proxy/discovery"
 	"srsx/proxy/doctor"
 	"srsx/proxy/ratelimit"
 	"srsx/proxy/sessions"
@@ -109,6 +110,9 @@ type Config struct {
 	Sign   Signer              // required
 	Redact func(string) string // removes clients' credentials from a URL; default: none
 
+	// VHostOf maps a host to its configured vhost; default: there are none.
+	VHostOf func(host string) string
+
 	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration
 	// Joined returns why this peer is not a member of its group, which fails /readyz at once; may be nil.
@@ -132,6 +136,10 @@ type Server struct {
 	refused *lru.Cache[refusalKey, RefusedRegistration]
 	warned  *lru.Cache[string, time.Time] // when a warning about heartbeats was last logged
 
+	finder    *discovery.Finder
+	hookRates *ratelimit.Buckets                  // apart from rates, so that hooks cannot crowd out heartbeats
+	serverIDs *lru.Cache[refusalKey, lb.OriginID] // static origins, by their hooks' address and server id
+
 	originClient http.Client                        // uses no proxy and follows no redirect
 	timedOut     *lru.Cache[lb.OriginID, time.Time] // when an origin's API last did
 
@@ -144,7 +152,7 @@ type Server struct {
 const (
 	registerRate  = 100              // a second from one address
 	registerBurst = 10 * time.Second // a host may run many origins
-	maxTracked    = 4096             // entries of rates, timedOut and lastNames
+	maxTracked    = 4096             // entries of each table of addresses or origins
 	maxRefused    = 100
 )
 
@@ -174,6 +182,8 @@ func newServer(config Config) *Server {
 	s.warned, _ = lru.New[string, time.Time](maxRefused)
 	s.timedOut, _ = lru.New[lb.OriginID, time.Time](maxTracked)
 	s.lastNames, _ = lru.New[lb.OriginID, string](maxTracked)
+	s.serverIDs, _ = lru.New[refusalKey, lb.OriginID](maxTracked)
+	s.finder, s.hookRates = s.newFinder(), ratelimit.NewBuckets(registerRate, registerBurst, maxTracked)
 	s.SetAccess(config.Access)
 	return s
 }

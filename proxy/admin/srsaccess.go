@@ -18,10 +18,14 @@ type OriginAuth struct {
 	ByID    map[string]string // by server id or device id
 }
 
+func (a OriginAuth) of(o lb.Origin) string {
+	return cmp.Or(a.ByID[string(o.ID)], a.ByID[o.DeviceID], a.Default)
+}
+
 // credentialsFor returns user:password for an origin: the configured ones, or else the caller's.
 // A token of this peer never goes to an origin.
 func (a Access) credentialsFor(o lb.Origin, r *http.Request) string {
-	auth := cmp.Or(a.Origins.ByID[string(o.ID)], a.Origins.ByID[o.DeviceID], a.Origins.Default)
+	auth := a.Origins.of(o)
 	user, password, given := r.BasicAuth()
 	if _, isToken := a.find(password, addrOf(r)); auth == "" && given && !isToken && fromThisHost(r) {
 		return user + ":" + password

@@ -23,6 +23,18 @@ type eventView struct {
 	Display    string `json:"display,omitempty"`
 	OriginName string `json:"origin_name,omitempty"`
 	FromName   string `json:"from_name,omitempty"`
+
+	// The stream's state when the event was sent; not in a history.
+	Source string     `json:"source,omitempty"`
+	Copies []copyView `json:"copies,omitempty"`
+}
+
+// viewLiveEvent adds the state that a subscriber cannot derive from events.
+func (s *Server) viewLiveEvent(e lb.Event) eventView {
+	v := s.viewEvent(e)
+	p, _, _ := s.config.Balancer.Lookup(e.Stream)
+	v.Source, v.Copies = sourceOf(p), viewCopies(p, s.nameOf)
+	return v
 }
 
 func (s *Server) viewEvent(e lb.Event) eventView {

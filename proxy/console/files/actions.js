@@ -13,14 +13,16 @@ function showDialog(heading, body, ...buttons) {
 const tell = (heading, text) => showDialog(heading, h('p', null, text), h('button', { class: 'main' }, 'Close'));
 
 async function perform(verb, subject, request) {
-  await request().catch((error) => tell(`Could not ${verb.toLowerCase()} ${subject}`, error.message));
+  await request().then(
+    (answer) => answer?.warnings && tell(`${verb} ${subject}: warning`, answer.warnings.join('; ')),
+    (error) => tell(`Could not ${verb.toLowerCase()} ${subject}`, error.message));
   await refresh();
 }
 
-// ask calls request after a confirmation, with the value of the choice if there is one.
-function ask({ verb, subject, effect, choice, request }) {
-  const confirmed = () => perform(verb, subject, () => request(choice?.control.value));
-  showDialog(`${verb} ${subject}?`, [h('p', null, effect), choice],
+// ask calls request after a confirmation, with the values of the choices.
+function ask({ verb, subject, effect, choices = [], request }) {
+  const confirmed = () => perform(verb, subject, () => request(...choices.map((choice) => choice.control.value)));
+  showDialog(`${verb} ${subject}?`, [h('p', null, effect), ...choices],
     h('button', { autofocus: true }, 'Cancel'), h('button', { class: 'main', id: 'confirm', onclick: confirmed }, verb));
 }
 
@@ -31,20 +33,26 @@ export const ready = (id) => perform('Take back', originName(id), () => put(`ori
 export const drain = (id) => ask({
   verb: 'Drain',
   subject: originName(id),
-  effect: `It gets no new streams, and keeps its ${counted(model.origins.get(id)?.streams, 'stream')}.`,
-  choice: choose('End the remaining sessions', [['', 'never'], ['5m', 'after 5 minutes'], ['30m', 'after 30 minutes'], ['2h', 'after 2 hours']]),
-  request: (deadline) => put(`origins/${encodeURIComponent(id)}/drain`, { deadline }),
+  effect: `It has ${counted(model.origins.get(id)?.streams, 'stream')}, and gets no new ones. RTMP and HTTP clients stay connected in a move. `
+    + 'Clients that cannot move, such as WebRTC, must reconnect: at once, or at the deadline if there is one.',
+  choices: [
+    choose('Deadline for the remaining sessions', [['', 'none'], ['5m', 'after 5 minutes'], ['30m', 'after 30 minutes'], ['2h', 'after 2 hours']]),
+    choose('Its streams', [['', 'move to other origins'], ['keep', 'stay']]),
+  ],
+  request: (deadline, keep) => put(`origins/${encodeURIComponent(id)}/drain`, { deadline, keep: Boolean(keep) }),
 });
 
-export function move(stream) {
-  const from = model.streams.get(stream)?.origin;
+// obstacle is the placement's cannot_move.
+export function move(stream, obstacle) {
+  const { origin: from, source } = model.streams.get(stream) ?? {};
+  if (source === 'origin') return tell(`Cannot move ${title(stream)}`, 'It came to its origin without srsx.');
   const others = [...model.origins.values()].filter((o) => o.state === 'up' && o.id !== from).sort((a, b) => a.streams - b.streams);
   if (!others.length) return tell(`Cannot move ${title(stream)}`, 'No other origin is up.');
   return ask({
     verb: 'Move',
     subject: title(stream),
-    effect: `This ends ${counted(model.traffic.get(stream)?.sessions, 'session')} on ${originName(from)}. Clients that reconnect reach the new origin.`,
-    choice: choose('Move to', others.map((o) => [o.id, `${originName(o.id)} (${counted(o.streams, 'stream')})`])),
+    effect: `It leaves ${originName(from)} with ${counted(model.traffic.get(stream)?.sessions, 'session')}, ${obstacle ? `but ${obstacle}` : 'and clients stay connected'}.`,
+    choices: [choose('Move to', others.map((o) => [o.id, `${originName(o.id)} (${counted(o.streams, 'stream')})`]))],
     request: (origin) => put(`placements/${stream}`, { origin }),
   });
 }

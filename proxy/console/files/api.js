@@ -29,7 +29,7 @@ export async function get(path) {
   return (await (await request(path, { signal: AbortSignal.timeout?.(20000) })).json()).data;
 }
 
-export async function put(path, body) { await request(path, { method: 'PUT', body }); }
+export async function put(path, body) { return (await request(path, { method: 'PUT', body })).json(); }
 
 export async function remove(path) { await request(path, { method: 'DELETE' }); }
 

@@ -2,7 +2,7 @@
 import { kick, move } from './actions.js';
 import { get } from './api.js';
 import { timeline } from './events.js';
-import { model, stateOf } from './model.js';
+import { model, originsOf, stateOf } from './model.js';
 import { action, groupBy, matcher, originLink, peerLink, searchable, state, table } from './parts.js';
 import { closePlayer, drawPlayer, playerFrame } from './player.js';
 import { addressList, nameAdvice, playAddresses } from './player/addresses.js';
@@ -61,11 +61,11 @@ function draw() {
   const origin = model.origins.get(placement?.origin);
   const serves = { protocols: protocols(origin, sessions?.sessions.find((s) => s.publish)), srs: origin && !origin.static };
   const urls = playAddresses(stream, model.bases, serves);
-  show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream)),
+  show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream, why?.placed?.cannot_move)),
     h('button', { id: 'close', 'aria-label': 'Close', onclick: () => { location.hash = withStream(''); } }, '✕'));
   drawPlayer(urls);
   show($('addresses'), addressList(urls), nameAdvice(stream, model.bases, serves));
-  show($('route'), sessions && route(sessions.sessions, origin));
+  show($('route'), sessions && route(sessions.sessions, origin, placement));
   show($('why'), why && explain(why));
   show($('sessions'), sessions && sessionList(sessions));
   show($('history'), history && [h('h3', null, 'History'), timeline([...history.events].reverse(), { omit: 'Name' })]);
@@ -86,16 +86,17 @@ function heading(stream, placement) {
 }
 
 // route is the picture publisher -> peer -> origin -> peers with their viewers.
-function route(sessions, origin) {
+function route(sessions, origin, { source, copies = [] } = {}) {
   const publishers = sessions.filter((s) => s.publish);
   const viewers = groupBy(sessions.filter((s) => !s.publish), (s) => s.peer);
   const stop = (name, cards) => h('div', { class: 'stop' }, h('h4', null, name), cards.length ? cards : h('div', { class: 'card soft' }, 'none'));
   const card = (name, note) => h('div', { class: 'card' }, name, h('small', null, note));
+  const copy = (c) => card(originLink(c.origin), c.state === 'live' ? 'copy' : c.state);
   const kinds = (of) => [...groupBy(of, (s) => s.kind)].map(([kind, { length }]) => `${number(length)} ${kind}`).join(', ');
   return h('div', { class: 'route' },
-    stop('Publisher', publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
+    stop('Publisher', source === 'origin' ? [card('at the origin', 'without srsx')] : publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
     stop('Peer', publishers.map((s) => card(peerLink(s.peer), `for ${ago(s.started)}`))),
-    stop('Origin', origin ? [card(originLink(origin.id), state(origin.state))] : []),
+    stop('Origin', origin ? [card(originLink(origin.id), state(origin.state)), ...copies.map(copy)] : []),
     stop('Viewers', [...viewers].map(([peer, of]) => card(peerLink(peer), kinds(of)))));
 }
 
@@ -104,7 +105,7 @@ const explain = ({ summary, do: next, placed, candidates }) => [
   candidates?.length > 0 && table('Candidates', [
     ['Origin', 'text', (c) => originLink(c.origin)],
     ['Load', 'number', (c) => c.score.toFixed(2)],
-    ['Result', 'soft', (c) => (c.origin === placed?.origin && 'has the stream') || c.reason || (c.chosen ? 'next choice' : 'eligible')],
+    ['Result', 'soft', (c) => (placed && originsOf(placed).includes(c.origin) && 'has the stream') || c.reason || (c.chosen ? 'next choice' : 'eligible')],
   ], candidates),
 ];
 

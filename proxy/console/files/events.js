@@ -13,6 +13,8 @@ const kinds = {
   'peer-alive': ['peer joined'], 'peer-failed': ['peer failed', 'bad'], 'peer-left': ['peer left', 'warn'],
   'placed': ['placed'], 'published': ['published'], 'unpublished': ['publisher left'], 'released': ['released'],
   'moved': ['moved'], 'replaced': ['placed again'], 'forgotten': ['forgotten'],
+  'copy-joining': ['copy starting'], 'copy-live': ['copy live'], 'copy-leaving': ['leaving origin'], 'copy-dropped': ['copy ended'],
+  'promoted': ['changed origin'],
 };
 
 const groups = new Map([

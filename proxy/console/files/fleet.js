@@ -45,7 +45,7 @@ export function originTable(list) {
   const most = Math.max(1, ...[...model.origins.values()].map((o) => o.streams));
   return h('div', { class: 'card fleet' }, table('Origins', [
     ['Origin', 'name', (o) => [originLink(o.id), h('small', null, originName(o.id) !== o.id && `${o.id} · `, o.endpoints.rtmp?.[0] ?? o.ip)]],
-    ['State', '', (o) => [state(o.state), o.drain_until && h('small', null, `until ${moment(o.drain_until)}`)]],
+    ['State', '', (o) => [state(o.state), o.moving && o.streams > 0 && h('small', null, 'streams move away'), o.drain_until && h('small', null, `until ${moment(o.drain_until)}`)]],
     ['Streams', 'number', (o) => [link('streams', { origin: o.id }, number(o.streams)), h('meter', { max: most, value: o.streams, 'aria-label': 'share of streams' })]],
     ['Weight', 'number', (o) => number(o.weight)],
     ['CPU', 'number', (o) => (o.load ? `${Math.round(o.load.CPUPercent)} %` : '–')],

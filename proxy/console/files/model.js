@@ -47,9 +47,13 @@ export const totals = () => {
 
 export const originName = (id) => model.origins.get(id)?.name ?? id;
 
+// originsOf lists the origins of a placement, the primary first.
+export const originsOf = ({ origin, copies = [] }) => [...new Set([origin, ...copies.map((c) => c.origin)])];
+
 // stateOf also calls a stream live that reaches its origin without a peer, if viewers get media.
-export function stateOf({ stream, origin, publishing }) {
+export function stateOf({ stream, origin, publishing, copies }) {
   if (model.origins.get(origin)?.state === 'down') return 'origin down';
+  if (copies?.some((c) => c.state === 'leaving' || (c.state === 'joining' && c.replaces))) return 'moving';
   return publishing || model.traffic.get(stream)?.out > 0 ? 'live' : 'waiting';
 }
 
@@ -109,18 +113,21 @@ async function poll() {
 // apply applies a stream event.
 function apply(event) {
   const placement = model.streams.get(event.stream);
+  const current = { source: event.source, copies: event.copies };
   switch (event.kind) {
     case 'placed': case 'moved': case 'replaced':
       model.streams.set(event.stream, {
-        stream: event.stream, origin: event.origin, epoch: event.epoch, placed_at: event.at, publishing: placement?.publishing ?? false,
+        stream: event.stream, origin: event.origin, epoch: event.epoch, placed_at: event.at, publishing: placement?.publishing ?? false, ...current,
       });
       break;
     case 'released': case 'forgotten':
       if (!placement || placement.epoch <= event.epoch || !event.epoch) model.streams.delete(event.stream);
       break;
     case 'published': case 'unpublished':
-      if (placement) model.streams.set(event.stream, { ...placement, publishing: event.kind === 'published' });
+      if (placement) model.streams.set(event.stream, { ...placement, ...current, publishing: event.kind === 'published' });
       break;
+    default: // its origins have changed, and with them the text that the filter caches
+      if (placement) model.streams.set(event.stream, { ...placement, ...current, text: null, ...event.kind === 'promoted' && { origin: event.origin } });
   }
 }
 

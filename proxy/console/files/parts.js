@@ -14,7 +14,7 @@ export function table(caption, columns, rows, empty = 'None.') {
 
 // state shows one word with its colour.
 export function state(word) {
-  const tone = { up: 'good', alive: 'good', live: 'good', draining: 'warn', down: 'bad', failed: 'bad', 'origin down': 'bad' }[word] ?? 'idle';
+  const tone = { up: 'good', alive: 'good', live: 'good', draining: 'warn', moving: 'warn', down: 'bad', failed: 'bad', 'origin down': 'bad' }[word] ?? 'idle';
   return h('span', { class: `state ${tone}` }, word);
 }
 

@@ -1,7 +1,7 @@
 // The stream list. Only the visible rows are rendered.
 import { originTable, peerTable, setup } from './fleet.js';
-import { model, originName, stateOf } from './model.js';
-import { filterField, link, matcher, originLink, searchable, state, streamLink } from './parts.js';
+import { model, originName, originsOf, stateOf } from './model.js';
+import { commas, filterField, link, matcher, originLink, searchable, state, streamLink } from './parts.js';
 import { $, h, show } from './player/dom.js';
 import { asGBK, exactName, title } from './player/names.js';
 import { firstStream } from './player/setup.js';
@@ -14,10 +14,11 @@ const traffic = (p) => model.traffic.get(p.stream);
 const nameOf = (p) => (p.title ??= title(p.stream));
 // figure is a column whose value may be unknown: peers report only their busiest streams.
 const figure = (id, format) => ({ id, kind: 'number', key: (p) => traffic(p)?.[id] ?? 0, cell: (p) => known(format, traffic(p)?.[id], model.unlisted) });
+const foundMark = () => h('span', { class: 'soft', title: 'It came to this origin without srsx.' }, ' (found)');
 const columns = [
   { id: 'stream', key: nameOf, cell: (p) => streamLink(p.stream) },
   { id: 'state', key: stateOf, cell: (p) => state(stateOf(p)) },
-  { id: 'origin', key: (p) => originName(p.origin), cell: (p) => originLink(p.origin) },
+  { id: 'origin', key: (p) => originName(p.origin), cell: (p) => [commas(originsOf(p).map((id) => originLink(id))), p.source === 'origin' && foundMark()] },
   figure('sessions', number),
   figure('in', rate),
   figure('out', rate),
@@ -31,9 +32,9 @@ const orderOf = ({ sort = '' }) => ({ column: columns.find(({ id }) => id === so
 
 function select({ q, origin, peer }) {
   const matches = matcher(q);
-  const textOf = (p) => (p.text ??= searchable(nameOf(p), p.stream.includes('%') ? [p.stream, exactName(p.stream), asGBK(p.stream)] : '', originName(p.origin), p.origin));
+  const textOf = (p) => (p.text ??= searchable(nameOf(p), p.stream.includes('%') ? [p.stream, exactName(p.stream), asGBK(p.stream)] : '', originsOf(p).map(originName), originsOf(p)));
   return [...model.streams.values()].filter((p) => (
-    (!origin || p.origin === origin) && (!peer || traffic(p)?.peers?.includes(peer)) && (!q || matches(textOf(p)))));
+    (!origin || originsOf(p).includes(origin)) && (!peer || traffic(p)?.peers?.includes(peer)) && (!q || matches(textOf(p)))));
 }
 
 // arrange filters and sorts the rows. A long list is sorted at most every three seconds.

@@ -1,0 +1,77 @@
+package admin_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/admin"
+	"srsx/proxy/routing"
+	"srsx/test/proxytest"
+)
+
+const camPath = "/api/v1/placements/__defaultVhost__/live/cam"
+
+func liveCam() lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"} }
+
+func (a api) awaitAnswer(t *testing.T, method, path, body, want string) {
+	t.Helper()
+	proxytest.Eventually(t, path+" has "+want, func() bool {
+		_, answer := a.call(method, path, body, "127.0.0.1")
+		return strings.Contains(fmt.Sprint(answer), want)
+	})
+}
+
+func TestAMoveIsVisibleAtEachStep(t *testing.T) {
+	for _, succeeds := range []bool{true, false} {
+		a := start(t, nil)
+		a.addStatic(t, "a", "10.0.0.5")
+		lease, err := a.balancer.Acquire(t.Context(), lb.Want{Stream: liveCam(), Publish: true, Movable: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.addStatic(t, "b", "10.0.0.6")
+		a.call("PUT", "/api/v1/origins/a/drain", "{}", "127.0.0.1")
+		a.awaitAnswer(t, "GET", camPath, "", "copies:[map[origin:b origin_name:b replaces:a")
+		a.awaitAnswer(t, "GET", camPath, "", "source:srsx")
+		a.awaitAnswer(t, "GET", camPath+"/explain", "", "it moves to b at its next key frame")
+		if succeeds {
+			a.balancer.FeedStarted(lease, "b")
+			a.awaitAnswer(t, "GET", camPath+"/explain", "", "took over from a")
+			a.awaitAnswer(t, "GET", camPath, "", "state:leaving")
+		} else {
+			a.balancer.FeedEnded(lease, "b", errors.New("its hook said no"))
+			a.awaitAnswer(t, "GET", "/api/v1/origins/a/plan", "", "its hook said no")
+		}
+	}
+}
+
+func TestClientsThatCannotMoveAreNamed(t *testing.T) {
+	var router *routing.Router
+	a := start(t, func(c *admin.Config) { router = routing.New(c.Balancer, routing.Config{}); c.Sessions = router })
+	a.addStatic(t, "a", "10.0.0.5")
+	for i, want := range []string{"1 of its players must reconnect", "its whip publisher must reconnect"} {
+		session, err := router.Open(t.Context(), proxy.Request{Stream: liveCam(), Kind: "whip", Publish: i == 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { session.End(nil) })
+		a.awaitAnswer(t, "GET", camPath, "", "cannot_move:"+want)
+	}
+	a.addStatic(t, "b", "10.0.0.6")
+	a.awaitAnswer(t, "GET", "/api/v1/origins/a/plan", "", "its whip publisher must reconnect")
+	a.awaitAnswer(t, "PUT", camPath, `{"origin":"b"}`, "warnings:[its whip publisher must reconnect]")
+}
+
+type besideOlderPeers struct{ lb.Balancer }
+
+func (besideOlderPeers) CanMove() error { return lb.ErrOlderPeers }
+
+func TestDrainWarnsOfOlderPeers(t *testing.T) {
+	a := start(t, func(c *admin.Config) { c.Balancer = besideOlderPeers{c.Balancer} })
+	a.addStatic(t, "a", "10.0.0.5")
+	a.awaitAnswer(t, "PUT", "/api/v1/origins/a/drain", "{}", "older release: the origin keeps its streams")
+}
