@@ -98,7 +98,7 @@ func TestPipesKeepTheirColumns(t *testing.T) {
 	for line, want := range map[string]string{
 		"members":                  "NAME ADDR STATE ROLE VERSION STREAMS SESSIONS INSECURE",
 		"origin list":              "ID DEVICE_ID IP STATE WEIGHT STREAMS DRAIN_UNTIL LAST_SEEN",
-		"placement list":           "STREAM ORIGIN EPOCH PUBLISHING SESSIONS PLACED_AT",
+		"placement list":           "STREAM ORIGIN EPOCH PUBLISHING SESSIONS PLACED_AT SOURCE COPIES",
 		"placement history live/a": "AT KIND ORIGIN FROM EPOCH REASON",
 		"session list":             "ID PEER STREAM ORIGIN KIND PUBLISH CLIENT BYTES_IN BYTES_OUT STARTED",
 		"stream list":              "STREAM KIND FROM VIEWERS HIT_RATIO BUFFER STARTED",

@@ -111,11 +111,16 @@ func (c call) isInteractive() bool {
 // confirm asks the user at a terminal whether to proceed. Scripts and -yes are not asked. The
 // prompt repeats the command with the given flags.
 func (c call) confirm(ctx context.Context, flags ...string) error {
+	return c.confirmEffect(ctx, c.Command.Usage, flags...)
+}
+
+// confirmEffect is confirm for a command whose effect depends on its flags or on the state.
+func (c call) confirmEffect(ctx context.Context, effect string, flags ...string) error {
 	if !c.isInteractive() {
 		return nil
 	}
 	words := slices.Concat([]string{c.Command.HelpName}, c.Args().Slice(), flags)
-	_, _ = fmt.Fprintf(c.process.Stderr, "%s: %s\nAre you sure? [y/N] ", command.Printable(strings.Join(words, " ")), c.Command.Usage)
+	_, _ = fmt.Fprintf(c.process.Stderr, "%s: %s\nAre you sure? [y/N] ", command.Printable(strings.Join(words, " ")), effect)
 	answered := make(chan string, 1)
 	go func() { // may leak: the read cannot be cancelled, but the process exits soon
 		line, _ := bufio.NewReader(c.process.Stdin).ReadString('\n')

@@ -3,13 +3,12 @@ package operator
 import (
 	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -22,12 +21,9 @@ func (b builder) originCommand() *cli.Command {
 	return &cli.Command{Name: "origin", Usage: "list and manage origins, by device_id or id", Subcommands: []*cli.Command{
 		b.command("list", "list the origins", listOrigins),
 		b.command("inspect ID", "show one origin", inspectOrigin),
-		b.command("drain ID", "take no new streams; end the others at the deadline", drainOrigin,
-			&cli.DurationFlag{Name: "deadline", Usage: "time until sessions are ended, such as 10m", DefaultText: "never"},
-			&cli.BoolFlag{Name: "wait", Usage: "wait until no stream is left, and show progress"}, yesFlag()),
-		b.command("ready ID", "take new streams again", func(ctx context.Context, c call) error {
-			return c.send(ctx, "PUT", c.originPath()+"/ready", struct{}{})
-		}),
+		b.drainCommand(),
+		b.command("ready ID", "take new streams again", readyOrigin,
+			&cli.BoolFlag{Name: "wait", Usage: "first wait until the origin answers and has registered"}, timeoutFlag()),
 		b.destructive("remove ID", "forget an origin and end its sessions", func(ctx context.Context, c call) error {
 			return c.send(ctx, "DELETE", c.originPath(), nil)
 		}),
@@ -61,6 +57,7 @@ func inspectOrigin(ctx context.Context, c call) error {
 		}}
 	}
 	short := append(originColumns(), field("service"), field("pid"), timeAgo("up", "up_since"), yesNo("static"), field("max_streams"),
+		yesNo("moving"), field("found"),
 		within("labels", "", "labels"), within("cpu %", "load", "CPUPercent"), within("connections", "load", "Connections"))
 	for p := lb.RTMP; p <= lb.RTC; p++ {
 		short = append(short, within(p.String(), "endpoints", p.String()))
@@ -112,56 +109,6 @@ func setWeight(ctx context.Context, c call) error {
 	return c.send(ctx, "PUT", c.originPath()+"/weight", map[string]uint64{"weight": n})
 }
 
-func drainOrigin(ctx context.Context, c call) error {
-	body := make(map[string]string)
-	if c.IsSet("deadline") { // without one, no session is ended
-		body["deadline"] = c.Duration("deadline").String()
-		if err := c.confirm(ctx, "-deadline", body["deadline"]); err != nil {
-			return err
-		}
-	}
-	path := c.originPath()
-	if err := c.send(ctx, "PUT", path+"/drain", body); err != nil || !c.Bool("wait") {
-		return err
-	}
-	return awaitDrained(ctx, c, path)
-}
-
-// awaitDrained polls until the origin has no streams, and prints each change of their number. The
-// drain continues if this command exits.
-func awaitDrained(ctx context.Context, c call, path string) error {
-	const pollInterval = 500 * time.Millisecond
-	for before := -1; ; {
-		var origin struct {
-			State      string     `json:"state"`
-			Streams    int        `json:"streams"`
-			DrainUntil *time.Time `json:"drain_until"`
-		}
-		if err := c.api.Get(ctx, path, &origin); err != nil {
-			return err
-		}
-		if origin.State == "up" {
-			return errors.New("the drain was cancelled: the origin takes new streams again")
-		}
-		if left := origin.Streams; left != before {
-			line := plural(left, "stream") + " left"
-			if until := origin.DrainUntil; until != nil && left > 0 {
-				line += ", ended at " + until.Local().Format(time.TimeOnly)
-			}
-			_ = command.Print(c.Context, line+"\n", row{"streams": left, "drain_until": origin.DrainUntil})
-			before = left
-		}
-		if before == 0 {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pollInterval):
-		}
-	}
-}
-
 func (b builder) planCommand() *cli.Command {
 	return &cli.Command{Name: "plan", Usage: "preview a change", Subcommands: []*cli.Command{
 		b.command("drain ID", "show where the streams of an origin would go", planDrain),
@@ -179,9 +126,14 @@ func planDrain(ctx context.Context, c call) error {
 		ByOrigin map[string]int `json:"takers"`
 		Streams  []row
 	}
-	if err := c.api.Get(ctx, path, &plan); err != nil {
+	answer, err := c.api.Call(ctx, "GET", path, nil)
+	if err != nil {
 		return err
 	}
+	if err = json.Unmarshal(answer, &struct{ Data any }{&plan}); err != nil {
+		return fmt.Errorf("answer of the peer: %w", err)
+	}
+	c.noteWarnings(answer)
 	names := c.originNames(ctx)
 	var shares []string
 	for _, id := range slices.Sorted(maps.Keys(plan.ByOrigin)) {

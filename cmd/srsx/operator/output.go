@@ -151,15 +151,19 @@ func (c call) send(ctx context.Context, method, path string, body any) error {
 	if err != nil {
 		return err
 	}
+	c.noteWarnings(answer)
+	if c.wantsJSON() {
+		err = c.printJSON(answer)
+	}
+	return err
+}
+
+func (c call) noteWarnings(answer []byte) {
 	var response struct{ Warnings []string }
 	_ = json.Unmarshal(answer, &response) // the request has succeeded either way
 	for _, warning := range response.Warnings {
 		c.note("srsx: warning: %s", warning)
 	}
-	if c.wantsJSON() {
-		err = c.printJSON(answer)
-	}
-	return err
 }
 
 // download writes the response to a file, atomically.

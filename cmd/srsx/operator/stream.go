@@ -3,8 +3,10 @@ package operator
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"net/url"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -22,7 +24,7 @@ func (b builder) placementCommand() *cli.Command {
 		b.command("get STREAM", "show the placement of a stream", onPlacement(getPlacement), consistent),
 		b.command("explain STREAM", "show how an origin is chosen for a stream", onPlacement(explain),
 			&cli.StringFlag{Name: "protocol", Value: "rtmp", Usage: "rtmp, http, api, srt or rtc"}),
-		b.command("move STREAM", "place a stream on another origin; its clients must reconnect", onPlacement(move),
+		b.command("move STREAM", "place a stream on another origin while it plays", onPlacement(move),
 			&cli.StringFlag{Name: "to", Usage: "device_id or id of the origin"}, yesFlag()),
 		b.destructive("forget STREAM", "remove a placement and end its sessions", onPlacement(func(ctx context.Context, c call, path string) error {
 			return c.send(ctx, "DELETE", path, nil)
@@ -55,16 +57,43 @@ func countFlag() cli.Flag {
 }
 
 func placementColumns(names originNames) []column {
-	return []column{streamName(), names.column("origin"), yesNo("publishing"), field("sessions"), timeAgo("placed", "placed_at")}
+	origins := column{header: "origin", value: func(r row) string {
+		return strings.Join(append([]string{names.column("origin").value(r)}, copiesOf(r, names.column("origin"), " (%s)")...), ", ")
+	}}
+	return []column{streamName(), origins, yesNo("publishing"), field("sessions"), timeAgo("placed", "placed_at"), field("source")}
+}
+
+// copiesOf names the further origins of a placement. It adds a state other than live in the given format.
+func copiesOf(placement row, origin column, stateFormat string) (names []string) {
+	copies, _ := placement["copies"].([]any)
+	for _, item := range copies {
+		c, _ := item.(map[string]any)
+		name := origin.value(c)
+		if c["state"] != "live" {
+			name += fmt.Sprintf(stateFormat, c["state"])
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 func listPlacements(ctx context.Context, c call) error {
-	return c.printList(ctx, c.withQuery(placementsPath, "origin", "prefix", "consistent", "start", "count"), "placements",
-		layout{[]string{"stream", "origin", "epoch", "publishing", "sessions", "placed_at"}, placementColumns(c.originNames(ctx))})
+	l, err := c.fetch(ctx, c.withQuery(placementsPath, "origin", "prefix", "consistent", "start", "count"), "placements")
+	if err != nil {
+		return err
+	}
+	if !command.WantsShort(c.Context) {
+		for _, r := range l.rows {
+			r["source"] = cmp.Or(r.text("source"), "-") // one word each, for scripts
+			r["copies"] = cmp.Or(strings.Join(copiesOf(r, field("origin"), ":%s"), ","), "-")
+		}
+	}
+	wide := []string{"stream", "origin", "epoch", "publishing", "sessions", "placed_at", "source", "copies"}
+	return c.printListing(l, "placements", layout{wide, placementColumns(c.originNames(ctx))})
 }
 
 func getPlacement(ctx context.Context, c call, path string) error {
-	return c.printObject(ctx, c.withQuery(path, "consistent"), append(placementColumns(c.originNames(ctx)), field("epoch")))
+	return c.printObject(ctx, c.withQuery(path, "consistent"), append(placementColumns(c.originNames(ctx)), field("epoch"), field("cannot_move")))
 }
 
 func history(ctx context.Context, c call, path string) error {
@@ -135,7 +164,16 @@ func move(ctx context.Context, c call, path string) error {
 	if c.String("to") == "" {
 		return command.UsageErrorf("move needs -to ID")
 	}
-	if err := c.confirm(ctx, "-to", c.String("to")); err != nil {
+	effect := c.Command.Usage
+	if c.isInteractive() {
+		switch l, _ := c.fetch(ctx, path, ""); { // the move reports errors
+		case l.data["cannot_move"] != nil:
+			effect = l.data.text("cannot_move")
+		case l.data != nil && l.data["source"] == nil:
+			effect = "its clients must reconnect: the peer runs an older release"
+		}
+	}
+	if err := c.confirmEffect(ctx, effect, "-to", c.String("to")); err != nil {
 		return err
 	}
 	return c.send(ctx, "PUT", path, map[string]string{"origin": c.String("to")})
