@@ -192,6 +192,7 @@ func (a *agent) serve(ctx context.Context) error {
 	if err := a.startServing(ctx); err != nil {
 		return err
 	}
+	a.goCounted(&running, func() error { a.admin.Discover(exclusive); return nil })
 	if a.acme != nil { // after the servers, which answer its challenges
 		a.goCounted(&running, func() error { return a.acme.Run(exclusive) })
 	}

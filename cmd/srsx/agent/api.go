@@ -19,8 +19,9 @@ func (a *agent) newAdmin() *admin.Server {
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
 		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact,
-		Leader: func() string { return a.node },
-		States: func() map[string]string { return map[string]string{} },
+		VHostOf: func(host string) string { return a.vhosts.Of(host) }, // a.vhosts is set later
+		Leader:  func() string { return a.node },
+		States:  func() map[string]string { return map[string]string{} },
 	}
 	if g := a.group; g != nil {
 		cfg.AskPeers, cfg.Leader, cfg.States, cfg.Shared = g.AskEach, g.leader, g.states, stateAPI{g}
