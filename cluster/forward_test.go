@@ -84,3 +84,17 @@ func TestAnswerFormatIsFixed(t *testing.T) {
 		t.Errorf("truncated answer = %v; want %v", err, errMalformed)
 	}
 }
+
+// An older release must report such an entry as newer, and not as damaged.
+func TestEntryHasTheVersionOfItsNewestCommand(t *testing.T) {
+	own := encode([]fsm.Command{fsm.Ready{}, fsm.Evacuate{}}, fsm.RunsVersion, 1)
+	forwarded, err := decodeProposals(encodeProposals(own))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, proposals := range [][]*proposal{own, forwarded} {
+		if got := encodeEntry(fsm.RunsVersion, time.Time{}, proposals)[0]; got != fsm.CopiesVersion {
+			t.Errorf("version = %d; want %d", got, fsm.CopiesVersion)
+		}
+	}
+}

@@ -328,7 +328,7 @@ func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			at, _, err := fsm.DecodeBatch(entry.Data)
-			if want := fsm.AppendBatch(nil, version, at, commands); err != nil || !bytes.Equal(entry.Data, want) {
+			if want := fsm.AppendBatch(nil, min(version, fsm.RunsVersion), at, commands); err != nil || !bytes.Equal(entry.Data, want) {
 				t.Errorf("with version %d in use the log has %x, %v; want %x", version, entry.Data, err, want)
 			}
 		}
@@ -336,18 +336,19 @@ func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 }
 
 // Raft sends snapshots to lagging members, which may run an older release.
-func TestSnapshotsUseTheVersionThatAllMembersRead(t *testing.T) {
+func TestSnapshotsKeepTheirVersionUntilANewerCommand(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		version := uint8(fsm.FirstVersion)
 		var snapshots raft.SnapshotStore
 		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-			c.CommonVersion, snapshots = func() uint8 { return version }, c.Snapshots
+			snapshots = c.Snapshots
 		}})
 		propose(t, c.Leader(), putOrigin())
-		for ; version <= fsm.BatchVersion; version++ {
+		want, id := uint8(fsm.FirstVersion), fsm.OriginID("drained")
+		propose(t, c.Leader(), fsm.PutOrigin{Origin: fsm.Origin{ID: id}})
+		for _, command := range []fsm.Command{place("s", "p"), fsm.Evacuate{ID: id}, fsm.Ready{ID: id}} {
 			node := c.Leader().Node
-			propose(t, c.Leader(), place(fmt.Sprint("s", version), "p"))
+			propose(t, c.Leader(), command)
 			if err := node.SnapshotNow(testContext(t)); err != nil {
 				t.Fatal(err)
 			}
@@ -356,8 +357,8 @@ func TestSnapshotsUseTheVersionThatAllMembersRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			restored := newestSnapshot(t, snapshots)
-			if want := min(version, fsm.SnapshotVersion); taken != want || restored != want {
-				t.Errorf("with version %d in use snapshots are of version %d, restored ones of %d; want %d", version, taken, restored, want)
+			if want = max(want, fsm.VersionOf(command)); taken != want || restored != want {
+				t.Errorf("after %T snapshots are of version %d, restored ones of %d; want %d", command, taken, restored, want)
 			}
 		}
 	})

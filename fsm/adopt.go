@@ -15,6 +15,16 @@ var FoundHolder = Holder{Peer: "(origin)"} //nolint:gochecknoglobals // a consta
 // Found reports whether the stream reached its origin without srsx. Such a stream cannot move.
 func (p Placement) Found() bool { return slices.Contains(p.Holders, FoundHolder) }
 
+// ReasonFound is the reason of the changes that place and publish a found stream.
+const ReasonFound = "found at the origin"
+
+func (c Place) reason() string {
+	if c.Holder == FoundHolder {
+		return ReasonFound
+	}
+	return ""
+}
+
 // Adopt places a found stream, unless it is published on a running origin. Unlike [Place], it also
 // accepts an origin that is draining or full, because the stream is there already.
 type Adopt struct {
@@ -34,11 +44,11 @@ func (c Adopt) apply(s *State) Result {
 	case old == nil:
 		r := s.newRecord(c.Stream, o)
 		s.insert(r)
-		s.emit(r.change(Placed, ""))
+		s.emit(r.change(Placed, ReasonFound))
 	case old.publishing && s.findOrigin(old.origin.id).State != Down:
 		return Result{Placement: s.placement(old)}
 	case old.origin.id != o.ID:
-		s.move(old, o, "found")
+		s.move(old, o, ReasonFound)
 	}
 	return s.hold(s.find(c.Stream), Place{Holder: FoundHolder, Publish: true})
 }

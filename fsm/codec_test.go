@@ -89,13 +89,33 @@ func everyLog() [][]Command {
 	}
 }
 
+// logOf returns everyLog, and after it the commands that a version has added.
+func logOf(version uint8) [][]Command {
+	if version < CopiesVersion {
+		return everyLog()
+	}
+	const generation = 28
+	late := named("late")
+	return append(everyLog(), []Command{
+		PutOrigin{Origin: origin("o4")},
+		AddCopy{Stream: late, Generation: generation, To: "o2", Incarnation: incarnation("2"), Replaces: "o1"},
+		StartCopy{Stream: late, Generation: generation, Origin: "o2"},
+		AddCopy{Stream: late, Generation: generation, To: "o4", Incarnation: incarnation("1")},
+		DropCopy{Stream: late, Generation: generation, Origin: "o4", Failure: "refused"},
+		AddCopy{Stream: late, Generation: generation, To: "o4", Incarnation: incarnation("1"), Replaces: "o2"},
+		Unpublish{Stream: late, Generation: generation},
+		Evacuate{ID: "o2", Until: epoch.Add(time.Hour)},
+		Adopt{Stream: named("found"), Origin: "o2", Incarnation: incarnation("2")},
+	})
+}
+
 // stamp is the time at which a log's batch i is applied.
 func stamp(i int) time.Time { return epoch.Add(time.Duration(i) * time.Second) }
 
 func TestEveryCommandRoundTrips(t *testing.T) {
 	seen := make(map[kind]bool)
-	for i, batch := range everyLog() {
-		for version := uint8(FirstVersion); version <= BatchVersion; version++ {
+	for i, batch := range logOf(BatchVersion) {
+		for version := VersionOf(batch...); version <= BatchVersion; version++ {
 			at, commands, err := DecodeBatch(AppendBatch(nil, version, stamp(i), batch))
 			if err != nil {
 				t.Fatal(err)
@@ -108,8 +128,8 @@ func TestEveryCommandRoundTrips(t *testing.T) {
 			seen[c.kind()] = true
 		}
 	}
-	for k := kindPlace; k <= kindFound; k++ {
-		if !seen[k] {
+	for k := kindPlace; k <= kindAdopt; k++ {
+		if !seen[k] && k != kindPlaces {
 			t.Errorf("no command of type %d was tried", k)
 		}
 	}
@@ -136,7 +156,7 @@ func TestDecodeBatchRefuses(t *testing.T) {
 	}{
 		"nothing":             {nil, ErrCorrupt, "cut off"},
 		"version 0":           {append([]byte{0}, good[1:]...), ErrCorrupt, "version 0"},
-		"newer version":       {append([]byte{BatchVersion + 1}, good[1:]...), ErrVersion, "version 3"},
+		"newer version":       {append([]byte{BatchVersion + 1}, good[1:]...), ErrVersion, "version 4"},
 		"no time":             {[]byte{1}, ErrCorrupt, "not a number"},
 		"time beyond bounds":  {[]byte{1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x20, 0}, ErrCorrupt, "time is"},
 		"count without items": {[]byte{1, 0, 3}, ErrCorrupt, "count of commands is 3"},
@@ -168,7 +188,7 @@ func TestGoldenLogs(t *testing.T) {
 	for version := uint8(FirstVersion); version <= BatchVersion; version++ {
 		file := fmt.Sprintf("testdata/log-v%d.hex", version)
 		var lines []string
-		for i, batch := range everyLog() {
+		for i, batch := range logOf(version) {
 			lines = append(lines, hex.EncodeToString(AppendBatch(nil, version, stamp(i), batch)))
 		}
 		if *update && version == BatchVersion {
@@ -186,8 +206,8 @@ func TestGoldenLogs(t *testing.T) {
 				t.Fatal(err)
 			}
 			at, commands, err := DecodeBatch(b)
-			if err != nil || !at.Equal(stamp(i)) || !reflect.DeepEqual(commands, everyLog()[i]) {
-				t.Errorf("batch %d of version %d = %s, %+v, %v; want %s, %+v", i, version, at, commands, err, stamp(i), everyLog()[i])
+			if err != nil || !at.Equal(stamp(i)) || !reflect.DeepEqual(commands, logOf(version)[i]) {
+				t.Errorf("batch %d of version %d = %s, %+v, %v; want %s, %+v", i, version, at, commands, err, stamp(i), logOf(version)[i])
 			}
 			if line != lines[i] {
 				t.Errorf("batch %d of version %d is written\n%s; want\n%s", i, version, lines[i], line)
@@ -200,7 +220,7 @@ func TestGoldenLogs(t *testing.T) {
 }
 
 func FuzzDecodeBatch(f *testing.F) {
-	for i, batch := range everyLog() {
+	for i, batch := range logOf(BatchVersion) {
 		for version := uint8(FirstVersion); version <= BatchVersion; version++ {
 			f.Add(AppendBatch(nil, version, stamp(i), batch))
 		}

@@ -37,12 +37,15 @@ func drawHolder(t *rapid.T) Holder {
 
 // drawCommand draws a command; generations are mostly those of the model.
 func drawCommand(t *rapid.T, m *model) Command {
+	if len(m.placed) > 0 && rapid.Bool().Draw(t, "copies") {
+		return drawCopyCommand(t, rapid.SampledFrom(m.placements()).Draw(t, "placement"))
+	}
 	s := drawStream(t)
 	generation := m.placed[s].Generation
 	if rapid.IntRange(0, 9).Draw(t, "stale") == 0 {
 		generation--
 	}
-	switch rapid.IntRange(0, 25).Draw(t, "command") {
+	switch rapid.IntRange(0, 27).Draw(t, "command") {
 	default:
 		return Place{Stream: s, Origin: drawID(t), Incarnation: drawRun(t), Holder: drawHolder(t), Publish: rapid.Bool().Draw(t, "publish")}
 	case 1, 2, 3:
@@ -75,6 +78,10 @@ func drawCommand(t *rapid.T, m *model) Command {
 		return Weigh{ID: drawID(t), Weight: rapid.Uint32Range(0, 300).Draw(t, "weight")}
 	case 21:
 		return RemoveOrigin{ID: drawID(t)}
+	case 23:
+		return Evacuate{ID: drawID(t)}
+	case 24:
+		return Adopt{Stream: s, Origin: drawID(t), Incarnation: drawRun(t)}
 	case 22:
 		return Found{ID: rapid.SampledFrom([]string{"one", "two"}).Draw(t, "id"), Secret: Secret{byte(len(m.placed))}}
 	}
@@ -182,7 +189,7 @@ func agreeOnDue(t *rapid.T, s *State, m *model) {
 			}
 		}
 		for _, p := range m.placed {
-			if m.expired(p, now) {
+			if m.expired(p, now) || len(m.overdueCopies(p, now)) > 0 {
 				want[Expire{Stream: p.Stream, Generation: p.Generation}] = true
 			}
 		}
@@ -202,7 +209,7 @@ func TestStateFollowsTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := machine{
 			state: NewState(),
-			model: &model{now: epoch, origins: map[OriginID]Origin{}, placed: map[Stream]Placement{}},
+			model: &model{now: epoch, origins: map[OriginID]Origin{}, placed: map[Stream]Placement{}, unpublished: map[Stream]time.Time{}},
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"step":          m.step,

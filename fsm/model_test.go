@@ -10,16 +10,18 @@ import (
 
 // model is a reference implementation of the commands on plain maps, without indexes.
 type model struct {
-	sequence uint64
-	now      time.Time
-	cluster  Cluster
-	origins  map[OriginID]Origin
-	placed   map[Stream]Placement
+	sequence    uint64
+	now         time.Time
+	cluster     Cluster
+	origins     map[OriginID]Origin
+	placed      map[Stream]Placement
+	unpublished map[Stream]time.Time
 }
 
 func (m *model) clone() *model {
 	c := *m
 	c.origins, c.placed = maps.Clone(m.origins), maps.Clone(m.placed)
+	c.unpublished = maps.Clone(m.unpublished)
 	return &c
 }
 
@@ -29,7 +31,7 @@ func (m *model) placements() []Placement {
 
 func (m *model) streamsOn(id OriginID) (n int) {
 	for _, p := range m.placed {
-		if p.Origin == id {
+		if p.StateOn(id) != Absent {
 			n++
 		}
 	}
@@ -54,6 +56,7 @@ func (m *model) usable(id OriginID, inc Incarnation) error {
 }
 
 func (m *model) dropOn(id OriginID) {
+	m.dropCopiesOn(id)
 	maps.DeleteFunc(m.placed, func(_ Stream, p Placement) bool { return p.Origin == id })
 }
 
@@ -84,9 +87,21 @@ func (m *model) apply(c Command) error {
 		return m.place(c)
 	case Move:
 		return m.move(c)
+	case AddCopy:
+		return m.addCopy(c)
+	case Adopt:
+		return m.adopt(c)
+	case StartCopy:
+		if p := m.placed[c.Stream]; p.Generation == c.Generation && p.StateOn(c.Origin) == Joining {
+			m.start(c.Stream, c.Origin, m.copyOf(c.Stream, c.Origin).Replaces)
+		}
+	case DropCopy:
+		if p := m.placed[c.Stream]; p.Generation == c.Generation && (c.Failure != "" || p.StateOn(c.Origin) == Leaving) {
+			m.dropCopy(c.Stream, c.Origin)
+		}
 	case Unpublish:
-		if p, ok := m.placed[c.Stream]; ok && p.Generation == c.Generation {
-			p.Publishing = false
+		if p, ok := m.placed[c.Stream]; ok && p.Generation == c.Generation && p.Publishing {
+			p.Publishing, m.unpublished[c.Stream] = false, m.now
 			m.placed[c.Stream] = p
 		}
 	case Release:
@@ -107,7 +122,7 @@ func (m *model) apply(c Command) error {
 			break
 		}
 		if !m.expired(p, m.now) {
-			return ErrStale
+			return m.expireCopies(p)
 		}
 		delete(m.placed, c.Stream)
 	case PeerGone:
@@ -161,7 +176,7 @@ func (m *model) move(c Move) error {
 	if p.Origin == c.To && p.Incarnation == c.Incarnation {
 		return nil
 	}
-	if err := m.usable(c.To, c.Incarnation); err != nil {
+	if err := m.usable(c.To, c.Incarnation); err != nil && (p.StateOn(c.To) == Absent || !takesNoMore(err)) {
 		return err
 	}
 	m.placed[c.Stream] = Placement{
@@ -189,13 +204,19 @@ func (m *model) applyToOrigin(c Command) error {
 		switch {
 		case !c.Up:
 			o.State = Down
+			m.dropCopiesOn(id)
 		case o.State == Down:
 			o.State, o.UpSince = Up, m.now
 			if !o.DrainUntil.IsZero() {
 				o.State = Draining
 			}
 		}
+	case Evacuate:
+		_ = m.applyToOrigin(Drain(c))
+		o = m.origins[id]
+		o.Evacuating = true
 	case Drain:
+		o.Evacuating = false
 		if o.DrainUntil = c.Until; c.Until.IsZero() {
 			o.DrainUntil = forever
 		}
@@ -209,6 +230,7 @@ func (m *model) applyToOrigin(c Command) error {
 		o.DrainUntil = forever
 		m.dropOn(id)
 	case Ready:
+		o.Evacuating = false
 		if o.DrainUntil = (time.Time{}); o.State == Draining {
 			o.State = Up
 		}
@@ -237,6 +259,7 @@ func (m *model) put(o Origin) {
 			o.State = Draining
 		}
 	}
+	o.Evacuating = old.Evacuating
 	if old.WeightPinned {
 		o.Weight, o.WeightPinned = old.Weight, true
 	}

@@ -31,13 +31,13 @@ func (c Place) apply(s *State) Result {
 	r.publishing = c.Publish
 	r.addHolder(c.Holder)
 	s.insert(r)
-	change := r.change(Placed, "")
+	change := r.change(Placed, c.reason())
 	if old != nil {
 		change.Kind, change.From, change.Reason = Replaced, old.origin.id, "origin down"
 	}
 	s.emit(change)
 	if c.Publish {
-		s.emit(r.change(Published, ""))
+		s.emit(r.change(Published, c.reason()))
 	}
 	return Result{Placement: s.placement(r), Created: true}
 }
@@ -79,11 +79,11 @@ func (s *State) usable(id OriginID, inc Incarnation) (*originEntry, error) {
 func (s *State) hold(r *record, c Place) Result {
 	if !r.heldBy(c.Holder) {
 		r = s.update(r, func(r *record) { r.addHolder(c.Holder) })
-		s.emit(r.change(Held, ""))
+		s.emit(r.change(Held, c.reason()))
 	}
 	if c.Publish && !r.publishing {
 		r = s.update(r, func(r *record) { r.publishing = true })
-		s.emit(r.change(Published, ""))
+		s.emit(r.change(Published, c.reason()))
 	}
 	return Result{Placement: s.placement(r)}
 }

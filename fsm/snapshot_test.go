@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"reflect"
@@ -16,8 +17,13 @@ import (
 // everyState is the state after everyLog.
 func everyState(tb testing.TB) *State {
 	tb.Helper()
+	return stateOf(FirstVersion)
+}
+
+// stateOf is the state after logOf.
+func stateOf(version uint8) *State {
 	s := NewState()
-	for i, batch := range everyLog() {
+	for i, batch := range logOf(version) {
 		s.Apply(uint64(10+i), stamp(i), batch...)
 	}
 	return s
@@ -76,7 +82,7 @@ func dueSet(s *State) map[Command]bool {
 }
 
 func TestSnapshotRestores(t *testing.T) {
-	for name, s := range map[string]*State{"empty": NewState(), "of every command": everyState(t)} {
+	for name, s := range map[string]*State{"empty": NewState(), "of every command": everyState(t), "with copies": stateOf(CopiesVersion)} {
 		t.Run(name, func(t *testing.T) {
 			restored, err := Restore(bytes.NewReader(snapshotOf(t, s)))
 			if err != nil {
@@ -90,11 +96,17 @@ func TestSnapshotRestores(t *testing.T) {
 	}
 }
 
-// Format 1 must stay readable and must be written byte for byte as before.
+// Every format must stay readable and must be written byte for byte as before.
 func TestGoldenSnapshot(t *testing.T) {
-	const file = "testdata/snapshot-v1.hex"
-	now := hex.EncodeToString(snapshotOf(t, everyState(t)))
-	if *update {
+	checkGoldenSnapshot(t, FirstVersion)
+	checkGoldenSnapshot(t, CopiesVersion)
+}
+
+func checkGoldenSnapshot(t *testing.T, version uint8) {
+	t.Helper()
+	file := fmt.Sprintf("testdata/snapshot-v%d.hex", version)
+	now := hex.EncodeToString(snapshotOf(t, stateOf(version)))
+	if *update && version == SnapshotVersion {
 		if err := os.WriteFile(file, []byte(now+"\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +126,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	requireEqual(t, restored, everyState(t))
+	requireEqual(t, restored, stateOf(version))
 }
 
 func TestDamagedSnapshotIsRefused(t *testing.T) {
@@ -175,6 +187,9 @@ func TestInvalidSnapshotIsRefused(t *testing.T) {
 	s := twoOrigins()
 	applyEach(s, placeOn("a", "one"), heldByB(placeOn("a", "one")), placeOn("b", "two"), PeerGone{peerA})
 	applyEach(s, placeOn("a", "both"), heldByB(placeOn("a", "both")))
+	copied := placeOn("a", "copied")
+	copied.Publish = true
+	applyEach(s, copied, AddCopy{Stream: copied.Stream, Generation: s.Sequence() + 1, To: "b", Incarnation: incarnation("1"), Replaces: "a"})
 	good := unsealed(t, snapshotOf(t, s))
 	if _, err := Restore(bytes.NewReader(sealed(good))); err != nil {
 		t.Fatalf("Restore of what was not changed = %v", err)
@@ -227,7 +242,8 @@ func checkRestore(tb testing.TB, file []byte) {
 
 func FuzzRestore(f *testing.F) {
 	f.Add(unsealed(f, snapshotOf(f, NewState())))
-	f.Add(unsealed(f, snapshotOf(f, everyState(f))))
+	f.Add(snapshotOf(f, everyState(f)))
+	f.Add(unsealed(f, snapshotOf(f, stateOf(SnapshotVersion))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		checkRestore(t, b)
 		checkRestore(t, sealed(b))

@@ -66,6 +66,9 @@ func writeGolden(t *testing.T, file string) {
 	for _, name := range []string{"in the snapshot", "released", "moved", "forgotten"} {
 		place(t, p, name)
 	}
+	if _, err := p.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "o3"}}, fsm.Evacuate{ID: "o3"}); err != nil {
+		t.Fatal(err)
+	}
 	if err := p.SnapshotNow(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -78,6 +81,7 @@ func writeGolden(t *testing.T, file string) {
 		fsm.PutOrigin{Origin: fsm.Origin{ID: "o2", Incarnation: other, IP: "10.0.0.2", Weight: 50}},
 		fsm.Release{Stream: released.Stream, Generation: released.Generation, Holder: holder},
 		fsm.Move{Stream: stream("moved"), To: "o2", Incarnation: other},
+		fsm.Adopt{Stream: stream("found"), Origin: "o3"},
 		fsm.Forget{Stream: stream("forgotten")},
 		fsm.Place{Stream: stream("together"), Origin: "o", Incarnation: first, Holder: holder, Publish: true},
 		fsm.Place{Stream: stream("and elsewhere"), Origin: "o2", Incarnation: other, Holder: holder},

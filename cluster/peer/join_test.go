@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/cluster/keyring"
+	"srsx/fsm"
 	"srsx/test/proxytest"
 )
 
@@ -138,5 +139,18 @@ func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	time.Sleep(2 * versionTTL) // let the cache expire
 	if inUse := b.commandVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that the absent one reads", inUse)
+	}
+}
+
+func TestOlderReleaseMayJoinUntilCopiesAreUsed(t *testing.T) {
+	t.Parallel()
+	a := start(t, "a", func(c *Config) { c.Expect = 1 })
+	eventually(t, "a is a cluster", a.votes("a"))
+	place(t, a, "s")
+	if got := a.requiredVersion(); got > fsm.RunsVersion {
+		t.Errorf("a new member needs version %d after an ordinary placement", got)
+	}
+	if _, err := a.Propose(t.Context(), fsm.Evacuate{ID: "o"}); err != nil || a.requiredVersion() != fsm.CopiesVersion {
+		t.Errorf("Propose = %v; a new member then needs version %d, want %d", err, a.requiredVersion(), fsm.CopiesVersion)
 	}
 }

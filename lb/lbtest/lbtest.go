@@ -75,6 +75,16 @@ func forEachTest(t *testing.T, run func(*testing.T, contractTest)) {
 		"ExplainAgreesWithAcquire":            explainAgreesWithAcquire,
 		"UnknownNamesAreNotFound":             unknownNamesAreNotFound,
 		"CloseEndsEverything":                 closeEndsEverything,
+		"MoveOverlaps":                        moveOverlaps,
+		"RefusedMoveKeepsTheStream":           refusedMoveKeepsTheStream,
+		"MoveEndsFixedPublisher":              moveEndsFixedPublisher,
+		"MoveOutlivesItsPublisher":            moveOutlivesItsPublisher,
+		"EvacuationSpreadsStreams":            evacuationSpreadsStreams,
+		"EvacuationWaitsForAnOrigin":          evacuationWaitsForAnOrigin,
+		"DeadlineProtectsFixedSessions":       deadlineProtectsFixedSessions,
+		"CopiesSharePlayers":                  copiesSharePlayers,
+		"CopyTakesOverAndIsRepaired":          copyTakesOverAndIsRepaired,
+		"FoundStreamsAreHeld":                 foundStreamsAreHeld,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -47,20 +47,18 @@ func withPoll(t *testing.T, test func(w *fixture, o *fakePoll)) {
 func TestPollDecidesOnSuspect(t *testing.T) {
 	withPoll(t, func(w *fixture, o *fakePoll) {
 		w.watch("a", "1", false)
-		w.kill("a") // as seen from here
 		w.tracker.Suspect("a", "dial refused")
 		w.after(time.Second)
 		w.expect()
 		o.setVerdict(errSeenDead)
 		w.tracker.Suspect("a", "dial refused")
 		w.after(4 * time.Second)
-		w.expect() // not so soon again
+		w.expect() // not so soon again, since this peer reaches it
 		w.after(2 * time.Second)
 		w.expect("5s a down: dial refused; seen dead")
-		if w.probed("a") != 0 {
-			w.Errorf("probed %d times from here; want only the poll", w.probed("a"))
+		if w.probed("a") != 1 {
+			w.Errorf("probed %d times from here; want once, while polls were paused", w.probed("a"))
 		}
-		w.revive("a")
 		w.after(10 * time.Second)
 		w.expect("5s a down: dial refused; seen dead")
 		o.setVerdict(nil)

@@ -18,7 +18,8 @@ const (
 	probeTimeout = 2 * time.Second
 	minBackoff   = 500 * time.Millisecond // backoff between probes of a down origin; doubles
 	maxBackoff   = 5 * time.Second
-	pollBackoff  = 5 * time.Second // after an inconclusive poll of an origin that is up
+	pollBackoff  = 5 * time.Second        // after an inconclusive poll of an origin that is up
+	suspectPause = 100 * time.Millisecond // between probes of an origin that peers keep reporting
 )
 
 // Prober returns nil when an origin is alive.
@@ -64,6 +65,9 @@ type watch struct {
 	probing bool
 	backoff time.Duration
 	nextTry time.Time // earliest time of the next probe
+	// A report before nextTry gets an early probe, so that a false alarm cannot hide a crash.
+	reported  bool // since the last probe started
+	nextEarly time.Time
 }
 
 // New returns an empty tracker. It probes only while [Tracker.Run] runs, and calls propose for each
@@ -141,11 +145,15 @@ func (t *Tracker) Suspect(id lb.OriginID, reason string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if w := t.watched[id]; w != nil && !w.down {
-		w.suspect = reason
-		select {
-		case t.suspected <- struct{}{}:
-		default:
-		}
+		w.suspect, w.reported = reason, true
+		t.wake()
+	}
+}
+
+func (t *Tracker) wake() {
+	select {
+	case t.suspected <- struct{}{}:
+	default:
 	}
 }
 
@@ -172,7 +180,12 @@ func (t *Tracker) Run(ctx context.Context) {
 		case <-t.suspected:
 		}
 		for _, task := range t.due(time.Now()) {
-			probes.Go(func() { t.probe(ctx, task) })
+			probes.Go(func() {
+				t.probe(ctx, task)
+				if task.early || task.contested && task.origin.State != lb.Down {
+					time.AfterFunc(suspectPause, t.wake) // for the reports that have arrived since
+				}
+			})
 		}
 	}
 }
@@ -182,6 +195,8 @@ type probeTask struct {
 	reason string
 	// contested means that the origin is down or suspected, so one peer's probe is not enough.
 	contested bool
+	// early means that polls are paused, so the peers are asked only if the local probe fails.
+	early bool
 }
 
 // due returns the origins to probe now, and marks them.
@@ -190,12 +205,15 @@ func (t *Tracker) due(now time.Time) []probeTask {
 	defer t.mu.Unlock()
 	var list []probeTask
 	for _, w := range t.watched {
-		reason := w.due(now, t.config.TTL)
-		if reason == "" || w.probing {
-			continue
+		switch reason := w.due(now, t.config.TTL); {
+		case w.probing:
+		case reason != "":
+			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
+			w.probing, w.reported, w.suspect = true, false, ""
+		case w.reported && !w.down && !now.Before(w.nextEarly):
+			list = append(list, probeTask{origin: w.origin, reason: w.suspect, early: true})
+			w.probing, w.reported, w.nextEarly = true, false, now.Add(suspectPause)
 		}
-		list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
-		w.probing, w.suspect = true, ""
 	}
 	return list
 }
@@ -241,7 +259,7 @@ func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 	}
 	err := t.config.Probe.Check(ctx, task.origin)
 	switch {
-	case task.contested && task.origin.State != lb.Down && errors.Is(err, ErrNothingToProbe):
+	case (task.contested || task.early) && task.origin.State != lb.Down && errors.Is(err, ErrNothingToProbe):
 		return ErrInconclusive // only missing heartbeats can take it down
 	case err == nil, t.config.Poll == nil, errors.Is(err, ErrNothingToProbe):
 		return err
@@ -269,6 +287,9 @@ func (t *Tracker) recordResult(task probeTask, err error) bool {
 	case w.down:
 		w.backoff = min(w.backoff*2, maxBackoff)
 		w.nextTry = now.Add(w.backoff)
+		return false
+	case errors.Is(err, ErrInconclusive) && task.early: // this peer's own probes say nothing
+		w.nextEarly = now.Add(pollBackoff)
 		return false
 	case errors.Is(err, ErrInconclusive):
 		w.nextTry = now.Add(pollBackoff)

@@ -72,10 +72,10 @@ func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
 	if err := b.addSession(w, l); err != nil {
 		return err
 	}
-	if !slices.Contains(l.Placement.Holders, b.config.Holder) || w.Publish && (!l.Placement.Publishing || l.Placement.Found()) {
+	if !slices.Contains(l.Placement.Holders, b.config.Holder) || w.Publish && !l.Placement.Publishing {
 		b.reconciler.mark(w.Stream)
 	}
-	if l.Origin.Evacuating || w.Publish && (len(l.Placement.Copies) > 0 || b.policy.Load().Copies(w.Stream) > 1) {
+	if l.Origin.Evacuating || w.Publish && (len(l.Placement.Copies) > 0 || l.Placement.Found() || b.policy.Load().Copies(w.Stream) > 1) {
 		b.mover.mark(w.Stream)
 	}
 	return nil

@@ -21,6 +21,7 @@ type log struct {
 	mu      sync.Mutex // guards what follows
 	entries []entry
 	peers   []*peer
+	older   atomic.Bool // a member runs an older release
 }
 
 type entry struct {
@@ -250,4 +251,9 @@ func fakeOrigin(id string) lb.Origin {
 	}
 }
 
-func (p *peer) CommonVersion() uint8 { return fsm.BatchVersion }
+func (p *peer) CommonVersion() uint8 {
+	if p.log.older.Load() {
+		return fsm.RunsVersion
+	}
+	return fsm.BatchVersion
+}

@@ -65,6 +65,10 @@ func (b *Balancer) checkMove(change fsm.Change) {
 		b.mover.markAll()
 	case fsm.Promoted, fsm.CopyJoining, fsm.CopyLive, fsm.CopyDropped:
 		b.mover.mark(change.Stream)
+	case fsm.Held:
+		if change.Reason == fsm.ReasonFound {
+			b.mover.mark(change.Stream)
+		}
 	case fsm.Published: // perhaps a placement that this peer has reclaimed
 		if b.policy.Load().Copies(change.Stream) > 1 {
 			b.mover.mark(change.Stream)
@@ -75,14 +79,21 @@ func (b *Balancer) checkMove(change fsm.Change) {
 
 // movePass is what one pass over the queue has found to do.
 type movePass struct {
+	origins  []lb.Origin
 	request  moveRequest
 	commands []fsm.Command // those that need no choice of an origin
 }
 
+// hasSpare reports whether an origin is up that does not have the stream.
+func (pass *movePass) hasSpare(p *lb.Placement) bool {
+	return slices.ContainsFunc(pass.origins, func(o lb.Origin) bool { return o.State == lb.Up && p.StateOn(o.ID) == lb.Absent })
+}
+
 func (b *Balancer) moveLoop(ctx context.Context, node Node) {
 	for wait(ctx, b, b.mover.wake) {
-		var pass movePass
-		for _, s := range b.mover.take(b.streamsInUse) {
+		streams := b.mover.take(b.streamsInUse)
+		pass := movePass{origins: b.snapshot.Load().Origins()}
+		for _, s := range streams {
 			if settled := b.planMove(&pass, s); !settled {
 				b.mover.mark(s) // so a failure below is retried
 			}
@@ -128,10 +139,12 @@ func (b *Balancer) planMove(pass *movePass, s lb.Stream) (settled bool) {
 	if local.backoff != nil {
 		need.Avoid = local.backoff.avoid
 	}
-	switch contested := len(p.Holders) > 1 && time.Since(local.since) < contestTime; {
+	switch contested := !slices.Equal(p.Holders, []lb.Holder{b.config.Holder}) && time.Since(local.since) < contestTime; {
 	case local.publishers == 0:
 		return !fixed
-	case !need.Movable && contested:
+	case contested && (!need.Movable || p.Found()):
+	case p.Found(): // the origin has accepted our publisher, so the found stream has ended
+		pass.commands = append(pass.commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
 	case !need.Movable && len(p.Copies) > 0:
 		pass.commands = append(pass.commands, b.withoutFeeder(&p))
 	case from.ID == "" && (len(live) == wanted || !need.Movable):
@@ -139,6 +152,8 @@ func (b *Balancer) planMove(pass *movePass, s lb.Stream) (settled bool) {
 	case isJoining(&p), local.backoff != nil && time.Now().Before(local.backoff.until):
 	case from.ID == "" && len(live) > wanted:
 		pass.commands = append(pass.commands, fsm.AddCopy{Stream: s, Generation: p.Generation, To: p.Origin, Replaces: live[len(live)-1]})
+	case (from.ID == "" || len(live) == 1) && !pass.hasSpare(&p):
+		return !fixed // until an origin comes up
 	default:
 		need.Live = len(live)
 		pass.request.Needs = append(pass.request.Needs, need)

@@ -290,3 +290,21 @@ func TestWitnessValidatesRequest(t *testing.T) {
 		}
 	})
 }
+
+// Peers report every broken connection, so false alarms are common.
+func TestCrashAfterFalseAlarmIsDetectedAtOnce(t *testing.T) {
+	for _, alarms := range []int{1, 7, 150} {
+		withProbes(t, 3, func(w *probeFixture) {
+			for range alarms {
+				w.peers[1].Suspect("x", errors.New("connection closed"))
+				after(25 * time.Millisecond)
+			}
+			w.setUnreachable(0, 1, 2)
+			w.peers[1].Suspect("x", errors.New("connection reset"))
+			after(200 * time.Millisecond)
+			if got := w.seenBy(1); got != lb.Down {
+				w.Errorf("200 ms after a crash that followed %d false alarms the origin is %s; want down", alarms, got)
+			}
+		})
+	}
+}

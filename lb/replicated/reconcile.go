@@ -173,7 +173,7 @@ func (b *Balancer) checkChange(s *fsm.State, result *fsm.Result, change fsm.Chan
 	if held && !inUse && b.reconciler.isPinned(change.Stream) {
 		return
 	}
-	if inUse != held || inUse && p.Generation != local.generation || local.publishers > 0 && (!p.Publishing || p.Found()) {
+	if inUse != held || inUse && p.Generation != local.generation || local.publishers > 0 && !p.Publishing {
 		b.reconciler.mark(change.Stream)
 	}
 }
@@ -247,11 +247,8 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 	if !inUse {
 		b.reconciler.unblock(s)
 	}
-	if p.Publishing && p.Generation == unpublished && !publishing {
+	if p.Publishing && p.Generation == unpublished && !publishing && !p.Found() {
 		commands = append(commands, fsm.Unpublish{Stream: s, Generation: p.Generation})
-	}
-	if publishing && p.Found() && p.Generation == local.generation { // if the origin refuses ours, it is found again
-		commands = append(commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: fsm.FoundHolder})
 	}
 	switch {
 	case inUse && !placed:

@@ -46,6 +46,10 @@ func mutations() map[string]mutation {
 			"lb/replicated/reconcile.go", "if held && !b.reconciler.isPinned(s) {", "if inUse && held && !b.reconciler.isPinned(s) {",
 			simulated(), "all clients have left, ",
 		},
+		"a copy takes over from a dead primary": {
+			"fsm/origin.go", `s.dropCopies(o.ID, "origin down")`, "",
+			simulated(), " has copies and the dead origin ",
+		},
 		"a report renews the lease": {
 			"lb/replicated/leases.go", "l.until[h] = now.Add(l.ttl)\n\tfor other", "for other",
 			simulated(), " though a session is on it: peer lost",

@@ -31,7 +31,7 @@ type checker struct {
 }
 
 // counts show how much a run exercised.
-type counts struct{ entries, placements, sessions, refused, reads int }
+type counts struct{ entries, placements, sessions, refused, reads, promotions int }
 
 func (c *counts) add(o counts) {
 	c.entries += o.entries
@@ -39,6 +39,7 @@ func (c *counts) add(o counts) {
 	c.sessions += o.sessions
 	c.refused += o.refused
 	c.reads += o.reads
+	c.promotions += o.promotions
 }
 
 // applied is the outcome of an entry on the first peer.
@@ -55,10 +56,10 @@ type key struct {
 // placement is a committed placement.
 type placement struct {
 	key
-	index       uint64 // of the entry that made it
-	origin      lb.OriginID
-	incarnation lb.Incarnation
-	from, to    time.Time // to is zero while it exists
+	index     uint64 // of the entry that made it
+	origin    lb.OriginID
+	primaries []lb.Incarnation // all that it has had
+	from, to  time.Time        // to is zero while it exists
 }
 
 // lease is one session's hold at a peer.
@@ -139,6 +140,7 @@ func (ck *checker) compare(peer string, s *fsm.State, seen applied) {
 	ck.index = s.Index()
 	ck.entries[s.Index()] = seen
 	ck.counts.entries++
+	ck.checkCopies(s)
 	for _, result := range seen.results {
 		for _, change := range result.Changes {
 			ck.follow(s, change)
@@ -157,12 +159,19 @@ func (ck *checker) follow(s *fsm.State, c fsm.Change) {
 		}
 		ck.end(c.Stream)
 		o, _ := s.Origin(c.Origin)
-		p := &placement{key: key{c.Stream, c.Generation}, index: s.Index(), origin: c.Origin, incarnation: o.Incarnation, from: time.Now()}
+		p := &placement{key: key{c.Stream, c.Generation}, index: s.Index(), origin: c.Origin, primaries: []lb.Incarnation{o.Incarnation}, from: time.Now()}
 		if other := ck.made[p.key]; other != nil {
 			ck.violatedLocked("generation %d of %s is on %s and on %s", c.Generation, c.Stream, other.origin, c.Origin)
 		}
 		ck.made[p.key], ck.placed[c.Stream] = p, p
 		ck.counts.placements++
+	case fsm.Promoted:
+		if former.origin != c.From || former.generation != c.Generation {
+			ck.violatedLocked("entry %d promotes %+v; the stream has %+v", s.Index(), c, former)
+		}
+		o, _ := s.Origin(c.Origin)
+		former.origin, former.primaries = c.Origin, append(former.primaries, o.Incarnation)
+		ck.counts.promotions++
 	case fsm.Released:
 		if former == nil || former.generation != c.Generation {
 			ck.violatedLocked("entry %d releases generation %d of %s; it has %+v", s.Index(), c.Generation, c.Stream, former)
@@ -235,7 +244,7 @@ func (a *audited) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	switch {
 	case made == nil:
 		ck.violatedLocked("%s acquired generation %d of %s, which was never agreed", a.run.peer.id, l.Placement.Generation, w.Stream)
-	case made.origin != l.Origin.ID || made.incarnation != l.Origin.Incarnation || made.origin != l.Placement.Origin:
+	case !slices.Contains(made.primaries, l.Origin.Incarnation) || l.Origin.ID != l.Placement.Origin:
 		ck.violatedLocked("%s acquired %s on %s; want %s", a.run.peer.id, w.Stream, l.Origin.ID, made.origin)
 	case copies <= len(ck.world.peers)/2:
 		ck.violatedLocked("%s acquired %s of entry %d, which %d disks have", a.run.peer.id, w.Stream, made.index, copies)
@@ -298,5 +307,6 @@ var kinds = map[fsm.ChangeKind]string{
 	fsm.Placed: "placed", fsm.Replaced: "replaced", fsm.Moved: "moved", fsm.Forgotten: "forgotten", fsm.Released: "released",
 	fsm.Published: "published", fsm.Unpublished: "unpublished", fsm.Held: "held", fsm.OriginChanged: "origin changed",
 	fsm.OriginCameUp: "origin up", fsm.OriginWentDown: "origin down", fsm.OriginDrains: "origin drains",
-	fsm.OriginDrained: "origin drained", fsm.OriginRemoved: "origin removed", fsm.Founded: "founded",
+	fsm.OriginDrained: "origin drained", fsm.OriginRemoved: "origin removed", fsm.Founded: "founded", fsm.Promoted: "promoted",
+	fsm.CopyJoining: "joining", fsm.CopyLive: "live", fsm.CopyLeaving: "leaving", fsm.CopyDropped: "dropped",
 }

@@ -69,8 +69,8 @@ func (c *client) open(ctx context.Context, r *rand.Rand, at *run, stream lb.Stre
 func (w *world) operate(ctx context.Context) {
 	r := w.random.forActor("operator")
 	for pause(ctx, between(r, time.Second, 15*time.Second)) {
-		at, stream, id := w.anyPeer(r), streamNamed(r.IntN(streams)), lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
-		verb := r.IntN(8)
+		at, stream, id := w.anyPeer(r), streamNamed(r.IntN(streams+feeders)), lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
+		verb := r.IntN(11)
 		if at == nil {
 			continue
 		}
@@ -83,7 +83,9 @@ func (w *world) operate(ctx context.Context) {
 			err = at.balancer.Forget(waiting, stream)
 		case 4:
 			err = at.balancer.Drain(waiting, id, time.Now().Add(3*time.Second))
-		case 5, 6:
+		case 8, 9:
+			err = at.balancer.Evacuate(waiting, id, time.Time{})
+		case 5, 6, 10:
 			err = at.balancer.Ready(waiting, id)
 		case 7:
 			err = at.balancer.Remove(waiting, id)

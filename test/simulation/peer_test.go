@@ -75,7 +75,7 @@ func (p *peer) start() {
 	p.epoch++
 	r := &run{peer: p, holder: fsm.Holder{Peer: p.id, Epoch: p.epoch}, host: w.net.start(p.id)}
 	r.balancer = replicated.New(replicated.Config{
-		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL,
+		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL, Policy: policy(),
 		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o.Incarnation) },
 	})
 	node, err := cluster.Open(context.Background(), cluster.Config{

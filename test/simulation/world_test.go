@@ -85,6 +85,9 @@ func (w *world) play() {
 		c := &client{world: w, name: fmt.Sprint("client ", i), publishes: i%3 == 0}
 		actors.Go(func() { c.run(acting) })
 	}
+	for i := range feeders {
+		actors.Go(func() { (&feeder{w, streamNamed(streams + i)}).run(acting) })
+	}
 	actors.Go(func() { w.readLoop(acting) })
 	actors.Go(func() { w.operate(acting) })
 

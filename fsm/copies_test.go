@@ -1,0 +1,77 @@
+package fsm
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+	"testing"
+)
+
+func TestRecordStaysInItsSizeClass(t *testing.T) {
+	if size := reflect.TypeFor[record]().Size(); size > 112 {
+		t.Errorf("a record takes %d bytes; want 112 at most", size)
+	}
+}
+
+// An older release can take over by hot restart, or restore a backup, once nothing new is in use.
+func TestSnapshotReturnsToTheFirstFormat(t *testing.T) {
+	s := stateOf(CopiesVersion)
+	for _, c := range []Command{Ready{ID: "o2"}, Forget{Stream: named("late")}} {
+		if got := snapshotOf(t, s)[len(magic)]; got != CopiesVersion {
+			t.Errorf("format before %T = %d; want %d", c, got, CopiesVersion)
+		}
+		applyEach(s, c)
+	}
+	if got := snapshotOf(t, s)[len(magic)]; got != FirstVersion || s.Version() != CopiesVersion {
+		t.Errorf("format %d, version of the log %d; want %d, %d", got, s.Version(), FirstVersion, CopiesVersion)
+	}
+}
+
+func TestRestoreKeepsOnlyLiveCopies(t *testing.T) {
+	backup := stateOf(CopiesVersion)
+	backup.MergeLive(NewState())
+	if backup.oldestFormat() != FirstVersion || backup.Version() != FirstVersion {
+		t.Errorf("the backup's copies or drains continue: %+v, %+v", placements(backup), backup.Origins())
+	}
+	backup, live := stateOf(FirstVersion), stateOf(CopiesVersion)
+	backup.MergeLive(live)
+	got, _ := backup.Placement(named("late"))
+	if want, _ := live.Placement(named("late")); got.Origin != want.Origin || !slices.Equal(got.Copies, want.Copies) || len(got.Copies) != 2 {
+		t.Errorf("restored %+v; want the origins of %+v", got, want)
+	}
+	if _, err := Restore(bytes.NewReader(snapshotOf(t, backup))); err != nil || backup.Version() != CopiesVersion {
+		t.Errorf("Restore = %v, version %d", err, backup.Version())
+	}
+}
+
+func TestOnlyRecoveryRepeatsAnEvacuation(t *testing.T) {
+	from := stateOf(CopiesVersion)
+	if imported, _ := NewState().ImportCommands(from); VersionOf(imported...) != FirstVersion {
+		t.Errorf("an older release cannot read the import %+v", imported)
+	}
+	s := NewState()
+	applyEach(s, s.RecoveryCommands(from, nil)...)
+	if o, _ := s.Origin("o2"); !o.Evacuating {
+		t.Errorf("recovered %+v; want it evacuating", o)
+	}
+}
+
+func TestNextOriginServesThePlayersProtocols(t *testing.T) {
+	s, slow := twoOrigins(), fullOrigin("slow")
+	slow.Weight = 1
+	applyEach(s, PutOrigin{fullOrigin("full")}, PutOrigin{slow}, Place{Stream: named("s"), Origin: "full", Incarnation: incarnation("2")})
+	if c, err := (Policy{}).ChooseNext(s, Query{Stream: named("s")}, "full"); c.Origin != "slow" {
+		t.Errorf("ChooseNext = %s, %v; want the only other origin with HTTP", c.Origin, err)
+	}
+}
+
+func TestRuleWithCopies(t *testing.T) {
+	for r, valid := range map[Rule]bool{
+		{Copies: 1}: true, {Copies: MaxCopies, Pool: "p"}: true,
+		{}: false, {Copies: -1}: false, {Copies: MaxCopies + 1}: false, {Copies: 2, Backup: "b"}: false,
+	} {
+		if r.Match = "*/*/*"; (r.Validate() == nil) != valid {
+			t.Errorf("Validate(%+v) = %v", r, r.Validate())
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package simulation
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/lbtest"
+)
+
+// feeder is a movable publisher with a stream of its own. It uses the balancer without the router.
+type feeder struct {
+	world  *world
+	stream lb.Stream
+}
+
+// The feeders' streams follow those of the clients. The first one has two copies.
+const feeders = 2
+
+func policy() fsm.Policy {
+	return fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/" + streamNamed(streams).Name, Copies: 2}}}
+}
+
+func (f *feeder) run(ctx context.Context) {
+	r := f.world.random.forActor(f.stream.Name)
+	for pause(ctx, between(r, 0, 3*time.Second)) {
+		at := f.world.anyPeer(r)
+		if at == nil {
+			continue
+		}
+		waiting, cancel := context.WithTimeout(ctx, placeTimeout)
+		l, err := at.balancer.Acquire(waiting, lb.Want{Stream: f.stream, Publish: true, Movable: true})
+		cancel()
+		if err == nil {
+			f.publish(ctx, r, at, l)
+			at.balancer.Release(l)
+		}
+	}
+}
+
+// settleTime is how long a healthy cluster may leave a stream on the wrong origins.
+const settleTime = 5 * time.Second
+
+// publish feeds the origins of a placement until it or the peer ends.
+func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease) {
+	settled, last := time.Now(), ""
+	for pause(ctx, between(r, 0, time.Second)) && at.host.alive() {
+		p, o, _ := at.balancer.Lookup(f.stream)
+		if p.Generation != l.Placement.Generation || o.State == lb.Down {
+			return
+		}
+		lbtest.Feed(at.balancer, l)
+		if now := lbtest.OriginsOf(at.balancer, f.stream); now != last || !f.world.healthy() || !canImprove(p, at.balancer.Origins()) {
+			settled, last = time.Now(), now
+		} else if time.Since(settled) > settleTime {
+			f.world.checker.violated("%s stays on %s, though another origin is up", f.stream, now)
+			return
+		}
+	}
+}
+
+// canImprove reports whether a placement needs an origin, and one is free.
+func canImprove(p lb.Placement, all []lb.OriginStatus) bool {
+	staying, free := 0, false
+	for _, o := range all {
+		if p.StateOn(o.ID) == lb.Live && !o.Evacuating {
+			staying++
+		}
+		free = free || p.StateOn(o.ID) != lb.Live && o.State == lb.Up
+	}
+	return free && staying < policy().Copies(p.Stream)
+}
+
+// checkCopies verifies the origins of all placements. The caller holds ck.mu.
+func (ck *checker) checkCopies(s *fsm.State) {
+	for p := range s.Placements() {
+		if len(p.Copies) == 0 {
+			continue
+		}
+		seen, states := make(map[lb.OriginID]bool), make(map[lb.CopyState]int)
+		for _, c := range append([]lb.Copy{{Origin: p.Origin, State: lb.Live}}, p.Copies...) {
+			if o, known := s.Origin(c.Origin); !known || o.State == lb.Down {
+				ck.violatedLocked("%s has copies and the dead origin %s", p.Stream, c.Origin)
+			}
+			seen[c.Origin] = true
+			states[c.State]++
+		}
+		if len(seen) != 1+len(p.Copies) || states[lb.Joining] > 1 || states[lb.Live] > 1 && policy().Copies(p.Stream) == 1 {
+			ck.violatedLocked("%s has too many origins: %+v", p.Stream, p)
+		}
+	}
+}
