@@ -98,7 +98,7 @@ func (p *Page) status(r *http.Request, listed bool) status {
 	if p.Dev && demo.HasPrefix(prefix) { // no secret, and live without a placement
 		s.Streams = append(s.Streams, liveStream{Stream: demo.String(), Protocols: []string{lb.RTMP.String(), lb.HTTP.String()}})
 	}
-	if listed {
+	if s.Listed {
 		p.listLive(&s, prefix)
 		// A browser publishes under the escaped form of a name.
 		if escaped := (&url.URL{Path: prefix, RawPath: prefix}).EscapedPath(); escaped != prefix {

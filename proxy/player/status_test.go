@@ -19,7 +19,7 @@ import (
 
 func TestListHasOnlyLiveStreamsAndSaysWhenCut(t *testing.T) {
 	b := local.New(local.Config{Peer: "peer1", Probe: func(context.Context, lb.Origin) error { return nil }})
-	defer b.Close()
+	t.Cleanup(func() { _ = b.Close() })
 	origin := lb.Origin{ID: "a", Weight: lb.DefaultWeight, Static: true, Endpoints: lb.Endpoints{RTMP: []string{"127.0.0.1:1"}}}
 	if err := b.Register(t.Context(), lb.Registration{Origin: origin}); err != nil {
 		t.Fatal(err)

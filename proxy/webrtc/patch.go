@@ -113,7 +113,7 @@ func (s *Server) restartICE(w http.ResponseWriter, r *http.Request, res resource
 		return err
 	}
 	own := sdp.NewCredentials()
-	if !s.RestartHere(res.id, relay.Restart{Own: own, Client: client.Ufrag, FirstClient: first}) {
+	if !s.RestartHere(res.id, relay.Restart{Own: own, Client: client.Ufrag, FirstClient: first}) { //nolint:contextcheck // the flow outlives the request
 		return errOtherPeer
 	}
 	answer := fmt.Appendf(nil, "a=ice-lite\r\na=ice-ufrag:%s\r\na=ice-pwd:%s\r\n%s", own.Ufrag, own.Password, sdp.FirstMedia(fragment))

@@ -55,6 +55,7 @@ func eachRole(t *testing.T, test func(t *testing.T, s *fixture, o *origin)) {
 
 func TestPatchFollowsRFC9725(t *testing.T) {
 	eachRole(t, func(t *testing.T, s *fixture, o *origin) {
+		t.Helper()
 		other := serve(t, func(c *webrtc.Config) {
 			c.Ask = func(_ context.Context, question []byte) []byte { return s.server.Answer(question) }
 		}, o)

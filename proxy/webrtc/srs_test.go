@@ -27,6 +27,7 @@ func TestNamesReachSRSAsWritten(t *testing.T) {
 		{whep + "&vhost=unlisted.example", "live/cam", "unlisted.example"},
 	} {
 		eachRole(t, func(t *testing.T, s *fixture, o *origin) {
+			t.Helper()
 			if got := s.call(t, http.MethodPost, c.target, playOffer); got.status != http.StatusCreated {
 				t.Fatalf("%s = %d %s", c.target, got.status, got.body)
 			}
@@ -44,6 +45,7 @@ func TestNamesReachSRSAsWritten(t *testing.T) {
 func TestRequestedCandidateComesFirst(t *testing.T) {
 	first := regexp.MustCompile(`udp \d+ (\S+ \d+) typ`)
 	eachRole(t, func(t *testing.T, s *fixture, _ *origin) {
+		t.Helper()
 		for query, want := range map[string]string{
 			"eip=192.0.2.8":         "192.0.2.8 18000",
 			"candidate=192.0.2.8:9": "192.0.2.8 9",
@@ -61,6 +63,7 @@ func TestRequestedCandidateComesFirst(t *testing.T) {
 func TestOriginDecidesOnCredentials(t *testing.T) {
 	const allowed = "https://app.example"
 	eachRole(t, func(t *testing.T, s *fixture, o *origin) {
+		t.Helper()
 		o.setScript(func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Origin") == allowed {
 				w.Header().Set("Access-Control-Allow-Origin", allowed)
@@ -86,6 +89,7 @@ func TestOriginDecidesOnCredentials(t *testing.T) {
 
 func TestRefusalByClosingIsAskedOnce(t *testing.T) {
 	eachRole(t, func(t *testing.T, s *fixture, o *origin) {
+		t.Helper()
 		o.setScript(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 		if got := s.call(t, http.MethodPost, whep, playOffer); !strings.Contains(got.body, "origin refused") || o.requests() != 1 {
 			t.Errorf("%d %s after %d requests; want a refusal after one", got.status, got.body, o.requests())
@@ -122,6 +126,7 @@ func TestAdmissionSeesOffersOnly(t *testing.T) {
 
 func TestEdgeAnswersEveryOfferThatSRSAnswers(t *testing.T) {
 	eachRole(t, func(t *testing.T, s *fixture, _ *origin) {
+		t.Helper()
 		const video = "a=rtpmap:96 VP8/90000\r\n"
 		got := s.call(t, http.MethodPost, whep, playOffer+"m=video 9 UDP/TLS/RTP/SAVPF 96\r\na=mid:1\r\n"+video)
 		if got.status != http.StatusCreated || strings.Contains(got.body, "m=video") != strings.Contains(got.body, video) {

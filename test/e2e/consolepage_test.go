@@ -269,8 +269,12 @@ func TestConsoleInLightDarkAndOnAPhone(t *testing.T) {
 		b.emulate(look.width, look.scheme)
 		b.await("getComputedStyle(document.body).backgroundColor === 'rgb(" + look.background + ")'")
 		for _, view := range [][3]string{
-			{"peers", "[aria-label=Peers]", "peer1"}, {"origins", ".name a", "origin-1"}, {"overview", ".tiles", "10,000"},
-			{"streams", "#rows", long}, {"events", "[aria-label=Events]", long}, {"streams/live/" + long, "#history", "on origin-"},
+			{"peers", "[aria-label=Peers]", "peer1"},
+			{"origins", ".name a", "origin-1"},
+			{"overview", ".tiles", "10,000"},
+			{"streams", "#rows", long},
+			{"events", "[aria-label=Events]", long},
+			{"streams/live/" + long, "#history", "on origin-"},
 		} {
 			p.open(t, b.ctx, view[0])
 			b.sees(view[1], view[2])

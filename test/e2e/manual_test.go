@@ -246,10 +246,8 @@ func TestReadmeIsTrue(t *testing.T) {
 	if clip := made.Shell(t, "curl -sN -m 10 http://127.0.0.1:18080/live/demo.flv | head -c 3"); clip != "FLV" {
 		t.Errorf("the test clip begins with %q; want FLV", clip)
 	}
-	listed := ""
-	for _, printed := range regexp.MustCompile(`(?m)^  (.*srsx origin list.*|.*srsx placement list.*)$`).FindAllString(first.Output(), -1) {
-		listed += s.desks[0].Shell(t, "PATH=; "+printed)
-	}
+	printed := regexp.MustCompile(`(?m)^  .*srsx (origin|placement) list.*$`).FindAllString(first.Output(), -1)
+	listed := s.desks[0].Shell(t, "PATH=\n"+strings.Join(printed, "\n"))
 	if !strings.Contains(listed, "WEIGHT") || !strings.Contains(listed, "PUBLISHING") {
 		t.Errorf("the banner's commands print %q; want both lists", listed)
 	}

@@ -37,7 +37,7 @@ func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, cal
 		query += "&vhost=" + stream.VHost
 	}
 	signed := admin.Signed{Stream: stream.Short(), Expires: until, Query: query}
-	for _, form := range addressForms(stream, r.Publish, query) {
+	for _, form := range addressForms(stream, r, query) {
 		if slices.Contains(a.config.TLSOnly, form.flag) {
 			form.scheme += "s"
 		}
@@ -51,13 +51,13 @@ func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, cal
 // addressForm is an address without host and port. flag names its listener.
 type addressForm struct{ kind, flag, scheme, rest string }
 
-func addressForms(s lb.Stream, publish bool, query string) []addressForm {
+func addressForms(s lb.Stream, r admin.SignRequest, query string) []addressForm {
 	escape := func(text string) string { return (&url.URL{Path: text}).EscapedPath() }
 	path := s.App + "/" + s.Name
 	rtmp := addressForm{"rtmp", "rtmp", "rtmp", "/" + path + "?" + query} // RTMP has no escapes
 	rtc := "/?app=" + escape(s.App) + "&stream=" + escape(s.Name) + "&" + query
 	srt := "?streamid=#!::r=" + path + "," + strings.NewReplacer("&vhost=", ",h=", "&", ",").Replace(query)
-	if publish {
+	if r.Publish {
 		return []addressForm{rtmp, {"whip", "api", "http", "/rtc/v1/whip" + rtc}, {"srt", "srt", "srt", srt + ",m=publish"}}
 	}
 	return []addressForm{
