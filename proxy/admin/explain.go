@@ -97,9 +97,9 @@ func (s *Server) whyPlaced(e lb.Explanation, o lb.Origin) string {
 		choice += inPool(e.Pool) + " (rule " + e.Rule + ")"
 	}
 	switch {
-	case cause.Kind == lb.StreamPromoted:
+	case cause.Kind == lb.StreamPromoted && !isPlannedMove(cause):
 		return "that origin took over from " + s.nameOf(cause.From) + " (" + cause.Reason + ")"
-	case cause.Kind == lb.StreamMoved:
+	case cause.Kind == lb.StreamMoved, isPlannedMove(cause):
 		return "an operator moved it there from " + s.nameOf(cause.From)
 	case cause.Kind == lb.StreamReplaced:
 		return choice + " when " + s.nameOf(cause.From) + " went down"

@@ -28,6 +28,9 @@ func viewCopies(p lb.Placement, nameOf func(lb.OriginID) string) (views []copyVi
 	return views
 }
 
+// isPlannedMove reports whether a stream has reached its new origin in a move or a drain.
+func isPlannedMove(e lb.Event) bool { return e.Kind == lb.StreamPromoted && e.Reason == "moved" }
+
 // sourceOf says where a stream came from: srsx, origin, or "" without a publisher.
 func sourceOf(p lb.Placement) string {
 	switch {

@@ -40,7 +40,8 @@ func TestAMoveIsVisibleAtEachStep(t *testing.T) {
 		a.awaitAnswer(t, "GET", camPath+"/explain", "", "it moves to b at its next key frame")
 		if succeeds {
 			a.balancer.FeedStarted(lease, "b")
-			a.awaitAnswer(t, "GET", camPath+"/explain", "", "took over from a")
+			a.awaitAnswer(t, "GET", camPath+"/explain", "", "an operator moved it there from a")
+			a.awaitAnswer(t, "GET", camPath+"/history", "", "kind:moved")
 			a.awaitAnswer(t, "GET", camPath, "", "state:leaving")
 		} else {
 			a.balancer.FeedEnded(lease, "b", errors.New("its hook said no"))

@@ -43,6 +43,12 @@ func (s *Server) viewEvent(e lb.Event) eventView {
 	if !e.Stream.IsZero() {
 		v.Stream, v.Display = e.Stream.String(), e.Stream.Short()
 	}
+	if isPlannedMove(e) { // scripts know one kind for it
+		v.Kind, v.Reason = string(lb.StreamMoved), "by operator"
+	}
+	if p, _, _ := s.config.Balancer.Lookup(e.Stream); e.Kind == lb.StreamMoved && p.Found() && p.Generation == e.Generation {
+		v.Reason = "found there" // the command that older peers can read has no reason of its own
+	}
 	return v
 }
 

@@ -99,9 +99,9 @@ func TestWriteCommandsChangeState(t *testing.T) {
 	if got := p.OriginOf(t, "live/one"); got != agenttest.OtherOrigin(origin) {
 		t.Errorf("after move the stream is on %s; want %s", got, agenttest.OtherOrigin(origin))
 	}
-	<-encoder.Done // a move ends the session
-	p.Publish(t, "one")
+	agenttest.RequireFrames(t, p.Play(t, "one"), "one") // the encoder has followed
 	quiet("placement", "forget", "live/one")
+	<-encoder.Done
 	if got := p.OriginOf(t, "live/one"); got != "" {
 		t.Errorf("after forget the stream is on %s", got)
 	}
@@ -291,7 +291,7 @@ func TestDrainIsPlannedAwaitedAndCancelled(t *testing.T) {
 
 	waited := make(chan string, 1)
 	wait := func(args ...string) {
-		_, out, errs := p.Run(append([]string{"origin", "drain", "o1", "-wait"}, args...)...)
+		_, out, errs := p.Run(append([]string{"origin", "drain", "o1", "-keep", "-wait"}, args...)...)
 		waited <- out + errs
 	}
 	go wait()

@@ -14,7 +14,7 @@ const kinds = {
   'placed': ['placed'], 'published': ['published'], 'unpublished': ['publisher left'], 'released': ['released'],
   'moved': ['moved'], 'replaced': ['placed again'], 'forgotten': ['forgotten'],
   'copy-joining': ['copy starting'], 'copy-live': ['copy live'], 'copy-leaving': ['leaving origin'], 'copy-dropped': ['copy ended'],
-  'promoted': ['changed origin'],
+  'promoted': ['copy took over', 'warn'],
 };
 
 const groups = new Map([

@@ -117,7 +117,8 @@ function apply(event) {
   switch (event.kind) {
     case 'placed': case 'moved': case 'replaced':
       model.streams.set(event.stream, {
-        stream: event.stream, origin: event.origin, epoch: event.epoch, placed_at: event.at, publishing: placement?.publishing ?? false, ...current,
+        stream: event.stream, origin: event.origin, epoch: event.epoch, publishing: placement?.publishing ?? false, ...current,
+        placed_at: placement?.epoch === event.epoch ? placement.placed_at : event.at,
       });
       break;
     case 'released': case 'forgotten':
