@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -26,14 +27,9 @@ const (
 var (
 	errSilent    = errors.New("origin does not answer the handshake")
 	errBadReply  = errors.New("origin's answer is not a version 5 handshake")
+	errMismatch  = errors.New("origin's SRT options differ from those that the client has agreed to")
 	errCollision = errors.New("origin chose a socket id already in use for the client's address")
 )
-
-// attempt is one handshake with one address of an origin.
-type attempt struct {
-	upstream *upstream
-	results  chan stepResult
-}
 
 // stepResult is the outcome of one handshake step.
 type stepResult struct {
@@ -49,9 +45,9 @@ func (f *flow) connect(ctx context.Context) error {
 	for collisions := 0; ; {
 		var err error
 		if f.request.Shared {
-			err = f.dialAddr(ctx, f.server.local.addr)
+			err = f.dialAddr(ctx, f.server.local.addr, f.newLeg(lb.Origin{}, proxy.Live))
 		} else {
-			err = f.dialOrigin(ctx, f.session.Origin())
+			err = f.dialOrigin(ctx, f.session.Origin(), proxy.Live)
 		}
 		switch {
 		case errors.Is(err, errCollision) && collisions < maxCollisions:
@@ -68,7 +64,7 @@ func (f *flow) connect(ctx context.Context) error {
 
 // dialOrigin tries each of an origin's addresses. It returns [proxy.ErrUnreachable] if none
 // answers.
-func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin) error {
+func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, role proxy.Role) error {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
 		return fmt.Errorf("origin %s: %w", origin.ID, err)
@@ -76,7 +72,7 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin) error {
 	dialled := proxy.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
 	for _, addr := range addrs {
-		if err = f.dialAddr(ctx, addr); err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
+		if err = f.dialAddr(ctx, addr, f.newLeg(origin, role)); err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -113,39 +109,47 @@ func resolve(ctx context.Context, endpoints []string) ([]netip.AddrPort, error) 
 	return addrs, nil
 }
 
-// dialAddr handshakes with one address. On success the flow is up.
-func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort) error {
-	u, err := f.server.origins.acquire(addr, f)
-	if err != nil {
+func (f *flow) newLeg(origin lb.Origin, role proxy.Role) *leg {
+	l := &leg{flow: f, origin: origin, role: role, callerID: f.caller.id, started: time.Now(), results: make(chan stepResult, 4)}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if l.later = f.up.Load(); l.later {
+		const maxID = 1<<30 - 1                                               // the next bit marks a group
+		l.callerID, l.clientBase = 1+rand.Uint32N(maxID), f.clientClock.now() //nolint:gosec // no secret
+	}
+	return l
+}
+
+// dialAddr handshakes with one address. On success the leg is relaying.
+func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort, l *leg) error {
+	if err := f.server.origins.acquire(addr, l); err != nil {
 		return fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
-	a := &attempt{upstream: u, results: make(chan stepResult, 4)}
+	err := l.handshake(ctx)
 	f.mu.Lock()
-	f.attempt = a
-	f.mu.Unlock()
-	err = f.handshake(ctx, a)
-	f.mu.Lock()
-	f.attempt = nil
-	up := f.up.Load()
+	up := l.state != dialling
+	if !up {
+		l.state = closed
+	}
 	f.mu.Unlock()
 	if up {
 		return nil // even if the timeout fired at the same moment
 	}
-	f.server.origins.release(u, f)
+	f.server.origins.release(l)
 	return err
 }
 
 // handshake replays the caller's handshake, with retransmissions.
-func (f *flow) handshake(ctx context.Context, a *attempt) error {
-	induction := f.hello.InductionRequest()
-	induction.PeerIP = wire.EncodeIP(a.upstream.addr.Addr())
+func (l *leg) handshake(ctx context.Context) error {
+	induction := l.flow.hello.InductionRequest()
+	induction.SocketID, induction.PeerIP = l.callerID, wire.EncodeIP(l.upstream.addr.Addr())
 	request := induction.Append(nil)
-	a.upstream.send(request)
+	l.upstream.send(request)
 	resend := time.NewTicker(resendInterval)
 	defer resend.Stop()
-	timeout := time.NewTimer(f.server.config.OriginTimeout)
+	timeout := time.NewTimer(l.flow.server.config.OriginTimeout)
 	defer timeout.Stop()
-	for sent := time.Now(); ; {
+	for sent, concluding := time.Now(), false; ; {
 		select {
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -153,125 +157,117 @@ func (f *flow) handshake(ctx context.Context, a *attempt) error {
 			}
 			return context.Cause(ctx)
 		case <-timeout.C:
-			if len(a.results) > 0 {
+			if len(l.results) > 0 {
 				continue // the origin answered in time; we were slow
 			}
 			return fmt.Errorf("%w: %w", proxy.ErrUnreachable, errSilent)
 		case now := <-resend.C:
 			wire.Delay(request, now.Sub(sent))
 			sent = now
-			a.upstream.send(request)
-		case got := <-a.results:
+			l.upstream.send(request)
+		case got := <-l.results:
 			if got.up || got.err != nil {
 				return got.err
 			}
+			if concluding {
+				continue // a duplicate: another sequence number would open a second connection
+			}
+			concluding = true
 			// The origin is alive. It may call hooks now, so only the caller's timeout applies.
 			timeout.Stop()
-			request, sent = f.originConclusion(a, got.cookie), time.Now()
-			a.upstream.send(request)
+			request, sent = l.conclusion(got.cookie), time.Now()
+			l.upstream.send(request)
 		}
 	}
 }
 
-// originConclusion adapts the caller's conclusion for the origin.
-func (f *flow) originConclusion(a *attempt, cookie uint32) []byte {
-	p := slices.Clone(f.conclusion)
-	wire.SetCookie(p, cookie)
-	wire.SetPeerIP(p, a.upstream.addr.Addr())
-	wire.Delay(p, time.Since(f.arrived))
-	return p
-}
-
-// deliver passes a result to the current attempt, if that uses u.
-func (f *flow) deliver(u *upstream, result stepResult) {
+// conclusion adapts the caller's conclusion for the origin.
+func (l *leg) conclusion(cookie uint32) []byte {
+	f := l.flow
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.attempt == nil || f.attempt.upstream != u {
-		return
+	h, _ := wire.ParseHandshake(f.conclusion) // it has been parsed before
+	l.first = f.next
+	h.Cookie, h.PeerIP = cookie, wire.EncodeIP(l.upstream.addr.Addr())
+	h.SocketID, h.FirstPacket, h.Timestamp = l.callerID, l.first, f.clientClock.now()
+	if l.later {
+		h.Timestamp = wire.Micros(time.Since(l.started))
 	}
+	return append(h.Append(nil), f.conclusion[wire.HandshakeSize:]...)
+}
+
+func (l *leg) deliver(result stepResult) {
 	select {
-	case f.attempt.results <- result:
+	case l.results <- result:
 	default: // duplicates filled the queue; the handshake is retransmitted
 	}
 }
 
 // handleReply runs in the upstream's reader, so that media right behind the reply is not lost.
-func (f *flow) handleReply(u *upstream, p []byte) {
+func (l *leg) handleReply(p []byte) {
 	h, err := wire.ParseHandshake(p)
 	if err != nil {
-		f.server.metrics.drop(dropMalformed)
+		l.flow.server.metrics.drop(dropMalformed)
 		return
 	}
 	reason, rejected := h.Kind.Rejects()
 	switch {
 	case rejected:
-		f.deliver(u, stepResult{err: rejectedError{reason}})
+		l.deliver(stepResult{err: rejectedError{reason}})
 	case h.IsInductionResponse():
-		f.deliver(u, stepResult{cookie: h.Cookie})
+		l.deliver(stepResult{cookie: h.Cookie})
 	case h.Kind == wire.Conclusion && !h.Old() && h.SocketID != 0:
-		f.establish(u, p, h)
+		missed, err := l.establish(p, h)
+		if err != nil {
+			l.upstream.send(wire.AppendShutdown(nil, h.SocketID))
+		} else if missed != nil {
+			l.upstream.send(missed)
+		}
+		l.deliver(stepResult{up: err == nil, err: err})
 	default:
-		f.deliver(u, stepResult{err: errBadReply})
+		l.deliver(stepResult{err: errBadReply})
 	}
 }
 
-// establish forwards the origin's conclusion and marks the flow up.
-func (f *flow) establish(u *upstream, p []byte, h wire.Handshake) {
+// establish starts to relay. It returns a drop request for the packets that a publisher sent during
+// the handshake, if any: an origin with tlpktdrop off would wait for them.
+func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
+	f := l.flow
 	f.mu.Lock()
-	wanted := f.attempt != nil && f.attempt.upstream == u && !f.up.Load()
-	err := error(nil)
-	if wanted {
-		f.upstream, f.originID = u, h.SocketID
-		if f.server.table.join(f) {
-			f.reply, f.replied = slices.Clone(p), time.Now()
-			wire.SetCookie(f.reply, f.hello.Cookie)
-			wire.SetPeerIP(f.reply, f.caller.addr.Addr())
-			f.up.Store(true)
-			f.server.send(f.reply, f.client)
-		} else {
-			err = errCollision
+	defer f.mu.Unlock()
+	switch agreed, _ := wire.ParseHandshake(f.reply); {
+	case l.state != dialling || f.closed:
+		return nil, net.ErrClosed
+	case !l.later:
+		if err = f.answer(p, h); err != nil {
+			return nil, err
+		}
+	case !wire.IsPlain(p) || !wire.IsPlain(f.reply) || h.MTU != agreed.MTU:
+		return nil, errMismatch
+	default:
+		l.originShift = f.originClock.now() - h.Timestamp
+		if f.next != l.first {
+			missed = wire.Drop(wire.Micros(time.Since(l.started)), h.SocketID, l.first, f.next)
+		}
+		if len(f.legs) == 0 {
+			f.sustain()
 		}
 	}
-	f.mu.Unlock()
-	if !wanted || err != nil {
-		u.send(wire.AppendShutdown(nil, h.SocketID))
-	}
-	if wanted {
-		f.deliver(u, stepResult{up: err == nil, err: err})
-	}
+	l.originID, l.state, l.since = h.SocketID, relaying, time.Now()
+	f.legs = append(slices.Clip(f.legs), l)
+	return missed, nil
 }
 
-// Probe returns nil if the endpoint answers an SRT induction.
-func Probe(ctx context.Context, endpoint string) error {
-	addrs, err := resolve(ctx, []string{endpoint})
-	if err != nil {
-		return err
+// answer forwards the first origin's conclusion and marks the flow up. f.mu is held.
+func (f *flow) answer(p []byte, h wire.Handshake) error {
+	if f.originID = h.SocketID; !f.server.table.join(f) {
+		return errCollision
 	}
-	for _, addr := range addrs {
-		if err = probe(ctx, addr); err == nil {
-			return nil
-		}
-	}
-	return err
-}
-
-func probe(ctx context.Context, addr netip.AddrPort) error {
-	conn, err := (&net.Dialer{}).DialContext(ctx, "udp", addr.String())
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	const anyID, mtu, window = 1, 1500, 8192
-	induction := wire.Handshake{SocketID: anyID, MTU: mtu, Window: window}.InductionRequest()
-	if _, err = conn.Write(induction.Append(nil)); err != nil {
-		return err
-	}
-	b := make([]byte, wire.MaxHandshake)
-	n, err := conn.Read(b)
-	if err != nil {
-		return fmt.Errorf("probe: %w", errors.Join(err, ctx.Err()))
-	}
-	_, err = wire.ParseHandshake(b[:n])
-	return err
+	f.reply, f.replied = slices.Clone(p), time.Now()
+	f.originClock.note(p)
+	wire.SetCookie(f.reply, f.hello.Cookie)
+	wire.SetPeerIP(f.reply, f.caller.addr.Addr())
+	f.up.Store(true)
+	f.server.send(f.reply, f.client)
+	return nil
 }

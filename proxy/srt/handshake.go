@@ -87,9 +87,11 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	// file mode and options such as tlpktdrop=0, so the origin serves those players too.
 	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) &&
 		!strings.ContainsAny(request.Stream.App+request.Stream.Name, "=,;&") // only a short ID can hold these
+	request.Movable = !request.Shared && wire.IsPlain(p)
 	return &flow{
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,
 		hello: h, conclusion: conclusion, arrived: at,
+		next: h.FirstPacket, clientClock: clock{timestamp: h.Timestamp, at: at},
 		exempt:   s.config.Exempt != nil && s.config.Exempt(from.Remote.Addr()),
 		identity: id,
 	}, nil

@@ -1,6 +1,7 @@
 // Package srt proxies SRT. It answers a caller's handshake until it has the stream ID, repeats the
-// handshake at the stream's origin, and then relays packets unchanged. Socket IDs cannot be
-// rewritten, because AES-GCM authenticates the packet header.
+// handshake at the stream's origin, and then relays packets unchanged. An encrypted flow stays with
+// that origin: they share a key, and AES-GCM authenticates the packet header. Other live flows can
+// repeat the handshake at further origins (leg.go, follow.go).
 package srt
 
 import (
@@ -40,6 +41,12 @@ type Config struct {
 	// IdleTimeout ends a flow with a silent side. Default 30 s. SRT sends keepalives every second,
 	// and libsrt itself gives up after 5 s.
 	IdleTimeout time.Duration
+	// JoinTime is how long a publisher feeds a further origin before that counts as live. SRS refuses
+	// only after the handshake. Default 1 s.
+	JoinTime time.Duration
+	// Overlap is how long it then feeds the origin that it leaves. Default 4 s, which has a key frame
+	// of most encoders: the relay does not read the media.
+	Overlap time.Duration
 
 	// Limits on handshakes in progress. Default 10000, and 3000 per IPv4 address or IPv6 /64.
 	HalfOpen, HalfOpenPerClient int
@@ -57,6 +64,8 @@ func (c Config) withDefaults() Config {
 	c.HandshakeTimeout = cmp.Or(c.HandshakeTimeout, 2500*time.Millisecond)
 	c.OriginTimeout = cmp.Or(c.OriginTimeout, time.Second)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 30*time.Second)
+	c.JoinTime = cmp.Or(c.JoinTime, time.Second)
+	c.Overlap = cmp.Or(c.Overlap, 4*time.Second)
 	c.HalfOpen = cmp.Or(c.HalfOpen, 10_000)
 	c.HalfOpenPerClient = cmp.Or(c.HalfOpenPerClient, 3000)
 	return c
@@ -142,27 +151,5 @@ func (s *Server) packet(ctx context.Context, p []byte, from datagram.Path, out *
 		s.metrics.drop(dropForeign)
 	default:
 		s.metrics.drop(dropUnknown)
-	}
-}
-
-// expire ends idle flows. Counting ticks keeps the clock off the packet path.
-func (s *Server) expire(ctx context.Context) {
-	const ticksPerTimeout = 10
-	ticker := time.NewTicker(s.config.IdleTimeout / ticksPerTimeout)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		for _, f := range s.table.flows() {
-			switch {
-			case f.clientIdle.Add(1) > ticksPerTimeout:
-				f.end(errClientSilent, toClient|toOrigin)
-			case f.originIdle.Add(1) > ticksPerTimeout:
-				f.end(errOriginSilent, toClient|toOrigin)
-			}
-		}
 	}
 }

@@ -3,12 +3,12 @@ package srt
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/srt/wire"
@@ -44,81 +44,44 @@ type flow struct {
 	conclusion []byte         // the same, as a packet
 	arrived    time.Time
 
-	// mu guards the next three fields. Relaying does not take it.
-	mu      sync.Mutex
-	attempt *attempt // nil unless dialling
-	reply   []byte   // the origin's conclusion, as sent to the client
-	replied time.Time
+	up       atomic.Bool
+	originID uint32 // that the client knows; constant once the flow is up
 
-	up       atomic.Bool // once true, upstream and originID never change
-	upstream *upstream
-	originID uint32
+	// Owned by follow: the origin that failed last.
+	avoided   lb.OriginID
+	avoidedAt time.Time
 
-	closed                 atomic.Bool
-	clientIdle, originIdle atomic.Int32 // ticks of expire since the last packet
-}
-
-// fromClient relays a packet to the origin. The flow must be up.
-func (f *flow) fromClient(p []byte, out *datagram.Sender) {
-	if f.clientIdle.Load() != 0 {
-		f.clientIdle.Store(0)
-	}
-	if !wire.IsControl(p) {
-		f.session.Count(int64(len(p)-wire.HeaderSize), 0)
-	}
-	out.Queue(f.upstream.socket, p, datagram.Path{})
-	if wire.IsA(p, wire.ControlShutdown) {
-		out.Flush() // end may close the socket
-		f.end(nil, 0)
-	}
-}
-
-// fromOrigin relays a packet to the client, or continues the handshake of a half-open flow.
-func (f *flow) fromOrigin(u *upstream, p []byte, out *datagram.Sender) {
-	if !f.up.Load() {
-		f.handleReply(u, p)
-		return
-	}
-	if f.originIdle.Load() != 0 {
-		f.originIdle.Store(0)
-	}
-	switch {
-	case !wire.IsControl(p):
-		f.session.Count(0, int64(len(p)-wire.HeaderSize))
-	case wire.IsA(p, wire.ControlHandshake):
-		return // a duplicate: the client already has the reply, with our cookie
-	}
-	out.Queue(f.server.port, p, f.client)
-	if wire.IsA(p, wire.ControlShutdown) {
-		f.end(errOriginEnded, 0)
-	}
+	// mu guards the rest. Do not send to an origin under it: a closed port calls back.
+	mu                       sync.Mutex
+	reply                    []byte // the first origin's conclusion, as sent to the client
+	replied                  time.Time
+	legs                     []*leg        // relaying, and copied on write; the client hears the first
+	failed                   []*leg        // for follow
+	next                     uint32        // sequence number after the newest media
+	clientClock, originClock clock         // as they are between the client and this peer
+	clientIdle               time.Duration // since the last packet, in whole ticks
+	woken, following, closed bool
 }
 
 // end ends an established flow. Only the first call counts.
 func (f *flow) end(err error, notify sides) {
-	if !f.closed.CompareAndSwap(false, true) {
+	f.mu.Lock()
+	ended, legs := f.closed, f.legs
+	f.closed = true
+	f.mu.Unlock()
+	if ended {
 		return
 	}
 	defer f.server.running.Done() // keep the port open until both sides are notified
 	// Remove first, so that no packet follows the shutdown.
 	f.server.table.remove(f, outcome{}, time.Now())
+	for _, l := range legs {
+		l.close(notify&toOrigin != 0, nil)
+	}
 	if notify&toClient != 0 {
 		f.server.send(wire.AppendShutdown(nil, f.caller.id), f.client)
 	}
-	if notify&toOrigin != 0 {
-		f.upstream.send(wire.AppendShutdown(nil, f.originID))
-	}
 	f.session.End(err)
-	f.server.origins.release(f.upstream, f)
-}
-
-// originClosed handles an ICMP port unreachable.
-func (f *flow) originClosed(u *upstream, err error) {
-	if f.up.Load() {
-		f.end(errOriginGone, toClient)
-		return
-	}
-	f.deliver(u, stepResult{err: fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)})
 }
 
 // resendReply answers a retransmitted conclusion.
@@ -150,6 +113,9 @@ func (f *flow) open(ctx context.Context) {
 		session.End(err) // first, because a rejected caller may retry at once
 		f.refuse(err)
 		return
+	}
+	if f.request.Movable {
+		session.Watch(f.wake)
 	}
 	context.AfterFunc(session.Context(), func() { f.end(context.Cause(session.Context()), toClient|toOrigin) }) //nolint:contextcheck // the context has ended
 }

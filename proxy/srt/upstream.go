@@ -10,10 +10,10 @@ import (
 	"srsx/proxy/srt/wire"
 )
 
-// maxShared flows share a socket. Its buffer holds 100 ms of them at a few Mbit/s each.
+// maxShared legs share a socket. Its buffer holds 100 ms of them at a few Mbit/s each.
 const maxShared = 64
 
-// upstreams pools the sockets to origins. Flows on one socket are distinguished by the client's
+// upstreams pools the sockets to origins. Legs on one socket are distinguished by the client's
 // socket ID, so clients with equal IDs get different sockets.
 type upstreams struct {
 	metrics *Metrics
@@ -29,35 +29,35 @@ type upstream struct {
 	addr   netip.AddrPort
 	socket *datagram.Socket
 
-	mu    sync.RWMutex
-	flows map[uint32]*flow // guarded by mu; by the client's socket ID
+	mu   sync.RWMutex
+	legs map[uint32]*leg // guarded by mu; by the client's socket ID
 }
 
 func newUpstreams(metrics *Metrics) *upstreams {
 	return &upstreams{metrics: metrics, byAddr: make(map[netip.AddrPort][]*upstream)}
 }
 
-// acquire assigns the flow a socket to addr. release must follow.
-func (s *upstreams) acquire(addr netip.AddrPort, f *flow) (*upstream, error) {
+// acquire assigns the leg a socket to addr. release must follow.
+func (s *upstreams) acquire(addr netip.AddrPort, l *leg) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.byAddr[addr] {
-		if u.add(f) {
-			return u, nil
+		if u.add(l) {
+			return nil
 		}
 	}
-	u := &upstream{pool: s, addr: addr, flows: make(map[uint32]*flow)}
+	u := &upstream{pool: s, addr: addr, legs: make(map[uint32]*leg)}
 	var err error
 	if u.socket, err = datagram.Dial(addr, u.refused); err != nil {
-		return nil, err
+		return err
 	}
 	if err = u.socket.Start(u.packet); err != nil {
 		_ = u.socket.Close()
-		return nil, err
+		return err
 	}
-	u.add(f)
+	u.add(l)
 	s.byAddr[addr] = append(s.byAddr[addr], u)
-	return u, nil
+	return nil
 }
 
 // find returns the flow with a client socket ID that reaches addr from our socket, or nil.
@@ -67,31 +67,35 @@ func (s *upstreams) find(addr, socket netip.AddrPort, id uint32) *flow {
 	for _, u := range s.byAddr[addr] {
 		if u.socket.Addr() == socket {
 			u.mu.RLock()
-			defer u.mu.RUnlock()
-			return u.flows[id]
+			l := u.legs[id]
+			u.mu.RUnlock()
+			if l != nil {
+				return l.flow
+			}
 		}
 	}
 	return nil
 }
 
-func (u *upstream) add(f *flow) bool {
+func (u *upstream) add(l *leg) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if _, taken := u.flows[f.caller.id]; taken || len(u.flows) >= maxShared {
+	if _, taken := u.legs[l.callerID]; taken || len(u.legs) >= maxShared {
 		return false
 	}
-	u.flows[f.caller.id] = f
+	u.legs[l.callerID], l.upstream = l, u
 	return true
 }
 
-// release detaches a flow, and closes the socket after the last one.
-func (s *upstreams) release(u *upstream, f *flow) {
+// release detaches a leg, and closes the socket after the last one.
+func (s *upstreams) release(l *leg) {
+	u := l.upstream
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	delete(u.flows, f.caller.id)
-	if len(u.flows) == 0 {
+	delete(u.legs, l.callerID)
+	if len(u.legs) == 0 {
 		_ = u.socket.Close()
 		removeValue(s.byAddr, u.addr, u)
 	}
@@ -103,24 +107,24 @@ func (u *upstream) packet(p []byte, _ datagram.Path, out *datagram.Sender) {
 		return
 	}
 	u.mu.RLock()
-	f := u.flows[wire.Destination(p)]
+	l := u.legs[wire.Destination(p)]
 	u.mu.RUnlock()
-	if f == nil {
+	if l == nil {
 		u.pool.metrics.drop(dropUnknown)
 		return
 	}
-	f.fromOrigin(u, p, out)
+	l.fromOrigin(p, out)
 }
 
 // send is best effort. A closed port is reported to refused.
 func (u *upstream) send(p []byte) { _ = u.socket.Send(p, datagram.Path{}) }
 
-// refused fails all flows when the origin's port is closed.
+// refused fails all legs when the origin's port is closed.
 func (u *upstream) refused(err error) {
 	u.mu.RLock()
-	flows := slices.Collect(maps.Values(u.flows))
+	legs := slices.Collect(maps.Values(u.legs))
 	u.mu.RUnlock()
-	for _, f := range flows {
-		f.originClosed(u, err)
+	for _, l := range legs {
+		l.originClosed(err)
 	}
 }

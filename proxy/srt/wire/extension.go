@@ -115,3 +115,12 @@ func SetLiveDefaults(p []byte) {
 		}
 	}
 }
+
+// IsPlain reports whether a conclusion has nothing that ties the connection to its two ends: no key,
+// file mode, packet filter, group or unknown extension.
+func IsPlain(p []byte) bool {
+	h, list, err := extensionsOf(p)
+	return err == nil && !h.Encrypted() && !slices.ContainsFunc(list, func(e extension) bool {
+		return e.kind != extensionRequest && e.kind != extensionResponse && e.kind != extensionStreamID
+	})
+}

@@ -24,7 +24,12 @@ type Control uint16
 // The control types that a relay inspects.
 const (
 	ControlHandshake Control = 0x0000
+	ControlKeepalive Control = 0x0001
+	ControlAck       Control = 0x0002
+	ControlNak       Control = 0x0003
 	ControlShutdown  Control = 0x0005
+	ControlAckAck    Control = 0x0006
+	ControlDrop      Control = 0x0007
 )
 
 // controlBit is set in the first byte of control packets.
@@ -41,24 +46,60 @@ func IsA(p []byte, c Control) bool {
 // Destination returns the destination socket ID. The listener is 0.
 func Destination(p []byte) uint32 { return binary.BigEndian.Uint32(p[12:]) }
 
-// AppendControl appends a control header. The timestamp is in microseconds since the sender's
+// SetDestination replaces the destination socket ID.
+func SetDestination(p []byte, id uint32) { binary.BigEndian.PutUint32(p[12:], id) }
+
+// Timestamp returns the sender's clock in microseconds. It wraps after 71 minutes.
+func Timestamp(p []byte) uint32 { return binary.BigEndian.Uint32(p[8:]) }
+
+// SetTimestamp replaces the timestamp.
+func SetTimestamp(p []byte, t uint32) { binary.BigEndian.PutUint32(p[8:], t) }
+
+// Micros converts a duration to the unit of timestamps.
+func Micros(d time.Duration) uint32 { return uint32(d.Microseconds()) } //nolint:gosec // it wraps as the clock does
+
+// maxSequence is the mask of the 31-bit sequence numbers.
+const maxSequence = 1<<31 - 1
+
+// NextSequence returns the sequence number after the data packet p, or next if p is older than that.
+func NextSequence(p []byte, next uint32) uint32 {
+	if n := binary.BigEndian.Uint32(p); (n-next)&maxSequence < maxSequence/2 {
+		return (n + 1) & maxSequence
+	}
+	return next
+}
+
+// AppendControl appends a control packet. The timestamp is in microseconds since the sender's
 // start.
-func AppendControl(b []byte, c Control, timestamp, destination uint32) []byte {
+func AppendControl(b []byte, c Control, timestamp, destination uint32, body ...uint32) []byte {
 	b = binary.BigEndian.AppendUint16(b, uint16(c)|controlBit<<8)
 	b = append(b, 0, 0) // subtype
 	b = binary.BigEndian.AppendUint32(b, 0)
 	b = binary.BigEndian.AppendUint32(b, timestamp)
-	return binary.BigEndian.AppendUint32(b, destination)
+	b = binary.BigEndian.AppendUint32(b, destination)
+	for _, word := range body {
+		b = binary.BigEndian.AppendUint32(b, word)
+	}
+	return b
 }
 
 // AppendShutdown appends a shutdown packet, with libsrt's four bytes of padding.
 func AppendShutdown(b []byte, destination uint32) []byte {
-	return append(AppendControl(b, ControlShutdown, 0, destination), 0, 0, 0, 0)
+	return AppendControl(b, ControlShutdown, 0, destination, 0)
+}
+
+// Ack returns a small ACK of all packets before next, with room for window more (draft section 3.2.4).
+func Ack(timestamp, destination, next, window uint32) []byte {
+	const rtt, variance = 100_000, 50_000 // microseconds: the initial values
+	return AppendControl(nil, ControlAck, timestamp, destination, next, rtt, variance, window)
+}
+
+// Drop tells a receiver not to wait for the packets from first up to next, which is left out (draft
+// section 3.2.9).
+func Drop(timestamp, destination, first, next uint32) []byte {
+	return AppendControl(nil, ControlDrop, timestamp, destination, first, (next-1)&maxSequence)
 }
 
 // Delay advances the timestamp of a packet that was held for d. A receiver sets its time base from
 // the handshake, so otherwise the wait would be added to every packet's latency.
-func Delay(p []byte, d time.Duration) {
-	at := p[8:12]
-	binary.BigEndian.PutUint32(at, binary.BigEndian.Uint32(at)+uint32(d.Microseconds())) //nolint:gosec // it wraps as the clock does
-}
+func Delay(p []byte, d time.Duration) { SetTimestamp(p, Timestamp(p)+Micros(d)) }

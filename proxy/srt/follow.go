@@ -1,0 +1,171 @@
+package srt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// retryInterval is the least time between a failure of an origin and the next try to join it.
+const retryInterval = time.Second
+
+// wake makes follow run once more. A flow at rest has no goroutine.
+func (f *flow) wake() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.woken = true; !f.following && !f.closed {
+		f.following = true
+		f.server.running.Go(f.follow)
+	}
+}
+
+// follow makes the legs match the session's targets.
+func (f *flow) follow() {
+	ctx := f.session.Context()
+	for {
+		f.mu.Lock()
+		again, failed := f.woken && !f.closed, f.failed
+		if again {
+			f.failed = nil
+		}
+		f.woken, f.following = false, again
+		f.mu.Unlock()
+		if !again {
+			return
+		}
+		for _, l := range failed {
+			if err := f.replace(ctx, l); err != nil {
+				f.end(err, toClient|toOrigin)
+			}
+		}
+		targets := f.session.Targets()
+		for _, l := range f.currentLegs() {
+			f.advance(l, targets.Role(l.origin.ID))
+		}
+		for i := range targets {
+			if o := targets[i].Origin; targets[i].Role != proxy.Leaving && f.mayJoin(o) {
+				f.join(ctx, o)
+			}
+		}
+	}
+}
+
+func (f *flow) currentLegs() []*leg {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.legs
+}
+
+func (f *flow) uses(o lb.Origin) bool {
+	return slices.ContainsFunc(f.currentLegs(), func(l *leg) bool { return l.origin.ID == o.ID })
+}
+
+// mayJoin reports whether to dial a target now. Failures come first: the origin may have dismissed
+// the client.
+func (f *flow) mayJoin(o lb.Origin) bool {
+	if f.uses(o) || o.ID == f.avoided && time.Since(f.avoidedAt) < retryInterval {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.failed) == 0 && len(f.legs) > 0
+}
+
+// avoid gives the placement time to reflect a failure.
+func (f *flow) avoid(o lb.Origin) {
+	f.avoided, f.avoidedAt = o.ID, time.Now()
+	time.AfterFunc(retryInterval, f.wake)
+}
+
+// replace handles a failed leg. An error ends the flow.
+func (f *flow) replace(ctx context.Context, l *leg) error {
+	f.avoid(l.origin)
+	cause, hasOthers := l.err, len(f.currentLegs()) > 0
+	switch {
+	case l.role == proxy.Joining && hasOthers:
+		if errors.Is(cause, errOriginEnded) {
+			cause = fmt.Errorf("%w: %w", proxy.ErrRefused, cause)
+		}
+		f.session.Joined(l.origin, cause)
+		return nil
+	case l.role == proxy.Leaving && hasOthers:
+		f.session.Left(l.origin)
+		return nil
+	case errors.Is(cause, errOriginGone), errors.Is(cause, errOriginSilent):
+		cause = fmt.Errorf("%w: %w", proxy.ErrOriginLost, cause)
+	}
+	return f.failOver(ctx, l.origin, cause)
+}
+
+// failOver connects to the origin that the session finds after a failure.
+func (f *flow) failOver(ctx context.Context, from lb.Origin, cause error) error {
+	for {
+		if err := f.session.Recover(ctx, from, cause); err != nil {
+			return err
+		}
+		if from = f.session.Origin(); f.uses(from) {
+			return nil
+		}
+		if cause = f.redial(ctx, from, proxy.Live); !errors.Is(cause, proxy.ErrUnreachable) {
+			return cause
+		}
+	}
+}
+
+// join connects to a further origin. A publisher feeds both. A player leaves the old one first,
+// because only one origin can number its packets.
+func (f *flow) join(ctx context.Context, o lb.Origin) {
+	if f.request.Publish {
+		if err := f.redial(ctx, o, proxy.Joining); err != nil {
+			f.avoid(o)
+			f.session.Joined(o, err)
+		}
+		time.AfterFunc(f.server.config.JoinTime, f.wake)
+		return
+	}
+	for _, l := range f.currentLegs() {
+		l.close(true, nil)
+	}
+	err := f.redial(ctx, o, proxy.Live)
+	if f.session.Joined(o, err); err == nil {
+		return
+	}
+	f.avoid(o)
+	if err = f.redial(ctx, f.session.Origin(), proxy.Live); err != nil {
+		f.end(err, toClient)
+	}
+}
+
+func (f *flow) redial(ctx context.Context, o lb.Origin, role proxy.Role) error {
+	ctx, cancel := context.WithTimeout(ctx, f.server.config.HandshakeTimeout)
+	defer cancel()
+	return f.dialOrigin(ctx, o, role)
+}
+
+// advance takes a leg one step towards its origin's role.
+func (f *flow) advance(l *leg, role proxy.Role) {
+	switch config := &f.server.config; {
+	case role == proxy.Gone:
+		l.fail(proxy.ErrOriginLost)
+	case !f.request.Publish:
+	case l.role == proxy.Joining:
+		if time.Since(l.since) >= config.JoinTime {
+			l.role = proxy.Live
+			f.session.Joined(l.origin, nil)
+		}
+	case role != proxy.Leaving:
+		l.role = proxy.Live
+	case l.role != proxy.Leaving:
+		l.role, l.since = proxy.Leaving, time.Now()
+		time.AfterFunc(config.Overlap, f.wake)
+	case time.Since(l.since) >= config.Overlap && len(f.currentLegs()) > 1:
+		if l.close(true, nil) {
+			f.session.Left(l.origin)
+		}
+	}
+}

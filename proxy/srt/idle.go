@@ -1,0 +1,70 @@
+package srt
+
+import (
+	"context"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/srt/wire"
+)
+
+// Each side sends a keepalive after a second without other packets, and libsrt gives up after 5 s.
+const (
+	keepaliveInterval = time.Second
+	maxOriginSilence  = 4 * time.Second // then a flow that can move looks for another origin
+)
+
+// expire checks all flows for silence. Counting ticks keeps the clock off the packet path.
+func (s *Server) expire(ctx context.Context) {
+	const minTicks = 10 // in the idle timeout
+	interval := min(s.config.IdleTimeout/minTicks, keepaliveInterval)
+	ticker := lb.NewAlignedTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		for _, f := range s.table.flows() {
+			f.tick(interval)
+		}
+	}
+}
+
+func (f *flow) tick(interval time.Duration) {
+	timeout := f.server.config.IdleTimeout
+	f.mu.Lock()
+	f.clientIdle += interval
+	f.clientClock.fresh, f.originClock.fresh = false, false
+	clientSilent := f.clientIdle > timeout
+	if f.request.Movable && f.clientIdle <= 2*keepaliveInterval { // else the origin may have given up on it
+		timeout = min(timeout, maxOriginSilence)
+	}
+	var silent []*leg
+	for _, l := range f.legs {
+		if l.idle += interval; l.idle > timeout {
+			silent = append(silent, l)
+		}
+	}
+	if f.request.Movable && (len(f.legs) == 0 || f.legs[0].idle > 2*keepaliveInterval) {
+		f.sustain()
+	}
+	f.mu.Unlock()
+	if clientSilent {
+		f.end(errClientSilent, toClient|toOrigin)
+	}
+	for _, l := range silent {
+		l.fail(errOriginSilent)
+	}
+}
+
+// sustain answers for a missing origin, so that the client does not time out. Without any origin a
+// publisher's packets are acknowledged: they are lost, and would fill its window. f.mu is held.
+func (f *flow) sustain() {
+	p := wire.AppendControl(nil, wire.ControlKeepalive, f.originClock.now(), f.caller.id, 0)
+	if f.request.Publish && len(f.legs) == 0 {
+		p = wire.Ack(f.originClock.now(), f.caller.id, f.next, f.hello.Window)
+	}
+	f.server.send(p, f.client)
+}

@@ -1,0 +1,189 @@
+package srt
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/datagram"
+	"srsx/proxy/srt/wire"
+)
+
+// leg is a flow's connection to one origin.
+//
+// The first leg uses the caller's own handshake, so its packets pass unchanged. A later leg starts
+// at the flow's next sequence number, with new socket IDs and a clock at zero. Its packets get the
+// IDs and the time base that their receiver knows. Payloads, and so media timestamps, never change.
+type leg struct {
+	flow       *flow
+	origin     lb.Origin
+	upstream   *upstream
+	later      bool
+	callerID   uint32
+	started    time.Time
+	clientBase uint32 // the client's timestamp at the zero of this leg's clock
+	results    chan stepResult
+
+	// Guarded by flow.mu. The first two are constant once the leg is up.
+	originID    uint32
+	originShift uint32 // added to the origin's timestamps
+	first       uint32 // sequence number
+	state       legState
+	idle        time.Duration // since the last packet, in whole ticks
+	err         error         // why it has failed
+
+	// Owned by follow.
+	role  proxy.Role // as far as this leg has got
+	since time.Time  // in that role
+}
+
+type legState uint8
+
+const (
+	dialling legState = iota
+	relaying
+	closed
+)
+
+// clock follows a sender's timestamps. It is set again each tick, because clocks drift apart.
+type clock struct {
+	timestamp uint32
+	at        time.Time
+	fresh     bool
+}
+
+// note takes the time from a control packet. That of a data packet may be old.
+func (c *clock) note(p []byte) {
+	if !c.fresh {
+		*c = clock{wire.Timestamp(p), time.Now(), true}
+	}
+}
+
+func (c *clock) now() uint32 { return c.timestamp + wire.Micros(time.Since(c.at)) }
+
+// fromClient relays a packet to each origin.
+func (f *flow) fromClient(p []byte, out *datagram.Sender) {
+	isData := !wire.IsControl(p)
+	f.mu.Lock()
+	f.clientIdle = 0
+	if !isData {
+		f.clientClock.note(p)
+	} else if f.request.Publish {
+		f.next = wire.NextSequence(p, f.next)
+	}
+	legs := f.legs
+	f.mu.Unlock()
+	if len(legs) > 0 {
+		if isData {
+			f.session.Count(int64(len(p)-wire.HeaderSize), 0)
+		}
+		timestamp := wire.Timestamp(p)
+		for _, l := range legs[1:] {
+			if !wire.IsA(p, wire.ControlAckAck) { // it answers the first leg's ACK
+				l.upstream.send(l.translate(p, timestamp))
+			}
+		}
+		out.Queue(legs[0].upstream.socket, legs[0].translate(p, timestamp), datagram.Path{})
+	}
+	if wire.IsA(p, wire.ControlShutdown) {
+		out.Flush() // end may close the socket
+		f.end(nil, 0)
+	}
+}
+
+// translate adapts a client's packet to the leg, in place.
+func (l *leg) translate(p []byte, timestamp uint32) []byte {
+	// A packet that the client queued before the leg started would seem to be 71 minutes ahead.
+	const maxQueued = time.Minute
+	if timestamp -= l.clientBase; l.later && -timestamp < wire.Micros(maxQueued) && time.Since(l.started) < maxQueued {
+		timestamp = 0
+	}
+	wire.SetTimestamp(p, timestamp)
+	wire.SetDestination(p, l.originID)
+	return p
+}
+
+// fromOrigin relays a packet to the client, or continues the handshake.
+func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
+	f := l.flow
+	f.mu.Lock()
+	state := l.state
+	passes := state == relaying && l.accept(p)
+	f.mu.Unlock()
+	switch {
+	case state == dialling:
+		l.handleReply(p)
+	case wire.IsA(p, wire.ControlShutdown):
+		out.Flush() // the client may get a shutdown too, after the last media
+		l.fail(errOriginEnded)
+	case passes:
+		if !wire.IsControl(p) {
+			f.session.Count(0, int64(len(p)-wire.HeaderSize))
+		}
+		out.Queue(f.server.port, p, f.client)
+	}
+}
+
+// accept adapts an origin's packet in place, and reports whether the client gets it. flow.mu is held.
+func (l *leg) accept(p []byte) bool {
+	f := l.flow
+	l.idle = 0
+	wire.SetTimestamp(p, wire.Timestamp(p)+l.originShift)
+	wire.SetDestination(p, f.caller.id)
+	switch {
+	case l != f.legs[0]: // only one origin paces a publisher, but each may ask for lost packets
+		return wire.IsA(p, wire.ControlNak)
+	case !wire.IsControl(p):
+		if !f.request.Publish {
+			f.next = wire.NextSequence(p, f.next)
+		}
+	case wire.IsA(p, wire.ControlHandshake), wire.IsA(p, wire.ControlShutdown):
+		return false // the flow sends its own
+	default:
+		f.originClock.note(p)
+	}
+	return true
+}
+
+// fail hands a broken leg to follow, or ends a flow that cannot move.
+func (l *leg) fail(err error) {
+	f := l.flow
+	if !l.close(!errors.Is(err, errOriginEnded) && !errors.Is(err, errOriginGone), err) {
+		return
+	}
+	if f.request.Movable {
+		f.wake()
+	} else {
+		f.end(err, toClient)
+	}
+}
+
+// close ends a leg, and reports whether it was relaying. A failure queues it for follow.
+func (l *leg) close(tellOrigin bool, failure error) bool {
+	f := l.flow
+	f.mu.Lock()
+	if l.state != relaying {
+		f.mu.Unlock()
+		return false
+	}
+	l.state, l.err = closed, failure
+	f.legs = slices.DeleteFunc(slices.Clone(f.legs), func(other *leg) bool { return other == l })
+	if failure != nil {
+		f.failed = append(f.failed, l)
+	}
+	f.mu.Unlock()
+	if tellOrigin {
+		l.upstream.send(wire.AppendShutdown(nil, l.originID))
+	}
+	f.server.origins.release(l)
+	return true
+}
+
+// originClosed handles an ICMP port unreachable.
+func (l *leg) originClosed(err error) {
+	l.deliver(stepResult{err: fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)})
+	l.fail(errOriginGone)
+}

@@ -1,0 +1,46 @@
+package srt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"srsx/proxy/srt/wire"
+)
+
+// Probe returns nil if the endpoint answers an SRT induction.
+func Probe(ctx context.Context, endpoint string) error {
+	addrs, err := resolve(ctx, []string{endpoint})
+	if err != nil {
+		return err
+	}
+	for _, addr := range addrs {
+		if err = probe(ctx, addr); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func probe(ctx context.Context, addr netip.AddrPort) error {
+	conn, err := (&net.Dialer{}).DialContext(ctx, "udp", addr.String())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	const anyID, mtu, window = 1, 1500, 8192
+	induction := wire.Handshake{SocketID: anyID, MTU: mtu, Window: window}.InductionRequest()
+	if _, err = conn.Write(induction.Append(nil)); err != nil {
+		return err
+	}
+	b := make([]byte, wire.MaxHandshake)
+	n, err := conn.Read(b)
+	if err != nil {
+		return fmt.Errorf("probe: %w", errors.Join(err, ctx.Err()))
+	}
+	_, err = wire.ParseHandshake(b[:n])
+	return err
+}
