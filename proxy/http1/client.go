@@ -60,11 +60,13 @@ type Client struct {
 }
 
 // OriginRequest is a request to an origin. It can be sent again once its response is closed.
-// After the first time, change it only by Timeout and SetPath.
+// After the first time, change it only by Timeout, Origin and SetPath.
 type OriginRequest struct {
 	http.Request
 
 	Timeout time.Duration // for the response's head, and for each 16 KB of its body
+	// Origin, if set, shortens that timeout to a second while the origin is down.
+	Origin lb.OriginID
 
 	wire     []byte   // encoded for URL.Host
 	response Response // reused, to save allocations

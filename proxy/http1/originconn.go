@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy/identify"
 )
 
@@ -35,6 +36,7 @@ type originConn struct {
 
 	ctx      context.Context //nolint:containedctx // of the current request
 	timeLeft time.Duration   // only reading uses it up: the client may be the slow side
+	origin   lb.OriginID
 	lastRead time.Time
 	lastHead string // see readHead
 	call     socketCall
@@ -60,7 +62,7 @@ func (c *originConn) close() {
 
 // roundTrip sends a request and reads the response's head. On failure it closes the connection.
 func (c *originConn) roundTrip(ctx context.Context, r *OriginRequest) (response *Response, err error) {
-	c.ctx, c.timeLeft = ctx, r.Timeout
+	c.ctx, c.timeLeft, c.origin = ctx, r.Timeout, r.Origin
 	if c.reused && len(r.wire) <= originBuffer {
 		c.call.request = r.wire // the first read sends it
 	} else if err = c.SetWriteDeadline(time.Now().Add(r.Timeout)); err == nil {
@@ -94,7 +96,7 @@ func (c *originConn) timed(read func() (int, error)) (int, error) {
 	if c.endless {
 		return read()
 	}
-	for {
+	for before := c.timeLeft; ; {
 		c.lastRead = time.Now()
 		n, err := read()
 		c.timeLeft -= time.Since(c.lastRead)
@@ -103,13 +105,21 @@ func (c *originConn) timed(read func() (int, error)) (int, error) {
 			return n, err
 		case c.ctx.Err() != nil:
 			return 0, context.Cause(c.ctx)
-		case c.timeLeft <= 0:
+		case c.timeLeft <= 0, before-c.timeLeft > time.Second && c.isDown():
 			return 0, ErrTimeout
 		}
 		if err = c.SetReadDeadline(time.Now().Add(min(checkInterval, c.timeLeft))); err != nil {
 			return 0, err
 		}
 	}
+}
+
+func (c *originConn) isDown() bool {
+	if c.origin == "" {
+		return false
+	}
+	status, known := c.client.Origins.Origin(c.origin)
+	return known && status.State == lb.Down
 }
 
 // socketCall writes a request and reads the start of the response within one
