@@ -30,12 +30,16 @@ func trackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials .
 // fallbackForError returns the last playlist if a move can explain the error, else nil. A refused
 // viewer never gets it.
 func (s *Server) fallbackForError(ctx context.Context, r continuity.Request, err error) []continuity.Section {
-	outages := []error{proxy.ErrUnreachable, proxy.ErrMoved, proxy.ErrDrained, proxy.ErrRemoved, lb.ErrNoOrigin, lb.ErrUndecided}
-	isOutage := mayHaveDied(err) || slices.ContainsFunc(outages, func(outage error) bool { return errors.Is(err, outage) })
-	if !isOutage || ctx.Err() != nil {
+	if !isOutage(err) || ctx.Err() != nil {
 		return nil
 	}
 	return s.playlists.Failed(ctx, r)
+}
+
+// isOutage reports whether a change of origins can cause the error.
+func isOutage(err error) bool {
+	outages := []error{proxy.ErrUnreachable, proxy.ErrMoved, proxy.ErrDrained, proxy.ErrRemoved, lb.ErrNoOrigin, lb.ErrUndecided}
+	return mayHaveDied(err) || slices.ContainsFunc(outages, func(outage error) bool { return errors.Is(err, outage) })
 }
 
 // mayHaveDied reports whether the death of a connected origin can cause the error.

@@ -14,12 +14,17 @@ import (
 	"srsx/proxy/http1"
 )
 
-var errSegmentLost = proxy.Refusal{Status: http.StatusBadGateway, Reason: "the origin of this segment is gone"}
+// errSegmentLost makes players skip a segment. After a 5xx, hls.js would retry it for half a minute.
+var errSegmentLost = proxy.Refusal{Status: http.StatusNotFound, Reason: "the origin of this segment is gone"}
 
 // proxySegment relays a segment from the origin that wrote it.
 func (r *request) proxySegment(w *http1.Writer) error {
 	if err := r.admit(w); err != nil {
 		return err
+	}
+	if file, ok := r.server.findSaved(r.hint, r.Host, r.URL.Path, r.URL.RawQuery); ok {
+		r.sendSaved(w, file)
+		return nil
 	}
 	if r.out == nil {
 		r.out = r.server.config.Client.Forward(r.Request, OriginQuery(r.URL.RawQuery))
@@ -31,8 +36,7 @@ func (r *request) proxySegment(w *http1.Writer) error {
 	}
 	defer response.Close()
 	if isLost(r.hint, origin, response.Status) {
-		w.Refuse(errSegmentLost)
-		return nil
+		return errSegmentLost
 	}
 	if isRedirect(response.Status) {
 		r.relayRedirect(w, response, origin)
@@ -68,6 +72,10 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 		if len(origin.Endpoints.HTTP) == 0 {
 			return nil, origin, proxy.ErrNotServed
 		}
+		if !hinted && s.isOtherWriter(via, h, origin) && !hasHint(out.URL.RawQuery) {
+			return nil, origin, errSegmentLost
+		}
+		out.Origin = origin.ID
 		response, err := s.config.Client.Do(ctx, via.Session, origin.Endpoints.HTTP[0], out)
 		switch {
 		case !errors.Is(err, http1.ErrDial), ctx.Err() != nil:
@@ -83,13 +91,27 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 	}
 }
 
-// originFor returns the origin of a fresh hint while it is registered, else that of the session.
+// isOtherWriter reports whether an origin has taken over from the one that a hint names. It uses the
+// same file names for other media.
+func (s *Server) isOtherWriter(via *session, h hint, origin lb.Origin) bool {
+	if !h.fresh {
+		return false
+	}
+	writer, known := s.findOrigin(h.origin)
+	if left := via.left.Load(); left != nil && left.fingerprint == h.origin {
+		writer.ID, known = left.id, true
+	}
+	placement, _, _ := s.config.Finder.Lookup(via.key.stream)
+	return known && writer.ID != origin.ID && placement.Publishing && placement.Origin == origin.ID
+}
+
+// originFor returns the origin of a fresh hint while it is up, else that of the session.
 func (s *Server) originFor(via *session, h hint) (origin lb.Origin, hinted bool) {
 	origin = via.Origin()
 	if !h.fresh || h.origin == via.fingerprintOf(&origin) {
 		return origin, h.fresh
 	}
-	if other, found := s.findOrigin(h.origin); found {
+	if other, found := s.findOrigin(h.origin); found && other.State != lb.Down {
 		return other, true
 	}
 	return origin, false
@@ -106,12 +128,6 @@ func (s *Server) isUp(f proxy.Fingerprint) bool {
 	o, found := s.findOrigin(f)
 	status, _ := s.config.Finder.Origin(o.ID)
 	return found && status.State != lb.Down
-}
-
-// isCurrent reports whether a session's origin is up and still has the stream.
-func (s *Server) isCurrent(open *session) bool {
-	placement, origin, placed := s.config.Finder.Lookup(open.key.stream)
-	return placed && origin.State != lb.Down && placement.Incarnation == open.Origin().Incarnation
 }
 
 // playlistBody returns a playlist's body. It decompresses gzip, which some origins send unasked.

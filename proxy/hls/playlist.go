@@ -207,6 +207,9 @@ func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
 	if p.tracked.Context != "" && !p.retried && contextQuery(text, p.URL.Path) != "" {
 		return errNewContext // a player rejects a master in place of a media playlist
 	}
+	if !isMaster(text) {
+		p.session.sources.add(p.tracked, p.out)
+	}
 	if sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text); sections != nil {
 		w.Header.Del("Etag", "Last-Modified")
 		return p.writeSections(w, sections)

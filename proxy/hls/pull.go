@@ -145,9 +145,15 @@ func (r *resource) newRewriter(section continuity.Section, hosts []string, run s
 // enterPull joins or opens the stream's upstream session. The caller must leave it.
 func (r *resource) enterPull(ctx context.Context) (*session, error) {
 	s := r.server
-	return s.pulls.enter(ctx, sessionKey{stream: r.stream}, s.isCurrent, func(ctx context.Context) (proxy.Session, error) {
-		return s.config.Upstream.Open(ctx, proxy.Request{Stream: r.stream, Protocol: lb.HTTP, Kind: "pull", Client: r.client, Admitted: true})
+	return s.pulls.enter(ctx, sessionKey{stream: r.stream}, s.isUsable, func(ctx context.Context) (proxy.Session, error) {
+		return s.config.Upstream.Open(ctx, proxy.Request{
+			Stream: r.stream, Protocol: lb.HTTP, Kind: "pull", Client: r.client, Admitted: true, Movable: true, Primary: true,
+		})
 	})
+}
+
+func (r *resource) originRequest(pull *session, query string) *http1.OriginRequest {
+	return r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
 }
 
 // fetch requests the file from an offset on.
@@ -155,7 +161,7 @@ func (r *resource) fetch(ctx context.Context, pull *session, query string, offse
 	if r.guess && pull.wrongGuesses.Tokens() < 1 {
 		return nil, lb.Origin{}, errTooManyGuesses
 	}
-	out := r.server.config.Client.Pull(lb.Stream{VHost: r.vhost}, r.file, proxy.PullQuery(pull, withoutVariables(query)), r.hops)
+	out := r.originRequest(pull, query)
 	if offset > 0 {
 		out.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
@@ -192,6 +198,9 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 }
 
 func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) error {
+	if file, ok := r.server.findSaved(r.hint, r.vhost, r.file.Path, r.hint.query); ok {
+		return r.storeSaved(item, file)
+	}
 	pull, err := r.enterPull(ctx)
 	if err != nil {
 		return err

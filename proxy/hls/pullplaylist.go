@@ -67,7 +67,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 	p.tracked.Sent = time.Now()
 	text, origin, err := p.followContext(ctx, pull)
 	if err != nil {
-		if ctx.Err() == nil { // else all viewers have left
+		if ctx.Err() == nil && !s.outlasts(pull, err) { // ctx ends when all viewers have left
 			s.pulls.end(pull, err)
 		}
 		return err
@@ -82,6 +82,7 @@ func (p *playlistPull) run(ctx context.Context) error {
 		}
 		return nil
 	}
+	pull.sources.add(p.tracked, p.originRequest(pull, p.query))
 	s.pulls.setTarget(pull, parseMedia(text).target)
 	if p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text); p.sections == nil {
 		p.sections = []continuity.Section{{Text: text, Origin: fingerprint}}

@@ -85,7 +85,7 @@ func (r *request) fail(w *http1.Writer, err error) {
 		w.RefuseAndLog(err)
 		return
 	}
-	if r.Context().Err() == nil || errors.Is(err, proxy.ErrSlow) {
+	if r.Context().Err() == nil && !r.server.outlasts(r.session, err) || errors.Is(err, proxy.ErrSlow) {
 		r.server.viewers.end(r.session, err)
 	}
 	w.Refuse(err)
@@ -95,11 +95,12 @@ func (r *request) fail(w *http1.Writer, err error) {
 func (r *request) admit(w *http1.Writer) error {
 	s, shared, hookAsked := r.server, r.resource != nil, false
 	viewer, err := s.viewers.enter(r.Context(), sessionKey{r.stream, r.Client.Addr()},
-		func(open *session) bool { return shared || s.isCurrent(open) },
+		func(open *session) bool { return shared || s.isUsable(open) },
 		func(ctx context.Context) (proxy.Session, error) {
 			// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
 			play := r.playRequest(r.stream)
 			play.Shared, play.Admitted, hookAsked = shared, r.hint.fresh, !r.hint.fresh
+			play.Movable, play.Primary = !shared, true
 			return s.config.Opener.Open(ctx, play)
 		})
 	if err != nil {

@@ -9,6 +9,7 @@
 //  4. A playlist is renumbered if its stream has moved (move.go), and gets hints (rewrite.go).
 //
 // An edge does step 2 after the lookup, so that a file that does not exist costs no session.
+// Sessions follow their stream to other origins (follow.go, handoff.go).
 package hls
 
 import (
@@ -70,6 +71,9 @@ type Server struct {
 	targets   *lru.Cache[targetKey, *sharedTarget] // nil at a proxy
 	playlists *continuity.Tracker
 	origins   proxy.OriginIndex
+	saved     savedSegments
+	ctx       context.Context //nolint:containedctx // of handoffs, which outlive requests and sessions
+	cancel    context.CancelFunc
 
 	readers    sync.Pool           // of *bufio.Reader with maxLine bytes
 	longMemory *semaphore.Weighted // see maxLongMemory
@@ -91,6 +95,13 @@ func NewServer(config Config) *Server {
 		config: config, viewers: newSessionTable(hold), pulls: newSessionTable(hold),
 		longMemory: semaphore.NewWeighted(maxLongMemory),
 	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.saved.byKey = make(map[savedKey]savedSegment)
+	if config.Cache > 0 {
+		s.watch(s.pulls)
+	} else {
+		s.watch(s.viewers)
+	}
 	s.readers.New = func() any { return bufio.NewReaderSize(nil, maxLine) }
 	s.playlists = continuity.New(continuity.Config{Hold: hold, IsUp: s.isUp, AskPeers: config.AskPeers})
 	if config.Cache > 0 {
@@ -106,10 +117,12 @@ func (s *Server) Sweep(now time.Time) {
 	s.viewers.sweep(now)
 	s.pulls.sweep(now)
 	s.playlists.Sweep(now)
+	s.saved.sweep(now)
 }
 
 // Close ends all sessions and frees the cache. No request may be running.
 func (s *Server) Close() {
+	s.cancel()
 	if s.cache != nil {
 		s.cache.Close()
 	}

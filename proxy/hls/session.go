@@ -23,6 +23,7 @@ import (
 // would need an id in each URI, and then no downstream cache could share a segment.
 type sessionTable struct {
 	minHold time.Duration
+	onOpen  func(*session) // may be nil
 
 	mu   sync.Mutex
 	open map[sessionKey]*session // guarded by mu
@@ -45,6 +46,12 @@ type session struct {
 	hold    atomic.Int64 // its life after the last request, as a time.Duration
 
 	lastOrigin atomic.Pointer[hashedOrigin]
+
+	// See follow.
+	sources   sourceSet
+	left      atomic.Pointer[hashedOrigin] // the origin before this one
+	following sync.Mutex
+	lost      error // guarded by following: there was no next origin
 
 	// Viewers only.
 	grants  grantSet
@@ -111,6 +118,8 @@ func (t *sessionTable) start(ctx context.Context, s *session, open func(context.
 	if s.Session, s.err = open(ctx); s.err != nil {
 		t.remove(s)
 		s.cancel()
+	} else if t.onOpen != nil {
+		t.onOpen(s)
 	}
 	return s.err
 }

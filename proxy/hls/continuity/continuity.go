@@ -61,6 +61,9 @@ type playlist struct {
 	numbering
 	began, seen time.Time // of the run, and of its last playlist
 	asked       time.Time // when the peers last answered
+	edge        time.Time // when the newest segment ended; zero: unknown
+	leftRuns    int       // number of the last run that Leave was called for, plus one
+	leaving     bool
 	views       map[string]*view
 	used        time.Time // guarded by Tracker.mu: the last request
 }
@@ -129,12 +132,13 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 	defer p.mu.Unlock()
 	now, origin, before := time.Now(), fresh.last().Origin, p.views[r.Audience]
 	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
-		if p.isLate(r, origin) || !p.restart(fresh.window, server) {
+		if p.isLate(r, origin) || p.leaving && before != nil || !p.restart(fresh.window, server, p.edge) {
 			return before.stored()
 		}
-		p.began = now
+		p.began, p.edge = now, now
 	}
 	p.Origin, p.Server, p.Relayed, p.seen = origin, server, fresh.isRelayed(), now
+	p.noteEdge(fresh.window, now)
 	p.renumber(fresh.window)
 	fresh.seen, fresh.advanced = now, now
 	switch {
@@ -145,7 +149,10 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 		if fresh.next() == before.next() {
 			fresh.advanced = before.advanced
 		}
-		p.join(before.window, fresh.window, t.config.IsUp)
+		p.join(before.window, fresh.window, func(o proxy.Fingerprint) bool {
+			wasHandedOff := p.leftRuns == p.Run && len(p.Former) > 0 && p.Former[0].Origin == o
+			return wasHandedOff || t.config.IsUp(o)
+		})
 	}
 	if t.store(p, r.Audience, fresh); p.Run == 0 {
 		return nil

@@ -111,7 +111,28 @@ func TestPlaylistGoesOn(t *testing.T) {
 			p.require(b, playlist("b", 0, 3), "10 | b0 b1 b2")
 			p.require(b, playlist("b", 1, 4), "11 b1 b2 b3", "DISCONTINUITY-SEQUENCE:1\n")
 			p.require(a, playlist("a", 8, 11), "11 b1 b2 b3")
-			p.require(a, playlist("a", 9, 12), "12 b2 b3 | a11", "DISCONTINUITY-SEQUENCE:1\n")
+			p.require(a, playlist("a", 9, 12), "11 b1 b2 b3")
+			p.require(a, playlist("a", 10, 12)+"#EXT-X-DISCONTINUITY\n#EXTINF:2,\na12.ts\n", "12 b2 b3 | a12", "DISCONTINUITY-SEQUENCE:1\n")
+		},
+		"at a copy that has been writing all along": func(p *peer) {
+			p.dead = a
+			time.Sleep(3 * time.Second) // of the bubble
+			p.require(b, playlist("b", 20, 50), "10 | b48 b49")
+		},
+		"to the end of a handoff, for each audience with the same URIs": func(p *peer) {
+			first := p.request
+			p.request.Audience = "token"
+			p.get(a, playlist("t", 7, 10))
+			p.request.Audience = "another"
+			p.get(a, playlist("a", 7, 10))
+			_, done := p.Leave(first, a)
+			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
+			p.Extend(context.Background(), first, a, []byte(playlist("a", 8, 11)))
+			done()
+			p.dead = a
+			p.require(b, playlist("b", 0, 1), "9 a9 a10 | b0")
+			p.request.Audience = "token"
+			p.require(b, playlist("b", 0, 1), "11 | b0")
 		},
 		"to higher numbers": func(p *peer) { p.require(b, playlist("b", 500, 501), "8 a8 a9 | b500") },
 		"from a dead origin": func(p *peer) {

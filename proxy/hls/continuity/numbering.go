@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -43,18 +44,15 @@ func (n numbering) isAhead(other numbering) bool {
 	return cmp.Or(n.Run-other.Run, n.Next-other.Next) > 0
 }
 
-// restart begins a run with the segments of w. It reports false if w has none that is new.
-func (n *numbering) restart(w *window, server lb.OriginID) bool {
+// restart begins a run with the segments of w that follow the time edge. It reports false if w has
+// none that is new.
+func (n *numbering) restart(w *window, server lb.OriginID, edge time.Time) bool {
 	const remembered = 8
-	origin, first := w.last().Origin, w.first()
+	origin, first := w.last().Origin, w.firstAfter(edge)
 	former := append([]formerRun{{n.Origin, n.Server, n.Next - n.Offset}}, n.Former[:min(len(n.Former), remembered)]...)
 	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
 	if at >= 0 && origin != n.Origin && w.next() >= former[at].Next {
-		first = max(first, former[at].Next)
-		// The origin closed one more segment when the publisher left. A new one would be marked.
-		if old := w.between(former[at].Next, former[at].Next+1); len(old) > 0 && !old[0].Marked {
-			first++
-		}
+		first = max(first, w.resumption(former[at].Next))
 	}
 	if first == w.next() {
 		return false
@@ -65,6 +63,19 @@ func (n *numbering) restart(w *window, server lb.OriginID) bool {
 		Former: former,
 	}
 	return true
+}
+
+// resumption returns the first new segment of an origin that was left before the number next. It
+// went on writing until the publisher left too, and marks the start of the next publisher.
+func (w *window) resumption(next int) int {
+	const maxOverlap = 10 // seconds; an origin that marks nothing loses that much
+	limit := next + 1 + maxOverlap/w.Target
+	for _, s := range w.between(next, limit) {
+		if s.Marked {
+			return s.Sequence
+		}
+	}
+	return min(limit, w.next())
 }
 
 // renumber gives our numbers to a window of the present run, which has a segment from Start on.

@@ -20,8 +20,9 @@ type question struct {
 type record struct {
 	Numbering numbering     `json:"numbering"`
 	RunAge    time.Duration `json:"run_age"`
-	Window    *window       `json:"window,omitempty"` // of the audience
-	Age       time.Duration `json:"age,omitempty"`    // of Window
+	EdgeAge   time.Duration `json:"edge_age,omitempty"` // 0: unknown
+	Window    *window       `json:"window,omitempty"`   // of the audience
+	Age       time.Duration `json:"age,omitempty"`      // of Window
 }
 
 const (
@@ -68,7 +69,10 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 		p.began = now.Add(-theirs.RunAge)
 	}
 	if theirs.Numbering.isAhead(p.numbering) {
-		p.numbering = theirs.Numbering
+		p.numbering, p.edge = theirs.Numbering, time.Time{}
+		if theirs.EdgeAge > 0 {
+			p.edge = now.Add(-theirs.EdgeAge)
+		}
 	}
 	if w, own := theirs.Window, p.views[audience]; w != nil && len(w.Segments) > 0 && (own == nil || w.next() > own.next()) {
 		t.store(p, audience, &view{window: w, seen: now.Add(-theirs.Age), advanced: now.Add(-theirs.Age)})
@@ -96,6 +100,9 @@ func (p *playlist) record(audience string) record {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := record{Numbering: p.numbering, RunAge: min(time.Since(p.began), time.Hour)}
+	if !p.edge.IsZero() {
+		r.EdgeAge = time.Since(p.edge)
+	}
 	if v := p.views[audience]; v != nil && v.size() <= maxShared {
 		r.Window, r.Age = v.window, time.Since(v.seen)
 	}
