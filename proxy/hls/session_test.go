@@ -17,6 +17,8 @@ import (
 
 // fakeSession is a session that only remembers how it ended.
 type fakeSession struct {
+	proxy.Follower
+
 	ctx    context.Context //nolint:containedctx // what the interface hands out
 	ended  chan struct{}
 	reason error
