@@ -36,6 +36,9 @@ type Config struct {
 	// CheckInterval is the time between health checks of each origin in use. By default an origin is
 	// checked only when a connection to it ends.
 	CheckInterval time.Duration
+	// PullsViaPeers means that this edge may have no route to the origins. It checks only those that
+	// it publishes to or has dialled.
+	PullsViaPeers bool
 	// PlaceTimeout is how long a client waits for an origin; default 5 s.
 	PlaceTimeout time.Duration
 	// Dial connects to an origin; default: TCP with keepalive.

@@ -173,7 +173,6 @@ func (f *fleet) open(r proxy.Request) *client {
 		f.t.Fatal(err)
 	}
 	c := &client{Session: s}
-	mustDial(f.t, s)
 	s.Count(1, 1)
 	s.Watch(func() { c.changes.Add(1) })
 	context.AfterFunc(s.Context(), func() { s.End(nil) })

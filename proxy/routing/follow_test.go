@@ -106,6 +106,16 @@ func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 	})
 }
 
+func TestPlayerThatNeverDialsNoticesAHungOrigin(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		player := f.player()
+		f.inflict(hang, player.Origin().ID)
+		if time.Sleep(5 * time.Second); player.changes.Load() == 0 {
+			t.Error("the player was not told")
+		}
+	})
+}
+
 func TestRecoverGivesUpAtThePlaceTimeout(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		publisher := f.publisher()

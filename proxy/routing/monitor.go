@@ -39,8 +39,8 @@ func (r *Router) survey() map[healthKey]lb.Origin {
 		return failed[key]
 	}
 	for _, e := range r.All() {
-		if s, own := e.Owner.(*session); e.Request.Shared || own && e.Request.Movable && !e.Request.Publish && !s.dialled.Load() {
-			continue // an edge that fetches through a peer may have no route to the origin
+		if s, own := e.Owner.(*session); e.Request.Shared || own && r.config.PullsViaPeers && !e.Request.Publish && !s.dialled.Load() {
+			continue
 		}
 		notify := use(e.Origin())
 		if e.Request.Publish {

@@ -132,12 +132,6 @@ func createOffer(pc *pion.PeerConnection) ([]byte, error) {
 func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byte, session proxy.Session, onMedia func()) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	origin := session.Origin().ID
-	session.Watch(func() {
-		if session.Targets().Role(origin) != proxy.Live {
-			end(proxy.ErrMoved) // the pull plays again, and its viewers stay
-		}
-	})
 	firstTrack := make(chan struct{}, 1)
 	var once sync.Once
 	pc.OnTrack(func(track *pion.TrackRemote, receiver *pion.RTPReceiver) {

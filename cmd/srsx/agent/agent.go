@@ -156,7 +156,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Log: a.log, Metrics: a.registry, PlaceTimeout: c.PlaceTimeout, Limits: limits, Admission: a.hooks,
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
-		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second,
+		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
 		EvictElsewhere: func(ctx context.Context, stream lb.Stream) time.Duration { return a.admin.EvictSilent(ctx, stream) },
 	})
 	if a.predecessor != nil {

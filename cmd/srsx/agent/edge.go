@@ -41,11 +41,13 @@ func (a *agent) pulls() []admin.Pull {
 
 // upstreamOpener returns the opener for pulls. An edge in a cluster pulls through the other peers.
 func (a *agent) upstreamOpener() proxy.Opener {
-	if a.raft == nil || a.config.Role != "edge" {
+	if !a.pullsViaPeers() {
 		return a.router
 	}
 	return edge.NewVia(a.router, a.raft.upstreams)
 }
+
+func (a *agent) pullsViaPeers() bool { return a.raft != nil && a.config.Role == "edge" }
 
 // upstreams returns the peers that edges can pull from.
 func (g *raftGroup) upstreams() []edge.Peer {
