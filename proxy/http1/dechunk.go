@@ -30,6 +30,10 @@ func (d *Dechunker) AtBoundary() bool { return d.state == beforeSize }
 // Next reads b up to the end of a chunk, and returns the data in that part. The last chunk gives
 // io.EOF.
 func (d *Dechunker) Next(b []byte) (data, rest []byte, err error) {
+	const packetEnd = 4 + 0xbc // SRS sends each packet of MPEG-TS as a chunk, so this case must be fast
+	if d.AtBoundary() && len(b) >= packetEnd+2 && string(b[:4]) == "bc\r\n" && string(b[packetEnd:packetEnd+2]) == "\r\n" {
+		return b[4:packetEnd], b[packetEnd+2:], nil
+	}
 	for len(b) > 0 && err == nil {
 		if d.state == inData {
 			n := min(d.left, int64(len(b)))

@@ -48,7 +48,8 @@ func encode(tb testing.TB, ext string, from, to int) []byte {
 
 func inChunks(b []byte, size int) (chunks []byte) {
 	for part := range slices.Chunk(b, size) {
-		chunks = fmt.Appendf(chunks, "%X;x=1\r\n%s\r\n", len(part), part)
+		line := map[bool]string{true: "%x", false: "%X;x=1"}[size == 188]
+		chunks = fmt.Appendf(chunks, line+"\r\n%s\r\n", len(part), part)
 	}
 	return chunks
 }
@@ -66,7 +67,7 @@ func videoPackets(b []byte) (video []byte) {
 // The comparison covers PTS, DTS, PCR and continuity counters.
 func TestTwoBodiesBecomeTheBytesOfOne(t *testing.T) {
 	for _, ext := range []string{".flv", ".ts", ".mp3", ".aac"} {
-		for _, size := range [][2]int{{1, 7}, {188, 1}, {1000, 333}, {1 << 20, 1 << 20}} { // of chunks and reads
+		for _, size := range [][2]int{{1, 7}, {188, 1}, {188, 1000}, {1000, 333}, {1 << 20, 1 << 20}} { // of chunks and reads
 			var sent bytes.Buffer
 			out := output{chunked: true, write: func(b []byte) { sent.Write(b) }}
 			torn := encode(t, ext, 0, 16)
@@ -112,7 +113,7 @@ func FuzzBodies(f *testing.F) {
 // BenchmarkForward passes 8 KB in SRS's framing: a chunk for each FLV tag or TS packet.
 func BenchmarkForward(b *testing.B) {
 	tag := edge.FLV{Framing: edge.Chunked}.Append(nil, edge.Message{Type: 9, Data: make([]byte, 8<<10)})
-	packets := bytes.ReplaceAll(inChunks(encode(b, ".ts", 0, 14), 188), []byte(";x=1"), nil)
+	packets := inChunks(encode(b, ".ts", 0, 14), 188)
 	for ext, read := range map[string][]byte{".flv": tag, ".ts": packets} {
 		b.Run(ext, func(b *testing.B) {
 			out, d := output{chunked: true, write: func([]byte) {}}, &body{chunked: true, splitter: newSplitter(ext)}

@@ -8,6 +8,8 @@
 // [Timeline.Expect] accepts. Once the old feed has [Timeline.Reached] that frame, a switch loses nothing.
 package splice
 
+import "bytes"
+
 // Timeline joins successive feeds into one stream with continuous timestamps. If two feeds share a
 // key frame, no frame is lost or repeated. It keeps no media. Times are in ms and wrap at 2^32. The
 // zero value is ready; it is not safe for concurrent use.
@@ -22,6 +24,7 @@ type Timeline struct {
 	frames   frameCount
 	marks    marks
 	counters tsCounters
+	program  []byte // see programOf
 
 	seam
 	meeting meeting
@@ -82,10 +85,28 @@ func (t *Timeline) Note(m Message, size int) {
 	}
 	switch role, tr := Classify(m); {
 	case role == Header:
-		t.track(tr).header = checksum(m.Data)
+		t.noteHeader(m, tr)
 	case m.Type != Data && m.Type != tsLoose:
 		t.noteFrame(m, size, role, tr)
 	}
+}
+
+func (t *Timeline) noteHeader(m Message, tr Track) {
+	if !isTS(m) {
+		t.track(tr).header = checksum(m.Data)
+	} else if program := programOf(m); program != nil {
+		t.program = append(t.program[:0], program...)
+	}
+}
+
+// isRedundant reports whether a new feed's header tells the player nothing new. That includes the
+// first PMT from SRS, which lacks the sound until there is a frame of it.
+func (t *Timeline) isRedundant(m Message, tr Track) bool {
+	if !isTS(m) {
+		return t.track(tr).header == checksum(m.Data)
+	}
+	program := programOf(m)
+	return program != nil && len(program) < len(t.program) && bytes.Contains(t.program, program)
 }
 
 func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
@@ -204,11 +225,10 @@ func (t *Timeline) isDiscontinuity(tr Track, at uint32) bool {
 // retimeHeader gives a header the current time, since its own is often zero. It drops headers that a
 // new feed repeats. Metadata is at zero, as at SRS: ffmpeg takes any other for a subtitle track.
 func (t *Timeline) retimeHeader(m Message, tr Track) (Message, bool) {
-	state, sum := t.track(tr), checksum(m.Data)
-	if t.joining && state.header == sum && !isTS(m) {
+	if t.joining && t.isRedundant(m, tr) {
 		return m, false
 	}
-	state.header = sum
+	t.noteHeader(m, tr)
 	if m.Type == Data {
 		m.Timestamp = 0
 	} else if t.started {

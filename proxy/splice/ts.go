@@ -90,3 +90,14 @@ func sumTS(b []byte) uint32 {
 	}
 	return checksum(tail[free:]) + uint32(size)
 }
+
+// programOf returns the elementary streams of the PMT with which a message ends, or nil.
+func programOf(m Message) []byte {
+	if m.Type != tsTables {
+		return nil
+	}
+	if last := m.Data[len(m.Data)-tsPacket:]; startsUnit(last) && pidOf(last) != 0 {
+		return streamsOf(payloadOf(last))
+	}
+	return nil
+}

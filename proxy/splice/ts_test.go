@@ -188,3 +188,21 @@ func TestKeyFramesAreFoundByNALType(t *testing.T) {
 		}
 	}
 }
+
+func TestSwitchKeepsTheSoundInThePMT(t *testing.T) {
+	for codec, want := range map[codecs.Codec]bool{&codecs.H264{}: false, &codecs.H265{}: true} {
+		var line Timeline
+		for _, m := range readAll(t, muxTS(t, 0, 2)) {
+			line.Note(m, len(m.Data))
+		}
+		var b bytes.Buffer
+		w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{{Codec: codec}}}
+		if err := errors.Join(w.Initialize(), w.WriteH264(w.Tracks[0], 0, 0, [][]byte{{5}})); err != nil {
+			t.Fatal(err)
+		}
+		line.Switch()
+		if _, got := line.Retime(readAll(t, b.Bytes())[0]); got != want {
+			t.Errorf("a PMT with only %T is delivered: %v", codec, got)
+		}
+	}
+}

@@ -52,15 +52,21 @@ func firstProgram(payload []byte) int {
 	return -1
 }
 
-// videoPID returns the first video PID in a PMT, or -1, and its stream type.
-func videoPID(payload []byte) (pid int, streamType uint8) {
-	const head, entry = 9, 5
+// streamsOf returns the part of a PMT that lists the elementary streams (section 2.4.4.8).
+func streamsOf(payload []byte) []byte {
+	const head = 9
 	table := section(payload)
 	if len(table) < head {
-		return -1, 0
+		return nil
 	}
-	at := head + int(table[7]&0x0f)<<8 + int(table[8])
-	for at+entry <= len(table) {
+	return table[min(head+int(table[7]&0x0f)<<8+int(table[8]), len(table)):]
+}
+
+// videoPID returns the first video PID in a PMT, or -1, and its stream type.
+func videoPID(payload []byte) (pid int, streamType uint8) {
+	const entry = 5
+	table := streamsOf(payload)
+	for at := 0; at+entry <= len(table); {
 		switch table[at] {
 		case 0x01, 0x02, 0x10, 0x33, streamAVC, streamHEVC: // MPEG-1, MPEG-2, MPEG-4, VVC
 			return int(table[at+1]&0x1f)<<8 | int(table[at+2]), table[at]
