@@ -55,6 +55,8 @@ type Client struct {
 	Origins proxy.Origins     // their addresses are removed from redirects
 	Timeout time.Duration     // default of [OriginRequest.Timeout]
 
+	readers sync.Pool // *bufio.Reader, of detached connections
+
 	mu   sync.Mutex
 	idle map[string][]*originConn // guarded by mu; by address, most recently used last
 }

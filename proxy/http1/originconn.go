@@ -47,7 +47,10 @@ func newOriginConn(client *Client, conn net.Conn, addr string) *originConn {
 	if host, _, err := net.SplitHostPort(addr); err == nil && identify.RevealsAddress(host, addr) {
 		c.secret = host
 	}
-	c.in = bufio.NewReaderSize(c, originBuffer)
+	if c.in, _ = client.readers.Get().(*bufio.Reader); c.in == nil {
+		c.in = bufio.NewReaderSize(nil, originBuffer)
+	}
+	c.in.Reset(c)
 	c.call.callback = c.call.step
 	_ = c.SetReadDeadline(time.Now().Add(checkInterval)) // the read fails too
 	return c

@@ -194,5 +194,8 @@ func (r *Response) Detach() (conn net.Conn, buffered []byte) {
 	r.conn = nil
 	c.unwatch()
 	buffered, _ = c.in.Peek(c.in.Buffered())
-	return c.Conn, bytes.Clone(buffered)
+	buffered = bytes.Clone(buffered)
+	c.in.Reset(nil)
+	c.client.readers.Put(c.in)
+	return c.Conn, buffered
 }
