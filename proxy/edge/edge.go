@@ -8,7 +8,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/splice"
 )
 
 // Source fetches streams from upstream by one protocol.
@@ -107,9 +106,3 @@ func (w *Watcher) Serve(ctx context.Context, out Output, ended func(error)) {
 
 // Close ends the subscription.
 func (w *Watcher) Close() { w.subscription.Leave() }
-
-// TSReader reads the messages of a feed in MPEG-TS.
-type TSReader = splice.TSReader
-
-// NewTSReader returns a reader.
-func NewTSReader(r io.Reader) *TSReader { return splice.NewTSReader(r) }

@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/splice"
 	"srsx/proxy/srt/wire"
 )
 
@@ -63,7 +64,7 @@ func (s Source) dial(ctx context.Context, origin lb.Origin, ask edge.Request) (*
 		b.close()
 		return nil, fmt.Errorf("origin %s: %w", origin.ID, dialError(err))
 	}
-	f := &feed{TSReader: edge.NewTSReader(conn), close: sync.OnceFunc(func() {
+	f := &feed{TSReader: splice.NewTSReader(conn), close: sync.OnceFunc(func() {
 		cancel()
 		b.shutdown(conn.PeerSocketId())
 		_ = conn.Close() // never fails
@@ -100,7 +101,7 @@ func dialError(err error) error {
 }
 
 type feed struct {
-	*edge.TSReader
+	*splice.TSReader
 
 	close func() // may be called twice
 }
