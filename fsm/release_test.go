@@ -29,6 +29,7 @@ func TestApplyMatchesRelease(t *testing.T) {
 			t.Fatal(decodeErr)
 		}
 		results := fmt.Append(nil, s.Apply(s.Index()+1, at, commands...))
+		results = bytes.ReplaceAll(results, []byte(" [] {"), []byte(" {")) // the release has no Placement.Copies
 		if crc32.ChecksumIEEE(results) != want {
 			t.Fatalf("entry %d: results differ from the release: %s", s.Index(), results)
 		}

@@ -50,6 +50,7 @@ func (g *group) review() {
 		switch {
 		case leads && g.majority(g.reached(p)):
 			led = led || !g.superseded(p)
+			g.announce(p)
 		case leads && chance(r, 50):
 			p.adopt(p.term, "")
 		case !leads && p.leader != "" && (leader == nil || leader.role != raft.Leader || !g.net.reaches(id, p.leader)) && chance(r, 50):
@@ -58,6 +59,17 @@ func (g *group) review() {
 	}
 	if !led && chance(g.random.forEvent("elect"), 70) {
 		g.elect()
+	}
+}
+
+// announce stands in for heartbeats. Without them, a member that has restarted would not learn of
+// the leader of an idle log.
+func (g *group) announce(leader *member) {
+	for _, p := range g.reached(leader) {
+		if id := p.host.id; p.leader == "" && leader.knownCommit[id] > 0 {
+			delete(leader.knownCommit, id)
+			leader.replicate(id)
+		}
 	}
 }
 
