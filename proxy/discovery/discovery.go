@@ -21,6 +21,7 @@ const (
 	// noListInterval applies to an origin that answers without a list of streams.
 	noListInterval = 20 * time.Second
 	writeTimeout   = 5 * time.Second
+	spareStarts    = 16 // polls in one tick beyond an even share
 )
 
 // Config configures a [Finder]. All fields but Transport are required.
@@ -109,14 +110,16 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 	defer f.mu.Unlock()
 	before, now := f.watches, time.Now()
 	f.watches = make(map[lb.OriginID]*watch, len(origins))
+	quota := len(origins)/int(interval/tick) + spareStarts // spreads a large fleet over the interval
 	for _, o := range origins {
 		w := before[o.ID]
 		if w == nil || !w.upSince.Equal(o.UpSince) {
 			w = &watch{upSince: o.UpSince}
 		}
-		if f.watches[o.ID] = w; w.busy || now.Before(w.due) {
+		if f.watches[o.ID] = w; w.busy || now.Before(w.due) || quota == 0 {
 			continue
 		}
+		quota--
 		w.busy, w.due = true, now.Add(interval-tick/2)
 		tasks.Go(func() { f.finish(w, f.poll(ctx, o.Origin, w)) })
 	}

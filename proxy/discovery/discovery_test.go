@@ -263,3 +263,19 @@ func TestHooksApplyAtOnceAndOutlastAnElection(t *testing.T) {
 		f.wantAfter(time.Second, "live/stays@a")
 	})
 }
+
+func TestPollsOfALargeFleetAreSpread(t *testing.T) {
+	run(t, func(f *fleet) {
+		for i := range 198 {
+			f.add(fmt.Sprint("o", i), "static")
+		}
+		f.lists("o99", "/live/cam/1") // the last by id
+		time.Sleep(600 * time.Millisecond)
+		f.with(func() {
+			if len(f.asked) > 70 {
+				f.t.Errorf("%d of 200 origins were asked at once", len(f.asked))
+			}
+		})
+		f.wantAfter(2*time.Second, "live/cam@o99")
+	})
+}
