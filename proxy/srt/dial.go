@@ -187,9 +187,9 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h, _ := wire.ParseHandshake(f.conclusion) // it has been parsed before
-	l.first = f.next
+	l.next = f.next
 	h.Cookie, h.PeerIP = cookie, wire.EncodeIP(l.upstream.addr.Addr())
-	h.SocketID, h.FirstPacket, h.Timestamp = l.callerID, l.first, f.clientClock.now()
+	h.SocketID, h.FirstPacket, h.Timestamp = l.callerID, l.next, f.clientClock.now()
 	if l.later {
 		h.Timestamp = wire.Micros(time.Since(l.started))
 	}
@@ -246,12 +246,17 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 		return nil, errMismatch
 	default:
 		l.originShift = f.originClock.now() - h.Timestamp
-		if f.next != l.first {
-			missed = wire.Drop(wire.Micros(time.Since(l.started)), h.SocketID, l.first, f.next)
+		if f.request.Publish && f.next != l.next {
+			missed = wire.Drop(wire.Micros(time.Since(l.started)), h.SocketID, l.next, f.next)
 		}
 		if len(f.legs) == 0 {
 			f.sustain()
 		}
+	}
+	if !f.request.Publish && len(f.legs) > 0 {
+		f.meeting = make(meeting)
+	} else if !f.request.Publish {
+		l.shift = f.next - l.next // the old leg may have failed during the handshake
 	}
 	l.originID, l.state, l.since = h.SocketID, relaying, time.Now()
 	f.legs = append(slices.Clip(f.legs), l)

@@ -43,10 +43,10 @@ func (f *flow) follow() {
 				f.end(err, toClient|toOrigin)
 			}
 		}
-		targets := f.session.Targets()
 		for _, l := range f.currentLegs() {
-			f.advance(l, targets.Role(l.origin.ID))
+			f.advance(l, f.session.Targets().Role(l.origin.ID))
 		}
+		targets := f.session.Targets()
 		for i := range targets {
 			if o := targets[i].Origin; targets[i].Role != proxy.Leaving && f.mayJoin(o) {
 				f.join(ctx, o)
@@ -73,7 +73,7 @@ func (f *flow) mayJoin(o lb.Origin) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.failed) == 0 && len(f.legs) > 0
+	return len(f.failed) == 0 && len(f.legs) > 0 && (f.request.Publish || len(f.legs) == 1)
 }
 
 // avoid gives the placement time to reflect a failure.
@@ -108,7 +108,7 @@ func (f *flow) failOver(ctx context.Context, from lb.Origin, cause error) error 
 		if err := f.session.Recover(ctx, from, cause); err != nil {
 			return err
 		}
-		if from = f.session.Origin(); f.uses(from) {
+		if from = f.session.Origin(); f.uses(from) || !f.request.Publish && len(f.currentLegs()) > 0 {
 			return nil
 		}
 		if cause = f.redial(ctx, from, proxy.Live); !errors.Is(cause, proxy.ErrUnreachable) {
@@ -117,28 +117,14 @@ func (f *flow) failOver(ctx context.Context, from lb.Origin, cause error) error 
 	}
 }
 
-// join connects to a further origin. A publisher feeds both. A player leaves the old one first,
-// because only one origin can number its packets.
+// join connects to a further origin. advance reports it after the join time.
 func (f *flow) join(ctx context.Context, o lb.Origin) {
-	if f.request.Publish {
-		if err := f.redial(ctx, o, proxy.Joining); err != nil {
-			f.avoid(o)
-			f.session.Joined(o, err)
-		}
-		time.AfterFunc(f.server.config.JoinTime, f.wake)
+	if err := f.redial(ctx, o, proxy.Joining); err != nil {
+		f.avoid(o)
+		f.session.Joined(o, err)
 		return
 	}
-	for _, l := range f.currentLegs() {
-		l.close(true, nil)
-	}
-	err := f.redial(ctx, o, proxy.Live)
-	if f.session.Joined(o, err); err == nil {
-		return
-	}
-	f.avoid(o)
-	if err = f.redial(ctx, f.session.Origin(), proxy.Live); err != nil {
-		f.end(err, toClient)
-	}
+	time.AfterFunc(f.server.config.JoinTime, f.wake)
 }
 
 func (f *flow) redial(ctx context.Context, o lb.Origin, role proxy.Role) error {
@@ -152,13 +138,15 @@ func (f *flow) advance(l *leg, role proxy.Role) {
 	switch config := &f.server.config; {
 	case role == proxy.Gone:
 		l.fail(proxy.ErrOriginLost)
-	case !f.request.Publish:
 	case l.role == proxy.Joining:
 		if time.Since(l.since) >= config.JoinTime {
 			l.role = proxy.Live
+			if legs := f.currentLegs(); !f.request.Publish && len(legs) > 1 {
+				legs[0].close(true, nil)
+			}
 			f.session.Joined(l.origin, nil)
 		}
-	case role != proxy.Leaving:
+	case role != proxy.Leaving, !f.request.Publish:
 		l.role = proxy.Live
 	case l.role != proxy.Leaving:
 		l.role, l.since = proxy.Leaving, time.Now()

@@ -30,7 +30,8 @@ type leg struct {
 	// Guarded by flow.mu. The first two are constant once the leg is up.
 	originID    uint32
 	originShift uint32 // added to the origin's timestamps
-	first       uint32 // sequence number
+	next        uint32 // the origin's sequence number after the newest media that it has sent
+	shift       uint32 // added to those numbers
 	state       legState
 	idle        time.Duration // since the last packet, in whole ticks
 	err         error         // why it has failed
@@ -75,8 +76,16 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 		f.next = wire.NextSequence(p, f.next)
 	}
 	legs := f.legs
+	if !f.request.Publish && len(legs) > 0 {
+		if legs = legs[:1]; legs[0].later {
+			wire.ShiftFeedback(p, -legs[0].shift, legs[0].next)
+		}
+	}
 	f.mu.Unlock()
-	if len(legs) > 0 {
+	if wire.IsA(p, wire.ControlShutdown) {
+		out.Flush() // end may close the socket
+		f.end(nil, toOrigin)
+	} else if len(legs) > 0 {
 		if isData {
 			f.session.Count(int64(len(p)-wire.HeaderSize), 0)
 		}
@@ -87,10 +96,6 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 			}
 		}
 		out.Queue(legs[0].upstream.socket, legs[0].translate(p, timestamp), datagram.Path{})
-	}
-	if wire.IsA(p, wire.ControlShutdown) {
-		out.Flush() // end may close the socket
-		f.end(nil, 0)
 	}
 }
 
@@ -133,6 +138,9 @@ func (l *leg) accept(p []byte) bool {
 	l.idle = 0
 	wire.SetTimestamp(p, wire.Timestamp(p)+l.originShift)
 	wire.SetDestination(p, f.caller.id)
+	if !f.request.Publish {
+		l.renumber(p)
+	}
 	switch {
 	case l != f.legs[0]: // only one origin paces a publisher, but each may ask for lost packets
 		return wire.IsA(p, wire.ControlNak)
@@ -170,7 +178,9 @@ func (l *leg) close(tellOrigin bool, failure error) bool {
 		return false
 	}
 	l.state, l.err = closed, failure
+	wasFirst := l == f.legs[0]
 	f.legs = slices.DeleteFunc(slices.Clone(f.legs), func(other *leg) bool { return other == l })
+	f.endMeeting(wasFirst)
 	if failure != nil {
 		f.failed = append(f.failed, l)
 	}

@@ -41,10 +41,10 @@ type Config struct {
 	// IdleTimeout ends a flow with a silent side. Default 30 s. SRT sends keepalives every second,
 	// and libsrt itself gives up after 5 s.
 	IdleTimeout time.Duration
-	// JoinTime is how long a publisher feeds a further origin before that counts as live. SRS refuses
+	// JoinTime is how long a flow is connected to a further origin before it relies on it. SRS refuses
 	// only after the handshake. Default 1 s.
 	JoinTime time.Duration
-	// Overlap is how long it then feeds the origin that it leaves. Default 4 s, which has a key frame
+	// Overlap is how long a publisher then feeds the origin that it leaves. Default 4 s, which has a key frame
 	// of most encoders: the relay does not read the media.
 	Overlap time.Duration
 

@@ -58,6 +58,7 @@ type flow struct {
 	legs                     []*leg        // relaying, and copied on write; the client hears the first
 	failed                   []*leg        // for follow
 	next                     uint32        // sequence number after the newest media
+	meeting                  meeting       // nil unless a player has two legs that are not aligned yet
 	clientClock, originClock clock         // as they are between the client and this peer
 	clientIdle               time.Duration // since the last packet, in whole ticks
 	woken, following, closed bool

@@ -58,17 +58,6 @@ func SetTimestamp(p []byte, t uint32) { binary.BigEndian.PutUint32(p[8:], t) }
 // Micros converts a duration to the unit of timestamps.
 func Micros(d time.Duration) uint32 { return uint32(d.Microseconds()) } //nolint:gosec // it wraps as the clock does
 
-// maxSequence is the mask of the 31-bit sequence numbers.
-const maxSequence = 1<<31 - 1
-
-// NextSequence returns the sequence number after the data packet p, or next if p is older than that.
-func NextSequence(p []byte, next uint32) uint32 {
-	if n := binary.BigEndian.Uint32(p); (n-next)&maxSequence < maxSequence/2 {
-		return (n + 1) & maxSequence
-	}
-	return next
-}
-
 // AppendControl appends a control packet. The timestamp is in microseconds since the sender's
 // start.
 func AppendControl(b []byte, c Control, timestamp, destination uint32, body ...uint32) []byte {

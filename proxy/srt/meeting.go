@@ -1,0 +1,64 @@
+package srt
+
+import (
+	"bytes"
+	"hash/crc32"
+
+	"srsx/proxy/srt/wire"
+)
+
+// maxMeeting bounds the packets that a meeting remembers: a second of 20 Mbit/s from each origin.
+const maxMeeting = 4096
+
+// meeting aligns the two legs of a player in a planned move. Origins pass a publisher's payloads on
+// unchanged, so one that both have sent gives the offset between their sequence numbers. Nothing is
+// buffered: the player asks for what it lacks after the change, and ignores what it gets twice.
+//
+// The key is a payload's checksum.
+type meeting map[uint32]sighting
+
+type sighting struct {
+	fromNext bool
+	sequence uint32
+}
+
+// see notes a data packet. Once the legs have met, it returns what to add to the next leg's numbers.
+func (m meeting) see(p []byte, fromNext bool) (shift uint32, met bool) {
+	const stuffing = "\x47\x1f\xff" // starts an MPEG-TS null packet; all are alike
+	payload := p[wire.HeaderSize:]
+	sum, sequence := crc32.ChecksumIEEE(payload), wire.Sequence(p)
+	switch other, seen := m[sum]; {
+	case seen && fromNext && !other.fromNext:
+		return other.sequence - sequence, true
+	case seen && !fromNext && other.fromNext:
+		return sequence - other.sequence, true
+	case len(m) < maxMeeting && !bytes.HasPrefix(payload, []byte(stuffing)):
+		m[sum] = sighting{fromNext, sequence}
+	}
+	return 0, false
+}
+
+// renumber gives a packet for a player the numbers that the player knows. flow.mu is held.
+func (l *leg) renumber(p []byte) {
+	f, isData := l.flow, !wire.IsControl(p)
+	if isData {
+		l.next = wire.NextSequence(p, l.next)
+	}
+	if l.shift != 0 {
+		wire.ShiftSent(p, l.shift)
+	}
+	if isData && f.meeting != nil {
+		if shift, met := f.meeting.see(p, l != f.legs[0]); met {
+			f.legs[1].shift, f.meeting = shift, nil
+		}
+	}
+}
+
+// endMeeting runs when one of the two legs has closed. If they have not met, the next one continues
+// the numbers, and the player may miss some media. f.mu is held.
+func (f *flow) endMeeting(oldClosed bool) {
+	if f.meeting != nil && oldClosed {
+		f.legs[0].shift = f.next - f.legs[0].next
+	}
+	f.meeting = nil
+}
