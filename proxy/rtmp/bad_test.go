@@ -289,7 +289,7 @@ func TestStalledOriginIsBlamedInTheLog(t *testing.T) {
 	if err := c.Publish("s"); err != nil {
 		t.Fatal(err)
 	}
-	frame := mediatest.Tag{Type: mediatest.TypeVideo, Data: append([]byte{0x27}, make([]byte, 1<<20)...)}
+	frame := mediatest.Tag{Type: mediatest.TypeVideo, Data: append([]byte{0x17, 1}, make([]byte, 1<<20)...)}
 	for c.WriteTag(frame) == nil { // until the peer gives up
 	}
 	c.Close()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -201,6 +202,7 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	return c.config.Opener.Open(ctx, proxy.Request{
 		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.acceptedAt, Shared: c.isShared(*s),
 		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases, TcURL: c.tcURL,
+		Movable: !c.isShared(*s),
 	})
 }
 
@@ -210,7 +212,7 @@ func (c *client) hops() string { return c.connectObject().Text(proxy.HopProperty
 // isShared reports whether the edge serves this client.
 func (c *client) isShared(s start) bool { return !s.publish && c.config.Edge != nil }
 
-// serve connects to the origin and relays. In pass-through mode it returns at once.
+// serve connects to the origin and starts the relay.
 func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 	up, err := c.openUpstream(ctx, session, s)
 	for err == nil {
@@ -227,21 +229,24 @@ func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 
 // relay runs an exchange whose start ended with err.
 func (c *client) relay(ctx context.Context, x *exchange, err error) {
-	up := x.up
-	defer up.stop()
-	if err == nil && x.refusal == "" && x.align() {
+	defer x.up.stop()
+	c.handedOff = true
+	switch {
+	case err != nil:
+		if err = cause(ctx, err); !isDeaf(err) {
+			c.refuse(statusOf(x.start, err))
+		}
+		_, _ = c.conn.Close(), x.up.Close()
+		x.finish(err)
+	case x.refusal == "" && x.align():
 		c.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
-		c.handedOff = true
 		x.startPassThrough(ctx)
-		return
-	}
-	if err == nil {
+	default:
 		c.config.Metrics.exchanges.WithLabelValues(asMessages).Inc()
-		defer context.AfterFunc(ctx, func() { c.conn.StopReading(time.Now()) })()
-		err = x.relayMessages()
+		client, origin := linkOf(c.conn), linkOf(x.up.conn)
+		c.dropSetupState(&x.start)
+		x.startBridge(client, origin, nil) //nolint:contextcheck // uses the session's
 	}
-	x.finish(cause(ctx, err))
-	_ = up.conn.Close()
 }
 
 // cause prefers the reason for a cancellation to the I/O error that it caused.
@@ -260,20 +265,19 @@ func (c *client) fail(session proxy.Session, s start, err error) {
 
 func (c *client) refuse(status *wire.Message) {
 	if c.conn.Send(status) == nil {
-		c.linger()
+		linger(c.conn.Conn, lingerTimeout)
 	}
 }
 
-// linger half-closes and drains the connection. Closing with unread bytes would reset it, and the
-// client could lose the last status.
-func (c *client) linger() {
-	const (
-		timeout  = 2 * time.Second
-		maxDrain = 1 << 20 // bytes that an encoder may have in flight
-	)
-	tcp, ok := listen.TCPConn(c.conn.Conn)
+const lingerTimeout = 2 * time.Second
+
+// linger half-closes and drains a connection. Closing with unread bytes would reset it, and the
+// other end could lose the last messages.
+func linger(conn net.Conn, timeout time.Duration) {
+	const maxDrain = 1 << 20 // bytes that an encoder may have in flight
+	tcp, ok := listen.TCPConn(conn)
 	if !ok || tcp.CloseWrite() != nil || tcp.SetReadDeadline(time.Now().Add(timeout)) != nil {
 		return
 	}
-	_, _ = io.CopyN(io.Discard, tcp, maxDrain) // until the client closes
+	_, _ = io.CopyN(io.Discard, tcp, maxDrain) // until the other end closes
 }

@@ -12,7 +12,9 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/listen"
+	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/splice"
 )
 
 var (
@@ -30,33 +32,40 @@ func (relayedRefusalError) Unwrap() error { return proxy.ErrRefused }
 // halfCloseTimeout lets the origin answer deleteStream after the client's EOF.
 const halfCloseTimeout = 500 * time.Millisecond
 
-// exchange relays between a client and its origin after publish or play. It passes chunks through
-// where it can (passthrough.go), and otherwise re-chunks each message.
+// exchange is a session after publish or play. Its chunks pass through while they can
+// (passthrough.go). Otherwise, and from the first change of origins on, a [bridge] carries it.
 type exchange struct {
 	client  *client
-	up      upstream
+	up      *upstream  // the first origin, until the relay starts
+	ids     translator // for the first origin
 	session proxy.Session
 	start   start
-	streams streamTable
-	reply   func(*wire.Message) error // to the client
 	chunks  passThrough
 	slot    *listen.Slot // the client's place in the connection limits
 
-	// Used by the client-to-origin direction.
-	otherStarts int // refused attempts to start another stream
+	// mu guards a bridge and what follows. In pass-through mode the relay orders all access.
+	mu sync.Mutex
 
-	// Used by the origin-to-client direction.
-	answered    bool   // the origin has answered publish or play
-	streamEnded bool   // the origin has announced the end of the stream
-	refusal     string // the origin's status if it refused
+	// What the client has asked for.
+	script      script
+	stopped     bool // it has unpublished, or closed its stream
+	paused      bool
+	otherStarts int             // refused attempts to start another stream
+	replies     []*wire.Message // their statuses, not sent yet
+	headers     headerCache     // of a publisher
+
+	// What the client has been told.
+	answered    bool            // the origin has answered publish or play
+	streamEnded bool            // the origin has announced the end of the stream
+	played      bool            // a player has got audio or video
+	refusal     string          // the origin's status if it refused
+	timeline    splice.Timeline // of a player
 }
 
 func newExchange(c *client, up *upstream, session proxy.Session, s start) *exchange {
-	client, origin := s.command.StreamID, up.streamID
-	if client == 0 || origin == 0 {
-		client, origin = 0, 0
+	return &exchange{
+		client: c, up: up, ids: newTranslator(c, up, s), session: session, start: s, script: newScript(c, s), slot: listen.SlotOf(c.conn.Conn),
 	}
-	return &exchange{client: c, up: *up, session: session, start: s, streams: newStreamTable(client, origin, c.streams), reply: c.conn.Reply}
 }
 
 // awaitStart forwards the origin's messages until it has answered publish or play.
@@ -75,7 +84,6 @@ func (x *exchange) awaitStart() error {
 			return err
 		}
 	}
-	client.SetLimit(wire.MaxMessage)
 	if err := errors.Join(client.SetReadDeadline(time.Time{}), origin.SetReadDeadline(time.Time{})); err != nil {
 		return fmt.Errorf("reach client and origin: %w", err)
 	}
@@ -94,71 +102,22 @@ func (x *exchange) forwardOne() error {
 			return err
 		}
 	}
-	pass, err := x.fromOrigin(m)
-	if err == nil && pass {
-		// A peer as the origin announces its final chunk size only now.
-		client.MatchChunkSize(origin)
-		err = failedWrite(client.Send(m))
+	if !x.ids.toClient(m) {
+		return nil
 	}
-	if err != nil {
-		return x.originError(err)
+	if m.IsMedia() {
+		x.session.Count(0, int64(len(m.Body)))
+		x.notePlayed(*m, len(m.Body))
+	}
+	x.recordStatus(statusInfo(m))
+	name := wire.CommandName(m)
+	x.answered = x.answered || m.IsMedia() || isReply(name) || name == "onStatus"
+	// A peer as the origin announces its final chunk size only now.
+	client.MatchChunkSize(origin)
+	if err = client.Send(m); err != nil {
+		return x.originError(writeError{err})
 	}
 	return nil
-}
-
-// relayMessages relays message by message until both directions have stopped.
-func (x *exchange) relayMessages() error {
-	client, origin := x.client.conn, x.up.conn
-	var idle time.Duration
-	if x.start.publish {
-		origin.UseLargeChunks()
-		idle = x.client.config.IdleTimeout
-	}
-	ended := make(chan error, 2) // the first error is the cause
-	var upwards sync.WaitGroup
-	upwards.Go(func() {
-		err := x.clientError(pump(client, origin, x.fromClient, idle))
-		ended <- err
-		if errors.Is(err, errClientLeft) {
-			origin.StopReading(time.Now().Add(halfCloseTimeout))
-			closeWrite(origin)
-		} else {
-			origin.StopReading(time.Now())
-		}
-	})
-	ended <- x.originError(pump(origin, client, x.fromOrigin, 0))
-	client.StopReading(time.Now())
-	upwards.Wait()
-	if x.refusal != "" { // regardless of which side closed first
-		return relayedRefusalError(x.refusal)
-	}
-	return <-ended
-}
-
-// pump copies the messages that filter passes. A failed write is a [writeError]. idle is the read
-// timeout; 0: none.
-func pump(from, to *wire.Conn, filter func(*wire.Message) (pass bool, err error), idle time.Duration) error {
-	// Flush only when a read has to wait, so that a burst costs one write.
-	flush := func() error { return failedWrite(to.Flush()) }
-	from.OnWait(flush)
-	defer flush() //nolint:errcheck // the first error counts
-	for extended := (time.Time{}); ; {
-		if idle > 0 && time.Since(extended) > idle/16 { // setting a deadline costs more than reading the clock
-			extended = time.Now()
-			_ = from.SetReadDeadline(extended.Add(idle)) // the read reports a closed connection
-		}
-		m, err := from.ReadMessage()
-		if err != nil {
-			return err
-		}
-		pass, err := filter(m)
-		if err != nil {
-			return err
-		}
-		if pass {
-			to.Queue(m)
-		}
-	}
 }
 
 // writeError marks a failure of the destination.
@@ -166,22 +125,24 @@ type writeError struct{ error }
 
 func (w writeError) Unwrap() error { return w.error }
 
-func failedWrite(err error) error {
-	if err != nil {
-		return writeError{err}
+// relayError classifies the end of one of the two sides of a relay.
+func (x *exchange) relayError(end relay.End) error {
+	err := end.Err
+	if end.Writing {
+		err = writeError{err}
 	}
-	return nil
+	if (end.Side == relay.Client) != end.Writing {
+		return x.clientError(err)
+	}
+	return x.originError(err)
 }
 
 // clientError classifies an error of the client-to-origin direction.
 func (x *exchange) clientError(err error) error {
 	var w writeError
-	var reply wire.ReplyError
 	switch {
 	case errors.As(err, &w):
 		return fmt.Errorf("write to origin: %w", w.error)
-	case errors.As(err, &reply) && isTimeout(err):
-		return proxy.ErrSlow
 	case isGone(err):
 		return errClientLeft
 	case isTimeout(err) && x.start.publish:
@@ -210,22 +171,35 @@ func (x *exchange) originError(err error) error {
 	}
 }
 
-// finish sends the client a final status where possible, and ends the session.
+// isDeaf reports whether the client would not read another message after err.
+func isDeaf(err error) bool { return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow) }
+
+// lastStatus returns what tells the client about err, or nil if the origin has done that.
+func (x *exchange) lastStatus(err error) *wire.Message {
+	if x.refusal != "" || errors.Is(err, errOriginEnded) && x.streamEnded {
+		return nil
+	}
+	return statusOf(x.start, err)
+}
+
+// finish ends the session.
 func (x *exchange) finish(err error) {
-	c := x.client
+	publishing := x.start.publish && x.answered && !x.stopped
 	switch {
+	case x.refusal != "": // regardless of which side closed first
+		err = relayedRefusalError(x.refusal)
+	case errors.Is(err, errClientLeft) && publishing:
+		err = proxy.ErrPublisherLost
 	case errors.Is(err, errClientLeft):
 		err = nil
-	case c.conn == nil, errors.Is(err, proxy.ErrSlow): // the client would not read it
-	case errors.Is(err, proxy.ErrRefused), errors.Is(err, errOriginEnded) && x.streamEnded: // the origin has sent its own status
-		c.linger()
-	default:
-		c.refuse(statusOf(x.start, err))
-	}
-	if x.start.publish && errors.Is(err, errOriginClosed) { // how SRS refuses a second publisher
+	case errors.Is(err, errOriginClosed) && x.start.publish && !x.answered: // how SRS refuses a second publisher
 		err = fmt.Errorf("%w: %w", err, proxy.ErrRefused)
+	case errors.Is(err, proxy.ErrRefused) && x.answered: // by a later origin, so the hooks must hear of an end
+		err = errors.New(err.Error())
 	}
 	x.session.End(err)
+	x.slot.Release()
+	x.client.onClose()
 }
 
 // isGone reports whether the other end closed or reset the connection.
@@ -241,10 +215,4 @@ func isGone(err error) bool {
 func isTimeout(err error) bool {
 	var timeout interface{ Timeout() bool }
 	return errors.As(err, &timeout) && timeout.Timeout()
-}
-
-func closeWrite(conn *wire.Conn) {
-	if tcp, ok := listen.TCPConn(conn.Conn); ok {
-		_ = tcp.CloseWrite()
-	}
 }

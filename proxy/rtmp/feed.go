@@ -89,7 +89,7 @@ func playStatus(m *wire.Message) (started bool, err error) {
 	switch {
 	case info.Text("level") == "error":
 		return false, refusedError{"play", info}
-	case code == "NetStream.Play.UnpublishNotify", code == "NetStream.Play.Stop":
+	case isEndOfPlay(code):
 		return false, io.EOF
 	default:
 		return strings.HasSuffix(code, ".Start"), nil
@@ -131,6 +131,13 @@ const sampleAccess = "\x02\x00\x11|RtmpSampleAccess"
 // MediaOf copies a media message for viewers. It strips @setDataFrame from metadata and drops
 // |RtmpSampleAccess, which only Flash uses.
 func MediaOf(m *wire.Message) (edge.Message, bool) {
+	media, ok := viewOf(m)
+	media.Data = bytes.Clone(media.Data)
+	return media, ok
+}
+
+// viewOf is [MediaOf] without the copy.
+func viewOf(m *wire.Message) (edge.Message, bool) {
 	const verb = "\x02\x00\x0d@setDataFrame"
 	kind, body := m.Type, m.Body
 	switch m.Type {
@@ -145,5 +152,5 @@ func MediaOf(m *wire.Message) (edge.Message, bool) {
 	default:
 		return edge.Message{}, false
 	}
-	return edge.Message{Type: kind, Timestamp: m.Timestamp, Data: bytes.Clone(body)}, true
+	return edge.Message{Type: kind, Timestamp: m.Timestamp, Data: body}, true
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/splice"
 )
 
 var errTooManyStarts = errors.New("too many starts of other streams")
@@ -13,118 +14,94 @@ var errTooManyStarts = errors.New("too many starts of other streams")
 // maxOtherStarts bounds a session's attempts to start other streams.
 const maxOtherStarts = 16
 
-// fromClient filters a message on its way to the origin.
+// fromClient checks a client's message and notes what it asks for. It may add to x.replies.
 func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
 	if wire.IsDisguised(m) {
 		return false, wire.ErrDisguised
 	}
-	pass = true
-	switch m.Type {
-	case wire.TypeAudio, wire.TypeVideo, wire.TypeAggregate, wire.TypeData, wire.TypeDataAMF3:
-		x.session.Count(int64(len(m.Body)), 0)
-	case wire.TypeUserControl:
-		translateEvent(m, x.streams.atOrigin)
-	case wire.TypeCommand, wire.TypeCommandAMF3:
-		pass, err = x.clientCommand(m)
-	}
-	m.StreamID = x.streams.atOrigin(m.StreamID)
-	return pass, err
-}
-
-func (x *exchange) clientCommand(m *wire.Message) (pass bool, err error) {
-	name := wire.CommandName(m)
-	if !isStart(name) && !isAnnouncement(name) && name != "play2" && name != "createStream" && name != "deleteStream" {
+	if m.IsMedia() {
 		return true, nil
 	}
+	name := wire.CommandName(m)
+	namesStream := isStart(name) || isAnnouncement(name) || name == "play2"
 	command, err := wire.ParseCommand(m)
-	if err != nil {
+	switch {
+	case err != nil && (namesStream || name == "createStream" || name == "deleteStream"):
 		return false, err
-	}
-	switch name {
-	case "createStream":
-		return true, x.streams.create(command.Transaction)
-	case "deleteStream":
-		x.deleteStream(m, command)
+	case !namesStream || x.client.isAdmitted(x.start, command):
+		x.recordCommand(rawCommand{command, m})
 		return true, nil
+	case isAnnouncement(name):
+		return false, nil
+	case x.otherStarts == maxOtherStarts:
+		return false, errTooManyStarts
 	default:
-		admitted := x.client.isAdmitted(x.start, command)
-		if admitted || isAnnouncement(name) {
-			return admitted, nil
-		}
-		return false, x.refuseOther(command)
+		x.otherStarts++
+		x.replies = append(x.replies, otherStreamStatus(command))
+		return false, nil
 	}
 }
 
-// deleteStream translates the stream ID in the command.
-func (x *exchange) deleteStream(m *wire.Message, command wire.Command) {
-	id := uint32(command.Number(0))
-	if origin := x.streams.atOrigin(id); origin != id {
-		command.Args[0] = float64(origin)
-		m.Body = command.Message(m.CSID).Body
+// recordCommand keeps what another origin would have to know.
+func (x *exchange) recordCommand(s rawCommand) {
+	switch own := &x.start.command.StreamID; s.command.Name {
+	case "publish", "play":
+		x.stopped, x.paused, x.headers = false, false, headerCache{}
+		*own, x.script.restart = s.command.StreamID, clone(s.message)
+	case "pause":
+		x.paused = s.command.Bool(0)
+	case "FCUnpublish", "closeStream":
+		x.stopped = true
+	case "deleteStream":
+		x.stopped = x.stopped || *own == 0 || uint32(s.command.Number(0)) == *own
 	}
-	x.streams.remove(id)
 }
 
-// refuseOther refuses a stream or direction that the client was not admitted to.
-func (x *exchange) refuseOther(command wire.Command) error {
-	if x.otherStarts++; x.otherStarts > maxOtherStarts {
-		return errTooManyStarts
+// statusInfo returns the info object of an onStatus command, which is empty for anything else.
+func statusInfo(m *wire.Message) wire.Object {
+	if m.IsMedia() || wire.CommandName(m) != "onStatus" {
+		return wire.Object{}
 	}
-	return x.reply(otherStreamStatus(command))
+	command, _ := wire.ParseCommand(m)
+	return command.Info(0)
 }
 
-// fromOrigin filters a message on its way to the client.
-func (x *exchange) fromOrigin(m *wire.Message) (pass bool, err error) {
-	pass = true
-	switch m.Type {
-	case wire.TypeAudio, wire.TypeVideo, wire.TypeAggregate, wire.TypeData, wire.TypeDataAMF3:
-		x.session.Count(0, int64(len(m.Body)))
-		x.answered = true
-	case wire.TypeUserControl:
-		translateEvent(m, x.streams.atClient)
-	case wire.TypeCommand, wire.TypeCommandAMF3:
-		pass, err = x.originCommand(m)
-	}
-	m.StreamID = x.streams.atClient(m.StreamID)
-	return pass, err
-}
-
-// originCommand passes commands that it cannot parse: the client may understand them.
-func (x *exchange) originCommand(m *wire.Message) (pass bool, err error) {
-	name := wire.CommandName(m)
-	if !isReply(name) && name != "onStatus" {
-		return true, nil
-	}
-	command, err := wire.ParseCommand(m)
-	if err != nil {
-		return true, nil //nolint:nilerr // see above
-	}
-	if name == "onStatus" {
-		x.recordStatus(command.Info(0))
-		x.answered = true
-		return true, nil
-	}
-	if x.up.unanswered.remove(command.Transaction) {
-		return false, nil // this peer has already answered
-	}
-	if id, ok := streamOf(command); !ok {
-		x.streams.failed(command.Transaction)
-	} else if client, ok := x.streams.created(command.Transaction, id); ok && client != id {
-		command.Args[0] = float64(client)
-		m.Body = command.Message(m.CSID).Body
-	}
-	x.answered = true
-	return true, nil
-}
-
+// recordStatus notes a status that the client gets.
 func (x *exchange) recordStatus(info wire.Object) {
 	code := info.Text("code")
 	switch {
 	case info.Text("level") == "error" && !x.answered:
 		x.refusal = strings.TrimSpace(fmt.Sprintf("%s %s", code, info.Text("description")))
-	case code == "NetStream.Play.UnpublishNotify" || code == "NetStream.Play.Stop" || code == "NetStream.Unpublish.Success":
+	case isEndOfPlay(code) || code == "NetStream.Unpublish.Success":
 		x.streamEnded = true
-	case strings.HasSuffix(code, ".Start"):
+	case strings.HasSuffix(code, ".Start"), code == "NetStream.Play.PublishNotify":
 		x.streamEnded = false
 	}
+}
+
+func isEndOfPlay(code string) bool {
+	return code == "NetStream.Play.UnpublishNotify" || code == "NetStream.Play.Stop"
+}
+
+// announcesEnd reports whether an origin tells a player, unasked, that the publisher has left.
+func (x *exchange) announcesEnd(m *wire.Message) bool {
+	return !x.start.publish && !x.stopped && !x.paused &&
+		(m.IsEvent(wire.EventStreamEOF) || isEndOfPlay(statusInfo(m).Text("code")))
+}
+
+// notePlayed is the [wire.Observer] for media that a player gets unchanged.
+func (x *exchange) notePlayed(m wire.Message, size int) (wantsAll bool) {
+	if m.Type != wire.TypeAggregate {
+		if media, ok := viewOf(&m); ok {
+			x.timeline.Note(media, size)
+			x.played = x.played || media.Type != splice.Data
+		}
+		return false
+	}
+	for part := range m.Parts {
+		if part.Type != wire.TypeAggregate {
+			x.notePlayed(part, len(part.Body))
+		}
+	}
+	return false
 }

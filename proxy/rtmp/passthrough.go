@@ -3,15 +3,9 @@ package rtmp
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net"
 	"slices"
 	"time"
 
-	"srsx/proxy"
-	"srsx/proxy/identify"
-	"srsx/proxy/listen"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -22,12 +16,16 @@ import (
 // firstMediaTimeout bounds the wait for the first frame, which then skips the relay's tick.
 const firstMediaTimeout = 50 * time.Millisecond
 
-// errInject stops the relay so that a message can be sent to the client.
-var errInject = errors.New("message to inject")
+// maxHeld bounds the bytes of incomplete messages from an origin: the largest one, with its headers.
+const maxHeld = 20 << 20
+
+// errNeedsBridge ends pass-through when this peer has more to do than to copy.
+var errNeedsBridge = errors.New("session needs a bridge")
 
 type passThrough struct {
 	up, down wire.Follower
-	pending  *wire.Message // set with errInject
+	taken    *wire.Message // from the origin, with wire.ErrTaken
+	broken   [2]error      // by side; a relay that ends for two reasons reports only one
 }
 
 // align prepares each side for the other's chunks, and reports whether they can pass unchanged.
@@ -36,7 +34,7 @@ func (x *exchange) align() bool {
 	up, down := origin.Expect(client), client.Expect(origin)
 	err := errors.Join(origin.Flush(), client.Flush()) // the next write reports it again
 	id := x.start.command.StreamID
-	sameIDs := x.client.streams <= 1 && x.streams.atOrigin(id) == id
+	sameIDs := x.client.streams <= 1 && x.ids.streams.atOrigin(id) == id
 	return up && down && sameIDs && err == nil
 }
 
@@ -45,141 +43,92 @@ func (x *exchange) startPassThrough(ctx context.Context) {
 	if x.start.publish { // awaitMedia has waited for a player
 		x.client.conn.Await(firstMediaTimeout)
 	}
-	client, origin := relay.Side{Conn: x.client.conn.Conn}, relay.Side{Conn: x.up.conn.Conn}
-	x.slot = listen.SlotOf(client.Conn)
-	x.chunks.up, client.Buffered = x.client.conn.Follow(x.fromClient)
+	config := x.client.config
+	client := relay.Side{
+		Conn: x.client.conn.Conn, Filter: x.followClient,
+		ReadTimeout: x.idleTimeout(), WriteTimeout: config.WriteTimeout, HalfCloseTimeout: halfCloseTimeout,
+	}
+	origin := relay.Side{Conn: x.up.conn.Conn, Filter: x.followOrigin, MaxHeld: maxHeld, WriteTimeout: config.WriteTimeout}
+	x.chunks.up, client.Buffered = x.client.conn.Follow(x.passFromClient)
+	x.chunks.down, origin.Buffered = x.up.conn.Follow(x.passFromOrigin)
 	x.chunks.up.Guard()
-	x.chunks.down, origin.Buffered = x.up.conn.Follow(x.fromOrigin)
-	x.reply = func(m *wire.Message) error {
-		x.chunks.pending = m
-		return errInject
+	x.chunks.down.HoldMedia()
+	if x.start.publish {
+		x.chunks.up.Observe(x.headers.observe)
+	} else {
+		x.chunks.down.Observe(x.notePlayed)
+		x.chunks.down.ShowEvents()
 	}
 	x.client.dropSetupState(&x.start)
-	x.up = upstream{unanswered: slices.Clone(x.up.unanswered)}
-	x.startRelay(ctx, client, origin)
-}
-
-// dropSetupState frees the memory that only the command phase needs.
-func (c *client) dropSetupState(s *start) {
-	c.conn, c.prelude, c.connect = nil, nil, wire.Command{}
-	s.rawCommand = rawCommand{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
-	s.target = identify.Target{Stream: s.target.Stream, Upstream: s.target.Upstream, Aliases: s.target.Aliases}
-}
-
-func (x *exchange) startRelay(ctx context.Context, client, origin relay.Side) {
-	config := x.client.config
-	client.WriteTimeout, origin.WriteTimeout = config.WriteTimeout, config.WriteTimeout
-	client.HalfCloseTimeout = halfCloseTimeout
-	if x.start.publish {
-		client.ReadTimeout = config.IdleTimeout
-	}
-	client.Filter = func(b []byte) (int, error) {
-		pass, err := x.chunks.up.Follow(b)
-		x.session.Count(x.chunks.up.Media(), 0)
-		return pass, err
-	}
-	origin.Filter = func(b []byte) (int, error) {
-		pass, err := x.chunks.down.Follow(b)
-		x.session.Count(0, x.chunks.down.Media())
-		return pass, err
-	}
+	x.up = nil
+	x.mu.Lock() // a bridge's Watch must come after this one
+	defer x.mu.Unlock()
 	running := config.Engine.Join(client, origin, x.relayEnded)
 	context.AfterFunc(ctx, func() { running.Stop(context.Cause(ctx)) }) // Session.End cancels ctx
+	x.session.Watch(func() { running.Pause(errNeedsBridge) })
 }
 
+// idleTimeout is how long the client may send nothing; 0: for ever.
+func (x *exchange) idleTimeout() time.Duration {
+	if x.start.publish {
+		return x.client.config.IdleTimeout
+	}
+	return 0
+}
+
+func (x *exchange) followClient(b []byte) (pass int, err error) {
+	pass, err = x.chunks.up.Follow(b)
+	x.session.Count(x.chunks.up.Media(), 0)
+	if x.chunks.broken[relay.Client] = err; err == nil && len(x.replies) > 0 {
+		err = errNeedsBridge
+	}
+	return pass, err
+}
+
+func (x *exchange) followOrigin(b []byte) (pass int, err error) {
+	pass, err = x.chunks.down.Follow(b)
+	x.session.Count(0, x.chunks.down.Media())
+	if errors.Is(err, wire.ErrTaken) {
+		return pass, errNeedsBridge
+	}
+	x.chunks.broken[relay.Origin] = err
+	return pass, err
+}
+
+func (x *exchange) passFromClient(m *wire.Message) (pass bool, err error) {
+	if pass, err = x.fromClient(m); pass {
+		err = x.ids.toOrigin(m)
+	}
+	return pass, err
+}
+
+func (x *exchange) passFromOrigin(m *wire.Message) (pass bool, err error) {
+	if x.announcesEnd(m) {
+		x.chunks.taken = m
+		return true, wire.ErrTaken
+	}
+	x.recordStatus(statusInfo(m))
+	return x.ids.toClient(m), nil
+}
+
+// relayEnded hands the connections to a bridge, unless the client is gone.
 func (x *exchange) relayEnded(end relay.End) {
-	ctx := x.session.Context()
-	err := cause(ctx, x.relayError(end))
-	if errors.Is(err, errInject) {
-		if err = x.inject(ctx, end); err == nil {
-			return
-		}
+	if err := cause(x.session.Context(), x.relayError(end)); isDeaf(err) {
+		x.finish(err)
+		return
 	}
-	if !errors.Is(err, errClientLeft) && !errors.Is(err, proxy.ErrSlow) {
-		if origin, _, takeErr := end.Take(relay.Origin); takeErr == nil {
-			defer origin.Close()
-			if client, takeErr := x.takeClient(end, origin); takeErr == nil {
-				defer client.Close()
-				x.client.conn = client
-			}
-		}
-	}
-	x.finish(err)
-	x.slot.Release()
-	x.client.onClose()
-}
-
-func (x *exchange) relayError(end relay.End) error {
-	err := end.Err
-	if end.Writing {
-		err = writeError{err}
-	}
-	if (end.Side == relay.Client) != end.Writing {
-		return x.clientError(err)
-	}
-	return x.originError(err)
-}
-
-// inject sends the pending message to the client and restarts the relay.
-func (x *exchange) inject(ctx context.Context, end relay.End) error {
-	origin, unsent, err := end.Take(relay.Origin)
+	client, err := takeLink(end, relay.Client, &x.chunks.up, x.chunks.down.ChunkSize())
 	if err != nil {
-		return fmt.Errorf("take origin connection: %w", err)
+		x.finish(err)
+		return
 	}
-	client, err := x.takeClient(end, origin)
+	origin, err := takeLink(end, relay.Origin, &x.chunks.down, x.chunks.up.ChunkSize())
 	if err != nil {
-		_ = origin.Close()
-		return x.originError(writeError{err})
+		_ = client.conn.Close()
+		x.finish(err)
+		return
 	}
-	x.chunks.pending.CSID = wire.CSIDInjected
-	if err = client.Send(x.chunks.pending); err == nil {
-		_, err = origin.Write(unsent)
-	}
-	if err = errors.Join(err, client.SetDeadline(time.Time{}), origin.SetDeadline(time.Time{})); err != nil {
-		_, _ = client.Close(), origin.Close()
-		return fmt.Errorf("resume after a refusal: %w", err)
-	}
-	x.startRelay(ctx, relay.Side{Conn: client.Conn, Buffered: end.Held(relay.Client)},
-		relay.Side{Conn: origin, Buffered: end.Held(relay.Origin)})
-	return nil
-}
-
-// takeClient takes the client's connection back and brings it to a chunk boundary.
-func (x *exchange) takeClient(end relay.End, origin net.Conn) (*wire.Conn, error) {
-	timeout := x.client.config.WriteTimeout
-	conn, unsent, err := end.Take(relay.Client)
-	if err != nil {
-		return nil, err
-	}
-	err = errors.Join(conn.SetDeadline(time.Now().Add(timeout)), origin.SetDeadline(time.Now().Add(halfCloseTimeout)))
-	if err == nil {
-		_, err = conn.Write(unsent)
-	}
-	if err == nil && len(end.Held(relay.Origin)) == 0 { // held bytes start at a boundary
-		err = x.finishChunk(conn, origin)
-	}
-	if err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return x.chunks.down.Conn(conn, timeout), nil
-}
-
-// finishChunk forwards the rest of the origin's current chunk.
-func (x *exchange) finishChunk(client io.Writer, origin io.Reader) error {
-	b := make([]byte, min(16<<10, x.chunks.down.Left()))
-	for len(b) > 0 {
-		n, err := origin.Read(b)
-		if err != nil {
-			return err
-		}
-		if _, err = x.chunks.down.Follow(b[:n]); err != nil {
-			return err
-		}
-		if _, err = client.Write(b[:n]); err != nil {
-			return err
-		}
-		b = b[:min(len(b), x.chunks.down.Left())]
-	}
-	return nil
+	client.passing, origin.passing = &passing{origin, x.followClient}, &passing{client, x.followOrigin}
+	ends := []relay.End{{Side: relay.Client, Err: x.chunks.broken[relay.Client]}, end, {Side: relay.Origin, Err: x.chunks.broken[relay.Origin]}}
+	x.startBridge(client, origin, slices.DeleteFunc(ends, func(e relay.End) bool { return e.Err == nil || errors.Is(e.Err, errNeedsBridge) }))
 }

@@ -3,17 +3,15 @@ package rtmp
 import (
 	"encoding/binary"
 	"slices"
-	"sync"
 
 	"srsx/proxy/rtmp/wire"
 )
 
 // streamTable translates message stream IDs. They can differ, because this peer assigns the client's
-// first IDs before it knows the origin. It is safe for concurrent use.
+// first IDs before it knows the origin.
 type streamTable struct {
 	assigned uint32 // the last ID that this peer assigned
 
-	mu       sync.Mutex // guards what follows
 	toOrigin ids
 	toClient ids
 	creating transactions // createStream commands
@@ -45,21 +43,17 @@ func newStreamTable(client, origin, assigned uint32) streamTable {
 	return streamTable{assigned: assigned, toOrigin: ids{{client, origin}}, toClient: ids{{origin, client}}}
 }
 
-func (s *streamTable) atOrigin(client uint32) uint32 { return s.lookUp(&s.toOrigin, client) }
+func (s *streamTable) atOrigin(client uint32) uint32 { return s.toOrigin.translate(client) }
 
-func (s *streamTable) atClient(origin uint32) uint32 { return s.lookUp(&s.toClient, origin) }
+func (s *streamTable) atClient(origin uint32) uint32 { return s.toClient.translate(origin) }
 
-func (s *streamTable) lookUp(table *ids, id uint32) uint32 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	id, _ = table.find(id)
+func (t ids) translate(id uint32) uint32 {
+	id, _ = t.find(id)
 	return id
 }
 
 // create records a createStream on its way to the origin.
 func (s *streamTable) create(transaction float64) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if len(s.creating)+len(s.toOrigin) >= maxStreams {
 		return errStreams
 	}
@@ -70,8 +64,6 @@ func (s *streamTable) create(transaction float64) error {
 // created returns the client's ID for a new stream; ok is false if the transaction was not a
 // createStream. If the origin reuses an ID, so does the client.
 func (s *streamTable) created(transaction float64, origin uint32) (client uint32, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if !s.creating.remove(transaction) {
 		return 0, false
 	}
@@ -98,15 +90,11 @@ func (s *streamTable) free(id uint32) uint32 {
 
 // failed forgets a createStream that the origin refused.
 func (s *streamTable) failed(transaction float64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.creating.remove(transaction)
 }
 
 // remove keeps the reverse mapping, since the origin may still send on the stream.
 func (s *streamTable) remove(client uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.toOrigin = s.toOrigin.without(client)
 }
 

@@ -55,7 +55,7 @@ func (e handshakeError) Unwrap() error { return e.error }
 const (
 	maxOrigins = 3 // that a session tries
 
-	// handshakeTimeout is short for edges, so that they fail over before their viewers give up.
+	// handshakeTimeout is short for edges and running sessions, so that they fail over before viewers give up.
 	handshakeTimeout = 3 * time.Second
 )
 
@@ -109,7 +109,7 @@ func (u *upstream) setTimeout(timeout time.Duration) {
 
 func (u *upstream) handshake(c *client, origin lb.Origin, s start) error {
 	u.setTimeout(c.config.StepTimeout)
-	if s.forEdge {
+	if s.forEdge || c.conn == nil {
 		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
 		defer u.setTimeout(c.config.StepTimeout)
 	}
@@ -153,7 +153,7 @@ func (u *upstream) replay(c *client, s start) error {
 	if u.streamID != 0 && first.StreamID != 0 { // some encoders publish on stream 0
 		first.StreamID = u.streamID
 	}
-	if c.conn != nil { // a pull has no client connection
+	if c.conn != nil { // otherwise no chunks will pass through
 		u.conn.Expect(c.conn)
 	}
 	if err := u.conn.Send(&first); err != nil {

@@ -25,9 +25,8 @@ type Conn struct {
 	net.Conn
 	*buffers // nil after Follow
 
-	onWait           func() error
-	ackWindow, acked uint64
-	lastControl      Message // see Expect
+	acks        acks
+	lastControl Message // see Expect
 
 	deadline sync.Mutex // guards stop
 	stop     time.Time  // see StopReading
@@ -43,7 +42,6 @@ type Conn struct {
 // NewConn wraps a connection. writeTimeout bounds each write to the network; 0: no limit.
 func NewConn(conn net.Conn, writeTimeout time.Duration) *Conn {
 	c := &Conn{Conn: conn, writeTimeout: writeTimeout, chunkSize: defaultChunkSize}
-	c.onWait = c.Flush
 	c.buffers, _ = bufferPool.Get().(*buffers)
 	c.reader.r.Reset(source{c})
 	return c
@@ -74,11 +72,11 @@ func (c *Conn) releaseBuffers() {
 	c.buffers = nil
 }
 
-// source calls onWait before each read from the network.
+// source flushes before each read from the network.
 type source struct{ conn *Conn }
 
 func (s source) Read(b []byte) (int, error) {
-	if err := s.conn.onWait(); err != nil {
+	if err := s.conn.Flush(); err != nil {
 		return 0, err
 	}
 	return s.conn.Conn.Read(b)
@@ -97,9 +95,6 @@ func (c *Conn) Write(b []byte) (int, error) {
 	c.out = append(c.out, b...)
 	return len(b), nil
 }
-
-// OnWait replaces the Flush before each network read. Do not call it during a read.
-func (c *Conn) OnWait(f func() error) { c.onWait = f }
 
 // SetLimit bounds the messages read from now on; see [Reader.SetLimit].
 func (c *Conn) SetLimit(n int) { c.reader.SetLimit(n) }
@@ -159,20 +154,6 @@ func (c *Conn) AwaitClose() error {
 	return err
 }
 
-// ReplyError is a write error that occurred while reading, such as for a pong.
-type ReplyError struct{ error }
-
-// Unwrap returns the failed write's error.
-func (e ReplyError) Unwrap() error { return e.error }
-
-// Reply is Send, but fails with a [ReplyError].
-func (c *Conn) Reply(m *Message) error {
-	if err := c.Send(m); err != nil {
-		return ReplyError{fmt.Errorf("reply: %w", err)}
-	}
-	return nil
-}
-
 // ReadMessage returns the next message, which is valid until the next call. It handles protocol
 // control messages and pings itself.
 func (c *Conn) ReadMessage() (*Message, error) {
@@ -181,8 +162,10 @@ func (c *Conn) ReadMessage() (*Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err = c.acknowledge(); err != nil {
-			return nil, err
+		if ack := c.acks.due(c.reader.total); ack != nil {
+			if err = c.Send(ack); err != nil {
+				return nil, err
+			}
 		}
 		c.saveControl(m)
 		handled, err := c.handleControl(m)
@@ -207,13 +190,13 @@ func (c *Conn) handleControl(m *Message) (handled bool, err error) {
 		c.reader.Abort(value)
 		return true, nil
 	case TypeWindowAckSize:
-		c.ackWindow = uint64(value)
+		c.acks.window = uint64(value)
 		return true, nil
 	case TypeAck, TypePeerBandwidth:
 		return true, nil
 	case TypeUserControl:
 		if pong := Pong(m); pong != nil {
-			return true, c.Reply(pong)
+			return true, c.Send(pong)
 		}
 		return false, nil
 	default:
@@ -221,14 +204,16 @@ func (c *Conn) handleControl(m *Message) (handled bool, err error) {
 	}
 }
 
-// acknowledge sends two acknowledgements for each window, so that the sender never stalls.
-func (c *Conn) acknowledge() error {
-	total := c.reader.total
-	if c.ackWindow == 0 || total-c.acked < max(c.ackWindow/2, 4096) {
+// acks tracks the acknowledgements that a sender is owed, in bytes (RTMP 1.0 section 5.4.3).
+type acks struct{ window, acked uint64 }
+
+// due returns two acknowledgements for each window, so that the sender never stalls, and else nil.
+func (a *acks) due(total uint64) *Message {
+	if a.window == 0 || total-a.acked < max(a.window/2, 4096) {
 		return nil
 	}
-	c.acked = total
-	return c.Reply(controlMessage(TypeAck, uint32(total)))
+	a.acked = total
+	return controlMessage(TypeAck, uint32(total))
 }
 
 // Queue buffers messages.

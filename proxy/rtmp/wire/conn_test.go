@@ -52,28 +52,15 @@ func TestStopReadingWakesAReader(t *testing.T) {
 	})
 }
 
-// A relay flushes there. An error ends the read.
-func TestOnWaitIsCalledBeforeEachWait(t *testing.T) {
-	a, b := pair(t, time.Second)
-	waits := 0
-	a.OnWait(func() error { waits++; return nil })
-	var sending sync.WaitGroup
-	frame := &wire.Message{Type: wire.TypeVideo, CSID: 6, StreamID: 1, Body: []byte("x")}
-	sending.Go(func() { _ = b.Send(frame, frame, frame) }) // one write
-	for range 3 {
-		if _, err := a.ReadMessage(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	sending.Wait()
-	if waits != 1 {
-		t.Errorf("%d waits for three messages of one write; want 1", waits)
-	}
-	broken := errors.New("other side is gone")
-	a.OnWait(func() error { return broken })
-	if _, err := a.ReadMessage(); !errors.Is(err, broken) {
-		t.Errorf("read = %v; want the error of OnWait", err)
-	}
+// watchedConn calls a function before each read.
+type watchedConn struct {
+	net.Conn
+	before func()
+}
+
+func (c watchedConn) Read(b []byte) (int, error) {
+	c.before()
+	return c.Conn.Read(b)
 }
 
 func TestPingsAreAnsweredAndWindowsAcknowledged(t *testing.T) {
@@ -114,16 +101,16 @@ func TestPingsAreAnsweredAndWindowsAcknowledged(t *testing.T) {
 	}
 }
 
-// A client that pings without reading must be distinguishable from a silent one.
-func TestFailedPongIsAReplyError(t *testing.T) {
+// A client that pings without reading must not block the reader for ever.
+func TestFailedPongEndsTheRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t, time.Second)
 		go func() {
 			_ = b.Send(&wire.Message{Type: wire.TypeUserControl, CSID: 2, Body: []byte{0, wire.EventPing, 0, 0, 0, 1}})
 		}()
 		_, err := a.ReadMessage()
-		if !errors.As(err, new(wire.ReplyError)) || !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("read = %v; want a ReplyError for the deadline", err)
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("read = %v; want the deadline", err)
 		}
 	})
 }
@@ -220,7 +207,7 @@ func TestAwaitedBytesAreReadAhead(t *testing.T) {
 				t.Errorf("sent after %s: waited %s", sent, waited)
 			}
 			buffered := true
-			a.OnWait(func() error { buffered = false; return nil })
+			a.Conn = watchedConn{a.Conn, func() { buffered = false }}
 			if _, err := a.ReadMessage(); err != nil || buffered != (sent < timeout) {
 				t.Errorf("sent after %s: buffered %v, %v", sent, buffered, err)
 			}
@@ -233,7 +220,8 @@ func TestWriteTimeoutMeasuresProgressAndIsFinal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t, time.Second)
 		frame := &wire.Message{Type: wire.TypeVideo, CSID: 6, Body: make([]byte, 1<<20)}
-		b.OnWait(func() error { time.Sleep(10 * time.Millisecond); return nil })
+		plain := b.Conn
+		b.Conn = watchedConn{plain, func() { time.Sleep(10 * time.Millisecond) }}
 		go func() { _, _ = b.ReadMessage() }()
 		if err := a.Send(frame); err != nil {
 			t.Errorf("Send to a slow reader = %v", err)
@@ -241,7 +229,7 @@ func TestWriteTimeoutMeasuresProgressAndIsFinal(t *testing.T) {
 		if err := a.Send(frame); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("Send to a stalled reader = %v; want a timeout", err)
 		}
-		go func() { _, _ = io.Copy(io.Discard, b.Conn) }()
+		go func() { _, _ = io.Copy(io.Discard, plain) }()
 		if a.Send(frame) == nil {
 			t.Error("Send succeeded after a failed write")
 		}

@@ -24,7 +24,7 @@ func mayDisguise(kind uint8) bool {
 // finds commands in data messages, shared objects and aggregates.
 func IsDisguised(m *Message) bool {
 	if m.Type == TypeAggregate {
-		return isDisguisedInAggregate(m.Body)
+		return isDisguisedInAggregate(m)
 	}
 	if !mayDisguise(m.Type) {
 		return false
@@ -53,14 +53,9 @@ func leadingName(m *Message) []byte {
 
 // isDisguisedInAggregate reports whether an aggregate (RTMP 1.0 section 7.1.6) has more in it
 // than media and plain data.
-func isDisguisedInAggregate(body []byte) bool {
-	const header, trailer = 11, 4 // bytes around each part
-	for len(body) >= header {
-		end := header + int(uint24(body[1:]))
-		if end > len(body) {
-			return false // no origin reads it
-		}
-		switch part := (Message{Type: body[0], Body: body[header:end]}); part.Type {
+func isDisguisedInAggregate(m *Message) bool {
+	for part := range m.Parts {
+		switch part.Type {
 		case TypeSetChunkSize, TypeAbort, TypeCommand, TypeCommandAMF3, TypeAggregate:
 			return true
 		default:
@@ -68,7 +63,6 @@ func isDisguisedInAggregate(body []byte) bool {
 				return true
 			}
 		}
-		body = body[min(end+trailer, len(body)):]
 	}
 	return false
 }

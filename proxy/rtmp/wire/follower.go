@@ -4,19 +4,24 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"net"
-	"time"
+	"slices"
 )
 
 // ErrSplitName means that a command to mask has its name split. No real client uses such small
 // chunks.
 var ErrSplitName = errors.New("name of a command is in several chunks")
 
+// ErrTaken, from a filter, stops a [Follower] after the message, which does not pass.
+var ErrTaken = errors.New("message is taken out of the chunks")
+
 // Follower parses chunks that pass through unchanged. It holds back each command until that is
 // complete and can be filtered. It is not safe for concurrent use.
 type Follower struct {
-	chunks chunkParser
-	filter func(m *Message) (pass bool, err error)
+	chunks  chunkParser
+	filter  func(m *Message) (pass bool, err error)
+	observe Observer
+	total   uint64 // bytes parsed
+	acks    acks   // for a later Decoder
 
 	current *chunkStream // of the current chunk
 	left    int          // bytes missing from the current chunk
@@ -26,8 +31,10 @@ type Follower struct {
 	seen    int // held bytes that are already parsed
 
 	events  bool // see ShowEvents
+	whole   bool // see HoldMedia
+	closing bool // see Finish
 	guarded bool // see Guard
-	copied  int  // total length of the messages that Guard is copying
+	copied  int  // total length of the messages that are copied and not held
 }
 
 // Follow returns how many bytes of b may pass. The next call must start with the rest.
@@ -35,6 +42,9 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 	start, next := 0, f.seen // offsets of the held bytes and of the new ones
 	for err == nil && next < len(b) {
 		if f.left == 0 {
+			if f.closing && f.AtBoundary() {
+				break
+			}
 			cs, n, headerErr := f.chunks.header(b[next:])
 			if headerErr != nil || next+n > len(b) {
 				err = headerErr
@@ -44,7 +54,7 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 				start = next
 			}
 			next += n
-			if f.begin(cs, next-start); f.copied > MaxMessage {
+			if f.begin(cs, next-start, b[next:]); f.copied > MaxMessage {
 				return start, ErrMessageSize
 			}
 		}
@@ -58,32 +68,55 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 			err = f.complete(b[start:])
 		}
 	}
-	if f.holding == 0 {
+	if f.holding == 0 && !errors.Is(err, ErrTaken) {
 		start = next
 	}
+	f.total += uint64(next - f.seen)
 	f.seen = next - start
 	return start, err
 }
 
-// begin starts a chunk whose payload is at offset within the held bytes.
-func (f *Follower) begin(cs *chunkStream, offset int) {
+// begin starts a chunk whose payload is at offset within the held bytes. rest starts with
+// what has arrived of it.
+func (f *Follower) begin(cs *chunkStream, offset int, rest []byte) {
 	f.current, f.left = cs, f.chunks.payload(cs)
 	if cs.received > 0 {
 		return
 	}
 	switch {
 	case f.isHeld(cs.message.Type):
-		cs.message.Body, cs.offset = []byte{}, offset
+		cs.message.Body = []byte{}
+		fallthrough
+	case f.whole:
+		cs.held, cs.offset = true, offset
 		f.holding++
-	case f.guarded && mayDisguise(cs.message.Type):
+	case f.guarded && mayDisguise(cs.message.Type), f.show(cs, rest):
 		cs.message.Body = []byte{}
 		f.copied += cs.length
 	}
 }
 
-// isHeld reports whether messages of a type pass only when complete.
+// Observer sees a media message of size bytes. m.Body may be only its start, and is valid during the
+// call. If the result is true, and without HoldMedia, it sees the whole message later.
+type Observer func(m Message, size int) (wantsAll bool)
+
+// Observe sets the observer.
+func (f *Follower) Observe(o Observer) { f.observe = o }
+
+// show shows the observer a message's first chunk, with which b starts.
+func (f *Follower) show(cs *chunkStream, b []byte) (wantsAll bool) {
+	m := cs.message
+	m.Body = b[:min(len(b), cs.length, f.chunks.size)]
+	return f.observe != nil && m.IsMedia() && f.observe(m, cs.length)
+}
+
+// HoldMedia holds back every message until it is complete, so that a sender that dies leaves no torn
+// frame. The observer sees it only then.
+func (f *Follower) HoldMedia() { f.whole = true }
+
+// isHeld reports whether the follower needs messages of a type whole.
 func (f *Follower) isHeld(kind uint8) bool {
-	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeCommand || kind == TypeCommandAMF3 ||
+	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeWindowAckSize || kind == TypeCommand || kind == TypeCommandAMF3 ||
 		f.events && kind == TypeUserControl
 }
 
@@ -93,13 +126,12 @@ func (f *Follower) ShowEvents() { f.events = true }
 // release forgets a chunk stream's current message.
 func (f *Follower) release(cs *chunkStream) {
 	switch {
-	case cs.message.Body == nil:
-	case f.isHeld(cs.message.Type):
+	case cs.held:
 		f.holding--
-	default:
+	case cs.message.Body != nil:
 		f.copied -= cs.length
 	}
-	cs.received, cs.message.Body = 0, nil
+	cs.received, cs.message.Body, cs.held = 0, nil, false
 }
 
 func (f *Follower) consume(b []byte) {
@@ -114,7 +146,12 @@ func (f *Follower) consume(b []byte) {
 }
 
 func (f *Follower) complete(held []byte) error {
-	if !f.isHeld(f.current.message.Type) {
+	if cs := f.current; !f.isHeld(cs.message.Type) {
+		if cs.held {
+			f.show(cs, held[cs.offset:])
+		} else if cs.message.Body != nil && f.observe != nil {
+			f.observe(cs.message, cs.length)
+		}
 		f.release(f.current)
 		return nil
 	}
@@ -128,6 +165,9 @@ func (f *Follower) complete(held []byte) error {
 		}
 		return err
 	case len(m.Body) < 4:
+		return nil
+	case m.Type == TypeWindowAckSize:
+		f.acks.window = uint64(binary.BigEndian.Uint32(m.Body))
 		return nil
 	case m.Type == TypeSetChunkSize:
 		return f.chunks.setSize(binary.BigEndian.Uint32(m.Body))
@@ -162,12 +202,13 @@ func (f *Follower) Media() int64 {
 	return n
 }
 
-// Left returns the number of bytes until the next chunk boundary.
-func (f *Follower) Left() int { return f.left }
+// Finish makes Follow stop as soon as it is [Follower.AtBoundary].
+func (f *Follower) Finish() { f.closing = true }
 
-// Conn wraps conn for injecting messages, with the current chunk size.
-func (f *Follower) Conn(conn net.Conn, writeTimeout time.Duration) *Conn {
-	c := NewConn(conn, writeTimeout)
-	c.chunkSize = f.chunks.size
-	return c
+// AtBoundary reports whether every message that has begun is complete.
+func (f *Follower) AtBoundary() bool {
+	return f.left == 0 && !slices.ContainsFunc(f.chunks.streams, func(cs chunkStream) bool { return cs.received > 0 })
 }
+
+// ChunkSize returns the sender's chunk size.
+func (f *Follower) ChunkSize() int { return f.chunks.size }

@@ -17,6 +17,7 @@ type chunkStream struct {
 	extended bool   // that field was extended
 	absolute bool   // that header had format 0
 	started  bool   // a complete header has arrived
+	held     bool   // a Follower holds the message back
 	offset   int    // of the payload within a Follower's held bytes
 }
 

@@ -37,12 +37,11 @@ const (
 
 // Chunk streams that this side writes on.
 const (
-	CSIDControl  = 2
-	CSIDCommand  = 3
-	CSIDStatus   = 5
-	CSIDAudio    = 6
-	CSIDVideo    = 7
-	CSIDInjected = 63 // for messages injected between relayed chunks; origins do not use it
+	CSIDControl = 2
+	CSIDCommand = 3
+	CSIDStatus  = 5
+	CSIDAudio   = 6
+	CSIDVideo   = 7
 )
 
 // Message is one RTMP message (RTMP 1.0 section 5.3, 6.1).
@@ -62,6 +61,32 @@ func (m *Message) IsMedia() bool {
 	default:
 		return false
 	}
+}
+
+// Parts yields the complete messages in an aggregate (RTMP 1.0 section 7.1.6), or else m itself.
+func (m *Message) Parts(yield func(Message) bool) {
+	const header, trailer = 11, 4 // bytes around each part
+	if m.Type != TypeAggregate {
+		yield(*m)
+		return
+	}
+	stamp := func(b []byte) uint32 { return uint24(b[4:]) | uint32(b[7])<<24 }
+	for part, body := *m, m.Body; len(body) >= header; {
+		end := header + int(uint24(body[1:]))
+		if end > len(body) {
+			return
+		}
+		part.Type, part.Timestamp, part.Body = body[0], m.Timestamp+stamp(body)-stamp(m.Body), body[header:end]
+		if !yield(part) {
+			return
+		}
+		body = body[min(end+trailer, len(body)):]
+	}
+}
+
+// IsEvent reports whether the message is a certain user control event.
+func (m *Message) IsEvent(event uint16) bool {
+	return m.Type == TypeUserControl && len(m.Body) >= 2 && binary.BigEndian.Uint16(m.Body) == event
 }
 
 // isControl reports whether the message is a protocol control or user control message.

@@ -70,8 +70,8 @@ func (c *Conn) Expect(from *Conn) bool {
 	if c.resizeChunks(from.reader.chunks.size); c.chunkSize != from.reader.chunks.size {
 		return false
 	}
-	if from.ackWindow != 0 && from.ackWindow != c.window {
-		c.setWindow(from.ackWindow)
+	if from.acks.window != 0 && from.acks.window != c.window {
+		c.setWindow(from.acks.window)
 	}
 	if m := &from.lastControl; m.Type != 0 && !c.wroteLast(m, len(m.Body)) {
 		c.queue(m) // only for its header
@@ -96,8 +96,15 @@ func (c *Conn) wroteLast(m *Message, length int) bool {
 func (c *Conn) Follow(filter func(m *Message) (pass bool, err error)) (f Follower, ahead []byte) {
 	defer c.releaseBuffers()
 	const media = 2 // chunk streams still to come: audio and video
-	f = Follower{chunks: c.reader.chunks, filter: filter}
+	f = Follower{chunks: c.reader.chunks, filter: filter, total: c.reader.total, acks: c.acks}
 	f.chunks.streams = append(make([]chunkStream, 0, len(f.chunks.streams)+media), f.chunks.streams...)
 	ahead, _ = c.reader.r.Peek(c.reader.r.Buffered())
 	return f, slices.Clone(ahead)
+}
+
+// ChunkSize returns the size of the chunks that c writes.
+func (c *Conn) ChunkSize() int {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return c.chunkSize
 }

@@ -1,0 +1,86 @@
+package rtmp
+
+import (
+	"slices"
+
+	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/splice"
+)
+
+// Limits of a headerCache, far above what encoders send.
+const (
+	maxHeaders     = 64
+	maxHeaderBytes = 256 << 10
+)
+
+// headerCache holds an encoder's last metadata and codec headers, oldest first.
+type headerCache struct {
+	all       []cachedHeader
+	hasVideo  bool
+	lastVideo uint32 // timestamp
+}
+
+type cachedHeader struct {
+	track   splice.Track
+	message wire.Message
+}
+
+// observe is a [wire.Observer].
+func (h *headerCache) observe(m wire.Message, size int) (wantsAll bool) {
+	if m.Type == wire.TypeVideo {
+		h.hasVideo, h.lastVideo = true, m.Timestamp
+	}
+	if len(m.Body) < size {
+		kind, _ := classify(&m)
+		return size <= maxHeaderBytes && (kind == splice.Header || len(m.Body) < splice.HeadSize)
+	}
+	for part := range m.Parts {
+		if kind, track := classify(&part); kind == splice.Header {
+			h.put(track, &part)
+		}
+	}
+	return false
+}
+
+func classify(m *wire.Message) (splice.Kind, splice.Track) {
+	media, _ := viewOf(m)
+	return splice.Classify(media)
+}
+
+func (h *headerCache) put(track splice.Track, m *wire.Message) {
+	h.all = slices.DeleteFunc(h.all, func(old cachedHeader) bool { return old.track == track })
+	size := len(m.Body)
+	for _, other := range h.all {
+		size += len(other.message.Body)
+	}
+	if len(h.all) < maxHeaders && size <= maxHeaderBytes {
+		h.all = append(h.all, cachedHeader{track, *clone(m)})
+	}
+}
+
+// messages returns the headers to send before a frame with a timestamp. Metadata comes first, at 0.
+func (h *headerCache) messages(timestamp uint32) (all []*wire.Message) {
+	for _, header := range h.all {
+		m := header.message
+		if m.Timestamp = timestamp; header.track.Type == splice.Data {
+			m.Timestamp = 0
+			all = slices.Insert(all, 0, &m)
+		} else {
+			all = append(all, &m)
+		}
+	}
+	return all
+}
+
+// isEntry reports whether an origin can start with m: a key frame, or audio without recent video.
+func (h *headerCache) isEntry(m *wire.Message) bool {
+	const videoTimeout = 3000 // ms
+	for part := range m.Parts {
+		kind, _ := classify(&part)
+		alone := !h.hasVideo || int32(part.Timestamp-h.lastVideo) > videoTimeout
+		if kind == splice.KeyFrame || kind == splice.Frame && part.Type == wire.TypeAudio && alone {
+			return true
+		}
+	}
+	return false
+}

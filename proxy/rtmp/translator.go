@@ -1,0 +1,71 @@
+package rtmp
+
+import (
+	"bytes"
+
+	"srsx/proxy/rtmp/wire"
+)
+
+// translator adapts stream and transaction IDs between a client and one origin.
+type translator struct {
+	streams    streamTable
+	unanswered transactions // answered by this peer, so the origin's replies are dropped
+}
+
+func newTranslator(c *client, up *upstream, s start) translator {
+	client, origin := s.command.StreamID, up.streamID
+	if client == 0 || origin == 0 {
+		client, origin = 0, 0
+	}
+	return translator{newStreamTable(client, origin, c.streams), up.unanswered}
+}
+
+// toOrigin translates a client's message. It leaves the bytes of the body alone, since other
+// origins get them too.
+func (t *translator) toOrigin(m *wire.Message) (err error) {
+	m.StreamID = t.streams.atOrigin(m.StreamID)
+	if m.IsMedia() {
+		return nil
+	}
+	if m.Type == wire.TypeUserControl {
+		m.Body = bytes.Clone(m.Body)
+		translateEvent(m, t.streams.atOrigin)
+	}
+	switch command, _ := wire.ParseCommand(m); command.Name { // anything else has no name
+	case "createStream":
+		return t.streams.create(command.Transaction)
+	case "deleteStream":
+		id := uint32(command.Number(0))
+		if origin := t.streams.atOrigin(id); origin != id {
+			command.Args[0] = float64(origin)
+			m.Body = command.Message(m.CSID).Body
+		}
+		t.streams.remove(id)
+	}
+	return nil
+}
+
+// toClient translates an origin's message, and reports whether the client should get it.
+func (t *translator) toClient(m *wire.Message) (pass bool) {
+	m.StreamID = t.streams.atClient(m.StreamID)
+	if m.Type == wire.TypeUserControl {
+		translateEvent(m, t.streams.atClient)
+	}
+	if m.IsMedia() || !isReply(wire.CommandName(m)) {
+		return true
+	}
+	command, err := wire.ParseCommand(m)
+	if err != nil {
+		return true // the client may understand it
+	}
+	if t.unanswered.remove(command.Transaction) {
+		return false
+	}
+	if id, ok := streamOf(command); !ok {
+		t.streams.failed(command.Transaction)
+	} else if client, ok := t.streams.created(command.Transaction, id); ok && client != id {
+		command.Args[0] = float64(client)
+		m.Body = command.Message(m.CSID).Body
+	}
+	return true
+}
