@@ -88,6 +88,22 @@ func TestQuickRestartIsAFailure(t *testing.T) {
 	})
 }
 
+func TestOriginThatDropsIdleClientsHasNotRestarted(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		time.Sleep(10100 * time.Millisecond)
+		f.inflict(restart, publisher.Origin().ID) // only the health check is connected
+		time.Sleep(2 * time.Second)
+		requireErr(t, "kick", publisher.closedByOrigin(), io.EOF)
+		time.Sleep(8 * time.Second)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if n := len(f.conns[publisher.Origin().ID]); n != 3 {
+			t.Errorf("%d connections; want the second renewed before the origin drops it", n)
+		}
+	})
+}
+
 func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		publisher := f.publisher()

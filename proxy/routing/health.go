@@ -17,6 +17,8 @@ const (
 	checkTimeout = 2 * time.Second
 	// failureMemory is how long a failure explains the end of a connection that is older than it.
 	failureMemory = 10 * time.Second
+	// maxSetupTime bounds the time that servers give a client from the handshake to connect.
+	maxSetupTime = 65 * time.Second
 )
 
 var errSilentOrigin = errors.New("no answer to a health check")
@@ -40,6 +42,7 @@ type healthKey struct {
 type originHealth struct {
 	// Guarded by health.mu.
 	next     chan struct{} // closed after the round that has not started yet; may be nil
+	asked    bool          // a session waits for that round
 	rounds   int           // waiting or running
 	watched  bool          // keep the witness between rounds
 	failing  bool          // the last round failed
@@ -47,8 +50,9 @@ type originHealth struct {
 
 	running  chan struct{} // full during a round; guards the fields below
 	witness  *witness
-	answered bool // a check has passed
-	greeted  bool // an RTMP handshake has passed
+	maxAge   time.Duration // of a witness, if the origin drops idle clients; else 0
+	answered bool          // a check has passed
+	greeted  bool          // an RTMP handshake has passed
 }
 
 func healthKeyOf(o *lb.Origin) healthKey {
@@ -74,7 +78,9 @@ func (h *health) status(o *lb.Origin) (failing bool, failedAt time.Time) {
 // ends first, the origin counts as failing.
 func (h *health) check(ctx context.Context, o *lb.Origin) (failing bool, failedAt time.Time) {
 	h.mu.Lock()
-	done := h.scheduleLocked(ctx, o).next
+	state := h.scheduleLocked(ctx, o)
+	done := state.next
+	state.asked = true
 	h.mu.Unlock()
 	select {
 	case <-done:
@@ -123,14 +129,20 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth) {
 	defer func() { <-state.running }()
 	h.mu.Lock()
 	defer close(state.next)
-	state.next = nil
+	asked := state.asked
+	state.next, state.asked = nil, false
 	h.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	// The balancer's probe takes as long as this one, so they overlap.
 	early := time.AfterFunc(checkTimeout/2, func() { h.suspect(o.ID, errSilentOrigin) })
-	restarted, err := h.probe(ctx, o, state)
+	lived, err := h.probe(ctx, o, state)
+	restarted := lived > 0
+	if restarted && err == nil && !asked && o.Static && lived < maxSetupTime {
+		// No session has lost its connection. Unlike SRS, this origin limits the time before connect.
+		restarted, state.maxAge = false, lived*2/3
+	}
 	if early.Stop() && err != nil && state.answered {
 		h.suspect(o.ID, err)
 	}
@@ -146,34 +158,36 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth) {
 	}
 }
 
-// probe pings the witness, or else connects again.
-func (h *health) probe(ctx context.Context, o *lb.Origin, state *originHealth) (restarted bool, err error) {
+// probe pings the witness, or else connects again. lived is the age of a witness that it found
+// broken, or 0.
+func (h *health) probe(ctx context.Context, o *lb.Origin, state *originHealth) (lived time.Duration, err error) {
 	if w := state.witness; w != nil && w.answers.Load() {
-		if err = w.ping(ctx); err == nil {
-			return false, nil
+		if err = w.ping(ctx); err != nil {
+			lived = time.Since(w.opened)
+		} else if state.maxAge == 0 || time.Since(w.opened) < state.maxAge {
+			return 0, nil
 		}
-		restarted = true
 	}
 	state.closeWitness()
 	endpoint := healthKeyOf(o).endpoint
 	if endpoint == "" || ctx.Err() != nil {
-		return restarted, err
+		return lived, err
 	}
 	conn, err := h.dial(ctx, "tcp", endpoint)
 	if err != nil {
-		return restarted, err
+		return lived, err
 	}
 	if slices.Contains(o.Endpoints.RTMP, endpoint) {
 		state.witness, err = newWitness(ctx, conn)
 		if state.greeted = state.greeted || err == nil; state.greeted || ctx.Err() != nil {
-			return restarted, err
+			return lived, err
 		}
 		// The origin is dying, or it never accepts a plain handshake. A second dial tells which.
 		if conn, err = h.dial(ctx, "tcp", endpoint); err != nil {
-			return restarted, err
+			return lived, err
 		}
 	}
-	return restarted, conn.Close()
+	return lived, conn.Close()
 }
 
 func (s *originHealth) closeWitness() {

@@ -24,6 +24,7 @@ var errWitnessClosed = errors.New("origin closed the health check's connection")
 // even a restart that no probe is quick enough to see. Its pings add nothing to the origin's log.
 type witness struct {
 	conn    net.Conn
+	opened  time.Time
 	answers atomic.Bool // the origin answers pings before connect, as SRS and nginx-rtmp do
 	pongs   chan struct{}
 	closed  chan struct{}
@@ -42,7 +43,7 @@ func newWitness(ctx context.Context, conn net.Conn) (*witness, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("RTMP handshake: %w", err)
 	}
-	w := &witness{conn: conn, pongs: make(chan struct{}, 1), closed: make(chan struct{})}
+	w := &witness{conn: conn, opened: time.Now(), pongs: make(chan struct{}, 1), closed: make(chan struct{})}
 	go w.read()
 	_, _ = conn.Write(append(buf[1:1+handshakeSize], pingRequest...)) // C2 echoes S1; read sees a failure
 	return w, nil

@@ -187,7 +187,7 @@ func (resp *response) write(w http.ResponseWriter) {
 // endAtOrigin deletes the resource of a session that this peer ended. It is best effort.
 func (s *Server) endAtOrigin(t relay.Ticket) {
 	o, known := s.config.Finder.Origin(t.Origin)
-	if !known || t.Resource == "" || len(o.Endpoints.API) == 0 || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
+	if !known || o.State == lb.Down || t.Resource == "" || len(o.Endpoints.API) == 0 || proxy.FingerprintOf(o.ID, o.Incarnation) != t.Incarnation {
 		return
 	}
 	s.deleteResource(resourceAt(o.Origin, t.Resource), "", t.Stream)
