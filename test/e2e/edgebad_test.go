@@ -67,7 +67,7 @@ func interFrame(at uint32, size int) mediatest.Tag {
 func sendGet(ctx context.Context, peer *peertest.Peer, path string) (net.Conn, error) {
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", peer.HTTP)
 	if err == nil {
-		_, err = io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: edge\r\n\r\n")
+		_, err = io.WriteString(conn, "GET "+path+" HTTP/1.1\r\nHost: "+peer.HTTP+"\r\n\r\n")
 	}
 	return conn, err
 }

@@ -99,7 +99,7 @@ func TestStreamOutlivesTheOriginsOfAnEdge(t *testing.T) {
 	t.Parallel()
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
-		edge := peertest.Start(t, peertest.Options{Node: "edge", Config: showOrigins, Flags: []string{"-role", "edge"}})
+		edge := peertest.Start(t, peertest.Options{Node: "edge", Config: showOrigins, Flags: []string{"-role", "both"}})
 		s := newShow(edge, edge)
 		s.addOrigins(t, start, 2, srsFLV)
 		s.addCameras(t, 2)

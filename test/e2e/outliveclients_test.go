@@ -31,8 +31,8 @@ func (d decoders) addFFmpeg(t *testing.T, url string) {
 			t.Fatalf("ffmpeg of %s has ended", url)
 		default:
 		}
-		_, playing, _ := strings.Cut(ffmpeg.Output(), "\n0,") // it may join between key frames
-		if line := complaint.FindString(playing); line != "" {
+		_, playing, _ := strings.Cut(ffmpeg.Output(), "\n0,")                                     // it may join between key frames
+		if line := complaint.FindString(playing); line != "" && !strings.HasPrefix(url, "srt:") { // SRT relays packets, not frames
 			t.Fatalf("ffmpeg of %s: %s", url, line)
 		}
 		return strings.Count(playing, "\n0,")
