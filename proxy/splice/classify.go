@@ -163,3 +163,24 @@ func CodecOf(m Message) uint8 {
 		return first & 0x0f
 	}
 }
+
+// compositionTime returns how many ms after its timestamp a picture is shown, or 0 if that is unknown.
+func compositionTime(m Message) uint32 {
+	const avc, hevc, enhanced, limit = 7, 12, 0x80, 1000
+	var ms uint32
+	switch b := m.Data; {
+	case isTS(m):
+		if stamps := stampsOf(payloadOf(b[:tsPacket])); len(stamps) > stampSize {
+			ms = uint32((readStamp(stamps) - readStamp(stamps[stampSize:])) % clockWrap / ticksPerMS)
+		}
+	case m.Type != Video || len(b) < 8:
+	case CodecOf(m) == avc, CodecOf(m) == hevc:
+		ms = binary.BigEndian.Uint32(b[1:]) & 0xffffff
+	case b[0]&0x8f == enhanced|codedFrames && (string(b[1:5]) == "avc1" || string(b[1:5]) == "hvc1"):
+		ms = binary.BigEndian.Uint32(b[4:]) & 0xffffff
+	}
+	if ms > limit { // or negative
+		return 0
+	}
+	return ms
+}

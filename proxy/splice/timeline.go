@@ -16,6 +16,7 @@ import "bytes"
 type Timeline struct {
 	shift   uint32 // added to the feed's timestamps
 	latest  uint32 // highest timestamp so far
+	shown   uint32 // highest presentation time so far
 	started bool
 	hasKeys bool // a key frame was delivered
 	dropped bool // the last message was
@@ -112,6 +113,9 @@ func (t *Timeline) isRedundant(m Message, tr Track) bool {
 func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
 	if !t.started || int32(m.Timestamp-t.latest) > 0 {
 		t.latest = m.Timestamp
+	}
+	if shown := m.Timestamp + compositionTime(m); !t.started || int32(shown-t.shown) > 0 {
+		t.shown = shown
 	}
 	state := t.track(tr)
 	state.hasFrames, state.last = true, m.Timestamp
@@ -285,5 +289,9 @@ func (t *Timeline) awaitsKeyFrame(m Message, tr Track) bool {
 	return int32(m.Timestamp-t.since) < limit
 }
 
-// resume shifts the feed so that m follows the latest frame.
-func (t *Timeline) resume(m Message) { t.shift = t.latest + frameTime - m.Timestamp }
+// resume shifts the feed so that m follows the latest frame. With B-frames, a feed may break off
+// after a picture that is shown much later, so m must follow that too.
+func (t *Timeline) resume(m Message) {
+	wait := max(int32(t.shown-t.latest-compositionTime(m)), 0)
+	t.shift = t.latest + uint32(wait) + frameTime - m.Timestamp
+}

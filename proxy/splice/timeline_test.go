@@ -40,3 +40,12 @@ func TestSwitchNeitherRepeatsNorDropsNewFrames(t *testing.T) {
 		}
 	}
 }
+
+func TestNewFeedIsShownAfterTheLastPicture(t *testing.T) {
+	var line Timeline
+	line.Note(Message{Type: Video, Timestamp: 1000, Data: []byte{0x27, 1, 0, 0, 160, 0, 0, 0}}, 8)
+	line.Switch()
+	if m, _ := line.Retime(Message{Type: Video, Data: []byte{0x17, 1, 0, 0, 80, 0, 0, 0}}); m.Timestamp+80 != 1200 {
+		t.Errorf("the key frame is shown at %d; want 40 ms after 1160", m.Timestamp+80)
+	}
+}
