@@ -75,7 +75,7 @@ func (d decoders) outlive(t *testing.T, proxy *peertest.Peer, seconds int, killS
 	t.Helper()
 	publishers := func() (ids []string) {
 		for line := range strings.Lines(must(t, proxy, "session", "list")) {
-			if fields := strings.Fields(line); slices.Contains(fields, "publish") {
+			if fields := strings.Fields(line); slices.Contains(fields, "true") {
 				ids = append(ids, fields[0])
 			}
 		}

@@ -43,7 +43,7 @@ func TestAudienceOutlivesOneOfTwoCopies(t *testing.T) {
 		s.addScreens(t, 2)
 		sessions := must(t, s.peer, "session", "list")
 		for id := range s.origins {
-			if n := len(regexp.MustCompile(`play.* `+id).FindAllString(sessions, -1)); n < audienceStreams/3 {
+			if n := len(regexp.MustCompile(id+` +\w+ +false`).FindAllString(sessions, -1)); n < audienceStreams/3 {
 				t.Errorf("%s has %d players; want about half of\n%s", id, n, sessions)
 			}
 		}

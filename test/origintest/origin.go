@@ -232,6 +232,7 @@ func (o *Origin) Kill() {
 	if r == nil {
 		return
 	}
+	o.Hang() // a dead process answers on no connection, although the resets take a while
 	r.cancel()
 	for _, c := range r.closes {
 		c()
