@@ -23,9 +23,13 @@ func (s *Server) watch(table *sessionTable) {
 // isUsable reports whether a session is at its stream's primary origin, or could go there.
 func (s *Server) isUsable(open *session) bool { return s.isCurrent(open) || s.follow(open) == nil }
 
-// isCurrent reports whether a session's origin is up and is the primary of its stream.
+// isCurrent reports whether a session's origin is up and is the primary of its stream. It also
+// notes a publisher, because a new placement has none at first.
 func (s *Server) isCurrent(open *session) bool {
 	placement, origin, placed := s.config.Finder.Lookup(open.key.stream)
+	if placement.Publishing && !open.published.Load() {
+		open.published.Store(true)
+	}
 	return placed && origin.State != lb.Down && placement.Incarnation == open.Origin().Incarnation
 }
 
@@ -53,7 +57,6 @@ func (s *Server) follow(open *session) error {
 // outlasts reports whether a session goes on after an error. It does if it plays a stream that may
 // be about to change origins.
 func (s *Server) outlasts(open *session, err error) bool {
-	placement, _, _ := s.config.Finder.Lookup(open.key.stream)
 	return errors.Is(err, errSegmentLost) ||
-		isOutage(err) && (placement.Publishing || open.left.Load() != nil || !s.isCurrent(open))
+		isOutage(err) && (!s.isCurrent(open) || open.published.Load())
 }

@@ -102,7 +102,7 @@ func (s *Server) isOtherWriter(via *session, h hint, origin lb.Origin) bool {
 		writer.ID, known = left.id, true
 	}
 	placement, _, _ := s.config.Finder.Lookup(via.key.stream)
-	return known && writer.ID != origin.ID && placement.Publishing && placement.Origin == origin.ID
+	return known && writer.ID != origin.ID && (placement.Publishing || via.published.Load()) && placement.Origin == origin.ID
 }
 
 // originFor returns the origin of a fresh hint while it is up, else that of the session.

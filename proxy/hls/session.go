@@ -50,6 +50,7 @@ type session struct {
 	// See follow.
 	sources   sourceSet
 	left      atomic.Pointer[hashedOrigin] // the origin before this one
+	published atomic.Bool                  // its stream has had a publisher at a peer
 	following sync.Mutex
 	lost      error // guarded by following: there was no next origin
 

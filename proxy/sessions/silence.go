@@ -10,6 +10,9 @@ import (
 // MaxSilence is how long a publisher may send nothing before another may take its stream.
 const MaxSilence = 3 * time.Second
 
+// maxSRTSilence is shorter, because the returning caller gives up its handshake after 3 s.
+const maxSRTSilence = 2 * time.Second
+
 // Silence returns for how long calls have seen no new bytes from a publisher.
 func (e *Entry) Silence(now time.Time) time.Duration {
 	e.mu.Lock()
@@ -28,7 +31,7 @@ func (t *Table) EvictSilent(stream lb.Stream) (longest time.Duration) {
 			continue
 		}
 		silence := e.Silence(time.Now())
-		if silence >= MaxSilence {
+		if silence >= MaxSilence || e.Request.Protocol == lb.SRT && silence >= maxSRTSilence {
 			e.Cancel(proxy.ErrReplaced)
 		}
 		longest = max(longest, silence, 1)

@@ -40,7 +40,8 @@ type stepResult struct {
 
 // connect dials the session's origin and fails over to others until the handshake timeout.
 func (f *flow) connect(ctx context.Context) error {
-	ctx, cancel := context.WithDeadline(ctx, f.arrived.Add(f.server.config.HandshakeTimeout))
+	// Admission may have used up the time, which is not the origin's fault.
+	ctx, cancel := context.WithTimeout(ctx, max(f.server.config.HandshakeTimeout-time.Since(f.arrived), resendInterval))
 	defer cancel()
 	for collisions := 0; ; {
 		var err error

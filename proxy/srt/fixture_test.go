@@ -152,6 +152,7 @@ type testCaller struct {
 	id    uint32
 	first uint32 // sequence number
 	peer  uint32 // the id of the origin's socket, once connected
+	plain bool   // it sends no unknown extension, so its flow can move
 }
 
 // quiet is how long a test waits to see that nothing arrives.
@@ -220,7 +221,9 @@ func (c *testCaller) induce() uint32 {
 func (c *testCaller) conclusion(cookie uint32, streamID string) []byte {
 	p := c.hello(wire.Conclusion, cookie).Append(nil)
 	p = append(p, 0, 1, 0, 3, 0, 1, 5, 1, 0, 0, 0, 0xbf, 0, 120, 0, 120)
-	p = append(p, 0x77, 0x77, 0, 1, 1, 2, 3, 4)
+	if !c.plain {
+		p = append(p, 0x77, 0x77, 0, 1, 1, 2, 3, 4)
+	}
 	id := append([]byte(streamID), make([]byte, 3)...)
 	id = id[:len(id)/4*4]
 	p = append(p, 0, 5, 0, byte(len(id)/4))

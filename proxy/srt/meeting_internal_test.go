@@ -1,0 +1,39 @@
+package srt
+
+import (
+	"bytes"
+	"encoding/binary"
+	"testing"
+
+	"srsx/proxy/srt/wire"
+)
+
+func TestPlayersLegsMeetAtEqualPayloads(t *testing.T) {
+	const last = 1<<31 - 1
+	packet := func(n uint32, payload string) []byte {
+		return append(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 12)...), payload...)
+	}
+	f := &flow{meeting: make(meeting), next: last}
+	old, next := &leg{flow: f, next: last}, &leg{flow: f, next: last}
+	f.legs = []*leg{old, next}
+	for i, payload := range []string{"\x47\x1f\xff", "a", "b", "c", "d"} {
+		old.accept(packet((last+uint32(i))&last, payload))
+	}
+	if next.accept(packet(last, "\x47\x1f\xff")) || next.accept(packet(0, "b")) {
+		t.Error("the player got a packet of the next origin too early")
+	}
+	f.legs = f.legs[1:]
+	f.endMeeting(true)
+	if p := packet(1, "c"); !next.accept(p) || wire.Sequence(p) != 2 {
+		t.Errorf("packet = %x; want the number that the old origin gave it", p)
+	}
+	for _, c := range [][2][]byte{
+		{wire.Ack(0, 0, 2, 9), wire.Ack(0, 0, 1, 9)},
+		{wire.Ack(0, 0, 4, 9), wire.Ack(0, 0, 2, 9)}, // the old origin was ahead
+		{wire.AppendControl(nil, wire.ControlNak, 0, 0, 1<<31, 3), wire.AppendControl(nil, wire.ControlNak, 0, 0, 1<<31|last, 1)},
+	} {
+		if wire.ShiftFeedback(c[0], -next.shift, next.next); !bytes.Equal(c[0], c[1]) {
+			t.Errorf("feedback = %x; want %x", c[0], c[1])
+		}
+	}
+}

@@ -1,0 +1,170 @@
+package srt_test
+
+import (
+	"bytes"
+	"net/netip"
+	"testing"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/routing"
+	"srsx/proxy/srt"
+	"srsx/proxy/srt/wire"
+	"srsx/test/proxytest"
+	"srsx/test/srttest"
+)
+
+var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
+
+const nextOriginID = 0x77
+
+// moving is a server whose stream is at one origin, with another to go to.
+type moving struct {
+	*fixture
+
+	old, next *testOrigin
+	publisher *testCaller
+}
+
+func (s *fixture) callPlain(t *testing.T, id uint32, streamID string) *testCaller {
+	t.Helper()
+	c := call(t, s.addr, id)
+	c.plain = true
+	return c.connect(streamID)
+}
+
+func startMoving(t *testing.T, next script, joinTime time.Duration) moving {
+	t.Helper()
+	m := moving{old: startOrigin(t, script{}), next: startOrigin(t, next)}
+	m.fixture = serve(t, "", routing.Config{}, srt.Config{JoinTime: joinTime, Overlap: time.Millisecond}, m.old)
+	m.publisher = m.callPlain(t, 1, srttest.Publish("live/cam"))
+	m.old.conclusion()
+	if err := m.Balancer.Register(t.Context(), lb.Registration{Origin: m.next.origin()}); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func (o *testOrigin) kill() { _, _ = o.tcp.Close(), o.conn.Close() }
+
+// hello returns the next conclusion, and its sender.
+func (o *testOrigin) hello() (wire.Handshake, netip.AddrPort) {
+	a := o.conclusion()
+	o.sync()
+	h, _ := wire.ParseHandshake(a.p)
+	return h, a.from
+}
+
+// sync returns when the origin has answered all that it has received.
+func (o *testOrigin) sync() { call(o.tb, o.addr(), 99).induce() }
+
+// awaitPacket skips packets until one matches.
+func (c *testCaller) awaitPacket(matches func([]byte) bool) []byte {
+	c.tb.Helper()
+	for {
+		p, _ := c.next(proxytest.Timeout)
+		if p != nil && matches(p) {
+			return p
+		}
+		if p == nil || wire.IsA(p, wire.ControlShutdown) {
+			c.tb.Fatalf("client got %x", p)
+		}
+	}
+}
+
+func isData(p []byte) bool     { return !wire.IsControl(p) }
+func isShutdown(p []byte) bool { return wire.IsA(p, wire.ControlShutdown) }
+
+func TestPublisherOutlivesItsOrigin(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{id: nextOriginID}, 0)
+	c, session := m.publisher, m.Router.Sessions()[0].ID
+	c.send(wire.AppendControl(nil, wire.ControlKeepalive, wire.Micros(time.Hour), c.peer, 0))
+	m.old.packet()
+	m.old.kill()
+	c.send(data(c.peer, 5000, 'x'))
+	h, from := m.next.hello()
+	if h.FirstPacket != 5001 || h.Timestamp > wire.Micros(time.Minute) {
+		t.Errorf("handshake = %+v; want the next sequence number and a new clock", h)
+	}
+	m.next.send(wire.AppendControl(nil, wire.ControlNak, 900, h.SocketID, 5001), from)
+	c.awaitPacket(func(p []byte) bool { return wire.IsA(p, wire.ControlNak) && wire.Destination(p) == c.id })
+	for sent, limit := range map[time.Duration]time.Duration{time.Hour - time.Second: 0, time.Hour + 2*time.Minute: 2 * time.Minute} {
+		p := data(c.peer, 5001, 'y')
+		wire.SetTimestamp(p, wire.Micros(sent))
+		c.send(p)
+		got := m.next.packet().p
+		if at := wire.Timestamp(got); wire.Destination(got) != nextOriginID || at > wire.Micros(limit) || at < wire.Micros(limit/2) {
+			t.Errorf("origin got %x; want its socket ID and a timestamp of nearly %s", got, limit)
+		}
+	}
+	if open := m.Router.Sessions(); len(open) != 1 || open[0].ID != session {
+		t.Errorf("sessions = %+v; want the same one", open)
+	}
+}
+
+func TestPlayerOutlivesItsOrigin(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{}, 0)
+	m.publisher.send(wire.AppendShutdown(nil, m.publisher.peer))
+	c := m.callPlain(t, 2, "live/cam")
+	m.old.send(data(c.id, 7000, 'x'), m.old.conclusion().from)
+	c.awaitPacket(isData)
+	m.old.kill()
+	c.send(wire.Ack(0, c.peer, 7001, 1))
+	h, from := m.next.hello()
+	m.next.send(data(h.SocketID, h.FirstPacket, 'y'), from)
+	if p := c.awaitPacket(isData); wire.Sequence(p) != 7001 || wire.Destination(p) != c.id || wire.Timestamp(p) <= 1000*h.FirstPacket {
+		t.Errorf("player got %x; want the next packet, on the clock of the first origin", p)
+	}
+}
+
+func TestMoveKeepsPlainCallersAndEndsOthers(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{}, time.Millisecond)
+	fixed := call(t, m.addr, 2).connect("live/cam")
+	if err := m.Balancer.Move(t.Context(), cam, m.next.id()); err != nil {
+		t.Fatal(err)
+	}
+	fixed.requireShutdown()
+	proxytest.Eventually(t, "the publisher leaves the old origin", func() bool {
+		return bytes.Equal(m.old.packet().p, wire.AppendShutdown(nil, m.publisher.peer))
+	})
+	m.publisher.send(data(m.publisher.peer, 5000, 'x'))
+	if p := m.next.packet().p; wire.Sequence(p) != 5000 {
+		t.Errorf("the next origin got %x", p)
+	}
+}
+
+// SRS accepts the handshake, asks on_publish, and then closes.
+func TestRefusedMoveLeavesThePublisherWhereItIs(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{earlyMedia: [][]byte{wire.AppendShutdown(nil, 0)}}, time.Hour)
+	if err := m.Balancer.Move(t.Context(), cam, m.next.id()); err == nil {
+		t.Error("the move succeeded")
+	}
+	p := data(m.publisher.peer, 5000, 'x')
+	if m.publisher.send(p); !bytes.Equal(m.old.packet().p, p) {
+		t.Error("the old origin did not get the packet unchanged")
+	}
+}
+
+func TestDismissedPublisherIsNotCarriedOn(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{}, 0)
+	m.publisher.send(data(m.publisher.peer, 5000, 'x'))
+	m.old.send(wire.AppendShutdown(nil, m.publisher.id), m.old.packet().from)
+	m.publisher.awaitPacket(isShutdown)
+	if n := len(m.old.asked) + len(m.next.asked); n != 0 {
+		t.Errorf("%d further handshakes", n)
+	}
+}
+
+func TestCallerIsToldWhenNoOriginIsLeft(t *testing.T) {
+	t.Parallel()
+	o := startOrigin(t, script{})
+	c := serve(t, "", routing.Config{PlaceTimeout: 2 * time.Second}, srt.Config{}, o).callPlain(t, 1, "live/cam")
+	o.kill()
+	c.send(wire.Ack(0, c.peer, c.first, 1))
+	c.awaitPacket(isShutdown)
+}
