@@ -40,14 +40,15 @@ func otherStreamStatus(command wire.Command) *wire.Message {
 
 // statusOf returns the status for a session that ended or failed to start.
 func statusOf(s start, err error) *wire.Message {
+	ended := errors.Is(err, errOriginEnded) || errors.Is(err, proxy.ErrOriginLost)
 	switch refused, byOrigin := errors.AsType[refusedError](err); {
 	case byOrigin && refused.info.Text("code") != "":
 		return s.command.Status("error", refused.info.Text("code"), refused.info.Text("description"))
 	case byOrigin:
 		return refusalStatus(s, refused.info.Text("description"))
-	case errors.Is(err, errOriginEnded) && s.forEdge: // the origin may have died, so the edge should fail over
+	case ended && s.forEdge: // the origin may have died, so the edge should fail over
 		return refusalStatus(s, proxy.ErrUnreachable.Error())
-	case errors.Is(err, errOriginEnded) && !s.publish, errors.Is(err, io.EOF):
+	case ended && !s.publish, errors.Is(err, io.EOF):
 		return s.command.Status("status", "NetStream.Play.UnpublishNotify", "the stream has ended at its origin")
 	case errors.Is(err, edge.ErrDuration):
 		return s.command.Status("status", "NetStream.Play.Stop", err.Error())

@@ -145,21 +145,41 @@ func (u *upstream) replay(c *client, s start) error {
 	connect.Object = object
 	u.conn.AnnounceClient()
 	u.conn.QueueCommand(connect)
-	if err := u.await(connect.Transaction, u.queuePrelude(c)); err != nil {
-		return fmt.Errorf("connect at origin: %w", err)
+	pending := &connect.Transaction
+	if s.publish && c.conn == nil { // a running session
+		if err := u.await(pending, nil); err != nil {
+			return fmt.Errorf("connect at origin: %w", err)
+		}
+		pending = nil
 	}
-
-	first := *s.message
-	if u.streamID != 0 && first.StreamID != 0 { // some encoders publish on stream 0
-		first.StreamID = u.streamID
+	// SRS 7.0.18 may clean up a new source between releaseStream and publish, and its players then
+	// get nothing. A crowd that moves would hit that, so SRS gets both at once. Its stream is always 1.
+	create, atOnce := u.queuePrelude(c), u.isSRS
+	if atOnce {
+		u.conn.Queue(s.onStream(1))
+	}
+	if err := u.await(pending, create); err != nil {
+		return fmt.Errorf("connect at origin: %w", err)
 	}
 	if c.conn != nil { // otherwise no chunks will pass through
 		u.conn.Expect(c.conn)
 	}
-	if err := u.conn.Send(&first); err != nil {
+	if !atOnce {
+		u.conn.Queue(s.onStream(u.streamID))
+	}
+	if err := u.conn.Flush(); err != nil {
 		return fmt.Errorf("%s at origin: %w", s.command.Name, err)
 	}
 	return nil
+}
+
+// onStream returns the command for an origin's message stream.
+func (s start) onStream(id uint32) *wire.Message {
+	m := *s.message
+	if id != 0 && m.StreamID != 0 { // some encoders publish on stream 0
+		m.StreamID = id
+	}
+	return &m
 }
 
 // queuePrelude returns the transaction of createStream, or nil if the client sent none.
@@ -194,14 +214,14 @@ func streamOf(answer wire.Command) (id uint32, ok bool) {
 	return uint32(n), true
 }
 
-// await waits for the replies to connect and, unless create is nil, createStream, in any order.
-func (u *upstream) await(connect float64, create *float64) error {
-	for connected := false; !connected || create != nil; {
+// await waits for the replies to connect and createStream, in any order. nil: none is due.
+func (u *upstream) await(connect, create *float64) error {
+	for connected := connect == nil; !connected || create != nil; {
 		answer, err := u.readReply()
 		switch {
 		case err != nil:
 			return err
-		case !connected && answer.Transaction == connect:
+		case !connected && answer.Transaction == *connect:
 			connected, u.isSRS = true, isSRS(answer)
 		case create != nil && answer.Transaction == *create:
 			id, ok := streamOf(answer)
