@@ -1,0 +1,186 @@
+package rtmp_test
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/proxy/listen"
+	"srsx/proxy/routing"
+	"srsx/proxy/rtmp"
+	"srsx/proxy/rtmp/wire"
+	"srsx/test/mediatest"
+	"srsx/test/origintest"
+	"srsx/test/proxytest"
+)
+
+func TestSessionsOutliveAMoveAndADeath(t *testing.T) {
+	t.Parallel()
+	for name, v := range map[string]variant{
+		"chunks": {}, "messages": {spareIDs: 1}, "TLS": {tls: true}, "audio only": {audioOnly: true},
+		"extended timestamps": {firstStamp: 0xffffff - 400},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShow(t, v, routing.Config{})
+			first, second := s.placed()
+			if err := s.move(second); err != nil {
+				t.Fatal(err)
+			}
+			s.runUntil("the first origin is empty", func() bool { return s.origins[first].Streams() == 0 })
+			s.origins[second].Kill()
+			proxytest.Eventually(t, "published again", func() bool { return s.origins[first].Publishing("live/s") })
+			s.resume()
+			s.requireQuietEncoder()
+			if seen := s.origins[first].Seen("publish"); len(seen) != 2 || seen[1].Name != "s?token=1" || seen[1].TCURL != "rtmp://h/live" {
+				t.Errorf("the origin saw %+v; want the encoder's own publish twice", seen)
+			}
+		})
+	}
+}
+
+func TestMoveInTheMiddleOfAFrameLosesNothing(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	_, next := s.placed()
+	b := s.frame().AppendChunks(nil, 128)
+	_, _ = s.encoder.Conn.Write(b[:200])
+	go func() { _ = s.Balancer.Move(t.Context(), showStream, next) }()
+	proxytest.Eventually(t, "published twice", func() bool { return s.origins[next].Publishing("live/s") })
+	_, _ = s.encoder.Conn.Write(b[200:])
+	if m, err := s.player.ReadMessage(); err != nil || !bytes.HasPrefix(m.Body[2:], u32(s.sent)) {
+		t.Fatalf("got %v, %v; want the frame", m, err)
+	}
+	s.step()
+}
+
+func TestRefusalByTheNextOrigin(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	own, other := s.placed()
+	s.origins[other].Behave(origintest.Script{RefusePublish: &origintest.Status{Code: "NetStream.Publish.Denied"}})
+	if err := s.move(other); err == nil {
+		t.Error("the move succeeded")
+	}
+	s.step()
+	s.requireQuietEncoder()
+	s.origins[own].Kill()
+	if code := receiveStatus(t, s.encoder); code != "NetStream.Publish.Denied" {
+		t.Errorf("the encoder got %s; want the origin's refusal", code)
+	}
+}
+
+func TestClientsAreToldWhenNoOriginIsLeft(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{PlaceTimeout: 2 * time.Second})
+	own, other := s.placed()
+	s.origins[other].Kill()
+	s.origins[own].Kill()
+	if encoder, player := receiveStatus(t, s.encoder), receiveStatus(t, s.player); encoder != "NetStream.Publish.Rejected" ||
+		player != "NetStream.Play.UnpublishNotify" {
+		t.Errorf("the encoder got %s, the player %s", encoder, player)
+	}
+}
+
+func TestEncoderIsAcknowledgedWithoutAnOrigin(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	_ = s.encoder.Send(&wire.Message{Type: wire.TypeWindowAckSize, CSID: 2, Body: u32(100_000)})
+	s.step()
+	own, other := s.placed()
+	s.origins[other].Kill()
+	s.origins[own].Kill()
+	proxytest.Eventually(t, "the loss is seen", func() bool { return len(s.Log.Lines("origin ejected")) > 0 })
+	_ = s.encoder.Send(s.message(wire.TypeVideo, make([]byte, 200_000)))
+	for reader := wire.NewReader(bufio.NewReader(s.encoder)); ; {
+		if m, err := reader.Read(); err != nil {
+			t.Fatal(err)
+		} else if m.Type == wire.TypeAck && binary.BigEndian.Uint32(m.Body) > 100_000 {
+			return
+		}
+	}
+}
+
+func TestHungCopyDoesNotStallTheOther(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	_, other := s.placed()
+	s.Balancer.SetPolicy(fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/*", Copies: 2}}})
+	s.runUntil("the copy is live", func() bool {
+		p, _, _ := s.Balancer.Lookup(showStream)
+		return p.StateOn(other) == lb.Live
+	})
+	s.origins[other].Hang()
+	defer s.origins[other].Resume()
+	s.encoder.UseLargeChunks()
+	for range 40 { // more than the sockets and the backlog hold
+		_ = s.encoder.Send(s.message(wire.TypeVideo, make([]byte, 512<<10)))
+		if _, err := s.player.ReadMessage(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.step()
+	s.requireQuietEncoder()
+}
+
+func TestPlayerGetsNoTornFrame(t *testing.T) {
+	t.Parallel()
+	origin := record(t, func(conn net.Conn, _ string) {
+		s := newSession()
+		s.status("NetStream.Play.Start")
+		s.media(0, 0, 6, wire.TypeVideo, s.body(1000, 0x17, 1))
+		_, _ = conn.Write(s.Bytes()[:s.Len()-10])
+		_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
+	})
+	got := playAll(t, startPeer(t, nil, origin.origin()).addr)
+	if len(got) != 2 || !bytes.Contains(got[1].Body, []byte("UnpublishNotify")) {
+		t.Errorf("got %s; want the start and the end", mediatest.List(got))
+	}
+}
+
+// nginx-rtmp tells its players at once when the encoder's connection ends.
+func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
+	t.Parallel()
+	players := make(chan net.Conn, 1)
+	var starts atomic.Int32
+	origin := record(t, func(conn net.Conn, _ string) {
+		s := newSession()
+		s.status([]string{"NetStream.Publish.Start", "NetStream.Play.Reset", "NetStream.Publish.Start"}[starts.Add(1)-1])
+		if starts.Load() == 2 {
+			players <- conn
+		}
+		_, _ = conn.Write(s.Bytes())
+	})
+	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, origin.origin())}
+	p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, rtmp.NewServer(rtmp.Config{Opener: p.Router}).Serve)
+	encoder, player, upstream := p.startStream(t, "publish", "s"), p.startStream(t, "play", "s"), <-players
+	run := func(want uint32) { // of one encoder
+		s := newSession()
+		s.media(0, 0, 6, wire.TypeVideo, s.body(100, 0x17, 1))
+		s.event(wire.EventStreamEOF, 1)
+		s.status("NetStream.Play.UnpublishNotify")
+		_, _ = upstream.Write(s.Bytes())
+		if m, err := player.ReadMessage(); err != nil || m.Type != wire.TypeVideo || m.Timestamp != want {
+			t.Fatalf("got %v, %v; want a frame at %d", m, err, want)
+		}
+	}
+	_ = encoder.Send(&wire.Message{Type: wire.TypeVideo, CSID: 6, StreamID: 1, Body: []byte{0x17, 1}})
+	proxytest.Eventually(t, "published", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
+	_ = encoder.Close()
+	run(0)
+	proxytest.Eventually(t, "the encoder is gone", func() bool { return p.Sessions() == 1 })
+	player.Await(500 * time.Millisecond) // time for a wrong notice
+	encoder = p.startStream(t, "publish", "s")
+	run(40)
+	send(t, encoder, command("deleteStream", 4, 0, 1.0))
+	_ = encoder.Close()
+	if code := receiveStatus(t, player); code != "NetStream.Play.UnpublishNotify" {
+		t.Errorf("after an unpublish the player got %s", code)
+	}
+}
