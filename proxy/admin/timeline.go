@@ -47,7 +47,7 @@ func (s *Server) viewEvent(e lb.Event) eventView {
 		v.Kind, v.Reason = string(lb.StreamMoved), "by operator"
 	}
 	if p, _, _ := s.config.Balancer.Lookup(e.Stream); e.Kind == lb.StreamMoved && p.Found() && p.Generation == e.Generation {
-		v.Reason = "found there" // the command that older peers can read has no reason of its own
+		v.Reason = "found at the origin" // the command that older peers can read has no reason of its own
 	}
 	return v
 }

@@ -154,7 +154,7 @@ func TestDrainEndsSessionsAtItsDeadline(t *testing.T) {
 	p := twoOrigins(t)
 	encoder := p.Publish(t, "one")
 	origin := p.OriginOf(t, "live/one")
-	p.MustRun(t, "origin", "drain", origin)
+	p.MustRun(t, "origin", "drain", origin, "-keep")
 	p.Publish(t, "two")
 	if got := p.OriginOf(t, "live/two"); got != agenttest.OtherOrigin(origin) {
 		t.Errorf("a new stream is on %s; want %s, as %s drains", got, agenttest.OtherOrigin(origin), origin)
@@ -164,7 +164,7 @@ func TestDrainEndsSessionsAtItsDeadline(t *testing.T) {
 		t.Fatal("a drain without a deadline ended a session")
 	default:
 	}
-	p.MustRun(t, "origin", "drain", origin, "-deadline", "10ms")
+	p.MustRun(t, "origin", "drain", origin, "-keep", "-deadline", "10ms")
 	<-encoder.Done
 	p.Publish(t, "one")
 	if got := p.OriginOf(t, "live/one"); got != agenttest.OtherOrigin(origin) {
