@@ -107,7 +107,7 @@ func (h *handoff) finish(ctx context.Context, before *listing) {
 			return
 		}
 	}
-	added := after.segments[max(before.next.segment-after.first, 0):]
+	added := after.segments[min(max(before.next.segment-after.first, 0), len(after.segments)-1):]
 	last, needed := added[0], handoffPoll/2-time.Since(h.began)
 	for _, s := range added {
 		needed += s.duration

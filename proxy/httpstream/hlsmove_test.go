@@ -133,3 +133,14 @@ func TestHLSMoveKeepsTheOldOriginsLastSegment(t *testing.T) {
 		}
 	})
 }
+
+func TestHLSRequestStopsWaitingForAnOriginThatIsDown(t *testing.T) {
+	t.Parallel()
+	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
+		t.Helper()
+		m.old.Hang()
+		m.Balancer.Suspect(static(m.old.Origin).ID, proxy.ErrOriginLost)
+		m.do(t, http.MethodGet, m.segment) // the origin timeout is an hour
+		m.awaitDiscontinuity(t)
+	})
+}

@@ -250,7 +250,7 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 		if f.request.Publish && f.next != l.next {
 			missed = wire.Drop(wire.Micros(time.Since(l.started)), h.SocketID, l.next, f.next)
 		}
-		if len(f.legs) == 0 {
+		if f.request.Publish && len(f.legs) == 0 {
 			f.sustain()
 		}
 	}

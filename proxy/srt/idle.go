@@ -59,12 +59,14 @@ func (f *flow) tick(interval time.Duration) {
 	}
 }
 
-// sustain answers for a missing origin, so that the client does not time out. Without any origin a
-// publisher's packets are acknowledged: they are lost, and would fill its window. f.mu is held.
+// sustain answers for a missing origin, so that the client does not time out. It sends an ACK,
+// because two gosrt sockets would echo a keepalive for ever. f.mu is held.
 func (f *flow) sustain() {
-	p := wire.AppendControl(nil, wire.ControlKeepalive, f.originClock.now(), f.caller.id, 0)
-	if f.request.Publish && len(f.legs) == 0 {
-		p = wire.Ack(f.originClock.now(), f.caller.id, f.next, f.hello.Window)
+	next := f.next // without an origin these packets are lost, and would fill the publisher's window
+	if !f.request.Publish {
+		next = f.hello.FirstPacket
+	} else if len(f.legs) > 0 {
+		next -= f.hello.Window // acknowledges nothing
 	}
-	f.server.send(p, f.client)
+	f.server.send(wire.Ack(f.originClock.now(), f.caller.id, next, f.hello.Window), f.client)
 }

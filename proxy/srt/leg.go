@@ -106,6 +106,9 @@ func (l *leg) translate(p []byte, timestamp uint32) []byte {
 	if timestamp -= l.clientBase; l.later && -timestamp < wire.Micros(maxQueued) && time.Since(l.started) < maxQueued {
 		timestamp = 0
 	}
+	if l.later && l.flow.request.Publish {
+		wire.SetAck(p, l.next) // constant for a publisher; see renumber
+	}
 	wire.SetTimestamp(p, timestamp)
 	wire.SetDestination(p, l.originID)
 	return p

@@ -44,8 +44,9 @@ func (l *leg) renumber(p []byte) {
 	if isData {
 		l.next = wire.NextSequence(p, l.next)
 	}
-	if l.shift != 0 {
+	if l.later {
 		wire.ShiftSent(p, l.shift)
+		wire.SetAck(p, f.hello.FirstPacket) // gosrt acknowledges the unused direction too
 	}
 	if isData && f.meeting != nil {
 		if shift, met := f.meeting.see(p, l != f.legs[0]); met {

@@ -117,6 +117,11 @@ func TestPlayerOutlivesItsOrigin(t *testing.T) {
 	if p := c.awaitPacket(isData); wire.Sequence(p) != 7001 || wire.Destination(p) != c.id || wire.Timestamp(p) <= 1000*h.FirstPacket {
 		t.Errorf("player got %x; want the next packet, on the clock of the first origin", p)
 	}
+	m.next.send(wire.Ack(0, h.SocketID, h.FirstPacket, 1), from)
+	ack := c.awaitPacket(func(p []byte) bool { return wire.IsA(p, wire.ControlAck) })
+	if wire.Sequence(ack[wire.HeaderSize:]) != c.first {
+		t.Errorf("player got %x, an ACK of packets that it never sent", ack)
+	}
 }
 
 func TestMoveKeepsPlainCallersAndEndsOthers(t *testing.T) {

@@ -80,7 +80,7 @@ func AppendShutdown(b []byte, destination uint32) []byte {
 // Ack returns a small ACK of all packets before next, with room for window more (draft section 3.2.4).
 func Ack(timestamp, destination, next, window uint32) []byte {
 	const rtt, variance = 100_000, 50_000 // microseconds: the initial values
-	return AppendControl(nil, ControlAck, timestamp, destination, next, rtt, variance, window)
+	return AppendControl(nil, ControlAck, timestamp, destination, next&maxSequence, rtt, variance, window)
 }
 
 // Drop tells a receiver not to wait for the packets from first up to next, which is left out (draft

@@ -45,6 +45,13 @@ func ShiftFeedback(p []byte, by, next uint32) {
 	})
 }
 
+// SetAck replaces the sequence number of an ACK. Other packets stay as they are.
+func SetAck(p []byte, next uint32) {
+	if IsA(p, ControlAck) && len(p) >= HeaderSize+4 {
+		binary.BigEndian.PutUint32(p[HeaderSize:], next)
+	}
+}
+
 // mapSequences keeps the top bit of each word, which starts a range in a NAK.
 func mapSequences(words []byte, change func(uint32) uint32) {
 	for ; len(words) >= 4; words = words[4:] {
