@@ -145,7 +145,7 @@ func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
 		switch {
 		case err != nil:
 			return
-		case f.faultOf(id) == hang:
+		case f.faultOf(id) == hang, buf[7] == 5: // it sends no acknowledgements
 		case !greeted:
 			_, _ = conn.Write(buf)
 		default:
@@ -175,7 +175,10 @@ func (f *fleet) open(r proxy.Request) *client {
 	c := &client{Session: s}
 	s.Count(1, 1)
 	s.Watch(func() { c.changes.Add(1) })
-	context.AfterFunc(s.Context(), func() { s.End(nil) })
+	context.AfterFunc(s.Context(), func() {
+		time.Sleep(time.Second) // a protocol takes time to say goodbye
+		s.End(nil)
+	})
 	time.Sleep(time.Millisecond)
 	return c
 }

@@ -60,7 +60,7 @@ func TestCrowdFailsOverToOneOrigin(t *testing.T) {
 func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		crowd := []*client{f.publisher(), f.player(), f.player()}
-		time.Sleep(2100 * time.Millisecond)
+		time.Sleep(2300 * time.Millisecond)
 		before := f.pingCount()
 		var all sync.WaitGroup
 		for _, c := range crowd {
@@ -79,26 +79,27 @@ func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
 func TestQuickRestartIsAFailure(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		publisher, slow := f.publisher(), f.player()
-		time.Sleep(2100 * time.Millisecond)
+		time.Sleep(2300 * time.Millisecond)
 		f.inflict(restart, publisher.Origin().ID)
 		requireErr(t, "publisher", publisher.closedByOrigin(), nil)
 		time.Sleep(3 * time.Second)
 		requireErr(t, "player that notices late", slow.closedByOrigin(), nil)
+		publisher.Count(1, 0)
 		requireErr(t, "kick after the restart", publisher.closedByOrigin(), io.EOF)
 	})
 }
 
 func TestOriginThatDropsIdleClientsHasNotRestarted(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
-		publisher := f.publisher()
-		time.Sleep(10100 * time.Millisecond)
-		f.inflict(restart, publisher.Origin().ID) // only the health check is connected
+		player := f.player()
+		time.Sleep(10300 * time.Millisecond)
+		f.inflict(restart, player.Origin().ID) // only the health check is connected
 		time.Sleep(2 * time.Second)
-		requireErr(t, "kick", publisher.closedByOrigin(), io.EOF)
+		requireErr(t, "kick", player.closedByOrigin(), io.EOF)
 		time.Sleep(8 * time.Second)
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if n := len(f.conns[publisher.Origin().ID]); n != 3 {
+		if n := len(f.conns[player.Origin().ID]); n != 3 {
 			t.Errorf("%d connections; want the second renewed before the origin drops it", n)
 		}
 	})
@@ -108,7 +109,7 @@ func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		publisher := f.publisher()
 		hung := publisher.Origin()
-		time.Sleep(2100 * time.Millisecond)
+		time.Sleep(2300 * time.Millisecond)
 		f.inflict(hang, hung.ID)
 		time.Sleep(4 * time.Second)
 		if publisher.changes.Load() == 0 || publisher.Targets().Role(hung.ID) != proxy.Gone {
@@ -223,11 +224,51 @@ func TestEncoderReplacesOnlyASilentOne(t *testing.T) {
 		time.AfterFunc(2*time.Second, func() { first.Count(1, 0) })
 		f.publisher().End(proxy.ErrRefused)
 		requireErr(t, "publisher that sends", first.Context().Err(), nil)
-		f.publisher()
+		began := time.Now()
+		if f.publisher(); time.Since(began) > 3500*time.Millisecond {
+			t.Errorf("got in after %s; want 3 s of silence to be enough", time.Since(began))
+		}
 		requireErr(t, "silent publisher", context.Cause(first.Context()), proxy.ErrReplaced)
 		isUnpublish := func(e lb.Event) bool { return e.Kind == lb.StreamUnpublish }
 		if slices.Contains(f.hooks, "unpublish") || slices.ContainsFunc(f.balancer.History(stream), isUnpublish) {
 			t.Errorf("hooks heard %v; want the stream to stay published", f.hooks)
 		}
+	})
+}
+
+func TestPublisherThatTheOriginTimesOutIsLost(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher, player := f.publisher(), f.player()
+		time.Sleep(5 * time.Second)
+		requireErr(t, "publisher", publisher.closedByOrigin(), io.EOF)
+		requireErr(t, "player", player.closedByOrigin(), nil)
+	})
+}
+
+// overtaken runs a function after the first Acquire, before its caller sees the lease.
+type overtaken struct {
+	lb.Balancer
+	meanwhile func()
+}
+
+func (b *overtaken) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
+	defer b.meanwhile()
+	return b.Balancer.Acquire(ctx, w)
+}
+
+func (*overtaken) Suspect(lb.OriginID, error) {}
+
+func TestPublisherFollowsPlayersThatFailOverFirst(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		dead := publisher.Origin().ID
+		f.router.SetBalancer(&overtaken{f.balancer, sync.OnceFunc(func() {
+			f.balancer.Suspect(dead, io.EOF)
+			time.Sleep(time.Millisecond)
+			_, err := f.balancer.Acquire(t.Context(), lb.Want{Stream: stream, Protocol: lb.RTMP})
+			requireErr(t, "player", err, nil)
+		})})
+		f.inflict(kill, dead)
+		requireErr(t, "publisher", publisher.closedByOrigin(), nil)
 	})
 }

@@ -121,31 +121,31 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	go func() {
 		defer cancel()
-		// Two misses in a row, because the mark flickers when an encoder changes peers.
-		for began, misses := time.Now(), 0; misses < 2; {
-			if sleep(ctx, publisherPoll); ctx.Err() != nil {
+		for began := time.Now(); ctx.Err() == nil; {
+			if sleep(ctx, publisherPoll); !s.expectsMedia(ctx, time.Since(began)) && ctx.Err() == nil {
+				ended()
 				return
 			}
-			if misses++; s.expectsMedia(time.Since(began)) {
-				misses = 0
-			}
 		}
-		ended()
 	}()
 	return cancel
 }
 
 // expectsMedia reports whether a player that has waited for some time should go on waiting.
-func (s *session) expectsMedia(waited time.Duration) bool {
+func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
 	grace, timeout := s.upstream.config.PublisherGrace, s.upstream.config.PlaceTimeout
 	p, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
 	switch lease, _ := s.Lease(); {
+	case waited > grace+timeout+keyFrameWait:
+		return false
 	case p.Publishing:
-		return waited < grace+timeout+keyFrameWait
+		return true
 	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
 		return waited < grace+timeout
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.outage != nil && !s.outage.unpublished && time.Since(s.outage.deadline) < grace
+	failingOver := s.outage != nil && !s.outage.unpublished && time.Since(s.outage.deadline) < grace
+	s.mu.Unlock()
+	// If the encoder has returned at another peer, the end of the grace clears the mark for a moment.
+	return failingOver || s.router.hasPublisher(ctx, s.Request.Stream, time.Now())
 }

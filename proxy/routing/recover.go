@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/sessions"
 )
 
 // recheckInterval is the time between checks of a failed origin that the balancer considers up.
@@ -34,6 +35,9 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		if s.lostPublisher(ctx) {
 			return nil
 		}
+		if s.Request.Publish && s.Bytes() > 0 && s.Silence(time.Now()) >= sessions.MaxSilence {
+			s.End(fmt.Errorf("%w: silent until the origin gave up", proxy.ErrPublisherLost))
+		}
 		return cause
 	}
 	deadline, first := s.noteOutage(from.ID, began)
@@ -52,7 +56,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	s.mu.Lock()
 	s.recovered = time.Now()
 	s.mu.Unlock()
-	if first {
+	if _, failedAt := s.upstream.health.status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
 		s.record(reason, from)
 	}
 	return nil

@@ -137,7 +137,8 @@ func (r *route) endIfDisplaced(event lb.Event) {
 	case r.Request.Movable, r.Targets().Role(lease.Origin.ID) == proxy.Live:
 	case survives && !r.upstream.isFailing(&lease.Origin):
 		r.Cancel(proxy.ErrMoved)
-	case r.Bytes() > 0: // until then Dial and Unreachable find another origin
+	case r.Bytes() > 0, r.Request.Protocol == lb.RTC && time.Since(r.Started) > time.Second:
+		// Before media, Dial and Unreachable find another origin, but not for an offer that was sent.
 		r.Cancel(proxy.ErrOriginLost)
 	}
 }

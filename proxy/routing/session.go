@@ -164,7 +164,9 @@ func (s *session) reacquire(ctx context.Context) error {
 	if held {
 		s.upstream.Balancer().Release(old)
 	}
-	s.endIfMoved()
+	if !s.Request.Movable { // the others follow the newer placement
+		s.endIfMoved()
+	}
 	return nil
 }
 

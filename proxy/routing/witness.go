@@ -16,17 +16,20 @@ const (
 	// A PingRequest in one chunk, and the body of its PingResponse (section 7.1.7).
 	pingRequest  = "\x02\x00\x00\x00\x00\x00\x06\x04\x00\x00\x00\x00" + "\x00\x06srsx"
 	pingResponse = "\x00\x07srsx"
+	// A Window Acknowledgement Size of one byte, which asks for an Acknowledgement (section 5.4.4).
+	ackRequest = "\x02\x00\x00\x00\x00\x00\x04\x05\x00\x00\x00\x00" + "\x00\x00\x00\x01"
+	ackTimeout = 200 * time.Millisecond
 )
 
 var errWitnessClosed = errors.New("origin closed the health check's connection")
 
 // witness is an idle RTMP connection to an origin. It ends with the origin's process, so it shows
-// even a restart that no probe is quick enough to see. Its pings add nothing to the origin's log.
+// even a restart that no probe is quick enough to see.
 type witness struct {
 	conn    net.Conn
 	opened  time.Time
 	answers atomic.Bool // the origin answers pings before connect, as SRS and nginx-rtmp do
-	pongs   chan struct{}
+	heard   chan struct{}
 	closed  chan struct{}
 }
 
@@ -43,7 +46,7 @@ func newWitness(ctx context.Context, conn net.Conn) (*witness, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("RTMP handshake: %w", err)
 	}
-	w := &witness{conn: conn, opened: time.Now(), pongs: make(chan struct{}, 1), closed: make(chan struct{})}
+	w := &witness{conn: conn, opened: time.Now(), heard: make(chan struct{}, 1), closed: make(chan struct{})}
 	go w.read()
 	_, _ = conn.Write(append(buf[1:1+handshakeSize], pingRequest...)) // C2 echoes S1; read sees a failure
 	return w, nil
@@ -58,21 +61,28 @@ func (w *witness) read() {
 			return
 		}
 		n += kept
-		if bytes.Contains(buf[:n], []byte(pingResponse)) && w.answers.Swap(true) {
-			select {
-			case w.pongs <- struct{}{}:
-			default:
-			}
+		select {
+		case w.heard <- struct{}{}:
+		default:
+		}
+		if bytes.Contains(buf[:n], []byte(pingResponse)) {
+			w.answers.Store(true)
 		}
 		kept = copy(buf, buf[max(0, n-len(pingResponse)+1):n])
 	}
 }
 
-// ping waits for one answer. After an error the witness must be closed.
+// ping waits for a sign of life. It asks for an acknowledgement first, because SRS logs each ping.
+// After an error the witness must be closed.
 func (w *witness) ping(ctx context.Context) error {
-	_, _ = io.WriteString(w.conn, pingRequest) // read sees a failure
 	select {
-	case <-w.pongs:
+	case <-w.heard: // of an earlier request
+	default:
+	}
+	_, _ = io.WriteString(w.conn, ackRequest) // read sees a failure
+	defer time.AfterFunc(ackTimeout, func() { _, _ = io.WriteString(w.conn, pingRequest) }).Stop()
+	select {
+	case <-w.heard:
 		return nil
 	case <-w.closed:
 		return errWitnessClosed

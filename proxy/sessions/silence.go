@@ -1,6 +1,7 @@
 package sessions
 
 import (
+	"errors"
 	"time"
 
 	"srsx/lb"
@@ -32,9 +33,18 @@ func (t *Table) EvictSilent(stream lb.Stream) (longest time.Duration) {
 		}
 		silence := e.Silence(time.Now())
 		if silence >= MaxSilence || e.Request.Protocol == lb.SRT && silence >= maxSRTSilence {
-			e.Cancel(proxy.ErrReplaced)
+			e.end(proxy.ErrReplaced)
 		}
 		longest = max(longest, silence, 1)
 	}
 	return longest
+}
+
+// end cancels the session. A replaced publisher also leaves the table at once, because its protocol
+// would first wait for the dead client.
+func (e *Entry) end(reason error) {
+	e.Cancel(reason)
+	if session, ok := e.Owner.(proxy.Session); ok && errors.Is(reason, proxy.ErrReplaced) {
+		go session.End(reason)
+	}
 }

@@ -160,7 +160,7 @@ func (t *Table) End(id uint64, reason error) bool {
 	e, ok := t.byID[id]
 	t.mu.Unlock()
 	if ok {
-		e.Cancel(reason)
+		e.end(reason)
 	}
 	return ok
 }

@@ -30,6 +30,7 @@ const (
 	// upstreamTimeout bounds upstream's silence. It allows for one lost keepalive.
 	upstreamTimeout   = 3 * time.Second
 	keepaliveInterval = time.Second
+	deleteWait        = 500 * time.Millisecond
 	// keyFrameInterval limits key frame requests, which cost the publisher and all viewers
 	// bandwidth.
 	keyFrameInterval = time.Second
@@ -86,7 +87,7 @@ func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Requ
 	defer func() { //nolint:contextcheck // ctx may have ended
 		_ = pc.GracefulClose() // first, so that media stops even if DELETE is slow
 		if resourceURL != "" {
-			s.server.deleteResource(resourceURL, ask.Authorization, ask.Stream)
+			s.server.endUpstream(resourceURL, ask)
 		}
 	}()
 	offer, err := createOffer(pc)
@@ -105,6 +106,20 @@ func (s *source) Fetch(ctx context.Context, session proxy.Session, ask edge.Requ
 	s.tracks.begin()
 	progress.Accepted()
 	return s.play(ctx, pc, answer, session, progress.FirstMedia)
+}
+
+// endUpstream deletes a pull's resource. It waits only briefly, because the origin may hang while
+// viewers wait for the next one.
+func (s *Server) endUpstream(resourceURL string, ask edge.Request) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.deleteResource(resourceURL, ask.Authorization, ask.Stream)
+	}()
+	select {
+	case <-done:
+	case <-time.After(deleteWait):
+	}
 }
 
 // createOffer does not wait for candidates: upstream learns our address from our checks.

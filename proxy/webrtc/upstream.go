@@ -107,13 +107,19 @@ type targetFunc func(lb.Origin) (path, query string, err error)
 // sendOffer forwards a request to the session's origin, and fails over if the dial fails.
 func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, target targetFunc) (*response, error) {
 	const tries = 3
+	ctx, cancel := context.WithCancel(proxy.Traced(r.Context(), session))
+	defer cancel()
+	defer context.AfterFunc(session.Context(), cancel)() // the origin may hang
 	for try := 1; ; try++ {
 		origin := session.Origin()
 		path, query, err := target(origin)
 		if err != nil {
 			return nil, err
 		}
-		resp, err := s.forward(proxy.Traced(r.Context(), session), r, origin, path, query, body)
+		resp, err := s.forward(ctx, r, origin, path, query, body)
+		if cause := context.Cause(session.Context()); err != nil && cause != nil {
+			return nil, cause
+		}
 		if !isDialError(err) || try == tries || r.Context().Err() != nil {
 			return resp, err
 		}
