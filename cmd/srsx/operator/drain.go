@@ -15,8 +15,8 @@ import (
 
 func (b builder) drainCommand() *cli.Command {
 	drain := b.command("drain ID", "take no new streams, and move the others to other origins", drainOrigin,
-		&cli.BoolFlag{Name: "keep", Usage: "move nothing: streams stay until they end, or until the deadline"},
 		&cli.DurationFlag{Name: "deadline", Usage: "time until the remaining sessions are ended, such as 10m", DefaultText: "never"},
+		&cli.BoolFlag{Name: "keep", Usage: "move nothing: streams stay until they end, or until the deadline"},
 		&cli.BoolFlag{Name: "wait", Usage: "wait until no stream is left, and show progress"},
 		&cli.BoolFlag{Name: "skip-found", Usage: "do not wait for streams that came to the origin without srsx"}, timeoutFlag(), yesFlag())
 	drain.Description = "RTMP and HTTP clients stay connected. Clients that cannot move, such as\n" +
