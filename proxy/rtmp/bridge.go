@@ -229,7 +229,7 @@ func (b *bridge) end(err error) {
 	for _, l := range b.legs {
 		closing.Go(b.retire(l))
 	}
-	if isDeaf(err) {
+	if isUnreachable(err) {
 		b.near.socket.Close()
 	} else {
 		if status := b.lastStatus(err); status != nil {

@@ -233,7 +233,7 @@ func (c *client) relay(ctx context.Context, x *exchange, err error) {
 	c.handedOff = true
 	switch {
 	case err != nil:
-		if err = cause(ctx, err); !isDeaf(err) {
+		if err = cause(ctx, err); !isUnreachable(err) {
 			c.refuse(statusOf(x.start, err))
 		}
 		_, _ = c.conn.Close(), x.up.Close()

@@ -171,8 +171,8 @@ func (x *exchange) originError(err error) error {
 	}
 }
 
-// isDeaf reports whether the client would not read another message after err.
-func isDeaf(err error) bool { return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow) }
+// isUnreachable reports whether the client would not read another message after err.
+func isUnreachable(err error) bool { return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow) }
 
 // lastStatus returns what tells the client about err, or nil if the origin has done that.
 func (x *exchange) lastStatus(err error) *wire.Message {

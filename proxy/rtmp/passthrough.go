@@ -113,7 +113,7 @@ func (x *exchange) passFromOrigin(m *wire.Message) (pass bool, err error) {
 
 // relayEnded hands the connections to a bridge, unless the client is gone.
 func (x *exchange) relayEnded(end relay.End) {
-	if err := cause(x.session.Context(), x.relayError(end)); isDeaf(err) {
+	if err := cause(x.session.Context(), x.relayError(end)); isUnreachable(err) {
 		x.finish(err)
 		return
 	}
