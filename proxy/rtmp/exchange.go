@@ -55,17 +55,21 @@ type exchange struct {
 	headers     headerCache     // of a publisher
 
 	// What the client has been told.
-	answered    bool            // the origin has answered publish or play
-	streamEnded bool            // the origin has announced the end of the stream
-	played      bool            // a player has got audio or video
-	refusal     string          // the origin's status if it refused
-	timeline    splice.Timeline // of a player
+	answered    bool             // the origin has answered publish or play
+	streamEnded bool             // the origin has announced the end of the stream
+	played      bool             // a player has got audio or video
+	refusal     string           // the origin's status if it refused
+	timeline    *splice.Timeline // of a player
 }
 
 func newExchange(c *client, up *upstream, session proxy.Session, s start) *exchange {
-	return &exchange{
+	x := &exchange{
 		client: c, up: up, ids: newTranslator(c, up, s), session: session, start: s, script: newScript(c, s), slot: listen.SlotOf(c.conn.Conn),
 	}
+	if !s.publish {
+		x.timeline = new(splice.Timeline)
+	}
+	return x
 }
 
 // awaitStart forwards the origin's messages until it has answered publish or play.
@@ -105,7 +109,7 @@ func (x *exchange) forwardOne() error {
 	if !x.ids.toClient(m) {
 		return nil
 	}
-	if m.IsMedia() {
+	if m.IsMedia() && !x.start.publish {
 		x.session.Count(0, int64(len(m.Body)))
 		x.notePlayed(*m, len(m.Body))
 	}

@@ -140,7 +140,7 @@ func originEOF(err error) error {
 // origin has accepted them it sends the client's chunk settings, then publish or play.
 func (u *upstream) replay(c *client, s start) error {
 	connect, object := c.connect, c.connectObject()
-	object.Props = slices.Clone(object.Props)
+	object.Props = append(make([]wire.Property, 0, len(object.Props)+1), object.Props...)
 	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.config.NodeID))
 	connect.Object = object
 	u.conn.AnnounceClient()
