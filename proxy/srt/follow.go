@@ -105,16 +105,38 @@ func (f *flow) replace(ctx context.Context, l *leg) error {
 // failOver connects to the origin that the session finds after a failure.
 func (f *flow) failOver(ctx context.Context, from lb.Origin, cause error) error {
 	for {
-		if err := f.session.Recover(ctx, from, cause); err != nil {
+		if err := f.findOrigin(ctx, from, cause); err != nil {
 			return err
 		}
 		if from = f.session.Origin(); f.uses(from) || !f.request.Publish && len(f.currentLegs()) > 0 {
 			return nil
 		}
-		if cause = f.redial(ctx, from, proxy.Live); !errors.Is(cause, proxy.ErrUnreachable) {
+		if cause = f.redial(ctx, from, proxy.Live); !errors.Is(cause, proxy.ErrUnreachable) && !f.mayBeEarly(cause) {
 			return cause
 		}
 	}
+}
+
+// findOrigin returns nil when the session has an origin to dial.
+func (f *flow) findOrigin(ctx context.Context, from lb.Origin, cause error) error {
+	if f.mayBeEarly(cause) {
+		time.Sleep(2 * resendInterval)
+		return context.Cause(ctx)
+	}
+	err := f.session.Recover(ctx, from, cause)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.recovered, f.nextThen = time.Now(), f.next
+	return err
+}
+
+// mayBeEarly reports whether the next origin may have refused a player only because the publisher
+// has not arrived yet. SRS lets such a player wait, but other origins do not.
+func (f *flow) mayBeEarly(cause error) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	refused := errors.Is(cause, errOriginEnded) || errors.Is(cause, proxy.ErrRefused)
+	return refused && !f.request.Publish && f.next == f.nextThen && time.Since(f.recovered) < maxOriginSilence
 }
 
 // join connects to a further origin. advance reports it after the join time.

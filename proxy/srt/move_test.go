@@ -113,6 +113,8 @@ func TestPlayerOutlivesItsOrigin(t *testing.T) {
 	m.old.kill()
 	c.send(wire.Ack(0, c.peer, 7001, 1))
 	h, from := m.next.hello()
+	m.next.send(wire.AppendShutdown(nil, h.SocketID), from) // it has no publisher yet
+	h, from = m.next.hello()
 	m.next.send(data(h.SocketID, h.FirstPacket, 'y'), from)
 	if p := c.awaitPacket(isData); wire.Sequence(p) != 7001 || wire.Destination(p) != c.id || wire.Timestamp(p) <= 1000*h.FirstPacket {
 		t.Errorf("player got %x; want the next packet, on the clock of the first origin", p)

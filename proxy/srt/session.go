@@ -47,9 +47,11 @@ type flow struct {
 	up       atomic.Bool
 	originID uint32 // that the client knows; constant once the flow is up
 
-	// Owned by follow: the origin that failed last.
-	avoided   lb.OriginID
+	// Owned by follow.
+	avoided   lb.OriginID // the origin that failed last
 	avoidedAt time.Time
+	recovered time.Time // last failover
+	nextThen  uint32    // next at that time
 
 	// mu guards the rest. Do not send to an origin under it: a closed port calls back.
 	mu                       sync.Mutex
