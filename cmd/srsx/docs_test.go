@@ -125,7 +125,9 @@ func TestDocsCommandsAreValid(t *testing.T) {
 	for _, block := range blocks {
 		for line := range strings.Lines(block) {
 			line, _, _ = strings.Cut(strings.TrimSpace(line), "#")
-			line, _, _ = strings.Cut(line, " > ")
+			for _, operator := range []string{" > ", " &&", " ||"} {
+				line, _, _ = strings.Cut(line, operator)
+			}
 			args := strings.Fields(strings.TrimPrefix(line, "$ "))
 			if len(args) == 0 || args[0] != "srsx" || args[1] == "agent" { // test/e2e starts the agents
 				continue
