@@ -14,7 +14,7 @@ func TestPlayersLegsMeetAtEqualPayloads(t *testing.T) {
 		return append(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 12)...), payload...)
 	}
 	f := &flow{meeting: make(meeting), next: last}
-	old, next := &leg{flow: f, next: last}, &leg{flow: f, next: last}
+	old, next := &leg{flow: f, next: last}, &leg{flow: f, next: last, later: true}
 	f.legs = []*leg{old, next}
 	for i, payload := range []string{"\x47\x1f\xff", "a", "b", "c", "d"} {
 		old.accept(packet((last+uint32(i))&last, payload))
