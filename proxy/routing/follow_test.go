@@ -133,6 +133,17 @@ func TestPlayerThatNeverDialsNoticesAHungOrigin(t *testing.T) {
 	})
 }
 
+func TestFailoverDoesNotEjectARestartingOrigin(t *testing.T) {
+	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		publisher := f.publisher()
+		f.inflict(kill, publisher.Origin().ID)
+		requireErr(t, "Recover", publisher.closedByOrigin(), nil)
+		if ejected := f.router.Ejected(); len(ejected) > 0 {
+			t.Errorf("ejected %v; want the origin usable as soon as it is up", ejected)
+		}
+	})
+}
+
 func TestRecoverGivesUpAtThePlaceTimeout(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		publisher := f.publisher()

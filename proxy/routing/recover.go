@@ -15,6 +15,8 @@ import (
 // recheckInterval is the time between checks of a failed origin that the balancer considers up.
 const recheckInterval = 200 * time.Millisecond
 
+var errBroken = errors.New("its connections broke")
+
 // outage is a run of Recover calls for one origin without media in between.
 type outage struct {
 	origin      lb.OriginID
@@ -103,7 +105,7 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 	}
 	for ctx.Err() == nil {
 		if s.upstream.isFailing(from) {
-			s.upstream.suspect(*from, lb.RTMP, proxy.ErrOriginLost)
+			s.upstream.Balancer().Suspect(from.ID, errBroken)
 		}
 		if s.switchToCopy(from.ID) {
 			return nil

@@ -64,7 +64,9 @@ func (u *upstream) acquire(ctx context.Context, req proxy.Request) (lb.Lease, er
 			Stream: req.Stream, Protocol: req.Protocol, Publish: req.Publish, Avoid: avoid,
 			Movable: req.Movable, Spread: spreads(&req),
 		})
-		timedOut := try.Err() != nil && ctx.Err() == nil
+		// By the clock, because the successor of a hot restart may report the timeout first.
+		deadline, _ := try.Deadline()
+		timedOut := len(avoid) > 0 && !time.Now().Before(deadline) && ctx.Err() == nil
 		cancel()
 		again := timedOut && (errors.Is(err, lb.ErrNoOrigin) || errors.Is(err, lb.ErrUndecided) ||
 			errors.Is(err, context.DeadlineExceeded))

@@ -19,6 +19,7 @@ const (
 	// A Window Acknowledgement Size of one byte, which asks for an Acknowledgement (section 5.4.4).
 	ackRequest = "\x02\x00\x00\x00\x00\x00\x04\x05\x00\x00\x00\x00" + "\x00\x00\x00\x01"
 	ackTimeout = 200 * time.Millisecond
+	maxUnacked = 3 // requests, after which an origin that has never answered one gets only pings
 )
 
 var errWitnessClosed = errors.New("origin closed the health check's connection")
@@ -31,6 +32,9 @@ type witness struct {
 	answers atomic.Bool // the origin answers pings before connect, as SRS and nginx-rtmp do
 	heard   chan struct{}
 	closed  chan struct{}
+	// How the origin has answered ackRequest. Used by ping only.
+	acked   bool
+	unacked int
 }
 
 // newWitness does the handshake and sends a first ping. It closes conn on failure.
@@ -79,10 +83,20 @@ func (w *witness) ping(ctx context.Context) error {
 	case <-w.heard: // of an earlier request
 	default:
 	}
-	_, _ = io.WriteString(w.conn, ackRequest) // read sees a failure
-	defer time.AfterFunc(ackTimeout, func() { _, _ = io.WriteString(w.conn, pingRequest) }).Stop()
+	var delay time.Duration
+	if w.acked || w.unacked < maxUnacked {
+		_, _ = io.WriteString(w.conn, ackRequest) // read sees a failure
+		delay = ackTimeout
+	}
+	fallback := time.AfterFunc(delay, func() { _, _ = io.WriteString(w.conn, pingRequest) })
+	defer fallback.Stop()
 	select {
 	case <-w.heard:
+		if fallback.Stop() {
+			w.acked = true
+		} else {
+			w.unacked++
+		}
 		return nil
 	case <-w.closed:
 		return errWitnessClosed
