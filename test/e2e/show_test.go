@@ -4,7 +4,9 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -92,17 +94,22 @@ func (s *show) addCameras(t *testing.T, n int) {
 // addScreens plays each camera n times, by RTMP and FLV at the outlets in turn.
 func (s *show) addScreens(t *testing.T, n int) {
 	t.Helper()
+	screens := make([]*screen, n*len(s.cameras))
+	var joining sync.WaitGroup
 	for i, c := range s.cameras {
 		for j := range n {
 			turn := i/2*n + j // two origins take the cameras in turn, and each needs all kinds
-			at := s.outlets[turn/2%len(s.outlets)]
-			if turn%2 == 0 {
-				s.screens = append(s.screens, startScreen(c, "RTMP at "+at.Node, watchRTMP(t, at, c.name)))
-			} else {
-				s.screens = append(s.screens, startScreen(c, "FLV at "+at.Node, watchFLV(t, at, c.name)))
+			at, by, watch := s.outlets[turn/2%len(s.outlets)], "RTMP", watchRTMP
+			if turn%2 == 1 {
+				by, watch = "FLV", watchFLV
 			}
+			joining.Go(func() { screens[i*n+j] = startScreen(c, by+" at "+at.Node, watch(t, at, c.name)) })
 		}
 	}
+	if joining.Wait(); slices.Contains(screens, nil) {
+		t.FailNow()
+	}
+	s.screens = append(s.screens, screens...)
 	s.requireNoLoss(t, "at the start")
 }
 
