@@ -88,7 +88,7 @@ func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origi
 	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
 	err := u.handshake(c, origin, s)
 	if err == nil {
-		err = u.replay(c, s)
+		err = u.replay(c, origin, s)
 	}
 	if err != nil {
 		_ = u.Close()
@@ -138,7 +138,7 @@ func originEOF(err error) error {
 
 // replay sends the client's connect, with the hop mark, and its prelude in one write. Once the
 // origin has accepted them it sends the client's chunk settings, then publish or play.
-func (u *upstream) replay(c *client, s start) error {
+func (u *upstream) replay(c *client, origin lb.Origin, s start) error {
 	connect, object := c.connect, c.connectObject()
 	object.Props = append(make([]wire.Property, 0, len(object.Props)+1), object.Props...)
 	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.config.NodeID))
@@ -146,31 +146,38 @@ func (u *upstream) replay(c *client, s start) error {
 	u.conn.AnnounceClient()
 	u.conn.QueueCommand(connect)
 	pending := &connect.Transaction
-	if s.publish && c.conn == nil { // a running session
+	// The reply to connect shows SRS. Other servers pay a round trip for it, so a new client waits
+	// only for an origin with an API.
+	if s.publish && (c.conn == nil || len(origin.Endpoints.API) > 0) {
 		if err := u.await(pending, nil); err != nil {
 			return fmt.Errorf("connect at origin: %w", err)
 		}
 		pending = nil
 	}
 	// SRS 7.0.18 may clean up a new source between releaseStream and publish, and its players then
-	// get nothing. A crowd that moves would hit that, so SRS gets both at once. Its stream is always 1.
+	// get nothing. A crowd would hit that, so SRS gets both at once. Its stream is always 1.
 	create, atOnce := u.queuePrelude(c), u.isSRS
 	if atOnce {
-		u.conn.Queue(s.onStream(1))
+		u.queueStart(c, s.onStream(1))
 	}
 	if err := u.await(pending, create); err != nil {
 		return fmt.Errorf("connect at origin: %w", err)
 	}
-	if c.conn != nil { // otherwise no chunks will pass through
-		u.conn.Expect(c.conn)
-	}
 	if !atOnce {
-		u.conn.Queue(s.onStream(u.streamID))
+		u.queueStart(c, s.onStream(u.streamID))
 	}
 	if err := u.conn.Flush(); err != nil {
 		return fmt.Errorf("%s at origin: %w", s.command.Name, err)
 	}
 	return nil
+}
+
+// queueStart queues the client's chunk settings, then its publish or play.
+func (u *upstream) queueStart(c *client, command *wire.Message) {
+	if c.conn != nil { // otherwise no chunks will pass through
+		u.conn.Expect(c.conn)
+	}
+	u.conn.Queue(command)
 }
 
 // onStream returns the command for an origin's message stream.
