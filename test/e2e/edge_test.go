@@ -204,10 +204,10 @@ func TestEdgeFetchesAStreamOnceForAllItsViewers(t *testing.T) {
 	for name, test := range map[string]struct {
 		peer *peertest.Peer
 		want float64
-	}{"edge": {edge, 1 + 6}, "proxy": {proxy, 2}} {
-		if got := test.peer.Metric(t, "srsx_connections", `listener="rtmp"`); got != test.want {
-			t.Errorf("the %s counts %v RTMP connections; want %v", name, got, test.want)
-		}
+	}{"edge": {edge, 1 + 6}, "proxy": {proxy, 2 + 1}} { // the edge keeps a connection for health checks
+		peertest.Eventually(t, 20*time.Second, fmt.Sprintf("the %s counts %v RTMP connections", name, test.want), func() bool {
+			return test.peer.Metric(t, "srsx_connections", `listener="rtmp"`) == test.want
+		})
 	}
 }
 

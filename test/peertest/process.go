@@ -3,6 +3,7 @@ package peertest
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,9 +59,15 @@ func Run(tb testing.TB, c Command) *Process {
 	return p
 }
 
+// routineEnd matches the log line of a session that ended with its test.
+var routineEnd = regexp.MustCompile(`(?m)^.*"session ended".*"reason":"(client done|publisher lost).*\n`)
+
 // tail keeps a failing test's log readable.
 func tail(text string) string {
 	const most = 6000 // bytes
+	if len(text) > most {
+		text = routineEnd.ReplaceAllString(text, "")
+	}
 	if len(text) > most {
 		return "...\n" + text[len(text)-most:]
 	}
