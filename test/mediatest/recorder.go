@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -66,7 +67,11 @@ func (r *Recorder) serve(conn net.Conn) {
 		return // a probe
 	}
 	var recorded []Message
-	defer func() { r.sessions <- recorded }()
+	defer func() {
+		if slices.ContainsFunc(recorded, func(m Message) bool { return m.Type > TypePeerBandwidth }) { // else a health check
+			r.sessions <- recorded
+		}
+	}()
 	answers := NewConn(conn)
 	messages := NewChunkReader(conn)
 	created := 0.0
