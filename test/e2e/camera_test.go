@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -180,7 +181,9 @@ func (s *screen) await(t *testing.T, number uint32) {
 		if err := cmp.Or(seen.fault, seen.ended); err != nil {
 			t.Fatalf("%s, after picture %d: %v", s.label, seen.video.number, err)
 		}
-		return min(seen.video.number, seen.audio.number) >= number
+		// SRS sends no sound to an FLV player that starts between a key frame and the next sound.
+		mute := !seen.audio.started && strings.Contains(s.label, "FLV")
+		return seen.video.number >= number && (mute || seen.audio.number >= number)
 	})
 }
 

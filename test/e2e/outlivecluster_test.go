@@ -35,7 +35,7 @@ func TestStreamOutlivesItsOriginInACluster(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		hooks, actions := recordHooks(t)
-		f := startFleetOf(t, 3, fleet{config: showOrigins + hooks})
+		f := startFleetOf(t, 3, fleet{config: showOrigins + hooks, flags: []string{"-publisher-grace", "2m"}})
 		leader := f.leader(t, 0)
 		s := newShow(f.peers[(leader+1)%3], f.peers[(leader+2)%3], f.peers[leader], edgeOf(t, f))
 		s.addOrigins(t, start, 2, srsFLV)
@@ -47,6 +47,8 @@ func TestStreamOutlivesItsOriginInACluster(t *testing.T) {
 		}
 		s.cameras[0].unpublish(t)
 		peertest.Eventually(t, time.Minute, "one unpublish", func() bool { return actions.String() == "/publish/unpublish" })
+		s.screens = s.screens[1:2] // SRS tells only its HTTP players of an end
+		s.awaitEnd(t)              // without the grace
 	})
 }
 
@@ -134,6 +136,14 @@ func TestPlayersOutliveTheirEncodersConnection(t *testing.T) {
 		comeBack(f.peers[1], "after a closed connection")
 		s.cameras[0].pause()
 		comeBack(f.peers[0], "after a silent connection")
+
+		s.screens = s.screens[1:2] // SRS tells only its HTTP players of an end
+		began := time.Now()
+		s.cameras[0].Close()
+		s.awaitEnd(t)
+		if took := time.Since(began); took < grace-time.Second {
+			t.Errorf("the player ended after %v; want %v", took, grace)
+		}
 	})
 }
 

@@ -64,7 +64,7 @@ func imitatedSRS(t *testing.T, peer *peertest.Peer) srs {
 
 func imitateSRS(t *testing.T, config origintest.Config) srs {
 	t.Helper()
-	config.ListStreams, config.ZeroTime = true, true
+	config.ListStreams, config.ZeroTime, config.EndBodies = true, true, true
 	o := origintest.Start(t, config)
 	restart := func() { o.Restart(t) }
 	return srs{rtmp: o.RTMP(), api: o.API(), kill: o.Kill, hang: o.Hang, resume: o.Resume, restart: restart, upgrade: restart}
@@ -209,6 +209,8 @@ func TestRestartedSRSGetsItsStreamsAgain(t *testing.T) {
 		before := peer.Origins(t)["vid-e2e0001"]
 		encoder := startEncoders(t, live(peer.RTMP), "s", 1)[0]
 		peertest.Eventually(t, 20*time.Second, "publisher", encoder.publishing)
+		// The imitation restarts so fast that only the health checks notice. They begin within a second.
+		requireNoLoss(t, startViewers(t, live(peer.RTMP), "s", 1), 3*videoRate)
 		placed := peer.Placements(t)["live/s000"]
 		encoder.resetStats()
 		origin.restart()

@@ -111,6 +111,10 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 	tags, leave := o.hub.play(key)
 	defer leave()
 	control := http.NewResponseController(w)
+	var ended <-chan struct{}
+	if o.config.EndBodies {
+		ended = o.hub.ended(key)
+	}
 	retime := o.playerClock()
 	var out []byte
 	if kind == flvType {
@@ -120,6 +124,8 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 		select {
 		case <-r.Context().Done():
 			return
+		case <-ended:
+			panic(http.ErrAbortHandler)
 		case t, ok := <-tags:
 			if !ok {
 				return

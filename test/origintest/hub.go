@@ -19,6 +19,7 @@ type hub struct {
 // stream is one published or awaited name. All fields are guarded by hub.mu.
 type stream struct {
 	publisher bool
+	ended     chan struct{}   // closed at the unpublish
 	head      []mediatest.Tag // metadata and sequence headers
 	group     []mediatest.Tag // since the last keyframe, as SRS's GOP cache
 	players   map[chan mediatest.Tag]struct{}
@@ -47,16 +48,24 @@ func (h *hub) publish(key string) bool {
 	if s.publisher {
 		return false
 	}
-	s.publisher = true
+	s.publisher, s.ended = true, make(chan struct{})
 	return true
 }
 
 func (h *hub) unpublish(key string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if s := h.streams[key]; s != nil {
+	if s := h.streams[key]; s != nil && s.publisher {
+		close(s.ended)
 		s.publisher, s.head, s.group = false, nil, nil
 	}
+}
+
+// ended returns a channel that is closed when the latest publisher of key has left.
+func (h *hub) ended(key string) <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.stream(key).ended
 }
 
 func (h *hub) send(key string, t mediatest.Tag) {

@@ -34,6 +34,7 @@ type Config struct {
 
 	ListStreams bool // answer GET /api/v1/streams/
 	ZeroTime    bool // start each player's timestamps at 0, as SRS's time_jitter full
+	EndBodies   bool // abort live HTTP bodies at an unpublish, as SRS
 	NoGOPCache  bool // start players at the next frame, as SRS's gop_cache off
 }
 
