@@ -119,7 +119,7 @@ func TestHLSContinuesOnAnotherOrigin(t *testing.T) {
 					return player.reload(t) == 3 && slices.ContainsFunc(b.Seen("http"), func(s origintest.Seen) bool { return s.Request.URL.Path == "/live/cam.m3u8" })
 				})
 				if how == "death" {
-					requireHTTP(t, http.StatusBadGateway, http.MethodGet, front.HTTP+"/live/"+player.segments[2], "")
+					requireHTTP(t, http.StatusNotFound, http.MethodGet, front.HTTP+"/live/"+player.segments[2], "")
 				}
 				newcomer := playHLS(t, front.HTTP)
 				b.next.Store(1)
@@ -145,11 +145,12 @@ func TestLongPlaylistAndBlockingReloadContinue(t *testing.T) {
 	player, b := playHLS(t, p.HTTP), hlsOriginAt(t, p, "b", 4000)
 	p.MustRun(t, "placement", "move", "live/cam", "-to", "b")
 	b.next.Store(3000)
-	player.path += "&_HLS_msn=8000&_HLS_skip=YES"
+	path, next := player.path, 5000
 	for _, want := range []string{"", "_HLS_msn=3000"} { // at first the number means nothing to b
-		next := player.reload(t)
-		if _, got, _ := strings.Cut(fmt.Sprint(b.query.Load()), "&"); next != 8000 || got != want {
-			t.Errorf("the playlist ends at %d and the origin got %q; want 8000 and %q", next, got, want)
+		player.path = fmt.Sprintf("%s&_HLS_msn=%d&_HLS_skip=YES", path, next)
+		next = player.reload(t) // of b's 3000 segments, only those since the move are new
+		if _, got, _ := strings.Cut(fmt.Sprint(b.query.Load()), "&"); next <= 5000 || next > 5060 || got != want {
+			t.Errorf("the playlist ends at %d and the origin got %q; want just above 5000 and %q", next, got, want)
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
 )
@@ -78,7 +77,7 @@ func TestAViewerMayComeBeforeThePublisher(t *testing.T) {
 
 func TestPlacementExpiresTenSecondsAfterLastSession(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, agenttest.Options{})
+	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-publisher-grace", "0"}})
 	o := p.StartOrigin(t, origintest.Config{Server: "o1"})
 	free := func() bool { return p.Placements(t)[one].Sessions == 0 }
 	first := p.Publish(t, "one")
@@ -116,16 +115,11 @@ func TestStreamOfDeadOriginIsPlacedAgain(t *testing.T) {
 		origins[id] = p.StartOrigin(t, origintest.Config{Server: id, Interval: time.Minute})
 	}
 	events := p.Watch(t)
-	encoder := p.Publish(t, "one")
+	p.Publish(t, "one")
 	dead := p.OriginOf(t, "live/one")
 	origins[dead].Kill()
-	<-encoder.Done
-	start := time.Now()
-	p.Publish(t, "one")
-	if took := time.Since(start); took > 5*time.Second {
-		t.Errorf("the encoder was back after %s; want it soon", took)
-	}
-	if got := p.OriginOf(t, "live/one"); got != agenttest.OtherOrigin(dead) || !origins[got].Publishing("live/one") {
+	agenttest.Eventually(t, "the encoder goes on", func() bool { return origins[agenttest.OtherOrigin(dead)].Publishing("live/one") })
+	if got := p.OriginOf(t, "live/one"); got != agenttest.OtherOrigin(dead) {
 		t.Errorf("the stream is on %s; want %s", got, agenttest.OtherOrigin(dead))
 	}
 	agenttest.Eventually(t, "the event", events.Printed("replaced", "live/one "+agenttest.OtherOrigin(dead)+" from "+dead, "origin down"))
@@ -161,39 +155,25 @@ func TestBookkeepingCutsNoSession(t *testing.T) {
 	agenttest.RequireFrames(t, viewer, "one")
 }
 
-func TestMoveEndsSessionsOnTheOldOrigin(t *testing.T) {
+func TestMoveKeepsTheSessions(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	origins := map[string]*origintest.Origin{
 		"o1": p.StartOrigin(t, origintest.Config{Server: "o1"}), "o2": p.StartOrigin(t, origintest.Config{Server: "o2"}),
 	}
-	encoder, viewer, bystander := p.Publish(t, "one"), p.Play(t, "one"), p.Publish(t, "two")
+	p.Publish(t, "one")
+	p.Publish(t, "two")
+	viewer := p.Play(t, "one")
 	to := agenttest.OtherOrigin(p.OriginOf(t, "live/one"))
 	p.MustRun(t, "placement", "move", "live/one", "-to", to)
-	<-encoder.Done
-	for {
-		if _, _, err := viewer.NextFrame(); err != nil {
-			break // after the buffered frames
-		}
-	}
-	agenttest.Eventually(t, "both say why", func() bool {
-		n := 0
-		for _, line := range p.Logged("session ended") {
-			if line["reason"] == proxy.ErrMoved.Error() {
-				n++
-			}
-		}
-		return n == 2
-	})
-	p.Publish(t, "one")
+	agenttest.Eventually(t, "both have moved", func() bool { return p.Metric(t, "srsx_sessions_moved_total") == 2 })
+	agenttest.RequireFrames(t, viewer, "one")
 	agenttest.RequireFrames(t, p.Play(t, "one"), "one")
 	agenttest.Eventually(t, "the encoder is on "+to+" alone", func() bool {
 		return origins[to].Publishing("live/one") && !origins[agenttest.OtherOrigin(to)].Publishing("live/one")
 	})
-	select {
-	case <-bystander.Done:
-		t.Error("the move ended another stream")
-	default:
+	if ended := p.Logged("session ended"); len(ended) > 0 {
+		t.Errorf("the move ended sessions: %v", ended)
 	}
 	code, _, errs := p.Run("placement", "move", "live/one", "-to", "unknown")
 	agenttest.RequireOneLine(t, "move to unknown", code, command.ExitFailed, errs, "unknown")
