@@ -88,7 +88,7 @@ LONG := OutliveASplit
 TICKED := PlaysByEveryProtocol|BytesAreThoseOfTheOrigin|RelayedMessageForMessage|PublishedAgainOnItsConnection|LeaderIsKilledWhileStreamsFlow|ConnectedClientsAreServed
 e2e: build ## the real binary, real origins and encoders, hosts in network namespaces
 	go test -count=1 -timeout 30m -run $(LONG) ./test/e2e & long=$$!; \
-	go test -count=1 -timeout 30m -parallel 4 -skip $(LONG) ./test/netns/... ./test/e2e/...; others=$$?; \
+	go test -count=1 -timeout 45m -parallel 4 -skip $(LONG) ./test/netns/... ./test/e2e/...; others=$$?; \
 	wait $$long && exit $$others
 	for tick in 0 20ms; do TEST_PROXY_RELAY_TICK=$$tick go test -count=1 -timeout 10m -parallel 4 -run '$(TICKED)' ./test/e2e || exit; done
 

@@ -12,7 +12,7 @@ import (
 var (
 	// ErrOriginLost means that an origin died, hangs or no longer has the stream.
 	ErrOriginLost = errors.New("origin lost")
-	// ErrPublisherLost, wrapped in the error of [Session.End], means that an encoder's connection
+	// ErrPublisherLost in the error of [Session.End] means that an encoder's connection
 	// ended without an unpublish. The stream then counts as published for the publisher grace.
 	ErrPublisherLost = errors.New("publisher lost")
 	// ErrReplaced ends a publisher that was silent when another one came.

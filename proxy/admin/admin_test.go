@@ -48,6 +48,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(admin.NewCollector(b))
 	config := admin.Config{
+		Probe:    liveness.Probe,
 		Balancer: b, Gatherer: registry, Version: "test",
 		Leader: func() string { return "p" },
 		Members: func() []admin.Member {

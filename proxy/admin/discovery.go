@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"srsx/lb"
-	"srsx/lb/liveness"
 	"srsx/proxy/discovery"
 	"srsx/proxy/doctor"
 	"srsx/proxy/identify"
@@ -100,8 +99,8 @@ func (s *Server) checkOrigin(r *http.Request, id lb.OriginID) (object, error) {
 	defer cancel()
 	listing, _ := s.finder.List(ctx, o.Origin) // the probe covers an API that does not answer
 	var problem string
-	switch err := liveness.Probe(ctx, o.Origin); {
-	case err != nil && !errors.Is(err, liveness.ErrNothingToProbe):
+	switch err := s.config.Probe(ctx, o.Origin); {
+	case err != nil:
 		problem = "does not answer: " + err.Error()
 	case o.State == lb.Down:
 		problem = "is still marked down"

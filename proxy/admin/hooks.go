@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -32,7 +33,7 @@ func (s *Server) serveHook(r *http.Request) (object, error) {
 		*warningsOf(r) = nil // SRS sends many more keys
 	}
 	if err != nil {
-		s.logHook(r, "origin's hook refused", err)
+		s.hookLog(r, err).WarnContext(r.Context(), "origin's hook refused")
 		return nil, err
 	}
 	if !callback.IsOfPublisher() {
@@ -43,23 +44,25 @@ func (s *Server) serveHook(r *http.Request) (object, error) {
 		err = s.finder.Notify(id, callback)
 	}
 	if err != nil {
-		s.logHook(r, "origin's hook ignored", err)
+		s.hookLog(r, err).WarnContext(r.Context(), "origin's hook ignored")
 		*warningsOf(r) = []string{"ignored: " + err.Error()}
 	}
 	return object{}, nil
 }
 
-func (s *Server) logHook(r *http.Request, message string, err error) {
-	if s.logLimit.Allow() {
-		s.config.Log.WarnContext(r.Context(), message, "client", r.RemoteAddr, "err", printable(err.Error()))
+// hookLog returns the logger for a failed hook, which discards lines beyond the rate limit.
+func (s *Server) hookLog(r *http.Request, err error) *slog.Logger {
+	if !s.logLimit.Allow() {
+		return slog.New(slog.DiscardHandler)
 	}
+	return s.config.Log.With("client", r.RemoteAddr, "err", printable(err.Error()))
 }
 
 var errUnknownSender = errors.New("no such origin is known at this address; register it, or add the register token and ?origin=ID to the URL")
 
 // senderOf returns the origin that a hook comes from. Without a token, a caller speaks only for
 // origins at its own address.
-func (s *Server) senderOf(r *http.Request, server string, hasToken bool) (lb.OriginID, error) {
+func (s *Server) senderOf(r *http.Request, server string, hasToken bool) (lb.OriginID, error) { //nolint:revive // the bool is state, not a mode
 	if !hasToken && !s.hookRates.Of(addrOf(r)).Allow() {
 		return "", errors.New("too many hooks from this address")
 	}

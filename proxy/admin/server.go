@@ -112,6 +112,8 @@ type Config struct {
 
 	// VHostOf maps a host to its configured vhost; default: there are none.
 	VHostOf func(host string) string
+	// Probe returns an error if an origin does not answer.
+	Probe func(context.Context, lb.Origin) error
 
 	// ReadyGrace is how long placing may be impossible before /readyz fails; 0: forever.
 	ReadyGrace time.Duration

@@ -42,7 +42,7 @@ func run(t *testing.T, test func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, bodies: map[string]string{}, statuses: map[string]int{}, asked: map[string]int{}}
 		f.Balancer = local.New(local.Config{Peer: "p", Probe: func(context.Context, lb.Origin) error { return nil }})
-		defer f.Close()
+		defer func() { _ = f.Close() }()
 		f.add("a", "static")
 		f.add("b", "static")
 		vhosts, _ := identify.NewVHosts("tv.example")

@@ -51,7 +51,7 @@ func (v *Via) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) 
 	d := &viaSession{Session: session, via: v, request: r}
 	d.peer.Store(v.choose(r))
 	if r.Movable {
-		d.Watch(func() {})
+		d.Watch(func() {}) //nolint:contextcheck // the session has its own context
 	}
 	return d, nil
 }

@@ -52,7 +52,7 @@ func (s *Server) newRewriter(section continuity.Section, playlist string, hosts 
 }
 
 // begin prepares the rewriter for the first line of a playlist.
-func (r *rewriter) begin(long bool) {
+func (r *rewriter) begin(long bool) { //nolint:revive // the bool is state, not a mode
 	wasLong := r.long
 	r.long, r.sequence = long, 0
 	if wasLong || r.long || r.viewer.known != nil {

@@ -64,9 +64,9 @@ func (v *viewer) open(session proxy.Session, delay time.Duration) *upstream {
 		}
 		v.locked(func() {
 			if err != nil {
-				v.upstreamEnded(u, err)
+				v.upstreamEnded(u, err) //nolint:contextcheck // the session has its own context
 			} else if ctx.Err() == nil {
-				v.attach(u, detach(response))
+				v.attach(u, detach(response)) //nolint:contextcheck // the session has its own context
 			}
 		})
 	})
@@ -95,7 +95,8 @@ func (v *viewer) upstreamEnded(u *upstream, cause error) {
 		v.session.Joined(*u.target, cause)
 	case u != v.current:
 	case u.isOpaque():
-		v.finish(v.ending(u, cause))
+		last, reason := v.ending(u, cause)
+		v.finish(reason, last)
 	case v.next != nil && v.next.lead.complete:
 		v.changeOver()
 	default:
@@ -104,19 +105,19 @@ func (v *viewer) upstreamEnded(u *upstream, cause error) {
 }
 
 // ending returns how the session ends if nothing follows an upstream.
-func (v *viewer) ending(u *upstream, cause error) (reason error, last []byte) {
+func (v *viewer) ending(u *upstream, cause error) (last []byte, reason error) {
 	switch {
 	case errors.Is(cause, proxy.ErrOriginLost):
-		return cause, nil
+		return nil, cause
 	case !errors.Is(cause, io.EOF) || u.chunked && !errors.Is(cause, errLastChunk):
-		return http1.OriginFailure(cause), nil
+		return nil, http1.OriginFailure(cause)
 	case !v.out.spliced && (u.chunked || !v.out.flowing):
 		last = v.out.framed(u.held()) // such as a PES packet without a length
 	}
 	if v.out.chunked {
 		last = append(last, http1.LastChunk...)
 	}
-	return nil, last
+	return last, nil
 }
 
 // failOver looks for an upstream in place of the current one.
@@ -138,7 +139,7 @@ func (v *viewer) failOver(cause error) {
 
 func (v *viewer) beginOutage(cause error) {
 	o := &outage{}
-	o.reason, o.last = v.ending(v.current, cause)
+	o.last, o.reason = v.ending(v.current, cause)
 	o.Outage = edge.NewOutage(v.session, func() {
 		v.locked(func() {
 			if v.outage == o {

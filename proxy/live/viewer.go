@@ -85,7 +85,7 @@ func (v *viewer) start(client net.Conn, head []byte, first detached, done func()
 		v.attach(v.current, first)
 	})
 	v.session.Watch(func() { go v.locked(v.retarget) })
-	context.AfterFunc(ctx, func() { v.locked(func() { v.abort(context.Cause(ctx)) }) })
+	context.AfterFunc(ctx, func() { v.locked(func() { v.abort(context.Cause(ctx)) }) }) //nolint:contextcheck // the session has its own context
 }
 
 func (v *viewer) attach(u *upstream, response detached) {

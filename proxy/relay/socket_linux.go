@@ -160,7 +160,7 @@ func (s *loopSocket) Backlog() int {
 	return len(s.unsent)
 }
 
-func (s *loopSocket) SetReading(reading bool) {
+func (s *loopSocket) SetReading(reading bool) { //nolint:revive // the bool is state, not a mode
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reading != s.reading {

@@ -57,7 +57,7 @@ func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
 		f.balancer = local.New(local.Config{
 			Peer: "p", TTL: time.Hour, Probe: f.probe, Policy: fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/*", Copies: copies}}},
 		})
-		defer f.balancer.Close()
+		defer func() { _ = f.balancer.Close() }()
 		for _, id := range []lb.OriginID{"a", "b", "c"} {
 			if err := f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, string(id)+":1935", "")}); err != nil {
 				t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 
 func TestCrowdFailsOverToOneOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		crowd := []*client{f.publisher()}
 		for range 50 {
 			crowd = append(crowd, f.player())
@@ -59,6 +60,7 @@ func TestCrowdFailsOverToOneOrigin(t *testing.T) {
 
 func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		crowd := []*client{f.publisher(), f.player(), f.player()}
 		time.Sleep(2300 * time.Millisecond)
 		before := f.pingCount()
@@ -78,6 +80,7 @@ func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
 
 func TestQuickRestartIsAFailure(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher, slow := f.publisher(), f.player()
 		time.Sleep(2300 * time.Millisecond)
 		f.inflict(restart, publisher.Origin().ID)
@@ -91,6 +94,7 @@ func TestQuickRestartIsAFailure(t *testing.T) {
 
 func TestOriginThatDropsIdleClientsHasNotRestarted(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		player := f.player()
 		time.Sleep(10300 * time.Millisecond)
 		f.inflict(restart, player.Origin().ID) // only the health check is connected
@@ -107,6 +111,7 @@ func TestOriginThatDropsIdleClientsHasNotRestarted(t *testing.T) {
 
 func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher := f.publisher()
 		hung := publisher.Origin()
 		time.Sleep(2300 * time.Millisecond)
@@ -125,6 +130,7 @@ func TestPublisherAloneNoticesAHungOrigin(t *testing.T) {
 
 func TestPlayerThatNeverDialsNoticesAHungOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		player := f.player()
 		f.inflict(hang, player.Origin().ID)
 		if time.Sleep(5 * time.Second); player.changes.Load() == 0 {
@@ -135,6 +141,7 @@ func TestPlayerThatNeverDialsNoticesAHungOrigin(t *testing.T) {
 
 func TestFailoverDoesNotEjectARestartingOrigin(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher := f.publisher()
 		f.inflict(kill, publisher.Origin().ID)
 		requireErr(t, "Recover", publisher.closedByOrigin(), nil)
@@ -146,6 +153,7 @@ func TestFailoverDoesNotEjectARestartingOrigin(t *testing.T) {
 
 func TestRecoverGivesUpAtThePlaceTimeout(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher := f.publisher()
 		f.inflict(kill, "a", "b", "c")
 		for _, o := range f.balancer.Origins() {
@@ -161,6 +169,7 @@ func TestRecoverGivesUpAtThePlaceTimeout(t *testing.T) {
 
 func TestDrainMovesSessionsWithAnOverlap(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher, player, fixed := f.publisher(), f.player(), f.open(proxy.Request{})
 		old := publisher.Origin().ID
 		requireErr(t, "Evacuate", f.balancer.Evacuate(t.Context(), old, time.Time{}), nil)
@@ -183,6 +192,7 @@ func TestDrainMovesSessionsWithAnOverlap(t *testing.T) {
 
 func TestPlayersSpreadOverCopiesAndSurviveOne(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher := f.publisher()
 		first, second := publisher.Origin().ID, publisher.target(t, proxy.Joining)
 		publisher.Joined(second, nil)
@@ -214,6 +224,7 @@ func TestPlayersSpreadOverCopiesAndSurviveOne(t *testing.T) {
 
 func TestPlayersWaitOnlyForALostPublisher(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher, player := f.publisher(), f.player()
 		publisher.End(proxy.ErrPublisherLost)
 		requireErr(t, "player during the grace", player.closedByOrigin(), nil)
@@ -231,6 +242,7 @@ func TestPlayersWaitOnlyForALostPublisher(t *testing.T) {
 
 func TestEncoderReplacesOnlyASilentOne(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		first := f.publisher()
 		time.AfterFunc(2*time.Second, func() { first.Count(1, 0) })
 		f.publisher().End(proxy.ErrRefused)
@@ -249,6 +261,7 @@ func TestEncoderReplacesOnlyASilentOne(t *testing.T) {
 
 func TestPublisherThatTheOriginTimesOutIsLost(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher, player := f.publisher(), f.player()
 		time.Sleep(5 * time.Second)
 		requireErr(t, "publisher", publisher.closedByOrigin(), io.EOF)
@@ -271,6 +284,7 @@ func (*overtaken) Suspect(lb.OriginID, error) {}
 
 func TestPublisherFollowsPlayersThatFailOverFirst(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
+		t.Helper()
 		publisher := f.publisher()
 		dead := publisher.Origin().ID
 		f.router.SetBalancer(&overtaken{f.balancer, sync.OnceFunc(func() {

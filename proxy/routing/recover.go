@@ -38,7 +38,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 			return nil
 		}
 		if s.Request.Publish && s.Bytes() > 0 && s.Silence(time.Now()) >= sessions.MaxSilence {
-			s.End(fmt.Errorf("%w: silent until the origin gave up", proxy.ErrPublisherLost))
+			s.End(fmt.Errorf("%w: silent until the origin gave up", proxy.ErrPublisherLost)) //nolint:contextcheck // the session has its own context
 		}
 		return cause
 	}

@@ -66,7 +66,7 @@ func (x *exchange) startBridge(client, origin *link, failures []relay.End) {
 		b.read(first, nil)
 		b.read(nil, nil)
 	})
-	context.AfterFunc(ctx, func() { b.do(func() { b.end(context.Cause(ctx)) }) })
+	context.AfterFunc(ctx, func() { b.do(func() { b.end(context.Cause(ctx)) }) }) //nolint:contextcheck // the session has its own context
 	x.session.Watch(func() { go b.do(b.reconcile) })
 }
 

@@ -176,7 +176,9 @@ func (x *exchange) originError(err error) error {
 }
 
 // isUnreachable reports whether the client would not read another message after err.
-func isUnreachable(err error) bool { return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow) }
+func isUnreachable(err error) bool {
+	return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow)
+}
 
 // lastStatus returns what tells the client about err, or nil if the origin has done that.
 func (x *exchange) lastStatus(err error) *wire.Message {

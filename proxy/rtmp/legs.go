@@ -105,7 +105,7 @@ func (b *bridge) open(l *leg, redirect error) {
 	go func() {
 		defer cancel()
 		up, err := c.reconnect(ctx, b.session, l.origin, s, redirect)
-		b.do(func() {
+		b.do(func() { //nolint:contextcheck // the session has its own context
 			if err == nil && (b.stopped || b.script.restart != restart) { // the origin has missed that
 				err = proxy.ErrOriginLost
 			}
@@ -217,10 +217,10 @@ func (b *bridge) failOver(from lb.Origin, reason error) {
 		err := b.session.Recover(b.session.Context(), from, reason)
 		b.do(func() {
 			b.recovering--
-			switch {
-			case err == nil:
+			switch err { //nolint:errorlint // Recover returns reason itself
+			case nil:
 				b.resume()
-			case err == reason: //nolint:errorlint // Recover returns this very value
+			case reason:
 				b.direction.dismissed(err)
 			default:
 				b.end(fmt.Errorf("%w: %w", reason, err))

@@ -173,7 +173,7 @@ func (l *leg) fail(err error) {
 }
 
 // close ends a leg, and reports whether it was relaying. A failure queues it for follow.
-func (l *leg) close(tellOrigin bool, failure error) bool {
+func (l *leg) close(tellOrigin bool, failure error) bool { //nolint:revive // callers compute tellOrigin
 	f := l.flow
 	f.mu.Lock()
 	if l.state != relaying {

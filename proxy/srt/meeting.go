@@ -57,7 +57,7 @@ func (l *leg) renumber(p []byte) {
 
 // endMeeting runs when one of the two legs has closed. If they have not met, the next one continues
 // the numbers, and the player may miss some media. f.mu is held.
-func (f *flow) endMeeting(oldClosed bool) {
+func (f *flow) endMeeting(oldClosed bool) { //nolint:revive // the bool is state, not a mode
 	if f.meeting != nil && oldClosed {
 		f.legs[0].shift = f.next - f.legs[0].next
 	}

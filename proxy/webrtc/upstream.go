@@ -109,7 +109,7 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 	const tries = 3
 	ctx, cancel := context.WithCancel(proxy.Traced(r.Context(), session))
 	defer cancel()
-	defer context.AfterFunc(session.Context(), cancel)() // the origin may hang
+	defer context.AfterFunc(session.Context(), cancel)() //nolint:contextcheck // either context ends the wait for a hung origin
 	for try := 1; ; try++ {
 		origin := session.Origin()
 		path, query, err := target(origin)
@@ -117,7 +117,7 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 			return nil, err
 		}
 		resp, err := s.forward(ctx, r, origin, path, query, body)
-		if cause := context.Cause(session.Context()); err != nil && cause != nil {
+		if cause := context.Cause(session.Context()); err != nil && cause != nil { //nolint:contextcheck // the session has its own context
 			return nil, cause
 		}
 		if !isDialError(err) || try == tries || r.Context().Err() != nil {

@@ -2,11 +2,14 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"net/http/pprof"
 	"time"
 
+	"srsx/lb"
+	"srsx/lb/liveness"
 	"srsx/proxy/admin"
 	"srsx/proxy/listen"
 )
@@ -18,7 +21,7 @@ func (a *agent) newAdmin() *admin.Server {
 		Balancer: a.balancer, Sessions: a.router, Members: a.members, Pulls: a.pulls, Diagnose: a.runDoctor, DebugFiles: a.debugFiles,
 		Access: a.config.Access(a.config.Advertise, a.node), Origins: a.originRules(),
 		URL: a.systemURL(), Limits: a.config.Limits.State(), OriginTTL: a.config.OriginTTL, ReadyGrace: a.config.ReadyGrace,
-		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact,
+		Role: a.config.Role, Sign: a.sign, Redact: a.guard.Redact, Probe: probeOrigin,
 		VHostOf: func(host string) string { return a.vhosts.Of(host) }, // a.vhosts is set later
 		Leader:  func() string { return a.node },
 		States:  func() map[string]string { return map[string]string{} },
@@ -59,4 +62,12 @@ func (a *agent) startAPIs(ctx context.Context) {
 func (a *agent) serveHTTP(ctx context.Context, flag string, handler http.Handler) {
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
 	a.serveTCP(ctx, flag, func(ctx context.Context, ln net.Listener) error { return listen.ServeHTTP(ctx, ln, server) })
+}
+
+// probeOrigin passes an origin that has no port to probe.
+func probeOrigin(ctx context.Context, o lb.Origin) error {
+	if err := liveness.Probe(ctx, o); !errors.Is(err, liveness.ErrNothingToProbe) {
+		return err
+	}
+	return nil
 }

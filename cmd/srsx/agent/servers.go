@@ -83,7 +83,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		cfg.AskPeers = a.group.AskEach
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
-	a.http = httpstream.NewServer(cfg)
+	a.http = httpstream.NewServer(cfg) //nolint:contextcheck // the server runs until it is closed
 	a.http.HLS.Playlists().Load(a.inherited.Playlists)
 	a.board.AddList(a.http.HLS.Pulls)
 	a.serveTCP(ctx, "http", a.http.Serve)

@@ -11,7 +11,7 @@ import (
 // chunks.
 var ErrSplitName = errors.New("name of a command is in several chunks")
 
-// ErrTaken, from a filter, stops a [Follower] after the message, which does not pass.
+// ErrTaken from a filter stops a [Follower] after the message, which does not pass.
 var ErrTaken = errors.New("message is taken out of the chunks")
 
 // Follower parses chunks that pass through unchanged. It holds back each command until that is
@@ -40,11 +40,8 @@ type Follower struct {
 // Follow returns how many bytes of b may pass. The next call must start with the rest.
 func (f *Follower) Follow(b []byte) (pass int, err error) {
 	start, next := 0, f.seen // offsets of the held bytes and of the new ones
-	for err == nil && next < len(b) {
+	for err == nil && next < len(b) && !f.isFinished() {
 		if f.left == 0 {
-			if f.closing && f.AtBoundary() {
-				break
-			}
 			cs, n, headerErr := f.chunks.header(b[next:])
 			if headerErr != nil || next+n > len(b) {
 				err = headerErr
@@ -75,6 +72,8 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 	f.seen = next - start
 	return start, err
 }
+
+func (f *Follower) isFinished() bool { return f.closing && f.left == 0 && f.AtBoundary() }
 
 // begin starts a chunk whose payload is at offset within the held bytes. rest starts with
 // what has arrived of it.
