@@ -124,16 +124,18 @@ func (s *show) playOn(t *testing.T, when string) (losses []string, longest time.
 	for i, screen := range s.screens {
 		screen.await(t, want[i])
 	}
+	pauses := make(map[string]time.Duration) // by protocol and outlet
 	for _, screen := range s.screens {
 		screen.await(t, 0)
 		lost, pause := screen.measure()
 		if lost > 0 {
 			losses = append(losses, fmt.Sprintf("%s lost %d", screen.label, lost))
 		}
-		longest = max(longest, pause)
+		_, kind, _ := strings.Cut(screen.label, " by ")
+		longest, pauses[kind] = max(longest, pause), max(pauses[kind], pause.Round(time.Millisecond))
 	}
-	t.Logf("%s: %d encoders and %d players connected, %d players lost frames, longest pause %v",
-		when, len(s.cameras), len(s.screens), len(losses), longest.Round(time.Millisecond))
+	t.Logf("%s: %d encoders and %d players connected, %d players lost frames, longest pauses %v",
+		when, len(s.cameras), len(s.screens), len(losses), pauses)
 	return losses, longest
 }
 
