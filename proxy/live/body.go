@@ -13,8 +13,9 @@ import (
 type body struct {
 	chunked  bool
 	chunks   http1.Dechunker
-	splitter splitter // nil: the bytes pass as they come, and no other body can follow
-	buffer   *[]byte  // headroom, then the data that is held; may be nil
+	splitter splitter    // nil: the bytes pass as they come, and no other body can follow
+	flv      flvSplitter // what splitter points to in an FLV body
+	buffer   *[]byte     // headroom, then the data that is held; may be nil
 }
 
 const (

@@ -22,17 +22,15 @@ const (
 
 var errContainer = errors.New("body is not in the format of its extension")
 
-// newSplitter returns nil for a body that cannot be spliced.
-func newSplitter(ext string) splitter {
+// splitAs sets the splitter for an extension, unless such a body cannot be spliced.
+func (d *body) splitAs(ext string) {
 	switch ext {
 	case ".flv":
-		return &flvSplitter{}
+		d.splitter = &d.flv
 	case ".ts":
-		return splice.NewTSSplitter()
+		d.splitter = splice.NewTSSplitter()
 	case ".mp3", ".aac":
-		return &audioSplitter{}
-	default:
-		return nil
+		d.splitter = &audioSplitter{}
 	}
 }
 

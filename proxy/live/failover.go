@@ -76,6 +76,7 @@ func (v *viewer) open(session proxy.Session, delay time.Duration) *upstream {
 // changeOver replaces the current upstream by the next one.
 func (v *viewer) changeOver() {
 	v.current.close()
+	v.first.buffer = nil
 	u := v.next
 	v.current, v.next = u, nil
 	v.session.Joined(*u.target, nil)
@@ -126,7 +127,7 @@ func (v *viewer) failOver(cause error) {
 		v.beginOutage(cause)
 	}
 	v.next.close()
-	v.current, v.next = nil, nil
+	v.current, v.next, v.first.buffer = nil, nil, nil
 	_ = v.out.switchTo(&body{}, &lead{}) // there is nothing to read yet
 	switch {
 	case errors.Is(cause, errTracks):

@@ -72,7 +72,7 @@ func TestTwoBodiesBecomeTheBytesOfOne(t *testing.T) {
 			out := output{chunked: true, write: func(b []byte) { sent.Write(b) }}
 			torn := encode(t, ext, 0, 16)
 			for _, whole := range [][]byte{torn[:len(torn)-100], encode(t, ext, 10, 120)} {
-				d := &body{chunked: true, splitter: newSplitter(ext)}
+				d := chunkedBody(ext)
 				err := out.switchTo(d, &lead{})
 				for read := range slices.Chunk(inChunks(whole, size[0]), size[1]) {
 					err = errors.Join(err, out.forward(d, read))
@@ -99,12 +99,12 @@ func FuzzBodies(f *testing.F) {
 		f.Add(ext, inChunks(encode(f, ext, 0, 2), 500))
 	}
 	f.Fuzz(func(_ *testing.T, ext string, b []byte) {
-		if newSplitter(ext) == nil {
+		if chunkedBody(ext).splitter == nil {
 			return
 		}
 		out, l := output{chunked: true, write: func([]byte) {}}, &lead{}
-		_ = out.forward(&body{chunked: true, splitter: newSplitter(ext)}, bytes.Clone(b))
-		if next := (&body{chunked: true, splitter: newSplitter(ext)}); out.prepare(next, l, b) == nil {
+		_ = out.forward(chunkedBody(ext), bytes.Clone(b))
+		if next := chunkedBody(ext); out.prepare(next, l, b) == nil {
 			_ = out.switchTo(next, l)
 		}
 	})
@@ -116,7 +116,7 @@ func BenchmarkForward(b *testing.B) {
 	packets := inChunks(encode(b, ".ts", 0, 14), 188)
 	for ext, read := range map[string][]byte{".flv": tag, ".ts": packets} {
 		b.Run(ext, func(b *testing.B) {
-			out, d := output{chunked: true, write: func([]byte) {}}, &body{chunked: true, splitter: newSplitter(ext)}
+			out, d := output{chunked: true, write: func([]byte) {}}, chunkedBody(ext)
 			_ = out.forward(d, inChunks(encode(b, ext, 0, 1), 188))
 			b.ReportAllocs()
 			for b.Loop() {
@@ -124,4 +124,10 @@ func BenchmarkForward(b *testing.B) {
 			}
 		})
 	}
+}
+
+func chunkedBody(ext string) *body {
+	d := &body{chunked: true}
+	d.splitAs(ext)
+	return d
 }

@@ -31,6 +31,7 @@ type viewer struct {
 	ignored int // bytes from the player
 	out     output
 	current *upstream // nil while the router is asked for an origin
+	first   upstream  // inline, which saves a cache miss for each frame
 	next    *upstream // during a planned move
 	outage  *outage   // nil while media flows
 	ended   bool
@@ -81,7 +82,7 @@ func (v *viewer) start(client net.Conn, head []byte, first detached, done func()
 			WriteTimeout: v.server.WriteTimeout,
 		})
 		v.client.SetReading(true)
-		v.out.write, v.current = v.write, &upstream{}
+		v.out.write, v.current = v.write, &v.first
 		v.attach(v.current, first)
 	})
 	v.session.Watch(func() { go v.locked(v.retarget) })
@@ -89,7 +90,8 @@ func (v *viewer) start(client net.Conn, head []byte, first detached, done func()
 }
 
 func (v *viewer) attach(u *upstream, response detached) {
-	u.body = body{chunked: response.chunked, splitter: newSplitter(v.ext)}
+	u.chunked = response.chunked
+	u.splitAs(v.ext)
 	u.socket = v.server.Engine.Attach(response.conn, relay.SocketConfig{
 		OnRead:  func(b []byte) { v.locked(func() { v.receive(u, b) }) },
 		OnError: func(end relay.End) { v.locked(func() { v.upstreamEnded(u, end.Err) }) },

@@ -43,7 +43,7 @@ func (g *Group[S]) acquire(size int) (*Loop[S], error) {
 		if err != nil {
 			return nil, err
 		}
-		l := &Loop[S]{State: g.NewState(), group: g, poller: p, handlers: make(map[int32]Handler)}
+		l := &Loop[S]{State: g.NewState(), group: g, poller: p}
 		g.loops = append(g.loops, l)
 		go l.run()
 	}

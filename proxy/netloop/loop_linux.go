@@ -1,8 +1,6 @@
 package netloop
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +27,7 @@ type Loop[S any] struct {
 	scratch           []Handler
 
 	mu       sync.Mutex // guards what follows
-	handlers map[int32]Handler
+	handlers []Handler  // by descriptor; a map costs a cache miss for each event
 	posted   []func()
 }
 
@@ -37,6 +35,7 @@ type Loop[S any] struct {
 func (l *Loop[S]) Register(fd int32, h Handler) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.handlers = append(l.handlers, make([]Handler, max(0, int(fd)+1-len(l.handlers)))...)
 	l.handlers[fd] = h
 }
 
@@ -45,7 +44,9 @@ func (l *Loop[S]) Unregister(fd int32) {
 	_ = control(l.poller.epoll, unix.EPOLL_CTL_DEL, int(fd), 0) // fails if it was not watched
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.handlers, fd)
+	if uint(fd) < uint(len(l.handlers)) {
+		l.handlers[fd] = nil
+	}
 }
 
 // Watch changes the epoll events of a descriptor from old to events.
@@ -101,8 +102,11 @@ func (l *Loop[S]) run() {
 
 func (l *Loop[S]) turn(events []unix.EpollEvent, now time.Time) {
 	for _, event := range events {
+		var h Handler
 		l.mu.Lock()
-		h := l.handlers[event.Fd]
+		if uint(event.Fd) < uint(len(l.handlers)) {
+			h = l.handlers[event.Fd]
+		}
 		l.mu.Unlock()
 		if h != nil { // nil: a wake-up, or the descriptor was just removed
 			h.Ready(event.Events, now)
@@ -129,6 +133,11 @@ func (l *Loop[S]) sweep(now time.Time) {
 func (l *Loop[S]) snapshot() []Handler {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.scratch = slices.AppendSeq(l.scratch[:0], maps.Values(l.handlers))
+	l.scratch = l.scratch[:0]
+	for _, h := range l.handlers {
+		if h != nil {
+			l.scratch = append(l.scratch, h)
+		}
+	}
 	return l.scratch
 }

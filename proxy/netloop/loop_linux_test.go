@@ -68,6 +68,9 @@ func TestAcquireNeverReturnsAStoppedLoop(t *testing.T) {
 	}
 }
 
+// unusedFD is above the descriptors that the tests open.
+const unusedFD = 5000
+
 func TestHandlerIsCalledUntilUnregistered(t *testing.T) {
 	l, h, witness := acquire(t, newGroup(time.Millisecond)), &countingHandler{}, &countingHandler{}
 	defer l.Release()
@@ -86,7 +89,7 @@ func TestHandlerIsCalledUntilUnregistered(t *testing.T) {
 	l.Unregister(int32(fd))
 	l.Post(func() { calls <- h.ready.Load() + h.swept.Load() })
 	before := receive(t, calls)
-	l.Register(-1, witness)
+	l.Register(unusedFD, witness)
 	proxytest.Eventually(t, "two more sweeps", func() bool { return witness.swept.Load() > 1 })
 	if late := h.ready.Load() + h.swept.Load() - before; late > 0 {
 		t.Errorf("%d calls after Unregister; want none", late)
@@ -100,7 +103,7 @@ func TestOverloadedLoopShedsHalfItsUsers(t *testing.T) {
 	var l *Loop[int]
 	for i := range int32(users) {
 		l = acquire(t, g)
-		l.Register(-1-i, &countingHandler{})
+		l.Register(unusedFD+i, &countingHandler{})
 	}
 	g.Size = func(int) int { return 2 } // also on a machine with one processor
 	defer acquire(t, g).Release()

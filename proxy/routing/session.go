@@ -40,7 +40,7 @@ type session struct {
 func (s *session) Context() context.Context { return s.ctx }
 
 func (s *session) Count(in, out int64) {
-	if !s.counted.Load() && !s.counted.Swap(true) {
+	if s.Bytes() == 0 && !s.counted.Swap(true) {
 		trace.SpanFromContext(s.ctx).AddEvent("first byte")
 	}
 	s.Entry.Count(in, out)

@@ -1,7 +1,7 @@
 package splice
 
 import (
-	"hash/fnv"
+	"hash/maphash"
 	"slices"
 )
 
@@ -34,11 +34,10 @@ func sumOf(m Message, size int) uint32 {
 	return checksum(m.Data[:min(len(m.Data), HeadSize)]) + uint32(size)
 }
 
-func checksum(b []byte) uint32 {
-	h := fnv.New32a()
-	_, _ = h.Write(b) // never fails
-	return h.Sum32()
-}
+var seed = maphash.MakeSeed() //nolint:gochecknoglobals // constant
+
+// checksum is valid within this process only.
+func checksum(b []byte) uint32 { return uint32(maphash.Bytes(seed, b)) }
 
 // marks are those of the last frames at which a feed may start, oldest first.
 type marks []mark
