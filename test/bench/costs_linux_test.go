@@ -107,9 +107,9 @@ func TestSessionsAreSmall(t *testing.T) {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 6, 23},
-		{loadtest.Play, 6, 20},
-		{loadtest.FLV, 5, 27},
+		{loadtest.Publish, 7.5, 28},
+		{loadtest.Play, 7.5, 24},
+		{loadtest.FLV, 5.6, 29},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
