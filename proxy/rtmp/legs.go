@@ -217,10 +217,10 @@ func (b *bridge) failOver(from lb.Origin, reason error) {
 		err := b.session.Recover(b.session.Context(), from, reason)
 		b.do(func() {
 			b.recovering--
-			switch err { //nolint:errorlint // Recover returns reason itself
+			switch err {
 			case nil:
 				b.resume()
-			case reason:
+			case reason: //nolint:errorlint // Recover returns this very value
 				b.direction.dismissed(err)
 			default:
 				b.end(fmt.Errorf("%w: %w", reason, err))
