@@ -82,7 +82,7 @@ func TestQuickRestartIsAFailure(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
 		publisher, slow := f.publisher(), f.player()
-		time.Sleep(2300 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // before the first periodic check
 		f.inflict(restart, publisher.Origin().ID)
 		requireErr(t, "publisher", publisher.closedByOrigin(), nil)
 		time.Sleep(3 * time.Second)

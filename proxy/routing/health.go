@@ -108,6 +108,15 @@ func (h *health) watch(ctx context.Context, inUse map[healthKey]lb.Origin) {
 	}
 }
 
+// startWatching starts the first round for an origin, so that a restart shows before the next watch.
+func (h *health) startWatching(ctx context.Context, o *lb.Origin) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if state := h.byOrigin[healthKeyOf(o)]; state == nil || !state.watched {
+		h.scheduleLocked(ctx, o).watched = true
+	}
+}
+
 func (h *health) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth {
 	key := healthKeyOf(o)
 	state := h.byOrigin[key]
