@@ -12,7 +12,7 @@ import "bytes"
 
 // Timeline joins successive feeds into one stream with continuous timestamps. If two feeds share a
 // key frame, no frame is lost or repeated. It keeps no media. Times are in ms and wrap at 2^32. The
-// zero value is ready; it is not safe for concurrent use.
+// zero value is ready; it must not be copied, and is not safe for concurrent use.
 type Timeline struct {
 	shift   uint32 // added to the feed's timestamps
 	latest  uint32 // highest timestamp so far
@@ -22,6 +22,7 @@ type Timeline struct {
 	dropped bool // the last message was
 
 	tracks   []trackState
+	usual    [3]trackState // backs tracks at first, which saves a cache miss for each frame
 	frames   frameCount
 	marks    marks
 	counters tsCounters
@@ -72,6 +73,9 @@ func (t *Timeline) track(tr Track) *trackState {
 		if t.tracks[i].Track == tr {
 			return &t.tracks[i]
 		}
+	}
+	if t.tracks == nil {
+		t.tracks = t.usual[:0]
 	}
 	t.tracks = append(t.tracks[:min(len(t.tracks), maxTracks)], trackState{Track: tr})
 	return &t.tracks[len(t.tracks)-1]
