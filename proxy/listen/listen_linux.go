@@ -34,3 +34,13 @@ func listenConfig() net.ListenConfig {
 	config.SetMultipathTCP(false) // MPTCP does not support TCP_USER_TIMEOUT
 	return config
 }
+
+// QuickAck turns off TCP's delayed acknowledgements until the next write; see TCP_QUICKACK in tcp(7).
+// A failure only costs time.
+func QuickAck(conn net.Conn) {
+	if tcp, ok := TCPConn(conn); ok {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1) })
+		}
+	}
+}

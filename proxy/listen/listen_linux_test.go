@@ -34,3 +34,22 @@ func TestConnectionsInheritKeepAliveAndUserTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestQuickAckEndsDelayedAcknowledgements(t *testing.T) {
+	_, server := connect(t, newListener(t, listen.Config{}), "hello")
+	tcp, _ := listen.TCPConn(server)
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var quick int
+	_ = raw.Control(func(fd uintptr) {
+		if err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0); err == nil {
+			listen.QuickAck(server)
+			quick, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK)
+		}
+	})
+	if err != nil || quick != 1 {
+		t.Errorf("TCP_QUICKACK = %d, %v; want 1", quick, err)
+	}
+}

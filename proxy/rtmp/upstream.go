@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/listen"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -223,6 +224,9 @@ func streamOf(answer wire.Command) (id uint32, ok bool) {
 
 // await waits for the replies to connect and createStream, in any order. nil: none is due.
 func (u *upstream) await(connect, create *float64) error {
+	// SRS replies in several small writes with Nagle's algorithm on, so a delayed ACK costs 40 ms.
+	u.conn.BeforeRead = listen.QuickAck
+	defer func() { u.conn.BeforeRead = nil }()
 	for connected := connect == nil; !connected || create != nil; {
 		answer, err := u.readReply()
 		switch {

@@ -25,6 +25,9 @@ type Conn struct {
 	net.Conn
 	*buffers // nil after Follow
 
+	// BeforeRead runs before each read from the network, after the flush. It may be nil.
+	BeforeRead func(net.Conn)
+
 	acks        acks
 	lastControl Message // see Expect
 
@@ -78,6 +81,9 @@ type source struct{ conn *Conn }
 func (s source) Read(b []byte) (int, error) {
 	if err := s.conn.Flush(); err != nil {
 		return 0, err
+	}
+	if s.conn.BeforeRead != nil {
+		s.conn.BeforeRead(s.conn.Conn)
 	}
 	return s.conn.Conn.Read(b)
 }
