@@ -71,7 +71,8 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 		return role == proxy.Live || role == proxy.Joining
 	}
 	failing, failedAt := s.upstream.health.status(from)
-	if isWanted() && !failedAt.After(s.connected()) {
+	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
+	if wasWanted && !failedAt.After(s.connected()) {
 		if netErr, ok := errors.AsType[net.Error](cause); ok && netErr.Timeout() ||
 			errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
 			return failover, true
@@ -83,7 +84,7 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 	if failing || failedAt.After(s.connected()) || now.State == lb.Down || restarted {
 		return failover, true
 	}
-	return planned, !isWanted()
+	return planned, !wasWanted || !isWanted()
 }
 
 // noteOutage returns the deadline of the outage, and whether it is a new one.
