@@ -101,12 +101,16 @@ func TestOthersKeysAreLeftAlone(t *testing.T) {
 	a, _ := startPair(t, s.Addr)
 	a.acquire(t, want("s"))
 	a.Rebase()
-	proxytest.Eventually(t, "all keys are there", func() bool { return s.DBSize(t.Context()).Val() == int64(len(others))+4 })
+	proxytest.Eventually(t, "all keys are there", func() bool { // the number of receipts varies
+		return s.Exists(t.Context(), "srsx:{test}:log", "srsx:{test}:base", "srsx:{test}:peers", "srsx:{test}:leader").Val() == 4
+	})
+	for key, value := range others {
+		if now := s.Get(t.Context(), key).Val(); now != value {
+			t.Errorf("%s = %q; want %q as before", key, now, value)
+		}
+	}
 	for _, key := range s.Keys(t.Context(), "*").Val() {
-		if value, other := others[key]; other {
-			if now := s.Get(t.Context(), key).Val(); now != value {
-				t.Errorf("%s = %q; want %q as before", key, now, value)
-			}
+		if _, other := others[key]; other {
 			continue
 		}
 		proxytest.Eventually(t, key+" expires", func() bool { return s.PTTL(t.Context(), key).Val() > 0 })
