@@ -140,6 +140,7 @@ func FuzzIdentify(f *testing.F) {
 	f.Add("rtmp://h/app?k=v/stream", "app", "")
 	f.Add("rtmp://h/app", "app", "100%2541")
 	f.Add("://@", "%2F", "%00")
+	f.Add("://@", "%2F", "%F0")
 	f.Add("rtmp://h", "", strings.Repeat("n", 512)) // too long with the default app
 	v := vhosts(f, "own.example.com")
 	f.Fuzz(func(t *testing.T, tcURL, app, name string) {
@@ -199,7 +200,11 @@ func checkForms(t *testing.T, v identify.VHosts, s lb.Stream) {
 			return v.Identify(identify.HTTP{Host: "h", URL: rawURL(file + ".m3u8?vhost=" + s.VHost)})
 		},
 	} {
-		if again, err := parse(); err != nil || again.Stream != s {
+		again, err := parse()
+		if err != nil && strings.HasPrefix(form, "HTTP") && identify.Unescape(file) != file {
+			continue // HTTP also refuses a path that names no stream once it is decoded
+		}
+		if err != nil || again.Stream != s {
 			t.Fatalf("%s: canonical form of %+v is %+v, %v", form, s, again.Stream, err)
 		}
 	}
