@@ -158,7 +158,7 @@ func TestConsoleKeyboardNavigation(t *testing.T) {
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
 	p.fillWhileOpen(t, ctx, 40)
 	const focused = "document.activeElement.getAttribute('href')"
-	awaitTrue(t, ctx, "the latest events", "document.querySelector('table[aria-label=Events] a')")
+	awaitTrue(t, ctx, "the last event", "document.querySelector('table[aria-label=Events] a')?.innerText === 'live/cam-00039'")
 	read(t, ctx, "document.querySelector('table[aria-label=Events] tbody tr:nth-child(3) a').focus()")
 	held := read(t, ctx, focused)
 	p.place(t, "late") // which moves all events down
