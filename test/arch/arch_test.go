@@ -190,7 +190,7 @@ func TestTopLevelIsFixed(t *testing.T) {
 	known := map[string]bool{
 		"go.mod": true, "go.sum": true, "Makefile": true, "README.md": true, "LICENSE": true,
 		"cmd": true, "cluster": true, "fsm": true, "proxy": true, "lb": true, "docs": true, "test": true,
-		"bin": true, "srsx-data": true, // built or left by `make run`, never committed
+		"bin": true, "dist": true, "srsx-data": true, // left by make, never committed
 	}
 	entries, err := os.ReadDir(filepath.Join("..", ".."))
 	if err != nil {
