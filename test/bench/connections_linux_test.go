@@ -15,8 +15,7 @@ const (
 
 // connections measures the cost of session setup and the memory per session.
 func connections(b *testing.B, r *report) {
-	c := &relayTable{title: "a session", relays: tcpRelays(overRTMP)}
-	r.tables = append(r.tables, c)
+	c := r.table("a session", tcpRelays(overRTMP)...)
 	for _, kind := range []loadtest.Kind{loadtest.Publish, loadtest.Play, loadtest.FLV} {
 		b.Run(strconv.Itoa(int(kind)), func(b *testing.B) {
 			connect(b, c, kind)
@@ -70,9 +69,13 @@ func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 // sessions absorbs the relay's fixed costs.
 func (r *tcpRelay) sessionMemory(b *testing.B, d *loadtest.Driver, kind loadtest.Kind) float64 {
 	b.Helper()
+	atOnce := maxConnecting
+	if r.name == nginxRTMP { // each set-up waits 90 ms
+		atOnce = fanAtOnce
+	}
 	var held [2]float64
 	for i, count := range []int{heldCount / 3, heldCount} {
-		s := d.Open(b, loadtest.Clients{Kind: kind, Addr: r.addr, Count: count, AtOnce: maxConnecting})
+		s := d.Open(b, loadtest.Clients{Kind: kind, Addr: r.addr, Count: count, AtOnce: atOnce})
 		defer s.Close()
 		defer s.Start(loadtest.Load{Frame: 8333, PerSecond: 3})()
 		time.Sleep(tcpWindow)

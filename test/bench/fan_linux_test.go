@@ -28,8 +28,7 @@ const nginxPullConfig = `rtmp {
 
 // fanOut compares edges: one stream, many viewers.
 func fanOut(b *testing.B, r *report) {
-	c := &relayTable{title: "one stream, many viewers", relays: []string{nginxRTMP, srsEdge}}
-	r.tables = append(r.tables, c)
+	c := r.table("one stream, many viewers", nginxRTMP, srsEdge)
 	for i, row := range []struct {
 		what       string
 		kind       loadtest.Kind
@@ -55,11 +54,7 @@ func fanOut(b *testing.B, r *report) {
 		w := tcpRow{
 			name: fmt.Sprintf("%s, %d viewers", row.what, row.viewers), load: load, window: fanWindow, figures: []tcpFigure{cost, late},
 			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
-				kind := row.kind
-				if relay.name != relaySrsx { // the others lack HTTP-FLV or serve it at a higher cost
-					kind = loadtest.Play
-				}
-				return d.Fan(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: row.viewers, AtOnce: fanAtOnce})
+				return relay.fan(tb, d, row.kind, row.viewers)
 			},
 		}
 		start := func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
@@ -78,6 +73,15 @@ func fanOut(b *testing.B, r *report) {
 	}
 }
 
+// fan connects the viewers of one stream.
+func (r *tcpRelay) fan(tb testing.TB, d *loadtest.Driver, kind loadtest.Kind, viewers int) *loadtest.Fan {
+	tb.Helper()
+	if r.name != relaySrsx { // the others lack HTTP-FLV or serve it at a higher cost
+		kind = loadtest.Play
+	}
+	return d.Fan(tb, loadtest.Clients{Kind: kind, Addr: r.addr, Count: viewers, AtOnce: fanAtOnce})
+}
+
 // joinFan measures a viewer's memory and time to first frame, with a key frame every two
 // seconds.
 func joinFan(b *testing.B, c *relayTable, kind loadtest.Kind) {
@@ -92,7 +96,11 @@ func joinFan(b *testing.B, c *relayTable, kind loadtest.Kind) {
 		if name != relaySrsx {
 			kind = loadtest.Play
 		}
-		few := d.Fan(b, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: 30, AtOnce: 1, Group: 2 * time.Second})
+		count := 30
+		if name == nginxRTMP { // each viewer waits two seconds for the next key frame
+			count = 4
+		}
+		few := d.Fan(b, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: count, AtOnce: 1, Group: 2 * time.Second})
 		first.by[name] = median(few.Took[1:]).Seconds() * 1000 // the first one waits for the stream
 		before := anonMemory(b, relay.pid)
 		many := d.Fan(b, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: heldCount, AtOnce: fanAtOnce})

@@ -14,6 +14,13 @@ func onLinux() []part {
 		{"cache", overTCP(fromCache, "HLS from a cache", cachedRows())},
 		{"connections", connections},
 		{"fan", fanOut},
+		{"tls-publish", tlsLive(loadtest.Publish)},
+		{"tls-play", tlsLive(loadtest.Play)},
+		{"tls-flv", tlsLive(loadtest.FLV)},
+		{"tls-fan", tlsFan},
+		{"tls-cache", tlsCache},
+		{"tls-memory", tlsMemory},
+		{"tls-handshake", tlsHandshakes},
 	}
 }
 

@@ -26,6 +26,13 @@ type report struct {
 
 func (r *report) add(f figure) { r.figures = append(r.figures, f) }
 
+// table adds an empty table that compares srsx with the given relays.
+func (r *report) table(title string, relays ...string) *relayTable {
+	c := &relayTable{title: title, relays: relays}
+	r.tables = append(r.tables, c)
+	return c
+}
+
 // print writes the report as one table.
 func (r *report) print() {
 	for _, c := range r.tables {
@@ -83,9 +90,10 @@ func BenchmarkFigures(b *testing.B) {
 		{"webrtc", webrtcTrip},
 		{"whep", whepToMany},
 	}, onLinux()...) {
-		load, tables := loadAverage(), len(r.tables)
+		load, tables, began := loadAverage(), len(r.tables), time.Now()
 		whole := b.Run(part.name, func(b *testing.B) {
 			part.measure(b, &r)
+			fmt.Printf("%s took %s\n", part.name, time.Since(began).Round(time.Second))
 			b.ReportMetric(0, "ns/op") // results are in the table
 		})
 		for _, c := range r.tables[tables:] {

@@ -133,8 +133,7 @@ func hlsRows() []tcpRow {
 // overTCP compares the usual relays, plus others, under each load.
 func overTCP(of protocol, title string, rows []tcpRow, others ...string) func(*testing.B, *report) {
 	return func(b *testing.B, r *report) {
-		c := &relayTable{title: title, relays: append(tcpRelays(of), others...)}
-		r.tables = append(r.tables, c)
+		c := r.table(title, append(tcpRelays(of), others...)...)
 		for i, w := range rows {
 			b.Run(strconv.Itoa(i), func(b *testing.B) {
 				w.measure(b, func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
@@ -187,7 +186,7 @@ func (w tcpRow) measure(b *testing.B, start startFunc, c *relayTable) {
 	for _, l := range lanes {
 		switch {
 		case l.lost == 0:
-		case l.name == nginxRTMP, l.name == srsEdge: // media servers may drop old frames
+		case l.name == nginxRTMP, l.name == nginxPair, l.name == srsEdge: // media servers may drop old frames
 			b.Logf("%s: %s lost %d frames", w.name, l.name, l.lost)
 		default:
 			b.Errorf("%s: %s lost or corrupted %d frames", w.name, l.name, l.lost)

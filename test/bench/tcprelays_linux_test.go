@@ -30,6 +30,7 @@ type tcpRelay struct {
 	pid  int            // 0: direct connection
 	addr string         // for clients
 	peer *peertest.Peer // nil: it is another relay
+	back *tcpRelay      // a second program behind this one, whose costs count too; nil: none
 }
 
 // used returns the relay's CPU time.
@@ -37,6 +38,9 @@ func (r *tcpRelay) used(tb testing.TB) time.Duration {
 	tb.Helper()
 	if r.pid == 0 {
 		return 0
+	}
+	if r.back != nil {
+		return cpuTime(tb, r.pid) + r.back.used(tb)
 	}
 	return cpuTime(tb, r.pid)
 }
@@ -53,7 +57,7 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 		return &tcpRelay{name: name, addr: origin}
 	case relaySrsx:
 		if of == fromCache {
-			flags = []string{"-role", "edge"}
+			flags = append([]string{"-role", "edge"}, flags...)
 		}
 		peer := startProxy(tb, d, flags...)
 		return &tcpRelay{name: name, pid: peer.PID(), addr: of.pick(peer.RTMP, peer.HTTP), peer: peer}
@@ -62,7 +66,7 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 		p, r.addr = relay, listens.String()
 	case nginx:
 		if of == fromCache {
-			p = startFiles(tb, r.addr)
+			p = startFiles(tb, r.addr, "")
 			break
 		}
 		p = startNginx(tb, nginxConfig(of, r.addr, origin))

@@ -43,8 +43,7 @@ func (w udpRow) rate() int {
 // udpRelay compares the CPU cost and added latency of SRT and WebRTC datagrams with those of
 // baseline relays.
 func udpRelay(b *testing.B, r *report) {
-	c := &relayTable{title: "SRT and WebRTC", relays: []string{roleUDPMmsg, roleUDPPlain}}
-	r.tables = append(r.tables, c)
+	c := r.table("SRT and WebRTC", roleUDPMmsg, roleUDPPlain)
 	for _, kind := range udpKinds() {
 		for _, to := range []direction{up, down} {
 			for _, flows := range []int{1, 100, 2000} {

@@ -2,9 +2,11 @@
 package certtest
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -43,7 +45,21 @@ func NewCA(tb testing.TB) *CA {
 // key.
 func (ca *CA) Issue(tb testing.TB, file string, names ...string) {
 	tb.Helper()
-	key := newKey(tb)
+	ca.issue(tb, file, newKey(tb), names)
+}
+
+// IssueRSA is [CA.Issue] with an RSA-2048 key instead of ECDSA P-256.
+func (ca *CA) IssueRSA(tb testing.TB, file string, names ...string) {
+	tb.Helper()
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	ca.issue(tb, file, key, names)
+}
+
+func (ca *CA) issue(tb testing.TB, file string, key crypto.Signer, names []string) {
+	tb.Helper()
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
 	if err != nil {
 		tb.Fatal(err)
@@ -83,7 +99,7 @@ func newKey(tb testing.TB) *ecdsa.PrivateKey {
 	return key
 }
 
-func sign(tb testing.TB, template, parent *x509.Certificate, key, parentKey *ecdsa.PrivateKey) *x509.Certificate {
+func sign(tb testing.TB, template, parent *x509.Certificate, key, parentKey crypto.Signer) *x509.Certificate {
 	tb.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), parentKey)
 	if err != nil {

@@ -1,0 +1,131 @@
+package bench
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"srsx/test/loadtest"
+)
+
+// tlsLabel names a kind of live session with TLS.
+func tlsLabel(kind loadtest.Kind) string {
+	return [...]string{loadtest.Publish: "RTMPS publish", loadtest.Play: "RTMPS play", loadtest.FLV: "HTTPS-FLV"}[kind]
+}
+
+// tlsLive compares proxies of live media at 2 Mbit/s a session.
+func tlsLive(kind loadtest.Kind) func(*testing.B, *report) {
+	row := func(sessions int, limit float64) tcpRow {
+		return tcpRow{
+			name: fmt.Sprintf("%s, %d sessions", tlsLabel(kind), sessions), load: loadtest.Load{Frame: 8333, PerSecond: 30},
+			figures: []tcpFigure{
+				{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{limit, nginx}}},
+				{unit: "latency, p99 ms", of: latencyP99},
+			},
+			open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
+				return d.Open(tb, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: sessions, AtOnce: maxConnecting})
+			},
+		}
+	}
+	light := row(1000, 0.7) // the full rate saturates two cores
+	light.name, light.load.PerSecond = light.name+" at a third of the rate", 10
+	return func(b *testing.B, r *report) {
+		site := newTLSSite(b)
+		r.table(tlsLabel(kind), nginx, haproxy).measure(b, site.wrapped(site.relays(protocolOf(kind))),
+			row(50, 0.85), row(200, 0.7), row(1000, 0.7), light)
+	}
+}
+
+// tlsFan compares edges: one stream, many viewers.
+func tlsFan(b *testing.B, r *report) {
+	site := newTLSSite(b)
+	r.table("one stream, many TLS viewers", nginxPair).measure(b, site.wrapped(site.edges(overFLV)), tcpRow{
+		name: "HTTPS-FLV, 1000 viewers", load: loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60}, window: fanWindow,
+		figures: []tcpFigure{
+			{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{0.5, nginxPair}}},
+			{unit: "latency, p50 ms", of: latencyP50},
+		},
+		open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
+			return relay.fan(tb, d, loadtest.FLV, 1000)
+		},
+	})
+}
+
+// tlsCache compares servers of HLS that need no origin.
+func tlsCache(b *testing.B, r *report) {
+	site, wanted := newTLSSite(b), []target{{1, nginx}}
+	r.table("HLS over HTTPS from a cache", nginx).measure(b, site.wrapped(site.relays(fromCache)),
+		cachedRow("HTTPS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: wanted}),
+		cachedRow("HTTPS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: wanted}))
+}
+
+// tlsHandshakes compares connections to an HTTPS port that end after the handshake.
+func tlsHandshakes(b *testing.B, r *report) {
+	site, c := newTLSSite(b), r.table("a TLS handshake", nginx)
+	row := func(name string, resume bool, wanted ...target) tcpRow {
+		return tcpRow{
+			name: name, figures: []tcpFigure{{unit: "us of a core each", of: perAnswer, wanted: wanted}},
+			open: func(tb testing.TB, _ *loadtest.Driver, relay *tcpRelay) traffic {
+				return loadtest.NewHandshakes(tb, relay.addr, site.ca.Trust(tlsName), maxConnecting, resume)
+			},
+		}
+	}
+	c.measure(b, site.relays(fromCache), row("new, ECDSA P-256", false, target{1.2, nginx}), row("resumed", true, target{1.2, nginx}))
+	site.ca.IssueRSA(b, site.file, tlsName)
+	c.measure(b, site.relays(fromCache), row("new, RSA-2048", false))
+}
+
+// tlsMemory compares the memory of one more viewer, at a proxy and at an edge.
+func tlsMemory(b *testing.B, r *report) {
+	site, c := newTLSSite(b), r.table("a TLS viewer", nginx, nginxPair)
+	for _, at := range []struct {
+		name, other string
+		start       func(protocol) startFunc
+		held        func(*tcpRelay, *testing.B, *loadtest.Driver, loadtest.Kind) float64
+	}{
+		{"a proxy", nginx, site.relays, (*tcpRelay).sessionMemory},
+		{"an edge", nginxPair, site.edges, (*tcpRelay).viewerMemory},
+	} {
+		for _, kind := range []loadtest.Kind{loadtest.Play, loadtest.FLV} {
+			row := comparison{what: tlsLabel(kind) + " at " + at.name, unit: "KB held", by: make(map[string]float64), wanted: []target{{limit: 24}}}
+			b.Run(row.what, func(b *testing.B) {
+				d, start := loadtest.Start(b), site.wrapped(at.start(protocolOf(kind)))
+				for _, name := range []string{relaySrsx, at.other} {
+					row.by[name] = at.held(start(b, name, d), b, d, kind) / 1000
+				}
+				c.add(row)
+				b.ReportMetric(0, "ns/op") // results are in the table
+			})
+		}
+	}
+}
+
+// viewerMemory returns the bytes that one more viewer of an edge uses while media flows. A first
+// group of viewers absorbs the fixed costs.
+func (r *tcpRelay) viewerMemory(b *testing.B, d *loadtest.Driver, kind loadtest.Kind) float64 {
+	b.Helper()
+	var held [2]float64
+	for i, count := range []int{heldCount / 3, heldCount} {
+		f := r.fan(b, d, kind, count)
+		defer f.Close()
+		stop := f.Start(loadtest.Load{Frame: 8333, PerSecond: 5})
+		time.Sleep(tcpWindow)
+		if held[i] = settledMemory(b, r.pid); r.back != nil {
+			held[i] += anonMemory(b, r.back.pid)
+		}
+		if lost, t := stop(), f.Take(); lost+t.Lost+t.Bad > 0 {
+			b.Errorf("%s lost or corrupted %d frames", r.name, lost+t.Lost+t.Bad)
+		}
+	}
+	return (held[1] - held[0]) / heldCount
+}
+
+// measure adds the figures of each load to the table.
+func (c *relayTable) measure(b *testing.B, start startFunc, rows ...tcpRow) {
+	for _, w := range rows {
+		b.Run(w.name, func(b *testing.B) {
+			w.measure(b, start, c)
+			b.ReportMetric(0, "ns/op") // results are in the table
+		})
+	}
+}
