@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/acme/autocert"
 
 	"srsx/proxy/identify"
+	"srsx/proxy/tlsconn"
 )
 
 // ACMEConfig configures certificates from an ACME CA (RFC 8555).
@@ -128,6 +129,7 @@ func (a *ACME) has(name string) bool {
 
 // certificate returns the certificate for the requested name, or else for the first name.
 func (a *ACME) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	tlsconn.EndTurn(hello) // this may wait for the CA, whose challenge is another handshake
 	if !a.has(hello.ServerName) {
 		other := *hello
 		other.ServerName = a.names[0]

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"srsx/proxy/netloop"
 )
 
@@ -33,8 +31,8 @@ type loopState struct {
 	mu      sync.Mutex // also guards the fanouts and outputs; lock it before a stream
 	fanouts map[fanoutKey]*fanout
 	readBuf [4 << 10]byte
-	steps   []step // of the current write
-	iovecs  []unix.Iovec
+	pieces  [][]byte // of the current write
+	cursors []cursor // the viewer's position after each piece
 }
 
 type fanoutKey struct {
@@ -56,9 +54,9 @@ type fanout struct {
 // a thousand viewers leave the CPU cache between two segments, which would cost 10 % more.
 type slot struct {
 	output *output
-	at     *segment // last one written; nil: the viewer is behind, and the output has its cursor
-	fd     int32
-	sent   int // bytes not yet reported
+	at     *segment     // last one written; nil: the viewer is behind, and the output has its cursor
+	conn   netloop.Conn // a copy of the output's, for writing
+	sent   int          // bytes not yet reported
 }
 
 // joinFanout takes over the viewer's cursor. The caller holds the loop state's lock.
@@ -75,7 +73,7 @@ func (o *output) joinFanout() {
 		s.listeners[f] = struct{}{}
 	}
 	o.fanout, o.index = f, len(f.slots)
-	f.slots = append(f.slots, slot{output: o, fd: o.fd})
+	f.slots = append(f.slots, slot{output: o, conn: o.conn})
 	o.pos, o.viewer.pos = o.viewer.pos, cursor{}
 	delete(s.listeners, o.viewer)
 }
@@ -126,7 +124,7 @@ func (s *slot) write(next *segment, data []byte) bool {
 	if s.at == nil || s.at.next.Load() != next || len(data) == 0 {
 		return false
 	}
-	n, _ := netloop.Write(s.fd, data) // the slow path gets the error again
+	n, _ := s.conn.Write(data) // the slow path gets the error again
 	s.sent += n
 	s.at = next
 	if n < len(data) {

@@ -36,8 +36,8 @@ type Output struct {
 	WriteTimeout time.Duration
 }
 
-// Serve starts writing the stream to a connection: on an event loop for plain TCP on Linux,
-// otherwise with two goroutines.
+// Serve starts writing the stream to a connection: on an event loop on Linux, otherwise with two
+// goroutines.
 //
 // ended is called once, in its own goroutine, after the connection and the viewer are closed. It
 // gets nil if the viewer left, io.EOF at the end of the stream, [ErrDuration], [proxy.ErrSlow], the

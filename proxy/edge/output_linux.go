@@ -20,8 +20,7 @@ type output struct {
 	loop        *loop
 	fanout      *fanout
 	index       int // in fanout.slots
-	fd          int32
-	events      uint32      // watched by the loop
+	conn        netloop.Conn
 	ended       func(error) // nil once the output has ended
 	stopContext func() bool
 
@@ -31,26 +30,17 @@ type output struct {
 	lastWrite time.Time
 }
 
-// step is one buffer of a vectored write, and the viewer's cursor after it.
-type step struct {
-	data []byte
-	pos  cursor
-}
-
-// maxSteps bounds one write. It usually holds a group of pictures.
-const maxSteps = 64
-
 // serveOnLoop returns false if a loop cannot serve the connection.
 func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error)) bool {
-	l, fds := v.stream.hub.loops.Adopt(out.Conn)
+	l, conns := v.stream.hub.loops.Adopt(out.Conn)
 	if l == nil {
 		return false
 	}
-	o := &output{Output: out, viewer: v, loop: l, fd: fds[0], ended: ended, unsent: out.Head}
+	o := &output{Output: out, viewer: v, loop: l, conn: conns[0], ended: ended, unsent: out.Head}
 	o.Conn, o.Head, o.Playback.Restart = nil, nil, false
 	l.State.mu.Lock()
 	defer l.State.mu.Unlock()
-	l.Register(o.fd, o)
+	l.Register(o.conn.FD(), o)
 	o.joinFanout()
 	o.stopContext = context.AfterFunc(ctx, func() {
 		l.State.mu.Lock()
@@ -64,7 +54,7 @@ func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error))
 func (o *output) slot() *slot { return &o.fanout.slots[o.index] }
 
 // blocked reports whether the socket's send buffer is full.
-func (o *output) blocked() bool { return o.events&unix.EPOLLOUT != 0 }
+func (o *output) blocked() bool { return o.conn.Watches(unix.EPOLLOUT) }
 
 func (o *output) Ready(events uint32, _ time.Time) {
 	o.loop.State.mu.Lock()
@@ -72,7 +62,7 @@ func (o *output) Ready(events uint32, _ time.Time) {
 	if events&unix.EPOLLOUT != 0 && o.blocked() {
 		o.write()
 	}
-	if events&^unix.EPOLLOUT != 0 && o.ended != nil {
+	if o.conn.Readable(events) {
 		o.read()
 	}
 }
@@ -93,13 +83,16 @@ func (o *output) Sweep(now time.Time) {
 
 func (o *output) read() {
 	buf := o.loop.State.readBuf[:]
-	switch n, errno := netloop.Read(o.fd, buf); {
+	switch n, err := o.conn.Read(buf); {
 	case n > 0:
 		o.onRead(buf[:n])
-	case errno == 0:
+	case errors.Is(err, io.EOF):
 		o.finish(nil)
-	case netloop.IsFatal(errno):
-		o.finish(errno)
+	case err != nil:
+		o.finish(err)
+	}
+	if o.ended != nil {
+		o.watch(o.conn.Events()) // TLS may hold more input
 	}
 }
 
@@ -151,10 +144,10 @@ func (o *output) write() {
 			o.caughtUp()
 			return
 		}
-		n, errno := netloop.WriteVectors(o.fd, o.loop.State.iovecs)
+		n, err := o.conn.WriteAll(o.loop.State.pieces)
 		o.consume(n)
-		if netloop.IsFatal(errno) {
-			o.finish(errno)
+		if err != nil {
+			o.finish(err)
 			return
 		}
 		if n > 0 || !o.blocked() {
@@ -182,22 +175,20 @@ func (o *output) caughtUp() {
 // gather collects the buffers of the next write and returns their size.
 func (o *output) gather() (size int) {
 	state, pos := o.loop.State, o.pos
-	state.steps, state.iovecs = state.steps[:0], state.iovecs[:0]
+	state.pieces, state.cursors = state.pieces[:0], state.cursors[:0]
 	if len(o.unsent) == 0 {
 		o.unsent, o.reply = o.reply, nil
 	}
 	add := func(b []byte) {
 		if len(b) > 0 {
 			size += len(b)
-			iovec := unix.Iovec{Base: &b[0]}
-			iovec.SetLen(len(b))
-			state.steps, state.iovecs = append(state.steps, step{b, pos}), append(state.iovecs, iovec)
+			state.pieces, state.cursors = append(state.pieces, b), append(state.cursors, pos)
 		} else if size == 0 {
 			o.pos = pos
 		}
 	}
 	add(o.unsent)
-	for len(state.steps) < maxSteps && !o.Playback.Paused && o.reply == nil {
+	for len(state.pieces) < netloop.MaxPieces && !o.Playback.Paused && o.reply == nil {
 		switch s := pos.next(); {
 		case s == nil:
 			return size
@@ -212,24 +203,25 @@ func (o *output) gather() (size int) {
 
 // consume advances the cursor past n written bytes.
 func (o *output) consume(n int) {
-	defer clear(o.loop.State.steps) // a cursor pins all later segments in memory
+	state := o.loop.State
+	defer clear(state.cursors) // a cursor pins all later segments in memory
+	defer clear(state.pieces)
 	o.OnSent(n)
 	o.unsent = nil
-	for _, s := range o.loop.State.steps {
-		o.pos = s.pos
-		if n < len(s.data) {
-			o.unsent = s.data[n:]
+	for i, piece := range state.pieces {
+		o.pos = state.cursors[i]
+		if n < len(piece) {
+			o.unsent = piece[n:]
 			return
 		}
-		n -= len(s.data)
+		n -= len(piece)
 	}
 }
 
 func (o *output) watch(events uint32) {
-	if err := o.loop.Watch(o.fd, o.events, events); err != nil {
+	if err := o.loop.WatchConn(&o.conn, events); err != nil {
 		o.finish(err)
 	}
-	o.events = events
 }
 
 func (o *output) finish(reason error) {
@@ -238,22 +230,21 @@ func (o *output) finish(reason error) {
 		return
 	}
 	if wantsTrailer(reason) && !errors.Is(reason, io.EOF) && !o.blocked() && len(o.unsent) == 0 {
-		if b := o.Trailer(reason); len(b) > 0 {
-			_, _ = netloop.Write(o.fd, b) // best effort
-		}
+		_, _ = o.conn.Write(o.Trailer(reason)) // best effort
 	}
 	o.slot().reportSent()
 	o.ended, o.pos, o.unsent = nil, cursor{}, nil
 	o.fanout.remove(o.index)
-	o.loop.Unregister(o.fd)
+	o.loop.Remove(&o.conn)
 	o.stopContext()
-	if errors.Is(reason, proxy.ErrSlow) {
-		netloop.ResetOnClose(o.fd) // frees the kernel's buffer
-	}
 	if reason != nil {
-		_, _ = netloop.Read(o.fd, o.loop.State.readBuf[:]) // closing with unread bytes would lose the last write
+		_, _ = o.conn.Read(o.loop.State.readBuf[:]) // closing with unread bytes would lose the last write
 	}
-	_ = unix.Close(int(o.fd))
+	if errors.Is(reason, proxy.ErrSlow) {
+		o.conn.Reset() // frees the kernel's buffer
+	} else {
+		o.conn.Close()
+	}
 	go func() {
 		o.viewer.Close()
 		o.loop.Release()

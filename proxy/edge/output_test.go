@@ -16,12 +16,14 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/listen"
 	"srsx/test/proxytest"
+	"srsx/test/tlstest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-// wrappedConn wraps a connection as TLS does, which forces the goroutine output.
+// wrappedConn is a wrapper that no loop knows, which forces the goroutine output.
 type wrappedConn struct{ net.Conn }
 
 func (l wrappedConn) NetConn() net.Conn { return l.Conn }
@@ -32,6 +34,7 @@ type fixture struct {
 
 	hub  *edge.Hub
 	wrap func(net.Conn) net.Conn
+	site *tlstest.Site // nil: no TLS
 
 	pairing sync.Mutex
 	ln      net.Listener
@@ -40,24 +43,25 @@ type fixture struct {
 // contract runs a test against each output implementation.
 func contract(t *testing.T, test func(s *fixture)) {
 	t.Helper()
-	run := func(name string, merge time.Duration, wrap func(net.Conn) net.Conn) {
+	run := func(name string, merge time.Duration, wrap func(net.Conn) net.Conn, site *tlstest.Site) {
 		t.Run(name, func(t *testing.T) {
 			ln, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer ln.Close()
-			test(&fixture{T: t, hub: edge.NewHub(merge), wrap: wrap, ln: ln})
+			test(&fixture{T: t, hub: edge.NewHub(merge), wrap: wrap, site: site, ln: ln})
 		})
 	}
 	plain := func(c net.Conn) net.Conn { return c }
-	run("loops", 0, plain)
-	run("loops that merge", 20*time.Millisecond, plain)
-	run("goroutines", 0, func(c net.Conn) net.Conn { return wrappedConn{c} })
+	run("loops", 0, plain, nil)
+	run("loops that merge", 20*time.Millisecond, plain, nil)
+	run("loops with TLS", 0, plain, tlstest.NewSite(t))
+	run("goroutines", 0, func(c net.Conn) net.Conn { return wrappedConn{c} }, nil)
 }
 
 // pair returns the two ends of a connection.
-func (s *fixture) pair() (mine *net.TCPConn, theirs net.Conn) {
+func (s *fixture) pair() (mine tlstest.Socket, theirs net.Conn) {
 	s.Helper()
 	s.pairing.Lock()
 	defer s.pairing.Unlock()
@@ -71,12 +75,16 @@ func (s *fixture) pair() (mine *net.TCPConn, theirs net.Conn) {
 	}
 	_ = conn.SetDeadline(time.Now().Add(proxytest.Timeout))
 	s.Cleanup(func() { _ = conn.Close() })
+	if s.site != nil {
+		mine, theirs = s.site.Encrypt(s, conn, accepted)
+		return mine, s.wrap(theirs)
+	}
 	return conn.(*net.TCPConn), s.wrap(accepted) //nolint:errcheck // always TCP
 }
 
 // watcher is one end of a viewer's connection.
 type watcher struct {
-	*net.TCPConn
+	tlstest.Socket
 
 	stop  context.CancelCauseFunc
 	ended chan error
@@ -90,7 +98,7 @@ func (s *fixture) watch(change func(*edge.Output)) *watcher {
 	v := s.hub.Play("s")
 	w := &watcher{ended: make(chan error, 1)}
 	out := edge.Output{Format: plain{}}
-	w.TCPConn, out.Conn = s.pair()
+	w.Socket, out.Conn = s.pair()
 	if change != nil {
 		change(&out)
 	}
@@ -340,7 +348,7 @@ func TestRepliesNeverSplitAMessage(t *testing.T) {
 		const frames, answerType = 100, 77
 		p := publish(s.T, s.hub)
 		w := s.watch(func(o *edge.Output) {
-			if conn, ok := o.Conn.(*net.TCPConn); ok {
+			if conn, ok := listen.TCPConn(o.Conn); ok {
 				_ = conn.SetWriteBuffer(16 << 10) // so that messages go out in parts
 			}
 			o.OnRead = func(b []byte) ([]byte, error) {

@@ -3,7 +3,6 @@ package http1
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -20,6 +19,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
+	"srsx/proxy/tlsconn"
 )
 
 type connState int
@@ -39,6 +39,7 @@ type clientConn struct {
 	cancel context.CancelFunc // also closes the connection
 	socket syscall.RawConn    // nil: not TCP
 	plain  bool               // TCP without TLS, so the socket can be used directly
+	direct bool               // the socket takes plain bytes: it has no TLS, or the kernel encrypts
 	fd     uintptr            // of the socket during readSocket, else 0
 
 	in       []byte // read and not yet served
@@ -55,8 +56,9 @@ type clientConn struct {
 func newClientConn(ctx context.Context, s *Server, conn net.Conn) *clientConn {
 	c := &clientConn{Conn: conn, server: s, socket: socketOf(conn), since: time.Now()}
 	c.ctx, c.cancel = context.WithCancel(ctx)
-	_, encrypted := conn.(*tls.Conn)
-	c.plain = c.socket != nil && !encrypted
+	encrypted, isTLS := conn.(*tlsconn.Conn)
+	c.plain = c.socket != nil && !isTLS
+	c.direct = c.plain || isTLS && encrypted.InKernel()
 	return c
 }
 
@@ -222,7 +224,7 @@ func hasEvent(socket syscall.RawConn, events int16) bool {
 func (c *clientConn) linger() {
 	const timeout, maxDiscard = 500 * time.Millisecond, 256 << 10
 	if tcp, ok := listen.TCPConn(c.Conn); ok {
-		_ = tcp.CloseWrite()
+		_ = listen.CloseWrite(c.Conn)
 		_ = tcp.SetReadDeadline(time.Now().Add(timeout))
 		_, _ = io.CopyN(io.Discard, tcp, maxDiscard)
 	}

@@ -3,7 +3,6 @@ package http1
 import (
 	"bufio"
 	"bytes"
-	"crypto/tls"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/identify"
+	"srsx/proxy/tlsconn"
 )
 
 var (
@@ -124,7 +124,7 @@ func (c *clientConn) newRequest(head string) (*Request, error) {
 	c.unread = r.ContentLength != 0
 	r.Close = r.Close || c.unread || !r.ProtoAtLeast(1, 1)
 	r.Body, r.RemoteAddr = http.NoBody, c.RemoteAddr().String()
-	if encrypted, ok := c.Conn.(*tls.Conn); ok {
+	if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
 		r.TLS = new(encrypted.ConnectionState())
 	}
 	return &Request{Request: r.WithContext(c.ctx), Client: c.server.Trusted.ClientOf(r)}, nil

@@ -1,6 +1,7 @@
 package listen
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"sync/atomic"
@@ -65,6 +66,17 @@ func TCPConn(conn net.Conn) (*net.TCPConn, bool) {
 	default:
 		return nil, false
 	}
+}
+
+// CloseWrite half-closes a connection, after close_notify if it has TLS.
+func CloseWrite(conn net.Conn) error {
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	if tcp, ok := TCPConn(conn); ok {
+		return tcp.CloseWrite()
+	}
+	return errors.ErrUnsupported
 }
 
 func unwrap(conn net.Conn) net.Conn {

@@ -4,7 +4,6 @@ package listen
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -21,6 +20,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/identify"
 	"srsx/proxy/ratelimit"
+	"srsx/proxy/tlsconn"
 )
 
 // Config configures a listener. Zero values mean the defaults, and a negative limit means none.
@@ -28,8 +28,8 @@ type Config struct {
 	Name    string            // in errors, logs and metrics: rtmp, http, ...
 	Trusted identify.Networks // may send a PROXY protocol header, version 1 or 2
 
-	// TLS, if set, allows TLS clients. Accept returns their *tls.Conn before the handshake.
-	TLS     *tls.Config
+	// TLS, if set, allows TLS clients. Accept returns their [tlsconn.Conn] after the handshake.
+	TLS     *tlsconn.Server
 	OnlyTLS bool // refuse plain clients
 
 	MaxConns int // open at once; default 50000
@@ -40,7 +40,7 @@ type Config struct {
 	// Exempt, if set, names addresses that only the totals limit.
 	Exempt func(netip.Addr) bool
 
-	// HeaderTimeout bounds the wait for a PROXY header, and for the byte that identifies TLS;
+	// HeaderTimeout bounds the wait for a PROXY header, the first byte and a TLS handshake;
 	// default 10 s. A trusted address that sends no header is treated as the client.
 	HeaderTimeout time.Duration
 	// Open opens or inherits the socket; default: [OpenTCP].
@@ -99,14 +99,10 @@ func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) 
 		return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
 	}
 	ln := &listener{Listener: tcp, config: config, limiter: config.limiter(), done: make(chan struct{})}
-	switch {
-	case config.TLS == nil:
+	if config.TLS == nil {
 		return ln, nil
-	case config.OnlyTLS:
-		return tls.NewListener(ln, config.TLS), nil
-	default:
-		return newSniffer(ln, config.TLS, config.HeaderTimeout), nil
 	}
+	return newSniffer(ln, config), nil
 }
 
 // UDP opens a UDP socket for clients at host:port or a bare port.

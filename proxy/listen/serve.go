@@ -1,11 +1,8 @@
 package listen
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"io"
-	"log"
 	"net"
 	"net/http"
 	"sync"
@@ -19,9 +16,6 @@ const shutdownTimeout = time.Second
 // (http.Server.Shutdown would drop requests that it has just read.) When ctx ends, requests are
 // canceled and get one more second, so that the request that stops the process is answered too.
 func ServeHTTP(ctx context.Context, ln net.Listener, server *http.Server) error {
-	if server.ErrorLog == nil {
-		server.ErrorLog = log.New(withoutHandshakes{log.Writer()}, "", log.Flags())
-	}
 	var clients sync.WaitGroup
 	server.ConnState = func(_ net.Conn, state http.ConnState) {
 		switch state {
@@ -45,14 +39,4 @@ func ServeHTTP(ctx context.Context, ln net.Listener, server *http.Server) error 
 	server.SetKeepAlivesEnabled(false) // closes idle connections
 	clients.Wait()
 	return nil
-}
-
-// withoutHandshakes drops the line that net/http logs for each health check of a TLS port.
-type withoutHandshakes struct{ io.Writer }
-
-func (w withoutHandshakes) Write(line []byte) (int, error) {
-	if bytes.Contains(line, []byte("TLS handshake error")) {
-		return len(line), nil
-	}
-	return w.Writer.Write(line)
 }

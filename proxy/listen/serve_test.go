@@ -59,6 +59,7 @@ func TestHealthCheckOfATLSPortLogsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, _ = conn.Write([]byte{22, 3, 1}) // the start of a hello
 	_ = conn.Close()
 	err = listen.ServeHTTP(t.Context(), ln, &http.Server{ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
 		_ = ln.Close()

@@ -2,18 +2,17 @@ package listen
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"sync"
 	"time"
 )
 
 // sniffer accepts plain and TLS clients on one port. It reads the first byte before Accept returns:
-// 22 starts a TLS handshake (RFC 8446 section 5.1), and never RTMP or HTTP.
+// 22 starts a TLS handshake (RFC 8446 section 5.1), and never RTMP or HTTP. It then does the
+// handshake too.
 type sniffer struct {
 	net.Listener
-	config  *tls.Config
-	timeout time.Duration // for the first byte
+	config Config
 
 	ready chan net.Conn
 	ctx   context.Context //nolint:containedctx // ends with the listener
@@ -24,8 +23,8 @@ type sniffer struct {
 
 const handshakeRecord = 22
 
-func newSniffer(ln net.Listener, config *tls.Config, timeout time.Duration) *sniffer {
-	s := &sniffer{Listener: ln, config: config, timeout: timeout, ready: make(chan net.Conn), ended: make(chan struct{})}
+func newSniffer(ln net.Listener, config Config) *sniffer {
+	s := &sniffer{Listener: ln, config: config, ready: make(chan net.Conn), ended: make(chan struct{})}
 	s.ctx, s.end = context.WithCancel(context.Background())
 	go s.run()
 	return s
@@ -47,33 +46,44 @@ func (s *sniffer) run() {
 	}
 }
 
-// sniff waits for the first byte and passes the connection to Accept.
-func (s *sniffer) sniff(conn net.Conn) {
-	stop := context.AfterFunc(s.ctx, func() { _ = conn.Close() })
-	var first [1]byte
-	err := conn.SetReadDeadline(time.Now().Add(s.timeout))
-	if err == nil {
-		_, err = conn.Read(first[:])
-	}
+// sniff passes the connection to Accept, once it is ready for its protocol.
+func (s *sniffer) sniff(raw net.Conn) {
+	stop := context.AfterFunc(s.ctx, func() { _ = raw.Close() })
+	conn, err := s.unwrapTLS(raw)
 	if !stop() {
 		return // closed with the listener
 	}
 	if err == nil {
-		err = conn.SetReadDeadline(time.Time{})
+		err = conn.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		_ = conn.Close() // no data, or a bad PROXY header
+		_ = raw.Close() // no data, or a bad PROXY header
 		return
-	}
-	conn = &peekedConn{Conn: conn, first: first[:]}
-	if first[0] == handshakeRecord {
-		conn = tls.Server(conn, s.config)
 	}
 	select {
 	case s.ready <- conn:
 	case <-s.ctx.Done():
 		_ = conn.Close()
 	}
+}
+
+// unwrapTLS waits for the first byte, and does the handshake if there is one. A failed handshake is
+// no error here: the server gets it from its first read, and logs it.
+func (s *sniffer) unwrapTLS(conn net.Conn) (net.Conn, error) {
+	deadline := time.Now().Add(s.config.HeaderTimeout)
+	if err := conn.SetReadDeadline(deadline); err != nil {
+		return nil, err
+	}
+	first := make([]byte, 1)
+	if _, err := conn.Read(first); err != nil {
+		return nil, err
+	}
+	conn = &peekedConn{Conn: conn, first: first}
+	if first[0] != handshakeRecord && !s.config.OnlyTLS {
+		return conn, nil
+	}
+	socket, _ := TCPConn(conn) // the listener admits nothing else
+	return s.config.TLS.Handshake(conn, socket, deadline), nil
 }
 
 func (s *sniffer) Accept() (net.Conn, error) {

@@ -14,12 +14,13 @@ import (
 	"srsx/proxy/certs"
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
+	"srsx/proxy/tlsconn"
 	"srsx/test/certtest"
 	"srsx/test/proxytest"
 )
 
 // tlsConfigs returns matching server and client configurations.
-func tlsConfigs(t *testing.T) (server, client *tls.Config) {
+func tlsConfigs(t *testing.T) (server *tlsconn.Server, client *tls.Config) {
 	t.Helper()
 	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
@@ -27,7 +28,7 @@ func tlsConfigs(t *testing.T) (server, client *tls.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return store.TLS(), ca.Trust("media.example.com")
+	return tlsconn.NewServer(tlsconn.Config{TLS: store.TLS()}), ca.Trust("media.example.com")
 }
 
 // echo returns one client's data and address to it.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy/relay"
+	"srsx/test/tlstest"
 )
 
 // period is the length of the test pattern. It is prime, so no buffer size divides it.
@@ -26,7 +27,7 @@ var patternTwice = func() []byte {
 func pattern(offset, n int) []byte { return patternTwice[offset%period:][:n] }
 
 // writeRandomly writes random pieces with pauses. It sometimes resets the connection.
-func writeRandomly(conn *net.TCPConn, random *rand.Rand) (sent int, left bool) {
+func writeRandomly(conn tlstest.Socket, random *rand.Rand) (sent int, left bool) {
 	for range random.IntN(40) {
 		switch random.IntN(60) {
 		case 0:
@@ -49,7 +50,7 @@ func writeRandomly(conn *net.TCPConn, random *rand.Rand) (sent int, left bool) {
 var errCorrupt = errors.New("corrupt data")
 
 // readRandomly reads with pauses, until EOF or the limit.
-func readRandomly(conn *net.TCPConn, random *rand.Rand, limit int) (received int, err error) {
+func readRandomly(conn tlstest.Socket, random *rand.Rand, limit int) (received int, err error) {
 	b := make([]byte, 1<<16)
 	for received < limit {
 		if random.IntN(60) == 0 {
@@ -97,7 +98,7 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	var left [2]bool
 	var errs [2]error
 	var acting sync.WaitGroup
-	for i, conn := range []*net.TCPConn{j.client, j.origin} {
+	for i, conn := range []tlstest.Socket{j.client, j.origin} {
 		limit := 1 << 40 // bytes
 		if i == stalled {
 			limit = random.IntN(1 << 18)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"sync"
 	"time"
@@ -52,10 +51,9 @@ type loopRelay struct {
 type endpoint struct {
 	Side // without Conn and Buffered
 
-	relay  *loopRelay
-	index  int    // Client or Origin
-	fd     int32  // -1 after End.Take
-	events uint32 // watched by the loop
+	relay *loopRelay
+	index int // Client or Origin
+	conn  netloop.Conn
 
 	held      []byte // read from this side and held back by its filter
 	readErr   error  // why reading has stopped
@@ -66,7 +64,7 @@ type endpoint struct {
 
 // joinOnLoop returns nil if a loop cannot serve the connections.
 func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
-	l, fds := loops.Adopt(sides[Client].Conn, sides[Origin].Conn)
+	l, conns := loops.Adopt(sides[Client].Conn, sides[Origin].Conn)
 	if l == nil {
 		return nil
 	}
@@ -75,8 +73,8 @@ func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
 	defer r.mu.Unlock()
 	for i, side := range sides {
 		side.Conn, side.Buffered = nil, nil
-		r.sides[i] = endpoint{Side: side, relay: r, index: i, fd: fds[i], held: sides[i].Buffered, lastRead: r.now}
-		l.Register(fds[i], &r.sides[i])
+		r.sides[i] = endpoint{Side: side, relay: r, index: i, conn: conns[i], held: sides[i].Buffered, lastRead: r.now}
+		l.Register(conns[i].FD(), &r.sides[i])
 	}
 	for i, side := range sides {
 		if r.sides[i].held = nil; len(side.Buffered) > 0 && r.ended != nil {
@@ -100,9 +98,8 @@ func move(h netloop.Handler, to *loop) bool {
 	}
 	for i := range r.sides {
 		e := &r.sides[i]
-		r.loop.Unregister(e.fd)
-		to.Register(e.fd, e)
-		e.events = 0
+		r.loop.Remove(&e.conn)
+		to.Register(e.conn.FD(), e)
 	}
 	r.loop = to
 	r.update()
@@ -120,7 +117,7 @@ func (e *endpoint) Ready(events uint32, now time.Time) {
 	if r.ended != nil && len(e.unsent) > 0 && events&^unix.EPOLLIN != 0 {
 		e.flush()
 	}
-	if r.ended != nil && e.events&unix.EPOLLIN != 0 && events&^unix.EPOLLOUT != 0 {
+	if r.ended != nil && e.conn.Readable(events) {
 		e.read()
 	}
 	r.update()
@@ -133,7 +130,7 @@ func (e *endpoint) read() {
 	if room > readSize/2 {
 		room = 0
 	}
-	switch n, errno := netloop.Read(e.fd, buf[room:]); {
+	switch n, err := e.conn.Read(buf[room:]); {
 	case n > 0:
 		if n >= bulkRead {
 			r.loop.SkipTick()
@@ -146,10 +143,10 @@ func (e *endpoint) read() {
 			e.held = append(e.held, buf[room:room+n]...)
 			e.forward(e.held)
 		}
-	case errno == 0:
-		e.readErr = io.EOF
-	case netloop.IsFatal(errno):
-		r.finish(End{Side: e.index, Err: errno})
+	case errors.Is(err, io.EOF):
+		e.readErr = err
+	case err != nil:
+		r.finish(End{Side: e.index, Err: err})
 	}
 }
 
@@ -157,22 +154,20 @@ func (e *endpoint) read() {
 func (e *endpoint) forward(b []byte) {
 	var pass int
 	pass, e.readErr = e.filter(b)
-	to, n, errno := e.other(), 0, unix.Errno(0)
-	if pass > 0 {
-		n, errno = netloop.Write(to.fd, b[:pass])
-	}
+	to := e.other()
+	n, err := to.conn.Write(b[:pass])
 	if n < pass {
 		to.unsent, to.lastWrite = bytes.Clone(b[n:pass]), e.relay.now
 	}
 	if e.held = append(e.held[:0], b[pass:]...); len(e.held) == 0 { // b may be e.held
 		e.held = nil
 	}
-	to.checkWrite(errno)
+	to.checkWrite(err)
 }
 
 func (e *endpoint) flush() {
-	n, errno := netloop.Write(e.fd, e.unsent)
-	if e.checkWrite(errno); n > 0 {
+	n, err := e.conn.Write(e.unsent)
+	if e.checkWrite(err); n > 0 {
 		e.unsent, e.lastWrite = e.unsent[n:], e.relay.now
 	}
 	if len(e.unsent) == 0 {
@@ -181,9 +176,9 @@ func (e *endpoint) flush() {
 	}
 }
 
-func (e *endpoint) checkWrite(errno unix.Errno) {
-	if netloop.IsFatal(errno) {
-		e.relay.finish(End{Side: e.index, Writing: true, Err: errno})
+func (e *endpoint) checkWrite(err error) {
+	if err != nil {
+		e.relay.finish(End{Side: e.index, Writing: true, Err: err})
 	}
 }
 
@@ -208,21 +203,20 @@ func (r *loopRelay) closeSide(e *endpoint) {
 		r.finish(End{Side: e.index, Err: e.readErr})
 	case r.halfClosed == nil:
 		r.halfClosed, r.closeAt = e, r.now.Add(e.HalfCloseTimeout)
-		_ = unix.Shutdown(int(other.fd), unix.SHUT_WR) // the next read reports a failure
+		other.conn.CloseWrite()
 	}
 }
 
 // watch applies back-pressure: a side is not read while its earlier bytes are unsent.
 func (e *endpoint) watch() {
-	old := e.events
-	e.events = 0
+	var events uint32
 	if e.readErr == nil && len(e.other().unsent) == 0 {
-		e.events |= unix.EPOLLIN
+		events |= unix.EPOLLIN
 	}
 	if len(e.unsent) > 0 {
-		e.events |= unix.EPOLLOUT
+		events |= unix.EPOLLOUT
 	}
-	if err := e.relay.loop.Watch(e.fd, old, e.events); err != nil {
+	if err := e.relay.loop.WatchConn(&e.conn, events); err != nil {
 		e.relay.finish(End{Side: e.index, Err: err})
 	}
 }
@@ -237,7 +231,7 @@ func (e *endpoint) Sweep(now time.Time) {
 			e = other // blame the side that stalled first
 		}
 		r.finish(End{Side: e.index, Writing: true, Err: os.ErrDeadlineExceeded})
-	case e.ReadTimeout > 0 && e.events&unix.EPOLLIN != 0 && now.Sub(e.lastRead) > e.ReadTimeout,
+	case e.ReadTimeout > 0 && e.conn.Watches(unix.EPOLLIN) && now.Sub(e.lastRead) > e.ReadTimeout,
 		r.halfClosed != nil && now.After(r.closeAt):
 		r.finish(End{Side: e.index, Err: os.ErrDeadlineExceeded})
 	}
@@ -270,37 +264,18 @@ func (r *loopRelay) finish(end End) {
 	}
 	for i := range r.sides {
 		e := &r.sides[i]
-		r.loop.Unregister(e.fd)
-		end.leftovers[i] = leftover{held: e.held, unsent: e.unsent, take: e.take}
+		r.loop.Remove(&e.conn)
+		end.leftovers[i] = leftover{held: e.held, unsent: e.unsent, take: e.conn.Take}
 	}
 	go func() {
 		defer r.loop.Release()
 		ended(end)
 		for i := range r.sides {
-			r.sides[i].close(end)
+			if conn := &r.sides[i].conn; end.isReset() {
+				conn.Reset()
+			} else {
+				conn.Close()
+			}
 		}
 	}()
-}
-
-func (e *endpoint) take() (net.Conn, error) { return takeDescriptor(&e.fd) }
-
-// takeDescriptor turns a descriptor back into an ordinary connection, and sets it to -1.
-func takeDescriptor(fd *int32) (net.Conn, error) {
-	if *fd < 0 {
-		return nil, net.ErrClosed
-	}
-	file := os.NewFile(uintptr(*fd), "tcp")
-	*fd = -1
-	defer file.Close() //nolint:errcheck // the connection has its own copy
-	return net.FileConn(file)
-}
-
-func (e *endpoint) close(end End) {
-	if e.fd < 0 {
-		return
-	}
-	if end.isReset() {
-		netloop.ResetOnClose(e.fd)
-	}
-	_ = unix.Close(int(e.fd))
 }

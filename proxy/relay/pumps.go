@@ -2,7 +2,6 @@ package relay
 
 import (
 	"bytes"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -75,7 +74,6 @@ func (p *pumps) pump(from int) {
 	}
 }
 
-// write does not write after the end, because a failed write breaks a TLS connection for good.
 func (p *pumps) write(to *Side, b []byte) (n int, err error) {
 	if err = p.setDeadline(to.Conn.SetWriteDeadline, to.WriteTimeout); err != nil {
 		return 0, err
@@ -130,11 +128,7 @@ func (p *pumps) closeSide(from int, err error) {
 		p.finish(End{Side: from, Err: err})
 		return
 	}
-	if half, ok := p.sides[1-from].Conn.(interface{ CloseWrite() error }); ok {
-		_ = half.CloseWrite()
-	} else if tcp, ok := listen.TCPConn(p.sides[1-from].Conn); ok {
-		_ = tcp.CloseWrite()
-	}
+	_ = listen.CloseWrite(p.sides[1-from].Conn) // the next read reports a failure
 }
 
 func (p *pumps) Stop(reason error) {
@@ -164,11 +158,8 @@ func (p *pumps) finish(e End) {
 	if !p.halfClosed {
 		p.end = e
 	}
-	past, client := time.Unix(1, 0), p.sides[Client].Conn
-	_ = p.sides[Origin].Conn.SetDeadline(past)
-	_ = client.SetReadDeadline(past)
-	if _, encrypted := client.(*tls.Conn); !encrypted || e.Side == Client { // see Pause
-		_ = client.SetWriteDeadline(past)
+	for i := range p.sides {
+		_ = p.sides[i].Conn.SetDeadline(time.Unix(1, 0))
 	}
 }
 

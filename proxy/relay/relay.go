@@ -1,7 +1,7 @@
-// Package relay copies bytes between two connections until one of them ends. On Linux, plain TCP
-// relays run on event loops and need no goroutine or buffer of their own. All others use two
-// goroutines each. A [Socket] runs one connection in the same way, for a caller that joins more
-// than two.
+// Package relay copies bytes between two connections until one of them ends. On Linux, relays run
+// on event loops, with or without TLS, and need no goroutine or buffer of their own. Elsewhere they
+// use two goroutines each. A [Socket] runs one connection in the same way, for a caller that joins
+// more than two.
 package relay
 
 import (
@@ -88,8 +88,7 @@ func (e End) Take(side int) (conn net.Conn, unsent []byte, err error) {
 type Relay interface {
 	// Stop ends the relay, unless it has already ended.
 	Stop(reason error)
-	// Pause is Stop for a caller that goes on with the connections. It waits for a write to a TLS
-	// client, which cannot be interrupted and resumed, and it does nothing after a half-close.
+	// Pause is Stop for a caller that goes on with the connections. It does nothing after a half-close.
 	Pause(reason error)
 }
 

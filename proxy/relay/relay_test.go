@@ -17,13 +17,14 @@ import (
 
 	"srsx/proxy/relay"
 	"srsx/test/proxytest"
+	"srsx/test/tlstest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 const testTimeout = proxytest.Timeout
 
-// wrappedConn wraps a connection as TLS does, which forces the goroutine relay.
+// wrappedConn is a wrapper that no loop knows, which forces the goroutine relay.
 type wrappedConn struct{ net.Conn }
 
 func (l wrappedConn) NetConn() net.Conn { return l.Conn }
@@ -38,6 +39,12 @@ func contract(t *testing.T, test func(*fixture)) {
 			test(newFixture(t, tick, func(c net.Conn) net.Conn { return c }))
 		})
 	}
+	t.Run("loops with TLS", func(t *testing.T) {
+		t.Parallel()
+		s := newFixture(t, 5*time.Millisecond, func(c net.Conn) net.Conn { return c })
+		s.site = tlstest.NewSite(t)
+		test(s)
+	})
 	t.Run("goroutines", func(t *testing.T) {
 		t.Parallel()
 		test(newFixture(t, 0, func(c net.Conn) net.Conn { return wrappedConn{c} }))
@@ -50,6 +57,7 @@ type fixture struct {
 
 	tick time.Duration
 	wrap func(net.Conn) net.Conn
+	site *tlstest.Site // nil: no TLS
 
 	pairing sync.Mutex
 	ln      net.Listener
@@ -68,7 +76,7 @@ func newFixture(t *testing.T, tick time.Duration, wrap func(net.Conn) net.Conn) 
 // testRelay is a relay and the far ends of its connections.
 type testRelay struct {
 	relay.Relay
-	client, origin *net.TCPConn
+	client, origin tlstest.Socket
 	ended          chan relay.End
 }
 
@@ -94,7 +102,7 @@ func (s *fixture) join(e *relay.Engine, change func(client, origin *relay.Side),
 }
 
 // pair returns the two ends of a connection.
-func (s *fixture) pair() (mine *net.TCPConn, theirs net.Conn) {
+func (s *fixture) pair() (mine tlstest.Socket, theirs net.Conn) {
 	s.Helper()
 	s.pairing.Lock()
 	defer s.pairing.Unlock()
@@ -108,6 +116,10 @@ func (s *fixture) pair() (mine *net.TCPConn, theirs net.Conn) {
 	}
 	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	s.Cleanup(func() { _ = conn.Close() })
+	if s.site != nil {
+		mine, theirs = s.site.Encrypt(s, conn, accepted)
+		return mine, s.wrap(theirs)
+	}
 	return conn.(*net.TCPConn), s.wrap(accepted) //nolint:errcheck // always TCP
 }
 
@@ -132,7 +144,7 @@ func requireEnd(t *testing.T, got, want relay.End) {
 }
 
 // send writes total bytes in random pieces, then half-closes.
-func send(conn *net.TCPConn, seed uint64, total int) (sum []byte, err error) {
+func send(conn tlstest.Socket, seed uint64, total int) (sum []byte, err error) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	hashed := crc32.NewIEEE()
 	for total > 0 {
@@ -171,7 +183,7 @@ func exchange(t *testing.T, j testRelay, seed uint64, up, down int, pause time.D
 	t.Helper()
 	var transfers sync.WaitGroup
 	for i, way := range []struct {
-		from, to *net.TCPConn
+		from, to tlstest.Socket
 		total    int
 	}{{j.client, j.origin, up}, {j.origin, j.client, down}} {
 		var sent, received []byte

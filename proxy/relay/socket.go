@@ -163,5 +163,5 @@ func (s *pumpSocket) Detach() (conn net.Conn, unsent []byte, err error) {
 
 func (s *pumpSocket) Close() {
 	s.stop()
-	go s.conn.Close() // TLS writes an alert, which may block
+	_ = s.conn.Close()
 }

@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"io"
 	"net"
 	"os"
 	"sync"
@@ -18,63 +17,60 @@ type loopSocket struct {
 
 	mu                  sync.Mutex // guards what follows
 	loop                *loop
-	fd                  int32  // -1 after the end
-	events              uint32 // watched by the loop
-	watchErr            error  // the next sweep reports it
+	conn                netloop.Conn
+	watchErr            error // the next sweep reports it
 	unsent              []byte
 	lastRead, lastWrite time.Time
 
-	reading, readFailed, writeFailed bool
+	reading, readFailed, writeFailed, ended bool
 }
 
 // attachToLoop returns nil if a loop cannot serve the connection.
 func attachToLoop(loops *loopGroup, conn net.Conn, config SocketConfig) Socket {
-	l, fds := loops.Adopt(conn)
+	l, conns := loops.Adopt(conn)
 	if l == nil {
 		return nil
 	}
-	s := &loopSocket{SocketConfig: config, loop: l, fd: fds[0]}
-	l.Register(fds[0], s)
+	s := &loopSocket{SocketConfig: config, loop: l, conn: conns[0]}
+	l.Register(s.conn.FD(), s)
 	return s
 }
 
 func (s *loopSocket) move(to *loop) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.fd < 0 || s.loop == to {
+	if s.ended || s.loop == to {
 		return false
 	}
-	s.loop.Unregister(s.fd)
-	to.Register(s.fd, s)
-	s.loop, s.events = to, 0
+	s.loop.Remove(&s.conn)
+	to.Register(s.conn.FD(), s)
+	s.loop = to
 	s.watch()
 	return true
 }
 
 func (s *loopSocket) watch() {
-	old := s.events
-	if s.events = 0; s.fd < 0 {
+	if s.ended {
 		return
 	}
+	var events uint32
 	if s.reading && !s.readFailed {
-		s.events |= unix.EPOLLIN
+		events |= unix.EPOLLIN
 	}
 	if len(s.unsent) > 0 && !s.writeFailed {
-		s.events |= unix.EPOLLOUT
+		events |= unix.EPOLLOUT
 	}
-	if err := s.loop.Watch(s.fd, old, s.events); err != nil {
+	if err := s.loop.WatchConn(&s.conn, events); err != nil {
 		s.watchErr = err
 	}
 }
 
 // Ready reads first, so that a failed write does not hide the last input.
 func (s *loopSocket) Ready(events uint32, now time.Time) {
-	if events&^unix.EPOLLOUT != 0 {
-		if b, err := s.read(now); err != nil {
-			s.OnError(End{Err: err})
-		} else if len(b) > 0 {
-			s.OnRead(b)
-		}
+	if b, err := s.read(events, now); err != nil {
+		s.OnError(End{Err: err})
+	} else if len(b) > 0 {
+		s.OnRead(b)
 	}
 	if events&^unix.EPOLLIN != 0 {
 		if drained, err := s.flush(now); err != nil {
@@ -85,20 +81,15 @@ func (s *loopSocket) Ready(events uint32, now time.Time) {
 	}
 }
 
-func (s *loopSocket) read(now time.Time) (b []byte, err error) {
+func (s *loopSocket) read(events uint32, now time.Time) (b []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.events&unix.EPOLLIN == 0 {
+	if !s.conn.Readable(events) {
 		return nil, nil
 	}
-	n, errno := netloop.Read(s.fd, s.loop.State)
-	switch {
-	case n >= bulkRead:
+	n, err := s.conn.Read(s.loop.State)
+	if n >= bulkRead {
 		s.loop.SkipTick()
-	case n == 0 && errno == 0:
-		err = io.EOF
-	case netloop.IsFatal(errno):
-		err = errno
 	}
 	s.lastRead, s.readFailed = now, err != nil
 	s.watch()
@@ -108,15 +99,14 @@ func (s *loopSocket) read(now time.Time) (b []byte, err error) {
 func (s *loopSocket) flush(now time.Time) (drained bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.events&unix.EPOLLOUT == 0 {
+	if !s.conn.Watches(unix.EPOLLOUT) {
 		return false, nil
 	}
-	n, errno := netloop.Write(s.fd, s.unsent)
+	n, err := s.conn.Write(s.unsent)
 	if n > 0 {
 		s.unsent, s.lastWrite = advance(s.unsent, n), now
-	} else if netloop.IsFatal(errno) {
-		s.writeFailed, err = true, errno
 	}
+	s.writeFailed = err != nil
 	s.watch()
 	return s.unsent == nil, err
 }
@@ -125,9 +115,9 @@ func (s *loopSocket) Sweep(now time.Time) {
 	s.mu.Lock()
 	end := End{Err: s.watchErr}
 	switch {
-	case s.events&unix.EPOLLOUT != 0 && now.Sub(s.lastWrite) > s.WriteTimeout:
+	case s.conn.Watches(unix.EPOLLOUT) && now.Sub(s.lastWrite) > s.WriteTimeout:
 		s.writeFailed, end = true, End{Writing: true, Err: os.ErrDeadlineExceeded}
-	case s.events&unix.EPOLLIN != 0 && s.ReadTimeout > 0 && now.Sub(s.lastRead) > s.ReadTimeout:
+	case s.conn.Watches(unix.EPOLLIN) && s.ReadTimeout > 0 && now.Sub(s.lastRead) > s.ReadTimeout:
 		s.readFailed, end = true, End{Err: os.ErrDeadlineExceeded}
 	}
 	s.watch()
@@ -140,11 +130,11 @@ func (s *loopSocket) Sweep(now time.Time) {
 func (s *loopSocket) Write(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.fd < 0 || len(b) == 0 {
+	if s.ended || len(b) == 0 {
 		return
 	}
 	if len(s.unsent) == 0 {
-		n, _ := netloop.Write(s.fd, b) // flush gets an error again
+		n, _ := s.conn.Write(b) // flush gets an error again
 		if b = b[n:]; len(b) == 0 {
 			return
 		}
@@ -169,28 +159,33 @@ func (s *loopSocket) SetReading(reading bool) { //nolint:revive // the bool is s
 	}
 }
 
-// release takes the descriptor off its loop. Later calls return -1.
-func (s *loopSocket) release() (fd int32, unsent []byte) {
+// release takes the connection off its loop. Only the first call reports true, and its caller owns
+// the connection.
+func (s *loopSocket) release() (unsent []byte, first bool) {
 	s.mu.Lock()
-	l := s.loop
-	fd, unsent = s.fd, s.unsent
-	s.fd, s.events, s.unsent = -1, 0, nil
+	if first = !s.ended; first {
+		s.loop.Remove(&s.conn)
+	}
+	l, unsent := s.loop, s.unsent
+	s.ended, s.unsent = true, nil
 	s.mu.Unlock()
-	if fd >= 0 {
-		l.Unregister(fd)
+	if first {
 		l.Release()
 	}
-	return fd, unsent
+	return unsent, first
 }
 
 func (s *loopSocket) Detach() (conn net.Conn, unsent []byte, err error) {
-	fd, unsent := s.release()
-	conn, err = takeDescriptor(&fd)
+	unsent, first := s.release()
+	if !first {
+		return nil, nil, net.ErrClosed
+	}
+	conn, err = s.conn.Take()
 	return conn, unsent, err
 }
 
 func (s *loopSocket) Close() {
-	if fd, _ := s.release(); fd >= 0 {
-		_ = unix.Close(int(fd))
+	if _, first := s.release(); first {
+		s.conn.Close()
 	}
 }

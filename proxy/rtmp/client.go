@@ -276,7 +276,7 @@ const lingerTimeout = 2 * time.Second
 func linger(conn net.Conn, timeout time.Duration) {
 	const maxDrain = 1 << 20 // bytes that an encoder may have in flight
 	tcp, ok := listen.TCPConn(conn)
-	if !ok || tcp.CloseWrite() != nil || tcp.SetReadDeadline(time.Now().Add(timeout)) != nil {
+	if !ok || listen.CloseWrite(conn) != nil || tcp.SetReadDeadline(time.Now().Add(timeout)) != nil {
 		return
 	}
 	_, _ = io.CopyN(io.Discard, tcp, maxDrain) // until the other end closes

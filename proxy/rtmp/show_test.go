@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/routing"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/tlsconn"
 	"srsx/test/certtest"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
@@ -65,7 +66,7 @@ func newShow(t *testing.T, v variant, config routing.Config) *show {
 		if err != nil {
 			t.Fatal(err)
 		}
-		port.TLS, s.trust = &tls.Config{Certificates: []tls.Certificate{pair}}, ca.Trust("h")
+		port.TLS, s.trust = tlsconn.NewServer(tlsconn.Config{TLS: &tls.Config{Certificates: []tls.Certificate{pair}}, Kernel: true}), ca.Trust("h")
 	}
 	s.addr = s.Serve(t, port, rtmp.NewServer(rtmp.Config{Opener: s.Router, NodeID: "n1", StepTimeout: testTimeout}).Serve)
 	s.startEncoder()

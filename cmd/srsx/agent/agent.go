@@ -36,6 +36,7 @@ import (
 	"srsx/proxy/otlp"
 	"srsx/proxy/routing"
 	"srsx/proxy/srt"
+	"srsx/proxy/tlsconn"
 	"srsx/proxy/webrtc"
 )
 
@@ -53,17 +54,19 @@ type agent struct {
 	node    string
 	address string                      // host at which other peers reach this one
 	certs   *certs.Store                // nil without TLS
+	tls     *tlsconn.Server             // nil without TLS
 	acme    *certs.ACME                 // nil without -acme
 	tcp     map[string]net.Listener     // by flag
 	udp     map[string]*datagram.Socket // by flag
 
-	balancer  balancer
-	group     peerGroup  // nil with -lb memory
-	raft      *raftGroup // nil without -lb raft
-	peerAddrs peerAddrs
-	router    *routing.Router
-	hooks     *hook.Hooks
-	guard     *access.Guard
+	balancer    balancer
+	group       peerGroup   // nil with -lb memory
+	raft        *raftGroup  // nil without -lb raft
+	backendOpen atomic.Bool // group may be read; listeners accept before that
+	peerAddrs   peerAddrs
+	router      *routing.Router
+	hooks       *hook.Hooks
+	guard       *access.Guard
 
 	vhosts       identify.VHosts
 	localKey     hls.HintKey // signs while there is no shared secret
@@ -131,7 +134,7 @@ func (a *agent) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer a.closeBackend(ctx) // after the sessions, which release their placements to it
-	a.peerAddrs.ready.Store(true)
+	a.backendOpen.Store(true)
 	traces, err := otlp.Open(ctx, a.process.Version, a.config.OTelEnv)
 	if err != nil {
 		return err

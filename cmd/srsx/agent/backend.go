@@ -9,7 +9,6 @@ import (
 	"iter"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	clusterpeer "srsx/cluster/peer"
@@ -152,8 +151,6 @@ func (a *agent) members() []admin.Member {
 
 // peerAddrs caches the addresses of the other peers for a second.
 type peerAddrs struct {
-	ready atomic.Bool // the backend is open; listeners accept before that
-
 	mu    sync.Mutex
 	addrs map[netip.Addr]bool // guarded by mu
 	read  time.Time           // guarded by mu
@@ -168,7 +165,7 @@ func (a *agent) isProxyOrPeer(addr netip.Addr) bool {
 	p := &a.peerAddrs
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ready.Load() && a.group != nil && time.Since(p.read) > time.Second {
+	if a.backendOpen.Load() && a.group != nil && time.Since(p.read) > time.Second {
 		p.addrs, p.read = a.group.otherAddrs(), time.Now()
 	}
 	return p.addrs[addr.Unmap()]

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,6 @@ import (
 	"srsx/cluster/textfile"
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
-	"srsx/proxy/certs"
 	"srsx/proxy/hls"
 )
 
@@ -51,7 +49,7 @@ func (a *agent) loadIdentity(ctx context.Context) (err error) {
 	if a.localKey, err = hls.LoadHintKey(a.dir.Path(hintKeyFile)); err != nil {
 		return err
 	}
-	return a.openCertificates()
+	return a.openTLS()
 }
 
 // nodeName returns the given name, else the saved one, else the host name.
@@ -80,24 +78,6 @@ func saveNodeName(path, given string) (string, error) {
 		return "", fmt.Errorf("save node name: %w", err)
 	}
 	return name, nil
-}
-
-func (a *agent) openCertificates() (err error) {
-	c := a.config
-	if !c.HasTLS() {
-		return nil
-	}
-	if len(c.ACME) > 0 {
-		folder := cmp.Or(c.ACMEDir, filepath.Join(c.DataDir, "acme"))
-		a.acme = certs.NewACME(certs.ACMEConfig{
-			Names: c.ACME, Directory: c.ACMEURL, Email: c.ACMEEmail, Folder: folder, Log: a.log,
-		})
-	}
-	if a.certs, err = certs.Open(c.CertificateFiles(), a.acme, a.log); err != nil {
-		return fmt.Errorf("-cert: %w", err)
-	}
-	a.registry.MustRegister(a.certs)
-	return nil
 }
 
 // signingKey returns a function for the current key of one purpose. The key derives from the

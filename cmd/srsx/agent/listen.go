@@ -44,8 +44,8 @@ func (a *agent) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 			return a.ports.ListenTCP(ctx, flag, addr)
 		},
 	}
-	if a.certs != nil && flag != "rtc" {
-		cfg.TLS, cfg.OnlyTLS = a.certs.TLS(), slices.Contains(a.config.TLSOnly, flag)
+	if flag != "rtc" {
+		cfg.TLS, cfg.OnlyTLS = a.tls, slices.Contains(a.config.TLSOnly, flag)
 	}
 	ln, err := listen.TCP(ctx, addr, cfg)
 	if err != nil {

@@ -1,0 +1,135 @@
+package tlsconn
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"runtime"
+	"syscall"
+	"time"
+)
+
+// Server does the handshakes of all listeners of a process. It is safe for concurrent use.
+//
+// A handshake computes as long as a hundred frames take to relay. Go's scheduler has no priorities,
+// so in a crowd of them an event loop would wait behind all. Handshakes therefore take turns, in
+// the order of their hellos, and leave the other processors to media.
+type Server struct {
+	config *tls.Config
+	turns  chan struct{} // holds one value for each handshake that computes
+	kernel *kernel       // nil: off
+}
+
+// Config configures a [Server].
+type Config struct {
+	TLS *tls.Config
+	// Kernel lets the kernel encrypt for clients with TLS 1.3 and AES-GCM, where it can.
+	Kernel bool
+	// Turns is how many handshakes may compute at once; default: half of the processors.
+	Turns int
+}
+
+// NewServer returns a server. It keeps a copy of the TLS configuration.
+func NewServer(config Config) *Server {
+	if config.Turns <= 0 {
+		config.Turns = max(1, runtime.GOMAXPROCS(0)/2)
+	}
+	s := &Server{config: config.TLS.Clone(), turns: make(chan struct{}, config.Turns)}
+	s.config.DynamicRecordSizingDisabled = true // a player needs whole frames, so small records gain nothing
+	if config.Kernel {
+		s.kernel = new(kernel)
+	}
+	return s
+}
+
+// Handshake runs the handshake on conn, whose TCP socket is socket. It sets the deadline of conn, and
+// waits for its turn until then. After a failure the connection returns the error from Read and Write.
+func (s *Server) Handshake(conn net.Conn, socket syscall.Conn, deadline time.Time) *Conn {
+	h := &handshake{conn: conn, turns: s.turns, deadline: deadline}
+	c := &Conn{Conn: conn, socket: socket, session: &Session{transport: transport{handshake: h}}}
+	config, offload := s.kernel.prepare(s.config)
+	c.session.tls = tls.Server(&c.session.transport, config)
+	_ = conn.SetDeadline(deadline) // the handshake reports a closed connection
+
+	err := c.session.tls.Handshake() //nolint:noctx // the deadline bounds it, without another goroutine
+	h.endTurn()
+	c.session.transport.handshake = nil
+	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && isHTTP(notTLS.RecordHeader) {
+		_, _ = io.WriteString(conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
+	}
+	if err == nil && offload != nil {
+		_ = c.control(func(fd int) { c.session.inKernel = offload(fd, c.ConnectionState()) })
+		c.session.transport.closed = c.session.inKernel
+	}
+	return c
+}
+
+// isHTTP reports whether the first bytes of a connection can be those of a request's method.
+func isHTTP(first [5]byte) bool {
+	for _, b := range first[:3] {
+		if b < 'A' || b > 'Z' {
+			return false
+		}
+	}
+	return true
+}
+
+// EndTurn lets other handshakes go on. A callback of [tls.Config] must call it before it blocks.
+func EndTurn(hello *tls.ClientHelloInfo) {
+	if t, ok := hello.Conn.(*transport); ok {
+		t.handshake.endTurn()
+	}
+}
+
+// handshake is the socket during a handshake. It has a turn from each read until the next read or
+// write, so a slow client never holds one. Only the first answer needs a turn: it has nearly all the
+// work, which would be wasted if the client then timed out in a second wait.
+type handshake struct {
+	conn     net.Conn
+	turns    chan struct{}
+	deadline time.Time
+
+	hasTurn, answered bool
+}
+
+func (h *handshake) Read(b []byte) (int, error) {
+	h.endTurn()
+	n, err := h.conn.Read(b)
+	if n > 0 && !h.answered && !h.awaitTurn() {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return n, err
+}
+
+func (h *handshake) Write(b []byte) (int, error) {
+	h.endTurn()
+	h.answered = true
+	return h.conn.Write(b)
+}
+
+// awaitTurn returns false at the deadline.
+func (h *handshake) awaitTurn() bool {
+	select {
+	case h.turns <- struct{}{}: // needs no timer
+		h.hasTurn = true
+		return true
+	default:
+	}
+	timeout := time.NewTimer(time.Until(h.deadline))
+	defer timeout.Stop()
+	select {
+	case h.turns <- struct{}{}:
+		h.hasTurn = true
+	case <-timeout.C:
+	}
+	return h.hasTurn
+}
+
+func (h *handshake) endTurn() {
+	if h.hasTurn {
+		h.hasTurn = false
+		<-h.turns
+	}
+}

@@ -1,0 +1,81 @@
+// Package tlstest puts TLS on both ends of a test's connection.
+package tlstest
+
+import (
+	"crypto/tls"
+	"net"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"srsx/proxy/tlsconn"
+	"srsx/test/certtest"
+)
+
+const timeout = time.Minute
+
+// Socket is the client's end of a connection: a *net.TCPConn, or one with TLS.
+type Socket interface {
+	net.Conn
+	CloseWrite() error
+	SetLinger(seconds int) error
+	SetReadBuffer(bytes int) error
+}
+
+// Site is a server and the configuration of a client that trusts it.
+type Site struct {
+	Server *tlsconn.Server
+	Client *tls.Config
+}
+
+// Configs returns matching configurations with a new certificate.
+func Configs(tb testing.TB) (server, client *tls.Config) {
+	tb.Helper()
+	const name = "media.example.com"
+	ca, file := certtest.NewCA(tb), filepath.Join(tb.TempDir(), "cert.pem")
+	ca.Issue(tb, file, name)
+	pair, err := tls.LoadX509KeyPair(file, file)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return &tls.Config{Certificates: []tls.Certificate{pair}}, ca.Trust(name)
+}
+
+// NewSite returns a site that uses the kernel's TLS if there is one.
+func NewSite(tb testing.TB) *Site {
+	tb.Helper()
+	server, client := Configs(tb)
+	return &Site{Server: tlsconn.NewServer(tlsconn.Config{TLS: server, Kernel: true}), Client: client}
+}
+
+// Encrypt does the handshake on the two ends of a TCP connection. It may run in any goroutine.
+func (s *Site) Encrypt(tb testing.TB, client, server net.Conn) (*Client, *tlsconn.Conn) {
+	tb.Helper()
+	near := make(chan *tlsconn.Conn)
+	go func() { near <- s.Server.Handshake(server, server.(*net.TCPConn), time.Now().Add(timeout)) }() //nolint:errcheck // see above
+
+	far := &Client{tls.Client(client, s.Client), client.(*net.TCPConn)} //nolint:errcheck // see above
+	if err := far.HandshakeContext(tb.Context()); err != nil {
+		tb.Errorf("handshake: %v", err)
+	}
+	conn := <-near
+	_ = conn.SetDeadline(time.Time{})
+	return far, conn
+}
+
+// Client is a [Socket] with TLS. CloseWrite sends close_notify only, and Close only closes TCP, so
+// tests meet both ways in which clients end.
+type Client struct {
+	*tls.Conn
+
+	TCP *net.TCPConn
+}
+
+// Close implements [Socket].
+func (c *Client) Close() error { return c.TCP.Close() }
+
+// SetLinger implements [Socket].
+func (c *Client) SetLinger(seconds int) error { return c.TCP.SetLinger(seconds) }
+
+// SetReadBuffer implements [Socket].
+func (c *Client) SetReadBuffer(bytes int) error { return c.TCP.SetReadBuffer(bytes) }
