@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/proxy/relay"
+	"srsx/test/tlstest"
 )
 
 func randomBytes(n int) []byte {
@@ -81,5 +82,39 @@ func TestFilterMayHoldLargeFrames(t *testing.T) {
 		requireEcho(s, j.origin, j.client, randomBytes(3*frame))
 		j.Pause(io.ErrNoProgress)
 		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Origin, Err: io.ErrNoProgress})
+	})
+}
+
+// TLS reads whole records, so it may hold bytes that the socket will never announce.
+func TestBytesThatCameBeforeTheLoopArrive(t *testing.T) {
+	contract(t, func(s *fixture) {
+		readAhead := func() (far tlstest.Socket, near net.Conn) {
+			far, near = s.pair()
+			_, _ = far.Write([]byte("play media"))
+			if _, err := io.ReadFull(near, make([]byte, len("play "))); err != nil {
+				s.Fatal(err)
+			}
+			return far, near
+		}
+		_, near := readAhead()
+		origin, upstream := s.pair()
+		ended := make(chan relay.End, 1)
+		r := s.engine().Join(relay.Side{Conn: near}, relay.Side{Conn: upstream}, func(end relay.End) { ended <- end })
+		got := make([]byte, len("media"))
+		if _, err := io.ReadFull(origin, got); string(got) != "media" {
+			s.Errorf("the origin read %q, %v", got, err)
+		}
+		r.Stop(io.EOF)
+		<-ended
+
+		_, near = readAhead()
+		read := make(chan string, 2)
+		socket := s.engine().Attach(near, relay.SocketConfig{
+			OnRead: func(b []byte) { read <- string(b) }, OnError: func(end relay.End) { read <- end.Err.Error() }, ReadTimeout: testTimeout,
+		})
+		defer socket.Close()
+		if socket.SetReading(true); <-read != "media" {
+			s.Error("the socket did not get the rest of the record")
+		}
 	})
 }

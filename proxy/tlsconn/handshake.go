@@ -25,7 +25,7 @@ type Server struct {
 // Config configures a [Server].
 type Config struct {
 	TLS *tls.Config
-	// Kernel lets the kernel encrypt for clients with TLS 1.3 and AES-GCM, where it can.
+	// Kernel lets the kernel encrypt for clients with TLS 1.3 and AES-128-GCM, where it can.
 	Kernel bool
 	// Turns is how many handshakes may compute at once; default: half of the processors.
 	Turns int

@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"crypto/hkdf"
 	"crypto/sha256"
-	"crypto/sha512"
 	"crypto/tls"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"hash"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -24,11 +22,11 @@ const (
 	tlsTX            = 1
 	tlsSetRecordType = 1
 	cipherAES128GCM  = 51
-	cipherAES256GCM  = 52
 )
 
 // kernel gives Linux the keys for sending. crypto/tls goes on receiving, so it still handles the
-// client's alerts and key updates.
+// client's alerts and key updates. Its own records are dropped: the server keeps its key when asked to
+// update it, because Linux before 6.14 cannot change one, and the client goes on with the old key.
 type kernel struct {
 	missing atomic.Bool // it has no TLS; each attempt would try to load the module
 }
@@ -77,30 +75,26 @@ func (k *sendKeys) Write(line []byte) (n int, err error) {
 	return len(line), err
 }
 
-// cryptoInfo returns a struct tls12_crypto_info_aes_gcm_*, or false for other suites.
+// cryptoInfo returns a struct tls12_crypto_info_aes_gcm_128, or false for other suites. crypto/tls
+// chooses that suite for every client with AES in hardware.
 func (k *sendKeys) cryptoInfo(suite uint16) ([]byte, bool) {
-	const ivSize, saltSize = 12, 4
-	cipher, keySize, newHash := uint16(cipherAES128GCM), 16, sha256.New
-	switch suite {
-	case tls.TLS_AES_128_GCM_SHA256:
-	case tls.TLS_AES_256_GCM_SHA384:
-		cipher, keySize, newHash = cipherAES256GCM, 32, sha512.New384
-	default:
+	const keySize, ivSize, saltSize = 16, 12, 4
+	if suite != tls.TLS_AES_128_GCM_SHA256 || k.secret == nil {
 		return nil, false
 	}
-	key, keyErr := expandLabel(newHash, k.secret, "key", keySize)
-	iv, ivErr := expandLabel(newHash, k.secret, "iv", ivSize)
-	if k.secret == nil || keyErr != nil || ivErr != nil {
+	key, keyErr := k.expandLabel("key", keySize)
+	iv, ivErr := k.expandLabel("iv", ivSize)
+	if keyErr != nil || ivErr != nil {
 		return nil, false
 	}
-	head := binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, tls.VersionTLS13), cipher)
+	head := binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, tls.VersionTLS13), cipherAES128GCM)
 	return binary.BigEndian.AppendUint64(slices.Concat(head, iv[saltSize:], key, iv[:saltSize]), k.sequence), true
 }
 
 // expandLabel is HKDF-Expand-Label with an empty context (RFC 8446 sections 7.1 and 7.3).
-func expandLabel(newHash func() hash.Hash, secret []byte, label string, size int) ([]byte, error) {
+func (k *sendKeys) expandLabel(label string, size int) ([]byte, error) {
 	label = "tls13 " + label
-	return hkdf.Expand(newHash, secret, string([]byte{0, byte(size), byte(len(label))})+label+"\x00", size)
+	return hkdf.Expand(sha256.New, k.secret, string([]byte{0, byte(size), byte(len(label))})+label+"\x00", size)
 }
 
 // closeWriteInKernel sends close_notify and half-closes the socket. While the socket is full, the

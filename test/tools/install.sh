@@ -33,6 +33,7 @@ parts='
 /usr/bin/buildah                     buildah
 /usr/bin/systemd-analyze             systemd
 /usr/bin/rpm                         rpm
+/usr/bin/qemu-system-x86_64          qemu-system-x86
 /usr/bin/obs                         obs-studio
 /usr/bin/Xvfb                        xvfb
 /usr/lib/*/dri/swrast_dri.so         libgl1-mesa-dri
@@ -53,24 +54,27 @@ missing_packages() {
     done <<<"$parts"
 }
 
+sudo=()
+((EUID == 0)) || sudo=(sudo)
+# RUNLEVEL=1: nginx and redis must not start as services; the tests run their own.
+apt=("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get
+    -o DPkg::Lock::Timeout=600 -o Acquire::Retries=3 -qq)
+
+update_lists() {
+    # By default, apt-get update succeeds even if some lists fail to download.
+    "$again" "${apt[@]}" -o APT::Update::Error-Mode=any update || echo "some lists of packages are old" >&2
+}
+
 install_packages() {
-    local sudo=() missing
+    local missing
     mapfile -t missing < <(missing_packages)
     ((${#missing[@]})) || return 0
     echo "missing: ${missing[*]}"
-    if ((EUID != 0)); then
-        command -v sudo >/dev/null || {
-            echo "run as root or install sudo, or install by hand: ${missing[*]}" >&2
-            exit 1
-        }
-        sudo=(sudo)
+    if ((EUID != 0)) && ! command -v sudo >/dev/null; then
+        echo "run as root or install sudo, or install by hand: ${missing[*]}" >&2
+        exit 1
     fi
-    # RUNLEVEL=1: nginx and redis must not start as services; the tests run
-    # their own.
-    local apt=("${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get
-        -o DPkg::Lock::Timeout=600 -o Acquire::Retries=3 -qq)
-    # By default, apt-get update succeeds even if some lists fail to download.
-    "$again" "${apt[@]}" -o APT::Update::Error-Mode=any update || echo "some lists of packages are old" >&2
+    update_lists
     "$again" "${apt[@]}" install -y --no-install-recommends --download-only "${missing[@]}"
     "${apt[@]}" install -y --no-install-recommends "${missing[@]}"
     mapfile -t missing < <(missing_packages)
@@ -92,10 +96,31 @@ build() {
     touch "$program"
 }
 
+# unpack_kernel gets what test/ktls boots: Debian's kernel with its modules for
+# TLS, and a shell. The packages are not installed.
+unpack_kernel() {
+    local kernel=$root/.tools/kernel work image package module
+    [[ $(uname -m) == x86_64 && ! -e $kernel/vmlinuz ]] || return 0
+    echo "unpacking a kernel"
+    update_lists
+    work=$(mktemp -d)
+    image=$(apt-cache depends linux-image-cloud-amd64 | awk '$1 == "Depends:" { print $2; exit }')
+    (cd "$work" && "$again" apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$image" busybox-static)
+    for package in "$work"/*.deb; do dpkg-deb -x "$package" "$work/files"; done
+    mkdir -p "$kernel"
+    for module in gf128mul ghash-generic ctr gcm tls; do
+        find "$work/files" -name "$module.ko" -exec cp {} "$kernel" \;
+    done
+    cp "$(find "$work/files" -name busybox -type f -perm -u+x -print -quit)" "$kernel"
+    cp "$work"/files/boot/vmlinuz-* "$kernel/vmlinuz"
+    rm -rf "$work"
+}
+
 "$again" go -C "$root" mod download
 "$again" go -C "$root" list -test all >/dev/null # go mod tidy needs these too
 "$again" go -C "$root/test/deploy" mod download
 install_packages
+unpack_kernel
 build lal github.com/q191201771/lal/app/lalserver
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv
