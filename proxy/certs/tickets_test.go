@@ -83,8 +83,8 @@ func TestTicketKeysLastAWeek(t *testing.T) {
 		client.Time = func() time.Time { return start }
 		server.Time = client.Time
 		visit(t, client, server)
-		for days, want := range map[time.Duration]bool{1: true, 7: true, 8: false} {
-			time.Sleep(days * 24 * time.Hour)
+		for days, want := range map[int]bool{1: true, 7: true, 8: false} {
+			time.Sleep(time.Duration(days) * 24 * time.Hour)
 			if got := visit(t, client, server); got != want {
 				t.Errorf("after %d days: resumed is %t", days, got)
 			}

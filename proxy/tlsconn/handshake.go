@@ -13,7 +13,7 @@ import (
 
 // Server does the handshakes of all listeners of a process. It is safe for concurrent use.
 //
-// A handshake computes as long as a hundred frames take to relay. Go's scheduler has no priorities,
+// A handshake computes as long as some dozen frames take to relay. Go's scheduler has no priorities,
 // so in a crowd of them an event loop would wait behind all. Handshakes therefore take turns, in
 // the order of their hellos, and leave the other processors to media.
 type Server struct {

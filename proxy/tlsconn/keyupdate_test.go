@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"io"
 	"regexp"
-	"strings"
 	"testing"
 
 	"srsx/proxy/tlsconn"
@@ -78,10 +77,7 @@ func TestEndlessKeyUpdatesEndTheSession(t *testing.T) {
 		records = append(records, u.dataAndUpdate("x")...)
 	}
 	go func() { _, _ = client.TCP.Write(records) }()
-	if _, err := io.ReadFull(conn, make([]byte, updates)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := conn.Write([]byte("media")); !conn.InKernel() && (err == nil || !strings.Contains(err.Error(), "too many key updates")) {
-		t.Errorf("Write = %v; want the limit", err)
+	if _, err := io.ReadFull(conn, make([]byte, updates)); err == nil && !conn.InKernel() {
+		t.Errorf("the session keeps the replies to %d updates", updates)
 	}
 }

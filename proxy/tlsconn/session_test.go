@@ -110,7 +110,8 @@ func TestPartialReadsStrandNothing(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	drain := func() (got []byte, err error) {
 		for more := false; err == nil && (more || socket.in.Len() > 0); {
-			b, n := make([]byte, 1+random.IntN(1<<random.IntN(18))), 0
+			var n int
+			b := make([]byte, 1+random.IntN(1<<random.IntN(18)))
 			socket.limit = random.IntN(1 << random.IntN(18))
 			n, more, err = session.ReadAvailable(socket, b)
 			got = append(got, b[:n]...)

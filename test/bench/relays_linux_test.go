@@ -21,6 +21,7 @@ func onLinux() []part {
 		{"tls-cache", tlsCache},
 		{"tls-memory", tlsMemory},
 		{"tls-handshake", tlsHandshakes},
+		{"tls-crowd", tlsCrowd},
 	}
 }
 

@@ -31,6 +31,8 @@ type tcpRelay struct {
 	addr string         // for clients
 	peer *peertest.Peer // nil: it is another relay
 	back *tcpRelay      // a second program behind this one, whose costs count too; nil: none
+
+	tlsAddr string // of the relay itself, if addr is that of a wrapper
 }
 
 // used returns the relay's CPU time.

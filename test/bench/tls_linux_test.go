@@ -75,6 +75,39 @@ func tlsHandshakes(b *testing.B, r *report) {
 	c.measure(b, site.relays(fromCache), row("new, RSA-2048", false))
 }
 
+// tlsCrowd compares how long handshakes hold up the media of other sessions.
+func tlsCrowd(b *testing.B, r *report) {
+	site := newTLSSite(b)
+	r.table("media beside handshakes", nginx, haproxy).measure(b, site.wrapped(site.relays(overRTMP)), tcpRow{
+		name: "RTMPS play, 50 sessions", load: loadtest.Load{Frame: 8333, PerSecond: 30},
+		figures: []tcpFigure{{unit: "latency, p50 ms", of: latencyP50}, {unit: "latency, p99 ms", of: latencyP99}},
+		open: func(tb testing.TB, d *loadtest.Driver, relay *tcpRelay) traffic {
+			sessions := d.Open(tb, loadtest.Clients{Kind: loadtest.Play, Addr: relay.addr, Count: 50, AtOnce: maxConnecting})
+			return crowded{sessions, tb, site, relay}
+		},
+	})
+}
+
+// crowded is traffic beside 300 handshakes at a time.
+type crowded struct {
+	traffic
+
+	tb    testing.TB
+	site  tlsSite
+	relay *tcpRelay
+}
+
+func (c crowded) Start(l loadtest.Load) func() int {
+	const atOnce = 300
+	stopHellos, stop := loadtest.Hellos(c.tb, c.relay.tlsAddr, c.site.ca.Trust(tlsName), atOnce), c.traffic.Start(l)
+	return func() int {
+		if answers := stopHellos(); answers < 2*atOnce {
+			c.tb.Errorf("%s answered only %d hellos", c.relay.name, answers)
+		}
+		return stop()
+	}
+}
+
 // tlsMemory compares the memory of one more viewer, at a proxy and at an edge.
 func tlsMemory(b *testing.B, r *report) {
 	site, c := newTLSSite(b), r.table("a TLS viewer", nginx, nginxPair)

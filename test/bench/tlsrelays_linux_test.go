@@ -50,7 +50,7 @@ func (s tlsSite) wrapped(start startFunc) startFunc {
 	return func(tb testing.TB, name string, d *loadtest.Driver) *tcpRelay {
 		r := start(tb, name, d)
 		if r != nil {
-			r.addr = s.wrap(tb, r.addr)
+			r.addr, r.tlsAddr = s.wrap(tb, r.addr), r.addr
 		}
 		return r
 	}
