@@ -30,6 +30,7 @@ type Meta struct {
 	NonVoter    bool   `json:"non_voter,omitempty"`
 	Leaving     bool   `json:"leaving,omitempty"` // about to leave permanently
 	DiskFailed  bool   `json:"-"`                 // its disk hangs or refuses writes
+	KeepsVisits bool   `json:"-"`                 // it stores and looks up the visits of signed addresses by consistent hashing
 	Media       Ports  `json:"media,omitzero"`    // where edges pull streams; zero if they cannot
 	MediaHosts  Hosts  `json:"media_hosts,omitzero"`
 }
@@ -63,6 +64,7 @@ const (
 	flagMedia      // ports of media follow the system address
 	flagMediaHosts // their addresses follow
 	flagDiskFailed
+	flagKeepsVisits
 )
 
 var errMetaShort = errors.New("peer metadata is truncated")
@@ -89,6 +91,9 @@ func (m Meta) encode() ([]byte, error) {
 	}
 	if m.DiskFailed {
 		flags |= flagDiskFailed
+	}
+	if m.KeepsVisits {
+		flags |= flagKeepsVisits
 	}
 	if m.Cluster != "" {
 		flags |= flagCluster
@@ -143,9 +148,10 @@ func decodeMeta(b []byte) (Meta, error) {
 	flags := b[1]
 	r := reader{left: b[2:]}
 	m := Meta{
-		NonVoter:   flags&flagNonVoter != 0,
-		Leaving:    flags&flagLeaving != 0,
-		DiskFailed: flags&flagDiskFailed != 0,
+		NonVoter:    flags&flagNonVoter != 0,
+		Leaving:     flags&flagLeaving != 0,
+		DiskFailed:  flags&flagDiskFailed != 0,
+		KeepsVisits: flags&flagKeepsVisits != 0,
 	}
 	m.ID = r.uuid()
 	if flags&flagCluster != 0 {

@@ -21,6 +21,7 @@ func sampleMeta() Meta {
 		Commands:    3,
 		Expect:      3,
 		NonVoter:    true,
+		KeepsVisits: true,
 		Leaving:     true,
 		Media:       Ports{RTMP: 11935, HTTP: 18080, SRT: 20080},
 	}

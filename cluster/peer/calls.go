@@ -80,10 +80,31 @@ func (p *Peer) AskMedia(ctx context.Context, question []byte) []byte {
 // it arrives; the reply is nil if the call failed.
 func (p *Peer) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
 	return async.FanOut(p.Alive(), func(m gossip.Member) (string, []byte) {
-		answer, err := p.calls.Call(ctx, port.Target{ID: m.ID}, kindMedia, question)
-		if err != nil {
-			return m.Name, nil
-		}
-		return m.Name, answer
+		return m.Name, p.AskOne(ctx, m.ID, question)
 	})
+}
+
+// AskOne queries the media servers of one peer, which may be this one. It returns nil if the call failed.
+func (p *Peer) AskOne(ctx context.Context, id string, question []byte) []byte {
+	if id == p.id {
+		return p.config.Media(question)
+	}
+	answer, err := p.calls.Call(ctx, port.Target{ID: id}, kindMedia, question)
+	if err != nil {
+		return nil
+	}
+	return answer
+}
+
+// VisitKeepers returns the ids of the live peers with this one. It returns nil while one of them lacks
+// [gossip.Meta.KeepsVisits].
+func (p *Peer) VisitKeepers() []string {
+	ids := []string{p.id}
+	for _, m := range p.Alive() {
+		if !m.KeepsVisits {
+			return nil
+		}
+		ids = append(ids, m.ID)
+	}
+	return ids
 }

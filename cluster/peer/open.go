@@ -126,7 +126,7 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 			ID: p.id, Name: p.config.Name, Cluster: clusterID, ClusterAddr: addr, SystemAddr: p.config.SystemAddr,
 			Version: p.config.Version, Epoch: p.config.Epoch, Commands: p.config.maxVersion,
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
-			Media: p.config.MediaPorts, MediaHosts: p.config.MediaHosts,
+			Media: p.config.MediaPorts, MediaHosts: p.config.MediaHosts, KeepsVisits: true,
 		},
 		Label: p.config.ClusterName, Listen: p.config.GossipListen, Encryption: p.encryption(), Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
 		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founding.Deliver,

@@ -43,6 +43,12 @@ type Peers struct {
 	Key func() [32]byte // shared by all; signs the pulls of edges
 	// Ask sends a message to [Guard.Answer] of each.
 	Ask func(ctx context.Context, message []byte) iter.Seq2[string, []byte]
+
+	// Keepers returns the ids of the live peers with this one, or nil if one of them runs a release
+	// that expects all visits. Optional, together with AskOne.
+	Keepers func() []string
+	// AskOne is Ask for one of the keepers. It returns nil after a failure, or when ctx ends.
+	AskOne func(ctx context.Context, id string, message []byte) []byte
 }
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
@@ -50,6 +56,7 @@ type Guard struct {
 	config atomic.Pointer[Config]
 	peers  Peers
 	visits *visits
+	ring   ring
 }
 
 // New returns a guard.
@@ -73,7 +80,8 @@ func (g *Guard) HasRules(publish bool) bool {
 // Check returns nil if the rules allow every stream and direction that an origin may read the
 // request as. Its error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
 //
-// The link of an HLS segment stands for credentials, so only its client's network counts.
+// The link of an HLS segment stands for credentials, so only its client's network counts. In a large
+// cluster, an expired address may take a second to check.
 func (g *Guard) Check(r proxy.Request) error {
 	if r.Admitted && r.Kind != "hls" {
 		return nil
@@ -193,12 +201,21 @@ func (c *check) verify(secrets []string, stream lb.Stream, direction string) err
 	switch {
 	case c.expires > maxExpires:
 		return errors.New("expires must be in seconds, not milliseconds")
-	case late <= 0, c.config.Reconnect > 0 && c.guard.visits.has(visitOf(c.request, c.signature)):
+	case late <= 0, c.config.Reconnect > 0 && c.isReconnect(late):
 		c.usedSignature = true
 	case late > c.grace:
 		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
 	}
 	return nil
+}
+
+// isReconnect asks other peers only if the answer decides about the client.
+func (c *check) isReconnect(late time.Duration) bool {
+	key := visitOf(c.request, c.signature)
+	if late <= c.grace {
+		return c.guard.visits.left(key) > 0
+	}
+	return c.guard.hasVisit(key)
 }
 
 func directionOf(publish bool) string { return proxy.Request{Publish: publish}.Direction() }

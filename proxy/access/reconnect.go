@@ -80,11 +80,12 @@ func (v *visits) wake() {
 	}
 }
 
-func (v *visits) has(key visit) bool {
+// left returns how much longer a visit lasts: 0 or less if it does not.
+func (v *visits) left(key visit) time.Duration {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	end, _ := v.ends.Peek(key)
-	return time.Now().Before(end)
+	return time.Until(end)
 }
 
 // begin starts or renews a visit at this peer. The session may end just before the next renewal.
@@ -167,7 +168,7 @@ func (g *Guard) Run(ctx context.Context, open func() []sessions.Info) error {
 	return nil
 }
 
-// announce sends visits to the other peers. The next renewal makes up for a lost message.
+// announce sends visits to their keepers, or to all peers. The next renewal makes up for a lost message.
 func (g *Guard) announce(ctx context.Context, list []notice) {
 	const perMessage = 10_000 // about 800 KB
 	if g.peers.Ask == nil || len(list) == 0 {
@@ -177,15 +178,40 @@ func (g *Guard) announce(ctx context.Context, list []notice) {
 	defer cancel()
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	for part := range slices.Chunk(list, perMessage) {
-		sending.Go(func() {
-			for range g.peers.Ask(ctx, encode(part)) { // the answers are empty
-			}
-		})
+	for keeper, notices := range g.byKeeper(list) {
+		for part := range slices.Chunk(notices, perMessage) {
+			sending.Go(func() { g.send(ctx, keeper, encode(part)) })
+		}
 	}
 	select {
 	case <-ctx.Done():
 	case <-time.After(announceInterval):
+	}
+}
+
+// allPeers stands for the keepers of a small cluster.
+const allPeers = ""
+
+func (g *Guard) byKeeper(list []notice) map[string][]notice {
+	points := g.points()
+	if points == nil {
+		return map[string][]notice{allPeers: list}
+	}
+	groups := make(map[string][]notice)
+	for _, n := range list {
+		for _, keeper := range keepersOf(points, n.visit) {
+			groups[keeper] = append(groups[keeper], n)
+		}
+	}
+	return groups
+}
+
+func (g *Guard) send(ctx context.Context, keeper string, message []byte) {
+	if keeper != allPeers {
+		g.peers.AskOne(ctx, keeper, message)
+		return
+	}
+	for range g.peers.Ask(ctx, message) { // the answers are empty
 	}
 }
 
@@ -197,14 +223,28 @@ func encode(list []notice) []byte {
 // Save returns all visits, for [Guard.Answer] of the next process in a hot restart.
 func (g *Guard) Save() []byte { return encode(g.visits.current()) }
 
-// Answer stores the visits of another process. It returns nil for other messages.
+// Answer stores the visits of another process, or looks one up for it. It returns nil for other messages.
 func (g *Guard) Answer(message []byte) []byte {
-	var a announcement
-	if json.Unmarshal(message, &a) != nil || a.Visits == nil {
+	if g.store(message) {
+		return []byte("{}")
+	}
+	var q question
+	if json.Unmarshal(message, &q) != nil || q.Visit == nil {
 		return nil
 	}
-	for _, n := range a.Visits {
-		g.visits.extend(n)
+	return encode([]notice{{*q.Visit, max(0, g.visits.left(*q.Visit))}})
+}
+
+// store reports whether the message is an announcement.
+func (g *Guard) store(message []byte) bool {
+	var a announcement
+	if json.Unmarshal(message, &a) != nil || a.Visits == nil {
+		return false
 	}
-	return []byte("{}")
+	for _, n := range a.Visits {
+		if n.Left > 0 {
+			g.visits.extend(n)
+		}
+	}
+	return true
 }

@@ -14,6 +14,9 @@ func (a *agent) newGuard() *access.Guard {
 	if a.group != nil {
 		peers = access.Peers{Key: signingKey(a.group, purpose, deriveKey(a.localKey, purpose)), Ask: a.group.AskEach}
 	}
+	if a.raft != nil {
+		peers.Keepers, peers.AskOne = a.raft.VisitKeepers, a.raft.AskOne
+	}
 	guard := access.New(a.config.ClientAccess, peers)
 	guard.Answer(a.inherited.Visits)
 	return guard

@@ -1,0 +1,25 @@
+package peer
+
+import (
+	"testing"
+
+	"srsx/cluster/gossip"
+)
+
+func TestVisitsHaveKeepersOnlyWhileAllPeersKnowOfThem(t *testing.T) {
+	t.Parallel()
+	peers := startCluster(t, func(c *Config) {
+		c.Media = func(question []byte) []byte { return append(question, c.Name...) }
+	})
+	first := peers[0]
+	eventually(t, "all peers are keepers", func() bool { return len(first.VisitKeepers()) == len(peers) })
+	for _, p := range peers {
+		if got := string(first.AskOne(t.Context(), p.id, []byte("from "))); got != "from "+p.config.Name {
+			t.Errorf("%s answers %q", p.config.Name, got)
+		}
+	}
+	if err := peers[1].gossip.UpdateMeta(func(m *gossip.Meta) { m.KeepsVisits = false }); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "an older peer gets all visits", func() bool { return first.VisitKeepers() == nil })
+}
