@@ -40,6 +40,9 @@ type Config struct {
 	OnLeadership func(Leadership)
 	// NameOf returns the name of a peer for messages, or "".
 	NameOf func(id string) string
+	// Alive reports whether a peer, which may be this one, seems to run. Only such replicas are in
+	// the replica tree. The default says yes.
+	Alive func(id string) bool
 	// CommonVersion returns the highest batch version that every member reads.
 	CommonVersion func() uint8
 

@@ -9,3 +9,10 @@ func (n *Node) AppendRaw(entry []byte) error {
 
 // DisableCommitTimeout stops raft from sending the commit index on a timer.
 func DisableCommitTimeout(c *Config) { c.commitTimeout = time.Hour }
+
+// The kinds of requests that tests intercept.
+const (
+	KindEndorse = kindEndorse
+	KindSuspend = kindSuspend
+	KindFetch   = kindFetch
+)

@@ -102,13 +102,17 @@ func (n *Node) candidacy() candidacy {
 	return candidacy{id: n.config.ID, term: term, last: n.raft.LastIndex()}
 }
 
-// watchLeader starts a fast failover when the leader's process dies.
+// watchLeader starts a fast failover when the leader's process dies. Only voters watch: a replica
+// cannot win, and its endorsements would keep the voters from endorsing each other.
 func (n *Node) watchLeader(ctx context.Context) {
 	for ctx.Err() == nil {
 		leader, changed := n.leaders.get()
-		if leader.Leader != "" && leader.Leader != n.config.ID {
+		var promoted <-chan time.Time // raft does not report a change of suffrage
+		if !n.hasSuffrage(n.config.ID, raft.Voter) {
+			promoted = time.After(n.untilRenewal())
+		} else if leader.Leader != "" && leader.Leader != n.config.ID {
 			watch, done := cancelOn(ctx, changed, errLeaderChanged)
-			if n.config.Processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil {
+			if n.config.Processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil && n.hasSuffrage(n.config.ID, raft.Voter) {
 				n.failover.noteDead(leader)
 				n.campaign(ctx, leader)
 			}
@@ -116,6 +120,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 		}
 		select {
 		case <-changed:
+		case <-promoted:
 		case <-ctx.Done():
 		}
 	}
@@ -170,7 +175,8 @@ func (n *Node) handleEndorse(ctx context.Context, from string, request []byte) (
 	if d.end() != nil {
 		return nil, malformed("endorsement request", from)
 	}
-	return yesOrNo(n.sawDeath(ctx, leader, term) && n.failover.endorse(candidate, n.candidacy())), nil
+	// The replicas of older releases ask too.
+	return yesOrNo(n.hasSuffrage(from, raft.Voter) && n.sawDeath(ctx, leader, term) && n.failover.endorse(candidate, n.candidacy())), nil
 }
 
 // sawDeath reports whether the leader of term is dead and has no known successor.

@@ -1,8 +1,10 @@
 package cluster_test
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -132,5 +134,80 @@ func TestMajorityOfDeathReportsDeposesTheLeader(t *testing.T) {
 			c.Reset(p, leader)
 		}
 		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != leader })
+	})
+}
+
+// countedCalls counts the requests for an endorsement, and the processes that a peer watches.
+type countedCalls struct {
+	cluster.RPC
+	cluster.Processes
+
+	count *atomic.Int64
+}
+
+func (c countedCalls) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
+	if kind == cluster.KindEndorse {
+		c.count.Add(1)
+	}
+	return c.RPC.Call(ctx, to, kind, request)
+}
+
+func (c countedCalls) AwaitDeath(ctx context.Context, id string) error {
+	c.count.Add(1)
+	return c.Processes.AwaitDeath(ctx, id)
+}
+
+func TestReplicaWatchesTheLeaderOnlyOnceItVotes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const replica = "peer-3"
+		var calls atomic.Int64
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+			if p.ID == replica {
+				counted := countedCalls{c.RPC, c.Processes, &calls}
+				c.RPC, c.Processes = counted, counted
+			}
+		}})
+		c.Leader().Kill()
+		leader := c.WaitLeader()
+		if got := calls.Load(); got != 0 {
+			t.Errorf("the replica watched a leader or asked for an endorsement %d times; want never", got)
+		}
+		if err := leader.Node.Raft().AddVoter(replica, replica, 0, time.Second).Error(); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("the new voter watches the leader", func() bool { return calls.Load() > 0 })
+	})
+}
+
+// refusedCalls counts the calls of a peer and refuses them all.
+type refusedCalls struct {
+	cluster.RPC
+
+	count *atomic.Int64
+}
+
+func (c refusedCalls) Call(context.Context, string, byte, []byte) ([]byte, error) {
+	c.count.Add(1)
+	return nil, cluster.ErrUnsent
+}
+
+func TestRetriesAtAnUnreachableLeaderBackOff(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		c := start(t, clustertest.Config{Voters: 1, Replicas: 1, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+			if p.ID == "peer-1" {
+				c.RPC = refusedCalls{c.RPC, &calls}
+			}
+		}})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		if _, err := c.Peer(1).Node.Ask(ctx, nil); !errors.Is(err, cluster.ErrNoLeader) {
+			t.Errorf("Ask = %v; want ErrNoLeader", err)
+		}
+		if got := calls.Load(); got < 8 || got > 15 {
+			t.Errorf("%d attempts in 2 s; want about four a second", got)
+		}
 	})
 }

@@ -156,12 +156,16 @@ func (n *Node) establish(ctx context.Context) {
 
 var errLeaderChanged = errors.New("leader changed")
 
+// maxRetryPause bounds the backoff of withLeader. All peers retry a dead leader at the same time, and
+// then its successor. A change of leader ends the pause.
+const maxRetryPause = 250 * time.Millisecond
+
 // withLeader calls do with the current leader and retries on retryable errors. It starts no attempt
 // after requestTimeout. The context of do also ends when the leader changes.
 func (n *Node) withLeader(ctx context.Context, do func(ctx context.Context, leader string) error, retryable func(error) bool) error {
 	retrying, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for {
+	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
 		leader, changed, err := n.leaders.await(retrying, hasLeader)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(retrying))
@@ -174,7 +178,8 @@ func (n *Node) withLeader(ctx context.Context, do func(ctx context.Context, lead
 		}
 		select {
 		case <-changed:
-		case <-time.After(retryPause):
+			pause = retryPause / 2
+		case <-time.After(pause):
 		case <-retrying.Done():
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -17,11 +18,19 @@ type Server struct {
 
 // Servers returns the members, by the latest configuration in this peer's log.
 func (n *Node) Servers() []Server {
-	var servers []Server
-	for _, s := range n.raft.GetConfiguration().Configuration().Servers {
+	members := n.raft.GetConfiguration().Configuration().Servers
+	servers := slices.Grow([]Server(nil), len(members))
+	for _, s := range members {
 		servers = append(servers, Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter})
 	}
 	return servers
+}
+
+// hasSuffrage reports whether id is a member of that kind.
+func (n *Node) hasSuffrage(id string, suffrage raft.ServerSuffrage) bool {
+	return slices.ContainsFunc(n.raft.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
+		return string(s.ID) == id && s.Suffrage == suffrage
+	})
 }
 
 // Bootstrap creates a cluster of servers, which must include this peer as a voter. It returns

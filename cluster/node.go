@@ -27,6 +27,10 @@ type Node struct {
 	transfers transfers
 	failover  failover
 
+	transport   *retryingTransport
+	suspensions *suspensions              // while this peer leads
+	renewed     atomic.Pointer[time.Time] // when the leader last renewed this peer's suspension; nil: none
+
 	backups    sync.Map // []byte by number, for the leader to fetch
 	lastBackup atomic.Uint64
 	restoring  chan struct{} // semaphore for one restore at a time
@@ -51,7 +55,10 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	config = config.withDefaults()
 	settings := config.raftConfig()
 	m := newMachine(config.Observer, config.Log)
-	transport := &retryingTransport{Transport: config.Transport, electionTimeout: settings.ElectionTimeout, machine: m}
+	suspended, closing := &suspensions{ttl: config.scale(suspensionTTL), byID: make(map[string]*suspension)}, make(chan struct{})
+	transport := &retryingTransport{
+		Transport: config.Transport, electionTimeout: settings.ElectionTimeout, machine: m, suspensions: suspended, closing: closing,
+	}
 	config.Transport = transport
 	n := &Node{
 		config:   config,
@@ -63,8 +70,10 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		started:  time.Now(),
 		failover: failover{ttl: config.scale(endorsementTTL)},
 
+		transport: transport, suspensions: suspended,
+
 		restoring: make(chan struct{}, 1),
-		closing:   make(chan struct{}),
+		closing:   closing,
 		down:      make(chan struct{}),
 	}
 	n.stable = &retryingStableStore{
@@ -94,6 +103,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.running.Go(func() { n.maintain(ctx) })
 	n.running.Go(func() { n.saveCommitIndex(ctx) })
 	n.running.Go(func() { n.watchDisk(ctx) })
+	n.running.Go(func() { n.followTree(ctx) })
 	if config.Processes != nil {
 		n.running.Go(func() { n.watchLeader(ctx) })
 	}

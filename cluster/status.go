@@ -39,7 +39,9 @@ func (n *Node) Status() Status {
 	}
 	s.Applied, s.Halted = n.machine.position()
 	s.Committed = max(s.Committed, s.Applied)
-	if n.raft.State() != raft.Leader {
+	if renewed := n.renewed.Load(); renewed != nil {
+		s.LastContact = *renewed // raft's last contact was with this peer itself
+	} else if n.raft.State() != raft.Leader {
 		s.LastContact = n.raft.LastContact()
 	}
 	return s

@@ -14,17 +14,25 @@ type retryingTransport struct {
 
 	electionTimeout time.Duration
 	machine         *machine
+	suspensions     *suspensions
+	closing         <-chan struct{}
 	raft            atomic.Pointer[Consensus] // nil until raft has started
 }
 
 // AppendEntries retries at the heartbeat interval while the follower is unreachable or cannot store.
 // Raft's own backoff grows to ten seconds, and a follower that recovered would stay stale that long.
+// It blocks while the follower fetches the log from a parent.
 func (t *retryingTransport) AppendEntries(
 	id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	reached := t.suspensions.wait(string(id), req.Term, t.closing)
 	if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 {
 		t.alignHeartbeat()
 		return t.Transport.AppendEntries(id, addr, req, resp)
+	}
+	if reached > req.PrevLogEntry+uint64(len(req.Entries)) {
+		skipTo(reached, req, resp)
+		return nil
 	}
 	err := t.Transport.AppendEntries(id, addr, req, resp)
 	for (err != nil || failedToStore(req, resp)) && t.replicatesTo(id, req.Term) {
@@ -41,6 +49,14 @@ func (t *retryingTransport) AppendEntries(
 		})
 	}
 	return nil
+}
+
+// skipTo makes raft continue after an index that a replica has fetched. Raft offers no call for
+// that, but takes the next index from the last entry of a successful request. Without it, raft would
+// repeat the entries of the whole suspension, or send a snapshot that is older than the replica's state.
+func skipTo(index uint64, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) {
+	req.Entries = []*raft.Log{{Index: index}}
+	*resp = raft.AppendEntriesResponse{Term: req.Term, LastLog: index, Success: true}
 }
 
 // failedToStore reports whether a follower rejected entries that continue its log, as it does

@@ -66,7 +66,7 @@ func TestCommitIndexIsSentOnlyForAStoredAndCommittedEntry(t *testing.T) {
 				}
 				set(2, 4, 5)
 				defer set(4, 6, 6)
-				transport := &retryingTransport{Transport: follower, machine: newTestMachine()}
+				transport := &retryingTransport{Transport: follower, machine: newTestMachine(), suspensions: &suspensions{}}
 				transport.raft.Store(new(Consensus(leader)))
 				req := &raft.AppendEntriesRequest{Term: 2, Entries: []*raft.Log{{Index: 5, Term: 2}}, LeaderCommitIndex: 4}
 				if err := transport.AppendEntries("follower", "", req, &raft.AppendEntriesResponse{}); err != nil {

@@ -19,7 +19,9 @@ const (
 	kindWitness   byte = 8  // to each voter: Node.Majority
 	kindRestore   byte = 9  // to the leader: Node.RestoreSnapshot
 	kindBackup    byte = 10 // from the leader: fetch a part of a backup
-// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
+	// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
+	kindSuspend byte = 12 // to the leader: this replica fetches the log from a parent
+	kindFetch   byte = 13 // to a parent: committed entries
 )
 
 func (n *Node) registerHandlers() {
@@ -33,6 +35,8 @@ func (n *Node) registerHandlers() {
 	n.config.RPC.Handle(kindWitness, n.handleWitness)
 	n.config.RPC.Handle(kindRestore, n.handleRestore)
 	n.config.RPC.Handle(kindBackup, n.handleBackup)
+	n.config.RPC.Handle(kindSuspend, n.handleSuspend)
+	n.config.RPC.Handle(kindFetch, n.handleFetch)
 }
 
 // ErrUnsent matches an [RPC] error if the peer cannot have seen the request.

@@ -82,6 +82,11 @@ func (p *Peer) NameOf(id string) string {
 	return m.Name
 }
 
+func (p *Peer) isAlive(id string) bool {
+	m, _ := p.gossip.Member(id)
+	return m.State == gossip.Alive
+}
+
 // lookUp finds a peer by name or id, in gossip or else in the Raft configuration.
 func (p *Peer) lookUp(name string) (gossip.Member, error) {
 	for _, m := range p.Known() {

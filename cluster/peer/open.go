@@ -167,7 +167,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
 		CommonVersion: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
-		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Log: p.log,
+		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Alive: p.isAlive, Log: p.log,
 	})
 	if err != nil {
 		_ = transport.Close()
