@@ -95,9 +95,13 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 	if !p.wasMember && !p.joined.Load() {
 		return // the log that it receives contains past configurations
 	}
-	voters := p.census()
+	voters, servers := p.census(), p.Servers()
+	listed := make(map[string]bool, len(servers))
+	for _, s := range servers {
+		listed[s.ID] = true
+	}
 	for id, was := range l.members {
-		if p.isServer(id) {
+		if listed[id] {
 			continue
 		}
 		delete(l.members, id)
@@ -107,7 +111,7 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 		}
 		l.log(ctx, slog.LevelInfo, event, text, "peer", was.name)
 	}
-	for _, s := range p.Servers() {
+	for _, s := range servers {
 		l.checkMember(ctx, s, voters)
 	}
 	if l.joined.IsZero() && p.joined.Load() {

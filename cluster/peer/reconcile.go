@@ -62,8 +62,12 @@ func (p *Peer) lead(ctx context.Context) {
 func (p *Peer) quorumPeers() []quorum.Peer {
 	var peers []quorum.Peer
 	members := p.gossip.Members()
+	namesakes := make(map[string][]gossip.Member, len(members))
 	for _, m := range members {
-		if p.awaitsName(m, members) {
+		namesakes[m.Name] = append(namesakes[m.Name], m)
+	}
+	for _, m := range members {
+		if p.awaitsName(m, namesakes[m.Name]) {
 			continue
 		}
 		peers = append(peers, quorum.Peer{
@@ -75,8 +79,14 @@ func (p *Peer) quorumPeers() []quorum.Peer {
 	return peers
 }
 
-// contacts polls the other servers for their log positions.
+// contacts polls servers for their log positions. Any of them may be promoted, so the leader
+// replicates to them itself.
 func (p *Peer) contacts(ctx context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
+	ids := make([]string, len(c.Servers))
+	for i, s := range c.Servers {
+		ids[i] = string(s.ID)
+	}
+	p.KeepDirect(ids)
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	return maps.Collect(async.FanOut(c.Servers, func(s raft.Server) (raft.ServerID, quorum.Contact) {

@@ -26,7 +26,13 @@ func (p *Peer) commandVersion() uint16 {
 		return l.inUse
 	}
 	members := p.Raft().GetConfiguration().Configuration()
-	inUse := quorum.CommandVersion(members, p.quorumPeers(), p.config.maxVersion, oldestCommands)
+	known := make([]quorum.Peer, 0, len(members.Servers))
+	for _, s := range members.Servers {
+		if m, ok := p.gossip.Member(string(s.ID)); ok {
+			known = append(known, quorum.Peer{ID: s.ID, Commands: m.Commands})
+		}
+	}
+	inUse := quorum.CommandVersion(members, known, p.config.maxVersion, oldestCommands)
 	p.versions.Store(&cachedVersion{now, inUse})
 	return inUse
 }

@@ -63,9 +63,13 @@ func (p *planner) moveTo(id raft.ServerID, address raft.ServerAddress, reason st
 
 // add admits newcomers as replicas.
 func (p *planner) add() *Step {
+	servers := make(map[raft.ServerID]bool, len(p.Config.Servers))
+	for _, s := range p.Config.Servers {
+		servers[s.ID] = true
+	}
 	newcomers := slices.DeleteFunc(slices.Clone(p.Peers), func(peer Peer) bool {
 		foreign := peer.Cluster != "" && peer.Cluster != p.Cluster
-		return p.isServer(peer.ID) || foreign || !peer.Alive || peer.Left || peer.Leaving
+		return servers[peer.ID] || foreign || !peer.Alive || peer.Left || peer.Leaving
 	})
 	slices.SortFunc(newcomers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	for _, peer := range newcomers {

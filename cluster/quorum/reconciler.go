@@ -39,7 +39,7 @@ type Config struct {
 	Cluster  func() string // UUID
 	Commands func() uint16 // version in use
 	Peers    func() []Peer
-	// Contacts polls the other servers for their progress and returns the timely replies.
+	// Contacts polls the other servers in c for their progress and returns the timely replies.
 	Contacts func(ctx context.Context, c raft.Configuration) map[raft.ServerID]Contact
 	// Await runs a Raft call and waits for it or for ctx. Raft hangs while its disk does.
 	Await func(ctx context.Context, ask func() raft.Future) error
@@ -116,7 +116,7 @@ func (r *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(
 	return r.apply(ctx, step)
 }
 
-// reconcile takes at most one step.
+// reconcile takes at most one step, or admits a series of newcomers.
 func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,11 +133,52 @@ func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	if step == nil {
 		return false, nil
 	}
-	return true, r.apply(ctx, *step)
+	if err = r.apply(ctx, *step); err != nil || step.Do != Add {
+		return true, err
+	}
+	return true, r.addMore(ctx, s.Health)
 }
 
-// observe polls all servers and returns the current situation.
+// addMore admits further newcomers for one interval. They do not vote, so their steps need no new
+// poll, which would cost two round trips each, or a timeout while a server is silent.
+func (r *Reconciler) addMore(ctx context.Context, health map[raft.ServerID]Health) error {
+	for began := time.Now(); time.Since(began) < reconcileInterval; {
+		s, err := r.situation(ctx, health)
+		if err != nil {
+			return err
+		}
+		step, _ := Next(s)
+		if step == nil || step.Do != Add {
+			break
+		}
+		if err = r.apply(ctx, *step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// observe polls the servers that matter and returns the current situation.
 func (r *Reconciler) observe(ctx context.Context) (Situation, error) {
+	s, err := r.situation(ctx, r.tracker.health)
+	if err != nil {
+		return Situation{}, err
+	}
+	contacts := r.cfg.Contacts(ctx, worthPolling(s))
+	s.Health = r.tracker.Observe(Observation{
+		Now:      time.Now(),
+		Quorum:   r.cfg.Await(ctx, r.cfg.Raft.VerifyLeader) == nil,
+		Config:   s.Config,
+		Peers:    s.Peers,
+		Contacts: contacts,
+		Term:     r.cfg.Raft.CurrentTerm(),
+		Last:     r.cfg.Raft.LastIndex(),
+	})
+	return s, nil
+}
+
+// situation combines the current configuration and gossip with an earlier measurement of health.
+func (r *Reconciler) situation(ctx context.Context, health map[raft.ServerID]Health) (Situation, error) {
 	var future raft.ConfigurationFuture
 	err := r.cfg.Await(ctx, func() raft.Future {
 		future = r.cfg.Raft.GetConfiguration()
@@ -146,24 +187,12 @@ func (r *Reconciler) observe(ctx context.Context) (Situation, error) {
 	if err != nil {
 		return Situation{}, fmt.Errorf("read configuration: %w", err)
 	}
-	c := future.Configuration()
-	peers := r.cfg.Peers()
-	contacts := r.cfg.Contacts(ctx, c)
-	health := r.tracker.Observe(Observation{
-		Now:      time.Now(),
-		Quorum:   r.cfg.Await(ctx, r.cfg.Raft.VerifyLeader) == nil,
-		Config:   c,
-		Peers:    peers,
-		Contacts: contacts,
-		Term:     r.cfg.Raft.CurrentTerm(),
-		Last:     r.cfg.Raft.LastIndex(),
-	})
 	return Situation{
 		Self:     r.cfg.Self,
 		Cluster:  r.cfg.Cluster(),
 		Commands: r.cfg.Commands(),
-		Config:   c,
-		Peers:    peers,
+		Config:   future.Configuration(),
+		Peers:    r.cfg.Peers(),
 		Health:   health,
 	}, nil
 }

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -44,13 +43,17 @@ type Observation struct {
 func (t *Tracker) Observe(o Observation) map[raft.ServerID]Health {
 	elapsed := o.Now.Sub(t.last)
 	health := make(map[raft.ServerID]Health)
+	alive := make(map[raft.ServerID]bool, len(o.Peers))
+	for _, p := range o.Peers {
+		alive[p.ID] = p.Alive
+	}
 	for _, s := range o.Config.Servers {
 		before, c := t.health[s.ID], o.Contacts[s.ID]
 		h := Health{Healthy: c.Answered && c.Term == o.Term && c.LastIndex+maxTrailing >= o.Last}
 		if h.Healthy && before.Healthy {
 			h.Stable = before.Stable + elapsed
 		}
-		if !c.Answered && !slices.ContainsFunc(o.Peers, func(p Peer) bool { return p.ID == s.ID && p.Alive }) {
+		if !c.Answered && !alive[s.ID] {
 			h.Absent = before.Absent
 			if t.quorum && o.Quorum {
 				h.Absent += min(elapsed, maxGap)
