@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -71,11 +70,15 @@ func (g *Gossip) rejoinLoop(ctx context.Context) {
 		if err := g.rejoin(ctx); ctx.Err() == nil && !errors.As(err, new(refusedError)) {
 			tried()
 		}
+		// Every peer hears of every failure, so in a large cluster a failure must not start a round at once.
+		if !async.Sleep(ctx, settlePause*time.Duration(len(g.live())/settlePeers)) {
+			return
+		}
 		pause := jittered(g.cfg.Rejoin)
 		_, contested := g.Namesake() // the name is free as soon as its holder has failed
 		switch settling, moved := g.roster.churn(); {
 		case settling:
-			pause = min(pause, jittered(settlePause*time.Duration(1+len(g.live())/settlePeers)))
+			pause = min(pause, jittered(settlePause))
 		case moved, contested:
 			pause = min(pause, movedPause)
 		case len(g.live()) == 0:
@@ -99,7 +102,7 @@ func (g *Gossip) rejoinLoop(ctx context.Context) {
 // rejoin runs one round of joins and records its error for Why.
 func (g *Gossip) rejoin(ctx context.Context) error {
 	addrs, lookupErr := resolve(ctx, g.cfg.lookup, g.cfg.Seeds, g.Addr().Port())
-	reached, joinErr := g.joinAll(ctx, g.rejoinTargets(addrs))
+	reached, joinErr := g.joinMissing(ctx, g.rejoinTargets(addrs))
 	err := errors.Join(lookupErr, joinErr)
 	if reached > 0 || err == nil {
 		g.joinError.Store(nil)
@@ -109,22 +112,6 @@ func (g *Gossip) rejoin(ctx context.Context) error {
 	g.joinError.Store(&text)
 	g.log.DebugContext(ctx, "no missing peer answers", "reason", text)
 	return err
-}
-
-// rejoinTargets adds the failed peers to addrs and drops the live ones. During churn it adds one
-// random live peer.
-func (g *Gossip) rejoinTargets(addrs []netip.AddrPort) []netip.AddrPort {
-	for _, m := range g.roster.others(isFailed) {
-		addrs = append(addrs, m.Gossip)
-	}
-	live := g.live()
-	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool {
-		return !a.IsValid() || slices.ContainsFunc(live, func(m Member) bool { return m.Gossip == a })
-	})
-	if settling, moved := g.roster.churn(); len(live) > 0 && (settling || moved) {
-		addrs = append(addrs, live[rand.IntN(len(live))].Gossip)
-	}
-	return addrs
 }
 
 // joinAll exchanges state with each address and counts the other peers reached.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -16,6 +17,8 @@ import (
 
 // network connects peers in memory, inside a synctest bubble, and can partition them.
 type network struct {
+	dials atomic.Int64 // streams that peers have tried to open
+
 	mu       sync.Mutex
 	lastPort uint16
 	hosts    map[string]*host // by address
@@ -48,7 +51,6 @@ func (n *network) attach(cfg *gossip.Config) {
 			tune(mc)
 		}
 		mc.Transport = h
-		mc.EnableCompression = false // it would take most of the tests' CPU time
 	})
 }
 
@@ -104,6 +106,7 @@ func (h *host) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 func (h *host) DialTimeout(addr string, _ time.Duration) (net.Conn, error) {
+	h.network.dials.Add(1)
 	if to := h.network.route(h, addr); to != nil {
 		near, far := net.Pipe()
 		select {

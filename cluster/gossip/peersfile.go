@@ -14,8 +14,12 @@ import (
 	"srsx/cluster/internal/async"
 )
 
-// saveInterval batches changes, so that thirty peers starting cause one write.
-const saveInterval = time.Second
+const (
+	// saveInterval batches changes, so that thirty peers starting cause one write.
+	saveInterval = time.Second
+	// savePeers more peers add another interval, because each write has all of them.
+	savePeers = 25
+)
 
 // ReadMembers reads a [Config.PeersFile]. A missing file has no members.
 func ReadMembers(file string) (members []Member, err error) {
@@ -42,7 +46,7 @@ func (g *Gossip) loadMembers() {
 // maintainRoster prunes and saves the roster until ctx ends.
 func (g *Gossip) maintainRoster(ctx context.Context) {
 	defer g.saveMembers()
-	for async.Sleep(ctx, saveInterval) {
+	for async.Sleep(ctx, saveInterval*time.Duration(1+g.roster.size()/savePeers)) {
 		g.roster.prune(time.Now())
 		g.saveMembers()
 	}

@@ -213,6 +213,12 @@ func (r *roster) clusterLocked() string {
 	return ""
 }
 
+func (r *roster) size() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.known)
+}
+
 func (r *roster) own() Member {
 	r.mu.Lock()
 	defer r.mu.Unlock()

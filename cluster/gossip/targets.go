@@ -1,0 +1,55 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+)
+
+// retriers is how many live peers, on average, retry a failed one in each round.
+const retriers = 8
+
+// rejoinTargets returns the seeds and the failed peers, in random order. A peer that sees more than
+// retriers live ones takes at most one failed peer, by chance. An overloaded cluster fails many peers
+// by mistake, and an exchange with each would keep it overloaded.
+func (g *Gossip) rejoinTargets(seeds []netip.AddrPort) []netip.AddrPort {
+	var failed []netip.AddrPort
+	for _, m := range g.roster.others(isFailed) {
+		failed = append(failed, m.Gossip)
+	}
+	targets := slices.DeleteFunc(slices.Clone(seeds), func(a netip.AddrPort) bool { return slices.Contains(failed, a) })
+	if peers := 1 + len(g.live()); peers <= retriers {
+		targets = append(targets, failed...)
+	} else if rand.IntN(peers) < retriers*len(failed) {
+		targets = append(targets, failed[rand.IntN(len(failed))])
+	}
+	targets = slices.DeleteFunc(targets, func(a netip.AddrPort) bool { return !a.IsValid() })
+	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
+	return targets
+}
+
+// joinMissing exchanges state with the targets that are not live. It takes a few at a time, because
+// one answer may show that the rest are live. During churn it adds one random live peer.
+func (g *Gossip) joinMissing(ctx context.Context, targets []netip.AddrPort) (reached int, err error) {
+	var batch []netip.AddrPort
+	live := g.live()
+	if settling, moved := g.roster.churn(); len(live) > 0 && (settling || moved) {
+		batch = append(batch, live[rand.IntN(len(live))].Gossip)
+	}
+	for ; ; batch, live = nil, g.live() {
+		found := make(map[netip.AddrPort]bool, len(live))
+		for _, m := range live {
+			found[m.Gossip] = true
+		}
+		targets = slices.DeleteFunc(targets, func(a netip.AddrPort) bool { return found[a] })
+		size := min(len(targets), maxParallelJoins)
+		batch, targets = append(batch, targets[:size]...), targets[size:]
+		if len(batch) == 0 || ctx.Err() != nil {
+			return reached, err
+		}
+		answered, failures := g.joinAll(ctx, batch)
+		reached, err = reached+answered, errors.Join(err, failures)
+	}
+}
