@@ -16,6 +16,7 @@ var (
 
 var (
 	errClosed    = errors.New("exchange is closed")
+	errUnused    = errors.New("connection was not used")
 	errLinkEnded = errors.New("connection ended")
 )
 

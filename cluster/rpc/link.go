@@ -24,6 +24,10 @@ const (
 
 	keepaliveInterval = time.Second
 	idleTimeout       = 4 * keepaliveInterval
+	// unusedTimeout closes a link without calls. One question to all peers opens a link to each, and
+	// their keepalives would grow with the square of the cluster. It is no common polling interval, so
+	// that a request rarely crosses the close.
+	unusedTimeout = 97 * time.Second
 )
 
 func cost(payload []byte) int64 { return max(int64(len(payload)), minCost) }
@@ -45,6 +49,7 @@ type link struct {
 	calls   map[uint32]*call
 	lastID  uint32
 	serving map[uint32]context.CancelFunc // running handlers, by request id
+	used    time.Time                     // when a call of either side last began or ended
 	ended   error
 }
 
@@ -78,6 +83,7 @@ func newLink(conn net.Conn, peer port.Peer, ofPeer *atomic.Int64) *link {
 		done:    make(chan struct{}),
 		calls:   make(map[uint32]*call),
 		serving: make(map[uint32]context.CancelFunc),
+		used:    time.Now(),
 	}
 }
 
@@ -186,12 +192,16 @@ func (l *link) abandon(ctx context.Context, id uint32, c *call) ([]byte, error) 
 func (l *link) finish(id uint32, a answer) {
 	if c := l.calls[id]; c != nil {
 		delete(l.calls, id)
+		l.used = time.Now()
 		c.answer <- a
 	}
 }
 
 // push queues a frame. The caller holds l.mu.
 func (l *link) push(o outgoing) {
+	if o.typ != typeKeepalive {
+		l.used = time.Now()
+	}
 	l.queue = append(l.queue, o)
 	select {
 	case l.wake <- struct{}{}:

@@ -201,17 +201,23 @@ func TestAbandonedRequestIsNeverSent(t *testing.T) {
 	})
 }
 
-func TestIdleLinkStaysOpen(t *testing.T) {
+func TestLinkStaysOpenUntilItIsUnused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		echo := func(_ context.Context, _ port.Peer, payload []byte) ([]byte, error) { return payload, nil }
-		a, b := runLink(t, near, nil), runLink(t, far, echo)
-		time.Sleep(24 * time.Hour)
-		if !a.alive() || !b.alive() {
-			t.Fatalf("link ended by %v and %v; want it alive", a.cause(), b.cause())
+		slowEcho := func(_ context.Context, _ port.Peer, payload []byte) ([]byte, error) {
+			time.Sleep(2 * unusedTimeout)
+			return payload, nil
 		}
-		if got, err := a.call(t.Context(), request{payload: []byte("x")}); err != nil || string(got) != "x" {
-			t.Errorf("call = %q, %v; want x", got, err)
+		a, b := runLink(t, near, nil), runLink(t, far, slowEcho)
+		for range 3 {
+			time.Sleep(time.Minute)
+			if got, err := a.call(t.Context(), request{payload: []byte("x")}); err != nil || string(got) != "x" {
+				t.Fatalf("call = %q, %v; want x", got, err)
+			}
+		}
+		time.Sleep(unusedTimeout + 2*keepaliveInterval)
+		if a.alive() || b.alive() {
+			t.Error("the unused link is still open")
 		}
 	})
 }

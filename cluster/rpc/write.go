@@ -16,6 +16,9 @@ func (l *link) write() error {
 		case <-l.done:
 			return nil
 		case <-ticker.C:
+			if l.unused() {
+				return errUnused
+			}
 			if idle {
 				l.sendKeepalive()
 			}
@@ -103,6 +106,13 @@ func (l *link) markUnsent(requests []batchedCall, sent int) {
 			r.call.sent = false
 		}
 	}
+}
+
+// unused reports whether neither side has had a call open for unusedTimeout.
+func (l *link) unused() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.calls) == 0 && len(l.serving) == 0 && time.Since(l.used) >= unusedTimeout
 }
 
 func (l *link) sendKeepalive() {
