@@ -72,6 +72,9 @@ func (s *State) HeldBy(h Holder) (streams []Stream) {
 	return streams
 }
 
+// Holds reports whether h holds at least one placement.
+func (s *State) Holds(h Holder) bool { return s.perHolder[h] > 0 }
+
 // Holders returns the peers that hold at least one placement, sorted.
 func (s *State) Holders() []Holder {
 	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(s.perHolder), Holder.compare), func(h Holder) bool { return h == FoundHolder })

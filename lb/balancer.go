@@ -197,6 +197,10 @@ type Balancer interface {
 	Origin(id OriginID) (OriginStatus, bool)
 	Origins() []OriginStatus
 
+	// SyncHeartbeats makes LastSeen and Load of all origins at most two seconds older than the leader's.
+	// Without it they may be of any age. It returns ErrUndecided if no leader answers before ctx ends.
+	SyncHeartbeats(ctx context.Context) error
+
 	// Placements yields a consistent snapshot of all placements, ordered by stream.
 	Placements() iter.Seq[PlacementStatus]
 

@@ -357,6 +357,36 @@ func TestLoadIsVisibleAtEveryPeer(t *testing.T) {
 	})
 }
 
+func TestHeartbeatsOfManyOriginsComeOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		for i := range 20 {
+			if err := all[1].Register(t.Context(), lb.Registration{Origin: fakeOrigin(fmt.Sprint("more", i))}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(3 * time.Second)
+		o, _ := all[1].Origin("x")
+		if err := all[1].Register(t.Context(), lb.Registration{Origin: o.Origin, Load: &lb.Load{CPUPercent: 70}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3500 * time.Millisecond)
+		if o, _ = all[2].Origin("x"); o.Load != nil {
+			t.Errorf("load = %+v without a request; want none", o.Load)
+		}
+		began := time.Now()
+		err := all[2].SyncHeartbeats(t.Context())
+		if o, _ = all[2].Origin("x"); err != nil || o.Load == nil || o.Load.CPUPercent != 70 || time.Since(began) > 0 {
+			t.Errorf("SyncHeartbeats = %v after %v, load = %+v; want 70 %% at once", err, time.Since(began), o.Load)
+		}
+		time.Sleep(3 * time.Second)
+		all[2].mute.Store(true)
+		if err = all[2].SyncHeartbeats(t.Context()); !errors.Is(err, lb.ErrUndecided) {
+			t.Errorf("SyncHeartbeats without an answer = %v; want ErrUndecided", err)
+		}
+	})
+}
+
 // Each entry costs every peer a disk write, and most heartbeats change nothing.
 func TestHeartbeatsAreNotInTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -1,7 +1,7 @@
 package replicated
 
 import (
-	"slices"
+	"maps"
 	"sync"
 	"time"
 
@@ -13,14 +13,22 @@ type leases struct {
 	ttl time.Duration
 
 	mu    sync.Mutex
-	until map[fsm.Holder]time.Time
+	until map[string]map[fsm.Holder]time.Time // by peer, so that a renewal visits only its runs
 }
 
 // newLeaderGrace extends the first lease, since peers must find the new leader first.
 const newLeaderGrace = 30 * time.Second
 
 func newLeases(ttl time.Duration) *leases {
-	return &leases{ttl: ttl, until: make(map[fsm.Holder]time.Time)}
+	return &leases{ttl: ttl, until: make(map[string]map[fsm.Holder]time.Time)}
+}
+
+// runsLocked returns the leases of a holder's peer.
+func (l *leases) runsLocked(h fsm.Holder) map[fsm.Holder]time.Time {
+	if l.until[h.Peer] == nil {
+		l.until[h.Peer] = make(map[fsm.Holder]time.Time)
+	}
+	return l.until[h.Peer]
 }
 
 // reset grants a lease to every holder in s.
@@ -28,7 +36,7 @@ func (l *leases) reset(s *fsm.State, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, h := range s.Holders() {
-		l.until[h] = now.Add(l.ttl + newLeaderGrace)
+		l.runsLocked(h)[h] = now.Add(l.ttl + newLeaderGrace)
 	}
 }
 
@@ -37,10 +45,11 @@ func (l *leases) reset(s *fsm.State, now time.Time) {
 func (l *leases) renew(h fsm.Holder, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.until[h] = now.Add(l.ttl)
-	for other := range l.until {
-		if other.Peer == h.Peer && other.Epoch < h.Epoch {
-			l.until[other] = now
+	runs := l.runsLocked(h)
+	runs[h] = now.Add(l.ttl)
+	for other := range runs {
+		if other.Epoch < h.Epoch {
+			runs[other] = now
 		}
 	}
 }
@@ -50,20 +59,21 @@ func (l *leases) due(s *fsm.State, now time.Time) []fsm.Command {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var commands []fsm.Command
-	holders := s.Holders()
-	for _, h := range holders {
-		until, known := l.until[h]
+	for _, h := range s.Holders() {
+		runs := l.runsLocked(h)
+		until, known := runs[h]
 		if !known { // it has not reported yet
-			l.until[h] = now.Add(l.ttl)
+			runs[h] = now.Add(l.ttl)
 			continue
 		}
 		if now.After(until) {
 			commands = append(commands, fsm.PeerGone{Holder: h})
 		}
 	}
-	for h, until := range l.until {
-		if now.After(until) && !slices.Contains(holders, h) {
-			delete(l.until, h)
+	for peer, runs := range l.until {
+		maps.DeleteFunc(runs, func(h fsm.Holder, until time.Time) bool { return now.After(until) && !s.Holds(h) })
+		if len(runs) == 0 {
+			delete(l.until, peer)
 		}
 	}
 	return commands

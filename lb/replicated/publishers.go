@@ -55,9 +55,8 @@ func (a *publisherAudit) record(r report, now time.Time) bool {
 func (a *publisherAudit) due(s *fsm.State, now time.Time, expired []fsm.Command) (commands []fsm.Command) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	holders := s.Holders()
-	maps.DeleteFunc(a.heard, func(h fsm.Holder, _ time.Time) bool { return !slices.Contains(holders, h) })
-	for _, h := range holders {
+	maps.DeleteFunc(a.heard, func(h fsm.Holder, _ time.Time) bool { return !s.Holds(h) })
+	for _, h := range s.Holders() {
 		switch heard, known := a.heard[h]; {
 		case slices.Contains(expired, fsm.Command(fsm.PeerGone{Holder: h})), !heard.IsZero() && now.Sub(heard) > doubtAfter:
 			a.doubtLocked(s, h, now)

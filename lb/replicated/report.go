@@ -2,6 +2,7 @@ package replicated
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -14,6 +15,10 @@ import (
 // the peer's lease.
 const reportInterval = time.Second
 
+// maxMirrored is the largest number of origins whose heartbeats come with the reply to every report.
+// Beyond it a peer gets them only on request, or the leader's work would be peers times origins.
+const maxMirrored = 16
+
 // report is what a peer has observed since its last report.
 type report struct {
 	Holder   fsm.Holder
@@ -21,6 +26,8 @@ type report struct {
 	Suspects map[lb.OriginID]string // to the reason
 	// Publishing lists the generations with a local publisher, during a [publisherAudit].
 	Publishing []uint64 `json:",omitempty"`
+	// Brief asks for a reply without heartbeats. An older leader sends them anyway.
+	Brief bool `json:",omitempty"`
 }
 
 // beat is an origin's last heartbeat on the wire. It has an age, since clocks differ.
@@ -30,11 +37,13 @@ type beat struct {
 }
 
 // heartbeats is the soft state of origins, which is not in the log. Every peer
-// mirrors the leader's, so that all show the same.
+// mirrors the leader's, so that all show the same; see maxMirrored.
 type heartbeats struct {
 	urgent chan struct{} // requests an immediate report
 
 	mu         sync.Mutex
+	synced     time.Time     // of the last merge
+	syncing    chan struct{} // closed after the next report, which must not be brief; nil: no request
 	latest     map[lb.OriginID]heartbeat
 	unreported map[lb.OriginID]bool
 	suspects   map[lb.OriginID]string
@@ -95,12 +104,56 @@ func (h *heartbeats) requeue(r report) {
 func (h *heartbeats) merge(beats map[lb.OriginID]beat) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.synced = time.Now()
 	maps.DeleteFunc(h.latest, func(id lb.OriginID, _ heartbeat) bool { return !h.unreported[id] })
 	for id, b := range beats {
 		if !h.unreported[id] {
 			h.latest[id] = heartbeat{time.Now().Add(-b.Ago), b.Load}
 		}
 	}
+}
+
+// requestSync returns a channel that is closed after the next report, or nil if the mirror is fresh.
+func (h *heartbeats) requestSync() <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.freshLocked() {
+		return nil
+	}
+	if h.syncing == nil {
+		h.syncing = make(chan struct{})
+		signal(h.urgent)
+	}
+	return h.syncing
+}
+
+// takeSync returns the channel of requestSync for the caller to close, or nil.
+func (h *heartbeats) takeSync() chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	requested := h.syncing
+	h.syncing = nil
+	return requested
+}
+
+func (h *heartbeats) freshLocked() bool { return time.Since(h.synced) < 2*reportInterval }
+
+// SyncHeartbeats implements lb.Balancer. Concurrent callers share one report.
+func (b *Balancer) SyncHeartbeats(ctx context.Context) error {
+	synced := b.heartbeats.requestSync()
+	if synced == nil {
+		return nil
+	}
+	if err := b.Decisive(); err != nil {
+		return err
+	}
+	wait(ctx, b, synced)
+	b.heartbeats.mu.Lock()
+	defer b.heartbeats.mu.Unlock()
+	if !b.heartbeats.freshLocked() {
+		return fmt.Errorf("%w: the leader has not sent the heartbeats of the origins", lb.ErrUndecided)
+	}
+	return nil
 }
 
 // Suspect implements lb.Balancer. The leader does the probing.
@@ -115,8 +168,8 @@ func (b *Balancer) Suspect(id lb.OriginID, reason error) {
 func (b *Balancer) reportLoop(ctx context.Context, node Node) {
 	ticker := lb.NewAlignedTicker(reportInterval)
 	defer ticker.Stop()
-	for {
-		b.sendReport(ctx, node)
+	for audited := false; ; {
+		audited = b.sendReport(ctx, node, audited)
 		select {
 		case <-ctx.Done():
 			return
@@ -126,22 +179,32 @@ func (b *Balancer) reportLoop(ctx context.Context, node Node) {
 	}
 }
 
-func (b *Balancer) sendReport(ctx context.Context, node Node) {
+// sendReport lists the publishers during an audit, and returns whether the leader still runs one.
+func (b *Balancer) sendReport(ctx context.Context, node Node, audited bool) bool { //nolint:revive // the state itself, not a mode
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r := b.heartbeats.takeReport(b.config.Holder)
-	if !b.heartbeats.of(auditKey).at.IsZero() {
+	if audited {
 		r.Publishing = b.published()
+	}
+	if synced := b.heartbeats.takeSync(); synced != nil {
+		defer close(synced)
+	} else {
+		r.Brief = b.snapshot.Load().OriginCount() > maxMirrored
 	}
 	var beats map[lb.OriginID]beat
 	if call(ctx, node, requestReport, r, &beats) != nil {
 		b.heartbeats.requeue(r)
-		return
+		return audited
 	}
-	b.heartbeats.merge(beats)
+	_, audited = beats[auditKey]
+	if !r.Brief {
+		b.heartbeats.merge(beats)
+	}
+	return audited
 }
 
-// handleReport returns the last heartbeat of every origin.
+// handleReport returns the last heartbeat of every origin, unless the report is brief.
 func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 	l.leases.renew(r.Holder, time.Now())
 	for id, b := range r.Beats {
@@ -154,6 +217,9 @@ func (l *leader) handleReport(r report) map[lb.OriginID]beat {
 	beats := make(map[lb.OriginID]beat)
 	if l.audit.record(r, time.Now()) {
 		beats[auditKey] = beat{}
+	}
+	if r.Brief {
+		return beats
 	}
 	l.node.View(func(s *fsm.State) {
 		for _, o := range s.Origins() {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"net/http"
@@ -49,11 +50,22 @@ func viewOrigin(o lb.OriginStatus) originView {
 	return v
 }
 
+// syncTimeout allows for a leader on another continent.
+const syncTimeout = 500 * time.Millisecond
+
+// syncHeartbeats precedes a reply with last_seen and load. Without a leader, the reply has the last known.
+func (s *Server) syncHeartbeats(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	_ = s.config.Balancer.SyncHeartbeats(ctx) // a read needs no leader
+}
+
 func (s *Server) listOrigins(r *http.Request) (object, error) {
 	part, err := pageOf(r, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
+	s.syncHeartbeats(r.Context())
 	all := s.config.Balancer.Origins()
 	views, alive := make([]originView, 0, len(all)), 0
 	for _, o := range all {
@@ -66,6 +78,7 @@ func (s *Server) listOrigins(r *http.Request) (object, error) {
 }
 
 func (s *Server) getOrigin(r *http.Request, id lb.OriginID) (object, error) {
+	s.syncHeartbeats(r.Context())
 	o, ok := s.config.Balancer.Origin(id)
 	if !ok {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)

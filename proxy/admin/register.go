@@ -61,11 +61,11 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 	}
 	unchanged, err := s.mayChange(registration.Origin, caller)
 	isOwner := err == nil || hasToken
-	if !isOwner && !s.isBack(registration.Origin) {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), registerTimeout)
 	defer cancel()
+	if !isOwner && !s.isBack(ctx, registration.Origin) {
+		return nil, err
+	}
 	if err = s.config.Balancer.Register(ctx, registration); err != nil {
 		return nil, fmt.Errorf("register %s: %w", beat.Server, err)
 	}
@@ -111,7 +111,10 @@ func (s *Server) mayChange(claimed lb.Origin, caller netip.Addr) (unchanged bool
 // isBack reports whether an origin that was silent for its TTL has returned at the same endpoints.
 // Behind NAT it could not register otherwise: only one process knew its source address, and its new
 // incarnation answers the probes for the old one. An impostor gains no stream by this.
-func (s *Server) isBack(claimed lb.Origin) bool {
+func (s *Server) isBack(ctx context.Context, claimed lb.Origin) bool {
+	if s.config.Balancer.SyncHeartbeats(ctx) != nil { // other peers may have had later heartbeats
+		return false
+	}
 	known, ok := s.config.Balancer.Origin(claimed.ID)
 	lastSeen := known.LastSeen
 	if lastSeen.Before(s.started) { // the previous process may have had later heartbeats

@@ -282,6 +282,55 @@ func TestAnOriginBehindNATComesBackAfterAWhile(t *testing.T) {
 	})
 }
 
+// unsynced is a balancer that learns of other peers' heartbeats only from SyncHeartbeats.
+type unsynced struct {
+	lb.Balancer
+
+	err    error // of SyncHeartbeats
+	synced time.Time
+}
+
+func (u *unsynced) SyncHeartbeats(context.Context) error {
+	if u.err == nil {
+		u.synced = time.Now()
+	}
+	return u.err
+}
+
+func (u *unsynced) Origin(id lb.OriginID) (lb.OriginStatus, bool) {
+	o, ok := u.Balancer.Origin(id)
+	o.LastSeen = u.synced
+	return o, ok
+}
+
+func (u *unsynced) Origins() []lb.OriginStatus {
+	o, _ := u.Origin("v")
+	return []lb.OriginStatus{o}
+}
+
+func TestHeartbeatsAtOtherPeersCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := &unsynced{}
+		a := start(t, func(c *admin.Config) { backend.Balancer, c.Balancer = c.Balancer, backend })
+		if status, text := a.register(heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5"); status != http.StatusOK {
+			t.Fatalf("register = %d %s", status, text)
+		}
+		for _, path := range []string{"/api/v1/origins", "/api/v1/origins/v"} {
+			time.Sleep(time.Minute)
+			_, body := a.call(http.MethodGet, path, "", "127.0.0.1")
+			if text, _ := json.Marshal(body); !strings.Contains(string(text), `"last_seen":"`+time.Now().Format(time.RFC3339)) {
+				t.Errorf("GET %s = %s; want a heartbeat of now", path, text)
+			}
+		}
+		for _, backend.err = range []error{nil, lb.ErrUndecided} {
+			time.Sleep(time.Minute)
+			if status, text := a.register(heartbeat("v", "2", "10.0.0.5", "1935"), "203.0.113.5"); status != http.StatusConflict {
+				t.Errorf("SyncHeartbeats = %v: a takeover got %d %s; want it refused", backend.err, status, text)
+			}
+		}
+	})
+}
+
 func TestAStaticOriginIsNotTakenOver(t *testing.T) {
 	a := start(t, nil)
 	r, err := admin.OriginRules{}.Static(admin.Heartbeat{Server: "v", Service: "static", PID: "0", RTMP: []string{"10.0.0.5:1935"}})

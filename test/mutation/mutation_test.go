@@ -51,7 +51,7 @@ func mutations() map[string]mutation {
 			simulated(), " has copies and the dead origin ",
 		},
 		"a report renews the lease": {
-			"lb/replicated/leases.go", "l.until[h] = now.Add(l.ttl)\n\tfor other", "for other",
+			"lb/replicated/leases.go", "runs[h] = now.Add(l.ttl)\n\tfor other", "for other",
 			simulated(), " though a session is on it: peer lost",
 		},
 	}
