@@ -5,4 +5,8 @@
 //
 //	go test ./test/simulation -seeds 10000    many seeds
 //	go test ./test/simulation -seed 42 -v     one seed, with its trace
+//
+// One test runs a large fleet on hashicorp/raft instead, and counts what its leader sends:
+//
+//	go test ./test/simulation -run LargeFleet -peers 1000 -v
 package simulation

@@ -1,0 +1,192 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"srsx/cluster"
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/replicated"
+)
+
+const (
+	fleetVoters  = 5
+	fleetRegions = 10
+)
+
+// fleet is a large cluster on the fake clock. Unlike a [world], it runs hashicorp/raft, below the real
+// node and balancer. It has no gossip, router or media, and its disks take no time.
+type fleet struct {
+	t     *testing.T
+	net   *fleetNetwork
+	peers []*fleetPeer // the voters first
+}
+
+type fleetPeer struct {
+	*fleetHost
+
+	node     *cluster.Node
+	balancer *replicated.Balancer
+	stop     func()
+}
+
+// startFleet bootstraps a cluster whose peers take turns among ten regions, and waits for a leader.
+// roundTrip is the time between two regions; within one it is a millisecond.
+func startFleet(t *testing.T, peers int, roundTrip time.Duration, multiplier int) *fleet {
+	t.Helper()
+	f := &fleet{t: t, net: &fleetNetwork{hosts: make(map[string]*fleetHost), delay: func(from, to *fleetHost) time.Duration {
+		if from.region == to.region {
+			return time.Millisecond / 2
+		}
+		return roundTrip / 2
+	}}}
+	var servers []cluster.Server
+	for i := range peers {
+		id := fmt.Sprintf("00000000-0000-4000-8000-%012d", i) // as long as a real one
+		f.peers = append(f.peers, &fleetPeer{fleetHost: f.net.add(id, i%fleetRegions)})
+		servers = append(servers, cluster.Server{ID: id, Addr: id, Voter: i < fleetVoters})
+	}
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
+	for _, p := range f.peers {
+		f.start(p, multiplier)
+	}
+	t.Cleanup(func() { f.each(func(_ int, p *fleetPeer) { p.stop() }) })
+	if err := f.peers[0].node.Bootstrap(t.Context(), servers); err != nil {
+		t.Fatal(err)
+	}
+	f.leader()
+	return f
+}
+
+func (f *fleet) start(p *fleetPeer, multiplier int) {
+	f.t.Helper()
+	b := replicated.New(replicated.Config{
+		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: func(context.Context, lb.Origin) error { return nil },
+	})
+	logs := raft.NewInmemCommitTrackingStore()
+	node, err := cluster.Open(f.t.Context(), cluster.Config{
+		ID: p.id, Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore(), Transport: p.fleetHost, RPC: p.fleetHost, Processes: p.fleetHost,
+		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l cluster.Leadership) { b.SetLeader(l.Established) },
+		Multiplier: multiplier, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	running.Go(func() { b.Run(p.life, node) })
+	p.node, p.balancer = node, b
+	p.stop = sync.OnceFunc(func() {
+		p.die()
+		if err := node.Close(); err != nil {
+			f.t.Errorf("close %s: %v", p.id, err)
+		}
+		running.Wait()
+	})
+}
+
+// each calls do for all peers at once.
+func (f *fleet) each(do func(i int, p *fleetPeer)) {
+	var calls sync.WaitGroup
+	for i, p := range f.peers {
+		calls.Go(func() { do(i, p) })
+	}
+	calls.Wait()
+}
+
+// await polls a condition every step, and returns how long it took.
+func (f *fleet) await(what string, step time.Duration, holds func() bool) time.Duration {
+	f.t.Helper()
+	began := time.Now()
+	for ; !holds(); time.Sleep(step) {
+		if time.Since(began) > time.Minute {
+			f.t.Fatalf("not within a minute: %s", what)
+		}
+	}
+	return time.Since(began)
+}
+
+func (f *fleet) leader() *fleetPeer {
+	f.t.Helper()
+	i := -1
+	f.await("a leader", time.Millisecond, func() bool {
+		i = slices.IndexFunc(f.peers[:fleetVoters], func(p *fleetPeer) bool { return p.life.Err() == nil && p.balancer.Leads() })
+		return i >= 0
+	})
+	return f.peers[i]
+}
+
+// register adds origins, each with one heartbeat.
+func (f *fleet) register(origins int) {
+	f.t.Helper()
+	leader := f.leader()
+	var calls sync.WaitGroup
+	for i := range origins {
+		calls.Go(func() {
+			id := fmt.Sprintf("origin-%04d", i)
+			err := leader.balancer.Register(f.t.Context(), lb.Registration{Load: &lb.Load{CPUPercent: 50}, Origin: lb.Origin{
+				ID: lb.OriginID(id), Incarnation: lb.Incarnation{Server: id, Service: "service", PID: "1"}, IP: "192.0.2.1", Weight: 100,
+				Endpoints: lb.Endpoints{RTMP: []string{"192.0.2.1:1935"}},
+			}})
+			if err != nil {
+				f.t.Errorf("register %s: %v", id, err)
+			}
+		})
+	}
+	calls.Wait()
+}
+
+func fleetStream(name string) lb.Stream {
+	return lb.Stream{VHost: fsm.DefaultVHost, App: "live", Name: name}
+}
+
+// publish places a new stream at a peer and returns how long that took.
+func (f *fleet) publish(at *fleetPeer, name string) time.Duration {
+	ctx, cancel := context.WithTimeout(f.t.Context(), 30*time.Second)
+	defer cancel()
+	began := time.Now()
+	if _, err := at.balancer.Acquire(ctx, lb.Want{Stream: fleetStream(name), Protocol: lb.RTMP, Publish: true}); err != nil {
+		f.t.Errorf("publish %s at %s: %v", name, at.id, err)
+	}
+	return time.Since(began)
+}
+
+// awaitKnown returns how long it takes until all running peers know the streams.
+func (f *fleet) awaitKnown(names ...string) time.Duration {
+	f.t.Helper()
+	waiting := slices.Clone(f.peers)
+	return f.await("all peers know the streams", 5*time.Millisecond, func() bool {
+		waiting = slices.DeleteFunc(waiting, func(p *fleetPeer) bool {
+			return p.life.Err() != nil || !slices.ContainsFunc(names, func(name string) bool {
+				_, _, known := p.balancer.Lookup(fleetStream(name))
+				return !known
+			})
+		})
+		return len(waiting) == 0
+	})
+}
+
+// sentDuring returns what the leader and the busiest other peer send while run runs.
+func (f *fleet) sentDuring(run func()) (leader, other traffic) {
+	leads, before := f.leader(), make([]traffic, len(f.peers))
+	for i, p := range f.peers {
+		before[i] = p.sent()
+	}
+	run()
+	for i, p := range f.peers {
+		sent := traffic{p.sent().messages - before[i].messages, p.sent().bytes - before[i].bytes}
+		if p == leads {
+			leader = sent
+		} else {
+			other = traffic{max(other.messages, sent.messages), max(other.bytes, sent.bytes)}
+		}
+	}
+	return leader, other
+}
