@@ -108,8 +108,8 @@ soak: ## a cluster for an hour, or SOAK=10m; writes docs/reliability.md, and hea
 fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
 
-bench: build ## the figures of a cluster and of the relays, into docs/performance.md, then micro-benchmarks
-	go test -run '^$$' -bench . -timeout 2h ./test/bench -page $(CURDIR)/docs/performance.md
+bench: build ## the figures of a cluster and of the relays, into docs/performance.md and docs/scale.md, then micro-benchmarks
+	go test -run '^$$' -bench . -timeout 2h ./test/bench -page $(CURDIR)/docs/performance.md -scale-page $(CURDIR)/docs/scale.md
 	$(MAKE) bench-micro
 
 MICRO := test/artifacts/bench.txt

@@ -37,7 +37,8 @@ func (p *Peer) system() string {
 	if p.Host == nil {
 		return p.System
 	}
-	return "127.0.0.1:12025"
+	_, port, _ := net.SplitHostPort(p.System)
+	return net.JoinHostPort("127.0.0.1", port)
 }
 
 // client dials from the peer's own host. Keep-alive is off, because an idle connection would count

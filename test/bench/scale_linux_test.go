@@ -1,0 +1,85 @@
+package bench
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+)
+
+var (
+	scalePage   = flag.String("scale-page", "", "Markdown file into which BenchmarkScale writes its tables")
+	scaleBinary = flag.String("scale-binary", "", "srsx that BenchmarkScale runs as processes; default: this checkout")
+)
+
+// scaleTable is the result of one experiment. Its title names its marks in the page.
+type scaleTable struct {
+	title   string
+	columns []string
+	rows    []table.Row
+}
+
+func (t *scaleTable) add(what, format string, args ...any) {
+	row := table.Row{what, fmt.Sprintf(format, args...)}
+	t.rows = append(t.rows, row)
+	fmt.Printf("%s: %s\n", row...) // an experiment takes a minute or more
+}
+
+func (t *scaleTable) markdown() string {
+	w := table.NewWriter()
+	header := table.Row{t.title}
+	for _, column := range t.columns {
+		header = append(header, column)
+	}
+	w.AppendHeader(header)
+	w.AppendRows(t.rows)
+	return w.RenderMarkdown()
+}
+
+// BenchmarkScale runs the experiments of docs/scale.md, once each, whatever -benchtime says.
+func BenchmarkScale(b *testing.B) {
+	for _, experiment := range []struct {
+		name, title string
+		measure     func(*testing.B, *scaleTable)
+	}{
+		{"processes", "100 processes", onOneHost},
+		{"regions", "ten regions", inRegions},
+		{"simulated", "simulated fleets", simulated},
+	} {
+		b.Run(experiment.name, func(b *testing.B) {
+			t, load := &scaleTable{title: experiment.title, columns: []string{"measured"}}, loadAverage()
+			experiment.measure(b, t)
+			fmt.Printf("\n%s\n\n", t.markdown())
+			b.ReportMetric(0, "ns/op") // results are in the table
+			if *scalePage == "" || b.Failed() {
+				return
+			}
+			if err := t.write(*scalePage, hardware(load)); err != nil {
+				b.Error("not written:", err)
+			}
+		})
+	}
+}
+
+// write puts the table and a line about the machine between their marks; see [relayTable.write].
+func (t *scaleTable) write(file, on string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	whole, err := between(string(text), "<!-- make bench writes: "+t.title+" -->\n", "<!-- until here -->", t.markdown()+"\n\n"+on)
+	if err != nil {
+		return fmt.Errorf("%s: %w", t.title, err)
+	}
+	return os.WriteFile(file, []byte(whole), 0o644) //nolint:gosec // documentation is public
+}
+
+// hardware is [machine] without the versions of other relays.
+func hardware(loadBefore string) string {
+	return fmt.Sprintf("%s, %d processors (%s), %s, %s; load average %s before, %s after.", time.Now().UTC().Format(time.DateOnly),
+		runtime.NumCPU(), firstMatch("/proc/cpuinfo", "model name"), firstLine("uname", "-sr"), runtime.Version(), loadBefore, loadAverage())
+}

@@ -1,0 +1,163 @@
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/test/mediatest"
+	"srsx/test/netns"
+	"srsx/test/origintest"
+	"srsx/test/peertest"
+)
+
+const (
+	// controlPeers may vote and have no clients. Five of them do vote.
+	controlPeers = 7
+	fleetOrigins = 20
+	fleetTimeout = 2 * time.Minute
+)
+
+// largeFleet is a cluster of real processes: the control peers, then proxies and edges that do not vote.
+type largeFleet struct {
+	regions                 []*netns.Host // empty: all run on this machine
+	control, proxies, edges []*peertest.Peer
+	seeds                   []string
+}
+
+func (f *largeFleet) peers() []*peertest.Peer { return slices.Concat(f.control, f.proxies, f.edges) }
+
+// place returns where the peer with a number runs. The regions take turns.
+func (f *largeFleet) place(b *testing.B, number int) peertest.Options {
+	b.Helper()
+	o := peertest.Options{Binary: *scaleBinary, Node: fmt.Sprintf("peer%03d", number), Ports: peertest.FreePorts(b), NotReady: true}
+	if number >= controlPeers {
+		o.Env = []string{"GOMAXPROCS=1"} // idle threads that look for work would take the shared processors
+		o.DataDir = inMemory(b)
+	}
+	if len(f.regions) == 0 {
+		return o
+	}
+	host, p := f.regions[number%len(f.regions)], o.Ports
+	o.Host, o.Flags = host, []string{"-advertise", host.IP(), "-raft-multiplier", "3"}
+	for name, addr := range map[string]*string{
+		"-rtmp": &p.RTMP, "-http": &p.HTTP, "-api": &p.API, "-rtc": &p.RTC, "-srt": &p.SRT,
+		"-system-api": &p.System, "-cluster": &p.Cluster, "-gossip": &p.Gossip,
+	} {
+		_, port, _ := net.SplitHostPort(*addr)
+		*addr, o.Flags = net.JoinHostPort(host.IP(), port), append(o.Flags, name, ":"+port)
+	}
+	return o
+}
+
+// inMemory returns a temporary folder without a disk. Each peer syncs every entry, which would
+// saturate the one disk that they share here. The voters, whose writes a commit waits for, use that disk.
+func inMemory(b *testing.B) string {
+	b.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "srsx-bench-") //nolint:usetesting // b.TempDir is on the disk
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+func (f *largeFleet) start(b *testing.B, o peertest.Options, flags ...string) *peertest.Peer {
+	b.Helper()
+	o.Flags = slices.Concat(o.Flags, flags, []string{"-retry-join", strings.Join(f.seeds, ",")})
+	return peertest.Start(b, o)
+}
+
+// found starts the control peers and waits until they are a cluster.
+func (f *largeFleet) found(b *testing.B) {
+	b.Helper()
+	places := make([]peertest.Options, controlPeers)
+	for i := range places {
+		places[i] = f.place(b, i)
+		f.seeds = append(f.seeds, places[i].Ports.Gossip)
+	}
+	for _, o := range places {
+		f.control = append(f.control, f.start(b, o, "-role", "edge", "-bootstrap-expect", strconv.Itoa(controlPeers)))
+	}
+	f.awaitReady(b)
+}
+
+// grow starts the proxies and edges at once, and waits until all are ready members.
+func (f *largeFleet) grow(b *testing.B, proxies, edges int) {
+	b.Helper()
+	for i := range proxies {
+		f.proxies = append(f.proxies, f.start(b, f.place(b, controlPeers+i), "-non-voter"))
+	}
+	for i := range edges {
+		f.edges = append(f.edges, f.start(b, f.place(b, controlPeers+proxies+i), "-non-voter", "-role", "edge"))
+	}
+	f.awaitReady(b)
+}
+
+// awaitReady polls slowly, because the peers need the processors.
+func (f *largeFleet) awaitReady(b *testing.B) {
+	b.Helper()
+	deadline := time.Now().Add(fleetTimeout)
+	for _, p := range f.peers() {
+		for {
+			status, body, err := p.Try(b.Context(), http.MethodGet, "/readyz", nil)
+			if err == nil && status == http.StatusOK {
+				break
+			}
+			if time.Now().After(deadline) {
+				b.Fatalf("%s is not ready after %v: %d %s %v", p.Node, fleetTimeout, status, body, err)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+}
+
+// startOrigins gives each of the first proxies an origin in its region, which registers there.
+func (f *largeFleet) startOrigins(b *testing.B) {
+	b.Helper()
+	for i := range fleetOrigins {
+		p := f.proxies[i%len(f.proxies)]
+		config := origintest.Config{Register: p.Register()}
+		if host, ok := p.Host.(*netns.Host); ok {
+			config.Host = host
+		}
+		origintest.Start(b, config)
+	}
+	f.control[0].AwaitOrigins(b, fleetOrigins)
+}
+
+// leader waits until a running control peer says that it leads.
+func (f *largeFleet) leader(b *testing.B) (leader *peertest.Peer) {
+	b.Helper()
+	peertest.Eventually(b, fleetTimeout, "a leader", func() bool {
+		for _, leader = range f.control {
+			if leaderAt(b.Context(), leader) == leader.Node {
+				return true
+			}
+		}
+		return false
+	})
+	return leader
+}
+
+// leaderAt returns the name of the leader that a peer follows, or "".
+func leaderAt(ctx context.Context, p *peertest.Peer) string {
+	var reply struct{ Data struct{ Leader string } }
+	if _, body, err := p.Try(ctx, http.MethodGet, "/api/v1/status/leader", nil); err != nil || json.Unmarshal(body, &reply) != nil {
+		return ""
+	}
+	return reply.Data.Leader
+}
+
+// clientOf returns the target of a client in a peer's own region.
+func clientOf(p *peertest.Peer) mediatest.Target {
+	return mediatest.Target{Addr: p.RTMP, App: "live", From: p.Host}
+}
