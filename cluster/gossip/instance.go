@@ -40,7 +40,7 @@ func (g *Gossip) start(address string, advertise netip.Addr, e Encryption) (_ ne
 	mc.Keyring, mc.GossipVerifyOutgoing, mc.GossipVerifyIncoming = e.Keyring, !e.SendPlain, !e.AcceptPlain
 	mc.Logger = memberlistLogger(g.log)
 	mc.DeadNodeReclaimTime = time.Millisecond // ids are unique, so a failed peer may move at once
-	mc.EnableCompression = false              // LZW costs more than all other work on a packet; compressed ones are still read
+	mc.EnableCompression = false              // LZW sets up its tables for each small packet; compressed ones are still read
 	d := delegate{g, list}
 	mc.Delegate, mc.Events, mc.Alive, mc.Merge, mc.Conflict = d, d, d, d, d
 	if g.cfg.tune != nil {
