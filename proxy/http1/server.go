@@ -18,6 +18,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 )
 
 // Handler serves the request that it was routed for.
@@ -68,7 +69,9 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
 	defer StartSweep(s.sweep)()
 
-	err := s.accept(ctx, ln)
+	workers := listen.NewWorkers(func(conn net.Conn) { newClientConn(ctx, s, conn).run() })
+	defer workers.Close()
+	err := s.accept(ln, workers)
 	s.draining.Store(true)
 	s.sweep(time.Now())
 	s.open.Wait()
@@ -78,7 +81,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	return err
 }
 
-func (s *Server) accept(ctx context.Context, ln net.Listener) error {
+func (s *Server) accept(ln net.Listener, workers *listen.Workers) error {
 	defer ln.Close()
 	for {
 		conn, err := ln.Accept()
@@ -86,7 +89,7 @@ func (s *Server) accept(ctx context.Context, ln net.Listener) error {
 			return err
 		}
 		s.open.Add(1)
-		go newClientConn(ctx, s, conn).run()
+		workers.Go(conn)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/identify"
+	"srsx/proxy/listen"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -71,8 +72,9 @@ func NewServer(config Config) *Server {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	next := make(chan net.Conn)
-	defer close(next)
+	onClose := clients.Done
+	workers := listen.NewWorkers(func(conn net.Conn) { s.serve(ctx, conn, onClose) })
+	defer workers.Close()
 	for {
 		conn, err := ln.Accept()
 		if err != nil {
@@ -82,24 +84,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 			return err
 		}
 		clients.Add(1)
-		select {
-		case next <- conn:
-		default:
-			clients.Go(func() { s.work(ctx, conn, next, clients.Done) })
-		}
-	}
-}
-
-// work serves clients until it is idle for a second. Reusing its grown stack saves 10 % of the cost
-// of a connect.
-func (s *Server) work(ctx context.Context, conn net.Conn, next <-chan net.Conn, onClose func()) {
-	for more := true; more; {
-		s.serve(ctx, conn, onClose)
-		select {
-		case conn, more = <-next:
-		case <-time.After(time.Second):
-			more = false
-		}
+		workers.Go(conn)
 	}
 }
 
