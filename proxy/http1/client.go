@@ -66,7 +66,7 @@ type Client struct {
 type OriginRequest struct {
 	http.Request
 
-	Timeout time.Duration // for the response's head, and for each 16 KB of its body
+	Timeout time.Duration // for the response's head, and for each 16 KB of its body; not for Stream
 	// Origin, if set, shortens that timeout to a second while the origin is down.
 	Origin lb.OriginID
 
@@ -167,11 +167,12 @@ func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDial, err)
 	}
+	_ = conn.SetReadDeadline(time.Now().Add(checkInterval)) // the read fails too
 	return newOriginConn(c, conn, addr).roundTrip(ctx, r)
 }
 
 // Stream requests an endless body from the session's origin, on a connection of its own that
-// closes when ctx ends. Only the body of an error has a timeout: a stream may pause.
+// closes when ctx ends. It has no other timeout: a stream may start late, and may pause.
 func (c *Client) Stream(ctx context.Context, session proxy.Session, r *OriginRequest) (*Response, error) {
 	dialed, err := session.Dial(ctx)
 	if err != nil {
@@ -185,12 +186,8 @@ func (c *Client) Stream(ctx context.Context, session proxy.Session, r *OriginReq
 	}
 	conn := newOriginConn(c, dialed, addr)
 	conn.unwatch = context.AfterFunc(ctx, func() { _ = dialed.Close() })
-	response, err := conn.roundTrip(ctx, r)
-	if err == nil && response.Status < http.StatusMultipleChoices {
-		conn.endless = true
-		_ = conn.SetDeadline(time.Time{}) // the next read fails too
-	}
-	return response, err
+	conn.endless = true
+	return conn.roundTrip(ctx, r)
 }
 
 func (c *Client) takeIdle(addr string) *originConn {

@@ -22,6 +22,9 @@ import (
 	"srsx/proxy/tlsconn"
 )
 
+// minSpace is the least room for a read from a client, in bytes.
+const minSpace = 2 << 10
+
 type connState int
 
 const (
@@ -80,6 +83,9 @@ func (c *clientConn) run() {
 	}
 	stop := context.AfterFunc(c.ctx, func() { _ = c.Close() })
 	s.conns.Store(c, nil)
+	input, _ := s.inputs.Get().(*[minSpace]byte)
+	c.in = input[:0]
+	defer s.inputs.Put(input)
 	c.readRequests()
 	s.conns.Delete(c)
 	stop()
@@ -141,7 +147,6 @@ func (c *clientConn) readSocket(fd uintptr) (done bool) {
 
 // space returns the free part of the input buffer.
 func (c *clientConn) space() []byte {
-	const minSpace = 2 << 10
 	if len(c.in) == 0 && cap(c.in) > minSpace {
 		c.in = nil // it grew for a long head
 	}

@@ -31,7 +31,7 @@ type originConn struct {
 	socket  syscall.RawConn // nil: not TCP, and never pooled
 	in      *bufio.Reader
 	reused  bool
-	endless bool        // reads have no timeout
+	endless bool        // reads and writes have no timeout
 	unwatch func() bool // stops closing with a context; may be nil
 
 	ctx      context.Context //nolint:containedctx // of the current request
@@ -52,7 +52,6 @@ func newOriginConn(client *Client, conn net.Conn, addr string) *originConn {
 	}
 	c.in.Reset(c)
 	c.call.callback = c.call.step
-	_ = c.SetReadDeadline(time.Now().Add(checkInterval)) // the read fails too
 	return c
 }
 
@@ -68,7 +67,10 @@ func (c *originConn) roundTrip(ctx context.Context, r *OriginRequest) (response 
 	c.ctx, c.timeLeft, c.origin = ctx, r.Timeout, r.Origin
 	if c.reused && len(r.wire) <= originBuffer {
 		c.call.request = r.wire // the first read sends it
-	} else if err = c.SetWriteDeadline(time.Now().Add(r.Timeout)); err == nil {
+	} else {
+		if !c.endless {
+			_ = c.SetWriteDeadline(time.Now().Add(r.Timeout)) // the write fails too
+		}
 		if _, err = c.Write(r.wire); errors.Is(err, os.ErrDeadlineExceeded) {
 			err = ErrTimeout
 		}

@@ -2,7 +2,6 @@ package http1
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"io"
 	"net"
@@ -187,15 +186,19 @@ func (r *Response) Close() {
 	}
 }
 
-// Detach takes the connection from a response of [Client.Stream], with the bytes that were read
-// beyond the head. They are still framed as the origin sent them.
-func (r *Response) Detach() (conn net.Conn, buffered []byte) {
+// Buffered returns the bytes that were read beyond the head, at most 4 KB, still framed as the origin
+// sent them. They are valid until the next call of another method.
+func (r *Response) Buffered() []byte {
+	buffered, _ := r.conn.in.Peek(r.conn.in.Buffered())
+	return buffered
+}
+
+// Detach takes the connection from a response of [Client.Stream]. It drops [Response.Buffered].
+func (r *Response) Detach() net.Conn {
 	c := r.conn
 	r.conn = nil
 	c.unwatch()
-	buffered, _ = c.in.Peek(c.in.Buffered())
-	buffered = bytes.Clone(buffered)
 	c.in.Reset(nil)
 	c.client.readers.Put(c.in)
-	return c.Conn, buffered
+	return c.Conn
 }

@@ -56,6 +56,7 @@ type Server struct {
 
 	refusals *proxy.RefusalLog
 	writers  sync.Pool      // of *Writer
+	inputs   sync.Pool      // of *[minSpace]byte
 	conns    sync.Map       // set of *clientConn, without hijacked ones
 	open     sync.WaitGroup // counts connections, with hijacked ones
 	draining atomic.Bool    // the listener is closed
@@ -66,6 +67,7 @@ type Server struct {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	s.refusals = proxy.NewRefusalLog(s.Log, "http")
 	s.writers.New = func() any { return new(Writer) }
+	s.inputs.New = func() any { return new([minSpace]byte) }
 	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
 	defer StartSweep(s.sweep)()
 

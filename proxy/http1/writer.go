@@ -213,6 +213,15 @@ func (w *Writer) StreamHead(chunked bool) []byte {
 	return w.appendHead(nil)
 }
 
+// StartStream sends [Writer.StreamHead] and the buffered body in one write. That body must be framed
+// already, and shorter than 32 KB. The hijacker notices if the client is gone.
+func (w *Writer) StartStream(chunked bool) {
+	w.chunked, w.last = chunked, true
+	w.wire = append(w.appendHead(w.wire[:0]), w.body...)
+	w.conn.extendWriteDeadline()
+	_, _ = w.conn.Write(w.wire)
+}
+
 // Standard adapts w for a handler of net/http.
 func (w *Writer) Standard() http.ResponseWriter {
 	header := make(http.Header, len(w.Header))

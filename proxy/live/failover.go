@@ -1,6 +1,7 @@
 package live
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -66,7 +67,10 @@ func (v *viewer) open(session proxy.Session, delay time.Duration) *upstream {
 			if err != nil {
 				v.upstreamEnded(u, err) //nolint:contextcheck // the session has its own context
 			} else if ctx.Err() == nil {
-				v.attach(u, detach(response)) //nolint:contextcheck // the session has its own context
+				u.begin(v.ext, response)
+				buffered := bytes.Clone(response.Buffered())
+				v.attach(u, response.Detach()) //nolint:contextcheck // the session has its own context
+				v.receive(u, buffered)         //nolint:contextcheck // as above
 			}
 		})
 	})

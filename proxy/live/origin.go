@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"net/http"
 	"net/url"
 	"time"
@@ -19,14 +18,20 @@ import (
 // apart: the viewer of a healthy origin keeps waiting, or gets [proxy.ErrRefused].
 func openStream(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
 	ctx, abort := context.WithCancelCause(ctx) // otherwise it ends with the session
-	waiting, answered := context.WithCancel(ctx)
-	defer answered()
+	return openAbortable(ctx, abort, client, session, request)
+}
+
+// openAbortable is [openStream] for a caller that has a context for this request alone. abort cancels it.
+func openAbortable(
+	ctx context.Context, abort context.CancelCauseFunc, client *http1.Client, session proxy.Session, request *http1.OriginRequest,
+) (*http1.Response, error) {
+	answered := make(chan struct{})
+	defer close(answered)
 	defer time.AfterFunc(client.Timeout/2, func() {
-		if hangs(waiting, client, session) {
+		if hangs(ctx, answered, client, session) {
 			abort(http1.ErrTimeout)
 		}
 	}).Stop()
-	request.Timeout = math.MaxInt64
 	response, err := client.Stream(ctx, session, request)
 	switch {
 	case err == nil && response.Status >= http.StatusMultipleChoices:
@@ -39,8 +44,14 @@ func openStream(ctx context.Context, client *http1.Client, session proxy.Session
 	return response, err
 }
 
-// hangs checks the origin until it fails or ctx ends.
-func hangs(ctx context.Context, client *http1.Client, session proxy.Session) bool {
+// hangs checks the origin until it fails, answered is closed or ctx ends.
+func hangs(ctx context.Context, answered <-chan struct{}, client *http1.Client, session proxy.Session) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		<-answered
+		cancel()
+	}()
 	for healthy := true; healthy; {
 		next := time.After(client.Timeout / 2) // an origin without that path still gets the whole timeout
 		healthy = isHealthy(ctx, client, session)

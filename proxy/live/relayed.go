@@ -31,8 +31,9 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		v := &viewer{server: s, session: session, request: request.Encoded(), ext: ext}
 		v.out.chunked = response.Chunked && r.ProtoAtLeast(1, 1)
 		w.Header = response.AppendHeader(w.Header)
-		head, first := w.StreamHead(v.out.chunked), detach(response)
-		w.Hijack(func(client net.Conn, done func()) { v.start(client, head, first, done) })
+		bodyErr := v.sendHead(w, response)
+		origin := response.Detach()
+		w.Hijack(func(client net.Conn, done func()) { v.start(client, origin, bodyErr, done) })
 	default:
 		w.Session = session
 		if err = w.Relay(response); err != nil {
@@ -58,7 +59,7 @@ func (s *Server) openFirst(session proxy.Session, request *http1.OriginRequest) 
 				}
 			}()
 		})
-		if response, err = openStream(ctx, s.Client, session, request); err == nil {
+		if response, err = openAbortable(ctx, cancel, s.Client, session, request); err == nil {
 			return response, cancel, nil
 		}
 		cancel(nil)
@@ -67,16 +68,4 @@ func (s *Server) openFirst(session proxy.Session, request *http1.OriginRequest) 
 			return nil, nil, err
 		}
 	}
-}
-
-// detached is the connection of a response whose head has been read.
-type detached struct {
-	conn     net.Conn
-	buffered []byte
-	chunked  bool
-}
-
-func detach(response *http1.Response) detached {
-	conn, buffered := response.Detach()
-	return detached{conn, buffered, response.Chunked}
 }

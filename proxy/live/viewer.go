@@ -13,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/http1"
 	"srsx/proxy/listen"
 	"srsx/proxy/relay"
 )
@@ -64,11 +65,21 @@ func (v *viewer) locked(f func()) {
 	}
 }
 
-func (v *viewer) start(client net.Conn, head []byte, first detached, done func()) {
-	// The head goes first, since the session may be over already. The socket notices if the client
-	// is gone.
-	_ = client.SetWriteDeadline(time.Now().Add(v.server.WriteTimeout))
-	_, _ = client.Write(head)
+// sendHead answers the player before the engine has its socket, since the session may be over already.
+// Media that came with the origin's head shares the write. The error is that of [output.forward].
+func (v *viewer) sendHead(w *http1.Writer, response *http1.Response) error {
+	v.first.begin(v.ext, response)
+	v.out.write = func(b []byte) {
+		v.session.Count(0, int64(len(b)))
+		_, _ = w.Write(b) // only buffers so few bytes
+	}
+	err := v.out.forward(&v.first.body, response.Buffered())
+	w.StartStream(v.out.chunked)
+	return err
+}
+
+// start hands both connections to the engine. bodyErr is the result of sendHead.
+func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 	ctx, slot := v.session.Context(), listen.SlotOf(client)
 	v.release = func() {
 		slot.Release()
@@ -83,21 +94,25 @@ func (v *viewer) start(client net.Conn, head []byte, first detached, done func()
 		})
 		v.client.SetReading(true)
 		v.out.write, v.current = v.write, &v.first
-		v.attach(v.current, first)
+		v.attach(v.current, origin)
+		v.afterOutput(bodyErr)
 	})
 	v.session.Watch(func() { go v.locked(v.retarget) })
 	context.AfterFunc(ctx, func() { v.locked(func() { v.abort(context.Cause(ctx)) }) }) //nolint:contextcheck // the session has its own context
 }
 
-func (v *viewer) attach(u *upstream, response detached) {
-	u.chunked = response.chunked
-	u.splitAs(v.ext)
-	u.socket = v.server.Engine.Attach(response.conn, relay.SocketConfig{
+// begin prepares for the body of a response.
+func (u *upstream) begin(ext string, response *http1.Response) {
+	u.chunked = response.Chunked
+	u.splitAs(ext)
+}
+
+func (v *viewer) attach(u *upstream, conn net.Conn) {
+	u.socket = v.server.Engine.Attach(conn, relay.SocketConfig{
 		OnRead:  func(b []byte) { v.locked(func() { v.receive(u, b) }) },
 		OnError: func(end relay.End) { v.locked(func() { v.upstreamEnded(u, end.Err) }) },
 	})
 	u.socket.SetReading(true)
-	v.receive(u, response.buffered)
 }
 
 func (v *viewer) receive(u *upstream, b []byte) {

@@ -44,6 +44,8 @@ func (r *route) Targets() proxy.Targets {
 			return nil
 		}
 		return proxy.Targets{own}
+	case len(p.Copies) == 0 && primary.ID == own.Origin.ID && !r.isLost(&own.Origin): // the usual case
+		return proxy.Targets{own}
 	}
 	all := r.upstream.originsOf(&p, primary)
 	for i := range all {
@@ -125,9 +127,13 @@ func spreads(req *proxy.Request) bool { return !req.Publish && req.Kind != "hls"
 // endIfDisplaced cancels a session that an event ends, or that would have to move and cannot.
 func (r *route) endIfDisplaced(event lb.Event) {
 	lease, _ := r.Lease()
+	reason := endReason(lease, event)
+	if reason == nil && r.Request.Movable {
+		return
+	}
 	p, _, placed := r.upstream.Balancer().Lookup(r.Request.Stream)
 	survives := placed && p.Generation == lease.Placement.Generation
-	switch reason := endReason(lease, event); {
+	switch {
 	case errors.Is(reason, proxy.ErrMoved) && r.Request.Movable && !r.Request.Publish:
 		r.mu.Lock()
 		r.movedFrom = lease.Placement.Generation
