@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"srsx/lb"
 )
@@ -34,6 +35,10 @@ const (
 	// the overlap, then closes it and calls Left.
 	Leaving
 )
+
+// PlayersFirst is how long the repair of a lost copy waits while another copy works. Declaring the
+// origin down and making new copies take processor time that its players need more urgently.
+const PlayersFirst = 100 * time.Millisecond
 
 // Target is an origin that a session should be connected to.
 type Target struct {

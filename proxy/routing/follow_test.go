@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -214,11 +215,65 @@ func TestPlayersSpreadOverCopiesAndSurviveOne(t *testing.T) {
 		began := time.Now()
 		for _, c := range []*client{byOrigin[first], publisher} {
 			requireErr(t, "Recover", c.closedByOrigin(), nil)
-			if c.Origin().ID != second.ID || time.Since(began) > 20*time.Millisecond {
+			if c.Origin().ID != second.ID || time.Since(began) > 0 {
 				t.Errorf("at %s after %s; want the copy at once", c.Origin().ID, time.Since(began))
 			}
 		}
 		publisher.target(t, proxy.Joining)
+	})
+}
+
+func TestPlayersTakeTheCopyBeforeTheOriginIsDeclaredDown(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		publisher.Joined(publisher.target(t, proxy.Joining), nil)
+		synctest.Wait()
+		player := f.player()
+		time.Sleep(300 * time.Millisecond) // between two periodic checks
+		dead := player.Origin().ID
+		isDown := func() bool {
+			synctest.Wait()
+			status, _ := f.balancer.Origin(dead)
+			return status.State == lb.Down
+		}
+		f.inflict(kill, dead)
+		requireErr(t, "Recover", player.closedByOrigin(), nil)
+		if player.Origin().ID == dead || isDown() {
+			t.Errorf("player at %s, %s is down: %t; want the player to move first", player.Origin().ID, dead, isDown())
+		}
+		if time.Sleep(proxy.PlayersFirst); !isDown() {
+			t.Errorf("%s is still up after %s", dead, proxy.PlayersFirst)
+		}
+	})
+}
+
+// flickering hides the copies from one lookup, as when a dead origin loses its copy and gets a new one.
+type flickering struct {
+	lb.Balancer
+	hide atomic.Bool
+}
+
+func (b *flickering) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
+	p, primary, placed := b.Balancer.Lookup(s)
+	if b.hide.Swap(false) {
+		p.Copies = nil
+	}
+	return p, primary, placed
+}
+
+func TestCopyThatComesBackIsNoKick(t *testing.T) {
+	withFleet(t, 2, func(t *testing.T, f *fleet) {
+		t.Helper()
+		publisher := f.publisher()
+		second := publisher.target(t, proxy.Joining)
+		publisher.Joined(second, nil)
+		time.Sleep(300 * time.Millisecond) // between two periodic checks
+		balancer := &flickering{Balancer: f.balancer}
+		f.router.SetBalancer(balancer)
+		f.inflict(kill, second.ID)
+		balancer.hide.Store(true)
+		requireErr(t, "Recover", publisher.Recover(t.Context(), second, io.EOF), nil)
 	})
 }
 

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy"
 )
 
 const (
-	// checkDelay batches the sessions of a dying origin, and lets it close its last socket.
+	// checkDelay batches the sessions of a dying origin, and lets it close its last socket. A round
+	// starts sooner once the origin has shown a failure.
 	checkDelay   = 10 * time.Millisecond
 	checkTimeout = 2 * time.Second
 	// failureMemory is how long a failure explains the end of a connection that is older than it.
@@ -127,15 +129,34 @@ func (h *health) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth
 	if state.next == nil {
 		state.next = make(chan struct{})
 		state.rounds++
-		origin := *o
-		time.AfterFunc(checkDelay, func() { h.round(context.WithoutCancel(ctx), &origin, state) })
+		go h.round(context.WithoutCancel(ctx), new(*o), state, time.Now())
 	}
 	return state
 }
 
-func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth) {
+// awaitRound waits until checkDelay after a round was scheduled, or until the origin shows a failure.
+// The caller has filled state.running.
+func (h *health) awaitRound(state *originHealth, scheduled time.Time) {
+	h.mu.Lock()
+	failed, asked := state.failing && !state.failedAt.Before(scheduled), state.asked
+	h.mu.Unlock()
+	if failed {
+		return
+	}
+	var witnessClosed <-chan struct{}
+	if asked && state.witness != nil { // a periodic round waits, so that sessions can still ask
+		witnessClosed = state.witness.closed
+	}
+	select {
+	case <-witnessClosed:
+	case <-time.After(checkDelay - time.Since(scheduled)):
+	}
+}
+
+func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth, scheduled time.Time) {
 	state.running <- struct{}{}
 	defer func() { <-state.running }()
+	h.awaitRound(state, scheduled)
 	h.mu.Lock()
 	defer close(state.next)
 	asked := state.asked
@@ -153,7 +174,11 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth) {
 		restarted, state.maxAge = false, lived*2/3
 	}
 	if early.Stop() && err != nil && state.answered {
-		h.suspect(o.ID, err)
+		var delay time.Duration
+		if asked { // a session that needs the balancer's verdict reports the origin itself
+			delay = proxy.PlayersFirst
+		}
+		time.AfterFunc(delay, func() { h.suspect(o.ID, err) })
 	}
 	state.answered = state.answered || err == nil
 

@@ -71,8 +71,11 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 		return role == proxy.Live || role == proxy.Joining
 	}
 	failing, failedAt := s.upstream.health.status(from)
+	if failedAt.After(s.connected()) {
+		return failover, true
+	}
 	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
-	if wasWanted && !failedAt.After(s.connected()) {
+	if wasWanted {
 		if netErr, ok := errors.AsType[net.Error](cause); ok && netErr.Timeout() ||
 			errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
 			return failover, true
@@ -105,10 +108,11 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 		s.upstream.Balancer().FeedEnded(lease, from.ID, proxy.ErrOriginLost)
 	}
 	for ctx.Err() == nil {
-		if s.upstream.isFailing(from) {
+		switched := s.switchToCopy(from.ID)
+		if (!switched || s.Request.Publish) && s.upstream.isFailing(from) { // see proxy.PlayersFirst
 			s.upstream.Balancer().Suspect(from.ID, errBroken)
 		}
-		if s.switchToCopy(from.ID) {
+		if switched {
 			return nil
 		}
 		s.leaseMu.Lock()

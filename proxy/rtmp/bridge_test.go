@@ -11,6 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/listen"
 	"srsx/proxy/routing"
 	"srsx/proxy/rtmp"
@@ -126,6 +127,25 @@ func TestHungCopyDoesNotStallTheOther(t *testing.T) {
 		}
 	}
 	s.step()
+	s.requireQuietEncoder()
+}
+
+func TestLostCopyIsRepairedAfterItsPlayersHaveMoved(t *testing.T) {
+	t.Parallel()
+	s := newShow(t, variant{}, routing.Config{})
+	own, other := s.placed()
+	isLive := func(id lb.OriginID) bool {
+		p, _, _ := s.Balancer.Lookup(showStream)
+		return p.StateOn(id) == lb.Live
+	}
+	s.Balancer.SetPolicy(fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/*", Copies: 2}}})
+	s.runUntil("the copy is live", func() bool { return isLive(other) })
+	killed := time.Now()
+	s.origins[own].Kill()
+	proxytest.Eventually(t, "the lost copy is dropped", func() bool { return !isLive(own) })
+	if took := time.Since(killed); took < proxy.PlayersFirst {
+		t.Errorf("the copy was dropped after %v; want %v for the players first", took, proxy.PlayersFirst)
+	}
 	s.requireQuietEncoder()
 }
 

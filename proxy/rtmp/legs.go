@@ -210,10 +210,11 @@ func (b *bridge) lose(l *leg, err error) {
 	}
 }
 
-// failOver asks the router in the background where the session goes on without an origin.
-func (b *bridge) failOver(from lb.Origin, reason error) {
+// failOver asks the router in the background where the session goes on without an origin, after
+// a delay.
+func (b *bridge) failOver(from lb.Origin, reason error, delay time.Duration) {
 	b.recovering++
-	go func() {
+	time.AfterFunc(delay, func() {
 		err := b.session.Recover(b.session.Context(), from, reason)
 		b.do(func() {
 			b.recovering--
@@ -226,7 +227,7 @@ func (b *bridge) failOver(from lb.Origin, reason error) {
 				b.end(fmt.Errorf("%w: %w", reason, err))
 			}
 		})
-	}()
+	})
 }
 
 // resume goes on at the session's origin.

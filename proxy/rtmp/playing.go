@@ -161,7 +161,7 @@ func (p *playing) lost(l *leg, err error) {
 	case p.streamEnded && errors.Is(err, errOriginEnded):
 		p.end(err)
 	default:
-		p.failOver(l.origin, err)
+		p.failOver(l.origin, err, 0)
 	}
 }
 

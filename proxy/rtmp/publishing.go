@@ -133,7 +133,11 @@ func (p *publishing) lost(l *leg, err error) {
 		if isTimeout(err) {
 			p.stalled = l.origin.ID
 		}
-		p.failOver(l.origin, err)
+		var delay time.Duration
+		if spare {
+			delay = proxy.PlayersFirst
+		}
+		p.failOver(l.origin, err, delay)
 	}
 }
 
