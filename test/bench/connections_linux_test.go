@@ -39,11 +39,8 @@ func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 					held[name] = append(held[name], relay.sessionMemory(b, d, kind)/1000)
 					relay.awaitIdle(b)
 				}
-				before := relay.used(b)
-				s := d.Open(b, loadtest.Clients{Kind: kind, Addr: relay.addr, Count: connectCount, AtOnce: maxConnecting})
-				costs[name] = append(costs[name], (relay.used(b)-before).Seconds()*1e6/connectCount)
-				firsts[name] = append(firsts[name], median(s.Took).Seconds()*1000)
-				s.Close()
+				cost, first := relay.connectCost(b, d, kind)
+				costs[name], firsts[name] = append(costs[name], cost), append(firsts[name], first)
 			}
 			b.ReportMetric(0, "ns/op") // results are in the table
 		})
@@ -56,13 +53,43 @@ func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 		return r
 	}
 	first := row("added to the first frame, p50 ms", firsts)
+	cost := row("us of a core to connect", costs, target{0.6, srsProxy})
 	if kind == loadtest.FLV {
 		first.wanted = []target{{limit: 3}}
+		cost.wanted = append(cost.wanted, target{1.75, nginx})
 	}
 	first.subtractDirect()
-	c.add(row("us of a core to connect", costs, target{0.6, srsProxy}))
+	c.add(cost)
 	c.add(first)
 	c.add(row("KB held while relaying", held, target{limit: 6}))
+}
+
+// connectCost opens and closes sessions. It returns the CPU time to open one, in us, and the median
+// time until the first frame, in ms.
+func (r *tcpRelay) connectCost(b *testing.B, d *loadtest.Driver, kind loadtest.Kind) (cost, firstFrame float64) {
+	b.Helper()
+	before := r.used(b)
+	s := d.Open(b, loadtest.Clients{Kind: kind, Addr: r.addr, Count: connectCount, AtOnce: maxConnecting})
+	defer s.Close()
+	return (r.used(b) - before).Seconds() * 1e6 / connectCount, median(s.Took).Seconds() * 1000
+}
+
+// BenchmarkConnectAgainst compares the processor time to connect with that of another commit.
+func BenchmarkConnectAgainst(b *testing.B) {
+	for name, kind := range map[string]loadtest.Kind{"publish": loadtest.Publish, "play": loadtest.Play, "flv": loadtest.FLV} {
+		b.Run(name, func(b *testing.B) {
+			d := loadtest.Start(b)
+			compareBuilds(b, func(binary string) func() float64 {
+				peer := startProxyBinary(b, binary, d)
+				relay := &tcpRelay{name: binary, pid: peer.PID(), addr: protocolOf(kind).pick(peer.RTMP, peer.HTTP)}
+				return func() float64 {
+					relay.awaitIdle(b)
+					cost, _ := relay.connectCost(b, d, kind)
+					return cost
+				}
+			})
+		})
+	}
 }
 
 // sessionMemory returns the bytes that one more active session uses. A first group of

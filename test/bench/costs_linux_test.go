@@ -107,9 +107,9 @@ func TestSessionsAreSmall(t *testing.T) {
 		kind                loadtest.Kind
 		retained, allocated float64 // KB
 	}{
-		{loadtest.Publish, 7.5, 28},
-		{loadtest.Play, 7.5, 24},
-		{loadtest.FLV, 5.6, 29},
+		{loadtest.Publish, 7.5, 26},
+		{loadtest.Play, 7.5, 22.5},
+		{loadtest.FLV, 5.6, 22.5},
 	} {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
@@ -130,6 +130,38 @@ func TestSessionsAreSmall(t *testing.T) {
 			t.Logf("a session retains %.1f KB of %.1f allocated in setup", retained, setup)
 			if retained > c.retained || setup > c.allocated {
 				t.Errorf("want at most %v of %v", c.retained, c.allocated)
+			}
+		})
+	}
+}
+
+// TestSetupCosts limits the system calls and allocations of a new session. It leaves out the calls
+// whose number depends on the machine's load: waits, reads, accepts and the loops' writes of media.
+func TestSetupCosts(t *testing.T) {
+	const traced, counted = 500, 2000 // sessions; the second outweighs the allocations of a scrape
+	const socketCalls = "trace=socket,connect,getsockname,getpeername,getsockopt,setsockopt,write,fcntl,epoll_ctl,close"
+	for _, c := range []struct {
+		kind           loadtest.Kind
+		calls, mallocs float64
+	}{
+		{loadtest.Publish, 31, 310},
+		{loadtest.Play, 31, 265},
+		{loadtest.FLV, 25, 220},
+	} {
+		t.Run(c.kind.String(), func(t *testing.T) {
+			d := loadtest.Start(t)
+			p := startProxy(t, d)
+			open := func(sessions int) int {
+				d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
+				return sessions
+			}
+			calls, _ := traceCalls(t, p.PID(), socketCalls, func() int { return open(traced) })
+			before := p.Metric(t, "go_memstats_mallocs_total", "")
+			open(counted)
+			mallocs := (p.Metric(t, "go_memstats_mallocs_total", "") - before) / counted
+			t.Logf("%.1f system calls and %.0f allocations to set up a session", float64(calls)/traced, mallocs)
+			if float64(calls)/traced > c.calls || mallocs > c.mallocs {
+				t.Errorf("want at most %v and %v", c.calls, c.mallocs)
 			}
 		})
 	}
@@ -178,12 +210,23 @@ func (c *costs) measure(t *testing.T, p *peertest.Peer, idle float64, arrived fu
 // same period.
 func systemCalls(t *testing.T, pid int, arrived func() int) (calls, frames int) {
 	t.Helper()
+	return traceCalls(t, pid, "trace=all", func() int {
+		arrived()
+		time.Sleep(costWindow)
+		return arrived()
+	})
+}
+
+// traceCalls counts the system calls that an expression of strace selects while work runs. work returns
+// the number of frames, datagrams or sessions.
+func traceCalls(t *testing.T, pid int, selection string, work func() int) (calls, units int) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "calls")
-	tracer := peertest.Run(t, peertest.Command{Path: "strace", Args: []string{"-c", "-f", "-U", "calls,name", "-o", file, "-p", strconv.Itoa(pid)}})
+	tracer := peertest.Run(t, peertest.Command{Path: "strace", Args: []string{
+		"-c", "-f", "-e", selection, "-U", "calls,name", "-o", file, "-p", strconv.Itoa(pid),
+	}})
 	peertest.Eventually(t, 30*time.Second, "strace has all threads", func() bool { return strings.Contains(tracer.Output(), "attached") })
-	arrived()
-	time.Sleep(costWindow)
-	frames = arrived()
+	units = work()
 	tracer.Signal(t, syscall.SIGINT)
 	tracer.Code(t, 30*time.Second)
 	text, err := os.ReadFile(file)
@@ -191,11 +234,11 @@ func systemCalls(t *testing.T, pid int, arrived func() int) (calls, frames int) 
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if _, err = fmt.Sscanf(lines[len(lines)-1], "%d total", &calls); err != nil || frames == 0 {
-		t.Fatalf("%d frames; strace: %v in\n%s", frames, err, text)
+	if _, err = fmt.Sscanf(lines[len(lines)-1], "%d total", &calls); err != nil || units == 0 {
+		t.Fatalf("%d units of work; strace: %v in\n%s", units, err, text)
 	}
-	t.Logf("for %d frames or datagrams:\n%s", frames, text)
-	return calls, frames
+	t.Logf("for %d frames, datagrams or sessions:\n%s", units, text)
+	return calls, units
 }
 
 func (c costs) require(t *testing.T, limit costs) {
