@@ -30,7 +30,9 @@ func (nopFSM) Release()                            {}
 
 // group is a set of in-process Raft nodes with simulated gossip.
 type group struct {
-	t  *testing.T
+	t       *testing.T
+	futures sync.WaitGroup
+
 	mu sync.Mutex
 	// guarded by mu
 	rafts      map[raft.ServerID]*raft.Raft
@@ -153,7 +155,7 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	g.mu.Unlock()
 	g.eventually("a leader", func() bool { return r.State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
-		Self: id, Raft: r, Await: await,
+		Self: id, Raft: r, Await: g.await,
 		Cluster:  func() string { return ourCluster },
 		Commands: func() uint16 { return 1 },
 		Peers:    g.all,
@@ -164,7 +166,7 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
 	serving.Go(func() { k.Run(ctx) })
-	g.t.Cleanup(func() { cancel(); serving.Wait() })
+	g.t.Cleanup(func() { cancel(); serving.Wait(); g.futures.Wait() })
 	return k
 }
 
@@ -310,10 +312,11 @@ func TestOnlyVoterGetsASuccessorWhenItLeaves(t *testing.T) {
 	})
 }
 
-// await mimics cluster.Node.
-func await(ctx context.Context, ask func() raft.Future) error {
+// await mimics cluster.Node, which also drains the futures before it stops raft: raft never answers
+// a request that is still queued then.
+func (g *group) await(ctx context.Context, ask func() raft.Future) error {
 	answer := make(chan error, 1)
-	go func() { answer <- ask().Error() }()
+	g.futures.Go(func() { answer <- ask().Error() })
 	select {
 	case err := <-answer:
 		return err

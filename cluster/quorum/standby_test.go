@@ -37,7 +37,7 @@ func leadMany(t *testing.T, newcomers int, silent func(raft.ServerID) bool) (*gr
 	}
 	g.eventually("a leader", func() bool { return g.rafts["a"].State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
-		Self: "a", Raft: g.rafts["a"], Await: await, Cluster: func() string { return ourCluster }, Commands: func() uint16 { return 1 },
+		Self: "a", Raft: g.rafts["a"], Await: g.await, Cluster: func() string { return ourCluster }, Commands: func() uint16 { return 1 },
 		Peers: g.all, Changed: g.changed, Log: slog.New(slog.DiscardHandler),
 		Contacts: func(ctx context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
 			asked.mu.Lock()
@@ -55,7 +55,7 @@ func leadMany(t *testing.T, newcomers int, silent func(raft.ServerID) bool) (*gr
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
 	serving.Go(func() { k.Run(ctx) })
-	t.Cleanup(func() { cancel(); serving.Wait() })
+	t.Cleanup(func() { cancel(); serving.Wait(); g.futures.Wait() })
 	return g, asked
 }
 

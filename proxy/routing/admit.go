@@ -23,7 +23,7 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (err err
 	if err = g.sessions.Acquire(ctx, req.Client.Addr()); err != nil {
 		return err
 	}
-	if err = g.rules.Check(req); err == nil && g.needsAdmission(req) {
+	if err = g.rules.Check(req); err == nil && g.needsAdmission(req) { //nolint:contextcheck // it waits a second at most
 		err = g.askHooks(ctx, id, req)
 	}
 	if err != nil {

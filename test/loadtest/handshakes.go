@@ -28,7 +28,7 @@ func NewHandshakes(tb testing.TB, addr string, trust *tls.Config, count int, res
 	for range count {
 		client := trust.Clone()
 		client.MinVersion, client.CurvePreferences = tls.VersionTLS13, []tls.CurveID{tls.X25519}
-		if err := h.once(client, false); err != nil {
+		if err := h.once(client); err != nil {
 			tb.Fatalf("first handshake with %s: %v", addr, err)
 		}
 		h.clients = append(h.clients, client)
@@ -37,8 +37,9 @@ func NewHandshakes(tb testing.TB, addr string, trust *tls.Config, count int, res
 }
 
 // once makes one connection. It fails unless the server chose AES-128-GCM and resumed as wanted.
-func (h *Handshakes) once(client *tls.Config, resume bool) error {
+func (h *Handshakes) once(client *tls.Config) error {
 	const timeout = 20 * time.Second
+	resume := h.resume && client.ClientSessionCache != nil // the first connection has no ticket
 	if !resume {
 		client.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 	}
@@ -71,7 +72,7 @@ func (h *Handshakes) Start(Load) (stop func() (lost int)) {
 		connecting.Go(func() {
 			for !isClosed(done) {
 				began := time.Now()
-				if err := h.once(client, h.resume); err != nil {
+				if err := h.once(client); err != nil {
 					h.tb.Logf("handshake with %s: %v", h.addr, err)
 					h.meter.countBad()
 					return

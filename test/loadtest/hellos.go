@@ -20,7 +20,7 @@ func Hellos(tb testing.TB, addr string, trust *tls.Config, count int) (stop func
 	var answered meter
 	for range count {
 		connecting.Go(func() {
-			for ctx.Err() == nil && sayHello(addr, hello) == nil {
+			for sayHello(ctx, addr, hello) == nil {
 				answered.answered(0, 0)
 			}
 		})
@@ -47,9 +47,9 @@ func recordHello(tb testing.TB, trust *tls.Config) []byte {
 	return hello[:n]
 }
 
-func sayHello(addr string, hello []byte) error {
+func sayHello(ctx context.Context, addr string, hello []byte) error {
 	const timeout = 20 * time.Second
-	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(context.Background(), "tcp", addr)
+	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
