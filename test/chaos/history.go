@@ -60,10 +60,27 @@ func operations(exchanges []exchange) []porcupine.Operation {
 					Input: e.in, Call: int64(e.in.at), Output: outcome{at: never}, Return: int64(e.out.at),
 				})
 			}
+			if e.in.action == forget && other.in.action == move && isFollowed(other, e, exchanges) {
+				all = append(all, porcupine.Operation{
+					Input: invocation{action: play, at: e.in.at}, Call: int64(e.in.at), Output: outcome{at: never}, Return: int64(e.afterFollow()),
+				})
+			}
 		}
 	}
 	return all
 }
+
+// followTime is how long a connected player may take to follow a move.
+const followTime = 100 * time.Millisecond
+
+// isFollowed reports whether a player may still be following a move when a forget takes effect. It
+// acquires the stream as a new player does, so it then places the stream again.
+func isFollowed(moved, forgotten exchange, all []exchange) bool {
+	return moved.displaces() && forgotten.displaces() && moved.in.at <= forgotten.out.at && forgotten.in.at <= moved.afterFollow() &&
+		slices.ContainsFunc(all, func(e exchange) bool { return e.in.action == play && e.in.at <= moved.out.at })
+}
+
+func (e exchange) afterFollow() time.Duration { return min(e.out.at, never-followTime) + followTime }
 
 // displaces reports whether e may have ended or moved a placement.
 func (e exchange) displaces() bool {
