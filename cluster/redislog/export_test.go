@@ -8,5 +8,5 @@ var Backoff = backoff
 // Rebase requests a new base after the next exchange.
 func (l *Log) Rebase() { l.needsBase.Store(true) }
 
-// Hook intercepts the log's Redis commands.
+// Hook intercepts the log's Redis commands. Call it before Run: the client reads its hooks without a lock.
 func (l *Log) Hook(h redis.Hook) { l.client().AddHook(h) }

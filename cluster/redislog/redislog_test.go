@@ -29,6 +29,7 @@ type peer struct {
 	*redislog.Node
 
 	log  *proxytest.Log
+	hook interceptor
 	stop func()
 }
 
@@ -72,6 +73,7 @@ func joinWith(t *testing.T, c redislog.Config) *peer {
 	if p.Node, err = redislog.Open(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
+	p.Hook(&p.hook)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { p.Node.Run(ctx) })

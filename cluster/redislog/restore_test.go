@@ -2,7 +2,6 @@ package redislog_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -81,33 +80,19 @@ func TestRestoreKeepsConcurrentWrites(t *testing.T) {
 	}
 }
 
-// afterBase runs do between reading the base and reading the entries.
-type afterBase struct {
-	once sync.Once
-	do   func()
-}
-
-func (*afterBase) DialHook(next redis.DialHook) redis.DialHook { return next }
-func (*afterBase) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}
-
-func (h *afterBase) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, c redis.Cmder) error {
-		err := next(ctx, c)
-		if c.Name() == "hmget" {
-			h.once.Do(h.do)
-		}
-		return err
-	}
-}
-
 // A changed base is not an outage: proposals must succeed.
 func TestReloadRetriesWhenBaseChanges(t *testing.T) {
 	t.Parallel()
 	a, b := startPair(t, redistest.Start(t).Addr)
 	changed := make(chan struct{})
-	b.Hook(&afterBase{do: func() { a.restoreOwn(t); close(changed) }})
+	change := sync.OnceFunc(func() { a.restoreOwn(t); close(changed) })
+	b.hook.set(func(c redis.Cmder, send func() error) error {
+		err := send()
+		if c.Name() == "hmget" { // between reading the base and reading the entries
+			change()
+		}
+		return err
+	})
 	a.restoreOwn(t)
 	if _, err := b.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "new"}}); err != nil {
 		t.Errorf("Propose = %v", err)
@@ -118,29 +103,21 @@ func TestReloadRetriesWhenBaseChanges(t *testing.T) {
 	}
 }
 
-// repeater sends an append twice, as the client of Redis Cluster does after a lost reply.
-type repeater struct {
-	afterBase
-	appends atomic.Int32
-}
-
-func (h *repeater) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, c redis.Cmder) error {
-		if strings.Contains(fmt.Sprintf("%s", c.Args()), "only-once") {
-			h.appends.Add(1)
-			_ = next(ctx, c)
-		}
-		return next(ctx, c)
-	}
-}
-
+// The client of Redis Cluster sends an append again after a lost reply.
 func TestRepeatedAppendAddsOneEntry(t *testing.T) {
 	t.Parallel()
-	s, twice := redistest.Start(t), &repeater{}
+	s := redistest.Start(t)
 	_, b := startPair(t, s.Addr)
-	b.Hook(twice)
-	if _, err := b.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "only-once"}}); err != nil || twice.appends.Load() == 0 {
-		t.Fatalf("Propose = %v, after %d repeated calls", err, twice.appends.Load())
+	var repeated atomic.Int32
+	b.hook.set(func(c redis.Cmder, send func() error) error {
+		if strings.Contains(fmt.Sprintf("%s", c.Args()), "only-once") {
+			repeated.Add(1)
+			_ = send()
+		}
+		return send()
+	})
+	if _, err := b.Propose(t.Context(), fsm.PutOrigin{Origin: fsm.Origin{ID: "only-once"}}); err != nil || repeated.Load() == 0 {
+		t.Fatalf("Propose = %v, after %d repeated calls", err, repeated.Load())
 	}
 	entries := s.XRange(t.Context(), s.Keys(t.Context(), "*:log").Val()[0], "-", "+").Val()
 	entries = slices.DeleteFunc(entries, func(e redis.XMessage) bool { return !strings.Contains(fmt.Sprint(e.Values), "only-once") })
