@@ -9,3 +9,6 @@ func listenConfig() net.ListenConfig { return net.ListenConfig{KeepAliveConfig: 
 
 // QuickAck does nothing: only Linux has TCP_QUICKACK.
 func QuickAck(net.Conn) {}
+
+// ReserveDescriptors does nothing: only Linux is known to need it.
+func ReserveDescriptors() {}

@@ -12,6 +12,7 @@ import (
 
 // listen opens every listener. An error names the setting.
 func (a *agent) listen(ctx context.Context) error {
+	listen.ReserveDescriptors()
 	metrics := listen.NewMetrics(a.registry)
 	for _, flag := range []string{"rtmp", "http", "api", "system-api"} {
 		if err := a.listenTCP(ctx, flag, a.config.Listeners()[flag], metrics); err != nil {
