@@ -141,10 +141,27 @@ func (n *Node) AskMedia(ctx context.Context, question []byte) []byte {
 // it arrives; the reply is nil if the call failed.
 func (n *Node) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
 	others := slices.DeleteFunc(n.Peers(), func(p Peer) bool { return p.ID == n.config.ID })
-	return async.FanOut(others, func(p Peer) (string, []byte) {
-		answer, _ := n.call(ctx, p.ID, kindMedia, question)
-		return p.Name, answer
-	})
+	return async.FanOut(others, func(p Peer) (string, []byte) { return p.Name, n.AskOne(ctx, p.ID, question) })
+}
+
+// AskOne queries the media servers of one peer, which may be this one. It returns nil if the call failed.
+func (n *Node) AskOne(ctx context.Context, id string, question []byte) []byte {
+	if id == n.config.ID {
+		return n.config.Media(question)
+	}
+	answer, _ := n.call(ctx, id, kindMedia, question)
+	return answer
+}
+
+// VisitKeepers returns the ids of the live peers. It returns nil while one of them lacks [Peer.KeepsVisits].
+func (n *Node) VisitKeepers() (ids []string) {
+	for _, p := range n.Peers() {
+		if !p.KeepsVisits {
+			return nil
+		}
+		ids = append(ids, p.ID)
+	}
+	return ids
 }
 
 // subscribe waits for the subscription or a timeout. The client resubscribes on reconnect.

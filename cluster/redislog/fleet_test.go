@@ -266,6 +266,15 @@ func requireFleet(t *testing.T, a, b *peer) {
 	if answer := string(a.AskMedia(t.Context(), []byte("hi"))); answer != "b heard hi" {
 		t.Errorf("AskMedia = %q; want the other peer's answer", answer)
 	}
+	keepers := a.VisitKeepers()
+	if len(keepers) != 2 {
+		t.Errorf("the keepers of visits are %q; want both peers", keepers)
+	}
+	for _, id := range keepers {
+		if answer := string(a.AskOne(t.Context(), id, []byte("hi"))); answer != id+" heard hi" {
+			t.Errorf("AskOne(%s) = %q", id, answer)
+		}
+	}
 }
 
 // The user has only the permissions listed in docs/redis.md.

@@ -87,7 +87,7 @@ var heartbeatScript string
 // heartbeat runs heartbeat.lua and stores the peer list.
 func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string, length int64, err error) {
 	self := n.config.Self()
-	self.ID, self.Commands = n.config.ID, fsm.BatchVersion
+	self.ID, self.Commands, self.KeepsVisits = n.config.ID, fsm.BatchVersion, true
 	info, err := json.Marshal(self)
 	if err != nil {
 		return "", 0, err

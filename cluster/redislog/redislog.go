@@ -31,6 +31,8 @@ type Peer struct {
 	Insecure bool   `json:"insecure"`
 	Commands uint8  `json:"commands"` // newest batch version that it reads; 0: a release that does not say
 	Leads    bool   `json:"-"`
+	// KeepsVisits means that it stores and looks up the visits of signed addresses by consistent hashing.
+	KeepsVisits bool `json:"keeps_visits"`
 }
 
 // Config of a [Node].
@@ -38,7 +40,7 @@ type Config struct {
 	LogConfig // ID is required; Open sets Observer to the handler
 
 	Handler Handler
-	// Self returns this peer's information; the node fills in ID and Commands.
+	// Self returns this peer's information; the node fills in ID, Commands and KeepsVisits.
 	Self func() Peer
 	// Media answers another peer's [Node.AskMedia].
 	Media func(question []byte) []byte

@@ -12,10 +12,10 @@ func (a *agent) newGuard() *access.Guard {
 	const purpose = "access of pulls"
 	var peers access.Peers
 	if a.group != nil {
-		peers = access.Peers{Key: signingKey(a.group, purpose, deriveKey(a.localKey, purpose)), Ask: a.group.AskEach}
-	}
-	if a.raft != nil {
-		peers.Keepers, peers.AskOne = a.raft.VisitKeepers, a.raft.AskOne
+		peers = access.Peers{
+			Key: signingKey(a.group, purpose, deriveKey(a.localKey, purpose)),
+			Ask: a.group.AskEach, AskOne: a.group.AskOne, Keepers: a.group.VisitKeepers,
+		}
 	}
 	guard := access.New(a.config.ClientAccess, peers)
 	guard.Answer(a.inherited.Visits)

@@ -42,6 +42,9 @@ type peerGroup interface {
 	// AskMedia returns one answer from the other peers; AskEach yields all, by peer name.
 	AskMedia(ctx context.Context, request []byte) []byte
 	AskEach(ctx context.Context, request []byte) iter.Seq2[string, []byte]
+	// AskOne asks the peer with a node ID, which may be this one.
+	AskOne(ctx context.Context, id string, request []byte) []byte
+	VisitKeepers() []string // see access.Peers
 
 	members() []admin.Member   // may query the other peers
 	states() map[string]string // by name, from local knowledge
