@@ -124,7 +124,8 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 		return nil
 	}
 	client, _ := sdp.CredentialsOf(o.sdp)
-	s.setOwnLocation(w.Header(), r, resource{id: t.ID, stream: t.Stream}, "/rtc/v1/whep/?session="+t.ID+":"+client.Ufrag)
+	target := "/rtc/v1/whep/?session=" + t.ID + ":" + client.Ufrag + "&" + homeParameter + "=" + s.config.NodeID
+	s.setOwnLocation(w.Header(), r, resource{id: t.ID, stream: t.Stream}, target)
 	w.Header().Set("Content-Type", "application/sdp")
 	writeBody(w, http.StatusCreated, answer)
 	return nil

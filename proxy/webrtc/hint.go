@@ -12,6 +12,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/identify"
+	"srsx/proxy/webrtc/relay"
 )
 
 // hintParameter carries a signed resource, so that any peer can route PATCH and DELETE.
@@ -36,6 +38,18 @@ type resource struct {
 }
 
 func (r resource) atEdge() bool { return r.origin == proxy.Fingerprint{} }
+
+// homeParameter names the edge that has a viewer. Earlier releases neither set nor read it.
+const homeParameter = "peer"
+
+// home returns the only peer that can have the session, or [relay.AnyPeer].
+func (r resource) home(target string) string {
+	if !r.atEdge() {
+		return relay.AnyPeer
+	}
+	_, query, _ := strings.Cut(target, "?")
+	return identify.SRSQuery(query)[homeParameter]
+}
 
 // sign returns a resource's hint. The MAC also covers target, the path and query at the origin.
 func (k Secret) sign(r resource, target string, now time.Time) string {

@@ -82,7 +82,7 @@ func (s *Server) servePatch(w http.ResponseWriter, r *http.Request, res resource
 	if err != nil {
 		return err
 	}
-	restarted, ended := s.ClientUfrag(r.Context(), res.id)
+	restarted, ended := s.ClientUfrag(r.Context(), res.id, res.home(target))
 	current := cmp.Or(restarted, firstUfrag(target))
 	changed, tags := ufrag != "" && ufrag != current, strings.Join(r.Header.Values("If-Match"), ",")
 	switch {

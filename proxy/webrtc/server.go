@@ -58,8 +58,9 @@ type Config struct {
 
 	// PathsOf returns an origin's paths. Default: SRS's.
 	PathsOf func(lb.Origin) Paths
-	// Ask sends a message to the other peers; see [relay.Config].
-	Ask func(ctx context.Context, question []byte) (answer []byte)
+	// Ask and AskOne send a message to other peers; see [relay.Config]. AskOne takes their NodeID.
+	Ask    func(ctx context.Context, question []byte) (answer []byte)
+	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
 
 	AnswerTimeout time.Duration // for an origin's answer; default 15 s
 	BodyTimeout   time.Duration // for a client to send its offer; default 10 s
@@ -102,7 +103,8 @@ func NewServer(config Config) *Server {
 		refusals:   proxy.NewRefusalLog(config.Log, "webrtc"),
 	}
 	s.Relay = relay.New(relay.Config{
-		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, Ended: s.endAtOrigin, Log: config.Log,
+		Opener: config.Opener, Finder: config.Finder, Key: s.routeKey, Ask: config.Ask, AskOne: config.AskOne,
+		Ended: s.endAtOrigin, Log: config.Log,
 	})
 	if config.Edge != nil {
 		s.pulls = s.newPulls()

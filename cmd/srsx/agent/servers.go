@@ -131,7 +131,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
 	}
 	if a.group != nil {
-		cfg.Ask = a.group.AskMedia
+		cfg.Ask, cfg.AskOne = a.group.AskMedia, a.group.AskOne
 	}
 	if a.config.Role != "proxy" {
 		if cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener()); err != nil {

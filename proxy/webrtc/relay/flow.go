@@ -155,7 +155,11 @@ func (r *Relay) propagateEnd(t Ticket, session proxy.Session) (propagated bool) 
 	if cause == nil || errors.Is(cause, context.Canceled) || errors.Is(cause, proxy.ErrShutdown) {
 		return false
 	}
-	r.End(t.ID)
+	if t.Origin == "" { // it has an endpoint, so this peer is its home
+		r.endLocal(t.ID)
+		return true
+	}
+	r.End(t.ID, AnyPeer)
 	r.spawn(func() { r.config.Ended(t) })
 	return true
 }

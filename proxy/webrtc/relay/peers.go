@@ -102,17 +102,25 @@ func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
 
 func (r *Relay) lookup(ctx context.Context, name string) (Ticket, bool) {
 	var t Ticket
-	answer := r.broadcast(ctx, peerMessage{Find: name})
+	answer := r.ask(ctx, AnyPeer, peerMessage{Find: name})
 	return t, json.Unmarshal(answer, &t) == nil && t.Ufrag == name && t.ID != ""
 }
 
-func (r *Relay) broadcast(ctx context.Context, message peerMessage) []byte {
+// AnyPeer stands for the home of a relayed session, whose media may arrive at any peer. A session
+// with an [Endpoint] lives at one peer, its home, and the others need not hear of it.
+const AnyPeer = ""
+
+// ask sends a message to a session's home, and returns the answer or nil.
+func (r *Relay) ask(ctx context.Context, home string, message peerMessage) []byte {
 	if r.config.Ask == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	b, _ := json.Marshal(message) // cannot fail
+	if home != AnyPeer && r.config.AskOne != nil {
+		return r.config.AskOne(ctx, home, b)
+	}
 	return r.config.Ask(ctx, b)
 }
 
@@ -148,10 +156,10 @@ func (r *Relay) Answer(request []byte) []byte {
 // handoverGrace is how long a pending session is held after another peer looked it up.
 const handoverGrace = 3 * time.Second
 
-// End ends a session at all peers and blocks new flows for it. It does not wait for the peers.
-func (r *Relay) End(id string) {
+// End ends a session here and at its home, and blocks new flows for it. It does not wait for peers.
+func (r *Relay) End(id, home string) {
 	r.endLocal(id)
-	r.spawn(func() { r.broadcast(r.ctx, peerMessage{Ended: id}) })
+	r.spawn(func() { r.ask(r.ctx, home, peerMessage{Ended: id}) })
 }
 
 const (

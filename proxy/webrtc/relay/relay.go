@@ -55,6 +55,8 @@ type Config struct {
 	// Ask sends a message to [Relay.Answer] at the other peers. It returns the first non-empty
 	// answer, or nil when ctx ends. Default: no other peers.
 	Ask func(ctx context.Context, question []byte) (answer []byte)
+	// AskOne is Ask for the peer with an ID, which may be this one. Default: Ask.
+	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
 	// Ended is called for a session that this peer ended, to notify the origin. Required.
 	Ended func(t Ticket)
 

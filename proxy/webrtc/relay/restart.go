@@ -36,25 +36,29 @@ func (r *Relay) RestartHere(id string, restart Restart) bool {
 	return true
 }
 
-// ClientUfrag returns the client's ufrag of a session's last [Restart], or "" if no peer knows of one.
-// ended reports a session that [Relay.End] has ended.
-func (r *Relay) ClientUfrag(ctx context.Context, id string) (ufrag string, ended bool) {
-	r.mu.RLock()
-	_, ended = r.ended[id]
-	r.mu.RUnlock()
+// endedAnswer is what [Relay.describeICE] says of an ended session. Older peers read it as no restart.
+const endedAnswer = `{"ended":true}`
+
+// ClientUfrag returns the client's ufrag of a session's last [Restart], or "" if neither this peer nor
+// the session's home knows of one. ended reports a session that [Relay.End] has ended.
+func (r *Relay) ClientUfrag(ctx context.Context, id, home string) (ufrag string, ended bool) {
 	answer := r.describeICE(id)
-	if answer == nil && !ended {
-		answer = r.broadcast(ctx, peerMessage{ICE: id})
+	if answer == nil {
+		answer = r.ask(ctx, home, peerMessage{ICE: id})
 	}
 	_ = json.Unmarshal(answer, &ufrag) // no answer: no restart
-	return ufrag, ended
+	return ufrag, string(answer) == endedAnswer
 }
 
-// describeICE returns the result of ClientUfrag as JSON, or nil if the session is not at this peer.
+// describeICE returns the result of ClientUfrag as JSON, or nil if this peer does not know the session.
 func (r *Relay) describeICE(id string) []byte {
 	r.mu.RLock()
 	f, pending := r.flows[id], r.pending[id]
+	_, ended := r.ended[id]
 	r.mu.RUnlock()
+	if ended {
+		return []byte(endedAnswer)
+	}
 	if f == nil && pending == nil {
 		return nil
 	}

@@ -1,0 +1,70 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"srsx/test/peertest"
+	"srsx/test/redistest"
+	"srsx/test/rtctest"
+)
+
+// eachGroup runs a test with n peers that agree by Raft, and with n that use Redis.
+func eachGroup(t *testing.T, n int, like fleet, test func(t *testing.T, f *fleet)) {
+	t.Helper()
+	t.Run("raft", func(t *testing.T) { test(t, startFleetOf(t, n, like)) })
+	t.Run("redis", func(t *testing.T) {
+		f := like
+		f.flags = append([]string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}, like.flags...)
+		for i := range n {
+			f.peers = append(f.peers, f.start(t, peertest.Options{Node: fmt.Sprint("peer", i+1)}))
+		}
+		f.awaitMembers(t, n)
+		test(t, &f)
+	})
+}
+
+// The request goes to the viewer's edge alone, which the Location names.
+func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
+	eachGroup(t, 3, fleet{flags: []string{"-role", "both"}}, func(t *testing.T, f *fleet) {
+		t.Helper()
+		origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
+		home := f.peers[0]
+		home.AwaitOrigins(t, 1)
+		rtctest.Publish(t, rtctest.Dial{URL: "http://" + origin.API() + whip})
+		viewer := rtctest.Play(t, rtctest.Dial{URL: "http://" + home.API + whep})
+		isListed := func() bool { return strings.Contains(must(t, home, "session", "list"), " whep ") }
+		peertest.Eventually(t, 20*time.Second, "the viewer plays", func() bool { return len(viewer.Received()) > 0 && isListed() })
+
+		if status := viewer.Delete(t, viewer.ResourceAt(f.peers[1].API)); status != http.StatusOK {
+			t.Fatalf("DELETE = %d", status)
+		}
+		peertest.Eventually(t, 10*time.Second, "the session ends", func() bool { return !isListed() })
+	})
+}
+
+// Beyond 16 peers only three keep a viewer, so most have to ask.
+func TestViewerWithAnExpiredAddressReconnectsAnywhereInALargeCluster(t *testing.T) {
+	eachGroup(t, 18, fleet{config: publishedOrigin(t) + accessRules}, func(t *testing.T, f *fleet) {
+		t.Helper()
+		for _, p := range f.peers {
+			p.AwaitOrigins(t, 1)
+		}
+		signed := signAt(t, f.peers[0], "live/cam", "-for", "6s")
+		play := func(p *peertest.Peer, client string) error {
+			return admitted(t, "http://"+p.HTTP+"/live/cam.flv?"+signed.Query, http.Header{"X-Forwarded-For": {client}})
+		}
+		if err := play(f.peers[0], "203.0.113.1"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Until(signed.Expires) + time.Second)
+		for _, p := range f.peers {
+			if viewer, stranger := play(p, "203.0.113.1"), play(p, "203.0.113.2"); viewer != nil || stranger == nil {
+				t.Errorf("%s: the viewer gets %v, and a new client %v", p.Node, viewer, stranger)
+			}
+		}
+	})
+}
