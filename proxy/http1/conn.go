@@ -31,6 +31,7 @@ const (
 	stateReading connState = iota // new, or within a request's head
 	stateServing
 	stateIdle
+	stateHijacked
 )
 
 // clientConn is the connection of one client. One goroutine serves it.
@@ -91,6 +92,7 @@ func (c *clientConn) run() {
 	stop()
 
 	if c.hijacker != nil {
+		c.setState(stateHijacked)      // a running sweep would take the hand-over for a hang-up
 		_ = c.SetDeadline(time.Time{}) // the new owner notices a failure
 		c.hijacker(c.Conn, done)
 		return
@@ -209,6 +211,7 @@ func (c *clientConn) closeIfDue(now time.Time) {
 		due = c.socket != nil && hasEvent(c.socket, pollHangUp)
 	case stateIdle:
 		due = now.Sub(c.since) >= s.IdleTimeout || s.draining.Load()
+	case stateHijacked:
 	}
 	if due {
 		c.cancel()
