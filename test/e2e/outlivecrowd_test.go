@@ -36,7 +36,7 @@ func TestAudienceOutlivesAKilledOrigin(t *testing.T) {
 func TestAudienceOutlivesOneOfTwoCopies(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
-		s := startShow(t, twoCopies)
+		s := startShow(t, twoCopies, "-edge-merge", "0") // merging alone causes pauses of 80 to 120 ms
 		s.addOrigins(t, start, 2, srsFLV+srsLowLatency)
 		s.addCameras(t, audienceStreams)
 		s.awaitCopies(t, "origin-1", "origin-2")
@@ -47,6 +47,7 @@ func TestAudienceOutlivesOneOfTwoCopies(t *testing.T) {
 				t.Errorf("%s has %d players; want about half of\n%s", id, n, sessions)
 			}
 		}
+		s.requireNoLoss(t, "while the command ran") // its pauses must not count
 		s.origins["origin-1"].kill()
 		_, pause := s.playOn(t, "after the kill")
 		requireTime(t, "pictures again", pause-frameTime, 100*time.Millisecond) // beyond the usual interval

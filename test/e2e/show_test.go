@@ -62,15 +62,15 @@ func newShow(peer *peertest.Peer, outlets ...*peertest.Peer) *show {
 }
 
 // startShow runs a proxy with an edge in front of it.
-func startShow(t *testing.T, config string) *show {
+func startShow(t *testing.T, config string, edgeFlags ...string) *show {
 	t.Helper()
 	proxy := peertest.Start(t, peertest.Options{Node: "proxy", Config: showOrigins + config})
-	return newShow(proxy, proxy, startEdgeOf(t, proxy))
+	return newShow(proxy, proxy, startEdgeOf(t, proxy, edgeFlags...))
 }
 
-func startEdgeOf(t *testing.T, proxy *peertest.Peer) *peertest.Peer {
+func startEdgeOf(t *testing.T, proxy *peertest.Peer, flags ...string) *peertest.Peer {
 	t.Helper()
-	return startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
+	return startInFrontOf(t, peertest.Options{Node: "edge", Flags: append([]string{"-role", "edge"}, flags...)}, asUpstream(proxy))
 }
 
 // addOrigins starts n more of origin-1, origin-2 and origin-3.
