@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"sync"
 	"testing"
 	"time"
 )
@@ -28,9 +29,10 @@ func TestLateSweepSparesAHijackedConnection(t *testing.T) {
 		})
 	}}
 	ctx, cancel := context.WithCancel(t.Context())
-	served := make(chan error)
-	go func() { served <- server.Serve(ctx, ln) }()
-	defer func() { cancel(); <-served }()
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(ctx, ln) })
+	defer serving.Wait()
+	defer cancel()
 
 	client, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
 	if err != nil {
