@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -16,15 +15,7 @@ import (
 func eachGroup(t *testing.T, n int, like fleet, test func(t *testing.T, f *fleet)) {
 	t.Helper()
 	t.Run("raft", func(t *testing.T) { test(t, startFleetOf(t, n, like)) })
-	t.Run("redis", func(t *testing.T) {
-		f := like
-		f.flags = append([]string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}, like.flags...)
-		for i := range n {
-			f.peers = append(f.peers, f.start(t, peertest.Options{Node: fmt.Sprint("peer", i+1)}))
-		}
-		f.awaitMembers(t, n)
-		test(t, &f)
-	})
+	t.Run("redis", func(t *testing.T) { test(t, startRedisFleetOf(t, redistest.Start(t), n, like)) })
 }
 
 // The request goes to the viewer's edge alone, which the Location names.

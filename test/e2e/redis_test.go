@@ -16,7 +16,14 @@ import (
 // startRedisFleet runs n peers that share one Redis.
 func startRedisFleet(t *testing.T, server *redistest.Server, n int, flags ...string) *fleet {
 	t.Helper()
-	f := &fleet{flags: append([]string{"-lb", "redis", "-redis-url", "redis://" + server.Addr}, flags...)}
+	return startRedisFleetOf(t, server, n, fleet{flags: flags})
+}
+
+// startRedisFleetOf runs n peers with the settings of like.
+func startRedisFleetOf(t *testing.T, server *redistest.Server, n int, like fleet) *fleet {
+	t.Helper()
+	f := &like
+	f.flags = append([]string{"-lb", "redis", "-redis-url", "redis://" + server.Addr}, f.flags...)
 	for i := range n {
 		f.peers = append(f.peers, f.start(t, peertest.Options{Node: fmt.Sprintf("peer%d", i+1)}))
 	}
