@@ -198,7 +198,7 @@ type Placement struct {
 	Generation  uint64      // sequence number of the command that created it; a fencing token
 	PlacedAt    time.Time
 	Publishing  bool
-	Holders     []Holder  // peers with at least one session, sorted; empty: idle
+	Holders     []Holder  // peers that keep it for their sessions, sorted; empty: idle
 	IdleSince   time.Time // when the last holder left; zero: held
 	Orphaned    bool      // the last holder was a peer that was lost
 }

@@ -59,6 +59,9 @@ type Want struct {
 	Movable bool `json:",omitempty"`
 	// Spread lets a player use any live origin, not only the primary.
 	Spread bool `json:",omitempty"`
+	// Indirect means that the player connects through another peer, which holds the placement. This
+	// peer then becomes a holder only if there is none, so the log does not grow with the edges.
+	Indirect bool `json:",omitempty"`
 }
 
 // Lease is one session's hold on a placement, from Acquire until Release. It stays valid when
@@ -68,8 +71,9 @@ type Lease struct {
 	Origin    Origin
 	// Created means that this call made the placement.
 	Created bool
-	// Publish and Movable repeat the Want, for Release.
+	// Publish, Movable and Indirect repeat the Want, for Release.
 	Publish, Movable bool
+	Indirect         bool `json:",omitempty"`
 }
 
 // Registration is an origin's parsed heartbeat. Load may be nil.

@@ -41,6 +41,8 @@ type Request struct {
 	Movable bool
 	// Primary keeps a player off the stream's further copies, as HLS needs.
 	Primary bool
+	// Indirect means that the player will connect through another peer; see [lb.Want].
+	Indirect bool
 	// Origin, if not empty, is the copy that the client is connected to already.
 	Origin lb.OriginID
 	// MaxWait, if not 0, shortens the place timeout for clients that give up sooner.

@@ -173,7 +173,7 @@ func (b *Balancer) checkChange(s *fsm.State, result *fsm.Result, change fsm.Chan
 	if held && !inUse && b.reconciler.isPinned(change.Stream) {
 		return
 	}
-	if inUse != held || inUse && p.Generation != local.generation || local.publishers > 0 && !p.Publishing {
+	if held && !inUse || !held && local.needHold(&p) || inUse && p.Generation != local.generation || local.publishers > 0 && !p.Publishing {
 		b.reconciler.mark(change.Stream)
 	}
 }
@@ -266,7 +266,7 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 		if held && !b.reconciler.isPinned(s) {
 			commands = append(commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: self})
 		}
-	case !held || publishing && !p.Publishing:
+	case !held && local.needHold(&p) || publishing && !p.Publishing:
 		// Without an origin, Place cannot recreate a placement that has just ended.
 		commands = append(commands, fsm.Place{Stream: s, Holder: self, Publish: publishing})
 	}

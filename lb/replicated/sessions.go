@@ -19,6 +19,7 @@ type sessions struct {
 	count      int
 	publishers int
 	fixed      int          // sessions that are not movable
+	indirect   int          // players that connect through another peer
 	feeders    int          // publishers that are movable
 	protocol   lb.Protocol  // of the first publisher
 	since      time.Time    // when the first publisher came
@@ -32,11 +33,19 @@ func (s *sessions) add(l *lb.Lease, n int) {
 	if l.Publish {
 		s.publishers += n
 	}
+	if l.Indirect {
+		s.indirect += n
+	}
 	if !l.Movable {
 		s.fixed += n
 	} else if l.Publish {
 		s.feeders += n
 	}
+}
+
+// needHold reports whether this peer must be a holder of a placement.
+func (s *sessions) needHold(p *lb.Placement) bool {
+	return s.count > s.indirect || s.count > 0 && len(p.Holders) == 0
 }
 
 // belongTo reports whether the sessions use a placement. Its primary may have changed.
@@ -77,7 +86,7 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease) error {
 	if err := checkProtocol(&l.Origin, w.Protocol); err != nil {
 		return err
 	}
-	l.Publish, l.Movable = w.Publish, w.Movable
+	l.Publish, l.Movable, l.Indirect = w.Publish, w.Movable, w.Indirect
 	switch s := r.countLocked(l); {
 	case w.Publish && s.publishers == 1:
 		s.protocol, s.since = w.Protocol, time.Now()

@@ -44,9 +44,13 @@ func NewVia(opener proxy.Opener, peers func() []Peer) *Via {
 
 // Open implements [proxy.Opener].
 func (v *Via) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) {
+	if r.Publish || r.Shared {
+		return v.opener.Open(ctx, r)
+	}
+	r.Indirect = true
 	session, err := v.opener.Open(ctx, r)
-	if err != nil || r.Publish || r.Shared {
-		return session, err
+	if err != nil {
+		return nil, err
 	}
 	d := &viaSession{Session: session, via: v, request: r}
 	d.peer.Store(v.choose(r))
@@ -146,7 +150,7 @@ func (d *viaSession) Unreachable(ctx context.Context, cause error) error {
 }
 
 // Watch implements [proxy.Follower]. A peer changes origins for its clients, so a session that goes
-// through one only keeps its own hold on the placement up to date.
+// through one only keeps its own lease up to date.
 func (d *viaSession) Watch(changed func()) {
 	d.Session.Watch(func() {
 		if d.peer.Load() == nil {

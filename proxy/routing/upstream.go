@@ -62,7 +62,7 @@ func (u *upstream) acquire(ctx context.Context, req proxy.Request) (lb.Lease, er
 		balancer := u.Balancer()
 		lease, err := balancer.Acquire(try, lb.Want{
 			Stream: req.Stream, Protocol: req.Protocol, Publish: req.Publish, Avoid: avoid,
-			Movable: req.Movable, Spread: spreads(&req),
+			Movable: req.Movable, Spread: spreads(&req), Indirect: req.Indirect,
 		})
 		// By the clock, because the successor of a hot restart may report the timeout first.
 		deadline, _ := try.Deadline()

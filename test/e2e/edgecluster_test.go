@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +23,7 @@ import (
 func edgeOf(t *testing.T, f *fleet) *peertest.Peer {
 	t.Helper()
 	return peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{
-		"-role", "edge", "-non-voter", "-retry-join", f.peers[0].Gossip + "," + f.peers[1].Gossip, "-raft-multiplier", "2",
+		"-role", "edge", "-non-voter", "-retry-join", f.peers[0].Gossip + "," + f.peers[len(f.peers)/2].Gossip, "-raft-multiplier", "2",
 	}})
 }
 
@@ -65,6 +66,26 @@ func TestEdgeOfAClusterFetchesFromItsProxies(t *testing.T) {
 	f.peers[f.carrier(t, "rtmp")].Kill()
 	if err := readContinuous(next, 150); err != nil {
 		t.Errorf("after the upstream peer died: %v", err)
+	}
+}
+
+// Every peer applies every entry, so entries for pulls would cost edges times edges.
+func TestPullOfAnEdgeWritesNothingToTheLog(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 1, "-bootstrap-expect", "1") // so the only proxy has the publisher, and holds the stream
+	register(t, f, "o")
+	edge := edgeOf(t, f)
+	edge.AwaitOrigins(t, 1)
+	publishGroups(t, f.peers[0].RTMP, "cam", longGroup)
+	applied := func() string {
+		return string(regexp.MustCompile(`"applied":\d+`).Find(get(t, "http://"+edge.System+"/api/v1/placements?consistent")))
+	}
+	before := applied()
+	if err := follow(watchRTMP(t, edge, "cam"), "cam", 75); err != nil {
+		t.Fatal(err)
+	}
+	if after := applied(); after != before || before == "" {
+		t.Errorf("the log has grown from %s to %s", before, after)
 	}
 }
 
