@@ -75,13 +75,13 @@ func (m *machine) apply(entry *raft.Log) applyResponse {
 			m.log.Error("log entry cannot be read; this peer's state stays as it was before it", "index", entry.Index, "err", err)
 			return applyResponse{err: m.halted}
 		}
-		m.bytes.Add(int64(len(entry.Data)))
 		results = m.state.Apply(entry.Index, at, commands...)
 		m.observer.Applied(m.state, at, results)
 		for r := range m.recorders {
 			r.add(entry.Index, results)
 		}
 	}
+	m.bytes.Add(int64(len(entry.Data)))
 	m.applied = entry.Index
 	return applyResponse{term: entry.Term, results: results}
 }
@@ -119,11 +119,28 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state, m.applied, m.halted = state, state.Index(), nil
+	m.state, m.applied, m.halted = state, max(state.Index(), snapshotIndex(source)), nil
 	m.observer.Restored(state)
 	m.notify()
 	m.log.Info("a snapshot has replaced the state", "index", state.Index())
 	return nil
+}
+
+// indexedSnapshot carries a snapshot's index to Restore. It is above that of the last command if the
+// snapshot ends with a change of membership, which a barrier waits for too.
+type indexedSnapshot struct {
+	io.ReadCloser
+
+	index uint64
+}
+
+// snapshotIndex returns 0 for any other source.
+func snapshotIndex(source io.ReadCloser) uint64 {
+	if wrapper, ok := source.(raft.ReadCloserWrapper); ok {
+		source = wrapper.WrappedReadCloser()
+	}
+	indexed, _ := source.(indexedSnapshot)
+	return indexed.index
 }
 
 // capture returns a cheap copy of the state.

@@ -90,3 +90,11 @@ func TestTransferIsNotTriedTwiceInATerm(t *testing.T) {
 		t.Error("a failed transfer bars the next term")
 	}
 }
+
+func TestConfigurationsCountTowardsTheNextSnapshot(t *testing.T) {
+	m := newTestMachine()
+	m.Apply(&raft.Log{Index: 1, Type: raft.LogConfiguration, Data: make([]byte, 1000)})
+	if got := m.bytes.Load(); got != 1000 {
+		t.Errorf("the machine counts %d bytes; want 1000", got)
+	}
+}

@@ -26,6 +26,7 @@ type Node struct {
 	leaders   *leaderTracker
 	transfers transfers
 	failover  failover
+	coalescer coalescer
 
 	transport   *retryingTransport
 	suspensions *suspensions              // while this peer leads
@@ -86,8 +87,9 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		return nil, err
 	}
 	leaderCh := make(chan bool, 1)
+	logs := &leaderLog{logStore: n.logs, node: n, snapshots: snapshots}
 	settings.NotifyCh = leaderCh
-	n.raft, err = config.Start(settings, n.machine, n.logs, n.stable, snapshots, config.Transport)
+	n.raft, err = config.Start(settings, n.machine, logs, n.stable, snapshots, config.Transport)
 	if err != nil {
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
@@ -115,6 +117,7 @@ func (n *Node) maintain(ctx context.Context) {
 		n.Now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)
+		n.writeCoalesced(ctx)
 	}
 }
 

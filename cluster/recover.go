@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -69,21 +70,13 @@ func restoreLatest(m *machine, logs *logStore, snapshots *readableSnapshots) (in
 	return index, nil
 }
 
-func restoreOne(m *machine, snapshots raft.SnapshotStore, meta *raft.SnapshotMeta) error {
+func restoreOne(m *machine, snapshots *readableSnapshots, meta *raft.SnapshotMeta) error {
 	_, source, err := snapshots.Open(meta.ID)
 	if err != nil {
 		return err
 	}
-	err = m.Restore(source)
-	_ = source.Close()
-	if err != nil {
-		return err
-	}
-	// The snapshot's index may be higher than that of its last command.
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.applied = max(m.applied, meta.Index)
-	return nil
+	defer func() { _ = source.Close() }()
+	return m.Restore(source)
 }
 
 // checkContinues fails on a gap between the snapshot and the log, at which raft would panic.
@@ -110,6 +103,15 @@ func (s *readableSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return slices.DeleteFunc(list, func(meta *raft.SnapshotMeta) bool {
 		return slices.Contains(s.hidden, meta.ID)
 	}), err
+}
+
+// Open returns an [indexedSnapshot].
+func (s *readableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, source, err := s.SnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	return meta, indexedSnapshot{source, meta.Index}, nil
 }
 
 // undoPartialBootstrap resets a peer that crashed during Bootstrap. Raft stores term 1 first and

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,12 +34,28 @@ type fleet struct {
 type fleetPeer struct {
 	*fleetHost
 
+	logs     *countingLog
 	node     *cluster.Node
 	balancer *replicated.Balancer
 	stop     func()
 }
 
-// startFleet bootstraps a cluster whose peers take turns among ten regions, and waits for a leader.
+// countingLog counts the bytes of the entries that a peer stores.
+type countingLog struct {
+	*raft.InmemCommitTrackingStore
+
+	stored atomic.Int64
+}
+
+func (l *countingLog) StoreLogs(entries []*raft.Log) error {
+	for _, entry := range entries {
+		l.stored.Add(int64(raftEntrySize + len(entry.Data)))
+	}
+	return l.InmemCommitTrackingStore.StoreLogs(entries)
+}
+
+// startFleet starts peers that take turns among ten regions. It founds a cluster of the voters, and
+// waits for a leader.
 // roundTrip is the time between two regions; within one it is a millisecond.
 func startFleet(t *testing.T, peers int, roundTrip time.Duration, multiplier int) *fleet {
 	t.Helper()
@@ -52,7 +69,9 @@ func startFleet(t *testing.T, peers int, roundTrip time.Duration, multiplier int
 	for i := range peers {
 		id := fmt.Sprintf("00000000-0000-4000-8000-%012d", i) // as long as a real one
 		f.peers = append(f.peers, &fleetPeer{fleetHost: f.net.add(id, i%fleetRegions)})
-		servers = append(servers, cluster.Server{ID: id, Addr: id, Voter: i < fleetVoters})
+		if i < fleetVoters {
+			servers = append(servers, cluster.Server{ID: id, Addr: id, Voter: true})
+		}
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
 	for _, p := range f.peers {
@@ -71,7 +90,7 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 	b := replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: func(context.Context, lb.Origin) error { return nil },
 	})
-	logs := raft.NewInmemCommitTrackingStore()
+	logs := &countingLog{InmemCommitTrackingStore: raft.NewInmemCommitTrackingStore()}
 	node, err := cluster.Open(f.t.Context(), cluster.Config{
 		ID: p.id, Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore(), Transport: p.fleetHost, RPC: p.fleetHost, Processes: p.fleetHost,
 		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l cluster.Leadership) { b.SetLeader(l.Established) },
@@ -82,7 +101,7 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 	}
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(p.life, node) })
-	p.node, p.balancer = node, b
+	p.logs, p.node, p.balancer = logs, node, b
 	p.stop = sync.OnceFunc(func() {
 		p.die()
 		if err := node.Close(); err != nil {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/lb"
 )
 
 var (
@@ -38,10 +40,12 @@ func TestLeaderOfALargeFleet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const multiplier = 1
 		f := startFleet(t, *fleetPeers, 100*time.Millisecond, multiplier)
+		f.measureJoining(&measured)
 		f.register(len(f.peers))
 		time.Sleep(4 * time.Second) // the tree forms
 		f.measureRest(&measured)
 		f.measurePlacing(&measured)
+		f.measurePulling(&measured)
 		f.measureRemoval(&measured)
 		f.measureLoss(&measured)
 	})
@@ -66,6 +70,51 @@ func (f *fleet) requireAtMost(what string, got, limit int64) {
 // restingLeader bounds the messages of an idle leader in a second. Each peer gets two replies: to its
 // report, and to the renewal of its suspension.
 func (f *fleet) restingLeader() int64 { return int64(12*directFollowers + 2*len(f.peers)) }
+
+// measureJoining adds the replicas one by one, as package quorum does.
+func (f *fleet) measureJoining(measured *figures) {
+	began, first := time.Now(), f.peers[fleetVoters]
+	leader, _ := f.sentDuring(func() {
+		for _, p := range f.peers[fleetVoters:] {
+			if err := f.leader().node.Raft().AddNonvoter(raft.ServerID(p.id), raft.ServerAddress(p.id), 0, time.Second).Error(); err != nil {
+				f.t.Fatal(err)
+			}
+		}
+		f.awaitMembers()
+	})
+	took, stored := time.Since(began), first.logs.stored.Load()
+	const what = "all but five peers join at once"
+	measured.add(what+", until every peer lists all", "%.0f s", took.Seconds())
+	measured.add(what+", the leader sends; the first replica stores", "%d MB; %d KB", leader.bytes/1e6, stored/1000)
+	const perSecond = 25_000 // bytes of configurations, whatever the size of the fleet
+	f.requireAtMost("bytes a second that a replica stores while the others join", int64(float64(stored)/took.Seconds()), perSecond)
+}
+
+func (f *fleet) awaitMembers() {
+	f.await("all peers list all members", 200*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(f.peers, func(p *fleetPeer) bool { return len(p.node.Servers()) != len(f.peers) })
+	})
+}
+
+// measurePulling opens and closes a pull of one stream at every replica, as edges do.
+func (f *fleet) measurePulling(measured *figures) {
+	f.publish(f.leader(), "watched")
+	f.awaitKnown("watched")
+	time.Sleep(time.Second)
+	before := f.leader().node.Status().Last
+	f.each(func(_ int, p *fleetPeer) {
+		lease, err := p.balancer.Acquire(f.t.Context(), lb.Want{Stream: fleetStream("watched"), Protocol: lb.RTMP, Indirect: true})
+		if err != nil {
+			f.t.Errorf("pull at %s: %v", p.id, err)
+		}
+		time.Sleep(time.Second)
+		p.balancer.Release(lease)
+		time.Sleep(time.Second)
+	})
+	written := int64(f.leader().node.Status().Last - before)
+	measured.add("every peer starts and ends a pull, as an edge", "%d log entries", written)
+	f.requireAtMost("entries for the pulls", written, 0)
+}
 
 func (f *fleet) measureRest(measured *figures) {
 	const seconds = 3
@@ -115,11 +164,9 @@ func (f *fleet) measureRemoval(measured *figures) {
 		if err := f.leader().node.Raft().RemoveServer(raft.ServerID(last.id), 0, time.Second).Error(); err != nil {
 			f.t.Fatal(err)
 		}
-		f.await("all peers know of the removal", 50*time.Millisecond, func() bool {
-			return !slices.ContainsFunc(f.peers, func(p *fleetPeer) bool { return len(p.node.Servers()) != len(f.peers) })
-		})
+		f.awaitMembers()
 	})
-	measured.add("a change of membership, the leader sends", "%d KB", leader.bytes/1000)
+	measured.add("one peer leaves, the leader sends", "%d KB", leader.bytes/1000)
 }
 
 func (f *fleet) measureLoss(measured *figures) {
