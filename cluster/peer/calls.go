@@ -64,22 +64,25 @@ func (p *Peer) serveCalls() {
 	})
 }
 
-// AskMedia returns the first non-empty reply of [Peer.AskEach], or nil.
-func (p *Peer) AskMedia(ctx context.Context, question []byte) []byte {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for _, answer := range p.AskEach(ctx, question) {
-		if len(answer) > 0 {
-			return answer
-		}
-	}
-	return nil
-}
-
 // AskEach queries the media servers of all other peers. It yields each peer's name and reply as
 // it arrives; the reply is nil if the call failed.
 func (p *Peer) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
-	return async.FanOut(p.Alive(), func(m gossip.Member) (string, []byte) {
+	return p.ask(ctx, p.Alive(), question)
+}
+
+// AskSome is AskEach for the peers with the given ids.
+func (p *Peer) AskSome(ctx context.Context, ids []string, question []byte) iter.Seq2[string, []byte] {
+	var peers []gossip.Member
+	for _, id := range ids {
+		if m, _ := p.gossip.Member(id); m.State == gossip.Alive && id != p.id {
+			peers = append(peers, m)
+		}
+	}
+	return p.ask(ctx, peers, question)
+}
+
+func (p *Peer) ask(ctx context.Context, peers []gossip.Member, question []byte) iter.Seq2[string, []byte] {
+	return async.FanOut(peers, func(m gossip.Member) (string, []byte) {
 		return m.Name, p.AskOne(ctx, m.ID, question)
 	})
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"maps"
 	"testing"
 
 	"srsx/cluster/gossip"
@@ -17,6 +18,10 @@ func TestVisitsHaveKeepersOnlyWhileAllPeersKnowOfThem(t *testing.T) {
 		if got := string(first.AskOne(t.Context(), p.id, []byte("from "))); got != "from "+p.config.Name {
 			t.Errorf("%s answers %q", p.config.Name, got)
 		}
+	}
+	answers := maps.Collect(first.AskSome(t.Context(), []string{first.id, peers[1].id, "gone"}, nil))
+	if name := peers[1].config.Name; len(answers) != 1 || string(answers[name]) != name {
+		t.Errorf("AskSome = %q; want only the answer of %s", answers, name)
 	}
 	if err := peers[1].gossip.UpdateMeta(func(m *gossip.Meta) { m.KeepsVisits = false }); err != nil {
 		t.Fatal(err)

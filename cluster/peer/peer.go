@@ -62,7 +62,7 @@ type Config struct {
 	OnLeadership func(cluster.Leadership)
 	// Vitals returns this peer's statistics for Members.
 	Vitals func() Vitals
-	// Media answers another peer's AskMedia, with nothing if it has no answer.
+	// Media answers another peer's [Peer.AskOne], with nothing if it has no answer.
 	Media func(question []byte) []byte
 
 	Log *slog.Logger // default: none

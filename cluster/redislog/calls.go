@@ -34,7 +34,7 @@ type kind string
 const (
 	kindAsk     kind = "ask"     // to the leader
 	kindWitness kind = "witness" // to all peers; a non-empty body means yes
-	kindMedia   kind = "media"   // to the media servers of all peers
+	kindMedia   kind = "media"   // to the media servers of a peer
 	kindAnswer  kind = "answer"
 	kindRefusal kind = "refusal" // a reply whose body is an error text
 )
@@ -125,22 +125,19 @@ func (n *Node) Majority(ctx context.Context, question []byte) error {
 	return errMinority
 }
 
-// AskMedia returns the first non-empty reply of [Node.AskEach], or nil.
-func (n *Node) AskMedia(ctx context.Context, question []byte) []byte {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for _, answer := range n.AskEach(ctx, question) {
-		if len(answer) > 0 {
-			return answer
-		}
-	}
-	return nil
-}
-
 // AskEach queries the media servers of all other peers. It yields each peer's name and reply as
 // it arrives; the reply is nil if the call failed.
 func (n *Node) AskEach(ctx context.Context, question []byte) iter.Seq2[string, []byte] {
-	others := slices.DeleteFunc(n.Peers(), func(p Peer) bool { return p.ID == n.config.ID })
+	return n.askOthers(ctx, n.Peers(), question)
+}
+
+// AskSome is AskEach for the peers with the given ids.
+func (n *Node) AskSome(ctx context.Context, ids []string, question []byte) iter.Seq2[string, []byte] {
+	return n.askOthers(ctx, slices.DeleteFunc(n.Peers(), func(p Peer) bool { return !slices.Contains(ids, p.ID) }), question)
+}
+
+func (n *Node) askOthers(ctx context.Context, peers []Peer, question []byte) iter.Seq2[string, []byte] {
+	others := slices.DeleteFunc(peers, func(p Peer) bool { return p.ID == n.config.ID })
 	return async.FanOut(others, func(p Peer) (string, []byte) { return p.Name, n.AskOne(ctx, p.ID, question) })
 }
 

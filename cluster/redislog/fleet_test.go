@@ -1,15 +1,19 @@
 package redislog_test
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"iter"
+	"maps"
 	"math/big"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -213,8 +217,8 @@ func TestRedisClusterOfThreeMasters(t *testing.T) {
 	a, b := join(t, server, "a"), join(t, server, "b")
 	requireFleet(t, a, b)
 	for range 20 {
-		if answer := string(a.AskMedia(t.Context(), []byte("hi"))); answer != "b heard hi" {
-			t.Fatalf("AskMedia = %q; want the other peer's answer each time", answer)
+		if answer := string(a.AskOne(t.Context(), "b", []byte("hi"))); answer != "b heard hi" {
+			t.Fatalf("AskOne = %q; want the other peer's answer each time", answer)
 		}
 	}
 	for _, s := range masters {
@@ -248,7 +252,7 @@ func awaitHeard(t *testing.T, a, b *peer) {
 	t.Helper()
 	for p, other := range map[*peer]string{a: "b", b: "a"} {
 		proxytest.Eventually(t, other+" is heard again", func() bool {
-			return string(p.AskMedia(t.Context(), []byte("hi"))) == other+" heard hi"
+			return string(p.AskOne(t.Context(), other, []byte("hi"))) == other+" heard hi"
 		})
 	}
 }
@@ -263,8 +267,14 @@ func requireFleet(t *testing.T, a, b *peer) {
 	if l := b.acquire(t, want("s")); l.Origin.ID != o {
 		t.Errorf("placed on %s; want %s", l.Origin.ID, o)
 	}
-	if answer := string(a.AskMedia(t.Context(), []byte("hi"))); answer != "b heard hi" {
-		t.Errorf("AskMedia = %q; want the other peer's answer", answer)
+	for want, answers := range map[string]iter.Seq2[string, []byte]{
+		"b heard all":  a.AskEach(t.Context(), []byte("all")),
+		"b heard some": a.AskSome(t.Context(), []string{"a", "b", "gone"}, []byte("some")),
+		"":             a.AskSome(t.Context(), nil, []byte("none")),
+	} {
+		if got := bytes.Join(slices.Collect(maps.Values(maps.Collect(answers))), []byte(",")); string(got) != want {
+			t.Errorf("the answers are %q; want %q", got, want)
+		}
 	}
 	keepers := a.VisitKeepers()
 	if len(keepers) != 2 {

@@ -42,7 +42,7 @@ type Config struct {
 	Handler Handler
 	// Self returns this peer's information; the node fills in ID, Commands and KeepsVisits.
 	Self func() Peer
-	// Media answers another peer's [Node.AskMedia].
+	// Media answers another peer's [Node.AskOne].
 	Media func(question []byte) []byte
 }
 

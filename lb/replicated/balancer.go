@@ -65,6 +65,7 @@ type Balancer struct {
 	mover      *mover
 	feeds      *feedReports
 	heartbeats *heartbeats
+	former     formerHolders
 	originLog  originLog
 	standalone *standalone // nil in a cluster
 
@@ -167,6 +168,7 @@ func (b *Balancer) Leads() bool { return b.leader.Load() != nil }
 
 // Applied must be called after each log entry, in order and with exclusive access to s.
 func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
+	b.noteFormerHolders(s, results) // first, so that a reader finds a holder in one place or the other
 	b.publish(s, results)
 	l := b.leader.Load()
 	for i := range results {
@@ -183,6 +185,9 @@ func (b *Balancer) Applied(s *fsm.State, _ time.Time, results []fsm.Result) {
 
 // Restored is like Applied, for a snapshot that has replaced the state.
 func (b *Balancer) Restored(s *fsm.State) {
+	if s.Index() > 0 {
+		b.former.skipped(time.Now())
+	}
 	b.publishRestored(s)
 	if l := b.leader.Load(); l != nil {
 		l.reset(s)

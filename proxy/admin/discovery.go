@@ -37,7 +37,7 @@ func (s *Server) Discover(ctx context.Context) {
 func (s *Server) relayed(ctx context.Context, streams []lb.Stream) (names []lb.Stream) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout/4) // a silent peer must not delay discovery
 	defer cancel()
-	answers, _ := s.askPeers(ctx, peerQuery{Ask: "relayed", Streams: namesForQuery(streams)})
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: "relayed", Streams: namesForQuery(streams)}, streams...)
 	for _, a := range answers {
 		for _, name := range a.Relayed {
 			if stream, err := lb.ParseStream(name); err == nil {

@@ -134,8 +134,9 @@ func viewSession(i sessions.Info) sessionView {
 	}
 }
 
-// askPeers queries all peers. This peer's answer is first. silent names those that did not answer.
-func (s *Server) askPeers(ctx context.Context, q peerQuery) (answers []peerAnswer, silent []string) {
+// askPeers queries all peers, or at least the holders of the given streams. This peer's answer is
+// first. silent names those that did not answer.
+func (s *Server) askPeers(ctx context.Context, q peerQuery, about ...lb.Stream) (answers []peerAnswer, silent []string) {
 	own := answerPeer(s.config.Node, s.config.Sessions, q)
 	own.Peer = s.config.Node
 	answers, silent = append(answers, own), []string{}
@@ -145,7 +146,7 @@ func (s *Server) askPeers(ctx context.Context, q peerQuery) (answers []peerAnswe
 	query, _ := json.Marshal(q) // cannot fail
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	for name, raw := range s.config.AskPeers(ctx, query) {
+	for name, raw := range s.config.AskPeers(ctx, query, about...) {
 		var a peerAnswer
 		if json.Unmarshal(raw, &a) != nil {
 			silent = append(silent, name)
@@ -161,15 +162,15 @@ func (s *Server) askPeers(ctx context.Context, q peerQuery) (answers []peerAnswe
 
 // HasPublisher reports whether another peer has a publisher of the stream that started before a time.
 func (s *Server) HasPublisher(ctx context.Context, stream lb.Stream, before time.Time) bool {
-	answers, _ := s.askPeers(ctx, peerQuery{Ask: "sessions", Stream: stream.String()})
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: "sessions", Stream: stream.String()}, stream)
 	return slices.ContainsFunc(answers[1:], func(a peerAnswer) bool {
 		return slices.ContainsFunc(a.Listed, func(v sessionView) bool { return v.Publish && v.Started.Before(before) })
 	})
 }
 
-// EvictSilent calls [sessions.Table.EvictSilent] at every peer, and returns the longest silence.
+// EvictSilent calls [sessions.Table.EvictSilent] at the stream's holders, and returns the longest silence.
 func (s *Server) EvictSilent(ctx context.Context, stream lb.Stream) (longest time.Duration) {
-	answers, _ := s.askPeers(ctx, peerQuery{Ask: "evict", Stream: stream.String()})
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: "evict", Stream: stream.String()}, stream)
 	for _, a := range answers {
 		longest = max(longest, a.Silence)
 	}

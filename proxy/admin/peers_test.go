@@ -26,7 +26,7 @@ func twoPeers(t *testing.T) (p api, byPeer map[string]proxy.Session) {
 		routers["p"] = routing.New(c.Balancer, routing.Config{})
 		routers["q"] = routing.New(c.Balancer, routing.Config{})
 		c.Node, c.Sessions = "p", routers["p"]
-		c.AskPeers = func(_ context.Context, question []byte) iter.Seq2[string, []byte] {
+		c.AskPeers = func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 			return func(yield func(string, []byte) bool) {
 				_ = yield("r", nil) && yield("q", admin.AnswerPeer("q", routers["q"], question))
 			}

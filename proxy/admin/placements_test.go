@@ -86,7 +86,7 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 		balancer.Balancer, table.Router = c.Balancer, routing.New(c.Balancer, routing.Config{})
 		c.Balancer, c.Sessions = &balancer, &table
 		// An older peer ignores the list of streams and counts by the prefix.
-		c.AskPeers = func(_ context.Context, query []byte) iter.Seq2[string, []byte] {
+		c.AskPeers = func(_ context.Context, query []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 			query = bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1)
 			return maps.All(map[string][]byte{"old": admin.AnswerPeer("old", table.Router, query)})
 		}

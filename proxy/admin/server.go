@@ -74,8 +74,9 @@ type Cluster interface {
 }
 
 // AskPeers sends a query to [AnswerPeer] of all other peers, since each knows only its own
-// sessions. It yields their names and answers. The answer is nil after a timeout.
-type AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
+// sessions. With streams, it may skip the peers that do not hold them. It yields the peers' names and
+// answers. The answer is nil after a timeout.
+type AskPeers func(ctx context.Context, question []byte, about ...lb.Stream) iter.Seq2[string, []byte]
 
 // Config configures a [Server]. Zero values mean the defaults.
 type Config struct {

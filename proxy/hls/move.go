@@ -24,7 +24,9 @@ func trackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials .
 		credentials = append(credentials, unlisted)
 	}
 	sum := sha256.Sum256([]byte(strings.Join(credentials, separator)))
-	return continuity.Request{Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now()}
+	return continuity.Request{
+		Stream: stream, Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now(),
+	}
 }
 
 // fallbackForError returns the last playlist if a move can explain the error, else nil. A refused

@@ -16,7 +16,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"iter"
 	"sync"
 	"time"
 
@@ -52,7 +51,7 @@ type Config struct {
 	Authorize func(context.Context, proxy.Request) error
 	Rules     Rules // may be nil
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
-	AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
+	AskPeers continuity.AskPeers
 	HoldTime time.Duration // least life of a session after its last request; default 30 s
 
 	Cache         int64        // bytes; 0: each request goes to the origin

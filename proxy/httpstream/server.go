@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"io/fs"
-	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/hls"
+	"srsx/proxy/hls/continuity"
 	"srsx/proxy/http1"
 	"srsx/proxy/identify"
 	"srsx/proxy/live"
@@ -48,7 +48,7 @@ type Config struct {
 	HintKey       func() hls.HintKey
 	Authorize     func(context.Context, proxy.Request) error
 	Rules         hls.Rules
-	AskPeers      func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
+	AskPeers      continuity.AskPeers
 	HoldTime      time.Duration
 	Cache         int64
 	CacheDir      string

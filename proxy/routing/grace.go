@@ -14,7 +14,7 @@ import (
 
 const (
 	publisherPoll = 50 * time.Millisecond  // reads only local state
-	evictionPoll  = 200 * time.Millisecond // asks all peers; also lets the origin free the name
+	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
 	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
 )
 

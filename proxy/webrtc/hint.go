@@ -42,13 +42,13 @@ func (r resource) atEdge() bool { return r.origin == proxy.Fingerprint{} }
 // homeParameter names the edge that has a viewer. Earlier releases neither set nor read it.
 const homeParameter = "peer"
 
-// home returns the only peer that can have the session, or [relay.AnyPeer].
-func (r resource) home(target string) string {
+// home returns the peers that can have the session.
+func (r resource) home(target string) relay.Home {
 	if !r.atEdge() {
-		return relay.AnyPeer
+		return relay.Home{Stream: r.stream}
 	}
 	_, query, _ := strings.Cut(target, "?")
-	return identify.SRSQuery(query)[homeParameter]
+	return relay.Home{Peer: identify.SRSQuery(query)[homeParameter]}
 }
 
 // sign returns a resource's hint. The MAC also covers target, the path and query at the origin.

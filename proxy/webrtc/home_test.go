@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/sessions"
 	"srsx/proxy/webrtc"
@@ -31,7 +32,7 @@ func startEdgeGroup(t *testing.T) *edgeGroup {
 				t.Fatal(err)
 			}
 			c.NodeID = id
-			c.Ask = func(context.Context, []byte) []byte { g.broadcasts.Add(1); return nil }
+			c.Ask = func(context.Context, []byte, ...lb.Stream) []byte { g.broadcasts.Add(1); return nil }
 			c.AskOne = func(_ context.Context, peer string, question []byte) []byte {
 				return g.edges[peer].server.Answer(question)
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/lb"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 	"srsx/test/rtctest"
@@ -57,7 +58,7 @@ func TestPatchFollowsRFC9725(t *testing.T) {
 	eachRole(t, func(t *testing.T, s *fixture, o *origin) {
 		t.Helper()
 		other := serve(t, func(c *webrtc.Config) {
-			c.Ask = func(_ context.Context, question []byte) []byte { return s.server.Answer(question) }
+			c.Ask = func(_ context.Context, question []byte, _ ...lb.Stream) []byte { return s.server.Answer(question) }
 		}, o)
 		created := s.call(t, http.MethodPost, whep+"&eip=192.0.2.8:9", playOffer).header
 		location, tag := created.Get("Location"), created.Get("ETag")

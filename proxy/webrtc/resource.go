@@ -33,7 +33,7 @@ func (s *Server) serveResource(w http.ResponseWriter, r *http.Request) error {
 	patches := r.Method == http.MethodPatch
 	switch {
 	case !known && !res.atEdge():
-		s.End(res.id, relay.AnyPeer) // its origin is gone
+		s.End(res.id, res.home(target)) // its origin is gone
 		return errNoResource
 	case patches && isAtSRS(target) && bytes.Contains(body, []byte("rtpmap")) && (!res.ownICE || sdp.Check(body) == nil):
 		return errPatchOffer // SRS would answer it with a new player that we never admitted
@@ -73,7 +73,7 @@ func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res res
 	case err != nil:
 		return err
 	case r.Method == http.MethodDelete && (resp.ok() || resp.status == http.StatusNotFound || resp.status == http.StatusGone):
-		s.End(res.id, relay.AnyPeer)
+		s.End(res.id, res.home(target))
 	case resp.ok():
 		if resp.body, err = s.acceptPatch(r, resp.body, res, origin); err != nil {
 			return err

@@ -59,7 +59,7 @@ type Config struct {
 	// PathsOf returns an origin's paths. Default: SRS's.
 	PathsOf func(lb.Origin) Paths
 	// Ask and AskOne send a message to other peers; see [relay.Config]. AskOne takes their NodeID.
-	Ask    func(ctx context.Context, question []byte) (answer []byte)
+	Ask    func(ctx context.Context, question []byte, about ...lb.Stream) (answer []byte)
 	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
 
 	AnswerTimeout time.Duration // for an origin's answer; default 15 s

@@ -28,7 +28,11 @@ func TestHLSPlayersOutliveAMoveAndADeath(t *testing.T) {
 
 // A load balancer may send the next request to a peer that has never seen the stream.
 func TestEachPeerContinuesTheSequenceOfAMovedStream(t *testing.T) {
-	f := startFleet(t, 3)
+	requireSequenceContinues(t, startFleet(t, 3))
+}
+
+func requireSequenceContinues(t *testing.T, f *fleet) {
+	t.Helper()
 	for _, o := range register(t, f, "a", "b") {
 		o.Behave(origintest.Script{HTTP: func(w http.ResponseWriter, _ *http.Request) bool {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:10\n#EXT-X-MEDIA-SEQUENCE:40\n#EXTINF:10,\ncam-40.ts\n")

@@ -110,6 +110,17 @@ func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
 	f.requireNewStreams(t, "late") // the old peers could read every entry
 }
 
+// returnAt connects the first camera again three seconds later, and requires that the screens play on.
+func (s *show) returnAt(t *testing.T, at *peertest.Peer, when string) {
+	t.Helper()
+	time.Sleep(3 * time.Second)
+	s.cameras[0] = startCamera(t, at.RTMP, "cam0", (s.cameras[0].sent.Load()/groupFrames+10)*groupFrames)
+	for _, screen := range s.screens {
+		screen.of = s.cameras[0]
+	}
+	s.playOn(t, when)
+}
+
 func TestPlayersOutliveTheirEncodersConnection(t *testing.T) {
 	t.Parallel()
 	eachStarter(t, func(t *testing.T, start srsStarter) {
@@ -124,18 +135,10 @@ func TestPlayersOutliveTheirEncodersConnection(t *testing.T) {
 			t.Fatal("a second encoder took over a healthy stream")
 		}
 		s.requireNoLoss(t, "after a second encoder")
-		comeBack := func(at *peertest.Peer, when string) {
-			time.Sleep(3 * time.Second)
-			s.cameras[0] = startCamera(t, at.RTMP, "cam0", (s.cameras[0].sent.Load()/groupFrames+10)*groupFrames)
-			for _, screen := range s.screens {
-				screen.of = s.cameras[0]
-			}
-			s.playOn(t, when)
-		}
 		s.cameras[0].Close()
-		comeBack(f.peers[1], "after a closed connection")
+		s.returnAt(t, f.peers[1], "after a closed connection")
 		s.cameras[0].pause()
-		comeBack(f.peers[0], "after a silent connection")
+		s.returnAt(t, f.peers[0], "after a silent connection")
 
 		s.screens = s.screens[1:2] // SRS tells only its HTTP players of an end
 		began := time.Now()

@@ -39,12 +39,15 @@ type peerGroup interface {
 	writeSnapshot(w io.Writer) error
 	RestoreSnapshot(ctx context.Context, r io.Reader) error
 
-	// AskMedia returns one answer from the other peers; AskEach yields all, by peer name.
-	AskMedia(ctx context.Context, request []byte) []byte
+	// AskEach yields the answers of the other live peers by name, and AskSome of those with the node IDs.
 	AskEach(ctx context.Context, request []byte) iter.Seq2[string, []byte]
+	AskSome(ctx context.Context, ids []string, request []byte) iter.Seq2[string, []byte]
 	// AskOne asks the peer with a node ID, which may be this one.
 	AskOne(ctx context.Context, id string, request []byte) []byte
 	VisitKeepers() []string // see access.Peers
+
+	holders(within time.Duration, streams ...lb.Stream) (peers []string, complete bool)
+	size() int // live peers, with this one
 
 	members() []admin.Member   // may query the other peers
 	states() map[string]string // by name, from local knowledge

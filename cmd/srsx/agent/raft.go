@@ -9,6 +9,7 @@ import (
 
 	"srsx/cluster"
 	clusterpeer "srsx/cluster/peer"
+	"srsx/lb"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 )
@@ -53,6 +54,11 @@ func (a *agent) tellSeed(ctx context.Context, seed netip.AddrPort) {
 func (g *raftGroup) serve(ctx context.Context) error { return g.Serve(ctx) }
 func (g *raftGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g.Peer) }
 func (g *raftGroup) leader() string                  { return g.NameOf(g.Status().Leader) }
+func (g *raftGroup) size() int                       { return len(g.Alive()) + 1 }
+
+func (g *raftGroup) holders(within time.Duration, streams ...lb.Stream) ([]string, bool) {
+	return g.balancer.Holders(within, streams...)
+}
 
 func (g *raftGroup) states() map[string]string {
 	states := make(map[string]string)

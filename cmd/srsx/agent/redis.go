@@ -14,6 +14,7 @@ import (
 
 	"srsx/cluster/redislog"
 	"srsx/fsm"
+	"srsx/lb"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
 )
@@ -93,6 +94,11 @@ func (redisError) Remedy() string {
 
 func (g *redisGroup) runBalancer(ctx context.Context) { g.balancer.Run(ctx, g) }
 func (g *redisGroup) writeSnapshot(w io.Writer) error { return g.SaveSnapshot(w) }
+func (g *redisGroup) size() int                       { return len(g.Peers()) }
+
+func (g *redisGroup) holders(within time.Duration, streams ...lb.Stream) ([]string, bool) {
+	return g.balancer.Holders(within, streams...)
+}
 
 func (g *redisGroup) Freshness() admin.Freshness {
 	f := admin.Freshness{Stale: g.Decisive() != nil}

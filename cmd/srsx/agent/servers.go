@@ -10,6 +10,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
 	"srsx/proxy/hls"
+	"srsx/proxy/hls/continuity"
 	"srsx/proxy/hostnet"
 	"srsx/proxy/httpstream"
 	"srsx/proxy/identify"
@@ -80,7 +81,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		cfg.Challenges = a.acme.Challenges()
 	}
 	if a.group != nil && c.Role != "edge" { // an edge uses its upstream's HLS sequence numbers
-		cfg.AskPeers = a.group.AskEach
+		cfg.AskPeers = a.asker(continuity.Memory).each
 	}
 	cfg.Edges = map[string]*edge.Edge{".flv": flvEdge, ".ts": a.startEdge(ctx, lb.HTTP, "ts", httpstream.NewSource(cfg))}
 	a.http = httpstream.NewServer(cfg) //nolint:contextcheck // the server runs until it is closed
@@ -131,7 +132,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
 	}
 	if a.group != nil {
-		cfg.Ask, cfg.AskOne = a.group.AskMedia, a.group.AskOne
+		cfg.Ask, cfg.AskOne = a.asker(sessionMemory).first, a.group.AskOne
 	}
 	if a.config.Role != "proxy" {
 		if cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener()); err != nil {

@@ -27,13 +27,17 @@ type Config struct {
 	// Hold is how long the last playlist replaces a missing one; at least three target durations.
 	Hold time.Duration
 	// IsUp reports whether an origin is up, so that its segments may stay listed; required.
-	IsUp func(proxy.Fingerprint) bool
-	// AskPeers yields what [Tracker.Answer] returns at each other peer; nil: there is none.
-	AskPeers func(ctx context.Context, question []byte) iter.Seq2[string, []byte]
+	IsUp     func(proxy.Fingerprint) bool
+	AskPeers AskPeers // nil: this peer is alone
 }
+
+// AskPeers yields what [Tracker.Answer] returns at other peers. They include all that have held
+// the stream within [Memory].
+type AskPeers func(ctx context.Context, question []byte, about ...lb.Stream) iter.Seq2[string, []byte]
 
 // Request is a viewer's request for a playlist.
 type Request struct {
+	Stream   lb.Stream
 	Playlist string // its name, the same at all peers
 	// Audience is the same for requests that may get each other's playlist: an origin writes
 	// tokens into it. Other peers see it, so it holds no secret.

@@ -51,7 +51,7 @@ func cluster(t rapid.TB, n int) []*peer {
 		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
 		p.Tracker, peers[i] = continuity.New(continuity.Config{
 			Hold: 30 * time.Second, IsUp: func(origin proxy.Fingerprint) bool { return origin != p.dead },
-			AskPeers: func(_ context.Context, question []byte) iter.Seq2[string, []byte] {
+			AskPeers: func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 				answers := make(map[string][]byte)
 				for j, other := range peers {
 					if other != p {

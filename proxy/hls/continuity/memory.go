@@ -12,9 +12,11 @@ const (
 
 	// Lifetimes after the last use.
 	viewTTL       = time.Minute // and three target durations
-	renumberedTTL = time.Hour   // a paused player comes back
 	sweepInterval = 10 * time.Second
 )
+
+// Memory is how long a tracker keeps changed numbers after their last use. A paused player comes back.
+const Memory = time.Hour
 
 func (t *Tracker) find(name string) *playlist {
 	t.mu.Lock()
@@ -65,7 +67,7 @@ func (t *Tracker) Sweep(now time.Time) {
 				t.store(p, audience, nil)
 			}
 		}
-		if idle := time.Since(p.used); len(p.views) == 0 && (idle > renumberedTTL || p.Run == 0 && idle > sweepInterval) {
+		if idle := time.Since(p.used); len(p.views) == 0 && (idle > Memory || p.Run == 0 && idle > sweepInterval) {
 			delete(t.playlists, name)
 			t.used.Add(-int64(playlistCost + len(name)))
 		}

@@ -26,7 +26,7 @@ type record struct {
 }
 
 const (
-	questionRate  = 200 // a second: each goes to all peers
+	questionRate  = 200 // a second: each may go to all peers
 	questionBurst = 4000
 	answerTimeout = 300 * time.Millisecond // a dead peer delays a playlist by that
 	maxShared     = 1 << 20                // bytes of a window that is sent to another peer
@@ -50,7 +50,7 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTimeout) // other requests wait for it
 	defer cancel()
-	for _, answer := range t.config.AskPeers(ctx, text) {
+	for _, answer := range t.config.AskPeers(ctx, text, r.Stream) {
 		var theirs record
 		if json.Unmarshal(answer, &theirs) == nil {
 			t.adopt(p, r.Audience, theirs)

@@ -95,7 +95,7 @@ func TestEndpointWithoutAClientIsClosed(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	end := newEcho()
 	s := b.expectLocal(t, b.unroutedTicket(false), end)
-	b.End(b.unroutedTicket(false).ID, AnyPeer)
+	b.End(b.unroutedTicket(false).ID, Home{})
 	requireEnd(t, s, nil)
 	<-end.closed
 }

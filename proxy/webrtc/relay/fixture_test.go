@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"iter"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -37,7 +37,7 @@ type fixture struct {
 	lb       *fakeLB
 	front    netip.AddrPort
 	origin   *net.UDPConn
-	asked    chan string // messages to peers
+	asked    chan string // messages to peers, each followed by the streams that it is about
 	notified chan Ticket // calls of Config.Ended
 
 	answering sync.Mutex
@@ -164,20 +164,15 @@ func (f *fakeLB) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
 	return lb.Placement{Stream: s, Origin: f.origin.ID}, f.origin, f.placed[s]
 }
 
-func (f *fakeLB) Placements() iter.Seq[lb.PlacementStatus] {
+func (f *fakeLB) List(q lb.ListQuery) (page []lb.Placement, total int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var list []lb.PlacementStatus
 	for s := range f.placed {
-		list = append(list, lb.PlacementStatus{Placement: lb.Placement{Stream: s, Origin: f.origin.ID}})
-	}
-	return func(yield func(lb.PlacementStatus) bool) {
-		for _, p := range list {
-			if !yield(p) {
-				return
-			}
+		if q.Origin == f.origin.ID {
+			page = append(page, lb.Placement{Stream: s, Origin: f.origin.ID})
 		}
 	}
+	return page, len(page)
 }
 
 // newFixture runs a relay at addr until the test ends.
@@ -195,8 +190,8 @@ func newFixture(tb testing.TB, addr string, config Config) *fixture {
 	}}
 	config.Opener, config.Finder = b.lb, b.lb
 	config.Key = func() Key { return key }
-	config.Ask = func(_ context.Context, q []byte) []byte {
-		b.asked <- string(q)
+	config.Ask = func(_ context.Context, q []byte, about ...lb.Stream) []byte {
+		b.asked <- fmt.Sprint(string(q), about)
 		b.answering.Lock()
 		defer b.answering.Unlock()
 		if b.answer == nil {

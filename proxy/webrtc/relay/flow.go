@@ -159,7 +159,11 @@ func (r *Relay) propagateEnd(t Ticket, session proxy.Session) (propagated bool) 
 		r.endLocal(t.ID)
 		return true
 	}
-	r.End(t.ID, AnyPeer)
+	home := Home{Stream: t.Stream}
+	if errors.Is(cause, proxy.ErrKicked) { // the client must not get back in at any peer
+		home = Home{}
+	}
+	r.End(t.ID, home)
 	r.spawn(func() { r.config.Ended(t) })
 	return true
 }

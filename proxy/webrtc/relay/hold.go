@@ -2,7 +2,7 @@ package relay
 
 import (
 	"errors"
-	"iter"
+	"math"
 	"sync"
 	"time"
 
@@ -71,15 +71,20 @@ func (f *flow) tryHold() bool {
 // completeTicket fills in what a ufrag omits: from a peer, or else from the placements.
 func (f *flow) completeTicket(t Ticket) {
 	r := f.relay
-	full, ok := r.lookup(r.ctx, t.Ufrag)
+	key := r.config.Key()
+	route, _, routed := key.Read([]byte(t.Ufrag), time.Now())
+	if routed {
+		t.Stream = r.streams.find(streamKey{t.Origin, route.Stream})
+	}
+	full, ok := r.lookup(r.ctx, t.Ufrag, Home{Stream: t.Stream})
+	if !ok && !t.Stream.IsZero() { // the signalling peer's hold may not be committed yet
+		full, ok = r.lookup(r.ctx, t.Ufrag, Home{})
+	}
 	if !ok || full.Origin != t.Origin {
-		key := r.config.Key()
-		route, _, valid := key.Read([]byte(t.Ufrag), time.Now())
-		if !valid {
+		if !routed {
 			return
 		}
 		full = t
-		full.Stream = r.streams.find(streamKey{t.Origin, route.Stream})
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,10 +98,10 @@ type streamKey struct {
 	hash   StreamHash
 }
 
-// streamFinder searches all placements for stream hashes. Concurrent searches share one scan.
+// streamFinder searches the placements of origins for stream hashes. Concurrent searches share one scan.
 type streamFinder struct {
-	placements func() iter.Seq[lb.PlacementStatus]
-	scanning   sync.Mutex // held during a scan, while the next batch fills
+	list     func(lb.ListQuery) ([]lb.Placement, int)
+	scanning sync.Mutex // held during a scan, while the next batch fills
 
 	mu   sync.Mutex
 	next *streamBatch // guarded by mu
@@ -126,16 +131,17 @@ func (s *streamFinder) scan(batch *streamBatch) {
 	s.mu.Lock()
 	s.next = nil
 	s.mu.Unlock()
-	match := func(origin lb.OriginID, stream lb.Stream) {
-		key := streamKey{origin, HashStream(stream)}
-		if _, wanted := batch.streams[key]; wanted {
-			batch.streams[key] = stream
-		}
+	origins := make(map[lb.OriginID]bool)
+	for key := range batch.streams {
+		origins[key.origin] = true
 	}
-	for p := range s.placements() {
-		match(p.Origin, p.Stream)
-		for _, c := range p.Copies {
-			match(c.Origin, p.Stream)
+	for origin := range origins {
+		placements, _ := s.list(lb.ListQuery{Origin: origin, Count: math.MaxInt32}) // with its copies
+		for _, p := range placements {
+			key := streamKey{origin, HashStream(p.Stream)}
+			if _, wanted := batch.streams[key]; wanted {
+				batch.streams[key] = p.Stream
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"srsx/lb"
 	"srsx/proxy/ratelimit"
 )
 
@@ -85,7 +86,7 @@ func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
 	}
 	text := string(name)
 	r.spawn(func() {
-		t, ok := r.lookup(r.ctx, text)
+		t, ok := r.lookup(r.ctx, text, Home{})
 		if !ok {
 			return
 		}
@@ -100,28 +101,35 @@ func (r *Relay) lookupAsync(name []byte, from netip.Addr, now time.Time) {
 	})
 }
 
-func (r *Relay) lookup(ctx context.Context, name string) (Ticket, bool) {
+func (r *Relay) lookup(ctx context.Context, name string, home Home) (Ticket, bool) {
 	var t Ticket
-	answer := r.ask(ctx, AnyPeer, peerMessage{Find: name})
+	answer := r.ask(ctx, home, peerMessage{Find: name})
 	return t, json.Unmarshal(answer, &t) == nil && t.Ufrag == name && t.ID != ""
 }
 
-// AnyPeer stands for the home of a relayed session, whose media may arrive at any peer. A session
-// with an [Endpoint] lives at one peer, its home, and the others need not hear of it.
-const AnyPeer = ""
+// Home says which peers can have a session, so that the others need not hear of it. The zero value
+// means any peer. At most one field is set.
+type Home struct {
+	Peer   string    // the ID of the peer that has the session's [Endpoint]
+	Stream lb.Stream // of a relayed session; the peer that carries its media holds the stream
+}
 
 // ask sends a message to a session's home, and returns the answer or nil.
-func (r *Relay) ask(ctx context.Context, home string, message peerMessage) []byte {
+func (r *Relay) ask(ctx context.Context, home Home, message peerMessage) []byte {
 	if r.config.Ask == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	b, _ := json.Marshal(message) // cannot fail
-	if home != AnyPeer && r.config.AskOne != nil {
-		return r.config.AskOne(ctx, home, b)
+	switch {
+	case home.Peer != "" && r.config.AskOne != nil:
+		return r.config.AskOne(ctx, home.Peer, b)
+	case !home.Stream.IsZero():
+		return r.config.Ask(ctx, b, home.Stream)
+	default:
+		return r.config.Ask(ctx, b)
 	}
-	return r.config.Ask(ctx, b)
 }
 
 // Answer handles a message from another peer. It returns nil if it has no answer.
@@ -157,7 +165,7 @@ func (r *Relay) Answer(request []byte) []byte {
 const handoverGrace = 3 * time.Second
 
 // End ends a session here and at its home, and blocks new flows for it. It does not wait for peers.
-func (r *Relay) End(id, home string) {
+func (r *Relay) End(id string, home Home) {
 	r.endLocal(id)
 	r.spawn(func() { r.ask(r.ctx, home, peerMessage{Ended: id}) })
 }

@@ -3,7 +3,6 @@ package relay
 import (
 	"encoding/json"
 	"fmt"
-	"iter"
 	"strconv"
 	"strings"
 	"sync"
@@ -199,9 +198,9 @@ func TestConcurrentStreamSearches(t *testing.T) {
 func TestWaitingSearchesShareOneScan(t *testing.T) {
 	const searches = 20
 	scans := 0
-	finder := streamFinder{placements: func() iter.Seq[lb.PlacementStatus] {
+	finder := streamFinder{list: func(lb.ListQuery) ([]lb.Placement, int) {
 		scans++
-		return func(func(lb.PlacementStatus) bool) {}
+		return nil, 0
 	}}
 	finder.scanning.Lock() // an earlier scan is running
 	var searching sync.WaitGroup
@@ -218,5 +217,30 @@ func TestWaitingSearchesShareOneScan(t *testing.T) {
 	finder.find(streamKey{})
 	if scans != 2 {
 		t.Errorf("%d scans; want one for the batch and one for the later search", scans)
+	}
+}
+
+func (b *fixture) requireAsked(t *testing.T, message string, about ...lb.Stream) {
+	t.Helper()
+	eventually(t, "the peers get "+message, func() bool { return len(b.asked) > 0 })
+	if got, want := <-b.asked, fmt.Sprint(message, about); got != want {
+		t.Errorf("the peers got %s; want %s", got, want)
+	}
+}
+
+func TestTicketIsSoughtAtTheHoldersFirst(t *testing.T) {
+	b := newFixture(t, "127.0.0.1:0", Config{})
+	ticket := b.ticket(true)
+	b.join(t, b.client(t), ticket)
+	b.requireAsked(t, `{"find":"`+ticket.Ufrag+`"}`, stream)
+	b.requireAsked(t, `{"find":"`+ticket.Ufrag+`"}`)
+}
+
+func TestOnlyAKickIsAnnouncedToAllPeers(t *testing.T) {
+	for cause, about := range map[error][]lb.Stream{proxy.ErrKicked: nil, proxy.ErrMoved: {stream}} {
+		b := newFixture(t, "127.0.0.1:0", Config{})
+		ticket := b.ticket(true)
+		b.expect(t, ticket).cancel(cause)
+		b.requireAsked(t, `{"ended":"`+ticket.ID+`"}`, about...)
 	}
 }

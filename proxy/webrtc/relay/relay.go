@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -43,7 +42,7 @@ func (timeoutError) Temporary() bool { return false }
 type Finder interface {
 	proxy.Origins
 	Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool)
-	Placements() iter.Seq[lb.PlacementStatus]
+	List(q lb.ListQuery) (page []lb.Placement, total int)
 }
 
 // Config of a [Relay]. Zero values mean the defaults.
@@ -52,9 +51,9 @@ type Config struct {
 	Finder Finder       // required
 	Key    func() Key   // required; may change when the peer joins its cluster
 
-	// Ask sends a message to [Relay.Answer] at the other peers. It returns the first non-empty
-	// answer, or nil when ctx ends. Default: no other peers.
-	Ask func(ctx context.Context, question []byte) (answer []byte)
+	// Ask sends a message to [Relay.Answer] at all other peers, or at least at the holders of a stream.
+	// It returns the first non-empty answer, or nil when ctx ends. Default: no other peers.
+	Ask func(ctx context.Context, question []byte, about ...lb.Stream) (answer []byte)
 	// AskOne is Ask for the peer with an ID, which may be this one. Default: Ask.
 	AskOne func(ctx context.Context, peer string, question []byte) (answer []byte)
 	// Ended is called for a session that this peer ended, to notify the origin. Required.
@@ -106,7 +105,7 @@ func New(config Config) *Relay {
 	}
 	r.lookups = newLookupLimiter()
 	r.holding = make(chan struct{}, maxHolding)
-	r.streams.placements = config.Finder.Placements
+	r.streams.list = config.Finder.List
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.clock.Store(time.Now().UnixNano())
 	return r

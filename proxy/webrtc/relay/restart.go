@@ -41,7 +41,7 @@ const endedAnswer = `{"ended":true}`
 
 // ClientUfrag returns the client's ufrag of a session's last [Restart], or "" if neither this peer nor
 // the session's home knows of one. ended reports a session that [Relay.End] has ended.
-func (r *Relay) ClientUfrag(ctx context.Context, id, home string) (ufrag string, ended bool) {
+func (r *Relay) ClientUfrag(ctx context.Context, id string, home Home) (ufrag string, ended bool) {
 	answer := r.describeICE(id)
 	if answer == nil {
 		answer = r.ask(ctx, home, peerMessage{ICE: id})
