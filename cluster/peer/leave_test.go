@@ -53,6 +53,21 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 	place(t, d, "two")
 }
 
+// In a large cluster, gossiping the leave takes longer than a removed peer remembers its leader.
+func TestLeaveSucceedsAfterTheLeaderHasRemovedThePeer(t *testing.T) {
+	t.Parallel()
+	leads, _ := leader(t, startCluster(t)...)
+	d := start(t, "d", func(c *Config) { c.Join = []string{leads.gossip.Addr().String()} })
+	eventually(t, "d is a replica", d.replicas("d"))
+	if err := d.setLeaving(true); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "d is out and knows no leader", func() bool { return !leads.isServer(d.id) && d.Status().Leader == "" })
+	if err := d.Leave(t.Context()); err != nil {
+		t.Errorf("Leave = %v", err)
+	}
+}
+
 func TestPeerThatIsNeededStays(t *testing.T) {
 	t.Parallel()
 	leads, others := leader(t, startCluster(t)...)

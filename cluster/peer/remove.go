@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -90,12 +91,29 @@ func (p *Peer) remove(ctx context.Context, r removal) error {
 func (p *Peer) removeOnce(ctx context.Context, r removal) error {
 	switch leader := p.Status().Leader; leader {
 	case "":
-		return cluster.ErrNoLeader
+		return p.askVotersToRemove(ctx, r)
 	case p.id:
 		return p.removeAsLeader(ctx, r)
 	default:
 		return p.askToRemove(ctx, leader, r)
 	}
+}
+
+// askVotersToRemove reaches a leader that this peer does not know. The leader removes a peer as soon
+// as gossip shows it leaving, and sends it no more heartbeats. That may be before the peer has asked.
+func (p *Peer) askVotersToRemove(ctx context.Context, r removal) error {
+	if r.ID != p.id {
+		return cluster.ErrNoLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*p.scale(contactTimeout)) // the leader polls the others first
+	defer cancel()
+	voters := slices.DeleteFunc(p.Servers(), func(s cluster.Server) bool { return !s.Voter || s.ID == p.id })
+	for _, err := range async.FanOut(voters, func(s cluster.Server) (string, error) { return s.ID, p.askToRemove(ctx, s.ID, r) }) {
+		if err == nil {
+			return nil
+		}
+	}
+	return cluster.ErrNoLeader
 }
 
 // removeAsLeader runs on the leader. To remove itself, the leader hands over and the caller retries
