@@ -101,7 +101,10 @@ func (r *Reconciler) MayLeave(ctx context.Context, id raft.ServerID) error {
 func (r *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(context.Context)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s, err := r.observe(ctx)
+	s, err := r.situation(ctx, r.tracker.health)
+	if err == nil && s.isVoter(id) { // a replica may always go
+		s, err = r.observe(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -116,7 +119,7 @@ func (r *Reconciler) Remove(ctx context.Context, id raft.ServerID, declare func(
 	return r.apply(ctx, step)
 }
 
-// reconcile takes at most one step, or admits a series of newcomers.
+// reconcile takes at most one step, or a series of steps that add and remove replicas.
 func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -133,22 +136,22 @@ func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	if step == nil {
 		return false, nil
 	}
-	if err = r.apply(ctx, *step); err != nil || step.Do != Add {
+	if err = r.apply(ctx, *step); err != nil || !s.changesReplica(step) {
 		return true, err
 	}
-	return true, r.addMore(ctx, s.Health)
+	return true, r.changeMore(ctx, s.Health)
 }
 
-// addMore admits further newcomers for one interval. They do not vote, so their steps need no new
-// poll, which would cost two round trips each, or a timeout while a server is silent.
-func (r *Reconciler) addMore(ctx context.Context, health map[raft.ServerID]Health) error {
+// changeMore adds and removes further replicas for one interval. They do not vote, so their steps need
+// no new poll, which would cost two round trips each, or a timeout while a server is silent.
+func (r *Reconciler) changeMore(ctx context.Context, health map[raft.ServerID]Health) error {
 	for began := time.Now(); time.Since(began) < reconcileInterval; {
 		s, err := r.situation(ctx, health)
 		if err != nil {
 			return err
 		}
 		step, _ := Next(s)
-		if step == nil || step.Do != Add {
+		if step == nil || !s.changesReplica(step) {
 			break
 		}
 		if err = r.apply(ctx, *step); err != nil {

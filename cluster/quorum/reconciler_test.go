@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,7 @@ func (nopFSM) Release()                            {}
 type group struct {
 	t       *testing.T
 	futures sync.WaitGroup
+	polls   atomic.Int64
 
 	mu sync.Mutex
 	// guarded by mu
@@ -136,6 +138,7 @@ func (g *group) all() (peers []quorum.Peer) {
 }
 
 func (g *group) contacts(_ context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
+	g.polls.Add(1)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	contacts := make(map[raft.ServerID]quorum.Contact)
@@ -285,6 +288,38 @@ func TestRemoveProtectsMajority(t *testing.T) {
 		}
 		if err := k.Remove(t.Context(), "c", declare("c")); err != nil {
 			t.Errorf("Remove once more = %v; want nothing to do", err)
+		}
+	})
+}
+
+// A poll takes a second while one member is silent, and a peer that leaves waits only ten.
+func TestReplicasLeaveWithoutAPollEach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t)
+		g.start("a")
+		const replicas = 20
+		id := func(i int) raft.ServerID { return raft.ServerID(fmt.Sprint("r", i)) }
+		for i := range replicas {
+			g.start(id(i))
+			g.change(id(i), func(p *quorum.Peer) { p.NonVoter = true })
+		}
+		k := g.lead("a")
+		g.eventually("all have joined", func() bool { return len(g.rafts["a"].GetConfiguration().Configuration().Servers) > replicas })
+		before := g.polls.Load()
+		g.mu.Lock()
+		for id, p := range g.peers {
+			p.Leaving = id != "a"
+			g.peers[id] = p
+		}
+		g.mu.Unlock()
+		g.eventually("all have left", g.is("aV"))
+		for i := range replicas {
+			if err := k.Remove(t.Context(), id(i), func(context.Context) {}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if polls := g.polls.Load() - before; polls > 4 {
+			t.Errorf("%d polls for %d replicas; want them to share one", polls, replicas)
 		}
 	})
 }
