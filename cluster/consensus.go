@@ -7,7 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Consensus is the part of [*raft.Raft] that the cluster uses. Simulations replace it.
+// Consensus is the part of [*raft.Raft] that the cluster uses. Simulations replace it. State and
+// GetConfiguration must not block, because the log store calls them.
 type Consensus interface {
 	State() raft.RaftState
 	Stats() map[string]string

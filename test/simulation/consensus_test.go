@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -26,7 +27,7 @@ type group struct {
 	members map[string]*member // the latest run of each peer, which may be over
 }
 
-// member implements cluster.Consensus for one run of a peer. group.mu guards the fields from role
+// member implements cluster.Consensus for one run of a peer. group.mu guards the fields from term
 // on.
 type member struct {
 	cluster.Consensus // nil; unused methods panic
@@ -41,8 +42,8 @@ type member struct {
 	work      chan struct{} // capacity 1; wakes run
 	stop      chan struct{}
 	ended     chan struct{} // closed when run has returned
+	leads     atomic.Bool   // written under group.mu; State must not block
 
-	role        raft.RaftState
 	term        uint64
 	leader      string
 	last        uint64 // index of the last entry on disk, or in the snapshot
@@ -86,7 +87,7 @@ const termKey = "CurrentTerm" // raft's key
 // join starts a member on its existing disk; see cluster.StartConsensus.
 func (g *group) join(h *host, c *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*member, error) {
 	p := &member{
-		group: g, host: h, stable: stable, snapshots: snapshots, led: c.NotifyCh, role: raft.Follower,
+		group: g, host: h, stable: stable, snapshots: snapshots, led: c.NotifyCh,
 		machine: m.(raft.BatchingFSM),               //nolint:errcheck // true for every node
 		logs:    logs.(raft.CommitTrackingLogStore), //nolint:errcheck // true for every node
 		base:    &raft.SnapshotMeta{},
@@ -140,7 +141,8 @@ func (p *member) adopt(term uint64, leader string) {
 			panic(err)
 		}
 	}
-	p.role, p.leader = raft.Follower, leader
+	p.leads.Store(false)
+	p.leader = leader
 	for index, f := range p.waiting {
 		if index > p.commit {
 			f.settle(nil, raft.ErrLeadershipLost)
@@ -196,7 +198,7 @@ const resendAfter = 250 * time.Millisecond
 
 // replicate sends a peer its missing entries and retries until it has them.
 func (p *member) replicate(to string) {
-	if p.role != raft.Leader || to == p.host.id || p.matched[to] == p.last && p.knownCommit[to] == p.commit {
+	if !p.leads.Load() || to == p.host.id || p.matched[to] == p.last && p.knownCommit[to] == p.commit {
 		return
 	}
 	out := &appendRequest{from: p, term: p.term, prevIndex: p.matched[to], commit: p.commit}
@@ -241,7 +243,7 @@ func (g *group) deliver(at *host, in *appendRequest) {
 		defer g.mu.Unlock()
 		leader := in.from
 		switch {
-		case back != leader.host || leader.role != raft.Leader || leader.term != in.term:
+		case back != leader.host || !leader.leads.Load() || leader.term != in.term:
 		case term > leader.term:
 			leader.adopt(term, "")
 		default:

@@ -45,7 +45,7 @@ func (g *group) review() {
 			continue
 		}
 		r := g.random.forEvent("notice", id)
-		leads := p.role == raft.Leader
+		leads := p.leads.Load()
 		leader := g.running(p.leader)
 		switch {
 		case leads && g.majority(g.reached(p)):
@@ -53,7 +53,7 @@ func (g *group) review() {
 			g.announce(p)
 		case leads && chance(r, 50):
 			p.adopt(p.term, "")
-		case !leads && p.leader != "" && (leader == nil || leader.role != raft.Leader || !g.net.reaches(id, p.leader)) && chance(r, 50):
+		case !leads && p.leader != "" && (leader == nil || !leader.leads.Load() || !g.net.reaches(id, p.leader)) && chance(r, 50):
 			p.adopt(p.term, "")
 		}
 	}
@@ -88,7 +88,7 @@ func (g *group) superseded(p *member) bool {
 // necessary, so that stale leaders occur.
 func (g *group) voters(next *member) []*member {
 	able := slices.DeleteFunc(g.reached(next), func(v *member) bool { return v.compareLog(next) > 0 })
-	others := slices.DeleteFunc(slices.Clone(able), func(v *member) bool { return v != next && v.role == raft.Leader })
+	others := slices.DeleteFunc(slices.Clone(able), func(v *member) bool { return v != next && v.leads.Load() })
 	switch {
 	case g.majority(others):
 		return others
@@ -121,7 +121,8 @@ func (g *group) vote(next *member) {
 	for _, v := range g.voters(next) {
 		v.adopt(term+1, "")
 	}
-	next.role, next.leader = raft.Leader, next.host.id
+	next.leads.Store(true)
+	next.leader = next.host.id
 	next.matched, next.knownCommit = make(map[string]uint64), make(map[string]uint64)
 	next.notify(true)
 	next.append(raft.LogNoop, nil)

@@ -167,7 +167,13 @@ func locked[T any](p *member, at func() T) T {
 	return at()
 }
 
-func (p *member) State() raft.RaftState  { return locked(p, func() raft.RaftState { return p.role }) }
+func (p *member) State() raft.RaftState {
+	if p.leads.Load() {
+		return raft.Leader
+	}
+	return raft.Follower
+}
+
 func (p *member) CurrentTerm() uint64    { return locked(p, func() uint64 { return p.term }) }
 func (p *member) CommitIndex() uint64    { return locked(p, func() uint64 { return p.commit }) }
 func (p *member) LastIndex() uint64      { return locked(p, func() uint64 { return p.last }) }
@@ -193,7 +199,7 @@ func (p *member) propose(kind raft.LogType, data []byte) *future {
 		switch {
 		case !p.host.alive():
 			return failed(raft.ErrRaftShutdown)
-		case p.role != raft.Leader:
+		case !p.leads.Load():
 			return failed(raft.ErrNotLeader)
 		default:
 			return p.append(kind, data)
