@@ -1,9 +1,10 @@
 package certs
 
 import (
-	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -11,11 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/crypto/acme"
-	"golang.org/x/crypto/acme/autocert"
-
-	"srsx/proxy/identify"
-	"srsx/proxy/tlsconn"
+	"golang.org/x/net/idna"
 )
 
 // ACMEConfig configures certificates from an ACME CA (RFC 8555).
@@ -27,129 +24,124 @@ type ACMEConfig struct {
 	Log       *slog.Logger
 }
 
-// ACME obtains and renews certificates. It needs [ACME.Run].
+// ACME obtains and renews certificates. Only [ACME.Run] contacts the CA. A handshake gets a
+// certificate that is already there, so no client can cause an order.
 type ACME struct {
-	names    []string
-	manager  *autocert.Manager
-	log      *slog.Logger
-	inFlight atomic.Int32 // calls of the manager
+	config      ACMEConfig
+	folder      folder
+	domains     []*domain
+	answersHTTP atomic.Bool  // a listener serves [ACME.Challenges]
+	httpClient  *http.Client // nil: the default
 }
 
-// NewACME returns a client. It does not contact the CA.
+// domain is one name of the configuration.
+type domain struct {
+	name  string   // see canonicalName
+	slots [2]*slot // ECDSA, then RSA for the clients that lack ECDSA
+
+	// Only Run uses these.
+	retryAt    time.Time // after a failure of this process
+	loggedWait time.Time // the time of the last retry file that was logged
+}
+
+// slot holds a domain's certificate with one type of key.
+type slot struct {
+	file string // in the folder
+	rsa  bool
+	cert atomic.Pointer[tls.Certificate] // nil: none yet
+}
+
+// NewACME loads the certificates that the folder has. It does not contact the CA.
 func NewACME(config ACMEConfig) *ACME {
-	return &ACME{
-		names: config.Names, log: config.Log,
-		manager: &autocert.Manager{
-			Prompt: autocert.AcceptTOS, Email: config.Email,
-			Cache:      autocert.DirCache(config.Folder),
-			HostPolicy: autocert.HostWhitelist(config.Names...),
-			Client:     &acme.Client{DirectoryURL: config.Directory, UserAgent: "srsx"},
-		},
-	}
-}
-
-// Challenges answers http-01 challenges below /.well-known/acme-challenge/.
-func (a *ACME) Challenges() http.Handler {
-	answer := a.manager.HTTPHandler(http.NotFoundHandler())
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		clone := r.Clone(r.Context())
-		clone.Host = identify.BareHost(r.Host) // a private CA may use a port, which autocert takes as part of the name
-		answer.ServeHTTP(w, clone)
-	})
-}
-
-const (
-	acmeInterval = 12 * time.Hour
-	acmeRetry    = 15 * time.Minute // a CA allows only a few failures an hour
-
-	flushTimeout = time.Second // see flush
-	flushPoll    = 5 * time.Millisecond
-)
-
-// Run obtains the certificates ahead of the first client and logs failures, until ctx ends.
-func (a *ACME) Run(ctx context.Context) error {
-	defer a.flush()
-	until := make(map[string]time.Time)
-	for {
-		wait := acmeInterval
-		for _, name := range a.names {
-			cert, err := a.get(ctx, name)
-			if ctx.Err() != nil {
-				return nil
-			}
-			switch {
-			case err != nil:
-				wait = acmeRetry
-				a.log.ErrorContext(ctx, "no certificate from ACME", "name", name, "err", err, "retry", acmeRetry)
-			case !cert.Leaf.NotAfter.Equal(until[name]):
-				until[name] = cert.Leaf.NotAfter
-				a.log.InfoContext(ctx, "certificate for clients", "names", cert.Leaf.DNSNames, "until", cert.Leaf.NotAfter, "issuer", cert.Leaf.Issuer.CommonName)
-			default:
+	a := &ACME{config: config, folder: folder(config.Folder)}
+	for _, name := range config.Names {
+		if a.has(name) {
+			continue
+		}
+		name = canonicalName(name)
+		d := &domain{name: name, slots: [2]*slot{{file: name}, {file: name + rsaSuffix, rsa: true}}}
+		a.domains = append(a.domains, d)
+		for _, s := range d.slots {
+			err := a.load(d, s)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				config.Log.Warn("stored certificate does not load; the peer orders another", "err", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(wait):
-		}
 	}
+	return a
 }
 
-// get waits for a certificate until ctx ends. autocert cannot be canceled, but times out in
-// minutes.
-func (a *ACME) get(ctx context.Context, name string) (*tls.Certificate, error) {
-	var cert *tls.Certificate
-	got := make(chan error, 1)
-	go func() {
-		var err error
-		cert, err = a.obtain(helloFor(name))
-		got <- err
-	}()
-	select {
-	case err := <-got:
-		return cert, err
-	case <-ctx.Done():
-		return nil, ctx.Err()
+// load takes the slot's certificate from the folder, if it lasts longer than the one in use.
+func (a *ACME) load(d *domain, s *slot) error {
+	stored, err := a.folder.readCertificate(s.file, d.name)
+	if err != nil {
+		return err
 	}
-}
-
-// helloFor returns the hello of a modern client.
-func helloFor(name string) *tls.ClientHelloInfo {
-	return &tls.ClientHelloInfo{
-		ServerName: name, SupportedVersions: []uint16{tls.VersionTLS13},
-		SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256},
-		CipherSuites:     []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}, // else it gets an RSA certificate
+	current := s.cert.Load()
+	if current == nil || stored.Leaf.NotAfter.After(current.Leaf.NotAfter) {
+		a.use(s, stored)
 	}
+	return nil
 }
 
-func (a *ACME) has(name string) bool {
-	name = strings.TrimSuffix(name, ".")
-	return slices.ContainsFunc(a.names, func(own string) bool { return strings.EqualFold(own, name) })
+// use gives cert to all new clients.
+func (a *ACME) use(s *slot, cert *tls.Certificate) {
+	s.cert.Store(cert)
+	logLoaded(a.config.Log, cert)
 }
 
-// certificate returns the certificate for the requested name, or else for the first name.
+// find returns the domain of a name in any spelling, or nil.
+func (a *ACME) find(name string) *domain {
+	name = canonicalName(name)
+	i := slices.IndexFunc(a.domains, func(d *domain) bool { return d.name == name })
+	if i < 0 {
+		return nil
+	}
+	return a.domains[i]
+}
+
+func (a *ACME) has(name string) bool { return a.find(name) != nil }
+
+// certificate returns a certificate that the client supports, for the requested name or else for
+// the first name. An expired one is served too, so that the client can report the reason.
 func (a *ACME) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	tlsconn.EndTurn(hello) // this may wait for the CA, whose challenge is another handshake
-	if !a.has(hello.ServerName) {
-		other := *hello
-		other.ServerName = a.names[0]
-		hello = &other
+	d := a.find(hello.ServerName)
+	if d == nil {
+		d = a.domains[0]
 	}
-	return a.obtain(hello)
+	anyName := *hello
+	anyName.ServerName = "" // else SupportsCertificate checks the name too
+	for _, s := range d.slots {
+		cert := s.cert.Load()
+		if cert != nil && anyName.SupportsCertificate(cert) == nil {
+			return cert, nil
+		}
+	}
+	return nil, fmt.Errorf("no certificate for %s that this client supports", d.name)
 }
 
-func (a *ACME) obtain(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	a.inFlight.Add(1)
-	defer a.inFlight.Add(-1)
-	return a.manager.GetCertificate(hello)
+// inUse returns the certificates by the paths of their files.
+func (a *ACME) inUse() map[string]*tls.Certificate {
+	byPath := make(map[string]*tls.Certificate)
+	for _, d := range a.domains {
+		for _, s := range d.slots {
+			if cert := s.cert.Load(); cert != nil {
+				byPath[a.folder.path(s.file)] = cert
+			}
+		}
+	}
+	return byPath
 }
 
-// flush waits for calls in flight. autocert serves a new certificate before it stores it, and the
-// next process would have to order another.
-func (a *ACME) flush() {
-	for end := time.Now().Add(flushTimeout); a.inFlight.Load() > 0 && time.Now().Before(end); {
-		time.Sleep(flushPoll)
+// canonicalName returns a name as a certificate has it: in lower case, in Punycode (RFC 5891
+// section 5) and without a final dot. An invalid name stays, and the CA says what is wrong with it.
+func canonicalName(name string) string {
+	name = strings.TrimSuffix(name, ".")
+	ascii, err := idna.Lookup.ToASCII(name)
+	if err != nil {
+		return strings.ToLower(name)
 	}
+	return ascii
 }
 
 // CheckName returns an error if a CA cannot issue a certificate for name.

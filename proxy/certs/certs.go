@@ -56,7 +56,7 @@ func Open(files []File, issuer *ACME, log *slog.Logger) (*Store, error) {
 			return nil, err
 		}
 		s.loaded[i] = fresh
-		s.logLoaded(fresh.cert)
+		logLoaded(s.log, fresh.cert)
 	}
 	return s, nil
 }
@@ -72,6 +72,9 @@ func (s *Store) TLS() *tls.Config {
 
 // certificate falls back to the first certificate, so that the client can report the mismatch.
 func (s *Store) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if s.acme != nil && isChallenge(hello) {
+		return s.acme.challengeCertificate(hello)
+	}
 	s.Reload()
 	s.mu.Lock()
 	own := slices.Clone(s.loaded)
@@ -102,7 +105,7 @@ func (s *Store) Reload() {
 		}
 		s.loaded[i] = fresh
 		if changed {
-			s.logLoaded(fresh.cert)
+			logLoaded(s.log, fresh.cert)
 		}
 	}
 	lastError := ""
@@ -115,8 +118,8 @@ func (s *Store) Reload() {
 	s.lastError = lastError
 }
 
-func (s *Store) logLoaded(cert *tls.Certificate) {
-	s.log.Info("certificate for clients", "names", namesOf(cert), "until", cert.Leaf.NotAfter, "issuer", cert.Leaf.Issuer.CommonName)
+func logLoaded(log *slog.Logger, cert *tls.Certificate) {
+	log.Info("certificate for clients", "names", namesOf(cert), "until", cert.Leaf.NotAfter, "issuer", cert.Leaf.Issuer.CommonName)
 }
 
 func namesOf(cert *tls.Certificate) []string {
@@ -157,10 +160,17 @@ func (s *Store) Describe(descs chan<- *prometheus.Desc) { descs <- expiry() }
 
 // Collect implements prometheus.Collector.
 func (s *Store) Collect(metrics chan<- prometheus.Metric) {
+	byPath := make(map[string]*tls.Certificate) // a label that comes twice would fail the whole scrape
+	if s.acme != nil {
+		byPath = s.acme.inUse()
+	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	for i, l := range s.loaded {
-		metrics <- prometheus.MustNewConstMetric(expiry(), prometheus.GaugeValue, float64(l.cert.Leaf.NotAfter.Unix()), s.files[i].Cert)
+		byPath[s.files[i].Cert] = l.cert
+	}
+	s.mu.Unlock()
+	for path, cert := range byPath {
+		metrics <- prometheus.MustNewConstMetric(expiry(), prometheus.GaugeValue, float64(cert.Leaf.NotAfter.Unix()), path)
 	}
 }
 

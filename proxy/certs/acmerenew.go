@@ -1,0 +1,130 @@
+package certs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/crypto/acme"
+)
+
+const (
+	checkInterval  = 10 * time.Second    // between two checks for certificates that are due
+	maxRenewBefore = 30 * 24 * time.Hour // see isDue
+	attemptTimeout = 5 * time.Minute     // for all orders of one domain
+	minRetry       = 15 * time.Minute    // a CA allows only a few failures an hour
+	maxRetry       = 24 * time.Hour      // bounds the CA's Retry-After
+)
+
+// Run obtains and renews the certificates and logs each failure, until ctx ends.
+func (a *ACME) Run(ctx context.Context) error {
+	for {
+		for _, d := range a.domains {
+			a.maintain(ctx, d)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(checkInterval):
+		}
+	}
+}
+
+// maintain makes one attempt to get the certificates of d that are due, unless it has to wait.
+func (a *ACME) maintain(ctx context.Context, d *domain) {
+	for _, s := range d.slots {
+		if s.isDue() {
+			_ = a.load(d, s) // another peer may have renewed it; if not, an order replaces the file
+		}
+	}
+	isDue := slices.ContainsFunc(d.slots[:], (*slot).isDue)
+	if !isDue || ctx.Err() != nil || a.mustWait(ctx, d) {
+		return
+	}
+
+	err := a.attempt(ctx, d)
+	if err == nil || ctx.Err() != nil { // a shutdown is no failure, so the next process need not wait
+		a.folder.remove(d.name + retrySuffix)
+		return
+	}
+
+	delay := retryDelay(err)
+	a.config.Log.ErrorContext(ctx, "no certificate from ACME", "name", d.name, "err", err, "retry", delay)
+	retryAt := time.Now().Add(delay)
+	_ = a.folder.writeRetry(ctx, d.name, a.config.Directory, retryAt) // the next attempt reports a folder that cannot be written
+	// The other peers of the folder get the first chance, because the fault may be in this host.
+	d.retryAt = retryAt.Add(checkInterval)
+}
+
+// isDue reports whether the certificate is missing, or in the last third of its life and at most
+// maxRenewBefore from its end.
+func (s *slot) isDue() bool {
+	cert := s.cert.Load()
+	if cert == nil {
+		return true
+	}
+	lifetime := cert.Leaf.NotAfter.Sub(cert.Leaf.NotBefore)
+	return time.Until(cert.Leaf.NotAfter) <= min(lifetime/3, maxRenewBefore)
+}
+
+// mustWait reports whether the last attempt for d is too recent. That attempt may be one of this
+// process, of the process before a restart, or of another peer.
+func (a *ACME) mustWait(ctx context.Context, d *domain) bool {
+	if time.Now().Before(d.retryAt) {
+		return true
+	}
+	until := a.folder.readRetry(d.name, a.config.Directory)
+	wait := time.Until(until)
+	if wait <= 0 || wait > maxRetry { // only a wrong clock writes a later time
+		return false
+	}
+	if !until.Equal(d.loggedWait) {
+		d.loggedWait = until
+		a.config.Log.WarnContext(ctx, "ACME order waits for an earlier attempt", "name", d.name, "until", until,
+			"do", "to order now, remove "+a.folder.path(d.name+retrySuffix))
+	}
+	return true
+}
+
+// attempt orders the certificates of d that are due. It stops at the first failure.
+func (a *ACME) attempt(ctx context.Context, d *domain) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	// The retry file comes first. It keeps other peers from ordering too, and it outlasts a crash.
+	if err := a.folder.writeRetry(ctx, d.name, a.config.Directory, time.Now().Add(minRetry)); err != nil {
+		return err
+	}
+	client, err := a.register(ctx)
+	if err != nil {
+		return fmt.Errorf("account: %w", err)
+	}
+	for _, s := range d.slots {
+		if !s.isDue() {
+			continue
+		}
+		cert, err := a.order(ctx, client, d.name, s)
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.file, err)
+		}
+		a.use(s, cert)
+		if err = a.folder.writeCertificate(ctx, s.file, cert); err != nil {
+			return err
+		}
+		if s.isDue() { // else each check would order another
+			return errors.New("the new certificate is already due for renewal; check this host's clock")
+		}
+	}
+	return nil
+}
+
+// retryDelay returns the time to wait after err. A rate limit may extend it (RFC 8555 section 6.6).
+func retryDelay(err error) time.Duration {
+	problem, ok := errors.AsType[*acme.Error](err)
+	if !ok {
+		return minRetry
+	}
+	asked, _ := acme.RateLimit(problem)
+	return min(max(asked, minRetry), maxRetry)
+}
