@@ -76,3 +76,15 @@ tests:
           - {labels: '{alertname="SrsxOriginNotReached"}', value: 1}
           - {labels: '{alertname="SrsxPeerGone"}', value: 1}
           - {labels: '{alertname="SrsxSlowPlacements"}', value: 1}
+
+  - interval: 1m
+    input_series:
+      - series: 'srsx_certificate_expiry_seconds{instance="peer1", file="two-days"}'
+        values: "172800x90"
+      - series: 'srsx_certificate_expiry_seconds{instance="peer1", file="a-month"}'
+        values: "2592000x90"
+    promql_expr_test:
+      - expr: count by (alertname, file) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="SrsxCertificateExpires", file="two-days"}', value: 1}

@@ -58,3 +58,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot accept connections at {{ $labels.listener }}"
           description: "It is probably out of file descriptors. Raise LimitNOFILE of the service."
+
+      # Lower the 7 days if your certificates last less than a month.
+      - alert: SrsxCertificateExpires
+        expr: srsx_certificate_expiry_seconds - time() < 7 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.file }} at {{ $labels.instance }} has less than 7 days left"
+          description: "Renew the file. With -acme, the log has the reason: no certificate from ACME."
