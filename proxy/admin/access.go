@@ -118,7 +118,7 @@ func (a Access) registration(r *http.Request) (by string, hasToken bool, err err
 		if strings.HasPrefix(r.URL.Path, hooksPath) {
 			return "", false, refuse(http.StatusUnauthorized, "a hook needs the register token in its path: "+hooksPath+"/TOKEN")
 		}
-		return "", false, refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN")
+		return "", false, refuse(http.StatusUnauthorized, "registration needs the token in its path: /api/v1/srs/register/TOKEN, or in Authorization: Bearer")
 	}
 	return "anybody", false, nil
 }

@@ -37,6 +37,9 @@ func reply(w http.ResponseWriter, body object, err error, warnings ...string) {
 		status = proxy.APIStatus(err)
 		response = object{"code": status, "error": err.Error()}
 	}
+	if status == http.StatusUnauthorized && w.Header().Get("WWW-Authenticate") == "" {
+		w.Header().Set("WWW-Authenticate", "Bearer") // RFC 6750 section 3
+	}
 	if len(warnings) > 0 {
 		response["warnings"] = warnings
 	}

@@ -82,7 +82,7 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 func (s *Server) mayRegister(r *http.Request) (by string, hasToken bool, err error) {
 	access := s.rules.Load()
 	if by, hasToken, err = access.registration(r); err != nil {
-		return by, false, withRemedy(err, "end heartbeat.url in srs.conf with a slash and the value of -register-token")
+		return by, false, withRemedy(err, "end heartbeat.url in srs.conf with a slash and the value of -register-token or PROXY_HTTP_API_AUTH_TOKEN")
 	}
 	if !access.sameOrigin(r) {
 		return by, false, refuse(http.StatusForbidden, "request comes from a page of another site")
