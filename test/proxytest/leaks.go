@@ -8,8 +8,10 @@ import (
 )
 
 // VerifyMain runs a package's tests and fails if they leak goroutines. It waits longer than goleak
-// does, because event loops outlive their last session for a while.
+// does, because event loops outlive their last session for a while. A recovered panic fails the
+// tests too, unless [ExpectPanics] has announced it.
 func VerifyMain(m *testing.M, options ...goleak.Option) {
+	crashOnPanics()
 	goleak.VerifyTestMain(settlingMain{m, options}, options...)
 }
 
