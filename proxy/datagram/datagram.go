@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -30,8 +31,13 @@ type Path struct {
 }
 
 // Handler handles one datagram and must not block. b is valid until it returns, and while b is queued
-// in out. It may be changed but not extended.
+// in out. It may be changed but not extended. A panic drops the datagram.
 type Handler func(b []byte, from Path, out *Sender)
+
+func (h Handler) call(b []byte, from Path, out *Sender) {
+	defer panics.Recover(nil)
+	h(b, from, out)
+}
 
 // Listen opens a port for clients; see [listen.UDP].
 func Listen(ctx context.Context, addr, name string) (*Socket, error) {

@@ -69,7 +69,7 @@ func (s *Socket) receive() {
 				path.Remote = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 			}
 			s.serving.Lock()
-			s.handler(b[:n], path, nil)
+			s.handler.call(b[:n], path, nil)
 			s.serving.Unlock()
 		case isTransient(err):
 			s.reportRefused(err)

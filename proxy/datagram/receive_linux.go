@@ -30,6 +30,9 @@ func (r reader) Ready(uint32, time.Time) { r.receiver.serve(r.socket) }
 
 func (reader) Sweep(time.Time) {}
 
+// Abort keeps the socket, which other sessions use too.
+func (reader) Abort(error) {}
+
 // message is struct mmsghdr (recvmmsg(2)).
 type message struct {
 	header unix.Msghdr
@@ -106,10 +109,10 @@ func (r *receiver) deliver(s *Socket, n int) {
 			segment = len(content)
 		}
 		for len(content) > segment {
-			s.handler(content[:segment], path, &r.out)
+			s.handler.call(content[:segment], path, &r.out)
 			content = content[segment:]
 		}
-		s.handler(content, path, &r.out)
+		s.handler.call(content, path, &r.out)
 	}
 	r.out.Flush()
 }

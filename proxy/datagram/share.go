@@ -35,7 +35,7 @@ func (s *Socket) Inject(datagrams iter.Seq2[[]byte, Path], out *Sender, fallback
 	previous := s.shared.fallback
 	s.shared.fallback = fallback
 	for b, from := range datagrams {
-		s.handler(b, from, out)
+		s.handler.call(b, from, out)
 	}
 	s.shared.fallback = previous
 	out.Flush()

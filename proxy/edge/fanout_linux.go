@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy/netloop"
+	"srsx/proxy/panics"
 )
 
 type (
@@ -100,22 +101,43 @@ func (f *fanout) notify() {
 
 // broadcast writes the new segments to all viewers.
 func (f *fanout) broadcast() {
+	defer panics.Recover(f.abort)
 	f.posted.Store(false)
 	f.stream.mu.Lock()
 	bounds := f.stream.bounds()
 	f.stream.mu.Unlock()
-	data, mu := bounds.latest.encode(f.format), &f.loop.State.mu
+	data := bounds.latest.encode(f.format)
 	// Viewers may come and go between two writes. Going backwards misses none: the last slot
 	// fills a gap, and new viewers at the end are up to date.
-	for i := math.MaxInt; i > 0; i-- {
-		mu.Lock()
-		if i = min(i, len(f.slots)); i > 0 {
-			if s := &f.slots[i-1]; !s.write(bounds.latest, data) {
-				s.leaveFastPath()
-				s.output.catchUp(bounds)
-			}
-		}
-		mu.Unlock()
+	for left := math.MaxInt; left > 0; {
+		left = f.writeLast(left, bounds, data)
+	}
+}
+
+// writeLast writes to the last of the first n slots, and returns the number of slots before it.
+func (f *fanout) writeLast(n int, b bounds, data []byte) (left int) {
+	f.loop.State.mu.Lock()
+	defer f.loop.State.mu.Unlock()
+	if len(f.slots) == 0 {
+		return 0
+	}
+	left = min(n, len(f.slots)) - 1
+	s := &f.slots[left]
+	defer panics.Recover(s.output.abort)
+	written := s.write(b.latest, data)
+	if !written {
+		s.leaveFastPath()
+		s.output.catchUp(b)
+	}
+	return left
+}
+
+// abort ends all viewers, because their format cannot encode the stream.
+func (f *fanout) abort(reason error) {
+	f.loop.State.mu.Lock()
+	defer f.loop.State.mu.Unlock()
+	for len(f.slots) > 0 {
+		f.slots[0].output.abort(reason)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/panics"
 	"srsx/proxy/splice"
 )
 
@@ -65,7 +66,10 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, _ Request,
 	progress = Progress{sync.OnceFunc(progress.Accepted), sync.OnceFunc(progress.FirstMedia)}
 	for current := newLink(ctx); ; {
 		stopWatching := f.watch(ctx, session, current)
-		err := f.read(session, current, progress)
+		err := panics.Call(func() error { return f.read(session, current, progress) })
+		if errors.Is(err, panics.ErrPanic) {
+			cancel(err) // no other link continues a timeline that may be half changed
+		}
 		next := stopWatching()
 		if current.close(); next != nil {
 			session.Joined(next.target, nil)
@@ -124,7 +128,10 @@ func (f *hubStream) open(session proxy.Session, l *link) (err error) {
 
 // read publishes what a link brings, until it ends.
 func (f *hubStream) read(session proxy.Session, l *link, progress Progress) error {
-	stale := time.AfterFunc(staleAfter, f.publisher.suspend)
+	stale := time.AfterFunc(staleAfter, func() {
+		defer panics.Recover(l.cancel)
+		f.publisher.suspend()
+	})
 	defer stale.Stop()
 	if l.feed == nil {
 		if err := f.open(session, l); err != nil {
@@ -176,13 +183,13 @@ func (f *hubStream) switchFeed(waited time.Duration) {
 // feed that fails without a reason counts as refused.
 func firstMessage(l *link, accept func()) (Message, error) {
 	var verdict sync.Once
+	defer verdict.Do(func() {}) // accept must not run after the return, or after a panic
 	defer time.AfterFunc(refusalWait, func() { verdict.Do(accept) }).Stop()
 	m, err := l.next()
 	if err == nil || errors.Is(err, io.EOF) || hasMoved(err) || errors.Is(err, proxy.ErrShutdown) {
 		verdict.Do(accept)
 		return m, err
 	}
-	verdict.Do(func() {})
 	if proxy.RefusalOf(err).Status == http.StatusBadGateway {
 		err = fmt.Errorf("%w before any media: %w", proxy.ErrRefused, err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 	"srsx/proxy/splice"
 )
 
@@ -56,6 +57,7 @@ func (f *hubStream) watch(ctx context.Context, session proxy.Session, current *l
 	var m move
 	var watching sync.WaitGroup
 	watching.Go(func() {
+		defer panics.Recover(current.cancel)
 		for {
 			select {
 			case <-current.ctx.Done():
@@ -96,6 +98,7 @@ func (f *hubStream) retarget(ctx context.Context, session proxy.Session, current
 	next := newLink(ctx)
 	next.target, m.link = *target, next
 	m.preparing.Go(func() {
+		defer panics.Recover(current.cancel)
 		if err := f.prepare(session, current, next); err != nil && next.ctx.Err() == nil {
 			next.cancel(err)
 			session.Joined(next.target, err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/panics"
 )
 
 // Output is a viewer's connection. Its callbacks are optional and must not block.
@@ -41,8 +42,9 @@ type Output struct {
 //
 // ended is called once, in its own goroutine, after the connection and the viewer are closed. It
 // gets nil if the viewer left, io.EOF at the end of the stream, [ErrDuration], [proxy.ErrSlow], the
-// cause of ctx, or an error from a callback or the system.
+// cause of ctx, [panics.ErrPanic], or an error from a callback or the system.
 func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
+	defer panics.Recover(func(reason error) { v.closeEarly(out, reason, ended) })
 	out.WriteTimeout = cmp.Or(out.WriteTimeout, 10*time.Second)
 	if out.OnRead == nil {
 		out.OnRead = func([]byte) ([]byte, error) { return nil, nil }
@@ -71,6 +73,7 @@ func (out Output) with(tracks Tracks) Output {
 
 // serveLater sends the head, then answers the viewer until the tracks are known.
 func (v *Viewer) serveLater(ctx context.Context, out Output, ended func(error)) {
+	defer panics.Recover(func(reason error) { v.closeEarly(out, reason, ended) })
 	waiting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	_ = v.send(ctx, out, out.Head) // the read fails too
@@ -84,9 +87,14 @@ func (v *Viewer) serveLater(ctx context.Context, out Output, ended func(error)) 
 		return
 	}
 	v.sendTrailer(ctx, out, err)
+	v.closeEarly(out, err, ended)
+}
+
+// closeEarly ends an output that has not got its loop or its goroutines.
+func (v *Viewer) closeEarly(out Output, reason error, ended func(error)) {
 	_ = out.Conn.Close()
 	v.Close()
-	ended(ignoreDisconnect(err))
+	go ended(ignoreDisconnect(reason))
 }
 
 func (v *Viewer) serve(ctx context.Context, out Output, ended func(error)) {
@@ -111,7 +119,7 @@ func (v *Viewer) pump(ctx context.Context, out Output) error {
 	v.control(out.Playback)
 	var reading sync.WaitGroup
 	reading.Go(func() { cancel(v.read(ctx, out)) })
-	err := v.write(ctx, out)
+	err := panics.Call(func() error { return v.write(ctx, out) })
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(err, io.EOF) && !errors.Is(err, ErrDuration) {
 		err = cause // it interrupted the write
 	}
@@ -130,7 +138,8 @@ func ignoreDisconnect(err error) error {
 	return err
 }
 
-func (v *Viewer) read(ctx context.Context, out Output) error {
+func (v *Viewer) read(ctx context.Context, out Output) (end error) {
+	defer panics.Recover(func(reason error) { end = reason })
 	buf := make([]byte, 512)
 	for {
 		n, err := out.Conn.Read(buf)
@@ -177,9 +186,10 @@ func (v *Viewer) sendTrailer(ctx context.Context, out Output, reason error) {
 	}
 }
 
-// wantsTrailer reports whether the viewer is still there to read a trailer.
+// wantsTrailer reports whether the viewer is still there to read a trailer. A panic may have left half
+// a message on its connection.
 func wantsTrailer(reason error) bool {
-	return ignoreDisconnect(reason) != nil && !errors.Is(reason, proxy.ErrSlow)
+	return ignoreDisconnect(reason) != nil && !errors.Is(reason, proxy.ErrSlow) && !errors.Is(reason, panics.ErrPanic)
 }
 
 func (v *Viewer) send(ctx context.Context, out Output, b []byte) error {

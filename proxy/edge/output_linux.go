@@ -10,6 +10,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/netloop"
+	"srsx/proxy/panics"
 )
 
 // output is a viewer's connection on an event loop, and its [netloop.Handler].
@@ -45,10 +46,17 @@ func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error))
 	o.stopContext = context.AfterFunc(ctx, func() {
 		l.State.mu.Lock()
 		defer l.State.mu.Unlock()
+		defer panics.Recover(o.abort)
 		o.finish(context.Cause(ctx))
 	})
-	o.write()
+	o.writeFirst()
 	return true
+}
+
+// writeFirst runs on the goroutine of Serve, where the loop does not recover.
+func (o *output) writeFirst() {
+	defer panics.Recover(o.abort)
+	o.write()
 }
 
 func (o *output) slot() *slot { return &o.fanout.slots[o.index] }
@@ -78,6 +86,22 @@ func (o *output) Sweep(now time.Time) {
 		o.finish(proxy.ErrSlow)
 	} else if o.ended != nil {
 		o.slot().reportSent()
+	}
+}
+
+func (o *output) Abort(reason error) {
+	o.loop.State.mu.Lock()
+	defer o.loop.State.mu.Unlock()
+	o.abort(reason)
+}
+
+// abort ends the output after a panic, without running its callbacks again.
+func (o *output) abort(reason error) {
+	clear(o.loop.State.cursors)
+	clear(o.loop.State.pieces)
+	if o.ended != nil {
+		o.slot().sent = 0
+		o.finish(reason)
 	}
 }
 
@@ -233,14 +257,16 @@ func (o *output) finish(reason error) {
 		_, _ = o.conn.Write(o.Trailer(reason)) // best effort
 	}
 	o.slot().reportSent()
+	panicked := errors.Is(reason, panics.ErrPanic)
+	if reason != nil && !panicked {
+		_, _ = o.conn.Read(o.loop.State.readBuf[:]) // closing with unread bytes would lose the last write
+	}
+	// All steps that may panic are above, so that abort can repeat this call.
 	o.ended, o.pos, o.unsent = nil, cursor{}, nil
 	o.fanout.remove(o.index)
 	o.loop.Remove(&o.conn)
 	o.stopContext()
-	if reason != nil {
-		_, _ = o.conn.Read(o.loop.State.readBuf[:]) // closing with unread bytes would lose the last write
-	}
-	if errors.Is(reason, proxy.ErrSlow) {
+	if errors.Is(reason, proxy.ErrSlow) || panicked {
 		o.conn.Reset() // frees the kernel's buffer
 	} else {
 		o.conn.Close()

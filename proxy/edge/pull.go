@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/panics"
 )
 
 // pull fetches one stream, with a new session each time that one has lost it.
@@ -62,7 +63,7 @@ func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	p.variants[req.Stream]++
 	p.running.Go(func() {
 		defer cancel(nil)
-		entry.end(entry.run(ctx))
+		entry.end(panics.Call(func() error { return entry.run(ctx) }))
 	})
 	return entry
 }
@@ -181,12 +182,13 @@ func (p *pull[S]) fetch(ctx context.Context) (final bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	defer panics.Unwind(session.End)
 	ctx, cancel := context.WithCancelCause(session.Context())
 	defer cancel(nil)
 	err = p.receive(ctx, cancel, session) //nolint:contextcheck // the session's comes from ctx
 	if ctx.Err() == nil {
 		session.End(err)
-		return errors.Is(err, io.EOF), err
+		return errors.Is(err, io.EOF) || errors.Is(err, panics.ErrPanic), err
 	}
 	err = context.Cause(ctx) //nolint:contextcheck // as above
 	if errors.Is(err, errNoViewers) {

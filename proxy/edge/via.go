@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 )
 
 // Peer is a proxy that an edge can fetch from.
@@ -158,6 +159,7 @@ func (d *viaSession) Watch(changed func()) {
 			return
 		}
 		go func() {
+			defer panics.Recover(d.End)
 			d.followPlacement()
 			changed()
 		}()

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"srsx/proxy/panics"
 )
 
 // Handler serves one descriptor. Its methods run on the loop with no lock held, and must not
@@ -12,6 +14,7 @@ import (
 type Handler interface {
 	Ready(events uint32, now time.Time) // handles epoll events
 	Sweep(now time.Time)                // checks deadlines
+	Abort(reason error)                 // ends the handler's session after a panic in Ready or Sweep
 }
 
 // Loop is one goroutine with an epoll set. Its methods are safe for concurrent use.
@@ -109,7 +112,7 @@ func (l *Loop[S]) turn(events []unix.EpollEvent, now time.Time) {
 		}
 		l.mu.Unlock()
 		if h != nil { // nil: a wake-up, or the descriptor was just removed
-			h.Ready(event.Events, now)
+			callReady(h, event.Events, now)
 		}
 	}
 	l.mu.Lock()
@@ -117,13 +120,28 @@ func (l *Loop[S]) turn(events []unix.EpollEvent, now time.Time) {
 	l.posted = nil
 	l.mu.Unlock()
 	for _, f := range posted {
-		f()
+		callPosted(f)
 	}
+}
+
+func callReady(h Handler, events uint32, now time.Time) {
+	defer panics.Recover(h.Abort)
+	h.Ready(events, now)
+}
+
+func callSweep(h Handler, now time.Time) {
+	defer panics.Recover(h.Abort)
+	h.Sweep(now)
+}
+
+func callPosted(f func()) {
+	defer panics.Recover(nil)
+	f()
 }
 
 func (l *Loop[S]) sweep(now time.Time) {
 	for _, h := range l.snapshot() {
-		h.Sweep(now)
+		callSweep(h, now)
 	}
 	clear(l.scratch) // let ended handlers be collected
 	l.stopIfUnused()

@@ -40,6 +40,8 @@ func (h *countingHandler) Ready(uint32, time.Time) { h.ready.Add(1) }
 
 func (h *countingHandler) Sweep(time.Time) { h.swept.Add(1) }
 
+func (*countingHandler) Abort(error) {}
+
 func TestLoopsStartAndStopWithTheLoad(t *testing.T) {
 	for _, sweepEvery := range []time.Duration{0, time.Millisecond} {
 		baseline, g := proxytest.Measure(t), newGroup(sweepEvery)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy/netloop"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -76,13 +77,19 @@ func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
 		r.sides[i] = endpoint{Side: side, relay: r, index: i, conn: conns[i], held: sides[i].Buffered, lastRead: r.now}
 		l.Register(conns[i].FD(), &r.sides[i])
 	}
+	r.forwardBuffered(sides)
+	r.update()
+	return r
+}
+
+func (r *loopRelay) forwardBuffered(sides [2]Side) {
+	defer panics.Recover(func(reason error) { r.finish(End{Err: reason}) })
 	for i, side := range sides {
-		if r.sides[i].held = nil; len(side.Buffered) > 0 && r.ended != nil {
+		r.sides[i].held = nil
+		if len(side.Buffered) > 0 && r.ended != nil {
 			r.sides[i].forward(side.Buffered)
 		}
 	}
-	r.update()
-	return r
 }
 
 // move moves a relay, with both its endpoints, to another loop.
@@ -236,6 +243,8 @@ func (e *endpoint) Sweep(now time.Time) {
 		r.finish(End{Side: e.index, Err: os.ErrDeadlineExceeded})
 	}
 }
+
+func (e *endpoint) Abort(reason error) { e.relay.Stop(reason) }
 
 func (r *loopRelay) Stop(reason error) {
 	r.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 )
 
 const recordSize = 16 << 10 // bytes of a TLS record, the most that a read returns
@@ -45,12 +46,11 @@ func startPumps(sides [2]Side, ended func(End)) Relay {
 
 // pump copies in one direction.
 func (p *pumps) pump(from int) {
+	defer panics.Recover(p.Stop)
 	side, to := &p.sides[from], &p.sides[1-from]
 	b := append(make([]byte, 0, recordSize), side.Buffered...)
 	for {
-		p.filterMu.Lock()
-		pass, err := side.filter(b)
-		p.filterMu.Unlock()
+		pass, err := p.filter(side, b)
 		if pass > 0 {
 			n, writeErr := p.write(to, b[:pass])
 			if writeErr != nil {
@@ -72,6 +72,12 @@ func (p *pumps) pump(from int) {
 			return
 		}
 	}
+}
+
+func (p *pumps) filter(side *Side, b []byte) (pass int, err error) {
+	p.filterMu.Lock()
+	defer p.filterMu.Unlock()
+	return side.filter(b)
 }
 
 func (p *pumps) write(to *Side, b []byte) (n int, err error) {

@@ -58,7 +58,7 @@ func (s *Side) filter(b []byte) (pass int, err error) {
 type End struct {
 	Side    int  // the side that ended it
 	Writing bool // a write to that side failed, not a read
-	// Err is io.EOF, [os.ErrDeadlineExceeded], or an error from a filter, Stop or the system.
+	// Err is io.EOF, [os.ErrDeadlineExceeded], panics.ErrPanic, or an error from a filter, Stop or the system.
 	Err error
 
 	leftovers [2]leftover

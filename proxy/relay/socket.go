@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"srsx/proxy/panics"
 )
 
 // SocketConfig holds the callbacks and timeouts of a [Socket]. The callbacks must not block. They
@@ -14,10 +16,16 @@ type SocketConfig struct {
 	OnRead func(b []byte)
 	// OnDrain is called when a backlog has been written.
 	OnDrain func()
-	// OnError is called when reading or writing stops for good. It sets Writing and Err.
+	// OnError is called when reading or writing stops for good, also after a panic. It sets Writing and Err.
 	OnError func(End)
 
 	ReadTimeout, WriteTimeout time.Duration // as in [Side]
+}
+
+// reportPanic passes the reason to OnError, which may be the callback that has panicked.
+func (c *SocketConfig) reportPanic(reason error) {
+	defer panics.Recover(nil)
+	c.OnError(End{Err: reason})
 }
 
 // Socket is one connection that an engine serves. It is safe for concurrent use. It must end with
@@ -62,6 +70,7 @@ type pumpSocket struct {
 }
 
 func (s *pumpSocket) read() {
+	defer panics.Recover(s.reportPanic)
 	for b := make([]byte, recordSize); s.awaitReading(); {
 		if n, err := s.conn.Read(b); n > 0 { // the next read repeats any error
 			s.OnRead(b[:n])
@@ -88,6 +97,7 @@ func (s *pumpSocket) awaitReading() bool {
 }
 
 func (s *pumpSocket) write() {
+	defer panics.Recover(s.reportPanic)
 	for b := s.awaitBacklog(); b != nil; b = s.awaitBacklog() {
 		_ = s.conn.SetWriteDeadline(time.Now().Add(s.WriteTimeout)) // the write reports a closed connection
 		n, err := s.conn.Write(b[:min(len(b), 4*recordSize)])

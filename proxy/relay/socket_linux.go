@@ -127,6 +127,15 @@ func (s *loopSocket) Sweep(now time.Time) {
 	}
 }
 
+func (s *loopSocket) Abort(reason error) {
+	s.mu.Lock()
+	s.readFailed = true
+	s.writeFailed = true
+	s.watch()
+	s.mu.Unlock()
+	s.reportPanic(reason)
+}
+
 func (s *loopSocket) Write(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
