@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"syscall"
@@ -19,6 +18,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 	"srsx/proxy/tlsconn"
 )
 
@@ -94,7 +94,7 @@ func (c *clientConn) run() {
 	if c.hijacker != nil {
 		c.setState(stateHijacked)      // a running sweep would take the hand-over for a hang-up
 		_ = c.SetDeadline(time.Time{}) // the new owner notices a failure
-		c.hijacker(c.Conn, done)
+		c.handOver(sync.OnceFunc(done))
 		return
 	}
 	if c.state == stateReading && len(bytes.TrimSpace(c.in)) > 0 { // a health check may send an empty line
@@ -107,13 +107,18 @@ func (c *clientConn) run() {
 	done()
 }
 
+// handOver passes the connection to the hijacker, which may call done before or after a panic.
+func (c *clientConn) handOver(done func()) {
+	defer panics.Recover(func(error) {
+		_ = c.Close()
+		done()
+	})
+	c.hijacker(c.Conn, done)
+}
+
 // readRequests serves requests until the connection has to end.
 func (c *clientConn) readRequests() {
-	defer func() {
-		if cause := recover(); cause != nil {
-			c.server.Log.Error("http handler panicked", "err", cause, "stack", string(debug.Stack()))
-		}
-	}()
+	defer panics.Recover(nil) // run closes the connection
 	for {
 		space := c.space()
 		n, err := c.Read(space)

@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 )
 
 // Methods lists the methods that players may use.
@@ -120,7 +121,8 @@ func (c *CORS) get(r *Request, stream lb.Stream, ask func() (header Header, answ
 	if time.Until(last.expires) > 0 {
 		return last.header
 	}
-	header, _, _ := c.asking.Do(strconv.FormatUint(key, 36), func() (any, error) {
+	header, _, _ := c.asking.Do(strconv.FormatUint(key, 36), func() (shared any, _ error) {
+		defer panics.Recover(func(error) { shared = last.header }) // else each waiting request would panic too
 		next := policy{last.header, time.Now().Add(policyRetry)}
 		if last.header != nil {
 			c.known.Add(key, next) // other viewers need not wait

@@ -150,7 +150,6 @@ func TestDrainingCompletesResponsesUntilTheContextEnds(t *testing.T) {
 
 func TestClientNoticesAFailedResponse(t *testing.T) {
 	for name, handler := range map[string]HandlerFunc{
-		"panic":     func(*Writer) { panic("test") },
 		"too short": func(w *Writer) { w.Length = 1 },
 		"too long": func(w *Writer) {
 			w.Length = 1

@@ -10,6 +10,7 @@ import (
 	"github.com/pires/go-proxyproto"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
 )
 
@@ -82,7 +83,7 @@ func CloseWrite(conn net.Conn) error {
 func unwrap(conn net.Conn) net.Conn {
 	for {
 		switch c := conn.(type) {
-		case *proxyproto.Conn:
+		case proxiedConn:
 			conn = c.Raw()
 		case *peekedConn:
 			conn = c.Conn
@@ -92,6 +93,18 @@ func unwrap(conn net.Conn) net.Conn {
 			return conn
 		}
 	}
+}
+
+// proxiedConn may begin with a PROXY protocol header.
+type proxiedConn struct{ *proxyproto.Conn }
+
+// RemoteAddr reads the header. net/http calls it before its own recovery from panics begins.
+func (c proxiedConn) RemoteAddr() (addr net.Addr) {
+	defer panics.Recover(func(error) {
+		_ = c.Close()
+		addr = c.Raw().RemoteAddr()
+	})
+	return c.Conn.RemoteAddr()
 }
 
 // peekedConn returns the sniffed byte from its first Read.

@@ -205,7 +205,7 @@ func (l *listener) admit(raw net.Conn) net.Conn {
 	if !l.config.Trusted.Contains(from) {
 		return conn
 	}
-	return proxyproto.NewConn(conn,
+	return proxiedConn{proxyproto.NewConn(conn,
 		proxyproto.WithPolicy(proxyproto.USE),
-		proxyproto.SetReadHeaderTimeout(l.config.HeaderTimeout))
+		proxyproto.SetReadHeaderTimeout(l.config.HeaderTimeout))}
 }

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"srsx/proxy/panics"
 )
 
 // shutdownTimeout is how long a request in flight may take after the context ends.
@@ -26,6 +28,7 @@ func ServeHTTP(ctx context.Context, ln net.Listener, server *http.Server) error 
 		case http.StateActive, http.StateIdle:
 		}
 	}
+	server.Handler = reportPanics(server.Handler)
 	server.BaseContext = func(net.Listener) context.Context { return ctx }
 	defer context.AfterFunc(ctx, func() {
 		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
@@ -39,4 +42,12 @@ func ServeHTTP(ctx context.Context, ln net.Listener, server *http.Server) error 
 	server.SetKeepAlivesEnabled(false) // closes idle connections
 	clients.Wait()
 	return nil
+}
+
+// reportPanics replaces the log line of net/http, which then only aborts the response.
+func reportPanics(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer panics.Recover(func(error) { panic(http.ErrAbortHandler) })
+		handler.ServeHTTP(w, r)
+	})
 }

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"srsx/proxy/panics"
 )
 
 // sniffer accepts plain and TLS clients on one port. It reads the first byte before Accept returns:
@@ -49,7 +51,11 @@ func (s *sniffer) run() {
 // sniff passes the connection to Accept, once it is ready for its protocol.
 func (s *sniffer) sniff(raw net.Conn) {
 	stop := context.AfterFunc(s.ctx, func() { _ = raw.Close() })
-	conn, err := s.unwrapTLS(raw)
+	var conn net.Conn
+	err := panics.Call(func() (err error) {
+		conn, err = s.unwrapTLS(raw)
+		return err
+	})
 	if !stop() {
 		return // closed with the listener
 	}
@@ -57,7 +63,7 @@ func (s *sniffer) sniff(raw net.Conn) {
 		err = conn.SetDeadline(time.Time{})
 	}
 	if err != nil {
-		_ = raw.Close() // no data, or a bad PROXY header
+		_ = raw.Close() // no data, a bad PROXY header or a panic
 		return
 	}
 	select {

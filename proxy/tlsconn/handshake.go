@@ -48,6 +48,7 @@ func NewServer(config Config) *Server {
 // waits for its turn until then. After a failure the connection returns the error from Read and Write.
 func (s *Server) Handshake(conn net.Conn, socket syscall.Conn, deadline time.Time) *Conn {
 	h := &handshake{conn: conn, turns: s.turns, deadline: deadline}
+	defer h.endTurn() // after a panic
 	c := &Conn{Conn: conn, socket: socket, session: &Session{transport: transport{handshake: h}}}
 	config, offload := s.kernel.prepare(s.config)
 	c.session.tls = tls.Server(&c.session.transport, config)
