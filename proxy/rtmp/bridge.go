@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -74,6 +75,7 @@ func (x *exchange) startBridge(client, origin *link, failures []relay.End) {
 func (b *bridge) do(f func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	defer panics.Recover(b.abort)
 	if !b.near.closed {
 		f()
 	}
@@ -217,6 +219,20 @@ func (b *bridge) flush() {
 	if slowest != nil && (keepingUp || !slowest.started) {
 		b.failed(slowest, relay.End{Writing: true, Err: os.ErrDeadlineExceeded})
 	}
+}
+
+// abort is end after a panic, which may have interrupted end itself. It sends nothing more.
+func (b *bridge) abort(reason error) {
+	b.near.closed = true
+	b.near.socket.Close()
+	for _, l := range b.legs {
+		b.drop(l)
+	}
+	go func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.finish(reason)
+	}()
 }
 
 // end tells the client the reason, closes all connections and ends the session.

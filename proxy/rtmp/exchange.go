@@ -12,6 +12,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/splice"
@@ -74,6 +75,7 @@ func newExchange(c *client, up *upstream, session proxy.Session, s start) *excha
 
 // awaitStart forwards the origin's messages until it has answered publish or play.
 func (x *exchange) awaitStart() error {
+	defer panics.Unwind(x.up.abort)
 	client, origin := x.client.conn, x.up.conn
 	x.up.setTimeout(x.client.config.StepTimeout)
 	// Do this first: afterwards it would disturb the last headers.
@@ -175,9 +177,10 @@ func (x *exchange) originError(err error) error {
 	}
 }
 
-// isUnreachable reports whether the client would not read another message after err.
+// isUnreachable reports whether the client would not read another message after err. A panic may
+// have left half a message on its connection.
 func isUnreachable(err error) bool {
-	return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow)
+	return errors.Is(err, errClientLeft) || errors.Is(err, proxy.ErrSlow) || errors.Is(err, panics.ErrPanic)
 }
 
 // lastStatus returns what tells the client about err, or nil if the origin has done that.

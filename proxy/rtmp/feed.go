@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -54,6 +55,7 @@ func (f *feed) Close() error {
 
 // awaitStart waits until upstream accepts play or sends media.
 func (f *feed) awaitStart() error {
+	defer panics.Unwind(f.abort)
 	f.setTimeout(f.timeout)
 	for started := false; !started; {
 		m, err := f.conn.ReadMessage()

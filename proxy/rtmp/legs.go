@@ -10,6 +10,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -104,6 +105,7 @@ func (b *bridge) open(l *leg, redirect error) {
 	restart := b.script.restart
 	go func() {
 		defer cancel()
+		defer panics.Recover(b.session.End)
 		up, err := c.reconnect(ctx, b.session, l.origin, s, redirect)
 		b.do(func() { //nolint:contextcheck // the session has its own context
 			if err == nil && (b.stopped || b.script.restart != restart) { // the origin has missed that
@@ -152,6 +154,7 @@ func (c *client) reconnect(ctx context.Context, session proxy.Session, origin lb
 
 // awaitPublish waits for the origin's answer to publish.
 func (u *upstream) awaitPublish(timeout time.Duration) error {
+	defer panics.Unwind(u.abort)
 	for u.setTimeout(timeout); ; {
 		m, err := u.conn.ReadMessage()
 		if isGone(err) {
@@ -215,6 +218,7 @@ func (b *bridge) lose(l *leg, err error) {
 func (b *bridge) failOver(from lb.Origin, reason error, delay time.Duration) {
 	b.recovering++
 	time.AfterFunc(delay, func() {
+		defer panics.Recover(b.session.End)
 		err := b.session.Recover(b.session.Context(), from, reason)
 		b.do(func() {
 			b.recovering--

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -95,6 +96,7 @@ func (l *link) hangUp(writeTimeout, closeTimeout time.Duration) {
 		return
 	}
 	defer conn.Close()
+	defer panics.Recover(nil)
 	_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout)) // the write reports a closed connection
 	if _, err = conn.Write(unsent); err == nil {
 		linger(conn, closeTimeout)

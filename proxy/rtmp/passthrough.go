@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -113,6 +114,7 @@ func (x *exchange) passFromOrigin(m *wire.Message) (pass bool, err error) {
 
 // relayEnded hands the connections to a bridge, unless the client is gone.
 func (x *exchange) relayEnded(end relay.End) {
+	defer panics.Recover(x.finish)
 	if err := cause(x.session.Context(), x.relayError(end)); isUnreachable(err) {
 		x.finish(err)
 		return

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -117,6 +118,7 @@ func (x *exchange) watchClient() (stop func()) {
 	client, origin, done := x.client.conn, x.up.conn, make(chan struct{})
 	timer := time.AfterFunc(firstMediaTimeout, func() {
 		defer close(done)
+		defer panics.Recover(x.session.End)
 		if !isTimeout(client.AwaitClose()) {
 			_ = origin.SetReadDeadline(time.Now()) // fails on a closed connection only
 		}

@@ -18,6 +18,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
 )
@@ -72,8 +73,7 @@ func NewServer(config Config) *Server {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	onClose := clients.Done
-	workers := listen.NewWorkers(func(conn net.Conn) { s.serve(ctx, conn, onClose) })
+	workers := listen.NewWorkers(func(conn net.Conn) { s.serve(ctx, conn, sync.OnceFunc(clients.Done)) })
 	defer workers.Close()
 	for {
 		conn, err := ln.Accept()
@@ -88,9 +88,13 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	}
 }
 
-// serve runs the command phase. onClose may be called long after it returns.
+// serve runs the command phase. onClose may be called long after it returns, and twice after a panic.
 func (s *Server) serve(ctx context.Context, conn net.Conn, onClose func()) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	defer panics.Recover(func(error) {
+		_ = conn.Close()
+		onClose()
+	})
 	c := &client{config: &s.config, conn: wire.NewConn(conn, s.config.WriteTimeout), acceptedAt: time.Now(), onClose: onClose}
 	err := c.handshake()
 	if err == nil {

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -87,6 +88,7 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*upstream, error) {
 	u := &upstream{conn: wire.NewConn(conn, c.config.WriteTimeout)}
 	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
+	defer panics.Unwind(u.abort)
 	err := u.handshake(c, origin, s)
 	if err == nil {
 		err = u.replay(c, origin, s)
@@ -102,6 +104,8 @@ func (u *upstream) Close() error {
 	u.stop()
 	return u.conn.Close()
 }
+
+func (u *upstream) abort(error) { _ = u.Close() }
 
 // setTimeout sets the read deadline. If that fails, so does the next read.
 func (u *upstream) setTimeout(timeout time.Duration) {

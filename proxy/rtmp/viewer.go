@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -23,6 +24,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		c.fail(session, s, cause(ctx, err))
 		return
 	}
+	defer panics.Unwind(func(error) { watcher.Close() })
 	c.conn.UseLargeChunks()
 	if err = c.conn.Send(PlayResponse(s.command)...); err != nil {
 		watcher.Close()

@@ -1,0 +1,97 @@
+package rtmp_test
+
+import (
+	"io"
+	"testing"
+
+	"srsx/proxy/rtmp"
+	"srsx/proxy/rtmp/wire"
+	"srsx/test/origintest"
+	"srsx/test/proxytest"
+)
+
+// startFaulty runs a peer with a neighbour's stream. requireNeighbour plays that stream.
+func startFaulty(t *testing.T, change func(*rtmp.Config)) (p *peer, faulty *proxytest.Faulty, requireNeighbour func()) {
+	t.Helper()
+	faulty = &proxytest.Faulty{}
+	p = start(t, origintest.Script{}, func(c *rtmp.Config) {
+		faulty.Opener = c.Opener
+		c.Opener = faulty
+		if change != nil {
+			change(c)
+		}
+	})
+	p.publish(t, "neighbour")
+	return p, faulty, func() {
+		t.Helper()
+		if err := p.firstFrame(t, "neighbour"); err != nil {
+			t.Errorf("the neighbour: %v", err)
+		}
+	}
+}
+
+func requireClosed(t *testing.T, c *wire.Conn) {
+	t.Helper()
+	if _, err := io.Copy(io.Discard, c.Conn); isTimeout(err) {
+		t.Error("the victim's connection stays open")
+	}
+}
+
+func TestPanicEndsOneCommandPhase(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	p, faulty, requireNeighbour := startFaulty(t, nil)
+	faulty.PanicIn("Open")
+	c := p.dialWire(t)
+	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, proxytest.Victim))
+	requireClosed(t, c)
+	requireNeighbour()
+	recorded.RequireOne(t, "Faulty).Open")
+}
+
+func TestPanicEndsOneRelayedSession(t *testing.T) {
+	for name, test := range map[string]struct {
+		method  string
+		bridged bool
+	}{
+		"pass-through":       {"Count", false},
+		"bridge":             {"Count", true},
+		"bridge's goroutine": {"Targets", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			recorded := proxytest.ExpectPanics(t)
+			p, faulty, requireNeighbour := startFaulty(t, nil)
+			c := p.dialWire(t)
+			send(t, c, connectCommand(), command("createStream", 2, 0))
+			if test.bridged { // the chunks of a client with two streams cannot pass through
+				send(t, c, command("createStream", 3, 0))
+			}
+			send(t, c, command("publish", 4, 1, proxytest.Victim))
+			requireStatuses(t, c, "Publish.Start")
+			frame := &wire.Message{Type: wire.TypeVideo, CSID: wire.CSIDVideo, StreamID: 1, Body: []byte{0x17, 1, 0, 0, 0}}
+			_ = c.Send(frame)
+			faulty.AwaitWatch(t)
+
+			faulty.PanicIn(test.method)
+			_ = c.Send(frame)
+			if test.method == "Targets" {
+				faulty.Notify(t)
+			}
+			requireClosed(t, c)
+			p.RequireVictimEnded(t, 1)
+			requireNeighbour()
+			recorded.RequireOne(t, "faultySession."+test.method)
+		})
+	}
+}
+
+func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	p, faulty, requireNeighbour := startFaulty(t, asEdge(t))
+	faulty.PanicIn("Dial")
+	if err := p.firstFrame(t, proxytest.Victim); err == nil {
+		t.Error("the victim plays")
+	}
+	p.RequireVictimEnded(t, 1)
+	requireNeighbour()
+	recorded.RequireOne(t, "faultySession.Dial")
+}
