@@ -5,6 +5,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 )
 
 // watch makes a session follow its stream between requests too, so that it holds up no drain.
@@ -35,7 +36,8 @@ func (s *Server) isCurrent(open *session) bool {
 
 // follow takes a session to the primary origin. Each copy cuts other segments, so all peers must
 // read the same one: the placement decides, and not what this peer thinks of an origin's health.
-func (s *Server) follow(open *session) error {
+func (s *Server) follow(open *session) (err error) {
+	defer panics.Recover(func(reason error) { err = reason })
 	open.following.Lock()
 	defer open.following.Unlock()
 	if open.lost != nil || s.isCurrent(open) {

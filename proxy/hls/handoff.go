@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/hls/continuity"
 	"srsx/proxy/http1"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -76,6 +77,7 @@ func (s *Server) startHandoff(of source, from lb.Origin) {
 	h := handoff{source: of, server: s, from: from, run: run, began: time.Now()}
 	h.url.RawQuery = without(h.url.RawQuery, directivePrefix)
 	go func() {
+		defer panics.Recover(nil) // the playlist continues as after a failover
 		ctx, cancel := context.WithTimeout(s.ctx, maxHandoff)
 		defer cancel()
 		var saving sync.WaitGroup
@@ -92,6 +94,7 @@ func (s *Server) startHandoff(of source, from lb.Origin) {
 }
 
 func (h *handoff) saveRecent(ctx context.Context, l *listing) {
+	defer panics.Recover(nil)
 	for _, s := range slices.Backward(l.segments[max(len(l.segments)-segmentsBehind, 0):]) {
 		// The other half is for last segments, which no player has fetched yet.
 		h.server.saved.put(h.download(ctx, s.uri, maxSaved/2))

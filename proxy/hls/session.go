@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http1"
+	"srsx/proxy/panics"
 )
 
 // sessionTable holds HLS sessions. HLS has none of its own, so the requests of one address for
@@ -116,7 +117,11 @@ func (t *sessionTable) join(key sessionKey) (s *session, isNew bool) {
 func (t *sessionTable) start(ctx context.Context, s *session, open func(context.Context) (proxy.Session, error)) error {
 	defer close(s.opened)
 	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	if s.Session, s.err = open(ctx); s.err != nil {
+	s.err = panics.Call(func() (err error) {
+		s.Session, err = open(ctx)
+		return err
+	})
+	if s.err != nil {
 		t.remove(s)
 		s.cancel()
 	} else if t.onOpen != nil {

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
+	"srsx/proxy/panics"
 )
 
 // errLastChunk means that the origin has announced the end of the stream.
@@ -56,6 +57,7 @@ func (v *viewer) open(session proxy.Session, delay time.Duration) *upstream {
 	u := &upstream{cancel: cancel}
 	time.AfterFunc(delay, func() {
 		defer cancel()
+		defer panics.Recover(session.End)
 		response, err := openStream(ctx, v.server.Client, session, http1.Repeat(v.request))
 		if err == nil {
 			defer response.Close()
@@ -63,7 +65,7 @@ func (v *viewer) open(session proxy.Session, delay time.Duration) *upstream {
 				err = refusalIn(response)
 			}
 		}
-		v.locked(func() {
+		v.locked(func() { //nolint:contextcheck // the session has its own context
 			if err != nil {
 				v.upstreamEnded(u, err) //nolint:contextcheck // the session has its own context
 			} else if ctx.Err() == nil {
@@ -157,6 +159,7 @@ func (v *viewer) beginOutage(cause error) {
 
 // resume asks the router for an origin, which may block, and then takes the lock.
 func (v *viewer) resume(o *outage, cause error) {
+	defer panics.Recover(v.session.End)
 	err := o.Retry(v.session.Context(), cause)
 	v.locked(func() {
 		switch {

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http1"
+	"srsx/proxy/panics"
 )
 
 // openStream requests a live body. SRS sends no response head until the stream has a publisher, and
@@ -28,6 +29,7 @@ func openAbortable(
 	answered := make(chan struct{})
 	defer close(answered)
 	defer time.AfterFunc(client.Timeout/2, func() {
+		defer panics.Recover(abort)
 		if hangs(ctx, answered, client, session) {
 			abort(http1.ErrTimeout)
 		}

@@ -11,6 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
+	"srsx/proxy/panics"
 )
 
 // serveRelayed gives a viewer its own connection to the origin. ext names the format of a live body,
@@ -54,6 +55,7 @@ func (s *Server) openFirst(session proxy.Session, request *http1.OriginRequest) 
 		ctx, cancel := context.WithCancelCause(session.Context())
 		session.Watch(func() {
 			go func() {
+				defer panics.Recover(cancel)
 				if role, _ := edge.RoleOf(session); role == proxy.Gone {
 					cancel(proxy.ErrOriginLost)
 				}

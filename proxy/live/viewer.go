@@ -15,6 +15,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/http1"
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 )
 
@@ -56,10 +57,15 @@ func (u *upstream) close() {
 	}
 }
 
-// locked runs f with the lock, unless the viewer has ended.
+// locked runs f with the lock, unless the viewer has ended. A panic ends the viewer.
 func (v *viewer) locked(f func()) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	defer panics.Recover(func(reason error) {
+		if !v.ended {
+			v.abort(reason)
+		}
+	})
 	if !v.ended {
 		f()
 	}
@@ -167,9 +173,12 @@ func (v *viewer) ignore(b []byte) {
 }
 
 func (v *viewer) clientFailed(end relay.End) {
-	if end.Writing && errors.Is(end.Err, os.ErrDeadlineExceeded) {
+	switch {
+	case end.Writing && errors.Is(end.Err, os.ErrDeadlineExceeded):
 		v.abort(proxy.ErrSlow)
-	} else {
+	case errors.Is(end.Err, panics.ErrPanic):
+		v.abort(end.Err)
+	default:
 		v.abort(nil)
 	}
 }
@@ -200,8 +209,9 @@ func (v *viewer) end(reason error, closeClient func()) {
 	v.next.close()
 	v.endOutage()
 	go func() { // off the event loop
+		defer v.release()
+		defer panics.Recover(nil)
 		v.session.End(cmp.Or(context.Cause(v.session.Context()), reason))
 		closeClient()
-		v.release()
 	}()
 }

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"srsx/proxy/panics"
 )
 
 // Errors of an item, besides those of its fetch.
@@ -122,7 +124,10 @@ func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetc
 	c.items[key] = item
 	item.element = c.lru.PushFront(item)
 	c.charge(item, itemCost)
-	c.fetching.Go(func() { item.end(fetch(ctx, item, previous)) })
+	c.fetching.Go(func() {
+		err := panics.Call(func() error { return fetch(ctx, item, previous) })
+		item.end(err)
+	})
 	return item
 }
 
