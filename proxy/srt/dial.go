@@ -14,6 +14,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 	"srsx/proxy/srt/wire"
 )
 
@@ -126,7 +127,7 @@ func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort, l *leg) error 
 	if err := f.server.origins.acquire(addr, l); err != nil {
 		return fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
-	err := l.handshake(ctx)
+	err := panics.Call(func() error { return l.handshake(ctx) })
 	f.mu.Lock()
 	up := l.state != dialling
 	if !up {

@@ -13,6 +13,7 @@ import (
 
 	"srsx/proxy/edge"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -58,6 +59,7 @@ func (o *localOrigin) serve(ctx context.Context) {
 }
 
 func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
+	defer panics.Recover(f.abort)
 	ctx := f.session.Context()
 	watcher, err := o.server.config.Edge.Watch(ctx, f.pull)
 	if err != nil {

@@ -73,7 +73,12 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	if config.HandshakeTimeout == 0 {
 		config.HandshakeTimeout = proxytest.Timeout
 	}
-	config.Opener, config.Log, config.Metrics = s.Router, s.Logger, srt.NewMetrics(s.registry)
+	if faulty, ok := config.Opener.(*proxytest.Faulty); ok {
+		faulty.Opener = s.Router
+	} else {
+		config.Opener = s.Router
+	}
+	config.Log, config.Metrics = s.Logger, srt.NewMetrics(s.registry)
 	ctx, cancel := context.WithCancel(context.Background())
 	if config.NodeID == edgeNode {
 		config.Edge = edge.NewEdge(edge.Config{Opener: s.Router, Source: srt.Source{NodeID: edgeNode}, Protocol: lb.SRT})

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 )
 
 // retryInterval is the least time between a failure of an origin and the next try to join it.
@@ -26,6 +27,7 @@ func (f *flow) wake() {
 
 // follow makes the legs match the session's targets.
 func (f *flow) follow() {
+	defer panics.Recover(f.abort)
 	ctx := f.session.Context()
 	for {
 		f.mu.Lock()

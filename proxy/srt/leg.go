@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 	"srsx/proxy/srt/wire"
 )
 
@@ -67,26 +68,13 @@ func (c *clock) now() uint32 { return c.timestamp + wire.Micros(time.Since(c.at)
 
 // fromClient relays a packet to each origin.
 func (f *flow) fromClient(p []byte, out *datagram.Sender) {
-	isData := !wire.IsControl(p)
-	f.mu.Lock()
-	f.clientIdle = 0
-	if !isData {
-		f.clientClock.note(p)
-	} else if f.request.Publish {
-		f.next = wire.NextSequence(p, f.next)
-	}
-	legs := f.legs
-	if !f.request.Publish && len(legs) > 0 {
-		if legs = legs[:1]; legs[0].later {
-			wire.ShiftFeedback(p, -legs[0].shift, legs[0].next)
-		}
-	}
-	f.mu.Unlock()
+	defer panics.Recover(f.abort)
+	legs := f.noteFromClient(p)
 	if wire.IsA(p, wire.ControlShutdown) {
 		out.Flush() // end may close the socket
 		f.end(nil, toOrigin)
 	} else if len(legs) > 0 {
-		if isData {
+		if !wire.IsControl(p) {
 			f.session.Count(int64(len(p)-wire.HeaderSize), 0)
 		}
 		timestamp := wire.Timestamp(p)
@@ -97,6 +85,25 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 		}
 		out.Queue(legs[0].upstream.socket, legs[0].translate(p, timestamp), datagram.Path{})
 	}
+}
+
+// noteFromClient follows the client's clock and numbers, and returns the legs that get the packet.
+func (f *flow) noteFromClient(p []byte) []*leg {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.clientIdle = 0
+	if wire.IsControl(p) {
+		f.clientClock.note(p)
+	} else if f.request.Publish {
+		f.next = wire.NextSequence(p, f.next)
+	}
+	if f.request.Publish || len(f.legs) == 0 {
+		return f.legs
+	}
+	if first := f.legs[0]; first.later {
+		wire.ShiftFeedback(p, -first.shift, first.next)
+	}
+	return f.legs[:1]
 }
 
 // translate adapts a client's packet to the leg, in place.
@@ -117,10 +124,8 @@ func (l *leg) translate(p []byte, timestamp uint32) []byte {
 // fromOrigin relays a packet to the client, or continues the handshake.
 func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 	f := l.flow
-	f.mu.Lock()
-	state := l.state
-	passes := state == relaying && l.accept(p)
-	f.mu.Unlock()
+	defer panics.Recover(f.abort)
+	state, passes := l.noteFromOrigin(p)
 	switch {
 	case state == dialling:
 		l.handleReply(p)
@@ -133,6 +138,13 @@ func (l *leg) fromOrigin(p []byte, out *datagram.Sender) {
 		}
 		out.Queue(f.server.port, p, f.client)
 	}
+}
+
+func (l *leg) noteFromOrigin(p []byte) (state legState, passes bool) {
+	l.flow.mu.Lock()
+	defer l.flow.mu.Unlock()
+	passes = l.state == relaying && l.accept(p)
+	return l.state, passes
 }
 
 // accept adapts an origin's packet in place, and reports whether the client gets it. flow.mu is held.
@@ -174,10 +186,23 @@ func (l *leg) fail(err error) {
 
 // close ends a leg, and reports whether it was relaying. A failure queues it for follow.
 func (l *leg) close(tellOrigin bool, failure error) bool { //nolint:revive // callers compute tellOrigin
+	wasRelaying := l.remove(failure)
+	if !wasRelaying {
+		return false
+	}
+	if tellOrigin {
+		l.upstream.send(wire.AppendShutdown(nil, l.originID))
+	}
+	l.flow.server.origins.release(l)
+	return true
+}
+
+// remove is the part of close that needs the lock.
+func (l *leg) remove(failure error) (wasRelaying bool) {
 	f := l.flow
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	if l.state != relaying {
-		f.mu.Unlock()
 		return false
 	}
 	l.state, l.err = closed, failure
@@ -187,11 +212,6 @@ func (l *leg) close(tellOrigin bool, failure error) bool { //nolint:revive // ca
 	if failure != nil {
 		f.failed = append(f.failed, l)
 	}
-	f.mu.Unlock()
-	if tellOrigin {
-		l.upstream.send(wire.AppendShutdown(nil, l.originID))
-	}
-	f.server.origins.release(l)
 	return true
 }
 

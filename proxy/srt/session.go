@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 	"srsx/proxy/srt/wire"
 )
 
@@ -87,6 +88,9 @@ func (f *flow) end(err error, notify sides) {
 	f.session.End(err)
 }
 
+// abort ends a flow after a panic. The session's context then stops its handshake, or calls end.
+func (f *flow) abort(reason error) { f.session.End(reason) }
+
 // resendReply answers a retransmitted conclusion.
 func (f *flow) resendReply(h wire.Handshake, now time.Time) {
 	f.mu.Lock()
@@ -103,15 +107,19 @@ func (f *flow) resendReply(h wire.Handshake, now time.Time) {
 func (f *flow) open(ctx context.Context) {
 	s := f.server
 	defer s.table.endHandshake(f)
-	session, err := s.config.Opener.Open(ctx, f.request)
+	err := panics.Call(func() (err error) {
+		f.session, err = s.config.Opener.Open(ctx, f.request)
+		return err
+	})
 	if err != nil {
 		s.refusals.Log(f.request.Client, err)
 		f.refuse(err)
 		return
 	}
-	f.session = session
-	s.running.Add(1)                                    // until the flow ends
-	if err = f.connect(session.Context()); err != nil { //nolint:contextcheck // the session's context comes from ctx
+	session := f.session
+	s.running.Add(1)                                                        // until the flow ends
+	err = panics.Call(func() error { return f.connect(session.Context()) }) //nolint:contextcheck // the session's context comes from ctx
+	if err != nil {
 		s.running.Done()
 		session.End(err) // first, because a rejected caller may retry at once
 		f.refuse(err)
