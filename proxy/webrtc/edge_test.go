@@ -28,9 +28,10 @@ import (
 type edgePeer struct {
 	*proxytest.Fixture
 
-	board *edge.Monitor
-	url   string
-	rtc   string // host:port of the media
+	upstream *proxytest.Faulty // opens the pulls
+	board    *edge.Monitor
+	url      string
+	rtc      string // host:port of the media
 }
 
 // serveEdge runs an edge in front of origins until the test ends.
@@ -46,7 +47,8 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shared, err := webrtc.NewEdge(f.Router)
+	upstream := &proxytest.Faulty{Opener: f.Router}
+	shared, err := webrtc.NewEdge(upstream)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +69,7 @@ func serveEdge(t *testing.T, origins ...*rtctest.Origin) *edgePeer {
 		_ = udp.Close()
 		running.Wait()
 	})
-	return &edgePeer{Fixture: f, board: board, url: front.URL, rtc: "127.0.0.1:" + strconv.Itoa(int(udp.Addr().Port()))}
+	return &edgePeer{Fixture: f, upstream: upstream, board: board, url: front.URL, rtc: "127.0.0.1:" + strconv.Itoa(int(udp.Addr().Port()))}
 }
 
 const whep = "/rtc/v1/whep/?app=live&stream=cam"

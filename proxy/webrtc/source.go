@@ -22,6 +22,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
+	"srsx/proxy/panics"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -114,6 +115,7 @@ func (s *Server) endUpstream(resourceURL string, ask edge.Request) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer panics.Recover(nil)
 		s.deleteResource(resourceURL, ask.Authorization, ask.Stream)
 	}()
 	select {
@@ -150,8 +152,12 @@ func (s *source) play(ctx context.Context, pc *pion.PeerConnection, answer []byt
 	firstTrack := make(chan struct{}, 1)
 	var once sync.Once
 	pc.OnTrack(func(track *pion.TrackRemote, receiver *pion.RTPReceiver) {
+		defer panics.Recover(end)
 		once.Do(func() { firstTrack <- struct{}{} })
-		go s.readReports(track, receiver)
+		go func() {
+			defer panics.Recover(end)
+			s.readReports(track, receiver)
+		}()
 		s.readMedia(track, session)
 	})
 	pc.OnConnectionStateChange(func(state pion.PeerConnectionState) {

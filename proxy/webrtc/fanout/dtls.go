@@ -18,6 +18,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -82,7 +83,8 @@ func (v *Viewer) Run(send func(b []byte, out *datagram.Sender)) error {
 }
 
 // verify checks the client's certificate against its offer (RFC 8827 section 6.5).
-func (v *Viewer) verify(certificates [][]byte, _ [][]*x509.Certificate) error {
+func (v *Viewer) verify(certificates [][]byte, _ [][]*x509.Certificate) (err error) {
+	defer panics.Recover(func(reason error) { err = reason }) // pion calls it on a goroutine of its own
 	if len(certificates) == 0 {
 		return errFingerprint
 	}

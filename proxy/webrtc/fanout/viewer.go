@@ -11,6 +11,7 @@ import (
 	"github.com/pion/srtp/v3"
 
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 	"srsx/proxy/webrtc/sdp"
 )
 
@@ -67,6 +68,7 @@ func (v *Viewer) Close() { v.end(nil) }
 
 // follow sends the track's packets that the viewer has not received yet.
 func (v *Viewer) follow(buf *sendBuffer, t *track) {
+	defer panics.Recover(v.end)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
@@ -113,6 +115,7 @@ func (v *Viewer) enterLocked(o *output, t *track) (index uint64, ok bool) {
 
 // sendLate sends a late packet if the viewer is already past it.
 func (v *Viewer) sendLate(buf *sendBuffer, t *track, index uint64) {
+	defer panics.Recover(v.end)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]
@@ -141,6 +144,7 @@ func (v *Viewer) sendLocked(buf *sendBuffer, o *output, data []byte, index uint6
 
 // report sends a sender report.
 func (v *Viewer) report(t *track, ntp uint64, stamp uint32) {
+	defer panics.Recover(v.end)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := &v.outputs[t.kind]

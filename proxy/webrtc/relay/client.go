@@ -8,6 +8,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 )
 
 // maxDatagram is the size limit in bytes. Media senders stay below the Ethernet MTU.
@@ -91,6 +92,7 @@ func (r *Relay) fromClient(from source, known *path, b []byte, out *datagram.Sen
 }
 
 func (f *flow) mediaFromClient(p *path, kind packetKind, b []byte, out *datagram.Sender) {
+	defer panics.Recover(f.abort)
 	f.touch(p)
 	if kind == kindDTLS && b[0] == dtlsAlert {
 		f.alertAt.Store(f.relay.clock.Load())
@@ -111,6 +113,7 @@ func (r *Relay) stunFromClient(from source, known *path, b []byte, out *datagram
 	case m.Type.Class == stun.ClassRequest:
 		return r.check(from, known, m, b, out)
 	case known != nil: // a response or an indication, which the origin verifies
+		defer panics.Unwind(known.flow.abort)
 		known.flow.touch(known)
 		known.flow.upstream.Receive(b, out)
 	case !from.handOff(b):
@@ -148,6 +151,7 @@ func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *d
 	if f == nil {
 		return known
 	}
+	defer panics.Unwind(f.abort) // the check is authentic, so a stranger cannot end the flow
 	if known == nil || known.flow != f {
 		if known = r.addPath(f, from); known == nil {
 			return nil

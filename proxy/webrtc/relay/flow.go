@@ -148,6 +148,15 @@ func (f *flow) end(reason error) {
 	}
 }
 
+// abort ends the flow after a panic. It does so in the background: the caller may hold locks of the
+// flow's endpoint.
+func (f *flow) abort(reason error) {
+	f.relay.spawn(func() {
+		f.revoke()
+		f.end(reason)
+	})
+}
+
 // propagateEnd notifies the peers and the origin if the router cancelled the session, as on a kick.
 // A shutdown is not propagated: the peer may be back before the client gives up.
 func (r *Relay) propagateEnd(t Ticket, session proxy.Session) (propagated bool) {

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -18,6 +19,7 @@ const (
 // hold opens a session for a flow that was signalled at another peer or before a restart. The
 // session holds the stream and makes the flow visible to operators. Media does not wait for it.
 func (f *flow) hold() {
+	defer panics.Recover(f.abort)
 	r := f.relay
 	for !f.tryHold() {
 		select {

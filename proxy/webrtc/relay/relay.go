@@ -17,6 +17,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -160,7 +161,10 @@ func (r *Relay) spawn(work func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.ctx.Err() == nil {
-		r.work.Go(work)
+		r.work.Go(func() {
+			defer panics.Recover(nil)
+			work()
+		})
 	}
 }
 

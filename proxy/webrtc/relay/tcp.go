@@ -13,6 +13,7 @@ import (
 
 	"srsx/proxy/datagram"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -137,6 +138,7 @@ func (r *Relay) ServeTCP(ctx context.Context, ln net.Listener) error {
 
 // serveClient serves a connection, which is a path of one flow at a time.
 func (r *Relay) serveClient(ctx context.Context, conn net.Conn) {
+	defer panics.Recover(nil)
 	frames := newFramedConn(conn)
 	defer frames.startWriter()()
 	defer context.AfterFunc(ctx, func() { _ = frames.Close() })()

@@ -13,6 +13,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/datagram"
+	"srsx/proxy/panics"
 )
 
 // dialTimeout applies to origins that have a host name or accept only TCP.
@@ -68,6 +69,7 @@ func (f *flow) startUpstream() error {
 		return up.socket.Start(f.fromOrigin)
 	case Endpoint:
 		f.relay.work.Go(func() {
+			defer panics.Recover(f.abort)
 			f.end(up.Run(func(b []byte, out *datagram.Sender) { f.fromOrigin(b, datagram.Path{}, out) }))
 		})
 	}
@@ -144,6 +146,7 @@ func (r *Relay) dial(network, addr string) (upstream, error) {
 }
 
 func (f *flow) fromOrigin(b []byte, _ datagram.Path, out *datagram.Sender) {
+	defer panics.Recover(f.abort)
 	if len(b) > maxDatagram {
 		f.relay.drops.count(dropLong)
 		return

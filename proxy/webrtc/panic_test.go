@@ -1,0 +1,26 @@
+package webrtc_test
+
+import (
+	"strings"
+	"testing"
+
+	"srsx/test/proxytest"
+	"srsx/test/rtctest"
+)
+
+func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	peer := serveEdge(t, rtctest.Start(t, rtctest.Config{}))
+	play := func(name string) *rtctest.Client {
+		rtctest.Publish(t, rtctest.Dial{URL: peer.url + strings.Replace(whip, "cam", name, 1)})
+		viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + strings.Replace(whep, "cam", name, 1)})
+		requireUnbroken(t, viewer, 10)
+		return viewer
+	}
+	neighbour := play("neighbour")
+	play(proxytest.Victim)
+	peer.upstream.PanicIn("Count")
+	peer.RequireVictimEnded(t, 4) // two publishers, and the neighbour with its pull
+	requireUnbroken(t, neighbour, len(neighbour.Received())+10)
+	recorded.RequireOne(t, "faultySession.Count")
+}
