@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"srsx/cmd/srsx/command"
+	"srsx/proxy/panics"
 	"srsx/test/proxytest"
 )
 
@@ -34,6 +35,8 @@ func Eventually(t *testing.T, what string, holds func() bool) {
 
 // Options add to the defaults of a test peer, which listens on free loopback ports.
 type Options struct {
+	Panics uint64 // that the test causes; any other fails it
+
 	Flags  []string
 	Env    map[string]string
 	Config string // YAML
@@ -89,9 +92,13 @@ func launch(t *testing.T, o Options) *Peer {
 		defer close(p.Done)
 		p.code = Main(ctx, command.Process{Args: args, Env: Env(env), Stdout: p.Stdout, Stderr: p.Log, Signals: p.Signals})
 	}()
+	expectedPanics := panics.Count() + o.Panics
 	t.Cleanup(func() {
 		cancel()
 		<-p.Done
+		if panics.Count() != expectedPanics {
+			t.Errorf("the process has recovered from %d panics; want %d", panics.Count(), expectedPanics)
+		}
 		if t.Failed() {
 			t.Logf("log of the peer:\n%s", p.Log)
 		}

@@ -34,6 +34,7 @@ import (
 	"srsx/proxy/identify"
 	"srsx/proxy/netloop"
 	"srsx/proxy/otlp"
+	"srsx/proxy/panics"
 	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/tlsconn"
@@ -104,6 +105,7 @@ func newAgent(p command.Process, source config.Source, c *config.Config) *agent 
 	}
 	a.level.Set(c.LogLevel)
 	a.log = newLogger(p, &a.logTail, &a.level)
+	panics.SetLog(a.log)
 	a.openRegistration.Store(c.Access().RegistrationIsOpen())
 	return a
 }

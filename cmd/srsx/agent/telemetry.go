@@ -15,6 +15,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/otlp"
+	"srsx/proxy/panics"
 )
 
 // newLogger writes text to a terminal and JSON to anything else, with a copy to tail.
@@ -72,6 +73,9 @@ func newRegistry(version string) *prometheus.Registry {
 	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "srsx_build_info", Help: "1, labelled with the version.", ConstLabels: prometheus.Labels{"version": version},
 	}, func() float64 { return 1 }))
+	registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "srsx_panics_total", Help: "Panics that ended one session, request or datagram instead of the process.",
+	}, func() float64 { return float64(panics.Count()) }))
 	return registry
 }
 
