@@ -58,6 +58,10 @@ type Config struct {
 	RegisterToken string `flag:"register-token" env:"PROXY_REGISTER_TOKEN" as:"path-secret" reload:"true" help:"token that origins must put in the registration path"`
 	OriginAPIAuth string `flag:"origin-api-auth" env:"PROXY_ORIGIN_API_AUTH" as:"secret" reload:"true" help:"user:password of the origins' HTTP API; also admits callers of SRS's API at -api"`
 
+	RegisterAuthEnabled bool   `env:"PROXY_HTTP_API_AUTH_ENABLED" reload:"true" help:"on: registration needs a token, as at the proxy of SRS 8"`
+	RegisterAuthType    string `env:"PROXY_HTTP_API_AUTH_TYPE" reload:"true" help:"type of that token; must be bearer"`
+	RegisterAuthToken   string `env:"PROXY_HTTP_API_AUTH_TOKEN" as:"srs-secret" reload:"true" help:"that token; origins send it as a bearer token or in the registration path"`
+
 	ReadyGrace     time.Duration `flag:"ready-grace" env:"PROXY_READY_GRACE" default:"15s" help:"time without a majority, or without Redis, before /readyz fails; 0: never"`
 	OriginTTL      time.Duration `flag:"origin-ttl" env:"PROXY_ORIGIN_SERVER_TTL" default:"30s" as:"timeout" help:"time without a heartbeat before an origin is probed; it is down if the probe fails"`
 	PlaceTimeout   time.Duration `flag:"place-timeout" env:"PROXY_PLACE_TIMEOUT" default:"5s" as:"timeout" help:"how long a stream waits for an origin, when it is new or has lost its own"`

@@ -63,6 +63,9 @@ func contract() [][3]string {
 		{"", "PROXY_DEFAULT_BACKEND_API", ""},
 		{"", "PROXY_DEFAULT_BACKEND_RTC", ""},
 		{"", "PROXY_DEFAULT_BACKEND_SRT", ""},
+		{"", "PROXY_HTTP_API_AUTH_ENABLED", ""},
+		{"", "PROXY_HTTP_API_AUTH_TYPE", ""},
+		{"", "PROXY_HTTP_API_AUTH_TOKEN", ""},
 		{"", "GO_PPROF", ""},
 	}
 }

@@ -45,6 +45,7 @@ func syntaxOf(tag string) syntax {
 		"secret":      secret(acceptAny),
 		"streamid":    secret(srt.CheckStreamID), // it may hold a key
 		"path-secret": secret(checkPathSegment),
+		"srs-secret":  srsSecret(),
 		"key":         secret(checkKey),
 
 		"[]string":   {parse: listOf(acceptAny), allowEmpty: true},

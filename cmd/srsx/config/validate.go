@@ -16,8 +16,8 @@ import (
 // validate checks the sections and the combinations of settings, and fills the derived fields.
 // It returns the first error. Each error starts with the path of its value; see [Config.Locate].
 func (c *Config) validate() error {
-	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.checkOrigins(), c.checkCombinations(),
-		c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins())
+	return cmp.Or(c.checkSections(), c.resolveAccess(), c.checkAPIAuth(), c.resolveRegisterAuth(), c.checkOrigins(),
+		c.checkCombinations(), c.checkCluster(), c.checkSockets(), c.checkAdvertise(), c.resolveRedis(), c.resolveStaticOrigins())
 }
 
 func (c *Config) checkSections() error {
