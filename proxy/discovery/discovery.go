@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/panics"
 )
 
 const (
@@ -121,7 +122,10 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 		}
 		quota--
 		w.busy, w.due = true, now.Add(interval-tick/2)
-		tasks.Go(func() { f.finish(w, f.poll(ctx, o.Origin, w)) })
+		tasks.Go(func() {
+			defer panics.Recover(func(reason error) { f.finish(w, Status{Err: reason}) })
+			f.finish(w, f.poll(ctx, o.Origin, w))
+		})
 	}
 }
 

@@ -94,3 +94,14 @@ func TestPanicEndsOneHLSSessionBetweenRequests(t *testing.T) {
 	p.RequireVictimEnded(t, 1)
 	recorded.RequireOne(t, "faultySession.Origin")
 }
+
+func TestPanicBeforeALiveBodyEndsTheSession(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	p, faulty := startFaulty(t)
+	faulty.PanicIn("Dial")
+	if _, _, err := p.try(t, http.MethodGet, "/live/victim.flv"); err == nil {
+		t.Error("the victim got a response")
+	}
+	p.RequireVictimEnded(t, 0)
+	recorded.RequireOne(t, "faultySession.Dial")
+}

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 	"srsx/proxy/relay"
 )
 
@@ -49,6 +50,7 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 		w.RefuseAndLog(err)
 		return
 	}
+	defer panics.Unwind(session.End)
 	// On success these end the session, usually after they have returned.
 	switch {
 	case request.Shared:

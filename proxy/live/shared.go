@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 )
 
 // serveShared serves a viewer from the stream that the edge pulls for all.
@@ -22,6 +23,7 @@ func (s *Server) serveShared(w *http1.Writer, r *http1.Request, session proxy.Se
 	if err != nil {
 		return err
 	}
+	defer panics.Unwind(func(error) { watcher.Close() })
 	if !isWebSocket(r.Request) {
 		w.CORS = s.CORS.For(r, target.Stream, target.Query)
 	}

@@ -7,6 +7,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/access"
+	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
 )
 
@@ -23,6 +24,7 @@ func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (err err
 	if err = g.sessions.Acquire(ctx, req.Client.Addr()); err != nil {
 		return err
 	}
+	defer panics.Unwind(func(error) { g.sessions.Release(req.Client.Addr()) })
 	if err = g.rules.Check(req); err == nil && g.needsAdmission(req) { //nolint:contextcheck // it waits a second at most
 		err = g.askHooks(ctx, id, req)
 	}

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/identify"
 	"srsx/proxy/listen"
+	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -178,6 +179,7 @@ func (c *client) startSession(ctx context.Context, first rawCommand) error {
 		c.refuse(refusalStatus(s, proxy.RefusalOf(err).Reason))
 		return err
 	}
+	defer panics.Unwind(session.End)
 	if c.isShared(s) {
 		c.serveFromEdge(session.Context(), session, s) //nolint:contextcheck // the session's context comes from ctx
 		return nil
@@ -230,6 +232,7 @@ func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 // relay runs an exchange whose start ended with err.
 func (c *client) relay(ctx context.Context, x *exchange, err error) {
 	defer x.up.stop()
+	defer panics.Unwind(x.up.abort)
 	c.handedOff = true
 	switch {
 	case err != nil:

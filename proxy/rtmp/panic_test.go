@@ -95,3 +95,15 @@ func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
 	requireNeighbour()
 	recorded.RequireOne(t, "faultySession.Dial")
 }
+
+func TestPanicBeforeTheRelayEndsTheSession(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	p, faulty, requireNeighbour := startFaulty(t, nil)
+	faulty.PanicIn("Dial")
+	if err := p.firstFrame(t, proxytest.Victim); err == nil {
+		t.Error("the victim plays")
+	}
+	p.RequireVictimEnded(t, 1)
+	requireNeighbour()
+	recorded.RequireOne(t, "faultySession.Dial")
+}

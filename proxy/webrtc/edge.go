@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -104,6 +105,7 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 	if err != nil {
 		return err
 	}
+	defer panics.Unwind(func(error) { share.Leave() })
 	credentials := sdp.NewCredentials()
 	v, text, err := share.Stream().Join(o.sdp, r.URL.Query().Get(layerParameter), s.config.Edge.identity, credentials)
 	if err != nil {

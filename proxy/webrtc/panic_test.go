@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 	"srsx/test/rtctest"
 )
@@ -23,4 +24,19 @@ func TestPanicEndsOnePullAndItsViewer(t *testing.T) {
 	peer.RequireVictimEnded(t, 4) // two publishers, and the neighbour with its pull
 	requireUnbroken(t, neighbour, len(neighbour.Received())+10)
 	recorded.RequireOne(t, "faultySession.Count")
+}
+
+func TestPanicInSignallingEndsTheSession(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	faulty := &proxytest.Faulty{}
+	s := serve(t, func(c *webrtc.Config) {
+		faulty.Opener = c.Opener
+		c.Opener = faulty
+	}, startOrigin(t, "o"))
+	faulty.PanicIn("Origin")
+	if _, err := rtctest.TryPublish(t, rtctest.Dial{URL: s.url + strings.Replace(whip, "cam", proxytest.Victim, 1)}); err == nil {
+		t.Error("the victim publishes")
+	}
+	s.RequireVictimEnded(t, 0)
+	recorded.RequireOne(t, "faultySession.Origin")
 }

@@ -11,6 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/identify"
+	"srsx/proxy/panics"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )
@@ -47,6 +48,7 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	if err != nil {
 		return err
 	}
+	defer panics.Unwind(session.End)
 	answer := s.answerFromOrigin
 	if shared {
 		answer = s.answerFromEdge
