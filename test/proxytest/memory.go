@@ -1,0 +1,36 @@
+package proxytest
+
+import (
+	"runtime"
+	"testing"
+)
+
+// AllocatesAtMost fails the test if the process allocates more than limit bytes while do runs. The
+// test must not be parallel.
+func AllocatesAtMost(tb testing.TB, limit int64, do func()) {
+	tb.Helper()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	do()
+	runtime.ReadMemStats(&after)
+	checkBytes(tb, "allocated", int64(after.TotalAlloc-before.TotalAlloc), limit)
+}
+
+// RetainsAtMost fails the test if the heap has grown by more than limit bytes after fill, while
+// holder is still in use. The test must not be parallel.
+func RetainsAtMost(tb testing.TB, limit int64, holder any, fill func()) {
+	tb.Helper()
+	before := Measure(tb).Heap
+	fill()
+	after := Measure(tb).Heap
+	runtime.KeepAlive(holder)
+	checkBytes(tb, "retained", int64(after)-int64(before), limit)
+}
+
+func checkBytes(tb testing.TB, verb string, got, limit int64) {
+	tb.Helper()
+	tb.Logf("%s %d KB", verb, got>>10)
+	if got > limit {
+		tb.Errorf("%s more than %d KB", verb, limit>>10)
+	}
+}
