@@ -2,10 +2,8 @@ package discovery
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -16,18 +14,20 @@ import (
 const (
 	listPath    = "/api/v1/streams/?start=0&count=1000000" // without a count, SRS lists ten
 	listTimeout = 2 * time.Second
-	maxList     = 32 << 20 // bytes: some 50,000 streams
-	maxDecoding = 16       // lists in memory at once
 )
 
 var (
 	// ErrUnauthorized means that an origin's API wants other credentials.
 	ErrUnauthorized = errors.New("its API wants a user and password")
-	errNoList       = errors.New("it has no API that lists streams")
+	// ErrTooLarge means that an origin's list exceeds a limit, so none of it counts.
+	ErrTooLarge = errors.New("its list of streams is too large")
+	errNoList   = errors.New("it has no API that lists streams")
 )
 
 // HasNoList reports whether an error of [Finder.List] will last until a configuration changes.
-func HasNoList(err error) bool { return errors.Is(err, errNoList) || errors.Is(err, ErrUnauthorized) }
+func HasNoList(err error) bool {
+	return errors.Is(err, errNoList) || errors.Is(err, ErrUnauthorized) || errors.Is(err, ErrTooLarge)
+}
 
 // Listing is an origin's answer about its streams.
 type Listing struct {
@@ -87,44 +87,4 @@ func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing
 	default:
 		return Listing{}, errNoList
 	}
-}
-
-// streamList is SRS's answer. Its ids are numbers before SRS 4.
-type streamList struct {
-	Code            int
-	Server, Service json.RawMessage
-	Streams         []struct {
-		App, Name Text
-		URL       string // [vhost]/app/name
-		Publish   struct {
-			Active bool
-			CID    json.RawMessage
-		}
-	}
-}
-
-func (f *Finder) decode(ctx context.Context, body io.Reader) (Listing, error) {
-	select {
-	case f.decoding <- struct{}{}:
-		defer func() { <-f.decoding }()
-	case <-ctx.Done():
-		return Listing{}, fmt.Errorf("list streams: %w", ctx.Err())
-	}
-	text, err := io.ReadAll(io.LimitReader(body, maxList))
-	if err != nil {
-		return Listing{}, fmt.Errorf("list streams: %w", err)
-	}
-	var list streamList
-	err = json.Unmarshal(text, &list)
-	l := Listing{Server: strings.Trim(string(list.Server), `"`), Service: strings.Trim(string(list.Service), `"`)}
-	if err != nil || list.Code != 0 || list.Streams == nil || l.Server == "srsx" { // a peer lists its origins' streams
-		return Listing{}, errNoList
-	}
-	for _, entry := range list.Streams {
-		vhost, _, _ := strings.Cut(entry.URL, "/")
-		if s, ok := f.streamOf(Text(vhost), entry.App, entry.Name); ok && entry.Publish.Active {
-			l.publishers = append(l.publishers, publisher{s, string(entry.Publish.CID)})
-		}
-	}
-	return l, nil
 }
