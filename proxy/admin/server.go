@@ -177,7 +177,7 @@ func newServer(config Config) *Server {
 		logLimit: rate.NewLimiter(1, 20),
 		rates:    ratelimit.NewBuckets(registerRate, registerBurst, maxTracked),
 		originClient: http.Client{
-			Transport:     &http.Transport{DisableKeepAlives: true},
+			Transport:     &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxOriginHeader},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}

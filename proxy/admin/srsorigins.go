@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +16,8 @@ import (
 
 const (
 	originTimeout   = 2 * time.Second
-	maxOriginAnswer = 64 << 20 // bytes
+	maxOriginAnswer = 32 << 20 // bytes of a body
+	maxOriginHeader = 16 << 10 // bytes; apiCORS stores headers
 	// timeoutBackoff is how long an origin is skipped after a timeout, so that only one request
 	// waits.
 	timeoutBackoff = 10 * time.Second
@@ -31,8 +31,9 @@ type srsAnswer struct {
 }
 
 var (
-	errOriginTimeout = errors.New("did not answer in time")
-	errOutOfReach    = errors.New("is out of reach")
+	errOriginTimeout  = errors.New("did not answer in time")
+	errOutOfReach     = errors.New("is out of reach")
+	errAnswerTooLarge = errors.New("sent an answer that is too large")
 )
 
 // askOrigins sends a request to all origins concurrently. The answers are ordered by origin id.
@@ -87,7 +88,11 @@ func (s *Server) decodeResponse(response originResponse) (body object, err error
 	if response.status == http.StatusUnauthorized {
 		return nil, errors.New("answered 401: give its user and password in -origin-api-auth")
 	}
-	if json.Unmarshal(response.body, &body) != nil || body == nil {
+	err = lb.DecodeJSON(response.body, &body)
+	if errors.Is(err, lb.ErrTooLarge) {
+		return nil, errAnswerTooLarge
+	}
+	if err != nil || body == nil {
 		return nil, fmt.Errorf("answered %d without JSON", response.status)
 	}
 	s.redact(body)
@@ -133,13 +138,19 @@ func (s *Server) fetch(r *http.Request, origin lb.Origin, method, path string) (
 		return got, errOutOfReach
 	}
 	request.Header = s.originHeader(r, origin, path)
+	limit := maxOriginAnswer
+	if path == versionsPath { // anonymous clients cause these requests
+		limit = maxBody
+	}
 	response, err := s.originClient.Do(request)
 	if err == nil {
 		defer response.Body.Close()
 		got = originResponse{origin: origin.ID, status: response.StatusCode, header: response.Header}
-		got.body, err = io.ReadAll(io.LimitReader(response.Body, maxOriginAnswer))
+		got.body, err = io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
 	}
 	switch {
+	case len(got.body) > limit:
+		return originResponse{}, errAnswerTooLarge
 	case err == nil:
 		return got, nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
