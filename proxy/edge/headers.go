@@ -13,7 +13,10 @@ import (
 // since a track's next frame brings its header back.
 
 const (
-	maxHeaders = 64 // exceeds the number of tracks of any encoder
+	// Limits of the headers in force, and again of the withheld ones. A header beyond them reaches
+	// only the viewers that are there when it comes.
+	maxHeaders     = 64      // exceeds the number of tracks of any encoder
+	maxHeaderBytes = 1 << 20 // in all; an encoder sends a few hundred for each track
 
 	// A header starts a new run if it comes within restartWindow after a silence of restartSilence.
 	// The window covers the old encoder's last frames, which SRS holds back until then.
@@ -29,6 +32,15 @@ type trackHeader struct {
 }
 
 func (h trackHeader) isMetadata() bool { return h.track.Type == splice.Data }
+
+// fitsIn reports whether a list of headers has room for h.
+func (h trackHeader) fitsIn(list []trackHeader) bool {
+	size := len(h.message.Data)
+	for _, other := range list {
+		size += len(other.message.Data)
+	}
+	return len(list) < maxHeaders && size <= maxHeaderBytes
+}
 
 // describes reports whether a frame needs the header.
 func (h trackHeader) describes(m Message) bool {
@@ -105,7 +117,7 @@ func (s *stream) restart() {
 func (s *stream) withhold(isStale func(trackHeader) bool) {
 	s.seal()
 	s.setHeaders(slices.DeleteFunc(s.headers, func(h trackHeader) bool {
-		if isStale(h) && len(s.dormant) < maxHeaders {
+		if isStale(h) && h.fitsIn(s.dormant) {
 			s.dormant = append(s.dormant, h)
 		}
 		return isStale(h)
@@ -116,9 +128,11 @@ func (s *stream) withhold(isStale func(trackHeader) bool) {
 
 func (s *stream) cacheHeader(h trackHeader) {
 	headers := slices.DeleteFunc(s.headers, func(known trackHeader) bool { return known.track == h.track })
-	if h.isMetadata() {
+	switch {
+	case !h.fitsIn(headers):
+	case h.isMetadata():
 		headers = slices.Insert(headers, 0, h)
-	} else if len(headers) < maxHeaders {
+	default:
 		headers = append(headers, h)
 	}
 	s.setHeaders(headers)

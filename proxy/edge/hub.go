@@ -135,5 +135,5 @@ func (p *Publisher) Buffered() int64 {
 	if s.group == nil {
 		return 0
 	}
-	return s.latest.end - s.group.end
+	return s.latest.payload - s.group.payload
 }

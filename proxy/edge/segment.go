@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,8 @@ type segment struct {
 	headers  *segment    // all headers in force after this segment, or nil
 	kind     splice.Kind // of the first message; headers never share a segment with frames
 	last     bool        // an empty segment that ends the stream
-	end      int64       // stream offset of its end, in bytes
+	end      int64       // stream offset of its end, in bytes of memory; see minMessageSize
+	payload  int64       // bytes of all messages up to its end
 	sealedAt time.Time   // when it became complete
 
 	mu        sync.Mutex
@@ -33,7 +35,11 @@ type encoding struct {
 	bytes  []byte
 }
 
-// encode encodes the segment once for each format. The result is shared and must not change.
+// maxEncodings bounds the copies of a segment. Ordinary players need a few, but an RTMP player can
+// choose any message stream ID, and each is a format.
+const maxEncodings = 8
+
+// encode encodes the segment once for each recent format. The result is shared and must not change.
 func (s *segment) encode(f Format) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,6 +56,9 @@ func (s *segment) encode(f Format) []byte {
 	bytes := make([]byte, 0, size)
 	for _, m := range s.messages {
 		bytes = f.Append(bytes, m)
+	}
+	if len(s.encodings) == maxEncodings {
+		s.encodings = slices.Delete(s.encodings, 0, 1)
 	}
 	s.encodings = append(s.encodings, encoding{f, bytes})
 	return bytes

@@ -11,6 +11,12 @@ import (
 const (
 	// maxBatch is the size in bytes at which a batch goes out before its merge window ends.
 	maxBatch = 256 << 10
+	// minMessageSize is the least that a message counts, in bytes. Even an empty one takes that much
+	// memory, with its segment.
+	minMessageSize = 256
+	// listedHeaderSize is what a new header adds for each header in force, in bytes: its segment has
+	// its own list of them.
+	listedHeaderSize = 64
 	// videoGrace is how long a batch waits for a video frame after its window.
 	videoGrace = 50 * time.Millisecond
 )
@@ -38,7 +44,8 @@ type stream struct {
 	latest     *segment
 	group      *segment    // the segment before the cached key frame, or nil
 	open       *segment    // the batch being filled, or nil
-	size       int         // of that batch, in bytes
+	size       int         // of that batch, in bytes of memory
+	payload    int64       // bytes of all messages so far
 	due        time.Time   // end of the merge window
 	flushTimer *time.Timer // flushes if no video frame does
 }
@@ -74,9 +81,11 @@ func (s *stream) batch(m Message, role splice.Kind, tr splice.Track) {
 		s.armFlushTimer()
 	}
 	s.open.messages = append(s.open.messages, m)
-	s.size += len(m.Data)
+	s.size += max(len(m.Data), minMessageSize)
+	s.payload += int64(len(m.Data))
 	if role == splice.Header {
 		s.cacheHeader(trackHeader{track: tr, message: m, frames: s.frames})
+		s.size += len(s.headers) * listedHeaderSize
 	}
 }
 
@@ -124,6 +133,7 @@ func (s *stream) seal() {
 	}
 	next := s.open
 	next.headers, next.sealedAt, next.end = s.headerSegment, time.Now(), s.latest.end+int64(s.size)
+	next.payload = s.payload
 	if next.kind == splice.KeyFrame {
 		s.group = s.latest
 	}
