@@ -14,11 +14,16 @@ import (
 var (
 	ErrAMFShort  = errors.New("AMF0 value is cut short")
 	ErrAMFDepth  = errors.New("AMF0 value is nested too deeply")
+	ErrAMFCount  = errors.New("AMF0 message has too many values")
 	ErrAMFMarker = errors.New("AMF0 marker is not known")
 )
 
 // maxDepth bounds recursion. Real clients nest two or three levels.
 const maxDepth = 16
+
+// maxValues bounds memory: a value of one byte takes about 50 when it is decoded. A connect of
+// enhanced RTMP has up to 50 values, nested ones included.
+const maxValues = 256
 
 // The markers of AMF0 (AMF 0 specification, section 2.1).
 const (
@@ -90,8 +95,8 @@ func (o *Object) Set(name string, value any) {
 	o.Props = append(o.Props, Property{name, value})
 }
 
-// DecodeAMF0 decodes all values in b. The result does not alias b, and its size is a small
-// multiple of len(b).
+// DecodeAMF0 decodes all values in b. The result does not alias b, and takes at most some
+// 16 KB more than b.
 func DecodeAMF0(b []byte) ([]any, error) {
 	r := amfReader{b: b}
 	values := make([]any, 0, 5) // fits most commands
@@ -106,8 +111,9 @@ func DecodeAMF0(b []byte) ([]any, error) {
 
 // amfReader keeps its first error. After an error it has no input left and returns zero values.
 type amfReader struct {
-	b   []byte
-	err error
+	b      []byte
+	err    error
+	values int // read so far
 }
 
 func (r *amfReader) fail(err error) { r.b, r.err = nil, cmp.Or(r.err, err) }
@@ -136,6 +142,11 @@ func (r *amfReader) text(size uint64) string { return string(r.take(r.uint(size)
 func (r *amfReader) value(depth int) any {
 	if depth > maxDepth {
 		r.fail(ErrAMFDepth)
+		return nil
+	}
+	r.values++
+	if r.values > maxValues {
+		r.fail(ErrAMFCount)
 		return nil
 	}
 	encoded := r.b

@@ -10,12 +10,16 @@ import (
 // Decoder and Encoder do the work of a Conn without I/O, for an event loop. They borrow their
 // buffers, so that a connection at rest has none. Neither is safe for concurrent use.
 
+// maxScratch is the largest buffer that is reused, in bytes: a whole read of the relay, with new headers.
+const maxScratch = 2 * maxSpare
+
 var scratchPool = sync.Pool{New: func() any { return new([]byte) }} //nolint:gochecknoglobals // a pool
 
 func borrowScratch() *[]byte { return scratchPool.Get().(*[]byte) } //nolint:errcheck // the only type
 
 func returnScratch(b *[]byte) {
-	if *b = (*b)[:0]; cap(*b) <= 2*maxSpare { // a whole read of the relay, with new headers
+	*b = (*b)[:0]
+	if cap(*b) <= maxScratch {
 		scratchPool.Put(b)
 	}
 }
@@ -138,7 +142,10 @@ func (d *Decoder) assemble(payload []byte, spare *[]byte) bool {
 	if cs.received += len(payload); cs.received < cs.length {
 		return false
 	}
-	d.message, *spare = cs.message, cs.message.Body
+	d.message = cs.message
+	if cap(cs.message.Body) <= maxScratch { // the next message keeps the whole buffer while it is incomplete
+		*spare = cs.message.Body
+	}
 	d.forget(cs)
 	return intact
 }

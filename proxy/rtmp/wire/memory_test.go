@@ -1,0 +1,42 @@
+package wire_test
+
+import (
+	"bytes"
+	"testing"
+
+	"srsx/proxy/rtmp/wire"
+	"srsx/test/proxytest"
+)
+
+// A message that stays incomplete must not inherit the buffer of a large one.
+func TestIncompleteMessagesKeepNoLargeBuffers(t *testing.T) {
+	const chunkSize = 4096
+	d, _ := follower(nil).Decoder(nil)
+	out := wire.NewEncoder(chunkSize)
+	decode := func(b []byte) {
+		if err := d.Decode(b, &out, func(*wire.Message) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out.Flush(decode)
+	proxytest.RetainsAtMost(t, 8<<20, d, func() {
+		for csid := uint32(10); csid < 40; csid++ {
+			m := wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, 2<<20)}
+			whole := m.AppendChunks(nil, chunkSize)
+			m.CSID = csid
+			const header = 12 // bytes
+			decode(append(whole, m.AppendChunks(nil, chunkSize)[:header+chunkSize]...))
+		}
+	})
+}
+
+func TestACommandOfTinyValuesIsRefusedCheaply(t *testing.T) {
+	const unsupported = 0x0d // a value of one byte
+	m := wire.Command{Name: "connect"}.Message(wire.CSIDCommand)
+	m.Body = append(m.Body, bytes.Repeat([]byte{unsupported}, wire.MaxCommand-len(m.Body))...)
+	proxytest.AllocatesAtMost(t, wire.MaxCommand, func() {
+		if _, err := wire.ParseCommand(m); err == nil {
+			t.Error("the command was decoded")
+		}
+	})
+}
