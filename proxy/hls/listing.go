@@ -23,16 +23,17 @@ type listedSegment struct {
 	tagStart, tagEnd, end int // offsets of its EXTINF line, and after its URI
 }
 
-// parseListing returns nil for a playlist without segments, and for one with byte ranges or parts.
-// Players of parts have nearly all of the open segment.
+// parseListing returns nil for a playlist with no segment or too many, and for one with byte ranges
+// or parts. Players of parts have nearly all of the open segment.
 func parseListing(text []byte) *listing {
+	const maxSegments = 100_000 // a day of one-second segments fits
 	l := &listing{mediaInfo: parseMedia(text)}
 	var s listedSegment
 	for raw := range bytes.Lines(text) {
 		s.end += len(raw)
 		line := strings.TrimSpace(string(raw))
 		switch tag, value, _ := strings.Cut(line, ":"); {
-		case tag == "#EXT-X-PART", tag == "#EXT-X-BYTERANGE":
+		case tag == "#EXT-X-PART", tag == "#EXT-X-BYTERANGE", len(l.segments) > maxSegments:
 			return nil
 		case tag == "#EXTINF":
 			s.duration, s.tagStart, s.tagEnd = parseDecimal(value), s.end-len(raw), s.end

@@ -7,6 +7,8 @@ import (
 
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+
+	"srsx/test/proxytest"
 )
 
 func TestSegmentIsCutAtTheNearestKeyFrame(t *testing.T) {
@@ -39,6 +41,15 @@ func FuzzListing(f *testing.F) {
 		}
 		if last := l.segments[len(l.segments)-1]; len(l.segments) != l.next.segment-l.first || !bytes.Contains(l.endWith(last), []byte(last.uri)) {
 			t.Errorf("listing = %+v", l)
+		}
+	})
+}
+
+func TestAListingOfTinyLinesIsRefusedCheaply(t *testing.T) {
+	text := append([]byte("#EXTM3U\n#EXT-X-TARGETDURATION:2\n"), bytes.Repeat([]byte("a\n"), maxPlaylist/2)...)
+	proxytest.AllocatesAtMost(t, 8*maxPlaylist, func() {
+		if parseListing(text) != nil {
+			t.Error("the playlist was listed")
 		}
 	})
 }

@@ -23,7 +23,7 @@ var (
 const (
 	// One item may take 1/itemShare of the cache. Ten seconds at 25 Mbit/s are an eighth of 256 MB.
 	itemShare = 4
-	itemCost  = 1 << 10 // bytes of an item besides its body
+	itemCost  = 1 << 10 // bytes of an item besides its body, unless key and metadata take more
 	// errorTTL is how long a failed fetch is cached, so that a burst of retries costs one fetch.
 	errorTTL = time.Second
 )
@@ -34,7 +34,8 @@ type Config struct {
 	Dir  string // for long bodies; default: memory
 }
 
-// Cache holds items with metadata of type M. It is safe for concurrent use. Call Close at the end.
+// Cache holds items with metadata of type M. If M has a method Size() int, those bytes count towards
+// the cache's size. It is safe for concurrent use. Call Close at the end.
 type Cache[M any] struct {
 	size     int64
 	dir      string
@@ -164,6 +165,9 @@ func (c *Cache[M]) victim(growing *Item[M]) *Item[M] {
 func (c *Cache[M]) remove(item *Item[M]) {
 	if item.element == nil {
 		return
+	}
+	if item.removal != nil {
+		item.removal.Stop() // or the timer keeps the item in memory
 	}
 	c.lru.Remove(item.element)
 	item.element = nil

@@ -24,7 +24,8 @@ type Item[M any] struct {
 	readers  int
 	fetching bool
 	expires  time.Time
-	cost     int64 // bytes
+	removal  *time.Timer // see removeOnExpiry; may be nil
+	cost     int64       // bytes
 }
 
 // Begin publishes the metadata and wakes the readers. size is that of the body, or -1 if unknown.
@@ -37,9 +38,21 @@ func (i *Item[M]) Begin(meta M, size int64, ttl time.Duration) error {
 	i.meta = meta
 	i.cache.mu.Lock()
 	i.expires = time.Now().Add(ttl)
+	i.chargeMetadata()
 	i.cache.mu.Unlock()
 	close(i.begun)
 	return nil
+}
+
+// chargeMetadata adds what key and metadata take beyond itemCost. cache.mu is held.
+func (i *Item[M]) chargeMetadata() {
+	size := len(i.key)
+	if meta, ok := any(i.meta).(interface{ Size() int }); ok {
+		size += meta.Size()
+	}
+	if size > itemCost && i.element != nil {
+		i.cache.charge(i, int64(size-itemCost))
+	}
 }
 
 // Write implements io.Writer for the item's fetch.
@@ -88,7 +101,10 @@ func (i *Item[M]) end(err error) {
 
 // removeOnExpiry keeps errors and empty items from piling up. cache.mu is held.
 func (i *Item[M]) removeOnExpiry() {
-	time.AfterFunc(time.Until(i.expires), func() {
+	if i.element == nil {
+		return
+	}
+	i.removal = time.AfterFunc(time.Until(i.expires), func() {
 		i.cache.mu.Lock()
 		defer i.cache.mu.Unlock()
 		i.cache.remove(i)

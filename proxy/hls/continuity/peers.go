@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"time"
+
+	"srsx/lb"
 )
 
 // A load balancer may send each request of a player to another peer, so all need the same
@@ -52,7 +54,7 @@ func (t *Tracker) consult(ctx context.Context, p *playlist, r Request, needed fu
 	defer cancel()
 	for _, answer := range t.config.AskPeers(ctx, text, r.Stream) {
 		var theirs record
-		if json.Unmarshal(answer, &theirs) == nil {
+		if lb.DecodeJSON(answer, &theirs) == nil {
 			t.adopt(p, r.Audience, theirs)
 		}
 	}

@@ -21,6 +21,7 @@ type window struct {
 	Context  bool      `json:"context"`  // it was fetched with SRS's hls_ctx
 
 	skipped int // EXT-X-SKIP: segments before the first that a delta update leaves out
+	padding int // bytes of white space around the URIs, which stay in memory with them
 }
 
 type segment struct {
@@ -62,9 +63,9 @@ func (w *window) unused() int {
 // size estimates the memory that it takes, in bytes.
 func (w *window) size() int {
 	const perWindow, perSegment = 512, 256
-	n := perWindow + len(w.Head) + len(w.Trailer)
+	n := perWindow + len(w.Head) + len(w.Trailer) + w.padding + perSegment*cap(w.Segments)
 	for _, s := range w.Segments {
-		n += perSegment + len(s.Tags) + len(s.URI) + len(s.Key)
+		n += len(s.Tags) + len(s.URI) + len(s.Key) + len(s.Range)
 	}
 	return n
 }
@@ -108,6 +109,7 @@ func parse(text string, origin proxy.Fingerprint) *window {
 			p.Segments = append(p.Segments, *s)
 			s.Sequence, s.Marked, s.Range, s.Inherited = s.Sequence+1, false, "", p.inherited
 			start = end + len(raw)
+			p.padding += len(raw) - len(line)
 		}
 		end += len(raw)
 	}
@@ -136,7 +138,7 @@ func (p *parser) readTag(line string) {
 		s.Range = fmt.Sprintf("%s:%s@%d", tag, length, p.rangeEnd)
 		p.rangeEnd += number(length)
 	case "#EXT-X-KEY", "#EXT-X-MAP":
-		p.inherit(tag, line)
+		p.inherit(tag, strings.Clone(line)) // a later window may carry the segment, but not this text
 	default:
 		if isHeadTag(tag) {
 			p.head.WriteString(line + "\n")
