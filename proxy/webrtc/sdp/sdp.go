@@ -20,6 +20,10 @@ import (
 // ErrNotSDP is the error of [Check].
 var ErrNotSDP = proxy.Refusal{Status: http.StatusBadRequest, Reason: "not a session description"}
 
+// maxSections bounds the media sections of a description. WHIP and WHEP use two or three, and each
+// takes a kilobyte or more when it is parsed or gets candidates.
+const maxSections = 256
+
 // Credentials authenticate an ICE agent (RFC 8445 section 5.3).
 type Credentials struct {
 	Ufrag    string
@@ -54,6 +58,9 @@ func Check(b []byte) error {
 	}
 	if !media {
 		return fmt.Errorf("%w: no media", ErrNotSDP)
+	}
+	if bytes.Count(b, []byte("\nm=")) > maxSections {
+		return fmt.Errorf("%w: over %d media sections", ErrNotSDP, maxSections)
 	}
 	if _, ok := CredentialsOf(b); !ok {
 		return fmt.Errorf("%w: no ice-ufrag and ice-pwd", ErrNotSDP)
@@ -94,7 +101,7 @@ func WithCandidates(b []byte, ours []Candidate) []byte {
 			out = append(out, line...)
 			continue
 		}
-		if !done[section] {
+		if !done[section] && len(done) < maxSections {
 			done[section] = true
 			out = append(out, block...)
 		}
