@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,9 +54,15 @@ func streamsOf(publishers []publisher) []lb.Stream {
 	return streams
 }
 
-// List asks an origin for its streams now.
+// List asks an origin for its streams now. One that [splitByToken] finds gets our name for it.
 func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
-	return f.list(ctx, o, false)
+	listing, err := f.list(ctx, o, false)
+	ours, _ := f.publishedOn(o.ID)
+	split := splitByToken(listing.Streams(), ours)
+	for i, pub := range listing.publishers {
+		listing.publishers[i].stream = cmp.Or(split[pub.stream], pub.stream)
+	}
+	return listing, err
 }
 
 func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {

@@ -24,16 +24,22 @@ func (t *Text) UnmarshalJSON(b []byte) error {
 
 // streamOf returns the key that players of an origin's stream get. ok is false if they cannot name it.
 func (f *Finder) streamOf(vhost, app, name Text) (s lb.Stream, ok bool) {
-	target, err := identify.VHosts{}.Identify(identify.Parts{Path: string(app + "/" + name)})
+	plainApp := WithoutQuery(string(app))
+	plainName := WithoutQuery(string(name))
+	target, err := identify.VHosts{}.Identify(identify.Parts{Path: plainApp + "/" + plainName})
 	target.Stream.VHost = f.config.VHostOf(string(vhost))
-	return target.Stream, err == nil && app != "" && name != ""
+	return target.Stream, err == nil && plainApp != "" && plainName != ""
 }
 
-// srsKey is equal for the names that SRS takes for one stream: it ignores any extension.
+// srsKey is equal for the names that SRS takes for one stream: it ignores any extension. It is also
+// equal for one of our streams and what [Finder.streamOf] makes of its name.
 func srsKey(s lb.Stream) lb.Stream {
-	s.Name = strings.TrimSuffix(s.Name, path.Ext(s.Name))
+	s.App = WithoutQuery(s.App)
+	s.Name = withoutExt(WithoutQuery(s.Name))
 	return s
 }
+
+func withoutExt(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
 // claims returns the [srsKey] of each of our streams at an origin with the listed streams. SRS uses
 // its default vhost in place of one that it lacks.
@@ -48,6 +54,9 @@ func claims(listed, ours []lb.Stream) map[lb.Stream]bool {
 			key.VHost = lb.DefaultVHost
 		}
 		claimed[key] = true
+	}
+	for s := range splitByToken(listed, ours) {
+		claimed[srsKey(s)] = true
 	}
 	return claimed
 }
