@@ -99,23 +99,6 @@ func (s *Server) decodeResponse(response originResponse) (body object, err error
 	return body, nil
 }
 
-// redact removes clients' credentials from the URLs in a JSON value.
-func (s *Server) redact(value any) {
-	switch value := value.(type) {
-	case []any:
-		for _, entry := range value {
-			s.redact(entry)
-		}
-	case object:
-		for name, field := range value {
-			if text, ok := field.(string); ok && s.config.Redact != nil {
-				value[name] = s.config.Redact(text)
-			}
-			s.redact(field)
-		}
-	}
-}
-
 // fetchAny returns the response of the first origin that can be reached.
 func (s *Server) fetchAny(r *http.Request, method, path string) (originResponse, error) {
 	for _, o := range s.config.Balancer.Origins() {
