@@ -2,7 +2,7 @@
 # Installs the programs that the tests use: origins, encoders, players and a
 # browser. Safe to run again, and quick when nothing is missing.
 # Debian packages are installed system-wide (as root or with sudo), Go programs
-# into .tools/bin. Also downloads the Go modules of srsx and its tests.
+# and MediaMTX into .tools/bin. Also downloads the Go modules of srsx and its tests.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -116,11 +116,31 @@ unpack_kernel() {
     rm -rf "$work"
 }
 
+# install_mediamtx is optional, because Debian has no package of it. The tests that
+# use MediaMTX say so if it is missing.
+install_mediamtx() {
+    local prefix=$root/.tools/mediamtx
+    [[ ! -x $tools/mediamtx ]] || return 0
+    if ! command -v micromamba >/dev/null; then
+        echo "going on without MediaMTX: micromamba is not installed" >&2
+        return 0
+    fi
+    echo "installing MediaMTX"
+    rm -rf "$prefix" # what a failed installation has left
+    if ! micromamba create -q -y -p "$prefix" -c conda-forge mediamtx; then
+        echo "going on without MediaMTX: micromamba could not install it" >&2
+        return 0
+    fi
+    mkdir -p "$tools"
+    ln -sf ../mediamtx/bin/mediamtx "$tools/mediamtx"
+}
+
 "$again" go -C "$root" mod download
 "$again" go -C "$root" list -test all >/dev/null # go mod tidy needs these too
 "$again" go -C "$root/test/deploy" mod download
 install_packages
 unpack_kernel
+install_mediamtx
 build lal github.com/q191201771/lal/app/lalserver
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv
