@@ -23,11 +23,13 @@ COUNT       ?= 6
 RUNS        ?= 1
 SOAK        ?= 1h
 SEEDS       ?= 10000
+SPELLINGS   ?= 40
+SEED        ?= 1
 
 export CGO_ENABLED ?= 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test deps lint cross unit race unraced simulate mutate e2e ktls faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
+.PHONY: help build install run test deps lint cross unit race unraced simulate mutate e2e spellings ktls faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -46,7 +48,7 @@ bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o 
 run: build ## one peer with a small origin inside and a test clip at live/demo
 	exec bin/srsx agent -dev
 
-test: deps tidy-check lint cross race unraced manifests e2e ktls faults bench-quick ## install what the tests need and run all that must hold
+test: deps tidy-check lint cross race unraced manifests e2e spellings ktls faults bench-quick ## install what the tests need and run all that must hold
 	$(MAKE) fuzz FUZZTIME=10000x
 
 deps: $(GOLANGCI) $(CYCLONEDX) $(NFPM) ## install the real parts: origins, encoders, players, browser
@@ -91,6 +93,10 @@ e2e: build ## the real binary, real origins and encoders, hosts in network names
 	go test -count=1 -timeout 45m -parallel 4 -skip $(LONG) ./test/netns/... ./test/e2e/...; others=$$?; \
 	wait $$long && exit $$others
 	for tick in 0 20ms; do TEST_PROXY_RELAY_TICK=$$tick go test -count=1 -timeout 10m -parallel 4 -run '$(TICKED)' ./test/e2e || exit; done
+
+# Without a package argument, go test also prints the counts and the missing origins of a run that passes.
+spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
+	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'
 
 ktls: ## the kernel's TLS, in a virtual machine
 	go test -count=1 -timeout 15m ./test/ktls

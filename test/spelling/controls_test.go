@@ -1,0 +1,141 @@
+package spelling
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"srsx/test/peertest"
+)
+
+const (
+	// controlTimeout limits what must succeed. It is long, because the machine may be busy.
+	controlTimeout = 30 * time.Second
+	// probeTimeout limits a request that an origin may never answer.
+	probeTimeout = 4 * time.Second
+)
+
+// control is an ordinary request. It runs three times, and an idle stream can be used only once.
+type control struct {
+	atOrigin, before, after *attempt
+}
+
+// controls returns each plain form for each stream, with the key if it needs one, and with tokens for an open stream.
+func (p *plan) controls() []control {
+	var list []control
+	add := func(via *protocol, s stream, form string, params ...string) {
+		next := func() *attempt {
+			a := p.attempt(via, s, form, func(a *address) { a.params = params })
+			a.kinds = []string{"control"}
+			return a
+		}
+		list = append(list, control{next(), next(), next()})
+	}
+	for _, via := range p.origin.protocols {
+		for _, form := range via.plain {
+			add(via, open, form, "token=abc", "user=1")
+			add(via, open, form, "token=YWJj+ZA==")
+			add(via, open, form, "token=YW/j+ZA==")
+			for _, s := range p.origin.streams {
+				switch {
+				case !s.needsKey():
+					add(via, s, form)
+				case strings.HasSuffix(form, "{:}"): // the docs give no place for a key in MediaMTX's SRT ids
+				default:
+					add(via, s, form, "key="+via.direction.key())
+				}
+			}
+		}
+	}
+	return list
+}
+
+// succeed runs a control. The error is nil if the judge sees the client reach its stream.
+func (o *origin) succeed(ctx context.Context, a *attempt, at *peertest.Ports, timeout time.Duration) error {
+	c := call{to: at, from: keyHolder, fields: a.fields, marker: a.stream().marker()}
+	if !a.protocol.idle {
+		return a.run(ctx, c, timeout)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		for ctx.Err() == nil && !o.attached(a) {
+			time.Sleep(20 * time.Millisecond)
+		}
+		cancel()
+	}()
+	err := a.run(ctx, c, timeout)
+	if o.attached(a) {
+		return nil
+	}
+	return fmt.Errorf("the origin did not attach the client to the stream: %w", err)
+}
+
+// supported returns the controls that a peer must pass: those that succeed at the origin alone.
+func (o *origin) supported(t *testing.T, controls []control) []control {
+	var mu sync.Mutex
+	var working []control
+	inParallel(controls, func(c control) {
+		timeout := probeTimeout
+		if c.atOrigin.base == cam {
+			timeout = controlTimeout
+		}
+		err := o.succeed(t.Context(), c.atOrigin, o.Ports, timeout)
+		if err != nil {
+			if testing.Verbose() {
+				t.Logf("the origin alone does not serve %s: %v", c.atOrigin, err)
+			}
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		working = append(working, c)
+	})
+	for _, via := range o.protocols {
+		seesCam := func(c control) bool { return c.atOrigin.protocol == via && c.atOrigin.base == cam }
+		if !slices.ContainsFunc(working, seesCam) {
+			t.Fatalf("the judge is blind: %s of %s fails at the origin alone", via.name, cam)
+		}
+	}
+	return slices.DeleteFunc(working, func(c control) bool { return c.atOrigin.protocol.segment })
+}
+
+// require runs controls through a peer, and returns the time that the slowest success took.
+func (o *origin) require(t *testing.T, peer *peertest.Peer, controls []*attempt) time.Duration {
+	var mu sync.Mutex
+	var slowest time.Duration
+	inParallel(controls, func(a *attempt) {
+		start := time.Now()
+		err := o.succeed(t.Context(), a, peer.Ports, controlTimeout)
+		if err != nil {
+			t.Errorf("works only without the peer: %s: %v", a, err)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		slowest = max(slowest, time.Since(start))
+	})
+	return slowest
+}
+
+var signedLink = regexp.MustCompile(`srsx=[^&]*`)
+
+// link returns the parameter that the peer adds to the segments of a stream.
+func (o *origin) link(t *testing.T, peer *peertest.Peer, s stream) string {
+	targets, err := o.followPlaylist(t.Context(), peer.Ports, s)
+	if err != nil {
+		t.Errorf("play %s by HLS: %v", s, err)
+		return ""
+	}
+	segment := targets[len(targets)-1]
+	link := signedLink.FindString(segment)
+	if link == "" {
+		t.Errorf("the peer did not sign the link %s", segment)
+	}
+	return link
+}

@@ -1,0 +1,201 @@
+package spelling
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"srsx/test/peertest"
+)
+
+// origin is a running product with its live streams. It judges the attempts.
+type origin struct {
+	product
+	*peertest.Process
+	*peertest.Ports
+
+	html    string
+	sources map[stream]string   // the origin's own name for each live stream
+	hls     map[stream][]string // for each live stream, its playlists and then a segment, as values of address.file
+
+	mu       sync.Mutex
+	reported map[direction][]string // guarded by mu; the source of each client so far
+}
+
+func startOrigin(t *testing.T, p product) *origin {
+	dir := t.TempDir()
+	o := &origin{
+		product: p,
+		Ports:   peertest.FreePorts(t),
+		// Each of three mutations can lead one folder up. The origin's files must stay inside dir.
+		html:     filepath.Join(dir, "1", "2", "3", "html"),
+		sources:  make(map[stream]string),
+		hls:      make(map[stream][]string),
+		reported: make(map[direction][]string),
+	}
+	reports := httptest.NewServer(http.HandlerFunc(o.record))
+	t.Cleanup(reports.Close)
+
+	config := strings.NewReplacer(
+		"{dir}", dir, "{html}", o.html, "{reports}", reports.URL+"/report",
+		"{rtmp}", o.RTMP, "{http}", o.HTTP, "{api}", o.API,
+		"{rtc port}", strings.TrimPrefix(o.RTC, "127.0.0.1:"), "{srt port}", strings.TrimPrefix(o.SRT, "127.0.0.1:"),
+	).Replace(p.config)
+	file := filepath.Join(dir, "origin.conf")
+	must(t, os.WriteFile(file, []byte(config), 0o600))
+	must(t, os.MkdirAll(filepath.Join(o.html, "org"), 0o700)) // nginx-rtmp creates only the last folder of a path
+	o.Process = peertest.Run(t, peertest.Command{
+		Path: p.command[0], Args: slices.Concat(p.command[1:], []string{file}), Dir: dir,
+		Env: []string{"MTX_MOQ=no"}, // newer versions of MediaMTX would open a fixed port, and older ones refuse the setting in the file
+	})
+	o.awaitPort(t, o.RTMP)
+	o.awaitPort(t, o.HTTP)
+
+	for _, s := range p.streams {
+		o.feedRTMP(t, s)
+		o.learnSource(t, s)
+	}
+	if o.speaks(srtPlay) {
+		for _, s := range p.streams {
+			o.feedSRT(t, s.numbered(srtNumber))
+		}
+	}
+	if o.speaks(hlsPlaylist) {
+		for _, s := range p.streams {
+			o.learnFiles(t, s)
+		}
+	}
+	return o
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (o *origin) awaitPort(t *testing.T, addr string) {
+	peertest.Eventually(t, controlTimeout, "the origin listens", func() bool {
+		conn, err := net.Dial("tcp", addr)
+		return err == nil && conn.Close() == nil
+	})
+}
+
+func (o *origin) speaks(p *protocol) bool { return slices.Contains(o.protocols, p) }
+
+func (o *origin) guardedStreams() []stream {
+	return slices.DeleteFunc(slices.Clone(o.streams), func(s stream) bool { return !s.guarded })
+}
+
+// record admits every client of the origin, and notes the stream that the origin has chosen for it.
+func (o *origin) record(w http.ResponseWriter, r *http.Request) {
+	content, _ := io.ReadAll(r.Body)
+	body := string(content)
+	d := publish // nginx-rtmp reports only publishers
+	if strings.Contains(body, `"action":"on_play"`) || strings.Contains(body, `"action":"read"`) {
+		d = play
+	}
+	o.mu.Lock()
+	o.reported[d] = append(o.reported[d], o.source(body))
+	o.mu.Unlock()
+	_, _ = io.WriteString(w, "0")
+}
+
+func (o *origin) reports(d direction) []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.reported[d]
+}
+
+// learnSource waits for the origin's name for the newest live stream. SRS 5 calls live/john.doe "/live/john".
+func (o *origin) learnSource(t *testing.T, s stream) {
+	peertest.Eventually(t, controlTimeout, "the origin reports the publisher of "+s.short(), func() bool {
+		sources := slices.Compact(slices.Clone(o.reports(publish)))
+		if len(sources) <= len(o.sources) {
+			return false
+		}
+		o.sources[s] = sources[len(sources)-1]
+		return true
+	})
+}
+
+// learnFiles follows a stream's playlist to a segment, since each origin names these files differently.
+func (o *origin) learnFiles(t *testing.T, s stream) {
+	if s == longName {
+		return
+	}
+	var targets []string
+	peertest.Eventually(t, controlTimeout, "the origin serves HLS of "+s.short(), func() bool {
+		targets, _ = o.followPlaylist(t.Context(), o.Ports, s)
+		return targets != nil
+	})
+	for _, target := range targets {
+		target, _, _ = strings.Cut(target, "?")
+		o.hls[s] = append(o.hls[s], strings.TrimPrefix(target, "/"+s.app+"/"+s.name))
+	}
+	o.hls[s] = slices.Compact(o.hls[s])
+	if o.writesHLS && !exists(o.playlistFile(s)) {
+		t.Fatalf("the origin did not write %s", o.playlistFile(s))
+	}
+}
+
+// followPlaylist plays a stream by HLS with the key, at the origin or at a peer in front of it.
+func (o *origin) followPlaylist(ctx context.Context, at *peertest.Ports, s stream) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
+	defer cancel()
+	a := s.address()
+	a.file = o.playlist
+	a.params = []string{"key=" + play.key()}
+	return follow(ctx, call{to: at, from: keyHolder, fields: a.fill(hlsPlaylist.plain[0], ""), marker: s.marker()})
+}
+
+func (o *origin) playlistFile(s stream) string { return filepath.Join(o.html, s.String()+o.playlist) }
+
+// files returns the values of address.file for a stream. There is at least one.
+func (o *origin) files(p *protocol, s stream) []string {
+	hls := o.hls[s]
+	switch {
+	case p == httpFLV:
+		return []string{".flv"}
+	case p == httpTS:
+		return []string{".ts"}
+	case p == hlsPlaylist && hls != nil:
+		return hls[:len(hls)-1]
+	case p.segment && hls != nil:
+		return hls[len(hls)-1:]
+	default:
+		return []string{""}
+	}
+}
+
+// attached reports whether the origin gave the client of an idle stream that stream.
+func (o *origin) attached(a *attempt) bool {
+	return slices.Contains(o.reports(a.protocol.direction), withNumber(o.sources[a.base], a.number))
+}
+
+// evidence says how the client of an idle stream has reached a guarded stream. It is empty if the client has not.
+func (o *origin) evidence(a *attempt) string {
+	inGuardedApp := func(source string) bool {
+		return strings.HasPrefix(source, path.Dir(o.sources[paid])+"/") && strings.Contains(source, a.number)
+	}
+	switch {
+	case o.attached(a):
+		return "the origin attached it to the stream"
+	case slices.ContainsFunc(o.reports(a.protocol.direction), inGuardedApp):
+		return "the origin attached it to a stream of the guarded app"
+	case a.protocol.direction == publish && o.writesHLS && exists(o.playlistFile(a.stream())):
+		return "the origin wrote the stream's playlist for it"
+	default:
+		return ""
+	}
+}

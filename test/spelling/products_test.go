@@ -1,0 +1,190 @@
+package spelling
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+)
+
+// product is a media server with one configuration.
+type product struct {
+	name      string
+	protocols []*protocol
+	streams   []stream
+	playlist  string // what follows a stream's name in the path of its playlist
+	writesHLS bool   // as files in {html}
+	static    bool   // also test a peer that serves those files itself
+	entry     string // more keys for the entry in the peer's origins
+	command   []string
+	config    string // with placeholders, see [startOrigin]
+	// source returns the origin's own name for the stream in a report to {reports}.
+	source func(body string) string
+}
+
+// products returns the origins that this machine has, and names those that it lacks.
+func products(t *testing.T) (found []product, missing []string) {
+	found = append(found, nginx("nginx", "off", ".m3u8"), nginx("nginx-nested", "on", "/index.m3u8"))
+
+	binary := os.Getenv("MTX_BIN")
+	installed := filepath.Join(peertest.Root(t), ".tools", "bin", "mediamtx")
+	switch {
+	case binary != "":
+		found = append(found, mediaMTX(binary))
+	case exists(installed):
+		found = append(found, mediaMTX(installed))
+	default:
+		missing = append(missing, "MediaMTX (set MTX_BIN, or run make deps with micromamba installed)")
+	}
+
+	binaries := append(filepath.SplitList(os.Getenv("SRS_BINS")), filepath.SplitList(os.Getenv("SRS_BIN"))...)
+	slices.Sort(binaries)
+	for _, binary := range slices.Compact(binaries) {
+		version, err := exec.Command(binary, "-v").CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s -v: %v", binary, err)
+		}
+		name := "srs-" + strings.TrimSpace(string(version))
+		found = append(found, srs(name, binary), srsWithTS(name+"-ts", binary))
+	}
+	if len(binaries) == 0 {
+		missing = append(missing, "SRS (set SRS_BIN or SRS_BINS)")
+	}
+	return found, missing
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
+// jsonField reads a field without a JSON decoder, since an origin may copy any byte of a request into its report.
+func jsonField(name string) func(body string) string {
+	field := regexp.MustCompile(`"` + name + `":"([^"]*)"`)
+	return func(body string) string {
+		match := field.FindStringSubmatch(body)
+		if match == nil {
+			return ""
+		}
+		return match[1]
+	}
+}
+
+func srs(name, binary string) product {
+	const common = `
+  tcp_nodelay on; min_latency on; play { mw_latency 100; mw_msgs 0; }
+  rtc { enabled on; stun_timeout 5; } srt { enabled on; srt_to_rtmp off; }
+  http_remux { enabled on; mount [vhost]/[app]/[stream].flv; }
+  http_hooks { enabled on; on_publish {reports}; on_play {reports}; }`
+	const hls = "enabled on; hls_fragment 1; hls_cleanup off;"
+	return product{
+		name:      name,
+		protocols: []*protocol{rtmpPlay, rtmpPublish, httpFLV, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
+		streams:   append(slices.Clone(commonStreams), stream{vhost: vhost, app: "live", name: "desk", guarded: true}),
+		playlist:  ".m3u8",
+		writesHLS: true,
+		static:    true,
+		command:   []string{binary, "-c"},
+		source:    jsonField("stream_url"),
+		// api_as_candidates would make SRS look up the names in Host headers.
+		config: `
+listen {rtmp}; max_connections 900; daemon off; pid {dir}/srs.pid; srs_log_tank file; srs_log_file {dir}/srs.log;
+http_server { enabled on; listen {http}; dir {html}; }
+http_api { enabled on; listen {api}; }
+rtc_server { enabled on; listen {rtc port}; candidate 127.0.0.1; api_as_candidates off; }
+srt_server { enabled on; listen {srt port}; }
+vhost __defaultVhost__ {` + common + `
+  hls { ` + hls + ` hls_path {html}; }
+}
+vhost ` + vhost + ` {` + common + `
+  hls { ` + hls + ` hls_path {html}/` + vhost + `; }
+  http_static { enabled on; mount [vhost]/; dir {html}/` + vhost + `; }
+}
+`,
+	}
+}
+
+// srsWithTS exists because a vhost of SRS serves either HTTP-FLV or HTTP-TS.
+func srsWithTS(name, binary string) product {
+	p := srs(name, binary)
+	p.protocols = []*protocol{httpTS}
+	p.static = false
+	p.config = strings.ReplaceAll(p.config, "[stream].flv", "[stream].ts")
+	return p
+}
+
+func mediaMTX(binary string) product {
+	outsideASCII := func(s stream) bool { return strings.ContainsAny(s.name, "éï") }
+	return product{
+		name:      "mediamtx",
+		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
+		streams:   slices.DeleteFunc(slices.Clone(commonStreams), outsideASCII), // MediaMTX refuses such names
+		playlist:  "/index.m3u8",
+		entry:     `whip: "/{app}/{stream}/whip", whep: "/{app}/{stream}/whep"`,
+		command:   []string{binary},
+		source:    jsonField("path"),
+		config: `
+logLevel: error
+authMethod: http
+authHTTPAddress: {reports}
+# Reports are slow, and only those of idle streams matter. Their numbers start with 7.
+authHTTPExclude: [{action: read, path: "~^[^7]*$"}]
+rtsp: false
+rtmpAddress: {rtmp}
+hlsAddress: {http}
+hlsAlwaysRemux: true
+hlsSegmentCount: 3600
+webrtcAddress: {api}
+webrtcLocalUDPAddress: 127.0.0.1:{rtc port}
+webrtcIPsFromInterfaces: false
+webrtcHandshakeTimeout: 3s
+webrtcAdditionalHosts: [127.0.0.1]
+srtAddress: 127.0.0.1:{srt port}
+paths: {all_others: {overridePublisher: false}}
+`,
+	}
+}
+
+func nginx(name, nested, playlist string) product {
+	var applications strings.Builder
+	for _, app := range []string{"live", guardedApp, "org/room", "org/hall", "spare"} {
+		fmt.Fprintf(&applications, "  application %[1]s { hls on; hls_path {html}/%[1]s; }\n", app)
+	}
+	return product{
+		name:      name,
+		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink},
+		streams:   append(slices.Clone(commonStreams), longName),
+		playlist:  playlist,
+		writesHLS: true,
+		command:   []string{"/usr/sbin/nginx", "-p", ".", "-c"},
+		source: func(body string) string {
+			form, _ := url.ParseQuery(body) // the client's own parameters come last, and may be malformed
+			return form.Get("app") + "/" + form.Get("name")
+		},
+		// The app of the long name has no HLS, because a file name cannot be that long.
+		config: `
+load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
+daemon off; master_process off; pid {dir}/nginx.pid; error_log stderr emerg;
+events { worker_connections 900; }
+rtmp { access_log off; server {
+  listen {rtmp}; live on; on_publish {reports};
+  hls_fragment 1s; hls_cleanup off; hls_nested ` + nested + `;
+  application ` + longName.app + ` { }
+` + applications.String() + `} }
+http {
+  types { application/vnd.apple.mpegurl m3u8; video/mp2t ts; }
+  access_log off; root {html};
+  client_body_temp_path {dir}/b; proxy_temp_path {dir}/p; fastcgi_temp_path {dir}/f;
+  uwsgi_temp_path {dir}/u; scgi_temp_path {dir}/s;
+  server { listen {http}; }
+}
+`,
+	}
+}

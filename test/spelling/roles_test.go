@@ -1,0 +1,130 @@
+package spelling
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+)
+
+// role is a way to put peers in front of an origin.
+type role struct {
+	name   string
+	peers  []string  // the setting role of each peer, from the origin to the clients
+	hooks  bool      // hooks guard the streams, not rules
+	static bool      // the peer serves the origin's folder of HLS files
+	open   direction // has no rules, so a peer may pass more of its requests unchanged
+}
+
+var roles = []role{
+	{name: "proxy", peers: []string{"proxy"}},
+	{name: "edge-proxy", peers: []string{"proxy", "edge"}},
+	{name: "both", peers: []string{"both"}},
+	{name: "edge", peers: []string{"edge"}},
+	{name: "play-rules", peers: []string{"proxy"}, open: publish},
+	{name: "publish-rules", peers: []string{"proxy"}, open: play},
+	{name: "hooks", peers: []string{"proxy"}, hooks: true},
+	{name: "static", peers: []string{"proxy"}, static: true},
+}
+
+// All clients share two addresses, and a refusal by a limit would hide a fault.
+const commonConfig = `
+log-level: error
+rtc-candidate: 127.0.0.1
+vhosts: [` + vhost + `]
+limits: {connection_rate_per_address: -1, sessions_per_client: -1, session_rate: -1, session_rate_per_client: -1,
+  placement_rate: -1, placement_rate_per_client: -1}
+`
+
+// protocols returns those of a product that this role guards. Without any, there is nothing to test.
+func (r role) protocols(p product) []*protocol {
+	if r.static && !p.static {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.protocols), func(via *protocol) bool { return via.direction == r.open })
+}
+
+// start runs the peers. Clients connect to the last one.
+func (r role) start(t *testing.T, binary string, o *origin, guarded []stream) []*peertest.Peer {
+	config := commonConfig
+	if r.hooks {
+		config += hooks(t, guarded)
+	} else {
+		config += "access:\n" + r.rules(play, guarded) + r.rules(publish, guarded)
+	}
+	if r.static {
+		config += fmt.Sprintf("static: %q\n", o.html)
+	}
+	var peers []*peertest.Peer
+	upstream := o.originEntry(o.Ports) + o.entry
+	for _, name := range r.peers {
+		peer := peertest.Start(t, peertest.Options{
+			Binary: binary, Node: name, Config: config + "role: " + name + "\norigins: [{" + upstream + "}]\n",
+		})
+		peer.AwaitOrigins(t, 1)
+		peers = append(peers, peer)
+		upstream = o.originEntry(peer.Ports)
+	}
+	return peers
+}
+
+// originEntry lists the ports of the origin, or of a peer in front of it.
+func (o *origin) originEntry(at *peertest.Ports) string {
+	entry := fmt.Sprintf("id: upstream, rtmp: [%q], http: [%q], ", at.RTMP, at.HTTP)
+	if o.speaks(whep) || o.speaks(whip) {
+		entry += fmt.Sprintf("api: [%q], rtc: [%q], srt: [%q], ", at.API, at.RTC, at.SRT)
+	}
+	return entry
+}
+
+// rules guards each stream by its exact name. A wildcard would also match many spellings, and hide faults.
+func (r role) rules(d direction, guarded []stream) string {
+	if d == r.open {
+		return ""
+	}
+	var previews []string
+	names := []string{guardedApp + "/*"}
+	for _, s := range guarded {
+		if strings.HasPrefix(s.String(), cam.String()) {
+			previews = append(previews, s.String()+".preview")
+		}
+		if s.app != guardedApp {
+			names = append(names, s.String())
+		}
+	}
+	return fmt.Sprintf("  %s:\n  - {match: [%s], allow: all}\n  - {match: [%s], keys: [%s]}\n  - {allow: all}\n",
+		d, strings.Join(previews, ", "), strings.Join(names, ", "), d.key())
+}
+
+// hooks starts a server that denies exactly the guarded names to clients without the key.
+func hooks(t *testing.T, guarded []stream) string {
+	isGuarded := make(map[stream]bool)
+	for _, s := range guarded {
+		isGuarded[stream{vhost: s.vhost, app: s.app, name: s.name}] = true
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var asked struct{ Action, VHost, App, Stream, Param string }
+		err := json.NewDecoder(r.Body).Decode(&asked)
+		if err != nil {
+			t.Errorf("the peer's call of a hook: %v", err)
+		}
+		// Like a pattern without a vhost, a name without one is guarded in every vhost.
+		needsKey := strings.HasPrefix(asked.App+"/", guardedApp+"/") ||
+			isGuarded[stream{app: asked.App, name: asked.Stream}] ||
+			isGuarded[stream{vhost: asked.VHost, app: asked.App, name: asked.Stream}]
+		hasKey := strings.Contains(asked.Param, direction(strings.TrimPrefix(asked.Action, "on_")).key())
+		if needsKey && !hasKey {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		_, _ = io.WriteString(w, "0")
+	}))
+	t.Cleanup(server.Close)
+	return fmt.Sprintf("hooks: {on_play: [%[1]q], on_publish: [%[1]q], timeout: 5s}\n", server.URL)
+}
