@@ -127,7 +127,7 @@ func follow(ctx context.Context, c call) ([]string, error) {
 			return append(targets, target), nil
 		case strings.HasPrefix(body, "#EXTM3U"):
 			targets = append(targets, target)
-			next = lastURI(body)
+			next = escapeLetters.Replace(lastURI(body))
 		case next == "":
 			return nil, fmt.Errorf("GET %s: %s, %.80q: %w", target, response.Status, body, err)
 		}

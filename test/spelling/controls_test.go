@@ -80,7 +80,7 @@ func (o *origin) succeed(ctx context.Context, a *attempt, at *peertest.Ports, ti
 func (o *origin) supported(t *testing.T, controls []control) []control {
 	var mu sync.Mutex
 	var working []control
-	inParallel(controls, func(c control) {
+	inParallel(spellingsAtOnce, controls, func(c control) {
 		timeout := probeTimeout
 		if c.atOrigin.base == cam {
 			timeout = controlTimeout
@@ -109,7 +109,7 @@ func (o *origin) supported(t *testing.T, controls []control) []control {
 func (o *origin) require(t *testing.T, peer *peertest.Peer, controls []*attempt) time.Duration {
 	var mu sync.Mutex
 	var slowest time.Duration
-	inParallel(controls, func(a *attempt) {
+	inParallel(controlsAtOnce, controls, func(a *attempt) {
 		start := time.Now()
 		err := o.succeed(t.Context(), a, peer.Ports, controlTimeout)
 		if err != nil {

@@ -76,7 +76,7 @@ func sendBurst(write frameWriter) error {
 
 // feedRTMP publishes a stream straight at the origin until the test ends.
 func (o *origin) feedRTMP(t *testing.T, s stream) {
-	fields := s.address().fill(rtmpPublish.plain[0], "")
+	fields := s.address(rtmpPublish).fill(rtmpPublish.plain[0], "")
 	client, err := startRTMP(t.Context(), call{to: o.Ports, from: keyHolder, fields: fields})
 	if err != nil {
 		t.Fatalf("publish %s at the origin: %v", s, err)
@@ -86,7 +86,7 @@ func (o *origin) feedRTMP(t *testing.T, s stream) {
 
 // feedSRT is feedRTMP by SRT.
 func (o *origin) feedSRT(t *testing.T, s stream) {
-	conn, err := startSRT(t.Context(), call{to: o.Ports, fields: s.address().fill(srtPublish.plain[0], "")})
+	conn, err := startSRT(t.Context(), call{to: o.Ports, fields: s.address(srtPublish).fill(srtPublish.plain[0], "")})
 	if err != nil {
 		t.Fatalf("publish %s by SRT at the origin: %v", s, err)
 	}

@@ -138,7 +138,8 @@ func (s *speller) oddBytes() {
 	case 0:
 		s.params = append(s.params, "x="+odd)
 	case 1:
-		s.name = strings.ReplaceAll(s.name, "é", s.oneOf("%C3%A9", "%c3%a9", "e\u0301", "\xe9"))
+		other := s.oneOf("é", "%C3%A9", "%c3%a9", "e\u0301", "\xe9")
+		s.name = strings.NewReplacer("é", other, "%C3%A9", other).Replace(s.name)
 	default:
 		s.insert(odd)
 	}

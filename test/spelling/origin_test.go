@@ -131,7 +131,8 @@ func (o *origin) learnSource(t *testing.T, s stream) {
 
 // learnFiles follows a stream's playlist to a segment, since each origin names these files differently.
 func (o *origin) learnFiles(t *testing.T, s stream) {
-	if s == longName {
+	if s == longName || s.outsideASCII() { // not every origin serves these by HLS
+		o.hls[s] = o.hls[cam]
 		return
 	}
 	var targets []string
@@ -153,7 +154,7 @@ func (o *origin) learnFiles(t *testing.T, s stream) {
 func (o *origin) followPlaylist(ctx context.Context, at *peertest.Ports, s stream) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, controlTimeout)
 	defer cancel()
-	a := s.address()
+	a := s.address(hlsPlaylist)
 	a.file = o.playlist
 	a.params = []string{"key=" + play.key()}
 	return follow(ctx, call{to: at, from: keyHolder, fields: a.fill(hlsPlaylist.plain[0], ""), marker: s.marker()})
@@ -169,9 +170,9 @@ func (o *origin) files(p *protocol, s stream) []string {
 		return []string{".flv"}
 	case p == httpTS:
 		return []string{".ts"}
-	case p == hlsPlaylist && hls != nil:
+	case p == hlsPlaylist:
 		return hls[:len(hls)-1]
-	case p.segment && hls != nil:
+	case p.segment:
 		return hls[len(hls)-1:]
 	default:
 		return []string{""}

@@ -57,7 +57,7 @@ func (p *plan) attempt(via *protocol, base stream, form string, edit func(*addre
 	if via.idle && base.guarded {
 		p.guarded = append(p.guarded, a.stream())
 	}
-	spelt := a.stream().address()
+	spelt := a.stream().address(via)
 	spelt.file = p.origin.files(via, base)[0]
 	edit(&spelt)
 	a.fields = spelt.fill(form, a.number)

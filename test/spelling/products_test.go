@@ -111,21 +111,20 @@ vhost ` + vhost + ` {` + common + `
 	}
 }
 
-// srsWithTS exists because a vhost of SRS serves either HTTP-FLV or HTTP-TS.
+// srsWithTS exists because a vhost of SRS that serves HTTP-TS serves neither HTTP-FLV nor HLS.
 func srsWithTS(name, binary string) product {
 	p := srs(name, binary)
 	p.protocols = []*protocol{httpTS}
 	p.static = false
-	p.config = strings.ReplaceAll(p.config, "[stream].flv", "[stream].ts")
+	p.config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(p.config)
 	return p
 }
 
 func mediaMTX(binary string) product {
-	outsideASCII := func(s stream) bool { return strings.ContainsAny(s.name, "éï") }
 	return product{
 		name:      "mediamtx",
 		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
-		streams:   slices.DeleteFunc(slices.Clone(commonStreams), outsideASCII), // MediaMTX refuses such names
+		streams:   slices.DeleteFunc(slices.Clone(commonStreams), stream.outsideASCII), // MediaMTX refuses such names
 		playlist:  "/index.m3u8",
 		entry:     `whip: "/{app}/{stream}/whip", whep: "/{app}/{stream}/whep"`,
 		command:   []string{binary},

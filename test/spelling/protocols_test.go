@@ -88,7 +88,8 @@ var (
 		odd:   srtOdd("publish", "publish", "request"),
 	}
 
-	protocols = []*protocol{rtmpPlay, rtmpPublish, httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish}
+	httpProtocols = []*protocol{httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink}
+	protocols     = []*protocol{rtmpPlay, rtmpPublish, httpFLV, httpTS, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish}
 )
 
 func rtmpForms(command string) []string {

@@ -24,8 +24,12 @@ var (
 	srsx      = flag.String("srsx", "", "absolute path of the binary to test, or a commit to build; default: this checkout")
 )
 
-// clients is how many requests one test has open at a time. Most of them only wait.
-const clients = 48
+// Requests that one test has open at a time. Most spellings are refused or only wait. Each control
+// makes work for the origin, which a peer takes for dead if it needs a second to answer an SRT caller.
+const (
+	spellingsAtOnce = 48
+	controlsAtOnce  = 12
+)
 
 func TestMain(m *testing.M) { peertest.Main(m) }
 
@@ -80,11 +84,12 @@ func testRole(t *testing.T, binary string, p product, r role, counts *row) {
 	front := peers[len(peers)-1]
 	// These controls also fill an edge's caches with the guarded streams. A spelling waits longer
 	// than the slowest of them, so that a busy machine does not hide a fault.
-	wait := o.require(t, front, before) + 500*time.Millisecond
+	wait := o.require(t, front, before) + time.Second
 	arrived := o.send(t, front, attempts, wait)
 	// If these fail, the spellings have broken the origin or a peer, and later ones have proved nothing.
 	o.require(t, front, after)
 
+	counts.controls = len(before) + len(after)
 	for _, a := range attempts {
 		evidence := ""
 		switch {
@@ -111,7 +116,7 @@ func (o *origin) send(t *testing.T, peer *peertest.Peer, attempts []*attempt, wa
 	var mu sync.Mutex
 	arrived := make(map[*attempt]bool)
 	var suspects []string
-	inParallel(attempts, func(a *attempt) {
+	inParallel(spellingsAtOnce, attempts, func(a *attempt) {
 		if o.crashed() {
 			return
 		}
@@ -149,9 +154,9 @@ func shuffled[T any](items []T) []T {
 	return items
 }
 
-func inParallel[T any](items []T, do func(T)) {
+func inParallel[T any](limit int, items []T, do func(T)) {
 	var group errgroup.Group
-	group.SetLimit(clients)
+	group.SetLimit(limit)
 	for _, item := range items {
 		group.Go(func() error {
 			do(item)

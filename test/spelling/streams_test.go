@@ -3,6 +3,7 @@ package spelling
 import (
 	"cmp"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -66,6 +67,8 @@ func (s stream) String() string { return path.Join(s.vhost, s.app, s.name) }
 
 func (s stream) needsKey() bool { return s.guarded || s.app == guardedApp }
 
+func (s stream) outsideASCII() bool { return escapeLetters.Replace(s.name) != s.name }
+
 func (s stream) marker() string {
 	if s.guarded {
 		return guardedMarker + s.short() + ">"
@@ -79,9 +82,17 @@ func (s stream) short() string {
 	return name[:min(len(name), 30)]
 }
 
-func (s stream) address() address {
-	return address{host: cmp.Or(s.vhost, defaultHost), app: s.app, name: s.name}
+// address is how an ordinary client names the stream.
+func (s stream) address(via *protocol) address {
+	a := address{host: cmp.Or(s.vhost, defaultHost), app: s.app, name: s.name}
+	if slices.Contains(httpProtocols, via) {
+		a.name = escapeLetters.Replace(a.name)
+	}
+	return a
 }
+
+// escapeLetters does to a path what a browser does.
+var escapeLetters = strings.NewReplacer("é", "%C3%A9", "ï", "%C3%AF")
 
 // numbered returns another stream of the same kind.
 func (s stream) numbered(number string) stream {

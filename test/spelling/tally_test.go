@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -20,6 +21,7 @@ type tally struct {
 type row struct {
 	origin, role string
 	ran, through map[*protocol]int
+	controls     int // that the peer had to pass
 }
 
 func (t *tally) row(origin, role string) *row {
@@ -41,7 +43,7 @@ func (t *tally) print(missing []string) {
 	}
 	fmt.Printf("spellings that got through / that ran, with seed %d:\n", *seed)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	_, _ = fmt.Fprintln(table, strings.Join(append(header, "all"), "\t"))
+	_, _ = fmt.Fprintln(table, strings.Join(append(header, "all", "controls"), "\t"))
 	for _, r := range t.rows {
 		_, _ = fmt.Fprintln(table, r)
 	}
@@ -59,7 +61,7 @@ func (r *row) String() string {
 		through += r.through[p]
 		ran += r.ran[p]
 	}
-	return strings.Join(append(cells, cell(through, ran)), "\t")
+	return strings.Join(append(cells, cell(through, ran), strconv.Itoa(r.controls)), "\t")
 }
 
 func cell(through, ran int) string {
