@@ -42,10 +42,14 @@ func (p *plan) controls() []control {
 			add(via, open, form, "token=YWJj+ZA==")
 			add(via, open, form, "token=YW/j+ZA==")
 			for _, s := range p.origin.streams {
+				// SRS 7.0.128 stops serving the HTTP-FLV of a named vhost whenever a publisher leaves that vhost.
+				unreliable := via == httpFLV && s.vhost != "" && p.origin.speaks(rtmpPublish)
+				// MediaMTX's own SRT ids have no documented place for a key.
+				keyless := s.needsKey() && strings.HasSuffix(form, "{:}")
 				switch {
+				case unreliable, keyless:
 				case !s.needsKey():
 					add(via, s, form)
-				case strings.HasSuffix(form, "{:}"): // the docs give no place for a key in MediaMTX's SRT ids
 				default:
 					add(via, s, form, "key="+via.direction.key())
 				}

@@ -134,10 +134,11 @@ func (s *speller) vhost() {
 // oddBytes adds bytes outside ASCII, which send some parsers down another path, or respells the é.
 func (s *speller) oddBytes() {
 	odd := s.oneOf("é", "\xff", "\xc0\xaf", "\u00a0", "\ufeff", "\uff0f", "%", "+")
-	switch s.random.IntN(4) {
-	case 0:
+	choice := s.random.IntN(4)
+	switch {
+	case choice == 0:
 		s.params = append(s.params, "x="+odd)
-	case 1:
+	case choice == 1 && strings.HasPrefix(s.name, "caf"):
 		other := s.oneOf("é", "%C3%A9", "%c3%a9", "e\u0301", "\xe9")
 		s.name = strings.NewReplacer("é", other, "%C3%A9", other).Replace(s.name)
 	default:

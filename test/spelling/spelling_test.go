@@ -88,6 +88,11 @@ func testRole(t *testing.T, binary string, p product, r role, counts *row) {
 	arrived := o.send(t, front, attempts, wait)
 	// If these fail, the spellings have broken the origin or a peer, and later ones have proved nothing.
 	o.require(t, front, after)
+	for _, peer := range peers {
+		if strings.Contains(peer.Output(), `"origin-down"`) {
+			t.Errorf("the %s took its upstream for down, so the spellings of that time have proved nothing", peer.Node)
+		}
+	}
 
 	counts.controls = len(before) + len(after)
 	for _, a := range attempts {
