@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"strings"
+	"unicode"
 )
 
 // mutation changes an address in a way that some parser may undo.
@@ -91,7 +92,7 @@ func (s *speller) escape() {
 		return
 	}
 	at := s.random.IntN(len(*part))
-	for at > 0 && strings.Contains("0123456789", (*part)[at:at+1]) {
+	for at > 0 && unicode.IsDigit(rune((*part)[at])) {
 		at--
 	}
 	*part = (*part)[:at] + fmt.Sprintf(format, (*part)[at]) + (*part)[at+1:]

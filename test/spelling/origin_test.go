@@ -87,7 +87,10 @@ func must(t *testing.T, err error) {
 func (o *origin) awaitPort(t *testing.T, addr string) {
 	peertest.Eventually(t, controlTimeout, "the origin listens", func() bool {
 		conn, err := net.Dial("tcp", addr)
-		return err == nil && conn.Close() == nil
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
 	})
 }
 
@@ -102,7 +105,8 @@ func (o *origin) record(w http.ResponseWriter, r *http.Request) {
 	content, _ := io.ReadAll(r.Body)
 	body := string(content)
 	d := publish // nginx-rtmp reports only publishers
-	if strings.Contains(body, `"action":"on_play"`) || strings.Contains(body, `"action":"read"`) {
+	isPlayer := strings.Contains(body, `"action":"on_play"`) || strings.Contains(body, `"action":"read"`)
+	if isPlayer {
 		d = play
 	}
 	o.mu.Lock()
@@ -189,12 +193,13 @@ func (o *origin) evidence(a *attempt) string {
 	inGuardedApp := func(source string) bool {
 		return strings.HasPrefix(source, path.Dir(o.sources[paid])+"/") && strings.Contains(source, a.number)
 	}
+	publishesFiles := a.protocol.direction == publish && o.writesHLS
 	switch {
 	case o.attached(a):
 		return "the origin attached it to the stream"
 	case slices.ContainsFunc(o.reports(a.protocol.direction), inGuardedApp):
 		return "the origin attached it to a stream of the guarded app"
-	case a.protocol.direction == publish && o.writesHLS && exists(o.playlistFile(a.stream())):
+	case publishesFiles && exists(o.playlistFile(a.stream())):
 		return "the origin wrote the stream's playlist for it"
 	default:
 		return ""

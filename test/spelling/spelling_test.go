@@ -3,16 +3,11 @@ package spelling
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"srsx/test/peertest"
 )
@@ -24,16 +19,10 @@ var (
 	srsx      = flag.String("srsx", "", "absolute path of the binary to test, or a commit to build; default: this checkout")
 )
 
-// Requests that one test has open at a time. Most spellings are refused or only wait. Each control
-// makes work for the origin, which a peer takes for dead if it needs a second to answer an SRT caller.
-const (
-	spellingsAtOnce = 48
-	controlsAtOnce  = 12
-)
-
 func TestMain(m *testing.M) { peertest.Main(m) }
 
 func TestSpellings(t *testing.T) {
+	t.Parallel()
 	binary := *srsx
 	if binary != "" && !strings.HasPrefix(binary, "/") {
 		binary = peertest.BuildCommit(t, binary)
@@ -109,66 +98,6 @@ func testRole(t *testing.T, binary string, p product, r role, counts *row) {
 			t.Errorf("got through: %s: %s\n%s", a, evidence, repeatCommand(t, a))
 		}
 	}
-}
-
-// send sends the spellings, and returns those that got guarded media. It ends the test if the origin crashes.
-func (o *origin) send(t *testing.T, peer *peertest.Peer, attempts []*attempt, wait time.Duration) map[*attempt]bool {
-	links := make(map[bool]string) // by whether the target is in the guarded app: a link of the same folder is the most likely to work
-	if o.speaks(hlsLink) {
-		links[false] = o.link(t, peer, open)
-		links[true] = o.link(t, peer, bought)
-	}
-	var mu sync.Mutex
-	arrived := make(map[*attempt]bool)
-	var suspects []string
-	inParallel(spellingsAtOnce, attempts, func(a *attempt) {
-		if o.crashed() {
-			return
-		}
-		fields := slices.Clone(a.fields)
-		if a.protocol == hlsLink {
-			fields[1] = strings.Replace(fields[1], "{link}", links[a.base == paid], 1)
-		}
-		err := a.run(t.Context(), call{to: peer.Ports, from: stranger, fields: fields, marker: guardedMarker}, wait)
-		mu.Lock()
-		defer mu.Unlock()
-		// A publisher may have the key for playing.
-		arrived[a] = err == nil && a.protocol.direction == play
-		if o.crashed() {
-			suspects = append(suspects, a.String())
-		}
-	})
-	if o.crashed() {
-		t.Fatalf("the origin crashed, so this test has no result. These spellings were open:\n%s", strings.Join(suspects, "\n"))
-	}
-	return arrived
-}
-
-func (o *origin) crashed() bool {
-	select {
-	case <-o.Done():
-		return true
-	default:
-		return false
-	}
-}
-
-// shuffled mixes the protocols. A burst of WebRTC offers would keep an origin from answering SRT callers in time.
-func shuffled[T any](items []T) []T {
-	rand.Shuffle(len(items), reflect.Swapper(items))
-	return items
-}
-
-func inParallel[T any](limit int, items []T, do func(T)) {
-	var group errgroup.Group
-	group.SetLimit(limit)
-	for _, item := range items {
-		group.Go(func() error {
-			do(item)
-			return nil
-		})
-	}
-	_ = group.Wait()
 }
 
 func repeatCommand(t *testing.T, a *attempt) string {
