@@ -30,8 +30,8 @@ const startTimeout = 30 * time.Second
 var binary string //nolint:gochecknoglobals // one build for all tests of a package
 
 // Main builds the binary, runs the tests of a package and cleans up: for
-// TestMain.
-func Main(m *testing.M) {
+// TestMain. m is the [testing.M], or a wrapper of it.
+func Main(m interface{ Run() int }) {
 	dir, err := os.MkdirTemp("", "srsx-test-")
 	if err != nil {
 		panic(err)

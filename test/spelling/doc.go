@@ -12,5 +12,8 @@
 // Controls show that the judge can see: clients with the key, and clients of open streams, must
 // succeed through the peer if they succeed at the origin alone.
 //
+// A failure prints a command that sends its spelling alone. If the spelling needs state that other
+// spellings have left in the peer, run that command without -only.
+//
 // SRS_BIN and SRS_BINS (a list like PATH) name SRS binaries, and MTX_BIN names MediaMTX.
 package spelling

@@ -19,7 +19,17 @@ var (
 	srsx      = flag.String("srsx", "", "absolute path of the binary to test, or a commit to build; default: this checkout")
 )
 
-func TestMain(m *testing.M) { peertest.Main(m) }
+var results tally
+
+// suite prints the results last, also after the logs of tests that have failed.
+type suite struct{ *testing.M }
+
+func (s suite) Run() int {
+	defer results.print()
+	return s.M.Run()
+}
+
+func TestMain(m *testing.M) { peertest.Main(suite{m}) }
 
 func TestSpellings(t *testing.T) {
 	t.Parallel()
@@ -28,8 +38,7 @@ func TestSpellings(t *testing.T) {
 		binary = peertest.BuildCommit(t, binary)
 	}
 	found, missing := products(t)
-	counts := &tally{}
-	t.Cleanup(func() { counts.print(missing) })
+	results.missing = missing
 	for _, p := range found {
 		for _, r := range roles {
 			tested := p
@@ -39,7 +48,7 @@ func TestSpellings(t *testing.T) {
 			}
 			t.Run(p.name+"/"+r.name, func(t *testing.T) {
 				t.Parallel()
-				testRole(t, binary, tested, r, counts.row(p.name, r.name))
+				testRole(t, binary, tested, r, results.row(p.name, r.name))
 			})
 		}
 	}

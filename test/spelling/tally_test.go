@@ -13,6 +13,8 @@ import (
 
 // tally counts the spellings of a run.
 type tally struct {
+	missing []string // origins
+
 	mu   sync.Mutex
 	rows []*row // guarded by mu
 }
@@ -32,8 +34,7 @@ func (t *tally) row(origin, role string) *row {
 	return r
 }
 
-// print writes to standard output, since the log of a test that passes is hidden.
-func (t *tally) print(missing []string) {
+func (t *tally) print() {
 	slices.SortFunc(t.rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(a.origin, b.origin), cmp.Compare(a.role, b.role))
 	})
@@ -48,7 +49,7 @@ func (t *tally) print(missing []string) {
 		_, _ = fmt.Fprintln(table, r)
 	}
 	_ = table.Flush()
-	for _, name := range missing {
+	for _, name := range t.missing {
 		fmt.Println("NOT TESTED, because it is missing:", name)
 	}
 }
