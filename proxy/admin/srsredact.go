@@ -37,11 +37,11 @@ func (s *Server) redactSplitName(entry object) {
 	}
 }
 
-// redactField cuts the query off a field that holds a client's address or a part of it. Any parameter
-// may be a secret of the origin or of another peer, so this does not depend on access rules.
+// redactField cuts the query off a name, where SRS leaves it by mistake. A tcUrl keeps its parameters,
+// as at SRS, except for the credentials of access rules.
 func (s *Server) redactField(name, text string) string {
 	switch name {
-	case "app", "name", "stream", "url", "tcUrl", "pageUrl", "swfUrl":
+	case "app", "name", "stream", "url":
 		text = discovery.WithoutQuery(text)
 	}
 	if s.config.Redact == nil {

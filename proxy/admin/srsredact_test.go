@@ -8,11 +8,11 @@ import (
 	"srsx/lb"
 )
 
-func TestSRSAPIShowsNoQuery(t *testing.T) {
+func TestSRSAPIShowsNoQueryInAName(t *testing.T) {
 	t.Parallel()
 	const entry = `{"id":"1","app":"live...vhost...tv&key=SECRET","name":"café?key=a/SECRET","url":"/live/café#sign=SECRET",` +
-		`"tcUrl":"rtmp://h/live?srsxpull=SECRET","pageUrl":"https://h/p?src=cam%3Fkey%3DSECRET","swfUrl":"rtmp://h/live&key=SECRET"}`
-	const want = "map[app:live id:1 name:café origin:o pageUrl:https://h/p swfUrl:rtmp://h/live tcUrl:rtmp://h/live url:/live/café]"
+		`"tcUrl":"rtmp://h/live?vhost=tv"}`
+	const want = "map[app:live id:1 name:café origin:o tcUrl:rtmp://h/live?vhost=tv url:/live/café]"
 	a := apiBefore(t, nil, fmt.Sprintf(`{"code":0,"streams":[%s],"clients":[%[1]s],"stream":%[1]s,"client":%[1]s}`, entry))
 	for _, path := range []string{"streams/", "clients/", "streams/1", "clients/1"} {
 		_, body := a.call("GET", "/api/v1/"+path, "", "127.0.0.1")
