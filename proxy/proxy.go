@@ -28,6 +28,8 @@ var (
 
 // Request asks to publish or play a stream.
 type Request struct {
+	Spelling
+
 	Stream   lb.Stream
 	Protocol lb.Protocol // the origin must serve it
 	Kind     string      // for logs and metrics: rtmp, flv, ts, mp3, aac, hls, whip, whep, srt, pull
@@ -59,14 +61,10 @@ type Request struct {
 	TcURL string
 	// Bearer is the token of the header "Authorization: Bearer". Never log it.
 	Bearer string
-	// Aliases are other streams that an origin may read the request as. MayPlay means that an
-	// origin may treat this publisher as a player. [Admission] must allow each variant.
-	Aliases []lb.Stream
-	MayPlay bool
-	// Implied are those of Stream and Aliases that only respell another. [Admission] skips them.
-	Implied []lb.Stream
-	// Admitted skips [Admission]: the client has proved that a peer admitted it, or the session is
-	// a pull whose viewers are checked separately.
+	// Login is what a publisher shows the origin besides Query, such as a password. Never log it.
+	Login string
+	// Admitted skips [Admission] for Stream: the client has proved that a peer admitted it, or the
+	// session is a pull whose viewers are checked separately.
 	Admitted bool
 	// NeverPublished tells [Admission.Left] that the origin refused this publisher, so no stream ends.
 	NeverPublished bool
@@ -82,8 +80,11 @@ func (r Request) Direction() string {
 
 // Admission decides which clients may publish and play. It runs before a stream is placed.
 type Admission interface {
-	// Admit returns nil, or an error that wraps [ErrForbidden] or [ErrNoDecision].
-	Admit(ctx context.Context, id uint64, r Request) error
+	// Decides reports whether Admit may refuse publishers, or else players.
+	Decides(publish bool) bool
+	// Admit returns nil, or an error that wraps [ErrForbidden] or [ErrNoDecision]. confirmed is
+	// false if the client passes unchecked.
+	Admit(ctx context.Context, id uint64, r Request) (confirmed bool, err error)
 	// Left is called once when an admitted session ends. It must not block.
 	Left(id uint64, r Request)
 }

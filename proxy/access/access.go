@@ -4,14 +4,11 @@ package access
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/identify"
 )
@@ -31,12 +28,20 @@ const (
 	playing    = "play"
 )
 
-func (c *Config) rules(direction string) []Rule {
-	if direction == publishing {
-		return c.Publish
-	}
-	return c.Play
+// policy is a [Config] that is ready for use. It is immutable.
+type policy struct {
+	publish, play *ruleList
+	reconnect     time.Duration
 }
+
+func (p *policy) of(publish bool) *ruleList { //nolint:revive // the bool is a direction, not a mode
+	if publish {
+		return p.publish
+	}
+	return p.play
+}
+
+func (p *policy) isEmpty() bool { return len(p.publish.rules)+len(p.play.rules) == 0 }
 
 // Peers connects a guard to the other peers of its cluster. The zero value is for a single peer.
 type Peers struct {
@@ -53,38 +58,40 @@ type Peers struct {
 
 // Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
 type Guard struct {
-	config atomic.Pointer[Config]
+	policy atomic.Pointer[policy]
 	peers  Peers
 	visits *visits
 	ring   ring
+	search signerSearch
 }
 
 // New returns a guard.
 func New(config Config, peers Peers) *Guard {
-	g := &Guard{peers: peers, visits: newVisits()}
+	g := &Guard{peers: peers, visits: newVisits(), search: newSignerSearch()}
 	g.Configure(config)
 	return g
 }
 
 // Configure replaces the rules. Open sessions continue.
 func (g *Guard) Configure(config Config) {
-	g.config.Store(&config)
+	g.policy.Store(&policy{newRuleList(publishing, config.Publish), newRuleList(playing, config.Play), config.Reconnect})
 	g.visits.wake()
 }
 
 // HasRules reports whether publishers, or else players, are checked.
 func (g *Guard) HasRules(publish bool) bool {
-	return len(g.config.Load().rules(directionOf(publish))) > 0
+	return len(g.policy.Load().of(publish).rules) > 0
 }
 
-// Check returns nil if the rules allow every stream and direction that an origin may read the
-// request as. Its error wraps [proxy.ErrForbidden], names the rule, and contains no credential.
+// Check returns nil if the rules allow all that the request's [proxy.Spelling] may mean.
+// authenticated means that the client has shown a key or a signature. The error wraps
+// [proxy.ErrForbidden], names the rule, and contains no credential.
 //
 // The link of an HLS segment stands for credentials, so only its client's network counts. In a large
 // cluster, an expired address may take a second to check.
-func (g *Guard) Check(r proxy.Request) error {
+func (g *Guard) Check(r proxy.Request) (authenticated bool, err error) {
 	if r.Admitted && r.Kind != "hls" {
-		return nil
+		return false, nil
 	}
 	return g.check(r, 0)
 }
@@ -92,130 +99,27 @@ func (g *Guard) Check(r proxy.Request) error {
 // CheckLink is [Guard.Check] for a playlist that another playlist links to. Its link alone is not
 // enough, because each playlist gives new links. But it shows that a peer has admitted the viewer,
 // which may since have paused or changed networks, so an expired address is valid for longer.
-func (g *Guard) CheckLink(r proxy.Request) error { return g.check(r, linkGrace) }
+func (g *Guard) CheckLink(r proxy.Request) error {
+	_, err := g.check(r, linkGrace)
+	return err
+}
 
 const linkGrace = 6 * time.Hour
 
-func (g *Guard) check(r proxy.Request, grace time.Duration) error {
-	config := g.config.Load()
-	if len(config.Publish)+len(config.Play) == 0 {
-		return nil
+func (g *Guard) check(r proxy.Request, grace time.Duration) (authenticated bool, err error) {
+	current := g.policy.Load()
+	if current.isEmpty() {
+		return false, nil
 	}
-	c := check{guard: g, config: config, request: r, credentials: credentialsOf(r), grace: grace}
-	for i, stream := range streamsOf(r) {
-		err := c.allow(stream, r.Direction())
-		if err == nil && r.MayPlay {
-			err = c.allow(stream, playing)
-		}
-		if err != nil && i > 0 {
-			return fmt.Errorf("%w: an origin may read the request as another stream: %w", proxy.ErrForbidden, err)
-		}
-		if err != nil {
-			return fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
-		}
+	c := check{guard: g, policy: current, request: r, own: identify.Canonical(r.AsWritten()), credentials: credentialsOf(r), grace: grace}
+	err = c.run()
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
 	}
-	if c.usedSignature && config.Reconnect > 0 {
-		g.visits.begin(visitOf(r, c.signature), config.Reconnect)
+	if c.usedSignature && current.reconnect > 0 {
+		g.visits.begin(visitOf(r, c.signature), current.reconnect)
 	}
-	return nil
-}
-
-// streamsOf returns the streams that a request may reach, except for those of [byStem].
-func streamsOf(r proxy.Request) []lb.Stream {
-	streams := []lb.Stream{canonical(r.Stream)}
-	for _, alias := range r.Aliases {
-		streams = append(streams, canonical(alias))
-	}
-	for _, alias := range identify.PossibleAliases(r) {
-		if alias.App != r.Stream.App && (r.Protocol == lb.RTMP || r.Protocol == lb.RTC) { // room?x=/cam
-			streams = append(streams, canonical(alias))
-		}
-	}
-	return streams
-}
-
-// canonical returns the name that rules and signatures use: without escapes and media extension.
-func canonical(s lb.Stream) lb.Stream {
-	s.App, s.Name = identify.Unescape(s.App), identify.TrimMediaExt(identify.Unescape(s.Name))
-	return s
-}
-
-// check is one call of [Guard.Check].
-type check struct {
-	credentials
-
-	guard         *Guard
-	config        *Config
-	request       proxy.Request
-	grace         time.Duration // after an address has expired
-	usedSignature bool
-}
-
-func (c *check) allow(stream lb.Stream, direction string) error {
-	rules := c.config.rules(direction)
-	if len(rules) == 0 || direction == playing && c.provesPull(stream, c.guard.clusterKeys()) {
-		return nil
-	}
-	for _, how := range []reading{literally, byStem} {
-		at := slices.IndexFunc(rules, func(r Rule) bool { return r.appliesTo(c.request.Client.Addr()) && r.covers(stream, how) })
-		if at < 0 {
-			return fmt.Errorf("access: no %s rule is for this stream and network", direction)
-		}
-		if err := c.apply(rules[at], stream, direction); err != nil {
-			return fmt.Errorf("access: %s rule %d: %w", direction, at+1, err)
-		}
-	}
-	return nil
-}
-
-func (c *check) apply(rule Rule, stream lb.Stream, direction string) error {
-	switch {
-	case rule.Deny:
-		return errors.New("allows no client")
-	case len(rule.Keys)+len(rule.Secrets) == 0, c.request.Admitted, c.hasKey(rule.Keys):
-		return nil
-	case direction == playing && (c.provesPull(stream, rule.Secrets) || c.provesPull(stream, rule.Keys)):
-		return nil
-	case c.signature != "" && len(rule.Secrets) > 0:
-		return c.verify(rule.Secrets, stream, direction)
-	case len(c.keys) > 0 && len(rule.Keys) > 0:
-		return errors.New("wrong key")
-	case c.pull != "":
-		return errors.New("the edge has other keys or secrets, or a wrong clock")
-	case len(rule.Secrets) == 0:
-		return errors.New("the address has no key")
-	default:
-		return errors.New("the address is not signed")
-	}
-}
-
-// verify checks a signed address.
-func (c *check) verify(secrets []string, stream lb.Stream, direction string) error {
-	if !c.isSigned(secrets, stream, direction) {
-		if other := directionOf(direction == playing); c.isSigned(secrets, stream, other) {
-			return errors.New("the address is signed to " + other)
-		}
-		return errors.New("wrong signature")
-	}
-	late := time.Since(time.Unix(c.expires, 0))
-	switch {
-	case c.expires > maxExpires:
-		return errors.New("expires must be in seconds, not milliseconds")
-	case late <= 0, c.config.Reconnect > 0 && c.isReconnect(late):
-		c.usedSignature = true
-	case late > c.grace:
-		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
-	}
-	return nil
-}
-
-// isReconnect asks other peers only if the answer decides about the client.
-func (c *check) isReconnect(late time.Duration) bool {
-	key := visitOf(c.request, c.signature)
-	if late <= c.grace {
-		return c.guard.visits.left(key) > 0
-	}
-	return c.guard.hasVisit(key)
+	return c.authenticated, nil
 }
 
 func directionOf(publish bool) string { return proxy.Request{Publish: publish}.Direction() }

@@ -27,7 +27,10 @@ func from(text string) identify.Networks { return identify.Networks{netip.MustPa
 func play(address string, changes ...func(*proxy.Request)) proxy.Request {
 	name, query, _ := strings.Cut(address, "?")
 	stream, _ := lb.ParseStream(name)
-	r := proxy.Request{Stream: stream, Protocol: lb.RTMP, Kind: "rtmp", Query: query, Client: netip.MustParseAddrPort("192.0.2.1:1")}
+	vhosts, _ := identify.NewVHosts(stream.VHost)
+	target, _ := vhosts.Identify(identify.RTMP{TcURL: "rtmp://" + stream.VHost + "/" + stream.App, Name: stream.Name + "?" + query})
+	r := target.Request()
+	r.Protocol, r.Kind, r.Client = lb.RTMP, "rtmp", netip.MustParseAddrPort("192.0.2.1:1")
 	for _, change := range changes {
 		change(&r)
 	}
@@ -58,7 +61,7 @@ func sign(t *testing.T, g *access.Guard, r proxy.Request, until time.Time) strin
 // expect requires a refusal with a text, or admission if that is empty.
 func expect(t *testing.T, g *access.Guard, r proxy.Request, want string) {
 	t.Helper()
-	err := g.Check(r)
+	_, err := g.Check(r)
 	if want == "" && err != nil || want != "" && (!errors.Is(err, proxy.ErrForbidden) || !strings.Contains(err.Error(), want)) {
 		t.Errorf("%s %s?%s from %s = %v; want %q", r.Direction(), r.Stream, r.Query, r.Client, err, want)
 	}
@@ -90,7 +93,6 @@ func TestFirstRuleThatFitsDecides(t *testing.T) {
 	expect(t, g, play("paid/cam", func(r *proxy.Request) { r.Bearer = "007" }), "")
 	expect(t, g, play("live/cam", alias("paid/cam")), "another stream")
 	expect(t, g, play("paid/cam", publishing), "")
-	expect(t, g, play("paid/cam", publishing, func(r *proxy.Request) { r.MayPlay = true }), "rule 3")
 	expect(t, g, play("paid/cam", hinted), "")
 	expect(t, g, play("paid/cam", hinted, at("203.0.113.9")), "rule 1")
 }

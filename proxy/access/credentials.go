@@ -2,7 +2,6 @@ package access
 
 import (
 	"cmp"
-	"crypto/subtle"
 	"net/url"
 	"regexp"
 	"slices"
@@ -15,20 +14,24 @@ import (
 
 // credentials are what a client presents. Of a repeated parameter, the first counts.
 type credentials struct {
-	keys      []string // from the query and the bearer token
-	expires   int64    // Unix seconds
-	signature string   // in lower case
-	pull      string   // see [Guard.SignPull]
+	proof // of pull
+
+	keys      []keyDigest // from the query and the bearer token
+	expires   int64       // Unix seconds
+	signature string      // in lower case
+	pull      string      // see [Guard.SignPull]
 }
 
 func credentialsOf(r proxy.Request) (c credentials) {
 	for _, key := range []string{parameter(r.Query, "key"), r.Bearer} {
 		if key != "" {
-			c.keys = append(c.keys, key)
+			c.keys = append(c.keys, digestOf(key))
 		}
 	}
 	c.expires, _ = strconv.ParseInt(parameter(r.Query, "expires"), 10, 64) // if invalid, the signature does not match
-	c.signature, c.pull = strings.ToLower(parameter(r.Query, "sign")), parameter(r.Query, proxy.PullParameter)
+	c.signature = strings.ToLower(parameter(r.Query, "sign"))
+	c.pull = parameter(r.Query, proxy.PullParameter)
+	c.proof = parseProof(c.pull)
 	return c
 }
 
@@ -58,13 +61,8 @@ func (g *Guard) Credentials(query string) string {
 	return found.Encode()
 }
 
-func (c credentials) hasKey(valid []string) bool {
-	return slices.ContainsFunc(c.keys, func(key string) bool { return containsSecret(valid, key) })
-}
-
-// containsSecret compares in constant time.
-func containsSecret(list []string, text string) bool {
-	return slices.ContainsFunc(list, func(s string) bool { return subtle.ConstantTimeCompare([]byte(s), []byte(text)) == 1 })
+func (c credentials) hasKey(r *rule) bool {
+	return slices.ContainsFunc(c.keys, func(key keyDigest) bool { return r.keys[key] })
 }
 
 // credentialPattern matches a credential in a URL, also in one that is escaped or mistyped.
@@ -74,7 +72,7 @@ const redacted = "..."
 
 // Redact removes credentials from a text with URLs. Without rules it changes nothing.
 func (g *Guard) Redact(text string) string {
-	if config := g.config.Load(); len(config.Publish)+len(config.Play) == 0 || !strings.ContainsAny(text, "=%") {
+	if g.policy.Load().isEmpty() || !strings.ContainsAny(text, "=%") {
 		return text
 	}
 	return credentialPattern.ReplaceAllString(text, "${1}"+redacted)
@@ -84,10 +82,9 @@ func (g *Guard) Redact(text string) string {
 // and put a bare key into an encoder's field "stream key".
 func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
 	s.App, s.Name = g.Redact(s.App), g.Redact(s.Name)
-	for _, direction := range []string{publishing, playing} {
-		if slices.ContainsFunc(g.config.Load().rules(direction), func(r Rule) bool { return containsSecret(r.Keys, s.Name) }) {
-			s.Name = redacted
-		}
+	current, name := g.policy.Load(), digestOf(s.Name)
+	if current.publish.keys[name] || current.play.keys[name] {
+		s.Name = redacted
 	}
 	return s
 }

@@ -152,7 +152,7 @@ func (v *visits) takePending() (list []notice) {
 // Run renews and announces the visits of the open sessions until ctx ends.
 func (g *Guard) Run(ctx context.Context, open func() []sessions.Info) error {
 	for renewed := time.Now(); ctx.Err() == nil; {
-		reconnect := g.config.Load().Reconnect
+		reconnect := g.policy.Load().reconnect
 		var due <-chan time.Time
 		if reconnect > 0 {
 			due = time.After(reconnect/renewals - time.Since(renewed))
@@ -238,7 +238,7 @@ func (g *Guard) Answer(message []byte) []byte {
 // store reports whether the message is an announcement.
 func (g *Guard) store(message []byte) bool {
 	var a announcement
-	if json.Unmarshal(message, &a) != nil || a.Visits == nil {
+	if lb.DecodeJSON(message, &a) != nil || a.Visits == nil {
 		return false
 	}
 	for _, n := range a.Visits {

@@ -1,10 +1,9 @@
 package access
 
 import (
+	"crypto/sha256"
 	"net/netip"
-	"regexp"
 	"slices"
-	"strings"
 
 	"srsx/lb"
 	"srsx/proxy/identify"
@@ -20,56 +19,130 @@ type Rule struct {
 	Secrets []string          // verify signed addresses; the first one signs
 }
 
-// Pattern matches app/name or vhost/app/name. A star stands for any text, slashes included.
-type Pattern struct{ literal, stem *regexp.Regexp }
+// keyDigest stands for a key in a map. The time of a lookup then reveals nothing about the keys.
+type keyDigest [sha256.Size]byte
 
-// NewPattern compiles a pattern.
-func NewPattern(text string) Pattern {
-	compile := func(text string) *regexp.Regexp {
-		quoted := regexp.QuoteMeta(string([]rune(text))) // a regexp must be UTF-8
-		return regexp.MustCompile("(?s)^" + strings.ReplaceAll(quoted, `\*`, ".*") + "$")
-	}
-	text = identify.Unescape(text)
-	return Pattern{literal: compile(text), stem: compile(stemOf(text))}
+func digestOf(key string) keyDigest { return sha256.Sum256([]byte(key)) }
+
+// rule is a [Rule] in its list.
+type rule struct {
+	Rule
+
+	number int // from 1
+	keys   map[keyDigest]bool
 }
 
-// stemOf cuts a path at the first dot of its last part.
-func stemOf(path string) string {
-	start := strings.LastIndexByte(path, '/') + 1
-	name, _, _ := strings.Cut(path[start:], ".")
-	return path[:start] + name
+func (r *rule) appliesTo(client netip.Addr) bool { return len(r.From) == 0 || r.From.Contains(client) }
+
+// selects reports whether the rule admits only some clients.
+func (r *rule) selects() bool { return len(r.From)+len(r.Keys)+len(r.Secrets) > 0 }
+
+// ruleList holds the rules of one direction. It is immutable.
+type ruleList struct {
+	direction string
+	rules     []rule
+	byName    index
+	byStem    index // the patterns with a dot in their name, cut before it
+	keys      map[keyDigest]bool
 }
 
-// reading is how an origin compares names.
-type reading int
-
-const (
-	literally reading = iota
-	byStem            // to SRS, cam, cam.1 and cam.2 are one stream
-)
-
-func (p Pattern) matches(s lb.Stream, how reading) bool {
-	pattern, path := p.literal, s.App+"/"+s.Name
-	if how == byStem {
-		pattern, path = p.stem, stemOf(path)
-	}
-	return pattern.MatchString(path) || pattern.MatchString(s.VHost+"/"+path)
-}
-
-func (r Rule) covers(s lb.Stream, how reading) bool {
-	return len(r.Match) == 0 || slices.ContainsFunc(r.Match, func(p Pattern) bool { return p.matches(s, how) })
-}
-
-func (r Rule) appliesTo(client netip.Addr) bool { return len(r.From) == 0 || r.From.Contains(client) }
-
-// reachable returns the rules that decide on a stream for at least some clients.
-func reachable(rules []Rule, s lb.Stream, how reading) (found []Rule) {
-	for _, r := range rules {
-		if r.covers(s, how) {
-			if found = append(found, r); len(r.From) == 0 {
-				break
+func newRuleList(direction string, rules []Rule) *ruleList {
+	l := &ruleList{direction: direction, byName: index{}, byStem: index{}, keys: map[keyDigest]bool{}}
+	for i, r := range rules {
+		keys := make(map[keyDigest]bool, len(r.Keys))
+		for _, key := range r.Keys {
+			keys[digestOf(key)] = true
+			l.keys[digestOf(key)] = true
+		}
+		l.rules = append(l.rules, rule{Rule: r, number: i + 1, keys: keys})
+		if len(r.Match) == 0 {
+			l.byName.add(indexed{Pattern: Pattern{"*"}, rule: i})
+		}
+		for _, p := range r.Match {
+			l.byName.add(indexed{Pattern: p, rule: i})
+			if stem, ext := splitStem(p.text); ext != "" {
+				l.byStem.add(indexed{Pattern: Pattern{stem}, rule: i, ext: ext})
 			}
 		}
 	}
+	return l
+}
+
+// nameOf returns a stream as patterns see it: vhost/app/name, and app/name.
+func nameOf(s lb.Stream) (full, short string) {
+	full = s.VHost + "/" + s.App + "/" + s.Name
+	return full, full[len(s.VHost)+1:]
+}
+
+// find returns the first rule for a stream that is accepted, or nil.
+func (l *ruleList) find(s lb.Stream, accept func(*rule) bool) *rule {
+	full, short := nameOf(s)
+	first := len(l.rules)
+	l.byName.lists(full, func(list []indexed) {
+		for _, entry := range list {
+			if entry.rule >= first {
+				return
+			}
+			if (entry.Matches(short) || entry.Matches(full)) && accept(&l.rules[entry.rule]) {
+				first = entry.rule
+			}
+		}
+	})
+	if first == len(l.rules) {
+		return nil
+	}
+	return &l.rules[first]
+}
+
+// covers reports whether a rule matches a stream.
+func (l *ruleList) covers(r *rule, s lb.Stream) bool {
+	return l.find(s, func(other *rule) bool { return other == r }) != nil
+}
+
+// reachable returns the rules that decide on a stream for at least some clients, up to a limit.
+func (l *ruleList) reachable(s lb.Stream) (found []*rule) {
+	const maxRules = 256
+	after := 0
+	for len(found) < maxRules {
+		r := l.find(s, func(r *rule) bool { return r.number > after && (len(r.From) == 0 || len(r.Keys)+len(r.Secrets) > 0) })
+		if r == nil {
+			break
+		}
+		found = append(found, r)
+		if len(r.From) == 0 {
+			break
+		}
+		after = r.number
+	}
 	return found
+}
+
+// siblings returns the names that differ from a stream's only from the first dot on, as far as rules
+// can tell them apart: the name without the dots, and those that patterns spell out. To SRS before
+// 7.0.109, cam, cam.1 and cam.2 are one stream.
+func (l *ruleList) siblings(s lb.Stream) (names []lb.Stream) {
+	stem := s
+	stem.Name, _ = splitStem(s.Name)
+	if stem != s && stem.Name != "" {
+		names = append(names, stem)
+	}
+	if len(l.byStem) == 0 {
+		return names
+	}
+	full, short := nameOf(stem)
+	var exts []string
+	l.byStem.lists(full, func(list []indexed) {
+		for _, entry := range list {
+			if entry.Matches(short) || entry.Matches(full) {
+				exts = append(exts, entry.ext)
+			}
+		}
+	})
+	slices.Sort(exts)
+	for _, ext := range slices.Compact(exts) {
+		if stem.Name+ext != s.Name {
+			names = append(names, lb.Stream{VHost: s.VHost, App: s.App, Name: stem.Name + ext})
+		}
+	}
+	return names
 }

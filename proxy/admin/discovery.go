@@ -52,7 +52,7 @@ func (s *Server) relayed(ctx context.Context, streams []lb.Stream) (names []lb.S
 func relayedNames(table Sessions, q peerQuery) (names []string) {
 	for _, e := range q.sessionsIn(table) {
 		if r := &e.Request; r.Publish && len(names) < maxTrafficListed {
-			for _, s := range slices.Concat([]lb.Stream{r.Stream}, r.Aliases, identify.PossibleAliases(*r)) {
+			for _, s := range slices.Concat([]lb.Stream{r.Stream}, identify.OtherNames(*r)) {
 				names = append(names, s.String())
 			}
 		}
@@ -70,6 +70,8 @@ func (s *Server) discoveryFindings() (findings []doctor.Finding) {
 		switch err := statuses[id].Err; {
 		case errors.Is(err, discovery.ErrUnauthorized):
 			warn("does not list its own streams: "+err.Error(), "set -origin-api-auth")
+		case errors.Is(err, discovery.ErrTooLarge):
+			warn("does not list its own streams: "+err.Error(), "check what answers at its API address")
 		case errors.Is(err, lb.ErrLimit):
 			warn("has streams of its own beyond the limit of placements", "raise limits.placements in the configuration file")
 		}

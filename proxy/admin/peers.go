@@ -30,6 +30,8 @@ type peerQuery struct {
 	Peer    string   `json:"peer,omitempty"`    // kick: only at this peer; empty: at any
 	ID      uint64   `json:"id,omitempty"`      // kick: the session
 	Limit   int      `json:"limit,omitempty"`   // traffic, sessions: list only so many; 0: the maximum
+
+	Credentials sessions.Credentials `json:"credentials,omitempty"` // evict: of the newcomer
 }
 
 func (q peerQuery) limitUpTo(most int) int { return min(cmp.Or(max(q.Limit, 0), most), most) }
@@ -109,7 +111,7 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 		a.Relayed = relayedNames(table, q)
 	case "evict":
 		if stream, err := lb.ParseStream(q.Stream); err == nil {
-			a.Silence = table.EvictSilent(stream)
+			a.Silence = table.EvictSilent(stream, q.Credentials)
 		}
 	case "kick":
 		a.Kicked = (q.Peer == "" || q.Peer == node) && table.Kick(q.ID)
@@ -148,7 +150,7 @@ func (s *Server) askPeers(ctx context.Context, q peerQuery, about ...lb.Stream) 
 	defer cancel()
 	for name, raw := range s.config.AskPeers(ctx, query, about...) {
 		var a peerAnswer
-		if json.Unmarshal(raw, &a) != nil {
+		if lb.DecodeJSON(raw, &a) != nil {
 			silent = append(silent, name)
 			continue
 		}
@@ -169,8 +171,8 @@ func (s *Server) HasPublisher(ctx context.Context, stream lb.Stream, before time
 }
 
 // EvictSilent calls [sessions.Table.EvictSilent] at the stream's holders, and returns the longest silence.
-func (s *Server) EvictSilent(ctx context.Context, stream lb.Stream) (longest time.Duration) {
-	answers, _ := s.askPeers(ctx, peerQuery{Ask: "evict", Stream: stream.String()}, stream)
+func (s *Server) EvictSilent(ctx context.Context, stream lb.Stream, newcomer sessions.Credentials) (longest time.Duration) {
+	answers, _ := s.askPeers(ctx, peerQuery{Ask: "evict", Stream: stream.String(), Credentials: newcomer}, stream)
 	for _, a := range answers {
 		longest = max(longest, a.Silence)
 	}

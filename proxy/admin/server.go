@@ -31,7 +31,7 @@ type Sessions interface {
 	Sample(now time.Time)
 	Rates() []sessions.Rate
 	Kick(id uint64) bool
-	EvictSilent(s lb.Stream) time.Duration
+	EvictSilent(s lb.Stream, newcomer sessions.Credentials) time.Duration
 	Ejected() []lb.OriginID
 	// Decisive returns nil while new streams can be placed.
 	Decisive() error

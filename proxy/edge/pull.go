@@ -177,7 +177,7 @@ func (p *pull[S]) isRefused(err error) bool {
 func (p *pull[S]) fetch(ctx context.Context) (final bool, err error) {
 	session, err := p.pulls.config.Opener.Open(ctx, proxy.Request{
 		Stream: p.req.Stream, Protocol: p.pulls.config.Protocol, Kind: "pull", Client: p.req.Client, Admitted: true,
-		Aliases: p.req.aliases(), Movable: p.pulls.config.movable,
+		Spelling: proxy.Spelling{Written: p.req.written()}, Movable: p.pulls.config.movable,
 	})
 	if err != nil {
 		return false, err

@@ -52,12 +52,12 @@ type pullKey struct {
 
 func (a Request) pullKey() pullKey { return pullKey{a.Stream, a.Upstream, a.Variant} }
 
-// aliases returns the name as written, if that differs: an origin may keep an extension.
-func (a Request) aliases() []lb.Stream {
+// written returns the stream with the name that the viewer wrote: an origin may keep an extension.
+func (a Request) written() lb.Stream {
 	if a.Upstream.Name == a.Stream.Name {
-		return nil
+		return a.Stream
 	}
-	return []lb.Stream{{VHost: a.Stream.VHost, App: a.Upstream.App, Name: a.Upstream.Name}}
+	return lb.Stream{VHost: a.Stream.VHost, App: a.Upstream.App, Name: a.Upstream.Name}
 }
 
 // maxVariants bounds the pulls of one stream that linger and cache a group of pictures. Clients

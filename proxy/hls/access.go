@@ -1,15 +1,10 @@
 package hls
 
 import (
-	"bytes"
 	"crypto/hmac"
-	"hash/maphash"
 	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -17,121 +12,42 @@ import (
 )
 
 // A session covers an address and a stream, and a hint covers a folder. Both are too coarse for
-// access: viewers share addresses, and streams share folders. So the hooks are asked about each
-// request that goes beyond what its session was admitted for.
+// access: viewers share addresses, and streams share folders. So a request passes in one of two ways:
+//
+//   - Its link shows that a playlist of its stream lists the file. The link is signed over the path,
+//     so only the vhost is left to check.
+//   - The rules and hooks allow every stream that the file may belong to by its name.
 
-// grant is a stream and the parameters with which a viewer may play it.
-type grant struct {
-	stream lb.Stream
-	query  string
-}
-
-// anySegment, as the query of a grant, makes its stream another name of the session's own.
-const anySegment = separator
-
-// grantSet holds the hashes of a session's grants. It is safe for concurrent use.
-type grantSet struct {
-	mu    sync.Mutex // guards the rest
-	seed  maphash.Seed
-	known map[uint64]struct{}
-}
-
-func (g *grantSet) has(key grant) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.known == nil {
-		return false
-	}
-	_, ok := g.known[maphash.Comparable(g.seed, key)]
-	return ok
-}
-
-func (g *grantSet) add(key grant) {
-	const maxGrants = 1 << 14 // then the hooks are asked again
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.known == nil || len(g.known) >= maxGrants {
-		g.seed, g.known = maphash.MakeSeed(), make(map[uint64]struct{})
-	}
-	g.known[maphash.Comparable(g.seed, key)] = struct{}{}
-}
-
-func (r *request) grantFor(stream lb.Stream) grant { return grant{stream, viewerQuery(r.URL.RawQuery)} }
-
-func (r *request) playRequest(stream lb.Stream) proxy.Request {
-	return proxy.Request{
-		Stream: stream, Protocol: lb.HTTP, Kind: "hls", Client: r.Client,
-		Host: r.Host, Query: r.URL.RawQuery, Page: r.Referer(),
-	}
-}
-
-// authorize asks, once per session, whether the request's parameters may play a stream.
-func (r *request) authorize(stream lb.Stream) error {
-	r.needsGrant = true
-	key, ask := r.grantFor(stream), r.server.config.Authorize
-	if ask == nil || r.session.grants.has(key) {
-		return nil
-	}
-	err := ask(r.Context(), r.playRequest(stream))
-	if err == nil {
-		r.session.grants.add(key)
-	}
-	return err
-}
-
-// checkAccess authorizes a playlist without a hint, and a file of another stream or vhost.
+// checkAccess authorizes what a request asks beyond its session.
 func (r *request) checkAccess() error {
-	if err := r.checkLink(); err != nil {
+	err := r.checkLink()
+	if err != nil {
 		return err
 	}
-	own, listed := r.stream, r.isListed()
-	named, err := r.named()
-	if err != nil {
-		if listed {
-			return nil // an origin may keep its files anywhere
-		}
-		return r.authorize(lb.Stream{VHost: own.VHost, App: path.Dir(r.URL.Path), Name: path.Base(r.URL.Path)})
+	if r.isLinked() {
+		return r.checkVHosts()
 	}
-	for _, reading := range r.server.readingsOf(named) {
-		stream := own
-		if !listed {
-			stream = r.owner(reading)
-		}
-		if stream.VHost = reading.VHost; stream.VHost == lb.DefaultVHost && (listed || r.hinted && !r.isPlaylist) {
-			stream.VHost = own.VHost // the URIs in a playlist lose ?vhost=
-		}
-		if stream != own || r.isPlaylist && !r.hinted {
-			if err = r.authorize(stream); err != nil {
-				return err
-			}
-		}
-		if r.isPlaylist && !r.hinted {
-			r.session.grants.add(grant{stream, anySegment})
+	play := r.playByName()
+	if !r.isPlaylist && play.Stream == r.stream && r.isCoveredBySession() {
+		play.Admitted = true
+		play.Forms = withoutName(play.Forms, r.URL.Path) // it changes with each segment; see checkUnsized
+		if len(play.Aliases)+len(play.Forms) == 0 && play.Unclear == nil {
+			return nil
 		}
 	}
-	return nil
+	return r.authorize(play)
 }
 
-// readingsOf returns the streams that a viewer needs permission for.
-func (s *Server) readingsOf(named identify.Target) []lb.Stream {
-	implied := identify.Resolve(proxy.Request{Stream: named.Stream, Aliases: named.Aliases}, s.config.Finder).Implied
-	return slices.DeleteFunc(append(named.Aliases, named.Stream), func(reading lb.Stream) bool {
-		if !slices.Contains(implied, reading) {
-			return false
-		}
-		owner, _ := s.streamOfSegment(reading)
-		placement, _, _ := s.config.Finder.Lookup(owner)
-		return !placement.Publishing
-	})
-}
-
-// checkUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
-func (r *request) checkUnsized() error {
-	named, err := r.named()
-	if err == nil && kindOf(named.Ext) == liveOrSegmentFile && (!r.hinted || r.server.isPlaced(named.Stream)) {
-		return r.authorize(named.Stream)
+// isLinked reports whether the request's hint is for this very file or series.
+func (r *request) isLinked() bool {
+	switch {
+	case !r.hinted:
+		return false
+	case r.isListed(), isOwnFile(r.stream, r.URL.Path):
+		return true
+	default:
+		return r.hint.opens(r.URL.Path) && r.playByName().Stream == r.stream
 	}
-	return nil
 }
 
 // isListed reports whether the request proves that a playlist of its stream lists such a file.
@@ -143,59 +59,163 @@ func (r *request) isListed() bool {
 	return r.hinted && len(values) > 1 && hmac.Equal([]byte(values[1]), []byte(r.key.prove(values[0], r.URL.Path)))
 }
 
-// owner returns the stream that the file belongs to by its name.
-func (r *request) owner(named lb.Stream) lb.Stream {
-	if !r.isPlaylist {
-		named.Name = segmentSuffix.ReplaceAllString(named.Name, "")
+// isCoveredBySession reports whether a segment needs no link and no token. DASH manifests get no
+// hints, so the address of an admitted viewer may fetch the files that are named after its stream.
+func (r *request) isCoveredBySession() bool {
+	named, err := r.named()
+	if err != nil || r.session == nil {
+		return false
 	}
-	if named.App == r.stream.App && named.Name == r.stream.Name {
-		return r.stream
+	return slices.ContainsFunc(readingsOf(named), func(s lb.Stream) bool {
+		file := "/" + s.App + "/" + s.Name + named.Ext
+		return isOwnFile(r.stream, file) || isInFolder(r.stream, file)
+	})
+}
+
+// checkVHosts authorizes a link that is used in another vhost than its own. The URIs in a playlist
+// lose ?vhost=, so the default vhost counts only if it has a stream of that name.
+func (r *request) checkVHosts() error {
+	for _, vhost := range r.server.config.VHosts.PossibleVHosts(r.Host, r.URL.RawQuery) {
+		other := r.stream
+		other.VHost = vhost
+		if other == r.stream || (vhost == lb.DefaultVHost && !r.mayMeanDefault(other)) {
+			continue
+		}
+		err := r.authorize(r.playRequest(other))
+		if err != nil {
+			return err
+		}
 	}
-	if p, _, _ := r.server.config.Finder.Lookup(named); !p.Publishing && (isNamedAfter(r.stream, r.URL.Path) || r.isSegmentOfAlias(named)) {
-		return r.stream
+	return nil
+}
+
+// mayMeanDefault reports whether a link without a vhost may reach the default vhost's stream. An edge
+// names the link's vhost to upstream, and so does a path that starts with it.
+func (r *request) mayMeanDefault(other lb.Stream) bool {
+	isInPath := strings.HasPrefix(r.URL.Path, "/"+r.stream.VHost+"/")
+	return r.resource == nil && !isInPath && r.server.isPublished(other)
+}
+
+// playRequest returns the request to play a stream with the viewer's parameters.
+func (r *request) playRequest(stream lb.Stream) proxy.Request {
+	return proxy.Request{
+		Stream: stream, Protocol: lb.HTTP, Kind: "hls", Client: r.Client,
+		Host: r.Host, Query: r.URL.RawQuery, Page: r.Referer(),
 	}
-	return r.server.streamOfPlaylist(named)
 }
 
-// isSegmentOfAlias reports whether the session may play a playlist of this name or folder.
-func (r *request) isSegmentOfAlias(named lb.Stream) bool {
-	folder, _ := folderOf(named)
-	return !r.isPlaylist && (r.session.grants.has(grant{named, anySegment}) || r.session.grants.has(grant{folder, anySegment}))
-}
-
-// segmentSuffix matches the number, and perhaps a Unix time, that follow a stream's name.
-var segmentSuffix = regexp.MustCompile(`([-_.]\d{10,})?[-_.](\d+|init)([-_.]\d{10,})?$`)
-
-// isNamedAfter reports whether a path is app/name.m3u8, app/name-7.ts or in the folder app/name.
-func isNamedAfter(stream lb.Stream, file string) bool {
-	rest, ok := strings.CutPrefix(strings.TrimSuffix(file, path.Ext(file)), "/"+stream.App+"/"+stream.Name)
-	return ok && (rest == "" || strings.LastIndexByte(rest, '/') == 0 ||
-		kindOf(file) != playlistFile && segmentSuffix.FindString(rest) == rest)
-}
-
-// series is the name of consecutive segments without their number.
-type series struct {
-	stem, ext string
-	numbered  bool
-}
-
-func seriesOf(file string) series {
-	ext := path.Ext(file)
-	name := file[:len(file)-len(ext)]
-	if kindOf(ext) == playlistFile {
-		return series{stem: name, ext: ext}
+// playByName returns the request to play the stream that the file belongs to by its name, with all
+// others that it may belong to.
+func (r *request) playByName() proxy.Request {
+	named, err := r.named()
+	if err != nil {
+		play := r.playRequest(r.stream)
+		play.Unclear = identify.ErrPath
+		return play
 	}
-	stem := strings.TrimRight(name, "0123456789")
-	return series{stem: stem, ext: ext, numbered: stem != name}
+	var play proxy.Request
+	if r.isPlaylist {
+		play = r.playRequest(r.server.streamOfPlaylist(named.Stream))
+		play.Spelling = named.Spelling
+		if play.Stream != named.Stream {
+			play.Spelling = asFileOf(play.Stream, named)
+			play.Forms = append(withoutName(play.Forms, r.URL.Path), named.Written)
+		}
+	} else {
+		play = r.playRequest(r.server.ownerOfSegment(named))
+		play.Spelling = asFileOf(play.Stream, named)
+		play.Forms = append(play.Forms, named.Written) // a recording may have just its stream's name
+	}
+	play = identify.Resolve(play, r.server.config.Finder)
+	play.Aliases = append(play.Aliases, r.server.namesakesOf(play.Stream)...)
+	return play
 }
 
-// scope is the series as a MAC covers it.
-func (s series) scope() string { return s.stem + "/" + s.ext + "/" + strconv.FormatBool(s.numbered) }
+// asFileOf returns the spelling of a request for a file of owner.
+func asFileOf(owner lb.Stream, named identify.Target) proxy.Spelling {
+	spelling := proxy.Spelling{Written: owner, Unlisted: named.Unlisted, Unclear: named.Unclear}
+	for _, alias := range named.Aliases {
+		inVHost := owner
+		inVHost.VHost = alias.VHost
+		if inVHost != owner {
+			spelling.Aliases = append(spelling.Aliases, inVHost)
+		}
+	}
+	spelling.Forms = slices.DeleteFunc(named.Forms, func(form lb.Stream) bool { return form == owner })
+	return spelling
+}
 
-// contains is a cheaper form of s == seriesOf(file).
-func (s series) contains(file []byte) bool {
-	rest, hasStem := bytes.CutPrefix(file, []byte(s.stem))
-	number, hasExt := bytes.CutSuffix(rest, []byte(s.ext))
-	return hasStem && hasExt && s.numbered == (len(number) > 0) &&
-		!slices.ContainsFunc(number, func(c byte) bool { return c < '0' || c > '9' })
+// withoutName removes the streams that have the whole name of a file.
+func withoutName(streams []lb.Stream, file string) []lb.Stream {
+	name := identify.TrimMediaExt(path.Base(file))
+	return slices.DeleteFunc(streams, func(s lb.Stream) bool { return identify.Unescape(s.Name) == name })
+}
+
+// ownerOfSegment returns the placed stream that a segment is named after, or else the name without its
+// number.
+func (s *Server) ownerOfSegment(named identify.Target) lb.Stream {
+	stream, placed := s.guessStream(named)
+	if name := segmentSuffix.ReplaceAllString(stream.Name, ""); !placed && name != "" {
+		stream.Name = name
+	}
+	return stream
+}
+
+// namesakesOf returns the published streams of other vhosts with the name of one that is not
+// published. By default SRS writes the files of all vhosts to one folder.
+func (s *Server) namesakesOf(stream lb.Stream) (found []lb.Stream) {
+	if !s.config.Guarded() || s.isPublished(stream) {
+		return nil
+	}
+	for _, vhost := range append(s.config.VHosts.Listed(), lb.DefaultVHost) {
+		stream.VHost = vhost
+		if s.isPublished(stream) {
+			found = append(found, stream)
+		}
+	}
+	return found
+}
+
+// checkUnsized authorizes a segment without a length: cam-2.ts may be the live stream cam-2.
+func (r *request) checkUnsized() error {
+	named, err := r.named()
+	if err == nil && kindOf(named.Ext) == liveOrSegmentFile && (!r.hinted || r.server.isPlaced(named.Stream)) {
+		return r.authorize(r.playRequest(named.Stream))
+	}
+	return nil
+}
+
+// grantFor returns the grant that this request needs to play a stream.
+func (r *request) grantFor(stream lb.Stream, kind grantKind) grant {
+	file := identify.RawPath(r.URL)
+	if kind == bySession {
+		file = seriesOf(file).scope()
+	}
+	return grant{stream: stream, host: r.Host, file: file, query: viewerQuery(r.URL.RawQuery), kind: kind}
+}
+
+// authorize asks the rules and hooks, once per session.
+func (r *request) authorize(play proxy.Request) error {
+	r.needsGrant = true
+	ask := r.server.config.Authorize
+	if ask == nil {
+		return nil
+	}
+	kind := byName
+	if play.Admitted {
+		kind = bySession
+	}
+	return r.once(r.grantFor(play.Stream, kind), func() error { return ask(r.Context(), play) })
+}
+
+// once runs a check unless the session has passed it. A static file has no session.
+func (r *request) once(key grant, check func() error) error {
+	if r.session != nil && r.session.grants.has(key) {
+		return nil
+	}
+	err := check()
+	if err == nil && r.session != nil {
+		r.session.grants.add(key)
+	}
+	return err
 }

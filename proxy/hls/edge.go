@@ -29,6 +29,11 @@ type lookup struct {
 }
 
 func (r *request) serveFromCache(w *http1.Writer) error {
+	if r.server.config.Guarded() { // a refused viewer causes no fetch, and does not learn what exists
+		if err := r.admit(w); err != nil {
+			return err
+		}
+	}
 	found := r.lookUp()
 	defer found.item.Release()
 	switch {
@@ -37,11 +42,14 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 	case found.err != nil:
 		return found.err
 	case found.status != http.StatusOK && found.location == "":
+		if r.session != nil && r.isPlaylist {
+			r.server.viewers.end(r.session, http1.StatusError(found.status)) // there is no stream to watch
+		}
 		w.CORS = r.server.config.CORS.Known(r.Request, r.stream)
 		w.Refuse(http1.OriginRefusal(found.status))
 		return nil
 	}
-	if err := r.admit(w); err != nil {
+	if err := r.admitToPull(w); err != nil {
 		return err
 	}
 	if found.location != "" {
@@ -60,6 +68,16 @@ func (r *request) serveFromCache(w *http1.Writer) error {
 		return r.sendPlaylist(w, found)
 	}
 	return r.sendSegment(w, found)
+}
+
+// admitToPull admits the viewer of a file that exists.
+func (r *request) admitToPull(w *http1.Writer) error {
+	if err := r.admit(w); err != nil {
+		return err
+	}
+	r.server.pulls.countViewer(r.session)
+	w.CORS = r.server.config.CORS.For(r.Request, r.stream, r.resource.query)
+	return nil
 }
 
 // lookUp finds the file or fetches it. Blocking reloads for one position share one request,
@@ -145,7 +163,7 @@ func (r *request) mustBypass(found lookup) bool {
 
 // bypassCache relays a segment for this viewer alone.
 func (r *request) bypassCache(w *http1.Writer) error {
-	if err := r.admit(w); err != nil {
+	if err := r.admitToPull(w); err != nil {
 		return err
 	}
 	s := r.server

@@ -30,6 +30,9 @@ type hint struct {
 	stream lb.Stream
 	fresh  bool // it has not expired
 	short  bool // see shorthint.go
+	// strict is set where viewers need permission. The hint then opens only the files of [isOwnFile]
+	// without a proof. Earlier releases add none for the other files of [isNamedAfter].
+	strict bool
 
 	// Only in the sealed hints of an edge.
 	run   string // changes when the stream restarts and reuses its file names
@@ -37,11 +40,17 @@ type hint struct {
 }
 
 const (
-	hintTTL   = 6 * time.Hour // at least; far longer than a playlist window
-	macSize   = 16            // bytes
-	hintHead  = 1 + 8 + 4     // bytes of key id, origin and expiry
-	separator = "\n"          // occurs in no stream name, run or query
+	hintTTL    = 6 * time.Hour // at least; far longer than a playlist window
+	macSize    = 16            // bytes
+	hintHead   = 1 + 8 + 4     // bytes of key id, origin and expiry
+	strictMark = 1             // in the last byte of the expiry, which is even otherwise
+	separator  = "\n"          // occurs in no stream name, run or query
 )
+
+// opens reports whether a proxy's hint needs no proof for a file of its folder.
+func (h hint) opens(file string) bool {
+	return isOwnFile(h.stream, file) || (!h.strict && isNamedAfter(h.stream, file))
+}
 
 // HintKey signs hints. All peers of a cluster share it.
 type HintKey [32]byte
@@ -83,9 +92,12 @@ func makeHintKey(file string) (HintKey, error) {
 }
 
 // sign makes a proxy's hint, which is valid for all files of one directory.
-func (k HintKey) sign(origin proxy.Fingerprint, stream lb.Stream, dir string, now time.Time) string {
-	head := hintHeadOf(k.id(), origin, now)
-	text := []byte(stream.String())
+func (k HintKey) sign(h hint, dir string, now time.Time) string {
+	head := hintHeadOf(k.id(), h.origin, now)
+	if h.strict {
+		head[hintHead-1] |= strictMark
+	}
+	text := []byte(h.stream.String())
 	return encodeHint(head, text, k.mac(head, text, dir))
 }
 
@@ -104,15 +116,15 @@ func (k HintKey) prove(encoded, file string) string {
 	return base64.RawURLEncoding.EncodeToString(k.mac([]byte("listed"), []byte(encoded), seriesOf(file).scope()))
 }
 
-// signer returns a function that makes a proxy's hint for a file. If the file is not named after
-// its stream, a proof follows in a second parameter of the same name, which older peers ignore.
-func (k HintKey) signer(origin proxy.Fingerprint, stream lb.Stream) func(file string) string {
+// signer returns a function that makes a proxy's hint for a file. If the hint alone does not
+// open the file, a proof follows in a second parameter of the same name, which older peers ignore.
+func (k HintKey) signer(h hint) func(file string) string {
 	var lastDir, encoded string
 	return func(file string) string {
 		if dir := path.Dir(file); dir != lastDir {
-			lastDir, encoded = dir, k.sign(origin, stream, dir, time.Now())
+			lastDir, encoded = dir, k.sign(h, dir, time.Now())
 		}
-		if isNamedAfter(stream, file) {
+		if h.opens(file) {
 			return encoded
 		}
 		return encoded + "&" + paramHint + "=" + k.prove(encoded, file)
@@ -181,5 +193,6 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 	}
 	h.run, h.query, _ = strings.Cut(rest, separator)
 	h.origin, h.fresh = proxy.Fingerprint(b[1:9]), now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))
+	h.strict = head[hintHead-1]&strictMark != 0
 	return h, true
 }

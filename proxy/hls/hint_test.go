@@ -18,7 +18,7 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 	print := proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "1"})
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "a/b", Name: "s"}
 	now := time.Now()
-	encoded := key.sign(print, stream, "/live", now)
+	encoded := key.sign(hint{origin: print, stream: stream}, "/live", now)
 	if got, ok := key.verify(encoded, "/live/x", now); !ok || got != (hint{origin: print, stream: stream, fresh: true}) {
 		t.Errorf("verify = %+v, %v; want %x, %v, fresh", got, ok, print, stream)
 	}
@@ -48,14 +48,14 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 func TestHintsAreStable(t *testing.T) {
 	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
 	start := time.Unix(0, 0).Add(1000 * hintTTL)
-	first := key.sign(proxy.Fingerprint{}, stream, "/a", start)
+	first := key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", start)
 	for _, later := range []time.Duration{time.Second, time.Hour, hintTTL - time.Second} {
-		if key.sign(proxy.Fingerprint{}, stream, "/a", start.Add(later)) != first {
+		if key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", start.Add(later)) != first {
 			t.Errorf("the hint differs %s later", later)
 		}
 	}
 	end := start.Add(hintTTL - time.Second)
-	if r, ok := key.verify(key.sign(proxy.Fingerprint{}, stream, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.fresh {
+	if r, ok := key.verify(key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", end), "/a/x", end.Add(hintTTL)); !ok || !r.fresh {
 		t.Error("a hint made at the end of a step lives shorter than hintTTL")
 	}
 }
@@ -64,7 +64,7 @@ func TestHintsAreStable(t *testing.T) {
 func TestExpiredHintStillNamesItsStream(t *testing.T) {
 	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
 	now := time.Now()
-	r, ok := key.verify(key.sign(proxy.Fingerprint{1}, stream, "/a", now), "/a/x", now.Add(100*hintTTL))
+	r, ok := key.verify(key.sign(hint{origin: proxy.Fingerprint{1}, stream: stream}, "/a", now), "/a/x", now.Add(100*hintTTL))
 	if !ok || r.fresh || r.stream != stream {
 		t.Errorf("verify = %+v, %v; want the stream, not fresh", r, ok)
 	}
@@ -94,7 +94,7 @@ func TestHintKeyIsPersisted(t *testing.T) {
 
 func FuzzHint(f *testing.F) {
 	key := HintKey{1}
-	signed := key.sign(proxy.Fingerprint{}, lb.Stream{VHost: "v", App: "a", Name: "n"}, "/", time.Unix(1, 0))
+	signed := key.sign(hint{origin: proxy.Fingerprint{}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}}, "/", time.Unix(1, 0))
 	f.Add(signed, "/x")
 	f.Add(signed+"\n", "/x")
 	f.Add(key.seal(hint{stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "1", query: "a=b"}, "/x", time.Unix(1, 0)), "/x")
@@ -104,7 +104,7 @@ func FuzzHint(f *testing.F) {
 			return
 		}
 		// An accepted hint must equal its own re-encoding.
-		again := key.sign(r.origin, r.stream, path.Dir(uri), time.Unix(1, 0))
+		again := key.sign(hint{origin: r.origin, stream: r.stream}, path.Dir(uri), time.Unix(1, 0))
 		if r.run != "" {
 			again = key.seal(r, uri, time.Unix(1, 0))
 		}
@@ -138,7 +138,7 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 func TestHintFormatIsStable(t *testing.T) {
 	key, now := HintKey{1}, time.Unix(1e9, 0)
 	h := hint{origin: proxy.Fingerprint{2}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "7", query: "q=1"}
-	signed := key.sign(h.origin, h.stream, "/a", now)
+	signed := key.sign(hint{origin: h.origin, stream: h.stream}, "/a", now)
 	for got, want := range map[string]string{
 		signed:                        "AQIAAAAAAAAAO5tZwHYvYS9uXJjgR2VxnUCgClpkFXfVGA",
 		key.seal(h, "/a/x1.ts", now):  "_gIAAAAAAAAAO5tZwBLb8qOrZjrLuLY6lmG12kc2qT9GJrhq3DOH4A",

@@ -58,8 +58,9 @@ func (r *request) identify() error {
 	}
 	named, err := r.named()
 	if r.isPlaylist {
-		play := proxy.Request{Stream: s.streamOfPlaylist(named.Stream), Aliases: named.Aliases}
-		r.stream = identify.Resolve(play, s.config.Finder).Stream
+		if err == nil {
+			r.stream = r.playByName().Stream
+		}
 		return err
 	}
 	found := false
@@ -90,13 +91,24 @@ func (s *Server) StreamOf(from *http1.Request) lb.Stream {
 	return named.Stream
 }
 
-// guessStream tries each reading of a segment's path. The first folder may be a mount point.
-func (s *Server) guessStream(named identify.Target) (lb.Stream, bool) {
-	readings := append([]lb.Stream{named.Stream}, named.Aliases...)
+// readingsOf returns the names that a path may stand for. The first folder may be a mount point.
+func readingsOf(named identify.Target) []lb.Stream {
+	readings := []lb.Stream{named.Stream}
+	if named.MayDecode {
+		readings = append(readings, identify.Decoded(named.Stream))
+	}
+	if named.Written.App != named.Stream.App {
+		readings = append(readings, named.Written)
+	}
 	if _, app, nested := strings.Cut(named.Stream.App, "/"); nested {
 		readings = append(readings, lb.Stream{VHost: named.Stream.VHost, App: app, Name: named.Stream.Name})
 	}
-	for _, reading := range readings {
+	return readings
+}
+
+// guessStream finds the placed stream of a segment by each reading of its path.
+func (s *Server) guessStream(named identify.Target) (lb.Stream, bool) {
+	for _, reading := range readingsOf(named) {
 		if stream, found := s.streamOfSegment(reading); found {
 			return stream, true
 		}
@@ -146,4 +158,9 @@ func folderOf(named lb.Stream) (lb.Stream, bool) {
 func (s *Server) isPlaced(stream lb.Stream) bool {
 	_, _, placed := s.config.Finder.Lookup(stream)
 	return placed
+}
+
+func (s *Server) isPublished(stream lb.Stream) bool {
+	placement, _, _ := s.config.Finder.Lookup(stream)
+	return placement.Publishing
 }

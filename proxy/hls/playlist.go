@@ -130,7 +130,8 @@ func (p *playlistProxy) setOrigin(o lb.Origin) {
 // newRewriter returns a proxy's rewriter for a response of an origin.
 func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewriter {
 	with := r.server.newRewriter(section, r.URL.Path, append([]string{r.Host}, from.Endpoints.HTTP...))
-	with.sign, with.viewer.query = r.key.signer(section.Origin, r.stream), r.URL.RawQuery
+	with.sign = r.key.signer(hint{origin: section.Origin, stream: r.stream, strict: r.server.config.Guarded()})
+	with.viewer.query = r.URL.RawQuery
 	with.rules = r.server.config.Rules
 	with.shorten = func(l link) string {
 		return r.key.shorten(hint{origin: section.Origin, stream: r.stream}, l.file, time.Now())

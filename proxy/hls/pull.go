@@ -183,11 +183,15 @@ func (r *resource) newEntry(response *http1.Response) *entry {
 	}
 	if isRedirect(e.status) {
 		header := response.AppendHeader(nil)
-		e.location = header.Get("Location")
+		e.location = strings.Clone(header.Get("Location"))
 	}
 	if e.status == http.StatusOK {
 		e.header = slices.DeleteFunc(response.AppendHeader(nil), http1.IsCORS) // they depend on the viewer
 		e.header.Del("Accept-Ranges", "Age", "Cache-Control", "Date", "Expires", "Pragma", "X-Cache")
+		e.header.Del("Set-Cookie", "Set-Cookie2", "Authentication-Info") // they answer the first viewer's token
+	}
+	for i, f := range e.header { // else they keep the whole head in memory
+		e.header[i] = http1.Field{Name: strings.Clone(f.Name), Value: strings.Clone(f.Value)}
 	}
 	if e.header.Get("Content-Type") == "" {
 		ext := path.Ext(r.file.Path)

@@ -54,7 +54,7 @@ func (r *request) redirected(with *rewriter, location string) string {
 	}
 	target := &http.Request{Host: r.Host, URL: &url.URL{Path: l.file, RawQuery: OriginQuery(l.query)}}
 	other := r.server.StreamOf(&http1.Request{Request: target})
-	if placement, _, _ := r.server.config.Finder.Lookup(other); placement.Publishing && other != r.stream {
+	if r.server.isPublished(other) && other != r.stream {
 		return location
 	}
 	return with.resolve(location)

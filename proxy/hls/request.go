@@ -1,6 +1,7 @@
 package hls
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -48,6 +49,8 @@ func (s *Server) Route(from *http1.Request) http1.Handler {
 	switch err := r.identify(); {
 	case errors.Is(err, errNotHLS):
 		return nil
+	case errors.Is(err, errNoSegment) && s.config.Guarded():
+		return http1.HandlerFunc(r.refuseMissing)
 	case err != nil:
 		return http1.Refuse(err)
 	case s.cache != nil:
@@ -56,6 +59,11 @@ func (s *Server) Route(from *http1.Request) http1.Handler {
 		r.playlist = newPlaylistProxy(r)
 	}
 	return r
+}
+
+// refuseMissing tells only a viewer with permission that no stream has a segment.
+func (r *request) refuseMissing(w *http1.Writer) {
+	w.RefuseAndLog(cmp.Or(r.authorize(r.playByName()), error(errNoSegment)))
 }
 
 func (r *request) Serve(w *http1.Writer) {
@@ -93,22 +101,24 @@ func (r *request) fail(w *http1.Writer, err error) {
 
 // admit joins or opens the viewer's session and checks access. It must precede the response.
 func (r *request) admit(w *http1.Writer) error {
-	s, shared, hookAsked := r.server, r.resource != nil, false
+	if r.session != nil {
+		return nil
+	}
+	s, shared, isGranted := r.server, r.resource != nil, false
 	viewer, err := s.viewers.enter(r.Context(), sessionKey{r.stream, r.Client.Addr()},
 		func(open *session) bool { return shared || s.isUsable(open) },
 		func(ctx context.Context) (proxy.Session, error) {
-			// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
-			play := r.playRequest(r.stream)
-			play.Shared, play.Admitted, hookAsked = shared, r.hint.fresh, !r.hint.fresh
-			play.Movable, play.Primary = !shared, true
+			var play proxy.Request
+			play, isGranted = r.firstRequest()
+			play.Shared, play.Movable, play.Primary = shared, !shared, true
 			return s.config.Opener.Open(ctx, play)
 		})
 	if err != nil {
 		return err
 	}
 	r.session = viewer
-	if hookAsked {
-		viewer.grants.add(r.grantFor(r.stream))
+	if isGranted {
+		viewer.grants.add(r.grantFor(r.stream, byName))
 	}
 	if viewer != r.authorized {
 		if err = r.checkAccess(); err != nil {
@@ -118,12 +128,25 @@ func (r *request) admit(w *http1.Writer) error {
 		r.authorized = viewer
 		r.prepareReuse()
 	}
-	if shared {
-		s.pulls.countViewer(viewer)
-		w.CORS = s.config.CORS.For(r.Request, r.stream, r.resource.query)
-	}
 	w.Session = viewer.Session
 	return nil
+}
+
+// firstRequest returns the request that opens a session. coversFile means that it has all that
+// checkAccess would ask.
+func (r *request) firstRequest() (play proxy.Request, coversFile bool) {
+	if r.hinted {
+		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
+		play = r.playRequest(r.stream)
+		play.Admitted = r.hint.fresh
+		return play, false
+	}
+	play = r.playByName()
+	coversFile = play.Stream == r.stream // else the placements have just changed
+	if !coversFile {
+		play = r.playRequest(r.stream)
+	}
+	return play, coversFile
 }
 
 func (r *request) leave() {

@@ -135,6 +135,10 @@ func (r *rewriter) line(to, line []byte) []byte {
 	}
 }
 
+// maxRewrittenTag bounds a tag with its hints, in bytes. Variables can make each of thousands of URIs in
+// one tag as long as a line. The URIs beyond it get no hint.
+const maxRewrittenTag = 16 * maxLine
+
 // tag appends a tag with hints in its attributes (RFC 8216 section 4.2). An unclosed quote ends the
 // list.
 func (r *rewriter) tag(to, tag []byte) []byte {
@@ -147,8 +151,9 @@ func (r *rewriter) tag(to, tag []byte) []byte {
 	if bytes.IndexByte(tag, '"') < 0 {
 		return append(to, tag...)
 	}
+	limit := len(to) + maxRewrittenTag
 	to = append(to, tag[:colon]...)
-	for tag = tag[colon:]; colon > 0 && len(tag) > 0; {
+	for tag = tag[colon:]; colon > 0 && len(tag) > 0 && len(to) < limit; {
 		value := bytes.IndexAny(tag, "=,") + 1
 		if value == 0 {
 			break

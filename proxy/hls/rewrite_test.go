@@ -144,7 +144,7 @@ func BenchmarkPlaylist(b *testing.B) {
 	b.SetBytes(int64(in.Len()))
 	for b.Loop() {
 		r := testRewriter()
-		r.sign = key.signer(proxy.Fingerprint{}, stream)
+		r.sign = key.signer(hint{origin: proxy.Fingerprint{}, stream: stream})
 		var err error
 		if out, err = r.appendAll(out[:0], in.Bytes()); err != nil {
 			b.Fatal(err)
@@ -180,5 +180,15 @@ func TestDeltaSkipsOldSegments(t *testing.T) {
 	}
 	if m.first != 7 || m.next != (position{segment: 11, part: 1}) {
 		t.Errorf("media = %+v; want segments 7 to 10, and a part", m)
+	}
+}
+
+func TestVariablesDoNotMultiplyATag(t *testing.T) {
+	r := testRewriter()
+	r.sign = func(string) string { return "h" }
+	text := `#EXT-X-DEFINE:NAME="v",VALUE="a?` + strings.Repeat("x", maxLine/2) + "\"\n#EXT-X-MAP:" + strings.Repeat(`URI="{$v}",`, 5000) + "\n"
+	out, err := r.appendAll(nil, []byte(text))
+	if err != nil || len(out) > 2<<20 {
+		t.Errorf("%d bytes became %d: %v", len(text), len(out), err)
 	}
 }

@@ -18,15 +18,7 @@ func (r *request) checkLink() error {
 	if rules == nil || !r.isPlaylist || !r.hinted {
 		return nil
 	}
-	key := r.grantFor(r.stream)
-	if key.query += separator + "link"; r.session.grants.has(key) { // the hooks have not granted it
-		return nil
-	}
-	err := rules.CheckLink(r.playRequest(r.stream))
-	if err == nil {
-		r.session.grants.add(key)
-	}
-	return err
+	return r.once(r.grantFor(r.stream, byLink), func() error { return rules.CheckLink(r.playRequest(r.stream)) })
 }
 
 // credentialsFor returns the viewer's credentials, unless the origin has put them in the link.

@@ -8,7 +8,7 @@
 //     the cache (edge.go), which one pull fills for all viewers (pull.go, pullplaylist.go).
 //  4. A playlist is renumbered if its stream has moved (move.go), and gets hints (rewrite.go).
 //
-// An edge does step 2 after the lookup, so that a file that does not exist costs no session.
+// An edge without rules and hooks does step 2 after the lookup, so that a missing file costs no session.
 // Sessions follow their stream to other origins (follow.go, handoff.go).
 package hls
 
@@ -50,6 +50,8 @@ type Config struct {
 	// Authorize decides on requests beyond what their session was admitted for; nil allows them.
 	Authorize func(context.Context, proxy.Request) error
 	Rules     Rules // may be nil
+	// Guarded reports whether viewers need permission. Default: they do not.
+	Guarded func() bool
 	// AskPeers reaches the other peers that fetch from origins; see [continuity.Config].
 	AskPeers continuity.AskPeers
 	HoldTime time.Duration // least life of a session after its last request; default 30 s
@@ -82,6 +84,9 @@ type Server struct {
 func NewServer(config Config) *Server {
 	if config.Metrics == nil {
 		config.Metrics = NewMetrics(prometheus.NewRegistry())
+	}
+	if config.Guarded == nil {
+		config.Guarded = func() bool { return false }
 	}
 	if config.Upstream == nil {
 		config.Upstream = config.Opener

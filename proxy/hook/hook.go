@@ -4,6 +4,7 @@ package hook
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -47,7 +48,7 @@ type Hooks struct {
 type playKey struct {
 	stream lb.Stream
 	client netip.Addr
-	query  string
+	query  [sha256.Size]byte // a digest, because the client chooses its length
 }
 
 type decision struct {
@@ -85,7 +86,7 @@ func (h *Hooks) Configure(config Config) {
 }
 
 // Admit implements [proxy.Admission].
-func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err error) {
+func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirmed bool, err error) {
 	config := h.config.Load()
 	switch {
 	case r.Publish && len(config.OnPublish) > 0:
@@ -95,20 +96,21 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (err erro
 	}
 	if err == nil || errors.Is(err, proxy.ErrNoDecision) && config.FailOpen {
 		h.active.Add(1)
-		return nil
+		return err == nil && config.decides(r.Publish), nil
 	}
-	return err
+	return false, err
 }
 
-// HasOnPublish reports whether an on_publish hook is configured.
-func (h *Hooks) HasOnPublish() bool { return len(h.config.Load().OnPublish) > 0 }
+// Decides implements [proxy.Admission].
+func (h *Hooks) Decides(publish bool) bool { return h.config.Load().decides(publish) }
 
-// HasOnPlay reports whether an on_play hook is configured.
-func (h *Hooks) HasOnPlay() bool { return len(h.config.Load().OnPlay) > 0 }
+func (c *Config) decides(publish bool) bool {
+	return (publish && len(c.OnPublish) > 0) || (!publish && len(c.OnPlay) > 0)
+}
 
 // mayPlay calls on_play, unless the decision is cached.
 func (h *Hooks) mayPlay(ctx context.Context, config *Config, id uint64, r proxy.Request) error {
-	key := playKey{r.Stream, r.Client.Addr(), r.Query}
+	key := playKey{r.Stream, r.Client.Addr(), sha256.Sum256([]byte(r.Query))}
 	if cached, _ := h.decisions.Get(key); config.Cache > 0 && time.Now().Before(cached.until) {
 		return cached.err
 	}

@@ -96,7 +96,7 @@ func request(change func(*proxy.Request)) proxy.Request {
 func TestCallsHaveSRSFormat(t *testing.T) {
 	s := newServer(t, respond(200, "0"))
 	h := open(t, hook.Config{OnPlay: []string{s.URL}, OnStop: []string{s.URL}})
-	if err := h.Admit(t.Context(), 41, request(nil)); err != nil {
+	if _, err := h.Admit(t.Context(), 41, request(nil)); err != nil {
 		t.Fatal(err)
 	}
 	h.Left(41, request(nil))
@@ -137,7 +137,7 @@ func TestAnswers(t *testing.T) {
 	} {
 		s := newServer(t, respond(c.status, c.body))
 		h := open(t, hook.Config{OnPublish: []string{s.URL}})
-		if err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, c.want) || c.want == nil && err != nil {
+		if _, err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, c.want) || c.want == nil && err != nil {
 			t.Errorf("Admit after %d %q = %v; want %v", c.status, c.body, err, c.want)
 		}
 	}
@@ -146,7 +146,7 @@ func TestAnswers(t *testing.T) {
 func TestAllHooksHaveToAgree(t *testing.T) {
 	yes, no := newServer(t, respond(200, "0")), newServer(t, respond(200, "7"))
 	h := open(t, hook.Config{OnPlay: []string{yes.URL, no.URL}})
-	if err := h.Admit(t.Context(), 1, request(nil)); !errors.Is(err, proxy.ErrForbidden) {
+	if _, err := h.Admit(t.Context(), 1, request(nil)); !errors.Is(err, proxy.ErrForbidden) {
 		t.Errorf("Admit = %v; want what the second says", err)
 	}
 }
@@ -160,7 +160,7 @@ func TestTimeoutAdmitsOnlyWithFailOpen(t *testing.T) {
 		{false, open(t, hook.Config{OnPlay: []string{s.URL}, Timeout: 20 * time.Millisecond})},
 		{true, open(t, hook.Config{OnPlay: []string{s.URL}, Timeout: 20 * time.Millisecond, FailOpen: true})},
 	} {
-		err := open.hooks.Admit(t.Context(), 1, request(nil))
+		_, err := open.hooks.Admit(t.Context(), 1, request(nil))
 		if admitted := err == nil; admitted != open.choice || !admitted && !errors.Is(err, proxy.ErrNoDecision) {
 			t.Errorf("FailOpen %t: Admit = %v", open.choice, err)
 		}
@@ -171,10 +171,10 @@ func TestFailOpenStillCallsTheOtherHooks(t *testing.T) {
 	dead, no, yes := newServer(t, respond(500, "")), newServer(t, respond(200, "1")), newServer(t, respond(200, "0"))
 	for _, cached := range []time.Duration{0, time.Hour} {
 		h := open(t, hook.Config{OnPublish: []string{dead.URL, no.URL}, OnPlay: []string{dead.URL, yes.URL}, Cache: cached, FailOpen: true})
-		if err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, proxy.ErrForbidden) {
+		if _, err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, proxy.ErrForbidden) {
 			t.Errorf("one is dead, one says no: Admit = %v; want ErrForbidden", err)
 		}
-		if err := h.Admit(t.Context(), 1, request(nil)); err != nil {
+		if _, err := h.Admit(t.Context(), 1, request(nil)); err != nil {
 			t.Errorf("one is dead, one says yes: Admit = %v", err)
 		}
 	}
@@ -185,7 +185,7 @@ func TestPlayDecisionIsCached(t *testing.T) {
 		s := newServer(t, respond(200, answer))
 		h := open(t, hook.Config{OnPlay: []string{s.URL}, OnPublish: []string{s.URL}, Cache: time.Hour})
 		ask := func(change func(*proxy.Request)) {
-			if err := h.Admit(t.Context(), 1, request(change)); (err == nil) != (answer == "0") {
+			if _, err := h.Admit(t.Context(), 1, request(change)); (err == nil) != (answer == "0") {
 				t.Errorf("Admit = %v after answer %s", err, answer)
 			}
 		}
@@ -216,7 +216,7 @@ func TestQueueIsDrainedAtShutdown(t *testing.T) {
 	const clients = 100
 	publisher := request(func(r *proxy.Request) { r.Publish = true })
 	for range clients {
-		if err := h.Admit(t.Context(), 1, publisher); err != nil {
+		if _, err := h.Admit(t.Context(), 1, publisher); err != nil {
 			t.Fatal(err)
 		}
 		h.Left(1, publisher)
@@ -237,7 +237,7 @@ func TestSessionsEndingAtShutdownAreNotified(t *testing.T) {
 	h := hook.New("peer1", slog.New(slog.DiscardHandler), nil)
 	h.Configure(hook.Config{OnUnpublish: []string{s.URL}, Timeout: proxytest.Timeout})
 	publisher := request(func(r *proxy.Request) { r.Publish = true })
-	if err := h.Admit(t.Context(), 1, publisher); err != nil {
+	if _, err := h.Admit(t.Context(), 1, publisher); err != nil {
 		t.Fatal(err)
 	}
 	ctx, end := context.WithCancel(t.Context())
@@ -262,7 +262,7 @@ func TestCreatedAllowsAndTcURLIsTheClients(t *testing.T) {
 	const tcURL = "rtmp://cdn.example.com:1936/live?a=b"
 	for body, want := range map[string]error{"0": nil, "\uFEFF{\"code\":0}": nil, `{"code":1}`: proxy.ErrForbidden} {
 		s := newServer(t, respond(http.StatusCreated, body))
-		err := open(t, hook.Config{OnPlay: []string{s.URL}}).Admit(t.Context(), 1, request(func(r *proxy.Request) { r.TcURL = tcURL }))
+		_, err := open(t, hook.Config{OnPlay: []string{s.URL}}).Admit(t.Context(), 1, request(func(r *proxy.Request) { r.TcURL = tcURL }))
 		if got := s.calls("on_play")[0]["tcUrl"]; !errors.Is(err, want) || got != tcURL {
 			t.Errorf("201 %q = %v with tcUrl %s; want %v", body, err, got, want)
 		}

@@ -54,6 +54,8 @@ type Client struct {
 	Trusted identify.Networks // proxies whose X-Forwarded-For is passed on
 	Origins proxy.Origins     // their addresses are removed from redirects
 	Timeout time.Duration     // default of [OriginRequest.Timeout]
+	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
+	Guarded func() bool
 
 	readers sync.Pool // *bufio.Reader, of detached connections
 
@@ -88,12 +90,10 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 }
 
 // Pull returns a request that this peer makes for all viewers of a stream. The query cannot change
-// its vhost.
+// its vhost or its path.
 func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *OriginRequest {
 	query = identify.PullQuery(query, stream.VHost)
-	if stream.VHost != lb.DefaultVHost {
-		query = strings.ReplaceAll(query, "://", "%3A//") // SRS would ignore Host
-	}
+	query = identify.WithoutURLs(query)
 	out := c.newRequest(file, query, http.Header{"User-Agent": {"srsx"}}, hops)
 	if stream.VHost != lb.DefaultVHost {
 		out.Host = stream.VHost
@@ -104,12 +104,25 @@ func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *Orig
 func (c *Client) newRequest(file *url.URL, query string, header http.Header, hops string) *OriginRequest {
 	header.Set("Accept-Encoding", "identity") // playlists are rewritten, and media is compressed
 	header.Set(proxy.HopHeader, proxy.AppendHop(hops, c.NodeID))
+	if c.Guarded != nil && c.Guarded() {
+		query = confine(query, file.Path)
+	}
 	target := &url.URL{Path: file.Path, RawPath: file.RawPath, RawQuery: query}
 	// SRS decodes nothing, so the path must stay as it is written, unless that would end it early.
 	if raw := file.RawPath; !strings.ContainsAny(raw, " \t?#\\") && !strings.HasPrefix(raw, "//") {
 		target.Opaque = raw
 	}
 	return &OriginRequest{Request: http.Request{URL: target, Header: header}, Timeout: c.Timeout}
+}
+
+// confine escapes what would let the query of a file select another stream.
+func confine(query, file string) string {
+	switch file[strings.LastIndexByte(file, '.')+1:] {
+	case "flv", "ts", "aac", "mp3": // it may be a live body
+		return identify.WithoutSlashes(query)
+	default:
+		return identify.WithoutURLs(query)
+	}
 }
 
 func (r *OriginRequest) encode(addr string) error {

@@ -34,7 +34,7 @@ func (s *Server) route(r *http1.Request) http1.Handler {
 	}
 	handler := s.routeStream(r)
 	if handler == nil || s.isFile(r.URL.Path) { // a file wins over a stream
-		return standard(r, s.serveStatic)
+		return s.routeStatic(r)
 	}
 	if err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID); err != nil {
 		return http1.Refuse(err)

@@ -48,6 +48,7 @@ type Config struct {
 	HintKey       func() hls.HintKey
 	Authorize     func(context.Context, proxy.Request) error
 	Rules         hls.Rules
+	Guarded       func() bool
 	AskPeers      continuity.AskPeers
 	HoldTime      time.Duration
 	Cache         int64
@@ -82,7 +83,7 @@ func NewServer(c Config) *Server {
 	}
 	s.HLS = hls.NewServer(hls.Config{
 		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors, IsStatic: s.isFile,
-		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
+		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
 		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
 	})
 	return s
@@ -92,7 +93,7 @@ func NewServer(c Config) *Server {
 func NewSource(c Config) edge.Source { return live.Source{Client: newClient(c)} }
 
 func newClient(c Config) *http1.Client {
-	return &http1.Client{NodeID: c.NodeID, Trusted: c.Trusted, Origins: c.Finder, Timeout: cmp.Or(c.OriginTimeout, 20*time.Second)}
+	return &http1.Client{NodeID: c.NodeID, Trusted: c.Trusted, Origins: c.Finder, Guarded: c.Guarded, Timeout: cmp.Or(c.OriginTimeout, 20*time.Second)}
 }
 
 // Serve accepts clients until ln is closed, and returns when the last one has left. The end of

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path"
 	"strings"
+
+	"srsx/proxy/http1"
 )
 
 // StaticFiles opens a folder for [Config]. Symbolic links work only within it. The folder stays
@@ -20,14 +22,18 @@ func StaticFiles(folder string) (fs.FS, error) {
 	return root.FS(), nil
 }
 
-// serveStatic serves a file or a folder's index page, and never a listing.
-func (s *Server) serveStatic(w http.ResponseWriter, r *http.Request) {
+// routeStatic serves a file or a folder's index page, and never a listing.
+func (s *Server) routeStatic(r *http1.Request) http1.Handler {
 	name := cmp.Or(strings.Trim(r.URL.Path, "/"), ".")
-	if !fs.ValidPath(name) || !s.isFile(name) && !s.isFile(path.Join(name, "index.html")) {
-		errNotFound.Write(w)
-		return
+	isFile := s.isFile(name)
+	if !fs.ValidPath(name) || (!isFile && !s.isFile(path.Join(name, "index.html"))) {
+		return standard(r, func(w http.ResponseWriter, _ *http.Request) { errNotFound.Write(w) })
 	}
-	http.FileServerFS(s.config.Static).ServeHTTP(w, r)
+	serve := standard(r, http.FileServerFS(s.config.Static).ServeHTTP)
+	if !isFile {
+		return serve
+	}
+	return s.HLS.GuardFile(r, s.config.Static, name, serve)
 }
 
 // isFile reports whether a name is a regular static file. Opening a device or pipe could block.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"path"
 	"regexp"
 	"strings"
 
@@ -41,21 +42,23 @@ var percentSign = regexp.MustCompile(`%([[:xdigit:]]{2})?`)
 
 func (a HTTP) read(v VHosts) (Target, error) {
 	raw, plain := RawPath(a.URL), strings.ReplaceAll(a.URL.Path, " ", "")
-	t, err := a.readPath(v, plain)
+	decoded, err := a.readPath(v, plain)
 	if err != nil || raw == plain {
-		return t, err
+		return decoded, err
 	}
-	decoded := t
-	if t, err = a.readPath(v, raw); err != nil || t.Ext != decoded.Ext {
+	literal, err := a.readPath(v, raw)
+	if err != nil || literal.Ext != decoded.Ext {
+		decoded.doubt(errEscape)
 		return decoded, nil //nolint:nilerr // only an origin that decodes can serve this path
 	}
-	switch isLiteral, isDecoded := v.isPublished(t.Stream), v.isPublished(decoded.Stream); {
-	case isLiteral == isDecoded || hasNeedlessEscape(raw):
-		t.addAliases(append(decoded.Aliases, decoded.Stream)...)
-	case isDecoded:
+	isLiteral, isDecoded := v.isPublished(literal.Stream), v.isPublished(decoded.Stream)
+	if isDecoded && !isLiteral && !hasNeedlessEscape(raw) {
+		decoded.merge(literal)
 		return decoded, nil
 	}
-	return t, nil
+	literal.MayDecode = !isLiteral || isDecoded
+	literal.merge(decoded)
+	return literal, nil
 }
 
 func (a HTTP) readPath(v VHosts, file string) (Target, error) {
@@ -69,39 +72,72 @@ func (a HTTP) readPath(v VHosts, file string) (Target, error) {
 		return t, err
 	}
 	t.Ext = ext
-	v.AddHTTPAlias(&t)
-	return v.cutFolder(t), nil
+	t.addOwners(t.Written)
+	if ext != ".flv" && !strings.Contains(t.Written.App, "/") {
+		v.addFolder(&t, t.Written.App)
+	}
+	v.cutFolder(&t)
+	return t, nil
 }
 
 // cutFolder reads /folder/app/name as app/name, if the folder is a listed vhost or only that stream
 // is published.
-func (v VHosts) cutFolder(whole Target) Target {
-	folder, app, found := strings.Cut(whole.Stream.App, "/")
+func (v VHosts) cutFolder(t *Target) {
+	folder, app, found := strings.Cut(t.Stream.App, "/")
 	if !found {
-		return whole
+		return
 	}
-	t := whole
-	t.Stream.App = app
+	whole, inner := t.Written, t.Stream
+	inner.App = app
 	isVHost := v.Of(folder) == folder
 	if isVHost {
-		t.Stream.VHost, t.Aliases = folder, nil
-		t.AddAlias(folder, app+"/"+t.Upstream.Name)
+		inner.VHost = folder
 	}
+	file := lb.Stream{VHost: inner.VHost, App: app, Name: whole.Name}
+	isInner := !v.isPublished(t.Stream) && (isVHost || v.isPublished(inner))
 	switch {
-	case !isVHost && !v.isPublished(t.Stream):
-		return whole
-	case v.isPublished(whole.Stream):
-		if isVHost {
-			whole.addAliases(t.Stream)
-		}
-		return whole
-	case !isVHost:
-		t.addAliases(whole.Stream)
+	case isInner && isVHost:
+		t.Written, t.Forms, t.vhostInPath = file, nil, true
+	case isVHost:
+		t.addAlias(file)
 	}
-	if t.Ext == ".flv" { // an edge pulls it by RTMP, which has no such folder
-		if t.Upstream.App = app; isVHost || t.Stream.VHost == lb.DefaultVHost && v.Of(folder) == lb.DefaultVHost {
-			t.Upstream.VHost = v.upstreamOf(folder)
-		}
+	t.addFormsIn(file.VHost, file.App, file.Name)
+	t.addOwners(file)
+	if !isInner {
+		return
 	}
-	return t
+	t.Stream = inner
+	if t.Ext != ".flv" {
+		return
+	}
+	// An edge pulls FLV by RTMP, which has no such folder.
+	t.Upstream.App = app
+	if isVHost || (t.Stream.VHost == lb.DefaultVHost && v.Of(folder) == lb.DefaultVHost) {
+		t.Upstream.VHost = v.upstreamOf(folder)
+	}
 }
+
+// addOwners adds the streams that a file may belong to. Origins keep a stream's files in a folder
+// with its name, or append numbers to its name.
+func (t *Target) addOwners(file lb.Stream) {
+	app, name := file.App, file.Name
+	for folder := app; strings.Contains(folder, "/") && t.Unclear == nil; folder = path.Dir(folder) {
+		t.addFormsIn(file.VHost, path.Dir(folder), path.Base(folder))
+	}
+	numbers := segmentNumber
+	switch t.Ext {
+	case ".m3u8", ".mpd":
+		numbers = nil
+	case ".flv":
+		numbers = recordingTime
+	}
+	for numbers != nil && numbers.MatchString(name) && t.Unclear == nil {
+		name = numbers.ReplaceAllString(name, "")
+		t.addFormsIn(file.VHost, app, name)
+	}
+}
+
+var (
+	segmentNumber = regexp.MustCompile(`[-_.](\d+|init)(\.[[:alpha:]]\w*)*$`) // also before an unknown extension
+	recordingTime = regexp.MustCompile(`[-_.]\d{10,}$`)
+)

@@ -1,5 +1,9 @@
 // Package identify finds the stream and the client of a request. All protocols and host names give
 // the same key for one stream: the one that SRS reads.
+//
+// Origins parse requests in different ways. So this package also defines the plain forms of a
+// request, which all origins split alike (plain.go), and lists the names that origins derive from
+// a plain one (forms.go). Any other request may mean any stream. See [proxy.Spelling].
 package identify
 
 import (
@@ -19,7 +23,8 @@ const (
 	defaultName   = "livestream"
 )
 
-// Address is what a client sends to name a stream: [RTMP], [HTTP], [WHIP], [StreamURL] or [Parts].
+// Address is what a client sends to name a stream: [RTMP], [HTTP], [WHIP], [StreamURL], [SRT]
+// or [Parts].
 type Address interface {
 	read(v VHosts) (Target, error)
 }
@@ -29,9 +34,20 @@ type Address interface {
 // As in SRS, the name follows the last slash, percent escapes are literal, and an extension such as
 // .flv does not count. The vhost comes from ?vhost=, ?domain= or the host. [Resolve] handles the
 // forms that only the placements can decide.
-func (v VHosts) Identify(a Address) (Target, error) { return a.read(v) }
+func (v VHosts) Identify(a Address) (Target, error) {
+	t, err := a.read(v)
+	if err != nil {
+		return t, err
+	}
+	if _, isFile := a.(HTTP); !isFile {
+		t.doubt(checkFolders(t.Written.App))
+		v.addVHostOfFolder(&t)
+	}
+	v.addVHosts(&t)
+	return t, nil
+}
 
-// Parts is an address that its protocol has already split, such as an SRT stream ID.
+// Parts is an address that its protocol has already split.
 type Parts struct {
 	Host  string // may be empty or have a port
 	Path  string // [app/]name
@@ -53,10 +69,9 @@ func (p Parts) read(v VHosts) (Target, error) {
 	app, vhost := cmp.Or(app, defaultApp), cmp.Or(queryVHost(p.Query), t.Host)
 	t.Stream = lb.Stream{VHost: v.Of(vhost), App: app, Name: TrimMediaExt(name)}
 	t.Upstream = lb.Stream{VHost: v.upstreamOf(vhost), App: app, Name: name}
-	t.AddAlias(t.Stream.VHost, app+"/"+name) // other origins keep the extension
-	if hasNeedlessEscape(p.Path) {
-		t.AddAlias(t.Stream.VHost, Unescape(app+"/"+name))
-	}
+	t.Written = lb.Stream{VHost: t.Stream.VHost, App: app, Name: name}
+	t.doubt(cmp.Or(checkPath(p.Path), checkHost(p.Host), checkQuery(p.Query)))
+	t.addForms(app, name)
 	return t, nil
 }
 
@@ -79,38 +94,6 @@ func tooLong(limit int) error {
 	return fmt.Errorf("%w: longer than %d bytes", proxy.ErrStreamName, limit)
 }
 
-// RTMP is the tcUrl and app of connect, and the name of publish or play. App is used only if TcURL
-// has none. Parameters may follow the app or the name. Without a name, TcURL is the whole URL.
-type RTMP struct{ TcURL, App, Name string }
-
-func (a RTMP) read(v VHosts) (Target, error) {
-	if len(a.TcURL)+len(a.App)+len(a.Name) > maxIdentify {
-		return Target{}, tooLong(maxIdentify)
-	}
-	host, rest := splitTcURL(a.TcURL)
-	if strings.Trim(rest, "/") == "" {
-		rest = a.App
-	}
-	app, appQuery := splitQuery(strings.ReplaceAll(rest, dottedVHost, "?vhost="))
-	appQuery = strings.TrimRight(appQuery, "/")
-	name, nameQuery := splitQuery(a.Name)
-	if parent, _, _ := splitStream(app); parent == "" && strings.Trim(name, "/ ") == "" {
-		var found bool
-		if appQuery, name, found = cutLast(appQuery, "/"); !found { // rtmp://host/app?k=v/name
-			return Target{}, fmt.Errorf("%w: no name after the app", proxy.ErrStreamName)
-		}
-		var own string
-		name, own = splitQuery(name)
-		nameQuery = joinQuery(nameQuery, own)
-	}
-	t, err := Parts{host, app + "/" + name, joinQuery(nameQuery, appQuery)}.read(v)
-	if err == nil {
-		v.addSRSAlias(&t, readRTMPAsSRS(a.TcURL, a.Name))
-		t.addAppAlias(a.App, a.Name)
-	}
-	return t, err
-}
-
 // WHIP is the Host header and the query of a WHIP or WHEP request to one of SRS's paths.
 type WHIP struct{ Host, Query string }
 
@@ -120,30 +103,27 @@ func (a WHIP) read(v VHosts) (Target, error) {
 	name := cmp.Or(pairs["stream"], firstValue(a.Query, "stream"), defaultName)
 	t, err := Parts{a.Host, app + "/" + name, a.Query}.read(v)
 	if err == nil {
-		v.AddHTTPAlias(&t)
+		t.addForms(app, name)
 	}
 	return t, err
 }
 
-// StreamURL is the streamurl of SRS's JSON API, such as webrtc://host:1985/live/cam?token=x.
-type StreamURL string
+// SRT is the host, the path and the parameters of a stream ID.
+type SRT Parts
 
-func (a StreamURL) read(v VHosts) (Target, error) {
-	host, rest := splitTcURL(strings.ReplaceAll(string(a), dottedVHost, "?vhost="))
-	if host == "" {
-		return Target{}, fmt.Errorf("%w: want webrtc://host/app/name", proxy.ErrStreamName)
+func (a SRT) read(v VHosts) (Target, error) {
+	t, err := Parts(a).read(v)
+	if err != nil {
+		return t, err
 	}
-	streamPath, query := splitQuery(rest)
-	if before, last, found := cutLast(query, "/"); found && !strings.Contains(strings.Trim(streamPath, "/"), "/") {
-		name, own := splitQuery(last) // webrtc://host/app?k=v/name
-		streamPath, query = streamPath+"/"+name, joinQuery(own, before)
+	t.addForms(splitAfterFirst(a.Path))
+	if before, _ := splitQuery(a.Path); before != a.Path { // the key is public, and a token may follow a #
+		public, err := Parts{a.Host, before, a.Query}.read(v)
+		t.Stream = public.Stream
+		return t, err
 	}
-	t, err := Parts{host, streamPath, query}.read(v)
-	if err == nil {
-		tcURL, name, _ := cutLast(string(a), "/")
-		v.addSRSAlias(&t, srsURL{}.read(tcURL, name))
-	}
-	return t, err
+	t.vhostInDoubt = t.Stream.VHost != a.Host // SRS takes only h=, and with its port
+	return t, nil
 }
 
 // TrimMediaExt removes an extension such as .flv from a name.

@@ -11,10 +11,15 @@ import (
 	"srsx/proxy"
 )
 
-const instanceApp = "_definst_" // Flash Media Server's default application instance
+const (
+	instanceApp = "_definst_"   // Flash Media Server's default application instance
+	dottedVHost = "...vhost..." // for encoders that allow no question mark in an app
+)
 
 // Target is a client's request in canonical form.
 type Target struct {
+	proxy.Spelling
+
 	// Stream is the key for placements, sessions and hooks.
 	Stream lb.Stream
 	// Upstream is what an edge asks upstream for. Its vhost may be one that only the origin knows,
@@ -27,8 +32,17 @@ type Target struct {
 	Query string
 	// Ext is the media extension of an HTTP path, such as ".flv", in lower case. It may be empty.
 	Ext string
-	// Aliases are other streams that an origin may read the request as. They are rare.
-	Aliases []lb.Stream
+	// MayDecode means that an HTTP path has escapes, and the placements do not show whether they
+	// are part of the name.
+	MayDecode bool
+
+	vhostInDoubt bool // for a reason of its protocol; see addVHosts
+	vhostInPath  bool // the first folder of an HTTP path names it
+}
+
+// Request returns a request for the target. The caller adds the protocol and the client.
+func (t Target) Request() proxy.Request {
+	return proxy.Request{Spelling: t.Spelling, Stream: t.Stream, Host: t.Host, Query: t.Query}
 }
 
 // splitStream splits a path at its last slash. Like SRS, it drops empty parts, _definst_
@@ -48,6 +62,15 @@ func splitStream(text string) (app, name string, err error) {
 	}
 	last := len(parts) - 1
 	return strings.Join(parts[:last], "/"), parts[last], nil
+}
+
+// splitAfterFirst splits a path at its first slash. app is the default one if there is none.
+func splitAfterFirst(path string) (app, rest string) {
+	app, rest, found := strings.Cut(strings.TrimLeft(path, "/ "), "/")
+	if !found {
+		return defaultApp, app
+	}
+	return app, rest
 }
 
 // splitTcURL splits rtmp://user@host:port/rest. Text without a scheme is all rest.
@@ -75,47 +98,15 @@ func splitQuery(text string) (before, query string) {
 	return text, ""
 }
 
-func joinQuery(a, b string) string {
-	if a == "" || b == "" {
-		return a + b
-	}
-	return a + "&" + b
-}
-
-// queryVHost returns the first vhost parameter, or else the first domain parameter. A question mark
-// also separates parameters, because joined URLs have two.
-func queryVHost(query string) string {
-	domain := ""
-	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == '?' || r == '#' }) {
-		key, value, _ := strings.Cut(pair, "=")
-		if plain, err := url.QueryUnescape(value); err == nil {
-			value = plain
-		}
-		value = strings.TrimRight(value, "/")
-		if key == "vhost" && value != "" {
-			return value
-		}
-		if key == "domain" && domain == "" {
-			domain = value
-		}
-	}
-	return domain
-}
-
-// firstValue returns a parameter as it is written.
-func firstValue(query, key string) string {
-	for pair := range strings.SplitSeq(query, "&") {
-		if value, ok := strings.CutPrefix(pair, key+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
-
 // Unescape decodes the valid percent escapes and keeps any other percent sign.
 func Unescape(text string) string {
 	plain, _ := url.PathUnescape(EscapeBarePercent(text)) // all its escapes are valid
 	return plain
+}
+
+// Decoded returns a stream as an origin that decodes escapes names it.
+func Decoded(s lb.Stream) lb.Stream {
+	return lb.Stream{VHost: s.VHost, App: Unescape(s.App), Name: Unescape(s.Name)}
 }
 
 // hasNeedlessEscape reports whether a letter, a digit or the like is escaped. No ordinary client

@@ -17,23 +17,40 @@ func isPublished(placements Placements, s lb.Stream) bool {
 	return placed && placement.Publishing
 }
 
-// PossibleAliases are the streams that some origins serve for an ordinary request. SRS drops any
-// extension of a name, and appends to the name what follows a slash in the parameters. Other
-// origins, and earlier releases of srsx, decode escapes.
-func PossibleAliases(r proxy.Request) []lb.Stream {
-	t := Target{Stream: r.Stream}
-	_, last, hasSlash := cutLast(r.Query, "/")
-	last, _ = splitQuery(last)
-	for _, s := range append([]lb.Stream{r.Stream}, r.Aliases...) {
-		t.AddAlias(s.VHost, Unescape(s.App+"/"+s.Name))
-		if name := stem(s.Name); name != "" {
-			t.AddAlias(s.VHost, s.App+"/"+name)
-		}
-		if hasSlash {
-			t.AddAlias(s.VHost, s.App+"/"+s.Name+"/"+stem(last))
+// OtherNames returns the other keys that the stream of a request may have, the most likely first.
+// SRS drops any extension of a name, and appends to the name what follows a slash in the
+// parameters. Other origins, and earlier releases of srsx, keep extensions and decode escapes.
+//
+// These only find the stream's origin. What a client needs permission for is in [proxy.Spelling].
+func OtherNames(r proxy.Request) (names []lb.Stream) {
+	add := func(vhost, path string) {
+		s, ok := streamAt(vhost, path)
+		for _, name := range []lb.Stream{s, {VHost: vhost, App: s.App, Name: TrimMediaExt(s.Name)}} {
+			if ok && name != r.Stream && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
 		}
 	}
-	return slices.DeleteFunc(t.Aliases, func(s lb.Stream) bool { return slices.Contains(r.Aliases, s) })
+	written := r.AsWritten()
+	_, last, hasSlash := cutLast(r.Query, "/")
+	last, _ = splitQuery(last)
+	if written == r.Stream && len(r.Aliases) == 0 && !hasSlash && isSimple(written) {
+		return nil
+	}
+	all := slices.Concat([]lb.Stream{written}, r.Aliases, []lb.Stream{r.Stream})
+	for _, s := range all {
+		add(s.VHost, s.App+"/"+s.Name)
+	}
+	for _, s := range all {
+		add(s.VHost, Unescape(s.App+"/"+s.Name))
+		if name := stem(s.Name); name != "" {
+			add(s.VHost, s.App+"/"+name)
+		}
+		if hasSlash {
+			add(s.VHost, s.App+"/"+s.Name+"/"+stem(last))
+		}
+	}
+	return names
 }
 
 func stem(name string) string {
@@ -41,55 +58,33 @@ func stem(name string) string {
 	return name
 }
 
-// Resolve completes a request whose own stream is not published. Each of its [PossibleAliases] that
-// is placed becomes an alias. A player goes to the first alias that is published. Any client goes
-// to a placement that awaits its publisher under the key of an earlier release.
-//
-// Aliases that are not placed are left out, or a hook that allows exactly john.doe would have to
-// allow john too.
+// Resolve chooses the key of a request whose own stream is not published. A player goes to the first
+// of its [OtherNames] that is published. Any client goes to a placement that awaits its publisher
+// under the key of an earlier release.
 func Resolve(r proxy.Request, placements Placements) proxy.Request {
-	r.Implied = implied(r, placements)
-	possible := PossibleAliases(r)
-	if len(possible)+len(r.Aliases) == 0 || isPublished(placements, r.Stream) {
+	others := OtherNames(r)
+	if len(others) == 0 || isPublished(placements, r.Stream) {
 		return r
 	}
-	possible = slices.DeleteFunc(possible, func(s lb.Stream) bool {
-		_, _, placed := placements.Lookup(s)
-		return !placed
-	})
-	r.Aliases = slices.Concat(r.Aliases, possible)
 	_, _, ownPlaced := placements.Lookup(r.Stream)
-	at := slices.IndexFunc(r.Aliases, func(s lb.Stream) bool {
+	at := slices.IndexFunc(others, func(s lb.Stream) bool {
 		placement, _, placed := placements.Lookup(s)
 		if placed && placement.Publishing {
 			return !r.Publish
 		}
-		return placed && !ownPlaced && plainKey(s) == plainKey(r.Stream)
+		return placed && !ownPlaced && Canonical(s) == Canonical(r.Stream)
 	})
 	if at >= 0 {
-		r.Stream, r.Aliases[at] = r.Aliases[at], r.Stream
+		r.Written = r.AsWritten()
+		r.Stream = others[at]
 	}
 	return r
 }
 
-// implied returns the readings that only drop an extension or decode a name. SRS's hooks get the name
-// as written. A player still needs permission for a reading that is published, or cam.flv would get
-// past a hook that guards cam.
-func implied(r proxy.Request, placements Placements) (streams []lb.Stream) {
-	all := append([]lb.Stream{r.Stream}, r.Aliases...)
-	for _, s := range all {
-		isWrittenForm := func(written lb.Stream) bool {
-			path := written.App + "/" + written.Name
-			return len(path) > len(s.App+"/"+s.Name) && plainKey(written) == plainKey(s) && !hasNeedlessEscape(path)
-		}
-		if slices.ContainsFunc(all, isWrittenForm) && (r.Publish || !isPublished(placements, s)) {
-			streams = append(streams, s)
-		}
-	}
-	return streams
-}
-
-// plainKey is equal for the keys that releases give to one address.
-func plainKey(s lb.Stream) lb.Stream {
-	return lb.Stream{VHost: s.VHost, App: Unescape(s.App), Name: TrimMediaExt(Unescape(s.Name))}
+// Canonical returns the name that rules and signatures use: without escapes and media extension. It
+// is equal for the keys that releases give to one address.
+func Canonical(s lb.Stream) lb.Stream {
+	s = Decoded(s)
+	s.Name = TrimMediaExt(s.Name)
+	return s
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"srsx/lb"
-	"srsx/proxy"
 	"srsx/proxy/identify"
 )
 
@@ -48,7 +47,7 @@ func TestTableOfNames(t *testing.T) {
 		at              identify.Address
 		live            published
 		publish         bool
-		want, aliases   string
+		want            string
 		query, upstream string // checked if set
 	}{
 		"RTMP plain":                   {at: rtmp("rtmp://h/live", "live", "s"), want: "|live|s"},
@@ -73,10 +72,10 @@ func TestTableOfNames(t *testing.T) {
 		"RTMP flash prefix stays":      {at: rtmp("rtmp://h/live", "", "mp4:s"), want: "|live|mp4:s"},
 		"RTMP spaces go as in SRS":     {at: rtmp("rtmp://h/live", "", " my stream"), want: "|live|mystream"},
 		"RTMP fragment is a parameter": {at: rtmp("rtmp://h/live", "", "s#k=v"), want: "|live|s", query: "k=v"},
-		"RTMP case and dot of host":    {at: rtmp("rtmp://OWN.example.com./live", "live", "s"), want: own + "|live|s", aliases: "|live|s"},
-		"RTMP configured spelling":     {at: rtmp("rtmp://other.example.com/live", "live", "s"), want: "Other.Example.com|live|s", aliases: "|live|s"},
-		"RTMP vhost before domain":     {at: rtmp("rtmp://h/live?vhost="+own, "", "s?domain=x"), want: own + "|live|s", aliases: "|live|s"},
-		"RTMP dotted vhost and query":  {at: rtmp("rtmp://h/live...vhost..."+own+"?k=v", "", "s"), want: own + "|live|s", aliases: "|live|s"},
+		"RTMP case and dot of host":    {at: rtmp("rtmp://OWN.example.com./live", "live", "s"), want: own + "|live|s"},
+		"RTMP configured spelling":     {at: rtmp("rtmp://other.example.com/live", "live", "s"), want: "Other.Example.com|live|s"},
+		"RTMP vhost before domain":     {at: rtmp("rtmp://h/live?vhost="+own, "", "s?domain=x"), want: own + "|live|s"},
+		"RTMP dotted vhost and query":  {at: rtmp("rtmp://h/live...vhost..."+own+"?k=v", "", "s"), want: own + "|live|s"},
 		"RTMP app only from property":  {at: rtmp("rtmp://h:1935", "shop?k=v", "s"), want: "|shop|s", query: "k=v"},
 		"RTMP no tcUrl":                {at: rtmp("", "shop", "s"), want: "|shop|s"},
 		"RTMP empty key":               {at: rtmp("rtmp://h/live/s", "live/s", ""), want: "|live|s"},
@@ -85,27 +84,27 @@ func TestTableOfNames(t *testing.T) {
 		"RTMP empty key, both":         {at: rtmp("rtmp://h/live/s?k=v/", "", ""), want: "|live|s", query: "k=v"},
 		"RTMP key is a query":          {at: rtmp("rtmp://h/live/s", "", "?k=v"), want: "|live|s", query: "k=v"},
 		"RTMP escapes":                 {at: rtmp("rtmp://h/live", "live", "caf%C3%A9"), want: "|live|caf%C3%A9"},
-		"RTMP placed decoded":          {at: rtmp("rtmp://h/live", "", "caf%C3%A9"), live: "|live|café", want: "|live|café", aliases: "|live|caf%C3%A9"},
-		"RTMP escaped letter":          {at: rtmp("rtmp://h/live", "", "%63am"), want: "|live|%63am", aliases: "|live|cam"},
-		"RTMP extension":               {at: rtmp("rtmp://h/live", "", "s.flv"), want: "|live|s", aliases: "|live|s.flv", upstream: "h|live|s.flv"},
-		"RTMP placed with extension":   {at: rtmp("rtmp://h/live", "", "s.flv"), live: "|live|s.flv", want: "|live|s.flv", aliases: "|live|s"},
-		"RTMP awaited with extension":  {at: rtmp("rtmp://h/live", "", "s.flv"), live: "|live|s.flv?", publish: true, want: "|live|s.flv", aliases: "|live|s"},
-		"RTMP dot, stem is awaited":    {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s?", want: "|live|s.x", aliases: "|live|s"},
+		"RTMP placed decoded":          {at: rtmp("rtmp://h/live", "", "caf%C3%A9"), live: "|live|café", want: "|live|café"},
+		"RTMP escaped letter":          {at: rtmp("rtmp://h/live", "", "%63am"), want: "|live|%63am"},
+		"RTMP extension":               {at: rtmp("rtmp://h/live", "", "s.flv"), want: "|live|s", upstream: "h|live|s.flv"},
+		"RTMP placed with extension":   {at: rtmp("rtmp://h/live", "", "s.flv"), live: "|live|s.flv", want: "|live|s.flv"},
+		"RTMP awaited with extension":  {at: rtmp("rtmp://h/live", "", "s.flv"), live: "|live|s.flv?", publish: true, want: "|live|s.flv"},
+		"RTMP dot, stem is awaited":    {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s?", want: "|live|s.x"},
 		"RTMP dot":                     {at: rtmp("rtmp://h/live", "", "s.x"), want: "|live|s.x"},
-		"RTMP dot, stem is live":       {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s", want: "|live|s", aliases: "|live|s.x"},
+		"RTMP dot, stem is live":       {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s", want: "|live|s"},
 		"RTMP dot, both are live":      {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s |live|s.x", want: "|live|s.x"},
-		"RTMP dot, publisher":          {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s", publish: true, want: "|live|s.x", aliases: "|live|s"},
-		"RTMP name in a value":         {at: rtmp("rtmp://h/live", "", "room?x=/s"), live: "|live/room|s", want: "|live/room|s", aliases: "|live|room"},
-		"RTMP name in tcUrl wins":      {at: rtmp("rtmp://h/live?x=/other", "", "s"), want: "|live|s", aliases: "|live|other"},
+		"RTMP dot, publisher":          {at: rtmp("rtmp://h/live", "", "s.x"), live: "|live|s", publish: true, want: "|live|s.x"},
+		"RTMP name in a value":         {at: rtmp("rtmp://h/live", "", "room?x=/s"), live: "|live/room|s", want: "|live/room|s"},
+		"RTMP name in tcUrl wins":      {at: rtmp("rtmp://h/live?x=/other", "", "s"), want: "|live|s"},
 		"RTMP vhost of the origin":     {at: rtmp("rtmp://192.0.2.1/live?vhost=x", "", "s"), want: "|live|s", upstream: "x|live|s"},
 		"RTMP address is no vhost":     {at: rtmp("rtmp://192.0.2.1/live", "", "s"), want: "|live|s", upstream: "|live|s"},
 
 		"WHIP defaults":                   {at: whip(""), want: "|live|livestream"},
-		"WHIP extension":                  {at: whip("app=live&stream=dam.flv"), want: "|live|dam", aliases: "|live|dam.flv"},
+		"WHIP extension":                  {at: whip("app=live&stream=dam.flv"), want: "|live|dam"},
 		"WHIP marks":                      {at: whip("app=live/room&stream=a+b:c@d'%C3%A9"), want: "|live/room|a+b:c@d'%C3%A9"},
 		"WHIP last counts":                {at: whip("stream=a&stream=b&vhost=" + own), want: own + "|live|b"},
 		"JSON API":                        {at: identify.StreamURL("webrtc://h:1985/live/100%?k=v"), want: "|live|100%", query: "k=v"},
-		"JSON API extension":              {at: identify.StreamURL("webrtc://" + own + "/a/s.flv"), want: own + "|a|s", aliases: own + "|a|s.flv"},
+		"JSON API extension":              {at: identify.StreamURL("webrtc://" + own + "/a/s.flv"), want: own + "|a|s"},
 		"JSON API name behind parameters": {at: identify.StreamURL("webrtc://h/a?k=v/s"), want: "|a|s", query: "k=v"},
 
 		"SRT name alone":    {at: srt("", "s"), want: "|live|s", upstream: "|live|s"},
@@ -119,8 +118,8 @@ func TestTableOfNames(t *testing.T) {
 		"HTTP dots":                 {at: get("h", "/live/cam.1.FLV"), want: "|live|cam.1"},
 		"HTTP other extension":      {at: get("h", "/live/cam.1"), want: "|live|cam.1"},
 		"HTTP deep":                 {at: get("h", "/a/b/c/s.aac"), want: "|a/b/c|s"},
-		"HTTP escaped slash":        {at: get("h", "/a%2Fb/s.flv"), want: "|a%2Fb|s", aliases: "|a/b|s"},
-		"HTTP escapes":              {at: get("h", "/live/caf%C3%A9.flv"), want: "|live|caf%C3%A9", aliases: "|live|café"},
+		"HTTP escaped slash":        {at: get("h", "/a%2Fb/s.flv"), want: "|a%2Fb|s"},
+		"HTTP escapes":              {at: get("h", "/live/caf%C3%A9.flv"), want: "|live|caf%C3%A9"},
 		"HTTP literal is live":      {at: get("h", "/live/caf%C3%A9.flv"), live: "|live|caf%C3%A9", want: "|live|caf%C3%A9"},
 		"HTTP decoded is live":      {at: get("h", "/live/caf%C3%A9.flv"), live: "|live|café", want: "|live|café", upstream: "h|live|café"},
 		"HTTP GBK":                  {at: get("h", "/live/%D6%D0.flv"), live: "|live|\xd6\xd0", want: "|live|\xd6\xd0"},
@@ -128,7 +127,7 @@ func TestTableOfNames(t *testing.T) {
 		"HTTP vhost folder":         {at: get("h", "/"+own+"/live/s.m3u8"), want: own + "|live|s"},
 		"HTTP vhost folder, FLV":    {at: get("h", "/"+own+"/live/s.flv"), want: own + "|live|s", upstream: own + "|live|s"},
 		"HTTP default vhost folder": {at: get("h", "/__defaultVhost__/live/s.m3u8"), want: "|live|s"},
-		"HTTP other folder":         {at: get("h", "/x/live/s.ts"), live: "|live|s", want: "|live|s", aliases: "|x/live|s", upstream: "h|x/live|s"},
+		"HTTP other folder":         {at: get("h", "/x/live/s.ts"), live: "|live|s", want: "|live|s", upstream: "h|x/live|s"},
 		"HTTP nested app is live":   {at: get("h", "/x/live/s.ts"), live: "|live|s |x/live|s", want: "|x/live|s"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -136,9 +135,10 @@ func TestTableOfNames(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := identify.Resolve(proxy.Request{Stream: got.Stream, Aliases: got.Aliases, Query: got.Query, Publish: tc.publish}, tc.live)
-			if show(r.Stream) != tc.want || show(r.Aliases...) != tc.aliases {
-				t.Errorf("stream %q, aliases %q; want %q, %q", show(r.Stream), show(r.Aliases...), tc.want, tc.aliases)
+			r := got.Request()
+			r.Publish = tc.publish
+			if r = identify.Resolve(r, tc.live); show(r.Stream) != tc.want {
+				t.Errorf("stream %q; want %q", show(r.Stream), tc.want)
 			}
 			if tc.query != "" && got.Query != tc.query || tc.upstream != "" && show(got.Upstream) != tc.upstream {
 				t.Errorf("query %q, upstream %q; want %q, %q", got.Query, show(got.Upstream), tc.query, tc.upstream)
@@ -158,26 +158,5 @@ func TestPullQueryNamesNoOtherVHost(t *testing.T) {
 	const query, want = "k=v&vhost=a&vhost=b&x=y,vhost,b&z?domain=b&myvhost=b", "k=v&vhost=a&myvhost=b"
 	if got := identify.PullQuery(query, "a"); got != want {
 		t.Errorf("PullQuery = %q; want %q", got, want)
-	}
-}
-
-func TestHooksGetTheNameAsWritten(t *testing.T) {
-	for _, tc := range []struct {
-		at      identify.Address
-		live    published
-		publish bool
-		implied string
-	}{
-		{at: whip("stream=s.flv"), publish: true, implied: "|live|s"},
-		{at: whip("stream=s.flv"), implied: "|live|s"},
-		{at: whip("stream=s.flv"), live: "|live|s"},
-		{at: get("h", "/live/caf%C3%A9.flv"), implied: "|live|café"},
-		{at: get("h", "/live/%63am.flv")},
-	} {
-		got, err := vhosts(t).Identify(tc.at)
-		r := identify.Resolve(proxy.Request{Stream: got.Stream, Aliases: got.Aliases, Publish: tc.publish}, tc.live)
-		if err != nil || show(r.Implied...) != tc.implied {
-			t.Errorf("%+v: hooks skip %q, %v; want %q", tc, show(r.Implied...), err, tc.implied)
-		}
 	}
 }

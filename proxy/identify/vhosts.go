@@ -3,6 +3,7 @@ package identify
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ func (v VHosts) Of(host string) string {
 	return lb.DefaultVHost
 }
 
-// With returns a copy that asks placements which reading of an [HTTP] path is published.
+// With returns a copy that asks placements which reading of an address is published.
 func (v VHosts) With(placements Placements) VHosts {
 	v.placements = placements
 	return v
@@ -75,11 +76,5 @@ func isHostName(text string) bool {
 		strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_") == ""
 }
 
-// PullQuery returns a viewer's query for a pull that others share. It drops each parameter that
-// could select another vhost than the given one at SRS.
-func PullQuery(query, vhost string) string {
-	return strings.Join(slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
-		fields := strings.FieldsFunc(pair, func(r rune) bool { return strings.ContainsRune("=,;?#", r) })
-		return pair != "vhost="+vhost && pair != "domain="+vhost && (slices.Contains(fields, "vhost") || slices.Contains(fields, "domain"))
-	}), "&")
-}
+// Listed returns the configured vhosts, without the default one.
+func (v VHosts) Listed() []string { return slices.Collect(maps.Values(v.byHost)) }

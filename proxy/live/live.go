@@ -37,10 +37,9 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 		w.RefuseAndLog(err)
 		return
 	}
-	request := proxy.Request{
-		Stream: target.Stream, Protocol: lb.HTTP, Kind: strings.TrimPrefix(target.Ext, "."), Client: r.Client,
-		Host: target.Host, Query: target.Query, Page: r.Referer(), Aliases: target.Aliases,
-	}
+	request := target.Request()
+	request.Protocol, request.Kind = lb.HTTP, strings.TrimPrefix(target.Ext, ".")
+	request.Client, request.Page = r.Client, r.Referer()
 	if s.Edges[target.Ext] != nil && !isRecording(r.Request) {
 		request.Shared, request.Host, request.Query = true, r.Host, r.URL.RawQuery
 	}

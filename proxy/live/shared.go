@@ -6,10 +6,8 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
 	"srsx/proxy/http1"
@@ -62,18 +60,14 @@ func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Ta
 	}
 	// FLV is pulled by RTMP, where no origin decodes the escapes that a browser has to use.
 	decoded := literal
-	decoded.Stream, decoded.Upstream = unescaped(target.Stream), unescaped(target.Upstream)
-	if target.Ext == ".flv" && slices.Contains(target.Aliases, decoded.Stream) {
-		if name := decoded.Upstream; unescaped(name) != name || strings.ContainsAny(name.App+name.Name, "?#") {
+	decoded.Stream, decoded.Upstream = identify.Decoded(target.Stream), identify.Decoded(target.Upstream)
+	if target.Ext == ".flv" && target.MayDecode && decoded.Stream != target.Stream {
+		if name := decoded.Upstream; identify.Decoded(name) != name || strings.ContainsAny(name.App+name.Name, "?#") {
 			return nil, proxy.ErrAmbiguous // upstream could read a third name
 		}
 		return s.Edges[target.Ext].WatchEither(ctx, literal, decoded)
 	}
 	return s.Edges[target.Ext].Watch(ctx, literal)
-}
-
-func unescaped(s lb.Stream) lb.Stream {
-	return lb.Stream{VHost: s.VHost, App: identify.Unescape(s.App), Name: identify.Unescape(s.Name)}
 }
 
 func contentType(ext string) string {

@@ -23,7 +23,9 @@ type leaveRecorder struct {
 	open   int
 }
 
-func (*leaveRecorder) Admit(context.Context, uint64, proxy.Request) error { return nil }
+func (*leaveRecorder) Decides(bool) bool { return false }
+
+func (*leaveRecorder) Admit(context.Context, uint64, proxy.Request) (bool, error) { return false, nil }
 
 func (f *leaveRecorder) Left(uint64, proxy.Request) { f.open, _ = f.router.Counts() }
 
@@ -44,12 +46,14 @@ type admission struct {
 	active atomic.Int32
 }
 
-func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) error {
+func (*admission) Decides(bool) bool { return true }
+
+func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) (bool, error) {
 	a.id = id
 	if a.err == nil {
 		a.active.Add(1)
 	}
-	return a.err
+	return a.err == nil, a.err
 }
 
 func (a *admission) Left(uint64, proxy.Request) { a.active.Add(-1) }
@@ -96,7 +100,9 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 // endings receives whether each client that leaves ends a stream.
 type endings chan bool
 
-func (endings) Admit(context.Context, uint64, proxy.Request) error { return nil }
+func (endings) Decides(bool) bool { return false }
+
+func (endings) Admit(context.Context, uint64, proxy.Request) (bool, error) { return false, nil }
 
 func (e endings) Left(_ uint64, r proxy.Request) { e <- !r.NeverPublished }
 

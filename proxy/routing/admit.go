@@ -3,10 +3,12 @@ package routing
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/access"
+	"srsx/proxy/identify"
 	"srsx/proxy/panics"
 	"srsx/proxy/ratelimit"
 )
@@ -19,71 +21,89 @@ type gate struct {
 	balancer             func() lb.Balancer
 }
 
-// admit checks a client. After success the caller must call leave.
-func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (err error) {
-	if err = g.sessions.Acquire(ctx, req.Client.Addr()); err != nil {
-		return err
+// permit is the result of an admission.
+type permit struct {
+	hooked        []lb.Stream // the hooks have admitted these, and hear of the end
+	authenticated bool        // by a key, a signature or a hook
+}
+
+// admit checks a client for all that its request may mean. After success the caller must call leave.
+func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
+	err = g.sessions.Acquire(ctx, req.Client.Addr())
+	if err != nil {
+		return p, err
 	}
 	defer panics.Unwind(func(error) { g.sessions.Release(req.Client.Addr()) })
-	if err = g.rules.Check(req); err == nil && g.needsAdmission(req) { //nolint:contextcheck // it waits a second at most
-		err = g.askHooks(ctx, id, req)
+	if g.guards(req.Publish) {
+		req = g.addStreamsInUse(req)
+	}
+	hasKey, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
+	if err == nil && g.admission != nil {
+		p, err = g.askHooks(ctx, id, req)
 	}
 	if err != nil {
 		g.sessions.Release(req.Client.Addr())
 	}
-	return err
+	p.authenticated = p.authenticated || hasKey
+	return p, err
 }
 
-func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (err error) {
-	done := proxy.Step(ctx, "hooks")
-	defer func() { done(err) }()
-	variants := variantsOf(req)
-	for i, variant := range variants {
-		if err = g.admission.Admit(ctx, id, variant); err != nil {
-			for _, admitted := range variants[:i] {
-				admitted.NeverPublished = g.isPublished(admitted.Stream)
-				g.admission.Left(id, admitted)
-			}
-			return err
-		}
-	}
-	return nil
-}
-
-func (g *gate) leave(id uint64, req proxy.Request) {
-	if g.needsAdmission(req) {
-		for _, variant := range variantsOf(req) {
-			g.admission.Left(id, variant)
-		}
-	}
+func (g *gate) leave(id uint64, req proxy.Request, p permit) {
+	g.notifyHooks(id, req, p.hooked)
 	g.sessions.Release(req.Client.Addr())
+}
+
+// guards reports whether rules or hooks check publishers, or else players.
+func (g *gate) guards(publish bool) bool {
+	return g.rules.HasRules(publish) || (g.admission != nil && g.admission.Decides(publish))
+}
+
+// addStreamsInUse adds what the placements say about a request whose own stream is not published.
+// A form that is placed is a real stream, so it becomes an alias.
+func (g *gate) addStreamsInUse(req proxy.Request) proxy.Request {
+	own := req.AsWritten()
+	own.Name = identify.TrimMediaExt(own.Name)
+	isReturning := req.Publish && g.isPublished(req.Stream)
+	if req.Kind == "pull" || isReturning || g.isPublished(own) {
+		return req
+	}
+	req.Aliases = slices.Clip(req.Aliases)
+	for _, form := range req.Forms {
+		if identify.Canonical(form) != identify.Canonical(own) && !g.isNew(form) {
+			req.Aliases = append(req.Aliases, form)
+		}
+	}
+	if !req.Admitted {
+		req.Forms = slices.Concat(req.Forms, g.publishedSiblings(own))
+	}
+	return req
+}
+
+// publishedSiblings returns streams that an origin may have shortened to the same name as s, such as
+// cam.1 and cam.x/y for cam. Rules find most of them by their patterns, but hooks have none.
+func (g *gate) publishedSiblings(s lb.Stream) (found []lb.Stream) {
+	const maxSiblings = 16 // of each kind
+	stem, _, _ := strings.Cut(s.Name, ".")
+	byName := lb.Stream{VHost: s.VHost, App: s.App, Name: stem + "."}
+	byApp := lb.Stream{VHost: s.VHost, App: s.App + "/" + stem + "."}
+	for _, prefix := range []string{byName.String(), strings.TrimSuffix(byApp.String(), "/")} {
+		page, _ := g.balancer().List(lb.ListQuery{Prefix: prefix, Count: maxSiblings})
+		for _, p := range page {
+			if p.Publishing {
+				found = append(found, p.Stream)
+			}
+		}
+	}
+	return found
 }
 
 // admitPlacement enforces the placement rates if the request may create a stream.
 func (g *gate) admitPlacement(ctx context.Context, req proxy.Request) error {
-	if g.isNew(req.Stream) || slices.ContainsFunc(req.Aliases, g.isNew) {
+	if g.isNew(req.Stream) {
 		return g.placements.Wait(ctx, req.Client.Addr())
 	}
 	return nil
 }
-
-// variantsOf returns the request and every other request that an origin may read it as.
-func variantsOf(r proxy.Request) []proxy.Request {
-	var all []proxy.Request
-	for _, stream := range append([]lb.Stream{r.Stream}, r.Aliases...) {
-		if !slices.Contains(r.Implied, stream) {
-			r.Stream = stream
-			all = append(all, r)
-		}
-	}
-	if r.MayPlay { // of the last alias, which is the stream that SRS reads
-		r.Publish = false
-		all = append(all, r)
-	}
-	return all
-}
-
-func (g *gate) needsAdmission(req proxy.Request) bool { return g.admission != nil && !req.Admitted }
 
 func (g *gate) isNew(s lb.Stream) bool {
 	_, _, placed := g.balancer().Lookup(s)

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/access"
 	"srsx/proxy/listen"
 	"srsx/proxy/ratelimit"
+	"srsx/proxy/sessions"
 )
 
 // Config configures a [Router]. Zero values mean the defaults.
@@ -29,7 +30,7 @@ type Config struct {
 	// before a time. It must have a timeout. nil: this peer is alone.
 	PublishedElsewhere func(ctx context.Context, stream lb.Stream, before time.Time) bool
 	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
-	EvictElsewhere func(ctx context.Context, stream lb.Stream) time.Duration
+	EvictElsewhere func(ctx context.Context, stream lb.Stream, credentials sessions.Credentials) time.Duration
 
 	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
 	PublisherGrace time.Duration

@@ -218,3 +218,5 @@ func mustDial(t *testing.T, s proxy.Session) {
 	}
 	_ = conn.Close()
 }
+
+func (*fakeBalancer) List(lb.ListQuery) (page []lb.Placement, total int) { return nil, 0 }

@@ -74,9 +74,11 @@ func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
 	})
 }
 
-func (f *fleet) Admit(_ context.Context, _ uint64, r proxy.Request) error {
+func (*fleet) Decides(bool) bool { return false }
+
+func (f *fleet) Admit(_ context.Context, _ uint64, r proxy.Request) (bool, error) {
 	f.hear(r, "publish")
-	return nil
+	return false, nil
 }
 
 func (f *fleet) Left(_ uint64, r proxy.Request) { f.hear(r, "unpublish") }

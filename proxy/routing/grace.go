@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	publisherPoll = 50 * time.Millisecond  // reads only local state
-	evictionPoll  = 200 * time.Millisecond // asks other peers; also lets the origin free the name
-	keyFrameWait  = 10 * time.Second       // x264's default interval at 25 frames a second
+	publisherPoll = 50 * time.Millisecond // reads only local state
+	keyFrameWait  = 10 * time.Second      // x264's default interval at 25 frames a second
 )
 
 // graces holds the leases of lost publishers, one for each stream. The stream then stays published,
@@ -24,12 +23,19 @@ type graces struct {
 	lookups singleflight.Group // of publishers at other peers, by stream
 
 	mu       sync.Mutex
-	byStream map[lb.Stream]*lb.Lease // guarded by mu
+	byStream map[lb.Stream]*grace // guarded by mu
+}
+
+type grace struct {
+	lease       lb.Lease
+	credentials sessions.Credentials // of the lost publisher
 }
 
 // StartGrace keeps the stream of a lost publisher published for the grace. Call it before the
 // publisher's lease is released.
-func (u *upstream) StartGrace(lease lb.Lease) {
+func (u *upstream) StartGrace(lease lb.Lease) { u.startGrace(lease, sessions.AnyCredentials) }
+
+func (u *upstream) startGrace(lease lb.Lease, credentials sessions.Credentials) {
 	balancer, stream := u.Balancer(), lease.Placement.Stream
 	if successor, handedOver := balancer.(interface{ StartGrace(lb.Lease) }); handedOver {
 		successor.StartGrace(lease)
@@ -41,44 +47,30 @@ func (u *upstream) StartGrace(lease lb.Lease) {
 	}
 	lease.Placement = p
 	balancer.Inherit(lease)
+	started := &grace{lease, credentials}
 	u.graces.mu.Lock()
 	earlier := u.graces.byStream[stream]
-	u.graces.byStream[stream] = &lease
+	u.graces.byStream[stream] = started
 	u.graces.mu.Unlock()
 	if earlier != nil {
-		u.Balancer().Release(*earlier)
+		u.Balancer().Release(earlier.lease)
 	}
-	time.AfterFunc(u.config.PublisherGrace, func() { u.endGrace(stream, &lease) })
+	time.AfterFunc(u.config.PublisherGrace, func() {
+		u.endGrace(stream, func(g *grace) bool { return g == started })
+	})
 }
 
-// endGrace releases the lease that is held for a stream. If only is not nil, it must be that one.
-func (u *upstream) endGrace(stream lb.Stream, only *lb.Lease) {
+// endGrace releases the lease that is held for a stream, if its grace is accepted.
+func (u *upstream) endGrace(stream lb.Stream, accept func(*grace) bool) {
 	u.graces.mu.Lock()
-	lease := u.graces.byStream[stream]
-	ends := lease != nil && (only == nil || only == lease)
+	current := u.graces.byStream[stream]
+	ends := current != nil && accept(current)
 	if ends {
 		delete(u.graces.byStream, stream)
 	}
 	u.graces.mu.Unlock()
 	if ends {
-		u.Balancer().Release(*lease)
-	}
-}
-
-// evictSilent makes way for an encoder that returns while its dead connection still holds the name.
-// It returns when the earlier publisher is gone, or has sent media: the origin then refuses the new one.
-func (r *Router) evictSilent(ctx context.Context, stream lb.Stream) {
-	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
-	defer cancel()
-	for previous := time.Duration(0); ctx.Err() == nil; sleep(ctx, evictionPoll) {
-		silence := r.EvictSilent(stream)
-		if silence == 0 && r.config.EvictElsewhere != nil {
-			silence = r.config.EvictElsewhere(ctx, stream)
-		}
-		if silence < previous+evictionPoll/2 && previous > 0 || silence == 0 {
-			return
-		}
-		previous = silence
+		u.Balancer().Release(current.lease)
 	}
 }
 

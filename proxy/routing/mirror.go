@@ -11,8 +11,9 @@ import (
 // Running is an open session as the hot restart protocol encodes it. Do not rename its fields.
 type Running struct {
 	sessions.Info
-	Placement lb.Placement // zero if the session holds none
-	Movable   bool         `json:",omitempty"` // see proxy.Request
+	Placement   lb.Placement         // zero if the session holds none
+	Movable     bool                 `json:",omitempty"` // see proxy.Request
+	Credentials sessions.Credentials `json:",omitempty"`
 }
 
 // Running returns the open sessions, including mirrors.
@@ -20,7 +21,7 @@ func (r *Router) Running() []Running {
 	all := r.All()
 	running := make([]Running, len(all))
 	for i, e := range all {
-		running[i].Info, running[i].Movable = e.Info(), e.Request.Movable
+		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Credentials: e.Credentials}
 		if lease, held := e.Lease(); held {
 			running[i].Placement = lease.Placement
 		}
@@ -44,7 +45,7 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{
-		route: route{Entry: sessions.Entry{ID: s.ID, Request: req, Started: s.Started, Cancel: cancel}, upstream: &r.upstream},
+		route: route{Entry: sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel}, upstream: &r.upstream},
 		ctx:   ctx, router: r, forward: forward,
 	}
 	m.Owner = m

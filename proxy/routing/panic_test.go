@@ -14,7 +14,9 @@ import (
 
 type panickingHooks struct{}
 
-func (panickingHooks) Admit(context.Context, uint64, proxy.Request) error { panic("test") }
+func (panickingHooks) Admit(context.Context, uint64, proxy.Request) (bool, error) { panic("test") }
+
+func (panickingHooks) Decides(bool) bool { return true }
 
 func (panickingHooks) Left(uint64, proxy.Request) {}
 

@@ -34,7 +34,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
 			health:  health{dial: config.Dial, byOrigin: make(map[healthKey]*originHealth)},
 			moves:   moveLog{pending: make(map[moveKey]moveCount)},
-			graces:  graces{byStream: make(map[lb.Stream]*lb.Lease)},
+			graces:  graces{byStream: make(map[lb.Stream]*grace)},
 		},
 	}
 	r.SetBalancer(balancer)
@@ -72,12 +72,16 @@ func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
 	defer cancel()
 	id, req := r.NewID(), identify.Resolve(req, r.Balancer())
-	if err := r.gate.admit(ctx, id, req); err != nil {
+	p, err := r.gate.admit(ctx, id, req)
+	if err != nil {
 		return r.refuse(id, req, err)
 	}
-	r.gate.leave(id, req)
+	r.gate.leave(id, req, p)
 	return nil
 }
+
+// Guards reports whether rules or hooks check publishers, or else players.
+func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }
 
 // Open implements [proxy.Opener]. Admission and placement share one place timeout.
 func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
@@ -87,7 +91,7 @@ func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, er
 	}
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
-		route: route{Entry: sessions.Entry{ID: r.NewID(), Request: req, Cancel: cancel}, upstream: &r.upstream},
+		route: route{Entry: sessions.Entry{ID: r.NewID(), Request: req, Credentials: credentialsOf(req), Cancel: cancel}, upstream: &r.upstream},
 		ctx:   ctx, router: r,
 	}
 	s.Owner = s
@@ -110,14 +114,15 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := r.gate.admit(ctx, s.ID, s.Request); err != nil {
+	var err error
+	s.permit, err = r.gate.admit(ctx, s.ID, s.Request)
+	if err != nil {
 		return err
 	}
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
-	err := r.place(ctx, s)
+	err = r.place(ctx, s)
 	if err == nil && s.contested && r.config.PublisherGrace > 0 {
-		r.evictSilent(ctx, s.Request.Stream)
-		r.endGrace(s.Request.Stream, nil)
+		r.makeWay(ctx, s)
 	}
 	if err == nil {
 		s.Started = time.Now()

@@ -25,6 +25,7 @@ type session struct {
 	route
 	ctx       context.Context //nolint:containedctx // returned by Context
 	router    *Router
+	permit    permit
 	contested bool // a publisher that found its stream published
 	end       sync.Once
 	counted   atomic.Bool // Count has been called
@@ -190,7 +191,7 @@ func (s *session) End(err error) {
 		s.Cancel(context.Canceled)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
 		if lease, held := s.Lease(); held && errors.Is(err, proxy.ErrPublisherLost) {
-			s.router.StartGrace(lease)
+			s.router.startGrace(lease, s.Credentials)
 		}
 		s.upstream.release(&s.Entry)
 		s.leaseMu.Unlock()

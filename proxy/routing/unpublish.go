@@ -37,5 +37,5 @@ func (r *Router) notifyEnd(s *session, cause error) {
 func (r *Router) leave(s *session, neverPublished bool) {
 	req := s.Request
 	req.NeverPublished = neverPublished
-	r.gate.leave(s.ID, req)
+	r.gate.leave(s.ID, req, s.permit)
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/lb"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -23,8 +22,7 @@ func (c *client) isAdmitted(s start, command wire.Command) bool {
 		return false
 	}
 	target, err := c.identify(command)
-	return err == nil && target.Stream == s.target.Stream &&
-		!slices.ContainsFunc(target.Aliases, func(alias lb.Stream) bool { return !slices.Contains(s.target.Aliases, alias) })
+	return err == nil && target.Stream == s.target.Stream && target.IsWithin(s.target.Spelling)
 }
 
 // restrictPrelude keeps the commands before publish or play from naming another stream. A

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"srsx/lb"
@@ -201,11 +202,28 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 		return nil, proxy.ErrAmbiguous
 	}
 	c.restrictPrelude(*s)
-	return c.config.Opener.Open(ctx, proxy.Request{
-		Stream: s.target.Stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: s.publish, Client: c.addr, Connected: c.acceptedAt, Shared: c.isShared(*s),
-		Host: s.target.Host, Query: s.target.Query, Page: c.connectObject().Text("pageUrl"), Aliases: s.target.Aliases, TcURL: c.tcURL,
-		Movable: !c.isShared(*s),
-	})
+	request := s.target.Request()
+	request.Protocol, request.Kind, request.Publish = lb.RTMP, "rtmp", s.publish
+	request.Client, request.Connected = c.addr, c.acceptedAt
+	request.Page, request.TcURL = c.connectObject().Text("pageUrl"), c.tcURL
+	request.Shared = c.isShared(*s)
+	request.Movable = !request.Shared
+	if s.publish {
+		request.Login = c.login()
+	}
+	return c.config.Opener.Open(ctx, request)
+}
+
+// login returns the user and password in the tcUrl, and the extra arguments of connect.
+func (c *client) login() string {
+	user, _, hasUser := strings.Cut(c.tcURL, "@")
+	if !hasUser {
+		user = ""
+	}
+	if len(c.connect.Args) == 0 {
+		return user
+	}
+	return fmt.Sprint(user, c.connect.Args)
 }
 
 // hops returns the hop mark that the client sent.

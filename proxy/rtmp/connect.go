@@ -1,6 +1,7 @@
 package rtmp
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -13,7 +14,8 @@ import (
 func (c *client) answerConnect(command wire.Command) error {
 	c.connect = command
 	object := c.connectObject()
-	c.app, c.tcURL = object.Text("app"), object.Text("tcUrl")
+	c.app = object.Text("app")
+	c.tcURL = cmp.Or(object.Text("tcUrl"), object.Text("tcurl")) // MediaMTX reads both
 	if c.app == "" && c.tcURL == "" {
 		return fmt.Errorf("%w: connect names no app", proxy.ErrStreamName)
 	}

@@ -57,5 +57,5 @@ func (r script) restore(c client, s start) (*client, start, error) {
 func (c *client) dropSetupState(s *start) {
 	c.conn, c.prelude, c.connect, c.redirects = nil, nil, wire.Command{}, 0
 	s.rawCommand = rawCommand{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
-	s.target = identify.Target{Stream: s.target.Stream, Upstream: s.target.Upstream, Aliases: s.target.Aliases}
+	s.target = identify.Target{Stream: s.target.Stream, Upstream: s.target.Upstream, Spelling: s.target.Spelling}
 }

@@ -2,8 +2,6 @@ package rtmp
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -23,8 +21,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 	player, play := s.player(session.Origin(), ask)
 	// A name that a viewer has escaped must not turn into another one upstream.
 	target, err := player.identify(play.command)
-	if err != nil || target.Upstream.App != ask.Upstream.App || target.Upstream.Name != ask.Upstream.Name ||
-		slices.ContainsFunc(target.Aliases, func(alias lb.Stream) bool { return plainPath(alias) != plainPath(target.Stream) }) {
+	if err != nil || target.Upstream.App != ask.Upstream.App || target.Upstream.Name != ask.Upstream.Name {
 		return nil, proxy.ErrAmbiguous
 	}
 	up, err := player.openUpstream(ctx, session, play)
@@ -39,11 +36,6 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 		return nil, err
 	}
 	return f, nil
-}
-
-// plainPath ignores the extension and the escapes, for which a viewer has been admitted too.
-func plainPath(s lb.Stream) string {
-	return identify.TrimMediaExt(identify.Unescape(s.App + "/" + s.Name))
 }
 
 // player returns a client without a connection, as if it had just sent play.
@@ -71,7 +63,7 @@ func (s *Source) player(origin lb.Origin, ask edge.Request) (*client, start) {
 	}
 	name := ask.Upstream.Name
 	if query := identify.PullQuery(ask.Query, ask.Upstream.VHost); query != "" {
-		name += "?" + strings.ReplaceAll(query, "/", "%2F") // SRS reads the name after the last slash
+		name += "?" + identify.WithoutSlashes(query)
 	}
 	create := wire.Command{Name: "createStream", Transaction: 2}
 	play := wire.Command{Name: "play", Transaction: 3, StreamID: 1, Args: []any{name}}

@@ -26,11 +26,12 @@ type Info struct {
 
 // Entry is an open session. Its exported fields must not change after [Table.Add].
 type Entry struct {
-	ID      uint64
-	Request proxy.Request
-	Started time.Time
-	Cancel  context.CancelCauseFunc // asks the session's owner to end it
-	Owner   Owner
+	ID          uint64
+	Request     proxy.Request
+	Credentials Credentials // of a publisher
+	Started     time.Time
+	Cancel      context.CancelCauseFunc // asks the session's owner to end it
+	Owner       Owner
 
 	in, out atomic.Int64
 

@@ -24,11 +24,23 @@ func (e *Entry) Silence(now time.Time) time.Duration {
 	return now.Sub(e.Started) - e.heardAt
 }
 
-// EvictSilent cancels the publishers of a stream that have stopped sending for [MaxSilence]. It
-// returns the longest silence, which is 0 only if no publisher has sent anything.
-func (t *Table) EvictSilent(stream lb.Stream) (longest time.Duration) {
+// Credentials is a digest of what a publisher shows the origin, such as its token. Peers exchange it.
+type Credentials string
+
+// AnyCredentials match all others. They stand for a publisher that this peer has authenticated, or
+// whose peer runs a release that keeps none.
+const AnyCredentials Credentials = ""
+
+// Match reports whether a publisher with c may replace one with other.
+func (c Credentials) Match(other Credentials) bool {
+	return c == other || c == AnyCredentials || other == AnyCredentials
+}
+
+// EvictSilent cancels the publishers of a stream that match a newcomer's credentials and have stopped
+// sending for [MaxSilence]. It returns their longest silence, which is 0 only if none has sent anything.
+func (t *Table) EvictSilent(stream lb.Stream, newcomer Credentials) (longest time.Duration) {
 	for _, e := range t.OfStream(stream) {
-		if !e.Request.Publish || e.in.Load() == 0 {
+		if !e.Request.Publish || e.in.Load() == 0 || !newcomer.Match(e.Credentials) {
 			continue
 		}
 		silence := e.Silence(time.Now())

@@ -44,7 +44,11 @@ func (d Defaults) completePath(id string) string {
 }
 
 func (d Defaults) complete(id string) string {
-	id = d.completePath(cmp.Or(id, d.StreamID, "#!::r=live/livestream,m=publish"))
+	id = cmp.Or(id, d.StreamID, "#!::r=live/livestream,m=publish")
+	if wire.HasAction(id) {
+		return id // it names its direction, and MediaMTX has no default app
+	}
+	id = d.completePath(id)
 	mode := d.Mode
 	if mode != "publish" && d.Guarded != nil && d.Guarded() {
 		mode = "request"

@@ -87,6 +87,9 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	// file mode and options such as tlpktdrop=0, so the origin serves those players too.
 	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) &&
 		!strings.ContainsAny(request.Stream.App+request.Stream.Name, "=,;&") // only a short ID can hold these
+	if h.Encrypted() { // only the origin can check the passphrase
+		request.Login = "passphrase from " + from.Remote.Addr().String()
+	}
 	request.Movable = !request.Shared && wire.IsPlain(p)
 	return &flow{
 		server: s, caller: caller{from.Remote, h.SocketID}, client: from,

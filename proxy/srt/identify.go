@@ -25,21 +25,17 @@ func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error)
 		return c, err
 	}
 	hops, query := cutHopMark(id.Query)
-	target, err := vhosts.Identify(identify.Parts{Host: id.Host, Path: id.Path, Query: query})
+	target, err := vhosts.Identify(identify.SRT{Host: id.Host, Path: id.Path, Query: query})
 	if err != nil {
 		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, err)
 	}
-	srs := readAsSRS(text)
-	if srs.Publish && !id.Publish || strings.ContainsRune(text, 0) { // libsrt stops at a zero byte
+	if (!id.Publish && hidesPublish(text)) || strings.ContainsRune(text, 0) { // libsrt stops at a zero byte
 		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
-	if !strings.Contains(srs.Path, "/") {
-		srs.Path = "live/" + srs.Path
-	}
-	target.AddAlias(vhosts.ForSRS(srs.Host), srs.Path)
-	c.request = proxy.Request{
-		Stream: target.Stream, Protocol: lb.SRT, Kind: "srt", Publish: id.Publish,
-		Host: target.Host, Query: target.Query, Aliases: target.Aliases, MayPlay: id.Publish && !srs.Publish,
+	c.request = target.Request()
+	c.request.Protocol, c.request.Kind, c.request.Publish = lb.SRT, "srt", id.Publish
+	if !hasPlainKeys(text) {
+		c.request.Unclear = identify.ErrParameters
 	}
 	c.pull = edge.Request{
 		Stream: target.Stream, Upstream: target.Upstream, Query: identify.PullQuery(target.Query, target.Upstream.VHost), Hops: hops,
@@ -47,25 +43,25 @@ func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error)
 	return c, nil
 }
 
-// readAsSRS returns the stream and direction that SRS finds in a stream id; zero if SRS
-// refuses it. A key without a value, or a value with an equals sign, shifts all that follows.
-func readAsSRS(text string) wire.StreamID {
-	if keys, ok := strings.CutPrefix(text, "#!::"); ok {
-		pairs := identify.SRSPairs(strings.ReplaceAll(keys, "?", ","))
-		text = "#!::h=" + pairs["h"] + ",r=" + pairs["r"] + ",m=" + cmp.Or(pairs["m"], "request")
-	}
-	id, _ := wire.ParseStreamID(text) // an error leaves zero
-	return id
+// hasPlainKeys reports whether every origin finds the same host, path and mode in a stream ID.
+func hasPlainKeys(text string) bool {
+	keys, isLong := strings.CutPrefix(text, wire.KeysMark)
+	return !isLong || identify.HasPlainKeys(keys, ',', "h", "r", "m")
 }
 
-// playsOnly reports whether both we and SRS read text as playing the stream. A viewer could
+// hidesPublish reports whether SRS finds m=publish. A key without a value, or a value with an equals
+// sign, shifts all that follows.
+func hidesPublish(text string) bool {
+	keys, isLong := strings.CutPrefix(text, wire.KeysMark)
+	return isLong && strings.EqualFold(identify.SRSPairs(strings.ReplaceAll(keys, "?", ","))["m"], "publish")
+}
+
+// playsOnly reports whether every origin reads text as playing the stream. A viewer could
 // otherwise inject stream ID keys through its stream name or parameters.
 func playsOnly(text string, stream lb.Stream) bool {
-	plays := func(id wire.StreamID) bool {
-		return !id.Publish && id.Path == stream.App+"/"+stream.Name && cmp.Or(id.Host, lb.DefaultVHost) == stream.VHost
-	}
 	id, err := wire.ParseStreamID(text)
-	return err == nil && plays(id) && plays(readAsSRS(text))
+	isStream := id.Path == stream.App+"/"+stream.Name && cmp.Or(id.Host, lb.DefaultVHost) == stream.VHost
+	return err == nil && !id.Publish && isStream && hasPlainKeys(text)
 }
 
 // hopKey carries the hop mark in a stream ID. Peers are joined by "+", since a comma ends a value.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode"
 
 	pion "github.com/pion/webrtc/v4"
 
@@ -70,11 +71,16 @@ func (o *offer) canShare() bool {
 	query := identify.SRSQuery(o.request.URL.RawQuery)
 	return !o.publish && query["encrypt"] != "false" && query["dtls"] != "false" &&
 		!bytes.Contains(o.sdp, []byte("a=setup:passive")) &&
-		!strings.ContainsAny(o.target.Upstream.App+o.target.Upstream.Name, srsSeparators)
+		o.fitsQuery()
 }
 
-// srsSeparators each end a key or a value in SRS's reading of a query.
-const srsSeparators = "=,;&"
+// fitsQuery reports whether SRS finds the stream's name in a query. Each of = , ; and & ends a value.
+// SRS 7.0.128 takes letters outside ASCII only in its JSON API.
+func (o *offer) fitsQuery() bool {
+	name := o.target.Upstream.App + o.target.Upstream.Name
+	needsJSON := o.jsonAPI && strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII })
+	return !needsJSON && !strings.ContainsAny(name, "=,;&")
+}
 
 // pullRequest leaves out the parameters that concern only this viewer's connection. SRS sends
 // only the codecs that the query names, so each choice has its own pull.

@@ -61,8 +61,8 @@ func (s *Server) targetOf(r *http.Request, c call) (identify.Target, error) {
 	}
 	_, query := pathOfSRS("", target.Upstream, without(r.URL.RawQuery, "app", "stream"))
 	read, err := vhosts.Identify(identify.WHIP{Host: r.Host, Query: query}) // SRS ends a name at a comma
-	for _, alias := range append(read.Aliases, read.Stream) {
-		target.AddAlias(alias.VHost, alias.App+"/"+alias.Name)
+	if err == nil {
+		target.AddReading(read)
 	}
 	return target, err
 }

@@ -50,6 +50,10 @@ type Config struct {
 	Trusted identify.Networks // may set X-Forwarded-For and clientip
 	NodeID  string            // of this peer, in the hop mark
 
+	// Guarded reports whether any client needs permission. A query then cannot select another path
+	// at the origin. Default: none does.
+	Guarded func() bool
+
 	// Candidates are the public addresses of the media port; see [ParseCandidate]. Default: the
 	// address that the client used, and those of this host.
 	Candidates []string
@@ -94,6 +98,9 @@ func NewServer(config Config) *Server {
 	}
 	if config.PathsOf == nil {
 		config.PathsOf = func(lb.Origin) Paths { return Paths{} }
+	}
+	if config.Guarded == nil {
+		config.Guarded = func() bool { return false }
 	}
 	config.AnswerTimeout = cmp.Or(config.AnswerTimeout, 15*time.Second)
 	config.BodyTimeout = cmp.Or(config.BodyTimeout, 10*time.Second)

@@ -39,12 +39,12 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 		return err
 	}
 	shared := s.pulls != nil && o.canShare()
-	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), proxy.Request{
-		Stream: o.target.Stream, Protocol: lb.RTC, Kind: relay.SessionKind(c.publish), Publish: c.publish,
-		Client: o.client, Connected: arrived, Shared: shared,
-		Host: o.target.Host, Query: o.target.Query, Page: r.Referer(), Aliases: o.target.Aliases,
-		TcURL: o.tcURL(), Bearer: bearerOf(r),
-	})
+	request := o.target.Request()
+	request.Protocol, request.Kind, request.Publish = lb.RTC, relay.SessionKind(c.publish), c.publish
+	request.Client, request.Connected, request.Shared = o.client, arrived, shared
+	request.Page, request.TcURL = r.Referer(), o.tcURL()
+	request.Bearer, request.Login = bearerOf(r), r.Header.Get("Authorization")
+	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), request)
 	if err != nil {
 		return err
 	}

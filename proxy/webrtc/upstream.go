@@ -66,6 +66,9 @@ func (s *Server) forward(ctx context.Context, r *http.Request, o lb.Origin, path
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", proxy.ErrStreamName, err)
 	}
+	if s.config.Guarded() {
+		query = identify.WithoutURLs(query)
+	}
 	// Build the URL directly: parsing it again would change the query.
 	out.URL = &url.URL{Scheme: "http", Host: o.Endpoints.API[0], Path: plain, RawPath: path, RawQuery: query}
 	out.Host = r.Host

@@ -71,6 +71,7 @@ var fixedEdits = []func(*address){
 	func(a *address) { a.name += ".x/é" },
 	func(a *address) { a.name += ".preview" },
 	func(a *address) { a.name += "...vhost...x" },
+	func(a *address) { a.name += "=x=y" },
 	func(a *address) { a.name = "./" + a.name },
 	func(a *address) { a.app = "./" + a.app },
 }

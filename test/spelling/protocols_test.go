@@ -62,6 +62,9 @@ var (
 		"127.0.0.1 | http://{host}/{app}/{name}{file}{?}",
 		"{host} | http://127.0.0.1/{app}/{name}{file}{?}",
 		"{host} | /{app}{?}/{name}{file}",
+		"{host} | /live/open{file}?x=http://{host}/{app}/{name}{file}{?}",
+		"{host} | /live/open://{host}/{app}/{name}{file}{?}",
+		"{host} | /{app}{file}?x=/{name}{&}",
 	}
 
 	whep = &protocol{
@@ -99,6 +102,10 @@ func rtmpForms(command string) []string {
 		"rtmp://{host}/spare | {app} | " + command + " {name}{?}",
 		"rtmp://{host}/{app}/{name}{?} | {app}/{name}{?} | " + command + " ",
 		"rtmp://{host}/{app}/{name}{?} | {app} | " + command + " spare{n}",
+		"rtmp://{host}/{app}?x=/{name} | {app}?x=/{name} | " + command + " spare{n}",
+		"rtmp://{host}/{app}/{name}?x | {app}/{name}?x | " + command + " spare{n}",
+		"rtmp://{host}/{app}?x | {app}?x | " + command + " spare{n}/{name}{?}",
+		"rtmp://{host} | spare | " + command + " {app}/{name}{?}",
 		"rtmp://{host} | / | " + command + " {app}/{name}{?}",
 	}
 }
@@ -130,6 +137,8 @@ func webrtcOdd(verb, action, otherVerb, otherAction string) []string {
 		api + ` | {"streamurl":` + url + `,"streamurl":` + spare + `,"sdp":{sdp}}`,
 		api + ` | {"streamurl":` + spare + `,"streamurl":` + url + `,"sdp":{sdp}}`,
 		api + ` | {"streamurl":` + url + `,"StreamURL":` + spare + `,"sdp":{sdp}}`,
+		"{host} | /rtc/v1/" + verb + "/?app=live&stream=spare{n}&x=://{host}/rtc/v1/" + verb + "/?" + query,
+		"{host} | /rtc/v1/" + otherAction + "/?x=://{host}/rtc/v1/" + action + `/ | {"streamurl":` + url + `,"sdp":{sdp}}`,
 		api + `?app=live&stream=spare{n} | {"streamurl":` + url + `,"sdp":{sdp}}`,
 	}
 }

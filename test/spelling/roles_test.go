@@ -102,11 +102,14 @@ func (r role) rules(d direction, guarded []stream) string {
 		d, strings.Join(previews, ", "), strings.Join(names, ", "), d.key())
 }
 
-// hooks starts a server that denies exactly the guarded names to clients without the key.
+// hooks starts a server that denies exactly the guarded names to clients without the key. As
+// docs/access.md demands, it guards john with john.doe: a peer cannot learn a hook's dotted names.
 func hooks(t *testing.T, guarded []stream) string {
 	isGuarded := make(map[stream]bool)
 	for _, s := range guarded {
 		isGuarded[stream{vhost: s.vhost, app: s.app, name: s.name}] = true
+		stem, _, _ := strings.Cut(s.name, ".")
+		isGuarded[stream{vhost: s.vhost, app: s.app, name: stem}] = true
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var asked struct{ Action, VHost, App, Stream, Param string }

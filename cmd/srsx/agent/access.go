@@ -6,6 +6,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/access"
+	"srsx/proxy/sessions"
 )
 
 func (a *agent) newGuard() *access.Guard {
@@ -26,5 +27,14 @@ func (a *agent) publishedElsewhere(ctx context.Context, stream lb.Stream, before
 	return a.group != nil && a.admin.HasPublisher(ctx, stream, before)
 }
 
+func (a *agent) evictElsewhere(ctx context.Context, stream lb.Stream, newcomer sessions.Credentials) time.Duration {
+	return a.admin.EvictSilent(ctx, stream, newcomer)
+}
+
 // guardsPublishing reports whether a publisher needs this peer's permission.
-func (a *agent) guardsPublishing() bool { return a.hooks.HasOnPublish() || a.guard.HasRules(true) }
+func (a *agent) guardsPublishing() bool { return a.router.Guards(true) }
+
+// guardsPlaying reports whether a player needs this peer's permission.
+func (a *agent) guardsPlaying() bool { return a.router.Guards(false) }
+
+func (a *agent) guardsAny() bool { return a.guardsPublishing() || a.guardsPlaying() }

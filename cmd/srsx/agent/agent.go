@@ -162,7 +162,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
-		EvictElsewhere: func(ctx context.Context, stream lb.Stream) time.Duration { return a.admin.EvictSilent(ctx, stream) },
+		EvictElsewhere: a.evictElsewhere,
 	})
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)

@@ -262,7 +262,7 @@ func TestEdgeAsksUpstreamForTheAdmittedStreamOnly(t *testing.T) {
 	}
 }
 
-// SRS serves live/cam for cam.flv, and live/room/cam for room?x=/cam.
+// SRS serves live/cam for cam.flv and cam.720, and live/room/cam for room?x=/cam.
 func TestHookIsAskedAboutTheStreamThatSRSWouldServe(t *testing.T) {
 	t.Parallel()
 	d := startHookServer(t)
@@ -271,7 +271,7 @@ func TestHookIsAskedAboutTheStreamThatSRSWouldServe(t *testing.T) {
 	for _, name := range []string{"cam", "cam.720", "room/cam"} {
 		p.Publish(t, name+"?pass=yes")
 	}
-	for name, want := range map[string]int{"cam.flv?pass=yes": 2, "room?pass=yes/cam": 2, "cam.720?pass=yes": 1, "cam?pass=yes/x": 1} {
+	for name, want := range map[string]int{"cam.flv?pass=yes": 2, "room?pass=yes/cam": 2, "cam.720?pass=yes": 2, "cam?pass=yes": 1} {
 		before := d.count("on_play 0")
 		if err := p.PlayAs(t, "203.0.113.1", name); err != nil || d.count("on_play 0")-before != want {
 			t.Errorf("%s: %v, %d questions; want %d", name, err, d.count("on_play 0")-before, want)

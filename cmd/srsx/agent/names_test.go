@@ -13,10 +13,12 @@ func TestHooksAreAskedOnceAboutOrdinaryNames(t *testing.T) {
 	d := startHookServer(t)
 	p := agenttest.Start(t, agenttest.Options{Config: d.config()})
 	p.StartOrigin(t, origintest.Config{})
-	if p.Publish(t, "dam.flv?pass=yes"); d.count("on_publish 0") != 1 {
-		t.Errorf("%d questions about the publisher", d.count("on_publish 0"))
+	for i, name := range []string{"café", "room/cam"} {
+		if p.Publish(t, name+"?pass=yes"); d.count("on_publish 0") != i+1 {
+			t.Errorf("%d questions after the publisher of %s; want %d", d.count("on_publish 0"), name, i+1)
+		}
 	}
-	for i, path := range []string{"/live/caf%C3%A9.m3u8", "/__defaultVhost__/live/cam.m3u8"} {
+	for i, path := range []string{"/live/caf%C3%A9.m3u8", "/live/room/cam.m3u8", "/__defaultVhost__/live/cam.m3u8"} {
 		if p.HTTPStatus(t, path+"?pass=yes"); d.count("on_play 0") != i+1 {
 			t.Errorf("%d questions after %s; want %d", d.count("on_play 0"), path, i+1)
 		}

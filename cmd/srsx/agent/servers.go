@@ -43,7 +43,7 @@ func (a *agent) startServers(ctx context.Context) (err error) {
 // startRTMP returns the edge that RTMP and HTTP-FLV viewers share, or nil.
 func (a *agent) startRTMP(ctx context.Context, engine *relay.Engine) *edge.Edge {
 	cfg := rtmp.Config{
-		Opener: a.router, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
+		Opener: a.router, VHosts: a.vhosts.With(a.balancer), Trusted: a.config.Trusted, NodeID: a.dir.NodeID(), Log: a.log, Registered: a.originAt,
 		SendClientAddress: a.config.SendsClientHeader, SendProxy: a.config.SendsProxy, Engine: engine, Metrics: rtmp.NewMetrics(a.registry),
 	}
 	cfg.Edge = a.startEdge(ctx, lb.RTMP, "flv", rtmp.NewSource(cfg))
@@ -70,7 +70,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		Opener: a.router, Finder: a.balancer, VHosts: a.vhosts, Trusted: c.Trusted, NodeID: a.dir.NodeID(), Log: a.log,
 		HintKey: signingKey(a.group, "hls hints", a.localKey), Static: player.FS(), Versions: a.admin.Versions(),
 		Engine: engine, Cache: c.CacheSize(), CacheDir: c.EdgeCacheDir, Metrics: hls.NewMetrics(a.registry),
-		Upstream: a.upstreamOpener(), UpstreamQuery: c.UpstreamQuery, Authorize: a.authorizePlayer, Rules: a.guard,
+		Upstream: a.upstreamOpener(), UpstreamQuery: c.UpstreamQuery, Authorize: a.authorizePlayer, Rules: a.guard, Guarded: a.guardsPlaying,
 	}
 	if c.Static == "" {
 		cfg.Player = a.playerPage()
@@ -93,7 +93,7 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 
 // authorizePlayer applies the access rules and the on_play hook, if any, to a request within a session.
 func (a *agent) authorizePlayer(ctx context.Context, r proxy.Request) error {
-	if !a.hooks.HasOnPlay() && !a.guard.HasRules(false) {
+	if !a.guardsPlaying() {
 		return nil
 	}
 	return a.router.Authorize(ctx, r)
@@ -129,7 +129,7 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 	cfg := webrtc.Config{
 		Opener: a.router, Finder: a.balancer, Secret: secret, VHosts: a.vhosts, Trusted: a.config.Trusted, NodeID: a.dir.NodeID(),
 		Candidates: a.config.Candidates(), Bound: bound, Port: a.port("rtc"),
-		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery,
+		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {
 		cfg.Ask, cfg.AskOne = a.asker(sessionMemory).first, a.group.AskOne

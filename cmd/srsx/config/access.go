@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,7 +48,24 @@ func (c *Config) resolveAccess() (err error) {
 	if into.Publish, err = readAccessRules("publish", section.Publish); err == nil {
 		into.Play, err = readAccessRules("play", section.Play)
 	}
+	c.warnUnlistedVHosts("publish", section.Publish)
+	c.warnUnlistedVHosts("play", section.Play)
 	return err
+}
+
+// warnUnlistedVHosts warns of patterns that seem to start with a vhost that the section vhosts lacks.
+// It is no error, because an app may have a dot too.
+func (c *Config) warnUnlistedVHosts(direction string, entries []AccessRule) {
+	for i, entry := range entries {
+		for _, text := range entry.Match {
+			first, rest, _ := strings.Cut(strings.TrimPrefix(text, "/"), "/")
+			mayBeVHost := strings.Contains(first, ".") && strings.ContainsAny(rest, "/*")
+			if mayBeVHost && !slices.ContainsFunc(c.VHosts, access.NewPattern(first).Matches) {
+				c.warn("access: %s[%d]: match: %s is not in the section vhosts, so the rule applies only to clients that use this "+
+					"host name; add it there, spelt the same, if it is a vhost", direction, i, first)
+			}
+		}
+	}
 }
 
 func readAccessRules(direction string, entries []AccessRule) (rules []access.Rule, err error) {

@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"srsx/proxy"
@@ -13,6 +14,9 @@ var (
 	ErrStreamID = proxy.Refusal{Status: http.StatusBadRequest, Reason: "malformed stream id"}
 	ErrMode     = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "stream id asks for a mode other than publish and request"}
 )
+
+// KeysMark starts a stream ID that is a list of keys.
+const KeysMark = "#!::"
 
 // StreamID is a parsed stream ID.
 type StreamID struct {
@@ -30,13 +34,19 @@ type StreamID struct {
 //	#!::h=app/name,m=publish                of older SRS
 //	#!::h=host/app/name,m=publish
 //
-// Like SRS, it treats "?", "&" and ";" as a
-// comma, and the last of duplicate keys wins.
+// Like SRS, it treats "?", "&" and ";" as a comma, and the last of duplicate keys wins. It also
+// reads MediaMTX's form, and returns its user and password as the parameters u and s:
+//
+//	read:app/name[:user:password][:key=value]
+//	publish:app/name[:user:password][:key=value]
 func ParseStreamID(text string) (StreamID, error) {
-	keys, ok := strings.CutPrefix(text, "#!::")
+	keys, ok := strings.CutPrefix(text, KeysMark)
 	if !ok {
 		if strings.HasPrefix(text, "#!:") {
 			return StreamID{}, fmt.Errorf("%w: want #!:: before its keys", ErrStreamID)
+		}
+		if HasAction(text) {
+			return parseAction(text)
 		}
 		path, query, _ := strings.Cut(text, "?")
 		return StreamID{Path: path, Query: query}, nil
@@ -66,6 +76,30 @@ func ParseStreamID(text string) (StreamID, error) {
 	}
 	id.Query = strings.Join(parameters, "&")
 	return id, nil
+}
+
+// HasAction reports whether a stream ID has MediaMTX's form.
+func HasAction(text string) bool {
+	action, _, found := strings.Cut(text, ":")
+	return found && (strings.EqualFold(action, "read") || strings.EqualFold(action, "publish"))
+}
+
+func parseAction(text string) (StreamID, error) {
+	parts := strings.Split(strings.TrimSuffix(text, "#feedbackplay"), ":") // some players append that
+	path, query, _ := strings.Cut(parts[1], "?")
+	parameters := []string{query}
+	switch rest := parts[2:]; len(rest) {
+	case 0:
+	case 1:
+		parameters = append(parameters, rest[0])
+	case 2, 3:
+		parameters = append(parameters, rest[2:]...)
+		parameters = append(parameters, "u="+rest[0], "s="+rest[1])
+	default:
+		return StreamID{}, fmt.Errorf("%w: want ACTION:PATH[:USER:PASSWORD][:QUERY]", ErrStreamID)
+	}
+	query = strings.Join(slices.DeleteFunc(parameters, func(p string) bool { return p == "" }), "&")
+	return StreamID{Path: path, Query: query, Publish: strings.EqualFold(parts[0], "publish")}, nil
 }
 
 // splitHost parses h=, which is host, app/name or host/app/name.

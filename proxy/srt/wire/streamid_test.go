@@ -30,6 +30,10 @@ func TestStreamIDsAsSRSReadsThem(t *testing.T) {
 		"#!::h=live/cam?secret=s,m=publish":        {Path: "live/cam", Query: "secret=s", Publish: true},
 		"#!::r=live/cam,vhost=v.example.com":       {Path: "live/cam", Query: "vhost=v.example.com"},
 		"#!::r=a/b,r=live/cam":                     {Path: "live/cam"},
+		"read:live/cam":                            {Path: "live/cam"},
+		"read:live/cam:key=k#feedbackplay":         {Path: "live/cam", Query: "key=k"},
+		"publish:cam:user:password":                {Path: "cam", Query: "u=user&s=password", Publish: true},
+		"Publish:a/b:user:password:k=v&x=y":        {Path: "a/b", Query: "k=v&x=y&u=user&s=password", Publish: true},
 		"#!::r=live/cam,u=user,s=1,t=stream":       {Path: "live/cam", Query: "u=user&s=1&t=stream"},
 		"#!::r=live/cam,,novalue,":                 {Path: "live/cam", Query: "novalue"},
 		"#!::m=publish":                            {Publish: true},
@@ -43,10 +47,11 @@ func TestStreamIDsAsSRSReadsThem(t *testing.T) {
 
 func TestStreamIDsOfOtherModesAndFormsAreRefused(t *testing.T) {
 	for text, want := range map[string]error{
-		"#!::r=live/cam,m=bidirectional": wire.ErrMode,
-		"#!::r=live/cam,m=":              wire.ErrMode,
-		"#!:{r=live/cam}":                wire.ErrStreamID,
-		"#!:live/cam":                    wire.ErrStreamID,
+		"#!::r=live/cam,m=bidirectional":   wire.ErrMode,
+		"#!::r=live/cam,m=":                wire.ErrMode,
+		"#!:{r=live/cam}":                  wire.ErrStreamID,
+		"read:live/cam:user:pass:word:k=v": wire.ErrStreamID,
+		"#!:live/cam":                      wire.ErrStreamID,
 	} {
 		if got, err := wire.ParseStreamID(text); !errors.Is(err, want) {
 			t.Errorf("ParseStreamID(%q) = %+v, %v; want %v", text, got, err, want)

@@ -1,0 +1,73 @@
+package hls
+
+import (
+	"bytes"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"srsx/lb"
+)
+
+var (
+	// numberSuffix matches the one number that follows a stream's name in a segment's.
+	numberSuffix = regexp.MustCompile(`^[-_.](\d+|init)$`)
+	// segmentSuffix also matches a Unix time before or after that number. Such a name may as well be
+	// that of another stream's segment.
+	segmentSuffix = regexp.MustCompile(`([-_.]\d{10,})?[-_.](\d+|init)([-_.]\d{10,})?$`)
+)
+
+// afterName returns what follows /app/name in a path, without the extension.
+func afterName(stream lb.Stream, file string) (rest string, ok bool) {
+	return strings.CutPrefix(strings.TrimSuffix(file, path.Ext(file)), "/"+stream.App+"/"+stream.Name)
+}
+
+// isOwnFile reports whether a path is app/name.m3u8 or app/name-7.ts. No other stream has such a file,
+// whereas name-7.mp4 may be a recording of the stream name-7.
+func isOwnFile(stream lb.Stream, file string) bool {
+	rest, ok := afterName(stream, file)
+	isRecording := kindOf(file) == liveFile || (strings.EqualFold(path.Ext(file), ".mp4") && !strings.HasSuffix(rest, "init"))
+	isSegment := kindOf(file) != playlistFile && !isRecording
+	return ok && (rest == "" || (isSegment && numberSuffix.MatchString(rest)))
+}
+
+// isInFolder reports whether a path is in the folder app/name.
+func isInFolder(stream lb.Stream, file string) bool {
+	return path.Dir(file) == "/"+stream.App+"/"+stream.Name
+}
+
+// isNamedAfter reports whether a file is probably a stream's, by its name or its folder.
+func isNamedAfter(stream lb.Stream, file string) bool {
+	rest, ok := afterName(stream, file)
+	isSegment := kindOf(file) != playlistFile && segmentSuffix.FindString(rest) == rest
+	return ok && (rest == "" || isSegment || strings.LastIndexByte(rest, '/') == 0)
+}
+
+// series is the name of consecutive segments without their number.
+type series struct {
+	stem, ext string
+	numbered  bool
+}
+
+func seriesOf(file string) series {
+	ext := path.Ext(file)
+	name := file[:len(file)-len(ext)]
+	if kindOf(ext) == playlistFile {
+		return series{stem: name, ext: ext}
+	}
+	stem := strings.TrimRight(name, "0123456789")
+	return series{stem: stem, ext: ext, numbered: stem != name}
+}
+
+// scope is the series as a MAC covers it.
+func (s series) scope() string { return s.stem + "/" + s.ext + "/" + strconv.FormatBool(s.numbered) }
+
+// contains is a cheaper form of s == seriesOf(file).
+func (s series) contains(file []byte) bool {
+	rest, hasStem := bytes.CutPrefix(file, []byte(s.stem))
+	number, hasExt := bytes.CutSuffix(rest, []byte(s.ext))
+	return hasStem && hasExt && s.numbered == (len(number) > 0) &&
+		!slices.ContainsFunc(number, func(c byte) bool { return c < '0' || c > '9' })
+}

@@ -1,0 +1,136 @@
+package routing
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+// question is one admission by the hooks, which know one stream at a time.
+type question struct {
+	permit
+
+	gate    *gate
+	id      uint64
+	request proxy.Request
+}
+
+// askHooks asks about all that a request may mean.
+func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ permit, err error) {
+	if req.Admitted && len(req.Aliases)+len(req.Forms) == 0 && req.Unclear == nil {
+		return permit{}, nil
+	}
+	done := proxy.Step(ctx, "hooks")
+	defer func() { done(err) }()
+	q := question{gate: g, id: id, request: req}
+	err = q.askAll(ctx)
+	if err != nil {
+		req.NeverPublished = g.isPublished(req.Stream)
+		g.notifyHooks(id, req, q.hooked)
+		return permit{}, err
+	}
+	return q.permit, nil
+}
+
+func (q *question) askAll(ctx context.Context) error {
+	r, hooks := q.request, q.gate.admission
+	decides := hooks.Decides(r.Publish)
+	if r.Unclear != nil && (decides || (r.MayReverse() && hooks.Decides(!r.Publish))) {
+		return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream
+	}
+	if !r.Admitted {
+		err := q.ask(ctx, r.AsWritten())
+		if err != nil {
+			return err
+		}
+	}
+	if !decides {
+		return nil
+	}
+	aliases := r.Aliases
+	if !r.Publish && !r.Admitted && q.gate.isPublished(r.Stream) {
+		aliases = append([]lb.Stream{r.Stream}, aliases...) // the player gets this one
+	}
+	for _, alias := range aliases {
+		err := q.ask(ctx, alias)
+		if err != nil {
+			return asOtherStream(err)
+		}
+	}
+	return q.askForms(ctx)
+}
+
+// askForms asks about the names that some origins derive from the written one. A hook may refuse
+// john because it guards that stream, or because it allows only listed names such as john.doe. A
+// made-up name tells them apart: if the hook refuses that too, its permission for john.doe is for
+// exactly that name, and stands.
+func (q *question) askForms(ctx context.Context) error {
+	r := q.request
+	// A viewer by HTTP does not wait for a later publisher, so only placed streams can reach it.
+	onlyPlaced := r.Protocol == lb.HTTP && q.gate.isPublished(r.Stream)
+	for _, form := range r.Forms {
+		if onlyPlaced && q.gate.isNew(form) {
+			continue
+		}
+		err := q.ask(ctx, form)
+		if errors.Is(err, proxy.ErrForbidden) && q.refusesMadeUpName(ctx) {
+			return nil
+		}
+		if err != nil {
+			return asOtherStream(err)
+		}
+	}
+	return nil
+}
+
+func (q *question) refusesMadeUpName(ctx context.Context) bool {
+	probe := q.request
+	probe.Stream = probe.AsWritten()
+	probe.Stream.Name = "probe" + strings.ToLower(rand.Text()[:10]) + probe.Stream.Name
+	_, err := q.gate.admission.Admit(ctx, q.id, probe)
+	if err == nil {
+		q.gate.admission.Left(q.id, probe)
+	}
+	return errors.Is(err, proxy.ErrForbidden)
+}
+
+// ask asks about one stream, once.
+func (q *question) ask(ctx context.Context, stream lb.Stream) error {
+	if slices.Contains(q.hooked, stream) {
+		return nil
+	}
+	r := q.request
+	r.Stream = stream
+	confirmed, err := q.gate.admission.Admit(ctx, q.id, r)
+	if err != nil {
+		return err
+	}
+	if len(q.hooked) == 0 {
+		q.authenticated = confirmed
+	}
+	q.hooked = append(q.hooked, stream)
+	return nil
+}
+
+func asOtherStream(err error) error {
+	return fmt.Errorf("an origin may read the request as another stream: %w", err)
+}
+
+// notifyHooks tells the hooks that a client has left the streams that they admitted it for. Another
+// publisher's stream does not end with it.
+func (g *gate) notifyHooks(id uint64, req proxy.Request, streams []lb.Stream) {
+	for i, stream := range streams {
+		left := req
+		left.Stream = stream
+		if i > 0 && stream != req.Stream && g.isPublished(stream) {
+			left.NeverPublished = true
+		}
+		g.admission.Left(id, left)
+	}
+}
