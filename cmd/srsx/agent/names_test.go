@@ -14,7 +14,8 @@ func TestHooksAreAskedOnceAboutOrdinaryNames(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{Config: d.config()})
 	p.StartOrigin(t, origintest.Config{})
 	for i, name := range []string{"café", "room/cam"} {
-		if p.Publish(t, name+"?pass=yes"); d.count("on_publish 0") != i+1 {
+		p.Publish(t, name+"?pass=yes")
+		if d.count("on_publish 0") != i+1 {
 			t.Errorf("%d questions after the publisher of %s; want %d", d.count("on_publish 0"), name, i+1)
 		}
 	}
