@@ -22,6 +22,9 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 	if !r.Publish {
 		return sessions.AnyCredentials
 	}
+	if r.Admitted { // WebRTC media whose offer went to another peer
+		return "unknown"
+	}
 	parameters := slices.DeleteFunc(strings.Split(r.Query, "&"), func(pair string) bool {
 		key, _, _ := strings.Cut(pair, "=")
 		return pair == "" || key == "app" || key == "stream" // WHIP names the stream with these
@@ -36,7 +39,7 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 // unless this peer has authenticated it.
 func (r *Router) makeWay(ctx context.Context, s *session) {
 	newcomer := s.Credentials
-	if s.permit.authenticated {
+	if s.permit.authenticated || s.Request.Admitted { // the origin has accepted an admitted one
 		newcomer = sessions.AnyCredentials
 	}
 	r.evictSilent(ctx, s.Request.Stream, newcomer)

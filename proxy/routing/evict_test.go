@@ -94,3 +94,18 @@ func TestRefusedPublisherDoesNotEndTheGrace(t *testing.T) {
 		}
 	})
 }
+
+// A peer that carries only the media of a WebRTC publisher has not seen its token.
+func TestUnknownCredentialsDoNotMatchAMissingToken(t *testing.T) {
+	withPeers(t, routing.Config{}, func(t *testing.T, r, _ *routing.Router) {
+		t.Helper()
+		silent, err := r.Open(t.Context(), proxy.Request{Stream: stream, Protocol: lb.RTMP, Publish: true, Admitted: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer silent.End(nil)
+		silent.Count(1, 0)
+		publishWith(t, r, "", "").End(proxy.ErrRefused)
+		requireErr(t, "silent publisher", silent.Context().Err(), nil)
+	})
+}
