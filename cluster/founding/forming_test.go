@@ -16,7 +16,7 @@ import (
 
 	"srsx/cluster/founding"
 	"srsx/cluster/gossip"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 const waitTimeout = 60 * time.Second // generous, for a loaded machine
@@ -122,7 +122,7 @@ func founders(nodes []*node) (found int) {
 
 func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
-	proxytest.Within(t, waitTimeout, what, condition)
+	waittest.Within(t, waitTimeout, what, condition)
 }
 
 func TestEqualPeersFormOneCluster(t *testing.T) {

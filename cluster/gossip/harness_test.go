@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"srsx/cluster/gossip"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds.
@@ -217,7 +217,7 @@ func fastTimers(c *memberlist.Config) {
 
 func eventually(tb testing.TB, what string, condition func() bool) {
 	tb.Helper()
-	proxytest.Within(tb, timeout, what, condition)
+	waittest.Within(tb, timeout, what, condition)
 }
 
 // logBuffer keeps what a peer logged.

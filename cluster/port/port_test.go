@@ -18,7 +18,7 @@ import (
 
 	"srsx/cluster/keyring"
 	"srsx/cluster/port"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 const waitTimeout = 10 * time.Second // generous, for a loaded machine
@@ -155,7 +155,7 @@ func echo(c net.Conn, text string) error {
 // eventually waits until a condition holds.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	proxytest.Within(t, waitTimeout, what, holds)
+	waittest.Within(t, waitTimeout, what, holds)
 }
 
 // requireEnd fails unless the connection ends on its own.

@@ -14,6 +14,7 @@ import (
 	"srsx/lb/lbtest"
 	"srsx/test/proxytest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 func want(name string) lb.Want {
@@ -28,7 +29,7 @@ func startPair(t *testing.T, addrs ...string) (a, b *peer) {
 	b.awaitReady(t)
 	registered(t, a, "o1")
 	registered(t, a, "o2")
-	proxytest.Eventually(t, "both know both origins", func() bool { return len(b.Origins()) == 2 && len(a.Origins()) == 2 })
+	waittest.Eventually(t, "both know both origins", func() bool { return len(b.Origins()) == 2 && len(a.Origins()) == 2 })
 	return a, b
 }
 
@@ -67,7 +68,7 @@ func (p *peer) requireUndecided(t *testing.T, name string) {
 func awaitOn(t *testing.T, origin lb.OriginID, holders int, name string, peers ...*peer) {
 	t.Helper()
 	for _, p := range peers {
-		proxytest.Eventually(t, fmt.Sprintf("%s is on %s, held by %d", name, origin, holders), func() bool {
+		waittest.Eventually(t, fmt.Sprintf("%s is on %s, held by %d", name, origin, holders), func() bool {
 			placed, o, ok := p.Lookup(want(name).Stream)
 			return ok && o.ID == origin && len(placed.Holders) == holders
 		})
@@ -78,7 +79,7 @@ func awaitOn(t *testing.T, origin lb.OriginID, holders int, name string, peers .
 // an entry from the future, so that the idle placement expires without a real wait.
 func skipIdleTime(t *testing.T, s *redistest.Server, p *peer, name string) {
 	t.Helper()
-	proxytest.Eventually(t, name+" is released", func() bool {
+	waittest.Eventually(t, name+" is released", func() bool {
 		placed, _, _ := p.Lookup(want(name).Stream)
 		return len(placed.Holders) == 0
 	})
@@ -92,7 +93,7 @@ func skipIdleTime(t *testing.T, s *redistest.Server, p *peer, name string) {
 func awaitReached(t *testing.T, peers ...*peer) {
 	t.Helper()
 	for _, p := range peers {
-		proxytest.Eventually(t, "Redis is in reach", func() bool { return p.Decisive() == nil })
+		waittest.Eventually(t, "Redis is in reach", func() bool { return p.Decisive() == nil })
 	}
 }
 
@@ -133,7 +134,7 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 			if l := b.acquire(t, want("held")); l.Origin.ID != held.Origin.ID {
 				t.Errorf("known stream without Redis is on %s; want %s", l.Origin.ID, held.Origin.ID)
 			}
-			proxytest.Eventually(t, "the peers say that Redis is out of reach", func() bool {
+			waittest.Eventually(t, "the peers say that Redis is out of reach", func() bool {
 				return errors.Is(a.Decisive(), lb.ErrUndecided) && errors.Is(b.Decisive(), redislog.ErrUnreachable)
 			})
 			a.requireUndecided(t, "new")
@@ -146,11 +147,11 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 			}
 			skipIdleTime(t, s, a, "gone")
 			for _, p := range []*peer{a, b} {
-				proxytest.Eventually(t, "the weight is as it was set before", func() bool {
+				waittest.Eventually(t, "the weight is as it was set before", func() bool {
 					o, _ := p.Origin("o1")
 					return o.Weight == 7
 				})
-				proxytest.Eventually(t, "what was released is gone", func() bool {
+				waittest.Eventually(t, "what was released is gone", func() bool {
 					_, _, ok := p.Lookup(want("gone").Stream)
 					return !ok
 				})
@@ -201,7 +202,7 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	b.Release(theirs)
 	a.Release(mine)
 	skipIdleTime(t, replica, b, "s")
-	proxytest.Eventually(t, "the stream is gone after the last release", func() bool {
+	waittest.Eventually(t, "the stream is gone after the last release", func() bool {
 		_, _, ok := b.Lookup(first.Stream)
 		return !ok
 	})
@@ -229,7 +230,7 @@ func TestLostCommandsAreProposedAgain(t *testing.T) {
 	weigh(a, "o2", 9)
 	toB.RouteTo(s)
 	for _, p := range []*peer{a, b} {
-		proxytest.Eventually(t, "both weights are known", func() bool {
+		waittest.Eventually(t, "both weights are known", func() bool {
 			o1, _ := p.Origin("o1")
 			o2, _ := p.Origin("o2")
 			return o1.Weight == 7 && o2.Weight == 9
@@ -285,7 +286,7 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 			awaitOn(t, held.Origin.ID, 1, "held", a, b, c)
 			awaitOn(t, plain.Origin.ID, 1, "plain", a, b, c)
 			for _, p := range []*peer{a, b, c} {
-				proxytest.Eventually(t, "weight and drain are known", func() bool {
+				waittest.Eventually(t, "weight and drain are known", func() bool {
 					o1, _ := p.Origin("o1")
 					o2, _ := p.Origin("o2")
 					return o1.Weight == 7 && o2.State == lb.Draining
@@ -295,7 +296,7 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 				t.Errorf("%d conflicts counted; want 1", n)
 			}
 			name := a.cluster()
-			proxytest.Eventually(t, "all have one name and secret", func() bool {
+			waittest.Eventually(t, "all have one name and secret", func() bool {
 				return name.ID != "" && b.cluster() == name && c.cluster() == name
 			})
 		})
@@ -319,7 +320,7 @@ func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	waiting := config(redislog.At(s.Addr, "", 0), "c", nil)
 	waiting.RecoveryWait = time.Hour
 	c := joinWith(t, waiting)
-	proxytest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("waiting for other peers")) > 0 })
+	waittest.Eventually(t, "the peer has found the log empty", func() bool { return len(c.log.Lines("waiting for other peers")) > 0 })
 	placed := make(chan lb.OriginID, 1)
 	go func() { // a client asks during the wait
 		ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
@@ -364,7 +365,7 @@ func TestNothingIsClaimedForAnOriginThatRefuses(t *testing.T) {
 	events, cancel := c.Events()
 	defer cancel()
 	toA.RouteTo(s)
-	proxytest.Eventually(t, "the conflict is counted", func() bool { return a.Conflicts() == 1 })
+	waittest.Eventually(t, "the conflict is counted", func() bool { return a.Conflicts() == 1 })
 	for _, p := range []*peer{a, a, c} { // a's backlog is appended by the next exchange
 		if err := p.Barrier(t.Context()); err != nil {
 			t.Fatal(err)
@@ -425,7 +426,7 @@ func TestForeignDataInOurKeys(t *testing.T) {
 		"another field": func() { must(s.Do(ctx, "XADD", log, "9000000000000000-1", "c", "d").Err()) },
 	} {
 		spoil()
-		proxytest.Eventually(t, name+" is noticed", func() bool {
+		waittest.Eventually(t, name+" is noticed", func() bool {
 			err := b.Decisive()
 			return err != nil && strings.Contains(err.Error(), log)
 		})
@@ -449,7 +450,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 	awaitOn(t, held.Origin.ID, 1, "held", a, b)
 	a.Rebase()
 	var base string
-	proxytest.Eventually(t, "there is a base", func() bool {
+	waittest.Eventually(t, "there is a base", func() bool {
 		base = s.HGet(ctx, "srsx:{test}:base", "state").Val()
 		return base != ""
 	})
@@ -468,7 +469,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range []*peer{a, b} {
-			proxytest.Eventually(t, name+" is refused", func() bool {
+			waittest.Eventually(t, name+" is refused", func() bool {
 				err := p.Decisive()
 				return err != nil && strings.Contains(err.Error(), "srsx:{test}:log") && strings.Contains(err.Error(), "upgrade this peer")
 			})
@@ -476,7 +477,7 @@ func TestNewerVersionIsRefused(t *testing.T) {
 				t.Errorf("%s: known stream is on %s; want %s", name, l.Origin.ID, held.Origin.ID)
 			}
 		}
-		proxytest.Eventually(t, "the lead is left to others", func() bool { return s.Exists(ctx, "srsx:{test}:leader").Val() == 0 })
+		waittest.Eventually(t, "the lead is left to others", func() bool { return s.Exists(ctx, "srsx:{test}:leader").Val() == 0 })
 		if base := s.HGet(ctx, "srsx:{test}:base", "id").Val(); name == "a base" && base != id {
 			t.Errorf("the base is %s; want %s, as it was written", base, id)
 		}

@@ -24,8 +24,8 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/test/peertest"
-	"srsx/test/proxytest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 func TestPeersRaceAndAgree(t *testing.T) {
@@ -74,7 +74,7 @@ func TestLogGetsANewBase(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Rebase()
-	proxytest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
+	waittest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
 	if err := s.XTrimMaxLen(t.Context(), "srsx:{test}:log", 0).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestLogGetsANewBase(t *testing.T) {
 	for _, p := range []*peer{b, join(t, redislog.At(s.Addr, "", 0), "c")} {
 		awaitReached(t, p)
 		awaitOn(t, held.Origin.ID, 1, "held", p)
-		proxytest.Eventually(t, "the weight is known", func() bool {
+		waittest.Eventually(t, "the weight is known", func() bool {
 			o, _ := p.Origin("o1")
 			return o.Weight == 7
 		})
@@ -105,7 +105,7 @@ func TestOthersKeysAreLeftAlone(t *testing.T) {
 	a, _ := startPair(t, s.Addr)
 	a.acquire(t, want("s"))
 	a.Rebase()
-	proxytest.Eventually(t, "all keys are there", func() bool { // the number of receipts varies
+	waittest.Eventually(t, "all keys are there", func() bool { // the number of receipts varies
 		return s.Exists(t.Context(), "srsx:{test}:log", "srsx:{test}:base", "srsx:{test}:peers", "srsx:{test}:leader").Val() == 4
 	})
 	for key, value := range others {
@@ -117,7 +117,7 @@ func TestOthersKeysAreLeftAlone(t *testing.T) {
 		if _, other := others[key]; other {
 			continue
 		}
-		proxytest.Eventually(t, key+" expires", func() bool { return s.PTTL(t.Context(), key).Val() > 0 })
+		waittest.Eventually(t, key+" expires", func() bool { return s.PTTL(t.Context(), key).Val() > 0 })
 		if !strings.HasPrefix(key, "srsx:{test}:") {
 			t.Errorf("key %s is not under our prefix", key)
 		}
@@ -131,10 +131,10 @@ func TestKeysAreRenewed(t *testing.T) {
 	a.awaitReady(t)
 	a.Rebase()
 	for _, key := range []string{"srsx:{test}:log", "srsx:{test}:base", "srsx:{test}:peers"} {
-		proxytest.Eventually(t, "there is "+key, func() bool { return s.Expire(t.Context(), key, time.Hour).Val() })
+		waittest.Eventually(t, "there is "+key, func() bool { return s.Expire(t.Context(), key, time.Hour).Val() })
 	}
 	for _, key := range []string{"srsx:{test}:log", "srsx:{test}:base", "srsx:{test}:peers"} {
-		proxytest.Eventually(t, key+" is renewed", func() bool { return s.TTL(t.Context(), key).Val() > 2*time.Hour })
+		waittest.Eventually(t, key+" is renewed", func() bool { return s.TTL(t.Context(), key).Val() > 2*time.Hour })
 	}
 }
 
@@ -170,7 +170,7 @@ func TestChangesReachOthersWithoutEvents(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range []*peer{a, b} {
-		proxytest.Eventually(t, "the peer has looked by itself", func() bool { _, known := p.Origin("o3"); return known })
+		waittest.Eventually(t, "the peer has looked by itself", func() bool { _, known := p.Origin("o3"); return known })
 	}
 }
 
@@ -251,7 +251,7 @@ func TestRedisClusterGivesOurKeysToAnotherNode(t *testing.T) {
 func awaitHeard(t *testing.T, a, b *peer) {
 	t.Helper()
 	for p, other := range map[*peer]string{a: "b", b: "a"} {
-		proxytest.Eventually(t, other+" is heard again", func() bool {
+		waittest.Eventually(t, other+" is heard again", func() bool {
 			return string(p.AskOne(t.Context(), other, []byte("hi"))) == other+" heard hi"
 		})
 	}
@@ -262,7 +262,7 @@ func requireFleet(t *testing.T, a, b *peer) {
 	t.Helper()
 	a.awaitReady(t)
 	b.awaitReady(t)
-	proxytest.Eventually(t, "the peers see each other", func() bool { return len(a.Peers()) == 2 && len(b.Peers()) == 2 })
+	waittest.Eventually(t, "the peers see each other", func() bool { return len(a.Peers()) == 2 && len(b.Peers()) == 2 })
 	o := registered(t, a, "o1")
 	if l := b.acquire(t, want("s")); l.Origin.ID != o {
 		t.Errorf("placed on %s; want %s", l.Origin.ID, o)
@@ -302,7 +302,7 @@ func TestUserOverTLS(t *testing.T) {
 	a, b := join(t, server, "a"), join(t, server, "b")
 	requireFleet(t, a, b)
 	a.Rebase()
-	proxytest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
+	waittest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
 	requireNothingRefused(t, s)
 }
 
@@ -370,7 +370,7 @@ func TestSentinelFailover(t *testing.T) {
 	held := a.acquire(t, want("s"))
 	replica.AwaitSync(t, master)
 	master.Kill()
-	proxytest.Eventually(t, "a replica is master", func() bool {
+	waittest.Eventually(t, "a replica is master", func() bool {
 		return strings.Contains(replica.Info(t.Context(), "replication").Val(), "role:master")
 	})
 	if l := b.acquire(t, want("after")); l.Origin.ID != held.Origin.ID {
@@ -393,7 +393,7 @@ func startSentinel(t *testing.T, master string) (addr string) {
 	}
 	peertest.Run(t, peertest.Command{Path: redistest.Binary(t), Args: []string{file, "--sentinel"}})
 	addr = "127.0.0.1:" + port
-	proxytest.Eventually(t, "the sentinel knows the replica", func() bool {
+	waittest.Eventually(t, "the sentinel knows the replica", func() bool {
 		return redistest.Replicas(t, addr, "media") == 1
 	})
 	return addr
@@ -456,7 +456,7 @@ func TestCopiedIdentityIsRefused(t *testing.T) {
 	first := join(t, server, "a")
 	first.awaitReady(t)
 	second := join(t, server, "a")
-	proxytest.Eventually(t, "the second is refused", func() bool {
+	waittest.Eventually(t, "the second is refused", func() bool {
 		err := second.Decisive()
 		return err != nil && strings.Contains(err.Error(), "data directory copied")
 	})
@@ -464,5 +464,5 @@ func TestCopiedIdentityIsRefused(t *testing.T) {
 		t.Errorf("the first one = %v; want it undisturbed", err)
 	}
 	_ = first.Close()
-	proxytest.Eventually(t, "the second takes part once the first has ended", func() bool { return second.Decisive() == nil })
+	waittest.Eventually(t, "the second takes part once the first has ended", func() bool { return second.Decisive() == nil })
 }

@@ -16,6 +16,7 @@ import (
 	"srsx/lb/replicated"
 	"srsx/test/proxytest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) {
@@ -90,7 +91,7 @@ func joinWith(t *testing.T, c redislog.Config) *peer {
 
 func (p *peer) awaitReady(t *testing.T) {
 	t.Helper()
-	proxytest.Eventually(t, "the leader answers the peer", func() bool {
+	waittest.Eventually(t, "the leader answers the peer", func() bool {
 		_, err := p.Ask(t.Context(), []byte("\x02{}")) // an empty Explain request
 		return err == nil && p.Decisive() == nil
 	})

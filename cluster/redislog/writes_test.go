@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"srsx/test/peertest"
-	"srsx/test/proxytest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 func do(t *testing.T, s *redistest.Server, command string) {
@@ -24,7 +24,7 @@ func do(t *testing.T, s *redistest.Server, command string) {
 func awaitRefusal(t *testing.T, peers ...*peer) {
 	t.Helper()
 	for _, p := range peers {
-		proxytest.Eventually(t, "the peer says that Redis refuses writes", func() bool {
+		waittest.Eventually(t, "the peer says that Redis refuses writes", func() bool {
 			return strings.Contains(fmt.Sprint(p.Decisive()), "refuses writes")
 		})
 	}

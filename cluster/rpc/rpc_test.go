@@ -20,6 +20,7 @@ import (
 	"srsx/cluster/port"
 	"srsx/cluster/rpc"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -100,7 +101,7 @@ func pair(tb testing.TB) (a, b *peer) {
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	proxytest.Within(t, testTimeout, what, holds)
+	waittest.Within(t, testTimeout, what, holds)
 }
 
 func call(t *testing.T, from *peer, to port.Target, kind byte, payload string) string {

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // hashFSM counts and hashes the commands that it applies.
@@ -147,7 +147,7 @@ func (p *peer) stop() { _ = p.Shutdown().Error() }
 
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	proxytest.Within(t, time.Minute, what, is)
+	waittest.Within(t, time.Minute, what, is)
 }
 
 func (p *peer) bootstrap(t *testing.T, ids ...raft.ServerID) {

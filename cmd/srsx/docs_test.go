@@ -20,6 +20,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 var update = flag.Bool("update", false, "write the generated parts of the documentation")
@@ -186,7 +187,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 	p.StartOrigin(t, origintest.Config{})
 	p.Publish(t, "one")
 	p.HTTPStatus(t, "/live/none.flv")
-	agenttest.Eventually(t, "a session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total") == 1 })
+	waittest.Eventually(t, "a session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total") == 1 })
 	_, text := p.Local().Call(t, "GET", "/metrics", "")
 	served := metricsIn(text, `(?m)^# TYPE (srsx_\w+)`)
 	if len(served) < 20 {
@@ -238,7 +239,7 @@ func TestRegisterScriptRegistersAnyProcess(t *testing.T) {
 		cancel()
 		_ = script.Wait()
 	}()
-	agenttest.Eventually(t, "the origin is up", func() bool { return p.State(t, "any") == "up" })
+	waittest.Eventually(t, "the origin is up", func() bool { return p.State(t, "any") == "up" })
 	before := p.Origins(t)["any"]
 	if before.Endpoints["rtmp"][0] != o.RTMP() || before.Endpoints["http"][0] != o.HTTP() {
 		t.Errorf("origin = %+v; want it at %s and %s", before, o.RTMP(), o.HTTP())
@@ -247,7 +248,7 @@ func TestRegisterScriptRegistersAnyProcess(t *testing.T) {
 	_ = first.Process.Kill()
 	_ = first.Wait()
 	second := origin()
-	agenttest.Eventually(t, "another run", func() bool { return p.Origins(t)["any"].Service != before.Service })
+	waittest.Eventually(t, "another run", func() bool { return p.Origins(t)["any"].Service != before.Service })
 	_ = second.Process.Kill()
 	_ = second.Wait()
 	if output.String() != "" {

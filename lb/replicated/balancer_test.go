@@ -17,6 +17,7 @@ import (
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -39,7 +40,7 @@ const timeout = 20 * time.Second
 
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	proxytest.Within(t, timeout, what, ok)
+	waittest.Within(t, timeout, what, ok)
 }
 
 // threePeers starts three peers with two origins.

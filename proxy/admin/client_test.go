@@ -15,6 +15,7 @@ import (
 
 	"srsx/proxy/admin"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // Across a hot restart the client gets each event once, including those between its connections.
@@ -51,18 +52,18 @@ func TestEventsContinueAfterHotRestart(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- admin.NewClient(server.URL, "", nil).Events(ctx, follow) }()
 	n := 0
-	proxytest.Eventually(t, "the client has subscribed", func() bool {
+	waittest.Eventually(t, "the client has subscribed", func() bool {
 		n++
 		register(former, fmt.Sprint("early-", n))
 		return knows(fmt.Sprint("early-", n-1))
 	})
 	register(former, "last")
-	proxytest.Eventually(t, "the last one", func() bool { return knows("last") })
+	waittest.Eventually(t, "the last one", func() bool { return knows("last") })
 	serving.Store(&next)
 	register(next, "between")
 	former.CloseEventStreams()
 	register(next, "after")
-	proxytest.Eventually(t, "those of the next process", func() bool { return knows("after") })
+	waittest.Eventually(t, "those of the next process", func() bool { return knows("after") })
 	cancel()
 	if err := <-ended; err != nil {
 		t.Errorf("Events = %v; want nil after the end of ctx", err)

@@ -17,7 +17,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestEventsReachTheClientLive(t *testing.T) {
@@ -42,7 +42,7 @@ func TestEventsReachTheClientLive(t *testing.T) {
 		})
 	}()
 	n := 0
-	proxytest.Eventually(t, "an origin-up event", func() bool { // repeat until the client has subscribed
+	waittest.Eventually(t, "an origin-up event", func() bool { // repeat until the client has subscribed
 		n++
 		a.call("POST", "/api/v1/srs/register", heartbeat(fmt.Sprint("vid-", n), "1", "10.0.0.5", "1935"), "10.0.0.5")
 		return len(seen) > 0

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/admin"
 	"srsx/proxy/identify"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // follower polls no origin, so that only hooks find streams.
@@ -48,7 +49,7 @@ func hookBody(action, server, name string) string {
 
 func (a api) awaitFound(t *testing.T, name string, on lb.OriginID, want bool) {
 	t.Helper()
-	proxytest.Eventually(t, name+" is found or has ended", func() bool {
+	waittest.Eventually(t, name+" is found or has ended", func() bool {
 		p, _, _ := a.balancer.Lookup(lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: name})
 		return (p.Found() && p.Origin == on) == want
 	})
@@ -110,7 +111,7 @@ func TestHooksTellStaticOriginsOnOneHostApart(t *testing.T) {
 		t.Cleanup(srs.Close)
 		a.addStatic(t, id, "127.0.0.1", srs.Listener.Addr().String())
 	}
-	proxytest.Eventually(t, "both origins answer in time", func() bool {
+	waittest.Eventually(t, "both origins answer in time", func() bool {
 		_, answer := a.call("POST", hooks, hookBody("on_publish", "vid-b", "cam"), "127.0.0.1")
 		return answer["warnings"] == nil
 	})

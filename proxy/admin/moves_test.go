@@ -10,7 +10,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/routing"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 const camPath = "/api/v1/placements/__defaultVhost__/live/cam"
@@ -19,7 +19,7 @@ func liveCam() lb.Stream { return lb.Stream{VHost: lb.DefaultVHost, App: "live",
 
 func (a api) awaitAnswer(t *testing.T, method, path, body, want string) {
 	t.Helper()
-	proxytest.Eventually(t, path+" has "+want, func() bool {
+	waittest.Eventually(t, path+" has "+want, func() bool {
 		_, answer := a.call(method, path, body, "127.0.0.1")
 		return strings.Contains(fmt.Sprint(answer), want)
 	})

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/rtmp/wire"
 	"srsx/test/mediatest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // shortTimeouts sets timeouts that a good client still meets on a busy machine.
@@ -48,7 +49,7 @@ func connect() wire.Command {
 
 func TestBadClientsAreEnded(t *testing.T) {
 	r := serve(t, shortTimeouts)
-	proxytest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
+	waittest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
 	sends := func(b []byte) func(net.Conn) { return func(conn net.Conn) { _, _ = conn.Write(b) } }
 	sendsCommands := func(commands ...wire.Command) func(net.Conn) {
 		return func(conn net.Conn) {
@@ -99,7 +100,7 @@ func TestBadClientsAreEnded(t *testing.T) {
 				conn := r.raw(t, r.rtmp)
 				act(conn)
 				awaitEnd(t, conn)
-				proxytest.Eventually(t, "the stream is free", func() bool { return !r.hub.Published("live/" + name) })
+				waittest.Eventually(t, "the stream is free", func() bool { return !r.hub.Published("live/" + name) })
 			})
 		})
 	}
@@ -129,7 +130,7 @@ func TestStalledViewersAreDisconnected(t *testing.T) {
 	}
 	kinds := []byte{0x17, 0x27}
 	frames := 0
-	proxytest.Eventually(t, "both are cut", func() bool {
+	waittest.Eventually(t, "both are cut", func() bool {
 		tag := mediatest.Tag{Type: mediatest.TypeVideo, Timestamp: uint32(frames * 40), Data: append([]byte{kinds[frames%2], 1}, make([]byte, 100<<10)...)}
 		if err := pub.WriteTag(tag); err != nil {
 			t.Fatalf("the publisher failed: %v", err)
@@ -178,7 +179,7 @@ func TestClientsAndSegmentersDoNotLeak(t *testing.T) {
 		t.Error("no playlist")
 	}
 	stop() // ends the segmenter
-	proxytest.Eventually(t, "segmenter gone", func() bool {
+	waittest.Eventually(t, "segmenter gone", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.hls) == 0

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/test/mediatest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -151,7 +152,7 @@ func TestClipLoopsWithoutAGap(t *testing.T) {
 func TestClipNameIsReserved(t *testing.T) {
 	t.Parallel()
 	r := serve(t, nil)
-	proxytest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
+	waittest.Eventually(t, "the clip is published", func() bool { return r.hub.Published(clipName) })
 	if err := r.dial(t, "live").Publish("demo"); err == nil {
 		t.Error("a client can publish under the clip's name")
 	}
@@ -210,7 +211,7 @@ func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
 		if err := c.WriteCommand(false, "deleteStream", 9.0, nil, 1.0); err != nil {
 			t.Fatal(err)
 		}
-		proxytest.Eventually(t, "unpublished", func() bool { return !r.hub.Published("live/s") })
+		waittest.Eventually(t, "unpublished", func() bool { return !r.hub.Published("live/s") })
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"srsx/proxy/edge"
 	"srsx/test/mediatest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 const packet = 188 // bytes of MPEG-TS
@@ -100,7 +100,7 @@ func TestSegmentsDecodeAndJoin(t *testing.T) {
 	r := serve(t, nil)
 	var list string
 	lines := regexp.MustCompile(`(?m)^#EXTINF:([\d.]+),\n(.+\.ts)$`)
-	proxytest.Eventually(t, "three segments", func() bool {
+	waittest.Eventually(t, "three segments", func() bool {
 		answer := r.get(t, "/live/demo.m3u8")
 		b, _ := io.ReadAll(answer.body)
 		list = string(b)
@@ -160,7 +160,7 @@ func TestAudioOnlyStreamIsSegmented(t *testing.T) {
 	}
 	first := make(chan string, 1)
 	go func() { first <- r.text(t, "/live/radio.m3u8") }()
-	proxytest.Eventually(t, "the segmenter has started", func() bool {
+	waittest.Eventually(t, "the segmenter has started", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.hls) == 1

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/panics"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // panickingFormat panics at one frame.
@@ -67,7 +68,7 @@ func TestPanicInATrailerEndsOneViewer(t *testing.T) {
 			} else {
 				victim.stop(errStopped)
 			}
-			proxytest.Eventually(s, "the victim ends", func() bool { return len(victim.ended) == 1 })
+			waittest.Eventually(s, "the victim ends", func() bool { return len(victim.ended) == 1 })
 			p.Close()
 			neighbour.requireEnd(s.T, io.EOF)
 			recorded.RequireOne(s, "panic_test.go")

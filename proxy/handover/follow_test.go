@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestOldSessionFollowsItsStream(t *testing.T) {
@@ -40,7 +41,7 @@ func TestOldSessionFollowsItsStream(t *testing.T) {
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = next.router.Run(t.Context()) })
 	awaitAt := func(id lb.OriginID) {
-		proxytest.Eventually(t, "stream and mirror are at "+string(id), func() bool {
+		waittest.Eventually(t, "stream and mirror are at "+string(id), func() bool {
 			p, _, _ := next.balancer.Lookup(stream)
 			_, sessions := next.router.Counts()
 			return p.Origin == id && p.Publishing && len(p.Copies) == 0 && sessions[id] == 1
@@ -60,7 +61,7 @@ func TestOldSessionFollowsItsStream(t *testing.T) {
 	awaitAt("c")
 
 	encoder.End(proxy.ErrPublisherLost)
-	proxytest.Eventually(t, "the mirror is gone and the grace runs", func() bool {
+	waittest.Eventually(t, "the mirror is gone and the grace runs", func() bool {
 		return len(next.router.Sessions()) == 0 && next.placement(t, "s").Publishing
 	})
 }

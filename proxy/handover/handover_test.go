@@ -23,6 +23,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/routing"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -153,7 +154,7 @@ func TestPredecessorSessionsAreMirrored(t *testing.T) {
 	}
 
 	encoder.Count(1000, 0)
-	proxytest.Eventually(t, "the bytes are counted", func() bool {
+	waittest.Eventually(t, "the bytes are counted", func() bool {
 		for _, s := range next.router.Sessions() {
 			if s.Publish && s.BytesIn == 1000 && s.Client.Port() == 1000 {
 				return true
@@ -178,7 +179,7 @@ func TestPredecessorSessionsAreMirrored(t *testing.T) {
 
 	player.End(io.EOF)
 	encoder.End(io.EOF)
-	proxytest.Eventually(t, "the last session is gone", func() bool {
+	waittest.Eventually(t, "the last session is gone", func() bool {
 		total, _ := next.router.Counts()
 		p := next.placement(t, "s")
 		return total == 0 && p.Sessions == 0 && !p.Publishing && len(p.Holders) == 0
@@ -196,9 +197,9 @@ func TestSuccessorPlacesForEarlierConnections(t *testing.T) {
 	if late.Origin().ID != "a" {
 		t.Errorf("origin is %q; want a", late.Origin().ID)
 	}
-	proxytest.Eventually(t, "the successor knows the session", func() bool { return next.placement(t, "late").Sessions == 1 })
+	waittest.Eventually(t, "the successor knows the session", func() bool { return next.placement(t, "late").Sessions == 1 })
 	late.End(nil)
-	proxytest.Eventually(t, "the successor knows its end", func() bool { return next.placement(t, "late").Sessions == 0 })
+	waittest.Eventually(t, "the successor knows its end", func() bool { return next.placement(t, "late").Sessions == 0 })
 }
 
 func TestRequestDuringHandoverIsServed(t *testing.T) {
@@ -219,7 +220,7 @@ func TestRequestDuringHandoverIsServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	session := <-waiting
-	proxytest.Eventually(t, "the successor knows the session", func() bool { return next.placement(t, "early").Sessions == 1 })
+	waittest.Eventually(t, "the successor knows the session", func() bool { return next.placement(t, "early").Sessions == 1 })
 	session.End(nil)
 }
 

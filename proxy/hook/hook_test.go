@@ -19,6 +19,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/hook"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -100,7 +101,7 @@ func TestCallsHaveSRSFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.Left(41, request(nil))
-	proxytest.Eventually(t, "on_stop is called", func() bool { return len(s.calls("on_stop")) == 1 })
+	waittest.Eventually(t, "on_stop is called", func() bool { return len(s.calls("on_stop")) == 1 })
 	for _, action := range []string{"on_play", "on_stop"} {
 		got := s.calls(action)[0]
 		want := map[string]string{

@@ -15,6 +15,7 @@ import (
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // smuggled follows each malformed request: it must not be served.
@@ -205,7 +206,7 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	proxytest.Eventually(t, "the incomplete request is logged", func() bool {
+	waittest.Eventually(t, "the incomplete request is logged", func() bool {
 		return len(p.Log.Lines("client refused", "incomplete request")) == 1
 	})
 	before.Require(t)
@@ -247,7 +248,7 @@ func TestPlayerThatLeavesIsNoticedOnASilentStream(t *testing.T) {
 	case <-time.After(testTimeout):
 		t.Errorf("upstream still open after %s", testTimeout)
 	}
-	proxytest.Eventually(t, "the log says that the client was done", func() bool {
+	waittest.Eventually(t, "the log says that the client was done", func() bool {
 		return len(p.Log.Lines("session ended", "client done")) == 1
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // smallCache limits a segment to 1 MB.
@@ -85,7 +85,7 @@ func TestPlaylistThatChangesWhileItIsRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	proxytest.Eventually(t, "a later version", func() bool {
+	waittest.Eventually(t, "a later version", func() bool {
 		_, body := p.do(t, http.MethodGet, "/live/s.m3u8")
 		return !strings.Contains(body, "s-1.ts?")
 	})
@@ -115,12 +115,12 @@ func TestLastPlaylistIsServedDuringAnOutage(t *testing.T) {
 		}
 		time.Sleep(50 * time.Millisecond) // as players do
 	}
-	proxytest.Eventually(t, "viewers get the error", func() bool {
+	waittest.Eventually(t, "viewers get the error", func() bool {
 		response, _ := p.do(t, http.MethodGet, "/live/s.m3u8")
 		return response.StatusCode == http.StatusBadGateway
 	})
 	down.Store(false)
-	proxytest.Eventually(t, "it is back", func() bool {
+	waittest.Eventually(t, "it is back", func() bool {
 		response, _ := p.do(t, http.MethodGet, "/live/s.m3u8")
 		return response.StatusCode == http.StatusOK
 	})

@@ -15,7 +15,7 @@ import (
 
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func caching(c *httpstream.Config) { c.Cache = 64 << 20 }
@@ -300,7 +300,7 @@ func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 	}))
 	for want := range int32(2) {
 		run.Store(want)
-		proxytest.Eventually(t, fmt.Sprintf("the media of run %d", want), func() bool {
+		waittest.Eventually(t, fmt.Sprintf("the media of run %d", want), func() bool {
 			_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
 			_, body := p.do(t, http.MethodGet, "/live/"+lastLine(playlist))
 			return body == fmt.Sprintf("run %d", want)

@@ -11,7 +11,7 @@ import (
 	"srsx/proxy/listen"
 	"srsx/proxy/ratelimit"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // forwarded are the headers by which origins learn the client's address.
@@ -100,7 +100,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 					t.Errorf("origin saw %s: %q; want %q", header, got, c.want[i])
 				}
 			}
-			proxytest.Eventually(t, "the log names the client "+c.client, func() bool {
+			waittest.Eventually(t, "the log names the client "+c.client, func() bool {
 				return len(p.Log.Lines("session ended", "client="+c.client)) == 1
 			})
 		})

@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // media is a media playlist that names all that a segment needs.
@@ -47,7 +47,7 @@ func TestHLSPlaysThroughItsHints(t *testing.T) {
 			t.Errorf("the origin saw our hint in %q", seen.Request.URL.RawQuery)
 		}
 	}
-	proxytest.Eventually(t, "the viewer's session ends after its last request", func() bool { return p.Sessions() == 0 })
+	waittest.Eventually(t, "the viewer's session ends after its last request", func() bool { return p.Sessions() == 0 })
 	// The hint outlives the session: no table is needed to serve a segment.
 	if response, _ := p.do(t, http.MethodGet, "/live/"+segment); response.StatusCode != http.StatusOK {
 		t.Errorf("segment after its session: status %d", response.StatusCode)

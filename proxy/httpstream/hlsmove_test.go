@@ -13,7 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // segmenter is an origin that lists a number of segments. Each holds the origin's name.
@@ -79,7 +79,7 @@ func atProxyAndEdge(t *testing.T, test func(*testing.T, hlsMove)) {
 
 func (m hlsMove) awaitDiscontinuity(t *testing.T) (before, after string) {
 	t.Helper()
-	proxytest.Eventually(t, "the next origin's segment", func() (found bool) {
+	waittest.Eventually(t, "the next origin's segment", func() (found bool) {
 		response, playlist := m.do(t, http.MethodGet, "/live/s.m3u8")
 		if response.StatusCode != http.StatusOK {
 			t.Fatalf("playlist: status %d", response.StatusCode)
@@ -114,12 +114,12 @@ func TestHLSMoveKeepsTheOldOriginsLastSegment(t *testing.T) {
 		t.Helper()
 		next, asked, moved := static(m.next.Origin), m.old.playlists.Load(), make(chan error, 1)
 		go func() { moved <- m.Balancer.Move(t.Context(), m.stream, next.ID) }()
-		proxytest.Eventually(t, "the next origin joins", func() bool { return m.publisher.Targets().Role(next.ID) == proxy.Joining })
+		waittest.Eventually(t, "the next origin joins", func() bool { return m.publisher.Targets().Role(next.ID) == proxy.Joining })
 		m.publisher.Joined(next, nil)
 		if err := <-moved; err != nil {
 			t.Fatal(err)
 		}
-		proxytest.Eventually(t, "the handoff starts", func() bool { return m.old.playlists.Load() > asked })
+		waittest.Eventually(t, "the handoff starts", func() bool { return m.old.playlists.Load() > asked })
 		m.old.segments.Add(1)
 		before, after := m.awaitDiscontinuity(t)
 		m.old.Kill()

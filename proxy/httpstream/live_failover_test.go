@@ -14,7 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // tags returns FLV frames every 40 ms, of which each tenth is a large key frame. The first is at start.
@@ -153,7 +153,7 @@ func TestPlannedMoveLosesNoFrame(t *testing.T) {
 	eachFraming(t, func(s *show) {
 		stream, to, moved := s.publisher.Placement.Stream, static(s.second).ID, make(chan error, 1)
 		go func() { moved <- s.Balancer.Move(s.Context(), stream, to) }()
-		proxytest.Eventually(s.T, "the second origin joins", func() bool {
+		waittest.Eventually(s.T, "the second origin joins", func() bool {
 			p, _, _ := s.Balancer.Lookup(stream)
 			return p.StateOn(to) == lb.Joining
 		})

@@ -14,7 +14,7 @@ import (
 	"srsx/proxy"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestLiveFLVPassesTagByTag(t *testing.T) {
@@ -176,7 +176,7 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 			t.Errorf("%s: sessions %+v; want one of its kind", ext, open)
 		}
 		_ = response.Body.Close()
-		proxytest.Eventually(t, "the session ends with its player", func() bool { return p.Sessions() == 0 })
+		waittest.Eventually(t, "the session ends with its player", func() bool { return p.Sessions() == 0 })
 	}
 }
 

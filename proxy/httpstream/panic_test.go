@@ -10,6 +10,7 @@ import (
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // startFaulty runs a peer whose origin has the streams of a victim and of a neighbour.
@@ -67,7 +68,7 @@ func TestPanicFailsOneHLSRequest(t *testing.T) {
 	if got, _, err := p.try(t, http.MethodGet, "/live/victim.m3u8"); err == nil && got.StatusCode < 500 {
 		t.Errorf("status %d; want a failure", got.StatusCode)
 	}
-	proxytest.Eventually(t, "the playlist is served", func() bool {
+	waittest.Eventually(t, "the playlist is served", func() bool {
 		got, _ := p.do(t, http.MethodGet, "/live/victim.m3u8")
 		return got.StatusCode == http.StatusOK
 	})

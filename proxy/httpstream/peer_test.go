@@ -22,6 +22,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -214,7 +215,7 @@ func runWithoutLeaks(t *testing.T, peers []*peer, cases []func()) {
 	running.Wait()
 	for _, p := range peers {
 		p.client.CloseIdleConnections()
-		proxytest.Eventually(t, "no session is left", func() bool { return p.Sessions() == 0 })
+		waittest.Eventually(t, "no session is left", func() bool { return p.Sessions() == 0 })
 	}
 	before.Require(t)
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestOriginsStatusPassesBack(t *testing.T) {
@@ -38,7 +38,7 @@ func TestOriginsStatusPassesBack(t *testing.T) {
 			t.Errorf("%s: %q, %v; want the origin's own page", path, body, response.Header)
 		}
 	}
-	proxytest.Eventually(t, "no session is held for what is not there", func() bool { return p.Sessions() == 0 })
+	waittest.Eventually(t, "no session is held for what is not there", func() bool { return p.Sessions() == 0 })
 	if lines := p.Log.Lines("session ended", "origin answers 404"); len(lines) != 2 {
 		t.Errorf("log = %q; want a line for each stream that is not there", lines)
 	}

@@ -16,7 +16,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // poller is a player with one connection.
@@ -155,7 +155,7 @@ func TestReloadsFollowAMove(t *testing.T) {
 	if !p.Router.End(old, errors.New("test")) {
 		t.Fatal("no session to end")
 	}
-	proxytest.Eventually(t, "the session ends", func() bool { return p.Sessions() == 0 })
+	waittest.Eventually(t, "the session ends", func() bool { return p.Sessions() == 0 })
 	player.reload(t)
 	if open := p.Router.Sessions(); len(open) != 1 || open[0].ID == old {
 		t.Errorf("sessions = %+v; want a new one", open)

@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // endless is an origin with endless bodies. done receives the path when a connection closes.
@@ -50,7 +51,7 @@ func TestStalledClientReleasesTheOrigin(t *testing.T) {
 		case <-time.After(testTimeout):
 			t.Fatalf("%s: the origin's connection is held for %s", path, testTimeout)
 		}
-		proxytest.Eventually(t, "the log says why the session of "+path+" ended", func() bool {
+		waittest.Eventually(t, "the log says why the session of "+path+" ended", func() bool {
 			return len(p.Log.Lines("session ended", "client reads too slowly")) == 1
 		})
 		_ = conn.Close()

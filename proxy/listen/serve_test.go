@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"srsx/proxy/listen"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // `srsx leave` is such a request.
@@ -25,7 +25,7 @@ func TestRequestThatEndsTheProcessIsAnswered(t *testing.T) {
 	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		end()
 		<-r.Context().Done()
-		proxytest.Within(t, 10*time.Second, "the port is closed", func() bool {
+		waittest.Within(t, 10*time.Second, "the port is closed", func() bool {
 			conn, refused := net.Dial("tcp", ln.Addr().String())
 			if refused == nil {
 				_ = conn.Close()

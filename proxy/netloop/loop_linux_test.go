@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func newGroup(sweepEvery time.Duration) *Group[int] {
@@ -85,14 +86,14 @@ func TestHandlerIsCalledUntilUnregistered(t *testing.T) {
 	if err = l.Watch(int32(fd), 0, unix.EPOLLIN); err != nil {
 		t.Fatal(err)
 	}
-	proxytest.Eventually(t, "an event and a sweep", func() bool { return h.ready.Load() > 0 && h.swept.Load() > 0 })
+	waittest.Eventually(t, "an event and a sweep", func() bool { return h.ready.Load() > 0 && h.swept.Load() > 0 })
 
 	calls := make(chan int64)
 	l.Unregister(int32(fd))
 	l.Post(func() { calls <- h.ready.Load() + h.swept.Load() })
 	before := receive(t, calls)
 	l.Register(unusedFD, witness)
-	proxytest.Eventually(t, "two more sweeps", func() bool { return witness.swept.Load() > 1 })
+	waittest.Eventually(t, "two more sweeps", func() bool { return witness.swept.Load() > 1 })
 	if late := h.ready.Load() + h.swept.Load() - before; late > 0 {
 		t.Errorf("%d calls after Unregister; want none", late)
 	}
@@ -117,7 +118,7 @@ func TestOverloadedLoopShedsHalfItsUsers(t *testing.T) {
 		}
 	}
 	l.Post(work)
-	proxytest.Eventually(t, "users moved", func() bool { return loads(g)[0] < users })
+	waittest.Eventually(t, "users moved", func() bool { return loads(g)[0] < users })
 
 	done := make(chan struct{})
 	l.Post(func() {

@@ -9,6 +9,7 @@ import (
 
 	"srsx/proxy/panics"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 type panickingHandler struct {
@@ -59,7 +60,7 @@ func TestPanicAbortsOneHandler(t *testing.T) {
 			l.Register(fd, neighbour)
 			defer l.Unregister(fd)
 			_ = l.Watch(fd, 0, unix.EPOLLOUT)
-			proxytest.Eventually(t, "the loop goes on", func() bool { return neighbour.ready.Load() > 0 })
+			waittest.Eventually(t, "the loop goes on", func() bool { return neighbour.ready.Load() > 0 })
 		})
 	}
 }

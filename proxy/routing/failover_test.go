@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/routing"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestNewStreamGoesElsewhereWhenItsOriginRefuses(t *testing.T) {
@@ -110,7 +110,7 @@ func TestEjectedOriginComesBackByProbe(t *testing.T) {
 			t.Fatal("Unreachable found another origin; want none")
 		}
 		s.End(nil)
-		proxytest.Eventually(t, "return of the origin", func() bool {
+		waittest.Eventually(t, "return of the origin", func() bool {
 			s, err := r.Open(t.Context(), request())
 			if err != nil {
 				return false
@@ -155,6 +155,6 @@ func TestSRTEjectionDoesNotAffectTCP(t *testing.T) {
 			t.Error("a TCP connection readmitted the origin for SRT")
 		}
 		srtWorks.Store(true)
-		proxytest.Eventually(t, "return of the origin", func() bool { return len(r.Ejected()) == 0 })
+		waittest.Eventually(t, "return of the origin", func() bool { return len(r.Ejected()) == 0 })
 	})
 }

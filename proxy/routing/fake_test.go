@@ -15,6 +15,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/routing"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -171,7 +172,7 @@ func run(t *testing.T, f *fakeBalancer, config routing.Config) *routing.Router {
 			t.Errorf("Run = %v; want nil", err)
 		}
 	})
-	proxytest.Eventually(t, "subscription", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.events) > 0 })
+	waittest.Eventually(t, "subscription", func() bool { f.mu.Lock(); defer f.mu.Unlock(); return len(f.events) > 0 })
 	return r
 }
 

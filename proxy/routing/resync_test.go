@@ -10,7 +10,7 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/routing"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func alwaysUp(context.Context, lb.Origin) error { return nil }
@@ -28,7 +28,7 @@ func register(t *testing.T, b lb.Balancer, id lb.OriginID) {
 func TestResyncEndsSessionsOfMissedEvents(t *testing.T) {
 	drain := func(b lb.Balancer) error {
 		err := b.Drain(t.Context(), "a", time.Now())
-		proxytest.Eventually(t, "end of the drain", func() bool { _, _, placed := b.Lookup(stream); return !placed })
+		waittest.Eventually(t, "end of the drain", func() bool { _, _, placed := b.Lookup(stream); return !placed })
 		return errors.Join(err, b.Ready(t.Context(), "a"))
 	}
 	for name, tc := range map[string]struct {

@@ -19,6 +19,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // shortSetupTimeouts shortens the timeouts of the command phase.
@@ -132,7 +133,7 @@ func TestBadClientsAreEnded(t *testing.T) {
 			awaitEnd(t, conn)
 			p.awaitNoSessions(t)
 			var lines []string
-			proxytest.Eventually(t, "log line", func() bool {
+			waittest.Eventually(t, "log line", func() bool {
 				lines = strings.Split(strings.TrimSpace(p.Log.String()), "\n")
 				return lines[0] != ""
 			})
@@ -163,7 +164,7 @@ func TestChunkStreamsAreBounded(t *testing.T) {
 		}
 		_, _ = conn.Write(slices.Concat(first, streams.Bytes())) // until it is ended
 		awaitEnd(t, conn)
-		proxytest.Eventually(t, "the reason is in the log", func() bool {
+		waittest.Eventually(t, "the reason is in the log", func() bool {
 			return strings.Contains(p.Log.String(), "too many chunk streams")
 		})
 	}
@@ -242,7 +243,7 @@ func TestStalledPlayerIsDisconnected(t *testing.T) {
 	baseline := proxytest.Measure(t)
 	lazy := p.dialWire(t)
 	send(t, lazy, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
-	proxytest.Eventually(t, "the player was cut", func() bool { return strings.Contains(p.Log.String(), proxy.ErrSlow.Error()) })
+	waittest.Eventually(t, "the player was cut", func() bool { return strings.Contains(p.Log.String(), proxy.ErrSlow.Error()) })
 	const sockets = 32 << 20 // bytes: four buffers of the kernel, and one frame on its way
 	if total := <-sent; total > sockets {
 		t.Errorf("the origin wrote %d bytes; want no more than sockets hold", total)
@@ -268,7 +269,7 @@ func TestPublisherThatDoesNotReadIsDisconnected(t *testing.T) {
 	p := startPeer(t, shortWriteTimeout, origin.origin())
 	c := p.dialWire(t)
 	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, "s"))
-	proxytest.Eventually(t, "the publisher was cut", func() bool { return strings.Contains(p.Log.String(), proxy.ErrSlow.Error()) })
+	waittest.Eventually(t, "the publisher was cut", func() bool { return strings.Contains(p.Log.String(), proxy.ErrSlow.Error()) })
 	_ = c.Close()
 	p.awaitNoSessions(t)
 }

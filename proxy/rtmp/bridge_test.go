@@ -19,6 +19,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestSessionsOutliveAMoveAndADeath(t *testing.T) {
@@ -36,7 +37,7 @@ func TestSessionsOutliveAMoveAndADeath(t *testing.T) {
 			}
 			s.runUntil("the first origin is empty", func() bool { return s.origins[first].Streams() == 0 })
 			s.origins[second].Kill()
-			proxytest.Eventually(t, "published again", func() bool { return s.origins[first].Publishing("live/s") })
+			waittest.Eventually(t, "published again", func() bool { return s.origins[first].Publishing("live/s") })
 			s.resume()
 			s.requireQuietEncoder()
 			if seen := s.origins[first].Seen("publish"); len(seen) != 2 || seen[1].Name != "s?token=1" || seen[1].TCURL != "rtmp://h/live" {
@@ -53,7 +54,7 @@ func TestMoveInTheMiddleOfAFrameLosesNothing(t *testing.T) {
 	b := s.frame().AppendChunks(nil, 128)
 	_, _ = s.encoder.Conn.Write(b[:200])
 	go func() { _ = s.Balancer.Move(t.Context(), showStream, next) }()
-	proxytest.Eventually(t, "published twice", func() bool { return s.origins[next].Publishing("live/s") })
+	waittest.Eventually(t, "published twice", func() bool { return s.origins[next].Publishing("live/s") })
 	_, _ = s.encoder.Conn.Write(b[200:])
 	if m, err := s.player.ReadMessage(); err != nil || !bytes.HasPrefix(m.Body[2:], u32(s.sent)) {
 		t.Fatalf("got %v, %v; want the frame", m, err)
@@ -97,7 +98,7 @@ func TestEncoderIsAcknowledgedWithoutAnOrigin(t *testing.T) {
 	own, other := s.placed()
 	s.origins[other].Kill()
 	s.origins[own].Kill()
-	proxytest.Eventually(t, "the loss is seen", func() bool { return len(s.Log.Lines("origin ejected")) > 0 })
+	waittest.Eventually(t, "the loss is seen", func() bool { return len(s.Log.Lines("origin ejected")) > 0 })
 	_ = s.encoder.Send(s.message(wire.TypeVideo, make([]byte, 200_000)))
 	for reader := wire.NewReader(bufio.NewReader(s.encoder)); ; {
 		if m, err := reader.Read(); err != nil {
@@ -142,7 +143,7 @@ func TestLostCopyIsRepairedAfterItsPlayersHaveMoved(t *testing.T) {
 	s.runUntil("the copy is live", func() bool { return isLive(other) })
 	killed := time.Now()
 	s.origins[own].Kill()
-	proxytest.Eventually(t, "the lost copy is dropped", func() bool { return !isLive(own) })
+	waittest.Eventually(t, "the lost copy is dropped", func() bool { return !isLive(own) })
 	if took := time.Since(killed); took < proxy.PlayersFirst {
 		t.Errorf("the copy was dropped after %v; want %v for the players first", took, proxy.PlayersFirst)
 	}
@@ -191,10 +192,10 @@ func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
 		}
 	}
 	_ = encoder.Send(&wire.Message{Type: wire.TypeVideo, CSID: 6, StreamID: 1, Body: []byte{0x17, 1}})
-	proxytest.Eventually(t, "published", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
+	waittest.Eventually(t, "published", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
 	_ = encoder.Close()
 	run(0)
-	proxytest.Eventually(t, "the encoder is gone", func() bool { return p.Sessions() == 1 })
+	waittest.Eventually(t, "the encoder is gone", func() bool { return p.Sessions() == 1 })
 	player.Await(500 * time.Millisecond) // time for a wrong notice
 	encoder = p.startStream(t, "publish", "s")
 	run(40)

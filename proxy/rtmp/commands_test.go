@@ -14,7 +14,7 @@ import (
 	"srsx/proxy/rtmp/wire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // startStream connects, creates a stream and publishes or plays on it.
@@ -230,20 +230,20 @@ func TestSecondPublisherSeesTheOriginsRefusal(t *testing.T) {
 	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	p.publish(t, "s")
-	proxytest.Eventually(t, "first publisher", func() bool { return p.origin.Publishing("live/s") })
+	waittest.Eventually(t, "first publisher", func() bool { return p.origin.Publishing("live/s") })
 	c := p.dialWire(t)
 	send(t, c, connectCommand(), command("createStream", 2, 0), command("publish", 3, 1, "s"))
 	if code := receiveStatus(t, c); code != "NetStream.Publish.BadName" {
 		t.Errorf("status = %s; want the origin's NetStream.Publish.BadName", code)
 	}
-	proxytest.Eventually(t, "only the first goes on", func() bool { return p.Sessions() == 1 })
+	waittest.Eventually(t, "only the first goes on", func() bool { return p.Sessions() == 1 })
 }
 
 // requireCarried waits until exactly one session is counted, with the label want.
 func requireCarried(t *testing.T, registry *prometheus.Registry, want string) {
 	t.Helper()
 	var got []string
-	proxytest.Eventually(t, "media is counted", func() bool {
+	waittest.Eventually(t, "media is counted", func() bool {
 		got = nil
 		families, err := registry.Gather()
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // Each flood is disconnected with one log line.
@@ -82,7 +83,7 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			_ = conn.Close()
 			reading.Wait()
 			p.awaitNoSessions(t)
-			proxytest.Eventually(t, "log line", func() bool { return p.Log.String() != "" })
+			waittest.Eventually(t, "log line", func() bool { return p.Log.String() != "" })
 			if log := p.Log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, test.log) {
 				t.Errorf("log is\n%swant one line with %q", log, test.log)
 			}

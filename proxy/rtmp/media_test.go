@@ -10,7 +10,7 @@ import (
 	"srsx/proxy/rtmp/wire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestPartialMessageDoesNotDelayCompleteOnes(t *testing.T) {
@@ -28,7 +28,7 @@ func TestPartialMessageDoesNotDelayCompleteOnes(t *testing.T) {
 	if _, err := conn.Write(s.Bytes()); err != nil {
 		t.Fatal(err)
 	}
-	proxytest.Eventually(t, "the whole one is at the origin", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
+	waittest.Eventually(t, "the whole one is at the origin", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
 	whole, half := newSession(), newSession()
 	whole.media(0, 9, 8, wire.TypeAudio, whole.body(100, 0xaf))
 	half.Start(0, 10, mediatest.Message{CSID: 9, Type: wire.TypeAudio, StreamID: 1, Body: half.body(500, 0xaf)})

@@ -17,6 +17,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -97,7 +98,7 @@ func (p *peer) publish(t *testing.T, name string) (stop func()) {
 
 func (p *peer) awaitNoSessions(t *testing.T) {
 	t.Helper()
-	proxytest.Eventually(t, "sessions ended", func() bool { return p.Sessions() == 0 })
+	waittest.Eventually(t, "sessions ended", func() bool { return p.Sessions() == 0 })
 }
 
 // dialTCP connects and leaves the handshake to the caller.

@@ -13,7 +13,7 @@ import (
 	"srsx/proxy/rtmp/wire"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestFramesArriveInOrderAndUnchanged(t *testing.T) {
@@ -54,7 +54,7 @@ func TestOriginSeesTheClientsParameters(t *testing.T) {
 	t.Parallel()
 	p := start(t, origintest.Script{}, nil)
 	stop := p.publish(t, "s?token=secret")
-	proxytest.Eventually(t, "publish reached the origin", func() bool { return len(p.origin.Seen("publish")) == 1 })
+	waittest.Eventually(t, "publish reached the origin", func() bool { return len(p.origin.Seen("publish")) == 1 })
 	seen := p.origin.Seen("publish")[0]
 	if seen.Name != "s?token=secret" {
 		t.Errorf("origin saw name %q; want it with its query", seen.Name)
@@ -66,7 +66,7 @@ func TestOriginSeesTheClientsParameters(t *testing.T) {
 		t.Errorf("hop mark = %v; want n1", mark)
 	}
 	stop()
-	proxytest.Eventually(t, "session ended", func() bool { total, _ := p.Router.Counts(); return total == 0 })
+	waittest.Eventually(t, "session ended", func() bool { total, _ := p.Router.Counts(); return total == 0 })
 	if strings.Contains(p.Log.String(), "secret") {
 		t.Errorf("the log reveals a token:\n%s", p.Log)
 	}
@@ -91,7 +91,7 @@ func TestMovedStreamEndsItsSessions(t *testing.T) {
 	if !errors.As(err, &status) || status.Code != "NetStream.Play.Failed" {
 		t.Errorf("the player read %v; want why it was ended", err)
 	}
-	proxytest.Eventually(t, "both sessions ended", func() bool { total, _ := p.Router.Counts(); return total == 0 })
+	waittest.Eventually(t, "both sessions ended", func() bool { total, _ := p.Router.Counts(); return total == 0 })
 	if !strings.Contains(p.Log.String(), proxy.ErrForgotten.Error()) {
 		t.Errorf("log does not say why:\n%s", p.Log)
 	}

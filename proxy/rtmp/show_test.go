@@ -20,6 +20,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // show is the stream "s" through a peer with two origins. The test sends each frame itself.
@@ -148,7 +149,7 @@ func (s *show) step() {
 // runUntil keeps the stream going without a loss.
 func (s *show) runUntil(what string, done func() bool) {
 	s.t.Helper()
-	proxytest.Eventually(s.t, what, func() bool {
+	waittest.Eventually(s.t, what, func() bool {
 		time.Sleep(30 * time.Millisecond) // about the frame rate
 		s.step()
 		return done()

@@ -7,8 +7,8 @@ import (
 	"srsx/proxy/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
-	"srsx/test/proxytest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 func playAtEdge(t *testing.T, o *testOrigin, id string) *fixture {
@@ -32,7 +32,7 @@ func TestEdgePullsWhateverTheOriginsOptionsAre(t *testing.T) {
 				t.Errorf("the pull asked for %q; want the viewer's vhost", id)
 			}
 			s.stop()
-			proxytest.Eventually(t, "a shutdown at the origin", func() bool { return wire.IsA(o.packet().p, wire.ControlShutdown) })
+			waittest.Eventually(t, "a shutdown at the origin", func() bool { return wire.IsA(o.packet().p, wire.ControlShutdown) })
 		})
 	}
 }
@@ -44,7 +44,7 @@ func TestEdgeAsksARefusingOriginOnce(t *testing.T) {
 	if conn, err := srttest.Call(s.addr.String(), "live/cam", ""); err == nil {
 		defer conn.Close() //nolint:errcheck // the edge has closed it
 	}
-	proxytest.Eventually(t, "the viewer and the pull end", func() bool { return s.Sessions() == 0 })
+	waittest.Eventually(t, "the viewer and the pull end", func() bool { return s.Sessions() == 0 })
 	if n := len(o.asked); n != 1 {
 		t.Errorf("the origin was asked %d times", n)
 	}

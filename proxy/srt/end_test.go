@@ -14,6 +14,7 @@ import (
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func (c *testCaller) requireShutdown() {
@@ -39,10 +40,10 @@ func TestShutdownEndsTheFlowAtOnce(t *testing.T) {
 	from := o.conclusion().from
 	byClient.send(wire.AppendShutdown(nil, byClient.peer))
 	o.requireShutdown(byClient)
-	proxytest.Eventually(t, "one session has ended", func() bool { return s.Sessions() == 2 })
+	waittest.Eventually(t, "one session has ended", func() bool { return s.Sessions() == 2 })
 	o.send(wire.AppendShutdown(nil, byOrigin.id), from)
 	byOrigin.requireShutdown()
-	proxytest.Eventually(t, "another has ended", func() bool { return s.Sessions() == 1 })
+	waittest.Eventually(t, "another has ended", func() bool { return s.Sessions() == 1 })
 	requirePasses(t, bystander, o)
 	// Later packets are dropped.
 	byClient.send(data(byClient.peer, 9, 'x'))
@@ -238,7 +239,7 @@ func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 	for _, c := range lost {
 		c.requireShutdown()
 	}
-	proxytest.Eventually(t, "their sessions end", func() bool { return s.Sessions() == len(surviving) })
+	waittest.Eventually(t, "their sessions end", func() bool { return s.Sessions() == len(surviving) })
 	for _, c := range surviving {
 		requirePasses(t, c, other)
 	}

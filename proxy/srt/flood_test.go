@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestHandshakeFloodLeavesNoState(t *testing.T) {
@@ -67,7 +68,7 @@ func TestFinishedCallersLeaveNoState(t *testing.T) {
 		good.send(wire.AppendShutdown(nil, guest.id), good.lastFrom())
 		guest.requireShutdown()
 	}
-	proxytest.Eventually(t, "all sessions but one end", func() bool { return s.Sessions() == 1 })
+	waittest.Eventually(t, "all sessions but one end", func() bool { return s.Sessions() == 1 })
 	before.Require(t)
 	if ends := good.drain(); ends == 0 {
 		t.Error("the origin got no shutdown")
@@ -119,7 +120,7 @@ func TestGarbageHarmsNoOtherFlow(t *testing.T) {
 	}
 	o.send(nil, from)
 	o.drain()
-	proxytest.Eventually(t, "the other flow goes on", func() bool {
+	waittest.Eventually(t, "the other flow goes on", func() bool {
 		o.drain()
 		other.send(data(other.peer, 1, 'x'))
 		for range len(o.packets) {

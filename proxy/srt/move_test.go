@@ -12,6 +12,7 @@ import (
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 var cam = lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
@@ -134,7 +135,7 @@ func TestMoveKeepsPlainCallersAndEndsOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	fixed.requireShutdown()
-	proxytest.Eventually(t, "the publisher leaves the old origin", func() bool {
+	waittest.Eventually(t, "the publisher leaves the old origin", func() bool {
 		return bytes.Equal(m.old.packet().p, wire.AppendShutdown(nil, m.publisher.peer))
 	})
 	m.publisher.send(data(m.publisher.peer, 5000, 'x'))

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestCallersLearnWhyTheyAreRefused(t *testing.T) {
@@ -144,7 +145,7 @@ func TestInvalidCookieIsNotAnswered(t *testing.T) {
 	outsider := call(t, s.addr, 7)
 	outsider.send(outsider.conclusion(cookie, "live/cam"))
 	outsider.requireQuiet("a conclusion with the cookie of another address")
-	proxytest.Eventually(t, "four are dropped for their cookie", func() bool { return s.dropped(t, "cookie") == 4 })
+	waittest.Eventually(t, "four are dropped for their cookie", func() bool { return s.dropped(t, "cookie") == 4 })
 	if s.Sessions() != 0 || len(o.asked) != 0 {
 		t.Error("one of them got further")
 	}
@@ -172,7 +173,7 @@ func TestHalfOpenLimits(t *testing.T) {
 			c.send(c.conclusion(c.induce(), "live/cam"))
 			if id < taken {
 				waiting++
-				proxytest.Eventually(t, "one more is half-open", func() bool { return s.count(t, "srsx_srt_half_open", "") == waiting })
+				waittest.Eventually(t, "one more is half-open", func() bool { return s.count(t, "srsx_srt_half_open", "") == waiting })
 				continue
 			}
 			if h, _ := c.await(); c.rejected(h) != wire.Backlog {
@@ -185,7 +186,7 @@ func TestHalfOpenLimits(t *testing.T) {
 	if got := s.count(t, "srsx_srt_half_open", ""); got != waiting {
 		t.Errorf("%v are half-open; want %v", got, waiting)
 	}
-	proxytest.Eventually(t, "they end", func() bool { return s.count(t, "srsx_srt_half_open", "") == 0 && s.Sessions() == 0 })
+	waittest.Eventually(t, "they end", func() bool { return s.count(t, "srsx_srt_half_open", "") == 0 && s.Sessions() == 0 })
 	o.setScript(script{})
 	call(t, s.addr, 77).connect("live/cam")
 }
@@ -246,7 +247,7 @@ func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 	outsider.send(wire.AppendShutdown(nil, c.peer))
 	outsider.send(data(c.peer+1, 1, 'x'))
 	outsider.requireQuiet("a packet for a flow of another address")
-	proxytest.Eventually(t, "two are dropped for their address, one for its id", func() bool {
+	waittest.Eventually(t, "two are dropped for their address, one for its id", func() bool {
 		return s.dropped(t, "foreign_address") == 2 && s.dropped(t, "unknown_id") == 1
 	})
 	requirePasses(t, c, o)
@@ -292,7 +293,7 @@ func TestRetransmittedConclusionOpensNoFlow(t *testing.T) {
 	}
 	requirePasses(t, c, o)
 	c.send(wire.AppendShutdown(nil, c.peer))
-	proxytest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
+	waittest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
 	c.send(p)
 	c.requireQuiet("a copy that comes after the end")
 	if len(o.asked) != 1 {

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestPacketsPassByteForByte(t *testing.T) {
@@ -87,7 +88,7 @@ func TestDelayedConclusionAdvancesTimestamp(t *testing.T) {
 	cookie := c.induce()
 	sent := time.Now()
 	c.send(c.conclusion(cookie, "live/cam"))
-	proxytest.Eventually(t, "the handshake waits", func() bool { return s.count(t, "srsx_srt_half_open", "") == 1 })
+	waittest.Eventually(t, "the handshake waits", func() bool { return s.count(t, "srsx_srt_half_open", "") == 1 })
 	time.Sleep(300 * time.Millisecond) // the delay under test
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: o.origin()}); err != nil {
 		t.Fatal(err)
@@ -140,7 +141,7 @@ func TestEveryFormOfStreamIDFindsItsStream(t *testing.T) {
 			t.Errorf("origin got %q, %v; want %q", received, err, test.id)
 		}
 		c.send(wire.AppendShutdown(nil, c.peer))
-		proxytest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
+		waittest.Eventually(t, "the session ends", func() bool { return s.Sessions() == 0 })
 	}
 	if strings.Contains(s.Log.String(), "secret") {
 		t.Error("the log contains a token")

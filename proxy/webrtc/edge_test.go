@@ -22,6 +22,7 @@ import (
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // edgePeer is a peer whose players share one session at the origin.
@@ -97,7 +98,7 @@ func TestViewersShareOneSession(t *testing.T) {
 // requireUnbroken waits for n packets and requires them in order, without gaps.
 func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	t.Helper()
-	proxytest.Eventually(t, "packets at the player", func() bool { return len(player.Received()) >= n })
+	waittest.Eventually(t, "packets at the player", func() bool { return len(player.Received()) >= n })
 	all := player.Received()
 	for i, got := range all[1:] {
 		if last := all[i]; got.Sequence != last.Sequence+1 || got.Number != last.Number+1 {
@@ -161,7 +162,7 @@ func TestEdgeRetransmitsLostPackets(t *testing.T) {
 	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 10))})
 	const enough = 300
 	seen := make(map[uint64]bool)
-	proxytest.Eventually(t, "every packet", func() bool {
+	waittest.Eventually(t, "every packet", func() bool {
 		all := viewer.Received()
 		if len(all) == 0 {
 			return false
@@ -190,11 +191,11 @@ func TestViewerRestartsICEAndLeaves(t *testing.T) {
 	requireUnbroken(t, viewer, 50)
 	viewer.Restart(t, viewer.Resource)
 	before := len(viewer.Received()) // packets are lost during the restart
-	proxytest.Eventually(t, "media after the restart", func() bool { return len(viewer.Received()) > before+100 })
+	waittest.Eventually(t, "media after the restart", func() bool { return len(viewer.Received()) > before+100 })
 	if status := viewer.Delete(t, viewer.Resource); status != http.StatusOK {
 		t.Errorf("DELETE = %d", status)
 	}
-	proxytest.Eventually(t, "only the publisher and the pull are left", func() bool { return peer.Sessions() == 2 })
+	waittest.Eventually(t, "only the publisher and the pull are left", func() bool { return peer.Sessions() == 2 })
 }
 
 func TestJSONAPIAtAnEdge(t *testing.T) {
@@ -224,7 +225,7 @@ func TestViewerWithoutTheCodecIsRefused(t *testing.T) {
 		t.Errorf("%d %s, %v; want 406", reply.Status, reply.Body, err)
 	}
 	// The pull may linger, so look only for the viewer's session.
-	proxytest.Eventually(t, "the refused viewer's session ends", func() bool {
+	waittest.Eventually(t, "the refused viewer's session ends", func() bool {
 		return !slices.ContainsFunc(peer.Router.Sessions(), func(s sessions.Info) bool { return s.Kind == "whep" })
 	})
 }
@@ -250,11 +251,11 @@ func TestViewersLeaveNothingBehind(t *testing.T) {
 		requireUnbroken(t, stays, len(stays.Received())+10)
 		stays.Close()
 		// Two DELETEs at once would leave a second idle connection to the origin.
-		proxytest.Eventually(t, "only the publisher is left", func() bool { return peer.Sessions() == 1 })
+		waittest.Eventually(t, "only the publisher is left", func() bool { return peer.Sessions() == 1 })
 		publisher.Delete(t, publisher.Resource) // a DTLS alert alone takes seconds to end the session
 	}
 	watched(1) // warm up connections and pools
-	proxytest.Eventually(t, "all sessions end", func() bool { return peer.Sessions() == 0 })
+	waittest.Eventually(t, "all sessions end", func() bool { return peer.Sessions() == 0 })
 	before := proxytest.Measure(t)
 	watched(2)
 	before.Require(t)
@@ -268,7 +269,7 @@ func TestViewersGetOneLayerEach(t *testing.T) {
 	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 	for query, want := range map[string]uint16{"": 3, "&layer=q": 1, "&layer=h": 2} {
 		viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep + query})
-		proxytest.Eventually(t, "layer "+query, func() bool {
+		waittest.Eventually(t, "layer "+query, func() bool {
 			all := viewer.Received()
 			return len(all) > 100 && all[len(all)-1].Layer == want && all[len(all)-100].Layer == want
 		})
@@ -293,10 +294,10 @@ func TestViewerBehindABadPathGetsASmallerLayer(t *testing.T) {
 	peer := serveEdge(t, origin)
 	rtctest.Publish(t, rtctest.Dial{URL: peer.url + whip})
 	viewer := rtctest.Play(t, rtctest.Dial{URL: peer.url + whep, Answer: rtctest.MediaAt(peer.rtc, lossy(t, peer.rtc, 3))})
-	proxytest.Eventually(t, "the larger layer", func() bool {
+	waittest.Eventually(t, "the larger layer", func() bool {
 		return slices.ContainsFunc(viewer.Received(), func(p rtctest.Received) bool { return p.Layer == 2 })
 	})
-	proxytest.Eventually(t, "the smaller one after it", func() bool {
+	waittest.Eventually(t, "the smaller one after it", func() bool {
 		all := viewer.Received()
 		return all[len(all)-1].Layer == 1
 	})

@@ -11,7 +11,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/sessions"
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // edgeGroup is edges that can ask each other. The first has a viewer.
@@ -69,8 +69,8 @@ func TestViewerOfAnEdgeCausesNoBroadcast(t *testing.T) {
 				t.Errorf("PATCH = %d; want 204", status)
 			}
 			end(t, g)
-			proxytest.Eventually(t, "the session ends", func() bool { _, found := g.viewer(); return !found })
-			proxytest.Eventually(t, "a third peer refuses PATCH", func() bool { return trickle() == http.StatusNotFound })
+			waittest.Eventually(t, "the session ends", func() bool { _, found := g.viewer(); return !found })
+			waittest.Eventually(t, "a third peer refuses PATCH", func() bool { return trickle() == http.StatusNotFound })
 			if n := g.broadcasts.Load(); n > 0 {
 				t.Errorf("%d questions went to all peers", n)
 			}

@@ -9,8 +9,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/webrtc"
-	"srsx/test/proxytest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 const candidate = "m=audio 9 UDP/TLS/RTP/SAVPF 0\r\na=mid:0\r\na=candidate:1 1 udp 1 127.0.0.1 9 typ host\r\n"
@@ -117,6 +117,6 @@ func TestPublisherRestartsICEAtSRS(t *testing.T) {
 	for range 2 {
 		publisher.Restart(t, publisher.Resource)
 		before := len(viewer.Received())
-		proxytest.Eventually(t, "media after the restart", func() bool { return len(viewer.Received()) > before+60 })
+		waittest.Eventually(t, "media after the restart", func() bool { return len(viewer.Received()) > before+60 })
 	}
 }

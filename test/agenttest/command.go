@@ -17,6 +17,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/operator"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // parsing serializes argument parsing, because urfave/cli writes to its global help flag.
@@ -147,7 +148,7 @@ func (p *Peer) Watch(t *testing.T, flags ...string) *Background {
 // AwaitWatcher adds and removes an origin until the watcher sees it, and so has subscribed.
 func (p *Peer) AwaitWatcher(t *testing.T, r *Background) {
 	t.Helper()
-	Eventually(t, "the subscription", func() bool {
+	waittest.Eventually(t, "the subscription", func() bool {
 		p.Local().Call(t, "POST", RegisterPath, Heartbeat("marker", "1", "127.0.0.1", "1"))
 		p.Local().Call(t, "DELETE", "/api/v1/origins/marker", "")
 		return r.Printed("origin-removed", "marker")()

@@ -12,6 +12,7 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 // StartOrigin starts an origin and waits until it has registered.
@@ -22,7 +23,7 @@ func (p *Peer) StartOrigin(t *testing.T, c origintest.Config) *origintest.Origin
 		c.Interval = 100 * time.Millisecond
 	}
 	o := origintest.Start(t, c)
-	Eventually(t, "the origin is up", func() bool { return p.State(t, o.Server()) == "up" })
+	waittest.Eventually(t, "the origin is up", func() bool { return p.State(t, o.Server()) == "up" })
 	return o
 }
 

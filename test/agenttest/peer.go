@@ -16,22 +16,11 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/proxy/panics"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // Timeout is long enough for a busy machine.
 const Timeout = proxytest.Timeout
-
-// Eventually polls with backoff, because most conditions cost an API call.
-func Eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(Timeout)
-	for pause := time.Millisecond; !holds(); pause = min(2*pause, 50*time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", Timeout, what)
-		}
-		time.Sleep(pause)
-	}
-}
 
 // Options add to the defaults of a test peer, which listens on free loopback ports.
 type Options struct {
@@ -57,7 +46,7 @@ type Peer struct {
 func Start(t *testing.T, o Options) *Peer {
 	t.Helper()
 	p := launch(t, o)
-	Eventually(t, "the peer serves", func() bool {
+	waittest.Eventually(t, "the peer serves", func() bool {
 		select {
 		case <-p.Done:
 			t.Fatalf("the peer ended with %d:\n%s", p.code, p.Log)
@@ -152,7 +141,7 @@ func (p *Peer) Wait(t *testing.T) int {
 func (p *Peer) StopWith(t *testing.T, s os.Signal) {
 	t.Helper()
 	p.Signals <- s
-	Eventually(t, "the peer stops", func() bool { return len(p.Logged("stopping")) == 1 })
+	waittest.Eventually(t, "the peer stops", func() bool { return len(p.Logged("stopping")) == 1 })
 }
 
 // ReloadWith rewrites the configuration, sends SIGHUP and returns the next log line with message.
@@ -161,6 +150,6 @@ func (p *Peer) ReloadWith(t *testing.T, config, message string) map[string]any {
 	before := len(p.Logged(message))
 	p.WriteConfig(t, config)
 	p.Signals <- syscall.SIGHUP
-	Eventually(t, message, func() bool { return len(p.Logged(message)) > before })
+	waittest.Eventually(t, message, func() bool { return len(p.Logged(message)) > before })
 	return p.Logged(message)[before]
 }

@@ -13,6 +13,7 @@ import (
 
 	"srsx/test/loadtest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // costs are resource counts that do not depend on the machine's speed or load.
@@ -225,7 +226,7 @@ func traceCalls(t *testing.T, pid int, selection string, work func() int) (calls
 	tracer := peertest.Run(t, peertest.Command{Path: "strace", Args: []string{
 		"-c", "-f", "-e", selection, "-U", "calls,name", "-o", file, "-p", strconv.Itoa(pid),
 	}})
-	peertest.Eventually(t, 30*time.Second, "strace has all threads", func() bool { return strings.Contains(tracer.Output(), "attached") })
+	waittest.Within(t, 30*time.Second, "strace has all threads", func() bool { return strings.Contains(tracer.Output(), "attached") })
 	units = work()
 	tracer.Signal(t, syscall.SIGINT)
 	tracer.Code(t, 30*time.Second)

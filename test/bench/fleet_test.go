@@ -14,6 +14,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // fleet is three peers of the real binary, in front of one origin.
@@ -63,7 +64,7 @@ func (f *fleet) start(b *testing.B, o peertest.Options) *peertest.Peer {
 func (f *fleet) settle(b *testing.B) {
 	b.Helper()
 	for _, p := range f.peers {
-		peertest.Eventually(b, time.Minute, p.Node+" is one of three", func() bool {
+		waittest.Within(b, time.Minute, p.Node+" is one of three", func() bool {
 			var reply struct {
 				Data struct {
 					Members []struct {
@@ -84,7 +85,7 @@ func (f *fleet) settle(b *testing.B) {
 			}
 			return voters == len(f.peers) && leaders == 1
 		})
-		peertest.Eventually(b, time.Minute, p.Node+" places", func() bool { return f.publish(p) == nil })
+		waittest.Within(b, time.Minute, p.Node+" places", func() bool { return f.publish(p) == nil })
 	}
 }
 
@@ -102,7 +103,7 @@ func (f *fleet) read(b *testing.B, p *peertest.Peer, path string, into any) {
 // leader returns the leader, as the first peer reports it, and a follower.
 func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 	b.Helper()
-	peertest.Eventually(b, time.Minute, "a leader", func() bool {
+	waittest.Within(b, time.Minute, "a leader", func() bool {
 		leader, follower = nil, nil
 		var reply struct {
 			Data struct {

@@ -10,6 +10,7 @@ import (
 
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -23,10 +24,10 @@ func idle(b *testing.B, r *report) {
 	f := startFleet(b)
 	beats := origintest.Start(b, origintest.Config{Register: f.peers[0].Register(), Interval: time.Second})
 	for _, p := range f.peers {
-		peertest.Eventually(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[beats.Server()].State == "up" })
+		waittest.Within(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[beats.Server()].State == "up" })
 	}
 	time.Sleep(idleSettled) // until the streams from setup are released
-	peertest.Eventually(b, time.Minute, "no streams", func() bool { return len(f.peers[0].Placements(b)) == 0 })
+	waittest.Within(b, time.Minute, "no streams", func() bool { return len(f.peers[0].Placements(b)) == 0 })
 	applied := f.applied(b)
 	used := make([]time.Duration, len(f.peers))
 	for i, p := range f.peers {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const million = 1_000_000
@@ -44,7 +44,7 @@ func millionStreams(b *testing.B, r *report) {
 	leader.call(b, "Fill", Range{Prefix: "million", Count: million}, &None{})
 	b.Logf("a million placed in %v", time.Since(began))
 	for _, p := range followers {
-		peertest.Eventually(b, 2*time.Minute, p.options.Name+" knows a million", func() bool {
+		waittest.Within(b, 2*time.Minute, p.options.Name+" knows a million", func() bool {
 			var known int
 			p.call(b, "Count", Range{Prefix: "million", Count: million}, &known)
 			return known == million

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // roleVariable selects the role of a child process. It is empty in the test process.
@@ -134,14 +135,14 @@ func start(tb testing.TB, role string, registered int) trio {
 	}
 	t.settle(tb)
 	// Retry: a newly named cluster drops links to peers that did not know the name.
-	peertest.Eventually(tb, time.Minute, "origins register", func() bool { return t[0].try("Register", registered, &None{}) == nil })
+	waittest.Within(tb, time.Minute, "origins register", func() bool { return t[0].try("Register", registered, &None{}) == nil })
 	return t
 }
 
 // settle waits until all peers know the leader.
 func (t trio) settle(tb testing.TB) {
 	tb.Helper()
-	peertest.Eventually(tb, time.Minute, "a leader that all know", func() bool {
+	waittest.Within(tb, time.Minute, "a leader that all know", func() bool {
 		leads, known := 0, 0
 		for _, p := range t {
 			var s Status

@@ -10,6 +10,7 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // audience is publishers and players whose frames are checked. A lost, repeated, changed or
@@ -103,7 +104,7 @@ func (a *audience) awaitFrames(b *testing.B) (total int64) {
 		before[i] = frames.Load()
 	}
 	for i, frames := range a.frames {
-		peertest.Eventually(b, 30*time.Second, "frames at every player", func() bool { return frames.Load() >= before[i]+second })
+		waittest.Within(b, 30*time.Second, "frames at every player", func() bool { return frames.Load() >= before[i]+second })
 		total += frames.Load()
 	}
 	return total

@@ -17,6 +17,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -137,7 +138,7 @@ func (f *largeFleet) startOrigins(b *testing.B) {
 // leader waits until a running control peer says that it leads.
 func (f *largeFleet) leader(b *testing.B) (leader *peertest.Peer) {
 	b.Helper()
-	peertest.Eventually(b, fleetTimeout, "a leader", func() bool {
+	waittest.Within(b, fleetTimeout, "a leader", func() bool {
 		for _, leader = range f.control {
 			if leaderAt(b.Context(), leader) == leader.Node {
 				return true

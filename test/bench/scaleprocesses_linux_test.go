@@ -11,6 +11,7 @@ import (
 
 	"srsx/test/netns"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -126,7 +127,7 @@ func (f *largeFleet) measurePlacing(b *testing.B, t *scaleTable) {
 	t.add(what+", share of a core: leader; median peer", "%.1f %%; %.1f %%", percentOfCore(leader, during), percentOfCore(typical, during))
 	t.add(what+", from connect until the origin accepts: median; longest", "%d ms; %d ms", p50.Milliseconds(), longest.Milliseconds())
 	for _, p := range f.peers() {
-		peertest.Eventually(b, time.Minute, p.Node+" knows all streams", func() bool {
+		waittest.Within(b, time.Minute, p.Node+" knows all streams", func() bool {
 			return p.Metric(b, "srsx_placements", "") == newStreams
 		})
 	}
@@ -159,6 +160,6 @@ func (f *largeFleet) measureLoss(b *testing.B, t *scaleTable, how string, s sysc
 	}
 	t.add("leader "+how+": until another leads; until a new stream is accepted", "%d ms; %d ms", elected.Milliseconds(), took.Milliseconds())
 	for _, p := range f.peers() {
-		peertest.Eventually(b, time.Minute, p.Node+" follows "+next.Node, func() bool { return leaderAt(ctx, p) == next.Node })
+		waittest.Within(b, time.Minute, p.Node+" follows "+next.Node, func() bool { return leaderAt(ctx, p) == next.Node })
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"srsx/test/loadtest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Third-party TCP relays to compare with.
@@ -115,7 +116,7 @@ func startProxyBinary(tb testing.TB, binary string, d *loadtest.Driver, flags ..
 
 func awaitPort(tb testing.TB, p *peertest.Process, addr string) {
 	tb.Helper()
-	peertest.Eventually(tb, time.Minute, addr+" listens", func() bool {
+	waittest.Within(tb, time.Minute, addr+" listens", func() bool {
 		select {
 		case <-p.Done():
 			tb.Fatalf("process exited:\n%s", p.Output())

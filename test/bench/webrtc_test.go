@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -31,7 +31,7 @@ func webrtcTrip(b *testing.B, r *report) {
 	f := startFleet(b)
 	o := rtctest.Start(b, rtctest.Config{Register: f.peers[0].Register()})
 	for _, p := range f.peers {
-		peertest.Eventually(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[o.Server()].State == "up" })
+		waittest.Within(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[o.Server()].State == "up" })
 	}
 	one, two, three := f.peers[0], f.peers[1], f.peers[2]
 	paths := []*rtcPath{
@@ -47,7 +47,7 @@ func webrtcTrip(b *testing.B, r *report) {
 	}
 	for _, w := range paths {
 		for _, p := range w.players {
-			peertest.Eventually(b, time.Minute, "media "+w.name, func() bool { return len(p.Received()) > 100 })
+			waittest.Within(b, time.Minute, "media "+w.name, func() bool { return len(p.Received()) > 100 })
 		}
 	}
 	time.Sleep(rtcFor)

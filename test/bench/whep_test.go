@@ -20,6 +20,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -44,7 +45,7 @@ func whepToMany(b *testing.B, r *report) {
 	plain := peertest.Run(b, peertest.Command{
 		Path: own, Env: []string{roleVariable + "=" + roleFanPlain, relayVariable + "=" + listens + "," + origin.API()},
 	})
-	peertest.Eventually(b, time.Minute, "the pion server listens", func() bool {
+	waittest.Within(b, time.Minute, "the pion server listens", func() bool {
 		conn, err := net.Dial("tcp", listens)
 		if err == nil {
 			_ = conn.Close()
@@ -79,7 +80,7 @@ func costOfViewer(b *testing.B, api string, pid int, inspect func()) time.Durati
 		}
 		return n
 	}
-	peertest.Eventually(b, time.Minute, "media at each viewer", func() bool { return received() > 100*fanViewers })
+	waittest.Within(b, time.Minute, "media at each viewer", func() bool { return received() > 100*fanViewers })
 	time.Sleep(2 * time.Second) // let viewers catch up
 	before, at, spent := received(), time.Now(), coarseCPUTime(b, pid)
 	time.Sleep(fanFor)

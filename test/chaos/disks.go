@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // disk is a small loop-mounted file system that can be filled and frozen. It requires root.
@@ -106,7 +106,7 @@ func FillDisk() Nemesis {
 		leader := f.leader(tb)
 		empty := f.disks[leader].fill(tb)
 		stop := f.growLog(tb, leader)
-		peertest.Eventually(tb, waitTimeout, "a write to the log fails", func() bool {
+		waittest.Within(tb, waitTimeout, "a write to the log fails", func() bool {
 			return f.logged(leader, "disk full", unix.ENOSPC.Error())
 		})
 		stop()

@@ -17,6 +17,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Fleet is a cluster, one peer per host, and its origins. Methods that take a testing.TB must run
@@ -83,7 +84,7 @@ func startFleet(tb testing.TB, binary string, needs Setup) *Fleet {
 			Server: id, Register: f.peers[i].Register(), Interval: time.Second, Host: lan.Host(tb),
 		}))
 		for _, p := range f.peers {
-			peertest.Eventually(tb, waitTimeout, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })
+			waittest.Within(tb, waitTimeout, id+" is up", func() bool { return p.Origins(tb)[id].State == "up" })
 		}
 	}
 	return f
@@ -319,7 +320,7 @@ func (f *Fleet) awaitConverged() {
 func (f *Fleet) voters(tb testing.TB) []int {
 	tb.Helper()
 	var voters []int
-	peertest.Eventually(tb, waitTimeout, "a leader is available", func() bool {
+	waittest.Within(tb, waitTimeout, "a leader is available", func() bool {
 		present := f.present()
 		for _, by := range present {
 			members := f.members(by)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"srsx/fsm"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // TransferLeadership transfers leadership every second.
@@ -117,14 +117,14 @@ func InstallSnapshot() Nemesis {
 		f.hosts[behind].Cut(tb, f.others(behind)...)
 		missed := f.fetchState(tb, leader).Index()
 		stop := f.growLog(tb, leader)
-		peertest.Eventually(tb, waitTimeout, "the log has moved on", func() bool {
+		waittest.Within(tb, waitTimeout, "the log has moved on", func() bool {
 			pause(tb, time.Second)
 			return f.fetchState(tb, leader).Index() > missed+enough
 		})
 		stop()
 		return func() {
 			f.heal(tb)
-			peertest.Eventually(tb, waitTimeout, "a snapshot is installed", func() bool { return installed() > before })
+			waittest.Within(tb, waitTimeout, "a snapshot is installed", func() bool { return installed() > before })
 		}
 	}}
 }
@@ -164,7 +164,7 @@ func (f *Fleet) reweigh(peer, origin int) func(context.Context) {
 func (f *Fleet) fetchState(tb testing.TB, i int) *fsm.State {
 	tb.Helper()
 	var s *fsm.State
-	peertest.Eventually(tb, waitTimeout, f.peer(i).Node+" shows its state", func() bool {
+	waittest.Within(tb, waitTimeout, f.peer(i).Node+" shows its state", func() bool {
 		var err error
 		s, err = fetchState(tb.Context(), f.peer(i))
 		return err == nil

@@ -12,6 +12,7 @@ import (
 	"srsx/test/origintest"
 	"srsx/test/peertest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 // The Redis master dies before it replicates acknowledged placements. A second peer places the same
@@ -54,7 +55,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	toA.RouteTo(replica)
 
 	for _, p := range []*peertest.Peer{a, b} {
-		peertest.Eventually(t, 30*time.Second, "each stream is back on its first origin at "+p.Node, func() bool {
+		waittest.Within(t, 30*time.Second, "each stream is back on its first origin at "+p.Node, func() bool {
 			now := p.Placements(t)
 			for stream, first := range before {
 				if now[stream].Origin != first.Origin {
@@ -81,7 +82,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 func openAll(t *testing.T, at *peertest.Peer, streams []string, open func(*mediatest.Client, string) error) {
 	t.Helper()
 	for _, name := range streams {
-		peertest.Eventually(t, 30*time.Second, "a session begins at "+at.Node, func() bool {
+		waittest.Within(t, 30*time.Second, "a session begins at "+at.Node, func() bool {
 			c, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: at.RTMP, App: "live"})
 			if err != nil {
 				return false

@@ -16,6 +16,7 @@ import (
 
 	"srsx/test/certtest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // pebble is an ACME CA (RFC 8555) that resolves every name to this host.
@@ -57,7 +58,7 @@ func startPebble(t *testing.T, httpPort, tlsPort string) pebble {
 		Path: toolPath(t, "pebble"), Args: []string{"-config", file, "-dnsserver", ports.SRT}, Env: []string{"PEBBLE_VA_NOSLEEP=1"},
 	})
 	p := pebble{directory: "https://" + ports.HTTP + "/dir", management: "https://" + ports.API, ca: ca}
-	peertest.Eventually(t, 30*time.Second, "pebble answers", func() bool { _, err := p.get(p.directory); return err == nil })
+	waittest.Within(t, 30*time.Second, "pebble answers", func() bool { _, err := p.get(p.directory); return err == nil })
 	return p
 }
 
@@ -128,7 +129,7 @@ func awaitCertificate(t *testing.T, peer *peertest.Peer, ca pebble) *x509.Certif
 			t.Logf("the last handshake: %v", last)
 		}
 	}()
-	peertest.Eventually(t, time.Minute, "a certificate of the CA", func() bool {
+	waittest.Within(t, time.Minute, "a certificate of the CA", func() bool {
 		conn, err := tls.Dial("tcp", peer.HTTP, &tls.Config{RootCAs: roots, ServerName: "media.example.com"})
 		if last = err; err != nil {
 			return false

@@ -9,6 +9,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/redistest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // eachGroup runs a test with n peers that agree by Raft, and with n that use Redis.
@@ -28,12 +29,12 @@ func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
 		rtctest.Publish(t, rtctest.Dial{URL: "http://" + origin.API() + whip})
 		viewer := rtctest.Play(t, rtctest.Dial{URL: "http://" + home.API + whep})
 		isListed := func() bool { return strings.Contains(must(t, home, "session", "list"), " whep ") }
-		peertest.Eventually(t, 20*time.Second, "the viewer plays", func() bool { return len(viewer.Received()) > 0 && isListed() })
+		waittest.Within(t, 20*time.Second, "the viewer plays", func() bool { return len(viewer.Received()) > 0 && isListed() })
 
 		if status := viewer.Delete(t, viewer.ResourceAt(f.peers[1].API)); status != http.StatusOK {
 			t.Fatalf("DELETE = %d", status)
 		}
-		peertest.Eventually(t, 10*time.Second, "the session ends", func() bool { return !isListed() })
+		waittest.Within(t, 10*time.Second, "the session ends", func() bool { return !isListed() })
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // browser starts Chromium without a window and without a sandbox, which
@@ -67,7 +68,7 @@ func playInBrowser(t *testing.T, peer *peertest.Peer, stream, via string) {
 		t.Fatalf("open the page: %v", err)
 	}
 	var state playerState
-	peertest.Eventually(t, 45*time.Second, "three seconds of pictures", func() bool {
+	waittest.Within(t, 45*time.Second, "three seconds of pictures", func() bool {
 		var err error
 		state, err = chromedp.Run(ctx, chromedp.Evaluate[playerState](
 			`({frames: window.srsx.decodedFrames, time: window.srsx.currentTime, error: window.srsx.error})`))

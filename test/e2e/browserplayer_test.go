@@ -12,6 +12,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
@@ -69,5 +70,5 @@ func TestPlayerPublishesTheCamera(t *testing.T) {
 	b.click("#stop")
 	b.sees("#live", "No stream is live")
 	b.open("about:blank")
-	peertest.Eventually(t, 20*time.Second, "leaving the page ends its session", func() bool { return origin.Sessions() == 0 })
+	waittest.Within(t, 20*time.Second, "leaving the page ends its session", func() bool { return origin.Sessions() == 0 })
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Beyond 16 members the leader writes several changes as one, so it may die before it has written some.
@@ -26,7 +27,7 @@ func TestManyPeersJoinAndLeaveWhileTheLeaderDies(t *testing.T) {
 	for i := range 24 {
 		peers = append(peers, join(fmt.Sprint("new", i), ""))
 		if i == 17 {
-			peertest.Eventually(t, time.Minute, "the cluster is large", func() bool { return raftPeers(t, leader) > 20 })
+			waittest.Within(t, time.Minute, "the cluster is large", func() bool { return raftPeers(t, leader) > 20 })
 			leader.Kill()
 		}
 	}
@@ -60,6 +61,6 @@ func raftPeers(t *testing.T, p *peertest.Peer) int {
 func awaitRaftPeers(t *testing.T, peers []*peertest.Peer, want int) {
 	t.Helper()
 	for _, p := range peers {
-		peertest.Eventually(t, time.Minute, fmt.Sprint(p.Node, " lists ", want), func() bool { return raftPeers(t, p) == want })
+		waittest.Within(t, time.Minute, fmt.Sprint(p.Node, " lists ", want), func() bool { return raftPeers(t, p) == want })
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"srsx/test/mediatest"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -173,7 +173,7 @@ func (s *trackState) advance(kind string, number, timestamp uint32) error {
 // await waits for the picture with a number. It fails if either client has lost its connection.
 func (s *screen) await(t *testing.T, number uint32) {
 	t.Helper()
-	peertest.Eventually(t, time.Minute, s.label+" plays on", func() bool {
+	waittest.Within(t, time.Minute, s.label+" plays on", func() bool {
 		if err := s.of.ended.Load(); err != nil {
 			t.Fatalf("the encoder of %s was disconnected: %v", s.of.name, *err)
 		}

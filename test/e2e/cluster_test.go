@@ -18,6 +18,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // fleet is peers of one cluster, each the real binary.
@@ -57,7 +58,7 @@ func startFleetOf(t *testing.T, n int, like fleet) *fleet {
 		p.AwaitReady(t)
 	}
 	f.awaitMembers(t, n)
-	peertest.Eventually(t, 30*time.Second, "the cluster has a name", func() bool { return clusterOf(t, f.peers[0]) != "-" })
+	waittest.Within(t, 30*time.Second, "the cluster has a name", func() bool { return clusterOf(t, f.peers[0]) != "-" })
 	return f
 }
 
@@ -132,7 +133,7 @@ func membersAt(t *testing.T, p *peertest.Peer) map[string]peertest.MemberState {
 func (f *fleet) awaitMembers(t *testing.T, n int) {
 	t.Helper()
 	for _, p := range f.peers {
-		peertest.Eventually(t, 60*time.Second, p.Node+" sees the whole cluster", func() bool {
+		waittest.Within(t, 60*time.Second, p.Node+" sees the whole cluster", func() bool {
 			members, leaders, seated := membersAt(t, p), 0, 0
 			for _, m := range members {
 				if m.Leader {
@@ -151,7 +152,7 @@ func (f *fleet) awaitMembers(t *testing.T, n int) {
 func (f *fleet) leader(t *testing.T, by int) int {
 	t.Helper()
 	leads := -1
-	peertest.Eventually(t, 60*time.Second, "a leader", func() bool {
+	waittest.Within(t, 60*time.Second, "a leader", func() bool {
 		members := membersAt(t, f.peers[by])
 		for i, p := range f.peers {
 			if m := members[p.Node]; m.Leader && m.State == "alive" {
@@ -324,7 +325,7 @@ func requireNoLoss(t *testing.T, viewers []*viewer, more uint32) {
 		starts[i], _, _, _ = v.seen()
 	}
 	for i, v := range viewers {
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("viewer %d continues", i), func() bool {
+		waittest.Within(t, 30*time.Second, fmt.Sprintf("viewer %d continues", i), func() bool {
 			frames, _, _, err := v.seen()
 			return err != nil || frames >= starts[i]+more
 		})
@@ -342,7 +343,7 @@ func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
 	a, b := f.peers[(doomed+1)%3], f.peers[(doomed+2)%3]
 	encoders := startEncoders(t, live(a.RTMP), "s", 20)
 	for _, e := range encoders {
-		peertest.Eventually(t, 30*time.Second, e.name+" is published", e.publishing)
+		waittest.Within(t, 30*time.Second, e.name+" is published", e.publishing)
 	}
 	viewers := append(startViewers(t, live(b.RTMP), "s", 20), startViewers(t, live(a.RTMP), "s", 20)...)
 	requireNoLoss(t, viewers, 20)
@@ -350,7 +351,7 @@ func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
 	f.peers[doomed].Kill()
 	killed := time.Now()
 	startEncoders(t, live(b.RTMP), "late", 5)
-	peertest.Eventually(t, 30*time.Second, "new streams are placed", func() bool {
+	waittest.Within(t, 30*time.Second, "new streams are placed", func() bool {
 		n := 0
 		for name, p := range b.Placements(t) {
 			if strings.HasPrefix(name, "live/late") && p.Publishing {
@@ -369,7 +370,7 @@ func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
 
 	f.startAgain(t, doomed)
 	f.awaitMembers(t, 3)
-	peertest.Eventually(t, 30*time.Second, "the killed peer catches up", func() bool {
+	waittest.Within(t, 30*time.Second, "the killed peer catches up", func() bool {
 		return len(f.peers[doomed].Placements(t)) == len(b.Placements(t))
 	})
 }
@@ -380,7 +381,7 @@ func TestWholeClusterStopsAndComesBack(t *testing.T) {
 	register(t, f, "o1", "o2", "o3")
 	encoders := startEncoders(t, live(f.peers[0].RTMP), "s", 10)
 	for _, e := range encoders {
-		peertest.Eventually(t, 30*time.Second, e.name+" is published", e.publishing)
+		waittest.Within(t, 30*time.Second, e.name+" is published", e.publishing)
 	}
 	if _, errs, code := f.peers[1].CLI(t, "origin", "weight", "o1", "7"); code != 0 {
 		t.Fatalf("origin weight = %d %s", code, errs)
@@ -391,11 +392,11 @@ func TestWholeClusterStopsAndComesBack(t *testing.T) {
 	if after := clusterOf(t, f.peers[0]); after != before {
 		t.Errorf("cluster = %s; want the same, %s", after, before)
 	}
-	peertest.Eventually(t, 30*time.Second, "the weight is known again", func() bool {
+	waittest.Within(t, 30*time.Second, "the weight is known again", func() bool {
 		return f.peers[2].Origins(t)["o1"].Weight == 7
 	})
 	for _, e := range encoders {
-		peertest.Eventually(t, 60*time.Second, e.name+" is published again", e.publishing)
+		waittest.Within(t, 60*time.Second, e.name+" is published again", e.publishing)
 	}
 }
 
@@ -419,8 +420,8 @@ func TestMinorityServesWhatItKnowsAndRefusesTheRest(t *testing.T) {
 	f := startFleet(t, 3, "-place-timeout", "1s", "-ready-grace", "1s")
 	register(t, f, "o1")
 	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)[0]
-	peertest.Eventually(t, 30*time.Second, "published", encoder.publishing)
-	peertest.Eventually(t, 30*time.Second, "known everywhere", func() bool { return len(f.peers[0].Placements(t)) == 1 })
+	waittest.Within(t, 30*time.Second, "published", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "known everywhere", func() bool { return len(f.peers[0].Placements(t)) == 1 })
 	viewers := startViewers(t, live(f.peers[0].RTMP), "s", 1)
 	requireNoLoss(t, viewers, 10)
 	f.peers[1].Kill()
@@ -436,7 +437,7 @@ func TestMinorityServesWhatItKnowsAndRefusesTheRest(t *testing.T) {
 	awaitOK(t, "http://"+f.peers[0].HTTP+"/live/s000.m3u8")
 	requireRefusals(t, f.peers[0], &net.Dialer{})
 	f.startAgain(t, 1)
-	peertest.Eventually(t, 30*time.Second, "a majority places again", func() bool {
+	waittest.Within(t, 30*time.Second, "a majority places again", func() bool {
 		return publishOnce(t, live(f.peers[0].RTMP), "again") == nil
 	})
 	requireNoLoss(t, viewers, 10)
@@ -472,7 +473,7 @@ func requireRefusals(t *testing.T, p *peertest.Peer, from mediatest.Dialer) {
 			t.Errorf("play of a new stream, %s = %s, Retry-After %q; want 503 with it", name, response.Status, response.Header.Get("Retry-After"))
 		}
 	}
-	peertest.Eventually(t, 20*time.Second, "/readyz says so", func() bool {
+	waittest.Within(t, 20*time.Second, "/readyz says so", func() bool {
 		status, _ := p.Call(t, http.MethodGet, "/readyz", nil)
 		return status == http.StatusServiceUnavailable
 	})

@@ -15,6 +15,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/redistest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // openConsole opens the console of a peer at a place such as streams/VHOST/APP/NAME.
@@ -29,7 +30,7 @@ func openConsole(t *testing.T, ctx context.Context, p *peertest.Peer, place stri
 // missing.
 func awaitTrue(t *testing.T, ctx context.Context, what, expression string) { //nolint:revive // t comes first
 	t.Helper()
-	peertest.Eventually(t, 45*time.Second, what, func() bool {
+	waittest.Within(t, 45*time.Second, what, func() bool {
 		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("(() => { try { return !!("+expression+") } catch { return false } })()"))
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
@@ -70,7 +71,7 @@ func TestConsolePlaysStreams(t *testing.T) {
 	awaitTrue(t, ctx, "its session in the picture", "document.querySelector('.route').innerText.includes('1 hls')")
 	screenshot(t, ctx, "console-player.png")
 	read(t, ctx, "document.getElementById('close').click()")
-	peertest.Eventually(t, 60*time.Second, "the play session ends", func() bool { return peer.Metric(t, "srsx_sessions", `direction="play"`) == 0 })
+	waittest.Within(t, 60*time.Second, "the play session ends", func() bool { return peer.Metric(t, "srsx_sessions", `direction="play"`) == 0 })
 }
 
 func TestConsolePlaysWebRTC(t *testing.T) {
@@ -141,7 +142,7 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 		t.Errorf("origin is %s before the confirmation", state)
 	}
 	read(t, ctx, "document.getElementById('confirm').click()")
-	peertest.Eventually(t, 20*time.Second, "the origin drains", func() bool { return f.peers[1].Origins(t)["origin-a"].State == "draining" })
+	waittest.Within(t, 20*time.Second, "the origin drains", func() bool { return f.peers[1].Origins(t)["origin-a"].State == "draining" })
 	awaitTrue(t, ctx, "the way back", "document.getElementById('ready-origin-a')")
 	screenshot(t, ctx, "console-origins.png")
 

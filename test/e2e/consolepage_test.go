@@ -21,7 +21,7 @@ import (
 	"srsx/proxy/console"
 	"srsx/proxy/player"
 	"srsx/proxy/routing"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // page serves the console and the admin API in this process, so streams need no publishers.
@@ -361,7 +361,7 @@ func TestConsoleNoticesThatEventsAreSilent(t *testing.T) {
 	}
 	read(t, ctx, `import('/console/api.js').then(({ events }) => events(() => {}, () => { window.live = true; }, new AbortController().signal, 500))
 		.catch((err) => { window.gaveUp = err.message; })`)
-	peertest.Eventually(t, time.Minute, "the silent connection is given up", func() bool {
+	waittest.Within(t, time.Minute, "the silent connection is given up", func() bool {
 		return read(t, ctx, "window.live && window.gaveUp") == "no event, and no sign of life"
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // A drain is replicated, so it outlives the leader and the peer that took the command.
@@ -17,11 +17,11 @@ func TestDrainSurvivesTheLossOfTheLeader(t *testing.T) {
 	lost := f.leader(t, 0)
 	stay := f.peers[(lost+1)%3]
 	encoder := startEncoders(t, live(stay.RTMP), "s", 1)[0]
-	peertest.Eventually(t, 30*time.Second, "published", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "published", encoder.publishing)
 	must(t, f.peers[lost], "origin", "drain", "o1", "-deadline", "15s")
 	began := time.Now()
 	wait := stay.StartCLI(t, "origin", "drain", "o1", "-deadline", "15s", "-wait")
-	peertest.Eventually(t, 10*time.Second, "progress", func() bool { return strings.Contains(wait.Output(), "1 stream left, ended at ") })
+	waittest.Within(t, 10*time.Second, "progress", func() bool { return strings.Contains(wait.Output(), "1 stream left, ended at ") })
 	f.peers[lost].Kill()
 	f.drop(lost)
 	if code := wait.Code(t, 60*time.Second); code != 0 || !strings.HasSuffix(wait.Output(), "0 streams left\n") {
@@ -36,7 +36,7 @@ func TestDrainSurvivesTheLossOfTheLeader(t *testing.T) {
 		}
 	}
 	must(t, stay, "origin", "ready", "o1")
-	peertest.Eventually(t, 30*time.Second, "the encoder is back", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "the encoder is back", encoder.publishing)
 }
 
 // `srsx leave` is graceful: readiness fails first, then sessions finish.
@@ -50,7 +50,7 @@ func TestLeavingPeerLetsItsSessionsRunOut(t *testing.T) {
 	requireNoLoss(t, viewers, 10)
 	leaves.AwaitReady(t) // a second probe: one alone does not count as a load balancer
 	leave := leaves.StartCLI(t, "leave")
-	peertest.Eventually(t, 10*time.Second, "readyz fails", func() bool {
+	waittest.Within(t, 10*time.Second, "readyz fails", func() bool {
 		status, _ := leaves.Call(t, http.MethodGet, "/readyz", nil)
 		return status == http.StatusServiceUnavailable
 	})

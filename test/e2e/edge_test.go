@@ -19,6 +19,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // startInFrontOf runs a peer in front of others, or of origins, by their addresses.
@@ -205,7 +206,7 @@ func TestEdgeFetchesAStreamOnceForAllItsViewers(t *testing.T) {
 		peer *peertest.Peer
 		want float64
 	}{"edge": {edge, 1 + 6}, "proxy": {proxy, 2 + 1}} { // the edge keeps a connection for health checks
-		peertest.Eventually(t, 20*time.Second, fmt.Sprintf("the %s counts %v RTMP connections", name, test.want), func() bool {
+		waittest.Within(t, 20*time.Second, fmt.Sprintf("the %s counts %v RTMP connections", name, test.want), func() bool {
 			return test.peer.Metric(t, "srsx_connections", `listener="rtmp"`) == test.want
 		})
 	}
@@ -365,7 +366,7 @@ func TestPlayersOfAnEdgeSeeNoUpstreamDie(t *testing.T) {
 			}
 		})
 	}
-	peertest.Eventually(t, 20*time.Second, "four players, and one pull for each format", func() bool {
+	waittest.Within(t, 20*time.Second, "four players, and one pull for each format", func() bool {
 		return edge.Metric(t, "srsx_sessions", `direction="play"`) == 4+2 && edge.Metric(t, "srsx_media_bytes_total", `direction="out"`) > 100_000
 	})
 	used := edge.Placements(t)["lal/cam"].Origin

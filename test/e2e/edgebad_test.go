@@ -18,6 +18,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // edgeAt runs an edge in front of one origin.
@@ -111,7 +112,7 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 	})
 	watched := make(chan error, 1)
 	go func() { watched <- readContinuous(good, 500) }()
-	peertest.Eventually(t, time.Minute, "the slow viewer is cut off", func() bool {
+	waittest.Within(t, time.Minute, "the slow viewer is cut off", func() bool {
 		return slices.ContainsFunc(strings.Split(edge.Output(), "\n"), func(line string) bool {
 			return strings.Contains(line, slow.LocalAddr().String()) && strings.Contains(line, "client reads too slowly")
 		})

@@ -17,6 +17,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // edgeOf runs an edge in a cluster.
@@ -140,7 +141,7 @@ func TestEdgeOfAClusterFetchesHLSFromItsProxies(t *testing.T) {
 	}
 	used := f.carrier(t, "hls")
 	f.peers[used].Kill()
-	peertest.Eventually(t, 30*time.Second, "new segments through another peer", func() bool { return play() != first })
+	waittest.Within(t, 30*time.Second, "new segments through another peer", func() bool { return play() != first })
 	f.peers = slices.Delete(f.peers, used, used+1)
 	f.carrier(t, "hls") // fails the test unless it is one of the others
 	for stream := range edge.Placements(t) {
@@ -180,7 +181,7 @@ func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 	edge.AwaitOrigins(t, 2)
 	rtctest.Publish(t, rtctest.Dial{URL: "http://" + overRTC.API() + whip})
 	encodeSRT(t, overSRT.Addr(), srttest.Publish("live/film"))
-	peertest.Eventually(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
+	waittest.Within(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
 
 	browser := rtctest.Play(t, rtctest.Dial{URL: "http://" + edge.API + whep})
 	film := listen(t, edge, "live/film")
@@ -188,11 +189,11 @@ func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 		"whep": func() int { return len(browser.Received()) },
 		"srt":  func() int { return int(film.Load()) },
 	} {
-		peertest.Eventually(t, 20*time.Second, kind+" at the edge", func() bool { return received() > 0 })
+		waittest.Within(t, 20*time.Second, kind+" at the edge", func() bool { return received() > 0 })
 		used := f.carrier(t, kind)
 		f.peers[used].Kill()
 		before := received()
-		peertest.Eventually(t, 30*time.Second, kind+" through another peer", func() bool {
+		waittest.Within(t, 30*time.Second, kind+" through another peer", func() bool {
 			return received() > before+200
 		})
 		f.startAgain(t, used)

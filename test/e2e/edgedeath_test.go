@@ -10,6 +10,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // When a server on the stream's path dies, the stream continues through another edge or at
@@ -26,7 +27,7 @@ func TestEdgeViewersSurviveFailuresOnThePublishPath(t *testing.T) {
 			f := startEdges(t)
 			encoder := mediatest.NewPattern("cam")
 			publishAnywhere(t, encoder, f.edges[0].RTMP, f.edges[1].RTMP)
-			peertest.Eventually(t, 30*time.Second, "the stream", func() bool { return f.proxy.Placements(t)["live/cam"].Publishing })
+			waittest.Within(t, 30*time.Second, "the stream", func() bool { return f.proxy.Placements(t)["live/cam"].Publishing })
 			var viewers sync.WaitGroup
 			defer viewers.Wait()
 			watching := make(chan struct{}, 3)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // An encoder publishes at an edge and nginx segments the stream. Players fetch it through the edge
@@ -49,7 +50,7 @@ func TestEdgeGoesOnWithHLSFromAnotherUpstream(t *testing.T) {
 	used := edge.Placements(t)["nginx/cam"].Origin
 	proxies[used].Kill()
 	first := lastSegment(get(t, playlist))
-	peertest.Eventually(t, time.Minute, "segments that came later", func() bool {
+	waittest.Within(t, time.Minute, "segments that came later", func() bool {
 		last := lastSegment(get(t, playlist)) // fails the test unless it is answered
 		return last != first && len(get(t, "http://"+edge.HTTP+"/nginx/"+last)) > 0 && edge.Placements(t)["nginx/cam"].Origin != used
 	})

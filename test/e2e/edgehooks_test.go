@@ -21,6 +21,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // authServer is a hook endpoint that admits clients with pass=yes.
@@ -70,7 +71,7 @@ func startStreamsOfAllKinds(t *testing.T) string {
 	publishPattern(t, origin.RTMP(), "cam")
 	rtctest.Publish(t, rtctest.Dial{URL: "http://" + overRTC.API() + strings.Replace(whip, "cam", "call", 1)})
 	encodeSRT(t, overSRT.Addr(), srttest.Publish("live/film"))
-	peertest.Eventually(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
+	waittest.Within(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
 
 	return srtOrigins(overSRT) + fmt.Sprintf(
 		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q]}\n  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\n",

@@ -8,6 +8,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // players counts the playing callers at an origin.
@@ -25,7 +26,7 @@ func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
 	proxy := srtPeer(t, origin)
 	edge := edgeBefore(t, proxy)
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam")) // straight through to the origin
-	peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	var viewers sync.WaitGroup
 	for _, latency := range []string{"120000", "500000", "1000000"} { // us
 		viewers.Go(func() {
@@ -45,7 +46,7 @@ func TestEdgePassesEncryptedSRTOn(t *testing.T) {
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: secret[1]})
 	edge := edgeBefore(t, srtPeer(t, origin))
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam"), secret...)
-	peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	for range 2 {
 		requireContinuous(t, decodeSRT(t, edge.SRT, srttest.Request("live/cam"), 2, secret...), 2)
 	}

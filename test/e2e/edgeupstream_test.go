@@ -14,6 +14,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // An edge that is given only hosts discovers their ports. It fails over from a hung or unreachable
@@ -49,7 +50,7 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 	browser := http.Client{Transport: &http.Transport{DialContext: crowd.DialContext, DisableKeepAlives: true}}
 	requirePlaylist := func() {
 		t.Helper()
-		peertest.Eventually(t, 30*time.Second, "a playlist at the edge", func() bool {
+		waittest.Within(t, 30*time.Second, "a playlist at the edge", func() bool {
 			response, failed := browser.Get("http://" + edge.HTTP + "/live/cam.m3u8")
 			if failed != nil {
 				t.Fatal(failed)
@@ -76,7 +77,7 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		}
 		silence.begin(used)
 		began := time.Now()
-		peertest.Eventually(t, 30*time.Second, "the stream through the other", func() bool {
+		waittest.Within(t, 30*time.Second, "the stream through the other", func() bool {
 			now := edge.Placements(t)["live/cam"].Origin
 			return now != "" && now != used
 		})

@@ -9,6 +9,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // edgeBefore runs an edge in front of peers.
@@ -51,7 +52,7 @@ func TestEdgePlaysOneSessionToManyByWebRTC(t *testing.T) {
 				t.Errorf("%v viewers are counted at the edge; want 10", got)
 			}
 			requireDeleted(t, viewers...)
-			peertest.Eventually(t, 30*time.Second, "the edge stops fetching", func() bool { return origin.Sessions() == 1 })
+			waittest.Within(t, 30*time.Second, "the edge stops fetching", func() bool { return origin.Sessions() == 1 })
 			requireDeleted(t, publisher)
 			requireNoWebRTC(t, edge, proxy)
 		})
@@ -79,7 +80,7 @@ func TestEdgeReplacesALostUpstreamOfWebRTC(t *testing.T) {
 	proxies[used].Kill()
 	before := viewer.Received()
 	last := before[len(before)-1].Number
-	peertest.Eventually(t, 30*time.Second, "packets through the other peer", func() bool {
+	waittest.Within(t, 30*time.Second, "packets through the other peer", func() bool {
 		all := viewer.Received()
 		return all[len(all)-1].Number > last+1000
 	})

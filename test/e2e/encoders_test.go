@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // gstreamer publishes through one of GStreamer's RTMP sinks. Without a latency setting, flvmux
@@ -31,7 +32,7 @@ func TestGStreamerPublishes(t *testing.T) {
 			t.Run(sink+" to "+app, func(t *testing.T) {
 				name := app + "/" + sink
 				gstreamer(t, sink, "rtmp://"+peer.RTMP+"/"+name)
-				peertest.Eventually(t, 20*time.Second, "publisher", publishing(t, peer, name))
+				waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, name))
 				frames, _ := decode(t, "rtmp://"+peer.RTMP+"/"+name, 2)
 				requireContinuous(t, frames, 2)
 			})

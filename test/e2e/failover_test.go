@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/test/netns"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func TestNewStreamsArePlacedSoonAfterTheLeaderFallsSilent(t *testing.T) {
@@ -49,7 +49,7 @@ func TestNewStreamsArePlacedSoonAfterTheLeaderFallsSilent(t *testing.T) {
 		requireNoLoss(t, viewers, 50)
 		silence.end(leader)
 		h.awaitMembers(t, 3)
-		peertest.Eventually(t, 30*time.Second, "the silent leader knows what was placed", func() bool {
+		waittest.Within(t, 30*time.Second, "the silent leader knows what was placed", func() bool {
 			_, known := h.peers[leader].Placements(t)["live/"+name+"-new0"]
 			return known
 		})

@@ -22,6 +22,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/netns"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // A firewall between one peer and the leader causes no change of leader, because the third peer
@@ -67,7 +68,7 @@ func TestFirewallDoesNotDeposeTheLeader(t *testing.T) {
 			host.Heal(t)
 		}
 		healed := time.Now()
-		peertest.Eventually(t, 30*time.Second, barrier.name+" is over", func() bool {
+		waittest.Within(t, 30*time.Second, barrier.name+" is over", func() bool {
 			_, err := h.place(t, barred)
 			return err == nil
 		})
@@ -175,13 +176,13 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 		}
 		return packets
 	}
-	peertest.Eventually(t, time.Minute, "the flood is cut", func() bool {
+	waittest.Within(t, time.Minute, "the flood is cut", func() bool {
 		before := passed("before", flooder) // read first, so the second counter includes these packets
 		return before > passed("after", flooder)
 	})
 	const few = 50
 	send(other, 1000, few)
-	peertest.Eventually(t, 10*time.Second, "all of the other arrives", func() bool { return passed("after", other) == few })
+	waittest.Within(t, 10*time.Second, "all of the other arrives", func() bool { return passed("after", other) == few })
 }
 
 // enableGSO sends each write as one segmented packet. With fragments, a busy host barely exceeds

@@ -9,6 +9,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // udpFlows is 25 streams published and played by WebRTC, and as many by SRT.
@@ -83,7 +84,7 @@ func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 	}
 	ended := time.Now()
 	for i, p := range broken {
-		peertest.Eventually(t, 10*time.Second, fmt.Sprintf("player %d is told", i), func() bool { return p.Seen().Err != nil })
+		waittest.Within(t, 10*time.Second, fmt.Sprintf("player %d is told", i), func() bool { return p.Seen().Err != nil })
 	}
 	if took := time.Since(ended); took > 3*time.Second {
 		t.Errorf("players learnt %v later that their peer has ended; want a shutdown, not their own timeout", took)
@@ -91,7 +92,7 @@ func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 	f.startAgain(t, 1)
 	for i, p := range through {
 		before := len(p.Received())
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("flow %d continues through the restarted peer", i), func() bool {
+		waittest.Within(t, 30*time.Second, fmt.Sprintf("flow %d continues through the restarted peer", i), func() bool {
 			return len(p.Received()) > before+20
 		})
 	}

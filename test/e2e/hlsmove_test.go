@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/test/origintest"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // ffmpeg and hls.js watch at a proxy and at an edge while the stream is moved, and while the
@@ -45,7 +45,7 @@ func requireSequenceContinues(t *testing.T, f *fleet) {
 		t.Fatal(stderr)
 	}
 	for _, p := range slices.Backward(f.peers) {
-		peertest.Eventually(t, 30*time.Second, "the move is known", func() bool { return p.Placements(t)["live/cam"].Origin == next })
+		waittest.Within(t, 30*time.Second, "the move is known", func() bool { return p.Placements(t)["live/cam"].Origin == next })
 		if text := string(get(t, "http://"+p.HTTP+"/live/cam.m3u8")); !strings.Contains(text, "MEDIA-SEQUENCE:41\n") {
 			t.Errorf("%s answers\n%s", p.Node, text)
 		}

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 // Beyond 16 peers, a question about a stream goes only to its holders. Clients must not notice.
@@ -64,7 +64,7 @@ func useThreePeers(t *testing.T, f *fleet) {
 		s.addCameras(t, 1)
 		s.addScreens(t, 2)
 		startCamera(t, s.origins["origin-1"].rtmp, "found", 0)
-		peertest.Eventually(t, time.Minute, "the origin's own stream is found", func() bool { return s.peer.Placements(t)["live/found"].Origin != "" })
+		waittest.Within(t, time.Minute, "the origin's own stream is found", func() bool { return s.peer.Placements(t)["live/found"].Origin != "" })
 		s.cameras[0].pause()
 		s.returnAt(t, f.peers[1], "after a silent connection")
 	})

@@ -15,6 +15,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // hosted is a fleet with one host per peer and default ports and timeouts. All peers use one seed
@@ -70,7 +71,7 @@ func (h *hosted) register(t *testing.T, id string, i int) *origintest.Origin {
 		Server: id, Register: h.peers[i].Register(), Interval: time.Second, Host: h.lan.Host(t),
 	})
 	for _, p := range h.peers {
-		peertest.Eventually(t, 30*time.Second, id+" is up", func() bool { return p.Origins(t)[id].State == "up" })
+		waittest.Within(t, 30*time.Second, id+" is up", func() bool { return p.Origins(t)[id].State == "up" })
 	}
 	return o
 }
@@ -97,7 +98,7 @@ func (h *hosted) others(i int) []int {
 func awaitPublishing(t *testing.T, encoders []*encoder) {
 	t.Helper()
 	for _, e := range encoders {
-		peertest.Eventually(t, 30*time.Second, e.name+" is published", e.publishing)
+		waittest.Within(t, 30*time.Second, e.name+" is published", e.publishing)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // installed is a peer whose binary is a file that an upgrade replaces.
@@ -112,7 +113,7 @@ func (p *installed) restart(t *testing.T) (former int) {
 	if err := syscall.Kill(former, syscall.SIGUSR2); err != nil {
 		t.Fatal(err)
 	}
-	peertest.Eventually(t, 60*time.Second, "another process serves", func() bool {
+	waittest.Within(t, 60*time.Second, "another process serves", func() bool {
 		p.pid = p.serving(t)
 		return p.pid != former && strings.Contains(p.log(t), fmt.Sprintf(`"handed over","to":%d`, p.pid))
 	})
@@ -134,7 +135,7 @@ func runs(pid int) bool { return syscall.Kill(pid, 0) == nil }
 func requireGone(t *testing.T, pids ...int) {
 	t.Helper()
 	for _, pid := range pids {
-		peertest.Eventually(t, 90*time.Second, fmt.Sprintf("process %d ends", pid), func() bool { return !runs(pid) })
+		waittest.Within(t, 90*time.Second, fmt.Sprintf("process %d ends", pid), func() bool { return !runs(pid) })
 	}
 }
 
@@ -216,7 +217,7 @@ func (c *callers) awaitMore(t *testing.T) {
 		return c.calls
 	}
 	start := stats()
-	peertest.Eventually(t, 30*time.Second, "clients call", func() bool { return stats() >= start+50 })
+	waittest.Within(t, 30*time.Second, "clients call", func() bool { return stats() >= start+50 })
 }
 
 func (c *callers) requireServed(t *testing.T) {

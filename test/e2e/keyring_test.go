@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // key is an entry of `keyring list`.
@@ -47,7 +48,7 @@ func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	requireEnd(t, away)
 	f.peers = f.peers[:2]
 	for _, p := range f.peers {
-		peertest.Eventually(t, 60*time.Second, p.Node+" sees that "+away.Node+" is away", func() bool {
+		waittest.Within(t, 60*time.Second, p.Node+" sees that "+away.Node+" is away", func() bool {
 			return membersAt(t, p)[away.Node].State != "alive"
 		})
 	}
@@ -86,7 +87,7 @@ func TestKeyIsRotatedByTheCommandsOfTheDocs(t *testing.T) {
 	f.flags = append(f.flags, "-encrypt", "@"+filepath.Join(dir, "next.key"))
 	f.startAgain(t, 2)
 	f.awaitMembers(t, 3)
-	peertest.Eventually(t, 30*time.Second, "all three use the new key", func() bool {
+	waittest.Within(t, 30*time.Second, "all three use the new key", func() bool {
 		keys := keysOf(t, f.peers[2])
 		return len(keys) == 1 && keys[0].Fingerprint == both[1].Fingerprint && keys[0].Primary == 3
 	})

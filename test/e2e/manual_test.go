@@ -16,6 +16,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // block is one block of commands in the documentation.
@@ -325,7 +326,7 @@ func TestClusterByTheCommandsOfTheDocs(t *testing.T) {
 	s.ready(t)
 	s.awaitWeight(t, 7)
 	for _, host := range s.hosts {
-		peertest.Eventually(t, 30*time.Second, host.IP()+" is listed", func() bool {
+		waittest.Within(t, 30*time.Second, host.IP()+" is listed", func() bool {
 			return strings.Contains(s.desks[0].Shell(t, list), host.IP()+":")
 		})
 	}
@@ -340,7 +341,7 @@ func TestEncryptionByTheCommandsOfTheDocs(t *testing.T) {
 	s.ready(t)
 	steps := strings.Join(commandsUnder(t, clusterPage, "## Turn on encryption").rest(), "\n")
 	s.desks[0].Shell(t, strings.Replace(steps, "FINGERPRINT", `$(srsx keyring list | awk 'NR > 1 && $1 != "none" {print $1}')`, 1))
-	peertest.Eventually(t, 30*time.Second, "the other peer encrypts", func() bool {
+	waittest.Within(t, 30*time.Second, "the other peer encrypts", func() bool {
 		return strings.Contains(s.peers[1].Output(), "encryption is on")
 	})
 }
@@ -348,7 +349,7 @@ func TestEncryptionByTheCommandsOfTheDocs(t *testing.T) {
 func (s *site) awaitWeight(t *testing.T, weight int) {
 	t.Helper()
 	for _, p := range s.peers {
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("%s knows the weight %d", p.Node, weight), func() bool {
+		waittest.Within(t, 30*time.Second, fmt.Sprintf("%s knows the weight %d", p.Node, weight), func() bool {
 			return p.Origins(t)["vid-1"].Weight == weight
 		})
 	}
@@ -418,7 +419,7 @@ func TestOperatingByTheCommandsOfTheDocs(t *testing.T) {
 	to := live(s.peers[0].RTMP)
 	to.From = s.hosts[0]
 	encoder := startEncoder(t, to, "cam")
-	peertest.Eventually(t, 30*time.Second, "live/cam is published", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "live/cam is published", encoder.publishing)
 
 	for _, heading := range []string{"## Streams", "## Drain, weigh, remove", "## Reading explain", "## At two in the morning"} {
 		for _, line := range commandsUnder(t, operations, heading).rest() {
@@ -444,10 +445,10 @@ func (s *site) operate(t *testing.T, encoder *encoder, line string) {
 			s.desks[0].Shell(t, "srsx placement move live/cam -to vid-1")
 		}
 	case strings.HasPrefix(line, "srsx session kick"):
-		peertest.Eventually(t, 30*time.Second, "the encoder is back", encoder.publishing)
+		waittest.Within(t, 30*time.Second, "the encoder is back", encoder.publishing)
 		line = "srsx session kick $(srsx session list | awk 'NR == 2 {print $1}')"
 	case strings.Contains(line, "live/cam"):
-		peertest.Eventually(t, 30*time.Second, "live/cam is placed", func() bool {
+		waittest.Within(t, 30*time.Second, "live/cam is placed", func() bool {
 			_, placed := s.peers[0].Placements(t)["live/cam"]
 			return placed
 		})

@@ -10,6 +10,7 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // encoder publishes a pattern and reconnects for ever, as encoders do.
@@ -126,7 +127,7 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 		t.Fatalf("origin weight = %d %s", code, errs)
 	}
 	encoders := startEncoders(t, live(peer.RTMP), "s", streams)
-	peertest.Eventually(t, 60*time.Second, "all streams published", func() bool {
+	waittest.Within(t, 60*time.Second, "all streams published", func() bool {
 		// A placement counts its publisher before the origin has accepted it.
 		return !slices.ContainsFunc(encoders, func(e *encoder) bool { return !e.publishing() })
 	})
@@ -141,7 +142,7 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 		e.resetStats()
 	}
 	doomed.Kill()
-	peertest.Eventually(t, 30*time.Second, "all streams published without the dead origin", func() bool {
+	waittest.Within(t, 30*time.Second, "all streams published without the dead origin", func() bool {
 		now, n := published(t, peer)
 		return n == streams && now["lal1"] == 0
 	})
@@ -152,7 +153,7 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 	}
 
 	startEncoders(t, live(peer.RTMP), "late", 20)
-	peertest.Eventually(t, 30*time.Second, "new streams published", func() bool {
+	waittest.Within(t, 30*time.Second, "new streams published", func() bool {
 		_, n := published(t, peer)
 		return n == streams+20
 	})

@@ -8,6 +8,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 // Follows docs/redis.md, "From Redis to a cluster, and back". The stream plays at every peer
@@ -19,7 +20,7 @@ func TestRunningFleetMigratesAndBack(t *testing.T) {
 	register(t, f, "o1", "o2", "o3")
 	must(t, f.peers[0], "origin", "weight", "o3", "7")
 	encoder := startEncoders(t, live(f.peers[2].RTMP), "s", 1)[0]
-	peertest.Eventually(t, 30*time.Second, "published", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "published", encoder.publishing)
 	origin := f.peers[0].Placements(t)["live/"+encoder.name].Origin
 	overRedis := f.flags
 
@@ -60,7 +61,7 @@ func (f *fleet) requireMigrated(t *testing.T, i int, encoder *encoder, origin st
 	if lines := logLines(p, "runs without it"); len(lines) > 0 {
 		t.Errorf("%s warns of a cluster that it has left: %s", p.Node, lines)
 	}
-	peertest.Eventually(t, 60*time.Second, "the stream is published", encoder.publishing)
+	waittest.Within(t, 60*time.Second, "the stream is published", encoder.publishing)
 	requireNoLoss(t, startViewers(t, live(p.RTMP), "s", 1), 25)
 	if placed := p.Placements(t)["live/"+encoder.name]; placed.Origin != origin {
 		t.Errorf("at %s the stream is on %q; want %s, where it was", p.Node, placed.Origin, origin)
@@ -73,7 +74,7 @@ func (f *fleet) requireMigrated(t *testing.T, i int, encoder *encoder, origin st
 func startMigration(t *testing.T, cluster *peertest.Peer, server *redistest.Server, from, to string) *peertest.Process {
 	t.Helper()
 	m := cluster.StartCLI(t, "migrate", "-from", from, "-to", to, "-redis-url", "redis://"+server.Addr)
-	peertest.Eventually(t, 30*time.Second, "both backends are in sync", func() bool {
+	waittest.Within(t, 30*time.Second, "both backends are in sync", func() bool {
 		return strings.Contains(m.Output(), "both know the same")
 	})
 	return m

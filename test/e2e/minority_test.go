@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 func TestSRTAndWebRTCInAMinority(t *testing.T) {
@@ -23,7 +23,7 @@ func TestSRTAndWebRTCInAMinority(t *testing.T) {
 		t.Helper()
 		requireSRTWhole(t, []*srttest.Player{srt}, 25)
 		before := len(webrtc.Received())
-		peertest.Eventually(t, 30*time.Second, "packets over WebRTC", func() bool { return len(webrtc.Received()) > before+50 })
+		waittest.Within(t, 30*time.Second, "packets over WebRTC", func() bool { return len(webrtc.Received()) > before+50 })
 	}
 	play := func() (*srttest.Player, *rtctest.Client) {
 		t.Helper()

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func TestPeersComeBackAtNewAddresses(t *testing.T) {
@@ -23,7 +23,7 @@ func TestPeersComeBackAtNewAddresses(t *testing.T) {
 		t.Helper()
 		h.awaitMembers(t, 3)
 		for i, p := range h.peers {
-			peertest.Eventually(t, 30*time.Second, p.Node+" knows all "+when, func() bool {
+			waittest.Within(t, 30*time.Second, p.Node+" knows all "+when, func() bool {
 				o := p.Origins(t)["o1"]
 				return o.Weight == 7 && o.State == "up"
 			})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // obsGlobal disables the first-run wizard. obsProfile selects small frames and one key frame a
@@ -55,7 +56,7 @@ func display(t *testing.T) string {
 	}})
 	number := regexp.MustCompile(`(?m)^\d+$`)
 	var name string
-	peertest.Eventually(t, 20*time.Second, "X server", func() bool {
+	waittest.Within(t, 20*time.Second, "X server", func() bool {
 		name = number.FindString(x.Output())
 		return name != ""
 	})
@@ -106,7 +107,7 @@ func obs(t *testing.T, server, key string) *peertest.Process {
 func TestOBSPublishes(t *testing.T) {
 	peer := startPeer(t, startLAL(t, "lal1"), startNginx(t, "nginx1"))
 	obs(t, "rtmp://"+peer.RTMP+"/lal", "obs?token=t0psecret")
-	peertest.Eventually(t, 60*time.Second, "publisher", publishing(t, peer, "lal/obs"))
+	waittest.Within(t, 60*time.Second, "publisher", publishing(t, peer, "lal/obs"))
 	frames, _ := decode(t, "rtmp://"+peer.RTMP+"/lal/obs", 3)
 	requireContinuous(t, frames, 3)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // origin is a real media server. Neither lalserver nor nginx can register, so
@@ -24,7 +25,7 @@ type origin struct {
 
 func awaitPort(t *testing.T, p *peertest.Process, addr string) {
 	t.Helper()
-	peertest.Eventually(t, 20*time.Second, addr+" accepts", func() bool {
+	waittest.Within(t, 20*time.Second, addr+" accepts", func() bool {
 		select {
 		case <-p.Done():
 			t.Fatalf("ended before it listened:\n%s", p.Output())

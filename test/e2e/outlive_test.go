@@ -14,6 +14,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func TestStreamOutlivesAHang(t *testing.T) {
@@ -51,7 +52,7 @@ func TestStreamOutlivesRestartsOfItsOnlyOrigin(t *testing.T) {
 		began := time.Now()
 		s.origins["origin-1"].kill()
 		for _, c := range s.cameras {
-			peertest.Eventually(t, time.Minute, c.name+" ends", func() bool { return c.ended.Load() != nil })
+			waittest.Within(t, time.Minute, c.name+" ends", func() bool { return c.ended.Load() != nil })
 			if status := (*mediatest.StatusError)(nil); !errors.As(*c.ended.Load(), &status) {
 				t.Errorf("%s ended with %v; want a status", c.name, *c.ended.Load())
 			}
@@ -67,7 +68,7 @@ func TestStreamOutlivesRestartsOfItsOnlyOrigin(t *testing.T) {
 func (s *show) awaitEnd(t *testing.T) {
 	t.Helper()
 	for _, screen := range s.screens {
-		peertest.Eventually(t, time.Minute, screen.label+" ends", func() bool { return screen.state().ended != nil })
+		waittest.Within(t, time.Minute, screen.label+" ends", func() bool { return screen.state().ended != nil })
 	}
 }
 
@@ -187,12 +188,12 @@ func TestRefusedPublisherIsNotCarriedAround(t *testing.T) {
 			}
 
 			s.peer.CLI(t, "placement", "move", "live/cam0", "-to", a.Server())
-			peertest.Eventually(t, time.Minute, "the move is tried", func() bool { return asked() > 1 })
+			waittest.Within(t, time.Minute, "the move is tried", func() bool { return asked() > 1 })
 			s.requireNoLoss(t, "after a refused move")
 
 			before := asked()
 			s.origins["origin-1"].kill()
-			peertest.Eventually(t, time.Minute, "the encoder is refused", func() bool { return s.cameras[0].ended.Load() != nil })
+			waittest.Within(t, time.Minute, "the encoder is refused", func() bool { return s.cameras[0].ended.Load() != nil })
 			if n := asked() - before; n != 1 {
 				t.Errorf("%d attempts after the kill; want 1", n)
 			}
@@ -210,7 +211,7 @@ func TestOriginsOwnStreamsAreFound(t *testing.T) {
 			s.cameras = append(s.cameras, startCamera(t, s.origins["origin-2"].rtmp, fmt.Sprint("cam", i), 0))
 		}
 		began := time.Now()
-		peertest.Eventually(t, time.Minute, "the streams are found", func() bool { return len(s.peer.Placements(t)) == len(s.cameras) })
+		waittest.Within(t, time.Minute, "the streams are found", func() bool { return len(s.peer.Placements(t)) == len(s.cameras) })
 		requireTime(t, "found", time.Since(began), 3*time.Second)
 		s.addScreens(t, 2)
 		must(t, s.peer, "origin", "drain", "origin-2")

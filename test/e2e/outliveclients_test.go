@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // decoders are real players that never reconnect. Each returns its count of decoded pictures, and
@@ -62,7 +63,7 @@ func (d decoders) playOn(t *testing.T, seconds int, when string) {
 		want[player] = count() + seconds*videoRate
 	}
 	for player, count := range d {
-		peertest.Eventually(t, playerTimeout/2, player+" plays "+when, func() bool {
+		waittest.Within(t, playerTimeout/2, player+" plays "+when, func() bool {
 			time.Sleep(50 * time.Millisecond) // counting is costly
 			return count() >= want[player]
 		})
@@ -106,7 +107,7 @@ func startRealEncoders(t *testing.T, proxy *peertest.Peer) decoders {
 	encode(t, app+"/ffmpeg", "-bf", "2")
 	d := decoders{}
 	for _, name := range []string{"obs", "gstreamer", "ffmpeg"} {
-		peertest.Eventually(t, playerTimeout, name+" publishes", publishing(t, proxy, "live/"+name))
+		waittest.Within(t, playerTimeout, name+" publishes", publishing(t, proxy, "live/"+name))
 		d.addFFmpeg(t, app+"/"+name)
 	}
 	return d
@@ -140,7 +141,7 @@ func eachMuxer(t *testing.T, start func(*testing.T, string) origin, vhost string
 		t.Helper()
 		must(t, s.peer, "origin", "drain", "origin-2")
 		encode(t, "rtmp://"+s.peer.RTMP+"/nginx/cam")
-		peertest.Eventually(t, time.Minute, "publisher", publishing(t, s.peer, "nginx/cam"))
+		waittest.Within(t, time.Minute, "publisher", publishing(t, s.peer, "nginx/cam"))
 		test(t, s)
 	}
 	t.Run("static", func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/proxytest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 // recordHooks returns a configuration whose publish hooks write their actions to a log.
@@ -46,7 +47,7 @@ func TestStreamOutlivesItsOriginInACluster(t *testing.T) {
 			t.Errorf("hook calls: %s; want one publish", got)
 		}
 		s.cameras[0].unpublish(t)
-		peertest.Eventually(t, time.Minute, "one unpublish", func() bool { return actions.String() == "/publish/unpublish" })
+		waittest.Within(t, time.Minute, "one unpublish", func() bool { return actions.String() == "/publish/unpublish" })
 		s.screens = s.screens[1:2] // SRS tells only its HTTP players of an end
 		s.awaitEnd(t)              // without the grace
 	})
@@ -73,7 +74,7 @@ func TestStreamOutlivesADrainThatLosesItsLeader(t *testing.T) {
 	s.addOrigins(t, startImitation, 1, "")
 	s.addScreens(t, 2)
 	must(t, s.peer, "origin", "drain", "origin-1")
-	peertest.Eventually(t, time.Minute, "the first move", func() bool { return s.origins["origin-3"].publishers(t) > 0 })
+	waittest.Within(t, time.Minute, "the first move", func() bool { return s.origins["origin-3"].publishers(t) > 0 })
 	f.peers[leader].Kill()
 	s.awaitPublishers(t, 0, "origin-1")
 	s.awaitCopies(t, "origin-2", "origin-3")
@@ -166,7 +167,7 @@ func TestSRSIsUpgradedByTheCommandsOfTheDocs(t *testing.T) {
 			Dir: desk.Dir, Env: []string{"SRSX_ADDR=http://" + s.peer.System},
 		})
 		for _, id := range slices.Sorted(maps.Keys(s.origins)) {
-			peertest.Eventually(t, time.Minute, "the turn of "+id, func() bool { return strings.Contains(loop.Output(), "ssh "+id) })
+			waittest.Within(t, time.Minute, "the turn of "+id, func() bool { return strings.Contains(loop.Output(), "ssh "+id) })
 			if n := s.origins[id].publishers(t); n > 0 {
 				t.Errorf("%s is restarted with %d publishers", id, n)
 			}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/test/mediatest"
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const audienceStreams = 100 // with two players each
@@ -62,7 +62,7 @@ func TestAudienceOutlivesOneOfTwoCopies(t *testing.T) {
 func (s *show) awaitCopies(t *testing.T, a, b string) {
 	t.Helper()
 	s.awaitPublishers(t, 2*len(s.cameras), a, b)
-	peertest.Eventually(t, time.Minute, "all copies are live", func() bool {
+	waittest.Within(t, time.Minute, "all copies are live", func() bool {
 		time.Sleep(50 * time.Millisecond) // long lists are costly
 		return !bytes.Contains(get(t, "http://"+s.peer.System+"/api/v1/placements"), []byte(`"joining"`))
 	})
@@ -102,7 +102,7 @@ func TestThousandStreamsOutliveTheirOriginAndSpread(t *testing.T) {
 	pattern.Group = 1
 	s.origins["origin-1"].kill()
 	var second, third int
-	peertest.Eventually(t, time.Minute, "all streams are published again", func() bool {
+	waittest.Within(t, time.Minute, "all streams are published again", func() bool {
 		picture := pattern.Next()
 		for i, c := range encoders {
 			if err := c.WriteTag(picture); err != nil {

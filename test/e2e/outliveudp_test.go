@@ -9,6 +9,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 func TestSRTClientsOutliveAMoveAndADeath(t *testing.T) {
@@ -17,7 +18,7 @@ func TestSRTClientsOutliveAMoveAndADeath(t *testing.T) {
 		t.Helper()
 		must(t, peer, "origin", "drain", "origin-2")
 		encodeSRT(t, peer.SRT, srttest.Publish("live/cam"))
-		peertest.Eventually(t, time.Minute, "publisher", publishing(t, peer, "live/cam"))
+		waittest.Within(t, time.Minute, "publisher", publishing(t, peer, "live/cam"))
 		d := decoders{}
 		d.addFFmpeg(t, "srt://"+peer.SRT+"?streamid="+srttest.Request("live/cam"))
 		d.outlive(t, peer, 3, killSecond)
@@ -51,7 +52,7 @@ func TestDrainMakesWebRTCClientsReconnect(t *testing.T) {
 	peer.AwaitOrigins(t, 2)
 	began := time.Now()
 	must(t, peer, "origin", "drain", first.Server())
-	peertest.Eventually(t, 20*time.Second, "the origin closes both sessions", func() bool { return first.Sessions() == 0 })
+	waittest.Within(t, 20*time.Second, "the origin closes both sessions", func() bool { return first.Sessions() == 0 })
 	requireTime(t, "clients told", time.Since(began), 2*time.Second)
 	requireAllFlowing(t, startWebRTCFlows(t, peer, peer, "cam", 1), 20)
 	if n := next.Sessions(); n != 2 {

@@ -13,6 +13,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // publicHost returns a host with a Docker bridge listed before its public address.
@@ -65,7 +66,7 @@ func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
 
 	// Another host may not register this one's address, and any peer says so.
 	origintest.Start(t, origintest.Config{Host: hosts[2], IP: hosts[0].IP(), DeviceID: "stray", Register: f.peers[0].Register(), Interval: time.Second})
-	peertest.Eventually(t, 30*time.Second, "the refusal is shown", func() bool {
+	waittest.Within(t, 30*time.Second, "the refusal is shown", func() bool {
 		_, answer := f.peers[1].Call(t, http.MethodGet, "/api/v1/registrations/refused", nil)
 		return strings.Contains(answer, "stray") && strings.Contains(answer, "add 203.0.113.1 to -origin-allow")
 	})

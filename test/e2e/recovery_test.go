@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Recovery after lost peers, as in docs/cluster.md.
@@ -44,7 +45,7 @@ func must(t *testing.T, p *peertest.Peer, args ...string) string {
 func (f *fleet) awaitVoters(t *testing.T, n int) {
 	t.Helper()
 	for _, p := range f.peers {
-		peertest.Eventually(t, 60*time.Second, fmt.Sprintf("%s sees %d voters", p.Node, n), func() bool {
+		waittest.Within(t, 60*time.Second, fmt.Sprintf("%s sees %d voters", p.Node, n), func() bool {
 			voters := 0
 			for _, m := range membersAt(t, p) {
 				if m.State == "alive" && (m.Role == "voter" || m.Role == "leader") {
@@ -60,7 +61,7 @@ func TestDeadPeerIsReplaced(t *testing.T) {
 	f := startFleet(t, 3)
 	register(t, f, "o1")
 	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)[0]
-	peertest.Eventually(t, 30*time.Second, "published", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "published", encoder.publishing)
 	f.peers[2].Kill()
 	must(t, f.peers[0], "force-leave", f.peers[2].Node)
 	f.drop(2)
@@ -78,7 +79,7 @@ func TestMajorityIsLostForGood(t *testing.T) {
 	f := startFleet(t, 3)
 	register(t, f, "o1")
 	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)[0]
-	peertest.Eventually(t, 30*time.Second, "published", encoder.publishing)
+	waittest.Within(t, 30*time.Second, "published", encoder.publishing)
 	before := clusterOf(t, f.peers[0])
 	last := f.peers[0]
 	f.peers[1].Kill()
@@ -100,7 +101,7 @@ func TestMajorityIsLostForGood(t *testing.T) {
 	if after := clusterOf(t, f.peers[0]); after != before {
 		t.Errorf("cluster = %s; want the same, %s", after, before)
 	}
-	peertest.Eventually(t, 60*time.Second, "the stream is published again", encoder.publishing)
+	waittest.Within(t, 60*time.Second, "the stream is published again", encoder.publishing)
 	f.addPeer(t, "peer4")
 	f.addPeer(t, "peer5")
 	f.awaitVoters(t, 3)
@@ -131,7 +132,7 @@ func TestBackupIsRestoredWhileStreamsFlow(t *testing.T) {
 	awaitWhere := func(when string) {
 		t.Helper()
 		for _, p := range f.peers {
-			peertest.Eventually(t, 30*time.Second, p.Node+" finds all streams "+when, func() bool {
+			waittest.Within(t, 30*time.Second, p.Node+" finds all streams "+when, func() bool {
 				now := p.Placements(t)
 				for name, origin := range where {
 					if now[name].Origin != origin || !now[name].Publishing {
@@ -182,7 +183,7 @@ func TestBackupIsRestored(t *testing.T) {
 	identity := clusterOf(t, other.peers[0])
 	must(t, other.peers[other.leader(t, 0)], "snapshot", "restore", file)
 	for _, p := range other.peers {
-		peertest.Eventually(t, 30*time.Second, p.Node+" has what was saved", func() bool {
+		waittest.Within(t, 30*time.Second, p.Node+" has what was saved", func() bool {
 			known := p.Origins(t)
 			return len(known) == 2 && known["o1"].Weight == 7
 		})

@@ -11,6 +11,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/redistest"
+	"srsx/test/waittest"
 )
 
 // startRedisFleet runs n peers that share one Redis.
@@ -66,7 +67,7 @@ func TestFleetGoesOnWithoutItsRedis(t *testing.T) {
 	server.Restart(t)
 	for _, p := range f.peers {
 		p.AwaitReady(t)
-		peertest.Eventually(t, 30*time.Second, "new streams are placed again", func() bool {
+		waittest.Within(t, 30*time.Second, "new streams are placed again", func() bool {
 			return publishOnce(t, live(p.RTMP), "again-"+p.Node) == nil
 		})
 	}
@@ -120,7 +121,7 @@ func TestCommandsOverRedis(t *testing.T) {
 	must(t, f.peers[0], "origin", "weight", "o1", "8")
 	must(t, f.peers[1], "snapshot", "restore", backup)
 	for _, p := range f.peers {
-		peertest.Eventually(t, 30*time.Second, p.Node+" has what was saved", func() bool { return p.Origins(t)["o1"].Weight == 7 })
+		waittest.Within(t, 30*time.Second, p.Node+" has what was saved", func() bool { return p.Origins(t)["o1"].Weight == 7 })
 	}
 	awaitPublishing(t, startEncoders(t, live(f.peers[0].RTMP), "s", 1))
 	if placed := must(t, f.peers[1], "placement", "get", "-consistent", "live/s000"); !strings.Contains(placed, `"origin": "o`) {

@@ -16,6 +16,7 @@ import (
 	"srsx/proxy"
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // tap relays between a client and a peer and records the client's bytes.
@@ -122,7 +123,7 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 				url += "/cam"
 			}
 			encoder := publish(t, url)
-			peertest.Eventually(t, 60*time.Second, "some seconds of media", func() bool { return len(tap.messages()) >= enough })
+			waittest.Within(t, 60*time.Second, "some seconds of media", func() bool { return len(tap.messages()) >= enough })
 			encoder.Kill()
 			<-tap.ended
 			if err := mediatest.Compare(tap.messages(), origin.Next(t), proxy.HopProperty); err != nil {

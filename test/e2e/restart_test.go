@@ -23,6 +23,7 @@ import (
 	"srsx/test/redistest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 func TestRestartRefusesAndCutsNoClient(t *testing.T) {
@@ -60,7 +61,7 @@ func TestRestartRefusesAndCutsNoClient(t *testing.T) {
 		}
 	})
 	requireGone(t, pids...)
-	peertest.Eventually(t, 90*time.Second, "no descriptor is left over", func() bool {
+	waittest.Within(t, 90*time.Second, "no descriptor is left over", func() bool {
 		now := p.descriptors(t)
 		t.Logf("%d descriptors; %d before", now, descriptors)
 		return now <= descriptors+2
@@ -114,7 +115,7 @@ func TestABinaryThatDoesNotStartChangesNothing(t *testing.T) {
 		if err := syscall.Kill(p.pid, syscall.SIGUSR2); err != nil {
 			t.Fatal(err)
 		}
-		peertest.Eventually(t, bad.within, bad.program+" is given up", func() bool {
+		waittest.Within(t, bad.within, bad.program+" is given up", func() bool {
 			return strings.Count(p.log(t), "not restarted, this process goes on") == n+1
 		})
 	}
@@ -165,7 +166,7 @@ func TestPlayersOverHTTPGoOnThroughARestart(t *testing.T) {
 	segment := lastOf(t, playlist)
 	former := p.restart(t)
 	before := tags.Load()
-	peertest.Eventually(t, 30*time.Second, "more of the FLV", func() bool { return tags.Load() > before+100 })
+	waittest.Within(t, 30*time.Second, "more of the FLV", func() bool { return tags.Load() > before+100 })
 	for _, link := range []string{segment, lastOf(t, playlist), lastOf(t, lastOf(t, master))} {
 		if len(get(t, link)) == 0 { // which fails the test unless it is answered
 			t.Errorf("%s is empty", link)
@@ -263,7 +264,7 @@ func TestAClusterIsUpgradedPeerByPeer(t *testing.T) { //nolint:tparallel // subt
 		requireUncut(t, encoders[7:])
 	})
 	requireGone(t, pids...)
-	peertest.Eventually(t, 60*time.Second, "nothing is held any more", func() bool { return len(peers[0].Placements(t)) == 0 })
+	waittest.Within(t, 60*time.Second, "nothing is held any more", func() bool { return len(peers[0].Placements(t)) == 0 })
 }
 
 // connected is a connection that was made before it is used.
@@ -288,7 +289,7 @@ func TestConnectedClientsAreServed(t *testing.T) {
 			}
 			waiting = append(waiting, mediatest.Target{Addr: p.RTMP, App: "live", From: connected{conn}})
 		}
-		peertest.Eventually(t, 10*time.Second, "they are accepted", func() bool { return p.Metric(t, "srsx_connections", "rtmp") == 5 })
+		waittest.Within(t, 10*time.Second, "they are accepted", func() bool { return p.Metric(t, "srsx_connections", "rtmp") == 5 })
 		former := p.restart(t)
 		for i, target := range waiting {
 			client, err := mediatest.Dial(t.Context(), target)
@@ -300,7 +301,7 @@ func TestConnectedClientsAreServed(t *testing.T) {
 			}
 			defer client.Close()
 		}
-		peertest.Eventually(t, 10*time.Second, "the new process knows them", func() bool {
+		waittest.Within(t, 10*time.Second, "the new process knows them", func() bool {
 			placed := p.Placements(t)
 			return placed["live/late0"].Publishing && placed["live/late4"].Sessions == 1
 		})
@@ -337,7 +338,7 @@ func TestACrashAfterARestartHindersNothing(t *testing.T) {
 	if err := syscall.Kill(p.pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	peertest.Eventually(t, 10*time.Second, "the former process knows", func() bool { return strings.Contains(p.log(t), "has ended: sessions over TCP go on") })
+	waittest.Within(t, 10*time.Second, "the former process knows", func() bool { return strings.Contains(p.log(t), "has ended: sessions over TCP go on") })
 	next := peertest.Start(t, peertest.Options{Ports: p.Ports, DataDir: p.DataDir})
 	next.AwaitOrigins(t, 1)
 	requireNoLoss(t, seen, 20)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Each peer has encoders of its own, and players of all streams.
@@ -93,7 +93,7 @@ func requireFlow(t *testing.T, viewers []*viewer) {
 	t.Helper()
 	for i, v := range viewers {
 		start := v.stats().frames
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("viewer %d gets frames", i), func() bool { return v.stats().frames > start })
+		waittest.Within(t, 30*time.Second, fmt.Sprintf("viewer %d gets frames", i), func() bool { return v.stats().frames > start })
 	}
 }
 
@@ -124,7 +124,7 @@ func TestWatchFollowsFromAnyPeer(t *testing.T) {
 	sees := func(name string) func() bool {
 		return func() bool { return strings.Contains(watch.Output(), "live/"+name+" ") }
 	}
-	peertest.Eventually(t, 30*time.Second, "the watch has begun", func() bool {
+	waittest.Within(t, 30*time.Second, "the watch has begun", func() bool {
 		_, err := h.place(t, elsewhere)
 		return err == nil && strings.Contains(watch.Output(), "live/new") // one of them
 	})
@@ -133,7 +133,7 @@ func TestWatchFollowsFromAnyPeer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		peertest.Eventually(t, 30*time.Second, "what "+h.peers[i].Node+" places is seen", sees(name))
+		waittest.Within(t, 30*time.Second, "what "+h.peers[i].Node+" places is seen", sees(name))
 	}
 }
 
@@ -193,7 +193,7 @@ func (p *placer) stop(t *testing.T, what string) {
 	t.Helper()
 	const more = 50
 	before, _ := p.stats()
-	peertest.Eventually(t, 30*time.Second, "more streams are placed", func() bool {
+	waittest.Within(t, 30*time.Second, "more streams are placed", func() bool {
 		placed, _ := p.stats()
 		return placed >= before+more
 	})

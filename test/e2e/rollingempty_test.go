@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Each peer is replaced by an empty one as soon as the previous replacement is ready.
@@ -17,7 +18,7 @@ func TestRollingReplacementByEmptyPeersKeepsTheCluster(t *testing.T) {
 	for i, old := range f.peers {
 		old.Kill()
 		f.peers[i] = f.start(t, peertest.Options{Node: old.Node, Ports: old.Ports, NotReady: true})
-		peertest.Eventually(t, 90*time.Second, old.Node+" is ready", func() bool {
+		waittest.Within(t, 90*time.Second, old.Node+" is ready", func() bool {
 			status, _, _ := f.peers[i].Try(t.Context(), http.MethodGet, "/readyz", nil)
 			return status == http.StatusOK
 		})

@@ -12,6 +12,7 @@ import (
 
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 var timed = flag.Bool("timed", false, "also check how long failovers and drains take; needs an idle machine")
@@ -79,7 +80,7 @@ func (s *show) addOrigins(t *testing.T, start srsStarter, n int, vhost string) {
 	for range n {
 		id := fmt.Sprint("origin-", len(s.origins)+1)
 		s.origins[id] = start(t, s.peer, id, vhost)
-		peertest.Eventually(t, time.Minute, id+" is up", func() bool { return s.peer.Origins(t)[id].State == "up" })
+		waittest.Within(t, time.Minute, id+" is up", func() bool { return s.peer.Origins(t)[id].State == "up" })
 	}
 }
 
@@ -155,7 +156,7 @@ func (s *show) originOfFirst(t *testing.T) string {
 // awaitPublishers waits until some origins themselves list n published streams in total.
 func (s *show) awaitPublishers(t *testing.T, n int, ids ...string) {
 	t.Helper()
-	peertest.Eventually(t, time.Minute, fmt.Sprintf("%d publishers at %v", n, ids), func() bool {
+	waittest.Within(t, time.Minute, fmt.Sprintf("%d publishers at %v", n, ids), func() bool {
 		time.Sleep(50 * time.Millisecond) // long lists are costly
 		total := 0
 		for _, id := range ids {

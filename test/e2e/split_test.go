@@ -13,6 +13,7 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // splitLasts far exceeds peer leases, the origin TTL and every retry backoff.
@@ -37,7 +38,7 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	)
 	requireNoLoss(t, viewers, 10)
 	publish(t, h.live(alone), "again").Close() // done last: it expires after ten seconds
-	peertest.Eventually(t, 30*time.Second, "live/again has no publisher", func() bool { return !publishing(t, h.peers[alone], "live/again")() })
+	waittest.Within(t, 30*time.Second, "live/again has no publisher", func() bool { return !publishing(t, h.peers[alone], "live/again")() })
 	before := h.awaitAgreement(t, "live/ending", "live/again")
 
 	h.hosts[alone].Cut(t, h.hosts[a], h.hosts[b])
@@ -77,7 +78,7 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 
 	h.hosts[alone].Heal(t)
 	healed := time.Now()
-	peertest.Eventually(t, 30*time.Second, "the peer that was alone places streams", func() bool {
+	waittest.Within(t, 30*time.Second, "the peer that was alone places streams", func() bool {
 		_, err := h.place(t, alone)
 		return err == nil
 	})
@@ -129,7 +130,7 @@ func publish(t *testing.T, to mediatest.Target, name string) *mediatest.Client {
 func (h *hosted) awaitAgreement(t *testing.T, names ...string) map[string]peertest.PlacementState {
 	t.Helper()
 	var all map[string]peertest.PlacementState
-	peertest.Eventually(t, 60*time.Second, "all peers agree", func() bool {
+	waittest.Within(t, 60*time.Second, "all peers agree", func() bool {
 		for i, p := range h.peers {
 			its := p.Placements(t)
 			if i > 0 && !maps.Equal(all, its) {

@@ -17,6 +17,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // srs is an origin that registers by itself. Its restart is a new incarnation
@@ -132,7 +133,7 @@ func TestSRSRegistersAndCarriesStreams(t *testing.T) {
 			t.Fatalf("origins = %+v; want one with service, pid, RTMP, HTTP and API", peer.Origins(t))
 		}
 		encode(t, "rtmp://"+peer.RTMP+"/live/cam?token=t0p")
-		peertest.Eventually(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
+		waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
 		awaitOK(t, "http://"+peer.HTTP+"/live/cam.flv")
 		for _, play := range []string{"rtmp://" + peer.RTMP + "/live/cam", "http://" + peer.HTTP + "/live/cam.flv"} {
 			frames, _ := decode(t, play, 2)
@@ -208,17 +209,17 @@ func TestRestartedSRSGetsItsStreamsAgain(t *testing.T) {
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, origin srs) {
 		before := peer.Origins(t)["vid-e2e0001"]
 		encoder := startEncoders(t, live(peer.RTMP), "s", 1)[0]
-		peertest.Eventually(t, 20*time.Second, "publisher", encoder.publishing)
+		waittest.Within(t, 20*time.Second, "publisher", encoder.publishing)
 		// The imitation restarts so fast that only the health checks notice. They begin within a second.
 		requireNoLoss(t, startViewers(t, live(peer.RTMP), "s", 1), 3*videoRate)
 		placed := peer.Placements(t)["live/s000"]
 		encoder.resetStats()
 		origin.restart()
-		peertest.Eventually(t, 20*time.Second, "new incarnation", func() bool {
+		waittest.Within(t, 20*time.Second, "new incarnation", func() bool {
 			now := peer.Origins(t)["vid-e2e0001"]
 			return now.State == "up" && now.Service+now.PID != before.Service+before.PID
 		})
-		peertest.Eventually(t, 20*time.Second, "the stream is back, by a newer placement", func() bool {
+		waittest.Within(t, 20*time.Second, "the stream is back, by a newer placement", func() bool {
 			return origin.publishers(t) == 1 && peer.Placements(t)["live/s000"].Epoch > placed.Epoch
 		})
 		if _, cuts := encoder.measured(); cuts > 0 {

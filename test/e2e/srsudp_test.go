@@ -9,6 +9,7 @@ import (
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // eachWebRTC is eachSRS for WebRTC.
@@ -55,7 +56,7 @@ func TestSRSCarriesSRT(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			peer := start(t)
 			encodeSRT(t, peer.SRT, srttest.Publish("live/cam"))
-			peertest.Eventually(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
+			waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
 			requireContinuous(t, decodeSRT(t, peer.SRT, srttest.Request("live/cam"), 3), 3)
 		})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // srtPeer runs a peer in front of SRT origins.
@@ -73,7 +74,7 @@ func TestSRTIsPublishedAndPlayed(t *testing.T) {
 			origin := srttest.StartOrigin(t, config)
 			peer := srtPeer(t, origin)
 			encodeSRT(t, peer.SRT, srttest.Publish("live/cam"), options...)
-			peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+			waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 			if p := peer.Placements(t)["live/cam"]; !p.Publishing || p.Origin != "o1" {
 				t.Errorf("placement = %+v; want it published at o1", p)
 			}
@@ -125,7 +126,7 @@ func TestSRTPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 	f := startSRTFleet(t, a, b)
 	for i, name := range []string{"live/one", "live/two"} {
 		encodeSRT(t, f.peers[i].SRT, srttest.Publish(name))
-		peertest.Eventually(t, 20*time.Second, name+" is published", func() bool { return a.Publishing(name) || b.Publishing(name) })
+		waittest.Within(t, 20*time.Second, name+" is published", func() bool { return a.Publishing(name) || b.Publishing(name) })
 		for j := range 2 {
 			requireContinuous(t, decodeSRT(t, f.peers[(i+1+j)%3].SRT, srttest.Request(name), 2), 2)
 		}
@@ -169,7 +170,7 @@ func requireSRTWhole(t *testing.T, players []*srttest.Player, more uint32) {
 		starts[i] = p.Seen()
 	}
 	for i, p := range players {
-		peertest.Eventually(t, 30*time.Second, fmt.Sprintf("player %d continues", i), func() bool {
+		waittest.Within(t, 30*time.Second, fmt.Sprintf("player %d continues", i), func() bool {
 			seen := p.Seen()
 			return seen.Err != nil || seen.Messages >= starts[i].Messages+more
 		})

@@ -13,6 +13,7 @@ import (
 	"srsx/test/netns"
 	"srsx/test/peertest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 const lossyFlows = 5
@@ -60,7 +61,7 @@ func startLossy(t *testing.T, origin *srttest.Origin, addr, prefix string) (play
 	for i := range lossyFlows {
 		name := fmt.Sprintf("live/%s%d", prefix, i)
 		srttest.StartPublisher(t, addr, name)
-		peertest.Eventually(t, 30*time.Second, name+" is published", func() bool { return origin.Publishing(name) })
+		waittest.Within(t, 30*time.Second, name+" is published", func() bool { return origin.Publishing(name) })
 		players = append(players, srttest.StartPlayer(t, addr, name))
 	}
 	return players
@@ -78,7 +79,7 @@ func TestSRTProgramsPassLiveStreams(t *testing.T) {
 		"%s -hide_banner -loglevel warning -re -f lavfi -i testsrc2=s=320x240:r=%d -f lavfi -i sine=440:r=44100 "+
 			"-c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 25 -threads 1 -c:a aac -f mpegts - | "+
 			"%s -q -chunk:1316 file://con %s", ffmpeg, videoRate, transmit, uri("#!::r=live/cam,m=publish"))}})
-	peertest.Eventually(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	out := peertest.Shell(t, t.TempDir(), fmt.Sprintf("%s -q -to:8 %s file://con 2>/dev/null | %s -hide_banner -loglevel error -f mpegts -i - %s",
 		transmit, uri("#!::r=live/cam,m=request"), ffmpeg, strings.Join(frameReportArgs(3), " ")))
 	requireContinuous(t, framesOf(t, out), 3)

@@ -11,6 +11,7 @@ import (
 
 	"srsx/cluster/pki"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // clusterKey is for gossip, which certificates do not protect.
@@ -88,7 +89,7 @@ func (f *fleet) flow(t *testing.T) []*viewer {
 	for i, p := range f.peers {
 		prefix := p.Node + "-"
 		for _, e := range startEncoders(t, live(p.RTMP), prefix, 4) {
-			peertest.Eventually(t, 30*time.Second, e.name+" is published", e.publishing)
+			waittest.Within(t, 30*time.Second, e.name+" is published", e.publishing)
 		}
 		viewers = append(viewers, startViewers(t, live(f.peers[(i+1)%len(f.peers)].RTMP), prefix, 4)...)
 	}
@@ -120,14 +121,14 @@ func (f *fleet) awaitLine(t *testing.T, texts ...string) {
 
 func awaitLine(t *testing.T, p *peertest.Peer, texts ...string) {
 	t.Helper()
-	peertest.Eventually(t, 30*time.Second, fmt.Sprintf("%s logs %q", p.Node, texts), func() bool { return len(logLines(p, texts...)) > 0 })
+	waittest.Within(t, 30*time.Second, fmt.Sprintf("%s logs %q", p.Node, texts), func() bool { return len(logLines(p, texts...)) > 0 })
 }
 
 // requireLetIn checks that a newcomer becomes a member and takes new streams.
 func requireLetIn(t *testing.T, p *peertest.Peer) {
 	t.Helper()
 	p.AwaitReady(t)
-	peertest.Eventually(t, 30*time.Second, p.Node+" belongs to the cluster and places streams", func() bool {
+	waittest.Within(t, 30*time.Second, p.Node+" belongs to the cluster and places streams", func() bool {
 		return len(logLines(p, "belongs to cluster")) > 0 && publishOnce(t, live(p.RTMP), "late") == nil
 	})
 }
@@ -137,7 +138,7 @@ func requireLetIn(t *testing.T, p *peertest.Peer) {
 func (f *fleet) requireShutOut(t *testing.T, p *peertest.Peer, reason string) {
 	t.Helper()
 	awaitLine(t, p, "peer not accepted", reason)
-	peertest.Eventually(t, 30*time.Second, "the cluster logs that "+p.Node+" is not accepted: "+reason, func() bool {
+	waittest.Within(t, 30*time.Second, "the cluster logs that "+p.Node+" is not accepted: "+reason, func() bool {
 		for _, member := range f.peers {
 			if len(logLines(member, "peer not accepted", p.Node, reason)) > 0 {
 				return true
@@ -165,7 +166,7 @@ func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 	viewers := f.flow(t)
 
 	peertest.Shell(t, dir, renew)
-	peertest.Eventually(t, 30*time.Second, "peer1 takes its new certificate", func() bool {
+	waittest.Within(t, 30*time.Second, "peer1 takes its new certificate", func() bool {
 		return len(logLines(f.peers[0], "certificates in use", "peer1.srsx.srsx")) == 2
 	})
 	// A late joiner's files, from the old CA's directory.

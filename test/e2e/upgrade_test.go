@@ -15,6 +15,7 @@ import (
 	"srsx/test/redistest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // oldFleet is a fleet that starts on the first release, built from the git history.
@@ -152,7 +153,7 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 		if f.leader(t, i) != i {
 			requireCommand(t, leader, "raft", "transfer-leader", "-to", leader.Node)
 		}
-		peertest.Eventually(t, 30*time.Second, leader.Node+" leads", func() bool { return f.leader(t, i) == i })
+		waittest.Within(t, 30*time.Second, leader.Node+" leads", func() bool { return f.leader(t, i) == i })
 		f.requireNewStreams(t, "under-"+leader.Node)
 
 		// Each release restores the other's backup, which the followers then load as a snapshot.

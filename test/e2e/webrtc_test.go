@@ -9,6 +9,7 @@ import (
 	"srsx/test/certtest"
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 func requireUnbroken(t *testing.T, player *rtctest.Client, n int) {
 	t.Helper()
 	before := len(player.Received())
-	peertest.Eventually(t, 30*time.Second, "packets at the player", func() bool { return len(player.Received()) >= before+n })
+	waittest.Within(t, 30*time.Second, "packets at the player", func() bool { return len(player.Received()) >= before+n })
 	all := player.Received()
 	for i, got := range all[1:] {
 		if last := all[i]; got.Sequence != last.Sequence+1 || got.Number != last.Number+1 {
@@ -43,7 +44,7 @@ func requireDeleted(t *testing.T, clients ...*rtctest.Client) {
 func requireNoWebRTC(t *testing.T, peers ...*peertest.Peer) {
 	t.Helper()
 	for _, p := range peers {
-		peertest.Eventually(t, 20*time.Second, "no session is left at "+p.Node, func() bool {
+		waittest.Within(t, 20*time.Second, "no session is left at "+p.Node, func() bool {
 			return p.Metric(t, "srsx_sessions", "whip")+p.Metric(t, "srsx_sessions", "whep")+p.Metric(t, "srsx_webrtc_flows", "") == 0
 		})
 	}
@@ -96,7 +97,7 @@ func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 			config.Register = f.peers[0].Register()
 			origin := rtctest.Start(t, config)
 			for _, p := range f.peers {
-				peertest.Eventually(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[origin.Server()].State == "up" })
+				waittest.Within(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[origin.Server()].State == "up" })
 			}
 			defer func() { f.peers[0].CLI(t, "origin", "remove", origin.Server()) }()
 
@@ -105,7 +106,7 @@ func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 			player := rtctest.Play(t, rtctest.Dial{URL: "http://" + c.API + whep, Answer: rtctest.MediaAt(c.RTC, a.RTC)})
 			requireUnbroken(t, player, 100)
 			// The peer that carries the media is the one that has the session.
-			peertest.Eventually(t, 10*time.Second, "sessions where the media is", func() bool {
+			waittest.Within(t, 10*time.Second, "sessions where the media is", func() bool {
 				return b.Metric(t, "srsx_sessions", "whip") == 1 && a.Metric(t, "srsx_sessions", "whep") == 1 &&
 					a.Metric(t, "srsx_sessions", "whip")+c.Metric(t, "srsx_sessions", "") == 0
 			})

@@ -11,6 +11,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // conference publishes the camera by WHIP and plays it by WHEP, as pages do.
@@ -58,7 +59,7 @@ func TestBrowserPublishesAndPlaysThroughPeers(t *testing.T) {
 	f := startFleet(t, 3)
 	origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
 	for _, p := range f.peers {
-		peertest.Eventually(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[origin.Server()].State == "up" })
+		waittest.Within(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[origin.Server()].State == "up" })
 	}
 	requireConference(t, f.peers[0], f.peers[1], f.peers[2], "whip-whep.png")
 	requireNoWebRTC(t, f.peers...)
@@ -75,7 +76,7 @@ func TestBrowserPlaysAtAnEdge(t *testing.T) {
 	proxy.AwaitOrigins(t, 1)
 	edge := edgeBefore(t, proxy)
 	requireConference(t, edge, edge, edge, "edge-whep.png")
-	peertest.Eventually(t, 30*time.Second, "the edge stops fetching", func() bool { return origin.Sessions() == 0 })
+	waittest.Within(t, 30*time.Second, "the edge stops fetching", func() bool { return origin.Sessions() == 0 })
 }
 
 // requireConference publishes from a browser at one peer, plays at another and deletes both
@@ -94,7 +95,7 @@ func requireConference(t *testing.T, publish, play, end *peertest.Peer, picture 
 		t.Fatalf("open the page: %v", err)
 	}
 	var state conferenceState
-	peertest.Eventually(t, 60*time.Second, "three seconds of pictures", func() bool {
+	waittest.Within(t, 60*time.Second, "three seconds of pictures", func() bool {
 		var err error
 		if state, err = chromedp.Run(ctx, chromedp.Evaluate[conferenceState]("window.state")); err != nil {
 			t.Fatalf("ask the page: %v", err)

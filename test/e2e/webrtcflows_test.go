@@ -13,6 +13,7 @@ import (
 
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // only restricts a client to kinds of network.
@@ -60,7 +61,7 @@ func TestICERestartAtAnotherPeer(t *testing.T) {
 		player.Restart(t, player.ResourceAt(p.API))
 		// Packets are lost while the origin restarts ICE.
 		before := len(player.Received())
-		peertest.Eventually(t, 20*time.Second, "media after the restart", func() bool { return len(player.Received()) > before+20 })
+		waittest.Within(t, 20*time.Second, "media after the restart", func() bool { return len(player.Received()) > before+20 })
 		requireFlowing(t, player, len(player.Received()), 100)
 	}
 	if states := player.States(); slices.Contains(states, pion.ICEConnectionStateFailed) {
@@ -72,7 +73,7 @@ func (f *fleet) awaitWebRTC(t *testing.T, origins ...*rtctest.Origin) {
 	t.Helper()
 	for _, p := range f.peers {
 		for _, o := range origins {
-			peertest.Eventually(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[o.Server()].State == "up" })
+			waittest.Within(t, 30*time.Second, "the origin is up at "+p.Node, func() bool { return p.Origins(t)[o.Server()].State == "up" })
 		}
 	}
 }
@@ -127,7 +128,7 @@ func requireAllFlowing(t *testing.T, players []*rtctest.Client, n int) {
 
 func requireMore(t *testing.T, player *rtctest.Client, from, wanted int) {
 	t.Helper()
-	peertest.Eventually(t, 30*time.Second, "packets at the player", func() bool { return len(player.Received()) >= wanted })
+	waittest.Within(t, 30*time.Second, "packets at the player", func() bool { return len(player.Received()) >= wanted })
 	all := player.Received()[from:]
 	most := len(all)/50 + 5
 	if sent := int(all[len(all)-1].Number-all[0].Number) + 1; sent-len(all) > most {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/test/mediatest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 const testFrame = 1000 // bytes
@@ -105,7 +105,7 @@ func TestLostAndCorruptFramesAreCounted(t *testing.T) {
 // await waits for the given number of frames, or for a bad one.
 func (m *meter) await(t *testing.T, frames int) {
 	t.Helper()
-	proxytest.Eventually(t, fmt.Sprintf("%d frames arrive", frames), func() bool {
+	waittest.Eventually(t, fmt.Sprintf("%d frames arrive", frames), func() bool {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		return m.tally.Frames >= frames || m.tally.Bad > 0

@@ -17,7 +17,7 @@ import (
 
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func publish(t *testing.T, o *origintest.Origin, name string) {
@@ -105,7 +105,7 @@ func TestRefusalsMatchSRS(t *testing.T) {
 func TestFLVCarriesThePublishedFrames(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{})
 	publish(t, o, "a")
-	proxytest.Eventually(t, "publisher", func() bool { return o.Publishing("live/a") })
+	waittest.Eventually(t, "publisher", func() bool { return o.Publishing("live/a") })
 	r, err := http.Get("http://" + o.HTTP() + "/live/a.flv")
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +132,7 @@ func TestFLVCarriesThePublishedFrames(t *testing.T) {
 func TestMissingOrUnknownHLSContextGetsMasterPlaylist(t *testing.T) {
 	o := origintest.Start(t, origintest.Config{})
 	publish(t, o, "h1")
-	proxytest.Eventually(t, "publisher", func() bool { return o.Publishing("live/h1") })
+	waittest.Eventually(t, "publisher", func() bool { return o.Publishing("live/h1") })
 	_, master := get(t, "http://"+o.HTTP()+"/live/h1.m3u8?token=p4")
 	if !strings.Contains(master, "/live/h1.m3u8?hls_ctx=") || !strings.Contains(master, "&token=p4") {
 		t.Fatalf("master = %q", master)
@@ -176,7 +176,7 @@ func TestHeartbeatMatchesSRSAcrossRestart(t *testing.T) {
 		}
 	}
 	o.Restart(t)
-	proxytest.Eventually(t, "heartbeat of the new incarnation", func() bool {
+	waittest.Eventually(t, "heartbeat of the new incarnation", func() bool {
 		second := <-beats
 		return second["server"] == first["server"] && second["pid"] != first["pid"] && second["service"] != first["service"]
 	})

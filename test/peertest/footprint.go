@@ -8,6 +8,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"srsx/test/waittest"
 )
 
 // Footprint is the resource usage of a peer.
@@ -85,7 +87,7 @@ func (p *Peer) RequireBaseline(tb testing.TB, before Footprint) {
 			tb.Logf("footprint = %+v; before %+v", now, before)
 		}
 	}()
-	Eventually(tb, 30*time.Second, "goroutines, descriptors and memory back at the baseline", func() bool {
+	waittest.Within(tb, 30*time.Second, "goroutines, descriptors and memory back at the baseline", func() bool {
 		now = p.Footprint(tb)
 		return !now.Exceeds(before)
 	})

@@ -21,6 +21,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"srsx/test/waittest"
 )
 
 // startTimeout is long: two cores build, encode and play at the same time.
@@ -332,7 +334,7 @@ func (p *Peer) read(tb testing.TB, path string, into any) {
 // AwaitOrigins waits until n origins are up.
 func (p *Peer) AwaitOrigins(tb testing.TB, n int) {
 	tb.Helper()
-	Eventually(tb, startTimeout, fmt.Sprintf("%d origins up", n), func() bool {
+	waittest.Within(tb, startTimeout, fmt.Sprintf("%d origins up", n), func() bool {
 		up := 0
 		for _, o := range p.Origins(tb) {
 			if o.State == "up" {

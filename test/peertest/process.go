@@ -122,9 +122,3 @@ func (p *Process) Code(tb testing.TB, within time.Duration) int {
 		return 0
 	}
 }
-
-// Eventually fails the test unless holds becomes true in time.
-func Eventually(tb testing.TB, within time.Duration, what string, holds func() bool) {
-	tb.Helper()
-	proxytest.Within(tb, within, what, holds)
-}

@@ -43,19 +43,3 @@ func (b Baseline) Require(tb testing.TB) {
 	stacks := make([]byte, 64<<10)
 	tb.Errorf("usage is %+v; baseline %+v\n%s", now, b, stacks[:runtime.Stack(stacks, true)])
 }
-
-// Eventually fails the test unless holds becomes true in time.
-func Eventually(tb testing.TB, what string, holds func() bool) {
-	tb.Helper()
-	Within(tb, Timeout, what, holds)
-}
-
-// Within is [Eventually] with the given timeout.
-func Within(tb testing.TB, limit time.Duration, what string, holds func() bool) {
-	tb.Helper()
-	for end := time.Now().Add(limit); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			tb.Fatalf("not within %s: %s", limit, what)
-		}
-	}
-}

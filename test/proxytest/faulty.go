@@ -9,6 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/test/waittest"
 )
 
 // Victim is the name of the stream for which a [Faulty] opener panics.
@@ -28,7 +29,7 @@ func (f *Faulty) PanicIn(method string) { f.method.Store(method) }
 // AwaitWatch waits until a session of the victim has called Watch, as it does once it is set up.
 func (f *Faulty) AwaitWatch(tb testing.TB) {
 	tb.Helper()
-	Eventually(tb, "the victim watches its targets", func() bool { return f.changed.Load() != nil })
+	waittest.Eventually(tb, "the victim watches its targets", func() bool { return f.changed.Load() != nil })
 }
 
 // Notify calls the function that was passed to Watch.
@@ -91,8 +92,8 @@ func (s faultySession) Watch(changed func()) {
 // RequireVictimEnded requires that a session of [Victim] ends for a panic, and that so many others stay.
 func (f *Fixture) RequireVictimEnded(tb testing.TB, others int) {
 	tb.Helper()
-	Eventually(tb, "the victim has ended", func() bool {
+	waittest.Eventually(tb, "the victim has ended", func() bool {
 		return len(f.Log.Lines("session ended", Victim, panics.ErrPanic.Error())) > 0
 	})
-	Eventually(tb, "only the others are left", func() bool { return f.Sessions() == others })
+	waittest.Eventually(tb, "only the others are left", func() bool { return f.Sessions() == others })
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"srsx/proxy/panics"
+	"srsx/test/waittest"
 )
 
 // crashOnPanics keeps the recovery from hiding a panic that no test expects, also while fuzzing.
@@ -35,7 +36,7 @@ func ExpectPanics(tb testing.TB) *Panics {
 // RequireOne requires that one panic was counted, and logged with a function in its stack.
 func (p *Panics) RequireOne(tb testing.TB, function string) {
 	tb.Helper()
-	Eventually(tb, "a panic is logged", func() bool { return p.String() != "" })
+	waittest.Eventually(tb, "a panic is logged", func() bool { return p.String() != "" })
 	counted := panics.Count() - p.before
 	logged := len(p.Lines(`msg="panic recovered"`, "stack=", function))
 	if counted != 1 || logged != 1 {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // StartCluster runs a Redis Cluster with evenly divided slots until the test ends.
@@ -40,7 +41,7 @@ func StartCluster(tb testing.TB, masters int, flags ...string) []*Server {
 // awaitSlots waits until the node knows the owner of each slot.
 func (s *Server) awaitSlots(tb testing.TB) {
 	tb.Helper()
-	peertest.Eventually(tb, timeout, s.Addr+" knows where all slots are", func() bool {
+	waittest.Within(tb, timeout, s.Addr+" knows where all slots are", func() bool {
 		return strings.Contains(s.ClusterInfo(context.Background()).Val(), "cluster_state:ok")
 	})
 }
@@ -60,7 +61,7 @@ func (s *Server) FailOver(tb testing.TB) *Server {
 	next := Start(tb, "--cluster-enabled", "yes", "--cluster-port", peertest.FreePort(tb))
 	next.meet(tb, s)
 	id := s.Do(ctx, "CLUSTER", "MYID").Val()
-	peertest.Eventually(tb, timeout, "the new node is a replica", func() bool {
+	waittest.Within(tb, timeout, "the new node is a replica", func() bool {
 		return next.Do(ctx, "CLUSTER", "REPLICATE", id).Err() == nil
 	})
 	next.awaitSlots(tb) // it only takes over slots that it knows
@@ -68,7 +69,7 @@ func (s *Server) FailOver(tb testing.TB) *Server {
 	if err := next.Do(ctx, "CLUSTER", "FAILOVER", "TAKEOVER").Err(); err != nil { // without a vote
 		tb.Fatal(err)
 	}
-	peertest.Eventually(tb, timeout, "the old master is a replica", func() bool {
+	waittest.Within(tb, timeout, "the old master is a replica", func() bool {
 		return strings.Contains(s.Info(ctx, "replication").Val(), "role:slave")
 	})
 	return next

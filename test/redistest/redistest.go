@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 const timeout = 30 * time.Second
@@ -65,7 +66,7 @@ func (s *Server) Restart(tb testing.TB) {
 		"--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", s.dir, "--repl-diskless-sync-delay", "0",
 	}, s.flags...)})
 	awaitPort(tb, s.Addr)
-	peertest.Eventually(tb, timeout, "redis-server answers", func() bool {
+	waittest.Within(tb, timeout, "redis-server answers", func() bool {
 		return s.Ping(context.Background()).Err() == nil
 	})
 }
@@ -105,7 +106,7 @@ func (s *Server) AwaitSync(tb testing.TB, master *Server) {
 		value, _, _ := strings.Cut(rest, "\r\n")
 		return value
 	}
-	peertest.Eventually(tb, timeout, "the replica catches up", func() bool {
+	waittest.Within(tb, timeout, "the replica catches up", func() bool {
 		return offset(s, "master_link_status") == "up" && offset(s, "slave_repl_offset") == offset(master, "master_repl_offset")
 	})
 }
@@ -121,7 +122,7 @@ func (s *Server) Promote(tb testing.TB) {
 // awaitPort waits without a client, which would log each attempt.
 func awaitPort(tb testing.TB, addr string) {
 	tb.Helper()
-	peertest.Eventually(tb, timeout, addr+" is open", func() bool {
+	waittest.Within(tb, timeout, addr+" is open", func() bool {
 		conn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", addr)
 		if err != nil {
 			return false

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/peertest"
 	"srsx/test/rtctest"
+	"srsx/test/waittest"
 )
 
 // Proxy tests rely on these origins working without a proxy.
@@ -18,7 +18,7 @@ func TestOriginsServe(t *testing.T) {
 			base := "http://" + o.API() + "/rtc/v1/"
 			rtctest.Publish(t, rtctest.Dial{URL: base + "whip/?app=live&stream=cam"})
 			player := rtctest.Play(t, rtctest.Dial{URL: base + "whep/?app=live&stream=cam"})
-			peertest.Eventually(t, 20*time.Second, "packets at the player", func() bool { return len(player.Received()) > 100 })
+			waittest.Within(t, 20*time.Second, "packets at the player", func() bool { return len(player.Received()) > 100 })
 			if status := player.Delete(t, player.Resource); status != 200 {
 				t.Errorf("DELETE = %d; want 200", status)
 			}

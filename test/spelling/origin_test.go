@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // origin is a running product with its live streams. It judges the attempts.
@@ -85,7 +86,7 @@ func must(t *testing.T, err error) {
 }
 
 func (o *origin) awaitPort(t *testing.T, addr string) {
-	peertest.Eventually(t, controlTimeout, "the origin listens", func() bool {
+	waittest.Within(t, controlTimeout, "the origin listens", func() bool {
 		conn, err := net.Dial("tcp", addr)
 		if err == nil {
 			_ = conn.Close()
@@ -123,7 +124,7 @@ func (o *origin) reports(d direction) []string {
 
 // learnSource waits for the origin's name for the newest live stream. SRS 5 calls live/john.doe "/live/john".
 func (o *origin) learnSource(t *testing.T, s stream) {
-	peertest.Eventually(t, controlTimeout, "the origin reports the publisher of "+s.short(), func() bool {
+	waittest.Within(t, controlTimeout, "the origin reports the publisher of "+s.short(), func() bool {
 		sources := slices.Compact(slices.Clone(o.reports(publish)))
 		if len(sources) <= len(o.sources) {
 			return false
@@ -140,7 +141,7 @@ func (o *origin) learnFiles(t *testing.T, s stream) {
 		return
 	}
 	var targets []string
-	peertest.Eventually(t, controlTimeout, "the origin serves HLS of "+s.short(), func() bool {
+	waittest.Within(t, controlTimeout, "the origin serves HLS of "+s.short(), func() bool {
 		targets, _ = o.followPlaylist(t.Context(), o.Ports, s)
 		return targets != nil
 	})

@@ -13,6 +13,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 func TestKeysChangeWithoutARestartAndStayHidden(t *testing.T) {
@@ -32,7 +33,7 @@ access: {publish: [{keys: [hushed1, 00712345]}]}`})
 			t.Errorf("publish %s: %v", name, err)
 		}
 	}
-	agenttest.Eventually(t, "the causes in the log", func() bool { return strings.Count(p.Log.String(), "publish rule 1") == len(refused) })
+	waittest.Eventually(t, "the causes in the log", func() bool { return strings.Count(p.Log.String(), "publish rule 1") == len(refused) })
 	p.Publish(t, "c?key=hushed2")
 	select {
 	case <-encoder.Done:

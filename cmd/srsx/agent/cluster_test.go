@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"srsx/test/agenttest"
+	"srsx/test/waittest"
 )
 
 func TestClusterMemberWarnsWhenStartedAlone(t *testing.T) {
@@ -16,7 +17,7 @@ func TestClusterMemberWarnsWhenStartedAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-data-dir", dir}})
-	agenttest.Eventually(t, "the warning", func() bool { return strings.Contains(p.Log.String(), "start it with -lb raft") })
+	waittest.Eventually(t, "the warning", func() bool { return strings.Contains(p.Log.String(), "start it with -lb raft") })
 }
 
 func TestBoundClusterAddressIsAdvertised(t *testing.T) {

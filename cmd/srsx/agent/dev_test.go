@@ -8,6 +8,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
+	"srsx/test/waittest"
 )
 
 func TestCtrlCEndsDevWithoutGrace(t *testing.T) {
@@ -28,7 +29,7 @@ func TestCtrlCNamesTheClientsAndTheWayOut(t *testing.T) {
 	t.Parallel()
 	p, _ := withEncoder(t, agenttest.Options{})
 	p.StopWith(t, syscall.SIGINT)
-	agenttest.Eventually(t, "the hint", func() bool { return strings.Contains(p.Log.String(), "press Ctrl-C again") })
+	waittest.Eventually(t, "the hint", func() bool { return strings.Contains(p.Log.String(), "press Ctrl-C again") })
 	clients := p.Logged("still connected")
 	if len(clients) != 1 || clients[0]["direction"] != "publish" || !strings.HasPrefix(fmt.Sprint(clients[0]["client"]), "127.0.0.1:") {
 		t.Errorf("still connected: %v; want the encoder", clients)

@@ -17,6 +17,7 @@ import (
 
 	"srsx/test/agenttest"
 	"srsx/test/mediatest"
+	"srsx/test/waittest"
 )
 
 const guardCam = "access: {play: [{match: [live/cam, 'paid/*'], keys: [k]}, {allow: all}]}\n"
@@ -224,7 +225,7 @@ func TestStreamIDsOfMediaMTXAreGuardedAndShowNoPassword(t *testing.T) {
 	for _, config.StreamId = range []string{"read:live/cam:user:sesame", "publish:live/mine:user:sesame"} {
 		_, _ = gosrt.Dial("srt", p.AddrOf("srt"), config) // the origin has no SRT
 	}
-	agenttest.Eventually(t, "both are refused", func() bool { return len(p.Logged("client refused")) == 2 })
+	waittest.Eventually(t, "both are refused", func() bool { return len(p.Logged("client refused")) == 2 })
 	log := fmt.Sprint(p.Logged("client refused"))
 	if !strings.Contains(log, "play rule 1") || !strings.Contains(log, "live/mine") || strings.Contains(p.Log.String(), "sesame") {
 		t.Errorf("log: %s", log)

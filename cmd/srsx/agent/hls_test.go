@@ -14,6 +14,7 @@ import (
 
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 // hlsOrigin serves live/cam as SRS does: 404 without a segment, and a master playlist for a
@@ -115,7 +116,7 @@ func TestHLSContinuesOnAnotherOrigin(t *testing.T) {
 				default:
 					a.Kill()
 				}
-				agenttest.Eventually(t, "the next origin is asked", func() bool {
+				waittest.Eventually(t, "the next origin is asked", func() bool {
 					return player.reload(t) == 3 && slices.ContainsFunc(b.Seen("http"), func(s origintest.Seen) bool { return s.Request.URL.Path == "/live/cam.m3u8" })
 				})
 				if how == "death" {
@@ -124,7 +125,7 @@ func TestHLSContinuesOnAnotherOrigin(t *testing.T) {
 				newcomer := playHLS(t, front.HTTP)
 				b.next.Store(1)
 				for _, one := range []*hlsPlayer{player, newcomer} {
-					agenttest.Eventually(t, "its first segment is listed", func() bool { return one.reload(t) == 4 })
+					waittest.Eventually(t, "its first segment is listed", func() bool { return one.reload(t) == 4 })
 					if !strings.Contains(one.text, "#EXT-X-DISCONTINUITY\n#EXTINF:1,\ncam-0.ts") {
 						t.Errorf("no discontinuity where the origins meet:\n%s", one.text)
 					}

@@ -15,6 +15,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // hookServer admits clients with ?pass=yes and counts its calls.
@@ -98,7 +99,7 @@ func TestHooksDecideForAllProtocols(t *testing.T) {
 		t.Error("a connected publisher was reported as gone")
 	}
 	encoder.Stop()
-	agenttest.Eventually(t, "on_unpublish is called", func() bool { return d.count("on_unpublish 0") == 1 })
+	waittest.Eventually(t, "on_unpublish is called", func() bool { return d.count("on_unpublish 0") == 1 })
 	if n := d.count("on_publish 0"); n != 1 {
 		t.Errorf("the hook was asked %d times about the publisher; want once", n)
 	}

@@ -12,6 +12,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 // startLimited starts a peer with limits and one origin.
@@ -71,7 +72,7 @@ func TestEndedSessionFreesItsSlot(t *testing.T) {
 	}
 	requireLimit(t, "a second", p.PlayAs(t, "203.0.113.1", "one"), "sessions per address")
 	c.Close()
-	agenttest.Eventually(t, "its place is free", func() bool { return p.PlayAs(t, "203.0.113.1", "one") == nil })
+	waittest.Eventually(t, "its place is free", func() bool { return p.PlayAs(t, "203.0.113.1", "one") == nil })
 }
 
 func TestSessionsAndStreamsAreRateLimited(t *testing.T) {
@@ -178,7 +179,7 @@ func TestConnectionsAreCapped(t *testing.T) {
 		t.Errorf("rejected = %v; want 1", got)
 	}
 	_ = open[0].Close()
-	agenttest.Eventually(t, "a place is free", func() bool {
+	waittest.Eventually(t, "a place is free", func() bool {
 		c, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: p.RTMP, TCURL: "rtmp://h/live"})
 		if err == nil {
 			c.Close()

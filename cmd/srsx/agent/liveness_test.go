@@ -12,6 +12,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // port accepts, counts and closes connections.
@@ -53,7 +54,7 @@ func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 	if status, body := p.Local().Call(t, "POST", agenttest.RegisterPath, agenttest.Heartbeat("o1", "1", "127.0.0.1", media.Addr().String())); status != http.StatusOK {
 		t.Fatalf("register = %d %s", status, body)
 	}
-	agenttest.Eventually(t, "a second probe of the silent origin", func() bool { return media.accepted.Load() >= 2 })
+	waittest.Eventually(t, "a second probe of the silent origin", func() bool { return media.accepted.Load() >= 2 })
 	if silent := time.Since(start); silent < 2*ttl {
 		t.Errorf("two probes within %s; want one after each %s of silence", silent, ttl)
 	}
@@ -61,11 +62,11 @@ func TestASilentOriginIsProbedBeforeItIsDown(t *testing.T) {
 		t.Errorf("a silent origin that answers probes is %s", got)
 	}
 	_ = media.Close()
-	agenttest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
-	agenttest.Eventually(t, "the event says why", events.Printed("origin-down", "o1", "silent for 300ms", "connection refused"))
+	waittest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
+	waittest.Eventually(t, "the event says why", events.Printed("origin-down", "o1", "silent for 300ms", "connection refused"))
 	openPort(t, media.Addr().String())
-	agenttest.Eventually(t, "a probe brings it back", func() bool { return p.State(t, "o1") == "up" })
-	agenttest.Eventually(t, "the event says why", events.Printed("origin-up", "o1", "probe answered"))
+	waittest.Eventually(t, "a probe brings it back", func() bool { return p.State(t, "o1") == "up" })
+	waittest.Eventually(t, "the event says why", events.Printed("origin-up", "o1", "probe answered"))
 }
 
 func TestAHeartbeatBringsAnOriginBack(t *testing.T) {
@@ -73,12 +74,12 @@ func TestAHeartbeatBringsAnOriginBack(t *testing.T) {
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-origin-ttl", "300ms"}})
 	o := p.StartOrigin(t, origintest.Config{Server: "o1"})
 	o.Kill()
-	agenttest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
+	waittest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
 	if out := p.MustRun(t, "placement", "explain", "live/one"); !strings.Contains(out, "down") {
 		t.Errorf("explain does not say that the origin is down:\n%s", out)
 	}
 	o.Restart(t)
-	agenttest.Eventually(t, "the origin is back", func() bool { return p.State(t, "o1") == "up" })
+	waittest.Eventually(t, "the origin is back", func() bool { return p.State(t, "o1") == "up" })
 	if got := p.Origins(t)["o1"].Service; got != o.Service() {
 		t.Errorf("incarnation = %s; want the new one, %s", got, o.Service())
 	}
@@ -109,9 +110,9 @@ func TestStaticOriginsAreProbed(t *testing.T) {
 		t.Errorf("streams: %d and %d; want some on both", file.Streams(), env.Streams())
 	}
 	file.Kill()
-	agenttest.Eventually(t, "the static origin is down", func() bool { return p.State(t, "file") == "down" })
+	waittest.Eventually(t, "the static origin is down", func() bool { return p.State(t, "file") == "down" })
 	file.Restart(t)
-	agenttest.Eventually(t, "the static origin is back", func() bool { return p.State(t, "file") == "up" })
+	waittest.Eventually(t, "the static origin is back", func() bool { return p.State(t, "file") == "up" })
 	if got := p.State(t, "default-backend"); got != "up" {
 		t.Errorf("the other one is %s", got)
 	}
@@ -130,7 +131,7 @@ func TestARefusedDialEjectsForNewStreams(t *testing.T) {
 	}
 	two := origintest.Start(t, origintest.Config{Server: "o2", Register: "http://" + p.System + agenttest.RegisterPath})
 	p.MustRun(t, "origin", "weight", "o1", "10000")
-	agenttest.Eventually(t, "the second origin", func() bool { return p.State(t, "o2") == "up" })
+	waittest.Eventually(t, "the second origin", func() bool { return p.State(t, "o2") == "up" })
 	if status := p.HTTPStatus(t, "/live/new.flv"); status != http.StatusNotFound {
 		t.Errorf("a play that met the closed port = %d; want the other origin's 404", status)
 	}
@@ -148,7 +149,7 @@ func TestARefusedDialEjectsForNewStreams(t *testing.T) {
 		t.Errorf("srsx_ejected_origins = %v; want 1", got)
 	}
 	openPort(t, closed)
-	agenttest.Eventually(t, "the origin is readmitted", func() bool { return len(p.Logged("origin readmitted")) == 1 })
+	waittest.Eventually(t, "the origin is readmitted", func() bool { return len(p.Logged("origin readmitted")) == 1 })
 	if out = p.MustRun(t, "placement", "explain", "live/another", "-protocol", "http"); strings.Contains(out, "not reached") {
 		t.Errorf("explain still passes it over:\n%s", out)
 	}
@@ -163,8 +164,8 @@ func TestANewIncarnationLosesTheOldPlacements(t *testing.T) {
 	before := p.Placements(t)["__defaultVhost__/live/one"]
 	o.Restart(t)
 	<-encoder.Done
-	agenttest.Eventually(t, "the placement goes", events.Printed("released", "live/one", "origin restarted"))
-	agenttest.Eventually(t, "the encoder is back", func() bool {
+	waittest.Eventually(t, "the placement goes", events.Printed("released", "live/one", "origin restarted"))
+	waittest.Eventually(t, "the encoder is back", func() bool {
 		_, err := p.TryPublish(t, "one")
 		return err == nil
 	})

@@ -9,6 +9,7 @@ import (
 
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 func TestMetricsTrackActivity(t *testing.T) {
@@ -25,7 +26,7 @@ func TestMetricsTrackActivity(t *testing.T) {
 	if missing != http.StatusNotFound {
 		t.Fatalf("play over HTTP = %d; want the origin's 404", missing)
 	}
-	agenttest.Eventually(t, "the HTTP session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total", `kind="flv"`) == 1 })
+	waittest.Eventually(t, "the HTTP session ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total", `kind="flv"`) == 1 })
 	for _, test := range []struct {
 		want   float64 // negative: anything above zero
 		name   string
@@ -69,10 +70,10 @@ func TestMetricsTrackActivity(t *testing.T) {
 	}
 	viewer.Close()
 	encoder.Stop()
-	agenttest.Eventually(t, "the ends are counted", func() bool {
+	waittest.Eventually(t, "the ends are counted", func() bool {
 		return p.Metric(t, "srsx_sessions_ended_total", `kind="rtmp"`, `direction="play"`, `reason="done"`) == 1
 	})
-	agenttest.Eventually(t, "sessions back to zero", func() bool { return p.Metric(t, "srsx_sessions") == 0 })
+	waittest.Eventually(t, "sessions back to zero", func() bool { return p.Metric(t, "srsx_sessions") == 0 })
 	if o.Kill(); p.Metric(t, "srsx_media_bytes_total", `direction="in"`) <= 0 {
 		t.Error("the bytes of ended sessions are forgotten")
 	}
@@ -105,7 +106,7 @@ func TestNoSeriesForStreamsOrClients(t *testing.T) {
 		return text, n
 	}
 	use("cam0", "203.0.113.50")
-	agenttest.Eventually(t, "the session over HTTP ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total", `kind="flv"`) == 1 })
+	waittest.Eventually(t, "the session over HTTP ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total", `kind="flv"`) == 1 })
 	_, before := series()
 	for i := range 20 {
 		use(fmt.Sprint("cam", 1+i), fmt.Sprint("203.0.113.", 51+i))

@@ -12,6 +12,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 const one = "__defaultVhost__/live/one"
@@ -83,28 +84,28 @@ func TestPlacementExpiresTenSecondsAfterLastSession(t *testing.T) {
 	first := p.Publish(t, "one")
 	epoch := p.Placements(t)[one].Epoch
 	first.Stop()
-	agenttest.Eventually(t, "the session is gone", free)
+	waittest.Eventually(t, "the session is gone", free)
 	second := p.Publish(t, "one") // before it expires
 	if got := p.Placements(t)[one]; got.Epoch != epoch {
 		t.Errorf("epoch = %d; want the placement to go on as %d", got.Epoch, epoch)
 	}
 	viewer := p.Play(t, "one")
 	second.Stop()
-	agenttest.Eventually(t, "one session is left", func() bool { return p.Placements(t)[one].Sessions == 1 })
+	waittest.Eventually(t, "one session is left", func() bool { return p.Placements(t)[one].Sessions == 1 })
 	if got := p.Placements(t)[one]; got.Publishing {
 		t.Errorf("placement = %+v; want it not published", got)
 	}
 	start := time.Now()
 	viewer.Close()
-	agenttest.Eventually(t, "the last session is gone", free)
-	agenttest.Eventually(t, "the placement is gone", func() bool { return len(p.Placements(t)) == 0 })
+	waittest.Eventually(t, "the last session is gone", free)
+	waittest.Eventually(t, "the placement is gone", func() bool { return len(p.Placements(t)) == 0 })
 	if waited := time.Since(start); waited < 9*time.Second || waited > 15*time.Second {
 		t.Errorf("it went after %s; want 10s", waited)
 	}
 	if n := p.Metric(t, "srsx_placements") + p.Metric(t, "srsx_sessions") + p.Metric(t, "srsx_origin_streams"); n != 0 {
 		t.Errorf("placements, sessions and streams of the origin sum up to %v; want 0", n)
 	}
-	agenttest.Eventually(t, "the origin is left alone", func() bool { return o.Streams() == 0 })
+	waittest.Eventually(t, "the origin is left alone", func() bool { return o.Streams() == 0 })
 }
 
 func TestStreamOfDeadOriginIsPlacedAgain(t *testing.T) {
@@ -118,11 +119,11 @@ func TestStreamOfDeadOriginIsPlacedAgain(t *testing.T) {
 	p.Publish(t, "one")
 	dead := p.OriginOf(t, "live/one")
 	origins[dead].Kill()
-	agenttest.Eventually(t, "the encoder goes on", func() bool { return origins[agenttest.OtherOrigin(dead)].Publishing("live/one") })
+	waittest.Eventually(t, "the encoder goes on", func() bool { return origins[agenttest.OtherOrigin(dead)].Publishing("live/one") })
 	if got := p.OriginOf(t, "live/one"); got != agenttest.OtherOrigin(dead) {
 		t.Errorf("the stream is on %s; want %s", got, agenttest.OtherOrigin(dead))
 	}
-	agenttest.Eventually(t, "the event", events.Printed("replaced", "live/one "+agenttest.OtherOrigin(dead)+" from "+dead, "origin down"))
+	waittest.Eventually(t, "the event", events.Printed("replaced", "live/one "+agenttest.OtherOrigin(dead)+" from "+dead, "origin down"))
 	if got := p.State(t, dead); got != "down" {
 		t.Errorf("the dead origin is %s", got)
 	}
@@ -151,7 +152,7 @@ func TestBookkeepingCutsNoSession(t *testing.T) {
 	p.Publish(t, "one")
 	viewer := p.Play(t, "one")
 	api.Close()
-	agenttest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
+	waittest.Eventually(t, "the origin is down", func() bool { return p.State(t, "o1") == "down" })
 	agenttest.RequireFrames(t, viewer, "one")
 }
 
@@ -166,10 +167,10 @@ func TestMoveKeepsTheSessions(t *testing.T) {
 	viewer := p.Play(t, "one")
 	to := agenttest.OtherOrigin(p.OriginOf(t, "live/one"))
 	p.MustRun(t, "placement", "move", "live/one", "-to", to)
-	agenttest.Eventually(t, "both have moved", func() bool { return p.Metric(t, "srsx_sessions_moved_total") == 2 })
+	waittest.Eventually(t, "both have moved", func() bool { return p.Metric(t, "srsx_sessions_moved_total") == 2 })
 	agenttest.RequireFrames(t, viewer, "one")
 	agenttest.RequireFrames(t, p.Play(t, "one"), "one")
-	agenttest.Eventually(t, "the encoder is on "+to+" alone", func() bool {
+	waittest.Eventually(t, "the encoder is on "+to+" alone", func() bool {
 		return origins[to].Publishing("live/one") && !origins[agenttest.OtherOrigin(to)].Publishing("live/one")
 	})
 	if ended := p.Logged("session ended"); len(ended) > 0 {

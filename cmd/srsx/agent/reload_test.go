@@ -11,6 +11,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func staticOrigin(o *origintest.Origin, id, more string) string {
@@ -47,7 +48,7 @@ func TestReloadAppliesWhatCanChange(t *testing.T) {
 
 	p.ReloadWith(t, "origins:\n"+staticOrigin(two, "two", ""), done)
 	<-encoder.Done // its origin is gone
-	agenttest.Eventually(t, "the line of its end", func() bool {
+	waittest.Eventually(t, "the line of its end", func() bool {
 		return slices.ContainsFunc(p.Logged("session ended"), func(l map[string]any) bool { return l["reason"] == proxy.ErrRemoved.Error() })
 	})
 	if got := p.State(t, "one"); got != "" {

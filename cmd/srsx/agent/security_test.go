@@ -17,6 +17,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 	"srsx/test/certtest"
+	"srsx/test/waittest"
 )
 
 // The peer follows the hardening list in docs/security.md.
@@ -81,7 +82,7 @@ func TestBackupOmitsTheClusterKey(t *testing.T) {
 	key := keyring.Generate().Encode()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-bootstrap-expect", "1", "-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-encrypt", key}})
 	file := filepath.Join(t.TempDir(), "backup")
-	agenttest.Eventually(t, "a backup", func() bool {
+	waittest.Eventually(t, "a backup", func() bool {
 		code, _, _ := p.Run("snapshot", "save", file)
 		return code == command.ExitOK
 	})
@@ -130,13 +131,13 @@ func TestSecretsAreNeverPrinted(t *testing.T) {
 	keep(p.Run("members", "-token", secret+"wrong"))
 	p.WriteConfig(t, "redis-password: "+secret+"2\nnonsense: "+secret+"\n")
 	p.Signals <- syscall.SIGHUP
-	agenttest.Eventually(t, "the error of the reload", func() bool { return len(p.Logged("configuration not reloaded")) == 1 })
+	waittest.Eventually(t, "the error of the reload", func() bool { return len(p.Logged("configuration not reloaded")) == 1 })
 	if err := os.WriteFile(file, []byte(secret+"new"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	p.WriteConfig(t, "redis-password: "+secret+"2\n")
 	p.Signals <- syscall.SIGHUP
-	agenttest.Eventually(t, "the reload", func() bool { return len(p.Logged("configuration reloaded")) == 1 })
+	waittest.Eventually(t, "the reload", func() bool { return len(p.Logged("configuration reloaded")) == 1 })
 	if status, _ := p.Local().With("Authorization", "Bearer "+secret+"new").Call(t, "GET", "/api/v1/origins", ""); status != http.StatusOK {
 		t.Errorf("the token in its changed file = %d; want it good after a reload", status)
 	}

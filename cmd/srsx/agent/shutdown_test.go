@@ -19,6 +19,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // withEncoder is a peer with one origin, o1, and an encoder at live/one.
@@ -136,7 +137,7 @@ func TestClientsAreAcceptedDuringDrainDelay(t *testing.T) {
 		}
 	}
 	p.Signals <- syscall.SIGTERM
-	agenttest.Eventually(t, "readyz fails", func() bool {
+	waittest.Eventually(t, "readyz fails", func() bool {
 		status, _ := p.Local().Call(t, "GET", "/readyz", "")
 		return status == http.StatusServiceUnavailable
 	})
@@ -145,7 +146,7 @@ func TestClientsAreAcceptedDuringDrainDelay(t *testing.T) {
 		t.Fatal("the delay was over before a client could come")
 	}
 	agenttest.RequireFrames(t, late, "one")
-	agenttest.Eventually(t, "the peer stops accepting", func() bool { return len(p.Logged("stopping")) == 1 })
+	waittest.Eventually(t, "the peer stops accepting", func() bool { return len(p.Logged("stopping")) == 1 })
 	late.Close()
 	encoder.Stop()
 	if code := p.Wait(t); code != command.ExitOK {
@@ -203,7 +204,7 @@ func TestASecondSignalEndsAtOnce(t *testing.T) {
 	p, _ := withEncoder(t, agenttest.Options{})
 	p.StopWith(t, syscall.SIGTERM)
 	p.Signals <- syscall.SIGHUP // does not count as a second signal
-	agenttest.Eventually(t, "an answer to SIGHUP", func() bool { return len(p.Logged("configuration not reloaded")) == 1 })
+	waittest.Eventually(t, "an answer to SIGHUP", func() bool { return len(p.Logged("configuration not reloaded")) == 1 })
 	requireRunning(t, p)
 	p.Signals <- syscall.SIGTERM
 	code := p.Wait(t)

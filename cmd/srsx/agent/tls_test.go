@@ -14,6 +14,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func TestViewerResumesAtAnotherPeerOfTheCluster(t *testing.T) {
@@ -27,7 +28,7 @@ func TestViewerResumesAtAnotherPeerOfTheCluster(t *testing.T) {
 	}})
 	stranger := agenttest.Start(t, agenttest.Options{Flags: []string{"-cert", first.file}})
 	for _, p := range []*agenttest.Peer{first.Peer, second} {
-		agenttest.Eventually(t, "the peer has the cluster's state", func() bool { return len(p.Logged("belongs to cluster")) > 0 })
+		waittest.Eventually(t, "the peer has the cluster's state", func() bool { return len(p.Logged("belongs to cluster")) > 0 })
 	}
 
 	trust := first.ca.Trust("media.example.com")

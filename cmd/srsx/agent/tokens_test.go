@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"srsx/test/agenttest"
+	"srsx/test/waittest"
 )
 
 const roles = `
@@ -119,7 +120,7 @@ func TestWriteLogHasParametersButNoSecrets(t *testing.T) {
 	} {
 		before := len(p.Logged("changed by API"))
 		p.Local().Call(t, c.method, c.path, c.body)
-		agenttest.Eventually(t, "a line about "+c.path, func() bool { return len(p.Logged("changed by API")) > before })
+		waittest.Eventually(t, "a line about "+c.path, func() bool { return len(p.Logged("changed by API")) > before })
 		if line := p.Logged("changed by API")[before]; fmt.Sprint(line[c.key]) != c.want {
 			t.Errorf("%s %s %s: the log says %v; want %s %s", c.method, c.path, c.body, line, c.key, c.want)
 		}

@@ -14,6 +14,7 @@ import (
 	"srsx/test/origintest"
 	"srsx/test/rtctest"
 	"srsx/test/srttest"
+	"srsx/test/waittest"
 )
 
 // span is the OTLP JSON form of a span.
@@ -136,7 +137,7 @@ func TestEveryProtocolIsTraced(t *testing.T) {
 		"whip publish": func(t *testing.T, p *agenttest.Peer) {
 			t.Helper()
 			rtctest.Start(t, rtctest.Config{Server: "o", Register: "http://" + p.System + "/api/v1/srs/register"})
-			agenttest.Eventually(t, "the origin is up", func() bool { return p.State(t, "o") == "up" })
+			waittest.Eventually(t, "the origin is up", func() bool { return p.State(t, "o") == "up" })
 			rtctest.Publish(t, rtctest.Dial{URL: "http://" + p.API + "/rtc/v1/whip/?app=live&stream=cam&pass=yes"})
 		},
 	} {

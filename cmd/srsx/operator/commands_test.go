@@ -13,6 +13,7 @@ import (
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -140,7 +141,7 @@ func TestKickEndsOneSession(t *testing.T) {
 	}
 	p.MustRun(t, "session", "kick", data.Sessions[0].ID)
 	<-encoder.Done
-	agenttest.Eventually(t, "the session is gone", func() bool { return p.Metric(t, "srsx_sessions") == 0 })
+	waittest.Eventually(t, "the session is gone", func() bool { return p.Metric(t, "srsx_sessions") == 0 })
 	lines, id := p.Logged("session ended"), data.Sessions[0].ID
 	if len(lines) != 1 || lines[0]["reason"] != "session ended by operator" || fmt.Sprintf("%.0f", lines[0]["id"]) != id {
 		t.Errorf("the log says %v; want one line, of the end of %s by an operator", lines, id)
@@ -295,7 +296,7 @@ func TestDrainIsPlannedAwaitedAndCancelled(t *testing.T) {
 		waited <- out + errs
 	}
 	go wait()
-	agenttest.Eventually(t, "o1 drains", func() bool { return p.State(t, "o1") == "draining" })
+	waittest.Eventually(t, "o1 drains", func() bool { return p.State(t, "o1") == "draining" })
 	p.MustRun(t, "origin", "ready", "o1")
 	if output := <-waited; !strings.Contains(output, "cancelled") {
 		t.Errorf("a cancelled wait says %q", output)

@@ -19,6 +19,7 @@ import (
 	"srsx/cmd/srsx/config"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 // unpack returns the files of a debug bundle by name.
@@ -93,7 +94,7 @@ func TestDebugBundleOmitsOnlySecrets(t *testing.T) {
 func TestDoctorChecksAPeer(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{Flags: []string{"-bootstrap-expect", "1", "-cluster", "127.0.0.1:0", "-gossip", "127.0.0.1:0", "-srt", "127.0.0.1:0"}})
-	agenttest.Eventually(t, "a cluster of one", func() bool { return p.Metric(t, "srsx_decisive") == 1 })
+	waittest.Eventually(t, "a cluster of one", func() bool { return p.Metric(t, "srsx_decisive") == 1 })
 	out := p.MustRun(t, "doctor")
 	for _, check := range []string{
 		"port rtmp", "port system-api", "port srt/udp", "port rtc/udp", "port cluster", "descriptors", "clock", "versions",
@@ -158,7 +159,7 @@ func TestRefusalIsForgottenOnceTheOriginRegisters(t *testing.T) {
 		_, _, list := p.Run("origin", "list")
 		return strings.Contains(list, "refused")
 	}
-	agenttest.Eventually(t, "the refusal is shown", isShown)
+	waittest.Eventually(t, "the refusal is shown", isShown)
 	p.StartOrigin(t, origintest.Config{DeviceID: "a"})
-	agenttest.Eventually(t, "it is gone", func() bool { return !isShown() })
+	waittest.Eventually(t, "it is gone", func() bool { return !isShown() })
 }

@@ -10,6 +10,7 @@ import (
 	"srsx/test/agenttest"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 // publishAt publishes live/name straight to an origin.
@@ -43,7 +44,7 @@ func TestAFoundStreamIsShownAndCannotMove(t *testing.T) {
 	encoder := publishAt(t, first, "own")
 	expect(t, p, "origin drain o1 -wait -timeout 1ms", 1, "still has 1 stream") // even before it is found
 	waiting := p.RunBackground("origin", "drain", "o1", "-wait")
-	agenttest.Eventually(t, "the stream is found", func() bool { return len(p.Placements(t)) == 1 })
+	waittest.Eventually(t, "the stream is found", func() bool { return len(p.Placements(t)) == 1 })
 	publishAt(t, second, "own")
 
 	expect(t, p, "placement list", 0, "PLACED_AT SOURCE COPIES")
@@ -53,13 +54,13 @@ func TestAFoundStreamIsShownAndCannotMove(t *testing.T) {
 	expect(t, p, "placement move live/own -to o2", 1, "without srsx")
 	expect(t, p, "plan drain o1", 0, "1 stream: 1 to no origin")
 	expect(t, p, "origin drain o1 -wait -skip-found", 0, "cannot move: live/own")
-	agenttest.Eventually(t, "the drain says why it waits", func() bool { return strings.Contains(waiting.Stderr.String(), "live/own stays: ") })
-	agenttest.Eventually(t, "doctor sees both", func() bool {
+	waittest.Eventually(t, "the drain says why it waits", func() bool { return strings.Contains(waiting.Stderr.String(), "live/own stays: ") })
+	waittest.Eventually(t, "doctor sees both", func() bool {
 		_, out, _ := p.Run("doctor", "-format", "json")
 		return strings.Contains(out, "o2 also has a publisher of live/own") && strings.Contains(out, "o1 is not empty yet")
 	})
 	encoder.Close()
-	agenttest.Eventually(t, "the origin is empty", waiting.Printed("0 streams left"))
+	waittest.Eventually(t, "the origin is empty", waiting.Printed("0 streams left"))
 	if code := <-waiting.Done; code != 0 {
 		t.Errorf("exit %d", code)
 	}
@@ -69,7 +70,7 @@ func TestDrainWithKeepOrADeadlineDoesNotWaitForFoundStreams(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	publishAt(t, p.StartOrigin(t, origintest.Config{Server: "o1", ListStreams: true}), "own")
-	agenttest.Eventually(t, "the stream is found", func() bool { return len(p.Placements(t)) == 1 })
+	waittest.Eventually(t, "the stream is found", func() bool { return len(p.Placements(t)) == 1 })
 	expect(t, p, "origin drain o1 -keep -wait -timeout 1m", 0, "0 streams left")
 	expect(t, p, "origin inspect o1", 0, `"moving": false`)
 	expect(t, p, "origin drain o1 -deadline 1ms -wait -timeout 1m", 0, "0 streams left")

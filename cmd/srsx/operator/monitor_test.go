@@ -15,6 +15,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 func TestWatchFollowsLive(t *testing.T) {
@@ -25,15 +26,15 @@ func TestWatchFollowsLive(t *testing.T) {
 	p.StartOrigin(t, origintest.Config{Server: "o1", Interval: time.Minute})
 	p.Publish(t, "one").Stop()
 	origin := p.OriginOf(t, "live/one")
-	agenttest.Eventually(t, "the publisher's end is known", func() bool { return !p.Placements(t)["__defaultVhost__/live/one"].Publishing })
+	waittest.Eventually(t, "the publisher's end is known", func() bool { return !p.Placements(t)["__defaultVhost__/live/one"].Publishing })
 	p.MustRun(t, "placement", "forget", "live/one")
 	for _, want := range []string{
 		"origin-up", "placed         __defaultVhost__/live/one " + origin, "published", "unpublished",
 		"forgotten      __defaultVhost__/live/one " + origin + "  (by operator)",
 	} {
-		agenttest.Eventually(t, "watch shows "+want, func() bool { return strings.Contains(table.Stdout.String(), want) })
+		waittest.Eventually(t, "watch shows "+want, func() bool { return strings.Contains(table.Stdout.String(), want) })
 	}
-	agenttest.Eventually(t, "watch -format json shows the same", func() bool { return strings.Contains(asJSON.Stdout.String(), `"kind":"forgotten"`) })
+	waittest.Eventually(t, "watch -format json shows the same", func() bool { return strings.Contains(asJSON.Stdout.String(), `"kind":"forgotten"`) })
 	var kinds []string // stream events only; leader events may come at any time
 	for line := range strings.Lines(asJSON.Stdout.String()) {
 		var event struct{ Kind, Stream string }
@@ -94,9 +95,9 @@ func TestMonitorRefreshesUntilInterrupted(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	r := p.RunBackground("monitor", "-interval", "10ms")
-	agenttest.Eventually(t, "a refresh", func() bool { return strings.Contains(r.Stdout.String(), "peer1") })
+	waittest.Eventually(t, "a refresh", func() bool { return strings.Contains(r.Stdout.String(), "peer1") })
 	p.StartOrigin(t, origintest.Config{Server: "late"})
-	agenttest.Eventually(t, "a refresh with the origin", func() bool { return strings.Contains(r.Stdout.String(), "late") })
+	waittest.Eventually(t, "a refresh with the origin", func() bool { return strings.Contains(r.Stdout.String(), "late") })
 	r.Interrupt(t)
 	if out := r.Stdout.String(); strings.Contains(out, "\x1b") || strings.Count(out, "peer1") < 2 {
 		t.Errorf("monitor prints %q into a pipe; want plain refreshes, one after the other", out)

@@ -9,6 +9,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 	"srsx/test/origintest"
+	"srsx/test/waittest"
 )
 
 // requireOutput runs a command line and looks for texts in its output. "!" marks one that must be absent.
@@ -40,8 +41,8 @@ func TestCommandsTakeTheDeviceID(t *testing.T) {
 		t.Error("no metric names o1")
 	}
 	p.MustRun(t, "origin", "remove", "dev-o1")
-	agenttest.Eventually(t, "events have names", events.Printed("live/one dev-o2 from dev-o1"))
-	agenttest.Eventually(t, "a removed origin keeps its name", events.Printed("origin-removed dev-o1"))
+	waittest.Eventually(t, "events have names", events.Printed("live/one dev-o2 from dev-o1"))
+	waittest.Eventually(t, "a removed origin keeps its name", events.Printed("origin-removed dev-o1"))
 	requireOutput(t, p, "placement explain live/one -format short", "live/one is on dev-o2 because an operator moved it there from dev-o1.")
 }
 

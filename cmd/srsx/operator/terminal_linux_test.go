@@ -13,6 +13,7 @@ import (
 
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
+	"srsx/test/waittest"
 )
 
 func TestMonitorClearsATerminal(t *testing.T) {
@@ -98,7 +99,7 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 		asked := strings.Contains(shown, "srsx origin remove x: forget an origin") && strings.Contains(shown, "[y/N]")
 		changed := func() bool { return len(p.Logged("changed by API")) > before }
 		if c.done { // the peer logs after it responds
-			agenttest.Eventually(t, c.what+" changes something", changed)
+			waittest.Eventually(t, c.what+" changes something", changed)
 		}
 		done := changed()
 		if asked != c.asked || done != c.done || code != command.ExitFailed { // there is no origin x

@@ -16,7 +16,7 @@ import (
 	"weak"
 
 	"srsx/proxy/hls/cache"
-	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 type (
@@ -169,7 +169,7 @@ func TestItemReleasesTheFirstContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	i.Release()
-	proxytest.Eventually(t, "the connection is garbage", func() bool {
+	waittest.Eventually(t, "the connection is garbage", func() bool {
 		runtime.GC()
 		return there.Value() == nil
 	})

@@ -19,6 +19,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
@@ -342,7 +343,7 @@ func (b *fixture) originSends(tb testing.TB, to netip.AddrPort, what []byte) {
 
 func eventually(tb testing.TB, what string, is func() bool) {
 	tb.Helper()
-	proxytest.Within(tb, testTimeout, what, is)
+	waittest.Within(tb, testTimeout, what, is)
 }
 
 func addrOf(n int) netip.Addr {
