@@ -27,6 +27,8 @@ SPELLINGS   ?= 40
 SEED        ?= 1
 
 export CGO_ENABLED ?= 0
+# With the same flag everywhere, the binary and the tests share what the compiler has built.
+export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
 .PHONY: help build install run test deps lint cross unit race unraced simulate mutate e2e spellings ktls faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
