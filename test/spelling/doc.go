@@ -15,5 +15,5 @@
 // A failure prints a command that sends its spelling alone. If the spelling needs state that other
 // spellings have left in the peer, run that command without -only.
 //
-// SRS_BIN and SRS_BINS (a list like PATH) name SRS binaries, and MTX_BIN names MediaMTX.
+// Package realorigin says how to name the binaries of SRS and MediaMTX.
 package spelling

@@ -3,7 +3,6 @@ package spelling
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,16 +14,15 @@ import (
 	"testing"
 
 	"srsx/test/peertest"
+	"srsx/test/realorigin"
 	"srsx/test/waittest"
 )
 
 // origin is a running product with its live streams. It judges the attempts.
 type origin struct {
 	product
-	*peertest.Process
-	*peertest.Ports
+	*realorigin.Origin
 
-	html    string
 	sources map[stream]string   // the origin's own name for each live stream
 	hls     map[stream][]string // for each live stream, its playlists and then a segment, as values of address.file
 
@@ -33,12 +31,8 @@ type origin struct {
 }
 
 func startOrigin(t *testing.T, p product) *origin {
-	dir := t.TempDir()
 	o := &origin{
-		product: p,
-		Ports:   peertest.FreePorts(t),
-		// Each of three mutations can lead one folder up. The origin's files must stay inside dir.
-		html:     filepath.Join(dir, "1", "2", "3", "html"),
+		product:  p,
 		sources:  make(map[stream]string),
 		hls:      make(map[stream][]string),
 		reported: make(map[direction][]string),
@@ -46,20 +40,8 @@ func startOrigin(t *testing.T, p product) *origin {
 	reports := httptest.NewServer(http.HandlerFunc(o.record))
 	t.Cleanup(reports.Close)
 
-	config := strings.NewReplacer(
-		"{dir}", dir, "{html}", o.html, "{reports}", reports.URL+"/report",
-		"{rtmp}", o.RTMP, "{http}", o.HTTP, "{api}", o.API,
-		"{rtc port}", strings.TrimPrefix(o.RTC, "127.0.0.1:"), "{srt port}", strings.TrimPrefix(o.SRT, "127.0.0.1:"),
-	).Replace(p.config)
-	file := filepath.Join(dir, "origin.conf")
-	must(t, os.WriteFile(file, []byte(config), 0o600))
-	must(t, os.MkdirAll(filepath.Join(o.html, "org"), 0o700)) // nginx-rtmp creates only the last folder of a path
-	o.Process = peertest.Run(t, peertest.Command{
-		Path: p.command[0], Args: slices.Concat(p.command[1:], []string{file}), Dir: dir,
-		Env: []string{"MTX_MOQ=no"}, // newer versions of MediaMTX would open a fixed port, and older ones refuse the setting in the file
-	})
-	o.awaitPort(t, o.RTMP)
-	o.awaitPort(t, o.HTTP)
+	o.Origin = realorigin.Start(t, p.program, strings.ReplaceAll(p.config, "{reports}", reports.URL+"/report"))
+	must(t, os.Mkdir(filepath.Join(o.HTML, "org"), 0o700)) // nginx-rtmp creates only the last folder of a path
 
 	for _, s := range p.streams {
 		o.feedRTMP(t, s)
@@ -85,14 +67,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (o *origin) awaitPort(t *testing.T, addr string) {
-	waittest.Within(t, controlTimeout, "the origin listens", func() bool {
-		conn, err := net.Dial("tcp", addr)
-		if err == nil {
-			_ = conn.Close()
-		}
-		return err == nil
-	})
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
 }
 
 func (o *origin) speaks(p *protocol) bool { return slices.Contains(o.protocols, p) }
@@ -165,7 +142,7 @@ func (o *origin) followPlaylist(ctx context.Context, at *peertest.Ports, s strea
 	return follow(ctx, call{to: at, from: keyHolder, fields: a.fill(hlsPlaylist.plain[0], ""), marker: s.marker()})
 }
 
-func (o *origin) playlistFile(s stream) string { return filepath.Join(o.html, s.String()+o.playlist) }
+func (o *origin) playlistFile(s stream) string { return filepath.Join(o.HTML, s.String()+o.playlist) }
 
 // files returns the values of address.file for a stream. There is at least one.
 func (o *origin) files(p *protocol, s stream) []string {

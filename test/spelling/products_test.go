@@ -3,66 +3,43 @@ package spelling
 import (
 	"fmt"
 	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"srsx/test/peertest"
+	"srsx/test/realorigin"
 )
 
 // product is a media server with one configuration.
 type product struct {
 	name      string
+	program   realorigin.Program
 	protocols []*protocol
 	streams   []stream
 	playlist  string // what follows a stream's name in the path of its playlist
 	writesHLS bool   // as files in {html}
 	static    bool   // also test a peer that serves those files itself
 	entry     string // more keys for the entry in the peer's origins
-	command   []string
-	config    string // with placeholders, see [startOrigin]
+	config    string // with {reports} and the placeholders of [realorigin.Start]
 	// source returns the origin's own name for the stream in a report to {reports}.
 	source func(body string) string
 }
 
 // products returns the origins that this machine has, and names those that it lacks.
 func products(t *testing.T) (found []product, missing []string) {
-	found = append(found, nginx("nginx", "off", ".m3u8"), nginx("nginx-nested", "on", "/index.m3u8"))
-
-	binary := os.Getenv("MTX_BIN")
-	installed := filepath.Join(peertest.Root(t), ".tools", "bin", "mediamtx")
-	switch {
-	case binary != "":
-		found = append(found, mediaMTX(binary))
-	case exists(installed):
-		found = append(found, mediaMTX(installed))
-	default:
-		missing = append(missing, "MediaMTX (set MTX_BIN, or run make deps with micromamba installed)")
-	}
-
-	binaries := append(filepath.SplitList(os.Getenv("SRS_BINS")), filepath.SplitList(os.Getenv("SRS_BIN"))...)
-	slices.Sort(binaries)
-	for _, binary := range slices.Compact(binaries) {
-		version, err := exec.Command(binary, "-v").CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s -v: %v", binary, err)
+	programs, missing := realorigin.Find(t)
+	for _, program := range programs {
+		switch program.Kind {
+		case realorigin.Nginx:
+			found = append(found, nginx(program, "nginx", "off", ".m3u8"), nginx(program, "nginx-nested", "on", "/index.m3u8"))
+		case realorigin.MediaMTX:
+			found = append(found, mediaMTX(program))
+		case realorigin.SRS:
+			found = append(found, srs(program), srsWithTS(program))
 		}
-		name := "srs-" + strings.TrimSpace(string(version))
-		found = append(found, srs(name, binary), srsWithTS(name+"-ts", binary))
-	}
-	if len(binaries) == 0 {
-		missing = append(missing, "SRS (set SRS_BIN or SRS_BINS)")
 	}
 	return found, missing
-}
-
-func exists(file string) bool {
-	_, err := os.Stat(file)
-	return err == nil
 }
 
 // jsonField reads a field without a JSON decoder, since an origin may copy any byte of a request into its report.
@@ -77,7 +54,7 @@ func jsonField(name string) func(body string) string {
 	}
 }
 
-func srs(name, binary string) product {
+func srs(program realorigin.Program) product {
 	const common = `
   tcp_nodelay on; min_latency on; play { mw_latency 100; mw_msgs 0; }
   rtc { enabled on; stun_timeout 5; } srt { enabled on; srt_to_rtmp off; }
@@ -85,13 +62,13 @@ func srs(name, binary string) product {
   http_hooks { enabled on; on_publish {reports}; on_play {reports}; }`
 	const hls = "enabled on; hls_fragment 1; hls_cleanup off;"
 	return product{
-		name:      name,
+		name:      program.Name,
+		program:   program,
 		protocols: []*protocol{rtmpPlay, rtmpPublish, httpFLV, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
 		streams:   append(slices.Clone(commonStreams), stream{vhost: vhost, app: "live", name: "desk", guarded: true}),
 		playlist:  ".m3u8",
 		writesHLS: true,
 		static:    true,
-		command:   []string{binary, "-c"},
 		source:    jsonField("stream_url"),
 		// api_as_candidates would make SRS look up the names in Host headers.
 		config: `
@@ -112,22 +89,23 @@ vhost ` + vhost + ` {` + common + `
 }
 
 // srsWithTS exists because a vhost of SRS that serves HTTP-TS serves neither HTTP-FLV nor HLS.
-func srsWithTS(name, binary string) product {
-	p := srs(name, binary)
+func srsWithTS(program realorigin.Program) product {
+	p := srs(program)
+	p.name += "-ts"
 	p.protocols = []*protocol{httpTS}
 	p.static = false
 	p.config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(p.config)
 	return p
 }
 
-func mediaMTX(binary string) product {
+func mediaMTX(program realorigin.Program) product {
 	return product{
-		name:      "mediamtx",
+		name:      program.Name,
+		program:   program,
 		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink, whep, whip, srtPlay, srtPublish},
 		streams:   slices.DeleteFunc(slices.Clone(commonStreams), stream.outsideASCII), // MediaMTX refuses such names
 		playlist:  "/index.m3u8",
 		entry:     `whip: "/{app}/{stream}/whip", whep: "/{app}/{stream}/whep"`,
-		command:   []string{binary},
 		source:    jsonField("path"),
 		config: `
 logLevel: error
@@ -151,18 +129,18 @@ paths: {all_others: {overridePublisher: false}}
 	}
 }
 
-func nginx(name, nested, playlist string) product {
+func nginx(program realorigin.Program, name, nested, playlist string) product {
 	var applications strings.Builder
 	for _, app := range []string{"live", guardedApp, "org/room", "org/hall", "spare"} {
 		fmt.Fprintf(&applications, "  application %[1]s { hls on; hls_path {html}/%[1]s; }\n", app)
 	}
 	return product{
 		name:      name,
+		program:   program,
 		protocols: []*protocol{rtmpPlay, rtmpPublish, hlsPlaylist, hlsSegment, hlsLink},
 		streams:   append(slices.Clone(commonStreams), longName),
 		playlist:  playlist,
 		writesHLS: true,
-		command:   []string{"/usr/sbin/nginx", "-p", ".", "-c"},
 		source: func(body string) string {
 			form, _ := url.ParseQuery(body) // the client's own parameters come last, and may be malformed
 			return form.Get("app") + "/" + form.Get("name")

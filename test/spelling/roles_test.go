@@ -59,7 +59,7 @@ func (r role) start(t *testing.T, binary string, o *origin, guarded []stream) []
 		config += "access:\n" + r.rules(play, guarded) + r.rules(publish, guarded)
 	}
 	if r.static {
-		config += fmt.Sprintf("static: %q\n", o.html)
+		config += fmt.Sprintf("static: %q\n", o.HTML)
 	}
 	var peers []*peertest.Peer
 	upstream := o.originEntry(o.Ports) + o.entry

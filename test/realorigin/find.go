@@ -1,0 +1,81 @@
+// Package realorigin finds and runs real media servers for tests.
+//
+// SRS_BIN and SRS_BINS (a list like PATH) name SRS binaries. MTX_BIN names MediaMTX, if make deps
+// has not installed it. Each test brings its own configuration.
+package realorigin
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+)
+
+// Kind is a make of media server.
+type Kind string
+
+// The kinds that [Find] looks for.
+const (
+	SRS      Kind = "srs"
+	MediaMTX Kind = "mediamtx"
+	Nginx    Kind = "nginx"
+)
+
+// Program is an installed media server.
+type Program struct {
+	Kind Kind
+	Name string // for subtests: "srs-7.0.18", "mediamtx" or "nginx"
+	Path string
+}
+
+// Find returns the origins that this machine has, and names those that it lacks. It always returns
+// nginx, because make deps installs it everywhere and a test must fail without it.
+func Find(tb testing.TB) (found []Program, missing []string) {
+	tb.Helper()
+	found = append(found, Program{Kind: Nginx, Name: "nginx", Path: "/usr/sbin/nginx"})
+
+	mediaMTX := findMediaMTX(tb)
+	if mediaMTX == "" {
+		missing = append(missing, "MediaMTX (set MTX_BIN, or run make deps with micromamba installed)")
+	} else {
+		found = append(found, Program{Kind: MediaMTX, Name: "mediamtx", Path: mediaMTX})
+	}
+
+	srs := findSRS(tb)
+	if len(srs) == 0 {
+		missing = append(missing, "SRS (set SRS_BIN or SRS_BINS)")
+	}
+	return append(found, srs...), missing
+}
+
+// findMediaMTX returns the path of the binary, or "" if there is none.
+func findMediaMTX(tb testing.TB) string {
+	named := os.Getenv("MTX_BIN")
+	if named != "" {
+		return named
+	}
+	installed := filepath.Join(peertest.Root(tb), ".tools", "bin", "mediamtx")
+	_, err := os.Stat(installed)
+	if err != nil {
+		return ""
+	}
+	return installed
+}
+
+func findSRS(tb testing.TB) []Program {
+	binaries := append(filepath.SplitList(os.Getenv("SRS_BINS")), filepath.SplitList(os.Getenv("SRS_BIN"))...)
+	slices.Sort(binaries)
+	var found []Program
+	for _, binary := range slices.Compact(binaries) {
+		version, err := exec.CommandContext(tb.Context(), binary, "-v").CombinedOutput()
+		if err != nil {
+			tb.Fatalf("%s -v: %v", binary, err)
+		}
+		found = append(found, Program{Kind: SRS, Name: "srs-" + strings.TrimSpace(string(version)), Path: binary})
+	}
+	return found
+}

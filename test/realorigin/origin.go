@@ -1,0 +1,116 @@
+package realorigin
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+	"srsx/test/waittest"
+)
+
+// Origin is a program that runs until the test ends at the latest.
+type Origin struct {
+	Program
+	*peertest.Process
+	*peertest.Ports
+
+	Dir  string // the working folder, for logs and the pid file
+	HTML string // a folder inside Dir, for the files that the origin writes and serves
+
+	command   peertest.Command
+	listeners []string // the TCP addresses that the configuration names
+}
+
+// Start runs a program and waits until it listens. It replaces these placeholders in config:
+//
+//	{dir} {html}           Origin.Dir and Origin.HTML
+//	{rtmp} {http} {api}    a host:port on which the origin must listen by TCP
+//	{rtc port} {srt port}  a port number
+//
+// The configuration must keep the program in the foreground.
+func Start(tb testing.TB, p Program, config string) *Origin {
+	tb.Helper()
+	dir := tb.TempDir()
+	o := &Origin{
+		Program: p,
+		Ports:   peertest.FreePorts(tb),
+		Dir:     dir,
+		// A stream's name can lead up to three folders up. The origin's files must stay inside dir.
+		HTML: filepath.Join(dir, "1", "2", "3", "html"),
+	}
+	err := os.MkdirAll(o.HTML, 0o700)
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	for placeholder, addr := range map[string]string{"{rtmp}": o.RTMP, "{http}": o.HTTP, "{api}": o.API} {
+		if strings.Contains(config, placeholder) {
+			o.listeners = append(o.listeners, addr)
+		}
+	}
+	config = strings.NewReplacer(
+		"{dir}", o.Dir, "{html}", o.HTML,
+		"{rtmp}", o.RTMP, "{http}", o.HTTP, "{api}", o.API,
+		"{rtc port}", strings.TrimPrefix(o.RTC, "127.0.0.1:"), "{srt port}", strings.TrimPrefix(o.SRT, "127.0.0.1:"),
+	).Replace(config)
+	file := filepath.Join(dir, "origin.conf")
+	err = os.WriteFile(file, []byte(config), 0o600)
+	if err != nil {
+		tb.Fatal(err)
+	}
+
+	o.command = peertest.Command{Path: p.Path, Dir: dir}
+	switch p.Kind {
+	case SRS:
+		o.command.Args = []string{"-c", file}
+	case Nginx:
+		o.command.Args = []string{"-p", ".", "-c", file}
+	case MediaMTX:
+		o.command.Args = []string{file}
+		// Newer versions would open a fixed port, and older ones refuse the setting in the file.
+		o.command.Env = []string{"MTX_MOQ=no"}
+	}
+	o.run(tb)
+	return o
+}
+
+// Restart kills the origin if it runs, starts it again with the same ports and files, and waits
+// until it listens. It replaces o.Process, and the new process ends with tb.
+func (o *Origin) Restart(tb testing.TB) {
+	tb.Helper()
+	if o.running() {
+		o.Kill()
+	}
+	o.run(tb)
+}
+
+func (o *Origin) run(tb testing.TB) {
+	tb.Helper()
+	o.Process = peertest.Run(tb, o.command)
+	var dialer net.Dialer
+	for _, addr := range o.listeners {
+		waittest.Eventually(tb, o.Name+" listens on "+addr, func() bool {
+			if !o.running() {
+				tb.Fatalf("%s has ended before it listened on %s", o.Name, addr)
+			}
+			conn, err := dialer.DialContext(tb.Context(), "tcp", addr)
+			if err != nil {
+				return false
+			}
+			_ = conn.Close()
+			return true
+		})
+	}
+}
+
+func (o *Origin) running() bool {
+	select {
+	case <-o.Done():
+		return false
+	default:
+		return true
+	}
+}
