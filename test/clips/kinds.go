@@ -1,0 +1,56 @@
+package clips
+
+import "time"
+
+// Kind describes a clip. The zero value of each field gives the ordinary form: H.264 without
+// B-frames, a moving picture, and AAC noise in which no two frames are alike.
+type Kind struct {
+	Name string
+	GOP  time.Duration // time between key frames; 0: no picture
+
+	BFrames bool
+	HEVC    bool
+	Opus    bool // instead of AAC, as WebRTC needs
+	Cues    bool // a cue point in each second
+
+	picture string // ffmpeg's source; empty: testsrc2
+	x264    string // more parameters for the encoder
+	silent  bool
+	looped  bool // every GOP is a copy of the first
+	resized bool // the resolution changes with every third GOP
+}
+
+// Kinds returns one kind for each way in which real streams differ. The first is [Plain].
+func Kinds() []Kind {
+	const gop = 2 * time.Second
+	return []Kind{
+		Plain(),
+		{Name: "b-frames", GOP: gop, BFrames: true},
+		{Name: "open-gop", GOP: gop, BFrames: true, x264: ":open-gop=1"},
+		{Name: "intra-refresh", GOP: gop, x264: ":intra-refresh=1:ref=1"},
+		{Name: "long-gop", GOP: 10 * time.Second},
+		{Name: "slide", GOP: gop, picture: "smptebars"},
+		{Name: "loop", GOP: gop, looped: true},
+		{Name: "silence", GOP: gop, silent: true},
+		{Name: "sound-only"},
+		{Name: "hevc", GOP: gop, HEVC: true},
+		{Name: "cue-points", GOP: gop, Cues: true},
+		{Name: "resized", GOP: gop, resized: true},
+	}
+}
+
+// Plain returns the ordinary kind, with a key frame every two seconds.
+func Plain() Kind { return Kind{Name: "plain", GOP: 2 * time.Second} }
+
+// Named returns the member of [Kinds] with that name. It panics if there is none.
+func Named(name string) Kind {
+	for _, k := range Kinds() {
+		if k.Name == name {
+			return k
+		}
+	}
+	panic("no clip is named " + name)
+}
+
+// HasPicture is false for a clip of sound only.
+func (k Kind) HasPicture() bool { return k.GOP > 0 }
