@@ -79,7 +79,11 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 		}
 		timestamp := wire.Timestamp(p)
 		for _, l := range legs[1:] {
-			if !wire.IsA(p, wire.ControlAckAck) { // it answers the first leg's ACK
+			switch {
+			case wire.IsA(p, wire.ControlAckAck): // it answers the first leg's ACK
+			case wire.IsA(p, wire.ControlAck): // the first leg may need the client's own number
+				l.upstream.send(l.translate(slices.Clone(p), timestamp))
+			default:
 				l.upstream.send(l.translate(p, timestamp))
 			}
 		}

@@ -176,3 +176,24 @@ func TestCallerIsToldWhenNoOriginIsLeft(t *testing.T) {
 	c.send(wire.Ack(0, c.peer, c.first, 1))
 	c.awaitPacket(isShutdown)
 }
+
+// An encoder that uses gosrt sends ACKs although it receives nothing. libsrt closes a connection
+// that acknowledges more than it has sent.
+func TestEachOriginOfAMoveGetsItsOwnAckNumber(t *testing.T) {
+	t.Parallel()
+	m := startMoving(t, script{}, time.Hour)
+	c := m.publisher
+	c.send(data(c.peer, 5000, 'x'))
+	m.old.packet()
+	go func() { _ = m.Balancer.Move(t.Context(), cam, m.next.id()) }()
+	h, from := m.next.hello()
+	m.next.send(wire.AppendControl(nil, wire.ControlNak, 900, h.SocketID, 5001), from)
+	c.awaitPacket(func(p []byte) bool { return wire.IsA(p, wire.ControlNak) })
+
+	c.send(wire.Ack(0, c.peer, c.first, 1))
+	for origin, want := range map[*testOrigin]uint32{m.old: c.first, m.next: h.FirstPacket} {
+		if got := wire.Sequence(origin.packet().p[wire.HeaderSize:]); got != want {
+			t.Errorf("an origin got an ACK of %d; want %d, its first sequence number", got, want)
+		}
+	}
+}
