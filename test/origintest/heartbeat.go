@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -28,23 +29,32 @@ func (o *Origin) Heartbeat() map[string]any {
 		return []string{port}
 	}
 	body := map[string]any{
-		"ip":      o.config.IP,
-		"server":  o.Server(),
-		"service": o.Service(),
-		"pid":     o.PID(),
-		"rtmp":    endpoint(o.RTMP()),
-		"http":    endpoint(o.HTTP()),
-		"api":     endpoint(o.API()),
-		"srt":     []string{"udp://0.0.0.0:10080"},
-		"rtc":     []string{"udp://0.0.0.0:8000", "tcp://0.0.0.0:8000"},
-	}
-	if o.config.DeviceID != "" {
-		body["device_id"] = o.config.DeviceID
+		"device_id": o.config.DeviceID,
+		"ip":        o.config.IP,
+		"server":    o.Server(),
+		"service":   o.Service(),
+		"pid":       o.PID(),
+		"rtmp":      endpoint(o.RTMP()),
+		"http":      endpoint(o.HTTP()),
+		"api":       endpoint(o.API()),
+		"srt":       []string{"udp://0.0.0.0:10080"},
+		"rtc":       []string{"udp://0.0.0.0:8000", "tcp://0.0.0.0:8000"},
 	}
 	if o.config.Summary != nil {
 		body["summaries"] = o.config.Summary
 	}
 	return body
+}
+
+// Summaries returns the load that SRS reports if it is alone on a host with 16 cores. busy is the
+// share of its one thread, so 1.0 is saturation although the host is almost idle.
+func Summaries(busy float64) map[string]any {
+	const cores = 16
+	return map[string]any{"data": map[string]any{
+		"ok":     true,
+		"self":   map[string]any{"version": Version, "cpu_percent": busy},
+		"system": map[string]any{"cpu_percent": busy / cores, "cpus": cores, "load_1m": busy, "conn_srs": 0, "srs_send_bytes": 0},
+	}}
 }
 
 // heartbeat registers until ctx ends. Like SRS, it waits for each response and continues whatever
@@ -78,7 +88,8 @@ func (o *Origin) beat(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, o.config.Register, bytes.NewReader(body))
+	target, _, _ := strings.Cut(o.config.Register, "?") // SRS drops the query
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

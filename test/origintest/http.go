@@ -1,9 +1,9 @@
 package origintest
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
-	"encoding/json"
 	"fmt"
 	"hash/fnv"
 	"net"
@@ -52,17 +52,21 @@ func (o *Origin) media(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Connection", "Close")
-	w.Header().Set("Server", "SRS/7.0.18")
+	w.Header().Set("Server", "SRS/"+Version)
 	key, ext := splitPath(r.URL.Path)
 	switch ext {
 	case ".flv":
 		o.live(w, r, key, flvType)
 	case ".mp3":
-		o.live(w, r, key, "audio/mp3")
+		kind := "audio/mp3"
+		if o.config.Exact {
+			kind = "audio/mpeg"
+		}
+		o.live(w, r, key, kind)
 	case ".aac":
 		o.live(w, r, key, "audio/x-aac")
 	case ".ts":
-		if stream, n, ok := segmentOf(key); ok && o.Publishing(stream) {
+		if stream, n, ok := segmentOf(key); ok && o.hub.writes(stream) {
 			w.Header().Set("Content-Type", "video/MP2T")
 			http.ServeContent(w, r, "", time.Time{}, strings.NewReader(string(Segment(stream, n))))
 			return
@@ -98,9 +102,9 @@ func segmentOf(key string) (stream string, n int, ok bool) {
 const flvType = "video/x-flv"
 
 // live sends a published stream as FLV or, for any other type, as numbered packets like those of
-// [Segment]. An unpublished stream gets 404.
+// [Segment]. An unpublished stream gets 404, unless the origin is exact.
 func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) {
-	if !o.Publishing(key) {
+	if !o.config.Exact && !o.Publishing(key) {
 		http.NotFound(w, r)
 		return
 	}
@@ -108,17 +112,22 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 	if r.Method == http.MethodHead {
 		return
 	}
-	tags, leave := o.hub.play(key)
-	defer leave()
+	sub := o.hub.play(o.httpName(key, path.Ext(r.URL.Path)))
+	defer sub.leave()
 	control := http.NewResponseController(w)
 	var ended <-chan struct{}
 	if o.config.EndBodies {
-		ended = o.hub.ended(key)
+		ended = sub.ended
 	}
 	retime := o.playerClock()
+	tracks := byte(flvAudio | flvVideo)
+	if o.config.Exact {
+		tracks = guessTracks(sub.cached)
+	}
 	var out []byte
 	if kind == flvType {
 		out = mediatest.FLVHeader()
+		out[4] = tracks
 	}
 	for n := uint32(0); ; n++ {
 		select {
@@ -126,9 +135,12 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 			return
 		case <-ended:
 			panic(http.ErrAbortHandler)
-		case t, ok := <-tags:
+		case t, ok := <-sub.tags:
 			if !ok {
 				return
+			}
+			if trackOf(t)&^tracks != 0 {
+				continue // the header does not name this track
 			}
 			if kind == flvType {
 				out = mediatest.AppendTag(out, retime(t))
@@ -144,6 +156,37 @@ func (o *Origin) live(w http.ResponseWriter, r *http.Request, key, kind string) 
 		}
 		out = out[:0]
 	}
+}
+
+// The flags of an FLV header.
+const (
+	flvVideo = 1
+	flvAudio = 4
+)
+
+func trackOf(t mediatest.Tag) byte {
+	switch t.Type {
+	case mediatest.TypeVideo:
+		return flvVideo
+	case mediatest.TypeAudio:
+		return flvAudio
+	default:
+		return 0
+	}
+}
+
+// guessTracks returns the flags that SRS derives from a viewer's first tags. Sequence headers count
+// only if there are no frames.
+func guessTracks(first []mediatest.Tag) byte {
+	var frames, headers byte
+	for _, t := range first {
+		if t.Header() {
+			headers |= trackOf(t)
+		} else {
+			frames |= trackOf(t)
+		}
+	}
+	return cmp.Or(frames, headers, flvAudio|flvVideo)
 }
 
 // packet is one synthetic TS packet of a stream.
@@ -167,23 +210,22 @@ func Segment(stream string, n int) []byte {
 // playlist serves a master playlist if hls_ctx is missing or unknown to this incarnation, and a
 // media playlist otherwise.
 func (o *Origin) playlist(w http.ResponseWriter, r *http.Request, key string) {
-	if !o.Publishing(key) {
+	if !o.hub.writes(key) {
 		http.NotFound(w, r)
 		return
 	}
 	w.Header().Set("Content-Type", "application/vnd.apple.mpegurl")
 	viewer := r.URL.Query().Get("hls_ctx")
 	if viewer == "" || !o.hub.knows(viewer) {
+		query := ""
 		if viewer == "" {
+			query = r.URL.RawQuery // SRS drops the rest of a query that has an hls_ctx
 			h := fnv.New32a()
 			_, _ = fmt.Fprintf(h, "%s %d", o.Service(), time.Now().UnixNano())
 			viewer = fmt.Sprintf("y%07d", h.Sum32()%10000000)
 		}
 		o.hub.adopt(viewer)
-		query := "hls_ctx=" + viewer
-		if rest := withoutContext(r.URL.RawQuery); rest != "" {
-			query += "&" + rest
-		}
+		query = strings.TrimSuffix("hls_ctx="+viewer+"&"+query, "&")
 		_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,AVERAGE-BANDWIDTH=1\n%s?%s\n", r.URL.Path, query)
 		return
 	}
@@ -193,48 +235,4 @@ func (o *Origin) playlist(w http.ResponseWriter, r *http.Request, key string) {
 	for n := first; n < now; n++ {
 		_, _ = fmt.Fprintf(w, "#EXTINF:%.3f, no desc\n%s-%d.ts?hls_ctx=%s\n", segmentTime.Seconds(), path.Base(key), n, viewer)
 	}
-}
-
-// withoutContext drops hls_ctx from a query and keeps the rest as it was.
-func withoutContext(query string) string {
-	var params []string
-	for part := range strings.SplitSeq(query, "&") {
-		if part != "" && !strings.HasPrefix(part, "hls_ctx=") {
-			params = append(params, part)
-		}
-	}
-	return strings.Join(params, "&")
-}
-
-func (o *Origin) api(w http.ResponseWriter, r *http.Request) {
-	if o.config.ListStreams && r.URL.Path == "/api/v1/streams/" {
-		o.listStreams(w, r)
-		return
-	}
-	if r.URL.Path != "/api/v1/versions" {
-		http.NotFound(w, r)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = fmt.Fprintf(w, `{"code":0,"server":%q,"service":%q,"pid":%q,"data":{"major":7,"minor":0,"revision":18,"version":"7.0.18"}}`,
-		o.Server(), o.Service(), o.PID())
-}
-
-// listStreams answers with a page of the published streams. As at SRS, count is at least 10.
-func (o *Origin) listStreams(w http.ResponseWriter, r *http.Request) {
-	start, _ := strconv.Atoi(r.FormValue("start"))
-	count, _ := strconv.Atoi(r.FormValue("count"))
-	streams := []map[string]any{}
-	for i, key := range o.hub.published() {
-		if i < start || i >= start+max(count, 10) {
-			continue
-		}
-		streams = append(streams, map[string]any{
-			"id": "vid-" + key, "name": path.Base(key), "vhost": "vid-default", "app": path.Dir(key),
-			"tcUrl": "rtmp://" + o.RTMP() + "/" + path.Dir(key), "url": "/" + key,
-			"publish": map[string]any{"active": true, "cid": "c" + key},
-		})
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]any{"code": 0, "server": o.Server(), "service": o.Service(), "pid": o.PID(), "streams": streams})
 }

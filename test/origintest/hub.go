@@ -2,6 +2,7 @@ package origintest
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	"srsx/test/mediatest"
@@ -13,13 +14,15 @@ type hub struct {
 
 	mu      sync.Mutex
 	streams map[string]*stream // guarded by mu
+	files   map[string]*stream // guarded by mu; by app/name of the HLS files, without extension
 	viewers map[string]bool    // guarded by mu; the hls_ctx given out
 }
 
 // stream is one published or awaited name. All fields are guarded by hub.mu.
 type stream struct {
+	listed    streamName // as the first of the present clients has spelled it
 	publisher bool
-	ended     chan struct{}   // closed at the unpublish
+	ended     chan struct{}   // closed at the next unpublish
 	head      []mediatest.Tag // metadata and sequence headers
 	group     []mediatest.Tag // since the last keyframe, as SRS's GOP cache
 	players   map[chan mediatest.Tag]struct{}
@@ -28,27 +31,35 @@ type stream struct {
 // playerQueue is how many tags a player may lag; one that lags more is ended.
 const playerQueue = 4096
 
-func (h *hub) stream(key string) *stream {
+// join returns the stream for a new client. The first client of a stream names its files.
+func (h *hub) join(n streamName) *stream {
 	if h.streams == nil {
 		h.streams = make(map[string]*stream)
+		h.files = make(map[string]*stream)
 	}
-	s := h.streams[key]
+	s := h.streams[n.key]
 	if s == nil {
-		s = &stream{players: make(map[chan mediatest.Tag]struct{})}
-		h.streams[key] = s
+		s = &stream{ended: make(chan struct{}), players: make(map[chan mediatest.Tag]struct{})}
+		h.streams[n.key] = s
+		h.files[n.app+"/"+n.name] = s
+	}
+	if s.idle() {
+		s.listed = n
 	}
 	return s
 }
 
-// publish reserves key, or reports that it is taken.
-func (h *hub) publish(key string) bool {
+func (s *stream) idle() bool { return !s.publisher && len(s.players) == 0 }
+
+// publish reserves a stream, or reports that it is taken.
+func (h *hub) publish(n streamName) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.stream(key)
+	s := h.join(n)
 	if s.publisher {
 		return false
 	}
-	s.publisher, s.ended = true, make(chan struct{})
+	s.publisher = true
 	return true
 }
 
@@ -57,15 +68,11 @@ func (h *hub) unpublish(key string) {
 	defer h.mu.Unlock()
 	if s := h.streams[key]; s != nil && s.publisher {
 		close(s.ended)
-		s.publisher, s.head, s.group = false, nil, nil
+		s.ended = make(chan struct{})
+		s.publisher = false
+		s.head = nil
+		s.group = nil
 	}
-}
-
-// ended returns a channel that is closed when the latest publisher of key has left.
-func (h *hub) ended(key string) <-chan struct{} {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.stream(key).ended
 }
 
 func (h *hub) send(key string, t mediatest.Tag) {
@@ -94,25 +101,30 @@ func (h *hub) send(key string, t mediatest.Tag) {
 	}
 }
 
-// play subscribes to key; leave must be called.
-func (h *hub) play(key string) (tags <-chan mediatest.Tag, leave func()) {
+// subscription is one player's view of a stream.
+type subscription struct {
+	tags   <-chan mediatest.Tag
+	cached []mediatest.Tag // the first of tags
+	ended  <-chan struct{} // closed at the next unpublish
+	leave  func()          // must be called
+}
+
+func (h *hub) play(n streamName) subscription {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.stream(key)
+	s := h.join(n)
+	cached := slices.Concat(s.head, s.group)
 	p := make(chan mediatest.Tag, playerQueue)
-	for _, cached := range [][]mediatest.Tag{s.head, s.group} {
-		for _, t := range cached {
-			if len(p) < cap(p) {
-				p <- t
-			}
-		}
+	for _, t := range cached[:min(len(cached), playerQueue)] {
+		p <- t
 	}
 	s.players[p] = struct{}{}
-	return p, func() {
+	leave := func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		delete(s.players, p)
 	}
+	return subscription{tags: p, cached: cached, ended: s.ended, leave: leave}
 }
 
 func (h *hub) publishing(key string) bool {
@@ -122,23 +134,50 @@ func (h *hub) publishing(key string) bool {
 	return s != nil && s.publisher
 }
 
-// published returns the keys that have a publisher, sorted.
-func (h *hub) published() (keys []string) {
+// writes reports whether a published stream has HLS files with that app/name.
+func (h *hub) writes(file string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for key, s := range h.streams {
-		if s.publisher {
-			keys = append(keys, key)
+	s := h.files[file]
+	return s != nil && s.publisher
+}
+
+func (h *hub) publishers() int {
+	count := 0
+	for _, l := range h.list() {
+		if l.published {
+			count++
 		}
 	}
-	slices.Sort(keys)
-	return keys
+	return count
+}
+
+// listing is a stream as the API shows it.
+type listing struct {
+	streamName
+	published bool
+}
+
+// list returns the streams that have a client, sorted by key.
+func (h *hub) list() []listing {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var list []listing
+	for _, s := range h.streams {
+		if !s.idle() {
+			list = append(list, listing{streamName: s.listed, published: s.publisher})
+		}
+	}
+	slices.SortFunc(list, func(a, b listing) int { return strings.Compare(a.key, b.key) })
+	return list
 }
 
 func (h *hub) clear() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.streams, h.viewers = nil, nil
+	h.streams = nil
+	h.files = nil
+	h.viewers = nil
 }
 
 // knows reports whether an hls_ctx was given out or adopted by this run.

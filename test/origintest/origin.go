@@ -1,5 +1,12 @@
 // Package origintest provides a fake origin that registers and responds like SRS. Unlike a real
 // origin, it can refuse, hang, send half a response or crash on demand.
+//
+// The tests of this package are a contract: each real SRS that the environment names must pass them
+// too (see package realorigin). They do not cover these differences:
+//
+//   - It has no vhosts, SRT or WebRTC.
+//   - It serves all formats of a stream at once, and only FLV carries the publisher's frames.
+//   - Its HLS follows the clock, and ends with the publisher. SRS keeps serving the files.
 package origintest
 
 import (
@@ -19,23 +26,42 @@ import (
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 )
 
+// Version is the release of SRS that an [Origin] imitates.
+const Version = "7.0.18"
+
 // Config describes an [Origin]. The zero value is a healthy origin that does
 // not register.
 type Config struct {
-	Server   string        // server id, kept over restarts; empty: unique to this origin
-	DeviceID string        // as configured in SRS; empty: none
-	IP       string        // as registered; empty: that of the Host
-	Host     Host          // where it runs; nil: 127.0.0.1
-	Register string        // URL of the heartbeat; empty: no heartbeat
-	Interval time.Duration // between heartbeats; 0: 9s, as SRS
-	FullAddr bool          // register rtmp, http and api as ip:port, not as a port
-	Summary  map[string]any
+	Server   string         // server id, kept over restarts; empty: unique to this origin
+	DeviceID string         // as configured in SRS; empty: none
+	IP       string         // as registered; empty: that of the Host
+	Host     Host           // where it runs; nil: 127.0.0.1
+	Register string         // URL of the heartbeat; empty: no heartbeat
+	Interval time.Duration  // between heartbeats; 0: 9s, as SRS
+	FullAddr bool           // register rtmp, http and api as ip:port, not as a port
+	Summary  map[string]any // the load in the heartbeat, see [Summaries]; nil: none
 	Script   Script
 
 	ListStreams bool // answer GET /api/v1/streams/
 	ZeroTime    bool // start each player's timestamps at 0, as SRS's time_jitter full
 	EndBodies   bool // abort live HTTP bodies at an unpublish, as SRS
 	NoGOPCache  bool // start players at the next frame, as SRS's gop_cache off
+
+	// Exact turns on ListStreams, ZeroTime and EndBodies, and these quirks of SRS:
+	//   - An HTTP viewer waits for the publisher, instead of getting 404.
+	//   - The FLV header names only the tracks that the stream has, and MP3 has the type audio/mpeg.
+	//   - A second publisher is closed without a status, instead of getting NetStream.Publish.BadName.
+	//   - An RTMP name is cut at its last dot, and a name outside ASCII keeps its query.
+	//   - HLS files are named after the first request for their stream, as in cam.flv.m3u8.
+	Exact bool
+
+	// MaxConnections bounds the connections of all ports together. A port that has refused one accepts
+	// no more until a restart. 0: no limit.
+	MaxConnections int
+
+	// Transcode copies each stream NAME to NAME_ff. As SRS's transcoder does, it plays and publishes at
+	// 127.0.0.1 and the port of the publisher's tcUrl. It does nothing if that tcUrl has no port.
+	Transcode bool
 }
 
 // Host is a machine with one address.
@@ -68,7 +94,7 @@ const (
 	AfterSuccess       // the status was sent
 )
 
-// Status is a refusal in SRS's form.
+// Status is a refusal by RTMP. SRS sends one only for a 302, and otherwise closes the connection.
 type Status struct {
 	Code        string
 	Description string
@@ -154,6 +180,11 @@ func Start(tb testing.TB, config Config) *Origin {
 	if config.Interval == 0 {
 		config.Interval = 9 * time.Second
 	}
+	if config.Exact {
+		config.ListStreams = true
+		config.ZeroTime = true
+		config.EndBodies = true
+	}
 	o := &Origin{config: config, script: config.Script, ports: [3]string{"0", "0", "0"}}
 	o.hub.noGOPCache = config.NoGOPCache
 	o.client.Transport = &http.Transport{DisableKeepAlives: true, DialContext: config.Host.DialContext} // SRS dials each time
@@ -194,7 +225,8 @@ func (o *Origin) start() error {
 		r.closes = append(r.closes, func() { _ = ln.Close() })
 	}
 	for i, s := range serve {
-		r.done.Go(func() { s(r, gatedListener{listeners[i], &o.gate}) })
+		limited := limitedListener{Listener: listeners[i], run: r, limit: o.config.MaxConnections, stopped: ctx.Done()}
+		r.done.Go(func() { s(r, gatedListener{limited, &o.gate}) })
 	}
 	if o.config.Register != "" {
 		r.done.Go(func() { o.heartbeat(ctx) })
@@ -337,7 +369,9 @@ func (o *Origin) Server() string { return o.config.Server }
 func (o *Origin) Service() string { return fmt.Sprintf("s%07d", o.incarnation.Load()) }
 
 // PID returns the process id of this incarnation, as registered.
-func (o *Origin) PID() string { return strconv.FormatInt(20000+o.incarnation.Load(), 10) }
+func (o *Origin) PID() string { return strconv.FormatInt(o.pid(), 10) }
+
+func (o *Origin) pid() int64 { return 20000 + o.incarnation.Load() }
 
 // RTMP returns host:port of the RTMP listener.
 func (o *Origin) RTMP() string { return o.addr(0) }
@@ -358,4 +392,4 @@ func (o *Origin) addr(i int) string {
 func (o *Origin) Publishing(key string) bool { return o.hub.publishing(key) }
 
 // Streams returns the number of streams that are published here.
-func (o *Origin) Streams() int { return len(o.hub.published()) }
+func (o *Origin) Streams() int { return o.hub.publishers() }

@@ -29,8 +29,9 @@ func (o *Origin) serveRTMP(r *run, ln net.Listener) {
 		if err != nil {
 			return
 		}
+		forget := r.track(conn) // before the next Accept counts the connections
 		r.done.Go(func() {
-			defer r.track(conn)()
+			defer forget()
 			defer conn.Close()
 			s := &rtmpSession{origin: o, raw: conn, script: o.behaviour()}
 			_ = s.serve() // how a client leaves is of no interest
@@ -49,6 +50,8 @@ type rtmpSession struct {
 	connect    amf0.Object
 	tcURL, app string
 	publishing string // hub key while publishing
+
+	stopTranscoder func() // nil: none runs
 }
 
 // injectFault injects the script's fault for a stage, if it has one.
@@ -77,11 +80,7 @@ func (s *rtmpSession) serve() error {
 		return err
 	}
 	_ = s.raw.SetReadDeadline(time.Time{})
-	defer func() {
-		if s.publishing != "" {
-			s.origin.hub.unpublish(s.publishing)
-		}
-	}()
+	defer s.unpublish()
 	for {
 		m, err := s.conn.ReadMessage()
 		if err != nil {
@@ -183,10 +182,7 @@ func (s *rtmpSession) command(cmd mediatest.Command) error {
 	case "FCUnpublish":
 		return s.onUnpublish(cmd)
 	case "deleteStream", "closeStream":
-		if s.publishing != "" {
-			s.origin.hub.unpublish(s.publishing)
-			s.publishing = ""
-		}
+		s.unpublish()
 		return nil
 	case "_checkbw", "getStreamLength":
 		return s.conn.WriteCommand(false, "_result", cmd.Transaction, nil, 0.0)
@@ -230,9 +226,9 @@ func (s *rtmpSession) onConnect(cmd mediatest.Command) error {
 			{Key: "objectEncoding", Value: 0.0},
 			{Key: "data", Value: amf0.ECMAArray{
 				{Key: "version", Value: "3,5,3,888"},
-				{Key: "srs_version", Value: "7.0.18"},
+				{Key: "srs_version", Value: Version},
 				{Key: "srs_server_ip", Value: "127.0.0.1"},
-				{Key: "srs_pid", Value: s.origin.PID()},
+				{Key: "srs_pid", Value: float64(s.origin.pid())},
 				{Key: "srs_id", Value: s.origin.Service()},
 			}},
 		})
@@ -240,13 +236,6 @@ func (s *rtmpSession) onConnect(cmd mediatest.Command) error {
 		return err
 	}
 	return s.conn.WriteCommand(false, "onBWDone", 0.0, nil)
-}
-
-// key is the stream's name in the hub, without query.
-func (s *rtmpSession) key(name string) string {
-	app, _, _ := strings.Cut(s.app, "?")
-	name, _, _ = strings.Cut(name, "?")
-	return strings.Trim(app, "/") + "/" + name
 }
 
 func (s *rtmpSession) saw(kind, name string) {
@@ -280,7 +269,11 @@ func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 		return err
 	}
 	refused := s.script.RefusePublish
-	if refused == nil && !s.origin.hub.publish(s.key(name)) {
+	stream := s.origin.rtmpName(s.app, name)
+	if refused == nil && !s.origin.hub.publish(stream) {
+		if s.origin.config.Exact {
+			return errScripted
+		}
 		refused = &Status{Code: "NetStream.Publish.BadName", Description: "Stream already publishing"}
 	}
 	if refused != nil {
@@ -289,7 +282,10 @@ func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 		}
 		return errScripted
 	}
-	s.publishing = s.key(name)
+	s.publishing = stream.key
+	if s.origin.config.Transcode {
+		s.stopTranscoder = s.origin.startTranscoder(s.tcURL, stream)
+	}
 	started := status("NetStream.Publish.Start", "Started publishing stream.")
 	if err := s.conn.WriteCommand(true, "onFCPublish", 0.0, nil, started[1:3]); err != nil {
 		return err
@@ -300,11 +296,19 @@ func (s *rtmpSession) onPublish(cmd mediatest.Command) error {
 	return s.injectFault(AfterSuccess)
 }
 
-func (s *rtmpSession) onUnpublish(cmd mediatest.Command) error {
+func (s *rtmpSession) unpublish() {
 	if s.publishing != "" {
 		s.origin.hub.unpublish(s.publishing)
 		s.publishing = ""
 	}
+	if s.stopTranscoder != nil {
+		s.stopTranscoder()
+		s.stopTranscoder = nil
+	}
+}
+
+func (s *rtmpSession) onUnpublish(cmd mediatest.Command) error {
+	s.unpublish()
 	stopped := status("NetStream.Unpublish.Success", "Stop publishing stream.")
 	if err := s.conn.WriteCommand(true, "onFCUnpublish", 0.0, nil, stopped[1:3]); err != nil {
 		return err
@@ -327,8 +331,8 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 		}
 		return errScripted
 	}
-	tags, leave := s.origin.hub.play(s.key(name)) // subscribe before Play.Start, so that no tag is missed
-	defer leave()
+	sub := s.origin.hub.play(s.origin.rtmpName(s.app, name)) // subscribe before Play.Start, so that no tag is missed
+	defer sub.leave()
 	if err := s.conn.WriteControl(mediatest.TypeUserControl, 0, 0, 0, 0, 0, 1); err != nil { // StreamBegin 1
 		return err
 	}
@@ -352,7 +356,7 @@ func (s *rtmpSession) onPlay(cmd mediatest.Command) error {
 	if s.script.DenyPlay {
 		return errScripted
 	}
-	return s.play(tags)
+	return s.play(sub.tags)
 }
 
 // play sends the stream until the client leaves.
