@@ -1,6 +1,7 @@
 package origintest_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -148,7 +149,7 @@ func TestPortAcceptsNoMoreAfterOneRefusal(t *testing.T) {
 }
 
 // transcoding returns a setup that copies NAME to NAME_ff.
-func transcoding(t *testing.T) setup {
+func transcoding() setup {
 	ffmpeg, _ := exec.LookPath("ffmpeg") // only SRS needs it, and fails to start without it
 	return setup{
 		imitation: origintest.Config{Transcode: true, ListStreams: true},
@@ -158,12 +159,11 @@ func transcoding(t *testing.T) setup {
 }
 
 func TestTranscoderPublishesASecondStream(t *testing.T) {
-	file, err := os.Open(filepath.Join(peertest.Root(t), "proxy", "devorigin", "clip", "demo.flv"))
+	file, err := os.ReadFile(filepath.Join(peertest.Root(t), "proxy", "devorigin", "clip", "demo.flv"))
 	must(t, err)
-	defer file.Close()
-	clip, err := mediatest.ReadFLV(file) // ffmpeg needs frames that it can parse
+	clip, err := mediatest.ReadFLV(bytes.NewReader(file)) // ffmpeg needs frames that it can parse
 	must(t, err)
-	contract(t, transcoding(t), func(t *testing.T, o subject) {
+	contract(t, transcoding(), func(t *testing.T, o subject) {
 		c := o.dial(t)
 		must(t, c.Publish("cam"))
 		sent := 0
@@ -182,7 +182,7 @@ func TestTranscoderPublishesASecondStream(t *testing.T) {
 }
 
 func TestTranscoderDialsThePortOfTheTCURL(t *testing.T) {
-	contract(t, transcoding(t), func(t *testing.T, o subject) {
+	contract(t, transcoding(), func(t *testing.T, o subject) {
 		other := origintest.Start(t, origintest.Config{})
 		_, port, err := net.SplitHostPort(other.RTMP())
 		must(t, err)

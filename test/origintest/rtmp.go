@@ -31,8 +31,8 @@ func (o *Origin) serveRTMP(r *run, ln net.Listener) {
 		}
 		forget := r.track(conn) // before the next Accept counts the connections
 		r.done.Go(func() {
-			defer forget()
 			defer conn.Close()
+			defer forget() // first, so that a client that sees the close no longer counts
 			s := &rtmpSession{origin: o, raw: conn, script: o.behaviour()}
 			_ = s.serve() // how a client leaves is of no interest
 		})
