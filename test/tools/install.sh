@@ -2,7 +2,8 @@
 # Installs the programs that the tests use: origins, encoders, players and a
 # browser. Safe to run again, and quick when nothing is missing.
 # Debian packages are installed system-wide (as root or with sudo), Go programs
-# and MediaMTX into .tools/bin. Also downloads the Go modules of srsx and its tests.
+# and MediaMTX into .tools/bin, the checkers of JavaScript into .tools/js.
+# Also downloads the Go modules of srsx and its tests.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -11,6 +12,7 @@ again=$root/test/tools/again.sh
 
 # Each line names a file to check for, then the package that provides it.
 # dri is software OpenGL, without which OBS does not start under Xvfb.
+# Debian's nodejs lacks npm. NodeSource's includes it, and conflicts with the package npm.
 parts='
 /usr/bin/ffmpeg                      ffmpeg
 /usr/bin/srt-live-transmit           srt-tools
@@ -28,6 +30,7 @@ parts='
 /usr/bin/php                         php-cli
 /usr/bin/python3                     python3
 /usr/bin/node                        nodejs
+/usr/bin/npm                         npm
 /usr/bin/promtool                    prometheus
 /usr/bin/pgrep                       procps
 /usr/bin/buildah                     buildah
@@ -141,6 +144,7 @@ install_mediamtx() {
 install_packages
 unpack_kernel
 install_mediamtx
+"$root/test/tools/js/install.sh"
 build lal github.com/q191201771/lal/app/lalserver
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble
 build pebble github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv
