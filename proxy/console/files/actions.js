@@ -44,7 +44,9 @@ export const drain = (id) => ask({
 
 // obstacle is the placement's cannot_move.
 export function move(stream, obstacle) {
-  const { origin: from, source } = model.streams.get(stream) ?? {};
+  const placement = model.streams.get(stream);
+  if (!placement) return tell(`Cannot move ${title(stream)}`, 'It is no longer placed.'); // the panel is not redrawn yet
+  const { origin: from, source } = placement;
   if (source === 'origin') return tell(`Cannot move ${title(stream)}`, 'It came to its origin without srsx.');
   const others = [...model.origins.values()].filter((o) => o.state === 'up' && o.id !== from).sort((a, b) => a.streams - b.streams);
   if (!others.length) return tell(`Cannot move ${title(stream)}`, 'No other origin is up.');
