@@ -1,9 +1,11 @@
-// The URLs of a stream at this peer. ports is the JSON of player.Ports.
+// The URLs of a stream at this peer.
 import { copyable, h } from './dom.js';
 import { decode, inURL, joinQuery, partsOf } from './names.js';
 
 // basesOf returns scheme://host:port for each enabled listener, and whether the peer is an edge.
+/** @type {(ports: Ports) => Bases} */
 export function basesOf(ports) {
+  /** @type {(listener: 'rtmp' | 'http' | 'api' | 'srt', scheme: string) => string} */
   const base = (listener, scheme) => {
     const bound = ports.hosts?.[listener];
     const host = bound?.includes(':') ? `[${bound}]` : bound ?? location.hostname;
@@ -13,10 +15,12 @@ export function basesOf(ports) {
   return { rtmp: base('rtmp', 'rtmp'), http: base('http', 'http'), rtc: base('api', 'http'), srt: base('srt', 'srt'), edge: ports.edge };
 }
 
+/** @type {(vhost: string, query: string) => string} */
 const searchOf = (vhost, query) => joinQuery(vhost && `vhost=${vhost}`, query).replace(/^./, '?$&');
 
 // rtcAddress returns the URL of a stream for kind whip or whep. A browser would escape an apostrophe in
 // a query, so such a name goes into the path.
+/** @type {(base: string, kind: 'whip' | 'whep', stream: string, query: string) => string} */
 export function rtcAddress(base, kind, stream, query) {
   const { vhost, app, name } = partsOf(stream);
   const path = inURL(`${app}/${name}`), search = searchOf(vhost, query);
@@ -25,32 +29,38 @@ export function rtcAddress(base, kind, stream, query) {
 }
 
 // lostInURL reports whether the origin is an SRS that cannot find the stream by any HTTP URL.
+/** @type {(stream: string, origin: Serves) => boolean | undefined} */
 const lostInURL = (stream, origin) => origin.srs && inURL(stream.replaceAll('%2F', '/')) !== decode(stream);
 
-// playAddresses returns URLs by protocol name. origin is {protocols, srs}: the protocols as a
-// heartbeat names them, and whether it is known to be SRS.
+// playAddresses returns URLs by protocol name.
+/** @type {(stream: string, bases: Bases, origin: Serves, query?: string) => Addresses} */
 export function playAddresses(stream, bases, origin, query = '') {
   const { vhost, app, name } = partsOf(stream);
   const path = inURL(`${app}/${name}`), search = searchOf(vhost, query);
-  const has = (protocol) => bases[protocol] && origin.protocols.includes(protocol);
+  /** @type {(protocol: 'rtmp' | 'http' | 'rtc' | 'srt') => boolean} */
+  const has = (protocol) => !!bases[protocol] && origin.protocols.includes(protocol);
+  /** @type {(protocol: 'http' | 'rtc') => boolean} */
   const web = (protocol) => has(protocol) && !lostInURL(stream, origin);
   // RTMP and SRT have no escapes, so a name that is not text or has their separators has no address.
   const literal = decode(`${app}/${name}`);
-  const fits = (separators) => literal && !separators.test(literal);
+  /** @type {(separators: RegExp) => boolean} */
+  const fits = (separators) => !!literal && !separators.test(literal);
   const srtKeys = [vhost && `h=${vhost}`, `r=${literal}`, ...query.split('&'), 'm=request'].filter(Boolean);
   return Object.fromEntries([
     ['FLV', (web('http') || (bases.edge && bases.http && origin.protocols.includes('rtmp'))) && `${bases.http}/${path}.flv${search}`],
     ['HLS', web('http') && `${bases.http}/${path}.m3u8${search}`],
-    ['WHEP', web('rtc') && !/[,;&=]/.test(path) && rtcAddress(bases.rtc, 'whep', stream, query)],
+    ['WHEP', bases.rtc && web('rtc') && !/[,;&=]/.test(path) && rtcAddress(bases.rtc, 'whep', stream, query)],
     ['RTMP', has('rtmp') && fits(/[?#]/) && `${bases.rtmp}/${literal}${search}`],
     ['SRT', has('srt') && fits(/[,?#&;=+%]/) && `${bases.srt}?streamid=#!::${srtKeys.join(',')}`],
   ].filter(([, url]) => url));
 }
 
+/** @type {(urls: Addresses) => HTMLElement} */
 export const addressList = (urls) => h('dl', { class: 'urls' },
   Object.entries(urls).map(([name, url]) => [h('dt', null, name), h('dd', null, copyable(name, url))]));
 
 // nameAdvice explains the addresses that are missing because of the stream's name.
+/** @type {(stream: string, bases: Bases, origin: Serves) => Child} */
 export function nameAdvice(stream, bases, origin) {
   const { app, name } = partsOf(stream);
   return lostInURL(stream, origin) && h('p', { class: 'soft' }, 'SRS cannot serve this name over HTTP or WebRTC. Publish it with the escapes typed out, as ',

@@ -3,9 +3,7 @@ import { connect } from './rtc.js';
 
 const ended = 'The stream has ended.';
 
-// Each player returns a stop function. On a fatal error it calls failed with a sentence and, if
-// known, the HTTP status.
-
+/** @type {Player} */
 function playFLV(video, url, failed) {
   if (!mpegts.isSupported()) {
     failed('This browser cannot play FLV. Choose HLS.');
@@ -19,6 +17,7 @@ function playFLV(video, url, failed) {
   return () => player.destroy();
 }
 
+/** @type {Player} */
 function playHLS(video, url, failed) {
   if (!Hls.isSupported()) {
     video.src = url;
@@ -31,6 +30,7 @@ function playHLS(video, url, failed) {
   return () => hls.destroy();
 }
 
+/** @type {Player} */
 function playWHEP(video, url, failed) {
   const connection = new RTCPeerConnection();
   video.srcObject = new MediaStream(['video', 'audio'].map((kind) => connection.addTransceiver(kind, { direction: 'recvonly' }).receiver.track));
@@ -42,6 +42,7 @@ function playWHEP(video, url, failed) {
 }
 
 // players has, for each protocol, its player and the settings that srs.conf needs for it.
+/** @type {Record<string, {start: Player, needs: string}>} */
 export const players = {
   FLV: { start: playFLV, needs: 'http_remux (and rtc_to_rtmp for a WebRTC publisher)' },
   HLS: { start: playHLS, needs: 'hls (and rtc_to_rtmp for a WebRTC publisher)' },
@@ -50,10 +51,12 @@ export const players = {
 
 const startTimeout = 8000; // ms without a picture before a hint appears
 
-// play returns a stop function. It reports through say(text, failed).
+// play returns a stop function.
+/** @type {(video: HTMLVideoElement, protocol: string, url: string, say: Say) => () => void} */
 export function play(video, protocol, url, say) {
   const { start, needs } = players[protocol];
   const hint = `Check that the stream is live, and that srs.conf enables ${needs}.`;
+  /** @type {Record<number, string | undefined>} */
   const refusals = {
     403: 'Not allowed. This stream needs a valid key or a signed address.',
     404: `Not found. ${hint}`,
@@ -61,6 +64,7 @@ export function play(video, protocol, url, say) {
     503: 'No origin can serve this stream now.',
   };
   const timer = setTimeout(() => say(`No media yet. ${hint}`), startTimeout);
+  /** @type {Say} */
   const settle = (text, failed) => {
     clearTimeout(timer);
     video.onwaiting = failed ? null : () => say('Waiting for media');
@@ -69,7 +73,7 @@ export function play(video, protocol, url, say) {
   video.onplaying = () => settle('Playing');
   video.onended = () => settle(ended);
   say('Connecting');
-  const stop = start(video, url, (text, status) => settle(refusals[status] ?? text, true));
+  const stop = start(video, url, (text, status = 0) => settle(refusals[status] ?? text, true));
   video.play().catch(() => {}); // a browser may want a click first
   return () => {
     clearTimeout(timer);

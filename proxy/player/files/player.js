@@ -11,20 +11,25 @@ import { firstOrigin, firstStream, refusals } from './setup.js';
 const video = $('video');
 const form = $('form');
 const pause = 3000; // ms between updates
-let playing = null; // {stream, query, stop}
+/** @type {{stream: string, query: string, stop?: () => void} | null} */
+let playing = null;
 
 // State for tests of the page.
-window.srsx = {
+const state = {
   error: '',
   get decodedFrames() { return video.getVideoPlaybackQuality().totalVideoFrames; },
   get currentTime() { return video.currentTime; },
 };
+Object.assign(window, { srsx: state });
 
+/** @type {Say} */
 function say(text, failed = false) {
   Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
-  window.srsx.error = failed ? text : '';
+  state.error = failed ? text : '';
 }
 
+// start plays the stream that the form names, and returns it.
+/** @type {() => string} */
 function start() {
   playing?.stop?.();
   const { stream, query } = targetOf(form);
@@ -35,11 +40,15 @@ function start() {
   else say('WebRTC is not available for this stream. Choose another protocol.', true);
   video.controls = $('idle').hidden = true;
   draw();
+  return playing.stream;
 }
 
+/** @type {(stream: string) => string} */
 const linkTo = (stream) => `?${new URLSearchParams({ stream: pathOf(stream), via: form.elements.via.value })}`;
 
+/** @type {(live: LiveStream) => HTMLElement} */
 function listed({ stream }) {
+  /** @type {(event: MouseEvent) => void} */
   const choose = (event) => {
     if (event.ctrlKey || event.metaKey) return; // opens a tab
     event.preventDefault();
@@ -51,8 +60,10 @@ function listed({ stream }) {
   return h('li', null, h('a', { href: linkTo(stream), 'aria-current': stream === playing?.stream && 'true', onclick: choose }, title(stream)));
 }
 
+/** @type {(...text: Child[]) => HTMLElement} */
 const note = (...text) => h('p', { class: 'soft' }, text);
 
+/** @type {() => Child} */
 function listNote() {
   if (!peer.ports) return null;
   if (!peer.listed) {
@@ -65,6 +76,7 @@ function listNote() {
   return [h('p', null, 'No stream is live.'), peer.protocols.includes('rtmp') && firstStream(peer.bases)];
 }
 
+/** @type {() => Child} */
 function setup() {
   if (!peer.no_origin) return null;
   if (peer.heartbeat) return firstOrigin(peer.heartbeat);
@@ -81,7 +93,8 @@ function offerProtocols() {
   if (usable.length && !usable.some((option) => option.selected)) usable[0].selected = true;
 }
 
-const addresses = (found) => [addressList(playAddresses(found.stream, peer.bases, found, playing.query)), nameAdvice(found.stream, peer.bases, found)];
+/** @type {(found: LiveStream, query: string) => Child} */
+const addresses = (found, query) => [addressList(playAddresses(found.stream, peer.bases, found, query)), nameAdvice(found.stream, peer.bases, found)];
 
 function draw() {
   offerProtocols();
@@ -90,7 +103,7 @@ function draw() {
   $('stage').hidden = !!peer.no_origin && !playing;
   show($('setup'), refusals(peer.refused ?? []), setup());
   show($('live'), h('ul', null, peer.streams.map(listed)), listNote());
-  show($('addresses'), playing && addresses(lookUp(playing.stream)));
+  show($('addresses'), playing && addresses(lookUp(playing.stream), playing.query));
   drawPublisher();
 }
 
@@ -105,10 +118,10 @@ async function poll() {
   setTimeout(poll, pause);
 }
 
-form.onsubmit = (event) => {
+form.onsubmit = (/** @type {SubmitEvent} */ event) => {
   event.preventDefault();
-  start();
-  history.replaceState(null, '', linkTo(playing.stream)); // without the key
+  const stream = start();
+  history.replaceState(null, '', linkTo(stream)); // without the key
 };
 form.elements.via.onchange = () => { if (playing) $('play').click(); };
 $('find').oninput = refresh;
@@ -116,8 +129,9 @@ addEventListener('pagehide', () => { playing?.stop?.(); playing = null; });
 
 await refresh();
 const wanted = new URLSearchParams(location.search);
-for (const name of ['stream', 'via', 'key']) {
-  if (wanted.get(name)) form.elements[name].value = wanted.get(name);
+for (const name of /** @type {const} */ (['stream', 'via', 'key'])) {
+  const value = wanted.get(name);
+  if (value) form.elements[name].value = value;
 }
 if (wanted.get('stream')) start();
 setTimeout(poll, pause);

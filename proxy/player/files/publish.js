@@ -7,7 +7,8 @@ import { connect } from './rtc.js';
 import { heartbeatSteps } from './setup.js';
 
 const form = $('publish');
-let session = null; // {stream, media, connection, end} while publishing
+/** @type {{stream: string, media: MediaStream, connection: RTCPeerConnection, end?: () => void} | null} */
+let session = null; // set while publishing
 let failure = '';
 
 const rtcBlock = `http_api { enabled on; }
@@ -16,12 +17,14 @@ vhost __defaultVhost__ {
     rtc { enabled on; rtc_to_rtmp on; }
 }`;
 
+/** @type {(text: string) => HTMLElement} */
 const code = (text) => h('code', null, text);
 
-const insecurePage = () => [
+/** @type {(ports: Ports) => Child} */
+const insecurePage = (ports) => [
   h('p', null, 'Browsers allow the camera and the screen only on https and on localhost. Do one of these:'),
   h('ul', null,
-    h('li', null, 'On the peer’s own machine, open ', code(`http://localhost:${peer.ports.http}/`)),
+    h('li', null, 'On the peer’s own machine, open ', code(`http://localhost:${ports.http}/`)),
     h('li', null, 'Start srsx with ', code('-acme'), ', or with ', code('-cert'), ' and ', code('-cert-key'), ', and open ', code(`https://${location.host}/`)),
     h('li', null, 'For a test in Chrome, add ', code(location.origin), ' to ', code('chrome://flags/#unsafely-treat-insecure-origin-as-secure'))),
 ];
@@ -34,21 +37,24 @@ const noWebRTC = () => [
 ];
 
 // obstacles explains what prevents publishing, before the browser asks for the camera.
+/** @type {() => Child[]} */
 function obstacles() {
   if (!peer.ports) return [h('p', null, 'The peer does not answer at ', code('/player.json'), '.')];
   return [
-    !isSecureContext && insecurePage(),
+    !isSecureContext && insecurePage(peer.ports),
     !peer.bases.rtc && h('p', null, 'WebRTC is off at this peer. It needs ', code('-api'), ' and ', code('-rtc'), '.'),
     !peer.protocols.includes('rtc') && noWebRTC(),
   ].filter(Boolean);
 }
 
+/** @type {Record<string, string | undefined>} */
 const captureErrors = {
   NotAllowedError: 'The browser was not allowed to capture. Allow it with the icon in the address bar, and try again.',
   NotFoundError: 'No camera was found. Connect one, or share the screen.',
   NotReadableError: 'The device cannot be opened. Close other programs that use it.',
 };
 
+/** @type {(source?: string) => Promise<MediaStream>} */
 function capture(source) {
   const devices = navigator.mediaDevices;
   if (source === 'screen') return devices.getDisplayMedia({ video: true, audio: true });
@@ -57,20 +63,24 @@ function capture(source) {
 }
 
 // send offers H.264 first, because SRS converts it to RTMP and HLS.
+/** @type {(connection: RTCPeerConnection, track: MediaStreamTrack, media: MediaStream) => void} */
 function send(connection, track, media) {
   const transceiver = connection.addTransceiver(track, { direction: 'sendonly', streams: [media] });
+  /** @type {(codec: RTCRtpCodec) => number} */
   const rank = (codec) => (codec.mimeType === 'video/H264' ? 0 : 1);
-  transceiver.setCodecPreferences?.(RTCRtpReceiver.getCapabilities(track.kind).codecs.sort((a, b) => rank(a) - rank(b)));
+  transceiver.setCodecPreferences?.(RTCRtpReceiver.getCapabilities(track.kind)?.codecs.sort((a, b) => rank(a) - rank(b)) ?? []);
   track.onended = () => stop(); // the browser's "Stop sharing", or an unplugged camera
 }
 
+/** @type {(status?: number) => string} */
 function advice(status) {
   if (!status || status === 503) return '';
   if (status === 401 || status === 403) return ' Enter a valid key.';
-  if (!RTCRtpSender.getCapabilities('video').codecs.some((codec) => codec.mimeType === 'video/H264')) return ' This browser cannot send H.264, which SRS needs.';
+  if (!RTCRtpSender.getCapabilities('video')?.codecs.some((codec) => codec.mimeType === 'video/H264')) return ' This browser cannot send H.264, which SRS needs.';
   return ' The name may be in use, or rtc may be off in the origin’s vhost.';
 }
 
+/** @type {(source?: string) => Promise<void>} */
 async function start(source) {
   const { stream: typed, query } = targetOf(form), stream = forWHIP(typed);
   const media = await capture(source);
@@ -79,7 +89,7 @@ async function start(source) {
   session = { stream, media, connection };
   for (const track of media.getTracks()) send(connection, track, media);
   connection.addEventListener('connectionstatechange', drawPublisher);
-  session.end = connect(connection, rtcAddress(peer.bases.rtc, 'whip', stream, query), (text, status) => stop(text + advice(status)));
+  session.end = connect(connection, rtcAddress(peer.bases.rtc ?? '', 'whip', stream, query), (text, status) => stop(text + advice(status)));
   $('preview').srcObject = media;
   drawPublisher();
 }
@@ -93,6 +103,7 @@ function stop(reason = '') {
 }
 
 // published lists the addresses for viewers. They never contain the publisher's key.
+/** @type {(stream: string) => Child} */
 function published(stream) {
   const page = `${location.origin}/?${new URLSearchParams({ stream: pathOf(stream), via: 'whep' })}`.replaceAll('%2F', '/');
   return [
@@ -109,7 +120,7 @@ export function drawPublisher() {
   show($('obstacles'), blocked);
   show($('publish-error'), failure || null);
   show($('publish-status'), session && h('span', { class: `state ${live ? 'good' : 'warn'}` }, live ? `Live as ${title(session.stream)}` : 'Connecting'));
-  show($('published'), live && published(session.stream));
+  show($('published'), session && live && published(session.stream));
 }
 
 $('screen').hidden = !navigator.mediaDevices?.getDisplayMedia; // phones have none
@@ -118,9 +129,9 @@ $('open-publisher').onclick = () => {
   $('publisher').hidden = false;
   form.elements.stream.focus();
 };
-form.onsubmit = (event) => {
+form.onsubmit = (/** @type {SubmitEvent} */ event) => {
   event.preventDefault();
-  start(event.submitter?.id).catch((error) => stop(captureErrors[error.name] ?? error.message));
+  start(event.submitter?.id).catch((/** @type {Error} */ error) => stop(captureErrors[error.name] ?? error.message));
 };
 $('stop').onclick = () => stop();
 addEventListener('pagehide', () => stop()); // frees the name at once

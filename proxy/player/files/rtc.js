@@ -2,14 +2,17 @@
 
 // connect negotiates a connection at a URL and returns a function that ends the session. It calls
 // failed with a sentence, and with the HTTP status if the peer refused.
+/** @type {(connection: RTCPeerConnection, url: string, failed: Failed) => () => void} */
 export function connect(connection, url, failed) {
+  /** @type {URL | undefined} */
   let resource;
   const closed = () => connection.signalingState === 'closed';
   const release = () => { if (resource) fetch(resource, { method: 'DELETE', keepalive: true }).catch(() => {}); };
   const negotiate = async () => {
     await connection.setLocalDescription();
-    const response = await post(url, connection.localDescription.sdp);
-    if (response.headers.has('Location')) resource = new URL(response.headers.get('Location'), url);
+    const response = await post(url, connection.localDescription?.sdp);
+    const created = response.headers.get('Location');
+    if (created !== null) resource = new URL(created, url);
     if (closed()) release(); // stopped during the request
     else await connection.setRemoteDescription({ type: 'answer', sdp: await response.text() });
   };
@@ -18,18 +21,20 @@ export function connect(connection, url, failed) {
     if (connection.connectionState === 'connected') failure = 'The connection was lost.';
     if (connection.connectionState === 'failed') failed(failure);
   });
-  negotiate().catch((error) => { if (!closed()) failed(error.message, error.status); });
+  negotiate().catch((/** @type {Error & {status?: number}} */ error) => { if (!closed()) failed(error.message, error.status); });
   return () => {
     connection.close();
     release();
   };
 }
 
+/** @type {(url: string, sdp?: string) => Promise<Response>} */
 async function post(url, sdp) {
   const response = await fetch(url, { method: 'POST', headers: { 'Content-Type': 'application/sdp' }, body: sdp }).catch(() => {
     throw new Error(`${new URL(url).origin} does not answer. Open the port of -api, or let your reverse proxy forward /rtc/ to it.`);
   });
   if (response.ok) return response;
+  /** @type {{error?: string}} */
   const { error = response.statusText } = await response.json().catch(() => ({}));
   throw Object.assign(new Error(`The peer answered ${response.status}: ${error}.`), { status: response.status });
 }

@@ -1,0 +1,71 @@
+// The types of the player page. The console shares some of them.
+
+/** The JSON of player.Ports. */
+interface Ports {
+  rtmp: string;
+  http: string;
+  api: string;
+  srt: string;
+  edge: boolean;
+  tls_only: string[] | null;
+  hosts?: Record<string, string>;
+}
+
+/** The JSON of player.status. */
+interface PeerStatus {
+  ports: Ports;
+  system: string;
+  dev: boolean;
+  no_origin: boolean;
+  protocols: string[];
+  listed: boolean;
+  streams: LiveStream[];
+  more: boolean;
+  heartbeat: string;
+  refused: API.RefusedRegistration[] | null;
+}
+
+/** What an origin serves: the protocols as a heartbeat names them, and whether it is known to be SRS. */
+interface Serves {
+  protocols: string[];
+  srs?: boolean;
+}
+
+interface LiveStream extends Serves {
+  stream: string;
+}
+
+/** scheme://host:port of each listener. It is empty if the listener is disabled, and missing until the peer answers. */
+interface Bases {
+  rtmp?: string;
+  http?: string;
+  rtc?: string;
+  srt?: string;
+  edge?: boolean;
+}
+
+/** The URLs of a stream, by the name of the protocol. */
+type Addresses = Record<string, string>;
+
+/** Reports a fatal error with a sentence and, if known, the HTTP status. */
+type Failed = (text: string, status?: number) => void;
+
+/** Shows the state of a player. */
+type Say = (text: string, failed?: boolean) => void;
+
+/** Starts to play, and returns a stop function. */
+type Player = (video: HTMLVideoElement, url: string, failed: Failed) => () => void;
+
+interface StreamForm extends HTMLFormElement {
+  elements: HTMLFormControlsCollection & { stream: HTMLInputElement; key: HTMLInputElement };
+}
+
+interface Elements extends Record<
+  'addresses' | 'console' | 'idle' | 'live' | 'obstacles' | 'offline' | 'open-publisher' | 'play' | 'publish-error' | 'publish-status'
+  | 'published' | 'publisher' | 'screen' | 'sending' | 'setup' | 'stage' | 'status' | 'stop', HTMLElement> {
+  find: HTMLInputElement;
+  form: StreamForm & { elements: { via: HTMLSelectElement } };
+  preview: HTMLVideoElement;
+  publish: StreamForm;
+  video: HTMLVideoElement;
+}
