@@ -5,31 +5,47 @@ import { $, h } from './player/dom.js';
 import { title } from './player/names.js';
 import { counted } from './words.js';
 
+/**
+ * @typedef {object} Question
+ * @property {string} verb
+ * @property {string} subject
+ * @property {string} effect
+ * @property {HTMLLabelElement[]} [choices] each from choose
+ * @property {(...values: string[]) => Promise<API.Written | void>} request
+ */
+
+/** @type {(heading: string, body: Child, ...buttons: HTMLButtonElement[]) => void} */
 function showDialog(heading, body, ...buttons) {
   $('dialog').replaceChildren(h('form', { method: 'dialog', class: 'teach' }, h('h2', { id: 'question' }, heading), body, h('menu', null, buttons)));
   $('dialog').showModal();
 }
 
+/** @type {(heading: string, text: string) => void} */
 const tell = (heading, text) => showDialog(heading, h('p', null, text), h('button', { class: 'main' }, 'Close'));
 
+/** @type {(verb: string, subject: string, request: () => Promise<API.Written | void>) => Promise<void>} */
 async function perform(verb, subject, request) {
   await request().then(
     (answer) => answer?.warnings && tell(`${verb} ${subject}: warning`, answer.warnings.join('; ')),
-    (error) => tell(`Could not ${verb.toLowerCase()} ${subject}`, error.message));
+    (/** @type {Error} */ error) => tell(`Could not ${verb.toLowerCase()} ${subject}`, error.message));
   await refresh();
 }
 
 // ask calls request after a confirmation, with the values of the choices.
+/** @type {(question: Question) => void} */
 function ask({ verb, subject, effect, choices = [], request }) {
-  const confirmed = () => perform(verb, subject, () => request(...choices.map((choice) => choice.control.value)));
+  const confirmed = () => perform(verb, subject, () => request(...choices.map((choice) => /** @type {HTMLSelectElement} */ (choice.control).value)));
   showDialog(`${verb} ${subject}?`, [h('p', null, effect), ...choices],
     h('button', { autofocus: true }, 'Cancel'), h('button', { class: 'main', id: 'confirm', onclick: confirmed }, verb));
 }
 
+/** @type {(label: string, options: [value: string, text: string][]) => HTMLLabelElement} */
 const choose = (label, options) => h('label', null, `${label} `, h('select', null, options.map(([value, text]) => h('option', { value }, text))));
 
+/** @type {(id: string) => Promise<void>} */
 export const ready = (id) => perform('Take back', originName(id), () => put(`origins/${encodeURIComponent(id)}/ready`, {}));
 
+/** @type {(id: string) => void} */
 export const drain = (id) => ask({
   verb: 'Drain',
   subject: originName(id),
@@ -43,6 +59,7 @@ export const drain = (id) => ask({
 });
 
 // obstacle is the placement's cannot_move.
+/** @type {(stream: string, obstacle?: string) => void} */
 export function move(stream, obstacle) {
   const placement = model.streams.get(stream);
   if (!placement) return tell(`Cannot move ${title(stream)}`, 'It is no longer placed.'); // the panel is not redrawn yet
@@ -59,6 +76,7 @@ export function move(stream, obstacle) {
   });
 }
 
+/** @type {(session: API.Session) => void} */
 export const kick = (session) => ask({
   verb: 'Kick',
   subject: `the ${session.publish ? 'publisher' : 'viewer'} ${session.client}`,

@@ -3,7 +3,7 @@ import { setToken } from './api.js';
 import { detail, closeDetail } from './detail.js';
 import { events } from './events.js';
 import { origins, peers } from './fleet.js';
-import { onKey } from './keys.js';
+import { onKey, tabs } from './keys.js';
 import { model, onChange, refresh, start } from './model.js';
 import { overview } from './overview.js';
 import { link } from './parts.js';
@@ -12,14 +12,18 @@ import { route } from './route.js';
 import { streams } from './streams.js';
 import { moment } from './words.js';
 
+/** @type {Record<string, Page>} */
 const pages = { overview, peers, origins, streams, events };
 let shownPage = '';
 
 // problem returns the most serious problem, or null.
+/** @type {(page: string) => Child} */
 function problem(page) {
+  /** @type {(headline: string, ...rest: Child[]) => Child} */
   const say = (headline, ...rest) => [h('strong', null, headline), ' ', rest];
   if (model.refused) return null; // the page asks for a token
-  if (!model.connected) return say('This peer does not answer.', model.rates.length > 0 && `The page shows the state at ${moment(model.rates.at(-1).at)}.`);
+  const last = model.rates.at(-1);
+  if (!model.connected) return say('This peer does not answer.', last && `The page shows the state at ${moment(last.at)}.`);
   if (model.undecided) {
     return say('New streams are refused:', `${model.undecided.replace('placement undecided: ', '')}. Placed streams continue. `,
       link('peers', {}, 'See the peers'), model.remedy && h('small', null, `What to do: ${model.remedy}`));
@@ -32,20 +36,23 @@ function problem(page) {
   return null;
 }
 
-function askForToken() {
+/** @type {(refusal: Error) => HTMLElement} */
+function askForToken(refusal) {
+  /** @type {Listener<HTMLFormElement>} */
   const enter = (event) => {
     event.preventDefault();
-    setToken(new FormData(event.target).get('token'));
+    setToken(String(new FormData(event.currentTarget).get('token')));
     location.reload();
   };
   return h('form', { class: 'card teach token', onsubmit: enter }, h('h2', null, 'Enter a token'),
-    h('label', { for: 'token', class: 'soft' }, `The peer says: ${model.refused.message}. Use the value of its -token setting.`),
+    h('label', { for: 'token', class: 'soft' }, `The peer says: ${refusal.message}. Use the value of its -token setting.`),
     h('input', { id: 'token', name: 'token', type: 'password', autocomplete: 'off', placeholder: 'token', required: true }),
     h('button', { class: 'main' }, 'Continue'));
 }
 
+/** @type {(page: string) => void} */
 function drawHeader(page) {
-  for (const tab of document.querySelectorAll('nav a')) {
+  for (const tab of tabs()) {
     if (tab.hash === `#${page}`) tab.setAttribute('aria-current', 'page');
     else tab.removeAttribute('aria-current');
   }
@@ -65,7 +72,7 @@ function draw() {
   drawHeader(page);
   $('page').classList.toggle('stale', !model.connected && !model.refused);
   if (model.refused || !model.round) {
-    show($('page'), model.refused && askForToken());
+    show($('page'), model.refused && askForToken(model.refused));
     closeDetail();
     return;
   }
@@ -75,7 +82,7 @@ function draw() {
     scrollTo(0, 0);
   }
   pages[page]($('page'), params);
-  for (const field of document.querySelectorAll('[data-param]')) {
+  for (const field of /** @type {NodeListOf<BoundField>} */ (document.querySelectorAll('[data-param]'))) {
     const value = params[field.dataset.param] ?? '';
     if (field.value !== value) field.value = value;
   }
@@ -87,5 +94,5 @@ addEventListener('hashchange', draw);
 addEventListener('resize', draw);
 addEventListener('keydown', onKey);
 onChange(draw);
-window.srsx = { model, refresh }; // for tests and debugging
+Object.assign(window, { srsx: { model, refresh } }); // for tests and debugging
 start();

@@ -11,15 +11,27 @@ import { asGBK, exactName, title } from './player/names.js';
 import { withStream } from './route.js';
 import { ago, counted, number, rate } from './words.js';
 
+/**
+ * @typedef {object} Panel
+ * @property {string} stream
+ * @property {number} [round] of the model, at the last load
+ * @property {boolean} [loading]
+ * @property {API.Sessions} [sessions]
+ * @property {Partial<API.Explanation>} [why] only a summary if the request failed
+ * @property {{events: API.Event[]}} [history]
+ */
+
 const aside = $('detail');
 const maxSessions = 10; // rows
-let panel = null; // {stream, round, loading, sessions, why, history}
+/** @type {Panel | null} */
+let panel = null;
 
 // closeDetail gives the focus back to the stream's link in the page.
 export function closeDetail() {
   if (!panel) return;
   const held = aside.contains(document.activeElement);
-  const link = [...$('page').querySelectorAll('a')].find((a) => a.hash === withStream(panel.stream));
+  const hash = withStream(panel.stream);
+  const link = [...$('page').querySelectorAll('a')].find((a) => a.hash === hash);
   panel = null;
   closePlayer();
   aside.hidden = true;
@@ -28,27 +40,31 @@ export function closeDetail() {
 }
 
 // detail opens or updates the panel. It loads once for each refresh of the model.
+/** @type {(stream: string) => void} */
 export function detail(stream) {
-  if (panel?.stream !== stream) open(stream);
+  if (panel?.stream !== stream) panel = open(stream);
   if (panel.round !== model.round && !panel.loading) load(panel);
   draw();
 }
 
+/** @type {(stream: string) => Panel} */
 function open(stream) {
   closeDetail();
-  panel = { stream };
+  /** @type {(id: string) => HTMLElement} */
   const section = (id) => h('section', { id, class: 'teach' });
   aside.hidden = false;
   aside.replaceChildren(h('div', { id: 'title', class: 'bar' }), section('route'), playerFrame(), ...['why', 'sessions', 'history'].map(section));
   aside.focus(); // not a button, which an Enter held down would press
+  return { stream };
 }
 
 // load keeps the old sessions and history if a request fails.
+/** @type {(into: Panel) => Promise<void>} */
 async function load(into) {
   Object.assign(into, { round: model.round, loading: true });
   const { stream } = into;
   const [sessions, why, history] = await Promise.allSettled(
-    [`sessions?stream=${encodeURIComponent(stream)}`, `placements/${stream}/explain`, `placements/${stream}/history`].map(get));
+    [get(`sessions?stream=${encodeURIComponent(stream)}`), get(`placements/${stream}/explain`), get(`placements/${stream}/history`)]);
   Object.assign(into, {
     loading: false, sessions: sessions.value ?? into.sessions, why: why.value ?? { summary: why.reason.message }, history: history.value ?? into.history,
   });
@@ -56,9 +72,10 @@ async function load(into) {
 }
 
 function draw() {
+  if (!panel) return;
   const { stream, sessions, why, history } = panel;
   const placement = model.streams.get(stream);
-  const origin = model.origins.get(placement?.origin);
+  const origin = placement && model.origins.get(placement.origin);
   const serves = { protocols: protocols(origin, sessions?.sessions.find((s) => s.publish)), srs: origin && !origin.static };
   const urls = playAddresses(stream, model.bases, serves);
   show($('title'), heading(stream, placement), placement && action('move', 'Move…', () => move(stream, why?.placed?.cannot_move)),
@@ -73,11 +90,13 @@ function draw() {
 
 // protocols lists what the stream's origin serves, or any origin while it is not placed. SRS plays
 // SRT only from an SRT publisher.
+/** @type {(origin?: API.Origin, publisher?: API.Session) => string[]} */
 function protocols(origin, publisher) {
   const served = (origin ? [origin] : [...model.origins.values()]).flatMap((o) => Object.keys(o.endpoints));
   return served.filter((protocol) => protocol !== 'srt' || !publisher || publisher.kind === 'srt');
 }
 
+/** @type {(stream: string, placement?: API.Placement) => HTMLElement} */
 function heading(stream, placement) {
   const traffic = model.traffic.get(stream), gbk = asGBK(stream);
   return h('div', null, h('h2', null, title(stream)), gbk && h('small', null, `Not UTF-8. In GBK it reads ${gbk}`),
@@ -86,12 +105,17 @@ function heading(stream, placement) {
 }
 
 // route is the picture publisher -> peer -> origin -> peers with their viewers.
+/** @type {(sessions: API.Session[], origin?: API.Origin, placement?: Partial<API.Placement>) => HTMLElement} */
 function route(sessions, origin, { source, copies = [] } = {}) {
   const publishers = sessions.filter((s) => s.publish);
   const viewers = groupBy(sessions.filter((s) => !s.publish), (s) => s.peer);
+  /** @type {(name: string, cards: Child[]) => HTMLElement} */
   const stop = (name, cards) => h('div', { class: 'stop' }, h('h4', null, name), cards.length ? cards : h('div', { class: 'card soft' }, 'none'));
+  /** @type {(name: Child, note: Child) => HTMLElement} */
   const card = (name, note) => h('div', { class: 'card' }, name, h('small', null, note));
+  /** @type {(c: API.Copy) => HTMLElement} */
   const copy = (c) => card(originLink(c.origin), c.state === 'live' ? 'copy' : c.state);
+  /** @type {(of: API.Session[]) => string} */
   const kinds = (of) => [...groupBy(of, (s) => s.kind)].map(([kind, { length }]) => `${number(length)} ${kind}`).join(', ');
   return h('div', { class: 'route' },
     stop('Publisher', source === 'origin' ? [card('at the origin', 'without srsx')] : publishers.map((s) => card(s.client.replace(/:\d+$/, ''), s.kind))),
@@ -100,18 +124,20 @@ function route(sessions, origin, { source, copies = [] } = {}) {
     stop('Viewers', [...viewers].map(([peer, of]) => card(peerLink(peer), kinds(of)))));
 }
 
-const explain = ({ summary, do: next, placed, candidates }) => [
+/** @type {(why: Partial<API.Explanation>) => Child} */
+const explain = ({ summary, do: next, placed, candidates = [] }) => [
   h('h3', null, 'Why there'), h('p', null, summary), next && h('p', { class: 'soft' }, `What to do: ${next}`),
-  candidates?.length > 0 && table('Candidates', [
+  candidates.length > 0 && table('Candidates', [
     ['Origin', 'text', (c) => originLink(c.origin)],
     ['Load', 'number', (c) => c.score.toFixed(2)],
     ['Result', 'soft', (c) => (placed && originsOf(placed).includes(c.origin) && 'has the stream') || c.reason || (c.chosen ? 'next choice' : 'eligible')],
   ], candidates),
 ];
 
+/** @type {(list: API.Sessions) => Child} */
 function sessionList({ total, sessions }) {
   const filter = $('client')?.value, matches = matcher(filter);
-  const rows = sessions.filter((s) => !filter || matches(searchable(s.client, s.kind, s.peer))).sort((a, b) => b.publish - a.publish).slice(0, maxSessions);
+  const rows = sessions.filter((s) => !filter || matches(searchable(s.client, s.kind, s.peer))).sort((a, b) => Number(b.publish) - Number(a.publish)).slice(0, maxSessions);
   return [
     h('div', { class: 'bar' }, h('h3', null, 'Sessions'),
       (total > maxSessions || filter) && h('input', { id: 'client', type: 'search', placeholder: 'Find a client', 'aria-label': 'Find a client', oninput: draw })),

@@ -6,6 +6,7 @@ import { asGBK, title } from './player/names.js';
 import { moment, number } from './words.js';
 
 // kinds has the text of each kind of event, and a tone if it is a problem.
+/** @type {Record<string, [text: string, tone?: 'warn' | 'bad']>} */
 const kinds = {
   'origin-up': ['origin up'], 'origin-down': ['origin down', 'bad'], 'origin-draining': ['origin draining', 'warn'],
   'origin-drained': ['origin drained'], 'origin-removed': ['origin removed', 'warn'],
@@ -17,31 +18,43 @@ const kinds = {
   'promoted': ['copy took over', 'warn'],
 };
 
+/** @type {Map<string | undefined, (e: API.Event) => boolean>} */
 const groups = new Map([
-  ['problems', (e) => kinds[e.kind]?.[1]],
-  ['origins', (e) => !e.stream && e.origin],
+  ['problems', (e) => !!kinds[e.kind]?.[1]],
+  ['origins', (e) => !e.stream && !!e.origin],
   ['peers', (e) => !e.stream && !e.origin],
-  ['streams', (e) => e.stream],
+  ['streams', (e) => !!e.stream],
 ]);
 
+/** @type {(e: API.Event) => string} */
 const saying = (e) => kinds[e.kind]?.[0] ?? e.kind;
+/** @type {(e: API.Event) => Child} */
 const subject = (e) => (e.stream && streamLink(e.stream)) || (e.peer && peerLink(e.peer)) || (e.origin && originLink(e.origin, e.origin_name));
+/** @type {(e: API.Event) => Child} */
 const details = (e) => commas([
   e.from && ['from ', originLink(e.from, e.from_name)], e.stream && e.origin && [e.from ? 'to ' : 'on ', originLink(e.origin, e.origin_name)], e.reason]);
 
+/** @type {(...lists: KeptEvent[][]) => KeptEvent[]} */
 export const newestFirst = (...lists) => lists.flat().sort((a, b) => b.order - a.order);
 
-// timeline is a table of events, without the column named omit.
-export const timeline = (list, { omit, empty = 'No events yet.' }) => h('div', { class: 'timeline' }, table('Events', [
+/** @type {Column<API.Event>[]} */
+const columns = [
   ['Time', 'time', (e) => h('time', { datetime: e.at }, moment(e.at))],
   ['Event', 'kind', (e) => h('span', { class: `mark ${kinds[e.kind]?.[1] ?? ''}` }, saying(e))],
   ['Name', 'text', subject],
   ['Details', 'text soft', details],
-].filter(([name]) => name !== omit), list, empty));
+];
 
+// timeline is a table of events, without the column named omit.
+/** @type {(list: API.Event[], options: {omit?: string, empty?: string}) => HTMLElement} */
+export const timeline = (list, { omit, empty = 'No events yet.' }) => h('div', { class: 'timeline' },
+  table('Events', columns.filter(([name]) => name !== omit), list, empty));
+
+/** @type {(e: KeptEvent) => string} */
 const textOf = (e) => (e.text ??= searchable(
-  e.stream && [title(e.stream), asGBK(e.stream)], e.peer, e.origin, e.origin_name ?? originName(e.origin), e.from, e.from_name, e.reason));
+  e.stream && [title(e.stream), asGBK(e.stream)], e.peer, e.origin, e.origin_name ?? (e.origin && originName(e.origin)), e.from, e.from_name, e.reason));
 
+/** @type {Page} */
 export function events(page, { kind, q }) {
   const all = newestFirst(model.streamEvents, model.clusterEvents);
   const matches = matcher(q);

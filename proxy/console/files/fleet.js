@@ -6,20 +6,26 @@ import { h, show } from './player/dom.js';
 import { firstOrigin, heartbeatSteps, refusals } from './player/setup.js';
 import { ago, known, moment, number, rate } from './words.js';
 
+/** @typedef {{peer: string, origin: string}} Flow origin is empty if the stream is not placed */
+
 const protocolNames = { rtmp: 'RTMP', http: 'HTTP', rtc: 'WebRTC', srt: 'SRT' };
 const maxLinks = 4; // in one cell
 
-// flows returns one {peer, origin} for each stream and each peer with sessions on it.
-const flows = () => [...model.traffic.values()].flatMap((t) => (t.peers ?? []).map((peer) => ({ peer, origin: model.streams.get(t.stream)?.origin })));
+// flows returns one flow for each stream and each peer with sessions on it.
+/** @type {() => Flow[]} */
+const flows = () => [...model.traffic.values()].flatMap((t) => (t.peers ?? []).map((peer) => ({ peer, origin: model.streams.get(t.stream)?.origin ?? '' })));
 
+/** @type {(list: Flow[] | undefined, key: keyof Flow, linkTo: (name: string) => HTMLElement) => Child} */
 function links(list, key, linkTo) {
   const names = [...new Set(list?.map((flow) => flow[key]))].filter(Boolean).sort();
   if (!names.length) return '–';
   return [commas(names.slice(0, maxLinks).map((name) => linkTo(name))), names.length > maxLinks && ` and ${names.length - maxLinks} more`];
 }
 
+/** @type {(members: API.Member[]) => HTMLElement} */
 export function peerTable(members) {
   const byPeer = groupBy(flows(), (flow) => flow.peer);
+  /** @type {(format: (n?: number) => string, key: keyof API.Traffic) => (m: API.Member) => string} */
   const figure = (format, key) => (m) => known(format, model.peers.get(m.name)?.[key], true);
   return h('div', { class: 'card fleet' }, table('Peers', [
     ['Peer', 'name', (m) => [peerLink(m.name), h('small', null, m.addr)]],
@@ -35,11 +41,13 @@ export function peerTable(members) {
   ], members, 'This peer is not in the cluster.'));
 }
 
+/** @type {(origin: API.Origin) => Child} */
 function originAction({ id, state: now }) {
   if (now === 'draining') return action(`ready-${id}`, 'Take back', () => ready(id));
   return now === 'up' && action(`drain-${id}`, 'Drain…', () => drain(id));
 }
 
+/** @type {(list: API.Origin[]) => HTMLElement} */
 export function originTable(list) {
   const byOrigin = groupBy(flows(), (flow) => flow.origin);
   const most = Math.max(1, ...[...model.origins.values()].map((o) => o.streams));
@@ -57,12 +65,16 @@ export function originTable(list) {
 }
 
 // setup shows the refused registrations, and how to register while there is no origin.
+/** @type {(maxRefused?: number) => HTMLElement} */
 export const setup = (maxRefused) => h('div', { class: 'stack' }, refusals(model.refusedOrigins, maxRefused), !model.origins.size && firstOrigin(model.heartbeat));
 
+/** @type {(text: string, n: number) => HTMLElement} */
 const heading = (text, n) => h('div', { class: 'bar top' }, h('h2', null, `${text} `, h('span', { class: 'soft' }, number(n))));
 
+/** @type {Page} */
 export function peers(page) { show(page, heading('Peers', model.members.length), peerTable(model.members)); }
 
+/** @type {Page} */
 export function origins(page) {
   show(page, heading('Origins', model.origins.size), setup(Infinity), model.origins.size > 0 && [
     originTable([...model.origins.values()]),

@@ -1,20 +1,24 @@
 // The keyboard: digits select a page, / filters, the arrows and Enter open a row, Escape goes back.
 import { $ } from './player/dom.js';
 import { route, withStream } from './route.js';
-import { stepRows } from './streams.js';
+import { showsStreams, stepRows } from './streams.js';
+
+export const tabs = () => /** @type {NodeListOf<HTMLAnchorElement>} */ (document.querySelectorAll('nav a'));
 
 // go draws at once, so that the next key finds the new page.
+/** @type {(hash: string) => void} */
 function go(hash) {
   if (hash === location.hash) return;
   history.pushState(null, '', hash);
   dispatchEvent(new Event('hashchange'));
 }
 
+/** @type {(rows: number) => void} */
 function step(rows) {
-  if ($('list')) return stepRows(rows);
+  if (showsStreams()) return stepRows(rows);
   const all = [...$('page').querySelectorAll('tbody tr:has(a)')];
-  const from = all.indexOf(document.activeElement.closest('tr'));
-  return all[from < 0 ? 0 : from + rows]?.querySelector('a').focus();
+  const from = all.findIndex((row) => row === document.activeElement?.closest('tr'));
+  return all[from < 0 ? 0 : from + rows]?.querySelector('a')?.focus();
 }
 
 function focusFilter() {
@@ -23,22 +27,31 @@ function focusFilter() {
   $('filter')?.select();
 }
 
-function commandOf({ key, target }) {
-  if (target.id === 'filter') {
-    return { ArrowDown: () => step(0), Enter: () => { step(0); document.activeElement.click(); }, Escape: () => target.blur() }[key];
-  }
-  if (key === 'Escape') return route().stream && (() => go(withStream('')));
-  if (target.matches('input, select')) return null;
-  if (key === '/') return focusFilter;
-  const tab = document.querySelectorAll('nav a')[Number(key) - 1];
-  if (tab) return () => go(tab.hash);
-  const rows = { ArrowDown: 1, ArrowUp: -1, ...$('list') && { PageDown: 15, PageUp: -15 } }[key];
-  return rows && !target.closest('aside') && (() => step(rows));
+function openFirstRow() {
+  step(0);
+  if (document.activeElement instanceof HTMLElement) document.activeElement.click();
 }
 
+/** @type {(key: string, target: HTMLElement) => (() => void) | undefined} */
+function commandOf(key, target) {
+  if (target.id === 'filter') {
+    /** @type {Record<string, () => void>} */
+    const commands = { ArrowDown: () => step(0), Enter: openFirstRow, Escape: () => target.blur() };
+    return commands[key];
+  }
+  if (key === 'Escape') return route().stream ? () => go(withStream('')) : undefined;
+  if (target.matches('input, select')) return undefined;
+  if (key === '/') return focusFilter;
+  const tab = tabs()[Number(key) - 1];
+  if (tab) return () => go(tab.hash);
+  const rows = { ArrowDown: 1, ArrowUp: -1, ...showsStreams() && { PageDown: 15, PageUp: -15 } }[key];
+  return rows && !target.closest('aside') ? () => step(rows) : undefined;
+}
+
+/** @type {(event: KeyboardEvent) => void} */
 export function onKey(event) {
   if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing || $('dialog').open) return;
-  const command = commandOf(event);
+  const command = commandOf(event.key, /** @type {HTMLElement} */ (event.target));
   if (!command) return;
   event.preventDefault();
   command();

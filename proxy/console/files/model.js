@@ -3,6 +3,7 @@
 import * as api from './api.js';
 import { basesOf } from './player/addresses.js';
 
+/** @type {Model} */
 export const model = {
   round: 0, // counts the successful refreshes
   bases: {}, // of this peer's media listeners
@@ -13,18 +14,18 @@ export const model = {
   leader: '',
   undecided: '', // why no new stream is placed
   remedy: '', // for undecided
-  origins: new Map(), // id -> origin, ordered by name
+  origins: new Map(), // by id, ordered by name
   heartbeat: '', // the block for srs.conf
   refusedOrigins: [], // registrations that a peer has refused
-  streams: new Map(), // stream -> placement
+  streams: new Map(), // by stream
   streamsLoaded: false,
-  traffic: new Map(), // stream -> {sessions, in, out, peers}
-  peers: new Map(), // name -> {sessions, in, out}
+  traffic: new Map(), // by stream
+  peers: new Map(), // by name
   silent: [], // peers that did not report their traffic
   unlisted: 0, // streams omitted from traffic
   streamEvents: [], // newest first
   clusterEvents: [], // kept apart, so that stream events cannot push them out
-  rates: [], // {at, in, out} of the last minutes
+  rates: [], // of the last minutes
 };
 
 export const eventsKept = 200; // of each list, as at the peer
@@ -33,28 +34,36 @@ const maxRateGap = 30000; // ms
 const pause = 2000; // ms
 const changed = new EventTarget();
 
+/** @type {(listener: () => void) => void} */
 export const onChange = (listener) => changed.addEventListener('change', listener);
 const notify = () => changed.dispatchEvent(new Event('change'));
+/** @type {(ms: number) => Promise<void>} */
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
+/** @type {() => API.Traffic} */
 export const totals = () => {
   const sum = { sessions: 0, in: 0, out: 0 };
   for (const peer of model.peers.values()) {
-    for (const key in sum) sum[key] += peer[key];
+    sum.sessions += peer.sessions;
+    sum.in += peer.in;
+    sum.out += peer.out;
   }
   return sum;
 };
 
+/** @type {(id: string) => string} */
 export const originName = (id) => model.origins.get(id)?.name ?? id;
 
 // originsOf lists the origins of a placement, the primary first.
+/** @type {(placement: API.Placement) => string[]} */
 export const originsOf = ({ origin, copies = [] }) => [...new Set([origin, ...copies.map((c) => c.origin)])];
 
 // stateOf also calls a stream live that reaches its origin without a peer, if viewers get media.
+/** @type {(placement: API.Placement) => string} */
 export function stateOf({ stream, origin, publishing, copies }) {
   if (model.origins.get(origin)?.state === 'down') return 'origin down';
   if (copies?.some((c) => c.state === 'leaving' || (c.state === 'joining' && c.replaces))) return 'moving';
-  return publishing || model.traffic.get(stream)?.out > 0 ? 'live' : 'waiting';
+  return publishing || (model.traffic.get(stream)?.out ?? 0) > 0 ? 'live' : 'waiting';
 }
 
 // fillRates loads the peers' history when the page opens, and after it slept or lost its connection.
@@ -74,8 +83,10 @@ const byName = new Intl.Collator('en', { numeric: true });
 
 // refresh fetches everything but the streams. A failed request keeps the old value.
 export async function refresh() {
-  const [access, members, leader, origins, traffic, registrations] = await Promise.allSettled(
-    [...['access', 'members', 'status/leader', 'origins', 'traffic', 'registrations/refused'].map(api.get), fillRates(), loadPorts()]);
+  const [access, members, leader, origins, traffic, registrations] = await Promise.allSettled([
+    api.get('access'), api.get('members'), api.get('status/leader'), api.get('origins'), api.get('traffic'), api.get('registrations/refused'),
+    fillRates(), loadPorts(),
+  ]);
   const refusal = access.status === 'rejected' ? access.reason : null;
   model.refused = refusal instanceof api.Refusal && refusal.status < 500 ? refusal : null;
   model.connected = !refusal;
@@ -103,6 +114,7 @@ let askNow = () => {};
 async function poll() {
   for (;;) {
     const started = performance.now();
+    /** @type {Promise<void>} */
     const woken = new Promise((ask) => { askNow = ask; });
     await refresh();
     const interval = Math.max(pause, 10 * (performance.now() - started)); // a large cluster is asked less often
@@ -111,18 +123,19 @@ async function poll() {
 }
 
 // apply applies a stream event.
+/** @type {(event: API.StreamEvent) => void} */
 function apply(event) {
   const placement = model.streams.get(event.stream);
   const current = { source: event.source, copies: event.copies };
   switch (event.kind) {
     case 'placed': case 'moved': case 'replaced':
       model.streams.set(event.stream, {
-        stream: event.stream, origin: event.origin, epoch: event.epoch, publishing: placement?.publishing ?? false, ...current,
-        placed_at: placement?.epoch === event.epoch ? placement.placed_at : event.at,
+        stream: event.stream, origin: event.origin, epoch: event.epoch ?? 0, publishing: placement?.publishing ?? false, ...current,
+        placed_at: placement && placement.epoch === event.epoch ? placement.placed_at : event.at,
       });
       break;
     case 'released': case 'forgotten':
-      if (!placement || placement.epoch <= event.epoch || !event.epoch) model.streams.delete(event.stream);
+      if (!placement || !event.epoch || placement.epoch <= event.epoch) model.streams.delete(event.stream);
       break;
     case 'published': case 'unpublished':
       if (placement) model.streams.set(event.stream, { ...placement, ...current, publishing: event.kind === 'published' });
@@ -136,11 +149,14 @@ function apply(event) {
 // arrived during the reload.
 async function follow() {
   for (;;) {
+    /** @type {((event: API.StreamEvent) => void) | null} */
     let onStreamEvent = null; // handles stream events; null while past events arrive
+    /** @type {Pick<Model, 'streamEvents' | 'clusterEvents'>} */
     const events = { streamEvents: [], clusterEvents: [] };
     let order = 0;
     const load = async () => {
       Object.assign(model, events); // the old ones stay while the peer is down
+      /** @type {API.StreamEvent[]} */
       const early = [];
       onStreamEvent = (event) => early.push(event);
       const { placements } = await api.get('placements');

@@ -10,19 +10,23 @@ import { counted, number, rate } from './words.js';
 
 const rows = 8; // of each list
 
+/** @type {(name: string, value: string, note: string, target: string, bad?: boolean) => HTMLElement} */
 const tile = (name, value, note, target, bad) => h('a', { class: `card tile${bad ? ' bad' : ''}`, href: target, 'data-name': name },
   h('span', { class: 'soft' }, name), h('strong', null, value), h('small', null, note));
 
+/** @type {(heading: string, more: Child, body: Child) => HTMLElement} */
 const section = (heading, more, body) => h('section', { class: 'card teach' }, h('div', { class: 'bar' }, h('h2', null, heading), more), body);
+/** @type {<State>(list: {state: State}[], wanted: NoInfer<State>) => number} */
 const count = (list, wanted) => list.filter((item) => item.state === wanted).length;
 
+/** @type {(origins: API.Origin[]) => HTMLElement} */
 function tiles(origins) {
   const sum = totals();
   const members = model.members.filter((m) => m.state !== 'left');
-  const unusual = ['down', 'draining'].filter((word) => count(origins, word)).map((word) => `${count(origins, word)} ${word}`).join(', ');
+  const unusual = /** @type {const} */ (['down', 'draining']).filter((word) => count(origins, word)).map((word) => `${count(origins, word)} ${word}`).join(', ');
   return h('div', { class: 'tiles' },
-    tile('Peers', `${count(members, 'alive')} of ${members.length}`, model.leader ? `${model.leader} leads` : 'no leader', '#peers', !model.leader || count(members, 'failed')),
-    origins.length ? tile('Origins', `${count(origins, 'up')} of ${origins.length}`, unusual || 'all up', '#origins', count(origins, 'down'))
+    tile('Peers', `${count(members, 'alive')} of ${members.length}`, model.leader ? `${model.leader} leads` : 'no leader', '#peers', !model.leader || count(members, 'failed') > 0),
+    origins.length ? tile('Origins', `${count(origins, 'up')} of ${origins.length}`, unusual || 'all up', '#origins', count(origins, 'down') > 0)
       : tile('Origins', '0', 'none registered', '#origins'),
     tile('Streams', number(model.streams.size), `on ${counted(origins.filter((o) => o.streams).length, 'origin')}`, '#streams'),
     tile('Sessions', number(sum.sessions), 'publishers and viewers', '#streams?sort=-sessions'),
@@ -42,12 +46,14 @@ const busiest = () => table('Busiest streams', [
   ['Out', 'number', (t) => rate(t.out)],
 ], [...model.traffic.values()].slice(0, rows), 'No stream has a session.');
 
+/** @type {(origins: API.Origin[]) => HTMLElement} */
 const health = (origins) => table('Origins', [
   ['Origin', 'text', (o) => originLink(o.id)],
   ['State', '', (o) => state(o.state)],
   ['Streams', 'number', (o) => number(o.streams)],
-], [...origins].sort((a, b) => (a.state === 'up') - (b.state === 'up')).slice(0, rows));
+], [...origins].sort((a, b) => Number(a.state === 'up') - Number(b.state === 'up')).slice(0, rows));
 
+/** @type {Page} */
 export function overview(page) {
   const origins = [...model.origins.values()];
   show(page, tiles(origins), setup(), (origins.length > 0 || model.streams.size > 0) && [

@@ -2,7 +2,9 @@
 import { $, h, show } from './player/dom.js';
 import { play, players } from './player/media.js';
 
-let playing = null; // {protocol, stop}
+/** @type {{protocol: string, stop: () => void} | null} */
+let playing = null;
+/** @type {Addresses} */
 let urls = {};
 
 export function closePlayer() {
@@ -15,8 +17,12 @@ export const playerFrame = () => h('section', { class: 'teach' },
   Object.assign(h('video', { id: 'video', controls: true, playsinline: true, hidden: true }), { muted: true }),
   h('p', { id: 'status', role: 'status' }), h('div', { id: 'addresses', class: 'teach' }));
 
-const say = (text, failed) => Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
+/** @type {Say} */
+function say(text, failed) {
+  Object.assign($('status'), { textContent: text, className: failed ? 'error' : 'soft' });
+}
 
+/** @type {(protocol: string) => void} */
 function toggle(protocol) {
   const wanted = playing?.protocol !== protocol;
   closePlayer();
@@ -27,6 +33,7 @@ function toggle(protocol) {
 }
 
 // drawPlayer shows a button for each address that a browser can play.
+/** @type {(addresses: Addresses) => void} */
 export function drawPlayer(addresses) {
   urls = addresses;
   show($('tabs'), Object.keys(players).filter((name) => urls[name]).map((name) => (
