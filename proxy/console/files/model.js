@@ -111,13 +111,17 @@ export async function refresh() {
 
 let askNow = () => {};
 
+// poll asks a large cluster less often. One slow refresh does not count, since it may have any cause.
 async function poll() {
+  let tookBefore = 0; // ms
   for (;;) {
     const started = performance.now();
     /** @type {Promise<void>} */
     const woken = new Promise((ask) => { askNow = ask; });
     await refresh();
-    const interval = Math.max(pause, 10 * (performance.now() - started)); // a large cluster is asked less often
+    const took = performance.now() - started;
+    const interval = Math.max(pause, 10 * Math.min(took, tookBefore));
+    tookBefore = took;
     await Promise.race([sleep(interval), woken]);
   }
 }
