@@ -6,7 +6,11 @@ import "time"
 // then wake an idle process together, and wakeups dominate its CPU use.
 func NewAlignedTicker(d time.Duration) *time.Ticker {
 	ticker := time.NewTicker(d)
+	offset := time.Duration(time.Now().UnixNano()) % d
+	if offset == 0 { // a reset at the instant of the first tick might cancel that tick
+		return ticker
+	}
 	// If this restarts a stopped ticker, the garbage collector still frees it.
-	time.AfterFunc(d-time.Duration(time.Now().UnixNano())%d, func() { ticker.Reset(d) })
+	time.AfterFunc(d-offset, func() { ticker.Reset(d) })
 	return ticker
 }

@@ -1,6 +1,7 @@
 package lb_test
 
 import (
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,5 +22,23 @@ func TestAlignedTickersFireTogether(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// A test under synctest starts on a boundary. Many tickers give a race with the first tick its chance.
+func TestTickerThatStartsOnABoundaryKeepsItsFirstTick(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running sync.WaitGroup
+		for range 2000 {
+			running.Go(func() {
+				started := time.Now()
+				ticker := lb.NewAlignedTicker(time.Second)
+				defer ticker.Stop()
+				if took := (<-ticker.C).Sub(started); took != time.Second {
+					t.Errorf("the first tick comes after %s; want 1s", took)
+				}
+			})
+		}
+		running.Wait()
 	})
 }
