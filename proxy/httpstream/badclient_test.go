@@ -2,8 +2,10 @@ package httpstream_test
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -14,6 +16,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )
@@ -22,7 +25,7 @@ import (
 const smuggled = "GET /smuggled/x.flv HTTP/1.1\r\nHost: h\r\n\r\n"
 
 func TestMalformedRequestsAreRefusedAndTheConnectionEnds(t *testing.T) {
-	p := start(t, origintest.Script{})
+	p := playtest.Start(t, origintest.Script{})
 	before := proxytest.Measure(t)
 	for name, c := range map[string]struct {
 		sent string
@@ -67,13 +70,13 @@ func TestMalformedRequestsAreRefusedAndTheConnectionEnds(t *testing.T) {
 		"a million short headers":  {"GET / HTTP/1.1\r\nHost: h\r\n" + strings.Repeat("X:\r\n", 1_000_000) + "\r\n", 431},
 		"target of 1 MB":           {"GET /" + strings.Repeat("x", 1<<20) + " HTTP/1.1\r\nHost: h\r\n\r\n", 431},
 	} {
-		status, err := p.sendMalformed(t, c.sent+smuggled)
+		status, err := sendMalformed(t, p, c.sent+smuggled)
 		reset := len(c.sent) > 1<<16 && errors.Is(err, syscall.ECONNRESET) // it may overtake the answer
 		if !reset && (err != nil || status != c.want) {
 			t.Errorf("%s: status %d, %v; want %d and the end", name, status, err, c.want)
 		}
 	}
-	for _, seen := range p.origin.Seen("http") {
+	for _, seen := range p.Origin.Seen("http") {
 		t.Errorf("the origin was asked for %s", seen.Request.URL)
 	}
 	if lines := p.Log.Lines("client refused", "malformed"); len(lines) == 0 {
@@ -84,14 +87,14 @@ func TestMalformedRequestsAreRefusedAndTheConnectionEnds(t *testing.T) {
 
 // sendMalformed returns the status of the only answer, and an error if another
 // follows.
-func (p *peer) sendMalformed(t *testing.T, sent string) (status int, err error) {
+func sendMalformed(t *testing.T, p *playtest.Peer, sent string) (status int, err error) {
 	t.Helper()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(p.url, "http://"))
+	conn, err := net.Dial("tcp", strings.TrimPrefix(p.URL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(testTimeout))
+	_ = conn.SetDeadline(time.Now().Add(proxytest.Timeout))
 	go func() { _, _ = io.WriteString(conn, sent) }() // the peer need not read all
 	reader := bufio.NewReader(conn)
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
@@ -110,68 +113,68 @@ func (p *peer) sendMalformed(t *testing.T, sent string) (status int, err error) 
 
 func TestOtherMethodsAreRefused(t *testing.T) {
 	t.Parallel()
-	p := start(t, origintest.Script{})
+	p := playtest.Start(t, origintest.Script{})
 	for _, line := range []string{
 		"POST /live/s.flv", "PUT /live/s.flv", "DELETE /live/s.m3u8", "TRACE /", "CONNECT h:443", "get /", "PRI /", "A-B_C /",
 	} {
-		_, reader := p.raw(t, line+" HTTP/1.1\r\nHost: h\r\n\r\n")
+		_, reader := p.Raw(t, line+" HTTP/1.1\r\nHost: h\r\n\r\n")
 		response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 		if err != nil || response.StatusCode != http.StatusMethodNotAllowed || response.Header.Get("Allow") != "GET, HEAD, OPTIONS" {
 			t.Errorf("%s: %+v, %v; want 405 and what is allowed", line, response, err)
 		}
 	}
-	if seen := p.origin.Seen("http"); len(seen) != 0 {
+	if seen := p.Origin.Seen("http"); len(seen) != 0 {
 		t.Errorf("the origin saw %d requests", len(seen))
 	}
 }
 
 func TestPathsThatNameNothingAreNotFound(t *testing.T) {
 	t.Parallel()
-	p := start(t, origintest.Script{})
+	p := playtest.Start(t, origintest.Script{})
 	for _, path := range []string{
 		"/../../etc/passwd", "/%2e%2e/%2e%2e/etc/passwd", "/..%2f..%2fetc%2fpasswd", `/..\..\etc\passwd`, "/%5c..%5cetc", "//etc/passwd",
 		"/a%00b", "/index.html%00.flv", "/live/%00.flv", "/live/..%2f..%2fx.flv", "/live/../x.flv", "/live/../../x.m3u8", "/live/./x.flv",
 		"/live/.flv", "/s.flv", "/%2f/.m3u8", "/no/such.html", "/live/s.flv/", "/live/a%0d%0ab.flv", "/live/%7f.m3u8",
 		"/live/" + strings.Repeat("n", 600) + ".flv", "/live/s.flv?" + strings.Repeat("q", 9000),
 	} {
-		_, reader := p.raw(t, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n")
+		_, reader := p.Raw(t, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n")
 		response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 		if err != nil || response.StatusCode != http.StatusNotFound {
 			t.Errorf("%.40s: %+v, %v; want 404", path, response, err)
 		}
 	}
-	if seen := p.origin.Seen("http"); len(seen) != 0 {
+	if seen := p.Origin.Seen("http"); len(seen) != 0 {
 		t.Errorf("the origin was asked for %s", seen[0].Request.URL)
 	}
 }
 
 func TestLoopOfPeersIsRefused(t *testing.T) {
 	t.Parallel()
-	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) }))
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) }))
 	for _, path := range []string{"/live/s.flv", "/live/s.m3u8", "/live/s-1.m4s"} {
 		for mark, want := range map[string]int{"n1": 508, "a, n1 ,b": 508, strings.Repeat("a,", 9): 508, strings.Repeat("x", 2000): 508} {
-			if response, _ := p.do(t, http.MethodGet, path, proxy.HopHeader, mark); response.StatusCode != want {
+			if response, _ := p.Do(t, http.MethodGet, path, proxy.HopHeader, mark); response.StatusCode != want {
 				t.Errorf("%s with hop mark %.20q: status %d; want %d", path, mark, response.StatusCode, want)
 			}
 		}
 	}
-	if response, _ := p.do(t, http.MethodGet, "/live/s.flv", proxy.HopHeader, "a,b"); response.StatusCode != http.StatusOK {
+	if response, _ := p.Do(t, http.MethodGet, "/live/s.flv", proxy.HopHeader, "a,b"); response.StatusCode != http.StatusOK {
 		t.Errorf("relayed by two others: status %d; want 200", response.StatusCode)
 	}
-	if seen := p.origin.Seen("http"); len(seen) != 1 || seen[0].Request.Header.Get(proxy.HopHeader) != "a,b,n1" {
+	if seen := p.Origin.Seen("http"); len(seen) != 1 || seen[0].Request.Header.Get(proxy.HopHeader) != "a,b,n1" {
 		t.Errorf("origin saw %d requests; want the one, with our mark", len(seen))
 	}
 }
 
 func TestAbsoluteTargetIsAccepted(t *testing.T) {
 	t.Parallel()
-	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "media") }))
-	_, reader := p.raw(t, "GET http://cdn.example.com/live/s.flv?a=b HTTP/1.1\r\nHost: other.example.com\r\n\r\n")
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "media") }))
+	_, reader := p.Raw(t, "GET http://cdn.example.com/live/s.flv?a=b HTTP/1.1\r\nHost: other.example.com\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil || response.StatusCode != http.StatusOK {
 		t.Fatalf("%+v, %v; want 200", response, err)
 	}
-	seen := p.origin.Seen("http")[0].Request
+	seen := p.Origin.Seen("http")[0].Request
 	if seen.Host != "cdn.example.com" || seen.RequestURI != "/live/s.flv?a=b" {
 		t.Errorf("origin saw %s at %s; want the target's own host (RFC 9112 section 3.2.2)", seen.RequestURI, seen.Host)
 	}
@@ -182,23 +185,23 @@ func shortClientTimeouts(c *httpstream.Config) {
 }
 
 func TestHeaderHasToComeInTime(t *testing.T) {
-	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: shortClientTimeouts})
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: shortClientTimeouts})
 	before := proxytest.Measure(t)
 	for name, next := range map[string]string{"silence": "", "a byte now and then": "x"} {
-		conn, reader := p.raw(t, strings.Repeat("G", len(next)))
+		conn, reader := p.Raw(t, strings.Repeat("G", len(next)))
 		ended := make(chan error, 1)
 		go func() {
 			_, err := reader.ReadByte()
 			ended <- err
 		}()
-		deadline := time.Now().Add(testTimeout)
+		deadline := time.Now().Add(proxytest.Timeout)
 		for over := false; !over; {
 			_, _ = io.WriteString(conn, next)
 			select {
 			case err := <-ended:
 				over = true
 				if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
-					t.Errorf("%s: still connected after %s", name, testTimeout)
+					t.Errorf("%s: still connected after %s", name, proxytest.Timeout)
 				}
 			case <-time.After(20 * time.Millisecond):
 				over = time.Now().After(deadline)
@@ -214,8 +217,8 @@ func TestHeaderHasToComeInTime(t *testing.T) {
 
 func TestIdleConnectionIsClosed(t *testing.T) {
 	t.Parallel()
-	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, change: shortClientTimeouts})
-	_, reader := p.raw(t, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: shortClientTimeouts})
+	_, reader := p.Raw(t, "GET / HTTP/1.1\r\nHost: h\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {
 		t.Fatal(err)
@@ -229,26 +232,19 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 	}
 }
 
-func TestPlayerThatLeavesIsNoticedOnASilentStream(t *testing.T) {
-	t.Parallel()
-	gone := make(chan struct{})
-	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.WriteString(w, "FLV")
-		_ = http.NewResponseController(w).Flush()
-		<-r.Context().Done()
-		close(gone)
-	}))
-	conn, reader := p.raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
-	if _, err := http.ReadResponse(reader, nil); err != nil { //nolint:bodyclose // ends with the connection
-		t.Fatal(err)
-	}
-	_ = conn.Close()
-	select {
-	case <-gone:
-	case <-time.After(testTimeout):
-		t.Errorf("upstream still open after %s", testTimeout)
-	}
-	waittest.Eventually(t, "the log says that the client was done", func() bool {
-		return len(p.Log.Lines("session ended", "client done")) == 1
+func TestHealthChecksLeaveNoLine(t *testing.T) {
+	var log bytes.Buffer
+	t.Run("peer", func(t *testing.T) {
+		p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Change: func(c *httpstream.Config) {
+			c.Log = slog.New(slog.NewTextHandler(&log, nil))
+		}})
+		for _, check := range []string{"", "\r\n", "OPTIONS / HTTP/1.0\r\n\r\n", "HEAD / HTTP/1.0\r\n\r\n", "GET /a/health HTTP/1.1\r\nHost: h\r\n\r\n"} {
+			conn, in := p.Raw(t, check)
+			_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // raw dials TCP
+			_, _ = io.Copy(io.Discard, in)
+		}
 	})
+	if log.Len() > 0 {
+		t.Errorf("log: %s", &log)
+	}
 }

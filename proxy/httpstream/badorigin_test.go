@@ -1,25 +1,21 @@
 package httpstream_test
 
 import (
-	"bytes"
-	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
-	"srsx/test/proxytest"
+	"srsx/test/playtest"
 )
 
 // rawOrigin sends the same bytes for each request. Then it closes, or stays silent.
 func rawOrigin(text string, silent bool) origintest.Script { //nolint:revive // two kinds of end
-	return answer(func(w http.ResponseWriter, _ *http.Request) {
+	return playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return
@@ -36,7 +32,7 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 	const ok, broken = 200, -1 // broken: a 200 whose body breaks off
 	head := "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n"
 	half := head + "#EXTM3U\n#EXTINF:1,\ns-1.ts\n"
-	var peers []*peer
+	var peers []*playtest.Peer
 	var cases []func()
 	for name, c := range map[string]struct {
 		script                  origintest.Script
@@ -59,19 +55,19 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 		"a body byte by byte":   {dribble(head+"#EXTM3U\n", "\n"), ok, broken, 504},
 		"a header byte by byte": {dribble("HTTP/1.1 200 OK\r\n", "A: b\r\n"), 504, 504, 504},
 	} {
-		with := setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: c.script})}}
+		with := playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: c.script})}}
 		if c.playlist == http.StatusGatewayTimeout || c.playlist == http.StatusNotFound { // only a timeout ends these
-			with.change = shortOriginTimeout
+			with.Change = shortOriginTimeout
 		}
-		p := startWith(t, with)
-		p.place(t, "s")
+		p := playtest.StartWith(t, with)
+		p.Place(t, "s")
 		peers = append(peers, p)
 		cases = append(cases, func() {
 			for path, want := range map[string]int{"/live/s.flv": c.live, "/live/s-1.m4s": c.segment, "/live/s.m3u8": c.playlist} {
 				if path == "/live/s.flv" && want == ok {
 					continue // it has no end
 				}
-				response, _, err := p.try(t, http.MethodGet, path)
+				response, _, err := p.Try(t, http.MethodGet, path)
 				status := response.StatusCode
 				if err != nil && status == ok {
 					status = broken
@@ -82,7 +78,7 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 			}
 		})
 	}
-	runWithoutLeaks(t, peers, cases)
+	playtest.RunWithoutLeaks(t, peers, cases)
 }
 
 func shortOriginTimeout(c *httpstream.Config) {
@@ -91,7 +87,7 @@ func shortOriginTimeout(c *httpstream.Config) {
 
 // dribble is an origin that sends head and then repeats a short text slowly.
 func dribble(head, little string) origintest.Script {
-	return answer(func(w http.ResponseWriter, _ *http.Request) {
+	return playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return
@@ -106,98 +102,13 @@ func dribble(head, little string) origintest.Script {
 	})
 }
 
-func TestHostilePlaylistsEnd(t *testing.T) {
-	const broken = -1
-	comment := "#" + strings.Repeat("x", 98) + "\n"
-	var peers []*peer
-	var cases []func()
-	for name, c := range map[string]struct {
-		playlist string
-		length   bool // send Content-Length
-		want     int
-	}{
-		"10 MB":                    {strings.Repeat(comment, 100_000), false, broken},
-		"10 MB, announced":         {strings.Repeat(comment, 100_000), true, 502},
-		"very many lines":          {strings.Repeat("a\n", 100_000), false, 200},
-		"many folders":             {manyFolders(10_000), false, 200},
-		"no newline":               {strings.Repeat("a", 1<<20), false, 502},
-		"no newline after a while": {strings.Repeat(comment, 20_000) + strings.Repeat("a", 1<<20), false, broken},
-		"one tag":                  {"#EXT-X-KEY:" + strings.Repeat(`URI="a",`, 100_000), false, 502},
-		"zeros":                    {strings.Repeat("\x00", 1<<20), false, 502},
-	} {
-		body := "#EXTM3U\n" + c.playlist
-		p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
-			if c.length {
-				w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-			}
-			w.Header().Set("Connection", "close") // none is left in the pool
-			_, _ = io.WriteString(w, body)
-		}))
-		peers = append(peers, p)
-		cases = append(cases, func() {
-			response, _, err := p.try(t, http.MethodGet, "/live/s.m3u8")
-			status := response.StatusCode
-			if err != nil && status == http.StatusOK {
-				status = broken
-			}
-			if status != c.want {
-				t.Errorf("%s: status %d, %v; want %d", name, status, err, c.want)
-			}
-		})
-	}
-	runWithoutLeaks(t, peers, cases)
-}
-
-func manyFolders(n int) string {
-	var b strings.Builder
-	for i := range n {
-		fmt.Fprintf(&b, "%x/\n", i)
-	}
-	return b.String()
-}
-
-// A viewer costs two buffers, however long the playlist becomes with hints.
-func TestManyViewersOfAHostilePlaylistTakeLittleMemory(t *testing.T) {
-	const viewers, each = 30, 512 << 10 // bytes: sockets and goroutines on both sides included
-	hostile := append([]byte("#EXTM3U\n"), bytes.Repeat([]byte("a\n"), (4<<20-100)/2)...)
-	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(hostile) })})
-	p := startWith(t, setup{origins: []*origintest.Origin{origin}})
-	before := proxytest.Measure(t)
-	var bodies []io.ReadCloser
-	for range viewers {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.url+"/live/s.m3u8", http.NoBody)
-		if err != nil {
-			t.Fatal(err)
-		}
-		response, err := p.client.Do(request) //nolint:bodyclose // below
-		if err != nil {
-			t.Fatal(err)
-		}
-		bodies = append(bodies, response.Body)
-	}
-	if now := proxytest.Measure(t); now.Heap > before.Heap+viewers*each {
-		t.Errorf("%d viewers take %d MB; want at most %d", viewers, (now.Heap-before.Heap)>>20, viewers*each>>20)
-	}
-	// Each gets all of it.
-	var reading sync.WaitGroup
-	for _, body := range bodies {
-		reading.Go(func() {
-			defer body.Close()
-			if n, err := io.CopyN(io.Discard, body, 5<<20); err != nil {
-				t.Errorf("after %d bytes: %v", n, err)
-			}
-		})
-	}
-	reading.Wait()
-}
-
 func TestNoOriginIsRetryable(t *testing.T) {
 	t.Parallel()
-	p := startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, place: 100 * time.Millisecond})
-	if err := p.Balancer.Remove(t.Context(), lb.OriginID(p.origin.Server())); err != nil {
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})}, Place: 100 * time.Millisecond})
+	if err := p.Balancer.Remove(t.Context(), lb.OriginID(p.Origin.Server())); err != nil {
 		t.Fatal(err)
 	}
-	response, body := p.do(t, http.MethodGet, "/live/s.flv")
+	response, body := p.Do(t, http.MethodGet, "/live/s.flv")
 	if response.StatusCode != http.StatusServiceUnavailable || response.Header.Get("Retry-After") == "" {
 		t.Errorf("status %d, Retry-After %q, %s; want 503 with Retry-After", response.StatusCode, response.Header.Get("Retry-After"), body)
 	}

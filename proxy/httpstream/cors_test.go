@@ -6,18 +6,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"srsx/test/playtest"
 )
 
 const page = "https://page.example"
 
 func TestCORSAllowsAnySiteUnlessTheOriginDecides(t *testing.T) {
 	t.Parallel()
-	p := start(t, answer(playlist(media)))
-	p.place(t, "s")
+	p := playtest.Start(t, playtest.Answer(playtest.Playlist(playtest.Media)))
+	p.Place(t, "s")
 	for _, path := range []string{"/live/s.flv", "/live/s.m3u8", "/live/s-1.m4s", "/", "/no/such.file", "/s.flv"} {
-		response, _ := p.do(t, http.MethodGet, path, "Origin", page)
+		response, _ := p.Do(t, http.MethodGet, path, "Origin", page)
 		requireCORS(t, path, response, "*")
-		response, _ = p.do(t, http.MethodOptions, path, "Origin", page,
+		response, _ = p.Do(t, http.MethodOptions, path, "Origin", page,
 			"Access-Control-Request-Method", "GET", "Access-Control-Request-Headers", "range, x-token")
 		requireCORS(t, path, response, "*")
 		if h := response.Header; response.StatusCode != http.StatusNoContent ||
@@ -27,7 +29,7 @@ func TestCORSAllowsAnySiteUnlessTheOriginDecides(t *testing.T) {
 	}
 }
 
-func requireCORS(t *testing.T, what string, got reply, site string) {
+func requireCORS(t *testing.T, what string, got playtest.Reply, site string) {
 	t.Helper()
 	hasCredentials := got.Header.Get("Access-Control-Allow-Credentials") == "true"
 	if !slices.Equal(got.Header.Values("Access-Control-Allow-Origin"), []string{site}) || hasCredentials == (site == "*") {
@@ -45,19 +47,19 @@ func TestCORSOfTheOriginPasses(t *testing.T) {
 			w.Header().Set("Access-Control-Allow-Origin", site)
 			w.Header().Set("Access-Control-Allow-Credentials", "true")
 		}
-		_, _ = io.WriteString(w, listing("s-1.ts"))
+		_, _ = io.WriteString(w, playtest.Listing("s-1.ts"))
 	}
-	inEachRole(t, origin, nil, func(t *testing.T, p *peer) {
+	playtest.InEachRole(t, origin, nil, func(t *testing.T, p *playtest.Peer) {
 		t.Helper()
-		response, _ := p.do(t, http.MethodOptions, "/live/s.m3u8", "Origin", page)
+		response, _ := p.Do(t, http.MethodOptions, "/live/s.m3u8", "Origin", page)
 		if requireCORS(t, "preflight", response, page); p.Sessions() != 0 {
 			t.Error("a preflight opened a session")
 		}
 		for _, dir := range []string{"/live/", "/files/"} {
 			for site, want := range map[string]string{page: page, "https://b.example": "https://b.example", "https://foreign.test": "*"} {
-				response, text := p.do(t, http.MethodGet, dir+"s.m3u8", "Origin", site)
+				response, text := p.Do(t, http.MethodGet, dir+"s.m3u8", "Origin", site)
 				requireCORS(t, dir+"playlist", response, want)
-				response, _ = p.do(t, http.MethodGet, dir+lastLine(text), "Origin", site)
+				response, _ = p.Do(t, http.MethodGet, dir+playtest.LastLine(text), "Origin", site)
 				requireCORS(t, dir+"segment", response, want)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"srsx/proxy/listen"
 	"srsx/proxy/ratelimit"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 	"srsx/test/waittest"
 )
 
@@ -91,10 +92,10 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := startTrusting(t, c.trusted, ratelimit.Limits{})
-			if status := p.status(t, c.sent+"Connection: close\r\n\r\n"); status != http.StatusOK {
+			if status := statusOf(t, p, c.sent+"Connection: close\r\n\r\n"); status != http.StatusOK {
 				t.Fatalf("status %d", status)
 			}
-			seen := p.origin.Seen("http")[0].Request.Header
+			seen := p.Origin.Seen("http")[0].Request.Header
 			for i, header := range forwarded {
 				if got := seen.Values(header); len(got) > 1 || seen.Get(header) != c.want[i] {
 					t.Errorf("origin saw %s: %q; want %q", header, got, c.want[i])
@@ -108,7 +109,7 @@ func TestOriginSeesTheRealClient(t *testing.T) {
 }
 
 // startTrusting runs a peer that trusts the proxies of one network.
-func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *peer {
+func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *playtest.Peer {
 	t.Helper()
 	var trusted identify.Networks
 	if network != "" {
@@ -117,17 +118,17 @@ func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *peer 
 			t.Fatal(err)
 		}
 	}
-	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, media) })})
-	return startWith(t, setup{
-		origins: []*origintest.Origin{origin}, limits: limits, listen: listen.Config{Trusted: trusted},
-		change: func(c *httpstream.Config) { c.Trusted = trusted },
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, playtest.Media) })})
+	return playtest.StartWith(t, playtest.Setup{
+		Origins: []*origintest.Origin{origin}, Limits: limits, Listen: listen.Config{Trusted: trusted},
+		Change: func(c *httpstream.Config) { c.Trusted = trusted },
 	})
 }
 
-// status sends a request by hand and returns the answer's status.
-func (p *peer) status(t *testing.T, sent string) int {
+// statusOf sends a request by hand and returns the answer's status.
+func statusOf(t *testing.T, p *playtest.Peer, sent string) int {
 	t.Helper()
-	conn, reader := p.raw(t, sent)
+	conn, reader := p.Raw(t, sent)
 	defer conn.Close()
 	return readStatus(t, reader)
 }
@@ -152,7 +153,7 @@ func TestLimitsCountTheRealClient(t *testing.T) {
 		client string
 		want   int
 	}{{"192.0.2.1", 200}, {"192.0.2.1", 429}, {"192.0.2.2", 200}, {"192.0.2.2", 429}} {
-		if status := p.status(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: "+c.client+"\r\n\r\n"); status != c.want {
+		if status := statusOf(t, p, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: "+c.client+"\r\n\r\n"); status != c.want {
 			t.Errorf("client %s: status %d; want %d", c.client, status, c.want)
 		}
 	}
@@ -165,7 +166,7 @@ func TestViewersBehindATrustedProxyAreSessionsOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	p := startTrusting(t, "127.0.0.1", ratelimit.Limits{})
 	for _, client := range []string{"192.0.2.1", "192.0.2.2", "192.0.2.1"} {
-		p.status(t, "GET /live/s.m3u8 HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: "+client+"\r\n\r\n")
+		statusOf(t, p, "GET /live/s.m3u8 HTTP/1.1\r\nHost: h\r\nX-Forwarded-For: "+client+"\r\n\r\n")
 	}
 	if open := p.Router.Sessions(); len(open) != 2 || open[0].Client.Addr() == open[1].Client.Addr() {
 		t.Errorf("sessions = %+v; want one of each viewer", open)

@@ -11,6 +11,7 @@ import (
 
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )
@@ -18,7 +19,7 @@ import (
 // endless is an origin with endless bodies. done receives the path when a connection closes.
 func endless(piece string) (script origintest.Script, done chan string) {
 	done = make(chan string, 10)
-	return answer(func(w http.ResponseWriter, r *http.Request) {
+	return playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m4s") {
 			w.Header().Set("Content-Length", strconv.Itoa(1<<40))
 		}
@@ -36,20 +37,20 @@ func TestStalledClientReleasesTheOrigin(t *testing.T) {
 	for _, path := range []string{"/live/s.flv", "/live/s-1.m4s", "/live/s.m3u8"} {
 		piece := strings.Repeat("seg.ts\n", 1000)
 		script, done := endless(piece)
-		p := startWith(t, setup{
-			origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})},
-			change:  func(c *httpstream.Config) { c.WriteTimeout = 300 * time.Millisecond },
+		p := playtest.StartWith(t, playtest.Setup{
+			Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})},
+			Change:  func(c *httpstream.Config) { c.WriteTimeout = 300 * time.Millisecond },
 		})
-		p.place(t, "s")
+		p.Place(t, "s")
 		before := proxytest.Measure(t)
-		conn, reader := p.raw(t, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n")
+		conn, reader := p.Raw(t, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n")
 		if _, err := http.ReadResponse(reader, nil); err != nil { //nolint:bodyclose // ends with the connection
 			t.Fatal(err)
 		}
 		select {
 		case <-done:
-		case <-time.After(testTimeout):
-			t.Fatalf("%s: the origin's connection is held for %s", path, testTimeout)
+		case <-time.After(proxytest.Timeout):
+			t.Fatalf("%s: the origin's connection is held for %s", path, proxytest.Timeout)
 		}
 		waittest.Eventually(t, "the log says why the session of "+path+" ended", func() bool {
 			return len(p.Log.Lines("session ended", "client reads too slowly")) == 1
@@ -63,13 +64,13 @@ func TestStalledClientReleasesTheOrigin(t *testing.T) {
 func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 	t.Parallel()
 	const size, step, timeout = 24 << 20, 1 << 20, 1500 * time.Millisecond
-	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, _ *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(size))
 		_, _ = w.Write(make([]byte, size))
 	})})
-	p := startWith(t, setup{origins: []*origintest.Origin{origin}, change: func(c *httpstream.Config) { c.WriteTimeout = timeout }})
-	p.place(t, "s")
-	conn, reader := p.raw(t, "GET /live/s-1.m4s HTTP/1.1\r\nHost: h\r\n\r\n")
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: func(c *httpstream.Config) { c.WriteTimeout = timeout }})
+	p.Place(t, "s")
+	conn, reader := p.Raw(t, "GET /live/s-1.m4s HTTP/1.1\r\nHost: h\r\n\r\n")
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetReadBuffer(256 << 10) // else the kernel buffers much of the body
 	}

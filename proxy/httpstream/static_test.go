@@ -10,10 +10,11 @@ import (
 
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 )
 
 // startStatic serves a folder that has a secret file next to it.
-func startStatic(t *testing.T) *peer {
+func startStatic(t *testing.T) *playtest.Peer {
 	t.Helper()
 	dir := t.TempDir()
 	folder := filepath.Join(dir, "www")
@@ -44,9 +45,9 @@ func startStatic(t *testing.T) *peer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startWith(t, setup{
-		origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})},
-		change:  func(c *httpstream.Config) { c.Static = static },
+	return playtest.StartWith(t, playtest.Setup{
+		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{})},
+		Change:  func(c *httpstream.Config) { c.Static = static },
 	})
 }
 
@@ -61,14 +62,14 @@ func TestFilesOfTheFolderAreServed(t *testing.T) {
 		"/sub":            "sub",
 		"/sub/index.html": "sub",
 	} {
-		if response, body := p.do(t, http.MethodGet, path); response.StatusCode != http.StatusOK || body != want {
+		if response, body := p.Do(t, http.MethodGet, path); response.StatusCode != http.StatusOK || body != want {
 			t.Errorf("%s: status %d, %q; want %q", path, response.StatusCode, body, want)
 		}
 	}
-	if response, body := p.do(t, http.MethodGet, "/live/clip.mp4", "Range", "bytes=2-4"); response.StatusCode != http.StatusPartialContent || body != "234" {
+	if response, body := p.Do(t, http.MethodGet, "/live/clip.mp4", "Range", "bytes=2-4"); response.StatusCode != http.StatusPartialContent || body != "234" {
 		t.Errorf("range: status %d, %q", response.StatusCode, body)
 	}
-	if seen := p.origin.Seen("http"); len(seen) != 0 {
+	if seen := p.Origin.Seen("http"); len(seen) != 0 {
 		t.Errorf("the origin was asked for %s", seen[0].Request.URL)
 	}
 }
@@ -82,7 +83,7 @@ func TestNothingOutsideOfTheFolderIsServed(t *testing.T) {
 		"/%5c..%5csecret.txt", "/....//secret.txt", "//secret.txt", "/page.html%00.txt", "/page.html%00", "/page.html/..", "/./page.html",
 		"/list", "/list/", "/nothing", "/pipe.txt", "/%ff.html",
 	} {
-		_, reader := p.raw(t, "GET "+path+" HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n")
+		_, reader := p.Raw(t, "GET "+path+" HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n")
 		response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 		if err != nil || response.StatusCode != http.StatusNotFound || strings.Contains(response.Header.Get("Location"), "secret") {
 			t.Errorf("%s: %+v, %v; want 404", path, response, err)

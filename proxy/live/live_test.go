@@ -1,4 +1,4 @@
-package httpstream_test
+package live_test
 
 import (
 	"errors"
@@ -14,16 +14,20 @@ import (
 	"srsx/proxy"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )
 
+func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
+
 func TestLiveFLVPassesTagByTag(t *testing.T) {
 	t.Parallel()
-	p := start(t, origintest.Script{})
-	p.publish(t, "s")
-	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, p.url+"/live/s.flv?token=a%2Bb&x", http.NoBody)
+	p := playtest.Start(t, origintest.Script{})
+	p.Publish(t, "s")
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, p.URL+"/live/s.flv?token=a%2Bb&x", http.NoBody)
 	request.Header.Set("X-Forwarded-For", "1.2.3.4")
-	response, err := p.client.Do(request)
+	response, err := p.Client.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +53,7 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 			frames++
 		}
 	}
-	seen := p.origin.Seen("http")[0].Request
+	seen := p.Origin.Seen("http")[0].Request
 	if seen.URL.RawQuery != "token=a%2Bb&x" {
 		t.Errorf("origin saw query %q; want it unchanged", seen.URL.RawQuery)
 	}
@@ -59,7 +63,7 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 	if got := seen.Header.Get(proxy.HopHeader); got != "n1" {
 		t.Errorf("hop mark = %q; want n1", got)
 	}
-	if seen.Host != strings.TrimPrefix(p.url, "http://") {
+	if seen.Host != strings.TrimPrefix(p.URL, "http://") {
 		t.Errorf("origin saw host %q; want the client's own", seen.Host)
 	}
 }
@@ -67,14 +71,14 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
-	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "video/x-flv")
 		w.WriteHeader(http.StatusOK)
 		_ = http.NewResponseController(w).Flush()
 		<-release
 	}))
 	defer close(release)
-	_, reader := p.raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
+	_, reader := p.Raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
 	if _, err := http.ReadResponse(reader, nil); err != nil { //nolint:bodyclose // ends with the connection
 		t.Errorf("no header while the origin has no media yet: %v", err)
 	}
@@ -84,7 +88,7 @@ func TestLiveHeaderIsSentBeforeTheFirstByteOfMedia(t *testing.T) {
 func TestForgetBeforeTheResponseIsRetryable(t *testing.T) {
 	t.Parallel()
 	asked := make(chan struct{})
-	p := start(t, answer(func(_ http.ResponseWriter, r *http.Request) {
+	p := playtest.Start(t, playtest.Answer(func(_ http.ResponseWriter, r *http.Request) {
 		close(asked)
 		<-r.Context().Done()
 	}))
@@ -94,7 +98,7 @@ func TestForgetBeforeTheResponseIsRetryable(t *testing.T) {
 			t.Errorf("Forget: %v", err)
 		}
 	}()
-	_, reader := p.raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
+	_, reader := p.Raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {
 		t.Fatal(err)
@@ -107,8 +111,8 @@ func TestForgetBeforeTheResponseIsRetryable(t *testing.T) {
 // A player gets its origin's answer or a refusal, at whichever moment the stream ends.
 func TestForgetDuringTheResponseGivesNoEmpty200(t *testing.T) {
 	t.Parallel()
-	var p *peer
-	p = start(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	var p *playtest.Peer
+	p = playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "video/x-flv")
 		_ = http.NewResponseController(w).Flush()
 		name := strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, "/live/"), ".flv")
@@ -119,11 +123,11 @@ func TestForgetDuringTheResponseGivesNoEmpty200(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	for i := range 1000 {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("%s/live/s%d.flv", p.url, i), http.NoBody)
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("%s/live/s%d.flv", p.URL, i), http.NoBody)
 		if err != nil {
 			t.Fatal(err)
 		}
-		response, err := p.client.Do(request)
+		response, err := p.Client.Do(request)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -136,12 +140,12 @@ func TestForgetDuringTheResponseGivesNoEmpty200(t *testing.T) {
 
 func TestClientNoticesATruncatedLiveBody(t *testing.T) {
 	t.Parallel()
-	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
 		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n100\r\nha")
 		_ = conn.Close()
 	}))
-	_, reader := p.raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
+	_, reader := p.Raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {
 		t.Fatal(err)
@@ -153,14 +157,14 @@ func TestClientNoticesATruncatedLiveBody(t *testing.T) {
 
 func TestLiveBodiesOfEachKind(t *testing.T) {
 	t.Parallel()
-	p := start(t, origintest.Script{})
-	p.publish(t, "s")
+	p := playtest.Start(t, origintest.Script{})
+	p.Publish(t, "s")
 	for ext, kind := range map[string]string{".ts": "video/MP2T", ".mp3": "audio/mp3", ".aac": "audio/x-aac"} {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.url+"/live/s"+ext, http.NoBody)
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.URL+"/live/s"+ext, http.NoBody)
 		if err != nil {
 			t.Fatal(err)
 		}
-		response, err := p.client.Do(request)
+		response, err := p.Client.Do(request)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -184,7 +188,7 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 	t.Parallel()
 	received := make(chan string, 1)
-	p := start(t, answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			return
@@ -194,9 +198,9 @@ func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 		more, _ := io.ReadAll(conn)
 		received <- string(more)
 	}))
-	p.place(t, "s")
+	p.Place(t, "s")
 	const another = "GET /live/other.flv HTTP/1.1\r\nHost: h\r\n\r\n"
-	conn, reader := p.raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n"+another)
+	conn, reader := p.Raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n"+another)
 	response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +219,31 @@ func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 		if more != "" {
 			t.Errorf("the origin gets %q behind the request; want nothing", more)
 		}
-	case <-time.After(testTimeout):
+	case <-time.After(proxytest.Timeout):
 		t.Error("the origin's connection outlasts the client")
 	}
+}
+
+func TestPlayerThatLeavesIsNoticedOnASilentStream(t *testing.T) {
+	t.Parallel()
+	gone := make(chan struct{})
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, "FLV")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+		close(gone)
+	}))
+	conn, reader := p.Raw(t, "GET /live/s.flv HTTP/1.1\r\nHost: h\r\n\r\n")
+	if _, err := http.ReadResponse(reader, nil); err != nil { //nolint:bodyclose // ends with the connection
+		t.Fatal(err)
+	}
+	_ = conn.Close()
+	select {
+	case <-gone:
+	case <-time.After(proxytest.Timeout):
+		t.Errorf("upstream still open after %s", proxytest.Timeout)
+	}
+	waittest.Eventually(t, "the log says that the client was done", func() bool {
+		return len(p.Log.Lines("session ended", "client done")) == 1
+	})
 }

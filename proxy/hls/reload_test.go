@@ -1,4 +1,4 @@
-package httpstream_test
+package hls_test
 
 import (
 	"bufio"
@@ -16,6 +16,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 	"srsx/test/waittest"
 )
 
@@ -25,19 +26,19 @@ type poller struct {
 	reader *bufio.Reader
 }
 
-func (p *peer) poll(t *testing.T) *poller {
+func poll(t *testing.T, p *playtest.Peer) *poller {
 	t.Helper()
-	conn, reader := p.raw(t, "")
+	conn, reader := p.Raw(t, "")
 	return &poller{conn, reader}
 }
 
-func (p *poller) reload(t *testing.T) (response reply, body string) {
+func (p *poller) reload(t *testing.T) (response playtest.Reply, body string) {
 	t.Helper()
 	return p.get(t, "/live/s.m3u8?token=a")
 }
 
 // get returns a response without its Date.
-func (p *poller) get(t *testing.T, target string, header ...string) (response reply, body string) {
+func (p *poller) get(t *testing.T, target string, header ...string) (response playtest.Reply, body string) {
 	t.Helper()
 	request := "GET " + target + " HTTP/1.1\r\nHost: cdn.example\r\nUser-Agent: player\r\nCookie: c=d\r\nAccept-Encoding: gzip\r\n" + strings.Join(header, "\r\n") + "X-Other: e\r\n\r\n"
 	if _, err := io.WriteString(p.conn, request); err != nil {
@@ -53,19 +54,7 @@ func (p *poller) get(t *testing.T, target string, header ...string) (response re
 		t.Fatal(err)
 	}
 	answer.Header.Del("Date")
-	return reply{answer.StatusCode, answer.Header}, string(text)
-}
-
-// playlist is an origin's answer with a length.
-func playlist(text string, header ...string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/vnd.apple.mpegurl")
-		w.Header().Set("Content-Length", strconv.Itoa(len(text)))
-		for i := 0; i < len(header); i += 2 {
-			w.Header().Add(header[i], header[i+1])
-		}
-		_, _ = io.WriteString(w, text)
-	}
+	return playtest.Reply{StatusCode: answer.StatusCode, Header: answer.Header}, string(text)
 }
 
 func TestReloadsGetTheSameResponse(t *testing.T) {
@@ -73,30 +62,32 @@ func TestReloadsGetTheSameResponse(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer http.HandlerFunc
 	}{
-		"SRS": {answer: playlist(media, "Server", "SRS/7.0.18", "Connection", "Keep-Alive")},
-		"a file server": {answer: playlist(media, "Etag", `"abc"`, "Last-Modified", "Mon, 23 Nov 2026 20:00:00 GMT", "Accept-Ranges", "bytes",
+		"SRS": {answer: playtest.Playlist(playtest.Media, "Server", "SRS/7.0.18", "Connection", "Keep-Alive")},
+		"a file server": {answer: playtest.Playlist(playtest.Media, "Etag", `"abc"`, "Last-Modified", "Mon, 23 Nov 2026 20:00:00 GMT", "Accept-Ranges", "bytes",
 			"Access-Control-Allow-Origin", "http://elsewhere", "Cache-Control", "max-age=1", "Cache-Control", "public", "Set-Cookie", "a=b", "Set-Cookie", "c=d")},
-		"a long one":                      {answer: playlist(media + strings.Repeat("#EXTINF:1,\ns-1.ts\n", 200))},
-		"no playlist":                     {answer: playlist("soon")},
-		"one that is long with its hints": {answer: playlist(media + strings.Repeat("s-1.ts\n", 1000))},
+		"a long one":                      {answer: playtest.Playlist(playtest.Media + strings.Repeat("#EXTINF:1,\ns-1.ts\n", 200))},
+		"no playlist":                     {answer: playtest.Playlist("soon")},
+		"one that is long with its hints": {answer: playtest.Playlist(playtest.Media + strings.Repeat("s-1.ts\n", 1000))},
 		"chunks": {answer: func(w http.ResponseWriter, _ *http.Request) {
 			_ = http.NewResponseController(w).Flush()
-			_, _ = io.WriteString(w, media)
+			_, _ = io.WriteString(w, playtest.Media)
 		}},
-		"its own address": {answer: func(w http.ResponseWriter, r *http.Request) { playlist(media, "X-Served-By", localAddr(r))(w, r) }},
+		"its own address": {answer: func(w http.ResponseWriter, r *http.Request) {
+			playtest.Playlist(playtest.Media, "X-Served-By", playtest.LocalAddr(r))(w, r)
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := start(t, answer(c.answer))
-			first, firstBody := p.poll(t).reload(t)
-			player := p.poll(t)
+			p := playtest.Start(t, playtest.Answer(c.answer))
+			first, firstBody := poll(t, p).reload(t)
+			player := poll(t, p)
 			const asked = 4
 			for n := 1; n < asked; n++ {
 				if again, body := player.reload(t); !reflect.DeepEqual(again, first) || body != firstBody {
 					t.Fatalf("response %d = %+v %q; want %+v %q", n, again, body, first, firstBody)
 				}
 			}
-			seen := p.origin.Seen("http")
+			seen := p.Origin.Seen("http")
 			for _, s := range seen {
 				if s.Request.RequestURI != seen[0].Request.RequestURI || !reflect.DeepEqual(s.Request.Header, seen[0].Request.Header) {
 					t.Errorf("the origin saw %s %v; want %s %v", s.Request.RequestURI, s.Request.Header, seen[0].Request.RequestURI, seen[0].Request.Header)
@@ -111,23 +102,23 @@ func TestReloadsGetTheSameResponse(t *testing.T) {
 
 func TestEachReloadReachesTheOriginOnce(t *testing.T) {
 	t.Parallel()
-	p := start(t, origintest.Script{})
-	player := p.poll(t)
+	p := playtest.Start(t, origintest.Script{})
+	player := poll(t, p)
 	slow := func(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(600 * time.Millisecond) // spans several checks of the read timeout
-		playlist(media)(w, r)
+		playtest.Playlist(playtest.Media)(w, r)
 	}
 	for i, step := range []struct {
 		origin http.HandlerFunc
 		status int
-	}{{playlist(media), 200}, {http.NotFound, 404}, {playlist(media), 200}, {slow, 200}, {playlist(media), 200}} {
-		p.origin.Behave(answer(step.origin))
+	}{{playtest.Playlist(playtest.Media), 200}, {http.NotFound, 404}, {playtest.Playlist(playtest.Media), 200}, {slow, 200}, {playtest.Playlist(playtest.Media), 200}} {
+		p.Origin.Behave(playtest.Answer(step.origin))
 		for range 2 {
 			if response, _ := player.reload(t); response.StatusCode != step.status {
 				t.Errorf("step %d: status %d; want %d", i, response.StatusCode, step.status)
 			}
 		}
-		if seen := len(p.origin.Seen("http")); seen != 2*(i+1) {
+		if seen := len(p.Origin.Seen("http")); seen != 2*(i+1) {
 			t.Errorf("step %d: the origin saw %d requests; want %d", i, seen, 2*(i+1))
 		}
 	}
@@ -135,20 +126,20 @@ func TestEachReloadReachesTheOriginOnce(t *testing.T) {
 
 func TestReloadsFollowAMove(t *testing.T) {
 	t.Parallel()
-	p := start(t, answer(playlist(media)))
-	player := p.poll(t)
+	p := playtest.Start(t, playtest.Answer(playtest.Playlist(playtest.Media)))
+	player := poll(t, p)
 	player.reload(t)
 	player.reload(t)
-	before := len(p.origin.Seen("http"))
-	second := origintest.Start(t, origintest.Config{Script: answer(playlist(media))})
-	p.register(t, second)
+	before := len(p.Origin.Seen("http"))
+	second := origintest.Start(t, origintest.Config{Script: playtest.Answer(playtest.Playlist(playtest.Media))})
+	p.Register(t, second)
 	if err := p.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, lb.OriginID(second.Server())); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
 		player.reload(t)
 	}
-	if first, then := len(p.origin.Seen("http"))-before, len(second.Seen("http")); first != 0 || then != 2 {
+	if first, then := len(p.Origin.Seen("http"))-before, len(second.Seen("http")); first != 0 || then != 2 {
 		t.Errorf("the origins were asked %d and %d times; want 0 and 2", first, then)
 	}
 	old := p.Router.Sessions()[0].ID
@@ -168,11 +159,11 @@ func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 	contentOf := func(path string) string {
 		return strings.Repeat(path+"\n", map[bool]int{true: 100_000, false: 500}[strings.Contains(path, "long")])
 	}
-	p := startWith(t, setup{
-		origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, r *http.Request) {
+	p := playtest.StartWith(t, playtest.Setup{
+		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case strings.HasSuffix(r.URL.Path, ".m3u8"):
-				playlist(media)(w, r)
+				playtest.Playlist(playtest.Media)(w, r)
 			case strings.Contains(r.URL.Path, "none"):
 				http.Error(w, "none", http.StatusNotFound)
 			default:
@@ -181,11 +172,11 @@ func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 				http.ServeContent(w, r, "", time.Unix(1e9, 0), strings.NewReader(contentOf(r.URL.RequestURI())))
 			}
 		})})},
-		change: func(c *httpstream.Config) { c.Static = fstest.MapFS{"live/file.m4s": {Data: []byte("file")}} },
+		Change: func(c *httpstream.Config) { c.Static = fstest.MapFS{"live/file.m4s": {Data: []byte("file")}} },
 	})
-	player := p.poll(t)
+	player := poll(t, p)
 	_, list := player.reload(t)
-	_, hint, _ := strings.Cut(lastLine(list), "?")
+	_, hint, _ := strings.Cut(playtest.LastLine(list), "?")
 	first, body := player.get(t, "/live/s-1.m4s?"+hint)
 	if body != contentOf("/live/s-1.m4s") {
 		t.Fatalf("segment = %.50q", body)
@@ -205,7 +196,7 @@ func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 		{"%73-8.m4v", 200},
 		{"file.m4s", 200},
 	} {
-		before := len(p.origin.Seen("http"))
+		before := len(p.Origin.Seen("http"))
 		response, body := player.get(t, "/live/"+c.name+"?"+hint)
 		if response.StatusCode != c.status {
 			t.Errorf("%s: status %d; want %d", c.name, response.StatusCode, c.status)
@@ -223,7 +214,7 @@ func TestConsecutiveSegmentsOnOneConnection(t *testing.T) {
 		if c.status == http.StatusOK && !reflect.DeepEqual(response, first) {
 			t.Errorf("%s: %+v; want %+v", c.name, response, first)
 		}
-		if asked := len(p.origin.Seen("http")) - before; asked != 1 {
+		if asked := len(p.Origin.Seen("http")) - before; asked != 1 {
 			t.Errorf("%s: the origin was asked %d times; want once", c.name, asked)
 		}
 	}

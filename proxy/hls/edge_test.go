@@ -1,4 +1,4 @@
-package httpstream_test
+package hls_test
 
 import (
 	"fmt"
@@ -13,17 +13,15 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 	"srsx/test/waittest"
 )
 
-func caching(c *httpstream.Config) { c.Cache = 64 << 20 }
-
 // startEdge runs a peer that caches, before one origin that behaves as script says.
-func startEdge(t *testing.T, script origintest.Script) *peer {
+func startEdge(t *testing.T, script origintest.Script) *playtest.Peer {
 	t.Helper()
-	return startWith(t, setup{origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, change: caching})
+	return playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: script})}, Change: playtest.Caching})
 }
 
 // requestCounts counts an origin's requests by path.
@@ -38,7 +36,7 @@ func requestCounts(origin *origintest.Origin) map[string]int {
 func TestViewersShareOneFetch(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, origintest.Script{})
-	p.publish(t, "s")
+	p.Publish(t, "s")
 	const viewers = 200
 	began := time.Now()
 	var watching sync.WaitGroup
@@ -46,7 +44,7 @@ func TestViewersShareOneFetch(t *testing.T) {
 	for i := range viewers {
 		watching.Go(func() {
 			token := "token=secret" + strconv.Itoa(i)
-			response, body, err := p.try(t, http.MethodGet, "/live/s.m3u8?"+token)
+			response, body, err := p.Try(t, http.MethodGet, "/live/s.m3u8?"+token)
 			if err != nil || response.StatusCode != http.StatusOK || !strings.Contains(body, "#EXT-X-MEDIA-SEQUENCE") {
 				t.Errorf("playlist: %v, %d, %q", err, response.StatusCode, body)
 				return
@@ -54,16 +52,16 @@ func TestViewersShareOneFetch(t *testing.T) {
 			if strings.Contains(body, "secret") || strings.Contains(body, "hls_ctx") {
 				t.Errorf("playlist reveals a token or context: %q", body)
 			}
-			segment := lastLine(body)
+			segment := playtest.LastLine(body)
 			segments.Store(segment, true)
-			if response, body, err = p.try(t, http.MethodGet, "/live/"+segment); err != nil || response.StatusCode != http.StatusOK || len(body) != 100*188 {
+			if response, body, err = p.Try(t, http.MethodGet, "/live/"+segment); err != nil || response.StatusCode != http.StatusOK || len(body) != 100*188 {
 				t.Errorf("segment: %v, %d, %d bytes", err, response.StatusCode, len(body))
 			}
 		})
 	}
 	watching.Wait()
 	most := 10 + int(time.Since(began)/time.Second) // a playlist is kept for a second
-	for path, count := range requestCounts(p.origin) {
+	for path, count := range requestCounts(p.Origin) {
 		if strings.HasSuffix(path, ".ts") && count != 1 {
 			t.Errorf("%s was fetched %d times; want once", path, count)
 		}
@@ -72,7 +70,7 @@ func TestViewersShareOneFetch(t *testing.T) {
 		}
 	}
 	tokens := make(map[string]bool)
-	for _, seen := range p.origin.Seen("http") {
+	for _, seen := range p.Origin.Seen("http") {
 		if token := seen.Request.URL.Query().Get("token"); token != "" {
 			tokens[token] = true
 		}
@@ -88,17 +86,17 @@ func TestViewersShareOneFetch(t *testing.T) {
 func TestEdgeListsItsPulls(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, origintest.Script{})
-	p.publish(t, "s")
-	if pulls := p.server.HLS.Pulls(); len(pulls) > 0 {
+	p.Publish(t, "s")
+	if pulls := p.Server.HLS.Pulls(); len(pulls) > 0 {
 		t.Errorf("%v is fetched without a request", pulls)
 	}
 	for _, viewer := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.2"} {
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(viewer)}}
-		p.client = &http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}
-		_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
-		p.do(t, http.MethodGet, "/live/"+lastLine(playlist))
+		p.Client = &http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}
+		_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
+		p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
 	}
-	pulls := p.server.HLS.Pulls()
+	pulls := p.Server.HLS.Pulls()
 	if len(pulls) != 1 || pulls[0].Stream.Name != "s" || pulls[0].Viewers != 2 || pulls[0].HitRatio() != 0.5 || pulls[0].Buffer < 100*188 {
 		t.Errorf("pulls = %+v; want s for two viewers, one hit, and its segment", pulls)
 	}
@@ -107,37 +105,37 @@ func TestEdgeListsItsPulls(t *testing.T) {
 // Upstream may have refused a viewer's token, not the stream: others are not refused for it.
 func TestRefusalIsForTheTokenThatWasRefused(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("token") != "good" {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
-		_, _ = io.WriteString(w, media)
+		_, _ = io.WriteString(w, playtest.Media)
 	}))
-	if response, _ := p.do(t, http.MethodGet, "/live/s.m3u8?token=bad"); response.StatusCode != http.StatusForbidden {
+	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8?token=bad"); response.StatusCode != http.StatusForbidden {
 		t.Errorf("bad token: status %d", response.StatusCode)
 	}
-	if response, _ := p.do(t, http.MethodGet, "/live/s.m3u8?token=good"); response.StatusCode != http.StatusOK {
+	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8?token=good"); response.StatusCode != http.StatusOK {
 		t.Errorf("good token, a moment after a bad one: status %d", response.StatusCode)
 	}
-	if response, _ := p.do(t, http.MethodGet, "/live/s.m3u8"); response.StatusCode != http.StatusOK {
+	if response, _ := p.Do(t, http.MethodGet, "/live/s.m3u8"); response.StatusCode != http.StatusOK {
 		t.Errorf("no token, of a stream that is fetched: status %d", response.StatusCode)
 	}
 }
 
 func TestDownstreamCachesGetMaxAgeAndAge(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, answer(func(w http.ResponseWriter, _ *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Age", "1000")
 		w.Header().Set("Cache-Control", "max-age=5")
-		_, _ = io.WriteString(w, media)
+		_, _ = io.WriteString(w, playtest.Media)
 	}))
-	response, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
+	response, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
 	if got := response.Header.Get("Cache-Control"); got != "max-age=1" {
 		t.Errorf("Cache-Control of a playlist with segments of 2 s = %q; want max-age=1", got)
 	}
 	for _, from := range []string{"MISS", "HIT"} {
-		response, _ = p.do(t, http.MethodGet, "/live/"+lastLine(playlist))
+		response, _ = p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
 		age, err := strconv.Atoi(response.Header.Get("Age"))
 		if got := response.Header; err != nil || age < 1000 || got.Get("Cache-Control") != "max-age=3600, immutable" || got.Get("X-Cache") != from {
 			t.Errorf("header of a segment = %v; want an hour, an age of 1000 s or more, and a %s", got, from)
@@ -148,29 +146,29 @@ func TestDownstreamCachesGetMaxAgeAndAge(t *testing.T) {
 // Each viewer's master playlist carries its own query. Upstream and other viewers do not see it.
 func TestEachViewerHasItsOwnMaster(t *testing.T) {
 	t.Parallel()
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/live/s.m3u8" {
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID=\"a\",NAME=\"en\",URI=\"en.m3u8?v=1\"\n"+
 				"#EXT-X-STREAM-INF:BANDWIDTH=1\nlow.m3u8?v=1\n#EXT-X-STREAM-INF:BANDWIDTH=2\nlow.m3u8?v=2\n")
 			return
 		}
-		_, _ = io.WriteString(w, media+"#EXT-X-SAID:"+r.URL.RawQuery+"\n")
+		_, _ = io.WriteString(w, playtest.Media+"#EXT-X-SAID:"+r.URL.RawQuery+"\n")
 	}))
 	began := time.Now()
 	for _, token := range []string{"a", "b"} {
-		response, master := p.do(t, http.MethodGet, "/live/s.m3u8?token="+token)
+		response, master := p.Do(t, http.MethodGet, "/live/s.m3u8?token="+token)
 		if strings.Count(master, "&token="+token) != 3 || strings.Count(master, "token=") != 3 {
 			t.Errorf("master of %s = %q; want its token, and no other, in each URI", token, master)
 		}
 		if got := response.Header.Get("Cache-Control"); !strings.Contains(got, "private") {
 			t.Errorf("Cache-Control of a master with a token = %q", got)
 		}
-		if _, body := p.do(t, http.MethodGet, "/live/"+lastLine(master)); !strings.HasSuffix(body, "#EXT-X-SAID:v=2\n") {
+		if _, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(master)); !strings.HasSuffix(body, "#EXT-X-SAID:v=2\n") {
 			t.Errorf("variant = %q; want that of v=2", body)
 		}
 	}
 	most := 1 + int(time.Since(began)/time.Second) // a playlist is kept for a second
-	if counts := requestCounts(p.origin); counts["/live/s.m3u8"] > most || counts["/live/low.m3u8"] > most {
+	if counts := requestCounts(p.Origin); counts["/live/s.m3u8"] > most || counts["/live/low.m3u8"] > most {
 		t.Errorf("upstream was asked %v; want each once a second at most", counts)
 	}
 }
@@ -178,9 +176,9 @@ func TestEachViewerHasItsOwnMaster(t *testing.T) {
 func TestSegmentIsServedWhileItArrives(t *testing.T) {
 	t.Parallel()
 	more := make(chan string)
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, media)
+			_, _ = io.WriteString(w, playtest.Media)
 			return
 		}
 		for text := range more {
@@ -188,14 +186,14 @@ func TestSegmentIsServedWhileItArrives(t *testing.T) {
 			_ = http.NewResponseController(w).Flush()
 		}
 	}))
-	_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
-	segment := "/live/" + lastLine(playlist)
+	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	segment := "/live/" + playtest.LastLine(playlist)
 	const viewers = 5
 	var first, watching sync.WaitGroup
 	first.Add(viewers)
 	for range viewers {
 		watching.Go(func() {
-			response, err := p.client.Get(p.url + segment)
+			response, err := p.Client.Get(p.URL + segment)
 			if err != nil {
 				t.Errorf("segment: %v", err)
 				first.Done()
@@ -216,10 +214,10 @@ func TestSegmentIsServedWhileItArrives(t *testing.T) {
 	more <- "two"
 	close(more)
 	watching.Wait()
-	if n := requestCounts(p.origin)["/live/s-1.m4s"]; n != 1 {
+	if n := requestCounts(p.Origin)["/live/s-1.m4s"]; n != 1 {
 		t.Errorf("fetched %d times; want once", n)
 	}
-	if response, part := p.do(t, http.MethodGet, segment, "Range", "bytes=3-4"); response.StatusCode != http.StatusPartialContent || part != "tw" ||
+	if response, part := p.Do(t, http.MethodGet, segment, "Range", "bytes=3-4"); response.StatusCode != http.StatusPartialContent || part != "tw" ||
 		response.Header.Get("X-Cache") != "HIT" {
 		t.Errorf("range: %d, %q, %v; want 206 from the cache", response.StatusCode, part, response.Header)
 	}
@@ -228,28 +226,28 @@ func TestSegmentIsServedWhileItArrives(t *testing.T) {
 func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 	t.Parallel()
 	p := startEdge(t, origintest.Script{})
-	p.publish(t, "s")
-	_, _ = p.do(t, http.MethodGet, "/live/s.m3u8")
-	before, began := len(p.origin.Seen("http")), time.Now()
+	p.Publish(t, "s")
+	_, _ = p.Do(t, http.MethodGet, "/live/s.m3u8")
+	before, began := len(p.Origin.Seen("http")), time.Now()
 	seconds := func() int { return int(time.Since(began) / time.Second) } // the limits are per second
 	for range 200 {
-		if response, _ := p.do(t, http.MethodGet, "/live/s-x.m4s"); response.StatusCode != http.StatusNotFound {
+		if response, _ := p.Do(t, http.MethodGet, "/live/s-x.m4s"); response.StatusCode != http.StatusNotFound {
 			t.Fatalf("status %d; want 404", response.StatusCode)
 		}
 	}
-	if n := len(p.origin.Seen("http")) - before; n > 3+seconds() {
+	if n := len(p.Origin.Seen("http")) - before; n > 3+seconds() {
 		t.Errorf("the same name reached upstream %d times in %s", n, time.Since(began))
 	}
 	for i := range 2000 {
-		if response, _ := p.do(t, http.MethodGet, fmt.Sprintf("/live/s-x%d.m4s", i)); response.StatusCode != http.StatusNotFound {
+		if response, _ := p.Do(t, http.MethodGet, fmt.Sprintf("/live/s-x%d.m4s", i)); response.StatusCode != http.StatusNotFound {
 			t.Fatalf("status %d; want 404", response.StatusCode)
 		}
 	}
-	if n := len(p.origin.Seen("http")) - before; n > 100+20*seconds() {
+	if n := len(p.Origin.Seen("http")) - before; n > 100+20*seconds() {
 		t.Errorf("2000 names reached upstream %d times in %s", n, time.Since(began))
 	}
-	_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
-	if response, _ := p.do(t, http.MethodGet, "/live/"+lastLine(playlist)); response.StatusCode != http.StatusOK {
+	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	if response, _ := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist)); response.StatusCode != http.StatusOK {
 		t.Errorf("what a playlist names: %d; want it served nevertheless", response.StatusCode)
 	}
 }
@@ -258,9 +256,9 @@ func TestBrokenTransferIsResumed(t *testing.T) {
 	t.Parallel()
 	content := strings.Repeat("0123456789", 50_000)
 	var tries atomic.Int32
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
-			_, _ = io.WriteString(w, media)
+			_, _ = io.WriteString(w, playtest.Media)
 			return
 		}
 		from := 0
@@ -277,8 +275,8 @@ func TestBrokenTransferIsResumed(t *testing.T) {
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
 	}))
-	_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
-	if _, body := p.do(t, http.MethodGet, "/live/"+lastLine(playlist)); body != content {
+	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
+	if _, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist)); body != content {
 		t.Errorf("%d bytes; want all %d as they were", len(body), len(content))
 	}
 	if tries.Load() != 2 {
@@ -290,7 +288,7 @@ func TestBrokenTransferIsResumed(t *testing.T) {
 func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 	t.Parallel()
 	var run atomic.Int32
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ".m3u8") {
 			first := 10 - 5*run.Load()
 			_, _ = fmt.Fprintf(w, "#EXTM3U\n#EXT-X-TARGETDURATION:1\n#EXT-X-MEDIA-SEQUENCE:%d\n#EXTINF:1,\ns.ts\n", first)
@@ -301,8 +299,8 @@ func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 	for want := range int32(2) {
 		run.Store(want)
 		waittest.Eventually(t, fmt.Sprintf("the media of run %d", want), func() bool {
-			_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
-			_, body := p.do(t, http.MethodGet, "/live/"+lastLine(playlist))
+			_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
+			_, body := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist))
 			return body == fmt.Sprintf("run %d", want)
 		})
 	}
@@ -311,16 +309,16 @@ func TestRestartedStreamGetsNoStaleSegments(t *testing.T) {
 func TestBlockingReloadsAreCoalesced(t *testing.T) {
 	t.Parallel()
 	origin := lowLatency(t)
-	p := startWith(t, setup{origins: []*origintest.Origin{origin}, change: caching})
-	playlist := p.variant(t)
-	media := p.reload(t, playlist, "")
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Change: playtest.Caching})
+	playlist := variant(t, p)
+	media := reloadPlaylist(t, p, playlist, "")
 	next := media.MediaSequence + len(media.Segments) + 1
 	reload := fmt.Sprintf("&_HLS_msn=%d&_HLS_part=2", next)
 	before := len(origin.Seen("http"))
 	var watching sync.WaitGroup
 	for range 50 {
 		watching.Go(func() {
-			media := p.reload(t, playlist, reload)
+			media := reloadPlaylist(t, p, playlist, reload)
 			if last := media.MediaSequence + len(media.Segments); last < next || last == next && len(media.Parts) < 3 {
 				t.Errorf("playlist ends with segment %d and %d parts; want part 2 of %d", last, len(media.Parts), next)
 			}
@@ -330,11 +328,11 @@ func TestBlockingReloadsAreCoalesced(t *testing.T) {
 	if n := len(origin.Seen("http")) - before; n > 2 {
 		t.Errorf("50 viewers that wait for one version asked upstream %d times", n)
 	}
-	if response, _ := p.do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
+	if response, _ := p.Do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
 		t.Errorf("reload of a far future: status %d; want 400", response.StatusCode)
 	}
-	delta := p.reload(t, playlist, "&_HLS_skip=YES")
-	if whole := p.reload(t, playlist, ""); whole.ServerControl.CanSkipUntil != nil && len(whole.Segments) > 6 && delta.Skip == nil {
+	delta := reloadPlaylist(t, p, playlist, "&_HLS_skip=YES")
+	if whole := reloadPlaylist(t, p, playlist, ""); whole.ServerControl.CanSkipUntil != nil && len(whole.Segments) > 6 && delta.Skip == nil {
 		t.Errorf("a delta of %d segments skips none", len(whole.Segments))
 	}
 }
@@ -343,7 +341,7 @@ func TestBlockingReloadsAreCoalesced(t *testing.T) {
 func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("0123456789", 30_000)
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, ".m3u8"):
 			_, _ = io.WriteString(w, "#EXTM3U\n#EXT-X-TARGETDURATION:60\n#EXTINF:1,\nshort.ts\n#EXTINF:1,\nlong.ts\n")
@@ -356,14 +354,14 @@ func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 			_, _ = io.WriteString(w, "short")
 		}
 	}))
-	_, playlist := p.do(t, http.MethodGet, "/live/s.m3u8")
+	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
 	lines := strings.Split(strings.TrimSpace(playlist), "\n")
 	for _, path := range []string{"/live/s.m3u8", "/live/" + lines[3], "/live/" + lines[5]} {
-		_, _ = p.do(t, http.MethodGet, path)
-		get := "GET " + path + " HTTP/1.1\r\nHost: " + strings.TrimPrefix(p.url, "http://") + "\r\n"
+		_, _ = p.Do(t, http.MethodGet, path)
+		get := "GET " + path + " HTTP/1.1\r\nHost: " + strings.TrimPrefix(p.URL, "http://") + "\r\n"
 		// The headers differ, and two requests are pipelined.
 		requests := []string{get + "X-Y: z\r\n\r\n", get + "\r\n", get + "Accept: */*\r\n\r\n", get + "\r\n" + get + "Range: bytes=1-2\r\n\r\n", "", get + "\r\n"}
-		conn, in := p.raw(t, "")
+		conn, in := p.Raw(t, "")
 		var want *http.Response
 		var wantBody string
 		for i, request := range requests {
@@ -397,7 +395,7 @@ func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 func TestOtherPagesAndManifestsAreCachedAsTheyAre(t *testing.T) {
 	t.Parallel()
 	const manifest = "<?xml version=\"1.0\"?>\n<MPD>\n<BaseURL>s/</BaseURL>\n</MPD>\n"
-	p := startEdge(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := startEdge(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Content-Type"] = nil
 		if strings.HasSuffix(r.URL.Path, ".m4s") {
 			_, _ = io.WriteString(w, "media")
@@ -406,12 +404,12 @@ func TestOtherPagesAndManifestsAreCachedAsTheyAre(t *testing.T) {
 		_, _ = io.WriteString(w, manifest)
 	}))
 	for _, path := range []string{"/live/s.mpd", "/live/s.m3u8"} {
-		if response, body := p.do(t, http.MethodGet, path); response.StatusCode != http.StatusOK || body != manifest {
+		if response, body := p.Do(t, http.MethodGet, path); response.StatusCode != http.StatusOK || body != manifest {
 			t.Errorf("%s: %d, %q; want the origin's", path, response.StatusCode, body)
 		}
 	}
 	for _, want := range []string{"MISS", "HIT"} {
-		if response, body := p.do(t, http.MethodGet, "/live/s-1.m4s"); body != "media" || response.Header.Get("X-Cache") != want {
+		if response, body := p.Do(t, http.MethodGet, "/live/s-1.m4s"); body != "media" || response.Header.Get("X-Cache") != want {
 			t.Errorf("its segment: %d, %q, %v; want a %s", response.StatusCode, body, response.Header, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package httpstream_test
+package live_test
 
 import (
 	"bufio"
@@ -10,16 +10,18 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"srsx/test/playtest"
 )
 
 func TestMediaThatComesWithTheHeadSharesItsWrite(t *testing.T) {
 	t.Parallel()
-	p := start(t, answer(func(w http.ResponseWriter, r *http.Request) {
+	p := playtest.Start(t, playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "FLV\x01\x05\x00\x00\x00\x09\x00\x00\x00\x00")
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
 	}))
-	conn, err := net.Dial("tcp", strings.TrimPrefix(p.url, "http://"))
+	conn, err := net.Dial("tcp", strings.TrimPrefix(p.URL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}

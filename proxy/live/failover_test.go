@@ -1,4 +1,4 @@
-package httpstream_test
+package live_test
 
 import (
 	"bytes"
@@ -14,6 +14,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy/edge"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )
 
@@ -39,7 +41,7 @@ func flvBody(from, to int) []byte {
 // show is a player whose origins answer only as a test says.
 type show struct {
 	*testing.T
-	*peer
+	*playtest.Peer
 	first, second *origintest.Origin
 	publisher     lb.Lease
 	requests      chan net.Conn
@@ -60,14 +62,14 @@ func eachFraming(t *testing.T, test func(*show)) {
 			s := &show{T: t, requests: make(chan net.Conn, 100), chunked: framing.chunked}
 			config := origintest.Config{Script: origintest.Script{HTTP: s.accept}}
 			s.first, s.second = origintest.Start(t, config), origintest.Start(t, config)
-			s.peer = startWith(t, setup{origins: []*origintest.Origin{s.first}})
+			s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{s.first}})
 			var err error
 			s.publisher, err = s.Balancer.Acquire(t.Context(), lb.Want{
 				Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, Protocol: lb.RTMP, Publish: true, Movable: true,
 			})
 			s.must(err)
-			s.register(t, s.second)
-			_, reader := s.raw(t, "GET /live/s.flv?token=x HTTP/"+framing.version+"\r\nHost: h\r\n\r\n")
+			s.Register(t, s.second)
+			_, reader := s.Raw(t, "GET /live/s.flv?token=x HTTP/"+framing.version+"\r\nHost: h\r\n\r\n")
 			s.upstream = s.respond(flvBody(0, 15))
 			response, err := http.ReadResponse(reader, nil) //nolint:bodyclose // ends with the connection
 			s.must(err)
@@ -99,9 +101,9 @@ func (s *show) request() net.Conn {
 	select {
 	case conn := <-s.requests:
 		s.Cleanup(func() { _ = conn.Close() })
-		s.must(conn.SetDeadline(time.Now().Add(testTimeout)))
+		s.must(conn.SetDeadline(time.Now().Add(proxytest.Timeout)))
 		return conn
-	case <-time.After(testTimeout):
+	case <-time.After(proxytest.Timeout):
 		s.Fatal("no origin is asked")
 		return nil
 	}
@@ -151,7 +153,7 @@ func TestPlayerOutlivesItsOrigin(t *testing.T) {
 func TestPlannedMoveLosesNoFrame(t *testing.T) {
 	t.Parallel()
 	eachFraming(t, func(s *show) {
-		stream, to, moved := s.publisher.Placement.Stream, static(s.second).ID, make(chan error, 1)
+		stream, to, moved := s.publisher.Placement.Stream, playtest.Static(s.second).ID, make(chan error, 1)
 		go func() { moved <- s.Balancer.Move(s.Context(), stream, to) }()
 		waittest.Eventually(s.T, "the second origin joins", func() bool {
 			p, _, _ := s.Balancer.Lookup(stream)

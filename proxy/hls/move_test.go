@@ -1,4 +1,4 @@
-package httpstream_test
+package hls_test
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
 	"srsx/test/waittest"
 )
 
@@ -27,7 +28,7 @@ func startSegmenter(t *testing.T, name string, segments int64) *segmenter {
 	t.Helper()
 	s := new(segmenter)
 	s.segments.Store(segments)
-	s.Origin = origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, r *http.Request) {
+	s.Origin = origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, ".m3u8") {
 			_, _ = io.WriteString(w, name)
 			return
@@ -43,7 +44,7 @@ func startSegmenter(t *testing.T, name string, segments int64) *segmenter {
 
 // hlsMove is a viewer of a stream that is published at one origin, with another to go to.
 type hlsMove struct {
-	*peer
+	*playtest.Peer
 
 	old, next *segmenter
 	publisher proxy.Session
@@ -58,7 +59,7 @@ func atProxyAndEdge(t *testing.T, test func(*testing.T, hlsMove)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := hlsMove{old: startSegmenter(t, "old", 3), next: startSegmenter(t, "next", 1), stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}}
-			m.peer = startWith(t, setup{origins: []*origintest.Origin{m.old.Origin}, change: func(c *httpstream.Config) {
+			m.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Change: func(c *httpstream.Config) {
 				c.Cache, c.HoldTime, c.OriginTimeout = cache, time.Hour, time.Hour
 			}})
 			var err error
@@ -66,9 +67,9 @@ func atProxyAndEdge(t *testing.T, test func(*testing.T, hlsMove)) {
 				t.Fatal(err)
 			}
 			defer m.publisher.End(nil)
-			m.register(t, m.next.Origin)
-			_, playlist := m.do(t, http.MethodGet, "/live/s.m3u8")
-			m.segment = "/live/" + lastLine(playlist)
+			m.Register(t, m.next.Origin)
+			_, playlist := m.Do(t, http.MethodGet, "/live/s.m3u8")
+			m.segment = "/live/" + playtest.LastLine(playlist)
 			test(t, m)
 			if ended := m.Log.Lines("session ended"); len(ended) > 0 {
 				t.Errorf("log = %q; want the same sessions throughout", ended)
@@ -80,7 +81,7 @@ func atProxyAndEdge(t *testing.T, test func(*testing.T, hlsMove)) {
 func (m hlsMove) awaitDiscontinuity(t *testing.T) (before, after string) {
 	t.Helper()
 	waittest.Eventually(t, "the next origin's segment", func() (found bool) {
-		response, playlist := m.do(t, http.MethodGet, "/live/s.m3u8")
+		response, playlist := m.Do(t, http.MethodGet, "/live/s.m3u8")
 		if response.StatusCode != http.StatusOK {
 			t.Fatalf("playlist: status %d", response.StatusCode)
 		}
@@ -95,14 +96,14 @@ func TestHLSViewerOutlivesItsOrigin(t *testing.T) {
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
 		m.old.Kill()
-		m.do(t, http.MethodGet, m.segment)
+		m.Do(t, http.MethodGet, m.segment)
 		if err := m.publisher.Recover(t.Context(), m.publisher.Origin(), io.EOF); err != nil {
 			t.Fatal(err)
 		}
 		if head, _ := m.awaitDiscontinuity(t); !strings.Contains(head, "MEDIA-SEQUENCE:3\n") {
 			t.Errorf("playlist starts with %q", head)
 		}
-		if response, body := m.do(t, http.MethodGet, m.segment); response.StatusCode != http.StatusNotFound {
+		if response, body := m.Do(t, http.MethodGet, m.segment); response.StatusCode != http.StatusNotFound {
 			t.Errorf("lost segment: %d, %q; want 404, and not the next origin's file of that name", response.StatusCode, body)
 		}
 	})
@@ -112,7 +113,7 @@ func TestHLSMoveKeepsTheOldOriginsLastSegment(t *testing.T) {
 	t.Parallel()
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
-		next, asked, moved := static(m.next.Origin), m.old.playlists.Load(), make(chan error, 1)
+		next, asked, moved := playtest.Static(m.next.Origin), m.old.playlists.Load(), make(chan error, 1)
 		go func() { moved <- m.Balancer.Move(t.Context(), m.stream, next.ID) }()
 		waittest.Eventually(t, "the next origin joins", func() bool { return m.publisher.Targets().Role(next.ID) == proxy.Joining })
 		m.publisher.Joined(next, nil)
@@ -123,11 +124,11 @@ func TestHLSMoveKeepsTheOldOriginsLastSegment(t *testing.T) {
 		m.old.segments.Add(1)
 		before, after := m.awaitDiscontinuity(t)
 		m.old.Kill()
-		if !strings.HasPrefix(lastLine(before), "s-3.ts?") {
+		if !strings.HasPrefix(playtest.LastLine(before), "s-3.ts?") {
 			t.Errorf("the old origin's part is %q; want its last segment", before)
 		}
-		for uri, want := range map[string]string{lastLine(before): "old", lastLine(after): "next"} {
-			if _, body := m.do(t, http.MethodGet, "/live/"+uri); body != want {
+		for uri, want := range map[string]string{playtest.LastLine(before): "old", playtest.LastLine(after): "next"} {
+			if _, body := m.Do(t, http.MethodGet, "/live/"+uri); body != want {
 				t.Errorf("%s = %q; want %q", uri, body, want)
 			}
 		}
@@ -139,8 +140,8 @@ func TestHLSRequestStopsWaitingForAnOriginThatIsDown(t *testing.T) {
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
 		m.old.Hang()
-		m.Balancer.Suspect(static(m.old.Origin).ID, proxy.ErrOriginLost)
-		m.do(t, http.MethodGet, m.segment) // the origin timeout is an hour
+		m.Balancer.Suspect(playtest.Static(m.old.Origin).ID, proxy.ErrOriginLost)
+		m.Do(t, http.MethodGet, m.segment) // the origin timeout is an hour
 		m.awaitDiscontinuity(t)
 	})
 }

@@ -1,4 +1,4 @@
-package httpstream_test
+package hls_test
 
 import (
 	"context"
@@ -25,6 +25,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy/httpstream"
 	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/proxytest"
 )
 
 const (
@@ -94,7 +96,7 @@ func lowLatencyUpTo(t *testing.T, lastFrame int64) *origintest.Origin {
 	// Close the muxer only between requests: otherwise it keeps its lock.
 	var held sync.RWMutex
 	closed := false
-	origin := origintest.Start(t, origintest.Config{Script: answer(func(w http.ResponseWriter, r *http.Request) {
+	origin := origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, r *http.Request) {
 		held.RLock()
 		defer held.RUnlock()
 		if closed || !strings.HasPrefix(r.URL.Path, "/live/s/") {
@@ -140,7 +142,7 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	t.Run("from the origin", func(t *testing.T) {
 		t.Parallel()
 		origin := lowLatencyUpTo(t, keyFrames)
-		p := startWith(t, setup{origins: []*origintest.Origin{origin}})
+		p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
 		lowLatencyPlayerGetsEveryFrame(t, p)
 		if open := p.Router.Sessions(); len(open) != 1 || open[0].Stream != (lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}) {
 			t.Errorf("sessions = %+v; want one of live/s", open)
@@ -154,15 +156,15 @@ func TestLowLatencyPlayerGetsEveryFrame(t *testing.T) {
 	})
 	t.Run("from the cache", func(t *testing.T) {
 		t.Parallel()
-		lowLatencyPlayerGetsEveryFrame(t, startWith(t, setup{origins: []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}, change: caching}))
+		lowLatencyPlayerGetsEveryFrame(t, playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{lowLatencyUpTo(t, keyFrames)}, Change: playtest.Caching}))
 	})
 }
 
-func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *peer) {
+func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *playtest.Peer) {
 	t.Helper()
 	const want = 3 * keyFrames
 	frames := make(chan int, 10*want)
-	player := &gohlslib.Client{URI: p.url + "/live/s/index.m3u8?token=x", HTTPClient: p.client}
+	player := &gohlslib.Client{URI: p.URL + "/live/s/index.m3u8?token=x", HTTPClient: p.Client}
 	player.OnDownloadPrimaryPlaylist, player.OnDownloadStreamPlaylist = func(string) {}, func(string) {}
 	player.OnDownloadPart, player.OnDownloadSegment = func(string) {}, func(string) {}
 	player.OnTracks = func(tracks []*gohlslib.Track) error {
@@ -200,8 +202,8 @@ func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *peer) {
 			}
 		case <-ended:
 			t.Fatalf("player: %v", playerErr)
-		case <-time.After(testTimeout):
-			t.Fatalf("%d frames in %s; want %d", got, testTimeout, want)
+		case <-time.After(proxytest.Timeout):
+			t.Fatalf("%d frames in %s; want %d", got, proxytest.Timeout, want)
 		}
 	}
 	player.Close()
@@ -210,9 +212,9 @@ func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *peer) {
 
 // variant fetches the master playlist of live/s and returns the URL of its
 // video, without host.
-func (p *peer) variant(t *testing.T) string {
+func variant(t *testing.T, p *playtest.Peer) string {
 	t.Helper()
-	_, body := p.do(t, http.MethodGet, "/live/s/index.m3u8")
+	_, body := p.Do(t, http.MethodGet, "/live/s/index.m3u8")
 	var master oracle.Multivariant
 	if err := master.Unmarshal([]byte(body)); err != nil {
 		t.Fatalf("master playlist: %v in %s", err, body)
@@ -225,10 +227,10 @@ func (p *peer) variant(t *testing.T) string {
 	return "/live/s/" + master.Variants[0].URI
 }
 
-// reload fetches a media playlist with further parameters.
-func (p *peer) reload(t *testing.T, playlist, parameters string) *oracle.Media {
+// reloadPlaylist fetches a media playlist with further parameters.
+func reloadPlaylist(t *testing.T, p *playtest.Peer, playlist, parameters string) *oracle.Media {
 	t.Helper()
-	response, body := p.do(t, http.MethodGet, playlist+parameters)
+	response, body := p.Do(t, http.MethodGet, playlist+parameters)
 	media := &oracle.Media{}
 	if err := media.Unmarshal([]byte(body)); err != nil {
 		t.Fatalf("media playlist: %d, %v in %s", response.StatusCode, err, body)
@@ -240,12 +242,12 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 	t.Parallel()
 	const answerTimeout = 200 * time.Millisecond
 	origin, key := lowLatency(t), filepath.Join(t.TempDir(), "key")
-	p := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key})
-	strict := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key, change: func(c *httpstream.Config) {
-		c.OriginTimeout, c.HoldTime = answerTimeout, testTimeout
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
+	strict := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key, Change: func(c *httpstream.Config) {
+		c.OriginTimeout, c.HoldTime = answerTimeout, proxytest.Timeout
 	}})
-	playlist := p.variant(t)
-	media := p.reload(t, playlist, "")
+	playlist := variant(t, p)
+	media := reloadPlaylist(t, p, playlist, "")
 	for tries, held := 0, 0; held < 2; tries++ { // one that comes late finds the segment there
 		if tries == 20 {
 			t.Fatalf("%d of %d reloads were held for longer than the answer timeout; want two", held, tries)
@@ -253,7 +255,7 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 		next := media.MediaSequence + len(media.Segments) + 1 // the segment after the one that is being made
 		parameters := "&_HLS_msn=" + strconv.Itoa(next) + "&_HLS_part=2"
 		started := time.Now()
-		media = strict.reload(t, playlist, parameters)
+		media = reloadPlaylist(t, strict, playlist, parameters)
 		if time.Since(started) > answerTimeout {
 			held++
 		}
@@ -265,10 +267,10 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 		}
 	}
 	// The part that is announced is held as well.
-	if response, body := strict.do(t, http.MethodGet, "/live/s/"+media.PreloadHint.URI); response.StatusCode != http.StatusOK || body == "" {
+	if response, body := strict.Do(t, http.MethodGet, "/live/s/"+media.PreloadHint.URI); response.StatusCode != http.StatusOK || body == "" {
 		t.Errorf("announced part: status %d, %d bytes", response.StatusCode, len(body))
 	}
-	if response, _ := p.do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
+	if response, _ := p.Do(t, http.MethodGet, playlist+"&_HLS_msn=100000"); response.StatusCode != http.StatusBadRequest {
 		t.Errorf("reload of a far future: status %d; want the origin's 400", response.StatusCode)
 	}
 }
@@ -278,35 +280,35 @@ func TestAnotherPeerServesListedFiles(t *testing.T) {
 	t.Parallel()
 	origin, other := lowLatency(t), origintest.Start(t, origintest.Config{})
 	key := filepath.Join(t.TempDir(), "key")
-	first := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key})
-	playlist := first.variant(t)
-	media := first.reload(t, playlist, "")
+	first := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
+	playlist := variant(t, first)
+	media := reloadPlaylist(t, first, playlist, "")
 	uris := []string{media.Map.URI, media.Segments[len(media.Segments)-1].URI, media.Segments[len(media.Segments)-1].Parts[0].URI}
 	bodies := make([]string, len(uris))
 	for i, uri := range uris {
-		response, body := first.do(t, http.MethodGet, "/live/s/"+uri)
+		response, body := first.Do(t, http.MethodGet, "/live/s/"+uri)
 		if response.StatusCode != http.StatusOK || body == "" {
 			t.Fatalf("%s: status %d, %d bytes", uri, response.StatusCode, len(body))
 		}
 		bodies[i] = body
 	}
 	for name, at := range map[string]*origintest.Origin{"knows nothing of the stream": nil, "has the stream elsewhere": other} {
-		second := startWith(t, setup{origins: []*origintest.Origin{origin}, key: key})
+		second := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
 		if at != nil {
-			second.register(t, at)
-			second.place(t, "s")
+			second.Register(t, at)
+			second.Place(t, "s")
 			if err := second.Balancer.Move(t.Context(), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}, lb.OriginID(at.Server())); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for i, uri := range uris {
-			if response, body := second.do(t, http.MethodGet, "/live/s/"+uri); response.StatusCode != http.StatusOK || body != bodies[i] {
+			if response, body := second.Do(t, http.MethodGet, "/live/s/"+uri); response.StatusCode != http.StatusOK || body != bodies[i] {
 				t.Errorf("peer that %s: %s: status %d, %d bytes; want %d", name, uri, response.StatusCode, len(body), len(bodies[i]))
 			}
 		}
 		if at == nil {
 			// The player goes on with the variant that it has.
-			if again := second.reload(t, playlist, ""); again.MediaSequence < media.MediaSequence {
+			if again := reloadPlaylist(t, second, playlist, ""); again.MediaSequence < media.MediaSequence {
 				t.Errorf("media sequence %d; want %d or later", again.MediaSequence, media.MediaSequence)
 			}
 		}
@@ -317,16 +319,16 @@ func TestAnotherPeerServesListedFiles(t *testing.T) {
 func TestForeignHintIsIgnored(t *testing.T) {
 	t.Parallel()
 	origin := lowLatency(t)
-	p := startWith(t, setup{origins: []*origintest.Origin{origin}})
-	media := p.reload(t, p.variant(t), "")
+	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	media := reloadPlaylist(t, p, variant(t, p), "")
 	name, query, _ := strings.Cut(media.Map.URI, "?")
-	foreign := startWith(t, setup{origins: []*origintest.Origin{origin}})
-	if response, _ := foreign.do(t, http.MethodGet, "/live/s/"+media.Map.URI); response.StatusCode != http.StatusNotFound {
+	foreign := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}})
+	if response, _ := foreign.Do(t, http.MethodGet, "/live/s/"+media.Map.URI); response.StatusCode != http.StatusNotFound {
 		t.Errorf("hint of another key, nothing placed: status %d; want 404", response.StatusCode)
 	}
-	foreign.place(t, "s")
+	foreign.Place(t, "s")
 	for _, query := range []string{"?" + query, "", "?srsx=nonsense", "?srsx=", "?" + url.Values{"srsx": {strings.Repeat("A", 5000)}}.Encode()} {
-		if response, body := foreign.do(t, http.MethodGet, "/live/s/"+name+query); response.StatusCode != http.StatusOK || body == "" {
+		if response, body := foreign.Do(t, http.MethodGet, "/live/s/"+name+query); response.StatusCode != http.StatusOK || body == "" {
 			t.Errorf("query %.40q, stream placed: status %d; want the segment", query, response.StatusCode)
 		}
 	}
