@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const testTimeout = 10 * time.Second
+const testTimeout = waittest.Timeout
 
 func listenUDP(t *testing.T, addr string) *Socket {
 	t.Helper()
@@ -197,13 +198,11 @@ func TestSocketReportsClosedPortAndKeepsReading(t *testing.T) {
 	s := dial(t, addr, func(error) { refusals.Add(1) })
 	got := received(t, s)
 	var out Sender
-	for deadline := time.Now().Add(testTimeout); refusals.Load() < 3; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("closed port reported %d times; want 3", refusals.Load())
-		}
+	waittest.Eventually(t, "the closed port is reported three times", func() bool {
 		out.Queue(s, []byte("knock"), Path{})
 		out.Flush()
-	}
+		return refusals.Load() >= 3
+	})
 	back, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
-	"time"
+
+	"srsx/test/waittest"
 )
 
 // Baseline is the resource usage of the process.
@@ -34,11 +35,12 @@ func Measure(tb testing.TB) Baseline {
 func (b Baseline) Require(tb testing.TB) {
 	tb.Helper()
 	var now Baseline
-	for end := time.Now().Add(Timeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	isBack := waittest.Poll(Timeout, func() bool {
 		now = Measure(tb)
-		if now.Goroutines <= b.Goroutines && now.Descriptors <= b.Descriptors && now.Heap <= b.Heap+heapSlack {
-			return
-		}
+		return now.Goroutines <= b.Goroutines && now.Descriptors <= b.Descriptors && now.Heap <= b.Heap+heapSlack
+	})
+	if isBack {
+		return
 	}
 	stacks := make([]byte, 64<<10)
 	tb.Errorf("usage is %+v; baseline %+v\n%s", now, b, stacks[:runtime.Stack(stacks, true)])

@@ -11,17 +11,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/listen"
 	"srsx/proxy/routing"
+	"srsx/test/waittest"
 )
 
 // Timeout bounds every wait of a test. It is long, so that tests pass on a busy machine.
-const Timeout = 30 * time.Second
+const Timeout = waittest.Timeout
 
 // Log collects what was logged. It is safe for concurrent use.
 type Log struct {

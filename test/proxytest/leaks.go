@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"srsx/test/waittest"
 )
 
 // VerifyMain runs a package's tests and fails if they leak goroutines. It waits longer than goleak
@@ -24,7 +26,6 @@ type settlingMain struct {
 // Run implements goleak.TestingM.
 func (p settlingMain) Run() int {
 	code := p.M.Run()
-	for end := time.Now().Add(10 * time.Second); goleak.Find(p.options...) != nil && time.Now().Before(end); {
-	}
+	waittest.Poll(10*time.Second, func() bool { return goleak.Find(p.options...) == nil }) // goleak reports what is left
 	return code
 }

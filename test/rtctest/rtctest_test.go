@@ -2,7 +2,6 @@ package rtctest_test
 
 import (
 	"testing"
-	"time"
 
 	"srsx/test/rtctest"
 	"srsx/test/waittest"
@@ -18,7 +17,7 @@ func TestOriginsServe(t *testing.T) {
 			base := "http://" + o.API() + "/rtc/v1/"
 			rtctest.Publish(t, rtctest.Dial{URL: base + "whip/?app=live&stream=cam"})
 			player := rtctest.Play(t, rtctest.Dial{URL: base + "whep/?app=live&stream=cam"})
-			waittest.Within(t, 20*time.Second, "packets at the player", func() bool { return len(player.Received()) > 100 })
+			waittest.Eventually(t, "packets at the player", func() bool { return len(player.Received()) > 100 })
 			if status := player.Delete(t, player.Resource); status != 200 {
 				t.Errorf("DELETE = %d; want 200", status)
 			}

@@ -19,12 +19,11 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/test/proxytest"
-	"srsx/test/waittest"
 )
 
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
-const testTimeout = 10 * time.Second
+const testTimeout = proxytest.Timeout
 
 var (
 	key    = Key{1, 2, 3}
@@ -339,11 +338,6 @@ func (b *fixture) originSends(tb testing.TB, to netip.AddrPort, what []byte) {
 	if _, err := b.origin.WriteToUDPAddrPort(what, to); err != nil {
 		tb.Fatal(err)
 	}
-}
-
-func eventually(tb testing.TB, what string, is func() bool) {
-	tb.Helper()
-	waittest.Within(tb, testTimeout, what, is)
 }
 
 func addrOf(n int) netip.Addr {

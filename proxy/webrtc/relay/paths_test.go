@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"srsx/test/waittest"
 )
 
 func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
@@ -111,7 +113,7 @@ func TestReplayedCheckIsDropped(t *testing.T) {
 	c.send(request)
 	receive(t, b.origin)
 	thief.send(request)
-	eventually(t, "the replay is counted", func() bool { return b.dropped(dropReplay) == 1 })
+	waittest.Eventually(t, "the replay is counted", func() bool { return b.dropped(dropReplay) == 1 })
 	c.send(request) // the client may repeat it
 	if got, _ := receive(t, b.origin); !bytes.Equal(got, request) {
 		t.Errorf("the origin got %x; want the repeated check", got)
@@ -141,7 +143,7 @@ func TestPathsOfAClientAreBounded(t *testing.T) {
 		t.Errorf("%d paths; want %d", paths, maxPaths)
 	}
 	others[0].send(media(1)) // an evicted path is unauthenticated again
-	eventually(t, "its media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
+	waittest.Eventually(t, "its media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
 	b.originSends(t, at, media(2))
 	if got, _ := receive(t, chosen.conn); !bytes.Equal(got, media(2)) {
 		t.Errorf("the chosen path got %x; want the media", got)

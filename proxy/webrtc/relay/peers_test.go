@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/test/waittest"
 )
 
 // The stream is learned from the peers, or by finding its hash among the placements.
@@ -27,7 +28,7 @@ func TestFlowOfAnotherPeerGetsASession(t *testing.T) {
 			}
 			b.lb.place(lb.Stream{VHost: "v", App: "live", Name: "other"})
 			b.join(t, b.client(t), ticket)
-			eventually(t, "a session is opened", func() bool { return len(b.lb.opened()) == 1 })
+			waittest.Eventually(t, "a session is opened", func() bool { return len(b.lb.opened()) == 1 })
 			s := b.lb.opened()[0]
 			if r := s.request; r.Stream != stream || !r.Publish || r.Kind != "whip" || r.Protocol != lb.RTC || !r.Client.IsValid() {
 				t.Errorf("the session is for %+v; want the stream's publisher", r)
@@ -63,7 +64,7 @@ func TestFlowPlacesNothing(t *testing.T) {
 	for f = range b.open {
 	}
 	b.mu.RUnlock()
-	eventually(t, "the flow has learnt of its stream", func() bool { _, ok := f.request(); return ok })
+	waittest.Eventually(t, "the flow has learnt of its stream", func() bool { _, ok := f.request(); return ok })
 	if n := len(b.lb.opened()); n != 0 {
 		t.Errorf("%d sessions were opened; want none", n)
 	}
@@ -85,12 +86,12 @@ func TestUnknownUfragIsAskedOnce(t *testing.T) {
 	for range 50 {
 		c.send(check(t, unknown))
 	}
-	eventually(t, "50 checks are dropped", func() bool { return b.dropped(dropUnknown) == 50 })
+	waittest.Eventually(t, "50 checks are dropped", func() bool { return b.dropped(dropUnknown) == 50 })
 	if first := <-b.asked; !strings.Contains(first, unknown.Ufrag) {
 		t.Errorf("the peers were asked %s; want %s", first, unknown.Ufrag)
 	}
 	// ICE retransmits, and a later check finds the ticket.
-	eventually(t, "the session of another peer has its flow here", func() bool {
+	waittest.Eventually(t, "the session of another peer has its flow here", func() bool {
 		c.send(check(t, ticket))
 		return b.Flows() == 1
 	})
@@ -207,7 +208,7 @@ func TestWaitingSearchesShareOneScan(t *testing.T) {
 	for n := range byte(searches) {
 		searching.Go(func() { finder.find(streamKey{"o", StreamHash{n}}) })
 	}
-	eventually(t, "all searches join the batch", func() bool {
+	waittest.Eventually(t, "all searches join the batch", func() bool {
 		finder.mu.Lock()
 		defer finder.mu.Unlock()
 		return finder.next != nil && len(finder.next.streams) == searches
@@ -222,7 +223,7 @@ func TestWaitingSearchesShareOneScan(t *testing.T) {
 
 func (b *fixture) requireAsked(t *testing.T, message string, about ...lb.Stream) {
 	t.Helper()
-	eventually(t, "the peers get "+message, func() bool { return len(b.asked) > 0 })
+	waittest.Eventually(t, "the peers get "+message, func() bool { return len(b.asked) > 0 })
 	if got, want := <-b.asked, fmt.Sprint(message, about); got != want {
 		t.Errorf("the peers got %s; want %s", got, want)
 	}

@@ -13,6 +13,7 @@ import (
 	"srsx/proxy"
 	"srsx/proxy/datagram"
 	"srsx/proxy/identify"
+	"srsx/test/waittest"
 )
 
 func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
@@ -145,6 +146,7 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 	unknown := Ticket{Ufrag: "abcdefgh", Password: wrong.Password}
 	datagrams := [][]byte{check(t, wrong), check(t, unknown), media(1), random(200)}
 	socket := &datagram.Socket{}
+	began := time.Now()
 	for i := range 100_000 {
 		addr := netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})
 		for _, what := range datagrams {
@@ -159,7 +161,8 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 	if n := len(b.open) + len(b.paths) + len(b.flows) + len(b.pending) + len(b.ended) + len(b.dialling); n != 0 {
 		t.Errorf("%d entries remain; want none", n)
 	}
-	if n := len(b.asked); n > lookupBurst+lookupRate*int(testTimeout/time.Second) || n == 0 {
+	allowed := lookupBurst + lookupRate*int(1+time.Since(began).Seconds())
+	if n := len(b.asked); n > allowed || n == 0 {
 		t.Errorf("the peers were asked %d times", n)
 	}
 }
@@ -216,7 +219,7 @@ func TestOriginsPortMayCloseForAMoment(t *testing.T) {
 	b.origin = again
 	t.Cleanup(func() { _ = again.Close() })
 	c.send(media(2))
-	eventually(t, "media comes as before", func() bool {
+	waittest.Eventually(t, "media comes as before", func() bool {
 		got, from := receive(t, again)
 		return bytes.Equal(got, media(2)) && from == at
 	})

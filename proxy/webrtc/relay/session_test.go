@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/test/waittest"
 )
 
 // expect signals a session at the relay.
@@ -35,7 +36,7 @@ func (b *fixture) unroutedTicket(publish bool) Ticket {
 
 func requireEnd(tb testing.TB, s *fakeSession, want error) {
 	tb.Helper()
-	eventually(tb, "the session ends", func() bool { ended, _ := s.end(); return ended })
+	waittest.Eventually(tb, "the session ends", func() bool { ended, _ := s.end(); return ended })
 	if _, err := s.end(); !errors.Is(err, want) {
 		tb.Errorf("the session ended with %v; want %v", err, want)
 	}
@@ -43,7 +44,7 @@ func requireEnd(tb testing.TB, s *fakeSession, want error) {
 
 func requireNoState(tb testing.TB, b *fixture) {
 	tb.Helper()
-	eventually(tb, "no flow, path or ufrag is left", func() bool {
+	waittest.Eventually(tb, "no flow, path or ufrag is left", func() bool {
 		b.mu.RLock()
 		defer b.mu.RUnlock()
 		return len(b.open)+len(b.flows)+len(b.paths)+len(b.pending) == 0
@@ -208,7 +209,7 @@ func TestKickedSessionStaysEnded(t *testing.T) {
 			case <-time.After(testTimeout):
 				t.Error("the origin was not notified")
 			}
-			eventually(t, "the peers are notified", func() bool {
+			waittest.Eventually(t, "the peers are notified", func() bool {
 				select {
 				case q := <-b.asked:
 					return strings.Contains(q, `"ended":"`+ticket.ID+`"`)
@@ -218,7 +219,7 @@ func TestKickedSessionStaysEnded(t *testing.T) {
 			})
 			requireNoState(t, b)
 			c.send(check(t, ticket))
-			eventually(t, "the next check is dropped", func() bool { return b.dropped(dropEnded) == 1 })
+			waittest.Eventually(t, "the next check is dropped", func() bool { return b.dropped(dropEnded) == 1 })
 		})
 	}
 }
@@ -244,7 +245,7 @@ func TestDrainLetsOwnSessionsBegin(t *testing.T) {
 	b.expect(t, here)
 	b.Drain()
 	b.client(t).send(check(t, elsewhere))
-	eventually(t, "a session of another peer is dropped", func() bool { return b.dropped(dropEnded) == 1 })
+	waittest.Eventually(t, "a session of another peer is dropped", func() bool { return b.dropped(dropEnded) == 1 })
 	b.join(t, b.client(t), here)
 }
 
@@ -254,7 +255,7 @@ func TestFlowsAreBounded(t *testing.T) {
 		b.join(t, b.client(t), b.ticket(true))
 	}
 	b.client(t).send(check(t, b.ticket(true)))
-	eventually(t, "one more is dropped", func() bool { return b.dropped(dropFull) == 1 })
+	waittest.Eventually(t, "one more is dropped", func() bool { return b.dropped(dropFull) == 1 })
 	if n := b.Flows(); n != 3 {
 		t.Errorf("Flows = %d; want 3", n)
 	}
@@ -287,7 +288,7 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 				request := check(t, again)
 				c.send(request)
 				<-b.asked
-				eventually(t, "the restart is known", func() bool {
+				waittest.Eventually(t, "the restart is known", func() bool {
 					b.mu.RLock()
 					defer b.mu.RUnlock()
 					return b.flows[again.Ufrag] != nil
@@ -327,7 +328,7 @@ func TestOnlyRegisteredOriginsGetMedia(t *testing.T) {
 		change(&ticket)
 		b.expect(t, ticket)
 		b.client(t).send(check(t, ticket))
-		eventually(t, name+": the check is dropped", func() bool { return b.dropped(dropOrigin) == 1 })
+		waittest.Eventually(t, name+": the check is dropped", func() bool { return b.dropped(dropOrigin) == 1 })
 		if n := b.Flows(); n != 0 {
 			t.Errorf("%s: %d flows; want none", name, n)
 		}
@@ -341,13 +342,13 @@ func TestOriginWithAName(t *testing.T) {
 	b.lb.serveAt("udp://localhost:" + port)
 	ticket := b.ticket(true)
 	c := b.client(t)
-	eventually(t, "the flow is there", func() bool {
+	waittest.Eventually(t, "the flow is there", func() bool {
 		c.send(check(t, ticket))
 		return b.Flows() == 1
 	})
 	request := check(t, ticket)
 	c.send(request)
-	eventually(t, "a check comes to the origin", func() bool {
+	waittest.Eventually(t, "a check comes to the origin", func() bool {
 		got, _ := receive(t, b.origin)
 		return string(got) == string(request)
 	})

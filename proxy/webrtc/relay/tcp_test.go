@@ -17,6 +17,7 @@ import (
 
 	"srsx/proxy/datagram"
 	"srsx/proxy/identify"
+	"srsx/test/waittest"
 )
 
 // overTCP adds a TCP listener and returns its address.
@@ -105,7 +106,7 @@ func TestClientOverTCP(t *testing.T) {
 	}
 	// The session outlives the connection.
 	_ = c.Close()
-	eventually(t, "the path goes", func() bool {
+	waittest.Eventually(t, "the path goes", func() bool {
 		b.mu.RLock()
 		defer b.mu.RUnlock()
 		for f := range b.open {
@@ -130,7 +131,7 @@ func TestStalledTCPReaderBlocksNoOtherFlow(t *testing.T) {
 	udp := "udp://" + b.origin.LocalAddr().String()
 	b.lb.serveAt("tcp://" + ln.Addr().String())
 	late, lateTicket := b.client(t), b.ticket(true)
-	eventually(t, "the origin is reached", func() bool {
+	waittest.Eventually(t, "the origin is reached", func() bool {
 		late.send(check(t, lateTicket, useCandidate{}))
 		return b.Flows() == 2
 	})
@@ -141,7 +142,7 @@ func TestStalledTCPReaderBlocksNoOtherFlow(t *testing.T) {
 
 	flood := append([]byte{0x80}, random(1199)...)
 	// The kernel's buffers must fill first.
-	eventually(t, "the queues are full", func() bool {
+	waittest.Eventually(t, "the queues are full", func() bool {
 		for range 100 {
 			b.originSends(t, stuckAt, flood)
 			late.send(flood)
@@ -214,7 +215,7 @@ func TestTCPAndUDPFromOnePort(t *testing.T) {
 	receive(t, b.origin)
 	other := &client{tb: t, conn: conn, to: b.front}
 	other.send(media(1))
-	eventually(t, "unauthenticated media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
+	waittest.Eventually(t, "unauthenticated media is dropped", func() bool { return b.dropped(dropUnauthenticated) == 1 })
 	second := b.join(t, other, b.ticket(true))
 	put(t, c, media(2))
 	if got, from := receive(t, b.origin); !bytes.Equal(got, media(2)) || from == second {
@@ -285,7 +286,7 @@ func TestOriginOverTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	origin := newFramedConn(conn)
-	eventually(t, "the flow is there", func() bool { return b.Flows() == 1 })
+	waittest.Eventually(t, "the flow is there", func() bool { return b.Flows() == 1 })
 	request := check(t, ticket)
 	c.send(request)
 	if got := origin.next(t); !bytes.Equal(got, request) {
