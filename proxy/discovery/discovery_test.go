@@ -130,6 +130,7 @@ func (f *fleet) openOnA(name string, publish bool) lb.Lease {
 func (f *fleet) wantAfter(d time.Duration, want string) {
 	f.t.Helper()
 	time.Sleep(d)
+	synctest.Wait() // a poll may be due at the same instant
 	var found []string
 	for p := range f.Placements() {
 		if p.Found() && p.Publishing {
