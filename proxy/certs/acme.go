@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"crypto"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -46,9 +47,9 @@ type domain struct {
 
 // slot holds a domain's certificate with one type of key.
 type slot struct {
-	file string // in the folder
-	rsa  bool
-	cert atomic.Pointer[tls.Certificate] // nil: none yet
+	file   string // in the folder
+	newKey func() (crypto.Signer, error)
+	cert   atomic.Pointer[tls.Certificate] // nil: none yet
 }
 
 // NewACME loads the certificates that the folder has. It does not contact the CA.
@@ -59,7 +60,7 @@ func NewACME(config ACMEConfig) *ACME {
 			continue
 		}
 		name = canonicalName(name)
-		d := &domain{name: name, slots: [2]*slot{{file: name}, {file: name + rsaSuffix, rsa: true}}}
+		d := &domain{name: name, slots: [2]*slot{{file: name, newKey: newECDSAKey}, {file: name + rsaSuffix, newKey: newRSAKey}}}
 		a.domains = append(a.domains, d)
 		for _, s := range d.slots {
 			err := a.load(d, s)

@@ -40,12 +40,18 @@ func setUp(t *testing.T) (ca *fakeCA, dir string) {
 	return &fakeCA{accounts: make(map[string]bool)}, filepath.Join(t.TempDir(), "acme")
 }
 
+// oneRSAKey serves all certificates, because a new key costs more than the rest of a test.
+var oneRSAKey = sync.OnceValues(newRSAKey)
+
 // newPeer returns a peer that does not run yet. The CA reaches it at port 443.
 func newPeer(ca *fakeCA, dir string, names ...string) *peer {
 	p := &peer{log: &proxytest.Log{}}
 	log := slog.New(slog.NewTextHandler(p.log, nil))
 	p.acme = NewACME(ACMEConfig{Names: names, Directory: caURL + "/directory", Folder: dir, Log: log})
 	p.acme.httpClient = &http.Client{Transport: ca}
+	for _, d := range p.acme.domains {
+		d.slots[1].newKey = oneRSAKey
+	}
 	p.store = must(Open(nil, p.acme, log))
 	ca.change(func() { ca.port443 = p.store.TLS() })
 	return p

@@ -86,12 +86,11 @@ func (a *ACME) order(ctx context.Context, client *acme.Client, name string, s *s
 	return cert, nil
 }
 
-func (s *slot) newKey() (crypto.Signer, error) {
-	const rsaBits = 2048
-	if s.rsa {
-		return rsa.GenerateKey(rand.Reader, rsaBits)
-	}
-	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+func newECDSAKey() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
+
+func newRSAKey() (crypto.Signer, error) {
+	const bits = 2048
+	return rsa.GenerateKey(rand.Reader, bits)
 }
 
 // authorizedOrder returns an order that is ready. A failed challenge makes its order invalid
