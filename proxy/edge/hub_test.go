@@ -91,8 +91,9 @@ func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
 	h := edge.NewHub(0)
 	p := publish(t, h)
 	slow, fast := play(t, h), play(t, h)
+	const frames = 300 // 30 MB: more than a viewer may skip
 	got := 0
-	for n := range 3000 {
+	for n := range frames {
 		p.Write(frame(n, 100<<10))
 		for _, m := range next(t, fast) {
 			if m.Type == 9 && m.Data[1] == 1 {
@@ -100,8 +101,8 @@ func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
 			}
 		}
 	}
-	if got != 3000 {
-		t.Errorf("the fast viewer got %d of 3000 frames", got)
+	if got != frames {
+		t.Errorf("the fast viewer got %d of %d frames", got, frames)
 	}
 	if _, err := slow.Next(t.Context()); !errors.Is(err, proxy.ErrSlow) {
 		t.Errorf("the viewer that never read got %v; want ErrSlow", err)

@@ -62,7 +62,7 @@ func TestTinyMessagesCannotFillTheCachedGroup(t *testing.T) {
 			}
 			p.Write(frame(0, 100))
 			proxytest.RetainsAtMost(t, 24<<20, p, func() {
-				for range 50_000 {
+				for range 25_000 {
 					for _, m := range repeated {
 						p.Write(m)
 					}

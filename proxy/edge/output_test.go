@@ -179,7 +179,7 @@ func (p plain) nextFrame(r io.Reader) (number int, key bool, err error) {
 
 func TestEveryViewerGetsEveryFrame(t *testing.T) {
 	contract(t, func(s *fixture) {
-		const frames = 500
+		const frames = 6 * group
 		p := publish(s.T, s.hub)
 		var watching sync.WaitGroup
 		for i := range byte(50) {
@@ -382,15 +382,19 @@ func TestRepliesNeverSplitAMessage(t *testing.T) {
 	})
 }
 
-func TestClosedViewersDoNotLeak(t *testing.T) {
+func TestClosedViewersDoNotLeak(t *testing.T) { closedViewersDoNotLeak(t, 200) }
+
+func closedViewersDoNotLeak(t *testing.T, viewers int) {
+	t.Helper()
+	const atOnce = 10
 	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
 		p.Write(checksummedFrame(0, 10_000))
 		before := proxytest.Measure(s.T)
 		var coming sync.WaitGroup
-		for range 10 {
+		for range atOnce {
 			coming.Go(func() {
-				for range 200 {
+				for range viewers / atOnce {
 					w := s.watch(nil)
 					_, _ = w.Read(make([]byte, 1))
 					_ = w.Close()

@@ -40,6 +40,7 @@ func TestPanicEndsOneViewer(t *testing.T) {
 				p := publish(s.T, s.hub)
 				defer p.Close()
 				p.Write(checksummedFrame(0, 100))
+				p.Write(edge.Message{Type: 8, Data: []byte{0xaf, 1}}) // Begin waits for both tracks
 				neighbour := s.watch(nil)
 				neighbour.requireFrames(s.T, 0, 1)
 				victim := s.watch(change)

@@ -116,7 +116,7 @@ func TestPublisherCannotFillMemory(t *testing.T) {
 			p.Write(frame(0, 100))
 			v := play(t, h)
 			before := proxytest.Measure(t)
-			for n := range 2000 {
+			for n := range 750 { // twice the bound
 				p.Write(write(n))
 			}
 			const bound = 16<<20 + 8<<20 // bytes: the group, and the viewer's queue

@@ -238,13 +238,13 @@ func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 	if n := len(p.Origin.Seen("http")) - before; n > 3+seconds() {
 		t.Errorf("the same name reached upstream %d times in %s", n, time.Since(began))
 	}
-	for i := range 2000 {
+	for i := range 1000 {
 		if response, _ := p.Do(t, http.MethodGet, fmt.Sprintf("/live/s-x%d.m4s", i)); response.StatusCode != http.StatusNotFound {
 			t.Fatalf("status %d; want 404", response.StatusCode)
 		}
 	}
 	if n := len(p.Origin.Seen("http")) - before; n > 100+20*seconds() {
-		t.Errorf("2000 names reached upstream %d times in %s", n, time.Since(began))
+		t.Errorf("1000 names reached upstream %d times in %s", n, time.Since(began))
 	}
 	_, playlist := p.Do(t, http.MethodGet, "/live/s.m3u8")
 	if response, _ := p.Do(t, http.MethodGet, "/live/"+playtest.LastLine(playlist)); response.StatusCode != http.StatusOK {

@@ -18,6 +18,7 @@ import (
 
 // Neither SRS's refusal nor its wait for a publisher is a failure of the origin.
 func TestHealthyOriginMayRefuseOrWait(t *testing.T) {
+	t.Parallel()
 	for name, want := range map[string]error{"refused": proxy.ErrRefused, "caf%C3%A9": nil} {
 		var asked atomic.Int32
 		checks := make(chan struct{}, 100)

@@ -401,9 +401,9 @@ func TestManyRelaysDoNotLeak(t *testing.T) {
 		var all sync.WaitGroup
 		for range 50 {
 			all.Go(func() {
-				for i := range 20 {
+				for way := range 4 { // to end
 					j := s.join(e, nil, nil)
-					switch i % 4 {
+					switch way {
 					case 0:
 						_ = j.client.Close()
 					case 1:

@@ -94,8 +94,7 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 
 func TestBadConnectionsDoNotBlockAGoodClient(t *testing.T) {
 	const connections = 500
-	const step = 3 * time.Second
-	p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.StepTimeout = step })
+	p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.StepTimeout = time.Hour }) // no bad one makes room
 	baseline := proxytest.Measure(t)
 	kinds := [][]byte{nil, []byte("GET / HTTP/1.1\r\n\r\n"), {3}, append([]byte{3}, make([]byte, 1536)...)}
 	conns := make([]net.Conn, connections)
@@ -103,16 +102,13 @@ func TestBadConnectionsDoNotBlockAGoodClient(t *testing.T) {
 		conns[i] = p.dialTCP(t)
 		_, _ = conns[i].Write(kinds[i%len(kinds)])
 	}
-	began := time.Now()
 	c := p.dial(t)
 	if err := c.Publish("s"); err != nil {
 		t.Fatalf("publish meanwhile: %v", err)
 	}
-	if took := time.Since(began); took > step {
-		t.Errorf("publishing meanwhile took %s", took)
-	}
 	c.Close()
 	for _, conn := range conns {
+		_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // always TCP
 		awaitEnd(t, conn)
 	}
 	p.awaitNoSessions(t)

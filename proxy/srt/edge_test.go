@@ -24,8 +24,10 @@ func playAtEdge(t *testing.T, o *testOrigin, id string) *fixture {
 
 // The origin has no publisher yet, and sends no media.
 func TestEdgePullsWhateverTheOriginsOptionsAre(t *testing.T) {
+	t.Parallel()
 	for name, flags := range map[string]byte{"defaults": 0xbf, "tsbpdmode off": 0xbc, "tlpktdrop off": 0xb7, "both off": 0xb4} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			o := startOrigin(t, script{flags: flags})
 			s := playAtEdge(t, o, "#!::h=unlisted.example,r=live/cam")
 			if id, _ := wire.StreamIDOf(o.conclusion().p); !strings.Contains(id, "srsxhop=edge,h=unlisted.example") {

@@ -136,7 +136,7 @@ func (u udp) addr() netip.AddrPort { return identify.AddrPortOf(u.conn.LocalAddr
 // next returns the next datagram, nil when there is none in time.
 func (u udp) next(within time.Duration) ([]byte, netip.AddrPort) {
 	u.tb.Helper()
-	b := make([]byte, 1<<16)
+	b := make([]byte, 2048) // exceeds every packet of SRT
 	if err := u.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
 		u.tb.Fatal(err)
 	}

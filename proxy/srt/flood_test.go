@@ -15,19 +15,22 @@ import (
 	"srsx/test/waittest"
 )
 
-func TestHandshakeFloodLeavesNoState(t *testing.T) {
+func TestHandshakeFloodLeavesNoState(t *testing.T) { handshakeFloodLeavesNoState(t, 20) }
+
+func handshakeFloodLeavesNoState(t *testing.T, sockets uint32) {
+	t.Helper()
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 7).connect("live/cam")
 	before := proxytest.Measure(t)
-	const sockets, ids = 200, 500
-	for n := range uint32(sockets) {
+	const ids = 500
+	for n := range sockets {
 		conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(s.addr))
 		if err != nil {
 			t.Fatal(err)
 		}
 		outsider := &testCaller{udp: udp{t, conn}, id: 1000 * n}
-		for range ids { // 100k of them
+		for range ids {
 			outsider.id++
 			outsider.send(outsider.hello(wire.Induction, 0).InductionRequest().Append(nil))
 			outsider.send(outsider.conclusion(rand.Uint32(), "live/cam"))

@@ -3,7 +3,6 @@ package proxytest
 import (
 	"os"
 	"runtime"
-	"runtime/debug"
 	"testing"
 
 	"srsx/test/waittest"
@@ -21,7 +20,7 @@ const heapSlack = 4 << 20 // bytes
 // Measure collects garbage and returns the usage. Call it after the test's set-up.
 func Measure(tb testing.TB) Baseline {
 	tb.Helper()
-	debug.FreeOSMemory() // forces a collection
+	runtime.GC()
 	files, err := os.ReadDir("/proc/self/fd")
 	if err != nil && runtime.GOOS == "linux" { // elsewhere descriptors are not counted
 		tb.Fatal(err)

@@ -45,6 +45,7 @@ func Configs(tb testing.TB) (server, client *tls.Config) {
 func NewSite(tb testing.TB) *Site {
 	tb.Helper()
 	server, client := Configs(tb)
+	client.CurvePreferences = []tls.CurveID{tls.CurveP256} // by far the cheapest under the race detector
 	return &Site{Server: tlsconn.NewServer(tlsconn.Config{TLS: server, Kernel: true}), Client: client}
 }
 

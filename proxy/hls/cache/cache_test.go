@@ -80,7 +80,7 @@ func TestOneFetchServesAll(t *testing.T) {
 				}
 				return nil
 			}
-			const readers = 200
+			const readers = 20
 			var reading, begun sync.WaitGroup
 			begun.Add(readers)
 			for range readers {

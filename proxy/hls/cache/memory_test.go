@@ -22,7 +22,7 @@ func TestKeysAndMetadataCountTowardsTheSize(t *testing.T) {
 			c := cache.New[header](cache.Config{Size: size})
 			defer c.Close()
 			proxytest.RetainsAtMost(t, 4*size, c, func() {
-				for n := range 1000 {
+				for n := range 200 { // three times the limit
 					key := strconv.Itoa(n) + strings.Repeat("k", sizes.key)
 					i, _ := c.Get(t.Context(), key, func(_ context.Context, i *cache.Item[header], _ header) error {
 						return i.Begin(header(strings.Repeat("h", sizes.header)), 0, time.Hour)

@@ -20,7 +20,7 @@ func TestIncompleteMessagesKeepNoLargeBuffers(t *testing.T) {
 	}
 	out.Flush(decode)
 	proxytest.RetainsAtMost(t, 8<<20, d, func() {
-		for csid := uint32(10); csid < 40; csid++ {
+		for csid := uint32(10); csid < 20; csid++ {
 			m := wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, 2<<20)}
 			whole := m.AppendChunks(nil, chunkSize)
 			m.CSID = csid

@@ -128,9 +128,9 @@ func TestLookupsAreRateLimited(t *testing.T) {
 	if n := asked(1000, 3); n != lookupRate {
 		t.Errorf("a second later: %d lookups; want %d", n, lookupRate)
 	}
-	for range 1000 {
+	for range 2 * maxUnknown / lookupRate {
 		now = now.Add(time.Second)
-		asked(1000, 1)
+		asked(2*lookupRate, 1)
 	}
 	if n := len(a.unknown); n > maxUnknown || n > lookupRate*int(unknownTTL/time.Second)+lookupBurst {
 		t.Errorf("%d ufrags are remembered", n)

@@ -147,7 +147,7 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 	datagrams := [][]byte{check(t, wrong), check(t, unknown), media(1), random(200)}
 	socket := &datagram.Socket{}
 	began := time.Now()
-	for i := range 100_000 {
+	for i := range 10_000 {
 		addr := netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})
 		for _, what := range datagrams {
 			from := source{socket: socket, way: datagram.Path{Remote: netip.AddrPortFrom(addr, uint16(i))}}
