@@ -3,7 +3,10 @@ package proxytest
 import (
 	"os"
 	"runtime"
+	"runtime/pprof"
+	"strings"
 	"testing"
+	"time"
 
 	"srsx/test/waittest"
 )
@@ -20,6 +23,22 @@ const heapSlack = 4 << 20 // bytes
 // Measure collects garbage and returns the usage. Call it after the test's set-up.
 func Measure(tb testing.TB) Baseline {
 	tb.Helper()
+	// A server that has just been started may not have made its own goroutines yet. A process under
+	// steady load never rests, so the wait is short.
+	waittest.Poll(time.Second, othersAreBlocked)
+	return usage(tb)
+}
+
+// othersAreBlocked reports whether the caller is the only goroutine that can run.
+func othersAreBlocked() bool {
+	const withStates = 2
+	var stacks strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, withStates) // a Builder never fails
+	return !strings.Contains(stacks.String(), " [runnable")
+}
+
+func usage(tb testing.TB) Baseline {
+	tb.Helper()
 	runtime.GC()
 	files, err := os.ReadDir("/proc/self/fd")
 	if err != nil && runtime.GOOS == "linux" { // elsewhere descriptors are not counted
@@ -35,7 +54,7 @@ func (b Baseline) Require(tb testing.TB) {
 	tb.Helper()
 	var now Baseline
 	isBack := waittest.Poll(Timeout, func() bool {
-		now = Measure(tb)
+		now = usage(tb)
 		return now.Goroutines <= b.Goroutines && now.Descriptors <= b.Descriptors && now.Heap <= b.Heap+heapSlack
 	})
 	if isBack {

@@ -20,9 +20,9 @@ func AllocatesAtMost(tb testing.TB, limit int64, do func()) {
 // holder is still in use. The test must not be parallel.
 func RetainsAtMost(tb testing.TB, limit int64, holder any, fill func()) {
 	tb.Helper()
-	before := Measure(tb).Heap
+	before := usage(tb).Heap
 	fill()
-	after := Measure(tb).Heap
+	after := usage(tb).Heap
 	runtime.KeepAlive(holder)
 	checkBytes(tb, "retained", int64(after)-int64(before), limit)
 }
