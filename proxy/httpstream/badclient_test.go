@@ -240,7 +240,7 @@ func TestHealthChecksLeaveNoLine(t *testing.T) {
 		}})
 		for _, check := range []string{"", "\r\n", "OPTIONS / HTTP/1.0\r\n\r\n", "HEAD / HTTP/1.0\r\n\r\n", "GET /a/health HTTP/1.1\r\nHost: h\r\n\r\n"} {
 			conn, in := p.Raw(t, check)
-			_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // raw dials TCP
+			_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // Raw dials TCP
 			_, _ = io.Copy(io.Discard, in)
 		}
 	})

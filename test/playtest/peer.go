@@ -160,7 +160,7 @@ func (p *Peer) Try(t *testing.T, method, path string, header ...string) (Reply, 
 // Raw sends bytes and returns the connection, to read the answer from.
 func (p *Peer) Raw(t *testing.T, sent string) (net.Conn, *bufio.Reader) {
 	t.Helper()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(p.URL, "http://"))
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(p.URL, "http://"))
 	if err != nil {
 		t.Fatal(err)
 	}
