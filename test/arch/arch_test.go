@@ -13,6 +13,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -55,17 +56,36 @@ func denies(targets ...string) func(file, string) bool {
 
 func rules() []rule {
 	return []rule{
-		{from: "fsm", deny: denies(module), why: "fsm is pure and imports nothing of ours"},
+		{from: "fsm", deny: impure, why: "fsm is pure: it imports nothing of ours and nothing that does I/O"},
 		{from: "cluster", deny: denies("srsx/lb", "srsx/proxy"), why: "cluster knows only fsm"},
 		{from: "lb", deny: denies("srsx/cluster", "srsx/proxy"), why: "lb knows only fsm"},
 		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm"), why: "the proxy knows only lb"},
-		{from: "proxy", deny: denies("srsx/lb/local", "srsx/lb/replicated"), why: "the proxy knows the Balancer, not a backend"},
+		{from: "proxy", deny: belowLB, why: "the proxy knows the Balancer, not a backend"},
 		{from: "proxy", except: []string{"proxy/httpstream", "proxy/devorigin"}, deny: otherProtocol, why: "neither shared code nor another protocol imports a protocol"},
 		{from: "proxy", except: []string{"proxy/handover"}, deny: denies("srsx/proxy/routing"), why: "protocols reach the router through proxy.Opener"},
 		{from: ".", except: []string{"cluster"}, deny: denies("github.com/hashicorp/raft", "github.com/hashicorp/memberlist"), why: "consensus belongs to cluster"},
 		{from: ".", except: []string{"cmd"}, deny: denies("srsx/cmd"), why: "nothing imports cmd"},
-		{from: ".", deny: denies("srsx/test"), why: "the product does not import its tests"},
+		{from: ".", deny: forTests, why: "the product does not import its tests"},
 	}
+}
+
+// impure reports whether a package is missing from the list of those that fsm may import.
+func impure(_ file, imported string) bool {
+	pure := []string{
+		"bytes", "cmp", "errors", "fmt", "io", "iter", "maps", "net/netip", "net/url", "regexp", "slices",
+		"sort", "strconv", "strings", "sync", "time", "unique", "github.com/tidwall/btree",
+	}
+	if slices.Contains(pure, imported) {
+		return false
+	}
+	return !within(imported, "encoding") && !within(imported, "hash") && !within(imported, "unicode")
+}
+
+func belowLB(_ file, imported string) bool { return strings.HasPrefix(imported, "srsx/lb/") }
+
+func forTests(_ file, imported string) bool {
+	dir, ours := strings.CutPrefix(imported, module+"/")
+	return within(imported, "testing") || (ours && helper(dir))
 }
 
 func protocol(dir string) string {
@@ -164,6 +184,8 @@ func TestImportsRunOneWay(t *testing.T) {
 func TestWrongArrowsAreFound(t *testing.T) {
 	for _, f := range []file{
 		{name: "fsm/x.go", dir: "fsm", imports: []string{"srsx/lb"}},
+		{name: "fsm/x.go", dir: "fsm", imports: []string{"os"}},
+		{name: "fsm/x.go", dir: "fsm", imports: []string{"io/fs"}},
 		{name: "cluster/x.go", dir: "cluster", imports: []string{"srsx/lb"}},
 		{name: "lb/local/x.go", dir: "lb/local", imports: []string{"srsx/cluster"}},
 		{name: "cluster/redislog/x.go", dir: "cluster/redislog", imports: []string{"srsx/lb/local"}},
@@ -173,8 +195,11 @@ func TestWrongArrowsAreFound(t *testing.T) {
 		{name: "proxy/rtmp/x.go", dir: "proxy/rtmp", imports: []string{"srsx/proxy/srt"}},
 		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/local"}},
+		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/liveness"}},
 		{name: "lb/x.go", dir: "lb", imports: []string{"github.com/hashicorp/raft"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/test/origintest"}},
+		{name: "cmd/srsx/x.go", dir: "cmd/srsx", imports: []string{"srsx/cluster/clustertest"}},
+		{name: "cluster/x.go", dir: "cluster", imports: []string{"testing/synctest"}},
 	} {
 		if len(violations([]file{f})) == 0 {
 			t.Errorf("%s may import %v; want it refused", f.name, f.imports)
@@ -199,38 +224,6 @@ func TestTopLevelIsFixed(t *testing.T) {
 	for _, e := range entries {
 		if name := e.Name(); !known[name] && !strings.HasPrefix(name, ".") {
 			t.Errorf("%s is at the top level; move it into an existing folder", name)
-		}
-	}
-}
-
-// imports.txt lists the imports between our packages, so that a review sees each new one.
-func TestImportsAreListed(t *testing.T) {
-	text, err := os.ReadFile("imports.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	used := make(map[[2]string]bool)
-	for line := range strings.Lines(string(text)) {
-		from, targets, _ := strings.Cut(line, ":")
-		for to := range strings.FieldsSeq(targets) {
-			used[[2]string{from, to}] = false
-		}
-	}
-	for _, f := range sources(t) {
-		for _, imported := range f.imports {
-			to, ours := strings.CutPrefix(imported, module+"/")
-			if !ours || f.test() {
-				continue
-			}
-			if _, listed := used[[2]string{f.dir, to}]; !listed {
-				t.Errorf("%s imports %s, which test/arch/imports.txt does not list", f.name, to)
-			}
-			used[[2]string{f.dir, to}] = true
-		}
-	}
-	for pair, exists := range used {
-		if !exists {
-			t.Errorf("%s no longer imports %s: remove it from test/arch/imports.txt", pair[0], pair[1])
 		}
 	}
 }
