@@ -12,6 +12,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 const olderPeer = "older"
@@ -52,8 +53,9 @@ func configurations(t *testing.T, p *clustertest.Peer) (n int) {
 	return n
 }
 
-func awaitSameMembers(c *clustertest.Cluster, want int) {
-	c.Eventually(fmt.Sprint("list the same ", want), func() bool {
+func awaitSameMembers(t *testing.T, c *clustertest.Cluster, want int) {
+	t.Helper()
+	waittest.Eventually(t, fmt.Sprint("the peers list the same ", want), func() bool {
 		first := c.Peer(0).Node.Servers()
 		return len(first) == want && !slices.ContainsFunc(c.Peers(), func(p *clustertest.Peer) bool { return !slices.Equal(p.Node.Servers(), first) })
 	})
@@ -70,7 +72,7 @@ func TestChangesOfReplicasShareOneEntry(t *testing.T) {
 			require(t, remove(t, c, fmt.Sprint("absent-", i)))
 		}
 		require(t, c.Leader().Node.SnapshotNow(t.Context())) // raft refuses that after a no-op
-		awaitSameMembers(c, 33)
+		awaitSameMembers(t, c, 33)
 		time.Sleep(10 * time.Second)
 		if added := configurations(t, c.Followers()[0]) - before; added != 1 {
 			t.Errorf("30 changes have written %d configurations; want 1", added)
@@ -122,7 +124,7 @@ func TestMembersAgreeAfterTheLeaderDiesWithUnwrittenChanges(t *testing.T) {
 				if own, other := len(c.Peer(0).Node.Servers()), len(c.Peer(1).Node.Servers()); own != 24 || other != 23 {
 					t.Fatalf("the leader lists %d members and a follower %d; want 24 and 23", own, other)
 				}
-				awaitSameMembers(c, want)
+				awaitSameMembers(t, c, want)
 			})
 		})
 	}
@@ -151,7 +153,7 @@ func TestNewcomerReplaysNoConfigurationBeforeTheSnapshot(t *testing.T) {
 		newcomer.TuneNext(func(c *cluster.Config) { c.Logs = countedLog{c.Logs, &stored} })
 		newcomer.Start()
 		require(t, addNonvoter(t, c, newcomer.ID))
-		awaitSameMembers(c, 24)
+		awaitSameMembers(t, c, 24)
 		if n := stored.Load(); n > 2 {
 			t.Errorf("the newcomer has stored %d entries; want only its own join", n)
 		}
@@ -169,7 +171,7 @@ func TestNewcomerIsUpToDateByASnapshotAlone(t *testing.T) {
 		require(t, addNonvoter(t, c, newcomer.ID))
 		require(t, c.Leader().Node.SnapshotNow(t.Context()))
 		newcomer.Start()
-		awaitSameMembers(c, 4)
+		awaitSameMembers(t, c, 4)
 		require(t, newcomer.Node.Barrier(testContext(t)))
 	})
 }

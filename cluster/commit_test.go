@@ -8,6 +8,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 func TestFollowersLearnOfACommitWithoutFurtherEntries(t *testing.T) {
@@ -21,7 +22,7 @@ func TestFollowersLearnOfACommitWithoutFurtherEntries(t *testing.T) {
 			name := fmt.Sprintf("alone-%d", i)
 			propose(t, proposer, place(name, proposer.ID))
 			for _, p := range c.Peers() {
-				c.Eventually(p.ID+" knows what was placed at "+proposer.ID, func() bool { return known(p, name) == 1 })
+				waittest.Eventually(t, p.ID+" knows what was placed at "+proposer.ID, func() bool { return known(p, name) == 1 })
 			}
 		}
 	})
@@ -39,12 +40,12 @@ func TestSilentFollowerDoesNotDelayOthers(t *testing.T) {
 		for i := range 50 {
 			name := fmt.Sprintf("silence-%d", i)
 			propose(t, c.Leader(), place(name, other.ID))
-			c.Eventually("the other follower knows", func() bool { return known(other, name) == 1 })
+			waittest.Eventually(t, "the other follower knows", func() bool { return known(other, name) == 1 })
 		}
 		c.Heal()
 		c.WaitLeader()
 		propose(t, c.Leader(), place("healed", other.ID))
-		c.Eventually("the silent one knows", func() bool { return known(silent, "healed", "silence-49") == 2 })
+		waittest.Eventually(t, "the silent one knows", func() bool { return known(silent, "healed", "silence-49") == 2 })
 	})
 }
 

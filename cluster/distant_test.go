@@ -10,6 +10,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // slowRPC delays each call by more than the default timeouts allow.
@@ -37,7 +38,7 @@ func TestMultiplierCoversTransferAndFailover(t *testing.T) {
 		if err := old.Node.TransferLeadership(testContext(t), ""); err != nil {
 			t.Fatalf("TransferLeadership = %v", err)
 		}
-		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != old })
+		waittest.Eventually(t, "another peer leads", func() bool { l := c.Leader(); return l != nil && l != old })
 		c.WaitLeader().Kill()
 		c.WaitLeader()
 		if len(log.Lines("leader's process has died, starting an election")) == 0 {

@@ -12,6 +12,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
 
 // Long timeouts show that a result does not depend on a timeout.
@@ -100,7 +101,7 @@ func TestOneWayCutDoesNotDeposeTheLeader(t *testing.T) {
 				term := leader.Node.Status().Term
 				cut(c, leader, follower)
 				began := time.Now()
-				c.Eventually("pass several election timeouts", func() bool {
+				waittest.Eventually(t, "several election timeouts pass", func() bool {
 					s := follower.Node.Status()
 					return !s.LeaderlessSince.IsZero() && time.Since(s.LeaderlessSince) > 6*heartbeat || time.Since(began) > 16*heartbeat
 				})
@@ -133,7 +134,7 @@ func TestMajorityOfDeathReportsDeposesTheLeader(t *testing.T) {
 		for _, p := range c.Followers() {
 			c.Reset(p, leader)
 		}
-		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != leader })
+		waittest.Eventually(t, "another peer leads", func() bool { l := c.Leader(); return l != nil && l != leader })
 	})
 }
 
@@ -176,7 +177,7 @@ func TestReplicaWatchesTheLeaderOnlyOnceItVotes(t *testing.T) {
 		if err := leader.Node.Raft().AddVoter(replica, replica, 0, time.Second).Error(); err != nil {
 			t.Fatal(err)
 		}
-		c.Eventually("the new voter watches the leader", func() bool { return calls.Load() > 0 })
+		waittest.Eventually(t, "the new voter watches the leader", func() bool { return calls.Load() > 0 })
 	})
 }
 

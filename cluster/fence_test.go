@@ -11,6 +11,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 func TestStalledDiskFencesThePeer(t *testing.T) {
@@ -67,7 +68,7 @@ func TestCloseDoesNotWaitForAStalledDisk(t *testing.T) {
 		old := c.Leader()
 		release := old.Disk().Hang()
 		go func() { _, _ = old.Node.Propose(t.Context(), place("stuck", old.ID)) }() // its outcome is not known
-		c.Eventually("fence the peer", func() bool { return old.Node.Status().Fenced })
+		waittest.Eventually(t, "the peer is fenced", func() bool { return old.Node.Status().Fenced })
 		closed := make(chan error, 1)
 		go func() { closed <- old.Node.Shutdown(t.Context()) }()
 		select {
@@ -75,7 +76,7 @@ func TestCloseDoesNotWaitForAStalledDisk(t *testing.T) {
 			if !errors.Is(err, cluster.ErrFenced) {
 				t.Errorf("Shutdown = %v; want ErrFenced", err)
 			}
-		case <-time.After(clustertest.WaitTimeout):
+		case <-time.After(waittest.Timeout):
 			t.Error("Shutdown waits for the disk")
 		}
 		release()
@@ -93,7 +94,7 @@ func TestFullDiskMovesTheLeadership(t *testing.T) {
 			t.Errorf("Propose on a full disk = %v; want ErrUnknownOutcome", err)
 		}
 		others := slices.DeleteFunc(c.Peers(), func(p *clustertest.Peer) bool { return p == old })
-		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != old })
+		waittest.Eventually(t, "another peer leads", func() bool { l := c.Leader(); return l != nil && l != old })
 		placeMany(t, others[0], "elsewhere", 10)
 		old.Disk().Fail(nil)
 		c.WaitLeader()
@@ -116,7 +117,7 @@ func TestPeerThatCannotStoreItsTermIsFenced(t *testing.T) {
 			old, others := c.WaitLeader(), c.Followers()
 			old.Disk().Fail(syscall.ENOSPC)
 			_, _ = old.Node.Propose(testContext(t), place("lost", old.ID)) // makes the leader step down
-			c.Eventually("fence the peer", func() bool { return old.Node.Status().Fenced })
+			waittest.Eventually(t, "the peer is fenced", func() bool { return old.Node.Status().Fenced })
 			c.WaitLeader(others...)
 			if known(old, "before-0", "before-1") != 2 {
 				t.Errorf("%s is fenced and does not serve what it knows", old.ID)
@@ -140,11 +141,11 @@ func TestFollowerCatchesUpAfterAFullDisk(t *testing.T) {
 		for range 10 {
 			follower.Disk().Fail(syscall.ENOSPC)
 			refuse := follower.Disk().Hang()
-			awaitProgress(c, []*load{l}) // so that messages queue up behind the one that is refused
+			awaitProgress(t, l) // so that messages queue up behind the one that is refused
 			refuse()
 			follower.Disk().Fail(nil)
 			applied := leader.Node.Status().Applied
-			c.Eventually("follow again", func() bool { return follower.Node.Status().Applied >= applied })
+			waittest.Eventually(t, "the follower catches up", func() bool { return follower.Node.Status().Applied >= applied })
 		}
 		l.end()
 		l.requireOnly(t, "unknown", "refused")

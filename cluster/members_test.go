@@ -13,6 +13,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func serverOf(p *clustertest.Peer, id string) (cluster.Server, bool) {
@@ -84,7 +85,7 @@ func TestLeaderRemovesItself(t *testing.T) {
 		if err := remove(t, c, old.ID); err != nil {
 			t.Fatal(err)
 		}
-		c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != old })
+		waittest.Eventually(t, "another peer leads", func() bool { l := c.Leader(); return l != nil && l != old })
 		propose(t, c.Leader(), place("after", "peer"))
 		if known(old, "after") != 0 {
 			t.Error("a removed peer receives new placements")
@@ -122,7 +123,7 @@ func TestLeadershipMovesToAFreshPeerOnly(t *testing.T) {
 		if err := c.Peer(3).Node.TransferLeadership(testContext(t), to.ID); err != nil {
 			t.Fatal(err)
 		}
-		c.Eventually("elect the target", func() bool { return c.WaitLeader() == to })
+		waittest.Eventually(t, "the target leads", func() bool { return c.WaitLeader() == to })
 	})
 }
 
@@ -176,7 +177,7 @@ func TestChurn(t *testing.T) {
 			if leaver.Node != nil {
 				leaver.Stop()
 			}
-			awaitProgress(c, []*load{l})
+			awaitProgress(t, l)
 			l.end()
 			l.requireOnly(t, "unknown", "refused")
 			acked = append(acked, l.acked...)
@@ -201,7 +202,7 @@ func TestChurn(t *testing.T) {
 // reconfigure changes the membership at the leader, as package quorum does.
 func reconfigure(t *testing.T, c *clustertest.Cluster, change func(cluster.Consensus) raft.Future) error {
 	t.Helper()
-	c.Eventually("elect a leader", func() bool { return c.Leader() != nil })
+	waittest.Eventually(t, "a peer leads", func() bool { return c.Leader() != nil })
 	node := c.Leader().Node
 	return node.AwaitFuture(testContext(t), func() raft.Future { return change(node.Raft()) })
 }

@@ -11,6 +11,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
 
 const origin = fsm.OriginID("origin-1")
@@ -46,7 +47,7 @@ func place(name, peer string) fsm.Command {
 
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), clustertest.WaitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -18,6 +18,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
 
 // countingObserver counts placements and checks the order of entries.
@@ -210,10 +211,10 @@ func TestLeaderDeathLosesNothingAcknowledged(t *testing.T) {
 			for _, p := range c.Peers() {
 				loads = append(loads, startLoad(t, p, 4))
 			}
-			awaitProgress(c, loads)
+			awaitProgress(t, loads...)
 			leader.Kill()
 			c.ElectFreshest()
-			awaitProgress(c, loads[:0], survivors(c, loads)...)
+			awaitProgress(t, survivors(c, loads)...)
 			var acked []string
 			for _, l := range loads {
 				l.end()
@@ -233,10 +234,11 @@ func TestLeaderDeathLosesNothingAcknowledged(t *testing.T) {
 }
 
 // awaitProgress waits until each load has more placements acknowledged.
-func awaitProgress(c *clustertest.Cluster, loads []*load, more ...*load) {
-	for _, l := range append(loads, more...) {
+func awaitProgress(t *testing.T, loads ...*load) {
+	t.Helper()
+	for _, l := range loads {
 		before := l.count()
-		c.Eventually("acknowledge more", func() bool { return l.count() > before+50 })
+		waittest.Eventually(t, "more placements are acknowledged", func() bool { return l.count() > before+50 })
 	}
 }
 
@@ -262,7 +264,7 @@ func TestMinorityRefusesAndHeals(t *testing.T) {
 		others := slices.DeleteFunc(c.Peers(), func(p *clustertest.Peer) bool { return p == leader })
 		c.WaitLeader(others...)
 		names = append(names, placeMany(t, others[0], "majority", 10)...)
-		c.Eventually("lose the leader", func() bool { return leader.Node.Status().Leader == "" })
+		waittest.Eventually(t, "the minority knows no leader", func() bool { return leader.Node.Status().Leader == "" })
 
 		ctx, cancel := contextFor(t, 300*time.Millisecond)
 		defer cancel()
@@ -393,7 +395,7 @@ func TestUnreadableEntryHalts(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, p := range c.Peers() {
-			c.Eventually("halt", func() bool { return p.Node.Status().Halted != nil })
+			waittest.Eventually(t, "the peer halts", func() bool { return p.Node.Status().Halted != nil })
 			if err := p.Node.Status().Halted; !errors.Is(err, cluster.ErrHalted) || !errors.Is(err, fsm.ErrVersion) {
 				t.Errorf("%s halted by %v; want ErrHalted for ErrVersion", p.ID, err)
 			}
@@ -415,7 +417,7 @@ func TestUnreadableEntryHalts(t *testing.T) {
 		p := c.Followers()[0]
 		p.Kill()
 		p.Start()
-		c.Eventually("halt again", func() bool { return p.Node.Status().Halted != nil })
+		waittest.Eventually(t, "the peer halts again", func() bool { return p.Node.Status().Halted != nil })
 		if got := known(p, names...); got != len(names) {
 			t.Errorf("%s knows %d of %d placements after a restart", p.ID, got, len(names))
 		}
@@ -451,12 +453,12 @@ func TestHaltedPeerDoesNotLead(t *testing.T) {
 		halted := c.Peer(2)
 		logs.from.Store(1)
 		propose(t, c.Leader(), place("unreadable", "peer"))
-		c.Eventually("halt", func() bool { return halted.Node.Status().Halted != nil })
+		waittest.Eventually(t, "the peer halts", func() bool { return halted.Node.Status().Halted != nil })
 		if err := c.Leader().Node.TransferLeadership(testContext(t), halted.ID); !errors.Is(err, cluster.ErrNotFresh) {
 			t.Errorf("TransferLeadership to a halted peer = %v; want ErrNotFresh", err)
 		}
 		c.Elect(halted)
-		c.Eventually("hand leadership to a peer that can answer", func() bool {
+		waittest.Eventually(t, "a peer that can answer leads", func() bool {
 			l := c.Leader()
 			return l != nil && l != halted
 		})

@@ -13,6 +13,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 func TestBarrierShowsEarlierCommits(t *testing.T) {
@@ -45,7 +46,8 @@ func TestBarrierShowsEarlierCommits(t *testing.T) {
 }
 
 // depose makes the other voters elect a leader before the old leader's lease expires.
-func depose(c *clustertest.Cluster, side ...*clustertest.Peer) (old, successor *clustertest.Peer) {
+func depose(t *testing.T, c *clustertest.Cluster, side ...*clustertest.Peer) (old, successor *clustertest.Peer) {
+	t.Helper()
 	old = c.WaitLeader()
 	isolated := append([]*clustertest.Peer{old}, side...)
 	var voters []*clustertest.Peer
@@ -60,7 +62,7 @@ func depose(c *clustertest.Cluster, side ...*clustertest.Peer) (old, successor *
 	for _, p := range voters {
 		c.Reset(p, old)
 	}
-	c.Eventually("elect another", func() bool {
+	waittest.Eventually(t, "another peer leads", func() bool {
 		successor = c.Leader()
 		return successor != old && successor != nil
 	})
@@ -82,7 +84,7 @@ func TestDeposedLeaderServesNoStaleRead(t *testing.T) {
 				for i := range replicas {
 					side = append(side, c.Peer(3+i))
 				}
-				old, successor := depose(c, side...)
+				old, successor := depose(t, c, side...)
 				propose(t, successor, place("new", successor.ID))
 				// The old leader may not have noticed the election yet.
 				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -112,7 +114,7 @@ func TestVotersOfALaterTermRefuseToConfirm(t *testing.T) {
 			c.Reset(p, old)
 		}
 		var successor *clustertest.Peer
-		c.Eventually("elect another", func() bool {
+		waittest.Eventually(t, "another peer leads", func() bool {
 			successor = c.Leader()
 			return successor != nil && successor != old
 		})
@@ -157,7 +159,7 @@ func TestAskReachesTheLeaderWithItsFreshState(t *testing.T) {
 			if err := leader.Node.TransferLeadership(testContext(t), ""); err != nil {
 				t.Fatal(err)
 			}
-			c.Eventually("elect another", func() bool { l := c.Leader(); return l != nil && l != leader })
+			waittest.Eventually(t, "another peer leads", func() bool { l := c.Leader(); return l != nil && l != leader })
 		}
 	})
 }
@@ -212,7 +214,7 @@ func TestLostLeaderLeavesAnUnknownOutcome(t *testing.T) {
 			if !errors.Is(err, cluster.ErrUnknownOutcome) {
 				t.Errorf("Ask = %v; want ErrUnknownOutcome", err)
 			}
-		case <-time.After(clustertest.WaitTimeout):
+		case <-time.After(waittest.Timeout):
 			t.Error("Ask does not notice that the leader is gone")
 		}
 	})
@@ -268,7 +270,7 @@ func TestAnswerIsNeverOlderThanTheAskersState(t *testing.T) {
 		}})
 		leader, follower := c.Leader().Node, c.Followers()[0]
 		go func() { _, _ = leader.Propose(t.Context(), putOrigin(), place("new", "peer")) }()
-		c.Eventually("apply the entry at a follower", func() bool { return known(follower, "new") == 1 })
+		waittest.Eventually(t, "the follower applies the entry", func() bool { return known(follower, "new") == 1 })
 		if answer, err := follower.Node.Ask(t.Context(), nil); err != nil || string(answer) != "1" {
 			t.Errorf("Ask = %q, %v; want the leader to know the placement", answer, err)
 		}

@@ -16,6 +16,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 func TestAllRestartAndNothingIsLost(t *testing.T) {
@@ -92,7 +93,7 @@ func TestPeerRestartedAloneServesItsState(t *testing.T) {
 		}
 		c.RequireSame()
 		alone := c.Followers()[1]
-		c.Eventually("save the commit index", func() bool {
+		waittest.Eventually(t, "the commit index is saved", func() bool {
 			index, _ := alone.Disk().GetUint64([]byte("SrsxCommitted"))
 			return index == alone.Node.Status().Applied
 		})
@@ -172,7 +173,7 @@ func TestPeerFarBehindGetsASnapshot(t *testing.T) {
 			}
 		}
 		late.Start()
-		c.Eventually("bring the late peer up", func() bool { return known(late, names...) == len(names) })
+		waittest.Eventually(t, "the late peer catches up", func() bool { return known(late, names...) == len(names) })
 		propose(t, late, place("own", late.ID))
 		c.RequireSame()
 		if l := observerOf(late.ID); len(l.placed) != len(names)+1 {

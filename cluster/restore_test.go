@@ -17,6 +17,7 @@ import (
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
 
 func TestBackupIsRestoredEverywhere(t *testing.T) {
@@ -238,7 +239,7 @@ func TestRestoreWithoutALeaderDoesNothing(t *testing.T) {
 		backup := save(t, c.Leader())
 		alone := c.Followers()[0]
 		c.Partition(alone)
-		c.Eventually("miss the leader", func() bool { return alone.Node.Status().Leader == "" })
+		waittest.Eventually(t, "the peer knows no leader", func() bool { return alone.Node.Status().Leader == "" })
 		if err := alone.Node.RestoreSnapshot(t.Context(), bytes.NewReader(backup)); !errors.Is(err, cluster.ErrNoLeader) {
 			t.Errorf("RestoreSnapshot without a leader = %v; want ErrNoLeader", err)
 		}
@@ -295,7 +296,7 @@ func TestOneRestoreAtATime(t *testing.T) {
 		followers, leader := c.Followers(), c.Leader()
 		first := make(chan error, 1)
 		go func() { first <- followers[0].Node.RestoreSnapshot(t.Context(), bytes.NewReader(backup)) }()
-		c.Eventually("fetch the first backup", func() bool { return fetches.Load() == 1 })
+		waittest.Eventually(t, "the first backup is fetched", func() bool { return fetches.Load() == 1 })
 		for _, p := range []*clustertest.Peer{followers[1], leader} {
 			ctx, cancel := contextFor(t, 100*time.Millisecond)
 			if err := p.Node.RestoreSnapshot(ctx, bytes.NewReader(backup)); err == nil {
@@ -331,7 +332,7 @@ func TestRestoreEndsWithTheNode(t *testing.T) {
 			if err == nil {
 				t.Error("RestoreSnapshot without the others succeeded")
 			}
-		case <-time.After(clustertest.WaitTimeout):
+		case <-time.After(waittest.Timeout):
 			t.Error("RestoreSnapshot goes on after the node was closed")
 		}
 	})

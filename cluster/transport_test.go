@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 // A returning follower must not wait for raft's backoff.
@@ -27,7 +28,7 @@ func TestReturningPeerIsSentEntriesAtOnce(t *testing.T) {
 		}
 		away.Start()
 		began := time.Now()
-		c.Eventually("the peer knows what it missed", func() bool { return known(away, names...) == len(names) })
+		waittest.Eventually(t, "the peer knows what it missed", func() bool { return known(away, names...) == len(names) })
 		if took := time.Since(began); took > limit {
 			t.Errorf("it took %v; want %v at most", took, limit)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -125,7 +126,7 @@ func (tr *tree) place(t *testing.T, prefix string, count int) time.Duration {
 		names = append(names, placeMany(t, tr.Leader(), fmt.Sprint(prefix, i), 1)...)
 	}
 	began := time.Now()
-	tr.Eventually("the leaf knows "+prefix, func() bool { return known(tr.leaf, names...) == count })
+	waittest.Eventually(t, "the leaf knows "+prefix, func() bool { return known(tr.leaf, names...) == count })
 	return time.Since(began)
 }
 
@@ -249,7 +250,7 @@ func TestLeafThatCannotReachTheLeaderKnowsNone(t *testing.T) {
 		tr := startTree(t, nil)
 		tr.Cut(tr.leaf, tr.Leader())
 		tr.Cut(tr.Leader(), tr.leaf)
-		tr.Eventually("the leaf knows no leader", func() bool { return errors.Is(tr.leaf.Node.Decisive(), cluster.ErrNoLeader) })
+		waittest.Eventually(t, "the leaf knows no leader", func() bool { return errors.Is(tr.leaf.Node.Decisive(), cluster.ErrNoLeader) })
 		tr.Heal()
 		time.Sleep(3 * renewal)
 		tr.requireSuspended(t)

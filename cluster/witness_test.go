@@ -11,6 +11,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/test/waittest"
 )
 
 // witnesses holds each peer's answer and records the questions.
@@ -46,7 +47,7 @@ func TestMajorityIsThatOfTheVoters(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3, Replicas: 2, Tune: w.tune})
 		voters, replicas := []*clustertest.Peer{c.Peer(0), c.Peer(1), c.Peer(2)}, []*clustertest.Peer{c.Peer(3), c.Peer(4)}
 		for _, p := range c.Peers() {
-			c.Eventually("know the members", func() bool { return len(p.Node.Servers()) == len(c.Peers()) })
+			waittest.Eventually(t, "the peer knows the members", func() bool { return len(p.Node.Servers()) == len(c.Peers()) })
 		}
 		ask := func(p *clustertest.Peer) error { return p.Node.Majority(testContext(t), []byte("well?")) }
 		for _, asker := range []*clustertest.Peer{voters[0], voters[1], replicas[0]} {

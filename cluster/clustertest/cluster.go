@@ -10,7 +10,6 @@ import (
 	"hash/fnv"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,10 +18,8 @@ import (
 
 	"srsx/cluster"
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
-
-// WaitTimeout bounds each wait of a test. It allows for a slow machine.
-const WaitTimeout = 30 * time.Second
 
 // multiplier stretches raft's timeouts. On the real clock, a leader that shares few cores with many
 // tests may not run for the length of the default lease.
@@ -163,6 +160,11 @@ func (p *Peer) end(err error) {
 }
 
 func (c *Cluster) close() {
+	if c.t.Failed() {
+		for _, p := range c.Peers() {
+			c.t.Logf("%+v", p.Node.Status())
+		}
+	}
 	c.net.heal()
 	for _, p := range c.peers {
 		p.Kill()
@@ -196,7 +198,7 @@ func (c *Cluster) WaitLeader(among ...*Peer) *Peer {
 		among = c.Peers()
 	}
 	var leader *Peer
-	c.Eventually("agree on a leader", func() bool {
+	waittest.Eventually(c.t, "the peers agree on a leader", func() bool {
 		leader = nil
 		for _, p := range among {
 			s := p.Node.Status()
@@ -220,7 +222,7 @@ func (c *Cluster) Elect(p *Peer) {
 	before := p.Node.Status().Term
 	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 	var sent time.Time
-	c.Eventually("elect "+p.ID, func() bool {
+	waittest.Eventually(c.t, "the peers elect "+p.ID, func() bool {
 		if time.Since(sent) > 10*time.Second { // raft may drop the request during another election
 			sent = time.Now()
 			err := p.transport.TimeoutNow(raft.ServerID(p.ID), raft.ServerAddress(p.ID), request, &raft.TimeoutNowResponse{})
@@ -291,7 +293,7 @@ func (c *Cluster) Heal() {
 // fails the test when their states differ at it.
 func (c *Cluster) RequireSame() {
 	c.t.Helper()
-	c.Eventually("apply the same entries", func() bool {
+	waittest.Eventually(c.t, "the peers apply the same entries", func() bool {
 		indexes, states := make(map[uint64]bool), make(map[string][]string)
 		for _, p := range c.Peers() {
 			p.Node.View(func(s *fsm.State) { indexes[s.Index()] = true })
@@ -326,24 +328,4 @@ func (p *Peer) state() (index uint64, state string) {
 		p.cluster.t.Fatal(err)
 	}
 	return index, fmt.Sprintf("%d:%016x", index, h.Sum64())
-}
-
-// Eventually waits until ok returns true.
-func (c *Cluster) Eventually(what string, ok func() bool) {
-	c.t.Helper()
-	began := time.Now()
-	for !ok() {
-		if time.Since(began) > WaitTimeout {
-			c.t.Fatalf("peers did not %s within %s:\n%s", what, WaitTimeout, c.statuses())
-		}
-		time.Sleep(time.Millisecond + time.Since(began)/50)
-	}
-}
-
-func (c *Cluster) statuses() string {
-	var b strings.Builder
-	for _, p := range c.Peers() {
-		fmt.Fprintf(&b, "%+v\n", p.Node.Status())
-	}
-	return b.String()
 }

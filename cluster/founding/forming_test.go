@@ -19,8 +19,6 @@ import (
 	"srsx/test/waittest"
 )
 
-const waitTimeout = 60 * time.Second // generous, for a loaded machine
-
 // node runs the protocol over real gossip. Its log is a value that survives restarts.
 type node struct {
 	cfg     gossip.Config
@@ -120,11 +118,6 @@ func founders(nodes []*node) (found int) {
 	return found
 }
 
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	waittest.Within(t, waitTimeout, what, condition)
-}
-
 func TestEqualPeersFormOneCluster(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ peers, expect int }{{3, 3}, {4, 3}, {5, 3}} {
@@ -139,8 +132,8 @@ func TestEqualPeersFormOneCluster(t *testing.T) {
 				nodes[i].start(t, seeds...)
 				seeds = append(seeds, nodes[i].gossip.Addr().String())
 			}
-			eventually(t, "a cluster is founded", func() bool { return founders(nodes) > 0 })
-			eventually(t, "the others wait to be let in", func() bool {
+			waittest.Eventually(t, "a cluster is founded", func() bool { return founders(nodes) > 0 })
+			waittest.Eventually(t, "the others wait to be let in", func() bool {
 				for _, n := range nodes {
 					if n.cluster.Load() == nil && !n.waitsToBeLetIn() {
 						return false
@@ -165,12 +158,12 @@ func TestRestartedPeersFoundNoSecondCluster(t *testing.T) {
 		}
 	}
 	start()
-	eventually(t, "a cluster is founded", func() bool { return founders(nodes) > 0 })
+	waittest.Eventually(t, "a cluster is founded", func() bool { return founders(nodes) > 0 })
 	for _, n := range nodes {
 		n.stop()
 	}
 	start()
-	eventually(t, "the other two wait to join", func() bool {
+	waittest.Eventually(t, "the other two wait to join", func() bool {
 		waiting := 0
 		for _, n := range nodes {
 			if n.waitsToBeLetIn() {

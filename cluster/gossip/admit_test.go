@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"srsx/cluster/gossip"
+	"srsx/test/waittest"
 )
 
 func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {
@@ -55,12 +56,12 @@ func TestNewcomerThatJoinsAnotherClusterIsDisowned(t *testing.T) {
 		lan := newNetwork(t)
 		a, n := lan.start(t, "a", inCluster(clusterA)), lan.start(t, "n")
 		n.joins(t, a)
-		eventually(t, "a sees the newcomer", func() bool { return a.sees("n", gossip.Alive) })
+		waittest.Eventually(t, "a sees the newcomer", func() bool { return a.sees("n", gossip.Alive) })
 		if err := n.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterB }); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "a no longer lists it", func() bool { _, known := a.member("n"); return !known })
-		eventually(t, "a signals that it is lost", func() bool {
+		waittest.Eventually(t, "a no longer lists it", func() bool { _, known := a.member("n"); return !known })
+		waittest.Eventually(t, "a signals that it is lost", func() bool {
 			return len(a.lastView()) == 1
 		})
 	})
@@ -90,7 +91,7 @@ func TestWrongLabelOrKeyIsRefused(t *testing.T) {
 	}
 	friend := start(t, "friend", key)
 	friend.joins(t, secret)
-	eventually(t, "peers with one key meet", func() bool { return secret.sees("friend", gossip.Alive) })
+	waittest.Eventually(t, "peers with one key meet", func() bool { return secret.sees("friend", gossip.Alive) })
 }
 
 func TestKeyRotation(t *testing.T) {
@@ -112,7 +113,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 	c := start(t, "c", func(c *gossip.Config) { c.Keyring = newKeyring(t, 2) })
 	c.joins(t, a)
-	eventually(t, "b sees a peer with only the new key", func() bool { return b.sees("c", gossip.Alive) })
+	waittest.Eventually(t, "b sees a peer with only the new key", func() bool { return b.sees("c", gossip.Alive) })
 }
 
 func TestFirstHolderKeepsName(t *testing.T) {
@@ -120,13 +121,13 @@ func TestFirstHolderKeepsName(t *testing.T) {
 		lan := newNetwork(t)
 		a, b := lan.start(t, "a", inCluster(clusterA)), lan.start(t, "b", inCluster(clusterA))
 		b.joins(t, a)
-		eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
+		waittest.Eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 		imposter := lan.start(t, "b")
 		requireRefusal(t, imposter, []string{a.Addr().String()}, "name is taken")
 		if why := imposter.Why(); !strings.Contains(why, "-node") || !strings.Contains(why, b.Addr().String()) {
 			t.Errorf("Why = %q; want it to name the holder and the setting", why)
 		}
-		eventually(t, "a logs it", func() bool { return strings.Contains(a.log.String(), imposter.Addr().String()) })
+		waittest.Eventually(t, "a logs it", func() bool { return strings.Contains(a.log.String(), imposter.Addr().String()) })
 		if m, _ := a.member("b"); m.ID != b.cfg.Meta.ID {
 			t.Errorf("b is %s; want still %s", m.ID, b.cfg.Meta.ID)
 		}
@@ -136,8 +137,8 @@ func TestFirstHolderKeepsName(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.stop()
-		eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
-		eventually(t, "Why names the command that frees the name", func() bool {
+		waittest.Eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
+		waittest.Eventually(t, "Why names the command that frees the name", func() bool {
 			_ = joinWithin(t, imposter, 300*time.Millisecond, a.Addr().String())
 			return strings.Contains(a.Why(), "force-leave b")
 		})
@@ -148,7 +149,7 @@ func TestFirstHolderKeepsName(t *testing.T) {
 			t.Fatal(err)
 		}
 		imposter.joins(t, a)
-		eventually(t, "the name has its new holder", func() bool {
+		waittest.Eventually(t, "the name has its new holder", func() bool {
 			for _, m := range a.Members() {
 				if m.ID == imposter.cfg.Meta.ID && m.State == gossip.Alive {
 					return true
@@ -166,7 +167,7 @@ func TestCopiedIdentityIsReported(t *testing.T) {
 		b.joins(t, a)
 		copied := lan.start(t, "b", func(c *gossip.Config) { c.Meta.ID, c.Meta.Epoch = b.cfg.Meta.ID, b.cfg.Meta.Epoch+1 })
 		_ = joinWithin(t, copied, time.Second, b.Addr().String())
-		eventually(t, "the first says that another runs with its identity", func() bool {
+		waittest.Eventually(t, "the first says that another runs with its identity", func() bool {
 			return strings.Contains(b.Why(), "data directory")
 		})
 	})
@@ -189,7 +190,7 @@ func TestGarbageDoesNotDisruptGossip(t *testing.T) {
 			}
 			a, b := start(t, "a", change, lenient), start(t, "b", change, lenient)
 			b.joins(t, a)
-			eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
+			waittest.Eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 			quiet := a.log.lines()
 			for deadline := time.Now().Add(5 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 				sendGarbage(t, a.Addr().String())

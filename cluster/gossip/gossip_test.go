@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"srsx/cluster/gossip"
+	"srsx/test/waittest"
 )
 
 func TestPeersExchangeMetadata(t *testing.T) {
@@ -28,7 +29,7 @@ func TestPeersExchangeMetadata(t *testing.T) {
 	for _, p := range []*peer{a, b, c} {
 		for _, other := range []*peer{a, b, c} {
 			name := other.cfg.Meta.Name
-			eventually(t, p.cfg.Meta.Name+" sees "+name, func() bool { return p.sees(name, gossip.Alive) })
+			waittest.Eventually(t, p.cfg.Meta.Name+" sees "+name, func() bool { return p.sees(name, gossip.Alive) })
 			m, _ := p.member(name)
 			if m.Meta != other.cfg.Meta {
 				t.Errorf("%s knows %+v; want %+v", p.cfg.Meta.Name, m.Meta, other.cfg.Meta)
@@ -41,7 +42,7 @@ func TestPeersExchangeMetadata(t *testing.T) {
 			t.Errorf("Why of %s = %q; want nothing", p.cfg.Meta.Name, why)
 		}
 	}
-	eventually(t, "a signals that c joined", func() bool {
+	waittest.Eventually(t, "a signals that c joined", func() bool {
 		return a.signaled(func(m gossip.Member) bool { return m.State == gossip.Alive && m.Name == "c" })
 	})
 }
@@ -51,7 +52,7 @@ func TestPeersMeetOverIPv6(t *testing.T) {
 	six := func(c *gossip.Config) { c.Listen = "[::1]:0" }
 	a, b := start(t, "a", six), start(t, "b", six)
 	b.joins(t, a)
-	eventually(t, "they see each other", func() bool { return a.sees("b", gossip.Alive) && b.sees("a", gossip.Alive) })
+	waittest.Eventually(t, "they see each other", func() bool { return a.sees("b", gossip.Alive) && b.sees("a", gossip.Alive) })
 }
 
 func TestMetadataUpdateSpreads(t *testing.T) {
@@ -62,7 +63,7 @@ func TestMetadataUpdateSpreads(t *testing.T) {
 		if err := a.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterA }); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "b hears of the cluster of a", func() bool {
+		waittest.Eventually(t, "b hears of the cluster of a", func() bool {
 			return b.signaled(func(m gossip.Member) bool {
 				return m.Name == "a" && m.Cluster == clusterA
 			})
@@ -82,8 +83,8 @@ func TestStoppedPeerStaysAMember(t *testing.T) {
 		a, b := lan.start(t, "a"), lan.start(t, "b")
 		b.joins(t, a)
 		b.stop()
-		eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
-		eventually(t, "a signals that b failed", func() bool {
+		waittest.Eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
+		waittest.Eventually(t, "a signals that b failed", func() bool {
 			return a.signaled(func(m gossip.Member) bool { return m.State == gossip.Failed && m.Name == "b" })
 		})
 		// Longer than memberlist itself remembers it.
@@ -97,7 +98,7 @@ func TestLeaveIsNotAFailure(t *testing.T) {
 		a, b, c := lan.start(t, "a"), lan.start(t, "b"), lan.start(t, "c")
 		b.joins(t, a)
 		c.joins(t, a)
-		eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) })
+		waittest.Eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) })
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		if err := b.Leave(ctx); err != nil {
@@ -105,7 +106,7 @@ func TestLeaveIsNotAFailure(t *testing.T) {
 		}
 		b.stop() // the departure was sent, but may not be processed yet
 		for _, p := range []*peer{a, c} {
-			eventually(t, p.cfg.Meta.Name+" sees that b left", func() bool { return p.sees("b", gossip.Left) })
+			waittest.Eventually(t, p.cfg.Meta.Name+" sees that b left", func() bool { return p.sees("b", gossip.Left) })
 		}
 		never(t, 2*time.Second, "a or c takes b for failed", func() bool {
 			return a.sees("b", gossip.Failed) || c.sees("b", gossip.Failed)
@@ -114,7 +115,7 @@ func TestLeaveIsNotAFailure(t *testing.T) {
 		late.joins(t, a)
 		b2 := b.restart(t, freshPort)
 		b2.joins(t, late)
-		eventually(t, "all see b alive after its next start", func() bool {
+		waittest.Eventually(t, "all see b alive after its next start", func() bool {
 			return a.sees("b", gossip.Alive) && c.sees("b", gossip.Alive) && late.sees("b", gossip.Alive)
 		})
 	})
@@ -183,14 +184,14 @@ func TestSeedsAreResolvedAgainToAllAddresses(t *testing.T) {
 				return nil, errors.New("no such host " + host)
 			})
 		})
-		eventually(t, "Why names the name that is not found", func() bool { return strings.Contains(c.Why(), "no such host peers.test") })
+		waittest.Eventually(t, "Why names the name that is not found", func() bool { return strings.Contains(c.Why(), "no such host peers.test") })
 		before := asked.Load()
 		answer.Store(&[]netip.Addr{a.Addr().Addr(), b2.Addr().Addr()})
-		eventually(t, "c meets both", func() bool { return c.sees("a", gossip.Alive) && c.sees("b", gossip.Alive) })
+		waittest.Eventually(t, "c meets both", func() bool { return c.sees("a", gossip.Alive) && c.sees("b", gossip.Alive) })
 		if asked.Load() == before {
 			t.Error("the name was not looked up again")
 		}
-		eventually(t, "Why is empty", func() bool { return c.Why() == "" })
+		waittest.Eventually(t, "Why is empty", func() bool { return c.Why() == "" })
 	})
 }
 
@@ -214,11 +215,11 @@ func TestTriedClosesUnlessASeedRefuses(t *testing.T) {
 				a := lan.start(t, "a", keyed, inCluster(clusterA))
 				p := lan.start(t, c.as, func(g *gossip.Config) { g.Seeds = []string{a.Addr().String()} }, c.change)
 				if !c.closed {
-					eventually(t, "it says why", func() bool { return p.Why() != "" })
+					waittest.Eventually(t, "it says why", func() bool { return p.Why() != "" })
 					never(t, time.Second, "Tried is closed", func() bool { return isClosed(p.Tried()) })
 					return
 				}
-				eventually(t, "Tried is closed", func() bool { return isClosed(p.Tried()) })
+				waittest.Eventually(t, "Tried is closed", func() bool { return isClosed(p.Tried()) })
 				if m, _ := p.member("a"); name == "met a cluster" && m.Cluster != clusterA {
 					t.Errorf("when Tried is closed a is %+v; want its cluster known", m)
 				}
@@ -284,7 +285,7 @@ func converge(tb testing.TB, lan *network, peers int) {
 			}
 		})
 	}
-	eventually(tb, "every peer sees all alive", func() bool {
+	waittest.Eventually(tb, "every peer sees all alive", func() bool {
 		return !slices.ContainsFunc(all, func(p *peer) bool {
 			alive := 0
 			for _, m := range p.Members() {
@@ -341,9 +342,7 @@ func TestSeedsAreChecked(t *testing.T) {
 // never fails if condition becomes true within d.
 func never(t *testing.T, d time.Duration, what string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(d); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if condition() {
-			t.Fatal(what)
-		}
+	if waittest.Poll(d, condition) {
+		t.Fatal(what)
 	}
 }

@@ -24,11 +24,11 @@ import (
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds.
 func TestMain(m *testing.M) {
 	code := m.Run()
-	deadline := time.Now().Add(20 * time.Second)
-	err := goleak.Find()
-	for err != nil && time.Now().Before(deadline) {
+	var err error
+	waittest.Poll(20*time.Second, func() bool {
 		err = goleak.Find()
-	}
+		return err == nil
+	})
 	if err != nil && code == 0 {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
@@ -193,7 +193,7 @@ func requireRefusal(t *testing.T, p *peer, seeds []string, texts ...string) {
 			t.Logf("last attempt: %v", err)
 		}
 	}()
-	eventually(t, fmt.Sprintf("%s is refused for %q", p.cfg.Meta.Name, texts), func() bool {
+	waittest.Eventually(t, fmt.Sprintf("%s is refused for %q", p.cfg.Meta.Name, texts), func() bool {
 		err = joinWithin(t, p, limit, seeds...)
 		limit *= 2
 		if err == nil {
@@ -213,11 +213,6 @@ func fastTimers(c *memberlist.Config) {
 	c.GossipInterval = 20 * time.Millisecond
 	c.GossipToTheDeadTime = 500 * time.Millisecond
 	c.PushPullInterval = 500 * time.Millisecond
-}
-
-func eventually(tb testing.TB, what string, condition func() bool) {
-	tb.Helper()
-	waittest.Within(tb, timeout, what, condition)
 }
 
 // logBuffer keeps what a peer logged.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // The liveness link detects the exit. Raft's timeouts alone would take seconds here.
@@ -17,11 +18,11 @@ func TestLeaderExitTriggersElection(t *testing.T) {
 		c.Multiplier, c.Log = 10, slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	for _, p := range all { // joining closes earlier connections
-		eventually(t, p.config.Name+" belongs to the cluster", func() bool { return len(logs[p.config.Name].Lines("belongs to cluster")) > 0 })
+		waittest.Eventually(t, p.config.Name+" belongs to the cluster", func() bool { return len(logs[p.config.Name].Lines("belongs to cluster")) > 0 })
 	}
 	dead, others := leader(t, all...)
 	for _, p := range others {
-		eventually(t, p.config.Name+" watches the leader", func() bool {
+		waittest.Eventually(t, p.config.Name+" watches the leader", func() bool {
 			links := logs[p.config.Name].Lines("liveness link")
 			return len(links) > 0 && strings.Contains(links[len(links)-1], "link begins\" peer="+dead.id)
 		})

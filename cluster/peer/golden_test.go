@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
 
 var update = flag.Bool("update", false, "keep what this version writes as test data")
@@ -37,7 +38,7 @@ func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := start(t, "a", func(c *Config) { c.Multiplier, c.Dir = 1, dataDir(t, filepath.Join(all, "data")) })
-		eventually(t, "it leads with the data of "+version, func() bool { return p.reconciler.Load() != nil })
+		waittest.Eventually(t, "it leads with the data of "+version, func() bool { return p.reconciler.Load() != nil })
 		if got := p.describe(); got != string(want) {
 			t.Errorf("%s: state is\n%s\nwant\n%s", version, got, want)
 		}
@@ -62,7 +63,7 @@ func writeGolden(t *testing.T, file string) {
 	all := t.TempDir()
 	from := filepath.Join(all, "data")
 	p := start(t, "a", func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, from) })
-	eventually(t, "it has a name", func() bool { return p.clusterID() != "" })
+	waittest.Eventually(t, "it has a name", func() bool { return p.clusterID() != "" })
 	for _, name := range []string{"in the snapshot", "released", "moved", "forgotten"} {
 		place(t, p, name)
 	}

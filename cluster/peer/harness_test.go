@@ -15,6 +15,7 @@ import (
 	"srsx/cluster"
 	"srsx/fsm"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 // TestMain checks for leaked goroutines. memberlist's probes outlive Shutdown by seconds, and Raft
@@ -22,17 +23,20 @@ import (
 func TestMain(m *testing.M) {
 	code := m.Run()
 	unanswered := goleak.IgnoreAnyFunction("github.com/hashicorp/raft.(*deferError).Error")
-	deadline := time.Now().Add(20 * time.Second)
-	err := goleak.Find(unanswered)
-	for err != nil && time.Now().Before(deadline) {
+	var err error
+	waittest.Poll(20*time.Second, func() bool {
 		err = goleak.Find(unanswered)
-	}
+		return err == nil
+	})
 	if err != nil && code == 0 {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
 	}
 	os.Exit(code)
 }
+
+// slowTimeout bounds a wait for an election, or for gossip to fail a peer. Each can take half a minute.
+const slowTimeout = 90 * time.Second
 
 // testPeer is a peer that serves until it is stopped or the test ends.
 type testPeer struct {
@@ -138,20 +142,10 @@ func startCluster(t *testing.T, change ...func(*Config)) []*testPeer {
 		}))
 	}
 	for _, p := range peers {
-		eventually(t, p.config.Name+" knows a, b and c vote", p.votes("a", "b", "c"))
-		eventually(t, p.config.Name+" knows the cluster's name", func() bool { return p.clusterID() != "" })
+		waittest.Within(t, slowTimeout, p.config.Name+" knows a, b and c vote", p.votes("a", "b", "c"))
+		waittest.Eventually(t, p.config.Name+" knows the cluster's name", func() bool { return p.clusterID() != "" })
 	}
 	return peers
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	// Gossip takes up to half a minute to fail a peer.
-	for deadline := time.Now().Add(90 * time.Second); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out: %s", what)
-		}
-	}
 }
 
 // votes returns a condition: these are the voters, as the peer knows.
@@ -187,7 +181,7 @@ func (r *testPeer) logged(texts ...string) func() bool {
 // leader returns the peer that leads, and the others.
 func leader(t *testing.T, peers ...*testPeer) (leads *testPeer, others []*testPeer) {
 	t.Helper()
-	eventually(t, "one leads", func() bool {
+	waittest.Eventually(t, "one leads", func() bool {
 		leads, others = nil, nil
 		for _, p := range peers {
 			if p.reconciler.Load() != nil {

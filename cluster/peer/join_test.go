@@ -10,6 +10,7 @@ import (
 	"srsx/cluster/keyring"
 	"srsx/fsm"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestJoinThatFailsFoundsNothing(t *testing.T) {
@@ -39,7 +40,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 	t.Parallel()
 	key := keyring.Generate().Encode()
 	member := start(t, "a", func(c *Config) { c.Expect, c.Key = 1, key })
-	eventually(t, "a is a cluster", member.votes("a"))
+	waittest.Eventually(t, "a is a cluster", member.votes("a"))
 	for name, change := range map[string]func(*Config){
 		"another key":  func(c *Config) { c.Key = keyring.Generate().Encode() },
 		"no key":       func(c *Config) { c.Key = "" },
@@ -49,7 +50,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 			seededBy(member)(c)
 			change(c)
 		})
-		eventually(t, "it says why it waits: "+name, outsider.logged("not in a cluster yet"))
+		waittest.Eventually(t, "it says why it waits: "+name, outsider.logged("not in a cluster yet"))
 		if outsider.inCluster() || !member.votes("a")() || !member.replicas()() {
 			t.Errorf("%s: it knows %v, the member %v; want it out", name, outsider.Servers(), member.Servers())
 		}
@@ -59,7 +60,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 		seededBy(member)(c)
 		c.Key = key
 	})
-	eventually(t, "one with the key is let in", func() bool { return friend.clusterID() != "" })
+	waittest.Eventually(t, "one with the key is let in", func() bool { return friend.clusterID() != "" })
 }
 
 // The state survives a restart on other ports, and a stopped peer leaks nothing.
@@ -67,13 +68,13 @@ func TestStateSurvivesRestart(t *testing.T) {
 	path := t.TempDir()
 	alone := func(c *Config) { c.Expect, c.Multiplier, c.Dir = 1, 1, dataDir(t, path) }
 	first := start(t, "a", alone)
-	eventually(t, "a is a cluster", first.votes("a"))
+	waittest.Eventually(t, "a is a cluster", first.votes("a"))
 	place(t, first, "one")
 	first.shutDown(t)
 	baseline := proxytest.Measure(t)
 	for range 2 {
 		again := start(t, "a", alone)
-		eventually(t, "it leads again", func() bool { return again.reconciler.Load() != nil })
+		waittest.Eventually(t, "it leads again", func() bool { return again.reconciler.Load() != nil })
 		if !again.hasStream("one") {
 			t.Error("it does not know what it has written")
 		}
@@ -94,9 +95,9 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 	}
 	path := t.TempDir()
 	a := start(t, "a", reads(1, func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, path) }))
-	eventually(t, "a is a cluster", a.votes("a"))
+	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	b := start(t, "b", reads(2, seededBy(a)))
-	eventually(t, "b is a member", func() bool { return a.isServer(b.id) && b.isServer(b.id) })
+	waittest.Eventually(t, "b is a member", func() bool { return a.isServer(b.id) && b.isServer(b.id) })
 	if inUse := b.batchVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that a reads", inUse)
 	}
@@ -106,12 +107,12 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 		c.Dir = dataDir(t, path)
 	}))
 	for _, p := range []*testPeer{a, b} {
-		eventually(t, p.config.Name+" writes what both read since a was upgraded", func() bool { return p.batchVersion() == 2 })
+		waittest.Eventually(t, p.config.Name+" writes what both read since a was upgraded", func() bool { return p.batchVersion() == 2 })
 	}
 	old := start(t, "old", reads(1, seededBy(a)))
-	eventually(t, "the old one says that it needs a newer release", old.logged("ERROR", "commands up to version 1", "the cluster uses 2"))
+	waittest.Eventually(t, "the old one says that it needs a newer release", old.logged("ERROR", "commands up to version 1", "the cluster uses 2"))
 	leads, _ := leader(t, a, b)
-	eventually(t, "the leader says so, too", leads.logged("peer is left as it is", "old understands commands up to version 1"))
+	waittest.Eventually(t, "the leader says so, too", leads.logged("peer is left as it is", "old understands commands up to version 1"))
 	if a.isServer(old.id) || old.inCluster() {
 		t.Error("the old one was let in")
 	}
@@ -121,20 +122,20 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	t.Parallel()
 	a := start(t, "a", func(c *Config) { c.Expect, c.maxVersion = 1, 1 })
-	eventually(t, "a is a cluster", a.votes("a"))
+	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	newer := func(c *Config) {
 		seededBy(a)(c)
 		c.maxVersion = 2
 	}
 	b := start(t, "b", newer)
 	start(t, "c", newer)
-	eventually(t, "all vote", b.votes("a", "b", "c"))
+	waittest.Eventually(t, "all vote", b.votes("a", "b", "c"))
 	ctx, cancel := context.WithTimeout(t.Context(), proxytest.Timeout)
 	defer cancel()
 	if err := b.TransferLeadership(ctx, "b"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "b leads", func() bool { return b.reconciler.Load() != nil })
+	waittest.Eventually(t, "b leads", func() bool { return b.reconciler.Load() != nil })
 	a.kill(t)
 	time.Sleep(2 * versionTTL) // let the cache expire
 	if inUse := b.commandVersion(); inUse != 1 {
@@ -145,7 +146,7 @@ func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 func TestOlderReleaseMayJoinUntilCopiesAreUsed(t *testing.T) {
 	t.Parallel()
 	a := start(t, "a", func(c *Config) { c.Expect = 1 })
-	eventually(t, "a is a cluster", a.votes("a"))
+	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	place(t, a, "s")
 	if got := a.requiredVersion(); got > fsm.RunsVersion {
 		t.Errorf("a new member needs version %d after an ordinary placement", got)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"srsx/cluster/gossip"
+	"srsx/test/waittest"
 )
 
 func TestVisitsHaveKeepersOnlyWhileAllPeersKnowOfThem(t *testing.T) {
@@ -13,7 +14,7 @@ func TestVisitsHaveKeepersOnlyWhileAllPeersKnowOfThem(t *testing.T) {
 		c.Media = func(question []byte) []byte { return append(question, c.Name...) }
 	})
 	first := peers[0]
-	eventually(t, "all peers are keepers", func() bool { return len(first.VisitKeepers()) == len(peers) })
+	waittest.Eventually(t, "all peers are keepers", func() bool { return len(first.VisitKeepers()) == len(peers) })
 	for _, p := range peers {
 		if got := string(first.AskOne(t.Context(), p.id, []byte("from "))); got != "from "+p.config.Name {
 			t.Errorf("%s answers %q", p.config.Name, got)
@@ -26,5 +27,5 @@ func TestVisitsHaveKeepersOnlyWhileAllPeersKnowOfThem(t *testing.T) {
 	if err := peers[1].gossip.UpdateMeta(func(m *gossip.Meta) { m.KeepsVisits = false }); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "an older peer gets all visits", func() bool { return first.VisitKeepers() == nil })
+	waittest.Eventually(t, "an older peer gets all visits", func() bool { return first.VisitKeepers() == nil })
 }

@@ -9,6 +9,7 @@ import (
 	"srsx/cluster/keyring"
 	"srsx/cluster/port"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {
@@ -16,7 +17,7 @@ func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {
 	ctx, key := t.Context(), keyring.Generate()
 	a, outsider := start(t, "a", nil), start(t, "outsider", nil)
 	b := start(t, "b", seededBy(a))
-	eventually(t, "they have met", func() bool { return len(a.Alive()) == 1 })
+	waittest.Eventually(t, "they have met", func() bool { return len(a.Alive()) == 1 })
 	target := port.Target{Addr: b.port.Addr().String()}
 	plain, err := outsider.port.Dial(ctx, port.KindLiveness, target)
 	if err != nil {

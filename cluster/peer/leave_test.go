@@ -9,6 +9,7 @@ import (
 
 	"srsx/cluster"
 	"srsx/cluster/quorum"
+	"srsx/test/waittest"
 )
 
 func requireNeeded(t *testing.T, what string, err error) {
@@ -25,7 +26,7 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 	leads, others := leader(t, peers...)
 	d := start(t, "d", func(c *Config) { c.Join = []string{others[0].gossip.Addr().String()} })
 	for _, p := range append(peers, d) {
-		eventually(t, "d is a replica, as "+p.config.Name+" knows", p.replicas("d"))
+		waittest.Eventually(t, "d is a replica, as "+p.config.Name+" knows", p.replicas("d"))
 	}
 	place(t, d, "one")
 	stays := others[1].config.Name
@@ -44,7 +45,7 @@ func TestReplicaReplacesLeavingVoter(t *testing.T) {
 		default:
 			t.Errorf("%s has left, and Left is open", step.leaver.config.Name)
 		}
-		eventually(t, step.leaver.config.Name+" is out and d votes", d.votes(step.voters...))
+		waittest.Eventually(t, step.leaver.config.Name+" is out and d votes", d.votes(step.voters...))
 		if IsMemberDir(step.leaver.dir) {
 			t.Errorf("%s has left, and its directory is still a member's", step.leaver.config.Name)
 		}
@@ -58,11 +59,11 @@ func TestLeaveSucceedsAfterTheLeaderHasRemovedThePeer(t *testing.T) {
 	t.Parallel()
 	leads, _ := leader(t, startCluster(t)...)
 	d := start(t, "d", func(c *Config) { c.Join = []string{leads.gossip.Addr().String()} })
-	eventually(t, "d is a replica", d.replicas("d"))
+	waittest.Eventually(t, "d is a replica", d.replicas("d"))
 	if err := d.setLeaving(true); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "d is out and knows no leader", func() bool { return !leads.isServer(d.id) && d.Status().Leader == "" })
+	waittest.Eventually(t, "d is out and knows no leader", func() bool { return !leads.isServer(d.id) && d.Status().Leader == "" })
 	if err := d.Leave(t.Context()); err != nil {
 		t.Errorf("Leave = %v", err)
 	}
@@ -76,7 +77,7 @@ func TestPeerThatIsNeededStays(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		requireNeeded(t, "Leave of "+p.config.Name, p.Leave(ctx))
 		cancel()
-		eventually(t, "gossip has taken back that it leaves", func() bool { return !leavingAt(leads, p.id) })
+		waittest.Eventually(t, "gossip has taken back that it leaves", func() bool { return !leavingAt(leads, p.id) })
 	}
 	requireNeeded(t, "ForceLeave of one that lives", leads.ForceLeave(t.Context(), others[1].config.Name))
 	requireNeeded(t, "ForceLeave at a follower", others[1].ForceLeave(t.Context(), leads.config.Name))
@@ -104,16 +105,16 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 		t.Fatalf("ForceLeave of a dead peer = %v", err)
 	}
 	for _, p := range []*testPeer{leads, follower} {
-		eventually(t, "the dead one is out", p.votes(leads.config.Name, follower.config.Name))
+		waittest.Eventually(t, "the dead one is out", p.votes(leads.config.Name, follower.config.Name))
 	}
 	// One of two live voters can be removed, even the leader. It stays out while it runs.
 	if err := follower.Remove(t.Context(), leads.id); err != nil {
 		t.Fatalf("Remove of the leader = %v", err)
 	}
-	eventually(t, "it knows that it is out", func() bool { return errors.Is(leads.Ready(), errRemoved) })
+	waittest.Eventually(t, "it knows that it is out", func() bool { return errors.Is(leads.Ready(), errRemoved) })
 	requireIs(t, "Decisive of a removed peer", leads.Decisive(), errRemoved)
 	place(t, follower, "s")
-	eventually(t, "one is left", follower.votes(follower.config.Name))
+	waittest.Eventually(t, "one is left", follower.votes(follower.config.Name))
 	if !follower.replicas()() {
 		t.Errorf("servers = %v; want the one alone", follower.Servers())
 	}
@@ -122,7 +123,7 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 func TestLastMemberMayLeave(t *testing.T) {
 	t.Parallel()
 	p := start(t, "a", func(c *Config) { c.Expect = 1 })
-	eventually(t, "it votes", p.votes("a"))
+	waittest.Eventually(t, "it votes", p.votes("a"))
 	if err := p.Leave(t.Context()); err != nil {
 		t.Errorf("Leave of the last member = %v", err)
 	}
@@ -138,7 +139,7 @@ func TestLeaveWithoutALeaderSaysWhatToDo(t *testing.T) {
 	leads, others := leader(t, startCluster(t)...)
 	leads.kill(t)
 	others[0].kill(t)
-	eventually(t, "there is no leader", func() bool { return others[1].Status().Leader == "" })
+	waittest.Eventually(t, "there is no leader", func() bool { return others[1].Status().Leader == "" })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	err := others[1].Leave(ctx)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 func (r *testPeer) ready() bool { return r.Ready() == nil }
@@ -30,8 +31,8 @@ func TestPeerWithoutItsLogNeitherVotesAsBeforeNorFounds(t *testing.T) {
 	t.Parallel()
 	leads, others := leader(t, startCluster(t, fixedPorts(t))...)
 	old := others[0]
-	eventually(t, "it has joined", old.ready)
-	eventually(t, "the leader has joined", leads.logged("joined the cluster"))
+	waittest.Eventually(t, "it has joined", old.ready)
+	waittest.Eventually(t, "the leader has joined", leads.logged("joined the cluster"))
 	old.kill(t)
 	for _, name := range []string{"raft", peersFile} {
 		if err := os.RemoveAll(old.dir.Path(name)); err != nil {
@@ -40,18 +41,18 @@ func TestPeerWithoutItsLogNeitherVotesAsBeforeNorFounds(t *testing.T) {
 	}
 	name := old.config.Name
 	empty := start(t, name, func(c *Config) { at(old, c); c.Expect, c.Dir = 1, dataDir(t, old.dir.Path(".")) })
-	eventually(t, "it is ready", empty.ready)
+	waittest.Within(t, slowTimeout, "it is ready", empty.ready)
 	if empty.id == old.id || empty.clusterID() != leads.clusterID() || !leads.isVoter(empty.id) || leads.isServer(old.id) {
 		t.Fatalf("%s replaced %s in %v; want it to vote under a new id", empty.id, old.id, leads.Servers())
 	}
-	eventually(t, "the log says so", leads.logged(name+" is replaced"))
+	waittest.Eventually(t, "the log says so", leads.logged(name+" is replaced"))
 	if known := leads.Known(); len(known) != 3 {
 		t.Errorf("members = %v; want each name once", known)
 	}
 	if err := leads.TransferLeadership(t.Context(), name); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the name means the new peer", func() bool { return empty.Status().Established })
+	waittest.Eventually(t, "the name means the new peer", func() bool { return empty.Status().Established })
 }
 
 // The holder of the name has failed in gossip, but its cluster port answers.
@@ -59,11 +60,11 @@ func TestLivingPeerIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	leads, others := leader(t, startCluster(t)...)
 	holder := others[0]
-	eventually(t, "it has joined", holder.ready)
+	waittest.Eventually(t, "it has joined", holder.ready)
 	twin := start(t, holder.config.Name, seededBy(leads))
-	eventually(t, "the twin knows why it waits", func() bool { return strings.Contains(fmt.Sprint(twin.Ready()), "name is taken") })
+	waittest.Eventually(t, "the twin knows why it waits", func() bool { return strings.Contains(fmt.Sprint(twin.Ready()), "name is taken") })
 	_ = holder.gossip.Close()
-	eventually(t, "gossip lists both", func() bool {
+	waittest.Within(t, slowTimeout, "gossip lists both", func() bool {
 		m, _ := leads.gossip.Member(holder.id)
 		return superseded(m, leads.gossip.Members())
 	})
@@ -77,17 +78,17 @@ func TestLivingPeerIsNotReplaced(t *testing.T) {
 func TestEmptyPeersFoundANewCluster(t *testing.T) {
 	t.Parallel()
 	old := start(t, "a", func(c *Config) { c.Expect = 1 })
-	eventually(t, "it has joined", old.ready)
+	waittest.Eventually(t, "it has joined", old.ready)
 	_ = old.Node.Close() // it admits no peer, as without a majority
 	b := start(t, "b", func(c *Config) { seededBy(old)(c); c.Expect = 3 })
 	third := func(c *Config) { seededBy(b)(c); c.Expect = 3 }
 	c := start(t, "c", third)
 	for _, p := range []*testPeer{b, c} {
-		eventually(t, "it waits for the old cluster", func() bool { return strings.Contains(fmt.Sprint(p.Ready()), "waiting to be let into") })
+		waittest.Eventually(t, "it waits for the old cluster", func() bool { return strings.Contains(fmt.Sprint(p.Ready()), "waiting to be let into") })
 	}
 	old.kill(t)
 	a := start(t, "a", third)
 	for _, p := range []*testPeer{a, b, c} {
-		eventually(t, "it is in a new cluster", func() bool { return p.ready() && p.votes("a", "b", "c")() })
+		waittest.Within(t, slowTimeout, "it is in a new cluster", func() bool { return p.ready() && p.votes("a", "b", "c")() })
 	}
 }

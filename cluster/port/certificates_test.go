@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"srsx/cluster/port"
+	"srsx/test/waittest"
 )
 
 // authority is a CA that lives as long as a test.
@@ -154,7 +155,7 @@ func TestChangedCertificatesAreReadAgain(t *testing.T) {
 		t.Errorf("damaged certificate logged %d times; want once", got)
 	}
 
-	eventually(t, "a logs which certificates it uses", func() bool { return strings.Contains(a.log.String(), "certificates in use") })
+	waittest.Eventually(t, "a logs which certificates it uses", func() bool { return strings.Contains(a.log.String(), "certificates in use") })
 
 	fresh.issue(t, dir, x509.Certificate{DNSNames: []string{"a.test.srsx"}})
 	requireEcho(t, dial(t, a, port.KindRPC, renewed.target()), "x")

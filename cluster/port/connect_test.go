@@ -12,6 +12,7 @@ import (
 
 	"srsx/cluster/keyring"
 	"srsx/cluster/port"
+	"srsx/test/waittest"
 )
 
 func TestHandshakeInEveryAuthMode(t *testing.T) {
@@ -176,7 +177,7 @@ func TestAnotherNodeAtTheAddressIsRefused(t *testing.T) {
 	if !errors.Is(err, port.ErrWrongNode) || !strings.Contains(err.Error(), b.id) {
 		t.Errorf("Dial = %v; want ErrWrongNode naming %s", err, b.id)
 	}
-	eventually(t, "the other node logs why", func() bool { return strings.Contains(b.log.String(), port.ErrWrongNode.Error()) })
+	waittest.Eventually(t, "the other node logs why", func() bool { return strings.Contains(b.log.String(), port.ErrWrongNode.Error()) })
 }
 
 func TestOurOwnNodeIDIsRefused(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"srsx/cluster/keyring"
 	"srsx/cluster/port"
+	"srsx/test/waittest"
 )
 
 func withLimits(limits port.Limits) func(*port.Config) {
@@ -180,7 +181,7 @@ func TestPeersGetThroughAFlood(t *testing.T) {
 	for range 20 {
 		requireEcho(t, dial(t, a, port.KindRPC, b.target()), "x")
 	}
-	eventually(t, "a flood of 200", func() bool { return attempts.Load() >= 200 })
+	waittest.Eventually(t, "a flood of 200", func() bool { return attempts.Load() >= 200 })
 	stop()
 	for range 3 {
 		<-done
@@ -225,7 +226,7 @@ func TestOpenConnectionsAreBounded(t *testing.T) {
 			requireRefusal(t, a, b, port.KindRPC, port.ErrTooMany, "3 are open")
 			requireEcho(t, first, "still here")
 			_ = first.Close()
-			eventually(t, "a place is free again", func() bool {
+			waittest.Eventually(t, "a place is free again", func() bool {
 				c, err := a.Dial(t.Context(), port.KindRPC, b.target())
 				if err != nil {
 					return false

@@ -18,6 +18,7 @@ import (
 
 	"srsx/cluster/port"
 	"srsx/test/proxytest"
+	"srsx/test/waittest"
 )
 
 const childVariable = "SRSX_PORT_TEST_CHILD"
@@ -226,7 +227,7 @@ func requireDeath(t *testing.T, report <-chan error) {
 func TestKilledProcessIsReported(t *testing.T) {
 	a, victim := start(t, "a"), startChild(t)
 	report := watch(t, a, victim.target)
-	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
+	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	if err := a.Probe(t.Context(), victim.target); err != nil {
 		t.Errorf("Probe of a living process = %v; want nil", err)
 	}
@@ -245,7 +246,7 @@ func TestKilledProcessIsReported(t *testing.T) {
 func TestClosedListenerIsReported(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	report := watch(t, a, b.target())
-	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
+	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	_ = b.Close()
 	requireDeath(t, report)
 }
@@ -255,7 +256,7 @@ func TestSlowDeathIsReported(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	process := startTunnel(t, b.Addr().String())
 	report := watch(t, a, process.target())
-	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
+	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	process.setDying(3)
 	process.reset()
 	requireDeath(t, report)
@@ -266,10 +267,10 @@ func TestResetInBetweenIsNoDeath(t *testing.T) {
 	firewall := startTunnel(t, b.Addr().String())
 	report := watch(t, a, firewall.target())
 	for n := 1; n <= 3; n++ {
-		eventually(t, "the watch has its next connection", func() bool { return linked(a) == n })
+		waittest.Eventually(t, "the watch has its next connection", func() bool { return linked(a) == n })
 		firewall.reset()
 	}
-	eventually(t, "the watch has its last connection", func() bool { return linked(a) == 4 })
+	waittest.Eventually(t, "the watch has its last connection", func() bool { return linked(a) == 4 })
 	requireSilence(t, report)
 }
 
@@ -278,17 +279,17 @@ func TestBlackHoleIsNoDeath(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	firewall := startTunnel(t, b.Addr().String())
 	report := watch(t, a, firewall.target())
-	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
+	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	firewall.setMute(true)
 	firewall.reset()
-	eventually(t, "the watch gives up its redial", func() bool { return strings.Contains(a.log.String(), "liveness link ends") })
+	waittest.Eventually(t, "the watch gives up its redial", func() bool { return strings.Contains(a.log.String(), "liveness link ends") })
 	requireSilence(t, report)
 	if err := a.Probe(t.Context(), firewall.target()); err == nil || errors.Is(err, port.ErrProcessDied) {
 		t.Errorf("Probe of a black hole = %v; want an inconclusive error", err)
 	}
 	firewall.setMute(false)
 	firewall.reset()
-	eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })
+	waittest.Eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })
 	requireSilence(t, report)
 }
 
@@ -296,18 +297,18 @@ func TestRefusalBeforeThereWasAConnectionIsNoDeath(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	_ = b.Close()
 	report := watch(t, a, b.target())
-	eventually(t, "two attempts", func() bool { return strings.Count(a.log.String(), "liveness link ends") >= 2 })
+	waittest.Eventually(t, "two attempts", func() bool { return strings.Count(a.log.String(), "liveness link ends") >= 2 })
 	requireSilence(t, report)
 }
 
 func TestLocalCloseIsNoDeath(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	report := watch(t, a, b.target())
-	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
+	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	if err := a.SetClusterID(uuid.NewString()); err != nil { // closes existing connections
 		t.Fatal(err)
 	}
-	eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })
+	waittest.Eventually(t, "the watch reconnects", func() bool { return linked(a) == 2 })
 	requireSilence(t, report)
 	_ = a.Close()
 	if err := <-report; !errors.Is(err, net.ErrClosed) || errors.Is(err, port.ErrProcessDied) {
@@ -319,7 +320,7 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 	a, b := start(t, "a"), start(t, "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	report := watchUntil(ctx, a, b.target())
-	eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
+	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	cancel()
 	if err := <-report; !errors.Is(err, context.Canceled) || errors.Is(err, port.ErrProcessDied) {
 		t.Errorf("watch reports %v; want Canceled", err)

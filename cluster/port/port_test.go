@@ -152,12 +152,6 @@ func echo(c net.Conn, text string) error {
 	return nil
 }
 
-// eventually waits until a condition holds.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	waittest.Within(t, waitTimeout, what, holds)
-}
-
 // requireEnd fails unless the connection ends on its own.
 func requireEnd(t *testing.T, c net.Conn) {
 	t.Helper()
@@ -186,7 +180,7 @@ func requireRefusal(t *testing.T, from, to *peer, kind port.Kind, reason error, 
 			t.Errorf("dialer's error lacks %s: %v", w, err)
 		}
 	}
-	eventually(t, "the acceptor logs the same", func() bool {
+	waittest.Eventually(t, "the acceptor logs the same", func() bool {
 		for line := range strings.Lines(to.log.String()) {
 			if line = strings.ReplaceAll(line, `\"`, `"`); !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
 				return true

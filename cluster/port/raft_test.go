@@ -14,6 +14,7 @@ import (
 
 	"srsx/cluster/keyring"
 	"srsx/cluster/port"
+	"srsx/test/waittest"
 )
 
 // counter is a state machine that counts what was applied.
@@ -87,7 +88,7 @@ func (v *voter) run(t *testing.T, configuration raft.Configuration) {
 func leader(t *testing.T, among []*voter) *voter {
 	t.Helper()
 	var found *voter
-	eventually(t, "a leader", func() bool {
+	waittest.Eventually(t, "a leader", func() bool {
 		for _, v := range among {
 			if v.raft.State() == raft.Leader {
 				found = v
@@ -112,7 +113,7 @@ func others(all []*voter, but *voter) []*voter {
 func requireApplied(t *testing.T, voters []*voter, n int64) {
 	t.Helper()
 	for _, v := range voters {
-		eventually(t, "every peer has applied all", func() bool { return v.fsm.applied.Load() >= n })
+		waittest.Eventually(t, "every peer has applied all", func() bool { return v.fsm.applied.Load() >= n })
 	}
 }
 
@@ -130,7 +131,7 @@ func TestFenceStopsOnlyRaft(t *testing.T) {
 	propose(t, first)
 	requireApplied(t, voters, 1)
 	for _, v := range voters {
-		eventually(t, "every peer knows the leader by its id", func() bool {
+		waittest.Eventually(t, "every peer knows the leader by its id", func() bool {
 			addr, id := v.raft.LeaderWithID()
 			return string(addr) == first.id && string(id) == first.id
 		})

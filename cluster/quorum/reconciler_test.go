@@ -18,7 +18,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/quorum"
+	"srsx/test/waittest"
 )
+
+// waitTimeout passes on the fake clock.
+const waitTimeout = 2 * time.Minute
 
 // nopFSM is a state machine without state.
 type nopFSM struct{}
@@ -156,7 +160,7 @@ func (g *group) lead(id raft.ServerID) *quorum.Reconciler {
 	g.mu.Lock()
 	r := g.rafts[id]
 	g.mu.Unlock()
-	g.eventually("a leader", func() bool { return r.State() == raft.Leader })
+	waittest.Within(g.t, waitTimeout, "a leader", func() bool { return r.State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
 		Self: id, Raft: r, Await: g.await,
 		Cluster:  func() string { return ourCluster },
@@ -193,15 +197,6 @@ func (g *group) is(words ...string) func() bool {
 	}
 }
 
-func (g *group) eventually(what string, condition func() bool) {
-	g.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !condition(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			g.t.Fatalf("not within two minutes: %s; %+v", what, g.rafts["a"].GetConfiguration().Configuration())
-		}
-	}
-}
-
 func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t)
@@ -210,7 +205,7 @@ func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
 		for _, id := range []raft.ServerID{"b", "c", "d"} {
 			g.start(id)
 		}
-		g.eventually("three of four vote", func() bool {
+		waittest.Within(t, waitTimeout, "three of four vote", func() bool {
 			for _, replica := range []string{"b", "c", "d"} {
 				words := []string{"aV"}
 				for _, id := range []string{"b", "c", "d"} {
@@ -237,18 +232,18 @@ func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
 			}
 		}
 		g.stop(voter)
-		g.eventually(fmt.Sprintf("%s votes in the place of %s", replica, voter), func() bool {
+		waittest.Within(t, waitTimeout, fmt.Sprintf("%s votes in the place of %s", replica, voter), func() bool {
 			c := g.rafts["a"].GetConfiguration().Configuration()
 			return slices.Contains(c.Servers, raft.Server{ID: replica, Address: address(string(replica)), Suffrage: raft.Voter}) &&
 				slices.Contains(c.Servers, raft.Server{ID: voter, Address: address(string(voter)), Suffrage: raft.Nonvoter})
 		})
 		g.change(voter, func(p *quorum.Peer) { p.Left = true })
-		g.eventually("the departed peer is removed", func() bool {
+		waittest.Within(t, waitTimeout, "the departed peer is removed", func() bool {
 			c := g.rafts["a"].GetConfiguration().Configuration()
 			return len(c.Servers) == 3
 		})
 		g.change(replica, func(p *quorum.Peer) { p.Address = "moved.test:1" })
-		g.eventually("the voter has its new address", func() bool {
+		waittest.Within(t, waitTimeout, "the voter has its new address", func() bool {
 			c := g.rafts["a"].GetConfiguration().Configuration()
 			return slices.Contains(c.Servers, raft.Server{ID: replica, Address: "moved.test:1", Suffrage: raft.Voter})
 		})
@@ -263,7 +258,7 @@ func TestRemoveProtectsMajority(t *testing.T) {
 		for _, id := range []raft.ServerID{"b", "c"} {
 			g.start(id)
 		}
-		g.eventually("three vote", g.is("aV", "bV", "cV"))
+		waittest.Within(t, waitTimeout, "three vote", g.is("aV", "bV", "cV"))
 		g.stop("c")
 		declare := func(id raft.ServerID) func(context.Context) {
 			return func(context.Context) { // else gossip brings it back
@@ -304,7 +299,7 @@ func TestReplicasLeaveWithoutAPollEach(t *testing.T) {
 			g.change(id(i), func(p *quorum.Peer) { p.NonVoter = true })
 		}
 		k := g.lead("a")
-		g.eventually("all have joined", func() bool { return len(g.rafts["a"].GetConfiguration().Configuration().Servers) > replicas })
+		waittest.Within(t, waitTimeout, "all have joined", func() bool { return len(g.rafts["a"].GetConfiguration().Configuration().Servers) > replicas })
 		before := g.polls.Load()
 		g.mu.Lock()
 		for id, p := range g.peers {
@@ -312,7 +307,7 @@ func TestReplicasLeaveWithoutAPollEach(t *testing.T) {
 			g.peers[id] = p
 		}
 		g.mu.Unlock()
-		g.eventually("all have left", g.is("aV"))
+		waittest.Within(t, waitTimeout, "all have left", g.is("aV"))
 		for i := range replicas {
 			if err := k.Remove(t.Context(), id(i), func(context.Context) {}); err != nil {
 				t.Fatal(err)
@@ -335,12 +330,12 @@ func TestOnlyVoterGetsASuccessorWhenItLeaves(t *testing.T) {
 		g.start("a")
 		k := g.lead("a")
 		g.start("b")
-		g.eventually("b is a replica", g.is("aV", "bR"))
+		waittest.Within(t, waitTimeout, "b is a replica", g.is("aV", "bR"))
 		if err := k.MayLeave(t.Context(), "a"); !isNeeded(err) {
 			t.Errorf("MayLeave of the only voter = %v; want a NeededError", err)
 		}
 		g.change("a", func(p *quorum.Peer) { p.Leaving = true })
-		g.eventually("b votes, too", g.is("aV", "bV"))
+		waittest.Within(t, waitTimeout, "b votes, too", g.is("aV", "bV"))
 		if err := k.MayLeave(t.Context(), "a"); err != nil {
 			t.Errorf("MayLeave of one of two that work = %v", err)
 		}

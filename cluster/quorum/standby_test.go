@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/quorum"
+	"srsx/test/waittest"
 )
 
 // polls records what a reconciler asks for.
@@ -35,7 +36,7 @@ func leadMany(t *testing.T, newcomers int, silent func(raft.ServerID) bool) (*gr
 	for i := range newcomers {
 		g.start(raft.ServerID(fmt.Sprintf("r%02d", i)))
 	}
-	g.eventually("a leader", func() bool { return g.rafts["a"].State() == raft.Leader })
+	waittest.Within(t, waitTimeout, "a leader", func() bool { return g.rafts["a"].State() == raft.Leader })
 	k := quorum.NewReconciler(quorum.Config{
 		Self: "a", Raft: g.rafts["a"], Await: g.await, Cluster: func() string { return ourCluster }, Commands: func() uint16 { return 1 },
 		Peers: g.all, Changed: g.changed, Log: slog.New(slog.DiscardHandler),
@@ -72,11 +73,11 @@ func TestPollsDoNotGrowWithTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const newcomers = 30
 		g, asked := leadMany(t, newcomers, func(raft.ServerID) bool { return false })
-		g.eventually("all are members", func() bool { servers, _ := g.count(); return servers == 1+newcomers })
+		waittest.Within(t, waitTimeout, "all are members", func() bool { servers, _ := g.count(); return servers == 1+newcomers })
 		if got := len(asked.all()); got > 4 {
 			t.Errorf("%d newcomers took %d polls; want them to share one", newcomers, got)
 		}
-		g.eventually("five vote", func() bool { _, voters := g.count(); return voters == 5 })
+		waittest.Within(t, waitTimeout, "five vote", func() bool { _, voters := g.count(); return voters == 5 })
 		time.Sleep(3 * time.Second)
 		if got := slices.Max(asked.all()); got > 5+4 {
 			t.Errorf("a poll asked %d servers; want the voters and four standbys", got)
@@ -87,6 +88,6 @@ func TestPollsDoNotGrowWithTheCluster(t *testing.T) {
 func TestUnhealthyStandbysGiveUpTheirPlaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, _ := leadMany(t, 10, func(id raft.ServerID) bool { return id != "a" && id < "r06" })
-		g.eventually("the four healthy replicas vote", func() bool { _, voters := g.count(); return voters == 5 })
+		waittest.Within(t, waitTimeout, "the four healthy replicas vote", func() bool { _, voters := g.count(); return voters == 5 })
 	})
 }

@@ -99,11 +99,6 @@ func pair(tb testing.TB) (a, b *peer) {
 	return start(tb, uuid.NewString(), "127.0.0.1:0", keys), start(tb, uuid.NewString(), "127.0.0.1:0", keys)
 }
 
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	waittest.Within(t, testTimeout, what, holds)
-}
-
 func call(t *testing.T, from *peer, to port.Target, kind byte, payload string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -319,7 +314,7 @@ func TestRestartedPeerIsRedialed(t *testing.T) {
 	id, addr := b.port.NodeID(), b.port.Addr().String()
 	_ = b.Close()
 	_ = b.port.Close()
-	eventually(t, "the end is noticed", func() bool { return a.log.has("rpc connection ended") })
+	waittest.Eventually(t, "the end is noticed", func() bool { return a.log.has("rpc connection ended") })
 	again := start(t, id, addr, b.keys)
 	if got := call(t, a, again.target(), kindEcho, "y"); got != "y" {
 		t.Errorf("Call = %q; want y", got)

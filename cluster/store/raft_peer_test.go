@@ -145,17 +145,12 @@ func startInMemory(t *testing.T, id raft.ServerID) *peer {
 
 func (p *peer) stop() { _ = p.Shutdown().Error() }
 
-func eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	waittest.Within(t, time.Minute, what, is)
-}
-
 func (p *peer) bootstrap(t *testing.T, ids ...raft.ServerID) {
 	t.Helper()
 	if err := p.BootstrapCluster(servers(ids...)).Error(); err != nil {
 		t.Fatalf("BootstrapCluster: %v", err)
 	}
-	eventually(t, string(ids[0])+" leads", func() bool { return p.State() == raft.Leader })
+	waittest.Eventually(t, string(ids[0])+" leads", func() bool { return p.State() == raft.Leader })
 }
 
 // apply applies commands from concurrent callers.

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
+
+	"srsx/test/waittest"
 )
 
 func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
@@ -24,10 +26,10 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 				connect(peers)
 				peers[order[0]].bootstrap(t, order...) // only the first knows the others, so it wins
 				peers[order[0]].apply(t, commands, 8)
-				eventually(t, "a has applied all", func() bool { n, _ := peers["a"].fsm.state(); return n == commands })
+				waittest.Eventually(t, "a has applied all", func() bool { n, _ := peers["a"].fsm.state(); return n == commands })
 
 				alone := startOn(t, crashed(t, s), raftConfig("a"))
-				eventually(t, "99.9 % are applied again", func() bool {
+				waittest.Eventually(t, "99.9 % are applied again", func() bool {
 					n, _ := alone.fsm.state()
 					return n >= commands*999/1000
 				})
@@ -57,7 +59,7 @@ func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
 		}
 		config.RestoreCommittedLogs = false
 		waiting := startOn(t, crashed(t, s), config)
-		eventually(t, "a leads when it does not restore", func() bool { return waiting.State() == raft.Leader })
+		waittest.Eventually(t, "a leads when it does not restore", func() bool { return waiting.State() == raft.Leader })
 	})
 }
 
@@ -126,7 +128,7 @@ func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 					t.Fatal(err)
 				}
 				p := startOn(t, open(t, dir), raftConfig("a"))
-				eventually(t, "all is applied again", func() bool { n, _ := p.fsm.state(); return n == applied })
+				waittest.Eventually(t, "all is applied again", func() bool { n, _ := p.fsm.state(); return n == applied })
 				if _, got := p.fsm.state(); got != sum {
 					t.Errorf("state %x; want %x as before", got, sum)
 				}

@@ -11,6 +11,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/test/waittest"
 )
 
 func publish(t *testing.T, b subject, name string) lb.Lease {
@@ -45,7 +46,7 @@ func Feed(b lb.Balancer, l lb.Lease) {
 // awaitOrigins waits for a result of OriginsOf, and feeds the publishers meanwhile.
 func awaitOrigins(t *testing.T, b subject, name, origins string, publishers ...lb.Lease) {
 	t.Helper()
-	eventually(t, name+" is on "+origins, func() bool {
+	waittest.Eventually(t, name+" is on "+origins, func() bool {
 		for _, l := range publishers {
 			Feed(b, l)
 		}
@@ -100,7 +101,7 @@ func moveOverlaps(t *testing.T, b subject) {
 	b.FeedEnded(l, "a", nil)
 	awaitOrigins(t, b, "s", "b")
 	b.Release(l)
-	eventually(t, "the old lease ends the hold", func() bool { p, _, _ := b.Lookup(stream("s")); return len(p.Holders) == 0 })
+	waittest.Eventually(t, "the old lease ends the hold", func() bool { p, _, _ := b.Lookup(stream("s")); return len(p.Holders) == 0 })
 	var kinds []lb.EventKind
 	for _, e := range b.History(stream("s")) {
 		kinds = append(kinds, e.Kind)
@@ -153,7 +154,7 @@ func evacuationSpreadsStreams(t *testing.T, b subject) {
 	}
 	addOrigins(t, b, "b", "c")
 	must(t, b.Evacuate(t.Context(), "a", time.Time{}))
-	eventually(t, "the origin is empty", func() bool {
+	waittest.Eventually(t, "the origin is empty", func() bool {
 		for _, l := range publishers {
 			Feed(b, l)
 		}

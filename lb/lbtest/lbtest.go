@@ -13,6 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/liveness"
+	"srsx/test/waittest"
 )
 
 const (
@@ -183,21 +184,11 @@ func acquire(t *testing.T, b subject, w lb.Want) lb.Lease {
 // before the decision.
 func refusal(t *testing.T, b subject, w lb.Want) (err error) {
 	t.Helper()
-	eventually(t, "a decision on "+w.Stream.Name, func() bool {
+	waittest.Eventually(t, "a decision on "+w.Stream.Name, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), refusalTimeout)
 		defer cancel()
 		_, err = b.Acquire(ctx, w)
 		return !errors.Is(err, lb.ErrUndecided)
 	})
 	return err
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(timeout); !ok(); {
-		if time.Now().After(end) {
-			t.Fatalf("not within %s: %s", timeout, what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/test/waittest"
 )
 
 func downOriginsStreamIsReplaced(t *testing.T, b subject) {
@@ -16,7 +17,7 @@ func downOriginsStreamIsReplaced(t *testing.T, b subject) {
 	addOrigins(t, b, "other")
 	kill()
 	b.Suspect("dying", errors.New("connection refused"))
-	eventually(t, "origin is down", func() bool {
+	waittest.Eventually(t, "origin is down", func() bool {
 		o, _ := b.Origin("dying")
 		return o.State == lb.Down
 	})
@@ -57,12 +58,12 @@ func sessionOnRestartedOriginKeepsStream(t *testing.T, b subject) {
 	addOrigins(t, b, "b", "c", "d") // the policy would prefer these
 	o.Incarnation.Service, o.Incarnation.PID = "s2", "2"
 	register(t, b, o)
-	eventually(t, "the stream is on the new run", func() bool {
+	waittest.Eventually(t, "the stream is on the new run", func() bool {
 		p, _, ok := b.Lookup(w.Stream)
 		return ok && p.Incarnation == o.Incarnation && p.Publishing && len(p.Holders) == 1
 	})
 	b.Release(l)
-	eventually(t, "no holder is left", func() bool {
+	waittest.Eventually(t, "no holder is left", func() bool {
 		p, _, _ := b.Lookup(w.Stream)
 		return !p.Publishing && len(p.Holders) == 0
 	})

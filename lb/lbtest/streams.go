@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/test/waittest"
 )
 
 func inheritedSessionHolds(t *testing.T, b subject) {
@@ -27,12 +28,12 @@ func inheritedSessionHolds(t *testing.T, b subject) {
 		}
 		return lb.PlacementStatus{}
 	}
-	eventually(t, "the other session publishes", func() bool { return status().Sessions == 1 && status().Publishing })
+	waittest.Eventually(t, "the other session publishes", func() bool { return status().Sessions == 1 && status().Publishing })
 	if now := status(); now.Origin != first.Origin.ID || now.Generation != first.Placement.Generation || len(now.Holders) != 1 {
 		t.Errorf("placement is %+v; want that of the first session, %+v", now, first.Placement)
 	}
 	b.Release(elsewhere)
-	eventually(t, "no holder is left", func() bool { return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0 })
+	waittest.Eventually(t, "no holder is left", func() bool { return status().Sessions == 0 && !status().Publishing && len(status().Holders) == 0 })
 }
 
 func firstPlacementWins(t *testing.T, b subject) {
@@ -104,7 +105,7 @@ func stateReturnsToZero(t *testing.T, b subject) {
 	for _, l := range leases {
 		b.Release(l)
 	}
-	eventually(t, "no placement left", func() bool { return len(slices.Collect(b.Placements())) == 0 })
+	waittest.Within(t, timeout, "no placement left", func() bool { return len(slices.Collect(b.Placements())) == 0 })
 	if _, _, ok := b.Lookup(stream("0")); ok {
 		t.Error("Lookup finds a released stream")
 	}
@@ -124,12 +125,12 @@ func viewerHoldsAfterPublisherLeft(t *testing.T, b subject) {
 	if publisher.Origin.ID != viewer.Origin.ID {
 		t.Fatalf("publisher is on %s; want %s, where the viewer came first", publisher.Origin.ID, viewer.Origin.ID)
 	}
-	eventually(t, "publishing is set", func() bool {
+	waittest.Eventually(t, "publishing is set", func() bool {
 		p, _, _ := b.Lookup(w.Stream)
 		return p.Publishing
 	})
 	b.Release(publisher)
-	eventually(t, "publishing is cleared", func() bool {
+	waittest.Eventually(t, "publishing is cleared", func() bool {
 		p, _, ok := b.Lookup(w.Stream)
 		return ok && !p.Publishing && len(p.Holders) == 1
 	})

@@ -38,11 +38,6 @@ func TestContractAtAFollower(t *testing.T) {
 
 const timeout = 20 * time.Second
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	waittest.Within(t, timeout, what, ok)
-}
-
 // threePeers starts three peers with two origins.
 func threePeers(t *testing.T) []*peer {
 	t.Helper()
@@ -174,7 +169,7 @@ func TestPartitionedPeerServesOnlyKnownStreams(t *testing.T) {
 			t.Errorf("Decisive = %v; want ErrUndecided", err)
 		}
 		all[2].reconnect()
-		eventually(t, "the cluster knows of the hold", func() bool {
+		waittest.Eventually(t, "the cluster knows of the hold", func() bool {
 			return slices.Equal(holders(all[0], first.Placement.Stream), []string{"a", "c"})
 		})
 	})
@@ -193,12 +188,12 @@ func TestPeerFetchesEndingsAfterSnapshot(t *testing.T) {
 		if err := errors.Join(all[0].Move(t.Context(), moved.Placement.Stream, to), all[0].Forget(t.Context(), forgotten.Placement.Stream)); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the lost peer's stream is an orphan", func() bool {
+		waittest.Eventually(t, "the lost peer's stream is an orphan", func() bool {
 			p, _, _ := all[0].Lookup(live.Placement.Stream)
 			return p.Orphaned
 		})
 		all[2].reconnectBySnapshot(t)
-		eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live.Placement.Stream), []string{"c"}) })
+		waittest.Eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live.Placement.Stream), []string{"c"}) })
 		if p, _, placed := all[0].Lookup(forgotten.Placement.Stream); placed {
 			t.Errorf("the forgotten stream is on %s again", p.Origin)
 		}
@@ -221,11 +216,11 @@ func TestReleaseDuringPartitionIsReplicated(t *testing.T) {
 		all := threePeers(t)
 		acquire(t, all[0], want("s"))
 		l := acquire(t, all[2], want("s"))
-		eventually(t, "both hold", func() bool { return len(holders(all[0], l.Placement.Stream)) == 2 })
+		waittest.Eventually(t, "both hold", func() bool { return len(holders(all[0], l.Placement.Stream)) == 2 })
 		all[2].disconnect()
 		all[2].Release(l)
 		all[2].reconnect()
-		eventually(t, "one holds", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"a"}) })
+		waittest.Eventually(t, "one holds", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"a"}) })
 	})
 }
 
@@ -234,12 +229,12 @@ func TestStreamOfALostPeerIsOrphanedAndClaimedAgain(t *testing.T) {
 		all := threePeers(t)
 		l := acquire(t, all[2], want("s"))
 		all[2].disconnect()
-		eventually(t, "orphaned", func() bool {
+		waittest.Eventually(t, "orphaned", func() bool {
 			p, _, ok := all[0].Lookup(l.Placement.Stream)
 			return ok && p.Orphaned && len(p.Holders) == 0 && p.Origin == l.Placement.Origin
 		})
 		all[2].reconnect()
-		eventually(t, "held again", func() bool {
+		waittest.Eventually(t, "held again", func() bool {
 			p, _, _ := all[0].Lookup(l.Placement.Stream)
 			return !p.Orphaned && len(p.Holders) == 1 && p.Generation == l.Placement.Generation
 		})
@@ -255,9 +250,9 @@ func TestLostHoldIsReclaimed(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "held again", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"}) })
+		waittest.Eventually(t, "held again", func() bool { return slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"}) })
 		all[2].Release(l)
-		eventually(t, "released", func() bool { return len(holders(all[0], l.Placement.Stream)) == 0 })
+		waittest.Eventually(t, "released", func() bool { return len(holders(all[0], l.Placement.Stream)) == 0 })
 	})
 }
 
@@ -270,11 +265,11 @@ func TestStreamIsReclaimedWhenOriginReturns(t *testing.T) {
 		if _, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: l.Origin.ID}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
+		waittest.Eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
 		if err := all[1].Register(t.Context(), lb.Registration{Origin: l.Origin}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "held where it was", func() bool {
+		waittest.Eventually(t, "held where it was", func() bool {
 			p, _, _ := all[0].Lookup(l.Placement.Stream)
 			return p.Origin == l.Origin.ID && slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"})
 		})
@@ -294,11 +289,11 @@ func TestStreamIsReclaimedWhenOriginHasCapacity(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
+		waittest.Eventually(t, "the reclaim is refused", func() bool { return all[0].log.hasPlace(before, l.Placement.Stream) })
 		if _, err := all[0].Propose(t.Context(), fsm.Undo{Stream: other, Generation: results[2].Placement.Generation, Holder: holder}); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "held where it was", func() bool {
+		waittest.Eventually(t, "held where it was", func() bool {
 			p, _, _ := all[0].Lookup(l.Placement.Stream)
 			return p.Origin == full.ID && slices.Equal(holders(all[0], l.Placement.Stream), []string{"c"})
 		})
@@ -313,11 +308,11 @@ func TestStreamIsPublishedUntilItsLastPublisherLeaves(t *testing.T) {
 		w.Publish = true
 		old, present := acquire(t, all[1], w), acquire(t, all[2], w)
 		publishing := func() bool { p, _, _ := all[0].Lookup(w.Stream); return p.Publishing }
-		eventually(t, "both hold", func() bool { return len(holders(all[0], w.Stream)) == 2 })
+		waittest.Eventually(t, "both hold", func() bool { return len(holders(all[0], w.Stream)) == 2 })
 		all[1].Release(old)
-		eventually(t, "one is left, and publishes", func() bool { return len(holders(all[0], w.Stream)) == 1 && publishing() })
+		waittest.Eventually(t, "one is left, and publishes", func() bool { return len(holders(all[0], w.Stream)) == 1 && publishing() })
 		all[2].Release(present)
-		eventually(t, "no publisher is left", func() bool { return len(holders(all[0], w.Stream)) == 0 && !publishing() })
+		waittest.Eventually(t, "no publisher is left", func() bool { return len(holders(all[0], w.Stream)) == 0 && !publishing() })
 	})
 }
 
@@ -337,7 +332,7 @@ func TestCanceledAcquireLeavesNoHold(t *testing.T) {
 			cancel()
 			<-gone
 		}
-		eventually(t, "no holder is left", func() bool { return len(holders(all[0], w.Stream)) == 0 })
+		waittest.Eventually(t, "no holder is left", func() bool { return len(holders(all[0], w.Stream)) == 0 })
 	})
 }
 
@@ -350,7 +345,7 @@ func TestLoadIsVisibleAtEveryPeer(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, p := range all {
-			eventually(t, fmt.Sprintf("peer %d knows the load", i), func() bool {
+			waittest.Eventually(t, fmt.Sprintf("peer %d knows the load", i), func() bool {
 				o, _ := p.Origin("x")
 				return o.Load != nil && o.Load.CPUPercent == 70 && !o.LastSeen.IsZero()
 			})
@@ -407,7 +402,7 @@ func TestHeartbeatsAreNotInTheLog(t *testing.T) {
 				register(p, float64(n))
 			}
 		}
-		eventually(t, "all peers know the last load", func() bool {
+		waittest.Eventually(t, "all peers know the last load", func() bool {
 			return !slices.ContainsFunc(all, func(p *peer) bool {
 				o, _ := p.Origin("x")
 				return o.Load == nil || o.Load.CPUPercent != beats-1

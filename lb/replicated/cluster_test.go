@@ -17,6 +17,7 @@ import (
 	"srsx/lb/lbtest"
 	"srsx/lb/liveness"
 	"srsx/lb/replicated"
+	"srsx/test/waittest"
 )
 
 // raftPeers are balancers on a real Raft cluster.
@@ -65,7 +66,7 @@ func (r *raftPeers) of(p *clustertest.Peer) *replicated.Balancer {
 // awaitReady waits until the leader answers the peer.
 func (r *raftPeers) awaitReady(t *testing.T, p *clustertest.Peer) {
 	t.Helper()
-	eventually(t, "the leader answers", func() bool {
+	waittest.Eventually(t, "the leader answers", func() bool {
 		_, err := p.Node.Ask(t.Context(), []byte("\x02{}"))
 		return err == nil && r.of(p).Decisive() == nil
 	})
@@ -174,7 +175,7 @@ func TestMinorityServesOnlyKnownStreams(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the placement reaches all", func() bool {
+		waittest.Eventually(t, "the placement reaches all", func() bool {
 			_, _, ok := c.of(alone).Lookup(known.Placement.Stream)
 			return ok
 		})
@@ -188,7 +189,7 @@ func TestMinorityServesOnlyKnownStreams(t *testing.T) {
 			t.Errorf("Acquire of a new stream = %v; want ErrUndecided", err)
 		}
 		c.Heal()
-		eventually(t, "the majority knows both holders", func() bool {
+		waittest.Eventually(t, "the majority knows both holders", func() bool {
 			p, _, _ := c.of(leader).Lookup(known.Placement.Stream)
 			return len(p.Holders) == 2
 		})

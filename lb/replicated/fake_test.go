@@ -13,6 +13,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
+	"srsx/test/waittest"
 )
 
 // log is a fake cluster. Peer 0 leads, and every connected peer applies an entry before Propose
@@ -71,15 +72,10 @@ func peers(t *testing.T, n int, tune ...func(i int, c *replicated.Config)) []*pe
 // awaitReady waits until the peer runs and its leader answers.
 func (p *peer) awaitReady(t *testing.T) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+	waittest.Eventually(t, "the leader answers the peer", func() bool {
 		_, err := p.Ask(t.Context(), []byte("\x02{}"))
-		if err == nil && p.Balancer.Decisive() == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("peer not ready: %v", err)
-		}
-	}
+		return err == nil && p.Balancer.Decisive() == nil
+	})
 }
 
 func (p *peer) Propose(_ context.Context, commands ...fsm.Command) ([]fsm.Result, error) {

@@ -8,6 +8,7 @@ import (
 
 	"srsx/lb"
 	"srsx/lb/replicated"
+	"srsx/test/waittest"
 )
 
 func TestPublicationEndsWithItsPeer(t *testing.T) {
@@ -41,7 +42,7 @@ func TestPublicationEndsWithItsPeer(t *testing.T) {
 				t.Error("a stream was unpublished that the lost peer only played")
 			}
 			lost.reconnect()
-			eventually(t, "published again after a partition", func() bool { return publishing("alone") && publishing("watched") })
+			waittest.Eventually(t, "published again after a partition", func() bool { return publishing("alone") && publishing("watched") })
 		})
 	}
 }

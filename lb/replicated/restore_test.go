@@ -9,6 +9,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/lb"
+	"srsx/test/waittest"
 )
 
 // Sessions stay on their origins, so the placements must follow them.
@@ -43,7 +44,7 @@ func TestRestoreKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
 
 		all[0].log.restore(t, backup.Bytes())
 		for _, l := range []lb.Lease{live, moved, later} {
-			eventually(t, "all find "+l.Placement.Stream.Name+" where it is published", func() bool {
+			waittest.Eventually(t, "all find "+l.Placement.Stream.Name+" where it is published", func() bool {
 				return !slices.ContainsFunc(all, func(p *peer) bool {
 					now, _, placed := p.Lookup(l.Placement.Stream)
 					return !placed || now.Origin != l.Origin.ID || !now.Publishing || !slices.Equal(holders(p, l.Placement.Stream), []string{"b"})
@@ -77,14 +78,14 @@ func TestRestoreDefersMoveToDrainingOrigin(t *testing.T) {
 		}
 		all[1].Release(before)
 		acquire(t, all[1], want("moved"))
-		eventually(t, "the hold is replicated", func() bool { return slices.Equal(holders(all[0], moved), []string{"b"}) })
+		waittest.Eventually(t, "the hold is replicated", func() bool { return slices.Equal(holders(all[0], moved), []string{"b"}) })
 		if err := all[0].Drain(t.Context(), to, time.Time{}); err != nil {
 			t.Fatal(err)
 		}
 
 		all[0].log.restore(t, backup.Bytes())
 		restored := all[0].log.len()
-		eventually(t, "the other stream is held again", func() bool { return len(holders(all[1], live.Placement.Stream)) > 0 })
+		waittest.Eventually(t, "the other stream is held again", func() bool { return len(holders(all[1], live.Placement.Stream)) > 0 })
 		for _, c := range all[0].log.since(restored) {
 			if place, ok := c.(fsm.Place); ok && place.Stream == moved {
 				t.Errorf("%+v; its sessions are on %s", place, to)
@@ -93,7 +94,7 @@ func TestRestoreDefersMoveToDrainingOrigin(t *testing.T) {
 		if err := all[0].Ready(t.Context(), to); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the stream is back where it flows", func() bool {
+		waittest.Eventually(t, "the stream is back where it flows", func() bool {
 			now, _, _ := all[2].Lookup(moved)
 			return now.Origin == to && slices.Equal(holders(all[2], moved), []string{"b"})
 		})
@@ -113,11 +114,11 @@ func TestEndingsAreFetchedFromNewLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		all[0].SetLeader(false)
-		eventually(t, "the leader has stopped", func() bool { _, err := all[0].HandleRequest(t.Context(), "", []byte("\x02{}")); return err != nil })
+		waittest.Eventually(t, "the leader has stopped", func() bool { _, err := all[0].HandleRequest(t.Context(), "", []byte("\x02{}")); return err != nil })
 		all[2].reconnectBySnapshot(t)
-		eventually(t, "the request is refused", func() bool { return all[2].refused.Load() > 0 })
+		waittest.Eventually(t, "the request is refused", func() bool { return all[2].refused.Load() > 0 })
 		all[0].SetLeader(true)
-		eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live), []string{"c"}) })
+		waittest.Eventually(t, "the live stream is reclaimed", func() bool { return slices.Equal(holders(all[0], live), []string{"c"}) })
 		if p, _, placed := all[0].Lookup(forgotten); placed {
 			t.Errorf("the forgotten stream is on %s again", p.Origin)
 		}
@@ -148,7 +149,7 @@ func TestForeignBackupKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
 			t.Fatal(err)
 		}
 		all[0].log.restore(t, backup.Bytes())
-		eventually(t, "all find the stream where it is published", func() bool {
+		waittest.Eventually(t, "all find the stream where it is published", func() bool {
 			return !slices.ContainsFunc(all, func(p *peer) bool {
 				now, _, placed := p.Lookup(w.Stream)
 				return !placed || now.Origin != l.Origin.ID || !now.Publishing

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"srsx/test/waittest"
 )
 
 // Kind is how media goes through a relay.
@@ -144,12 +146,11 @@ func isClosed(done <-chan struct{}) bool {
 // outstanding waits up to 5 s for count to report no frames in flight, and returns the last count.
 // It calls count with m.mu held.
 func (m *meter) outstanding(count func() int) (frames int) {
-	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(5 * time.Millisecond) {
+	waittest.Poll(5*time.Second, func() bool {
 		m.mu.Lock()
+		defer m.mu.Unlock()
 		frames = count()
-		m.mu.Unlock()
-		if frames == 0 || time.Now().After(deadline) {
-			return frames
-		}
-	}
+		return frames == 0
+	})
+	return frames
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/fsm"
+	"srsx/test/waittest"
 )
 
 // checkHeld requires that every session has a matching placement, hold and publishing flag. The
@@ -65,8 +66,8 @@ func (ck *checker) checkEmpty() {
 		})
 		return left
 	}
-	if !eventually(fsm.ReleaseAfter+5*time.Second, func() bool { return count() == 0 }) && orphans {
-		eventually(fsm.OrphanAfter, func() bool { return count() == 0 })
+	if !waittest.Poll(fsm.ReleaseAfter+5*time.Second, func() bool { return count() == 0 }) && orphans {
+		waittest.Poll(fsm.OrphanAfter, func() bool { return count() == 0 })
 	}
 	if left > 0 {
 		ck.world.states(func(p *peer, _ *run, s *fsm.State) {
@@ -89,7 +90,7 @@ func (ck *checker) checkSame() {
 		ck.world.states(func(_ *peer, _ *run, s *fsm.State) { hashes[s.Hash()] = true })
 		return len(hashes) == 1
 	}
-	if !eventually(10*time.Second, same) {
+	if !waittest.Poll(10*time.Second, same) {
 		ck.world.states(func(p *peer, _ *run, s *fsm.State) {
 			ck.violated("%s ends with entry %d, state %x", p.id, s.Index(), s.Hash())
 		})

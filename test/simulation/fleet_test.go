@@ -16,6 +16,7 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
+	"srsx/test/waittest"
 )
 
 const (
@@ -120,22 +121,10 @@ func (f *fleet) each(do func(i int, p *fleetPeer)) {
 	calls.Wait()
 }
 
-// await polls a condition every step, and returns how long it took.
-func (f *fleet) await(what string, step time.Duration, holds func() bool) time.Duration {
-	f.t.Helper()
-	began := time.Now()
-	for ; !holds(); time.Sleep(step) {
-		if time.Since(began) > time.Minute {
-			f.t.Fatalf("not within a minute: %s", what)
-		}
-	}
-	return time.Since(began)
-}
-
 func (f *fleet) leader() *fleetPeer {
 	f.t.Helper()
 	i := -1
-	f.await("a leader", time.Millisecond, func() bool {
+	waittest.Eventually(f.t, "a peer leads", func() bool {
 		i = slices.IndexFunc(f.peers[:fleetVoters], func(p *fleetPeer) bool { return p.life.Err() == nil && p.balancer.Leads() })
 		return i >= 0
 	})
@@ -181,7 +170,8 @@ func (f *fleet) publish(at *fleetPeer, name string) time.Duration {
 func (f *fleet) awaitKnown(names ...string) time.Duration {
 	f.t.Helper()
 	waiting := slices.Clone(f.peers)
-	return f.await("all peers know the streams", 5*time.Millisecond, func() bool {
+	began := time.Now()
+	waittest.Within(f.t, time.Minute, "all peers know the streams", func() bool {
 		waiting = slices.DeleteFunc(waiting, func(p *fleetPeer) bool {
 			return p.life.Err() != nil || !slices.ContainsFunc(names, func(name string) bool {
 				_, _, known := p.balancer.Lookup(fleetStream(name))
@@ -190,6 +180,7 @@ func (f *fleet) awaitKnown(names ...string) time.Duration {
 		})
 		return len(waiting) == 0
 	})
+	return time.Since(began)
 }
 
 // sentDuring returns what the leader and the busiest other peer send while run runs.

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/lb"
+	"srsx/test/waittest"
 )
 
 var (
@@ -91,7 +92,7 @@ func (f *fleet) measureJoining(measured *figures) {
 }
 
 func (f *fleet) awaitMembers() {
-	f.await("all peers list all members", 200*time.Millisecond, func() bool {
+	waittest.Within(f.t, time.Minute, "all peers list all members", func() bool {
 		return !slices.ContainsFunc(f.peers, func(p *fleetPeer) bool { return len(p.node.Servers()) != len(f.peers) })
 	})
 }

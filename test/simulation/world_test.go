@@ -175,16 +175,6 @@ func (w *world) injectFault(r *rand.Rand) {
 	}
 }
 
-// eventually polls ok until the timeout.
-func eventually(limit time.Duration, ok func() bool) bool {
-	for end := time.Now().Add(limit); !ok(); time.Sleep(500 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
-
 // states calls f with the state of each peer.
 func (w *world) states(f func(p *peer, r *run, s *fsm.State)) {
 	for _, p := range w.peers {
