@@ -137,18 +137,19 @@ func TestFollowerCatchesUpAfterAFullDisk(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
 		leader, follower := c.Leader(), c.Followers()[0]
-		l := startLoad(t, leader, 16)
 		for range 10 {
+			l := startLoad(t, leader, 16)
 			follower.Disk().Fail(syscall.ENOSPC)
 			refuse := follower.Disk().Hang()
 			awaitProgress(t, l) // so that messages queue up behind the one that is refused
 			refuse()
 			follower.Disk().Fail(nil)
+			awaitProgress(t, l) // so that more messages follow the refusal
+			l.end()
+			l.requireOnly(t, "unknown", "refused")
 			applied := leader.Node.Status().Applied
 			waittest.Eventually(t, "the follower catches up", func() bool { return follower.Node.Status().Applied >= applied })
 		}
-		l.end()
-		l.requireOnly(t, "unknown", "refused")
 		c.RequireSame()
 	})
 }

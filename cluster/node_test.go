@@ -114,7 +114,9 @@ func startLoad(t *testing.T, p *clustertest.Peer, callers int) *load {
 				if !l.placeOne(ctx, node, id, fmt.Sprintf("%s-%d-%d", id, caller, i)) {
 					return
 				}
-				time.Sleep(time.Millisecond) // lets the fake clock advance
+				// The pause lets the fake clock advance. It grows, because a kill can take seconds on
+				// that clock, and thousands of placements meanwhile would only cost time.
+				time.Sleep(time.Duration(1+i/20) * time.Millisecond)
 			}
 		})
 	}

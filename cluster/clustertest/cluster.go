@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
+	"srsx/cluster/internal/disktest"
 	"srsx/fsm"
 	"srsx/test/waittest"
 )
@@ -57,7 +58,7 @@ type Peer struct {
 // Start bootstraps a cluster and waits for a leader. The cluster stops at the end of the test.
 func Start(t testing.TB, config Config) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, config: config, dir: t.TempDir(), net: newNetwork()}
+	c := &Cluster{t: t, config: config, dir: disktest.MemoryDir(t), net: newNetwork()}
 	t.Cleanup(c.close)
 	var servers []cluster.Server
 	for i := range config.Voters + config.Replicas {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	"srsx/cluster/internal/disktest"
 )
 
 // storePair sends the same calls to a Store and to raft's in-memory store.
@@ -175,7 +177,7 @@ func (w *storePair) setNumber(t *rapid.T) {
 
 // Any sequence of raft's calls, with restarts in between, matches raft's in-memory store.
 func TestStoreActsLikeRaftsInMemoryStore(t *testing.T) {
-	root, checks := memoryDir(t), 0
+	root, checks := disktest.MemoryDir(t), 0
 	rapid.Check(t, func(rt *rapid.T) {
 		checks++
 		w := &storePair{

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"srsx/cluster/internal/disktest"
 )
 
 var (
@@ -36,9 +38,9 @@ func TestAcknowledgedChangesSurviveEveryCrash(t *testing.T) {
 		return
 	}
 	r := rand.New(rand.NewPCG(11, 12))
-	states := crash(t, memoryDir(t), r, 50)
+	states := crash(t, disktest.MemoryDir(t), r, 50)
 	for range 3 {
-		dir := memoryDir(t)
+		dir := disktest.MemoryDir(t)
 		states[r.IntN(len(states))].write(t, dir)
 		crash(t, dir, r, 30)
 	}
@@ -67,7 +69,7 @@ func crash(t *testing.T, dir string, r *rand.Rand, moments int) (states []*files
 	seed := r.Uint64()
 	now := readFiles(t, dir)
 	ops := record(t, dir, "-test.run=^"+t.Name()+"$", "-workload="+dir, "-workload.seed="+strconv.FormatUint(seed, 10))
-	start, try := memoryDir(t), filepath.Join(memoryDir(t), "raft")
+	start, try := disktest.MemoryDir(t), filepath.Join(disktest.MemoryDir(t), "raft")
 	now.write(t, start)
 	expected := []model{readModel(t, open(t, start))} // by number of changes
 	for plan := rand.New(rand.NewPCG(seed, 1)); len(expected) <= changes; {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+
+	"srsx/cluster/internal/disktest"
 )
 
 // sampleLog is a log file with some history, and its expected content.
@@ -38,7 +40,7 @@ func newSampleLog(t *testing.T) *sampleLog {
 	t.Helper()
 	dir := t.TempDir()
 	s := open(t, dir)
-	p := &sampleLog{path: s.path, scratch: memoryDir(t), commit: make(map[*raft.Log]uint64)}
+	p := &sampleLog{path: s.path, scratch: disktest.MemoryDir(t), commit: make(map[*raft.Log]uint64)}
 	store := func(logs []*raft.Log) {
 		commit := logs[0].Index - 1
 		if err := s.StageCommitIndex(commit); err != nil {

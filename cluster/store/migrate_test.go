@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"srsx/cluster/internal/disktest"
 )
 
 // The fixture is the directory of release 43150e2, copied while the store was open, as kill -9
@@ -36,7 +38,7 @@ func readFixture(tb testing.TB) (db, wal []byte) {
 
 func oldDir(t *testing.T, db, wal []byte) string {
 	t.Helper()
-	dir := memoryDir(t)
+	dir := disktest.MemoryDir(t)
 	if err := errors.Join(writeSparse(filepath.Join(dir, logFile), db), writeSparse(filepath.Join(dir, walFile), wal)); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"srsx/cluster/internal/disktest"
 	"srsx/test/waittest"
 )
 
@@ -19,7 +20,7 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 	for name, order := range map[string][]raft.ServerID{"leader": {"a", "b", "c"}, "follower": {"b", "a", "c"}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := open(t, memoryDir(t))
+				s := open(t, disktest.MemoryDir(t))
 				peers := map[raft.ServerID]*peer{
 					"a": startOn(t, s, clusterConfig("a")), "b": startInMemory(t, "b"), "c": startInMemory(t, "c"),
 				}
@@ -47,7 +48,7 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 // fixes it.
 func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, memoryDir(t))
+		s := open(t, disktest.MemoryDir(t))
 		before := startOn(t, s, raftConfig("a"))
 		before.bootstrap(t, "a")
 		before.apply(t, 10, 1)
@@ -66,7 +67,7 @@ func TestRaftForgetsItsMembersWhenItRestores(t *testing.T) {
 // RecoverCluster also works without a snapshot.
 func TestRecoverClusterReplacesTheMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, memoryDir(t))
+		s := open(t, disktest.MemoryDir(t))
 		before := startOn(t, s, raftConfig("a"))
 		before.bootstrap(t, "a")
 		before.apply(t, 10, 1)
@@ -122,7 +123,7 @@ func TestDamagedSnapshotFallsBackToThePreviousOne(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				dir := memoryDir(t)
+				dir := disktest.MemoryDir(t)
 				applied, sum, ids := snapshotted(t, dir, 1000)
 				if err := os.Truncate(filepath.Join(dir, "snapshots", ids[0], file), 7); err != nil {
 					t.Fatal(err)
@@ -143,7 +144,7 @@ func TestDamagedSnapshotThatTheLogCannotReplaceIsRefused(t *testing.T) {
 	for _, file := range []string{"state.bin", "meta.json"} {
 		t.Run(file, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				dir := memoryDir(t)
+				dir := disktest.MemoryDir(t)
 				_, _, ids := snapshotted(t, dir, 10)
 				newest := filepath.Join(dir, "snapshots", ids[0])
 				if err := os.Truncate(filepath.Join(newest, file), 7); err != nil {

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"srsx/cluster/internal/disktest"
 )
 
 // fileOp is one operation on the files in a directory.
@@ -43,7 +45,7 @@ const ackLine = "done\n"
 // the system calls reveal a forgotten sync.
 func record(t *testing.T, dir string, args ...string) []fileOp {
 	t.Helper()
-	trace := filepath.Join(memoryDir(t), "trace")
+	trace := filepath.Join(disktest.MemoryDir(t), "trace")
 	command := append([]string{
 		"-f", "--seccomp-bpf", "-y", "-xx", "-s", strconv.Itoa(64 << 20), "-o", trace,
 		"-e", "trace=openat,close,write,pwrite64,fsync,fdatasync,ftruncate,renameat,unlinkat,mkdirat", os.Args[0],

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"srsx/cluster/internal/disktest"
 )
 
 func TestUnfinishedSnapshotIsRemoved(t *testing.T) {
@@ -135,7 +137,7 @@ func TestDamagedFirstSnapshotIsRefused(t *testing.T) {
 
 // After a bit flip in any byte of a snapshot, the store still offers an intact one.
 func TestBitFlipsInSnapshotsAreDetected(t *testing.T) {
-	dir := memoryDir(t)
+	dir := disktest.MemoryDir(t)
 	s := open(t, dir)
 	mustStore(t, s, entries(1, 30, 10))
 	stored := map[string]string{takeSnapshot(t, s, 10, "older"): "older", takeSnapshot(t, s, 20, "newer"): "newer"}

@@ -12,26 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
-)
 
-// memoryDir returns a directory on tmpfs if possible, for tests that open a store many times.
-func memoryDir(t *testing.T) string {
-	t.Helper()
-	const memory = "/dev/shm"
-	if _, err := os.Stat(memory); err != nil {
-		return t.TempDir()
-	}
-	dir, err := os.MkdirTemp(memory, "srsx-store-*") //nolint:usetesting // t.TempDir is on disk
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
-}
+	"srsx/cluster/internal/disktest"
+)
 
 func open(t *testing.T, dir string) *Store {
 	t.Helper()
@@ -197,7 +180,7 @@ func TestLogHasNoHoles(t *testing.T) {
 }
 
 func TestHeadOfManyTransactionsIsRemoved(t *testing.T) {
-	s := open(t, memoryDir(t))
+	s := open(t, disktest.MemoryDir(t))
 	const last = 3*deleteBatch + 100
 	logs := entries(1, last, 10)
 	mustStore(t, s, logs)
