@@ -163,16 +163,21 @@ func TestANewIncarnationLosesTheOldPlacements(t *testing.T) {
 	encoder := p.Publish(t, "one")
 	before := p.Placements(t)["__defaultVhost__/live/one"]
 	o.Restart(t)
-	<-encoder.Done
 	waittest.Eventually(t, "the placement goes", events.Printed("released", "live/one", "origin restarted"))
-	waittest.Eventually(t, "the encoder is back", func() bool {
-		_, err := p.TryPublish(t, "one")
-		return err == nil
+	// The peer keeps the encoder's session if the origin is back in time. Otherwise the encoder reconnects.
+	waittest.Eventually(t, "the stream has a new placement and reaches the origin", func() bool {
+		select {
+		case <-encoder.Done:
+			again, err := p.TryPublish(t, "one")
+			if err != nil {
+				return false
+			}
+			encoder = again
+		default:
+		}
+		after := p.Placements(t)["__defaultVhost__/live/one"]
+		return after.Epoch > before.Epoch && after.Origin == "o1" && o.Publishing("live/one")
 	})
-	after := p.Placements(t)["__defaultVhost__/live/one"]
-	if after.Epoch <= before.Epoch || after.Origin != "o1" || !o.Publishing("live/one") {
-		t.Errorf("placement = %+v after %+v; want a new one", after, before)
-	}
 }
 
 // Other sessions rely on the placement, so one failure must not move it.

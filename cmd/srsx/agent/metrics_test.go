@@ -107,6 +107,8 @@ func TestNoSeriesForStreamsOrClients(t *testing.T) {
 	}
 	use("cam0", "203.0.113.50")
 	waittest.Eventually(t, "the session over HTTP ended", func() bool { return p.Metric(t, "srsx_sessions_ended_total", `kind="flv"`) == 1 })
+	// The peer counts the player only after it has waited for media.
+	waittest.Eventually(t, "the RTMP session is counted", func() bool { return p.Metric(t, "srsx_rtmp_exchanges_total") == 1 })
 	_, before := series()
 	for i := range 20 {
 		use(fmt.Sprint("cam", 1+i), fmt.Sprint("203.0.113.", 51+i))
