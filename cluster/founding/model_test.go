@@ -12,7 +12,7 @@ import (
 
 var (
 	modelSeed = flag.Uint64("model.seed", 0, "run this one interleaving with a trace")
-	modelRuns = flag.Int("model.runs", 1500, "random interleavings of each case")
+	modelRuns = flag.Int("model.runs", 300, "random interleavings of each case")
 )
 
 // world simulates peers, their disks and views, and a network with loss, duplicates and reordering.
@@ -198,7 +198,10 @@ func (w *world) settle() bool {
 	return len(w.founded) > 0
 }
 
-func TestAtMostOneClusterIsFoundedAndOneInTheEnd(t *testing.T) {
+func TestAtMostOneClusterIsFoundedAndOneInTheEnd(t *testing.T) { interleaveEachCase(t, *modelRuns) }
+
+func interleaveEachCase(t *testing.T, runs int) {
+	t.Helper()
 	for _, expects := range [][]int{
 		{1},
 		{2, 2},
@@ -216,15 +219,15 @@ func TestAtMostOneClusterIsFoundedAndOneInTheEnd(t *testing.T) {
 			}
 			base := rand.Uint64()
 			early := 0
-			for run := range uint64(*modelRuns) {
+			for run := range uint64(runs) {
 				if interleave(t, base+run, expects, func(string, ...any) {}) {
 					early++
 				}
 				if t.Failed() {
-					t.Fatalf("again: go test -run '%s' -model.seed %d", t.Name(), base+run)
+					t.Fatalf("again: go test -tags long -run '%s' -model.seed %d", t.Name(), base+run)
 				}
 			}
-			t.Logf("seeds from %d; founded during faults in %d of %d runs", base, early, *modelRuns)
+			t.Logf("seeds from %d; founded during faults in %d of %d runs", base, early, runs)
 		})
 	}
 }
@@ -275,7 +278,8 @@ func TestPermanentLossNeverFoundsTwoClusters(t *testing.T) {
 		base = *modelSeed
 	}
 	again, runs := 0, 0
-	for run := range uint64(*modelRuns) {
+	const enough = 1500 // runs to judge what is rare
+	for run := range uint64(max(*modelRuns, enough)) {
 		seed := base + run
 		w := newWorld(seed, []int{3, 3, 3, 3, 3}, func(string, ...any) {})
 		for range 100 + w.rng.IntN(400) {

@@ -41,15 +41,18 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 	key := keyring.Generate().Encode()
 	member := start(t, "a", func(c *Config) { c.Expect, c.Key = 1, key })
 	waittest.Eventually(t, "a is a cluster", member.votes("a"))
+	outsiders := make(map[string]*testPeer)
 	for name, change := range map[string]func(*Config){
-		"another key":  func(c *Config) { c.Key = keyring.Generate().Encode() },
-		"no key":       func(c *Config) { c.Key = "" },
-		"another name": func(c *Config) { c.Key, c.ClusterName = key, "other" },
+		"another-key":  func(c *Config) { c.Key = keyring.Generate().Encode() },
+		"no-key":       func(c *Config) { c.Key = "" },
+		"another-name": func(c *Config) { c.Key, c.ClusterName = key, "other" },
 	} {
-		outsider := start(t, "outsider", func(c *Config) {
+		outsiders[name] = start(t, name, func(c *Config) {
 			seededBy(member)(c)
 			change(c)
 		})
+	}
+	for name, outsider := range outsiders {
 		waittest.Eventually(t, "it says why it waits: "+name, outsider.logged("not in a cluster yet"))
 		if outsider.inCluster() || !member.votes("a")() || !member.replicas()() {
 			t.Errorf("%s: it knows %v, the member %v; want it out", name, outsider.Servers(), member.Servers())

@@ -30,7 +30,12 @@ import (
 
 func TestPeersRaceAndAgree(t *testing.T) {
 	t.Parallel()
-	const streams, callers = 10_000, 32
+	raceAndAgree(t, 1000)
+}
+
+func raceAndAgree(t *testing.T, streams int) {
+	t.Helper()
+	const callers = 32
 	a, b := startPair(t, redistest.Start(t).Addr)
 	var racing sync.WaitGroup
 	got := make(map[*peer][]lb.OriginID)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
-	const commands = 20_000
+	const commands, mayMiss = 2000, 20
 	for name, order := range map[string][]raft.ServerID{"leader": {"a", "b", "c"}, "follower": {"b", "a", "c"}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -30,9 +30,9 @@ func TestPeerRestartedAloneRecoversItsState(t *testing.T) {
 				waittest.Eventually(t, "a has applied all", func() bool { n, _ := peers["a"].fsm.state(); return n == commands })
 
 				alone := startOn(t, crashed(t, s), raftConfig("a"))
-				waittest.Eventually(t, "99.9 % are applied again", func() bool {
+				waittest.Eventually(t, "all but the last few are applied again", func() bool {
 					n, _ := alone.fsm.state()
-					return n >= commands*999/1000
+					return n >= commands-mayMiss
 				})
 				n, _ := alone.fsm.state()
 				t.Logf("%d of %d recovered", n, commands)

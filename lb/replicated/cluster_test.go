@@ -98,12 +98,15 @@ func registerOrigins(t *testing.T, b *replicated.Balancer, ids ...string) {
 	}
 }
 
-func TestTwoPeersRaceForTenThousandStreams(t *testing.T) {
+func TestTwoPeersRaceForStreams(t *testing.T) { raceForStreams(t, 1000) }
+
+func raceForStreams(t *testing.T, streams int) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3)
 		followers := c.Followers()
 		registerOrigins(t, c.of(followers[0]), "x", "y", "z")
-		const streams, callers = 10_000, 64
+		const callers = 64
 		got := make([][]lb.OriginID, 2)
 		var racing sync.WaitGroup
 		for i, p := range followers[:2] {
