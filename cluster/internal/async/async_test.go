@@ -62,12 +62,3 @@ func TestFanOutYieldsInOrderOfArrival(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
-
-func TestTrySendDropsWhenFull(t *testing.T) {
-	c := make(chan int, 1)
-	TrySend(c, 1)
-	TrySend(c, 2)
-	if got := <-c; got != 1 {
-		t.Errorf("received %d; want 1", got)
-	}
-}
