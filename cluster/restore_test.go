@@ -181,11 +181,8 @@ func TestAnyPeerRestores(t *testing.T) {
 			c.RPC = rpcHook{c.RPC, kindBackup, func(context.Context) { parts.Add(1) }}
 		}})
 		propose(t, c.Leader(), putOrigin())
-		const count = 20_000 // enough for several parts
-		var names []string
-		for i := range 10 {
-			names = append(names, placeMany(t, c.Leader(), fmt.Sprintf("saved-%d", i), count/10)...)
-		}
+		const count = 1500 // with long names, enough for several parts
+		names := placeMany(t, c.Leader(), strings.Repeat("saved", 80), count)
 		backup := save(t, c.Leader())
 		for _, p := range c.Peers() {
 			placeMany(t, p, "later", 100)
