@@ -58,7 +58,7 @@ func encode(tb testing.TB, options string, length time.Duration) []Frame {
 		}
 		return readTrack(ts)
 	}))
-	frames, err := once.(func() ([]Frame, error))() //nolint:forcetypeassert // stored above
+	frames, err := once.(func() ([]Frame, error))() //nolint:errcheck // stored above
 	if err != nil {
 		tb.Fatalf("ffmpeg %s: %v", options, err)
 	}
@@ -78,10 +78,10 @@ func readTrack(ts []byte) (frames []Frame, err error) {
 			return nil
 		}
 	}
-	addSound := func(samples time.Duration) func(int64, [][]byte) error {
+	addSound := func(samples int) func(int64, [][]byte) error {
 		return func(_ int64, units [][]byte) error {
 			for _, unit := range units {
-				at := time.Duration(len(frames)) * samples * time.Second / sampleRate
+				at := time.Duration(len(frames)*samples) * time.Second / sampleRate
 				frames = append(frames, Frame{Track: Sound, DTS: at, PTS: at, Units: [][]byte{unit}})
 			}
 			return nil

@@ -45,7 +45,10 @@ func (t *Tagger) Tags(f Frame) (tags []mediatest.Tag) {
 	}
 	switch f.Track {
 	case Data:
-		add(mediatest.TypeData, script("onCuePoint", amf0.Object{{Key: "name", Value: string(f.Units[0])}}))
+		// SRS and nginx-rtmp pass on no data message but onMetaData, so a cue point comes in both forms.
+		name := amf0.ObjectEntry{Key: "name", Value: string(f.Units[0])}
+		add(mediatest.TypeData, script("onCuePoint", amf0.Object{name}))
+		add(mediatest.TypeData, t.metadata(name))
 	case Sound:
 		add(mediatest.TypeAudio, []byte{0xaf, 1}, f.Units[0])
 	case Picture:
@@ -59,8 +62,8 @@ func (t *Tagger) Tags(f Frame) (tags []mediatest.Tag) {
 	return tags
 }
 
-func (t *Tagger) metadata() []byte {
-	properties := amf0.ECMAArray{{Key: "audiocodecid", Value: 10.0}}
+func (t *Tagger) metadata(more ...amf0.ObjectEntry) []byte {
+	properties := append(amf0.ECMAArray{{Key: "audiocodecid", Value: 10.0}}, more...)
 	if t.HasPicture() {
 		codec := 7.0
 		if t.HEVC {

@@ -9,6 +9,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/codecs/mpeg4audio"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts"
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
+	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/substructs"
 )
 
 // tsStart is added to all timestamps, because the program clock runs behind them and cannot be negative.
@@ -38,7 +39,7 @@ func NewTSWriter(w io.Writer, kind Kind) (*TSWriter, error) {
 		t.picture.Codec = &codecs.H265{}
 	}
 	if kind.Opus {
-		t.sound.Codec = &codecs.Opus{ChannelCount: 2}
+		t.sound.Codec = &codecs.Opus{Desc: &substructs.OpusAudioDescriptor{ChannelConfigCode: 2}}
 	}
 	if kind.HasPicture() {
 		t.writer.Tracks = append(t.writer.Tracks, t.picture)

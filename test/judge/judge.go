@@ -9,6 +9,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,17 +81,17 @@ func (r Report) String() string {
 
 // String returns the values that are not zero.
 func (t Track) String() string {
-	text := fmt.Sprintf("played %.2f s", t.Played.Seconds())
+	parts := []string{fmt.Sprintf("played %.2f s", t.Played.Seconds())}
 	names := []string{"lost", "repeated", "undecodable", "pause"}
 	for i, d := range []time.Duration{t.Lost, t.Repeated, t.Undecodable, t.Pause} {
 		if d > 0 {
-			text += fmt.Sprintf(", %s %.2f s", names[i], d.Seconds())
+			parts = append(parts, fmt.Sprintf("%s %.2f s", names[i], d.Seconds()))
 		}
 	}
 	if t.Rewinds > 0 {
-		text += fmt.Sprintf(", %d timestamps go back", t.Rewinds)
+		parts = append(parts, fmt.Sprintf("%d timestamps go back", t.Rewinds))
 	}
-	return text
+	return strings.Join(parts, ", ")
 }
 
 // Watch decodes what has arrived so far and reports on it. A recording that is not media gives an

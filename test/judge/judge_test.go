@@ -71,7 +71,7 @@ func recordingOf(file []byte) *judge.Recording {
 }
 
 // near allows for one frame of sound.
-func near(got, want time.Duration) bool { return (got - want).Abs() < 22*ms && (got == 0) == (want == 0) }
+func near(got, want time.Duration) bool { return (got-want).Abs() < 22*ms && (got == 0) == (want == 0) }
 
 // A viewer that joins in the middle of a GOP and leaves in the middle of a frame has lost nothing.
 func TestEveryClipIsFlawlessFromAnyStart(t *testing.T) {

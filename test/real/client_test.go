@@ -1,0 +1,72 @@
+package real
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	gosrt "github.com/datarhei/gosrt"
+)
+
+// reconnectDelay is the time between two attempts of a client.
+const reconnectDelay = 200 * time.Millisecond
+
+// client is what encoders and viewers share: they reconnect until the show ends.
+type client struct {
+	servers []server // it tries the next one after each connection
+
+	mu      sync.Mutex
+	current string // guarded by mu; the name of the server
+}
+
+func (c *client) keepConnected(ctx context.Context, connect func(context.Context, server)) {
+	for i := 0; ctx.Err() == nil; i++ {
+		to := c.servers[i%len(c.servers)]
+		c.mu.Lock()
+		c.current = to.name
+		c.mu.Unlock()
+		connection, cancel := context.WithCancel(ctx)
+		connect(connection, to)
+		cancel()
+		sleep(ctx, reconnectDelay)
+	}
+}
+
+func (c *client) isAt(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.current == name
+}
+
+func cutBy(s server, reason error) error {
+	return fmt.Errorf("%s cut by %s: %w", clock(), s.name, reason)
+}
+
+// clock returns the time of day, by which the report matches the peers' logs.
+func clock() string { return time.Now().Format("15:04:05.000") }
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// callSRT connects until ctx ends.
+func callSRT(ctx context.Context, to server, streamID string) (gosrt.Conn, error) {
+	config := gosrt.DefaultConfig()
+	config.StreamId = streamID
+	config.PeerIdleTimeout = 5 * time.Second // as in libsrt
+	config.ReceiverLatency = 500 * time.Millisecond
+	config.PeerLatency = config.ReceiverLatency
+	conn, err := gosrt.Dial("srt", to.SRT, config)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	return conn, nil
+}

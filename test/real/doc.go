@@ -1,0 +1,7 @@
+// Package real runs whole shows on real origins: an encoder, viewers of every protocol, and events
+// such as a drain or a crash. A decoder then holds each viewer to the table in docs/promises.md.
+//
+// Each show also runs against one origin without srsx. What goes wrong there too is the origin's fault.
+//
+// make test runs the fixed shows. make real adds the known failures and the seeded shows.
+package real

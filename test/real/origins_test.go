@@ -1,0 +1,168 @@
+package real
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+	"srsx/test/realorigin"
+)
+
+// stream is the app and name of every show.
+const stream = "live/cam"
+
+// With guess_has_av, SRS withholds the picture from an FLV viewer that happens to get sound first.
+// With try_annexb_first, it refuses a stream whose first picture has 256 to 511 bytes.
+const srsConfig = `
+listen {rtmp}; max_connections 500; daemon off; pid {dir}/srs.pid; srs_log_tank file; srs_log_file {log};
+http_server { enabled on; listen {http}; dir {html}; }
+http_api { enabled on; listen {api}; }
+rtc_server { enabled on; listen {rtc port}; candidate 127.0.0.1; api_as_candidates off; }
+srt_server { enabled on; listen {srt port}; }
+vhost __defaultVhost__ {
+  rtc { enabled on; rtmp_to_rtc on; rtc_to_rtmp on; stun_timeout 5; }
+  publish { try_annexb_first off; }
+  srt { enabled on; srt_to_rtmp on; }
+  http_remux { enabled on; mount [vhost]/[app]/[stream].flv; guess_has_av off; has_video on; }
+  hls { enabled on; hls_path {html}; hls_fragment 2; hls_window 30; }
+}
+`
+
+// The judge reads MPEG-TS, so HLS does not have its default form, fMP4.
+const mediaMTXConfig = `
+logDestinations: [file]
+logFile: {log}
+rtsp: false
+rtmpAddress: {rtmp}
+hlsAddress: {http}
+hlsVariant: mpegts
+hlsAlwaysRemux: true
+hlsSegmentDuration: 1900ms
+webrtcAddress: {api}
+webrtcLocalUDPAddress: 127.0.0.1:{rtc port}
+webrtcIPsFromInterfaces: false
+webrtcAdditionalHosts: [127.0.0.1]
+srtAddress: 127.0.0.1:{srt port}
+paths: {all_others: {}}
+`
+
+const nginxConfig = `
+load_module /usr/lib/nginx/modules/ngx_rtmp_module.so;
+daemon off; master_process off; pid {dir}/nginx.pid; error_log {log} info;
+events { worker_connections 500; }
+rtmp { access_log off; server {
+  listen {rtmp};
+  application live { live on; meta copy; hls on; hls_path {html}/live; hls_fragment 1900ms; }
+} }
+http {
+  types { application/vnd.apple.mpegurl m3u8; video/mp2t ts; }
+  access_log off; root {html};
+  client_body_temp_path {dir}/b; proxy_temp_path {dir}/p; fastcgi_temp_path {dir}/f;
+  uwsgi_temp_path {dir}/u; scgi_temp_path {dir}/s;
+  server { listen {http}; add_header Cache-Control no-cache; }
+}
+`
+
+func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
+	config := map[realorigin.Kind]string{
+		realorigin.SRS: srsConfig, realorigin.MediaMTX: mediaMTXConfig, realorigin.Nginx: nginxConfig,
+	}[s.origin.Kind]
+	if s.httpTS {
+		config = strings.NewReplacer("[stream].flv", "[stream].ts", "hls { enabled on", "hls { enabled off").Replace(config)
+	}
+	if !s.kind().HasPicture() {
+		config = strings.Replace(config, "has_video on", "has_video off", 1)
+	}
+	config = strings.Replace(config, "{log}", filepath.Join(t.ArtifactDir(), id+".log"), 1)
+	return realorigin.Start(t, s.origin, config)
+}
+
+// entry returns a member of the list origins in a peer's configuration.
+func entry(id string, kind realorigin.Kind, at *peertest.Ports) string {
+	text := fmt.Sprintf("id: %s, rtmp: [%q], http: [%q]", id, at.RTMP, at.HTTP)
+	if kind != realorigin.Nginx {
+		text += fmt.Sprintf(", api: [%q], rtc: [%q], srt: [%q]", at.API, at.RTC, at.SRT)
+	}
+	if kind == realorigin.MediaMTX {
+		text += `, whip: "/{app}/{stream}/whip", whep: "/{app}/{stream}/whep"`
+	}
+	return "  - {" + text + "}\n"
+}
+
+func (s *show) is(kind realorigin.Kind) bool { return s.origin.Kind == kind }
+
+// originTakesClip is false for HEVC at nginx-rtmp and at SRS before version 6.
+func (s *show) originTakesClip() bool {
+	knowsHEVC := s.is(realorigin.MediaMTX) || (s.is(realorigin.SRS) && s.origin.Name >= "srs-6")
+	return knowsHEVC || !s.kind().HEVC
+}
+
+// fitsWebRTC reports whether the origins serve the clip by WebRTC. A viewer needs an IDR picture to
+// start, and intra refresh has none.
+func (s *show) fitsWebRTC() bool {
+	return !s.kind().BFrames && !s.kind().HEVC && s.clip != "intra-refresh"
+}
+
+// encoders returns the protocols that can bring the clip to the origin. RTMP is the most common
+// one, so it is there twice.
+func (s *show) encoders() []protocol {
+	list := []protocol{rtmp, rtmp}
+	if s.is(realorigin.Nginx) || s.kind().Cues {
+		return list
+	}
+	list = append(list, srt)
+	if s.fitsWebRTC() && s.kind().HasPicture() {
+		list = append(list, webRTC)
+	}
+	return list
+}
+
+// viewers returns the protocols by which the origin serves the stream.
+func (s *show) viewers() []protocol {
+	list := []protocol{rtmp}
+	add := func(p protocol, served bool) {
+		if served {
+			list = append(list, p)
+		}
+	}
+	switch s.origin.Kind {
+	case realorigin.SRS:
+		add(flv, !s.httpTS)
+		add(ts, s.httpTS)
+		add(hls, !s.httpTS)
+		add(srt, s.encoder == srt)
+		add(webRTC, s.fitsWebRTC())
+	case realorigin.MediaMTX:
+		add(hls, !s.kind().HEVC && !s.kind().Opus)
+		add(srt, true)
+		add(webRTC, s.fitsWebRTC() && s.kind().HasPicture()) // it does not transcode AAC
+	case realorigin.Nginx:
+		add(hls, true)
+	}
+	return list
+}
+
+// server is an origin or a peer, as a client sees it.
+type server struct {
+	*peertest.Ports
+
+	name string
+	kind realorigin.Kind // whose paths it has
+}
+
+func (s server) playlist() string {
+	if s.kind == realorigin.MediaMTX {
+		return "http://" + s.HTTP + "/" + stream + "/index.m3u8"
+	}
+	return "http://" + s.HTTP + "/" + stream + ".m3u8"
+}
+
+// signalling returns the URL for the method "whip" or "whep".
+func (s server) signalling(method string) string {
+	if s.kind == realorigin.MediaMTX {
+		return "http://" + s.API + "/" + stream + "/" + method
+	}
+	return "http://" + s.API + "/rtc/v1/" + method + "/?app=" + strings.Replace(stream, "/", "&stream=", 1)
+}

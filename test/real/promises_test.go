@@ -1,0 +1,101 @@
+package real
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// promisesPage has the only copy of the table.
+const promisesPage = "../../docs/promises.md"
+
+// The rows of the table, by their first cell.
+const (
+	undisturbedRow = "nothing, a hot restart, or the end of a peer that the stream does not pass"
+	moveRow        = "a drain or a move"
+	crashRow       = "the origin dies or restarts"
+	hangRow        = "the origin hangs"
+	encoderRow     = "the encoder reconnects within 2 s, also because its peer ends"
+	udpEncoderRow  = "the peer of an SRT or WebRTC encoder dies"
+	upstreamRow    = "the proxy behind an edge ends"
+	ownPeerRow     = "the viewer's own peer ends"
+)
+
+// limits is a cell of the table, or the sum of several.
+type limits struct {
+	loss, pause time.Duration
+	reconnects  bool
+	rewinds     int
+}
+
+// promises holds the text of the cells, by row and protocol.
+type promises map[string]map[protocol]string
+
+// cell matches "0 / 2 s" and "2 GOP + 3 s / GOP + 4 s, reconnects".
+var cell = regexp.MustCompile(`^(0|(?:(?:\d )?GOP \+ )?\d+ s) / ((?:(?:\d )?GOP \+ )?\d+ s)(, reconnects)?(, new timestamps)?$`)
+
+func readPromises(t *testing.T) promises {
+	page, err := os.ReadFile(promisesPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "\n| event |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	lines := strings.Split(table, "\n")
+	columns := strings.Split(lines[0], "|")
+	p := make(promises)
+	for _, line := range lines[min(2, len(lines)):] {
+		cells := strings.Split(strings.Trim(line, "| "), " | ")
+		p[cells[0]] = make(map[protocol]string)
+		for i, text := range cells[1:] {
+			for name := range strings.SplitSeq(columns[i], ",") {
+				p[cells[0]][protocol(strings.TrimSpace(name))] = text
+			}
+		}
+	}
+	for _, row := range []string{undisturbedRow, moveRow, crashRow, hangRow, encoderRow, udpEncoderRow, upstreamRow, ownPeerRow} {
+		for _, by := range []protocol{rtmp, flv, ts, hls, srt, webRTC} {
+			if !cell.MatchString(p[row][by]) {
+				t.Fatalf("%s: row %q has %q for %s; want a cell that matches %s", promisesPage, row, p[row][by], by, cell)
+			}
+		}
+	}
+	return p
+}
+
+// to returns the sum of what a viewer is promised.
+func (p promises) to(v *viewer, gop time.Duration) (sum limits) {
+	rows := v.rows
+	if len(rows) == 0 {
+		rows = []string{undisturbedRow}
+	}
+	for _, row := range rows {
+		parts := cell.FindStringSubmatch(p[row][v.protocol])
+		sum.loss += amount(parts[1], gop)
+		sum.pause += amount(parts[2], gop)
+		sum.reconnects = sum.reconnects || parts[3] != ""
+		if parts[4] != "" {
+			sum.rewinds++
+		}
+	}
+	return sum
+}
+
+// amount reads a time that [cell] has matched.
+func amount(text string, gop time.Duration) (sum time.Duration) {
+	factor := 1
+	for word := range strings.FieldsSeq(text) {
+		switch word {
+		case "GOP":
+			sum += time.Duration(factor) * gop
+		case "s":
+			sum += time.Duration(factor) * time.Second
+		default:
+			factor, _ = strconv.Atoi(word)
+		}
+	}
+	return sum
+}

@@ -1,0 +1,218 @@
+package real
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"srsx/test/peertest"
+	"srsx/test/realorigin"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed")
+	seeds     = flag.Uint64("seeds", 10, "how many seeded shows to run")
+	only      = flag.String("origin", "", "use only this kind or version of origin, such as srs or srs-7.0.18")
+)
+
+// summary collects the last lines of a run.
+var summary struct {
+	sync.Mutex
+
+	shows   map[string]int // by origin
+	failed  []string       // the commands that repeat failed shows
+	known   map[string]int // shows by known failure
+	origins int            // faults that the origin alone has too
+	missing []string
+}
+
+// summarizing prints the summary after the tests.
+type summarizing struct{ *testing.M }
+
+func TestMain(m *testing.M) { peertest.Main(summarizing{m}) }
+
+func (m summarizing) Run() int {
+	summary.shows = make(map[string]int)
+	summary.known = make(map[string]int)
+	code := m.M.Run()
+	for _, origin := range slices.Sorted(maps.Keys(summary.shows)) {
+		fmt.Printf("shows with %s: %d\n", origin, summary.shows[origin])
+	}
+	for _, name := range slices.Sorted(maps.Keys(summary.known)) {
+		fmt.Printf("shows with a known failure: %d: %s\n", summary.known[name], name)
+	}
+	if summary.origins > 0 {
+		fmt.Println("faults that the origin alone has too:", summary.origins)
+	}
+	for _, command := range summary.failed {
+		fmt.Println("FAILED; repeat it with:", command)
+	}
+	for _, origin := range summary.missing {
+		fmt.Println("missing origin:", origin)
+	}
+	return code
+}
+
+// origins returns those of this machine that the flag -origin allows.
+func origins(t *testing.T) []realorigin.Program {
+	found, missing := realorigin.Find(t)
+	summary.Lock()
+	defer summary.Unlock()
+	summary.missing = missing
+	found = slices.DeleteFunc(found, func(p realorigin.Program) bool { return *only != "" && !matches(p, *only) })
+	if len(found) == 0 {
+		t.Fatalf("this machine has no origin %s", *only)
+	}
+	return found
+}
+
+func matches(p realorigin.Program, kindOrName string) bool {
+	return p.Name == kindOrName || string(p.Kind) == kindOrName
+}
+
+// run performs a show, fails for each fault that is neither known nor the origin's, and returns the
+// known failures that it has shown. flags select the show again.
+func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
+	t.Cleanup(func() {
+		summary.Lock()
+		defer summary.Unlock()
+		summary.shows[s.origin.Name]++
+		if t.Failed() {
+			command := fmt.Sprintf("go test -C test/real -v -artifacts -outputdir ../artifacts %s -origin %s", flags, s.origin.Name)
+			summary.failed = append(summary.failed, command)
+		}
+	})
+	p := perform(t, &s)
+	p.watchAll()
+	known := make(map[string]bool)
+	summary.Lock()
+	defer summary.Unlock()
+	for _, f := range p.faults() {
+		names := knownFailuresOf(&s, f)
+		switch {
+		case len(names) > 0:
+			p.note("known failure: %s", f)
+		case f.ofOrigin:
+			p.note("also at the origin alone: %s", f)
+			summary.origins++
+		default:
+			p.note("BROKEN PROMISE: %s", f)
+			t.Fail()
+		}
+		for _, name := range names {
+			known[name] = true
+		}
+	}
+	for name := range known {
+		summary.known[name]++
+	}
+	return p, known
+}
+
+func TestSeeds(t *testing.T) {
+	t.Parallel()
+	origins := origins(t)
+	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			t.Parallel()
+			run(t, draw(seed, origins[seed%uint64(len(origins))]), fmt.Sprintf("-run Seeds -seed %d -seeds 1", seed))
+		})
+	}
+}
+
+func TestFixedShows(t *testing.T) {
+	t.Parallel()
+	const after = 3 * time.Second
+	shows := map[realorigin.Kind]map[string]show{
+		realorigin.Nginx: {
+			"drain": {deployment: raft, edge: true, clip: "b-frames", encoder: rtmp, events: []event{{action: drain}}},
+			"crash": {
+				deployment: redis, clip: "resized", encoder: rtmp, early: []protocol{rtmp},
+				events: []event{{action: hotRestart, peer: viewersPeer}, {after: after, action: killOrigin}},
+			},
+		},
+		realorigin.MediaMTX: {
+			"hot-restart": {deployment: onePeer, edge: true, clip: "plain", encoder: srt, events: []event{{action: hotRestart, peer: encodersPeer}}},
+			"peer-dies":   {deployment: raft, clip: "plain", encoder: webRTC, events: []event{{action: killPeer, peer: viewersPeer}}},
+		},
+		realorigin.SRS: {
+			"drain": {deployment: raft, edge: true, clip: "plain", encoder: rtmp, events: []event{{action: drain}}},
+			"crash": {deployment: onePeer, httpTS: true, clip: "b-frames", encoder: srt, events: []event{{action: killOrigin}}},
+		},
+	}
+	for _, origin := range origins(t) {
+		for name, s := range shows[origin.Kind] {
+			t.Run(origin.Name+"-"+name, func(t *testing.T) {
+				t.Parallel()
+				s.origin = origin
+				p, _ := run(t, s, "-run "+t.Name())
+				for _, v := range p.viewers {
+					if len(playedTracks(v.reports)) == 0 {
+						t.Errorf("%s played nothing", v)
+					}
+				}
+				if s.has(killOrigin) {
+					requireCrashIsSeen(t, p)
+				}
+			})
+		}
+	}
+}
+
+// requireCrashIsSeen shows that the checks can fail: a crash must break the promises for a quiet show.
+func requireCrashIsSeen(t *testing.T, p *performance) {
+	for _, v := range p.viewers {
+		v.rows = nil
+	}
+	if !slices.ContainsFunc(p.faults(), func(f fault) bool { return f.measure == lost }) {
+		t.Error("no viewer has noticed the crash of the origin")
+	}
+}
+
+// Some failures depend on a race, so an entry has passed only if its show has passed several times.
+func TestKnownFailuresStillFail(t *testing.T) {
+	t.Parallel()
+	const runs = 4
+	origins := origins(t)
+	for _, k := range knownFailures() {
+		i := slices.IndexFunc(origins, func(p realorigin.Program) bool { return matches(p, k.origin) })
+		if i < 0 {
+			fmt.Printf("not checked without %s: %s\n", k.origin, k.name)
+			continue
+		}
+		t.Run(k.id, func(t *testing.T) {
+			t.Parallel()
+			k.example.origin = origins[i]
+			flags := "-run " + t.Name()
+			var known map[string]bool
+			for n := 1; n <= runs && !known[k.name]; n++ {
+				t.Run(strconv.Itoa(n), func(t *testing.T) { _, known = run(t, k.example, flags) })
+			}
+			if !known[k.name] {
+				t.Errorf("passes now, so remove it from known_test.go and %s: %s", promisesPage, k.name)
+			}
+		})
+	}
+}
+
+func TestEveryChoiceIsDrawn(t *testing.T) {
+	var drawn strings.Builder
+	for seed := range uint64(200) {
+		s := draw(seed, realorigin.Program{Kind: realorigin.SRS, Name: "srs-7.0.18"})
+		fmt.Fprintln(&drawn, &s, s.viewers())
+	}
+	for _, choice := range []any{
+		onePeer, raft, redis, "an edge", "early viewers", "hevc", "resized", "by RTMP", "by SRT", "by WebRTC", flv, ts, hls,
+		drain, move, killOrigin, hangOrigin, restartOrigin, "stop peer1", "kill peer2", "hot restart edge", encoderReturns,
+	} {
+		if !strings.Contains(drawn.String(), fmt.Sprint(choice)) {
+			t.Errorf("no seed has %s", choice)
+		}
+	}
+}

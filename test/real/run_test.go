@@ -1,0 +1,112 @@
+package real
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"srsx/test/clips"
+)
+
+// clipLength outlasts the longest show.
+const clipLength = 120 * time.Second
+
+// performance is one run of a show, through the peers and at an origin alone.
+type performance struct {
+	*show
+	*stage
+
+	t         *testing.T
+	promises  promises
+	encoder   *encoder
+	viewers   []*viewer
+	control   *encoder // publishes to the origin alone
+	controls  map[protocol]*viewer
+	spent     map[string]bool // ids of origins that take no more streams
+	followUps []followUp
+	// The viewers must play from the first event to the end.
+	began, ended time.Time
+	notes        []string
+}
+
+// note adds a line to the report. Shows run side by side, so each logs its report in one piece.
+func (p *performance) note(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
+}
+
+// perform runs a show to its end.
+func perform(t *testing.T, s *show) *performance {
+	clip := clips.Make(t, s.kind(), clipLength)
+	p := &performance{show: s, stage: s.setUp(t), t: t, promises: readPromises(t), spent: make(map[string]bool)}
+	p.cast(clip)
+	p.note("logs and recordings (kept with -artifacts): %s", t.ArtifactDir())
+	t.Cleanup(func() { t.Logf("%s\n%s", s, strings.Join(p.notes, "\n")) })
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	var late []*viewer
+	for _, v := range p.allViewers() {
+		if slices.Contains(s.early, v.protocol) {
+			clients.Go(func() { v.run(ctx) })
+		} else {
+			late = append(late, v)
+		}
+	}
+	time.Sleep(time.Second)
+	clients.Go(func() { p.encoder.run(ctx) })
+	clients.Go(func() { p.control.run(ctx) })
+	time.Sleep(2500 * time.Millisecond) // so that the others join in the middle of a GOP
+	for _, v := range late {
+		clients.Go(func() { v.run(ctx) })
+	}
+	time.Sleep(s.gop() + 3*time.Second)
+
+	p.began = time.Now()
+	for _, e := range s.events {
+		p.pass(e.after)
+		p.trigger(e)
+	}
+	p.pass(p.longestPause() + 2*time.Second) // a viewer that never returns must exceed its limit
+	p.ended = time.Now()
+	return p
+}
+
+// cast creates the clients.
+func (p *performance) cast(clip *clips.Clip) {
+	alone := []server{{Ports: p.startOrigin(p.t, "alone").Ports, name: "origin", kind: p.origin.Kind}}
+	newViewer := func(by protocol, at place, servers []server) *viewer {
+		return &viewer{client: client{servers: servers}, protocol: by, place: at, kind: clip.Kind}
+	}
+	p.encoder = &encoder{client: client{servers: p.startingAt(encodersPeer)}, protocol: p.show.encoder, clip: clip}
+	p.control = &encoder{client: client{servers: alone}, protocol: p.show.encoder, clip: clip}
+	p.controls = make(map[protocol]*viewer)
+	for _, by := range p.show.viewers() {
+		p.controls[by] = newViewer(by, atOrigin, alone)
+		p.viewers = append(p.viewers, newViewer(by, atProxy, p.startingAt(viewersPeer)))
+		if p.edge {
+			edge := server{Ports: p.stage.peers[edgePeer].Ports, name: edgePeer, kind: p.origin.Kind}
+			p.viewers = append(p.viewers, newViewer(by, atEdge, []server{edge}))
+		}
+	}
+}
+
+func (p *performance) allViewers() []*viewer {
+	all := slices.Clone(p.viewers)
+	for _, v := range p.controls {
+		all = append(all, v)
+	}
+	return all
+}
+
+func (p *performance) longestPause() (longest time.Duration) {
+	for _, v := range p.viewers {
+		longest = max(longest, p.promises.to(v, p.gop()).pause)
+	}
+	return longest
+}

@@ -1,0 +1,162 @@
+package real
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/test/clips"
+	"srsx/test/realorigin"
+)
+
+type protocol string
+
+const (
+	rtmp   protocol = "RTMP"
+	flv    protocol = "HTTP-FLV"
+	ts     protocol = "HTTP-TS"
+	hls    protocol = "HLS"
+	srt    protocol = "SRT"
+	webRTC protocol = "WebRTC"
+)
+
+type deployment string
+
+const (
+	onePeer deployment = "one peer"
+	raft    deployment = "three peers with Raft"
+	redis   deployment = "three peers with Redis"
+)
+
+type action string
+
+// The actions on an origin apply to the one that has the stream at that moment.
+const (
+	drain          action = "drain"
+	move           action = "move"
+	killOrigin     action = "kill origin"
+	hangOrigin     action = "hang origin"
+	restartOrigin  action = "restart origin"
+	stopPeer       action = "stop"
+	killPeer       action = "kill"
+	hotRestart     action = "hot restart"
+	encoderReturns action = "encoder returns"
+)
+
+// The peers of a show. The encoder starts at the first and the viewers at the second, unless there
+// is only one.
+const (
+	encodersPeer = "peer1"
+	viewersPeer  = "peer2"
+	thirdPeer    = "peer3"
+	edgePeer     = "edge"
+)
+
+type event struct {
+	after  time.Duration // since the event before it
+	action action
+	peer   string // for an action on a peer
+}
+
+// show is all that decides a run.
+type show struct {
+	origin     realorigin.Program
+	httpTS     bool // a vhost of SRS serves either HTTP-TS, or HTTP-FLV and HLS
+	oneOrigin  bool // otherwise a healthy origin is left after all events
+	deployment deployment
+	edge       bool // outside the cluster, in front of all peers
+	clip       string
+	encoder    protocol
+	early      []protocol // these viewers connect before the encoder
+	events     []event
+}
+
+// draw returns the show of a seed for an origin.
+func draw(seed uint64, origin realorigin.Program) show {
+	r := rand.New(rand.NewPCG(seed, 1))
+	s := show{origin: origin, deployment: pick(r, onePeer, raft, redis), edge: r.IntN(2) == 0}
+	s.clip = pick(r, clips.Kinds()...).Name
+	for !s.originTakesClip() {
+		s.clip = pick(r, clips.Kinds()...).Name
+	}
+	s.encoder = pick(r, s.encoders()...)
+	s.httpTS = origin.Kind == realorigin.SRS && r.IntN(4) == 0
+	for _, p := range s.viewers() {
+		if r.IntN(4) == 0 {
+			s.early = append(s.early, p)
+		}
+	}
+	count := pick(r, 1, 1, 2, 2, 3)
+	if s.gop() > 5*time.Second {
+		count = 1 // the allowed pauses would add up to minutes
+	}
+	for range count {
+		// Most events take effect within seconds, so a short distance makes them overlap.
+		e := event{after: time.Duration(r.IntN(pick(r, 2000, 8000))) * time.Millisecond}
+		e.action = pick(r, drain, move, killOrigin, hangOrigin, restartOrigin, stopPeer, killPeer, hotRestart, encoderReturns)
+		if e.action == stopPeer || e.action == killPeer || e.action == hotRestart {
+			e.peer = pick(r, s.peers()...)
+		}
+		s.events = append(s.events, e)
+	}
+	return s
+}
+
+func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+// peers returns the names of the peers. An edge comes last.
+func (s *show) peers() []string {
+	names := []string{encodersPeer}
+	if s.deployment != onePeer {
+		names = append(names, viewersPeer, thirdPeer)
+	}
+	if s.edge {
+		names = append(names, edgePeer)
+	}
+	return names
+}
+
+func (s *show) kind() clips.Kind {
+	kind := clips.Named(s.clip)
+	kind.Opus = s.encoder == webRTC
+	return kind
+}
+
+// gop is the time between key frames, and the length of an HLS segment.
+func (s *show) gop() time.Duration { return max(s.kind().GOP, 2*time.Second) }
+
+// count returns how many events have one of the actions.
+func (s *show) count(actions ...action) (n int) {
+	for _, e := range s.events {
+		if slices.Contains(actions, e.action) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *show) has(actions ...action) bool { return s.count(actions...) > 0 }
+
+func (s *show) origins() int {
+	if s.oneOrigin {
+		return 1
+	}
+	return 1 + max(1, s.count(drain, move, killOrigin, hangOrigin))
+}
+
+func (s *show) String() string {
+	parts := []string{s.origin.Name, string(s.deployment)}
+	if s.edge {
+		parts = append(parts, "an edge")
+	}
+	parts = append(parts, fmt.Sprintf("%s by %s", s.clip, s.encoder))
+	if len(s.early) > 0 {
+		parts = append(parts, fmt.Sprintf("early viewers %v", s.early))
+	}
+	for _, e := range s.events {
+		parts = append(parts, strings.TrimSpace(fmt.Sprintf("+%.1f s %s %s", e.after.Seconds(), e.action, e.peer)))
+	}
+	return strings.Join(parts, ", ")
+}

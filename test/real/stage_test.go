@@ -1,0 +1,103 @@
+package real
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"srsx/test/peertest"
+	"srsx/test/realorigin"
+	"srsx/test/redistest"
+)
+
+// stage holds the running origins and peers of a show.
+type stage struct {
+	origins map[string]*realorigin.Origin // by id
+	peers   map[string]*peer
+	proxies []server // all peers but the edge
+}
+
+// peer can be started again with its ports and data, as by a supervisor.
+type peer struct {
+	*peertest.Peer
+
+	options peertest.Options
+	ending  bool // an event has stopped or killed it, and it has not been started again
+}
+
+func (p *peer) start(t *testing.T) {
+	p.Peer = peertest.Start(t, p.options)
+	p.ending = false
+}
+
+func (s *show) setUp(t *testing.T) *stage {
+	st := &stage{origins: make(map[string]*realorigin.Origin), peers: make(map[string]*peer)}
+	var origins, upstreams, seeds []string
+	for i := range s.origins() {
+		id := fmt.Sprint("origin", i+1)
+		st.origins[id] = s.startOrigin(t, id)
+		origins = append(origins, entry(id, s.origin.Kind, st.origins[id].Ports))
+	}
+	for _, name := range s.peers() {
+		st.peers[name] = newPeer(t, name)
+		if name != edgePeer {
+			ports := st.peers[name].options.Ports
+			st.proxies = append(st.proxies, server{Ports: ports, name: name, kind: s.origin.Kind})
+			upstreams = append(upstreams, entry(name, realorigin.SRS, ports)) // a peer has the paths and protocols of SRS
+			seeds = append(seeds, ports.Gossip)
+		}
+	}
+	var flags []string
+	switch s.deployment {
+	case onePeer:
+	case raft:
+		flags = []string{"-bootstrap-expect", "3", "-retry-join", strings.Join(seeds, ",")}
+	case redis:
+		flags = []string{"-lb", "redis", "-redis-url", "redis://" + redistest.Start(t).Addr}
+	}
+	for name, p := range st.peers {
+		if name == edgePeer {
+			p.options.Config = "role: edge\norigins:\n" + strings.Join(upstreams, "")
+		} else {
+			p.options.Config = "origins:\n" + strings.Join(origins, "")
+			p.options.Flags = flags
+		}
+		p.start(t)
+	}
+	for _, proxy := range st.proxies {
+		st.peers[proxy.name].AwaitReady(t)
+		st.peers[proxy.name].AwaitOrigins(t, len(st.origins))
+	}
+	if s.edge {
+		st.peers[edgePeer].AwaitReady(t)
+		st.peers[edgePeer].AwaitOrigins(t, len(st.proxies))
+	}
+	return st
+}
+
+func newPeer(t *testing.T, name string) *peer {
+	script, err := filepath.Abs("testdata/peer.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := filepath.Join(t.ArtifactDir(), name+".log")
+	t.Cleanup(func() {
+		text, _ := os.ReadFile(log)
+		if strings.Contains(string(text), "panic") {
+			t.Errorf("%s had a panic:\n%s", name, text)
+		}
+	})
+	return &peer{options: peertest.Options{
+		Binary: script, Node: name, Ports: peertest.FreePorts(t), DataDir: filepath.Join(t.TempDir(), "data"), NotReady: true,
+		Env: []string{"PEER_BINARY=" + peertest.Binary(), "PEER_LOG=" + log, "PROXY_GRACE_QUIT_TIMEOUT=" + gracePeriod.String()},
+	}}
+}
+
+// startingAt returns the proxies in the order in which a client tries them, as behind a load balancer.
+func (st *stage) startingAt(name string) []server {
+	first := max(0, slices.IndexFunc(st.proxies, func(s server) bool { return s.name == name }))
+	return slices.Concat(st.proxies[first:], st.proxies[:first])
+}

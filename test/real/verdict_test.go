@@ -1,0 +1,198 @@
+package real
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"srsx/test/judge"
+)
+
+// measure is something that a promise limits.
+type measure string
+
+const (
+	noMedia  measure = "no media"
+	cuts     measure = "cuts"
+	lost     measure = "seconds lost or undecodable"
+	repeated measure = "seconds repeated"
+	rewinds  measure = "timestamps that go back"
+	lostCues measure = "cue points lost"
+	drift    measure = "seconds of drift"
+	pause    measure = "seconds of pause"
+)
+
+// experience holds a viewer's figures. Those of picture and sound are the worse of the two.
+type experience map[measure]float64
+
+// fault is a broken promise.
+type fault struct {
+	*viewer
+
+	measure    measure
+	got, limit float64
+	ofOrigin   bool // the origin alone explains it
+}
+
+func (f fault) String() string {
+	if f.measure == noMedia {
+		return fmt.Sprintf("%s: no picture or no sound (last error: %v)", f.viewer, f.lastError)
+	}
+	return fmt.Sprintf("%s: %.3g %s; at most %.3g promised", f.viewer, f.got, f.measure, f.limit)
+}
+
+// judges maps each kind of clip to its judge, because decoding a clip is costly.
+var judges sync.Map
+
+func (p *performance) judge() *judge.Judge {
+	known, found := judges.Load(p.kind())
+	if !found {
+		known, _ = judges.LoadOrStore(p.kind(), judge.New(p.t, p.encoder.clip))
+	}
+	return known.(*judge.Judge) //nolint:errcheck // stored above
+}
+
+// faults judges all viewers. A track that the origin alone does not serve is not missed.
+func (p *performance) faults() (all []fault) {
+	for _, by := range p.show.viewers() {
+		control := p.controls[by]
+		tracks := playedTracks(control.reports)
+		alone := p.experience(control, tracks)
+		aloneLimits := p.limits(control)
+		for _, v := range p.viewers {
+			if v.protocol != by {
+				continue
+			}
+			got := p.experience(v, tracks)
+			for m, limit := range p.limits(v) {
+				if got[m] <= limit {
+					continue
+				}
+				// An origin alone cuts its viewers when the encoder leaves, and srsx promises more.
+				explained := m != cuts && got[m]-limit <= originTolerance*(alone[m]-aloneLimits[m])
+				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, ofOrigin: explained})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b fault) int { return strings.Compare(a.String(), b.String()) })
+	return all
+}
+
+// originTolerance allows for two runs of one origin, which never fail by exactly the same amount.
+const originTolerance = 2
+
+func (p *performance) limits(v *viewer) experience {
+	promised := p.promises.to(v, p.gop())
+	e := experience{
+		noMedia: 0, repeated: 0, rewinds: float64(promised.rewinds),
+		lost: promised.loss.Seconds(), pause: promised.pause.Seconds(),
+		lostCues: promised.loss.Seconds(), // there is one in each second
+	}
+	if !promised.reconnects {
+		e[cuts] = 0
+	}
+	if v.protocol != webRTC {
+		e[drift] = judge.MaxDrift.Seconds()
+	}
+	return e
+}
+
+// watchAll has the judge report on every recording.
+func (p *performance) watchAll() {
+	for _, cut := range p.encoder.cuts {
+		p.note("encoder: %v", cut)
+	}
+	viewers := p.allViewers()
+	slices.SortFunc(viewers, func(a, b *viewer) int { return strings.Compare(a.String(), b.String()) })
+	for _, v := range viewers {
+		p.watch(v)
+	}
+	if !slices.ContainsFunc(viewers, func(v *viewer) bool { return v.place == atOrigin && len(playedTracks(v.reports)) > 0 }) {
+		p.t.Error("nothing plays at the origin alone, so this show proves nothing")
+	}
+}
+
+// watch also keeps the recordings for go test -artifacts.
+func (p *performance) watch(v *viewer) {
+	for i, c := range v.connections {
+		report := p.judge().Watch(p.t, c.recording)
+		v.reports = append(v.reports, report)
+		line := fmt.Sprintf("%s: %s", v, report)
+		if c.cut != nil {
+			line += fmt.Sprintf("; %v", c.cut)
+		}
+		p.note("%s", line)
+		name := fmt.Sprintf("%s-%d", strings.ReplaceAll(v.String(), " ", "-"), i+1)
+		if err := os.WriteFile(filepath.Join(p.t.ArtifactDir(), name), c.recording.Bytes(), 0o600); err != nil {
+			p.t.Error(err)
+		}
+	}
+}
+
+// track selects the picture or the sound of a report.
+type track func(judge.Report) judge.Track
+
+func playedTracks(reports []judge.Report) (played []track) {
+	for _, of := range []track{
+		func(r judge.Report) judge.Track { return r.Picture },
+		func(r judge.Report) judge.Track { return r.Sound },
+	} {
+		if slices.ContainsFunc(reports, func(r judge.Report) bool { return of(r).Played > 0 }) {
+			played = append(played, of)
+		}
+	}
+	return played
+}
+
+func (p *performance) experience(v *viewer, tracks []track) experience {
+	reports := v.reports
+	if len(tracks) == 0 {
+		tracks = playedTracks(reports)
+	}
+	if len(tracks) == 0 {
+		return experience{noMedia: 1}
+	}
+	e := make(experience)
+	for _, of := range tracks {
+		for m, value := range p.trackExperience(reports, of) {
+			e[m] = max(e[m], value)
+		}
+	}
+	for i, r := range reports {
+		e[lostCues] += float64(r.LostData)
+		e[drift] = max(e[drift], r.Drift.Seconds())
+		if v.connections[i].cut != nil && r.Picture.Played+r.Sound.Played > 0 {
+			e[cuts]++
+		}
+	}
+	return e
+}
+
+// trackExperience counts the time between two connections as a pause, and not as a loss.
+func (p *performance) trackExperience(reports []judge.Report, of track) experience {
+	e := make(experience)
+	var longest time.Duration
+	last := p.began
+	played := false
+	for _, r := range reports {
+		t := of(r)
+		if t.Played == 0 {
+			continue
+		}
+		e[lost] += (t.Lost + t.Undecodable).Seconds()
+		e[repeated] += t.Repeated.Seconds()
+		e[rewinds] += float64(t.Rewinds)
+		longest = max(longest, t.First.Sub(last), t.Pause)
+		last = t.Last
+		played = true
+	}
+	if !played {
+		return experience{noMedia: 1}
+	}
+	e[pause] = max(longest, p.ended.Sub(last)).Seconds()
+	return e
+}

@@ -1,0 +1,238 @@
+package real
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/bluenviron/mediacommon/v2/pkg/codecs/h264"
+	"github.com/pion/rtp"
+	"github.com/pion/rtp/codecs"
+	"github.com/pion/webrtc/v4"
+	"github.com/pion/webrtc/v4/pkg/media"
+	"github.com/pion/webrtc/v4/pkg/media/samplebuilder"
+
+	"srsx/test/clips"
+)
+
+// iceTimeout is the silence after which a client takes its connection for lost.
+const iceTimeout = 3 * time.Second
+
+// rtcSession is a connection by WHIP or WHEP.
+type rtcSession struct {
+	*webrtc.PeerConnection
+
+	connected chan struct{}
+	ended     chan error
+}
+
+// newRTCSession returns a session that closes when ctx ends.
+func newRTCSession(ctx context.Context) (*rtcSession, error) {
+	var settings webrtc.SettingEngine
+	settings.SetIncludeLoopbackCandidate(true)
+	settings.SetInterfaceFilter(func(name string) bool { return name == "lo" })
+	settings.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4})
+	settings.SetICETimeouts(iceTimeout, time.Second, 500*time.Millisecond)
+	pc, err := webrtc.NewAPI(webrtc.WithSettingEngine(settings)).NewPeerConnection(webrtc.Configuration{})
+	if err != nil {
+		return nil, err
+	}
+	s := &rtcSession{PeerConnection: pc, connected: make(chan struct{}), ended: make(chan error, 1)}
+	connect := sync.OnceFunc(func() { close(s.connected) })
+	pc.OnConnectionStateChange(func(state webrtc.PeerConnectionState) {
+		switch state {
+		case webrtc.PeerConnectionStateConnected:
+			connect()
+		case webrtc.PeerConnectionStateDisconnected, webrtc.PeerConnectionStateFailed, webrtc.PeerConnectionStateClosed:
+			s.end(fmt.Errorf("connection %s", state))
+		default:
+		}
+	})
+	context.AfterFunc(ctx, func() { _ = pc.Close() })
+	return s, nil
+}
+
+func (s *rtcSession) end(reason error) {
+	select {
+	case s.ended <- reason:
+	default:
+	}
+}
+
+// negotiate sends the offer, and waits until the connection stands.
+func (s *rtcSession) negotiate(ctx context.Context, url string) error {
+	offer, err := s.CreateOffer(nil)
+	if err != nil {
+		return err
+	}
+	gathered := webrtc.GatheringCompletePromise(s.PeerConnection)
+	if err = s.SetLocalDescription(offer); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	select {
+	case <-gathered:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	answer, err := postOffer(ctx, url, s.LocalDescription().SDP)
+	if err != nil {
+		return err
+	}
+	if err = s.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer}); err != nil {
+		return err
+	}
+	select {
+	case <-s.connected:
+		return nil
+	case err = <-s.ended:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func postOffer(ctx context.Context, url, offer string) (string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(offer))
+	if err != nil {
+		return "", err
+	}
+	request.Header.Set("Content-Type", "application/sdp")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusCreated {
+		return "", statusError(response.StatusCode)
+	}
+	answer, err := io.ReadAll(response.Body)
+	return string(answer), err
+}
+
+func publishWHIP(ctx context.Context, to server) (sender, error) {
+	s, err := newRTCSession(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sound, err := s.addTrack(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus})
+	if err != nil {
+		return nil, err
+	}
+	picture, err := s.addTrack(webrtc.RTPCodecCapability{
+		MimeType: webrtc.MimeTypeH264, SDPFmtpLine: "level-asymmetry-allowed=1;packetization-mode=1;profile-level-id=42e01f",
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err = s.negotiate(ctx, to.signalling("whip")); err != nil {
+		return nil, err
+	}
+	return func(f clips.Frame) error {
+		if len(s.ended) > 0 {
+			return <-s.ended
+		}
+		if f.Track == clips.Sound {
+			return sound.WriteSample(media.Sample{Data: f.Units[0], Duration: 20 * time.Millisecond})
+		}
+		data, err := h264.AnnexB(f.Units).Marshal()
+		if err != nil {
+			return err
+		}
+		return picture.WriteSample(media.Sample{Data: data, Duration: clips.PictureTime})
+	}, nil
+}
+
+func (s *rtcSession) addTrack(codec webrtc.RTPCodecCapability) (*webrtc.TrackLocalStaticSample, error) {
+	kind, _, _ := strings.Cut(codec.MimeType, "/")
+	track, err := webrtc.NewTrackLocalStaticSample(codec, kind, "stream")
+	if err != nil {
+		return nil, err
+	}
+	transceiver, err := s.AddTransceiverFromTrack(track, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionSendonly})
+	if err != nil {
+		return nil, err
+	}
+	go func() { // pion answers NACKs only while they are read
+		for {
+			if _, _, err := transceiver.Sender().ReadRTCP(); err != nil {
+				return
+			}
+		}
+	}()
+	return track, nil
+}
+
+// playWHEP records as MPEG-TS. Each track's timestamps start at 0, so drift cannot be judged.
+func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) error {
+	kind.Opus = true
+	writer, err := clips.NewTSWriter(to, kind)
+	if err != nil {
+		return err
+	}
+	s, err := newRTCSession(ctx)
+	if err != nil {
+		return err
+	}
+	for _, track := range []webrtc.RTPCodecType{webrtc.RTPCodecTypeAudio, webrtc.RTPCodecTypeVideo} {
+		_, err = s.AddTransceiverFromKind(track, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+		if err != nil {
+			return err
+		}
+	}
+	var writing sync.Mutex
+	s.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) {
+		s.end(receive(track, func(f clips.Frame) error {
+			writing.Lock()
+			defer writing.Unlock()
+			return writer.Write(f)
+		}))
+	})
+	if err = s.negotiate(ctx, from.signalling("whep")); err != nil {
+		return err
+	}
+	return <-s.ended
+}
+
+// receive assembles the frames of a track until it ends.
+func receive(track *webrtc.TrackRemote, send sender) error {
+	var depacketizer rtp.Depacketizer = &codecs.H264Packet{}
+	if track.Kind() == webrtc.RTPCodecTypeAudio {
+		depacketizer = &codecs.OpusPacket{}
+	}
+	const reorder = 20 // packets
+	rate := track.Codec().ClockRate
+	builder := samplebuilder.New(reorder, depacketizer, rate)
+	var first *media.Sample
+	for {
+		packet, _, err := track.ReadRTP()
+		if err != nil {
+			return err
+		}
+		builder.Push(packet)
+		for sample := builder.Pop(); sample != nil; sample = builder.Pop() {
+			if first == nil {
+				first = sample
+			}
+			// The hour keeps timestamps positive if they go back.
+			at := time.Hour + time.Duration(int32(sample.PacketTimestamp-first.PacketTimestamp))*time.Second/time.Duration(rate)
+			f := clips.Frame{Track: clips.Sound, DTS: at, PTS: at, Units: [][]byte{sample.Data}}
+			if track.Kind() == webrtc.RTPCodecTypeVideo {
+				var units h264.AnnexB
+				if units.Unmarshal(sample.Data) != nil {
+					continue // the judge reports it as lost
+				}
+				f.Track = clips.Picture
+				f.Units = units
+			}
+			if err = send(f); err != nil {
+				return err
+			}
+		}
+	}
+}
