@@ -122,7 +122,7 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 	}
 }
 
-func TestEdgeCleansUpAfterTenThousandViewers(t *testing.T) {
+func TestEdgeCleansUpAfterManyViewers(t *testing.T) {
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, unlimited)
 	publishPattern(t, origin.RTMP(), "cam")
@@ -134,7 +134,7 @@ func TestEdgeCleansUpAfterTenThousandViewers(t *testing.T) {
 	go func() { watched <- readContinuous(stays, 100) }()
 	footprint := edge.Footprint(t)
 	var left atomic.Int64
-	left.Store(10_000)
+	left.Store(int64(crowdSize(2_000, 10_000)))
 	var viewers sync.WaitGroup
 	for range 32 {
 		viewers.Go(func() {
@@ -178,17 +178,17 @@ func visit(ctx context.Context, edge *peertest.Peer, n int) error {
 }
 
 // Requests for unknown streams are rate-limited towards the upstream and leave no state.
-func TestEdgeForgetsHundredThousandNamesThatDoNotExist(t *testing.T) {
+func TestEdgeForgetsManyNamesThatDoNotExist(t *testing.T) {
 	t.Parallel()
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{RefusePlay: missing}})
 	edge := edgeAt(t, origin, "trusted: 192.0.2.1\nlimits: {placement_rate_per_client: 50, session_rate: -1, session_rate_per_client: -1}\n")
 	footprint := edge.Footprint(t)
-	const names, clients = 100_000, 256 // slightly more than the limiter queues
+	const clients = 256 // slightly more than the limiter queues
 	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	began := time.Now()
 	var left atomic.Int64
-	left.Store(names)
+	left.Store(int64(crowdSize(10_000, 100_000)))
 	var asking sync.WaitGroup
 	for range clients {
 		asking.Go(func() {

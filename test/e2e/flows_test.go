@@ -12,14 +12,14 @@ import (
 	"srsx/test/waittest"
 )
 
-// udpFlows is 25 streams published and played by WebRTC, and as many by SRT.
+// udpFlows is streams published and played by WebRTC, and as many by SRT.
 type udpFlows struct {
 	rtc        []*rtctest.Client // players
 	publishers []*srttest.Publisher
 	srt        []*srttest.Player
 }
 
-const udpStreams = 25
+var udpStreams = crowdSize(5, 25)
 
 func startUDPFlows(t *testing.T, publish, play *peertest.Peer) udpFlows {
 	t.Helper()

@@ -152,3 +152,17 @@ func leaderships(t *testing.T, p *peertest.Peer) []leadership {
 	}
 	return said
 }
+
+// publish publishes a stream until the test ends.
+func publish(t *testing.T, to mediatest.Target, name string) *mediatest.Client {
+	t.Helper()
+	c, err := mediatest.Dial(t.Context(), to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	if err = c.Publish(name); err != nil {
+		t.Fatalf("publish %s: %v", name, err)
+	}
+	return c
+}

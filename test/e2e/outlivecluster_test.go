@@ -94,23 +94,6 @@ func TestStreamOutlivesItsOriginAfterAHotRestart(t *testing.T) {
 	s.moveThenKill(t)
 }
 
-func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
-	f := startOldFleet(t, "raft")
-	p := f.installed[(f.leader(t, 0)+1)%3]
-	p.upgrade(t)
-	f.awaitMembers(t, 3)
-	s := newShow(p.Peer, p.Peer)
-	s.addOrigins(t, startImitation, 2, "")
-	s.addCameras(t, 2)
-	s.addScreens(t, 2)
-	id := s.originOfFirst(t)
-	must(t, p.Peer, "origin", "drain", id)
-	s.requireNoLoss(t, "in a drain")
-	s.origins[id].kill()
-	s.playOn(t, "after the kill")
-	f.requireNewStreams(t, "late") // the old peers could read every entry
-}
-
 // returnAt connects the first camera again three seconds later, and requires that the screens play on.
 func (s *show) returnAt(t *testing.T, at *peertest.Peer, when string) {
 	t.Helper()

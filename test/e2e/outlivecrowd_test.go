@@ -12,7 +12,7 @@ import (
 	"srsx/test/waittest"
 )
 
-const audienceStreams = 100 // with two players each
+var audienceStreams = crowdSize(12, 100) // with two players each
 
 func TestAudienceOutlivesAKilledOrigin(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
@@ -87,8 +87,8 @@ func TestAudienceOutlivesADrain(t *testing.T) {
 	})
 }
 
-func TestThousandStreamsOutliveTheirOriginAndSpread(t *testing.T) {
-	const streams = 1000
+func TestManyStreamsOutliveTheirOriginAndSpread(t *testing.T) {
+	streams := crowdSize(200, 1000)
 	s := startShow(t, "")
 	s.addOrigins(t, startImitation, 1, "")
 	encoders := make([]*mediatest.Client, streams)

@@ -41,9 +41,8 @@ func TestWebRTCClientsOfEveryNetwork(t *testing.T) {
 		})
 	}
 	// A client and a peer with several addresses each always connect.
-	const runs = 50
 	everything := only(pion.NetworkTypeUDP4, pion.NetworkTypeUDP6, pion.NetworkTypeTCP4, pion.NetworkTypeTCP6)
-	for range runs {
+	for range crowdSize(10, 50) {
 		player := rtctest.Play(t, rtctest.Dial{URL: "http://" + peer.API + whep, Settings: everything})
 		requireUnbroken(t, player, 5)
 		player.Close()

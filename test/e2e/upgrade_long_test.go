@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package e2e
 
@@ -88,13 +88,6 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 	}
 }
 
-func requireCommand(t *testing.T, p *peertest.Peer, args ...string) {
-	t.Helper()
-	if _, stderr, code := p.CLI(t, args...); code != 0 {
-		t.Fatalf("srsx %v at %s: exit code %d: %s", args, p.Node, code, stderr)
-	}
-}
-
 func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
 	for _, backend := range []string{"memory", "raft", "redis"} {
 		t.Run(backend, func(t *testing.T) {
@@ -151,15 +144,15 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 	register(t, f.fleet, "o1", "o2")
 	for i, leader := range f.peers[:2] {
 		if f.leader(t, i) != i {
-			requireCommand(t, leader, "raft", "transfer-leader", "-to", leader.Node)
+			must(t, leader, "raft", "transfer-leader", "-to", leader.Node)
 		}
 		waittest.Within(t, 30*time.Second, leader.Node+" leads", func() bool { return f.leader(t, i) == i })
 		f.requireNewStreams(t, "under-"+leader.Node)
 
 		// Each release restores the other's backup, which the followers then load as a snapshot.
 		placements, backup := leader.Placements(t), filepath.Join(t.TempDir(), "backup")
-		requireCommand(t, f.peers[1-i], "snapshot", "save", backup)
-		requireCommand(t, leader, "snapshot", "restore", backup)
+		must(t, f.peers[1-i], "snapshot", "save", backup)
+		must(t, leader, "snapshot", "restore", backup)
 		f.requireNewStreams(t, "restored-"+leader.Node)
 		f.requirePlacements(t, placements)
 	}
@@ -171,7 +164,7 @@ func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
 	register(t, f.fleet, "o1", "o2")
 	for i, binary := range []string{peertest.Binary(), f.binary} {
 		weight := 7 + i
-		requireCommand(t, f.peers[0], "origin", "weight", "o1", strconv.Itoa(weight))
+		must(t, f.peers[0], "origin", "weight", "o1", strconv.Itoa(weight))
 		f.requireNewStreams(t, fmt.Sprintf("before%d-", i))
 		placements := f.peers[0].Placements(t)
 		for _, p := range f.peers {
@@ -187,4 +180,21 @@ func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
+	f := startOldFleet(t, "raft")
+	p := f.installed[(f.leader(t, 0)+1)%3]
+	p.upgrade(t)
+	f.awaitMembers(t, 3)
+	s := newShow(p.Peer, p.Peer)
+	s.addOrigins(t, startImitation, 2, "")
+	s.addCameras(t, 2)
+	s.addScreens(t, 2)
+	id := s.originOfFirst(t)
+	must(t, p.Peer, "origin", "drain", id)
+	s.requireNoLoss(t, "in a drain")
+	s.origins[id].kill()
+	s.playOn(t, "after the kill")
+	f.requireNewStreams(t, "late") // the old peers could read every entry
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package e2e
 
@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"srsx/test/mediatest"
 	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
@@ -109,20 +108,6 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	if p := after["live/ending"]; p.Publishing {
 		t.Errorf("live/ending = %+v; want no publisher", p)
 	}
-}
-
-// publish publishes a stream until the test ends.
-func publish(t *testing.T, to mediatest.Target, name string) *mediatest.Client {
-	t.Helper()
-	c, err := mediatest.Dial(t.Context(), to)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	if err = c.Publish(name); err != nil {
-		t.Fatalf("publish %s: %v", name, err)
-	}
-	return c
 }
 
 // awaitAgreement waits until all peers have the same placements, those named

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && long
 
 package e2e
 
@@ -100,4 +100,36 @@ func TestGoInstallKnowsItsVersion(t *testing.T) {
 		test "$(../srsx version)" = "srsx v1.99.0"
 		go install -trimpath -buildvcs=false ./cmd/srsx
 		test "$(../srsx version)" = "srsx $(cat cmd/srsx/VERSION)-dev"`)
+}
+
+// The image holds the binary and a writable directory for its non-root user.
+func TestImageRunsWithoutRoot(t *testing.T) {
+	t.Parallel()
+	inCheckout(t, "make build")
+	store := t.TempDir()
+	buildah := func(args ...string) string {
+		t.Helper()
+		run := exec.CommandContext(t.Context(), toolPath(t, "buildah"), append([]string{
+			"--root", store + "/root", "--runroot", store + "/run", "--storage-driver", "vfs",
+		}, args...)...)
+		run.Dir = peertest.Root(t)
+		out, err := run.CombinedOutput()
+		if err != nil {
+			t.Fatalf("buildah %s: %v\n%s", strings.Join(args, " "), err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	buildah("build", "-f", "docs/deploy/Dockerfile", "-t", "srsx", ".")
+	if user := buildah("inspect", "--type", "image", "--format", "{{.OCIv1.Config.User}}", "srsx"); user != "65532:65532" {
+		t.Errorf("the image runs as %q; want a user without rights", user)
+	}
+	container := buildah("from", "srsx")
+	defer buildah("rm", container)
+	root := buildah("mount", container)
+	for _, command := range []string{"agent -check", "tls ca create -out /data"} { // which writes there
+		args := append([]string{"--userspec=65532:65532", root, "/srsx"}, strings.Fields(command)...)
+		if out, err := exec.CommandContext(t.Context(), toolPath(t, "chroot"), args...).CombinedOutput(); err != nil {
+			t.Errorf("srsx %s in the image: %v\n%s", command, err, out)
+		}
+	}
 }
