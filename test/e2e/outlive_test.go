@@ -201,7 +201,7 @@ func TestRefusedPublisherIsNotCarriedAround(t *testing.T) {
 	}
 }
 
-func TestOriginsOwnStreamsAreFound(t *testing.T) {
+func TestOriginsOwnStreamsAreFoundInTime(t *testing.T) {
 	t.Parallel()
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()

@@ -14,7 +14,7 @@ import (
 
 var audienceStreams = crowdSize(12, 100) // with two players each
 
-func TestAudienceOutlivesAKilledOrigin(t *testing.T) {
+func TestAudienceOutlivesAKilledOriginInTime(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, "")
@@ -33,7 +33,7 @@ func TestAudienceOutlivesAKilledOrigin(t *testing.T) {
 	})
 }
 
-func TestAudienceOutlivesOneOfTwoCopies(t *testing.T) {
+func TestAudienceOutlivesOneOfTwoCopiesInTime(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, twoCopies, "-edge-merge", "0") // merging alone causes pauses of 80 to 120 ms
@@ -71,7 +71,7 @@ func (s *show) awaitCopies(t *testing.T, a, b string) {
 	}
 }
 
-func TestAudienceOutlivesADrain(t *testing.T) {
+func TestAudienceOutlivesADrainInTime(t *testing.T) {
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, "")

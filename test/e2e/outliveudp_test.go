@@ -42,7 +42,7 @@ func TestSRTClientsOutliveAMoveAndADeath(t *testing.T) {
 }
 
 // Their keys are those of one origin, so they cannot move.
-func TestDrainMakesWebRTCClientsReconnect(t *testing.T) {
+func TestDrainMakesWebRTCClientsReconnectInTime(t *testing.T) {
 	t.Parallel()
 	peer := peertest.Start(t, peertest.Options{})
 	first := rtctest.Start(t, rtctest.Config{Register: peer.Register()})

@@ -17,9 +17,14 @@ import (
 
 var timed = flag.Bool("timed", false, "also check how long failovers and drains take; needs an idle machine")
 
-// requireTime logs a duration. With -timed it also checks it.
+// requireTime logs a duration. With -timed it also checks it. `make long` sets that flag for the
+// tests whose names end in InTime, and runs them one at a time.
 func requireTime(t *testing.T, what string, took, limit time.Duration) {
 	t.Helper()
+	test, _, _ := strings.Cut(t.Name(), "/")
+	if !strings.HasSuffix(test, "InTime") {
+		t.Fatalf("name this test %sInTime, or nothing checks its time", test)
+	}
 	t.Logf("%s: %v (target %v)", what, took.Round(time.Millisecond), limit)
 	if *timed && took > limit {
 		t.Errorf("%s missed its target", what)
