@@ -32,6 +32,7 @@ func signAt(t *testing.T, p *peertest.Peer, args ...string) admin.Signed {
 }
 
 func TestAccessRulesHoldAtAProxyAndItsEdge(t *testing.T) {
+	t.Parallel()
 	proxy := peertest.Start(t, peertest.Options{Config: startStreamsOfAllKinds(t) + accessRules})
 	proxy.AwaitOrigins(t, 3)
 	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge", "-upstream-query", "a=b"}, Config: accessRules + fmt.Sprintf(
@@ -68,6 +69,7 @@ func publishedOrigin(t *testing.T) string {
 }
 
 func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
+	t.Parallel()
 	config := publishedOrigin(t) + accessRules
 	survivor := peertest.Start(t, peertest.Options{Config: config, Flags: []string{"-bootstrap-expect", "1"}})
 	first := peertest.Start(t, peertest.Options{Node: "peer2", Config: config, Flags: []string{"-non-voter", "-retry-join", survivor.Gossip}})
@@ -89,6 +91,7 @@ func TestViewerWithAnExpiredAddressOutlivesItsPeer(t *testing.T) {
 }
 
 func TestSamplesOfTheAccessPageWork(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "access.md"))
 	if err != nil {
 		t.Fatal(err)

@@ -74,6 +74,7 @@ func (p pebble) get(url string) ([]byte, error) {
 
 // A peer obtains a certificate by either challenge and reuses it after a restart.
 func TestACMEGetsACertificate(t *testing.T) {
+	t.Parallel()
 	for name, reached := range map[string]struct{ http, tls bool }{"port 80": {http: true}, "port 443": {tls: true}} {
 		t.Run(name, func(t *testing.T) {
 			ports, closed := peertest.FreePorts(t), portOf(t, peertest.FreePorts(t).HTTP)

@@ -21,6 +21,7 @@ func eachGroup(t *testing.T, n int, like fleet, test func(t *testing.T, f *fleet
 
 // The request goes to the viewer's edge alone, which the Location names.
 func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
+	t.Parallel()
 	eachGroup(t, 3, fleet{flags: []string{"-role", "both"}}, func(t *testing.T, f *fleet) {
 		t.Helper()
 		origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
@@ -40,6 +41,8 @@ func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
 
 // Beyond 16 peers only three keep a viewer, so most have to ask.
 func TestViewerWithAnExpiredAddressReconnectsAnywhereInALargeCluster(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	eachGroup(t, 18, fleet{config: publishedOrigin(t) + accessRules}, func(t *testing.T, f *fleet) {
 		t.Helper()
 		for _, p := range f.peers {

@@ -24,6 +24,8 @@ func browser(t *testing.T, more ...chromedp.ExecAllocatorOption) context.Context
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(toolPath(t, "chromium")), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
+		// Chromium would render its own toolbar and menus in further processes, although nobody sees them.
+		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(960, 720), chromedp.WSURLReadTimeout(time.Minute),
 	)
@@ -43,8 +45,9 @@ type playerState struct {
 	Error  string  `json:"error"`
 }
 
-func TestDemoClipPlaysInTheBrowser(t *testing.T) { //nolint:tparallel // subtests run in order
+func TestDemoClipPlaysInTheBrowser(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	for _, via := range []string{"flv", "hls"} {
 		t.Run(via, func(t *testing.T) { playInBrowser(t, peer, "live/demo", via) })
@@ -52,8 +55,9 @@ func TestDemoClipPlaysInTheBrowser(t *testing.T) { //nolint:tparallel // subtest
 }
 
 // An edge serves the same page, and plays from one pull and its cache.
-func TestDemoClipPlaysAtAnEdgeInTheBrowser(t *testing.T) { //nolint:tparallel // subtests run in order
+func TestDemoClipPlaysAtAnEdgeInTheBrowser(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	edge := edgeBefore(t, peertest.Start(t, peertest.Options{Flags: []string{"-dev"}}))
 	for _, via := range []string{"flv", "hls"} {
 		t.Run(via, func(t *testing.T) { playInBrowser(t, edge, "live/demo", via) })

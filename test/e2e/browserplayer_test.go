@@ -17,6 +17,7 @@ import (
 
 func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	publishPattern(t, peer.RTMP, "secret")
 	publishPattern(t, peer.RTMP, "\xd6\xb1\xb2\xa5")
@@ -48,6 +49,8 @@ func TestPlayerListsStreamsAndPlaysOnRequest(t *testing.T) {
 }
 
 func TestPlayerPublishesTheCamera(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Config: "access: {publish: [{keys: [open-sesame]}]}"})
 	origin := rtctest.Start(t, rtctest.Config{Register: peer.Register()})
 	peer.AwaitOrigins(t, 1)

@@ -15,6 +15,8 @@ import (
 
 // Beyond 16 members the leader writes several changes as one, so it may die before it has written some.
 func TestManyPeersJoinAndLeaveWhileTheLeaderDies(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f := startFleet(t, 5)
 	join := func(name, binary string) *peertest.Peer {
 		return peertest.Start(t, peertest.Options{

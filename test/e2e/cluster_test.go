@@ -217,6 +217,7 @@ func TestPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 
 // Once a publish is accepted, a consistent read at another peer sees it.
 func TestConsistentReadSeesAcceptedPublish(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	register(t, f, "o1", "o2")
 	for i := range 60 {
@@ -337,6 +338,7 @@ func requireNoLoss(t *testing.T, viewers []*viewer, more uint32) {
 }
 
 func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	register(t, f, "o1", "o2")
 	doomed := f.leader(t, 0)

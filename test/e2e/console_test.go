@@ -61,6 +61,7 @@ func requirePlays(t *testing.T, ctx context.Context, tab string) { //nolint:revi
 
 func TestConsolePlaysStreams(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-dev"}})
 	encode(t, "rtmp://"+peer.RTMP+"/live/studio")
 	awaitOK(t, "http://"+peer.HTTP+"/live/studio.m3u8")
@@ -75,6 +76,8 @@ func TestConsolePlaysStreams(t *testing.T) {
 }
 
 func TestConsolePlaysWebRTC(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	peer := peertest.Start(t, peertest.Options{})
 	rtctest.Start(t, rtctest.Config{Register: peer.Register()})
 	peer.AwaitOrigins(t, 1)
@@ -99,6 +102,7 @@ func TestConsolePlaysWebRTC(t *testing.T) {
 // The console matches the API, drains an origin, and warns when the majority is lost.
 func TestConsoleShowsAndSteersACluster(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	f := startFleet(t, 3)
 	register(t, f, "origin-a", "origin-b")
 	for i, name := range []string{"news", "sport", "studio", "harbour", "stage", "match"} {
@@ -211,6 +215,7 @@ func requireChartHistory(b tab, p *peertest.Peer) {
 // The console warns while Redis is down and clears the warning afterwards.
 func TestConsoleWarnsWhileRedisIsDown(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	server := redistest.Start(t)
 	f := startRedisFleet(t, server, 1)
 	ctx := browser(t)
@@ -225,6 +230,7 @@ func TestConsoleWarnsWhileRedisIsDown(t *testing.T) {
 
 func TestPagesWithoutAnOriginShowHowToRegister(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	peer := peertest.Start(t, peertest.Options{})
 	origintest.Start(t, origintest.Config{DeviceID: "<b>origin-a", IP: "203.0.113.5", Register: peer.Register()})
 	b := newTab(t)

@@ -11,6 +11,7 @@ import (
 
 func TestConsoleShowsMovesAndFoundStreams(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := servePage(t, 0, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
 	shows := func(id, pattern string) {

@@ -118,6 +118,7 @@ func press(t *testing.T, ctx context.Context, keys string) { //nolint:revive // 
 
 func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	const many = 100_000
 	p := servePage(t, many, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
@@ -154,6 +155,7 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 
 func TestConsoleKeyboardNavigation(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := servePage(t, 0, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
 	p.fillWhileOpen(t, ctx, 40)
@@ -195,6 +197,7 @@ func TestConsoleKeyboardNavigation(t *testing.T) {
 
 func TestConsoleShowsStreamDetails(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := servePage(t, 1, admin.Access{})
 	ctx := browser(t, chromedp.WindowSize(1280, 900))
 	p.open(t, ctx, "streams/__defaultVhost__/live/cam-00000")
@@ -230,6 +233,7 @@ func TestConsoleShowsStreamDetails(t *testing.T) {
 
 func TestConsoleAsksForATokenAndReadsWithIt(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := servePage(t, 3, admin.Access{Tokens: []admin.Token{{Name: "desk", Role: admin.Read, Secret: "look"}}})
 	ctx := browser(t, chromedp.WindowSize(1280, 800))
 	p.open(t, ctx, "origins")
@@ -256,6 +260,7 @@ const phoneWidth = 360 // pixels
 
 func TestConsoleInLightDarkAndOnAPhone(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	const long = "a_main_hall_keynote_camera_left_1080p_backup"
 	p := servePage(t, 9_999, admin.Access{})
 	b := newTab(t)
@@ -286,6 +291,7 @@ func TestConsoleInLightDarkAndOnAPhone(t *testing.T) {
 
 func TestConsoleKeepsAnOriginsEventAmongManyPublishes(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := servePage(t, 0, admin.Access{})
 	b := newTab(t)
 	p.fillWhileOpen(t, b.ctx, 1)
@@ -306,6 +312,7 @@ func TestConsoleKeepsAnOriginsEventAmongManyPublishes(t *testing.T) {
 
 func TestConsoleShowsAndFindsAnyName(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := servePage(t, 0, admin.Access{})
 	b := newTab(t)
 	p.fillWhileOpen(t, b.ctx, 1)
@@ -346,6 +353,7 @@ func TestConsoleShowsAndFindsAnyName(t *testing.T) {
 // The console drops a silent connection and reconnects.
 func TestConsoleNoticesThatEventsAreSilent(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	mux := http.NewServeMux()
 	mux.Handle("/console/", console.Handler(player.Ports{}))
 	mux.HandleFunc("/api/v1/events", func(w http.ResponseWriter, r *http.Request) {

@@ -11,6 +11,8 @@ import (
 )
 
 func TestCrowdOfEncodersBehindOneAddressPublishes(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	for name, trusted := range map[string]string{"a load balancer": "127.0.0.1", "a studio behind NAT": "192.0.2.1"} {
 		t.Run(name, func(t *testing.T) {
 			peer := peertest.Start(t, peertest.Options{Flags: []string{"-trusted", trusted, "-log-level", "warn"}})

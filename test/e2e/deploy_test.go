@@ -14,6 +14,7 @@ import (
 
 // The systemd unit is valid and has a low exposure score.
 func TestUnitIsHardened(t *testing.T) {
+	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "deploy", "srsx.service"))
 	if err != nil {
 		t.Fatal(err)

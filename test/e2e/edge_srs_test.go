@@ -10,6 +10,7 @@ import (
 )
 
 func TestEdgeServesFLVAsSRSDoes(t *testing.T) {
+	t.Parallel()
 	const recording = "cam.1700000000000"
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{HTTP: func(w http.ResponseWriter, _ *http.Request) bool {
 		_, _ = io.WriteString(w, "saved")

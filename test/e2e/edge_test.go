@@ -172,6 +172,7 @@ func follow(next tags, stream string, frames int) error {
 }
 
 func TestEdgeFetchesAStreamOnceForAllItsViewers(t *testing.T) {
+	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	proxy := startInFrontOf(t, peertest.Options{}, [2]string{origin.RTMP(), origin.HTTP()})
 	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
@@ -215,6 +216,7 @@ func TestEdgeFetchesAStreamOnceForAllItsViewers(t *testing.T) {
 // Viewers of an edge do not notice that a peer in front of the origin dies: they get
 // every frame once.
 func TestEdgeReplacesALostUpstream(t *testing.T) {
+	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	proxies := make(map[string]*peertest.Peer)
 	var upstreams [][2]string
@@ -267,6 +269,7 @@ func readContinuous(next tags, frames int) error {
 
 // An upstream refusal reaches the viewer in its own protocol and costs one upstream request.
 func TestEdgePassesOnARefusal(t *testing.T) {
+	t.Parallel()
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{RefusePlay: missing}})
 	proxy := startInFrontOf(t, peertest.Options{}, [2]string{origin.RTMP(), origin.HTTP()})
@@ -287,6 +290,7 @@ func TestEdgePassesOnARefusal(t *testing.T) {
 
 // Edges can be chained in tiers.
 func TestEdgeFetchesFromAnotherEdge(t *testing.T) {
+	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	near := startInFrontOf(t, peertest.Options{Node: "near", Flags: []string{"-role", "edge"}}, [2]string{origin.RTMP(), origin.HTTP()})
 	far := startInFrontOf(t, peertest.Options{Node: "far", Flags: []string{"-role", "edge"}}, asUpstream(near))
@@ -304,6 +308,7 @@ func TestEdgeFetchesFromAnotherEdge(t *testing.T) {
 }
 
 func TestEdgesInARingRefuse(t *testing.T) {
+	t.Parallel()
 	ports := [2]*peertest.Ports{peertest.FreePorts(t), peertest.FreePorts(t)}
 	var ring [2]*peertest.Peer
 	for i := range ring {

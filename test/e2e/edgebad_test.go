@@ -123,6 +123,8 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 }
 
 func TestEdgeCleansUpAfterManyViewers(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, unlimited)
 	publishPattern(t, origin.RTMP(), "cam")
@@ -180,6 +182,7 @@ func visit(ctx context.Context, edge *peertest.Peer, n int) error {
 // Requests for unknown streams are rate-limited towards the upstream and leave no state.
 func TestEdgeForgetsManyNamesThatDoNotExist(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	missing := &origintest.Status{Code: "NetStream.Play.StreamNotFound", Description: "no such stream"}
 	origin := origintest.Start(t, origintest.Config{Script: origintest.Script{RefusePlay: missing}})
 	edge := edgeAt(t, origin, "trusted: 192.0.2.1\nlimits: {placement_rate_per_client: 50, session_rate: -1, session_rate_per_client: -1}\n")
@@ -221,6 +224,7 @@ func TestEdgeForgetsManyNamesThatDoNotExist(t *testing.T) {
 // The edge repairs or waits out encoder faults. Viewers get decodable frames with advancing
 // timestamps.
 func TestEdgeToleratesEncoderFaults(t *testing.T) {
+	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, "")
 

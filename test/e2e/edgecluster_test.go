@@ -117,6 +117,7 @@ func requireListed(t *testing.T, edge *peertest.Peer, want map[string]string) {
 // HLS fails over between proxies without a failed request. The proxy's hints route file names that
 // do not identify their stream.
 func TestEdgeOfAClusterFetchesHLSFromItsProxies(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	origin := origintest.Start(t, origintest.Config{
 		Register: f.peers[0].Register(), Interval: time.Second, Script: origintest.Script{HTTP: variants},
@@ -174,6 +175,7 @@ func variants(w http.ResponseWriter, r *http.Request) bool {
 
 // WebRTC and SRT fail over too, although no connection closes when a peer dies.
 func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
+	t.Parallel()
 	overSRT := srttest.StartOrigin(t, srttest.OriginConfig{})
 	f := startFleetOf(t, 3, fleet{config: srtOrigins(overSRT)})
 	overRTC := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})

@@ -16,6 +16,7 @@ import (
 // When a server on the stream's path dies, the stream continues through another edge or at
 // another origin. Viewers at a surviving edge see only a pause.
 func TestEdgeViewersSurviveFailuresOnThePublishPath(t *testing.T) {
+	t.Parallel()
 	for name, kill := range map[string]func(t *testing.T, f edges){
 		"origin": func(t *testing.T, f edges) {
 			t.Helper()

@@ -11,8 +11,9 @@ import (
 
 // An encoder publishes at an edge and nginx segments the stream. Players fetch it through the edge
 // and the peer behind it.
-func TestEdgePlaysHLS(t *testing.T) { //nolint:tparallel // subtests run in order
+func TestEdgePlaysHLS(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	origin := startNginx(t, "nginx1")
 	proxy := startInFrontOf(t, peertest.Options{}, [2]string{origin.rtmp, origin.http})
 	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, asUpstream(proxy))
@@ -36,6 +37,7 @@ func TestEdgePlaysHLS(t *testing.T) { //nolint:tparallel // subtests run in orde
 
 // Players get new segments, with no failed request, when the edge's upstream dies.
 func TestEdgeGoesOnWithHLSFromAnotherUpstream(t *testing.T) {
+	t.Parallel()
 	origin := startNginx(t, "nginx1")
 	proxies := make(map[string]*peertest.Peer)
 	var upstreams [][2]string

@@ -130,6 +130,7 @@ func viewerKinds(t *testing.T, edge *peertest.Peer) map[string]viewerKind {
 
 // The origin sees only one player, so the edge must authorize each viewer separately.
 func TestEdgeAsksAboutEachViewer(t *testing.T) {
+	t.Parallel()
 	d := startAuthServer(t)
 	config := startStreamsOfAllKinds(t) + fmt.Sprintf("hooks: {on_play: [%q]}\n", d.URL)
 	edge := peertest.Start(t, peertest.Options{Node: "edge", Flags: []string{"-role", "both"}, Config: config})

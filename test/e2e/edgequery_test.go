@@ -13,6 +13,7 @@ import (
 // The edge sends its own token upstream. A viewer's token reaches neither the origin nor other
 // viewers.
 func TestEdgeAsksWithItsOwnToken(t *testing.T) {
+	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge", "-upstream-query", "token=abc"}}, [2]string{origin.RTMP(), origin.HTTP()})
 	publishPattern(t, origin.RTMP(), "cam")

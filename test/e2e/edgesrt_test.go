@@ -22,6 +22,7 @@ func players(o *srttest.Origin) (n int) {
 }
 
 func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
+	t.Parallel()
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{})
 	proxy := srtPeer(t, origin)
 	edge := edgeBefore(t, proxy)
@@ -42,6 +43,7 @@ func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
 
 // An edge cannot read encrypted SRT, so each player gets its own origin session.
 func TestEdgePassesEncryptedSRTOn(t *testing.T) {
+	t.Parallel()
 	secret := []string{"-passphrase", "correct horse", "-pbkeylen", "16"}
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: secret[1]})
 	edge := edgeBefore(t, srtPeer(t, origin))
@@ -56,6 +58,7 @@ func TestEdgePassesEncryptedSRTOn(t *testing.T) {
 }
 
 func TestEdgePassesOnARefusalBySRT(t *testing.T) {
+	t.Parallel()
 	const forbidden = 2403
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Reject: func(string) uint32 { return forbidden }})
 	requireRejected(t, edgeBefore(t, srtPeer(t, origin)), srttest.Request("live/cam"), "forbidden")

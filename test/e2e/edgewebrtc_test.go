@@ -30,6 +30,8 @@ func asOrigins(upstreams ...*peertest.Peer) string {
 }
 
 func TestEdgePlaysOneSessionToManyByWebRTC(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	for name, config := range map[string]rtctest.Config{"as SRS": {}, "full ICE": {Full: true}} {
 		t.Run(name, func(t *testing.T) {
 			proxy := peertest.Start(t, peertest.Options{Node: "proxy"})
@@ -61,6 +63,7 @@ func TestEdgePlaysOneSessionToManyByWebRTC(t *testing.T) {
 
 // A WebRTC viewer at an edge needs no new signalling when the upstream peer dies.
 func TestEdgeReplacesALostUpstreamOfWebRTC(t *testing.T) {
+	t.Parallel()
 	proxies := map[string]*peertest.Peer{}
 	var list []*peertest.Peer
 	first := peertest.Start(t, peertest.Options{Node: "up1"})
@@ -96,6 +99,7 @@ func TestEdgeReplacesALostUpstreamOfWebRTC(t *testing.T) {
 }
 
 func TestEdgePassesOnARefusalByWebRTC(t *testing.T) {
+	t.Parallel()
 	proxy := peertest.Start(t, peertest.Options{Node: "proxy"})
 	origin := rtctest.Start(t, rtctest.Config{Register: proxy.Register(), Bearer: "secret"})
 	proxy.AwaitOrigins(t, 1)

@@ -26,6 +26,7 @@ func gstreamer(t *testing.T, sink, url string) *peertest.Process {
 }
 
 func TestGStreamerPublishes(t *testing.T) {
+	t.Parallel()
 	peer := startPeer(t, startLAL(t, "lal1"), startNginx(t, "nginx1"))
 	for _, sink := range []string{"rtmpsink", "rtmp2sink"} {
 		for _, app := range []string{"lal", "nginx"} {

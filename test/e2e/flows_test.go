@@ -49,6 +49,8 @@ func startUDPFleet(t *testing.T) (*fleet, [2]*rtctest.Origin) {
 }
 
 func TestLeaderIsKilledWhileUDPFlows(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f, _ := startUDPFleet(t)
 	doomed := f.leader(t, 0)
 	a, b := f.peers[(doomed+1)%3], f.peers[(doomed+2)%3]
@@ -69,6 +71,8 @@ func TestLeaderIsKilledWhileUDPFlows(t *testing.T) {
 // Flows through a stopping peer get a shutdown message if the protocol has one, or resume after the
 // restart. Other flows are unaffected.
 func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f, _ := startUDPFleet(t)
 	a, b := f.peers[0], f.peers[1]
 	flows := startUDPFlows(t, a, a)
@@ -104,6 +108,8 @@ func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 }
 
 func TestOriginIsSilentWhileUDPFlows(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f, origins := startUDPFleet(t)
 	flows := startUDPFlows(t, f.peers[0], f.peers[1])
 	at := f.peers[0].Placements(t)

@@ -15,6 +15,8 @@ import (
 // ffmpeg and hls.js watch at a proxy and at an edge while the stream is moved, and while the
 // origin that it was moved to dies.
 func TestHLSPlayersOutliveAMoveAndADeath(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	eachMuxer(t, startNginx, srsHLS, func(t *testing.T, s *show) {
 		t.Helper()
 		d := decoders{}
@@ -28,6 +30,7 @@ func TestHLSPlayersOutliveAMoveAndADeath(t *testing.T) {
 
 // A load balancer may send the next request to a peer that has never seen the stream.
 func TestEachPeerContinuesTheSequenceOfAMovedStream(t *testing.T) {
+	t.Parallel()
 	requireSequenceContinues(t, startFleet(t, 3))
 }
 

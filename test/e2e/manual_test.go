@@ -87,6 +87,7 @@ func manual(t *testing.T, page string) []block {
 
 // Every command in the documentation needs a test here that runs it.
 func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
+	t.Parallel()
 	runs := map[string]func(*testing.T){
 		"README.md # srsx": TestReadmeIsTrue,
 		"README.md ## Put it in front of your origins":   TestReadmeIsTrue,

@@ -120,6 +120,8 @@ func published(t *testing.T, peer *peertest.Peer) (byOrigin map[string]int, tota
 }
 
 func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	const streams = 200
 	doomed := startLAL(t, "lal1")
 	peer := startPeer(t, doomed, startLAL(t, "lal2"), startNginx(t, "nginx1"))

@@ -34,7 +34,7 @@ func awaitOK(t *testing.T, url string) {
 	})
 }
 
-func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) { //nolint:tparallel // subtests run in order
+func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) {
 	t.Parallel()
 	peer := startPeer(t, startLAL(t, "lal1"), startLAL(t, "lal2"), startNginx(t, "nginx1"))
 	const seconds = 3
@@ -92,6 +92,7 @@ func readFLV(t *testing.T, url string, n int) []mediatest.Tag {
 }
 
 func TestMediaBytesAreThoseOfTheOrigin(t *testing.T) {
+	t.Parallel()
 	lal := startLAL(t, "lal1")
 	peer := startPeer(t, lal)
 	encode(t, "rtmp://"+peer.RTMP+"/lal/cam")

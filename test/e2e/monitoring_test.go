@@ -24,6 +24,7 @@ func monitoringFile(t *testing.T, name string) string {
 }
 
 func TestAlertsFireWhenTheyShould(t *testing.T) {
+	t.Parallel()
 	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"test", "rules", "alerts.test.yml"}} {
 		cmd := exec.CommandContext(t.Context(), toolPath(t, "promtool"), args...)
 		cmd.Dir = filepath.Join(peertest.Root(t), "docs", "deploy", "monitoring")
@@ -36,6 +37,7 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 // Rules and dashboard use only metrics listed in docs/monitoring.md. Another test compares that
 // list with a running peer.
 func TestMonitoringKnowsTheMetrics(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(peertest.Root(t), "docs", "monitoring.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +59,7 @@ func TestMonitoringKnowsTheMetrics(t *testing.T) {
 }
 
 func TestDashboardQueriesAreValidPromQL(t *testing.T) {
+	t.Parallel()
 	var dashboard any
 	if err := json.Unmarshal([]byte(monitoringFile(t, "grafana.json")), &dashboard); err != nil {
 		t.Fatal(err)

@@ -114,6 +114,8 @@ func startRealEncoders(t *testing.T, proxy *peertest.Peer) decoders {
 }
 
 func TestRealClientsOutliveSRS(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, "")
@@ -126,6 +128,8 @@ func TestRealClientsOutliveSRS(t *testing.T) {
 }
 
 func TestRealClientsOutliveNginx(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	second := startNginx(t, "origin-2")
 	proxy := startPeer(t, startNginx(t, "origin-1"), second)
 	d := startRealEncoders(t, proxy)

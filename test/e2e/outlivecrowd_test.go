@@ -15,6 +15,8 @@ import (
 var audienceStreams = crowdSize(12, 100) // with two players each
 
 func TestAudienceOutlivesAKilledOriginInTime(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, "")
@@ -34,6 +36,8 @@ func TestAudienceOutlivesAKilledOriginInTime(t *testing.T) {
 }
 
 func TestAudienceOutlivesOneOfTwoCopiesInTime(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, twoCopies, "-edge-merge", "0") // merging alone causes pauses of 80 to 120 ms
@@ -72,6 +76,8 @@ func (s *show) awaitCopies(t *testing.T, a, b string) {
 }
 
 func TestAudienceOutlivesADrainInTime(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	eachStarter(t, func(t *testing.T, start srsStarter) {
 		t.Helper()
 		s := startShow(t, "")
@@ -88,6 +94,8 @@ func TestAudienceOutlivesADrainInTime(t *testing.T) {
 }
 
 func TestManyStreamsOutliveTheirOriginAndSpread(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	streams := crowdSize(200, 1000)
 	s := startShow(t, "")
 	s.addOrigins(t, startImitation, 1, "")

@@ -58,6 +58,7 @@ func (f *fleet) awaitVoters(t *testing.T, n int) {
 }
 
 func TestDeadPeerIsReplaced(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	register(t, f, "o1")
 	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)[0]
@@ -165,6 +166,7 @@ func TestBackupIsRestoredWhileStreamsFlow(t *testing.T) {
 
 // Restoring a backup into another cluster keeps that cluster's identity.
 func TestBackupIsRestored(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	origins := register(t, f, "o1", "o2")
 	must(t, f.peers[1], "origin", "weight", "o1", "7")

@@ -42,6 +42,7 @@ func TestStreamIsPlayedAtAnotherPeerOverRedis(t *testing.T) {
 }
 
 func TestWebRTCAtThreePeersOverRedis(t *testing.T) {
+	t.Parallel()
 	requireWebRTCAtThreePeers(t, startRedisFleet(t, redistest.Start(t), 3))
 }
 

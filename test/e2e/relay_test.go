@@ -99,6 +99,8 @@ func grantInLargeChunks(conn net.Conn, _ string) {
 
 // The origin receives a real encoder's messages unchanged, whatever the relay tick.
 func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	const enough = 150 // messages: some seconds
 	ticks := map[string]string{"ffmpeg": "0", "GStreamer's rtmp2sink": "20ms"}
 	for name, publish := range map[string]func(t *testing.T, url string) *peertest.Process{
@@ -147,6 +149,7 @@ func requireChunks(t *testing.T, peer *peertest.Peer) {
 // An encoder can publish again on the same connection if the origin allows it. lal does not: its
 // process exits, with or without a peer.
 func TestStreamIsPublishedAgainOnItsConnection(t *testing.T) {
+	t.Parallel()
 	nginx := startNginx(t, "nginx1")
 	peer := startPeer(t, nginx)
 	for path, addr := range map[string]string{"straight": nginx.rtmp, "through a peer": peer.RTMP} {

@@ -16,6 +16,7 @@ import (
 // The release is reproducible, and each of its forms installs a working service.
 func TestRelease(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	dist := filepath.Join(peertest.Root(t), "dist")
 	t.Cleanup(func() { _ = os.RemoveAll(dist) })
 	release := "make release VERSION=v1.2.3-rc1 PLATFORMS=linux/" + runtime.GOARCH
@@ -83,6 +84,7 @@ func onScratchSystem(t *testing.T, dir, script string) {
 
 func TestMakeInstallStagesForPackagers(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	inCheckout(t, `set -ex; stage="`+t.TempDir()+`/with space"
 		make install PREFIX=/opt/srsx DESTDIR="$stage"
 		cd "$stage/opt/srsx"
@@ -92,6 +94,7 @@ func TestMakeInstallStagesForPackagers(t *testing.T) {
 
 func TestGoInstallKnowsItsVersion(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	inCheckout(t, `set -ex; export GOBIN=`+t.TempDir()+` CGO_ENABLED=0
 		git clone -q . $GOBIN/clone
 		cd $GOBIN/clone
@@ -105,6 +108,7 @@ func TestGoInstallKnowsItsVersion(t *testing.T) {
 // The image holds the binary and a writable directory for its non-root user.
 func TestImageRunsWithoutRoot(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	inCheckout(t, "make build")
 	store := t.TempDir()
 	buildah := func(args ...string) string {

@@ -27,6 +27,7 @@ import (
 )
 
 func TestRestartRefusesAndCutsNoClient(t *testing.T) {
+	t.Parallel()
 	p := install(t, peertest.Options{})
 	for _, id := range []string{"o1", "o2"} {
 		origintest.Start(t, origintest.Config{Server: id, Register: p.Register(), Interval: time.Second})
@@ -73,6 +74,7 @@ func TestRestartRefusesAndCutsNoClient(t *testing.T) {
 // One of the two processes answers every change and registration during a restart.
 func TestRestartsRefuseNoChange(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	p := install(t, peertest.Options{})
 	o := origintest.Start(t, origintest.Config{Server: "o1", Register: p.Register()})
 	p.AwaitOrigins(t, 1)
@@ -191,6 +193,8 @@ func lastOf(t *testing.T, playlist string) string {
 }
 
 func TestUDPFlowsGoOnThroughRestarts(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	p := install(t, peertest.Options{Config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{}))})
 	rtctest.Start(t, rtctest.Config{Register: p.Register()})
 	p.AwaitOrigins(t, 2)
@@ -213,7 +217,7 @@ func TestUDPFlowsGoOnThroughRestarts(t *testing.T) {
 	requireGone(t, pids...)
 }
 
-func TestAClusterIsUpgradedPeerByPeer(t *testing.T) { //nolint:tparallel // subtests run in order
+func TestAClusterIsUpgradedPeerByPeer(t *testing.T) {
 	t.Parallel()
 	var peers []*installed
 	f := startFleetOf(t, 3, fleet{env: []string{"PROXY_GRACE_QUIT_TIMEOUT=1s"}, begin: func(t *testing.T, o peertest.Options) *peertest.Peer {

@@ -127,6 +127,7 @@ func (o srs) publishers(t *testing.T) int {
 }
 
 func TestSRSRegistersAndCarriesStreams(t *testing.T) {
+	t.Parallel()
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, _ srs) {
 		o, ok := peer.Origins(t)["vid-e2e0001"]
 		if !ok || o.Service == "" || o.PID == "" || len(o.Endpoints["rtmp"])*len(o.Endpoints["http"])*len(o.Endpoints["api"]) != 1 {
@@ -177,6 +178,7 @@ func get(t *testing.T, where string) []byte {
 }
 
 func TestSRSKeepsItsHLSContextThroughThePeer(t *testing.T) {
+	t.Parallel()
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, origin srs) {
 		encode(t, "rtmp://"+peer.RTMP+"/live/cam")
 		first := "http://" + peer.HTTP + "/live/cam.m3u8?token=p4"
@@ -206,6 +208,7 @@ func TestSRSKeepsItsHLSContextThroughThePeer(t *testing.T) {
 }
 
 func TestRestartedSRSGetsItsStreamsAgain(t *testing.T) {
+	t.Parallel()
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, origin srs) {
 		before := peer.Origins(t)["vid-e2e0001"]
 		encoder := startEncoders(t, live(peer.RTMP), "s", 1)[0]
@@ -229,6 +232,7 @@ func TestRestartedSRSGetsItsStreamsAgain(t *testing.T) {
 }
 
 func TestSecondPublisherHearsSRSItself(t *testing.T) {
+	t.Parallel()
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, origin srs) {
 		encode(t, "rtmp://"+peer.RTMP+"/live/cam")
 		awaitOK(t, "http://"+peer.HTTP+"/live/cam.flv")

@@ -24,6 +24,7 @@ func eachWebRTC(t *testing.T, test func(t *testing.T, peer *peertest.Peer)) {
 }
 
 func TestSRSCarriesWebRTC(t *testing.T) {
+	t.Parallel()
 	eachWebRTC(t, func(t *testing.T, peer *peertest.Peer) {
 		publisher := rtctest.Publish(t, rtctest.Dial{URL: "http://" + peer.API + whip, H264: true})
 		player := rtctest.Play(t, rtctest.Dial{URL: "http://" + peer.API + whep})
@@ -39,6 +40,7 @@ func TestSRSCarriesWebRTC(t *testing.T) {
 }
 
 func TestSRSCarriesSRT(t *testing.T) {
+	t.Parallel()
 	imitated := srttest.StartOrigin(t, srttest.OriginConfig{})
 	starts := map[string]func(*testing.T) *peertest.Peer{
 		"imitation": func(t *testing.T) *peertest.Peer { t.Helper(); return srtPeer(t, imitated) },

@@ -61,6 +61,7 @@ func decodeSRT(t *testing.T, addr, streamID string, seconds int, options ...stri
 }
 
 func TestSRTIsPublishedAndPlayed(t *testing.T) {
+	t.Parallel()
 	for name, options := range map[string][]string{
 		"clear":   nil,
 		"AES-128": {"-passphrase", "correct horse", "-pbkeylen", "16"},
@@ -94,6 +95,7 @@ func TestSRTIsPublishedAndPlayed(t *testing.T) {
 // libsrt prints the rejection reason. It has a text for each of its own codes, and one for all
 // application codes.
 func TestLibsrtLearnsWhyItIsRefused(t *testing.T) {
+	t.Parallel()
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: "correct horse", Reject: func(id string) uint32 {
 		if strings.Contains(id, "forbidden") {
 			return 2403
@@ -122,6 +124,7 @@ func TestLibsrtLearnsWhyItIsRefused(t *testing.T) {
 }
 
 func TestSRTPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
+	t.Parallel()
 	a, b := srttest.StartOrigin(t, srttest.OriginConfig{}), srttest.StartOrigin(t, srttest.OriginConfig{})
 	f := startSRTFleet(t, a, b)
 	for i, name := range []string{"live/one", "live/two"} {
@@ -192,6 +195,8 @@ func requireSRTUncut(t *testing.T, publishers []*srttest.Publisher) {
 // The kernel of a hung origin still accepts packets and reports no error. Flows at other origins
 // are unaffected.
 func TestOriginHangsWhileSRTFlows(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	good := srttest.StartOrigin(t, srttest.OriginConfig{})
 	alive := srttest.StartOrigin(t, srttest.OriginConfig{}).TCP() // answers the other origin's liveness check
 	port := peertest.FreePort(t)

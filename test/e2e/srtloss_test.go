@@ -21,6 +21,7 @@ const lossyFlows = 5
 // The endpoints retransmit lost packets, and a peer between them must not interfere. Direct flows
 // are the baseline.
 func TestSRTRecoversWhatIsLostAsItDoesDirectly(t *testing.T) {
+	t.Parallel()
 	for _, percent := range []int{1, 10} {
 		t.Run(fmt.Sprintf("%d percent", percent), func(t *testing.T) {
 			lan := netns.New(t)
@@ -69,6 +70,7 @@ func startLossy(t *testing.T, origin *srttest.Origin, addr, prefix string) (play
 
 // This test and the next use Haivision's tools, in libsrt's live mode and file mode.
 func TestSRTProgramsPassLiveStreams(t *testing.T) {
+	t.Parallel()
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: "correct-horse"})
 	peer := srtPeer(t, origin)
 	transmit, ffmpeg := toolPath(t, "srt-live-transmit"), toolPath(t, "ffmpeg")
@@ -86,6 +88,8 @@ func TestSRTProgramsPassLiveStreams(t *testing.T) {
 }
 
 func TestSRTFilesArriveWhole(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	file := make([]byte, 8<<20)
 	for i := range file {
 		file[i] = byte(rand.Uint32())

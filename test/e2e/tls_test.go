@@ -196,6 +196,7 @@ func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 }
 
 func TestPeersThatCannotBeTrustedAreShutOut(t *testing.T) {
+	t.Parallel()
 	now := time.Now()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }

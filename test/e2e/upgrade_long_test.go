@@ -89,6 +89,8 @@ func (f *oldFleet) requireNewStreams(t *testing.T, prefix string) {
 }
 
 func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	for _, backend := range []string{"memory", "raft", "redis"} {
 		t.Run(backend, func(t *testing.T) {
 			f := startOldFleet(t, backend)
@@ -124,6 +126,8 @@ func TestUpgradeFromFirstReleaseLosesNoFrame(t *testing.T) {
 }
 
 func TestUpgradeFromFirstReleaseKeepsUDPFlows(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	p := install(t, peertest.Options{
 		Binary: peertest.BuildCommit(t, peertest.FirstRelease),
 		Config: srtOrigins(srttest.StartOrigin(t, srttest.OriginConfig{})),
@@ -137,6 +141,8 @@ func TestUpgradeFromFirstReleaseKeepsUDPFlows(t *testing.T) {
 }
 
 func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f := startOldFleet(t, "raft")
 	f.installed[0].upgrade(t)
 	f.awaitMembers(t, 3)
@@ -160,6 +166,8 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 
 // All peers are killed, so the state can only come from the files of the other release.
 func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f := startOldFleet(t, "raft")
 	register(t, f.fleet, "o1", "o2")
 	for i, binary := range []string{peertest.Binary(), f.binary} {
@@ -183,6 +191,8 @@ func TestUpgradeFromFirstReleaseOpensItsDataAndRollsBack(t *testing.T) {
 }
 
 func TestStreamOutlivesItsOriginBesideTheFirstRelease(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f := startOldFleet(t, "raft")
 	p := f.installed[(f.leader(t, 0)+1)%3]
 	p.upgrade(t)

@@ -9,6 +9,7 @@ import (
 // Cluster commands behave the same at the leader and at a follower. Exit codes: 0 done, 1 refused,
 // 2 usage error.
 func TestCommandsOfTheClusterAtAnyPeer(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	leader := f.leader(t, 0)
 	var names []string

@@ -51,6 +51,7 @@ func requireNoWebRTC(t *testing.T, peers ...*peertest.Peer) {
 }
 
 func TestWHIPAndWHEPThroughAPeer(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]rtctest.Config{
 		"as SRS": {}, "credentials of its own": {OwnCredentials: true}, "full ICE": {Full: true}, "TCP only": {TCPOnly: true},
 	} {
@@ -73,6 +74,7 @@ func TestWHIPAndWHEPThroughAPeer(t *testing.T) {
 
 // Browsers allow the camera only on HTTPS pages, which can call only HTTPS URLs.
 func TestWHIPAndWHEPByHTTPS(t *testing.T) {
+	t.Parallel()
 	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "127.0.0.1")
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-cert", file, "-tls-only", "api"}})
@@ -85,7 +87,10 @@ func TestWHIPAndWHEPByHTTPS(t *testing.T) {
 	requireNoWebRTC(t, peer)
 }
 
-func TestWebRTCAtThreePeers(t *testing.T) { requireWebRTCAtThreePeers(t, startFleet(t, 3)) }
+func TestWebRTCAtThreePeers(t *testing.T) {
+	t.Parallel()
+	requireWebRTCAtThreePeers(t, startFleet(t, 3))
+}
 
 // requireWebRTCAtThreePeers uses a different peer for signalling, media and DELETE.
 func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {

@@ -56,6 +56,8 @@ type conferenceState struct {
 // A browser publishes its camera and plays it. Signalling and DELETE use other peers than the
 // media.
 func TestBrowserPublishesAndPlaysThroughPeers(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	f := startFleet(t, 3)
 	origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register()})
 	for _, p := range f.peers {
@@ -71,6 +73,7 @@ func TestBrowserPublishesAndPlaysThroughPeers(t *testing.T) {
 // A browser plays WebRTC that the edge itself terminates.
 func TestBrowserPlaysAtAnEdge(t *testing.T) {
 	t.Parallel()
+	heavy(t)
 	proxy := peertest.Start(t, peertest.Options{Node: "proxy"})
 	origin := rtctest.Start(t, rtctest.Config{Register: proxy.Register()})
 	proxy.AwaitOrigins(t, 1)

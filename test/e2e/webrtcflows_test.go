@@ -22,6 +22,8 @@ func only(types ...pion.NetworkType) func(*pion.SettingEngine) {
 }
 
 func TestWebRTCClientsOfEveryNetwork(t *testing.T) {
+	t.Parallel()
+	heavy(t)
 	ports := peertest.FreePorts(t)
 	_, port, err := net.SplitHostPort(ports.RTC)
 	if err != nil {
@@ -50,6 +52,7 @@ func TestWebRTCClientsOfEveryNetwork(t *testing.T) {
 }
 
 func TestICERestartAtAnotherPeer(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, 3)
 	origin := rtctest.Start(t, rtctest.Config{Register: f.peers[0].Register(), Full: true})
 	f.awaitWebRTC(t, origin)

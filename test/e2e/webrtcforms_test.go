@@ -13,6 +13,7 @@ import (
 )
 
 func TestOlderAPIOfSRS(t *testing.T) {
+	t.Parallel()
 	eachWebRTC(t, func(t *testing.T, peer *peertest.Peer) {
 		api := "http://" + peer.API + "/rtc/v1/"
 		url := "webrtc://" + peer.API + "/live/cam?token=t0p"
@@ -36,6 +37,7 @@ func TestOlderAPIOfSRS(t *testing.T) {
 
 // Other origin servers have their own paths. Clients may use those or the paths of SRS.
 func TestWebRTCByPathTemplates(t *testing.T) {
+	t.Parallel()
 	for name, paths := range map[string]rtctest.Config{
 		"MediaMTX": {WHIP: "/{app}/{stream}/whip", WHEP: "/{app}/{stream}/whep"},
 		"LiveKit":  {WHIP: "/w/{stream}", WHEP: "/r/{stream}"},
@@ -64,6 +66,7 @@ func TestWebRTCByPathTemplates(t *testing.T) {
 
 // A client may use the general path form with an SRS origin.
 func TestGeneralFormReachesSRS(t *testing.T) {
+	t.Parallel()
 	eachWebRTC(t, func(t *testing.T, peer *peertest.Peer) {
 		publisher := rtctest.Publish(t, rtctest.Dial{URL: "http://" + peer.API + "/live/cam/whip", H264: true})
 		player := rtctest.Play(t, rtctest.Dial{URL: "http://" + peer.API + "/live/cam/whep"})
@@ -74,6 +77,7 @@ func TestGeneralFormReachesSRS(t *testing.T) {
 }
 
 func TestWebRTCOverIPv6(t *testing.T) {
+	t.Parallel()
 	ports := peertest.FreePorts(t)
 	_, port, err := net.SplitHostPort(ports.RTC)
 	if err != nil {
