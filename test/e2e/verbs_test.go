@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"srsx/test/waittest"
 )
 
 // Cluster commands behave the same at the leader and at a follower. Exit codes: 0 done, 1 refused,
@@ -66,8 +68,9 @@ func TestCommandsOfTheClusterAtAnyPeer(t *testing.T) {
 		if _, stderr, code := f.peers[(before+1)%len(f.peers)].CLI(t, "raft", "transfer-leader"); code != 0 {
 			t.Fatalf("raft transfer-leader = %d, %s", code, stderr)
 		}
-		if after := f.leader(t, (before+1)%len(f.peers)); after == before {
-			t.Errorf("%s leads after the transfer as before", names[before])
+		// The command returns when the old leader has stepped down. Others may learn of it later.
+		for i, name := range names {
+			waittest.Eventually(t, name+" sees another leader than "+names[before], func() bool { return f.leader(t, i) != before })
 		}
 	}
 }
