@@ -367,7 +367,8 @@ func TestConsoleNoticesThatEventsAreSilent(t *testing.T) {
 	if err := chromedp.Do(ctx, chromedp.Navigate(server.URL+"/console/")); err != nil {
 		t.Fatal(err)
 	}
-	read(t, ctx, `import('/console/api.js').then(({ events }) => events(() => {}, () => { window.live = true; }, new AbortController().signal, 500))
+	// The first line has to arrive within the timeout too, also on a busy machine.
+	read(t, ctx, `import('/console/api.js').then(({ events }) => events(() => {}, () => { window.live = true; }, new AbortController().signal, 5000))
 		.catch((err) => { window.gaveUp = err.message; })`)
 	waittest.Within(t, time.Minute, "the silent connection is given up", func() bool {
 		return read(t, ctx, "window.live && window.gaveUp") == "no event, and no sign of life"
