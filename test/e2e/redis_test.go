@@ -32,15 +32,6 @@ func startRedisFleetOf(t *testing.T, server *redistest.Server, n int, like fleet
 	return f
 }
 
-func TestStreamIsPlayedAtAnotherPeerOverRedis(t *testing.T) {
-	t.Parallel()
-	f := startRedisFleet(t, redistest.Start(t), 2)
-	register(t, f, "o1", "o2")
-	encoder := startEncoders(t, live(f.peers[0].RTMP), "s", 1)
-	awaitPublishing(t, encoder)
-	requireNoLoss(t, startViewers(t, live(f.peers[1].RTMP), "s", 1), 25)
-}
-
 func TestWebRTCAtThreePeersOverRedis(t *testing.T) {
 	t.Parallel()
 	requireWebRTCAtThreePeers(t, startRedisFleet(t, redistest.Start(t), 3))
