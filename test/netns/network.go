@@ -16,7 +16,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"srsx/test/waittest"
 )
 
 // Network is a set of hosts on one isolated Ethernet.
@@ -122,16 +123,13 @@ func (n *Network) Host(tb testing.TB) *Host {
 // bridge drops all frames.
 func (n *Network) awaitPort(tb testing.TB, port string) {
 	tb.Helper()
-	const limit = 30 * time.Second
-	for deadline := time.Now().Add(limit); ; time.Sleep(5 * time.Millisecond) {
+	waittest.Eventually(tb, "the bridge forwards on "+port, func() bool {
 		out, err := run(n.lan, "", "bridge", "link", "show", "dev", port)
-		if err == nil && strings.Contains(out, "state forwarding") {
-			return
-		}
-		if err != nil || time.Now().After(deadline) {
+		if err != nil {
 			tb.Fatalf("port of a new host: %v: %s", err, out)
 		}
-	}
+		return strings.Contains(out, "state forwarding")
+	})
 }
 
 const device = "eth0"

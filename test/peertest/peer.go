@@ -39,7 +39,8 @@ func Main(m interface{ Run() int }) {
 		panic(err)
 	}
 	binary = filepath.Join(dir, "srsx")
-	build := exec.Command("go", "build", "-o", binary, "srsx/cmd/srsx") //nolint:noctx // a build ends
+	// Without DWARF, the binary links much faster.
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", binary, "srsx/cmd/srsx") //nolint:noctx // a build ends
 	build.Stdout, build.Stderr = os.Stderr, os.Stderr
 	code := 1
 	if build.Run() == nil {
@@ -181,20 +182,15 @@ func Start(tb testing.TB, o Options) *Peer {
 // AwaitReady waits for /readyz.
 func (p *Peer) AwaitReady(tb testing.TB) {
 	tb.Helper()
-	deadline := time.Now().Add(startTimeout)
-	for {
-		if status, _, err := p.Try(context.Background(), http.MethodGet, "/readyz", nil); err == nil && status == http.StatusOK {
-			return
-		}
+	waittest.Within(tb, startTimeout, p.Node+" is ready", func() bool {
 		select {
 		case <-p.Done():
 			tb.Fatalf("srsx ended before it was ready:\n%s", p.Output())
-		case <-time.After(10 * time.Millisecond):
+		default:
 		}
-		if time.Now().After(deadline) {
-			tb.Fatalf("srsx not ready after %v:\n%s", startTimeout, tail(p.Output()))
-		}
-	}
+		status, _, err := p.Try(context.Background(), http.MethodGet, "/readyz", nil)
+		return err == nil && status == http.StatusOK
+	})
 }
 
 // Register returns the URL to which origins send their heartbeats.
