@@ -188,8 +188,7 @@ func TestPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 	for _, p := range f.peers[1:] {
 		awaitOK(t, "http://"+p.HTTP+"/live/cam.flv")
 		for _, play := range []string{"rtmp://" + p.RTMP + "/live/cam", "http://" + p.HTTP + "/live/cam.flv"} {
-			frames, _ := decode(t, play, 2)
-			requireContinuous(t, frames, 2)
+			ordinary.requirePlays(t, play, 2)
 		}
 	}
 	// The playlist comes from one peer, its segments from the next.

@@ -356,20 +356,13 @@ func TestPlayersOfAnEdgeSeeNoUpstreamDie(t *testing.T) {
 		upstreams = append(upstreams, asUpstream(proxies[id]))
 	}
 	edge := startInFrontOf(t, peertest.Options{Node: "edge", Flags: []string{"-role", "edge"}}, upstreams...)
-	encode(t, "rtmp://"+lal.rtmp+"/lal/cam", "-g", "1000")
+	oneGOP.publish(t, "-f", "flv", "rtmp://"+lal.rtmp+"/lal/cam")
 	awaitOK(t, "http://"+lal.http+"/lal/cam.flv")
 	const seconds = 8
 	var players sync.WaitGroup
 	ts := "http://" + edge.HTTP + "/lal/cam.ts"
 	for _, url := range []string{"rtmp://" + edge.RTMP + "/lal/cam", "http://" + edge.HTTP + "/lal/cam.flv", ts, ts} {
-		players.Go(func() {
-			frames, messages := decode(t, url, seconds)
-			t.Log(url)
-			requireContinuous(t, frames, seconds)
-			if messages != "" {
-				t.Errorf("%s: ffmpeg says: %s", url, messages)
-			}
-		})
+		players.Go(func() { oneGOP.requirePlays(t, url, seconds) })
 	}
 	waittest.Within(t, 20*time.Second, "four players, and one pull for each format", func() bool {
 		return edge.Metric(t, "srsx_sessions", `direction="play"`) == 4+2 && edge.Metric(t, "srsx_media_bytes_total", `direction="out"`) > 100_000

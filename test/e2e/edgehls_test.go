@@ -20,14 +20,7 @@ func TestEdgePlaysHLS(t *testing.T) {
 	encode(t, "rtmp://"+edge.RTMP+"/nginx/cam")
 	playlist := "http://" + edge.HTTP + "/nginx/cam.m3u8?token=x"
 	awaitOK(t, playlist)
-	t.Run("in ffmpeg", func(t *testing.T) {
-		const seconds = 3
-		frames, messages := decode(t, playlist, seconds)
-		requireContinuous(t, frames, seconds)
-		if messages != "" {
-			t.Errorf("ffmpeg says: %s", messages)
-		}
-	})
+	t.Run("in ffmpeg", func(t *testing.T) { ordinary.requirePlays(t, playlist, 3) })
 	t.Run("in Chromium", func(t *testing.T) { playInBrowser(t, edge, "nginx/cam", "hls") })
 	if got := edge.Metric(t, "srsx_sessions", `kind="pull"`); got != 1 {
 		t.Errorf("%v pulls; want 1", got)

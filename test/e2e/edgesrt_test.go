@@ -28,16 +28,17 @@ func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
 	edge := edgeBefore(t, proxy)
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam")) // straight through to the origin
 	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	listen(t, edge, "live/cam") // keeps the pull open between the other viewers
 	var viewers sync.WaitGroup
 	for _, latency := range []string{"120000", "500000", "1000000"} { // us
 		viewers.Go(func() {
-			requireContinuous(t, decodeSRT(t, edge.SRT, srttest.Request("live/cam"), 3, "-latency", latency), 3)
+			requirePlaysBySRT(t, edge.SRT, srttest.Request("live/cam"), 3, "-latency", latency)
 		})
 	}
 	viewers.Wait()
-	requireContinuous(t, decodeSRT(t, edge.SRT, "live/cam", 2), 2) // a late viewer starts with tables and a key frame
+	requirePlaysBySRT(t, edge.SRT, "live/cam", 2) // a late viewer starts with tables and a key frame
 	if n := players(origin); n != 1 {
-		t.Errorf("%d callers played at the origin; want one for four viewers", n)
+		t.Errorf("%d callers played at the origin; want one for five viewers", n)
 	}
 }
 
@@ -50,7 +51,7 @@ func TestEdgePassesEncryptedSRTOn(t *testing.T) {
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam"), secret...)
 	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	for range 2 {
-		requireContinuous(t, decodeSRT(t, edge.SRT, srttest.Request("live/cam"), 2, secret...), 2)
+		requirePlaysBySRT(t, edge.SRT, srttest.Request("live/cam"), 2, secret...)
 	}
 	if n := players(origin); n != 2 {
 		t.Errorf("%d callers played at the origin; want both", n)

@@ -8,21 +8,15 @@ import (
 	"srsx/test/waittest"
 )
 
-// gstreamer publishes through one of GStreamer's RTMP sinks. Without a latency setting, flvmux
-// writes audio and video in arrival order and raises late timestamps, which creates duplicates.
+// gstreamer publishes the ordinary clip through one of GStreamer's RTMP sinks.
 func gstreamer(t *testing.T, sink, url string) *peertest.Process {
 	t.Helper()
-	location := "location=" + url
 	if sink == "rtmpsink" {
-		location += " live=1" // librtmp: options follow the address
+		url += " live=1" // librtmp: options follow the address
 	}
-	return peertest.Run(t, peertest.Command{Path: toolPath(t, "gst-launch-1.0"), Args: []string{
-		"-q", "flvmux", "name=mux", "streamable=true", "latency=500000000", "!", sink, location,
-		"videotestsrc", "is-live=true", "!", "video/x-raw,width=320,height=240,framerate=25/1", "!",
-		"x264enc", "tune=zerolatency", "speed-preset=ultrafast", "key-int-max=25", "threads=1", "!",
-		"video/x-h264,profile=baseline", "!", "h264parse", "!", "mux.",
-		"audiotestsrc", "is-live=true", "!", "audio/x-raw,rate=44100,channels=2", "!", "avenc_aac", "!", "aacparse", "!", "mux.",
-	}})
+	return ordinary.pipeTo(t, "flv", toolPath(t, "gst-launch-1.0")+" -q fdsrc ! flvdemux name=clip"+
+		" clip.video ! queue ! h264parse ! mux. clip.audio ! queue ! aacparse ! mux."+
+		" flvmux name=mux streamable=true ! "+sink+" sync=false 'location="+url+"'")
 }
 
 func TestGStreamerPublishes(t *testing.T) {
@@ -34,8 +28,7 @@ func TestGStreamerPublishes(t *testing.T) {
 				name := app + "/" + sink
 				gstreamer(t, sink, "rtmp://"+peer.RTMP+"/"+name)
 				waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, name))
-				frames, _ := decode(t, "rtmp://"+peer.RTMP+"/"+name, 2)
-				requireContinuous(t, frames, 2)
+				ordinary.requirePlays(t, "rtmp://"+peer.RTMP+"/"+name, 2)
 			})
 		}
 	}

@@ -54,11 +54,7 @@ func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) {
 			if play.url[len(play.url)-5:] == ".m3u8" {
 				awaitOK(t, play.url)
 			}
-			frames, messages := decode(t, play.url, seconds)
-			requireContinuous(t, frames, seconds)
-			if messages != "" {
-				t.Errorf("ffmpeg says: %s", messages)
-			}
+			ordinary.requirePlays(t, play.url, seconds)
 		})
 	}
 	requireChunks(t, peer)

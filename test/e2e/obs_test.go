@@ -103,13 +103,3 @@ func obs(t *testing.T, server, key string) *peertest.Process {
 		},
 	})
 }
-
-func TestOBSPublishes(t *testing.T) {
-	t.Parallel()
-	heavy(t)
-	peer := startPeer(t, startLAL(t, "lal1"), startNginx(t, "nginx1"))
-	obs(t, "rtmp://"+peer.RTMP+"/lal", "obs?token=t0psecret")
-	waittest.Within(t, 60*time.Second, "publisher", publishing(t, peer, "lal/obs"))
-	frames, _ := decode(t, "rtmp://"+peer.RTMP+"/lal/obs", 3)
-	requireContinuous(t, frames, 3)
-}

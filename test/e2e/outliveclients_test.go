@@ -1,71 +1,124 @@
 package e2e
 
 import (
+	"bytes"
 	"os"
-	"regexp"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"srsx/test/mediatest"
 	"srsx/test/peertest"
 	"srsx/test/waittest"
 )
 
-// decoders are real players that never reconnect. Each returns its count of decoded pictures, and
-// fails the test after an error.
-type decoders map[string]func() int
+// decoders are real players that never reconnect, by name.
+type decoders map[string]decoder
 
+type decoder struct {
+	pictures func() int // counts the pictures so far, and fails the test after an error
+	check    func()     // judges them at the end; nil: the player does that itself
+}
+
+// addFFmpeg plays the ordinary clip, and requires that each picture that arrives is intact.
 func (d decoders) addFFmpeg(t *testing.T, url string) {
+	t.Helper()
+	d.addRecorder(t, url, func(file string) {
+		received, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		report := ordinary.watch(t, received)
+		t.Logf("ffmpeg of %s: %v", url, report)
+		damaged := report.Picture.Undecodable > 0 && !strings.HasPrefix(url, "srt:") // SRT relays packets, not frames
+		if damaged || report.Picture.Played == 0 {
+			t.Errorf("ffmpeg of %s got pictures that are not those of the clip", url)
+		}
+	})
+}
+
+// addFFmpegOfOBS plays what OBS has encoded. The judge has no source for it, so it only has to decode.
+func (d decoders) addFFmpegOfOBS(t *testing.T, url string) {
+	t.Helper()
+	d.addRecorder(t, url, func(file string) {
+		if messages := peertest.Shell(t, t.TempDir(), "ffmpeg -loglevel error -i "+file+" -an -f null -"); messages != "" {
+			t.Errorf("ffmpeg of %s: %s", url, messages)
+		}
+	})
+}
+
+// addRecorder makes ffmpeg play a URL into a file. check gets the file after ffmpeg has ended.
+func (d decoders) addRecorder(t *testing.T, url string, check func(file string)) {
 	t.Helper()
 	if strings.HasPrefix(url, "http") {
 		awaitOK(t, url)
 	}
-	ffmpeg := peertest.Run(t, peertest.Command{Path: toolPath(t, "ffmpeg"), Args: []string{
-		"-loglevel", "error", "-analyzeduration", "2M", "-threads", "1", "-i", url,
-		"-an", "-fps_mode", "passthrough", "-enc_time_base", "1:1000", "-flush_packets", "1", "-f", "framecrc", "-",
-	}})
-	complaint := regexp.MustCompile(`.*(error while decoding|Invalid NAL|monoton|Packet mismatch).*`)
-	d["ffmpeg of "+url] = func() int {
-		select {
-		case <-ffmpeg.Done():
-			t.Fatalf("ffmpeg of %s has ended", url)
-		default:
-		}
-		_, playing, _ := strings.Cut(ffmpeg.Output(), "\n0,")                                     // it may join between key frames
-		if line := complaint.FindString(playing); line != "" && !strings.HasPrefix(url, "srt:") { // SRT relays packets, not frames
-			t.Fatalf("ffmpeg of %s: %s", url, line)
-		}
-		return strings.Count(playing, "\n0,")
+	file := filepath.Join(t.TempDir(), "received.flv")
+	ffmpeg := peertest.Run(t, peertest.Command{Path: toolPath(t, "ffmpeg"), Args: append(recorderArgs(url), "-flush_packets", "1", file)})
+	d["ffmpeg of "+url] = decoder{
+		pictures: func() int {
+			select {
+			case <-ffmpeg.Done():
+				t.Fatalf("ffmpeg of %s has ended", url)
+			default:
+			}
+			if strings.Contains(ffmpeg.Output(), "Packet mismatch") {
+				t.Fatalf("ffmpeg of %s got a broken FLV tag", url)
+			}
+			return countPictures(file)
+		},
+		check: func() {
+			ffmpeg.Kill()
+			check(file)
+		},
 	}
+}
+
+// countPictures counts the video tags in an FLV file that may still be missing or incomplete.
+func countPictures(file string) (n int) {
+	data, _ := os.ReadFile(file)
+	tags, _ := mediatest.ReadFLV(bytes.NewReader(data))
+	for _, tag := range tags {
+		if tag.Type == mediatest.TypeVideo {
+			n++
+		}
+	}
+	return n
 }
 
 // addBrowser opens a peer's player page, which uses mpegts.js or hls.js.
 func (d decoders) addBrowser(t *testing.T, p *peertest.Peer, stream, via string) {
 	t.Helper()
 	b, name, last := newTab(t), "Chromium by "+via+" at "+p.Node, 0
+	b.emulate(phoneWidth, "light") // without a GPU, drawing large pictures takes a whole core
 	b.open("http://" + p.HTTP + "/?stream=" + stream + "&via=" + via)
-	d[name] = func() int {
-		count := int(number(t, read(t, b.ctx, "String(window.srsx.decodedFrames)")))
+	d[name] = decoder{pictures: func() int {
+		count, err := strconv.Atoi(read(t, b.ctx, "window.srsx.decodedFrames"))
+		if err != nil {
+			t.Fatal(err)
+		}
 		if failure := read(t, b.ctx, "window.srsx.error || ''"); failure != "" || count < last {
 			t.Fatalf("%s failed or started again: %s", name, failure)
 		}
 		last = count
 		return count
-	}
+	}}
 }
 
 // playOn waits until each player has decoded some more seconds.
 func (d decoders) playOn(t *testing.T, seconds int, when string) {
 	t.Helper()
 	want := make(map[string]int)
-	for player, count := range d {
-		want[player] = count() + seconds*videoRate
+	for name, player := range d {
+		want[name] = player.pictures() + seconds*videoRate
 	}
-	for player, count := range d {
-		waittest.Within(t, playerTimeout/2, player+" plays "+when, func() bool {
+	for name, player := range d {
+		waittest.Within(t, playerTimeout/2, name+" plays "+when, func() bool {
 			time.Sleep(50 * time.Millisecond) // counting is costly
-			return count() >= want[player]
+			return player.pictures() >= want[name]
 		})
 	}
 }
@@ -94,6 +147,11 @@ func (d decoders) outlive(t *testing.T, proxy *peertest.Peer, seconds int, killS
 	if after := publishers(); len(before) == 0 || !slices.Equal(before, after) {
 		t.Errorf("publishers' sessions = %v; want %v still", after, before)
 	}
+	for _, player := range d {
+		if player.check != nil {
+			player.check()
+		}
+	}
 }
 
 // startRealEncoders publishes live/ffmpeg, live/gstreamer and live/obs to origin-1, and plays them
@@ -104,12 +162,14 @@ func startRealEncoders(t *testing.T, proxy *peertest.Peer) decoders {
 	app := "rtmp://" + proxy.RTMP + "/live"
 	obs(t, app, "obs")
 	gstreamer(t, "rtmp2sink", app+"/gstreamer")
-	encode(t, app+"/ffmpeg", "-bf", "2")
+	encode(t, app+"/ffmpeg")
 	d := decoders{}
 	for _, name := range []string{"obs", "gstreamer", "ffmpeg"} {
 		waittest.Within(t, playerTimeout, name+" publishes", publishing(t, proxy, "live/"+name))
-		d.addFFmpeg(t, app+"/"+name)
 	}
+	d.addFFmpegOfOBS(t, app+"/obs")
+	d.addFFmpeg(t, app+"/gstreamer")
+	d.addFFmpeg(t, app+"/ffmpeg")
 	return d
 }
 
@@ -121,7 +181,7 @@ func TestRealClientsOutliveSRS(t *testing.T) {
 		s := startShow(t, "")
 		s.addOrigins(t, start, 2, srsFLV)
 		d := startRealEncoders(t, s.peer)
-		d.addFFmpeg(t, "http://"+s.outlets[1].HTTP+"/live/obs.flv")
+		d.addFFmpegOfOBS(t, "http://"+s.outlets[1].HTTP+"/live/obs.flv")
 		d.addBrowser(t, s.peer, "live/ffmpeg", "flv")
 		d.outlive(t, s.peer, 4, s.origins["origin-2"].kill)
 	})

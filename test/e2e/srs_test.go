@@ -137,8 +137,7 @@ func TestSRSRegistersAndCarriesStreams(t *testing.T) {
 		waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
 		awaitOK(t, "http://"+peer.HTTP+"/live/cam.flv")
 		for _, play := range []string{"rtmp://" + peer.RTMP + "/live/cam", "http://" + peer.HTTP + "/live/cam.flv"} {
-			frames, _ := decode(t, play, 2)
-			requireContinuous(t, frames, 2)
+			ordinary.requirePlays(t, play, 2)
 		}
 	})
 }

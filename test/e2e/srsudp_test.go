@@ -59,7 +59,7 @@ func TestSRSCarriesSRT(t *testing.T) {
 			peer := start(t)
 			encodeSRT(t, peer.SRT, srttest.Publish("live/cam"))
 			waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
-			requireContinuous(t, decodeSRT(t, peer.SRT, srttest.Request("live/cam"), 3), 3)
+			requirePlaysBySRT(t, peer.SRT, srttest.Request("live/cam"), 3)
 		})
 	}
 }

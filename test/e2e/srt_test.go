@@ -1,10 +1,10 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -33,31 +33,16 @@ func srtOrigins(origins ...*srttest.Origin) string {
 	return conf.String()
 }
 
-// encodeSRT publishes a test picture and a tone by ffmpeg until the test ends.
-func encodeSRT(t *testing.T, addr, streamID string, options ...string) *peertest.Process {
+// encodeSRT publishes the ordinary clip by SRT.
+func encodeSRT(t *testing.T, addr, streamID string, options ...string) {
 	t.Helper()
-	args := append([]string{
-		"-hide_banner", "-loglevel", "warning", "-re",
-		"-f", "lavfi", "-i", fmt.Sprintf("testsrc2=s=320x240:r=%d", videoRate), "-f", "lavfi", "-i", "sine=440:r=44100",
-		"-c:v", "libx264", "-preset", "ultrafast", "-tune", "zerolatency", "-pix_fmt", "yuv420p", "-g", "25", "-threads", "1",
-		"-c:a", "aac", "-b:a", "64k", "-f", "mpegts", "-srt_streamid", streamID,
-	}, options...)
-	return peertest.Run(t, peertest.Command{Path: toolPath(t, "ffmpeg"), Args: append(args, "srt://"+addr)})
+	ordinary.publish(t, slices.Concat(options, []string{"-f", "mpegts", "-srt_streamid", streamID, "srt://" + addr})...)
 }
 
-// decodeSRT plays a stream by ffmpeg for some seconds.
-func decodeSRT(t *testing.T, addr, streamID string, seconds int, options ...string) []frame {
+// requirePlaysBySRT checks that ffmpeg gets some seconds of the ordinary clip without a flaw.
+func requirePlaysBySRT(t *testing.T, addr, streamID string, seconds int, options ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), playerTimeout)
-	defer cancel()
-	args := append([]string{"-hide_banner", "-loglevel", "error", "-analyzeduration", "1M", "-srt_streamid", streamID}, options...)
-	cmd := exec.CommandContext(ctx, toolPath(t, "ffmpeg"), append(append(args, "-i", "srt://"+addr), frameReportArgs(seconds)...)...)
-	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); err != nil {
-		t.Fatalf("ffmpeg plays %s: %v\n%s", streamID, err, errs.String())
-	}
-	return framesOf(t, out.String())
+	ordinary.requirePlays(t, "srt://"+addr, seconds, append([]string{"-srt_streamid", streamID}, options...)...)
 }
 
 func TestSRTIsPublishedAndPlayed(t *testing.T) {
@@ -79,7 +64,7 @@ func TestSRTIsPublishedAndPlayed(t *testing.T) {
 			if p := peer.Placements(t)["live/cam"]; !p.Publishing || p.Origin != "o1" {
 				t.Errorf("placement = %+v; want it published at o1", p)
 			}
-			requireContinuous(t, decodeSRT(t, peer.SRT, srttest.Request("live/cam"), 3, options...), 3)
+			requirePlaysBySRT(t, peer.SRT, srttest.Request("live/cam"), 3, options...)
 			for _, seen := range origin.Seen() {
 				if seen.Encrypted != (options != nil) {
 					t.Errorf("%+v; want it encrypted: %v", seen, options != nil)
@@ -131,7 +116,7 @@ func TestSRTPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 		encodeSRT(t, f.peers[i].SRT, srttest.Publish(name))
 		waittest.Within(t, 20*time.Second, name+" is published", func() bool { return a.Publishing(name) || b.Publishing(name) })
 		for j := range 2 {
-			requireContinuous(t, decodeSRT(t, f.peers[(i+1+j)%3].SRT, srttest.Request(name), 2), 2)
+			requirePlaysBySRT(t, f.peers[(i+1+j)%3].SRT, srttest.Request(name), 2)
 		}
 	}
 	if a.Publishing("live/one") == a.Publishing("live/two") {

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -73,23 +72,25 @@ func TestSRTProgramsPassLiveStreams(t *testing.T) {
 	t.Parallel()
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: "correct-horse"})
 	peer := srtPeer(t, origin)
-	transmit, ffmpeg := toolPath(t, "srt-live-transmit"), toolPath(t, "ffmpeg")
+	transmit := toolPath(t, "srt-live-transmit")
 	uri := func(id string) string {
 		return "'srt://" + peer.SRT + "?passphrase=correct-horse&pbkeylen=32&streamid=" + id + "'"
 	}
-	peertest.Run(t, peertest.Command{Path: "/bin/sh", Args: []string{"-c", fmt.Sprintf(
-		"%s -hide_banner -loglevel warning -re -f lavfi -i testsrc2=s=320x240:r=%d -f lavfi -i sine=440:r=44100 "+
-			"-c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 25 -threads 1 -c:a aac -f mpegts - | "+
-			"%s -q -chunk:1316 file://con %s", ffmpeg, videoRate, transmit, uri("#!::r=live/cam,m=publish"))}})
+	ordinary.pipeTo(t, "mpegts", transmit+" -q -chunk:1316 file://con "+uri("#!::r=live/cam,m=publish"))
 	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
-	out := peertest.Shell(t, t.TempDir(), fmt.Sprintf("%s -q -to:8 %s file://con 2>/dev/null | %s -hide_banner -loglevel error -f mpegts -i - %s",
-		transmit, uri("#!::r=live/cam,m=request"), ffmpeg, strings.Join(frameReportArgs(3), " ")))
-	requireContinuous(t, framesOf(t, out), 3)
+	file := filepath.Join(t.TempDir(), "received.ts")
+	peertest.Run(t, peertest.Command{Path: "/bin/sh", Args: []string{"-c", "exec " + transmit + " -q " + uri("#!::r=live/cam,m=request") + " file://con >" + file}})
+	const enough = 200_000 // bytes: about six seconds
+	var received []byte
+	waittest.Eventually(t, "some seconds of media", func() bool {
+		received, _ = os.ReadFile(file) // the shell creates it
+		return len(received) >= enough
+	})
+	ordinary.requireFlawless(t, "srt-live-transmit", received, 3)
 }
 
 func TestSRTFilesArriveWhole(t *testing.T) {
 	t.Parallel()
-	heavy(t)
 	file := make([]byte, 8<<20)
 	for i := range file {
 		file[i] = byte(rand.Uint32())
