@@ -30,7 +30,7 @@ func TestViewerOfAnEdgeIsDeletedAtAnotherPeer(t *testing.T) {
 		rtctest.Publish(t, rtctest.Dial{URL: "http://" + origin.API() + whip})
 		viewer := rtctest.Play(t, rtctest.Dial{URL: "http://" + home.API + whep})
 		isListed := func() bool { return strings.Contains(must(t, home, "session", "list"), " whep ") }
-		waittest.Within(t, 20*time.Second, "the viewer plays", func() bool { return len(viewer.Received()) > 0 && isListed() })
+		waittest.Eventually(t, "the viewer plays", func() bool { return len(viewer.Received()) > 0 && isListed() })
 
 		if status := viewer.Delete(t, viewer.ResourceAt(f.peers[1].API)); status != http.StatusOK {
 			t.Fatalf("DELETE = %d", status)

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -73,5 +72,5 @@ func TestPlayerPublishesTheCamera(t *testing.T) {
 	b.click("#stop")
 	b.sees("#live", "No stream is live")
 	b.open("about:blank")
-	waittest.Within(t, 20*time.Second, "leaving the page ends its session", func() bool { return origin.Sessions() == 0 })
+	waittest.Eventually(t, "leaving the page ends its session", func() bool { return origin.Sessions() == 0 })
 }

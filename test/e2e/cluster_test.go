@@ -474,7 +474,7 @@ func requireRefusals(t *testing.T, p *peertest.Peer, from mediatest.Dialer) {
 			t.Errorf("play of a new stream, %s = %s, Retry-After %q; want 503 with it", name, response.Status, response.Header.Get("Retry-After"))
 		}
 	}
-	waittest.Within(t, 20*time.Second, "/readyz says so", func() bool {
+	waittest.Eventually(t, "/readyz says so", func() bool {
 		status, _ := p.Call(t, http.MethodGet, "/readyz", nil)
 		return status == http.StatusServiceUnavailable
 	})

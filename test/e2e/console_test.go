@@ -146,7 +146,7 @@ func TestConsoleShowsAndSteersACluster(t *testing.T) {
 		t.Errorf("origin is %s before the confirmation", state)
 	}
 	read(t, ctx, "document.getElementById('confirm').click()")
-	waittest.Within(t, 20*time.Second, "the origin drains", func() bool { return f.peers[1].Origins(t)["origin-a"].State == "draining" })
+	waittest.Eventually(t, "the origin drains", func() bool { return f.peers[1].Origins(t)["origin-a"].State == "draining" })
 	awaitTrue(t, ctx, "the way back", "document.getElementById('ready-origin-a')")
 	screenshot(t, ctx, "console-origins.png")
 

@@ -207,7 +207,7 @@ func TestEdgeFetchesAStreamOnceForAllItsViewers(t *testing.T) {
 		peer *peertest.Peer
 		want float64
 	}{"edge": {edge, 1 + 6}, "proxy": {proxy, 2 + 1}} { // the edge keeps a connection for health checks
-		waittest.Within(t, 20*time.Second, fmt.Sprintf("the %s counts %v RTMP connections", name, test.want), func() bool {
+		waittest.Eventually(t, fmt.Sprintf("the %s counts %v RTMP connections", name, test.want), func() bool {
 			return test.peer.Metric(t, "srsx_connections", `listener="rtmp"`) == test.want
 		})
 	}
@@ -364,7 +364,7 @@ func TestPlayersOfAnEdgeSeeNoUpstreamDie(t *testing.T) {
 	for _, url := range []string{"rtmp://" + edge.RTMP + "/lal/cam", "http://" + edge.HTTP + "/lal/cam.flv", ts, ts} {
 		players.Go(func() { oneGOP.requirePlays(t, url, seconds) })
 	}
-	waittest.Within(t, 20*time.Second, "four players, and one pull for each format", func() bool {
+	waittest.Eventually(t, "four players, and one pull for each format", func() bool {
 		return edge.Metric(t, "srsx_sessions", `direction="play"`) == 4+2 && edge.Metric(t, "srsx_media_bytes_total", `direction="out"`) > 100_000
 	})
 	used := edge.Placements(t)["lal/cam"].Origin

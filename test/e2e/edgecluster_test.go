@@ -183,7 +183,7 @@ func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 	edge.AwaitOrigins(t, 2)
 	rtctest.Publish(t, rtctest.Dial{URL: "http://" + overRTC.API() + whip})
 	encodeSRT(t, overSRT.Addr(), srttest.Publish("live/film"))
-	waittest.Within(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
+	waittest.Eventually(t, "the film", func() bool { return overSRT.Publishing("live/film") })
 
 	browser := rtctest.Play(t, rtctest.Dial{URL: "http://" + edge.API + whep})
 	film := listen(t, edge, "live/film")
@@ -191,7 +191,7 @@ func TestEdgeOfAClusterFetchesDatagramsFromItsProxies(t *testing.T) {
 		"whep": func() int { return len(browser.Received()) },
 		"srt":  func() int { return int(film.Load()) },
 	} {
-		waittest.Within(t, 20*time.Second, kind+" at the edge", func() bool { return received() > 0 })
+		waittest.Eventually(t, kind+" at the edge", func() bool { return received() > 0 })
 		used := f.carrier(t, kind)
 		f.peers[used].Kill()
 		before := received()

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/gobwas/ws"
 
@@ -71,7 +70,7 @@ func startStreamsOfAllKinds(t *testing.T) string {
 	publishPattern(t, origin.RTMP(), "cam")
 	rtctest.Publish(t, rtctest.Dial{URL: "http://" + overRTC.API() + strings.Replace(whip, "cam", "call", 1)})
 	encodeSRT(t, overSRT.Addr(), srttest.Publish("live/film"))
-	waittest.Within(t, 20*time.Second, "the film", func() bool { return overSRT.Publishing("live/film") })
+	waittest.Eventually(t, "the film", func() bool { return overSRT.Publishing("live/film") })
 
 	return srtOrigins(overSRT) + fmt.Sprintf(
 		"  - {id: streams, address: 127.0.0.1, rtmp: [%q], http: [%q]}\n  - {id: browsers, address: 127.0.0.1, rtmp: [%q], api: [%q], rtc: [%q]}\n",

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"srsx/test/peertest"
 	"srsx/test/srttest"
@@ -27,7 +26,7 @@ func TestEdgePlaysOneSessionToManyBySRT(t *testing.T) {
 	proxy := srtPeer(t, origin)
 	edge := edgeBefore(t, proxy)
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam")) // straight through to the origin
-	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	waittest.Eventually(t, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	listen(t, edge, "live/cam") // keeps the pull open between the other viewers
 	var viewers sync.WaitGroup
 	for _, latency := range []string{"120000", "500000", "1000000"} { // us
@@ -49,7 +48,7 @@ func TestEdgePassesEncryptedSRTOn(t *testing.T) {
 	origin := srttest.StartOrigin(t, srttest.OriginConfig{Passphrase: secret[1]})
 	edge := edgeBefore(t, srtPeer(t, origin))
 	encodeSRT(t, edge.SRT, srttest.Publish("live/cam"), secret...)
-	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	waittest.Eventually(t, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	for range 2 {
 		requirePlaysBySRT(t, edge.SRT, srttest.Request("live/cam"), 2, secret...)
 	}

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"testing"
-	"time"
 
 	"srsx/test/peertest"
 	"srsx/test/waittest"
@@ -27,7 +26,7 @@ func TestGStreamerPublishes(t *testing.T) {
 			t.Run(sink+" to "+app, func(t *testing.T) {
 				name := app + "/" + sink
 				gstreamer(t, sink, "rtmp://"+peer.RTMP+"/"+name)
-				waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, name))
+				waittest.Eventually(t, "publisher", publishing(t, peer, name))
 				ordinary.requirePlays(t, "rtmp://"+peer.RTMP+"/"+name, 2)
 			})
 		}

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"time"
 
 	"srsx/test/mediatest"
 	"srsx/test/peertest"
@@ -20,7 +19,7 @@ func publishing(t *testing.T, peer *peertest.Peer, name string) func() bool {
 
 func awaitOK(t *testing.T, url string) {
 	t.Helper()
-	waittest.Within(t, 20*time.Second, url+" is there", func() bool {
+	waittest.Eventually(t, url+" is there", func() bool {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +49,7 @@ func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) {
 		{"HLS of nginx", "http://" + peer.HTTP + "/nginx/cam.m3u8", "nginx/cam"},
 	} {
 		t.Run(play.name, func(t *testing.T) {
-			waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, play.stream))
+			waittest.Eventually(t, "publisher", publishing(t, peer, play.stream))
 			if play.url[len(play.url)-5:] == ".m3u8" {
 				awaitOK(t, play.url)
 			}
@@ -92,7 +91,7 @@ func TestMediaBytesAreThoseOfTheOrigin(t *testing.T) {
 	lal := startLAL(t, "lal1")
 	peer := startPeer(t, lal)
 	encode(t, "rtmp://"+peer.RTMP+"/lal/cam")
-	waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "lal/cam"))
+	waittest.Eventually(t, "publisher", publishing(t, peer, "lal/cam"))
 	awaitOK(t, "http://"+lal.http+"/lal/cam.flv")
 	const tags = 400
 	straight := make(chan []mediatest.Tag, 1)

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
-	"time"
 
 	"srsx/test/peertest"
 	"srsx/test/waittest"
@@ -56,7 +55,7 @@ func display(t *testing.T) string {
 	}})
 	number := regexp.MustCompile(`(?m)^\d+$`)
 	var name string
-	waittest.Within(t, 20*time.Second, "X server", func() bool {
+	waittest.Eventually(t, "X server", func() bool {
 		name = number.FindString(x.Output())
 		return name != ""
 	})

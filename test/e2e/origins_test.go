@@ -25,7 +25,7 @@ type origin struct {
 
 func awaitPort(t *testing.T, p *peertest.Process, addr string) {
 	t.Helper()
-	waittest.Within(t, 20*time.Second, addr+" accepts", func() bool {
+	waittest.Eventually(t, addr+" accepts", func() bool {
 		select {
 		case <-p.Done():
 			t.Fatalf("ended before it listened:\n%s", p.Output())

@@ -52,7 +52,7 @@ func TestDrainMakesWebRTCClientsReconnectInTime(t *testing.T) {
 	peer.AwaitOrigins(t, 2)
 	began := time.Now()
 	must(t, peer, "origin", "drain", first.Server())
-	waittest.Within(t, 20*time.Second, "the origin closes both sessions", func() bool { return first.Sessions() == 0 })
+	waittest.Eventually(t, "the origin closes both sessions", func() bool { return first.Sessions() == 0 })
 	requireTime(t, "clients told", time.Since(began), 2*time.Second)
 	requireAllFlowing(t, startWebRTCFlows(t, peer, peer, "cam", 1), 20)
 	if n := next.Sessions(); n != 2 {

@@ -134,7 +134,7 @@ func TestSRSRegistersAndCarriesStreams(t *testing.T) {
 			t.Fatalf("origins = %+v; want one with service, pid, RTMP, HTTP and API", peer.Origins(t))
 		}
 		encode(t, "rtmp://"+peer.RTMP+"/live/cam?token=t0p")
-		waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
+		waittest.Eventually(t, "publisher", publishing(t, peer, "live/cam"))
 		awaitOK(t, "http://"+peer.HTTP+"/live/cam.flv")
 		for _, play := range []string{"rtmp://" + peer.RTMP + "/live/cam", "http://" + peer.HTTP + "/live/cam.flv"} {
 			ordinary.requirePlays(t, play, 2)
@@ -211,17 +211,17 @@ func TestRestartedSRSGetsItsStreamsAgain(t *testing.T) {
 	eachSRS(t, func(t *testing.T, peer *peertest.Peer, origin srs) {
 		before := peer.Origins(t)["vid-e2e0001"]
 		encoder := startEncoders(t, live(peer.RTMP), "s", 1)[0]
-		waittest.Within(t, 20*time.Second, "publisher", encoder.publishing)
+		waittest.Eventually(t, "publisher", encoder.publishing)
 		// The imitation restarts so fast that only the health checks notice. They begin within a second.
 		requireNoLoss(t, startViewers(t, live(peer.RTMP), "s", 1), 3*videoRate)
 		placed := peer.Placements(t)["live/s000"]
 		encoder.resetStats()
 		origin.restart()
-		waittest.Within(t, 20*time.Second, "new incarnation", func() bool {
+		waittest.Eventually(t, "new incarnation", func() bool {
 			now := peer.Origins(t)["vid-e2e0001"]
 			return now.State == "up" && now.Service+now.PID != before.Service+before.PID
 		})
-		waittest.Within(t, 20*time.Second, "the stream is back, by a newer placement", func() bool {
+		waittest.Eventually(t, "the stream is back, by a newer placement", func() bool {
 			return origin.publishers(t) == 1 && peer.Placements(t)["live/s000"].Epoch > placed.Epoch
 		})
 		if _, cuts := encoder.measured(); cuts > 0 {

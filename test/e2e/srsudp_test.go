@@ -4,7 +4,6 @@ import (
 	"os"
 	"regexp"
 	"testing"
-	"time"
 
 	"srsx/test/peertest"
 	"srsx/test/rtctest"
@@ -58,7 +57,7 @@ func TestSRSCarriesSRT(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			peer := start(t)
 			encodeSRT(t, peer.SRT, srttest.Publish("live/cam"))
-			waittest.Within(t, 20*time.Second, "publisher", publishing(t, peer, "live/cam"))
+			waittest.Eventually(t, "publisher", publishing(t, peer, "live/cam"))
 			requirePlaysBySRT(t, peer.SRT, srttest.Request("live/cam"), 3)
 		})
 	}

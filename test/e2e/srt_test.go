@@ -60,7 +60,7 @@ func TestSRTIsPublishedAndPlayed(t *testing.T) {
 			origin := srttest.StartOrigin(t, config)
 			peer := srtPeer(t, origin)
 			encodeSRT(t, peer.SRT, srttest.Publish("live/cam"), options...)
-			waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+			waittest.Eventually(t, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 			if p := peer.Placements(t)["live/cam"]; !p.Publishing || p.Origin != "o1" {
 				t.Errorf("placement = %+v; want it published at o1", p)
 			}
@@ -114,7 +114,7 @@ func TestSRTPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 	f := startSRTFleet(t, a, b)
 	for i, name := range []string{"live/one", "live/two"} {
 		encodeSRT(t, f.peers[i].SRT, srttest.Publish(name))
-		waittest.Within(t, 20*time.Second, name+" is published", func() bool { return a.Publishing(name) || b.Publishing(name) })
+		waittest.Eventually(t, name+" is published", func() bool { return a.Publishing(name) || b.Publishing(name) })
 		for j := range 2 {
 			requirePlaysBySRT(t, f.peers[(i+1+j)%3].SRT, srttest.Request(name), 2)
 		}

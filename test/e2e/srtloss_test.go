@@ -77,7 +77,7 @@ func TestSRTProgramsPassLiveStreams(t *testing.T) {
 		return "'srt://" + peer.SRT + "?passphrase=correct-horse&pbkeylen=32&streamid=" + id + "'"
 	}
 	ordinary.pipeTo(t, "mpegts", transmit+" -q -chunk:1316 file://con "+uri("#!::r=live/cam,m=publish"))
-	waittest.Within(t, 20*time.Second, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
+	waittest.Eventually(t, "the origin has the stream", func() bool { return origin.Publishing("live/cam") })
 	file := filepath.Join(t.TempDir(), "received.ts")
 	peertest.Run(t, peertest.Command{Path: "/bin/sh", Args: []string{"-c", "exec " + transmit + " -q " + uri("#!::r=live/cam,m=request") + " file://con >" + file}})
 	const enough = 200_000 // bytes: about six seconds

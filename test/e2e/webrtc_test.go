@@ -44,7 +44,7 @@ func requireDeleted(t *testing.T, clients ...*rtctest.Client) {
 func requireNoWebRTC(t *testing.T, peers ...*peertest.Peer) {
 	t.Helper()
 	for _, p := range peers {
-		waittest.Within(t, 20*time.Second, "no session is left at "+p.Node, func() bool {
+		waittest.Eventually(t, "no session is left at "+p.Node, func() bool {
 			return p.Metric(t, "srsx_sessions", "whip")+p.Metric(t, "srsx_sessions", "whep")+p.Metric(t, "srsx_webrtc_flows", "") == 0
 		})
 	}

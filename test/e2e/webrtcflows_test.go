@@ -63,7 +63,7 @@ func TestICERestartAtAnotherPeer(t *testing.T) {
 		player.Restart(t, player.ResourceAt(p.API))
 		// Packets are lost while the origin restarts ICE.
 		before := len(player.Received())
-		waittest.Within(t, 20*time.Second, "media after the restart", func() bool { return len(player.Received()) > before+20 })
+		waittest.Eventually(t, "media after the restart", func() bool { return len(player.Received()) > before+20 })
 		requireFlowing(t, player, len(player.Received()), 100)
 	}
 	if states := player.States(); slices.Contains(states, pion.ICEConnectionStateFailed) {
