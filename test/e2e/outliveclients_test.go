@@ -3,6 +3,7 @@ package e2e
 import (
 	"bytes"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -44,8 +45,10 @@ func (d decoders) addFFmpeg(t *testing.T, url string) {
 func (d decoders) addFFmpegOfOBS(t *testing.T, url string) {
 	t.Helper()
 	d.addRecorder(t, url, func(file string) {
-		if messages := peertest.Shell(t, t.TempDir(), "ffmpeg -loglevel error -i "+file+" -an -f null -"); messages != "" {
-			t.Errorf("ffmpeg of %s: %s", url, messages)
+		args := []string{"-loglevel", "error", "-threads", "1", "-filter_threads", "1", "-i", file, "-an", "-f", "null", "-"}
+		messages, err := exec.CommandContext(t.Context(), toolPath(t, "ffmpeg"), args...).CombinedOutput()
+		if err != nil || len(messages) > 0 {
+			t.Errorf("ffmpeg of %s: %v\n%s", url, err, messages)
 		}
 	})
 }
