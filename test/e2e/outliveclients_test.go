@@ -21,7 +21,8 @@ type decoders map[string]decoder
 
 type decoder struct {
 	pictures func() int // counts the pictures so far, and fails the test after an error
-	check    func()     // judges them at the end; nil: the player does that itself
+	stop     func()
+	check    func() // judges them after stop; nil: the player does that itself
 }
 
 // addFFmpeg plays the ordinary clip, and requires that each picture that arrives is intact.
@@ -73,10 +74,8 @@ func (d decoders) addRecorder(t *testing.T, url string, check func(file string))
 			}
 			return countPictures(file)
 		},
-		check: func() {
-			ffmpeg.Kill()
-			check(file)
-		},
+		stop:  ffmpeg.Kill,
+		check: func() { check(file) },
 	}
 }
 
@@ -98,7 +97,7 @@ func (d decoders) addBrowser(t *testing.T, p *peertest.Peer, stream, via string)
 	b, name, last := newTab(t), "Chromium by "+via+" at "+p.Node, 0
 	b.emulate(phoneWidth, "light") // without a GPU, drawing large pictures takes a whole core
 	b.open("http://" + p.HTTP + "/?stream=" + stream + "&via=" + via)
-	d[name] = decoder{pictures: func() int {
+	pictures := func() int {
 		count, err := strconv.Atoi(read(t, b.ctx, "window.srsx.decodedFrames"))
 		if err != nil {
 			t.Fatal(err)
@@ -108,7 +107,8 @@ func (d decoders) addBrowser(t *testing.T, p *peertest.Peer, stream, via string)
 		}
 		last = count
 		return count
-	}}
+	}
+	d[name] = decoder{pictures: pictures, stop: func() { b.open("about:blank") }}
 }
 
 // playOn waits until each player has decoded some more seconds.
@@ -149,6 +149,9 @@ func (d decoders) outlive(t *testing.T, proxy *peertest.Peer, seconds int, killS
 	d.playOn(t, seconds, "after the kill")
 	if after := publishers(); len(before) == 0 || !slices.Equal(before, after) {
 		t.Errorf("publishers' sessions = %v; want %v still", after, before)
+	}
+	for _, player := range d {
+		player.stop() // all at first, or they would take the CPU from the judge
 	}
 	for _, player := range d {
 		if player.check != nil {
