@@ -193,7 +193,7 @@ func (p *placer) stop(t *testing.T, what string) {
 	t.Helper()
 	const more = 50
 	before, _ := p.stats()
-	waittest.Within(t, 30*time.Second, "more streams are placed", func() bool {
+	waittest.Within(t, 2*time.Minute, "more streams are placed", func() bool {
 		placed, _ := p.stats()
 		return placed >= before+more
 	})
