@@ -78,7 +78,7 @@ func decode(tb testing.TB, data []byte) media {
 	if len(outputs) == 0 {
 		return media{picture: picture, sound: sound}
 	}
-	sums := checksums(run(tb, "ffmpeg", input, "-nostdin -max_muxing_queue_size 99999 "+strings.Join(outputs, " ")+" -f framecrc -"))
+	sums := checksums(run(tb, "ffmpeg", input, "-nostdin -threads 1 -filter_threads 1 -max_muxing_queue_size 99999 "+strings.Join(outputs, " ")+" -f framecrc -"))
 	for n, i := range pictureOrder {
 		if i >= 0 && n < len(sums["video"]) {
 			picture.frames[i].sum = sums["video"][n]

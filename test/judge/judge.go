@@ -50,6 +50,7 @@ type Track struct {
 	Repeated    time.Duration
 	Undecodable time.Duration // frames that gave nothing, or something else than in the source
 	Rewinds     int           // timestamps that went back without an announced discontinuity
+	Jumps       int           // timestamps that stand still or jump ahead, although no frame is missing
 
 	// Pause is the longest time by the clock in which no new good frame arrived.
 	Pause       time.Duration
@@ -65,7 +66,7 @@ func (r Report) Flawless() bool {
 // MaxDrift is the largest offset between picture and sound that viewers accept (ITU-R BT.1359).
 const MaxDrift = 90 * time.Millisecond
 
-func (t Track) flawless() bool { return t.Lost+t.Repeated+t.Undecodable == 0 && t.Rewinds == 0 }
+func (t Track) flawless() bool { return t.Lost+t.Repeated+t.Undecodable == 0 && t.Rewinds+t.Jumps == 0 }
 
 // String returns one line with the values that are not zero.
 func (r Report) String() string {
@@ -90,6 +91,9 @@ func (t Track) String() string {
 	}
 	if t.Rewinds > 0 {
 		parts = append(parts, fmt.Sprintf("%d timestamps go back", t.Rewinds))
+	}
+	if t.Jumps > 0 {
+		parts = append(parts, fmt.Sprintf("%d timestamps jump", t.Jumps))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -143,8 +147,8 @@ func measure(frames []placed, frameTime time.Duration, r *Recording) Track {
 	newest := -1  // the highest index so far
 	unplaced := 0 // undecodable frames since the last good one
 	for i, f := range frames {
-		if i > 0 && f.dts < frames[i-1].dts && !r.hasSeam(frames[i-1].offset, f.offset) {
-			t.Rewinds++
+		if i > 0 && !r.hasSeam(frames[i-1].offset, f.offset) {
+			t.checkTimestamp(frames[i-1], f, frameTime)
 		}
 		switch {
 		case f.index < 0:
@@ -168,6 +172,17 @@ func measure(frames []placed, frameTime time.Duration, r *Recording) Track {
 		t.Pause = max(t.Pause, r.stopped.Sub(t.Last))
 	}
 	return t
+}
+
+func (t *Track) checkTimestamp(before, f placed, frameTime time.Duration) {
+	elapsed := f.dts - before.dts
+	follows := before.index >= 0 && f.index == before.index+1
+	switch {
+	case elapsed < 0:
+		t.Rewinds++
+	case follows && (elapsed == 0 || steps(elapsed, frameTime) > 1):
+		t.Jumps++
+	}
 }
 
 func (t *Track) arrived(at time.Time) {

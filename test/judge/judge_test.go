@@ -132,7 +132,10 @@ func TestDamageIsReported(t *testing.T) {
 			"plain", []edit{closeGap}, judge.Report{Picture: judge.Track{Rewinds: 1}, Sound: judge.Track{Rewinds: 1}},
 		},
 		"sound that falls behind": {
-			"plain", []edit{during(6*s, 2*length, shift(300*ms), sound)}, judge.Report{Drift: 300 * ms},
+			"plain", []edit{during(6*s, 2*length, shift(300*ms), sound)}, judge.Report{Sound: judge.Track{Jumps: 1}, Drift: 300 * ms},
+		},
+		"a timestamp that stands still": {
+			"plain", []edit{during(6*s, 2*length, shift(-40*ms), picture)}, judge.Report{Picture: judge.Track{Jumps: 1}, Drift: 40 * ms},
 		},
 		"lost cue points": {
 			"cue-points", []edit{during(4*s, 6*s, drop, data)}, judge.Report{LostData: 2},
@@ -152,7 +155,8 @@ func TestDamageIsReported(t *testing.T) {
 }
 
 func sameFaults(got, want judge.Track) bool {
-	return near(got.Lost, want.Lost) && near(got.Repeated, want.Repeated) && near(got.Undecodable, want.Undecodable) && got.Rewinds == want.Rewinds
+	sameTimestamps := got.Rewinds == want.Rewinds && got.Jumps == want.Jumps
+	return sameTimestamps && near(got.Lost, want.Lost) && near(got.Repeated, want.Repeated) && near(got.Undecodable, want.Undecodable)
 }
 
 func TestPausesAreMeasuredByTheClock(t *testing.T) {
