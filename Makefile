@@ -15,23 +15,25 @@ CYCLONEDX_V := v1.9.0
 NFPM        := $(TOOLS)/nfpm
 NFPM_V      := v2.45.2
 UNIT        := ./cluster/... ./cmd/... ./fsm/... ./lb/... ./proxy/...
-HARNESS     := ./test/arch/... ./test/loadtest/... ./test/origintest/... ./test/simulation/...
-UNRACED      = $(sort $(dir $(shell git grep -l '^//go:build.*!race' -- '*_test.go' | sed 's,^,./,'))) $(HARNESS)
+HARNESS     := $(addprefix ./test/,arch chaos loadtest mutation origintest rtctest simulation)
+# The folders that have tests with a build tag.
+tagged       = $(sort $(dir $(addprefix ./,$(shell git grep -l '^//go:build.*$(1)' -- '*_test.go'))))
 FUZZTIME    ?= 500000x
 BENCHTIME   ?= 500ms
 COUNT       ?= 6
 RUNS        ?= 1
 SOAK        ?= 1h
-SEEDS       ?= 10000
 SPELLINGS   ?= 40
 SEED        ?= 1
+PARALLEL    ?= 4
 
 export CGO_ENABLED ?= 0
 # With the same flag everywhere, the binary and the tests share what the compiler has built.
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test deps lint cross unit race unraced simulate mutate e2e spellings ktls faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
+.PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings ktls
+.PHONY: fault chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -50,17 +52,27 @@ bin/srsx: go.mod $(shell find cluster cmd fsm lb proxy -name testdata -prune -o 
 run: build ## one peer with a small origin inside and a test clip at live/demo
 	exec bin/srsx agent -dev
 
-test: deps tidy-check lint cross race unraced manifests e2e spellings ktls faults bench-quick ## install what the tests need and run all that must hold
-	$(MAKE) fuzz FUZZTIME=10000x
+# The shows come last, so that the last lines name the origins that are missing.
+test: deps tidy-check lint race unraced manifests judge e2e fault spellings ktls bench-quick shows ## install what the tests need and run all that must hold; 15 minutes
 
-deps: $(GOLANGCI) $(CYCLONEDX) $(NFPM) ## install the real parts: origins, encoders, players, browser
+long: deps cross e2e-long fuzz chaos soak ## what is slow by nature; three hours
+	go test -tags long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
+
+# Without a package argument, go test also prints the summary of a run that passes.
+real: SEEDS ?= 20
+real: judge ## whole shows on real origins; SEEDS=n (20) from SEED=n (1), ORIGIN=srs or a version, PARALLEL=n (4)
+	go test -C test/origintest -count=1
+	go test -C test/real -count=1 -timeout 12h -parallel $(PARALLEL) -seed $(SEED) -seeds $(SEEDS) -origin '$(ORIGIN)'
+
+deps: $(GOLANGCI) ## install the real parts: origins, encoders, players, browser
 	test/tools/install.sh
 
 $(GOLANGCI):
 	GOBIN=$(TOOLS) $(AGAIN) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_V)
 
-lint: $(GOLANGCI) ## golangci-lint with .golangci.yml
+lint: $(GOLANGCI) ## golangci-lint for Go; ESLint and a type check for JavaScript
 	$(GOLANGCI) run ./...
+	test/tools/js/lint.sh
 
 cross: ## compile for the other platforms of a release
 	GOOS=linux GOARCH=arm64 go build -o /dev/null ./cmd/srsx
@@ -74,44 +86,51 @@ unit: ## unit, contract and layout tests
 	go test -p 4 -parallel 8 -timeout 15m $(UNIT) $(HARNESS)
 
 race: export CGO_ENABLED = 1
+race: export GORACE = atexit_sleep_ms=0
 race: ## the unit tests under the race detector
-	go test -race -parallel 4 -timeout 20m $(UNIT)
+	go test -race -p 3 -parallel 8 -timeout 20m $(UNIT)
 
 unraced: ## what `make race` leaves out of the unit tests
-	go test -parallel 8 -timeout 15m $(UNRACED)
+	go test -p 3 -parallel 8 -timeout 15m $(call tagged,!race) $(HARNESS)
 
+simulate: SEEDS ?= 10000
 simulate: ## clusters on a fake clock and network, SEEDS of them (10000)
 	go test -count=1 -timeout 60m ./test/simulation -run 'TestSeeds$$' -v -seeds $(SEEDS)
 
 mutate: ## inject bugs one at a time and check that a test catches each
-	go test -count=1 -timeout 30m ./test/mutation -v
+	go test -tags long -count=1 -timeout 30m ./test/mutation -v
 
-# One test waits for five minutes: it begins first, and the others run beside it.
-LONG := OutliveASplit
+e2e: build ## the real binary, real origins and encoders, hosts in network namespaces
+	go test -count=1 -timeout 30m -parallel 12 ./test/netns ./test/e2e
+
 # These media tests also run with other values of -relay-tick.
 TICKED := PlaysByEveryProtocol|BytesAreThoseOfTheOrigin|RelayedMessageForMessage|PublishedAgainOnItsConnection|LeaderIsKilledWhileStreamsFlow|ConnectedClientsAreServed
-e2e: build ## the real binary, real origins and encoders, hosts in network namespaces
-	go test -count=1 -timeout 30m -run $(LONG) ./test/e2e & long=$$!; \
-	go test -count=1 -timeout 45m -parallel 4 -skip $(LONG) ./test/netns/... ./test/e2e/...; others=$$?; \
-	wait $$long && exit $$others
+e2e-long: build $(CYCLONEDX) $(NFPM) ## e2e with full crowds, releases, upgrades, the long split, other ticks and time limits
+	go test -tags long -count=1 -timeout 60m -parallel 6 -skip 'InTime$$' ./test/e2e
+	go test -tags long -count=1 -timeout 30m -parallel 1 -run 'InTime$$' ./test/e2e -timed
 	for tick in 0 20ms; do TEST_PROXY_RELAY_TICK=$$tick go test -count=1 -timeout 10m -parallel 4 -run '$(TICKED)' ./test/e2e || exit; done
 
-# Without a package argument, go test also prints the counts and the missing origins of a run that passes.
+judge: ## test the judge of media with damaged recordings
+	go test ./test/judge
+
+shows: ## a few fixed shows on the real origins of this machine
+	go test -C test/real -count=1 -timeout 20m -parallel $(PARALLEL) -skip 'Seeds|KnownFailures'
+
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'
 
 ktls: ## the kernel's TLS, in a virtual machine
 	go test -count=1 -timeout 15m ./test/ktls
 
-faults: ## a short form of chaos
-	go test -count=1 -timeout 10m -parallel 2 ./test/chaos
+fault: ## one fault of chaos, which keeps its harness working
+	go test -tags long -count=1 -timeout 10m -run 'Faults/kill_-9_of_the_leader$$' ./test/chaos
 
 chaos: simulate mutate ## inject every kind of fault into a cluster; writes docs/reliability.md
-	go test -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
+	go test -tags long -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
 
 soak: ## a cluster for an hour, or SOAK=10m; writes docs/reliability.md, and heap profiles to test/artifacts
 	mkdir -p test/artifacts
-	go test -count=1 -timeout 25h -run TimeGoesBy ./test/chaos -v -artifacts -outputdir test/artifacts -soak $(SOAK)
+	go test -tags long -count=1 -timeout 25h -run TimeGoesBy ./test/chaos -v -artifacts -outputdir test/artifacts -soak $(SOAK)
 
 fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
