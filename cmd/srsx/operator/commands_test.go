@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +29,10 @@ func twoOrigins(t *testing.T) *agenttest.Peer {
 	}
 	return p
 }
+
+// lastSeen matches a time that shifts a little each second, because a peer computes it from the age
+// that the leader reports.
+var lastSeen = regexp.MustCompile(`("last_seen":)"[^"]+"`)
 
 func TestReadCommandsMatchTheAPI(t *testing.T) {
 	t.Parallel()
@@ -66,7 +71,9 @@ func TestReadCommandsMatchTheAPI(t *testing.T) {
 		{"session list", "/api/v1/sessions", []string{"ID", "CLIENT", "rtmp", "127.0.0.1:", "live/one", "true"}},
 	} {
 		_, body := p.Local().Call(t, "GET", test.path, "")
-		if got := p.MustRun(t, strings.Fields(test.command+" -format json")...); got != body && !strings.HasPrefix(test.command, "session") {
+		got := p.MustRun(t, strings.Fields(test.command+" -format json")...)
+		same := lastSeen.ReplaceAllString(got, "$1") == lastSeen.ReplaceAllString(body, "$1")
+		if !same && !strings.HasPrefix(test.command, "session") {
 			t.Errorf("%s -format json prints %s; want the API's own body %s", test.command, got, body)
 		}
 		table := p.MustRun(t, strings.Fields(test.command)...)

@@ -16,7 +16,11 @@ func TestPanicEndsOneViewer(t *testing.T) {
 	neighbour := watch(t, s)
 	var reason error
 	victim.end = func(err error) { reason = err }
-	victim.send = func([]byte, *datagram.Sender) { panic("test") }
+	victim.send = func([]byte, *datagram.Sender) {
+		if reason == nil { // it may be offered more packets before it has left
+			panic("test")
+		}
+	}
 	(&source{to: s}).send(1, key)
 	if !errors.Is(reason, panics.ErrPanic) || len(neighbour.got) != perFrame {
 		t.Errorf("the victim ended with %v, and the neighbour got %d packets; want ErrPanic and a frame", reason, len(neighbour.got))
