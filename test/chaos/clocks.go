@@ -4,9 +4,10 @@ package chaos
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,7 +51,12 @@ func init() {
 // withClock makes the peer's wall clock adjustable.
 func (b *build) withClock(tb testing.TB) {
 	tb.Helper()
-	library := filepath.Join(runtime.GOROOT(), "src", "time") //nolint:staticcheck // the test runs where it was built
+	// A test that was built with -trimpath does not know where the standard library is.
+	root, err := exec.CommandContext(tb.Context(), "go", "env", "GOROOT").Output()
+	if err != nil {
+		tb.Fatalf("go env GOROOT: %v", err)
+	}
+	library := filepath.Join(strings.TrimSpace(string(root)), "src", "time")
 	b.edit(tb, filepath.Join(library, "time.go"), realNow, setNow)
 	b.add(tb, filepath.Join(library, "offset.go"), offset)
 	b.add(tb, filepath.Join(peertest.Root(tb), "cmd", "srsx", "chaosclock.go"), clockPoller)
