@@ -3,7 +3,6 @@ package mutation
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -59,15 +58,10 @@ func mutations() map[string]mutation {
 
 const released = "an unused hold is released"
 
-func TestMutationsAreDetected(t *testing.T) {
+// A mutation that no longer applies would otherwise show only in the long run.
+func TestMutationsApplyToTheSource(t *testing.T) {
 	for name, m := range mutations() {
-		t.Run(name, func(t *testing.T) {
-			args := append([]string{"test", "-overlay", m.overlay(t)}, m.test...)
-			out, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
-			if err == nil || !strings.Contains(string(out), m.failure) {
-				t.Errorf("go %s = %v; want it to fail and say %q:\n%s", strings.Join(args, " "), err, m.failure, out)
-			}
-		})
+		t.Run(name, func(t *testing.T) { m.overlay(t) })
 	}
 }
 
