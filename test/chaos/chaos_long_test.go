@@ -4,8 +4,10 @@ package chaos
 
 import (
 	"flag"
+	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -95,4 +97,15 @@ func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 	if err := writeTable(page(t), "soak", table); err != nil {
 		t.Error(err)
 	}
+}
+
+func soakTable(taken []Sample) string {
+	var b strings.Builder
+	b.WriteString("| after | heap | goroutines | descriptors | placements | agreed state | operations checked |\n" +
+		"|---|---|---|---|---|---|---|\n")
+	for _, s := range taken {
+		_, _ = fmt.Fprintf(&b, "| %v | %.0f MB | %d | %d | %d | %d KB | %d |\n", s.After.Round(time.Second),
+			s.Usage.Heap/(1<<20), s.Usage.Goroutines, s.Usage.Descriptors, s.Placements, s.Snapshot>>10, s.Operations)
+	}
+	return b.String()
 }

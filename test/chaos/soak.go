@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -108,15 +107,4 @@ func average(taken []Sample, of func(peertest.Footprint) float64) float64 {
 		sum += of(s.Usage)
 	}
 	return sum / float64(len(taken))
-}
-
-func soakTable(taken []Sample) string {
-	var b strings.Builder
-	b.WriteString("| after | heap | goroutines | descriptors | placements | agreed state | operations checked |\n" +
-		"|---|---|---|---|---|---|---|\n")
-	for _, s := range taken {
-		_, _ = fmt.Fprintf(&b, "| %v | %.0f MB | %d | %d | %d | %d KB | %d |\n", s.After.Round(time.Second),
-			s.Usage.Heap/(1<<20), s.Usage.Goroutines, s.Usage.Descriptors, s.Placements, s.Snapshot>>10, s.Operations)
-	}
-	return b.String()
 }
