@@ -76,14 +76,14 @@ func (f *Fleet) startFresh(tb testing.TB, i int) {
 // mustPost retries an operator's request until it succeeds, since there may be no leader yet.
 func (f *Fleet) mustPost(tb testing.TB, i int, path string, body any) {
 	tb.Helper()
-	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
+	var last string
+	done := waittest.Poll(waitTimeout, func() bool {
 		status, text, err := f.peer(i).Try(tb.Context(), http.MethodPost, path, body)
-		if err == nil && status == http.StatusOK {
-			return
-		}
-		if time.Now().After(deadline) {
-			tb.Fatalf("%s at %s = %d %s, %v", path, f.peer(i).Node, status, text, err)
-		}
+		last = fmt.Sprintf("%d %s, %v", status, text, err)
+		return err == nil && status == http.StatusOK
+	})
+	if !done {
+		tb.Fatalf("%s at %s = %s", path, f.peer(i).Node, last)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // replicas samples the peers' states and checks that they are equal at equal log indexes. It is
@@ -116,7 +117,7 @@ func (c *replicas) settle(ctx context.Context, what string, fits func(*fsm.State
 	// longer.
 	const limit = waitTimeout + time.Minute
 	var last []string
-	for deadline := time.Now().Add(limit); ; time.Sleep(100 * time.Millisecond) {
+	settled := waittest.Poll(limit, func() bool {
 		last = last[:0]
 		var first *fsm.State
 		agreed := true
@@ -133,13 +134,10 @@ func (c *replicas) settle(ctx context.Context, what string, fits func(*fsm.State
 			agreed = agreed && s.Index() == first.Index() && s.Hash() == first.Hash() && fits(s)
 			last = append(last, fmt.Sprintf("%s: entry %d, %d placements%s", p.Node, s.Index(), s.Len(), firstOf(s)))
 		}
-		if agreed {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.fleet.violated("not within %v: %s; %q", limit, what, last)
-			return
-		}
+		return agreed
+	})
+	if !settled {
+		c.fleet.violated("not within %v: %s; %q", limit, what, last)
 	}
 }
 

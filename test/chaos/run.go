@@ -13,6 +13,7 @@ import (
 
 	"srsx/fsm"
 	"srsx/test/peertest"
+	"srsx/test/waittest"
 )
 
 // Config of a [Run].
@@ -149,17 +150,19 @@ func (f *Fleet) leaks(tb testing.TB, before []peertest.Footprint) []string {
 		before[i].Goroutines += pooled
 		before[i].Heap += latest
 	}
-	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Second) {
-		now := slices.SortedFunc(slices.Values(f.footprints(tb)), bySize)
-		grown := false
+	var now []peertest.Footprint
+	released := waittest.Poll(waitTimeout, func() bool {
+		now = slices.SortedFunc(slices.Values(f.footprints(tb)), bySize)
 		for i := range now {
-			grown = grown || now[i].Exceeds(before[i])
+			if now[i].Exceeds(before[i]) {
+				pause(tb, time.Second) // a footprint costs the peer a garbage collection
+				return false
+			}
 		}
-		if !grown {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return []string{fmt.Sprintf("the peers use %+v after all clients have left; want %+v at most", now, before)}
-		}
+		return true
+	})
+	if released {
+		return nil
 	}
+	return []string{fmt.Sprintf("the peers use %+v after all clients have left; want %+v at most", now, before)}
 }
