@@ -207,9 +207,9 @@ func (f *Fleet) markHarmed(peers ...int) {
 	}
 }
 
-// markMediaHarmed records that the media origins may lose streams.
+// markMediaHarmed records that streams may change their media origin and lose frames. Their
+// sessions must survive that.
 func (f *Fleet) markMediaHarmed() {
-	f.markHarmed(f.present()...) // every peer relays from these origins
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.moved = true
@@ -287,11 +287,8 @@ func (f *Fleet) members(i int) map[string]peertest.MemberState {
 
 // expect records a violation unless the condition holds within the timeout.
 func (f *Fleet) expect(within time.Duration, what string, holds func() bool) {
-	for deadline := time.Now().Add(within); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			f.violated("not within %v: %s", within, what)
-			return
-		}
+	if !waittest.Poll(within, holds) {
+		f.violated("not within %v: %s", within, what)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"srsx/test/mediatest"
+	"srsx/test/waittest"
 )
 
 const (
@@ -30,7 +31,14 @@ type media struct {
 // mediaClient tracks the peer that an encoder or player uses.
 type mediaClient struct {
 	peer      atomic.Int32
-	firstPeer int // at the start of the measurement
+	firstPeer int          // at the start of the measurement
+	cuts      atomic.Int32 // sessions that the peer has ended since then
+}
+
+// resetStats starts a measurement.
+func (c *mediaClient) resetStats() {
+	c.firstPeer = int(c.peer.Load())
+	c.cuts.Store(0)
 }
 
 // encoder publishes one stream.
@@ -50,7 +58,6 @@ type player struct {
 
 type playerStats struct {
 	frames, lost int
-	cuts         int
 	longest      time.Duration // between two frames
 	last         int64         // number of the last frame; -1: none yet
 	at           time.Time     // of the last frame
@@ -133,6 +140,9 @@ func (e *encoder) publish(ctx context.Context, to mediatest.Target, p *mediatest
 	}
 	defer c.Close()
 	_ = c.Send(ctx, p) // until either side ends it
+	if ctx.Err() == nil {
+		e.cuts.Add(1)
+	}
 }
 
 func (p *player) play(ctx context.Context, at mediatest.Target) {
@@ -151,9 +161,7 @@ func (p *player) play(ctx context.Context, at mediatest.Target) {
 		p.mu.Unlock()
 	}
 	if ctx.Err() == nil {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.stats.cuts++
+		p.cuts.Add(1)
 	}
 }
 
@@ -177,14 +185,19 @@ func (m *media) awaitFlow() {
 	for i, p := range m.players {
 		before[i] = p.snapshot().frames
 	}
-	m.fleet.expect(waitTimeout, "every player receives frames", func() bool {
+	var waiting []string
+	flows := waittest.Poll(waitTimeout, func() bool {
+		waiting = waiting[:0]
 		for i, p := range m.players {
 			if p.snapshot().frames == before[i] {
-				return false
+				waiting = append(waiting, fmt.Sprintf("%s from peer%d to peer%d", p.of.name, p.of.peer.Load()+1, p.peer.Load()+1))
 			}
 		}
-		return true
+		return len(waiting) == 0
 	})
+	if !flows {
+		m.fleet.violated("not within %v: every player receives frames; none came of %q", waitTimeout, waiting)
+	}
 }
 
 func (p *player) snapshot() playerStats {
@@ -196,29 +209,40 @@ func (p *player) snapshot() playerStats {
 // resetStats starts a measurement.
 func (m *media) resetStats() {
 	for _, e := range m.encoders {
-		e.firstPeer = int(e.peer.Load())
+		e.resetStats()
 	}
 	for _, p := range m.players {
-		p.firstPeer = int(p.peer.Load())
+		p.resetStats()
 		p.mu.Lock()
-		p.stats.lost, p.stats.cuts, p.stats.longest = 0, 0, 0
+		p.stats.lost = 0
+		p.stats.longest = 0
 		p.mu.Unlock()
 	}
 }
 
-// losses sums the players' losses since resetStats. A loss is a violation unless the fault harmed
-// the player's or the encoder's peer.
+// losses sums the players' losses since resetStats. Only a fault of a client's own peer may cut
+// that client. A fault of the encoder's peer or of an origin may cost frames.
 func (m *media) losses() (lost int, longest time.Duration, violations []string) {
+	for _, e := range m.encoders {
+		if cuts := e.cuts.Load(); cuts > 0 && !m.fleet.harmed(e.firstPeer) {
+			violations = append(violations, fmt.Sprintf("the encoder of %s was cut %d times; peer%d was not harmed", e.name, cuts, e.firstPeer+1))
+		}
+	}
 	for _, p := range m.players {
 		s := p.snapshot()
 		lost += s.lost
 		longest = max(longest, s.longest, time.Since(s.at))
-		if m.fleet.harmed(p.firstPeer) || m.fleet.harmed(p.of.firstPeer) || s.lost == 0 && s.cuts == 0 {
+		if m.fleet.harmed(p.firstPeer) {
 			continue
 		}
-		violations = append(violations, fmt.Sprintf(
-			"%s, published at peer%d and played at peer%d, lost %d frames and was cut %d times; neither peer was harmed",
-			p.of.name, p.of.firstPeer+1, p.firstPeer+1, s.lost, s.cuts))
+		who := fmt.Sprintf("a player at peer%d of %s, published at peer%d,", p.firstPeer+1, p.of.name, p.of.firstPeer+1)
+		if cuts := p.cuts.Load(); cuts > 0 {
+			violations = append(violations, fmt.Sprintf("%s was cut %d times; its peer was not harmed", who, cuts))
+		}
+		sourceHarmed := m.fleet.harmed(p.of.firstPeer) || m.fleet.mediaHarmed()
+		if s.lost > 0 && !sourceHarmed {
+			violations = append(violations, fmt.Sprintf("%s lost %d frames; no peer or origin on their way was harmed", who, s.lost))
+		}
 	}
 	slices.Sort(violations)
 	return lost, longest, violations

@@ -59,7 +59,7 @@ func All() []Nemesis {
 		[]Nemesis{PacketLoss(5), PacketLoss(30), Delay()},
 		[]Nemesis{TransferLeadership(), Replace(), ReplaceDead(), ChangeAddress(), InstallSnapshot()},
 		[]Nemesis{FillDisk(), StallDisk(), StepClocks()},
-		[]Nemesis{RestartOrigins(), HangOrigins()},
+		[]Nemesis{RestartOrigins(), HangOrigins(), PauseOrigin()},
 		[]Nemesis{
 			Together(KillLeader(), PacketLoss(20)), Together(KillLeader(), PauseLeader()), Together(CutLeaderOff(), KillLeader()),
 			Together(TransferLeadership(), PacketLoss(20)), Together(Delay(), KillLeader()), Together(StallDisk(), KillLeader()),

@@ -33,3 +33,13 @@ func HangOrigins() Nemesis {
 		return func() { o.Behave(origintest.Script{}) }
 	}}
 }
+
+// PauseOrigin suspends an origin, which later goes on with the connections that it had.
+func PauseOrigin() Nemesis {
+	return Nemesis{Name: "SIGSTOP of an origin", Inject: func(tb testing.TB, f *Fleet) func() {
+		tb.Helper()
+		f.markMediaHarmed()
+		f.media[0].Hang()
+		return f.media[0].Resume
+	}}
+}

@@ -94,8 +94,8 @@ func PauseFollower() Nemesis {
 	}}
 }
 
+// pause suspends a peer. Its sessions wait, and must lose nothing.
 func (f *Fleet) pause(i int) (end func()) {
-	f.markHarmed(i)
 	f.markAway(i)
 	f.signal(i, syscall.SIGSTOP)
 	return func() {
@@ -110,7 +110,6 @@ func Starve() Nemesis {
 		tb.Helper()
 		const period, share = 100 * time.Millisecond, 10 // the peer runs for period/share
 		i := f.leader(tb)
-		f.markHarmed(i)
 		return inBackground(tb, func(ctx context.Context) {
 			defer f.signal(i, syscall.SIGCONT)
 			for ctx.Err() == nil {
