@@ -37,8 +37,11 @@ func Run(tb testing.TB, c Config) Report {
 	before := f.footprints(tb)
 	watched, clients, replicas := newMedia(f), newClients(f), newReplicas(f)
 	newcomers := newNewcomers(clients)
-	leave := inBackground(tb, watched.run, clients.run, newcomers.run, replicas.follow)
+	// Media connects first. The other clients use all free CPU time, and on a busy machine the
+	// handshakes would then time out again and again.
+	stopMedia := inBackground(tb, watched.run)
 	watched.awaitFlow()
+	stopClients := inBackground(tb, clients.run, newcomers.run, replicas.follow)
 	watched.resetStats()
 	pause(tb, quietPeriod)
 
@@ -55,7 +58,8 @@ func Run(tb testing.TB, c Config) Report {
 	var cut []string
 	report.FramesLost, report.LongestGap, cut = watched.losses()
 	lost := newcomers.lost(agreed, f.fetchState(tb, f.leader(tb)))
-	leave()
+	stopMedia()
+	stopClients()
 	report.Operations, report.Violations = f.finish(tb, before, clients, replicas)
 	report.Violations = slices.Concat(report.Violations, cut, lost)
 	return report
