@@ -134,6 +134,9 @@ func (c *replicas) settle(ctx context.Context, what string, fits func(*fsm.State
 			agreed = agreed && s.Index() == first.Index() && s.Hash() == first.Hash() && fits(s)
 			last = append(last, fmt.Sprintf("%s: entry %d, %d placements%s", p.Node, s.Index(), s.Len(), firstOf(s)))
 		}
+		if !agreed {
+			wait(ctx, 100*time.Millisecond) // each round costs five snapshots
+		}
 		return agreed
 	})
 	if !settled {
