@@ -33,7 +33,7 @@ export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
 .PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings ktls
-.PHONY: fault chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
+.PHONY: fault faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -55,7 +55,7 @@ run: build ## one peer with a small origin inside and a test clip at live/demo
 # The shows come last, so that the last lines name the origins that are missing.
 test: deps tidy-check lint race unraced manifests judge e2e fault spellings ktls bench-quick shows ## install what the tests need and run all that must hold; 15 minutes
 
-long: deps cross e2e-long fuzz chaos soak ## what is slow by nature; three hours
+long: deps cross e2e-long fuzz faults chaos soak ## what is slow by nature; three hours
 	go test -tags long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
 
 # Without a package argument, go test also prints the summary of a run that passes.
@@ -123,7 +123,11 @@ ktls: ## the kernel's TLS, in a virtual machine
 	go test -count=1 -timeout 15m ./test/ktls
 
 fault: ## one fault of chaos, which keeps its harness working
-	go test -tags long -count=1 -timeout 10m -run 'Faults/kill_-9_of_the_leader$$' ./test/chaos
+	report=$$(go test -tags long -count=1 -timeout 10m -run 'Faults/^SIGSTOP_of_the_leader$$' ./test/chaos); code=$$?; \
+	echo "$$report"; [[ $$code == 0 && $$report != *'no tests to run'* ]]
+
+faults: ## a short form of chaos
+	go test -tags long -count=1 -timeout 10m -parallel 2 ./test/chaos
 
 chaos: simulate mutate ## inject every kind of fault into a cluster; writes docs/reliability.md
 	go test -tags long -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
