@@ -28,8 +28,9 @@ type clip struct {
 }
 
 var (
-	ordinary = &clip{kind: clips.Kind{Name: "ordinary", GOP: time.Second, BFrames: true}}
-	oneGOP   = &clip{kind: clips.Kind{Name: "one-gop", GOP: clipLength}}
+	ordinary  = &clip{kind: clips.Kind{Name: "ordinary", GOP: time.Second, BFrames: true}}
+	noBFrames = &clip{kind: clips.Kind{Name: "no-b-frames", GOP: time.Second}}
+	oneGOP    = &clip{kind: clips.Kind{Name: "one-gop", GOP: clipLength}}
 )
 
 // file writes the clip as FLV and returns the path.

@@ -7,17 +7,18 @@ import (
 	"srsx/test/waittest"
 )
 
-// gstreamer publishes the ordinary clip through one of GStreamer's RTMP sinks.
-func gstreamer(t *testing.T, sink, url string) *peertest.Process {
+// gstreamer publishes the clip through one of GStreamer's RTMP sinks.
+func (c *clip) gstreamer(t *testing.T, sink, url string) *peertest.Process {
 	t.Helper()
 	if sink == "rtmpsink" {
 		url += " live=1" // librtmp: options follow the address
 	}
-	return ordinary.pipeTo(t, "flv", toolPath(t, "gst-launch-1.0")+" -q fdsrc ! flvdemux name=clip"+
+	return c.pipeTo(t, "flv", toolPath(t, "gst-launch-1.0")+" -q fdsrc ! flvdemux name=clip"+
 		" clip.video ! queue ! h264parse ! mux. clip.audio ! queue ! aacparse ! mux."+
 		" flvmux name=mux streamable=true ! "+sink+" sync=false 'location="+url+"'")
 }
 
+// With B-frames, flvmux would give its first frames the same timestamp.
 func TestGStreamerPublishes(t *testing.T) {
 	t.Parallel()
 	peer := startPeer(t, startLAL(t, "lal1"), startNginx(t, "nginx1"))
@@ -25,9 +26,9 @@ func TestGStreamerPublishes(t *testing.T) {
 		for _, app := range []string{"lal", "nginx"} {
 			t.Run(sink+" to "+app, func(t *testing.T) {
 				name := app + "/" + sink
-				gstreamer(t, sink, "rtmp://"+peer.RTMP+"/"+name)
+				noBFrames.gstreamer(t, sink, "rtmp://"+peer.RTMP+"/"+name)
 				waittest.Eventually(t, "publisher", publishing(t, peer, name))
-				ordinary.requirePlays(t, "rtmp://"+peer.RTMP+"/"+name, 2)
+				noBFrames.requirePlays(t, "rtmp://"+peer.RTMP+"/"+name, 2)
 			})
 		}
 	}

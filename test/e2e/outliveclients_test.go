@@ -167,7 +167,7 @@ func startRealEncoders(t *testing.T, proxy *peertest.Peer) decoders {
 	must(t, proxy, "origin", "drain", "origin-2")
 	app := "rtmp://" + proxy.RTMP + "/live"
 	obs(t, app, "obs")
-	gstreamer(t, "rtmp2sink", app+"/gstreamer")
+	ordinary.gstreamer(t, "rtmp2sink", app+"/gstreamer")
 	encode(t, app+"/ffmpeg")
 	d := decoders{}
 	for _, name := range []string{"obs", "gstreamer", "ffmpeg"} {

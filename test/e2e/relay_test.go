@@ -105,8 +105,8 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 	ticks := map[string]string{"ffmpeg": "0", "GStreamer's rtmp2sink": "20ms"}
 	for name, publish := range map[string]func(t *testing.T, url string) *peertest.Process{
 		"ffmpeg":                encode,
-		"GStreamer's rtmpsink":  func(t *testing.T, url string) *peertest.Process { return gstreamer(t, "rtmpsink", url) },
-		"GStreamer's rtmp2sink": func(t *testing.T, url string) *peertest.Process { return gstreamer(t, "rtmp2sink", url) },
+		"GStreamer's rtmpsink":  func(t *testing.T, url string) *peertest.Process { return ordinary.gstreamer(t, "rtmpsink", url) },
+		"GStreamer's rtmp2sink": func(t *testing.T, url string) *peertest.Process { return ordinary.gstreamer(t, "rtmp2sink", url) },
 		"OBS Studio":            func(t *testing.T, url string) *peertest.Process { return obs(t, url, "cam?token=t0psecret") },
 	} {
 		t.Run(name, func(t *testing.T) {
