@@ -84,7 +84,8 @@ func run(t *testing.T, s show, flags string) (*performance, map[string]bool) {
 		defer summary.Unlock()
 		summary.shows[s.origin.Name]++
 		if t.Failed() {
-			command := fmt.Sprintf("go test -C test/real -v -artifacts -outputdir ../artifacts %s -origin %s", flags, s.origin.Name)
+			const repeat = "mkdir -p test/artifacts && go test -C test/real -v -artifacts -outputdir ../artifacts"
+			command := fmt.Sprintf("%s %s -origin %s", repeat, flags, s.origin.Name)
 			summary.failed = append(summary.failed, command)
 		}
 	})
