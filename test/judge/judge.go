@@ -50,6 +50,7 @@ type Track struct {
 	Repeated    time.Duration
 	Undecodable time.Duration // frames that gave nothing, or something else than in the source
 	Rewinds     int           // timestamps that went back without an announced discontinuity
+	Back        time.Duration // the largest of those steps
 	Jumps       int           // timestamps that stand still or jump ahead, although no frame is missing
 
 	// Pause is the longest time by the clock in which no new good frame arrived.
@@ -90,7 +91,7 @@ func (t Track) String() string {
 		}
 	}
 	if t.Rewinds > 0 {
-		parts = append(parts, fmt.Sprintf("%d timestamps go back", t.Rewinds))
+		parts = append(parts, fmt.Sprintf("%d timestamps go back by up to %.2f s", t.Rewinds, t.Back.Seconds()))
 	}
 	if t.Jumps > 0 {
 		parts = append(parts, fmt.Sprintf("%d timestamps jump", t.Jumps))
@@ -180,6 +181,7 @@ func (t *Track) checkTimestamp(before, f placed, frameTime time.Duration) {
 	switch {
 	case elapsed < 0:
 		t.Rewinds++
+		t.Back = max(t.Back, -elapsed)
 	case follows && (elapsed == 0 || steps(elapsed, frameTime) > 1):
 		t.Jumps++
 	}

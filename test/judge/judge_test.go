@@ -129,7 +129,7 @@ func TestDamageIsReported(t *testing.T) {
 			"plain", []edit{during(4*s, 5*s, twice, sound)}, judge.Report{Sound: judge.Track{Repeated: s}},
 		},
 		"timestamps that go back": {
-			"plain", []edit{closeGap}, judge.Report{Picture: judge.Track{Rewinds: 1}, Sound: judge.Track{Rewinds: 1}},
+			"plain", []edit{closeGap}, judge.Report{Picture: judge.Track{Rewinds: 1, Back: 1960 * ms}, Sound: judge.Track{Rewinds: 1, Back: 1980 * ms}},
 		},
 		"sound that falls behind": {
 			"plain", []edit{during(6*s, 2*length, shift(300*ms), sound)}, judge.Report{Sound: judge.Track{Jumps: 1}, Drift: 300 * ms},
@@ -155,7 +155,7 @@ func TestDamageIsReported(t *testing.T) {
 }
 
 func sameFaults(got, want judge.Track) bool {
-	sameTimestamps := got.Rewinds == want.Rewinds && got.Jumps == want.Jumps
+	sameTimestamps := got.Rewinds == want.Rewinds && near(got.Back, want.Back) && got.Jumps == want.Jumps
 	return sameTimestamps && near(got.Lost, want.Lost) && near(got.Repeated, want.Repeated) && near(got.Undecodable, want.Undecodable)
 }
 

@@ -172,6 +172,10 @@ func (p *performance) experience(v *viewer, tracks []track) experience {
 	return e
 }
 
+// originJitter allows for SRS, which at times sets the timestamp of sound back by about one frame,
+// also without srsx. That is too rare for the run at the origin alone to show it.
+const originJitter = 30 * time.Millisecond
+
 // trackExperience counts the time between two connections as a pause, and not as a loss.
 func (p *performance) trackExperience(reports []judge.Report, of track) experience {
 	e := make(experience)
@@ -185,7 +189,9 @@ func (p *performance) trackExperience(reports []judge.Report, of track) experien
 		}
 		e[lost] += (t.Lost + t.Undecodable).Seconds()
 		e[repeated] += t.Repeated.Seconds()
-		e[rewinds] += float64(t.Rewinds)
+		if t.Back > originJitter {
+			e[rewinds] += float64(t.Rewinds)
+		}
 		longest = max(longest, t.First.Sub(last), t.Pause)
 		last = t.Last
 		played = true
