@@ -2,7 +2,9 @@ package real
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -75,8 +77,25 @@ func (s *show) startOrigin(t *testing.T, id string) *realorigin.Origin {
 	if !s.kind().HasPicture() {
 		config = strings.Replace(config, "has_video on", "has_video off", 1)
 	}
-	config = strings.Replace(config, "{log}", filepath.Join(t.ArtifactDir(), id+".log"), 1)
+	config = strings.Replace(config, "{log}", logOf(t, id), 1)
 	return realorigin.Start(t, s.origin, config)
+}
+
+func logOf(t *testing.T, id string) string { return filepath.Join(t.ArtifactDir(), id+".log") }
+
+// srsLocksStream matches a fault of SRS 7.0.18. If an SRT encoder arrives while SRS still removes the
+// one before it, SRS calls the stream busy from then on. It happens without srsx too, but rarely.
+var srsLocksStream = regexp.MustCompile(`srt source publish : .*stream is disposing`)
+
+// hasLockedStream reports whether an origin behind the peers has logged that fault.
+func (st *stage) hasLockedStream(t *testing.T) bool {
+	for id := range st.origins {
+		log, _ := os.ReadFile(logOf(t, id))
+		if srsLocksStream.Match(log) {
+			return true
+		}
+	}
+	return false
 }
 
 // entry returns a member of the list origins in a peer's configuration.

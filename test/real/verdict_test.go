@@ -58,6 +58,7 @@ func (p *performance) judge() *judge.Judge {
 
 // faults judges all viewers. A track that the origin alone does not serve is not missed.
 func (p *performance) faults() (all []fault) {
+	locked := p.hasLockedStream(p.t)
 	for _, by := range p.show.viewers() {
 		control := p.controls[by]
 		tracks := playedTracks(control.reports)
@@ -74,6 +75,7 @@ func (p *performance) faults() (all []fault) {
 				}
 				// An origin alone cuts its viewers when the encoder leaves, and srsx promises more.
 				explained := m != cuts && got[m]-limit <= originTolerance*(alone[m]-aloneLimits[m])
+				explained = explained || (locked && (m == pause || m == cuts))
 				all = append(all, fault{viewer: v, measure: m, got: got[m], limit: limit, ofOrigin: explained})
 			}
 		}
