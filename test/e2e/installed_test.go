@@ -91,6 +91,15 @@ func (p *installed) log(t *testing.T) string {
 	return string(text)
 }
 
+// AwaitReady waits for /readyz, also when the process that was started has handed over and ended.
+func (p *installed) AwaitReady(t *testing.T) {
+	t.Helper()
+	waittest.Eventually(t, p.Node+" is ready", func() bool {
+		status, _, err := p.Try(t.Context(), http.MethodGet, "/readyz", nil)
+		return err == nil && status == http.StatusOK
+	})
+}
+
 // serving returns the process that answers.
 func (p *installed) serving(t *testing.T) int {
 	t.Helper()
