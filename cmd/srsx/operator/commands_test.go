@@ -3,8 +3,8 @@ package operator_test
 import (
 	"fmt"
 	"net/http"
-	"strconv"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
