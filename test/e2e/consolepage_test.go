@@ -374,3 +374,14 @@ func TestConsoleNoticesThatEventsAreSilent(t *testing.T) {
 		return read(t, ctx, "window.live && window.gaveUp") == "no event, and no sign of life"
 	})
 }
+
+func TestConsoleRefusesToMoveAReleasedStream(t *testing.T) {
+	t.Parallel()
+	heavy(t)
+	p := servePage(t, 1, admin.Access{})
+	ctx := browser(t)
+	p.open(t, ctx, "streams")
+	awaitTrue(t, ctx, "the origins", "window.srsx.model.origins.size")
+	read(t, ctx, "import('/console/actions.js').then(({ move }) => move('__defaultVhost__/live/gone'))")
+	tab{t, ctx}.sees("#dialog", "It is no longer placed.")
+}
