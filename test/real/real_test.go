@@ -179,7 +179,7 @@ func requireCrashIsSeen(t *testing.T, p *performance) {
 // Some failures depend on a race, so an entry has passed only if its show has passed several times.
 func TestKnownFailuresStillFail(t *testing.T) {
 	t.Parallel()
-	const runs = 4
+	const runs = 12 // the rarest shows in about one run of three
 	origins := origins(t)
 	for _, k := range knownFailures() {
 		i := slices.IndexFunc(origins, func(p realorigin.Program) bool { return matches(p, k.origin) })
