@@ -83,7 +83,7 @@ tidy-check: ## check that go.mod and go.sum are tidy
 
 # Tests on real sockets mostly wait, so more of them run at once than there are cores.
 unit: ## unit, contract and layout tests
-	go test -p 4 -parallel 8 -timeout 15m $(UNIT) $(HARNESS)
+	go test -p 8 -parallel 8 -timeout 15m $(UNIT) $(HARNESS)
 
 race: export CGO_ENABLED = 1
 race: export GORACE = atexit_sleep_ms=0
