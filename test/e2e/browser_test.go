@@ -24,7 +24,7 @@ func browser(t *testing.T, more ...chromedp.ExecAllocatorOption) context.Context
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(toolPath(t, "chromium")), chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-background-networking", true),
-		// Chromium would render its own toolbar and menus in further processes, although nobody sees them.
+		// Chromium would render its own toolbar and menus in further processes, although it has no window.
 		chromedp.Flag("disable-features", "Translate,WebUIOmniboxPopup,WebUIOmniboxAimPopup,InitialWebUI,SpareRendererForSitePerProcess"),
 		chromedp.Flag("autoplay-policy", "no-user-gesture-required"),
 		chromedp.UserDataDir(t.TempDir()), chromedp.WindowSize(960, 720), chromedp.WSURLReadTimeout(time.Minute),

@@ -209,7 +209,8 @@ func InEachRole(t *testing.T, serve http.HandlerFunc, change func(*httpstream.Co
 			with := Setup{Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: Answer(serve)})}}
 			for role := range strings.SplitSeq(roles, "+") {
 				with.Change = func(c *httpstream.Config) {
-					if c.NodeID = role; role == "edge" {
+					c.NodeID = role
+					if role == "edge" {
 						Caching(c)
 					}
 					if change != nil {
