@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"srsx/cluster/durable"
+	"srsx/cluster/internal/durable"
 	"srsx/cluster/textfile"
 )
 

@@ -8,10 +8,10 @@ import (
 	"iter"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
-	"srsx/cluster/port"
-	"srsx/cluster/rpc"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/transport/port"
+	"srsx/cluster/transport/rpc"
 )
 
 // RPC kinds. The numbers must never change; those below 64 belong to cluster.Node.

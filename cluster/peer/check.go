@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"srsx/cluster"
-	"srsx/cluster/keyring"
+	"srsx/cluster/transport/keyring"
 )
 
 // CheckDir validates the text files that [Open] reads from dir. It changes nothing.

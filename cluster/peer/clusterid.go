@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
-	"srsx/cluster/durable"
-	"srsx/cluster/gossip"
+	"srsx/cluster/internal/durable"
+	"srsx/cluster/membership/gossip"
 	"srsx/cluster/textfile"
 	"srsx/fsm"
 )

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
+	"srsx/cluster/membership/gossip"
 )
 
 // conditionError says why a peer cannot place streams or is not ready, and what to do about it.

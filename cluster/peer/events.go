@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
+	"srsx/cluster/membership/gossip"
 )
 
 const (

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/founding"
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
-	"srsx/cluster/quorum"
+	"srsx/cluster/membership/founding"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/membership/quorum"
 )
 
 func (p *Peer) newFounding() *founding.Participant {

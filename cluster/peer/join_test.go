@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster/keyring"
+	"srsx/cluster/transport/keyring"
 	"srsx/fsm"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"

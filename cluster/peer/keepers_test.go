@@ -4,7 +4,7 @@ import (
 	"maps"
 	"testing"
 
-	"srsx/cluster/gossip"
+	"srsx/cluster/membership/gossip"
 	"srsx/test/waittest"
 )
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"srsx/cluster/gossip"
-	"srsx/cluster/keyring"
-	"srsx/cluster/port"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/transport/keyring"
+	"srsx/cluster/transport/port"
 )
 
 // ringChange is one change of the keyring. The zero value only lists the keys.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster/keyring"
-	"srsx/cluster/port"
+	"srsx/cluster/transport/keyring"
+	"srsx/cluster/transport/port"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )

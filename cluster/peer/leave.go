@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
+	"srsx/cluster/membership/gossip"
 )
 
 const (

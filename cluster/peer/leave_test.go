@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/quorum"
+	"srsx/cluster/membership/quorum"
 	"srsx/test/waittest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
-	"srsx/cluster/port"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/transport/port"
 )
 
 // Vitals are the statistics that a peer reports on request.

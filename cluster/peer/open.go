@@ -13,11 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
-	"srsx/cluster/keyring"
-	"srsx/cluster/port"
-	"srsx/cluster/rpc"
+	"srsx/cluster/membership/gossip"
 	"srsx/cluster/store"
+	"srsx/cluster/transport/keyring"
+	"srsx/cluster/transport/port"
+	"srsx/cluster/transport/rpc"
 )
 
 // Open recovers the state from disk and opens both ports. Call Serve next, and always finish with

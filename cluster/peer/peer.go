@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"srsx/cluster"
-	"srsx/cluster/founding"
-	"srsx/cluster/gossip"
-	"srsx/cluster/keyring"
-	"srsx/cluster/port"
-	"srsx/cluster/quorum"
-	"srsx/cluster/rpc"
+	"srsx/cluster/membership/founding"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/membership/quorum"
 	"srsx/cluster/store"
+	"srsx/cluster/transport/keyring"
+	"srsx/cluster/transport/port"
+	"srsx/cluster/transport/rpc"
 	"srsx/fsm"
 )
 

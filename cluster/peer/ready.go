@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
-	"srsx/cluster/quorum"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/membership/quorum"
 )
 
 const joinedInterval = 100 * time.Millisecond

@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
-	"srsx/cluster/quorum"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/membership/quorum"
 )
 
 const (

@@ -11,11 +11,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster"
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
-	"srsx/cluster/port"
-	"srsx/cluster/quorum"
-	"srsx/cluster/rpc"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/membership/quorum"
+	"srsx/cluster/transport/port"
+	"srsx/cluster/transport/rpc"
 )
 
 const (

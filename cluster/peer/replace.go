@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"srsx/cluster/gossip"
-	"srsx/cluster/port"
+	"srsx/cluster/membership/gossip"
+	"srsx/cluster/transport/port"
 )
 
 // A peer that lost its disk returns with its name and a new id. It never inherits the old id, and

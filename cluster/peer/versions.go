@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"srsx/cluster/quorum"
+	"srsx/cluster/membership/quorum"
 	"srsx/fsm"
 )
 

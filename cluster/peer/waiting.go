@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"srsx/cluster/gossip"
 	"srsx/cluster/internal/async"
+	"srsx/cluster/membership/gossip"
 )
 
 const (

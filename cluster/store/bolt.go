@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
-	"srsx/cluster/durable"
+	"srsx/cluster/internal/durable"
 )
 
 type boltDisk = raftboltdb.BoltStore

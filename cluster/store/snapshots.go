@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster/durable"
+	"srsx/cluster/internal/durable"
 )
 
 const retainSnapshots = 2

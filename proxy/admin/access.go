@@ -15,8 +15,8 @@ import (
 	"sync"
 
 	"srsx/lb"
-	"srsx/proxy/identify"
-	"srsx/proxy/listen"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/listen"
 )
 
 // Access holds the API's access rules.

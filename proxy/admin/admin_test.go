@@ -18,8 +18,8 @@ import (
 	"srsx/lb/liveness"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
-	"srsx/proxy/identify"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/proxy/doctor"
+	"srsx/proxy/admin/doctor"
 )
 
 func TestDebugBundleHasAllFiles(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"srsx/lb"
-	"srsx/proxy/discovery"
-	"srsx/proxy/doctor"
-	"srsx/proxy/identify"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/origin/discovery"
+	"srsx/proxy/session/identify"
 )
 
 func (s *Server) newFinder() *discovery.Finder {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/doctor"
+	"srsx/proxy/admin/doctor"
 )
 
 const (

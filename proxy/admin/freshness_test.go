@@ -11,8 +11,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/doctor"
-	"srsx/proxy/routing"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/routing"
 )
 
 // partitioned is the state of a peer that cannot reach a leader.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/discovery"
-	"srsx/proxy/hostnet"
+	"srsx/proxy/origin/discovery"
+	"srsx/proxy/transport/hostnet"
 )
 
 const (

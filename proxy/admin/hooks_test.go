@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )

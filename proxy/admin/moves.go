@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/doctor"
+	"srsx/proxy/admin/doctor"
 )
 
 // copyView is a further origin of a placement.

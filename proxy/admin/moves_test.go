@@ -9,7 +9,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 	"srsx/test/waittest"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/doctor"
-	"srsx/proxy/sessions"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/sessions"
 )
 
 const (

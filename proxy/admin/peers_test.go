@@ -14,8 +14,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/routing"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 )
 
 // twoPeers sets up p and q with one session of live/cam each. A third peer, r, never answers.

@@ -12,8 +12,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/routing"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 )
 
 func TestPlacementsAreListedInPages(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"srsx/proxy/admin"
-	"srsx/proxy/doctor"
+	"srsx/proxy/admin/doctor"
 )
 
 // rows returns the documented access level of each route.

@@ -16,8 +16,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/doctor"
-	"srsx/proxy/hostnet"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/transport/hostnet"
 )
 
 // registerTimeout is short, because SRS's timer loop blocks until the response arrives.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"srsx/proxy/listen"
+	"srsx/proxy/transport/listen"
 )
 
 // NewServer returns a server, which needs [Server.Run].

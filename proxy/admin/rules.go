@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/hostnet"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hostnet"
 )
 
 // OriginRules restrict and complete the registrations of origins.

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
-	"srsx/proxy/discovery"
-	"srsx/proxy/doctor"
-	"srsx/proxy/ratelimit"
-	"srsx/proxy/sessions"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/origin/discovery"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/sessions"
 )
 
 // Sessions is the part of the router that the API uses.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"srsx/lb"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/sessions"
 )
 
 // trafficView is the rate of one stream at all peers.

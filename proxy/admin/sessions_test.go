@@ -17,8 +17,8 @@ import (
 	"srsx/lb/local"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/routing"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
 )
 
 func TestTrafficHistoryIsBoundedAndSummed(t *testing.T) {

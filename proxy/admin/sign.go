@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 )
 
 // SignRequest is the body of POST /api/v1/sign.

@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/sessions"
 )
 
 const versionsPath = "/api/v1/versions"

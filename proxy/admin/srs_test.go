@@ -12,7 +12,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 )
 
 // srsAPI answers as SRS does, for one stream and its publisher.

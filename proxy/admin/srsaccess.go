@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 )
 
 // OriginAuth holds user:password for origins whose API wants Basic authentication.

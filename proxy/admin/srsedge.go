@@ -13,7 +13,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/sessions"
 )
 
 // Origins do not see the viewers of an edge, so the edge describes them in SRS's format. Numbers

@@ -10,9 +10,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/access"
 	"srsx/proxy/admin"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
 )
 

@@ -2,7 +2,7 @@ package admin
 
 import (
 	"srsx/proxy"
-	"srsx/proxy/discovery"
+	"srsx/proxy/origin/discovery"
 )
 
 // redact removes clients' credentials from the URLs in a JSON value.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"srsx/lb"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/sessions"
 )
 
 // usage describes the sessions of a stream. A fixed session cannot follow it to another origin.

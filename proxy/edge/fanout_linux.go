@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/proxy/netloop"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/netloop"
 )
 
 type (

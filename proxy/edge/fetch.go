@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
-	"srsx/proxy/splice"
 )
 
 // A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 )
 
 // SRS does not tell a player that the encoder has changed: new headers just follow the old frames.

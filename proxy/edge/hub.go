@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 )
 
 // ErrBusy means that a stream has a publisher already.

@@ -7,8 +7,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
-	"srsx/proxy/splice"
 )
 
 // link is one connection of a pull.

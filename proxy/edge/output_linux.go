@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"srsx/proxy"
-	"srsx/proxy/netloop"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/netloop"
 )
 
 // output is a viewer's connection on an event loop, and its [netloop.Handler].

@@ -16,7 +16,7 @@ import (
 
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/listen"
+	"srsx/proxy/transport/listen"
 	"srsx/test/proxytest"
 	"srsx/test/tlstest"
 )

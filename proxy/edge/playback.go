@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 )
 
 // ErrDuration ends an output that has played for its [Output.Duration].

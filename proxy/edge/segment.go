@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 )
 
 // Format encodes messages for a connection. Viewers with equal formats share the encoded bytes.

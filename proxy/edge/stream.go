@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 )
 
 const (

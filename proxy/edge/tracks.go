@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 )
 
 // Tracks is a set of media types, with the bits of the FLV header (FLV 10.1, annex E.2).

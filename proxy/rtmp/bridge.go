@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
-	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/relay"
 )
 
 // Limits on the unwritten bytes of a connection.

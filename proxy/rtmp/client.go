@@ -14,10 +14,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
-	"srsx/proxy/listen"
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/listen"
 )
 
 // client is a connection in its command phase, before publish or play.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"srsx/proxy"
-	"srsx/proxy/listen"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
-	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/splice"
+	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/relay"
 )
 
 var (

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/splice"
 )
 
 var errTooManyStarts = errors.New("too many starts of other streams")

@@ -3,8 +3,8 @@ package rtmp
 import (
 	"slices"
 
+	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/splice"
 )
 
 // Limits of a headerCache, far above what encoders send.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
-	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/relay"
 )
 
 // link is one connection of a [bridge], which guards it.

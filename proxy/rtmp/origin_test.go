@@ -16,9 +16,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/identify"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"

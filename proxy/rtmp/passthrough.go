@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"srsx/proxy/panics"
-	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/relay"
 )
 
 // In pass-through mode a relay copies the chunks unchanged (ADR 0017). A [wire.Follower] in each

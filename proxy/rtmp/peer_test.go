@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/listen"
-	"srsx/proxy/routing"
 	"srsx/proxy/rtmp"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/transport/listen"
 	"srsx/test/mediatest"
 	"srsx/test/origintest"
 	"srsx/test/proxytest"

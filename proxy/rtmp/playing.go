@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp/wire"
-	"srsx/proxy/splice"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"srsx/proxy/identify"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/identify"
 )
 
 // script holds a client's commands up to publish or play, to repeat them at another origin. They

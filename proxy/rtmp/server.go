@@ -16,11 +16,11 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
-	"srsx/proxy/listen"
 	"srsx/proxy/panics"
-	"srsx/proxy/relay"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/listen"
+	"srsx/proxy/transport/relay"
 )
 
 // Config of a [Server]. Zero values mean the defaults.

@@ -6,8 +6,8 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/identify"
 )
 
 // Source is the [edge.Source] that plays streams over RTMP.

@@ -14,9 +14,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/listen"
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/transport/listen"
 )
 
 // upstream is a connection to an origin.

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"testing"
 
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 
-	"srsx/proxy/datagram"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 )
 
 // bridge relays one pull between gosrt and an origin, to correct the origin's handshake.

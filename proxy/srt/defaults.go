@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
 )
 

@@ -3,7 +3,7 @@ package srt_test
 import (
 	"testing"
 
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 )

@@ -12,8 +12,8 @@ import (
 	gosrt "github.com/datarhei/gosrt"
 
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/identify"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/srttest"

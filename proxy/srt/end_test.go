@@ -9,10 +9,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
 )

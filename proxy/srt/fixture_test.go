@@ -17,12 +17,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"srsx/lb"
-	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 	"srsx/test/srttest"
 )

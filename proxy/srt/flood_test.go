@@ -7,8 +7,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"srsx/proxy/ratelimit"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"

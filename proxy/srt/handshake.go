@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 )
 
 // handshake handles a packet for the listener. Its source may be spoofed, so no reply is longer

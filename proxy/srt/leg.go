@@ -8,9 +8,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 )
 
 // leg is a flow's connection to one origin.

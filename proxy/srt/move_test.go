@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"

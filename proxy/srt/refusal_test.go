@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/ratelimit"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/srt"
 	"srsx/proxy/srt/wire"
 	"srsx/test/proxytest"

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 )
 
 // maxDatagram is the size of a jumbo frame. By default SRT stays below 1500 bytes.

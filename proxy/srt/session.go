@@ -10,9 +10,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 )
 
 var (

@@ -14,7 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/splice"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/srt/wire"
 )
 

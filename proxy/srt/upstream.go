@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"srsx/proxy/datagram"
 	"srsx/proxy/srt/wire"
+	"srsx/proxy/transport/datagram"
 )
 
 // maxShared legs share a socket. Its buffer holds 100 ms of them at a few Mbit/s each.

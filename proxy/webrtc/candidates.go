@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/hostnet"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hostnet"
 	"srsx/proxy/webrtc/sdp"
 )
 

@@ -12,10 +12,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc/fanout"
 	"srsx/proxy/webrtc/sdp"
 )

@@ -15,10 +15,10 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/edge"
-	"srsx/proxy/routing"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 	"srsx/test/rtctest"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/identify"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/routing"
 	"srsx/proxy/webrtc"
 	"srsx/test/proxytest"
 )

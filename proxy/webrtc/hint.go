@@ -12,7 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
 )
 

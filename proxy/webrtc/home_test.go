@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/webrtc"
 	"srsx/test/waittest"
 )

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 )
 
 // call is the API operation that a path selects.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"srsx/proxy"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )

@@ -9,7 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )

@@ -19,7 +19,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/edge"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
 )
 

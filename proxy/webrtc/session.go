@@ -10,8 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/identify"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/webrtc/relay"
 	"srsx/proxy/webrtc/sdp"
 )

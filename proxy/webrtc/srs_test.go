@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"srsx/proxy"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/sessions"
 	"srsx/proxy/webrtc"
 )
 

@@ -61,8 +61,8 @@ func rules() []rule {
 		{from: "lb", deny: denies("srsx/cluster", "srsx/proxy"), why: "lb knows only fsm"},
 		{from: "proxy", deny: denies("srsx/cluster", "srsx/fsm"), why: "the proxy knows only lb"},
 		{from: "proxy", deny: belowLB, why: "the proxy knows the Balancer, not a backend"},
-		{from: "proxy", except: []string{"proxy/httpstream", "proxy/devorigin"}, deny: otherProtocol, why: "neither shared code nor another protocol imports a protocol"},
-		{from: "proxy", except: []string{"proxy/handover"}, deny: denies("srsx/proxy/routing"), why: "protocols reach the router through proxy.Opener"},
+		{from: "proxy", except: []string{"proxy/http/httpstream"}, deny: otherProtocol, why: "neither shared code nor another protocol imports a protocol"},
+		{from: "proxy", deny: denies("srsx/proxy/session/routing"), why: "protocols reach the router through proxy.Opener"},
 		{from: ".", except: []string{"cluster"}, deny: denies("github.com/hashicorp/raft", "github.com/hashicorp/memberlist"), why: "consensus belongs to cluster"},
 		{from: ".", except: []string{"cmd"}, deny: denies("srsx/cmd"), why: "nothing imports cmd"},
 		{from: ".", deny: forTests, why: "the product does not import its tests"},
@@ -89,7 +89,7 @@ func forTests(_ file, imported string) bool {
 }
 
 func protocol(dir string) string {
-	for _, p := range []string{"proxy/rtmp", "proxy/httpstream", "proxy/live", "proxy/hls", "proxy/webrtc", "proxy/srt"} {
+	for _, p := range []string{"proxy/rtmp", "proxy/http/httpstream", "proxy/http/live", "proxy/http/hls", "proxy/webrtc", "proxy/srt"} {
 		if within(dir, p) {
 			return p
 		}
@@ -189,8 +189,8 @@ func TestWrongArrowsAreFound(t *testing.T) {
 		{name: "cluster/x.go", dir: "cluster", imports: []string{"srsx/lb"}},
 		{name: "lb/local/x.go", dir: "lb/local", imports: []string{"srsx/cluster"}},
 		{name: "cluster/redislog/x.go", dir: "cluster/redislog", imports: []string{"srsx/lb/local"}},
-		{name: "proxy/hls/x.go", dir: "proxy/hls", imports: []string{"srsx/proxy/live"}},
-		{name: "proxy/srt/x.go", dir: "proxy/srt", imports: []string{"srsx/proxy/routing"}},
+		{name: "proxy/http/hls/x.go", dir: "proxy/http/hls", imports: []string{"srsx/proxy/http/live"}},
+		{name: "proxy/srt/x.go", dir: "proxy/srt", imports: []string{"srsx/proxy/session/routing"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/fsm"}},
 		{name: "proxy/rtmp/x.go", dir: "proxy/rtmp", imports: []string{"srsx/proxy/srt"}},
 		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},

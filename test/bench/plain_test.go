@@ -15,9 +15,9 @@ import (
 	"go.etcd.io/bbolt"
 
 	"srsx/cluster"
-	"srsx/cluster/keyring"
-	"srsx/cluster/port"
-	"srsx/cluster/rpc"
+	"srsx/cluster/transport/keyring"
+	"srsx/cluster/transport/port"
+	"srsx/cluster/transport/rpc"
 	"srsx/fsm"
 	"srsx/lb"
 )

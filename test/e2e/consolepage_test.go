@@ -18,9 +18,9 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
-	"srsx/proxy/console"
-	"srsx/proxy/player"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/web/console"
+	"srsx/proxy/web/player"
 	"srsx/test/waittest"
 )
 

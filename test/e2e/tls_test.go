@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster/pki"
+	"srsx/cluster/transport/pki"
 	"srsx/test/peertest"
 	"srsx/test/waittest"
 )

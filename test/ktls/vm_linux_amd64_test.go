@@ -16,8 +16,8 @@ import (
 
 // suites are the tests to run in the machine. Each must make the kernel encrypt.
 var suites = []struct{ pkg, args string }{
-	{"proxy/tlsconn", "-kernel -test.skip 'Partial|Endless'"},
-	{"proxy/relay", "-test.run '(ContentArrives|HalfCloseTimes|Reset|Stopped|Echoes|BeforeTheLoop)/TLS'"},
+	{"proxy/transport/tlsconn", "-kernel -test.skip 'Partial|Endless'"},
+	{"proxy/transport/relay", "-test.run '(ContentArrives|HalfCloseTimes|Reset|Stopped|Echoes|BeforeTheLoop)/TLS'"},
 	{"cmd/srsx/agent", "-test.parallel 1 -test.run 'EveryListener|EdgeServesEncrypted|OverHTTPS'"},
 }
 

@@ -159,7 +159,7 @@ func transcoding() setup {
 }
 
 func TestTranscoderPublishesASecondStream(t *testing.T) {
-	file, err := os.ReadFile(filepath.Join(peertest.Root(t), "proxy", "devorigin", "clip", "demo.flv"))
+	file, err := os.ReadFile(filepath.Join(peertest.Root(t), "cmd", "srsx", "devorigin", "clip", "demo.flv"))
 	must(t, err)
 	clip, err := mediatest.ReadFLV(bytes.NewReader(file)) // ffmpeg needs frames that it can parse
 	must(t, err)

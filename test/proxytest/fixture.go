@@ -15,8 +15,8 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
-	"srsx/proxy/listen"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/routing"
+	"srsx/proxy/transport/listen"
 	"srsx/test/waittest"
 )
 

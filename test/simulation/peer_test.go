@@ -11,8 +11,8 @@ import (
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
-	"srsx/proxy/ratelimit"
-	"srsx/proxy/routing"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/routing"
 )
 
 // disk is what a peer keeps over restarts.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"srsx/proxy/tlsconn"
+	"srsx/proxy/transport/tlsconn"
 	"srsx/test/certtest"
 )
 

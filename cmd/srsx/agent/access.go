@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/proxy/access"
-	"srsx/proxy/sessions"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/sessions"
 )
 
 func (a *agent) newGuard() *access.Guard {

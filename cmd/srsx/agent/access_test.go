@@ -13,7 +13,7 @@ import (
 
 	"github.com/bluenviron/gortmplib/pkg/amf0"
 
-	"srsx/cluster/keyring"
+	"srsx/cluster/transport/keyring"
 	"srsx/proxy"
 	"srsx/test/agenttest"
 	"srsx/test/mediatest"

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strconv"
 
-	"srsx/cluster/gossip"
+	"srsx/cluster/membership/gossip"
 	clusterpeer "srsx/cluster/peer"
-	"srsx/proxy/hostnet"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hostnet"
 )
 
 // chooseAddress returns the host to advertise for listeners that are bound to all addresses. It

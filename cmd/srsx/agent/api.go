@@ -11,7 +11,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/liveness"
 	"srsx/proxy/admin"
-	"srsx/proxy/listen"
+	"srsx/proxy/transport/listen"
 )
 
 func (a *agent) newAdmin() *admin.Server {

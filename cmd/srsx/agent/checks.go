@@ -9,9 +9,9 @@ import (
 	"net/url"
 	"slices"
 
-	"srsx/proxy/datagram"
-	"srsx/proxy/doctor"
-	"srsx/proxy/identify"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/datagram"
 )
 
 // runDoctor runs the checks of "srsx doctor".

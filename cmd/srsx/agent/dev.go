@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"srsx/cmd/srsx/devorigin"
 	"srsx/lb"
-	"srsx/proxy/devorigin"
-	"srsx/proxy/hostnet"
+	"srsx/proxy/transport/hostnet"
 )
 
 // startDev runs the built-in origin on loopback and returns its registration.

@@ -14,12 +14,12 @@ import (
 
 	"srsx/cluster"
 	clusterpeer "srsx/cluster/peer"
-	clusterport "srsx/cluster/port"
+	clusterport "srsx/cluster/transport/port"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
-	"srsx/proxy/certs"
-	"srsx/proxy/hls"
-	"srsx/proxy/otlp"
+	"srsx/cmd/srsx/otlp"
+	"srsx/proxy/http/hls"
+	"srsx/proxy/transport/certs"
 )
 
 // checkStart implements -check: it finds what a start on this host would refuse. It leaves no file

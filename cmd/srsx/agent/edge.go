@@ -6,12 +6,12 @@ import (
 	"net"
 	"net/netip"
 
-	"srsx/cluster/gossip"
+	"srsx/cluster/membership/gossip"
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/admin"
 	"srsx/proxy/edge"
-	"srsx/proxy/hostnet"
+	"srsx/proxy/transport/hostnet"
 )
 
 // startEdge starts an edge for one source. It returns nil for role proxy.

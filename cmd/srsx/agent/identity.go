@@ -17,7 +17,7 @@ import (
 	"srsx/cluster/textfile"
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
-	"srsx/proxy/hls"
+	"srsx/proxy/http/hls"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 )
 
 func TestSmallSocketBuffersLogAWarning(t *testing.T) {

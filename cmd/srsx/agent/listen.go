@@ -7,7 +7,7 @@ import (
 	"net"
 	"slices"
 
-	"srsx/proxy/listen"
+	"srsx/proxy/transport/listen"
 )
 
 // listen opens every listener. An error names the setting.

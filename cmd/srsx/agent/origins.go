@@ -11,7 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 )
 
 // registerStatic registers the configured origins, and starts and registers the one of -dev. A

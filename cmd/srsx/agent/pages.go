@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"strconv"
 
-	"srsx/proxy/console"
-	"srsx/proxy/hostnet"
-	"srsx/proxy/player"
+	"srsx/proxy/transport/hostnet"
+	"srsx/proxy/web/console"
+	"srsx/proxy/web/player"
 )
 
 // consoleHandler serves the console, and the operator's view of the built-in player page.

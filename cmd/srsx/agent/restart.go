@@ -9,9 +9,9 @@ import (
 	"os/exec"
 	"time"
 
+	"srsx/cmd/srsx/handover"
 	"srsx/lb/local"
-	"srsx/proxy/handover"
-	"srsx/proxy/listen"
+	"srsx/proxy/transport/listen"
 )
 
 // adminDrainTimeout limits how long open requests to the system API delay a handover. New requests

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"srsx/cluster/keyring"
+	"srsx/cluster/transport/keyring"
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 	"srsx/test/certtest"

@@ -10,8 +10,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/hostnet"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/hostnet"
 )
 
 // sign makes a stream's signed addresses at this peer's ports. called is the host at which the

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"srsx/cmd/srsx/command"
-	"srsx/proxy/otlp"
+	"srsx/cmd/srsx/otlp"
 	"srsx/proxy/panics"
 )
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"srsx/proxy/certs"
-	"srsx/proxy/tlsconn"
+	"srsx/proxy/transport/certs"
+	"srsx/proxy/transport/tlsconn"
 )
 
 // openTLS loads the certificates, and prepares the handshakes of all listeners.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"srsx/proxy/access"
 	"srsx/proxy/admin"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
 )
 
 const (

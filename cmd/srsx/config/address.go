@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"srsx/cluster/gossip"
-	"srsx/proxy/hostnet"
+	"srsx/cluster/membership/gossip"
+	"srsx/proxy/transport/hostnet"
 )
 
 // parseListener returns host:port, or an empty string for off.

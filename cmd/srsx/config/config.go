@@ -9,18 +9,18 @@ import (
 	"strings"
 	"time"
 
-	"srsx/cluster/pki"
-	clusterport "srsx/cluster/port"
 	"srsx/cluster/redislog"
+	"srsx/cluster/transport/pki"
+	clusterport "srsx/cluster/transport/port"
 	"srsx/fsm"
 	"srsx/lb"
-	"srsx/proxy/access"
 	"srsx/proxy/admin"
-	"srsx/proxy/certs"
-	"srsx/proxy/datagram"
-	"srsx/proxy/doctor"
-	"srsx/proxy/hostnet"
-	"srsx/proxy/identify"
+	"srsx/proxy/admin/doctor"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/certs"
+	"srsx/proxy/transport/datagram"
+	"srsx/proxy/transport/hostnet"
 )
 
 // Config is the validated configuration of a peer.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"srsx/proxy/handover"
+	"srsx/cmd/srsx/handover"
 )
 
 // Env looks up an environment variable, like [os.LookupEnv].

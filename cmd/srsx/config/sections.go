@@ -12,9 +12,9 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy/admin"
-	"srsx/proxy/hook"
-	"srsx/proxy/identify"
-	"srsx/proxy/ratelimit"
+	"srsx/proxy/session/hook"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/ratelimit"
 )
 
 // Defaults of the limits. They keep a scanner from filling the memory.

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"unicode"
 
-	"srsx/cluster/keyring"
 	"srsx/cluster/textfile"
-	"srsx/proxy/certs"
-	"srsx/proxy/identify"
+	"srsx/cluster/transport/keyring"
+	"srsx/proxy/session/identify"
 	"srsx/proxy/srt"
+	"srsx/proxy/transport/certs"
 	"srsx/proxy/webrtc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"srsx/fsm"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
 )
 
 // validate checks the sections and the combinations of settings, and fills the derived fields.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"srsx/cluster/keyring"
+	"srsx/cluster/transport/keyring"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 )

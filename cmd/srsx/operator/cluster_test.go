@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"srsx/cluster/keyring"
+	"srsx/cluster/transport/keyring"
 	"srsx/cmd/srsx/command"
 	"srsx/test/agenttest"
 )

@@ -17,7 +17,7 @@ import (
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/proxy/admin"
-	"srsx/proxy/doctor"
+	"srsx/proxy/admin/doctor"
 )
 
 func (b builder) doctorCommand() *cli.Command {

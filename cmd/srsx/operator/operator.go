@@ -14,7 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"srsx/cluster/pki"
+	"srsx/cluster/transport/pki"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/proxy/admin"

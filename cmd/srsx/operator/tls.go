@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"srsx/cluster/pki"
-	clusterport "srsx/cluster/port"
+	"srsx/cluster/transport/pki"
+	clusterport "srsx/cluster/transport/port"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/pion/rtp"
 
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 	"github.com/pion/srtp/v3"
 
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/datagram"
 )
 
 const (

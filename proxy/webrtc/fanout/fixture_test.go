@@ -9,7 +9,7 @@ import (
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 )
 

@@ -5,7 +5,7 @@ package relay
 import (
 	"testing"
 
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 )
 
 // Not under -race, where sync.Pool drops items at random and pion's HMAC allocates.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/datagram"
 )
 
 // maxDatagram is the size limit in bytes. Media senders stay below the Ethernet MTU.

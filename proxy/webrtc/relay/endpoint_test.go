@@ -7,7 +7,7 @@ import (
 	"github.com/pion/stun/v4"
 
 	"srsx/proxy"
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 	"srsx/proxy/webrtc/sdp"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 )
 

@@ -3,8 +3,8 @@ package relay
 import (
 	"testing"
 
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/proxytest"
 )
 

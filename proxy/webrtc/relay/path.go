@@ -7,7 +7,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
-	"srsx/proxy/datagram"
+	"srsx/proxy/transport/datagram"
 )
 
 // path is a source that has sent a check with the flow's password.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"srsx/lb"
-	"srsx/proxy/ratelimit"
+	"srsx/proxy/session/ratelimit"
 )
 
 // Limits on ufrag lookups. Unauthenticated datagrams trigger them, and each goes to every peer.

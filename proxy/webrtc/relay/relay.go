@@ -16,8 +16,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/datagram"
 )
 
 const (

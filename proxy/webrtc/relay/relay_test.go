@@ -11,8 +11,8 @@ import (
 	"github.com/pion/stun/v4"
 
 	"srsx/proxy"
-	"srsx/proxy/datagram"
-	"srsx/proxy/identify"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/datagram"
 	"srsx/test/waittest"
 )
 

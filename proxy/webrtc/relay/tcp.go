@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"srsx/proxy/datagram"
-	"srsx/proxy/identify"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/datagram"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/datagram"
 	"srsx/proxy/panics"
+	"srsx/proxy/transport/datagram"
 )
 
 // dialTimeout applies to origins that have a host name or accept only TCP.

@@ -3,7 +3,7 @@ const js = require('@eslint/js');
 const globals = require('globals');
 
 module.exports = [
-  { ignores: ['proxy/player/files/hls.min.js', 'proxy/player/files/mpegts.js'] }, // vendored
+  { ignores: ['proxy/web/player/files/hls.min.js', 'proxy/web/player/files/mpegts.js'] }, // vendored
   js.configs.recommended,
   { languageOptions: { ecmaVersion: 2022, globals: { ...globals.browser, Hls: 'readonly', mpegts: 'readonly' } } },
 ];

@@ -5,5 +5,5 @@ cd "$(dirname "$0")/../../.."
 
 test/tools/js/install.sh
 export NODE_PATH=$PWD/.tools/js/node_modules # for what the ESLint configuration requires
-"$NODE_PATH/.bin/eslint" --config test/tools/js/eslint.config.cjs --max-warnings 0 proxy/console/files proxy/player/files
+"$NODE_PATH/.bin/eslint" --config test/tools/js/eslint.config.cjs --max-warnings 0 proxy/web/console/files proxy/web/player/files
 "$NODE_PATH/.bin/tsc" --project test/tools/js

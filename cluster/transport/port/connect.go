@@ -1,0 +1,186 @@
+package port
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"srsx/cluster/transport/keyring"
+)
+
+// Target names a peer by node id, address or both. With an ID, any other node at the address is
+// refused. Without an Addr, Config.Resolve supplies one.
+type Target struct {
+	ID   string
+	Addr string
+}
+
+func (t Target) String() string {
+	switch {
+	case t.ID == "":
+		return t.Addr
+	case t.Addr == "":
+		return "node " + t.ID
+	default:
+		return "node " + t.ID + " at " + t.Addr
+	}
+}
+
+// Dial connects to a peer and completes the handshake within Config.HandshakeTimeout. A refusal by
+// either side matches one of this package's errors.
+func (p *Port) Dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
+	conn, err := p.dial(ctx, kind, to)
+	if err != nil {
+		return nil, fmt.Errorf("dial peer %v: %w", to, err)
+	}
+	return conn, nil
+}
+
+func (p *Port) dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
+	var want uuid.UUID
+	if to.ID != "" {
+		var err error
+		if want, err = uuid.Parse(to.ID); err != nil {
+			return nil, fmt.Errorf("node id: %w", err)
+		}
+	}
+	if to.Addr == "" {
+		if to.Addr = p.config.Resolve(to.ID); to.Addr == "" {
+			return nil, errors.New("its address is not known")
+		}
+	}
+	p.mu.Lock()
+	err := p.checkAllowed(kind)
+	p.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.config.HandshakeTimeout)
+	defer cancel()
+	tcp, err := (&net.Dialer{KeepAliveConfig: keepAlive()}).DialContext(ctx, "tcp", to.Addr)
+	if err != nil {
+		return nil, err
+	}
+	h := p.newHandshake(tcp, roleDialer, kind)
+	h.want = want
+	if err = h.run(ctx, h.dial); err == nil {
+		err = p.admit(h)
+	}
+	if err != nil {
+		_ = tcp.Close()
+		if errors.Is(err, ErrUntrusted) {
+			p.logFailure(ctx, h, err) // the caller's retry loop may hide it
+		}
+		return nil, err
+	}
+	return h.conn, nil
+}
+
+// serveConn authenticates an inbound connection and runs its service.
+func (p *Port) serveConn(ctx context.Context, tcp *net.TCPConn) {
+	limited, cancel := context.WithTimeout(ctx, p.config.HandshakeTimeout)
+	defer cancel()
+	h := p.newHandshake(tcp, roleAcceptor, 0)
+	err := h.run(limited, h.accept)
+	p.pending.remove(tcp)
+	if err != nil {
+		_ = h.conn.Close()
+		if r, ok := errors.AsType[*refusal](err); ok && r.remote && errors.Is(err, ErrWrongNode) && h.peer.cluster != uuid.Nil {
+			p.noteCaller(h.peer)
+			return // routine while this peer replaces a member
+		}
+		p.logFailure(ctx, h, err)
+		return
+	}
+	h.conn.serve(ctx, h.conn)
+}
+
+// joinedMeanwhile ends a routine refusal: the next attempt succeeds.
+const joinedMeanwhile = "joined a cluster during the handshake"
+
+// logFailure warns of refusals between peers. Other failures, such as port scans, are routine.
+func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
+	addr := h.conn.tcp.RemoteAddr()
+	if !errors.As(err, new(*refusal)) || errors.Is(err, ErrFenced) || strings.HasSuffix(err.Error(), joinedMeanwhile) {
+		p.config.Log.DebugContext(ctx, "handshake ended", "addr", addr, "err", err)
+		return
+	}
+	peer := cmp.Or(h.peer.nodeName, addrOf(h.conn.tcp).String())
+	reason, _, _ := strings.Cut(err.Error(), ": current time ") // varies for an expired certificate
+	if p.refusalLog.Allow(peer + " " + reason) {
+		p.config.Log.WarnContext(ctx, "peer not accepted", "peer", peer, "addr", addr, "err", err)
+	}
+}
+
+// admit registers an authenticated connection. It rechecks what may have changed during the handshake.
+func (p *Port) admit(h *handshake) error {
+	c := h.conn
+	c.kind, c.cluster = h.prelude.kind, h.peer.cluster
+	c.peer = Peer{ID: h.peer.node.String(), Name: h.peer.nodeName, Addr: c.tcp.RemoteAddr().String()}
+	if h.prelude.auth&authKey == 0 {
+		c.key = keyring.None
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.checkAllowed(c.kind); err != nil {
+		return err
+	}
+	switch {
+	case h.self.cluster != p.cluster && c.cluster != p.cluster:
+		return refuse(ErrOtherCluster, "node %q %s", h.self.nodeName, joinedMeanwhile)
+	case !p.config.Keys.Has(c.key):
+		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, h.self.nodeName)
+	case h.role == roleAcceptor:
+		if c.serve = p.services[c.kind]; c.serve == nil {
+			return refuse(ErrUnserved, "kind %d at node %q", c.kind, h.self.nodeName)
+		}
+		if err := p.checkLimits(addrOf(c.tcp)); err != nil {
+			return err
+		}
+	}
+	p.conns[c] = struct{}{}
+	return nil
+}
+
+// checkAllowed returns why connections of a kind are refused now. The caller holds p.mu.
+func (p *Port) checkAllowed(kind Kind) error {
+	switch {
+	case p.closed:
+		return net.ErrClosed
+	case kind == KindRaft && p.fenced:
+		return refuse(ErrFenced, "by node %q", p.self.nodeName)
+	default:
+		return nil
+	}
+}
+
+func (p *Port) closeWhere(match func(*Conn) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.conns {
+		if match(c) {
+			delete(p.conns, c)
+			_ = c.tcp.Close()
+		}
+	}
+}
+
+// Close closes the listener and all connections, including dialed ones. It is idempotent.
+func (p *Port) Close() error {
+	p.mu.Lock()
+	closed := p.closed
+	p.closed = true
+	p.mu.Unlock()
+	if closed {
+		return nil
+	}
+	close(p.done)
+	p.closeWhere(func(*Conn) bool { return true })
+	return p.listener.Close()
+}

@@ -1,0 +1,160 @@
+package handover
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/routing"
+)
+
+const (
+	// readyTimeout limits the successor's start: reading its configuration and opening its ports.
+	readyTimeout = 30 * time.Second
+	// stepTimeout limits each later step, which may include opening the backend.
+	stepTimeout = time.Minute
+	// sendTimeout is for a process that hangs. The state of a million streams takes less.
+	sendTimeout = 30 * time.Second
+	// updateInterval is much shorter than the time a placement outlives its last session.
+	updateInterval = 250 * time.Millisecond
+)
+
+// State is passed once from the predecessor to the successor.
+type State struct {
+	Epoch     uint64            `json:"epoch,omitempty"` // under which the peer holds its placements
+	Snapshot  []byte            `json:"state,omitempty"` // of the balancer, for -lb memory
+	Sessions  []routing.Running `json:"sessions,omitempty"`
+	Playlists []byte            `json:"playlists,omitempty"` // HLS sequence numbers
+	Visits    []byte            `json:"visits,omitempty"`    // clients that may reconnect with an expired address
+}
+
+// message is one line of JSON with one field set. Unknown fields are ignored.
+type message struct {
+	// The handshake, in this order. The successor begins, and the two alternate.
+	Ready      bool   `json:"ready,omitempty"`   // configuration and ports are good
+	State      *State `json:"estate,omitempty"`  // the predecessor has closed its backend
+	Serving    bool   `json:"serving,omitempty"` // the successor has opened its backend
+	Forwarding bool   `json:"yours,omitempty"`   // the predecessor forwards unknown datagrams
+	Reading    bool   `json:"reading,omitempty"` // the successor reads the UDP ports
+
+	// To the successor.
+	Update  *update         `json:"news,omitempty"`
+	Acquire *acquireRequest `json:"want,omitempty"`
+	Reports []report        `json:"reports,omitempty"`
+
+	// To the predecessor.
+	Reply   *acquireReply `json:"answer,omitempty"`
+	End     *endRequest   `json:"end,omitempty"`
+	Changes []change      `json:"changes,omitempty"`
+}
+
+// update lists the changes in the predecessor's sessions.
+type update struct {
+	Started []routing.Running   `json:"begun,omitempty"`
+	Bytes   map[uint64][2]int64 `json:"carried,omitempty"` // in and out since the last update, by id
+	Moved   []routing.Running   `json:"moved,omitempty"`   // to another origin or placement
+	Ended   []uint64            `json:"ended,omitempty"`
+}
+
+func (u *update) isEmpty() bool { return len(u.Started)+len(u.Bytes)+len(u.Moved)+len(u.Ended) == 0 }
+
+// acquireRequest asks for the origin of a client that connected to the predecessor before the
+// handover and named its stream after it.
+type acquireRequest struct {
+	ID   uint64        `json:"id"`
+	Want lb.Want       `json:"want"`
+	Wait time.Duration `json:"wait"`
+}
+
+type acquireReply struct {
+	ID      uint64   `json:"id"`
+	Lease   lb.Lease `json:"lease"`
+	Refused string   `json:"refused,omitempty"` // why there is no lease
+}
+
+// endRequest asks the predecessor to end a session.
+type endRequest struct {
+	ID     uint64 `json:"id"`
+	Reason string `json:"reason"`
+}
+
+// reason maps the text back to its error value.
+func (e endRequest) reason() error {
+	for _, known := range []error{
+		proxy.ErrMoved, proxy.ErrForgotten, proxy.ErrDrained, proxy.ErrRemoved, proxy.ErrKicked, proxy.ErrShutdown,
+		proxy.ErrOriginLost, proxy.ErrReplaced,
+	} {
+		if known.Error() == e.Reason {
+			return known
+		}
+	}
+	return errors.New(e.Reason)
+}
+
+// link is the control connection. Only one goroutine may receive at a time.
+type link struct {
+	conn    net.Conn
+	in      *json.Decoder
+	backlog []message // received during the handshake, but not part of it
+
+	mu  sync.Mutex // guards out
+	out *json.Encoder
+}
+
+func newLink(conn net.Conn) link {
+	return link{conn: conn, in: json.NewDecoder(conn), out: json.NewEncoder(conn)}
+}
+
+func (l *link) send(m message) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
+		return err
+	}
+	return l.out.Encode(m)
+}
+
+func (l *link) receive(ctx context.Context) (m message, err error) {
+	if len(l.backlog) > 0 {
+		m, l.backlog = l.backlog[0], l.backlog[1:]
+		return m, nil
+	}
+	return l.read(ctx)
+}
+
+func (l *link) read(ctx context.Context) (m message, err error) {
+	defer context.AfterFunc(ctx, func() { _ = l.conn.SetReadDeadline(time.Unix(1, 0)) })()
+	if err = l.in.Decode(&m); ctx.Err() != nil {
+		return m, context.Cause(ctx)
+	}
+	return m, err
+}
+
+// exchange is one step of the handshake: it sends m and waits for the expected message.
+func (l *link) exchange(ctx context.Context, m message, expected func(message) bool) (message, error) {
+	if err := l.send(m); err != nil {
+		return message{}, fmt.Errorf("handover: %w", err)
+	}
+	return l.await(ctx, stepTimeout, expected)
+}
+
+func (l *link) await(ctx context.Context, timeout time.Duration, expected func(message) bool) (message, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		m, err := l.read(ctx)
+		if err != nil {
+			return m, fmt.Errorf("handover: %w", err)
+		}
+		if expected(m) {
+			return m, nil
+		}
+		l.backlog = append(l.backlog, m)
+	}
+}

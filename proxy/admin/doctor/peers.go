@@ -1,0 +1,181 @@
+package doctor
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"srsx/proxy/transport/hostnet"
+)
+
+// Peer is a member of the peer group, possibly this one.
+type Peer struct {
+	Name    string
+	System  string // host:port of the system API; empty if unknown
+	Cluster string // host:port of the cluster port; empty without Raft
+	Gossip  string // host:port
+	State   string // alive, failed or left
+	Version string
+	Voter   bool
+	Leader  bool
+	Self    bool
+}
+
+// Peers checks the quorum and the versions, ports and clocks of the peers.
+func Peers(ctx context.Context, peers []Peer) []Finding {
+	findings := []Finding{checkVersions(peers)}
+	if slices.ContainsFunc(peers, func(p Peer) bool { return p.Voter }) {
+		findings = append(findings, checkQuorum(peers))
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	start := func(check func(context.Context, Peer) Finding, p Peer) {
+		wg.Go(func() {
+			f := check(ctx, p)
+			mu.Lock()
+			defer mu.Unlock()
+			findings = append(findings, f)
+		})
+	}
+	for _, p := range peers {
+		if p.Self || p.State == "left" {
+			continue
+		}
+		start(checkClock, p)
+		if p.Cluster != "" {
+			start(checkPorts, p)
+		}
+	}
+	wg.Wait()
+	slices.SortStableFunc(findings, func(a, b Finding) int { return strings.Compare(a.Check, b.Check) })
+	return findings
+}
+
+func checkVersions(peers []Peer) Finding {
+	by := make(map[string][]string)
+	for _, p := range peers {
+		if p.State == "alive" {
+			by[p.Version] = append(by[p.Version], p.Name)
+		}
+	}
+	var all []string
+	for version, names := range by {
+		slices.Sort(names)
+		all = append(all, version+" at "+strings.Join(names, ", "))
+	}
+	slices.Sort(all)
+	f := Finding{Check: "versions", Level: OK, What: strings.Join(all, "; ")}
+	if len(by) > 1 {
+		f.Level, f.Do = Warn, "finish the upgrade: until then the cluster uses the format of its oldest peer"
+	}
+	return f
+}
+
+func checkQuorum(peers []Peer) Finding {
+	voters, leader := 0, ""
+	var missing []string
+	for _, p := range peers {
+		if p.Leader {
+			leader = p.Name
+		}
+		if p.Voter {
+			voters++
+			if p.State != "alive" {
+				missing = append(missing, p.Name)
+			}
+		}
+	}
+	needed, alive := voters/2+1, voters-len(missing)
+	f := Finding{Check: "quorum", Level: OK, What: fmt.Sprintf("%d of %d voters are alive, %d are needed; %s leads", alive, voters, needed, leader)}
+	switch {
+	case alive < needed:
+		f.Level, f.What = Bad, fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
+		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/cluster.md, \"A majority is lost for good\""
+	case leader == "":
+		f.Level, f.What, f.Do = Bad, "there is no leader", "look for \"leadership changed\" in the logs; the cluster port has to be open between all peers"
+	case len(missing) > 0:
+		f.Level, f.Do = Warn, "start "+strings.Join(missing, ", ")+", or srsx force-leave it if it is lost for good"
+	case alive == needed && voters > 1:
+		f.Level, f.Do = Warn, "add a peer: losing any voter would lose the majority"
+	}
+	return f
+}
+
+// checkPorts dials a peer's cluster port. It infers gossip from the peer's state, because dialing
+// that port would log a warning there.
+func checkPorts(ctx context.Context, p Peer) Finding {
+	check := "ports of " + p.Name
+	if err := tryDial(ctx, p.Cluster, 2*time.Second); err != nil {
+		level := Bad
+		if p.State != "alive" { // checkQuorum reports the impact
+			level = Warn
+		}
+		return Finding{
+			check, level, "-cluster is not reached from here: " + err.Error(),
+			fmt.Sprintf("start %s, or open %s (TCP) between all peers", p.Name, p.Cluster),
+		}
+	}
+	if p.State != "alive" {
+		return Finding{
+			check, Bad, "-cluster accepts connections from here, but -gossip does not find it",
+			fmt.Sprintf("open %s (TCP and UDP) between all peers, unless an empty peer runs there and waits for a majority", p.Gossip),
+		}
+	}
+	return Finding{Check: check, Level: OK, What: "-cluster and -gossip are reached from here"}
+}
+
+// checkClock compares a peer's clock with the local one, using the HTTP Date header.
+func checkClock(ctx context.Context, p Peer) Finding {
+	const maxSkew = 2 * time.Second // allows for whole seconds and a busy host
+	check := "clock of " + p.Name
+	if p.System == "" {
+		return Finding{Check: check, Level: Unknown, What: "its system API is off"}
+	}
+	system, _ := hostnet.Bound(p.System)
+	if host, known := hostnet.Bound(p.Gossip); known && system.IsLoopback() && !hostnet.Has(host) {
+		return Finding{Check: check, Level: Unknown, What: "its system API listens on loopback only"}
+	}
+	theirs, ours, err := timeAt(ctx, p.System)
+	if err != nil {
+		return Finding{check, Unknown, err.Error(), "open " + p.System + " between the peers, or start " + p.Name}
+	}
+	if skew := theirs.Add(500 * time.Millisecond).Sub(ours).Abs(); skew > maxSkew {
+		return Finding{check, Warn, fmt.Sprintf("differs by %s from the local clock", skew.Round(time.Second)), "enable NTP on both hosts (timedatectl)"}
+	}
+	return Finding{Check: check, Level: OK, What: "agrees with the local clock"}
+}
+
+// timeAt returns the time at a system API and the local time at that moment.
+func timeAt(ctx context.Context, addr string) (theirs, ours time.Time, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // no secret is sent, and only the time is read
+	}}
+	err = errors.New("its system API is not reached from here")
+	for _, scheme := range []string{"http", "https"} { // it may accept only one
+		request, urlErr := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+addr+"/livez", http.NoBody)
+		if urlErr != nil {
+			return theirs, ours, urlErr
+		}
+		start := time.Now()
+		response, doErr := client.Do(request)
+		if doErr != nil {
+			continue
+		}
+		_ = response.Body.Close()
+		ours = start.Add(time.Since(start) / 2)
+		if theirs, err = http.ParseTime(response.Header.Get("Date")); err == nil {
+			return theirs, ours, nil
+		}
+		err = errors.New("its system API reports no time")
+	}
+	return theirs, ours, err
+}

@@ -1,0 +1,252 @@
+package continuity_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/continuity"
+)
+
+var a, b = proxy.Fingerprint{'a'}, proxy.Fingerprint{'b'}
+
+const head = "#EXTM3U\n#EXT-X-TARGETDURATION:2\n"
+
+// playlist lists the segments from first up to next, as SRS does.
+func playlist(name string, first, next int) string {
+	text := fmt.Appendf(nil, head+"#EXT-X-MEDIA-SEQUENCE:%d\n", first)
+	for n := first; n < next; n++ {
+		if n == 0 {
+			text = append(text, "#EXT-X-DISCONTINUITY\n"...)
+		}
+		text = fmt.Appendf(text, "#EXTINF:2,\n%s%d.ts\n", name, n)
+	}
+	return string(text)
+}
+
+type peer struct {
+	*continuity.Tracker
+
+	t       rapid.TB
+	request continuity.Request
+	dead    proxy.Fingerprint
+}
+
+// cluster returns peers that ask each other.
+func cluster(t rapid.TB, n int) []*peer {
+	peers := make([]*peer, n)
+	for i := range peers {
+		p := &peer{t: t, request: continuity.Request{Playlist: "cam", Audience: "all"}}
+		p.Tracker, peers[i] = continuity.New(continuity.Config{
+			Hold: 30 * time.Second, IsUp: func(origin proxy.Fingerprint) bool { return origin != p.dead },
+			AskPeers: func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
+				answers := make(map[string][]byte)
+				for j, other := range peers {
+					if other != p {
+						answers[strconv.Itoa(j)] = other.Answer(question)
+					}
+				}
+				return maps.All(answers)
+			},
+		}), p
+	}
+	return peers
+}
+
+// get returns what a viewer gets a second later if an origin answers a text; empty: 404.
+func (p *peer) get(origin proxy.Fingerprint, text string) string {
+	time.Sleep(time.Second) // of the bubble
+	p.request.Sent = time.Now()
+	if text == "" {
+		return joined(p.Missing(context.Background(), p.request, origin))
+	}
+	return cmp.Or(joined(p.Continue(context.Background(), p.request, lb.OriginID(origin[:1]), origin, []byte(text))), text)
+}
+
+func joined(sections []continuity.Section) string {
+	var text []byte
+	for _, s := range sections {
+		text = append(text, s.Text...)
+	}
+	return string(text)
+}
+
+// outline is the media sequence and the names of a playlist, with a bar for each discontinuity.
+func outline(text string) string {
+	var words []string
+	for line := range strings.FieldsSeq(strings.ReplaceAll(text, "#EXT-X-DISCONTINUITY\n", "|\n")) {
+		if line = strings.TrimPrefix(line, "#EXT-X-MEDIA-SEQUENCE:"); line[0] != '#' {
+			words = append(words, strings.TrimSuffix(line, ".ts"))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (p *peer) require(origin proxy.Fingerprint, text, want string, lines ...string) {
+	p.t.Helper()
+	got := p.get(origin, text)
+	if outline(got) != want || slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(got, line) }) {
+		p.t.Errorf("got\n%s\nwant %q with %q", got, want, lines)
+	}
+}
+
+func TestPlaylistGoesOn(t *testing.T) {
+	for name, steps := range map[string]func(*peer){
+		"there and back": func(p *peer) {
+			p.require(b, "", "7 a7 a8 a9")
+			p.require(b, head, "7 a7 a8 a9")
+			p.require(b, playlist("b", 0, 1), "8 a8 a9 | b0")
+			p.require(b, playlist("b", 0, 3), "10 | b0 b1 b2")
+			p.require(b, playlist("b", 1, 4), "11 b1 b2 b3", "DISCONTINUITY-SEQUENCE:1\n")
+			p.require(a, playlist("a", 8, 11), "11 b1 b2 b3")
+			p.require(a, playlist("a", 9, 12), "11 b1 b2 b3")
+			p.require(a, playlist("a", 10, 12)+"#EXT-X-DISCONTINUITY\n#EXTINF:2,\na12.ts\n", "12 b2 b3 | a12", "DISCONTINUITY-SEQUENCE:1\n")
+		},
+		"at a copy that has been writing all along": func(p *peer) {
+			p.dead = a
+			time.Sleep(3 * time.Second) // of the bubble
+			p.require(b, playlist("b", 20, 50), "10 | b48 b49")
+		},
+		"to the end of a handoff, for each audience with the same URIs": func(p *peer) {
+			first := p.request
+			p.request.Audience = "token"
+			p.get(a, playlist("t", 7, 10))
+			p.request.Audience = "another"
+			p.get(a, playlist("a", 7, 10))
+			_, done := p.Leave(first, a)
+			p.require(b, playlist("b", 0, 1), "7 a7 a8 a9")
+			p.Extend(context.Background(), first, a, []byte(playlist("a", 8, 11)))
+			done()
+			p.dead = a
+			p.require(b, playlist("b", 0, 1), "9 a9 a10 | b0")
+			p.request.Audience = "token"
+			p.require(b, playlist("b", 0, 1), "11 | b0")
+		},
+		"to higher numbers": func(p *peer) { p.require(b, playlist("b", 500, 501), "8 a8 a9 | b500") },
+		"from a dead origin": func(p *peer) {
+			p.dead = a
+			p.require(b, playlist("b", 0, 1), "10 | b0")
+		},
+		"at the same origin": func(p *peer) { p.require(a, playlist("a", 0, 1), "10 | a0") },
+		"at an origin that has restarted with its files": func(p *peer) {
+			again := proxy.Fingerprint{'a', 2}
+			p.dead = a
+			p.require(again, playlist("a", 7, 10), "7 a7 a8 a9")
+			p.require(again, playlist("a", 0, 1), "10 | a0")
+		},
+		"behind a cache that lags": func(p *peer) {
+			p.require(a, playlist("a", 6, 9), "6 a6 a7 a8")
+			p.require(a, playlist("a", 8, 11), "8 a8 a9 a10")
+		},
+		"but not when it has ended": func(p *peer) { p.require(a, "", "") },
+		"but not for ever": func(p *peer) {
+			time.Sleep(30 * time.Second) // of the bubble
+			p.require(b, "", "")
+		},
+		"without the segments of another token": func(p *peer) {
+			p.request.Audience = "another"
+			p.require(b, "", "")
+			p.require(b, playlist("b", 0, 1), "10 | b0")
+		},
+		"in the next process": func(p *peer) {
+			p.get(b, playlist("b", 0, 1))
+			next := cluster(p.t, 1)[0]
+			next.Load(p.Save())
+			next.require(b, playlist("b", 1, 3), "11 b1 b2")
+		},
+		"with keys, maps and ranges": func(p *peer) {
+			const key = `#EXT-X-KEY:METHOD=AES-128,URI="k"`
+			p.require(b, head+key+"\n#EXTINF:2,\n#EXT-X-BYTERANGE:5@0\nb.ts\n#EXTINF:2,\n#EXT-X-BYTERANGE:7\nb.ts\n", "9 a9 | b b",
+				key+",IV=0x00000000000000000000000000000001\n#EXT-X-BYTERANGE:7@5\n")
+			p.require(proxy.Fingerprint{'c'}, head+"#EXT-X-MAP:URI=\"i\"\n#EXTINF:2,\nc0\n#EXTINF:2,\nc1\n", "11 b | c0 c1", key+"\n", "METHOD=NONE")
+			p.require(proxy.Fingerprint{'d'}, playlist("d", 0, 1), "14 | d0")
+		},
+		"with low latency": func(p *peer) {
+			p.get(a, head+"#EXT-X-MEDIA-SEQUENCE:8\n#EXT-X-SKIP:SKIPPED-SEGMENTS=2\n#EXTINF:2,\na10.ts\n#EXT-X-PART:DURATION=1,URI=\"p\"\n")
+			p.require(b, "", "8 a8 a9 a10")
+			p.require(b, playlist("b", 0, 1), "12 | b0")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := cluster(t, 1)[0]
+				p.require(a, playlist("a", 7, 10), "7 a7 a8 a9", playlist("a", 7, 10))
+				steps(p)
+			})
+		})
+	}
+}
+
+// Whichever peer a player asks, a number means one segment, and the numbers never go back.
+func TestPeersAgreeOnTheNumbers(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rapid.SyncTest(t, func(t *rapid.T) {
+			peers, named := cluster(t, 3), make(map[int]string)
+			origin, next, sequence := byte(1), 5, 0
+			for step := range 25 {
+				if next++; step > 0 && rapid.IntRange(0, 5).Draw(t, "move") == 5 {
+					origin, next = origin+1, 0
+				}
+				text := ""
+				if next > 0 {
+					text = playlist(fmt.Sprint("o", origin, "-"), max(0, next-4), next)
+				}
+				got := outline(peers[rapid.IntRange(0, 2).Draw(t, "peer")].get(proxy.Fingerprint{origin}, text))
+				words := strings.Fields(strings.ReplaceAll(cmp.Or(got, "-1"), "|", ""))
+				first, _ := strconv.Atoi(words[0])
+				if first < sequence {
+					t.Fatalf("step %d: %q after sequence %d", step, got, sequence)
+				}
+				sequence = first
+				for i, name := range words[1:] {
+					if named[first+i] = cmp.Or(named[first+i], name); named[first+i] != name {
+						t.Fatalf("step %d: %d was %s and is %s", step, first+i, named[first+i], name)
+					}
+				}
+			}
+		})
+	})
+}
+
+func TestPlaylistsAreForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := cluster(t, 1)[0]
+		p.get(a, playlist("a", 7, 10))
+		p.get(b, playlist("b", 0, 1))
+		time.Sleep(10 * time.Minute)
+		p.Sweep(time.Now())
+		p.require(b, playlist("b", 300, 301), "310 b300")
+		time.Sleep(2 * time.Hour)
+		p.Sweep(time.Now())
+		if saved := string(p.Save()); saved != "{}" {
+			t.Errorf("still known: %s", saved)
+		}
+	})
+}
+
+func FuzzContinue(f *testing.F) {
+	f.Add(playlist("a", 7, 10), playlist("b", 0, 2))
+	f.Add(head+"#EXT-X-KEY:METHOD=AES-128\n#EXT-X-BYTERANGE:1\na\n#EXT-X-PART:\n", head+"#EXT-X-SKIP:SKIPPED-SEGMENTS=3\nb\r\n#EXT-X-ENDLIST")
+	f.Fuzz(func(t *testing.T, one, two string) {
+		synctest.Test(t, func(t *testing.T) {
+			p := cluster(t, 1)[0]
+			for i, text := range []string{one, two, one, two, two, one} {
+				if got := p.get(proxy.Fingerprint{byte(1 + i/2%2)}, text); got != text && !strings.Contains(got, "#EXTM3U") {
+					t.Fatalf("%q became %q", text, got)
+				}
+			}
+		})
+	})
+}

@@ -1,0 +1,290 @@
+package hls
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/cache"
+	"srsx/proxy/transport/http1"
+)
+
+// errTooFarAhead refuses a blocking reload (rfc8216bis section 6.2.5.2).
+var errTooFarAhead = proxy.Refusal{Status: http.StatusBadRequest, Reason: "the playlist is far from there"}
+
+// lookup is the result of a cache lookup. The caller must release the item, also after an error.
+type lookup struct {
+	*entry // nil after an error
+
+	item *cacheItem
+	hit  bool
+	err  error
+}
+
+func (r *request) serveFromCache(w *http1.Writer) error {
+	if r.server.config.Guarded() { // a refused viewer causes no fetch, and does not learn what exists
+		if err := r.admit(w); err != nil {
+			return err
+		}
+	}
+	found := r.lookUp()
+	defer found.item.Release()
+	switch {
+	case r.mustBypass(found):
+		return r.bypassCache(w)
+	case found.err != nil:
+		return found.err
+	case found.status != http.StatusOK && found.location == "":
+		if r.session != nil && r.isPlaylist {
+			r.server.viewers.end(r.session, http1.StatusError(found.status)) // there is no stream to watch
+		}
+		w.CORS = r.server.config.CORS.Known(r.Request, r.stream)
+		w.Refuse(http1.OriginRefusal(found.status))
+		return nil
+	}
+	if err := r.admitToPull(w); err != nil {
+		return err
+	}
+	if found.location != "" {
+		r.sendRedirect(w, found.entry)
+		return nil
+	}
+	if found.unsized {
+		if err := r.checkUnsized(); err != nil {
+			return err
+		}
+	}
+	w.Header = append(w.Header, found.header...)
+	w.Header.Add("Age", strconv.Itoa(int(time.Since(found.created)/time.Second)))
+	w.Header.Add("X-Cache", r.server.config.Metrics.count(found))
+	if r.isPlaylist {
+		return r.sendPlaylist(w, found)
+	}
+	return r.sendSegment(w, found)
+}
+
+// admitToPull admits the viewer of a file that exists.
+func (r *request) admitToPull(w *http1.Writer) error {
+	if err := r.admit(w); err != nil {
+		return err
+	}
+	r.server.pulls.countViewer(r.session)
+	w.CORS = r.server.config.CORS.For(r.Request, r.stream, r.resource.query)
+	return nil
+}
+
+// lookUp finds the file or fetches it. Blocking reloads for one position share one request,
+// which upstream holds until it has that position.
+func (r *request) lookUp() lookup {
+	if !r.isPlaylist {
+		return r.getShared()
+	}
+	at := r.reload
+	found := r.latestPlaylist(at)
+	switch {
+	case found.err != nil, !found.media.mustWait(at):
+		return found
+	case found.media.isTooFarAhead(at):
+		return lookup{item: found.item, err: errTooFarAhead}
+	}
+	found.item.Release()
+	res, previous := r.resource, found.entry
+	return r.get(res.key+separator+withReload("", at), func(ctx context.Context, item *cacheItem, _ *entry) error {
+		return res.fillPlaylist(ctx, item, previous, at)
+	})
+}
+
+// latestPlaylist returns a fresh playlist. For a blocking reload a recent one is enough: if it
+// has the position already, the viewer lags and will reload at once.
+func (r *request) latestPlaylist(at *position) lookup {
+	if at != nil {
+		if item, ok := r.server.cache.Find(r.resource.key); ok {
+			e, _ := item.Wait(r.Context()) // it is complete
+			if e.isRecent() && !e.media.isTooFarAhead(at) {
+				return lookup{entry: e, item: item, hit: true}
+			}
+			item.Release()
+		}
+	}
+	found := r.getShared()
+	if found.err != nil || found.preloadKey == "" {
+		return found
+	}
+	// Once the announced part is complete, some players reload to learn the next one.
+	part, complete := r.server.cache.Find(found.preloadKey)
+	if !complete {
+		return found
+	}
+	part.Release()
+	found.item.Expire()
+	found.item.Release()
+	return r.getShared()
+}
+
+// getShared returns the item that all viewers share. If its fetch failed because of another
+// viewer's token or limits, this viewer gets a fetch of its own. So it does after a redirect, which
+// may repeat that token.
+func (r *request) getShared() lookup {
+	res := r.resource
+	found := r.get(res.key, res.fill)
+	otherRefused := found.err == nil && found.status != http.StatusOK &&
+		found.viewerQuery != res.viewerQuery && r.server.config.UpstreamQuery == ""
+	otherLimited := found.hit && errors.Is(found.err, lb.ErrLimit)
+	if !otherRefused && !otherLimited {
+		return found
+	}
+	found.item.Release()
+	return r.get(res.key+separator+res.viewerQuery+separator+r.Client.Addr().String(), res.fill)
+}
+
+func (r *request) get(key string, fill cache.Fetch[*entry]) (found lookup) {
+	found.item, found.hit = r.server.cache.Get(r.Context(), key, fill)
+	found.entry, found.err = found.item.Wait(r.Context())
+	return found
+}
+
+func (r *request) mustBypass(found lookup) bool {
+	switch {
+	case r.isPlaylist:
+		return false
+	case found.err != nil:
+		return errors.Is(found.err, errUncacheable) || errors.Is(found.err, cache.ErrTooLong)
+	default: // only upstream can resolve a range of a growing body
+		return found.item.Size() < 0 && r.Header.Get("Range") != ""
+	}
+}
+
+// bypassCache relays a segment for this viewer alone.
+func (r *request) bypassCache(w *http1.Writer) error {
+	if err := r.admitToPull(w); err != nil {
+		return err
+	}
+	s := r.server
+	pull, err := r.resource.enterPull(r.Context())
+	if err != nil {
+		return err
+	}
+	defer s.pulls.leave(pull)
+	response, _, err := s.fetch(r.Context(), pull, r.hint, s.config.Client.Forward(r.Request, proxy.PullQuery(pull, r.resource.query)))
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	s.config.Metrics.bypasses.Inc()
+	response.Header.Set("X-Cache", "BYPASS")
+	return r.relaySegment(w, response)
+}
+
+func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
+	r.server.viewers.setTarget(r.session, found.media.target)
+	if found.templates != nil {
+		return r.sendPersonal(w, found)
+	}
+	offset, deltaSize := int64(0), found.item.Size()-found.fullSize-found.gzipSize
+	if found.gzipSize > 0 {
+		w.Header.Add("Vary", "Accept-Encoding")
+	}
+	switch w.Length = found.fullSize; {
+	case deltaSize > 0 && r.params.Has(paramSkip):
+		offset, w.Length = found.fullSize, deltaSize
+	case found.gzipSize > 0 && r.AcceptsGzip():
+		offset, w.Length = found.fullSize+deltaSize, found.gzipSize
+		w.Header.Add("Content-Encoding", "gzip")
+	}
+	body := found.item.NewReader(r.Context())
+	if offset > 0 {
+		_, _ = body.Seek(offset, io.SeekStart) // it is in range
+	}
+	return sendBody(w, body, w.Length)
+}
+
+// sendPersonal rewrites a playlist with the viewer's variables. The URIs of a master also get the
+// viewer's own query.
+func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
+	if r.resource.viewerQuery != "" {
+		w.Header.Set("Cache-Control", privateCache)
+	}
+	in := r.server.readers.Get().(*bufio.Reader) //nolint:errcheck // the pool holds nothing else
+	defer r.server.readers.Put(in)
+	body := found.item.NewReader(r.Context())
+	var with *rewriter
+	for _, t := range found.templates {
+		with = new(*t.with).after(with)
+		if with.viewer.query = r.URL.RawQuery; found.media.target == 0 {
+			with.viewerQuery = r.resource.viewerQuery
+		}
+		in.Reset(io.LimitReader(body, t.size))
+		if err := with.stream(w, in); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *request) sendSegment(w *http1.Writer, found lookup) error {
+	body, size := found.item.NewReader(r.Context()), found.item.Size()
+	switch {
+	case size < 0 && w.HasBody():
+		return w.Copy(body)
+	case size < 0, !isConditional(r.Header):
+		w.Length = size
+		return sendBody(w, body, size)
+	}
+	modified, _ := http.ParseTime(found.header.Get("Last-Modified"))
+	out := &rangeWriter{ResponseWriter: w.Standard(), to: w, body: body}
+	http.ServeContent(out, r.Request.Request, "", modified, body)
+	return out.err
+}
+
+// isConditional reports whether a request has a range or a precondition.
+func isConditional(h http.Header) bool {
+	for name := range h {
+		if name == "Range" || strings.HasPrefix(name, "If-") {
+			return true
+		}
+	}
+	return false
+}
+
+// rangeWriter lets [http.ServeContent] use sendBody. FFmpeg requests each segment as a range.
+type rangeWriter struct {
+	http.ResponseWriter
+
+	to   *http1.Writer
+	body *cache.Reader
+	err  error // ServeContent drops it
+}
+
+func (w *rangeWriter) ReadFrom(from io.Reader) (int64, error) {
+	if part, ok := from.(*io.LimitedReader); ok && part.R == w.body {
+		w.err = sendBody(w.to, w.body, part.N)
+		return part.N, w.err
+	}
+	return io.Copy(w.ResponseWriter, from)
+}
+
+// sendBody sends size bytes of a cached body, which may still be arriving.
+func sendBody(w *http1.Writer, body *cache.Reader, size int64) error {
+	for size > 0 && w.HasBody() {
+		piece, err := body.Next(size)
+		if err != nil {
+			return err
+		}
+		if size -= piece.Size; piece.File != nil {
+			err = w.SendFile(piece.File, piece.Offset, piece.Size)
+		} else if _, err = w.Write(piece.Bytes); err == nil && size > 0 {
+			err = w.Flush()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

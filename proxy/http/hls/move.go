@@ -1,0 +1,80 @@
+package hls
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/transport/http1"
+)
+
+// trackedRequest names a playlist for the tracker. Requests with equal credentials and unlisted
+// vhost are one audience. Peers exchange these names, so their form must not change.
+func trackedRequest(stream lb.Stream, u *url.URL, unlisted string, credentials ...string) continuity.Request {
+	if unlisted != "" {
+		credentials = append(credentials, unlisted)
+	}
+	sum := sha256.Sum256([]byte(strings.Join(credentials, separator)))
+	return continuity.Request{
+		Stream: stream, Playlist: stream.String() + " " + u.EscapedPath(), Audience: hex.EncodeToString(sum[:16]), Sent: time.Now(),
+	}
+}
+
+// fallbackForError returns the last playlist if a move can explain the error, else nil. A refused
+// viewer never gets it.
+func (s *Server) fallbackForError(ctx context.Context, r continuity.Request, err error) []continuity.Section {
+	if !isOutage(err) || ctx.Err() != nil {
+		return nil
+	}
+	return s.playlists.Failed(ctx, r)
+}
+
+// isOutage reports whether a change of origins can cause the error.
+func isOutage(err error) bool {
+	outages := []error{proxy.ErrUnreachable, proxy.ErrMoved, proxy.ErrDrained, proxy.ErrRemoved, lb.ErrNoOrigin, lb.ErrUndecided}
+	return mayHaveDied(err) || slices.ContainsFunc(outages, func(outage error) bool { return errors.Is(err, outage) })
+}
+
+// mayHaveDied reports whether the death of a connected origin can cause the error.
+func mayHaveDied(err error) bool {
+	return http1.IsOriginFailure(err) && !errors.Is(err, errPlaylistTooLong)
+}
+
+// fallbackForStatus returns the last playlist if a move can explain an origin's status, else nil.
+func (s *Server) fallbackForStatus(ctx context.Context, r continuity.Request, origin proxy.Fingerprint, status int) []continuity.Section {
+	switch status {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return s.playlists.Failed(ctx, r)
+	case http.StatusNotFound, http.StatusBadRequest: // 400: a blocking reload that is far ahead
+		return s.playlists.Missing(ctx, r, origin)
+	default:
+		return nil
+	}
+}
+
+// renumberQuery translates delivery directives into the sequence numbers of a session's origin.
+func (s *Server) renumberQuery(r continuity.Request, via *session, query string) string {
+	if !strings.Contains(query, directivePrefix) {
+		return query
+	}
+	offset, renumbered, known := s.playlists.Offset(r, via.fingerprintOf(new(via.Origin())))
+	if known && !renumbered {
+		return query
+	}
+	params, _ := url.ParseQuery(query) // other parameters may be malformed
+	query = without(query, directivePrefix)
+	if at := reloadPosition(params); known && at != nil && at.segment >= offset {
+		at.segment -= offset
+		return withReload(query, at)
+	}
+	return query
+}

@@ -1,0 +1,145 @@
+package hls
+
+import (
+	"compress/gzip"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/transport/http1"
+)
+
+// errSegmentLost makes players skip a segment. After a 5xx, hls.js would retry it for half a minute.
+var errSegmentLost = proxy.Refusal{Status: http.StatusNotFound, Reason: "the origin of this segment is gone"}
+
+// proxySegment relays a segment from the origin that wrote it.
+func (r *request) proxySegment(w *http1.Writer) error {
+	if err := r.admit(w); err != nil {
+		return err
+	}
+	if file, ok := r.server.findSaved(r.hint, r.Host, r.URL.Path, r.URL.RawQuery); ok {
+		r.sendSaved(w, file)
+		return nil
+	}
+	if r.out == nil {
+		r.out = r.server.config.Client.Forward(r.Request, OriginQuery(r.URL.RawQuery))
+	}
+	r.session.allowBlocking(r.out)
+	response, origin, err := r.server.fetch(r.Context(), r.session, r.hint, r.out)
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	if isLost(r.hint, origin, response.Status) {
+		return errSegmentLost
+	}
+	if isRedirect(response.Status) {
+		r.relayRedirect(w, response, origin)
+		return nil
+	}
+	return r.relaySegment(w, response)
+}
+
+func (r *request) relaySegment(w *http1.Writer, response *http1.Response) error {
+	if response.Status >= http.StatusBadRequest {
+		w.RelayError(response)
+		return nil
+	}
+	if response.Length < 0 {
+		if err := r.checkUnsized(); err != nil {
+			return err
+		}
+	}
+	return w.Relay(response)
+}
+
+// isLost reports whether a 404 comes from another origin than the one that wrote the segment.
+func isLost(h hint, asked lb.Origin, status int) bool {
+	return status == http.StatusNotFound && h.origin != proxy.Fingerprint{} && h.origin != fingerprintOf(asked)
+}
+
+// fetch sends a request to the origin that a hint names, else to that of the session. If the dial
+// fails, it retries where the session leads. The caller must close the response.
+func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.OriginRequest) (*http1.Response, lb.Origin, error) {
+	const maxTries = 3
+	origin, hinted := s.originFor(via, h)
+	for try := 1; ; try++ {
+		if len(origin.Endpoints.HTTP) == 0 {
+			return nil, origin, proxy.ErrNotServed
+		}
+		if !hinted && s.isOtherWriter(via, h, origin) && !hasHint(out.URL.RawQuery) {
+			return nil, origin, errSegmentLost
+		}
+		out.Origin = origin.ID
+		response, err := s.config.Client.Do(ctx, via.Session, origin.Endpoints.HTTP[0], out)
+		switch {
+		case !errors.Is(err, http1.ErrDial), ctx.Err() != nil:
+			return response, origin, err
+		case try == maxTries:
+			return nil, origin, http1.OriginFailure(err)
+		case !hinted:
+			if err = via.Unreachable(ctx, err); err != nil {
+				return nil, origin, err
+			}
+		}
+		origin, hinted = via.Origin(), false
+	}
+}
+
+// isOtherWriter reports whether an origin has taken over from the one that a hint names. It uses the
+// same file names for other media.
+func (s *Server) isOtherWriter(via *session, h hint, origin lb.Origin) bool {
+	if !h.fresh {
+		return false
+	}
+	writer, known := s.findOrigin(h.origin)
+	if left := via.left.Load(); left != nil && left.fingerprint == h.origin {
+		writer.ID, known = left.id, true
+	}
+	placement, _, _ := s.config.Finder.Lookup(via.key.stream)
+	return known && writer.ID != origin.ID && (placement.Publishing || via.published.Load()) && placement.Origin == origin.ID
+}
+
+// originFor returns the origin of a fresh hint while it is up, else that of the session.
+func (s *Server) originFor(via *session, h hint) (origin lb.Origin, hinted bool) {
+	origin = via.Origin()
+	if !h.fresh || h.origin == via.fingerprintOf(&origin) {
+		return origin, h.fresh
+	}
+	if other, found := s.findOrigin(h.origin); found && other.State != lb.Down {
+		return other, true
+	}
+	return origin, false
+}
+
+func fingerprintOf(o lb.Origin) proxy.Fingerprint { return proxy.FingerprintOf(o.ID, o.Incarnation) }
+
+func (s *Server) findOrigin(f proxy.Fingerprint) (lb.Origin, bool) {
+	return s.origins.Find(f, s.config.Finder, time.Now())
+}
+
+// isUp reports whether an incarnation of an origin is registered and not down.
+func (s *Server) isUp(f proxy.Fingerprint) bool {
+	o, found := s.findOrigin(f)
+	status, _ := s.config.Finder.Origin(o.ID)
+	return found && status.State != lb.Down
+}
+
+// playlistBody returns a playlist's body. It decompresses gzip, which some origins send unasked.
+func playlistBody(response *http1.Response) (io.Reader, error) {
+	if response.Length > maxPlaylist {
+		return nil, errPlaylistTooLong
+	}
+	if !strings.EqualFold(response.Header.Get("Content-Encoding"), "gzip") {
+		return response, nil
+	}
+	response.Header.Del("Content-Encoding")
+	response.Length = -1
+	body, err := gzip.NewReader(response)
+	return body, http1.OriginFailure(err)
+}

@@ -1,0 +1,49 @@
+package hls_test
+
+import (
+	"io"
+	"net/http"
+	"testing"
+
+	"srsx/proxy/http/httpstream"
+	"srsx/test/origintest"
+	"srsx/test/playtest"
+	"srsx/test/proxytest"
+	"srsx/test/waittest"
+)
+
+// The session that was never opened must not stay in the table, where later requests would find it.
+func TestPanicFailsOneHLSRequest(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	p, faulty := playtest.StartFaulty(t)
+	faulty.PanicIn("Open")
+	if got, _, err := p.Try(t, http.MethodGet, "/live/victim.m3u8"); err == nil && got.StatusCode < 500 {
+		t.Errorf("status %d; want a failure", got.StatusCode)
+	}
+	waittest.Eventually(t, "the playlist is served", func() bool {
+		got, _ := p.Do(t, http.MethodGet, "/live/victim.m3u8")
+		return got.StatusCode == http.StatusOK
+	})
+	recorded.RequireOne(t, "Faulty).Open")
+}
+
+func TestPanicEndsOneHLSSessionBetweenRequests(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	faulty := &proxytest.Faulty{}
+	p := playtest.StartWith(t, playtest.Setup{
+		Origins: []*origintest.Origin{origintest.Start(t, origintest.Config{Script: playtest.Answer(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, playtest.Listing("a.ts"))
+		})})},
+		Change: func(c *httpstream.Config) {
+			faulty.Opener = c.Opener
+			c.Opener = faulty
+			c.HoldTime = proxytest.Timeout
+		},
+	})
+	p.Read(t, "/live/neighbour.m3u8")
+	p.Read(t, "/live/victim.m3u8")
+	faulty.PanicIn("Origin")
+	faulty.Notify(t)
+	p.RequireVictimEnded(t, 1)
+	recorded.RequireOne(t, "faultySession.Origin")
+}

@@ -1,0 +1,258 @@
+package hls
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/http1"
+)
+
+const (
+	maxPlaylist   = 8 << 20  // bytes; a day of two-second segments has up to 5 MB with hints
+	maxLine       = 64 << 10 // bytes
+	maxLongMemory = 6 << 20  // bytes for all long playlists of streams that have not moved
+
+	playlistType = "application/vnd.apple.mpegurl"
+	// privateCache protects the token and the hls_ctx in a viewer's playlist from shared caches.
+	privateCache = "private, no-cache"
+)
+
+var (
+	errPlaylistTooLong = fmt.Errorf("%w: playlist too long", http1.ErrBadResponse)
+	// errNewContext means that SRS did not know the viewer's hls_ctx. It does now, so retry.
+	errNewContext = errors.New("origin answers a context with a master playlist")
+)
+
+// playlistProxy serves a playlist from the stream's current origin. It keeps the request to the
+// origin and the signed hints from one reload to the next.
+type playlistProxy struct {
+	*request
+
+	query   string // for the origin, with the viewer's sequence numbers
+	tracked continuity.Request
+	retried bool // after errNewContext
+
+	// Of the origin that answered last.
+	origin      lb.Origin
+	fingerprint proxy.Fingerprint
+	rewriter    *rewriter
+}
+
+func newPlaylistProxy(r *request) *playlistProxy {
+	own := resourceQuery(viewerQuery(r.URL.RawQuery))
+	unlisted := r.server.config.VHosts.Unlisted(r.Host, r.URL.RawQuery)
+	tracked := trackedRequest(r.stream, r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
+	tracked.Context, tracked.Self = r.params.Get(paramContext), identify.RawPath(r.URL)+"?"
+	if own != "" {
+		tracked.Self += own + "&"
+	}
+	return &playlistProxy{request: r, query: OriginQuery(r.URL.RawQuery), tracked: tracked}
+}
+
+func (p *playlistProxy) serve(w *http1.Writer) error {
+	p.tracked.Sent, p.retried = time.Now(), false
+	err := p.admit(w)
+	if err == nil {
+		err = p.relay(w)
+	}
+	if errors.Is(err, errNewContext) && w.Reset() {
+		p.retried = true
+		err = p.relay(w)
+	}
+	if err != nil && w.Reset() {
+		if sections := p.server.fallbackForError(p.Context(), p.tracked, err); sections != nil {
+			return p.writeFallback(w, sections)
+		}
+	}
+	return err
+}
+
+func (p *playlistProxy) relay(w *http1.Writer) error {
+	s := p.server
+	response, origin, err := s.fetch(p.Context(), p.session, hint{}, p.originRequest())
+	if err != nil {
+		return err
+	}
+	defer response.Close()
+	p.setOrigin(origin)
+	s.config.CORS.Learn(p.Request, p.stream, response)
+	if sections := s.fallbackForStatus(p.Context(), p.tracked, p.fingerprint, response.Status); sections != nil {
+		return p.writeFallback(w, sections)
+	}
+	switch {
+	case response.Status >= http.StatusBadRequest:
+		s.viewers.end(p.session, http1.StatusError(response.Status)) // there is no stream to hold
+		w.RelayError(response)
+	case isRedirect(response.Status):
+		p.relayRedirect(w, response, origin)
+	case response.Status != http.StatusOK:
+		return w.Relay(response)
+	case p.Method == http.MethodHead:
+		w.Header = rewrittenHeader(response.AppendHeader(w.Header))
+	default:
+		return p.relayBody(w, response)
+	}
+	return nil
+}
+
+func (p *playlistProxy) originRequest() *http1.OriginRequest {
+	query := p.server.renumberQuery(p.tracked, p.session, p.query)
+	if p.out == nil || p.out.URL.RawQuery != query {
+		p.out = p.server.config.Client.Forward(p.Request, query)
+		p.out.Header.Del("Range") // hints move the bytes
+		p.out.Header.Del("If-Range")
+		if p.params.Has(paramSegment) {
+			p.session.allowBlocking(p.out)
+		}
+	}
+	return p.out
+}
+
+func (p *playlistProxy) setOrigin(o lb.Origin) {
+	if o.ID != p.origin.ID || o.Incarnation != p.origin.Incarnation || !slices.Equal(o.Endpoints.HTTP, p.origin.Endpoints.HTTP) {
+		p.origin, p.fingerprint = o, fingerprintOf(o)
+		p.rewriter = p.newRewriter(continuity.Section{Origin: p.fingerprint}, o)
+	}
+}
+
+// newRewriter returns a proxy's rewriter for a response of an origin.
+func (r *request) newRewriter(section continuity.Section, from lb.Origin) *rewriter {
+	with := r.server.newRewriter(section, r.URL.Path, append([]string{r.Host}, from.Endpoints.HTTP...))
+	with.sign = r.key.signer(hint{origin: section.Origin, stream: r.stream, strict: r.server.config.Guarded()})
+	with.viewer.query = r.URL.RawQuery
+	with.rules = r.server.config.Rules
+	with.shorten = func(l link) string {
+		return r.key.shorten(hint{origin: section.Origin, stream: r.stream}, l.file, time.Now())
+	}
+	return with
+}
+
+func (p *playlistProxy) relayBody(w *http1.Writer, response *http1.Response) error {
+	body, err := playlistBody(response)
+	if err != nil {
+		return err
+	}
+	in := p.server.readers.Get().(*bufio.Reader) //nolint:errcheck // the pool holds nothing else
+	defer p.server.readers.Put(in)
+	in.Reset(body)
+	w.Header = response.AppendHeader(w.Header)
+	if start, _ := in.Peek(len(byteOrderMark + magic)); !isM3U(start) { // such as a DASH manifest
+		w.Length = response.Length
+		return w.Copy(in)
+	}
+	w.Header = rewrittenHeader(w.Header)
+	switch text, err := in.Peek(in.Size()); {
+	case errors.Is(err, io.EOF):
+		return p.write(w, text)
+	case err != nil:
+		return http1.OriginFailure(err)
+	}
+	return p.relayLong(w, in, response.Length)
+}
+
+// relayLong sends a playlist that exceeds the buffer. It reads all of it if it needs renumbering,
+// or if there is memory. Otherwise it streams it, and leaves the tracking to other requests.
+func (p *playlistProxy) relayLong(w *http1.Writer, in *bufio.Reader, size int64) error {
+	s := p.server
+	if size < 0 || size > maxLongMemory {
+		size = maxLongMemory
+	}
+	if _, renumbered, known := s.playlists.Offset(p.tracked, p.fingerprint); known && !renumbered {
+		if !s.longMemory.TryAcquire(size) {
+			return p.writeStreamed(w, in, size)
+		}
+		defer s.longMemory.Release(size)
+	}
+	text, err := readPlaylist(in)
+	if errors.Is(err, errPlaylistTooLong) {
+		return cmp.Or(p.rewriter.write(w, text), err) // it breaks off as a streamed one does
+	}
+	if err != nil {
+		return err
+	}
+	return p.write(w, text)
+}
+
+func readPlaylist(body io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(body, maxPlaylist+1))
+	if len(text) > maxPlaylist {
+		return text, errPlaylistTooLong
+	}
+	return text, http1.OriginFailure(err)
+}
+
+// writeStreamed sends a playlist of at most size bytes. Its start shows whether it is long.
+func (p *playlistProxy) writeStreamed(w *http1.Writer, in *bufio.Reader, size int64) error {
+	start, _ := in.Peek(in.Size())
+	p.rewriter.begin(int64(bytes.Count(start, []byte(segmentTag)))*size > longPlaylist*int64(len(start)))
+	if err := p.rewriter.stream(w, in); err != nil {
+		return err
+	}
+	return p.writeLines(w, p.rewriter, nil)
+}
+
+// write sends the origin's playlist, renumbered if the stream has moved.
+func (p *playlistProxy) write(w *http1.Writer, text []byte) error {
+	if p.tracked.Context != "" && !p.retried && contextQuery(text, p.URL.Path) != "" {
+		return errNewContext // a player rejects a master in place of a media playlist
+	}
+	if !isMaster(text) {
+		p.session.sources.add(p.tracked, p.out)
+	}
+	if sections := p.server.playlists.Continue(p.Context(), p.tracked, p.origin.ID, p.fingerprint, text); sections != nil {
+		w.Header.Del("Etag", "Last-Modified")
+		return p.writeSections(w, sections)
+	}
+	p.rewriter.begin(isLong(text))
+	return p.writeLines(w, p.rewriter, text)
+}
+
+func (p *playlistProxy) writeFallback(w *http1.Writer, sections []continuity.Section) error {
+	w.CORS = p.server.config.CORS.Known(p.Request, p.stream)
+	w.Header.Add("Content-Type", playlistType)
+	w.Header.Add("Cache-Control", privateCache)
+	return p.writeSections(w, sections)
+}
+
+func (p *playlistProxy) writeSections(w *http1.Writer, sections []continuity.Section) error {
+	var with *rewriter
+	for _, section := range sections {
+		with = p.newRewriter(section, p.origin).after(with)
+		if err := p.writeLines(w, with, section.Text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *playlistProxy) writeLines(w *http1.Writer, with *rewriter, text []byte) error {
+	err := with.write(w, text)
+	if p.session != nil && with.target > 0 { // a fallback may have no session
+		p.server.viewers.setTarget(p.session, with.target)
+	}
+	return err
+}
+
+// rewrittenHeader adapts an origin's header to a playlist with hints.
+func rewrittenHeader(h http1.Header) http1.Header {
+	h.Del("Content-Md5", "Digest", "Accept-Ranges")
+	if tag := h.Get("Etag"); tag != "" && !strings.HasPrefix(tag, "W/") {
+		h.Set("Etag", "W/"+tag) // same meaning, other bytes
+	}
+	if h.Get("Cache-Control") == "" && h.Get("Expires") == "" {
+		h.Add("Cache-Control", privateCache)
+	}
+	return h
+}

@@ -1,0 +1,216 @@
+package hls
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/transport/http1"
+)
+
+// playlistPull is one fetch of a playlist into the cache.
+type playlistPull struct {
+	resource // a copy, whose queries may change
+
+	previous *entry    // the version before; zero if there is none
+	reload   *position // nil: fetch the latest version
+	tracked  continuity.Request
+
+	// Results.
+	entry    *entry
+	sections []continuity.Section // nil: upstream refused
+	origin   lb.Origin
+}
+
+// fillPlaylist fetches the latest playlist, or the first one that has the position of reload.
+func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *entry, reload *position) error {
+	p := playlistPull{resource: *r, previous: cmp.Or(previous, &entry{}), reload: reload}
+	if p.previous.status == http.StatusOK { // keep the token and the context that work
+		p.query, p.viewerQuery = previous.query, previous.viewerQuery
+	}
+	err := p.run(ctx)
+	if mayHaveDied(err) && ctx.Err() == nil { // the stream may be elsewhere now
+		err = p.run(ctx)
+	}
+	if err != nil {
+		p.tracked.Sent = time.Now()
+		if p.sections = p.server.fallbackForError(ctx, p.tracked, err); p.sections == nil {
+			return err
+		}
+		p.entry = p.newEntry(&http1.Response{})
+	}
+	if p.entry.location != "" {
+		return p.storeRedirect(item, p.entry, p.origin)
+	}
+	if p.sections == nil {
+		return item.Begin(p.entry, 0, errorTTL)
+	}
+	return p.store(item)
+}
+
+// run fetches the playlist and renumbers it.
+func (p *playlistPull) run(ctx context.Context) error {
+	s := p.server
+	p.tracked = trackedRequest(p.stream, p.file, s.config.VHosts.Unlisted(p.vhost, ""), resourceQuery(p.hint.query))
+	pull, err := p.enterPull(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.pulls.leave(pull)
+	p.tracked.Sent = time.Now()
+	text, origin, err := p.followContext(ctx, pull)
+	if err != nil {
+		if ctx.Err() == nil && !s.outlasts(pull, err) { // ctx ends when all viewers have left
+			s.pulls.end(pull, err)
+		}
+		return err
+	}
+	fingerprint := fingerprintOf(origin)
+	if p.origin = origin; p.entry.location != "" {
+		return nil
+	}
+	if status := p.entry.status; status != http.StatusOK {
+		if p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status); p.sections == nil {
+			s.pulls.end(pull, http1.StatusError(status)) // there is no stream to hold
+		}
+		return nil
+	}
+	pull.sources.add(p.tracked, p.originRequest(pull, p.query))
+	s.pulls.setTarget(pull, parseMedia(text).target)
+	if p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text); p.sections == nil {
+		p.sections = []continuity.Section{{Text: text, Origin: fingerprint}}
+	}
+	return nil
+}
+
+// followContext reads the playlist behind SRS's hls_ctx. That context is the edge's own, and
+// viewers never see it.
+func (p *playlistPull) followContext(ctx context.Context, pull *session) ([]byte, lb.Origin, error) {
+	const maxTries = 3
+	for try := 1; ; try++ {
+		text, origin, err := p.read(ctx, pull)
+		query := contextQuery(text, p.file.Path)
+		if err != nil || query == "" || try == maxTries {
+			return text, origin, err
+		}
+		p.query = query
+	}
+}
+
+// read makes one request and sets p.entry.
+func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, origin lb.Origin, err error) {
+	query := p.server.renumberQuery(p.tracked, pull, withReload(p.query, p.reload))
+	response, origin, err := p.fetch(ctx, pull, query, 0)
+	if err != nil {
+		return nil, origin, err
+	}
+	defer response.Close()
+	if response.Status == http.StatusOK {
+		var body io.Reader
+		if body, err = playlistBody(response); err == nil {
+			text, err = readPlaylist(body)
+		}
+	}
+	p.entry = p.newEntry(response)
+	return text, origin, err
+}
+
+// store puts the playlist into the cache with sealed hints, followed by its delta update and
+// its compressed copy.
+func (p *playlistPull) store(item *cacheItem) (err error) {
+	var text []byte
+	for _, section := range p.sections {
+		text = append(text, section.Text...)
+	}
+	e, last := p.entry, p.sections[len(p.sections)-1]
+	e.status, e.query, e.media = http.StatusOK, p.query, parseMedia(text)
+	e.run = runOf(p.previous, e.media)
+	e.preloadKey = p.preloadKey(last)
+	e.header.Del("Content-Md5", "Digest", "Etag", "Last-Modified")
+	e.header.Add("Cache-Control", maxAge(e.media.ttl()))
+	if text, err = p.addHints(text); err != nil {
+		return err
+	}
+	if e.fullSize = int64(len(text)); e.templates == nil {
+		compressed := compressLong(text)
+		text = append(append(text, e.media.delta(text)...), compressed...)
+		e.gzipSize = int64(len(compressed))
+	}
+
+	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
+	if err = item.Begin(e, int64(len(text)), e.media.ttl()); err == nil {
+		_, err = item.Write(text)
+	}
+	return err
+}
+
+// addHints rewrites the text of all sections. If the result depends on the viewer, it sets the entry's
+// templates instead.
+func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
+	if !isM3U(text) {
+		return text, nil
+	}
+	var with *rewriter
+	isPersonal := isMaster(text) || needsURL(text)
+	for _, section := range p.sections {
+		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry.run).after(with)
+		if isPersonal {
+			hinted, p.entry.templates = text, append(p.entry.templates, template{with, int64(len(section.Text))})
+		} else if hinted, err = with.appendAll(hinted, section.Text); err != nil {
+			return nil, err
+		}
+	}
+	return hinted, nil
+}
+
+// compressLong returns a long playlist in gzip, where equal hints take no room, or nil.
+func compressLong(text []byte) []byte {
+	if !isLong(text) {
+		return nil
+	}
+	var out bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&out, gzip.BestSpeed) // the level is valid, and a buffer never fails
+	_, _ = w.Write(text)
+	_ = w.Close()
+	return out.Bytes()
+}
+
+// preloadKey returns the cache key of the part that the playlist announces, or "".
+func (p *playlistPull) preloadKey(last continuity.Section) string {
+	_, tag, ok := bytes.Cut(last.Text, []byte("\n#EXT-X-PRELOAD-HINT:TYPE=PART,"))
+	tag, _, _ = bytes.Cut(tag, []byte("\n"))
+	_, uri, _ := bytes.Cut(tag, []byte(`URI="`))
+	uri, _, _ = bytes.Cut(uri, []byte(`"`))
+	u, err := p.file.Parse(string(uri))
+	if !ok || err != nil || p.entry.media.target == 0 {
+		return ""
+	}
+	return p.cacheKey(p.entry.run, u, withRun(u.RawQuery, last.Run))
+}
+
+// permanentRun is the run of the names in a master playlist.
+const permanentRun = "0"
+
+// runOf names the run of a playlist. A restarted stream reuses its names for other media. So a
+// new run starts when the sequence goes back, or could have done so unseen.
+func runOf(previous *entry, now mediaInfo) string {
+	switch last := previous.media; {
+	case now.target == 0:
+		return permanentRun
+	case last.ended && last == now: // a recording
+		return previous.run
+	case last.target > 0 && previous.isRecent() && now.first >= last.first && !last.next.after(now.next):
+		return previous.run
+	default:
+		return strconv.FormatInt(time.Now().UnixMilli(), 36)
+	}
+}
+
+func (e *entry) isRecent() bool { return time.Since(e.created) < 3*e.media.target }

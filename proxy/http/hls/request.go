@@ -1,0 +1,157 @@
+package hls
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/url"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/transport/http1"
+)
+
+// request is a viewer's request for a playlist or a segment. "Segment" stands for any file that
+// a playlist lists, also keys and parts. It implements [http1.Handler], and a connection may
+// use it again for the player's next request (reuse.go).
+type request struct {
+	*http1.Request
+
+	server *Server
+	key    HintKey
+	params url.Values
+	reload *position // of a blocking reload, else nil
+
+	// Set by identify.
+	isPlaylist bool
+	hinted     bool // it has a valid hint
+	hint       hint
+	stream     lb.Stream
+
+	resource *resource            // at an edge
+	playlist *playlistProxy       // at a proxy, for a playlist
+	out      *http1.OriginRequest // at a proxy, once it has been sent
+
+	session    *session // from admit to the end of Serve
+	authorized *session // the last session in which it passed checkAccess
+	needsGrant bool     // the session alone does not allow it
+	series     series   // see coveredSeries
+}
+
+func (s *Server) newRequest(from *http1.Request) *request {
+	return &request{Request: from, server: s, key: s.config.HintKey(), params: from.URL.Query()}
+}
+
+// Route returns the handler of a request, or nil if the request is not for HLS.
+func (s *Server) Route(from *http1.Request) http1.Handler {
+	r := s.newRequest(from)
+	r.reload = reloadPosition(r.params)
+	switch err := r.identify(); {
+	case errors.Is(err, errNotHLS):
+		return nil
+	case errors.Is(err, errNoSegment) && s.config.Guarded():
+		return http1.HandlerFunc(r.refuseMissing)
+	case err != nil:
+		return http1.Refuse(err)
+	case s.cache != nil:
+		r.resource = newResource(r)
+	case r.isPlaylist:
+		r.playlist = newPlaylistProxy(r)
+	}
+	return r
+}
+
+// refuseMissing tells only a viewer with permission that no stream has a segment.
+func (r *request) refuseMissing(w *http1.Writer) {
+	w.RefuseAndLog(cmp.Or(r.authorize(r.playByName()), error(errNoSegment)))
+}
+
+func (r *request) Serve(w *http1.Writer) {
+	defer r.leave()
+	var err error
+	switch {
+	case r.resource != nil:
+		err = r.serveFromCache(w)
+	case r.playlist != nil:
+		err = r.playlist.serve(w)
+	default:
+		err = r.proxySegment(w)
+	}
+	if err == nil {
+		err = w.End()
+	}
+	if err != nil {
+		r.fail(w, err)
+	}
+}
+
+// fail refuses the request. The reason goes to the log by ending the session, if there is one.
+// A player that drops one request keeps its session.
+func (r *request) fail(w *http1.Writer, err error) {
+	w.CORS = r.server.config.CORS.Known(r.Request, r.stream)
+	if r.session == nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	if r.Context().Err() == nil && !r.server.outlasts(r.session, err) || errors.Is(err, proxy.ErrSlow) {
+		r.server.viewers.end(r.session, err)
+	}
+	w.Refuse(err)
+}
+
+// admit joins or opens the viewer's session and checks access. It must precede the response.
+func (r *request) admit(w *http1.Writer) error {
+	if r.session != nil {
+		return nil
+	}
+	s, shared, isGranted := r.server, r.resource != nil, false
+	viewer, err := s.viewers.enter(r.Context(), sessionKey{r.stream, r.Client.Addr()},
+		func(open *session) bool { return shared || s.isUsable(open) },
+		func(ctx context.Context) (proxy.Session, error) {
+			var play proxy.Request
+			play, isGranted = r.firstRequest()
+			play.Shared, play.Movable, play.Primary = shared, !shared, true
+			return s.config.Opener.Open(ctx, play)
+		})
+	if err != nil {
+		return err
+	}
+	r.session = viewer
+	if isGranted {
+		viewer.grants.add(r.grantFor(r.stream, byName))
+	}
+	if viewer != r.authorized {
+		if err = r.checkAccess(); err != nil {
+			r.leave() // the session stays: other viewers may share it
+			return err
+		}
+		r.authorized = viewer
+		r.prepareReuse()
+	}
+	w.Session = viewer.Session
+	return nil
+}
+
+// firstRequest returns the request that opens a session. coversFile means that it has all that
+// checkAccess would ask.
+func (r *request) firstRequest() (play proxy.Request, coversFile bool) {
+	if r.hinted {
+		// A fresh hint proves that a peer has admitted the viewer. Its URL may have no token.
+		play = r.playRequest(r.stream)
+		play.Admitted = r.hint.fresh
+		return play, false
+	}
+	play = r.playByName()
+	coversFile = play.Stream == r.stream // else the placements have just changed
+	if !coversFile {
+		play = r.playRequest(r.stream)
+	}
+	return play, coversFile
+}
+
+func (r *request) leave() {
+	if r.session != nil {
+		r.server.viewers.leave(r.session)
+		r.session = nil
+	}
+}

@@ -1,0 +1,151 @@
+package hls
+
+import (
+	"bytes"
+	"net/url"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/http1"
+)
+
+// uri appends a URI, with the hint if it leads to the origin. Most are plain file names of one
+// series, which need no resolving and share their hint.
+func (r *rewriter) uri(to, text []byte) []byte {
+	name, query, hasQuery := bytes.Cut(text, []byte("?"))
+	sameSeries := len(name) > 0 && r.lastSeries.contains(name)
+	if r.seal != nil || !sameSeries && (!plainName.Match(name) || kindOf(string(name)) == playlistFile) || hasQuery && !isPlainQuery(query) {
+		return append(to, r.resolve(string(text))...)
+	}
+	if !sameSeries {
+		r.lastSeries = seriesOf(string(name))
+		r.lastParams = r.signedParams(link{file: path.Join(path.Dir(r.base.Path), string(name))})
+	}
+	delimiter := byte('?')
+	if hasQuery {
+		delimiter = '&'
+	}
+	return append(append(append(to, text...), delimiter), r.lastParams...)
+}
+
+// plainName matches a file name that needs no escaping and is not only dots.
+var plainName = regexp.MustCompile(`^\.*[\w-][\w.-]*$`)
+
+func isPlainQuery(query []byte) bool {
+	isSpecial := func(c byte) bool { return c <= ' ' || c >= 0x7f || c == '#' }
+	return !slices.ContainsFunc(query, isSpecial) && !bytes.Contains(query, []byte(paramHint+"="))
+}
+
+// link is a URI that leads to the origin.
+type link struct {
+	text     string // for the viewer, without host and fragment
+	fragment string // with its #
+	file     string // absolute and decoded
+	query    string // for the origin
+	chosen   bool   // a viewer can choose the file, so its hint must not say that it is listed
+}
+
+// parseURI is [url.Parse] that accepts a bare percent sign.
+func parseURI(text string) (*url.URL, error) {
+	name, query, hasQuery := strings.Cut(text, "?")
+	if name = identify.EscapeBarePercent(name); hasQuery {
+		name += "?" + query
+	}
+	return url.Parse(name)
+}
+
+// linkOf reports whether a URI leads to the origin and needs a hint.
+func (r *rewriter) linkOf(text string) (l link, ok bool) {
+	if at := strings.IndexByte(text, '#'); at >= 0 {
+		text, l.fragment = text[:at], text[at:]
+	}
+	written, _, _ := strings.Cut(text, "?")
+	name, chosen := r.viewer.expand(written)
+	query, _ := r.upstream.expand(text[len(written):])
+	u, err := parseURI(name + query)
+	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") || r.seal == nil && hasHint(u.RawQuery) {
+		return l, false // an unknown variable may name another host
+	}
+	switch {
+	case u.Host != "" && http1.HasHost(u, r.hosts...):
+		// Players cannot reach the origin's address, so keep only the path.
+		_, behind, _ := strings.Cut(name, "//")
+		text = behind[strings.IndexByte(behind, '/'):] + text[len(written):]
+	case u.Host != "", u.Scheme != "":
+		return l, false
+	case strings.Contains(name, "?"):
+		text = name + text[len(written):]
+	}
+	l.text, l.file, l.query, l.chosen = text, r.base.ResolveReference(&url.URL{Path: u.Path}).Path, u.RawQuery, chosen
+	return l, true
+}
+
+// resolve returns a URI with the hint, if it leads to the origin.
+func (r *rewriter) resolve(text string) string {
+	l, ok := r.linkOf(text)
+	switch name, _, hasQuery := strings.Cut(l.text, "?"); {
+	case !ok:
+		return text
+	case r.seal != nil:
+		return name + "?" + r.sealedParams(l) + l.fragment
+	case hasQuery:
+		return l.text + "&" + r.signedParams(l) + l.fragment
+	default:
+		return name + "?" + r.signedParams(l) + l.fragment
+	}
+}
+
+// reported returns the URI of a rendition report. Players do not fetch it, but look for a URI of the
+// master that starts with it. So it gets no hint, which may differ from the master's.
+func (r *rewriter) reported(text string) string {
+	l, ok := r.linkOf(text)
+	if !ok {
+		return text
+	}
+	if r.seal != nil {
+		l.text, _, _ = strings.Cut(l.text, "?")
+	}
+	return l.text
+}
+
+func (r *rewriter) signedParams(l link) string {
+	hint := r.shortHint(link{file: l.file, chosen: l.chosen})
+	if hint == "" {
+		hint = r.sign(l.file)
+	}
+	if l.chosen {
+		hint, _, _ = strings.Cut(hint, "&") // without the proof
+	}
+	params := withRun(paramHint+"="+hint, r.run)
+	if kindOf(l.file) == playlistFile {
+		return joinQuery(joinQuery(params, r.viewer.exports), r.credentialsFor(l))
+	}
+	return params
+}
+
+func (r *rewriter) sealedParams(l link) string {
+	own := r.viewerQuery
+	if l.query = withRun(l.query, r.run); kindOf(l.file) == playlistFile {
+		l.query, own = joinQuery(without(l.query, variablePrefix), r.upstream.exports), joinQuery(own, r.viewer.exports)
+	}
+	hint := r.shortHint(l)
+	if hint == "" {
+		hint = r.seal(l)
+	}
+	return joinQuery(paramHint+"="+hint, own)
+}
+
+// shortHint returns "" unless the link gets a short hint.
+func (r *rewriter) shortHint(l link) string {
+	if !r.long || r.sequence < longPlaylist || l.chosen {
+		return ""
+	}
+	last := &r.lastShort
+	if s := seriesOf(l.file); s != last.series || l.query != last.query {
+		last.series, last.query, last.hint = s, l.query, r.shorten(l)
+	}
+	return last.hint
+}

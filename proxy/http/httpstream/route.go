@@ -1,0 +1,86 @@
+package httpstream
+
+import (
+	"net/http"
+	"path"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/http/hls"
+	"srsx/proxy/transport/http1"
+)
+
+var (
+	errBody     = proxy.Refusal{Status: http.StatusBadRequest, Reason: "no body is taken here"}
+	errMethod   = proxy.Refusal{Status: http.StatusMethodNotAllowed, Reason: "only " + http1.Methods + " are served here"}
+	errNotFound = proxy.Refusal{Status: http.StatusNotFound, Reason: "no such stream or file"}
+)
+
+func (s *Server) route(r *http1.Request) http1.Handler {
+	switch {
+	case r.URL.Path == "/api/v1/versions" && s.config.Versions != nil && r.Method != http.MethodOptions:
+		return standard(r, s.config.Versions.ServeHTTP)
+	case r.ContentLength != 0: // all ways to smuggle a request need a body
+		return http1.Refuse(errBody)
+	case r.Method == http.MethodOptions:
+		return s.preflight(r)
+	case r.Method != http.MethodGet && r.Method != http.MethodHead:
+		return standard(r, refuseMethod)
+	case r.URL.Path == "/player.json" && s.config.Player != nil:
+		return standard(r, s.config.Player.ServeHTTP)
+	case strings.HasPrefix(r.URL.Path, "/.well-known/acme-challenge/") && s.config.Challenges != nil:
+		return standard(r, s.config.Challenges.ServeHTTP)
+	}
+	handler := s.routeStream(r)
+	if handler == nil || s.isFile(r.URL.Path) { // a file wins over a stream
+		return s.routeStatic(r)
+	}
+	if err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID); err != nil {
+		return http1.Refuse(err)
+	}
+	return handler
+}
+
+// routeStream returns nil if the request is for no stream. HLS goes first, because segments
+// share extensions with live streams.
+func (s *Server) routeStream(r *http1.Request) http1.Handler {
+	if handler := s.HLS.Route(r); handler != nil {
+		return handler
+	}
+	switch strings.ToLower(path.Ext(r.URL.Path)) {
+	case ".flv", ".ts", ".aac", ".mp3":
+		return http1.HandlerFunc(func(w *http1.Writer) { s.live.Serve(w, r, hls.OriginQuery(r.URL.RawQuery)) })
+	default:
+		return nil
+	}
+}
+
+func standard(r *http1.Request, serve http.HandlerFunc) http1.Handler {
+	return http1.HandlerFunc(func(w *http1.Writer) {
+		adapter := w.Standard()
+		serve(adapter, r.Request)
+		adapter.WriteHeader(http.StatusOK) // if serve wrote nothing
+	})
+}
+
+func refuseMethod(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Allow", http1.Methods)
+	errMethod.Write(w)
+}
+
+// corsHeader lets pages of any site play without credentials, unless the origin sends its own.
+func corsHeader() http1.Header {
+	return http1.Header{
+		{Name: "Access-Control-Allow-Origin", Value: "*"},
+		{Name: "Access-Control-Expose-Headers", Value: "Content-Length, Content-Range, Accept-Ranges, Date, Age, X-Cache"},
+	}
+}
+
+func (s *Server) preflight(r *http1.Request) http1.Handler {
+	var stream lb.Stream
+	if !s.isFile(r.URL.Path) && proxy.CheckHops(r.Header.Get(proxy.HopHeader), s.config.NodeID) == nil {
+		stream = s.HLS.StreamOf(r)
+	}
+	return http1.HandlerFunc(func(w *http1.Writer) { s.cors.Preflight(w, r, stream) })
+}

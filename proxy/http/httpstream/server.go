@@ -1,0 +1,115 @@
+// Package httpstream is the HTTP port for players. It sends each request to package live, to
+// package hls or to the static files.
+package httpstream
+
+import (
+	"cmp"
+	"context"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/edge"
+	"srsx/proxy/http/hls"
+	"srsx/proxy/http/hls/continuity"
+	"srsx/proxy/http/live"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/http1"
+	"srsx/proxy/transport/relay"
+)
+
+// Config configures a [Server]. Opener, Finder, HintKey and Log are required.
+type Config struct {
+	Opener  proxy.Opener
+	Finder  hls.Finder
+	VHosts  identify.VHosts
+	Trusted identify.Networks // proxies that may name the client
+	NodeID  string            // of this peer, for the hop mark
+	Log     *slog.Logger
+
+	Static     fs.FS
+	Player     http.Handler // serves /player.json
+	Versions   http.Handler // serves /api/v1/versions
+	Challenges http.Handler // serves /.well-known/acme-challenge/
+
+	OriginTimeout time.Duration // for an origin's head, and each 16 KB of a file; default 20 s
+	HeaderTimeout time.Duration // for a client's head; default 10 s
+	IdleTimeout   time.Duration // between a client's requests; default 60 s
+	WriteTimeout  time.Duration // for each 32 KB to a client; default 10 s
+
+	// See [live.Server].
+	Engine *relay.Engine
+	Edges  map[string]*edge.Edge
+
+	// See [hls.Config].
+	HintKey       func() hls.HintKey
+	Authorize     func(context.Context, proxy.Request) error
+	Rules         hls.Rules
+	Guarded       func() bool
+	AskPeers      continuity.AskPeers
+	HoldTime      time.Duration
+	Cache         int64
+	CacheDir      string
+	Upstream      proxy.Opener
+	UpstreamQuery string
+	Metrics       *hls.Metrics
+}
+
+// Server serves players on one listener.
+type Server struct {
+	HLS *hls.Server
+
+	config Config
+	client *http1.Client
+	cors   *http1.CORS
+	live   *live.Server
+}
+
+// NewServer returns a server.
+func NewServer(c Config) *Server {
+	c.WriteTimeout = cmp.Or(c.WriteTimeout, 10*time.Second)
+	if c.Engine == nil {
+		c.Engine = relay.New(0)
+	}
+	c.VHosts = c.VHosts.With(c.Finder)
+	s := &Server{config: c, client: newClient(c)}
+	s.cors = http1.NewCORS(s.client, c.Finder)
+	s.live = &live.Server{
+		Opener: c.Opener, VHosts: c.VHosts, Client: s.client, CORS: s.cors,
+		Engine: c.Engine, Edges: c.Edges, WriteTimeout: c.WriteTimeout,
+	}
+	s.HLS = hls.NewServer(hls.Config{
+		Opener: c.Opener, Finder: c.Finder, VHosts: c.VHosts, Client: s.client, CORS: s.cors, IsStatic: s.isFile,
+		HintKey: c.HintKey, Authorize: c.Authorize, Rules: c.Rules, Guarded: c.Guarded, AskPeers: c.AskPeers, HoldTime: c.HoldTime,
+		Cache: c.Cache, CacheDir: c.CacheDir, Upstream: c.Upstream, UpstreamQuery: c.UpstreamQuery, Metrics: c.Metrics,
+	})
+	return s
+}
+
+// NewSource returns the source from which an edge pulls HTTP-TS.
+func NewSource(c Config) edge.Source { return live.Source{Client: newClient(c)} }
+
+func newClient(c Config) *http1.Client {
+	return &http1.Client{NodeID: c.NodeID, Trusted: c.Trusted, Origins: c.Finder, Guarded: c.Guarded, Timeout: cmp.Or(c.OriginTimeout, 20*time.Second)}
+}
+
+// Serve accepts clients until ln is closed, and returns when the last one has left. The end of
+// ctx closes their connections.
+func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
+	defer s.client.CloseIdle()
+	defer s.HLS.Close()
+	defer http1.StartSweep(func(now time.Time) {
+		s.HLS.Sweep(now)
+		s.client.Sweep(now)
+	})()
+	server := http1.Server{
+		Route: s.route, Header: corsHeader(), Trusted: s.config.Trusted, Log: s.config.Log,
+		HeaderTimeout: cmp.Or(s.config.HeaderTimeout, 10*time.Second),
+		IdleTimeout:   cmp.Or(s.config.IdleTimeout, time.Minute),
+		WriteTimeout:  s.config.WriteTimeout,
+	}
+	return server.Serve(ctx, ln)
+}

@@ -1,0 +1,137 @@
+package live
+
+import (
+	"encoding/binary"
+	"errors"
+	"math/bits"
+
+	"srsx/proxy/edge"
+	"srsx/proxy/media/splice"
+)
+
+// splitter finds the messages of one body; see [splice.TSSplitter.Split].
+type splitter interface {
+	Split(b []byte) (m splice.Message, size int, err error)
+}
+
+// Types of messages, beyond those of package splice.
+const (
+	preamble   = 0x80 + iota // an FLV header or ID3 tag, which a player gets only once
+	audioFrame               // of MP3 or AAC
+)
+
+var errContainer = errors.New("body is not in the format of its extension")
+
+// splitAs sets the splitter for an extension, unless such a body cannot be spliced.
+func (d *body) splitAs(ext string) {
+	switch ext {
+	case ".flv":
+		d.splitter = &d.flv
+	case ".ts":
+		d.splitter = splice.NewTSSplitter()
+	case ".mp3", ".aac":
+		d.splitter = &audioSplitter{}
+	}
+}
+
+// Sizes in bytes (FLV 10.1, annex E).
+const (
+	flvHeader  = 9 + tagTrailer
+	tagHeader  = 11
+	tagTrailer = 4
+)
+
+type flvSplitter struct {
+	started bool
+	tracks  edge.Tracks // that the header announces
+}
+
+func (f *flvSplitter) Split(b []byte) (m splice.Message, size int, err error) {
+	if !f.started {
+		return f.splitHeader(b)
+	}
+	if len(b) < tagHeader {
+		return m, 0, nil
+	}
+	if b[0] >= 0x40 { // reserved bits
+		return m, 0, errContainer
+	}
+	end := tagHeader + int(binary.BigEndian.Uint32(b)&0xffffff)
+	if len(b) < end+tagTrailer {
+		return m, 0, nil
+	}
+	at := bits.RotateLeft32(binary.BigEndian.Uint32(b[4:]), -8) // the highest byte comes last
+	return splice.Message{Type: b[0], Timestamp: at, Data: b[tagHeader:end]}, end + tagTrailer, nil
+}
+
+func (f *flvSplitter) splitHeader(b []byte) (m splice.Message, size int, err error) {
+	const signature = "FLV\x01"
+	switch n := min(len(b), len(signature)); {
+	case string(b[:n]) != signature[:n]:
+		return m, 0, errContainer
+	case len(b) < flvHeader:
+		return m, 0, nil
+	case binary.BigEndian.Uint32(b[5:]) != flvHeader-tagTrailer:
+		return m, 0, errContainer
+	}
+	f.started, f.tracks = true, edge.Tracks(b[4])
+	return splice.Message{Type: preamble}, flvHeader, nil
+}
+
+// isWhole reports whether b consists of whole tags.
+func (f *flvSplitter) isWhole(b []byte) bool {
+	for size := 1; f.started && size > 0 && len(b) > 0; b = b[size:] {
+		_, size, _ = f.Split(b)
+	}
+	return len(b) == 0
+}
+
+func setTagTime(tag []byte, at uint32) { binary.BigEndian.PutUint32(tag[4:], bits.RotateLeft32(at, 8)) }
+
+// audioSplitter splits MP3 and ADTS. Neither has timestamps, so it counts frames.
+type audioSplitter struct{ clock uint32 }
+
+func (a *audioSplitter) Split(b []byte) (m splice.Message, size int, err error) {
+	const (
+		id3Header = 10 // bytes; the other headers are shorter
+		frameTime = 24 // ms, roughly
+	)
+	m.Type = audioFrame
+	switch {
+	case len(b) < id3Header:
+		return m, 0, nil
+	case string(b[:3]) == "ID3" && b[6] == 0: // ID3v2 section 3.1; up to 2 MB
+		m.Type, size = preamble, id3Header+int(b[7])<<14+int(b[8])<<7+int(b[9])
+	case b[0] == 0xff && b[1]&0xf6 == 0xf0: // ADTS (ISO 14496-3, section 1.A.2.2)
+		size = int(b[3]&3)<<11 | int(b[4])<<3 | int(b[5]>>5)
+	case b[0] == 0xff && b[1]&0xe6 == 0xe2:
+		size = mp3FrameSize(b)
+	}
+	if size == 0 {
+		return m, 0, errContainer
+	}
+	if len(b) < size {
+		return m, 0, nil
+	}
+	a.clock += frameTime
+	m.Timestamp, m.Data = a.clock, b[:size]
+	return m, size, nil
+}
+
+// mp3FrameSize reads a header of layer III (ISO 11172-3 and 13818-3, section 2.4.2.3). It returns 0
+// for the free format and for reserved values.
+func mp3FrameSize(b []byte) int {
+	const mpeg1, mpeg25 = 3, 0
+	version, rate := b[1]>>3&3, [4]int{44100, 48000, 32000}[b[2]>>2&3]
+	kbits := [16]int{0, 8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160}[b[2]>>4]
+	switch version { // MPEG-2 halves both the rate and the samples of a frame
+	case mpeg1:
+		kbits = [16]int{0, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320}[b[2]>>4]
+	case mpeg25:
+		rate /= 2
+	}
+	if rate == 0 || kbits == 0 {
+		return 0
+	}
+	return 144_000*kbits/rate + int(b[2]>>1&1)
+}

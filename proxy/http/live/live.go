@@ -1,0 +1,87 @@
+// Package live serves endless HTTP bodies: FLV, TS, MP3 and AAC. A viewer gets either its own
+// connection to the origin, or a stream that an edge shares, which also works over WebSocket.
+package live
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/edge"
+	"srsx/proxy/panics"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/http1"
+	"srsx/proxy/transport/relay"
+)
+
+// Server serves live streams. Set its fields before use.
+type Server struct {
+	Opener       proxy.Opener
+	VHosts       identify.VHosts
+	Client       *http1.Client
+	CORS         *http1.CORS
+	Engine       *relay.Engine
+	Edges        map[string]*edge.Edge // by extension; other streams are relayed
+	WriteTimeout time.Duration
+}
+
+// Serve serves one viewer. A relayed request reaches the origin with originQuery.
+func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
+	target, err := s.VHosts.Identify(identify.HTTP{Host: r.Host, URL: r.URL})
+	if err != nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	request := target.Request()
+	request.Protocol, request.Kind = lb.HTTP, strings.TrimPrefix(target.Ext, ".")
+	request.Client, request.Page = r.Client, r.Referer()
+	if s.Edges[target.Ext] != nil && !isRecording(r.Request) {
+		request.Shared, request.Host, request.Query = true, r.Host, r.URL.RawQuery
+	}
+	request.Movable = !request.Shared && !isRecording(r.Request)
+	session, err := s.Opener.Open(r.Context(), request)
+	if err != nil {
+		w.RefuseAndLog(err)
+		return
+	}
+	defer panics.Unwind(session.End)
+	// On success these end the session, usually after they have returned.
+	switch {
+	case request.Shared:
+		err = s.serveShared(w, r, session, target)
+	case request.Movable:
+		err = s.serveRelayed(w, r, session, originQuery, target.Ext)
+	default:
+		err = s.serveRelayed(w, r, session, originQuery, "")
+	}
+	if err != nil {
+		fail(w, r, session, err)
+	}
+}
+
+// recordingName matches SRS's default dvr_path, [stream].[timestamp].flv.
+var recordingName = regexp.MustCompile(`\.\d{13}\.flv$`)
+
+// isRecording reports whether a request is for a recorded file, which an edge relays. Pulled by
+// RTMP, SRS would read its name as that of the live stream.
+func isRecording(r *http.Request) bool {
+	return recordingName.MatchString(r.URL.Path) && !isWebSocket(r)
+}
+
+// fail ends the response and the session.
+func fail(w *http1.Writer, r *http1.Request, session proxy.Session, err error) {
+	clientLeft := r.Context().Err() != nil
+	if cause := context.Cause(session.Context()); cause != nil && !clientLeft {
+		err = cause // this peer ended the session, and err is only the effect
+	}
+	w.Refuse(err)
+	if clientLeft && !errors.Is(err, proxy.ErrSlow) {
+		err = nil
+	}
+	session.End(err)
+}

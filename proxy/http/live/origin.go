@@ -1,0 +1,83 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/panics"
+	"srsx/proxy/transport/http1"
+)
+
+// openStream requests a live body. SRS sends no response head until the stream has a publisher, and
+// refuses by closing the connection. Both look like a failed origin, so a second request tells them
+// apart: the viewer of a healthy origin keeps waiting, or gets [proxy.ErrRefused].
+func openStream(ctx context.Context, client *http1.Client, session proxy.Session, request *http1.OriginRequest) (*http1.Response, error) {
+	ctx, abort := context.WithCancelCause(ctx) // otherwise it ends with the session
+	return openAbortable(ctx, abort, client, session, request)
+}
+
+// openAbortable is [openStream] for a caller that has a context for this request alone. abort cancels it.
+func openAbortable(
+	ctx context.Context, abort context.CancelCauseFunc, client *http1.Client, session proxy.Session, request *http1.OriginRequest,
+) (*http1.Response, error) {
+	answered := make(chan struct{})
+	defer close(answered)
+	defer time.AfterFunc(client.Timeout/2, func() {
+		defer panics.Recover(abort)
+		if hangs(ctx, answered, client, session) {
+			abort(http1.ErrTimeout)
+		}
+	}).Stop()
+	response, err := client.Stream(ctx, session, request)
+	switch {
+	case err == nil && response.Status >= http.StatusMultipleChoices:
+		time.AfterFunc(client.Timeout, func() { abort(http1.ErrTimeout) }) // bounds the error page
+	case err != nil && ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case errors.Is(err, io.ErrUnexpectedEOF) && isHealthy(ctx, client, session):
+		err = proxy.ErrRefused
+	}
+	return response, err
+}
+
+// hangs checks the origin until it fails, answered is closed or ctx ends.
+func hangs(ctx context.Context, answered <-chan struct{}, client *http1.Client, session proxy.Session) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		<-answered
+		cancel()
+	}()
+	for healthy := true; healthy; {
+		next := time.After(client.Timeout / 2) // an origin without that path still gets the whole timeout
+		healthy = isHealthy(ctx, client, session)
+		select {
+		case <-ctx.Done():
+			return false
+		case <-next:
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// isHealthy requests a path that SRS and peers serve on their HTTP port.
+func isHealthy(ctx context.Context, client *http1.Client, session proxy.Session) bool {
+	addrs := session.Origin().Endpoints.HTTP
+	if len(addrs) == 0 {
+		return false
+	}
+	request := client.Pull(lb.Stream{VHost: lb.DefaultVHost}, &url.URL{Path: "/api/v1/versions"}, "", "")
+	request.Timeout = client.Timeout / 2
+	response, err := client.Do(ctx, session, addrs[0], request)
+	if err != nil {
+		return false
+	}
+	defer response.Close()
+	return response.Status == http.StatusOK
+}

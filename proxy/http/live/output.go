@@ -1,0 +1,179 @@
+package live
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+
+	"srsx/proxy/edge"
+	"srsx/proxy/media/splice"
+)
+
+// output joins successive bodies into the one that a player gets. It writes only whole messages,
+// since an origin may die in the middle of one.
+type output struct {
+	write    func([]byte)
+	chunked  bool
+	timeline splice.Timeline
+	started  bool        // a message was written
+	spliced  bool        // the current body is not the first
+	flowing  bool        // it has had a frame
+	tracks   edge.Tracks // of the player's FLV header
+	retries  uint8       // bodies in a row that were dropped for errTracks
+}
+
+// errTracks means that an FLV header lacks a track of the player's. SRS guesses the tracks from the
+// first frames that it has, and drops all others for good. A later request gets a better guess.
+var errTracks = errors.New("origin leaves out a track")
+
+const maxTrackRetries = 2 // the track may really be gone
+
+// forward takes the next bytes of the current body. The last chunk gives io.EOF.
+func (o *output) forward(d *body, b []byte) error {
+	if b = o.passTags(d, b); len(b) == 0 {
+		return nil
+	}
+	err := d.add(b)
+	return cmp.Or(o.flush(d), err)
+}
+
+// passTags writes the chunks at the start of b that need no copy, and returns the rest.
+func (o *output) passTags(d *body, b []byte) []byte {
+	if d.chunked != o.chunked || !o.timeline.Settled() { // a settled timeline drops no tag
+		return b
+	}
+	tags, rest := d.nextTags(b)
+	for ; tags != nil; tags, rest = d.nextTags(rest) {
+		for len(tags) > 0 {
+			m, size, _ := d.splitter.Split(tags) // nextTags has checked them
+			o.admit(d, m, tags[:size])
+			tags = tags[size:]
+		}
+	}
+	if len(rest) < len(b) {
+		o.write(b[:len(b)-len(rest)])
+	}
+	return rest
+}
+
+// flush writes the whole messages that a body holds.
+func (o *output) flush(d *body) (err error) {
+	held, read, kept := d.held(), 0, 0
+	for d.splitter != nil {
+		m, size, splitErr := o.split(d, held[read:])
+		if err = splitErr; size == 0 {
+			break
+		}
+		if raw := held[read : read+size]; o.admit(d, m, raw) {
+			kept += copy(held[kept:], raw) // moves nothing unless a message was dropped
+		}
+		read += size
+	}
+	if d.splitter == nil || err != nil && !o.spliced { // the player may understand what we do not
+		kept += copy(held[kept:], held[read:])
+		d.splitter, read, err = nil, len(held), nil
+	}
+	switch {
+	case kept == 0:
+	case o.chunked:
+		d.writeChunk(kept, o.write)
+	default:
+		o.write(held[:kept])
+	}
+	d.discard(read)
+	return err
+}
+
+func (o *output) split(d *body, b []byte) (splice.Message, int, error) {
+	m, size, err := d.splitter.Split(b)
+	if size == 0 || m.Type != preamble {
+		return m, size, err
+	}
+	if o.tracks&^d.tracks() != 0 && o.retries < maxTrackRetries {
+		o.retries++
+		return m, 0, errTracks
+	}
+	o.tracks, o.retries = d.tracks(), 0
+	return m, size, nil
+}
+
+// admit reports whether the player gets a message, and retimes raw, which is its encoding.
+func (o *output) admit(d *body, m splice.Message, raw []byte) bool {
+	if o.started = true; m.Type == preamble {
+		return !o.spliced
+	}
+	if !o.flowing {
+		role, _ := splice.Classify(m)
+		o.flowing = role != splice.Header && m.Type != splice.Data
+	}
+	if !o.spliced {
+		o.timeline.Note(m, len(m.Data))
+		return true
+	}
+	m, ok := o.timeline.Retime(m)
+	if _, isFLV := d.splitter.(*flvSplitter); isFLV {
+		setTagTime(raw, m.Timestamp)
+	}
+	return ok
+}
+
+// lead is the start of the next body in a planned move: its headers, then the frame at which it
+// takes over.
+type lead struct {
+	messages []leadMessage
+	size     int // bytes
+	complete bool
+}
+
+type leadMessage struct {
+	splice.Message
+	raw []byte // Data is a part of it
+}
+
+// prepare takes the next bytes of the next body until its lead is complete.
+func (o *output) prepare(d *body, l *lead, b []byte) error {
+	err, read := d.add(b), 0
+	for !l.complete && err == nil {
+		m, size, splitErr := o.split(d, d.held()[read:])
+		if err = splitErr; size == 0 {
+			break
+		}
+		raw := d.held()[read : read+size]
+		read += size
+		l.complete = m.Type != preamble && o.timeline.Expect(m)
+		if role, _ := splice.Classify(m); l.complete || m.Type == preamble || role == splice.Header && l.size < splice.MaxLead {
+			l.add(m, raw)
+		}
+	}
+	d.discard(read)
+	return err
+}
+
+func (l *lead) add(m splice.Message, raw []byte) {
+	own := bytes.Clone(raw)
+	if len(m.Data) > 0 {
+		m.Data = own[cap(raw)-cap(m.Data):][:len(m.Data)]
+	}
+	l.messages, l.size = append(l.messages, leadMessage{m, own}), l.size+len(own)
+}
+
+// switchTo makes a body the current one.
+func (o *output) switchTo(d *body, l *lead) error {
+	o.spliced, o.flowing = o.started, false
+	o.timeline.Switch()
+	for _, m := range l.messages {
+		if o.admit(d, m.Message, m.raw) {
+			o.write(o.framed(m.raw))
+		}
+	}
+	*l = lead{}
+	return o.flush(d)
+}
+
+func (o *output) framed(b []byte) []byte {
+	if !o.chunked || len(b) == 0 {
+		return b
+	}
+	return fmt.Appendf(nil, "%x\r\n%s\r\n", len(b), b)
+}

@@ -1,0 +1,125 @@
+// Package access decides by configured rules which clients may publish and play: by network, by a
+// key in the URL, or by a signed address that expires. docs/access.md describes them for operators.
+package access
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"sync/atomic"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+)
+
+// Config holds the rules. The zero value admits all clients.
+type Config struct {
+	// The first rule that fits the stream and the client decides. If none fits, the client is
+	// refused, unless the list is empty.
+	Publish, Play []Rule
+	// Reconnect is how long after its session a client may still use an expired address.
+	Reconnect time.Duration
+}
+
+// The directions, as signatures and errors name them.
+const (
+	publishing = "publish"
+	playing    = "play"
+)
+
+// policy is a [Config] that is ready for use. It is immutable.
+type policy struct {
+	publish, play *ruleList
+	reconnect     time.Duration
+}
+
+func (p *policy) of(publish bool) *ruleList { //nolint:revive // the bool is a direction, not a mode
+	if publish {
+		return p.publish
+	}
+	return p.play
+}
+
+func (p *policy) isEmpty() bool { return len(p.publish.rules)+len(p.play.rules) == 0 }
+
+// Peers connects a guard to the other peers of its cluster. The zero value is for a single peer.
+type Peers struct {
+	Key func() [32]byte // shared by all; signs the pulls of edges
+	// Ask sends a message to [Guard.Answer] of each.
+	Ask func(ctx context.Context, message []byte) iter.Seq2[string, []byte]
+
+	// Keepers returns the ids of the live peers with this one, or nil if one of them runs a release
+	// that expects all visits. Optional, together with AskOne.
+	Keepers func() []string
+	// AskOne is Ask for one of the keepers. It returns nil after a failure, or when ctx ends.
+	AskOne func(ctx context.Context, id string, message []byte) []byte
+}
+
+// Guard applies the rules. It is safe for concurrent use, and needs [Guard.Run].
+type Guard struct {
+	policy atomic.Pointer[policy]
+	peers  Peers
+	visits *visits
+	ring   ring
+	search signerSearch
+}
+
+// New returns a guard.
+func New(config Config, peers Peers) *Guard {
+	g := &Guard{peers: peers, visits: newVisits(), search: newSignerSearch()}
+	g.Configure(config)
+	return g
+}
+
+// Configure replaces the rules. Open sessions continue.
+func (g *Guard) Configure(config Config) {
+	g.policy.Store(&policy{newRuleList(publishing, config.Publish), newRuleList(playing, config.Play), config.Reconnect})
+	g.visits.wake()
+}
+
+// HasRules reports whether publishers, or else players, are checked.
+func (g *Guard) HasRules(publish bool) bool {
+	return len(g.policy.Load().of(publish).rules) > 0
+}
+
+// Check returns nil if the rules allow all that the request's [proxy.Spelling] may mean.
+// authenticated means that the client has shown a key or a signature. The error wraps
+// [proxy.ErrForbidden], names the rule, and contains no credential.
+//
+// The link of an HLS segment stands for credentials, so only its client's network counts. In a large
+// cluster, an expired address may take a second to check.
+func (g *Guard) Check(r proxy.Request) (authenticated bool, err error) {
+	if r.Admitted && r.Kind != "hls" {
+		return false, nil
+	}
+	return g.check(r, 0)
+}
+
+// CheckLink is [Guard.Check] for a playlist that another playlist links to. Its link alone is not
+// enough, because each playlist gives new links. But it shows that a peer has admitted the viewer,
+// which may since have paused or changed networks, so an expired address is valid for longer.
+func (g *Guard) CheckLink(r proxy.Request) error {
+	_, err := g.check(r, linkGrace)
+	return err
+}
+
+const linkGrace = 6 * time.Hour
+
+func (g *Guard) check(r proxy.Request, grace time.Duration) (authenticated bool, err error) {
+	current := g.policy.Load()
+	if current.isEmpty() {
+		return false, nil
+	}
+	c := check{guard: g, policy: current, request: r, own: identify.Canonical(r.AsWritten()), credentials: credentialsOf(r), grace: grace}
+	err = c.run()
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)
+	}
+	if c.usedSignature && current.reconnect > 0 {
+		g.visits.begin(visitOf(r, c.signature), current.reconnect)
+	}
+	return c.authenticated, nil
+}
+
+func directionOf(publish bool) string { return proxy.Request{Publish: publish}.Direction() }

@@ -1,0 +1,231 @@
+package access
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+)
+
+// check is one call of [Guard.Check].
+type check struct {
+	credentials
+
+	guard         *Guard
+	policy        *policy
+	request       proxy.Request
+	own           lb.Stream     // canonical; the stream that the client wrote
+	grace         time.Duration // after an address has expired
+	passed        *rule         // the last rule that admitted the client for its own stream
+	usedSignature bool
+	authenticated bool
+}
+
+func (c *check) run() error {
+	r := c.request
+	if r.Unclear != nil {
+		return c.allowEverything()
+	}
+	list := c.policy.of(r.Publish)
+	if len(list.rules) == 0 {
+		return nil
+	}
+	if !r.Publish && c.provesPull(c.own, c.guard.clusterKeys()) {
+		return nil // an edge of this cluster has checked its viewer by the same rules
+	}
+	ownRule, err := c.allow(list, c.own)
+	if err != nil {
+		return err
+	}
+	err = c.allowOthers(list, ownRule)
+	if err != nil {
+		return fmt.Errorf("an origin may read the request as another stream: %w", err)
+	}
+	return nil
+}
+
+// allowOthers checks all streams besides its own that a plain request may reach.
+func (c *check) allowOthers(list *ruleList, ownRule *rule) error {
+	r := c.request
+	streams := []lb.Stream{c.own}
+	for _, alias := range append([]lb.Stream{r.Stream}, r.Aliases...) {
+		alias = identify.Canonical(alias)
+		if alias == c.own {
+			continue
+		}
+		_, err := c.allow(list, alias)
+		if err != nil {
+			return err
+		}
+		streams = append(streams, alias)
+	}
+	for _, form := range r.Forms {
+		streams = append(streams, identify.Canonical(form))
+	}
+	for _, s := range streams {
+		forms := []lb.Stream{s}
+		if !r.Admitted { // they were checked when the viewer got its playlist
+			forms = append(forms, list.siblings(s)...)
+			for _, host := range r.Unlisted {
+				forms = append(forms, lb.Stream{VHost: host, App: s.App, Name: s.Name})
+			}
+		}
+		for _, form := range forms {
+			err := c.allowForm(list, ownRule, form)
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// ruleFor returns the rule that decides on a stream for this client, or nil.
+func (c *check) ruleFor(list *ruleList, s lb.Stream) *rule {
+	return list.find(s, func(r *rule) bool { return r.appliesTo(c.request.Client.Addr()) })
+}
+
+// allow checks a stream that needs a permission of its own, and returns its rule.
+func (c *check) allow(list *ruleList, s lb.Stream) (*rule, error) {
+	r := c.ruleFor(list, s)
+	if r == nil {
+		return nil, fmt.Errorf("access: no %s rule is for this stream and network", list.direction)
+	}
+	if c.request.Admitted && s == c.own && !r.Deny {
+		return r, nil
+	}
+	return r, c.pass(list, r, s)
+}
+
+// allowForm checks a name that some origins derive from the client's own. The client must pass its
+// rule too. But a form is seldom a stream, and if it is one, the router has made it an alias. So
+// the rule does not count if the client's own rule is an exception to it: live/john.doe may have
+// a key of its own beside a key for live/*.
+func (c *check) allowForm(list *ruleList, ownRule *rule, form lb.Stream) error {
+	if form == c.own {
+		return nil
+	}
+	ownPath, formPath := c.own.App+"/"+c.own.Name, form.App+"/"+form.Name
+	ownStem, _ := splitStem(ownPath)
+	formStem, _ := splitStem(formPath)
+	isFile := c.request.Protocol == lb.HTTP && ownStem != formStem // the request is for a file that may be the form's
+	if !isFile && strings.HasPrefix(formPath, ownPath+"/") {
+		_, err := c.allow(list, form) // the client chooses this one freely, as in room?x=/cam
+		return err
+	}
+	r := c.ruleFor(list, form)
+	if r == nil || r == ownRule || (r.Deny && len(r.Match) == 0) {
+		return nil
+	}
+	if (isFile || ownRule.selects()) && list.covers(r, c.own) {
+		return nil
+	}
+	err := c.pass(list, r, c.own)
+	if err != nil && c.pass(list, r, form) == nil { // an edge may have signed its pull for the form
+		return nil
+	}
+	return err
+}
+
+// allowEverything checks a request that may mean any stream. The client must pass each rule for its
+// network, and a signature does not count, because it is for one stream.
+func (c *check) allowEverything() error {
+	r := c.request
+	c.signature = ""
+	for _, publish := range []bool{r.Publish, !r.Publish} {
+		if (publish == r.Publish || r.MayReverse()) && !c.passesAll(c.policy.of(publish)) {
+			return r.Unclear
+		}
+	}
+	return nil
+}
+
+func (c *check) passesAll(list *ruleList) bool {
+	if len(list.rules) == 0 || (list.direction == playing && c.provesPull(c.own, c.guard.clusterKeys())) {
+		return true
+	}
+	for i := range list.rules {
+		r := &list.rules[i]
+		if !r.appliesTo(c.request.Client.Addr()) {
+			continue
+		}
+		if c.pass(list, r, c.own) != nil {
+			return false
+		}
+		if len(r.Match) == 0 || r.Match[0].text == "*" {
+			return true
+		}
+	}
+	return false // no rule is for the other streams
+}
+
+// pass applies one rule. A signature or the proof of a pull must be for the given stream.
+func (c *check) pass(list *ruleList, r *rule, signed lb.Stream) error {
+	if r == c.passed && signed == c.own {
+		return nil
+	}
+	err := c.apply(r, signed, list.direction)
+	if err != nil {
+		return fmt.Errorf("access: %s rule %d: %w", list.direction, r.number, err)
+	}
+	if signed == c.own {
+		c.passed = r
+	}
+	c.authenticated = c.authenticated || len(r.Keys)+len(r.Secrets) > 0
+	return nil
+}
+
+func (c *check) apply(r *rule, stream lb.Stream, direction string) error {
+	switch {
+	case r.Deny:
+		return errors.New("allows no client")
+	case len(r.Keys)+len(r.Secrets) == 0, c.hasKey(r):
+		return nil
+	case direction == playing && c.provesPullFor(r, stream):
+		return nil
+	case c.signature != "" && len(r.Secrets) > 0:
+		return c.verify(r.Secrets, stream, direction)
+	case len(c.keys) > 0 && len(r.Keys) > 0:
+		return errors.New("wrong key")
+	case c.pull != "":
+		return errors.New("the edge has other keys or secrets, or a wrong clock")
+	case len(r.Secrets) == 0:
+		return errors.New("the address has no key")
+	default:
+		return errors.New("the address is not signed")
+	}
+}
+
+// verify checks a signed address.
+func (c *check) verify(secrets []string, stream lb.Stream, direction string) error {
+	if !c.isSigned(secrets, stream, direction) {
+		other := directionOf(direction == playing)
+		if c.isSigned(secrets[:min(len(secrets), cheapSecrets)], stream, other) {
+			return errors.New("the address is signed to " + other)
+		}
+		return errors.New("wrong signature")
+	}
+	late := time.Since(time.Unix(c.expires, 0))
+	switch {
+	case c.expires > maxExpires:
+		return errors.New("expires must be in seconds, not milliseconds")
+	case late <= 0, c.policy.reconnect > 0 && c.isReconnect(late):
+		c.usedSignature = true
+	case late > c.grace:
+		return fmt.Errorf("the address expired %s ago", late.Round(time.Second))
+	}
+	return nil
+}
+
+// isReconnect asks other peers only if the answer decides about the client.
+func (c *check) isReconnect(late time.Duration) bool {
+	key := visitOf(c.request, c.signature)
+	if late <= c.grace {
+		return c.guard.visits.left(key) > 0
+	}
+	return c.guard.hasVisit(key)
+}

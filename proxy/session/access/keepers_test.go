@@ -1,0 +1,98 @@
+package access_test
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/sessions"
+)
+
+// fleet is the guards of a cluster. It counts the visits that they send.
+type fleet struct {
+	guards map[string]*access.Guard
+	sent   atomic.Int64
+	hung   sync.Map // peers that never answer
+}
+
+func newFleet(size int) *fleet {
+	f := &fleet{guards: make(map[string]*access.Guard)}
+	askOne := func(ctx context.Context, peer string, message []byte) []byte {
+		if _, hung := f.hung.Load(peer); hung {
+			<-ctx.Done()
+			return nil
+		}
+		f.sent.Add(int64(strings.Count(string(message), `"l":`)))
+		return f.guards[peer].Answer(message)
+	}
+	for i := range size {
+		f.guards[fmt.Sprint("peer", i)] = access.New(signedOnly("s"), access.Peers{
+			AskOne: askOne, Keepers: func() []string { return slices.Collect(maps.Keys(f.guards)) },
+			Ask: func(ctx context.Context, message []byte) iter.Seq2[string, []byte] {
+				for peer := range f.guards {
+					askOne(ctx, peer, message)
+				}
+				return maps.All(map[string][]byte(nil))
+			},
+		})
+	}
+	return f
+}
+
+func viewer(i int) func(*proxy.Request) { return at(fmt.Sprintf("10.0.%d.%d", i/256, i%256)) }
+
+// admit lets viewers in at peer0, and returns their address after it has expired.
+func (f *fleet) admit(t *testing.T, viewers int) string {
+	t.Helper()
+	first := f.guards["peer0"]
+	address := "live/cam?" + sign(t, first, play("live/cam"), time.Now().Add(time.Second))
+	for i := range viewers {
+		expect(t, first, play(address, viewer(i)), "")
+	}
+	go first.Run(t.Context(), func() []sessions.Info { return nil }) //nolint:errcheck // always nil
+	time.Sleep(5 * time.Second)
+	return address
+}
+
+func TestAnnouncementsDoNotGrowWithTheCluster(t *testing.T) {
+	for _, size := range []int{17, 1000} {
+		synctest.Test(t, func(t *testing.T) {
+			const viewers = 500
+			f := newFleet(size)
+			if f.admit(t, viewers); f.sent.Load() != 3*viewers {
+				t.Errorf("%d peers got %d visits of %d viewers; want 3 each", size, f.sent.Load(), viewers)
+			}
+		})
+	}
+}
+
+func TestViewersReconnectInALargeClusterAfterTwoPeersHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const viewers, size = 500, 20
+		f := newFleet(size)
+		address := f.admit(t, viewers)
+		f.hung.Store("peer0", true)
+		f.hung.Store("peer1", true)
+		began := time.Now()
+		for i := range viewers {
+			expect(t, f.guards[fmt.Sprint("peer", 2+i%(size-2))], play(address, viewer(i)), "")
+		}
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("viewers waited %s for the hung peers", waited)
+		}
+		expect(t, f.guards["peer2"], play(address, viewer(viewers)), "expired")
+
+		time.Sleep(76 * time.Second) // an answer must not extend a visit
+		expect(t, f.guards["peer3"], play(address, viewer(0)), "expired")
+	})
+}

@@ -1,0 +1,116 @@
+package routing
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/panics"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/ratelimit"
+)
+
+// gate admits clients by the limits, the access rules and the hooks.
+type gate struct {
+	sessions, placements *ratelimit.Limiter
+	rules                *access.Guard
+	admission            proxy.Admission // may be nil
+	balancer             func() lb.Balancer
+}
+
+// permit is the result of an admission.
+type permit struct {
+	hooked        []lb.Stream // the hooks have admitted these, and hear of the end
+	authenticated bool        // by a key, a signature or a hook
+}
+
+// admit checks a client for all that its request may mean. After success the caller must call leave.
+func (g *gate) admit(ctx context.Context, id uint64, req proxy.Request) (p permit, err error) {
+	err = g.sessions.Acquire(ctx, req.Client.Addr())
+	if err != nil {
+		return p, err
+	}
+	defer panics.Unwind(func(error) { g.sessions.Release(req.Client.Addr()) })
+	if g.guards(req.Publish) {
+		req = g.addStreamsInUse(req)
+	}
+	hasKey, err := g.rules.Check(req) //nolint:contextcheck // it waits a second at most
+	if err == nil && g.admission != nil {
+		p, err = g.askHooks(ctx, id, req)
+	}
+	if err != nil {
+		g.sessions.Release(req.Client.Addr())
+	}
+	p.authenticated = p.authenticated || hasKey
+	return p, err
+}
+
+func (g *gate) leave(id uint64, req proxy.Request, p permit) {
+	g.notifyHooks(id, req, p.hooked)
+	g.sessions.Release(req.Client.Addr())
+}
+
+// guards reports whether rules or hooks check publishers, or else players.
+func (g *gate) guards(publish bool) bool {
+	return g.rules.HasRules(publish) || (g.admission != nil && g.admission.Decides(publish))
+}
+
+// addStreamsInUse adds what the placements say about a request whose own stream is not published.
+// A form that is placed is a real stream, so it becomes an alias.
+func (g *gate) addStreamsInUse(req proxy.Request) proxy.Request {
+	own := req.AsWritten()
+	own.Name = identify.TrimMediaExt(own.Name)
+	isReturning := req.Publish && g.isPublished(req.Stream)
+	if req.Kind == "pull" || isReturning || g.isPublished(own) {
+		return req
+	}
+	req.Aliases = slices.Clip(req.Aliases)
+	for _, form := range req.Forms {
+		if identify.Canonical(form) != identify.Canonical(own) && !g.isNew(form) {
+			req.Aliases = append(req.Aliases, form)
+		}
+	}
+	if !req.Admitted {
+		req.Forms = slices.Concat(req.Forms, g.publishedSiblings(own))
+	}
+	return req
+}
+
+// publishedSiblings returns streams that an origin may have shortened to the same name as s, such as
+// cam.1 and cam.x/y for cam. Rules find most of them by their patterns, but hooks have none.
+func (g *gate) publishedSiblings(s lb.Stream) (found []lb.Stream) {
+	const maxSiblings = 16 // of each kind
+	stem, _, _ := strings.Cut(s.Name, ".")
+	byName := lb.Stream{VHost: s.VHost, App: s.App, Name: stem + "."}
+	byApp := lb.Stream{VHost: s.VHost, App: s.App + "/" + stem + "."}
+	for _, prefix := range []string{byName.String(), strings.TrimSuffix(byApp.String(), "/")} {
+		page, _ := g.balancer().List(lb.ListQuery{Prefix: prefix, Count: maxSiblings})
+		for _, p := range page {
+			if p.Publishing {
+				found = append(found, p.Stream)
+			}
+		}
+	}
+	return found
+}
+
+// admitPlacement enforces the placement rates if the request may create a stream.
+func (g *gate) admitPlacement(ctx context.Context, req proxy.Request) error {
+	if g.isNew(req.Stream) {
+		return g.placements.Wait(ctx, req.Client.Addr())
+	}
+	return nil
+}
+
+func (g *gate) isNew(s lb.Stream) bool {
+	_, _, placed := g.balancer().Lookup(s)
+	return !placed
+}
+
+func (g *gate) isPublished(s lb.Stream) bool {
+	placement, _, placed := g.balancer().Lookup(s)
+	return placed && placement.Publishing
+}

@@ -1,0 +1,66 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/access"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/sessions"
+	"srsx/proxy/transport/listen"
+)
+
+// Config configures a [Router]. Zero values mean the defaults.
+type Config struct {
+	Log       *slog.Logger          // default: none
+	Metrics   prometheus.Registerer // default: registered nowhere
+	Tracer    trace.Tracer          // default: no traces
+	Admission proxy.Admission       // default: all clients are allowed
+	Access    *access.Guard         // checks clients before Admission; default: no rules
+	Limits    ratelimit.Limits
+	// PublishedElsewhere reports whether another peer has a publisher of the stream that started
+	// before a time. It must have a timeout. nil: this peer is alone.
+	PublishedElsewhere func(ctx context.Context, stream lb.Stream, before time.Time) bool
+	// EvictElsewhere is sessions.Table.EvictSilent at the other peers. nil: this peer is alone.
+	EvictElsewhere func(ctx context.Context, stream lb.Stream, credentials sessions.Credentials) time.Duration
+
+	// PublisherGrace is how long a stream stays published after its encoder was lost; default: not at all.
+	PublisherGrace time.Duration
+	// CheckInterval is the time between health checks of each origin in use. By default an origin is
+	// checked only when a connection to it ends.
+	CheckInterval time.Duration
+	// PullsViaPeers means that this edge may have no route to the origins. It checks only those that
+	// it publishes to or has dialled.
+	PullsViaPeers bool
+	// PlaceTimeout is how long a client waits for an origin; default 5 s.
+	PlaceTimeout time.Duration
+	// Dial connects to an origin; default: TCP with keepalive.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Probes return nil when an ejected endpoint works again. The default is a TCP connect.
+	Probes map[lb.Protocol]func(ctx context.Context, endpoint string) error
+}
+
+func (c Config) withDefaults() Config {
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	if c.Metrics == nil {
+		c.Metrics = prometheus.NewRegistry()
+	}
+	if c.Access == nil {
+		c.Access = access.New(access.Config{}, access.Peers{})
+	}
+	if c.PlaceTimeout <= 0 {
+		c.PlaceTimeout = 5 * time.Second
+	}
+	if c.Dial == nil {
+		c.Dial = (&net.Dialer{KeepAliveConfig: listen.KeepAlive()}).DialContext
+	}
+	return c
+}

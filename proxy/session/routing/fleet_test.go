@@ -1,0 +1,220 @@
+package routing_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"srsx/fsm"
+	"srsx/lb"
+	"srsx/lb/local"
+	"srsx/proxy"
+	"srsx/proxy/session/routing"
+	"srsx/test/proxytest"
+)
+
+// fleet is a router, a real balancer and origins in memory, for tests on a fake clock.
+type fleet struct {
+	t        *testing.T
+	balancer *local.Balancer
+	router   *routing.Router
+	log      proxytest.Log
+	metrics  *prometheus.Registry
+
+	mu     sync.Mutex // guards the fields below
+	faults map[lb.OriginID]fault
+	conns  map[lb.OriginID][]net.Conn
+	pings  int
+	hooks  []string
+}
+
+type fault uint8
+
+const (
+	restart fault = iota // so quick that no connection is refused
+	kill
+	hang
+)
+
+const grace, placeTimeout = 4 * time.Second, 5 * time.Second
+
+// withFleet runs a test with a number of copies on the origins a, b and c.
+func withFleet(t *testing.T, copies int, test func(*testing.T, *fleet)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{t: t, metrics: prometheus.NewRegistry(), faults: map[lb.OriginID]fault{}, conns: map[lb.OriginID][]net.Conn{}}
+		f.balancer = local.New(local.Config{
+			Peer: "p", TTL: time.Hour, Probe: f.probe, Policy: fsm.Policy{Rules: []fsm.Rule{{Match: "*/*/*", Copies: copies}}},
+		})
+		defer func() { _ = f.balancer.Close() }()
+		for _, id := range []lb.OriginID{"a", "b", "c"} {
+			if err := f.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, string(id)+":1935", "")}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f.router = routing.New(f.balancer, routing.Config{
+			Dial: f.dial, CheckInterval: time.Second, PublisherGrace: grace, PlaceTimeout: placeTimeout,
+			Admission: f, Metrics: f.metrics, Log: slog.New(slog.NewTextHandler(&f.log, nil)),
+		})
+		go func() { _ = f.router.Run(t.Context()) }()
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // for the last checks
+		synctest.Wait()
+		test(t, f)
+	})
+}
+
+func (*fleet) Decides(bool) bool { return false }
+
+func (f *fleet) Admit(_ context.Context, _ uint64, r proxy.Request) (bool, error) {
+	f.hear(r, "publish")
+	return false, nil
+}
+
+func (f *fleet) Left(_ uint64, r proxy.Request) { f.hear(r, "unpublish") }
+
+func (f *fleet) hear(r proxy.Request, call string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r.Publish && !r.NeverPublished {
+		f.hooks = append(f.hooks, call)
+	}
+}
+
+func (f *fleet) inflict(what fault, ids ...lb.OriginID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, id := range ids {
+		if f.faults[id] = what; what != hang {
+			for _, conn := range f.conns[id] {
+				_ = conn.Close()
+			}
+		}
+	}
+}
+
+func (f *fleet) faultOf(id lb.OriginID) fault {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.faults[id]
+}
+
+func (f *fleet) pingCount() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.pings
+}
+
+func (f *fleet) probe(ctx context.Context, o lb.Origin) error {
+	switch f.faultOf(o.ID) {
+	case kill:
+		return syscall.ECONNREFUSED
+	case hang:
+		<-ctx.Done()
+		return ctx.Err()
+	default:
+		return nil
+	}
+}
+
+func (f *fleet) dial(_ context.Context, _, addr string) (net.Conn, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	id := lb.OriginID(addr[:1])
+	if f.faults[id] == kill {
+		return nil, syscall.ECONNREFUSED
+	}
+	client, server := net.Pipe()
+	f.conns[id] = append(f.conns[id], server)
+	go f.serve(id, server)
+	return client, nil
+}
+
+// serve answers the handshake, then pings. A pipe keeps the boundaries of writes.
+func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
+	for buf, greeted := make([]byte, 1+2*1536), false; ; greeted = true {
+		n, err := conn.Read(buf)
+		switch {
+		case err != nil:
+			return
+		case f.faultOf(id) == hang, buf[7] == 5: // it sends no acknowledgements
+		case !greeted:
+			_, _ = conn.Write(buf)
+		default:
+			f.mu.Lock()
+			f.pings++
+			f.mu.Unlock()
+			buf[n-5] = 7 // PingResponse, in two parts
+			_, _ = conn.Write(buf[n-18 : n-2])
+			_, _ = conn.Write(buf[n-2 : n])
+		}
+	}
+}
+
+// client is a session that has carried media.
+type client struct {
+	proxy.Session
+	changes atomic.Int32
+}
+
+func (f *fleet) open(r proxy.Request) *client {
+	f.t.Helper()
+	r.Stream, r.Protocol, r.Kind, r.Client = stream, lb.RTMP, cmp.Or(r.Kind, "rtmp"), request().Client
+	s, err := f.router.Open(f.t.Context(), r)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	c := &client{Session: s}
+	s.Count(1, 1)
+	s.Watch(func() { c.changes.Add(1) })
+	context.AfterFunc(s.Context(), func() {
+		time.Sleep(time.Second) // a protocol takes time to say goodbye
+		s.End(nil)
+	})
+	time.Sleep(time.Millisecond)
+	return c
+}
+
+func (f *fleet) publisher() *client { return f.open(proxy.Request{Publish: true, Movable: true}) }
+
+func (f *fleet) player() *client { return f.open(proxy.Request{Movable: true}) }
+
+func (c *client) closedByOrigin() error { return c.Recover(c.Context(), c.Origin(), io.EOF) }
+
+// target requires that the client was told of a target with a role.
+func (c *client) target(t *testing.T, role proxy.Role) lb.Origin {
+	t.Helper()
+	time.Sleep(time.Second)
+	for _, target := range c.Targets() {
+		if target.Role == role && c.changes.Swap(0) > 0 {
+			return target.Origin
+		}
+	}
+	t.Fatalf("targets = %+v; want to be told of one with role %d", c.Targets(), role)
+	return lb.Origin{}
+}
+
+// wait returns for how long AwaitPublisher lets the client wait.
+func (c *client) wait() time.Duration {
+	began, ended := time.Now(), make(chan struct{})
+	c.AwaitPublisher(func() { close(ended) })
+	<-ended
+	return time.Since(began)
+}
+
+func requireErr(t *testing.T, what string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("%s: %v; want %v", what, got, want)
+	}
+}

@@ -1,0 +1,143 @@
+package routing
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"srsx/lb"
+	"srsx/proxy/session/sessions"
+)
+
+const (
+	publisherPoll = 50 * time.Millisecond // reads only local state
+	keyFrameWait  = 10 * time.Second      // x264's default interval at 25 frames a second
+)
+
+// graces holds the leases of lost publishers, one for each stream. The stream then stays published,
+// which tells the players at every peer that it has not ended.
+type graces struct {
+	lookups singleflight.Group // of publishers at other peers, by stream
+
+	mu       sync.Mutex
+	byStream map[lb.Stream]*grace // guarded by mu
+}
+
+type grace struct {
+	lease       lb.Lease
+	credentials sessions.Credentials // of the lost publisher
+}
+
+// StartGrace keeps the stream of a lost publisher published for the grace. Call it before the
+// publisher's lease is released.
+func (u *upstream) StartGrace(lease lb.Lease) { u.startGrace(lease, sessions.AnyCredentials) }
+
+func (u *upstream) startGrace(lease lb.Lease, credentials sessions.Credentials) {
+	balancer, stream := u.Balancer(), lease.Placement.Stream
+	if successor, handedOver := balancer.(interface{ StartGrace(lb.Lease) }); handedOver {
+		successor.StartGrace(lease)
+		return
+	}
+	p, _, placed := balancer.Lookup(stream)
+	if u.config.PublisherGrace <= 0 || !placed || !covers(&p, &lease) {
+		return
+	}
+	lease.Placement = p
+	balancer.Inherit(lease)
+	started := &grace{lease, credentials}
+	u.graces.mu.Lock()
+	earlier := u.graces.byStream[stream]
+	u.graces.byStream[stream] = started
+	u.graces.mu.Unlock()
+	if earlier != nil {
+		u.Balancer().Release(earlier.lease)
+	}
+	time.AfterFunc(u.config.PublisherGrace, func() {
+		u.endGrace(stream, func(g *grace) bool { return g == started })
+	})
+}
+
+// endGrace releases the lease that is held for a stream, if its grace is accepted.
+func (u *upstream) endGrace(stream lb.Stream, accept func(*grace) bool) {
+	u.graces.mu.Lock()
+	current := u.graces.byStream[stream]
+	ends := current != nil && accept(current)
+	if ends {
+		delete(u.graces.byStream, stream)
+	}
+	u.graces.mu.Unlock()
+	if ends {
+		u.Balancer().Release(current.lease)
+	}
+}
+
+// lostPublisher reports whether a player's stream is in its grace, or has just got its publisher
+// back. SRS closes an HTTP player at an unpublish exactly as it does at a kick.
+func (s *session) lostPublisher(ctx context.Context) bool {
+	if s.Request.Publish || s.Bytes() == 0 || s.upstream.config.PublisherGrace <= 0 {
+		return false
+	}
+	before := time.Now().Add(-time.Second)
+	if connected := s.connected(); connected.After(before) {
+		before = connected
+	}
+	// The publisher's session may end a moment after its upstream, and its mirror later still.
+	for _, delay := range []time.Duration{publisherPoll, 6 * publisherPoll} {
+		sleep(ctx, delay)
+		if p, _, _ := s.upstream.Balancer().Lookup(s.Request.Stream); !p.Publishing || p.Found() || ctx.Err() != nil {
+			return false
+		}
+		if !s.router.hasPublisher(ctx, s.Request.Stream, before) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasPublisher reports whether any peer has a publisher that started before a time. The players of
+// a stream share one request to the peers.
+func (r *Router) hasPublisher(ctx context.Context, stream lb.Stream, before time.Time) bool {
+	found, _, _ := r.graces.lookups.Do(stream.String(), func() (any, error) {
+		isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(before) }
+		return slices.ContainsFunc(r.OfStream(stream), isEarlier) ||
+			r.config.PublishedElsewhere != nil && r.config.PublishedElsewhere(context.WithoutCancel(ctx), stream, before), nil
+	})
+	has, _ := found.(bool)
+	return has
+}
+
+func (s *session) AwaitPublisher(ended func()) (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	go func() {
+		defer cancel()
+		for began := time.Now(); ctx.Err() == nil; {
+			if sleep(ctx, publisherPoll); !s.expectsMedia(ctx, time.Since(began)) && ctx.Err() == nil {
+				ended()
+				return
+			}
+		}
+	}()
+	return cancel
+}
+
+// expectsMedia reports whether a player that has waited for some time should go on waiting.
+func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
+	grace, timeout := s.upstream.config.PublisherGrace, s.upstream.config.PlaceTimeout
+	p, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
+	switch lease, _ := s.Lease(); {
+	case waited > grace+timeout+keyFrameWait:
+		return false
+	case p.Publishing:
+		return true
+	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
+		return waited < grace+timeout
+	}
+	s.mu.Lock()
+	failingOver := s.outage != nil && !s.outage.unpublished && time.Since(s.outage.deadline) < grace
+	s.mu.Unlock()
+	// If the encoder has returned at another peer, the end of the grace clears the mark for a moment.
+	return failingOver || s.router.hasPublisher(ctx, s.Request.Stream, time.Now())
+}

@@ -1,0 +1,104 @@
+package routing
+
+import (
+	"context"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+)
+
+// Running is an open session as the hot restart protocol encodes it. Do not rename its fields.
+type Running struct {
+	sessions.Info
+	Placement   lb.Placement         // zero if the session holds none
+	Movable     bool                 `json:",omitempty"` // see proxy.Request
+	Credentials sessions.Credentials `json:",omitempty"`
+}
+
+// Running returns the open sessions, including mirrors.
+func (r *Router) Running() []Running {
+	all := r.All()
+	running := make([]Running, len(all))
+	for i, e := range all {
+		running[i] = Running{Info: e.Info(), Movable: e.Request.Movable, Credentials: e.Credentials}
+		if lease, held := e.Lease(); held {
+			running[i].Placement = lease.Placement
+		}
+	}
+	return running
+}
+
+// Mirror stands for a session that the old process still serves after a hot restart. It is listed,
+// counted and canceled under the same id, and holds the placement. The old process does the rest.
+type Mirror struct {
+	route
+	ctx     context.Context //nolint:containedctx // returned by Context
+	router  *Router
+	forward func(lb.Event)
+}
+
+// Mirror adds a mirror, which the caller must close, or returns [proxy.ErrShutdown]. The mirror
+// of a movable session passes its events to forward, which must not block.
+func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
+	held := !s.Placement.Stream.IsZero()
+	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	m := &Mirror{
+		route: route{Entry: sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel}, upstream: &r.upstream},
+		ctx:   ctx, router: r, forward: forward,
+	}
+	m.Owner = m
+	m.Count(s.BytesIn, s.BytesOut)
+	m.Update(s)
+	if m.takesSlot() {
+		r.gate.sessions.Inherit(s.Client.Addr())
+	}
+	if err := r.Add(&m.Entry); err != nil {
+		m.Close()
+		return nil, err
+	}
+	return m, nil
+}
+
+// Notify implements sessions.Owner.
+func (m *Mirror) Notify(event lb.Event) {
+	if m.Request.Movable {
+		m.forward(event)
+	} else {
+		m.endIfDisplaced(event)
+	}
+}
+
+// Update gives the mirror the session's current placement and origin.
+func (m *Mirror) Update(s Running) {
+	balancer := m.router.Balancer()
+	origin, _ := balancer.Origin(s.Origin)
+	origin.ID = s.Origin
+	lease := lb.Lease{Placement: s.Placement, Origin: origin.Origin, Publish: s.Publish, Movable: s.Movable}
+	if now, _, placed := balancer.Lookup(s.Stream); placed && now.Generation == s.Placement.Generation {
+		lease.Placement = now // it may have another primary
+	}
+	held := !s.Placement.Stream.IsZero()
+	if held {
+		balancer.Inherit(lease)
+	}
+	m.router.release(&m.Entry)
+	m.SetLease(lease, held)
+}
+
+// takesSlot is false for HLS, because the viewer's next request opens a session in this process.
+func (m *Mirror) takesSlot() bool { return m.Request.Kind != "hls" }
+
+// Context is canceled, with the reason as its cause, when the old process must end the session.
+func (m *Mirror) Context() context.Context { return m.ctx }
+
+// Close removes the mirror. Call it once.
+func (m *Mirror) Close() {
+	m.Cancel(context.Canceled)
+	m.router.release(&m.Entry)
+	m.router.Remove(&m.Entry)
+	if m.takesSlot() {
+		m.router.gate.sessions.Release(m.Request.Client.Addr())
+	}
+}

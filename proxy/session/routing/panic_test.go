@@ -1,0 +1,33 @@
+package routing_test
+
+import (
+	"context"
+	"testing"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/panics"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/session/routing"
+	"srsx/test/proxytest"
+)
+
+type panickingHooks struct{}
+
+func (panickingHooks) Admit(context.Context, uint64, proxy.Request) (bool, error) { panic("test") }
+
+func (panickingHooks) Decides(bool) bool { return true }
+
+func (panickingHooks) Left(uint64, proxy.Request) {}
+
+func TestPanicInAdmissionFreesTheClientsPlace(t *testing.T) {
+	recorded := proxytest.ExpectPanics(t)
+	f := proxytest.New(t, routing.Config{Admission: panickingHooks{}, Limits: ratelimit.Limits{Sessions: 1}})
+	request := proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}}
+	_ = panics.Call(func() error { return f.Router.Authorize(t.Context(), request) })
+	request.Admitted = true
+	if err := f.Router.Authorize(t.Context(), request); err != nil {
+		t.Errorf("the next client: %v", err)
+	}
+	recorded.RequireOne(t, "panickingHooks")
+}

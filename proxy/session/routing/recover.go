@@ -1,0 +1,154 @@
+package routing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+)
+
+// recheckInterval is the time between checks of a failed origin that the balancer considers up.
+const recheckInterval = 200 * time.Millisecond
+
+var errBroken = errors.New("its connections broke")
+
+// outage is a run of Recover calls for one origin without media in between.
+type outage struct {
+	origin      lb.OriginID
+	bytes       int64 // of the session at the start
+	deadline    time.Time
+	unpublished bool // the stream has ended since
+}
+
+func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) error {
+	if ended := s.endCause(); ended != nil {
+		return ended
+	}
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	began := time.Now()
+	reason, goesOn := s.judge(ctx, &from, cause)
+	if !goesOn {
+		if s.lostPublisher(ctx) {
+			return nil
+		}
+		if s.Request.Publish && s.Bytes() > 0 && s.Silence(time.Now()) >= sessions.MaxSilence {
+			s.End(fmt.Errorf("%w: silent until the origin gave up", proxy.ErrPublisherLost)) //nolint:contextcheck // the session has its own context
+		}
+		return cause
+	}
+	deadline, first := s.noteOutage(from.ID, began)
+	ctx, stop := context.WithDeadline(ctx, deadline)
+	defer stop()
+	if !first {
+		sleep(ctx, failoverPoll) // the caller retries at once
+	}
+	err := s.relocate(ctx, &from)
+	if ended := s.endCause(); ended != nil {
+		return ended
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s: %w", proxy.ErrOriginLost, from.Name(), err)
+	}
+	s.mu.Lock()
+	s.recovered = time.Now()
+	s.mu.Unlock()
+	if _, failedAt := s.upstream.health.status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
+		s.record(reason, from)
+	}
+	return nil
+}
+
+// judge says why a session leaves an origin, or returns false if the origin dismissed it.
+func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reason string, goesOn bool) {
+	isWanted := func() bool {
+		role := s.Targets().Role(from.ID)
+		return role == proxy.Live || role == proxy.Joining
+	}
+	failing, failedAt := s.upstream.health.status(from)
+	if failedAt.After(s.connected()) {
+		return failover, true
+	}
+	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
+	if wasWanted {
+		if netErr, ok := errors.AsType[net.Error](cause); ok && netErr.Timeout() ||
+			errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
+			return failover, true
+		}
+		failing, failedAt = s.upstream.health.check(ctx, from)
+	}
+	now, _ := s.upstream.Balancer().Origin(from.ID)
+	restarted := now.Incarnation != from.Incarnation && now.UpSince.After(s.connected()) && time.Since(now.UpSince) < failureMemory
+	if failing || failedAt.After(s.connected()) || now.State == lb.Down || restarted {
+		return failover, true
+	}
+	return planned, !wasWanted || !isWanted()
+}
+
+// noteOutage returns the deadline of the outage, and whether it is a new one.
+func (s *session) noteOutage(origin lb.OriginID, now time.Time) (deadline time.Time, first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o := s.outage
+	if o == nil || o.origin != origin || o.bytes != s.Bytes() || now.Sub(o.deadline) > failureMemory {
+		s.outage = &outage{origin: origin, bytes: s.Bytes(), deadline: now.Add(s.upstream.config.PlaceTimeout)}
+	}
+	return s.outage.deadline, s.outage != o
+}
+
+// relocate returns nil once the session has an origin that may work. Every peer takes it from the
+// placement, so players meet their publisher.
+func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
+	if lease, held := s.Lease(); held && s.Request.Publish && ctx.Err() == nil {
+		s.upstream.Balancer().FeedEnded(lease, from.ID, proxy.ErrOriginLost)
+	}
+	for ctx.Err() == nil {
+		switched := s.switchToCopy(from.ID)
+		if (!switched || s.Request.Publish) && s.upstream.isFailing(from) { // see proxy.PlayersFirst
+			s.upstream.Balancer().Suspect(from.ID, errBroken)
+		}
+		if switched {
+			return nil
+		}
+		s.leaseMu.Lock()
+		err := s.endCause() // End has released the lease
+		if err == nil {
+			err = s.reacquire(ctx)
+		}
+		s.leaseMu.Unlock()
+		if err != nil || !s.isOn(*from) || s.awaitVerdict(ctx, from) {
+			return err
+		}
+	}
+	return proxy.ErrUnreachable
+}
+
+// awaitVerdict reports whether the session's origin works. Otherwise it returns when the placement
+// can change, or when another check is due.
+func (s *session) awaitVerdict(ctx context.Context, origin *lb.Origin) bool {
+	lease, _ := s.Lease()
+	undecided, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		defer cancel()
+		sleep(undecided, checkDelay)
+		s.upstream.awaitFailover(undecided, lease)
+	}()
+	if failing, _ := s.upstream.health.check(undecided, origin); !failing {
+		return true
+	}
+	sleep(undecided, recheckInterval)
+	return false
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,167 @@
+package routing
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/sessions"
+)
+
+// route compares a session's lease with its stream's placement. Sessions and mirrors share it.
+type route struct {
+	sessions.Entry
+	upstream *upstream
+
+	mu        sync.Mutex // guards the fields below, and those that session says
+	recovered time.Time  // last successful Recover
+	movedFrom uint64     // generation of the lease that a move without an overlap has ended
+}
+
+// connected returns the earliest time at which the current upstream can have connected.
+func (r *route) connected() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.recovered.IsZero() {
+		return r.Started
+	}
+	return r.recovered
+}
+
+// Targets implements [proxy.Follower].
+func (r *route) Targets() proxy.Targets {
+	lease, _ := r.Lease()
+	own := proxy.Target{Origin: lease.Origin, Role: proxy.Live}
+	p, primary, placed := r.upstream.Balancer().Lookup(r.Request.Stream)
+	switch {
+	case r.Request.Shared:
+		return proxy.Targets{own}
+	case !placed || !covers(&p, &lease):
+		if r.isLost(&own.Origin) || placed && r.isSuperseded(&p, &lease) {
+			return nil
+		}
+		return proxy.Targets{own}
+	case len(p.Copies) == 0 && primary.ID == own.Origin.ID && !r.isLost(&own.Origin): // the usual case
+		return proxy.Targets{own}
+	}
+	all := r.upstream.originsOf(&p, primary)
+	for i := range all {
+		if all[i].Origin.ID == own.Origin.ID {
+			all[i].Origin = own.Origin // the incarnation that the session is connected to
+		}
+	}
+	all = slices.DeleteFunc(all, func(t proxy.Target) bool { return r.isLost(&t.Origin) })
+	if r.Request.Publish {
+		return all
+	}
+	role := all.Role(own.Origin.ID)
+	next, found := r.pickLive(all, own.Origin.ID)
+	switch {
+	case role == proxy.Gone, found && r.Request.Movable && r.upstream.isFailing(&own.Origin):
+		return nil
+	case role == proxy.Leaving && found:
+		return proxy.Targets{{Origin: own.Origin, Role: proxy.Leaving}, {Origin: next, Role: proxy.Joining}}
+	default:
+		return proxy.Targets{own}
+	}
+}
+
+// covers reports whether a lease belongs to a placement. Sessions adopt a new placement on their origin.
+func covers(p *lb.Placement, l *lb.Lease) bool {
+	return p.Generation == l.Placement.Generation || p.StateOn(l.Origin.ID) != lb.Absent
+}
+
+// isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
+func (r *route) isLost(o *lb.Origin) bool {
+	failing, failedAt := r.upstream.health.status(o)
+	if failedAt.IsZero() {
+		return false
+	}
+	now, known := r.upstream.Balancer().Origin(o.ID)
+	return failing && (!known || now.State == lb.Down) || now.Incarnation != o.Incarnation && failedAt.After(r.connected())
+}
+
+// isSuperseded reports whether the session must follow a placement on another origin. Players go
+// where the publisher is. A publisher goes where players wait after its origin has failed.
+func (r *route) isSuperseded(p *lb.Placement, l *lb.Lease) bool {
+	if p.Generation < l.Placement.Generation {
+		return false
+	}
+	if r.Request.Publish {
+		now, _ := r.upstream.Balancer().Origin(l.Origin.ID)
+		_, failedAt := r.upstream.health.status(&l.Origin)
+		return !p.Publishing && (now.State == lb.Down || !failedAt.IsZero())
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return p.Publishing || r.movedFrom == l.Placement.Generation
+}
+
+// pickLive chooses a working live origin other than except. The choice is stable for a session.
+func (r *route) pickLive(all proxy.Targets, except lb.OriginID) (lb.Origin, bool) {
+	var live []int
+	for i := range all {
+		o := &all[i].Origin
+		if all[i].Role == proxy.Live && o.ID != except && o.State != lb.Down && !r.upstream.isFailing(o) &&
+			len(o.Endpoints.Of(r.Request.Protocol)) > 0 {
+			live = append(live, i)
+		}
+	}
+	switch {
+	case len(live) == 0:
+		return lb.Origin{}, false
+	case spreads(&r.Request):
+		return all[live[r.ID%uint64(len(live))]].Origin, true
+	default:
+		return all[live[0]].Origin, true
+	}
+}
+
+// spreads reports whether a session may use any copy. HLS stays on the primary, because each
+// origin cuts its own segments.
+func spreads(req *proxy.Request) bool { return !req.Publish && req.Kind != "hls" && !req.Primary }
+
+// endIfDisplaced cancels a session that an event ends, or that would have to move and cannot.
+func (r *route) endIfDisplaced(event lb.Event) {
+	lease, _ := r.Lease()
+	reason := endReason(lease, event)
+	if reason == nil && r.Request.Movable {
+		return
+	}
+	p, _, placed := r.upstream.Balancer().Lookup(r.Request.Stream)
+	survives := placed && p.Generation == lease.Placement.Generation
+	switch {
+	case errors.Is(reason, proxy.ErrMoved) && r.Request.Movable && !r.Request.Publish:
+		r.mu.Lock()
+		r.movedFrom = lease.Placement.Generation
+		r.mu.Unlock()
+	case reason != nil && (!r.Request.Movable || !survives || p.StateOn(lease.Origin.ID) != lb.Absent):
+		r.Cancel(reason)
+	case r.Request.Movable, r.Targets().Role(lease.Origin.ID) == proxy.Live:
+	case survives && !r.upstream.isFailing(&lease.Origin):
+		r.Cancel(proxy.ErrMoved)
+	case r.Bytes() > 0, r.Request.Protocol == lb.RTC && time.Since(r.Started) > time.Second:
+		// Before media, Dial and Unreachable find another origin, but not for an offer that was sent.
+		r.Cancel(proxy.ErrOriginLost)
+	}
+}
+
+// originsOf lists the origins of a placement, the primary first.
+func (u *upstream) originsOf(p *lb.Placement, primary lb.Origin) proxy.Targets {
+	all := proxy.Targets{{Origin: primary, Role: proxy.Live}}
+	roles := [...]proxy.Role{lb.Joining: proxy.Joining, lb.Live: proxy.Live, lb.Leaving: proxy.Leaving}
+	for _, c := range p.Copies {
+		if o, known := u.Balancer().Origin(c.Origin); known {
+			all = append(all, proxy.Target{Origin: o.Origin, Role: roles[c.State]})
+		}
+	}
+	return all
+}
+
+func (u *upstream) isFailing(o *lb.Origin) bool {
+	failing, _ := u.health.status(o)
+	return failing
+}

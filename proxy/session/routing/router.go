@@ -1,0 +1,180 @@
+// Package routing connects a client's request to an origin. It admits the client, acquires the
+// stream's placement, dials, and fails over if the origin is unreachable.
+package routing
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/sessions"
+)
+
+// Router opens sessions and keeps them in its table. It needs [Router.Run].
+type Router struct {
+	*sessions.Table
+	upstream
+	gate gate
+}
+
+// New returns a router that places streams with balancer.
+func New(balancer lb.Balancer, config Config) *Router {
+	config = config.withDefaults()
+	r := &Router{
+		Table: sessions.NewTable(config.Metrics),
+		upstream: upstream{
+			config:  config,
+			metrics: newMetrics(config.Metrics),
+			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
+			health:  health{dial: config.Dial, byOrigin: make(map[healthKey]*originHealth)},
+			moves:   moveLog{pending: make(map[moveKey]moveCount)},
+			graces:  graces{byStream: make(map[lb.Stream]*grace)},
+		},
+	}
+	r.SetBalancer(balancer)
+	r.health.suspect = func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) }
+	r.gate = gate{
+		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
+		rules: config.Access, admission: config.Admission, balancer: r.Balancer,
+	}
+	promauto.With(config.Metrics).NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "srsx_ejected_origins", Help: "Origins that get no new stream from this peer."},
+		func() float64 { return float64(len(r.Ejected())) })
+	return r
+}
+
+// Run follows the balancer's events and checks origins until ctx ends.
+func (r *Router) Run(ctx context.Context) error {
+	var prober sync.WaitGroup
+	defer prober.Wait()
+	prober.Go(func() { r.probeEjected(ctx) })
+	prober.Go(func() { r.monitor(ctx) })
+	for ctx.Err() == nil {
+		followEvents(ctx, &r.upstream, r.Table)
+		// The subscription was lost or the balancer is closing.
+		select {
+		case <-ctx.Done():
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	return nil
+}
+
+// Authorize checks a request that is served within another session. To the limits and hooks it is
+// a session that ends at once.
+func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
+	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
+	defer cancel()
+	id, req := r.NewID(), identify.Resolve(req, r.Balancer())
+	p, err := r.gate.admit(ctx, id, req)
+	if err != nil {
+		return r.refuse(id, req, err)
+	}
+	r.gate.leave(id, req, p)
+	return nil
+}
+
+// Guards reports whether rules or hooks check publishers, or else players.
+func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }
+
+// Open implements [proxy.Opener]. Admission and placement share one place timeout.
+func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
+	req = identify.Resolve(req, r.Balancer())
+	if stream := req.Stream; req.Kind == "pull" {
+		ctx = proxy.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
+	}
+	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
+	s := &session{
+		route: route{Entry: sessions.Entry{ID: r.NewID(), Request: req, Credentials: credentialsOf(req), Cancel: cancel}, upstream: &r.upstream},
+		ctx:   ctx, router: r,
+	}
+	s.Owner = s
+	if err := r.open(ctx, s); err != nil {
+		cancel(err)
+		endRefusedTrace(ctx, r.config.Access.RedactStream(req.Stream), err)
+		return nil, r.refuse(s.ID, req, err)
+	}
+	r.metrics.opened.WithLabelValues(req.Kind, req.Direction()).Inc()
+	return s, nil
+}
+
+func (r *Router) open(ctx context.Context, s *session) error {
+	if r.IsClosed() {
+		return proxy.ErrShutdown
+	}
+	timeout := r.config.PlaceTimeout
+	if s.Request.MaxWait > 0 {
+		timeout = min(timeout, s.Request.MaxWait)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var err error
+	s.permit, err = r.gate.admit(ctx, s.ID, s.Request)
+	if err != nil {
+		return err
+	}
+	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
+	err = r.place(ctx, s)
+	if err == nil && s.contested && r.config.PublisherGrace > 0 {
+		r.makeWay(ctx, s)
+	}
+	if err == nil {
+		s.Started = time.Now()
+		err = r.Add(&s.Entry)
+	}
+	if err != nil {
+		r.release(&s.Entry)
+		r.leave(s, s.contested)
+		return err
+	}
+	s.endIfMoved()
+	return nil
+}
+
+func (r *Router) place(ctx context.Context, s *session) error {
+	if s.Request.Shared {
+		return nil
+	}
+	if err := r.gate.admitPlacement(ctx, s.Request); err != nil {
+		return err
+	}
+	done := proxy.Step(ctx, "place")
+	lease, err := r.acquire(ctx, s.Request)
+	done(err)
+	s.SetLease(lease, err == nil)
+	return err
+}
+
+func (r *Router) refuse(id uint64, req proxy.Request, err error) error {
+	r.metrics.refused(req, err)
+	return &proxy.OpenError{ID: id, Stream: r.config.Access.RedactStream(req.Stream), Err: err}
+}
+
+// finish logs a session and notifies the hooks before it removes the session, because a draining
+// process exits as soon as the table is empty.
+func (r *Router) finish(s *session, err error) {
+	info := s.Info()
+	r.metrics.ended.WithLabelValues(info.Kind, s.Request.Direction(), proxy.ReasonClass(err)).Inc()
+	r.config.Log.InfoContext(s.ctx, "session ended",
+		"id", info.ID,
+		"client", info.Client,
+		"stream", info.Stream,
+		"origin_name", s.Origin().Name(),
+		"origin", info.Origin,
+		"kind", info.Kind,
+		"publish", info.Publish,
+		"bytes_in", info.BytesIn,
+		"bytes_out", info.BytesOut,
+		"duration", time.Since(info.Started).Round(time.Millisecond),
+		"reason", proxy.ReasonText(err),
+	)
+	endTrace(s.ctx, info, s.Origin().Name(), err)
+	r.notifyEnd(s, err)
+	r.Remove(&s.Entry)
+}

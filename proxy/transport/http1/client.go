@@ -1,0 +1,251 @@
+package http1
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+)
+
+// Failures of an origin after it has accepted the connection.
+var (
+	ErrBadResponse = proxy.Refusal{Status: http.StatusBadGateway, Reason: "origin's answer is not usable"}
+	ErrTimeout     = proxy.Refusal{Status: http.StatusGatewayTimeout, Retryable: true, Reason: "origin does not answer in time"}
+)
+
+// IsOriginFailure reports whether err wraps [ErrBadResponse] or [ErrTimeout].
+func IsOriginFailure(err error) bool {
+	return errors.Is(err, ErrBadResponse) || errors.Is(err, ErrTimeout)
+}
+
+// OriginFailure wraps an error of reading from an origin in [ErrBadResponse], if needed.
+func OriginFailure(err error) error {
+	if err == nil || IsOriginFailure(err) {
+		return err
+	}
+	if errors.Is(err, io.EOF) {
+		err = io.ErrUnexpectedEOF // sessions take io.EOF for a normal end
+	}
+	return fmt.Errorf("%w: %w", ErrBadResponse, err)
+}
+
+const (
+	maxIdle     = 64 // connections to one origin
+	maxIdleTime = 30 * time.Second
+)
+
+// Client sends requests to origins and pools their connections. It is safe for concurrent use.
+type Client struct {
+	NodeID  string            // of this peer, for the hop mark
+	Trusted identify.Networks // proxies whose X-Forwarded-For is passed on
+	Origins proxy.Origins     // their addresses are removed from redirects
+	Timeout time.Duration     // default of [OriginRequest.Timeout]
+	// Guarded reports whether players need permission. A query then cannot select a stream. Optional.
+	Guarded func() bool
+
+	readers sync.Pool // *bufio.Reader, of detached connections
+
+	mu   sync.Mutex
+	idle map[string][]*originConn // guarded by mu; by address, most recently used last
+}
+
+// OriginRequest is a request to an origin. It can be sent again once its response is closed.
+// After the first time, change it only by Timeout, Origin and SetPath.
+type OriginRequest struct {
+	http.Request
+
+	Timeout time.Duration // for the response's head, and for each 16 KB of its body; not for Stream
+	// Origin, if set, shortens that timeout to a second while the origin is down.
+	Origin lb.OriginID
+
+	wire     []byte   // encoded for URL.Host
+	response Response // reused, to save allocations
+}
+
+// Forward returns a client's request with another query, and with the client's real address.
+func (c *Client) Forward(r *Request, query string) *OriginRequest {
+	header := r.Header.Clone()
+	identify.DropHopByHop(header)
+	c.Trusted.SetForwarded(header, r.Request)
+	if header.Get("User-Agent") == "" {
+		header.Set("User-Agent", "") // else net/http names itself
+	}
+	out := c.newRequest(r.URL, query, header, r.Header.Get(proxy.HopHeader))
+	out.Method, out.Host = r.Method, r.Host
+	return out
+}
+
+// Pull returns a request that this peer makes for all viewers of a stream. The query cannot change
+// its vhost or its path.
+func (c *Client) Pull(stream lb.Stream, file *url.URL, query, hops string) *OriginRequest {
+	query = identify.PullQuery(query, stream.VHost)
+	query = identify.WithoutURLs(query)
+	out := c.newRequest(file, query, http.Header{"User-Agent": {"srsx"}}, hops)
+	if stream.VHost != lb.DefaultVHost {
+		out.Host = stream.VHost
+	}
+	return out
+}
+
+func (c *Client) newRequest(file *url.URL, query string, header http.Header, hops string) *OriginRequest {
+	header.Set("Accept-Encoding", "identity") // playlists are rewritten, and media is compressed
+	header.Set(proxy.HopHeader, proxy.AppendHop(hops, c.NodeID))
+	if c.Guarded != nil && c.Guarded() {
+		query = confine(query, file.Path)
+	}
+	target := &url.URL{Path: file.Path, RawPath: file.RawPath, RawQuery: query}
+	// SRS decodes nothing, so the path must stay as it is written, unless that would end it early.
+	if raw := file.RawPath; !strings.ContainsAny(raw, " \t?#\\") && !strings.HasPrefix(raw, "//") {
+		target.Opaque = raw
+	}
+	return &OriginRequest{Request: http.Request{URL: target, Header: header}, Timeout: c.Timeout}
+}
+
+// confine escapes what would let the query of a file select another stream.
+func confine(query, file string) string {
+	switch file[strings.LastIndexByte(file, '.')+1:] {
+	case "flv", "ts", "aac", "mp3": // it may be a live body
+		return identify.WithoutSlashes(query)
+	default:
+		return identify.WithoutURLs(query)
+	}
+}
+
+func (r *OriginRequest) encode(addr string) error {
+	if r.wire != nil && (r.URL == nil || r.URL.Host == addr) {
+		return nil
+	}
+	r.URL.Host, r.wire = addr, nil
+	wire := bytes.NewBuffer(make([]byte, 0, 512))
+	if err := r.Write(wire); err != nil {
+		return fmt.Errorf("encode request to origin: %w", err)
+	}
+	r.wire = wire.Bytes()
+	return nil
+}
+
+// Encoded returns the request as it was last sent, which takes far less memory.
+func (r *OriginRequest) Encoded() string { return string(r.wire) }
+
+// Repeat returns a GET request from [OriginRequest.Encoded], for [Client.Stream] at any origin.
+func Repeat(encoded string) *OriginRequest { return &OriginRequest{wire: []byte(encoded)} }
+
+// SetPath changes the path to one that needs no escaping.
+func (r *OriginRequest) SetPath(path string) {
+	r.URL.Path, r.URL.RawPath, r.URL.Opaque = path, "", ""
+	if r.wire != nil {
+		start := bytes.IndexByte(r.wire, ' ') + 1
+		r.wire = slices.Replace(r.wire, start, start+bytes.IndexAny(r.wire[start:], "? "), []byte(path)...)
+	}
+}
+
+// ErrDial wraps the errors of [Client.Do] that come from connecting.
+var ErrDial = errors.New("connect to origin")
+
+// Do sends a request on a pooled or a new connection. A dial shows in the trace of session,
+// which may be nil. The caller must close the response.
+func (c *Client) Do(ctx context.Context, session proxy.Session, addr string, r *OriginRequest) (*Response, error) {
+	if err := r.encode(addr); err != nil {
+		return nil, err
+	}
+	// An origin may close an idle connection at any time, so most failures on one are retried.
+	for conn := c.takeIdle(addr); conn != nil; conn = c.takeIdle(addr) {
+		response, err := conn.roundTrip(ctx, r)
+		if err == nil || errors.Is(err, ErrTimeout) || ctx.Err() != nil {
+			return response, err
+		}
+	}
+	dialer := net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}
+	traced := ctx
+	if session != nil {
+		traced = proxy.Traced(ctx, session)
+	}
+	dialed := proxy.Step(traced, "dial")
+	conn, err := dialer.DialContext(ctx, "tcp", addr)
+	dialed(err)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDial, err)
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(checkInterval)) // the read fails too
+	return newOriginConn(c, conn, addr).roundTrip(ctx, r)
+}
+
+// Stream requests an endless body from the session's origin, on a connection of its own that
+// closes when ctx ends. It has no other timeout: a stream may start late, and may pause.
+func (c *Client) Stream(ctx context.Context, session proxy.Session, r *OriginRequest) (*Response, error) {
+	dialed, err := session.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	addr := session.Origin().Endpoints.HTTP[0] // Dial has used it
+	r.Close = true
+	if err = r.encode(addr); err != nil {
+		_ = dialed.Close()
+		return nil, err
+	}
+	conn := newOriginConn(c, dialed, addr)
+	conn.unwatch = context.AfterFunc(ctx, func() { _ = dialed.Close() })
+	conn.endless = true
+	return conn.roundTrip(ctx, r)
+}
+
+func (c *Client) takeIdle(addr string) *originConn {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	idle := c.idle[addr]
+	if len(idle) == 0 {
+		return nil
+	}
+	c.idle[addr] = idle[:len(idle)-1]
+	return idle[len(idle)-1]
+}
+
+func (c *Client) putIdle(conn *originConn) {
+	conn.ctx, conn.reused = nil, true
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	idle := c.idle[conn.addr]
+	if len(idle) >= maxIdle {
+		conn.close()
+		return
+	}
+	if c.idle == nil {
+		c.idle = make(map[string][]*originConn)
+	}
+	c.idle[conn.addr] = append(idle, conn)
+}
+
+// Sweep closes idle connections that are old, or that the origin has closed or written to.
+func (c *Client) Sweep(now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for addr, idle := range c.idle {
+		c.idle[addr] = slices.DeleteFunc(idle, func(conn *originConn) bool {
+			stale := now.Sub(conn.lastRead) >= maxIdleTime || hasEvent(conn.socket, unix.POLLIN)
+			if stale {
+				conn.close()
+			}
+			return stale
+		})
+		if len(c.idle[addr]) == 0 {
+			delete(c.idle, addr)
+		}
+	}
+}
+
+// CloseIdle closes all idle connections.
+func (c *Client) CloseIdle() { c.Sweep(time.Now().Add(maxIdleTime)) }

@@ -1,0 +1,163 @@
+package http1
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/session/identify"
+)
+
+const (
+	originBuffer = 4 << 10 // bytes: a head and most playlists
+	// checkInterval is how often a read checks its context and timeout. The socket's deadline
+	// moves only then, which saves each request a timer and a context callback.
+	checkInterval = 250 * time.Millisecond
+)
+
+// originConn is a connection to an origin. The goroutine that makes a request does all its I/O.
+type originConn struct {
+	net.Conn
+
+	client  *Client
+	addr    string
+	secret  string          // the part of addr that clients must not see
+	socket  syscall.RawConn // nil: not TCP, and never pooled
+	in      *bufio.Reader
+	reused  bool
+	endless bool        // reads and writes have no timeout
+	unwatch func() bool // stops closing with a context; may be nil
+
+	ctx      context.Context //nolint:containedctx // of the current request
+	timeLeft time.Duration   // only reading uses it up: the client may be the slow side
+	origin   lb.OriginID
+	lastRead time.Time
+	lastHead string // see readHead
+	call     socketCall
+}
+
+func newOriginConn(client *Client, conn net.Conn, addr string) *originConn {
+	c := &originConn{Conn: conn, client: client, addr: addr, secret: addr, socket: socketOf(conn)}
+	if host, _, err := net.SplitHostPort(addr); err == nil && identify.RevealsAddress(host, addr) {
+		c.secret = host
+	}
+	if c.in, _ = client.readers.Get().(*bufio.Reader); c.in == nil {
+		c.in = bufio.NewReaderSize(nil, originBuffer)
+	}
+	c.in.Reset(c)
+	c.call.callback = c.call.step
+	return c
+}
+
+func (c *originConn) close() {
+	if c.unwatch != nil {
+		c.unwatch()
+	}
+	_ = c.Close()
+}
+
+// roundTrip sends a request and reads the response's head. On failure it closes the connection.
+func (c *originConn) roundTrip(ctx context.Context, r *OriginRequest) (response *Response, err error) {
+	c.ctx, c.timeLeft, c.origin = ctx, r.Timeout, r.Origin
+	if c.reused && len(r.wire) <= originBuffer {
+		c.call.request = r.wire // the first read sends it
+	} else {
+		if !c.endless {
+			_ = c.SetWriteDeadline(time.Now().Add(r.Timeout)) // the write fails too
+		}
+		if _, err = c.Write(r.wire); errors.Is(err, os.ErrDeadlineExceeded) {
+			err = ErrTimeout
+		}
+	}
+	if err == nil {
+		response, err = c.readResponse(r)
+	}
+	if err != nil {
+		c.close()
+		return nil, OriginFailure(err)
+	}
+	c.timeLeft = r.Timeout
+	return response, nil
+}
+
+// Read implements io.Reader for c.in.
+func (c *originConn) Read(p []byte) (int, error) {
+	return c.timed(func() (int, error) {
+		if c.call.request != nil {
+			return c.call.run(c.socket, p)
+		}
+		return c.Conn.Read(p)
+	})
+}
+
+// timed runs a read until it has a result, the context ends or no time is left.
+func (c *originConn) timed(read func() (int, error)) (int, error) {
+	if c.endless {
+		return read()
+	}
+	for before := c.timeLeft; ; {
+		c.lastRead = time.Now()
+		n, err := read()
+		c.timeLeft -= time.Since(c.lastRead)
+		switch {
+		case !errors.Is(err, os.ErrDeadlineExceeded):
+			return n, err
+		case c.ctx.Err() != nil:
+			return 0, context.Cause(c.ctx)
+		case c.timeLeft <= 0, before-c.timeLeft > time.Second && c.isDown():
+			return 0, ErrTimeout
+		}
+		if err = c.SetReadDeadline(time.Now().Add(min(checkInterval, c.timeLeft))); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func (c *originConn) isDown() bool {
+	if c.origin == "" {
+		return false
+	}
+	status, known := c.client.Origins.Origin(c.origin)
+	return known && status.State == lb.Down
+}
+
+// socketCall writes a request and reads the start of the response within one
+// [syscall.RawConn.Read]. A separate read would first try the socket and get EAGAIN.
+type socketCall struct {
+	callback func(fd uintptr) bool // step, allocated once
+	request  []byte                // nil once it is written
+	into     []byte
+	n        int
+	err      error
+}
+
+func (s *socketCall) run(socket syscall.RawConn, into []byte) (int, error) {
+	s.into = into
+	if err := socket.Read(s.callback); err != nil {
+		return 0, err
+	}
+	if s.err != nil {
+		return 0, s.err
+	}
+	return s.n, nil
+}
+
+func (s *socketCall) step(fd uintptr) (done bool) {
+	if s.request != nil {
+		if s.n, s.err = writeNow(fd, s.request); s.err == nil && s.n < len(s.request) {
+			s.err = io.ErrShortWrite // an idle socket has room
+		}
+		s.request = nil
+		return s.err != nil
+	}
+	if s.n, s.err = readNow(fd, s.into); s.err == nil && s.n == 0 {
+		s.err = io.EOF
+	}
+	return !errors.Is(s.err, syscall.EAGAIN)
+}

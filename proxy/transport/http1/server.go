@@ -1,0 +1,122 @@
+// Package http1 is the HTTP/1.1 layer below live streams and HLS: a [Server] for players and a
+// [Client] for origins. It takes no request bodies.
+//
+// It replaces the server and the transport of net/http, whose goroutines and allocations cost
+// several times the rest of a playlist request. Here one goroutine reads the request, calls the
+// origin and writes the response, in four system calls. The kernel moves long bodies.
+package http1
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/listen"
+)
+
+// Handler serves the request that it was routed for.
+type Handler interface {
+	// Serve writes the response. It must not keep w.
+	Serve(w *Writer)
+	// Reuse offers the handler a later request of its connection, which differs at most in its
+	// target. If it accepts, Serve runs again without parsing and routing. The target is not
+	// validated, and must be copied to be stored.
+	Reuse(target []byte) bool
+}
+
+// HandlerFunc is a [Handler] that runs once.
+type HandlerFunc func(w *Writer)
+
+// Serve implements [Handler].
+func (f HandlerFunc) Serve(w *Writer) { f(w) }
+
+// Reuse implements [Handler].
+func (HandlerFunc) Reuse([]byte) bool { return false }
+
+// Refuse returns a handler that logs an error and sends it.
+func Refuse(err error) Handler { return HandlerFunc(func(w *Writer) { w.RefuseAndLog(err) }) }
+
+// Server serves one listener. Set its fields before Serve.
+type Server struct {
+	Route   func(*Request) Handler
+	Header  Header            // each field goes into every response that lacks it
+	Trusted identify.Networks // proxies that may name the client
+	Log     *slog.Logger
+
+	HeaderTimeout time.Duration // for a request's head
+	IdleTimeout   time.Duration // between requests
+	WriteTimeout  time.Duration // for each 32 KB of a response
+
+	refusals *proxy.RefusalLog
+	writers  sync.Pool      // of *Writer
+	inputs   sync.Pool      // of *[minSpace]byte
+	conns    sync.Map       // set of *clientConn, without hijacked ones
+	open     sync.WaitGroup // counts connections, with hijacked ones
+	draining atomic.Bool    // the listener is closed
+}
+
+// Serve accepts clients until ln is closed. Then it closes idle connections, and returns when
+// the others have their response. The end of ctx closes ln and all connections.
+func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
+	s.refusals = proxy.NewRefusalLog(s.Log, "http")
+	s.writers.New = func() any { return new(Writer) }
+	s.inputs.New = func() any { return new([minSpace]byte) }
+	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
+	defer StartSweep(s.sweep)()
+
+	workers := listen.NewWorkers(func(conn net.Conn) { newClientConn(ctx, s, conn).run() })
+	defer workers.Close()
+	err := s.accept(ln, workers)
+	s.draining.Store(true)
+	s.sweep(time.Now())
+	s.open.Wait()
+	if errors.Is(err, net.ErrClosed) || ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) accept(ln net.Listener, workers *listen.Workers) error {
+	defer ln.Close()
+	for {
+		conn, err := ln.Accept()
+		if err != nil {
+			return err
+		}
+		s.open.Add(1)
+		workers.Go(conn)
+	}
+}
+
+// sweep enforces read timeouts and finds clients that left during a request. One sweep for all
+// saves each request a timer and a reading goroutine.
+func (s *Server) sweep(now time.Time) {
+	for conn := range s.conns.Range {
+		conn.(*clientConn).closeIfDue(now) //nolint:errcheck // the set holds nothing else
+	}
+}
+
+// StartSweep calls sweep twice a second until stop is called. All sweeps wake together.
+func StartSweep(sweep func(now time.Time)) (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		ticker := lb.NewAlignedTicker(500 * time.Millisecond)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-done:
+				return
+			case now := <-ticker.C:
+				sweep(now)
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
+}

@@ -1,0 +1,211 @@
+// Package listen opens the ports for clients, with connection limits, PROXY protocol and TLS.
+package listen
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	proxyproto "github.com/pires/go-proxyproto"
+
+	"srsx/proxy"
+	"srsx/proxy/session/identify"
+	"srsx/proxy/session/ratelimit"
+	"srsx/proxy/transport/tlsconn"
+)
+
+// Config configures a listener. Zero values mean the defaults, and a negative limit means none.
+type Config struct {
+	Name    string            // in errors, logs and metrics: rtmp, http, ...
+	Trusted identify.Networks // may send a PROXY protocol header, version 1 or 2
+
+	// TLS, if set, allows TLS clients. Accept returns their [tlsconn.Conn] after the handshake.
+	TLS     *tlsconn.Server
+	OnlyTLS bool // refuse plain clients
+
+	MaxConns int // open at once; default 50000
+	// MaxConnsPerAddr limits each address that is neither trusted nor exempt; default 10000.
+	MaxConnsPerAddr int
+	// New connections a second, with bursts of five seconds' worth; default 20000 and 2000.
+	ConnRate, ConnRatePerAddr float64
+	// Exempt, if set, names addresses that only the totals limit.
+	Exempt func(netip.Addr) bool
+
+	// HeaderTimeout bounds the wait for a PROXY header, the first byte and a TLS handshake;
+	// default 10 s. A trusted address that sends no header is treated as the client.
+	HeaderTimeout time.Duration
+	// Open opens or inherits the socket; default: [OpenTCP].
+	Open func(ctx context.Context, addr string) (net.Listener, error)
+
+	Log     *slog.Logger // default: none
+	Metrics *Metrics     // default: registered nowhere
+}
+
+func (c Config) withDefaults() Config {
+	if c.HeaderTimeout <= 0 {
+		c.HeaderTimeout = 10 * time.Second
+	}
+	if c.Open == nil {
+		c.Open = OpenTCP
+	}
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	if c.Metrics == nil {
+		c.Metrics = NewMetrics(nil)
+	}
+	return c
+}
+
+// limiter names each limit by its label in srsx_connections_rejected_total.
+func (c Config) limiter() *ratelimit.Limiter {
+	return ratelimit.New(ratelimit.Config{
+		Open:          ratelimit.Limit[int]{Name: "total", Max: cmp.Or(c.MaxConns, 50_000)},
+		OpenPerClient: ratelimit.Limit[int]{Name: "address", Max: cmp.Or(c.MaxConnsPerAddr, 10_000)},
+		Rate:          ratelimit.Limit[float64]{Name: "rate", Max: cmp.Or(c.ConnRate, 20_000)},
+		RatePerClient: ratelimit.Limit[float64]{Name: "rate of address", Max: cmp.Or(c.ConnRatePerAddr, 2000)},
+		Burst:         5 * time.Second,
+		OpenByAddr:    true,
+		Exempt:        func(a netip.Addr) bool { return c.Trusted.Contains(a) || c.Exempt != nil && c.Exempt(a) },
+	})
+}
+
+// OpenTCP opens a listening socket that detects dead clients.
+func OpenTCP(ctx context.Context, addr string) (net.Listener, error) {
+	config := listenConfig()
+	return config.Listen(ctx, "tcp", addr)
+}
+
+// TCP opens a listener for clients at host:port or a bare port. Accept retries temporary errors.
+//
+// RemoteAddr of a connection is the real client. It may block until the PROXY header arrives, so
+// call it in the connection's own goroutine.
+func TCP(ctx context.Context, addr string, config Config) (net.Listener, error) {
+	config = config.withDefaults()
+	if !strings.Contains(addr, ":") {
+		addr = ":" + addr
+	}
+	tcp, err := config.Open(ctx, addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen %s %s: %w", config.Name, addr, bareError(err))
+	}
+	ln := &listener{Listener: tcp, config: config, limiter: config.limiter(), done: make(chan struct{})}
+	if config.TLS == nil {
+		return ln, nil
+	}
+	return newSniffer(ln, config), nil
+}
+
+// UDP opens a UDP socket for clients at host:port or a bare port.
+func UDP(ctx context.Context, addr, name string) (*net.UDPConn, error) {
+	if !strings.Contains(addr, ":") {
+		addr = ":" + addr
+	}
+	packets, err := (&net.ListenConfig{}).ListenPacket(ctx, "udp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("listen %s %s: %w", name, addr, bareError(err))
+	}
+	conn, ok := packets.(*net.UDPConn)
+	if !ok {
+		_ = packets.Close()
+		return nil, fmt.Errorf("listen %s %s: no UDP", name, addr)
+	}
+	return conn, nil
+}
+
+// bareError strips "listen tcp ...: bind:" from an error.
+func bareError(err error) error {
+	if opErr := (*net.OpError)(nil); errors.As(err, &opErr) {
+		err = opErr.Err
+	}
+	if callErr := (*os.SyscallError)(nil); errors.As(err, &callErr) {
+		err = callErr.Err
+	}
+	return err
+}
+
+type listener struct {
+	net.Listener
+	config  Config
+	close   sync.Once
+	done    chan struct{}
+	limiter *ratelimit.Limiter
+}
+
+// maxAcceptPause bounds the backoff after a temporary error, such as running out of descriptors.
+const maxAcceptPause = time.Second
+
+func (l *listener) Accept() (net.Conn, error) {
+	pause := 5 * time.Millisecond
+	for {
+		conn, err := l.Listener.Accept()
+		if err == nil {
+			if wrapped := l.admit(conn); wrapped != nil {
+				return wrapped, nil
+			}
+			continue
+		}
+		if !isTemporary(err) {
+			return nil, err
+		}
+		l.config.Metrics.acceptErrors.WithLabelValues(l.config.Name).Inc()
+		l.config.Log.Warn("accept failed", "listener", l.config.Name, "err", err, "pause", pause)
+		select {
+		case <-l.done:
+			return nil, net.ErrClosed
+		case <-time.After(pause):
+		}
+		pause = min(2*pause, maxAcceptPause)
+	}
+}
+
+// isTemporary reports whether accept(2) may succeed again.
+func isTemporary(err error) bool {
+	for _, fatal := range []error{net.ErrClosed, syscall.EINVAL, syscall.EBADF, syscall.ENOTSOCK, syscall.EOPNOTSUPP} {
+		if errors.Is(err, fatal) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *listener) Close() error {
+	l.close.Do(func() { close(l.done) })
+	return l.Listener.Close()
+}
+
+// admit counts and wraps a connection. Over a limit it closes the connection and returns nil.
+func (l *listener) admit(raw net.Conn) net.Conn {
+	tcp, ok := raw.(*net.TCPConn)
+	if !ok {
+		_ = raw.Close()
+		return nil
+	}
+	from := identify.AddrPortOf(tcp.RemoteAddr()).Addr()
+	err := l.limiter.Acquire(context.Background(), from) // no deadline, so it does not wait
+	if over, refused := errors.AsType[*proxy.LimitError](err); refused {
+		l.config.Metrics.rejectedConns.WithLabelValues(l.config.Name, over.Limit).Inc()
+		// Reset, so that a flood leaves no sockets in TIME_WAIT.
+		_ = tcp.SetLinger(0)
+		_ = tcp.Close()
+		return nil
+	}
+	gauge := l.config.Metrics.openConns.WithLabelValues(l.config.Name)
+	gauge.Inc()
+	conn := &clientConn{TCPConn: tcp, slot: &Slot{limiter: l.limiter, gauge: gauge, from: from}}
+	if !l.config.Trusted.Contains(from) {
+		return conn
+	}
+	return proxiedConn{proxyproto.NewConn(conn,
+		proxyproto.WithPolicy(proxyproto.USE),
+		proxyproto.SetReadHeaderTimeout(l.config.HeaderTimeout))}
+}

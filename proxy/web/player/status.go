@@ -1,0 +1,148 @@
+package player
+
+import (
+	"cmp"
+	"encoding/json"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"srsx/lb"
+	"srsx/proxy/admin"
+	"srsx/proxy/session/identify"
+)
+
+const (
+	maxListed  = 100  // streams in one answer
+	maxScanned = 2000 // placements read to find them, since some have no publisher
+)
+
+// Page tells the player page about its peer. Stream names are often secrets, and a reverse proxy on
+// this host can make any visitor look local. So the public port trusts no address by default, and a
+// browser on this host asks the system API's port instead.
+type Page struct {
+	Balancer lb.Balancer
+	Pulls    func() []admin.Pull
+	Ports    Ports
+	System   string            // port of the system API; empty: disabled
+	Dev      bool              // the built-in origin runs
+	ListTo   identify.Networks // visitors that see the live streams at the public port
+	Trusted  identify.Networks // proxies that may name the visitor
+}
+
+type status struct {
+	Ports     Ports    `json:"ports"`
+	System    string   `json:"system"`
+	Dev       bool     `json:"dev"`
+	NoOrigin  bool     `json:"no_origin"`
+	Protocols []string `json:"protocols"` // of the origins that are not down
+
+	Listed  bool         `json:"listed"` // the visitor may see the live streams
+	Streams []liveStream `json:"streams"`
+	More    bool         `json:"more"` // Streams was cut
+
+	Heartbeat string                      `json:"heartbeat"`
+	Refused   []admin.RefusedRegistration `json:"refused"`
+}
+
+type liveStream struct {
+	Stream    string   `json:"stream"`
+	Protocols []string `json:"protocols"` // of its origin
+	SRS       bool     `json:"srs"`       // its origin sends heartbeats
+}
+
+// ServeHTTP serves the status at the public port. It contains no address of the peer or an origin.
+func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	crossSite := r.Header.Get("Origin") != "" // this port lets every site read its responses
+	s := p.status(r, !crossSite && p.ListTo.Contains(p.Trusted.ClientOf(r).Addr()))
+	s.Ports.Hosts = nil
+	s.write(w)
+}
+
+// ServeOperator serves the full status at the system API's port. The caller must pass the API's
+// access rules, except that the request comes from the player page on a loopback address.
+func (p *Page) ServeOperator(w http.ResponseWriter, r *http.Request, api *admin.Server) {
+	origin := r.Header.Get("Origin")
+	r = r.Clone(r.Context())
+	r.Header.Del("Origin")
+	if !p.isOwnOrigin(origin) || !api.Admits(r) {
+		http.Error(w, "only for the player page on this host", http.StatusForbidden)
+		return
+	}
+	s := p.status(r, true)
+	s.Heartbeat, s.Refused = api.HeartbeatBlock(), api.Refused(r.Context())
+	w.Header().Set("Access-Control-Allow-Origin", origin)
+	s.write(w)
+}
+
+// isOwnOrigin reports whether an Origin header (RFC 6454) names the public port on loopback.
+func (p *Page) isOwnOrigin(origin string) bool {
+	u, err := url.Parse(origin)
+	if err != nil {
+		return false
+	}
+	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+	return port == p.Ports.HTTP && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+}
+
+func (p *Page) status(r *http.Request, listed bool) status {
+	origins := p.Balancer.Origins()
+	s := status{
+		Ports: p.Ports.SeenBy(r), System: p.System, Dev: p.Dev, NoOrigin: len(origins) == 0, Protocols: protocolsOf(origins...),
+		Listed: listed, Streams: []liveStream{},
+	}
+	prefix := r.URL.Query().Get("prefix")
+	demo := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "demo"}
+	if p.Dev && demo.HasPrefix(prefix) { // no secret, and live without a placement
+		s.Streams = append(s.Streams, liveStream{Stream: demo.String(), Protocols: []string{lb.RTMP.String(), lb.HTTP.String()}})
+	}
+	if s.Listed {
+		p.listLive(&s, prefix)
+		// A browser publishes under the escaped form of a name.
+		if escaped := (&url.URL{Path: prefix, RawPath: prefix}).EscapedPath(); escaped != prefix {
+			p.listLive(&s, strings.ReplaceAll(escaped, "%", "%25"))
+		}
+	}
+	return s
+}
+
+// listLive adds the streams that have a publisher, and those of which this edge holds media.
+func (p *Page) listLive(s *status, prefix string) {
+	pulled := make(map[string]bool)
+	for _, pull := range p.Pulls() {
+		pulled[pull.Stream] = pulled[pull.Stream] || pull.Buffer > 0
+	}
+	placements, total := p.Balancer.List(lb.ListQuery{Prefix: prefix, Count: maxScanned})
+	s.More = s.More || total > len(placements)
+	for _, placement := range placements {
+		key := placement.Stream.String()
+		if !placement.Publishing && !pulled[key] || slices.ContainsFunc(s.Streams, func(l liveStream) bool { return l.Stream == key }) {
+			continue
+		}
+		if len(s.Streams) == maxListed {
+			s.More = true
+			return
+		}
+		origin, _ := p.Balancer.Origin(placement.Origin)
+		s.Streams = append(s.Streams, liveStream{Stream: key, Protocols: protocolsOf(origin), SRS: !origin.Static})
+	}
+}
+
+// protocolsOf leaves out SRT, which SRS plays only from an SRT publisher.
+func protocolsOf(origins ...lb.OriginStatus) []string {
+	names := []string{}
+	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.RTC} {
+		if slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.State != lb.Down && len(o.Endpoints.Of(protocol)) > 0 }) {
+			names = append(names, protocol.String())
+		}
+	}
+	return names
+}
+
+func (s status) write(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store") // it depends on the visitor
+	_ = json.NewEncoder(w).Encode(s)
+}
