@@ -34,10 +34,12 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 
 func (n *Node) ask(ctx context.Context, leader string, question []byte) ([]byte, error) {
 	d, err := n.call(ctx, leader, kindAsk, question)
-	if err = cmp.Or(err, d.remoteErr()); err != nil {
+	err = cmp.Or(err, d.remoteErr())
+	if err != nil {
 		return nil, err
 	}
-	_, _ = d.uvarint(), d.uvarint() // unused index and term
+	_ = d.uvarint() // unused index and term
+	_ = d.uvarint()
 	if d.failed {
 		return nil, malformed("answer", leader)
 	}

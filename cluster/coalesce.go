@@ -33,17 +33,21 @@ type coalescer struct {
 // coalesce turns an entry that this peer is about to append as the leader into a barrier, if that may
 // replace it. Raft passes the same entry on to its followers and its state machine.
 func (n *Node) coalesce(r Consensus, entry *raft.Log) {
-	before, after := r.GetConfiguration().Configuration().Servers, raft.DecodeConfiguration(entry.Data).Servers
+	before := r.GetConfiguration().Configuration().Servers
+	after := raft.DecodeConfiguration(entry.Data).Servers
 	delayable := len(after) > maxUncoalesced && slices.Equal(votersOf(before), votersOf(after)) &&
 		(len(after) <= len(before) || !n.config.isOlder(string(after[len(after)-1].ID))) // raft appends a newcomer
 	c := &n.coalescer
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.pending = delayable && c.term == entry.Term && time.Now().Before(c.next); c.pending {
-		entry.Type, entry.Data = raft.LogBarrier, nil
+	c.pending = delayable && c.term == entry.Term && time.Now().Before(c.next)
+	if c.pending {
+		entry.Type = raft.LogBarrier
+		entry.Data = nil
 		return
 	}
-	c.term, c.next = entry.Term, time.Now().Add(time.Duration(len(after))*pausePerMember)
+	c.term = entry.Term
+	c.next = time.Now().Add(time.Duration(len(after)) * pausePerMember)
 }
 
 func votersOf(servers []raft.Server) (voters []raft.Server) {
@@ -61,10 +65,11 @@ func (n *Node) writeCoalesced(ctx context.Context) {
 	if n.unavailable() != nil || n.raft.State() != raft.Leader {
 		return
 	}
-	large, term := len(n.raft.GetConfiguration().Configuration().Servers) > maxUncoalesced, n.raft.CurrentTerm()
+	large := len(n.raft.GetConfiguration().Configuration().Servers) > maxUncoalesced
+	term := n.raft.CurrentTerm()
 	c := &n.coalescer
 	c.mu.Lock()
-	due := (c.pending || large && c.term != term) && !time.Now().Before(c.next)
+	due := (c.pending || (large && c.term != term)) && !time.Now().Before(c.next)
 	c.mu.Unlock()
 	if !due {
 		return

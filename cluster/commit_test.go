@@ -35,7 +35,8 @@ func TestSilentFollowerDoesNotDelayOthers(t *testing.T) {
 			Voters: 3, Tune: func(_ *clustertest.Peer, c *cluster.Config) { cluster.DisableCommitTimeout(c) },
 		})
 		propose(t, c.Leader(), putOrigin())
-		silent, other := c.Followers()[0], c.Followers()[1]
+		silent := c.Followers()[0]
+		other := c.Followers()[1]
 		c.Cut(silent, c.Leader())
 		for i := range 50 {
 			name := fmt.Sprintf("silence-%d", i)

@@ -43,7 +43,8 @@ func OpenDataDir(path string) (*DataDir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open lock of data directory: %w", err)
 	}
-	if err = lockExclusively(lock); err != nil {
+	err = lockExclusively(lock)
+	if err != nil {
 		_ = lock.Close()
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
@@ -65,7 +66,8 @@ func InheritDataDir(path string, lock *os.File) (*DataDir, error) {
 	locked, err := lock.Stat()
 	if err == nil {
 		var current fs.FileInfo
-		if current, err = os.Stat(filepath.Join(path, lockFile)); err == nil && !os.SameFile(locked, current) {
+		current, err = os.Stat(filepath.Join(path, lockFile))
+		if err == nil && !os.SameFile(locked, current) {
 			err = errors.New("the inherited lock belongs to another directory")
 		}
 	}

@@ -94,7 +94,8 @@ func TestALockIsInherited(t *testing.T) {
 }
 
 func TestOnlyTheLockedDirectoryIsInherited(t *testing.T) {
-	first, other := open(t, t.TempDir()), t.TempDir()
+	first := open(t, t.TempDir())
+	other := t.TempDir()
 	open(t, other)
 	fd, err := syscall.Dup(int(first.Lock().Fd()))
 	if err != nil {

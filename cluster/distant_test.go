@@ -32,7 +32,8 @@ func TestMultiplierCoversTransferAndFailover(t *testing.T) {
 		log := &proxytest.Log{}
 		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			longTimeouts(p, c)
-			c.RPC, c.Log = slowRPC{c.RPC}, slog.New(slog.NewTextHandler(log, nil))
+			c.RPC = slowRPC{c.RPC}
+			c.Log = slog.New(slog.NewTextHandler(log, nil))
 		}})
 		old := c.Leader()
 		if err := old.Node.TransferLeadership(testContext(t), ""); err != nil {

@@ -72,7 +72,8 @@ func (f *failover) endorse(candidate, self candidacy) bool {
 	case !free && f.endorsed != candidate.id && f.endorsed != self.id:
 		return false
 	}
-	f.endorsed, f.until = candidate.id, now.Add(f.ttl)
+	f.endorsed = candidate.id
+	f.until = now.Add(f.ttl)
 	return true
 }
 
@@ -130,13 +131,15 @@ func (n *Node) watchLeader(ctx context.Context) {
 func (n *Node) campaign(ctx context.Context, dead Leadership) {
 	ctx, cancel := context.WithTimeout(ctx, n.config.scale(failoverTimeout))
 	defer cancel()
-	term, elected := dead.Term, time.Time{}
+	term := dead.Term
+	elected := time.Time{}
 	for {
 		if l, _ := n.leaders.get(); l.Leader != "" && (l.Leader != dead.Leader || l.Term > dead.Term) {
 			return
 		}
 		if t := n.raft.CurrentTerm(); t != term {
-			term, elected = t, time.Now() // another election is running
+			term = t // another election is running
+			elected = time.Now()
 		}
 		if time.Since(elected) > n.failover.ttl && n.endorsedByMajority(ctx, dead) && n.failover.start(n.config.ID) {
 			n.startElection(ctx, dead)
@@ -170,7 +173,8 @@ func (n *Node) endorsedByMajority(ctx context.Context, dead Leadership) bool {
 
 func (n *Node) handleEndorse(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
-	leader, term := d.text(), d.uvarint()
+	leader := d.text()
+	term := d.uvarint()
 	candidate := candidacy{id: from, term: d.uvarint(), last: d.uvarint()}
 	if d.end() != nil {
 		return nil, malformed("endorsement request", from)
@@ -184,7 +188,7 @@ func (n *Node) sawDeath(ctx context.Context, leader string, term uint64) bool {
 	if l, _ := n.leaders.get(); l.Leader != "" && (l.Leader != leader || l.Term != term) {
 		return false
 	}
-	return n.failover.isDead(leader, term) || n.config.Processes != nil && n.config.Processes.Dead(ctx, leader)
+	return n.failover.isDead(leader, term) || (n.config.Processes != nil && n.config.Processes.Dead(ctx, leader))
 }
 
 func (n *Node) startElection(ctx context.Context, dead Leadership) {

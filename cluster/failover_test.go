@@ -30,7 +30,8 @@ func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
 		propose(t, c.Leader(), putOrigin())
 		var took []time.Duration
 		for range 4 {
-			leader, follower := c.Leader(), c.Followers()[0]
+			leader := c.Leader()
+			follower := c.Followers()[0]
 			began := time.Now()
 			leader.Kill()
 			proposeWithRetry(t, follower, place(leader.ID+time.Now().String(), follower.ID))
@@ -51,7 +52,8 @@ func TestKilledLeaderIsReplacedWithoutATimeout(t *testing.T) {
 			c.ElectFreshest()
 		}
 		// An election may still fail by a split vote.
-		if slices.Sort(took); took[1] > longTimeout/2 {
+		slices.Sort(took)
+		if took[1] > longTimeout/2 {
 			t.Errorf("the next proposal took %v; want them not to wait for a timeout", took)
 		}
 	})
@@ -76,7 +78,8 @@ func TestOneFalseDeathReportDoesNotDeposeTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
-		leader, term := c.Leader(), c.Leader().Node.Status().Term
+		leader := c.Leader()
+		term := c.Leader().Node.Status().Term
 		c.Reset(c.Followers()[0], leader)
 		for began := time.Now(); time.Since(began) < 2*heartbeat; time.Sleep(20 * time.Millisecond) {
 			propose(t, leader, place(time.Now().String(), leader.ID))
@@ -97,13 +100,14 @@ func TestOneWayCutDoesNotDeposeTheLeader(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := start(t, clustertest.Config{Voters: 3})
 				propose(t, c.Leader(), putOrigin())
-				leader, follower := c.Leader(), c.Followers()[0]
+				leader := c.Leader()
+				follower := c.Followers()[0]
 				term := leader.Node.Status().Term
 				cut(c, leader, follower)
 				began := time.Now()
 				waittest.Eventually(t, "several election timeouts pass", func() bool {
 					s := follower.Node.Status()
-					return !s.LeaderlessSince.IsZero() && time.Since(s.LeaderlessSince) > 6*heartbeat || time.Since(began) > 16*heartbeat
+					return (!s.LeaderlessSince.IsZero() && time.Since(s.LeaderlessSince) > 6*heartbeat) || time.Since(began) > 16*heartbeat
 				})
 				propose(t, leader, place("meanwhile", leader.ID))
 				c.Heal()
@@ -166,7 +170,8 @@ func TestReplicaWatchesTheLeaderOnlyOnceItVotes(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: func(p *clustertest.Peer, c *cluster.Config) {
 			if p.ID == replica {
 				counted := countedCalls{c.RPC, c.Processes, &calls}
-				c.RPC, c.Processes = counted, counted
+				c.RPC = counted
+				c.Processes = counted
 			}
 		}})
 		c.Leader().Kill()

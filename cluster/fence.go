@@ -9,7 +9,8 @@ import (
 // loop is then blocked, but its heartbeats continue, so a leader would stay in office and commit
 // nothing. Local reads continue while the peer is fenced.
 func (n *Node) watchDisk(ctx context.Context) {
-	hangs, refuses := false, false
+	hangs := false
+	refuses := false
 	for {
 		select {
 		case hangs = <-n.config.Stalled:

@@ -114,7 +114,8 @@ func TestPeerThatCannotStoreItsTermIsFenced(t *testing.T) {
 			func(p *clustertest.Peer) { p.Disk().Fail(nil) },
 			func(p *clustertest.Peer) { p.Kill(); p.Start() },
 		} {
-			old, others := c.WaitLeader(), c.Followers()
+			old := c.WaitLeader()
+			others := c.Followers()
 			old.Disk().Fail(syscall.ENOSPC)
 			_, _ = old.Node.Propose(testContext(t), place("lost", old.ID)) // makes the leader step down
 			waittest.Eventually(t, "the peer is fenced", func() bool { return old.Node.Status().Fenced })
@@ -136,7 +137,8 @@ func TestFollowerCatchesUpAfterAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3})
 		propose(t, c.Leader(), putOrigin())
-		leader, follower := c.Leader(), c.Followers()[0]
+		leader := c.Leader()
+		follower := c.Followers()[0]
 		for range 10 {
 			l := startLoad(t, leader, 16)
 			follower.Disk().Fail(syscall.ENOSPC)

@@ -47,7 +47,8 @@ func (n *Node) fetch(ctx context.Context, parent string, term, after uint64) ([]
 	defer cancel()
 	reply, err := n.config.RPC.Call(ctx, parent, kindFetch, appendUvarints(nil, term, after))
 	d := &decoder{rest: reply}
-	if err = cmp.Or(err, d.remoteErr()); err != nil {
+	err = cmp.Or(err, d.remoteErr())
+	if err != nil {
 		return nil, err
 	}
 	var entries []*raft.Log
@@ -62,7 +63,8 @@ func (n *Node) fetch(ctx context.Context, parent string, term, after uint64) ([]
 
 func (n *Node) handleFetch(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
-	term, after := d.uvarint(), d.uvarint()
+	term := d.uvarint()
+	after := d.uvarint()
 	if d.end() != nil {
 		return nil, malformed("request for entries", from)
 	}

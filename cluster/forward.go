@@ -61,7 +61,8 @@ func (n *Node) handlePropose(ctx context.Context, from string, request []byte) (
 	if err != nil {
 		return nil, fmt.Errorf("proposals from %s: %w", from, err)
 	}
-	if err = n.mayPropose(); err == nil && !n.isLeader() {
+	err = n.mayPropose()
+	if err == nil && !n.isLeader() {
 		err = ErrNotLeader
 	}
 	if err != nil {
@@ -72,7 +73,8 @@ func (n *Node) handlePropose(ctx context.Context, from string, request []byte) (
 	var reply []byte
 	for _, p := range proposals {
 		o := p.await(ctx)
-		if reply = appendError(reply, o.err); o.err == nil {
+		reply = appendError(reply, o.err)
+		if o.err == nil {
 			reply = appendUvarints(reply, o.at.index, o.at.term, uint64(o.at.offset))
 		}
 	}

@@ -26,7 +26,8 @@ func FuzzProposalsOfAPeer(f *testing.F) {
 		}
 		commands := 0
 		for i, p := range proposals {
-			if commands += p.count; !bytes.Equal(p.encoded, again[i].encoded) || p.count != again[i].count || !p.forwarded {
+			commands += p.count
+			if !bytes.Equal(p.encoded, again[i].encoded) || p.count != again[i].count || !p.forwarded {
 				t.Fatalf("proposal %d is %+v, then %+v", i, p, again[i])
 			}
 		}

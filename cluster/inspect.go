@@ -10,7 +10,8 @@ import (
 // running in it. The result needs no Close. The error is [fs.ErrNotExist] before the first start.
 func InspectDataDir(path string) (dir *DataDir, err error) {
 	dir = &DataDir{path: path}
-	if _, err = os.Stat(dir.Path(nodeIDFile)); err != nil {
+	_, err = os.Stat(dir.Path(nodeIDFile))
+	if err != nil {
 		return nil, err
 	}
 	dir.nodeID, err = readOrMakeNodeID(path)

@@ -54,7 +54,8 @@ func (l *leaderTracker) refresh(established uint64) {
 	leads := l.raft.State() == raft.Leader
 	next := Leadership{Term: l.raft.CurrentTerm()}
 	if !l.fenced.Load() {
-		next.Leader, next.Established = string(id), leads && l.established == next.Term
+		next.Leader = string(id)
+		next.Established = leads && l.established == next.Term
 	}
 	if next == l.current {
 		return
@@ -130,7 +131,7 @@ func (n *Node) reportLeadership(ctx context.Context) {
 		}
 		last = l
 		level := slog.LevelInfo
-		if l.Leader == "" || l.Leader == n.config.ID && !l.Established {
+		if l.Leader == "" || (l.Leader == n.config.ID && !l.Established) {
 			level = slog.LevelDebug // the election is not over
 		}
 		n.log.Log(ctx, level, "leadership changed", "leader", n.config.name(l.Leader), "term", l.Term, "established", l.Established)

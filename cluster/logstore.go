@@ -55,7 +55,8 @@ func (s *logStore) committed() (uint64, error) {
 	}
 	if s.tracking != nil {
 		var tracked uint64
-		if tracked, err = s.tracking.GetCommitIndex(); err != nil {
+		tracked, err = s.tracking.GetCommitIndex()
+		if err != nil {
 			return 0, err
 		}
 		index = max(index, tracked)

@@ -119,7 +119,9 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state, m.applied, m.halted = state, max(state.Index(), snapshotIndex(source)), nil
+	m.state = state
+	m.applied = max(state.Index(), snapshotIndex(source))
+	m.halted = nil
 	m.observer.Restored(state)
 	m.notify()
 	m.log.Info("a snapshot has replaced the state", "index", state.Index())

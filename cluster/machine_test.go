@@ -30,7 +30,8 @@ func TestReplayedEntriesAreAppliedOnce(t *testing.T) {
 }
 
 func TestResultsAreRecordedUntilStop(t *testing.T) {
-	m, r := newTestMachine(), &recorder{}
+	m := newTestMachine()
+	r := &recorder{}
 	m.apply(commandEntry(1))
 	stop := m.record(r)
 	m.apply(commandEntry(2))
@@ -47,7 +48,8 @@ func TestResultsAreRecordedUntilStop(t *testing.T) {
 }
 
 func TestRecordedResultsAreBounded(t *testing.T) {
-	r, quarter := &recorder{}, make([]fsm.Result, maxRecorded/4)
+	r := &recorder{}
+	quarter := make([]fsm.Result, maxRecorded/4)
 	for i := range uint64(10) {
 		r.add(i+1, quarter)
 	}
@@ -64,7 +66,7 @@ func TestAwaitReturnsAtItsIndexOrAtAHalt(t *testing.T) {
 		n := &Node{machine: newTestMachine()}
 		for index := range uint64(100) {
 			go func() {
-				if err := n.Await(t.Context(), index); index < 50 && err != nil || index >= 50 && !errors.Is(err, ErrHalted) {
+				if err := n.Await(t.Context(), index); (index < 50 && err != nil) || (index >= 50 && !errors.Is(err, ErrHalted)) {
 					t.Errorf("Await(%d) = %v", index, err)
 				}
 			}()

@@ -98,7 +98,8 @@ func TestLeadershipMovesToAFreshPeerOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3, Replicas: 1})
 		propose(t, c.Leader(), putOrigin())
-		old, to := c.Leader(), c.Followers()[0]
+		old := c.Leader()
+		to := c.Followers()[0]
 		if to.ID == c.Peer(3).ID {
 			to = c.Followers()[1]
 		}
@@ -137,7 +138,8 @@ func TestShutdownHandsOver(t *testing.T) {
 			c.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}})
 		propose(t, c.Leader(), putOrigin())
-		old, follower := c.Leader(), c.Followers()[0]
+		old := c.Leader()
+		follower := c.Followers()[0]
 		missed := func() int { return len(log.Lines("heartbeat timeout reached")) }
 		before := missed()
 		old.Stop()

@@ -56,7 +56,8 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	config = config.withDefaults()
 	settings := config.raftConfig()
 	m := newMachine(config.Observer, config.Log)
-	suspended, closing := &suspensions{ttl: config.scale(suspensionTTL), byID: make(map[string]*suspension)}, make(chan struct{})
+	suspended := &suspensions{ttl: config.scale(suspensionTTL), byID: make(map[string]*suspension)}
+	closing := make(chan struct{})
 	transport := &retryingTransport{
 		Transport: config.Transport, electionTimeout: settings.ElectionTimeout, machine: m, suspensions: suspended, closing: closing,
 	}

@@ -107,7 +107,8 @@ func startLoad(t *testing.T, p *clustertest.Peer, callers int) *load {
 	l := &load{seen: make(map[string]int)}
 	ctx, stop := context.WithCancel(t.Context())
 	l.stop = stop
-	node, id := p.Node, p.ID
+	node := p.Node
+	id := p.ID
 	for caller := range callers {
 		l.running.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {

@@ -120,7 +120,8 @@ func (n *Node) append(batch []*proposal, release func()) {
 		proposals []*proposal
 		future    raft.ApplyFuture
 	}
-	at, version := n.Now(), n.version()
+	at := n.Now()
+	version := n.version()
 	var entries []submitted
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
@@ -146,7 +147,8 @@ func nextEntry(proposals []*proposal, size int) (entry, rest []*proposal) {
 	count := entryCommands
 	for i, p := range proposals {
 		size -= len(p.encoded)
-		if count -= p.count; (size < 0 || count < 0) && i > 0 {
+		count -= p.count
+		if (size < 0 || count < 0) && i > 0 {
 			return proposals[:i], proposals[i:]
 		}
 	}
@@ -154,7 +156,8 @@ func nextEntry(proposals []*proposal, size int) (entry, rest []*proposal) {
 }
 
 func encodeEntry(version uint8, at time.Time, proposals []*proposal) []byte {
-	commands, size := 0, 0
+	commands := 0
+	size := 0
 	for _, p := range proposals {
 		commands += p.count
 		size += len(p.encoded)

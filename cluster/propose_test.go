@@ -315,7 +315,8 @@ func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 		version := uint8(fsm.FirstVersion)
 		var logs raft.LogStore
 		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *cluster.Config) {
-			c.CommonVersion, logs = func() uint8 { return version }, c.Logs
+			c.CommonVersion = func() uint8 { return version }
+			logs = c.Logs
 		}})
 		propose(t, c.Leader(), putOrigin())
 		for ; version <= fsm.BatchVersion; version++ {
@@ -326,7 +327,8 @@ func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
 				t.Fatal(err)
 			}
 			var entry raft.Log
-			if err = logs.GetLog(last, &entry); err != nil {
+			err = logs.GetLog(last, &entry)
+			if err != nil {
 				t.Fatal(err)
 			}
 			at, _, err := fsm.DecodeBatch(entry.Data)
@@ -346,7 +348,8 @@ func TestSnapshotsKeepTheirVersionUntilANewerCommand(t *testing.T) {
 			snapshots = c.Snapshots
 		}})
 		propose(t, c.Leader(), putOrigin())
-		want, id := uint8(fsm.FirstVersion), fsm.OriginID("drained")
+		want := uint8(fsm.FirstVersion)
+		id := fsm.OriginID("drained")
 		propose(t, c.Leader(), fsm.PutOrigin{Origin: fsm.Origin{ID: id}})
 		for _, command := range []fsm.Command{place("s", "p"), fsm.Evacuate{ID: id}, fsm.Ready{ID: id}} {
 			node := c.Leader().Node
@@ -359,7 +362,8 @@ func TestSnapshotsKeepTheirVersionUntilANewerCommand(t *testing.T) {
 				t.Fatal(err)
 			}
 			restored := newestSnapshot(t, snapshots)
-			if want = max(want, fsm.VersionOf(command)); taken != want || restored != want {
+			want = max(want, fsm.VersionOf(command))
+			if taken != want || restored != want {
 				t.Errorf("after %T snapshots are of version %d, restored ones of %d; want %d", command, taken, restored, want)
 			}
 		}

@@ -112,7 +112,8 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 func (n *Node) askIndex(ctx context.Context, leader string) (uint64, error) {
 	reply, err := n.config.RPC.Call(ctx, leader, kindReadIndex, nil)
 	d := &decoder{rest: reply}
-	if err = cmp.Or(err, d.remoteErr()); err != nil {
+	err = cmp.Or(err, d.remoteErr())
+	if err != nil {
 		return 0, err
 	}
 	return d.uvarint(), d.end()

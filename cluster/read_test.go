@@ -108,7 +108,8 @@ func TestVotersOfALaterTermRefuseToConfirm(t *testing.T) {
 		c := start(t, clustertest.Config{Voters: 3, Tune: longTimeouts})
 		propose(t, c.Leader(), putOrigin())
 		c.RequireSame()
-		old, followers := c.Leader(), c.Followers()
+		old := c.Leader()
+		followers := c.Followers()
 		c.Mute(old)
 		for _, p := range followers {
 			c.Reset(p, old)
@@ -177,7 +178,8 @@ func TestAskWaitsForALeader(t *testing.T) {
 				return question, nil
 			}
 		}})
-		asker, leader := c.Followers()[0], c.Leader()
+		asker := c.Followers()[0]
+		leader := c.Leader()
 		leader.Kill()
 		if answer, err := asker.Node.Ask(testContext(t), []byte("question")); err != nil || string(answer) != "question" {
 			t.Errorf("Ask without a leader = %q, %v; want the answer of the next leader", answer, err)
@@ -201,7 +203,8 @@ func TestLostLeaderLeavesAnUnknownOutcome(t *testing.T) {
 				return nil, ctx.Err()
 			}
 		}})
-		asker, leader := c.Followers()[0], c.Leader()
+		asker := c.Followers()[0]
+		leader := c.Leader()
 		result := make(chan error, 1)
 		go func() {
 			_, err := asker.Node.Ask(t.Context(), nil)
@@ -236,7 +239,8 @@ func TestAwaitEndsWithItsContextAndTheNode(t *testing.T) {
 		if err := p.Node.Await(ctx, applied+100); !errors.Is(err, gone) {
 			t.Errorf("Await = %v; want the cause of its context", err)
 		}
-		closed, node := make(chan error, 1), p.Node
+		closed := make(chan error, 1)
+		node := p.Node
 		go func() { closed <- node.Await(context.WithoutCancel(ctx), applied+100) }()
 		p.Stop()
 		if err := <-closed; !errors.Is(err, cluster.ErrClosed) {
@@ -268,7 +272,8 @@ func TestAnswerIsNeverOlderThanTheAskersState(t *testing.T) {
 				return raft.NewRaft(settings, slowFSM{batching}, logs, stable, snapshots, tr)
 			}
 		}})
-		leader, follower := c.Leader().Node, c.Followers()[0]
+		leader := c.Leader().Node
+		follower := c.Followers()[0]
 		go func() { _, _ = leader.Propose(t.Context(), putOrigin(), place("new", "peer")) }()
 		waittest.Eventually(t, "the follower applies the entry", func() bool { return known(follower, "new") == 1 })
 		if answer, err := follower.Node.Ask(t.Context(), nil); err != nil || string(answer) != "1" {

@@ -28,7 +28,8 @@ func TestAllRestartAndNothingIsLost(t *testing.T) {
 			placeMany(t, p, p.ID, 100)
 		}
 		c.RequireSame()
-		before, servers := c.Leader().State(), fmt.Sprint(c.Leader().Node.Servers())
+		before := c.Leader().State()
+		servers := fmt.Sprint(c.Leader().Node.Servers())
 		for _, how := range []func(*clustertest.Peer){(*clustertest.Peer).Kill, (*clustertest.Peer).Stop} {
 			peers := c.Peers()
 			for _, p := range peers {

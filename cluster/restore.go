@@ -41,7 +41,8 @@ func (n *Node) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	if err = n.Await(ctx, index); err != nil {
+	err = n.Await(ctx, index)
+	if err != nil {
 		return fmt.Errorf("%w: snapshot restored by the leader, not here: %w", ErrUnknownOutcome, err)
 	}
 	return nil
@@ -66,7 +67,8 @@ func (n *Node) restoreAsLeader(ctx context.Context, read func() (*fsm.State, err
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%w: another snapshot is being restored", ErrNoLeader)
 	}
-	if _, err = n.awaitEstablished(ctx); err != nil {
+	_, err = n.awaitEstablished(ctx)
+	if err != nil {
 		return 0, err
 	}
 	state, err := read()
@@ -77,7 +79,8 @@ func (n *Node) restoreAsLeader(ctx context.Context, read func() (*fsm.State, err
 	// Placements made from now until the restore are lost, but their sessions continue. Their
 	// generations must not be reused.
 	state.SkipTo(state.Sequence() + generationGap)
-	if err = n.replaceState(ctx, state); err != nil {
+	err = n.replaceState(ctx, state)
+	if err != nil {
 		return 0, err
 	}
 	return n.appendEmpty(ctx)
@@ -129,17 +132,20 @@ const backupPart = 256 << 10
 // sendBackup asks the leader to fetch and restore a state.
 func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
 	var backup bytes.Buffer
-	if _, err = state.Snapshot().ForVersion(n.version()).WriteTo(&backup); err != nil {
+	_, err = state.Snapshot().ForVersion(n.version()).WriteTo(&backup)
+	if err != nil {
 		return 0, err
 	}
 	number := n.lastBackup.Add(1)
 	n.backups.Store(number, backup.Bytes())
 	defer n.backups.Delete(number)
 	d, err := n.call(ctx, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
-	if err = cmp.Or(err, d.remoteErr()); err != nil {
+	err = cmp.Or(err, d.remoteErr())
+	if err != nil {
 		return 0, err
 	}
-	if index = d.uvarint(); d.end() != nil {
+	index = d.uvarint()
+	if d.end() != nil {
 		return 0, fmt.Errorf("%w: %w", ErrUnknownOutcome, malformed("reply", leader))
 	}
 	return index, nil
@@ -164,7 +170,8 @@ func (n *Node) handleRestore(ctx context.Context, from string, request []byte) (
 
 func (n *Node) handleBackup(_ context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
-	number, offset := d.uvarint(), d.uvarint()
+	number := d.uvarint()
+	offset := d.uvarint()
 	if d.end() != nil {
 		return nil, malformed("request for a backup", from)
 	}

@@ -193,7 +193,7 @@ func TestAnyPeerRestores(t *testing.T) {
 			if got, later := known(p, names...), known(p, "later-1"); got != count || later != 0 {
 				t.Errorf("%s knows %d of %d saved and %d later placements when it returns", p.ID, got, count, later)
 			}
-			if n := parts.Load(); p == c.Leader() && n != 0 || p != c.Leader() && n < 2 {
+			if n := parts.Load(); (p == c.Leader() && n != 0) || (p != c.Leader() && n < 2) {
 				t.Errorf("the leader fetched %d parts for %s", n, p.ID)
 			}
 			propose(t, p, place("after", p.ID))
@@ -261,7 +261,8 @@ func TestLeaderLostWhileItFetches(t *testing.T) {
 		names := placeMany(t, c.Leader(), "before", 100)
 		backup := save(t, c.Leader())
 		names = append(names, placeMany(t, c.Leader(), "later", 100)...)
-		leader, follower := c.Leader(), c.Followers()[0]
+		leader := c.Leader()
+		follower := c.Followers()[0]
 		restored := make(chan error, 1)
 		go func() { restored <- follower.Node.RestoreSnapshot(t.Context(), bytes.NewReader(backup)) }()
 		<-fetching
@@ -290,7 +291,8 @@ func TestOneRestoreAtATime(t *testing.T) {
 		}})
 		propose(t, c.Leader(), putOrigin())
 		backup := save(t, c.Leader())
-		followers, leader := c.Followers(), c.Leader()
+		followers := c.Followers()
+		leader := c.Leader()
 		first := make(chan error, 1)
 		go func() { first <- followers[0].Node.RestoreSnapshot(t.Context(), bytes.NewReader(backup)) }()
 		waittest.Eventually(t, "the first backup is fetched", func() bool { return fetches.Load() == 1 })

@@ -67,7 +67,8 @@ func (s *suspensions) renew(id string, term, reached, committed uint64) error {
 	default:
 		current.expiry.Reset(s.ttl)
 	}
-	current.reached, current.due = reached, committed
+	current.reached = reached
+	current.due = committed
 	return nil
 }
 
@@ -120,7 +121,9 @@ func (n *Node) KeepDirect(ids []string) {
 
 func (n *Node) handleSuspend(_ context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
-	term, reached, renews := d.uvarint(), d.uvarint(), d.uvarint() == 1
+	term := d.uvarint()
+	reached := d.uvarint()
+	renews := d.uvarint() == 1
 	if d.end() != nil {
 		return nil, malformed("request for a suspension", from)
 	}

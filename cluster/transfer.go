@@ -39,7 +39,9 @@ const opTransfer = 5
 
 func (n *Node) handleTransfer(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
-	op, id, _ := d.octet(), d.text(), d.text()
+	op := d.octet()
+	id := d.text()
+	_ = d.text()
 	if d.end() != nil || op != opTransfer {
 		return nil, malformed("transfer request", from)
 	}
@@ -64,7 +66,8 @@ func (t *transfers) mayTry(term uint64, id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.term != term {
-		t.term, t.failed = term, nil
+		t.term = term
+		t.failed = nil
 	}
 	return !slices.Contains(t.failed, id)
 }
@@ -114,7 +117,7 @@ func (n *Node) transferTarget(ctx context.Context, id string) (Server, error) {
 	asked := 0
 	term := n.raft.CurrentTerm()
 	for _, s := range voters {
-		if s.ID == n.config.ID || id != "" && s.ID != id || !n.transfers.mayTry(term, s.ID) {
+		if s.ID == n.config.ID || (id != "" && s.ID != id) || !n.transfers.mayTry(term, s.ID) {
 			continue
 		}
 		asked++

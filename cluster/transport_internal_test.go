@@ -56,7 +56,8 @@ func TestCommitIndexIsSentOnlyForAStoredAndCommittedEntry(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				leader, follower := &fakeLeader{}, &fakeFollower{rejects: c.rejects}
+				leader := &fakeLeader{}
+				follower := &fakeFollower{rejects: c.rejects}
 				set := func(term, commit, last uint64) {
 					synctest.Wait()
 					leader.term.Store(term)

@@ -204,7 +204,9 @@ func TestParentPassesOnOnlyCommittedEntries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		tr := startTree(t, nil)
-		leader, parent, before := tr.Leader(), tr.leafsParent(), tr.leaf.Node.Status().Last
+		leader := tr.Leader()
+		parent := tr.leafsParent()
+		before := tr.leaf.Node.Status().Last
 		for i := range treeVoters {
 			if p := tr.Peer(i); p != leader {
 				tr.Cut(leader, p)

@@ -106,7 +106,10 @@ type decoder struct {
 	failed bool
 }
 
-func (d *decoder) fail() { d.rest, d.failed = nil, true }
+func (d *decoder) fail() {
+	d.rest = nil
+	d.failed = true
+}
 
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.rest)

@@ -45,7 +45,8 @@ func TestMajorityIsThatOfTheVoters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &witnesses{yes: make(map[string]bool), got: make(map[string][]string)}
 		c := start(t, clustertest.Config{Voters: 3, Replicas: 2, Tune: w.tune})
-		voters, replicas := []*clustertest.Peer{c.Peer(0), c.Peer(1), c.Peer(2)}, []*clustertest.Peer{c.Peer(3), c.Peer(4)}
+		voters := []*clustertest.Peer{c.Peer(0), c.Peer(1), c.Peer(2)}
+		replicas := []*clustertest.Peer{c.Peer(3), c.Peer(4)}
 		for _, p := range c.Peers() {
 			waittest.Eventually(t, "the peer knows the members", func() bool { return len(p.Node.Servers()) == len(c.Peers()) })
 		}

@@ -56,7 +56,8 @@ func (c Adopt) apply(s *State) Result {
 // AdoptCommands returns the commands of a batch version that place a found stream, if it needs any.
 // Streams are found without an operator's action, so it avoids Adopt while a rollback is possible.
 func (s *State) AdoptCommands(stream Stream, o Origin, version uint8) []Command {
-	r, accepts := s.find(stream), s.Accepts(o.ID, o.Incarnation)
+	r := s.find(stream)
+	accepts := s.Accepts(o.ID, o.Incarnation)
 	placed := r != nil && s.findOrigin(r.origin.id).State != Down
 	place := Place{Stream: stream, Origin: o.ID, Incarnation: o.Incarnation, Holder: FoundHolder, Publish: true}
 	switch {

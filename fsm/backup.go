@@ -11,7 +11,8 @@ func (s *State) MergeLive(live *State) {
 	if c, founded := live.Cluster(); founded {
 		s.cluster = c
 	}
-	s.sequence, s.now = max(s.sequence, live.sequence), max(s.now, live.now)
+	s.sequence = max(s.sequence, live.sequence)
+	s.now = max(s.now, live.now)
 	s.version = live.version
 	s.dropWorkInProgress()
 	for _, o := range live.origins {
@@ -26,13 +27,15 @@ func (s *State) MergeLive(live *State) {
 		}
 		s.update(r, func(r *record) {
 			r.setIdle(s.now)
-			r.orphaned, r.publishing = true, false
+			r.orphaned = true
+			r.publishing = false
 		})
 	}
 	for l := range live.withCopies.Scan {
 		s.sequence++ // another cluster's backup may use the same generation
 		s.update(l, func(r *record) {
-			r.origin, r.generation = s.findOrigin(l.origin.id).placed.with(l.origin.copies, l.origin.unpublishedAt), s.sequence
+			r.origin = s.findOrigin(l.origin.id).placed.with(l.origin.copies, l.origin.unpublishedAt)
+			r.generation = s.sequence
 		})
 	}
 }
@@ -53,7 +56,8 @@ func (s *State) dropWorkInProgress() {
 // placements if the origin has restarted since.
 func (s *State) mergeLiveOrigin(o Origin) {
 	if saved := s.findOrigin(o.ID); saved != nil {
-		o.Weight, o.WeightPinned = saved.Weight, saved.WeightPinned
+		o.Weight = saved.Weight
+		o.WeightPinned = saved.WeightPinned
 		if o.Incarnation != saved.Incarnation {
 			for _, r := range saved.placed.oldestFirst() {
 				s.remove(r)

@@ -16,10 +16,12 @@ type LogClock struct {
 func (p *LogClock) Now(agreed, clock time.Time, up time.Duration) time.Time {
 	clock = clock.Round(0) // strip the monotonic reading
 	if p.now.IsZero() {
-		p.now, p.up = clock, up
+		p.now = clock
+		p.up = up
 	}
 	passed := up - p.up
-	p.now, p.up = p.now.Add(passed), up
+	p.now = p.now.Add(passed)
+	p.up = up
 	p.now = p.now.Add(min(max(clock.Sub(p.now), -passed/2), passed/2))
 	if agreed.After(p.now) {
 		p.now = agreed

@@ -61,7 +61,8 @@ func DecodeBatch(b []byte) (at time.Time, commands []Command, err error) {
 	count := r.count("count of commands")
 	commands = make([]Command, 0, count)
 	for len(commands) < count {
-		at, kind := len(commands), kind(r.octet())
+		at := len(commands)
+		kind := kind(r.octet())
 		if kind == kindPlaces {
 			commands = readPlaces(&r, commands, count-len(commands))
 		} else {

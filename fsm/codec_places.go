@@ -61,7 +61,8 @@ func countPlaces(commands []Command) int {
 
 func appendPlaces(b []byte, commands []Command) []byte {
 	b = binary.AppendUvarint(append(b, byte(kindPlaces)), uint64(len(commands)))
-	paths, targets := dictionary[Stream]{}, dictionary[target]{}
+	paths := dictionary[Stream]{}
+	targets := dictionary[target]{}
 	for i, c := range commands {
 		place, _ := c.(Place)
 		if i == 0 {
@@ -69,13 +70,15 @@ func appendPlaces(b []byte, commands []Command) []byte {
 		}
 		path := Stream{VHost: place.Stream.VHost, App: place.Stream.App}
 		number, added := paths.number(path)
-		if b = binary.AppendUvarint(b, number); added {
+		b = binary.AppendUvarint(b, number)
+		if added {
 			b = appendText(appendText(b, path.VHost), path.App)
 		}
 		b = appendText(b, place.Stream.Name)
 		to := target{place.Origin, place.Incarnation}
 		number, added = targets.number(to)
-		if b = binary.AppendUvarint(b, number<<1|uint64(boolByte(place.Publish))); added {
+		b = binary.AppendUvarint(b, number<<1|uint64(boolByte(place.Publish)))
+		if added {
 			b = appendIncarnation(appendText(b, string(to.origin)), to.incarnation)
 		}
 	}
@@ -99,7 +102,9 @@ func readPlaces(r *reader, commands []Command, limit int) []Command {
 			targets = append(targets, target{OriginID(r.string()), r.incarnation()})
 		}
 		to := targets[numbered>>1]
-		place.Origin, place.Incarnation, place.Publish = to.origin, to.incarnation, numbered&1 != 0
+		place.Origin = to.origin
+		place.Incarnation = to.incarnation
+		place.Publish = numbered&1 != 0
 		if r.err != nil {
 			return commands
 		}

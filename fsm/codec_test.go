@@ -137,7 +137,10 @@ func TestEveryCommandRoundTrips(t *testing.T) {
 
 func TestPutOriginEncodesOnlyRegistration(t *testing.T) {
 	o := fullOrigin("o")
-	o.State, o.WeightPinned, o.UpSince, o.DrainUntil = Draining, true, epoch, epoch
+	o.State = Draining
+	o.WeightPinned = true
+	o.UpSince = epoch
+	o.DrainUntil = epoch
 	_, commands, err := DecodeBatch(AppendBatch(nil, BatchVersion, epoch, []Command{PutOrigin{Origin: o}}))
 	if err != nil {
 		t.Fatal(err)

@@ -69,11 +69,12 @@ func (c AddCopy) apply(s *State) Result {
 		return Result{Err: ErrStale}
 	}
 	set := r.roles()
-	state, moves := set.of(c.To), c.Replaces != c.To && set.of(c.Replaces) == Live
+	state := set.of(c.To)
+	moves := c.Replaces != c.To && set.of(c.Replaces) == Live
 	if state == Live && !moves {
 		return Result{Placement: s.placement(r)}
 	}
-	if !moves && (c.Replaces != "" || !r.publishing) || s.findOrigin(r.origin.id).State == Down {
+	if (!moves && (c.Replaces != "" || !r.publishing)) || s.findOrigin(r.origin.id).State == Down {
 		return Result{Err: ErrStale}
 	}
 	if _, err := s.usable(c.To, c.Incarnation); err != nil && state == Absent {
@@ -121,7 +122,7 @@ type DropCopy struct {
 
 func (c DropCopy) apply(s *State) Result {
 	r, ok := s.fenced(c.Stream, c.Generation)
-	if !ok || len(r.origin.copies) == 0 || c.Failure == "" && r.origin.copies.of(c.Origin) != Leaving {
+	if !ok || len(r.origin.copies) == 0 || (c.Failure == "" && r.origin.copies.of(c.Origin) != Leaving) {
 		return Result{}
 	}
 	return s.setRoles(r, r.roles().without(c.Origin), cmp.Or(c.Failure, "moved"))
@@ -138,7 +139,7 @@ func (r *record) unfed(now int64) bool {
 
 func (c Copy) overdue(now int64) bool {
 	age := now - millisOf(c.Since)
-	return c.State == Joining && age >= JoinTimeout.Milliseconds() || c.State == Leaving && age >= LeaveTimeout.Milliseconds()
+	return (c.State == Joining && age >= JoinTimeout.Milliseconds()) || (c.State == Leaving && age >= LeaveTimeout.Milliseconds())
 }
 
 // expireCopies drops the overdue copies. Without a publisher it completes a move and drops them all.

@@ -33,7 +33,8 @@ func TestRestoreKeepsOnlyLiveCopies(t *testing.T) {
 	if backup.oldestFormat() != FirstVersion || backup.Version() != FirstVersion {
 		t.Errorf("the backup's copies or drains continue: %+v, %+v", placements(backup), backup.Origins())
 	}
-	backup, live := stateOf(FirstVersion), stateOf(CopiesVersion)
+	backup = stateOf(FirstVersion)
+	live := stateOf(CopiesVersion)
 	backup.MergeLive(live)
 	got, _ := backup.Placement(named("late"))
 	if want, _ := live.Placement(named("late")); got.Origin != want.Origin || !slices.Equal(got.Copies, want.Copies) || len(got.Copies) != 2 {
@@ -57,7 +58,8 @@ func TestOnlyRecoveryRepeatsAnEvacuation(t *testing.T) {
 }
 
 func TestNextOriginServesThePlayersProtocols(t *testing.T) {
-	s, slow := twoOrigins(), fullOrigin("slow")
+	s := twoOrigins()
+	slow := fullOrigin("slow")
 	slow.Weight = 1
 	applyEach(s, PutOrigin{fullOrigin("full")}, PutOrigin{slow}, Place{Stream: named("s"), Origin: "full", Incarnation: incarnation("2")})
 	if c, err := (Policy{}).ChooseNext(s, Query{Stream: named("s")}, "full"); c.Origin != "slow" {
@@ -70,7 +72,8 @@ func TestRuleWithCopies(t *testing.T) {
 		{Copies: 1}: true, {Copies: MaxCopies, Pool: "p"}: true,
 		{}: false, {Copies: -1}: false, {Copies: MaxCopies + 1}: false, {Copies: 2, Backup: "b"}: false,
 	} {
-		if r.Match = "*/*/*"; (r.Validate() == nil) != valid {
+		r.Match = "*/*/*"
+		if (r.Validate() == nil) != valid {
 			t.Errorf("Validate(%+v) = %v", r, r.Validate())
 		}
 	}

@@ -16,7 +16,8 @@ func TestListAgreesWithFullScan(t *testing.T) {
 		for _, app := range parts {
 			for i, name := range parts[1:6] {
 				c := placeOn([]string{"a", "b"}[i%2], name)
-				c.Stream.VHost, c.Stream.App = vhost, app
+				c.Stream.VHost = vhost
+				c.Stream.App = app
 				applyEach(s, c)
 			}
 		}
@@ -62,7 +63,8 @@ func TestPrefixesMayBePlainOrEscaped(t *testing.T) {
 }
 
 func TestListFollowsAMove(t *testing.T) {
-	s, c := twoOrigins(), placeOn("a", "cam")
+	s := twoOrigins()
+	c := placeOn("a", "cam")
 	to, _ := s.Origin("b")
 	applyEach(s, c, Move{Stream: c.Stream, To: to.ID, Incarnation: to.Incarnation})
 	for id, want := range map[OriginID]int{"a": 0, "b": 1} {

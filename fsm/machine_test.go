@@ -64,7 +64,8 @@ func drawCommand(t *rapid.T, m *model) Command {
 		return Forget{Stream: s}
 	case 11, 12, 13:
 		o := origin(string(drawID(t)))
-		o.Incarnation, o.MaxStreams = drawRun(t), rapid.Uint32Range(0, 12).Draw(t, "cap")
+		o.Incarnation = drawRun(t)
+		o.MaxStreams = rapid.Uint32Range(0, 12).Draw(t, "cap")
 		return PutOrigin{Origin: o}
 	case 14, 15:
 		return SetUp{ID: drawID(t), Incarnation: drawRun(t), Up: rapid.IntRange(0, 3).Draw(t, "up") > 0}
@@ -159,14 +160,15 @@ func agreeWith(t *rapid.T, s *State, m *model) {
 			Name: string(bytes.Repeat([]byte{'n'}, n)) + strconv.Itoa(n),
 		}
 		got, ok := s.Placement(stream)
-		if want, known := m.placed[stream]; ok != known || known && !reflect.DeepEqual(got, want) {
+		if want, known := m.placed[stream]; ok != known || (known && !reflect.DeepEqual(got, want)) {
 			t.Fatalf("Placement(%s) = %+v, %v; want %+v, %v", stream, got, ok, want, known)
 		}
 	}
 	if c, _ := s.Cluster(); c != m.cluster || s.Sequence() != m.sequence || s.Len() != len(m.placed) {
 		t.Fatalf("cluster %v, sequence %d, len %d; want %v, %d, %d", c.ID, s.Sequence(), s.Len(), m.cluster.ID, m.sequence, len(m.placed))
 	}
-	perVHost, perHolder := map[string]int{}, map[Holder]int{}
+	perVHost := map[string]int{}
+	perHolder := map[Holder]int{}
 	for _, p := range m.placed {
 		perVHost[p.Stream.VHost]++
 		for _, h := range p.Holders {

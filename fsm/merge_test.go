@@ -43,7 +43,8 @@ func TestMissingImportsOriginsAndHeldStreams(t *testing.T) {
 }
 
 func TestMissingRenewsImportedOrphans(t *testing.T) {
-	other, s := twoOrigins(), twoOrigins()
+	other := twoOrigins()
+	s := twoOrigins()
 	applyEach(other, placeOn("a", "s"))
 	importFrom(s, other)
 	s.Apply(s.Index()+1, s.Now().Add(OrphanAfter/2+time.Second))
@@ -56,7 +57,8 @@ func TestMissingRenewsImportedOrphans(t *testing.T) {
 }
 
 func TestMissingLeavesStreamsWhereTheyAre(t *testing.T) {
-	other, s := twoOrigins(), twoOrigins()
+	other := twoOrigins()
+	s := twoOrigins()
 	applyEach(other, placeOn("a", "s"))
 	applyEach(s, placeOn("b", "s"))
 	if commands, conflicts := s.ImportCommands(other); len(commands) != 0 || conflicts != 1 {
@@ -65,7 +67,8 @@ func TestMissingLeavesStreamsWhereTheyAre(t *testing.T) {
 }
 
 func TestMissingFollowsAMove(t *testing.T) {
-	other, s := twoOrigins(), twoOrigins()
+	other := twoOrigins()
+	s := twoOrigins()
 	applyEach(other, placeOn("a", "s"))
 	importFrom(s, other)
 	applyEach(other, Move{Stream: named("s"), To: "b", Incarnation: incarnation("1")}, placeOn("b", "s"))
@@ -76,7 +79,8 @@ func TestMissingFollowsAMove(t *testing.T) {
 }
 
 func TestMissingPrefersNewerIncarnation(t *testing.T) {
-	other, s := twoOrigins(), twoOrigins()
+	other := twoOrigins()
+	s := twoOrigins()
 	applyEach(other, PutOrigin{Origin: originWith("a", func(o *Origin) { o.Incarnation = incarnation("2") })})
 	if importFrom(other, s) != 0 || importFrom(s, other) != 1 {
 		t.Error("the earlier run was carried over, or the later one was not")
@@ -96,7 +100,8 @@ func TestSkipToRaisesGenerations(t *testing.T) {
 }
 
 func TestMissingImportsStreamsOfDrainingOrigin(t *testing.T) {
-	other, s := twoOrigins(), NewState()
+	other := twoOrigins()
+	s := NewState()
 	applyEach(other, placeOn("a", "s"), Drain{ID: "a"})
 	importFrom(s, other)
 	if p, _ := s.Placement(named("s")); p.Origin != "a" {
@@ -145,7 +150,8 @@ func TestRegainRestoresLostState(t *testing.T) {
 
 // The log resumed while the origin was draining, so Ready must precede Place.
 func TestRegainUndrainsBeforePlacing(t *testing.T) {
-	before, s := twoOrigins(), twoOrigins()
+	before := twoOrigins()
+	s := twoOrigins()
 	applyEach(s, Drain{ID: "a"})
 	applyEach(before, Drain{ID: "a"}, Ready{ID: "a"}, placeOn("a", "s"))
 	applyEach(s, s.RecoveryCommands(before, s.Origins())...)
@@ -155,7 +161,8 @@ func TestRegainUndrainsBeforePlacing(t *testing.T) {
 }
 
 func TestRegainKeepsNewerSettings(t *testing.T) {
-	before, s := twoOrigins(), twoOrigins()
+	before := twoOrigins()
+	s := twoOrigins()
 	applyEach(before, Weigh{ID: "a", Weight: 7}, Drain{ID: "a"})
 	from := s.Origins()
 	applyEach(s, Weigh{ID: "a", Weight: 9}, Drain{ID: "b"})

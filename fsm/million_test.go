@@ -49,7 +49,8 @@ func largeState(tb testing.TB, n int) *State {
 		batch = append(batch, benchPlace(i))
 		if i%3 == 0 {
 			second := benchPlace(i)
-			second.Holder, second.Publish = peers[(i+1)%3], false
+			second.Holder = peers[(i+1)%3]
+			second.Publish = false
 			batch = append(batch, second)
 		}
 		if i%100 == 99 || i == n-1 {
@@ -96,7 +97,8 @@ func measuredState(tb testing.TB, n int) (s *State, bytesEach float64) {
 	tb.Helper()
 	before := heap()
 	s = largeState(tb, n)
-	if bytesEach = float64(heap()-before) / float64(n); bytesEach > 250 {
+	bytesEach = float64(heap()-before) / float64(n)
+	if bytesEach > 250 {
 		tb.Errorf("a placement takes %.0f bytes; want 250 at most", bytesEach)
 	}
 	return s, bytesEach

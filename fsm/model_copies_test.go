@@ -37,7 +37,8 @@ func (m *model) swapCopy(s Stream, id OriginID, by ...Copy) {
 func (m *model) promote(s Stream, id OriginID) {
 	m.swapCopy(s, id, Copy{Origin: m.placed[s].Origin, State: Leaving, Since: m.now})
 	p := m.placed[s]
-	p.Origin, p.Incarnation = id, m.origins[id].Incarnation
+	p.Origin = id
+	p.Incarnation = m.origins[id].Incarnation
 	m.placed[s] = p
 }
 
@@ -75,7 +76,8 @@ func (m *model) dropCopiesOn(id OriginID) {
 
 func (m *model) addCopy(c AddCopy) error {
 	p, ok := m.placed[c.Stream]
-	was, moves := p.StateOn(c.To), c.To != c.Replaces && p.StateOn(c.Replaces) == Live
+	was := p.StateOn(c.To)
+	moves := c.To != c.Replaces && p.StateOn(c.Replaces) == Live
 	switch {
 	case !ok || p.Generation != c.Generation:
 		return ErrStale
@@ -87,11 +89,12 @@ func (m *model) addCopy(c AddCopy) error {
 		return m.usable(c.To, c.Incarnation)
 	}
 	for _, other := range p.Copies {
-		if other.Origin != c.To && other.State == Joining || other.Origin == c.To && was == Leaving {
+		if (other.Origin != c.To && other.State == Joining) || (other.Origin == c.To && was == Leaving) {
 			m.swapCopy(c.Stream, other.Origin)
 		}
 	}
-	if p = m.placed[c.Stream]; was == Joining {
+	p = m.placed[c.Stream]
+	if was == Joining {
 		m.swapCopy(c.Stream, c.To, Copy{c.To, Joining, c.Replaces, m.copyOf(c.Stream, c.To).Since})
 	} else if was != Live {
 		p.Copies = append(slices.Clone(p.Copies), Copy{c.To, Joining, c.Replaces, m.now})
@@ -113,7 +116,7 @@ func (m *model) unfed(p Placement, now time.Time) bool {
 func (m *model) overdueCopies(p Placement, now time.Time) (overdue []Copy) {
 	for _, c := range p.Copies {
 		limit, limited := map[CopyState]time.Duration{Joining: JoinTimeout, Leaving: LeaveTimeout}[c.State]
-		if limited && now.Sub(c.Since) >= limit || m.unfed(p, now) {
+		if (limited && now.Sub(c.Since) >= limit) || m.unfed(p, now) {
 			overdue = append(overdue, c)
 		}
 	}

@@ -20,7 +20,8 @@ type model struct {
 
 func (m *model) clone() *model {
 	c := *m
-	c.origins, c.placed = maps.Clone(m.origins), maps.Clone(m.placed)
+	c.origins = maps.Clone(m.origins)
+	c.placed = maps.Clone(m.placed)
 	c.unpublished = maps.Clone(m.unpublished)
 	return &c
 }
@@ -66,7 +67,9 @@ func (m *model) release(p Placement, h Holder, lost bool) {
 	}
 	p.Holders = slices.DeleteFunc(slices.Clone(p.Holders), func(o Holder) bool { return o == h })
 	if len(p.Holders) == 0 {
-		p.Holders, p.IdleSince, p.Orphaned = nil, m.now, lost
+		p.Holders = nil
+		p.IdleSince = m.now
+		p.Orphaned = lost
 	}
 	m.placed[p.Stream] = p
 }
@@ -101,7 +104,8 @@ func (m *model) apply(c Command) error {
 		}
 	case Unpublish:
 		if p, ok := m.placed[c.Stream]; ok && p.Generation == c.Generation && p.Publishing {
-			p.Publishing, m.unpublished[c.Stream] = false, m.now
+			p.Publishing = false
+			m.unpublished[c.Stream] = m.now
 			m.placed[c.Stream] = p
 		}
 	case Release:
@@ -113,7 +117,8 @@ func (m *model) apply(c Command) error {
 		if !ok || p.Generation != c.Generation {
 			break
 		}
-		if m.release(p, c.Holder, false); slices.Contains(p.Holders, c.Holder) && len(p.Holders) == 1 {
+		m.release(p, c.Holder, false)
+		if slices.Contains(p.Holders, c.Holder) && len(p.Holders) == 1 {
 			delete(m.placed, c.Stream)
 		}
 	case Expire:
@@ -154,7 +159,8 @@ func (m *model) place(c Place) error {
 			})
 		}
 		p.Publishing = p.Publishing || c.Publish
-		p.IdleSince, p.Orphaned = time.Time{}, false
+		p.IdleSince = time.Time{}
+		p.Orphaned = false
 		m.placed[c.Stream] = p
 		return nil
 	}
@@ -206,7 +212,8 @@ func (m *model) applyToOrigin(c Command) error {
 			o.State = Down
 			m.dropCopiesOn(id)
 		case o.State == Down:
-			o.State, o.UpSince = Up, m.now
+			o.State = Up
+			o.UpSince = m.now
 			if !o.DrainUntil.IsZero() {
 				o.State = Draining
 			}
@@ -217,7 +224,8 @@ func (m *model) applyToOrigin(c Command) error {
 		o.Evacuating = true
 	case Drain:
 		o.Evacuating = false
-		if o.DrainUntil = c.Until; c.Until.IsZero() {
+		o.DrainUntil = c.Until
+		if c.Until.IsZero() {
 			o.DrainUntil = forever
 		}
 		if o.State == Up {
@@ -231,11 +239,13 @@ func (m *model) applyToOrigin(c Command) error {
 		m.dropOn(id)
 	case Ready:
 		o.Evacuating = false
-		if o.DrainUntil = (time.Time{}); o.State == Draining {
+		o.DrainUntil = (time.Time{})
+		if o.State == Draining {
 			o.State = Up
 		}
 	case Weigh:
-		o.Weight, o.WeightPinned = c.Weight, true
+		o.Weight = c.Weight
+		o.WeightPinned = true
 	case RemoveOrigin:
 		m.dropOn(id)
 		delete(m.origins, id)
@@ -249,19 +259,25 @@ func (m *model) put(o Origin) {
 	old, known := m.origins[o.ID]
 	switch {
 	case !known:
-		o.State, o.UpSince = Up, m.now
+		o.State = Up
+		o.UpSince = m.now
 	case old.Incarnation == o.Incarnation:
-		o.State, o.UpSince, o.DrainUntil = old.State, old.UpSince, old.DrainUntil
+		o.State = old.State
+		o.UpSince = old.UpSince
+		o.DrainUntil = old.DrainUntil
 	default:
 		m.dropOn(o.ID)
-		o.State, o.UpSince, o.DrainUntil = Up, m.now, old.DrainUntil
+		o.State = Up
+		o.UpSince = m.now
+		o.DrainUntil = old.DrainUntil
 		if !old.DrainUntil.IsZero() {
 			o.State = Draining
 		}
 	}
 	o.Evacuating = old.Evacuating
 	if old.WeightPinned {
-		o.Weight, o.WeightPinned = old.Weight, true
+		o.Weight = old.Weight
+		o.WeightPinned = true
 	}
 	m.origins[o.ID] = o
 }

@@ -11,7 +11,10 @@ type PutOrigin struct{ Origin Origin }
 
 func (c PutOrigin) apply(s *State) Result {
 	next := c.Origin
-	next.State, next.DrainUntil, next.UpSince, next.WeightPinned = Up, time.Time{}, s.Now(), false
+	next.State = Up
+	next.DrainUntil = time.Time{}
+	next.UpSince = s.Now()
+	next.WeightPinned = false
 	old := s.findOrigin(next.ID)
 	next.Evacuating = old != nil && old.Evacuating
 	if old == nil {
@@ -20,11 +23,13 @@ func (c PutOrigin) apply(s *State) Result {
 		return Result{}
 	}
 	if old.WeightPinned {
-		next.Weight, next.WeightPinned = old.Weight, true
+		next.Weight = old.Weight
+		next.WeightPinned = true
 	}
 	next.DrainUntil = old.DrainUntil
 	if old.Incarnation == next.Incarnation {
-		next.State, next.UpSince = old.State, old.UpSince
+		next.State = old.State
+		next.UpSince = old.UpSince
 		s.putOrigin(next)
 		s.emit(Change{Kind: OriginChanged, Origin: next.ID})
 		return Result{}
@@ -38,7 +43,8 @@ func (c PutOrigin) apply(s *State) Result {
 
 // comeUp marks an origin alive. A drain that began earlier continues.
 func (o *Origin) comeUp(now time.Time) {
-	o.State, o.UpSince = Up, now
+	o.State = Up
+	o.UpSince = now
 	if !o.DrainUntil.IsZero() {
 		o.State = Draining
 	}
@@ -90,7 +96,8 @@ type Drain struct {
 func (c Drain) apply(s *State) Result { return s.changeOrigin(c.ID, OriginDrains, c.change) }
 
 func (c Drain) change(o *Origin) {
-	o.DrainUntil, o.Evacuating = timeOf(min(millisOf(c.Until), maxMillis)), false
+	o.DrainUntil = timeOf(min(millisOf(c.Until), maxMillis))
+	o.Evacuating = false
 	if o.DrainUntil.IsZero() {
 		o.DrainUntil = forever
 	}
@@ -146,7 +153,8 @@ func (c Ready) apply(s *State) Result {
 		kind = OriginChanged
 	}
 	return s.changeOrigin(c.ID, kind, func(o *Origin) {
-		o.DrainUntil, o.Evacuating = time.Time{}, false
+		o.DrainUntil = time.Time{}
+		o.Evacuating = false
 		if o.State == Draining {
 			o.State = Up
 		}
@@ -160,7 +168,10 @@ type Weigh struct {
 }
 
 func (c Weigh) apply(s *State) Result {
-	return s.changeOrigin(c.ID, OriginChanged, func(o *Origin) { o.Weight, o.WeightPinned = c.Weight, true })
+	return s.changeOrigin(c.ID, OriginChanged, func(o *Origin) {
+		o.Weight = c.Weight
+		o.WeightPinned = true
+	})
 }
 
 // RemoveOrigin forgets an origin and its placements.

@@ -33,7 +33,9 @@ func (c Place) apply(s *State) Result {
 	s.insert(r)
 	change := r.change(Placed, c.reason())
 	if old != nil {
-		change.Kind, change.From, change.Reason = Replaced, old.origin.id, "origin down"
+		change.Kind = Replaced
+		change.From = old.origin.id
+		change.Reason = "origin down"
 	}
 	s.emit(change)
 	if c.Publish {

@@ -24,7 +24,8 @@ func (p Policy) ChooseNext(s *State, q Query, replaces OriginID) (Candidate, err
 		return Candidate{}, ErrUnknownStream
 	}
 	var members, lesser []OriginID
-	set, primary := r.roles(), s.findOrigin(r.origin.id)
+	set := r.roles()
+	primary := s.findOrigin(r.origin.id)
 	for _, o := range s.origins {
 		if set.of(o.ID) != Absent {
 			members = append(members, o.ID)

@@ -153,8 +153,10 @@ func (p Policy) best(s *State, q *Query, pool string, visit func(*originEntry, f
 		if why == eligible {
 			own = p.score(o, q)
 			// Rendezvous hashing breaks ties, so that equal origins share the names.
-			if ownRank := mix(names ^ o.hash); best == nil || own < score || own == score && ownRank > rank {
-				best, score, rank = o, own, ownRank
+			if ownRank := mix(names ^ o.hash); best == nil || own < score || (own == score && ownRank > rank) {
+				best = o
+				score = own
+				rank = ownRank
 			}
 		}
 		if visit != nil {
@@ -267,7 +269,7 @@ var ErrRule = errors.New("a rule matches vhost/app/name, with * for any run of c
 
 // Validate reports whether the rule can match anything and names a pool or a number of copies.
 func (r Rule) Validate() error {
-	if vhost, app, name, ok := r.parts(); !ok || vhost == "" || app == "" || name == "" || r.Pool == "" && (r.Copies == 0 || r.Backup != "") {
+	if vhost, app, name, ok := r.parts(); !ok || vhost == "" || app == "" || name == "" || (r.Pool == "" && (r.Copies == 0 || r.Backup != "")) {
 		return fmt.Errorf("%w: %q -> %q", ErrRule, r.Match, r.Pool)
 	}
 	if r.Copies < 0 || r.Copies > MaxCopies {
@@ -290,12 +292,12 @@ func (r Rule) matches(stream Stream) bool {
 		return false
 	}
 	extension, named := strings.CutPrefix(name, stream.Name)
-	return globDecoded(name, stream.Name) || named && (extension == ".flv" || extension == ".mp4")
+	return globDecoded(name, stream.Name) || (named && (extension == ".flv" || extension == ".mp4"))
 }
 
 func globDecoded(pattern, text string) bool {
 	decoded, err := url.PathUnescape(text)
-	return glob(pattern, text) || err == nil && decoded != text && glob(pattern, decoded)
+	return glob(pattern, text) || (err == nil && decoded != text && glob(pattern, decoded))
 }
 
 // glob matches text against a pattern in which * stands for any run.

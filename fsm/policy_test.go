@@ -193,7 +193,8 @@ func TestSlowStartGrowsTheShare(t *testing.T) {
 // names.
 func TestTiesAreSharedByName(t *testing.T) {
 	all := []Origin{origin("a"), origin("b"), origin("c"), origin("d")}
-	s, fewer := stateWith(all...), stateWith(all[:3]...)
+	s := stateWith(all...)
+	fewer := stateWith(all[:3]...)
 	count := make(map[string]int)
 	for i := range 4000 {
 		q := Query{Stream: named(strconv.Itoa(i))}
@@ -279,7 +280,7 @@ func TestRulesMatch(t *testing.T) {
 		{Rule{Match: "v//n", Pool: "p"}, false},
 		{Rule{Match: "v/a/b/n", Pool: "p"}, false},
 	} {
-		if err := c.rule.Validate(); (err == nil) != c.ok || err != nil && !errors.Is(err, ErrRule) {
+		if err := c.rule.Validate(); (err == nil) != c.ok || (err != nil && !errors.Is(err, ErrRule)) {
 			t.Errorf("Validate(%+v) = %v; want ok %v", c.rule, err, c.ok)
 		}
 	}

@@ -92,7 +92,8 @@ func (r *record) addHolder(h Holder) {
 	h.Peer = intern(h.Peer)
 	r.holders = slices.Concat(r.holders, []Holder{h})
 	slices.SortFunc(r.holders, Holder.compare)
-	r.idleSince, r.orphaned = 0, false
+	r.idleSince = 0
+	r.orphaned = false
 }
 
 func (r *record) removeHolder(h Holder, now int64) {
@@ -102,7 +103,10 @@ func (r *record) removeHolder(h Holder, now int64) {
 	}
 }
 
-func (r *record) setIdle(now int64) { r.holders, r.idleSince = nil, max(now, 1) }
+func (r *record) setIdle(now int64) {
+	r.holders = nil
+	r.idleSince = max(now, 1)
+}
 
 // intern returns a copy of s that equal strings usually share.
 func intern(s string) string { return unique.Make(s).Value() }

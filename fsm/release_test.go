@@ -21,7 +21,8 @@ func TestApplyMatchesRelease(t *testing.T) {
 	for line := range strings.Lines(string(log)) {
 		var entry []byte
 		var want uint32
-		if _, err = fmt.Sscanf(line, "%x %x", &want, &entry); err != nil {
+		_, err = fmt.Sscanf(line, "%x %x", &want, &entry)
+		if err != nil {
 			t.Fatal(err)
 		}
 		at, commands, decodeErr := DecodeBatch(entry)

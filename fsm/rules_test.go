@@ -40,7 +40,8 @@ func kinds(changes []Change) []ChangeKind {
 
 // Each case checks the effect of its last command on stream s.
 func TestRules(t *testing.T) {
-	s, other := named("s"), incarnation("2")
+	s := named("s")
+	other := incarnation("2")
 	down := SetUp{ID: "a", Incarnation: incarnation("1"), Reason: "silent"}
 	up := SetUp{ID: "a", Incarnation: incarnation("1"), Up: true}
 	published := placeOn("a", "s")
@@ -230,7 +231,10 @@ func TestDueReturnsExpiredDrainsAndPlacements(t *testing.T) {
 	s.Apply(3, epoch, Release{named("two"), 4, peerA}, Release{named("back"), 7, peerA}, Drain{ID: "b", Until: epoch.Add(time.Second)})
 	s.Apply(4, epoch.Add(time.Second), Release{named("one"), 3, peerA}, heldByB(placeOn("a", "held")), heldByB(placeOn("a", "back")))
 	s.Apply(5, epoch.Add(time.Second), PeerGone{peerA})
-	one, two, lost, drain := Expire{named("one"), 3}, Expire{named("two"), 4}, Expire{named("lost"), 5}, DrainOver{"b"}
+	one := Expire{named("one"), 3}
+	two := Expire{named("two"), 4}
+	lost := Expire{named("lost"), 5}
+	drain := DrainOver{"b"}
 	for _, c := range []struct {
 		after time.Duration
 		limit int
@@ -276,11 +280,17 @@ func TestClusterIsFoundedOnce(t *testing.T) {
 
 func TestPinnedWeightSurvivesRegistration(t *testing.T) {
 	s := twoOrigins()
-	applyEach(s, Weigh{ID: "a", Weight: 7}, PutOrigin{Origin: originWith("a", func(o *Origin) { o.Weight, o.Incarnation = 900, incarnation("2") })})
+	applyEach(s, Weigh{ID: "a", Weight: 7}, PutOrigin{Origin: originWith("a", func(o *Origin) {
+		o.Weight = 900
+		o.Incarnation = incarnation("2")
+	})})
 	if o, _ := s.Origin("a"); o.Weight != 7 || !o.WeightPinned {
 		t.Errorf("weight = %d; want 7 as the operator set it", o.Weight)
 	}
-	applyEach(s, PutOrigin{Origin: originWith("b", func(o *Origin) { o.Weight, o.WeightPinned = 900, true })})
+	applyEach(s, PutOrigin{Origin: originWith("b", func(o *Origin) {
+		o.Weight = 900
+		o.WeightPinned = true
+	})})
 	if o, _ := s.Origin("b"); o.Weight != 900 || o.WeightPinned {
 		t.Errorf("weight = %d, pinned %v; want 900 as the origin says, and not pinned", o.Weight, o.WeightPinned)
 	}

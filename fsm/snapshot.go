@@ -119,7 +119,8 @@ func (r *reader) origin() Origin {
 	o := readRegistration(r)
 	o.State = OriginState(r.below(uint64(Draining)+1, "state"))
 	o.WeightPinned = r.bool()
-	o.DrainUntil, o.UpSince = r.time(), r.time()
+	o.DrainUntil = r.time()
+	o.UpSince = r.time()
 	return o
 }
 
@@ -179,11 +180,14 @@ func restore(from io.Reader) (*State, error) {
 }
 
 func (s *State) readHead(r *reader) {
-	s.index, s.sequence, s.now = r.uvarint(), r.uvarint(), r.millis()
+	s.index = r.uvarint()
+	s.sequence = r.uvarint()
+	s.now = r.millis()
 	if !r.bool() {
 		return
 	}
-	if s.cluster = Cluster(readFound(r)); s.cluster.ID == "" {
+	s.cluster = Cluster(readFound(r))
+	if s.cluster.ID == "" {
 		r.fail("cluster without id")
 	}
 }

@@ -62,7 +62,8 @@ func (bw *blockWriter) raw(b []byte) {
 
 // endEntry counts an entry and flushes the block if it is full.
 func (bw *blockWriter) endEntry(kind byte) {
-	if bw.entries++; bw.entries == blockEntries || len(bw.payload) >= blockFull {
+	bw.entries++
+	if bw.entries == blockEntries || len(bw.payload) >= blockFull {
 		bw.flush(kind)
 	}
 }
@@ -75,7 +76,8 @@ func (bw *blockWriter) flush(kind byte) {
 	bw.put(binary.LittleEndian.AppendUint32([]byte{kind}, uint32(len(bw.payload)))) // at most blockFull plus one entry
 	bw.put(bw.payload)
 	bw.raw(binary.LittleEndian.AppendUint32(nil, bw.sum))
-	bw.payload, bw.entries = bw.payload[:0], 0
+	bw.payload = bw.payload[:0]
+	bw.entries = 0
 }
 
 // blockReader reads blocks and verifies their checksums.

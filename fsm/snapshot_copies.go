@@ -27,7 +27,8 @@ func (s *Snapshot) writeCopies(bw *blockWriter) {
 
 // readCopies decodes the copies of one placement.
 func (s *State) readCopies(r *reader) {
-	placed, unpublishedAt := s.find(r.stream()), r.millis()
+	placed := s.find(r.stream())
+	unpublishedAt := r.millis()
 	if placed == nil || len(placed.origin.copies) > 0 {
 		r.fail("copies without a placement")
 		return

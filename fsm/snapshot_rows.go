@@ -52,7 +52,8 @@ type rowWriter struct {
 
 func (w *rowWriter) appendPath(b []byte, s Stream) []byte {
 	n, isNew := w.paths.number(Stream{VHost: s.VHost, App: s.App})
-	if b = binary.AppendUvarint(b, n); isNew {
+	b = binary.AppendUvarint(b, n)
+	if isNew {
 		b = appendText(appendText(b, s.VHost), s.App)
 	}
 	return b
@@ -70,7 +71,8 @@ func (w *rowWriter) appendHolderSet(b []byte, r *record) []byte {
 	b = binary.AppendUvarint(binary.AppendUvarint(b, set), uint64(len(r.holders)))
 	for _, h := range r.holders {
 		n, isNew := w.holders.number(h)
-		if b = binary.AppendUvarint(b, n); isNew {
+		b = binary.AppendUvarint(b, n)
+		if isNew {
 			b = appendHolder(b, h)
 		}
 	}
@@ -100,7 +102,8 @@ func (rr *rowReader) read(r *reader, s *State) {
 	stream := readShared(r, &rr.paths, "path", (*reader).path)
 	origin := r.below(uint64(len(s.origins)), "origin")
 	row := readShared(r, &rr.holderSets, "holders", rr.readHolderSet)
-	row.publishing, stream.Name = r.bool(), r.string()
+	row.publishing = r.bool()
+	stream.Name = r.string()
 	switch {
 	case r.err != nil:
 	case rr.generation <= previous || rr.generation > s.sequence:
@@ -110,7 +113,10 @@ func (rr *rowReader) read(r *reader, s *State) {
 	case stream.tooLong():
 		r.fail("name too long")
 	default:
-		row.stream, row.origin, row.generation, row.placedAt = stream, &s.origins[origin].placed.alone, rr.generation, rr.placedAt
+		row.stream = stream
+		row.origin = &s.origins[origin].placed.alone
+		row.generation = rr.generation
+		row.placedAt = rr.placedAt
 		if s.insert(&row) != nil {
 			r.fail("stream placed twice")
 		}
@@ -126,7 +132,8 @@ func (rr *rowReader) readHolderSet(r *reader) (set record) {
 		set.holders = append(set.holders, Holder{intern(h.Peer), h.Epoch})
 	}
 	if len(set.holders) == 0 {
-		set.idleSince, set.orphaned = r.varint(), r.bool()
+		set.idleSince = r.varint()
+		set.orphaned = r.bool()
 		if set.idleSince < 1 || set.idleSince > maxMillis {
 			r.fail("time out of range")
 		}

@@ -174,7 +174,8 @@ func sealed(b []byte) []byte {
 	var file bytes.Buffer
 	bw := newBlockWriter(&file, SnapshotVersion)
 	for len(b) > 3 {
-		kind, length := b[0], min(int(binary.LittleEndian.Uint16(b[1:])), len(b)-3)
+		kind := b[0]
+		length := min(int(binary.LittleEndian.Uint16(b[1:])), len(b)-3)
 		bw.payload = append(bw.payload, b[3:3+length]...)
 		bw.flush(kind)
 		b = b[3+length:]

@@ -99,7 +99,8 @@ func (s *State) update(r *record, modify func(*record)) *record {
 }
 
 func (s *State) put(r *record) (replaced *record) {
-	if replaced, _ = s.byStream.Set(r); replaced != nil {
+	replaced, _ = s.byStream.Set(r)
+	if replaced != nil {
 		s.unindex(replaced)
 		if replaced.origin.originIndex != r.origin.originIndex {
 			replaced.origin.records.Delete(replaced)
@@ -143,7 +144,8 @@ func (s *State) unindex(r *record) {
 }
 
 func decrement[K comparable](counts map[K]int, key K) {
-	if counts[key]--; counts[key] == 0 {
+	counts[key]--
+	if counts[key] == 0 {
 		delete(counts, key)
 	}
 }

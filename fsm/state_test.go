@@ -27,7 +27,8 @@ func TestSnapshotIsImmutable(t *testing.T) {
 	const many = 3072
 	for i := range many {
 		c := placeOn("a", longName(i))
-		c.Stream.App, c.Holder.Epoch = fmt.Sprint("app", i%7), uint64(i%5)
+		c.Stream.App = fmt.Sprint("app", i%7)
+		c.Holder.Epoch = uint64(i % 5)
 		applyEach(s, c)
 	}
 	before := snapshotOf(t, s)
@@ -125,7 +126,8 @@ func TestIndexesDoNotLeak(t *testing.T) {
 // One log yields equal snapshots on two peers, even if one of them restarts from snapshots.
 func TestReplayIsDeterministic(t *testing.T) {
 	random := seeded(t)
-	one, two := twoOrigins(), twoOrigins()
+	one := twoOrigins()
+	two := twoOrigins()
 	for entry := range 400 {
 		var batch []Command
 		for range 1 + random.IntN(30) {
@@ -139,7 +141,8 @@ func TestReplayIsDeterministic(t *testing.T) {
 		one.Apply(index, at, batch...)
 		two.Apply(index, at, batch...)
 		if random.IntN(20) == 0 {
-			if two, err = Restore(bytes.NewReader(snapshotOf(t, two))); err != nil {
+			two, err = Restore(bytes.NewReader(snapshotOf(t, two)))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -117,7 +117,9 @@ func translate(err error) (t translation) {
 			continue
 		}
 		if t.status == 0 {
-			t.err, t.status, t.retry = row.err, row.status, row.retry
+			t.err = row.err
+			t.status = row.status
+			t.retry = row.retry
 		}
 		t.class = cmp.Or(t.class, row.class)
 		t.acquire = cmp.Or(t.acquire, row.acquire)

@@ -54,10 +54,15 @@ func TestErrorTable(t *testing.T) {
 		{errors.Join(lb.ErrUndecided, lb.ErrLimit), 503, true, "placement undecided", "unplaced", "undecided", 429},
 		{errors.Join(lb.ErrNoOrigin, lb.ErrNotFound), 503, true, "no origin available", "unplaced", "no_origin", 404},
 	} {
-		err, got := fmt.Errorf("wrapped: %w", want.err), want
+		err := fmt.Errorf("wrapped: %w", want.err)
+		got := want
 		refusal := RefusalOf(err)
-		got.status, got.retry, got.reason = refusal.Status, refusal.Retryable, refusal.Reason
-		got.class, got.acquire, got.api = ReasonClass(err), AcquireResult(err), APIStatus(err)
+		got.status = refusal.Status
+		got.retry = refusal.Retryable
+		got.reason = refusal.Reason
+		got.class = ReasonClass(err)
+		got.acquire = AcquireResult(err)
+		got.api = APIStatus(err)
 		if got != want {
 			t.Errorf("%q: got %+v; want %+v", want.err, got, want)
 		}

@@ -105,7 +105,8 @@ func (p *Peer) TryStart() error {
 	if err != nil {
 		return err
 	}
-	p.disk, p.host = disk, startHost(p.cluster.net, p.ID)
+	p.disk = disk
+	p.host = startHost(p.cluster.net, p.ID)
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: p.host, MaxPool: 3, Timeout: 2 * time.Second, MsgpackUseNewTimeFormat: true,
 		Logger: hclog.NewNullLogger(),
@@ -155,7 +156,8 @@ func (p *Peer) end(err error) {
 	if errors.Is(err, cluster.ErrFenced) {
 		err = nil
 	}
-	if err = errors.Join(err, p.disk.Close()); err != nil {
+	err = errors.Join(err, p.disk.Close())
+	if err != nil {
 		p.cluster.t.Errorf("end %s: %v", p.ID, err)
 	}
 }
@@ -186,7 +188,8 @@ func (c *Cluster) Leader() *Peer {
 	latest := uint64(0)
 	for _, p := range c.Peers() {
 		if s := p.Node.Status(); s.Established && s.Term > latest {
-			leader, latest = p, s.Term
+			leader = p
+			latest = s.Term
 		}
 	}
 	return leader
@@ -295,7 +298,8 @@ func (c *Cluster) Heal() {
 func (c *Cluster) RequireSame() {
 	c.t.Helper()
 	waittest.Eventually(c.t, "the peers apply the same entries", func() bool {
-		indexes, states := make(map[uint64]bool), make(map[string][]string)
+		indexes := make(map[uint64]bool)
+		states := make(map[string][]string)
 		for _, p := range c.Peers() {
 			p.Node.View(func(s *fsm.State) { indexes[s.Index()] = true })
 		}

@@ -53,7 +53,8 @@ func (d *Disk) Fail(err error) {
 // StoreLogs implements raft.LogStore.
 func (d *Disk) StoreLogs(entries []*raft.Log) error {
 	d.mu.Lock()
-	hung, fail := d.hung, d.fail
+	hung := d.hung
+	fail := d.fail
 	d.mu.Unlock()
 	if hung != nil {
 		d.hang(hung)

@@ -49,7 +49,8 @@ func (h *host) kill() {
 func (h *host) fence(fenced bool) { //nolint:revive // the state itself, not a mode
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.fenced = fenced; h.fenced {
+	h.fenced = fenced
+	if h.fenced {
 		for _, c := range h.conns {
 			_ = c.Close()
 		}

@@ -39,7 +39,8 @@ func (n *network) update(change func()) {
 func (n *network) await(ctx context.Context, ready func() bool) error {
 	for {
 		n.mu.Lock()
-		ok, changed := ready(), n.changed
+		ok := ready()
+		changed := n.changed
 		n.mu.Unlock()
 		if ok {
 			return nil

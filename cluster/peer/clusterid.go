@@ -47,7 +47,8 @@ func readClusterID(dir *cluster.DataDir) (string, error) {
 // forgotten its votes and acknowledged entries, so it starts over with a new id.
 func (p *Peer) loadIdentity(ctx context.Context) (clusterID string, err error) {
 	dir := p.config.Dir
-	if clusterID, err = readClusterID(dir); err != nil {
+	clusterID, err = readClusterID(dir)
+	if err != nil {
 		return "", err
 	}
 	hasLog, err := raft.HasExistingState(p.disk, p.disk, p.disk.Snapshots())
@@ -60,7 +61,8 @@ func (p *Peer) loadIdentity(ctx context.Context) (clusterID string, err error) {
 		if err := dir.RenewNodeID(); err != nil { // first, so that a crash repeats these steps
 			return "", err
 		}
-		clusterID, stale = "", append(stale, foundingFile, clusterIDFile)
+		clusterID = ""
+		stale = append(stale, foundingFile, clusterIDFile)
 	}
 	for _, name := range stale {
 		if err := os.RemoveAll(dir.Path(name)); err != nil {

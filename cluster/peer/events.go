@@ -95,7 +95,8 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 	if !p.wasMember && !p.joined.Load() {
 		return // the log that it receives contains past configurations
 	}
-	voters, servers := p.census(), p.Servers()
+	voters := p.census()
+	servers := p.Servers()
 	listed := make(map[string]bool, len(servers))
 	for _, s := range servers {
 		listed[s.ID] = true
@@ -105,9 +106,11 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 			continue
 		}
 		delete(l.members, id)
-		event, text := "peer-left", fmt.Sprintf("%s left the cluster; %s alive", was.name, voters)
+		event := "peer-left"
+		text := fmt.Sprintf("%s left the cluster; %s alive", was.name, voters)
 		if slices.ContainsFunc(p.Alive(), func(m gossip.Member) bool { return m.Name == was.name && m.ID != id }) {
-			event, text = "peer-replaced", was.name+" is replaced by an empty peer of the same name"
+			event = "peer-replaced"
+			text = was.name + " is replaced by an empty peer of the same name"
 		}
 		l.log(ctx, slog.LevelInfo, event, text, "peer", was.name)
 	}
@@ -163,8 +166,9 @@ func (l *eventLog) checkMember(ctx context.Context, s cluster.Server, voters cen
 
 func (l *eventLog) checkMajority(ctx context.Context) {
 	p := l.peer
-	why, since := p.Decisive(), cmp.Or(p.Status().LeaderlessSince, time.Now())
-	lost := errors.Is(why, errNoWriters) || errors.Is(why, cluster.ErrNoLeader) && time.Since(since) > p.scale(electionAllowance)
+	why := p.Decisive()
+	since := cmp.Or(p.Status().LeaderlessSince, time.Now())
+	lost := errors.Is(why, errNoWriters) || (errors.Is(why, cluster.ErrNoLeader) && time.Since(since) > p.scale(electionAllowance))
 	switch {
 	case why == nil && !l.outage.IsZero():
 		l.log(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted", "after", time.Since(l.outage).Round(time.Second))

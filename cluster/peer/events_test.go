@@ -20,7 +20,8 @@ func TestOutageIsLoggedOnceWithItsEnd(t *testing.T) {
 		}
 		_ = check.Close()
 	}
-	first, second := others[0].config.Name, others[1].config.Name
+	first := others[0].config.Name
+	second := others[1].config.Name
 	others[0].kill(t)
 	waittest.Within(t, slowTimeout, "the failure", p.logged("WARN", first+" failed; 2 of 3 voters left"))
 	others[1].kill(t)

@@ -15,7 +15,8 @@ func TestLeaderExitTriggersElection(t *testing.T) {
 	logs := make(map[string]*proxytest.Log)
 	all := startCluster(t, func(c *Config) {
 		logs[c.Name] = &proxytest.Log{}
-		c.Multiplier, c.Log = 10, slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelDebug}))
+		c.Multiplier = 10
+		c.Log = slog.New(slog.NewTextHandler(logs[c.Name], &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	for _, p := range all { // joining closes earlier connections
 		waittest.Eventually(t, p.config.Name+" belongs to the cluster", func() bool { return len(logs[p.config.Name].Lines("belongs to cluster")) > 0 })

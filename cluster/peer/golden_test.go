@@ -37,7 +37,10 @@ func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := start(t, "a", func(c *Config) { c.Multiplier, c.Dir = 1, dataDir(t, filepath.Join(all, "data")) })
+		p := start(t, "a", func(c *Config) {
+			c.Multiplier = 1
+			c.Dir = dataDir(t, filepath.Join(all, "data"))
+		})
 		waittest.Eventually(t, "it leads with the data of "+version, func() bool { return p.reconciler.Load() != nil })
 		if got := p.describe(); got != string(want) {
 			t.Errorf("%s: state is\n%s\nwant\n%s", version, got, want)
@@ -62,7 +65,10 @@ func writeGolden(t *testing.T, file string) {
 	t.Helper()
 	all := t.TempDir()
 	from := filepath.Join(all, "data")
-	p := start(t, "a", func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, from) })
+	p := start(t, "a", func(c *Config) {
+		c.Expect = 1
+		c.Dir = dataDir(t, from)
+	})
 	waittest.Eventually(t, "it has a name", func() bool { return p.clusterID() != "" })
 	for _, name := range []string{"in the snapshot", "released", "moved", "forgotten"} {
 		place(t, p, name)
@@ -76,7 +82,8 @@ func writeGolden(t *testing.T, file string) {
 	place(t, p, "in the log")
 	var released fsm.Placement
 	p.View(func(s *fsm.State) { released, _ = s.Placement(stream("released")) })
-	first, other := fsm.Incarnation{Server: "s", Service: "1"}, fsm.Incarnation{Server: "s2", Service: "1"}
+	first := fsm.Incarnation{Server: "s", Service: "1"}
+	other := fsm.Incarnation{Server: "s2", Service: "1"}
 	holder := fsm.Holder{Peer: p.id, Epoch: 1}
 	if _, err := p.Propose(t.Context(),
 		fsm.PutOrigin{Origin: fsm.Origin{ID: "o2", Incarnation: other, IP: "10.0.0.2", Weight: 50}},

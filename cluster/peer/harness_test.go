@@ -182,7 +182,8 @@ func (r *testPeer) logged(texts ...string) func() bool {
 func leader(t *testing.T, peers ...*testPeer) (leads *testPeer, others []*testPeer) {
 	t.Helper()
 	waittest.Eventually(t, "one leads", func() bool {
-		leads, others = nil, nil
+		leads = nil
+		others = nil
 		for _, p := range peers {
 			if p.reconciler.Load() != nil {
 				leads = p

@@ -20,7 +20,9 @@ func TestJoinThatFailsFoundsNothing(t *testing.T) {
 	}
 	_ = closed.Close()
 	p := start(t, "a", func(c *Config) {
-		c.Expect, c.Join, c.JoinTimeout = 1, []string{closed.Addr().String()}, 300*time.Millisecond
+		c.Expect = 1
+		c.Join = []string{closed.Addr().String()}
+		c.JoinTimeout = 300 * time.Millisecond
 	})
 	select {
 	case err = <-p.ended:
@@ -39,13 +41,19 @@ func TestJoinThatFailsFoundsNothing(t *testing.T) {
 func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 	t.Parallel()
 	key := keyring.Generate().Encode()
-	member := start(t, "a", func(c *Config) { c.Expect, c.Key = 1, key })
+	member := start(t, "a", func(c *Config) {
+		c.Expect = 1
+		c.Key = key
+	})
 	waittest.Eventually(t, "a is a cluster", member.votes("a"))
 	outsiders := make(map[string]*testPeer)
 	for name, change := range map[string]func(*Config){
-		"another-key":  func(c *Config) { c.Key = keyring.Generate().Encode() },
-		"no-key":       func(c *Config) { c.Key = "" },
-		"another-name": func(c *Config) { c.Key, c.ClusterName = key, "other" },
+		"another-key": func(c *Config) { c.Key = keyring.Generate().Encode() },
+		"no-key":      func(c *Config) { c.Key = "" },
+		"another-name": func(c *Config) {
+			c.Key = key
+			c.ClusterName = "other"
+		},
 	} {
 		outsiders[name] = start(t, name, func(c *Config) {
 			seededBy(member)(c)
@@ -69,7 +77,11 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 // The state survives a restart on other ports, and a stopped peer leaks nothing.
 func TestStateSurvivesRestart(t *testing.T) {
 	path := t.TempDir()
-	alone := func(c *Config) { c.Expect, c.Multiplier, c.Dir = 1, 1, dataDir(t, path) }
+	alone := func(c *Config) {
+		c.Expect = 1
+		c.Multiplier = 1
+		c.Dir = dataDir(t, path)
+	}
 	first := start(t, "a", alone)
 	waittest.Eventually(t, "a is a cluster", first.votes("a"))
 	place(t, first, "one")
@@ -97,7 +109,10 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 		}
 	}
 	path := t.TempDir()
-	a := start(t, "a", reads(1, func(c *Config) { c.Expect, c.Dir = 1, dataDir(t, path) }))
+	a := start(t, "a", reads(1, func(c *Config) {
+		c.Expect = 1
+		c.Dir = dataDir(t, path)
+	}))
 	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	b := start(t, "b", reads(2, seededBy(a)))
 	waittest.Eventually(t, "b is a member", func() bool { return a.isServer(b.id) && b.isServer(b.id) })
@@ -124,7 +139,10 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 
 func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	t.Parallel()
-	a := start(t, "a", func(c *Config) { c.Expect, c.maxVersion = 1, 1 })
+	a := start(t, "a", func(c *Config) {
+		c.Expect = 1
+		c.maxVersion = 1
+	})
 	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	newer := func(c *Config) {
 		seededBy(a)(c)

@@ -148,7 +148,7 @@ func (p *Peer) UseKey(ctx context.Context, name keyring.Fingerprint) error {
 // RemoveKey deletes an unused key at each live peer.
 func (p *Peer) RemoveKey(ctx context.Context, name keyring.Fingerprint) error {
 	unused := func(ring []keyring.Fingerprint) bool {
-		return len(ring) > 0 && ring[0] != name || len(ring) == 0 && name != keyring.None
+		return (len(ring) > 0 && ring[0] != name) || (len(ring) == 0 && name != keyring.None)
 	}
 	if err := p.checkRings(ctx, "use", unused); err != nil {
 		return err

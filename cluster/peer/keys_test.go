@@ -14,8 +14,10 @@ import (
 
 func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {
 	t.Parallel()
-	ctx, key := t.Context(), keyring.Generate()
-	a, outsider := start(t, "a", nil), start(t, "outsider", nil)
+	ctx := t.Context()
+	key := keyring.Generate()
+	a := start(t, "a", nil)
+	outsider := start(t, "outsider", nil)
 	b := start(t, "b", seededBy(a))
 	waittest.Eventually(t, "they have met", func() bool { return len(a.Alive()) == 1 })
 	target := port.Target{Addr: b.port.Addr().String()}
@@ -23,11 +25,13 @@ func TestClusterPortNeedsTheKeyOnceEncryptionIsOn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = a.changeOwnRing(ctx, ringChange{Install: key.Encode()}); err != nil {
+	err = a.changeOwnRing(ctx, ringChange{Install: key.Encode()})
+	if err != nil {
 		t.Fatal(err)
 	}
 	requireIs(t, "UseKey while b lacks it", a.UseKey(ctx, key.Fingerprint()), ErrKeysDiffer)
-	if err = errors.Join(a.InstallKey(ctx, key.Encode()), a.UseKey(ctx, key.Fingerprint()), a.RemoveKey(ctx, keyring.None)); err != nil {
+	err = errors.Join(a.InstallKey(ctx, key.Encode()), a.UseKey(ctx, key.Fingerprint()), a.RemoveKey(ctx, keyring.None))
+	if err != nil {
 		t.Fatal(err)
 	}
 	_ = plain.SetReadDeadline(time.Now().Add(proxytest.Timeout))

@@ -39,7 +39,7 @@ func (p *Peer) Leave(ctx context.Context) error {
 // it again.
 func (p *Peer) leaveRaft(ctx context.Context) error {
 	servers := p.Servers()
-	if len(servers) == 0 || len(servers) == 1 && servers[0].ID == p.id {
+	if len(servers) == 0 || (len(servers) == 1 && servers[0].ID == p.id) {
 		return nil
 	}
 	if err := p.setLeaving(true); err != nil {

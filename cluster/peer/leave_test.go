@@ -96,7 +96,8 @@ func leavingAt(p *testPeer, id string) bool {
 func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	t.Parallel()
 	leads, others := leader(t, startCluster(t)...)
-	follower, dead := others[0], others[1]
+	follower := others[0]
+	dead := others[1]
 	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrSelf)
 	requireIs(t, "ForceLeave of an unknown peer", follower.ForceLeave(t.Context(), "unknown"), cluster.ErrUnknownMember)
 	requireIs(t, "Remove of an unknown peer", leads.Remove(t.Context(), "unknown"), cluster.ErrUnknownMember)

@@ -36,25 +36,30 @@ func Open(ctx context.Context, config Config) (*Peer, error) {
 }
 
 func (p *Peer) open(ctx context.Context) (err error) {
-	if p.ring, err = p.openRing(); err != nil {
+	p.ring, err = p.openRing()
+	if err != nil {
 		return err
 	}
 	stalled := make(chan bool, 1)
-	if p.disk, err = p.openDisk(stalled); err != nil {
+	p.disk, err = p.openDisk(stalled)
+	if err != nil {
 		return err
 	}
 	clusterID, err := p.loadIdentity(ctx)
 	if err != nil {
 		return err
 	}
-	if err = p.openPort(ctx, clusterID); err != nil {
+	err = p.openPort(ctx, clusterID)
+	if err != nil {
 		return err
 	}
 	p.founding = p.newFounding()
-	if err = p.openGossip(ctx, clusterID); err != nil {
+	err = p.openGossip(ctx, clusterID)
+	if err != nil {
 		return err
 	}
-	if err = p.openNode(ctx, stalled); err != nil {
+	err = p.openNode(ctx, stalled)
+	if err != nil {
 		return err
 	}
 	p.wasMember = p.isServer(p.id)
@@ -66,7 +71,8 @@ func (p *Peer) openRing() (*keyring.Ring, error) {
 	var key keyring.Key
 	if p.config.Key != "" {
 		var err error
-		if key, err = keyring.Parse(p.config.Key); err != nil {
+		key, err = keyring.Parse(p.config.Key)
+		if err != nil {
 			return nil, fmt.Errorf("cluster key: %w", err)
 		}
 	}
@@ -100,7 +106,8 @@ func replaceIn[T any](c chan T, v T) {
 func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
 	var certificates *port.Certificates
 	if p.config.Certificates != (port.CertificateFiles{}) {
-		if certificates, err = port.LoadCertificates(p.config.Certificates, p.log); err != nil {
+		certificates, err = port.LoadCertificates(p.config.Certificates, p.log)
+		if err != nil {
 			return err
 		}
 	}

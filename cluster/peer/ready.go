@@ -56,7 +56,8 @@ func (p *Peer) hasRole(ctx context.Context) bool {
 	if member := p.isServer(p.id); !member || p.config.NonVoter || p.isVoter(p.id) {
 		return member
 	}
-	voters, replicas := 0, 0
+	voters := 0
+	replicas := 0
 	for _, s := range p.Servers() {
 		switch m, _ := p.gossip.Member(s.ID); {
 		case s.Voter && !p.wasMember && !p.answers(ctx, s.ID):

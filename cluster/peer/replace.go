@@ -25,7 +25,7 @@ func superseded(m gossip.Member, members []gossip.Member) bool {
 // awaitsName reports whether m must stay out of Raft because its name still has another holder.
 func (p *Peer) awaitsName(m gossip.Member, members []gossip.Member) bool {
 	return slices.ContainsFunc(members, func(o gossip.Member) bool {
-		return o.Name == m.Name && o.ID != m.ID && (p.isServer(o.ID) || o.State != gossip.Left && m.Cluster == "")
+		return o.Name == m.Name && o.ID != m.ID && (p.isServer(o.ID) || (o.State != gossip.Left && m.Cluster == ""))
 	}) && !p.isServer(m.ID)
 }
 

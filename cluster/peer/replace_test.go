@@ -15,14 +15,16 @@ func (r *testPeer) ready() bool { return r.Ready() == nil }
 
 // at gives a peer the ports of a stopped one.
 func at(old *testPeer, c *Config) {
-	c.Listen, c.GossipListen = old.port.Addr().String(), old.gossip.Addr().String()
+	c.Listen = old.port.Addr().String()
+	c.GossipListen = old.gossip.Addr().String()
 }
 
 // fixedPorts keeps a peer out of the ephemeral range, so that its ports stay free after it stops.
 func fixedPorts(t *testing.T) func(*Config) {
 	t.Helper()
 	return func(c *Config) {
-		c.Listen, c.GossipListen = "127.0.0.1:"+peertest.FreePort(t), "127.0.0.1:"+peertest.FreePort(t)
+		c.Listen = "127.0.0.1:" + peertest.FreePort(t)
+		c.GossipListen = "127.0.0.1:" + peertest.FreePort(t)
 	}
 }
 
@@ -40,7 +42,11 @@ func TestPeerWithoutItsLogNeitherVotesAsBeforeNorFounds(t *testing.T) {
 		}
 	}
 	name := old.config.Name
-	empty := start(t, name, func(c *Config) { at(old, c); c.Expect, c.Dir = 1, dataDir(t, old.dir.Path(".")) })
+	empty := start(t, name, func(c *Config) {
+		at(old, c)
+		c.Expect = 1
+		c.Dir = dataDir(t, old.dir.Path("."))
+	})
 	waittest.Within(t, slowTimeout, "it is ready", empty.ready)
 	if empty.id == old.id || empty.clusterID() != leads.clusterID() || !leads.isVoter(empty.id) || leads.isServer(old.id) {
 		t.Fatalf("%s replaced %s in %v; want it to vote under a new id", empty.id, old.id, leads.Servers())

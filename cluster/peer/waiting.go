@@ -43,7 +43,8 @@ func (p *Peer) waiting() (reason string, misconfigured bool) {
 		return taken.Error() + "; " + taken.Remedy(), false
 	}
 	status := p.founding.Status()
-	reason, misconfigured = status.Waiting, status.Misconfigured
+	reason = status.Waiting
+	misconfigured = status.Misconfigured
 	switch {
 	case reason != "":
 	case p.mayHaveLog():
@@ -53,7 +54,8 @@ func (p *Peer) waiting() (reason string, misconfigured bool) {
 	}
 	reasons := []string{reason}
 	if old := p.outdated(); old != "" {
-		reasons, misconfigured = append(reasons, old), true
+		reasons = append(reasons, old)
+		misconfigured = true
 	}
 	if apart := p.gossip.Why(); apart != "" {
 		reasons = append(reasons, apart)

@@ -51,7 +51,8 @@ var (
 func (n *Node) call(ctx context.Context, to string, kind kind, question []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	id, answer := rand.Uint64(), make(chan message, 1)
+	id := rand.Uint64()
+	answer := make(chan message, 1)
 	n.pending.Store(id, answer)
 	defer n.pending.Delete(id)
 	m := message{Kind: kind, From: n.config.ID, Call: id, Body: question}
@@ -107,7 +108,8 @@ func (n *Node) Ask(ctx context.Context, question []byte) ([]byte, error) {
 func (n *Node) Majority(ctx context.Context, question []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	peers, votes := n.Peers(), 0
+	peers := n.Peers()
+	votes := 0
 	for _, yes := range async.FanOut(peers, func(p Peer) (string, bool) {
 		if p.ID == n.config.ID {
 			return p.ID, n.config.Handler.HandlePoll(ctx, p.ID, question)
@@ -178,7 +180,8 @@ func (n *Node) listen(ctx context.Context, subscription *redis.PubSub) {
 	resubscribe := func() {
 		next := n.subscribe(ctx)
 		_ = subscription.Close()
-		subscription, messages = next, next.Channel()
+		subscription = next
+		messages = next.Channel()
 	}
 	for {
 		select {
@@ -232,7 +235,8 @@ func (n *Node) answer(ctx context.Context, m message) {
 		err = fmt.Errorf("question of kind %q is not known", m.Kind)
 	}
 	if err != nil {
-		reply.Kind, reply.Body = kindRefusal, []byte(err.Error())
+		reply.Kind = kindRefusal
+		reply.Body = []byte(err.Error())
 	}
 	_, _ = n.send(ctx, m.From, reply) // the caller retries
 }

@@ -54,8 +54,11 @@ func ParseURL(text string) (Server, error) {
 		return values
 	}
 	one := func(name string) string { return strings.Join(take(name), "") }
-	more, master, cluster := take("addr"), one("master"), one("cluster")
-	sentinelUser, sentinelPassword := one("sentinel_user"), one("sentinel_password")
+	more := take("addr")
+	master := one("master")
+	cluster := one("cluster")
+	sentinelUser := one("sentinel_user")
+	sentinelPassword := one("sentinel_password")
 	for name := range query {
 		if name != "skip_verify" {
 			return Server{}, errors.New("has an unknown option; allowed: addr, cluster, master, sentinel_user, sentinel_password, skip_verify")
@@ -92,7 +95,9 @@ func (s Server) client() redis.UniversalClient {
 		o.TLSConfig = o.TLSConfig.Clone()
 		o.TLSConfig.ServerName = "" // verify each server by its own name
 	}
-	o.DialTimeout, o.ReadTimeout, o.WriteTimeout = dialTimeout, callTimeout, callTimeout
+	o.DialTimeout = dialTimeout
+	o.ReadTimeout = callTimeout
+	o.WriteTimeout = callTimeout
 	o.MaxRetries = -1 // only the caller knows what is safe to retry; for Redis Cluster see append.lua
 	o.ContextTimeoutEnabled = true
 	o.ClientName = "srsx"
@@ -118,7 +123,7 @@ func (l *Log) checkAccess(ctx context.Context) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &reply) && !isTemporary(reply) || errors.Is(err, errForeign):
+	case (errors.As(err, &reply) && !isTemporary(reply)) || errors.Is(err, errForeign):
 		return fmt.Errorf("redis at %s refuses: %w", l.config.Server, err)
 	default:
 		l.config.Log.WarnContext(ctx, "Redis is out of reach: new streams wait for it", "server", l.config.Server.String(), "err", err)

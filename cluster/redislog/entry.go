@@ -29,7 +29,8 @@ func (p position) time() time.Time { return time.UnixMicro(int64(p.at)) }
 
 func parsePosition(text string) (p position, err error) {
 	at, nonce, _ := strings.Cut(text, "-")
-	if p.at, err = strconv.ParseUint(at, 10, 63); err == nil {
+	p.at, err = strconv.ParseUint(at, 10, 63)
+	if err == nil {
 		p.nonce, err = strconv.ParseUint(nonce, 10, 64)
 	}
 	if err != nil {
@@ -60,17 +61,20 @@ func (l *Log) append(ctx context.Context, last position, nonce uint64, b []byte)
 	if err != nil {
 		return a, l.explain(err)
 	}
-	if a.newest, err = parsePosition(text(reply, 0)); err != nil {
+	a.newest, err = parsePosition(text(reply, 0))
+	if err != nil {
 		return a, l.explain(err)
 	}
-	if a.known = len(reply) == 2; !a.known {
+	a.known = len(reply) == 2
+	if !a.known {
 		return a, nil
 	}
 	list, _ := reply[1].([]any)
 	for _, one := range list {
 		parts, _ := one.([]any)
 		e := entry{}
-		if e.position, err = parsePosition(text(parts, 0)); err != nil {
+		e.position, err = parsePosition(text(parts, 0))
+		if err != nil {
 			return a, l.explain(err)
 		}
 		if len(parts) == 2 {

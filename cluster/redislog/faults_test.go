@@ -24,7 +24,8 @@ func want(name string) lb.Want {
 // startPair starts two peers that know each other and origins o1 and o2.
 func startPair(t *testing.T, addrs ...string) (a, b *peer) {
 	t.Helper()
-	a, b = join(t, redislog.At(addrs[0], "", 0), "a"), join(t, redislog.At(addrs[len(addrs)-1], "", 0), "b")
+	a = join(t, redislog.At(addrs[0], "", 0), "a")
+	b = join(t, redislog.At(addrs[len(addrs)-1], "", 0), "b")
 	a.awaitReady(t)
 	b.awaitReady(t)
 	registered(t, a, "o1")
@@ -164,8 +165,11 @@ func TestRedisGoesAndComesBack(t *testing.T) {
 // placement wins and no session ends.
 func TestLostPlacementIsClaimedAgain(t *testing.T) {
 	t.Parallel()
-	master, replica := redistest.Start(t), redistest.Start(t)
-	toA, toB, link := redistest.NewProxy(t, master), redistest.NewProxy(t, master), redistest.NewProxy(t, master)
+	master := redistest.Start(t)
+	replica := redistest.Start(t)
+	toA := redistest.NewProxy(t, master)
+	toB := redistest.NewProxy(t, master)
+	link := redistest.NewProxy(t, master)
 	a, b := startPair(t, toA.Addr, toB.Addr)
 	replica.Follow(t, master, link.Addr)
 
@@ -212,7 +216,8 @@ func TestLostPlacementIsClaimedAgain(t *testing.T) {
 func TestLostCommandsAreProposedAgain(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	toA, toB := redistest.NewProxy(t, s), redistest.NewProxy(t, s)
+	toA := redistest.NewProxy(t, s)
+	toB := redistest.NewProxy(t, s)
 	a, b := startPair(t, toA.Addr, toB.Addr)
 	weigh := func(p *peer, id lb.OriginID, weight uint32) {
 		t.Helper()
@@ -245,7 +250,8 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 		t.Run(map[bool]string{false: "empty", true: "from an old dump"}[saved], func(t *testing.T) {
 			t.Parallel()
 			s := redistest.Start(t)
-			toA, toB := redistest.NewProxy(t, s), redistest.NewProxy(t, s)
+			toA := redistest.NewProxy(t, s)
+			toB := redistest.NewProxy(t, s)
 			a, b := startPair(t, toA.Addr, toB.Addr)
 			if saved {
 				s.Save(t)
@@ -253,7 +259,8 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 			}
 			only := want("held")
 			only.Avoid = []lb.OriginID{"o2"}
-			held, plain := a.acquire(t, only), b.acquire(t, want("plain"))
+			held := a.acquire(t, only)
+			plain := b.acquire(t, want("plain"))
 			for _, err := range []error{a.SetWeight(t.Context(), "o1", 7), a.Drain(t.Context(), "o2", time.Time{})} {
 				if err != nil {
 					t.Fatal(err)
@@ -308,9 +315,11 @@ func TestPeerWithoutStateComesFirst(t *testing.T) {
 func TestPeerWithoutStateWaitsForTheOthers(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	toA, toB := redistest.NewProxy(t, s), redistest.NewProxy(t, s)
+	toA := redistest.NewProxy(t, s)
+	toB := redistest.NewProxy(t, s)
 	a, b := startPair(t, toA.Addr, toB.Addr)
-	held, name := a.acquire(t, want("held")), a.cluster()
+	held := a.acquire(t, want("held"))
+	name := a.cluster()
 	awaitOn(t, held.Origin.ID, 1, "held", a, b)
 	s.Kill()
 	toA.RouteTo(nil)

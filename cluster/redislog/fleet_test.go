@@ -186,7 +186,8 @@ func TestFleetIsInItsDatabase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := join(t, redislog.At(s.Addr, "", 3), "a"), join(t, byURL, "b")
+	a := join(t, redislog.At(s.Addr, "", 3), "a")
+	b := join(t, byURL, "b")
 	requireFleet(t, a, b)
 	if space := s.Info(t.Context(), "keyspace").Val(); !strings.Contains(space, "db3:") || strings.Contains(space, "db0:") {
 		t.Errorf("databases in use = %s; want db3 alone", space)
@@ -219,7 +220,8 @@ func TestRedisClusterOfThreeMasters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := join(t, server, "a"), join(t, server, "b")
+	a := join(t, server, "a")
+	b := join(t, server, "b")
 	requireFleet(t, a, b)
 	for range 20 {
 		if answer := string(a.AskOne(t.Context(), "b", []byte("hi"))); answer != "b heard hi" {
@@ -239,7 +241,8 @@ func TestRedisClusterGivesOurKeysToAnotherNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := join(t, server, "a"), join(t, server, "b")
+	a := join(t, server, "a")
+	b := join(t, server, "b")
 	requireFleet(t, a, b)
 	for _, s := range masters {
 		if s.Exists(t.Context(), "srsx:{test}:log").Val() == 1 { // the others redirect
@@ -295,8 +298,10 @@ func requireFleet(t *testing.T, a, b *peer) {
 // The user has only the permissions listed in docs/redis.md.
 func TestUserOverTLS(t *testing.T) {
 	t.Parallel()
-	port, dir := peertest.FreePort(t), t.TempDir()
-	cert, key := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	port := peertest.FreePort(t)
+	dir := t.TempDir()
+	cert := filepath.Join(dir, "cert.pem")
+	key := filepath.Join(dir, "key.pem")
 	writeCertificate(t, cert, key)
 	s := redistest.Start(t, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
 	admitUser(t, s)
@@ -304,7 +309,8 @@ func TestUserOverTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := join(t, server, "a"), join(t, server, "b")
+	a := join(t, server, "a")
+	b := join(t, server, "b")
 	requireFleet(t, a, b)
 	a.Rebase()
 	waittest.Eventually(t, "there is a base", func() bool { return s.Exists(t.Context(), "srsx:{test}:base").Val() == 1 })
@@ -327,7 +333,8 @@ func admitUser(t *testing.T, s *redistest.Server) {
 	for word := range strings.FieldsSeq(rule) {
 		command = append(command, word)
 	}
-	if err = s.Do(t.Context(), command...).Err(); err != nil {
+	err = s.Do(t.Context(), command...).Err()
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -364,13 +371,15 @@ func writeCertificate(t *testing.T, cert, key string) {
 
 func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
-	master, replica := redistest.Start(t), redistest.Start(t)
+	master := redistest.Start(t)
+	replica := redistest.Start(t)
 	replica.Follow(t, master, master.Addr)
 	server, err := redislog.ParseURL("redis://" + startSentinel(t, master.Addr) + "?master=media")
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := join(t, server, "a"), join(t, server, "b")
+	a := join(t, server, "a")
+	b := join(t, server, "b")
 	requireFleet(t, a, b)
 	held := a.acquire(t, want("s"))
 	replica.AwaitSync(t, master)
@@ -441,9 +450,11 @@ func TestLeaderFailover(t *testing.T) {
 		}
 		return false
 	}
-	first, next := a, b
+	first := a
+	next := b
 	if leads(b) {
-		first, next = b, a
+		first = b
+		next = a
 	}
 	_ = first.Close()
 	began := time.Now()

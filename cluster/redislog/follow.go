@@ -119,7 +119,8 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 		select {
 		case <-ctx.Done():
 		case p := <-l.proposals:
-			batch, count = append(batch, p), len(p.commands)
+			batch = append(batch, p)
+			count = len(p.commands)
 		case <-l.grown:
 		case <-ticker:
 		}
@@ -127,7 +128,8 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 	for count < maxCommands {
 		select {
 		case p := <-l.proposals:
-			batch, count = append(batch, p), count+len(p.commands)
+			batch = append(batch, p)
+			count = count + len(p.commands)
 		default:
 			return batch
 		}
@@ -138,7 +140,8 @@ func (l *Log) nextBatch(ctx context.Context, ticker <-chan time.Time) (batch []*
 // exchange appends a batch and applies all new entries.
 func (l *Log) exchange(ctx context.Context, batch []*proposal) error {
 	l.exchanges.Add(1)
-	entry, nonce := encode(batch), rand.Uint64()
+	entry := encode(batch)
+	nonce := rand.Uint64()
 	awaited := entry != nil // until our entry is applied
 	for {
 		found, err := l.append(ctx, l.position, nonce, entry)
@@ -219,7 +222,8 @@ func applyTo(s *fsm.State, p position, commands []fsm.Command) []fsm.Result {
 
 // moveTo sets the position and wakes Await. The caller holds l.mu.
 func (l *Log) moveTo(p position) {
-	l.position, l.since = p, time.Now()
+	l.position = p
+	l.since = time.Now()
 	close(l.moved)
 	l.moved = make(chan struct{})
 }

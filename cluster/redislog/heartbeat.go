@@ -51,7 +51,8 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
 	var renewed time.Time
-	leads, deadLeader := false, ""
+	leads := false
+	deadLeader := ""
 	for {
 		began := time.Now()
 		leader, length, err := n.heartbeat(ctx, deadLeader)
@@ -62,7 +63,7 @@ func (n *Node) heartbeatLoop(ctx context.Context) {
 		if duplicate := errors.Is(err, errDuplicateID); n.duplicate.Swap(duplicate) != duplicate && duplicate {
 			n.config.Log.WarnContext(ctx, "not among the peers yet", "err", err)
 		}
-		holdsLease := leader == n.config.ID && err == nil || leads && err != nil && time.Since(renewed) < lease
+		holdsLease := (leader == n.config.ID && err == nil) || (leads && err != nil && time.Since(renewed) < lease)
 		if holdsLease != leads && (leads || n.Barrier(ctx) == nil) { // catch up before leading
 			leads = holdsLease
 			n.config.Log.InfoContext(ctx, "leadership changed", "leads", leads)
@@ -87,7 +88,9 @@ var heartbeatScript string
 // heartbeat runs heartbeat.lua and stores the peer list.
 func (n *Node) heartbeat(ctx context.Context, deadLeader string) (leader string, length int64, err error) {
 	self := n.config.Self()
-	self.ID, self.Commands, self.KeepsVisits = n.config.ID, fsm.BatchVersion, true
+	self.ID = n.config.ID
+	self.Commands = fsm.BatchVersion
+	self.KeepsVisits = true
 	info, err := json.Marshal(self)
 	if err != nil {
 		return "", 0, err

@@ -128,7 +128,8 @@ func (l *Log) Now() time.Time {
 func (l *Log) Await(ctx context.Context, index uint64) error {
 	for {
 		l.mu.RLock()
-		applied, moved := l.state.Index(), l.moved
+		applied := l.state.Index()
+		moved := l.moved
 		l.mu.RUnlock()
 		if applied >= index {
 			return nil

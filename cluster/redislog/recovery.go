@@ -29,7 +29,8 @@ type recent struct {
 
 func (r *recent) add(e entry) {
 	const limit = 4 << 20 // bytes
-	if r.size += len(e.batch); r.size > limit {
+	r.size += len(e.batch)
+	if r.size > limit {
 		half := len(r.entries) / 2
 		for _, old := range r.entries[:half] {
 			r.size -= len(old.batch)
@@ -172,9 +173,11 @@ func (l *Log) load(ctx context.Context) (found contents, err error) {
 	if err != nil {
 		return found, l.explain(err)
 	}
-	found.state, found.entries = fsm.NewState(), make(map[position]bool)
+	found.state = fsm.NewState()
+	found.entries = make(map[position]bool)
 	if id := text(base, 0); id != "" {
-		if found.base, err = parsePosition(id); err == nil {
+		found.base, err = parsePosition(id)
+		if err == nil {
 			found.state, err = fsm.Restore(strings.NewReader(text(base, 1)))
 		}
 		if err != nil {
@@ -220,7 +223,7 @@ func (l *Log) claims(before, now *fsm.State) []fsm.Command {
 		for _, stream := range before.HeldBy(self) {
 			mine, _ := before.Placement(stream)
 			theirs, placed := now.Placement(stream)
-			if !placed || theirs.Origin == mine.Origin && theirs.Incarnation == mine.Incarnation {
+			if !placed || (theirs.Origin == mine.Origin && theirs.Incarnation == mine.Incarnation) {
 				continue
 			}
 			l.conflicts.Add(1)
@@ -235,7 +238,8 @@ func (l *Log) claims(before, now *fsm.State) []fsm.Command {
 // takeOver replaces a placement. Only a sole holder may undo one, so this peer first becomes that.
 // No session is interrupted.
 func takeOver(mine, theirs fsm.Placement, self fsm.Holder) []fsm.Command {
-	s, generation := theirs.Stream, theirs.Generation
+	s := theirs.Stream
+	generation := theirs.Generation
 	commands := []fsm.Command{fsm.Place{Stream: s, Holder: self}}
 	for _, other := range theirs.Holders {
 		if other != self {

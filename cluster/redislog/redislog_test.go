@@ -70,8 +70,10 @@ func joinWith(t *testing.T, c redislog.Config) *peer {
 	epoch := uint64(time.Now().UnixMilli())
 	p.Balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second})
 	var err error
-	c.Handler, c.Log = p.Balancer, slog.New(slog.NewTextHandler(p.log, nil))
-	if p.Node, err = redislog.Open(t.Context(), c); err != nil {
+	c.Handler = p.Balancer
+	c.Log = slog.New(slog.NewTextHandler(p.log, nil))
+	p.Node, err = redislog.Open(t.Context(), c)
+	if err != nil {
 		t.Fatal(err)
 	}
 	p.Hook(&p.hook)

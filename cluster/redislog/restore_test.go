@@ -43,7 +43,8 @@ func TestRestoreKeepsConcurrentWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := func(i int) lb.OriginID { return lb.OriginID("new" + strconv.Itoa(i)) }
-	restored, agreed := make(chan struct{}), make(chan int)
+	restored := make(chan struct{})
+	agreed := make(chan int)
 	go func() {
 		n := 0
 		defer func() { agreed <- n }()

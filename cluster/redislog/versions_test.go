@@ -10,7 +10,8 @@ import (
 func TestOlderPeerCountsWhileItMayReturn(t *testing.T) {
 	var n Node
 	n.presence.Store(&presence{})
-	self, now := Peer{ID: "a", Commands: fsm.BatchVersion}, time.Now()
+	self := Peer{ID: "a", Commands: fsm.BatchVersion}
+	now := time.Now()
 	for i, step := range []struct {
 		after time.Duration
 		peers []Peer

@@ -57,7 +57,8 @@ func TestRefusedWritesAreNoticedAndHeal(t *testing.T) {
 // READONLY.
 func TestFailOverByNameLeavesTheFormerMaster(t *testing.T) {
 	t.Parallel()
-	master, replica := redistest.Start(t), redistest.Start(t)
+	master := redistest.Start(t)
+	replica := redistest.Start(t)
 	replica.Follow(t, master, master.Addr)
 	name := redistest.NewProxy(t, master)
 	a, b := startPair(t, name.Addr)

@@ -64,7 +64,8 @@ func BenchmarkStoreLogs(b *testing.B) {
 					}
 				}
 			}
-			stack, plain := median(took[0]), median(took[1])
+			stack := median(took[0])
+			plain := median(took[1])
 			b.ReportMetric(float64(stack.Microseconds()), "stack-us")
 			b.ReportMetric(float64(plain.Microseconds()), "bare-us")
 			b.ReportMetric(float64(stack)/float64(plain), "ratio")

@@ -29,7 +29,8 @@ func createLog(path string, lockTimeout time.Duration) error {
 		return fmt.Errorf("create raft log: %w", err)
 	}
 	err = disk.Set([]byte(settingsKey), settings(nil).encode())
-	if err = errors.Join(err, disk.Close()); err != nil {
+	err = errors.Join(err, disk.Close())
+	if err != nil {
 		return fmt.Errorf("create raft log %s: %w", temp, err)
 	}
 	if err := os.Rename(temp, path); err != nil {

@@ -34,7 +34,8 @@ func (w *storePair) reopen(t *rapid.T) {
 		}
 	}
 	var err error
-	if w.store, err = Open(w.dir, Options{}); err != nil {
+	w.store, err = Open(w.dir, Options{})
+	if err != nil {
 		t.Fatalf("Open: %v", err)
 	}
 	// A staged commit index does not survive a restart.
@@ -131,7 +132,8 @@ func (w *storePair) requireSame(t *rapid.T) {
 	b := w.bounds(t)
 	for index := max(b.first, 2) - 2; index <= b.last+2; index++ {
 		var got, want raft.Log
-		gotErr, wantErr := w.store.GetLog(index, &got), w.memory.GetLog(index, &want)
+		gotErr := w.store.GetLog(index, &got)
+		wantErr := w.memory.GetLog(index, &want)
 		if gotErr != wantErr { //nolint:errorlint // raft compares ErrLogNotFound with == too
 			t.Fatalf("GetLog(%d) = %v; want %v", index, gotErr, wantErr)
 		}
@@ -140,13 +142,13 @@ func (w *storePair) requireSame(t *rapid.T) {
 		}
 	}
 	commit, err := w.store.GetCommitIndex()
-	if want := min(w.committed[b.last], b.last); err != nil || b.last > 0 && commit != want || b.last == 0 && commit != 0 {
+	if want := min(w.committed[b.last], b.last); err != nil || (b.last > 0 && commit != want) || (b.last == 0 && commit != 0) {
 		t.Fatalf("GetCommitIndex = %d, %v; want %d", commit, err, want)
 	}
 	for key := range w.keys {
 		got, err := w.store.Get([]byte(key))
 		want, wantErr := w.memory.Get([]byte(key))
-		if !bytes.Equal(got, want) || (err == nil) != (wantErr == nil) || err != nil && err.Error() != wantErr.Error() {
+		if !bytes.Equal(got, want) || (err == nil) != (wantErr == nil) || (err != nil && err.Error() != wantErr.Error()) {
 			t.Fatalf("Get(%q) = %x, %v; want %x, %v", key, got, err, want, wantErr)
 		}
 	}
@@ -177,7 +179,8 @@ func (w *storePair) setNumber(t *rapid.T) {
 
 // Any sequence of raft's calls, with restarts in between, matches raft's in-memory store.
 func TestStoreActsLikeRaftsInMemoryStore(t *testing.T) {
-	root, checks := disktest.MemoryDir(t), 0
+	root := disktest.MemoryDir(t)
+	checks := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		checks++
 		w := &storePair{

@@ -50,7 +50,8 @@ func TestAcknowledgedChangesSurviveEveryCrash(t *testing.T) {
 func runWorkload(t *testing.T) {
 	t.Helper()
 	s := open(t, *workloadDir)
-	r, h := rand.New(rand.NewPCG(*workloadSeed, 1)), readModel(t, s)
+	r := rand.New(rand.NewPCG(*workloadSeed, 1))
+	h := readModel(t, s)
 	for range changes {
 		c := h.next(r)
 		if err := c.do(s); err != nil {
@@ -69,7 +70,8 @@ func crash(t *testing.T, dir string, r *rand.Rand, moments int) (states []*files
 	seed := r.Uint64()
 	now := readFiles(t, dir)
 	ops := record(t, dir, "-test.run=^"+t.Name()+"$", "-workload="+dir, "-workload.seed="+strconv.FormatUint(seed, 10))
-	start, try := disktest.MemoryDir(t), filepath.Join(disktest.MemoryDir(t), "raft")
+	start := disktest.MemoryDir(t)
+	try := filepath.Join(disktest.MemoryDir(t), "raft")
 	now.write(t, start)
 	expected := []model{readModel(t, open(t, start))} // by number of changes
 	for plan := rand.New(rand.NewPCG(seed, 1)); len(expected) <= changes; {
@@ -167,13 +169,14 @@ func (f *files) names() map[string]*content { return f.versions[len(f.versions)-
 func (f *files) do(a fileOp) {
 	file := f.names()[a.path]
 	switch {
-	case a.kind == opAck || a.kind == opCreate && file != nil:
+	case a.kind == opAck || (a.kind == opCreate && file != nil):
 		return
 	case a.kind == opWrite || a.kind == opTruncate:
 		file.pending = append(file.pending, a)
 		return
 	case a.kind == opSync && file != nil:
-		file.durable, file.pending = file.with(always), nil
+		file.durable = file.with(always)
+		file.pending = nil
 		return
 	}
 	next := maps.Clone(f.names())
@@ -214,7 +217,8 @@ func (f *files) freeze(names map[string]*content, keep func() bool) *files {
 func (f *files) write(t *testing.T, dir string) {
 	t.Helper()
 	for _, path := range slices.Sorted(maps.Keys(f.names())) {
-		target, c := filepath.Join(dir, path), f.names()[path]
+		target := filepath.Join(dir, path)
+		c := f.names()[path]
 		folder := filepath.Dir(target)
 		if c == nil {
 			folder = target
@@ -237,7 +241,8 @@ func readFiles(t *testing.T, dir string) *files {
 			return err
 		}
 		below, err := filepath.Rel(dir, path)
-		if names[below] = nil; err == nil && !d.IsDir() {
+		names[below] = nil
+		if err == nil && !d.IsDir() {
 			names[below] = &content{}
 			names[below].durable, err = os.ReadFile(path)
 		}

@@ -80,7 +80,8 @@ func newSampleLog(t *testing.T) *sampleLog {
 func (p *sampleLog) read(t *testing.T) {
 	t.Helper()
 	var err error
-	if p.file, err = os.ReadFile(p.path); err != nil {
+	p.file, err = os.ReadFile(p.path)
+	if err != nil {
 		t.Fatal(err)
 	}
 	f := newInspector(bytes.NewReader(p.file), int64(len(p.file)))
@@ -91,7 +92,8 @@ func (p *sampleLog) read(t *testing.T) {
 		p.pages = append(p.pages, page)
 	}
 	slices.Sort(p.pages)
-	p.size, p.high = f.pageSize, f.pages
+	p.size = f.pageSize
+	p.high = f.pages
 	const unused = 8 // pages beyond the high-water mark
 	p.file = p.file[:min(uint64(len(p.file)), (p.high+unused)*p.size)]
 }
@@ -155,7 +157,7 @@ func (p *sampleLog) compare(s *Store, logs []*raft.Log) error {
 			return fmt.Errorf("entry %d = %+v, %w; want %+v", want.Index, got, err, want)
 		}
 	}
-	if commit, err := s.GetCommitIndex(); err != nil || last > 0 && commit != p.commit[logs[last-1]] {
+	if commit, err := s.GetCommitIndex(); err != nil || (last > 0 && commit != p.commit[logs[last-1]]) {
 		return fmt.Errorf("commit index %d, %w; want that of entry %d", commit, err, last)
 	}
 	if term, err := s.GetUint64([]byte("CurrentTerm")); err != nil || term != sampleTerm {
@@ -285,7 +287,7 @@ func TestBitFlipsAreDetected(t *testing.T) {
 					}
 					got := p.try(t, content, what, histories...)
 					counts[got]++
-					if got == intact && r.refused || got == prefix && !pointers[flip.at] {
+					if (got == intact && r.refused) || (got == prefix && !pointers[flip.at]) {
 						t.Errorf("%s: outcome %d", what, got)
 					}
 				}
@@ -333,7 +335,8 @@ func TestEntryUnderAnotherIndexIsRefused(t *testing.T) {
 		fifth := []byte{7: 5}
 		return errors.Join(logs.Put([]byte{7: 7}, slices.Clone(logs.Get(fifth))), logs.Delete(fifth))
 	})
-	if err = errors.Join(err, db.Close()); err != nil {
+	err = errors.Join(err, db.Close())
+	if err != nil {
 		t.Fatal(err)
 	}
 	requireDamage(t, filepath.Dir(s.path), "entry 7: contains index 5")

@@ -95,7 +95,7 @@ func (f *inspector) run() error {
 	}
 	for _, name := range []string{"logs", "conf"} {
 		err := f.bucket(buckets[name].value, func(e element) error {
-			if e.flags != 0 || name == "logs" && len(e.key) != 8 {
+			if e.flags != 0 || (name == "logs" && len(e.key) != 8) {
 				return fmt.Errorf("invalid element %q", e.key)
 			}
 			return nil
@@ -116,9 +116,11 @@ func (f *inspector) checkFreelist() error {
 	if err != nil {
 		return fmt.Errorf("free list: %w", err)
 	}
-	list, count := page[pageHeader:], uint64(h.count)
+	list := page[pageHeader:]
+	count := uint64(h.count)
 	if h.count == 0xFFFF { // the first element holds the real count
-		count, list = binary.NativeEndian.Uint64(list), list[8:]
+		count = binary.NativeEndian.Uint64(list)
+		list = list[8:]
 	}
 	if count > uint64(len(list))/8 {
 		return fmt.Errorf("free list: %d in %d bytes", count, len(list))

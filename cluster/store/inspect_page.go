@@ -34,18 +34,24 @@ type element struct {
 // values without gaps, so a corrupt count, position or size does not fit its neighbours.
 func (h header) elements(page []byte, within span) (all []element, used uint64, err error) {
 	used = pageHeader + uint64(h.count)*elementSize
-	if used > uint64(len(page)) || h.flags == branchPage && h.count == 0 {
+	if used > uint64(len(page)) || (h.flags == branchPage && h.count == 0) {
 		return nil, 0, fmt.Errorf("invalid count of %d elements", h.count)
 	}
 	all = make([]element, h.count)
 	for i := range all {
-		at, e := uint64(pageHeader+i*elementSize), &all[i]
+		at := uint64(pageHeader + i*elementSize)
+		e := &all[i]
 		field := func(n uint64) uint64 { return uint64(binary.NativeEndian.Uint32(page[at+4*n:])) }
 		var pos, keySize, valueSize uint64
 		if h.flags == leafPage {
-			e.flags, pos, keySize, valueSize = uint32(field(0)), field(1), field(2), field(3)
+			e.flags = uint32(field(0))
+			pos = field(1)
+			keySize = field(2)
+			valueSize = field(3)
 		} else {
-			pos, keySize, e.child = field(0), field(1), binary.NativeEndian.Uint64(page[at+8:])
+			pos = field(0)
+			keySize = field(1)
+			e.child = binary.NativeEndian.Uint64(page[at+8:])
 		}
 		if at+pos != used {
 			return nil, 0, fmt.Errorf("a key begins at %d instead of %d", at+pos, used)
@@ -53,8 +59,9 @@ func (h header) elements(page []byte, within span) (all []element, used uint64, 
 		if keySize == 0 || used+keySize+valueSize > uint64(len(page)) {
 			return nil, 0, fmt.Errorf("a key of %d bytes with a value of %d", keySize, valueSize)
 		}
-		e.key, e.value = page[used:][:keySize], page[used+keySize:][:valueSize]
-		if !within.contains(e.key) || i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0 {
+		e.key = page[used:][:keySize]
+		e.value = page[used+keySize:][:valueSize]
+		if !within.contains(e.key) || (i > 0 && bytes.Compare(e.key, all[i-1].key) <= 0) {
 			return nil, 0, fmt.Errorf("key %x is out of order", e.key)
 		}
 		used += keySize + valueSize

@@ -41,7 +41,8 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	from, to := logs[0].Index, logs[len(logs)-1].Index
+	from := logs[0].Index
+	to := logs[len(logs)-1].Index
 	if err := s.closeGap(from, to); err != nil {
 		return err
 	}
@@ -63,7 +64,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 // the peer crashed after raft installed a snapshot and before it deleted the old entries.
 func (s *Store) closeGap(from, to uint64) error {
 	first, last, err := s.bounds()
-	if err != nil || last == 0 || from <= last+1 && to+1 >= first {
+	if err != nil || last == 0 || (from <= last+1 && to+1 >= first) {
 		return err
 	}
 	if to < first {
@@ -73,10 +74,12 @@ func (s *Store) closeGap(from, to uint64) error {
 }
 
 func (s *Store) bounds() (first, last uint64, err error) {
-	if first, err = s.FirstIndex(); err != nil {
+	first, err = s.FirstIndex()
+	if err != nil {
 		return 0, 0, fmt.Errorf("read %s: %w", s.path, err)
 	}
-	if last, err = s.LastIndex(); err != nil {
+	last, err = s.LastIndex()
+	if err != nil {
 		return 0, 0, fmt.Errorf("read %s: %w", s.path, err)
 	}
 	return first, last, nil
@@ -93,7 +96,8 @@ func (s *Store) DeleteRange(lowest, highest uint64) error {
 		return fmt.Errorf("remove entries %d to %d from %s: it would leave a hole in %d to %d",
 			lowest, highest, s.path, first, last)
 	}
-	lowest, highest = max(lowest, first), min(highest, last)
+	lowest = max(lowest, first)
+	highest = min(highest, last)
 	step := highest - lowest + 1
 	if lowest == first {
 		step = deleteBatch

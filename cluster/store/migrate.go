@@ -79,10 +79,12 @@ func joinWrites(content []byte) ([]byte, error) {
 		return nil, errors.New("the first write is missing")
 	}
 	var data []byte
-	complete, ended := 0, false
+	complete := 0
+	ended := false
 	for i := range walSize / sectorSize {
 		sector := content[i*sectorSize:][:sectorSize]
-		number, flags := binary.BigEndian.Uint64(sector[4:]), binary.BigEndian.Uint16(sector[12:])
+		number := binary.BigEndian.Uint64(sector[4:])
+		flags := binary.BigEndian.Uint16(sector[12:])
 		end := sectorHead + int(flags&^sectorFinal)
 		switch {
 		case [sectorSize]byte(sector) == [sectorSize]byte{}:
@@ -96,7 +98,8 @@ func joinWrites(content []byte) ([]byte, error) {
 		default:
 			data = append(data, sector[sectorHead:end]...)
 			if flags&sectorFinal != 0 {
-				complete, next = len(data), next+1
+				complete = len(data)
+				next = next + 1
 			}
 		}
 	}
@@ -112,7 +115,8 @@ func decodeEntries(data []byte, last uint64) ([]*raft.Log, error) {
 		case !ok:
 			return nil, errors.New("truncated entry")
 		case last == 0 || entry.Index == last+1:
-			entries, last = append(entries, entry), entry.Index
+			entries = append(entries, entry)
+			last = entry.Index
 		case entry.Index > last || len(entries) > 0:
 			return nil, fmt.Errorf("entry %d follows %d", entry.Index, last)
 		}
@@ -132,7 +136,8 @@ func cutEntry(b []byte) (entry *raft.Log, rest []byte, ok bool) {
 	b = b[n+m:]
 	at := time.Unix(int64(binary.BigEndian.Uint64(b[1:])), int64(binary.BigEndian.Uint32(b[9:])))
 	entry = &raft.Log{Index: index, Term: term, Type: raft.LogType(b[0]), AppendedAt: at}
-	if entry.Extensions, rest, ok = cutField(b[13:]); ok {
+	entry.Extensions, rest, ok = cutField(b[13:])
+	if ok {
 		entry.Data, rest, ok = cutField(rest)
 	}
 	return entry, rest, ok

@@ -106,25 +106,26 @@ func readModel(t *testing.T, s *Store) model {
 // compare returns how a store differs.
 func (h model) compare(s *Store) error {
 	first, last, err := s.bounds()
-	if count := uint64(len(h.logs)); err != nil || count == 0 && last != 0 || count > 0 && (last != h.last() || first != h.logs[0].Index) {
+	if count := uint64(len(h.logs)); err != nil || (count == 0 && last != 0) || (count > 0 && (last != h.last() || first != h.logs[0].Index)) {
 		return fmt.Errorf("entries %d to %d, %w; want %d to %d", first, last, err, h.last()-count+1, h.last())
 	}
 	for _, want := range h.logs {
 		var got raft.Log
-		if err = s.GetLog(want.Index, &got); err != nil || !sameLog(got, *want) {
+		err = s.GetLog(want.Index, &got)
+		if err != nil || !sameLog(got, *want) {
 			return fmt.Errorf("entry %d of term %d, %w; want that of term %d", want.Index, got.Term, err, want.Term)
 		}
 	}
 	term, err := s.GetUint64([]byte("CurrentTerm"))
-	if term != h.term || h.term > 0 && err != nil {
+	if term != h.term || (h.term > 0 && err != nil) {
 		return fmt.Errorf("term %d, %w; want %d", term, err, h.term)
 	}
 	vote, err := s.Get([]byte("LastVoteCand"))
-	if string(vote) != h.vote || h.vote != "" && err != nil {
+	if string(vote) != h.vote || (h.vote != "" && err != nil) {
 		return fmt.Errorf("vote %q, %w; want %q", vote, err, h.vote)
 	}
 	list, err := s.Snapshots().List()
-	if err != nil || len(list) == 0 && h.snapshot > 0 || len(list) > 0 && list[0].Index != h.snapshot {
+	if err != nil || (len(list) == 0 && h.snapshot > 0) || (len(list) > 0 && list[0].Index != h.snapshot) {
 		return fmt.Errorf("%d snapshots, %w; want the newest to be %d", len(list), err, h.snapshot)
 	}
 	return nil

@@ -52,7 +52,8 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	var failed error
 	for index := uint64(21); failed == nil; index++ {
 		next := entries(index, index, 16<<10)
-		if failed = s.StoreLogs(next); failed == nil {
+		failed = s.StoreLogs(next)
+		if failed == nil {
 			stored = append(stored, next...)
 		}
 	}

@@ -49,7 +49,8 @@ func (f *hashFSM) Snapshot() (raft.FSMSnapshot, error) {
 
 func (f *hashFSM) Restore(r io.ReadCloser) error {
 	content, err := io.ReadAll(r)
-	if err = errors.Join(err, r.Close()); err != nil {
+	err = errors.Join(err, r.Close())
+	if err != nil {
 		return err
 	}
 	if len(content) != 16 {
@@ -57,7 +58,8 @@ func (f *hashFSM) Restore(r io.ReadCloser) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.applied, f.sum = binary.BigEndian.Uint64(content), binary.BigEndian.Uint64(content[8:])
+	f.applied = binary.BigEndian.Uint64(content)
+	f.sum = binary.BigEndian.Uint64(content[8:])
 	return nil
 }
 
@@ -74,7 +76,9 @@ func (hashSnapshot) Release() {}
 func raftConfig(id raft.ServerID) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = id
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 200*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond
+	c.HeartbeatTimeout = 200 * time.Millisecond
+	c.ElectionTimeout = 200 * time.Millisecond
+	c.LeaderLeaseTimeout = 100 * time.Millisecond
 	c.CommitTimeout = 5 * time.Millisecond
 	c.MaxAppendEntries = 256
 	c.BatchApplyCh = true
@@ -86,7 +90,9 @@ func raftConfig(id raft.ServerID) *raft.Config {
 // clusterConfig has long timeouts, for several peers.
 func clusterConfig(id raft.ServerID) *raft.Config {
 	c := raftConfig(id)
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
+	c.HeartbeatTimeout = 3 * time.Second
+	c.ElectionTimeout = 3 * time.Second
+	c.LeaderLeaseTimeout = 3 * time.Second
 	return c
 }
 

@@ -100,7 +100,8 @@ func (s *snapshots) checkMeta(id string) error {
 		return nil
 	}
 	sum, readErr := fileChecksum(filepath.Join(s.dir, id, metaFile))
-	if err = errors.Join(err, readErr); err == nil && !bytes.Equal(sum, sealed) {
+	err = errors.Join(err, readErr)
+	if err == nil && !bytes.Equal(sum, sealed) {
 		err = fmt.Errorf("%s does not match %s", metaFile, metaChecksumFile)
 	}
 	return err
@@ -139,7 +140,8 @@ func (s *snapshots) scan() (snapshotScan, error) {
 	var newest string
 	for _, entry := range entries {
 		if index, ok := snapshotIndex(entry.Name()); ok && entry.IsDir() && index >= found.newest {
-			found.newest, newest = index, entry.Name()
+			found.newest = index
+			newest = entry.Name()
 		}
 	}
 	listed, err := s.List()

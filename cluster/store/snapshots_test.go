@@ -144,7 +144,8 @@ func TestBitFlipsInSnapshotsAreDetected(t *testing.T) {
 	if err := errors.Join(s.DeleteRange(1, 5), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	random, refused := rand.New(rand.NewPCG(5, 6)), 0
+	random := rand.New(rand.NewPCG(5, 6))
+	refused := 0
 	for id := range stored {
 		for _, name := range []string{"state.bin", "meta.json", "meta.crc"} {
 			path := filepath.Join(dir, "snapshots", id, name)
@@ -193,7 +194,8 @@ func opensIntact(t *testing.T, dir string, stored map[string]string) bool {
 			continue // as raft does
 		}
 		content, err := io.ReadAll(source)
-		if err = errors.Join(err, source.Close()); err != nil || string(content) != stored[meta.ID] || meta.Size != int64(len(content)) || len(meta.Configuration.Servers) > 0 {
+		err = errors.Join(err, source.Close())
+		if err != nil || string(content) != stored[meta.ID] || meta.Size != int64(len(content)) || len(meta.Configuration.Servers) > 0 {
 			t.Errorf("snapshot %+v, %q, %v; want it as it was stored", meta, content, err)
 		}
 		return true

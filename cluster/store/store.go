@@ -77,21 +77,25 @@ func Open(dir string, o Options) (*Store, error) {
 }
 
 func (s *Store) open(dir string, o Options) (err error) {
-	if s.snapshots, err = openSnapshots(dir, o.Logger); err != nil {
+	s.snapshots, err = openSnapshots(dir, o.Logger)
+	if err != nil {
 		return err
 	}
 	found, err := s.snapshots.scan()
 	if err != nil {
 		return err
 	}
-	if err = s.openLog(found, o.LockTimeout); err != nil {
+	err = s.openLog(found, o.LockTimeout)
+	if err != nil {
 		return err
 	}
 	s.watched = &watchdog{disk: s.disk, onStall: o.OnStall, onRecover: o.OnRecover}
-	if s.cached, err = raft.NewLogCache(cacheEntries, skipWrites{s.watched}); err != nil {
+	s.cached, err = raft.NewLogCache(cacheEntries, skipWrites{s.watched})
+	if err != nil {
 		return err
 	}
-	if err = s.migrateWAL(filepath.Join(dir, walFile)); err != nil {
+	err = s.migrateWAL(filepath.Join(dir, walFile))
+	if err != nil {
 		return fmt.Errorf("move %s into %s: %w", walFile, s.path, err)
 	}
 	err = catchPanic(func() error { return s.verify(found) })
@@ -116,10 +120,12 @@ func (s *Store) openLog(found snapshotScan, lockTimeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if s.disk, err = openBolt(s.path, lockTimeout); err != nil {
+	s.disk, err = openBolt(s.path, lockTimeout)
+	if err != nil {
 		return err
 	}
-	if err = catchPanic(s.loadSettings); err != nil {
+	err = catchPanic(s.loadSettings)
+	if err != nil {
 		return damaged(s.path, fmt.Errorf("raft's term and vote: %w", err))
 	}
 	return nil

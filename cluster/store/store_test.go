@@ -298,13 +298,16 @@ func TestFailedOpenLeavesTheDirectoryFree(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(s.path)
-	if err = errors.Join(err, os.Truncate(s.path, 5000)); err != nil {
+	err = errors.Join(err, os.Truncate(s.path, 5000))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = Open(dir, Options{}); !errors.Is(err, ErrDamaged) {
+	_, err = Open(dir, Options{})
+	if !errors.Is(err, ErrDamaged) {
 		t.Fatalf("Open = %v; want %v", err, ErrDamaged)
 	}
-	if err = os.WriteFile(s.path, whole, 0o600); err != nil {
+	err = os.WriteFile(s.path, whole, 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	s, err = Open(dir, Options{LockTimeout: time.Millisecond})

@@ -51,7 +51,8 @@ func (w *watchdog) Set(key, value []byte) error {
 
 // watch times one write. The callbacks run in the timer's goroutine and never delay a write.
 func (w *watchdog) watch(doing string) (stop func()) {
-	began, done := time.Now(), make(chan struct{})
+	began := time.Now()
+	done := make(chan struct{})
 	timer := time.AfterFunc(stallLimit, func() {
 		w.addOverdue(doing, began)
 		<-done
@@ -66,8 +67,10 @@ func (w *watchdog) watch(doing string) (stop func()) {
 func (w *watchdog) addOverdue(doing string, began time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.overdue++; w.overdue == 1 {
-		w.doing, w.began = doing, began
+	w.overdue++
+	if w.overdue == 1 {
+		w.doing = doing
+		w.began = began
 		w.report(w.onStall)
 	}
 }
@@ -75,7 +78,8 @@ func (w *watchdog) addOverdue(doing string, began time.Time) {
 func (w *watchdog) removeOverdue() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.overdue--; w.overdue == 0 {
+	w.overdue--
+	if w.overdue == 0 {
 		w.report(w.onRecover)
 	}
 }

@@ -104,7 +104,8 @@ func TestContainerArgumentsAreValid(t *testing.T) {
 // The sample is valid as it is installed, and with its lines in use.
 func TestSampleConfigurationIsValid(t *testing.T) {
 	t.Parallel()
-	sample, dir := readDoc(t, "deploy/srsx.yaml"), t.TempDir()
+	sample := readDoc(t, "deploy/srsx.yaml")
+	dir := t.TempDir()
 	requireValidArgs(t, "srsx.yaml", []string{"agent", "-config", agenttest.WriteFile(t, sample)}, nil)
 
 	agenttest.Run("tls", "ca", "create", "-out", dir)

@@ -63,7 +63,8 @@ func settingsTable() string {
 func TestDocsListEverySetting(t *testing.T) {
 	const begin, end = "-update` -->\n", "<!-- /settings -->"
 	text := readDoc(t, "settings.md")
-	from, to := strings.Index(text, begin)+len(begin), strings.Index(text, end)
+	from := strings.Index(text, begin) + len(begin)
+	to := strings.Index(text, end)
 	if want := settingsTable(); text[from:to] != want {
 		if *update {
 			if err := os.WriteFile(filepath.Join(docs, "settings.md"), []byte(text[:from]+want+text[to:]), 0o600); err != nil {
@@ -83,16 +84,21 @@ func TestDocsListEverySetting(t *testing.T) {
 // fenced returns the code blocks of one language.
 func fenced(text, language string) []string {
 	var blocks []string
-	within, wanted, block := false, false, ""
+	within := false
+	wanted := false
+	block := ""
 	for line := range strings.Lines(text) {
 		mark, is := strings.CutPrefix(line, "```")
 		switch {
 		case is && within && wanted:
-			blocks, within = append(blocks, block), false
+			blocks = append(blocks, block)
+			within = false
 		case is && within:
 			within = false
 		case is:
-			within, wanted, block = true, strings.TrimSpace(mark) == language, ""
+			within = true
+			wanted = strings.TrimSpace(mark) == language
+			block = ""
 		default:
 			block += line
 		}
@@ -139,7 +145,7 @@ func TestDocsCommandsAreValid(t *testing.T) {
 				if code != command.ExitOK {
 					t.Errorf("%s = %d %s", line, code, errs)
 				}
-			} else if code != command.ExitFailed || !strings.Contains(errs, "no peer") && !strings.Contains(errs, "no such file") {
+			} else if code != command.ExitFailed || (!strings.Contains(errs, "no peer") && !strings.Contains(errs, "no such file")) {
 				t.Errorf("%s = %d %s", line, code, errs)
 			}
 		}
@@ -231,7 +237,8 @@ func TestRegisterScriptRegistersAnyProcess(t *testing.T) {
 	script := exec.CommandContext(ctx, "sh", filepath.Join(docs, "register-origin.sh"))
 	script.Env = append(os.Environ(), "PEER=http://"+p.System, "TOKEN=t0", "ID=any", "PROCESS="+name, "IP=127.0.0.1",
 		"RTMP="+rtmp, "HTTP="+web, "INTERVAL=0.1")
-	script.Stdout, script.Stderr = &output, &output
+	script.Stdout = &output
+	script.Stderr = &output
 	if err := script.Start(); err != nil {
 		t.Fatal(err)
 	}

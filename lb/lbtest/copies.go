@@ -178,7 +178,9 @@ func evacuationWaitsForAnOrigin(t *testing.T, b subject) {
 
 func deadlineProtectsFixedSessions(t *testing.T, b subject) {
 	addOrigins(t, b, "a")
-	free, watched, viewer := publish(t, b, "without viewer"), publish(t, b, "watched"), acquire(t, b, want("watched"))
+	free := publish(t, b, "without viewer")
+	watched := publish(t, b, "watched")
+	viewer := acquire(t, b, want("watched"))
 	acquire(t, b, lb.Want{Stream: stream("fixed"), Publish: true})
 	addOrigins(t, b, "b")
 	must(t, b.Evacuate(t.Context(), "a", time.Now().Add(time.Hour)))

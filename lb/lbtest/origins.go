@@ -38,7 +38,8 @@ func newIncarnationLosesItsPlacements(t *testing.T, b subject) {
 	o, _ := b.newOrigin(t, "a")
 	register(t, b, o)
 	b.Release(acquire(t, b, want("s"))) // its connection ended with the origin
-	o.Incarnation.Service, o.Incarnation.PID = "s2", "2"
+	o.Incarnation.Service = "s2"
+	o.Incarnation.PID = "2"
 	register(t, b, o)
 	if _, _, ok := b.Lookup(stream("s")); ok {
 		t.Error("the placement outlived its incarnation")
@@ -56,7 +57,8 @@ func sessionOnRestartedOriginKeepsStream(t *testing.T, b subject) {
 	w.Publish = true
 	l := acquire(t, b, w)
 	addOrigins(t, b, "b", "c", "d") // the policy would prefer these
-	o.Incarnation.Service, o.Incarnation.PID = "s2", "2"
+	o.Incarnation.Service = "s2"
+	o.Incarnation.PID = "2"
 	register(t, b, o)
 	waittest.Eventually(t, "the stream is on the new run", func() bool {
 		p, _, ok := b.Lookup(w.Stream)

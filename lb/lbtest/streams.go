@@ -187,7 +187,8 @@ func abandonUndoesOnlyUnsharedPlacement(t *testing.T, b subject) {
 	if _, _, ok := b.Lookup(stream("alone")); ok {
 		t.Error("an abandoned placement without holders is still there")
 	}
-	first, second := acquire(t, b, want("shared")), acquire(t, b, want("shared"))
+	first := acquire(t, b, want("shared"))
+	second := acquire(t, b, want("shared"))
 	must(t, b.Abandon(t.Context(), first))
 	if p, _, ok := b.Lookup(stream("shared")); !ok || p.Generation != second.Placement.Generation {
 		t.Error("an abandoned placement that another session holds is gone")

@@ -21,7 +21,8 @@ var ErrNothingToProbe = errors.New("no TCP endpoint to probe")
 // since the kernel does that for a hung process too. The HTTP API must answer a request; without an
 // API, RTMP must answer a handshake. ctx must have a deadline.
 func Probe(ctx context.Context, o lb.Origin) error {
-	rtmp, api := firstTCP(o.Endpoints.RTMP), firstTCP(o.Endpoints.API)
+	rtmp := firstTCP(o.Endpoints.RTMP)
+	api := firstTCP(o.Endpoints.API)
 	media := cmp.Or(rtmp, firstTCP(o.Endpoints.HTTP, o.Endpoints.RTC))
 	if media == "" && api == "" {
 		return ErrNothingToProbe

@@ -67,7 +67,8 @@ func TestProbe(t *testing.T) {
 		}
 	}))
 	t.Cleanup(garbage.Close)
-	answers, nonsense := strings.TrimPrefix(api.URL, "http://"), strings.TrimPrefix(garbage.URL, "http://")
+	answers := strings.TrimPrefix(api.URL, "http://")
+	nonsense := strings.TrimPrefix(garbage.URL, "http://")
 	for name, c := range map[string]struct {
 		endpoints lb.Endpoints
 		says      string // of the error; empty: alive
@@ -89,7 +90,7 @@ func TestProbe(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := liveness.Probe(t.Context(), lb.Origin{Endpoints: c.endpoints})
-			if (err == nil) != (c.says == "") || err != nil && !strings.HasPrefix(err.Error(), c.says) {
+			if (err == nil) != (c.says == "") || (err != nil && !strings.HasPrefix(err.Error(), c.says)) {
 				t.Errorf("Probe = %v; want %q", err, c.says)
 			}
 		})

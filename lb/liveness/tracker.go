@@ -94,7 +94,9 @@ func (t *Tracker) Watch(o lb.Origin) {
 		t.watched[o.ID] = w
 	}
 	if down := o.State == lb.Down; down != w.down {
-		w.down, w.backoff, w.nextTry = down, minBackoff, time.Now().Add(minBackoff)
+		w.down = down
+		w.backoff = minBackoff
+		w.nextTry = time.Now().Add(minBackoff)
 		w.seen = time.Now()
 	}
 	w.origin = o
@@ -123,7 +125,8 @@ func (t *Tracker) Beat(id lb.OriginID, at time.Time) {
 	if newer {
 		w.seen = at
 	}
-	back, inc := w.down && newer, w.origin.Incarnation
+	back := w.down && newer
+	inc := w.origin.Incarnation
 	t.mu.Unlock()
 	if back {
 		t.propose(fsm.SetUp{ID: id, Incarnation: inc, Up: true, Reason: "heartbeat"})
@@ -145,7 +148,8 @@ func (t *Tracker) Suspect(id lb.OriginID, reason string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if w := t.watched[id]; w != nil && !w.down {
-		w.suspect, w.reported = reason, true
+		w.suspect = reason
+		w.reported = true
 		t.wake()
 	}
 }
@@ -182,7 +186,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		for _, task := range t.due(time.Now()) {
 			probes.Go(func() {
 				t.probe(ctx, task)
-				if task.early || task.contested && task.origin.State != lb.Down {
+				if task.early || (task.contested && task.origin.State != lb.Down) {
 					time.AfterFunc(suspectPause, t.wake) // for the reports that have arrived since
 				}
 			})
@@ -209,10 +213,14 @@ func (t *Tracker) due(now time.Time) []probeTask {
 		case w.probing:
 		case reason != "":
 			list = append(list, probeTask{origin: w.origin, reason: reason, contested: w.down || w.suspect != ""})
-			w.probing, w.reported, w.suspect = true, false, ""
+			w.probing = true
+			w.reported = false
+			w.suspect = ""
 		case w.reported && !w.down && !now.Before(w.nextEarly):
 			list = append(list, probeTask{origin: w.origin, reason: w.suspect, early: true})
-			w.probing, w.reported, w.nextEarly = true, false, now.Add(suspectPause)
+			w.probing = true
+			w.reported = false
+			w.nextEarly = now.Add(suspectPause)
 		}
 	}
 	return list
@@ -282,7 +290,8 @@ func (t *Tracker) recordResult(task probeTask, err error) bool {
 	now := time.Now()
 	switch {
 	case err == nil:
-		w.seen, w.backoff = now, minBackoff
+		w.seen = now
+		w.backoff = minBackoff
 		return w.down
 	case w.down:
 		w.backoff = min(w.backoff*2, maxBackoff)

@@ -60,7 +60,8 @@ func withTracker(t *testing.T, test func(w *fixture), poll ...liveness.Prober) {
 func (w *fixture) probe(ctx context.Context, o lb.Origin) error {
 	w.mu.Lock()
 	w.probes[o.ID]++
-	slow, err := w.slow, w.dead[o.ID]
+	slow := w.slow
+	err := w.dead[o.ID]
 	w.mu.Unlock()
 	select {
 	case <-time.After(slow):
@@ -289,7 +290,8 @@ func TestStaticOriginIsProbedInTime(t *testing.T) {
 		}
 		w.revive("s")
 		w.after(6 * time.Second)
-		if w.mu.Lock(); w.origin["s"].State != lb.Up {
+		w.mu.Lock()
+		if w.origin["s"].State != lb.Up {
 			w.Error("a static origin that answers again is down")
 		}
 		w.mu.Unlock()

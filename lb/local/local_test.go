@@ -53,7 +53,8 @@ func requireHolds(t *testing.T, b lb.Balancer, l lb.Lease, holders int, publishi
 }
 
 func TestChangesAreVisibleOnReturn(t *testing.T) {
-	b, s := startWithOrigin(t), lb.Stream{Name: "s"}
+	b := startWithOrigin(t)
+	s := lb.Stream{Name: "s"}
 	for range 100 {
 		viewer := acquire(t, b, lb.Want{Stream: s})
 		requireHolds(t, b, viewer, 1, false)

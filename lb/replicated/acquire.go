@@ -72,11 +72,11 @@ func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
 	if err := b.addSession(w, l); err != nil {
 		return err
 	}
-	held := slices.Contains(l.Placement.Holders, b.config.Holder) || w.Indirect && len(l.Placement.Holders) > 0
-	if !held || w.Publish && !l.Placement.Publishing {
+	held := slices.Contains(l.Placement.Holders, b.config.Holder) || (w.Indirect && len(l.Placement.Holders) > 0)
+	if !held || (w.Publish && !l.Placement.Publishing) {
 		b.reconciler.mark(w.Stream)
 	}
-	if l.Origin.Evacuating || w.Publish && (len(l.Placement.Copies) > 0 || l.Placement.Found() || b.policy.Load().Copies(w.Stream) > 1) {
+	if l.Origin.Evacuating || (w.Publish && (len(l.Placement.Copies) > 0 || l.Placement.Found() || b.policy.Load().Copies(w.Stream) > 1)) {
 		b.mover.mark(w.Stream)
 	}
 	return nil

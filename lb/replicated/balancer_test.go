@@ -179,7 +179,9 @@ func TestPartitionedPeerServesOnlyKnownStreams(t *testing.T) {
 func TestPeerFetchesEndingsAfterSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := threePeers(t)
-		moved, forgotten, live := acquire(t, all[2], want("moved")), acquire(t, all[2], want("forgotten")), acquire(t, all[2], want("live"))
+		moved := acquire(t, all[2], want("moved"))
+		forgotten := acquire(t, all[2], want("forgotten"))
+		live := acquire(t, all[2], want("live"))
 		all[2].disconnect()
 		to := lb.OriginID("x")
 		if moved.Origin.ID == to {
@@ -281,7 +283,9 @@ func TestStreamIsReclaimedWhenOriginHasCapacity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := threePeers(t)
 		l := acquire(t, all[2], want("s"))
-		full, other, holder := l.Origin, want("other").Stream, fsm.Holder{Peer: "d", Epoch: 1}
+		full := l.Origin
+		other := want("other").Stream
+		holder := fsm.Holder{Peer: "d", Epoch: 1}
 		full.MaxStreams = 1
 		before := all[0].log.len()
 		results, err := all[0].Propose(t.Context(), fsm.RemoveOrigin{ID: full.ID}, fsm.PutOrigin{Origin: full},
@@ -306,7 +310,8 @@ func TestStreamIsPublishedUntilItsLastPublisherLeaves(t *testing.T) {
 		all := threePeers(t)
 		w := want("s")
 		w.Publish = true
-		old, present := acquire(t, all[1], w), acquire(t, all[2], w)
+		old := acquire(t, all[1], w)
+		present := acquire(t, all[2], w)
 		publishing := func() bool { p, _, _ := all[0].Lookup(w.Stream); return p.Publishing }
 		waittest.Eventually(t, "both hold", func() bool { return len(holders(all[0], w.Stream)) == 2 })
 		all[1].Release(old)
@@ -367,17 +372,20 @@ func TestHeartbeatsOfManyOriginsComeOnRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(3500 * time.Millisecond)
-		if o, _ = all[2].Origin("x"); o.Load != nil {
+		o, _ = all[2].Origin("x")
+		if o.Load != nil {
 			t.Errorf("load = %+v without a request; want none", o.Load)
 		}
 		began := time.Now()
 		err := all[2].SyncHeartbeats(t.Context())
-		if o, _ = all[2].Origin("x"); err != nil || o.Load == nil || o.Load.CPUPercent != 70 || time.Since(began) > 0 {
+		o, _ = all[2].Origin("x")
+		if err != nil || o.Load == nil || o.Load.CPUPercent != 70 || time.Since(began) > 0 {
 			t.Errorf("SyncHeartbeats = %v after %v, load = %+v; want 70 %% at once", err, time.Since(began), o.Load)
 		}
 		time.Sleep(3 * time.Second)
 		all[2].mute.Store(true)
-		if err = all[2].SyncHeartbeats(t.Context()); !errors.Is(err, lb.ErrUndecided) {
+		err = all[2].SyncHeartbeats(t.Context())
+		if !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("SyncHeartbeats without an answer = %v; want ErrUndecided", err)
 		}
 	})

@@ -79,7 +79,8 @@ func (q *batcher) dequeue() *batch {
 		return nil
 	}
 	first := q.queue[0]
-	if q.queue = slices.Delete(q.queue, 0, 1); len(q.queue) > 0 {
+	q.queue = slices.Delete(q.queue, 0, 1)
+	if len(q.queue) > 0 {
 		signal(q.wake)
 	}
 	return first
@@ -93,7 +94,8 @@ func (q *batcher) stop(err error) {
 		queued.err = err
 		close(queued.done)
 	}
-	q.queue, q.err = nil, err
+	q.queue = nil
+	q.err = err
 }
 
 func (b *Balancer) batchLoop(ctx context.Context, node Node) {

@@ -39,7 +39,9 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 			f(p.ID, &config)
 		}
 		b := replicated.New(config)
-		c.Observer, c.Answer, c.Witness = b, b.HandleRequest, b.HandlePoll
+		c.Observer = b
+		c.Answer = b.HandleRequest
+		c.Witness = b.HandlePoll
 		c.OnLeadership = func(l cluster.Leadership) { b.SetLeader(l.Established) }
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -37,8 +37,10 @@ func newDecider(policy func() *fsm.Policy, limits lb.Limits) *decider {
 func (d *decider) resetPending() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.pendingOn, d.pendingIn = make(map[lb.OriginID]int), make(map[string]int)
-	d.pendingStreams, d.pendingOrigins = make(map[lb.Stream]bool), make(map[lb.OriginID]bool)
+	d.pendingOn = make(map[lb.OriginID]int)
+	d.pendingIn = make(map[string]int)
+	d.pendingStreams = make(map[lb.Stream]bool)
+	d.pendingOrigins = make(map[lb.OriginID]bool)
 }
 
 // choose returns the command that places or holds a stream. Call finish afterwards.
@@ -60,7 +62,8 @@ func (d *decider) choose(s *fsm.State, w lb.Want, holder fsm.Holder) (fsm.Place,
 	if err != nil {
 		return place, err
 	}
-	place.Origin, place.Incarnation = chosen.Origin, chosen.Incarnation
+	place.Origin = chosen.Origin
+	place.Incarnation = chosen.Incarnation
 	d.pendingOn[place.Origin]++
 	return place, nil
 }
@@ -185,7 +188,8 @@ func (d *decider) planDrain(node Node, r planRequest) (shifts []lb.Shift) {
 }
 
 func decrement[K comparable](counts map[K]int, key K) {
-	if counts[key]--; counts[key] <= 0 {
+	counts[key]--
+	if counts[key] <= 0 {
 		delete(counts, key)
 	}
 }

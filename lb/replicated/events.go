@@ -73,7 +73,8 @@ func (j *journal) addEnding(e lb.Event) {
 		if len(j.endings) >= maxEndings {
 			j.endings = j.endings[1:]
 		}
-		e.At, e.Reason = time.Time{}, ""
+		e.At = time.Time{}
+		e.Reason = ""
 		j.endings = append(j.endings, e)
 	default:
 	}
@@ -145,7 +146,8 @@ func (r *replica) mergeEndings(endings []lb.Event) {
 		known[e] = true
 	}
 	for _, e := range endings {
-		if e.At = (time.Time{}); known[e] {
+		e.At = (time.Time{})
+		if known[e] {
 			continue
 		}
 		r.journal.addEnding(e)

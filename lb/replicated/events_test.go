@@ -28,7 +28,8 @@ func TestEndingsOutliveTheJournal(t *testing.T) {
 // Sessions on a newer placement of the stream must stay.
 func TestMergedEndingsDropForgottenSessions(t *testing.T) {
 	p := newReplicaFixture(t)
-	forgotten, again := lb.Stream{VHost: "v", App: "live", Name: "forgotten"}, lb.Stream{VHost: "v", App: "live", Name: "again"}
+	forgotten := lb.Stream{VHost: "v", App: "live", Name: "forgotten"}
+	again := lb.Stream{VHost: "v", App: "live", Name: "again"}
 	var endings []lb.Event
 	for _, s := range []lb.Stream{forgotten, again} {
 		placed := p.apply(placeOn(s, "x"))[0].Placement

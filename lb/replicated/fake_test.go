@@ -143,7 +143,7 @@ func (p *peer) Ask(ctx context.Context, request []byte) ([]byte, error) {
 func (p *peer) Majority(ctx context.Context, request []byte) error {
 	yes := 0
 	for _, voter := range p.log.peers {
-		if (voter == p || !voter.isCut() && !p.isCut()) && voter.HandlePoll(ctx, "", request) {
+		if (voter == p || (!voter.isCut() && !p.isCut())) && voter.HandlePoll(ctx, "", request) {
 			yes++
 		}
 	}

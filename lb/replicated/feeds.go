@@ -130,6 +130,7 @@ func (r *replica) noteFailure(f feed, cause error) {
 	} else if !slices.Contains(next.avoid, f.origin) {
 		next.avoid = slices.Concat(next.avoid, []lb.OriginID{f.origin})
 	}
-	next.until, next.delay = time.Now().Add(next.delay), min(max(2*next.delay, minFeedBackoff), maxFeedBackoff)
+	next.until = time.Now().Add(next.delay)
+	next.delay = min(max(2*next.delay, minFeedBackoff), maxFeedBackoff)
 	s.backoff = &next
 }

@@ -16,7 +16,8 @@ func (b *Balancer) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stre
 		return err
 	}
 	var commands []fsm.Command
-	limits, version := newDecider(b.policy.Load, b.config.Limits), node.CommonVersion()
+	limits := newDecider(b.policy.Load, b.config.Limits)
+	version := node.CommonVersion()
 	node.View(func(s *fsm.State) {
 		o, known := s.Origin(id)
 		if !known {

@@ -35,7 +35,9 @@ func (f *formerHolders) add(stream lb.Stream, peer string, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.recent == nil {
-		f.seed, f.recent, f.rotated = maphash.MakeSeed(), make(map[uint64][]formerHolder), now
+		f.seed = maphash.MakeSeed()
+		f.recent = make(map[uint64][]formerHolder)
+		f.rotated = now
 	}
 	if now.Sub(f.rotated) > formerTTL || len(f.recent) >= maxFormerStreams {
 		if len(f.older) > 0 && f.rotated.After(f.since) {
@@ -99,7 +101,8 @@ func mayEndHolds(kind fsm.ChangeKind) bool {
 //
 // complete is false if more may be missing: without a leader, or after a snapshot within that time.
 func (b *Balancer) Holders(within time.Duration, streams ...lb.Stream) (peers []string, complete bool) {
-	state, start := b.snapshot.Load(), time.Now().Add(-within)
+	state := b.snapshot.Load()
+	start := time.Now().Add(-within)
 	complete = b.Decisive() == nil
 	for _, stream := range streams {
 		p, _ := state.Placement(stream)
@@ -107,7 +110,8 @@ func (b *Balancer) Holders(within time.Duration, streams ...lb.Stream) (peers []
 			peers = append(peers, h.Peer)
 		}
 		former, all := b.former.after(stream, start)
-		peers, complete = append(peers, former...), complete && all
+		peers = append(peers, former...)
+		complete = complete && all
 	}
 	slices.Sort(peers)
 	return slices.DeleteFunc(slices.Compact(peers), func(peer string) bool {

@@ -26,7 +26,10 @@ func requireHolders(t *testing.T, p *peer, within time.Duration, want string, st
 
 func TestHoldersAreTheOtherPeersOfTheStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, one, two, found := threePeers(t), want("one"), want("two"), want("found")
+		all := threePeers(t)
+		one := want("one")
+		two := want("two")
+		found := want("found")
 		acquire(t, all[0], one)
 		acquire(t, all[1], one)
 		acquire(t, all[1], two)
@@ -60,7 +63,8 @@ func TestFormerHolderIsRememberedForAnHour(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				all, w := threePeers(t), want("s")
+				all := threePeers(t)
+				w := want("s")
 				l := acquire(t, all[1], w)
 				if _, err := all[0].Propose(t.Context(), end(l)...); err != nil {
 					t.Fatal(err)
@@ -81,7 +85,8 @@ func otherOrigin(l lb.Lease) lb.Origin {
 
 func TestHoldersAreIncompleteWithoutTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, w := threePeers(t), want("s")
+		all := threePeers(t)
+		w := want("s")
 		all[2].disconnect()
 		requireHolders(t, all[2], time.Minute, "incomplete", w.Stream)
 		all[1].Release(acquire(t, all[1], w))
@@ -96,8 +101,11 @@ func TestHoldersAreIncompleteWithoutTheLog(t *testing.T) {
 
 func TestIndirectPlayerHoldsOnlyIfNoOtherPeerDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, direct, indirect := threePeers(t), want("s"), want("s")
-		proxy, edge := all[1], all[2]
+		all := threePeers(t)
+		direct := want("s")
+		indirect := want("s")
+		proxy := all[1]
+		edge := all[2]
 		indirect.Indirect = true
 		upstream := acquire(t, proxy, direct)
 		synctest.Wait()
@@ -126,7 +134,8 @@ func TestIndirectPlayerHoldsOnlyIfNoOtherPeerDoes(t *testing.T) {
 
 func TestDirectSessionHoldsBesideAnIndirectOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, w := threePeers(t), want("s")
+		all := threePeers(t)
+		w := want("s")
 		acquire(t, all[1], w)
 		acquire(t, all[2], lb.Want{Stream: w.Stream, Indirect: true})
 		requireHolders(t, all[0], 0, "b", w.Stream)

@@ -71,9 +71,11 @@ func (b *Balancer) startLeading(ctx context.Context, node Node) {
 		node: node, decider: newDecider(b.policy.Load, b.config.Limits), leases: newLeases(b.config.LeaseTTL),
 		audit: newPublisherAudit(), pacer: newPacer(), ctx: ctx, cancel: cancel,
 	}
-	config, interval := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}, expiryInterval
+	config := liveness.Config{TTL: b.config.TTL, Probe: b.config.Probe, Poll: l.poll}
+	interval := expiryInterval
 	if b.standalone != nil { // no voters to poll, and entries are cheap
-		config.Poll, interval = nil, expiryInterval/2
+		config.Poll = nil
+		interval = expiryInterval / 2
 	}
 	l.tracker = liveness.New(l.proposeTransition, config)
 	node.View(func(s *fsm.State) { // inside View, so that l misses no entry
@@ -220,12 +222,15 @@ func (l *leader) place(ctx context.Context, holder fsm.Holder, wants []lb.Want) 
 
 // tryPlace fills in the results at the positions in todo and returns those to retry.
 func (l *leader) tryPlace(ctx context.Context, holder fsm.Holder, wants []lb.Want, results []placeResult, todo []int) (retry []int, err error) {
-	commands, positions := make([]fsm.Command, 0, len(todo)), make([]int, 0, len(todo))
+	commands := make([]fsm.Command, 0, len(todo))
+	positions := make([]int, 0, len(todo))
 	l.node.View(func(s *fsm.State) {
 		for _, i := range todo {
 			place, refused := l.decider.choose(s, wants[i], holder)
-			if results[i].err = translate(refused); refused == nil {
-				commands, positions = append(commands, place), append(positions, i)
+			results[i].err = translate(refused)
+			if refused == nil {
+				commands = append(commands, place)
+				positions = append(positions, i)
 			}
 		}
 	})

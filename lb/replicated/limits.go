@@ -15,7 +15,9 @@ func nearLimit(limit, placed int) bool { return limit > 0 && limit-placed <= max
 
 // admitStreamLocked reserves capacity for a new stream, or returns [fsm.ErrFull].
 func (d *decider) admitStreamLocked(s *fsm.State, stream lb.Stream) error {
-	total, perVHost, inVHost := d.limits.Placements, d.limits.PlacementsPerVHost, s.LenIn(stream.VHost)
+	total := d.limits.Placements
+	perVHost := d.limits.PlacementsPerVHost
+	inVHost := s.LenIn(stream.VHost)
 	switch {
 	case !nearLimit(total, s.Len()) && !nearLimit(perVHost, inVHost), d.pendingStreams[stream]:
 		return nil

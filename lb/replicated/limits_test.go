@@ -79,7 +79,7 @@ func TestPlacementsAreLimited(t *testing.T) {
 			if c.after != nil {
 				c.after(d, first)
 			}
-			if _, err := d.place(c.vhost, "second"); errors.Is(err, fsm.ErrFull) != c.full || err != nil && !c.full {
+			if _, err := d.place(c.vhost, "second"); errors.Is(err, fsm.ErrFull) != c.full || (err != nil && !c.full) {
 				t.Errorf("Place = %v; want full: %v", err, c.full)
 			}
 		})
@@ -121,7 +121,8 @@ func TestOriginsAreLimited(t *testing.T) {
 	admit("a fourth", "d", fsm.ErrFull)
 	admit("a known origin", "a", nil)
 	changed := putOrigin("a").Origin
-	if changed.Weight = 7; sameRegistration(putOrigin("a").Origin, changed) {
+	changed.Weight = 7
+	if sameRegistration(putOrigin("a").Origin, changed) {
 		t.Error("a new weight does not count as a change")
 	}
 	d.apply(fsm.RemoveOrigin{ID: "c"})

@@ -97,7 +97,8 @@ func TestOlderPeerGetsTheOldCommands(t *testing.T) {
 func TestFixedPublisherAtAnotherPeerIsMoved(t *testing.T) {
 	withPublisher(t, lb.Want{Stream: want("s").Stream, Publish: true}, func(f moveFixture) {
 		must(f.T, f.all[2].Move(f.Context(), f.stream, "y"))
-		if f.expectAfter(0, "y"); len(f.all[1].Endings()) != 1 {
+		f.expectAfter(0, "y")
+		if len(f.all[1].Endings()) != 1 {
 			f.Error("the publisher was not told to reconnect")
 		}
 	})
@@ -153,7 +154,8 @@ func TestRefusedPublisherIsNotOfferedAround(t *testing.T) {
 				f.all[1].FeedEnded(f.lease, p.Copies[0].Origin, lb.ErrRefused)
 			}
 		}
-		if f.expectAfter(0, "x"); len(asked) != 3 || len(slices.Compact(slices.Clone(asked))) != 1 {
+		f.expectAfter(0, "x")
+		if len(asked) != 3 || len(slices.Compact(slices.Clone(asked))) != 1 {
 			f.Errorf("asked %v in a minute; want one origin three times", asked)
 		}
 	})

@@ -48,8 +48,10 @@ func (m *mover) markAll() {
 // take empties the queue and returns its streams in order.
 func (m *mover) take(all func() []lb.Stream) []lb.Stream {
 	m.mu.Lock()
-	streams, allDirty := slices.Collect(maps.Keys(m.dirty)), m.allDirty
-	m.dirty, m.allDirty = make(map[lb.Stream]bool), false
+	streams := slices.Collect(maps.Keys(m.dirty))
+	allDirty := m.allDirty
+	m.dirty = make(map[lb.Stream]bool)
+	m.allDirty = false
 	m.mu.Unlock()
 	if allDirty {
 		streams = all()
@@ -129,7 +131,8 @@ func (b *Balancer) planMove(pass *movePass, s lb.Stream) (settled bool) {
 	if !placed || local.generation != p.Generation {
 		return true
 	}
-	live, wanted := liveOrigins(&p), b.policy.Load().Copies(s)
+	live := liveOrigins(&p)
+	wanted := b.policy.Load().Copies(s)
 	from := b.firstEvacuating(live)
 	fixed := local.fixed > 0 && from.HasDeadline()
 	if fixed {

@@ -103,7 +103,8 @@ func rootCause(reason string) string {
 }
 
 func (b *Balancer) logOrigin(ctx context.Context, o lb.Origin, kind lb.EventKind, what string, count originCount) {
-	level, rest := slog.LevelInfo, "left"
+	level := slog.LevelInfo
+	rest := "left"
 	switch {
 	case kind == lb.OriginUp:
 		rest = "up"

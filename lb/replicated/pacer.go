@@ -81,7 +81,7 @@ func (l *leader) handleMoves(ctx context.Context, r moveRequest) (index uint64) 
 	l.node.View(func(s *fsm.State) {
 		for _, need := range r.Needs {
 			// Publishers that must reconnect are not paced, so that they are told first.
-			if need.Movable && l.pacer.limiter.TokensAt(now) < 1 || !l.isDue(s, need, now) {
+			if (need.Movable && l.pacer.limiter.TokensAt(now) < 1) || !l.isDue(s, need, now) {
 				continue
 			}
 			if c, ok := l.commandFor(s, need); ok {
@@ -105,7 +105,7 @@ func (l *leader) isDue(s *fsm.State, need moveNeed, now time.Time) bool {
 		return false
 	}
 	from, _ := s.Origin(need.Replaces)
-	return need.Replaces == "" || from.Evacuating && p.StateOn(from.ID) == lb.Live && (!from.HasDeadline() || !l.pacer.mustWait(p.Generation, now))
+	return need.Replaces == "" || (from.Evacuating && p.StateOn(from.ID) == lb.Live && (!from.HasDeadline() || !l.pacer.mustWait(p.Generation, now)))
 }
 
 // commandFor returns false if no origin can take the stream. It then stays where it is.

@@ -63,7 +63,10 @@ func withProbes(t *testing.T, n int, test func(w *probeFixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		w := &probeFixture{T: t, unreachable: make(map[int]bool), probes: make(map[int]int)}
-		w.peers = peers(t, n, func(i int, c *replicated.Config) { c.Probe, c.TTL = w.probe(i), originTTL })
+		w.peers = peers(t, n, func(i int, c *replicated.Config) {
+			c.Probe = w.probe(i)
+			c.TTL = originTTL
+		})
 		w.beat()
 		test(w)
 	})

@@ -16,7 +16,8 @@ func TestPublicationEndsWithItsPeer(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			all := peers(t, 3, func(_ int, c *replicated.Config) { c.LeaseTTL = lease })
 			registerOrigins(t, all[0].Balancer, "o1")
-			stays, lost := all[1], all[2]
+			stays := all[1]
+			lost := all[2]
 			open := func(p *peer, name string, publish bool) {
 				w := want(name)
 				w.Publish = publish

@@ -76,8 +76,10 @@ func (r *reconciler) take() (dirty map[lb.Stream]uint64, all bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.dirty) > 0 || r.allDirty {
-		dirty, all = r.dirty, r.allDirty
-		r.dirty, r.allDirty = make(map[lb.Stream]uint64), false
+		dirty = r.dirty
+		all = r.allDirty
+		r.dirty = make(map[lb.Stream]uint64)
+		r.allDirty = false
 	}
 	return dirty, all
 }
@@ -169,11 +171,12 @@ func (b *Balancer) checkChange(s *fsm.State, result *fsm.Result, change fsm.Chan
 		p, _ = s.Placement(change.Stream)
 	}
 	local := b.sessionsOn(change.Stream)
-	inUse, held := local.count > 0, slices.Contains(p.Holders, b.config.Holder)
+	inUse := local.count > 0
+	held := slices.Contains(p.Holders, b.config.Holder)
 	if held && !inUse && b.reconciler.isPinned(change.Stream) {
 		return
 	}
-	if held && !inUse || !held && local.needHold(&p) || inUse && p.Generation != local.generation || local.publishers > 0 && !p.Publishing {
+	if (held && !inUse) || (!held && local.needHold(&p)) || (inUse && p.Generation != local.generation) || (local.publishers > 0 && !p.Publishing) {
 		b.reconciler.mark(change.Stream)
 	}
 }
@@ -243,7 +246,9 @@ func (b *Balancer) fetchEndings(ctx context.Context, node Node) {
 func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.Command) {
 	self := b.config.Holder
 	p, placed, local := b.adoptPlacement(s)
-	inUse, publishing, held := local.count > 0, local.publishers > 0, slices.Contains(p.Holders, self)
+	inUse := local.count > 0
+	publishing := local.publishers > 0
+	held := slices.Contains(p.Holders, self)
 	if !inUse {
 		b.reconciler.unblock(s)
 	}
@@ -256,7 +261,7 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 		// origin before its heartbeat arrived.
 		o := b.reclaimOrigin(s, local.origin)
 		commands = append(commands, fsm.Place{Stream: s, Origin: o.ID, Incarnation: o.Incarnation, Holder: self, Publish: publishing})
-	case inUse && p.Generation < local.generation && (len(p.Holders) == 0 || publishing && !p.Publishing):
+	case inUse && p.Generation < local.generation && (len(p.Holders) == 0 || (publishing && !p.Publishing)):
 		// A restored backup has the stream on a previous origin. Hold it only
 		// after the move, which fails while our origin drains.
 		o := b.reclaimOrigin(s, local.origin)
@@ -266,7 +271,7 @@ func (b *Balancer) corrections(s lb.Stream, unpublished uint64) (commands []fsm.
 		if held && !b.reconciler.isPinned(s) {
 			commands = append(commands, fsm.Release{Stream: s, Generation: p.Generation, Holder: self})
 		}
-	case !held && local.needHold(&p) || publishing && !p.Publishing:
+	case (!held && local.needHold(&p)) || (publishing && !p.Publishing):
 		// Without an origin, Place cannot recreate a placement that has just ended.
 		commands = append(commands, fsm.Place{Stream: s, Holder: self, Publish: publishing})
 	}

@@ -98,7 +98,8 @@ func (r *replica) wakeLocked() {
 // Lookup implements lb.Balancer.
 func (r *replica) Lookup(s lb.Stream) (p lb.Placement, o lb.Origin, ok bool) {
 	snapshot := r.snapshot.Load()
-	if p, ok = snapshot.Placement(s); ok {
+	p, ok = snapshot.Placement(s)
+	if ok {
 		o, _ = snapshot.Origin(p.Origin)
 	}
 	return p, o, ok

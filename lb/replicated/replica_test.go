@@ -47,7 +47,8 @@ func TestFreedCapacityWakesWaiters(t *testing.T) {
 // Each entry here leaves both streams on the same origin, with consecutive generations.
 func TestReadersSeeWholeEntries(t *testing.T) {
 	p := newReplicaFixture(t)
-	a, b := lb.Stream{Name: "a"}, lb.Stream{Name: "b"}
+	a := lb.Stream{Name: "a"}
+	b := lb.Stream{Name: "b"}
 	p.apply(placeOn(a, "x"), placeOn(b, "x"))
 	var done atomic.Bool
 	var readers sync.WaitGroup

@@ -21,7 +21,8 @@ func TestRestoreKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
 			w.Publish = true
 			return acquire(t, all[1], w)
 		}
-		live, before := publish("live"), publish("moved")
+		live := publish("live")
+		before := publish("moved")
 		var backup bytes.Buffer
 		all[0].View(func(s *fsm.State) {
 			if _, err := s.Snapshot().WriteTo(&backup); err != nil {
@@ -40,7 +41,8 @@ func TestRestoreKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
 		if err := all[0].Register(t.Context(), lb.Registration{Origin: z}); err != nil {
 			t.Fatal(err)
 		}
-		moved, later := publish("moved"), publish("later")
+		moved := publish("moved")
+		later := publish("later")
 
 		all[0].log.restore(t, backup.Bytes())
 		for _, l := range []lb.Lease{live, moved, later} {
@@ -62,14 +64,16 @@ func TestRestoreKeepsLiveStreamsOnTheirOrigins(t *testing.T) {
 func TestRestoreDefersMoveToDrainingOrigin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := threePeers(t)
-		live, before := acquire(t, all[1], want("live")), acquire(t, all[1], want("moved"))
+		live := acquire(t, all[1], want("live"))
+		before := acquire(t, all[1], want("moved"))
 		var backup bytes.Buffer
 		all[0].View(func(s *fsm.State) {
 			if _, err := s.Snapshot().WriteTo(&backup); err != nil {
 				t.Error(err)
 			}
 		})
-		to, moved := lb.OriginID("x"), before.Placement.Stream
+		to := lb.OriginID("x")
+		moved := before.Placement.Stream
 		if before.Origin.ID == to {
 			to = "y"
 		}
@@ -105,7 +109,8 @@ func TestRestoreDefersMoveToDrainingOrigin(t *testing.T) {
 func TestEndingsAreFetchedFromNewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := threePeers(t)
-		forgotten, live := acquire(t, all[2], want("forgotten")).Placement.Stream, acquire(t, all[2], want("live")).Placement.Stream
+		forgotten := acquire(t, all[2], want("forgotten")).Placement.Stream
+		live := acquire(t, all[2], want("live")).Placement.Stream
 		all[2].disconnect()
 		if err := all[0].Forget(t.Context(), forgotten); err != nil {
 			t.Fatal(err)

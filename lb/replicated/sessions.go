@@ -45,7 +45,7 @@ func (s *sessions) add(l *lb.Lease, n int) {
 
 // needHold reports whether this peer must be a holder of a placement.
 func (s *sessions) needHold(p *lb.Placement) bool {
-	return s.count > s.indirect || s.count > 0 && len(p.Holders) == 0
+	return s.count > s.indirect || (s.count > 0 && len(p.Holders) == 0)
 }
 
 // belongTo reports whether the sessions use a placement. Its primary may have changed.
@@ -68,7 +68,8 @@ func (s *sessions) adopt(p *lb.Placement) {
 	if p.Generation != s.generation && !slices.Contains(s.earlier, s.generation) {
 		s.earlier = append(s.earlier, s.generation)
 	}
-	s.origin, s.generation = p.Origin, p.Generation
+	s.origin = p.Origin
+	s.generation = p.Generation
 }
 
 // errNotPlaced means that a stream has no placement on a live origin.
@@ -80,16 +81,20 @@ func (r *replica) addSession(w lb.Want, l *lb.Lease) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var placed bool
-	if l.Placement, l.Origin, placed = r.Lookup(w.Stream); !placed || l.Origin.State == lb.Down {
+	l.Placement, l.Origin, placed = r.Lookup(w.Stream)
+	if !placed || l.Origin.State == lb.Down {
 		return errNotPlaced
 	}
 	if err := checkProtocol(&l.Origin, w.Protocol); err != nil {
 		return err
 	}
-	l.Publish, l.Movable, l.Indirect = w.Publish, w.Movable, w.Indirect
+	l.Publish = w.Publish
+	l.Movable = w.Movable
+	l.Indirect = w.Indirect
 	switch s := r.countLocked(l); {
 	case w.Publish && s.publishers == 1:
-		s.protocol, s.since = w.Protocol, time.Now()
+		s.protocol = w.Protocol
+		s.since = time.Now()
 	case w.Spread && !w.Publish && len(l.Placement.Copies) > 0:
 		s.turn++
 		r.spread(w, l, r.firstTurn+s.turn)
@@ -154,7 +159,8 @@ func (r *replica) removeSession(l *lb.Lease) (remaining sessions, counted bool) 
 	if s == nil || !s.covers(l.Placement.Generation) {
 		return sessions{}, false
 	}
-	if s.add(l, -1); s.count == 0 {
+	s.add(l, -1)
+	if s.count == 0 {
 		delete(r.sessions, l.Placement.Stream)
 	}
 	return *s, true

@@ -55,7 +55,7 @@ func (p *replicaFixture) release(t *testing.T, l *lb.Lease) {
 	s := l.Placement.Stream
 	want := slices.Contains(p.counted[s], l)
 	p.counted[s] = slices.DeleteFunc(p.counted[s], func(other *lb.Lease) bool { return other == l })
-	if remaining, counted := p.removeSession(l); counted != want || counted && remaining.count != len(p.counted[s]) {
+	if remaining, counted := p.removeSession(l); counted != want || (counted && remaining.count != len(p.counted[s])) {
 		t.Fatalf("removeSession(%+v) = %+v, %t; want %d sessions, %t", l.Placement, remaining, counted, len(p.counted[s]), want)
 	}
 }
@@ -64,7 +64,8 @@ func (p *replicaFixture) release(t *testing.T, l *lb.Lease) {
 func (p *replicaFixture) check(t *testing.T, streams []lb.Stream) {
 	t.Helper()
 	for _, s := range streams {
-		got, publishers := p.sessionsOn(s), 0
+		got := p.sessionsOn(s)
+		publishers := 0
 		for _, l := range p.counted[s] {
 			if l.Publish {
 				publishers++
@@ -84,7 +85,8 @@ func (p *replicaFixture) check(t *testing.T, streams []lb.Stream) {
 }
 
 func TestInheritedSessionOnOldOriginDisplacesNoOthers(t *testing.T) {
-	p, s := newReplicaFixture(t), lb.Stream{Name: "s"}
+	p := newReplicaFixture(t)
+	s := lb.Stream{Name: "s"}
 	results := p.apply(placeOn(s, "x"), fsm.Move{Stream: s, To: "y"})
 	for _, i := range []int{0, 1, 1, 0} {
 		p.inheritSession(&lb.Lease{Placement: results[i].Placement})
@@ -105,7 +107,8 @@ func TestSessionsFollowTheModel(t *testing.T) {
 	}
 	var open []*lb.Lease
 	for range 20_000 {
-		s, to := streams[random.IntN(len(streams))], []lb.OriginID{"x", "y"}[random.IntN(2)]
+		s := streams[random.IntN(len(streams))]
+		to := []lb.OriginID{"x", "y"}[random.IntN(2)]
 		found, _ := p.state.Placement(s)
 		switch random.IntN(12) {
 		case 0:

@@ -161,7 +161,8 @@ func (r *reader) byte() byte {
 func (r *reader) uint() uint64 {
 	x, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.b, r.bad = nil, true
+		r.b = nil
+		r.bad = true
 		return 0
 	}
 	r.b = r.b[n:]
@@ -171,7 +172,8 @@ func (r *reader) uint() uint64 {
 func (r *reader) count(limit int) int {
 	n := r.uint()
 	if n > uint64(limit) {
-		r.b, r.bad = nil, true
+		r.b = nil
+		r.bad = true
 		return 0
 	}
 	return int(n)

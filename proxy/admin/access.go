@@ -56,14 +56,15 @@ const snapshotPath = "/api/v1/snapshot"
 // admit authorizes a request and returns the caller's name. It refuses cross-site requests and DNS
 // rebinding.
 func (a Access) admit(r *http.Request) (by string, err error) {
-	if by, err = a.authenticate(r); err != nil {
+	by, err = a.authenticate(r)
+	if err != nil {
 		return by, err
 	}
 	if !a.sameOrigin(r) {
 		return by, refuse(http.StatusForbidden, "request comes from a page of another site")
 	}
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
-		if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" && kind != snapshotType {
+		if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || (kind != "application/json" && kind != snapshotType) {
 			return by, refuse(http.StatusUnsupportedMediaType, "Content-Type must be application/json")
 		}
 	}
@@ -101,7 +102,8 @@ func (a Access) find(secret string, caller netip.Addr) (found Token, ok bool) {
 	all := append([]Token{{Name: "token", Role: Write, Secret: a.Token}, {Name: "register-token", Role: Register, Secret: a.RegisterToken}}, a.Tokens...)
 	for _, token := range all { // no early exit, so that the time is constant
 		if secretsEqual(secret, token.Secret) && (len(token.From) == 0 || token.From.Contains(caller)) && !ok {
-			found, ok = token, true
+			found = token
+			ok = true
 		}
 	}
 	return found, ok
@@ -142,7 +144,8 @@ func bearer(r *http.Request) string {
 
 // secretsEqual compares secrets in constant time. An empty secret never matches.
 func secretsEqual(given, want string) bool {
-	a, b := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(want))
+	a := sha256.Sum256([]byte(given))
+	b := sha256.Sum256([]byte(want))
 	return want != "" && subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 
@@ -202,7 +205,8 @@ func (c *callers) remember(id lb.OriginID, addr netip.Addr, known func(lb.Origin
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil {
-		c.known, c.pruneAt = make(map[lb.OriginID]netip.Addr), 64
+		c.known = make(map[lb.OriginID]netip.Addr)
+		c.pruneAt = 64
 	}
 	if len(c.known) >= c.pruneAt {
 		maps.DeleteFunc(c.known, func(id lb.OriginID, _ netip.Addr) bool { return !known(id) })

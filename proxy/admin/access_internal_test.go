@@ -25,8 +25,10 @@ func TestClaimedLoopbackIsTrustedOnlyFromLoopback(t *testing.T) {
 }
 
 func TestRegistrationRatesAreLimitedInABoundedTable(t *testing.T) {
-	rates, addr := newServer(Config{}).rates, netip.MustParseAddr("2001:db8::")
-	first, now := rates.Of(addr), time.Now()
+	rates := newServer(Config{}).rates
+	addr := netip.MustParseAddr("2001:db8::")
+	first := rates.Of(addr)
+	now := time.Now()
 	if !first.AllowN(now, 1000) || first.AllowN(now, 1) {
 		t.Error("want a burst of exactly 1000")
 	}

@@ -78,7 +78,8 @@ func (a api) runInBackground(t *testing.T) {
 // call sends a request as from an address and returns status and body.
 func (a api) call(method, path, body, from string, header ...string) (int, map[string]any) {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
-	r.RemoteAddr, r.Host = from+":5000", "127.0.0.1:12025"
+	r.RemoteAddr = from + ":5000"
+	r.Host = "127.0.0.1:12025"
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}

@@ -103,15 +103,18 @@ func callError(response *http.Response) error {
 }
 
 func (c *Client) send(ctx context.Context, method, path string, body any) (*http.Response, error) {
-	reader, kind := io.Reader(http.NoBody), ""
+	reader := io.Reader(http.NoBody)
+	kind := ""
 	if content, ok := body.(io.Reader); ok {
-		reader, kind = content, snapshotType
+		reader = content
+		kind = snapshotType
 	} else if body != nil {
 		text, err := json.Marshal(body)
 		if err != nil {
 			return nil, fmt.Errorf("encode request: %w", err)
 		}
-		reader, kind = bytes.NewReader(text), "application/json"
+		reader = bytes.NewReader(text)
+		kind = "application/json"
 	}
 	request, err := http.NewRequestWithContext(ctx, method, c.base+path, reader)
 	if err != nil {
@@ -168,7 +171,8 @@ func (c *Client) Events(ctx context.Context, each func(event []byte) error) erro
 
 // follow reads one event stream. It returns io.ErrUnexpectedEOF when the peer ends it.
 func (c *Client) follow(ctx context.Context, f *follower) error {
-	f.live, f.recent = false, nil
+	f.live = false
+	f.recent = nil
 	response, err := c.send(ctx, http.MethodGet, "/api/v1/events?recent", nil)
 	if err != nil {
 		return err

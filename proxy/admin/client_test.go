@@ -21,7 +21,8 @@ import (
 // Across a hot restart the client gets each event once, including those between its connections.
 func TestEventsContinueAfterHotRestart(t *testing.T) {
 	t.Parallel()
-	former, next := start(t, nil), start(t, nil)
+	former := start(t, nil)
+	next := start(t, nil)
 	former.runInBackground(t)
 	next.runInBackground(t)
 	var serving atomic.Pointer[api]

@@ -82,7 +82,8 @@ func (s *Server) summary() object {
 		Publishing int `json:"publishing"`
 		Sessions   int `json:"sessions"` // of this peer
 	}
-	by, total := make(map[lb.OriginID]counts), 0
+	by := make(map[lb.OriginID]counts)
+	total := 0
 	for p := range s.config.Balancer.Placements() {
 		c := by[p.Origin]
 		total++
@@ -110,7 +111,8 @@ func profileCPU(ctx context.Context, w io.Writer, duration time.Duration) error 
 
 func captureJSON(body object, err error) []byte {
 	text, encodeErr := json.MarshalIndent(body, "", "  ")
-	if err = cmp.Or(err, encodeErr); err != nil {
+	err = cmp.Or(err, encodeErr)
+	if err != nil {
 		return []byte(err.Error())
 	}
 	return text

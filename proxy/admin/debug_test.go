@@ -21,7 +21,8 @@ func TestDebugBundleHasAllFiles(t *testing.T) {
 		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 		c.DebugFiles = func() map[string][]byte { return map[string][]byte{"log.txt": []byte("line")} }
 	})
-	r, w := httptest.NewRequest(http.MethodGet, "/api/v1/debug?seconds=0", nil), httptest.NewRecorder()
+	r := httptest.NewRequest(http.MethodGet, "/api/v1/debug?seconds=0", nil)
+	w := httptest.NewRecorder()
 	r.Header.Set("Authorization", "Bearer secret")
 	a.ServeHTTP(w, r)
 	zip, err := gzip.NewReader(w.Body)

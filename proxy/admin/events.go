@@ -34,8 +34,10 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-ticker.C:
 			s.config.Sessions.Sample(time.Now())
 			_, _ = s.undecidedFor()
-			oldLeader, oldPeers := leader, peers
-			leader, peers = s.config.Leader(), s.config.States()
+			oldLeader := leader
+			oldPeers := peers
+			leader = s.config.Leader()
+			peers = s.config.States()
 			if leader != oldLeader {
 				s.timeline.add(leaderEvent(leader))
 			}

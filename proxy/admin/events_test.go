@@ -56,7 +56,8 @@ func TestEventsReachTheClientLive(t *testing.T) {
 func TestPeerEventsAreSentLiveAndAsRecent(t *testing.T) {
 	t.Parallel()
 	var leader atomic.Pointer[string]
-	first, second := "a", "b"
+	first := "a"
+	second := "b"
 	leader.Store(&first)
 	a := start(t, func(c *admin.Config) {
 		c.Leader = func() string { return *leader.Load() }

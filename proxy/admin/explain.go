@@ -172,7 +172,8 @@ func (s *Server) whyNoOrigin(e lb.Explanation, protocol lb.Protocol) (why, do st
 	var causes []string
 	for _, o := range left {
 		cause, remedy := s.obstacleOf(o)
-		causes, do = append(causes, o.Name()+" "+cmp.Or(cause, notReached)), cmp.Or(do, remedy)
+		causes = append(causes, o.Name()+" "+cmp.Or(cause, notReached))
+		do = cmp.Or(do, remedy)
 	}
 	return firstFew(causes), cmp.Or(do, "srsx doctor")
 }

@@ -67,8 +67,10 @@ func (s *Server) originFindings(origins []lb.OriginStatus) (findings []doctor.Fi
 		f := doctor.Finding{Check: "origin " + string(o.ID), Level: doctor.Warn}
 		f.What, f.Do = s.obstacleOf(o)
 		if slices.Contains(ejected, o.ID) {
-			if f.Level = doctor.Bad; o.State != lb.Down {
-				f.What, f.Do = notReached, "look for a firewall between the two; srsx origin inspect "+s.argumentFor(o.Origin)+" shows its ports"
+			f.Level = doctor.Bad
+			if o.State != lb.Down {
+				f.What = notReached
+				f.Do = "look for a firewall between the two; srsx origin inspect " + s.argumentFor(o.Origin) + " shows its ports"
 			}
 		}
 		if f.What != "" {
@@ -79,7 +81,8 @@ func (s *Server) originFindings(origins []lb.OriginStatus) (findings []doctor.Fi
 	usable := len(origins) - len(findings)
 	all := doctor.Finding{Check: "origins", Level: doctor.OK, What: fmt.Sprintf("%d of %d take new streams", usable, len(origins))}
 	if usable == 0 {
-		all.Level, all.Do = doctor.Warn, "srsx origin list"
+		all.Level = doctor.Warn
+		all.Do = "srsx origin list"
 	}
 	return append(findings, all)
 }
@@ -117,9 +120,11 @@ func (s *Server) argumentFor(o lb.Origin) string {
 // HeartbeatBlock returns the section of srs.conf that registers an origin at this peer. It never
 // contains a token.
 func (s *Server) HeartbeatBlock() string {
-	url, note := s.config.URL+registerPath, ""
+	url := s.config.URL + registerPath
+	note := ""
 	if !s.rules.Load().RegistrationIsOpen() {
-		url, note = url+"/TOKEN", "# Replace TOKEN with the register token.\n"
+		url = url + "/TOKEN"
+		note = "# Replace TOKEN with the register token.\n"
 	}
 	return `heartbeat {
     enabled   on;

@@ -24,7 +24,8 @@ func TestPartitionedPeerMarksResponsesStale(t *testing.T) {
 	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
-		c.Sessions, c.Shared = router, partitioned{}
+		c.Sessions = router
+		c.Shared = partitioned{}
 	})
 	a.call("POST", "/api/v1/srs/register", heartbeat("v", "1", "10.0.0.5", "1935"), "10.0.0.5")
 	session, err := router.Open(t.Context(), proxy.Request{Stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}})
@@ -60,7 +61,8 @@ func (fenced) Decisive() error { return fmt.Errorf("%w: %w", lb.ErrUndecided, di
 
 func TestUndecidedPeerGivesCauseAndRemedy(t *testing.T) {
 	a := start(t, func(c *admin.Config) {
-		c.Balancer, c.Diagnose = fenced{c.Balancer}, func(context.Context) []doctor.Finding { return nil }
+		c.Balancer = fenced{c.Balancer}
+		c.Diagnose = func(context.Context) []doctor.Finding { return nil }
 	})
 	for _, path := range []string{"doctor", "status/leader", "placements/v/live/cam/explain"} {
 		_, body := a.call("GET", "/api/v1/"+path, "", "127.0.0.1")

@@ -40,7 +40,8 @@ func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, by string,
 	if isWrite(r) {
 		written := &auditWriter{ResponseWriter: w}
 		defer s.audit(r, by, err != nil, written)
-		w, r = written, r.WithContext(context.WithValue(r.Context(), auditKey{}, written))
+		w = written
+		r = r.WithContext(context.WithValue(r.Context(), auditKey{}, written))
 	}
 	if err != nil {
 		reply(w, nil, err)

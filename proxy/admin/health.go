@@ -26,7 +26,7 @@ func (s *Server) readyz(*http.Request) (object, error) {
 	}
 	lasted, err := s.undecidedFor()
 	grace := s.config.ReadyGrace
-	if err == nil || !errors.Is(err, lb.ErrClosed) && (grace == 0 || lasted < grace) {
+	if err == nil || (!errors.Is(err, lb.ErrClosed) && (grace == 0 || lasted < grace)) {
 		return object{"ready": true}, nil // an election is not an outage
 	}
 	return nil, notReady(err)

@@ -35,7 +35,8 @@ func TestAnElectionIsNotAnOutage(t *testing.T) {
 			backend := &undecided{}
 			a := start(t, func(c *admin.Config) {
 				backend.Balancer = c.Balancer
-				c.Balancer, c.ReadyGrace = backend, grace
+				c.Balancer = backend
+				c.ReadyGrace = grace
 			})
 			ready := func() int {
 				status, _ := a.call("GET", "/readyz", "", "9.9.9.9")
@@ -71,7 +72,8 @@ func TestSlowHealthChecksAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, nil)
 		check := func() { a.call("GET", "/readyz", "", "9.9.9.9") }
-		if check(); a.IsHealthChecked() {
+		check()
+		if a.IsHealthChecked() {
 			t.Error("a single check counts as a load balancer")
 		}
 		for range 3 {
@@ -82,7 +84,8 @@ func TestSlowHealthChecksAreNoticed(t *testing.T) {
 				t.Error("checks at an interval of up to a minute do not count")
 			}
 		}
-		if time.Sleep(3 * time.Minute); a.IsHealthChecked() {
+		time.Sleep(3 * time.Minute)
+		if a.IsHealthChecked() {
 			t.Error("a load balancer that has gone still counts")
 		}
 	})
@@ -91,7 +94,8 @@ func TestSlowHealthChecksAreNoticed(t *testing.T) {
 func TestReadyGraceCountsFromTheOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := start(t, func(c *admin.Config) {
-			c.Balancer, c.ReadyGrace = &undecided{c.Balancer, lb.ErrUndecided}, 3*time.Second
+			c.Balancer = &undecided{c.Balancer, lb.ErrUndecided}
+			c.ReadyGrace = 3 * time.Second
 		})
 		a.runInBackground(t)
 		time.Sleep(5 * time.Second)

@@ -29,7 +29,8 @@ func AnnounceJoin(ctx context.Context, addr netip.AddrPort, node string) {
 // short and rare.
 func (s *Server) noteJoin(r *http.Request) {
 	const interval, maxName = 10 * time.Minute, 128
-	name, last := r.Header.Get(joinHeader), s.joinLogged.Load()
+	name := r.Header.Get(joinHeader)
+	last := s.joinLogged.Load()
 	if name == "" || len(name) > maxName || s.config.Cluster != nil || time.Since(time.Unix(0, last)) < interval {
 		return
 	}

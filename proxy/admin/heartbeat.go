@@ -104,7 +104,8 @@ const (
 func parseEndpoint(text, ip, host, scheme string) (string, error) {
 	given, rest, ok := strings.Cut(text, "://")
 	if !ok {
-		given, rest = cmp.Or(scheme, "tcp"), text
+		given = cmp.Or(scheme, "tcp")
+		rest = text
 	}
 	if given != "tcp" && given != "udp" {
 		return "", fmt.Errorf("has a scheme that is neither tcp nor udp: %q", text)
@@ -114,12 +115,13 @@ func parseEndpoint(text, ip, host, scheme string) (string, error) {
 	}
 	name, port, err := net.SplitHostPort(rest)
 	if err != nil {
-		name, port = "", rest
+		name = ""
+		port = rest
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return "", fmt.Errorf("has no port: %q", text)
 	}
-	if addr, err := netip.ParseAddr(name); name == "" || name == "*" || name == ip || err == nil && addr.IsUnspecified() {
+	if addr, err := netip.ParseAddr(name); name == "" || name == "*" || name == ip || (err == nil && addr.IsUnspecified()) {
 		name = host
 	}
 	if name == "" {

@@ -73,7 +73,7 @@ func (s *Server) senderOf(r *http.Request, server string, hasToken bool) (lb.Ori
 	if !r.URL.Query().Has("origin") {
 		id = s.originWithServerID(ctx, from, server)
 	}
-	if o, ok := s.config.Balancer.Origin(id); !ok || !hasToken && !s.isCaller(ctx, from, o.Origin) {
+	if o, ok := s.config.Balancer.Origin(id); !ok || (!hasToken && !s.isCaller(ctx, from, o.Origin)) {
 		return "", errUnknownSender
 	}
 	return id, nil
@@ -134,7 +134,7 @@ func (s *Server) isCaller(ctx context.Context, from registrant, o lb.Origin) boo
 	return slices.ContainsFunc(slices.Compact(hosts), func(host string) bool {
 		addrs, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // only the configuration gives names
 		return slices.ContainsFunc(addrs, func(addr netip.Addr) bool {
-			return addr.Unmap() == from.addr || from.local && hostnet.Has(addr.Unmap())
+			return addr.Unmap() == from.addr || (from.local && hostnet.Has(addr.Unmap()))
 		})
 	})
 }

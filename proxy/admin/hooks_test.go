@@ -25,7 +25,9 @@ func startForHooks(t *testing.T, access admin.Access) (api, *proxytest.Log) {
 	t.Helper()
 	log := &proxytest.Log{}
 	a := start(t, func(c *admin.Config) {
-		c.Balancer, c.Access, c.Log = follower{c.Balancer}, access, slog.New(slog.NewTextHandler(log, nil))
+		c.Balancer = follower{c.Balancer}
+		c.Access = access
+		c.Log = slog.New(slog.NewTextHandler(log, nil))
 	})
 	var running sync.WaitGroup
 	running.Go(func() { a.Discover(t.Context()) })

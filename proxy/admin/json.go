@@ -31,7 +31,8 @@ func reply(w http.ResponseWriter, body object, err error, warnings ...string) {
 	if a, ok := w.(*auditWriter); ok {
 		a.err = err
 	}
-	status, response := http.StatusOK, object{"code": 0}
+	status := http.StatusOK
+	response := object{"code": 0}
 	maps.Copy(response, body)
 	if err != nil {
 		status = proxy.APIStatus(err)
@@ -45,7 +46,8 @@ func reply(w http.ResponseWriter, body object, err error, warnings ...string) {
 	}
 	text, err := json.Marshal(response)
 	if err != nil {
-		status, text = http.StatusInternalServerError, []byte(`{"code":500,"error":"answer cannot be encoded"}`)
+		status = http.StatusInternalServerError
+		text = []byte(`{"code":500,"error":"answer cannot be encoded"}`)
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(text)+1))

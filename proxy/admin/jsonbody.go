@@ -42,7 +42,8 @@ func decode(r *http.Request, into any) error {
 			written.warnings = warnings
 		}
 	}
-	if err = json.Unmarshal(body, into); err != nil {
+	err = json.Unmarshal(body, into)
+	if err != nil {
 		return badBody(body, err)
 	}
 	return nil

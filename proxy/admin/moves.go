@@ -70,7 +70,8 @@ func (s *Server) lastFailure(p lb.Placement) (failure string) {
 		case e.Kind == lb.CopyDropped && e.Origin == joining:
 			failure = s.nameOf(e.Origin) + " did not take it: " + e.Reason
 		case e.Kind == lb.CopyLive, e.Kind == lb.StreamPromoted, e.Kind == lb.StreamPublished:
-			joining, failure = "", ""
+			joining = ""
+			failure = ""
 		}
 	}
 	return failure
@@ -166,12 +167,15 @@ func (s *Server) viewShifts(ctx context.Context, shifts []lb.Shift) (views []obj
 	for i, shift := range shifts {
 		streams[i] = shift.Stream
 	}
-	uses, nameOf := s.usageOf(ctx, peerQuery{Streams: namesForQuery(streams)}), s.cachedNames()
-	views, takers = make([]object, len(shifts)), make(map[lb.OriginID]int)
+	uses := s.usageOf(ctx, peerQuery{Streams: namesForQuery(streams)})
+	nameOf := s.cachedNames()
+	views = make([]object, len(shifts))
+	takers = make(map[lb.OriginID]int)
 	for i, shift := range shifts {
 		p, _, _ := s.config.Balancer.Lookup(shift.Stream)
 		if p.Found() {
-			shift.To, shift.Reason = "", ""
+			shift.To = ""
+			shift.Reason = ""
 		}
 		reason := cmp.Or(shift.Reason, s.cannotMove(p, uses[shift.Stream.String()]))
 		if reason == "" && i < maxHistories {

@@ -20,7 +20,8 @@ func (s *Server) resolveOrigin(name string) (lb.OriginID, error) {
 	var matches []string
 	for _, o := range s.config.Balancer.Origins() {
 		if o.DeviceID == name {
-			id, matches = o.ID, append(matches, fmt.Sprintf("%s (%s, %s)", o.ID, o.IP, o.State))
+			id = o.ID
+			matches = append(matches, fmt.Sprintf("%s (%s, %s)", o.ID, o.IP, o.State))
 		}
 	}
 	if len(matches) > 1 {

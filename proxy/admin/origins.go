@@ -67,7 +67,8 @@ func (s *Server) listOrigins(r *http.Request) (object, error) {
 	}
 	s.syncHeartbeats(r.Context())
 	all := s.config.Balancer.Origins()
-	views, alive := make([]originView, 0, len(all)), 0
+	views := make([]originView, 0, len(all))
+	alive := 0
 	for _, o := range all {
 		views = append(views, viewOrigin(o))
 		if o.State != lb.Down {
@@ -84,7 +85,8 @@ func (s *Server) getOrigin(r *http.Request, id lb.OriginID) (object, error) {
 		return nil, fmt.Errorf("origin %q: %w", r.PathValue("id"), lb.ErrNotFound)
 	}
 	view := viewOrigin(o)
-	view.Found, view.Freshness = len(s.foundOn(o)), s.freshness()
+	view.Found = len(s.foundOn(o))
+	view.Freshness = s.freshness()
 	return withData(view), nil
 }
 
@@ -98,7 +100,8 @@ func (s *Server) changeOrigin(r *http.Request, id lb.OriginID) (object, error) {
 	case "drain":
 		err = s.drain(r, id)
 	case "ready":
-		if err = decode(r, &struct{}{}); err == nil {
+		err = decode(r, &struct{}{})
+		if err == nil {
 			err = s.config.Balancer.Ready(r.Context(), id)
 		}
 	case "weight":

@@ -94,7 +94,9 @@ func answerPeer(node string, table Sessions, q peerQuery) (a peerAnswer) {
 	switch q.Ask {
 	case "traffic":
 		for _, t := range table.Traffic() {
-			a.Sessions, a.In, a.Out = a.Sessions+t.Sessions, a.In+t.In, a.Out+t.Out
+			a.Sessions = a.Sessions + t.Sessions
+			a.In = a.In + t.In
+			a.Out = a.Out + t.Out
 			if len(a.Traffic) < q.limitUpTo(maxTrafficListed) {
 				a.Traffic = append(a.Traffic, streamTraffic{t.Stream.String(), t.Sessions, t.In, t.Out})
 			} else {
@@ -141,7 +143,8 @@ func viewSession(i sessions.Info) sessionView {
 func (s *Server) askPeers(ctx context.Context, q peerQuery, about ...lb.Stream) (answers []peerAnswer, silent []string) {
 	own := answerPeer(s.config.Node, s.config.Sessions, q)
 	own.Peer = s.config.Node
-	answers, silent = append(answers, own), []string{}
+	answers = append(answers, own)
+	silent = []string{}
 	if s.config.AskPeers == nil {
 		return answers, silent
 	}

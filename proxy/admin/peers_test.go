@@ -25,7 +25,8 @@ func twoPeers(t *testing.T) (p api, byPeer map[string]proxy.Session) {
 	p = start(t, func(c *admin.Config) {
 		routers["p"] = routing.New(c.Balancer, routing.Config{})
 		routers["q"] = routing.New(c.Balancer, routing.Config{})
-		c.Node, c.Sessions = "p", routers["p"]
+		c.Node = "p"
+		c.Sessions = routers["p"]
 		c.AskPeers = func(_ context.Context, question []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 			return func(yield func(string, []byte) bool) {
 				_ = yield("r", nil) && yield("q", admin.AnswerPeer("q", routers["q"], question))
@@ -85,7 +86,8 @@ func TestKickFindsTheSessionOnAnyPeer(t *testing.T) {
 		Data struct{ Sessions []struct{ ID, Peer string } }
 	}
 	text, err := json.Marshal(body)
-	if err = errors.Join(err, json.Unmarshal(text, &listed)); err != nil {
+	err = errors.Join(err, json.Unmarshal(text, &listed))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range listed.Data.Sessions {

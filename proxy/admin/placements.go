@@ -55,14 +55,16 @@ func (s *Server) listPlacements(r *http.Request) (object, error) {
 // viewPlacements adds the session counts. For a short list, peers look up each stream. For a long
 // one they scan their sessions for the prefix, as older releases always do.
 func (s *Server) viewPlacements(ctx context.Context, prefix string, listed []lb.Placement) []placementView {
-	views, streams := make([]placementView, len(listed)), make([]lb.Stream, len(listed))
+	views := make([]placementView, len(listed))
+	streams := make([]lb.Stream, len(listed))
 	if len(listed) == 0 {
 		return views
 	}
 	for i, p := range listed {
 		streams[i] = p.Stream
 	}
-	uses, nameOf := s.usageOf(ctx, peerQuery{Prefix: prefix, Streams: namesForQuery(streams)}), s.cachedNames()
+	uses := s.usageOf(ctx, peerQuery{Prefix: prefix, Streams: namesForQuery(streams)})
+	nameOf := s.cachedNames()
 	for i, p := range listed {
 		views[i] = s.viewPlacement(p, nameOf, uses)
 	}

@@ -84,7 +84,8 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 	var table countingSessions
 	a := start(t, func(c *admin.Config) {
 		balancer.Balancer, table.Router = c.Balancer, routing.New(c.Balancer, routing.Config{})
-		c.Balancer, c.Sessions = &balancer, &table
+		c.Balancer = &balancer
+		c.Sessions = &table
 		// An older peer ignores the list of streams and counts by the prefix.
 		c.AskPeers = func(_ context.Context, query []byte, _ ...lb.Stream) iter.Seq2[string, []byte] {
 			query = bytes.Replace(query, []byte(`"streams"`), []byte(`"unknown"`), 1)
@@ -101,7 +102,8 @@ func TestPageCostsOnlyWhatItReturns(t *testing.T) {
 		defer s.End(nil)
 	}
 	for query, want := range map[string]int{"start=700&count=10": 10, "prefix=live/012": 10, "prefix=live/0012é": 1, "count=600": 600, "count=0": 0, "prefix=x": 0, "": streams} {
-		balancer.read, table.read = 0, 0
+		balancer.read = 0
+		table.read = 0
 		_, body := a.call("GET", "/api/v1/placements?"+query, "", "127.0.0.1")
 		if got := strings.Count(fmt.Sprint(body), "sessions:2 "); got != want || balancer.read != want || table.read != want {
 			t.Errorf("?%s returned %d, and read %d placements and %d sessions; want %d each", query, got, balancer.read, table.read, want)

@@ -48,7 +48,8 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 	}
 	malformed := decode(r, beat)
 	by, hasToken, err := s.mayRegister(r)
-	if err = cmp.Or(err, malformed); err != nil {
+	err = cmp.Or(err, malformed)
+	if err != nil {
 		return nil, err
 	}
 	registration, err := s.config.Origins.Registration(*beat)
@@ -56,7 +57,8 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 		return nil, err
 	}
 	from := registrant{addr: caller, local: comesFrom(r, hostnet.Has)}
-	if err = s.config.Origins.admit(registration.Origin, from, s.config.Origins.overrideOf(*beat).Address); err != nil {
+	err = s.config.Origins.admit(registration.Origin, from, s.config.Origins.overrideOf(*beat).Address)
+	if err != nil {
 		return nil, err
 	}
 	unchanged, err := s.mayChange(registration.Origin, caller)
@@ -66,7 +68,8 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 	if !isOwner && !s.isBack(ctx, registration.Origin) {
 		return nil, err
 	}
-	if err = s.config.Balancer.Register(ctx, registration); err != nil {
+	err = s.config.Balancer.Register(ctx, registration)
+	if err != nil {
 		return nil, fmt.Errorf("register %s: %w", beat.Server, err)
 	}
 	if !unchanged {
@@ -81,7 +84,8 @@ func (s *Server) register(r *http.Request, beat *Heartbeat) (object, error) {
 // mayRegister checks the token and refuses cross-site requests.
 func (s *Server) mayRegister(r *http.Request) (by string, hasToken bool, err error) {
 	access := s.rules.Load()
-	if by, hasToken, err = access.registration(r); err != nil {
+	by, hasToken, err = access.registration(r)
+	if err != nil {
 		return by, false, withRemedy(err, "end heartbeat.url in srs.conf with a slash and the value of -register-token or PROXY_HTTP_API_AUTH_TOKEN")
 	}
 	if !access.sameOrigin(r) {
@@ -185,10 +189,12 @@ func (s *Server) Refused(ctx context.Context) []RefusedRegistration {
 
 // originProblems collects what only single peers know about origins.
 func (s *Server) originProblems(ctx context.Context) ([]RefusedRegistration, []doctor.Finding) {
-	all, findings := append([]RefusedRegistration{}, s.recentlyRefused()...), s.discoveryFindings()
+	all := append([]RefusedRegistration{}, s.recentlyRefused()...)
+	findings := s.discoveryFindings()
 	answers, _ := s.askPeers(ctx, peerQuery{Ask: askRefused})
 	for _, a := range answers {
-		all, findings = append(all, a.Refused...), append(findings, a.Findings...)
+		all = append(all, a.Refused...)
+		findings = append(findings, a.Findings...)
 	}
 	slices.SortFunc(all, func(a, b RefusedRegistration) int { return cmp.Compare(a.String(), b.String()) })
 	return all, findings

@@ -193,7 +193,7 @@ func TestOriginAddressRules(t *testing.T) {
 	} {
 		body := fmt.Sprintf(`{"ip":%q,"server":%q,"service":"s","pid":"1","rtmp":[%q]}`, test.ip, test.server, test.rtmp)
 		status, text := a.register(body, "203.0.113.9")
-		if test.want == "" && status != 200 || test.want != "" && (status < 400 || !strings.Contains(text, test.want)) {
+		if (test.want == "" && status != 200) || (test.want != "" && (status < 400 || !strings.Contains(text, test.want))) {
 			t.Errorf("%s: %d %q; want %q", test.name, status, text, test.want)
 		}
 		a.removeAll(t)
@@ -427,8 +427,10 @@ func TestTCPAndUDPPortsOfOneNumberDiffer(t *testing.T) {
 	t.Parallel()
 	endpoint := []string{"127.0.0.1:9000"}
 	own := []netip.AddrPort{netip.MustParseAddrPort(endpoint[0])}
-	overTCP, overUDP := lb.Origin{Endpoints: lb.Endpoints{RTMP: endpoint}}, lb.Origin{Endpoints: lb.Endpoints{SRT: endpoint}}
-	tcp, udp := admin.OriginRules{Own: own}, admin.OriginRules{OwnUDP: own}
+	overTCP := lb.Origin{Endpoints: lb.Endpoints{RTMP: endpoint}}
+	overUDP := lb.Origin{Endpoints: lb.Endpoints{SRT: endpoint}}
+	tcp := admin.OriginRules{Own: own}
+	udp := admin.OriginRules{OwnUDP: own}
 	if tcp.CheckNotSelf(overTCP) == nil || udp.CheckNotSelf(overUDP) == nil {
 		t.Error("the peer's own port is accepted as an origin")
 	}

@@ -22,7 +22,8 @@ func NewServer(config Config) *Server {
 }
 
 func (s *Server) routes() {
-	guarded, cluster := s.guarded, s.guardedCluster
+	guarded := s.guarded
+	cluster := s.guardedCluster
 	s.mux.Handle("POST /api/v1/srs/register", action(s.serveRegistration))
 	s.mux.Handle("POST /api/v1/srs/register/{token}", action(s.serveRegistration))
 	s.mux.Handle("POST /api/v1/srs/hooks", action(s.serveHook))

@@ -59,7 +59,8 @@ func (o OriginRules) Static(b Heartbeat) (lb.Registration, error) {
 	if r.Origin.IP == "" {
 		r.Origin.IP, _, _ = net.SplitHostPort(r.Origin.Endpoints.RTMP[0])
 	}
-	r.Origin.Static, r.Replace = true, true
+	r.Origin.Static = true
+	r.Replace = true
 	return r, nil
 }
 
@@ -202,7 +203,7 @@ func (o OriginRules) isOwn(listeners []netip.AddrPort, host, port string) bool {
 		if uint64(own.Port()) != n {
 			continue
 		}
-		if o.isOwnName(host) || err == nil && (own.Addr().Unmap() == addr || own.Addr().IsUnspecified() && hostnet.Has(addr)) {
+		if o.isOwnName(host) || (err == nil && (own.Addr().Unmap() == addr || (own.Addr().IsUnspecified() && hostnet.Has(addr)))) {
 			return true
 		}
 	}

@@ -186,7 +186,8 @@ func newServer(config Config) *Server {
 	s.timedOut, _ = lru.New[lb.OriginID, time.Time](maxTracked)
 	s.lastNames, _ = lru.New[lb.OriginID, string](maxTracked)
 	s.serverIDs, _ = lru.New[refusalKey, lb.OriginID](maxTracked)
-	s.finder, s.hookRates = s.newFinder(), ratelimit.NewBuckets(registerRate, registerBurst, maxTracked)
+	s.finder = s.newFinder()
+	s.hookRates = ratelimit.NewBuckets(registerRate, registerBurst, maxTracked)
 	s.SetAccess(config.Access)
 	return s
 }

@@ -86,7 +86,8 @@ func (s *Server) listSessions(r *http.Request) (object, error) {
 		wanted = stream.String()
 	}
 	answers, silent := s.askPeers(r.Context(), peerQuery{Ask: "sessions", Stream: wanted, Limit: max(part.start+part.count, 1)})
-	total, views := 0, []sessionView{}
+	total := 0
+	views := []sessionView{}
 	for _, a := range answers {
 		total += a.Sessions
 		for _, view := range a.Listed {
@@ -94,7 +95,8 @@ func (s *Server) listSessions(r *http.Request) (object, error) {
 			views = append(views, view)
 		}
 	}
-	views, nameOf := cut(views, part), s.cachedNames()
+	views = cut(views, part)
+	nameOf := s.cachedNames()
 	for i, view := range views {
 		views[i].Display, views[i].OriginName = displayOf(view.Stream), nameOf(view.Origin)
 	}
@@ -103,7 +105,8 @@ func (s *Server) listSessions(r *http.Request) (object, error) {
 
 // kick ends a session at any peer, or only at ?peer=.
 func (s *Server) kick(r *http.Request) (object, error) {
-	text, peer := r.PathValue("id"), r.URL.Query().Get("peer")
+	text := r.PathValue("id")
+	peer := r.URL.Query().Get("peer")
 	auditDetail(r, "peer", peer)
 	silent := ""
 	if id, err := strconv.ParseUint(text, 10, 64); err == nil {
@@ -130,7 +133,9 @@ func (s *Server) pulls(r *http.Request) (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	pulls, views, nameOf := s.config.Pulls(), []pullView{}, s.cachedNames()
+	pulls := s.config.Pulls()
+	views := []pullView{}
+	nameOf := s.cachedNames()
 	for _, p := range cut(pulls, part) {
 		views = append(views, pullView{p, displayOf(p.Stream), nameOf(p.From)})
 	}

@@ -25,7 +25,8 @@ func TestTrafficHistoryIsBoundedAndSummed(t *testing.T) {
 	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
-		c.Sessions, c.AskPeers = router, func(context.Context, []byte, ...lb.Stream) iter.Seq2[string, []byte] {
+		c.Sessions = router
+		c.AskPeers = func(context.Context, []byte, ...lb.Stream) iter.Seq2[string, []byte] {
 			return maps.All(map[string][]byte{"young": []byte(`{"rates":[{"in":7,"out":7}]}`), "old release": []byte(`{}`)})
 		}
 	})

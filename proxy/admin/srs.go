@@ -36,7 +36,9 @@ func (s *Server) SRS() http.Handler {
 	}
 	handle("GET /api/v1/clusters", s.clusters)
 	mux.Handle("GET /console/", s.guardSRS(s.serveSRSConsole))
-	guarded, versions, cors := withJSONP(mux), s.Versions(), newAPICORS(s)
+	guarded := withJSONP(mux)
+	versions := s.Versions()
+	cors := newAPICORS(s)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := proxy.CheckHops(r.Header.Get(proxy.HopHeader), ""); err != nil { // edges that list each other
 			reply(w, nil, proxy.RefusalOf(err))
@@ -46,7 +48,8 @@ func (s *Server) SRS() http.Handler {
 			cors.add(w, r)
 			versions.ServeHTTP(w, r)
 		} else if s.checkAddr(w, r) {
-			if cors.add(w, r); r.Method != http.MethodOptions {
+			cors.add(w, r)
+			if r.Method != http.MethodOptions {
 				guarded.ServeHTTP(w, r)
 			}
 		}
@@ -110,7 +113,8 @@ func (s *Server) originEntries(r *http.Request, name string, count int) ([]objec
 // askVHosts merges the origins' vhosts by name. byID finds a vhost by its id on any origin.
 func (s *Server) askVHosts(r *http.Request) (merged []object, byID map[string]object, answers []srsAnswer) {
 	answers = s.askOrigins(r, http.MethodGet, "/api/v1/vhosts/?start=0&count=10000")
-	merged, byID = []object{}, make(map[string]object)
+	merged = []object{}
+	byID = make(map[string]object)
 	byName := make(map[string]object)
 	for _, entry := range entriesOf(answers, "vhosts") {
 		id, _ := entry["id"].(string)
@@ -120,7 +124,8 @@ func (s *Server) askVHosts(r *http.Request) (merged []object, byID map[string]ob
 		sum := byName[name]
 		if sum == nil {
 			entry["origins"] = []any{origin}
-			sum, byName[name] = entry, entry
+			sum = entry
+			byName[name] = entry
 			merged = append(merged, entry)
 		} else {
 			addUp(sum, entry, 2)
@@ -134,7 +139,8 @@ func (s *Server) askVHosts(r *http.Request) (merged []object, byID map[string]ob
 
 // srsEntry serves one entry of a list.
 func (s *Server) srsEntry(r *http.Request, list string) (object, error) {
-	id, name := r.PathValue("id"), strings.TrimSuffix(list, "s")
+	id := r.PathValue("id")
+	name := strings.TrimSuffix(list, "s")
 	var entries []object
 	if s.config.Role == "edge" || s.config.Role == "both" {
 		entries, _ = s.srsEntries(r, list, allEntries)
@@ -192,7 +198,8 @@ func (s *Server) fromAnyOrigin(r *http.Request) (object, error) {
 func (s *Server) clusters(r *http.Request) (object, error) {
 	query := r.URL.Query()
 	query.Del("callback")
-	answers, found := s.askOrigins(r, http.MethodGet, r.URL.Path+"?"+query.Encode()), object{}
+	answers := s.askOrigins(r, http.MethodGet, r.URL.Path+"?"+query.Encode())
+	found := object{}
 	for _, a := range answers {
 		if data, ok := a.body["data"].(object); ok && found["origin"] == nil {
 			found = data

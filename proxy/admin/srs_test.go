@@ -123,7 +123,8 @@ func TestVHostsAreMerged(t *testing.T) {
 		t.Errorf("vhost = %s; want %s", got, want)
 	}
 	for _, id := range []string{"v-a", "v-b"} {
-		if _, body = call("GET", "/api/v1/vhosts/"+id); fmt.Sprint(body["vhost"]) != want {
+		_, body = call("GET", "/api/v1/vhosts/"+id)
+		if fmt.Sprint(body["vhost"]) != want {
 			t.Errorf("vhost %s = %v; want %s", id, body["vhost"], want)
 		}
 	}

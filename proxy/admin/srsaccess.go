@@ -69,7 +69,8 @@ func (s *Server) allowsPage(r *http.Request, by string) bool {
 	case bearer(r) != "", site == "none", site == "same-origin":
 		return true
 	case callbackOf(r) != "":
-		if page = cmp.Or(page, r.Referer()); page == "" { // a page can hide its address, but not its browser
+		page = cmp.Or(page, r.Referer())
+		if page == "" { // a page can hide its address, but not its browser
 			return site == "" && !strings.HasPrefix(r.UserAgent(), "Mozilla/")
 		}
 	case page == "", by != thisHost:

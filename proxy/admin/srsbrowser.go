@@ -112,9 +112,11 @@ func (w *jsonpWriter) Write(b []byte) (int, error) { return w.body.Write(b) }
 // send wraps JSON in a call. A browser runs it only with status 200, so errors get that too, unless
 // the caller is not admitted.
 func (w *jsonpWriter) send(callback string) {
-	h, body := w.Header(), w.body.Bytes()
+	h := w.Header()
+	body := w.body.Bytes()
 	if h.Get("Content-Type") == "application/json" && w.status != http.StatusUnauthorized && w.status != http.StatusForbidden {
-		w.status, body = http.StatusOK, fmt.Appendf(nil, "%s(%s)", callback, bytes.TrimSpace(body))
+		w.status = http.StatusOK
+		body = fmt.Appendf(nil, "%s(%s)", callback, bytes.TrimSpace(body))
 		h.Set("Content-Type", "text/javascript")
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Del("Content-Length")

@@ -47,14 +47,16 @@ func protectedAPI(t *testing.T, auth admin.OriginAuth) http.Handler {
 
 func TestSRSAPIServesToolsAndPages(t *testing.T) {
 	t.Parallel()
-	unset, set := protectedAPI(t, admin.OriginAuth{}), protectedAPI(t, admin.OriginAuth{Default: "admin:pass"})
+	unset := protectedAPI(t, admin.OriginAuth{})
+	set := protectedAPI(t, admin.OriginAuth{Default: "admin:pass"})
 	own := protectedAPI(t, admin.OriginAuth{Default: "a:b", ByID: map[string]string{"o": "admin:pass"}})
 	const (
 		list         = "GET /api/v1/streams/"
 		jsonp, kick  = list + "?callback=angular.callbacks._0", "GET /api/v1/clients/x?callback=f&method=DELETE"
 		remote, page = "X-Real-IP: 192.0.2.1|", "Origin: http://site.example|"
 	)
-	password, reader := "Authorization: "+basic("admin:pass"), "Authorization: "+basic("me:reader")
+	password := "Authorization: " + basic("admin:pass")
+	reader := "Authorization: " + basic("me:reader")
 	for _, c := range []struct {
 		api              http.Handler
 		request, headers string
@@ -90,7 +92,8 @@ func TestSRSAPIServesToolsAndPages(t *testing.T) {
 		{set, "GET /api/v1/clusters?app=live", "", 200, "clusters?app=live"},
 	} {
 		method, path, _ := strings.Cut(c.request, " ")
-		r, w := httptest.NewRequest(method, "http://localhost:11985"+path, http.NoBody), httptest.NewRecorder()
+		r := httptest.NewRequest(method, "http://localhost:11985"+path, http.NoBody)
+		w := httptest.NewRecorder()
 		r.RemoteAddr = "127.0.0.1:1"
 		for header := range strings.SplitSeq(c.headers, "|") {
 			name, value, _ := strings.Cut(header, ": ")
@@ -105,9 +108,12 @@ func TestSRSAPIServesToolsAndPages(t *testing.T) {
 
 func TestAnonymousPagesCauseFewOriginRequests(t *testing.T) {
 	t.Parallel()
-	handler, start, answered := protectedAPI(t, admin.OriginAuth{}), time.Now(), 0
+	handler := protectedAPI(t, admin.OriginAuth{})
+	start := time.Now()
+	answered := 0
 	allows := func(page int) bool {
-		r, w := httptest.NewRequest(http.MethodGet, "/api/v1/versions", http.NoBody), httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodGet, "/api/v1/versions", http.NoBody)
+		w := httptest.NewRecorder()
 		r.Header.Set("Origin", fmt.Sprintf("http://%d.example", page))
 		handler.ServeHTTP(w, r)
 		return w.Header().Get("Access-Control-Allow-Origin") == r.Header.Get("Origin")

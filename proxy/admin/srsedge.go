@@ -33,7 +33,8 @@ func (s *Server) ownSessions(keep func(*sessions.Entry) bool) []*sessions.Entry 
 func (s *Server) ownClients(keep func(*sessions.Entry) bool) []object {
 	list := []object{}
 	for _, e := range s.ownSessions(keep) {
-		r, client := e.Request, trafficOf(e)
+		r := e.Request
+		client := trafficOf(e)
 		maps.Copy(client, object{
 			"id": strconv.FormatUint(e.ID, 10), "vhost": srsID(r.Stream.VHost), "stream": srsID(r.Stream.String()),
 			"ip": r.Client.Addr().String(), "pageUrl": r.Page, "swfUrl": "", "tcUrl": r.TcURLOrDefault(),
@@ -102,8 +103,10 @@ func (s *Server) edgeEntries(r *http.Request, name string) []object {
 
 // ownStreams sums up this peer's sessions.
 func (s *Server) ownStreams() (vhosts, streams []object) {
-	vhosts, streams = []object{}, []object{}
-	byName, byStream := make(map[string]object), make(map[lb.Stream]object)
+	vhosts = []object{}
+	streams = []object{}
+	byName := make(map[string]object)
+	byStream := make(map[lb.Stream]object)
 	for _, e := range s.ownSessions(func(*sessions.Entry) bool { return true }) {
 		key := e.Request.Stream
 		if byName[key.VHost] == nil {
@@ -116,11 +119,12 @@ func (s *Server) ownStreams() (vhosts, streams []object) {
 			addUp(byName[key.VHost], object{"streams": 1.0}, 1)
 		}
 		for _, sum := range []object{byName[key.VHost], byStream[key]} {
-			if addUp(sum, trafficOf(e), 1); !isPull(e) {
+			addUp(sum, trafficOf(e), 1)
+			if !isPull(e) {
 				addUp(sum, object{"clients": 1.0}, 1)
 			}
 		}
-		if _, known := byStream[key]["publish"].(object)["cid"]; e.Request.Publish || isPull(e) && !known { //nolint:errcheck // see newStreamEntry
+		if _, known := byStream[key]["publish"].(object)["cid"]; e.Request.Publish || (isPull(e) && !known) { //nolint:errcheck // see newStreamEntry
 			byStream[key]["publish"] = object{"active": true, "cid": strconv.FormatUint(e.ID, 10)}
 		}
 	}
@@ -144,9 +148,11 @@ func (s *Server) entriesWithViewers(r *http.Request, name string) ([]object, []s
 	if name == "clients" {
 		return s.replacePulls(entries), answers
 	}
-	field, keyOf := "url", proxy.StreamURL
+	field := "url"
+	keyOf := proxy.StreamURL
 	if name == "vhosts" {
-		field, keyOf = "name", func(s lb.Stream) string { return s.VHost }
+		field = "name"
+		keyOf = func(s lb.Stream) string { return s.VHost }
 	}
 	index := indexBy(entries, field)
 	for _, e := range s.config.Sessions.All() {
@@ -164,7 +170,8 @@ func (s *Server) entriesWithViewers(r *http.Request, name string) ([]object, []s
 // replacePulls recognizes a pull among the origins' players by its stream and its age.
 func (s *Server) replacePulls(clients []object) []object {
 	const tolerance = 2 // seconds
-	viewers, known := s.ownClients(func(e *sessions.Entry) bool { return e.Request.Shared }), indexBy(clients, "url")
+	viewers := s.ownClients(func(e *sessions.Entry) bool { return e.Request.Shared })
+	known := indexBy(clients, "url")
 	for _, viewer := range viewers {
 		if other := known[fmt.Sprint(viewer["url"])]; other != nil {
 			viewer["vhost"], viewer["stream"], viewer["origin"] = other["vhost"], other["stream"], other["origin"]

@@ -22,7 +22,9 @@ func edgeAPI(t *testing.T, role string) (api, uint64) {
 	var router *routing.Router
 	a := start(t, func(c *admin.Config) {
 		router = routing.New(c.Balancer, routing.Config{})
-		c.Sessions, c.Role, c.Redact = router, role, access.New(access.Config{Play: []access.Rule{{}}}, access.Peers{}).Redact
+		c.Sessions = router
+		c.Role = role
+		c.Redact = access.New(access.Config{Play: []access.Rule{{}}}, access.Peers{}).Redact
 	})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, `{"code":0,"vhosts":[{"name":"__defaultVhost__","clients":2}],

@@ -42,7 +42,8 @@ func (s *Server) askOrigins(r *http.Request, method, path string) []srsAnswer {
 	answers := make([]srsAnswer, len(origins))
 	var wg sync.WaitGroup
 	for i, o := range origins {
-		if answers[i] = (srsAnswer{origin: o.ID, err: s.whyNotAsk(o)}); answers[i].err == nil {
+		answers[i] = (srsAnswer{origin: o.ID, err: s.whyNotAsk(o)})
+		if answers[i].err == nil {
 			wg.Go(func() { answers[i].body, answers[i].err = s.askOrigin(r, o.Origin, method, path) })
 		}
 	}

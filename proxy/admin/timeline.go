@@ -33,18 +33,22 @@ type eventView struct {
 func (s *Server) viewLiveEvent(e lb.Event) eventView {
 	v := s.viewEvent(e)
 	p, _, _ := s.config.Balancer.Lookup(e.Stream)
-	v.Source, v.Copies = sourceOf(p), viewCopies(p, s.nameOf)
+	v.Source = sourceOf(p)
+	v.Copies = viewCopies(p, s.nameOf)
 	return v
 }
 
 func (s *Server) viewEvent(e lb.Event) eventView {
 	v := eventView{At: e.At, Kind: string(e.Kind), Origin: e.Origin, From: e.From, Epoch: e.Generation, Reason: e.Reason}
-	v.OriginName, v.FromName = s.nameOf(e.Origin), s.nameOf(e.From)
+	v.OriginName = s.nameOf(e.Origin)
+	v.FromName = s.nameOf(e.From)
 	if !e.Stream.IsZero() {
-		v.Stream, v.Display = e.Stream.String(), e.Stream.Short()
+		v.Stream = e.Stream.String()
+		v.Display = e.Stream.Short()
 	}
 	if isPlannedMove(e) { // scripts know one kind for it
-		v.Kind, v.Reason = string(lb.StreamMoved), "by operator"
+		v.Kind = string(lb.StreamMoved)
+		v.Reason = "by operator"
 	}
 	if p, _, _ := s.config.Balancer.Lookup(e.Stream); e.Kind == lb.StreamMoved && p.Found() && p.Generation == e.Generation {
 		v.Reason = "found at the origin" // the command that older peers can read has no reason of its own
@@ -75,7 +79,8 @@ func (t *timeline) add(events ...eventView) {
 		if e.Stream != "" {
 			list = &t.streams
 		}
-		if *list = append(*list, e); len(*list) > maxRecent {
+		*list = append(*list, e)
+		if len(*list) > maxRecent {
 			*list = (*list)[1:]
 		}
 		t.subscribers = slices.DeleteFunc(t.subscribers, func(live chan eventView) (tooSlow bool) {

@@ -23,7 +23,8 @@ func namesForQuery(streams []lb.Stream) (names []string) {
 	size := 0
 	for _, s := range streams {
 		name := s.String()
-		if size += len(name); size > maxNamed {
+		size += len(name)
+		if size > maxNamed {
 			return nil
 		}
 		names = append(names, name)
@@ -46,7 +47,8 @@ func (q peerQuery) sessionsIn(table Sessions) (entries []*sessions.Entry) {
 
 // countOwn counts this peer's sessions that match q, by stream.
 func countOwn(table Sessions, q peerQuery) (counts map[string]int, fixed map[string]usage) {
-	counts, fixed = make(map[string]int), make(map[string]usage)
+	counts = make(map[string]int)
+	fixed = make(map[string]usage)
 	for _, e := range q.sessionsIn(table) {
 		name := e.Request.Stream.String()
 		if counts[name] == 0 && len(counts) >= maxTrafficListed {
@@ -74,7 +76,8 @@ func (s *Server) usageOf(ctx context.Context, of peerQuery) map[string]usage {
 	sums := make(map[string]usage)
 	for _, a := range answers {
 		for stream, n := range a.Counts {
-			sum, fixed := sums[stream], a.Fixed[stream]
+			sum := sums[stream]
+			fixed := a.Fixed[stream]
 			sums[stream] = usage{sum.Sessions + n, cmp.Or(sum.FixedPublisher, fixed.FixedPublisher), sum.FixedPlayers + fixed.FixedPlayers}
 		}
 	}

@@ -22,7 +22,8 @@ func TestTimestampJumpsAreRemoved(t *testing.T) {
 				up.last().send(0, 60, 0)
 				up.last().send(60, 120, jump)
 				synctest.Wait()
-				last, seen := uint32(0), 0
+				last := uint32(0)
+				seen := 0
 				for _, m := range frames(t, w) {
 					if gap := int32(m.Timestamp - last); seen > 0 && (gap <= 0 || gap > 100) {
 						t.Fatalf("frame %d comes %d ms after the one before", numberOf(m), gap)
@@ -146,7 +147,8 @@ func TestDataDoesNotMoveTheClock(t *testing.T) {
 		for _, m := range next(t, w.Viewer) {
 			switch {
 			case m.Type == 18 && m.Data[5] == 'T':
-				if data++; m.Timestamp < clock+49*40 {
+				data++
+				if m.Timestamp < clock+49*40 {
 					t.Fatalf("data is at %d; want it where the stream is", m.Timestamp)
 				}
 			case m.Type == 9 && m.Data[1] == 1 && m.Timestamp != clock+uint32(numberOf(m))*40:

@@ -73,9 +73,11 @@ func (o *output) joinFanout() {
 		o.loop.State.fanouts[key] = f
 		s.listeners[f] = struct{}{}
 	}
-	o.fanout, o.index = f, len(f.slots)
+	o.fanout = f
+	o.index = len(f.slots)
 	f.slots = append(f.slots, slot{output: o, conn: o.conn})
-	o.pos, o.viewer.pos = o.viewer.pos, cursor{}
+	o.pos = o.viewer.pos
+	o.viewer.pos = cursor{}
 	delete(s.listeners, o.viewer)
 }
 
@@ -84,7 +86,8 @@ func (f *fanout) remove(i int) {
 	last := len(f.slots) - 1
 	f.slots[i] = f.slots[last]
 	f.slots[i].output.index = i
-	if f.slots = slices.Delete(f.slots, last, last+1); last > 0 {
+	f.slots = slices.Delete(f.slots, last, last+1)
+	if last > 0 {
 		return
 	}
 	delete(f.loop.State.fanouts, f.fanoutKey)
@@ -157,7 +160,8 @@ func (s *slot) write(next *segment, data []byte) bool {
 
 func (s *slot) leaveFastPath() {
 	if s.at != nil {
-		s.output.pos, s.at = cursor{at: s.at, headers: s.at.headers}, nil
+		s.output.pos = cursor{at: s.at, headers: s.at.headers}
+		s.at = nil
 	}
 }
 

@@ -71,12 +71,14 @@ func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, _ Request,
 			cancel(err) // no other link continues a timeline that may be half changed
 		}
 		next := stopWatching()
-		if current.close(); next != nil {
+		current.close()
+		if next != nil {
 			session.Joined(next.target, nil)
 			current = next
 			continue
 		}
-		if err = f.failOver(ctx, cancel, session, err); err != nil {
+		err = f.failOver(ctx, cancel, session, err)
+		if err != nil {
 			return err
 		}
 		current = newLink(ctx)
@@ -103,7 +105,8 @@ func (f *hubStream) failOver(ctx context.Context, cancel context.CancelCauseFunc
 		return cause
 	default:
 		lost := lostError{cause, time.Now()}
-		f.outage, f.lost = NewOutage(session, func() { cancel(lost) }), lost
+		f.outage = NewOutage(session, func() { cancel(lost) })
+		f.lost = lost
 	}
 	if f.outage.Retry(ctx, cause) != nil {
 		return f.lost
@@ -155,7 +158,8 @@ func (f *hubStream) read(session proxy.Session, l *link, progress Progress) erro
 	})
 	m, err := firstMessage(l, progress.Accepted)
 	for ; err == nil; m, err = l.next() {
-		if f.confirmed = true; m.Type != 0 {
+		f.confirmed = true
+		if m.Type != 0 {
 			firstMedia()
 			session.Count(int64(len(m.Data)), 0)
 			f.publish(l, m)
@@ -164,7 +168,8 @@ func (f *hubStream) read(session proxy.Session, l *link, progress Progress) erro
 		}
 		silent.Reset(f.silenceLimit)
 	}
-	if err = cmp.Or(context.Cause(l.ctx), err); errors.Is(err, errSilent) {
+	err = cmp.Or(context.Cause(l.ctx), err)
+	if errors.Is(err, errSilent) {
 		f.silenceLimit = min(2*f.silenceLimit, maxSilence)
 	}
 	return err

@@ -15,7 +15,8 @@ import (
 
 // RoleOf returns the role of a player's origin, and the origin to change over to, if there is one.
 func RoleOf(session proxy.Session) (role proxy.Role, next *lb.Origin) {
-	origin, targets := session.Origin().ID, session.Targets()
+	origin := session.Origin().ID
+	targets := session.Targets()
 	if origin != session.Origin().ID { // a dial has failed over meanwhile
 		return RoleOf(session)
 	}
@@ -90,7 +91,8 @@ func (o *Outage) findOrigin(ctx context.Context, from lb.Origin, cause error) er
 	}
 	err := o.session.Recover(ctx, from, cause)
 	if o.tries > 1 && errors.Is(err, cause) {
-		if o.refusals++; o.refusals < maxRefusals {
+		o.refusals++
+		if o.refusals < maxRefusals {
 			return nil
 		}
 	}

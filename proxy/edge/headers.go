@@ -66,7 +66,7 @@ func (s *stream) observe(m Message, role splice.Kind, tr splice.Track, now time.
 func (s *stream) observeHeader(h trackHeader, now time.Time) {
 	change := &s.run.change
 	change.afterSilence = change.afterSilence || now.Sub(s.resumedAt) <= restartWindow
-	change.metadata = change.metadata || h.isMetadata() && !bytes.Equal(s.metadata(), h.message.Data)
+	change.metadata = change.metadata || (h.isMetadata() && !bytes.Equal(s.metadata(), h.message.Data))
 	change.codec = change.codec || !h.isMetadata()
 	s.dormant = slices.DeleteFunc(s.dormant, func(old trackHeader) bool { return old.track == h.track })
 	for i := range s.dormant {
@@ -80,7 +80,7 @@ type headerChange struct{ afterSilence, metadata, codec bool }
 // startsRun reports whether the next frame comes from a new encoder.
 func (c headerChange) startsRun(m Message, role splice.Kind) bool {
 	continuesGroup := m.Type == splice.Video && role != splice.KeyFrame
-	return c.metadata && c.codec || c.afterSilence && !continuesGroup
+	return (c.metadata && c.codec) || (c.afterSilence && !continuesGroup)
 }
 
 func (s *stream) observeFrame(m Message, role splice.Kind) {
@@ -110,7 +110,8 @@ func (s *stream) isFresh(h trackHeader) bool { return h.frames == s.frames }
 // restart begins a new run: new viewers get only the fresh headers, and no cached frames.
 func (s *stream) restart() {
 	s.withhold(func(h trackHeader) bool { return !s.isFresh(h) })
-	s.group, s.run = nil, run{}
+	s.group = nil
+	s.run = run{}
 	s.hasVideo = slices.ContainsFunc(s.headers, func(h trackHeader) bool { return h.track.IsVideo() })
 }
 
@@ -139,7 +140,8 @@ func (s *stream) cacheHeader(h trackHeader) {
 }
 
 func (s *stream) setHeaders(headers []trackHeader) {
-	s.headers, s.headerSegment = headers, &segment{}
+	s.headers = headers
+	s.headerSegment = &segment{}
 	for _, h := range headers {
 		s.headerSegment.messages = append(s.headerSegment.messages, h.message)
 	}
@@ -159,7 +161,7 @@ func (p *Publisher) suspend() {
 	s := p.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.publisher != p || s.group == nil && !s.run.hasFrames() {
+	if s.publisher != p || (s.group == nil && !s.run.hasFrames()) {
 		return
 	}
 	for i := range s.headers {

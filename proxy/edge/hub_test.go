@@ -90,7 +90,8 @@ func TestSecondPublisherIsRefused(t *testing.T) {
 func TestSlowViewerIsDroppedWithoutAffectingOthers(t *testing.T) {
 	h := edge.NewHub(0)
 	p := publish(t, h)
-	slow, fast := play(t, h), play(t, h)
+	slow := play(t, h)
+	fast := play(t, h)
 	const frames = 300 // 30 MB: more than a viewer may skip
 	got := 0
 	for n := range frames {

@@ -112,11 +112,14 @@ func (f *hubStream) endMove(m *move) (ready *link) {
 		return nil
 	}
 	f.mu.Lock()
-	if ready, f.next = f.next, nil; ready == nil {
+	ready = f.next
+	f.next = nil
+	if ready == nil {
 		m.link.cancel(nil)
 	}
 	f.mu.Unlock()
-	if m.preparing.Wait(); ready == nil {
+	m.preparing.Wait()
+	if ready == nil {
 		m.link.close()
 	}
 	m.link = nil
@@ -130,11 +133,12 @@ func (f *hubStream) prepare(session proxy.Session, current, next *link) error {
 	}
 	for size := 0; ; {
 		m, err := next.feed.Next()
-		if err != nil || m.Type != 0 && f.offer(current, next, m) {
+		if err != nil || (m.Type != 0 && f.offer(current, next, m)) {
 			return err
 		}
 		if role, _ := splice.Classify(m); role == splice.Header && size < splice.MaxLead {
-			next.lead, size = append(next.lead, m), size+len(m.Data)
+			next.lead = append(next.lead, m)
+			size = size + len(m.Data)
 		}
 	}
 }

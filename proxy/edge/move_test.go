@@ -18,7 +18,8 @@ var moveToB = proxy.Targets{{Role: proxy.Leaving}, {Origin: lb.Origin{ID: "b"}, 
 func TestPullChangesOriginsWithinItsSession(t *testing.T) {
 	const clock = 77_000
 	rest := func(up *upstream, old *feed, from int) {
-		if synctest.Wait(); up.last() != old {
+		synctest.Wait()
+		if up.last() != old {
 			up.last().send(from, 90, clock)
 		}
 	}
@@ -61,7 +62,8 @@ func TestPullChangesOriginsWithinItsSession(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				e, up := startEdge(t)
-				up.spare, up.grace = "b", 5*time.Second
+				up.spare = "b"
+				up.grace = 5 * time.Second
 				w := watch(t, e)
 				defer w.Close()
 				old := up.last()

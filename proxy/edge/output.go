@@ -67,7 +67,9 @@ func (v *Viewer) Serve(ctx context.Context, out Output, ended func(error)) {
 
 func (out Output) with(tracks Tracks) Output {
 	format, header := out.Begin(tracks)
-	out.Format, out.Head, out.Begin = format, append(out.Head, header...), nil
+	out.Format = format
+	out.Head = append(out.Head, header...)
+	out.Begin = nil
 	return out
 }
 
@@ -82,7 +84,8 @@ func (v *Viewer) serveLater(ctx context.Context, out Output, ended func(error)) 
 	tracks, err := v.Tracks(waiting)
 	_ = out.Conn.SetReadDeadline(time.Now()) // fails on a closed connection only
 	reading.Wait()
-	if out.Head = nil; err == nil {
+	out.Head = nil
+	if err == nil {
 		v.serve(ctx, out.with(tracks), ended)
 		return
 	}
@@ -165,12 +168,15 @@ func (v *Viewer) write(ctx context.Context, out Output) error {
 	err := v.send(ctx, out, out.Head)
 	for err == nil {
 		var s *segment
-		if s, err = v.await(ctx); err != nil {
+		s, err = v.await(ctx)
+		if err != nil {
 			v.sendTrailer(ctx, out, err)
 			return err
 		}
-		if err = v.send(ctx, out, s.encode(out.Format)); err == nil && out.Duration > 0 {
-			if watch.add(s); watch.played >= out.Duration {
+		err = v.send(ctx, out, s.encode(out.Format))
+		if err == nil && out.Duration > 0 {
+			watch.add(s)
+			if watch.played >= out.Duration {
 				err = ErrDuration
 				v.sendTrailer(ctx, out, err)
 			}

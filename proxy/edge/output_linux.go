@@ -38,7 +38,9 @@ func (v *Viewer) serveOnLoop(ctx context.Context, out Output, ended func(error))
 		return false
 	}
 	o := &output{Output: out, viewer: v, loop: l, conn: conns[0], ended: ended, unsent: out.Head}
-	o.Conn, o.Head, o.Playback.Restart = nil, nil, false
+	o.Conn = nil
+	o.Head = nil
+	o.Playback.Restart = false
 	l.State.mu.Lock()
 	defer l.State.mu.Unlock()
 	l.Register(o.conn.FD(), o)
@@ -139,7 +141,8 @@ func (o *output) onRead(b []byte) {
 	}
 	if s := o.viewer.stream; o.Playback.Restart {
 		s.mu.Lock()
-		o.pos, o.Playback.Restart = s.newCursor(), false
+		o.pos = s.newCursor()
+		o.Playback.Restart = false
 		s.mu.Unlock()
 	}
 	if !o.blocked() {
@@ -198,15 +201,19 @@ func (o *output) caughtUp() {
 
 // gather collects the buffers of the next write and returns their size.
 func (o *output) gather() (size int) {
-	state, pos := o.loop.State, o.pos
-	state.pieces, state.cursors = state.pieces[:0], state.cursors[:0]
+	state := o.loop.State
+	pos := o.pos
+	state.pieces = state.pieces[:0]
+	state.cursors = state.cursors[:0]
 	if len(o.unsent) == 0 {
-		o.unsent, o.reply = o.reply, nil
+		o.unsent = o.reply
+		o.reply = nil
 	}
 	add := func(b []byte) {
 		if len(b) > 0 {
 			size += len(b)
-			state.pieces, state.cursors = append(state.pieces, b), append(state.cursors, pos)
+			state.pieces = append(state.pieces, b)
+			state.cursors = append(state.cursors, pos)
 		} else if size == 0 {
 			o.pos = pos
 		}
@@ -262,7 +269,9 @@ func (o *output) finish(reason error) {
 		_, _ = o.conn.Read(o.loop.State.readBuf[:]) // closing with unread bytes would lose the last write
 	}
 	// All steps that may panic are above, so that abort can repeat this call.
-	o.ended, o.pos, o.unsent = nil, cursor{}, nil
+	o.ended = nil
+	o.pos = cursor{}
+	o.unsent = nil
 	o.fanout.remove(o.index)
 	o.loop.Remove(&o.conn)
 	o.stopContext()

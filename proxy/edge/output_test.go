@@ -131,7 +131,8 @@ func (p plain) Append(b []byte, m edge.Message) []byte {
 
 func (p plain) read(r io.Reader) (m edge.Message, err error) {
 	var head [10]byte
-	if _, err = io.ReadFull(r, head[:]); err != nil {
+	_, err = io.ReadFull(r, head[:])
+	if err != nil {
 		return m, err
 	}
 	if head[0] != p.mark {
@@ -216,7 +217,8 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 		}
 		var sent int
 		w := s.watch(func(o *edge.Output) {
-			o.Head, o.Trailer = []byte("head"), func(error) []byte { return []byte("tail") }
+			o.Head = []byte("head")
+			o.Trailer = func(error) []byte { return []byte("tail") }
 			o.OnSent = func(n int) { sent += n }
 		})
 		p.Close()
@@ -232,7 +234,8 @@ func TestViewerHasHeadHeadersGroupAndTail(t *testing.T) {
 			want = plain{}.Append(want, checksummedFrame(n, 100))
 		}
 		want = append(want, "tail"...)
-		if w.requireEnd(s.T, io.EOF); !bytes.Equal(all, want) || sent != len(want) {
+		w.requireEnd(s.T, io.EOF)
+		if !bytes.Equal(all, want) || sent != len(want) {
 			s.Errorf("got %d bytes of which %d were counted; want these %d: %q", len(all), sent, len(want), all)
 		}
 	})
@@ -243,9 +246,11 @@ func TestSlowConnectionsDoNotAffectOthers(t *testing.T) {
 	contract(t, func(s *fixture) {
 		p := publish(s.T, s.hub)
 		longTimeout := func(o *edge.Output) { o.WriteTimeout = proxytest.Timeout }
-		idle, slow := s.watch(func(o *edge.Output) { o.WriteTimeout = 300 * time.Millisecond }), s.watch(longTimeout)
+		idle := s.watch(func(o *edge.Output) { o.WriteTimeout = 300 * time.Millisecond })
+		slow := s.watch(longTimeout)
 		good := s.watch(longTimeout)
-		_, _ = idle.SetReadBuffer(4096), slow.SetReadBuffer(4096)
+		_ = idle.SetReadBuffer(4096)
+		_ = slow.SetReadBuffer(4096)
 		over := make(chan struct{})
 		var reading sync.WaitGroup
 		reading.Go(func() {
@@ -268,7 +273,8 @@ func TestSlowConnectionsDoNotAffectOthers(t *testing.T) {
 			for _, w := range []*watcher{idle, slow} {
 				select {
 				case err := <-w.ended:
-					if cut++; !errors.Is(err, proxy.ErrSlow) {
+					cut++
+					if !errors.Is(err, proxy.ErrSlow) {
 						s.Errorf("ended with %v; want ErrSlow", err)
 					}
 				default:
@@ -294,7 +300,8 @@ func TestPausedViewerResumesAtAKeyFrame(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		p.Close()
-		last, jumps := -1, 0
+		last := -1
+		jumps := 0
 		for {
 			n, key, err := plain{}.nextFrame(w)
 			if errors.Is(err, io.EOF) {
@@ -304,7 +311,8 @@ func TestPausedViewerResumesAtAKeyFrame(t *testing.T) {
 				s.Fatal(err)
 			}
 			if n != last+1 {
-				if jumps++; !key || n < last {
+				jumps++
+				if !key || n < last {
 					s.Errorf("frame %d follows %d; want a key frame after a gap", n, last)
 				}
 			}
@@ -320,7 +328,8 @@ func TestOutputReportsWhyItEnded(t *testing.T) {
 	contract(t, func(s *fixture) {
 		publish(s.T, s.hub)
 		errRejected := errors.New("rejected")
-		gone, stopped := s.watch(nil), s.watch(nil)
+		gone := s.watch(nil)
+		stopped := s.watch(nil)
 		refused := s.watch(func(o *edge.Output) {
 			o.OnRead = func(b []byte) ([]byte, error) {
 				if string(b) == "no" {
@@ -362,7 +371,8 @@ func TestRepliesNeverSplitAMessage(t *testing.T) {
 				s.Fatal(err)
 			}
 		}
-		answers, next := 0, 0
+		answers := 0
+		next := 0
 		for answers == 0 || next < frames {
 			m, err := plain{}.read(w)
 			switch {

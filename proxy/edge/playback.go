@@ -40,7 +40,8 @@ func (v *Viewer) control(p *Playback) {
 	v.stream.mu.Lock()
 	defer v.stream.mu.Unlock()
 	if p.Restart {
-		v.pos, p.Restart = v.stream.newCursor(), false
+		v.pos = v.stream.newCursor()
+		p.Restart = false
 	}
 	v.paused.Store(p.Paused)
 	v.wake()
@@ -59,7 +60,8 @@ func (w *stopwatch) add(s *segment) {
 			continue
 		}
 		if !w.started {
-			w.started, w.first = true, m.Timestamp
+			w.started = true
+			w.first = m.Timestamp
 		}
 		w.played = millis(m.Timestamp - w.first)
 	}

@@ -37,7 +37,9 @@ func (w *watcher) requireFrames(t *testing.T, from, to int) {
 
 func TestPauseHoldsTheStreamBack(t *testing.T) {
 	contract(t, func(s *fixture) {
-		p, w, other := publish(s.T, s.hub), s.watch(remote), s.watch(nil)
+		p := publish(s.T, s.hub)
+		w := s.watch(remote)
+		other := s.watch(nil)
 		write := func(from, to, size int) {
 			for n := from; n < to; n++ {
 				p.Write(checksummedFrame(n, size))
@@ -80,7 +82,8 @@ func TestHeaderWaitsForTheTracks(t *testing.T) {
 			o.Head = []byte{'h'}
 			o.Begin = func(tracks edge.Tracks) (edge.Format, []byte) { return plain{}, []byte{byte(tracks)} }
 		}
-		w, leaving := s.watch(begin), s.watch(begin)
+		w := s.watch(begin)
+		leaving := s.watch(begin)
 		requireByte := func(want byte) {
 			var b [1]byte
 			if _, err := w.Read(b[:]); b[0] != want {

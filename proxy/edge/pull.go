@@ -57,7 +57,9 @@ const (
 func (p *Pulls[S]) start(ctx context.Context, req Request, stream S) *pull[S] {
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(ctx)) // the pull outlives that viewer
 	entry := &pull[S]{pulls: p, req: req, stream: stream, cancel: cancel, started: time.Now()}
-	entry.answered, entry.flowing, entry.done = make(chan struct{}), make(chan struct{}), ctx.Done()
+	entry.answered = make(chan struct{})
+	entry.flowing = make(chan struct{})
+	entry.done = ctx.Done()
 	p.counts.opened++
 	p.open[req.pullKey()] = entry
 	p.variants[req.Stream]++
@@ -82,7 +84,8 @@ func (p *pull[S]) addViewer() {
 func (p *pull[S]) removeViewer() {
 	p.pulls.mu.Lock()
 	defer p.pulls.mu.Unlock()
-	if p.viewers--; p.viewers > 0 {
+	p.viewers--
+	if p.viewers > 0 {
 		return
 	}
 	if !p.hasMedia.Load() || p.pulls.draining || p.req.surplus {
@@ -108,7 +111,8 @@ func (p *pull[S]) abandon() {
 func (p *pull[S]) unlist() {
 	if p.pulls.open[p.req.pullKey()] == p {
 		delete(p.pulls.open, p.req.pullKey())
-		if p.pulls.variants[p.req.Stream]--; p.pulls.variants[p.req.Stream] == 0 {
+		p.pulls.variants[p.req.Stream]--
+		if p.pulls.variants[p.req.Stream] == 0 {
 			delete(p.pulls.variants, p.req.Stream)
 		}
 	}
@@ -142,10 +146,12 @@ func (p *pull[S]) run(ctx context.Context) error {
 			continue
 		}
 		if lost := (lostError{}); p.lostAt.IsZero() && errors.As(err, &lost) {
-			p.lostAt, backoff = lost.since, minBackoff
+			p.lostAt = lost.since
+			backoff = minBackoff
 		}
-		if p.lostAt.IsZero() || !p.hasMedia.Load() && time.Since(began) > failoverTimeout { // a long wait for a publisher
-			p.lostAt, backoff = time.Now(), minBackoff
+		if p.lostAt.IsZero() || (!p.hasMedia.Load() && time.Since(began) > failoverTimeout) { // a long wait for a publisher
+			p.lostAt = time.Now()
+			backoff = minBackoff
 		}
 		if time.Since(p.lostAt) > failoverTimeout {
 			return err

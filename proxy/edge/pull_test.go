@@ -26,7 +26,8 @@ func startEdge(t *testing.T) (*edge.Edge, *upstream) {
 // startListedEdge is startEdge, and also returns the list of pulls.
 func startListedEdge(t *testing.T) (*edge.Edge, *upstream, *edge.Monitor) {
 	t.Helper()
-	up, monitor := &upstream{ends: make(map[string]int)}, &edge.Monitor{}
+	up := &upstream{ends: make(map[string]int)}
+	monitor := &edge.Monitor{}
 	e := edge.NewEdge(edge.Config{Opener: up, Source: source{up}, Monitor: monitor})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

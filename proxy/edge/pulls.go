@@ -80,7 +80,8 @@ const ViewersQuery = "viewer"
 
 // key is the part of a request that upstream bases a refusal on.
 func (a Request) key() Request {
-	a.Client, a.surplus = netip.AddrPort{}, false
+	a.Client = netip.AddrPort{}
+	a.surplus = false
 	return a
 }
 

@@ -59,8 +59,11 @@ func requireStart(t *testing.T, w *edge.Watcher, tracks edge.Tracks, headers []e
 
 func TestLateViewerGetsOnlyTheNewEncoder(t *testing.T) {
 	type list = []edge.Message
-	old, meta := head(), edge.Message{Type: 18, Data: []byte("\x02\x00\x0aonMetaData\x06")}
-	video, audio, both := old[1], old[2], edge.Audio|edge.Video
+	old := head()
+	meta := edge.Message{Type: 18, Data: []byte("\x02\x00\x0aonMetaData\x06")}
+	video := old[1]
+	audio := old[2]
+	both := edge.Audio | edge.Video
 	for name, test := range map[string]struct {
 		gap     time.Duration
 		next    encoder

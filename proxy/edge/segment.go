@@ -88,7 +88,7 @@ func (c *cursor) next() *segment {
 			return nil
 		}
 		c.at = next
-		if next.kind == splice.KeyFrame || next.last || c.waiting && c.waitExpired(next) {
+		if next.kind == splice.KeyFrame || next.last || (c.waiting && c.waitExpired(next)) {
 			c.waiting = false
 		}
 		if !c.waiting || next.kind == splice.Header {

@@ -16,7 +16,8 @@ func TestPlayersCannotMultiplyASegmentByTheirFormats(t *testing.T) {
 	s := &segment{messages: []Message{{Data: make([]byte, size)}}}
 	proxytest.RetainsAtMost(t, 16*size, s, func() {
 		for n := range numbered(200) {
-			first, second := s.encode(n), s.encode(n)
+			first := s.encode(n)
+			second := s.encode(n)
 			if first[0] != byte(n) || &first[0] != &second[0] {
 				t.Fatalf("players of format %d do not share its encoding", n)
 			}

@@ -73,7 +73,7 @@ func (s *stream) batch(m Message, role splice.Kind, tr splice.Track) {
 	if role == splice.Frame && m.Type == splice.Audio && !s.hasVideo {
 		role = splice.KeyFrame // an audio-only stream can start anywhere
 	}
-	if role == splice.KeyFrame && m.Type != splice.Audio || s.open != nil && (role == splice.Header) != (s.open.kind == splice.Header) {
+	if (role == splice.KeyFrame && m.Type != splice.Audio) || (s.open != nil && (role == splice.Header) != (s.open.kind == splice.Header)) {
 		s.seal()
 	}
 	if s.open == nil {
@@ -95,11 +95,12 @@ func (s *stream) isDue(tr splice.Track, now time.Time) bool {
 	if s.hub.merge <= 0 || s.size >= maxBatch {
 		return true
 	}
-	if now.Before(s.due) || s.hasVideo && !tr.IsVideo() {
+	if now.Before(s.due) || (s.hasVideo && !tr.IsVideo()) {
 		return false
 	}
 	// Windows are back to back, regardless of when frames arrive.
-	if s.due = s.due.Add(s.hub.merge); s.due.Before(now) {
+	s.due = s.due.Add(s.hub.merge)
+	if s.due.Before(now) {
 		s.due = now.Add(s.hub.merge)
 	}
 	return true
@@ -132,7 +133,9 @@ func (s *stream) seal() {
 		return
 	}
 	next := s.open
-	next.headers, next.sealedAt, next.end = s.headerSegment, time.Now(), s.latest.end+int64(s.size)
+	next.headers = s.headerSegment
+	next.sealedAt = time.Now()
+	next.end = s.latest.end + int64(s.size)
 	next.payload = s.payload
 	if next.kind == splice.KeyFrame {
 		s.group = s.latest
@@ -141,7 +144,9 @@ func (s *stream) seal() {
 		s.group = nil // too large to cache
 	}
 	s.latest.next.Store(next)
-	s.latest, s.open, s.size = next, nil, 0
+	s.latest = next
+	s.open = nil
+	s.size = 0
 }
 
 func (s *stream) end() {
@@ -168,11 +173,13 @@ func (b bounds) entry() *segment { return cmp.Or(b.group, b.latest) }
 // inside the cached group never counts as lagging.
 func (b bounds) limitLag(c *cursor) bool {
 	next := c.at.next.Load()
-	if next == nil || b.latest.end-next.end <= maxLagBytes && b.now.Sub(next.sealedAt) <= maxLag ||
-		b.group != nil && c.at.end >= b.group.end {
+	if next == nil || (b.latest.end-next.end <= maxLagBytes && b.now.Sub(next.sealedAt) <= maxLag) ||
+		(b.group != nil && c.at.end >= b.group.end) {
 		return true
 	}
-	c.at, c.waiting, c.waitingSince = b.entry(), true, time.Time{}
+	c.at = b.entry()
+	c.waiting = true
+	c.waitingSince = time.Time{}
 	c.skips++
 	return c.skips <= maxSkips
 }

@@ -54,9 +54,11 @@ func (r *run) hasFrames() bool { return r.tracks != 0 }
 // add records a frame. It returns the message type of a track that has just stopped, or 0.
 func (r *run) add(m Message) (stopped uint8) {
 	if track := tracksOf(m.Type); track != r.current {
-		r.current, r.since = track, m.Timestamp
+		r.current = track
+		r.since = m.Timestamp
 	}
-	r.alone, r.change = millis(m.Timestamp-r.since), headerChange{}
+	r.alone = millis(m.Timestamp - r.since)
+	r.change = headerChange{}
 	switch {
 	case r.tracks != Audio|Video:
 	case r.current == Audio && r.alone > videoTimeout:
@@ -79,7 +81,8 @@ func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	announced := s.announced()
-	if wait = trackWait; announced&^s.run.tracks != 0 {
+	wait = trackWait
+	if announced&^s.run.tracks != 0 {
 		wait = announcedTrackWait
 	}
 	switch age := time.Since(s.run.started); {

@@ -66,7 +66,8 @@ func (s session) Origin() (o lb.Origin) {
 func (s session) Watch(changed func()) { s.up.locked(func() { s.up.changed = changed }) }
 
 func (s session) Targets() (targets proxy.Targets) {
-	if s.up.locked(func() { targets = s.up.targets }); targets == nil {
+	s.up.locked(func() { targets = s.up.targets })
+	if targets == nil {
 		return proxy.Targets{{Origin: s.Origin(), Role: proxy.Live}}
 	}
 	return targets
@@ -74,14 +75,19 @@ func (s session) Targets() (targets proxy.Targets) {
 
 func (s session) Joined(origin lb.Origin, err error) {
 	if err == nil {
-		s.up.locked(func() { s.up.origin, s.up.targets = origin.ID, nil })
+		s.up.locked(func() {
+			s.up.origin = origin.ID
+			s.up.targets = nil
+		})
 	}
 }
 
 func (s session) Recover(_ context.Context, _ lb.Origin, cause error) error {
 	s.up.locked(func() {
 		if s.up.spare != "" {
-			s.up.origin, s.up.targets, cause = s.up.spare, nil, nil
+			s.up.origin = s.up.spare
+			s.up.targets = nil
+			cause = nil
 		}
 	})
 	return cause
@@ -94,7 +100,10 @@ func (s session) AwaitPublisher(ended func()) (stop func()) {
 
 func (u *upstream) retarget(targets proxy.Targets) {
 	var changed func()
-	u.locked(func() { u.targets, changed = targets, u.changed })
+	u.locked(func() {
+		u.targets = targets
+		changed = u.changed
+	})
 	changed()
 	synctest.Wait()
 }

@@ -86,7 +86,8 @@ func (v *Via) choose(r proxy.Request) *Peer {
 		h := fnv.New64a()
 		_, _ = fmt.Fprint(h, r.Stream, " ", p.Name) // never fails
 		if score := mix(h.Sum64()); best == nil || score > bestScore {
-			best, bestScore = &p, score
+			best = &p
+			bestScore = score
 		}
 	}
 	return best

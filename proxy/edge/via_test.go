@@ -99,7 +99,8 @@ func TestStreamsAreSpreadOverPeersAndStay(t *testing.T) {
 		return session.Origin().Endpoints.RTMP[0]
 	}
 	const streams = 1000
-	before, counts := make([]string, streams), make(map[string]int)
+	before := make([]string, streams)
+	counts := make(map[string]int)
 	for n := range streams {
 		before[n] = by(n)
 		counts[before[n]]++

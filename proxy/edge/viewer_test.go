@@ -20,18 +20,25 @@ func message(kind uint8, at uint32, head ...byte) edge.Message {
 func TestLateViewerGetsWhatItNeeds(t *testing.T) {
 	meta := edge.Message{Type: 18, Data: []byte("\x02\x00\x0aonMetaData\x05")}
 	text := edge.Message{Type: 18, Timestamp: 50, Data: []byte("\x02\x00\x0aonTextData\x05")}
-	avc, aac := message(9, 0, 0x17, 0), message(8, 0, 0xaf, 0)
-	avcKey, avcFrame, avcEnd := message(9, 40, 0x17, 1), message(9, 80, 0x27, 1), message(9, 90, 0x17, 2)
+	avc := message(9, 0, 0x17, 0)
+	aac := message(8, 0, 0xaf, 0)
+	avcKey := message(9, 40, 0x17, 1)
+	avcFrame := message(9, 80, 0x27, 1)
+	avcEnd := message(9, 90, 0x17, 2)
 	hevc := message(9, 0, 0x90, 'h', 'v', 'c', '1')
-	hevcKey, hevcKeyX := message(9, 40, 0x91, 'h', 'v', 'c', '1'), message(9, 40, 0x93, 'h', 'v', 'c', '1')
-	hevcFrame, hevcEnd := message(9, 80, 0xa3, 'h', 'v', 'c', '1'), message(9, 90, 0x92, 'h', 'v', 'c', '1')
-	opus, opusFrame := message(8, 0, 0x90, 'O', 'p', 'u', 's'), message(8, 45, 0x91, 'O', 'p', 'u', 's')
+	hevcKey := message(9, 40, 0x91, 'h', 'v', 'c', '1')
+	hevcKeyX := message(9, 40, 0x93, 'h', 'v', 'c', '1')
+	hevcFrame := message(9, 80, 0xa3, 'h', 'v', 'c', '1')
+	hevcEnd := message(9, 90, 0x92, 'h', 'v', 'c', '1')
+	opus := message(8, 0, 0x90, 'O', 'p', 'u', 's')
+	opusFrame := message(8, 45, 0x91, 'O', 'p', 'u', 's')
 	second := func(packet, content byte) edge.Message {
 		return message(9, 40, 0x96, packet, 'h', 'v', 'c', '1', 1, content)
 	}
 	colours := message(9, 0, 0x94, 'h', 'v', 'c', '1')
 	sound := message(8, 45, 0xaf, 1)
-	h263Key, h263Frame := message(9, 40, 0x12), message(9, 80, 0x22)
+	h263Key := message(9, 40, 0x12)
+	h263Frame := message(9, 80, 0x22)
 	for name, test := range map[string]struct{ sent, want []edge.Message }{
 		"AVC and AAC": {
 			[]edge.Message{meta, avc, aac, avcFrame, avcKey, sound, avcFrame}, []edge.Message{meta, avc, aac, avcKey, sound, avcFrame},

@@ -29,7 +29,7 @@ func (c *client) isAdmitted(s start, command wire.Command) bool {
 // publisher's announcements get the name of its publish, since SRS waits for all of them.
 func (c *client) restrictPrelude(s start) {
 	c.prelude = slices.DeleteFunc(c.prelude, func(before rawCommand) bool {
-		return before.command.Name == "play2" || !s.publish && isAnnouncement(before.command.Name)
+		return before.command.Name == "play2" || (!s.publish && isAnnouncement(before.command.Name))
 	})
 	for i, before := range c.prelude {
 		if command := before.command; isAnnouncement(command.Name) && command.Text(0) != s.command.Text(0) && !c.isAdmitted(s, command) {
@@ -44,7 +44,7 @@ func (c *client) restrictPrelude(s start) {
 func (c *client) namesAppOnce() bool {
 	for _, p := range c.connectObject().Props {
 		text, _ := p.Value.(string)
-		if strings.EqualFold(p.Name, "app") && text != c.app || strings.EqualFold(p.Name, "tcUrl") && c.tcURL != "" && text != c.tcURL {
+		if (strings.EqualFold(p.Name, "app") && text != c.app) || (strings.EqualFold(p.Name, "tcUrl") && c.tcURL != "" && text != c.tcURL) {
 			return false
 		}
 	}

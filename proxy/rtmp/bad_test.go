@@ -23,7 +23,10 @@ import (
 )
 
 // shortSetupTimeouts shortens the timeouts of the command phase.
-func shortSetupTimeouts(c *rtmp.Config) { c.StepTimeout, c.SetupTimeout = 2*time.Second, 4*time.Second }
+func shortSetupTimeouts(c *rtmp.Config) {
+	c.StepTimeout = 2 * time.Second
+	c.SetupTimeout = 4 * time.Second
+}
 
 // awaitEnd discards input until the other side closes the connection.
 func awaitEnd(t *testing.T, conn net.Conn) {
@@ -151,7 +154,8 @@ func TestBadClientsAreEnded(t *testing.T) {
 // The limit holds before and after publish.
 func TestChunkStreamsAreBounded(t *testing.T) {
 	t.Parallel()
-	streams, session := newSession(), newSession()
+	streams := newSession()
+	session := newSession()
 	for csid := uint32(3); csid <= 65599; csid++ {
 		streams.Start(0, 0, mediatest.Message{CSID: csid, Type: wire.TypeVideo, StreamID: 1, Body: make([]byte, 129)})
 	}
@@ -256,7 +260,8 @@ func TestStalledPlayerIsDisconnected(t *testing.T) {
 func TestPublisherThatDoesNotReadIsDisconnected(t *testing.T) {
 	t.Parallel()
 	origin := record(t, func(conn net.Conn, _ string) {
-		s, talk := newSession(), newSession()
+		s := newSession()
+		talk := newSession()
 		s.status("NetStream.Publish.Start")
 		for talk.Len() < 64<<10 {
 			talk.event(wire.EventPing, 0)

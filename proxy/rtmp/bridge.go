@@ -49,7 +49,8 @@ type direction interface {
 func (x *exchange) startBridge(client, origin *link, failures []relay.End) {
 	first := &leg{origin: x.session.Origin(), ids: &x.ids, cancel: func() {}, started: true, audible: true}
 	b := &bridge{exchange: x, near: client, legs: []*leg{first}}
-	if b.direction = (&playing{bridge: b}); x.start.publish {
+	b.direction = (&playing{bridge: b})
+	if x.start.publish {
 		b.direction = &publishing{bridge: b}
 	}
 	ctx := x.session.Context()
@@ -95,7 +96,8 @@ func (b *bridge) socketConfig(l *leg, readTimeout time.Duration) relay.SocketCon
 }
 
 func (b *bridge) attach(l *leg, to *link) {
-	if l.link = to; b.start.publish {
+	l.link = to
+	if b.start.publish {
 		to.chunkSize = max(to.chunkSize, wire.LargeChunkSize)
 	}
 	to.attach(b.client.config.Engine, b.socketConfig(l, 0))
@@ -209,7 +211,8 @@ func (b *bridge) flush() {
 		backlog := l.backlog()
 		l.socket.SetReading(clientKeepsUp && !l.waiting && backlog < maxBacklog)
 		if l.started || !b.start.publish {
-			fed, keepingUp = true, keepingUp || backlog < congestion
+			fed = true
+			keepingUp = keepingUp || backlog < congestion
 		}
 		if backlog > maxBacklog {
 			slowest = l

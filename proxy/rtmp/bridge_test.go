@@ -180,7 +180,9 @@ func TestEndIsWithheldDuringThePublisherGrace(t *testing.T) {
 	})
 	p := &peer{Fixture: proxytest.New(t, routing.Config{PlaceTimeout: testTimeout, PublisherGrace: time.Hour}, origin.origin())}
 	p.addr = p.Serve(t, listen.Config{Name: "rtmp"}, rtmp.NewServer(rtmp.Config{Opener: p.Router}).Serve)
-	encoder, player, upstream := p.startStream(t, "publish", "s"), p.startStream(t, "play", "s"), <-players
+	encoder := p.startStream(t, "publish", "s")
+	player := p.startStream(t, "play", "s")
+	upstream := <-players
 	run := func(want uint32) { // of one encoder
 		s := newSession()
 		s.media(0, 0, 6, wire.TypeVideo, s.body(100, 0x17, 1))

@@ -153,7 +153,8 @@ func (c *client) answer(s rawCommand) error {
 	default: // releaseStream, FCPublish, FCSubscribe, _checkbw and others
 		result = wire.Undefined{}
 	}
-	if c.preludeSize += len(s.message.Body); c.preludeSize > maxPrelude {
+	c.preludeSize += len(s.message.Body)
+	if c.preludeSize > maxPrelude {
 		return errPreludeSize
 	}
 	if s.isCreateStream() { // the origin needs only the last one
@@ -195,7 +196,8 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 		return nil, err
 	}
 	var err error
-	if s.target, err = c.identify(s.command); err != nil {
+	s.target, err = c.identify(s.command)
+	if err != nil {
 		return nil, err
 	}
 	if !c.namesAppOnce() {
@@ -203,9 +205,13 @@ func (c *client) open(ctx context.Context, s *start) (proxy.Session, error) {
 	}
 	c.restrictPrelude(*s)
 	request := s.target.Request()
-	request.Protocol, request.Kind, request.Publish = lb.RTMP, "rtmp", s.publish
-	request.Client, request.Connected = c.addr, c.acceptedAt
-	request.Page, request.TcURL = c.connectObject().Text("pageUrl"), c.tcURL
+	request.Protocol = lb.RTMP
+	request.Kind = "rtmp"
+	request.Publish = s.publish
+	request.Client = c.addr
+	request.Connected = c.acceptedAt
+	request.Page = c.connectObject().Text("pageUrl")
+	request.TcURL = c.tcURL
 	request.Shared = c.isShared(*s)
 	request.Movable = !request.Shared
 	if s.publish {
@@ -237,7 +243,8 @@ func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 	up, err := c.openUpstream(ctx, session, s)
 	for err == nil {
 		x := newExchange(c, up, session, s)
-		if err = x.awaitStart(); !isRedirect(err) {
+		err = x.awaitStart()
+		if !isRedirect(err) {
 			c.relay(ctx, x, err)
 			return
 		}
@@ -254,17 +261,20 @@ func (c *client) relay(ctx context.Context, x *exchange, err error) {
 	c.handedOff = true
 	switch {
 	case err != nil:
-		if err = cause(ctx, err); !isUnreachable(err) {
+		err = cause(ctx, err)
+		if !isUnreachable(err) {
 			c.refuse(statusOf(x.start, err))
 		}
-		_, _ = c.conn.Close(), x.up.Close()
+		_ = c.conn.Close()
+		_ = x.up.Close()
 		x.finish(err)
 	case x.refusal == "" && x.align():
 		c.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
 		x.startPassThrough(ctx)
 	default:
 		c.config.Metrics.exchanges.WithLabelValues(asMessages).Inc()
-		client, origin := linkOf(c.conn), linkOf(x.up.conn)
+		client := linkOf(c.conn)
+		origin := linkOf(x.up.conn)
 		c.dropSetupState(&x.start)
 		x.startBridge(client, origin, nil) //nolint:contextcheck // uses the session's
 	}

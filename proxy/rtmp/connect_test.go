@@ -60,7 +60,9 @@ func sizedOrigin(t *testing.T, size uint32) (addr string, sizes <-chan []uint32)
 		}
 		defer conn.Close()
 		_, _, _ = handshake.DoServer(conn, false) // the next read reports a failure
-		out, in, got := &chunkWriter{conn: conn}, mediatest.NewChunkReader(conn), []uint32{128}
+		out := &chunkWriter{conn: conn}
+		in := mediatest.NewChunkReader(conn)
+		got := []uint32{128}
 		out.SetChunkSize(size)
 		for m, err := in.Next(); err == nil; m, err = in.Next() {
 			switch c, _ := m.Command(); {
@@ -86,7 +88,9 @@ func publishFrame(t *testing.T, p *peer, size uint32) {
 	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
-	out, in, theirs := &chunkWriter{conn: conn}, mediatest.NewChunkReader(conn), uint32(128)
+	out := &chunkWriter{conn: conn}
+	in := mediatest.NewChunkReader(conn)
+	theirs := uint32(128)
 	if size > 0 {
 		out.SetChunkSize(size)
 	}
@@ -99,7 +103,8 @@ func publishFrame(t *testing.T, p *peer, size uint32) {
 			case m.Type == wire.TypeCommand:
 				return m.Body
 			case m.Type == wire.TypeSetChunkSize:
-				if theirs = binary.BigEndian.Uint32(m.Body); size == 0 {
+				theirs = binary.BigEndian.Uint32(m.Body)
+				if size == 0 {
 					out.SetChunkSize(theirs)
 				}
 			}

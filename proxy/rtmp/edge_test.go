@@ -176,7 +176,8 @@ func TestPullAsksForWhatThePlayerNamed(t *testing.T) {
 
 func TestRedirectAfterPlayIsFollowed(t *testing.T) {
 	t.Parallel()
-	holder, stranger := start(t, origintest.Script{}, nil), origintest.Start(t, origintest.Config{})
+	holder := start(t, origintest.Script{}, nil)
+	stranger := origintest.Start(t, origintest.Config{})
 	holder.publish(t, "s")
 	first := origintest.Start(t, origintest.Config{})
 	byName := func(o *origintest.Origin) string { return strings.Replace(o.RTMP(), "127.0.0.1", "localhost", 1) }

@@ -76,7 +76,8 @@ func newExchange(c *client, up *upstream, session proxy.Session, s start) *excha
 // awaitStart forwards the origin's messages until it has answered publish or play.
 func (x *exchange) awaitStart() error {
 	defer panics.Unwind(x.up.abort)
-	client, origin := x.client.conn, x.up.conn
+	client := x.client.conn
+	origin := x.up.conn
 	x.up.setTimeout(x.client.config.StepTimeout)
 	// Do this first: afterwards it would disturb the last headers.
 	client.Expect(origin)
@@ -98,13 +99,15 @@ func (x *exchange) awaitStart() error {
 
 // forwardOne forwards the origin's next message, or returns it as an error if it is a redirect.
 func (x *exchange) forwardOne() error {
-	client, origin := x.client.conn, x.up.conn
+	client := x.client.conn
+	origin := x.up.conn
 	m, err := origin.ReadMessage()
 	if err != nil {
 		return x.originError(err)
 	}
 	if bytes.Contains(m.Body, []byte("redirect")) { // saves parsing each status twice
-		if _, err = playStatus(m); isRedirect(err) {
+		_, err = playStatus(m)
+		if isRedirect(err) {
 			return err
 		}
 	}
@@ -120,7 +123,8 @@ func (x *exchange) forwardOne() error {
 	x.answered = x.answered || m.IsMedia() || isReply(name) || name == "onStatus"
 	// A peer as the origin announces its final chunk size only now.
 	client.MatchChunkSize(origin)
-	if err = client.Send(m); err != nil {
+	err = client.Send(m)
+	if err != nil {
 		return x.originError(writeError{err})
 	}
 	return nil
@@ -185,7 +189,7 @@ func isUnreachable(err error) bool {
 
 // lastStatus returns what tells the client about err, or nil if the origin has done that.
 func (x *exchange) lastStatus(err error) *wire.Message {
-	if x.refusal != "" || errors.Is(err, errOriginEnded) && x.streamEnded {
+	if x.refusal != "" || (errors.Is(err, errOriginEnded) && x.streamEnded) {
 		return nil
 	}
 	return statusOf(x.start, err)

@@ -68,7 +68,8 @@ func (f *feed) awaitStart() error {
 			f.early = &media
 			break
 		}
-		if started, err = playStatus(m); errors.Is(err, io.EOF) {
+		started, err = playStatus(m)
+		if errors.Is(err, io.EOF) {
 			return errOriginEnded
 		} else if err != nil {
 			return err
@@ -114,10 +115,12 @@ func (f *feed) Next() (edge.Message, error) {
 		if isReply(wire.CommandName(m)) && f.probe.pending.Swap(false) {
 			return edge.Message{}, nil
 		}
-		if _, err = playStatus(m); errors.Is(err, proxy.ErrUnreachable) {
+		_, err = playStatus(m)
+		if errors.Is(err, proxy.ErrUnreachable) {
 			err = proxy.ErrUnreachable // only a proxy's word for a close, which may be a refusal
 		}
-		if err = f.follow(err); err != nil {
+		err = f.follow(err)
+		if err != nil {
 			return edge.Message{}, err
 		}
 	}
@@ -141,14 +144,17 @@ func MediaOf(m *wire.Message) (edge.Message, bool) {
 // viewOf is [MediaOf] without the copy.
 func viewOf(m *wire.Message) (edge.Message, bool) {
 	const verb = "\x02\x00\x0d@setDataFrame"
-	kind, body := m.Type, m.Body
+	kind := m.Type
+	body := m.Body
 	switch m.Type {
 	case wire.TypeAudio, wire.TypeVideo:
 	case wire.TypeData, wire.TypeDataAMF3:
 		if kind == wire.TypeDataAMF3 { // AMF0 after an optional zero byte
-			kind, body = wire.TypeData, bytes.TrimPrefix(body, []byte{0})
+			kind = wire.TypeData
+			body = bytes.TrimPrefix(body, []byte{0})
 		}
-		if body = bytes.TrimPrefix(body, []byte(verb)); bytes.HasPrefix(body, []byte(sampleAccess)) {
+		body = bytes.TrimPrefix(body, []byte(verb))
+		if bytes.HasPrefix(body, []byte(sampleAccess)) {
 			return edge.Message{}, false
 		}
 	default:

@@ -46,8 +46,11 @@ func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
 func (x *exchange) recordCommand(s rawCommand) {
 	switch own := &x.start.command.StreamID; s.command.Name {
 	case "publish", "play":
-		x.stopped, x.paused, x.headers = false, false, headerCache{}
-		*own, x.script.restart = s.command.StreamID, clone(s.message)
+		x.stopped = false
+		x.paused = false
+		x.headers = headerCache{}
+		*own = s.command.StreamID
+		x.script.restart = clone(s.message)
 	case "pause":
 		x.paused = s.command.Bool(0)
 	case "FCUnpublish", "closeStream":

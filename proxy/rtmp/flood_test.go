@@ -53,7 +53,8 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 	} {
 		p := startPeer(t, func(c *rtmp.Config) {
 			if test.log == deadline {
-				c.SetupTimeout, c.WriteTimeout = time.Second, time.Second // whichever is over first
+				c.SetupTimeout = time.Second // whichever is over first
+				c.WriteTimeout = time.Second
 			}
 		}, record(t, nil).origin())
 		tests[name] = func(t *testing.T) {
@@ -62,7 +63,8 @@ func TestFloodingClientsAreEnded(t *testing.T) {
 			if err := clientHandshake(conn); err != nil {
 				t.Fatal(err)
 			}
-			s, flood := newSession(), newSession()
+			s := newSession()
+			flood := newSession()
 			if test.begin != nil {
 				test.begin(s)
 			}

@@ -28,7 +28,8 @@ type cachedHeader struct {
 // observe is a [wire.Observer].
 func (h *headerCache) observe(m wire.Message, size int) (wantsAll bool) {
 	if m.Type == wire.TypeVideo {
-		h.hasVideo, h.lastVideo = true, m.Timestamp
+		h.hasVideo = true
+		h.lastVideo = m.Timestamp
 	}
 	if len(m.Body) < size {
 		kind, _ := classify(&m)
@@ -62,7 +63,8 @@ func (h *headerCache) put(track splice.Track, m *wire.Message) {
 func (h *headerCache) messages(timestamp uint32) (all []*wire.Message) {
 	for _, header := range h.all {
 		m := header.message
-		if m.Timestamp = timestamp; header.track.Type == splice.Data {
+		m.Timestamp = timestamp
+		if header.track.Type == splice.Data {
 			m.Timestamp = 0
 			all = slices.Insert(all, 0, &m)
 		} else {
@@ -78,7 +80,7 @@ func (h *headerCache) isEntry(m *wire.Message) bool {
 	for part := range m.Parts {
 		kind, _ := classify(&part)
 		alone := !h.hasVideo || int32(part.Timestamp-h.lastVideo) > videoTimeout
-		if kind == splice.KeyFrame || kind == splice.Frame && part.Type == wire.TypeAudio && alone {
+		if kind == splice.KeyFrame || (kind == splice.Frame && part.Type == wire.TypeAudio && alone) {
 			return true
 		}
 	}

@@ -10,7 +10,7 @@ var errUntrustedProxy = errors.New("PROXY header from an address that -trusted d
 // sendsProxyHeader reports whether the client starts with a PROXY header that the listener left.
 func (c *client) sendsProxyHeader() bool {
 	const v1, v2 = "PROXY", "\r\n\r\n\x00"
-	if first, _ := c.conn.Peek(1); len(first) == 0 || first[0] != v1[0] && first[0] != v2[0] {
+	if first, _ := c.conn.Peek(1); len(first) == 0 || (first[0] != v1[0] && first[0] != v2[0]) {
 		return false
 	}
 	b, _ := c.conn.Peek(len(v1)) // the handshake reports an error

@@ -82,7 +82,7 @@ func (b *bridge) reconcile() {
 		return
 	}
 	for _, t := range targets {
-		wanted := t.Role == proxy.Joining || t.Role == proxy.Live && b.start.publish
+		wanted := t.Role == proxy.Joining || (t.Role == proxy.Live && b.start.publish)
 		switch {
 		case !wanted || b.legTo(t.Origin.ID) != nil:
 		case b.stopped:
@@ -101,7 +101,9 @@ func (b *bridge) open(l *leg, redirect error) {
 		return
 	}
 	ctx, cancel := context.WithCancel(b.session.Context())
-	b.legs, l.cancel, c.redirects = append(b.legs, l), cancel, l.redirects
+	b.legs = append(b.legs, l)
+	l.cancel = cancel
+	c.redirects = l.redirects
 	restart := b.script.restart
 	go func() {
 		defer cancel()
@@ -111,10 +113,12 @@ func (b *bridge) open(l *leg, redirect error) {
 			if err == nil && (b.stopped || b.script.restart != restart) { // the origin has missed that
 				err = proxy.ErrOriginLost
 			}
-			if l.redirects = c.redirects; err != nil {
+			l.redirects = c.redirects
+			if err != nil {
 				b.lose(l, err)
 			} else if up.stop() { // false: the leg was dropped
-				l.ids, l.openedAt = new(newTranslator(c, up, s)), time.Now()
+				l.ids = new(newTranslator(c, up, s))
+				l.openedAt = time.Now()
 				b.attach(l, linkOf(up.conn))
 				up = nil
 				b.direction.opened(l)
@@ -134,7 +138,8 @@ func (c *client) reconnect(ctx context.Context, session proxy.Session, origin lb
 	err := redirect
 	if err == nil {
 		var conn net.Conn
-		if conn, err = session.DialOrigin(ctx, origin); err != nil {
+		conn, err = session.DialOrigin(ctx, origin)
+		if err != nil {
 			return nil, err
 		}
 		up, err = c.setUpOrigin(ctx, conn, origin, s)
@@ -175,21 +180,24 @@ func (u *upstream) awaitPublish(timeout time.Duration) error {
 // remove takes a leg out of use. Loops over the legs are not disturbed.
 func (b *bridge) remove(l *leg) {
 	b.legs = slices.DeleteFunc(slices.Clone(b.legs), func(other *leg) bool { return other == l })
-	if l.cancel(); l.link != nil {
+	l.cancel()
+	if l.link != nil {
 		l.closed = true
 	}
 }
 
 // drop removes a leg and closes it at once.
 func (b *bridge) drop(l *leg) {
-	if b.remove(l); l.link != nil {
+	b.remove(l)
+	if l.link != nil {
 		l.socket.Close()
 	}
 }
 
 // retire removes a leg. The result closes it after its backlog, and blocks.
 func (b *bridge) retire(l *leg) (hangUp func()) {
-	if b.remove(l); l.link == nil {
+	b.remove(l)
+	if l.link == nil {
 		return func() {}
 	}
 	if !b.near.passesTo(l.link) {
@@ -203,7 +211,8 @@ func (b *bridge) lose(l *leg, err error) {
 	if !slices.Contains(b.legs, l) {
 		return
 	}
-	switch b.drop(l); {
+	b.drop(l)
+	switch {
 	case isRedirect(err):
 		b.open(&leg{origin: l.origin, joining: l.joining, redirects: l.redirects}, err)
 	case b.refusal != "", b.stopped && !l.joining:

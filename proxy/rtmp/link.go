@@ -52,9 +52,11 @@ func takeLink(end relay.End, side int, follower *wire.Follower, chunkSize int) (
 }
 
 func (l *link) attach(engine *relay.Engine, config relay.SocketConfig) {
-	l.socket, l.out = engine.Attach(l.conn, config), wire.NewEncoder(l.chunkSize)
+	l.socket = engine.Attach(l.conn, config)
+	l.out = wire.NewEncoder(l.chunkSize)
 	l.socket.Write(l.unsent)
-	l.conn, l.unsent = nil, nil
+	l.conn = nil
+	l.unsent = nil
 }
 
 // passesTo reports whether unchanged chunks still go from l to other.
@@ -70,7 +72,8 @@ func (l *link) pass(b []byte) (rest []byte, err error) {
 	if p := l.passing; p != nil && !p.to.closed && !l.follower.AtBoundary() {
 		n, err := p.follow(l.held)
 		p.to.socket.Write(l.held[:n])
-		switch l.held = l.held[n:]; {
+		l.held = l.held[n:]
+		switch {
 		case err != nil && !errors.Is(err, errNeedsBridge):
 			return nil, err
 		case len(l.held) > maxHeld:
@@ -80,7 +83,9 @@ func (l *link) pass(b []byte) (rest []byte, err error) {
 		}
 	}
 	l.in, rest = l.follower.Decoder(l.held)
-	l.follower, l.held, l.passing = nil, nil, nil
+	l.follower = nil
+	l.held = nil
+	l.passing = nil
 	return rest, nil
 }
 
@@ -98,7 +103,8 @@ func (l *link) hangUp(writeTimeout, closeTimeout time.Duration) {
 	defer conn.Close()
 	defer panics.Recover(nil)
 	_ = conn.SetWriteDeadline(time.Now().Add(writeTimeout)) // the write reports a closed connection
-	if _, err = conn.Write(unsent); err == nil {
+	_, err = conn.Write(unsent)
+	if err == nil {
 		linger(conn, closeTimeout)
 	}
 }

@@ -29,7 +29,8 @@ func TestPartialMessageDoesNotDelayCompleteOnes(t *testing.T) {
 		t.Fatal(err)
 	}
 	waittest.Eventually(t, "the whole one is at the origin", func() bool { return origin.CountOfType(wire.TypeVideo) == 1 })
-	whole, half := newSession(), newSession()
+	whole := newSession()
+	half := newSession()
 	whole.media(0, 9, 8, wire.TypeAudio, whole.body(100, 0xaf))
 	half.Start(0, 10, mediatest.Message{CSID: 9, Type: wire.TypeAudio, StreamID: 1, Body: half.body(500, 0xaf)})
 	if _, err := conn.Write(append(whole.Bytes(), half.Bytes()...)); err != nil {
@@ -71,10 +72,12 @@ func TestBusyPublisherIsNotIdle(t *testing.T) {
 	if err := clientHandshake(conn); err != nil {
 		t.Fatal(err)
 	}
-	s, flood := newSession(), newSession()
+	s := newSession()
+	flood := newSession()
 	s.begin(nil)
 	flood.media(0, 1, 6, wire.TypeVideo, flood.body(5000, 0x27))
-	head, tail := flood.Bytes()[:1000], flood.Bytes()[1000:]
+	head := flood.Bytes()[:1000]
+	tail := flood.Bytes()[1000:]
 	s.Write(head)
 	_, err := conn.Write(s.Bytes())
 	for end := time.Now().Add(idleTimeout + time.Second); err == nil && time.Now().Before(end); {
@@ -101,7 +104,8 @@ func TestPacedPublisherIsNotIdle(t *testing.T) {
 	}
 	for number := uint32(0); number < 75; { // 3 s
 		var err error
-		if _, number, err = c.NextFrame(); err != nil {
+		_, number, err = c.NextFrame()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

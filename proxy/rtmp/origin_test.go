@@ -106,7 +106,8 @@ func TestRefusalIsReadByAnEncoderThatSends(t *testing.T) {
 
 // sendPaced publishes some megabytes a second until ctx or the connection ends.
 func sendPaced(ctx context.Context, conn net.Conn) {
-	s, frame := newSession(), newSession()
+	s := newSession()
+	frame := newSession()
 	s.begin(nil)
 	frame.media(0, 0, 6, 9, frame.body(2000, 0x27))
 	tick := time.NewTicker(time.Millisecond)
@@ -164,7 +165,7 @@ func TestBadOriginsGetTheClientAClearRefusal(t *testing.T) {
 				var status *mediatest.StatusError
 				err := start(c, verb)
 				c.Close()
-				if !errors.As(err, &status) || status.Code != "NetStream.Publish.Rejected" && status.Code != "NetStream.Play.Failed" {
+				if !errors.As(err, &status) || (status.Code != "NetStream.Publish.Rejected" && status.Code != "NetStream.Play.Failed") {
 					t.Fatalf("%s = %v; want a refusal", verb, err)
 				}
 				if !strings.Contains(status.Description, test.reason) {
@@ -242,7 +243,8 @@ func TestOriginThatHangsUpIsNamed(t *testing.T) {
 func TestNewStreamFailsOverWhenItsOriginHangs(t *testing.T) {
 	t.Parallel()
 	for _, script := range []origintest.Script{{SilentAt: origintest.AtHandshake}, {DieAt: origintest.AtAccept}} {
-		good, bad := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{Script: script})
+		good := origintest.Start(t, origintest.Config{})
+		bad := origintest.Start(t, origintest.Config{Script: script})
 		p := startPeer(t, func(c *rtmp.Config) { c.StepTimeout = 2 * time.Second }, proxytest.StaticOrigin("a", bad.RTMP(), ""), proxytest.StaticOrigin("b", good.RTMP(), ""))
 		for _, name := range []string{"1", "2", "3", "4"} {
 			p.publish(t, name)
@@ -255,12 +257,14 @@ func TestNewStreamFailsOverWhenItsOriginHangs(t *testing.T) {
 
 func TestRedirectToARegisteredOriginIsFollowed(t *testing.T) {
 	t.Parallel()
-	first, second := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
+	first := origintest.Start(t, origintest.Config{})
+	second := origintest.Start(t, origintest.Config{})
 	redirect := func(to *origintest.Origin) origintest.Script {
 		return origintest.Script{RefuseConnect: &origintest.Status{Code: "NetConnection.Connect.Rejected", Redirect: "rtmp://" + to.RTMP() + "/live"}}
 	}
 	first.Behave(redirect(second))
-	a, b := proxytest.StaticOrigin("a", first.RTMP(), ""), proxytest.StaticOrigin("b", second.RTMP(), "")
+	a := proxytest.StaticOrigin("a", first.RTMP(), "")
+	b := proxytest.StaticOrigin("b", second.RTMP(), "")
 	b.State = lb.Down // nothing is placed there
 	p := startPeer(t, nil, a)
 	p2 := startPeer(t, func(c *rtmp.Config) {
@@ -306,7 +310,10 @@ func TestClientsAddressIsTakenFromTrustedProxies(t *testing.T) {
 		"untrusted": {nil, []byte{0xf3, 0, 4, 203, 0, 113, 7}, "127.0.0.1"},
 		"none":      {trusted, nil, "127.0.0.1"},
 	} {
-		p := start(t, origintest.Script{}, func(c *rtmp.Config) { c.Trusted, c.SendClientAddress = test.trusted, tell })
+		p := start(t, origintest.Script{}, func(c *rtmp.Config) {
+			c.Trusted = test.trusted
+			c.SendClientAddress = tell
+		})
 		c, err := mediatest.Dial(t.Context(), mediatest.Target{Addr: p.addr, TCURL: "rtmp://h/live", Prefix: test.prefix})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)

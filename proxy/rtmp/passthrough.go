@@ -31,8 +31,10 @@ type passThrough struct {
 
 // align prepares each side for the other's chunks, and reports whether they can pass unchanged.
 func (x *exchange) align() bool {
-	client, origin := x.client.conn, x.up.conn
-	up, down := origin.Expect(client), client.Expect(origin)
+	client := x.client.conn
+	origin := x.up.conn
+	up := origin.Expect(client)
+	down := client.Expect(origin)
 	err := errors.Join(origin.Flush(), client.Flush()) // the next write reports it again
 	id := x.start.command.StreamID
 	sameIDs := x.client.streams <= 1 && x.ids.streams.atOrigin(id) == id
@@ -80,7 +82,8 @@ func (x *exchange) idleTimeout() time.Duration {
 func (x *exchange) followClient(b []byte) (pass int, err error) {
 	pass, err = x.chunks.up.Follow(b)
 	x.session.Count(x.chunks.up.Media(), 0)
-	if x.chunks.broken[relay.Client] = err; err == nil && len(x.replies) > 0 {
+	x.chunks.broken[relay.Client] = err
+	if err == nil && len(x.replies) > 0 {
 		err = errNeedsBridge
 	}
 	return pass, err
@@ -97,7 +100,8 @@ func (x *exchange) followOrigin(b []byte) (pass int, err error) {
 }
 
 func (x *exchange) passFromClient(m *wire.Message) (pass bool, err error) {
-	if pass, err = x.fromClient(m); pass {
+	pass, err = x.fromClient(m)
+	if pass {
 		err = x.ids.toOrigin(m)
 	}
 	return pass, err

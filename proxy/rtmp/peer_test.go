@@ -194,7 +194,9 @@ type oneClient struct {
 }
 
 func (l *oneClient) Accept() (conn net.Conn, err error) {
-	if conn, l.conn = l.conn, nil; conn == nil {
+	conn = l.conn
+	l.conn = nil
+	if conn == nil {
 		return nil, net.ErrClosed
 	}
 	return conn, nil

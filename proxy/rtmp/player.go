@@ -30,10 +30,12 @@ func newPlayer(c *client, s start) *player {
 func (p *player) read(b []byte) (replies []byte, err error) {
 	b = append(p.held, b...)
 	done, err := p.follower.Follow(b)
-	if p.held = append([]byte(nil), b[done:]...); err == nil && len(p.held) > wire.MaxCommand {
+	p.held = append([]byte(nil), b[done:]...)
+	if err == nil && len(p.held) > wire.MaxCommand {
 		err = wire.ErrCommandSize
 	}
-	replies, p.replies = p.replies, nil
+	replies = p.replies
+	p.replies = nil
 	return replies, err
 }
 
@@ -55,7 +57,8 @@ func (p *player) handle(m *wire.Message) error {
 	case "pause":
 		p.pause(command)
 	case "closeStream":
-		p.closed, p.playback.Paused = true, true
+		p.closed = true
+		p.playback.Paused = true
 	case "deleteStream":
 		if !p.closed {
 			return errClientLeft
@@ -77,7 +80,8 @@ func (p *player) pause(command wire.Command) {
 		return
 	}
 	play := p.start.command
-	if p.playback.Paused = command.Bool(0); p.playback.Paused {
+	p.playback.Paused = command.Bool(0)
+	if p.playback.Paused {
 		p.reply(play.Status("status", "NetStream.Pause.Notify", "paused"), wire.Event(wire.EventStreamEOF, play.StreamID))
 	} else {
 		p.reply(play.Status("status", "NetStream.Unpause.Notify", "unpaused"), wire.Event(wire.EventStreamBegin, play.StreamID))
@@ -89,7 +93,8 @@ func (p *player) play(command wire.Command) {
 	if !p.client.isAdmitted(p.start, command) || target.Upstream != p.start.target.Upstream {
 		p.reply(otherStreamStatus(command))
 	} else if p.closed {
-		p.closed, p.playback = false, edge.Playback{Restart: true}
+		p.closed = false
+		p.playback = edge.Playback{Restart: true}
 		p.reply(PlayResponse(p.start.command)...)
 	}
 }

@@ -73,13 +73,19 @@ func (p *playing) play(l *leg, m *wire.Message) {
 		if !ok || p.paused || bytes.HasPrefix(media.Data, []byte(dataStart)) {
 			continue
 		}
-		if media, ok = p.timeline.Retime(media); !ok {
+		media, ok = p.timeline.Retime(media)
+		if !ok {
 			continue
 		}
-		part.Type, part.Timestamp, part.Body, part.StreamID = media.Type, media.Timestamp, media.Data, p.start.command.StreamID
+		part.Type = media.Type
+		part.Timestamp = media.Timestamp
+		part.Body = media.Data
+		part.StreamID = p.start.command.StreamID
 		p.send(&part)
 		if kind, _ := splice.Classify(media); kind != splice.Header && media.Type != splice.Data {
-			l.audible, p.played, p.streamEnded = true, true, false
+			l.audible = true
+			p.played = true
+			p.streamEnded = false
 			p.endWait()
 		}
 	}
@@ -98,7 +104,8 @@ func (p *playing) preview(l *leg, m *wire.Message) {
 		case l.waiting:
 			p.nextMedia = append(p.nextMedia, clone(&part))
 		case p.timeline.Expect(media):
-			l.waiting, p.nextMedia = true, append(p.nextHeaders.messages(part.Timestamp), clone(&part))
+			l.waiting = true
+			p.nextMedia = append(p.nextHeaders.messages(part.Timestamp), clone(&part))
 			p.after(meetingWait, l, func() { p.changeOver(l) })
 		default:
 			p.nextHeaders.observe(part, len(part.Body))
@@ -119,13 +126,15 @@ func (p *playing) changeOver(next *leg) {
 	if !next.waiting {
 		p.nextMedia = p.nextHeaders.messages(0)
 	}
-	next.joining, next.waiting = false, false
+	next.joining = false
+	next.waiting = false
 	p.session.Joined(next.origin, nil)
 	p.switchFeed()
 	for _, m := range p.nextMedia {
 		p.play(next, m)
 	}
-	p.nextHeaders, p.nextMedia = headerCache{}, nil
+	p.nextHeaders = headerCache{}
+	p.nextMedia = nil
 }
 
 func (p *playing) switchFeed() {
@@ -154,7 +163,8 @@ func (p *playing) leaving(*leg) {} // the router names the next origin
 func (p *playing) lost(l *leg, err error) {
 	switch next := p.next(); {
 	case l.joining:
-		p.nextHeaders, p.nextMedia = headerCache{}, nil
+		p.nextHeaders = headerCache{}
+		p.nextMedia = nil
 		p.session.Joined(l.origin, err)
 	case next != nil:
 		p.changeOver(next)
@@ -167,7 +177,7 @@ func (p *playing) lost(l *leg, err error) {
 
 // dismissed plays again if the origin only lacks the stream. Any other refusal is final.
 func (p *playing) dismissed(err error) {
-	if p.stopWaiting == nil || len(p.notices) == 0 && !errors.Is(err, lb.ErrNotFound) {
+	if p.stopWaiting == nil || (len(p.notices) == 0 && !errors.Is(err, lb.ErrNotFound)) {
 		p.end(err)
 		return
 	}
@@ -208,7 +218,8 @@ func (p *playing) endWait() {
 	if p.stopWaiting != nil {
 		p.stopWaiting()
 	}
-	p.stopWaiting, p.notices = nil, nil
+	p.stopWaiting = nil
+	p.notices = nil
 }
 
 // announceEnd tells the player that the publisher has not come back. The session stays only if an
@@ -217,7 +228,7 @@ func (p *playing) announceEnd() {
 	for _, m := range p.notices {
 		p.tell(m)
 	}
-	if len(p.notices) == 0 && !p.paused || len(p.legs) == 0 || p.legs[0].link == nil {
+	if (len(p.notices) == 0 && !p.paused) || len(p.legs) == 0 || p.legs[0].link == nil {
 		p.end(errOriginEnded)
 	} else {
 		p.legs[0].audible = true

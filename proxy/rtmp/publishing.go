@@ -40,7 +40,8 @@ func (p *publishing) up(m *wire.Message) error {
 		return p.broadcast(m)
 	}
 	p.headers.observe(*m, len(m.Body))
-	isEntry, connected := p.headers.isEntry(m), false
+	isEntry := p.headers.isEntry(m)
+	connected := false
 	for _, l := range p.legs {
 		if l.link == nil {
 			continue
@@ -68,11 +69,13 @@ func (p *publishing) up(m *wire.Message) error {
 func (p *publishing) keep(m *wire.Message) {
 	const overhead = 64 // bytes for each message
 	if p.headers.isEntry(m) && (p.kept == nil || m.Type != wire.TypeAudio) {
-		p.kept, p.keptSize = append(p.headers.messages(m.Timestamp), clone(m)), 0
+		p.kept = append(p.headers.messages(m.Timestamp), clone(m))
+		p.keptSize = 0
 	} else if p.kept != nil {
 		p.kept = append(p.kept, clone(m))
 	}
-	if p.keptSize += overhead + len(m.Body); p.keptSize > maxKept {
+	p.keptSize += overhead + len(m.Body)
+	if p.keptSize > maxKept {
 		p.kept = nil
 	}
 }
@@ -85,7 +88,8 @@ func (p *publishing) feed(l *leg, first []*wire.Message) {
 	if l.joining {
 		p.session.Joined(l.origin, nil)
 	}
-	l.started, l.joining = true, false
+	l.started = true
+	l.joining = false
 }
 
 func (p *publishing) down(l *leg, m *wire.Message) error {

@@ -46,7 +46,8 @@ func redirectOf(info wire.Object) string {
 // is taken from it, so the stream stays the one that was admitted.
 func (c *client) followRedirects(ctx context.Context, err error, s start) (up *upstream, _ error) {
 	for isRedirect(err) {
-		if c.redirects++; c.redirects > maxRedirects {
+		c.redirects++
+		if c.redirects > maxRedirects {
 			return nil, errRedirectLoop
 		}
 		refused, _ := errors.AsType[refusedError](err)
@@ -67,7 +68,8 @@ func (c *client) dialRegistered(ctx context.Context, addr string) (net.Conn, lb.
 	dialer := net.Dialer{Timeout: c.config.StepTimeout, FallbackDelay: -1} // one address at a time
 	if !known {
 		dialer.Control = func(_, resolved string, _ syscall.RawConn) error { // runs before connecting
-			if origin, known = c.config.Registered(resolved); !known {
+			origin, known = c.config.Registered(resolved)
+			if !known {
 				return errRedirect
 			}
 			return nil
@@ -101,11 +103,12 @@ func (x *exchange) awaitMedia() error {
 		_ = x.up.conn.SetReadDeadline(deadline) // the read reports a closed connection
 		kind, length, err := x.up.conn.PeekHeader()
 		isSampleAccess := kind == wire.TypeData && length == len(sampleAccess)+4 // with two booleans
-		if err != nil || kind != wire.TypeCommand && !isSampleAccess {           // reading media could prevent pass-through
+		if err != nil || (kind != wire.TypeCommand && !isSampleAccess) {         // reading media could prevent pass-through
 			return nil // the relay gets any error but the timeout again
 		}
 		x.up.setTimeout(x.client.config.StepTimeout)
-		if err = x.forwardOne(); err != nil {
+		err = x.forwardOne()
+		if err != nil {
 			return err
 		}
 	}
@@ -115,7 +118,9 @@ func (x *exchange) awaitMedia() error {
 // watchClient ends the wait for the origin if the client leaves. It costs nothing when media comes
 // at once.
 func (x *exchange) watchClient() (stop func()) {
-	client, origin, done := x.client.conn, x.up.conn, make(chan struct{})
+	client := x.client.conn
+	origin := x.up.conn
+	done := make(chan struct{})
 	timer := time.AfterFunc(firstMediaTimeout, func() {
 		defer close(done)
 		defer panics.Recover(x.session.End)

@@ -118,7 +118,8 @@ func TestInjectedStatusDoesNotCorruptFrames(t *testing.T) {
 	c := p.dialWire(t)
 	send(t, c, connectCommand(), command("createStream", 2, 0), command("play", 3, 1, "s"))
 	receiveStatus(t, c)
-	refused, next := 0, uint32(0)
+	refused := 0
+	next := uint32(0)
 	for range 10 {
 		send(t, c, command("play", 4, 1, "other"))
 		for before := refused; refused == before; {

@@ -46,7 +46,9 @@ func (r script) restore(c client, s start) (*client, start, error) {
 			return nil, s, fmt.Errorf("read saved commands: %w", err)
 		}
 		if last {
-			c.connect, c.prelude, s.rawCommand = commands[0].command, commands[1:], rawCommand{command, m}
+			c.connect = commands[0].command
+			c.prelude = commands[1:]
+			s.rawCommand = rawCommand{command, m}
 			return &c, s, nil
 		}
 		commands = append(commands, rawCommand{command, m})
@@ -55,7 +57,10 @@ func (r script) restore(c client, s start) (*client, start, error) {
 
 // dropSetupState frees the memory that only the command phase needs.
 func (c *client) dropSetupState(s *start) {
-	c.conn, c.prelude, c.connect, c.redirects = nil, nil, wire.Command{}, 0
+	c.conn = nil
+	c.prelude = nil
+	c.connect = wire.Command{}
+	c.redirects = 0
 	s.rawCommand = rawCommand{command: wire.Command{StreamID: s.command.StreamID, AMF3: s.command.AMF3}}
 	s.target = identify.Target{Stream: s.target.Stream, Upstream: s.target.Upstream, Spelling: s.target.Spelling}
 }

@@ -61,13 +61,15 @@ func newShow(t *testing.T, v variant, config routing.Config) *show {
 	s.peer = &peer{Fixture: proxytest.New(t, config, origins...)}
 	port := listen.Config{Name: "rtmp"}
 	if v.tls {
-		ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "h.pem")
+		ca := certtest.NewCA(t)
+		file := filepath.Join(t.TempDir(), "h.pem")
 		ca.Issue(t, file, "h")
 		pair, err := tls.LoadX509KeyPair(file, file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		port.TLS, s.trust = tlsconn.NewServer(tlsconn.Config{TLS: &tls.Config{Certificates: []tls.Certificate{pair}}, Kernel: true}), ca.Trust("h")
+		port.TLS = tlsconn.NewServer(tlsconn.Config{TLS: &tls.Config{Certificates: []tls.Certificate{pair}}, Kernel: true})
+		s.trust = ca.Trust("h")
 	}
 	s.addr = s.Serve(t, port, rtmp.NewServer(rtmp.Config{Opener: s.Router, NodeID: "n1", StepTimeout: testTimeout}).Serve)
 	s.startEncoder()
@@ -111,9 +113,11 @@ func (s *show) message(kind uint8, body []byte) *wire.Message {
 
 // frame returns the next frame, which has its number and takes several chunks.
 func (s *show) frame() *wire.Message {
-	kind, first := uint8(wire.TypeVideo), byte(0x27)
+	kind := uint8(wire.TypeVideo)
+	first := byte(0x27)
 	if s.variant.audioOnly {
-		kind, first = wire.TypeAudio, 0xaf
+		kind = wire.TypeAudio
+		first = 0xaf
 	} else if s.sent%group == 0 {
 		first = 0x17
 	}
@@ -141,7 +145,8 @@ func (s *show) step() {
 		case s.played > 0 && m.Timestamp-s.playedAt-1 > 40*group:
 			s.t.Fatalf("frame %d is at %d after %d", s.sent, m.Timestamp, s.playedAt)
 		default:
-			s.played, s.playedAt = s.sent, m.Timestamp
+			s.played = s.sent
+			s.playedAt = m.Timestamp
 		}
 	}
 }

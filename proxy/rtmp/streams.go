@@ -68,7 +68,7 @@ func (s *streamTable) created(transaction float64, origin uint32) (client uint32
 		return 0, false
 	}
 	client, known := s.toClient.find(origin)
-	if now, live := s.toOrigin.find(client); !known || live && now != origin {
+	if now, live := s.toOrigin.find(client); !known || (live && now != origin) {
 		client = s.free(origin)
 	}
 	if len(s.toClient) >= maxStreams {

@@ -13,9 +13,11 @@ type translator struct {
 }
 
 func newTranslator(c *client, up *upstream, s start) translator {
-	client, origin := s.command.StreamID, up.streamID
+	client := s.command.StreamID
+	origin := up.streamID
 	if client == 0 || origin == 0 {
-		client, origin = 0, 0
+		client = 0
+		origin = 0
 	}
 	return translator{newStreamTable(client, origin, c.streams), up.unanswered}
 }

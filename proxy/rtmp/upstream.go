@@ -144,7 +144,8 @@ func originEOF(err error) error {
 // replay sends the client's connect, with the hop mark, and its prelude in one write. Once the
 // origin has accepted them it sends the client's chunk settings, then publish or play.
 func (u *upstream) replay(c *client, origin lb.Origin, s start) error {
-	connect, object := c.connect, c.connectObject()
+	connect := c.connect
+	object := c.connectObject()
 	object.Props = append(make([]wire.Property, 0, len(object.Props)+1), object.Props...)
 	object.Set(proxy.HopProperty, proxy.AppendHop(c.hops(), c.config.NodeID))
 	connect.Object = object
@@ -161,7 +162,8 @@ func (u *upstream) replay(c *client, origin lb.Origin, s start) error {
 	}
 	// SRS 7.0.18 may clean up a new source between releaseStream and publish, and its players then
 	// get nothing. A crowd would hit that, so SRS gets both at once. Its stream is always 1.
-	create, atOnce := u.queuePrelude(c), u.isSRS
+	create := u.queuePrelude(c)
+	atOnce := u.isSRS
 	if atOnce {
 		u.queueStart(c, s.onStream(1))
 	}
@@ -237,13 +239,15 @@ func (u *upstream) await(connect, create *float64) error {
 		case err != nil:
 			return err
 		case !connected && answer.Transaction == *connect:
-			connected, u.isSRS = true, isSRS(answer)
+			connected = true
+			u.isSRS = isSRS(answer)
 		case create != nil && answer.Transaction == *create:
 			id, ok := streamOf(answer)
 			if !ok {
 				return errNoStream
 			}
-			u.streamID, create = id, nil
+			u.streamID = id
+			create = nil
 			continue
 		case u.unanswered.remove(answer.Transaction):
 			continue

@@ -26,7 +26,8 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 	}
 	defer panics.Unwind(func(error) { watcher.Close() })
 	c.conn.UseLargeChunks()
-	if err = c.conn.Send(PlayResponse(s.command)...); err != nil {
+	err = c.conn.Send(PlayResponse(s.command)...)
+	if err != nil {
 		watcher.Close()
 		session.End(nil) // the player has left
 		return

@@ -24,7 +24,9 @@ func TestRelayingAllocatesNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		up, down, b := data(c.peer, 1, make([]byte, 1316)...), data(c.id, 1, make([]byte, 1316)...), make([]byte, 2000)
+		up := data(c.peer, 1, make([]byte, 1316)...)
+		down := data(c.id, 1, make([]byte, 1316)...)
+		b := make([]byte, 2000)
 		round := func() {
 			_, _ = c.conn.Write(up)
 			_, _ = direct.Read(b)

@@ -30,13 +30,16 @@ func openBridge(origin netip.AddrPort, onShutdown func()) (*bridge, error) {
 		return nil, err
 	}
 	b := &bridge{onShutdown: onShutdown}
-	if b.local, err = datagram.New(conn, nil); err != nil {
+	b.local, err = datagram.New(conn, nil)
+	if err != nil {
 		return nil, err
 	}
-	if b.origin, err = datagram.Dial(origin, nil); err != nil {
+	b.origin, err = datagram.Dial(origin, nil)
+	if err != nil {
 		return nil, errors.Join(err, b.local.Close())
 	}
-	if err = errors.Join(b.local.Start(b.fromCaller), b.origin.Start(b.fromOrigin)); err != nil {
+	err = errors.Join(b.local.Start(b.fromCaller), b.origin.Start(b.fromOrigin))
+	if err != nil {
 		b.close()
 		return nil, err
 	}
@@ -72,4 +75,7 @@ func (b *bridge) shutdown(originID uint32) {
 	b.close()
 }
 
-func (b *bridge) close() { _, _ = b.local.Close(), b.origin.Close() }
+func (b *bridge) close() {
+	_ = b.local.Close()
+	_ = b.origin.Close()
+}

@@ -69,9 +69,13 @@ func (a *outcomeCache) rotate(at time.Time) {
 	switch now := period(at); {
 	case now == a.period && a.current != nil:
 	case now == a.period+1:
-		a.previous, a.current, a.period = a.current, make(map[caller]outcome), now
+		a.previous = a.current
+		a.current = make(map[caller]outcome)
+		a.period = now
 	default:
-		a.previous, a.current, a.period = nil, make(map[caller]outcome), now
+		a.previous = nil
+		a.current = make(map[caller]outcome)
+		a.period = now
 	}
 }
 
@@ -84,7 +88,8 @@ func (a *outcomeCache) put(client caller, result outcome, at time.Time) {
 
 func (a *outcomeCache) get(client caller, at time.Time) (result outcome, known bool) {
 	a.rotate(at)
-	if result, known = a.current[client]; !known {
+	result, known = a.current[client]
+	if !known {
 		result, known = a.previous[client]
 	}
 	return result, known

@@ -53,7 +53,7 @@ func (d Defaults) complete(id string) string {
 	if mode != "publish" && d.Guarded != nil && d.Guarded() {
 		mode = "request"
 	}
-	if strings.HasPrefix(id, "#!:") || mode != "publish" && mode != "request" {
+	if strings.HasPrefix(id, "#!:") || (mode != "publish" && mode != "request") {
 		return id
 	}
 	path, query, _ := strings.Cut(id, "?")
@@ -66,7 +66,8 @@ func (d Defaults) apply(p []byte) (id string, conclusion []byte, err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	if id = d.complete(sent); id == sent {
+	id = d.complete(sent)
+	if id == sent {
 		return id, slices.Clone(p), nil
 	}
 	conclusion, err = wire.WithStreamID(p, id)

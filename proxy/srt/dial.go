@@ -74,7 +74,8 @@ func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, role proxy.Role
 	dialled := proxy.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
 	for _, addr := range addrs {
-		if err = f.dialAddr(ctx, addr, f.newLeg(origin, role)); err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
+		err = f.dialAddr(ctx, addr, f.newLeg(origin, role))
+		if err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -99,8 +100,10 @@ func resolve(ctx context.Context, endpoints []string) ([]netip.AddrPort, error) 
 		return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 	}
 	ips := make([]netip.Addr, 1)
-	if ips[0], err = netip.ParseAddr(host); err != nil {
-		if ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
+	ips[0], err = netip.ParseAddr(host)
+	if err != nil {
+		ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		if err != nil {
 			return nil, fmt.Errorf("%w: %w", proxy.ErrUnreachable, err)
 		}
 	}
@@ -115,7 +118,8 @@ func (f *flow) newLeg(origin lb.Origin, role proxy.Role) *leg {
 	l := &leg{flow: f, origin: origin, role: role, callerID: f.caller.id, started: time.Now(), results: make(chan stepResult, 4)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if l.later = f.up.Load(); l.later {
+	l.later = f.up.Load()
+	if l.later {
 		const maxID = 1<<30 - 1                                               // the next bit marks a group
 		l.callerID, l.clientBase = 1+rand.Uint32N(maxID), f.clientClock.now() //nolint:gosec // no secret
 	}
@@ -144,7 +148,8 @@ func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort, l *leg) error 
 // handshake replays the caller's handshake, with retransmissions.
 func (l *leg) handshake(ctx context.Context) error {
 	induction := l.flow.hello.InductionRequest()
-	induction.SocketID, induction.PeerIP = l.callerID, wire.EncodeIP(l.upstream.addr.Addr())
+	induction.SocketID = l.callerID
+	induction.PeerIP = wire.EncodeIP(l.upstream.addr.Addr())
 	request := induction.Append(nil)
 	l.upstream.send(request)
 	resend := time.NewTicker(resendInterval)
@@ -177,7 +182,8 @@ func (l *leg) handshake(ctx context.Context) error {
 			concluding = true
 			// The origin is alive. It may call hooks now, so only the caller's timeout applies.
 			timeout.Stop()
-			request, sent = l.conclusion(got.cookie), time.Now()
+			request = l.conclusion(got.cookie)
+			sent = time.Now()
 			l.upstream.send(request)
 		}
 	}
@@ -190,8 +196,11 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	defer f.mu.Unlock()
 	h, _ := wire.ParseHandshake(f.conclusion) // it has been parsed before
 	l.next = f.next
-	h.Cookie, h.PeerIP = cookie, wire.EncodeIP(l.upstream.addr.Addr())
-	h.SocketID, h.FirstPacket, h.Timestamp = l.callerID, l.next, f.clientClock.now()
+	h.Cookie = cookie
+	h.PeerIP = wire.EncodeIP(l.upstream.addr.Addr())
+	h.SocketID = l.callerID
+	h.FirstPacket = l.next
+	h.Timestamp = f.clientClock.now()
 	if l.later {
 		h.Timestamp = wire.Micros(time.Since(l.started))
 	}
@@ -241,7 +250,8 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 	case l.state != dialling || f.closed:
 		return nil, net.ErrClosed
 	case !l.later:
-		if err = f.answer(p, h); err != nil {
+		err = f.answer(p, h)
+		if err != nil {
 			return nil, err
 		}
 	case !wire.IsPlain(p) || !wire.IsPlain(f.reply) || h.MTU != agreed.MTU:
@@ -260,17 +270,21 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 	} else if !f.request.Publish {
 		l.shift = f.next - l.next // the old leg may have failed during the handshake
 	}
-	l.originID, l.state, l.since = h.SocketID, relaying, time.Now()
+	l.originID = h.SocketID
+	l.state = relaying
+	l.since = time.Now()
 	f.legs = append(slices.Clip(f.legs), l)
 	return missed, nil
 }
 
 // answer forwards the first origin's conclusion and marks the flow up. f.mu is held.
 func (f *flow) answer(p []byte, h wire.Handshake) error {
-	if f.originID = h.SocketID; !f.server.table.join(f) {
+	f.originID = h.SocketID
+	if !f.server.table.join(f) {
 		return errCollision
 	}
-	f.reply, f.replied = slices.Clone(p), time.Now()
+	f.reply = slices.Clone(p)
+	f.replied = time.Now()
 	f.originClock.note(p)
 	wire.SetCookie(f.reply, f.hello.Cookie)
 	wire.SetPeerIP(f.reply, f.caller.addr.Addr())

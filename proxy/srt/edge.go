@@ -74,7 +74,8 @@ func (o *localOrigin) serveViewer(f *flow, request gosrt.ConnRequest) {
 	defer conn.Close() //nolint:errcheck // the shutdown packet is best effort
 	for err == nil {
 		var batch []edge.Message
-		if batch, err = watcher.Next(ctx); err == nil {
+		batch, err = watcher.Next(ctx)
+		if err == nil {
 			err = write(ctx, conn, batch)
 		}
 	}
@@ -88,7 +89,8 @@ func write(ctx context.Context, conn gosrt.Conn, batch []edge.Message) error {
 	sent := 0
 	for _, m := range batch {
 		for payload := range slices.Chunk(m.Data, payloadSize) {
-			if sent++; sent%burst == 0 {
+			sent++
+			if sent%burst == 0 {
 				select {
 				case <-ctx.Done():
 					return context.Cause(ctx)

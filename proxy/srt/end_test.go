@@ -83,7 +83,8 @@ func TestEndingSessionNotifiesBothSides(t *testing.T) {
 }
 
 func TestShutdownEndsFlowsAndHandshakes(t *testing.T) {
-	o, hung := startOrigin(t, script{}), startOrigin(t, script{hangs: true})
+	o := startOrigin(t, script{})
+	hung := startOrigin(t, script{hangs: true})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	c := call(t, s.addr, 1).connect("live/cam")
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: hung.origin()}); err != nil {
@@ -113,7 +114,8 @@ func TestClosedPortEndsServe(t *testing.T) {
 	go func() {
 		served <- srt.NewServer(port, srt.Config{Opener: f.Router}).Serve(context.WithoutCancel(t.Context()))
 	}()
-	if _, err = datagram.Listen(t.Context(), port.Addr().String(), "srt"); err == nil || !strings.Contains(err.Error(), "listen srt "+port.Addr().String()+": address already in use") {
+	_, err = datagram.Listen(t.Context(), port.Addr().String(), "srt")
+	if err == nil || !strings.Contains(err.Error(), "listen srt "+port.Addr().String()+": address already in use") {
 		t.Errorf("Listen at a port that is taken = %v", err)
 	}
 	_ = port.Close()
@@ -220,7 +222,8 @@ func TestPlacedStreamStaysWithItsSilentOrigin(t *testing.T) {
 }
 
 func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
-	doomed, other := startOrigin(t, script{}), startOrigin(t, script{})
+	doomed := startOrigin(t, script{})
+	other := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, doomed, other)
 	flows := make(map[lb.OriginID][]*testCaller)
 	for n := range uint32(10) {
@@ -228,7 +231,8 @@ func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 		id := s.Router.Sessions()[n].Origin
 		flows[id] = append(flows[id], c)
 	}
-	lost, surviving := flows[doomed.id()], flows[other.id()]
+	lost := flows[doomed.id()]
+	surviving := flows[other.id()]
 	if len(lost) == 0 || len(surviving) == 0 {
 		t.Fatalf("streams are at %v; want some at each", flows)
 	}
@@ -247,7 +251,8 @@ func TestFlowsOfADeadOriginEndAtOnce(t *testing.T) {
 
 func TestOriginThatAnswersNonsenseIsRefused(t *testing.T) {
 	old := (&testCaller{id: 7}).hello(wire.Conclusion, 0)
-	old.Version, old.Kind = 4, wire.Induction
+	old.Version = 4
+	old.Kind = wire.Induction
 	zero := (&testCaller{}).hello(wire.Conclusion, 0)
 	for name, garbage := range map[string][]byte{
 		"version 4":      old.Append(nil),

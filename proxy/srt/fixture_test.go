@@ -78,7 +78,8 @@ func serve(tb testing.TB, listen string, router routing.Config, config srt.Confi
 	} else {
 		config.Opener = s.Router
 	}
-	config.Log, config.Metrics = s.Logger, srt.NewMetrics(s.registry)
+	config.Log = s.Logger
+	config.Metrics = srt.NewMetrics(s.registry)
 	ctx, cancel := context.WithCancel(context.Background())
 	if config.NodeID == edgeNode {
 		config.Edge = edge.NewEdge(edge.Config{Opener: s.Router, Source: srt.Source{NodeID: edgeNode}, Protocol: lb.SRT})
@@ -112,7 +113,7 @@ func (s *fixture) count(tb testing.TB, name, label string) float64 {
 			continue
 		}
 		for _, metric := range family.GetMetric() {
-			if label == "" || len(metric.GetLabel()) > 0 && metric.GetLabel()[0].GetValue() == label {
+			if label == "" || (len(metric.GetLabel()) > 0 && metric.GetLabel()[0].GetValue() == label) {
 				sum += metric.GetCounter().GetValue() + metric.GetGauge().GetValue()
 			}
 		}
@@ -280,7 +281,8 @@ func data(to uint32, n uint32, payload ...byte) []byte {
 // requirePasses sends packets both ways.
 func requirePasses(tb testing.TB, c *testCaller, o *testOrigin) {
 	tb.Helper()
-	up, down := data(c.peer, 1, []byte("up")...), data(c.id, 2, []byte("down")...)
+	up := data(c.peer, 1, []byte("up")...)
+	down := data(c.id, 2, []byte("down")...)
 	c.send(up)
 	got := o.packet()
 	if !bytes.Equal(got.p, up) {
@@ -357,7 +359,8 @@ func startOriginAt(tb testing.TB, ip string, s script) *testOrigin {
 		packets: make(chan arrival, 1<<16), asked: make(chan arrival, 1<<12),
 	}
 	// Liveness is probed over TCP.
-	if o.tcp, err = net.Listen("tcp", net.JoinHostPort(ip, "0")); err != nil {
+	o.tcp, err = net.Listen("tcp", net.JoinHostPort(ip, "0"))
+	if err != nil {
 		tb.Fatal(err)
 	}
 	var running sync.WaitGroup
@@ -481,10 +484,12 @@ func (o *testOrigin) conclude(s script, h wire.Handshake, a arrival) {
 		o.send(h.Append(nil), a.from)
 	default:
 		caller := h.SocketID
-		h.Timestamp, h.SocketID = 900, o.given[callerKey{a.from, caller}]
+		h.Timestamp = 900
+		h.SocketID = o.given[callerKey{a.from, caller}]
 		extensions := a.p[wire.HandshakeSize:]
 		if s.flags != 0 {
-			h.Extension, extensions = 1, []byte{0, 2, 0, 3, 0, 1, 5, 3, 0, 0, 0, s.flags, 0, 0, 0, 0}
+			h.Extension = 1
+			extensions = []byte{0, 2, 0, 3, 0, 1, 5, 3, 0, 0, 0, s.flags, 0, 0, 0, 0}
 		}
 		o.send(append(h.Append(nil), extensions...), a.from)
 		for _, media := range s.earlyMedia {

@@ -102,7 +102,8 @@ func (o *testOrigin) drain() (shutdowns int) {
 func TestGarbageHarmsNoOtherFlow(t *testing.T) {
 	o := startOrigin(t, script{})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
-	noisy, other := call(t, s.addr, 1).connect("live/a"), call(t, s.addr, 2).connect("live/b")
+	noisy := call(t, s.addr, 1).connect("live/a")
+	other := call(t, s.addr, 2).connect("live/b")
 	from := o.conclusion().from
 	random := rand.NewChaCha8([32]byte{2})
 	for n := range 5000 {

@@ -19,7 +19,8 @@ const retryInterval = time.Second
 func (f *flow) wake() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.woken = true; !f.following && !f.closed {
+	f.woken = true
+	if !f.following && !f.closed {
 		f.following = true
 		f.server.running.Go(f.follow)
 	}
@@ -31,11 +32,13 @@ func (f *flow) follow() {
 	ctx := f.session.Context()
 	for {
 		f.mu.Lock()
-		again, failed := f.woken && !f.closed, f.failed
+		again := f.woken && !f.closed
+		failed := f.failed
 		if again {
 			f.failed = nil
 		}
-		f.woken, f.following = false, again
+		f.woken = false
+		f.following = again
 		f.mu.Unlock()
 		if !again {
 			return
@@ -70,7 +73,7 @@ func (f *flow) uses(o lb.Origin) bool {
 // mayJoin reports whether to dial a target now. Failures come first: the origin may have dismissed
 // the client.
 func (f *flow) mayJoin(o lb.Origin) bool {
-	if f.uses(o) || o.ID == f.avoided && time.Since(f.avoidedAt) < retryInterval {
+	if f.uses(o) || (o.ID == f.avoided && time.Since(f.avoidedAt) < retryInterval) {
 		return false
 	}
 	f.mu.Lock()
@@ -80,14 +83,16 @@ func (f *flow) mayJoin(o lb.Origin) bool {
 
 // avoid gives the placement time to reflect a failure.
 func (f *flow) avoid(o lb.Origin) {
-	f.avoided, f.avoidedAt = o.ID, time.Now()
+	f.avoided = o.ID
+	f.avoidedAt = time.Now()
 	time.AfterFunc(retryInterval, f.wake)
 }
 
 // replace handles a failed leg. An error ends the flow.
 func (f *flow) replace(ctx context.Context, l *leg) error {
 	f.avoid(l.origin)
-	cause, hasOthers := l.err, len(f.currentLegs()) > 0
+	cause := l.err
+	hasOthers := len(f.currentLegs()) > 0
 	switch {
 	case l.role == proxy.Joining && hasOthers:
 		if errors.Is(cause, errOriginEnded) {
@@ -110,10 +115,12 @@ func (f *flow) failOver(ctx context.Context, from lb.Origin, cause error) error 
 		if err := f.findOrigin(ctx, from, cause); err != nil {
 			return err
 		}
-		if from = f.session.Origin(); f.uses(from) || !f.request.Publish && len(f.currentLegs()) > 0 {
+		from = f.session.Origin()
+		if f.uses(from) || (!f.request.Publish && len(f.currentLegs()) > 0) {
 			return nil
 		}
-		if cause = f.redial(ctx, from, proxy.Live); !errors.Is(cause, proxy.ErrUnreachable) && !f.mayBeEarly(cause) {
+		cause = f.redial(ctx, from, proxy.Live)
+		if !errors.Is(cause, proxy.ErrUnreachable) && !f.mayBeEarly(cause) {
 			return cause
 		}
 	}
@@ -128,7 +135,8 @@ func (f *flow) findOrigin(ctx context.Context, from lb.Origin, cause error) erro
 	err := f.session.Recover(ctx, from, cause)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recovered, f.nextThen = time.Now(), f.next
+	f.recovered = time.Now()
+	f.nextThen = f.next
 	return err
 }
 
@@ -173,7 +181,8 @@ func (f *flow) advance(l *leg, role proxy.Role) {
 	case role != proxy.Leaving, !f.request.Publish:
 		l.role = proxy.Live
 	case l.role != proxy.Leaving:
-		l.role, l.since = proxy.Leaving, time.Now()
+		l.role = proxy.Leaving
+		l.since = time.Now()
 		time.AfterFunc(config.Overlap, f.wake)
 	case time.Since(l.since) >= config.Overlap && len(f.currentLegs()) > 1:
 		if l.close(true, nil) {

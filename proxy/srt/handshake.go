@@ -36,7 +36,8 @@ func (s *Server) handshake(ctx context.Context, p []byte, from datagram.Path) {
 
 // conclude handles the second step of the handshake, which carries the stream ID.
 func (s *Server) conclude(ctx context.Context, p []byte, h wire.Handshake, from datagram.Path) {
-	now, client := time.Now(), caller{from.Remote, h.SocketID}
+	now := time.Now()
+	client := caller{from.Remote, h.SocketID}
 	if !s.cookies.valid(h.Cookie, client, now) {
 		if !s.port.Unknown(p, from) { // the other process of a hot restart may have issued it
 			s.metrics.drop(dropCookie)
@@ -77,12 +78,15 @@ func (s *Server) newFlow(p []byte, h wire.Handshake, from datagram.Path, at time
 	if err != nil {
 		return nil, err
 	}
-	if err = proxy.CheckHops(id.pull.Hops, s.config.NodeID); err != nil {
+	err = proxy.CheckHops(id.pull.Hops, s.config.NodeID)
+	if err != nil {
 		return nil, err
 	}
 	request := &id.request
 	id.pull.Client = from.Remote
-	request.Client, request.Connected, request.MaxWait = from.Remote, at, s.config.HandshakeTimeout
+	request.Client = from.Remote
+	request.Connected = at
+	request.MaxWait = s.config.HandshakeTimeout
 	// Encryption is end to end, so an edge cannot share an encrypted stream. gosrt lacks
 	// file mode and options such as tlpktdrop=0, so the origin serves those players too.
 	request.Shared = s.local != nil && !request.Publish && !h.Encrypted() && wire.HasLiveDefaults(p) &&

@@ -33,7 +33,9 @@ func identifyCaller(vhosts identify.VHosts, text string) (c identity, err error)
 		return c, fmt.Errorf("%w: %w", wire.ErrStreamID, proxy.ErrAmbiguous)
 	}
 	c.request = target.Request()
-	c.request.Protocol, c.request.Kind, c.request.Publish = lb.SRT, "srt", id.Publish
+	c.request.Protocol = lb.SRT
+	c.request.Kind = "srt"
+	c.request.Publish = id.Publish
 	if !hasPlainKeys(text) {
 		c.request.Unclear = identify.ErrParameters
 	}

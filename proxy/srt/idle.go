@@ -36,14 +36,16 @@ func (f *flow) tick(interval time.Duration) {
 	timeout := f.server.config.IdleTimeout
 	f.mu.Lock()
 	f.clientIdle += interval
-	f.clientClock.fresh, f.originClock.fresh = false, false
+	f.clientClock.fresh = false
+	f.originClock.fresh = false
 	clientSilent := f.clientIdle > timeout
 	if f.request.Movable && f.clientIdle <= 2*keepaliveInterval { // else the origin may have given up on it
 		timeout = min(timeout, maxOriginSilence)
 	}
 	var silent []*leg
 	for _, l := range f.legs {
-		if l.idle += interval; l.idle > timeout {
+		l.idle += interval
+		if l.idle > timeout {
 			silent = append(silent, l)
 		}
 	}

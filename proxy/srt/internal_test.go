@@ -23,7 +23,8 @@ func callerAt(n uint32) caller {
 }
 
 func TestCookieIsBoundToSocketAndTime(t *testing.T) {
-	c, now := newCookies(), time.Unix(1_800_000_000, 0)
+	c := newCookies()
+	now := time.Unix(1_800_000_000, 0)
 	client := callerAt(1)
 	cookie := c.compute(client, period(now))
 	for _, later := range []time.Duration{0, cookiePeriod / 2, cookiePeriod} {
@@ -49,10 +50,12 @@ func TestCookieIsBoundToSocketAndTime(t *testing.T) {
 }
 
 func TestOutcomesOutliveCookies(t *testing.T) {
-	c, now := newCookies(), time.Unix(1_800_000_000, 0).Truncate(cookiePeriod)
+	c := newCookies()
+	now := time.Unix(1_800_000_000, 0).Truncate(cookiePeriod)
 	for _, from := range []time.Duration{0, cookiePeriod / 2, cookiePeriod - 1} {
 		var a outcomeCache
-		client, induced := callerAt(1), now.Add(from)
+		client := callerAt(1)
+		induced := now.Add(from)
 		cookie := c.compute(client, period(induced))
 		a.put(client, outcome{rejected: true, reason: wire.Down}, induced)
 		for later := time.Duration(0); later < 3*cookiePeriod; later += time.Second {
@@ -77,7 +80,8 @@ func TestOutcomeCacheIsBounded(t *testing.T) {
 	if len(a.current) != maxOutcomes {
 		t.Errorf("%d are remembered; want %d", len(a.current), maxOutcomes)
 	}
-	if a.rotate(now.Add(10 * cookiePeriod)); len(a.current)+len(a.previous) != 0 {
+	a.rotate(now.Add(10 * cookiePeriod))
+	if len(a.current)+len(a.previous) != 0 {
 		t.Errorf("%d are remembered later; want none", len(a.current)+len(a.previous))
 	}
 }
@@ -96,7 +100,7 @@ func TestTableSeparatesFlowsWithOneID(t *testing.T) {
 	}
 	for _, n := range []int{1, 3, 0, 2} { // middle, first, last, only
 		for m, f := range flows {
-			if got, known := table.find(99, callerAt(uint32(m)).addr); f != nil && (got != f || !known) || f == nil && got != nil {
+			if got, known := table.find(99, callerAt(uint32(m)).addr); (f != nil && (got != f || !known)) || (f == nil && got != nil) {
 				t.Errorf("find of flow %d = %p, %v; want %p", m, got, known, f)
 			}
 		}
@@ -153,7 +157,8 @@ func FuzzPort(f *testing.F) {
 		s.packet(t.Context(), p, from, nil)
 		s.send([]byte{last}, from)
 		for n := 0; n != 1; { // read up to the marker
-			if n, err = received.Read(b); err != nil {
+			n, err = received.Read(b)
+			if err != nil {
 				t.Fatal(err)
 			}
 			if n > 1 && n > len(p) {

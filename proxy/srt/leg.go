@@ -114,7 +114,8 @@ func (f *flow) noteFromClient(p []byte) []*leg {
 func (l *leg) translate(p []byte, timestamp uint32) []byte {
 	// A packet that the client queued before the leg started would seem to be 71 minutes ahead.
 	const maxQueued = time.Minute
-	if timestamp -= l.clientBase; l.later && -timestamp < wire.Micros(maxQueued) && time.Since(l.started) < maxQueued {
+	timestamp -= l.clientBase
+	if l.later && -timestamp < wire.Micros(maxQueued) && time.Since(l.started) < maxQueued {
 		timestamp = 0
 	}
 	if l.later && l.flow.request.Publish {
@@ -209,7 +210,8 @@ func (l *leg) remove(failure error) (wasRelaying bool) {
 	if l.state != relaying {
 		return false
 	}
-	l.state, l.err = closed, failure
+	l.state = closed
+	l.err = failure
 	wasFirst := l == f.legs[0]
 	f.legs = slices.DeleteFunc(slices.Clone(f.legs), func(other *leg) bool { return other == l })
 	f.endMeeting(wasFirst)

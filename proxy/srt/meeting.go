@@ -26,7 +26,8 @@ type sighting struct {
 func (m meeting) see(p []byte, fromNext bool) (shift uint32, met bool) {
 	const stuffing = "\x47\x1f\xff" // starts an MPEG-TS null packet; all are alike
 	payload := p[wire.HeaderSize:]
-	sum, sequence := crc32.ChecksumIEEE(payload), wire.Sequence(p)
+	sum := crc32.ChecksumIEEE(payload)
+	sequence := wire.Sequence(p)
 	switch other, seen := m[sum]; {
 	case seen && fromNext && !other.fromNext:
 		return other.sequence - sequence, true
@@ -40,7 +41,8 @@ func (m meeting) see(p []byte, fromNext bool) (shift uint32, met bool) {
 
 // renumber gives a packet for a player the numbers that the player knows. flow.mu is held.
 func (l *leg) renumber(p []byte) {
-	f, isData := l.flow, !wire.IsControl(p)
+	f := l.flow
+	isData := !wire.IsControl(p)
 	if isData {
 		l.next = wire.NextSequence(p, l.next)
 	}

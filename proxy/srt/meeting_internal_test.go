@@ -14,7 +14,8 @@ func TestPlayersLegsMeetAtEqualPayloads(t *testing.T) {
 		return append(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 12)...), payload...)
 	}
 	f := &flow{meeting: make(meeting), next: last}
-	old, next := &leg{flow: f, next: last}, &leg{flow: f, next: last, later: true}
+	old := &leg{flow: f, next: last}
+	next := &leg{flow: f, next: last, later: true}
 	f.legs = []*leg{old, next}
 	for i, payload := range []string{"\x47\x1f\xff", "a", "b", "c", "d"} {
 		old.accept(packet((last+uint32(i))&last, payload))
@@ -32,7 +33,8 @@ func TestPlayersLegsMeetAtEqualPayloads(t *testing.T) {
 		{wire.Ack(0, 0, 4, 9), wire.Ack(0, 0, 2, 9)}, // the old origin was ahead
 		{wire.AppendControl(nil, wire.ControlNak, 0, 0, 1<<31, 3), wire.AppendControl(nil, wire.ControlNak, 0, 0, 1<<31|last, 1)},
 	} {
-		if wire.ShiftFeedback(c[0], -next.shift, next.next); !bytes.Equal(c[0], c[1]) {
+		wire.ShiftFeedback(c[0], -next.shift, next.next)
+		if !bytes.Equal(c[0], c[1]) {
 			t.Errorf("feedback = %x; want %x", c[0], c[1])
 		}
 	}

@@ -46,7 +46,10 @@ func startMoving(t *testing.T, next script, joinTime time.Duration) moving {
 	return m
 }
 
-func (o *testOrigin) kill() { _, _ = o.tcp.Close(), o.conn.Close() }
+func (o *testOrigin) kill() {
+	_ = o.tcp.Close()
+	_ = o.conn.Close()
+}
 
 // hello returns the next conclusion, and its sender.
 func (o *testOrigin) hello() (wire.Handshake, netip.AddrPort) {
@@ -79,7 +82,8 @@ func isShutdown(p []byte) bool { return wire.IsA(p, wire.ControlShutdown) }
 func TestPublisherOutlivesItsOrigin(t *testing.T) {
 	t.Parallel()
 	m := startMoving(t, script{id: nextOriginID}, 0)
-	c, session := m.publisher, m.Router.Sessions()[0].ID
+	c := m.publisher
+	session := m.Router.Sessions()[0].ID
 	c.send(wire.AppendControl(nil, wire.ControlKeepalive, wire.Micros(time.Hour), c.peer, 0))
 	m.old.packet()
 	m.old.kill()
@@ -152,7 +156,8 @@ func TestRefusedMoveLeavesThePublisherWhereItIs(t *testing.T) {
 		t.Error("the move succeeded")
 	}
 	p := data(m.publisher.peer, 5000, 'x')
-	if m.publisher.send(p); !bytes.Equal(m.old.packet().p, p) {
+	m.publisher.send(p)
+	if !bytes.Equal(m.old.packet().p, p) {
 		t.Error("the old origin did not get the packet unchanged")
 	}
 }

@@ -17,7 +17,8 @@ func Probe(ctx context.Context, endpoint string) error {
 		return err
 	}
 	for _, addr := range addrs {
-		if err = probe(ctx, addr); err == nil {
+		err = probe(ctx, addr)
+		if err == nil {
 			return nil
 		}
 	}
@@ -33,7 +34,8 @@ func probe(ctx context.Context, addr netip.AddrPort) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	const anyID, mtu, window = 1, 1500, 8192
 	induction := wire.Handshake{SocketID: anyID, MTU: mtu, Window: window}.InductionRequest()
-	if _, err = conn.Write(induction.Append(nil)); err != nil {
+	_, err = conn.Write(induction.Append(nil))
+	if err != nil {
 		return err
 	}
 	b := make([]byte, wire.MaxHandshake)

@@ -78,7 +78,8 @@ func TestNoOriginIsReportedBeforeCallerTimesOut(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "", routing.Config{PlaceTimeout: time.Minute}, defaultTimeouts())
 	c := call(t, s.addr, 7)
-	cookie, started := c.induce(), time.Now()
+	cookie := c.induce()
+	started := time.Now()
 	c.send(c.conclusion(cookie, "live/cam"))
 	h, _ := c.await()
 	if reason := c.rejected(h); reason != wire.Down {
@@ -220,7 +221,8 @@ func TestNoReplyIsLongerThanItsRequest(t *testing.T) {
 	}
 	requests = append(requests, nil, []byte{0}, make([]byte, 15), make([]byte, 16), make([]byte, 1400),
 		wire.AppendShutdown(nil, 0), wire.AppendShutdown(nil, connected.peer), data(connected.peer, 1, make([]byte, 1000)...))
-	sent, answered := 0, 0
+	sent := 0
+	answered := 0
 	for _, q := range requests {
 		c.send(q)
 		sent += len(q)
@@ -258,7 +260,8 @@ func TestPacketFromAnotherAddressIsDroppedAndCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	if _, err = conn.Write(data(c.id, 1, 'x')); err != nil {
+	_, err = conn.Write(data(c.id, 1, 'x'))
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.requireQuiet("a packet to the socket towards the origin")
@@ -276,7 +279,8 @@ func TestRetransmittedConclusionOpensNoFlow(t *testing.T) {
 	time.Sleep(50 * time.Millisecond) // must show in the second reply's timestamp
 	c.send(p)
 	_, again := c.await()
-	before, after := binary.BigEndian.Uint32(first[8:]), binary.BigEndian.Uint32(again[8:])
+	before := binary.BigEndian.Uint32(first[8:])
+	after := binary.BigEndian.Uint32(again[8:])
 	if after-before < 50_000 || after-before > 5_000_000 {
 		t.Errorf("a later copy has the timestamp %d; want some 50 ms after %d", after, before)
 	}

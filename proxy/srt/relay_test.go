@@ -161,7 +161,8 @@ func TestBytesAreCountedInTheirDirection(t *testing.T) {
 }
 
 func TestMediaRightAfterHandshakePasses(t *testing.T) {
-	first, second := data(0, 1, 'a'), data(0, 2, 'b')
+	first := data(0, 1, 'a')
+	second := data(0, 2, 'b')
 	o := startOrigin(t, script{earlyMedia: [][]byte{first, second}})
 	s := serve(t, "", routing.Config{}, srt.Config{}, o)
 	for id := range uint32(50) {
@@ -192,7 +193,8 @@ func TestFlowsShareASocketUnlessTheirIDsCollide(t *testing.T) {
 }
 
 func TestOriginsThatChooseTheSameID(t *testing.T) {
-	a, b := startOrigin(t, script{id: 99}), startOrigin(t, script{id: 99})
+	a := startOrigin(t, script{id: 99})
+	b := startOrigin(t, script{id: 99})
 	s := serve(t, "", routing.Config{}, srt.Config{}, a, b)
 	flows := make(map[lb.OriginID]*testCaller)
 	for n := range uint32(8) {
@@ -208,7 +210,8 @@ func TestOriginsThatChooseTheSameID(t *testing.T) {
 
 // The packets of the two flows would be indistinguishable.
 func TestOneAddressAndOneIDTwiceIsRefused(t *testing.T) {
-	a, b := startOrigin(t, script{id: 99}), startOrigin(t, script{id: 99})
+	a := startOrigin(t, script{id: 99})
+	b := startOrigin(t, script{id: 99})
 	s := serve(t, "", routing.Config{}, srt.Config{}, a)
 	c := call(t, s.addr, 1).connect("live/a")
 	if err := s.Balancer.Register(t.Context(), lb.Registration{Origin: b.origin()}); err != nil {

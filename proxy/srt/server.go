@@ -107,7 +107,8 @@ func (s *Server) Serve(ctx context.Context) error {
 	defer cancel()
 	if s.config.Edge != nil {
 		var err error
-		if s.local, err = s.listenLocal(); err != nil {
+		s.local, err = s.listenLocal()
+		if err != nil {
 			return err
 		}
 		s.running.Go(func() { s.local.serve(ctx) })

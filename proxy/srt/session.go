@@ -70,7 +70,8 @@ type flow struct {
 // end ends an established flow. Only the first call counts.
 func (f *flow) end(err error, notify sides) {
 	f.mu.Lock()
-	ended, legs := f.closed, f.legs
+	ended := f.closed
+	legs := f.legs
 	f.closed = true
 	f.mu.Unlock()
 	if ended {
@@ -94,7 +95,8 @@ func (f *flow) abort(reason error) { f.session.End(reason) }
 // resendReply answers a retransmitted conclusion.
 func (f *flow) resendReply(h wire.Handshake, now time.Time) {
 	f.mu.Lock()
-	reply, replied := slices.Clone(f.reply), f.replied
+	reply := slices.Clone(f.reply)
+	replied := f.replied
 	f.mu.Unlock()
 	if len(reply) == 0 || h.FirstPacket != f.hello.FirstPacket {
 		return

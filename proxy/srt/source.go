@@ -38,7 +38,8 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 		case !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil:
 			return nil, err
 		default:
-			if err = session.Unreachable(ctx, err); err != nil {
+			err = session.Unreachable(ctx, err)
+			if err != nil {
 				return nil, err
 			}
 		}

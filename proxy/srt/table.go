@@ -50,7 +50,8 @@ func (t *table) find(id uint32, from netip.AddrPort) (_ *flow, known bool) {
 func (t *table) lookup(client caller, at time.Time) (f *flow, result outcome, known bool) {
 	t.mu.Lock() // get may rotate the cache
 	defer t.mu.Unlock()
-	if f = t.byCaller[client]; f != nil {
+	f = t.byCaller[client]
+	if f != nil {
 		return f, outcome{}, true
 	}
 	result, known = t.outcomes.get(client, at)
@@ -62,7 +63,7 @@ func (t *table) beginHandshake(f *flow) bool {
 	from := ratelimit.ClientOf(f.caller.addr.Addr())
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.halfOpen >= t.limit || !f.exempt && t.halfOpenBy[from] >= t.limitPerClient {
+	if t.halfOpen >= t.limit || (!f.exempt && t.halfOpenBy[from] >= t.limitPerClient) {
 		return false
 	}
 	t.halfOpen++
@@ -78,7 +79,8 @@ func (t *table) endHandshake(f *flow) {
 	defer t.mu.Unlock()
 	t.halfOpen--
 	t.gauge.Dec()
-	if t.halfOpenBy[from]--; t.halfOpenBy[from] == 0 {
+	t.halfOpenBy[from]--
+	if t.halfOpenBy[from] == 0 {
 		delete(t.halfOpenBy, from)
 	}
 }

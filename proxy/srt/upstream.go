@@ -48,10 +48,12 @@ func (s *upstreams) acquire(addr netip.AddrPort, l *leg) error {
 	}
 	u := &upstream{pool: s, addr: addr, legs: make(map[uint32]*leg)}
 	var err error
-	if u.socket, err = datagram.Dial(addr, u.refused); err != nil {
+	u.socket, err = datagram.Dial(addr, u.refused)
+	if err != nil {
 		return err
 	}
-	if err = u.socket.Start(u.packet); err != nil {
+	err = u.socket.Start(u.packet)
+	if err != nil {
 		_ = u.socket.Close()
 		return err
 	}

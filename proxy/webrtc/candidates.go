@@ -54,9 +54,11 @@ func ParseCandidate(text string) (host string, port uint16, err error) {
 	if addr, err := netip.ParseAddr(text); err == nil {
 		return addr.String(), 0, usable(addr)
 	}
-	host, number := text, ""
+	host = text
+	number := ""
 	if h, p, err := net.SplitHostPort(text); err == nil {
-		host, number = h, p
+		host = h
+		number = p
 	}
 	if number != "" {
 		n, err := strconv.ParseUint(number, 10, 16)
@@ -209,7 +211,8 @@ func (s *Server) ownCandidates(ctx context.Context, r *http.Request) ([]sdp.Cand
 // discover returns where a client may reach the media port, the most likely address first.
 // An address may come twice.
 func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
-	bound, client := s.config.Bound, s.config.Trusted.ClientOf(r).Addr()
+	bound := s.config.Bound
+	client := s.config.Trusted.ClientOf(r).Addr()
 	if bound.IsLoopback() {
 		return []netip.Addr{bound}
 	}
@@ -218,7 +221,7 @@ func (s *Server) discover(ctx context.Context, r *http.Request) []netip.Addr {
 		return append([]netip.Addr{bound}, slices.DeleteFunc(addrs, hostnet.Has)...)
 	}
 	conn, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
-	if local := identify.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || local.IsLoopback() && client.IsLoopback() {
+	if local := identify.AddrPortOf(conn).Addr(); local.IsGlobalUnicast() || (local.IsLoopback() && client.IsLoopback()) {
 		addrs = append(addrs, local)
 	}
 	addrs = append(addrs, s.candidates.ofThisHost()...)
@@ -244,7 +247,8 @@ func (c *candidates) ofHostHeader(ctx context.Context, header string, client net
 		c.remember(host, found) // cache the failure, so that later clients do not wait
 	}
 	for _, addr := range found[:min(len(found), maxDiscovered)] {
-		if addr = addr.Unmap(); usable(addr) == nil && (isPublic(addr) || !isPublic(client)) {
+		addr = addr.Unmap()
+		if usable(addr) == nil && (isPublic(addr) || !isPublic(client)) {
 			addrs = append(addrs, addr)
 		}
 	}

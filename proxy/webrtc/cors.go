@@ -51,7 +51,8 @@ type policyCache struct {
 func (c *policyCache) get(key string, ask func() corsPolicy) corsPolicy {
 	c.mu.Lock()
 	if time.Since(c.since) > policyTTL {
-		c.policies, c.since = make(map[string]func() corsPolicy), time.Now()
+		c.policies = make(map[string]func() corsPolicy)
+		c.since = time.Now()
 	}
 	if c.policies[key] == nil && len(c.policies) < maxPolicies && len(key) <= maxPolicyKey {
 		c.policies[key] = sync.OnceValue(ask)

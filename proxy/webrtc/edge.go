@@ -85,7 +85,8 @@ func (o *offer) fitsQuery() bool {
 // pullRequest leaves out the parameters that concern only this viewer's connection. SRS sends
 // only the codecs that the query names, so each choice has its own pull.
 func (o *offer) pullRequest() edge.Request {
-	r, codecs := o.request, ""
+	r := o.request
+	codecs := ""
 	own := []string{"codec", "vcodec", "acodec"}
 	for _, name := range own {
 		if value := identify.SRSQuery(r.URL.RawQuery)[name]; value != "" {
@@ -119,7 +120,8 @@ func (s *Server) answerFromEdge(w http.ResponseWriter, o *offer, session proxy.S
 		return err
 	}
 	t := o.ticket(credentials, lb.Origin{})
-	if err = s.Expect(t, session, viewer{v, share}); err != nil {
+	err = s.Expect(t, session, viewer{v, share})
+	if err != nil {
 		return err
 	}
 	answer := sdp.WithCandidates([]byte(text), o.candidates)

@@ -140,7 +140,8 @@ func lossy(t *testing.T, to string, nth int) string {
 				return
 			}
 			if b[0]>>6 == 2 && n > 1000 {
-				if media++; media%nth == 0 {
+				media++
+				if media%nth == 0 {
 					continue
 				}
 			}
@@ -148,7 +149,8 @@ func lossy(t *testing.T, to string, nth int) string {
 		}
 	})
 	t.Cleanup(func() {
-		_, _ = front.Close(), back.Close()
+		_ = front.Close()
+		_ = back.Close()
 		passing.Wait()
 	})
 	return front.LocalAddr().String()

@@ -54,7 +54,8 @@ func startOrigin(t *testing.T, id lb.OriginID) *origin {
 	t.Cleanup(server.Close)
 	addr := server.Listener.Addr().String()
 	o.Origin = proxytest.StaticOrigin(id, addr, "")
-	o.Endpoints.API, o.Endpoints.RTC = []string{addr}, []string{"udp://" + addr}
+	o.Endpoints.API = []string{addr}
+	o.Endpoints.RTC = []string{"udp://" + addr}
 	return o
 }
 

@@ -23,12 +23,14 @@ type edgeGroup struct {
 
 func startEdgeGroup(t *testing.T) *edgeGroup {
 	t.Helper()
-	o, g := startOrigin(t, "o"), &edgeGroup{edges: make(map[string]*fixture)}
+	o := startOrigin(t, "o")
+	g := &edgeGroup{edges: make(map[string]*fixture)}
 	o.setScript(answerWithoutPatch)
 	for _, id := range []string{"a", "b", "c"} {
 		g.edges[id] = serve(t, func(c *webrtc.Config) {
 			var err error
-			if c.Edge, err = webrtc.NewEdge(c.Opener); err != nil {
+			c.Edge, err = webrtc.NewEdge(c.Opener)
+			if err != nil {
 				t.Fatal(err)
 			}
 			c.NodeID = id

@@ -85,7 +85,8 @@ func publishesAtSRS(query map[string]string) bool {
 // checkSRSQuery returns [proxy.ErrAmbiguous] unless SRS would find an admitted stream and the
 // direction in the query that is about to go to it, and the vhost of the client's own query.
 func checkSRSQuery(path, query, own string, c call, admitted ...lb.Stream) error {
-	pairs, ownPairs := identify.SRSQuery(query), identify.SRSQuery(own)
+	pairs := identify.SRSQuery(query)
+	ownPairs := identify.SRSQuery(own)
 	read, err := identify.VHosts{}.Identify(identify.WHIP{Query: "app=" + pairs["app"] + "&stream=" + pairs["stream"]})
 	isRead := func(s lb.Stream) bool { return s.App == read.Upstream.App && s.Name == read.Upstream.Name }
 	publishes := path == "/rtc/v1/whip/" && publishesAtSRS(pairs)

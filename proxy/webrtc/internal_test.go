@@ -19,7 +19,8 @@ import (
 
 func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
 	c := newCandidates([]string{"198.51.100.1:9000", "peer.example.com"}, 18000)
-	asked, down := 0, errors.New("no such host")
+	asked := 0
+	down := errors.New("no such host")
 	var fails error
 	c.resolve = func(context.Context, string) ([]netip.Addr, error) {
 		asked++
@@ -38,7 +39,8 @@ func TestCandidateNamesAreResolvedAndCached(t *testing.T) {
 	}
 	known := c.names["peer.example.com"]
 	known.until = time.Time{}
-	c.names["peer.example.com"], fails = known, down
+	c.names["peer.example.com"] = known
+	fails = down
 	if list, err := c.list(t.Context()); err != nil || len(list) != 6 {
 		t.Errorf("after a DNS failure: %v, %v; want the cached addresses", list, err)
 	}
@@ -62,7 +64,8 @@ var someResource = resource{
 }
 
 func TestHintExpires(t *testing.T) {
-	key, now := Secret{7}, time.Now()
+	key := Secret{7}
+	now := time.Now()
 	hint := key.sign(someResource, "/r?s=1", now)
 	if got, ok := key.verify(hint, "/r?s=1", now.Add(sessionTTL-time.Second)); !ok || got != someResource {
 		t.Errorf("verify = %+v, %t; want what was signed", got, ok)
@@ -74,7 +77,8 @@ func TestHintExpires(t *testing.T) {
 
 // Only the signed hint is accepted.
 func FuzzHint(f *testing.F) {
-	key, now := Secret{7}, time.Unix(1_800_000_000, 0)
+	key := Secret{7}
+	now := time.Unix(1_800_000_000, 0)
 	valid := key.sign(someResource, "/r", now)
 	for _, seed := range []string{valid, valid[:20], "", "AAAA", valid + "A", valid + "\n", strings.Repeat("A", 3000)} {
 		f.Add(seed, "/r")
@@ -148,7 +152,7 @@ func FuzzCandidate(f *testing.F) {
 			t.Errorf("ParseCandidate(%q) = %q; want a host", text, host)
 		}
 		again, samePort, err := ParseCandidate(net.JoinHostPort(host, strconv.Itoa(max(1, int(port)))))
-		if err != nil || again != host || port != 0 && samePort != port {
+		if err != nil || again != host || (port != 0 && samePort != port) {
 			t.Errorf("ParseCandidate of %q, %d = %q, %d, %v", host, port, again, samePort, err)
 		}
 	})

@@ -84,7 +84,8 @@ func (s *Server) servePatch(w http.ResponseWriter, r *http.Request, res resource
 	}
 	restarted, ended := s.ClientUfrag(r.Context(), res.id, res.home(target))
 	current := cmp.Or(restarted, firstUfrag(target))
-	changed, tags := ufrag != "" && ufrag != current, strings.Join(r.Header.Values("If-Match"), ",")
+	changed := ufrag != "" && ufrag != current
+	tags := strings.Join(r.Header.Values("If-Match"), ",")
 	switch {
 	case ended:
 		return errNoResource
@@ -92,7 +93,7 @@ func (s *Server) servePatch(w http.ResponseWriter, r *http.Request, res resource
 		return errStaleTag
 	case changed && tags != "":
 		return s.restartICE(w, r, res, firstUfrag(target), fragment)
-	case tags == "" && (!hasCandidates(fragment) || changed && res.atEdge()):
+	case tags == "" && (!hasCandidates(fragment) || (changed && res.atEdge())):
 		return errNoTag
 	default:
 		// Discarding candidates needs no precondition, and clients such as whep.js send none. At SRS

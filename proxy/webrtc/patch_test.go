@@ -45,7 +45,8 @@ func eachRole(t *testing.T, test func(t *testing.T, s *fixture, o *origin)) {
 			test(t, serve(t, func(c *webrtc.Config) {
 				if role == "edge" {
 					var err error
-					if c.Edge, err = webrtc.NewEdge(c.Opener); err != nil {
+					c.Edge, err = webrtc.NewEdge(c.Opener)
+					if err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -61,7 +62,8 @@ func TestPatchFollowsRFC9725(t *testing.T) {
 			c.Ask = func(_ context.Context, question []byte, _ ...lb.Stream) []byte { return s.server.Answer(question) }
 		}, o)
 		created := s.call(t, http.MethodPost, whep+"&eip=192.0.2.8:9", playOffer).header
-		location, tag := created.Get("Location"), created.Get("ETag")
+		location := created.Get("Location")
+		tag := created.Get("ETag")
 		patch := func(at *fixture, body, ifMatch string, want int, header ...string) reply {
 			t.Helper()
 			got := at.call(t, http.MethodPatch, location, body, append(header, "If-Match", ifMatch)...)

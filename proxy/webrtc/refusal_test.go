@@ -61,7 +61,8 @@ func TestLongBodiesAreRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err = io.WriteString(conn, "POST "+target+" HTTP/1.1\r\nHost: h\r\n"+sent); err != nil {
+			_, err = io.WriteString(conn, "POST "+target+" HTTP/1.1\r\nHost: h\r\n"+sent)
+			if err != nil {
 				t.Fatal(err)
 			}
 			response, err := http.ReadResponse(bufio.NewReader(conn), nil)
@@ -106,7 +107,8 @@ func TestBadOriginsGetOneClearError(t *testing.T) {
 		o := startOrigin(t, "o")
 		o.setScript(c.script)
 		s := serve(t, func(c *webrtc.Config) {
-			if c.AnswerTimeout = proxytest.Timeout; what == "hangs" {
+			c.AnswerTimeout = proxytest.Timeout
+			if what == "hangs" {
 				c.AnswerTimeout = 300 * time.Millisecond
 			}
 		}, o)

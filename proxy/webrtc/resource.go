@@ -58,7 +58,7 @@ func isAtSRS(target string) bool {
 
 // lacksMethod reports whether an origin does not implement a request's method.
 func lacksMethod(resp *response, err error) bool {
-	return errors.Is(err, errHungUp) || err == nil && (resp.status == http.StatusMethodNotAllowed || resp.status == http.StatusNotImplemented)
+	return errors.Is(err, errHungUp) || (err == nil && (resp.status == http.StatusMethodNotAllowed || resp.status == http.StatusNotImplemented))
 }
 
 func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res resource, origin lb.Origin, body []byte) error {
@@ -75,7 +75,8 @@ func (s *Server) forwardResource(w http.ResponseWriter, r *http.Request, res res
 	case r.Method == http.MethodDelete && (resp.ok() || resp.status == http.StatusNotFound || resp.status == http.StatusGone):
 		s.End(res.id, res.home(target))
 	case resp.ok():
-		if resp.body, err = s.acceptPatch(r, resp.body, res, origin); err != nil {
+		resp.body, err = s.acceptPatch(r, resp.body, res, origin)
+		if err != nil {
 			return err
 		}
 	}
@@ -94,7 +95,9 @@ func (s *Server) acceptPatch(r *http.Request, fragment []byte, res resource, ori
 		return nil, err
 	}
 	t := relay.NewTicket(credentials, origin, res.publish)
-	t.ID, t.Stream, t.Client = res.id, res.stream, s.config.Trusted.ClientOf(r)
+	t.ID = res.id
+	t.Stream = res.stream
+	t.Client = s.config.Trusted.ClientOf(r)
 	t.Resource, _ = splitHint(r.URL)
 	s.Restart(t)
 	return sdp.WithCandidates(fragment, ours), nil

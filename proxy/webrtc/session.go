@@ -35,15 +35,22 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	if err != nil {
 		return err
 	}
-	if o.candidates, err = s.candidatesFor(r.Context(), r); err != nil {
+	o.candidates, err = s.candidatesFor(r.Context(), r)
+	if err != nil {
 		return err
 	}
 	shared := s.pulls != nil && o.canShare()
 	request := o.target.Request()
-	request.Protocol, request.Kind, request.Publish = lb.RTC, relay.SessionKind(c.publish), c.publish
-	request.Client, request.Connected, request.Shared = o.client, arrived, shared
-	request.Page, request.TcURL = r.Referer(), o.tcURL()
-	request.Bearer, request.Login = bearerOf(r), r.Header.Get("Authorization")
+	request.Protocol = lb.RTC
+	request.Kind = relay.SessionKind(c.publish)
+	request.Publish = c.publish
+	request.Client = o.client
+	request.Connected = arrived
+	request.Shared = shared
+	request.Page = r.Referer()
+	request.TcURL = o.tcURL()
+	request.Bearer = bearerOf(r)
+	request.Login = r.Header.Get("Authorization")
 	session, err := s.config.Opener.Open(context.WithoutCancel(r.Context()), request)
 	if err != nil {
 		return err
@@ -53,7 +60,8 @@ func (s *Server) serveOffer(w http.ResponseWriter, r *http.Request, c call) erro
 	if shared {
 		answer = s.answerFromEdge
 	}
-	if err = answer(w, o, session); err != nil {
+	err = answer(w, o, session)
+	if err != nil {
 		session.End(err) // a no-op if the relay has ended it
 	}
 	return err
@@ -80,12 +88,14 @@ func (s *Server) readOffer(w http.ResponseWriter, r *http.Request, c call) (*off
 	}
 	o := &offer{call: c, request: r, client: s.config.Trusted.ClientOf(r), sdp: body}
 	if c.jsonAPI {
-		if o.envelope, err = parseEnvelope(body); err != nil {
+		o.envelope, err = parseEnvelope(body)
+		if err != nil {
 			return nil, err
 		}
 		o.sdp = []byte(o.envelope.text("sdp"))
 	}
-	if err = sdp.Check(o.sdp); err != nil {
+	err = sdp.Check(o.sdp)
+	if err != nil {
 		return nil, err
 	}
 	if c.jsonAPI {
@@ -135,8 +145,10 @@ func (s *Server) originBody(o *offer) []byte {
 // credentials for WHIP and WHEP, so it gets a ufrag by which any peer can route the media.
 func (s *Server) originTarget(o *offer, origin lb.Origin) (path, query string, err error) {
 	// Without the final slash SRS answers 302, which clients follow with GET or not at all.
-	path, query = strings.TrimSuffix(o.request.URL.Path, "/")+"/", withoutReserved(o.request.URL.RawQuery)
-	stream, paths := o.target.Stream, s.config.PathsOf(origin)
+	path = strings.TrimSuffix(o.request.URL.Path, "/") + "/"
+	query = withoutReserved(o.request.URL.RawQuery)
+	stream := o.target.Stream
+	paths := s.config.PathsOf(origin)
 	template := paths.WHEP
 	if o.publish {
 		template = paths.WHIP
@@ -181,6 +193,7 @@ func (s *Server) acceptSDP(header http.Header, o *offer, session proxy.Session, 
 
 func (o *offer) ticket(credentials sdp.Credentials, origin lb.Origin) relay.Ticket {
 	t := relay.NewTicket(credentials, origin, o.publish)
-	t.Stream, t.Client = o.target.Stream, o.client
+	t.Stream = o.target.Stream
+	t.Client = o.client
 	return t
 }

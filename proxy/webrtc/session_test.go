@@ -74,7 +74,8 @@ func TestOfferGoesToTheOriginAndItsAnswerComesBack(t *testing.T) {
 
 func TestResourceWorksAtAnyPeer(t *testing.T) {
 	o := startOrigin(t, "o")
-	first, second := serve(t, nil, o), serve(t, nil, o)
+	first := serve(t, nil, o)
+	second := serve(t, nil, o)
 	location := first.call(t, http.MethodPost, whip, offer).header.Get("Location")
 	const own = "/rtc/v1/whip/?action=delete&token=t&session=s1"
 	if !strings.HasPrefix(location, own+"&srsx=") {
@@ -105,7 +106,8 @@ func TestResourceWorksThroughTwoPeers(t *testing.T) {
 	inner := serve(t, nil, o)
 	addr := strings.TrimPrefix(inner.url, "http://")
 	between := &origin{Origin: proxytest.StaticOrigin("inner", addr, "")}
-	between.Endpoints.API, between.Endpoints.RTC = []string{addr}, []string{"udp://" + addr}
+	between.Endpoints.API = []string{addr}
+	between.Endpoints.RTC = []string{"udp://" + addr}
 	outer := serve(t, func(c *webrtc.Config) { c.NodeID = "outer" }, between)
 	location := outer.call(t, http.MethodPost, whip, offer).header.Get("Location")
 	if got := outer.call(t, http.MethodDelete, location, ""); got.status != http.StatusOK {
@@ -188,7 +190,8 @@ func TestJSONAPIPreservesOtherFields(t *testing.T) {
 		_, _ = io.WriteString(w, `{"code":400,"server":"vid-1"}`)
 	})
 	sessions := s.Sessions()
-	if got = s.call(t, http.MethodPost, "/rtc/v1/publish/", strings.Replace(string(asked), "cam", "other", 1)); got.body != `{"code":400,"server":"vid-1"}` || s.Sessions() != sessions {
+	got = s.call(t, http.MethodPost, "/rtc/v1/publish/", strings.Replace(string(asked), "cam", "other", 1))
+	if got.body != `{"code":400,"server":"vid-1"}` || s.Sessions() != sessions {
 		t.Errorf("a refusal came as %s, with %d sessions more", got.body, s.Sessions()-sessions)
 	}
 }

@@ -134,7 +134,8 @@ func createOffer(pc *pion.PeerConnection) ([]byte, error) {
 		// Without RTX, upstream repeats a lost packet as it was. Origins built on pion give an RTX
 		// packet its layer's own RID (against RFC 8852), and it would then replace that layer.
 		isRTX := func(c pion.RTPCodecParameters) bool { return c.MimeType == pion.MimeTypeRTX }
-		if err = t.SetCodecPreferences(slices.DeleteFunc(slices.Clone(t.Receiver().GetParameters().Codecs), isRTX)); err != nil {
+		err = t.SetCodecPreferences(slices.DeleteFunc(slices.Clone(t.Receiver().GetParameters().Codecs), isRTX))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -209,7 +210,8 @@ func kindOf(kind pion.RTPCodecType) fanout.Kind {
 }
 
 func (s *source) readMedia(track *pion.TrackRemote, session proxy.Session) {
-	kind, b := kindOf(track.Kind()), make([]byte, maxPacket)
+	kind := kindOf(track.Kind())
+	b := make([]byte, maxPacket)
 	for {
 		n, _, err := track.Read(b)
 		if err != nil {

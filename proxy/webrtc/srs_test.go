@@ -106,7 +106,8 @@ func (c refusingOpener) Open(_ context.Context, r proxy.Request) (proxy.Session,
 }
 
 func TestAdmissionSeesOffersOnly(t *testing.T) {
-	o, asked := startOrigin(t, "o"), make(refusingOpener, 4)
+	o := startOrigin(t, "o")
+	asked := make(refusingOpener, 4)
 	s := serve(t, func(c *webrtc.Config) { c.Opener = asked }, o)
 	s.call(t, http.MethodPost, "/live/a,b/whip", offer, "Authorization", "bearer key")
 	if r := <-asked; r.Bearer != "key" || len(r.Aliases) != 1 || r.Aliases[0].Name != "a" {
@@ -132,7 +133,8 @@ func TestEdgeAnswersEveryOfferThatSRSAnswers(t *testing.T) {
 		if got.status != http.StatusCreated || strings.Contains(got.body, "m=video") != strings.Contains(got.body, video) {
 			t.Errorf("a stream without video: %s; want an rtpmap for each payload type", got.body)
 		}
-		if got = s.call(t, http.MethodPost, whep, playOffer+"a=setup:passive\r\n"); !strings.Contains(got.body, "o=SRS") {
+		got = s.call(t, http.MethodPost, whep, playOffer+"a=setup:passive\r\n")
+		if !strings.Contains(got.body, "o=SRS") {
 			t.Errorf("a passive client got %s; want the origin's answer", got.body)
 		}
 	})

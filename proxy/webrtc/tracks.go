@@ -40,7 +40,10 @@ func (w *trackWatch) note(k fanout.Kind) {
 // begin forgets the previous upstream session.
 func (w *trackWatch) begin() {
 	w.arrived.Store(0)
-	w.started, w.silent, w.resumed, w.kinds = false, 0, 0, 0
+	w.started = false
+	w.silent = 0
+	w.resumed = 0
+	w.kinds = 0
 }
 
 // tick reports whether media has resumed after a pause without both audio and video.
@@ -51,15 +54,19 @@ func (w *trackWatch) tick() bool {
 		return false
 	}
 	if !w.started || w.silent < pauseTicks<<w.doublings {
-		w.started, w.silent = true, 0
+		w.started = true
+		w.silent = 0
 		return false
 	}
 	w.kinds |= arrived
 	if w.kinds == bothKinds {
-		w.silent, w.resumed, w.kinds = 0, 0, 0
+		w.silent = 0
+		w.resumed = 0
+		w.kinds = 0
 		return false
 	}
-	if w.resumed++; w.resumed <= settleTicks {
+	w.resumed++
+	if w.resumed <= settleTicks {
 		return false
 	}
 	w.doublings = min(w.doublings+1, maxDoublings)

@@ -126,7 +126,8 @@ func (s *Server) sendOffer(r *http.Request, session proxy.Session, body []byte, 
 		if !isDialError(err) || try == tries || r.Context().Err() != nil {
 			return resp, err
 		}
-		if err = session.Unreachable(r.Context(), err); err != nil {
+		err = session.Unreachable(r.Context(), err)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -152,7 +153,7 @@ func originError(err error) error {
 func (resp *response) resource() string {
 	location := resp.header.Get("Location")
 	u, err := resp.request.URL.Parse(location)
-	if err != nil || location == "" || u.Host != resp.request.URL.Host && u.Host != resp.request.Host {
+	if err != nil || location == "" || (u.Host != resp.request.URL.Host && u.Host != resp.request.Host) {
 		return ""
 	}
 	return targetText(u.EscapedPath(), u.RawQuery)

@@ -96,12 +96,14 @@ func (p *Peer) Get(t *testing.T, path string, into any) {
 func (p *Peer) Metric(t *testing.T, name string, labels ...string) float64 {
 	t.Helper()
 	_, text := p.Local().Call(t, "GET", "/metrics", "")
-	sum, found := 0.0, false
+	sum := 0.0
+	found := false
 series:
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		at := max(0, strings.LastIndex(line, " ")) // labels may hold spaces
-		series, value := line[:at], line[at:]
+		series := line[:at]
+		value := line[at:]
 		if series != name && !strings.HasPrefix(series, name+"{") {
 			continue
 		}
@@ -114,7 +116,8 @@ series:
 		if err != nil {
 			t.Fatalf("metric %q: %v", line, err)
 		}
-		sum, found = sum+v, true
+		sum = sum + v
+		found = true
 	}
 	if !found {
 		return -1

@@ -103,7 +103,7 @@ func otherProtocol(f file, imported string) bool {
 }
 
 func (r rule) covers(f file) bool {
-	if f.test() || r.from != "." && !within(f.dir, r.from) {
+	if f.test() || (r.from != "." && !within(f.dir, r.from)) {
 		return false
 	}
 	for _, e := range r.except {

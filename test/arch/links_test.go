@@ -27,7 +27,7 @@ func anchors(page string) map[string]bool {
 			switch {
 			case r == ' ':
 				return '-'
-			case r == '-' || r == '_' || r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r > 0x7f:
+			case r == '-' || r == '_' || (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') || r > 0x7f:
 				return r
 			default:
 				return -1

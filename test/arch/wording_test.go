@@ -38,7 +38,8 @@ func TestSentencesNameThePartThatActs(t *testing.T) {
 	}
 	for kind, parts := range texts {
 		text := strings.ReplaceAll(strings.Join(parts, " "), "// ", "")
-		found, words := len(personal.FindAllString(text, -1)), len(strings.Fields(text))
+		found := len(personal.FindAllString(text, -1))
+		words := len(strings.Fields(text))
 		t.Logf("%s: %d in %d words", kind, found, words)
 		if found*10_000 >= limit*words {
 			t.Errorf("%s: want fewer than %d in 10,000 words to match %s", kind, limit, personal)

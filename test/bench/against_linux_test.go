@@ -42,7 +42,8 @@ func BenchmarkAgainst(b *testing.B) {
 				relay := &tcpRelay{name: binary, pid: peer.PID(), addr: load.protocol.pick(peer.RTMP, peer.HTTP)}
 				l := &tcpLane{tcpRelay: relay, traffic: load.row.open(b, d, relay)}
 				return func() float64 {
-					if l.measure(b, load.row.load, tcpWindow); l.lost > 0 {
+					l.measure(b, load.row.load, tcpWindow)
+					if l.lost > 0 {
 						b.Fatalf("%s lost %d frames", binary, l.lost)
 					}
 					return load.cost(l.rounds[len(l.rounds)-1])
@@ -52,7 +53,8 @@ func BenchmarkAgainst(b *testing.B) {
 	}
 	for _, kind := range udpKinds() {
 		b.Run(kind.name, func(b *testing.B) {
-			row, origin := udpRow{kind, down, 100}, startUDPOrigin(b, kind.answer)
+			row := udpRow{kind, down, 100}
+			origin := startUDPOrigin(b, kind.answer)
 			compareBuilds(b, func(binary string) func() float64 {
 				peer, addr := row.startPeer(b, binary, origin)
 				l := &lane{row: row, relay: binary, pid: peer.PID(), origin: origin}

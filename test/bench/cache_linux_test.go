@@ -15,7 +15,8 @@ func cachedRows() []tcpRow {
 	wanted := []target{{0.8, nginx}}
 	late := tcpFigure{unit: "answered within, p99 ms", of: latencyP99, wanted: []target{{limit: 10}}}
 	paced := func(r tcpRow, viewers int) tcpRow {
-		r.share, r.clients = 0.7, viewers
+		r.share = 0.7
+		r.clients = viewers
 		return r
 	}
 	return []tcpRow{
@@ -47,7 +48,8 @@ func startFiles(tb testing.TB, listen, settings string) *peertest.Process {
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
 	playlist, segment := loadtest.Files()
 	for name, content := range map[string][]byte{"playlist.m3u8": playlist, "segment.ts": segment} {
-		if err = os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+		err = os.WriteFile(filepath.Join(dir, name), content, 0o600)
+		if err != nil {
 			tb.Fatal(err)
 		}
 	}

@@ -129,7 +129,7 @@ func (r comparison) verdict() string {
 			}
 			measured /= theirs
 		}
-		if r.more && measured < p.limit || !r.more && measured > p.limit {
+		if (r.more && measured < p.limit) || (!r.more && measured > p.limit) {
 			return "MISSED"
 		}
 		verdict = []string{"met"}

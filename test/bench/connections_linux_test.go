@@ -27,7 +27,9 @@ func connections(b *testing.B, r *report) {
 func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 	b.Helper()
 	d := loadtest.Start(b)
-	costs, firsts, held := make(map[string][]float64), make(map[string][]float64), make(map[string][]float64)
+	costs := make(map[string][]float64)
+	firsts := make(map[string][]float64)
+	held := make(map[string][]float64)
 	for round := range tcpRounds {
 		b.Run(strconv.Itoa(round), func(b *testing.B) { // relays retain memory, so each round starts new ones
 			for _, name := range append([]string{relayDirect, relaySrsx}, c.relays...) {
@@ -40,7 +42,8 @@ func connect(b *testing.B, c *relayTable, kind loadtest.Kind) {
 					relay.awaitIdle(b)
 				}
 				cost, first := relay.connectCost(b, d, kind)
-				costs[name], firsts[name] = append(costs[name], cost), append(firsts[name], first)
+				costs[name] = append(costs[name], cost)
+				firsts[name] = append(firsts[name], first)
 			}
 			b.ReportMetric(0, "ns/op") // results are in the table
 		})

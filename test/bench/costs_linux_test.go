@@ -43,7 +43,8 @@ func TestCosts(t *testing.T) {
 		t.Run(c.kind.String(), func(t *testing.T) {
 			d := loadtest.Start(t)
 			p := startProxy(t, d)
-			idle, before := allocations(t, p), inUse(t, p)
+			idle := allocations(t, p)
+			before := inUse(t, p)
 			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: costSessions, AtOnce: maxConnecting})
 			got := costs{held: (inUse(t, p) - before) / costSessions / 1000}
 			stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: costRate})
@@ -62,7 +63,8 @@ func TestCosts(t *testing.T) {
 	t.Run("one stream to many", func(t *testing.T) {
 		d := loadtest.Start(t)
 		p := startProxy(t, d, "-role", "edge", "-edge-merge", "0ms")
-		idle, before := allocations(t, p), inUse(t, p)
+		idle := allocations(t, p)
+		before := inUse(t, p)
 		s := d.Fan(t, loadtest.Clients{Kind: loadtest.Play, Addr: p.RTMP, Count: 5 * costSessions, AtOnce: maxConnecting})
 		got := costs{held: (inUse(t, p) - before) / (5 * costSessions) / 1000}
 		stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: 30, Group: 60})
@@ -86,7 +88,8 @@ func TestCosts(t *testing.T) {
 			row := udpRow{kind: kind, to: up, flows: costSessions}
 			l := &lane{row: row, relay: relaySrsx, origin: startUDPOrigin(t, kind.answer)}
 			p, at := row.startPeer(t, peertest.Binary(), l.origin)
-			idle, before := allocations(t, p), inUse(t, p)
+			idle := allocations(t, p)
+			before := inUse(t, p)
 			openLane(t, l, at, kind.joins(t, p, up))
 			got := costs{held: (inUse(t, p) - before) / costSessions / 1000}
 			done := make(chan struct{})
@@ -123,7 +126,8 @@ func TestSessionsAreSmall(t *testing.T) {
 				})
 			}
 			allocated := func() float64 { return p.Metric(t, "go_memstats_alloc_bytes_total", "") }
-			before, begun := live(), allocated()
+			before := live()
+			begun := allocated()
 			s := d.Open(t, loadtest.Clients{Kind: c.kind, Addr: protocolOf(c.kind).pick(p.RTMP, p.HTTP), Count: sessions, AtOnce: maxConnecting})
 			defer s.Close()
 			setup := (allocated() - begun) / sessions / 1000
@@ -235,7 +239,8 @@ func traceCalls(t *testing.T, pid int, selection string, work func() int) (calls
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if _, err = fmt.Sscanf(lines[len(lines)-1], "%d total", &calls); err != nil || units == 0 {
+	_, err = fmt.Sscanf(lines[len(lines)-1], "%d total", &calls)
+	if err != nil || units == 0 {
 		t.Fatalf("%d units of work; strace: %v in\n%s", units, err, text)
 	}
 	t.Logf("for %d frames, datagrams or sessions:\n%s", units, text)

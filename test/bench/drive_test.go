@@ -54,7 +54,8 @@ func serveDrive(role string) {
 	switch role {
 	case roleBatched:
 		b := &batched{log: log}
-		d.design, d.batched = b, b
+		d.design = b
+		d.batched = b
 	case rolePlain:
 		d.design = &plain{log: log}
 	default:
@@ -141,8 +142,10 @@ func (d *Drive) Place(o Request, p *Placed) error {
 	ctx, cancel := context.WithTimeout(context.Background(), placeTimeout)
 	defer cancel()
 	lease, err := d.design.place(ctx, lb.Want{Stream: s, Protocol: lb.RTMP, Publish: o.Publish})
-	p.Took, p.At = time.Since(began), time.Now().UnixNano()
-	p.Origin, p.Created = string(lease.Origin.ID), lease.Created
+	p.Took = time.Since(began)
+	p.At = time.Now().UnixNano()
+	p.Origin = string(lease.Origin.ID)
+	p.Created = lease.Created
 	return err
 }
 
@@ -204,7 +207,8 @@ func (h *HotResult) hold(b lb.Balancer, w lb.Want) error {
 	defer b.Release(stays)
 	acquireAndRelease := func() {
 		l, acquireErr := b.Acquire(context.Background(), w)
-		if err = errors.Join(err, acquireErr); acquireErr == nil {
+		err = errors.Join(err, acquireErr)
+		if acquireErr == nil {
 			b.Release(l)
 		}
 	}

@@ -30,7 +30,8 @@ type fleet struct {
 func startFleet(b *testing.B) *fleet {
 	b.Helper()
 	origin := origintest.Start(b, origintest.Config{})
-	places, seeds := make([]peertest.Options, 3), make([]string, 3)
+	places := make([]peertest.Options, 3)
+	seeds := make([]string, 3)
 	for i := range places {
 		places[i].Ports = peertest.FreePorts(b)
 		seeds[i] = places[i].Ports.Gossip
@@ -45,7 +46,8 @@ func (f *fleet) bootstrap(b *testing.B, origin *origintest.Origin, places []peer
 	b.Helper()
 	f.yaml = fmt.Sprintf("origins: [{id: origin, rtmp: [%q], http: [%q]}]\n", origin.RTMP(), origin.HTTP())
 	for i, o := range places {
-		o.Node, o.NotReady = fmt.Sprintf("peer%d", i+1), true
+		o.Node = fmt.Sprintf("peer%d", i+1)
+		o.NotReady = true
 		f.peers = append(f.peers, f.start(b, o))
 	}
 	for _, p := range f.peers {
@@ -56,7 +58,8 @@ func (f *fleet) bootstrap(b *testing.B, origin *origintest.Origin, places []peer
 
 func (f *fleet) start(b *testing.B, o peertest.Options) *peertest.Peer {
 	b.Helper()
-	o.Flags, o.Config = []string{"-bootstrap-expect", "3", "-retry-join", f.seeds}, f.yaml
+	o.Flags = []string{"-bootstrap-expect", "3", "-retry-join", f.seeds}
+	o.Config = f.yaml
 	return peertest.Start(b, o)
 }
 
@@ -74,7 +77,8 @@ func (f *fleet) settle(b *testing.B) {
 				} `json:"data"`
 			}
 			f.read(b, p, "/api/v1/members", &reply)
-			voters, leaders := 0, 0
+			voters := 0
+			leaders := 0
 			for _, m := range reply.Data.Members {
 				if m.State == "alive" && (m.Role == "voter" || m.Role == "leader") {
 					voters++
@@ -104,7 +108,8 @@ func (f *fleet) read(b *testing.B, p *peertest.Peer, path string, into any) {
 func (f *fleet) leader(b *testing.B) (leader, follower *peertest.Peer) {
 	b.Helper()
 	waittest.Within(b, time.Minute, "a leader", func() bool {
-		leader, follower = nil, nil
+		leader = nil
+		follower = nil
 		var reply struct {
 			Data struct {
 				Leader string `json:"leader"`
@@ -143,7 +148,8 @@ func (f *fleet) outage(b *testing.B, fault func(leader *peertest.Peer), within t
 	leader, follower := f.leader(b)
 	began := time.Now()
 	fault(leader)
-	longest, asked := time.Duration(0), began
+	longest := time.Duration(0)
+	asked := began
 	for asked.Sub(began) < within {
 		if err := f.publish(follower); err != nil {
 			b.Logf("publish %v after the fault: %v", time.Since(began), err)

@@ -98,7 +98,8 @@ func converge(b *testing.B, r *report) {
 // AwaitMembers waits until n peers are members and known by gossip, and returns the time.
 func (d *Drive) AwaitMembers(n int, at *int64) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
-		servers, named := d.batched.peer.Servers(), 0
+		servers := d.batched.peer.Servers()
+		named := 0
 		for _, s := range servers {
 			if d.batched.peer.NameOf(s.ID) != "" {
 				named++

@@ -47,7 +47,8 @@ func (d *Drive) Profile(file string, _ *None) error {
 		return d.profile.Close()
 	}
 	var err error
-	if d.profile, err = os.Create(file); err != nil {
+	d.profile, err = os.Create(file)
+	if err != nil {
 		return err
 	}
 	return pprof.StartCPUProfile(d.profile)

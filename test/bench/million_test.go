@@ -24,7 +24,8 @@ func (p *process) atRest(tb testing.TB) (m Memory) {
 		var now Memory
 		p.call(tb, "Memory", None{}, &now)
 		if m.Resident == 0 || now.Resident < m.Resident-m.Resident/100 {
-			m, least = now, time.Now()
+			m = now
+			least = time.Now()
 		}
 	}
 	return m
@@ -38,7 +39,8 @@ func millionStreams(b *testing.B, r *report) {
 	for _, p := range t {
 		var m Memory
 		p.call(b, "Memory", None{}, &m)
-		empty.Heap, empty.Resident = max(empty.Heap, m.Heap), max(empty.Resident, m.Resident)
+		empty.Heap = max(empty.Heap, m.Heap)
+		empty.Resident = max(empty.Resident, m.Resident)
 	}
 	began := time.Now()
 	leader.call(b, "Fill", Range{Prefix: "million", Count: million}, &None{})
@@ -54,7 +56,8 @@ func millionStreams(b *testing.B, r *report) {
 	for _, p := range t {
 		m := p.atRest(b)
 		b.Logf("%s: %+v", p.options.Name, m)
-		full.Heap, full.Resident = max(full.Heap, m.Heap), max(full.Resident, m.Resident)
+		full.Heap = max(full.Heap, m.Heap)
+		full.Resident = max(full.Resident, m.Resident)
 	}
 	r.add(figure{
 		what:     "a million streams, memory of a peer",
@@ -81,7 +84,8 @@ func (d *Drive) Snapshot(path string, _ *None) error {
 	if err != nil {
 		return err
 	}
-	if _, err = d.batched.peer.SaveSnapshot(file); err != nil {
+	_, err = d.batched.peer.SaveSnapshot(file)
+	if err != nil {
 		return err
 	}
 	return file.Close()
@@ -101,7 +105,8 @@ func snapshots(b *testing.B, r *report, file string) {
 	var restoring, pauses []time.Duration
 	for range 3 {
 		began := time.Now()
-		if state, err = fsm.Restore(bytes.NewReader(saved)); err != nil {
+		state, err = fsm.Restore(bytes.NewReader(saved))
+		if err != nil {
 			b.Fatal(err)
 		}
 		restoring = append(restoring, time.Since(began))

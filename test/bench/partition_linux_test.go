@@ -18,12 +18,15 @@ const partitions = 5
 // paused leader, it keeps running.
 func partition(b *testing.B, r *report) {
 	lan := netns.New(b)
-	encoders, media := lan.Host(b), lan.Host(b)
-	places, seeds := make([]peertest.Options, 3), make([]string, 3)
+	encoders := lan.Host(b)
+	media := lan.Host(b)
+	places := make([]peertest.Options, 3)
+	seeds := make([]string, 3)
 	hosts := []*netns.Host{encoders, media}
 	for i := range places {
 		host := lan.Host(b)
-		places[i].Host, seeds[i] = host, host.IP()
+		places[i].Host = host
+		seeds[i] = host.IP()
 		hosts = append(hosts, host)
 	}
 	f := &fleet{seeds: strings.Join(seeds, ","), from: encoders}

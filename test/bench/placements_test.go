@@ -41,7 +41,8 @@ func placements(b *testing.B, r *report) {
 				result.PerSecond(), result.P50, cost, alone[role][round], following[role][round])
 		}
 	}
-	ours, theirs := medianOf(rate[roleBatched]), medianOf(rate[rolePlain])
+	ours := medianOf(rate[roleBatched])
+	theirs := medianOf(rate[rolePlain])
 	r.add(figure{
 		what: fmt.Sprintf("new placements a second, %d callers", concurrency), measured: fmt.Sprintf("%.0f", ours),
 		wanted: ">= 2.0 of plain", beside: fmt.Sprintf("%.1f times plain (%.0f)", ours/theirs, theirs), met: ours >= 2*theirs,

@@ -45,7 +45,8 @@ func (p *plain) open(ctx context.Context, o Options) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}
-	p.id, p.state = dir.NodeID(), fsm.NewState()
+	p.id = dir.NodeID()
+	p.state = fsm.NewState()
 	p.waiting = make(map[uint64]chan struct{})
 	ring, err := keyring.Open(dir.Path("keyring"), keyring.Key{})
 	if err != nil {
@@ -68,8 +69,11 @@ func (p *plain) openRaft(dir *cluster.DataDir, stream *port.RaftStream) error {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(p.id)
 	config.CommitTimeout = 10 * time.Millisecond
-	config.MaxAppendEntries, config.BatchApplyCh = 256, true
-	config.SnapshotInterval, config.SnapshotThreshold, config.TrailingLogs = time.Second, 8192, 4096
+	config.MaxAppendEntries = 256
+	config.BatchApplyCh = true
+	config.SnapshotInterval = time.Second
+	config.SnapshotThreshold = 8192
+	config.TrailingLogs = 4096
 	config.Logger = cluster.NewRaftLogger(p.log)
 	disk, err := raftboltdb.New(raftboltdb.Options{
 		Path: dir.Path("raft.db"), BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType},
@@ -132,7 +136,8 @@ func (p *plain) propose(ctx context.Context, c fsm.Command) (index uint64, resul
 
 func (p *plain) apply(entry []byte) (index uint64, result fsm.Result, err error) {
 	future := p.raft.Apply(entry, placeTimeout)
-	if err = future.Error(); err != nil {
+	err = future.Error()
+	if err != nil {
 		return 0, result, err
 	}
 	result, _ = future.Response().(fsm.Result)
@@ -146,7 +151,8 @@ func (p *plain) handlePlace(_ context.Context, _ port.Peer, entry []byte) ([]byt
 		return nil, errors.Join(errors.New("malformed request"), err)
 	}
 	if place, ok := commands[0].(fsm.Place); ok {
-		if place, err = p.choose(place); err != nil {
+		place, err = p.choose(place)
+		if err != nil {
 			return nil, err
 		}
 		entry = fsm.AppendBatch(nil, fsm.BatchVersion, time.Now(), []fsm.Command{place})
@@ -163,7 +169,8 @@ func (p *plain) choose(place fsm.Place) (fsm.Place, error) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	chosen, err := fsm.Policy{}.Choose(p.state, fsm.Query{Stream: place.Stream, Protocol: lb.RTMP})
-	place.Origin, place.Incarnation = chosen.Origin, chosen.Incarnation
+	place.Origin = chosen.Origin
+	place.Incarnation = chosen.Incarnation
 	return place, err
 }
 
@@ -180,7 +187,8 @@ func (p *plain) place(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	if err != nil {
 		return lb.Lease{}, err
 	}
-	if err = p.await(ctx, index); err != nil {
+	err = p.await(ctx, index)
+	if err != nil {
 		return lb.Lease{}, err
 	}
 	p.mu.RLock()

@@ -63,7 +63,8 @@ func launch(tb testing.TB, role string, o Options) *process {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err = p.cmd.Start(); err != nil {
+	err = p.cmd.Start()
+	if err != nil {
 		tb.Fatal(err)
 	}
 	p.drive = rpc.NewClient(pipes{out, in})
@@ -143,7 +144,8 @@ func start(tb testing.TB, role string, registered int) trio {
 func (t trio) settle(tb testing.TB) {
 	tb.Helper()
 	waittest.Within(tb, time.Minute, "a leader that all know", func() bool {
-		leads, known := 0, 0
+		leads := 0
+		known := 0
 		for _, p := range t {
 			var s Status
 			p.call(tb, "Status", None{}, &s)

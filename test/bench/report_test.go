@@ -90,7 +90,9 @@ func BenchmarkFigures(b *testing.B) {
 		{"webrtc", webrtcTrip},
 		{"whep", whepToMany},
 	}, onLinux()...) {
-		load, tables, began := loadAverage(), len(r.tables), time.Now()
+		load := loadAverage()
+		tables := len(r.tables)
+		began := time.Now()
 		whole := b.Run(part.name, func(b *testing.B) {
 			part.measure(b, &r)
 			fmt.Printf("%s took %s\n", part.name, time.Since(began).Round(time.Second))

@@ -51,7 +51,8 @@ func BenchmarkScale(b *testing.B) {
 		{"simulated", "simulated fleets", simulated},
 	} {
 		b.Run(experiment.name, func(b *testing.B) {
-			t, load := &scaleTable{title: experiment.title, columns: []string{"measured"}}, loadAverage()
+			t := &scaleTable{title: experiment.title, columns: []string{"measured"}}
+			load := loadAverage()
 			experiment.measure(b, t)
 			fmt.Printf("\n%s\n\n", t.markdown())
 			b.ReportMetric(0, "ns/op") // results are in the table

@@ -41,7 +41,8 @@ func openPublisher(ctx context.Context, at *peertest.Peer, name string) (*mediat
 	if err != nil {
 		return nil, err
 	}
-	if err = c.Publish(name); err != nil {
+	err = c.Publish(name)
+	if err != nil {
 		c.Close()
 		return nil, fmt.Errorf("publish %s at %s: %w", name, at.Node, err)
 	}
@@ -80,7 +81,8 @@ func (a *audience) watch(at *peertest.Peer, name string, frames *atomic.Int64) e
 		return err
 	}
 	defer c.Close()
-	if err = c.Play(name); err != nil {
+	err = c.Play(name)
+	if err != nil {
 		return err
 	}
 	for want := uint32(0); ; {
@@ -88,7 +90,7 @@ func (a *audience) watch(at *peertest.Peer, name string, frames *atomic.Int64) e
 		if err != nil {
 			return err
 		}
-		if first := frames.Add(1) == 1; stream != name || !first && number != want {
+		if first := frames.Add(1) == 1; stream != name || (!first && number != want) {
 			return fmt.Errorf("got frame %d of %s; want frame %d", number, stream, want)
 		}
 		want = number + 1

@@ -47,14 +47,17 @@ func (f *largeFleet) place(b *testing.B, number int) peertest.Options {
 	if len(f.regions) == 0 {
 		return o
 	}
-	host, p := f.regions[number%len(f.regions)], o.Ports
-	o.Host, o.Flags = host, []string{"-advertise", host.IP(), "-raft-multiplier", "3"}
+	host := f.regions[number%len(f.regions)]
+	p := o.Ports
+	o.Host = host
+	o.Flags = []string{"-advertise", host.IP(), "-raft-multiplier", "3"}
 	for name, addr := range map[string]*string{
 		"-rtmp": &p.RTMP, "-http": &p.HTTP, "-api": &p.API, "-rtc": &p.RTC, "-srt": &p.SRT,
 		"-system-api": &p.System, "-cluster": &p.Cluster, "-gossip": &p.Gossip,
 	} {
 		_, port, _ := net.SplitHostPort(*addr)
-		*addr, o.Flags = net.JoinHostPort(host.IP(), port), append(o.Flags, name, ":"+port)
+		*addr = net.JoinHostPort(host.IP(), port)
+		o.Flags = append(o.Flags, name, ":"+port)
 	}
 	return o
 }

@@ -33,7 +33,8 @@ func onOneHost(b *testing.B, t *scaleTable) {
 // netem: this process delays each Ethernet frame, as it leaves one host and as it enters the other.
 func inRegions(b *testing.B, t *scaleTable) {
 	const regions, roundTrip = 10, 100 * time.Millisecond
-	lan, f := netns.New(b), &largeFleet{}
+	lan := netns.New(b)
+	f := &largeFleet{}
 	for range regions {
 		host := lan.Host(b)
 		host.Delay(b, roundTrip/4)
@@ -75,7 +76,8 @@ func (f *largeFleet) measure(b *testing.B, t *scaleTable, proxies, edges int) {
 // cpuDuring returns the CPU time of the leader, and of the median peer, while f runs.
 func (f *largeFleet) cpuDuring(b *testing.B, run func()) (leader, typical time.Duration) {
 	b.Helper()
-	peers, leads := f.peers(), f.leader(b)
+	peers := f.peers()
+	leads := f.leader(b)
 	used := make([]time.Duration, len(peers))
 	for i, p := range peers {
 		used[i] = -cpuTime(b, p.PID())
@@ -106,7 +108,8 @@ func (f *largeFleet) measurePlacing(b *testing.B, t *scaleTable) {
 	b.Helper()
 	ctx, closeAll := context.WithTimeout(b.Context(), time.Minute)
 	defer closeAll()
-	took, began := make([]time.Duration, newStreams), time.Now()
+	took := make([]time.Duration, newStreams)
+	began := time.Now()
 	leader, typical := f.cpuDuring(b, func() {
 		var publishing sync.WaitGroup
 		for i := range newStreams {

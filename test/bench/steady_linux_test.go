@@ -19,7 +19,8 @@ func BenchmarkSteady(b *testing.B) {
 		defer s.Close()
 		stop := s.Start(loadtest.Load{Frame: 8333, PerSecond: 3})
 		ends = append(ends, func() {
-			lost, all := stop(), s.Take()
+			lost := stop()
+			all := s.Take()
 			b.Logf("%s: %d frames", kind, all.Frames)
 			if lost+all.Lost+all.Bad > 0 || all.Frames == 0 {
 				b.Errorf("%s: %d frames did not arrive, %d are missing between others, %d are wrong", kind, lost, all.Lost, all.Bad)

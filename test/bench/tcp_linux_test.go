@@ -101,7 +101,8 @@ func liveRows(kind loadtest.Kind) (rows []tcpRow) {
 	cost := tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: []target{{0.85, nginx}, {0.60, roleTCPSplice}, {0.25, srsProxy}}}
 	late := tcpFigure{unit: "added latency, p99 ms", of: latencyP99, added: true}
 	for _, sessions := range []int{50, 200, 1000} {
-		if late.wanted = nil; sessions == 200 { // at 1,000 sessions the machine's load dominates
+		late.wanted = nil
+		if sessions == 200 { // at 1,000 sessions the machine's load dominates
 			late.wanted = []target{{limit: 7}}
 		}
 		row(sessions, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
@@ -110,7 +111,8 @@ func liveRows(kind loadtest.Kind) (rows []tcpRow) {
 	late.wanted = []target{{limit: 0.5}}
 	row(200, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
 	atOnce := &rows[len(rows)-1]
-	atOnce.name, atOnce.flags = atOnce.name+", no tick", []string{"-relay-tick", "0"}
+	atOnce.name = atOnce.name + ", no tick"
+	atOnce.flags = []string{"-relay-tick", "0"}
 	row(4, loadtest.Load{Frame: 16384}, cost, tcpFigure{unit: "MB/s", of: megabytes, more: true, wanted: []target{{1.2, nginx}}})
 	return rows
 }
@@ -202,7 +204,9 @@ func (l *tcpLane) measure(b *testing.B, load loadtest.Load, window time.Duration
 	b.Helper()
 	stop := l.Start(load)
 	time.Sleep(warmup)
-	before, from, began := l.Take(), l.used(b), time.Now()
+	before := l.Take()
+	from := l.used(b)
+	began := time.Now()
 	time.Sleep(window)
 	r := tcpReading{Tally: l.Take(), window: time.Since(began), used: l.used(b) - from}
 	lost := stop()

@@ -66,7 +66,8 @@ func startTCPRelay(tb testing.TB, name string, of protocol, d *loadtest.Driver, 
 		return &tcpRelay{name: name, pid: peer.PID(), addr: of.pick(peer.RTMP, peer.HTTP), peer: peer}
 	case roleTCPSplice, roleTCPPool:
 		relay, listens := startRelay(tb, name, netip.MustParseAddrPort(origin))
-		p, r.addr = relay, listens.String()
+		p = relay
+		r.addr = listens.String()
 	case nginx:
 		if of == fromCache {
 			p = startFiles(tb, r.addr, "")

@@ -28,7 +28,8 @@ func tlsLive(kind loadtest.Kind) func(*testing.B, *report) {
 		}
 	}
 	light := row(1000, 0.7) // the full rate saturates two cores
-	light.name, light.load.PerSecond = light.name+" at a third of the rate", 10
+	light.name = light.name + " at a third of the rate"
+	light.load.PerSecond = 10
 	return func(b *testing.B, r *report) {
 		site := newTLSSite(b)
 		r.table(tlsLabel(kind), nginx, haproxy).measure(b, site.wrapped(site.relays(protocolOf(kind))),
@@ -53,7 +54,8 @@ func tlsFan(b *testing.B, r *report) {
 
 // tlsCache compares servers of HLS that need no origin.
 func tlsCache(b *testing.B, r *report) {
-	site, wanted := newTLSSite(b), []target{{1, nginx}}
+	site := newTLSSite(b)
+	wanted := []target{{1, nginx}}
 	r.table("HLS over HTTPS from a cache", nginx).measure(b, site.wrapped(site.relays(fromCache)),
 		cachedRow("HTTPS playlists", 16, false, tcpFigure{unit: "us of a core each", of: perAnswer, wanted: wanted}),
 		cachedRow("HTTPS segments", 8, true, tcpFigure{unit: "s of a core/GB", of: perGigabyte, wanted: wanted}))
@@ -61,7 +63,8 @@ func tlsCache(b *testing.B, r *report) {
 
 // tlsHandshakes compares connections to an HTTPS port that end after the handshake.
 func tlsHandshakes(b *testing.B, r *report) {
-	site, c := newTLSSite(b), r.table("a TLS handshake", nginx)
+	site := newTLSSite(b)
+	c := r.table("a TLS handshake", nginx)
 	row := func(name string, resume bool, wanted ...target) tcpRow {
 		return tcpRow{
 			name: name, figures: []tcpFigure{{unit: "us of a core each", of: perAnswer, wanted: wanted}},
@@ -99,7 +102,8 @@ type crowded struct {
 
 func (c crowded) Start(l loadtest.Load) func() int {
 	const atOnce = 300
-	stopHellos, stop := loadtest.Hellos(c.tb, c.relay.tlsAddr, c.site.ca.Trust(tlsName), atOnce), c.traffic.Start(l)
+	stopHellos := loadtest.Hellos(c.tb, c.relay.tlsAddr, c.site.ca.Trust(tlsName), atOnce)
+	stop := c.traffic.Start(l)
 	return func() int {
 		if answers := stopHellos(); answers < 2*atOnce {
 			c.tb.Errorf("%s answered only %d hellos", c.relay.name, answers)
@@ -110,7 +114,8 @@ func (c crowded) Start(l loadtest.Load) func() int {
 
 // tlsMemory compares the memory of one more viewer, at a proxy and at an edge.
 func tlsMemory(b *testing.B, r *report) {
-	site, c := newTLSSite(b), r.table("a TLS viewer", nginx, nginxPair)
+	site := newTLSSite(b)
+	c := r.table("a TLS viewer", nginx, nginxPair)
 	for _, at := range []struct {
 		name, other string
 		start       func(protocol) startFunc
@@ -122,7 +127,8 @@ func tlsMemory(b *testing.B, r *report) {
 		for _, kind := range []loadtest.Kind{loadtest.Play, loadtest.FLV} {
 			row := comparison{what: tlsLabel(kind) + " at " + at.name, unit: "KB held", by: make(map[string]float64), wanted: []target{{limit: 24}}}
 			b.Run(row.what, func(b *testing.B) {
-				d, start := loadtest.Start(b), site.wrapped(at.start(protocolOf(kind)))
+				d := loadtest.Start(b)
+				start := site.wrapped(at.start(protocolOf(kind)))
 				for _, name := range []string{relaySrsx, at.other} {
 					row.by[name] = at.held(start(b, name, d), b, d, kind) / 1000
 				}
@@ -143,7 +149,8 @@ func (r *tcpRelay) viewerMemory(b *testing.B, d *loadtest.Driver, kind loadtest.
 		defer f.Close()
 		stop := f.Start(loadtest.Load{Frame: 8333, PerSecond: 5})
 		time.Sleep(tcpWindow)
-		if held[i] = settledMemory(b, r.pid); r.back != nil {
+		held[i] = settledMemory(b, r.pid)
+		if r.back != nil {
 			held[i] += anonMemory(b, r.back.pid)
 		}
 		if lost, t := stop(), f.Take(); lost+t.Lost+t.Bad > 0 {

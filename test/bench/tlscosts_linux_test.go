@@ -8,7 +8,8 @@ import (
 
 // TestTLSCosts holds sessions with TLS to the system calls of plain ones, and to no goroutines.
 func TestTLSCosts(t *testing.T) {
-	site, load := newTLSSite(t), loadtest.Load{Frame: 8333, PerSecond: costRate, Group: 60}
+	site := newTLSSite(t)
+	load := loadtest.Load{Frame: 8333, PerSecond: costRate, Group: 60}
 	for _, c := range []struct {
 		kind  loadtest.Kind
 		role  string
@@ -22,7 +23,9 @@ func TestTLSCosts(t *testing.T) {
 			d := loadtest.Start(t)
 			p := startProxy(t, d, "-cert", site.file, "-role", c.role, "-edge-merge", "0ms")
 			clients := loadtest.Clients{Kind: c.kind, Addr: site.wrap(t, protocolOf(c.kind).pick(p.RTMP, p.HTTP)), Count: costSessions, AtOnce: maxConnecting}
-			idle, before, goroutines := allocations(t, p), inUse(t, p), p.Metric(t, "go_goroutines", "")
+			idle := allocations(t, p)
+			before := inUse(t, p)
+			goroutines := p.Metric(t, "go_goroutines", "")
 			var sessions traffic
 			if c.role == "edge" {
 				sessions = d.Fan(t, clients)
@@ -33,13 +36,15 @@ func TestTLSCosts(t *testing.T) {
 			if more := p.Metric(t, "go_goroutines", "") - goroutines; more > costSessions/4 {
 				t.Errorf("%d sessions have %v goroutines", costSessions, more)
 			}
-			stop, bad := sessions.Start(load), 0
+			stop := sessions.Start(load)
+			bad := 0
 			got.measure(t, p, idle, func() int {
 				tally := sessions.Take()
 				bad += tally.Bad
 				return tally.Frames
 			})
-			if stop(); bad > 0 {
+			stop()
+			if bad > 0 {
 				t.Errorf("%d frames are corrupted", bad)
 			}
 			got.require(t, c.limit)

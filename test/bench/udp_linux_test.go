@@ -84,7 +84,8 @@ func (w udpRow) measure(b *testing.B, c *relayTable) {
 			cost.loses[l.relay] = true
 			continue
 		}
-		cost.by[l.relay], late.by[l.relay] = middle(of[i].each), middle(of[i].late)
+		cost.by[l.relay] = middle(of[i].each)
+		late.by[l.relay] = middle(of[i].late)
 	}
 	late.subtractDirect()
 	c.add(cost)
@@ -113,7 +114,8 @@ func (s *readings) add(tb testing.TB, l *lane, r reading) {
 	_, p99, _ := quantiles(r.late)
 	s.each = append(s.each, r.used.Seconds()*1e6/float64(r.got))
 	s.late = append(s.late, p99.Seconds()*1000)
-	s.sent, s.lost = s.sent+r.sent, s.lost+r.lost
+	s.sent = s.sent + r.sent
+	s.lost = s.lost + r.lost
 }
 
 // open starts the relays and connects their clients.
@@ -137,7 +139,8 @@ func (w udpRow) open(b *testing.B) (lanes []*lane) {
 // startPeer starts srsx with wildcard UDP listeners, as by default, and returns its address
 // for clients.
 func (w udpRow) startPeer(b testing.TB, binary string, origin *udpOrigin) (*peertest.Peer, netip.AddrPort) {
-	ports, api := peertest.FreePorts(b), startAPI(b)
+	ports := peertest.FreePorts(b)
+	api := startAPI(b)
 	peer := peertest.Start(b, peertest.Options{
 		Binary: binary, Ports: ports, Flags: []string{"-srt", portOf(ports.SRT), "-rtc", portOf(ports.RTC)},
 		// No rate limits: all clients connect at once from one address.

@@ -107,7 +107,8 @@ func (m *meter) arrivedLocked(w *sequence, b []byte, now int64) {
 		m.bad++
 		return
 	}
-	number, expected := binary.BigEndian.Uint64(b[markAt+8:]), w.next.Load()
+	number := binary.BigEndian.Uint64(b[markAt+8:])
+	expected := w.next.Load()
 	if number < expected {
 		return
 	}
@@ -135,7 +136,8 @@ func startUDPOrigin(tb testing.TB, answer func([]byte) []byte) *udpOrigin {
 	tb.Helper()
 	o := &udpOrigin{answer: answer, done: make(chan struct{}), flows: make(map[uint32]*udpFlow)}
 	var err error
-	if o.socket, err = udpSocket(netip.MustParseAddrPort("127.0.0.1:0"), netip.AddrPort{}); err != nil {
+	o.socket, err = udpSocket(netip.MustParseAddrPort("127.0.0.1:0"), netip.AddrPort{})
+	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = unix.Close(o.socket) })
@@ -148,7 +150,8 @@ func startUDPOrigin(tb testing.TB, answer func([]byte) []byte) *udpOrigin {
 		tb.Fatalf("bound to %v", bound)
 	}
 	o.addr = netip.AddrPortFrom(netip.AddrFrom4(at.Addr), uint16(at.Port))
-	if err = setReadTimeout(o.socket, unix.Timeval{Usec: 100_000}); err != nil { // to see that the test ends
+	err = setReadTimeout(o.socket, unix.Timeval{Usec: 100_000})
+	if err != nil { // to see that the test ends
 		tb.Fatal(err)
 	}
 	var reading sync.WaitGroup
@@ -169,7 +172,8 @@ func (o *udpOrigin) add(flows []*udpFlow) {
 }
 
 func (o *udpOrigin) read() {
-	set, answers := newMmsg(64), newMmsg(1)
+	set := newMmsg(64)
+	answers := newMmsg(1)
 	for !isClosed(o.done) {
 		n, err := set.receive(o.socket, unix.MSG_WAITFORONE)
 		if err != nil {
@@ -225,13 +229,15 @@ func startClients(tb testing.TB, flows []*udpFlow) *clients {
 	tb.Helper()
 	c := &clients{flows: make(map[int32]*udpFlow)}
 	var err error
-	if c.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+	c.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { _ = unix.Close(c.epoll) })
 	for _, f := range flows {
 		c.flows[int32(f.socket)] = f
-		if err = watch(c.epoll, f.socket); err != nil {
+		err = watch(c.epoll, f.socket)
+		if err != nil {
 			tb.Fatal(err)
 		}
 	}
@@ -246,7 +252,8 @@ func startClients(tb testing.TB, flows []*udpFlow) *clients {
 }
 
 func (c *clients) read(done <-chan struct{}) {
-	set, ready := newMmsg(16), make([]unix.EpollEvent, 256)
+	set := newMmsg(16)
+	ready := make([]unix.EpollEvent, 256)
 	const poll = 100 // ms, to see that the test ends
 	for !isClosed(done) {
 		n, err := unix.EpollWait(c.epoll, ready, poll)
@@ -264,7 +271,8 @@ func (c *clients) readFrom(fd int32, set *mmsg) {
 	if err != nil {
 		return
 	}
-	now, f := time.Now().UnixNano(), c.flows[fd]
+	now := time.Now().UnixNano()
+	f := c.flows[fd]
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range n {

@@ -65,7 +65,9 @@ func srtAnswer(p []byte) []byte {
 	if h.Kind == wire.Induction {
 		return h.InductionResponse(originCookie).Append(nil)
 	}
-	h.Destination, h.SocketID, h.Extension = client, originID(client), 0
+	h.Destination = client
+	h.SocketID = originID(client)
+	h.Extension = 0
 	return h.Append(nil)
 }
 
@@ -85,9 +87,13 @@ func joinSRT(_ testing.TB, _ *peertest.Peer, to direction) func(*udpFlow, string
 			return fmt.Errorf("induction is answered by %+v", h)
 		}
 		const config = 4 // there is a stream id
-		h.Destination, h.SocketID, h.Kind, h.Extension = 0, f.id, wire.Conclusion, config
+		h.Destination = 0
+		h.SocketID = f.id
+		h.Kind = wire.Conclusion
+		h.Extension = config
 		conclusion := appendStreamID(h.Append(nil), fmt.Sprintf("#!::h=127.0.0.1,r=live/%s,m=%s", stream, mode))
-		if h, err = exchange(f.socket, conclusion); err != nil {
+		h, err = exchange(f.socket, conclusion)
+		if err != nil {
 			return fmt.Errorf("conclusion: %w", err)
 		}
 		if h.Kind != wire.Conclusion || h.SocketID != f.originID {

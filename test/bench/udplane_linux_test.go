@@ -108,11 +108,16 @@ func (l *lane) awaitFlows(tb testing.TB) {
 
 // send sends datagrams of a flow in one call.
 func (l *lane) send(set *mmsg, f *udpFlow, d direction, datagrams int) {
-	socket, id, to := f.socket, f.originID, (*unix.RawSockaddrInet4)(nil)
+	socket := f.socket
+	id := f.originID
+	to := (*unix.RawSockaddrInet4)(nil)
 	if d == down {
-		socket, id, to = l.origin.socket, f.id, &f.peer
+		socket = l.origin.socket
+		id = f.id
+		to = &f.peer
 	}
-	w, now := &f.ways[d], time.Now().UnixNano()
+	w := &f.ways[d]
+	now := time.Now().UnixNano()
 	for i := range datagrams {
 		b := set.buffers[i][:l.row.kind.size]
 		l.row.kind.header(b, id, w.sent)
@@ -132,9 +137,11 @@ func (l *lane) measure(tb testing.TB, window time.Duration) (r reading) {
 	var sending sync.WaitGroup
 	sending.Go(func() { l.stream(done) })
 	time.Sleep(warmup)
-	from, used := l.end().take(), l.cpuTime(tb)
+	from := l.end().take()
+	used := l.cpuTime(tb)
 	time.Sleep(window)
-	r.tally, r.used = l.end().take(), l.cpuTime(tb)-used
+	r.tally = l.end().take()
+	r.used = l.cpuTime(tb) - used
 	close(done)
 	sending.Wait()
 	time.Sleep(drainTime)

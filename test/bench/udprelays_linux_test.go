@@ -68,7 +68,8 @@ func relayPlain(listen, origin netip.AddrPort) error {
 		}
 		conn := back[client]
 		if conn == nil {
-			if conn, err = net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(origin)); err != nil {
+			conn, err = net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(origin))
+			if err != nil {
 				return err
 			}
 			_ = conn.SetReadBuffer(socketBuffer)
@@ -113,13 +114,16 @@ func relayBatches(listen, origin netip.AddrPort) error {
 		byClient: make(map[unix.RawSockaddrInet4]*relayFlow), bySocket: make(map[int32]*relayFlow),
 	}
 	var err error
-	if r.front, err = udpSocket(listen, netip.AddrPort{}); err != nil {
+	r.front, err = udpSocket(listen, netip.AddrPort{})
+	if err != nil {
 		return err
 	}
-	if r.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+	r.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
 		return err
 	}
-	if err = watch(r.epoll, r.front); err != nil {
+	err = watch(r.epoll, r.front)
+	if err != nil {
 		return err
 	}
 	ready := make([]unix.EpollEvent, 256)
@@ -129,7 +133,8 @@ func relayBatches(listen, origin netip.AddrPort) error {
 			return err
 		}
 		for _, event := range ready[:max(n, 0)] {
-			if err = r.forward(event.Fd); err != nil {
+			err = r.forward(event.Fd)
+			if err != nil {
 				return err
 			}
 		}

@@ -33,7 +33,9 @@ func webrtcTrip(b *testing.B, r *report) {
 	for _, p := range f.peers {
 		waittest.Within(b, time.Minute, "the origin is up at "+p.Node, func() bool { return p.Origins(b)[o.Server()].State == "up" })
 	}
-	one, two, three := f.peers[0], f.peers[1], f.peers[2]
+	one := f.peers[0]
+	two := f.peers[1]
+	three := f.peers[2]
 	paths := []*rtcPath{
 		{name: "direct", publish: o.API(), play: o.API()},
 		{name: "two peers", publish: one.API, play: two.API},

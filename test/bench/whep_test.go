@@ -82,9 +82,12 @@ func costOfViewer(b *testing.B, api string, pid int, inspect func()) time.Durati
 	}
 	waittest.Within(b, time.Minute, "media at each viewer", func() bool { return received() > 100*fanViewers })
 	time.Sleep(2 * time.Second) // let viewers catch up
-	before, at, spent := received(), time.Now(), coarseCPUTime(b, pid)
+	before := received()
+	at := time.Now()
+	spent := coarseCPUTime(b, pid)
 	time.Sleep(fanFor)
-	got, took := received()-before, time.Since(at)
+	got := received() - before
+	took := time.Since(at)
 	spent = coarseCPUTime(b, pid) - spent
 	// A busy machine drops some packets after the server has spent CPU time on them.
 	b.Logf("%s: %v for %d packets, of %d", api, spent, got, int(took/fanFrame)*fanPackets*fanViewers)
@@ -130,13 +133,15 @@ func fanPlain(listen, origin netip.AddrPort) error {
 		if err != nil {
 			panic(err)
 		}
-		if _, err = pc.AddTrack(local); err != nil {
+		_, err = pc.AddTrack(local)
+		if err != nil {
 			panic(err)
 		}
 		err = errors.Join(pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeOffer, SDP: string(offer)}))
 		answer, answerErr := pc.CreateAnswer(nil)
 		gathered := webrtc.GatheringCompletePromise(pc)
-		if err = errors.Join(err, answerErr, pc.SetLocalDescription(answer)); err != nil {
+		err = errors.Join(err, answerErr, pc.SetLocalDescription(answer))
+		if err != nil {
 			panic(err)
 		}
 		<-gathered
@@ -160,13 +165,15 @@ func playWithPion(origin string) (*webrtc.TrackRemote, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err = pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly}); err != nil {
+	_, err = pc.AddTransceiverFromKind(webrtc.RTPCodecTypeVideo, webrtc.RTPTransceiverInit{Direction: webrtc.RTPTransceiverDirectionRecvonly})
+	if err != nil {
 		return nil, err
 	}
 	tracks := make(chan *webrtc.TrackRemote, 1)
 	pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) { tracks <- track })
 	offer, err := pc.CreateOffer(nil)
-	if err = errors.Join(err, pc.SetLocalDescription(offer)); err != nil {
+	err = errors.Join(err, pc.SetLocalDescription(offer))
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -181,7 +188,8 @@ func playWithPion(origin string) (*webrtc.TrackRemote, error) {
 	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)
-	if err = errors.Join(err, pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: string(answer)})); err != nil {
+	err = errors.Join(err, pc.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: string(answer)}))
+	if err != nil {
 		return nil, err
 	}
 	return <-tracks, nil

@@ -253,14 +253,16 @@ func callAPI(ctx context.Context, peer *peertest.Peer, q invocation, stream stri
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	path := "/api/v1/placements/__defaultVhost__/" + steadyApp + "/" + stream
-	method, body := http.MethodGet, any(nil)
+	method := http.MethodGet
+	body := any(nil)
 	switch q.action {
 	case read:
 		path += "?consistent"
 	case look: // only lists report the applied index
 		path = "/api/v1/placements?prefix=" + steadyApp + "/" + stream
 	case move:
-		method, body = http.MethodPut, map[string]string{"origin": q.to}
+		method = http.MethodPut
+		body = map[string]string{"origin": q.to}
 	case forget:
 		method = http.MethodDelete
 	case play:
@@ -279,7 +281,8 @@ func callAPI(ctx context.Context, peer *peertest.Peer, q invocation, stream stri
 		return parseList(text, stream)
 	}
 	var reply struct{ Data peertest.PlacementState }
-	if err = json.Unmarshal(text, &reply); err != nil {
+	err = json.Unmarshal(text, &reply)
+	if err != nil {
 		return outcome{}, err
 	}
 	return outcome{placed: placement{reply.Data.Origin, reply.Data.Epoch}}, nil
@@ -293,7 +296,8 @@ func parseList(list []byte, stream string) (out outcome, err error) {
 			Freshness  struct{ Applied uint64 }
 		}
 	}
-	if err = json.Unmarshal(list, &reply); err != nil {
+	err = json.Unmarshal(list, &reply)
+	if err != nil {
 		return outcome{}, err
 	}
 	for _, p := range reply.Data.Placements {

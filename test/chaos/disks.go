@@ -23,7 +23,8 @@ const diskSize = 128 << 20 // bytes: ext4's journal, and a log
 
 func newDisk(tb testing.TB) *disk {
 	tb.Helper()
-	image, dir := filepath.Join(tb.TempDir(), "image"), tb.TempDir()
+	image := filepath.Join(tb.TempDir(), "image")
+	dir := tb.TempDir()
 	if err := os.WriteFile(image, nil, 0o600); err != nil {
 		tb.Fatal(err)
 	}
@@ -82,7 +83,8 @@ func (d *disk) freeze(tb testing.TB) (thaw func()) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err = freezer.Start(); err != nil {
+	err = freezer.Start()
+	if err != nil {
 		tb.Fatal(err)
 	}
 	thaw = sync.OnceFunc(func() {
@@ -92,7 +94,8 @@ func (d *disk) freeze(tb testing.TB) (thaw func()) {
 		}
 	})
 	tb.Cleanup(thaw)
-	if _, err = stdout.Read(make([]byte, 1)); err != nil {
+	_, err = stdout.Read(make([]byte, 1))
+	if err != nil {
 		tb.Fatalf("freeze %s: %v", d.dir, err)
 	}
 	return thaw

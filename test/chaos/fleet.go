@@ -296,7 +296,8 @@ func (f *Fleet) expect(within time.Duration, what string, holds func() bool) {
 func (f *Fleet) awaitConverged() {
 	f.expect(waitTimeout, "all peers are one cluster", func() bool {
 		for i := range f.hosts {
-			leaders, joined := 0, 0
+			leaders := 0
+			joined := 0
 			for _, m := range f.members(i) {
 				if m.Leader {
 					leaders++

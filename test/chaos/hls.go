@@ -40,10 +40,12 @@ func (v *hlsViewers) watch(ctx context.Context, master string, refresh time.Dura
 	playlist, err := v.last(ctx, master)
 	for err == nil {
 		var segment string
-		if segment, err = v.last(ctx, playlist); err != nil {
+		segment, err = v.last(ctx, playlist)
+		if err != nil {
 			break
 		}
-		if _, err = v.get(ctx, segment); err == nil {
+		_, err = v.get(ctx, segment)
+		if err == nil {
 			v.segments.Add(1)
 		}
 		wait(ctx, refresh)

@@ -122,7 +122,8 @@ func connect(ctx context.Context, to mediatest.Target, begin func(*mediatest.Cli
 		cancel()
 		return nil, err
 	}
-	if err = begin(c); err != nil || !late.Stop() {
+	err = begin(c)
+	if err != nil || !late.Stop() {
 		cancel()
 		c.Close()
 		return nil, fmt.Errorf("start session: %w", err)
@@ -176,7 +177,8 @@ func (s *playerStats) frame(number int64) {
 		s.longest = max(s.longest, now.Sub(s.at))
 	}
 	s.frames++
-	s.last, s.at = number, now
+	s.last = number
+	s.at = now
 }
 
 // awaitFlow waits until each player has got new frames.

@@ -110,7 +110,8 @@ func InstallSnapshot() Nemesis {
 		tb.Helper()
 		const enough = 1500 // entries: a snapshot comes within 256 and a second, and leaves 512 in the log
 		voters := f.voters(tb)
-		leader, behind := voters[0], voters[1]
+		leader := voters[0]
+		behind := voters[1]
 		installed := func() int { return strings.Count(f.peer(behind).Output(), "a snapshot has replaced the state") }
 		before := installed()
 		f.markAway(behind)

@@ -109,7 +109,7 @@ func describe(q invocation, a outcome) string {
 
 // step returns the possible states after q ends with a, or none if a is illegal.
 func step(s state, q invocation, a outcome, origins []string) []state {
-	if s.lapsed || a.at != never && s.now.origin != "" && a.at-s.touched > fsm.ReleaseAfter-time.Second {
+	if s.lapsed || (a.at != never && s.now.origin != "" && a.at-s.touched > fsm.ReleaseAfter-time.Second) {
 		return []state{{lapsed: true}}
 	}
 	if a.at == never {
@@ -174,7 +174,8 @@ func stepPlay(s state, q invocation, a outcome) (next []state) {
 func (s state) replace(p placement, begin, end time.Duration) state {
 	s.past = append(slices.Clone(s.past), pastPlacement{s.now, end})
 	s.epochFloor = max(s.epochFloor, s.now.epoch)
-	s.now, s.touched = p, begin
+	s.now = p
+	s.touched = begin
 	return s
 }
 

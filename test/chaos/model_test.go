@@ -10,7 +10,8 @@ type timeline []exchange
 
 // add appends an operation. Times are in seconds.
 func (l timeline) add(from, to int, q invocation, out outcome) timeline {
-	q.peer, q.at = "p", seconds(from)
+	q.peer = "p"
+	q.at = seconds(from)
 	q.since = q.at - q.since // passed in as the allowed lag
 	out.at = seconds(to)
 	return append(l, exchange{q, out})

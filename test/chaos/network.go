@@ -70,7 +70,9 @@ func ResetFollower() Nemesis {
 	return Nemesis{Name: "resets between a follower and the leader", Inject: func(tb testing.TB, f *Fleet) func() {
 		tb.Helper()
 		voters := f.voters(tb)
-		leader, barred, witness := voters[0], voters[1], voters[2]
+		leader := voters[0]
+		barred := voters[1]
+		witness := voters[2]
 		f.hosts[barred].Reset(tb, f.hosts[leader])
 		return func() {
 			var now string

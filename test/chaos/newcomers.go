@@ -81,7 +81,8 @@ func (n *newcomers) admit(name, origin string, arrived time.Time) (stays bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.last = arrived
-	if stays = n.faultStart.IsZero(); stays {
+	stays = n.faultStart.IsZero()
+	if stays {
 		n.origins[name] = origin
 	} else {
 		n.waited = max(n.waited, time.Since(arrived))
@@ -98,7 +99,8 @@ func (n *newcomers) stay(ctx context.Context, name string, left <-chan struct{})
 		case <-left:
 		}
 		var err error
-		if _, left, err = n.connect(ctx, name); err != nil {
+		_, left, err = n.connect(ctx, name)
+		if err != nil {
 			return
 		}
 	}
@@ -140,7 +142,7 @@ func (n *newcomers) lost(before, now *fsm.State) (violations []string) {
 		}
 	}
 	for p := range before.Placements() {
-		stays := n.origins[p.Stream.Name] != "" || p.Stream.App == mediaApp && !n.clients.fleet.mediaHarmed()
+		stays := n.origins[p.Stream.Name] != "" || (p.Stream.App == mediaApp && !n.clients.fleet.mediaHarmed())
 		if is := after[p.Stream.Name]; stays && (is.Origin != p.Origin || is.Generation != p.Generation) {
 			violations = append(violations, fmt.Sprintf("%s was placed at %s in epoch %d and is at %q in epoch %d",
 				p.Stream.Name, p.Origin, p.Generation, is.Origin, is.Generation))

@@ -23,12 +23,16 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	for i := range 20 {
 		streams = append(streams, fmt.Sprintf("s%d", i))
 	}
-	master, replica := redistest.Start(t), redistest.Start(t)
-	toA, toB, link := redistest.NewProxy(t, master), redistest.NewProxy(t, master), redistest.NewProxy(t, master)
+	master := redistest.Start(t)
+	replica := redistest.Start(t)
+	toA := redistest.NewProxy(t, master)
+	toB := redistest.NewProxy(t, master)
+	link := redistest.NewProxy(t, master)
 	start := func(node string, redis *redistest.Proxy) *peertest.Peer {
 		return peertest.Start(t, peertest.Options{Node: node, Flags: []string{"-lb", "redis", "-redis-url", "redis://" + redis.Addr}})
 	}
-	a, b := start("a", toA), start("b", toB)
+	a := start("a", toA)
+	b := start("b", toB)
 	for _, id := range []string{"o1", "o2"} {
 		origintest.Start(t, origintest.Config{Server: id, Register: a.Register(), Interval: time.Second})
 	}

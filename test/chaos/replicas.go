@@ -64,7 +64,8 @@ func (c *replicas) followOne(ctx context.Context, i int) {
 		}
 		p := c.fleet.peer(i)
 		if p != of {
-			before, of = 0, p
+			before = 0
+			of = p
 		}
 		s, err := fetchState(ctx, p)
 		if err != nil || exited(p) {
@@ -125,7 +126,8 @@ func (c *replicas) settle(ctx context.Context, what string, fits func(*fsm.State
 			p := c.fleet.peer(i)
 			s, err := fetchState(ctx, p)
 			if err != nil {
-				agreed, last = false, append(last, fmt.Sprintf("%s: %v", p.Node, err))
+				agreed = false
+				last = append(last, fmt.Sprintf("%s: %v", p.Node, err))
 				continue
 			}
 			if first == nil {

@@ -23,7 +23,8 @@ var errNoTable = errors.New("page has no markers for the table")
 
 // writeTable replaces the named table in a page of the documentation.
 func writeTable(page, name, table string) error {
-	begins, ends := "<!-- "+name+" -->\n", "<!-- /"+name+" -->\n"
+	begins := "<!-- " + name + " -->\n"
+	ends := "<!-- /" + name + " -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
@@ -39,7 +40,8 @@ func writeTable(page, name, table string) error {
 // tableOf formats one row per nemesis, in report order. It merges repeated runs.
 func tableOf(reports []Report) string {
 	var names []string
-	sums, runs := make(map[string]Report), make(map[string]int)
+	sums := make(map[string]Report)
+	runs := make(map[string]int)
 	for _, r := range reports {
 		if runs[r.Nemesis] == 0 {
 			names = append(names, r.Nemesis)

@@ -35,7 +35,9 @@ func Run(tb testing.TB, c Config) Report {
 	}
 	f := startFleet(tb, c.Binary, c.Nemesis.Setup)
 	before := f.footprints(tb)
-	watched, clients, replicas := newMedia(f), newClients(f), newReplicas(f)
+	watched := newMedia(f)
+	clients := newClients(f)
+	replicas := newReplicas(f)
 	newcomers := newNewcomers(clients)
 	// Media connects first. The other clients use all free CPU time, and on a busy machine the
 	// handshakes would then time out again and again.

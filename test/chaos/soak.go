@@ -30,8 +30,12 @@ func Soak(tb testing.TB, duration time.Duration) (taken []Sample, violations []s
 	tb.Helper()
 	f := startFleet(tb, "", Setup{Datagrams: true})
 	before := f.footprints(tb)
-	watched, clients, replicas := newMedia(f), newClients(f), newReplicas(f)
-	hls, srt, rtc := hlsViewers{clients: clients}, srtClients{fleet: f}, rtcClients{clients: clients}
+	watched := newMedia(f)
+	clients := newClients(f)
+	replicas := newReplicas(f)
+	hls := hlsViewers{clients: clients}
+	srt := srtClients{fleet: f}
+	rtc := rtcClients{clients: clients}
 	leave := inBackground(tb, watched.churn, hls.run, srt.run, rtc.run, clients.run, replicas.follow)
 	began := time.Now()
 	for len(taken) < samples {

@@ -82,7 +82,8 @@ func (r *rtcClients) rotate(
 		}
 		visit, leave := context.WithTimeout(ctx, stay)
 		var session string
-		if err = begin(visit, connection); err == nil {
+		err = begin(visit, connection)
+		if err == nil {
 			session, err = r.signal(visit, connection, "http://"+r.clients.fleet.peer(at%fleetSize).API+"/rtc/v1/"+path)
 		}
 		if err != nil { // no publisher yet
@@ -105,7 +106,8 @@ func (r *rtcClients) signal(ctx context.Context, connection *webrtc.PeerConnecti
 		return "", err
 	}
 	gathered := webrtc.GatheringCompletePromise(connection)
-	if err = connection.SetLocalDescription(offer); err != nil {
+	err = connection.SetLocalDescription(offer)
+	if err != nil {
 		return "", err
 	}
 	<-gathered
@@ -150,7 +152,8 @@ func (r *rtcClients) publish(ctx context.Context, connection *webrtc.PeerConnect
 	if err != nil {
 		return err
 	}
-	if _, err = connection.AddTrack(track); err != nil {
+	_, err = connection.AddTrack(track)
+	if err != nil {
 		return err
 	}
 	r.sending.Go(func() {

@@ -68,7 +68,8 @@ func encode(tb testing.TB, options string, length time.Duration) []Frame {
 // readTrack returns the frames of an MPEG-TS with one track.
 func readTrack(ts []byte) (frames []Frame, err error) {
 	reader := mpegts.Reader{R: bytes.NewReader(ts)}
-	if err = reader.Initialize(); err != nil {
+	err = reader.Initialize()
+	if err != nil {
 		return nil, err
 	}
 	addPicture := func(k Kind) func(pts, dts int64, units [][]byte) error {

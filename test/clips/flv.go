@@ -113,7 +113,8 @@ func (t *Tagger) record(sets [][]byte) []byte {
 		return append(binary.BigEndian.AppendUint16(nil, uint16(len(unit))), unit...)
 	}
 	if !t.HEVC {
-		sps, pps := sets[0], sets[1]
+		sps := sets[0]
+		pps := sets[1]
 		return slices.Concat([]byte{0x17, 0, 0, 0, 0, 1}, sps[1:4], []byte{0xff, 0xe1}, sized(sps), []byte{1}, sized(pps))
 	}
 	sps := bytes.ReplaceAll(sets[1], []byte{0, 0, 3}, []byte{0, 0})

@@ -96,7 +96,8 @@ func TestSamplesOfTheAccessPageWork(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, dir := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules}), t.TempDir()
+	p := peertest.Start(t, peertest.Options{Config: publishedOrigin(t) + accessRules})
+	dir := t.TempDir()
 	for language, command := range map[string]string{
 		"php": "php", "python": "python3", "js": "node", "go": "go run", "yaml": "srsx agent -check -config",
 	} {
@@ -105,14 +106,16 @@ func TestSamplesOfTheAccessPageWork(t *testing.T) {
 			t.Errorf("no sample in %s", language)
 		}
 		for _, block := range blocks {
-			if err = os.WriteFile(filepath.Join(dir, "sample."+language), block[1], 0o600); err != nil {
+			err = os.WriteFile(filepath.Join(dir, "sample."+language), block[1], 0o600)
+			if err != nil {
 				t.Fatal(err)
 			}
 			out := peertest.Shell(t, dir, "SECRET="+accessSecret+" "+command+" sample."+language)
 			if language == "yaml" {
 				continue
 			}
-			if err = admitted(t, strings.Replace(strings.TrimSpace(out), "localhost:18080", p.HTTP, 1), http.Header{}); err != nil {
+			err = admitted(t, strings.Replace(strings.TrimSpace(out), "localhost:18080", p.HTTP, 1), http.Header{})
+			if err != nil {
 				t.Errorf("%s prints %s: %v", language, out, err)
 			}
 		}

@@ -29,7 +29,9 @@ type pebble struct {
 // startPebble starts the CA. It validates challenges on these ports instead of 80 and 443.
 func startPebble(t *testing.T, httpPort, tlsPort string) pebble {
 	t.Helper()
-	ports, ca, dir := peertest.FreePorts(t), certtest.NewCA(t), t.TempDir()
+	ports := peertest.FreePorts(t)
+	ca := certtest.NewCA(t)
+	dir := t.TempDir()
 	cert := filepath.Join(dir, "server.pem")
 	ca.Issue(t, cert, "127.0.0.1")
 	number := func(port string) int {
@@ -47,7 +49,8 @@ func startPebble(t *testing.T, httpPort, tlsPort string) pebble {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "pebble.json")
-	if err = os.WriteFile(file, config, 0o600); err != nil {
+	err = os.WriteFile(file, config, 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	peertest.Run(t, peertest.Command{Path: toolPath(t, "pebble-challtestsrv"), Args: []string{
@@ -77,8 +80,10 @@ func TestACMEGetsACertificate(t *testing.T) {
 	t.Parallel()
 	for name, reached := range map[string]struct{ http, tls bool }{"port 80": {http: true}, "port 443": {tls: true}} {
 		t.Run(name, func(t *testing.T) {
-			ports, closed := peertest.FreePorts(t), portOf(t, peertest.FreePorts(t).HTTP)
-			httpPort, tlsPort := closed, closed
+			ports := peertest.FreePorts(t)
+			closed := portOf(t, peertest.FreePorts(t).HTTP)
+			httpPort := closed
+			tlsPort := closed
 			if reached.http {
 				httpPort = portOf(t, ports.HTTP)
 			}
@@ -132,7 +137,8 @@ func awaitCertificate(t *testing.T, peer *peertest.Peer, ca pebble) *x509.Certif
 	}()
 	waittest.Within(t, time.Minute, "a certificate of the CA", func() bool {
 		conn, err := tls.Dial("tcp", peer.HTTP, &tls.Config{RootCAs: roots, ServerName: "media.example.com"})
-		if last = err; err != nil {
+		last = err
+		if err != nil {
 			return false
 		}
 		shown = conn.ConnectionState().PeerCertificates[0]

@@ -40,7 +40,8 @@ func TestManyPeersJoinAndLeaveWhileTheLeaderDies(t *testing.T) {
 	}
 	awaitRaftPeers(t, peers, len(peers)+1)
 
-	staying, leaving := peers[:len(peers)-10], peers[len(peers)-10:]
+	staying := peers[:len(peers)-10]
+	leaving := peers[len(peers)-10:]
 	var commands []*peertest.Process
 	for _, p := range leaving {
 		commands = append(commands, p.StartCLI(t, "leave"))

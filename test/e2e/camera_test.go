@@ -119,7 +119,8 @@ func startScreen(of *camera, label string, next tags) *screen {
 			tag, err := next()
 			s.mu.Lock()
 			fault := s.seen.take(name, tag)
-			s.seen.ended, s.seen.fault = err, cmp.Or(s.seen.fault, fault)
+			s.seen.ended = err
+			s.seen.fault = cmp.Or(s.seen.fault, fault)
 			s.mu.Unlock()
 			if err != nil {
 				return
@@ -137,7 +138,7 @@ func (s *screen) state() screenState {
 
 // take checks a tag. Like a decoder, it starts at the first key frame.
 func (s *screenState) take(stream string, tag mediatest.Tag) error {
-	if tag.Type == 0 || tag.Type == mediatest.TypeData || tag.Header() || !s.video.started && !tag.Keyframe() {
+	if tag.Type == 0 || tag.Type == mediatest.TypeData || tag.Header() || (!s.video.started && !tag.Keyframe()) {
 		return nil
 	}
 	if tag.Type == mediatest.TypeAudio && len(tag.Data) == 6 {
@@ -166,7 +167,9 @@ func (s *trackState) advance(kind string, number, timestamp uint32) error {
 		}
 		s.lost += number - s.number - 1
 	}
-	s.started, s.number, s.timestamp = true, number, timestamp
+	s.started = true
+	s.number = number
+	s.timestamp = timestamp
 	return nil
 }
 
@@ -191,7 +194,10 @@ func (s *screen) await(t *testing.T, number uint32) {
 func (s *screen) measure() (lost uint32, pause time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lost, pause = s.seen.video.lost+s.seen.audio.lost, s.seen.longest
-	s.seen.video.lost, s.seen.audio.lost, s.seen.longest = 0, 0, 0
+	lost = s.seen.video.lost + s.seen.audio.lost
+	pause = s.seen.longest
+	s.seen.video.lost = 0
+	s.seen.audio.lost = 0
+	s.seen.longest = 0
 	return lost, pause
 }

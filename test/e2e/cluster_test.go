@@ -64,7 +64,9 @@ func startFleetOf(t *testing.T, n int, like fleet) *fleet {
 
 func (f *fleet) start(t *testing.T, o peertest.Options) *peertest.Peer {
 	t.Helper()
-	o.Flags, o.Env, o.Config = f.flags, append(slices.Clone(f.env), o.Env...), f.config
+	o.Flags = f.flags
+	o.Env = append(slices.Clone(f.env), o.Env...)
+	o.Config = f.config
 	if f.begin != nil {
 		return f.begin(t, o)
 	}
@@ -134,7 +136,9 @@ func (f *fleet) awaitMembers(t *testing.T, n int) {
 	t.Helper()
 	for _, p := range f.peers {
 		waittest.Within(t, 60*time.Second, p.Node+" sees the whole cluster", func() bool {
-			members, leaders, seated := membersAt(t, p), 0, 0
+			members := membersAt(t, p)
+			leaders := 0
+			seated := 0
 			for _, m := range members {
 				if m.Leader {
 					leaders++
@@ -225,7 +229,8 @@ func TestConsistentReadSeesAcceptedPublish(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err = c.Publish(name); err != nil {
+		err = c.Publish(name)
+		if err != nil {
 			t.Fatalf("publish %s: %v", name, err)
 		}
 		other := f.peers[(i+1)%3]
@@ -258,7 +263,8 @@ func (v *viewer) run(ctx context.Context, of mediatest.Target, name string) {
 	var at time.Time // of the last frame; zero: none yet
 	for err == nil {
 		var number uint32
-		if _, number, err = c.NextFrame(); err != nil {
+		_, number, err = c.NextFrame()
+		if err != nil {
 			break
 		}
 		v.mu.Lock()
@@ -268,7 +274,8 @@ func (v *viewer) run(ctx context.Context, of mediatest.Target, name string) {
 		}
 		v.frames++
 		v.mu.Unlock()
-		last, at = number, time.Now()
+		last = number
+		at = time.Now()
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -341,7 +348,8 @@ func TestLeaderIsKilledWhileStreamsFlow(t *testing.T) {
 	f := startFleet(t, 3)
 	register(t, f, "o1", "o2")
 	doomed := f.leader(t, 0)
-	a, b := f.peers[(doomed+1)%3], f.peers[(doomed+2)%3]
+	a := f.peers[(doomed+1)%3]
+	b := f.peers[(doomed+2)%3]
 	encoders := startEncoders(t, live(a.RTMP), "s", 20)
 	for _, e := range encoders {
 		waittest.Within(t, 30*time.Second, e.name+" is published", e.publishing)
@@ -459,7 +467,8 @@ func requireRefusals(t *testing.T, p *peertest.Peer, from mediatest.Dialer) {
 		t.Fatal(err)
 	}
 	defer player.Close()
-	if err = player.Play("other"); !errors.As(err, &status) || status.Code != "NetStream.Play.Failed" {
+	err = player.Play("other")
+	if !errors.As(err, &status) || status.Code != "NetStream.Play.Failed" {
 		t.Errorf("play of a new stream = %v; want NetStream.Play.Failed", err)
 	}
 	client := http.Client{Transport: &http.Transport{DialContext: from.DialContext, DisableKeepAlives: true}}

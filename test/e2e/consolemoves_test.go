@@ -25,7 +25,8 @@ func TestConsoleShowsMovesAndFoundStreams(t *testing.T) {
 	}
 	p.open(t, ctx, "streams?origin=vid-1")
 	awaitTrue(t, ctx, "the streams", "window.srsx.model.streamsLoaded")
-	cam, own := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "own"}
+	cam := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
+	own := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "own"}
 	lease, err := p.balancer.Acquire(t.Context(), lb.Want{Stream: cam, Publish: true, Movable: true, Avoid: []lb.OriginID{"vid-2"}})
 	if err == nil {
 		err = p.balancer.Adopt(t.Context(), "vid-1", own)

@@ -138,7 +138,8 @@ func TestConsoleFindsOneStreamOfMany(t *testing.T) {
 	awaitTrue(t, ctx, "one stream", "document.getElementById('found').innerText.startsWith('1 of') && "+first+" === 'live/cam-00042'")
 
 	// The address alone restores the view.
-	b, address := tab{t, ctx}, read(t, ctx, "location.href")
+	b := tab{t, ctx}
+	address := read(t, ctx, "location.href")
 	if !strings.HasSuffix(address, "#streams?sort=-stream&q=vid+cam-00042") {
 		t.Errorf("address = %s; want the order and the filter in it", address)
 	}
@@ -340,7 +341,8 @@ func TestConsoleShowsAndFindsAnyName(t *testing.T) {
 
 	// SRS, which registers by heartbeat, decodes no escapes.
 	origin, _ := p.balancer.Origin("vid-2")
-	origin.ID, origin.Static = "vid-3", false
+	origin.ID = "vid-3"
+	origin.Static = false
 	if err := errors.Join(p.balancer.Register(t.Context(), lb.Registration{Origin: origin.Origin}), p.balancer.Remove(t.Context(), "vid-2")); err != nil {
 		t.Fatal(err)
 	}

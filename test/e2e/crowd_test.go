@@ -24,7 +24,8 @@ func TestCrowdOfEncodersBehindOneAddressPublishes(t *testing.T) {
 				crowd.Go(func() { errs[i] = publishOnce(t, live(peer.RTMP), fmt.Sprint("cam", i)) })
 			}
 			crowd.Wait()
-			if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 0 {
+			errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+			if len(errs) > 0 {
 				t.Errorf("%d encoders were refused, the first with %v", len(errs), errs[0])
 			}
 		})

@@ -21,7 +21,8 @@ func TestUnitIsHardened(t *testing.T) {
 	}
 	unit := filepath.Join(t.TempDir(), "srsx.service")
 	installed := strings.Replace(string(text), "/usr/bin/srsx", toolPath(t, "true"), 1) // srsx is not installed here
-	if err = os.WriteFile(unit, []byte(installed), 0o600); err != nil {
+	err = os.WriteFile(unit, []byte(installed), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	analyze := toolPath(t, "systemd-analyze")

@@ -131,10 +131,11 @@ type frames struct {
 
 func (f *frames) Read(b []byte) (n int, err error) {
 	if len(f.rest) == 0 {
-		if f.rest, _, err = wsutil.ReadServerData(struct {
+		f.rest, _, err = wsutil.ReadServerData(struct {
 			io.Reader
 			io.Writer
-		}{f.Reader, f.conn}); err != nil {
+		}{f.Reader, f.conn})
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -261,7 +262,8 @@ func readContinuous(next tags, frames int) error {
 		if seen > 0 && (number != last+1 || tag.Timestamp != at+40) {
 			return fmt.Errorf("frame %d at %d follows %d at %d", number, tag.Timestamp, last, at)
 		}
-		last, at = number, tag.Timestamp
+		last = number
+		at = tag.Timestamp
 		seen++
 	}
 	return nil
@@ -280,7 +282,8 @@ func TestEdgePassesOnARefusal(t *testing.T) {
 	}
 	defer c.Close()
 	var status *mediatest.StatusError
-	if err = c.Play("cam"); !errors.As(err, &status) || status.Code != missing.Code || status.Description != missing.Description {
+	err = c.Play("cam")
+	if !errors.As(err, &status) || status.Code != missing.Code || status.Description != missing.Description {
 		t.Errorf("RTMP play = %v; want the origin's status", err)
 	}
 	if status := statusAt(t, "http://"+edge.HTTP+"/live/cam.flv"); status != http.StatusNotFound {

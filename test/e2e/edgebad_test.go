@@ -44,7 +44,8 @@ func publishAt(t *testing.T, rtmp, name string) publisher {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	if err = c.Publish(name); err != nil {
+	err = c.Publish(name)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return publisher{c, t}
@@ -78,7 +79,8 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 	t.Parallel()
 	origin := origintest.Start(t, origintest.Config{})
 	edge := edgeAt(t, origin, "")
-	encoder, pattern := publishAt(t, origin.RTMP(), "cam"), mediatest.NewPattern("cam")
+	encoder := publishAt(t, origin.RTMP(), "cam")
+	pattern := mediatest.NewPattern("cam")
 	encoder.send(pattern.Head()...)
 	encoder.send(pattern.Next())
 	good := watchFLV(t, edge, "cam")
@@ -87,7 +89,8 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer slow.Close()
-	if err = slow.(*net.TCPConn).SetReadBuffer(4096); err != nil { //nolint:errcheck,forcetypeassert // the type is known
+	err = slow.(*net.TCPConn).SetReadBuffer(4096)
+	if err != nil { //nolint:errcheck,forcetypeassert // the type is known
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -117,7 +120,8 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 			return strings.Contains(line, slow.LocalAddr().String()) && strings.Contains(line, "client reads too slowly")
 		})
 	})
-	if err = <-watched; err != nil {
+	err = <-watched
+	if err != nil {
 		t.Errorf("the other viewer: %v", err)
 	}
 }
@@ -229,7 +233,8 @@ func TestEdgeToleratesEncoderFaults(t *testing.T) {
 	edge := edgeAt(t, origin, "")
 
 	t.Run("no key frame", func(t *testing.T) {
-		encoder, pattern := publishAt(t, origin.RTMP(), "keyless"), mediatest.NewPattern("keyless")
+		encoder := publishAt(t, origin.RTMP(), "keyless")
+		pattern := mediatest.NewPattern("keyless")
 		encoder.send(pattern.Head()...)
 		pattern.Next()
 		viewer := watchFLV(t, edge, "keyless")
@@ -244,7 +249,8 @@ func TestEdgeToleratesEncoderFaults(t *testing.T) {
 		}
 	})
 	t.Run("clock that jumps", func(t *testing.T) {
-		encoder, pattern := publishAt(t, origin.RTMP(), "jumps"), mediatest.NewPattern("jumps")
+		encoder := publishAt(t, origin.RTMP(), "jumps")
+		pattern := mediatest.NewPattern("jumps")
 		encoder.send(pattern.Head()...)
 		viewer := watchFLV(t, edge, "jumps")
 		for _, jump := range []uint32{0, 3_600_000, 100, 1<<32 - 7000} {
@@ -260,7 +266,8 @@ func TestEdgeToleratesEncoderFaults(t *testing.T) {
 	})
 	t.Run("another codec in mid-stream", func(t *testing.T) {
 		const atLevel = 8 // in a sequence header
-		encoder, pattern := publishAt(t, origin.RTMP(), "codecs"), mediatest.NewPattern("codecs")
+		encoder := publishAt(t, origin.RTMP(), "codecs")
+		pattern := mediatest.NewPattern("codecs")
 		encoder.send(pattern.Head()...)
 		encoder.send(pattern.Next())
 		early := watchFLV(t, edge, "codecs")
@@ -289,7 +296,8 @@ func TestEdgeToleratesEncoderFaults(t *testing.T) {
 	})
 	t.Run("group without an end", func(t *testing.T) {
 		const room, size = 16 << 20, 500_000 // bytes of the buffer and of one frame
-		encoder, pattern := publishAt(t, origin.RTMP(), "endless"), mediatest.NewPattern("endless")
+		encoder := publishAt(t, origin.RTMP(), "endless")
+		pattern := mediatest.NewPattern("endless")
 		encoder.send(pattern.Head()...)
 		encoder.send(pattern.Next())
 		viewer := watchFLV(t, edge, "endless")

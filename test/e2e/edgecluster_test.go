@@ -99,7 +99,8 @@ func requireListed(t *testing.T, edge *peertest.Peer, want map[string]string) {
 	if len(lines) != 2 {
 		t.Fatalf("stream list shows other than one stream:\n%s", out)
 	}
-	names, values := strings.Fields(lines[0]), strings.Fields(lines[1])
+	names := strings.Fields(lines[0])
+	values := strings.Fields(lines[1])
 	shown := make(map[string]string)
 	for i, name := range names[:min(len(names), len(values))] {
 		shown[name] = values[i]

@@ -90,7 +90,8 @@ func publishAnywhere(t *testing.T, pattern *mediatest.Pattern, addrs ...string) 
 		for try := 0; ctx.Err() == nil; try++ {
 			c, err := mediatest.Dial(ctx, live(addrs[try%len(addrs)]))
 			if err == nil {
-				if err = c.Publish("cam"); err == nil {
+				err = c.Publish("cam")
+				if err == nil {
 					_ = c.Send(ctx, pattern)
 				}
 				c.Close()
@@ -119,7 +120,8 @@ func readPastOutage(next tags) error {
 		if seen > 0 && (number <= last || tag.Timestamp <= at) {
 			return fmt.Errorf("frame %d at %d follows %d at %d", number, tag.Timestamp, last, at)
 		}
-		last, at = number, tag.Timestamp
+		last = number
+		at = tag.Timestamp
 		seen++
 	}
 	return nil

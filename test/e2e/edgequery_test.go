@@ -32,7 +32,7 @@ func TestEdgeAsksWithItsOwnToken(t *testing.T) {
 			}
 		}
 		playlist := string(get(t, "http://"+edge.HTTP+"/live/cam.m3u8?token="+viewer))
-		if !strings.Contains(playlist, "/live/cam-") && !strings.Contains(playlist, "\ncam-") || strings.Contains(playlist, "token=") {
+		if (!strings.Contains(playlist, "/live/cam-") && !strings.Contains(playlist, "\ncam-")) || strings.Contains(playlist, "token=") {
 			t.Errorf("%s has a playlist without segments, or with a leaked token:\n%s", viewer, playlist)
 		}
 	}

@@ -25,7 +25,8 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 	crowd := lan.Host(t)
 	origin := origintest.Start(t, origintest.Config{Host: lan.Host(t)})
 	config := fmt.Sprintf("origins: [{id: o, rtmp: [%q], http: [%q]}]\n", origin.RTMP(), origin.HTTP())
-	hosts, peers := make(map[string]*netns.Host), make(map[string]*peertest.Peer)
+	hosts := make(map[string]*netns.Host)
+	peers := make(map[string]*peertest.Peer)
 	var addresses []string
 	for i := range 2 {
 		host := lan.Host(t)
@@ -44,7 +45,8 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer player.Close()
-	if err = player.Play("cam"); err != nil {
+	err = player.Play("cam")
+	if err != nil {
 		t.Fatal(err)
 	}
 	browser := http.Client{Transport: &http.Transport{DialContext: crowd.DialContext, DisableKeepAlives: true}}
@@ -68,7 +70,8 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		{"cut off", func(host string) { hosts[host].Cut(t, at) }, func(host string) { hosts[host].Heal(t) }},
 		{"killed", func(host string) { peers[host].Kill() }, func(string) {}},
 	} {
-		if err = readPastOutage(player.NextTag); err != nil {
+		err = readPastOutage(player.NextTag)
+		if err != nil {
 			t.Fatalf("before one is %s: %v", silence.name, err)
 		}
 		used := edge.Placements(t)["live/cam"].Origin
@@ -85,7 +88,8 @@ func TestEdgeReplacesUpstreamsThatFallSilent(t *testing.T) {
 		requirePlaylist()
 		silence.end(used)
 	}
-	if err = readPastOutage(player.NextTag); err != nil {
+	err = readPastOutage(player.NextTag)
+	if err != nil {
 		t.Errorf("at last: %v", err)
 	}
 }

@@ -34,7 +34,8 @@ func TestFirewallDoesNotDeposeTheLeader(t *testing.T) {
 	h := startHosted(t, 3, "-raft-multiplier", "2")
 	h.register(t, "o1", 0)
 	leader := h.leader(t, 0)
-	barred, witness := h.others(leader)[0], h.others(leader)[1]
+	barred := h.others(leader)[0]
+	witness := h.others(leader)[1]
 	encoders := append(startEncoders(t, h.live(barred), "b", 2), startEncoders(t, h.live(leader), "l", 2)...)
 	awaitPublishing(t, encoders)
 	viewers := append(startViewers(t, h.live(barred), "l", 2), startViewers(t, h.live(witness), "b", 2)...)
@@ -45,7 +46,9 @@ func TestFirewallDoesNotDeposeTheLeader(t *testing.T) {
 		before[i] = len(leaderships(t, h.peers[i]))
 	}
 
-	l, b, w := h.hosts[leader], h.hosts[barred], h.hosts[witness]
+	l := h.hosts[leader]
+	b := h.hosts[barred]
+	w := h.hosts[witness]
 	for _, barrier := range []struct {
 		name  string
 		raise func()
@@ -130,7 +133,9 @@ func TestTheFirewallOfTheDocsEndsAFlood(t *testing.T) {
 		t.Fatal("the page has no such rules")
 	}
 	lan := netns.New(t)
-	peer, flooder, other := lan.Host(t), lan.Host(t), lan.Host(t)
+	peer := lan.Host(t)
+	flooder := lan.Host(t)
+	other := lan.Host(t)
 	// Count packets before and after the rules.
 	count := func(name, priority string) string {
 		return " chain " + name + " {\n  type filter hook input priority " + priority + "\n" +
@@ -208,7 +213,9 @@ func nft(t *testing.T, at *netns.Host, commands string) string {
 	t.Helper()
 	var printed strings.Builder
 	cmd := exec.Command(toolPath(t, "nft"), "-f", "-")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(commands), &printed, &printed
+	cmd.Stdin = strings.NewReader(commands)
+	cmd.Stdout = &printed
+	cmd.Stderr = &printed
 	err := at.Start(cmd)
 	if err == nil {
 		err = cmd.Wait()

@@ -53,7 +53,8 @@ func TestLeaderIsKilledWhileUDPFlows(t *testing.T) {
 	heavy(t)
 	f, _ := startUDPFleet(t)
 	doomed := f.leader(t, 0)
-	a, b := f.peers[(doomed+1)%3], f.peers[(doomed+2)%3]
+	a := f.peers[(doomed+1)%3]
+	b := f.peers[(doomed+2)%3]
 	flows := startUDPFlows(t, a, b)
 	f.peers[doomed].Kill()
 	flows.requireNoLoss(t)
@@ -74,7 +75,8 @@ func TestPeerIsRestartedWhileUDPFlows(t *testing.T) {
 	t.Parallel()
 	heavy(t)
 	f, _ := startUDPFleet(t)
-	a, b := f.peers[0], f.peers[1]
+	a := f.peers[0]
+	b := f.peers[1]
 	flows := startUDPFlows(t, a, a)
 	through := startWebRTCFlows(t, a, b, "through", 5)
 	var broken []*srttest.Player

@@ -161,7 +161,8 @@ func publish(t *testing.T, to mediatest.Target, name string) *mediatest.Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	if err = c.Publish(name); err != nil {
+	err = c.Publish(name)
+	if err != nil {
 		t.Fatalf("publish %s: %v", name, err)
 	}
 	return c

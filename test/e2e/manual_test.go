@@ -56,19 +56,23 @@ func manual(t *testing.T, page string) []block {
 	}
 	var blocks []block
 	var heading, why, before string
-	fence, inside := false, false // inside: of a block that counts
+	fence := false // inside: of a block that counts
+	inside := false
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimRight(line, "\n")
 		trimmed := strings.TrimSpace(line)
 		mark, isMark := strings.CutPrefix(trimmed, "```")
 		indented := strings.HasPrefix(line, "    ") && !fence
-		begins := isMark && !fence && isCommands(mark) || indented && !inside && before == ""
+		begins := (isMark && !fence && isCommands(mark)) || (indented && !inside && before == "")
 		switch {
 		case begins:
 			blocks = append(blocks, block{place: page + " " + heading, excuse: why})
-			fence, inside, why = isMark, true, ""
+			fence = isMark
+			inside = true
+			why = ""
 		case isMark:
-			fence, inside = !fence, false
+			fence = !fence
+			inside = false
 		case !fence && !indented:
 			inside = false
 			if m := excuse.FindStringSubmatch(line); m != nil {
@@ -109,7 +113,8 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 		"docs/cluster.md ## Turn on encryption":          TestEncryptionByTheCommandsOfTheDocs,
 		"docs/api.md # The system API":                   TestOperatingByTheCommandsOfTheDocs,
 	}
-	excuses, seen := 0, make(map[string]bool)
+	excuses := 0
+	seen := make(map[string]bool)
 	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
 		manual(t, settingsPage), manual(t, "docs/redis.md"), manual(t, "docs/api.md")) {
 		switch {
@@ -315,7 +320,8 @@ func TestClusterByTheCommandsOfTheDocs(t *testing.T) {
 	s.awaitWeight(t, 7)
 
 	move := commandsUnder(t, clusterPage, "## Peers move to new addresses")
-	agent, list := move.next(), move.next()
+	agent = move.next()
+	list := move.next()
 	s.stop(t)
 	for i, host := range s.hosts {
 		host.Move(t)

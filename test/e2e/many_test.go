@@ -54,7 +54,8 @@ func (e *encoder) attempt(ctx context.Context, to mediatest.Target) {
 	}
 	e.mu.Lock()
 	e.longest = max(e.longest, time.Since(e.broken))
-	e.broken, e.accepted = time.Time{}, true
+	e.broken = time.Time{}
+	e.accepted = true
 	e.mu.Unlock()
 	_ = c.Send(ctx, mediatest.NewPattern(e.name))
 	e.mu.Lock()
@@ -67,7 +68,8 @@ func (e *encoder) attempt(ctx context.Context, to mediatest.Target) {
 func (e *encoder) resetStats() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.longest, e.cuts = 0, 0
+	e.longest = 0
+	e.cuts = 0
 }
 
 func (e *encoder) measured() (longest time.Duration, cuts int) {
@@ -159,7 +161,8 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 		_, n := published(t, peer)
 		return n == streams+20
 	})
-	if byOrigin, _ = published(t, peer); byOrigin["lal1"] != 0 {
+	byOrigin, _ = published(t, peer)
+	if byOrigin["lal1"] != 0 {
 		t.Errorf("the dead origin got %d new streams", byOrigin["lal1"])
 	}
 	viewer, err := mediatest.Dial(t.Context(), live(peer.RTMP))
@@ -167,7 +170,8 @@ func TestManyStreamsAreBalancedAndSurviveTheirOrigin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer viewer.Close()
-	if err = viewer.Play("s000"); err != nil {
+	err = viewer.Play("s000")
+	if err != nil {
 		t.Fatal(err)
 	}
 	if name, _, err := viewer.NextFrame(); err != nil || name != "s000" {

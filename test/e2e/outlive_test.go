@@ -128,12 +128,14 @@ func TestStreamOutlivesItsOriginWithItsCommandsAndHeaders(t *testing.T) {
 		mediatest.NewPattern("cam").Head()[0], video("\x90hvc1 track 0"), video("\x96\x00avc1\x01 track 1"),
 		audio("\x90Opus track 0"), audio("\x95\x00mp4a\x01 track 1"),
 	}
-	key, inter := video("\x93hvc1 key"), video("\xa3hvc1 inter")
+	key := video("\x93hvc1 key")
+	inter := video("\xa3hvc1 inter")
 	next := origintest.Start(t, origintest.Config{Register: peer.Register()})
 	peer.AwaitOrigins(t, 2)
 	received := watchRTMP(t, &peertest.Peer{Ports: &peertest.Ports{RTMP: next.RTMP()}}, "cam")
 	for _, tag := range slices.Concat(stale, headers) {
-		if err = c.WriteTag(tag); err != nil {
+		err = c.WriteTag(tag)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -143,7 +145,8 @@ func TestStreamOutlivesItsOriginWithItsCommandsAndHeaders(t *testing.T) {
 			if n%10 == 0 {
 				tag = key
 			}
-			if tag.Timestamp = 40 * n; c.WriteTag(tag) != nil {
+			tag.Timestamp = 40 * n
+			if c.WriteTag(tag) != nil {
 				return
 			}
 			time.Sleep(frameTime)
@@ -153,7 +156,8 @@ func TestStreamOutlivesItsOriginWithItsCommandsAndHeaders(t *testing.T) {
 	defer time.AfterFunc(time.Minute, next.Kill).Stop() // ends the reads below
 
 	for tag := (mediatest.Tag{}); !bytes.Equal(tag.Data, key.Data); {
-		if tag, err = received(); err != nil || bytes.Equal(tag.Data, inter.Data) || bytes.Contains(tag.Data, []byte("stale")) {
+		tag, err = received()
+		if err != nil || bytes.Equal(tag.Data, inter.Data) || bytes.Contains(tag.Data, []byte("stale")) {
 			t.Fatalf("the next origin got %q, %v before a key frame", tag.Data, err)
 		}
 		headers = slices.DeleteFunc(headers, func(h mediatest.Tag) bool { return bytes.Equal(h.Data, tag.Data) })
@@ -161,7 +165,8 @@ func TestStreamOutlivesItsOriginWithItsCommandsAndHeaders(t *testing.T) {
 	for _, h := range headers {
 		t.Errorf("the next origin did not get %q", h.Data)
 	}
-	want, got := first.Seen("publish")[0], next.Seen("publish")[0]
+	want := first.Seen("publish")[0]
+	got := next.Seen("publish")[0]
 	if got.Name != want.Name || !reflect.DeepEqual(got.Connect, want.Connect) {
 		t.Errorf("the next origin saw %+v; want %+v", got, want)
 	}

@@ -94,7 +94,9 @@ func countPictures(file string) (n int) {
 // addBrowser opens a peer's player page, which uses mpegts.js or hls.js.
 func (d decoders) addBrowser(t *testing.T, p *peertest.Peer, stream, via string) {
 	t.Helper()
-	b, name, last := newTab(t), "Chromium by "+via+" at "+p.Node, 0
+	b := newTab(t)
+	name := "Chromium by " + via + " at " + p.Node
+	last := 0
 	b.emulate(phoneWidth, "light") // without a GPU, drawing large pictures takes a whole core
 	b.open("http://" + p.HTTP + "/?stream=" + stream + "&via=" + via)
 	pictures := func() int {
@@ -215,8 +217,10 @@ func eachMuxer(t *testing.T, start func(*testing.T, string) origin, vhost string
 		test(t, s)
 	}
 	t.Run("static", func(t *testing.T) {
-		first, second := start(t, "origin-1"), start(t, "origin-2")
-		first.pool, second.pool = "nginx", "nginx"
+		first := start(t, "origin-1")
+		second := start(t, "origin-2")
+		first.pool = "nginx"
+		second.pool = "nginx"
 		proxy := startPeer(t, first, second)
 		s := newShow(proxy, proxy, startEdgeOf(t, proxy))
 		s.origins[second.id] = srs{kill: second.Kill}

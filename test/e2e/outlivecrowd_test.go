@@ -118,7 +118,8 @@ func TestManyStreamsOutliveTheirOriginAndSpread(t *testing.T) {
 			}
 		}
 		time.Sleep(200 * time.Millisecond)
-		second, third = s.origins["origin-2"].publishers(t), s.origins["origin-3"].publishers(t)
+		second = s.origins["origin-2"].publishers(t)
+		third = s.origins["origin-3"].publishers(t)
 		return second+third == streams
 	})
 	if min(second, third) < streams*45/100 {

@@ -25,7 +25,8 @@ func TestSRTClientsOutliveAMoveAndADeath(t *testing.T) {
 	}
 	t.Run("imitation", func(t *testing.T) {
 		t.Parallel()
-		a, b := srttest.StartOrigin(t, srttest.OriginConfig{}), srttest.StartOrigin(t, srttest.OriginConfig{})
+		a := srttest.StartOrigin(t, srttest.OriginConfig{})
+		b := srttest.StartOrigin(t, srttest.OriginConfig{})
 		peer := peertest.Start(t, peertest.Options{Config: fmt.Sprintf(
 			"origins: [{id: origin-1, rtmp: [%q], srt: [%q]}, {id: origin-2, rtmp: [%q], srt: [%q]}]", a.TCP(), a.Addr(), b.TCP(), b.Addr())})
 		peer.AwaitOrigins(t, 2)

@@ -56,7 +56,8 @@ func TestRentedHostsNeedNoAddressConfigured(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(c.Close)
-		if err = c.Play(name); err != nil {
+		err = c.Play(name)
+		if err != nil {
 			t.Fatalf("play %s at the edge: %v", name, err)
 		}
 	}

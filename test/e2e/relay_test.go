@@ -49,7 +49,10 @@ func startTap(t *testing.T, addr string) *tap {
 			return
 		}
 		defer server.Close()
-		defer context.AfterFunc(ctx, func() { _, _ = client.Close(), server.Close() })()
+		defer context.AfterFunc(ctx, func() {
+			_ = client.Close()
+			_ = server.Close()
+		})()
 		var back sync.WaitGroup
 		back.Go(func() { _, _ = io.Copy(client, server) })
 		_, _ = io.Copy(io.MultiWriter(server, tap), client)
@@ -140,7 +143,8 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 func requireChunks(t *testing.T, peer *peertest.Peer) {
 	t.Helper()
 	const name = "srsx_rtmp_exchanges_total"
-	chunks, messages := peer.Metric(t, name, `carried="chunks"`), peer.Metric(t, name, `carried="messages"`)
+	chunks := peer.Metric(t, name, `carried="chunks"`)
+	messages := peer.Metric(t, name, `carried="messages"`)
 	if chunks == 0 || messages > 0 {
 		t.Errorf("media was carried as chunks %v times, as messages %v times; want chunks alone", chunks, messages)
 	}

@@ -233,7 +233,8 @@ func TestAClusterIsUpgradedPeerByPeer(t *testing.T) {
 		var calling []*callers
 		for i, p := range peers {
 			own, watched := p.startFlows(t, p.Node+"-", 7)
-			encoders, seen = append(encoders, own...), append(seen, watched...)
+			encoders = append(encoders, own...)
+			seen = append(seen, watched...)
 			seen = append(seen, startViewers(t, live(peers[(i+1)%3].RTMP), p.Node+"-", 7)...)
 			calling = append(calling, p.call(t, p.Node+"-new"))
 		}

@@ -119,7 +119,8 @@ func TestWatchFollowsFromAnyPeer(t *testing.T) {
 	h := startHosted(t, 3)
 	h.register(t, "o1", 0)
 	leader := h.leader(t, 0)
-	watching, elsewhere := h.others(leader)[0], h.others(leader)[1]
+	watching := h.others(leader)[0]
+	elsewhere := h.others(leader)[1]
 	watch := h.peers[watching].StartCLI(t, "placement", "watch")
 	sees := func(name string) func() bool {
 		return func() bool { return strings.Contains(watch.Output(), "live/"+name+" ") }

@@ -105,14 +105,18 @@ func (s *show) addScreens(t *testing.T, n int) {
 	for i, c := range s.cameras {
 		for j := range n {
 			turn := i/2*n + j // two origins take the cameras in turn, and each needs all kinds
-			at, by, watch := s.outlets[turn/2%len(s.outlets)], "RTMP", watchRTMP
+			at := s.outlets[turn/2%len(s.outlets)]
+			by := "RTMP"
+			watch := watchRTMP
 			if turn%2 == 1 {
-				by, watch = "FLV", watchFLV
+				by = "FLV"
+				watch = watchFLV
 			}
 			joining.Go(func() { screens[i*n+j] = startScreen(c, by+" at "+at.Node, watch(t, at, c.name)) })
 		}
 	}
-	if joining.Wait(); slices.Contains(screens, nil) {
+	joining.Wait()
+	if slices.Contains(screens, nil) {
 		t.FailNow()
 	}
 	s.screens = append(s.screens, screens...)
@@ -138,7 +142,8 @@ func (s *show) playOn(t *testing.T, when string) (losses []string, longest time.
 			losses = append(losses, fmt.Sprintf("%s lost %d", screen.label, lost))
 		}
 		_, kind, _ := strings.Cut(screen.label, " by ")
-		longest, pauses[kind] = max(longest, pause), max(pauses[kind], pause.Round(time.Millisecond))
+		longest = max(longest, pause)
+		pauses[kind] = max(pauses[kind], pause.Round(time.Millisecond))
 	}
 	t.Logf("%s: %d encoders and %d players connected, %d players lost frames, longest pauses %v",
 		when, len(s.cameras), len(s.screens), len(losses), pauses)

@@ -23,7 +23,8 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	t.Parallel()
 	h := startHosted(t, 3, "-place-timeout", "2s", "-ready-grace", "2s")
 	alone := h.leader(t, 0)
-	a, b := h.others(alone)[0], h.others(alone)[1]
+	a := h.others(alone)[0]
+	b := h.others(alone)[1]
 	h.register(t, "o1", a)
 	h.register(t, "o2", alone)
 	within := startEncoders(t, h.live(alone), "within", 4)
@@ -92,7 +93,8 @@ func TestStreamsOutliveASplitOfFiveMinutes(t *testing.T) {
 	after := h.awaitAgreement(t)
 	for _, e := range encoders {
 		name := "live/" + e.name
-		got, want := after[name], before[name]
+		got := after[name]
+		want := before[name]
 		want.Sessions = got.Sessions // more viewers have joined
 		if got != want {
 			t.Errorf("%s = %+v; want it as before, %+v", name, got, want)

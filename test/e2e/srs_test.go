@@ -65,7 +65,9 @@ func imitatedSRS(t *testing.T, peer *peertest.Peer) srs {
 
 func imitateSRS(t *testing.T, config origintest.Config) srs {
 	t.Helper()
-	config.ListStreams, config.ZeroTime, config.EndBodies = true, true, true
+	config.ListStreams = true
+	config.ZeroTime = true
+	config.EndBodies = true
 	o := origintest.Start(t, config)
 	restart := func() { o.Restart(t) }
 	return srs{rtmp: o.RTMP(), api: o.API(), kill: o.Kill, hang: o.Hang, resume: o.Resume, restart: restart, upgrade: restart}
@@ -89,7 +91,9 @@ func realSRS(t *testing.T, peer *peertest.Peer) srs {
 
 func startSRS(t *testing.T, peer *peertest.Peer, id, vhost string) srs {
 	t.Helper()
-	dir, rtmp, api := t.TempDir(), "127.0.0.1:"+peertest.FreePort(t), "127.0.0.1:"+peertest.FreePort(t)
+	dir := t.TempDir()
+	rtmp := "127.0.0.1:" + peertest.FreePort(t)
+	api := "127.0.0.1:" + peertest.FreePort(t)
 	conf := fmt.Sprintf(`
 listen %[1]s; daemon off; srs_log_tank console; pid %[2]s/srs.pid; max_connections 900; server_id %[8]s;
 http_server { enabled on; listen 127.0.0.1:%[3]s; dir %[2]s/html; }
@@ -147,7 +151,8 @@ func lines(t *testing.T, where *url.URL) (found []*url.URL, text string) {
 	t.Helper()
 	text = string(get(t, where.String()))
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			u, err := where.Parse(line)
 			if err != nil {
 				t.Fatalf("line of %s: %v", where, err)

@@ -110,7 +110,8 @@ func TestLibsrtLearnsWhyItIsRefused(t *testing.T) {
 
 func TestSRTPublishedAtOnePeerPlaysAtAnother(t *testing.T) {
 	t.Parallel()
-	a, b := srttest.StartOrigin(t, srttest.OriginConfig{}), srttest.StartOrigin(t, srttest.OriginConfig{})
+	a := srttest.StartOrigin(t, srttest.OriginConfig{})
+	b := srttest.StartOrigin(t, srttest.OriginConfig{})
 	f := startSRTFleet(t, a, b)
 	for i, name := range []string{"live/one", "live/two"} {
 		encodeSRT(t, f.peers[i].SRT, srttest.Publish(name))

@@ -24,7 +24,9 @@ func TestSRTRecoversWhatIsLostAsItDoesDirectly(t *testing.T) {
 	for _, percent := range []int{1, 10} {
 		t.Run(fmt.Sprintf("%d percent", percent), func(t *testing.T) {
 			lan := netns.New(t)
-			crowd, at, originHost := lan.Host(t), lan.Host(t), lan.Host(t)
+			crowd := lan.Host(t)
+			at := lan.Host(t)
+			originHost := lan.Host(t)
 			var origin *srttest.Origin
 			within(t, originHost, func() {
 				origin = srttest.StartOrigin(t, srttest.OriginConfig{Addr: originHost.IP() + ":10080"})
@@ -101,8 +103,9 @@ func TestSRTFilesArriveWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, options := range []string{"", "&passphrase=correct-horse&pbkeylen=32"} {
-		out := filepath.Join(t.TempDir(), "in")                                                 // the sender's stream id is the name of its file
-		port, tcp := peertest.FreePort(t), srttest.StartOrigin(t, srttest.OriginConfig{}).TCP() // the TCP port answers the liveness check
+		out := filepath.Join(t.TempDir(), "in") // the sender's stream id is the name of its file
+		port := peertest.FreePort(t)            // the TCP port answers the liveness check
+		tcp := srttest.StartOrigin(t, srttest.OriginConfig{}).TCP()
 		receiver := peertest.Run(t, peertest.Command{
 			Path: toolPath(t, "srt-file-transmit"), Args: []string{"srt://127.0.0.1:" + port + "?mode=listener" + options, "file://" + filepath.Dir(out) + "/"},
 		})

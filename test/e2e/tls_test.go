@@ -159,7 +159,11 @@ func TestCertificatesByTheCommandsOfTheDocs(t *testing.T) {
 		t.Fatalf("%d blocks of commands; want create, renew and three steps to another CA", len(blocks))
 	}
 	dir := t.TempDir()
-	create, renew, trustBoth, certify, trustNew := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4]
+	create := blocks[0]
+	renew := blocks[1]
+	trustBoth := blocks[2]
+	certify := blocks[3]
+	trustNew := blocks[4]
 	peertest.Shell(t, dir, create)
 	f := startCertified(t, dir)
 	register(t, f, "o1", "o2")

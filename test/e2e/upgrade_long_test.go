@@ -156,7 +156,8 @@ func TestUpgradeFromFirstReleaseLetsEitherReleaseLead(t *testing.T) {
 		f.requireNewStreams(t, "under-"+leader.Node)
 
 		// Each release restores the other's backup, which the followers then load as a snapshot.
-		placements, backup := leader.Placements(t), filepath.Join(t.TempDir(), "backup")
+		placements := leader.Placements(t)
+		backup := filepath.Join(t.TempDir(), "backup")
 		must(t, f.peers[1-i], "snapshot", "save", backup)
 		must(t, leader, "snapshot", "restore", backup)
 		f.requireNewStreams(t, "restored-"+leader.Node)

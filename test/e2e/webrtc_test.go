@@ -75,7 +75,8 @@ func TestWHIPAndWHEPThroughAPeer(t *testing.T) {
 // Browsers allow the camera only on HTTPS pages, which can call only HTTPS URLs.
 func TestWHIPAndWHEPByHTTPS(t *testing.T) {
 	t.Parallel()
-	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "127.0.0.1")
 	peer := peertest.Start(t, peertest.Options{Flags: []string{"-cert", file, "-tls-only", "api"}})
 	rtctest.Start(t, rtctest.Config{Register: peer.Register()})
@@ -106,7 +107,9 @@ func requireWebRTCAtThreePeers(t *testing.T, f *fleet) {
 			}
 			defer func() { f.peers[0].CLI(t, "origin", "remove", origin.Server()) }()
 
-			a, b, c := f.peers[0], f.peers[1], f.peers[2]
+			a := f.peers[0]
+			b := f.peers[1]
+			c := f.peers[2]
 			publisher := rtctest.Publish(t, rtctest.Dial{URL: "http://" + a.API + whip, Answer: rtctest.MediaAt(a.RTC, b.RTC)})
 			player := rtctest.Play(t, rtctest.Dial{URL: "http://" + c.API + whep, Answer: rtctest.MediaAt(c.RTC, a.RTC)})
 			requireUnbroken(t, player, 100)

@@ -100,7 +100,8 @@ func requireConference(t *testing.T, publish, play, end *peertest.Peer, picture 
 	var state conferenceState
 	waittest.Within(t, 60*time.Second, "three seconds of pictures", func() bool {
 		var err error
-		if state, err = chromedp.Run(ctx, chromedp.Evaluate[conferenceState]("window.state")); err != nil {
+		state, err = chromedp.Run(ctx, chromedp.Evaluate[conferenceState]("window.state"))
+		if err != nil {
 			t.Fatalf("ask the page: %v", err)
 		}
 		if state.Error != "" {
@@ -109,7 +110,8 @@ func requireConference(t *testing.T, publish, play, end *peertest.Peer, picture 
 		return state.Published >= 60 && state.Played >= 60
 	})
 	screenshot(t, ctx, picture)
-	in, out := publish.Metric(t, "srsx_media_bytes_total", `kind="whip"`), play.Metric(t, "srsx_media_bytes_total", `kind="whep"`)
+	in := publish.Metric(t, "srsx_media_bytes_total", `kind="whip"`)
+	out := play.Metric(t, "srsx_media_bytes_total", `kind="whep"`)
 	if in == 0 || out == 0 {
 		t.Errorf("%v bytes counted in where it publishes, %v out where it plays; want the media there", in, out)
 	}

@@ -88,7 +88,8 @@ func startWebRTCFlows(t *testing.T, publish, play *peertest.Peer, prefix string,
 		// every is long enough that a two-core machine does not drop packets itself.
 		every = 40 * time.Millisecond
 	)
-	players, errs := make([]*rtctest.Client, n), make([]error, n)
+	players := make([]*rtctest.Client, n)
+	errs := make([]error, n)
 	places := make(chan struct{}, atOnce)
 	var starting sync.WaitGroup
 	for i := range n {
@@ -96,7 +97,8 @@ func startWebRTCFlows(t *testing.T, publish, play *peertest.Peer, prefix string,
 			places <- struct{}{}
 			defer func() { <-places }()
 			query := fmt.Sprintf("/?app=live&stream=%s%d", prefix, i)
-			if _, errs[i] = rtctest.TryPublish(t, rtctest.Dial{URL: "http://" + publish.API + "/rtc/v1/whip" + query, Every: every}); errs[i] == nil {
+			_, errs[i] = rtctest.TryPublish(t, rtctest.Dial{URL: "http://" + publish.API + "/rtc/v1/whip" + query, Every: every})
+			if errs[i] == nil {
 				players[i], errs[i] = rtctest.TryPlay(t, rtctest.Dial{URL: "http://" + play.API + "/rtc/v1/whep" + query})
 			}
 		})

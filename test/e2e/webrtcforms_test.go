@@ -44,7 +44,8 @@ func TestWebRTCByPathTemplates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			config := paths
-			config.Server, config.Full = "vid-e2e0002", true
+			config.Server = "vid-e2e0002"
+			config.Full = true
 			peer := peertest.Start(t, peertest.Options{Config: fmt.Sprintf(
 				"origins: [{id: %s, address: 127.0.0.1, whip: %q, whep: %q}]\n", config.Server, config.WHIP, config.WHEP)})
 			config.Register = peer.Register()

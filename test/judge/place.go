@@ -63,7 +63,8 @@ func steps(elapsed, frameTime time.Duration) int {
 // bestOf returns the candidate from which the source and got agree longest. Among equals it takes
 // the first one from expected on, or else the last one.
 func bestOf(candidates []int, expected int, source, got []frame) int {
-	best, longest := -1, 0
+	best := -1
+	longest := 0
 	for _, c := range candidates {
 		n := 0
 		for n < len(got) && c+n < len(source) && source[c+n].sum == got[n].sum {

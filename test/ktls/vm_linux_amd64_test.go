@@ -39,7 +39,8 @@ poweroff -f
 `
 
 func TestKernelEncrypts(t *testing.T) {
-	kernel, root := filepath.Join(peertest.Root(t), ".tools", "kernel"), t.TempDir()
+	kernel := filepath.Join(peertest.Root(t), ".tools", "kernel")
+	root := t.TempDir()
 	var script strings.Builder
 	for _, s := range suites {
 		run(t, peertest.Root(t), "go", "test", "-c", "-ldflags=-s -w", "-o", filepath.Join(root, filepath.Base(s.pkg)), "./"+s.pkg)
@@ -55,7 +56,8 @@ func TestKernelEncrypts(t *testing.T) {
 		"-accel", "tcg", "-cpu", "max", "-m", "1024", "-kernel", filepath.Join(kernel, "vmlinuz"), "-initrd", image,
 		"-append", "console=ttyS0 quiet panic=-1 mitigations=off")
 	passed := regexp.MustCompile(`RESULT \S+ exit 0 connections [1-9]\d*`).FindAllString(console, -1)
-	if t.Log(strings.Join(passed, "\n")); len(passed) != len(suites) {
+	t.Log(strings.Join(passed, "\n"))
+	if len(passed) != len(suites) {
 		t.Errorf("%d of %d suites passed with the kernel's TLS:\n%s", len(passed), len(suites), console)
 	}
 }
@@ -65,7 +67,8 @@ func run(t *testing.T, dir, program string, args ...string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v (make deps installs the machine)\n%s", program, err, out)

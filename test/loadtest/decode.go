@@ -56,12 +56,16 @@ func (d *rtmpDecoder) chunk(b []byte, to *session) (int, error) {
 	const longest = 3 + 11 + 4
 	var padded [longest]byte // so that parsing a partial header stays in bounds
 	copy(padded[:], b)
-	format, id, at := padded[0]>>6, uint32(padded[0]&0x3f), 1
+	format := padded[0] >> 6
+	id := uint32(padded[0] & 0x3f)
+	at := 1
 	switch id {
 	case 0:
-		id, at = 64+uint32(padded[1]), 2
+		id = 64 + uint32(padded[1])
+		at = 2
 	case 1:
-		id, at = 64+uint32(padded[1])+uint32(padded[2])<<8, 3
+		id = 64 + uint32(padded[1]) + uint32(padded[2])<<8
+		at = 3
 	}
 	header := [4]int{11, 7, 3, 0}[format]
 	if len(b) < at+header {
@@ -79,7 +83,8 @@ func (d *rtmpDecoder) chunk(b []byte, to *session) (int, error) {
 		s.extended = uint24(padded[at:]) == 0xffffff
 	}
 	if format < 2 {
-		s.length, s.kind = uint24(padded[at+3:]), padded[at+6]
+		s.length = uint24(padded[at+3:])
+		s.kind = padded[at+6]
 	}
 	at += header
 	if s.extended {
@@ -136,7 +141,9 @@ func (d *flvDecoder) strip(b []byte) int {
 			continue
 		}
 		n := copy(b[length:], b[at:min(at+d.left, len(b))])
-		length, at, d.left = length+n, at+n, d.left-n
+		length = length + n
+		at = at + n
+		d.left = d.left - n
 	}
 	return length
 }
@@ -149,7 +156,8 @@ func (d *flvDecoder) line(c byte) {
 	case c|0x20 >= 'a' && c|0x20 <= 'f':
 		d.size = d.size<<4 | int(c|0x20-'a'+10)
 	case c == '\n':
-		d.left, d.size = d.size, 0
+		d.left = d.size
+		d.size = 0
 	}
 }
 
@@ -169,7 +177,8 @@ func (d *flvDecoder) take(b []byte, to *session) (taken int, err error) {
 		if string(b[:3]) != flvStart[:3] {
 			return 0, errFLV
 		}
-		d.begun, taken = true, len(flvStart)
+		d.begun = true
+		taken = len(flvStart)
 	}
 	for len(b)-taken >= flvHead {
 		tag := b[taken:]

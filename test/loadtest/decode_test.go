@@ -56,7 +56,8 @@ func rechunked(all []byte, size int) []byte {
 
 func TestDecodersHandleAnyFragmentation(t *testing.T) {
 	const frames = 12
-	rtmp, flv := rtmpPacket(newFrame(testFrame), 1), flvPacket(newFrame(testFrame), 1)
+	rtmp := rtmpPacket(newFrame(testFrame), 1)
+	flv := flvPacket(newFrame(testFrame), 1)
 	plain := sent(rtmp, frames)
 	var start mediatest.Chunks
 	start.SetChunkSize(60000)
@@ -81,7 +82,8 @@ func TestDecodersHandleAnyFragmentation(t *testing.T) {
 
 func TestLostAndCorruptFramesAreCounted(t *testing.T) {
 	p := rtmpPacket(newFrame(100), 1) // a frame in the chunk size that holds before any other
-	all, size := sent(p, 10), len(p.bytes)
+	all := sent(p, 10)
+	size := len(p.bytes)
 	for name, c := range map[string]struct {
 		corrupt   func(b []byte) []byte
 		lost, bad int

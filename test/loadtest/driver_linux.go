@@ -35,7 +35,8 @@ func Start(tb testing.TB) *Driver {
 	tb.Helper()
 	d := &Driver{done: make(chan struct{}), sessions: make(map[uint32]*session), playlist: playlistAnswer(), segment: segmentAnswer()}
 	var err error
-	if d.reader, err = newReader(); err != nil {
+	d.reader, err = newReader()
+	if err != nil {
 		tb.Fatal(err)
 	}
 	d.running.Go(func() { d.reader.run(d.done) })

@@ -77,7 +77,8 @@ func (d *Driver) Fan(tb testing.TB, c Clients) *Fan {
 // keepAlive sends a frame every second until f.wake is called. SRS reconnects when a stream is idle
 // for 5 s.
 func (f *Fan) keepAlive() {
-	wake, awake := make(chan struct{}), make(chan struct{})
+	wake := make(chan struct{})
+	awake := make(chan struct{})
 	f.wake = func() {
 		close(wake)
 		<-awake
@@ -124,7 +125,8 @@ func (d *Driver) joinLate(s *session, addr, name string) error {
 func (f *Fan) Start(l Load) (stop func() (lost int)) {
 	f.wake()
 	done := make(chan struct{})
-	key, inter := rtmpPacket(newFrame(l.Frame), 1), rtmpPacket(newFrame(l.Frame).inter(), 1)
+	key := rtmpPacket(newFrame(l.Frame), 1)
+	inter := rtmpPacket(newFrame(l.Frame).inter(), 1)
 	var writing sync.Mutex
 	var sending sync.WaitGroup
 	send := func(next func() []byte) {

@@ -27,7 +27,8 @@ func NewHandshakes(tb testing.TB, addr string, trust *tls.Config, count int, res
 	h := &Handshakes{tb: tb, addr: addr, resume: resume}
 	for range count {
 		client := trust.Clone()
-		client.MinVersion, client.CurvePreferences = tls.VersionTLS13, []tls.CurveID{tls.X25519}
+		client.MinVersion = tls.VersionTLS13
+		client.CurvePreferences = []tls.CurveID{tls.X25519}
 		if err := h.once(client); err != nil {
 			tb.Fatalf("first handshake with %s: %v", addr, err)
 		}
@@ -50,13 +51,15 @@ func (h *Handshakes) once(client *tls.Config) error {
 	defer func() { _ = socket.Close() }()
 	_ = socket.SetDeadline(time.Now().Add(timeout))
 	conn := tls.Client(socket, client)
-	if err = conn.HandshakeContext(context.Background()); err != nil {
+	err = conn.HandshakeContext(context.Background())
+	if err != nil {
 		return err
 	}
 	if s := conn.ConnectionState(); s.DidResume != resume || s.CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
 		return fmt.Errorf("resumed is %t with %s; want %t with AES-128-GCM", s.DidResume, tls.CipherSuiteName(s.CipherSuite), resume)
 	}
-	if err = conn.CloseWrite(); err != nil {
+	err = conn.CloseWrite()
+	if err != nil {
 		return err
 	}
 	_, err = io.Copy(io.Discard, conn) // receives the ticket

@@ -55,7 +55,8 @@ func sayHello(ctx context.Context, addr string, hello []byte) error {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(timeout))
-	if _, err = conn.Write(hello); err == nil {
+	_, err = conn.Write(hello)
+	if err == nil {
 		_, err = conn.Read(make([]byte, 1)) // closing with the rest unread is a reset, which frees the port
 	}
 	return err

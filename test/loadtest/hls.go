@@ -75,7 +75,8 @@ func (d *Driver) Watch(tb testing.TB, addr string, count int, forSegments bool) 
 		_, name := d.expect(HLS, &all.meter)
 		v := &viewer{conn: conn, in: bufio.NewReaderSize(conn, 64<<10), playlist: "/live/" + name + ".m3u8", onSegment: forSegments}
 		all.all = append(all.all, v)
-		if err = v.get(v.playlist); err == nil {
+		err = v.get(v.playlist)
+		if err == nil {
 			err = v.choose()
 		}
 		if err != nil {
@@ -127,7 +128,8 @@ func (v *viewer) choose() error {
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		if found++; line[0] != '/' {
+		found++
+		if line[0] != '/' {
 			line = "/live/" + line
 		}
 		v.segment = line

@@ -9,7 +9,8 @@ func TestAllFramesArrive(t *testing.T) {
 	} {
 		for load, l := range map[string]Load{"paced": {Frame: 8333, PerSecond: 30}, "unpaced": {Frame: 16384}} {
 			t.Run(name+"/"+load, func(t *testing.T) {
-				c.Count, c.AtOnce = 4, 2
+				c.Count = 4
+				c.AtOnce = 2
 				s := d.Open(t, c)
 				defer s.Close()
 				stop := s.Start(l)

@@ -58,7 +58,8 @@ func (d *Driver) start(c *mediatest.Conn, t *tape, command mediatest.Command) er
 		return err
 	}
 	code := map[string]string{"publish": "NetStream.Publish.Start", "play": "NetStream.Play.Start"}[command.Name]
-	if err = c.WriteCommand(true, "onStatus", 0.0, nil, amf0.Object{{Key: "level", Value: "status"}, {Key: "code", Value: code}}); err != nil {
+	err = c.WriteCommand(true, "onStatus", 0.0, nil, amf0.Object{{Key: "level", Value: "status"}, {Key: "code", Value: code}})
+	if err != nil {
 		return err
 	}
 	if s.kind == Publish {
@@ -118,7 +119,8 @@ func (d *Driver) startFLV(conn net.Conn, name string) error {
 		return err
 	}
 	const head = "HTTP/1.1 200 OK\r\nContent-Type: video/x-flv\r\nTransfer-Encoding: chunked\r\n\r\n"
-	if _, err = fmt.Fprintf(conn, head+"%x\r\n%s\r\n", len(flvStart), flvStart); err != nil {
+	_, err = fmt.Fprintf(conn, head+"%x\r\n%s\r\n", len(flvStart), flvStart)
+	if err != nil {
 		return err
 	}
 	return d.warmUp(s, conn)
@@ -127,7 +129,8 @@ func (d *Driver) startFLV(conn net.Conn, name string) error {
 // warmUp makes conn the sending end of a session. It sends frames until one arrives, because some
 // relays buffer small writes.
 func (d *Driver) warmUp(s *session, conn net.Conn) (err error) {
-	if s.out, err = detach(conn); err != nil {
+	s.out, err = detach(conn)
+	if err != nil {
 		return err
 	}
 	defer close(s.warmedUp)
@@ -150,7 +153,8 @@ func (d *Driver) warmUp(s *session, conn net.Conn) (err error) {
 
 // receive makes a connection the reader's end of a session.
 func (d *Driver) receive(s *session, conn net.Conn, decoder decoder, before []byte) (err error) {
-	if s.in, err = detach(conn); err != nil {
+	s.in, err = detach(conn)
+	if err != nil {
 		return err
 	}
 	return d.reader.add(s, decoder, before)

@@ -156,7 +156,8 @@ func (s *Sessions) Start(l Load) (stop func() (lost int)) {
 			})
 		}
 	} else {
-		p, i := s.driver.packet(s.kind, l.Frame, 1), 0
+		p := s.driver.packet(s.kind, l.Frame, 1)
+		i := 0
 		sending.Go(func() {
 			Pace(done, l.PerSecond*len(s.all), func() {
 				one := s.all[i%len(s.all)]

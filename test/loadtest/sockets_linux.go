@@ -39,7 +39,8 @@ func write(fd int, b []byte) error {
 		case errors.Is(err, unix.EAGAIN):
 			const timeout = 10_000 // ms
 			ready := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
-			if n, err = unix.Poll(ready, timeout); n == 0 && err == nil {
+			n, err = unix.Poll(ready, timeout)
+			if n == 0 && err == nil {
 				return errStuck
 			}
 		case !errors.Is(err, unix.EINTR):
@@ -89,7 +90,8 @@ func (r *reader) end(s *session) {
 // run reads until done is closed.
 func (r *reader) run(done <-chan struct{}) {
 	// The buffer must hold a complete chunk or tag.
-	buffer, ready := make([]byte, 128<<10), make([]unix.EpollEvent, 256)
+	buffer := make([]byte, 128<<10)
+	ready := make([]unix.EpollEvent, 256)
 	const pollTimeout = 100 // ms, between checks of done
 	for !isClosed(done) {
 		n, err := unix.EpollWait(r.epoll, ready, pollTimeout)

@@ -173,7 +173,8 @@ func (c *ChunkReader) chunk() (*partial, error) {
 func (c *ChunkReader) header(p *partial, format uint32) (err error) {
 	begins := p.left == 0
 	if format < 3 {
-		if p.field, err = c.number(3); err != nil {
+		p.field, err = c.number(3)
+		if err != nil {
 			return err
 		}
 	}
@@ -182,16 +183,19 @@ func (c *ChunkReader) header(p *partial, format uint32) (err error) {
 		if readErr != nil {
 			return readErr
 		}
-		p.length, p.Type = int(both>>8), uint8(both)
+		p.length = int(both >> 8)
+		p.Type = uint8(both)
 	}
 	if format == 0 {
-		if err = binary.Read(c.r, binary.LittleEndian, &p.StreamID); err != nil {
+		err = binary.Read(c.r, binary.LittleEndian, &p.StreamID)
+		if err != nil {
 			return err
 		}
 	}
 	stamp := p.field
 	if stamp == extendedStamp {
-		if stamp, err = c.number(4); err != nil {
+		stamp, err = c.number(4)
+		if err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,8 @@ func (c *Client) Close() {
 }
 
 func (t Target) names() (tcURL, app string) {
-	tcURL, app = t.TCURL, t.App
+	tcURL = t.TCURL
+	app = t.App
 	if tcURL == "" {
 		tcURL = "rtmp://" + t.Addr + "/" + app
 	}
@@ -197,12 +198,13 @@ func (c *Client) start(verb, name string, more ...any) error {
 	if id := answer.Number(1); id > 0 {
 		c.Stream = uint32(id)
 	}
-	if err = c.WriteCommand(true, append([]any{verb, 5.0, nil, name}, more...)...); err != nil {
+	err = c.WriteCommand(true, append([]any{verb, 5.0, nil, name}, more...)...)
+	if err != nil {
 		return err
 	}
 	for {
 		cmd, err := c.await(func(cmd Command) bool {
-			return cmd.Name == "onStatus" || cmd.Name == "_error" && cmd.Transaction == 5
+			return cmd.Name == "onStatus" || (cmd.Name == "_error" && cmd.Transaction == 5)
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", verb, err)

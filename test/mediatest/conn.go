@@ -125,7 +125,8 @@ func (c *Conn) writeAMF(kind uint8, onStream bool, values []any) error { //nolin
 	}
 	m := &rawmessage.Message{ChunkStreamID: 3, Type: kind, Body: body}
 	if onStream {
-		m.ChunkStreamID, m.MessageStreamID = 5, c.streamField()
+		m.ChunkStreamID = 5
+		m.MessageStreamID = c.streamField()
 	}
 	return c.WriteMessage(m)
 }

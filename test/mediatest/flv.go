@@ -26,7 +26,7 @@ func (t Tag) Header() bool {
 	if len(t.Data) < 2 || t.Data[1] != 0 {
 		return false
 	}
-	return t.Type == TypeVideo && t.Data[0] == 0x17 || t.Type == TypeAudio && t.Data[0]>>4 == 10
+	return (t.Type == TypeVideo && t.Data[0] == 0x17) || (t.Type == TypeAudio && t.Data[0]>>4 == 10)
 }
 
 // FLVReader reads tags from an FLV file or an HTTP-FLV body.

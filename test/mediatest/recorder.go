@@ -168,9 +168,11 @@ func List(messages []Message) string {
 // mark, which a relay appends to connect.
 func Compare(straight, through []Message, mark string) error {
 	for i := range min(len(straight), len(through)) {
-		want, got := straight[i], through[i]
+		want := straight[i]
+		got := through[i]
 		if command, err := got.Command(); err == nil && command.Name == "connect" {
-			if got.Body, err = withoutLast(command, mark); err != nil {
+			got.Body, err = withoutLast(command, mark)
+			if err != nil {
 				return err
 			}
 		}

@@ -81,7 +81,8 @@ func (m mutation) overlay(t *testing.T) (path string) {
 		t.Fatalf("%s has %q %d times; want it once", m.file, m.old, n)
 	}
 	dir := t.TempDir()
-	mutated, path := filepath.Join(dir, "mutated.go"), filepath.Join(dir, "overlay.json")
+	mutated := filepath.Join(dir, "mutated.go")
+	path = filepath.Join(dir, "overlay.json")
 	replace, err := json.Marshal(map[string]map[string]string{"Replace": {original: mutated}})
 	if err != nil {
 		t.Fatal(err)

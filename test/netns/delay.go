@@ -16,7 +16,9 @@ import (
 // host's traffic through this process.
 func (h *Host) Delay(tb testing.TB, by time.Duration) (end func()) {
 	tb.Helper()
-	lan, far, near := h.network.lan, h.port+"far", h.port+"near"
+	lan := h.network.lan
+	far := h.port + "far"
+	near := h.port + "near"
 	configure(tb, lan, "ip", "link", "add", far, "up", "master", "lan", "type", "veth", "peer", "name", near)
 	configure(tb, lan, "ip", "link", "set", near, "up")
 	configure(tb, lan, "ip", "link", "set", h.port, "nomaster")
@@ -64,7 +66,8 @@ func tap(s space, device string) (*os.File, error) {
 			return err
 		}
 		for _, option := range []int{unix.PACKET_VNET_HDR, unix.PACKET_IGNORE_OUTGOING} {
-			if err = unix.SetsockoptInt(fd, unix.SOL_PACKET, option, 1); err != nil {
+			err = unix.SetsockoptInt(fd, unix.SOL_PACKET, option, 1)
+			if err != nil {
 				return fmt.Errorf("set packet option %d: %w", option, err)
 			}
 		}
@@ -78,7 +81,8 @@ func ifIndex(fd int, device string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err = unix.IoctlIfreq(fd, unix.SIOCGIFINDEX, request); err != nil {
+	err = unix.IoctlIfreq(fd, unix.SIOCGIFINDEX, request)
+	if err != nil {
 		return 0, fmt.Errorf("find %s: %w", device, err)
 	}
 	return int(request.Uint32()), nil

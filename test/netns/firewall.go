@@ -57,7 +57,8 @@ func (h *Host) Lost(tb testing.TB) (packets int) {
 		tb.Fatalf("nft: %v: %s", err, printed)
 	}
 	_, count, found := strings.Cut(printed, "counter packets ")
-	if _, err = fmt.Sscanf(count, "%d", &packets); err != nil || !found {
+	_, err = fmt.Sscanf(count, "%d", &packets)
+	if err != nil || !found {
 		tb.Fatalf("no counter in nft output: %s", printed)
 	}
 	return packets

@@ -27,7 +27,8 @@ const timeout = 30 * time.Second
 func pair(t *testing.T) (a, b *netns.Host, addr string, received <-chan string) {
 	t.Helper()
 	n := netns.New(t)
-	a, b = n.Host(t), n.Host(t)
+	a = n.Host(t)
+	b = n.Host(t)
 	ln, err := b.Listen(t.Context(), "tcp", b.IP()+":7")
 	if err != nil {
 		t.Fatal(err)
@@ -103,20 +104,24 @@ func TestFirewallsCutAndHeal(t *testing.T) {
 		"drop inbound here": func() { a.DropIncoming(t, b) }, "drop inbound there": func() { b.DropIncoming(t, a) },
 	} {
 		cut()
-		if err = dial(t, a, addr); !errors.Is(err, context.DeadlineExceeded) && !os.IsTimeout(err) {
+		err = dial(t, a, addr)
+		if !errors.Is(err, context.DeadlineExceeded) && !os.IsTimeout(err) {
 			t.Errorf("%s: dial = %v; want no answer", name, err)
 		}
 		a.Heal(t)
 		b.Heal(t)
-		if err = echo(conn, timeout); err != nil {
+		err = echo(conn, timeout)
+		if err != nil {
 			t.Errorf("%s: echo = %v; want the connection to outlive it", name, err)
 		}
 	}
 	a.Reset(t, b)
-	if _, err = conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+	_, err = conn.Read(make([]byte, 1))
+	if !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("read = %v; want a reset without a write", err)
 	}
-	if _, err = a.DialContext(t.Context(), "tcp", addr); !errors.Is(err, syscall.ECONNREFUSED) {
+	_, err = a.DialContext(t.Context(), "tcp", addr)
+	if !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("dial = %v; want it refused", err)
 	}
 }
@@ -190,7 +195,8 @@ func requireWhole(t *testing.T, from, to *netns.Host) {
 
 func TestLoseDropsTheGivenPercentage(t *testing.T) {
 	n := netns.New(t)
-	a, b := n.Host(t), n.Host(t)
+	a := n.Host(t)
+	b := n.Host(t)
 	port, err := b.ListenPacket(t.Context(), b.IP()+":7")
 	if err != nil {
 		t.Fatal(err)
@@ -246,7 +252,8 @@ func TestProgramsRunAtTheirHost(t *testing.T) {
 	n.Name(t, "peers", h.IP())
 	var out strings.Builder
 	cmd := exec.Command("sh", "-c", "cat /etc/hosts; cat /proc/net/fib_trie")
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	if err := h.Start(cmd); err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,8 @@ func (n *Network) Name(tb testing.TB, name string, addresses ...string) {
 		lines = append(lines, address+" "+name+"\n")
 	}
 	// Write in place: the hosts bind-mount this file over /etc/hosts.
-	if err = os.WriteFile(n.names, []byte(strings.Join(lines, "")), 0o600); err != nil {
+	err = os.WriteFile(n.names, []byte(strings.Join(lines, "")), 0o600)
+	if err != nil {
 		tb.Fatal(err)
 	}
 }

@@ -210,7 +210,9 @@ func (o *Origin) playerClock() func(mediatest.Tag) mediatest.Tag {
 			if !started || step > maxStep || step < -maxStep {
 				step = afterJump
 			}
-			last, now, started = t.Timestamp, uint32(max(0, int32(now)+step)), true
+			last = t.Timestamp
+			now = uint32(max(0, int32(now)+step))
+			started = true
 		}
 		t.Timestamp = now
 		return t

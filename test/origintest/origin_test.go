@@ -55,7 +55,8 @@ func TestScriptedRefusals(t *testing.T) {
 	}
 	defer c.Close()
 	var refused *mediatest.StatusError
-	if err = c.Publish("a"); !errors.As(err, &refused) || refused.Code != "NetStream.Publish.BadName" {
+	err = c.Publish("a")
+	if !errors.As(err, &refused) || refused.Code != "NetStream.Publish.BadName" {
 		t.Errorf("Publish = %v; want NetStream.Publish.BadName", err)
 	}
 	o.Behave(origintest.Script{RefuseConnect: &origintest.Status{

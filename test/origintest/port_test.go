@@ -21,7 +21,8 @@ func TestKilledOriginReservesItsPorts(t *testing.T) {
 		}
 		defer unix.Close(fd) //nolint:errcheck // a descriptor
 		at := netip.MustParseAddrPort(addr)
-		if err = unix.Bind(fd, &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}); !errors.Is(err, syscall.EADDRINUSE) {
+		err = unix.Bind(fd, &unix.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()})
+		if !errors.Is(err, syscall.EADDRINUSE) {
 			t.Errorf("bind to %s = %v; want it taken", addr, err)
 		}
 	}

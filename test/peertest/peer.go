@@ -41,7 +41,8 @@ func Main(m interface{ Run() int }) {
 	binary = filepath.Join(dir, "srsx")
 	// Without DWARF, the binary links much faster.
 	build := exec.Command("go", "build", "-ldflags=-w", "-o", binary, "srsx/cmd/srsx") //nolint:noctx // a build ends
-	build.Stdout, build.Stderr = os.Stderr, os.Stderr
+	build.Stdout = os.Stderr
+	build.Stderr = os.Stderr
 	code := 1
 	if build.Run() == nil {
 		code = m.Run()
@@ -304,7 +305,8 @@ func (p *Peer) Members(ctx context.Context) (map[string]MemberState, error) {
 			Members []MemberState `json:"members"`
 		} `json:"data"`
 	}
-	if err = json.Unmarshal(body, &reply); err != nil {
+	err = json.Unmarshal(body, &reply)
+	if err != nil {
 		return nil, fmt.Errorf("members: %w in %s", err, body)
 	}
 	members := make(map[string]MemberState)
@@ -386,7 +388,8 @@ func runCLI(tb testing.TB, at Host, env []string, args ...string) (stdout, stder
 	cmd.Env = append(environment(), env...)
 	cmd.Dir = tb.TempDir()
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err := start(at, cmd)
 	if err == nil {
 		err = cmd.Wait()

@@ -39,7 +39,8 @@ func Run(tb testing.TB, c Command) *Process {
 	p := &Process{name: c.Path, cmd: exec.Command(c.Path, c.Args...), done: make(chan struct{})} //nolint:noctx // killed as a group at the end
 	p.cmd.Dir = c.Dir
 	p.cmd.Env = append(environment(), c.Env...)
-	p.cmd.Stdout, p.cmd.Stderr = &p.out, &p.out
+	p.cmd.Stdout = &p.out
+	p.cmd.Stderr = &p.out
 	p.cmd.SysProcAttr = attributes()
 	// A grandchild that keeps the pipe open must not hold up Wait.
 	p.cmd.WaitDelay = time.Second

@@ -47,9 +47,11 @@ func (d Terminal) Shell(tb testing.TB, lines string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-e", "-c", lines)
-	cmd.Dir, cmd.Env = d.Dir, d.environment()
+	cmd.Dir = d.Dir
+	cmd.Env = d.environment()
 	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err := start(d.Host, cmd)
 	if err == nil {
 		err = cmd.Wait()

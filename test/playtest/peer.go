@@ -166,7 +166,8 @@ func (p *Peer) Raw(t *testing.T, sent string) (net.Conn, *bufio.Reader) {
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(proxytest.Timeout))
-	if _, err = io.WriteString(conn, sent); err != nil {
+	_, err = io.WriteString(conn, sent)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return conn, bufio.NewReader(conn)

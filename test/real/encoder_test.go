@@ -105,7 +105,8 @@ func publishRTMP(ctx context.Context, to server, kind clips.Kind) (sender, error
 	if err != nil {
 		return nil, err
 	}
-	if err = c.Publish("cam"); err != nil {
+	err = c.Publish("cam")
+	if err != nil {
 		return nil, err
 	}
 	go func() { // an error status ends the connection, as in a real encoder

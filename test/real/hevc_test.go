@@ -34,7 +34,8 @@ func recordHEVC(next func() (mediatest.Tag, error), kind clips.Kind, to io.Write
 				continue
 			}
 			var units h264.AVCC // H.265 has the same lengths before its NAL units
-			if err = units.Unmarshal(body); err != nil {
+			err = units.Unmarshal(body)
+			if err != nil {
 				continue
 			}
 			if tag.Keyframe() {

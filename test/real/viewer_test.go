@@ -79,7 +79,8 @@ func (v *viewer) playRTMP(ctx context.Context, from server, to io.Writer) error 
 	if err != nil {
 		return err
 	}
-	if err = c.Play("cam"); err != nil {
+	err = c.Play("cam")
+	if err != nil {
 		return err
 	}
 	return v.recordTags(c.NextTag, to)
@@ -107,7 +108,8 @@ func (v *viewer) recordTags(next func() (mediatest.Tag, error), to io.Writer) er
 		if err != nil {
 			return err
 		}
-		if _, err = to.Write(mediatest.AppendTag(pending, tag)); err != nil {
+		_, err = to.Write(mediatest.AppendTag(pending, tag))
+		if err != nil {
 			return err
 		}
 	}

@@ -70,7 +70,8 @@ func (s *rtcSession) negotiate(ctx context.Context, url string) error {
 		return err
 	}
 	gathered := webrtc.GatheringCompletePromise(s.PeerConnection)
-	if err = s.SetLocalDescription(offer); err != nil {
+	err = s.SetLocalDescription(offer)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
@@ -84,7 +85,8 @@ func (s *rtcSession) negotiate(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	if err = s.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer}); err != nil {
+	err = s.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer})
+	if err != nil {
 		return err
 	}
 	select {
@@ -130,7 +132,8 @@ func publishWHIP(ctx context.Context, to server) (sender, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = s.negotiate(ctx, to.signalling("whip")); err != nil {
+	err = s.negotiate(ctx, to.signalling("whip"))
+	if err != nil {
 		return nil, err
 	}
 	return func(f clips.Frame) error {
@@ -193,7 +196,8 @@ func playWHEP(ctx context.Context, from server, kind clips.Kind, to io.Writer) e
 			return writer.Write(f)
 		}))
 	})
-	if err = s.negotiate(ctx, from.signalling("whep")); err != nil {
+	err = s.negotiate(ctx, from.signalling("whep"))
+	if err != nil {
 		return err
 	}
 	return <-s.ended
@@ -230,7 +234,8 @@ func receive(track *webrtc.TrackRemote, send sender) error {
 				f.Track = clips.Picture
 				f.Units = units
 			}
-			if err = send(f); err != nil {
+			err = send(f)
+			if err != nil {
 				return err
 			}
 		}

@@ -106,7 +106,8 @@ func (o *Origin) whip(w http.ResponseWriter, r *http.Request, stream, offer stri
 // begin opens a session. It refuses a second publisher.
 func (o *Origin) begin(stream, offer, ufrag, password string, publish bool) (*session, string, error) {
 	if ufrag == "" || o.config.OwnCredentials || o.config.Full {
-		ufrag, password = secret(4), secret(16)
+		ufrag = secret(4)
+		password = secret(16)
 	}
 	s := &session{token: secret(5), stream: stream, publish: publish, origin: o}
 	if err := o.hub.join(s); err != nil {

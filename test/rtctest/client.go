@@ -125,7 +125,8 @@ func TryPublish(tb testing.TB, dial Dial) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = c.signal(tb); err != nil {
+	err = c.signal(tb)
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -246,7 +247,8 @@ func (c *Client) signal(tb testing.TB) error {
 		return err
 	}
 	gathered := webrtc.GatheringCompletePromise(c.PC)
-	if err = c.PC.SetLocalDescription(offer); err != nil {
+	err = c.PC.SetLocalDescription(offer)
+	if err != nil {
 		return err
 	}
 	<-gathered
@@ -301,7 +303,8 @@ func (c *Client) postJSON() error {
 		Code int
 		SDP  string
 	}
-	if err = json.Unmarshal([]byte(c.Reply.Body), &response); err != nil || c.Reply.Status != http.StatusOK || response.Code != 0 {
+	err = json.Unmarshal([]byte(c.Reply.Body), &response)
+	if err != nil || c.Reply.Status != http.StatusOK || response.Code != 0 {
 		return fmt.Errorf("status %d: %s", c.Reply.Status, c.Reply.Body)
 	}
 	c.Answer = response.SDP
@@ -385,7 +388,8 @@ func (c *Client) Restart(tb testing.TB, resource string) {
 		tb.Fatal(err)
 	}
 	gathered := webrtc.GatheringCompletePromise(c.PC)
-	if err = c.PC.SetLocalDescription(offer); err != nil {
+	err = c.PC.SetLocalDescription(offer)
+	if err != nil {
 		tb.Fatal(err)
 	}
 	<-gathered
@@ -414,7 +418,8 @@ func (c *Client) Restart(tb testing.TB, resource string) {
 		}
 		answer.WriteString(line)
 	}
-	if err = c.PC.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer.String()}); err != nil {
+	err = c.PC.SetRemoteDescription(webrtc.SessionDescription{Type: webrtc.SDPTypeAnswer, SDP: answer.String()})
+	if err != nil {
 		tb.Fatalf("answer to the restart: %v", err)
 	}
 }

@@ -79,7 +79,8 @@ func (state *fullSession) negotiate(offer string) (string, error) {
 		return "", err
 	}
 	gathered := webrtc.GatheringCompletePromise(state.pc)
-	if err = state.pc.SetLocalDescription(answer); err != nil {
+	err = state.pc.SetLocalDescription(answer)
+	if err != nil {
 		return "", err
 	}
 	<-gathered
@@ -129,7 +130,8 @@ func (e *full) addTracks(s *session, state *fullSession, offer string) error {
 
 func (e *full) addTrack(state *fullSession, kind, mime string) (sender *webrtc.RTPSender, err error) {
 	if kind == "video" && len(e.origin.config.Layers) > 0 {
-		if state.layers, err = newLayers(state.pc, e.origin.config.Layers); err != nil {
+		state.layers, err = newLayers(state.pc, e.origin.config.Layers)
+		if err != nil {
 			return nil, err
 		}
 		return state.layers.sender, nil
@@ -162,7 +164,8 @@ func (state *fullSession) askForKeyFrame() {
 // restart puts the fragment's credentials into the first offer.
 func (e *full) restart(s *session, fragment string) (string, error) {
 	state, ok := s.state.(*fullSession)
-	ufrag, password := attribute(fragment, "ice-ufrag"), attribute(fragment, "ice-pwd")
+	ufrag := attribute(fragment, "ice-ufrag")
+	password := attribute(fragment, "ice-pwd")
 	if !ok || ufrag == "" {
 		return "", nil // candidates only
 	}

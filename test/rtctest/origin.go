@@ -121,11 +121,13 @@ func Start(tb testing.TB, config Config) *Origin {
 // listen opens the API, and UDP and TCP on one port.
 func (o *Origin) listen(ctx context.Context) (err error) {
 	var lc net.ListenConfig
-	if o.api, err = lc.Listen(ctx, "tcp", net.JoinHostPort(o.config.IP, "0")); err != nil {
+	o.api, err = lc.Listen(ctx, "tcp", net.JoinHostPort(o.config.IP, "0"))
+	if err != nil {
 		return err
 	}
 	for range 20 {
-		if o.tcp, err = lc.Listen(ctx, "tcp", net.JoinHostPort(o.config.IP, "0")); err != nil {
+		o.tcp, err = lc.Listen(ctx, "tcp", net.JoinHostPort(o.config.IP, "0"))
+		if err != nil {
 			return err
 		}
 		o.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(addrPort(o.tcp.Addr())))

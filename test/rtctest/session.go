@@ -69,11 +69,13 @@ func newLiteSession(e *lite, s *session, offer, ufrag, password string) (*liteSe
 func (s *liteSession) answerMedia(b *strings.Builder, m *sdp.MediaDescription) {
 	kind := m.MediaName.Media
 	codecs := map[string][]string{"audio": {"opus/48000/2"}, "video": {"VP8/90000", "H264/90000"}}[kind]
-	payload, codec := "", ""
+	payload := ""
+	codec := ""
 	for _, want := range codecs {
 		for _, a := range m.Attributes {
 			if p, c := cut(a.Value, " "); a.Key == "rtpmap" && codec == "" && strings.EqualFold(c, want) {
-				payload, codec = p, c
+				payload = p
+				codec = c
 			}
 		}
 	}
@@ -186,8 +188,10 @@ func (s *liteSession) deliver(kind string, p *rtp.Packet) {
 		return
 	}
 	header := p.Header.Clone()
-	header.PayloadType, header.SSRC = m.payload, m.ssrc
-	header.Extension, header.Extensions = false, nil
+	header.PayloadType = m.payload
+	header.SSRC = m.ssrc
+	header.Extension = false
+	header.Extensions = nil
 	plain, err := (&rtp.Packet{Header: header, Payload: p.Payload}).Marshal()
 	if err != nil {
 		return
@@ -250,7 +254,8 @@ func (s *liteSession) run() {
 		return
 	}
 	s.mu.Lock()
-	s.in, s.out = in, out
+	s.in = in
+	s.out = out
 	s.mu.Unlock()
 	_, _ = conn.Read(make([]byte, 2048))
 	s.engine.origin.end(s.session)

@@ -154,7 +154,7 @@ func (ck *checker) follow(s *fsm.State, c fsm.Change) {
 	former := ck.placed[c.Stream]
 	switch c.Kind {
 	case fsm.Placed, fsm.Replaced, fsm.Moved:
-		if c.Kind == fsm.Placed && former != nil || c.Kind == fsm.Replaced && !ck.down[former.origin] {
+		if (c.Kind == fsm.Placed && former != nil) || (c.Kind == fsm.Replaced && !ck.down[former.origin]) {
 			ck.violatedLocked("entry %d places %s on %s, though it is on %s", s.Index(), c.Stream, c.Origin, former.origin)
 		}
 		ck.end(c.Stream)
@@ -170,7 +170,8 @@ func (ck *checker) follow(s *fsm.State, c fsm.Change) {
 			ck.violatedLocked("entry %d promotes %+v; the stream has %+v", s.Index(), c, former)
 		}
 		o, _ := s.Origin(c.Origin)
-		former.origin, former.primaries = c.Origin, append(former.primaries, o.Incarnation)
+		former.origin = c.Origin
+		former.primaries = append(former.primaries, o.Incarnation)
 		ck.counts.promotions++
 	case fsm.Released:
 		if former == nil || former.generation != c.Generation {

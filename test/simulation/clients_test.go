@@ -28,7 +28,8 @@ const streams = 6
 func (c *client) run(ctx context.Context) {
 	r := c.world.random.forActor(c.name)
 	for pause(ctx, between(r, 0, 4*time.Second)) {
-		at, stream := c.world.anyPeer(r), streamNamed(r.IntN(streams))
+		at := c.world.anyPeer(r)
+		stream := streamNamed(r.IntN(streams))
 		length := between(r, 0, 6*time.Second)
 		if chance(r, 20) {
 			length *= 10
@@ -50,7 +51,8 @@ func (c *client) open(ctx context.Context, r *rand.Rand, at *run, stream lb.Stre
 	if err != nil {
 		return
 	}
-	if _, err = session.Dial(asking); err == nil {
+	_, err = session.Dial(asking)
+	if err == nil {
 		session.Count(1, 1)
 		origin := c.world.origins.of(string(session.Origin().ID))
 		select {
@@ -69,7 +71,9 @@ func (c *client) open(ctx context.Context, r *rand.Rand, at *run, stream lb.Stre
 func (w *world) operate(ctx context.Context) {
 	r := w.random.forActor("operator")
 	for pause(ctx, between(r, time.Second, 15*time.Second)) {
-		at, stream, id := w.anyPeer(r), streamNamed(r.IntN(streams+feeders)), lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
+		at := w.anyPeer(r)
+		stream := streamNamed(r.IntN(streams + feeders))
+		id := lb.OriginID(w.originIDs[r.IntN(len(w.originIDs))])
 		verb := r.IntN(11)
 		if at == nil {
 			continue

@@ -72,7 +72,8 @@ func (f *future) Index() uint64 { return f.index }
 func (f *future) Response() any { return f.response }
 
 func (f *future) settle(response any, err error) {
-	f.response, f.err = response, err
+	f.response = response
+	f.err = err
 	close(f.done)
 }
 
@@ -95,17 +96,20 @@ func (g *group) join(h *host, c *raft.Config, m raft.FSM, logs raft.LogStore, st
 		work:    make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
 	}
 	var err error
-	if p.term, err = stable.GetUint64([]byte(termKey)); err != nil {
+	p.term, err = stable.GetUint64([]byte(termKey))
+	if err != nil {
 		return nil, err
 	}
 	if list, _ := snapshots.List(); len(list) > 0 {
 		p.base = list[0]
 	}
-	if p.last, err = logs.LastIndex(); err != nil {
+	p.last, err = logs.LastIndex()
+	if err != nil {
 		return nil, err
 	}
 	p.last = max(p.last, p.base.Index)
-	p.commit, p.applied = p.base.Index, p.base.Index
+	p.commit = p.base.Index
+	p.applied = p.base.Index
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.members[h.id] = p
@@ -198,12 +202,13 @@ const resendAfter = 250 * time.Millisecond
 
 // replicate sends a peer its missing entries and retries until it has them.
 func (p *member) replicate(to string) {
-	if !p.leads.Load() || to == p.host.id || p.matched[to] == p.last && p.knownCommit[to] == p.commit {
+	if !p.leads.Load() || to == p.host.id || (p.matched[to] == p.last && p.knownCommit[to] == p.commit) {
 		return
 	}
 	out := &appendRequest{from: p, term: p.term, prevIndex: p.matched[to], commit: p.commit}
 	var known bool
-	if out.prevTerm, known = p.termAt(out.prevIndex); known {
+	out.prevTerm, known = p.termAt(out.prevIndex)
+	if known {
 		for index := out.prevIndex + 1; index <= p.last; index++ {
 			entry := &raft.Log{}
 			if p.logs.GetLog(index, entry) != nil {
@@ -237,7 +242,8 @@ func (g *group) deliver(at *host, in *appendRequest) {
 	}
 	p := g.members[at.id]
 	accepted := p.accept(in)
-	term, commit := p.term, p.commit
+	term := p.term
+	commit := p.commit
 	at.send(in.from.host.id, fmt.Sprint("stored ", term, accepted, commit), func(back *host) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -271,7 +277,7 @@ func (p *member) accept(in *appendRequest) (matched uint64) {
 	matched = in.prevIndex
 	for i, entry := range in.entries {
 		matched = entry.Index
-		if term, ok := p.termAt(entry.Index); ok && term == entry.Term || entry.Index <= p.base.Index {
+		if term, ok := p.termAt(entry.Index); (ok && term == entry.Term) || entry.Index <= p.base.Index {
 			continue
 		}
 		if entry.Index <= p.commit {
@@ -310,7 +316,9 @@ func (p *member) install(in *appendRequest) {
 	}
 	p.writeSnapshot(in.snapshot, func(sink raft.SnapshotSink) error { _, err := sink.Write(in.image); return err })
 	p.restore = true
-	p.last, p.commit, p.applied = p.base.Index, p.base.Index, p.base.Index
+	p.last = p.base.Index
+	p.commit = p.base.Index
+	p.applied = p.base.Index
 	p.wake()
 }
 
@@ -338,7 +346,9 @@ func (p *member) advance() {
 func (g *group) copies(index uint64) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	limit, compacted, byTerm := 0, 0, make(map[uint64]int)
+	limit := 0
+	compacted := 0
+	byTerm := make(map[uint64]int)
 	for _, p := range g.members {
 		if term, ok := p.termAt(index); ok {
 			byTerm[term]++

@@ -45,7 +45,8 @@ const settleTime = 5 * time.Second
 
 // publish feeds the origins of a placement until it or the peer ends.
 func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease) {
-	settled, last := time.Now(), ""
+	settled := time.Now()
+	last := ""
 	for pause(ctx, between(r, 0, time.Second)) && at.host.alive() {
 		p, o, _ := at.balancer.Lookup(f.stream)
 		if p.Generation != l.Placement.Generation || o.State == lb.Down {
@@ -53,7 +54,8 @@ func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease)
 		}
 		lbtest.Feed(at.balancer, l)
 		if now := lbtest.OriginsOf(at.balancer, f.stream); now != last || !f.world.healthy() || !canImprove(p, at.balancer.Origins()) {
-			settled, last = time.Now(), now
+			settled = time.Now()
+			last = now
 		} else if time.Since(settled) > settleTime {
 			f.world.checker.violated("%s stays on %s, though another origin is up", f.stream, now)
 			return
@@ -63,12 +65,13 @@ func (f *feeder) publish(ctx context.Context, r *rand.Rand, at *run, l lb.Lease)
 
 // canImprove reports whether a placement needs an origin, and one is free.
 func canImprove(p lb.Placement, all []lb.OriginStatus) bool {
-	staying, free := 0, false
+	staying := 0
+	free := false
 	for _, o := range all {
 		if p.StateOn(o.ID) == lb.Live && !o.Evacuating {
 			staying++
 		}
-		free = free || p.StateOn(o.ID) != lb.Live && o.State == lb.Up
+		free = free || (p.StateOn(o.ID) != lb.Live && o.State == lb.Up)
 	}
 	return free && staying < policy().Copies(p.Stream)
 }
@@ -79,7 +82,8 @@ func (ck *checker) checkCopies(s *fsm.State) {
 		if len(p.Copies) == 0 {
 			continue
 		}
-		seen, states := make(map[lb.OriginID]bool), make(map[lb.CopyState]int)
+		seen := make(map[lb.OriginID]bool)
+		states := make(map[lb.CopyState]int)
 		for _, c := range append([]lb.Copy{{Origin: p.Origin, State: lb.Live}}, p.Copies...) {
 			if o, known := s.Origin(c.Origin); !known || o.State == lb.Down {
 				ck.violatedLocked("%s has copies and the dead origin %s", p.Stream, c.Origin)
@@ -87,7 +91,7 @@ func (ck *checker) checkCopies(s *fsm.State) {
 			seen[c.Origin] = true
 			states[c.State]++
 		}
-		if len(seen) != 1+len(p.Copies) || states[lb.Joining] > 1 || states[lb.Live] > 1 && policy().Copies(p.Stream) == 1 {
+		if len(seen) != 1+len(p.Copies) || states[lb.Joining] > 1 || (states[lb.Live] > 1 && policy().Copies(p.Stream) == 1) {
 			ck.violatedLocked("%s has too many origins: %+v", p.Stream, p)
 		}
 	}

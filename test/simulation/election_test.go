@@ -25,7 +25,7 @@ func (g *group) runElections(ctx context.Context) {
 func (g *group) reached(p *member) []*member {
 	var all []*member
 	for _, id := range g.ids {
-		if other := g.running(id); other == p || other != nil && g.net.reaches(p.host.id, id) {
+		if other := g.running(id); other == p || (other != nil && g.net.reaches(p.host.id, id)) {
 			all = append(all, other)
 		}
 	}
@@ -123,7 +123,8 @@ func (g *group) vote(next *member) {
 	}
 	next.leads.Store(true)
 	next.leader = next.host.id
-	next.matched, next.knownCommit = make(map[string]uint64), make(map[string]uint64)
+	next.matched = make(map[string]uint64)
+	next.knownCommit = make(map[string]uint64)
 	next.notify(true)
 	next.append(raft.LogNoop, nil)
 }

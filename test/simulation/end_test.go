@@ -57,9 +57,11 @@ func (ck *checker) superseded(l *lease) bool {
 
 // checkEmpty requires that all placements expire after the last client has left.
 func (ck *checker) checkEmpty() {
-	orphans, left := false, 0
+	orphans := false
+	left := 0
 	count := func() int {
-		left, orphans = 0, false
+		left = 0
+		orphans = false
 		ck.world.states(func(_ *peer, _ *run, s *fsm.State) {
 			left += s.Len()
 			for p := range s.Placements() {

@@ -102,7 +102,9 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 	}
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(p.life, node) })
-	p.logs, p.node, p.balancer = logs, node, b
+	p.logs = logs
+	p.node = node
+	p.balancer = b
 	p.stop = sync.OnceFunc(func() {
 		p.die()
 		if err := node.Close(); err != nil {
@@ -185,7 +187,8 @@ func (f *fleet) awaitKnown(names ...string) time.Duration {
 
 // sentDuring returns what the leader and the busiest other peer send while run runs.
 func (f *fleet) sentDuring(run func()) (leader, other traffic) {
-	leads, before := f.leader(), make([]traffic, len(f.peers))
+	leads := f.leader()
+	before := make([]traffic, len(f.peers))
 	for i, p := range f.peers {
 		before[i] = p.sent()
 	}

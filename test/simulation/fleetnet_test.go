@@ -105,7 +105,8 @@ func (h *fleetHost) Close() error                                            { r
 
 // exchange passes a request to the raft of another host, and copies its reply into resp.
 func exchange[Response any](h *fleetHost, id raft.ServerID, rpc raft.RPC, size int, resp *Response) error {
-	to, replies := h.net.hosts[string(id)], make(chan raft.RPCResponse, 1)
+	to := h.net.hosts[string(id)]
+	replies := make(chan raft.RPCResponse, 1)
 	if err := h.carry(to, raftHeaderSize+size); err != nil {
 		return err
 	}

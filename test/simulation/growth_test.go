@@ -74,7 +74,8 @@ func (f *fleet) restingLeader() int64 { return int64(12*directFollowers + 2*len(
 
 // measureJoining adds the replicas one by one, as package quorum does.
 func (f *fleet) measureJoining(measured *figures) {
-	began, first := time.Now(), f.peers[fleetVoters]
+	began := time.Now()
+	first := f.peers[fleetVoters]
 	leader, _ := f.sentDuring(func() {
 		for _, p := range f.peers[fleetVoters:] {
 			if err := f.leader().node.Raft().AddNonvoter(raft.ServerID(p.id), raft.ServerAddress(p.id), 0, time.Second).Error(); err != nil {
@@ -83,7 +84,8 @@ func (f *fleet) measureJoining(measured *figures) {
 		}
 		f.awaitMembers()
 	})
-	took, stored := time.Since(began), first.logs.stored.Load()
+	took := time.Since(began)
+	stored := first.logs.stored.Load()
 	const what = "all but five peers join at once"
 	measured.add(what+", until every peer lists all", "%.0f s", took.Seconds())
 	measured.add(what+", the leader sends; the first replica stores", "%d MB; %d KB", leader.bytes/1e6, stored/1000)
@@ -129,7 +131,8 @@ func (f *fleet) measureRest(measured *figures) {
 // measurePlacing publishes streams at a steady rate, at peers of all levels of the tree.
 func (f *fleet) measurePlacing(measured *figures) {
 	const seconds, perSecond = 2, 100
-	names, took := make([]string, seconds*perSecond), make([]time.Duration, seconds*perSecond)
+	names := make([]string, seconds*perSecond)
+	took := make([]time.Duration, seconds*perSecond)
 	var spread time.Duration
 	began := time.Now()
 	leader, other := f.sentDuring(func() {
@@ -171,7 +174,8 @@ func (f *fleet) measureRemoval(measured *figures) {
 }
 
 func (f *fleet) measureLoss(measured *figures) {
-	lost, deepest := f.leader(), f.peers[len(f.peers)-1]
+	lost := f.leader()
+	deepest := f.peers[len(f.peers)-1]
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	lost.die()

@@ -86,7 +86,8 @@ func (p *member) apply() bool {
 		f := p.waiting[p.applied]
 		delete(p.waiting, p.applied)
 		if entry.Type == raft.LogCommand || entry.Type == raft.LogConfiguration {
-			entries, futures = append(entries, entry), append(futures, f)
+			entries = append(entries, entry)
+			futures = append(futures, f)
 		} else if f != nil {
 			defer f.settle(nil, nil)
 		}

@@ -93,14 +93,16 @@ func (n *network) partition(all, some []string, ways int) {
 func (n *network) degrade(loss int, slow time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.loss, n.slow = loss, slow
+	n.loss = loss
+	n.slow = slow
 }
 
 func (n *network) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
-	n.loss, n.slow = 0, usualDelay
+	n.loss = 0
+	n.slow = usualDelay
 }
 
 // reaches reports whether two hosts run and hear each other.
@@ -122,7 +124,8 @@ func (h *host) send(to, message string, arrive func(at *host)) {
 	n := h.net
 	r := n.random.forEvent(h.id, to, message)
 	n.mu.Lock()
-	loss, slow := n.loss, n.slow
+	loss := n.loss
+	slow := n.slow
 	n.mu.Unlock()
 	copies := 1
 	if chance(r, 2) {

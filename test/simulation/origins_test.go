@@ -86,7 +86,8 @@ func (idleConn) Close() error { return nil }
 func (o *origins) beat(ctx context.Context, id string) {
 	r := o.world.random.forActor("beats of " + id)
 	for pause(ctx, between(r, 500*time.Millisecond, 2500*time.Millisecond)) {
-		run, at := o.of(id), o.world.anyPeer(r)
+		run := o.of(id)
+		at := o.world.anyPeer(r)
 		if at == nil || run.life.Err() != nil {
 			continue
 		}

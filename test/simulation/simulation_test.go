@@ -54,7 +54,8 @@ func replay(t *testing.T) {
 	t.Helper()
 	var w *world
 	for range replays {
-		if w = play(t, *seed); len(w.checker.violations) > 0 {
+		w = play(t, *seed)
+		if len(w.checker.violations) > 0 {
 			t.Errorf("seed %d: %s", *seed, strings.Join(w.checker.violations, "\n"))
 			break
 		}

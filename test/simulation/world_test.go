@@ -33,7 +33,8 @@ func newWorld(seed uint64) *world {
 	w.group = &group{net: w.net, random: w.random, members: make(map[string]*member)}
 	for i := range 3 + 2*r.IntN(2) {
 		p := &peer{world: w, id: string(rune('a' + i)), disk: newDisk()}
-		w.peers, w.group.ids = append(w.peers, p), append(w.group.ids, p.id)
+		w.peers = append(w.peers, p)
+		w.group.ids = append(w.group.ids, p.id)
 	}
 	w.origins = &origins{world: w, runs: make(map[string]*origin)}
 	for i := range 2 + r.IntN(2) {
@@ -152,7 +153,8 @@ func (w *world) injectFault(r *rand.Rand) {
 		w.logf("heal the network")
 		w.net.heal()
 	case n < 9:
-		loss, slow := r.IntN(30), between(r, usualDelay, 300*time.Millisecond)
+		loss := r.IntN(30)
+		slow := between(r, usualDelay, 300*time.Millisecond)
 		w.logf("lose %d %%, up to %s late", loss, slow)
 		w.net.degrade(loss, slow)
 	case n < 12:

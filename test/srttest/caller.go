@@ -25,8 +25,10 @@ const Latency = time.Second
 // Call connects to addr; passphrase may be empty.
 func Call(addr, streamID, passphrase string) (gosrt.Conn, error) {
 	config := gosrt.DefaultConfig()
-	config.StreamId, config.Passphrase = streamID, passphrase
-	config.ReceiverLatency, config.PeerLatency = Latency, Latency
+	config.StreamId = streamID
+	config.Passphrase = passphrase
+	config.ReceiverLatency = Latency
+	config.PeerLatency = Latency
 	conn, err := gosrt.Dial("srt", addr, config)
 	if err != nil {
 		return nil, fmt.Errorf("call %s: %w", streamID, err)
@@ -144,7 +146,8 @@ func (p *Player) run(conn gosrt.Conn) {
 		}
 		p.seen.Messages++
 		p.mu.Unlock()
-		last, at = number, time.Now()
+		last = number
+		at = time.Now()
 	}
 }
 

@@ -51,7 +51,8 @@ func StartOrigin(tb testing.TB, config OriginConfig) *Origin {
 	}
 	o := &Origin{config: config, streams: make(map[string]gosrt.PubSub)}
 	var err error
-	if o.srt, err = gosrt.Listen("srt", config.Addr, gosrt.DefaultConfig()); err != nil {
+	o.srt, err = gosrt.Listen("srt", config.Addr, gosrt.DefaultConfig())
+	if err != nil {
 		tb.Fatalf("start origin: %v", err)
 	}
 	growReadBuffer(o.srt.Addr())
@@ -59,7 +60,8 @@ func StartOrigin(tb testing.TB, config OriginConfig) *Origin {
 	if err != nil {
 		tb.Fatalf("start origin: %v", err)
 	}
-	if o.tcp, err = (&net.ListenConfig{}).Listen(context.Background(), "tcp", net.JoinHostPort(host, "0")); err != nil {
+	o.tcp, err = (&net.ListenConfig{}).Listen(context.Background(), "tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
 		tb.Fatalf("start origin: %v", err)
 	}
 	o.done.Go(o.serve)

@@ -32,7 +32,8 @@ type Site struct {
 func Configs(tb testing.TB) (server, client *tls.Config) {
 	tb.Helper()
 	const name = "media.example.com"
-	ca, file := certtest.NewCA(tb), filepath.Join(tb.TempDir(), "cert.pem")
+	ca := certtest.NewCA(tb)
+	file := filepath.Join(tb.TempDir(), "cert.pem")
 	ca.Issue(tb, file, name)
 	pair, err := tls.LoadX509KeyPair(file, file)
 	if err != nil {

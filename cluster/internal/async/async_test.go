@@ -13,9 +13,11 @@ import (
 func TestRetryStopsOnSuccessOrPermanentError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, want := range []error{nil, io.ErrClosedPipe} {
-			start, attempts := time.Now(), 0
+			start := time.Now()
+			attempts := 0
 			err := Retry(t.Context(), time.Second, func() (bool, error) {
-				if attempts++; attempts < 3 {
+				attempts++
+				if attempts < 3 {
 					return true, io.EOF
 				}
 				return want == nil, want
@@ -33,7 +35,8 @@ func TestRetryReportsTheErrorBeforeCancellation(t *testing.T) {
 		defer cancel()
 		attempts := 0
 		err := Retry(ctx, time.Second, func() (bool, error) {
-			if attempts++; attempts == 1 {
+			attempts++
+			if attempts == 1 {
 				return true, io.EOF
 			}
 			cancel()
@@ -52,7 +55,8 @@ func TestFanOutYieldsInOrderOfArrival(t *testing.T) {
 		for d := range FanOut([]time.Duration{3, 1, 2}, func(d time.Duration) (time.Duration, bool) {
 			return d, Sleep(t.Context(), d)
 		}) {
-			if got = append(got, d); len(got) == 2 {
+			got = append(got, d)
+			if len(got) == 2 {
 				break
 			}
 		}

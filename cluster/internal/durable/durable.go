@@ -27,7 +27,8 @@ func writeViaTemp(path string, data []byte, mode fs.FileMode, publish func(from,
 	}
 	defer func() { _ = os.Remove(tmp.Name()) }() // fails after a rename
 	_, err = tmp.Write(data)
-	if err = errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
+	err = errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close())
+	if err != nil {
 		return err
 	}
 	if err := publish(tmp.Name(), path); err != nil {

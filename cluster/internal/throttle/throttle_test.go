@@ -24,7 +24,8 @@ func TestKeyIsAllowedOncePerInterval(t *testing.T) {
 }
 
 func TestKeysAreBounded(t *testing.T) {
-	limit, allowed := New(time.Hour), 0
+	limit := New(time.Hour)
+	allowed := 0
 	for i := range 1000 {
 		if limit.Allow(strconv.Itoa(i)) {
 			allowed++

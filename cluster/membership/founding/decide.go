@@ -26,7 +26,8 @@ func (m *Machine) decide() decision {
 		case p.Cluster != "" && !p.Gone:
 			// A failed peer counts too: its cluster may be running without it.
 			if d.cluster == "" || d.cluster == p.Cluster {
-				d.cluster, d.members = p.Cluster, append(d.members, p.ID)
+				d.cluster = p.Cluster
+				d.members = append(d.members, p.ID)
 			}
 		case !p.candidate() || m.self.NonVoter || m.self.Expect == 0:
 		case p.Expect != m.self.Expect:

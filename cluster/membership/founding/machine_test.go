@@ -163,7 +163,8 @@ func TestCheckReleasesPromiseToSilentFounder(t *testing.T) {
 		t.Errorf("waits for %q; want the command that ends it", reason)
 	}
 	c.Receive(begin, "b", Message{Kind: Held, Proposal: p})
-	if out = c.Observe(begin.Add(time.Hour), v); !sent(out, Check, "b") {
+	out = c.Observe(begin.Add(time.Hour), v)
+	if !sent(out, Check, "b") {
 		t.Errorf("did %+v after an hour; want to hold on and ask again", out)
 	}
 	out = c.Receive(begin.Add(time.Hour), "b", Message{Kind: Never, Proposal: p})
@@ -212,7 +213,8 @@ func TestFounderFreesAllWhenOneRefuses(t *testing.T) {
 
 func TestStaleAndForeignRepliesAreIgnored(t *testing.T) {
 	peers := []string{"a", "b", "c"}
-	old, now := Proposal{Founder: "a", Seq: 1, Peers: peers}, Proposal{Founder: "a", Seq: 2, Peers: peers}
+	old := Proposal{Founder: "a", Seq: 1, Peers: peers}
+	now := Proposal{Founder: "a", Seq: 2, Peers: peers}
 	a := newMachine("a", 3, State{Seq: 2, Promise: &now})
 	a.Observe(begin, seeing("bcd", 3))
 	a.Receive(begin, "b", Message{Kind: Held, Proposal: now})

@@ -71,7 +71,8 @@ func (w *world) crash(i int) {
 // refresh updates i's view of j.
 func (w *world) refresh(i, j int) {
 	p := w.peers[j].self
-	p.Present, p.Cluster = w.peers[j].machine != nil, w.peers[j].log
+	p.Present = w.peers[j].machine != nil
+	p.Cluster = w.peers[j].log
 	w.peers[i].view[j] = p
 }
 
@@ -140,7 +141,8 @@ func (w *world) mayCrash(i int) bool {
 
 // disturb performs one random event.
 func (w *world) disturb() {
-	i, j := w.rng.IntN(len(w.peers)), w.rng.IntN(len(w.peers))
+	i := w.rng.IntN(len(w.peers))
+	j := w.rng.IntN(len(w.peers))
 	h := w.peers[i]
 	w.now = w.now.Add(time.Duration(w.rng.IntN(400)) * time.Millisecond)
 	switch action := w.rng.IntN(100); {
@@ -277,7 +279,8 @@ func TestPermanentLossNeverFoundsTwoClusters(t *testing.T) {
 	if *modelSeed != 0 {
 		base = *modelSeed
 	}
-	again, runs := 0, 0
+	again := 0
+	runs := 0
 	const enough = 1500 // runs to judge what is rare
 	for run := range uint64(max(*modelRuns, enough)) {
 		seed := base + run

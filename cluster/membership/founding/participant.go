@@ -145,7 +145,8 @@ func readState(file string) (State, error) {
 		return State{}, fmt.Errorf("read promise: %w", err)
 	}
 	var s State
-	if err = json.Unmarshal(data, &s); err == nil && s.Promise != nil {
+	err = json.Unmarshal(data, &s)
+	if err == nil && s.Promise != nil {
 		err = s.Promise.check()
 	}
 	if err != nil {

@@ -40,8 +40,9 @@ func TestWaitingPeerKnowsWhy(t *testing.T) {
 			var serving sync.WaitGroup
 			serving.Go(func() { _ = p.Serve(ctx) })
 			synctest.Wait()
-			why, misconfigured := p.Status().Waiting, p.Status().Misconfigured
-			if !strings.HasPrefix(why, c.want) || c.want == "" && why != "" || misconfigured != c.misconfigured {
+			why := p.Status().Waiting
+			misconfigured := p.Status().Misconfigured
+			if !strings.HasPrefix(why, c.want) || (c.want == "" && why != "") || misconfigured != c.misconfigured {
 				t.Errorf("Status = %q, %t; want %q, %t", why, misconfigured, c.want, c.misconfigured)
 			}
 			cancel()

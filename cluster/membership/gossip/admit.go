@@ -68,7 +68,7 @@ func (r *roster) holderLocked(m Member) (Member, bool) {
 		return Member{}, false
 	}
 	for _, k := range r.known {
-		yields := k.State == Failed && m.Cluster == "" || k.Cluster == "" && m.Cluster != ""
+		yields := (k.State == Failed && m.Cluster == "") || (k.Cluster == "" && m.Cluster != "")
 		if k.Name == m.Name && k.State != Left && !k.foreign && !yields {
 			return k.Member, true
 		}
@@ -78,7 +78,8 @@ func (r *roster) holderLocked(m Member) (Member, bool) {
 
 func (r *roster) refuseNameLocked(m, holder Member) error {
 	if holder.ID == r.self.ID {
-		r.namesake, r.namesakeSeen = m, time.Now()
+		r.namesake = m
+		r.namesakeSeen = time.Now()
 	}
 	if m.Gossip == holder.Gossip && holder.State == Alive { // one of them is dead, and will soon have failed
 		return fmt.Errorf("%w by the previous %s at this address, until the others notice its death", errNameTaken, m.Name)

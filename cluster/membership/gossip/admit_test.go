@@ -19,8 +19,10 @@ import (
 func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a1, a2 := lan.start(t, "a1", inCluster(clusterA)), lan.start(t, "a2", inCluster(clusterA))
-		b1, b2 := lan.start(t, "b1", inCluster(clusterB)), lan.start(t, "b2", inCluster(clusterB))
+		a1 := lan.start(t, "a1", inCluster(clusterA))
+		a2 := lan.start(t, "a2", inCluster(clusterA))
+		b1 := lan.start(t, "b1", inCluster(clusterB))
+		b2 := lan.start(t, "b2", inCluster(clusterB))
 		a2.joins(t, a1)
 		b2.joins(t, b1)
 		requireRefusal(t, b1, []string{a1.Addr().String()}, "another cluster")
@@ -54,7 +56,8 @@ func TestTwoClustersThatMeetDoNotMerge(t *testing.T) {
 func TestNewcomerThatJoinsAnotherClusterIsDisowned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, n := lan.start(t, "a", inCluster(clusterA)), lan.start(t, "n")
+		a := lan.start(t, "a", inCluster(clusterA))
+		n := lan.start(t, "n")
 		n.joins(t, a)
 		waittest.Eventually(t, "a sees the newcomer", func() bool { return a.sees("n", gossip.Alive) })
 		if err := n.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterB }); err != nil {
@@ -70,7 +73,8 @@ func TestNewcomerThatJoinsAnotherClusterIsDisowned(t *testing.T) {
 func TestWrongLabelOrKeyIsRefused(t *testing.T) {
 	t.Parallel()
 	key := func(c *gossip.Config) { c.Keyring = newKeyring(t, 1) }
-	secret, plain := start(t, "secret", key), start(t, "plain")
+	secret := start(t, "secret", key)
+	plain := start(t, "plain")
 	for name, change := range map[string]func(*gossip.Config){
 		"other name": func(c *gossip.Config) { c.Label = "other" },
 		"other key":  func(c *gossip.Config) { c.Keyring = newKeyring(t, 2) },
@@ -119,7 +123,8 @@ func TestKeyRotation(t *testing.T) {
 func TestFirstHolderKeepsName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a", inCluster(clusterA)), lan.start(t, "b", inCluster(clusterA))
+		a := lan.start(t, "a", inCluster(clusterA))
+		b := lan.start(t, "b", inCluster(clusterA))
 		b.joins(t, a)
 		waittest.Eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 		imposter := lan.start(t, "b")
@@ -163,9 +168,13 @@ func TestFirstHolderKeepsName(t *testing.T) {
 func TestCopiedIdentityIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
 		b.joins(t, a)
-		copied := lan.start(t, "b", func(c *gossip.Config) { c.Meta.ID, c.Meta.Epoch = b.cfg.Meta.ID, b.cfg.Meta.Epoch+1 })
+		copied := lan.start(t, "b", func(c *gossip.Config) {
+			c.Meta.ID = b.cfg.Meta.ID
+			c.Meta.Epoch = b.cfg.Meta.Epoch + 1
+		})
 		_ = joinWithin(t, copied, time.Second, b.Addr().String())
 		waittest.Eventually(t, "the first says that another runs with its identity", func() bool {
 			return strings.Contains(b.Why(), "data directory")
@@ -188,7 +197,8 @@ func TestGarbageDoesNotDisruptGossip(t *testing.T) {
 					mc.SuspicionMult = 20 // 4 s, as in production
 				})
 			}
-			a, b := start(t, "a", change, lenient), start(t, "b", change, lenient)
+			a := start(t, "a", change, lenient)
+			b := start(t, "b", change, lenient)
 			b.joins(t, a)
 			waittest.Eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 			quiet := a.log.lines()
@@ -311,7 +321,8 @@ func TestEndlessStreamIsCutOff(t *testing.T) {
 	_ = stream.SetDeadline(time.Now().Add(timeout))
 	// An encrypted message of 16 MiB, which memberlist itself would gather.
 	_, _ = stream.Write(append(append([]byte{244, 4}, "srsx"...), 10, 1, 0, 0, 0))
-	chunk, sent := make([]byte, 64<<10), 0
+	chunk := make([]byte, 64<<10)
+	sent := 0
 	for err == nil && sent < 15<<20 {
 		_, err = stream.Write(chunk)
 		sent += len(chunk)

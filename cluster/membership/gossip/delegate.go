@@ -91,7 +91,8 @@ func (d delegate) NotifyMsg(buf []byte) {
 		d.departed(buf[1:])
 	case messagePayload:
 		r := reader{left: buf[1:]}
-		from, to := r.uuid(), r.uuid()
+		from := r.uuid()
+		to := r.uuid()
 		if r.failed || to != d.g.id || d.g.cfg.OnMessage == nil {
 			return // meant for an earlier peer at this address
 		}

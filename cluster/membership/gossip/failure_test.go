@@ -18,7 +18,9 @@ import (
 func TestSplitHealsAfterBothSidesGaveUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b, c := lan.start(t, "a"), lan.start(t, "b"), lan.start(t, "c")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
+		c := lan.start(t, "c")
 		b.joins(t, a)
 		c.joins(t, a)
 		waittest.Eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
@@ -43,10 +45,14 @@ func TestPeerThatWasCutOffIsBackSoon(t *testing.T) {
 			c.Rejoin = time.Hour // recovery must not rely on periodic rounds
 			c.Tune(func(mc *memberlist.Config) {
 				fastTimers(mc)
-				mc.PushPullInterval, mc.SuspicionMaxTimeoutMult = time.Hour, 10000
+				mc.PushPullInterval = time.Hour
+				mc.SuspicionMaxTimeoutMult = 10000
 			})
 		}
-		a, b, c, d := lan.start(t, "a", slow), lan.start(t, "b", slow), lan.start(t, "c", slow), lan.start(t, "d", slow)
+		a := lan.start(t, "a", slow)
+		b := lan.start(t, "b", slow)
+		c := lan.start(t, "c", slow)
+		d := lan.start(t, "d", slow)
 		all := []*peer{a, b, c}
 		for _, p := range []*peer{b, c, d} {
 			p.joins(t, a)
@@ -76,11 +82,14 @@ func TestPeerAtANewAddressIsTheSamePeer(t *testing.T) {
 			c.Rejoin = time.Minute // recovery must not rely on periodic rounds
 			c.Tune(func(mc *memberlist.Config) {
 				fastTimers(mc)
-				mc.GossipToTheDeadTime, mc.PushPullInterval = time.Minute, time.Minute
+				mc.GossipToTheDeadTime = time.Minute
+				mc.PushPullInterval = time.Minute
 				mc.SuspicionMult = 60 // 12 s, as in production: longer than peers take to settle
 			})
 		}
-		a, b, c := lan.start(t, "a", slow), lan.start(t, "b", slow), lan.start(t, "c", slow)
+		a := lan.start(t, "a", slow)
+		b := lan.start(t, "b", slow)
+		c := lan.start(t, "c", slow)
 		b.joins(t, a)
 		c.joins(t, a)
 		waittest.Eventually(t, "all have met", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
@@ -105,7 +114,8 @@ func TestPeerAtANewAddressIsTheSamePeer(t *testing.T) {
 func TestQuickRestartIsAnUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
 		b.joins(t, a)
 		waittest.Eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 		b2 := b.restart(t, listenOn(b.Addr()), func(c *gossip.Config) { c.Meta.Version = "1.1" })
@@ -124,7 +134,9 @@ func TestAllMovedButOneFindEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
 		remember := func(c *gossip.Config) { c.PeersFile = filepath.Join(t.TempDir(), "peers") }
-		a, b, c := lan.start(t, "a", remember), lan.start(t, "b", remember), lan.start(t, "c", remember)
+		a := lan.start(t, "a", remember)
+		b := lan.start(t, "b", remember)
+		c := lan.start(t, "c", remember)
 		b.joins(t, a)
 		c.joins(t, a)
 		waittest.Eventually(t, "all have met", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
@@ -133,7 +145,8 @@ func TestAllMovedButOneFindEachOther(t *testing.T) {
 			p.stop()
 		}
 		// b and c have no seeds. They find a through their files, and each other through a.
-		b2, c2 := b.restart(t, freshPort), c.restart(t, freshPort)
+		b2 := b.restart(t, freshPort)
+		c2 := c.restart(t, freshPort)
 		if !b2.sees("a", gossip.Failed) || !b2.sees("c", gossip.Failed) {
 			t.Errorf("b starts with %+v; want a and c as members that failed", b2.Members())
 		}
@@ -152,7 +165,9 @@ func TestAllMovedButOneFindEachOther(t *testing.T) {
 func TestForcedLeaveOverridesStaleGossip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b, c := lan.start(t, "a"), lan.start(t, "b"), lan.start(t, "c")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
+		c := lan.start(t, "c")
 		b.joins(t, a)
 		c.joins(t, a)
 		waittest.Eventually(t, "all have met", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
@@ -188,7 +203,9 @@ func TestForcedLeaveOverridesStaleGossip(t *testing.T) {
 func TestForcedLeaveOfAPeerThatHasJustDied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b, c := lan.start(t, "a"), lan.start(t, "b"), lan.start(t, "c")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
+		c := lan.start(t, "c")
 		b.joins(t, a)
 		c.joins(t, a)
 		waittest.Eventually(t, "all have met", func() bool { return c.sees("b", gossip.Alive) && b.sees("c", gossip.Alive) })
@@ -206,7 +223,8 @@ func TestForcedLeaveOfAPeerThatHasJustDied(t *testing.T) {
 func TestForcedLeaveOfALivePeerHoldsUntilItsNextStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
 		b.joins(t, a)
 		waittest.Eventually(t, "a sees b", func() bool { return a.sees("b", gossip.Alive) })
 		if err := a.ForceLeave(t.Context(), b.cfg.Meta.ID); err != nil {

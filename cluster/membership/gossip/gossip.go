@@ -120,7 +120,8 @@ func Open(ctx context.Context, cfg Config) (*Gossip, error) {
 		tried:     make(chan struct{}),
 	}
 	g.loadMembers()
-	if g.addr, err = g.start(cfg.Listen, advertise, cfg.Encryption); err != nil {
+	g.addr, err = g.start(cfg.Listen, advertise, cfg.Encryption)
+	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	return g, nil

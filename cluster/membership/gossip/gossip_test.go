@@ -50,7 +50,8 @@ func TestPeersExchangeMetadata(t *testing.T) {
 func TestPeersMeetOverIPv6(t *testing.T) {
 	t.Parallel()
 	six := func(c *gossip.Config) { c.Listen = "[::1]:0" }
-	a, b := start(t, "a", six), start(t, "b", six)
+	a := start(t, "a", six)
+	b := start(t, "b", six)
 	b.joins(t, a)
 	waittest.Eventually(t, "they see each other", func() bool { return a.sees("b", gossip.Alive) && b.sees("a", gossip.Alive) })
 }
@@ -58,7 +59,8 @@ func TestPeersMeetOverIPv6(t *testing.T) {
 func TestMetadataUpdateSpreads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
 		b.joins(t, a)
 		if err := a.UpdateMeta(func(m *gossip.Meta) { m.Cluster = clusterA }); err != nil {
 			t.Fatal(err)
@@ -80,7 +82,8 @@ func TestMetadataUpdateSpreads(t *testing.T) {
 func TestStoppedPeerStaysAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
 		b.joins(t, a)
 		b.stop()
 		waittest.Eventually(t, "a sees b fail", func() bool { return a.sees("b", gossip.Failed) })
@@ -95,7 +98,9 @@ func TestStoppedPeerStaysAMember(t *testing.T) {
 func TestLeaveIsNotAFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b, c := lan.start(t, "a"), lan.start(t, "b"), lan.start(t, "c")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
+		c := lan.start(t, "c")
 		b.joins(t, a)
 		c.joins(t, a)
 		waittest.Eventually(t, "c sees b", func() bool { return c.sees("b", gossip.Alive) })
@@ -167,7 +172,8 @@ func TestJoinWaitsForTheSeed(t *testing.T) {
 func TestSeedsAreResolvedAgainToAllAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lan := newNetwork(t)
-		a, b := lan.start(t, "a"), lan.start(t, "b")
+		a := lan.start(t, "a")
+		b := lan.start(t, "b")
 		var answer atomic.Pointer[[]netip.Addr]
 		var asked atomic.Int32
 		answer.Store(&[]netip.Addr{})

@@ -37,22 +37,30 @@ func (g *Gossip) start(address string, advertise netip.Addr, e Encryption) (_ ne
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = g.id
 	mc.Label = g.cfg.Label
-	mc.Keyring, mc.GossipVerifyOutgoing, mc.GossipVerifyIncoming = e.Keyring, !e.SendPlain, !e.AcceptPlain
+	mc.Keyring = e.Keyring
+	mc.GossipVerifyOutgoing = !e.SendPlain
+	mc.GossipVerifyIncoming = !e.AcceptPlain
 	mc.Logger = memberlistLogger(g.log)
 	mc.DeadNodeReclaimTime = time.Millisecond // ids are unique, so a failed peer may move at once
 	mc.EnableCompression = false              // LZW sets up its tables for each small packet; compressed ones are still read
 	d := delegate{g, list}
-	mc.Delegate, mc.Events, mc.Alive, mc.Merge, mc.Conflict = d, d, d, d, d
+	mc.Delegate = d
+	mc.Events = d
+	mc.Alive = d
+	mc.Merge = d
+	mc.Conflict = d
 	if g.cfg.tune != nil {
 		g.cfg.tune(mc)
 	}
 	if mc.Transport == nil {
-		if mc.Transport, err = listen(address, g.cfg.Label, advertise); err != nil {
+		mc.Transport, err = listen(address, g.cfg.Label, advertise)
+		if err != nil {
 			return netip.AddrPort{}, err
 		}
 	}
 	_, mc.BindPort, _ = mc.Transport.FinalAdvertiseAddr("", 0) // for messages without a port
-	if list.Memberlist, err = memberlist.Create(mc); err != nil {
+	list.Memberlist, err = memberlist.Create(mc)
+	if err != nil {
 		_ = mc.Transport.Shutdown()
 		return netip.AddrPort{}, err
 	}
@@ -67,7 +75,7 @@ func (g *Gossip) SetEncryption(ctx context.Context, e Encryption) error {
 	g.lifecycle.Lock()
 	defer g.lifecycle.Unlock()
 	old := g.list.Load()
-	if g.closed || old.encryption == e && !old.retired.Load() {
+	if g.closed || (old.encryption == e && !old.retired.Load()) {
 		return nil
 	}
 	old.retired.Store(true)

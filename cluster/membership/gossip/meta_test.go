@@ -51,8 +51,11 @@ func TestLongestNamesFit(t *testing.T) {
 	m.Name = strings.Repeat("n", maxName)
 	m.Version = strings.Repeat("9", maxVersion)
 	host := strings.Repeat("h", 253)
-	m.ClusterAddr, m.SystemAddr = host+":65535", host+":65534"
-	m.Epoch, m.Commands, m.Expect = 1<<64-1, 1<<16-1, 1<<16-1
+	m.ClusterAddr = host + ":65535"
+	m.SystemAddr = host + ":65534"
+	m.Epoch = 1<<64 - 1
+	m.Commands = 1<<16 - 1
+	m.Expect = 1<<16 - 1
 	m.Media = Ports{RTMP: 1<<16 - 1, HTTP: 1<<16 - 1, API: 1<<16 - 1, SRT: 1<<16 - 1}
 	b, err := m.encode()
 	if err != nil {

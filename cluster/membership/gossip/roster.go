@@ -92,7 +92,8 @@ func (r *roster) restore(saved []Member) {
 			r.departed[m.ID] = departure{epoch: m.Epoch, at: m.Since}
 		} else {
 			// Count its absence from now: this peer observed nothing while it was down.
-			m.State, m.Since = Failed, now
+			m.State = Failed
+			m.Since = now
 		}
 		r.known[m.ID] = &record{Member: m}
 	}
@@ -108,8 +109,10 @@ func (r *roster) alive(m Member) {
 	}
 	k := cmp.Or(r.known[m.ID], &record{})
 	r.known[m.ID] = k
-	k.live, k.foreign = true, false
-	k.Meta, k.Gossip = m.Meta, m.Gossip
+	k.live = true
+	k.foreign = false
+	k.Meta = m.Meta
+	k.Gossip = m.Gossip
 	if d, out := r.departed[m.ID]; out && m.Epoch <= d.epoch {
 		r.setState(k, Left)
 		return
@@ -164,7 +167,8 @@ func (r *roster) departLocked(id string, epoch uint64) {
 // setState completes a change of k and signals it. The caller holds r.mu.
 func (r *roster) setState(k *record, state State) {
 	if k.State != state {
-		k.State, k.Since = state, time.Now()
+		k.State = state
+		k.Since = time.Now()
 	}
 	r.unsaved.Store(true)
 	async.TrySend(r.changed, struct{}{})
@@ -176,7 +180,8 @@ func (r *roster) update(change func(*Meta)) error {
 	defer r.mu.Unlock()
 	next := r.self.Meta
 	change(&next)
-	next.ID, next.Epoch = r.self.ID, r.self.Epoch
+	next.ID = r.self.ID
+	next.Epoch = r.self.Epoch
 	if _, err := next.encode(); err != nil {
 		return err
 	}
@@ -258,7 +263,7 @@ func (r *roster) prune(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.known, func(_ string, k *record) bool {
-		old := !k.live && (k.State == Failed && now.Sub(k.Since) > failedTTL || k.State == Left && now.Sub(k.Since) > leftTTL)
+		old := !k.live && ((k.State == Failed && now.Sub(k.Since) > failedTTL) || (k.State == Left && now.Sub(k.Since) > leftTTL))
 		if old {
 			r.unsaved.Store(true)
 		}

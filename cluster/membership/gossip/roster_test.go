@@ -15,13 +15,19 @@ import (
 
 func testRoster() *roster {
 	self := sampleMeta()
-	self.ID, self.Name, self.Leaving = uuid.NewString(), "self", false
+	self.ID = uuid.NewString()
+	self.Name = "self"
+	self.Leaving = false
 	return newRoster(Member{Meta: self, State: Alive}, slog.New(slog.DiscardHandler))
 }
 
 func testPeer(name string, r *roster) Member {
 	m := sampleMeta()
-	m.ID, m.Name, m.Cluster, m.Leaving, m.Epoch = uuid.NewString(), name, r.self.Cluster, false, 5
+	m.ID = uuid.NewString()
+	m.Name = name
+	m.Cluster = r.self.Cluster
+	m.Leaving = false
+	m.Epoch = 5
 	return Member{Meta: m, Gossip: netip.MustParseAddrPort("127.0.0.1:9")}
 }
 
@@ -56,7 +62,8 @@ func TestFailedIsRememberedForThreeDaysAndLeftForAnHour(t *testing.T) {
 			failedTTL - 10*time.Second: {Failed, "", Alive},
 		} {
 			again := testRoster()
-			again.known, again.departed = cloned(r.known), maps.Clone(r.departed)
+			again.known = cloned(r.known)
+			again.departed = maps.Clone(r.departed)
 			again.prune(time.Now().Add(after))
 			if got := [3]State{again.state("failed"), again.state("left"), again.state("here")}; got != want {
 				t.Errorf("after %s: %v; want %v", after, got, want)

@@ -45,11 +45,13 @@ func (g *Gossip) joinMissing(ctx context.Context, targets []netip.AddrPort) (rea
 		}
 		targets = slices.DeleteFunc(targets, func(a netip.AddrPort) bool { return found[a] })
 		size := min(len(targets), maxParallelJoins)
-		batch, targets = append(batch, targets[:size]...), targets[size:]
+		batch = append(batch, targets[:size]...)
+		targets = targets[size:]
 		if len(batch) == 0 || ctx.Err() != nil {
 			return reached, err
 		}
 		answered, failures := g.joinAll(ctx, batch)
-		reached, err = reached+answered, errors.Join(err, failures)
+		reached = reached + answered
+		err = errors.Join(err, failures)
 	}
 }

@@ -61,7 +61,8 @@ func TestOnlyAFewPeersRetryTheFailedOnes(t *testing.T) {
 
 func TestLargeClusterSavesItsPeersLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lan, file := newNetwork(t), filepath.Join(t.TempDir(), "peers")
+		lan := newNetwork(t)
+		file := filepath.Join(t.TempDir(), "peers")
 		seed := startMany(t, lan)[0]
 		saving := lan.start(t, "saving", usualTimers, func(c *gossip.Config) { c.PeersFile = file })
 		saving.joins(t, seed)

@@ -205,7 +205,8 @@ func (t *transport) release(host netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.total--
-	if t.inbound[host]--; t.inbound[host] == 0 {
+	t.inbound[host]--
+	if t.inbound[host] == 0 {
 		delete(t.inbound, host)
 	}
 }

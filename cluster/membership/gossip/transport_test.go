@@ -34,7 +34,8 @@ func TestStreamsAreReleasedOnceAndClosedOnShutdown(t *testing.T) {
 
 	_ = tr.Shutdown()
 	_ = open.SetReadDeadline(time.Now().Add(time.Minute))
-	if _, err = open.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+	_, err = open.Read(make([]byte, 1))
+	if !errors.Is(err, io.EOF) {
 		t.Errorf("Read after Shutdown = %v; want EOF", err)
 	}
 }

@@ -51,7 +51,7 @@ func MayLeave(s Situation, id raft.ServerID) error {
 	p := newPlanner(s)
 	for _, v := range p.voters {
 		switch {
-		case v.ID != id || !p.peers[id].Alive && !p.healthy(id):
+		case v.ID != id || (!p.peers[id].Alive && !p.healthy(id)):
 		case len(p.voters) == 1:
 			return &NeededError{"it is the only voter, and no replica votes in its place"}
 		case !p.majorityWithout(id):
@@ -78,7 +78,8 @@ func (p *planner) unhealthyVoters(without raft.ServerID) string {
 
 // demote turns a surplus or unsuitable voter into a replica.
 func (p *planner) demote() *Step {
-	limit, staying := maxVoters(p.countEligible(p.Config.Servers)), p.countEligible(p.voters)
+	limit := maxVoters(p.countEligible(p.Config.Servers))
+	staying := p.countEligible(p.voters)
 	candidates := p.candidates()
 	if p.peers[p.Self].NonVoter {
 		p.note(p.Self, p.name(p.Self)+" was started with -non-voter and leads: transfer the leadership, then it becomes a replica")

@@ -25,7 +25,8 @@ func scene(words ...string) quorum.Situation {
 	for i, word := range words {
 		newcomer := strings.HasPrefix(word, "+")
 		word = strings.TrimPrefix(word, "+")
-		id, marks := raft.ServerID(word[:1]), word[1:]
+		id := raft.ServerID(word[:1])
+		marks := word[1:]
 		has := func(mark string) bool { return strings.Contains(marks, mark) }
 		if i == 0 {
 			s.Self = id
@@ -160,7 +161,8 @@ func TestNewcomerAtTheAddressOfOneThatIsAway(t *testing.T) {
 	}
 	apply(t, &s, *step)
 	s.Peers[1].Alive, s.Peers[1].Address = true, "again.test:12026"
-	if step, _ = quorum.Next(s); brief(step) != "move b" || step.Address != "again.test:12026" {
+	step, _ = quorum.Next(s)
+	if brief(step) != "move b" || step.Address != "again.test:12026" {
 		t.Errorf("when b is back Next = %+v; want it at its address", step)
 	}
 }
@@ -210,7 +212,7 @@ func TestMayLeave(t *testing.T) {
 		{[]string{"aV", "bVx", "cV-"}, "b", ""}, // as good as gone already
 	} {
 		err := quorum.MayLeave(scene(c.scene...), c.id)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("MayLeave(%v, %s) = %v; want %q", c.scene, c.id, err, c.want)
 		}
 	}
@@ -292,8 +294,10 @@ func TestReplicaVotesInThePlaceOfANonVoter(t *testing.T) {
 	peer := func(id string) quorum.Peer {
 		return quorum.Peer{ID: raft.ServerID(id), Address: address(id), Alive: true, Cluster: ourCluster, Commands: 1}
 	}
-	away, demoted := peer("b"), peer("c")
-	away.Alive, demoted.NonVoter = false, true
+	away := peer("b")
+	demoted := peer("c")
+	away.Alive = false
+	demoted.NonVoter = true
 	s := quorum.Situation{
 		Self: "a", Cluster: ourCluster, Commands: 1,
 		Config: raft.Configuration{Servers: []raft.Server{
@@ -309,7 +313,8 @@ func TestReplicaVotesInThePlaceOfANonVoter(t *testing.T) {
 		t.Fatalf("Next = %+v; want d promoted", step)
 	}
 	s.Config.Servers[3].Suffrage = raft.Voter
-	if step, _ = quorum.Next(s); step == nil || step.Do != quorum.Demote || step.ID != "c" {
+	step, _ = quorum.Next(s)
+	if step == nil || step.Do != quorum.Demote || step.ID != "c" {
 		t.Errorf("Next then = %+v; want c demoted", step)
 	}
 }

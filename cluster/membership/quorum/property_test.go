@@ -110,14 +110,15 @@ func TestEveryStepLeavesAWorkingMajority(t *testing.T) {
 }
 
 func checkStep(t *rapid.T, s quorum.Situation, step quorum.Step) {
-	p, st := peerOf(s, step.ID), s.Health[step.ID]
+	p := peerOf(s, step.ID)
+	st := s.Health[step.ID]
 	switch step.Do {
 	case quorum.Promote:
 		if p.NonVoter || !p.Alive || !st.Healthy || st.Stable < 10*time.Second || p.Leaving {
 			t.Fatalf("promoted %+v, %+v", p, st)
 		}
 	case quorum.Remove:
-		if step.ID == s.Self || !p.Left && !p.Leaving && st.Absent < 72*time.Hour {
+		if step.ID == s.Self || (!p.Left && !p.Leaving && st.Absent < 72*time.Hour) {
 			t.Fatalf("removed %+v, %+v", p, st)
 		}
 	case quorum.Demote:
@@ -144,9 +145,12 @@ func checkAddresses(t *rapid.T, c raft.Configuration) {
 
 // checkEnd checks the final configuration.
 func checkEnd(t *rapid.T, s quorum.Situation) {
-	staying, steady, all := 0, 0, 0
+	staying := 0
+	steady := 0
+	all := 0
 	for _, server := range s.Config.Servers {
-		p, st := peerOf(s, server.ID), s.Health[server.ID]
+		p := peerOf(s, server.ID)
+		st := s.Health[server.ID]
 		if p.Left {
 			t.Fatalf("%s has left and is still there", server.ID)
 		}
@@ -157,7 +161,7 @@ func checkEnd(t *rapid.T, s quorum.Situation) {
 		if server.Suffrage == raft.Voter {
 			staying++
 		}
-		if server.ID == s.Self || server.Suffrage == raft.Voter || p.Alive && st.Healthy && st.Stable >= 10*time.Second {
+		if server.ID == s.Self || server.Suffrage == raft.Voter || (p.Alive && st.Healthy && st.Stable >= 10*time.Second) {
 			steady++
 		}
 	}

@@ -136,7 +136,8 @@ func (r *Reconciler) reconcile(ctx context.Context) (changed bool, err error) {
 	if step == nil {
 		return false, nil
 	}
-	if err = r.apply(ctx, *step); err != nil || !s.changesReplica(step) {
+	err = r.apply(ctx, *step)
+	if err != nil || !s.changesReplica(step) {
 		return true, err
 	}
 	return true, r.changeMore(ctx, s.Health)
@@ -154,7 +155,8 @@ func (r *Reconciler) changeMore(ctx context.Context, health map[raft.ServerID]He
 		if step == nil || !s.changesReplica(step) {
 			break
 		}
-		if err = r.apply(ctx, *step); err != nil {
+		err = r.apply(ctx, *step)
+		if err != nil {
 			return err
 		}
 	}

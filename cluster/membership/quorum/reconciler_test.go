@@ -63,7 +63,9 @@ func (g *group) start(id raft.ServerID) {
 	c := raft.DefaultConfig()
 	c.LocalID = id
 	const lease = 10 * time.Second // long enough that the leader never steps down
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = lease, lease, lease
+	c.HeartbeatTimeout = lease
+	c.ElectionTimeout = lease
+	c.LeaderLeaseTimeout = lease
 	c.CommitTimeout = 100 * time.Millisecond
 	c.Logger = hclog.NewNullLogger()
 	store := raft.NewInmemStore()
@@ -221,7 +223,8 @@ func TestReconcilerGrowsAndRepairsRaft(t *testing.T) {
 			}
 			return false
 		})
-		voter, replica := raft.ServerID("b"), raft.ServerID("d")
+		voter := raft.ServerID("b")
+		replica := raft.ServerID("d")
 		for _, s := range g.rafts["a"].GetConfiguration().Configuration().Servers {
 			switch {
 			case s.ID == "a":

@@ -101,7 +101,7 @@ func (s Situation) isVoter(id raft.ServerID) bool {
 
 // changesReplica reports whether a step adds or removes a server that does not vote.
 func (s Situation) changesReplica(step *Step) bool {
-	return step.Do == Add || step.Do == Remove && !s.isVoter(step.ID)
+	return step.Do == Add || (step.Do == Remove && !s.isVoter(step.ID))
 }
 
 // planner is a Situation with indexes.
@@ -149,7 +149,8 @@ func (p *planner) eligible(id raft.ServerID) bool { return !p.peers[id].NonVoter
 
 // majorityWithout reports whether most voters other than id, which may be empty, are healthy.
 func (p *planner) majorityWithout(id raft.ServerID) bool {
-	voters, healthy := 0, 0
+	voters := 0
+	healthy := 0
 	for _, v := range p.voters {
 		if v.ID == id {
 			continue

@@ -31,7 +31,8 @@ func (p *polls) all() []int {
 // leadMany starts a group of "a" and many newcomers. The servers in silent never answer a poll.
 func leadMany(t *testing.T, newcomers int, silent func(raft.ServerID) bool) (*group, *polls) {
 	t.Helper()
-	g, asked := newGroup(t), &polls{}
+	g := newGroup(t)
+	asked := &polls{}
 	g.start("a")
 	for i := range newcomers {
 		g.start(raft.ServerID(fmt.Sprintf("r%02d", i)))
@@ -62,7 +63,8 @@ func leadMany(t *testing.T, newcomers int, silent func(raft.ServerID) bool) (*gr
 
 func (g *group) count() (servers, voters int) {
 	for _, s := range g.rafts["a"].GetConfiguration().Configuration().Servers {
-		if servers++; s.Suffrage == raft.Voter {
+		servers++
+		if s.Suffrage == raft.Voter {
 			voters++
 		}
 	}

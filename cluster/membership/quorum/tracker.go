@@ -48,7 +48,8 @@ func (t *Tracker) Observe(o Observation) map[raft.ServerID]Health {
 		alive[p.ID] = p.Alive
 	}
 	for _, s := range o.Config.Servers {
-		before, c := t.health[s.ID], o.Contacts[s.ID]
+		before := t.health[s.ID]
+		c := o.Contacts[s.ID]
 		h := Health{Healthy: c.Answered && c.Term == o.Term && c.LastIndex+maxTrailing >= o.Last}
 		if h.Healthy && before.Healthy {
 			h.Stable = before.Stable + elapsed
@@ -61,6 +62,8 @@ func (t *Tracker) Observe(o Observation) map[raft.ServerID]Health {
 		}
 		health[s.ID] = h
 	}
-	t.last, t.quorum, t.health = o.Now, o.Quorum, health
+	t.last = o.Now
+	t.quorum = o.Quorum
+	t.health = health
 	return health
 }

@@ -86,7 +86,8 @@ func TestBadKeysAreRefusedWithoutShowingThem(t *testing.T) {
 }
 
 func TestGeneratedKeysAre32BytesAndDiffer(t *testing.T) {
-	a, b := keyring.Generate(), keyring.Generate()
+	a := keyring.Generate()
+	b := keyring.Generate()
 	if a == b || a.Fingerprint() == b.Fingerprint() {
 		t.Errorf("two generated keys are the same: %v", a)
 	}
@@ -126,7 +127,8 @@ func TestNoKeyIsAnEmptyRing(t *testing.T) {
 
 func TestRotationOutlivesRestartsAndWinsOverTheFlag(t *testing.T) {
 	path := ringFile(t)
-	old, fresh := keyring.Generate(), keyring.Generate()
+	old := keyring.Generate()
+	fresh := keyring.Generate()
 	r := open(t, path, old)
 	requireList(t, r, old)
 
@@ -151,7 +153,8 @@ func TestRotationOutlivesRestartsAndWinsOverTheFlag(t *testing.T) {
 }
 
 func TestWrongChangesAreRefused(t *testing.T) {
-	key, other := keyring.Generate(), keyring.Generate()
+	key := keyring.Generate()
+	other := keyring.Generate()
 	r := open(t, ringFile(t), key)
 	for name, c := range map[string]struct{ got, want error }{
 		"install zero":   {r.Install(keyring.Key{}), keyring.ErrBadKey},
@@ -180,7 +183,8 @@ func TestUnsavedChangeIsNotApplied(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	first, second := keyring.Generate(), keyring.Generate()
+	first := keyring.Generate()
+	second := keyring.Generate()
 	r := open(t, filepath.Join(dir, "keyring"), first)
 	if err := r.Install(second); err != nil {
 		t.Fatal(err)
@@ -247,7 +251,8 @@ func TestDerivedSecretsAreFixedByKeyAndLabel(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := open(t, ringFile(t), key)
-	a, b := r.Derive("a")[0], r.Derive("b")[0]
+	a := r.Derive("a")[0]
+	b := r.Derive("b")[0]
 	if a.From != key.Fingerprint() || bytes.Equal(a.Secret, b.Secret) || bytes.Equal(a.Secret, secret(t, key)) {
 		t.Errorf("Derive gives %v for both labels, or the key itself", a.From)
 	}
@@ -258,7 +263,8 @@ func TestDerivedSecretsAreFixedByKeyAndLabel(t *testing.T) {
 }
 
 func TestOnRemoveIsCalled(t *testing.T) {
-	first, second := keyring.Generate(), keyring.Generate()
+	first := keyring.Generate()
+	second := keyring.Generate()
 	r := open(t, ringFile(t), first)
 	var callbacks []keyring.Fingerprint
 	r.OnRemove(func(f keyring.Fingerprint) { callbacks = append(callbacks, f) })
@@ -273,7 +279,8 @@ func TestOnRemoveIsCalled(t *testing.T) {
 }
 
 func TestEachStepOfTurningEncryptionOnSurvivesARestart(t *testing.T) {
-	path, key := ringFile(t), keyring.Generate()
+	path := ringFile(t)
+	key := keyring.Generate()
 	r := open(t, path, keyring.Key{})
 	for i, step := range []struct {
 		do             func() error

@@ -70,7 +70,8 @@ func (r *Ring) renewGossip() (err error) {
 			raw = append(raw, []byte(k.secret))
 		}
 	}
-	if r.gossip = nil; len(raw) > 0 {
+	r.gossip = nil
+	if len(raw) > 0 {
 		r.gossip, err = memberlist.NewKeyring(raw, raw[0])
 	}
 	return err
@@ -108,7 +109,8 @@ func read(path string) ([]Key, error) {
 	}
 	keys := make([]Key, len(texts))
 	for i, text := range texts {
-		if keys[i], err = Parse(text); err != nil && text != string(None) {
+		keys[i], err = Parse(text)
+		if err != nil && text != string(None) {
 			return nil, damaged(fmt.Sprintf("entry %d: %v", i+1, err))
 		}
 		if slices.Contains(keys[:i], keys[i]) {
@@ -173,7 +175,7 @@ func (r *Ring) List() []Fingerprint {
 // Has reports whether a key is in the ring. An empty ring has only None.
 func (r *Ring) Has(name Fingerprint) bool {
 	list := r.List()
-	return slices.Contains(list, name) || len(list) == 0 && name == None
+	return slices.Contains(list, name) || (len(list) == 0 && name == None)
 }
 
 // Derived is a subkey for one purpose.

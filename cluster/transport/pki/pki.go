@@ -32,7 +32,8 @@ type Issued struct {
 
 // NewCA creates a self-signed CA that is valid for the given number of days.
 func NewCA(name string, now time.Time, days int) (Issued, error) {
-	everyIPv4, everyIPv6 := &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(0, 32)}, &net.IPNet{IP: net.IPv6zero, Mask: net.CIDRMask(0, 128)}
+	everyIPv4 := &net.IPNet{IP: net.IPv4zero.To4(), Mask: net.CIDRMask(0, 32)}
+	everyIPv6 := &net.IPNet{IP: net.IPv6zero, Mask: net.CIDRMask(0, 128)}
 	return issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.AddDate(0, 0, days),
 		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, // it signs no other CA
@@ -82,7 +83,8 @@ func ReadCertificates(file string) ([]*x509.Certificate, error) {
 	var certs []*x509.Certificate
 	for {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

@@ -134,7 +134,7 @@ func TestCertificateDoesNotOutliveItsCA(t *testing.T) {
 		if ends := made.AddDate(0, 0, 20); err == nil && issued.Cert.NotAfter.After(ends) {
 			t.Errorf("Issue %s: until %v; want the end of the CA, %v", name, issued.Cert.NotAfter, ends)
 		}
-		if (err == nil) != (test.words == "") || err != nil && !strings.Contains(err.Error(), test.words) {
+		if (err == nil) != (test.words == "") || (err != nil && !strings.Contains(err.Error(), test.words)) {
 			t.Errorf("Issue %s = %v; want %q in it", name, err, test.words)
 		}
 	}
@@ -143,7 +143,8 @@ func TestCertificateDoesNotOutliveItsCA(t *testing.T) {
 // During a CA rotation the file holds two certificates.
 func TestReadCAPicksMatchingCertificate(t *testing.T) {
 	now := time.Now()
-	old, next := newCA(t, now, 10), newCA(t, now, 10)
+	old := newCA(t, now, 10)
+	next := newCA(t, now, 10)
 	both := filepath.Join(t.TempDir(), "both.pem")
 	var text []byte
 	for _, f := range []files{old, next} {
@@ -172,7 +173,8 @@ func TestReadCAPicksMatchingCertificate(t *testing.T) {
 
 func TestReadCARejectsInvalidFiles(t *testing.T) {
 	now := time.Now()
-	ca, other := newCA(t, now, 10), newCA(t, now, 10)
+	ca := newCA(t, now, 10)
+	other := newCA(t, now, 10)
 	issued, err := read(t, ca).Issue([]string{"a.srsx.srsx"}, now, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -228,7 +230,8 @@ func TestFilesArePrivateAndNeverReplaced(t *testing.T) {
 		"the key":         {filepath.Join(dir, "new.pem"), f.key},
 		"the certificate": {f.cert, filepath.Join(dir, "new-key.pem")},
 	} {
-		if err = second.Write(other.cert, other.key); err == nil || !strings.Contains(err.Error(), "is not replaced") {
+		err = second.Write(other.cert, other.key)
+		if err == nil || !strings.Contains(err.Error(), "is not replaced") {
 			t.Errorf("Write over %s = %v; want a refusal", name, err)
 		}
 	}

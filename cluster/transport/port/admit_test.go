@@ -26,7 +26,8 @@ func dialDuring(t *testing.T, dialer, acceptor *Port, change func()) error {
 
 func TestClusterJoinedDuringHandshake(t *testing.T) {
 	key := keyring.Generate()
-	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
+	dialer := victim(t, "dialer", key)
+	acceptor := victim(t, "acceptor", key)
 	join := func(p *Port, id string) func() {
 		return func() {
 			if err := p.SetClusterID(id); err != nil {
@@ -46,8 +47,10 @@ func TestClusterJoinedDuringHandshake(t *testing.T) {
 }
 
 func TestKeyRemovedDuringHandshake(t *testing.T) {
-	old, fresh := keyring.Generate(), keyring.Generate()
-	dialer, acceptor := victim(t, "dialer", old), victim(t, "acceptor", old)
+	old := keyring.Generate()
+	fresh := keyring.Generate()
+	dialer := victim(t, "dialer", old)
+	acceptor := victim(t, "acceptor", old)
 	keys := dialer.config.Keys
 	err := dialDuring(t, dialer, acceptor, func() {
 		for _, err := range []error{keys.Install(fresh), keys.Use(fresh.Fingerprint()), keys.Remove(old.Fingerprint())} {

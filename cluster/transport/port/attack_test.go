@@ -101,7 +101,8 @@ func copyMessage(to io.Writer, from io.Reader) ([]byte, error) {
 
 func TestManInTheMiddleIsRefused(t *testing.T) {
 	key := keyring.Generate()
-	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
+	dialer := victim(t, "dialer", key)
+	acceptor := victim(t, "acceptor", key)
 	config := attackerTLS(t)
 	relayed := make(chan error, 1)
 	relay := trap(t, func(fromDialer net.Conn) {
@@ -111,15 +112,19 @@ func TestManInTheMiddleIsRefused(t *testing.T) {
 				return err
 			}
 			defer func() { _ = toAcceptor.Close() }()
-			if _, err = io.CopyN(toAcceptor, fromDialer, preludeSize); err != nil {
+			_, err = io.CopyN(toAcceptor, fromDialer, preludeSize)
+			if err != nil {
 				return err
 			}
-			if _, err = copyMessage(fromDialer, toAcceptor); err != nil {
+			_, err = copyMessage(fromDialer, toAcceptor)
+			if err != nil {
 				return err
 			}
-			d, a := tls.Server(fromDialer, config), tls.Client(toAcceptor, config)
+			d := tls.Server(fromDialer, config)
+			a := tls.Client(toAcceptor, config)
 			for _, step := range []struct{ to, from net.Conn }{{a, d}, {d, a}, {a, d}, {d, a}} { // hellos, proofs
-				if _, err = copyMessage(step.to, step.from); err != nil {
+				_, err = copyMessage(step.to, step.from)
+				if err != nil {
 					return err
 				}
 			}
@@ -142,7 +147,8 @@ func TestManInTheMiddleIsRefused(t *testing.T) {
 
 func TestReplayedProofIsRefused(t *testing.T) {
 	key := keyring.Generate()
-	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
+	dialer := victim(t, "dialer", key)
+	acceptor := victim(t, "acceptor", key)
 	genuine := dialer.newHandshake(connect(t, acceptor.Addr()), roleDialer, KindRPC)
 	if err := genuine.dial(t.Context()); err != nil {
 		t.Fatalf("genuine handshake = %v; want it to pass", err)
@@ -153,23 +159,29 @@ func TestReplayedProofIsRefused(t *testing.T) {
 	}
 
 	replay := connect(t, acceptor.Addr())
-	if _, err = replay.Write(genuine.prelude.encode()); err != nil {
+	_, err = replay.Write(genuine.prelude.encode())
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = readMessage(replay); err != nil {
+	_, err = readMessage(replay)
+	if err != nil {
 		t.Fatal(err)
 	}
 	channel := tls.Client(replay, attackerTLS(t))
-	if err = writeMessage(channel, codeOK, genuine.self.encode()); err != nil {
+	err = writeMessage(channel, codeOK, genuine.self.encode())
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = readMessage(channel); err != nil {
+	_, err = readMessage(channel)
+	if err != nil {
 		t.Fatalf("hello was refused: %v; want it heard, it is genuine", err)
 	}
-	if err = writeMessage(channel, codeOK, recorded); err != nil {
+	err = writeMessage(channel, codeOK, recorded)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = readMessage(channel); !errors.Is(err, ErrUntrusted) {
+	_, err = readMessage(channel)
+	if !errors.Is(err, ErrUntrusted) {
 		t.Errorf("replayed proof = %v; want ErrUntrusted", err)
 	}
 }
@@ -205,7 +217,8 @@ func TestReflectedProofIsRefused(t *testing.T) {
 
 func TestTamperedPreludeIsRefused(t *testing.T) {
 	key := keyring.Generate()
-	dialer, acceptor := victim(t, "dialer", key), victim(t, "acceptor", key)
+	dialer := victim(t, "dialer", key)
+	acceptor := victim(t, "acceptor", key)
 	relay := trap(t, func(fromDialer net.Conn) {
 		toAcceptor, err := net.Dial("tcp", acceptor.Addr().String())
 		if err != nil {
@@ -213,7 +226,8 @@ func TestTamperedPreludeIsRefused(t *testing.T) {
 		}
 		defer func() { _ = toAcceptor.Close() }()
 		first := make([]byte, preludeSize)
-		if _, err = io.ReadFull(fromDialer, first); err != nil {
+		_, err = io.ReadFull(fromDialer, first)
+		if err != nil {
 			return
 		}
 		first[0] = byte(KindLiveness) // TLS itself is left alone

@@ -85,7 +85,8 @@ func (c *Certificates) reload() error {
 	if err != nil {
 		return fmt.Errorf("CA %w", err)
 	}
-	c.stamps, c.lastError = stamps, ""
+	c.stamps = stamps
+	c.lastError = ""
 	c.loaded = certSet{own: own, ca: ca, roots: poolOf(ca)}
 	return nil
 }

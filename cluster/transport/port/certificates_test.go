@@ -101,7 +101,8 @@ func withCerts(certs *port.Certificates) func(*port.Config) {
 
 func TestOneCertificateMayServeEveryPeer(t *testing.T) {
 	shared := newAuthority(t).load(t, "*.test.srsx")
-	a, b := start(t, "a", withCerts(shared)), start(t, "b", withCerts(shared))
+	a := start(t, "a", withCerts(shared))
+	b := start(t, "b", withCerts(shared))
 	requireEcho(t, dial(t, a, port.KindRPC, b.target()), "x")
 }
 
@@ -132,7 +133,8 @@ func TestInvalidCertificatesAreRefused(t *testing.T) {
 }
 
 func TestChangedCertificatesAreReadAgain(t *testing.T) {
-	old, fresh := newAuthority(t), newAuthority(t)
+	old := newAuthority(t)
+	fresh := newAuthority(t)
 	log := &logBuffer{}
 	dir := t.TempDir()
 	files := old.issue(t, dir, x509.Certificate{DNSNames: []string{"a.test.srsx"}})

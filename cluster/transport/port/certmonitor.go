@@ -34,7 +34,9 @@ func (m *certMonitor) run(ctx context.Context) {
 }
 
 func (m *certMonitor) check(ctx context.Context, now time.Time) {
-	self, certs, log := m.port.self, m.port.config.Certs, m.port.config.Log
+	self := m.port.self
+	certs := m.port.config.Certs
+	log := m.port.config.Log
 	used := certs.current()
 	own := used.own.Leaf
 	if used.roots != m.logged {

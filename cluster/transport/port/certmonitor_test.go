@@ -23,7 +23,8 @@ func issueFiles(t *testing.T, made time.Time, days int, name string) Certificate
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = ca.Write(f.CA, f.CA+".key"); err != nil {
+	err = ca.Write(f.CA, f.CA+".key")
+	if err != nil {
 		t.Fatal(err)
 	}
 	signs, err := pki.ReadCA(f.CA, f.CA+".key")
@@ -34,7 +35,8 @@ func issueFiles(t *testing.T, made time.Time, days int, name string) Certificate
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = issued.Write(f.Cert, f.Key); err != nil {
+	err = issued.Write(f.Cert, f.Key)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return f

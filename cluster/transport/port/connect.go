@@ -45,12 +45,14 @@ func (p *Port) dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
 	var want uuid.UUID
 	if to.ID != "" {
 		var err error
-		if want, err = uuid.Parse(to.ID); err != nil {
+		want, err = uuid.Parse(to.ID)
+		if err != nil {
 			return nil, fmt.Errorf("node id: %w", err)
 		}
 	}
 	if to.Addr == "" {
-		if to.Addr = p.config.Resolve(to.ID); to.Addr == "" {
+		to.Addr = p.config.Resolve(to.ID)
+		if to.Addr == "" {
 			return nil, errors.New("its address is not known")
 		}
 	}
@@ -68,7 +70,8 @@ func (p *Port) dial(ctx context.Context, kind Kind, to Target) (*Conn, error) {
 	}
 	h := p.newHandshake(tcp, roleDialer, kind)
 	h.want = want
-	if err = h.run(ctx, h.dial); err == nil {
+	err = h.run(ctx, h.dial)
+	if err == nil {
 		err = p.admit(h)
 	}
 	if err != nil {
@@ -120,7 +123,8 @@ func (p *Port) logFailure(ctx context.Context, h *handshake, err error) {
 // admit registers an authenticated connection. It rechecks what may have changed during the handshake.
 func (p *Port) admit(h *handshake) error {
 	c := h.conn
-	c.kind, c.cluster = h.prelude.kind, h.peer.cluster
+	c.kind = h.prelude.kind
+	c.cluster = h.peer.cluster
 	c.peer = Peer{ID: h.peer.node.String(), Name: h.peer.nodeName, Addr: c.tcp.RemoteAddr().String()}
 	if h.prelude.auth&authKey == 0 {
 		c.key = keyring.None
@@ -137,7 +141,8 @@ func (p *Port) admit(h *handshake) error {
 	case !p.config.Keys.Has(c.key):
 		return refuse(ErrUntrusted, "key %s has been removed at node %q", c.key, h.self.nodeName)
 	case h.role == roleAcceptor:
-		if c.serve = p.services[c.kind]; c.serve == nil {
+		c.serve = p.services[c.kind]
+		if c.serve == nil {
 			return refuse(ErrUnserved, "kind %d at node %q", c.kind, h.self.nodeName)
 		}
 		if err := p.checkLimits(addrOf(c.tcp)); err != nil {

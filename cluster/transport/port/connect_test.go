@@ -27,8 +27,12 @@ func TestHandshakeInEveryAuthMode(t *testing.T) {
 		},
 		"both": func(t *testing.T, node string) func(*port.Config) {
 			t.Helper()
-			certs, keys := ca.load(t, port.CertificateName(node, "test")), ring(t, key)
-			return func(c *port.Config) { c.Certs, c.Keys = certs, keys }
+			certs := ca.load(t, port.CertificateName(node, "test"))
+			keys := ring(t, key)
+			return func(c *port.Config) {
+				c.Certs = certs
+				c.Keys = keys
+			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -57,7 +61,8 @@ func TestHandshakeInEveryAuthMode(t *testing.T) {
 }
 
 func TestOtherClusterIsRefusedOnBothSides(t *testing.T) {
-	one, two := uuid.NewString(), uuid.NewString()
+	one := uuid.NewString()
+	two := uuid.NewString()
 	for name, c := range map[string]struct {
 		a, b  func(*port.Config)
 		words []string
@@ -84,8 +89,10 @@ func TestNewcomerIsAcceptedBothWays(t *testing.T) {
 func TestNewcomersDisconnectOnJoiningDifferentClusters(t *testing.T) {
 	cluster := uuid.NewString()
 	member := start(t, "member", withCluster("test", cluster))
-	newcomer, other := start(t, "newcomer"), start(t, "other")
-	toMember, toOther := dial(t, newcomer, port.KindRPC, member.target()), dial(t, newcomer, port.KindRPC, other.target())
+	newcomer := start(t, "newcomer")
+	other := start(t, "other")
+	toMember := dial(t, newcomer, port.KindRPC, member.target())
+	toOther := dial(t, newcomer, port.KindRPC, other.target())
 	fromOther := dial(t, other, port.KindRPC, newcomer.target())
 	requireEcho(t, fromOther, "x")
 
@@ -108,9 +115,12 @@ func TestNewcomersDisconnectOnJoiningDifferentClusters(t *testing.T) {
 }
 
 func TestAnyInstalledKeyIsAccepted(t *testing.T) {
-	old, fresh := keyring.Generate(), keyring.Generate()
-	ra, rb := ring(t, old, fresh), ring(t, old, fresh)
-	a, b := start(t, "a", withKeys(ra)), start(t, "b", withKeys(rb))
+	old := keyring.Generate()
+	fresh := keyring.Generate()
+	ra := ring(t, old, fresh)
+	rb := ring(t, old, fresh)
+	a := start(t, "a", withKeys(ra))
+	b := start(t, "b", withKeys(rb))
 	if err := ra.Use(fresh.Fingerprint()); err != nil { // in the middle of a rotation
 		t.Fatal(err)
 	}
@@ -119,9 +129,12 @@ func TestAnyInstalledKeyIsAccepted(t *testing.T) {
 }
 
 func TestRemovingKeyClosesItsConnections(t *testing.T) {
-	old, fresh := keyring.Generate(), keyring.Generate()
-	ra, rb := ring(t, old, fresh), ring(t, old, fresh)
-	a, b := start(t, "a", withKeys(ra)), start(t, "b", withKeys(rb))
+	old := keyring.Generate()
+	fresh := keyring.Generate()
+	ra := ring(t, old, fresh)
+	rb := ring(t, old, fresh)
+	a := start(t, "a", withKeys(ra))
+	b := start(t, "b", withKeys(rb))
 	before := dial(t, a, port.KindRPC, b.target())
 	requireEcho(t, before, "x")
 	for _, r := range []*keyring.Ring{ra, rb} {
@@ -139,7 +152,8 @@ func TestRemovingKeyClosesItsConnections(t *testing.T) {
 
 func TestUntrustedPeersReachNoService(t *testing.T) {
 	key := keyring.Generate()
-	ours, foreign := newAuthority(t), newAuthority(t)
+	ours := newAuthority(t)
+	foreign := newAuthority(t)
 	certs := func(a *authority, node string) func(*port.Config) {
 		return withCerts(a.load(t, port.CertificateName(node, "test")))
 	}
@@ -160,7 +174,8 @@ func TestUntrustedPeersReachNoService(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := start(t, "a", c.a), open(t, "b", c.b)
+			a := start(t, "a", c.a)
+			b := open(t, "b", c.b)
 			b.Handle(port.KindRPC, func(_ context.Context, c *port.Conn) {
 				t.Error("service was called for an outsider")
 				_ = c.Close()
@@ -172,7 +187,8 @@ func TestUntrustedPeersReachNoService(t *testing.T) {
 }
 
 func TestAnotherNodeAtTheAddressIsRefused(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	_, err := a.Dial(t.Context(), port.KindRPC, port.Target{ID: uuid.NewString(), Addr: b.Addr().String()})
 	if !errors.Is(err, port.ErrWrongNode) || !strings.Contains(err.Error(), b.id) {
 		t.Errorf("Dial = %v; want ErrWrongNode naming %s", err, b.id)
@@ -188,7 +204,8 @@ func TestOurOwnNodeIDIsRefused(t *testing.T) {
 }
 
 func TestReservedKindsAreRefused(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	for _, kind := range []port.Kind{port.KindRaft, 0, 4, 255} {
 		if _, err := a.Dial(t.Context(), kind, b.target()); !errors.Is(err, port.ErrUnserved) {
 			t.Errorf("Dial of kind %d = %v; want ErrUnserved", kind, err)
@@ -221,13 +238,15 @@ func TestDialEndsWithItsContextAndItsDeadline(t *testing.T) {
 	to := port.Target{Addr: silent.Addr().String()}
 
 	a := start(t, "a", func(c *port.Config) { c.HandshakeTimeout = 50 * time.Millisecond })
-	if _, err = a.Dial(t.Context(), port.KindRPC, to); !errors.Is(err, context.DeadlineExceeded) {
+	_, err = a.Dial(t.Context(), port.KindRPC, to)
+	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Dial of a silent peer = %v; want DeadlineExceeded", err)
 	}
 	b := start(t, "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(20*time.Millisecond, cancel)
-	if _, err = b.Dial(ctx, port.KindRPC, to); !errors.Is(err, context.Canceled) {
+	_, err = b.Dial(ctx, port.KindRPC, to)
+	if !errors.Is(err, context.Canceled) {
 		t.Errorf("Dial with a cancelled context = %v; want Canceled", err)
 	}
 }
@@ -260,8 +279,10 @@ func TestTakenPortIsNamed(t *testing.T) {
 }
 
 func TestCloseEndsEveryConnection(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
-	dialed, accepted := dial(t, a, port.KindRPC, b.target()), dial(t, b, port.KindRPC, a.target())
+	a := start(t, "a")
+	b := start(t, "b")
+	dialed := dial(t, a, port.KindRPC, b.target())
+	accepted := dial(t, b, port.KindRPC, a.target())
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}

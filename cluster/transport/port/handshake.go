@@ -145,10 +145,12 @@ func (h *handshake) readHello() error {
 	if err != nil {
 		return err
 	}
-	if h.peer, err = parseHello(body); err != nil {
+	h.peer, err = parseHello(body)
+	if err != nil {
 		return err
 	}
-	self, peer := h.self, h.peer
+	self := h.self
+	peer := h.peer
 	switch {
 	case peer.clusterName != self.clusterName:
 		return refuse(ErrOtherCluster, "node %q is of cluster %q, node %q of %q",
@@ -192,7 +194,8 @@ func (h *handshake) proveFirst() error {
 	if err != nil {
 		return err
 	}
-	if err = writeMessage(h.conn, codeOK, proof); err != nil {
+	err = writeMessage(h.conn, codeOK, proof)
+	if err != nil {
 		return err
 	}
 	h.proved = true
@@ -223,7 +226,8 @@ func (h *handshake) proveSecond() error {
 		return err
 	}
 	h.conn.key = key.From
-	if err = h.port.admit(h); err != nil {
+	err = h.port.admit(h)
+	if err != nil {
 		return err
 	}
 	proof, err := h.proof(roleAcceptor, key)
@@ -256,9 +260,11 @@ func (h *handshake) proof(role string, key keyring.Derived) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	dialer, acceptor := h.self, h.peer
+	dialer := h.self
+	acceptor := h.peer
 	if h.role == roleAcceptor {
-		dialer, acceptor = h.peer, h.self
+		dialer = h.peer
+		acceptor = h.self
 	}
 	mac := hmac.New(sha256.New, key.Secret)
 	for _, part := range [][]byte{

@@ -48,7 +48,8 @@ func (p *pendingConns) remove(conn *net.TCPConn) {
 
 // checkLimits refuses an authenticated inbound connection at a limit. The caller holds p.mu.
 func (p *Port) checkLimits(from netip.Addr) error {
-	total, sameAddr := 0, 0
+	total := 0
+	sameAddr := 0
 	for c := range p.conns {
 		if c.serve == nil {
 			continue // outbound

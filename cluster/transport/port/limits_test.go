@@ -112,7 +112,8 @@ func garbage() map[string]string {
 
 func TestGarbageEndsOnlyItsConnection(t *testing.T) {
 	keys := withKeys(ring(t, keyring.Generate()))
-	a, b := start(t, "a", keys), start(t, "b", keys)
+	a := start(t, "a", keys)
+	b := start(t, "b", keys)
 	c := dial(t, a, port.KindRPC, b.target())
 	for name, text := range garbage() {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +133,8 @@ func TestGarbageEndsOnlyItsConnection(t *testing.T) {
 }
 
 func TestGarbageWithoutAKeyEndsOnlyItsConnection(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	c := dial(t, a, port.KindRPC, b.target())
 	for name, text := range map[string]string{
 		"no length":    "\x02srsx\x01\x00\x00" + "\x00\x00",
@@ -217,7 +219,8 @@ func TestOpenConnectionsAreBounded(t *testing.T) {
 		"from one address": {ConnsPerAddr: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := start(t, "a"), start(t, "b", withLimits(limits))
+			a := start(t, "a")
+			b := start(t, "b", withLimits(limits))
 			requireEcho(t, dial(t, b, port.KindRPC, a.target()), "outbound connections do not count")
 			first := dial(t, a, port.KindRPC, b.target())
 			for range 2 {

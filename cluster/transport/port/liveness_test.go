@@ -70,7 +70,8 @@ func startChild(t *testing.T) *child {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = cmd.Start(); err != nil {
+	err = cmd.Start()
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -125,7 +126,8 @@ func startTunnel(t *testing.T, to string) *tunnel {
 func (f *tunnel) pass(from *net.TCPConn) {
 	f.mu.Lock()
 	f.conns = append(f.conns, from)
-	mute, dying := f.mute, f.dying
+	mute := f.mute
+	dying := f.dying
 	if dying > 0 {
 		f.dying--
 	}
@@ -225,7 +227,8 @@ func requireDeath(t *testing.T, report <-chan error) {
 }
 
 func TestKilledProcessIsReported(t *testing.T) {
-	a, victim := start(t, "a"), startChild(t)
+	a := start(t, "a")
+	victim := startChild(t)
 	report := watch(t, a, victim.target)
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	if err := a.Probe(t.Context(), victim.target); err != nil {
@@ -244,7 +247,8 @@ func TestKilledProcessIsReported(t *testing.T) {
 }
 
 func TestClosedListenerIsReported(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	report := watch(t, a, b.target())
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	_ = b.Close()
@@ -253,7 +257,8 @@ func TestClosedListenerIsReported(t *testing.T) {
 
 // A dying process closes its descriptors one by one, so its listener may still accept.
 func TestSlowDeathIsReported(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	process := startTunnel(t, b.Addr().String())
 	report := watch(t, a, process.target())
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
@@ -263,7 +268,8 @@ func TestSlowDeathIsReported(t *testing.T) {
 }
 
 func TestResetInBetweenIsNoDeath(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	firewall := startTunnel(t, b.Addr().String())
 	report := watch(t, a, firewall.target())
 	for n := 1; n <= 3; n++ {
@@ -276,7 +282,8 @@ func TestResetInBetweenIsNoDeath(t *testing.T) {
 
 func TestBlackHoleIsNoDeath(t *testing.T) {
 	t.Parallel()
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	firewall := startTunnel(t, b.Addr().String())
 	report := watch(t, a, firewall.target())
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
@@ -294,7 +301,8 @@ func TestBlackHoleIsNoDeath(t *testing.T) {
 }
 
 func TestRefusalBeforeThereWasAConnectionIsNoDeath(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	_ = b.Close()
 	report := watch(t, a, b.target())
 	waittest.Eventually(t, "two attempts", func() bool { return strings.Count(a.log.String(), "liveness link ends") >= 2 })
@@ -302,7 +310,8 @@ func TestRefusalBeforeThereWasAConnectionIsNoDeath(t *testing.T) {
 }
 
 func TestLocalCloseIsNoDeath(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	report := watch(t, a, b.target())
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })
 	if err := a.SetClusterID(uuid.NewString()); err != nil { // closes existing connections
@@ -317,7 +326,8 @@ func TestLocalCloseIsNoDeath(t *testing.T) {
 }
 
 func TestWatchEndsWithItsContext(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	ctx, cancel := context.WithCancel(t.Context())
 	report := watchUntil(ctx, a, b.target())
 	waittest.Eventually(t, "the watch has its connection", func() bool { return linked(a) == 1 })

@@ -105,7 +105,8 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 		return nil, err
 	}
 	var err error
-	if p.throwaway, err = throwawayCertificate(); err != nil {
+	p.throwaway, err = throwawayCertificate()
+	if err != nil {
 		return nil, fmt.Errorf("certificate of the cluster port: %w", err)
 	}
 	config.Keys.OnRemove(func(key keyring.Fingerprint) {
@@ -121,16 +122,20 @@ func Listen(ctx context.Context, addr string, config Config) (*Port, error) {
 
 func (p *Port) setIdentity(config Config) error {
 	var err error
-	if p.self.node, err = uuid.Parse(config.NodeID); err != nil || p.self.node == uuid.Nil {
+	p.self.node, err = uuid.Parse(config.NodeID)
+	if err != nil || p.self.node == uuid.Nil {
 		return fmt.Errorf("node id %q is not a UUID", config.NodeID)
 	}
-	if err = checkName(config.NodeName); err != nil {
+	err = checkName(config.NodeName)
+	if err != nil {
 		return fmt.Errorf("name of this node: %w", err)
 	}
-	if err = checkName(config.ClusterName); err != nil {
+	err = checkName(config.ClusterName)
+	if err != nil {
 		return fmt.Errorf("name of the cluster: %w", err)
 	}
-	p.self.nodeName, p.self.clusterName = config.NodeName, config.ClusterName
+	p.self.nodeName = config.NodeName
+	p.self.clusterName = config.ClusterName
 	if config.ClusterID == "" {
 		return nil
 	}
@@ -185,7 +190,8 @@ func (p *Port) Caller() (name, cluster string, ok bool) {
 func (p *Port) noteCaller(h hello) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.caller, p.called = h, time.Now()
+	p.caller = h
+	p.called = time.Now()
 }
 
 // Handle registers serve for a kind; nil removes it. serve runs in its own goroutine, owns the

@@ -116,7 +116,10 @@ func withKeys(r *keyring.Ring) func(*port.Config) {
 }
 
 func withCluster(name, id string) func(*port.Config) {
-	return func(c *port.Config) { c.ClusterName, c.ClusterID = name, id }
+	return func(c *port.Config) {
+		c.ClusterName = name
+		c.ClusterID = id
+	}
 }
 
 func dial(t *testing.T, from *peer, kind port.Kind, to port.Target) *port.Conn {
@@ -182,7 +185,8 @@ func requireRefusal(t *testing.T, from, to *peer, kind port.Kind, reason error, 
 	}
 	waittest.Eventually(t, "the acceptor logs the same", func() bool {
 		for line := range strings.Lines(to.log.String()) {
-			if line = strings.ReplaceAll(line, `\"`, `"`); !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
+			line = strings.ReplaceAll(line, `\"`, `"`)
+			if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
 				return true
 			}
 		}

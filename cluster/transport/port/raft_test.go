@@ -64,8 +64,10 @@ func (v *voter) run(t *testing.T, configuration raft.Configuration) {
 	})
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(v.id)
-	config.HeartbeatTimeout, config.ElectionTimeout = time.Second, time.Second
-	config.LeaderLeaseTimeout, config.CommitTimeout = 500*time.Millisecond, 10*time.Millisecond
+	config.HeartbeatTimeout = time.Second
+	config.ElectionTimeout = time.Second
+	config.LeaderLeaseTimeout = 500 * time.Millisecond
+	config.CommitTimeout = 10 * time.Millisecond
 	config.Logger = quiet
 	store := raft.NewInmemStore()
 	r, err := raft.NewRaft(config, v.fsm, store, store, raft.NewInmemSnapshotStore(), transport)
@@ -161,7 +163,8 @@ func TestFenceStopsOnlyRaft(t *testing.T) {
 }
 
 func TestRaftDialRefusesWrongNode(t *testing.T) {
-	b, c := start(t, "b"), start(t, "c")
+	b := start(t, "b")
+	c := start(t, "c")
 	c.Raft()
 	a := start(t, "a", func(config *port.Config) { // b's address was given to c
 		config.Resolve = func(string) string { return c.Addr().String() }
@@ -196,7 +199,8 @@ func TestConnectionToItselfEndsWithTheStream(t *testing.T) {
 }
 
 func TestClosingRaftStreamClosesItsConnections(t *testing.T) {
-	a, b := start(t, "a"), start(t, "b")
+	a := start(t, "a")
+	b := start(t, "b")
 	stream := b.Raft()
 	accepted := make(chan net.Conn, 1)
 	go func() {

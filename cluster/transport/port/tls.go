@@ -50,7 +50,8 @@ func (h *handshake) startTLS(ctx context.Context, side func(net.Conn, *tls.Confi
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return fmt.Errorf("TLS: %w", err)
 	}
-	h.conn.Conn, h.tls = conn, conn.ConnectionState()
+	h.conn.Conn = conn
+	h.tls = conn.ConnectionState()
 	return nil
 }
 

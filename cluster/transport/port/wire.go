@@ -117,7 +117,8 @@ func parseHello(b []byte) (hello, error) {
 		if len(b) == 0 || len(b) < 1+int(b[0]) {
 			return hello{}, errors.New("hello ends within a name")
 		}
-		*name, b = string(b[1:1+b[0]]), b[1+int(b[0]):]
+		*name = string(b[1 : 1+b[0]])
+		b = b[1+int(b[0]):]
 		if err := checkName(*name); err != nil {
 			return hello{}, err
 		}

@@ -42,7 +42,8 @@ func TestWireIsFixed(t *testing.T) {
 
 func TestLongestHelloFitsAMessage(t *testing.T) {
 	h := someHello()
-	h.clusterName, h.nodeName = strings.Repeat("c", maxName), strings.Repeat("n", maxName)
+	h.clusterName = strings.Repeat("c", maxName)
+	h.nodeName = strings.Repeat("n", maxName)
 	var b bytes.Buffer
 	if err := writeMessage(&b, codeOK, h.encode()); err != nil {
 		t.Fatal(err)
@@ -58,7 +59,8 @@ func TestLongestHelloFitsAMessage(t *testing.T) {
 
 func TestBadHellosAreRefused(t *testing.T) {
 	good := someHello().encode()
-	noNode, evil := someHello(), someHello()
+	noNode := someHello()
+	evil := someHello()
 	noNode.node = uuid.Nil
 	evil.nodeName = "a\x1b[31m"
 	for name, b := range map[string][]byte{

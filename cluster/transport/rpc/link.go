@@ -221,14 +221,16 @@ func (l *link) read(ctx context.Context, handler func(kind byte) Handler) error 
 		switch f.typ {
 		case typeRequest:
 			var req request
-			if req, err = parseRequest(f.body); err == nil {
+			req, err = parseRequest(f.body)
+			if err == nil {
 				err = l.serve(ctx, f.id, req, handler(req.kind))
 			}
 		case typeReply:
 			l.deliver(f.id, answer{reply: f.body})
 		case typeFailure:
 			var failure *CallError
-			if failure, err = parseFailure(f.body); err == nil {
+			failure, err = parseFailure(f.body)
+			if err == nil {
 				l.deliver(f.id, answer{err: failure})
 			}
 		case typeCancel:

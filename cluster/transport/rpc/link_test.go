@@ -208,7 +208,8 @@ func TestLinkStaysOpenUntilItIsUnused(t *testing.T) {
 			time.Sleep(2 * unusedTimeout)
 			return payload, nil
 		}
-		a, b := runLink(t, near, nil), runLink(t, far, slowEcho)
+		a := runLink(t, near, nil)
+		b := runLink(t, far, slowEcho)
 		for range 3 {
 			time.Sleep(time.Minute)
 			if got, err := a.call(t.Context(), request{payload: []byte("x")}); err != nil || string(got) != "x" {

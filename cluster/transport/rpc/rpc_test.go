@@ -222,7 +222,8 @@ func TestPayloadsAreBounded(t *testing.T) {
 
 func TestCancelledCallEndsItsHandler(t *testing.T) {
 	a, b := pair(t)
-	began, ended := make(chan struct{}), make(chan error, 1)
+	began := make(chan struct{})
+	ended := make(chan error, 1)
 	b.Handle(kindBlock, func(ctx context.Context, _ port.Peer, _ []byte) ([]byte, error) {
 		close(began)
 		<-ctx.Done()
@@ -311,7 +312,8 @@ func TestCallToAnAbsentPeerIsNotExecuted(t *testing.T) {
 func TestRestartedPeerIsRedialed(t *testing.T) {
 	a, b := pair(t)
 	call(t, a, b.target(), kindEcho, "x")
-	id, addr := b.port.NodeID(), b.port.Addr().String()
+	id := b.port.NodeID()
+	addr := b.port.Addr().String()
 	_ = b.Close()
 	_ = b.port.Close()
 	waittest.Eventually(t, "the end is noticed", func() bool { return a.log.has("rpc connection ended") })

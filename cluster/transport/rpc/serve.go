@@ -87,7 +87,8 @@ func (l *link) reply(id uint32, reply []byte, err error, weight int64) {
 	}
 	o := outgoing{id: id, typ: typeReply, payload: reply, weight: weight}
 	if err != nil {
-		o.typ, o.payload = typeFailure, asCallError(err).body()
+		o.typ = typeFailure
+		o.payload = asCallError(err).body()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

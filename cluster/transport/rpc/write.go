@@ -56,7 +56,9 @@ func (l *link) take(b *batch) {
 	if cap(b.bytes) > maxBuffer {
 		b.bytes = nil
 	}
-	b.bytes, b.requests, b.weight = b.bytes[:0], b.requests[:0], 0
+	b.bytes = b.bytes[:0]
+	b.requests = b.requests[:0]
+	b.weight = 0
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	taken := 0
@@ -77,7 +79,8 @@ func (l *link) take(b *batch) {
 		b.weight += o.weight
 	}
 	clear(l.queue[:taken])
-	if l.queue = l.queue[taken:]; len(l.queue) == 0 {
+	l.queue = l.queue[taken:]
+	if len(l.queue) == 0 {
 		l.queue = nil
 	}
 }
@@ -90,7 +93,8 @@ func (l *link) send(b []byte) (int, error) {
 			return sent, err
 		}
 		n, err := l.conn.Write(b[sent:min(len(b), sent+maxBatch)])
-		if sent += n; err != nil {
+		sent += n
+		if err != nil {
 			return sent, err
 		}
 	}

@@ -115,24 +115,29 @@ func (a *agent) run(ctx context.Context) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.warnIgnored(ctx, a.config)
-	if err = a.openDataDir(); err != nil {
+	err = a.openDataDir()
+	if err != nil {
 		return err
 	}
 	defer a.dir.Close() //nolint:errcheck // the lock is released on exit anyway
-	if err = a.loadIdentity(ctx); err != nil {
+	err = a.loadIdentity(ctx)
+	if err != nil {
 		return err
 	}
 	// Ports come before the backend, so that a port in use fails the start without side effects.
 	defer a.closeUDP()
 	defer a.closeListeners()
-	if err = a.listen(ctx); err != nil {
+	err = a.listen(ctx)
+	if err != nil {
 		return err
 	}
 	runtime.GOMAXPROCS(netloop.Processors())
-	if a.predecessor, a.inherited, err = a.ports.AwaitPredecessor(ctx); err != nil {
+	a.predecessor, a.inherited, err = a.ports.AwaitPredecessor(ctx)
+	if err != nil {
 		return err
 	}
-	if err = a.openBackend(ctx); err != nil {
+	err = a.openBackend(ctx)
+	if err != nil {
 		return err
 	}
 	defer a.closeBackend(ctx) // after the sessions, which release their placements to it

@@ -102,7 +102,8 @@ func TestPortInUseErrorNamesPortAndFlag(t *testing.T) {
 			args = append(args, "-"+flag, value)
 		}
 		if name == "pprof" {
-			env, want = map[string]string{"GO_PPROF": addr}, "GO_PPROF"
+			env = map[string]string{"GO_PPROF": addr}
+			want = "GO_PPROF"
 		}
 		code, _, errs := agenttest.RunEnv(env, args...)
 		if code != command.ExitFailed || !strings.Contains(errs, want) || !strings.Contains(errs, addr) || !strings.Contains(errs, "in use") ||

@@ -27,7 +27,10 @@ func (a *agent) newAdmin() *admin.Server {
 		States:  func() map[string]string { return map[string]string{} },
 	}
 	if g := a.group; g != nil {
-		cfg.AskPeers, cfg.Leader, cfg.States, cfg.Shared = a.asker(sessionMemory).each, g.leader, g.states, stateAPI{g}
+		cfg.AskPeers = a.asker(sessionMemory).each
+		cfg.Leader = g.leader
+		cfg.States = g.states
+		cfg.Shared = stateAPI{g}
 		cfg.Joined = g.Ready
 	}
 	if a.raft != nil {

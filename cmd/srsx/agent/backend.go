@@ -75,7 +75,8 @@ func (a *agent) warnIfMember(ctx context.Context) {
 		return
 	}
 	if a.config.LB == "redis" {
-		if clusterpeer.MarkLeft(a.dir); len(clusterpeer.SavedAddrs(a.dir)) == 0 {
+		clusterpeer.MarkLeft(a.dir)
+		if len(clusterpeer.SavedAddrs(a.dir)) == 0 {
 			return
 		}
 	}
@@ -91,7 +92,8 @@ func (a *agent) openLocal() error {
 	cfg := local.Config{Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
-		if cfg.Previous, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot)); err != nil {
+		cfg.Previous, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot))
+		if err != nil {
 			return fmt.Errorf("restore the state of the old process: %w", err)
 		}
 		for _, o := range cfg.Previous.Origins() {
@@ -172,7 +174,8 @@ func (a *agent) isProxyOrPeer(addr netip.Addr) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if a.backendOpen.Load() && a.group != nil && time.Since(p.read) > time.Second {
-		p.addrs, p.read = a.group.otherAddrs(), time.Now()
+		p.addrs = a.group.otherAddrs()
+		p.read = time.Now()
 	}
 	return p.addrs[addr.Unmap()]
 }

@@ -24,7 +24,8 @@ type tlsPeer struct {
 
 func startTLSPeer(t *testing.T, flags ...string) tlsPeer {
 	t.Helper()
-	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com", "127.0.0.1")
 	return tlsPeer{agenttest.Start(t, agenttest.Options{Flags: append([]string{"-cert", file}, flags...)}), ca, file}
 }
@@ -69,7 +70,8 @@ func TestEveryListenerAcceptsTLSAndPlain(t *testing.T) {
 		t.Fatal(err)
 	}
 	head := make([]byte, 1000)
-	if _, err = io.ReadFull(response.Body, head); err != nil || string(head[:3]) != "FLV" {
+	_, err = io.ReadFull(response.Body, head)
+	if err != nil || string(head[:3]) != "FLV" {
 		t.Errorf("HTTPS: %q, %v; want a stream", head[:3], err)
 	}
 	_ = response.Body.Close()
@@ -94,7 +96,8 @@ func TestEveryListenerAcceptsTLSAndPlain(t *testing.T) {
 // An edge writes directly to plain sockets, and must not do so under TLS.
 func TestEdgeServesEncryptedPlayers(t *testing.T) {
 	t.Parallel()
-	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 	o := origintest.Start(t, origintest.Config{})
 	e := tlsPeer{agenttest.Start(t, agenttest.Options{
@@ -166,7 +169,8 @@ func TestCommandsSpeakHTTPS(t *testing.T) {
 
 func TestClientCertificateErrors(t *testing.T) {
 	t.Parallel()
-	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 	for line, want := range map[string]string{
 		"-cert nowhere.pem":                     "-cert: certificate: stat nowhere.pem",

@@ -41,7 +41,9 @@ func (a *agent) doctorPeers() []doctor.Peer {
 	for _, m := range a.members() {
 		peer := doctor.Peer{Name: m.Name, System: m.System, State: m.State, Version: m.Version, Leader: m.Leader, Self: m.Name == a.node}
 		if a.raft != nil {
-			peer.Cluster, peer.Gossip, peer.Voter = m.Addr, m.Gossip, m.Role == "leader" || m.Role == "voter"
+			peer.Cluster = m.Addr
+			peer.Gossip = m.Gossip
+			peer.Voter = m.Role == "leader" || m.Role == "voter"
 		}
 		peers = append(peers, peer)
 	}
@@ -93,7 +95,7 @@ func (a *agent) lacksClusterKey() bool {
 func isLoopback(listener string) bool {
 	host, _, _ := net.SplitHostPort(listener)
 	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
+	return host == "localhost" || (err == nil && addr.IsLoopback())
 }
 
 // systemURL returns the URL at which origins reach the system API.

@@ -12,7 +12,8 @@ import (
 // An entry matches a static origin by id, and a registered one by server id or device id.
 func TestClientHeaderIsSentWhereConfigured(t *testing.T) {
 	t.Parallel()
-	static, plain := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
+	static := origintest.Start(t, origintest.Config{})
+	plain := origintest.Start(t, origintest.Config{})
 	p := agenttest.Start(t, agenttest.Options{Config: fmt.Sprintf(`
 origins:
   - {id: static, rtmp: ["%s"], labels: [static], client_header: true}
@@ -49,7 +50,7 @@ rules:
 		if len(seen) != 1 {
 			t.Fatalf("%s: its origin saw %d publishes; want the one", name, len(seen))
 		}
-		if client := seen[0].Client; client.IsValid() != test.sent || test.sent && client.Addr().String() != "203.0.113.7" {
+		if client := seen[0].Client; client.IsValid() != test.sent || (test.sent && client.Addr().String() != "203.0.113.7") {
 			t.Errorf("%s: the origin got %v; want sent = %v, 203.0.113.7", name, client, test.sent)
 		}
 	}
@@ -77,7 +78,8 @@ func TestSendProxyPassesTheClientAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err = client.Publish(name); err != nil {
+		err = client.Publish(name)
+		if err != nil {
 			t.Fatal(err)
 		}
 		var data struct {

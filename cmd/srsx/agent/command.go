@@ -23,7 +23,8 @@ func Command(p command.Process) *cli.Command {
 				p.JSON = command.WantsJSON(args)
 				return newAgent(p, source, c).run(args.Context)
 			}
-			if err = checkStart(args.Context, p, c); err != nil {
+			err = checkStart(args.Context, p, c)
+			if err != nil {
 				return err
 			}
 			return command.Print(args, "configuration is valid\n", map[string]any{"valid": true})

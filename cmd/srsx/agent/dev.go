@@ -38,7 +38,9 @@ func (a *agent) startDev(ctx context.Context) (lb.Registration, error) {
 
 // printDevHelp prints addresses and commands that work as printed, for the listeners that are on.
 func (a *agent) printDevHelp(w io.Writer) {
-	web, rtmp, system := a.localURL("http", "http"), a.localURL("rtmp", "rtmp"), a.localURL("http", "system-api")
+	web := a.localURL("http", "http")
+	rtmp := a.localURL("rtmp", "rtmp")
+	system := a.localURL("http", "system-api")
 	line := func(url, text string) {
 		if url != "" {
 			_, _ = fmt.Fprintln(w, text)
@@ -53,7 +55,8 @@ func (a *agent) printDevHelp(w io.Writer) {
 	line(rtmp, "\nPublish your own stream:\n  ffmpeg -re -f lavfi -i testsrc2=s=640x360:r=25 -f lavfi -i sine=440"+
 		" -c:v libx264 -g 25 -pix_fmt yuv420p -c:a aac -f flv "+rtmp+"/live/mine")
 
-	srsx, addr := commandName(a.process.Args[0]), ""
+	srsx := commandName(a.process.Args[0])
+	addr := ""
 	if system != "http://127.0.0.1:12025" { // the default of -addr
 		addr = " -addr " + shellQuote(system)
 	}

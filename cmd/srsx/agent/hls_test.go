@@ -34,7 +34,8 @@ func hlsOriginAt(t *testing.T, p *agenttest.Peer, id string, length int64) *hlsO
 		if !strings.HasPrefix(r.URL.Path, "/live/") {
 			return false
 		}
-		next, context := o.next.Load(), cmp.Or(r.URL.Query().Get("hls_ctx"), rand.Text())
+		next := o.next.Load()
+		context := cmp.Or(r.URL.Query().Get("hls_ctx"), rand.Text())
 		if next == 0 || strings.Contains(r.URL.RawQuery, "srsx") {
 			http.NotFound(w, r)
 		} else if r.URL.Path != "/live/cam.m3u8" {
@@ -143,10 +144,12 @@ func TestLongPlaylistAndBlockingReloadContinue(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	hlsOriginAt(t, p, "a", 4000).next.Store(5000)
-	player, b := playHLS(t, p.HTTP), hlsOriginAt(t, p, "b", 4000)
+	player := playHLS(t, p.HTTP)
+	b := hlsOriginAt(t, p, "b", 4000)
 	p.MustRun(t, "placement", "move", "live/cam", "-to", "b")
 	b.next.Store(3000)
-	path, next := player.path, 5000
+	path := player.path
+	next := 5000
 	for _, want := range []string{"", "_HLS_msn=3000"} { // at first the number means nothing to b
 		player.path = fmt.Sprintf("%s&_HLS_msn=%d&_HLS_skip=YES", path, next)
 		next = player.reload(t) // of b's 3000 segments, only those since the move are new

@@ -187,7 +187,8 @@ func (p hookedPeer) sendRTMP(t *testing.T, properties []string, messages ...*wir
 		object.Props = append(object.Props, wire.Property{Name: pair[0], Value: pair[1]})
 	}
 	messages = slices.Insert(messages, 0, wire.Command{Name: "connect", Transaction: 1, Object: object}.Message(wire.CSIDCommand))
-	if err = errors.Join(conn.SetDeadline(time.Now().Add(agenttest.Timeout)), wire.Connect(conn), wire.NewConn(conn, agenttest.Timeout).Send(messages...)); err != nil {
+	err = errors.Join(conn.SetDeadline(time.Now().Add(agenttest.Timeout)), wire.Connect(conn), wire.NewConn(conn, agenttest.Timeout).Send(messages...))
+	if err != nil {
 		t.Fatal(err)
 	}
 	_ = conn.(*net.TCPConn).CloseWrite() //nolint:errcheck // dialed as TCP
@@ -221,7 +222,9 @@ func TestRTMPNamesDoNotGetPastTheHooks(t *testing.T) {
 func TestRTMPCommandsDoNotGetPastTheHooks(t *testing.T) {
 	t.Parallel()
 	p := startHookedPeer(t)
-	publish, play, secret := rtmpCommand("publish", "mine"), rtmpCommand("play", "cam?pass=yes"), rtmpCommand("play", "secret").Body
+	publish := rtmpCommand("publish", "mine")
+	play := rtmpCommand("play", "cam?pass=yes")
+	secret := rtmpCommand("play", "secret").Body
 	as := func(kind uint8, body ...[]byte) *wire.Message {
 		return &wire.Message{Type: kind, CSID: 8, Body: slices.Concat(body...)}
 	}

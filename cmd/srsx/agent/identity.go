@@ -40,13 +40,16 @@ func (a *agent) openDataDir() (err error) {
 
 // loadIdentity determines the peer's name, address, signing key and certificates.
 func (a *agent) loadIdentity(ctx context.Context) (err error) {
-	if a.node, err = saveNodeName(a.dir.Path(nodeNameFile), a.config.Node); err != nil {
+	a.node, err = saveNodeName(a.dir.Path(nodeNameFile), a.config.Node)
+	if err != nil {
 		return err
 	}
-	if a.address, err = a.chooseAddress(ctx); err != nil {
+	a.address, err = a.chooseAddress(ctx)
+	if err != nil {
 		return err
 	}
-	if a.localKey, err = hls.LoadHintKey(a.dir.Path(hintKeyFile)); err != nil {
+	a.localKey, err = hls.LoadHintKey(a.dir.Path(hintKeyFile))
+	if err != nil {
 		return err
 	}
 	return a.openTLS()
@@ -59,7 +62,8 @@ func nodeName(path, given string) (name, saved string, err error) {
 		return "", "", fmt.Errorf("read node name: %w", err)
 	}
 	saved = strings.TrimSpace(string(content))
-	if name = cmp.Or(given, saved); name == "" {
+	name = cmp.Or(given, saved)
+	if name == "" {
 		name, _ = os.Hostname()
 	}
 	if name == "" || config.CheckName(name) != nil {

@@ -24,7 +24,8 @@ func TestSmallSocketBuffersLogAWarning(t *testing.T) {
 	err = socket.Control(func(fd uintptr) {
 		refused = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 200_000)
 	})
-	if err = errors.Join(err, refused); err != nil {
+	err = errors.Join(err, refused)
+	if err != nil {
 		t.Fatal(err)
 	}
 	a.warnSmallBuffers(t.Context())

@@ -25,7 +25,7 @@ func startLimited(t *testing.T, limits string, flags ...string) *agenttest.Peer 
 
 func requireLimit(t *testing.T, what string, err error, limit string) {
 	t.Helper()
-	if limit == "" && err != nil || limit != "" && (err == nil || !strings.Contains(err.Error(), limit)) {
+	if (limit == "" && err != nil) || (limit != "" && (err == nil || !strings.Contains(err.Error(), limit))) {
 		t.Errorf("%s: %v; want %q", what, err, limit)
 	}
 }

@@ -46,7 +46,8 @@ func (a *agent) listenTCP(ctx context.Context, flag, addr string, metrics *liste
 		},
 	}
 	if flag != "rtc" {
-		cfg.TLS, cfg.OnlyTLS = a.tls, slices.Contains(a.config.TLSOnly, flag)
+		cfg.TLS = a.tls
+		cfg.OnlyTLS = slices.Contains(a.config.TLSOnly, flag)
 	}
 	ln, err := listen.TCP(ctx, addr, cfg)
 	if err != nil {

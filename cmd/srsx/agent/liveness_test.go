@@ -88,7 +88,8 @@ func TestAHeartbeatBringsAnOriginBack(t *testing.T) {
 // Origins that send no heartbeat: from the file and from the environment.
 func TestStaticOriginsAreProbed(t *testing.T) {
 	t.Parallel()
-	file, env := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
+	file := origintest.Start(t, origintest.Config{})
+	env := origintest.Start(t, origintest.Config{})
 	_, rtmp, _ := strings.Cut(env.RTMP(), ":")
 	_, web, _ := strings.Cut(env.HTTP(), ":")
 	p := agenttest.Start(t, agenttest.Options{
@@ -150,7 +151,8 @@ func TestARefusedDialEjectsForNewStreams(t *testing.T) {
 	}
 	openPort(t, closed)
 	waittest.Eventually(t, "the origin is readmitted", func() bool { return len(p.Logged("origin readmitted")) == 1 })
-	if out = p.MustRun(t, "placement", "explain", "live/another", "-protocol", "http"); strings.Contains(out, "not reached") {
+	out = p.MustRun(t, "placement", "explain", "live/another", "-protocol", "http")
+	if strings.Contains(out, "not reached") {
 		t.Errorf("explain still passes it over:\n%s", out)
 	}
 }
@@ -201,7 +203,8 @@ func TestARefusingOriginDoesNotMoveAPlacedStream(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err = client.Play("one"); agenttest.RefusalCode(err) == "" {
+		err = client.Play("one")
+		if agenttest.RefusalCode(err) == "" {
 			t.Errorf("%s: play = %v; want a refusal", name, err)
 		}
 		client.Close()

@@ -60,7 +60,7 @@ func TestMetricsTrackActivity(t *testing.T) {
 		{-1, "process_open_fds", nil},
 	} {
 		got := p.Metric(t, test.name, test.labels...)
-		if test.want >= 0 && got != test.want || test.want < 0 && got <= 0 {
+		if (test.want >= 0 && got != test.want) || (test.want < 0 && got <= 0) {
 			t.Errorf("%s%v = %v; want %v", test.name, test.labels, got, test.want)
 		}
 	}
@@ -74,7 +74,8 @@ func TestMetricsTrackActivity(t *testing.T) {
 		return p.Metric(t, "srsx_sessions_ended_total", `kind="rtmp"`, `direction="play"`, `reason="done"`) == 1
 	})
 	waittest.Eventually(t, "sessions back to zero", func() bool { return p.Metric(t, "srsx_sessions") == 0 })
-	if o.Kill(); p.Metric(t, "srsx_media_bytes_total", `direction="in"`) <= 0 {
+	o.Kill()
+	if p.Metric(t, "srsx_media_bytes_total", `direction="in"`) <= 0 {
 		t.Error("the bytes of ended sessions are forgotten")
 	}
 	p.MustRun(t, "origin", "remove", "o1")

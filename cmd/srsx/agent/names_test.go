@@ -20,7 +20,8 @@ func TestHooksAreAskedOnceAboutOrdinaryNames(t *testing.T) {
 		}
 	}
 	for i, path := range []string{"/live/caf%C3%A9.m3u8", "/live/room/cam.m3u8", "/__defaultVhost__/live/cam.m3u8"} {
-		if p.HTTPStatus(t, path+"?pass=yes"); d.count("on_play 0") != i+1 {
+		p.HTTPStatus(t, path+"?pass=yes")
+		if d.count("on_play 0") != i+1 {
 			t.Errorf("%d questions after %s; want %d", d.count("on_play 0"), path, i+1)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 // consoleHandler serves the console, and the operator's view of the built-in player page.
 func (a *agent) consoleHandler() http.Handler {
-	page, mux := a.playerPage(), http.NewServeMux()
+	page := a.playerPage()
+	mux := http.NewServeMux()
 	mux.Handle("/", console.Handler(page.Ports))
 	if a.config.HTTP != "" && a.config.Static == "" {
 		mux.HandleFunc("GET "+console.Root+"player.json", func(w http.ResponseWriter, r *http.Request) { page.ServeOperator(w, r, a.admin) })

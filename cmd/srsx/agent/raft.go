@@ -38,7 +38,8 @@ func (a *agent) openRaft(ctx context.Context) error {
 		return err
 	}
 	a.raft = &raftGroup{Peer: opened, balancer: b}
-	a.balancer, a.group = b, a.raft
+	a.balancer = b
+	a.group = a.raft
 	return nil
 }
 
@@ -80,7 +81,8 @@ func (g *raftGroup) members() []admin.Member {
 		i := slices.IndexFunc(servers, func(s cluster.Server) bool { return s.ID == known.ID })
 		switch {
 		case known.ID == leader:
-			view.Role, view.Leader = "leader", true
+			view.Role = "leader"
+			view.Leader = true
 		case i < 0:
 			view.Role = "none"
 		case servers[i].Voter:

@@ -47,7 +47,8 @@ func (a *agent) openRedis(ctx context.Context) error {
 	}, func() float64 { return float64(node.Conflicts()) }))
 	g := &redisGroup{Node: node, id: a.dir.NodeID(), balancer: b, log: a.log}
 	g.joined.Store(a.startsReady())
-	a.balancer, a.group = b, g
+	a.balancer = b
+	a.group = g
 	return nil
 }
 

@@ -54,7 +54,8 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 		}
 		e.missed[p.Name] = 0
 		if p.Leads && p.ID != e.leader {
-			if e.leader = p.ID; p.ID != e.self { // the node logs its own leadership
+			e.leader = p.ID
+			if p.ID != e.self { // the node logs its own leadership
 				e.log.InfoContext(ctx, "leadership changed", "leader", p.Name, "leads", false)
 			}
 		}

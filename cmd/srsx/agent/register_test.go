@@ -29,7 +29,8 @@ func TestAHugeBodyIsRefusedUnread(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if err = conn.SetDeadline(time.Now().Add(agenttest.Timeout)); err != nil {
+		err = conn.SetDeadline(time.Now().Add(agenttest.Timeout))
+		if err != nil {
 			t.Fatal(err)
 		}
 		_, _ = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n%s\r\n\r\n", agenttest.RegisterPath, length)

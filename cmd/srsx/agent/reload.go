@@ -15,7 +15,8 @@ func (a *agent) reload(ctx context.Context) {
 		return
 	}
 	a.warnIgnored(ctx, next)
-	if err = a.applyStatic(ctx, next.StaticOrigins); err != nil {
+	err = a.applyStatic(ctx, next.StaticOrigins)
+	if err != nil {
 		a.log.ErrorContext(ctx, "configuration not reloaded whole", "err", err)
 		return
 	}

@@ -20,7 +20,8 @@ func staticOrigin(o *origintest.Origin, id, more string) string {
 
 func TestReloadAppliesWhatCanChange(t *testing.T) {
 	t.Parallel()
-	one, two := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
+	one := origintest.Start(t, origintest.Config{})
+	two := origintest.Start(t, origintest.Config{})
 	p := agenttest.Start(t, agenttest.Options{Config: "origins:\n" + staticOrigin(one, "one", "")})
 	encoder := p.Publish(t, "cam")
 	if got := p.Origins(t)["one"]; !got.Static || got.State != "up" || got.IP != "127.0.0.1" {
@@ -58,7 +59,8 @@ func TestReloadAppliesWhatCanChange(t *testing.T) {
 
 func TestReloadLeavesUnchangedOriginsAlone(t *testing.T) {
 	t.Parallel()
-	one, gone := origintest.Start(t, origintest.Config{}), origintest.Start(t, origintest.Config{})
+	one := origintest.Start(t, origintest.Config{})
+	gone := origintest.Start(t, origintest.Config{})
 	config := "origins:\n" + staticOrigin(one, "one", "") + staticOrigin(gone, "gone", "")
 	p := agenttest.Start(t, agenttest.Options{Config: config})
 	p.MustRun(t, "origin", "drain", "one")

@@ -42,7 +42,8 @@ func (a *agent) startSuccessor(ctx context.Context) (*handover.Successor, error)
 		return nil, errors.New("the origin of -dev runs inside this process")
 	}
 	cmd := exec.Command(a.process.Args[0], a.process.Args[1:]...) //nolint:noctx // it outlives this process
-	cmd.Stdout, cmd.Stderr = a.process.Stdout, a.process.Stderr
+	cmd.Stdout = a.process.Stdout
+	cmd.Stderr = a.process.Stderr
 	return a.ports.StartSuccessor(ctx, cmd, a.dir.Lock())
 }
 

@@ -23,7 +23,8 @@ import (
 // The peer follows the hardening list in docs/security.md.
 func TestAHardenedPeerIsClosed(t *testing.T) {
 	t.Parallel()
-	ca, cert := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
+	ca := certtest.NewCA(t)
+	cert := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, cert, "127.0.0.1")
 	secret := func(text string) string { return "@" + agenttest.WriteFile(t, text) }
 	p := agenttest.Start(t, agenttest.Options{
@@ -67,7 +68,8 @@ func TestHeadersOfTheSystemAPIAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if _, err = fmt.Fprintf(conn, "GET /livez HTTP/1.1\r\nHost: %s\r\nX-Long: %s\r\n\r\n", p.System, strings.Repeat("x", size)); err != nil {
+		_, err = fmt.Fprintf(conn, "GET /livez HTTP/1.1\r\nHost: %s\r\nX-Long: %s\r\n\r\n", p.System, strings.Repeat("x", size))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if answer, err := bufio.NewReader(conn).ReadString('\n'); !strings.HasPrefix(answer, want) {

@@ -23,15 +23,18 @@ import (
 
 // startServers starts the server of every protocol and API.
 func (a *agent) startServers(ctx context.Context) (err error) {
-	if a.vhosts, err = identify.NewVHosts(a.config.VHosts...); err != nil {
+	a.vhosts, err = identify.NewVHosts(a.config.VHosts...)
+	if err != nil {
 		return fmt.Errorf("vhosts: %w", err)
 	}
-	if err = a.startWebRTC(ctx); err != nil {
+	err = a.startWebRTC(ctx)
+	if err != nil {
 		return err
 	}
 	engine := relay.New(a.config.RelayTick)
 	flvEdge := a.startRTMP(ctx, engine)
-	if err = a.startHTTP(ctx, engine, flvEdge); err != nil {
+	err = a.startHTTP(ctx, engine, flvEdge)
+	if err != nil {
 		return err
 	}
 	a.startSRT(ctx)
@@ -132,10 +135,12 @@ func (a *agent) startWebRTC(ctx context.Context) (err error) {
 		PathsOf: a.config.WHIPPaths, Log: a.log, Monitor: &a.board, UpstreamQuery: a.config.UpstreamQuery, Guarded: a.guardsAny,
 	}
 	if a.group != nil {
-		cfg.Ask, cfg.AskOne = a.asker(sessionMemory).first, a.group.AskOne
+		cfg.Ask = a.asker(sessionMemory).first
+		cfg.AskOne = a.group.AskOne
 	}
 	if a.config.Role != "proxy" {
-		if cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener()); err != nil {
+		cfg.Edge, err = webrtc.NewEdge(a.upstreamOpener())
+		if err != nil {
 			return fmt.Errorf("-role %s: %w", a.config.Role, err)
 		}
 	}

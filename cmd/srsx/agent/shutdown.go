@@ -60,7 +60,8 @@ func (a *agent) awaitStop(ctx context.Context) (how stopRequest, err error) {
 		case <-drained:
 			return how, errStopped
 		case next := <-a.successors:
-			if err = a.handOver(ctx, next); err != nil {
+			err = a.handOver(ctx, next)
+			if err != nil {
 				return how, err
 			}
 			drained = a.drainAfterHandover(ctx, next)

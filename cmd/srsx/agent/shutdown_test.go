@@ -67,7 +67,8 @@ func TestShutdownKeepsHLSViewers(t *testing.T) {
 	t.Parallel()
 	for _, cache := range []string{"off", "1MB"} {
 		p, encoder := withEncoder(t, agenttest.Options{Flags: []string{"-edge-cache", cache}})
-		viewer, remote := viewerAt(p, "127.0.0.1"), viewerAt(p, "127.0.0.2")
+		viewer := viewerAt(p, "127.0.0.1")
+		remote := viewerAt(p, "127.0.0.2")
 		viewer.requireHLS(t)
 		p.StopWith(t, syscall.SIGTERM)
 		viewer.requireHLS(t)

@@ -22,7 +22,8 @@ func (a *agent) openTLS() (err error) {
 			Names: c.ACME, Directory: c.ACMEURL, Email: c.ACMEEmail, Folder: folder, Log: a.log,
 		})
 	}
-	if a.certs, err = certs.Open(c.CertificateFiles(), a.acme, a.log); err != nil {
+	a.certs, err = certs.Open(c.CertificateFiles(), a.acme, a.log)
+	if err != nil {
 		return fmt.Errorf("-cert: %w", err)
 	}
 	a.registry.MustRegister(a.certs)

@@ -42,7 +42,8 @@ func TestViewerResumesAtAnotherPeerOfTheCluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _ = response.Body.Close(); response.TLS.DidResume != at.resumes {
+		_ = response.Body.Close()
+		if response.TLS.DidResume != at.resumes {
 			t.Errorf("visit %d: resumed is %t", i, response.TLS.DidResume)
 		}
 	}
@@ -71,7 +72,8 @@ func TestLongSegmentsArriveOverHTTPS(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := io.ReadAll(response.Body)
-			if _ = response.Body.Close(); err != nil || !bytes.Equal(got, segment) {
+			_ = response.Body.Close()
+			if err != nil || !bytes.Equal(got, segment) {
 				t.Errorf("%s: %s with %d other bytes, %v", flags, response.Status, len(got), err)
 			}
 		}

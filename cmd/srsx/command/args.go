@@ -25,15 +25,19 @@ func flagsFirst(app *cli.App, args []string) ([]string, error) {
 	if len(args) == 0 || args[len(args)-1] == "--generate-bash-completion" {
 		return args, nil
 	}
-	done, rest := args[:1:1], args[1:]
-	commands, flags := app.Commands, app.Flags
+	done := args[:1:1]
+	rest := args[1:]
+	commands := app.Commands
+	flags := app.Flags
 	for len(rest) > 0 {
 		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(rest[0]) })
 		if i < 0 {
 			break
 		}
 		done = append(done, rest[0])
-		flags, commands, rest = commands[i].Flags, commands[i].Subcommands, rest[1:]
+		flags = commands[i].Flags
+		commands = commands[i].Subcommands
+		rest = rest[1:]
 	}
 	var options, arguments []string
 	for i := 0; i < len(rest); i++ {
@@ -47,7 +51,8 @@ func flagsFirst(app *cli.App, args []string) ([]string, error) {
 		default:
 			options = append(options, arg)
 			if TakesValue(flags, arg) {
-				if i++; i == len(rest) {
+				i++
+				if i == len(rest) {
 					return nil, UsageErrorf("%s needs a value", arg)
 				}
 				options = append(options, rest[i])

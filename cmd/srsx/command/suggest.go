@@ -17,7 +17,8 @@ func closest(word string, known []string) (best string) {
 	highest := 0.8
 	for _, candidate := range known {
 		if score := smetrics.JaroWinkler(strings.ToLower(word), candidate, boostAbove, prefixLength); score > highest {
-			best, highest = candidate, score
+			best = candidate
+			highest = score
 		}
 	}
 	return best

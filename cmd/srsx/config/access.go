@@ -37,7 +37,8 @@ type AccessRule struct {
 
 // resolveAccess validates the section and loads its secrets. Errors never contain a secret.
 func (c *Config) resolveAccess() (err error) {
-	section, into := c.AccessRules, &c.ClientAccess
+	section := c.AccessRules
+	into := &c.ClientAccess
 	into.Reconnect = defaultReconnect
 	if section.Reconnect != nil {
 		into.Reconnect = *section.Reconnect
@@ -45,7 +46,8 @@ func (c *Config) resolveAccess() (err error) {
 	if into.Reconnect != 0 && into.Reconnect < time.Second {
 		return errors.New("access: reconnect: want 0, or at least 1s")
 	}
-	if into.Publish, err = readAccessRules("publish", section.Publish); err == nil {
+	into.Publish, err = readAccessRules("publish", section.Publish)
+	if err == nil {
 		into.Play, err = readAccessRules("play", section.Play)
 	}
 	c.warnUnlistedVHosts("publish", section.Publish)
@@ -102,21 +104,24 @@ func (e AccessRule) check() error {
 }
 
 func (e AccessRule) read() (rule access.Rule, err error) {
-	if err = e.check(); err != nil {
+	err = e.check()
+	if err != nil {
 		return rule, err
 	}
 	rule.Deny = e.Allow == "none"
 	for _, text := range e.Match {
 		text = strings.TrimPrefix(text, "/")
-		if text != "*" && !strings.Contains(text, "/") || strings.HasSuffix(text, "/") || strings.ContainsAny(text, "? ") || strings.Contains(text, "//") {
+		if (text != "*" && !strings.Contains(text, "/")) || strings.HasSuffix(text, "/") || strings.ContainsAny(text, "? ") || strings.Contains(text, "//") {
 			return rule, errors.New("match: want app/name or vhost/app/name, such as live/*")
 		}
 		rule.Match = append(rule.Match, access.NewPattern(text))
 	}
-	if rule.From, err = identify.ParseNetworks(e.From...); err != nil {
+	rule.From, err = identify.ParseNetworks(e.From...)
+	if err != nil {
 		return rule, fmt.Errorf("from: %w", err)
 	}
-	if rule.Keys, err = readCredentials("keys", e.Keys, 1, keyDelimiters); err == nil {
+	rule.Keys, err = readCredentials("keys", e.Keys, 1, keyDelimiters)
+	if err == nil {
 		rule.Secrets, err = readCredentials("secrets", e.Secrets, minSecret, "")
 	}
 	return rule, err
@@ -146,7 +151,8 @@ func (c *Config) checkAPIAuth() (err error) {
 	}
 	for i := range c.Origins {
 		auth := &c.Origins[i].APIAuth
-		if *auth, err = ReadSecret(*auth); err != nil {
+		*auth, err = ReadSecret(*auth)
+		if err != nil {
 			return fmt.Errorf("origins[%d]: api_auth: %w", i, err)
 		}
 		if *auth != "" && !strings.Contains(*auth, ":") {

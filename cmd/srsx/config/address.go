@@ -21,14 +21,16 @@ func parseListener(value string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(value)
 	if err != nil {
-		host, port = "", value
+		host = ""
+		port = value
 	}
-	if host = strings.TrimSpace(host); host == "*" {
+	host = strings.TrimSpace(host)
+	if host == "*" {
 		host = ""
 	}
 	_, hostErr := netip.ParseAddr(host)
 	number, err := strconv.ParseUint(strings.TrimSpace(port), 10, 16)
-	if err != nil || host != "" && host != "localhost" && hostErr != nil {
+	if err != nil || (host != "" && host != "localhost" && hostErr != nil) {
 		return "", fmt.Errorf("%.64q is not a port, ip:port or off", value)
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(number, 10)), nil
@@ -117,7 +119,8 @@ func (c *Config) Sockets() (sockets []Socket) {
 }
 
 func (s Socket) overlaps(other Socket) bool {
-	a, b := s.Addr, other.Addr
+	a := s.Addr
+	b := other.Addr
 	return s.Network == other.Network && a.Port() != 0 && a.Port() == b.Port() &&
 		(a == b || a.Addr().IsUnspecified() || b.Addr().IsUnspecified())
 }

@@ -29,12 +29,15 @@ func (c *Config) readDotEnv(path string) (map[string]given, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read environment file: %w", err)
 	}
-	settings, values := Settings[Config](), make(map[string]given)
+	settings := Settings[Config]()
+	values := make(map[string]given)
 	for n, line := range strings.Split(string(content), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
-		place, found := fmt.Sprintf("%s:%d", path, n+1), assignment.FindStringSubmatch(line)
+		place := fmt.Sprintf("%s:%d", path, n+1)
+		found := assignment.FindStringSubmatch(line)
 		if found == nil {
 			return nil, fmt.Errorf("%s: want NAME=value, or # before a comment", place)
 		}
@@ -44,7 +47,8 @@ func (c *Config) readDotEnv(path string) (map[string]given, error) {
 			c.warnIgnored(value, settings)
 			continue
 		}
-		if value.text, err = dotEnvValue(found[2], settings[i]); err != nil {
+		value.text, err = dotEnvValue(found[2], settings[i])
+		if err != nil {
 			return nil, value.wrap(err)
 		}
 		c.warnUnexpanded(value)

@@ -40,7 +40,7 @@ func unknownKey(key string, allowed []string) error {
 func unknownFileKey(key string) error {
 	for _, s := range Settings[Config]() {
 		switch upper := strings.ToUpper(strings.ReplaceAll(key, "-", "_")); {
-		case s.Env == "" || s.Env != upper && s.Env != "PROXY_"+upper:
+		case s.Env == "" || (s.Env != upper && s.Env != "PROXY_"+upper):
 		case s.Flag == "":
 			return fmt.Errorf("unknown key %q; set %s in the environment or in .env", key, s.Env)
 		default:
@@ -71,11 +71,13 @@ func suggest(word string, known []string) string {
 		return strings.TrimPrefix(strings.ReplaceAll(strings.ToLower(s), "_", "-"), "proxy-")
 	}
 	word = plain(shownKey(word))
-	advice, limit := "", 2+len(word)/6
+	advice := ""
+	limit := 2 + len(word)/6
 	for _, k := range known {
 		// A wrong letter and two swapped letters both cost 2.
 		if distance := smetrics.WagnerFischer(word, plain(k), 1, 1, 2); distance <= limit {
-			advice, limit = fmt.Sprintf(" (did you mean %q?)", k), distance-1
+			advice = fmt.Sprintf(" (did you mean %q?)", k)
+			limit = distance - 1
 		}
 	}
 	return advice

@@ -77,7 +77,8 @@ A flag overrides the environment, then come .env, the file and the default.
 
 func (s Setting) writeHelp(b *strings.Builder) {
 	const nameWidth, textWidth = 20, 56
-	name, help := "--"+s.Flag, s.Help
+	name := "--" + s.Flag
+	help := s.Help
 	if s.Default != "" {
 		help += " (default: " + strings.ReplaceAll(s.Default, ",", ", ") + ")"
 	}

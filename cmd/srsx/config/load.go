@@ -44,11 +44,13 @@ func (src Source) Load() (*Config, error) {
 	}
 	file := configFile{path: src.File, settings: make(map[string]given), keys: fileKeys(), config: c}
 	if src.File != "" {
-		if err = file.read(); err != nil {
+		err = file.read()
+		if err != nil {
 			return nil, err
 		}
 	}
-	if c.values, err = fill(c, src, dotenv, file.settings); err != nil {
+	c.values, err = fill(c, src, dotenv, file.settings)
+	if err != nil {
 		return nil, err
 	}
 	for name, value := range c.values {

@@ -81,7 +81,9 @@ func TestDocumentedSettingsAreAccepted(t *testing.T) {
 			t.Errorf("no setting with flag %q, environment %q and default %q", want[0], want[1], want[2])
 			continue
 		}
-		flag, env, fallback := want[0], want[1], want[2]
+		flag := want[0]
+		env := want[1]
+		fallback := want[2]
 		if fallback == "" {
 			continue
 		}

@@ -30,7 +30,8 @@ func (c *Config) useRedisLink(env Env) {
 
 func (c *Config) resolveRedis() (err error) {
 	if c.RedisURL != "" {
-		if c.RedisServer, err = redislog.ParseURL(c.RedisURL); err != nil {
+		c.RedisServer, err = redislog.ParseURL(c.RedisURL)
+		if err != nil {
 			return fmt.Errorf("redis-url: %w", err)
 		}
 		return nil
@@ -51,7 +52,8 @@ func (c *Config) redisAddr() (string, error) {
 	}
 	host, port, err := net.SplitHostPort(c.RedisHost)
 	if err != nil {
-		host, port = c.RedisHost, strconv.Itoa(c.RedisPort)
+		host = c.RedisHost
+		port = strconv.Itoa(c.RedisPort)
 	}
 	number, err := parseBetween(port, 1, math.MaxUint16)
 	if err != nil {

@@ -22,7 +22,9 @@ func (c *Config) NeedsRestart(next *Config) []string {
 // fixedValues returns everything that a running peer cannot change, by its name in the log.
 func (c *Config) fixedValues() map[string]any {
 	var overrides []Origin
-	clientHeader, sendProxy, paths := map[string]bool{}, map[string]bool{}, map[string][2]string{}
+	clientHeader := map[string]bool{}
+	sendProxy := map[string]bool{}
+	paths := map[string][2]string{}
 	for _, o := range c.Origins {
 		if !o.isStatic() {
 			o.APIAuth = ""

@@ -99,7 +99,8 @@ func parseSize(text string) (int64, error) {
 	}
 	if found := sizeForm.FindStringSubmatch(strings.ToLower(text)); found != nil {
 		n, _ := strconv.ParseFloat(found[1], 64)
-		if n = math.Ldexp(n, 10*strings.Index(" kmgt", found[2])); n >= 1 && n < math.MaxInt64 {
+		n = math.Ldexp(n, 10*strings.Index(" kmgt", found[2]))
+		if n >= 1 && n < math.MaxInt64 {
 			return int64(n), nil
 		}
 	}
@@ -113,7 +114,8 @@ var durationPart = regexp.MustCompile(`([\d.]+)\pZ*(\pL+)\pZ*`)
 func ParseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(durationPart.ReplaceAllStringFunc(strings.ToLower(trim(text)), func(part string) string {
 		found := durationPart.FindStringSubmatch(part)
-		number, unit := found[1], found[2]
+		number := found[1]
+		unit := found[2]
 		switch strings.TrimSuffix(unit, "s") {
 		case "msec", "millisecond":
 			unit = "ms"

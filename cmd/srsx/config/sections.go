@@ -100,7 +100,7 @@ func (h Hooks) check() error {
 	for _, key := range slices.Sorted(maps.Keys(urls)) {
 		for i, text := range urls[key] {
 			// The error omits the URL, because its query may contain secrets.
-			if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+			if u, err := url.Parse(text); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 				return fmt.Errorf("%s[%d]: every URL must start with http:// or https://", key, i)
 			}
 		}
@@ -138,13 +138,16 @@ func (e Token) read() (token admin.Token, err error) {
 	case e.Token == "":
 		return token, errors.New("token is missing")
 	}
-	if token.From, err = identify.ParseNetworks(e.From...); err != nil {
+	token.From, err = identify.ParseNetworks(e.From...)
+	if err != nil {
 		return token, fmt.Errorf("from: %w", err)
 	}
-	if token.Secret, err = ReadSecret(e.Token); err != nil {
+	token.Secret, err = ReadSecret(e.Token)
+	if err != nil {
 		return token, fmt.Errorf("token: %w", err)
 	}
-	if err = checkPathSegment(token.Secret); err != nil && token.Role == admin.Register {
+	err = checkPathSegment(token.Secret)
+	if err != nil && token.Role == admin.Register {
 		return token, fmt.Errorf("token %w", err)
 	}
 	return token, nil

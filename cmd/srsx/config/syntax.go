@@ -125,7 +125,8 @@ func ReadSecret(value string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("read secret: %w", err)
 		}
-		if value = strings.TrimSpace(string(content)); value == "" {
+		value = strings.TrimSpace(string(content))
+		if value == "" {
 			return "", fmt.Errorf("%s is empty", path)
 		}
 		if strings.Contains(value, "\n") {

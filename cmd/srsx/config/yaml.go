@@ -155,7 +155,8 @@ func (a anchors) resolveMapping(entries []*ast.MappingValueNode, line int) (node
 		if at, ok := errors.AsType[lineError](err); ok {
 			return mapping, errorAt(at.line, "%s: %w", shownKey(key.text), err)
 		}
-		value.key, value.line = key.text, key.line
+		value.key = key.text
+		value.line = key.line
 		if entry.Key.IsMergeKey() {
 			merged = append(merged, value.asList()...)
 		} else if err = mapping.add(value); err != nil {
@@ -181,7 +182,8 @@ func (n *node) merge(sources []node) error {
 		}
 		for _, item := range source.items {
 			if !taken[item.key] {
-				n.items, taken[item.key] = append(n.items, item), true
+				n.items = append(n.items, item)
+				taken[item.key] = true
 			}
 		}
 	}
@@ -195,7 +197,8 @@ func (n *node) add(item node) error {
 
 // count adds an item to the size. A long text counts as several nodes.
 func (n *node) count(item node) error {
-	if n.size += 1 + item.size + len(item.text)/64; n.size > maxNodes {
+	n.size += 1 + item.size + len(item.text)/64
+	if n.size > maxNodes {
 		return errorAt(item.line, "more than %d values, with aliases expanded", maxNodes)
 	}
 	return nil

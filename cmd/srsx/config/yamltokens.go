@@ -40,7 +40,9 @@ func repair(tokens token.Tokens) (repaired token.Tokens) {
 		case t.Type == token.SequenceEndType, t.Type == token.MappingEndType:
 			open = open[:len(open)-1]
 		case open[len(open)-1] == token.SequenceStartType && isWordPart(last) && isWordPart(t) && touches(t):
-			last.Type, last.Indicator, last.Value = token.StringType, token.NotIndicator, last.Value+t.Value
+			last.Type = token.StringType
+			last.Indicator = token.NotIndicator
+			last.Value = last.Value + t.Value
 			continue
 		}
 		repaired.Add(t)
@@ -79,7 +81,8 @@ func checkShape(tokens token.Tokens) error {
 				blocks = append(blocks, block{column: t.Position.Column})
 			}
 			if inner := &blocks[len(blocks)-1]; isKey || t.NextType() == token.SequenceEntryType {
-				if inner.keys++; inner.keys > maxKeys {
+				inner.keys++
+				if inner.keys > maxKeys {
 					return errorAt(t.Position.Line, "more than %d keys or empty items at one level", maxKeys)
 				}
 			}
@@ -103,7 +106,9 @@ func syntaxError(text string, err error) error {
 	}
 	lines := strings.Split(text, "\n")
 	number := max(1, min(at.GetToken().Position.Line, len(lines)))
-	line, key, message := lines[number-1], "", at.GetMessage()
+	line := lines[number-1]
+	key := ""
+	message := at.GetMessage()
 	if found := leadingKey.FindStringSubmatch(line); found != nil {
 		key = found[1]
 	}

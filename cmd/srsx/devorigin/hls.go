@@ -43,7 +43,8 @@ func (o *Origin) segmenterOf(ctx context.Context, name string) *segmenter {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s := &segmenter{ready: make(chan struct{}), idle: time.AfterFunc(hlsIdleTimeout, cancel)}
 	o.hls[name] = s
-	v, c := o.hub.Play(name), newCutter(s.add)
+	v := o.hub.Play(name)
+	c := newCutter(s.add)
 	go func() {
 		defer v.Close()
 		for batch, err := v.Next(ctx); err == nil; batch, err = v.Next(ctx) {
@@ -92,7 +93,7 @@ func (c *cutter) write(m edge.Message) {
 	length := time.Duration(int32(m.Timestamp-c.began)) * time.Millisecond
 	back := length < 0 // the publisher's clock was reset
 	due := len(c.open.body) == 0 || back || length >= segmentTime
-	if due && c.mux.isRandomAccess(m) || len(c.open.body) > maxSegment {
+	if (due && c.mux.isRandomAccess(m)) || len(c.open.body) > maxSegment {
 		if len(c.open.body) > 0 {
 			c.open.length = length
 			if back {
@@ -101,7 +102,8 @@ func (c *cutter) write(m edge.Message) {
 			c.done(c.open)
 			c.open.number++
 		}
-		c.open.body, c.began = c.mux.tables(), m.Timestamp
+		c.open.body = c.mux.tables()
+		c.began = m.Timestamp
 	}
 	if added := c.mux.append(c.open.body, m); len(c.open.body) > 0 {
 		c.open.body = added

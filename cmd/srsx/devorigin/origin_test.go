@@ -44,7 +44,8 @@ func serve(t *testing.T, change func(*timeouts)) *testOrigin {
 		}
 		listeners[i] = ln
 	}
-	r.rtmp, r.http = listeners[0].Addr().String(), listeners[1].Addr().String()
+	r.rtmp = listeners[0].Addr().String()
+	r.http = listeners[1].Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	var serving sync.WaitGroup
 	serving.Go(func() {
@@ -188,7 +189,7 @@ func TestPublishedStreamPlaysByRTMPAndFLV(t *testing.T) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			_, number, ok := mediatest.PatternFrame(tag)
-			if !ok || i > 0 && number != last+1 {
+			if !ok || (i > 0 && number != last+1) {
 				t.Fatalf("%s: frame %d follows %d, %v", name, number, last, ok)
 			}
 			last = number

@@ -62,9 +62,12 @@ func (o *Origin) serveClient(ctx context.Context, conn net.Conn) error {
 	c := &session{Conn: wire.NewConn(conn, o.timeouts.write), origin: o}
 	defer c.unpublish()
 	for idle := 0; idle < maxIdleMessages; {
-		wait, limit := o.timeouts.step, wire.MaxCommand
+		wait := o.timeouts.step
+		limit := wire.MaxCommand
 		if c.publisher != nil {
-			wait, limit, idle = o.timeouts.idle, wire.MaxMessage, 0
+			wait = o.timeouts.idle
+			limit = wire.MaxMessage
+			idle = 0
 		}
 		c.SetLimit(limit)
 		if err := c.SetReadDeadline(time.Now().Add(wait)); err != nil {

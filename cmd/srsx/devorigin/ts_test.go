@@ -137,7 +137,8 @@ func TestSegmentsDecodeAndJoin(t *testing.T) {
 		if frames := int(length / (50 * time.Millisecond)); len(d.video) != frames {
 			t.Errorf("%s of %s has %d frames of 50 ms; want %d", line[2], length, len(d.video), frames)
 		}
-		video, audio = append(video, d.video...), append(audio, d.audio...)
+		video = append(video, d.video...)
+		audio = append(audio, d.audio...)
 	}
 	requireContinuous(t, "video over all segments", video)
 	requireContinuous(t, "audio over all segments", audio)

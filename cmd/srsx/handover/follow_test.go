@@ -14,7 +14,8 @@ import (
 
 func TestOldSessionFollowsItsStream(t *testing.T) {
 	t.Parallel()
-	old, stream := start(t, nil), lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
+	old := start(t, nil)
+	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}
 	register := func(p process, id lb.OriginID) {
 		if err := p.balancer.Register(t.Context(), lb.Registration{Origin: proxytest.StaticOrigin(id, "127.0.0.1:1", "")}); err != nil {
 			t.Fatal(err)
@@ -49,13 +50,15 @@ func TestOldSessionFollowsItsStream(t *testing.T) {
 	}
 
 	register(next, "b")
-	if err = next.balancer.Evacuate(t.Context(), "a", time.Time{}); err != nil {
+	err = next.balancer.Evacuate(t.Context(), "a", time.Time{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	awaitAt("b")
 
 	register(next, "c")
-	if err = encoder.Recover(t.Context(), encoder.Origin(), io.EOF); err != nil {
+	err = encoder.Recover(t.Context(), encoder.Origin(), io.EOF)
+	if err != nil {
 		t.Fatal(err)
 	}
 	awaitAt("c")

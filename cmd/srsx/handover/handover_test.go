@@ -91,7 +91,8 @@ func restart(t *testing.T, old process, listen ...func(*Ports)) process {
 	for _, open := range listen {
 		open(ports)
 	}
-	ctx, handedOver := t.Context(), make(chan error, 1)
+	ctx := t.Context()
+	handedOver := make(chan error, 1)
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	wg.Go(func() {
@@ -113,11 +114,13 @@ func restart(t *testing.T, old process, listen ...func(*Ports)) process {
 	next := start(t, state.Snapshot)
 	next.ports = ports
 	predecessor.Mirror(next.router, state.Sessions)
-	if err = predecessor.TakeOver(ctx); err != nil {
+	err = predecessor.TakeOver(ctx)
+	if err != nil {
 		t.Fatal(err)
 	}
 	wg.Go(func() { predecessor.Run(ctx, next.router) })
-	if err = <-handedOver; err != nil {
+	err = <-handedOver
+	if err != nil {
 		t.Fatal(err)
 	}
 	return next
@@ -142,7 +145,9 @@ func TestPredecessorSessionsAreMirrored(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	encoder, player, other := old.open(t, "s", true), old.open(t, "s", false), old.open(t, "other", false)
+	encoder := old.open(t, "s", true)
+	player := old.open(t, "s", false)
+	other := old.open(t, "other", false)
 	ended := old.open(t, "s", false)
 	ended.End(nil)
 	before := old.placement(t, "s")
@@ -234,7 +239,8 @@ func TestSuccessorKeepsOnlyConfiguredPorts(t *testing.T) {
 		return ln
 	}
 	old := start(t, nil)
-	rtmp, http := listen(old.ports, "rtmp"), listen(old.ports, "http")
+	rtmp := listen(old.ports, "rtmp")
+	http := listen(old.ports, "http")
 	next := restart(t, old, func(p *Ports) { listen(p, "rtmp") })
 	defer runtime.KeepAlive(next) // finalizers would close the files
 	for ln, wantOpen := range map[net.Listener]bool{rtmp: true, http: false} {
@@ -257,7 +263,8 @@ func TestSuccessorThatExitsEarlyIsReported(t *testing.T) {
 	defer func() { _ = lock.Close() }()
 	cmd := exec.Command("sh", "-c", `test "$SRSX_INHERITED" = "link;lock" && exit 7`)
 	cmd.Env = []string{EnvInherited + "=stale"}
-	if _, err = Inherit("").StartSuccessor(t.Context(), cmd, lock); err == nil || !strings.Contains(err.Error(), "exit status 7") {
+	_, err = Inherit("").StartSuccessor(t.Context(), cmd, lock)
+	if err == nil || !strings.Contains(err.Error(), "exit status 7") {
 		t.Errorf("StartSuccessor = %v; want exit status 7", err)
 	}
 }

@@ -122,7 +122,8 @@ func (l *link) send(m message) error {
 
 func (l *link) receive(ctx context.Context) (m message, err error) {
 	if len(l.backlog) > 0 {
-		m, l.backlog = l.backlog[0], l.backlog[1:]
+		m = l.backlog[0]
+		l.backlog = l.backlog[1:]
 		return m, nil
 	}
 	return l.read(ctx)
@@ -130,7 +131,8 @@ func (l *link) receive(ctx context.Context) (m message, err error) {
 
 func (l *link) read(ctx context.Context) (m message, err error) {
 	defer context.AfterFunc(ctx, func() { _ = l.conn.SetReadDeadline(time.Unix(1, 0)) })()
-	if err = l.in.Decode(&m); ctx.Err() != nil {
+	err = l.in.Decode(&m)
+	if ctx.Err() != nil {
 		return m, context.Cause(ctx)
 	}
 	return m, err

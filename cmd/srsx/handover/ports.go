@@ -92,7 +92,8 @@ func (p *Ports) ListenTCP(ctx context.Context, flag, addr string) (ln net.Listen
 
 // ListenUDP returns the inherited socket with this flag and address, or a new one.
 func (p *Ports) ListenUDP(ctx context.Context, flag, addr string) (*datagram.Socket, error) {
-	name, s := flag+"/udp "+addr, new(sharedSocket)
+	name := flag + "/udp " + addr
+	s := new(sharedSocket)
 	var err error
 	if f, tunnelFile := p.inherited[name], p.inherited[flag+tunnelSuffix]; f != nil && tunnelFile != nil {
 		err = s.inherit(f, tunnelFile)
@@ -113,7 +114,8 @@ func (p *Ports) export(tunnels map[*sharedSocket]net.Conn) (files []*os.File, er
 		var fd int
 		var dupErr error
 		err = control(func(port uintptr) { fd, dupErr = unix.FcntlInt(port, unix.F_DUPFD_CLOEXEC, 0) })
-		if err = errors.Join(err, dupErr); err != nil {
+		err = errors.Join(err, dupErr)
+		if err != nil {
 			return files, fmt.Errorf("%s: %w", name, err)
 		}
 		files = append(files, os.NewFile(uintptr(fd), name))
@@ -144,7 +146,8 @@ func socketPair(name string) (ours net.Conn, theirs *os.File, err error) {
 	f := os.NewFile(uintptr(ends[0]), name)
 	theirs = os.NewFile(uintptr(ends[1]), name)
 	defer f.Close() //nolint:errcheck // the connection has a copy
-	if ours, err = net.FileConn(f); err != nil {
+	ours, err = net.FileConn(f)
+	if err != nil {
 		return nil, nil, errors.Join(err, theirs.Close())
 	}
 	return ours, theirs, nil

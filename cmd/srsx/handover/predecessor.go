@@ -47,7 +47,8 @@ func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, erro
 // Mirror registers sessions of the predecessor with the router of this process.
 func (p *Predecessor) Mirror(router *routing.Router, sessions []routing.Running) {
 	for _, running := range sessions {
-		id, stream := running.ID, running.Stream
+		id := running.ID
+		stream := running.Stream
 		mirror, err := router.Mirror(running, func(event lb.Event) { p.changes.add(change{ID: id, Stream: stream, Event: event}) })
 		if err != nil { // this process is shutting down
 			_ = p.send(message{End: &endRequest{running.ID, err.Error()}})

@@ -56,7 +56,8 @@ func (p *Ports) StartSuccessor(ctx context.Context, cmd *exec.Cmd, lock *os.File
 	if err != nil {
 		return nil, err
 	}
-	if _, err = s.await(ctx, readyTimeout, func(m message) bool { return m.Ready }); err != nil {
+	_, err = s.await(ctx, readyTimeout, func(m message) bool { return m.Ready })
+	if err != nil {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // sets ProcessState
 		return nil, errors.Join(fmt.Errorf("%s: %s: %w", cmd.Path, cmd.ProcessState, err), s.close())

@@ -31,7 +31,8 @@ func (s *sharedSocket) inherit(port, tunnelFile *os.File) error {
 	if !ok {
 		return errors.Join(fmt.Errorf("%s is not a UDP port", port.Name()), packets.Close())
 	}
-	if s.Socket, err = datagram.New(udp, nil); err != nil {
+	s.Socket, err = datagram.New(udp, nil)
+	if err != nil {
 		return err
 	}
 	conn, err := net.FileConn(tunnelFile)
@@ -69,7 +70,8 @@ func (s *sharedSocket) toSuccessor(b []byte, from datagram.Path) bool {
 // receive injects the datagrams from a tunnel, one batch per read, until the tunnel closes.
 func (s *sharedSocket) receive(conn net.Conn, fallback datagram.Fallback) {
 	const bufferSize = 256 << 10 // about four of the largest datagrams
-	buf, out := make([]byte, bufferSize), new(datagram.Sender)
+	buf := make([]byte, bufferSize)
+	out := new(datagram.Sender)
 	for filled := 0; filled < len(buf); { // a full buffer means a corrupt length
 		n, err := conn.Read(buf[filled:])
 		if err != nil {

@@ -46,7 +46,8 @@ func TestUDPFlowsSurviveRestarts(t *testing.T) {
 	_ = client.SetDeadline(time.Now().Add(proxytest.Timeout))
 	for _, flow := range []string{"first", "third", "second", "first", "new", "second"} {
 		want := strings.Replace(flow, "new", "third", 1) // a new flow returns to the newest process
-		if _, err = client.Write([]byte(flow)); err != nil {
+		_, err = client.Write([]byte(flow))
+		if err != nil {
 			t.Fatal(err)
 		}
 		reply := make([]byte, 100)

@@ -21,7 +21,8 @@ func TestKeygenOutputIsAValidKey(t *testing.T) {
 	if code != command.ExitOK || errs != "" || err != nil || len(raw) != 32 {
 		t.Fatalf("keygen = %d %q %q; want 32 bytes in base64", code, key, errs)
 	}
-	if code, _, errs = agenttest.Run("agent", "-check", "-bootstrap-expect", "3", "-encrypt", strings.TrimSpace(key)); code != command.ExitOK {
+	code, _, errs = agenttest.Run("agent", "-check", "-bootstrap-expect", "3", "-encrypt", strings.TrimSpace(key))
+	if code != command.ExitOK {
 		t.Errorf("agent -check -encrypt KEY = %d %s", code, errs)
 	}
 	if _, again, _ := agenttest.Run("keygen"); again == key {

@@ -92,13 +92,16 @@ func (c call) originNames(ctx context.Context) originNames {
 		return nil
 	}
 	origins, _ := c.fetch(ctx, originsPath, "origins") // the request for the table reports errors
-	names, uses := make(originNames), make(map[string]int)
+	names := make(originNames)
+	uses := make(map[string]int)
 	for _, o := range origins.rows {
 		uses[nameOfOrigin(o)]++
 	}
 	for _, o := range origins.rows {
-		id, name := o.text("id"), nameOfOrigin(o)
-		if names[id] = name; uses[name] > 1 {
+		id := o.text("id")
+		name := nameOfOrigin(o)
+		names[id] = name
+		if uses[name] > 1 {
 			names[id] += " (" + id + ")"
 		}
 	}

@@ -47,7 +47,8 @@ func TestReadCommandsMatchTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	const placements = "/api/v1/placements"
-	one, deep := placements+"/__defaultVhost__/live/one", placements+"/__defaultVhost__/deep%2Fer/two"
+	one := placements + "/__defaultVhost__/live/one"
+	deep := placements + "/__defaultVhost__/deep%2Fer/two"
 	origin := p.OriginOf(t, "live/one")
 	for _, test := range []struct {
 		command, path string
@@ -149,7 +150,8 @@ func TestKickEndsOneSession(t *testing.T) {
 	p.MustRun(t, "session", "kick", data.Sessions[0].ID)
 	<-encoder.Done
 	waittest.Eventually(t, "the session is gone", func() bool { return p.Metric(t, "srsx_sessions") == 0 })
-	lines, id := p.Logged("session ended"), data.Sessions[0].ID
+	lines := p.Logged("session ended")
+	id := data.Sessions[0].ID
 	if len(lines) != 1 || lines[0]["reason"] != "session ended by operator" || fmt.Sprintf("%.0f", lines[0]["id"]) != id {
 		t.Errorf("the log says %v; want one line, of the end of %s by an operator", lines, id)
 	}
@@ -285,7 +287,8 @@ func TestDrainIsPlannedAwaitedAndCancelled(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t, agenttest.Options{})
 	p.StartOrigin(t, origintest.Config{Server: "o1"})
-	one, two := p.Publish(t, "one"), p.Publish(t, "two")
+	one := p.Publish(t, "one")
+	two := p.Publish(t, "two")
 	if out := p.MustRun(t, "plan", "drain", "o1"); !strings.HasPrefix(out, "2 streams: 2 to no origin\n") || !strings.Contains(out, "o1: draining") {
 		t.Errorf("plan without another origin:\n%s", out)
 	}

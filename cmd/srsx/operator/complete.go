@@ -78,7 +78,9 @@ func parseLine(app *cli.App, words []string) partialLine {
 	switch usage := strings.Fields(l.command.ArgsUsage); {
 	case l.wanted != "":
 	case strings.HasPrefix(name, "-") && assigns:
-		l.wanted, l.assignment, l.typed = "-"+strings.TrimLeft(name, "-"), name+"=", value
+		l.wanted = "-" + strings.TrimLeft(name, "-")
+		l.assignment = name + "="
+		l.typed = value
 	case strings.HasPrefix(name, "-"):
 		l.wanted = "-"
 	case args < len(usage):

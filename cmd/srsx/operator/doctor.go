@@ -69,7 +69,8 @@ func preflight(ctx context.Context, c *config.Config) []doctor.Finding {
 
 // printFindings returns an error if any finding is bad.
 func printFindings(c call, findings []doctor.Finding) error {
-	bad, rows := 0, make([]row, len(findings))
+	bad := 0
+	rows := make([]row, len(findings))
 	for i, f := range findings {
 		if f.Level == doctor.Bad {
 			bad++

@@ -46,9 +46,11 @@ func drainOrigin(ctx context.Context, c call) error {
 	if err := c.checkWaitFlags(); err != nil {
 		return err
 	}
-	body, effect := make(row), "take no new streams, move the others, and end the rest at the deadline"
+	body := make(row)
+	effect := "take no new streams, move the others, and end the rest at the deadline"
 	if c.Bool("keep") {
-		body["keep"], effect = true, "take no new streams; end the others at the deadline"
+		body["keep"] = true
+		effect = "take no new streams; end the others at the deadline"
 	}
 	if c.IsSet("deadline") {
 		body["deadline"] = c.Duration("deadline").String()
@@ -115,7 +117,8 @@ type drainProgress struct {
 
 func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
 	var origin drainState
-	if err = p.api.Get(ctx, p.originPath(), &origin); err != nil {
+	err = p.api.Get(ctx, p.originPath(), &origin)
+	if err != nil {
 		return "", err
 	}
 	if origin.State == "up" {
@@ -126,14 +129,17 @@ func (p *drainProgress) step(ctx context.Context) (pending string, err error) {
 	var check originCheck
 	// No deadline ends a found stream, so it counts only until then.
 	if overdue := p.IsSet("deadline") && origin.DrainUntil == nil; moving && !overdue && !p.Bool("skip-found") {
-		if left = origin.Streams; left == 0 {
-			if err = p.api.Get(ctx, p.originPath()+"/check", &check); err != nil {
+		left = origin.Streams
+		if left == 0 {
+			err = p.api.Get(ctx, p.originPath()+"/check", &check)
+			if err != nil {
 				return "", err
 			}
 			left = len(check.Published)
 		}
 	}
-	if p.print(left, origin.DrainUntil); left == 0 {
+	p.print(left, origin.DrainUntil)
+	if left == 0 {
 		return "", nil
 	}
 	if moving && time.Now().After(p.explainAt) {
@@ -154,7 +160,8 @@ func (p *drainProgress) print(left int, until *time.Time) {
 		line += ", ended at " + until.Local().Format(time.TimeOnly)
 	}
 	_ = command.Print(p.Context, line+"\n", row{"streams": left, "drain_until": until})
-	p.left, p.explainAt = left, time.Now().Add(stallTime)
+	p.left = left
+	p.explainAt = time.Now().Add(stallTime)
 }
 
 // explain gives each reason once. unplaced are streams that only the origin lists.

@@ -36,7 +36,8 @@ func (b builder) migrateCommand() *cli.Command {
 
 // migrate syncs the two backends until it is interrupted. -addr is a peer of the Raft cluster.
 func migrate(ctx context.Context, c call) error {
-	from, to := c.String("from"), c.String("to")
+	from := c.String("from")
+	to := c.String("to")
 	if (from != "redis" || to != "raft") && (from != "raft" || to != "redis") {
 		return command.UsageErrorf("migrate needs -from redis -to raft, or -from raft -to redis")
 	}
@@ -116,7 +117,8 @@ func (m *migration) sync(ctx context.Context) error {
 	var failed error
 	for i, s := range m.sides {
 		var err error
-		if states[i], err = s.state(ctx); err != nil {
+		states[i], err = s.state(ctx)
+		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", m.names[i], err))
 		}
 	}
@@ -163,7 +165,8 @@ func (s raftSide) state(ctx context.Context) (*fsm.State, error) {
 
 func (s raftSide) merge(ctx context.Context, other *fsm.State) (merged admin.Learnt, err error) {
 	var snapshot bytes.Buffer
-	if _, err = other.Snapshot().WriteTo(&snapshot); err != nil {
+	_, err = other.Snapshot().WriteTo(&snapshot)
+	if err != nil {
 		return merged, err
 	}
 	answer, err := s.api.Call(ctx, "POST", snapshotPath, &snapshot)

@@ -30,7 +30,9 @@ func watch(ctx context.Context, c call) error {
 		}
 		if at, err := time.Parse(time.RFC3339, e.At); err == nil && command.WantsShort(c.Context) {
 			e.At = at.Local().Format(time.TimeOnly)
-			e.Stream, e.Origin, e.From = cmp.Or(e.Display, e.Stream), cmp.Or(e.OriginName, e.Origin), cmp.Or(e.FromName, e.From)
+			e.Stream = cmp.Or(e.Display, e.Stream)
+			e.Origin = cmp.Or(e.OriginName, e.Origin)
+			e.From = cmp.Or(e.FromName, e.From)
 		}
 		line := fmt.Sprintf("%s  %-14s %s", e.At, e.Kind, strings.TrimSpace(e.Stream+" "+e.Origin+e.Peer))
 		if e.From != "" {
@@ -79,7 +81,8 @@ func refresh(ctx context.Context, c call) error {
 		screen.WriteString("\x1b[H\x1b[2J") // clear the screen
 	}
 	page := c
-	page.process.Stdout, page.process.Stderr = &screen, &screen
+	page.process.Stdout = &screen
+	page.process.Stderr = &screen
 	members := layout{[]string{"name", "state", "role", "streams", "sessions"}, membersLayout().short}
 	if err := page.printList(ctx, membersPath, "members", members); err != nil {
 		return err

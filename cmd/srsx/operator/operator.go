@@ -77,7 +77,8 @@ func (b builder) run(c *cli.Context, do action) error {
 		case <-ctx.Done():
 		}
 	}()
-	if err = do(ctx, call{c, b.process, api}); err != nil && ctx.Err() != nil {
+	err = do(ctx, call{c, b.process, api})
+	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
 	return err

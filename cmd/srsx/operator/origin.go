@@ -130,7 +130,8 @@ func planDrain(ctx context.Context, c call) error {
 	if err != nil {
 		return err
 	}
-	if err = json.Unmarshal(answer, &struct{ Data any }{&plan}); err != nil {
+	err = json.Unmarshal(answer, &struct{ Data any }{&plan})
+	if err != nil {
 		return fmt.Errorf("answer of the peer: %w", err)
 	}
 	c.noteWarnings(answer)

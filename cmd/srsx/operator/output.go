@@ -41,12 +41,14 @@ type listing struct {
 
 // fetch gets a response whose list is under key.
 func (c call) fetch(ctx context.Context, path, key string) (l listing, err error) {
-	if l.body, err = c.api.Call(ctx, "GET", path, nil); err != nil {
+	l.body, err = c.api.Call(ctx, "GET", path, nil)
+	if err != nil {
 		return l, err
 	}
 	decoder := json.NewDecoder(bytes.NewReader(l.body))
 	decoder.UseNumber()
-	if err = decoder.Decode(&struct{ Data *row }{&l.data}); err != nil {
+	err = decoder.Decode(&struct{ Data *row }{&l.data})
+	if err != nil {
 		return l, fmt.Errorf("answer of the peer: %w", err)
 	}
 	items, _ := l.data[key].([]any) // null means empty
@@ -125,10 +127,12 @@ func (c call) printObject(ctx context.Context, path string, short []column) erro
 	}
 	var response struct{ Data json.RawMessage }
 	var indented bytes.Buffer
-	if err = json.Unmarshal(l.body, &response); err != nil {
+	err = json.Unmarshal(l.body, &response)
+	if err != nil {
 		return err
 	}
-	if err = json.Indent(&indented, response.Data, "", "  "); err != nil {
+	err = json.Indent(&indented, response.Data, "", "  ")
+	if err != nil {
 		return err
 	}
 	return c.printJSON(append(indented.Bytes(), '\n'))

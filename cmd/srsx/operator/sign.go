@@ -37,11 +37,13 @@ func sign(ctx context.Context, c call) error {
 		return err
 	}
 	var signed struct{ Data admin.Signed }
-	if err = json.Unmarshal(answer, &signed); err != nil {
+	err = json.Unmarshal(answer, &signed)
+	if err != nil {
 		return fmt.Errorf("read signed addresses: %w", err)
 	}
 	for _, address := range signed.Data.Addresses {
-		if _, err = fmt.Fprintln(c.process.Stdout, address.URL); err != nil {
+		_, err = fmt.Fprintln(c.process.Stdout, address.URL)
+		if err != nil {
 			return err
 		}
 	}

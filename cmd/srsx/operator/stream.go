@@ -113,9 +113,11 @@ type explanation struct {
 
 // headline is the first line of the wide form. Scripts may read its first clause.
 func (e explanation) headline() string {
-	state, outlook := "not placed", "it would go where chosen is true"
+	state := "not placed"
+	outlook := "it would go where chosen is true"
 	if e.Placed != nil {
-		state, outlook = "placed on "+e.Placed.Origin, "a new placement would go where chosen is true"
+		state = "placed on " + e.Placed.Origin
+		outlook = "a new placement would go where chosen is true"
 	}
 	if e.Do != "" {
 		outlook = e.Summary + " Next: " + e.Do

@@ -102,7 +102,8 @@ func fit(columns []column, width int) (kept []column, dropped []string) {
 	for i := len(columns) - 1; i >= 0 && excess > 0; i-- {
 		if col := columns[i]; col.optional {
 			excess -= col.width + len(gap)
-			columns, dropped = slices.Delete(columns, i, i+1), append(dropped, strings.ToUpper(col.header))
+			columns = slices.Delete(columns, i, i+1)
+			dropped = append(dropped, strings.ToUpper(col.header))
 		}
 	}
 	const narrowest = 10
@@ -121,17 +122,22 @@ func fit(columns []column, width int) (kept []column, dropped []string) {
 // wrap breaks a line at spaces, and within words that are too long. It counts terminal columns.
 func wrap(line string, width int) string {
 	var wrapped strings.Builder
-	start, used := 0, 0
+	start := 0
+	used := 0
 	for i, r := range line {
-		if used += text.RuneWidth(r); used <= width || i == start {
+		used += text.RuneWidth(r)
+		if used <= width || i == start {
 			continue
 		}
-		end, next := i, i
+		end := i
+		next := i
 		if space := strings.LastIndexByte(line[start:i+1], ' '); space > 0 {
-			end, next = start+space, start+space+1
+			end = start + space
+			next = start + space + 1
 		}
 		wrapped.WriteString(line[start:end] + "\n")
-		start, used = next, text.StringWidth(line[next:i+utf8.RuneLen(r)])
+		start = next
+		used = text.StringWidth(line[next : i+utf8.RuneLen(r)])
 	}
 	return wrapped.String() + line[start:]
 }

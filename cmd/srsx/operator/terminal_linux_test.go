@@ -48,7 +48,8 @@ func openTerminal(t *testing.T) terminal {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = screen.Close() })
-	if err = unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0); err != nil {
+	err = unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0)
+	if err != nil {
 		t.Fatal(err)
 	}
 	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
@@ -83,8 +84,10 @@ func TestDestructiveCommandsAskForConfirmation(t *testing.T) {
 		{"-yes", "", nil, []string{"-yes"}, false, true},
 		{"a script", "", null, nil, false, true},
 	} {
-		terminal, before := openTerminal(t), len(p.Logged("changed by API"))
-		if _, err = terminal.screen.WriteString(c.answer); err != nil {
+		terminal := openTerminal(t)
+		before := len(p.Logged("changed by API"))
+		_, err = terminal.screen.WriteString(c.answer)
+		if err != nil {
 			t.Fatal(err)
 		}
 		stdin := terminal.program
@@ -160,7 +163,8 @@ func TestRemovingALivingPeerSaysSo(t *testing.T) {
 	}))
 	defer peer.Close()
 	for line, alive := range map[string]bool{"force-leave a": true, "raft remove-peer 7": true, "force-leave b": false} {
-		args, terminal := strings.Fields("srsx "+line+" -addr "+peer.URL), openTerminal(t)
+		args := strings.Fields("srsx " + line + " -addr " + peer.URL)
+		terminal := openTerminal(t)
 		if _, err := terminal.screen.WriteString("n\n"); err != nil {
 			t.Fatal(err)
 		}

@@ -79,7 +79,8 @@ func createCA(c *cli.Context) error {
 }
 
 func createCertificate(c *cli.Context) error {
-	node, cluster := c.String("node"), c.String("cluster")
+	node := c.String("node")
+	cluster := c.String("cluster")
 	switch {
 	case node == "":
 		return command.UsageErrorf("tls cert create needs -node NODE")
@@ -109,7 +110,8 @@ func writeCertificate(c *cli.Context, issued pki.Issued, certFile, keyFile, subj
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
 		return fmt.Errorf("-out: %q is not a folder", folder)
 	}
-	certFile, keyFile = filepath.Join(folder, certFile), filepath.Join(folder, keyFile)
+	certFile = filepath.Join(folder, certFile)
+	keyFile = filepath.Join(folder, keyFile)
 	if err := issued.Write(certFile, keyFile); err != nil {
 		return err
 	}
@@ -128,9 +130,11 @@ func (b builder) inspectCertificates(c *cli.Context) error {
 	var rows []row
 	for _, cert := range certs {
 		sum := sha256.Sum256(cert.Raw)
-		kind, names := "peer", strings.Join(cert.DNSNames, " ")
+		kind := "peer"
+		names := strings.Join(cert.DNSNames, " ")
 		if cert.IsCA {
-			kind, names = "CA", cert.Subject.CommonName
+			kind = "CA"
+			names = cert.Subject.CommonName
 		}
 		rows = append(rows, row{
 			"kind": kind, "name": names, "issuer": cert.Issuer.CommonName,

@@ -39,7 +39,8 @@ func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) er
 	err = errors.New("collector has asked for a pause")
 	var backoff time.Duration
 	for try, retry := 0, true; retry && try < maxTries && e.wait(ctx, backoff); try++ {
-		if retry, err = e.post(ctx, body); err == nil {
+		retry, err = e.post(ctx, body)
+		if err == nil {
 			return nil
 		}
 		backoff = (minBackoff/2 + rand.N(minBackoff/2)) << try
@@ -76,7 +77,8 @@ func (e *exporter) post(ctx context.Context, body []byte) (retry bool, err error
 	_ = response.Body.Close()
 	switch response.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		retry, e.notUntil = true, time.Now().Add(retryAfter(response.Header.Get("Retry-After")))
+		retry = true
+		e.notUntil = time.Now().Add(retryAfter(response.Header.Get("Retry-After")))
 	}
 	if response.StatusCode >= http.StatusMultipleChoices {
 		return retry, fmt.Errorf("collector answered %s", response.Status)

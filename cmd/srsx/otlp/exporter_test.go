@@ -16,7 +16,8 @@ type collector struct {
 }
 
 func (c *collector) RoundTrip(*http.Request) (*http.Response, error) {
-	if c.calls++; c.calls > 1 {
+	c.calls++
+	if c.calls > 1 {
 		c.status = http.StatusOK
 	}
 	return &http.Response{StatusCode: c.status, Header: http.Header{"Retry-After": {c.retryAfter}}, Body: http.NoBody}, nil

@@ -47,7 +47,7 @@ func TestQuorumCheck(t *testing.T) {
 		"majority is bad": {voters("failed", "failed", "alive"), doctor.Bad, "A majority is lost for good"},
 	} {
 		f := find(t, doctor.Peers(t.Context(), c.peers), "quorum")
-		if f.Level != c.level || !strings.Contains(f.Do, c.do) || c.do == "" && f.Do != "" {
+		if f.Level != c.level || !strings.Contains(f.Do, c.do) || (c.do == "" && f.Do != "") {
 			t.Errorf("%s: %+v; want %s and %q", name, f, c.level, c.do)
 		}
 	}
@@ -93,7 +93,8 @@ func TestClocksAreCompared(t *testing.T) {
 func TestClockCheckWithTLSOrWithoutDate(t *testing.T) {
 	var date []string // none
 	handler := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["Date"] = date })
-	plain, encrypted := httptest.NewServer(handler), httptest.NewTLSServer(handler)
+	plain := httptest.NewServer(handler)
+	encrypted := httptest.NewTLSServer(handler)
 	defer plain.Close()
 	defer encrypted.Close()
 	peers := voters("alive", "alive")

@@ -28,7 +28,8 @@ func checkFiles(needed uint64) Finding {
 	}
 	f := Finding{Check: check, Level: OK, What: fmt.Sprintf("%d may be open", limit.Max)}
 	if limit.Max < needed {
-		f.Level, f.What = Warn, fmt.Sprintf("%d may be open; the configured limits need %d", limit.Max, needed)
+		f.Level = Warn
+		f.What = fmt.Sprintf("%d may be open; the configured limits need %d", limit.Max, needed)
 		f.Do = fmt.Sprintf("LimitNOFILE=%d in the unit, or ulimit -n", needed)
 	}
 	return f
@@ -46,7 +47,8 @@ func checkBuffer(name string, needed int) Finding {
 	}
 	f := Finding{Check: check, Level: OK, What: fmt.Sprintf("%d bytes", size)}
 	if size < needed {
-		f.Level, f.What = Warn, fmt.Sprintf("%d bytes: bursts of SRT and WebRTC are lost; a socket asks for %d", size, needed)
+		f.Level = Warn
+		f.What = fmt.Sprintf("%d bytes: bursts of SRT and WebRTC are lost; a socket asks for %d", size, needed)
 		f.Do = fmt.Sprintf("sysctl -w %s=%d, and the same in /etc/sysctl.d", check, needed)
 	}
 	return f

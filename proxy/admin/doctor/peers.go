@@ -72,13 +72,15 @@ func checkVersions(peers []Peer) Finding {
 	slices.Sort(all)
 	f := Finding{Check: "versions", Level: OK, What: strings.Join(all, "; ")}
 	if len(by) > 1 {
-		f.Level, f.Do = Warn, "finish the upgrade: until then the cluster uses the format of its oldest peer"
+		f.Level = Warn
+		f.Do = "finish the upgrade: until then the cluster uses the format of its oldest peer"
 	}
 	return f
 }
 
 func checkQuorum(peers []Peer) Finding {
-	voters, leader := 0, ""
+	voters := 0
+	leader := ""
 	var missing []string
 	for _, p := range peers {
 		if p.Leader {
@@ -91,18 +93,24 @@ func checkQuorum(peers []Peer) Finding {
 			}
 		}
 	}
-	needed, alive := voters/2+1, voters-len(missing)
+	needed := voters/2 + 1
+	alive := voters - len(missing)
 	f := Finding{Check: "quorum", Level: OK, What: fmt.Sprintf("%d of %d voters are alive, %d are needed; %s leads", alive, voters, needed, leader)}
 	switch {
 	case alive < needed:
-		f.Level, f.What = Bad, fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
+		f.Level = Bad
+		f.What = fmt.Sprintf("%d of %d voters are alive, %d are needed: new streams cannot be placed", alive, voters, needed)
 		f.Do = "start " + strings.Join(missing, ", ") + "; if they are lost for good, see docs/cluster.md, \"A majority is lost for good\""
 	case leader == "":
-		f.Level, f.What, f.Do = Bad, "there is no leader", "look for \"leadership changed\" in the logs; the cluster port has to be open between all peers"
+		f.Level = Bad
+		f.What = "there is no leader"
+		f.Do = "look for \"leadership changed\" in the logs; the cluster port has to be open between all peers"
 	case len(missing) > 0:
-		f.Level, f.Do = Warn, "start "+strings.Join(missing, ", ")+", or srsx force-leave it if it is lost for good"
+		f.Level = Warn
+		f.Do = "start " + strings.Join(missing, ", ") + ", or srsx force-leave it if it is lost for good"
 	case alive == needed && voters > 1:
-		f.Level, f.Do = Warn, "add a peer: losing any voter would lose the majority"
+		f.Level = Warn
+		f.Do = "add a peer: losing any voter would lose the majority"
 	}
 	return f
 }
@@ -172,7 +180,8 @@ func timeAt(ctx context.Context, addr string) (theirs, ours time.Time, err error
 		}
 		_ = response.Body.Close()
 		ours = start.Add(time.Since(start) / 2)
-		if theirs, err = http.ParseTime(response.Header.Get("Date")); err == nil {
+		theirs, err = http.ParseTime(response.Header.Get("Date"))
+		if err == nil {
 			return theirs, ours, nil
 		}
 		err = errors.New("its system API reports no time")

@@ -95,7 +95,8 @@ func (r *request) lookUp() lookup {
 		return lookup{item: found.item, err: errTooFarAhead}
 	}
 	found.item.Release()
-	res, previous := r.resource, found.entry
+	res := r.resource
+	previous := found.entry
 	return r.get(res.key+separator+withReload("", at), func(ctx context.Context, item *cacheItem, _ *entry) error {
 		return res.fillPlaylist(ctx, item, previous, at)
 	})
@@ -187,15 +188,19 @@ func (r *request) sendPlaylist(w *http1.Writer, found lookup) error {
 	if found.templates != nil {
 		return r.sendPersonal(w, found)
 	}
-	offset, deltaSize := int64(0), found.item.Size()-found.fullSize-found.gzipSize
+	offset := int64(0)
+	deltaSize := found.item.Size() - found.fullSize - found.gzipSize
 	if found.gzipSize > 0 {
 		w.Header.Add("Vary", "Accept-Encoding")
 	}
-	switch w.Length = found.fullSize; {
+	w.Length = found.fullSize
+	switch {
 	case deltaSize > 0 && r.params.Has(paramSkip):
-		offset, w.Length = found.fullSize, deltaSize
+		offset = found.fullSize
+		w.Length = deltaSize
 	case found.gzipSize > 0 && r.AcceptsGzip():
-		offset, w.Length = found.fullSize+deltaSize, found.gzipSize
+		offset = found.fullSize + deltaSize
+		w.Length = found.gzipSize
 		w.Header.Add("Content-Encoding", "gzip")
 	}
 	body := found.item.NewReader(r.Context())
@@ -217,7 +222,8 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 	var with *rewriter
 	for _, t := range found.templates {
 		with = new(*t.with).after(with)
-		if with.viewer.query = r.URL.RawQuery; found.media.target == 0 {
+		with.viewer.query = r.URL.RawQuery
+		if found.media.target == 0 {
 			with.viewerQuery = r.resource.viewerQuery
 		}
 		in.Reset(io.LimitReader(body, t.size))
@@ -229,7 +235,8 @@ func (r *request) sendPersonal(w *http1.Writer, found lookup) error {
 }
 
 func (r *request) sendSegment(w *http1.Writer, found lookup) error {
-	body, size := found.item.NewReader(r.Context()), found.item.Size()
+	body := found.item.NewReader(r.Context())
+	size := found.item.Size()
 	switch {
 	case size < 0 && w.HasBody():
 		return w.Copy(body)
@@ -277,7 +284,8 @@ func sendBody(w *http1.Writer, body *cache.Reader, size int64) error {
 		if err != nil {
 			return err
 		}
-		if size -= piece.Size; piece.File != nil {
+		size -= piece.Size
+		if piece.File != nil {
 			err = w.SendFile(piece.File, piece.Offset, piece.Size)
 		} else if _, err = w.Write(piece.Bytes); err == nil && size > 0 {
 			err = w.Flush()

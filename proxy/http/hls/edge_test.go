@@ -54,7 +54,8 @@ func TestViewersShareOneFetch(t *testing.T) {
 			}
 			segment := playtest.LastLine(body)
 			segments.Store(segment, true)
-			if response, body, err = p.Try(t, http.MethodGet, "/live/"+segment); err != nil || response.StatusCode != http.StatusOK || len(body) != 100*188 {
+			response, body, err = p.Try(t, http.MethodGet, "/live/"+segment)
+			if err != nil || response.StatusCode != http.StatusOK || len(body) != 100*188 {
 				t.Errorf("segment: %v, %d, %d bytes", err, response.StatusCode, len(body))
 			}
 		})
@@ -65,7 +66,7 @@ func TestViewersShareOneFetch(t *testing.T) {
 		if strings.HasSuffix(path, ".ts") && count != 1 {
 			t.Errorf("%s was fetched %d times; want once", path, count)
 		}
-		if _, known := segments.Load(path); strings.HasSuffix(path, ".m3u8") && count > most || known {
+		if _, known := segments.Load(path); (strings.HasSuffix(path, ".m3u8") && count > most) || known {
 			t.Errorf("%s was fetched %d times for %d viewers in %s", path, count, viewers, time.Since(began))
 		}
 	}
@@ -228,7 +229,8 @@ func TestNamesThatDoNotExistCostLittle(t *testing.T) {
 	p := startEdge(t, origintest.Script{})
 	p.Publish(t, "s")
 	_, _ = p.Do(t, http.MethodGet, "/live/s.m3u8")
-	before, began := len(p.Origin.Seen("http")), time.Now()
+	before := len(p.Origin.Seen("http"))
+	began := time.Now()
 	seconds := func() int { return int(time.Since(began) / time.Second) } // the limits are per second
 	for range 200 {
 		if response, _ := p.Do(t, http.MethodGet, "/live/s-x.m4s"); response.StatusCode != http.StatusNotFound {
@@ -319,7 +321,7 @@ func TestBlockingReloadsAreCoalesced(t *testing.T) {
 	for range 50 {
 		watching.Go(func() {
 			media := reloadPlaylist(t, p, playlist, reload)
-			if last := media.MediaSequence + len(media.Segments); last < next || last == next && len(media.Parts) < 3 {
+			if last := media.MediaSequence + len(media.Segments); last < next || (last == next && len(media.Parts) < 3) {
 				t.Errorf("playlist ends with segment %d and %d parts; want part 2 of %d", last, len(media.Parts), next)
 			}
 		})
@@ -380,7 +382,8 @@ func TestRepeatedRequestsHaveTheSameAnswer(t *testing.T) {
 			response.Header.Del("Age")
 			switch {
 			case i == 0:
-				want, wantBody = response, string(body)
+				want = response
+				wantBody = string(body)
 			case response.StatusCode == http.StatusPartialContent:
 				if string(body) != wantBody[1:3] {
 					t.Errorf("%s: range = %q", path, body)

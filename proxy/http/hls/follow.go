@@ -43,7 +43,8 @@ func (s *Server) follow(open *session) (err error) {
 	if open.lost != nil || s.isCurrent(open) {
 		return open.lost
 	}
-	from, targets := open.Origin(), open.Targets()
+	from := open.Origin()
+	targets := open.Targets()
 	open.left.Store(&hashedOrigin{from.ID, from.Incarnation, fingerprintOf(from)})
 	if targets.Role(from.ID) != proxy.Leaving {
 		open.lost = open.Recover(open.Context(), from, proxy.ErrOriginLost)
@@ -60,5 +61,5 @@ func (s *Server) follow(open *session) (err error) {
 // be about to change origins.
 func (s *Server) outlasts(open *session, err error) bool {
 	return errors.Is(err, errSegmentLost) ||
-		isOutage(err) && (!s.isCurrent(open) || open.published.Load())
+		(isOutage(err) && (!s.isCurrent(open) || open.published.Load()))
 }

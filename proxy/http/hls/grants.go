@@ -46,7 +46,8 @@ func (g *grantSet) add(key grant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.known == nil || len(g.known) >= maxGrants {
-		g.seed, g.known = maphash.MakeSeed(), make(map[uint64]struct{})
+		g.seed = maphash.MakeSeed()
+		g.known = make(map[uint64]struct{})
 	}
 	g.known[maphash.Comparable(g.seed, key)] = struct{}{}
 }

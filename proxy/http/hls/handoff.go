@@ -106,18 +106,21 @@ func (h *handoff) finish(ctx context.Context, before *listing) {
 	after := before
 	for !after.next.after(before.next) {
 		time.Sleep(handoffPoll)
-		if after = h.list(ctx); after == nil || time.Since(h.began) > 2*before.target {
+		after = h.list(ctx)
+		if after == nil || time.Since(h.began) > 2*before.target {
 			return
 		}
 	}
 	added := after.segments[min(max(before.next.segment-after.first, 0), len(after.segments)-1):]
-	last, needed := added[0], handoffPoll/2-time.Since(h.began)
+	last := added[0]
+	needed := handoffPoll/2 - time.Since(h.began)
 	for _, s := range added {
 		needed += s.duration
 	}
 	file := h.download(ctx, last.uri, maxSaved)
 	file.body, last.duration = cutNear(file.body, last.duration, needed)
-	if h.server.saved.put(file); last.duration > 0 {
+	h.server.saved.put(file)
+	if last.duration > 0 {
 		h.extend(ctx, after.endWith(last))
 	}
 }
@@ -183,7 +186,8 @@ func (h *handoff) download(ctx context.Context, uri string, limit int64) (file s
 		key:  h.server.savedKey(fingerprintOf(h.from), h.host, u.Path, withRun(u.RawQuery, h.run)),
 		body: make([]byte, response.Length), size: response.Length, contentType: response.Header.Get("Content-Type"),
 	}
-	if _, err = io.ReadFull(response, file.body); err != nil {
+	_, err = io.ReadFull(response, file.body)
+	if err != nil {
 		file.body = nil
 	}
 	return file

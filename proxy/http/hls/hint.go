@@ -82,7 +82,8 @@ func makeHintKey(file string) (HintKey, error) {
 	}
 	defer os.Remove(tmp.Name()) //nolint:errcheck // gone already after the rename
 	_, err = tmp.Write(key[:])
-	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err == nil {
+	err = errors.Join(err, tmp.Sync(), tmp.Close())
+	if err == nil {
 		err = os.Rename(tmp.Name(), file)
 	}
 	if err != nil {
@@ -122,7 +123,8 @@ func (k HintKey) signer(h hint) func(file string) string {
 	var lastDir, encoded string
 	return func(file string) string {
 		if dir := path.Dir(file); dir != lastDir {
-			lastDir, encoded = dir, k.sign(h, dir, time.Now())
+			lastDir = dir
+			encoded = k.sign(h, dir, time.Now())
 		}
 		if h.opens(file) {
 			return encoded
@@ -174,7 +176,9 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 	if err != nil || len(b) < hintHead+macSize {
 		return hint{}, false
 	}
-	head, text, mac := b[:hintHead], b[hintHead:len(b)-macSize], b[len(b)-macSize:]
+	head := b[:hintHead]
+	text := b[hintHead : len(b)-macSize]
+	mac := b[len(b)-macSize:]
 	scope := file
 	switch id := k.id(); b[0] {
 	case id:
@@ -188,11 +192,13 @@ func (k HintKey) verify(encoded, file string, now time.Time) (h hint, ok bool) {
 		return hint{}, false
 	}
 	name, rest, _ := strings.Cut(string(text), separator)
-	if h.stream, err = lb.ParseStream(name); err != nil {
+	h.stream, err = lb.ParseStream(name)
+	if err != nil {
 		return hint{}, false
 	}
 	h.run, h.query, _ = strings.Cut(rest, separator)
-	h.origin, h.fresh = proxy.Fingerprint(b[1:9]), now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))
+	h.origin = proxy.Fingerprint(b[1:9])
+	h.fresh = now.Unix() <= int64(binary.BigEndian.Uint32(b[9:]))
 	h.strict = head[hintHead-1]&strictMark != 0
 	return h, true
 }

@@ -14,7 +14,8 @@ import (
 )
 
 func TestHintsAreBoundToKeyAndPath(t *testing.T) {
-	key, foreign := HintKey{1}, HintKey{2}
+	key := HintKey{1}
+	foreign := HintKey{2}
 	print := proxy.FingerprintOf("o", lb.Incarnation{Server: "o", Service: "s", PID: "1"})
 	stream := lb.Stream{VHost: lb.DefaultVHost, App: "a/b", Name: "s"}
 	now := time.Now()
@@ -46,7 +47,8 @@ func TestHintsAreBoundToKeyAndPath(t *testing.T) {
 // A segment keeps its URI from one refresh to the next, also across peers whose
 // clocks differ a little.
 func TestHintsAreStable(t *testing.T) {
-	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
+	key := HintKey{1}
+	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	start := time.Unix(0, 0).Add(1000 * hintTTL)
 	first := key.sign(hint{origin: proxy.Fingerprint{}, stream: stream}, "/a", start)
 	for _, later := range []time.Duration{time.Second, time.Hour, hintTTL - time.Second} {
@@ -62,7 +64,8 @@ func TestHintsAreStable(t *testing.T) {
 
 // A player may poll one variant for days.
 func TestExpiredHintStillNamesItsStream(t *testing.T) {
-	key, stream := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}
+	key := HintKey{1}
+	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
 	now := time.Now()
 	r, ok := key.verify(key.sign(hint{origin: proxy.Fingerprint{1}, stream: stream}, "/a", now), "/a/x", now.Add(100*hintTTL))
 	if !ok || r.fresh || r.stream != stream {
@@ -84,10 +87,12 @@ func TestHintKeyIsPersisted(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode of the key's file = %v, %v; want 0600", info, err)
 	}
-	if err = os.WriteFile(file, []byte("short"), 0o600); err != nil {
+	err = os.WriteFile(file, []byte("short"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = LoadHintKey(file); err == nil {
+	_, err = LoadHintKey(file)
+	if err == nil {
 		t.Error("a key of 5 bytes is taken")
 	}
 }
@@ -116,7 +121,9 @@ func FuzzHint(f *testing.F) {
 
 // A client can neither forge the query for upstream nor move it to another file.
 func TestSealedHintsAreForOneURI(t *testing.T) {
-	key, stream, now := HintKey{1}, lb.Stream{VHost: "v", App: "a", Name: "n"}, time.Now()
+	key := HintKey{1}
+	stream := lb.Stream{VHost: "v", App: "a", Name: "n"}
+	now := time.Now()
 	want := hint{origin: proxy.Fingerprint{1}, stream: stream, fresh: true, run: "7", query: "hls_ctx=x&id=1"}
 	encoded := key.seal(want, "/a/n-1.ts", now)
 	if got, ok := key.verify(encoded, "/a/n-1.ts", now); !ok || got != want {
@@ -136,7 +143,8 @@ func TestSealedHintsAreForOneURI(t *testing.T) {
 
 // Released peers produce these values.
 func TestHintFormatIsStable(t *testing.T) {
-	key, now := HintKey{1}, time.Unix(1e9, 0)
+	key := HintKey{1}
+	now := time.Unix(1e9, 0)
 	h := hint{origin: proxy.Fingerprint{2}, stream: lb.Stream{VHost: "v", App: "a", Name: "n"}, run: "7", query: "q=1"}
 	signed := key.sign(hint{origin: h.origin, stream: h.stream}, "/a", now)
 	for got, want := range map[string]string{

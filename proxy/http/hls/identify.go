@@ -46,7 +46,8 @@ func kindOf(file string) fileKind {
 // identify finds the request's stream. A hint names it, whatever the file is called. Without
 // one, the name and the placements decide.
 func (r *request) identify() error {
-	s, kind := r.server, kindOf(r.URL.Path)
+	s := r.server
+	kind := kindOf(r.URL.Path)
 	r.isPlaylist = kind == playlistFile
 	r.hint, r.hinted = r.readHint()
 	switch {

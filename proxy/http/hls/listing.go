@@ -36,10 +36,13 @@ func parseListing(text []byte) *listing {
 		case tag == "#EXT-X-PART", tag == "#EXT-X-BYTERANGE", len(l.segments) > maxSegments:
 			return nil
 		case tag == "#EXTINF":
-			s.duration, s.tagStart, s.tagEnd = parseDecimal(value), s.end-len(raw), s.end
+			s.duration = parseDecimal(value)
+			s.tagStart = s.end - len(raw)
+			s.tagEnd = s.end
 		case line != "" && line[0] != '#':
 			s.uri = line
-			l.segments, l.text = append(l.segments, s), text[:s.end]
+			l.segments = append(l.segments, s)
+			l.text = text[:s.end]
 		}
 	}
 	if l.target == 0 || l.segments == nil {
@@ -56,10 +59,13 @@ func (l *listing) endWith(s listedSegment) []byte {
 // cutNear returns the start of a segment, up to the key frame that is nearest to a time. Unless it
 // is MPEG-TS with video, the result is all or nothing.
 func cutNear(segment []byte, duration, want time.Duration) ([]byte, time.Duration) {
-	size, first, splitter := len(segment), int64(-1), splice.NewTSSplitter()
+	size := len(segment)
+	first := int64(-1)
+	splitter := splice.NewTSSplitter()
 	consider := func(offset int, at time.Duration) {
 		if (at - want).Abs() < (duration - want).Abs() {
-			size, duration = offset, at
+			size = offset
+			duration = at
 		}
 	}
 	consider(0, 0)

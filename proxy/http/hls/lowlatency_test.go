@@ -165,8 +165,10 @@ func lowLatencyPlayerGetsEveryFrame(t *testing.T, p *playtest.Peer) {
 	const want = 3 * keyFrames
 	frames := make(chan int, 10*want)
 	player := &gohlslib.Client{URI: p.URL + "/live/s/index.m3u8?token=x", HTTPClient: p.Client}
-	player.OnDownloadPrimaryPlaylist, player.OnDownloadStreamPlaylist = func(string) {}, func(string) {}
-	player.OnDownloadPart, player.OnDownloadSegment = func(string) {}, func(string) {}
+	player.OnDownloadPrimaryPlaylist = func(string) {}
+	player.OnDownloadStreamPlaylist = func(string) {}
+	player.OnDownloadPart = func(string) {}
+	player.OnDownloadSegment = func(string) {}
 	player.OnTracks = func(tracks []*gohlslib.Track) error {
 		if len(tracks) != 3 {
 			return fmt.Errorf("%d tracks; want a video and two audio renditions", len(tracks))
@@ -241,10 +243,12 @@ func reloadPlaylist(t *testing.T, p *playtest.Peer, playlist, parameters string)
 func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 	t.Parallel()
 	const answerTimeout = 200 * time.Millisecond
-	origin, key := lowLatency(t), filepath.Join(t.TempDir(), "key")
+	origin := lowLatency(t)
+	key := filepath.Join(t.TempDir(), "key")
 	p := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
 	strict := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key, Change: func(c *httpstream.Config) {
-		c.OriginTimeout, c.HoldTime = answerTimeout, proxytest.Timeout
+		c.OriginTimeout = answerTimeout
+		c.HoldTime = proxytest.Timeout
 	}})
 	playlist := variant(t, p)
 	media := reloadPlaylist(t, p, playlist, "")
@@ -259,7 +263,7 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 		if time.Since(started) > answerTimeout {
 			held++
 		}
-		if last := media.MediaSequence + len(media.Segments); last < next || last == next && len(media.Parts) < 3 {
+		if last := media.MediaSequence + len(media.Segments); last < next || (last == next && len(media.Parts) < 3) {
 			t.Errorf("playlist ends with segment %d and %d parts; want part 2 of %d", last, len(media.Parts), next)
 		}
 		if seen := origin.Seen("http"); !strings.HasSuffix(seen[len(seen)-1].Request.URL.RawQuery, parameters[1:]) {
@@ -278,7 +282,8 @@ func TestBlockingReloadIsHeldByTheOrigin(t *testing.T) {
 // The hint alone routes a segment, wherever the peer has placed the stream.
 func TestAnotherPeerServesListedFiles(t *testing.T) {
 	t.Parallel()
-	origin, other := lowLatency(t), origintest.Start(t, origintest.Config{})
+	origin := lowLatency(t)
+	other := origintest.Start(t, origintest.Config{})
 	key := filepath.Join(t.TempDir(), "key")
 	first := playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{origin}, Key: key})
 	playlist := variant(t, first)

@@ -60,7 +60,7 @@ type position struct{ segment, part int }
 const wholeSegment = math.MaxInt
 
 func (p position) after(q position) bool {
-	return p.segment > q.segment || p.segment == q.segment && p.part > q.part
+	return p.segment > q.segment || (p.segment == q.segment && p.part > q.part)
 }
 
 // mustWait reports whether a reload has to block for a position. at may be nil.
@@ -167,7 +167,8 @@ func (m *mediaInfo) delta(text []byte) []byte {
 			out.Write(line)
 		case len(bytes.TrimSpace(line)) == 0:
 		case line[0] != '#':
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				out.WriteString("#EXT-X-SKIP:SKIPPED-SEGMENTS=" + strconv.Itoa(skipped) + "\n")
 			}
 		case bytes.HasPrefix(line, []byte("#EXT-X-VERSION:")):

@@ -60,10 +60,13 @@ func atProxyAndEdge(t *testing.T, test func(*testing.T, hlsMove)) {
 			t.Parallel()
 			m := hlsMove{old: startSegmenter(t, "old", 3), next: startSegmenter(t, "next", 1), stream: lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "s"}}
 			m.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{m.old.Origin}, Change: func(c *httpstream.Config) {
-				c.Cache, c.HoldTime, c.OriginTimeout = cache, time.Hour, time.Hour
+				c.Cache = cache
+				c.HoldTime = time.Hour
+				c.OriginTimeout = time.Hour
 			}})
 			var err error
-			if m.publisher, err = m.Router.Open(t.Context(), proxy.Request{Stream: m.stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true, Movable: true}); err != nil {
+			m.publisher, err = m.Router.Open(t.Context(), proxy.Request{Stream: m.stream, Protocol: lb.RTMP, Kind: "rtmp", Publish: true, Movable: true})
+			if err != nil {
 				t.Fatal(err)
 			}
 			defer m.publisher.End(nil)
@@ -113,7 +116,9 @@ func TestHLSMoveKeepsTheOldOriginsLastSegment(t *testing.T) {
 	t.Parallel()
 	atProxyAndEdge(t, func(t *testing.T, m hlsMove) {
 		t.Helper()
-		next, asked, moved := playtest.Static(m.next.Origin), m.old.playlists.Load(), make(chan error, 1)
+		next := playtest.Static(m.next.Origin)
+		asked := m.old.playlists.Load()
+		moved := make(chan error, 1)
 		go func() { moved <- m.Balancer.Move(t.Context(), m.stream, next.ID) }()
 		waittest.Eventually(t, "the next origin joins", func() bool { return m.publisher.Targets().Role(next.ID) == proxy.Joining })
 		m.publisher.Joined(next, nil)

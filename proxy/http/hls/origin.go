@@ -83,11 +83,13 @@ func (s *Server) fetch(ctx context.Context, via *session, h hint, out *http1.Ori
 		case try == maxTries:
 			return nil, origin, http1.OriginFailure(err)
 		case !hinted:
-			if err = via.Unreachable(ctx, err); err != nil {
+			err = via.Unreachable(ctx, err)
+			if err != nil {
 				return nil, origin, err
 			}
 		}
-		origin, hinted = via.Origin(), false
+		origin = via.Origin()
+		hinted = false
 	}
 }
 
@@ -99,7 +101,8 @@ func (s *Server) isOtherWriter(via *session, h hint, origin lb.Origin) bool {
 	}
 	writer, known := s.findOrigin(h.origin)
 	if left := via.left.Load(); left != nil && left.fingerprint == h.origin {
-		writer.ID, known = left.id, true
+		writer.ID = left.id
+		known = true
 	}
 	placement, _, _ := s.config.Finder.Lookup(via.key.stream)
 	return known && writer.ID != origin.ID && (placement.Publishing || via.published.Load()) && placement.Origin == origin.ID

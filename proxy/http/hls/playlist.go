@@ -54,7 +54,8 @@ func newPlaylistProxy(r *request) *playlistProxy {
 	own := resourceQuery(viewerQuery(r.URL.RawQuery))
 	unlisted := r.server.config.VHosts.Unlisted(r.Host, r.URL.RawQuery)
 	tracked := trackedRequest(r.stream, r.URL, unlisted, own, r.Header.Get("Authorization"), r.Header.Get("Cookie"))
-	tracked.Context, tracked.Self = r.params.Get(paramContext), identify.RawPath(r.URL)+"?"
+	tracked.Context = r.params.Get(paramContext)
+	tracked.Self = identify.RawPath(r.URL) + "?"
 	if own != "" {
 		tracked.Self += own + "&"
 	}
@@ -62,7 +63,8 @@ func newPlaylistProxy(r *request) *playlistProxy {
 }
 
 func (p *playlistProxy) serve(w *http1.Writer) error {
-	p.tracked.Sent, p.retried = time.Now(), false
+	p.tracked.Sent = time.Now()
+	p.retried = false
 	err := p.admit(w)
 	if err == nil {
 		err = p.relay(w)
@@ -122,7 +124,8 @@ func (p *playlistProxy) originRequest() *http1.OriginRequest {
 
 func (p *playlistProxy) setOrigin(o lb.Origin) {
 	if o.ID != p.origin.ID || o.Incarnation != p.origin.Incarnation || !slices.Equal(o.Endpoints.HTTP, p.origin.Endpoints.HTTP) {
-		p.origin, p.fingerprint = o, fingerprintOf(o)
+		p.origin = o
+		p.fingerprint = fingerprintOf(o)
 		p.rewriter = p.newRewriter(continuity.Section{Origin: p.fingerprint}, o)
 	}
 }

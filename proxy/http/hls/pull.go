@@ -92,12 +92,14 @@ func newResource(r *request) *resource {
 		hint: r.hint, query: r.hint.query, guess: r.hint.short, vhost: r.upstreamVHost(),
 		client: r.Client, hops: r.Header.Get(proxy.HopHeader), viewerQuery: viewerQuery(r.URL.RawQuery),
 	}
-	res.key, res.host = res.cacheKey(r.hint.run, r.URL, r.hint.query), res.vhost
+	res.key = res.cacheKey(r.hint.run, r.URL, r.hint.query)
+	res.host = res.vhost
 	if identify.BareHost(r.Host) == res.vhost {
 		res.host = r.Host
 	}
 	if !r.hinted {
-		res.query, res.guess = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery), !r.isPlaylist
+		res.query = cmp.Or(r.server.config.UpstreamQuery, res.viewerQuery)
+		res.guess = !r.isPlaylist
 	}
 	res.query = without(res.query, paramRun+"=") // the hint of an upstream peer stays
 	res.fill = res.fillSegment
@@ -117,7 +119,8 @@ func (r *resource) cacheKey(run string, file *url.URL, query string) string {
 
 // upstreamVHost returns the vhost that the origin would see in this request at a proxy.
 func (r *request) upstreamVHost() string {
-	vhosts, own := r.server.config.VHosts, r.stream.VHost
+	vhosts := r.server.config.VHosts
+	own := r.stream.VHost
 	isInPath := strings.HasPrefix(r.URL.Path, "/"+own+"/"+r.stream.App+"/") && vhosts.Of(r.Host) != own
 	if own != lb.DefaultVHost && !isInPath {
 		return own
@@ -128,7 +131,9 @@ func (r *request) upstreamVHost() string {
 // newRewriter returns an edge's rewriter for a response from hosts.
 func (r *resource) newRewriter(section continuity.Section, hosts []string, run string) *rewriter {
 	with := r.server.newRewriter(section, r.file.Path, append([]string{r.vhost, r.host}, hosts...))
-	key, origin, stream := r.server.config.HintKey(), section.Origin, r.stream
+	key := r.server.config.HintKey()
+	origin := section.Origin
+	stream := r.stream
 	hintOf := func(l link) hint {
 		h := hint{origin: origin, stream: stream, query: l.query}
 		if !l.chosen {
@@ -227,14 +232,17 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) e
 	case e.status != http.StatusOK, slices.ContainsFunc(response.Header, forbidsSharing):
 		return errUncacheable
 	}
-	ttl, control := segmentTTL, maxAge(segmentTTL)+", immutable"
+	ttl := segmentTTL
+	control := maxAge(segmentTTL) + ", immutable"
 	if r.hint.run == "" {
-		ttl, control = guessedTTL, maxAge(guessedTTL)
+		ttl = guessedTTL
+		control = maxAge(guessedTTL)
 	}
 	e.header.Add("Cache-Control", control)
 	e.header.Add("Accept-Ranges", "bytes")
 	e.unsized = response.Length < 0
-	if err = item.Begin(e, response.Length, ttl); err != nil {
+	err = item.Begin(e, response.Length, ttl)
+	if err != nil {
 		return err
 	}
 	return r.download(ctx, pull, item, response)
@@ -243,7 +251,8 @@ func (r *resource) fillSegment(ctx context.Context, item *cacheItem, _ *entry) e
 // download copies a body. It resumes a broken transfer by a range request, unnoticed by viewers.
 func (r *resource) download(ctx context.Context, pull *session, to io.Writer, response *http1.Response) error {
 	const maxTries = 3
-	size, offset := response.Length, int64(0)
+	size := response.Length
+	offset := int64(0)
 	for try := 1; ; try++ {
 		n, copyErr := io.Copy(to, response)
 		response.Close()
@@ -252,7 +261,8 @@ func (r *resource) download(ctx context.Context, pull *session, to io.Writer, re
 		}
 		offset += n
 		var err error
-		if response, _, err = r.fetch(ctx, pull, r.query, offset); err != nil {
+		response, _, err = r.fetch(ctx, pull, r.query, offset)
+		if err != nil {
 			return errors.Join(copyErr, err)
 		}
 		rest := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)

@@ -33,7 +33,8 @@ type playlistPull struct {
 func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *entry, reload *position) error {
 	p := playlistPull{resource: *r, previous: cmp.Or(previous, &entry{}), reload: reload}
 	if p.previous.status == http.StatusOK { // keep the token and the context that work
-		p.query, p.viewerQuery = previous.query, previous.viewerQuery
+		p.query = previous.query
+		p.viewerQuery = previous.viewerQuery
 	}
 	err := p.run(ctx)
 	if mayHaveDied(err) && ctx.Err() == nil { // the stream may be elsewhere now
@@ -41,7 +42,8 @@ func (r *resource) fillPlaylist(ctx context.Context, item *cacheItem, previous *
 	}
 	if err != nil {
 		p.tracked.Sent = time.Now()
-		if p.sections = p.server.fallbackForError(ctx, p.tracked, err); p.sections == nil {
+		p.sections = p.server.fallbackForError(ctx, p.tracked, err)
+		if p.sections == nil {
 			return err
 		}
 		p.entry = p.newEntry(&http1.Response{})
@@ -73,18 +75,21 @@ func (p *playlistPull) run(ctx context.Context) error {
 		return err
 	}
 	fingerprint := fingerprintOf(origin)
-	if p.origin = origin; p.entry.location != "" {
+	p.origin = origin
+	if p.entry.location != "" {
 		return nil
 	}
 	if status := p.entry.status; status != http.StatusOK {
-		if p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status); p.sections == nil {
+		p.sections = s.fallbackForStatus(ctx, p.tracked, fingerprint, status)
+		if p.sections == nil {
 			s.pulls.end(pull, http1.StatusError(status)) // there is no stream to hold
 		}
 		return nil
 	}
 	pull.sources.add(p.tracked, p.originRequest(pull, p.query))
 	s.pulls.setTarget(pull, parseMedia(text).target)
-	if p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text); p.sections == nil {
+	p.sections = s.playlists.Continue(ctx, p.tracked, origin.ID, fingerprint, text)
+	if p.sections == nil {
 		p.sections = []continuity.Section{{Text: text, Origin: fingerprint}}
 	}
 	return nil
@@ -114,7 +119,8 @@ func (p *playlistPull) read(ctx context.Context, pull *session) (text []byte, or
 	defer response.Close()
 	if response.Status == http.StatusOK {
 		var body io.Reader
-		if body, err = playlistBody(response); err == nil {
+		body, err = playlistBody(response)
+		if err == nil {
 			text, err = readPlaylist(body)
 		}
 	}
@@ -129,23 +135,29 @@ func (p *playlistPull) store(item *cacheItem) (err error) {
 	for _, section := range p.sections {
 		text = append(text, section.Text...)
 	}
-	e, last := p.entry, p.sections[len(p.sections)-1]
-	e.status, e.query, e.media = http.StatusOK, p.query, parseMedia(text)
+	e := p.entry
+	last := p.sections[len(p.sections)-1]
+	e.status = http.StatusOK
+	e.query = p.query
+	e.media = parseMedia(text)
 	e.run = runOf(p.previous, e.media)
 	e.preloadKey = p.preloadKey(last)
 	e.header.Del("Content-Md5", "Digest", "Etag", "Last-Modified")
 	e.header.Add("Cache-Control", maxAge(e.media.ttl()))
-	if text, err = p.addHints(text); err != nil {
+	text, err = p.addHints(text)
+	if err != nil {
 		return err
 	}
-	if e.fullSize = int64(len(text)); e.templates == nil {
+	e.fullSize = int64(len(text))
+	if e.templates == nil {
 		compressed := compressLong(text)
 		text = append(append(text, e.media.delta(text)...), compressed...)
 		e.gzipSize = int64(len(compressed))
 	}
 
 	defer item.Rename(p.key) // the result of a blocking reload is the latest version for all
-	if err = item.Begin(e, int64(len(text)), e.media.ttl()); err == nil {
+	err = item.Begin(e, int64(len(text)), e.media.ttl())
+	if err == nil {
 		_, err = item.Write(text)
 	}
 	return err
@@ -162,7 +174,8 @@ func (p *playlistPull) addHints(text []byte) (hinted []byte, err error) {
 	for _, section := range p.sections {
 		with = p.newRewriter(section, p.origin.Endpoints.HTTP, p.entry.run).after(with)
 		if isPersonal {
-			hinted, p.entry.templates = text, append(p.entry.templates, template{with, int64(len(section.Text))})
+			hinted = text
+			p.entry.templates = append(p.entry.templates, template{with, int64(len(section.Text))})
 		} else if hinted, err = with.appendAll(hinted, section.Text); err != nil {
 			return nil, err
 		}

@@ -18,7 +18,8 @@ func isRedirect(status int) bool {
 
 // relayRedirect sends an origin's redirect, without its page.
 func (r *request) relayRedirect(w *http1.Writer, response *http1.Response, origin lb.Origin) {
-	w.Status, w.Header = response.Status, response.AppendHeader(w.Header)
+	w.Status = response.Status
+	w.Header = response.AppendHeader(w.Header)
 	if location := w.Header.Get("Location"); location != "" {
 		with := r.newRewriter(continuity.Section{Origin: fingerprintOf(origin)}, origin)
 		w.Header.Set("Location", r.redirected(with, location))

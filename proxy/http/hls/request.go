@@ -93,7 +93,7 @@ func (r *request) fail(w *http1.Writer, err error) {
 		w.RefuseAndLog(err)
 		return
 	}
-	if r.Context().Err() == nil && !r.server.outlasts(r.session, err) || errors.Is(err, proxy.ErrSlow) {
+	if (r.Context().Err() == nil && !r.server.outlasts(r.session, err)) || errors.Is(err, proxy.ErrSlow) {
 		r.server.viewers.end(r.session, err)
 	}
 	w.Refuse(err)
@@ -104,13 +104,17 @@ func (r *request) admit(w *http1.Writer) error {
 	if r.session != nil {
 		return nil
 	}
-	s, shared, isGranted := r.server, r.resource != nil, false
+	s := r.server
+	shared := r.resource != nil
+	isGranted := false
 	viewer, err := s.viewers.enter(r.Context(), sessionKey{r.stream, r.Client.Addr()},
 		func(open *session) bool { return shared || s.isUsable(open) },
 		func(ctx context.Context) (proxy.Session, error) {
 			var play proxy.Request
 			play, isGranted = r.firstRequest()
-			play.Shared, play.Movable, play.Primary = shared, !shared, true
+			play.Shared = shared
+			play.Movable = !shared
+			play.Primary = true
 			return s.config.Opener.Open(ctx, play)
 		})
 	if err != nil {
@@ -121,7 +125,8 @@ func (r *request) admit(w *http1.Writer) error {
 		viewer.grants.add(r.grantFor(r.stream, byName))
 	}
 	if viewer != r.authorized {
-		if err = r.checkAccess(); err != nil {
+		err = r.checkAccess()
+		if err != nil {
 			r.leave() // the session stays: other viewers may share it
 			return err
 		}

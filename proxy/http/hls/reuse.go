@@ -36,7 +36,8 @@ func (r *request) takeNextInSeries(target []byte) bool {
 	if r.server.config.IsStatic(uri[:size]) {
 		return false
 	}
-	r.RequestURI, r.URL.Path = uri, uri[:size]
+	r.RequestURI = uri
+	r.URL.Path = uri[:size]
 	r.out.SetPath(r.URL.Path)
 	return true
 }
@@ -90,7 +91,12 @@ func (r *request) takeSharedTarget(target []byte) bool {
 		return false
 	}
 	own := *known.resource
-	own.client, own.hops, own.fill = r.Client, r.resource.hops, own.fillSegment
-	r.RequestURI, r.URL, r.hint, r.resource = uri, known.url, own.hint, &own
+	own.client = r.Client
+	own.hops = r.resource.hops
+	own.fill = own.fillSegment
+	r.RequestURI = uri
+	r.URL = known.url
+	r.hint = own.hint
+	r.resource = &own
 	return true
 }

@@ -53,7 +53,8 @@ func TestOnlyTheNextSegmentSkipsTheAccessCheck(t *testing.T) {
 		"another key":  func(r *request) { r.key = HintKey{1} },
 	} {
 		r := admittedSegment(t, "/live/cam1-1.ts?h")
-		if change(r); r.Reuse([]byte("/live/cam1-2.ts?h")) {
+		change(r)
+		if r.Reuse([]byte("/live/cam1-2.ts?h")) {
 			t.Errorf("%s: the request is reused", name)
 		}
 	}
@@ -64,14 +65,18 @@ func TestEdgeSharesVerifiedTargetsWithinAStream(t *testing.T) {
 	defer s.Close()
 	admitted := func(host, stream, target, hops string) *request {
 		r := admittedSegment(t, target)
-		r.server, r.Host, r.stream.Name, r.hint.run = s, host, stream, "1"
+		r.server = s
+		r.Host = host
+		r.stream.Name = stream
+		r.hint.run = "1"
 		r.Header.Set(proxy.HopHeader, hops)
 		r.resource = newResource(r)
 		r.prepareReuse()
 		return r
 	}
 	const next = "/live/a-2.ts?h2"
-	first, second := admitted("h", "a", next, "first"), admitted("h", "a", "/live/a-1.ts?h1", "second")
+	first := admitted("h", "a", next, "first")
+	second := admitted("h", "a", "/live/a-1.ts?h1", "second")
 	if !second.Reuse([]byte(next)) || second.resource.key != first.resource.key || second.resource.hops != "second" {
 		t.Errorf("resource = %+v; want the next segment with the viewer's own hops", second.resource)
 	}

@@ -54,17 +54,20 @@ func (s *Server) newRewriter(section continuity.Section, playlist string, hosts 
 // begin prepares the rewriter for the first line of a playlist.
 func (r *rewriter) begin(long bool) { //nolint:revive // the bool is state, not a mode
 	wasLong := r.long
-	r.long, r.sequence = long, 0
+	r.long = long
+	r.sequence = 0
 	if wasLong || r.long || r.viewer.known != nil {
 		r.lastSeries = series{}
 	}
-	r.viewer, r.upstream = variables{query: r.viewer.query}, variables{query: r.upstream.query}
+	r.viewer = variables{query: r.viewer.query}
+	r.upstream = variables{query: r.upstream.query}
 }
 
 // after makes r continue the playlist of the previous section, whose rewriter may be nil.
 func (r *rewriter) after(previous *rewriter) *rewriter {
 	if previous != nil {
-		r.viewer, r.upstream = previous.viewer, previous.upstream
+		r.viewer = previous.viewer
+		r.upstream = previous.upstream
 	}
 	return r
 }
@@ -86,7 +89,8 @@ func (r *rewriter) write(w *http1.Writer, text []byte) error {
 func (r *rewriter) stream(w *http1.Writer, in *bufio.Reader) error {
 	for size := 0; ; {
 		line, err := in.ReadSlice('\n')
-		switch size += len(line); {
+		size += len(line)
+		switch {
 		case size > maxPlaylist, errors.Is(err, bufio.ErrBufferFull):
 			return errPlaylistTooLong
 		case errors.Is(err, io.EOF):
@@ -94,7 +98,8 @@ func (r *rewriter) stream(w *http1.Writer, in *bufio.Reader) error {
 		case err != nil:
 			return http1.OriginFailure(err)
 		}
-		if err = r.write(w, line); err != nil {
+		err = r.write(w, line)
+		if err != nil {
 			return err
 		}
 	}
@@ -128,7 +133,8 @@ func (r *rewriter) line(to, line []byte) []byte {
 		return append(to, line...)
 	default:
 		to = r.uri(to, text)
-		if r.sequence++; r.sequence == longPlaylist {
+		r.sequence++
+		if r.sequence == longPlaylist {
 			r.lastSeries = series{}
 		}
 		return append(to, line[end:]...)

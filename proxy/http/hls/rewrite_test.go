@@ -138,7 +138,8 @@ func BenchmarkPlaylist(b *testing.B) {
 	for i := range 5000 {
 		fmt.Fprintf(&in, "#EXTINF:2.000, no desc\ncam-%d.ts?hls_ctx=yrt71569\n", i)
 	}
-	key, stream := HintKey{1}, lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
+	key := HintKey{1}
+	stream := lb.Stream{VHost: lb.DefaultVHost, App: "live", Name: "cam"}
 	var out []byte
 	b.ReportAllocs()
 	b.SetBytes(int64(in.Len()))
@@ -146,7 +147,8 @@ func BenchmarkPlaylist(b *testing.B) {
 		r := testRewriter()
 		r.sign = key.signer(hint{origin: proxy.Fingerprint{}, stream: stream})
 		var err error
-		if out, err = r.appendAll(out[:0], in.Bytes()); err != nil {
+		out, err = r.appendAll(out[:0], in.Bytes())
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

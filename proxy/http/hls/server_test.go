@@ -207,7 +207,8 @@ func TestManifestPassesUnchanged(t *testing.T) {
 	if response.StatusCode != http.StatusOK || body != manifest || response.Header.Get("Content-Type") != "application/dash+xml" {
 		t.Errorf("status %d, %v, %q; want the origin's manifest", response.StatusCode, response.Header, body)
 	}
-	if response, _ = p.Do(t, http.MethodGet, "/live/s-1.m4s"); response.StatusCode != http.StatusOK {
+	response, _ = p.Do(t, http.MethodGet, "/live/s-1.m4s")
+	if response.StatusCode != http.StatusOK {
 		t.Errorf("its segment: status %d", response.StatusCode)
 	}
 }
@@ -263,7 +264,8 @@ func TestRangesAndConditionsPass(t *testing.T) {
 	content := strings.Repeat("0123456789", 1000)
 	p := playtest.Start(t, playtest.File(content))
 	p.Place(t, "s")
-	past, future := time.Unix(1e9-1000, 0).UTC().Format(http.TimeFormat), time.Unix(1e9+1000, 0).UTC().Format(http.TimeFormat)
+	past := time.Unix(1e9-1000, 0).UTC().Format(http.TimeFormat)
+	future := time.Unix(1e9+1000, 0).UTC().Format(http.TimeFormat)
 	for name, c := range map[string]struct {
 		method string
 		header []string

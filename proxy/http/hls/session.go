@@ -177,7 +177,7 @@ func (t *sessionTable) sweep(now time.Time) {
 	t.mu.Lock()
 	for key, s := range t.open {
 		idle := now.Sub(s.started) - s.lastUsed
-		if s.hasEnded() || s.requests == 0 && idle > time.Duration(s.hold.Load()) {
+		if s.hasEnded() || (s.requests == 0 && idle > time.Duration(s.hold.Load())) {
 			over = append(over, s)
 			delete(t.open, key)
 		}

@@ -152,7 +152,8 @@ func TestConcurrentRequestsShareASession(t *testing.T) {
 func TestRefusedOpeningIsSharedAndForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v, o := newSweptTable(t)
-		o.slow, o.err = second, lb.ErrNoOrigin
+		o.slow = second
+		o.err = lb.ErrNoOrigin
 		var requests sync.WaitGroup
 		for range 10 {
 			requests.Go(func() {

@@ -50,7 +50,8 @@ func (k HintKey) shorten(h hint, file string, now time.Time) string {
 	}
 	fields := []string{h.run[max(len(h.run)-shortRun, 0):], without(h.query, paramContext+"="), h.stream.VHost}
 	text := []byte(strings.TrimRight(strings.Join(fields, separator), separator))
-	period, origin := periodOf(now), h.origin.Short()
+	period := periodOf(now)
+	origin := h.origin.Short()
 	head := append([]byte{byte(period), byte(size)}, origin[:]...)
 	head = append(head, k.shortMAC(head, text, file, period)...)
 	k.crypt(text, shortIV(head))
@@ -69,9 +70,12 @@ func (k HintKey) verifyShort(encoded, file string, now time.Time) (h hint, ok bo
 	if err != nil || len(b) < shortHead+shortMAC {
 		return hint{}, false
 	}
-	head, mac, text := b[:shortHead], b[shortHead:][:shortMAC], b[shortHead+shortMAC:]
+	head := b[:shortHead]
+	mac := b[shortHead:][:shortMAC]
+	text := b[shortHead+shortMAC:]
 	age := int64(int8(byte(periodOf(now)) - head[0])) // negative if the signer's clock is ahead
-	if k.crypt(text, shortIV(b)); !hmac.Equal(mac, k.shortMAC(head, text, file, periodOf(now)-age)) {
+	k.crypt(text, shortIV(b))
+	if !hmac.Equal(mac, k.shortMAC(head, text, file, periodOf(now)-age)) {
 		return hint{}, false
 	}
 	fields := append(strings.Split(string(text), separator), "", "")
@@ -84,12 +88,14 @@ func (k HintKey) verifyShort(encoded, file string, now time.Time) (h hint, ok bo
 
 // readHint verifies the request's hint, in either form.
 func (r *request) readHint() (hint, bool) {
-	encoded, now := r.params.Get(paramHint), time.Now()
+	encoded := r.params.Get(paramHint)
+	now := time.Now()
 	h, ok := r.key.verify(encoded, r.URL.Path, now)
 	if ok {
 		return h, true
 	}
-	if h, ok = r.key.verifyShort(encoded, r.URL.Path, now); !ok {
+	h, ok = r.key.verifyShort(encoded, r.URL.Path, now)
+	if !ok {
 		return hint{}, false
 	}
 	if origin, found := r.server.origins.FindShort(h.origin.Short(), r.server.config.Finder, now); found {

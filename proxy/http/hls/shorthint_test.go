@@ -11,7 +11,8 @@ import (
 )
 
 func TestShortHintCoversOneSeriesUntilItExpires(t *testing.T) {
-	key, now := HintKey{1}, time.Unix(1<<31, 0)
+	key := HintKey{1}
+	now := time.Unix(1<<31, 0)
 	want := hint{origin: proxy.Fingerprint{1, 2}, stream: lb.Stream{VHost: "v", App: "a/b", Name: "cam"}, run: "r", query: "k=v", short: true}
 	encoded := key.shorten(want, "/a/b/cam-1.ts", now)
 	for age, fresh := range map[time.Duration]bool{0: true, hintTTL: true, 2 * hintTTL: false} {

@@ -17,7 +17,7 @@ import (
 func (r *rewriter) uri(to, text []byte) []byte {
 	name, query, hasQuery := bytes.Cut(text, []byte("?"))
 	sameSeries := len(name) > 0 && r.lastSeries.contains(name)
-	if r.seal != nil || !sameSeries && (!plainName.Match(name) || kindOf(string(name)) == playlistFile) || hasQuery && !isPlainQuery(query) {
+	if r.seal != nil || (!sameSeries && (!plainName.Match(name) || kindOf(string(name)) == playlistFile)) || (hasQuery && !isPlainQuery(query)) {
 		return append(to, r.resolve(string(text))...)
 	}
 	if !sameSeries {
@@ -51,7 +51,8 @@ type link struct {
 // parseURI is [url.Parse] that accepts a bare percent sign.
 func parseURI(text string) (*url.URL, error) {
 	name, query, hasQuery := strings.Cut(text, "?")
-	if name = identify.EscapeBarePercent(name); hasQuery {
+	name = identify.EscapeBarePercent(name)
+	if hasQuery {
 		name += "?" + query
 	}
 	return url.Parse(name)
@@ -66,7 +67,7 @@ func (r *rewriter) linkOf(text string) (l link, ok bool) {
 	name, chosen := r.viewer.expand(written)
 	query, _ := r.upstream.expand(text[len(written):])
 	u, err := parseURI(name + query)
-	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") || r.seal == nil && hasHint(u.RawQuery) {
+	if err != nil || u.Path == "" || strings.HasPrefix(name, "{$") || (r.seal == nil && hasHint(u.RawQuery)) {
 		return l, false // an unknown variable may name another host
 	}
 	switch {
@@ -79,7 +80,10 @@ func (r *rewriter) linkOf(text string) (l link, ok bool) {
 	case strings.Contains(name, "?"):
 		text = name + text[len(written):]
 	}
-	l.text, l.file, l.query, l.chosen = text, r.base.ResolveReference(&url.URL{Path: u.Path}).Path, u.RawQuery, chosen
+	l.text = text
+	l.file = r.base.ResolveReference(&url.URL{Path: u.Path}).Path
+	l.query = u.RawQuery
+	l.chosen = chosen
 	return l, true
 }
 
@@ -128,8 +132,10 @@ func (r *rewriter) signedParams(l link) string {
 
 func (r *rewriter) sealedParams(l link) string {
 	own := r.viewerQuery
-	if l.query = withRun(l.query, r.run); kindOf(l.file) == playlistFile {
-		l.query, own = joinQuery(without(l.query, variablePrefix), r.upstream.exports), joinQuery(own, r.viewer.exports)
+	l.query = withRun(l.query, r.run)
+	if kindOf(l.file) == playlistFile {
+		l.query = joinQuery(without(l.query, variablePrefix), r.upstream.exports)
+		own = joinQuery(own, r.viewer.exports)
 	}
 	hint := r.shortHint(l)
 	if hint == "" {
@@ -145,7 +151,9 @@ func (r *rewriter) shortHint(l link) string {
 	}
 	last := &r.lastShort
 	if s := seriesOf(l.file); s != last.series || l.query != last.query {
-		last.series, last.query, last.hint = s, l.query, r.shorten(l)
+		last.series = s
+		last.query = l.query
+		last.hint = r.shorten(l)
 	}
 	return last.hint
 }

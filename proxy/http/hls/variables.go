@@ -69,7 +69,8 @@ func (v *variables) valueOf(kind, name string, tag []byte) (value string, found 
 		prefix = variablePrefix + name + "."
 	}
 	for param := range strings.SplitSeq(v.query, "&") {
-		if value, found = strings.CutPrefix(param, prefix); found && kind != "NAME" {
+		value, found = strings.CutPrefix(param, prefix)
+		if found && kind != "NAME" {
 			return identify.Unescape(value), true
 		}
 	}
@@ -84,7 +85,8 @@ func (v *variables) expand(text string) (expanded string, chosen bool) {
 	room := maxLine
 	expanded = reference.ReplaceAllStringFunc(text, func(ref string) string {
 		known, ok := v.known[ref]
-		if room -= len(known.value); !ok || room < 0 {
+		room -= len(known.value)
+		if !ok || room < 0 {
 			return ref
 		}
 		chosen = chosen || known.chosen
@@ -100,8 +102,10 @@ func (r *rewriter) define(tag []byte) []byte {
 	if match == nil {
 		return tag
 	}
-	kind, name := string(match[1]), string(match[2])
-	atViewer, atUpstream := r.viewer.define(kind, name, tag), r.upstream.define(kind, name, tag)
+	kind := string(match[1])
+	name := string(match[2])
+	atViewer := r.viewer.define(kind, name, tag)
+	atUpstream := r.upstream.define(kind, name, tag)
 	if kind == "QUERYPARAM" && atUpstream && !atViewer {
 		return []byte(defineTag + `NAME="` + name + `",VALUE=""`)
 	}

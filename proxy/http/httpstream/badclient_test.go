@@ -101,7 +101,8 @@ func sendMalformed(t *testing.T, p *playtest.Peer, sent string) (status int, err
 	if err != nil {
 		return 0, err
 	}
-	if _, err = io.Copy(io.Discard, response.Body); err != nil {
+	_, err = io.Copy(io.Discard, response.Body)
+	if err != nil {
 		return response.StatusCode, err
 	}
 	rest, err := io.ReadAll(reader)
@@ -181,7 +182,8 @@ func TestAbsoluteTargetIsAccepted(t *testing.T) {
 }
 
 func shortClientTimeouts(c *httpstream.Config) {
-	c.HeaderTimeout, c.IdleTimeout = time.Second, time.Second
+	c.HeaderTimeout = time.Second
+	c.IdleTimeout = time.Second
 }
 
 func TestHeaderHasToComeInTime(t *testing.T) {
@@ -224,7 +226,8 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _ = io.Copy(io.Discard, response.Body)
-	if _, err = reader.ReadByte(); !errors.Is(err, io.EOF) {
+	_, err = reader.ReadByte()
+	if !errors.Is(err, io.EOF) {
 		t.Errorf("read of an idle connection = %v; want it closed", err)
 	}
 	if lines := p.Log.Lines("client refused"); len(lines) != 0 {

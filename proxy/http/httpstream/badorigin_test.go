@@ -82,7 +82,8 @@ func TestBadOriginsBecomeOneClearError(t *testing.T) {
 }
 
 func shortOriginTimeout(c *httpstream.Config) {
-	c.OriginTimeout, c.HoldTime = time.Second, time.Second
+	c.OriginTimeout = time.Second
+	c.HoldTime = time.Second
 }
 
 // dribble is an origin that sends head and then repeats a short text slowly.
@@ -95,7 +96,8 @@ func dribble(head, little string) origintest.Script {
 		defer conn.Close()
 		_, _ = io.WriteString(conn, head)
 		for pace := time.NewTicker(10 * time.Millisecond); ; <-pace.C {
-			if _, err = io.WriteString(conn, little); err != nil {
+			_, err = io.WriteString(conn, little)
+			if err != nil {
 				return
 			}
 		}

@@ -52,7 +52,8 @@ func TestCORSOfTheOriginPasses(t *testing.T) {
 	playtest.InEachRole(t, origin, nil, func(t *testing.T, p *playtest.Peer) {
 		t.Helper()
 		response, _ := p.Do(t, http.MethodOptions, "/live/s.m3u8", "Origin", page)
-		if requireCORS(t, "preflight", response, page); p.Sessions() != 0 {
+		requireCORS(t, "preflight", response, page)
+		if p.Sessions() != 0 {
 			t.Error("a preflight opened a session")
 		}
 		for _, dir := range []string{"/live/", "/files/"} {

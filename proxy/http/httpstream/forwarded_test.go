@@ -114,7 +114,8 @@ func startTrusting(t *testing.T, network string, limits ratelimit.Limits) *playt
 	var trusted identify.Networks
 	if network != "" {
 		var err error
-		if trusted, err = identify.ParseNetworks(network); err != nil {
+		trusted, err = identify.ParseNetworks(network)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -139,7 +140,8 @@ func readStatus(t *testing.T, reader *bufio.Reader) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = io.Copy(io.Discard, response.Body); err != nil {
+	_, err = io.Copy(io.Discard, response.Body)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return response.StatusCode

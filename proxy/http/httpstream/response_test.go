@@ -174,7 +174,8 @@ func TestBodiesAreStreamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make([]byte, 5)
-		if _, err = io.ReadFull(response.Body, got); err != nil || string(got) != "first" {
+		_, err = io.ReadFull(response.Body, got)
+		if err != nil || string(got) != "first" {
 			t.Errorf("%s: %q, %v before the rest has come; want what there is", path, got, err)
 		}
 	}

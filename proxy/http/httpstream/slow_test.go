@@ -83,7 +83,8 @@ func TestClientThatReadsSlowlyButSteadilyGetsAll(t *testing.T) {
 	defer pace.Stop()
 	for range size / step {
 		<-pace.C
-		if _, err = io.CopyN(io.Discard, response.Body, step); err != nil {
+		_, err = io.CopyN(io.Discard, response.Body, step)
+		if err != nil {
 			t.Fatalf("after %s: %v; want all %d bytes", time.Since(started), err, size)
 		}
 	}

@@ -74,7 +74,8 @@ func (d *body) writeChunk(n int, write func([]byte)) {
 	line := append(strconv.AppendInt(make([]byte, 0, headroom), int64(n), 16), "\r\n"...)
 	end := (*[2]byte)(b[headroom+n:])
 	saved := *end
-	*end, b = [2]byte{'\r', '\n'}, b[headroom-len(line):]
+	*end = [2]byte{'\r', '\n'}
+	b = b[headroom-len(line):]
 	copy(b, line)
 	write(b)
 	*end = saved

@@ -74,7 +74,8 @@ func (f *flvSplitter) splitHeader(b []byte) (m splice.Message, size int, err err
 	case binary.BigEndian.Uint32(b[5:]) != flvHeader-tagTrailer:
 		return m, 0, errContainer
 	}
-	f.started, f.tracks = true, edge.Tracks(b[4])
+	f.started = true
+	f.tracks = edge.Tracks(b[4])
 	return splice.Message{Type: preamble}, flvHeader, nil
 }
 
@@ -101,7 +102,8 @@ func (a *audioSplitter) Split(b []byte) (m splice.Message, size int, err error) 
 	case len(b) < id3Header:
 		return m, 0, nil
 	case string(b[:3]) == "ID3" && b[6] == 0: // ID3v2 section 3.1; up to 2 MB
-		m.Type, size = preamble, id3Header+int(b[7])<<14+int(b[8])<<7+int(b[9])
+		m.Type = preamble
+		size = id3Header + int(b[7])<<14 + int(b[8])<<7 + int(b[9])
 	case b[0] == 0xff && b[1]&0xf6 == 0xf0: // ADTS (ISO 14496-3, section 1.A.2.2)
 		size = int(b[3]&3)<<11 | int(b[4])<<3 | int(b[5]>>5)
 	case b[0] == 0xff && b[1]&0xe6 == 0xe2:
@@ -114,7 +116,8 @@ func (a *audioSplitter) Split(b []byte) (m splice.Message, size int, err error) 
 		return m, 0, nil
 	}
 	a.clock += frameTime
-	m.Timestamp, m.Data = a.clock, b[:size]
+	m.Timestamp = a.clock
+	m.Data = b[:size]
 	return m, size, nil
 }
 
@@ -122,7 +125,8 @@ func (a *audioSplitter) Split(b []byte) (m splice.Message, size int, err error) 
 // for the free format and for reserved values.
 func mp3FrameSize(b []byte) int {
 	const mpeg1, mpeg25 = 3, 0
-	version, rate := b[1]>>3&3, [4]int{44100, 48000, 32000}[b[2]>>2&3]
+	version := b[1] >> 3 & 3
+	rate := [4]int{44100, 48000, 32000}[b[2]>>2&3]
 	kbits := [16]int{0, 8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160}[b[2]>>4]
 	switch version { // MPEG-2 halves both the rate and the samples of a frame
 	case mpeg1:

@@ -84,7 +84,8 @@ func (v *viewer) changeOver() {
 	v.current.close()
 	v.first.buffer = nil
 	u := v.next
-	v.current, v.next = u, nil
+	v.current = u
+	v.next = nil
 	v.session.Joined(*u.target, nil)
 	u.target = nil
 	v.throttle()
@@ -116,7 +117,7 @@ func (v *viewer) ending(u *upstream, cause error) (last []byte, reason error) {
 	switch {
 	case errors.Is(cause, proxy.ErrOriginLost):
 		return nil, cause
-	case !errors.Is(cause, io.EOF) || u.chunked && !errors.Is(cause, errLastChunk):
+	case !errors.Is(cause, io.EOF) || (u.chunked && !errors.Is(cause, errLastChunk)):
 		return nil, http1.OriginFailure(cause)
 	case !v.out.spliced && (u.chunked || !v.out.flowing):
 		last = v.out.framed(u.held()) // such as a PES packet without a length
@@ -133,7 +134,9 @@ func (v *viewer) failOver(cause error) {
 		v.beginOutage(cause)
 	}
 	v.next.close()
-	v.current, v.next, v.first.buffer = nil, nil, nil
+	v.current = nil
+	v.next = nil
+	v.first.buffer = nil
 	_ = v.out.switchTo(&body{}, &lead{}) // there is nothing to read yet
 	switch {
 	case errors.Is(cause, errTracks):

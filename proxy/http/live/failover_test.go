@@ -61,7 +61,8 @@ func eachFraming(t *testing.T, test func(*show)) {
 			t.Parallel()
 			s := &show{T: t, requests: make(chan net.Conn, 100), chunked: framing.chunked}
 			config := origintest.Config{Script: origintest.Script{HTTP: s.accept}}
-			s.first, s.second = origintest.Start(t, config), origintest.Start(t, config)
+			s.first = origintest.Start(t, config)
+			s.second = origintest.Start(t, config)
 			s.Peer = playtest.StartWith(t, playtest.Setup{Origins: []*origintest.Origin{s.first}})
 			var err error
 			s.publisher, err = s.Balancer.Acquire(t.Context(), lb.Want{
@@ -81,7 +82,8 @@ func eachFraming(t *testing.T, test func(*show)) {
 }
 
 func (s *show) must(err error) {
-	if s.Helper(); err != nil {
+	s.Helper()
+	if err != nil {
 		s.Fatal(err)
 	}
 }
@@ -153,7 +155,9 @@ func TestPlayerOutlivesItsOrigin(t *testing.T) {
 func TestPlannedMoveLosesNoFrame(t *testing.T) {
 	t.Parallel()
 	eachFraming(t, func(s *show) {
-		stream, to, moved := s.publisher.Placement.Stream, playtest.Static(s.second).ID, make(chan error, 1)
+		stream := s.publisher.Placement.Stream
+		to := playtest.Static(s.second).ID
+		moved := make(chan error, 1)
 		go func() { moved <- s.Balancer.Move(s.Context(), stream, to) }()
 		waittest.Eventually(s.T, "the second origin joins", func() bool {
 			p, _, _ := s.Balancer.Lookup(stream)

@@ -38,10 +38,14 @@ func (s *Server) Serve(w *http1.Writer, r *http1.Request, originQuery string) {
 		return
 	}
 	request := target.Request()
-	request.Protocol, request.Kind = lb.HTTP, strings.TrimPrefix(target.Ext, ".")
-	request.Client, request.Page = r.Client, r.Referer()
+	request.Protocol = lb.HTTP
+	request.Kind = strings.TrimPrefix(target.Ext, ".")
+	request.Client = r.Client
+	request.Page = r.Referer()
 	if s.Edges[target.Ext] != nil && !isRecording(r.Request) {
-		request.Shared, request.Host, request.Query = true, r.Host, r.URL.RawQuery
+		request.Shared = true
+		request.Host = r.Host
+		request.Query = r.URL.RawQuery
 	}
 	request.Movable = !request.Shared && !isRecording(r.Request)
 	session, err := s.Opener.Open(r.Context(), request)

@@ -46,7 +46,7 @@ func TestLiveFLVPassesTagByTag(t *testing.T) {
 			t.Fatal(err)
 		}
 		if name, n, ok := mediatest.PatternFrame(tag); ok {
-			if name != "s" || frames > 0 && n != last+1 {
+			if name != "s" || (frames > 0 && n != last+1) {
 				t.Fatalf("frame %d of %q follows %d", n, name, last)
 			}
 			last = n
@@ -173,7 +173,8 @@ func TestLiveBodiesOfEachKind(t *testing.T) {
 		}
 		want := string(origintest.Segment("live/s", 0)[:40*188]) // its packets are numbered as those of a live body
 		got := make([]byte, len(want))
-		if _, err = io.ReadFull(response.Body, got); err != nil || string(got) != want {
+		_, err = io.ReadFull(response.Body, got)
+		if err != nil || string(got) != want {
 			t.Errorf("%s: read %v; want the origin's bytes", ext, err)
 		}
 		if open := p.Router.Sessions(); len(open) != 1 || open[0].Kind != ext[1:] {
@@ -205,10 +206,12 @@ func TestBytesAfterALiveRequestReachNoOrigin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err = io.ReadFull(response.Body, make([]byte, 5)); err != nil {
+	_, err = io.ReadFull(response.Body, make([]byte, 5))
+	if err != nil {
 		t.Fatalf("no media: %v", err)
 	}
-	if _, err = io.WriteString(conn, another); err != nil {
+	_, err = io.WriteString(conn, another)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {

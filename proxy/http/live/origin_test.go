@@ -27,7 +27,8 @@ func TestHealthyOriginMayRefuseOrWait(t *testing.T) {
 				checks <- struct{}{}
 				return
 			}
-			if asked.Add(1); r.Host+r.RequestURI != "v.example/live/caf%C3%A9.ts" {
+			asked.Add(1)
+			if r.Host+r.RequestURI != "v.example/live/caf%C3%A9.ts" {
 				panic(http.ErrAbortHandler)
 			}
 			for range 3 { // longer than the timeout
@@ -58,7 +59,8 @@ func TestHealthyOriginMayRefuseOrWait(t *testing.T) {
 func TestBrowserGetsOnlyTheTracksOfTheFLVHeader(t *testing.T) {
 	for agent, getsSound := range map[string]bool{"Mozilla/5.0": false, "Lavf/59": true} {
 		format, header := beginFLV(edge.Unframed, agent)(edge.Video)
-		sound, picture := format.Append(nil, edge.Message{Type: 8}), format.Append(nil, edge.Message{Type: 9})
+		sound := format.Append(nil, edge.Message{Type: 8})
+		picture := format.Append(nil, edge.Message{Type: 9})
 		if header[4] != 1 || picture == nil || (sound != nil) != getsSound {
 			t.Errorf("%s: flags %d, picture %x, sound %x", agent, header[4], picture, sound)
 		}

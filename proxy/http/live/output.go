@@ -31,7 +31,8 @@ const maxTrackRetries = 2 // the track may really be gone
 
 // forward takes the next bytes of the current body. The last chunk gives io.EOF.
 func (o *output) forward(d *body, b []byte) error {
-	if b = o.passTags(d, b); len(b) == 0 {
+	b = o.passTags(d, b)
+	if len(b) == 0 {
 		return nil
 	}
 	err := d.add(b)
@@ -59,10 +60,13 @@ func (o *output) passTags(d *body, b []byte) []byte {
 
 // flush writes the whole messages that a body holds.
 func (o *output) flush(d *body) (err error) {
-	held, read, kept := d.held(), 0, 0
+	held := d.held()
+	read := 0
+	kept := 0
 	for d.splitter != nil {
 		m, size, splitErr := o.split(d, held[read:])
-		if err = splitErr; size == 0 {
+		err = splitErr
+		if size == 0 {
 			break
 		}
 		if raw := held[read : read+size]; o.admit(d, m, raw) {
@@ -70,9 +74,11 @@ func (o *output) flush(d *body) (err error) {
 		}
 		read += size
 	}
-	if d.splitter == nil || err != nil && !o.spliced { // the player may understand what we do not
+	if d.splitter == nil || (err != nil && !o.spliced) { // the player may understand what we do not
 		kept += copy(held[kept:], held[read:])
-		d.splitter, read, err = nil, len(held), nil
+		d.splitter = nil
+		read = len(held)
+		err = nil
 	}
 	switch {
 	case kept == 0:
@@ -94,13 +100,15 @@ func (o *output) split(d *body, b []byte) (splice.Message, int, error) {
 		o.retries++
 		return m, 0, errTracks
 	}
-	o.tracks, o.retries = d.tracks(), 0
+	o.tracks = d.tracks()
+	o.retries = 0
 	return m, size, nil
 }
 
 // admit reports whether the player gets a message, and retimes raw, which is its encoding.
 func (o *output) admit(d *body, m splice.Message, raw []byte) bool {
-	if o.started = true; m.Type == preamble {
+	o.started = true
+	if m.Type == preamble {
 		return !o.spliced
 	}
 	if !o.flowing {
@@ -133,16 +141,18 @@ type leadMessage struct {
 
 // prepare takes the next bytes of the next body until its lead is complete.
 func (o *output) prepare(d *body, l *lead, b []byte) error {
-	err, read := d.add(b), 0
+	err := d.add(b)
+	read := 0
 	for !l.complete && err == nil {
 		m, size, splitErr := o.split(d, d.held()[read:])
-		if err = splitErr; size == 0 {
+		err = splitErr
+		if size == 0 {
 			break
 		}
 		raw := d.held()[read : read+size]
 		read += size
 		l.complete = m.Type != preamble && o.timeline.Expect(m)
-		if role, _ := splice.Classify(m); l.complete || m.Type == preamble || role == splice.Header && l.size < splice.MaxLead {
+		if role, _ := splice.Classify(m); l.complete || m.Type == preamble || (role == splice.Header && l.size < splice.MaxLead) {
 			l.add(m, raw)
 		}
 	}
@@ -155,12 +165,14 @@ func (l *lead) add(m splice.Message, raw []byte) {
 	if len(m.Data) > 0 {
 		m.Data = own[cap(raw)-cap(m.Data):][:len(m.Data)]
 	}
-	l.messages, l.size = append(l.messages, leadMessage{m, own}), l.size+len(own)
+	l.messages = append(l.messages, leadMessage{m, own})
+	l.size = l.size + len(own)
 }
 
 // switchTo makes a body the current one.
 func (o *output) switchTo(d *body, l *lead) error {
-	o.spliced, o.flowing = o.started, false
+	o.spliced = o.started
+	o.flowing = false
 	o.timeline.Switch()
 	for _, m := range l.messages {
 		if o.admit(d, m.Message, m.raw) {

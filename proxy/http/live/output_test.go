@@ -25,9 +25,13 @@ func encode(tb testing.TB, ext string, from, to int) []byte {
 	err := ts.Initialize()
 	b.WriteString(map[string]string{".flv": string(edge.FLV{}.Header(edge.Video)), ".mp3": "ID3\x03\x00\x00\x00\x00\x00\x01x"}[ext])
 	for n := from; n < to; n++ {
-		payload, at, unit, tag := bytes.Repeat([]byte{byte(n + 2)}, 413), int64(n-from)*40+1000, "\x01", "\x27\x01"
+		payload := bytes.Repeat([]byte{byte(n + 2)}, 413)
+		at := int64(n-from)*40 + 1000
+		unit := "\x01"
+		tag := "\x27\x01"
 		if n%10 == 0 {
-			unit, tag = "\x05", "\x17\x01"
+			unit = "\x05"
+			tag = "\x17\x01"
 		}
 		switch ext {
 		case ".flv":
@@ -85,7 +89,8 @@ func TestTwoBodiesBecomeTheBytesOfOne(t *testing.T) {
 			got, err := io.ReadAll(httputil.NewChunkedReader(&sent))
 			want := encode(t, ext, 0, 120)
 			if ext == ".ts" { // this muxer gives no lengths, so the last frame is still held
-				got, want = videoPackets(got), videoPackets(encode(t, ext, 0, 119))
+				got = videoPackets(got)
+				want = videoPackets(encode(t, ext, 0, 119))
 			}
 			if err != nil || !bytes.Equal(got, want) {
 				t.Errorf("%s in %v: %d bytes, %v; want the %d of one body", ext, size, len(got), err, len(want))
@@ -102,7 +107,8 @@ func FuzzBodies(f *testing.F) {
 		if chunkedBody(ext).splitter == nil {
 			return
 		}
-		out, l := output{chunked: true, write: func([]byte) {}}, &lead{}
+		out := output{chunked: true, write: func([]byte) {}}
+		l := &lead{}
 		_ = out.forward(chunkedBody(ext), bytes.Clone(b))
 		if next := chunkedBody(ext); out.prepare(next, l, b) == nil {
 			_ = out.switchTo(next, l)
@@ -116,7 +122,8 @@ func BenchmarkForward(b *testing.B) {
 	packets := inChunks(encode(b, ".ts", 0, 14), 188)
 	for ext, read := range map[string][]byte{".flv": tag, ".ts": packets} {
 		b.Run(ext, func(b *testing.B) {
-			out, d := output{chunked: true, write: func([]byte) {}}, chunkedBody(ext)
+			out := output{chunked: true, write: func([]byte) {}}
+			d := chunkedBody(ext)
 			_ = out.forward(d, inChunks(encode(b, ext, 0, 1), 188))
 			b.ReportAllocs()
 			for b.Loop() {

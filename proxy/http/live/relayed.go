@@ -37,7 +37,8 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 		w.Hijack(func(client net.Conn, done func()) { v.start(client, origin, bodyErr, done) })
 	default:
 		w.Session = session
-		if err = w.Relay(response); err != nil {
+		err = w.Relay(response)
+		if err != nil {
 			return err
 		}
 		session.End(nil)
@@ -61,7 +62,8 @@ func (s *Server) openFirst(session proxy.Session, request *http1.OriginRequest) 
 				}
 			}()
 		})
-		if response, err = openAbortable(ctx, cancel, s.Client, session, request); err == nil {
+		response, err = openAbortable(ctx, cancel, s.Client, session, request)
+		if err == nil {
 			return response, cancel, nil
 		}
 		cancel(nil)

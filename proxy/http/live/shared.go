@@ -60,7 +60,8 @@ func (s *Server) watch(ctx context.Context, r *http1.Request, target identify.Ta
 	}
 	// FLV is pulled by RTMP, where no origin decodes the escapes that a browser has to use.
 	decoded := literal
-	decoded.Stream, decoded.Upstream = identify.Decoded(target.Stream), identify.Decoded(target.Upstream)
+	decoded.Stream = identify.Decoded(target.Stream)
+	decoded.Upstream = identify.Decoded(target.Upstream)
 	if target.Ext == ".flv" && target.MayDecode && decoded.Stream != target.Stream {
 		if name := decoded.Upstream; identify.Decoded(name) != name || strings.ContainsAny(name.App+name.Name, "?#") {
 			return nil, proxy.ErrAmbiguous // upstream could read a third name
@@ -82,12 +83,17 @@ func newOutput(w *http1.Writer, r *http1.Request, ext string) (out edge.Output, 
 	framing := edge.Unframed
 	switch {
 	case isWebSocket(r.Request):
-		framing, out.OnRead, out.Trailer = edge.WebSocket, new(frameReader).receive, closeFrame
+		framing = edge.WebSocket
+		out.OnRead = new(frameReader).receive
+		out.Trailer = closeFrame
 		out.Head, err = acceptWebSocket(r.Request)
 	case r.ProtoAtLeast(1, 1):
-		framing, out.Head, out.Trailer = edge.Chunked, w.StreamHead(true), lastChunk
+		framing = edge.Chunked
+		out.Head = w.StreamHead(true)
+		out.Trailer = lastChunk
 	default:
-		out.Head, out.Trailer = w.StreamHead(false), func(error) []byte { return nil }
+		out.Head = w.StreamHead(false)
+		out.Trailer = func(error) []byte { return nil }
 	}
 	if ext == ".ts" {
 		out.Format = edge.TS{Framing: framing}

@@ -34,7 +34,8 @@ func (s Source) Open(ctx context.Context, session proxy.Session, ask edge.Reques
 			return nil, err
 		}
 		// An origin that accepts connections and sends nothing usable counts as unreachable.
-		if err = session.Unreachable(ctx, err); err != nil {
+		err = session.Unreachable(ctx, err)
+		if err != nil {
 			return nil, err
 		}
 	}

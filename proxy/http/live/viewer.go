@@ -86,7 +86,8 @@ func (v *viewer) sendHead(w *http1.Writer, response *http1.Response) error {
 
 // start hands both connections to the engine. bodyErr is the result of sendHead.
 func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
-	ctx, slot := v.session.Context(), listen.SlotOf(client)
+	ctx := v.session.Context()
+	slot := listen.SlotOf(client)
 	v.release = func() {
 		slot.Release()
 		done()
@@ -99,7 +100,8 @@ func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 			WriteTimeout: v.server.WriteTimeout,
 		})
 		v.client.SetReading(true)
-		v.out.write, v.current = v.write, &v.first
+		v.out.write = v.write
+		v.current = &v.first
 		v.attach(v.current, origin)
 		v.afterOutput(bodyErr)
 	})
@@ -167,7 +169,8 @@ func (v *viewer) throttle() {
 // ignore drops the player's bytes: the origin would take them for a request.
 func (v *viewer) ignore(b []byte) {
 	const maxIgnored = 128 << 10
-	if v.ignored += len(b); v.ignored > maxIgnored {
+	v.ignored += len(b)
+	if v.ignored > maxIgnored {
 		v.abort(nil)
 	}
 }

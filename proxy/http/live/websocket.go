@@ -60,7 +60,8 @@ func (r *frameReader) receive(b []byte) (pongs []byte, err error) {
 		if len(b) < head+size {
 			break
 		}
-		mask, payload := b[2:head], b[head:head+size]
+		mask := b[2:head]
+		payload := b[head : head+size]
 		for i := range payload {
 			payload[i] ^= mask[i%len(mask)]
 		}

@@ -53,7 +53,7 @@ func Classify(m Message) (Kind, Track) {
 	case tsVideo:
 		return Frame, Track{Type: Video}
 	}
-	if m.Type == tsTables || m.Type == Data && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData")) {
+	if m.Type == tsTables || (m.Type == Data && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData"))) {
 		return Header, Track{Type: m.Type}
 	}
 	return Frame, Track{Type: m.Type}
@@ -81,7 +81,8 @@ func classifyAudio(b []byte) (Kind, Track) {
 		}
 	case enhanced:
 		var packet uint8
-		if packet, tr.id = parseEnhanced(b, multitrack); packet == sequenceStart || packet == extraHeader {
+		packet, tr.id = parseEnhanced(b, multitrack)
+		if packet == sequenceStart || packet == extraHeader {
 			tr.part = packet
 			return Header, tr
 		}
@@ -101,7 +102,9 @@ func classifyVideo(b []byte) (Kind, Track) {
 	if len(b) < 2 {
 		return Frame, tr
 	}
-	frameType, codec, packet := b[0]>>4&7, b[0]&0x0f, b[1]
+	frameType := b[0] >> 4 & 7
+	codec := b[0] & 0x0f
+	packet := b[1]
 	isKey := frameType == key
 	switch {
 	case b[0]&enhanced != 0:
@@ -129,16 +132,20 @@ func classifyVideo(b []byte) (Kind, Track) {
 // parseEnhanced returns the packet type and first track ID of an enhanced RTMP message. Malformed
 // input counts as sequenceEnd, which has no effect.
 func parseEnhanced(b []byte, multitrack uint8) (packet, id uint8) {
-	packet, b = b[0]&0x0f, b[1:]
+	packet = b[0] & 0x0f
+	b = b[1:]
 	for packet == modEx && len(b) > 0 {
-		size, from := int(b[0])+1, 1
+		size := int(b[0]) + 1
+		from := 1
 		if size == 256 && len(b) > 2 {
-			size, from = int(binary.BigEndian.Uint16(b[1:]))+1, 3
+			size = int(binary.BigEndian.Uint16(b[1:])) + 1
+			from = 3
 		}
 		if len(b) <= from+size {
 			return sequenceEnd, 0
 		}
-		packet, b = b[from+size]&0x0f, b[from+size+1:]
+		packet = b[from+size] & 0x0f
+		b = b[from+size+1:]
 	}
 	if packet != multitrack {
 		return packet, 0

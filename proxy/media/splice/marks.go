@@ -48,7 +48,7 @@ const (
 )
 
 func (s *marks) add(m mark) {
-	if n := len(*s); n >= maxMarks || n >= minMarks && int32(m.at-(*s)[1].at) > maxFeedLag {
+	if n := len(*s); n >= maxMarks || (n >= minMarks && int32(m.at-(*s)[1].at) > maxFeedLag) {
 		*s = slices.Delete(*s, 0, 1)
 	}
 	*s = append(*s, m)

@@ -22,17 +22,19 @@ func (s *nalScanner) findsKeyFrame(b []byte) (isKey bool) {
 		firstIRAP, lastIRAP, lastHEVCSlice = 16, 23, 31
 	)
 	for i := 0; i < len(b) && !s.done; i++ {
-		if s.recent = s.recent<<8 | uint64(b[i]); s.recent>>16&0xffffff != 1 {
+		s.recent = s.recent<<8 | uint64(b[i])
+		if s.recent>>16&0xffffff != 1 {
 			continue
 		}
 		switch first := uint8(s.recent >> 8); s.codec {
 		case streamAVC:
 			unit := first & 0x1f
-			isKey = unit == avcIDR || unit == avcSEI && b[i] == recoveryPoint
+			isKey = unit == avcIDR || (unit == avcSEI && b[i] == recoveryPoint)
 			s.done = isKey || unit < avcIDR
 		case streamHEVC:
 			unit := first >> 1 & 0x3f
-			isKey, s.done = unit >= firstIRAP && unit <= lastIRAP, unit <= lastHEVCSlice
+			isKey = unit >= firstIRAP && unit <= lastIRAP
+			s.done = unit <= lastHEVCSlice
 		default:
 			s.done = true
 		}

@@ -122,8 +122,10 @@ func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
 		t.shown = shown
 	}
 	state := t.track(tr)
-	state.hasFrames, state.last = true, m.Timestamp
-	t.started, t.hasKeys = true, t.hasKeys || role == KeyFrame
+	state.hasFrames = true
+	state.last = m.Timestamp
+	t.started = true
+	t.hasKeys = t.hasKeys || role == KeyFrame
 	if t.isEntry(role) {
 		here := mark{sumOf(m, size), m.Timestamp, t.frames}
 		t.marks.add(here)
@@ -135,7 +137,7 @@ func (t *Timeline) noteFrame(m Message, size int, role Kind, tr Track) {
 }
 
 // isEntry reports whether a feed may start at a frame. In a stream without key frames, any will do.
-func (t *Timeline) isEntry(role Kind) bool { return role == KeyFrame || role == Frame && !t.hasKeys }
+func (t *Timeline) isEntry(role Kind) bool { return role == KeyFrame || (role == Frame && !t.hasKeys) }
 
 // MaxLead bounds the bytes of headers that a caller keeps until Expect accepts a frame.
 const MaxLead = 256 << 10
@@ -177,7 +179,8 @@ func (t *Timeline) Latest() uint32 { return t.latest }
 func (t *Timeline) Retime(m Message) (retimed Message, ok bool) {
 	switch role, tr := Classify(m); {
 	case m.Type == tsLoose:
-		m.Timestamp, ok = t.latest, !t.dropped && !t.joining
+		m.Timestamp = t.latest
+		ok = !t.dropped && !t.joining
 	case role == Header:
 		m, ok = t.retimeHeader(m, tr)
 	case m.Type == Data:
@@ -185,14 +188,15 @@ func (t *Timeline) Retime(m Message) (retimed Message, ok bool) {
 	default:
 		m, ok = t.retimeFrame(m, role, tr)
 	}
-	if t.dropped = !ok; ok && isTS(m) {
+	t.dropped = !ok
+	if ok && isTS(m) {
 		t.counters.rewrite(m.Data, t.shift)
 	}
 	return m, ok
 }
 
 func (t *Timeline) retimeFrame(m Message, role Kind, tr Track) (Message, bool) {
-	if t.joining && !t.align(m, role, tr) || t.seeking && tr.IsVideo() && role != KeyFrame && t.awaitsKeyFrame(m, tr) {
+	if (t.joining && !t.align(m, role, tr)) || (t.seeking && tr.IsVideo() && role != KeyFrame && t.awaitsKeyFrame(m, tr)) {
 		return m, false
 	}
 	t.seeking = t.seeking && !tr.IsVideo()
@@ -226,8 +230,9 @@ func (t *Timeline) isRepeat(tr Track, at uint32) bool {
 }
 
 func (t *Timeline) isDiscontinuity(tr Track, at uint32) bool {
-	state, ahead := t.track(tr), int32(at-t.latest)
-	return t.started && (state.hasFrames && int32(at-state.last) < -maxStepBack || ahead < -maxSkew || ahead > maxGap)
+	state := t.track(tr)
+	ahead := int32(at - t.latest)
+	return t.started && ((state.hasFrames && int32(at-state.last) < -maxStepBack) || ahead < -maxSkew || ahead > maxGap)
 }
 
 // retimeHeader gives a header the current time, since its own is often zero. It drops headers that a
@@ -249,7 +254,7 @@ func (t *Timeline) retimeHeader(m Message, tr Track) (Message, bool) {
 // clock.
 func (t *Timeline) retimeData(m Message) (Message, bool) {
 	at := m.Timestamp + t.shift
-	if t.joining || t.overlapping && t.repeats != (frameCount{}) {
+	if t.joining || (t.overlapping && t.repeats != (frameCount{})) {
 		return m, false // may be a duplicate
 	}
 	if apart := int32(at - t.latest); t.started && (apart < -maxSkew || apart > maxSkew) {
@@ -263,18 +268,23 @@ func (t *Timeline) retimeData(m Message) (Message, bool) {
 func (t *Timeline) align(m Message, role Kind, tr Track) bool {
 	if !t.isEntry(role) {
 		if !t.waiting {
-			t.waiting, t.since = true, m.Timestamp
+			t.waiting = true
+			t.since = m.Timestamp
 		}
 		if t.awaitsKeyFrame(m, tr) {
 			return false
 		}
 	}
-	t.joining, t.overlapping, t.overlapEnd = false, true, t.latest+maxSkew
-	known, found := t.meeting.mark, t.meeting.reached
+	t.joining = false
+	t.overlapping = true
+	t.overlapEnd = t.latest + maxSkew
+	known := t.meeting.mark
+	found := t.meeting.reached
 	if sum := sumOf(m, len(m.Data)); !found || known.sum != sum {
 		known, found = t.marks.find(sum, t.latest)
 	}
-	if t.meeting = (meeting{}); !found {
+	t.meeting = (meeting{})
+	if !found {
 		t.resume(m)
 		return true
 	}

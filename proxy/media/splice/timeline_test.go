@@ -31,7 +31,7 @@ func TestSwitchNeitherRepeatsNorDropsNewFrames(t *testing.T) {
 		line.Switch()
 		for n, clock := test.from, uint32(5000); n < 250; n, clock = n+1, 5000+test.drift {
 			m, ok := line.Retime(picture(n, test.period, clock))
-			if ok != (n >= test.want) || ok && m.Timestamp != uint32(110+n-test.want)*40+test.drift {
+			if ok != (n >= test.want) || (ok && m.Timestamp != uint32(110+n-test.want)*40+test.drift) {
 				t.Fatalf("%s: frame %d is at %d, delivered: %v", name, n, m.Timestamp, ok)
 			}
 		}

@@ -79,7 +79,9 @@ func shiftPCR(pcr []byte, ticks uint64) {
 // feeds, and reads the end of the frame, since parameter sets fill its start.
 func sumTS(b []byte) uint32 {
 	var tail [HeadSize]byte
-	free, size, pid := len(tail), 0, pidOf(b)
+	free := len(tail)
+	size := 0
+	pid := pidOf(b)
 	for ; len(b) >= tsPacket; b = b[:len(b)-tsPacket] {
 		if p := b[len(b)-tsPacket:]; pidOf(p) == pid {
 			part := elementaryOf(p)

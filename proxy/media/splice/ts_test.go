@@ -16,7 +16,8 @@ import (
 func muxTS(tb testing.TB, from int64, pictures int) []byte {
 	tb.Helper()
 	var b bytes.Buffer
-	video, audio := &mpegts.Track{Codec: &codecs.H264{}}, &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: mpeg4audio.AudioSpecificConfig{
+	video := &mpegts.Track{Codec: &codecs.H264{}}
+	audio := &mpegts.Track{Codec: &codecs.MPEG4Audio{Config: mpeg4audio.AudioSpecificConfig{
 		Type: mpeg4audio.ObjectTypeAACLC, SampleRate: 44100, ChannelConfig: 2,
 	}}}
 	w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{video, audio}}
@@ -119,7 +120,8 @@ func TestRewriteJoinsTSFeeds(t *testing.T) {
 }
 
 func TestFrameHashIgnoresCountersAndTimestamps(t *testing.T) {
-	a, b := readAll(t, muxTS(t, 0, 11)), readAll(t, muxTS(t, 12345*ticksPerMS, 11))
+	a := readAll(t, muxTS(t, 0, 11))
+	b := readAll(t, muxTS(t, 12345*ticksPerMS, 11))
 	c := tsCounters{}
 	c.rewrite(b[0].Data, 0) // different counters
 	sums := make(map[uint32]int)
@@ -167,9 +169,12 @@ func TestKeyFramesAreFoundByNALType(t *testing.T) {
 		var b bytes.Buffer
 		video := &mpegts.Track{Codec: &codecs.H264{}}
 		w := &mpegts.Writer{W: &b, Tracks: []*mpegts.Track{video}}
-		write, sei := w.WriteH264, []byte{6, 5}
+		write := w.WriteH264
+		sei := []byte{6, 5}
 		if test.hevc {
-			video.Codec, write, sei = &codecs.H265{}, w.WriteH265, []byte{39 << 1, 1}
+			video.Codec = &codecs.H265{}
+			write = w.WriteH265
+			sei = []byte{39 << 1, 1}
 		}
 		err := w.Initialize()
 		const pictures = 400

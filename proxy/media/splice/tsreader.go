@@ -18,10 +18,12 @@ type TSReader struct {
 
 // NewTSReader returns a reader.
 func NewTSReader(r io.Reader) *TSReader {
-	t, splitter := &TSReader{units: bufio.NewScanner(r)}, NewTSSplitter()
+	t := &TSReader{units: bufio.NewScanner(r)}
+	splitter := NewTSSplitter()
 	t.units.Buffer(make([]byte, 64<<10), 2*maxUnit)
 	t.units.Split(func(b []byte, atEOF bool) (size int, token []byte, err error) {
-		if t.unit, size, err = splitter.Split(b); size == 0 && err == nil && atEOF && len(b)%tsPacket != 0 {
+		t.unit, size, err = splitter.Split(b)
+		if size == 0 && err == nil && atEOF && len(b)%tsPacket != 0 {
 			err = io.ErrUnexpectedEOF
 		}
 		return size, t.unit.Data, err
@@ -42,7 +44,8 @@ func (t *TSReader) Next() (Message, error) {
 			t.pat = bytes.Clone(m.Data)
 			continue
 		default:
-			m.Data, t.pat = slices.Concat(t.pat, m.Data), nil
+			m.Data = slices.Concat(t.pat, m.Data)
+			t.pat = nil
 		}
 		t.started = true
 		return m, nil

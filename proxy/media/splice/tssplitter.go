@@ -54,7 +54,8 @@ func (t *TSSplitter) Split(b []byte) (m Message, size int, err error) {
 		t.size += tsPacket
 		whole = t.missing <= 0
 	}
-	size, t.size = t.size, 0
+	size = t.size
+	t.size = 0
 	return Message{Type: t.typ, Timestamp: uint32(t.ticks / ticksPerMS), Data: b[:size]}, size, nil
 }
 
@@ -62,19 +63,25 @@ func (t *TSSplitter) Split(b []byte) (m Message, size int, err error) {
 func (t *TSSplitter) begin(p []byte) {
 	const lengthEnd = 6 // in a PES header
 	t.missing = math.MaxInt
-	pid, payload := pidOf(p), payloadOf(p)
+	pid := pidOf(p)
+	payload := payloadOf(p)
 	switch {
 	case !t.startsMessage(p):
-		t.typ, t.missing = tsLoose, 0
+		t.typ = tsLoose
+		t.missing = 0
 	case pid == 0:
-		t.typ, t.missing, t.pmt = tsTables, 0, firstProgram(payload)
+		t.typ = tsTables
+		t.missing = 0
+		t.pmt = firstProgram(payload)
 	case pid == t.pmt:
 		t.typ = tsTables
-		if t.video, t.codec = videoPID(payload); section(payload) != nil {
+		t.video, t.codec = videoPID(payload)
+		if section(payload) != nil {
 			t.missing = 0
 		}
 	default:
-		t.typ, t.scan = t.kindOf(p, pid), nalScanner{codec: t.codec}
+		t.typ = t.kindOf(p, pid)
+		t.scan = nalScanner{codec: t.codec}
 		t.advance(payload)
 		if len(payload) >= lengthEnd && payload[4]|payload[5] != 0 {
 			t.missing = lengthEnd + int(binary.BigEndian.Uint16(payload[4:]))
@@ -102,7 +109,7 @@ func (t *TSSplitter) startsMessage(p []byte) bool {
 func (t *TSSplitter) kindOf(p []byte, pid int) uint8 {
 	randomAccess := p[3]&0x20 != 0 && p[4] > 0 && p[5]&0x40 != 0
 	switch {
-	case t.pmt < 0 || pid != t.video && t.video >= 0:
+	case t.pmt < 0 || (pid != t.video && t.video >= 0):
 		return tsOther
 	case randomAccess || t.video < 0:
 		return tsKeyFrame
@@ -121,7 +128,8 @@ func (t *TSSplitter) advance(pes []byte) {
 	if step >= clockWrap/2 { // backwards: audio may lag a little
 		step -= clockWrap
 	}
-	if t.ticks += step; int64(t.ticks) < 0 {
+	t.ticks += step
+	if int64(t.ticks) < 0 {
 		t.ticks += clockWrap
 	}
 }

@@ -143,7 +143,8 @@ func (r *listReader) each(opening json.Delim, readOne func() error) error {
 			r.failure = fmt.Errorf("%w: over %d entries", ErrTooLarge, maxEntries)
 			return r.failure
 		}
-		if err = readOne(); err != nil {
+		err = readOne()
+		if err != nil {
 			return err
 		}
 	}

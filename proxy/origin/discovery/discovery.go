@@ -109,7 +109,8 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	before, now := f.watches, time.Now()
+	before := f.watches
+	now := time.Now()
 	f.watches = make(map[lb.OriginID]*watch, len(origins))
 	quota := len(origins)/int(interval/tick) + spareStarts // spreads a large fleet over the interval
 	for _, o := range origins {
@@ -117,11 +118,13 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 		if w == nil || !w.upSince.Equal(o.UpSince) {
 			w = &watch{upSince: o.UpSince}
 		}
-		if f.watches[o.ID] = w; w.busy || now.Before(w.due) || quota == 0 {
+		f.watches[o.ID] = w
+		if w.busy || now.Before(w.due) || quota == 0 {
 			continue
 		}
 		quota--
-		w.busy, w.due = true, now.Add(interval-tick/2)
+		w.busy = true
+		w.due = now.Add(interval - tick/2)
 		tasks.Go(func() {
 			defer panics.Recover(func(reason error) { f.finish(w, Status{Err: reason}) })
 			f.finish(w, f.poll(ctx, o.Origin, w))
@@ -132,7 +135,9 @@ func (f *Finder) startPolls(ctx context.Context, tasks *sync.WaitGroup) {
 func (f *Finder) finish(w *watch, status Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w.busy, w.status = false, status; HasNoList(status.Err) {
+	w.busy = false
+	w.status = status
+	if HasNoList(status.Err) {
 		w.due = time.Now().Add(noListInterval)
 	}
 }

@@ -94,7 +94,11 @@ func (f *fleet) Adopt(ctx context.Context, id lb.OriginID, streams ...lb.Stream)
 func (f *fleet) RoundTrip(r *http.Request) (*http.Response, error) {
 	var status int
 	var body string
-	f.with(func() { f.asked[r.Host]++; status, body = f.statuses[r.Host], f.bodies[r.Host] })
+	f.with(func() {
+		f.asked[r.Host]++
+		status = f.statuses[r.Host]
+		body = f.bodies[r.Host]
+	})
 	if status == hangs {
 		<-r.Context().Done()
 		return nil, r.Context().Err()

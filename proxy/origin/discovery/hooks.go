@@ -79,7 +79,8 @@ func (f *Finder) applyHooks(ctx context.Context) {
 // applyBatch returns false if a retry is needed, as during an election. Ends come first, since they
 // may free a name.
 func (f *Finder) applyBatch(ctx context.Context, batch map[hook]bool) bool {
-	started, ended := make(map[lb.OriginID][]lb.Stream), make(map[lb.OriginID][]lb.Stream)
+	started := make(map[lb.OriginID][]lb.Stream)
+	ended := make(map[lb.OriginID][]lb.Stream)
 	for h, published := range batch {
 		if published {
 			started[h.origin] = append(started[h.origin], h.stream)

@@ -66,7 +66,7 @@ func (f *Finder) List(ctx context.Context, o lb.Origin) (Listing, error) {
 }
 
 func (f *Finder) list(ctx context.Context, o lb.Origin, keepAlive bool) (Listing, error) {
-	if len(o.Endpoints.API) == 0 || o.Static && o.Incarnation.Service == "upstream" { // a peer of -upstream
+	if len(o.Endpoints.API) == 0 || (o.Static && o.Incarnation.Service == "upstream") { // a peer of -upstream
 		return Listing{}, errNoList
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)

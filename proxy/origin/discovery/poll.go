@@ -42,7 +42,8 @@ const listingsPerConnection = 4
 func (f *Finder) compare(ctx context.Context, o lb.Origin, w *watch) (d difference, err error) {
 	var listing Listing
 	if o.State != lb.Down {
-		if listing, err = f.list(ctx, o, o.State == lb.Up && w.listings%listingsPerConnection != 0); err != nil {
+		listing, err = f.list(ctx, o, o.State == lb.Up && w.listings%listingsPerConnection != 0)
+		if err != nil {
 			return d, err
 		}
 		w.listings++
@@ -99,7 +100,9 @@ func (s sighting) holds(now time.Time) bool {
 
 // foreign returns the publishers that do not come through a peer, and remembers the others.
 func (w *watch) foreign(all []publisher, ours []lb.Stream) (foreign []publisher) {
-	before, now, claimed := w.own, time.Now(), claims(streamsOf(all), ours)
+	before := w.own
+	now := time.Now()
+	claimed := claims(streamsOf(all), ours)
 	w.own = make(map[publisher]sighting, len(before))
 	for _, pub := range all {
 		seen, known := before[pub]

@@ -116,7 +116,10 @@ type amfReader struct {
 	values int // read so far
 }
 
-func (r *amfReader) fail(err error) { r.b, r.err = nil, cmp.Or(r.err, err) }
+func (r *amfReader) fail(err error) {
+	r.b = nil
+	r.err = cmp.Or(r.err, err)
+}
 
 func (r *amfReader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) {

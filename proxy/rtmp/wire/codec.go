@@ -91,8 +91,10 @@ func (f *Follower) Decoder(held []byte) (d *Decoder, rest []byte) {
 func (d *Decoder) Decode(b []byte, replies *Encoder, deliver func(*Message) error) error {
 	spare := borrowScratch()
 	defer returnScratch(spare)
-	if d.total += uint64(len(b)); d.rest != nil {
-		b, d.rest = append(d.rest, b...), nil
+	d.total += uint64(len(b))
+	if d.rest != nil {
+		b = append(d.rest, b...)
+		d.rest = nil
 	}
 	for len(b) > 0 {
 		if d.left == 0 {
@@ -112,7 +114,8 @@ func (d *Decoder) Decode(b []byte, replies *Encoder, deliver func(*Message) erro
 				return err
 			}
 		}
-		if b = b[n:]; d.partial > maxPartial {
+		b = b[n:]
+		if d.partial > maxPartial {
 			return ErrMessageSize
 		}
 	}
@@ -126,7 +129,8 @@ func (d *Decoder) Decode(b []byte, replies *Encoder, deliver func(*Message) erro
 // assemble adds payload to the current message, and reports whether d.message now holds it whole.
 func (d *Decoder) assemble(payload []byte, spare *[]byte) bool {
 	cs := d.current
-	if d.left -= len(payload); len(payload) == cs.length {
+	d.left -= len(payload)
+	if len(payload) == cs.length {
 		d.message = cs.message
 		d.message.Body = payload
 		return true
@@ -134,12 +138,14 @@ func (d *Decoder) assemble(payload []byte, spare *[]byte) bool {
 	intact := len(cs.message.Body) == cs.received
 	if intact && len(payload) > 0 {
 		if cs.received == 0 {
-			cs.message.Body, *spare = (*spare)[:0], nil
+			cs.message.Body = (*spare)[:0]
+			*spare = nil
 		}
 		cs.message.Body = append(cs.message.Body, payload...)
 		d.partial += len(payload)
 	}
-	if cs.received += len(payload); cs.received < cs.length {
+	cs.received += len(payload)
+	if cs.received < cs.length {
 		return false
 	}
 	d.message = cs.message
@@ -152,7 +158,8 @@ func (d *Decoder) assemble(payload []byte, spare *[]byte) bool {
 
 func (d *Decoder) forget(cs *chunkStream) {
 	d.partial -= len(cs.message.Body)
-	cs.received, cs.message.Body = 0, nil
+	cs.received = 0
+	cs.message.Body = nil
 }
 
 func (d *Decoder) handle(replies *Encoder, deliver func(*Message) error) error {

@@ -52,14 +52,16 @@ func TestDecoderTakesOverAtAnyByte(t *testing.T) {
 		got, _ := readAll(t, b[:passed+more])
 		d, rest := f.Decoder(b[passed+more:])
 		after, err := decode(d, rest, random)
-		if got = slices.DeleteFunc(append(got, after...), isControl); err != nil || !slices.EqualFunc(got, want, isSame) {
+		got = slices.DeleteFunc(append(got, after...), isControl)
+		if err != nil || !slices.EqualFunc(got, want, isSame) {
 			t.Fatalf("cut at %d: %d of %d messages, %v", cut, len(got), len(want), err)
 		}
 
 		f = follower(passAll) // the receiver has died
 		passed, _ = f.Follow(b[:cut])
 		d, rest = f.Decoder(b[passed:])
-		if after, err = decode(d, rest, random); err != nil || len(after) == 0 {
+		after, err = decode(d, rest, random)
+		if err != nil || len(after) == 0 {
 			t.Fatalf("abrupt cut at %d: %d messages, %v", cut, len(after), err)
 		}
 		for _, m := range after {
@@ -77,7 +79,8 @@ func FuzzDecoder(f *testing.F) {
 		d, _ := follower(nil).Decoder(nil)
 		got, _ := decode(d, b, rand.New(rand.NewPCG(seed, 0)))
 		want, _ := readAll(t, b)
-		got, want = slices.DeleteFunc(got, isControl), slices.DeleteFunc(want, isControl)
+		got = slices.DeleteFunc(got, isControl)
+		want = slices.DeleteFunc(want, isControl)
 		if n := min(len(got), len(want)); !slices.EqualFunc(got[:n], want[:n], isSame) {
 			t.Error("a reader reads other messages")
 		}
@@ -89,7 +92,8 @@ func BenchmarkCodec(b *testing.B) {
 	for _, chunk := range []int{128, 4096, 60000} {
 		b.Run(strconv.Itoa(chunk), func(b *testing.B) {
 			d, _ := follower(nil).Decoder(nil)
-			in, out := wire.NewEncoder(chunk), wire.NewEncoder(wire.LargeChunkSize)
+			in := wire.NewEncoder(chunk)
+			out := wire.NewEncoder(wire.LargeChunkSize)
 			in.Flush(func(size []byte) { _ = d.Decode(size, &out, nil) })
 			frame := (&wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, 8<<10)}).AppendChunks(nil, chunk)
 			b.ReportAllocs()

@@ -104,7 +104,8 @@ func (c Command) Message(csid uint32) *Message { return new(c.encode(csid, nil))
 func (c Command) encode(csid uint32, buf []byte) Message {
 	m := Message{Type: TypeCommand, CSID: csid, StreamID: c.StreamID, Body: slices.Grow(buf, 256)} // fits most commands
 	if c.AMF3 {
-		m.Type, m.Body = TypeCommandAMF3, append(m.Body, 0)
+		m.Type = TypeCommandAMF3
+		m.Body = append(m.Body, 0)
 	}
 	m.Body = AppendAMF0(AppendAMF0(m.Body, c.Name, c.Transaction, c.Object), c.Args...)
 	return m

@@ -69,7 +69,8 @@ func (c *Conn) releaseBuffers() {
 	streams := c.reader.chunks.streams
 	clear(streams)
 	*c.reader = *NewReader(c.reader.r)
-	c.reader.chunks.streams, c.out = streams[:0], c.out[:0]
+	c.reader.chunks.streams = streams[:0]
+	c.out = c.out[:0]
 	clear(c.written)
 	bufferPool.Put(c.buffers)
 	c.buffers = nil
@@ -147,7 +148,8 @@ func (c *Conn) PeekHeader() (kind uint8, length int, err error) {
 		return 0, 0, err
 	}
 	_, _, n := basicHeader(b)
-	if b, err = c.Peek(n + typeAt + 1); err != nil {
+	b, err = c.Peek(n + typeAt + 1)
+	if err != nil {
 		return 0, 0, err
 	}
 	return b[n+typeAt], int(uint24(b[n+lengthAt:])), nil
@@ -169,7 +171,8 @@ func (c *Conn) ReadMessage() (*Message, error) {
 			return nil, err
 		}
 		if ack := c.acks.due(c.reader.total); ack != nil {
-			if err = c.Send(ack); err != nil {
+			err = c.Send(ack)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -254,11 +257,13 @@ func (c *Conn) Flush() error {
 			_ = c.SetWriteDeadline(time.Now().Add(c.writeTimeout)) // Write reports a closed connection
 		}
 		n, err := c.Conn.Write(b[:min(len(b), maxWrite)])
-		if b = b[n:]; err != nil {
+		b = b[n:]
+		if err != nil {
 			c.writeErr = fmt.Errorf("write messages: %w", err)
 		}
 	}
-	if c.out = c.out[:0]; cap(c.out) > maxWrite {
+	c.out = c.out[:0]
+	if cap(c.out) > maxWrite {
 		c.out = nil
 	}
 	return c.writeErr

@@ -19,7 +19,10 @@ import (
 func pair(t *testing.T, writeTimeout time.Duration) (a, b *wire.Conn) {
 	t.Helper()
 	x, y := net.Pipe()
-	t.Cleanup(func() { _, _ = x.Close(), y.Close() })
+	t.Cleanup(func() {
+		_ = x.Close()
+		_ = y.Close()
+	})
 	return wire.NewConn(x, writeTimeout), wire.NewConn(y, writeTimeout)
 }
 
@@ -152,7 +155,9 @@ func FuzzCommand(f *testing.F) {
 		if name := wire.CommandName(m); name != command.Name {
 			t.Fatalf("CommandName = %q; ParseCommand says %q", name, command.Name)
 		}
-		_, _, _ = command.Text(0), command.Number(0), command.Info(0)
+		_ = command.Text(0)
+		_ = command.Number(0)
+		_ = command.Info(0)
 		again, err := wire.ParseCommand(command.Message(3))
 		if err != nil || again.Name != command.Name || len(again.Args) != len(command.Args) || again.AMF3 != command.AMF3 {
 			t.Fatalf("%+v became %+v, %v", command, again, err)

@@ -16,7 +16,7 @@ const (
 
 // mayDisguise reports whether nginx-rtmp looks for commands in messages of a type.
 func mayDisguise(kind uint8) bool {
-	return kind >= TypeDataAMF3 && kind <= TypeCommand || kind == TypeAggregate
+	return (kind >= TypeDataAMF3 && kind <= TypeCommand) || kind == TypeAggregate
 }
 
 // IsDisguised reports whether nginx-rtmp would start a stream for a message that is no plain

@@ -39,7 +39,8 @@ type Follower struct {
 
 // Follow returns how many bytes of b may pass. The next call must start with the rest.
 func (f *Follower) Follow(b []byte) (pass int, err error) {
-	start, next := 0, f.seen // offsets of the held bytes and of the new ones
+	start := 0 // offsets of the held bytes and of the new ones
+	next := f.seen
 	for err == nil && next < len(b) && !f.isFinished() {
 		if f.left == 0 {
 			cs, n, headerErr := f.chunks.header(b[next:])
@@ -51,7 +52,8 @@ func (f *Follower) Follow(b []byte) (pass int, err error) {
 				start = next
 			}
 			next += n
-			if f.begin(cs, next-start, b[next:]); f.copied > MaxMessage {
+			f.begin(cs, next-start, b[next:])
+			if f.copied > MaxMessage {
 				return start, ErrMessageSize
 			}
 		}
@@ -87,7 +89,8 @@ func (f *Follower) begin(cs *chunkStream, offset int, rest []byte) {
 		cs.message.Body = []byte{}
 		fallthrough
 	case f.whole:
-		cs.held, cs.offset = true, offset
+		cs.held = true
+		cs.offset = offset
 		f.holding++
 	case f.guarded && mayDisguise(cs.message.Type), f.show(cs, rest):
 		cs.message.Body = []byte{}
@@ -116,7 +119,7 @@ func (f *Follower) HoldMedia() { f.whole = true }
 // isHeld reports whether the follower needs messages of a type whole.
 func (f *Follower) isHeld(kind uint8) bool {
 	return kind == TypeSetChunkSize || kind == TypeAbort || kind == TypeWindowAckSize || kind == TypeCommand || kind == TypeCommandAMF3 ||
-		f.events && kind == TypeUserControl
+		(f.events && kind == TypeUserControl)
 }
 
 // ShowEvents makes the filter see user control messages too. It must pass them.
@@ -130,7 +133,9 @@ func (f *Follower) release(cs *chunkStream) {
 	case cs.message.Body != nil:
 		f.copied -= cs.length
 	}
-	cs.received, cs.message.Body, cs.held = 0, nil, false
+	cs.received = 0
+	cs.message.Body = nil
+	cs.held = false
 }
 
 func (f *Follower) consume(b []byte) {

@@ -15,7 +15,8 @@ import (
 // follower follows from the first chunk of a connection.
 func follower(filter func(*wire.Message) (bool, error)) *wire.Follower {
 	near, far := net.Pipe()
-	_, _ = near.Close(), far.Close()
+	_ = near.Close()
+	_ = far.Close()
 	f, _ := wire.NewConn(near, 0).Follow(filter)
 	return &f
 }
@@ -25,9 +26,11 @@ func follow(f *wire.Follower, b []byte, random *rand.Rand) (passed []byte, err e
 	var held []byte
 	for len(b) > 0 {
 		n := min(len(b), 1+random.IntN(1<<random.IntN(12)))
-		held, b = append(held, b[:n]...), b[n:]
+		held = append(held, b[:n]...)
+		b = b[n:]
 		pass, err := f.Follow(held)
-		passed, held = append(passed, held[:pass]...), held[pass:]
+		passed = append(passed, held[:pass]...)
+		held = held[pass:]
 		if err != nil {
 			return passed, err
 		}
@@ -157,7 +160,7 @@ func FuzzFollower(f *testing.F) {
 		// Only a reader sees EOF. It may complete a last command where a follower still waits for
 		// an extended timestamp.
 		waits := len(passed) < len(b)
-		if missed := len(read) - len(seen); missed > 1 || missed == 1 && !waits {
+		if missed := len(read) - len(seen); missed > 1 || (missed == 1 && !waits) {
 			t.Errorf("saw %d commands; a reader reads %d", len(seen), len(read))
 		}
 	})

@@ -19,7 +19,8 @@ func TestServersDigestIsWhereTheClientPutItsOwn(t *testing.T) {
 		if err := Accept(conn); err != nil {
 			t.Fatal(err)
 		}
-		s1, s2 := conn.Bytes()[1:1+handshakeSize], conn.Bytes()[1+handshakeSize:]
+		s1 := conn.Bytes()[1 : 1+handshakeSize]
+		s2 := conn.Bytes()[1+handshakeSize:]
 		if at, digest := findDigest(h.server, s1); digest == nil || at != base {
 			t.Errorf("base %d: the server's digest is at %d, %x", base, at, digest)
 		}

@@ -75,7 +75,8 @@ func (c *chunkParser) header(b []byte) (cs *chunkStream, n int, err error) {
 }
 
 func basicHeader(b []byte) (format byte, csid uint32, n int) {
-	format, csid = b[0]>>6, uint32(b[0]&0x3f)
+	format = b[0] >> 6
+	csid = uint32(b[0] & 0x3f)
 	if csid > 1 {
 		return format, csid, 1
 	}
@@ -100,18 +101,23 @@ func messageHeader(cs *chunkStream, format byte, b []byte, n int) (end int) {
 	stamp := uint24(h)
 	long := stamp == extended
 	if long {
-		if end += 4; end > len(b) {
+		end += 4
+		if end > len(b) {
 			return end
 		}
 		stamp = binary.BigEndian.Uint32(b[end-4:])
 	}
 	if format < 2 {
-		cs.length, cs.message.Type = int(uint24(h[3:])), h[6]
+		cs.length = int(uint24(h[3:]))
+		cs.message.Type = h[6]
 	}
 	if format == 0 {
 		cs.message.StreamID = binary.LittleEndian.Uint32(h[7:])
 	}
-	cs.started, cs.absolute, cs.extended, cs.delta = true, format == 0, long, stamp
+	cs.started = true
+	cs.absolute = format == 0
+	cs.extended = long
+	cs.delta = stamp
 	if cs.absolute {
 		cs.message.Timestamp = stamp
 	} else {

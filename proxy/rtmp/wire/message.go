@@ -76,7 +76,9 @@ func (m *Message) Parts(yield func(Message) bool) {
 		if end > len(body) {
 			return
 		}
-		part.Type, part.Timestamp, part.Body = body[0], m.Timestamp+stamp(body)-stamp(m.Body), body[header:end]
+		part.Type = body[0]
+		part.Timestamp = m.Timestamp + stamp(body) - stamp(m.Body)
+		part.Body = body[header:end]
 		if !yield(part) {
 			return
 		}
@@ -121,7 +123,9 @@ func (m *Message) AppendChunks(b []byte, size int) []byte {
 			b = binary.BigEndian.AppendUint32(b, m.Timestamp)
 		}
 		n := min(len(body), size)
-		if b, body = append(b, body[:n]...), body[n:]; len(body) == 0 {
+		b = append(b, body[:n]...)
+		body = body[n:]
+		if len(body) == 0 {
 			return b
 		}
 	}

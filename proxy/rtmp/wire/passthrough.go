@@ -55,7 +55,7 @@ func (c *Conn) UseLargeChunks() {
 // allows it. c.writing is held.
 func (c *Conn) resizeChunks(size int) {
 	mayShrink := c.server && c.reader.chunks.size != answerChunkSize
-	if size > c.chunkSize || size < c.chunkSize && mayShrink {
+	if size > c.chunkSize || (size < c.chunkSize && mayShrink) {
 		c.queue(controlMessage(TypeSetChunkSize, uint32(size)))
 		c.chunkSize = size
 	}
@@ -67,7 +67,8 @@ func (c *Conn) resizeChunks(size int) {
 func (c *Conn) Expect(from *Conn) bool {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	if c.resizeChunks(from.reader.chunks.size); c.chunkSize != from.reader.chunks.size {
+	c.resizeChunks(from.reader.chunks.size)
+	if c.chunkSize != from.reader.chunks.size {
 		return false
 	}
 	if from.acks.window != 0 && from.acks.window != c.window {

@@ -53,7 +53,8 @@ func (r *Reader) SetChunkSize(n uint32) error { return r.chunks.setSize(n) }
 func (r *Reader) Abort(csid uint32) {
 	if cs := r.chunks.find(csid); cs != nil {
 		r.partial -= cs.received
-		cs.received, cs.message.Body = 0, nil
+		cs.received = 0
+		cs.message.Body = nil
 	}
 }
 
@@ -73,7 +74,9 @@ func (r *Reader) Read() (*Message, error) {
 		}
 		if cs.received == cs.length {
 			r.partial -= cs.length
-			r.message, cs.received, cs.message.Body = cs.message, 0, nil
+			r.message = cs.message
+			cs.received = 0
+			cs.message.Body = nil
 			return &r.message, nil
 		}
 	}
@@ -115,7 +118,8 @@ func (r *Reader) payload(cs *chunkStream) error {
 		return fmt.Errorf("%w: %d bytes", ErrMessageSize, cs.length)
 	}
 	if n > 0 && cs.message.Body == nil {
-		cs.message.Body, r.spare = r.spare, nil
+		cs.message.Body = r.spare
+		r.spare = nil
 	}
 	for n > 0 {
 		step := min(n, 64<<10)

@@ -60,7 +60,9 @@ func TestCallerMayChangeAMessage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first.StreamID, first.Type, first.Timestamp = 9, 9, 9
+	first.StreamID = 9
+	first.Type = 9
+	first.Timestamp = 9
 	clear(first.Body)
 	second, err := r.Read()
 	if err != nil {

@@ -88,7 +88,8 @@ func TestExtendedTimestampMayBeLeftOut(t *testing.T) {
 	const stamp = 0x01020304
 	extended := binary.BigEndian.AppendUint32(nil, stamp)
 	for name, repeated := range map[string][]byte{"repeated": extended, "left out": {}, "zero": {0, 0, 0, 0}} {
-		first, second := bytes.Repeat([]byte{7}, 131), bytes.Repeat([]byte{8}, 400)
+		first := bytes.Repeat([]byte{7}, 131)
+		second := bytes.Repeat([]byte{8}, 400)
 		copy(second[128:], extended)
 		copy(second[256:], []byte{0, 0, 0, 0})
 		var b []byte
@@ -98,7 +99,8 @@ func TestExtendedTimestampMayBeLeftOut(t *testing.T) {
 			for rest := body; ; {
 				n := min(len(rest), 128)
 				b = append(b, rest[:n]...)
-				if rest = rest[n:]; len(rest) == 0 {
+				rest = rest[n:]
+				if len(rest) == 0 {
 					break
 				}
 				b = append(append(b, 3<<6|4), repeated...)
@@ -248,7 +250,8 @@ func TestHandshakeAgreesWithItselfAndAnotherImplementation(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Errorf("%s: server: %v", name, err)
 		}
-		_, _ = server.Close(), client.Close()
+		_ = server.Close()
+		_ = client.Close()
 	}
 }
 

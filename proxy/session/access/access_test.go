@@ -30,7 +30,9 @@ func play(address string, changes ...func(*proxy.Request)) proxy.Request {
 	vhosts, _ := identify.NewVHosts(stream.VHost)
 	target, _ := vhosts.Identify(identify.RTMP{TcURL: "rtmp://" + stream.VHost + "/" + stream.App, Name: stream.Name + "?" + query})
 	r := target.Request()
-	r.Protocol, r.Kind, r.Client = lb.RTMP, "rtmp", netip.MustParseAddrPort("192.0.2.1:1")
+	r.Protocol = lb.RTMP
+	r.Kind = "rtmp"
+	r.Client = netip.MustParseAddrPort("192.0.2.1:1")
 	for _, change := range changes {
 		change(&r)
 	}
@@ -39,7 +41,10 @@ func play(address string, changes ...func(*proxy.Request)) proxy.Request {
 
 func publishing(r *proxy.Request) { r.Publish = true }
 
-func hinted(r *proxy.Request) { r.Kind, r.Admitted = "hls", true }
+func hinted(r *proxy.Request) {
+	r.Kind = "hls"
+	r.Admitted = true
+}
 
 func at(addr string) func(*proxy.Request) {
 	return func(r *proxy.Request) { r.Client = netip.AddrPortFrom(netip.MustParseAddr(addr), 2) }
@@ -62,7 +67,7 @@ func sign(t *testing.T, g *access.Guard, r proxy.Request, until time.Time) strin
 func expect(t *testing.T, g *access.Guard, r proxy.Request, want string) {
 	t.Helper()
 	_, err := g.Check(r)
-	if want == "" && err != nil || want != "" && (!errors.Is(err, proxy.ErrForbidden) || !strings.Contains(err.Error(), want)) {
+	if (want == "" && err != nil) || (want != "" && (!errors.Is(err, proxy.ErrForbidden) || !strings.Contains(err.Error(), want))) {
 		t.Errorf("%s %s?%s from %s = %v; want %q", r.Direction(), r.Stream, r.Query, r.Client, err, want)
 	}
 }
@@ -138,7 +143,8 @@ func TestLinkToAPlaylistOutlivesItsAddressByHours(t *testing.T) {
 
 func TestAdmittedClientReconnectsAtAnyPeerForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		other, successor := access.New(signedOnly("s"), access.Peers{}), access.New(signedOnly("s"), access.Peers{})
+		other := access.New(signedOnly("s"), access.Peers{})
+		successor := access.New(signedOnly("s"), access.Peers{})
 		g := access.New(signedOnly("s"), access.Peers{Ask: func(_ context.Context, message []byte) iter.Seq2[string, []byte] {
 			return func(yield func(string, []byte) bool) { yield("other", other.Answer(message)) }
 		}})
@@ -170,9 +176,11 @@ func TestPullOfAnEdgePassesTheSameRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := access.Peers{Key: func() [32]byte { return [32]byte{1} }}
 		rules := []access.Rule{{From: from("10.0.0.0/8"), Keys: []string{"hidden"}}}
-		config, cam := access.Config{Publish: rules, Play: rules}, play("live/cam").Stream
+		config := access.Config{Publish: rules, Play: rules}
+		cam := play("live/cam").Stream
 		upstream := access.New(config, cluster)
-		member, outsider := access.New(config, cluster).SignPull(cam, ""), access.New(config, access.Peers{}).SignPull(cam, "srsxpull=1-2&a=b")
+		member := access.New(config, cluster).SignPull(cam, "")
+		outsider := access.New(config, access.Peers{}).SignPull(cam, "srsxpull=1-2&a=b")
 		if !strings.HasPrefix(outsider, "a=b&") || strings.Contains(outsider, "hidden") {
 			t.Errorf("query = %s; want the other parameters and no key", outsider)
 		}

@@ -109,7 +109,8 @@ func (c *check) allowForm(list *ruleList, ownRule *rule, form lb.Stream) error {
 	if form == c.own {
 		return nil
 	}
-	ownPath, formPath := c.own.App+"/"+c.own.Name, form.App+"/"+form.Name
+	ownPath := c.own.App + "/" + c.own.Name
+	formPath := form.App + "/" + form.Name
 	ownStem, _ := splitStem(ownPath)
 	formStem, _ := splitStem(formPath)
 	isFile := c.request.Protocol == lb.HTTP && ownStem != formStem // the request is for a file that may be the form's

@@ -81,8 +81,10 @@ func (g *Guard) Redact(text string) string {
 // RedactStream returns the name to log for a refused client. People type cam&key=K for cam?key=K,
 // and put a bare key into an encoder's field "stream key".
 func (g *Guard) RedactStream(s lb.Stream) lb.Stream {
-	s.App, s.Name = g.Redact(s.App), g.Redact(s.Name)
-	current, name := g.policy.Load(), digestOf(s.Name)
+	s.App = g.Redact(s.App)
+	s.Name = g.Redact(s.Name)
+	current := g.policy.Load()
+	name := digestOf(s.Name)
 	if current.publish.keys[name] || current.play.keys[name] {
 		s.Name = redacted
 	}

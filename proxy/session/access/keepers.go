@@ -39,7 +39,8 @@ func (g *Guard) points() []point {
 	g.ring.mu.Lock()
 	defer g.ring.mu.Unlock()
 	if time.Since(g.ring.read) >= ringTTL {
-		g.ring.points, g.ring.read = ringOf(g.peers.Keepers()), time.Now()
+		g.ring.points = ringOf(g.peers.Keepers())
+		g.ring.read = time.Now()
 	}
 	return g.ring.points
 }
@@ -87,7 +88,8 @@ func (g *Guard) hasVisit(key visit) bool {
 		go func() { answers <- g.peers.AskOne(ctx, keeper, message) }()
 	}
 	for range keepersEach {
-		if g.store(<-answers); g.visits.left(key) > 0 {
+		g.store(<-answers)
+		if g.visits.left(key) > 0 {
 			return true
 		}
 	}

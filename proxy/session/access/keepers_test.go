@@ -69,7 +69,8 @@ func TestAnnouncementsDoNotGrowWithTheCluster(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const viewers = 500
 			f := newFleet(size)
-			if f.admit(t, viewers); f.sent.Load() != 3*viewers {
+			f.admit(t, viewers)
+			if f.sent.Load() != 3*viewers {
 				t.Errorf("%d peers got %d visits of %d viewers; want 3 each", size, f.sent.Load(), viewers)
 			}
 		})

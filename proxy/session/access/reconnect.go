@@ -145,7 +145,8 @@ func (v *visits) renew(open func() []sessions.Info, reconnect time.Duration) {
 func (v *visits) takePending() (list []notice) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	list, v.pending = v.pending, nil
+	list = v.pending
+	v.pending = nil
 	return list
 }
 

@@ -27,7 +27,8 @@ func signatureOf(secret, purpose string, expires int64, s lb.Stream) string {
 // Sign returns the query that lets a client publish or play a stream until a time. It fails if no
 // rule for the stream has secrets.
 func (g *Guard) Sign(stream lb.Stream, publish bool, until time.Time) (string, error) {
-	stream, direction := identify.Canonical(stream), directionOf(publish)
+	stream = identify.Canonical(stream)
+	direction := directionOf(publish)
 	for _, rule := range g.policy.Load().of(publish).reachable(stream) {
 		if len(rule.Secrets) > 0 {
 			return fmt.Sprintf("expires=%d&sign=%s", until.Unix(), signatureOf(rule.Secrets[0], direction, until.Unix(), stream)), nil

@@ -94,7 +94,7 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirme
 	case !r.Publish && len(config.OnPlay) > 0:
 		err = h.mayPlay(ctx, config, id, r)
 	}
-	if err == nil || errors.Is(err, proxy.ErrNoDecision) && config.FailOpen {
+	if err == nil || (errors.Is(err, proxy.ErrNoDecision) && config.FailOpen) {
 		h.active.Add(1)
 		return err == nil && config.decides(r.Publish), nil
 	}
@@ -148,7 +148,7 @@ func (h *Hooks) Left(id uint64, r proxy.Request) {
 	if r.Publish {
 		action = "on_unpublish"
 	}
-	if len(h.urlsOf(action)) == 0 || r.Publish && r.NeverPublished {
+	if len(h.urlsOf(action)) == 0 || (r.Publish && r.NeverPublished) {
 		return
 	}
 	c := h.callOf(action, id, r)

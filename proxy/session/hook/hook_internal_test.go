@@ -15,7 +15,8 @@ func TestDecisionCacheIsBoundedAndClearedByConfigure(t *testing.T) {
 	if n := h.decisions.Len(); n > maxDecisions {
 		t.Errorf("%d decisions are cached; want at most %d", n, maxDecisions)
 	}
-	if h.Configure(Config{}); h.decisions.Len() != 0 {
+	h.Configure(Config{})
+	if h.decisions.Len() != 0 {
 		t.Error("decisions of the old hooks are still cached")
 	}
 }

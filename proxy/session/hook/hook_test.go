@@ -138,14 +138,15 @@ func TestAnswers(t *testing.T) {
 	} {
 		s := newServer(t, respond(c.status, c.body))
 		h := open(t, hook.Config{OnPublish: []string{s.URL}})
-		if _, err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, c.want) || c.want == nil && err != nil {
+		if _, err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, c.want) || (c.want == nil && err != nil) {
 			t.Errorf("Admit after %d %q = %v; want %v", c.status, c.body, err, c.want)
 		}
 	}
 }
 
 func TestAllHooksHaveToAgree(t *testing.T) {
-	yes, no := newServer(t, respond(200, "0")), newServer(t, respond(200, "7"))
+	yes := newServer(t, respond(200, "0"))
+	no := newServer(t, respond(200, "7"))
 	h := open(t, hook.Config{OnPlay: []string{yes.URL, no.URL}})
 	if _, err := h.Admit(t.Context(), 1, request(nil)); !errors.Is(err, proxy.ErrForbidden) {
 		t.Errorf("Admit = %v; want what the second says", err)
@@ -162,14 +163,16 @@ func TestTimeoutAdmitsOnlyWithFailOpen(t *testing.T) {
 		{true, open(t, hook.Config{OnPlay: []string{s.URL}, Timeout: 20 * time.Millisecond, FailOpen: true})},
 	} {
 		_, err := open.hooks.Admit(t.Context(), 1, request(nil))
-		if admitted := err == nil; admitted != open.choice || !admitted && !errors.Is(err, proxy.ErrNoDecision) {
+		if admitted := err == nil; admitted != open.choice || (!admitted && !errors.Is(err, proxy.ErrNoDecision)) {
 			t.Errorf("FailOpen %t: Admit = %v", open.choice, err)
 		}
 	}
 }
 
 func TestFailOpenStillCallsTheOtherHooks(t *testing.T) {
-	dead, no, yes := newServer(t, respond(500, "")), newServer(t, respond(200, "1")), newServer(t, respond(200, "0"))
+	dead := newServer(t, respond(500, ""))
+	no := newServer(t, respond(200, "1"))
+	yes := newServer(t, respond(200, "0"))
 	for _, cached := range []time.Duration{0, time.Hour} {
 		h := open(t, hook.Config{OnPublish: []string{dead.URL, no.URL}, OnPlay: []string{dead.URL, yes.URL}, Cache: cached, FailOpen: true})
 		if _, err := h.Admit(t.Context(), 1, request(func(r *proxy.Request) { r.Publish = true })); !errors.Is(err, proxy.ErrForbidden) {
@@ -274,7 +277,10 @@ func TestRefusedPublisherCausesNoUnpublish(t *testing.T) {
 	s := newServer(t, respond(200, "0"))
 	t.Run("until the queue is empty", func(t *testing.T) {
 		h := open(t, hook.Config{OnUnpublish: []string{s.URL}})
-		h.Left(1, request(func(r *proxy.Request) { r.Publish, r.NeverPublished = true, true }))
+		h.Left(1, request(func(r *proxy.Request) {
+			r.Publish = true
+			r.NeverPublished = true
+		}))
 		h.Left(2, request(func(r *proxy.Request) { r.Publish = true }))
 	})
 	if calls := s.calls("on_unpublish"); len(calls) != 1 || calls[0]["client_id"] != "2" {

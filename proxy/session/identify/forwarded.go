@@ -175,7 +175,7 @@ func RevealsAddress(text, origin string) bool {
 		return false
 	}
 	addr, err := netip.ParseAddr(host)
-	if err != nil && !strings.Contains(host, ".") || addr.IsLoopback() {
+	if (err != nil && !strings.Contains(host, ".")) || addr.IsLoopback() {
 		return false
 	}
 	return strings.Contains(text, host)

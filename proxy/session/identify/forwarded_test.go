@@ -28,7 +28,7 @@ func requireChain(t rapid.TB, want string, lines ...string) {
 	out := r.Header.Clone()
 	trusted.SetForwarded(out, r)
 	first, _, _ := strings.Cut(out.Get("Forwarded"), ",")
-	if strings.Join(out["X-Forwarded-For"], "|") != want || out.Get("X-Real-Ip") != client || first != "" && !strings.Contains(first, client) {
+	if strings.Join(out["X-Forwarded-For"], "|") != want || out.Get("X-Real-Ip") != client || (first != "" && !strings.Contains(first, client)) {
 		t.Errorf("%q: the origin gets %q; want %s", lines, out, want)
 	}
 }

@@ -41,7 +41,8 @@ func EscapeBarePercent(text string) string {
 var percentSign = regexp.MustCompile(`%([[:xdigit:]]{2})?`)
 
 func (a HTTP) read(v VHosts) (Target, error) {
-	raw, plain := RawPath(a.URL), strings.ReplaceAll(a.URL.Path, " ", "")
+	raw := RawPath(a.URL)
+	plain := strings.ReplaceAll(a.URL.Path, " ", "")
 	decoded, err := a.readPath(v, plain)
 	if err != nil || raw == plain {
 		return decoded, err
@@ -51,7 +52,8 @@ func (a HTTP) read(v VHosts) (Target, error) {
 		decoded.doubt(errEscape)
 		return decoded, nil //nolint:nilerr // only an origin that decodes can serve this path
 	}
-	isLiteral, isDecoded := v.isPublished(literal.Stream), v.isPublished(decoded.Stream)
+	isLiteral := v.isPublished(literal.Stream)
+	isDecoded := v.isPublished(decoded.Stream)
 	if isDecoded && !isLiteral && !hasNeedlessEscape(raw) {
 		decoded.merge(literal)
 		return decoded, nil
@@ -64,7 +66,7 @@ func (a HTTP) read(v VHosts) (Target, error) {
 func (a HTTP) readPath(v VHosts, file string) (Target, error) {
 	ext := mediaExt(file)
 	file = file[:len(file)-len(ext)]
-	if app, _, err := splitStream(file); err == nil && (app == "" || ext != "" && strings.HasSuffix(file, "/")) {
+	if app, _, err := splitStream(file); err == nil && (app == "" || (ext != "" && strings.HasSuffix(file, "/"))) {
 		return Target{}, fmt.Errorf("%w: want /app/name%s", proxy.ErrStreamName, ext)
 	}
 	t, err := Parts{a.Host, file, a.URL.RawQuery}.read(v)
@@ -87,7 +89,8 @@ func (v VHosts) cutFolder(t *Target) {
 	if !found {
 		return
 	}
-	whole, inner := t.Written, t.Stream
+	whole := t.Written
+	inner := t.Stream
 	inner.App = app
 	isVHost := v.Of(folder) == folder
 	if isVHost {
@@ -97,7 +100,9 @@ func (v VHosts) cutFolder(t *Target) {
 	isInner := !v.isPublished(t.Stream) && (isVHost || v.isPublished(inner))
 	switch {
 	case isInner && isVHost:
-		t.Written, t.Forms, t.vhostInPath = file, nil, true
+		t.Written = file
+		t.Forms = nil
+		t.vhostInPath = true
 	case isVHost:
 		t.addAlias(file)
 	}
@@ -120,7 +125,8 @@ func (v VHosts) cutFolder(t *Target) {
 // addOwners adds the streams that a file may belong to. Origins keep a stream's files in a folder
 // with its name, or append numbers to its name.
 func (t *Target) addOwners(file lb.Stream) {
-	app, name := file.App, file.Name
+	app := file.App
+	name := file.Name
 	for folder := app; strings.Contains(folder, "/") && t.Unclear == nil; folder = path.Dir(folder) {
 		t.addFormsIn(file.VHost, path.Dir(folder), path.Base(folder))
 	}

@@ -66,7 +66,8 @@ func (p Parts) read(v VHosts) (Target, error) {
 		return Target{}, tooLong(maxStreamName)
 	}
 	t := Target{Host: BareHost(p.Host), Query: p.Query}
-	app, vhost := cmp.Or(app, defaultApp), cmp.Or(queryVHost(p.Query), t.Host)
+	app = cmp.Or(app, defaultApp)
+	vhost := cmp.Or(queryVHost(p.Query), t.Host)
 	t.Stream = lb.Stream{VHost: v.Of(vhost), App: app, Name: TrimMediaExt(name)}
 	t.Upstream = lb.Stream{VHost: v.upstreamOf(vhost), App: app, Name: name}
 	t.Written = lb.Stream{VHost: t.Stream.VHost, App: app, Name: name}

@@ -181,7 +181,8 @@ func checkForms(t *testing.T, v identify.VHosts, s lb.Stream) {
 	if folder, _, nested := strings.Cut(s.App, "/"); nested && v.Of(folder) == folder {
 		return // HTTP reads a vhost there
 	}
-	app, file := s.App, "/"+s.App+"/"+s.Name
+	app := s.App
+	file := "/" + s.App + "/" + s.Name
 	for form, parse := range map[string]func() (identify.Target, error){
 		"names": func() (identify.Target, error) {
 			return v.Identify(identify.Parts{Host: s.VHost, Path: s.App + "/" + s.Name, Query: ""})

@@ -83,7 +83,8 @@ func splitTcURL(tcURL string) (host, rest string) {
 	if end < 0 {
 		end = len(after)
 	}
-	host, rest = after[:end], after[end:]
+	host = after[:end]
+	rest = after[end:]
 	if _, behind, ok := cutLast(host, "@"); ok {
 		host = behind
 	}

@@ -54,11 +54,14 @@ func SRSPairs(text string) map[string]string {
 		end := strings.IndexAny(text, "=,;&")
 		switch {
 		case end < 0:
-			field, text = text, ""
+			field = text
+			text = ""
 		case strings.HasPrefix(text[end:], "&&"):
-			field, text = text[:end], text[end+2:]
+			field = text[:end]
+			text = text[end+2:]
 		default:
-			field, text = text[:end], text[end+1:]
+			field = text[:end]
+			text = text[end+1:]
 		}
 		return field
 	}

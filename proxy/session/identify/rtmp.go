@@ -18,9 +18,11 @@ func (a RTMP) read(v VHosts) (Target, error) {
 	}
 	host, path := splitTcURL(a.TcURL)
 	hasPath := strings.Trim(path, "/") != ""
-	own, other := path, a.App
+	own := path
+	other := a.App
 	if !hasPath {
-		own, other = a.App, path
+		own = a.App
+		other = path
 	}
 	t, err := v.readAppAndName(host, own, a.Name)
 	if err != nil {
@@ -163,7 +165,8 @@ func (a StreamURL) read(v VHosts) (Target, error) {
 		return Target{}, fmt.Errorf("%w: want webrtc://host/app/name", proxy.ErrStreamName)
 	}
 	written, writtenQuery := splitQuery(rest)
-	path, query := written, writtenQuery
+	path := written
+	query := writtenQuery
 	before, last, hasSlash := cutLast(query, "/")
 	if hasSlash && !strings.Contains(strings.Trim(path, "/"), "/") {
 		name, own := splitQuery(last) // webrtc://host/app?k=v/name

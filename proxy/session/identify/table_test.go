@@ -137,10 +137,11 @@ func TestTableOfNames(t *testing.T) {
 			}
 			r := got.Request()
 			r.Publish = tc.publish
-			if r = identify.Resolve(r, tc.live); show(r.Stream) != tc.want {
+			r = identify.Resolve(r, tc.live)
+			if show(r.Stream) != tc.want {
 				t.Errorf("stream %q; want %q", show(r.Stream), tc.want)
 			}
-			if tc.query != "" && got.Query != tc.query || tc.upstream != "" && show(got.Upstream) != tc.upstream {
+			if (tc.query != "" && got.Query != tc.query) || (tc.upstream != "" && show(got.Upstream) != tc.upstream) {
 				t.Errorf("query %q, upstream %q; want %q, %q", got.Query, show(got.Upstream), tc.query, tc.upstream)
 			}
 		})

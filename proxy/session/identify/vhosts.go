@@ -55,7 +55,8 @@ func (v VHosts) isPublished(s lb.Stream) bool {
 // upstreamOf returns the vhost to ask an origin for. Any host name may be one of the origin's
 // vhosts. An IP address or localhost counts only if it is listed.
 func (v VHosts) upstreamOf(host string) string {
-	vhost, host := v.Of(host), BareHost(host)
+	vhost := v.Of(host)
+	host = BareHost(host)
 	if vhost != lb.DefaultVHost || v.complete || host == "localhost" || !isHostName(host) || net.ParseIP(host) != nil {
 		return vhost
 	}

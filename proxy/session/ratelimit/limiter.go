@@ -72,7 +72,8 @@ func (l *Limiter) Acquire(ctx context.Context, addr netip.Addr) error {
 }
 
 func (l *Limiter) reserve(addr netip.Addr) error {
-	key, exempt := l.keyOf(addr), l.config.Exempt(addr)
+	key := l.keyOf(addr)
+	exempt := l.config.Exempt(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if limit := l.config.Open; limit.Max >= 0 && l.open >= limit.Max {

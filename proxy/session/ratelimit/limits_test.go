@@ -33,8 +33,10 @@ func requireLimit(t *testing.T, err error, name string) {
 
 func TestTablesOfClientsAreBounded(t *testing.T) {
 	limits := unlimited()
-	limits.SessionRatePerClient, limits.PlacementRatePerClient = 1e9, 1e9
-	l, placements := limits.ForSessions(), limits.ForPlacements()
+	limits.SessionRatePerClient = 1e9
+	limits.PlacementRatePerClient = 1e9
+	l := limits.ForSessions()
+	placements := limits.ForPlacements()
 	for n := range uint32(3 * maxClients) {
 		if err := l.Acquire(t.Context(), addr(n)); err != nil {
 			t.Fatal(err)
@@ -56,7 +58,8 @@ func TestTablesOfClientsAreBounded(t *testing.T) {
 
 func TestSessionsAreLimitedAtOnceAndPerClient(t *testing.T) {
 	limits := unlimited()
-	limits.Sessions, limits.SessionsPerClient = 3, 2
+	limits.Sessions = 3
+	limits.SessionsPerClient = 2
 	l := limits.ForSessions()
 	for _, client := range []uint32{1, 1, 2} {
 		if err := l.Acquire(t.Context(), addr(client)); err != nil {
@@ -74,10 +77,14 @@ func TestSessionsAreLimitedAtOnceAndPerClient(t *testing.T) {
 func TestFloodFromOneAddressDoesNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := unlimited()
-		limits.SessionRate, limits.SessionRatePerClient = 10, 2 // bursts of 50 and 10
-		limits.PlacementRate, limits.PlacementRatePerClient = 10, 1
-		l, placements := limits.ForSessions(), limits.ForPlacements()
-		admitted, placed := 0, 0
+		limits.SessionRate = 10 // bursts of 50 and 10
+		limits.SessionRatePerClient = 2
+		limits.PlacementRate = 10
+		limits.PlacementRatePerClient = 1
+		l := limits.ForSessions()
+		placements := limits.ForPlacements()
+		admitted := 0
+		placed := 0
 		for range 10_000 {
 			if l.Acquire(t.Context(), addr(1)) == nil {
 				admitted++
@@ -107,8 +114,10 @@ func TestFloodFromOneAddressDoesNotStarveOthers(t *testing.T) {
 func TestRatesInTotal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := unlimited()
-		limits.SessionRate, limits.PlacementRate = 2, 1 // bursts of ten each
-		l, placements := limits.ForSessions(), limits.ForPlacements()
+		limits.SessionRate = 2 // bursts of ten each
+		limits.PlacementRate = 1
+		l := limits.ForSessions()
+		placements := limits.ForPlacements()
 		for n := range uint32(10) {
 			if err := errors.Join(l.Acquire(t.Context(), addr(n)), placements.Wait(t.Context(), addr(n))); err != nil {
 				t.Fatal(err)
@@ -157,7 +166,8 @@ func TestBurstFromOneAddressWaitsAndAFloodIsRefused(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			limits := Limits{Exempt: func(netip.Addr) bool { return c.exempt }}
-			l, placements := limits.ForSessions(), limits.ForPlacements()
+			l := limits.ForSessions()
+			placements := limits.ForPlacements()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			var admitted atomic.Int64

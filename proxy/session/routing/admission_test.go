@@ -59,7 +59,8 @@ func (a *admission) Admit(_ context.Context, id uint64, _ proxy.Request) (bool, 
 func (a *admission) Left(uint64, proxy.Request) { a.active.Add(-1) }
 
 func TestAdmissionComesBeforePlacement(t *testing.T) {
-	f, a := newFake(liveOrigin("o")), &admission{err: proxy.ErrForbidden}
+	f := newFake(liveOrigin("o"))
+	a := &admission{err: proxy.ErrForbidden}
 	r := run(t, f, routing.Config{Admission: a, PlaceTimeout: 50 * time.Millisecond})
 	if _, err := r.Open(t.Context(), request()); !errors.Is(err, proxy.ErrForbidden) {
 		t.Errorf("Open = %v; want ErrForbidden", err)
@@ -89,7 +90,8 @@ func TestAdmissionComesBeforePlacement(t *testing.T) {
 	s.End(nil)
 	s.End(nil)
 	f.setState("o", lb.Down)
-	if _, err = r.Open(t.Context(), request()); err == nil {
+	_, err = r.Open(t.Context(), request())
+	if err == nil {
 		t.Error("Open without an origin succeeds")
 	}
 	if n := a.active.Load(); n != 0 {
@@ -116,7 +118,8 @@ func (b published) Lookup(s lb.Stream) (lb.Placement, lb.Origin, bool) {
 }
 
 func TestRefusedPublisherEndsNoStream(t *testing.T) {
-	ended, elsewhere := make(endings, 1), false
+	ended := make(endings, 1)
+	elsewhere := false
 	r := routing.New(published{newFake(liveOrigin("a"))}, routing.Config{
 		Admission: ended, PublishedElsewhere: func(context.Context, lb.Stream, time.Time) bool { return elsewhere },
 	})
@@ -130,11 +133,14 @@ func TestRefusedPublisherEndsNoStream(t *testing.T) {
 		return s
 	}
 	expect := func(what string, s proxy.Session, cause error, want bool) {
-		if s.End(cause); <-ended != want {
+		s.End(cause)
+		if <-ended != want {
 			t.Errorf("%s ends the stream: %t", what, !want)
 		}
 	}
-	first, second, third := publish(), publish(), publish()
+	first := publish()
+	second := publish()
+	third := publish()
 	expect("a second publisher", second, nil, false)
 	expect("the first publisher", first, nil, true)
 	expect("a publisher that the origin refuses", third, proxy.ErrRefused, false)
@@ -143,7 +149,8 @@ func TestRefusedPublisherEndsNoStream(t *testing.T) {
 }
 
 func TestLogNamesTheOrigin(t *testing.T) {
-	origin, log := liveOrigin("vid-1"), &bytes.Buffer{}
+	origin := liveOrigin("vid-1")
+	log := &bytes.Buffer{}
 	origin.DeviceID = "studio"
 	open(t, routing.New(newFake(origin), routing.Config{Log: slog.New(slog.NewTextHandler(log, nil))})).End(nil)
 	if !strings.Contains(log.String(), "origin_name=studio origin=vid-1") {

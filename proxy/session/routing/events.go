@@ -41,7 +41,8 @@ func followEvents(ctx context.Context, u *upstream, table *sessions.Table) {
 
 // catchUp gives each session the ending that it has missed, if any, and a look at the current state.
 func catchUp(balancer lb.Balancer, table *sessions.Table) {
-	ofStream, ofOrigin := make(map[lb.Stream][]lb.Event), make(map[lb.OriginID]lb.Event)
+	ofStream := make(map[lb.Stream][]lb.Event)
+	ofOrigin := make(map[lb.OriginID]lb.Event)
 	for _, event := range balancer.Endings() {
 		if !event.Stream.IsZero() {
 			ofStream[event.Stream] = append(ofStream[event.Stream], event)

@@ -144,7 +144,8 @@ func TestSRTEjectionDoesNotAffectTCP(t *testing.T) {
 		if got := r.Ejected(); !slices.Equal(got, []lb.OriginID{"a"}) {
 			t.Errorf("Ejected = %v; want a", got)
 		}
-		if s, err = r.Open(shortContext(t), bySRT); err == nil {
+		s, err = r.Open(shortContext(t), bySRT)
+		if err == nil {
 			t.Error("a new SRT stream was placed where SRT is dead")
 			s.End(nil)
 		}

@@ -95,7 +95,8 @@ func (f *fleet) inflict(what fault, ids ...lb.OriginID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range ids {
-		if f.faults[id] = what; what != hang {
+		f.faults[id] = what
+		if what != hang {
 			for _, conn := range f.conns[id] {
 				_ = conn.Close()
 			}
@@ -169,7 +170,10 @@ type client struct {
 
 func (f *fleet) open(r proxy.Request) *client {
 	f.t.Helper()
-	r.Stream, r.Protocol, r.Kind, r.Client = stream, lb.RTMP, cmp.Or(r.Kind, "rtmp"), request().Client
+	r.Stream = stream
+	r.Protocol = lb.RTMP
+	r.Kind = cmp.Or(r.Kind, "rtmp")
+	r.Client = request().Client
 	s, err := f.router.Open(f.t.Context(), r)
 	if err != nil {
 		f.t.Fatal(err)
@@ -206,7 +210,8 @@ func (c *client) target(t *testing.T, role proxy.Role) lb.Origin {
 
 // wait returns for how long AwaitPublisher lets the client wait.
 func (c *client) wait() time.Duration {
-	began, ended := time.Now(), make(chan struct{})
+	began := time.Now()
+	ended := make(chan struct{})
 	c.AwaitPublisher(func() { close(ended) })
 	<-ended
 	return time.Since(began)

@@ -12,13 +12,15 @@ import (
 
 // Notify implements sessions.Owner.
 func (s *session) Notify(event lb.Event) {
-	if s.endIfDisplaced(event); !s.Request.Movable || s.ctx.Err() != nil {
+	s.endIfDisplaced(event)
+	if !s.Request.Movable || s.ctx.Err() != nil {
 		return
 	}
 	targets := s.Targets()
 	unsettled := len(targets) != 1 || targets.Role(s.Origin().ID) != proxy.Live
 	s.mu.Lock()
-	changed, tell := s.changed, unsettled || s.unsettled
+	changed := s.changed
+	tell := unsettled || s.unsettled
 	s.unsettled = unsettled
 	if event.Kind == lb.StreamUnpublish && s.outage != nil {
 		s.outage.unpublished = true

@@ -24,7 +24,8 @@ func TestCrowdFailsOverToOneOrigin(t *testing.T) {
 		for range 50 {
 			crowd = append(crowd, f.player())
 		}
-		fixed, dead := f.open(proxy.Request{}), crowd[0].Origin().ID
+		fixed := f.open(proxy.Request{})
+		dead := crowd[0].Origin().ID
 		time.Sleep(3 * time.Second)
 		if n := crowd[0].changes.Load() + crowd[1].changes.Load(); n != 0 {
 			t.Errorf("%d calls at rest; want none", n)
@@ -53,7 +54,8 @@ func TestCrowdFailsOverToOneOrigin(t *testing.T) {
 		if families, _ := f.metrics.Gather(); !strings.Contains(fmt.Sprint(families), `"failover"`) {
 			t.Error("no metric counts the failover")
 		}
-		if crowd[0].End(nil); fmt.Sprint(f.hooks) != "[publish unpublish]" {
+		crowd[0].End(nil)
+		if fmt.Sprint(f.hooks) != "[publish unpublish]" {
 			t.Errorf("hooks heard %v; want one publisher", f.hooks)
 		}
 	})
@@ -73,7 +75,8 @@ func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
 				}
 			})
 		}
-		if all.Wait(); f.pingCount() != before+1 {
+		all.Wait()
+		if f.pingCount() != before+1 {
 			t.Errorf("%d checks; want 1", f.pingCount()-before)
 		}
 	})
@@ -82,7 +85,8 @@ func TestDeliberateCloseEndsSessionsAfterOneCheck(t *testing.T) {
 func TestQuickRestartIsAFailure(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
-		publisher, slow := f.publisher(), f.player()
+		publisher := f.publisher()
+		slow := f.player()
 		time.Sleep(100 * time.Millisecond) // before the first periodic check
 		f.inflict(restart, publisher.Origin().ID)
 		requireErr(t, "publisher", publisher.closedByOrigin(), nil)
@@ -134,7 +138,8 @@ func TestPlayerThatNeverDialsNoticesAHungOrigin(t *testing.T) {
 		t.Helper()
 		player := f.player()
 		f.inflict(hang, player.Origin().ID)
-		if time.Sleep(5 * time.Second); player.changes.Load() == 0 {
+		time.Sleep(5 * time.Second)
+		if player.changes.Load() == 0 {
 			t.Error("the player was not told")
 		}
 	})
@@ -171,7 +176,9 @@ func TestRecoverGivesUpAtThePlaceTimeout(t *testing.T) {
 func TestDrainMovesSessionsWithAnOverlap(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
-		publisher, player, fixed := f.publisher(), f.player(), f.open(proxy.Request{})
+		publisher := f.publisher()
+		player := f.player()
+		fixed := f.open(proxy.Request{})
 		old := publisher.Origin().ID
 		requireErr(t, "Evacuate", f.balancer.Evacuate(t.Context(), old, time.Time{}), nil)
 		next := publisher.target(t, proxy.Joining)
@@ -195,7 +202,8 @@ func TestPlayersSpreadOverCopiesAndSurviveOne(t *testing.T) {
 	withFleet(t, 2, func(t *testing.T, f *fleet) {
 		t.Helper()
 		publisher := f.publisher()
-		first, second := publisher.Origin().ID, publisher.target(t, proxy.Joining)
+		first := publisher.Origin().ID
+		second := publisher.target(t, proxy.Joining)
 		publisher.Joined(second, nil)
 		synctest.Wait()
 		byOrigin := make(map[lb.OriginID]*client)
@@ -242,7 +250,8 @@ func TestPlayersTakeTheCopyBeforeTheOriginIsDeclaredDown(t *testing.T) {
 		if player.Origin().ID == dead || isDown() {
 			t.Errorf("player at %s, %s is down: %t; want the player to move first", player.Origin().ID, dead, isDown())
 		}
-		if time.Sleep(proxy.PlayersFirst); !isDown() {
+		time.Sleep(proxy.PlayersFirst)
+		if !isDown() {
 			t.Errorf("%s is still up after %s", dead, proxy.PlayersFirst)
 		}
 	})
@@ -280,7 +289,8 @@ func TestCopyThatComesBackIsNoKick(t *testing.T) {
 func TestPlayersWaitOnlyForALostPublisher(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
-		publisher, player := f.publisher(), f.player()
+		publisher := f.publisher()
+		player := f.player()
 		publisher.End(proxy.ErrPublisherLost)
 		requireErr(t, "player during the grace", player.closedByOrigin(), nil)
 		if waited := player.wait(); waited.Round(time.Second) != grace {
@@ -303,7 +313,8 @@ func TestEncoderReplacesOnlyASilentOne(t *testing.T) {
 		f.publisher().End(proxy.ErrRefused)
 		requireErr(t, "publisher that sends", first.Context().Err(), nil)
 		began := time.Now()
-		if f.publisher(); time.Since(began) > 3500*time.Millisecond {
+		f.publisher()
+		if time.Since(began) > 3500*time.Millisecond {
 			t.Errorf("got in after %s; want 3 s of silence to be enough", time.Since(began))
 		}
 		requireErr(t, "silent publisher", context.Cause(first.Context()), proxy.ErrReplaced)
@@ -317,7 +328,8 @@ func TestEncoderReplacesOnlyASilentOne(t *testing.T) {
 func TestPublisherThatTheOriginTimesOutIsLost(t *testing.T) {
 	withFleet(t, 1, func(t *testing.T, f *fleet) {
 		t.Helper()
-		publisher, player := f.publisher(), f.player()
+		publisher := f.publisher()
+		player := f.player()
 		time.Sleep(5 * time.Second)
 		requireErr(t, "publisher", publisher.closedByOrigin(), io.EOF)
 		requireErr(t, "player", player.closedByOrigin(), nil)

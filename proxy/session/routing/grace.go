@@ -36,7 +36,8 @@ type grace struct {
 func (u *upstream) StartGrace(lease lb.Lease) { u.startGrace(lease, sessions.AnyCredentials) }
 
 func (u *upstream) startGrace(lease lb.Lease, credentials sessions.Credentials) {
-	balancer, stream := u.Balancer(), lease.Placement.Stream
+	balancer := u.Balancer()
+	stream := lease.Placement.Stream
 	if successor, handedOver := balancer.(interface{ StartGrace(lb.Lease) }); handedOver {
 		successor.StartGrace(lease)
 		return
@@ -103,7 +104,7 @@ func (r *Router) hasPublisher(ctx context.Context, stream lb.Stream, before time
 	found, _, _ := r.graces.lookups.Do(stream.String(), func() (any, error) {
 		isEarlier := func(e *sessions.Entry) bool { return e.Request.Publish && e.Started.Before(before) }
 		return slices.ContainsFunc(r.OfStream(stream), isEarlier) ||
-			r.config.PublishedElsewhere != nil && r.config.PublishedElsewhere(context.WithoutCancel(ctx), stream, before), nil
+			(r.config.PublishedElsewhere != nil && r.config.PublishedElsewhere(context.WithoutCancel(ctx), stream, before)), nil
 	})
 	has, _ := found.(bool)
 	return has
@@ -114,7 +115,8 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 	go func() {
 		defer cancel()
 		for began := time.Now(); ctx.Err() == nil; {
-			if sleep(ctx, publisherPoll); !s.expectsMedia(ctx, time.Since(began)) && ctx.Err() == nil {
+			sleep(ctx, publisherPoll)
+			if !s.expectsMedia(ctx, time.Since(began)) && ctx.Err() == nil {
 				ended()
 				return
 			}
@@ -125,7 +127,8 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 
 // expectsMedia reports whether a player that has waited for some time should go on waiting.
 func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
-	grace, timeout := s.upstream.config.PublisherGrace, s.upstream.config.PlaceTimeout
+	grace := s.upstream.config.PublisherGrace
+	timeout := s.upstream.config.PlaceTimeout
 	p, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
 	switch lease, _ := s.Lease(); {
 	case waited > grace+timeout+keyFrameWait:

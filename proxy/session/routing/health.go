@@ -97,7 +97,8 @@ func (h *health) watch(ctx context.Context, inUse map[healthKey]lb.Origin) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for key, state := range h.byOrigin {
-		if _, state.watched = inUse[key]; state.watched || state.rounds > 0 {
+		_, state.watched = inUse[key]
+		if state.watched || state.rounds > 0 {
 			continue
 		}
 		state.closeWitness()
@@ -138,7 +139,8 @@ func (h *health) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth
 // The caller has filled state.running.
 func (h *health) awaitRound(state *originHealth, scheduled time.Time) {
 	h.mu.Lock()
-	failed, asked := state.failing && !state.failedAt.Before(scheduled), state.asked
+	failed := state.failing && !state.failedAt.Before(scheduled)
+	asked := state.asked
 	h.mu.Unlock()
 	if failed {
 		return
@@ -160,7 +162,8 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth, s
 	h.mu.Lock()
 	defer close(state.next)
 	asked := state.asked
-	state.next, state.asked = nil, false
+	state.next = nil
+	state.asked = false
 	h.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -171,7 +174,8 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth, s
 	restarted := lived > 0
 	if restarted && err == nil && !asked && o.Static && lived < maxSetupTime {
 		// No session has lost its connection. Unlike SRS, this origin limits the time before connect.
-		restarted, state.maxAge = false, lived*2/3
+		restarted = false
+		state.maxAge = lived * 2 / 3
 	}
 	if early.Stop() && err != nil && state.answered {
 		var delay time.Duration
@@ -184,10 +188,12 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth, s
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if state.failing = err != nil; state.failing || restarted {
+	state.failing = err != nil
+	if state.failing || restarted {
 		state.failedAt = time.Now()
 	}
-	if state.rounds--; !state.watched {
+	state.rounds--
+	if !state.watched {
 		state.closeWitness()
 	}
 }
@@ -196,7 +202,8 @@ func (h *health) round(ctx context.Context, o *lb.Origin, state *originHealth, s
 // broken, or 0.
 func (h *health) probe(ctx context.Context, o *lb.Origin, state *originHealth) (lived time.Duration, err error) {
 	if w := state.witness; w != nil && w.answers.Load() {
-		if err = w.ping(ctx); err != nil {
+		err = w.ping(ctx)
+		if err != nil {
 			lived = time.Since(w.opened)
 		} else if state.maxAge == 0 || time.Since(w.opened) < state.maxAge {
 			return 0, nil
@@ -213,11 +220,13 @@ func (h *health) probe(ctx context.Context, o *lb.Origin, state *originHealth) (
 	}
 	if slices.Contains(o.Endpoints.RTMP, endpoint) {
 		state.witness, err = newWitness(ctx, conn)
-		if state.greeted = state.greeted || err == nil; state.greeted || ctx.Err() != nil {
+		state.greeted = state.greeted || err == nil
+		if state.greeted || ctx.Err() != nil {
 			return lived, err
 		}
 		// The origin is dying, or it never accepts a plain handshake. A second dial tells which.
-		if conn, err = h.dial(ctx, "tcp", endpoint); err != nil {
+		conn, err = h.dial(ctx, "tcp", endpoint)
+		if err != nil {
 			return lived, err
 		}
 	}

@@ -39,7 +39,8 @@ func (g *gate) askHooks(ctx context.Context, id uint64, req proxy.Request) (_ pe
 }
 
 func (q *question) askAll(ctx context.Context) error {
-	r, hooks := q.request, q.gate.admission
+	r := q.request
+	hooks := q.gate.admission
 	decides := hooks.Decides(r.Publish)
 	if r.Unclear != nil && (decides || (r.MayReverse() && hooks.Decides(!r.Publish))) {
 		return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream

@@ -18,7 +18,8 @@ func TestMirroredSessionKeepsItsIDAndCountsAgainstLimits(t *testing.T) {
 	b := local.New(local.Config{Peer: "p", Probe: alwaysUp})
 	defer b.Close() //nolint:errcheck // in memory
 	register(t, b, "a")
-	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
+	former := routing.New(b, routing.Config{})
+	next := routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
 	s := open(t, former)
 	defer s.End(nil)
 	mirror, err := next.Mirror(former.Running()[0], nil)
@@ -41,9 +42,11 @@ func TestViewersOfHLSAreNotCountedTwiceAfterAHotRestart(t *testing.T) {
 	b := local.New(local.Config{Peer: "p", Probe: alwaysUp})
 	defer b.Close() //nolint:errcheck // in memory
 	register(t, b, "a")
-	former, next := routing.New(b, routing.Config{}), routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
+	former := routing.New(b, routing.Config{})
+	next := routing.New(b, routing.Config{Limits: ratelimit.Limits{Sessions: 1}})
 	viewer := request()
-	viewer.Kind, viewer.Publish = "hls", false
+	viewer.Kind = "hls"
+	viewer.Publish = false
 	old, err := former.Open(t.Context(), viewer)
 	if err != nil {
 		t.Fatal(err)

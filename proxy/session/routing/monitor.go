@@ -29,17 +29,20 @@ func (r *Router) monitor(ctx context.Context) {
 // survey returns the origins that sessions are connected to. It also samples the publishers'
 // silence, and notifies the sessions of origins that have failed.
 func (r *Router) survey() map[healthKey]lb.Origin {
-	inUse, failed, now := make(map[healthKey]lb.Origin), make(map[healthKey]bool), time.Now()
+	inUse := make(map[healthKey]lb.Origin)
+	failed := make(map[healthKey]bool)
+	now := time.Now()
 	use := func(o lb.Origin) (hasFailed bool) {
 		key := healthKeyOf(&o)
 		if _, seen := failed[key]; !seen {
 			_, failedAt := r.health.status(&o)
-			inUse[key], failed[key] = o, !failedAt.IsZero()
+			inUse[key] = o
+			failed[key] = !failedAt.IsZero()
 		}
 		return failed[key]
 	}
 	for _, e := range r.All() {
-		if s, own := e.Owner.(*session); e.Request.Shared || own && r.config.PullsViaPeers && !e.Request.Publish && !s.dialled.Load() {
+		if s, own := e.Owner.(*session); e.Request.Shared || (own && r.config.PullsViaPeers && !e.Request.Publish && !s.dialled.Load()) {
 			continue
 		}
 		notify := use(e.Origin())

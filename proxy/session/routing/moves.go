@@ -33,11 +33,13 @@ type moveCount struct {
 func (s *session) record(reason string, from lb.Origin) {
 	s.upstream.metrics.moved.WithLabelValues(s.Request.Kind, s.Request.Direction(), reason).Inc()
 	trace.SpanFromContext(s.ctx).AddEvent("moved: " + reason)
-	l, key := &s.upstream.moves, moveKey{reason, from.Name(), s.Origin().Name()}
+	l := &s.upstream.moves
+	key := moveKey{reason, from.Name(), s.Origin().Name()}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	count := l.pending[key]
-	if count.stream = s.Request.Stream; s.Request.Publish {
+	count.stream = s.Request.Stream
+	if s.Request.Publish {
 		count.publishers++
 	} else {
 		count.players++

@@ -76,7 +76,7 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 	}
 	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
 	if wasWanted {
-		if netErr, ok := errors.AsType[net.Error](cause); ok && netErr.Timeout() ||
+		if netErr, ok := errors.AsType[net.Error](cause); (ok && netErr.Timeout()) ||
 			errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
 			return failover, true
 		}

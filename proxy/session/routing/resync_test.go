@@ -18,7 +18,8 @@ func alwaysUp(context.Context, lb.Origin) error { return nil }
 func register(t *testing.T, b lb.Balancer, id lb.OriginID) {
 	t.Helper()
 	o := liveOrigin(id)
-	o.Weight, o.Static = lb.DefaultWeight, true
+	o.Weight = lb.DefaultWeight
+	o.Static = true
 	if err := b.Register(t.Context(), lb.Registration{Origin: o}); err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +94,9 @@ func TestResyncKeepsSessionsOnRestoredPlacements(t *testing.T) {
 			ended := lb.Event{Kind: kind, Origin: "a", Generation: p.Generation}
 			switch kind {
 			case lb.StreamMoved:
-				ended.Stream, ended.From, ended.Origin = stream, "a", "b"
+				ended.Stream = stream
+				ended.From = "a"
+				ended.Origin = "b"
 			case lb.StreamForgotten:
 				ended.Stream = stream
 			default:

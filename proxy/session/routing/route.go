@@ -40,7 +40,7 @@ func (r *route) Targets() proxy.Targets {
 	case r.Request.Shared:
 		return proxy.Targets{own}
 	case !placed || !covers(&p, &lease):
-		if r.isLost(&own.Origin) || placed && r.isSuperseded(&p, &lease) {
+		if r.isLost(&own.Origin) || (placed && r.isSuperseded(&p, &lease)) {
 			return nil
 		}
 		return proxy.Targets{own}
@@ -81,7 +81,7 @@ func (r *route) isLost(o *lb.Origin) bool {
 		return false
 	}
 	now, known := r.upstream.Balancer().Origin(o.ID)
-	return failing && (!known || now.State == lb.Down) || now.Incarnation != o.Incarnation && failedAt.After(r.connected())
+	return (failing && (!known || now.State == lb.Down)) || (now.Incarnation != o.Incarnation && failedAt.After(r.connected()))
 }
 
 // isSuperseded reports whether the session must follow a placement on another origin. Players go

@@ -71,7 +71,8 @@ func (r *Router) Run(ctx context.Context) error {
 func (r *Router) Authorize(ctx context.Context, req proxy.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, r.config.PlaceTimeout)
 	defer cancel()
-	id, req := r.NewID(), identify.Resolve(req, r.Balancer())
+	id := r.NewID()
+	req = identify.Resolve(req, r.Balancer())
 	p, err := r.gate.admit(ctx, id, req)
 	if err != nil {
 		return r.refuse(id, req, err)

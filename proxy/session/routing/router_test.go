@@ -80,7 +80,8 @@ func TestLimitsAreNamedAndReleased(t *testing.T) {
 	open(t, r).End(nil)
 	another := request()
 	another.Stream.Name = "another"
-	if _, err = r.Open(t.Context(), another); !strings.Contains(proxy.RefusalOf(err).Reason, "new streams per address") {
+	_, err = r.Open(t.Context(), another)
+	if !strings.Contains(proxy.RefusalOf(err).Reason, "new streams per address") {
 		t.Errorf("Open of a second new stream = %v; want the rate limit", err)
 	}
 }

@@ -55,7 +55,8 @@ func (u *upstream) acquire(ctx context.Context, req proxy.Request) (lb.Lease, er
 	started := time.Now()
 	for {
 		avoid := u.ejected.avoid(req.Protocol)
-		try, cancel := ctx, context.CancelFunc(func() {})
+		try := ctx
+		cancel := context.CancelFunc(func() {})
 		if len(avoid) > 0 {
 			try, cancel = context.WithTimeout(ctx, time.Second)
 		}
@@ -70,7 +71,7 @@ func (u *upstream) acquire(ctx context.Context, req proxy.Request) (lb.Lease, er
 		cancel()
 		again := timedOut && (errors.Is(err, lb.ErrNoOrigin) || errors.Is(err, lb.ErrUndecided) ||
 			errors.Is(err, context.DeadlineExceeded))
-		if again || errors.Is(err, lb.ErrClosed) && balancer != u.Balancer() {
+		if again || (errors.Is(err, lb.ErrClosed) && balancer != u.Balancer()) {
 			continue
 		}
 		if err == nil && req.Origin != "" && lease.Placement.StateOn(req.Origin) != lb.Absent {

@@ -73,14 +73,16 @@ func (e *Entry) Lease() (lease lb.Lease, held bool) {
 func (e *Entry) SetLease(lease lb.Lease, held bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.lease, e.held = lease, held
+	e.lease = lease
+	e.held = held
 }
 
 // SetOrigin moves the lease to another copy of its placement.
 func (e *Entry) SetOrigin(o lb.Origin) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.lease.Origin, e.lease.Created = o, false
+	e.lease.Origin = o
+	e.lease.Created = false
 }
 
 // Origin returns the origin of the last lease.

@@ -34,14 +34,17 @@ func (t *Table) Sample(now time.Time) {
 	}
 	var in, out int64
 	for _, sum := range t.totals() {
-		in, out = in+sum.in, out+sum.out
+		in = in + sum.in
+		out = out + sum.out
 	}
 	if !h.at.IsZero() {
 		seconds := now.Sub(h.at).Seconds()
 		h.rates = append(h.rates, Rate{int64(float64(in-h.in) / seconds), int64(float64(out-h.out) / seconds)})
 		h.rates = h.rates[max(len(h.rates)-historyLength, 0):]
 	}
-	h.at, h.in, h.out = now, in, out
+	h.at = now
+	h.in = in
+	h.out = out
 }
 
 // Rates returns the traffic of up to 15 minutes, oldest first.

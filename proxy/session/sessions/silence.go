@@ -19,7 +19,8 @@ func (e *Entry) Silence(now time.Time) time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if in := e.in.Load(); in != e.heardBytes {
-		e.heardBytes, e.heardAt = in, now.Sub(e.Started)
+		e.heardBytes = in
+		e.heardAt = now.Sub(e.Started)
 	}
 	return now.Sub(e.Started) - e.heardAt
 }
@@ -44,7 +45,7 @@ func (t *Table) EvictSilent(stream lb.Stream, newcomer Credentials) (longest tim
 			continue
 		}
 		silence := e.Silence(time.Now())
-		if silence >= MaxSilence || e.Request.Protocol == lb.SRT && silence >= maxSRTSilence {
+		if silence >= MaxSilence || (e.Request.Protocol == lb.SRT && silence >= maxSRTSilence) {
 			e.end(proxy.ErrReplaced)
 		}
 		longest = max(longest, silence, 1)

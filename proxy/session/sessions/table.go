@@ -143,7 +143,8 @@ func compareAge(a, b *Entry) int {
 
 // Counts returns the number of open sessions, in total and by origin.
 func (t *Table) Counts() (total int, byOrigin map[lb.OriginID]int) {
-	all, byOrigin := t.All(), make(map[lb.OriginID]int)
+	all := t.All()
+	byOrigin = make(map[lb.OriginID]int)
 	for _, e := range all {
 		byOrigin[e.Origin().ID]++
 	}
@@ -196,7 +197,8 @@ func (t *Table) CloseAll(reason error) {
 func (t *Table) Wait(ctx context.Context) error {
 	for {
 		t.mu.Lock()
-		open, removed := len(t.byID), t.removed
+		open := len(t.byID)
+		removed := t.removed
 		t.mu.Unlock()
 		if open == 0 {
 			return nil

@@ -25,7 +25,8 @@ func add(t *testing.T, table *sessions.Table, name string) *sessions.Entry {
 func TestRemovedSessionIsCountedOnce(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	table := sessions.NewTable(registry)
-	ended, open := add(t, table, "a"), add(t, table, "a")
+	ended := add(t, table, "a")
+	open := add(t, table, "a")
 	add(t, table, "b")
 	ended.Count(1, 10)
 	open.Count(2, 20)

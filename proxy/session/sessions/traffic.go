@@ -38,7 +38,8 @@ func (m *meter) read(sessions []*Entry, now time.Time) []StreamTraffic {
 	seen := make(map[uint64]counters, len(sessions))
 	streams := make(map[lb.Stream]*StreamTraffic)
 	for _, s := range sessions {
-		before, since := m.seen[s.ID], m.at
+		before := m.seen[s.ID]
+		since := m.at
 		if s.Started.After(since) {
 			since = s.Started
 		}
@@ -54,7 +55,9 @@ func (m *meter) read(sessions []*Entry, now time.Time) []StreamTraffic {
 		sum.In += int64(float64(count.in-before.in) / seconds)
 		sum.Out += int64(float64(count.out-before.out) / seconds)
 	}
-	m.at, m.seen, m.streams = now, seen, make([]StreamTraffic, 0, len(streams))
+	m.at = now
+	m.seen = seen
+	m.streams = make([]StreamTraffic, 0, len(streams))
 	for _, sum := range streams {
 		m.streams = append(m.streams, *sum)
 	}

@@ -33,19 +33,22 @@ type extension struct {
 
 // extensionsOf splits a handshake. A wrong size is [ErrHandshake], to protect the origin.
 func extensionsOf(p []byte) (h Handshake, list []extension, err error) {
-	if h, err = ParseHandshake(p); err != nil {
+	h, err = ParseHandshake(p)
+	if err != nil {
 		return h, nil, err
 	}
 	for rest := p[HandshakeSize:]; len(rest) > 0; {
 		if len(rest) < 4 {
 			return h, nil, fmt.Errorf("%w: %d bytes after the last extension", ErrHandshake, len(rest))
 		}
-		kind, size := binary.BigEndian.Uint16(rest), 4*int(binary.BigEndian.Uint16(rest[2:]))
+		kind := binary.BigEndian.Uint16(rest)
+		size := 4 * int(binary.BigEndian.Uint16(rest[2:]))
 		rest = rest[4:]
 		if size > len(rest) {
 			return h, nil, fmt.Errorf("%w: extension %d of %d bytes, only %d remain", ErrHandshake, kind, size, len(rest))
 		}
-		list, rest = append(list, extension{kind, rest[:size]}), rest[size:]
+		list = append(list, extension{kind, rest[:size]})
+		rest = rest[size:]
 	}
 	return h, list, nil
 }
@@ -98,7 +101,8 @@ func HasLiveDefaults(p []byte) (live bool) {
 			return false
 		}
 		if e.kind == extensionRequest && len(e.content) >= optionsSize {
-			version, flags := binary.BigEndian.Uint32(e.content), binary.BigEndian.Uint32(e.content[4:])
+			version := binary.BigEndian.Uint32(e.content)
+			flags := binary.BigEndian.Uint32(e.content[4:])
 			live = version >= liveVersion && flags&(liveFlags|streamFlag) == liveFlags
 		}
 	}

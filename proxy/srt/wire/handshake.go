@@ -108,15 +108,23 @@ func (h Handshake) Encrypted() bool { return h.Extension&flagKey != 0 }
 
 // InductionRequest returns the induction that precedes a conclusion. It always claims version 4.
 func (h Handshake) InductionRequest() Handshake {
-	h.Version, h.Encryption, h.Extension = versionUDT, 0, datagramUDT
-	h.Kind, h.Cookie, h.Destination = Induction, 0, 0
+	h.Version = versionUDT
+	h.Encryption = 0
+	h.Extension = datagramUDT
+	h.Kind = Induction
+	h.Cookie = 0
+	h.Destination = 0
 	return h
 }
 
 // InductionResponse returns a listener's reply to an induction.
 func (h Handshake) InductionResponse(cookie uint32) Handshake {
-	h.Version, h.Encryption, h.Extension = versionSRT, 0, magic
-	h.Kind, h.Destination, h.Cookie = Induction, h.SocketID, cookie
+	h.Version = versionSRT
+	h.Encryption = 0
+	h.Extension = magic
+	h.Kind = Induction
+	h.Destination = h.SocketID
+	h.Cookie = cookie
 	return h
 }
 
@@ -127,7 +135,8 @@ func (h Handshake) IsInductionResponse() bool {
 
 // Rejection returns the reply that rejects h.
 func (h Handshake) Rejection(reason Reason) Handshake {
-	h.Destination, h.Kind = h.SocketID, reason.Kind()
+	h.Destination = h.SocketID
+	h.Kind = reason.Kind()
 	return h
 }
 

@@ -31,9 +31,11 @@ func ShiftSent(p []byte, by uint32) {
 // ShiftFeedback adds to the sequence numbers in an ACK or NAK. It caps them at what the sender has
 // sent, which is all before next: libsrt breaks the connection otherwise.
 func ShiftFeedback(p []byte, by, next uint32) {
-	numbers, limit := p[HeaderSize:], next-1
+	numbers := p[HeaderSize:]
+	limit := next - 1
 	if IsA(p, ControlAck) {
-		numbers, limit = numbers[:min(len(numbers), 4)], next
+		numbers = numbers[:min(len(numbers), 4)]
+		limit = next
 	} else if !IsA(p, ControlNak) {
 		return
 	}

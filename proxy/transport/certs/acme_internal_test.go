@@ -146,7 +146,8 @@ func TestACMEFailuresAreLoggedAndKeepTheirDistance(t *testing.T) {
 					ca.attempts = nil
 					ca.setFault(test.fault)
 					p := newPeer(ca, dir, media)
-					old, oldExpiries := p.shown(media), p.expiries()
+					old := p.shown(media)
+					oldExpiries := p.expiries()
 					if (old != nil) != (stage == "renewal") {
 						t.Fatalf("a certificate before the first attempt: %t", old != nil)
 					}

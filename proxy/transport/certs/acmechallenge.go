@@ -42,12 +42,14 @@ func (a *ACME) solve(ctx context.Context, client *acme.Client, authorizationURL,
 	if err != nil {
 		return err
 	}
-	if err = a.folder.write(ctx, file, answer); err != nil {
+	err = a.folder.write(ctx, file, answer)
+	if err != nil {
 		return err
 	}
 	defer a.folder.remove(file)
 
-	if _, err = client.Accept(ctx, challenge); err != nil {
+	_, err = client.Accept(ctx, challenge)
+	if err != nil {
 		return err
 	}
 	_, err = client.WaitAuthorization(ctx, authorizationURL)

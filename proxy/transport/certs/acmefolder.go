@@ -127,7 +127,8 @@ func parseCertificate(text []byte, name string) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = cert.Leaf.VerifyHostname(name); err != nil {
+	err = cert.Leaf.VerifyHostname(name)
+	if err != nil {
 		return nil, err
 	}
 	return &cert, nil

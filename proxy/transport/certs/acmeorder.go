@@ -118,7 +118,8 @@ func (a *ACME) orderByChallenge(ctx context.Context, client *acme.Client, name, 
 		return order, nil
 	}
 	for _, url := range order.AuthzURLs {
-		if err = a.solve(ctx, client, url, name, challengeType); err != nil {
+		err = a.solve(ctx, client, url, name, challengeType)
+		if err != nil {
 			return nil, fmt.Errorf("challenge %s: %w", challengeType, err)
 		}
 	}

@@ -109,7 +109,8 @@ func (a *ACME) attempt(ctx context.Context, d *domain) error {
 			return fmt.Errorf("%s: %w", s.file, err)
 		}
 		a.use(s, cert)
-		if err = a.folder.writeCertificate(ctx, s.file, cert); err != nil {
+		err = a.folder.writeCertificate(ctx, s.file, cert)
+		if err != nil {
 			return err
 		}
 		if s.isDue() { // else each check would order another

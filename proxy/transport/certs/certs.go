@@ -135,7 +135,8 @@ func (f File) load(before loaded) (fresh loaded, changed bool, err error) {
 	const mtimeResolution = 100 * time.Millisecond
 	for i, name := range []string{f.Cert, f.Key} {
 		var info os.FileInfo
-		if info, err = os.Stat(name); err != nil {
+		info, err = os.Stat(name)
+		if err != nil {
 			return before, false, fmt.Errorf("certificate: %w", err)
 		}
 		fresh.stamps[i] = stamp{info.ModTime(), info.Size()}

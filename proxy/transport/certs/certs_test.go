@@ -39,8 +39,10 @@ func shown(t *testing.T, config *tls.Config, client *tls.Config) string {
 }
 
 func TestNameChoosesTheCertificate(t *testing.T) {
-	ca, dir := certtest.NewCA(t), t.TempDir()
-	one, two := filepath.Join(dir, "one.pem"), filepath.Join(dir, "two.pem")
+	ca := certtest.NewCA(t)
+	dir := t.TempDir()
+	one := filepath.Join(dir, "one.pem")
+	two := filepath.Join(dir, "two.pem")
 	ca.Issue(t, one, "one.example.com", "127.0.0.1")
 	ca.Issue(t, two, "*.two.example.com")
 	store, err := certs.Open([]certs.File{{Cert: one, Key: one}, {Cert: two, Key: two}}, nil, slog.New(slog.DiscardHandler))
@@ -58,20 +60,24 @@ func TestNameChoosesTheCertificate(t *testing.T) {
 		}
 	}
 	old := ca.Trust("one.example.com")
-	old.MinVersion, old.MaxVersion = tls.VersionTLS11, tls.VersionTLS11
+	old.MinVersion = tls.VersionTLS11
+	old.MaxVersion = tls.VersionTLS11
 	if got := shown(t, store.TLS(), old); !strings.Contains(got, "protocol version") {
 		t.Errorf("a client of TLS 1.1 gets %q; want it refused", got)
 	}
 }
 
 func TestChangedFileIsReloadedUnlessDamaged(t *testing.T) {
-	ca, file, log := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem"), &proxytest.Log{}
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "cert.pem")
+	log := &proxytest.Log{}
 	ca.Issue(t, file, "first.example.com", "media.example.com")
 	store, err := certs.Open([]certs.File{{Cert: file, Key: file}}, nil, slog.New(slog.NewTextHandler(log, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	config, client := store.TLS(), ca.Trust("media.example.com")
+	config := store.TLS()
+	client := ca.Trust("media.example.com")
 	requireShown := func(want string) {
 		t.Helper()
 		if got := shown(t, config, client); got != want {

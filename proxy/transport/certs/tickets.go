@@ -82,10 +82,13 @@ func (t *tickets) derive(in ticketInputs) {
 	if in.cert != nil {
 		private, _ = x509.MarshalPKCS8PrivateKey(in.cert.PrivateKey) // every key from a file has this form
 	}
-	t.inputs, t.tls12, t.tls13 = in, &t.own, &t.own
+	t.inputs = in
+	t.tls12 = &t.own
+	t.tls13 = &t.own
 	switch clustered := in.secret != [32]byte{}; {
 	case clustered && private != nil:
-		t.tls12, t.tls13 = dailyKeys(append(private, in.secret[:]...), in.day), dailyKeys(in.secret[:], in.day)
+		t.tls12 = dailyKeys(append(private, in.secret[:]...), in.day)
+		t.tls13 = dailyKeys(in.secret[:], in.day)
 	case clustered:
 		t.tls13 = dailyKeys(in.secret[:], in.day)
 	case private != nil:

@@ -45,10 +45,13 @@ func visit(t *testing.T, client, server *tls.Config) bool {
 }
 
 func TestTicketOpensAtPeersWithTheSameSecrets(t *testing.T) {
-	ca, a, b := certtest.NewCA(t), filepath.Join(t.TempDir(), "a.pem"), filepath.Join(t.TempDir(), "b.pem")
+	ca := certtest.NewCA(t)
+	a := filepath.Join(t.TempDir(), "a.pem")
+	b := filepath.Join(t.TempDir(), "b.pem")
 	ca.Issue(t, a, ticketName)
 	ca.Issue(t, b, ticketName)
-	one, alone := ticketPeer(t, a, 1), ticketPeer(t, a, 0)
+	one := ticketPeer(t, a, 1)
+	alone := ticketPeer(t, a, 0)
 	for name, c := range map[string]struct {
 		first, second *tls.Config
 		tls13, tls12  bool
@@ -63,7 +66,8 @@ func TestTicketOpensAtPeersWithTheSameSecrets(t *testing.T) {
 	} {
 		for version, want := range map[uint16]bool{tls.VersionTLS13: c.tls13, tls.VersionTLS12: c.tls12} {
 			client := ca.Trust(ticketName)
-			client.MaxVersion, client.ClientSessionCache = version, tls.NewLRUClientSessionCache(1)
+			client.MaxVersion = version
+			client.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 			visit(t, client, c.first)
 			if got := visit(t, client, c.second); got != want {
 				t.Errorf("%s, %s: resumed is %t", name, tls.VersionName(version), got)
@@ -75,7 +79,9 @@ func TestTicketOpensAtPeersWithTheSameSecrets(t *testing.T) {
 // The clocks of the client and of crypto/tls stand still, so only the keys decide.
 func TestTicketKeysLastAWeek(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, file, start := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem"), time.Now()
+		ca := certtest.NewCA(t)
+		file := filepath.Join(t.TempDir(), "cert.pem")
+		start := time.Now()
 		ca.Issue(t, file, ticketName)
 		server := ticketPeer(t, file, 1)
 		client := ca.Trust(ticketName)

@@ -62,7 +62,8 @@ func appendControl(b []byte, level, kind int32, size int) (whole, data []byte) {
 	start := len(b)
 	b = append(b, make([]byte, unix.CmsgSpace(size))...)
 	header := (*unix.Cmsghdr)(unsafe.Pointer(&b[start]))
-	header.Level, header.Type = level, kind
+	header.Level = level
+	header.Type = kind
 	header.SetLen(unix.CmsgLen(size))
 	return b, b[start+unix.CmsgLen(0):][:size]
 }

@@ -94,7 +94,8 @@ func TestFullSocketIsWaitedForOnce(t *testing.T) {
 		_, err = unix.Read(other, b)
 	}
 	out.Queue(s, numbered(0, 100), Path{})
-	if out.Flush(); s.full.Load() {
+	out.Flush()
+	if s.full.Load() {
 		t.Error("a writable socket still counts as full")
 	}
 }
@@ -113,7 +114,9 @@ func TestBuffersReportsGrantedSize(t *testing.T) {
 func TestFloodDoesNotStarveOtherSockets(t *testing.T) {
 	defer func(g *netloop.Group[*receiver]) { loops = g }(loops)
 	loops = &netloop.Group[*receiver]{NewState: newReceiver, Size: func(int) int { return 1 }}
-	busy, flooded, quiet := listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0"), listenUDP(t, "127.0.0.1:0")
+	busy := listenUDP(t, "127.0.0.1:0")
+	flooded := listenUDP(t, "127.0.0.1:0")
+	quiet := listenUDP(t, "127.0.0.1:0")
 	send := func(to *Socket, times int) {
 		t.Helper()
 		from := dial(t, loopback(to), nil)
@@ -124,11 +127,13 @@ func TestFloodDoesNotStarveOtherSockets(t *testing.T) {
 		}
 	}
 	const flood = 5 * slots
-	held, free := make(chan struct{}), make(chan struct{})
+	held := make(chan struct{})
+	free := make(chan struct{})
 	start(t, busy, func([]byte, Path, *Sender) { close(held); <-free })
 	send(busy, 1)
 	<-held // the loop is blocked until all datagrams are queued
-	taken, before := 0, make(chan int, 1)
+	taken := 0
+	before := make(chan int, 1)
 	start(t, flooded, func([]byte, Path, *Sender) { taken++ })
 	start(t, quiet, func([]byte, Path, *Sender) { before <- taken })
 	send(flooded, flood)

@@ -81,7 +81,8 @@ func numbered(n, length int) []byte {
 // relay returns a socket that forwards its datagrams.
 func relay(t *testing.T, addr string, to netip.AddrPort) *Socket {
 	t.Helper()
-	front, upstream := listenUDP(t, addr), dial(t, to, nil)
+	front := listenUDP(t, addr)
+	upstream := dial(t, to, nil)
 	start(t, front, func(b []byte, _ Path, out *Sender) { out.Queue(upstream, b, Path{}) })
 	return front
 }
@@ -175,7 +176,8 @@ func TestSenderKeepsOrderForEachDestination(t *testing.T) {
 	var ways [3]Path
 	for i := range clients {
 		client := listenUDP(t, "127.0.0.1:0")
-		clients[i], ways[i] = received(t, client), Path{Remote: client.Addr()}
+		clients[i] = received(t, client)
+		ways[i] = Path{Remote: client.Addr()}
 	}
 	var out Sender
 	const each = 30
@@ -208,7 +210,8 @@ func TestSocketReportsClosedPortAndKeepsReading(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = back.Close() })
-	if _, err = back.WriteToUDPAddrPort([]byte("again"), s.Addr()); err != nil {
+	_, err = back.WriteToUDPAddrPort([]byte("again"), s.Addr())
+	if err != nil {
 		t.Fatal(err)
 	}
 	if b := next(t, got); string(b) != "again" {
@@ -259,7 +262,8 @@ func TestSocketClosesInAnyState(t *testing.T) {
 // After Stop the caller may free what the handler uses.
 func TestStopWaitsForTheHandler(t *testing.T) {
 	s := listenUDP(t, "127.0.0.1:0")
-	began, end := make(chan struct{}), make(chan struct{})
+	began := make(chan struct{})
+	end := make(chan struct{})
 	var ended atomic.Bool
 	start(t, s, func([]byte, Path, *Sender) {
 		close(began)
@@ -330,7 +334,8 @@ func TestManySocketsComeAndGo(t *testing.T) {
 				case <-time.After(testTimeout):
 					t.Error("nothing came back")
 				}
-				_, _ = client.Close(), echo.Close()
+				_ = client.Close()
+				_ = echo.Close()
 			}
 		})
 	}

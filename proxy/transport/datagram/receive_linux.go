@@ -70,7 +70,8 @@ func (r *receiver) serve(s *Socket) {
 		r.deliver(s, n)
 	case unix.EAGAIN, unix.EINTR, unix.EBADF:
 	default:
-		if s.reportRefused(errno); !isTransient(errno) {
+		s.reportRefused(errno)
+		if !isTransient(errno) {
 			time.Sleep(time.Millisecond) // do not spin on a lasting error
 		}
 	}
@@ -80,9 +81,11 @@ func (r *receiver) serve(s *Socket) {
 func (r *receiver) read(s *Socket) (int, unix.Errno) {
 	for i := range r.messages {
 		h := &r.messages[i].header
-		h.Name, h.Namelen = nil, 0
+		h.Name = nil
+		h.Namelen = 0
 		if !s.connected {
-			h.Name, h.Namelen = (*byte)(unsafe.Pointer(&r.names[i])), unix.SizeofSockaddrInet6
+			h.Name = (*byte)(unsafe.Pointer(&r.names[i]))
+			h.Namelen = unix.SizeofSockaddrInet6
 		}
 		h.Control = &r.control[i][0]
 		h.SetControllen(controlSize)

@@ -109,15 +109,20 @@ func (o *Sender) Flush() {
 	refused := o.send(uintptr(s.fd))
 	s.mu.RUnlock()
 	clear(o.iovecs[:o.used]) // let the buffers be collected
-	o.to, o.queued, o.used, o.tail = nil, 0, 0, nil
+	o.to = nil
+	o.queued = 0
+	o.used = 0
+	o.tail = nil
 	s.reportRefused(refused)
 }
 
 func (o *Sender) fillHeader(i int, first *unix.Iovec) {
-	r, h := &o.runs[i], &o.messages[i].header
+	r := &o.runs[i]
+	h := &o.messages[i].header
 	h.Iov = first
 	h.SetIovlen(r.iovecs)
-	h.Name, h.Namelen = nil, 0
+	h.Name = nil
+	h.Namelen = 0
 	if r.to.Remote.IsValid() {
 		h.Name = (*byte)(unsafe.Pointer(&o.names[i]))
 		h.Namelen = o.to.putAddress(&o.names[i], r.to.Remote)
@@ -172,7 +177,8 @@ func (o *Sender) awaitWritable(fd uintptr) bool {
 		return false
 	}
 	for o.waited < maxWait {
-		began, left := time.Now(), unix.NsecToTimespec((maxWait - o.waited).Nanoseconds())
+		began := time.Now()
+		left := unix.NsecToTimespec((maxWait - o.waited).Nanoseconds())
 		n, err := unix.Ppoll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, &left, nil)
 		o.waited += time.Since(began)
 		if n > 0 {
@@ -191,7 +197,8 @@ func (o *Sender) sendSeparately(fd uintptr, why unix.Errno) {
 	if why == unix.EIO {
 		o.to.canSegment.Store(false) // no checksum offload
 	}
-	r, h := o.runs[o.sent], &o.messages[o.sent].header
+	r := o.runs[o.sent]
+	h := &o.messages[o.sent].header
 	iovecs := unsafe.Slice(h.Iov, r.iovecs)
 	h.Iov = &o.part
 	h.SetIovlen(1)

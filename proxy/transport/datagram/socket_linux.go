@@ -100,11 +100,13 @@ func (s *Socket) Start(handler Handler) (err error) {
 		return net.ErrClosed
 	}
 	s.handler = handler
-	if s.loop, err = loops.Acquire(); err != nil {
+	s.loop, err = loops.Acquire()
+	if err != nil {
 		return err
 	}
 	s.loop.Register(int32(s.fd), reader{s, s.loop.State})
-	if err = s.loop.Watch(int32(s.fd), 0, unix.EPOLLIN); err != nil {
+	err = s.loop.Watch(int32(s.fd), 0, unix.EPOLLIN)
+	if err != nil {
 		s.stopLocked()
 		return err
 	}

@@ -85,7 +85,8 @@ func (c *Client) Forward(r *Request, query string) *OriginRequest {
 		header.Set("User-Agent", "") // else net/http names itself
 	}
 	out := c.newRequest(r.URL, query, header, r.Header.Get(proxy.HopHeader))
-	out.Method, out.Host = r.Method, r.Host
+	out.Method = r.Method
+	out.Host = r.Host
 	return out
 }
 
@@ -129,7 +130,8 @@ func (r *OriginRequest) encode(addr string) error {
 	if r.wire != nil && (r.URL == nil || r.URL.Host == addr) {
 		return nil
 	}
-	r.URL.Host, r.wire = addr, nil
+	r.URL.Host = addr
+	r.wire = nil
 	wire := bytes.NewBuffer(make([]byte, 0, 512))
 	if err := r.Write(wire); err != nil {
 		return fmt.Errorf("encode request to origin: %w", err)
@@ -146,7 +148,9 @@ func Repeat(encoded string) *OriginRequest { return &OriginRequest{wire: []byte(
 
 // SetPath changes the path to one that needs no escaping.
 func (r *OriginRequest) SetPath(path string) {
-	r.URL.Path, r.URL.RawPath, r.URL.Opaque = path, "", ""
+	r.URL.Path = path
+	r.URL.RawPath = ""
+	r.URL.Opaque = ""
 	if r.wire != nil {
 		start := bytes.IndexByte(r.wire, ' ') + 1
 		r.wire = slices.Replace(r.wire, start, start+bytes.IndexAny(r.wire[start:], "? "), []byte(path)...)
@@ -193,7 +197,8 @@ func (c *Client) Stream(ctx context.Context, session proxy.Session, r *OriginReq
 	}
 	addr := session.Origin().Endpoints.HTTP[0] // Dial has used it
 	r.Close = true
-	if err = r.encode(addr); err != nil {
+	err = r.encode(addr)
+	if err != nil {
 		_ = dialed.Close()
 		return nil, err
 	}
@@ -215,7 +220,8 @@ func (c *Client) takeIdle(addr string) *originConn {
 }
 
 func (c *Client) putIdle(conn *originConn) {
-	conn.ctx, conn.reused = nil, true
+	conn.ctx = nil
+	conn.reused = true
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	idle := c.idle[conn.addr]

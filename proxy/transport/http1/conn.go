@@ -62,7 +62,7 @@ func newClientConn(ctx context.Context, s *Server, conn net.Conn) *clientConn {
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	encrypted, isTLS := conn.(*tlsconn.Conn)
 	c.plain = c.socket != nil && !isTLS
-	c.direct = c.plain || isTLS && encrypted.InKernel()
+	c.direct = c.plain || (isTLS && encrypted.InKernel())
 	return c
 }
 
@@ -77,7 +77,8 @@ func socketOf(conn net.Conn) syscall.RawConn {
 }
 
 func (c *clientConn) run() {
-	s, cancel := c.server, c.cancel // done must not keep the buffers of c alive
+	s := c.server // done must not keep the buffers of c alive
+	cancel := c.cancel
 	done := func() {
 		cancel()
 		s.open.Done()
@@ -185,7 +186,9 @@ func (c *clientConn) received(n int) bool {
 // respond runs a handler and reports whether the connection can take another request.
 func (c *clientConn) respond(r *Request, handler Handler) bool {
 	w := c.server.writers.Get().(*Writer) //nolint:errcheck // the pool holds nothing else
-	w.conn, w.request, w.last = c, r, r.Close
+	w.conn = c
+	w.request = r
+	w.last = r.Close
 	w.reset()
 	handler.Serve(w)
 	keepAlive := c.hijacker == nil && w.End() == nil && !w.last

@@ -71,7 +71,8 @@ func (c *CORS) Preflight(w *Writer, r *Request, stream lb.Stream) {
 			return c.askPreflight(r, stream)
 		})...)
 	}
-	if w.Status = http.StatusNoContent; len(w.Header) == 0 {
+	w.Status = http.StatusNoContent
+	if len(w.Header) == 0 {
 		w.Header = append(w.Header, Field{"Allow", Methods}, Field{"Access-Control-Allow-Methods", Methods}, Field{"Access-Control-Max-Age", "86400"})
 	}
 	if site := w.Header.Get(allowOrigin); requested != "" && (site == "" || site == "*") {
@@ -150,7 +151,8 @@ func (c *CORS) ask(ctx context.Context, stream lb.Stream, out *OriginRequest) (h
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), policyTimeout) // others wait for it
 	defer cancel()
-	out.Timeout, out.Close = policyTimeout, true // SRS sends a body after HEAD
+	out.Timeout = policyTimeout // SRS sends a body after HEAD
+	out.Close = true
 	response, err := c.client.Do(ctx, nil, addr, out)
 	if err != nil {
 		return nil, false

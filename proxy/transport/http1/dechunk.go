@@ -37,12 +37,17 @@ func (d *Dechunker) Next(b []byte) (data, rest []byte, err error) {
 	for len(b) > 0 && err == nil {
 		if d.state == inData {
 			n := min(d.left, int64(len(b)))
-			if data, b, d.left = b[:n], b[n:], d.left-n; d.left == 0 {
+			data = b[:n]
+			b = b[n:]
+			d.left = d.left - n
+			if d.left == 0 {
 				d.state = afterData
 			}
 			continue
 		}
-		if err, b = d.step(b[0]), b[1:]; d.AtBoundary() {
+		err = d.step(b[0])
+		b = b[1:]
+		if d.AtBoundary() {
 			break
 		}
 	}
@@ -60,7 +65,8 @@ func (d *Dechunker) step(c byte) error {
 	case d.state == afterData, d.state == beforeSize && !isDigit, d.left > maxSize:
 		return errChunk
 	case isDigit && d.state != afterSize:
-		d.state, d.left = inSize, d.left<<4|int64(digit)
+		d.state = inSize
+		d.left = d.left<<4 | int64(digit)
 	case c != '\n':
 		d.state = afterSize
 	case d.left == 0:

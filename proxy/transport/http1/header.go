@@ -52,7 +52,8 @@ func parseHead(head string, h Header) (string, Header, error) {
 	start, rest := cutLine(head)
 	for {
 		var line string
-		if line, rest = cutLine(rest); line == "" {
+		line, rest = cutLine(rest)
+		if line == "" {
 			return start, h, nil
 		}
 		name, value, ok := strings.Cut(line, ":")
@@ -71,7 +72,7 @@ func cutLine(text string) (line, rest string) {
 // isAlnumOr reports whether text has only ASCII letters, digits and the given punctuation.
 func isAlnumOr(text, punctuation string) bool {
 	for _, c := range []byte(text) {
-		alnum := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+		alnum := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9')
 		if !alnum && strings.IndexByte(punctuation, c) < 0 {
 			return false
 		}
@@ -81,7 +82,7 @@ func isAlnumOr(text, punctuation string) bool {
 
 func hasControl(text string) bool {
 	for _, c := range []byte(text) {
-		if c < ' ' && c != '\t' || c == 0x7f {
+		if (c < ' ' && c != '\t') || c == 0x7f {
 			return true
 		}
 	}

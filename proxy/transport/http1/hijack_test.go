@@ -39,10 +39,12 @@ func TestLateSweepSparesAHijackedConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if _, err = io.WriteString(client, "GET /live/cam.flv HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
+	_, err = io.WriteString(client, "GET /live/cam.flv HTTP/1.1\r\nHost: h\r\n\r\n")
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err = <-afterSweep; err != nil {
+	err = <-afterSweep
+	if err != nil {
 		t.Errorf("the request's context has ended: %v", err)
 	}
 }

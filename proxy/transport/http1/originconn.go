@@ -47,7 +47,8 @@ func newOriginConn(client *Client, conn net.Conn, addr string) *originConn {
 	if host, _, err := net.SplitHostPort(addr); err == nil && identify.RevealsAddress(host, addr) {
 		c.secret = host
 	}
-	if c.in, _ = client.readers.Get().(*bufio.Reader); c.in == nil {
+	c.in, _ = client.readers.Get().(*bufio.Reader)
+	if c.in == nil {
 		c.in = bufio.NewReaderSize(nil, originBuffer)
 	}
 	c.in.Reset(c)
@@ -64,14 +65,17 @@ func (c *originConn) close() {
 
 // roundTrip sends a request and reads the response's head. On failure it closes the connection.
 func (c *originConn) roundTrip(ctx context.Context, r *OriginRequest) (response *Response, err error) {
-	c.ctx, c.timeLeft, c.origin = ctx, r.Timeout, r.Origin
+	c.ctx = ctx
+	c.timeLeft = r.Timeout
+	c.origin = r.Origin
 	if c.reused && len(r.wire) <= originBuffer {
 		c.call.request = r.wire // the first read sends it
 	} else {
 		if !c.endless {
 			_ = c.SetWriteDeadline(time.Now().Add(r.Timeout)) // the write fails too
 		}
-		if _, err = c.Write(r.wire); errors.Is(err, os.ErrDeadlineExceeded) {
+		_, err = c.Write(r.wire)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = ErrTimeout
 		}
 	}
@@ -113,7 +117,8 @@ func (c *originConn) timed(read func() (int, error)) (int, error) {
 		case c.timeLeft <= 0, before-c.timeLeft > time.Second && c.isDown():
 			return 0, ErrTimeout
 		}
-		if err = c.SetReadDeadline(time.Now().Add(min(checkInterval, c.timeLeft))); err != nil {
+		err = c.SetReadDeadline(time.Now().Add(min(checkInterval, c.timeLeft)))
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -150,13 +155,15 @@ func (s *socketCall) run(socket syscall.RawConn, into []byte) (int, error) {
 
 func (s *socketCall) step(fd uintptr) (done bool) {
 	if s.request != nil {
-		if s.n, s.err = writeNow(fd, s.request); s.err == nil && s.n < len(s.request) {
+		s.n, s.err = writeNow(fd, s.request)
+		if s.err == nil && s.n < len(s.request) {
 			s.err = io.ErrShortWrite // an idle socket has room
 		}
 		s.request = nil
 		return s.err != nil
 	}
-	if s.n, s.err = readNow(fd, s.into); s.err == nil && s.n == 0 {
+	s.n, s.err = readNow(fd, s.into)
+	if s.err == nil && s.n == 0 {
 		s.err = io.EOF
 	}
 	return !errors.Is(s.err, syscall.EAGAIN)

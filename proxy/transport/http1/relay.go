@@ -16,7 +16,9 @@ import (
 
 // Relay sends an origin's response on as it arrives.
 func (w *Writer) Relay(r *Response) error {
-	w.Status, w.Length, w.Header = r.Status, r.Length, r.AppendHeader(w.Header)
+	w.Status = r.Status
+	w.Length = r.Length
+	w.Header = r.AppendHeader(w.Header)
 	if n := min(int64(r.conn.in.Buffered()), r.left); n > 0 {
 		if err := w.fill(r, int(n)); err != nil && !errors.Is(err, io.EOF) {
 			return err
@@ -58,7 +60,9 @@ func (w *Writer) RelayError(r *Response) {
 		w.Refuse(OriginRefusal(r.Status))
 		return
 	}
-	w.Status, w.Length, w.Header = r.Status, r.Length, r.AppendHeader(w.Header)
+	w.Status = r.Status
+	w.Length = r.Length
+	w.Header = r.AppendHeader(w.Header)
 	w.Session = nil      // an error page is no media
 	_, _ = w.Write(page) // a failure closes the connection
 }
@@ -104,7 +108,9 @@ func (r *Response) hideOrigin(location string) string {
 	if !isOurs {
 		return location
 	}
-	u.Scheme, u.Host, u.User = "", "", nil
+	u.Scheme = ""
+	u.Host = ""
+	u.User = nil
 	return u.String()
 }
 

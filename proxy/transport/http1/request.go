@@ -71,7 +71,10 @@ func (c *clientConn) nextRequest() (*route, error) {
 	}, nil
 }
 
-func (c *clientConn) consume(n int) { c.in, c.scanned = slices.Delete(c.in, 0, n), 0 }
+func (c *clientConn) consume(n int) {
+	c.in = slices.Delete(c.in, 0, n)
+	c.scanned = 0
+}
 
 // match reports whether the route's handler takes the request that the input starts with.
 func (r *route) match(in []byte) (rest []byte, ok bool) {
@@ -123,7 +126,8 @@ func (c *clientConn) newRequest(head string) (*Request, error) {
 	// in ways that net/http ignores.
 	c.unread = r.ContentLength != 0
 	r.Close = r.Close || c.unread || !r.ProtoAtLeast(1, 1)
-	r.Body, r.RemoteAddr = http.NoBody, c.RemoteAddr().String()
+	r.Body = http.NoBody
+	r.RemoteAddr = c.RemoteAddr().String()
 	if encrypted, ok := c.Conn.(*tlsconn.Conn); ok {
 		r.TLS = new(encrypted.ConnectionState())
 	}
@@ -161,7 +165,8 @@ func readRequest(head string) (*http.Request, error) {
 	}
 	r, err := http.ReadRequest(bufio.NewReaderSize(strings.NewReader(head), len(head)))
 	if err == nil && isBare {
-		r.RequestURI, r.URL.RawPath = target, path
+		r.RequestURI = target
+		r.URL.RawPath = path
 	}
 	return r, err
 }

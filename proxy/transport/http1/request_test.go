@@ -15,7 +15,8 @@ func TestPathIsForwardedAsWritten(t *testing.T) {
 			t.Fatalf("%s: %v, %v", target, r, err)
 		}
 		out := new(Client).Forward(&Request{Request: r}, r.URL.RawQuery)
-		if err = out.encode(originAddr); err != nil || !strings.HasPrefix(string(out.wire), "GET "+want+" ") {
+		err = out.encode(originAddr)
+		if err != nil || !strings.HasPrefix(string(out.wire), "GET "+want+" ") {
 			t.Errorf("%s is sent as %q, %v; want %s", target, out.wire, err, want)
 		}
 	}

@@ -43,7 +43,8 @@ func (c *originConn) readResponse(request *OriginRequest) (*Response, error) {
 		}
 		r := &request.response
 		*r = Response{Header: r.Header[:0], request: request, conn: c, body: c.in}
-		if err = r.parse(head); err != nil {
+		err = r.parse(head)
+		if err != nil {
 			return nil, err
 		}
 		switch {
@@ -64,7 +65,8 @@ func (c *originConn) readResponse(request *OriginRequest) (*Response, error) {
 // readHead reads up to and including an empty line. Playlists of the same second mostly have
 // equal heads, which then share one string.
 func (c *originConn) readHead() (string, error) {
-	head, lineStart := make([]byte, 0, 512), 0
+	head := make([]byte, 0, 512)
+	lineStart := 0
 	for len(head) < maxHead {
 		part, err := c.in.ReadSlice('\n')
 		head = append(head, part...)
@@ -92,7 +94,8 @@ func (r *Response) parse(head string) error {
 	version, rest, _ := strings.Cut(start, " ")
 	code, _, _ := strings.Cut(strings.TrimLeft(rest, " "), " ")
 	isHTTP11 := version == "HTTP/1.1"
-	if r.Status, err = strconv.Atoi(code); err != nil || len(code) != 3 || r.Status < 0 || !isHTTP11 && version != "HTTP/1.0" {
+	r.Status, err = strconv.Atoi(code)
+	if err != nil || len(code) != 3 || r.Status < 0 || (!isHTTP11 && version != "HTTP/1.0") {
 		return errStatusLine
 	}
 	r.Header = header
@@ -145,7 +148,8 @@ func (r *Response) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
 	r.advance(n)
 	if r.left < 0 && errors.Is(err, io.EOF) {
-		if err = r.skipTrailer(); err == nil {
+		err = r.skipTrailer()
+		if err == nil {
 			r.left = 0
 		}
 	}
@@ -168,8 +172,10 @@ func (r *Response) advance(n int) {
 	if r.left > 0 {
 		r.left -= int64(n)
 	}
-	if r.progress += n; r.progress >= minProgress {
-		r.progress, r.conn.timeLeft = 0, r.request.Timeout
+	r.progress += n
+	if r.progress >= minProgress {
+		r.progress = 0
+		r.conn.timeLeft = r.request.Timeout
 	}
 }
 

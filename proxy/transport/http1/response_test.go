@@ -76,7 +76,7 @@ func FuzzResponse(f *testing.F) {
 		}
 		body, err := io.ReadAll(got)
 		wantBody, wantErr := io.ReadAll(want.Body)
-		if got.Status != want.StatusCode || !bytes.Equal(body, wantBody) || wantErr == nil && err != nil {
+		if got.Status != want.StatusCode || !bytes.Equal(body, wantBody) || (wantErr == nil && err != nil) {
 			t.Fatalf("%q: %d, %q, %v; want %d, %q, %v", text, got.Status, body, err, want.StatusCode, wantBody, wantErr)
 		}
 		got.Header.Del("Connection", "Content-Length", "Transfer-Encoding", "Trailer") // net/http consumes these

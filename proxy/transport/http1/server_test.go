@@ -119,7 +119,8 @@ func TestHandlerIsReusedOnlyForTheSameHeader(t *testing.T) {
 func TestReadTimeouts(t *testing.T) {
 	for sent, want := range map[string]time.Duration{"": time.Minute, get("/") + "GE": time.Minute, get("/"): time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
-			ln, started := serve(t.Context(), t, always(func(*Writer) {})), time.Now()
+			ln := serve(t.Context(), t, always(func(*Writer) {}))
+			started := time.Now()
 			_, _ = io.ReadAll(ln.dial(sent))
 			if took := time.Since(started); took < want || took > want+time.Second {
 				t.Errorf("%q: closed after %s; want %s", sent, took, want)
@@ -132,7 +133,10 @@ func TestDrainingCompletesResponsesUntilTheContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ln := serve(ctx, t, always(func(w *Writer) { _, _ = io.WriteString(w, "ok") }))
-		idle, busy, late, started := ln.dial(get("/")), ln.dial(get("/")), ln.dial(get("/")), time.Now()
+		idle := ln.dial(get("/"))
+		busy := ln.dial(get("/"))
+		late := ln.dial(get("/"))
+		started := time.Now()
 		_, _ = readBody(idle)
 		synctest.Wait()
 		_ = ln.Close()

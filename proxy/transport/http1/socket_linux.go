@@ -56,7 +56,8 @@ func (w *Writer) relayBody(r *Response) error {
 		return w.Copy(r)
 	}
 	for r.left > 0 {
-		if err = w.spliceOnce(r, p); err != nil {
+		err = w.spliceOnce(r, p)
+		if err != nil {
 			p.cleanup.Stop()
 			p.close() // it may not be empty
 			return err
@@ -102,7 +103,8 @@ func whenReady(wait func(func(fd uintptr) bool) error, size int, move moveFunc) 
 		}
 		return !errors.Is(err, unix.EAGAIN)
 	})
-	if err = cmp.Or(waitErr, err); err == nil && n == 0 {
+	err = cmp.Or(waitErr, err)
+	if err == nil && n == 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err

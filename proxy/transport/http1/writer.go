@@ -45,7 +45,9 @@ type exchange struct {
 }
 
 func (w *Writer) reset() {
-	w.Status, w.Length, w.body = http.StatusOK, -1, w.body[:0]
+	w.Status = http.StatusOK
+	w.Length = -1
+	w.body = w.body[:0]
 	w.Header = w.Header[:0]
 }
 
@@ -65,7 +67,8 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	for len(w.body)+len(p[n:]) > bufferSize {
 		fits := bufferSize - len(w.body)
 		w.body = append(w.body, p[n:n+fits]...)
-		if err = w.Flush(); err != nil {
+		err = w.Flush()
+		if err != nil {
 			return n, err
 		}
 		n += fits
@@ -76,7 +79,8 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 
 // Flush sends the head, unless it is sent, and the buffered body.
 func (w *Writer) Flush() error {
-	body, wire := w.body, w.wire[:0]
+	body := w.body
+	wire := w.wire[:0]
 	w.body = w.body[:0]
 	if !w.started {
 		wire = w.start(wire)
@@ -123,7 +127,7 @@ func (w *Writer) End() error {
 	if err == nil && w.chunked {
 		err = w.conn.send([]byte(LastChunk))
 	}
-	if err != nil || w.HasBody() && w.sent < w.Length {
+	if err != nil || (w.HasBody() && w.sent < w.Length) {
 		w.last = true
 	}
 	return err
@@ -160,7 +164,8 @@ func (w *Writer) appendHead(b []byte) []byte {
 	}
 	if w.Header.Get("Date") == "" {
 		if now := time.Now(); now.Unix() != w.dateSecond {
-			w.date, w.dateSecond = now.UTC().Format(http.TimeFormat), now.Unix()
+			w.date = now.UTC().Format(http.TimeFormat)
+			w.dateSecond = now.Unix()
 		}
 		b = appendField(b, "Date", w.date)
 	}
@@ -185,7 +190,8 @@ func appendField(b []byte, name, value string) []byte {
 // without ending the body, so the client sees that it is incomplete.
 func (w *Writer) Refuse(err error) {
 	if !w.Reset() || w.conn.ctx.Err() != nil {
-		w.ended, w.last = true, true
+		w.ended = true
+		w.last = true
 		return
 	}
 	if errors.Is(err, proxy.ErrShutdown) {
@@ -209,14 +215,16 @@ func (w *Writer) Hijack(take func(conn net.Conn, done func())) { w.conn.hijacker
 
 // StreamHead returns the head of an endless response, for a hijacker.
 func (w *Writer) StreamHead(chunked bool) []byte {
-	w.chunked, w.last = chunked, true
+	w.chunked = chunked
+	w.last = true
 	return w.appendHead(nil)
 }
 
 // StartStream sends [Writer.StreamHead] and the buffered body in one write. That body must be framed
 // already, and shorter than 32 KB. The hijacker notices if the client is gone.
 func (w *Writer) StartStream(chunked bool) {
-	w.chunked, w.last = chunked, true
+	w.chunked = chunked
+	w.last = true
 	w.wire = append(w.appendHead(w.wire[:0]), w.body...)
 	w.conn.extendWriteDeadline()
 	_, _ = w.conn.Write(w.wire)
@@ -245,7 +253,8 @@ func (s *standardWriter) WriteHeader(status int) {
 	}
 	s.wroteHeader = true
 	w := s.to
-	w.Status, w.Header = status, w.Header[:0]
+	w.Status = status
+	w.Header = w.Header[:0]
 	if length, err := strconv.ParseInt(s.header.Get("Content-Length"), 10, 64); err == nil {
 		w.Length = length
 	}

@@ -44,7 +44,8 @@ func TestQuickAckEndsDelayedAcknowledgements(t *testing.T) {
 	}
 	var quick int
 	_ = raw.Control(func(fd uintptr) {
-		if err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0); err == nil {
+		err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0)
+		if err == nil {
 			listen.QuickAck(server)
 			quick, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK)
 		}

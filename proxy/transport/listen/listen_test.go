@@ -43,7 +43,8 @@ func connect(t *testing.T, ln net.Listener, data string) (client, server net.Con
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	if _, err = io.WriteString(client, data); err != nil {
+	_, err = io.WriteString(client, data)
+	if err != nil {
 		t.Fatal(err)
 	}
 	server, err = ln.Accept()
@@ -164,11 +165,12 @@ func TestConnectionsOverTheLimitAreClosed(t *testing.T) {
 		defer client.Close()
 		clients = append(clients, client)
 	}
-	first, second := <-accepted, <-accepted
+	first := <-accepted
+	second := <-accepted
 	for _, client := range clients[2:] {
 		_ = client.SetReadDeadline(time.Now().Add(proxytest.Timeout))
 		_, err := client.Read(make([]byte, 1))
-		if netErr := net.Error(nil); err == nil || errors.As(err, &netErr) && netErr.Timeout() {
+		if netErr := net.Error(nil); err == nil || (errors.As(err, &netErr) && netErr.Timeout()) {
 			t.Fatalf("read of a refused connection = %v; want it closed", err)
 		}
 	}

@@ -22,7 +22,8 @@ import (
 // tlsConfigs returns matching server and client configurations.
 func tlsConfigs(t *testing.T) (server *tlsconn.Server, client *tls.Config) {
 	t.Helper()
-	ca, file := certtest.NewCA(t), filepath.Join(t.TempDir(), "cert.pem")
+	ca := certtest.NewCA(t)
+	file := filepath.Join(t.TempDir(), "cert.pem")
 	ca.Issue(t, file, "media.example.com")
 	store, err := certs.Open([]certs.File{{Cert: file, Key: file}}, nil, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -41,7 +42,8 @@ func echo(t *testing.T, ln net.Listener) {
 	}
 	defer conn.Close()
 	data := make([]byte, 5)
-	if _, err = io.ReadFull(conn, data); err == nil {
+	_, err = io.ReadFull(conn, data)
+	if err == nil {
 		_, err = io.WriteString(conn, string(data)+" from "+identify.AddrPortOf(conn.RemoteAddr()).Addr().String())
 	}
 	if err != nil {
@@ -98,14 +100,17 @@ func TestSilentClientBlocksNeitherAcceptNorClose(t *testing.T) {
 	}
 	defer silent.Close()
 	client, conn := connect(t, ln, "hello")
-	if err = ln.Close(); err != nil {
+	err = ln.Close()
+	if err != nil {
 		t.Errorf("Close = %v", err)
 	}
-	if _, err = ln.Accept(); !errors.Is(err, net.ErrClosed) {
+	_, err = ln.Accept()
+	if !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Accept after Close = %v; want net.ErrClosed", err)
 	}
 	_ = silent.SetReadDeadline(time.Now().Add(proxytest.Timeout))
-	if _, err = silent.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
+	_, err = silent.Read(make([]byte, 1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the silent client's connection stays open")
 	}
 	_, _ = io.WriteString(client, " again")

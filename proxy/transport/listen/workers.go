@@ -34,7 +34,8 @@ func (w *Workers) Go(conn net.Conn) {
 func (w *Workers) work(conn net.Conn) {
 	var idle *time.Timer
 	for more := true; more; {
-		if w.serve(conn); idle == nil {
+		w.serve(conn)
+		if idle == nil {
 			idle = time.NewTimer(workerIdle)
 		} else {
 			idle.Reset(workerIdle)

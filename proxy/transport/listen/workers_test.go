@@ -37,7 +37,8 @@ func TestWorkersAreReusedUntilTheyAreIdle(t *testing.T) {
 			t.Errorf("%d goroutines at rest; want none", n)
 		}
 		crowd()
-		if workers.Close(); served.Load() != 4*busy {
+		workers.Close()
+		if served.Load() != 4*busy {
 			t.Errorf("Close returned after %d of %d connections", served.Load(), 4*busy)
 		}
 	})

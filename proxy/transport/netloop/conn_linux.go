@@ -68,7 +68,8 @@ func dupSocket(conn net.Conn) (fd int, ok bool) {
 // after each read too. While TLS holds input, it adds EPOLLOUT, which causes another turn.
 func (l *Loop[S]) WatchConn(c *Conn, events uint32) error {
 	old := c.watched
-	c.wanted, c.watched = uint8(events), uint8(events)
+	c.wanted = uint8(events)
+	c.watched = uint8(events)
 	if c.buffered && c.Watches(unix.EPOLLIN) {
 		c.watched |= unix.EPOLLOUT
 	}
@@ -78,7 +79,8 @@ func (l *Loop[S]) WatchConn(c *Conn, events uint32) error {
 // Remove is [Loop.Unregister] for a connection.
 func (l *Loop[S]) Remove(c *Conn) {
 	l.Unregister(c.fd)
-	c.wanted, c.watched = 0, 0
+	c.wanted = 0
+	c.watched = 0
 }
 
 // FD returns the descriptor, for [Loop.Register].

@@ -56,7 +56,8 @@ func (g *Group[S]) acquire(size int) (*Loop[S], error) {
 func (l *Loop[S]) Release() {
 	l.group.mu.Lock()
 	defer l.group.mu.Unlock()
-	if l.users--; l.users == 0 && l.group.SweepEvery == 0 {
+	l.users--
+	if l.users == 0 && l.group.SweepEvery == 0 {
 		l.Post(l.stopIfUnused)
 	}
 }

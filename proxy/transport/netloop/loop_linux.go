@@ -70,7 +70,8 @@ func (l *Loop[S]) Watch(fd int32, old, events uint32) error {
 func (l *Loop[S]) Post(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.posted = append(l.posted, f); len(l.posted) == 1 {
+	l.posted = append(l.posted, f)
+	if len(l.posted) == 1 {
 		l.poller.wake()
 	}
 }
@@ -92,13 +93,16 @@ func (l *Loop[S]) run() {
 				l.rebalance()
 			}
 			l.sweep(now)
-			swept, worked = now, 0
+			swept = now
+			worked = 0
 		}
 
 		took := time.Since(now)
 		worked += took
-		if pause = max(0, g.Tick-took); l.skipTick {
-			pause, l.skipTick = 0, false
+		pause = max(0, g.Tick-took)
+		if l.skipTick {
+			pause = 0
+			l.skipTick = false
 		}
 	}
 }

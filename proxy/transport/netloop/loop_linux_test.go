@@ -45,7 +45,8 @@ func (*countingHandler) Abort(error) {}
 
 func TestLoopsStartAndStopWithTheLoad(t *testing.T) {
 	for _, sweepEvery := range []time.Duration{0, time.Millisecond} {
-		baseline, g := proxytest.Measure(t), newGroup(sweepEvery)
+		baseline := proxytest.Measure(t)
+		g := newGroup(sweepEvery)
 		g.Size = func(users int) int { return 1 + users/2 }
 		var acquired []*Loop[int]
 		for range 5 {
@@ -64,7 +65,8 @@ func TestLoopsStartAndStopWithTheLoad(t *testing.T) {
 func TestAcquireNeverReturnsAStoppedLoop(t *testing.T) {
 	g := newGroup(0)
 	for range 500 {
-		l, ran := acquire(t, g), make(chan struct{})
+		l := acquire(t, g)
+		ran := make(chan struct{})
 		l.Post(func() { l.Post(func() { close(ran) }) })
 		receive(t, ran)
 		l.Release()
@@ -75,7 +77,9 @@ func TestAcquireNeverReturnsAStoppedLoop(t *testing.T) {
 const unusedFD = 5000
 
 func TestHandlerIsCalledUntilUnregistered(t *testing.T) {
-	l, h, witness := acquire(t, newGroup(time.Millisecond)), &countingHandler{}, &countingHandler{}
+	l := acquire(t, newGroup(time.Millisecond))
+	h := &countingHandler{}
+	witness := &countingHandler{}
 	defer l.Release()
 	fd, err := unix.Eventfd(1, unix.EFD_CLOEXEC) // always readable
 	if err != nil {
@@ -83,7 +87,8 @@ func TestHandlerIsCalledUntilUnregistered(t *testing.T) {
 	}
 	defer func() { _ = unix.Close(fd) }()
 	l.Register(int32(fd), h)
-	if err = l.Watch(int32(fd), 0, unix.EPOLLIN); err != nil {
+	err = l.Watch(int32(fd), 0, unix.EPOLLIN)
+	if err != nil {
 		t.Fatal(err)
 	}
 	waittest.Eventually(t, "an event and a sweep", func() bool { return h.ready.Load() > 0 && h.swept.Load() > 0 })
@@ -101,7 +106,8 @@ func TestHandlerIsCalledUntilUnregistered(t *testing.T) {
 
 func TestOverloadedLoopShedsHalfItsUsers(t *testing.T) {
 	const users = 8
-	g, targets := newGroup(time.Millisecond), make(chan *Loop[int], users)
+	g := newGroup(time.Millisecond)
+	targets := make(chan *Loop[int], users)
 	g.Move = func(_ Handler, to *Loop[int]) bool { targets <- to; return true }
 	var l *Loop[int]
 	for i := range int32(users) {

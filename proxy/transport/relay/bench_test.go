@@ -16,7 +16,8 @@ func BenchmarkRelay(b *testing.B) {
 	}
 	defer ln.Close()
 	pair := func() (mine, theirs net.Conn) {
-		if mine, err = net.Dial("tcp", ln.Addr().String()); err == nil {
+		mine, err = net.Dial("tcp", ln.Addr().String())
+		if err == nil {
 			theirs, err = ln.Accept()
 		}
 		if err != nil {
@@ -31,7 +32,8 @@ func BenchmarkRelay(b *testing.B) {
 			origin, far := pair()
 			defer origin.Close()
 			if by == "goroutines" {
-				near, far = wrappedConn{near}, wrappedConn{far}
+				near = wrappedConn{near}
+				far = wrappedConn{far}
 			}
 			ended := make(chan relay.End, 1)
 			joined := relay.New(0).Join(relay.Side{Conn: near}, relay.Side{Conn: far}, func(e relay.End) { ended <- e })

@@ -39,7 +39,8 @@ func writeRandomly(conn tlstest.Socket, random *rand.Rand) (sent int, left bool)
 		default:
 		}
 		n, err := conn.Write(pattern(sent, 1+random.IntN(1<<random.IntN(21))))
-		if sent += n; err != nil {
+		sent += n
+		if err != nil {
 			return sent, false // the other end has left
 		}
 	}
@@ -60,7 +61,8 @@ func readRandomly(conn tlstest.Socket, random *rand.Rand, limit int) (received i
 		if !bytes.Equal(b[:n], pattern(received, n)) {
 			return received, errCorrupt
 		}
-		if received += n; err != nil {
+		received += n
+		if err != nil {
 			return received, err
 		}
 	}
@@ -87,11 +89,13 @@ func TestRandomInterleavingsEndCleanly(t *testing.T) {
 func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	s.Helper()
 	random := rand.New(rand.NewPCG(seed, 0))
-	stopped, stalled := random.IntN(4) == 0, random.IntN(8) // 0, 1: that end stops reading
+	stopped := random.IntN(4) == 0 // 0, 1: that end stops reading
+	stalled := random.IntN(8)
 	j := s.join(e, func(client, origin *relay.Side) {
 		allowHalfClose(client, origin)
 		if stalled < 2 {
-			client.WriteTimeout, origin.WriteTimeout = 100*time.Millisecond, 100*time.Millisecond
+			client.WriteTimeout = 100 * time.Millisecond
+			origin.WriteTimeout = 100 * time.Millisecond
 		}
 	}, nil)
 	var sent, received [2]int
@@ -103,7 +107,8 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 		if i == stalled {
 			limit = random.IntN(1 << 18)
 		}
-		writeRand, readRand := rand.New(rand.NewPCG(seed, uint64(1+i))), rand.New(rand.NewPCG(seed, uint64(3+i)))
+		writeRand := rand.New(rand.NewPCG(seed, uint64(1+i)))
+		readRand := rand.New(rand.NewPCG(seed, uint64(3+i)))
 		acting.Go(func() { sent[i], left[i] = writeRandomly(conn, writeRand) })
 		acting.Go(func() { received[i], errs[i] = readRandomly(conn, readRand, limit) })
 	}
@@ -113,10 +118,11 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	}
 	acting.Wait()
 	j.await(s.T)
-	_, _ = j.client.Close(), j.origin.Close()
+	_ = j.client.Close()
+	_ = j.origin.Close()
 	whole := !stopped && stalled > 1 && !left[0] && !left[1]
 	for i := range received {
-		if errors.Is(errs[i], errCorrupt) || received[i] > sent[1-i] || whole && (received[i] < sent[1-i] || !errors.Is(errs[i], io.EOF)) {
+		if errors.Is(errs[i], errCorrupt) || received[i] > sent[1-i] || (whole && (received[i] < sent[1-i] || !errors.Is(errs[i], io.EOF))) {
 			s.Errorf("seed %d: side %d received %d of %d bytes, %v; stopped %v, stalled %d, left %v", seed, i, received[i], sent[1-i], errs[i], stopped, stalled, left)
 		}
 	}
@@ -131,7 +137,8 @@ func TestStopBetweenFilterAndWrite(t *testing.T) {
 	j = s.join(s.engine(), func(client, _ *relay.Side) {
 		client.Buffered = []byte("ha")
 		client.Filter = func(b []byte) (pass int, err error) {
-			if pass, err = lines(b); pass > 0 {
+			pass, err = lines(b)
+			if pass > 0 {
 				<-started
 				j.Stop(errStop)
 			}

@@ -34,7 +34,8 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 	e.loops.Move = nil // only the test moves relays
 	var loops [2]*loop
 	for i := range loops {
-		if loops[i], err = e.loops.Acquire(); err != nil {
+		loops[i], err = e.loops.Acquire()
+		if err != nil {
 			t.Fatal(err)
 		}
 		defer loops[i].Release()
@@ -70,7 +71,8 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 // swapLoop moves a relay to the other of two loops.
 func swapLoop(t *testing.T, r *loopRelay, loops [2]*loop) {
 	t.Helper()
-	from, to := loops[0], loops[1]
+	from := loops[0]
+	to := loops[1]
 	if r.loop == to {
 		from, to = to, from
 	}

@@ -73,7 +73,8 @@ func joinOnLoop(loops *loopGroup, sides [2]Side, ended func(End)) Relay {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, side := range sides {
-		side.Conn, side.Buffered = nil, nil
+		side.Conn = nil
+		side.Buffered = nil
 		r.sides[i] = endpoint{Side: side, relay: r, index: i, conn: conns[i], held: sides[i].Buffered, lastRead: r.now}
 		l.Register(conns[i].FD(), &r.sides[i])
 	}
@@ -132,7 +133,8 @@ func (e *endpoint) Ready(events uint32, now time.Time) {
 
 // read reads only once: other relays are waiting, and a second read rarely finds data.
 func (e *endpoint) read() {
-	r, buf := e.relay, e.relay.loop.State
+	r := e.relay
+	buf := e.relay.loop.State
 	room := len(e.held) // for the held bytes, in front of the new ones
 	if room > readSize/2 {
 		room = 0
@@ -164,9 +166,11 @@ func (e *endpoint) forward(b []byte) {
 	to := e.other()
 	n, err := to.conn.Write(b[:pass])
 	if n < pass {
-		to.unsent, to.lastWrite = bytes.Clone(b[n:pass]), e.relay.now
+		to.unsent = bytes.Clone(b[n:pass])
+		to.lastWrite = e.relay.now
 	}
-	if e.held = append(e.held[:0], b[pass:]...); len(e.held) == 0 { // b may be e.held
+	e.held = append(e.held[:0], b[pass:]...)
+	if len(e.held) == 0 { // b may be e.held
 		e.held = nil
 	}
 	to.checkWrite(err)
@@ -174,8 +178,10 @@ func (e *endpoint) forward(b []byte) {
 
 func (e *endpoint) flush() {
 	n, err := e.conn.Write(e.unsent)
-	if e.checkWrite(err); n > 0 {
-		e.unsent, e.lastWrite = e.unsent[n:], e.relay.now
+	e.checkWrite(err)
+	if n > 0 {
+		e.unsent = e.unsent[n:]
+		e.lastWrite = e.relay.now
 	}
 	if len(e.unsent) == 0 {
 		e.unsent = nil
@@ -206,7 +212,7 @@ func (r *loopRelay) update() {
 // closeSide half-closes or ends the relay, once e's last byte is delivered.
 func (r *loopRelay) closeSide(e *endpoint) {
 	switch other := e.other(); {
-	case !errors.Is(e.readErr, io.EOF) || e.HalfCloseTimeout == 0 || other.readErr != nil && len(e.unsent) == 0:
+	case !errors.Is(e.readErr, io.EOF) || e.HalfCloseTimeout == 0 || (other.readErr != nil && len(e.unsent) == 0):
 		r.finish(End{Side: e.index, Err: e.readErr})
 	case r.halfClosed == nil:
 		r.halfClosed, r.closeAt = e, r.now.Add(e.HalfCloseTimeout)

@@ -47,7 +47,8 @@ func startPumps(sides [2]Side, ended func(End)) Relay {
 // pump copies in one direction.
 func (p *pumps) pump(from int) {
 	defer panics.Recover(p.Stop)
-	side, to := &p.sides[from], &p.sides[1-from]
+	side := &p.sides[from]
+	to := &p.sides[1-from]
 	b := append(make([]byte, 0, recordSize), side.Buffered...)
 	for {
 		pass, err := p.filter(side, b)
@@ -81,7 +82,8 @@ func (p *pumps) filter(side *Side, b []byte) (pass int, err error) {
 }
 
 func (p *pumps) write(to *Side, b []byte) (n int, err error) {
-	if err = p.setDeadline(to.Conn.SetWriteDeadline, to.WriteTimeout); err != nil {
+	err = p.setDeadline(to.Conn.SetWriteDeadline, to.WriteTimeout)
+	if err != nil {
 		return 0, err
 	}
 	return to.Conn.Write(b)
@@ -125,7 +127,8 @@ func (p *pumps) closeSide(from int, err error) {
 	halfClose := p.sides[from].HalfCloseTimeout
 	first := errors.Is(err, io.EOF) && halfClose > 0 && !p.halfClosed && !p.stopped
 	if first {
-		p.halfClosed, p.closeAt = true, time.Now().Add(halfClose)
+		p.halfClosed = true
+		p.closeAt = time.Now().Add(halfClose)
 		p.end = End{Side: from, Err: io.EOF}
 		_ = p.sides[1-from].Conn.SetReadDeadline(p.closeAt)
 	}

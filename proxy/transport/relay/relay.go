@@ -48,7 +48,8 @@ func (s *Side) filter(b []byte) (pass int, err error) {
 	if s.Filter == nil || len(b) == 0 {
 		return len(b), nil
 	}
-	if pass, err = s.Filter(b); len(b)-pass > cmp.Or(s.MaxHeld, defaultMaxHeld) {
+	pass, err = s.Filter(b)
+	if len(b)-pass > cmp.Or(s.MaxHeld, defaultMaxHeld) {
 		err = ErrHeld
 	}
 	return pass, err

@@ -138,7 +138,7 @@ const anySide = -1
 
 func requireEnd(t *testing.T, got, want relay.End) {
 	t.Helper()
-	if want.Side != anySide && got.Side != want.Side || got.Writing != want.Writing || !errors.Is(got.Err, want.Err) {
+	if (want.Side != anySide && got.Side != want.Side) || got.Writing != want.Writing || !errors.Is(got.Err, want.Err) {
 		t.Errorf("ended by side %d, writing %v: %v; want %d, %v: %v", got.Side, got.Writing, got.Err, want.Side, want.Writing, want.Err)
 	}
 }
@@ -202,7 +202,8 @@ func exchange(t *testing.T, j testRelay, seed uint64, up, down int, pause time.D
 }
 
 func allowHalfClose(client, origin *relay.Side) {
-	client.HalfCloseTimeout, origin.HalfCloseTimeout = testTimeout, testTimeout
+	client.HalfCloseTimeout = testTimeout
+	origin.HalfCloseTimeout = testTimeout
 }
 
 func TestContentArrivesBothWays(t *testing.T) {
@@ -287,7 +288,8 @@ func TestStalledReaderTimesOut(t *testing.T) {
 		sent := 0
 		for b := make([]byte, 1<<20); ; {
 			n, err := j.origin.Write(b)
-			if sent += n; err != nil {
+			sent += n
+			if err != nil {
 				break
 			}
 			if sent > sockets {
@@ -367,7 +369,8 @@ func TestFilterDecidesWhatPasses(t *testing.T) {
 	contract(t, func(s *fixture) {
 		var held []byte
 		j := s.join(s.engine(), func(client, _ *relay.Side) {
-			client.Filter, client.Buffered = lines, []byte("ahead\nof")
+			client.Filter = lines
+			client.Buffered = []byte("ahead\nof")
 		}, func(end relay.End) { held = end.Held(relay.Client) })
 		for _, piece := range []string{" all\nhal", "f a line", "\nlast\nstop\nnever"} {
 			if _, err := j.client.Write([]byte(piece)); err != nil {
@@ -417,7 +420,8 @@ func TestManyRelaysDoNotLeak(t *testing.T) {
 						_ = j.origin.Close()
 					}
 					j.await(s.T)
-					_, _ = j.client.Close(), j.origin.Close()
+					_ = j.client.Close()
+					_ = j.origin.Close()
 				}
 			})
 		}
@@ -468,11 +472,14 @@ func TestEncryptedRelaysAreSmall(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return m.TotalAlloc
 	}
-	conns, sides := make([]net.Conn, 2*relays), make([]relay.Side, 2*relays)
+	conns := make([]net.Conn, 2*relays)
+	sides := make([]relay.Side, 2*relays)
 	for i := range sides {
 		conns[i], sides[i].Conn = s.pair()
 	}
-	e, ended, b := s.engine(), make(chan relay.End, relays), make([]byte, 1)
+	e := s.engine()
+	ended := make(chan relay.End, relays)
+	b := make([]byte, 1)
 	joined := make([]relay.Relay, relays)
 	before := allocated()
 	for i := range joined {

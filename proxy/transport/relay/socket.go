@@ -50,7 +50,8 @@ func (e *Engine) Attach(conn net.Conn, config SocketConfig) Socket {
 		return s
 	}
 	s := &pumpSocket{SocketConfig: config, conn: conn}
-	s.readable.L, s.writable.L = &s.mu, &s.mu
+	s.readable.L = &s.mu
+	s.writable.L = &s.mu
 	s.running.Go(s.read)
 	s.running.Go(s.write)
 	return s

@@ -91,7 +91,8 @@ func (s *loopSocket) read(events uint32, now time.Time) (b []byte, err error) {
 	if n >= bulkRead {
 		s.loop.SkipTick()
 	}
-	s.lastRead, s.readFailed = now, err != nil
+	s.lastRead = now
+	s.readFailed = err != nil
 	s.watch()
 	return s.loop.State[:n], err
 }
@@ -104,7 +105,8 @@ func (s *loopSocket) flush(now time.Time) (drained bool, err error) {
 	}
 	n, err := s.conn.Write(s.unsent)
 	if n > 0 {
-		s.unsent, s.lastWrite = advance(s.unsent, n), now
+		s.unsent = advance(s.unsent, n)
+		s.lastWrite = now
 	}
 	s.writeFailed = err != nil
 	s.watch()
@@ -116,9 +118,11 @@ func (s *loopSocket) Sweep(now time.Time) {
 	end := End{Err: s.watchErr}
 	switch {
 	case s.conn.Watches(unix.EPOLLOUT) && now.Sub(s.lastWrite) > s.WriteTimeout:
-		s.writeFailed, end = true, End{Writing: true, Err: os.ErrDeadlineExceeded}
+		s.writeFailed = true
+		end = End{Writing: true, Err: os.ErrDeadlineExceeded}
 	case s.conn.Watches(unix.EPOLLIN) && s.ReadTimeout > 0 && now.Sub(s.lastRead) > s.ReadTimeout:
-		s.readFailed, end = true, End{Err: os.ErrDeadlineExceeded}
+		s.readFailed = true
+		end = End{Err: os.ErrDeadlineExceeded}
 	}
 	s.watch()
 	s.mu.Unlock()
@@ -144,7 +148,8 @@ func (s *loopSocket) Write(b []byte) {
 	}
 	if len(s.unsent) == 0 {
 		n, _ := s.conn.Write(b) // flush gets an error again
-		if b = b[n:]; len(b) == 0 {
+		b = b[n:]
+		if len(b) == 0 {
 			return
 		}
 		s.lastWrite = time.Now()
@@ -163,7 +168,8 @@ func (s *loopSocket) SetReading(reading bool) { //nolint:revive // the bool is s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if reading != s.reading {
-		s.reading, s.lastRead = reading, time.Now()
+		s.reading = reading
+		s.lastRead = time.Now()
 		s.watch()
 	}
 }
@@ -172,11 +178,14 @@ func (s *loopSocket) SetReading(reading bool) { //nolint:revive // the bool is s
 // the connection.
 func (s *loopSocket) release() (unsent []byte, first bool) {
 	s.mu.Lock()
-	if first = !s.ended; first {
+	first = !s.ended
+	if first {
 		s.loop.Remove(&s.conn)
 	}
-	l, unsent := s.loop, s.unsent
-	s.ended, s.unsent = true, nil
+	l := s.loop
+	unsent = s.unsent
+	s.ended = true
+	s.unsent = nil
 	s.mu.Unlock()
 	if first {
 		l.Release()

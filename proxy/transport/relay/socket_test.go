@@ -37,7 +37,8 @@ func TestSocketEchoesWithBackPressure(t *testing.T) {
 		socket = s.engine().Attach(near, relay.SocketConfig{
 			OnRead: func(b []byte) {
 				socket.SetReading(false)
-				if socket.Write(b); socket.Backlog() == 0 {
+				socket.Write(b)
+				if socket.Backlog() == 0 {
 					socket.SetReading(true)
 				}
 			},
@@ -113,7 +114,8 @@ func TestBytesThatCameBeforeTheLoopArrive(t *testing.T) {
 			OnRead: func(b []byte) { read <- string(b) }, OnError: func(end relay.End) { read <- end.Err.Error() }, ReadTimeout: testTimeout,
 		})
 		defer socket.Close()
-		if socket.SetReading(true); <-read != "media" {
+		socket.SetReading(true)
+		if <-read != "media" {
 			s.Error("the socket did not get the rest of the record")
 		}
 	})

@@ -29,15 +29,20 @@ func tcpPair(t *testing.T) (client, server *net.TCPConn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()                                                                 //nolint:errcheck // it has done its job
-	if client, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr)); err != nil { //nolint:errcheck // always TCP
+	defer ln.Close() //nolint:errcheck // it has done its job
+	client, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr))
+	if err != nil { //nolint:errcheck // always TCP
 		t.Fatal(err)
 	}
-	if server, err = ln.AcceptTCP(); err != nil {
+	server, err = ln.AcceptTCP()
+	if err != nil {
 		t.Fatal(err)
 	}
 	_ = client.SetDeadline(time.Now().Add(time.Minute))
-	t.Cleanup(func() { _, _ = client.Close(), server.Close() })
+	t.Cleanup(func() {
+		_ = client.Close()
+		_ = server.Close()
+	})
 	return client, server
 }
 
@@ -56,7 +61,8 @@ func randomBytes(n int) []byte {
 // requireTransfer sends several batches of records.
 func requireTransfer(t *testing.T, from io.Writer, to io.Reader) {
 	t.Helper()
-	want, sent := randomBytes(200_001), make(chan error, 1)
+	want := randomBytes(200_001)
+	sent := make(chan error, 1)
 	go func() {
 		_, err := from.Write(want)
 		sent <- err
@@ -79,10 +85,12 @@ func TestDataArrivesInEveryKindOfSession(t *testing.T) {
 		"TLS 1.3":              {func(*tls.Config) {}, true},
 		"TLS 1.3 with tickets": {func(c *tls.Config) { c.ClientSessionCache = tls.NewLRUClientSessionCache(1) }, true},
 		"TLS 1.2 with tickets": {func(c *tls.Config) {
-			c.MaxVersion, c.ClientSessionCache = tls.VersionTLS12, tls.NewLRUClientSessionCache(1)
+			c.MaxVersion = tls.VersionTLS12
+			c.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 		}, false},
 		"TLS 1.2 with CBC": {func(c *tls.Config) {
-			c.MaxVersion, c.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
+			c.MaxVersion = tls.VersionTLS12
+			c.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -119,7 +127,8 @@ func fill(t *testing.T, conn *tlsconn.Conn, b []byte) int {
 func smallBuffers(t *testing.T) (*tlstest.Client, *tlsconn.Conn) {
 	t.Helper()
 	client, server := tcpPair(t)
-	_, _ = client.SetReadBuffer(64<<10), server.SetWriteBuffer(32<<10)
+	_ = client.SetReadBuffer(64 << 10)
+	_ = server.SetWriteBuffer(32 << 10)
 	return tlstest.NewSite(t).Encrypt(t, client, server)
 }
 
@@ -187,12 +196,14 @@ func TestReleasedConnLeavesItsSessionAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	socket, err := net.FileConn(file)
-	if _ = file.Close(); err != nil {
+	_ = file.Close()
+	if err != nil {
 		t.Fatal(err)
 	}
 	next := tlsconn.Attach(conn.Release(), socket.(*net.TCPConn)) //nolint:errcheck // it was TCP before
 	defer next.Close()                                            //nolint:errcheck // the test is over
-	if _, err = conn.Write([]byte("late")); !errors.Is(err, net.ErrClosed) {
+	_, err = conn.Write([]byte("late"))
+	if !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Write after Release = %v", err)
 	}
 	_ = conn.Close()

@@ -29,7 +29,9 @@ func oneAtATime(t *testing.T, during func(*tls.ClientHelloInfo)) *tlstest.Site {
 // stall starts a handshake, and returns when it is blocked in a callback that has called before.
 func stall(t *testing.T, before func(*tls.ClientHelloInfo)) (site *tlstest.Site, resume func()) {
 	t.Helper()
-	first, blocked, release := make(chan bool, 1), make(chan struct{}), make(chan struct{})
+	first := make(chan bool, 1)
+	blocked := make(chan struct{})
+	release := make(chan struct{})
 	first <- true
 	close(first)
 	site = oneAtATime(t, func(hello *tls.ClientHelloInfo) {
@@ -95,7 +97,7 @@ func TestPlainHTTPClientIsToldToUseTLS(t *testing.T) {
 			t.Errorf("Write works after %q", first)
 		}
 		_ = conn.Close()
-		if got, _ := io.ReadAll(client); !strings.HasPrefix(string(got), want) || want == "" && len(got) > 0 {
+		if got, _ := io.ReadAll(client); !strings.HasPrefix(string(got), want) || (want == "" && len(got) > 0) {
 			t.Errorf("the answer to %q is %q; want %q", first, got, want)
 		}
 	}

@@ -37,11 +37,13 @@ func (k *kernel) prepare(shared *tls.Config) (*tls.Config, func(fd int, state tl
 	if k == nil || k.missing.Load() {
 		return shared, nil
 	}
-	keys, config := new(sendKeys), shared.Clone()
+	keys := new(sendKeys)
+	config := shared.Clone()
 	config.KeyLogWriter = keys
 	wrap := shared.WrapSession
 	if wrap == nil { // a clone would make ticket keys of its own
-		wrap, config.UnwrapSession = shared.EncryptTicket, shared.DecryptTicket
+		wrap = shared.EncryptTicket
+		config.UnwrapSession = shared.DecryptTicket
 	}
 	config.WrapSession = func(state tls.ConnectionState, session *tls.SessionState) ([]byte, error) {
 		keys.sequence++ // each ticket is one record with these keys
@@ -127,7 +129,9 @@ func closeWriteIfRoom(fd uintptr) bool {
 	}
 	control := make([]byte, unix.CmsgSpace(1))
 	header := (*unix.Cmsghdr)(unsafe.Pointer(&control[0]))
-	header.Level, header.Type, control[unix.CmsgLen(0)] = unix.SOL_TLS, tlsSetRecordType, recordAlert
+	header.Level = unix.SOL_TLS
+	header.Type = tlsSetRecordType
+	control[unix.CmsgLen(0)] = recordAlert
 	header.SetLen(unix.CmsgLen(1))
 	_ = unix.Sendmsg(int(fd), []byte{levelWarning, closeNotify}, control, nil, unix.MSG_NOSIGNAL)
 	_ = unix.Shutdown(int(fd), unix.SHUT_WR)

@@ -48,7 +48,8 @@ func (u *updater) dataAndUpdate(data string) (records []byte) {
 	block, _ := aes.NewCipher(u.expand("key", 16)) // the size is valid
 	aead, _ := cipher.NewGCM(block)
 	for sequence, content := range []string{data + "\x17", "\x18\x00\x00\x01\x01\x16"} {
-		header, nonce := []byte{23, 3, 3, 0, byte(len(content) + aead.Overhead())}, u.expand("iv", 12)
+		header := []byte{23, 3, 3, 0, byte(len(content) + aead.Overhead())}
+		nonce := u.expand("iv", 12)
 		nonce[11] ^= byte(sequence)
 		records = aead.Seal(append(records, header...), nonce, []byte(content), header)
 	}

@@ -45,7 +45,8 @@ func (s *Session) ReadAvailable(socket io.Reader, b []byte) (n int, more bool, e
 	defer func() { s.turn.socket = nil }()
 	for s.readErr == nil && n < len(b) {
 		size, readErr := s.readRecord(&s.turn, b[n:])
-		switch n += size; {
+		n += size
+		switch {
 		case readErr == nil:
 		case errors.Is(readErr, unix.EAGAIN):
 			return n, false, nil
@@ -73,7 +74,8 @@ func (r *readTurn) Read(b []byte) (int, error) {
 		return 0, unix.EAGAIN
 	}
 	n, err := r.socket.Read(b)
-	if r.budget -= n; n < len(b) {
+	r.budget -= n
+	if n < len(b) {
 		r.budget = 0
 	}
 	return n, err
@@ -101,8 +103,11 @@ func (s *Session) Write(socket io.Writer, pieces ...[]byte) (n int, err error) {
 			if sealErr != nil {
 				return n, sealErr
 			}
-			if b, batch = b[size:], batch+size; s.owed || batch == maxBatch {
-				if n, err = s.send(socket, n, batch); err != nil {
+			b = b[size:]
+			batch = batch + size
+			if s.owed || batch == maxBatch {
+				n, err = s.send(socket, n, batch)
+				if err != nil {
 					return n, err
 				}
 				batch = 0
@@ -126,7 +131,8 @@ func (s *Session) seal(b []byte) (int, error) {
 // send writes the queued records, which hold batch plain bytes, and adds to the count n.
 func (s *Session) send(socket io.Writer, n, batch int) (int, error) {
 	err := s.transport.flush(socket)
-	if s.owed = err != nil; s.owed {
+	s.owed = err != nil
+	if s.owed {
 		batch--
 	}
 	return n + batch, err
@@ -135,7 +141,8 @@ func (s *Session) send(socket io.Writer, n, batch int) (int, error) {
 func writePlain(socket io.Writer, pieces [][]byte) (n int, err error) {
 	for _, b := range pieces {
 		size, writeErr := socket.Write(b)
-		if n += size; writeErr != nil {
+		n += size
+		if writeErr != nil {
 			return n, writeErr
 		}
 	}
@@ -153,7 +160,8 @@ func (s *Session) CloseWrite(fd int) {
 	if s.closed {
 		return
 	}
-	if s.closed = true; s.inKernel {
+	s.closed = true
+	if s.inKernel {
 		closeWriteInKernel(fd)
 		return
 	}

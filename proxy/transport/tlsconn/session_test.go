@@ -30,7 +30,8 @@ func (s *memorySocket) Read(b []byte) (int, error) {
 	if s.in == nil {
 		return s.Conn.Read(b)
 	}
-	if s.calls++; s.in.Len() == 0 || s.limit == 0 {
+	s.calls++
+	if s.in.Len() == 0 || s.limit == 0 {
 		return 0, syscall.EAGAIN
 	}
 	return s.in.Read(b[:min(len(b), s.limit)])
@@ -56,7 +57,8 @@ func inMemory(t *testing.T) (*tlsconn.Session, *memorySocket, *tls.Conn) {
 	clientConfig.DynamicRecordSizingDisabled = true
 	far, near := tcpPair(t)
 	clientSocket := &memorySocket{Conn: far, limit: unlimited}
-	client, done := tls.Client(clientSocket, clientConfig), make(chan error)
+	client := tls.Client(clientSocket, clientConfig)
+	done := make(chan error)
 	go func() { done <- client.Handshake() }()
 	conn := tlsconn.NewServer(tlsconn.Config{TLS: serverConfig}).Handshake(near, near, time.Now().Add(time.Minute))
 	if err := <-done; err != nil {
@@ -94,7 +96,8 @@ func TestPartialWritesLoseAndRepeatNothing(t *testing.T) {
 		for rest := want; len(rest) > 0; {
 			socket.limit = random.IntN(1 << random.IntN(18))
 			n, err := session.Write(socket, slices.Collect(slices.Chunk(rest, 1+random.IntN(100_000)))...)
-			if rest = rest[n:]; errors.Is(err, syscall.EAGAIN) != (len(rest) > 0) {
+			rest = rest[n:]
+			if errors.Is(err, syscall.EAGAIN) != (len(rest) > 0) {
 				t.Fatalf("Write leaves %d bytes with %v", len(rest), err)
 			}
 		}

@@ -31,6 +31,8 @@ func (p Ports) SeenBy(r *http.Request) Ports {
 		local, _ = hostnet.Bound(addr.String())
 	}
 	p.Hosts = maps.Clone(p.Hosts)
-	maps.DeleteFunc(p.Hosts, func(_ string, host netip.Addr) bool { return host == local || host.IsLoopback() && !local.IsLoopback() })
+	maps.DeleteFunc(p.Hosts, func(_ string, host netip.Addr) bool {
+		return host == local || (host.IsLoopback() && !local.IsLoopback())
+	})
 	return p
 }

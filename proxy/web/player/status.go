@@ -72,7 +72,8 @@ func (p *Page) ServeOperator(w http.ResponseWriter, r *http.Request, api *admin.
 		return
 	}
 	s := p.status(r, true)
-	s.Heartbeat, s.Refused = api.HeartbeatBlock(), api.Refused(r.Context())
+	s.Heartbeat = api.HeartbeatBlock()
+	s.Refused = api.Refused(r.Context())
 	w.Header().Set("Access-Control-Allow-Origin", origin)
 	s.write(w)
 }
@@ -118,7 +119,7 @@ func (p *Page) listLive(s *status, prefix string) {
 	s.More = s.More || total > len(placements)
 	for _, placement := range placements {
 		key := placement.Stream.String()
-		if !placement.Publishing && !pulled[key] || slices.ContainsFunc(s.Streams, func(l liveStream) bool { return l.Stream == key }) {
+		if (!placement.Publishing && !pulled[key]) || slices.ContainsFunc(s.Streams, func(l liveStream) bool { return l.Stream == key }) {
 			continue
 		}
 		if len(s.Streams) == maxListed {

@@ -59,7 +59,8 @@ func TestAnswerListsSupportedMedia(t *testing.T) {
 		t.Fatal(err)
 	}
 	var parsed pionsdp.SessionDescription
-	if err = parsed.UnmarshalString(a.answer); err != nil {
+	err = parsed.UnmarshalString(a.answer)
+	if err != nil {
 		t.Fatalf("%v in\n%s", err, a.answer)
 	}
 	if len(parsed.MediaDescriptions) != 3 || parsed.MediaDescriptions[2].MediaName.Port.Value != 0 {
@@ -117,7 +118,8 @@ func FuzzOffer(f *testing.F) {
 			return
 		}
 		var o, parsed pionsdp.SessionDescription
-		if err = errors.Join(o.Unmarshal(offer), parsed.UnmarshalString(a.answer)); err != nil || len(parsed.MediaDescriptions) != len(o.MediaDescriptions) {
+		err = errors.Join(o.Unmarshal(offer), parsed.UnmarshalString(a.answer))
+		if err != nil || len(parsed.MediaDescriptions) != len(o.MediaDescriptions) {
 			t.Errorf("%v: %q is answered by %q", err, offer, a.answer)
 		}
 		_, _ = NegotiatedCodecs(offer, []byte(a.answer))

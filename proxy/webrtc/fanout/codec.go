@@ -57,7 +57,8 @@ func (c Codec) score(offered format) int {
 	if !strings.EqualFold(c.Map, offered.rtpmap) && !strings.EqualFold(c.Map, offered.rtpmap+"/1") {
 		return 0
 	}
-	ours, theirs := parameters(c.Format), parameters(offered.fmtp)
+	ours := parameters(c.Format)
+	theirs := parameters(offered.fmtp)
 	switch c.name() {
 	case "H264":
 		// The packetization mode matters most: the default, 0, has no fragments (RFC 6184 section
@@ -117,10 +118,12 @@ const mappedBit = 0x80
 // duplicates.
 func match(codecs []Codec, offered []format) (types payloadMap, chosen []format) {
 	for _, codec := range codecs {
-		best, bestScore := -1, 0
+		best := -1
+		bestScore := 0
 		for i, f := range offered {
 			if score := codec.score(f); score > bestScore {
-				best, bestScore = i, score
+				best = i
+				bestScore = score
 			}
 		}
 		if best < 0 {

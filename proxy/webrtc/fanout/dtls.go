@@ -69,7 +69,8 @@ func (v *Viewer) Run(send func(b []byte, out *datagram.Sender)) error {
 	if err != nil {
 		return fmt.Errorf("DTLS handshake: %w", err)
 	}
-	if err = v.startSRTP(conn); err != nil {
+	err = v.startSRTP(conn)
+	if err != nil {
 		return fmt.Errorf("derive SRTP keys: %w", err)
 	}
 	v.stream.join(v)
@@ -124,7 +125,8 @@ func (v *Viewer) startSRTP(conn *dtls.Conn) error {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.in, v.out = in, out
+	v.in = in
+	v.out = out
 	return nil
 }
 

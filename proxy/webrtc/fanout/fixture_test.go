@@ -105,7 +105,8 @@ func watch(t *testing.T, s *Stream) *testViewer {
 		return c
 	}
 	a := &testViewer{Viewer: &Viewer{stream: s, end: func(err error) { t.Errorf("viewer ended: %v", err) }}, open: context(1, srtp.SRTPNoReplayProtection()), back: context(2), seen: make(map[uint64]string), t: t}
-	a.out, a.in = context(1), context(2)
+	a.out = context(1)
+	a.in = context(2)
 	for k := range kinds {
 		types, _ := match(ofKind(s.codecs, k), []format{{payload: 100, rtpmap: "VP8/90000"}, {payload: 101, rtpmap: "opus/48000/2"}})
 		a.outputs[k].types = &types
@@ -125,7 +126,8 @@ func (a *testViewer) take(b []byte, _ *datagram.Sender) {
 		return
 	}
 	var p rtp.Packet
-	if err = p.Unmarshal(plain); err != nil {
+	err = p.Unmarshal(plain)
+	if err != nil {
 		a.t.Errorf("packet not understood: %v", err)
 		return
 	}
@@ -160,7 +162,8 @@ func (a *testViewer) sendRTCP(packets ...rtcp.Packet) {
 func (a *testViewer) requireOrder() {
 	a.t.Helper()
 	for i := 1; i < len(a.got); i++ {
-		before, now := a.got[i-1], a.got[i]
+		before := a.got[i-1]
+		now := a.got[i]
 		step := int32(now.Timestamp - before.Timestamp)
 		if now.SequenceNumber != before.SequenceNumber+1 || step < 0 || (step == 0) != (frame(now) == frame(before)) {
 			a.t.Fatalf("packet %d has number %d, time %d; the one before %d, %d", i, now.SequenceNumber, now.Timestamp, before.SequenceNumber, before.Timestamp)

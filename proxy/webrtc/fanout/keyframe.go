@@ -28,7 +28,7 @@ func startsKeyFrame(codec string, b []byte) bool {
 		if b[0]&picture != 0 {
 			at += 1 + int(b[1]>>7)
 		}
-		return b[0]&layers == 0 || at < len(b) && b[at]>>1&7 == 0
+		return b[0]&layers == 0 || (at < len(b) && b[at]>>1&7 == 0)
 	case "AV1":
 		return b[0]&0x08 != 0 // the N bit: a new coded video sequence
 	default:
@@ -74,5 +74,5 @@ func startsH265(b []byte) bool {
 		kind = b[2] & 63
 	default:
 	}
-	return kind >= firstIRAP && kind <= lastIRAP || kind == vps || kind == sps
+	return (kind >= firstIRAP && kind <= lastIRAP) || kind == vps || kind == sps
 }

@@ -41,7 +41,8 @@ func (p *rateMeter) count(bytes int, now time.Time) {
 		p.since = now
 	case past >= time.Second:
 		p.rate.Store(p.bytes * int64(time.Second) / int64(past))
-		p.since, p.bytes = now, 0
+		p.since = now
+		p.bytes = 0
 		return
 	default:
 	}
@@ -61,7 +62,8 @@ func (s *Stream) find(k Kind, layer string) *track {
 // track finds or creates a layer's track. It returns nil at maxLayers.
 func (s *Stream) track(k Kind, layer string) *track {
 	s.mu.RLock()
-	t, first := s.find(k, layer), s.tracks[k][0]
+	t := s.find(k, layer)
+	first := s.tracks[k][0]
 	s.mu.RUnlock()
 	if t != nil {
 		return t
@@ -69,7 +71,8 @@ func (s *Stream) track(k Kind, layer string) *track {
 	other := first.sibling()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch t = s.find(k, layer); {
+	t = s.find(k, layer)
+	switch {
 	case t != nil:
 		return t
 	case !first.active: // a source's first layer continues the previous source's track
@@ -79,7 +82,8 @@ func (s *Stream) track(k Kind, layer string) *track {
 	default:
 		s.tracks[k] = append(s.tracks[k], other)
 	}
-	other.active, other.layer = true, layer
+	other.active = true
+	other.layer = layer
 	return other
 }
 
@@ -88,7 +92,11 @@ func (t *track) sibling() *track {
 	t.writing.Lock()
 	defer t.writing.Unlock()
 	other := newTrack(t.kind)
-	other.clock, other.names, other.stamp, other.lastWrite, other.newSource = t.clock, t.names, t.stamp, t.lastWrite, true
+	other.clock = t.clock
+	other.names = t.names
+	other.stamp = t.stamp
+	other.lastWrite = t.lastWrite
+	other.newSource = true
 	return other
 }
 
@@ -134,8 +142,12 @@ func (c *layerSelector) pick(layers []*track, now time.Time) *track {
 
 // onReport adapts the choice to the loss in a receiver report.
 func (c *layerSelector) onReport(r rtcp.ReceptionReport, o *output, layers []*track, now time.Time) {
-	sent, resent, same := o.packets-c.sent, c.resent, o.track == c.track
-	c.sent, c.resent, c.track = o.packets, 0, o.track
+	sent := o.packets - c.sent
+	resent := c.resent
+	same := o.track == c.track
+	c.sent = o.packets
+	c.resent = 0
+	c.track = o.track
 	if len(layers) == 1 || !same || sent == 0 {
 		return // a report that spans two layers is meaningless
 	}
@@ -148,11 +160,14 @@ func (c *layerSelector) onReport(r rtcp.ReceptionReport, o *output, layers []*tr
 		} else {
 			c.backoff = minBackoff
 		}
-		c.tooLarge, c.clean = o.track, now
+		c.tooLarge = o.track
+		c.clean = now
 	case lost > lowLoss || c.tooLarge == nil:
 		c.clean = now
 	case now.Sub(c.clean) >= c.backoff:
-		c.tooLarge, c.clean, c.raised = above(c.tooLarge, layers), now, now
+		c.tooLarge = above(c.tooLarge, layers)
+		c.clean = now
+		c.raised = now
 	default:
 	}
 }

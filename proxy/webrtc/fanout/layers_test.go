@@ -70,7 +70,8 @@ func TestViewerGetsTheLayerThatItsPathCarries(t *testing.T) {
 		s := newStream()
 		from := newSimulcast(s)
 		from.send(30)
-		v, other := watch(t, s), watch(t, s)
+		v := watch(t, s)
+		other := watch(t, s)
 		v.reports(from, 3, 0)
 		v.requireLayer(large)
 		v.reports(from, 2, 100)
@@ -94,8 +95,10 @@ func TestViewerGetsTheLayerThatItAsksFor(t *testing.T) {
 		s := newStream()
 		from := newSimulcast(s)
 		from.send(30)
-		v, fallback := watch(t, s), watch(t, s)
-		v.selector.requested, fallback.selector.requested = "q", "none of these"
+		v := watch(t, s)
+		fallback := watch(t, s)
+		v.selector.requested = "q"
+		fallback.selector.requested = "none of these"
 		v.reports(from, 15, 0)
 		v.requireLayer(small)
 		fallback.requireLayer(large)

@@ -43,8 +43,13 @@ func (o *output) begin(t *track, index uint64) {
 		// Start in the lower half, or early loss could desynchronize the SRTP rollover counter.
 		number = ringStart + rand.Uint64N(1<<15) //nolint:gosec // no secret
 	}
-	o.source, o.next, o.shift, o.first = t.source, index, index-number, number
-	o.joined, o.caughtUp, o.live = t.stamp, t.stamp, math.MaxUint64
+	o.source = t.source
+	o.next = index
+	o.shift = index - number
+	o.first = number
+	o.joined = t.stamp
+	o.caughtUp = t.stamp
+	o.live = math.MaxUint64
 	if index == t.key && t.kind == Video {
 		o.from = t.keyStamp
 		o.caughtUp += (o.joined - o.from) / (catchUpSpeed - 1)

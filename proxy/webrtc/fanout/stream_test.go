@@ -38,7 +38,8 @@ func TestLostPacketsAreRepaired(t *testing.T) {
 		from := &source{to: s, sequence: 65_530}
 		v := watch(t, s)
 		from.send(20, key)
-		first, n := v.got[0].SequenceNumber, len(v.got)
+		first := v.got[0].SequenceNumber
+		n := len(v.got)
 		v.sendRTCP(&rtcp.TransportLayerNack{MediaSSRC: Video.ssrc(), Nacks: rtcp.NackPairsFromSequenceNumbers([]uint16{first + 3, first + 9, first - 1, first + 5000})})
 		if again := v.got[n:]; len(again) != 2 || again[0].SequenceNumber != first+3 || again[1].SequenceNumber != first+9 {
 			t.Errorf("%d packets for a NACK; want the two that there were", len(again))
@@ -114,7 +115,8 @@ func TestViewerStartsAfterKeyFrameTimeout(t *testing.T) {
 func TestKeyFrameRequestsAreCoalesced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStream()
-		a, b := watch(t, s), watch(t, s)
+		a := watch(t, s)
+		b := watch(t, s)
 		(&source{to: s}).send(3, key)
 		a.sendRTCP(&rtcp.PictureLossIndication{MediaSSRC: Video.ssrc()})
 		b.sendRTCP(&rtcp.FullIntraRequest{MediaSSRC: Video.ssrc()})
@@ -137,7 +139,8 @@ func TestManyViewersGetAllPackets(t *testing.T) {
 		}
 		(&source{to: s}).send(20, key)
 		for i, v := range viewers {
-			if v.requireOrder(); len(v.got) != 20*perFrame {
+			v.requireOrder()
+			if len(v.got) != 20*perFrame {
 				t.Fatalf("viewer %d got %d packets; want %d", i, len(v.got), 20*perFrame)
 			}
 		}

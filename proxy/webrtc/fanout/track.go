@@ -73,7 +73,8 @@ func newTrack(k Kind) *track { return &track{kind: k, next: ringStart, sent: rin
 func (t *track) begin(codecs []Codec) {
 	t.writing.Lock()
 	defer t.writing.Unlock()
-	t.newSource, t.names = true, make(map[uint8]string)
+	t.newSource = true
+	t.names = make(map[uint8]string)
 	for _, c := range codecs {
 		t.names[c.Payload] = c.name()
 		t.clock = c.clock()
@@ -152,7 +153,8 @@ func (t *track) number(head *rtp.Header, now time.Time) uint64 {
 	if !t.lastWrite.IsZero() {
 		t.shift += uint32(now.Sub(t.lastWrite).Seconds() * float64(t.clock)) //nolint:gosec // meant to wrap
 	}
-	t.key, t.sourceStart = 0, now
+	t.key = 0
+	t.sourceStart = now
 	return t.next
 }
 
@@ -163,10 +165,13 @@ func (t *track) advance(index uint64, head *rtp.Header, payload []byte, now time
 	}
 	stamp := head.Timestamp + t.shift
 	if index >= t.next {
-		t.next, t.stamp, t.lastWrite = index+1, stamp, now
+		t.next = index + 1
+		t.stamp = stamp
+		t.lastWrite = now
 	}
 	if t.kind == Video && (t.key == 0 || stamp != t.keyStamp) && startsKeyFrame(t.names[head.PayloadType], payload) {
-		t.key, t.keyStamp = index, stamp
+		t.key = index
+		t.keyStamp = stamp
 	}
 }
 

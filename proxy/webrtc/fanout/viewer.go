@@ -55,7 +55,8 @@ func (s *Stream) Join(offer []byte, layer string, local *Identity, credentials s
 // supports reports whether the viewer negotiated one of the codecs for each kind that it receives.
 func (v *Viewer) supports(codecs []Codec) bool {
 	for k := range kinds {
-		types, of := v.outputs[k].types, ofKind(codecs, k)
+		types := v.outputs[k].types
+		of := ofKind(codecs, k)
 		if types != nil && len(of) > 0 && !slices.ContainsFunc(of, func(c Codec) bool { return types[c.Payload&127] != 0 }) {
 			return false
 		}
@@ -103,7 +104,8 @@ func (v *Viewer) enterLocked(o *output, t *track) (index uint64, ok bool) {
 		return 0, false
 	}
 	if o.track != t && slices.Contains(layers, o.track) {
-		index, ok = t.key, t.key >= t.sent // a layer switch needs a fresh key frame
+		index = t.key // a layer switch needs a fresh key frame
+		ok = t.key >= t.sent
 	} else {
 		index, ok = t.start()
 	}

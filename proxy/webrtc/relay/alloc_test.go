@@ -11,7 +11,8 @@ import (
 // Not under -race, where sync.Pool drops items at random and pion's HMAC allocates.
 
 func TestParseAndVerifyAllocateNothing(t *testing.T) {
-	b, ok := signedCheck(t, useCandidate{}), false
+	b := signedCheck(t, useCandidate{})
+	ok := false
 	if n := testing.AllocsPerRun(100, func() { ok = isAuthentic(b) }); n != 0 || !ok {
 		t.Errorf("%v allocations, authentic %t; want 0, true", n, ok)
 	}
@@ -19,7 +20,8 @@ func TestParseAndVerifyAllocateNothing(t *testing.T) {
 
 func TestSteadyMediaAllocatesNothing(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, ticket := b.client(t), b.ticket(true)
+	c := b.client(t)
+	ticket := b.ticket(true)
 	b.join(t, c, ticket, useCandidate{})
 	b.mu.RLock()
 	var p *path
@@ -27,7 +29,8 @@ func TestSteadyMediaAllocatesNothing(t *testing.T) {
 	}
 	b.mu.RUnlock()
 	from := source{way: p.way, socket: p.socket}
-	up, down := media(1), media(2)
+	up := media(1)
+	down := media(2)
 	request := check(t, ticket, useCandidate{})
 	var out datagram.Sender
 	for name, pass := range map[string]func(){

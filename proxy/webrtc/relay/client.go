@@ -139,7 +139,8 @@ func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *d
 		return known
 	}
 	r.mu.RLock()
-	f, pending := r.flows[string(ufrag)], r.pending[string(ufrag)]
+	f := r.flows[string(ufrag)]
+	pending := r.pending[string(ufrag)]
 	r.mu.RUnlock()
 	if f != nil && !m.signedWith(f.password(ufrag)) {
 		r.drops.count(dropIntegrity)
@@ -153,7 +154,8 @@ func (r *Relay) check(from source, known *path, m *stunMessage, b []byte, out *d
 	}
 	defer panics.Unwind(f.abort) // the check is authentic, so a stranger cannot end the flow
 	if known == nil || known.flow != f {
-		if known = r.addPath(f, from); known == nil {
+		known = r.addPath(f, from)
+		if known == nil {
 			return nil
 		}
 	}

@@ -42,7 +42,8 @@ func (b *fixture) expectLocal(tb testing.TB, t Ticket, end Endpoint) *fakeSessio
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err = b.Expect(t, s, end); err != nil {
+	err = b.Expect(t, s, end)
+	if err != nil {
 		tb.Fatal(err)
 	}
 	return s
@@ -65,7 +66,8 @@ func requireAnswer(tb testing.TB, c *client, t Ticket) {
 
 func TestLocalEndpoint(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	ticket, end := b.unroutedTicket(false), newEcho()
+	ticket := b.unroutedTicket(false)
+	end := newEcho()
 	s := b.expectLocal(t, ticket, end)
 	c := b.client(t)
 	requireAnswer(t, c, ticket)
@@ -75,7 +77,8 @@ func TestLocalEndpoint(t *testing.T) {
 	}
 
 	again := ticket
-	again.Ufrag, again.Password = "after", "0123456789abcdef0123456789abcdeg"
+	again.Ufrag = "after"
+	again.Password = "0123456789abcdef0123456789abcdeg"
 	restart := Restart{Own: sdp.Credentials{Ufrag: again.Ufrag, Password: again.Password}}
 	if !b.RestartHere(ticket.ID, restart) || b.RestartHere("other", restart) {
 		t.Error("RestartHere must succeed only for a known session")

@@ -82,14 +82,16 @@ func (*fakeSession) Unreachable(context.Context, error) error { panic("no dial")
 func (s *fakeSession) Count(in, out int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.in, s.out = s.in+in, s.out+out
+	s.in = s.in + in
+	s.out = s.out + out
 }
 
 func (s *fakeSession) End(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.ended {
-		s.ended, s.err = true, err
+		s.ended = true
+		s.err = err
 	}
 	s.cancel(context.Canceled)
 }
@@ -188,7 +190,8 @@ func newFixture(tb testing.TB, addr string, config Config) *fixture {
 		ID: "o", Incarnation: lb.Incarnation{Server: "o", Service: "s", PID: "1"},
 		Endpoints: lb.Endpoints{RTC: []string{"udp://" + origin.LocalAddr().String()}},
 	}}
-	config.Opener, config.Finder = b.lb, b.lb
+	config.Opener = b.lb
+	config.Finder = b.lb
 	config.Key = func() Key { return key }
 	config.Ask = func(_ context.Context, q []byte, about ...lb.Stream) []byte {
 		b.asked <- fmt.Sprint(string(q), about)

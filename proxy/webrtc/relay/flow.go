@@ -130,7 +130,9 @@ func (f *flow) end(reason error) {
 	for _, p := range f.paths {
 		r.forgetPathLocked(p)
 	}
-	paths, session, ticket := f.paths, f.session, f.ticket
+	paths := f.paths
+	session := f.session
+	ticket := f.ticket
 	f.mu.Unlock()
 	r.mu.Unlock()
 
@@ -194,7 +196,8 @@ func (f *flow) adopt(session proxy.Session) bool {
 
 // report counts the bytes since the last call, in the direction of the media only.
 func (f *flow) report(session proxy.Session) {
-	from, to := f.bytesIn.Swap(0), f.bytesOut.Swap(0)
+	from := f.bytesIn.Swap(0)
+	to := f.bytesOut.Swap(0)
 	if f.currentTicket().Publish {
 		session.Count(from, 0)
 	} else {
@@ -272,7 +275,8 @@ func (r *Relay) admitLocked(t Ticket) dropReason {
 
 func (f *flow) sweep(now int64) {
 	f.mu.Lock()
-	session, paths := f.session, f.paths
+	session := f.session
+	paths := f.paths
 	f.mu.Unlock()
 	for _, p := range paths {
 		if p.idleFor(now, pathTimeout) {

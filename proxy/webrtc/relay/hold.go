@@ -90,8 +90,11 @@ func (f *flow) completeTicket(t Ticket) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ticket.Stream, f.ticket.Kind, f.ticket.Publish = full.Stream, full.Kind, full.Publish
-	f.ticket.Client, f.ticket.Resource = full.Client, full.Resource
+	f.ticket.Stream = full.Stream
+	f.ticket.Kind = full.Kind
+	f.ticket.Publish = full.Publish
+	f.ticket.Client = full.Client
+	f.ticket.Resource = full.Resource
 }
 
 // streamKey is as much of a placement as fits into a ufrag.

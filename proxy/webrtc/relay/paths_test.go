@@ -20,7 +20,8 @@ func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
 		request := check(t, ticket)
 		c.send(request)
 		_, at = receive(t, b.origin)
-		clients, checks = append(clients, c), append(checks, request)
+		clients = append(clients, c)
+		checks = append(checks, request)
 	}
 	for i := range checks { // in reverse order
 		i = len(checks) - 1 - i
@@ -43,7 +44,9 @@ func TestAnswerGoesWhereTheCheckCameFrom(t *testing.T) {
 func TestMediaGoesWhereTheClientNominates(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
-	first, second, third := b.client(t), b.client(t), b.client(t)
+	first := b.client(t)
+	second := b.client(t)
+	third := b.client(t)
 	at := b.join(t, first, ticket)
 	arrives := func(c *client, n int, reason string) {
 		t.Helper()
@@ -81,7 +84,8 @@ func TestFlowFollowsAChangedAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newFixture(t, "127.0.0.1:0", Config{})
 			ticket := b.ticket(false)
-			before, after := b.client(t), b.client(t)
+			before := b.client(t)
+			after := b.client(t)
 			at := b.join(t, before, ticket, useCandidate{})
 			b.advance(c.silence)
 			after.send(media(1))
@@ -107,7 +111,8 @@ func TestFlowFollowsAChangedAddress(t *testing.T) {
 func TestReplayedCheckIsDropped(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
-	c, thief := b.client(t), b.client(t)
+	c := b.client(t)
+	thief := b.client(t)
 	at := b.join(t, c, ticket)
 	request := check(t, ticket, useCandidate{})
 	c.send(request)

@@ -143,7 +143,8 @@ func TestPeerReturnsKnownTickets(t *testing.T) {
 		answer := b.Answer([]byte(`{"find":"` + name + `"}`))
 		return t, json.Unmarshal(answer, &t) == nil
 	}
-	waits, runs := b.unroutedTicket(true), b.ticket(false)
+	waits := b.unroutedTicket(true)
+	runs := b.ticket(false)
 	s := b.expect(t, waits)
 	b.join(t, b.client(t), runs)
 	for _, want := range []Ticket{waits, runs} {

@@ -18,7 +18,8 @@ import (
 
 func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, ticket := b.client(t), b.ticket(true)
+	c := b.client(t)
+	ticket := b.ticket(true)
 	at := b.join(t, c, ticket)
 	for _, first := range []byte{20, 22, 63, 128, 144, 191} { // DTLS, SRTP and SRTCP
 		what := append([]byte{first}, random(1200)...)
@@ -36,7 +37,8 @@ func TestCheckOpensAFlowAndMediaPassesUnchanged(t *testing.T) {
 // Origins identify sessions by source address.
 func TestEachSessionHasItsOwnAddressAtTheOrigin(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, d := b.client(t), b.client(t)
+	c := b.client(t)
+	d := b.client(t)
 	if first, second := b.join(t, c, b.ticket(true)), b.join(t, d, b.ticket(false)); first == second {
 		t.Errorf("both sessions come from %v", first)
 	}
@@ -58,7 +60,8 @@ func invalidDatagrams(t *testing.T, ticket Ticket) map[string][]byte {
 	}
 	elsewhere := ticket
 	name, password := key.Make(Route{Origin: proxy.ShortFingerprint{9}}, time.Now().Add(time.Hour))
-	elsewhere.Ufrag, elsewhere.Password = name, password
+	elsewhere.Ufrag = name
+	elsewhere.Password = password
 	expired := ticket
 	expired.Ufrag, expired.Password = key.Make(Route{
 		Origin: ticket.Incarnation.Short(), Stream: HashStream(stream),
@@ -170,7 +173,8 @@ func TestFloodFromFreshAddressesKeepsNothing(t *testing.T) {
 func TestOriginsChecksReachTheClient(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
-	first, second := b.client(t), b.client(t)
+	first := b.client(t)
+	second := b.client(t)
 	at := b.join(t, first, ticket)
 	b.join(t, second, ticket)
 	own, _ := stun.Build(stun.TransactionID, stun.BindingRequest, stun.NewUsername("client:"+ticket.Ufrag), stun.NewShortTermIntegrity("theirs"), stun.Fingerprint)

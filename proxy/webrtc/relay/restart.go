@@ -53,7 +53,8 @@ func (r *Relay) ClientUfrag(ctx context.Context, id string, home Home) (ufrag st
 // describeICE returns the result of ClientUfrag as JSON, or nil if this peer does not know the session.
 func (r *Relay) describeICE(id string) []byte {
 	r.mu.RLock()
-	f, pending := r.flows[id], r.pending[id]
+	f := r.flows[id]
+	pending := r.pending[id]
 	_, ended := r.ended[id]
 	r.mu.RUnlock()
 	if ended {

@@ -12,12 +12,14 @@ import (
 func TestDisplacedClientLosesConsent(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.ticket(false)
-	s, c := b.expect(t, ticket), b.client(t)
+	s := b.expect(t, ticket)
+	c := b.client(t)
 	b.join(t, c, ticket)
 	s.cancel(proxy.ErrOriginLost)
 	requireEnd(t, s, nil)
 
-	forged, request := ticket, check(t, ticket)
+	forged := ticket
+	request := check(t, ticket)
 	forged.Password = "wrong"
 	c.send(check(t, forged)) // gets no answer
 	c.send(request)

@@ -148,7 +148,8 @@ func (e *pendingSession) finish(reason error) {
 func (r *Relay) ticketLocked(name string) (Ticket, bool) {
 	if f := r.flows[name]; f != nil && !f.local && f.restart.Load() == nil {
 		t := f.currentTicket()
-		t.Ufrag, t.Password = name, string(f.password([]byte(name)))
+		t.Ufrag = name
+		t.Password = string(f.password([]byte(name)))
 		return t, t.Password != ""
 	}
 	if e := r.pending[name]; e != nil && e.endpoint == nil {

@@ -21,7 +21,8 @@ func (b *fixture) expect(tb testing.TB, t Ticket) *fakeSession {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if err = b.Expect(t, s, nil); err != nil {
+	err = b.Expect(t, s, nil)
+	if err != nil {
 		tb.Fatal(err)
 	}
 	return s
@@ -30,7 +31,9 @@ func (b *fixture) expect(tb testing.TB, t Ticket) *fakeSession {
 // unroutedTicket is a session whose origin chose its credentials.
 func (b *fixture) unroutedTicket(publish bool) Ticket {
 	t := b.ticket(publish)
-	t.ID, t.Ufrag, t.Password = "4pb5zu90", "4pb5zu90", "0123456789abcdef0123456789abcdef"
+	t.ID = "4pb5zu90"
+	t.Ufrag = "4pb5zu90"
+	t.Password = "0123456789abcdef0123456789abcdef"
 	return t
 }
 
@@ -68,9 +71,10 @@ func TestMediaTakesTheSessionOver(t *testing.T) {
 			}
 			b.sweepNow()
 			s.mu.Lock()
-			in, out := s.in, s.out
+			in := s.in
+			out := s.out
 			s.mu.Unlock()
-			if publish && (in != 300 || out != 0) || !publish && (in != 0 || out != 300) {
+			if (publish && (in != 300 || out != 0)) || (!publish && (in != 0 || out != 300)) {
 				t.Errorf("%d bytes in and %d out were counted; want the 300 of media", in, out)
 			}
 			if n := len(b.lb.opened()); n != 1 {
@@ -99,7 +103,8 @@ func TestSessionWithoutMediaEnds(t *testing.T) {
 func TestReusedUfragReplacesSession(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
 	ticket := b.unroutedTicket(true)
-	previous, later := b.expect(t, ticket), b.expect(t, ticket)
+	previous := b.expect(t, ticket)
+	later := b.expect(t, ticket)
 	requireEnd(t, previous, errReplaced)
 	if ended, _ := later.end(); ended {
 		t.Error("the later session ended")
@@ -139,7 +144,8 @@ func TestPendingSessionsAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	ticket := b.unroutedTicket(true)
-	if err = b.Expect(ticket, s, nil); !errors.Is(err, lb.ErrLimit) {
+	err = b.Expect(ticket, s, nil)
+	if !errors.Is(err, lb.ErrLimit) {
 		t.Errorf("Expect = %v; want %v", err, lb.ErrLimit)
 	}
 	requireEnd(t, s, lb.ErrLimit)
@@ -241,7 +247,8 @@ func TestShutdownDoesNotNotifyOrigin(t *testing.T) {
 
 func TestDrainLetsOwnSessionsBegin(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	here, elsewhere := b.ticket(true), b.ticket(false)
+	here := b.ticket(true)
+	elsewhere := b.ticket(false)
 	b.expect(t, here)
 	b.Drain()
 	b.client(t).send(check(t, elsewhere))
@@ -269,7 +276,8 @@ func TestRestartKeepsTheFlow(t *testing.T) {
 			ticket := b.unroutedTicket(true)
 			s := b.expect(t, ticket)
 			again := ticket
-			again.Ufrag, again.Password = "again123", "fedcba9876543210fedcba9876543210"
+			again.Ufrag = "again123"
+			again.Password = "fedcba9876543210fedcba9876543210"
 			c := b.client(t)
 			switch where {
 			case "before media":

@@ -41,7 +41,7 @@ func (m *stunMessage) parse(b []byte) bool {
 	named := false // a second username is refused: the origin might pick the other one
 	for _, a := range m.Attributes {
 		isName := a.Type == stun.AttrUsername
-		if isName && (named || a.Length > maxUsername) || a.Type == stun.AttrMessageIntegrity && a.Length != sha1.Size {
+		if (isName && (named || a.Length > maxUsername)) || (a.Type == stun.AttrMessageIntegrity && a.Length != sha1.Size) {
 			return false
 		}
 		named = named || isName

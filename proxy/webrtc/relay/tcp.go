@@ -82,7 +82,8 @@ func (f *framedConn) startWriter() (stop func()) {
 func (f *framedConn) writeLoop() {
 	var frames []byte
 	for {
-		if frames = f.takeQueued(frames[:0]); len(frames) == 0 {
+		frames = f.takeQueued(frames[:0])
+		if len(frames) == 0 {
 			return
 		}
 		err := f.SetWriteDeadline(time.Now().Add(writeTimeout))

@@ -82,7 +82,8 @@ func requireClosed(tb testing.TB, f *framedConn) {
 
 func TestClientOverTCP(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, ticket := dial(t, b.overTCP(t)), b.ticket(true)
+	c := dial(t, b.overTCP(t))
+	ticket := b.ticket(true)
 	request := check(t, ticket, useCandidate{})
 	put(t, c, request)
 	got, at := receive(t, b.origin)
@@ -119,7 +120,8 @@ func TestClientOverTCP(t *testing.T) {
 
 func TestStalledTCPReaderBlocksNoOtherFlow(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	stuck, ticket := dial(t, b.overTCP(t)), b.ticket(false)
+	stuck := dial(t, b.overTCP(t))
+	ticket := b.ticket(false)
 	put(t, stuck, check(t, ticket, useCandidate{}))
 	_, stuckAt := receive(t, b.origin)
 
@@ -130,7 +132,8 @@ func TestStalledTCPReaderBlocksNoOtherFlow(t *testing.T) {
 	t.Cleanup(func() { _ = ln.Close() })
 	udp := "udp://" + b.origin.LocalAddr().String()
 	b.lb.serveAt("tcp://" + ln.Addr().String())
-	late, lateTicket := b.client(t), b.ticket(true)
+	late := b.client(t)
+	lateTicket := b.ticket(true)
 	waittest.Eventually(t, "the origin is reached", func() bool {
 		late.send(check(t, lateTicket, useCandidate{}))
 		return b.Flows() == 2
@@ -183,7 +186,8 @@ func (b *fixture) waiting() (waiting []int) {
 
 func TestFlowsEndClosesItsConnections(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, ticket := dial(t, b.overTCP(t)), b.ticket(true)
+	c := dial(t, b.overTCP(t))
+	ticket := b.ticket(true)
 	put(t, c, check(t, ticket))
 	receive(t, b.origin)
 	b.endLocal(ticket.ID)
@@ -226,7 +230,8 @@ func TestTCPAndUDPFromOnePort(t *testing.T) {
 // Unauthenticated and malformed connections are closed, and block no others.
 func TestUnauthenticatedTCPClients(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	addr, ticket := b.overTCP(t), b.ticket(true)
+	addr := b.overTCP(t)
+	ticket := b.ticket(true)
 	wrong := ticket
 	wrong.Password += "x"
 	for name, what := range map[string][]byte{
@@ -257,7 +262,8 @@ func TestUnauthenticatedTCPClients(t *testing.T) {
 // A frame may come byte by byte.
 func TestFrameInPieces(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	c, request := dial(t, b.overTCP(t)), check(t, b.ticket(true))
+	c := dial(t, b.overTCP(t))
+	request := check(t, b.ticket(true))
 	for _, one := range append(binary.BigEndian.AppendUint16(nil, uint16(len(request))), request...) {
 		if _, err := c.Write([]byte{one}); err != nil {
 			t.Fatal(err)
@@ -303,7 +309,8 @@ func TestOriginOverTCP(t *testing.T) {
 
 func TestSlowClientOverTCP(t *testing.T) {
 	b := newFixture(t, "127.0.0.1:0", Config{})
-	addr, ticket := b.overTCP(t), b.ticket(false)
+	addr := b.overTCP(t)
+	ticket := b.ticket(false)
 	slow := dial(t, addr)
 	put(t, slow, check(t, ticket, useCandidate{}))
 	_, at := receive(t, b.origin)
@@ -391,7 +398,8 @@ func FuzzFrames(f *testing.F) {
 			if err != nil {
 				return
 			}
-			if total += 2 + n; total > len(b) {
+			total += 2 + n
+			if total > len(b) {
 				t.Fatalf("%d bytes of %d were read", total, len(b))
 			}
 		}

@@ -88,7 +88,9 @@ func WithCandidates(b []byte, ours []Candidate) []byte {
 	block := appendCandidates(nil, ours, lineEnding(b))
 	out := make([]byte, 0, len(b)+len(block))
 	done := make(map[int]bool) // sections that have ours
-	section, open, end := 0, false, -1
+	section := 0
+	open := false
+	end := -1
 	for line := range bytes.Lines(b) {
 		if isMedia(line) {
 			section++
@@ -128,9 +130,13 @@ func appendCandidates(b []byte, list []Candidate, end string) []byte {
 	)
 	for i, c := range list {
 		other := max(0x1fff-i, 0)
-		kind, priority, tail := "udp", hostUDP|(0xffff-i)<<8|component, ""
+		kind := "udp"
+		priority := hostUDP | (0xffff-i)<<8 | component
+		tail := ""
 		if c.TCP {
-			kind, priority, tail = "tcp", hostTCP|(passive|other)<<8|component, " tcptype passive"
+			kind = "tcp"
+			priority = hostTCP | (passive|other)<<8 | component
+			tail = " tcptype passive"
 		}
 		b = fmt.Appendf(b, "a=candidate:%d 1 %s %d %s %d typ host%s generation 0%s",
 			i+1, kind, priority, c.Addr.Addr().Unmap().WithZone(""), c.Addr.Port(), tail, end)
@@ -207,7 +213,8 @@ func NewCredentials() Credentials {
 
 // FirstMedia returns the m= and a=mid lines of the first media section.
 func FirstMedia(fragment []byte) string {
-	media, mid := "", ""
+	media := ""
+	mid := ""
 	for line := range strings.Lines(string(fragment)) {
 		line = strings.TrimRight(line, "\r\n")
 		if media == "" && strings.HasPrefix(line, "m=") {

@@ -44,7 +44,8 @@ func (b *body) write(p []byte) (n int, err error) {
 		return 0, os.ErrClosed
 	}
 	if b.file == nil && max(b.size+int64(len(p)), b.total) > maxHeapBody {
-		if err = b.spill(); err != nil {
+		err = b.spill()
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -65,11 +66,13 @@ func (b *body) spill() error {
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(b.heap); err != nil {
+	_, err = file.Write(b.heap)
+	if err != nil {
 		_ = file.Close()
 		return err
 	}
-	b.file, b.heap = file, nil
+	b.file = file
+	b.heap = nil
 	return nil
 }
 
@@ -83,7 +86,8 @@ func (b *body) end(err error) error {
 	case err == nil && b.total >= 0 && b.size != b.total:
 		err = io.ErrUnexpectedEOF
 	}
-	b.ended, b.err = true, err
+	b.ended = true
+	b.err = err
 	if err == nil {
 		b.total = b.size
 	}
@@ -95,7 +99,8 @@ func (b *body) end(err error) error {
 func (b *body) evict() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.ended, b.err = true, ErrEvicted
+	b.ended = true
+	b.err = ErrEvicted
 	b.wake()
 }
 

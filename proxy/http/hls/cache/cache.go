@@ -118,7 +118,8 @@ func (c *Cache[M]) fetch(ctx context.Context, key string, previous M, fetch Fetc
 	item := &Item[M]{cache: c, key: key, readers: 1, fetching: true, stop: stop, begun: make(chan struct{}), body: body{dir: c.dir, total: -1}}
 	if c.closed {
 		stop()
-		item.fetching, item.err = false, ErrClosed
+		item.fetching = false
+		item.err = ErrClosed
 		close(item.begun)
 		return item
 	}

@@ -49,7 +49,8 @@ func read(t *testing.T, c *items, name string, fetch cache.Fetch[string]) (text 
 	t.Helper()
 	i, found := c.Get(t.Context(), name, fetch)
 	defer i.Release()
-	if _, err = i.Wait(t.Context()); err != nil {
+	_, err = i.Wait(t.Context())
+	if err != nil {
 		return "", found, err
 	}
 	b, err := io.ReadAll(i.NewReader(t.Context()))
@@ -137,7 +138,8 @@ func TestErrorsAreCachedForASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := cache.New[string](cache.Config{Size: roomy})
 		defer c.Close()
-		errFetch, fetches := errors.New("no luck"), 0
+		errFetch := errors.New("no luck")
+		fetches := 0
 		fetch := func(context.Context, *item, string) error { fetches++; return errFetch }
 		for range 100 {
 			if _, _, err := read(t, c, "a", fetch); !errors.Is(err, errFetch) {
@@ -191,7 +193,7 @@ func TestBrokenBodiesAreNotCached(t *testing.T) {
 			return err
 		},
 	} {
-		if text, _, err := read(t, c, "a", broken); text != "ha" || !errors.Is(err, errCut) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if text, _, err := read(t, c, "a", broken); text != "ha" || (!errors.Is(err, errCut) && !errors.Is(err, io.ErrUnexpectedEOF)) {
 			t.Errorf("%s: %q, %v; want what there was and an error", name, text, err)
 		}
 		// The error may be known before the item is gone.

@@ -11,7 +11,8 @@ func newTemporary(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("get a file for the cache: %w", err)
 	}
-	if err = os.Remove(file.Name()); err != nil {
+	err = os.Remove(file.Name())
+	if err != nil {
 		_ = file.Close()
 		return nil, fmt.Errorf("get a file for the cache: %w", err)
 	}

@@ -14,7 +14,8 @@ func newFile(dir string, size int64) (*os.File, error) {
 	if dir != "" {
 		file, err := newTemporary(dir)
 		if err == nil {
-			if err = unix.Fallocate(int(file.Fd()), 0, 0, max(size, 1)); err == nil || errors.Is(err, unix.EOPNOTSUPP) {
+			err = unix.Fallocate(int(file.Fd()), 0, 0, max(size, 1))
+			if err == nil || errors.Is(err, unix.EOPNOTSUPP) {
 				return file, nil
 			}
 			_ = file.Close()

@@ -86,7 +86,8 @@ func (i *Item[M]) end(err error) {
 		if err == nil {
 			err = errNothing
 		}
-		i.err, i.expires = err, time.Now().Add(errorTTL)
+		i.err = err
+		i.expires = time.Now().Add(errorTTL)
 		close(i.begun)
 		i.removeOnExpiry()
 		return
@@ -131,7 +132,7 @@ func (i *Item[M]) Rename(key string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	other := c.items[key]
-	if i.element == nil || i == other || other != nil && other.isArriving() {
+	if i.element == nil || i == other || (other != nil && other.isArriving()) {
 		return
 	}
 	if other != nil {

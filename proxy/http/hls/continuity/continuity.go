@@ -95,7 +95,8 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 		return nil
 	}
 	fresh := &view{text: string(text)}
-	if fresh.window = parse(fresh.text, origin); fresh.window == nil {
+	fresh.window = parse(fresh.text, origin)
+	if fresh.window == nil {
 		if p != nil && bytes.Contains(text, []byte("#EXT-X-TARGETDURATION")) && !bytes.Contains(text, []byte("#EXTINF")) {
 			return t.Missing(ctx, r, origin) // the origin has no segment yet
 		}
@@ -110,7 +111,7 @@ func (t *Tracker) Continue(ctx context.Context, r Request, server lb.OriginID, o
 	fresh.Context = r.Context != ""
 	t.consult(ctx, p, r, func() bool {
 		v := p.views[r.Audience]
-		return time.Since(p.seen) > fresh.targets(3) || v != nil && v.next() < p.Start || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
+		return time.Since(p.seen) > fresh.targets(3) || (v != nil && v.next() < p.Start) || p.hasMoved(fresh) || p.hasRestarted(r, fresh)
 	})
 	if w := t.advance(p, r, server, fresh); w != nil {
 		return w.render(r.Context)
@@ -126,7 +127,9 @@ func (p *playlist) isUnchanged(r Request, origin proxy.Fingerprint, text []byte)
 	if v == nil || p.Run > 0 || p.Origin != origin || v.text != string(text) {
 		return false
 	}
-	p.seen, v.seen, v.failed = r.Sent, r.Sent, false
+	p.seen = r.Sent
+	v.seen = r.Sent
+	v.failed = false
 	return true
 }
 
@@ -134,17 +137,24 @@ func (p *playlist) isUnchanged(r Request, origin proxy.Fingerprint, text []byte)
 func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *view) *window {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now, origin, before := time.Now(), fresh.last().Origin, p.views[r.Audience]
+	now := time.Now()
+	origin := fresh.last().Origin
+	before := p.views[r.Audience]
 	if p.hasMoved(fresh) || p.hasRestarted(r, fresh) {
-		if p.isLate(r, origin) || p.leaving && before != nil || !p.restart(fresh.window, server, p.edge) {
+		if p.isLate(r, origin) || (p.leaving && before != nil) || !p.restart(fresh.window, server, p.edge) {
 			return before.stored()
 		}
-		p.began, p.edge = now, now
+		p.began = now
+		p.edge = now
 	}
-	p.Origin, p.Server, p.Relayed, p.seen = origin, server, fresh.isRelayed(), now
+	p.Origin = origin
+	p.Server = server
+	p.Relayed = fresh.isRelayed()
+	p.seen = now
 	p.noteEdge(fresh.window, now)
 	p.renumber(fresh.window)
-	fresh.seen, fresh.advanced = now, now
+	fresh.seen = now
+	fresh.advanced = now
 	switch {
 	case before == nil:
 	case fresh.next() < before.next(): // responses arrived out of order
@@ -158,7 +168,8 @@ func (t *Tracker) advance(p *playlist, r Request, server lb.OriginID, fresh *vie
 			return wasHandedOff || t.config.IsUp(o)
 		})
 	}
-	if t.store(p, r.Audience, fresh); p.Run == 0 {
+	t.store(p, r.Audience, fresh)
+	if p.Run == 0 {
 		return nil
 	}
 	return fresh.window
@@ -190,7 +201,8 @@ func (p *playlist) isLate(r Request, origin proxy.Fingerprint) bool {
 // hasRestarted reports whether the origin's numbers went back. A late response or a lagging cache
 // does not count.
 func (p *playlist) hasRestarted(r Request, fresh *view) bool {
-	next, before := fresh.next()+p.Offset, p.views[r.Audience]
+	next := fresh.next() + p.Offset
+	before := p.views[r.Audience]
 	if next <= p.Start {
 		return true
 	}
@@ -199,7 +211,7 @@ func (p *playlist) hasRestarted(r Request, fresh *view) bool {
 	}
 	const maxLag = 2 // segments
 	lags := before.next()-next <= maxLag && time.Since(before.advanced) < before.targets(3)
-	return !lags || fresh.first() == 0 && !p.Relayed
+	return !lags || (fresh.first() == 0 && !p.Relayed)
 }
 
 // Missing returns the last playlist in place of one that an origin does not have yet. It
@@ -222,10 +234,12 @@ func (t *Tracker) Missing(ctx context.Context, r Request, origin proxy.Fingerpri
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.views[r.Audience]
-	if v == nil || !v.failed && v.last().Origin == origin {
+	if v == nil || (!v.failed && v.last().Origin == origin) {
 		return nil
 	}
-	if v.failed, v.failedAt = true, origin; v.ended() || time.Since(v.seen) > max(t.config.Hold, v.targets(3)) {
+	v.failed = true
+	v.failedAt = origin
+	if v.ended() || time.Since(v.seen) > max(t.config.Hold, v.targets(3)) {
 		return nil
 	}
 	if v.Context && r.Context == "" {
@@ -254,5 +268,5 @@ func (t *Tracker) Offset(r Request, origin proxy.Fingerprint) (offset int, renum
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.views[r.Audience]
-	return p.Offset, p.Run > 0, p.Next == 0 || (p.Origin == origin || p.Relayed) && (v == nil || !v.failed)
+	return p.Offset, p.Run > 0, p.Next == 0 || ((p.Origin == origin || p.Relayed) && (v == nil || !v.failed))
 }

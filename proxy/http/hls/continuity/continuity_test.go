@@ -87,7 +87,8 @@ func joined(sections []continuity.Section) string {
 func outline(text string) string {
 	var words []string
 	for line := range strings.FieldsSeq(strings.ReplaceAll(text, "#EXT-X-DISCONTINUITY\n", "|\n")) {
-		if line = strings.TrimPrefix(line, "#EXT-X-MEDIA-SEQUENCE:"); line[0] != '#' {
+		line = strings.TrimPrefix(line, "#EXT-X-MEDIA-SEQUENCE:")
+		if line[0] != '#' {
 			words = append(words, strings.TrimSuffix(line, ".ts"))
 		}
 	}
@@ -193,11 +194,16 @@ func TestPlaylistGoesOn(t *testing.T) {
 func TestPeersAgreeOnTheNumbers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
-			peers, named := cluster(t, 3), make(map[int]string)
-			origin, next, sequence := byte(1), 5, 0
+			peers := cluster(t, 3)
+			named := make(map[int]string)
+			origin := byte(1)
+			next := 5
+			sequence := 0
 			for step := range 25 {
-				if next++; step > 0 && rapid.IntRange(0, 5).Draw(t, "move") == 5 {
-					origin, next = origin+1, 0
+				next++
+				if step > 0 && rapid.IntRange(0, 5).Draw(t, "move") == 5 {
+					origin = origin + 1
+					next = 0
 				}
 				text := ""
 				if next > 0 {
@@ -211,7 +217,8 @@ func TestPeersAgreeOnTheNumbers(t *testing.T) {
 				}
 				sequence = first
 				for i, name := range words[1:] {
-					if named[first+i] = cmp.Or(named[first+i], name); named[first+i] != name {
+					named[first+i] = cmp.Or(named[first+i], name)
+					if named[first+i] != name {
 						t.Fatalf("step %d: %d was %s and is %s", step, first+i, named[first+i], name)
 					}
 				}

@@ -27,7 +27,8 @@ func (w *window) firstAfter(edge time.Time) int {
 	}
 	first := len(w.Segments) - 1
 	for ; first > 0; first-- {
-		if missed -= durationOf(w.Segments[first : first+1]); missed < w.targets(1)/2 {
+		missed -= durationOf(w.Segments[first : first+1])
+		if missed < w.targets(1)/2 {
 			break
 		}
 	}

@@ -21,7 +21,8 @@ func (t *Tracker) Leave(r Request, origin proxy.Fingerprint) (run int, done func
 	if p.Origin != origin || p.Relayed || p.leftRuns > p.Run {
 		return 0, nil
 	}
-	p.leftRuns, p.leaving = p.Run+1, true
+	p.leftRuns = p.Run + 1
+	p.leaving = true
 	return p.Run, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -32,7 +33,8 @@ func (t *Tracker) Leave(r Request, origin proxy.Fingerprint) (run int, done func
 // Extend records a playlist of the origin that is being left. Each audience gets it whose segments
 // have the same URIs, since those hold no token of another viewer.
 func (t *Tracker) Extend(ctx context.Context, r Request, origin proxy.Fingerprint, text []byte) {
-	p, fresh := t.find(r.Playlist), parse(string(text), origin)
+	p := t.find(r.Playlist)
+	fresh := parse(string(text), origin)
 	if p == nil || fresh == nil {
 		return
 	}

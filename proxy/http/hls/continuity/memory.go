@@ -67,7 +67,7 @@ func (t *Tracker) Sweep(now time.Time) {
 				t.store(p, audience, nil)
 			}
 		}
-		if idle := time.Since(p.used); len(p.views) == 0 && (idle > Memory || p.Run == 0 && idle > sweepInterval) {
+		if idle := time.Since(p.used); len(p.views) == 0 && (idle > Memory || (p.Run == 0 && idle > sweepInterval)) {
 			delete(t.playlists, name)
 			t.used.Add(-int64(playlistCost + len(name)))
 		}

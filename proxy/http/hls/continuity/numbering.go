@@ -48,7 +48,8 @@ func (n numbering) isAhead(other numbering) bool {
 // none that is new.
 func (n *numbering) restart(w *window, server lb.OriginID, edge time.Time) bool {
 	const remembered = 8
-	origin, first := w.last().Origin, w.firstAfter(edge)
+	origin := w.last().Origin
+	first := w.firstAfter(edge)
 	former := append([]formerRun{{n.Origin, n.Server, n.Next - n.Offset}}, n.Former[:min(len(n.Former), remembered)]...)
 	at := slices.IndexFunc(former, func(f formerRun) bool { return f.Server == server })
 	if at >= 0 && origin != n.Origin && w.next() >= former[at].Next {
@@ -87,17 +88,21 @@ func (n *numbering) renumber(w *window) {
 		known := min(max(n.Next-1-n.Offset-w.first(), 0), len(w.Segments)-1)
 		shift := n.LastDiscontinuity - w.Segments[known].Discontinuity
 		if w.first()+n.Offset == n.Start {
-			shift, w.Segments[0].Marked = n.FirstDiscontinuity-w.Segments[0].Discontinuity, true
+			shift = n.FirstDiscontinuity - w.Segments[0].Discontinuity
+			w.Segments[0].Marked = true
 		} else if w.first()+n.Offset >= n.Next && w.Segments[0].Marked {
 			shift++
 		}
 		for i := range w.Segments {
 			s := &w.Segments[i]
-			s.Sequence, s.Discontinuity, s.Run = s.Sequence+n.Offset, s.Discontinuity+shift, n.Run
+			s.Sequence = s.Sequence + n.Offset
+			s.Discontinuity = s.Discontinuity + shift
+			s.Run = n.Run
 		}
 	}
 	if w.unused() >= n.Next {
-		n.Next, n.LastDiscontinuity = w.unused(), w.last().Discontinuity
+		n.Next = w.unused()
+		n.LastDiscontinuity = w.last().Discontinuity
 	}
 }
 
@@ -105,17 +110,20 @@ func (n *numbering) renumber(w *window) {
 // update skips, and those of former runs until the new origin has filled its playlist.
 func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
 	if n.Run > 0 {
-		w.Target, w.Version, w.Length = max(w.Target, before.Target), max(w.Version, before.Version), before.Length
+		w.Target = max(w.Target, before.Target)
+		w.Version = max(w.Version, before.Version)
+		w.Length = before.Length
 	}
 	if before.last().Run != n.Run {
 		w.Length = len(before.Segments)
 	}
-	if before.next() < w.first() || before.ended() && !w.ended() {
+	if before.next() < w.first() || (before.ended() && !w.ended()) {
 		return
 	}
 	from := w.first() - w.skipped
 	if n.Run > 0 && w.first() == n.Start {
-		if from = w.next() - w.Length; strings.Contains(w.Head, "PLAYLIST-TYPE:EVENT") {
+		from = w.next() - w.Length
+		if strings.Contains(w.Head, "PLAYLIST-TYPE:EVENT") {
 			from = 0
 		}
 	}
@@ -123,7 +131,7 @@ func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
 	for i, s := range slices.Backward(carried) {
 		isLastOfRun := s.Run != n.Run && (i == len(carried)-1 || carried[i+1].Run != s.Run)
 		// An origin that starts again overwrites its files, and no tag ends a map.
-		if isLastOfRun && (s.Origin == n.Origin || !isUp(s.Origin) || s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP")) {
+		if isLastOfRun && (s.Origin == n.Origin || !isUp(s.Origin) || (s.has("#EXT-X-MAP") && !w.Segments[0].has("#EXT-X-MAP"))) {
 			carried = carried[i+1:]
 			break
 		}
@@ -132,7 +140,8 @@ func (n *numbering) join(before, w *window, isUp func(proxy.Fingerprint) bool) {
 		w.Segments = slices.Concat(carried, w.Segments)
 		for i := range carried { // else each keeps the whole text of an earlier playlist in memory
 			s := &w.Segments[i]
-			s.Tags, s.URI = strings.Clone(s.Tags), strings.Clone(s.URI)
+			s.Tags = strings.Clone(s.Tags)
+			s.URI = strings.Clone(s.URI)
 		}
 	}
 }

@@ -71,7 +71,8 @@ func (t *Tracker) adopt(p *playlist, audience string, theirs record) {
 		p.began = now.Add(-theirs.RunAge)
 	}
 	if theirs.Numbering.isAhead(p.numbering) {
-		p.numbering, p.edge = theirs.Numbering, time.Time{}
+		p.numbering = theirs.Numbering
+		p.edge = time.Time{}
 		if theirs.EdgeAge > 0 {
 			p.edge = now.Add(-theirs.EdgeAge)
 		}
@@ -106,7 +107,8 @@ func (p *playlist) record(audience string) record {
 		r.EdgeAge = time.Since(p.edge)
 	}
 	if v := p.views[audience]; v != nil && v.size() <= maxShared {
-		r.Window, r.Age = v.window, time.Since(v.seen)
+		r.Window = v.window
+		r.Age = time.Since(v.seen)
 	}
 	return r
 }

@@ -33,11 +33,13 @@ func (w *window) render(context string) (sections []Section) {
 	}
 	text = append(text, w.Head...)
 	finish := func(last segment) {
-		sections, text = append(sections, Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run}), nil
+		sections = append(sections, Section{Text: withContext(text, context), Origin: last.Origin, Run: last.Run})
+		text = nil
 	}
 	for i, s := range w.Segments {
 		if before := w.Segments[max(i-1, 0)]; before.Run != s.Run {
-			if finish(before); before.has("#EXT-X-KEY") {
+			finish(before)
+			if before.has("#EXT-X-KEY") {
 				text = append(text, "#EXT-X-KEY:METHOD=NONE\n"...)
 			}
 		} else if i > 0 {

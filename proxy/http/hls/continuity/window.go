@@ -95,7 +95,8 @@ func parse(text string, origin proxy.Fingerprint) *window {
 	}
 	p := parser{segment: segment{Origin: origin}}
 	p.Segments = make([]segment, 0, min(strings.Count(text, "#EXTINF"), maxSegments))
-	start, end := 0, 0
+	start := 0
+	end := 0
 	for raw := range strings.Lines(text) {
 		switch line := strings.TrimSpace(raw); {
 		case len(p.Segments) >= maxSegments, len(p.inherited) > maxInherited:
@@ -105,15 +106,21 @@ func parse(text string, origin proxy.Fingerprint) *window {
 			p.readTag(line)
 		default:
 			s := &p.segment
-			s.Tags, s.URI, s.IV = text[start:end], line, s.Sequence
+			s.Tags = text[start:end]
+			s.URI = line
+			s.IV = s.Sequence
 			p.Segments = append(p.Segments, *s)
-			s.Sequence, s.Marked, s.Range, s.Inherited = s.Sequence+1, false, "", p.inherited
+			s.Sequence = s.Sequence + 1
+			s.Marked = false
+			s.Range = ""
+			s.Inherited = p.inherited
 			start = end + len(raw)
 			p.padding += len(raw) - len(line)
 		}
 		end += len(raw)
 	}
-	p.Head, p.Trailer = p.head.String(), text[start:]
+	p.Head = p.head.String()
+	p.Trailer = text[start:]
 	if p.Target == 0 || len(p.Segments) == 0 || p.size() > maxWindow {
 		return nil
 	}
@@ -129,7 +136,8 @@ func (p *parser) readTag(line string) {
 		const maxTarget = 3600
 		p.Target = min(max(number(value), 1), maxTarget)
 	case "#EXT-X-DISCONTINUITY":
-		s.Discontinuity, s.Marked = s.Discontinuity+1, true
+		s.Discontinuity = s.Discontinuity + 1
+		s.Marked = true
 	case "#EXT-X-BYTERANGE":
 		length, offset, explicit := strings.Cut(value, "@")
 		if explicit {
@@ -157,7 +165,8 @@ func (p *parser) readStart(tag, value string) {
 		p.segment.Discontinuity = number(value)
 	case "#EXT-X-SKIP":
 		skipped := number(attribute(value, "SKIPPED-SEGMENTS="))
-		p.segment.Sequence, p.skipped = p.segment.Sequence-p.skipped+skipped, skipped
+		p.segment.Sequence = p.segment.Sequence - p.skipped + skipped
+		p.skipped = skipped
 	}
 }
 
