@@ -1,0 +1,317 @@
+// Package failover decides how a session changes origins, for every protocol. A [Machine] takes
+// events and returns actions. It does no I/O and reads no clock; package follow runs it.
+//
+// Each connection to an origin is an upstream, and goes through the same phases:
+//
+//	waiting ──Open──▶ opening ──Opened──▶ preparing ──Switch──▶ active
+//	   ▲                 │                    │                    │
+//	   └── backoff ──────┴──────── Ended ─────┴──── Recover ◀──────┘
+//
+// The router's targets say which origins a session should use. For a player they are ranked
+// inputs: it plays the first that is not leaving (input.go). For a publisher they are outputs: it
+// feeds all of them (outputs.go). A failed upstream is replaced in the same way for both
+// (recovery.go).
+package failover
+
+import (
+	"slices"
+	"time"
+
+	"srsx/lb"
+)
+
+// The time before an origin is asked again doubles from minBackoff to maxBackoff.
+const (
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 500 * time.Millisecond
+)
+
+// Config describes a session.
+type Config struct {
+	// Publish makes the targets outputs. Otherwise they are ranked inputs.
+	Publish bool
+	// Overlap is the longest time for which a publisher feeds an origin that is leaving.
+	Overlap time.Duration
+	// StallLimit is how long a session keeps the connection to a stalled origin while there is no
+	// other. With 0 it closes the connection at once.
+	StallLimit time.Duration
+}
+
+type phase uint8
+
+const (
+	waiting   phase = iota // for its backoff
+	opening                // until the origin accepts
+	preparing              // open, while another upstream may carry the stream
+	active                 // carries the stream
+)
+
+// upstream is one attempt to use an origin.
+type upstream struct {
+	id      ID
+	origin  lb.Origin
+	phase   phase
+	joining bool // the session goes on without it, and the router awaits Joined
+	proven  bool // it has brought a player media
+
+	// due ends the phase: the backoff, the preparation, or the overlap of an active upstream that is
+	// leaving. Zero: not known.
+	due       time.Time
+	openedAt  time.Time
+	leavingAt time.Time
+
+	probation     *probation // nil unless its origin has just come back from a stall
+	replacesStall bool       // the upstream before it stalled at the same, healthy origin
+}
+
+// Machine holds the upstreams of one session. It is not safe for concurrent use.
+type Machine struct {
+	config     Config
+	upstreams  []*upstream // oldest first
+	recoveries []*recovery
+	lastID     ID
+	failures   int // attempts in a row, for the backoff
+	ended      bool
+
+	// Of a player.
+	refusals int   // attempts in a row that a healthy origin has refused
+	outage   error // why its media has stopped; nil while it flows
+	waits    int   // for the publisher, so far
+	awaiting bool
+
+	// Of the current call.
+	now     time.Time
+	actions []Action
+}
+
+// New returns the machine of a session whose upstream [First] is active at an origin.
+func New(config Config, origin lb.Origin) *Machine {
+	first := &upstream{id: First, origin: origin, phase: active, proven: true}
+	return &Machine{config: config, upstreams: []*upstream{first}, lastID: First}
+}
+
+// Handle takes an event and returns what to do. now must not go back.
+func (m *Machine) Handle(now time.Time, event Event) []Action {
+	if m.ended {
+		return nil
+	}
+	m.now = now
+	switch e := event.(type) {
+	case Review:
+		m.review(e)
+	case Opened:
+		m.with(e.ID, m.opened)
+	case Ready:
+		m.with(e.ID, func(u *upstream) { m.ready(u, e.After) })
+	case Flowing:
+		m.with(e.ID, m.flowing)
+	case KeyFrame:
+		m.with(e.ID, m.keyFrame)
+	case Ended:
+		m.with(e.ID, func(u *upstream) { m.lose(u, e.Err) })
+	case Stalled:
+		m.with(e.ID, func(u *upstream) { m.doubt(u, e.Err) })
+	case Unpublished:
+		m.with(e.ID, func(u *upstream) { m.unpublished(u, e.Err) })
+	case Recovered:
+		m.recovered(e)
+	case Expired:
+		m.expired(e.Wait)
+	}
+	actions := m.actions
+	m.actions = nil
+	return actions
+}
+
+// Deadline returns when the next [Review] is due, or zero if the machine only waits for events.
+func (m *Machine) Deadline() (deadline time.Time) {
+	consider := func(due time.Time) {
+		if due.After(m.now) && (deadline.IsZero() || due.Before(deadline)) {
+			deadline = due
+		}
+	}
+	for _, u := range m.upstreams {
+		consider(u.due)
+		if u.probation != nil {
+			consider(u.probation.ends)
+		}
+	}
+	for _, r := range m.recoveries {
+		consider(r.due)
+	}
+	return deadline
+}
+
+// WatchesMedia reports whether [Flowing] and [KeyFrame] can have an effect now. At rest they cannot,
+// so a frame costs no event.
+func (m *Machine) WatchesMedia() bool {
+	return slices.ContainsFunc(m.upstreams, func(u *upstream) bool {
+		unproven := !m.config.Publish && u.phase == active && !u.proven
+		return unproven || u.probation != nil || !u.leavingAt.IsZero()
+	})
+}
+
+// Settled reports whether every upstream carries the stream, and none is missing.
+func (m *Machine) Settled() bool {
+	return len(m.recoveries) == 0 && !slices.ContainsFunc(m.upstreams, func(u *upstream) bool { return u.phase != active })
+}
+
+func (m *Machine) review(e Review) {
+	if m.config.Publish {
+		m.reviewOutputs(e.Targets)
+	} else {
+		m.reviewInput(e.Targets)
+	}
+	if len(m.actions) > 0 {
+		return // they may change the targets
+	}
+	m.startRecoveries()
+	for _, u := range slices.Clone(m.upstreams) {
+		if !m.ended {
+			m.advance(u)
+		}
+	}
+}
+
+// advance takes an upstream to its next phase if that is due.
+func (m *Machine) advance(u *upstream) {
+	isDue := !u.due.IsZero() && !m.now.Before(u.due)
+	switch {
+	case u.phase == waiting && isDue:
+		u.phase = opening
+		u.due = time.Time{}
+		m.do(Open{u.id, u.origin})
+	case u.phase == preparing && (isDue || !m.hasActiveBesides(u)):
+		m.activate(u)
+	case u.probation != nil && !m.now.Before(u.probation.ends):
+		m.endProbation(u)
+	}
+}
+
+func (m *Machine) opened(u *upstream) {
+	if u.phase != opening {
+		return
+	}
+	u.phase = preparing
+	u.openedAt = m.now
+	if m.hasActiveBesides(u) {
+		m.do(Prepare{u.id})
+	}
+}
+
+func (m *Machine) ready(u *upstream, after time.Duration) {
+	if u.phase == preparing {
+		u.dueBy(m.now.Add(after))
+	}
+}
+
+func (u *upstream) dueBy(latest time.Time) {
+	if u.due.IsZero() || latest.Before(u.due) {
+		u.due = latest
+	}
+}
+
+// activate makes an upstream carry the stream. It replaces a player's other upstream.
+func (m *Machine) activate(u *upstream) {
+	u.phase = active
+	u.due = time.Time{}
+	m.do(Switch{u.id})
+	if m.config.Publish {
+		m.failures = 0
+	} else if old := m.current(); old != u {
+		m.close(old)
+	}
+	m.confirmJoin(u)
+}
+
+func (m *Machine) confirmJoin(u *upstream) {
+	if u.joining {
+		u.joining = false
+		m.do(Joined{Origin: u.origin})
+	}
+}
+
+func (m *Machine) flowing(u *upstream) {
+	if u.probation != nil {
+		u.probation.passed = true
+	}
+	if !m.config.Publish && u.phase == active && !u.proven {
+		u.proven = true
+		m.endOutage()
+	}
+}
+
+// lose closes an upstream that has failed, and decides what replaces it.
+func (m *Machine) lose(u *upstream, cause error) {
+	m.close(u)
+	if r := m.recoveryOf(u.id); r != nil { // it was kept during a stall
+		r.dueAt(m.now)
+		return
+	}
+	if m.config.Publish {
+		m.loseOutput(u, cause)
+	} else {
+		m.loseInput(u, cause)
+	}
+}
+
+// add plans an upstream, which opens after a delay.
+func (m *Machine) add(origin lb.Origin, delay time.Duration) *upstream {
+	m.lastID++
+	u := &upstream{id: m.lastID, origin: origin, due: m.now.Add(delay)}
+	m.upstreams = append(m.upstreams, u)
+	return u
+}
+
+// backoff counts a failed attempt, and returns the time until the next one.
+func (m *Machine) backoff() time.Duration {
+	const maxDoublings = 8 // far past maxBackoff
+	delay := minBackoff << min(m.failures, maxDoublings)
+	m.failures++
+	return min(delay, maxBackoff)
+}
+
+func (m *Machine) close(u *upstream) {
+	m.upstreams = slices.DeleteFunc(m.upstreams, func(other *upstream) bool { return other == u })
+	if u.phase != waiting {
+		m.do(Close{u.id})
+	}
+}
+
+func (m *Machine) end(err error) {
+	for len(m.upstreams) > 0 {
+		m.close(m.upstreams[0])
+	}
+	m.recoveries = nil
+	m.endOutage()
+	m.ended = true
+	m.do(End{err})
+}
+
+func (m *Machine) do(action Action) { m.actions = append(m.actions, action) }
+
+// with calls f for an upstream, unless that is closed.
+func (m *Machine) with(id ID, f func(*upstream)) {
+	if u := m.byID(id); u != nil {
+		f(u)
+	}
+}
+
+func (m *Machine) find(match func(*upstream) bool) *upstream {
+	if i := slices.IndexFunc(m.upstreams, match); i >= 0 {
+		return m.upstreams[i]
+	}
+	return nil
+}
+
+func (m *Machine) byID(id ID) *upstream {
+	return m.find(func(u *upstream) bool { return u.id == id })
+}
+
+func (m *Machine) at(origin lb.OriginID) *upstream {
+	return m.find(func(u *upstream) bool { return u.origin.ID == origin })
+}
+
+func (m *Machine) hasActiveBesides(u *upstream) bool {
+	return m.find(func(other *upstream) bool { return other != u && other.phase == active }) != nil
+}

@@ -1,0 +1,82 @@
+package failover
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"srsx/proxy"
+)
+
+const (
+	// overlapMargin is the time that players get to connect to the next origin before a key frame,
+	// and again to receive that frame from both origins.
+	overlapMargin = time.Second
+	// refusalWait is how long an origin may take to refuse a publisher that it has accepted. Older
+	// versions of SRS accept before they ask their hook.
+	refusalWait = 3 * time.Second
+	// rejoinDelay gives the placement time to drop an origin that a publisher could not feed.
+	rejoinDelay = time.Second
+)
+
+// reviewOutputs makes the publisher's upstreams match its targets.
+func (m *Machine) reviewOutputs(targets proxy.Targets) {
+	for _, u := range slices.Clone(m.upstreams) {
+		if !m.ended && m.recoveryOf(u.id) == nil && u.probation == nil {
+			m.reviewOutput(u, targets.Role(u.origin.ID))
+		}
+	}
+	if m.ended || len(m.recoveries) > 0 || len(m.actions) > 0 {
+		return // an origin may have dismissed the publisher
+	}
+	for _, t := range targets {
+		if t.Role != proxy.Leaving && m.at(t.Origin.ID) == nil {
+			m.add(t.Origin, 0).joining = true
+		}
+	}
+}
+
+func (m *Machine) reviewOutput(u *upstream, role proxy.Role) {
+	isWanted := role == proxy.Joining || role == proxy.Live
+	switch {
+	case u.phase == waiting && u.joining && !isWanted:
+		m.close(u)
+	case role == proxy.Gone:
+		m.doubt(u, proxy.ErrOriginLost)
+	case u.phase != active:
+	case isWanted: // also after a move was undone
+		u.leavingAt = time.Time{}
+		u.due = time.Time{}
+	case u.leavingAt.IsZero():
+		u.leavingAt = m.now
+		u.due = m.now.Add(m.config.Overlap)
+	case !m.now.Before(u.due) && m.hasActiveBesides(u):
+		m.close(u)
+		m.do(Left{u.origin})
+	}
+}
+
+// keyFrame ends an overlap soon after a key frame that the players can get from both origins.
+func (m *Machine) keyFrame(u *upstream) {
+	if !u.leavingAt.IsZero() && m.now.Sub(u.leavingAt) > overlapMargin {
+		u.dueBy(m.now.Add(overlapMargin))
+	}
+}
+
+// loseOutput replaces a publisher's upstream, which is closed.
+func (m *Machine) loseOutput(u *upstream, cause error) {
+	hasSpare := m.hasActiveBesides(u)
+	hasOthers := len(m.recoveries) > 0 || m.find(func(other *upstream) bool { return other.phase != waiting || !other.joining }) != nil
+	wasRefused := errors.Is(cause, proxy.ErrRefused) || m.now.Sub(u.openedAt) < refusalWait
+	switch {
+	case hasSpare && !u.leavingAt.IsZero():
+		m.do(Left{u.origin})
+	case hasOthers && u.joining, hasSpare && wasRefused:
+		m.do(Joined{u.origin, cause})
+		m.add(u.origin, rejoinDelay).joining = true
+	case hasSpare:
+		m.recover(u, cause, proxy.PlayersFirst)
+	default:
+		m.recover(u, cause, 0)
+	}
+}

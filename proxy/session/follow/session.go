@@ -1,0 +1,59 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"syscall"
+
+	"srsx/lb"
+	"srsx/proxy"
+	"srsx/proxy/panics"
+)
+
+// At returns a view of a session that connects to one origin, and looks for no other.
+func At(session proxy.Session, origin lb.Origin) proxy.Session { return &pinned{session, origin} }
+
+type pinned struct {
+	proxy.Session
+	origin lb.Origin
+}
+
+func (p *pinned) Origin() lb.Origin { return p.origin }
+
+func (p *pinned) Dial(ctx context.Context) (net.Conn, error) { return p.DialOrigin(ctx, p.origin) }
+
+func (*pinned) Unreachable(_ context.Context, cause error) error { return cause }
+
+// OpenFirst makes a player's first request, before there is a [Follower]. The origin may keep that
+// request waiting for a publisher. If the origin is lost meanwhile, OpenFirst cancels the request
+// and repeats it at the next origin. After a success, stop cancels the request's context.
+func OpenFirst(session proxy.Session, open func(context.Context, context.CancelCauseFunc) error) (stop context.CancelCauseFunc, err error) {
+	const maxOrigins = 3
+	for try := 1; ; try++ {
+		ctx, cancel := context.WithCancelCause(session.Context())
+		session.Watch(func() { go cancelIfGone(session, cancel) })
+		err = open(ctx, cancel)
+		if err == nil {
+			return cancel, nil
+		}
+		if errors.Is(context.Cause(ctx), proxy.ErrOriginLost) {
+			err = proxy.ErrOriginLost
+		}
+		cancel(nil)
+		lost := errors.Is(err, proxy.ErrOriginLost) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+		if !lost || try == maxOrigins || session.Recover(session.Context(), session.Origin(), err) != nil {
+			return nil, err
+		}
+	}
+}
+
+func cancelIfGone(session proxy.Session, cancel context.CancelCauseFunc) {
+	defer panics.Recover(cancel)
+	origin := session.Origin().ID
+	isGone := session.Targets().Role(origin) == proxy.Gone
+	if isGone && session.Origin().ID == origin { // else a dial has failed over meanwhile
+		cancel(proxy.ErrOriginLost)
+	}
+}
