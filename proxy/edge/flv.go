@@ -3,6 +3,8 @@ package edge
 import (
 	"encoding/binary"
 	"strconv"
+
+	"srsx/proxy/media/flv"
 )
 
 // Framing is the transport's wrapping around each message of a live body.
@@ -21,29 +23,17 @@ type FLV struct {
 	Omit    Tracks // their messages are left out
 }
 
-const (
-	tagHeader  = 11 // bytes before the payload of a tag
-	tagTrailer = 4  // bytes after it: its size
-)
-
 // Header returns the FLV header, which announces the tracks.
 func (f FLV) Header(tracks Tracks) []byte {
-	return f.Framing.appendFramed(nil, 13, func(b []byte) []byte { return append(b, 'F', 'L', 'V', 1, byte(tracks), 0, 0, 0, 9, 0, 0, 0, 0) })
+	return f.Framing.appendFramed(nil, flv.HeaderSize, func(b []byte) []byte { return flv.AppendHeader(b, tracks) })
 }
 
 // Append implements [Format].
 func (f FLV) Append(b []byte, m Message) []byte {
-	if f.Omit&tracksOf(m.Type) != 0 {
+	if f.Omit&flv.TracksOf(m.Type) != 0 {
 		return b
 	}
-	size := tagHeader + len(m.Data) + tagTrailer
-	return f.Framing.appendFramed(b, size, func(b []byte) []byte {
-		n := len(m.Data)
-		b = append(b, m.Type, byte(n>>16), byte(n>>8), byte(n))
-		b = append(b, byte(m.Timestamp>>16), byte(m.Timestamp>>8), byte(m.Timestamp), byte(m.Timestamp>>24), 0, 0, 0)
-		b = append(b, m.Data...)
-		return binary.BigEndian.AppendUint32(b, uint32(n+tagHeader))
-	})
+	return f.Framing.appendFramed(b, flv.TagSize(m), func(b []byte) []byte { return flv.AppendTag(b, m) })
 }
 
 // Trailer returns the bytes that end a complete body.

@@ -6,28 +6,18 @@ import (
 	"context"
 	"time"
 
+	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
 )
 
-// Tracks is a set of media types, with the bits of the FLV header (FLV 10.1, annex E.2).
-type Tracks uint8
+// Tracks is a set of media types.
+type Tracks = flv.Tracks
 
 // Media types.
 const (
-	Video Tracks = 1
-	Audio Tracks = 4
+	Video = flv.Video
+	Audio = flv.Audio
 )
-
-func tracksOf(messageType uint8) Tracks {
-	switch messageType {
-	case splice.Audio:
-		return Audio
-	case splice.Video:
-		return Video
-	default:
-		return 0
-	}
-}
 
 const (
 	// A stream that starts with one track gets this long to show the other.
@@ -53,7 +43,7 @@ func (r *run) hasFrames() bool { return r.tracks != 0 }
 
 // add records a frame. It returns the message type of a track that has just stopped, or 0.
 func (r *run) add(m Message) (stopped uint8) {
-	if track := tracksOf(m.Type); track != r.current {
+	if track := flv.TracksOf(m.Type); track != r.current {
 		r.current = track
 		r.since = m.Timestamp
 	}
@@ -66,7 +56,7 @@ func (r *run) add(m Message) (stopped uint8) {
 	case r.current == Video && r.alone > audioTimeout:
 		stopped = splice.Audio
 	}
-	r.tracks = (r.tracks | r.current) &^ tracksOf(stopped)
+	r.tracks = (r.tracks | r.current) &^ flv.TracksOf(stopped)
 	return stopped
 }
 
@@ -98,7 +88,7 @@ func (s *stream) tracks() (tracks Tracks, wait time.Duration) {
 // announced returns the tracks that the headers and the metadata name.
 func (s *stream) announced() (tracks Tracks) {
 	for _, h := range s.headers {
-		tracks |= tracksOf(h.track.Type)
+		tracks |= flv.TracksOf(h.track.Type)
 	}
 	if bytes.Contains(s.metadata(), []byte("audiocodecid")) {
 		tracks |= Audio

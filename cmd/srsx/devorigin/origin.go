@@ -3,7 +3,6 @@
 package devorigin
 
 import (
-	"bytes"
 	"context"
 	_ "embed"
 	"errors"
@@ -17,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/media/flv"
 )
 
 //go:embed clip/demo.flv
@@ -98,21 +98,22 @@ func loopClip(ctx context.Context, p *edge.Publisher, tags []edge.Message) {
 
 var errClip = errors.New("clip is not FLV")
 
-// readFLV reads the tags of an FLV file (FLV 10.1, annex E).
+// readFLV returns the whole tags of an FLV file.
 func readFLV(b []byte) ([]edge.Message, error) {
-	const header, tagHeader, trailer = 13, 11, 4
-	if len(b) < header || !bytes.HasPrefix(b, []byte("FLV")) {
-		return nil, errClip
-	}
+	var splitter flv.Splitter
 	var tags []edge.Message
-	for b = b[header:]; len(b) > tagHeader; {
-		size := int(b[1])<<16 | int(b[2])<<8 | int(b[3])
-		if len(b) < tagHeader+size+trailer {
+	for {
+		m, size, err := splitter.Split(b)
+		if err != nil {
+			return nil, errClip
+		}
+		if size == 0 {
 			break
 		}
-		stamp := uint32(b[7])<<24 | uint32(b[4])<<16 | uint32(b[5])<<8 | uint32(b[6])
-		tags = append(tags, edge.Message{Type: b[0] & 0x1f, Timestamp: stamp, Data: b[tagHeader : tagHeader+size]})
-		b = b[tagHeader+size+trailer:]
+		if m.Type != flv.Preamble {
+			tags = append(tags, m)
+		}
+		b = b[size:]
 	}
 	if len(tags) == 0 {
 		return nil, errClip

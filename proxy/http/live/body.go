@@ -89,7 +89,7 @@ func (d *body) nextTags(b []byte) (tags, rest []byte) {
 		return nil, b
 	}
 	tags, rest, err := d.unframe(b)
-	if err != nil || len(tags) == 0 || !d.chunks.AtBoundary() || !flv.isWhole(tags) {
+	if err != nil || len(tags) == 0 || !d.chunks.AtBoundary() || !flv.IsWhole(tags) {
 		d.chunks = http1.Dechunker{}
 		return nil, b
 	}
@@ -99,7 +99,7 @@ func (d *body) nextTags(b []byte) (tags, rest []byte) {
 // tracks returns the tracks of the FLV header, or 0.
 func (d *body) tracks() edge.Tracks {
 	if flv, ok := d.splitter.(*flvSplitter); ok {
-		return flv.tracks
+		return flv.Tracks()
 	}
 	return 0
 }

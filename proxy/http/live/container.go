@@ -1,11 +1,9 @@
 package live
 
 import (
-	"encoding/binary"
 	"errors"
-	"math/bits"
 
-	"srsx/proxy/edge"
+	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
 )
 
@@ -16,8 +14,8 @@ type splitter interface {
 
 // Types of messages, beyond those of package splice.
 const (
-	preamble   = 0x80 + iota // an FLV header or ID3 tag, which a player gets only once
-	audioFrame               // of MP3 or AAC
+	preamble   = flv.Preamble + iota // an FLV header or ID3 tag, which a player gets only once
+	audioFrame                       // of MP3 or AAC
 )
 
 var errContainer = errors.New("body is not in the format of its extension")
@@ -34,60 +32,9 @@ func (d *body) splitAs(ext string) {
 	}
 }
 
-// Sizes in bytes (FLV 10.1, annex E).
-const (
-	flvHeader  = 9 + tagTrailer
-	tagHeader  = 11
-	tagTrailer = 4
-)
+type flvSplitter = flv.Splitter
 
-type flvSplitter struct {
-	started bool
-	tracks  edge.Tracks // that the header announces
-}
-
-func (f *flvSplitter) Split(b []byte) (m splice.Message, size int, err error) {
-	if !f.started {
-		return f.splitHeader(b)
-	}
-	if len(b) < tagHeader {
-		return m, 0, nil
-	}
-	if b[0] >= 0x40 { // reserved bits
-		return m, 0, errContainer
-	}
-	end := tagHeader + int(binary.BigEndian.Uint32(b)&0xffffff)
-	if len(b) < end+tagTrailer {
-		return m, 0, nil
-	}
-	at := bits.RotateLeft32(binary.BigEndian.Uint32(b[4:]), -8) // the highest byte comes last
-	return splice.Message{Type: b[0], Timestamp: at, Data: b[tagHeader:end]}, end + tagTrailer, nil
-}
-
-func (f *flvSplitter) splitHeader(b []byte) (m splice.Message, size int, err error) {
-	const signature = "FLV\x01"
-	switch n := min(len(b), len(signature)); {
-	case string(b[:n]) != signature[:n]:
-		return m, 0, errContainer
-	case len(b) < flvHeader:
-		return m, 0, nil
-	case binary.BigEndian.Uint32(b[5:]) != flvHeader-tagTrailer:
-		return m, 0, errContainer
-	}
-	f.started = true
-	f.tracks = edge.Tracks(b[4])
-	return splice.Message{Type: preamble}, flvHeader, nil
-}
-
-// isWhole reports whether b consists of whole tags.
-func (f *flvSplitter) isWhole(b []byte) bool {
-	for size := 1; f.started && size > 0 && len(b) > 0; b = b[size:] {
-		_, size, _ = f.Split(b)
-	}
-	return len(b) == 0
-}
-
-func setTagTime(tag []byte, at uint32) { binary.BigEndian.PutUint32(tag[4:], bits.RotateLeft32(at, 8)) }
+func setTagTime(tag []byte, at uint32) { flv.SetTime(tag, at) }
 
 // audioSplitter splits MP3 and ADTS. Neither has timestamps, so it counts frames.
 type audioSplitter struct{ clock uint32 }
