@@ -83,8 +83,8 @@ type Follower interface {
 	DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, error)
 
 	// Joined reports on a Joining target and does not block. nil means that a publisher has sent
-	// it a key frame, or that a player has changed over, which makes it the session's Origin. After
-	// an error the old side stays. Wrap [ErrRefused] if the origin said no.
+	// it a key frame, or that a player has changed over, which makes it the session's Origin. A
+	// publisher reports an error if it cannot feed the origin, with [ErrRefused] if that said no.
 	Joined(origin lb.Origin, err error)
 
 	// Left reports that a publisher has closed a Leaving target. It does not block.

@@ -5,49 +5,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
+	"os"
 	"sync"
 	"time"
 
+	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/failover"
+	"srsx/proxy/session/follow"
 )
 
 // A hung upstream and a paused encoder look the same, so silence causes a reconnect. The limit
-// doubles while reconnecting brings no new media (ADR 0032).
+// doubles while reconnecting brings no new media (ADR 0019).
 const (
 	minSilence = 4 * time.Second
 	maxSilence = time.Minute
 )
 
-const (
-	// refusalWait is how long viewers wait for the first media before they are accepted. SRS accepts
-	// a player first, then asks on_play, and refuses by closing.
-	refusalWait = 500 * time.Millisecond
-	// staleAfter is the time without media after which a live upstream counts as unpublished.
-	staleAfter = 2 * time.Second
-)
+// staleAfter is the time without media after which a live upstream counts as unpublished.
+const staleAfter = 2 * time.Second
 
-// errSilent ends a session, but does not count as losing the stream.
-var errSilent = errors.New("upstream sends nothing")
+// errSilent does not count as losing the stream.
+var errSilent = fmt.Errorf("upstream sends nothing: %w", os.ErrDeadlineExceeded)
 
 // hubStream is the [Stream] that publishes successive feeds to the hub.
 type hubStream struct {
-	source       Source
-	req          Request
-	publisher    *Publisher
-	silenceLimit time.Duration
-	lastMedia    time.Time   // when the last new frame arrived
-	confirmed    bool        // a feed has brought media or a sign of life
-	isDraining   func() bool // if so, a reconnect would be refused
-	outage       *Outage     // nil while media flows
-	lost         error       // what began it
+	source     Source
+	req        Request
+	publisher  *Publisher
+	isDraining func() bool // if so, a reconnect would be refused
 
-	mu       sync.Mutex // guards what follows, which a planned move shares
-	timeline splice.Timeline
-	next     *link // ready to take over
+	mu           sync.Mutex // guards what follows, and the state of fetches and legs
+	timeline     splice.Timeline
+	silenceLimit time.Duration
+	lastMedia    time.Time // when the last new frame arrived
+	confirmed    bool      // a feed has brought media or a sign of life
 }
 
 func (e *Edge) newHubStream(req Request) (*hubStream, error) {
@@ -58,31 +52,91 @@ func (e *Edge) newHubStream(req Request) (*hubStream, error) {
 	return &hubStream{source: e.source, req: req, publisher: publisher, silenceLimit: minSilence, isDraining: e.pulls.isDraining}, err
 }
 
+// fetch is one session of a hubStream, and its [follow.Protocol].
+type fetch struct {
+	*hubStream
+	session  proxy.Session
+	progress Progress
+	end      context.CancelCauseFunc
+	stale    *time.Timer // suspends the stream while no leg brings media
+	readers  sync.WaitGroup
+
+	// Guarded by hubStream.mu.
+	current, next *leg
+	lostAt        time.Time // zero while media flows
+	ended         bool
+}
+
 // Fetch follows the stream from origin to origin for as long as the session can.
-func (f *hubStream) Fetch(ctx context.Context, session proxy.Session, _ Request, progress Progress) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer f.endOutage()
-	progress = Progress{sync.OnceFunc(progress.Accepted), sync.OnceFunc(progress.FirstMedia)}
-	for current := newLink(ctx); ; {
-		stopWatching := f.watch(ctx, session, current)
-		err := panics.Call(func() error { return f.read(session, current, progress) })
-		if errors.Is(err, panics.ErrPanic) {
-			cancel(err) // no other link continues a timeline that may be half changed
-		}
-		next := stopWatching()
-		current.close()
-		if next != nil {
-			session.Joined(next.target, nil)
-			current = next
-			continue
-		}
-		err = f.failOver(ctx, cancel, session, err)
-		if err != nil {
-			return err
-		}
-		current = newLink(ctx)
+func (s *hubStream) Fetch(ctx context.Context, session proxy.Session, _ Request, progress Progress) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	f := &fetch{
+		hubStream: s, session: session, end: end,
+		progress: Progress{sync.OnceFunc(progress.Accepted), sync.OnceFunc(progress.FirstMedia)},
 	}
+	f.stale = time.AfterFunc(staleAfter, func() {
+		defer panics.Recover(end)
+		s.publisher.suspend()
+	})
+	defer f.stale.Stop()
+
+	var first *leg
+	_, err := follow.OpenFirst(ctx, session, func(ctx context.Context, _ context.CancelCauseFunc) (err error) {
+		first, err = f.open(ctx, session)
+		return err
+	})
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	follower := f.start(first)
+	<-ctx.Done()
+	follower.Stop()
+	s.mu.Lock()
+	f.ended = true
+	s.mu.Unlock()
+	f.readers.Wait()
+	return context.Cause(ctx)
+}
+
+func (f *fetch) start(first *leg) *follow.Follower {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	follower := follow.Start(f.session, failover.Config{StallLimit: follow.StallLimit}, f, first)
+	first.upstream = follower.First()
+	first.activate()
+	return follower
+}
+
+// Open implements [follow.Protocol].
+func (f *fetch) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (follow.Conn, error) {
+	l, err := f.open(ctx, follow.At(f.session, origin))
+	if err != nil {
+		return nil, err
+	}
+	l.upstream = u
+	return l, nil
+}
+
+// open requests the stream at the origin of a session. ctx also bounds the leg.
+func (f *fetch) open(ctx context.Context, session proxy.Session) (*leg, error) {
+	req := f.req
+	req.Query = proxy.PullQuery(session, req.Query)
+	ctx, cancel := context.WithCancel(ctx)
+	feed, err := f.source.Open(ctx, session, req)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	l := &leg{fetch: f, feed: feed, cancel: cancel, wanted: make(chan struct{}), switched: make(chan struct{})}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ended {
+		l.release()
+		return nil, context.Canceled
+	}
+	f.readers.Go(func() { l.run(ctx) })
+	return l, nil
 }
 
 // lostError is the end of a session that has tried to get its stream back since a time.
@@ -93,139 +147,43 @@ type lostError struct {
 
 func (e lostError) Unwrap() error { return e.error }
 
-// failOver returns nil if the session has an origin to ask. Otherwise the pull may try a new session.
-func (f *hubStream) failOver(ctx context.Context, cancel context.CancelCauseFunc, session proxy.Session, cause error) error {
-	switch {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case f.lastMedia.IsZero() && errors.Is(cause, proxy.ErrOriginLost):
-		return session.Recover(ctx, session.Origin(), cause) // viewers go on waiting for a publisher
-	case f.outage != nil:
-	case f.lastMedia.IsZero() || errors.Is(cause, errSilent):
-		return cause
-	default:
-		lost := lostError{cause, time.Now()}
-		f.outage = NewOutage(session, func() { cancel(lost) })
-		f.lost = lost
+// End implements [follow.Protocol]. The pull may then try a new session.
+func (f *fetch) End(err error) {
+	if noOrigin, searched := errors.AsType[failover.NoOriginError](err); searched {
+		err = noOrigin.Cause
 	}
-	if f.outage.Retry(ctx, cause) != nil {
-		return f.lost
-	}
-	return nil
-}
-
-func (f *hubStream) endOutage() {
-	if f.outage != nil {
-		f.outage.End()
-		f.outage = nil
-	}
-}
-
-// open requests the stream on a link.
-func (f *hubStream) open(session proxy.Session, l *link) (err error) {
-	req := f.req
-	req.Query = proxy.PullQuery(session, req.Query)
-	l.feed, err = f.source.Open(l.ctx, session, req)
-	return err
-}
-
-// read publishes what a link brings, until it ends.
-func (f *hubStream) read(session proxy.Session, l *link, progress Progress) error {
-	stale := time.AfterFunc(staleAfter, func() {
-		defer panics.Recover(l.cancel)
-		f.publisher.suspend()
-	})
-	defer stale.Stop()
-	if l.feed == nil {
-		if err := f.open(session, l); err != nil {
-			return cmp.Or(context.Cause(l.ctx), err)
-		}
-	}
-	silent := time.AfterFunc(f.silenceLimit, func() {
-		if !f.isDraining() {
-			l.cancel(errSilent)
-		}
-	})
-	defer silent.Stop()
-	if !f.confirmed {
-		silent.Stop() // viewers wait for a publisher, and a reconnect would only repeat on_play
-	}
-	opened := time.Now()
-	firstMedia := sync.OnceFunc(func() {
-		stale.Stop()
-		f.switchFeed(time.Since(opened))
-		progress.FirstMedia()
-	})
-	m, err := firstMessage(l, progress.Accepted)
-	for ; err == nil; m, err = l.next() {
-		f.confirmed = true
-		if m.Type != 0 {
-			firstMedia()
-			session.Count(int64(len(m.Data)), 0)
-			f.publish(l, m)
-		} else if time.Since(f.lastMedia) >= staleAfter {
-			f.publisher.suspend()
-		}
-		silent.Reset(f.silenceLimit)
-	}
-	err = cmp.Or(context.Cause(l.ctx), err)
-	if errors.Is(err, errSilent) {
-		f.silenceLimit = min(2*f.silenceLimit, maxSilence)
-	}
-	return err
-}
-
-func (f *hubStream) switchFeed(waited time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.timeline.Switch()
-	if waited >= staleAfter { // upstream had no cache, so it repeats nothing
-		f.timeline.Forget()
+	if !f.lostAt.IsZero() && !errors.Is(err, errSilent) {
+		err = lostError{err, f.lostAt}
 	}
+	f.end(err)
 }
 
-// firstMessage reads a feed's first message, and calls accept unless upstream refuses in time. A
-// feed that fails without a reason counts as refused.
-func firstMessage(l *link, accept func()) (Message, error) {
-	var verdict sync.Once
-	defer verdict.Do(func() {}) // accept must not run after the return, or after a panic
-	defer time.AfterFunc(refusalWait, func() { verdict.Do(accept) }).Stop()
-	m, err := l.next()
-	if err == nil || errors.Is(err, io.EOF) || hasMoved(err) || errors.Is(err, proxy.ErrShutdown) {
-		verdict.Do(accept)
-		return m, err
-	}
-	if proxy.RefusalOf(err).Status == http.StatusBadGateway {
-		err = fmt.Errorf("%w before any media: %w", proxy.ErrRefused, err)
-	}
-	return m, err
-}
-
-// publish retimes and delivers a message unless it is a duplicate.
-func (f *hubStream) publish(from *link, received Message) {
+// KeepWaiting implements [follow.Waiter]. Viewers wait for a first publisher as long as they like.
+func (f *fetch) KeepWaiting() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.outage != nil {
-		if role, _ := splice.Classify(received); role != splice.Header {
-			f.endOutage()
-		}
-	}
-	before := f.timeline.Latest()
-	m, ok := f.timeline.Retime(received)
-	f.endIfReached(from)
+	return f.lastMedia.IsZero() || f.lostAt.IsZero()
+}
+
+// publish retimes and delivers a message unless it is a duplicate. The caller holds s.mu.
+func (s *hubStream) publish(received Message) {
+	before := s.timeline.Latest()
+	m, ok := s.timeline.Retime(received)
 	if !ok {
 		return
 	}
-	f.publisher.Write(m)
-	if f.timeline.Latest() != before {
+	s.publisher.Write(m)
+	if s.timeline.Latest() != before {
 		now := time.Now()
-		if now.Sub(f.lastMedia) < minSilence { // an occasional frame does not reset the backoff
-			f.silenceLimit = minSilence
+		if now.Sub(s.lastMedia) < minSilence { // an occasional frame does not reset the backoff
+			s.silenceLimit = minSilence
 		}
-		f.lastMedia = now
+		s.lastMedia = now
 	}
 }
 
-func (f *hubStream) Close() { f.publisher.Close() }
+func (s *hubStream) Close() { s.publisher.Close() }
 
-func (f *hubStream) Buffered() int64 { return f.publisher.Buffered() }
+func (s *hubStream) Buffered() int64 { return s.publisher.Buffered() }

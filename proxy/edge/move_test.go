@@ -9,7 +9,6 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/edge"
 )
 
 var moveToB = proxy.Targets{{Role: proxy.Leaving}, {Origin: lb.Origin{ID: "b"}, Role: proxy.Joining}}
@@ -39,7 +38,7 @@ func TestPullChangesOriginsWithinItsSession(t *testing.T) {
 			up.retarget(moveToB)
 			old.flow(40, 55)
 			up.refuse(nil)
-			up.retarget(moveToB)
+			time.Sleep(time.Second) // the pull asks again by itself
 			rest(up, old, 50)
 		},
 		"the old origin dies, and no time passes": func(up *upstream, old *feed) {
@@ -55,7 +54,7 @@ func TestPullChangesOriginsWithinItsSession(t *testing.T) {
 			old.end <- errors.New("reset")
 			time.Sleep(time.Second)
 			up.refuse(nil)
-			time.Sleep(2 * edge.RetryDelay)
+			time.Sleep(time.Second)
 			rest(up, old, 25)
 		},
 	} {

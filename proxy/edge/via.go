@@ -11,7 +11,8 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/panics"
+	"srsx/proxy/session/failover"
+	"srsx/proxy/session/follow"
 )
 
 // Peer is a proxy that an edge can fetch from.
@@ -55,8 +56,9 @@ func (v *Via) Open(ctx context.Context, r proxy.Request) (proxy.Session, error) 
 	}
 	d := &viaSession{Session: session, via: v, request: r}
 	d.peer.Store(v.choose(r))
-	if r.Movable {
-		d.Watch(func() {}) //nolint:contextcheck // the session has its own context
+	if r.Movable && d.peer.Load() != nil {
+		// A peer changes origins for its clients and reports a failure. This session only keeps its lease up to date.
+		d.lease = follow.Lease(session, failover.Config{StallLimit: follow.StallLimit}, func(error) {})
 	}
 	return d, nil
 }
@@ -104,10 +106,11 @@ func mix(x uint64) uint64 {
 type viaSession struct {
 	proxy.Session
 
-	via       *Via
-	request   proxy.Request
-	peer      atomic.Pointer[Peer] // nil: the origin itself
-	following sync.Mutex           // held by followPlacement
+	via     *Via
+	request proxy.Request
+	peer    atomic.Pointer[Peer]   // nil: the origin itself
+	lease   *follow.Follower       // nil if it has never gone through a peer
+	changed atomic.Pointer[func()] // see Watch
 }
 
 // Origin presents the peer as an origin, without the real origin's settings. It keeps the real
@@ -147,34 +150,22 @@ func (d *viaSession) Unreachable(ctx context.Context, cause error) error {
 	d.via.mu.Lock()
 	d.via.avoid[peer.Name] = time.Now().Add(avoidTime)
 	d.via.mu.Unlock()
-	d.peer.Store(d.via.choose(d.request))
+	next := d.via.choose(d.request)
+	d.peer.Store(next)
+	if next == nil && d.lease != nil { // the pull follows the origins itself from now on
+		d.lease.Stop()
+		if changed := d.changed.Load(); changed != nil {
+			d.Session.Watch(*changed)
+		}
+	}
 	return nil
 }
 
-// Watch implements [proxy.Follower]. A peer changes origins for its clients, so a session that goes
-// through one only keeps its own lease up to date.
+// Watch implements [proxy.Follower]. The targets change only once no peer is left.
 func (d *viaSession) Watch(changed func()) {
-	d.Session.Watch(func() {
-		if d.peer.Load() == nil {
-			changed()
-			return
-		}
-		go func() {
-			defer panics.Recover(d.End)
-			d.followPlacement()
-			changed()
-		}()
-	})
-}
-
-func (d *viaSession) followPlacement() {
-	d.following.Lock()
-	defer d.following.Unlock()
-	switch role, next := RoleOf(d.Session); {
-	case next != nil:
-		d.Joined(*next, nil)
-	case role == proxy.Gone:
-		_ = d.Session.Recover(d.Context(), d.Session.Origin(), proxy.ErrOriginLost) // the peer reports a failure
+	d.changed.Store(&changed)
+	if d.peer.Load() == nil {
+		d.Session.Watch(changed)
 	}
 }
 

@@ -264,7 +264,7 @@ func TestPublisherThatDoesNotReadIsDisconnected(t *testing.T) {
 		talk := newSession()
 		s.status("NetStream.Publish.Start")
 		for talk.Len() < 64<<10 {
-			talk.event(wire.EventPing, 0)
+			talk.event(wire.EventStreamBegin, 0)
 		}
 		_, err := conn.Write(s.Bytes())
 		for err == nil {

@@ -256,28 +256,21 @@ func (c *client) serve(ctx context.Context, session proxy.Session, s start) {
 
 // relay runs an exchange whose start ended with err.
 func (c *client) relay(ctx context.Context, x *exchange, err error) {
-	defer x.up.stop()
-	defer panics.Unwind(x.up.abort)
+	defer x.setup.stop()
+	defer panics.Unwind(x.setup.abort)
 	c.handedOff = true
-	switch {
-	case err != nil:
-		err = cause(ctx, err)
-		if !isUnreachable(err) {
-			c.refuse(statusOf(x.start, err))
-		}
-		_ = c.conn.Close()
-		_ = x.up.Close()
-		x.finish(err)
-	case x.refusal == "" && x.align():
-		c.config.Metrics.exchanges.WithLabelValues(asChunks).Inc()
-		x.startPassThrough(ctx)
-	default:
-		c.config.Metrics.exchanges.WithLabelValues(asMessages).Inc()
-		client := linkOf(c.conn)
-		origin := linkOf(x.up.conn)
-		c.dropSetupState(&x.start)
-		x.startBridge(client, origin, nil) //nolint:contextcheck // uses the session's
+	if err == nil {
+		c.config.Metrics.exchanges.Inc()
+		x.run(ctx)
+		return
 	}
+	err = cause(ctx, err)
+	if !isUnreachable(err) {
+		c.refuse(statusOf(x.start, err))
+	}
+	_ = c.conn.Close()
+	_ = x.setup.Close()
+	x.finish(err)
 }
 
 // cause prefers the reason for a cancellation to the I/O error that it caused.

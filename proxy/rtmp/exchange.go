@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"srsx/proxy"
-	"srsx/proxy/media/splice"
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 )
@@ -30,57 +30,59 @@ func (e relayedRefusalError) Error() string { return "origin refused: " + string
 
 func (relayedRefusalError) Unwrap() error { return proxy.ErrRefused }
 
-// halfCloseTimeout lets the origin answer deleteStream after the client's EOF.
+// halfCloseTimeout lets an origin read the last messages before its connection closes.
 const halfCloseTimeout = 500 * time.Millisecond
 
-// exchange is a session after publish or play. Its chunks pass through while they can
-// (passthrough.go). Otherwise, and from the first change of origins on, a [bridge] carries it.
+// exchange is a session after publish or play. A goroutine waits for the origin's answer, and then
+// the relay's event loops carry it (relay.go).
 type exchange struct {
-	client  *client
-	up      *upstream  // the first origin, until the relay starts
-	ids     translator // for the first origin
-	session proxy.Session
-	start   start
-	chunks  passThrough
-	slot    *listen.Slot // the client's place in the connection limits
-
-	// mu guards a bridge and what follows. In pass-through mode the relay orders all access.
-	mu sync.Mutex
+	// mu guards everything once the relay runs. What a frame needs comes first, and by value, which
+	// saves cache misses.
+	mu        sync.Mutex
+	session   proxy.Session
+	direction direction
+	legs      []*leg  // oldest first; only the first talks to the client
+	firstOnly [1]*leg // backs legs at first
+	toClient  endpoint
+	first     leg
 
 	// What the client has asked for.
-	script      script
 	stopped     bool // it has unpublished, or closed its stream
 	paused      bool
-	otherStarts int             // refused attempts to start another stream
-	replies     []*wire.Message // their statuses, not sent yet
-	headers     headerCache     // of a publisher
+	otherStarts int         // refused attempts to start another stream
+	headers     headerCache // of a publisher
+	start       start
+	script      script
 
 	// What the client has been told.
-	answered    bool             // the origin has answered publish or play
-	streamEnded bool             // the origin has announced the end of the stream
-	played      bool             // a player has got audio or video
-	refusal     string           // the origin's status if it refused
-	timeline    *splice.Timeline // of a player
+	answered    bool   // the origin has answered publish or play
+	streamEnded bool   // the origin has announced the end of the stream
+	refusal     string // the origin's status if it refused
+
+	client   *client
+	setup    *originConn // the first origin, until the relay starts
+	follower *follow.Follower
+	slot     *listen.Slot // the client's place in the connection limits
 }
 
-func newExchange(c *client, up *upstream, session proxy.Session, s start) *exchange {
-	x := &exchange{
-		client: c, up: up, ids: newTranslator(c, up, s), session: session, start: s, script: newScript(c, s), slot: listen.SlotOf(c.conn.Conn),
-	}
-	if !s.publish {
-		x.timeline = new(splice.Timeline)
+func newExchange(c *client, conn *originConn, session proxy.Session, s start) *exchange {
+	x := &exchange{client: c, setup: conn, session: session, start: s, script: newScript(c, s), slot: listen.SlotOf(c.conn.Conn)}
+	x.first = leg{x: x, ids: newTranslator(c, conn, s)}
+	if s.publish {
+		x.direction = &publishing{exchange: x}
+	} else {
+		x.direction = &playing{exchange: x}
 	}
 	return x
 }
 
 // awaitStart forwards the origin's messages until it has answered publish or play.
 func (x *exchange) awaitStart() error {
-	defer panics.Unwind(x.up.abort)
+	defer panics.Unwind(x.setup.abort)
 	client := x.client.conn
-	origin := x.up.conn
-	x.up.setTimeout(x.client.config.StepTimeout)
-	// Do this first: afterwards it would disturb the last headers.
-	client.Expect(origin)
+	origin := x.setup.conn
+	x.setup.setTimeout(x.client.config.StepTimeout)
+	client.UseLargeChunks()
 	for !x.answered {
 		if err := x.forwardOne(); err != nil {
 			return err
@@ -100,7 +102,7 @@ func (x *exchange) awaitStart() error {
 // forwardOne forwards the origin's next message, or returns it as an error if it is a redirect.
 func (x *exchange) forwardOne() error {
 	client := x.client.conn
-	origin := x.up.conn
+	origin := x.setup.conn
 	m, err := origin.ReadMessage()
 	if err != nil {
 		return x.originError(err)
@@ -111,18 +113,15 @@ func (x *exchange) forwardOne() error {
 			return err
 		}
 	}
-	if !x.ids.toClient(m) {
+	if !x.first.ids.toClient(m) {
 		return nil
 	}
-	if m.IsMedia() && !x.start.publish {
-		x.session.Count(0, int64(len(m.Body)))
-		x.notePlayed(*m, len(m.Body))
+	if p, isPlayer := x.direction.(*playing); isPlayer && m.IsMedia() {
+		p.note(m)
 	}
 	x.recordStatus(statusInfo(m))
 	name := wire.CommandName(m)
 	x.answered = x.answered || m.IsMedia() || isReply(name) || name == "onStatus"
-	// A peer as the origin announces its final chunk size only now.
-	client.MatchChunkSize(origin)
 	err = client.Send(m)
 	if err != nil {
 		return x.originError(writeError{err})
@@ -135,16 +134,20 @@ type writeError struct{ error }
 
 func (w writeError) Unwrap() error { return w.error }
 
-// relayError classifies the end of one of the two sides of a relay.
-func (x *exchange) relayError(end relay.End) error {
-	err := end.Err
+// clientFailure classifies the end of the client's socket.
+func (x *exchange) clientFailure(end relay.End) error {
 	if end.Writing {
-		err = writeError{err}
+		return x.originError(writeError{end.Err})
 	}
-	if (end.Side == relay.Client) != end.Writing {
-		return x.clientError(err)
+	return x.clientError(end.Err)
+}
+
+// originFailure classifies the end of an origin's socket.
+func (x *exchange) originFailure(end relay.End) error {
+	if end.Writing {
+		return x.clientError(writeError{end.Err})
 	}
-	return x.originError(err)
+	return x.originError(end.Err)
 }
 
 // clientError classifies an error of the client-to-origin direction.

@@ -15,10 +15,10 @@ import (
 
 // feed is a stream that this peer plays at upstream.
 type feed struct {
-	*upstream
+	*originConn
 
 	timeout  time.Duration // for the answer to play
-	redirect func(status error) (*upstream, error)
+	redirect func(status error) (*originConn, error)
 	probe    *probe        // nil before the start
 	early    *edge.Message // media that arrived before NetStream.Play.Start
 }
@@ -42,7 +42,7 @@ func (f *feed) follow(err error) error {
 	if err != nil {
 		return err
 	}
-	f.upstream = up
+	f.originConn = up
 	return f.start()
 }
 
@@ -50,7 +50,7 @@ func (f *feed) Close() error {
 	if f.probe != nil {
 		f.probe.stop()
 	}
-	return f.upstream.Close()
+	return f.originConn.Close()
 }
 
 // awaitStart waits until upstream accepts play or sends media.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp/wire"
 )
 
@@ -14,8 +13,8 @@ var errTooManyStarts = errors.New("too many starts of other streams")
 // maxOtherStarts bounds a session's attempts to start other streams.
 const maxOtherStarts = 16
 
-// fromClient checks a client's message and notes what it asks for. It may add to x.replies.
-func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
+// admit checks a client's message and notes what it asks for.
+func (x *exchange) admit(m *wire.Message) (pass bool, err error) {
 	if wire.IsDisguised(m) {
 		return false, wire.ErrDisguised
 	}
@@ -37,7 +36,7 @@ func (x *exchange) fromClient(m *wire.Message) (pass bool, err error) {
 		return false, errTooManyStarts
 	default:
 		x.otherStarts++
-		x.replies = append(x.replies, otherStreamStatus(command))
+		x.toClient.out.Queue(otherStreamStatus(command))
 		return false, nil
 	}
 }
@@ -90,21 +89,4 @@ func isEndOfPlay(code string) bool {
 func (x *exchange) announcesEnd(m *wire.Message) bool {
 	return !x.start.publish && !x.stopped && !x.paused &&
 		(m.IsEvent(wire.EventStreamEOF) || isEndOfPlay(statusInfo(m).Text("code")))
-}
-
-// notePlayed is the [wire.Observer] for media that a player gets unchanged.
-func (x *exchange) notePlayed(m wire.Message, size int) (wantsAll bool) {
-	if m.Type != wire.TypeAggregate {
-		if media, ok := viewOf(&m); ok {
-			x.timeline.Note(media, size)
-			x.played = x.played || media.Type != splice.Data
-		}
-		return false
-	}
-	for part := range m.Parts {
-		if part.Type != wire.TypeAggregate {
-			x.notePlayed(part, len(part.Body))
-		}
-	}
-	return false
 }

@@ -1,6 +1,7 @@
 package rtmp
 
 import (
+	"bytes"
 	"slices"
 
 	"srsx/proxy/media/splice"
@@ -18,6 +19,7 @@ type headerCache struct {
 	all       []cachedHeader
 	hasVideo  bool
 	lastVideo uint32 // timestamp
+	latest    uint32 // timestamp of the last message
 }
 
 type cachedHeader struct {
@@ -25,22 +27,18 @@ type cachedHeader struct {
 	message wire.Message
 }
 
-// observe is a [wire.Observer].
-func (h *headerCache) observe(m wire.Message, size int) (wantsAll bool) {
+// observe notes an encoder's media message.
+func (h *headerCache) observe(m *wire.Message) {
+	h.latest = m.Timestamp
 	if m.Type == wire.TypeVideo {
 		h.hasVideo = true
 		h.lastVideo = m.Timestamp
 	}
-	if len(m.Body) < size {
-		kind, _ := classify(&m)
-		return size <= maxHeaderBytes && (kind == splice.Header || len(m.Body) < splice.HeadSize)
-	}
 	for part := range m.Parts {
 		if kind, track := classify(&part); kind == splice.Header {
-			h.put(track, &part)
+			h.put(track, part)
 		}
 	}
-	return false
 }
 
 func classify(m *wire.Message) (splice.Kind, splice.Track) {
@@ -48,14 +46,15 @@ func classify(m *wire.Message) (splice.Kind, splice.Track) {
 	return splice.Classify(media)
 }
 
-func (h *headerCache) put(track splice.Track, m *wire.Message) {
+func (h *headerCache) put(track splice.Track, m wire.Message) {
 	h.all = slices.DeleteFunc(h.all, func(old cachedHeader) bool { return old.track == track })
 	size := len(m.Body)
 	for _, other := range h.all {
 		size += len(other.message.Body)
 	}
 	if len(h.all) < maxHeaders && size <= maxHeaderBytes {
-		h.all = append(h.all, cachedHeader{track, *clone(m)})
+		m.Body = bytes.Clone(m.Body)
+		h.all = append(h.all, cachedHeader{track, m})
 	}
 }
 

@@ -7,19 +7,15 @@ import (
 
 // Metrics are the metrics specific to RTMP.
 type Metrics struct {
-	exchanges *prometheus.CounterVec
+	exchanges prometheus.Counter
 }
-
-// Values of the label "carried".
-const (
-	asChunks   = "chunks"   // passed through
-	asMessages = "messages" // re-chunked
-)
 
 // NewMetrics registers the metrics, unless registerer is nil. It panics on a duplicate.
 func NewMetrics(registerer prometheus.Registerer) *Metrics {
-	return &Metrics{exchanges: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
+	exchanges := promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "srsx_rtmp_exchanges_total",
-		Help: "RTMP sessions by how media is relayed: chunks (passed through) or messages (re-chunked, which costs more).",
-	}, []string{"carried"})}
+		Help: "Relayed RTMP sessions. All are carried as messages; chunks stays at 0.",
+	}, []string{"carried"})
+	exchanges.WithLabelValues("chunks") // for queries that name it
+	return &Metrics{exchanges: exchanges.WithLabelValues("messages")}
 }

@@ -10,14 +10,20 @@ type Chunks struct{ Stream uint32 }
 
 // Append implements [edge.Format].
 func (c Chunks) Append(b []byte, m edge.Message) []byte {
-	out := wire.Message{Type: m.Type, CSID: wire.CSIDStatus, StreamID: c.Stream, Timestamp: m.Timestamp, Body: m.Data}
+	out := messageOf(m, c.Stream)
+	return out.AppendChunks(b, wire.LargeChunkSize)
+}
+
+// messageOf returns media as a message for a player's message stream.
+func messageOf(m edge.Message, stream uint32) wire.Message {
+	out := wire.Message{Type: m.Type, CSID: wire.CSIDStatus, StreamID: stream, Timestamp: m.Timestamp, Body: m.Data}
 	switch m.Type {
 	case wire.TypeAudio:
 		out.CSID = wire.CSIDAudio
 	case wire.TypeVideo:
 		out.CSID = wire.CSIDVideo
 	}
-	return out.AppendChunks(b, wire.LargeChunkSize)
+	return out
 }
 
 // PlayResponse returns the messages that precede a player's media (RTMP 1.0 section 7.2.2.1).

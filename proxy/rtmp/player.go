@@ -1,58 +1,46 @@
 package rtmp
 
 import (
+	"bytes"
+
 	"srsx/proxy/edge"
 	"srsx/proxy/rtmp/wire"
 )
 
 // player answers the commands of an edge's viewer as SRS does (RTMP 1.0 section 7.2.2).
 type player struct {
-	client   *client
-	start    start
-	follower wire.Follower
-	held     []byte // an incomplete command
-	replies  []byte // to the current read
+	client *client
+	start  start
+	in     wire.Decoder
+	out    wire.Encoder // replies to the current read
 
 	playback edge.Playback
 	closed   bool // by closeStream, which some players use to pause
 }
 
-// newPlayer takes over reading from the client.
-func newPlayer(c *client, s start) *player {
-	p := &player{client: c, start: s}
-	p.follower, p.held = c.conn.Follow(func(m *wire.Message) (pass bool, err error) { return true, p.handle(m) })
-	p.follower.ShowEvents()
+// newPlayer takes over reading from the client. It must read the bytes ahead first.
+func newPlayer(c *client, s start) (p *player, ahead []byte) {
+	p = &player{client: c, start: s, out: wire.NewEncoder(wire.LargeChunkSize)}
+	p.in, ahead = c.conn.Detach(wire.MaxCommand)
 	c.dropSetupState(&p.start)
-	return p
+	return p, ahead
 }
 
 // read implements [edge.Output.OnRead].
 func (p *player) read(b []byte) (replies []byte, err error) {
-	b = append(p.held, b...)
-	done, err := p.follower.Follow(b)
-	p.held = append([]byte(nil), b[done:]...)
-	if err == nil && len(p.held) > wire.MaxCommand {
-		err = wire.ErrCommandSize
-	}
-	replies = p.replies
-	p.replies = nil
+	err = p.in.Decode(b, &p.out, p.handle)
+	p.out.Flush(func(queued []byte) { replies = bytes.Clone(queued) })
 	return replies, err
 }
 
 func (p *player) reply(messages ...*wire.Message) {
 	for _, m := range messages {
-		p.replies = m.AppendChunks(p.replies, wire.LargeChunkSize)
+		p.out.Queue(m)
 	}
 }
 
 func (p *player) handle(m *wire.Message) error {
-	if m.Type == wire.TypeUserControl {
-		if pong := wire.Pong(m); pong != nil {
-			p.reply(pong)
-		}
-		return nil
-	}
-	command, _ := wire.ParseCommand(m) // a malformed command has no name and gets no reply
+	command, _ := wire.ParseCommand(m) // anything else has no name and gets no reply
 	switch command.Name {
 	case "pause":
 		p.pause(command)

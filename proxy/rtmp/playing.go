@@ -3,42 +3,34 @@ package rtmp
 import (
 	"bytes"
 	"errors"
-	"time"
+	"fmt"
 
 	"srsx/lb"
 	"srsx/proxy/media/splice"
 	"srsx/proxy/rtmp/wire"
+	"srsx/proxy/session/failover"
 )
 
-const (
-	// meetingWait bounds the wait for the old origin to reach the frame at which the next one starts.
-	meetingWait = 3 * time.Second
-	// replayInterval is the time between plays at an origin that does not have the stream yet.
-	replayInterval = 250 * time.Millisecond
+// maxNotices bounds the messages with which an origin announces the end.
+const maxNotices = 4
 
-	maxNotices = 4 // messages with which an origin announces the end
-)
-
-// playing joins what successive origins send into one stream for a player. The first leg is played.
-// A second, in a planned move, waits at its first key frame until the player has that frame.
+// playing joins what successive origins send into one stream for a player. In a planned move the
+// next leg reads its lead, and waits until the player has got that far.
 type playing struct {
-	*bridge
+	*exchange
 
-	spliced bool // timestamps are no longer the origin's
-
-	// What the second leg has sent: at most one read after its key frame.
-	nextHeaders headerCache
-	nextMedia   []*wire.Message
-
-	stopWaiting func()          // not nil while the player waits for the publisher
-	notices     []*wire.Message // of the end, withheld meanwhile
+	spliced  bool // timestamps are no longer the origin's
+	played   bool // the player has got audio or video
+	waiting  bool // for the first frame of a further leg, or of a publisher that returns
+	timeline splice.Timeline
+	notices  []*wire.Message // of the end, withheld while the publisher may come back
 }
 
-func (p *playing) up(m *wire.Message) error { return p.broadcast(m) }
+func (p *playing) fromClient(m *wire.Message) error { return p.broadcast(m) }
 
-func (p *playing) down(l *leg, m *wire.Message) error {
+func (p *playing) fromOrigin(l *leg, m *wire.Message) {
 	switch {
-	case l.joining:
+	case l.state != active:
 		p.preview(l, m)
 	case m.IsMedia():
 		p.play(l, m)
@@ -47,99 +39,78 @@ func (p *playing) down(l *leg, m *wire.Message) error {
 	default:
 		p.relayAnswer(l, m)
 	}
-	if next := p.next(); next != nil && next.waiting && p.timeline.Reached() {
-		p.changeOver(next)
+	if next := p.legs[len(p.legs)-1]; next.lead.Complete() && p.timeline.Reached() {
+		next.upstream.Ready(0)
 	}
-	return nil
 }
 
-// next returns the leg that the player is about to change over to, or nil.
-func (p *playing) next() *leg {
-	if n := len(p.legs); n > 0 && p.legs[n-1].joining {
-		return p.legs[n-1]
+// note records media that the player gets unchanged.
+func (p *playing) note(m *wire.Message) {
+	p.session.Count(0, int64(len(m.Body)))
+	for part := range m.Parts {
+		if media, ok := viewOf(&part); ok {
+			p.timeline.Note(media, len(media.Data))
+			p.played = p.played || media.Type != splice.Data
+		}
 	}
-	return nil
 }
 
 func (p *playing) play(l *leg, m *wire.Message) {
-	const dataStart = "\x02\x00\x08onStatus" // SRS's NetStream.Data.Start
+	if l.unpublished { // the publisher is back, and repeats no frame
+		l.unpublished = false
+		p.timeline.Forget()
+		p.switchFeed()
+	}
 	if !p.spliced {
-		p.notePlayed(*m, len(m.Body))
-		p.send(m)
+		p.note(m)
+		p.toClient.out.Queue(m)
+		l.upstream.Flowing()
 		return
 	}
 	for part := range m.Parts {
-		media, ok := viewOf(&part)
-		if !ok || p.paused || bytes.HasPrefix(media.Data, []byte(dataStart)) {
-			continue
-		}
-		media, ok = p.timeline.Retime(media)
-		if !ok {
-			continue
-		}
-		part.Type = media.Type
-		part.Timestamp = media.Timestamp
-		part.Body = media.Data
-		part.StreamID = p.start.command.StreamID
-		p.send(&part)
-		if kind, _ := splice.Classify(media); kind != splice.Header && media.Type != splice.Data {
-			l.audible = true
-			p.played = true
-			p.streamEnded = false
-			p.endWait()
+		if media, ok := viewOf(&part); ok {
+			p.splice(l, media)
 		}
 	}
 }
 
-func (p *playing) send(m *wire.Message) {
-	p.near.out.Queue(m)
+// splice sends the player a message of a later feed, unless the player has it already.
+func (p *playing) splice(l *leg, media splice.Message) {
+	const dataStart = "\x02\x00\x08onStatus" // SRS's NetStream.Data.Start
+	if p.paused || bytes.HasPrefix(media.Data, []byte(dataStart)) {
+		return
+	}
+	media, ok := p.timeline.Retime(media)
+	if !ok {
+		return
+	}
+	m := messageOf(media, p.start.command.StreamID)
+	p.toClient.out.Queue(&m)
 	p.session.Count(0, int64(len(m.Body)))
+	if p.waiting {
+		if kind, _ := splice.Classify(media); kind == splice.Header || media.Type == splice.Data {
+			return
+		}
+		l.forwardsStatus = true
+		p.waiting = false
+		p.played = true
+		p.streamEnded = false
+		p.notices = nil
+	}
+	l.upstream.Flowing()
 }
 
-// preview keeps the next leg's headers, and its media from the first frame at which it can start.
+// preview adds to the lead of the next leg.
 func (p *playing) preview(l *leg, m *wire.Message) {
+	wasComplete := l.lead.Complete()
 	for part := range m.Parts {
-		switch media, ok := viewOf(&part); {
-		case !ok:
-		case l.waiting:
-			p.nextMedia = append(p.nextMedia, clone(&part))
-		case p.timeline.Expect(media):
-			l.waiting = true
-			p.nextMedia = append(p.nextHeaders.messages(part.Timestamp), clone(&part))
-			p.after(meetingWait, l, func() { p.changeOver(l) })
-		default:
-			p.nextHeaders.observe(part, len(part.Body))
+		if media, ok := viewOf(&part); ok {
+			p.timeline.Preview(&l.lead, media)
 		}
 	}
-}
-
-// changeOver makes the next leg the only one.
-func (p *playing) changeOver(next *leg) {
-	if !next.joining {
-		return
+	if l.lead.Complete() && !wasComplete {
+		l.upstream.Ready(failover.MeetingWait)
 	}
-	for _, l := range p.legs {
-		if l != next {
-			p.drop(l)
-		}
-	}
-	if !next.waiting {
-		p.nextMedia = p.nextHeaders.messages(0)
-	}
-	next.joining = false
-	next.waiting = false
-	p.session.Joined(next.origin, nil)
-	p.switchFeed()
-	for _, m := range p.nextMedia {
-		p.play(next, m)
-	}
-	p.nextHeaders = headerCache{}
-	p.nextMedia = nil
-}
-
-func (p *playing) switchFeed() {
-	p.spliced = true
-	p.timeline.Switch()
 }
 
 func (p *playing) opened(l *leg) {
@@ -147,91 +118,87 @@ func (p *playing) opened(l *leg) {
 		pause := wire.Command{Name: "pause", StreamID: p.start.command.StreamID, Args: []any{true, 0.0}}
 		_ = l.send(pause.Message(wire.CSIDCommand)) // fails for createStream only
 	}
-	switch {
-	case !l.joining:
-		p.switchFeed()
-		if p.played && !p.paused && !p.streamEnded {
-			p.awaitPublisher()
-		}
-	case p.paused || !p.played:
-		p.changeOver(l)
+}
+
+// prepare reports at once if the player gets no media that a switch could lose.
+func (p *playing) prepare(l *leg) {
+	if p.paused || !p.played {
+		l.upstream.Ready(0)
 	}
 }
 
-func (p *playing) leaving(*leg) {} // the router names the next origin
+func (p *playing) activate(next *leg) {
+	for _, l := range p.legs {
+		if l != next {
+			l.drop()
+		}
+	}
+	p.switchFeed()
+	for _, media := range next.lead.Take() {
+		p.splice(next, media)
+	}
+}
+
+func (p *playing) switchFeed() {
+	p.spliced = true
+	p.waiting = true
+	p.timeline.Switch()
+}
 
 func (p *playing) lost(l *leg, err error) {
-	switch next := p.next(); {
-	case l.joining:
-		p.nextHeaders = headerCache{}
-		p.nextMedia = nil
-		p.session.Joined(l.origin, err)
-	case next != nil:
-		p.changeOver(next)
-	case p.streamEnded && errors.Is(err, errOriginEnded):
+	closed := errors.Is(err, errOriginEnded)
+	// SRS lets a player wait for the publisher. MediaMTX accepts play and then closes.
+	tooEarly := !l.isSRS && !l.forwardsStatus
+	if l.unpublished {
+		p.timeline.Forget()
+	}
+	switch {
+	case closed && p.streamEnded && l.state == active:
 		p.end(err)
+	case closed && (l.unpublished || tooEarly):
+		l.upstream.Ended(fmt.Errorf("%w: %w", err, lb.ErrNotFound))
 	default:
-		p.failOver(l.origin, err, 0)
+		l.upstream.Ended(err)
 	}
-}
-
-// dismissed plays again if the origin only lacks the stream. Any other refusal is final.
-func (p *playing) dismissed(err error) {
-	if p.stopWaiting == nil || (len(p.notices) == 0 && !errors.Is(err, lb.ErrNotFound)) {
-		p.end(err)
-		return
-	}
-	time.AfterFunc(replayInterval, func() { p.do(p.resume) })
 }
 
 // withhold keeps the end of the stream from the player while the publisher may come back.
 func (p *playing) withhold(l *leg, notice *wire.Message) {
-	if next := p.next(); next != nil {
-		p.changeOver(next)
-		return
-	}
 	if len(p.notices) < maxNotices && len(notice.Body) <= wire.MaxCommand {
 		p.notices = append(p.notices, clone(notice))
 	}
-	l.audible = false
-	p.timeline.Forget()
-	p.switchFeed()
-	p.awaitPublisher()
+	p.waiting = true
+	l.forwardsStatus = false
+	l.unpublished = true
+	l.upstream.Unpublished(errOriginEnded)
 }
 
-func (p *playing) awaitPublisher() {
-	if p.stopWaiting != nil {
-		return
-	}
-	stopped := false // the callback may be on its way already
-	stop := p.session.AwaitPublisher(func() {
-		p.do(func() {
-			if !stopped {
-				p.announceEnd()
-			}
-		})
+// KeepWaiting implements follow.Waiter.
+func (x *exchange) KeepWaiting() (keep bool) {
+	x.do(func() {
+		p, isPlayer := x.direction.(*playing)
+		keep = isPlayer && p.announceEnd()
 	})
-	p.stopWaiting = func() { stopped = true; stop() }
+	return keep
 }
 
-func (p *playing) endWait() {
-	if p.stopWaiting != nil {
-		p.stopWaiting()
+// announceEnd tells the player that the publisher has not come back. It reports whether the session
+// stays. It does if the player expects no media, or if an origin has announced the end itself.
+func (p *playing) announceEnd() (stays bool) {
+	if !p.waiting || !p.played || p.paused || (p.streamEnded && len(p.notices) == 0) {
+		return true
 	}
-	p.stopWaiting = nil
-	p.notices = nil
+	stays = len(p.notices) > 0 && len(p.legs) > 0
+	p.sendNotices()
+	if stays {
+		p.legs[0].forwardsStatus = true
+	}
+	return stays
 }
 
-// announceEnd tells the player that the publisher has not come back. The session stays only if an
-// origin has said so and keeps the connection.
-func (p *playing) announceEnd() {
+func (p *playing) sendNotices() {
 	for _, m := range p.notices {
-		p.tell(m)
+		p.sendStatus(m)
 	}
-	if (len(p.notices) == 0 && !p.paused) || len(p.legs) == 0 || p.legs[0].link == nil {
-		p.end(errOriginEnded)
-	} else {
-		p.legs[0].audible = true
-	}
-	p.endWait()
+	p.notices = nil
 }

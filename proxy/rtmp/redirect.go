@@ -44,7 +44,7 @@ func redirectOf(info wire.Object) string {
 
 // followRedirects repeats the client's commands at the origin that a redirect names. Only the address
 // is taken from it, so the stream stays the one that was admitted.
-func (c *client) followRedirects(ctx context.Context, err error, s start) (up *upstream, _ error) {
+func (c *client) followRedirects(ctx context.Context, err error, s start) (up *originConn, _ error) {
 	for isRedirect(err) {
 		c.redirects++
 		if c.redirects > maxRedirects {
@@ -95,18 +95,19 @@ func isSRS(reply wire.Command) bool {
 // still come. It gives up after a while: the stream may have no publisher yet.
 func (x *exchange) awaitMedia() error {
 	deadline := time.Now().Add(firstMediaTimeout)
-	if x.up.isSRS {
+	if x.setup.isSRS {
 		deadline = time.Now().Add(redirectWait)
 		defer x.watchClient()()
 	}
 	for time.Now().Before(deadline) {
-		_ = x.up.conn.SetReadDeadline(deadline) // the read reports a closed connection
-		kind, length, err := x.up.conn.PeekHeader()
+		_ = x.setup.conn.SetReadDeadline(deadline) // the read reports a closed connection
+		kind, length, err := x.setup.conn.PeekHeader()
 		isSampleAccess := kind == wire.TypeData && length == len(sampleAccess)+4 // with two booleans
-		if err != nil || (kind != wire.TypeCommand && !isSampleAccess) {         // reading media could prevent pass-through
+		beforeMedia := kind == wire.TypeCommand || isSampleAccess
+		if err != nil || !beforeMedia {
 			return nil // the relay gets any error but the timeout again
 		}
-		x.up.setTimeout(x.client.config.StepTimeout)
+		x.setup.setTimeout(x.client.config.StepTimeout)
 		err = x.forwardOne()
 		if err != nil {
 			return err
@@ -119,7 +120,7 @@ func (x *exchange) awaitMedia() error {
 // at once.
 func (x *exchange) watchClient() (stop func()) {
 	client := x.client.conn
-	origin := x.up.conn
+	origin := x.setup.conn
 	done := make(chan struct{})
 	timer := time.AfterFunc(firstMediaTimeout, func() {
 		defer close(done)

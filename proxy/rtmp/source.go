@@ -28,7 +28,7 @@ func (s *Source) Open(ctx context.Context, session proxy.Session, ask edge.Reque
 	if err != nil {
 		return nil, err
 	}
-	f := &feed{upstream: up, timeout: s.config.StepTimeout, redirect: func(status error) (*upstream, error) {
+	f := &feed{originConn: up, timeout: s.config.StepTimeout, redirect: func(status error) (*originConn, error) {
 		return player.followRedirects(ctx, status, play)
 	}}
 	if err := f.start(); err != nil {

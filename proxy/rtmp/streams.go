@@ -11,6 +11,7 @@ import (
 // first IDs before it knows the origin.
 type streamTable struct {
 	assigned uint32 // the last ID that this peer assigned
+	differs  bool   // some stream has had two IDs; until then a frame needs no lookup
 
 	toOrigin ids
 	toClient ids
@@ -40,15 +41,17 @@ func (t ids) without(id uint32) ids {
 const maxStreams = 64
 
 func newStreamTable(client, origin, assigned uint32) streamTable {
-	return streamTable{assigned: assigned, toOrigin: ids{{client, origin}}, toClient: ids{{origin, client}}}
+	return streamTable{assigned: assigned, differs: client != origin, toOrigin: ids{{client, origin}}, toClient: ids{{origin, client}}}
 }
 
-func (s *streamTable) atOrigin(client uint32) uint32 { return s.toOrigin.translate(client) }
+func (s *streamTable) atOrigin(client uint32) uint32 { return s.translate(s.toOrigin, client) }
 
-func (s *streamTable) atClient(origin uint32) uint32 { return s.toClient.translate(origin) }
+func (s *streamTable) atClient(origin uint32) uint32 { return s.translate(s.toClient, origin) }
 
-func (t ids) translate(id uint32) uint32 {
-	id, _ = t.find(id)
+func (s *streamTable) translate(t ids, id uint32) uint32 {
+	if s.differs {
+		id, _ = t.find(id)
+	}
 	return id
 }
 
@@ -74,6 +77,7 @@ func (s *streamTable) created(transaction float64, origin uint32) (client uint32
 	if len(s.toClient) >= maxStreams {
 		s.toClient = slices.DeleteFunc(s.toClient, func(p idPair) bool { return !slices.Contains(s.toOrigin, idPair{p.other, p.id}) })
 	}
+	s.differs = s.differs || client != origin
 	s.toOrigin = append(s.toOrigin.without(client), idPair{client, origin})
 	s.toClient = append(s.toClient.without(origin), idPair{origin, client})
 	return client, true

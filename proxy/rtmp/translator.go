@@ -12,7 +12,7 @@ type translator struct {
 	unanswered transactions // answered by this peer, so the origin's replies are dropped
 }
 
-func newTranslator(c *client, up *upstream, s start) translator {
+func newTranslator(c *client, up *originConn, s start) translator {
 	client := s.command.StreamID
 	origin := up.streamID
 	if client == 0 || origin == 0 {
@@ -22,13 +22,10 @@ func newTranslator(c *client, up *upstream, s start) translator {
 	return translator{newStreamTable(client, origin, c.streams), up.unanswered}
 }
 
-// toOrigin translates a client's message. It leaves the bytes of the body alone, since other
+// toOrigin translates a client's message other than media. It leaves the bytes of the body alone, since other
 // origins get them too.
 func (t *translator) toOrigin(m *wire.Message) (err error) {
 	m.StreamID = t.streams.atOrigin(m.StreamID)
-	if m.IsMedia() {
-		return nil
-	}
 	if m.Type == wire.TypeUserControl {
 		m.Body = bytes.Clone(m.Body)
 		translateEvent(m, t.streams.atOrigin)

@@ -34,7 +34,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 	}
 	c.handedOff = true
 	conn := c.conn.Conn
-	p := newPlayer(c, s)
+	p, ahead := newPlayer(c, s)
 	ended := func(reason error) {
 		if errors.Is(reason, errClientLeft) || errors.Is(reason, edge.ErrDuration) {
 			reason = nil
@@ -43,7 +43,7 @@ func (c *client) serveFromEdge(ctx context.Context, session proxy.Session, s sta
 		_ = conn.Close()
 		c.onClose()
 	}
-	head, err := p.read(nil) // bytes that arrived with play
+	head, err := p.read(ahead) // bytes that arrived with play
 	if err != nil {
 		watcher.Close()
 		ended(err)

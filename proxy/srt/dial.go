@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 )
 
@@ -47,9 +48,9 @@ func (f *flow) connect(ctx context.Context) error {
 	for collisions := 0; ; {
 		var err error
 		if f.request.Shared {
-			err = f.dialAddr(ctx, f.server.local.addr, f.newLeg(lb.Origin{}, proxy.Live))
+			err = f.dialAddr(ctx, f.server.local.addr, f.newLeg(nil))
 		} else {
-			err = f.dialOrigin(ctx, f.session.Origin(), proxy.Live)
+			_, err = f.dialOrigin(ctx, f.session.Origin(), nil)
 		}
 		switch {
 		case errors.Is(err, errCollision) && collisions < maxCollisions:
@@ -65,24 +66,25 @@ func (f *flow) connect(ctx context.Context) error {
 }
 
 // dialOrigin tries each of an origin's addresses. It returns [proxy.ErrUnreachable] if none
-// answers.
-func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, role proxy.Role) error {
+// answers. u is nil for the first leg.
+func (f *flow) dialOrigin(ctx context.Context, origin lb.Origin, u *follow.Upstream) (l *leg, err error) {
 	addrs, err := resolve(ctx, origin.Endpoints.SRT)
 	if err != nil {
-		return fmt.Errorf("origin %s: %w", origin.ID, err)
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
 	dialled := proxy.Step(f.session.Context(), "dial") //nolint:contextcheck // the session's context carries the trace
 	defer func() { dialled(err) }()
 	for _, addr := range addrs {
-		err = f.dialAddr(ctx, addr, f.newLeg(origin, role))
+		l = f.newLeg(u)
+		err = f.dialAddr(ctx, addr, l)
 		if err == nil || !errors.Is(err, proxy.ErrUnreachable) || ctx.Err() != nil {
 			break
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("origin %s: %w", origin.ID, err)
+		return nil, fmt.Errorf("origin %s: %w", origin.ID, err)
 	}
-	return nil
+	return l, nil
 }
 
 // resolve returns the addresses of the first UDP endpoint.
@@ -114,14 +116,21 @@ func resolve(ctx context.Context, endpoints []string) ([]netip.AddrPort, error) 
 	return addrs, nil
 }
 
-func (f *flow) newLeg(origin lb.Origin, role proxy.Role) *leg {
-	l := &leg{flow: f, origin: origin, role: role, callerID: f.caller.id, started: time.Now(), results: make(chan stepResult, 4)}
+func (f *flow) newLeg(u *follow.Upstream) *leg {
+	l := &leg{flow: f, callerID: f.caller.id, started: time.Now(), results: make(chan stepResult, 4)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.later = f.up.Load()
 	if l.later {
-		const maxID = 1<<30 - 1                                               // the next bit marks a group
-		l.callerID, l.clientBase = 1+rand.Uint32N(maxID), f.clientClock.now() //nolint:gosec // no secret
+		const maxID = 1<<30 - 1 // the next bit marks a group
+		l.callerID = 1 + rand.Uint32N(maxID)
+		l.clientBase = f.clientClock.now()
+	}
+	if u != nil {
+		l.upstream = *u
+		l.followed = true
+	} else {
+		f.first = l
 	}
 	return l
 }
@@ -149,9 +158,9 @@ func (f *flow) dialAddr(ctx context.Context, addr netip.AddrPort, l *leg) error 
 func (l *leg) handshake(ctx context.Context) error {
 	induction := l.flow.hello.InductionRequest()
 	induction.SocketID = l.callerID
-	induction.PeerIP = wire.EncodeIP(l.upstream.addr.Addr())
+	induction.PeerIP = wire.EncodeIP(l.socket.addr.Addr())
 	request := induction.Append(nil)
-	l.upstream.send(request)
+	l.socket.send(request)
 	resend := time.NewTicker(resendInterval)
 	defer resend.Stop()
 	timeout := time.NewTimer(l.flow.server.config.OriginTimeout)
@@ -171,7 +180,7 @@ func (l *leg) handshake(ctx context.Context) error {
 		case now := <-resend.C:
 			wire.Delay(request, now.Sub(sent))
 			sent = now
-			l.upstream.send(request)
+			l.socket.send(request)
 		case got := <-l.results:
 			if got.up || got.err != nil {
 				return got.err
@@ -184,7 +193,7 @@ func (l *leg) handshake(ctx context.Context) error {
 			timeout.Stop()
 			request = l.conclusion(got.cookie)
 			sent = time.Now()
-			l.upstream.send(request)
+			l.socket.send(request)
 		}
 	}
 }
@@ -197,7 +206,7 @@ func (l *leg) conclusion(cookie uint32) []byte {
 	h, _ := wire.ParseHandshake(f.conclusion) // it has been parsed before
 	l.next = f.next
 	h.Cookie = cookie
-	h.PeerIP = wire.EncodeIP(l.upstream.addr.Addr())
+	h.PeerIP = wire.EncodeIP(l.socket.addr.Addr())
 	h.SocketID = l.callerID
 	h.FirstPacket = l.next
 	h.Timestamp = f.clientClock.now()
@@ -214,7 +223,7 @@ func (l *leg) deliver(result stepResult) {
 	}
 }
 
-// handleReply runs in the upstream's reader, so that media right behind the reply is not lost.
+// handleReply runs in the socket's reader, so that media right behind the reply is not lost.
 func (l *leg) handleReply(p []byte) {
 	h, err := wire.ParseHandshake(p)
 	if err != nil {
@@ -230,9 +239,9 @@ func (l *leg) handleReply(p []byte) {
 	case h.Kind == wire.Conclusion && !h.Old() && h.SocketID != 0:
 		missed, err := l.establish(p, h)
 		if err != nil {
-			l.upstream.send(wire.AppendShutdown(nil, h.SocketID))
+			l.socket.send(wire.AppendShutdown(nil, h.SocketID))
 		} else if missed != nil {
-			l.upstream.send(missed)
+			l.socket.send(missed)
 		}
 		l.deliver(stepResult{up: err == nil, err: err})
 	default:
@@ -272,7 +281,7 @@ func (l *leg) establish(p []byte, h wire.Handshake) (missed []byte, err error) {
 	}
 	l.originID = h.SocketID
 	l.state = relaying
-	l.since = time.Now()
+	l.established = time.Now()
 	f.legs = append(slices.Clip(f.legs), l)
 	return missed, nil
 }

@@ -4,189 +4,89 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"net/http"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/panics"
+	"srsx/proxy/session/failover"
+	"srsx/proxy/session/follow"
+	"srsx/proxy/srt/wire"
 )
 
-// retryInterval is the least time between a failure of an origin and the next try to join it.
-const retryInterval = time.Second
+// A flow is the [follow.Protocol] of its session, and each leg a [follow.Conn]. A leg relays from
+// its handshake on, and payloads are never read, so time alone decides when a leg is ready.
 
-// wake makes follow run once more. A flow at rest has no goroutine.
-func (f *flow) wake() {
+// startFollowing lets an established flow change origins.
+func (f *flow) startFollowing() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.woken = true
-	if !f.following && !f.closed {
-		f.following = true
-		f.server.running.Go(f.follow)
-	}
-}
-
-// follow makes the legs match the session's targets.
-func (f *flow) follow() {
-	defer panics.Recover(f.abort)
-	ctx := f.session.Context()
-	for {
-		f.mu.Lock()
-		again := f.woken && !f.closed
-		failed := f.failed
-		if again {
-			f.failed = nil
-		}
-		f.woken = false
-		f.following = again
-		f.mu.Unlock()
-		if !again {
-			return
-		}
-		for _, l := range failed {
-			if err := f.replace(ctx, l); err != nil {
-				f.end(err, toClient|toOrigin)
-			}
-		}
-		for _, l := range f.currentLegs() {
-			f.advance(l, f.session.Targets().Role(l.origin.ID))
-		}
-		targets := f.session.Targets()
-		for i := range targets {
-			if o := targets[i].Origin; targets[i].Role != proxy.Leaving && f.mayJoin(o) {
-				f.join(ctx, o)
-			}
-		}
-	}
-}
-
-func (f *flow) currentLegs() []*leg {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.legs
-}
-
-func (f *flow) uses(o lb.Origin) bool {
-	return slices.ContainsFunc(f.currentLegs(), func(l *leg) bool { return l.origin.ID == o.ID })
-}
-
-// mayJoin reports whether to dial a target now. Failures come first: the origin may have dismissed
-// the client.
-func (f *flow) mayJoin(o lb.Origin) bool {
-	if f.uses(o) || (o.ID == f.avoided && time.Since(f.avoidedAt) < retryInterval) {
-		return false
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.failed) == 0 && len(f.legs) > 0 && (f.request.Publish || len(f.legs) == 1)
-}
-
-// avoid gives the placement time to reflect a failure.
-func (f *flow) avoid(o lb.Origin) {
-	f.avoided = o.ID
-	f.avoidedAt = time.Now()
-	time.AfterFunc(retryInterval, f.wake)
-}
-
-// replace handles a failed leg. An error ends the flow.
-func (f *flow) replace(ctx context.Context, l *leg) error {
-	f.avoid(l.origin)
-	cause := l.err
-	hasOthers := len(f.currentLegs()) > 0
-	switch {
-	case l.role == proxy.Joining && hasOthers:
-		if errors.Is(cause, errOriginEnded) {
-			cause = fmt.Errorf("%w: %w", proxy.ErrRefused, cause)
-		}
-		f.session.Joined(l.origin, cause)
-		return nil
-	case l.role == proxy.Leaving && hasOthers:
-		f.session.Left(l.origin)
-		return nil
-	case errors.Is(cause, errOriginGone), errors.Is(cause, errOriginSilent):
-		cause = fmt.Errorf("%w: %w", proxy.ErrOriginLost, cause)
-	}
-	return f.failOver(ctx, l.origin, cause)
-}
-
-// failOver connects to the origin that the session finds after a failure.
-func (f *flow) failOver(ctx context.Context, from lb.Origin, cause error) error {
-	for {
-		if err := f.findOrigin(ctx, from, cause); err != nil {
-			return err
-		}
-		from = f.session.Origin()
-		if f.uses(from) || (!f.request.Publish && len(f.currentLegs()) > 0) {
-			return nil
-		}
-		cause = f.redial(ctx, from, proxy.Live)
-		if !errors.Is(cause, proxy.ErrUnreachable) && !f.mayBeEarly(cause) {
-			return cause
-		}
-	}
-}
-
-// findOrigin returns nil when the session has an origin to dial.
-func (f *flow) findOrigin(ctx context.Context, from lb.Origin, cause error) error {
-	if f.mayBeEarly(cause) {
-		time.Sleep(2 * resendInterval)
-		return context.Cause(ctx)
-	}
-	err := f.session.Recover(ctx, from, cause)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.recovered = time.Now()
-	f.nextThen = f.next
-	return err
-}
-
-// mayBeEarly reports whether the next origin may have refused a player only because the publisher
-// has not arrived yet. SRS lets such a player wait, but other origins do not.
-func (f *flow) mayBeEarly(cause error) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	refused := errors.Is(cause, errOriginEnded) || errors.Is(cause, proxy.ErrRefused)
-	return refused && !f.request.Publish && f.next == f.nextThen && time.Since(f.recovered) < maxOriginSilence
-}
-
-// join connects to a further origin. advance reports it after the join time.
-func (f *flow) join(ctx context.Context, o lb.Origin) {
-	if err := f.redial(ctx, o, proxy.Joining); err != nil {
-		f.avoid(o)
-		f.session.Joined(o, err)
+	first := f.first
+	f.first = nil
+	if f.closed {
 		return
 	}
-	time.AfterFunc(f.server.config.JoinTime, f.wake)
+	config := failover.Config{Publish: f.request.Publish, Overlap: f.server.config.Overlap, StallLimit: follow.StallLimit}
+	f.follower = follow.Start(f.session, config, f, first)
+	first.upstream = f.follower.First()
+	first.followed = true
+	first.reportFailure()
 }
 
-func (f *flow) redial(ctx context.Context, o lb.Origin, role proxy.Role) error {
+// Open implements [follow.Protocol].
+func (f *flow) Open(ctx context.Context, origin lb.Origin, u follow.Upstream) (follow.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.server.config.HandshakeTimeout)
 	defer cancel()
-	return f.dialOrigin(ctx, o, role)
+	l, err := f.dialOrigin(ctx, origin, &u)
+	// SRS lets a player wait for the publisher. MediaMTX rejects the handshake, with a general reason.
+	rejected, isRejected := errors.AsType[rejectedError](err)
+	mayBeEarly := isRejected && !f.request.Publish && rejected.reason != wire.HTTPBase+http.StatusForbidden
+	switch {
+	case mayBeEarly:
+		return nil, fmt.Errorf("%w: %w", err, lb.ErrNotFound)
+	case err != nil:
+		return nil, err
+	default:
+		return l, nil
+	}
 }
 
-// advance takes a leg one step towards its origin's role.
-func (f *flow) advance(l *leg, role proxy.Role) {
-	switch config := &f.server.config; {
-	case role == proxy.Gone:
-		l.fail(proxy.ErrOriginLost)
-	case l.role == proxy.Joining:
-		if time.Since(l.since) >= config.JoinTime {
-			l.role = proxy.Live
-			if legs := f.currentLegs(); !f.request.Publish && len(legs) > 1 {
-				legs[0].close(true, nil)
-			}
-			f.session.Joined(l.origin, nil)
-		}
-	case role != proxy.Leaving, !f.request.Publish:
-		l.role = proxy.Live
-	case l.role != proxy.Leaving:
-		l.role = proxy.Leaving
-		l.since = time.Now()
-		time.AfterFunc(config.Overlap, f.wake)
-	case time.Since(l.since) >= config.Overlap && len(f.currentLegs()) > 1:
-		if l.close(true, nil) {
-			f.session.Left(l.origin)
-		}
+// End implements [follow.Protocol].
+func (f *flow) End(err error) {
+	if late, ok := errors.AsType[lateRefusalError](err); ok {
+		err = late.error // the session has published, so the hooks must hear of its end
+	}
+	f.end(err, toClient|toOrigin)
+}
+
+// KeepWaiting implements [follow.Waiter]. SRT cannot announce the end of a stream, so a player stays
+// for as long as its origin keeps it.
+func (*flow) KeepWaiting() bool { return true }
+
+// Prepare implements [follow.Conn].
+func (l *leg) Prepare() { l.upstream.Ready(l.flow.server.config.JoinTime) }
+
+// Switch implements [follow.Conn]. The client hears the first leg, so closing the old one switches.
+func (*leg) Switch() {}
+
+// Close implements [follow.Conn].
+func (l *leg) Close() { l.close(true, nil) }
+
+// lateRefusalError is how SRS refuses a publisher: it accepts the handshake, and then closes.
+type lateRefusalError struct{ error }
+
+func (e lateRefusalError) Unwrap() []error { return []error{e.error, proxy.ErrRefused} }
+
+// reportFailure tells the follower if the leg has failed. flow.mu is held.
+func (l *leg) reportFailure() {
+	isNew := l.later && time.Since(l.established) < l.flow.server.config.JoinTime
+	switch err := l.err; {
+	case err == nil:
+	case errors.Is(err, errOriginEnded) && isNew && l.flow.request.Publish:
+		l.upstream.Ended(lateRefusalError{err})
+	case errors.Is(err, errOriginGone), errors.Is(err, errOriginSilent):
+		l.upstream.Ended(fmt.Errorf("%w: %w", proxy.ErrOriginLost, err))
+	default:
+		l.upstream.Ended(err)
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )
@@ -20,8 +20,7 @@ import (
 // IDs and the time base that their receiver knows. Payloads, and so media timestamps, never change.
 type leg struct {
 	flow       *flow
-	origin     lb.Origin
-	upstream   *upstream
+	socket     *originSocket
 	later      bool
 	callerID   uint32
 	started    time.Time
@@ -36,10 +35,9 @@ type leg struct {
 	state       legState
 	idle        time.Duration // since the last packet, in whole ticks
 	err         error         // why it has failed
-
-	// Owned by follow.
-	role  proxy.Role // as far as this leg has got
-	since time.Time  // in that role
+	established time.Time
+	upstream    follow.Upstream // set if followed is
+	followed    bool
 }
 
 type legState uint8
@@ -82,12 +80,12 @@ func (f *flow) fromClient(p []byte, out *datagram.Sender) {
 			switch {
 			case wire.IsA(p, wire.ControlAckAck): // it answers the first leg's ACK
 			case wire.IsA(p, wire.ControlAck): // the first leg may need the client's own number
-				l.upstream.send(l.translate(slices.Clone(p), timestamp))
+				l.socket.send(l.translate(slices.Clone(p), timestamp))
 			default:
-				l.upstream.send(l.translate(p, timestamp))
+				l.socket.send(l.translate(p, timestamp))
 			}
 		}
-		out.Queue(legs[0].upstream.socket, legs[0].translate(p, timestamp), datagram.Path{})
+		out.Queue(legs[0].socket.udp, legs[0].translate(p, timestamp), datagram.Path{})
 	}
 }
 
@@ -161,6 +159,9 @@ func (l *leg) accept(p []byte) bool {
 	if !f.request.Publish {
 		l.renumber(p)
 	}
+	if l.followed && (f.request.Publish || !wire.IsControl(p)) { // a publisher's origin only answers
+		l.upstream.Flowing()
+	}
 	switch {
 	case l != f.legs[0]: // only one origin paces a publisher, but each may ask for lost packets
 		return wire.IsA(p, wire.ControlNak)
@@ -176,27 +177,25 @@ func (l *leg) accept(p []byte) bool {
 	return true
 }
 
-// fail hands a broken leg to follow, or ends a flow that cannot move.
+// fail reports a broken leg to the follower, or ends a flow that cannot move.
 func (l *leg) fail(err error) {
 	f := l.flow
 	if !l.close(!errors.Is(err, errOriginEnded) && !errors.Is(err, errOriginGone), err) {
 		return
 	}
-	if f.request.Movable {
-		f.wake()
-	} else {
+	if !f.request.Movable {
 		f.end(err, toClient)
 	}
 }
 
-// close ends a leg, and reports whether it was relaying. A failure queues it for follow.
+// close ends a leg, and reports whether it was relaying. The follower hears of a failure.
 func (l *leg) close(tellOrigin bool, failure error) bool { //nolint:revive // callers compute tellOrigin
 	wasRelaying := l.remove(failure)
 	if !wasRelaying {
 		return false
 	}
 	if tellOrigin {
-		l.upstream.send(wire.AppendShutdown(nil, l.originID))
+		l.socket.send(wire.AppendShutdown(nil, l.originID))
 	}
 	l.flow.server.origins.release(l)
 	return true
@@ -215,8 +214,8 @@ func (l *leg) remove(failure error) (wasRelaying bool) {
 	wasFirst := l == f.legs[0]
 	f.legs = slices.DeleteFunc(slices.Clone(f.legs), func(other *leg) bool { return other == l })
 	f.endMeeting(wasFirst)
-	if failure != nil {
-		f.failed = append(f.failed, l)
+	if l.followed {
+		l.reportFailure()
 	}
 	return true
 }

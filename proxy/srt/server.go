@@ -79,7 +79,7 @@ type Server struct {
 	refusals *proxy.RefusalLog
 	cookies  cookies
 	table    *table
-	origins  *upstreams
+	origins  *originSockets
 	local    *localOrigin   // nil unless this is an edge
 	running  sync.WaitGroup // goroutines and established flows
 
@@ -94,7 +94,7 @@ func NewServer(port *datagram.Socket, config Config) *Server {
 		refusals: proxy.NewRefusalLog(config.Log, "srt"),
 		cookies:  newCookies(),
 		table:    newTable(config.HalfOpen, config.HalfOpenPerClient, config.Metrics.halfOpen),
-		origins:  newUpstreams(config.Metrics),
+		origins:  newOriginSockets(config.Metrics),
 		answer:   make([]byte, 0, wire.HandshakeSize),
 	}
 }

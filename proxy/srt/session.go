@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/srt/wire"
 	"srsx/proxy/transport/datagram"
 )
@@ -48,23 +48,18 @@ type flow struct {
 	up       atomic.Bool
 	originID uint32 // that the client knows; constant once the flow is up
 
-	// Owned by follow.
-	avoided   lb.OriginID // the origin that failed last
-	avoidedAt time.Time
-	recovered time.Time // last failover
-	nextThen  uint32    // next at that time
-
 	// mu guards the rest. Do not send to an origin under it: a closed port calls back.
 	mu                       sync.Mutex
 	reply                    []byte // the first origin's conclusion, as sent to the client
 	replied                  time.Time
-	legs                     []*leg        // relaying, and copied on write; the client hears the first
-	failed                   []*leg        // for follow
-	next                     uint32        // sequence number after the newest media
-	meeting                  meeting       // nil unless a player has two legs that are not aligned yet
-	clientClock, originClock clock         // as they are between the client and this peer
-	clientIdle               time.Duration // since the last packet, in whole ticks
-	woken, following, closed bool
+	legs                     []*leg           // relaying, and copied on write; the client hears the first
+	first                    *leg             // until the follower starts
+	follower                 *follow.Follower // nil unless the flow can move
+	next                     uint32           // sequence number after the newest media
+	meeting                  meeting          // nil unless a player has two legs that are not aligned yet
+	clientClock, originClock clock            // as they are between the client and this peer
+	clientIdle               time.Duration    // since the last packet, in whole ticks
+	closed                   bool
 }
 
 // end ends an established flow. Only the first call counts.
@@ -73,6 +68,9 @@ func (f *flow) end(err error, notify sides) {
 	ended := f.closed
 	legs := f.legs
 	f.closed = true
+	if f.follower != nil {
+		f.follower.Stop()
+	}
 	f.mu.Unlock()
 	if ended {
 		return
@@ -128,7 +126,7 @@ func (f *flow) open(ctx context.Context) {
 		return
 	}
 	if f.request.Movable {
-		session.Watch(f.wake)
+		f.startFollowing()
 	}
 	context.AfterFunc(session.Context(), func() { f.end(context.Cause(session.Context()), toClient|toOrigin) }) //nolint:contextcheck // the context has ended
 }

@@ -56,7 +56,6 @@ func TestPublishedByRTMPPlaysByEveryProtocol(t *testing.T) {
 			ordinary.requirePlays(t, play.url, seconds)
 		})
 	}
-	requireChunks(t, peer)
 }
 
 // readFLV reads n tags from a live stream.

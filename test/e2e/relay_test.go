@@ -90,8 +90,7 @@ func (tap *tap) messages() []mediatest.Message {
 	}
 }
 
-// grantInLargeChunks answers publish and raises the chunk size, as real origins do. An origin
-// that stays at 128 bytes gets ffmpeg's media message by message.
+// grantInLargeChunks answers publish and raises the chunk size, as real origins do.
 func grantInLargeChunks(conn net.Conn, _ string) {
 	c := mediatest.NewConn(conn)
 	c.Stream = 1
@@ -134,19 +133,7 @@ func TestEncodersAreRelayedMessageForMessage(t *testing.T) {
 			if err := mediatest.Compare(tap.messages(), origin.Next(t), proxy.HopProperty); err != nil {
 				t.Error(err)
 			}
-			requireChunks(t, peer)
 		})
-	}
-}
-
-// requireChunks checks that the peer relayed all media without rechunking.
-func requireChunks(t *testing.T, peer *peertest.Peer) {
-	t.Helper()
-	const name = "srsx_rtmp_exchanges_total"
-	chunks := peer.Metric(t, name, `carried="chunks"`)
-	messages := peer.Metric(t, name, `carried="messages"`)
-	if chunks == 0 || messages > 0 {
-		t.Errorf("media was carried as chunks %v times, as messages %v times; want chunks alone", chunks, messages)
 	}
 }
 

@@ -1,28 +1,30 @@
 package hls
 
 import (
+	"context"
 	"errors"
 
 	"srsx/lb"
 	"srsx/proxy"
-	"srsx/proxy/panics"
+	"srsx/proxy/session/failover"
+	"srsx/proxy/session/follow"
 )
 
 // watch makes a session follow its stream between requests too, so that it holds up no drain.
 func (s *Server) watch(table *sessionTable) {
 	table.onOpen = func(open *session) {
-		open.Watch(func() {
-			go func() {
-				if err := s.follow(open); err != nil {
-					table.end(open, err)
-				}
-			}()
-		})
+		open.follower = follow.Lease(onPrimary{open.Session, s, open}, failover.Config{}, func(err error) { table.end(open, err) })
 	}
 }
 
 // isUsable reports whether a session is at its stream's primary origin, or could go there.
-func (s *Server) isUsable(open *session) bool { return s.isCurrent(open) || s.follow(open) == nil }
+func (s *Server) isUsable(open *session) bool {
+	if s.isCurrent(open) {
+		return true
+	}
+	open.recovered.Store(false)
+	return open.follower.Settle() == nil
+}
 
 // isCurrent reports whether a session's origin is up and is the primary of its stream. It also
 // notes a publisher, because a new placement has none at first.
@@ -34,27 +36,53 @@ func (s *Server) isCurrent(open *session) bool {
 	return placed && origin.State != lb.Down && placement.Incarnation == open.Origin().Incarnation
 }
 
-// follow takes a session to the primary origin. Each copy cuts other segments, so all peers must
-// read the same one: the placement decides, and not what this peer thinks of an origin's health.
-func (s *Server) follow(open *session) (err error) {
-	defer panics.Recover(func(reason error) { err = reason })
-	open.following.Lock()
-	defer open.following.Unlock()
-	if open.lost != nil || s.isCurrent(open) {
-		return open.lost
+// onPrimary is a session as its follower sees it: the only target is the primary origin. Each copy
+// cuts other segments, so all peers must read the same one. The placement decides, and not what
+// this peer thinks of an origin's health.
+type onPrimary struct {
+	proxy.Session
+	server *Server
+	open   *session
+}
+
+func (p onPrimary) Watch(changed func()) {
+	p.Session.Watch(func() {
+		p.open.recovered.Store(false)
+		changed()
+	})
+}
+
+func (p onPrimary) Targets() proxy.Targets {
+	own := p.Origin()
+	targets := p.Session.Targets()
+	switch {
+	case p.server.isCurrent(p.open), p.open.recovered.Load():
+		return proxy.Targets{{Origin: own, Role: proxy.Live}}
+	case targets.Role(own.ID) == proxy.Leaving:
+		return targets
+	default:
+		return nil
 	}
-	from := open.Origin()
-	targets := open.Targets()
-	open.left.Store(&hashedOrigin{from.ID, from.Incarnation, fingerprintOf(from)})
-	if targets.Role(from.ID) != proxy.Leaving {
-		open.lost = open.Recover(open.Context(), from, proxy.ErrOriginLost)
-		return open.lost
+}
+
+func (p onPrimary) Recover(ctx context.Context, from lb.Origin, cause error) error {
+	p.leave(from)
+	err := p.Session.Recover(ctx, from, cause)
+	p.open.recovered.Store(true)
+	return err
+}
+
+func (p onPrimary) Joined(origin lb.Origin, err error) {
+	from := p.Origin()
+	p.leave(from)
+	for _, source := range p.open.sources.all() {
+		p.server.startHandoff(source, from)
 	}
-	for _, source := range open.sources.all() {
-		s.startHandoff(source, from)
-	}
-	open.Joined(targets[len(targets)-1].Origin, nil)
-	return nil
+	p.Session.Joined(origin, err)
+}
+
+func (p onPrimary) leave(from lb.Origin) {
+	p.open.left.Store(&hashedOrigin{from.ID, from.Incarnation, fingerprintOf(from)})
 }
 
 // outlasts reports whether a session goes on after an error. It does if it plays a stream that may

@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
 )
 
@@ -52,8 +53,8 @@ type session struct {
 	sources   sourceSet
 	left      atomic.Pointer[hashedOrigin] // the origin before this one
 	published atomic.Bool                  // its stream has had a publisher at a peer
-	following sync.Mutex
-	lost      error // guarded by following: there was no next origin
+	follower  *follow.Follower
+	recovered atomic.Bool // the router has just chosen its origin
 
 	// Viewers only.
 	grants  grantSet

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"sync"
 
-	"srsx/proxy/edge"
+	"srsx/proxy/media/flv"
 	"srsx/proxy/transport/http1"
 )
 
@@ -13,9 +13,9 @@ import (
 type body struct {
 	chunked  bool
 	chunks   http1.Dechunker
-	splitter splitter    // nil: the bytes pass as they come, and no other body can follow
-	flv      flvSplitter // what splitter points to in an FLV body
-	buffer   *[]byte     // headroom, then the data that is held; may be nil
+	splitter splitter     // nil: the bytes pass as they come, and no other body can follow
+	flv      flv.Splitter // what splitter points to in an FLV body
+	buffer   *[]byte      // headroom, then the data that is held; may be nil
 }
 
 const (
@@ -84,22 +84,21 @@ func (d *body) writeChunk(n int, write func([]byte)) {
 // nextTags returns the data of the first chunk in b, if that chunk is whole and consists of whole
 // FLV tags, as most do. Otherwise it returns nil and reads nothing.
 func (d *body) nextTags(b []byte) (tags, rest []byte) {
-	flv, isFLV := d.splitter.(*flvSplitter)
-	if !isFLV || d.buffer != nil || !d.chunks.AtBoundary() {
+	if !d.isFLV() || d.buffer != nil || !d.chunks.AtBoundary() {
 		return nil, b
 	}
 	tags, rest, err := d.unframe(b)
-	if err != nil || len(tags) == 0 || !d.chunks.AtBoundary() || !flv.IsWhole(tags) {
+	if err != nil || len(tags) == 0 || !d.chunks.AtBoundary() || !d.flv.IsWhole(tags) {
 		d.chunks = http1.Dechunker{}
 		return nil, b
 	}
 	return tags, rest
 }
 
-// tracks returns the tracks of the FLV header, or 0.
-func (d *body) tracks() edge.Tracks {
-	if flv, ok := d.splitter.(*flvSplitter); ok {
-		return flv.Tracks()
-	}
-	return 0
+func (d *body) isFLV() bool {
+	_, isFLV := d.splitter.(*flv.Splitter)
+	return isFLV
 }
+
+// tracks returns the tracks of the FLV header, or 0.
+func (d *body) tracks() flv.Tracks { return d.flv.Tracks() }

@@ -32,10 +32,6 @@ func (d *body) splitAs(ext string) {
 	}
 }
 
-type flvSplitter = flv.Splitter
-
-func setTagTime(tag []byte, at uint32) { flv.SetTime(tag, at) }
-
 // audioSplitter splits MP3 and ADTS. Neither has timestamps, so it counts frames.
 type audioSplitter struct{ clock uint32 }
 

@@ -1,12 +1,11 @@
 package live
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 
-	"srsx/proxy/edge"
+	"srsx/proxy/media/flv"
 	"srsx/proxy/media/splice"
 )
 
@@ -16,11 +15,11 @@ type output struct {
 	write    func([]byte)
 	chunked  bool
 	timeline splice.Timeline
-	started  bool        // a message was written
-	spliced  bool        // the current body is not the first
-	flowing  bool        // it has had a frame
-	tracks   edge.Tracks // of the player's FLV header
-	retries  uint8       // bodies in a row that were dropped for errTracks
+	started  bool       // a message was written
+	spliced  bool       // the current body is not the first
+	flowing  bool       // it has had a frame
+	tracks   flv.Tracks // of the player's FLV header
+	retries  uint8      // bodies in a row that were dropped for errTracks
 }
 
 // errTracks means that an FLV header lacks a track of the player's. SRS guesses the tracks from the
@@ -120,66 +119,45 @@ func (o *output) admit(d *body, m splice.Message, raw []byte) bool {
 		return true
 	}
 	m, ok := o.timeline.Retime(m)
-	if _, isFLV := d.splitter.(*flvSplitter); isFLV {
-		setTagTime(raw, m.Timestamp)
+	if d.isFLV() {
+		flv.SetTime(raw, m.Timestamp)
 	}
 	return ok
 }
 
-// lead is the start of the next body in a planned move: its headers, then the frame at which it
-// takes over.
-type lead struct {
-	messages []leadMessage
-	size     int // bytes
-	complete bool
-}
-
-type leadMessage struct {
-	splice.Message
-	raw []byte // Data is a part of it
-}
-
-// prepare takes the next bytes of the next body until its lead is complete.
-func (o *output) prepare(d *body, l *lead, b []byte) error {
+// preview takes the next bytes of the next body, until its lead is complete.
+func (o *output) preview(d *body, lead *splice.Lead, b []byte) error {
 	err := d.add(b)
 	read := 0
-	for !l.complete && err == nil {
+	for !lead.Complete() && err == nil {
 		m, size, splitErr := o.split(d, d.held()[read:])
 		err = splitErr
 		if size == 0 {
 			break
 		}
-		raw := d.held()[read : read+size]
 		read += size
-		l.complete = m.Type != preamble && o.timeline.Expect(m)
-		if role, _ := splice.Classify(m); l.complete || m.Type == preamble || (role == splice.Header && l.size < splice.MaxLead) {
-			l.add(m, raw)
+		if m.Type != preamble {
+			o.timeline.Preview(lead, m)
 		}
 	}
 	d.discard(read)
 	return err
 }
 
-func (l *lead) add(m splice.Message, raw []byte) {
-	own := bytes.Clone(raw)
-	if len(m.Data) > 0 {
-		m.Data = own[cap(raw)-cap(m.Data):][:len(m.Data)]
-	}
-	l.messages = append(l.messages, leadMessage{m, own})
-	l.size = l.size + len(own)
-}
-
-// switchTo makes a body the current one.
-func (o *output) switchTo(d *body, l *lead) error {
+// switchTo goes on with another body: first its lead, which may be empty, then what it holds.
+func (o *output) switchTo(d *body, lead *splice.Lead) error {
 	o.spliced = o.started
 	o.flowing = false
 	o.timeline.Switch()
-	for _, m := range l.messages {
-		if o.admit(d, m.Message, m.raw) {
-			o.write(o.framed(m.raw))
+	for _, m := range lead.Take() {
+		raw := m.Data
+		if d.isFLV() {
+			raw = flv.AppendTag(nil, m)
+		}
+		if o.admit(d, m, raw) {
+			o.write(o.framed(raw))
 		}
 	}
-	*l = lead{}
 	return o.flush(d)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/bluenviron/mediacommon/v2/pkg/formats/mpegts/codecs"
 
 	"srsx/proxy/edge"
+	"srsx/proxy/media/splice"
 	"srsx/proxy/transport/http1"
 )
 
@@ -77,7 +78,7 @@ func TestTwoBodiesBecomeTheBytesOfOne(t *testing.T) {
 			torn := encode(t, ext, 0, 16)
 			for _, whole := range [][]byte{torn[:len(torn)-100], encode(t, ext, 10, 120)} {
 				d := chunkedBody(ext)
-				err := out.switchTo(d, &lead{})
+				err := out.switchTo(d, &splice.Lead{})
 				for read := range slices.Chunk(inChunks(whole, size[0]), size[1]) {
 					err = errors.Join(err, out.forward(d, read))
 				}
@@ -108,9 +109,9 @@ func FuzzBodies(f *testing.F) {
 			return
 		}
 		out := output{chunked: true, write: func([]byte) {}}
-		l := &lead{}
+		l := &splice.Lead{}
 		_ = out.forward(chunkedBody(ext), bytes.Clone(b))
-		if next := chunkedBody(ext); out.prepare(next, l, b) == nil {
+		if next := chunkedBody(ext); out.preview(next, l, b) == nil {
 			_ = out.switchTo(next, l)
 		}
 	})

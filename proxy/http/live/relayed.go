@@ -2,15 +2,11 @@ package live
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net"
 	"net/http"
-	"syscall"
 
 	"srsx/proxy"
-	"srsx/proxy/edge"
-	"srsx/proxy/panics"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
 )
 
@@ -18,7 +14,11 @@ import (
 // and is empty for a recording.
 func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.Session, query, ext string) error {
 	request := s.Client.Forward(r, query)
-	response, stop, err := s.openFirst(session, request)
+	var response *http1.Response
+	stop, err := follow.OpenFirst(session.Context(), session, func(ctx context.Context, abort context.CancelCauseFunc) (err error) {
+		response, err = openAbortable(ctx, abort, s.Client, session, request)
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -47,29 +47,3 @@ func (s *Server) serveRelayed(w *http1.Writer, r *http1.Request, session proxy.S
 }
 
 func isEndless(r *http1.Response) bool { return r.Status == http.StatusOK && r.Length < 0 }
-
-// openFirst gets a viewer's first response. That may wait for a publisher, so the origin may be lost
-// meanwhile. The response breaks off at stop, or when its origin is gone.
-func (s *Server) openFirst(session proxy.Session, request *http1.OriginRequest) (response *http1.Response, stop context.CancelCauseFunc, err error) {
-	const maxOrigins = 3
-	for try := 1; ; try++ {
-		ctx, cancel := context.WithCancelCause(session.Context())
-		session.Watch(func() {
-			go func() {
-				defer panics.Recover(cancel)
-				if role, _ := edge.RoleOf(session); role == proxy.Gone {
-					cancel(proxy.ErrOriginLost)
-				}
-			}()
-		})
-		response, err = openAbortable(ctx, cancel, s.Client, session, request)
-		if err == nil {
-			return response, cancel, nil
-		}
-		cancel(nil)
-		lost := errors.Is(err, proxy.ErrOriginLost) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-		if !lost || try == maxOrigins || session.Recover(session.Context(), session.Origin(), err) != nil {
-			return nil, nil, err
-		}
-	}
-}

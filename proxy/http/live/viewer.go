@@ -11,16 +11,17 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/panics"
+	"srsx/proxy/session/failover"
+	"srsx/proxy/session/follow"
 	"srsx/proxy/transport/http1"
 	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 )
 
-// viewer relays a live body to one player. At rest it runs on the engine's sockets alone; see
-// failover.go for the changes of origin.
+// viewer relays a live body to one player, on the engine's sockets. It is the [follow.Protocol] of its
+// session.
 type viewer struct {
 	server  *Server
 	session proxy.Session
@@ -28,33 +29,16 @@ type viewer struct {
 	ext     string
 	release func() // frees the player's place at the listener
 
-	mu      sync.Mutex // guards what follows; the methods need it unless they take it
-	client  relay.Socket
-	ignored int // bytes from the player
-	out     output
-	current *upstream // nil while the router is asked for an origin
-	first   upstream  // inline, which saves a cache miss for each frame
-	next    *upstream // during a planned move
-	outage  *outage   // nil while media flows
-	ended   bool
-}
-
-// upstream is one request to an origin.
-type upstream struct {
-	body
-	socket relay.Socket // nil until the origin has answered
-	cancel func()       // aborts the request; may be nil
-	target *lb.Origin   // of a planned move
-	lead   lead
-}
-
-func (u *upstream) close() {
-	if u != nil && u.cancel != nil {
-		u.cancel()
-	}
-	if u != nil && u.socket != nil {
-		u.socket.Close()
-	}
+	mu       sync.Mutex // guards what follows; the methods need it unless they take it
+	client   relay.Socket
+	ended    bool
+	current  *leg // nil between two origins
+	next     *leg // in a planned move
+	first    leg  // inline, which saves a cache miss for each frame
+	out      output
+	ignored  int     // bytes from the player
+	ending   *ending // nil while media flows
+	follower *follow.Follower
 }
 
 // locked runs f with the lock, unless the viewer has ended. A panic ends the viewer.
@@ -102,53 +86,30 @@ func (v *viewer) start(client, origin net.Conn, bodyErr error, done func()) {
 		v.client.SetReading(true)
 		v.out.write = v.write
 		v.current = &v.first
-		v.attach(v.current, origin)
+		v.first.viewer = v
+		v.first.attach(origin)
+		v.follower = follow.Start(v.session, failover.Config{StallLimit: follow.StallLimit}, v, &v.first)
+		v.first.upstream = v.follower.First()
+		v.throttle()
 		v.afterOutput(bodyErr)
 	})
-	v.session.Watch(func() { go v.locked(v.retarget) })
 	context.AfterFunc(ctx, func() { v.locked(func() { v.abort(context.Cause(ctx)) }) }) //nolint:contextcheck // the session has its own context
 }
 
-// begin prepares for the body of a response.
-func (u *upstream) begin(ext string, response *http1.Response) {
-	u.chunked = response.Chunked
-	u.splitAs(ext)
-}
-
-func (v *viewer) attach(u *upstream, conn net.Conn) {
-	u.socket = v.server.Engine.Attach(conn, relay.SocketConfig{
-		OnRead:  func(b []byte) { v.locked(func() { v.receive(u, b) }) },
-		OnError: func(end relay.End) { v.locked(func() { v.upstreamEnded(u, end.Err) }) },
-	})
-	u.socket.SetReading(true)
-}
-
-func (v *viewer) receive(u *upstream, b []byte) {
-	switch u {
-	case v.current:
-		v.afterOutput(v.out.forward(&u.body, b))
-	case v.next:
-		if err := v.out.prepare(&u.body, &u.lead, b); err != nil {
-			v.upstreamEnded(u, err)
-		} else if u.lead.complete {
-			u.socket.SetReading(false)
-			v.afterOutput(nil)
-		}
-	}
-}
-
-// afterOutput acts on what the current upstream has sent.
+// afterOutput acts on what the current leg has sent.
 func (v *viewer) afterOutput(err error) {
 	if v.out.flowing {
-		v.endOutage()
+		v.ending = nil
+		v.current.upstream.Flowing()
+	}
+	if v.next != nil && v.next.lead.Complete() && v.out.timeline.Reached() {
+		v.next.upstream.Ready(0)
 	}
 	switch {
 	case errors.Is(err, io.EOF):
-		v.upstreamEnded(v.current, errLastChunk)
+		v.current.fail(errLastChunk)
 	case err != nil:
-		v.upstreamEnded(v.current, err)
-	case v.next != nil && v.next.lead.complete && (v.out.timeline.Reached() || v.outage != nil):
-		v.changeOver()
+		v.current.fail(err)
 	case v.client.Backlog() > 0:
 		v.throttle()
 	}
@@ -161,8 +122,8 @@ func (v *viewer) write(b []byte) {
 
 // throttle reads from the origin only while the player keeps up.
 func (v *viewer) throttle() {
-	if u := v.current; u != nil && u.socket != nil {
-		u.socket.SetReading(v.client.Backlog() == 0)
+	if v.current != nil {
+		v.current.socket.SetReading(v.client.Backlog() == 0)
 	}
 }
 
@@ -208,9 +169,12 @@ func (v *viewer) finish(reason error, last []byte) {
 
 func (v *viewer) end(reason error, closeClient func()) {
 	v.ended = true
-	v.current.close()
-	v.next.close()
-	v.endOutage()
+	if v.current != nil {
+		v.current.close()
+	}
+	if v.follower != nil {
+		v.follower.Stop() // closes the other legs
+	}
 	go func() { // off the event loop
 		defer v.release()
 		defer panics.Recover(nil)

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"net"
+	"runtime"
 	"slices"
 	"strconv"
 	"testing"
 
 	"srsx/proxy/rtmp/wire"
+	"srsx/test/mediatest"
 )
 
 // decode feeds b in random pieces and returns the messages.
@@ -27,7 +30,62 @@ func decode(d *wire.Decoder, b []byte, random *rand.Rand) (all []wire.Message, e
 	return all, err
 }
 
-func passAll(*wire.Message) (bool, error) { return true, nil }
+// detach returns a decoder that takes over after a connection has read some messages of b.
+func detach(b []byte, count, limit int) (d *wire.Decoder, read []wire.Message, rest []byte) {
+	input := bytes.NewReader(b)
+	conn := wire.NewConn(readOnly{reader: input}, 0)
+	for range count {
+		m, _ := conn.ReadMessage()
+		own := *m
+		own.Body = bytes.Clone(m.Body)
+		read = append(read, own)
+	}
+	decoder, ahead := conn.Detach(limit)
+	return &decoder, read, append(ahead, b[len(b)-input.Len():]...)
+}
+
+type readOnly struct {
+	net.Conn
+	reader io.Reader
+}
+
+func (c readOnly) Read(b []byte) (int, error) { return c.reader.Read(b) }
+
+func newDecoder() *wire.Decoder {
+	d, _, _ := detach(nil, 0, wire.MaxMessage)
+	return d
+}
+
+// mixedChunks returns commands and media in interleaved chunks of changing size.
+func mixedChunks() []byte {
+	var c mediatest.Chunks
+	command := func(name string) mediatest.Message {
+		body := wire.AppendAMF0(nil, name, 1.0, nil, string(bytes.Repeat([]byte{'x'}, 300)))
+		return mediatest.Message{CSID: 3, Type: wire.TypeCommand, StreamID: 1, Body: body}
+	}
+	video := mediatest.Message{CSID: 6, Type: wire.TypeVideo, StreamID: 1, Body: make([]byte, 5000)}
+	audio := mediatest.Message{CSID: 400, Type: wire.TypeAudio, StreamID: 1, Body: make([]byte, 200)}
+	c.Send(0, 0xffffff, video)
+	c.Send(1, 40, video)
+	rest := c.Start(0, 0, command("first"))
+	v := c.Start(1, 40, video)
+	for len(rest) > 0 {
+		rest = c.Continue(3, rest)
+		v = c.Continue(6, v)
+	}
+	c.SetChunkSize(20)
+	for len(v) > 0 {
+		v = c.Continue(6, v)
+	}
+	c.Start(0, 0, command("given up"))
+	c.Send(0, 0, mediatest.Message{CSID: 2, Type: wire.TypeAbort, Body: []byte{0, 0, 0, 3}})
+	c.Send(0, 0, audio)
+	c.Send(0, 0, command("second"))
+	c.SetChunkSize(60000)
+	c.Send(0, 0, video)
+	c.Send(0, 0, command("third"))
+	return c.Bytes()
+}
 
 func isControl(m wire.Message) bool { return m.Type <= wire.TypePeerBandwidth }
 
@@ -35,48 +93,65 @@ func isSame(a, b wire.Message) bool {
 	return a.Type == b.Type && a.Timestamp == b.Timestamp && a.StreamID == b.StreamID && bytes.Equal(a.Body, b.Body)
 }
 
-func TestDecoderTakesOverAtAnyByte(t *testing.T) {
+// Some messages are incomplete when another one has been read.
+func TestDecoderTakesOverAfterAnyMessage(t *testing.T) {
 	b := mixedChunks()
 	want, _ := readAll(t, b)
 	want = slices.DeleteFunc(want, isControl)
-	for cut := 0; cut < len(b); cut += 13 {
-		random := rand.New(rand.NewPCG(uint64(cut), 0))
-		f := follower(passAll)
-		f.HoldMedia()
-		passed, _ := f.Follow(b[:cut])
-		if _, err := readAll(t, b[:passed]); errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Fatalf("cut at %d: a torn message passed", cut)
-		}
-		f.Finish()
-		more, _ := f.Follow(b[passed:])
-		got, _ := readAll(t, b[:passed+more])
-		d, rest := f.Decoder(b[passed+more:])
-		after, err := decode(d, rest, random)
-		got = slices.DeleteFunc(append(got, after...), isControl)
+	for seed := range 200 {
+		d, got, rest := detach(b, seed%len(want), wire.MaxMessage)
+		after, err := decode(d, rest, rand.New(rand.NewPCG(uint64(seed), 0)))
+		got = append(got, after...)
 		if err != nil || !slices.EqualFunc(got, want, isSame) {
-			t.Fatalf("cut at %d: %d of %d messages, %v", cut, len(got), len(want), err)
-		}
-
-		f = follower(passAll) // the receiver has died
-		passed, _ = f.Follow(b[:cut])
-		d, rest = f.Decoder(b[passed:])
-		after, err = decode(d, rest, random)
-		if err != nil || len(after) == 0 {
-			t.Fatalf("abrupt cut at %d: %d messages, %v", cut, len(after), err)
-		}
-		for _, m := range after {
-			if !slices.ContainsFunc(want, func(sent wire.Message) bool { return isSame(m, sent) }) {
-				t.Fatalf("abrupt cut at %d: a torn message of %d bytes", cut, len(m.Body))
-			}
+			t.Fatalf("seed %d: %d of %d messages, %v", seed, len(got), len(want), err)
 		}
 	}
+}
+
+func TestDecoderRefusesLargeMessagesAtTheirHeader(t *testing.T) {
+	const header = 12 // bytes
+	for kind, limit := range map[uint8]int{wire.TypeVideo: 1 << 20, wire.TypeCommand: wire.MaxMessage} {
+		d, _, _ := detach(nil, 0, limit)
+		b := (&wire.Message{CSID: 3, Type: kind, Body: make([]byte, 1<<20+1)}).AppendChunks(nil, 128)
+		if err := d.Decode(b[:header], nil, nil); !errors.Is(err, wire.ErrMessageSize) {
+			t.Errorf("type %d: %v; want %v", kind, err, wire.ErrMessageSize)
+		}
+	}
+}
+
+// A frame that waits for its last chunk must not keep the buffer of a larger one.
+func TestIncompleteMessagesHoldLittleMemory(t *testing.T) {
+	frame := func(size int) []byte {
+		return (&wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, size)}).AppendChunks(nil, 128)
+	}
+	input := append(frame(200<<10), frame(2<<10)[:1000]...)
+	decoders := make([]*wire.Decoder, 500)
+	heap := func() int {
+		runtime.GC()
+		runtime.GC() // empties the pools
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	before := heap()
+	for i := range decoders {
+		decoders[i] = newDecoder()
+		if err := decoders[i].Decode(input, nil, func(*wire.Message) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if each := (heap() - before) / len(decoders); each > 8<<10 {
+		t.Errorf("a decoder holds %d bytes; want little more than its 1,000", each)
+	}
+	runtime.KeepAlive(decoders)
 }
 
 // A decoder must agree with a reader on any input.
 func FuzzDecoder(f *testing.F) {
 	f.Add(mixedChunks(), uint64(1))
+	f.Add(slices.Concat([]byte{3, 0xff, 0xff, 0xff, 0, 0, 130, wire.TypeCommand, 0, 0, 0, 0, 1, 0, 0, 0}, make([]byte, 128), []byte{3<<6 | 3, 7, 7}), uint64(1))
 	f.Fuzz(func(t *testing.T, b []byte, seed uint64) {
-		d, _ := follower(nil).Decoder(nil)
+		d := newDecoder()
 		got, _ := decode(d, b, rand.New(rand.NewPCG(seed, 0)))
 		want, _ := readAll(t, b)
 		got = slices.DeleteFunc(got, isControl)
@@ -87,14 +162,15 @@ func FuzzDecoder(f *testing.F) {
 	})
 }
 
-// BenchmarkCodec is BenchmarkFollower for a session that has changed origins.
+// BenchmarkCodec carries a frame of 8 KB, in chunks as encoders make them.
 func BenchmarkCodec(b *testing.B) {
 	for _, chunk := range []int{128, 4096, 60000} {
 		b.Run(strconv.Itoa(chunk), func(b *testing.B) {
-			d, _ := follower(nil).Decoder(nil)
-			in := wire.NewEncoder(chunk)
+			d := newDecoder()
 			out := wire.NewEncoder(wire.LargeChunkSize)
-			in.Flush(func(size []byte) { _ = d.Decode(size, &out, nil) })
+			var size mediatest.Chunks
+			size.SetChunkSize(uint32(chunk))
+			_ = d.Decode(size.Bytes(), &out, nil)
 			frame := (&wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, 8<<10)}).AppendChunks(nil, chunk)
 			b.ReportAllocs()
 			for b.Loop() {

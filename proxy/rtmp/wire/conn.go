@@ -23,13 +23,12 @@ const (
 // buffered until Flush, or until a read has to wait.
 type Conn struct {
 	net.Conn
-	*buffers // nil after Follow
+	*buffers // nil after Detach
 
 	// BeforeRead runs before each read from the network, after the flush. It may be nil.
 	BeforeRead func(net.Conn)
 
-	acks        acks
-	lastControl Message // see Expect
+	acks acks
 
 	deadline sync.Mutex // guards stop
 	stop     time.Time  // see StopReading
@@ -38,8 +37,6 @@ type Conn struct {
 	writeTimeout time.Duration
 	writeErr     error // final, since a part of a chunk may have gone out
 	chunkSize    int
-	window       uint64 // announced by this side
-	server       bool
 }
 
 // NewConn wraps a connection. writeTimeout bounds each write to the network; 0: no limit.
@@ -50,18 +47,17 @@ func NewConn(conn net.Conn, writeTimeout time.Duration) *Conn {
 	return c
 }
 
-// buffers are needed only until [Conn.Follow]. Pooling them halves the garbage of a new session,
+// buffers are needed only until [Conn.Detach]. Pooling them halves the garbage of a new session,
 // which would otherwise fragment the heap around the little that the session retains.
 type buffers struct {
 	reader *Reader
 
 	// Guarded by Conn.writing.
 	out, command []byte
-	written      map[uint32]headerState // the last header on each chunk stream
 }
 
 var bufferPool = sync.Pool{New: func() any { //nolint:gochecknoglobals // a pool
-	return &buffers{reader: NewReader(bufio.NewReaderSize(nil, bufferSize)), written: make(map[uint32]headerState)}
+	return &buffers{reader: NewReader(bufio.NewReaderSize(nil, bufferSize))}
 }}
 
 func (c *Conn) releaseBuffers() {
@@ -71,7 +67,6 @@ func (c *Conn) releaseBuffers() {
 	*c.reader = *NewReader(c.reader.r)
 	c.reader.chunks.streams = streams[:0]
 	c.out = c.out[:0]
-	clear(c.written)
 	bufferPool.Put(c.buffers)
 	c.buffers = nil
 }
@@ -176,7 +171,6 @@ func (c *Conn) ReadMessage() (*Message, error) {
 				return nil, err
 			}
 		}
-		c.saveControl(m)
 		handled, err := c.handleControl(m)
 		if err != nil {
 			return nil, err
@@ -235,7 +229,6 @@ func (c *Conn) Queue(messages ...*Message) {
 }
 
 func (c *Conn) queue(m *Message) {
-	c.written[m.CSID] = headerStateOf(m, len(m.Body))
 	c.out = m.AppendChunks(c.out, c.chunkSize)
 }
 
@@ -279,24 +272,40 @@ func (c *Conn) Send(messages ...*Message) error {
 func (c *Conn) AnnounceClient() {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	c.setWindow(windowSize)
+	c.queue(controlMessage(TypeWindowAckSize, windowSize))
 }
 
-// AnnounceServer queues a server's window, bandwidth and chunk size. The chunk size starts
-// small, so that it only has to grow later; see [Conn.MatchChunkSize].
+// AnnounceServer queues a server's window, bandwidth and a chunk size for the command phase.
 func (c *Conn) AnnounceServer() {
 	const dynamicLimit = 2
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	c.server = true
-	c.setWindow(windowSize)
+	c.queue(controlMessage(TypeWindowAckSize, windowSize))
 	bandwidth := controlMessage(TypePeerBandwidth, windowSize)
 	bandwidth.Body = append(bandwidth.Body, dynamicLimit)
 	c.queue(bandwidth)
-	c.resizeChunks(answerChunkSize)
+	c.growChunks(answerChunkSize)
 }
 
-func (c *Conn) setWindow(size uint64) {
-	c.queue(controlMessage(TypeWindowAckSize, uint32(size)))
-	c.window = size
+// UseLargeChunks switches to [LargeChunkSize], for media. ffmpeg then sends that size too.
+func (c *Conn) UseLargeChunks() {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	c.growChunks(LargeChunkSize)
+}
+
+// growChunks queues Set Chunk Size (RTMP 1.0 section 5.4.1). The size never shrinks, because
+// nginx-rtmp then drops the bytes that it has read ahead. c.writing is held.
+func (c *Conn) growChunks(size int) {
+	if size > c.chunkSize {
+		c.queue(controlMessage(TypeSetChunkSize, uint32(size)))
+		c.chunkSize = size
+	}
+}
+
+// ChunkSize returns the size of the chunks that c writes.
+func (c *Conn) ChunkSize() int {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	return c.chunkSize
 }

@@ -165,41 +165,6 @@ func FuzzCommand(f *testing.F) {
 	})
 }
 
-// Repeating the control messages would itself change the last header.
-func TestExpectIsIdempotent(t *testing.T) {
-	in, origin := pair(t, 0)
-	out, _ := pair(t, 0)
-	command := wire.Command{Name: "onStatus", StreamID: 1}.Message(wire.CSIDStatus)
-	go func() {
-		_ = origin.Send(
-			&wire.Message{Type: wire.TypeSetChunkSize, CSID: wire.CSIDControl, Body: []byte{0, 0, 16, 0}},
-			&wire.Message{Type: wire.TypeWindowAckSize, CSID: wire.CSIDControl, Body: []byte{0, 76, 75, 64}},
-			&wire.Message{Type: wire.TypeUserControl, CSID: wire.CSIDControl, Body: make([]byte, 6)},
-			command,
-		)
-	}()
-	if !out.Expect(in) {
-		t.Error("Expect = false on a new connection")
-	}
-	for range 2 {
-		m, err := in.ReadMessage()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if m.Type == wire.TypeCommand {
-			if out.Expect(in) {
-				t.Error("Expect = true for a header that the other side does not know")
-			}
-		}
-		out.Queue(m)
-	}
-	for range 3 {
-		if !out.Expect(in) {
-			t.Error("Expect = false after all messages were forwarded")
-		}
-	}
-}
-
 func TestAwaitedBytesAreReadAhead(t *testing.T) {
 	const timeout = 50 * time.Millisecond
 	for _, sent := range []time.Duration{10 * time.Millisecond, time.Minute} {

@@ -66,6 +66,3 @@ func isDisguisedInAggregate(m *Message) bool {
 	}
 	return false
 }
-
-// Guard makes the follower fail with [ErrDisguised] before such a message is complete.
-func (f *Follower) Guard() { f.guarded = true }

@@ -12,16 +12,15 @@ const maxHeader = 3 + 11 + 4
 type chunkStream struct {
 	message  Message // with the body received so far
 	length   int
-	received int    // bytes of the message received
-	delta    uint32 // timestamp field of the last header
-	extended bool   // that field was extended
-	absolute bool   // that header had format 0
-	started  bool   // a complete header has arrived
-	held     bool   // a Follower holds the message back
-	offset   int    // of the payload within a Follower's held bytes
+	received int     // bytes of the message received
+	delta    uint32  // timestamp field of the last header
+	extended bool    // that field was extended
+	absolute bool    // that header had format 0
+	started  bool    // a complete header has arrived
+	buffer   *buffer // of a Decoder, in place of the body
 }
 
-// chunkParser parses the chunk headers of one direction, for both [Reader] and [Follower].
+// chunkParser parses the chunk headers of one direction, for both [Reader] and [Decoder].
 type chunkParser struct {
 	size       int
 	streams    []chunkStream // few

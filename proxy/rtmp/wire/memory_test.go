@@ -5,20 +5,23 @@ import (
 	"testing"
 
 	"srsx/proxy/rtmp/wire"
+	"srsx/test/mediatest"
 	"srsx/test/proxytest"
 )
 
 // A message that stays incomplete must not inherit the buffer of a large one.
 func TestIncompleteMessagesKeepNoLargeBuffers(t *testing.T) {
 	const chunkSize = 4096
-	d, _ := follower(nil).Decoder(nil)
+	d := newDecoder()
 	out := wire.NewEncoder(chunkSize)
 	decode := func(b []byte) {
 		if err := d.Decode(b, &out, func(*wire.Message) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	out.Flush(decode)
+	var size mediatest.Chunks
+	size.SetChunkSize(chunkSize)
+	decode(size.Bytes())
 	proxytest.RetainsAtMost(t, 8<<20, d, func() {
 		for csid := uint32(10); csid < 20; csid++ {
 			m := wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, 2<<20)}

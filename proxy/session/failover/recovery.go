@@ -1,7 +1,6 @@
 package failover
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -19,6 +18,16 @@ const (
 	// stallMemory is how soon a second stall at a healthy origin must come to end a publisher.
 	stallMemory = time.Minute
 )
+
+// NoOriginError ends a session for which the router has found no origin.
+type NoOriginError struct {
+	Cause error // why it left the last origin
+	Err   error // the router's
+}
+
+func (e NoOriginError) Error() string { return e.Cause.Error() + ": " + e.Err.Error() }
+
+func (e NoOriginError) Unwrap() []error { return []error{e.Cause, e.Err} }
 
 // recovery is the question to the router where a session goes on without an upstream.
 type recovery struct {
@@ -95,7 +104,7 @@ func (m *Machine) recovered(e Recovered) {
 	sameProcess := sameOrigin && e.Origin.Incarnation == r.from.Incarnation
 	switch {
 	case foundNone:
-		m.end(fmt.Errorf("%w: %w", r.cause, e.Err))
+		m.end(NoOriginError{r.cause, e.Err})
 	case e.Dismissed:
 		m.dismissed(r)
 	case kept != nil && sameProcess:

@@ -11,8 +11,8 @@ import (
 // Lease follows a player that has no connection to keep, such as a viewer of HLS. Only the
 // session's origin changes, so that it holds up no drain. ended is called if there is none left.
 // The follower stops with the session.
-func Lease(session proxy.Session, ended func(error)) *Follower {
-	f := Start(session, failover.Config{}, leaseProtocol{ended}, leaseConn{})
+func Lease(session proxy.Session, config failover.Config, ended func(error)) *Follower {
+	f := Start(session, config, leaseProtocol{ended}, leaseConn{})
 	context.AfterFunc(session.Context(), f.Stop)
 	return f
 }

@@ -29,21 +29,23 @@ func (*pinned) Unreachable(_ context.Context, cause error) error { return cause 
 // OpenFirst makes a player's first request, before there is a [Follower]. The origin may keep that
 // request waiting for a publisher. If the origin is lost meanwhile, OpenFirst cancels the request
 // and repeats it at the next origin. After a success, stop cancels the request's context.
-func OpenFirst(session proxy.Session, open func(context.Context, context.CancelCauseFunc) error) (stop context.CancelCauseFunc, err error) {
+func OpenFirst(
+	ctx context.Context, session proxy.Session, open func(context.Context, context.CancelCauseFunc) error,
+) (stop context.CancelCauseFunc, err error) {
 	const maxOrigins = 3
 	for try := 1; ; try++ {
-		ctx, cancel := context.WithCancelCause(session.Context())
+		request, cancel := context.WithCancelCause(ctx)
 		session.Watch(func() { go cancelIfGone(session, cancel) })
-		err = open(ctx, cancel)
+		err = open(request, cancel)
 		if err == nil {
 			return cancel, nil
 		}
-		if errors.Is(context.Cause(ctx), proxy.ErrOriginLost) {
+		if errors.Is(context.Cause(request), proxy.ErrOriginLost) {
 			err = proxy.ErrOriginLost
 		}
 		cancel(nil)
 		lost := errors.Is(err, proxy.ErrOriginLost) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-		if !lost || try == maxOrigins || session.Recover(session.Context(), session.Origin(), err) != nil {
+		if !lost || try == maxOrigins || session.Recover(ctx, session.Origin(), err) != nil {
 			return nil, err
 		}
 	}

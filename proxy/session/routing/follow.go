@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -59,7 +58,6 @@ func (s *session) Joined(origin lb.Origin, err error) {
 			s.record(planned, lease.Origin)
 		}
 	case !s.Request.Publish:
-		time.AfterFunc(redialInterval, func() { s.Notify(lb.Event{}) })
 	case err == nil:
 		s.upstream.Balancer().FeedStarted(lease, origin.ID)
 	case errors.Is(err, proxy.ErrRefused):

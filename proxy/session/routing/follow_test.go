@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -186,8 +185,7 @@ func TestDrainMovesSessionsWithAnOverlap(t *testing.T) {
 			t.Fatal("players must stay until the next origin has the stream")
 		}
 		publisher.Joined(next, nil)
-		player.Joined(player.target(t, proxy.Joining), io.EOF)
-		player.Joined(player.target(t, proxy.Joining), nil) // told again after the failure
+		player.Joined(player.target(t, proxy.Joining), nil)
 		requireErr(t, "session that cannot move", context.Cause(fixed.Context()), proxy.ErrMoved)
 		publisher.Left(publisher.target(t, proxy.Leaving))
 		synctest.Wait()

@@ -23,6 +23,7 @@ type outage struct {
 	bytes       int64 // of the session at the start
 	deadline    time.Time
 	unpublished bool // the stream has ended since
+	givenUp     bool // Recover has found no origin, so a further call gets the whole timeout
 }
 
 func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) error {
@@ -53,6 +54,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 		return ended
 	}
 	if err != nil {
+		s.giveUpOutage()
 		return fmt.Errorf("%w: %s: %w", proxy.ErrOriginLost, from.Name(), err)
 	}
 	s.mu.Lock()
@@ -95,10 +97,17 @@ func (s *session) noteOutage(origin lb.OriginID, now time.Time) (deadline time.T
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := s.outage
-	if o == nil || o.origin != origin || o.bytes != s.Bytes() || now.Sub(o.deadline) > failureMemory {
+	continues := o != nil && !o.givenUp && o.origin == origin && o.bytes == s.Bytes() && now.Sub(o.deadline) <= failureMemory
+	if !continues {
 		s.outage = &outage{origin: origin, bytes: s.Bytes(), deadline: now.Add(s.upstream.config.PlaceTimeout)}
 	}
 	return s.outage.deadline, s.outage != o
+}
+
+func (s *session) giveUpOutage() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.outage.givenUp = true
 }
 
 // relocate returns nil once the session has an origin that may work. Every peer takes it from the

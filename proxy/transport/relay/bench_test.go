@@ -35,8 +35,7 @@ func BenchmarkRelay(b *testing.B) {
 				near = wrappedConn{near}
 				far = wrappedConn{far}
 			}
-			ended := make(chan relay.End, 1)
-			joined := relay.New(0).Join(relay.Side{Conn: near}, relay.Side{Conn: far}, func(e relay.End) { ended <- e })
+			joined := newPipe(relay.New(0), [2]net.Conn{near, far}, [2]relay.SocketConfig{})
 			frame := make([]byte, 8<<10)
 			b.SetBytes(int64(len(frame)))
 			b.ReportAllocs()
@@ -49,7 +48,6 @@ func BenchmarkRelay(b *testing.B) {
 				}
 			}
 			joined.Stop(io.EOF)
-			<-ended
 		})
 	}
 }

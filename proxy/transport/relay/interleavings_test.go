@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -91,13 +90,12 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	stopped := random.IntN(4) == 0 // 0, 1: that end stops reading
 	stalled := random.IntN(8)
-	j := s.join(e, func(client, origin *relay.Side) {
-		allowHalfClose(client, origin)
+	j := s.join(e, func(client, origin *relay.SocketConfig) {
 		if stalled < 2 {
 			client.WriteTimeout = 100 * time.Millisecond
 			origin.WriteTimeout = 100 * time.Millisecond
 		}
-	}, nil)
+	})
 	var sent, received [2]int
 	var left [2]bool
 	var errs [2]error
@@ -117,9 +115,10 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 		j.Stop(errStop)
 	}
 	acting.Wait()
-	j.await(s.T)
 	_ = j.client.Close()
 	_ = j.origin.Close()
+	j.Stop(errStop)
+	j.await(s.T)
 	whole := !stopped && stalled > 1 && !left[0] && !left[1]
 	for i := range received {
 		if errors.Is(errs[i], errCorrupt) || received[i] > sent[1-i] || (whole && (received[i] < sent[1-i] || !errors.Is(errs[i], io.EOF))) {
@@ -128,34 +127,3 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 	}
 }
 
-// Stopping a relay neither loses nor repeats filtered bytes.
-func TestStopBetweenFilterAndWrite(t *testing.T) {
-	s := newFixture(t, 0, func(c net.Conn) net.Conn { return wrappedConn{c} }) // on a loop the two are atomic
-	var j testRelay
-	var unsent, held []byte
-	started := make(chan struct{})
-	j = s.join(s.engine(), func(client, _ *relay.Side) {
-		client.Buffered = []byte("ha")
-		client.Filter = func(b []byte) (pass int, err error) {
-			pass, err = lines(b)
-			if pass > 0 {
-				<-started
-				j.Stop(errStop)
-			}
-			return pass, err
-		}
-	}, func(end relay.End) {
-		var origin net.Conn
-		origin, unsent, _ = end.Take(relay.Origin)
-		held = end.Held(relay.Client)
-		_ = origin.Close()
-	})
-	close(started)
-	if _, err := j.client.Write([]byte("lf\nnext")); err != nil {
-		t.Fatal(err)
-	}
-	requireEnd(t, j.await(t), relay.End{Side: anySide, Err: errStop})
-	if string(unsent) != "HALF\n" || string(held) != "next" {
-		t.Errorf("unsent %q, held back %q; want the line, and what follows it", unsent, held)
-	}
-}

@@ -5,13 +5,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 )
 
-// Moving a relay loses no bytes and triggers no timeout.
-func TestRelaysMoveBetweenLoops(t *testing.T) {
+// Moving a socket loses no bytes and triggers no timeout.
+func TestSocketsMoveBetweenLoops(t *testing.T) {
 	e := New(time.Millisecond)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -31,7 +32,7 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 		return mine, theirs
 	}
 	e.loops.Size = func(int) int { return 2 }
-	e.loops.Move = nil // only the test moves relays
+	e.loops.Move = nil // only the test moves sockets
 	var loops [2]*loop
 	for i := range loops {
 		loops[i], err = e.loops.Acquire()
@@ -40,45 +41,44 @@ func TestRelaysMoveBetweenLoops(t *testing.T) {
 		}
 		defer loops[i].Release()
 	}
-	var transfers, ended sync.WaitGroup
+	var transfers sync.WaitGroup
 	for seed := range byte(8) {
-		client, c := pair()
-		origin, o := pair()
-		ended.Add(1)
-		r, _ := e.Join(Side{Conn: c, ReadTimeout: time.Minute}, Side{Conn: o}, func(End) { ended.Done() }).(*loopRelay)
+		far, near := pair()
+		var socket Socket
+		socket = e.Attach(near, SocketConfig{
+			OnRead: func(b []byte) { socket.Write(b) }, OnDrain: func() {}, OnError: func(End) {}, ReadTimeout: time.Minute,
+		})
+		socket.SetReading(true)
 		content := make([]byte, 4_000_000)
 		_, _ = rand.NewChaCha8([32]byte{seed}).Read(content)
 		transfers.Go(func() {
-			for rest := content; len(rest) > 0; {
-				n := min(len(rest), 20_000)
-				_, _ = client.Write(rest[:n])
-				rest = rest[n:]
-				swapLoop(t, r, loops) // 200 times, so it ends on the loop that it has acquired
+			defer far.Close()
+			defer socket.Close()
+			for piece := range slices.Chunk(content, 20_000) {
+				_, _ = far.Write(piece)
+				swapLoop(t, socket, loops) // 200 times, so it ends on the loop that it has acquired
 			}
-			_ = client.Close()
-		})
-		transfers.Go(func() {
-			if received, err := io.ReadAll(origin); err != nil || !bytes.Equal(received, content) {
-				t.Errorf("relay %d: %d bytes arrived of %d, or they differ: %v", seed, len(received), len(content), err)
+			received := make([]byte, len(content))
+			if _, err := io.ReadFull(far, received); err != nil || !bytes.Equal(received, content) {
+				t.Errorf("socket %d: other bytes came back, or %v", seed, err)
 			}
-			_ = origin.Close()
 		})
 	}
 	transfers.Wait()
-	ended.Wait()
 }
 
-// swapLoop moves a relay to the other of two loops.
-func swapLoop(t *testing.T, r *loopRelay, loops [2]*loop) {
+// swapLoop moves a socket to the other of two loops.
+func swapLoop(t *testing.T, socket Socket, loops [2]*loop) {
 	t.Helper()
+	s, _ := socket.(*loopSocket)
 	from := loops[0]
 	to := loops[1]
-	if r.loop == to {
+	if s.loop == to {
 		from, to = to, from
 	}
 	moved := make(chan bool)
-	from.Post(func() { moved <- move(&r.sides[Client], to) && !move(&r.sides[Origin], to) })
-	if !<-moved {
-		t.Error("the relay did not move exactly once")
+	from.Post(func() { moved <- s.move(to) })
+	if !<-moved || s.move(to) {
+		t.Error("the socket did not move exactly once")
 	}
 }

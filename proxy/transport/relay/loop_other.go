@@ -11,6 +11,4 @@ type loopGroup struct{}
 
 func newLoopGroup(time.Duration) *loopGroup { return nil }
 
-func joinOnLoop(*loopGroup, [2]Side, func(End)) Relay { return nil }
-
 func attachToLoop(*loopGroup, net.Conn, SocketConfig) Socket { return nil }

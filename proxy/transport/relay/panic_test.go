@@ -30,35 +30,13 @@ func serialContract(t *testing.T, test func(*fixture)) {
 	}
 }
 
-func TestPanicEndsOneRelay(t *testing.T) {
-	for name, buffered := range map[string][]byte{"in a read": nil, "in Join": []byte("early")} {
-		t.Run(name, func(t *testing.T) {
-			serialContract(t, func(s *fixture) {
-				e := s.engine()
-				neighbour := s.join(e, nil, nil)
-				defer neighbour.Stop(io.EOF)
-				victim := s.join(e, func(client, _ *relay.Side) {
-					client.Buffered = buffered
-					client.Filter = func([]byte) (int, error) { panic("test") }
-				}, nil)
-				_, _ = victim.client.Write([]byte("x"))
-				requireEnd(s.T, victim.await(s.T), relay.End{Err: panics.ErrPanic})
-				if _, err := io.ReadAll(victim.origin); err != nil {
-					s.Errorf("the origin's connection: %v; want it closed", err)
-				}
-				requireEcho(s, neighbour.client, neighbour.origin, []byte("goes on"))
-			})
-		})
-	}
-}
-
 func TestPanicFailsOneSocket(t *testing.T) {
 	serialContract(t, func(s *fixture) {
 		e := s.engine()
-		neighbour := s.join(e, nil, nil)
+		neighbour := s.join(e, nil)
 		defer neighbour.Stop(io.EOF)
 		far, near := s.pair()
-		victim := testRelay{ended: make(chan relay.End, 2)}
+		victim := testRelay{pipe: &pipe{ended: make(chan relay.End, 2)}}
 		socket := e.Attach(near, relay.SocketConfig{
 			OnRead:  func([]byte) { panic("test") },
 			OnError: func(end relay.End) { victim.ended <- end },

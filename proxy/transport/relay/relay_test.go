@@ -75,29 +75,24 @@ func newFixture(t *testing.T, tick time.Duration, wrap func(net.Conn) net.Conn) 
 
 // testRelay is a relay and the far ends of its connections.
 type testRelay struct {
-	relay.Relay
+	*pipe
 	client, origin tlstest.Socket
-	ended          chan relay.End
 }
 
 func (s *fixture) engine() *relay.Engine { return relay.New(s.tick) }
 
-// join starts a relay. change and ended are optional.
-func (s *fixture) join(e *relay.Engine, change func(client, origin *relay.Side), ended func(relay.End)) testRelay {
+// join starts a relay. change sets timeouts, and is optional.
+func (s *fixture) join(e *relay.Engine, change func(client, origin *relay.SocketConfig)) testRelay {
 	s.Helper()
-	j := testRelay{ended: make(chan relay.End, 1)}
-	var client, origin relay.Side
-	j.client, client.Conn = s.pair()
-	j.origin, origin.Conn = s.pair()
+	var j testRelay
+	var conns [2]net.Conn
+	var configs [2]relay.SocketConfig
+	j.client, conns[0] = s.pair()
+	j.origin, conns[1] = s.pair()
 	if change != nil {
-		change(&client, &origin)
+		change(&configs[0], &configs[1])
 	}
-	j.Relay = e.Join(client, origin, func(end relay.End) {
-		if ended != nil {
-			ended(end)
-		}
-		j.ended <- end
-	})
+	j.pipe = newPipe(e, conns, configs)
 	return j
 }
 
@@ -134,12 +129,10 @@ func (j testRelay) await(t *testing.T) relay.End {
 	}
 }
 
-const anySide = -1
-
 func requireEnd(t *testing.T, got, want relay.End) {
 	t.Helper()
-	if (want.Side != anySide && got.Side != want.Side) || got.Writing != want.Writing || !errors.Is(got.Err, want.Err) {
-		t.Errorf("ended by side %d, writing %v: %v; want %d, %v: %v", got.Side, got.Writing, got.Err, want.Side, want.Writing, want.Err)
+	if got.Writing != want.Writing || !errors.Is(got.Err, want.Err) {
+		t.Errorf("ended with writing %v: %v; want %v: %v", got.Writing, got.Err, want.Writing, want.Err)
 	}
 }
 
@@ -201,21 +194,16 @@ func exchange(t *testing.T, j testRelay, seed uint64, up, down int, pause time.D
 	transfers.Wait()
 }
 
-func allowHalfClose(client, origin *relay.Side) {
-	client.HalfCloseTimeout = testTimeout
-	origin.HalfCloseTimeout = testTimeout
-}
-
 func TestContentArrivesBothWays(t *testing.T) {
 	contract(t, func(s *fixture) {
 		e := s.engine()
 		var all sync.WaitGroup
 		for i := range 20 {
-			j := s.join(e, allowHalfClose, nil)
+			j := s.join(e, nil)
 			seed := rand.Uint64()
 			all.Go(func() {
 				exchange(s.T, j, seed, 1<<i, 1<<(20-i), 0)
-				requireEnd(s.T, j.await(s.T), relay.End{Side: anySide, Err: io.EOF})
+				requireEnd(s.T, j.await(s.T), relay.End{Err: io.EOF})
 			})
 		}
 		all.Wait()
@@ -224,57 +212,18 @@ func TestContentArrivesBothWays(t *testing.T) {
 
 func TestSlowReadersGetEverything(t *testing.T) {
 	contract(t, func(s *fixture) {
-		j := s.join(s.engine(), allowHalfClose, nil)
+		j := s.join(s.engine(), nil)
 		exchange(s.T, j, rand.Uint64(), 20<<20, 20<<20, time.Millisecond)
 		j.await(s.T)
 	})
 }
 
-func TestHalfClosedSideGetsALongTail(t *testing.T) {
+func TestResetIsReported(t *testing.T) {
 	contract(t, func(s *fixture) {
-		j := s.join(s.engine(), allowHalfClose, nil)
-		if _, err := j.client.Write([]byte("all of it, please")); err != nil {
-			s.Fatal(err)
-		}
-		_ = j.client.CloseWrite()
-		if asked, err := io.ReadAll(j.origin); err != nil || string(asked) != "all of it, please" {
-			s.Fatalf("the origin read %q, %v", asked, err)
-		}
-		var sent []byte
-		var sending sync.WaitGroup
-		sending.Go(func() { sent, _ = send(j.origin, 1, 24<<20) })
-		received, err := receive(j.client, 0)
-		sending.Wait()
-		if err != nil || !bytes.Equal(sent, received) {
-			s.Errorf("the tail differs, or %v", err)
-		}
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: io.EOF})
-	})
-}
-
-func TestHalfCloseTimesOut(t *testing.T) {
-	contract(t, func(s *fixture) {
-		for _, halfClose := range []time.Duration{0, 50 * time.Millisecond} {
-			j := s.join(s.engine(), func(client, _ *relay.Side) { client.HalfCloseTimeout = halfClose }, nil)
-			_, _ = j.client.Write([]byte("bye"))
-			_ = j.client.CloseWrite()
-			requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: io.EOF})
-			if last, err := io.ReadAll(j.origin); err != nil || string(last) != "bye" {
-				s.Errorf("the origin read %q, %v; want all bytes", last, err)
-			}
-		}
-	})
-}
-
-func TestResetIsPassedOn(t *testing.T) {
-	contract(t, func(s *fixture) {
-		j := s.join(s.engine(), allowHalfClose, nil)
+		j := s.join(s.engine(), nil)
 		_ = j.client.SetLinger(0)
 		_ = j.client.Close()
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: syscall.ECONNRESET})
-		if _, err := j.origin.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			s.Errorf("the origin read %v; want a reset", err)
-		}
+		requireEnd(s.T, j.await(s.T), relay.End{Err: syscall.ECONNRESET})
 	})
 }
 
@@ -282,8 +231,8 @@ func TestResetIsPassedOn(t *testing.T) {
 func TestStalledReaderTimesOut(t *testing.T) {
 	contract(t, func(s *fixture) {
 		e := s.engine()
-		j := s.join(e, func(client, _ *relay.Side) { client.WriteTimeout = 500 * time.Millisecond }, nil)
-		beside := s.join(e, allowHalfClose, nil)
+		j := s.join(e, func(client, _ *relay.SocketConfig) { client.WriteTimeout = 500 * time.Millisecond })
+		beside := s.join(e, nil)
 		const sockets = 32 << 20 // bytes: four buffers of the kernel
 		sent := 0
 		for b := make([]byte, 1<<20); ; {
@@ -297,7 +246,7 @@ func TestStalledReaderTimesOut(t *testing.T) {
 			}
 		}
 		exchange(s.T, beside, 1, 1000, 1000, 0)
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Writing: true, Err: os.ErrDeadlineExceeded})
+		requireEnd(s.T, j.await(s.T), relay.End{Writing: true, Err: os.ErrDeadlineExceeded})
 		beside.await(s.T)
 	})
 }
@@ -306,97 +255,41 @@ func TestSilentSideTimesOut(t *testing.T) {
 	contract(t, func(s *fixture) {
 		const silence = 3 * time.Second // longer than the stalls of a busy machine
 		began := time.Now()
-		j := s.join(s.engine(), func(client, _ *relay.Side) { client.ReadTimeout = silence }, nil)
+		j := s.join(s.engine(), func(client, _ *relay.SocketConfig) { client.ReadTimeout = silence })
 		for time.Since(began) < silence+time.Second {
 			if _, err := j.client.Write([]byte("here")); err != nil {
 				s.Fatalf("timed out while sending: %v", err)
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: os.ErrDeadlineExceeded})
+		requireEnd(s.T, j.await(s.T), relay.End{Err: os.ErrDeadlineExceeded})
 	})
 }
 
 // The caller can append a final message after the relayed bytes.
-func TestStoppedRelayGivesItsConnectionsBack(t *testing.T) {
-	reason := errors.New("kicked")
+func TestDetachedSocketGivesItsBacklogBack(t *testing.T) {
 	contract(t, func(s *fixture) {
-		j := s.join(s.engine(), nil, func(end relay.End) {
-			conn, unsent, err := end.Take(relay.Client)
+		far, near := s.pair()
+		socket := s.engine().Attach(near, relay.SocketConfig{OnDrain: func() {}})
+		want := bytes.Repeat(pattern(0, 1<<20), 16) // more than the kernel takes
+		socket.Write(want)
+		go func() {
+			conn, unsent, err := socket.Detach()
 			if err != nil {
-				s.Errorf("take the client's connection: %v", err)
+				s.Errorf("detach: %v", err)
 				return
 			}
 			defer conn.Close()
 			_, _ = conn.Write(append(unsent, "sorry"...))
-		})
-		if _, err := j.origin.Write([]byte("media ")); err != nil {
-			s.Fatal(err)
-		}
-		if _, err := io.ReadFull(j.client, make([]byte, 3)); err != nil {
-			s.Fatal(err)
-		}
-		j.Stop(reason)
-		j.Stop(errors.New("again"))
-		requireEnd(s.T, j.await(s.T), relay.End{Side: anySide, Err: reason})
-		if rest, err := io.ReadAll(j.client); err != nil || string(rest) != "ia sorry" {
-			s.Errorf("the client read %q, %v; want the rest, and why", rest, err)
-		}
-		if _, err := j.origin.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			s.Errorf("the origin read %v; want EOF", err)
+		}()
+		got, err := io.ReadAll(far)
+		if err != nil || !bytes.Equal(got, append(want, "sorry"...)) {
+			s.Errorf("read %d bytes, %v; want all %d, and why", len(got), err, len(want))
 		}
 	})
-}
-
-// lines passes complete lines in upper case and fails at "stop".
-func lines(b []byte) (pass int, err error) {
-	for line := range bytes.Lines(b) {
-		if !bytes.HasSuffix(line, []byte("\n")) {
-			break
-		}
-		if bytes.Equal(line, []byte("stop\n")) {
-			return pass, errStop
-		}
-		copy(line, bytes.ToUpper(line))
-		pass += len(line)
-	}
-	return pass, nil
 }
 
 var errStop = errors.New("stop")
-
-func TestFilterDecidesWhatPasses(t *testing.T) {
-	contract(t, func(s *fixture) {
-		var held []byte
-		j := s.join(s.engine(), func(client, _ *relay.Side) {
-			client.Filter = lines
-			client.Buffered = []byte("ahead\nof")
-		}, func(end relay.End) { held = end.Held(relay.Client) })
-		for _, piece := range []string{" all\nhal", "f a line", "\nlast\nstop\nnever"} {
-			if _, err := j.client.Write([]byte(piece)); err != nil {
-				s.Fatal(err)
-			}
-			time.Sleep(time.Millisecond) // mostly a read each
-		}
-		received, err := io.ReadAll(j.origin)
-		if want := "AHEAD\nOF ALL\nHALF A LINE\nLAST\n"; err != nil || string(received) != want {
-			s.Errorf("the origin read %q, %v; want %q", received, err, want)
-		}
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: errStop})
-		if !bytes.HasPrefix(held, []byte("stop\n")) {
-			s.Errorf("held back %q; want the word and what came after it", held)
-		}
-	})
-}
-
-func TestHeldBytesAreBounded(t *testing.T) {
-	contract(t, func(s *fixture) {
-		j := s.join(s.engine(), func(client, _ *relay.Side) { client.Filter = lines }, nil)
-		_, err := j.client.Write(make([]byte, 1<<20))
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Client, Err: relay.ErrHeld})
-		_ = err // it may have been reset meanwhile
-	})
-}
 
 func TestManyRelaysDoNotLeak(t *testing.T) {
 	contract(t, func(s *fixture) {
@@ -405,7 +298,7 @@ func TestManyRelaysDoNotLeak(t *testing.T) {
 		for range 50 {
 			all.Go(func() {
 				for way := range 4 { // to end
-					j := s.join(e, nil, nil)
+					j := s.join(e, nil)
 					switch way {
 					case 0:
 						_ = j.client.Close()
@@ -419,9 +312,9 @@ func TestManyRelaysDoNotLeak(t *testing.T) {
 						_, _ = io.ReadFull(j.origin, make([]byte, 1))
 						_ = j.origin.Close()
 					}
-					j.await(s.T)
 					_ = j.client.Close()
 					_ = j.origin.Close()
+					j.await(s.T)
 				}
 			})
 		}
@@ -432,13 +325,13 @@ func TestManyRelaysDoNotLeak(t *testing.T) {
 // An encrypted connection cannot be relayed by its descriptor.
 func TestEncryptedConnectionsAreRelayed(t *testing.T) {
 	s := newFixture(t, 0, func(c net.Conn) net.Conn { return encrypted{wrappedConn{c}} })
-	j := s.join(s.engine(), nil, nil)
+	j := s.join(s.engine(), nil)
 	_, _ = j.client.Write([]byte("a"))
 	b := make([]byte, 1)
 	if _, err := io.ReadFull(j.origin, b); err != nil || b[0] != 'c' {
 		t.Errorf("the origin read %q, %v; want c, since both connections add one", b, err)
 	}
-	_ = j.client.Close()
+	j.Stop(io.EOF)
 	j.await(t)
 }
 
@@ -473,17 +366,16 @@ func TestEncryptedRelaysAreSmall(t *testing.T) {
 		return m.TotalAlloc
 	}
 	conns := make([]net.Conn, 2*relays)
-	sides := make([]relay.Side, 2*relays)
-	for i := range sides {
-		conns[i], sides[i].Conn = s.pair()
+	near := make([]net.Conn, 2*relays)
+	for i := range near {
+		conns[i], near[i] = s.pair()
 	}
 	e := s.engine()
-	ended := make(chan relay.End, relays)
 	b := make([]byte, 1)
-	joined := make([]relay.Relay, relays)
+	joined := make([]*pipe, relays)
 	before := allocated()
 	for i := range joined {
-		joined[i] = e.Join(sides[2*i], sides[2*i+1], func(end relay.End) { ended <- end })
+		joined[i] = newPipe(e, [2]net.Conn(near[2*i:]), [2]relay.SocketConfig{})
 	}
 	for i := range conns {
 		_, _ = conns[i].Write(b)
@@ -496,6 +388,5 @@ func TestEncryptedRelaysAreSmall(t *testing.T) {
 	}
 	for _, r := range joined {
 		r.Stop(io.EOF)
-		<-ended
 	}
 }

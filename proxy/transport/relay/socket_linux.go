@@ -118,7 +118,7 @@ func (s *loopSocket) Sweep(now time.Time) {
 	end := End{Err: s.watchErr}
 	switch {
 	case s.conn.Watches(unix.EPOLLOUT) && now.Sub(s.lastWrite) > s.WriteTimeout:
-		s.writeFailed = true
+		s.lastWrite = now
 		end = End{Writing: true, Err: os.ErrDeadlineExceeded}
 	case s.conn.Watches(unix.EPOLLIN) && s.ReadTimeout > 0 && now.Sub(s.lastRead) > s.ReadTimeout:
 		s.readFailed = true

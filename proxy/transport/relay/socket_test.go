@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"srsx/proxy/transport/relay"
-	"srsx/test/tlstest"
 )
 
 func randomBytes(n int) []byte {
@@ -58,57 +57,40 @@ func TestSocketEchoesWithBackPressure(t *testing.T) {
 	})
 }
 
-func TestSocketTimesOut(t *testing.T) {
+// An origin that stalls may go on, so its socket survives a write timeout.
+func TestWriteGoesOnAfterATimeout(t *testing.T) {
 	contract(t, func(s *fixture) {
-		_, near := s.pair()
-		ended := make(chan relay.End, 2)
+		far, near := s.pair()
+		ended := make(chan relay.End, 1)
 		socket := s.engine().Attach(near, relay.SocketConfig{
-			OnError: func(end relay.End) { ended <- end }, ReadTimeout: time.Millisecond, WriteTimeout: time.Millisecond,
+			OnDrain: func() {},
+			OnError: func(end relay.End) {
+				select {
+				case ended <- end:
+				default:
+				}
+			},
+			WriteTimeout: 100 * time.Millisecond,
 		})
 		defer socket.Close()
-		socket.Write(make([]byte, 16<<20))
+		want := bytes.Repeat(pattern(0, 1<<20), 16)
+		socket.Write(want)
 		requireEnd(s.T, <-ended, relay.End{Writing: true, Err: os.ErrDeadlineExceeded})
-		socket.SetReading(true)
-		requireEnd(s.T, <-ended, relay.End{Err: os.ErrDeadlineExceeded})
-	})
-}
-
-func TestFilterMayHoldLargeFrames(t *testing.T) {
-	contract(t, func(s *fixture) {
-		const frame = 700_001
-		j := s.join(s.engine(), func(_, origin *relay.Side) {
-			origin.MaxHeld = frame
-			origin.Filter = func(b []byte) (int, error) { return len(b) / frame * frame, nil }
-		}, nil)
-		requireEcho(s, j.origin, j.client, randomBytes(3*frame))
-		j.Pause(io.ErrNoProgress)
-		requireEnd(s.T, j.await(s.T), relay.End{Side: relay.Origin, Err: io.ErrNoProgress})
+		got := make([]byte, len(want))
+		if _, err := io.ReadFull(far, got); err != nil || !bytes.Equal(got, want) {
+			s.Errorf("other bytes arrived, or %v", err)
+		}
 	})
 }
 
 // TLS reads whole records, so it may hold bytes that the socket will never announce.
 func TestBytesThatCameBeforeTheLoopArrive(t *testing.T) {
 	contract(t, func(s *fixture) {
-		readAhead := func() (far tlstest.Socket, near net.Conn) {
-			far, near = s.pair()
-			_, _ = far.Write([]byte("play media"))
-			if _, err := io.ReadFull(near, make([]byte, len("play "))); err != nil {
-				s.Fatal(err)
-			}
-			return far, near
+		far, near := s.pair()
+		_, _ = far.Write([]byte("play media"))
+		if _, err := io.ReadFull(near, make([]byte, len("play "))); err != nil {
+			s.Fatal(err)
 		}
-		_, near := readAhead()
-		origin, upstream := s.pair()
-		ended := make(chan relay.End, 1)
-		r := s.engine().Join(relay.Side{Conn: near}, relay.Side{Conn: upstream}, func(end relay.End) { ended <- end })
-		got := make([]byte, len("media"))
-		if _, err := io.ReadFull(origin, got); string(got) != "media" {
-			s.Errorf("the origin read %q, %v", got, err)
-		}
-		r.Stop(io.EOF)
-		<-ended
-
-		_, near = readAhead()
 		read := make(chan string, 2)
 		socket := s.engine().Attach(near, relay.SocketConfig{
 			OnRead: func(b []byte) { read <- string(b) }, OnError: func(end relay.End) { read <- end.Err.Error() }, ReadTimeout: testTimeout,

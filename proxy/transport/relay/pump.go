@@ -1,61 +1,17 @@
 package relay
 
 import (
-	"cmp"
+	"errors"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"time"
 
 	"srsx/proxy/panics"
 )
 
-// SocketConfig holds the callbacks and timeouts of a [Socket]. The callbacks must not block. They
-// may call any method but Detach, may run concurrently, and may still arrive just after Close.
-type SocketConfig struct {
-	// OnRead gets the bytes in order. They are valid during the call.
-	OnRead func(b []byte)
-	// OnDrain is called when a backlog has been written.
-	OnDrain func()
-	// OnError is called when reading or writing stops for good, also after a panic. It sets Writing and Err.
-	OnError func(End)
-
-	ReadTimeout, WriteTimeout time.Duration // as in [Side]
-}
-
-// reportPanic passes the reason to OnError, which may be the callback that has panicked.
-func (c *SocketConfig) reportPanic(reason error) {
-	defer panics.Recover(nil)
-	c.OnError(End{Err: reason})
-}
-
-// Socket is one connection that an engine serves. It is safe for concurrent use. It must end with
-// Close or Detach.
-type Socket interface {
-	// Write does not block: it copies what the connection does not take into the backlog.
-	Write(b []byte)
-	// Backlog returns the number of unwritten bytes, which the caller must bound.
-	Backlog() int
-	// SetReading starts or pauses reading. A new socket is paused.
-	SetReading(reading bool)
-	// Detach hands the connection back, with its backlog. It may wait for callbacks and for a write.
-	Detach() (conn net.Conn, unsent []byte, err error)
-	// Close drops the connection and its backlog.
-	Close()
-}
-
-// Attach takes over a connection.
-func (e *Engine) Attach(conn net.Conn, config SocketConfig) Socket {
-	config.WriteTimeout = cmp.Or(config.WriteTimeout, defaultWriteTimeout)
-	if s := attachToLoop(e.loops, conn, config); s != nil {
-		return s
-	}
-	s := &pumpSocket{SocketConfig: config, conn: conn}
-	s.readable.L = &s.mu
-	s.writable.L = &s.mu
-	s.running.Go(s.read)
-	s.running.Go(s.write)
-	return s
-}
+const recordSize = 16 << 10 // bytes of a TLS record, the most that a read returns
 
 // pumpSocket is a socket with a goroutine for each direction.
 type pumpSocket struct {
@@ -68,6 +24,15 @@ type pumpSocket struct {
 	readable, writable sync.Cond
 	unsent             []byte
 	reading, stopped   bool
+}
+
+func startPumps(conn net.Conn, config SocketConfig) Socket {
+	s := &pumpSocket{SocketConfig: config, conn: conn}
+	s.readable.L = &s.mu
+	s.writable.L = &s.mu
+	s.running.Go(s.read)
+	s.running.Go(s.write)
+	return s
 }
 
 func (s *pumpSocket) read() {
@@ -100,28 +65,24 @@ func (s *pumpSocket) awaitReading() bool {
 func (s *pumpSocket) write() {
 	defer panics.Recover(s.reportPanic)
 	for b := s.awaitBacklog(); b != nil; b = s.awaitBacklog() {
-		_ = s.conn.SetWriteDeadline(time.Now().Add(s.WriteTimeout)) // the write reports a closed connection
+		deadline := time.Now().Add(s.WriteTimeout)
+		_ = s.conn.SetWriteDeadline(deadline) // the write reports a closed connection
 		n, err := s.conn.Write(b[:min(len(b), 4*recordSize)])
 		s.mu.Lock()
 		s.unsent = advance(s.unsent, n)
 		drained := s.unsent == nil
 		s.mu.Unlock()
 		if err != nil {
+			failedEarly := time.Now().Before(deadline) // as TLS does after its first timeout
 			s.OnError(End{Writing: true, Err: normalize(err)})
-			return
+			if failedEarly {
+				return
+			}
 		}
 		if drained {
 			s.OnDrain()
 		}
 	}
-}
-
-// advance drops n bytes, and frees the buffer with the last one.
-func advance(b []byte, n int) []byte {
-	if n == len(b) {
-		return nil
-	}
-	return b[n:]
 }
 
 // awaitBacklog returns nil after the end.
@@ -175,4 +136,14 @@ func (s *pumpSocket) Detach() (conn net.Conn, unsent []byte, err error) {
 func (s *pumpSocket) Close() {
 	s.stop()
 	_ = s.conn.Close()
+}
+
+// normalize unwraps errors to match those of a socket on a loop.
+func normalize(err error) error {
+	for _, known := range []error{io.EOF, os.ErrDeadlineExceeded} {
+		if errors.Is(err, known) {
+			return known
+		}
+	}
+	return err
 }

@@ -19,8 +19,8 @@ import (
 	"srsx/proxy/transport/listen"
 )
 
-// upstream is a connection to an origin.
-type upstream struct {
+// originConn is a connection to an origin that a goroutine reads.
+type originConn struct {
 	conn       *wire.Conn
 	stop       func() bool // detaches conn from the session's context
 	isSRS      bool
@@ -63,7 +63,7 @@ const (
 
 // openUpstream connects and replays the client's commands. A failed handshake counts as an
 // unreachable origin.
-func (c *client) openUpstream(ctx context.Context, session proxy.Session, s start) (*upstream, error) {
+func (c *client) openUpstream(ctx context.Context, session proxy.Session, s start) (*originConn, error) {
 	for tried := 1; ; tried++ {
 		conn, err := session.Dial(ctx)
 		if err != nil {
@@ -85,8 +85,8 @@ func (c *client) openUpstream(ctx context.Context, session proxy.Session, s star
 }
 
 // setUpOrigin runs everything up to publish or play on a new connection, and closes it on failure.
-func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*upstream, error) {
-	u := &upstream{conn: wire.NewConn(conn, c.config.WriteTimeout)}
+func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origin, s start) (*originConn, error) {
+	u := &originConn{conn: wire.NewConn(conn, c.config.WriteTimeout)}
 	u.stop = context.AfterFunc(ctx, func() { u.conn.StopReading(time.Now()) })
 	defer panics.Unwind(u.abort)
 	err := u.handshake(c, origin, s)
@@ -100,19 +100,19 @@ func (c *client) setUpOrigin(ctx context.Context, conn net.Conn, origin lb.Origi
 	return u, nil
 }
 
-func (u *upstream) Close() error {
+func (u *originConn) Close() error {
 	u.stop()
 	return u.conn.Close()
 }
 
-func (u *upstream) abort(error) { _ = u.Close() }
+func (u *originConn) abort(error) { _ = u.Close() }
 
 // setTimeout sets the read deadline. If that fails, so does the next read.
-func (u *upstream) setTimeout(timeout time.Duration) {
+func (u *originConn) setTimeout(timeout time.Duration) {
 	_ = u.conn.SetReadDeadline(time.Now().Add(timeout))
 }
 
-func (u *upstream) handshake(c *client, origin lb.Origin, s start) error {
+func (u *originConn) handshake(c *client, origin lb.Origin, s start) error {
 	u.setTimeout(c.config.StepTimeout)
 	if s.forEdge || c.conn == nil {
 		u.setTimeout(min(c.config.StepTimeout, handshakeTimeout))
@@ -142,8 +142,8 @@ func originEOF(err error) error {
 }
 
 // replay sends the client's connect, with the hop mark, and its prelude in one write. Once the
-// origin has accepted them it sends the client's chunk settings, then publish or play.
-func (u *upstream) replay(c *client, origin lb.Origin, s start) error {
+// origin has accepted them it sends publish or play.
+func (u *originConn) replay(c *client, origin lb.Origin, s start) error {
 	connect := c.connect
 	object := c.connectObject()
 	object.Props = append(make([]wire.Property, 0, len(object.Props)+1), object.Props...)
@@ -165,13 +165,13 @@ func (u *upstream) replay(c *client, origin lb.Origin, s start) error {
 	create := u.queuePrelude(c)
 	atOnce := u.isSRS
 	if atOnce {
-		u.queueStart(c, s.onStream(1))
+		u.queueStart(s, 1)
 	}
 	if err := u.await(pending, create); err != nil {
 		return fmt.Errorf("connect at origin: %w", err)
 	}
 	if !atOnce {
-		u.queueStart(c, s.onStream(u.streamID))
+		u.queueStart(s, u.streamID)
 	}
 	if err := u.conn.Flush(); err != nil {
 		return fmt.Errorf("%s at origin: %w", s.command.Name, err)
@@ -179,12 +179,12 @@ func (u *upstream) replay(c *client, origin lb.Origin, s start) error {
 	return nil
 }
 
-// queueStart queues the client's chunk settings, then its publish or play.
-func (u *upstream) queueStart(c *client, command *wire.Message) {
-	if c.conn != nil { // otherwise no chunks will pass through
-		u.conn.Expect(c.conn)
+// queueStart queues the client's publish or play for a message stream of the origin.
+func (u *originConn) queueStart(s start, stream uint32) {
+	if s.publish {
+		u.conn.UseLargeChunks()
 	}
-	u.conn.Queue(command)
+	u.conn.Queue(s.onStream(stream))
 }
 
 // onStream returns the command for an origin's message stream.
@@ -197,7 +197,7 @@ func (s start) onStream(id uint32) *wire.Message {
 }
 
 // queuePrelude returns the transaction of createStream, or nil if the client sent none.
-func (u *upstream) queuePrelude(c *client) (create *float64) {
+func (u *originConn) queuePrelude(c *client) (create *float64) {
 	for _, s := range c.prelude {
 		if !s.isCreateStream() {
 			u.unanswered = append(u.unanswered, s.command.Transaction)
@@ -229,7 +229,7 @@ func streamOf(answer wire.Command) (id uint32, ok bool) {
 }
 
 // await waits for the replies to connect and createStream, in any order. nil: none is due.
-func (u *upstream) await(connect, create *float64) error {
+func (u *originConn) await(connect, create *float64) error {
 	// SRS replies in several small writes with Nagle's algorithm on, so a delayed ACK costs 40 ms.
 	u.conn.BeforeRead = listen.QuickAck
 	defer func() { u.conn.BeforeRead = nil }()
@@ -261,7 +261,7 @@ func (u *upstream) await(connect, create *float64) error {
 	return nil
 }
 
-func (u *upstream) readReply() (wire.Command, error) {
+func (u *originConn) readReply() (wire.Command, error) {
 	for {
 		m, err := u.conn.ReadMessage()
 		if err != nil {

@@ -13,32 +13,32 @@ import (
 // maxShared legs share a socket. Its buffer holds 100 ms of them at a few Mbit/s each.
 const maxShared = 64
 
-// upstreams pools the sockets to origins. Legs on one socket are distinguished by the client's
+// originSockets pools the sockets to origins. Legs on one socket are distinguished by the client's
 // socket ID, so clients with equal IDs get different sockets.
-type upstreams struct {
+type originSockets struct {
 	metrics *Metrics
 
-	// mu guards byAddr. Lock it before upstream.mu.
+	// mu guards byAddr. Lock it before originSocket.mu.
 	mu     sync.Mutex
-	byAddr map[netip.AddrPort][]*upstream
+	byAddr map[netip.AddrPort][]*originSocket
 }
 
-// upstream is one socket, connected to one address of an origin.
-type upstream struct {
-	pool   *upstreams
-	addr   netip.AddrPort
-	socket *datagram.Socket
+// originSocket is one socket, connected to one address of an origin.
+type originSocket struct {
+	pool *originSockets
+	addr netip.AddrPort
+	udp  *datagram.Socket
 
 	mu   sync.RWMutex
 	legs map[uint32]*leg // guarded by mu; by the client's socket ID
 }
 
-func newUpstreams(metrics *Metrics) *upstreams {
-	return &upstreams{metrics: metrics, byAddr: make(map[netip.AddrPort][]*upstream)}
+func newOriginSockets(metrics *Metrics) *originSockets {
+	return &originSockets{metrics: metrics, byAddr: make(map[netip.AddrPort][]*originSocket)}
 }
 
 // acquire assigns the leg a socket to addr. release must follow.
-func (s *upstreams) acquire(addr netip.AddrPort, l *leg) error {
+func (s *originSockets) acquire(addr netip.AddrPort, l *leg) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.byAddr[addr] {
@@ -46,15 +46,15 @@ func (s *upstreams) acquire(addr netip.AddrPort, l *leg) error {
 			return nil
 		}
 	}
-	u := &upstream{pool: s, addr: addr, legs: make(map[uint32]*leg)}
+	u := &originSocket{pool: s, addr: addr, legs: make(map[uint32]*leg)}
 	var err error
-	u.socket, err = datagram.Dial(addr, u.refused)
+	u.udp, err = datagram.Dial(addr, u.refused)
 	if err != nil {
 		return err
 	}
-	err = u.socket.Start(u.packet)
+	err = u.udp.Start(u.packet)
 	if err != nil {
-		_ = u.socket.Close()
+		_ = u.udp.Close()
 		return err
 	}
 	u.add(l)
@@ -63,11 +63,11 @@ func (s *upstreams) acquire(addr netip.AddrPort, l *leg) error {
 }
 
 // find returns the flow with a client socket ID that reaches addr from our socket, or nil.
-func (s *upstreams) find(addr, socket netip.AddrPort, id uint32) *flow {
+func (s *originSockets) find(addr, socket netip.AddrPort, id uint32) *flow {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.byAddr[addr] {
-		if u.socket.Addr() == socket {
+		if u.udp.Addr() == socket {
 			u.mu.RLock()
 			l := u.legs[id]
 			u.mu.RUnlock()
@@ -79,31 +79,31 @@ func (s *upstreams) find(addr, socket netip.AddrPort, id uint32) *flow {
 	return nil
 }
 
-func (u *upstream) add(l *leg) bool {
+func (u *originSocket) add(l *leg) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if _, taken := u.legs[l.callerID]; taken || len(u.legs) >= maxShared {
 		return false
 	}
-	u.legs[l.callerID], l.upstream = l, u
+	u.legs[l.callerID], l.socket = l, u
 	return true
 }
 
 // release detaches a leg, and closes the socket after the last one.
-func (s *upstreams) release(l *leg) {
-	u := l.upstream
+func (s *originSockets) release(l *leg) {
+	u := l.socket
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.legs, l.callerID)
 	if len(u.legs) == 0 {
-		_ = u.socket.Close()
+		_ = u.udp.Close()
 		removeValue(s.byAddr, u.addr, u)
 	}
 }
 
-func (u *upstream) packet(p []byte, _ datagram.Path, out *datagram.Sender) {
+func (u *originSocket) packet(p []byte, _ datagram.Path, out *datagram.Sender) {
 	if len(p) < wire.HeaderSize || len(p) > maxDatagram {
 		u.pool.metrics.drop(dropSize)
 		return
@@ -119,10 +119,10 @@ func (u *upstream) packet(p []byte, _ datagram.Path, out *datagram.Sender) {
 }
 
 // send is best effort. A closed port is reported to refused.
-func (u *upstream) send(p []byte) { _ = u.socket.Send(p, datagram.Path{}) }
+func (u *originSocket) send(p []byte) { _ = u.udp.Send(p, datagram.Path{}) }
 
 // refused fails all legs when the origin's port is closed.
-func (u *upstream) refused(err error) {
+func (u *originSocket) refused(err error) {
 	u.mu.RLock()
 	legs := slices.Collect(maps.Values(u.legs))
 	u.mu.RUnlock()

@@ -25,7 +25,7 @@ import (
 func TestSessionsOutliveAMoveAndADeath(t *testing.T) {
 	t.Parallel()
 	for name, v := range map[string]variant{
-		"chunks": {}, "messages": {spareIDs: 1}, "TLS": {tls: true}, "audio only": {audioOnly: true},
+		"plain": {}, "other stream IDs": {spareIDs: 1}, "TLS": {tls: true}, "audio only": {audioOnly: true},
 		"extended timestamps": {firstStamp: 0xffffff - 400},
 	} {
 		t.Run(name, func(t *testing.T) {
