@@ -32,7 +32,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS += -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings ktls
+.PHONY: help build install run test long real deps lint cross unit race unraced simulate mutate e2e e2e-long judge shows spellings
 .PHONY: fault faults chaos soak fuzz bench bench-micro bench-quick tidy-check release manifests clean
 
 help: ## list the targets
@@ -53,7 +53,7 @@ run: build ## one peer with a small origin inside and a test clip at live/demo
 	exec bin/srsx agent -dev
 
 # The shows come last, so that the last lines name the origins that are missing.
-test: deps tidy-check lint race unraced manifests judge e2e fault spellings ktls bench-quick shows ## install what the tests need and run all that must hold; 15 minutes
+test: deps tidy-check lint race unraced manifests judge e2e fault spellings bench-quick shows ## install what the tests need and run all that must hold; 15 minutes
 
 long: deps cross e2e-long fuzz faults chaos soak ## what is slow by nature; three hours
 	go test -tags long -count=1 -parallel 4 -timeout 30m $(filter-out ./test/%,$(call tagged,[^!]long))
@@ -118,9 +118,6 @@ shows: ## a few fixed shows on the real origins of this machine
 
 spellings: ## other spellings of guarded streams at real origins; SPELLINGS=n of each kind (40), SEED=n, SRSX=PATH or COMMIT
 	go test -C test/spelling -count=1 -timeout 3h -parallel 4 -spellings $(SPELLINGS) -seed $(SEED) -srsx '$(SRSX)'
-
-ktls: ## the kernel's TLS, in a virtual machine
-	go test -count=1 -timeout 15m ./test/ktls
 
 fault: ## one fault of chaos, which keeps its harness working
 	report=$$(go test -tags long -count=1 -timeout 10m -run 'Faults/^SIGSTOP_of_the_leader$$' ./test/chaos); code=$$?; \

@@ -68,7 +68,7 @@ func newShow(t *testing.T, v variant, config routing.Config) *show {
 		if err != nil {
 			t.Fatal(err)
 		}
-		port.TLS = tlsconn.NewServer(tlsconn.Config{TLS: &tls.Config{Certificates: []tls.Certificate{pair}}, Kernel: true})
+		port.TLS = tlsconn.NewServer(tlsconn.Config{TLS: &tls.Config{Certificates: []tls.Certificate{pair}}})
 		s.trust = ca.Trust("h")
 	}
 	s.addr = s.Serve(t, port, rtmp.NewServer(rtmp.Config{Opener: s.Router, NodeID: "n1", StepTimeout: testTimeout}).Serve)

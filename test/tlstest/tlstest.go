@@ -42,12 +42,12 @@ func Configs(tb testing.TB) (server, client *tls.Config) {
 	return &tls.Config{Certificates: []tls.Certificate{pair}}, ca.Trust(name)
 }
 
-// NewSite returns a site that uses the kernel's TLS if there is one.
+// NewSite returns a site with a new certificate.
 func NewSite(tb testing.TB) *Site {
 	tb.Helper()
 	server, client := Configs(tb)
 	client.CurvePreferences = []tls.CurveID{tls.CurveP256} // by far the cheapest under the race detector
-	return &Site{Server: tlsconn.NewServer(tlsconn.Config{TLS: server, Kernel: true}), Client: client}
+	return &Site{Server: tlsconn.NewServer(tlsconn.Config{TLS: server}), Client: client}
 }
 
 // Encrypt does the handshake on the two ends of a TCP connection. It may run in any goroutine.

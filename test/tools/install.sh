@@ -36,7 +36,6 @@ parts='
 /usr/bin/buildah                     buildah
 /usr/bin/systemd-analyze             systemd
 /usr/bin/rpm                         rpm
-/usr/bin/qemu-system-x86_64          qemu-system-x86
 /usr/bin/obs                         obs-studio
 /usr/bin/Xvfb                        xvfb
 /usr/lib/*/dri/swrast_dri.so         libgl1-mesa-dri
@@ -99,26 +98,6 @@ build() {
     touch "$program"
 }
 
-# unpack_kernel gets what test/ktls boots: Debian's kernel with its modules for
-# TLS, and a shell. The packages are not installed.
-unpack_kernel() {
-    local kernel=$root/.tools/kernel work image package module
-    [[ $(uname -m) == x86_64 && ! -e $kernel/vmlinuz ]] || return 0
-    echo "unpacking a kernel"
-    update_lists
-    work=$(mktemp -d)
-    image=$(apt-cache depends linux-image-cloud-amd64 | awk '$1 == "Depends:" { print $2; exit }')
-    (cd "$work" && "$again" apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$image" busybox-static)
-    for package in "$work"/*.deb; do dpkg-deb -x "$package" "$work/files"; done
-    mkdir -p "$kernel"
-    for module in gf128mul ghash-generic ctr gcm tls; do
-        find "$work/files" -name "$module.ko" -exec cp {} "$kernel" \;
-    done
-    cp "$(find "$work/files" -name busybox -type f -perm -u+x -print -quit)" "$kernel"
-    cp "$work"/files/boot/vmlinuz-* "$kernel/vmlinuz"
-    rm -rf "$work"
-}
-
 # install_mediamtx is optional, because Debian has no package of it. The tests that
 # use MediaMTX say so if it is missing.
 install_mediamtx() {
@@ -142,7 +121,6 @@ install_mediamtx() {
 "$again" go -C "$root" list -test all >/dev/null # go mod tidy needs these too
 "$again" go -C "$root/test/deploy" mod download
 install_packages
-unpack_kernel
 install_mediamtx
 "$root/test/tools/js/install.sh"
 build lal github.com/q191201771/lal/app/lalserver

@@ -29,7 +29,7 @@ func (a *agent) openTLS() (err error) {
 	a.registry.MustRegister(a.certs)
 	config := a.certs.TLS()
 	a.certs.ShareTickets(config, a.ticketSecret())
-	a.tls = tlsconn.NewServer(tlsconn.Config{TLS: config, Kernel: !c.NoKernelTLS})
+	a.tls = tlsconn.NewServer(tlsconn.Config{TLS: config})
 	return nil
 }
 

@@ -49,7 +49,8 @@ func TestViewerResumesAtAnotherPeerOfTheCluster(t *testing.T) {
 	}
 }
 
-// Long bodies go from a file or a pipe straight to the socket, which needs the kernel's TLS.
+// Without TLS, long bodies go from a file or a pipe straight to the socket. With TLS they must not.
+// -no-kernel-tls has no effect, but old command lines have it.
 func TestLongSegmentsArriveOverHTTPS(t *testing.T) {
 	t.Parallel()
 	segment := make([]byte, 1_500_001)

@@ -43,7 +43,6 @@ type clientConn struct {
 	cancel context.CancelFunc // also closes the connection
 	socket syscall.RawConn    // nil: not TCP
 	plain  bool               // TCP without TLS, so the socket can be used directly
-	direct bool               // the socket takes plain bytes: it has no TLS, or the kernel encrypts
 	fd     uintptr            // of the socket during readSocket, else 0
 
 	in       []byte // read and not yet served
@@ -60,9 +59,8 @@ type clientConn struct {
 func newClientConn(ctx context.Context, s *Server, conn net.Conn) *clientConn {
 	c := &clientConn{Conn: conn, server: s, socket: socketOf(conn), since: time.Now()}
 	c.ctx, c.cancel = context.WithCancel(ctx)
-	encrypted, isTLS := conn.(*tlsconn.Conn)
+	_, isTLS := conn.(*tlsconn.Conn)
 	c.plain = c.socket != nil && !isTLS
-	c.direct = c.plain || (isTLS && encrypted.InKernel())
 	return c
 }
 

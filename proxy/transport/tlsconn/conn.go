@@ -2,8 +2,7 @@
 //
 // crypto/tls does the handshake and the cryptography, but it never owns the socket. It reads and
 // writes a transport in memory, and a [Session] moves the records to whichever socket its caller
-// passes: a blocking one in a goroutine, or a non-blocking one on a loop. Where Linux offers it,
-// the kernel encrypts what is sent (ADR 0035).
+// passes: a blocking one in a goroutine, or a non-blocking one on a loop (ADR 0035).
 package tlsconn
 
 import (
@@ -76,7 +75,3 @@ func (c *Conn) NetConn() net.Conn { return c.Conn }
 
 // ConnectionState returns the result of the handshake. net/http calls it to set Request.TLS.
 func (c *Conn) ConnectionState() tls.ConnectionState { return c.session.tls.ConnectionState() }
-
-// InKernel reports whether the kernel encrypts. Plain bytes may then be sent straight to the
-// socket, also by sendfile(2) and splice(2).
-func (c *Conn) InKernel() bool { return c.session.inKernel }

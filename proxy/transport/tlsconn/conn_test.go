@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"flag"
 	"io"
 	"net"
 	"os"
@@ -18,8 +17,6 @@ import (
 	"srsx/test/tlstest"
 )
 
-var needKernel = flag.Bool("kernel", false, "fail unless the kernel encrypts; test/ktls sets it")
-
 func TestMain(m *testing.M) { proxytest.VerifyMain(m) }
 
 // tcpPair returns the two ends of a connection.
@@ -30,8 +27,8 @@ func tcpPair(t *testing.T) (client, server *net.TCPConn) {
 		t.Fatal(err)
 	}
 	defer ln.Close() //nolint:errcheck // it has done its job
-	client, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr))
-	if err != nil { //nolint:errcheck // always TCP
+	client, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr)) //nolint:errcheck // always TCP
+	if err != nil {
 		t.Fatal(err)
 	}
 	server, err = ln.AcceptTCP()
@@ -76,35 +73,28 @@ func requireTransfer(t *testing.T, from io.Writer, to io.Reader) {
 	}
 }
 
-// A ticket is a record too, so it changes the sequence number at which the kernel starts.
 func TestDataArrivesInEveryKindOfSession(t *testing.T) {
-	for name, c := range map[string]struct {
-		client   func(*tls.Config)
-		inKernel bool
-	}{
-		"TLS 1.3":              {func(*tls.Config) {}, true},
-		"TLS 1.3 with tickets": {func(c *tls.Config) { c.ClientSessionCache = tls.NewLRUClientSessionCache(1) }, true},
-		"TLS 1.2 with tickets": {func(c *tls.Config) {
+	for name, configure := range map[string]func(*tls.Config){
+		"TLS 1.3":              func(*tls.Config) {},
+		"TLS 1.3 with tickets": func(c *tls.Config) { c.ClientSessionCache = tls.NewLRUClientSessionCache(1) },
+		"TLS 1.2 with tickets": func(c *tls.Config) {
 			c.MaxVersion = tls.VersionTLS12
 			c.ClientSessionCache = tls.NewLRUClientSessionCache(1)
-		}, false},
-		"TLS 1.2 with CBC": {func(c *tls.Config) {
+		},
+		"TLS 1.2 with CBC": func(c *tls.Config) {
 			c.MaxVersion = tls.VersionTLS12
 			c.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA}
-		}, false},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			site := tlstest.NewSite(t)
-			c.client(site.Client)
+			configure(site.Client)
 			for _, resumes := range []bool{false, site.Client.ClientSessionCache != nil} {
 				client, conn := connect(t, site)
 				requireTransfer(t, conn, client)
 				requireTransfer(t, client, conn)
 				if got := conn.ConnectionState().DidResume; got != resumes {
 					t.Errorf("resumed: %t; want %t", got, resumes)
-				}
-				if *needKernel && conn.InKernel() != c.inKernel {
-					t.Errorf("in the kernel: %t; want %t", conn.InKernel(), c.inKernel)
 				}
 			}
 		})
@@ -146,7 +136,6 @@ func TestWriteContinuesAfterATimeout(t *testing.T) {
 	}
 }
 
-// The kernel counts bytes as written while it still holds their records, and drops those at a close.
 func TestCloseDeliversAllThatWasWritten(t *testing.T) {
 	client, conn := smallBuffers(t)
 	sent := randomBytes(2 << 20)
@@ -154,9 +143,6 @@ func TestCloseDeliversAllThatWasWritten(t *testing.T) {
 	_ = conn.Close()
 	// A batch that was counted only in part may be missing too.
 	least := n - 64<<10
-	if conn.InKernel() {
-		least = n
-	}
 	if got, _ := io.ReadAll(client); len(got) < least || !bytes.HasPrefix(sent, got) {
 		t.Errorf("got %d of %d bytes, or other ones", len(got), n)
 	}

@@ -19,14 +19,11 @@ import (
 type Server struct {
 	config *tls.Config
 	turns  chan struct{} // holds one value for each handshake that computes
-	kernel *kernel       // nil: off
 }
 
 // Config configures a [Server].
 type Config struct {
 	TLS *tls.Config
-	// Kernel lets the kernel encrypt for clients with TLS 1.3 and AES-128-GCM, where it can.
-	Kernel bool
 	// Turns is how many handshakes may compute at once; default: half of the processors.
 	Turns int
 }
@@ -38,9 +35,6 @@ func NewServer(config Config) *Server {
 	}
 	s := &Server{config: config.TLS.Clone(), turns: make(chan struct{}, config.Turns)}
 	s.config.DynamicRecordSizingDisabled = true // a player needs whole frames, so small records gain nothing
-	if config.Kernel {
-		s.kernel = new(kernel)
-	}
 	return s
 }
 
@@ -50,8 +44,7 @@ func (s *Server) Handshake(conn net.Conn, socket syscall.Conn, deadline time.Tim
 	h := &handshake{conn: conn, turns: s.turns, deadline: deadline}
 	defer h.endTurn() // after a panic
 	c := &Conn{Conn: conn, socket: socket, session: &Session{transport: transport{handshake: h}}}
-	config, offload := s.kernel.prepare(s.config)
-	c.session.tls = tls.Server(&c.session.transport, config)
+	c.session.tls = tls.Server(&c.session.transport, s.config)
 	_ = conn.SetDeadline(deadline) // the handshake reports a closed connection
 
 	err := c.session.tls.Handshake() //nolint:noctx // the deadline bounds it, without another goroutine
@@ -59,10 +52,6 @@ func (s *Server) Handshake(conn net.Conn, socket syscall.Conn, deadline time.Tim
 	c.session.transport.handshake = nil
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok && isHTTP(notTLS.RecordHeader) {
 		_, _ = io.WriteString(conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
-	}
-	if err == nil && offload != nil {
-		_ = c.control(func(fd int) { c.session.inKernel = offload(fd, c.ConnectionState()) })
-		c.session.transport.closed = c.session.inKernel
 	}
 	return c
 }

@@ -78,7 +78,7 @@ func TestEndlessKeyUpdatesEndTheSession(t *testing.T) {
 		records = append(records, u.dataAndUpdate("x")...)
 	}
 	go func() { _, _ = client.TCP.Write(records) }()
-	if _, err := io.ReadFull(conn, make([]byte, updates)); err == nil && !conn.InKernel() {
+	if _, err := io.ReadFull(conn, make([]byte, updates)); err == nil {
 		t.Errorf("the session keeps the replies to %d updates", updates)
 	}
 }

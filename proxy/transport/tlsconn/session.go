@@ -18,7 +18,6 @@ const maxBatch = 64 << 10
 type Session struct {
 	tls       *tls.Conn
 	transport transport
-	inKernel  bool
 
 	turn    readTurn
 	readErr error // it followed data, so the next ReadAvailable returns it
@@ -90,11 +89,8 @@ func (r *readTurn) Read(b []byte) (int, error) {
 func (s *Session) Write(socket io.Writer, pieces ...[]byte) (n int, err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	switch {
-	case s.closed:
+	if s.closed {
 		return 0, unix.EPIPE
-	case s.inKernel:
-		return writePlain(socket, pieces)
 	}
 	batch := 0 // bytes that are encrypted and not counted in n
 	for _, b := range pieces {
@@ -104,7 +100,7 @@ func (s *Session) Write(socket io.Writer, pieces ...[]byte) (n int, err error) {
 				return n, sealErr
 			}
 			b = b[size:]
-			batch = batch + size
+			batch += size
 			if s.owed || batch == maxBatch {
 				n, err = s.send(socket, n, batch)
 				if err != nil {
@@ -138,17 +134,6 @@ func (s *Session) send(socket io.Writer, n, batch int) (int, error) {
 	return n + batch, err
 }
 
-func writePlain(socket io.Writer, pieces [][]byte) (n int, err error) {
-	for _, b := range pieces {
-		size, writeErr := socket.Write(b)
-		n += size
-		if writeErr != nil {
-			return n, writeErr
-		}
-	}
-	return n, nil
-}
-
 // CloseWrite sends close_notify (RFC 8446 section 6.1) and half-closes the socket. It never blocks,
 // so a client whose buffers are full, or that has only a part of a write, gets no alert.
 func (s *Session) CloseWrite(fd int) {
@@ -161,10 +146,6 @@ func (s *Session) CloseWrite(fd int) {
 		return
 	}
 	s.closed = true
-	if s.inKernel {
-		closeWriteInKernel(fd)
-		return
-	}
 	if !s.owed && s.tls.CloseWrite() == nil {
 		_ = s.transport.flush(descriptor(fd))
 	}

@@ -24,9 +24,8 @@ type transport struct {
 	handshake *handshake // nil once that is over
 	source    io.Reader  // during a read
 
-	mu     sync.Mutex // guards the queue; crypto/tls also writes during a read
-	queue  *[]byte    // nil: empty
-	closed bool       // for writing: the kernel has the keys
+	mu    sync.Mutex // guards the queue; crypto/tls also writes during a read
+	queue *[]byte    // nil: empty
 }
 
 func (t *transport) Read(b []byte) (int, error) {
@@ -42,9 +41,6 @@ func (t *transport) Write(record []byte) (int, error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed {
-		return len(record), nil
-	}
 	if t.queue == nil {
 		t.queue = buffers.Get().(*[]byte) //nolint:errcheck // the pool holds nothing else
 	}
