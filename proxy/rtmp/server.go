@@ -19,7 +19,6 @@ import (
 	"srsx/proxy/panics"
 	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/listen"
 	"srsx/proxy/transport/relay"
 )
 
@@ -73,8 +72,6 @@ func NewServer(config Config) *Server {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	workers := listen.NewWorkers(func(conn net.Conn) { s.serve(ctx, conn, sync.OnceFunc(clients.Done)) })
-	defer workers.Close()
 	for {
 		conn, err := ln.Accept()
 		if err != nil {
@@ -84,7 +81,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 			return err
 		}
 		clients.Add(1)
-		workers.Go(conn)
+		go s.serve(ctx, conn, sync.OnceFunc(clients.Done))
 	}
 }
 

@@ -18,7 +18,6 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
-	"srsx/proxy/transport/listen"
 )
 
 // Handler serves the request that it was routed for.
@@ -71,9 +70,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	defer context.AfterFunc(ctx, func() { _ = ln.Close() })()
 	defer StartSweep(s.sweep)()
 
-	workers := listen.NewWorkers(func(conn net.Conn) { newClientConn(ctx, s, conn).run() })
-	defer workers.Close()
-	err := s.accept(ln, workers)
+	err := s.accept(ctx, ln)
 	s.draining.Store(true)
 	s.sweep(time.Now())
 	s.open.Wait()
@@ -83,7 +80,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	return err
 }
 
-func (s *Server) accept(ln net.Listener, workers *listen.Workers) error {
+func (s *Server) accept(ctx context.Context, ln net.Listener) error {
 	defer ln.Close()
 	for {
 		conn, err := ln.Accept()
@@ -91,7 +88,7 @@ func (s *Server) accept(ln net.Listener, workers *listen.Workers) error {
 			return err
 		}
 		s.open.Add(1)
-		workers.Go(conn)
+		go newClientConn(ctx, s, conn).run()
 	}
 }
 
