@@ -2,39 +2,36 @@ package admin
 
 import (
 	"bytes"
-	"crypto/sha256"
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
 	"regexp"
-	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/time/rate"
+	"srsx/proxy"
+	"srsx/proxy/transport/cors"
 )
 
 // apiCORS repeats the CORS headers that an origin sends to a page. Anonymous clients cause its
 // requests, so it caches the answers and limits their rate.
 type apiCORS struct {
-	server *Server
-	known  *lru.Cache[[sha256.Size]byte, corsAnswer] // by the page's question
-	limit  *rate.Limiter
+	server   *Server
+	policies *cors.Cache[corsQuestion, http.Header]
 }
 
-type corsAnswer struct {
-	header http.Header
-	at     time.Time
+type corsQuestion struct {
+	method, site, requestedMethod, requestedHeaders string
+
+	hops string // a question that returns through a loop of edges must not wait for itself
 }
 
 func newAPICORS(s *Server) *apiCORS {
-	const pages, perSecond = 256, 10
-	known, _ := lru.New[[sha256.Size]byte, corsAnswer](pages) // fails only for a size below 1
-	return &apiCORS{server: s, known: known, limit: rate.NewLimiter(perSecond, 2*perSecond)}
+	config := cors.Config{Size: 256, TTL: 10 * time.Second, Rate: 10, Burst: 20}
+	return &apiCORS{server: s, policies: cors.NewCache[corsQuestion, http.Header](config)}
 }
 
 func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
-	const ttl = 10 * time.Second
 	w.Header().Add("Vary", "Origin")
 	if r.Header.Get("Origin") == "" {
 		return
@@ -43,16 +40,20 @@ func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodOptions {
 		method = r.Method
 	}
-	key := sha256.Sum256(fmt.Append(nil, method, r.Header["Origin"], r.Header["Access-Control-Request-Method"], r.Header["Access-Control-Request-Headers"]))
-	answer, _ := c.known.Get(key)
-	if time.Since(answer.at) > ttl && c.limit.Allow() {
-		if response, err := c.server.fetchAny(r, method, versionsPath); err == nil {
-			maps.DeleteFunc(response.header, func(name string, _ []string) bool { return !strings.HasPrefix(name, "Access-Control-") })
-			answer = corsAnswer{response.header, time.Now()}
-			c.known.Add(key, answer)
-		}
+	question := corsQuestion{
+		method:           method,
+		site:             r.Header.Get("Origin"),
+		requestedMethod:  r.Header.Get(cors.RequestMethod),
+		requestedHeaders: r.Header.Get(cors.RequestHeaders),
+		hops:             r.Header.Get(proxy.HopHeader),
 	}
-	maps.Copy(w.Header(), answer.header)
+	policy := c.policies.GetAnonymous(question, func() (http.Header, bool) {
+		shared := r.WithContext(context.WithoutCancel(r.Context()))
+		response, err := c.server.fetchAny(shared, method, versionsPath)
+		maps.DeleteFunc(response.header, func(name string, _ []string) bool { return !cors.IsHeader(name) })
+		return response.header, err == nil
+	})
+	maps.Copy(w.Header(), policy)
 }
 
 // serveSRSConsole relays a file of the web console that comes with SRS.

@@ -5,75 +5,56 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/transport/cors"
 )
 
 const (
-	allowOrigin      = "Access-Control-Allow-Origin"
-	allowCredentials = "Access-Control-Allow-Credentials" //nolint:gosec // a header's name
-	exposeHeaders    = "Access-Control-Expose-Headers"
-	requestMethod    = "Access-Control-Request-Method"
-
-	policyTTL     = 10 * time.Second
 	policyTimeout = time.Second
-	maxPolicies   = 1024 // per policyTTL; clients choose the keys
-	maxPolicyKey  = 1024 // bytes
+	maxPolicyKey  = 1024 // bytes; an origin may repeat the site, and its answer is stored
 )
 
 // corsPolicy holds the headers that decide whether a site may read a response.
 type corsPolicy struct{ site, credentials string }
 
 func policyOf(h http.Header) corsPolicy {
-	return corsPolicy{h.Get(allowOrigin), h.Get(allowCredentials)}
+	return corsPolicy{h.Get(cors.AllowOrigin), h.Get(cors.AllowCredentials)}
 }
 
 // apply sets the headers. The zero policy allows every site, without credentials.
 func (p corsPolicy) apply(h http.Header) {
-	h.Set(allowOrigin, cmp.Or(p.site, "*"))
-	h.Del(allowCredentials)
+	h.Set(cors.AllowOrigin, cmp.Or(p.site, "*"))
+	h.Del(cors.AllowCredentials)
 	if p.credentials != "" {
-		h.Set(allowCredentials, p.credentials)
+		h.Set(cors.AllowCredentials, p.credentials)
 	}
 }
+
+type policyKey struct{ host, site string }
 
 // policyCache shares an origin's answer among the requests of one site.
-type policyCache struct {
-	mu       sync.Mutex
-	policies map[string]func() corsPolicy // guarded by mu
-	since    time.Time                    // guarded by mu
-}
+type policyCache = cors.Cache[policyKey, corsPolicy]
 
-// get calls ask once per key and policyTTL. Beyond the limits it returns the zero policy.
-func (c *policyCache) get(key string, ask func() corsPolicy) corsPolicy {
-	c.mu.Lock()
-	if time.Since(c.since) > policyTTL {
-		c.policies = make(map[string]func() corsPolicy)
-		c.since = time.Now()
-	}
-	if c.policies[key] == nil && len(c.policies) < maxPolicies && len(key) <= maxPolicyKey {
-		c.policies[key] = sync.OnceValue(ask)
-	}
-	policy := c.policies[key]
-	c.mu.Unlock()
-	if policy == nil {
-		return corsPolicy{}
-	}
-	return policy()
+func newPolicyCache() *policyCache {
+	return cors.NewCache[policyKey, corsPolicy](cors.Config{Size: 1024, TTL: 10 * time.Second, Rate: 100, Burst: 1024})
 }
 
 // setCORS gives this peer's own responses the policy of the origins: preflights, refusals, and an
 // edge's answers. A response from an origin may replace it.
 func (s *Server) setCORS(h http.Header, r *http.Request) {
 	var policy corsPolicy
-	if site := r.Header.Get("Origin"); site != "" && (r.Method != http.MethodOptions || r.Header.Get(requestMethod) != "") {
-		policy = s.policies.get(r.Host+" "+site, func() corsPolicy { return s.askPolicy(r) })
+	site := r.Header.Get("Origin")
+	isDiscovery := r.Method == http.MethodOptions && r.Header.Get(cors.RequestMethod) == ""
+	if site != "" && !isDiscovery && len(r.Host)+len(site) < maxPolicyKey {
+		// A failure counts as an answer: the zero policy.
+		ask := func() (corsPolicy, bool) { return s.askPolicy(r), true }
+		policy = s.policies.GetAnonymous(policyKey{r.Host, site}, ask)
 	}
 	policy.apply(h)
-	h.Set(exposeHeaders, "Location, Link, ETag, Accept-Patch, Accept-Post, Content-Length, Date, Retry-After")
+	h.Set(cors.ExposeHeaders, "Location, Link, ETag, Accept-Patch, Accept-Post, Content-Length, Date, Retry-After")
 	h.Set("Vary", "Origin")
 }
 
@@ -88,7 +69,7 @@ func (s *Server) askPolicy(r *http.Request) corsPolicy {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), policyTimeout)
 	defer cancel()
 	ask := &http.Request{Method: http.MethodOptions, Host: r.Host, RemoteAddr: r.RemoteAddr, Header: http.Header{
-		"Origin": {r.Header.Get("Origin")}, requestMethod: {http.MethodPost},
+		"Origin": {r.Header.Get("Origin")}, cors.RequestMethod: {http.MethodPost},
 	}}
 	origin := origins[at].Origin
 	path := fill(cmp.Or(s.config.PathsOf(origin).WHEP, "/rtc/v1/whep/"), lb.DefaultVHost, lb.Stream{App: "live", Name: "livestream"})
@@ -104,11 +85,11 @@ func (s *Server) askPolicy(r *http.Request) corsPolicy {
 func serveOptions(w http.ResponseWriter, r *http.Request) {
 	const methods = "POST, PATCH, DELETE, OPTIONS"
 	h := w.Header()
-	h.Set("Access-Control-Allow-Methods", methods)
-	if asked := r.Header.Get("Access-Control-Request-Headers"); asked != "" {
-		h.Set("Access-Control-Allow-Headers", asked)
+	h.Set(cors.AllowMethods, methods)
+	if asked := r.Header.Get(cors.RequestHeaders); asked != "" {
+		h.Set(cors.AllowHeaders, asked)
 	}
-	h.Set("Access-Control-Max-Age", "86400")
+	h.Set(cors.MaxAge, cors.OneDay)
 	h.Set("Accept-Post", "application/sdp")
 	h.Set("Accept-Patch", fragmentType)
 	h.Set("Allow", methods)

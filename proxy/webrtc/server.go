@@ -85,7 +85,7 @@ type Server struct {
 	transport  *http.Transport
 	candidates *candidates
 	origins    proxy.OriginIndex
-	policies   policyCache
+	policies   *policyCache
 	refusals   *proxy.RefusalLog
 
 	pulls *edge.Pulls[*source] // nil unless this is an edge
@@ -107,6 +107,7 @@ func NewServer(config Config) *Server {
 	s := &Server{
 		config: config, transport: newTransport(),
 		candidates: newCandidates(config.Candidates, config.Port),
+		policies:   newPolicyCache(),
 		refusals:   proxy.NewRefusalLog(config.Log, "webrtc"),
 	}
 	s.Relay = relay.New(relay.Config{

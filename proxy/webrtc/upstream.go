@@ -17,6 +17,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/cors"
 	"srsx/proxy/webrtc/relay"
 )
 
@@ -179,13 +180,13 @@ func (resp *response) write(w http.ResponseWriter) {
 		return
 	}
 	identify.DropHopByHop(resp.header)
-	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Location", "Content-Location", allowOrigin, allowCredentials} {
+	for _, name := range []string{"Server", "Via", "X-Powered-By", "Alt-Svc", "Location", "Content-Location", cors.AllowOrigin, cors.AllowCredentials} {
 		resp.header.Del(name)
 	}
 	for name, values := range resp.header {
 		switch {
 		case name != "Link" && slices.ContainsFunc(values, reveals): // Link may name a TURN server on the origin's host
-		case name == exposeHeaders, name == "Vary":
+		case name == cors.ExposeHeaders, name == "Vary":
 			w.Header().Set(name, strings.Join(append(w.Header()[name], values...), ", "))
 		default:
 			w.Header()[name] = values

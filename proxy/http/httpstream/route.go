@@ -8,6 +8,7 @@ import (
 	"srsx/lb"
 	"srsx/proxy"
 	"srsx/proxy/http/hls"
+	"srsx/proxy/transport/cors"
 	"srsx/proxy/transport/http1"
 )
 
@@ -72,8 +73,8 @@ func refuseMethod(w http.ResponseWriter, _ *http.Request) {
 // corsHeader lets pages of any site play without credentials, unless the origin sends its own.
 func corsHeader() http1.Header {
 	return http1.Header{
-		{Name: "Access-Control-Allow-Origin", Value: "*"},
-		{Name: "Access-Control-Expose-Headers", Value: "Content-Length, Content-Range, Accept-Ranges, Date, Age, X-Cache"},
+		{Name: cors.AllowOrigin, Value: "*"},
+		{Name: cors.ExposeHeaders, Value: "Content-Length, Content-Range, Accept-Ranges, Date, Age, X-Cache"},
 	}
 }
 

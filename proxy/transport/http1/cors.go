@@ -2,35 +2,21 @@ package http1
 
 import (
 	"context"
-	"hash/maphash"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sync/singleflight"
-	"golang.org/x/time/rate"
-
 	"srsx/lb"
-	"srsx/proxy/panics"
 	"srsx/proxy/session/identify"
+	"srsx/proxy/transport/cors"
 )
 
 // Methods lists the methods that players may use.
 const Methods = "GET, HEAD, OPTIONS"
 
 const (
-	allowOrigin    = "Access-Control-Allow-Origin"
-	allowHeaders   = "Access-Control-Allow-Headers"
-	requestHeaders = "Access-Control-Request-Headers"
-
-	policyTTL     = time.Minute
-	policyRetry   = 10 * time.Second // after a question without an answer
 	policyTimeout = 2 * time.Second
-	maxPolicies   = 1 << 13
 	maxPolicy     = 2 << 10 // bytes of its fields
-	preflightRate = 200     // per second, to origins: their clients are not admitted
 )
 
 // CORS gives an origin's CORS headers to responses that the origin does not write: preflights,
@@ -39,51 +25,58 @@ const (
 type CORS struct {
 	client     *Client
 	placements identify.Placements
-	seed       maphash.Seed
-	known      *lru.Cache[uint64, policy]
-	asking     singleflight.Group
-	preflights *rate.Limiter
+	policies   *cors.Cache[policyKey, Header] // nil: the origin has none
 }
 
-type policy struct {
-	header  Header // nil: the origin has none
-	expires time.Time
+type policyKey struct {
+	stream lb.Stream
+
+	method, host, site, requestedHeaders string
 }
+
+func policyKeyOf(r *Request, stream lb.Stream) policyKey {
+	return policyKey{stream, r.Method, r.Host, r.Header.Get("Origin"), r.Header.Get(cors.RequestHeaders)}
+}
+
+func hasSite(r *Request) bool { return r.Header["Origin"] != nil }
 
 // NewCORS returns a CORS that asks origins through client.
 func NewCORS(client *Client, placements identify.Placements) *CORS {
-	known, _ := lru.New[uint64, policy](maxPolicies) // fails only without a size
-	return &CORS{client: client, placements: placements, seed: maphash.MakeSeed(), known: known, preflights: rate.NewLimiter(preflightRate, preflightRate)}
+	config := cors.Config{Size: 1 << 13, TTL: time.Minute, Retry: 10 * time.Second, Rate: 200, Burst: 200}
+	return &CORS{client: client, placements: placements, policies: cors.NewCache[policyKey, Header](config)}
 }
 
 // IsCORS reports whether a field belongs to the CORS protocol (Fetch standard, section 3.3).
-func IsCORS(f Field) bool { return strings.HasPrefix(f.Name, "Access-Control-") }
+func IsCORS(f Field) bool { return cors.IsHeader(f.Name) }
 
 // Preflight answers OPTIONS as the stream's origin does. If that says nothing, or stream is zero,
 // it allows every site.
 func (c *CORS) Preflight(w *Writer, r *Request, stream lb.Stream) {
-	requested := r.Header.Get(requestHeaders)
-	if !stream.IsZero() {
-		w.Header = append(w.Header, c.get(r, stream, func() (Header, bool) {
-			if !c.preflights.Allow() {
-				return nil, false
-			}
-			return c.askPreflight(r, stream)
-		})...)
+	requested := r.Header.Get(cors.RequestHeaders)
+	if !stream.IsZero() && hasSite(r) {
+		ask := func() (Header, bool) { return c.askPreflight(r, stream) }
+		w.Header = append(w.Header, c.policies.GetAnonymous(policyKeyOf(r, stream), ask)...)
 	}
 	w.Status = http.StatusNoContent
 	if len(w.Header) == 0 {
-		w.Header = append(w.Header, Field{"Allow", Methods}, Field{"Access-Control-Allow-Methods", Methods}, Field{"Access-Control-Max-Age", "86400"})
+		w.Header.Add("Allow", Methods)
+		w.Header.Add(cors.AllowMethods, Methods)
+		w.Header.Add(cors.MaxAge, cors.OneDay)
 	}
-	if site := w.Header.Get(allowOrigin); requested != "" && (site == "" || site == "*") {
-		w.Header.Set(allowHeaders, requested) // SRS's * does not cover Authorization
+	site := w.Header.Get(cors.AllowOrigin)
+	allowsEverySite := site == "" || site == "*"
+	if requested != "" && allowsEverySite {
+		w.Header.Set(cors.AllowHeaders, requested) // SRS's * does not cover Authorization
 	}
 }
 
 // For returns the headers for an admitted viewer, or nil. A preflight has no effect at the origin, so
 // it is tried first. A file server may answer only HEAD, which goes with query.
 func (c *CORS) For(r *Request, stream lb.Stream, query string) Header {
-	return c.get(r, stream, func() (Header, bool) {
+	if !hasSite(r) {
+		return nil
+	}
+	return c.policies.Get(policyKeyOf(r, stream), func() (Header, bool) {
 		if header, _ := c.askPreflight(r, stream); header != nil {
 			return header, true
 		}
@@ -95,52 +88,20 @@ func (c *CORS) For(r *Request, stream lb.Stream, query string) Header {
 
 // Learn stores the headers of a relayed response, for [CORS.Known].
 func (c *CORS) Learn(r *Request, stream lb.Stream, response *Response) {
-	if site := response.Header.Get(allowOrigin); site != "" && site != "*" {
-		c.get(r, stream, func() (Header, bool) { return policyOf(response), true })
+	if site := response.Header.Get(cors.AllowOrigin); hasSite(r) && site != "" && site != "*" {
+		c.policies.Get(policyKeyOf(r, stream), func() (Header, bool) { return policyOf(response), true })
 	}
 }
 
 // Known returns the last headers without asking, or nil.
 func (c *CORS) Known(r *Request, stream lb.Stream) Header {
-	last, _ := c.known.Peek(c.keyOf(r, stream))
-	return last.header
-}
-
-func (c *CORS) keyOf(r *Request, stream lb.Stream) uint64 {
-	return maphash.Comparable(c.seed, [...]string{
-		stream.VHost, stream.App, stream.Name, r.Method, r.Host, r.Header.Get("Origin"), r.Header.Get(requestHeaders),
-	})
-}
-
-// get returns the stored headers, and renews them by ask. They stay if ask has no answer.
-func (c *CORS) get(r *Request, stream lb.Stream, ask func() (header Header, answered bool)) Header {
-	if r.Header["Origin"] == nil {
-		return nil
-	}
-	key := c.keyOf(r, stream)
-	last, _ := c.known.Peek(key)
-	if time.Until(last.expires) > 0 {
-		return last.header
-	}
-	header, _, _ := c.asking.Do(strconv.FormatUint(key, 36), func() (shared any, _ error) {
-		defer panics.Recover(func(error) { shared = last.header }) // else each waiting request would panic too
-		next := policy{last.header, time.Now().Add(policyRetry)}
-		if last.header != nil {
-			c.known.Add(key, next) // other viewers need not wait
-		}
-		if header, answered := ask(); answered {
-			next = policy{header, time.Now().Add(policyTTL)}
-		}
-		c.known.Add(key, next)
-		return next.header, nil
-	})
-	return header.(Header) //nolint:errcheck // it is nothing else
+	return c.policies.Known(policyKeyOf(r, stream))
 }
 
 func (c *CORS) askPreflight(r *Request, stream lb.Stream) (header Header, answered bool) {
 	out := c.client.Forward(r, "")
 	out.Method = http.MethodOptions
-	out.Header.Set("Access-Control-Request-Method", http.MethodGet)
+	out.Header.Set(cors.RequestMethod, http.MethodGet)
 	return c.ask(r.Context(), stream, out)
 }
 
@@ -158,7 +119,7 @@ func (c *CORS) ask(ctx context.Context, stream lb.Stream, out *OriginRequest) (h
 		return nil, false
 	}
 	defer response.Close()
-	isPeersDefault := response.Header.Get("Allow") == Methods && response.Header.Get(allowOrigin) == "*"
+	isPeersDefault := response.Header.Get("Allow") == Methods && response.Header.Get(cors.AllowOrigin) == "*"
 	if response.Status >= http.StatusBadRequest || isPeersDefault {
 		return nil, false
 	}
@@ -186,7 +147,7 @@ func policyOf(response *Response) (header Header) {
 			header.Add(strings.Clone(f.Name), strings.Clone(f.Value)) // not the whole head
 		}
 	}
-	switch site := header.Get(allowOrigin); {
+	switch site := header.Get(cors.AllowOrigin); {
 	case site == "", size > maxPolicy:
 		return nil
 	case site != "*":

@@ -3,11 +3,9 @@ package http1
 import (
 	"io"
 	"net"
-	"net/http"
 	"testing"
 	"testing/synctest"
 
-	"srsx/lb"
 	"srsx/test/proxytest"
 )
 
@@ -40,13 +38,4 @@ func TestPanicEndsOneConnection(t *testing.T) {
 			recorded.RequireOne(t, "panic_test.go")
 		})
 	}
-}
-
-func TestPanicInASharedPreflightCountsAsNoAnswer(t *testing.T) {
-	recorded := proxytest.ExpectPanics(t)
-	r := &Request{Request: &http.Request{Header: http.Header{"Origin": {"https://page.example"}}}}
-	if header := NewCORS(nil, nil).get(r, lb.Stream{}, func() (Header, bool) { panic("test") }); header != nil {
-		t.Errorf("got %v; want no headers", header)
-	}
-	recorded.RequireOne(t, "panic_test.go")
 }

@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/transport/cors"
 )
 
 // Relay sends an origin's response on as it arrives.
@@ -87,7 +88,7 @@ func (r *Response) AppendHeader(to Header) Header {
 		case "Location", "Content-Location":
 			f.Value = r.hideOrigin(f.Value)
 		}
-		reveals := strings.Contains(f.Value, r.conn.secret) && (f.Name != allowOrigin || f.Value != r.request.Header.Get("Origin"))
+		reveals := strings.Contains(f.Value, r.conn.secret) && (f.Name != cors.AllowOrigin || f.Value != r.request.Header.Get("Origin"))
 		if !reveals && !hasToken(r.connection, f.Name) {
 			to = append(to, f)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"srsx/proxy"
+	"srsx/proxy/transport/cors"
 )
 
 // bufferSize is how much of a body is buffered or copied at a time, in bytes.
@@ -151,7 +152,7 @@ func (w *Writer) start(b []byte) []byte {
 func (w *Writer) appendHead(b []byte) []byte {
 	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(w.Status), 10)
 	b = append(append(b, ' '), http.StatusText(w.Status)...)
-	if w.CORS != nil && w.Header.Get(allowOrigin) == "" {
+	if w.CORS != nil && w.Header.Get(cors.AllowOrigin) == "" {
 		w.Header = append(w.Header, w.CORS...)
 	}
 	for _, f := range w.Header {

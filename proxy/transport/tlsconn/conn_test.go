@@ -26,7 +26,7 @@ func tcpPair(t *testing.T) (client, server *net.TCPConn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close() //nolint:errcheck // it has done its job
+	defer ln.Close()                                                //nolint:errcheck // it has done its job
 	client, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr)) //nolint:errcheck // always TCP
 	if err != nil {
 		t.Fatal(err)
