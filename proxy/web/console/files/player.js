@@ -1,6 +1,7 @@
 // The player in a stream's panel. It plays only on request, so that inspecting a stream adds no viewer.
 import { $, h, show } from './player/dom.js';
-import { play, players } from './player/media.js';
+import { players } from './player/media.js';
+import { play } from './player/playback.js';
 
 /** @type {{protocol: string, stop: () => void} | null} */
 let playing = null;

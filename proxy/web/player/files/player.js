@@ -2,9 +2,9 @@
 // ?stream=app/name&via=flv|hls|whep&key=KEY.
 import { addressList, nameAdvice, playAddresses } from './addresses.js';
 import { $, h, show } from './dom.js';
-import { play } from './media.js';
 import { pathOf, title } from './names.js';
 import { lookUp, peer, targetOf, update } from './peer.js';
+import { play } from './playback.js';
 import { drawPublisher } from './publish.js';
 import { firstOrigin, firstStream, refusals } from './setup.js';
 
@@ -41,6 +41,14 @@ function start() {
   video.controls = $('idle').hidden = true;
   draw();
   return playing.stream;
+}
+
+function stop() {
+  playing?.stop?.();
+  playing = null;
+  video.controls = $('idle').hidden = false;
+  say('');
+  draw();
 }
 
 /** @type {(stream: string) => string} */
@@ -100,6 +108,7 @@ function draw() {
   offerProtocols();
   Object.assign($('console'), { hidden: !peer.consoleURL, href: peer.consoleURL });
   $('find').hidden &&= !peer.more && peer.streams.length < 8;
+  $('stop-playing').hidden = !playing;
   $('stage').hidden = !!peer.no_origin && !playing;
   show($('setup'), refusals(peer.refused ?? []), setup());
   show($('live'), h('ul', null, peer.streams.map(listed)), listNote());
@@ -125,7 +134,8 @@ form.onsubmit = (/** @type {SubmitEvent} */ event) => {
 };
 form.elements.via.onchange = () => { if (playing) $('play').click(); };
 $('find').oninput = refresh;
-addEventListener('pagehide', () => { playing?.stop?.(); playing = null; });
+$('stop-playing').onclick = stop;
+addEventListener('pagehide', stop);
 
 await refresh();
 const wanted = new URLSearchParams(location.search);

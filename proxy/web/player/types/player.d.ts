@@ -53,8 +53,23 @@ type Failed = (text: string, status?: number) => void;
 /** Shows the state of a player. */
 type Say = (text: string, failed?: boolean) => void;
 
-/** Starts to play, and returns a stop function. */
-type Player = (video: HTMLVideoElement, url: string, failed: Failed) => () => void;
+/** Starts to play. progress returns a number that changes while media arrives; the default is the video's clock. */
+type Player = (video: HTMLVideoElement, url: string, failed: Failed, memory: PlayerMemory) => {
+  stop: () => void;
+  progress?: () => Promise<number>;
+};
+
+/** What a player keeps from one connection to the next. */
+interface PlayerMemory {
+  playlist?: string;
+}
+
+/** What one connection reports. It is stable when it has played for a while. */
+interface AttemptEvents {
+  say: Say;
+  failed: Failed;
+  stable: () => void;
+}
 
 interface StreamForm extends HTMLFormElement {
   elements: HTMLFormControlsCollection & { stream: HTMLInputElement; key: HTMLInputElement };
@@ -62,7 +77,7 @@ interface StreamForm extends HTMLFormElement {
 
 interface Elements extends Record<
   'addresses' | 'console' | 'idle' | 'live' | 'obstacles' | 'offline' | 'open-publisher' | 'play' | 'publish-error' | 'publish-status'
-  | 'published' | 'publisher' | 'screen' | 'sending' | 'setup' | 'stage' | 'status' | 'stop', HTMLElement> {
+  | 'published' | 'publisher' | 'screen' | 'sending' | 'setup' | 'stage' | 'status' | 'stop' | 'stop-playing', HTMLElement> {
   find: HTMLInputElement;
   form: StreamForm & { elements: { via: HTMLSelectElement } };
   preview: HTMLVideoElement;

@@ -1,0 +1,136 @@
+// Plays a URL in a video element, and reconnects when the stream or its connection ends or stalls.
+import { ended, players, unsupported } from './media.js';
+
+// All times are in seconds.
+const hintAfter = 8; // without a first picture
+const startTimeout = 30; // longer than a browser needs to find that WebRTC is blocked
+const stableAfter = 10; // a connection that has played so long resets the backoff
+const maxBackoff = 15;
+
+// The same request would be refused again after these statuses.
+const finalStatuses = [400, 401, 403];
+
+// backoff returns the wait in ms. It is partly random, so that a crowd does not return at once.
+/** @type {(failures: number) => number} */
+const backoff = (failures) => 1000 * Math.min(2 ** (failures - 1), maxBackoff) * (0.5 + Math.random() / 2);
+
+/** @type {(protocol: string) => string} */
+const hint = (protocol) => `Check that the stream is live, and that srs.conf enables ${players[protocol].needs}.`;
+
+/** @type {(protocol: string) => Record<number, string | undefined>} */
+const refusals = (protocol) => ({
+  403: 'Not allowed. This stream needs a valid key or a signed address.',
+  404: `Not found. ${hint(protocol)}`,
+  502: `The origin is unreachable or does not serve ${protocol}.`,
+  503: 'No origin can serve this stream now.',
+});
+
+// play returns a stop function.
+/** @type {(video: HTMLVideoElement, protocol: string, url: string, say: Say) => () => void} */
+export function play(video, protocol, url, say) {
+  /** @type {PlayerMemory} */
+  const memory = {};
+  let failures = 0; // in a row
+  let pausedByUser = false;
+  let retryTimer = 0;
+  let disconnect = () => {};
+
+  function connect() {
+    disconnect();
+    video.onpause = () => { pausedByUser = !video.ended && !video.error; };
+    video.onplay = () => { pausedByUser = false; };
+    pausedByUser = false;
+    disconnect = attempt(video, protocol, url, memory, { say, failed, stable: () => { failures = 0; } });
+  }
+
+  // failed leaves the connection in place until the retry, so that the last picture stays.
+  /** @type {Failed} */
+  function failed(text, status = 0) {
+    const reason = refusals(protocol)[status] ?? text;
+    if (finalStatuses.includes(status) || text === unsupported) {
+      say(reason, true);
+      return;
+    }
+    failures++;
+    say(`${reason} Reconnecting (attempt ${failures}).`, true);
+    retryTimer = setTimeout(retry, backoff(failures));
+  }
+
+  function retry() {
+    if (!pausedByUser) {
+      connect();
+      return;
+    }
+    say('Paused. Press play in the picture to reconnect.');
+    video.onplay = connect;
+  }
+
+  say('Connecting');
+  connect();
+  return () => {
+    clearTimeout(retryTimer);
+    video.onpause = video.onplay = null;
+    disconnect();
+  };
+}
+
+// attempt plays over one connection, and returns a function that closes it. It calls on.failed at
+// most once, and reports nothing after that.
+/** @type {(video: HTMLVideoElement, protocol: string, url: string, memory: PlayerMemory, on: AttemptEvents) => () => void} */
+function attempt(video, protocol, url, memory, on) {
+  const { start, stall } = players[protocol];
+  let over = false;
+  let started = false;
+  let position = 0;
+  let secondsPlayed = 0;
+  let secondsStalled = 0;
+  const watchdog = setInterval(check, 1000);
+
+  function stopReporting() {
+    over = true;
+    clearInterval(watchdog);
+    video.onplaying = video.onwaiting = video.onended = null;
+  }
+
+  /** @type {Failed} */
+  function failed(text, status) {
+    if (over) return;
+    stopReporting();
+    on.failed(text, status);
+  }
+
+  async function check() {
+    const before = position;
+    position = await player.progress?.() ?? video.currentTime;
+    const browserMayPause = document.hidden && video.muted;
+    if (over || video.paused || browserMayPause) return;
+    if (started && position !== before) {
+      secondsStalled = 0;
+      secondsPlayed++;
+      if (secondsPlayed === stableAfter) on.stable();
+      return;
+    }
+    secondsStalled++;
+    if (started) {
+      if (secondsStalled >= stall) failed('The stream has stalled.');
+    } else if (secondsStalled >= startTimeout) {
+      failed(`No media yet. ${hint(protocol)}`);
+    } else if (secondsStalled === hintAfter) {
+      on.say(`No media yet. ${hint(protocol)}`);
+    }
+  }
+
+  video.onplaying = () => {
+    started = true;
+    secondsStalled = 0;
+    video.onwaiting = () => on.say('Waiting for media');
+    on.say('Playing');
+  };
+  video.onended = () => failed(ended);
+  const player = start(video, url, failed, memory);
+  video.play().catch(() => {}); // a browser may want a click first
+  return () => {
+    stopReporting();
+    player.stop();
+  };
+}
