@@ -70,8 +70,9 @@ deps: $(GOLANGCI) ## install the real parts: origins, encoders, players, browser
 $(GOLANGCI):
 	GOBIN=$(TOOLS) $(AGAIN) go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(GOLANGCI_V)
 
-lint: $(GOLANGCI) ## golangci-lint for Go; ESLint and a type check for JavaScript
+lint: $(GOLANGCI) ## golangci-lint and the style rules of test/arch for Go; ESLint and a type check for JavaScript
 	$(GOLANGCI) run ./...
+	go test ./test/arch -run 'SideEffects|Nolint'
 	test/tools/js/lint.sh
 
 cross: ## compile for the other platforms of a release

@@ -28,7 +28,7 @@ func (c *relayTable) write(file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.title, err)
 	}
-	return os.WriteFile(file, []byte(whole), 0o644) //nolint:gosec // documentation is public
+	return os.WriteFile(file, []byte(whole), 0o644)
 }
 
 var errNoMarks = errors.New("the page has no marks for it")

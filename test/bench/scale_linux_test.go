@@ -76,7 +76,7 @@ func (t *scaleTable) write(file, on string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", t.title, err)
 	}
-	return os.WriteFile(file, []byte(whole), 0o644) //nolint:gosec // documentation is public
+	return os.WriteFile(file, []byte(whole), 0o644)
 }
 
 // hardware is [machine] without the versions of other relays.

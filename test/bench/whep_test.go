@@ -123,7 +123,7 @@ func fanPlain(listen, origin netip.AddrPort) error {
 			mu.Unlock()
 		}
 	}()
-	return http.ListenAndServe(listen.String(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { //nolint:gosec // ends with the benchmark
+	return http.ListenAndServe(listen.String(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		offer, _ := io.ReadAll(r.Body)
 		local, err := webrtc.NewTrackLocalStaticRTP(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeVP8}, "video", "fan")
 		if err != nil {

@@ -32,7 +32,7 @@ func newDisk(tb testing.TB) *disk {
 		tb.Fatal(err)
 	}
 	for _, command := range [][]string{{"/sbin/mkfs.ext4", "-q", "-m", "0", image}, {"mount", "-o", "loop", image, dir}} {
-		if out, err := exec.CommandContext(tb.Context(), command[0], command[1:]...).CombinedOutput(); err != nil { //nolint:gosec // fixed commands
+		if out, err := exec.CommandContext(tb.Context(), command[0], command[1:]...).CombinedOutput(); err != nil {
 			tb.Fatalf("%q: %v: %s", command, err, out)
 		}
 	}

@@ -91,7 +91,7 @@ func (v *hlsViewers) get(ctx context.Context, address string) (body string, err 
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("GET %s: %s", address, response.Status) //nolint:err113 // never matched
+		return "", fmt.Errorf("GET %s: %s", address, response.Status)
 	}
 	text, err := io.ReadAll(response.Body)
 	return string(text), err

@@ -65,7 +65,7 @@ type pastPlacement struct {
 }
 
 func equal(a, b any) bool {
-	s, t := a.(state), b.(state) //nolint:errcheck,forcetypeassert // the model fixes the types
+	s, t := a.(state), b.(state) //nolint:errcheck // the model fixes the types
 	return s.now == t.now && s.epochFloor == t.epochFloor && s.touched == t.touched && s.lapsed == t.lapsed && slices.Equal(s.past, t.past)
 }
 
@@ -76,13 +76,13 @@ func placementModel(origins []string) porcupine.Model {
 		Init: func() []any { return []any{state{}} },
 		Step: func(s, in, out any) []any {
 			var next []any
-			for _, n := range step(s.(state), in.(invocation), out.(outcome), origins) { //nolint:errcheck,forcetypeassert // the model fixes the types
+			for _, n := range step(s.(state), in.(invocation), out.(outcome), origins) { //nolint:errcheck // the model fixes the types
 				next = append(next, n)
 			}
 			return next
 		},
 		Equal:             equal,
-		DescribeOperation: func(in, out any) string { return describe(in.(invocation), out.(outcome)) }, //nolint:errcheck,forcetypeassert // the model fixes the types
+		DescribeOperation: func(in, out any) string { return describe(in.(invocation), out.(outcome)) }, //nolint:errcheck // the model fixes the types
 		DescribeState:     func(s any) string { return fmt.Sprint(s) },
 	}
 	return model.ToModel()

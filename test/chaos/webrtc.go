@@ -137,7 +137,7 @@ func (r *rtcClients) call(ctx context.Context, method, address, body string) (lo
 		return "", "", err
 	}
 	if response.StatusCode >= http.StatusBadRequest {
-		return "", "", errors.New(response.Status) //nolint:err113 // never matched
+		return "", "", errors.New(response.Status)
 	}
 	if at, err := response.Location(); err == nil {
 		location = at.String()

@@ -90,7 +90,7 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 	}
 	defer slow.Close()
 	err = slow.(*net.TCPConn).SetReadBuffer(4096)
-	if err != nil { //nolint:errcheck,forcetypeassert // the type is known
+	if err != nil { //nolint:errcheck // the type is known
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())

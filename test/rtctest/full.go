@@ -58,8 +58,11 @@ func (e *full) answer(s *session, offer, _, _ string) (string, error) {
 	state := &fullSession{pc: pc, offer: offer, tracks: make(map[string]*webrtc.TrackLocalStaticRTP)}
 	if s.publish {
 		pc.OnTrack(func(track *webrtc.TrackRemote, _ *webrtc.RTPReceiver) { e.take(s, state, track) })
-	} else if err = e.addTracks(s, state, offer); err != nil {
-		return "", err
+	} else {
+		err = e.addTracks(s, state, offer)
+		if err != nil {
+			return "", err
+		}
 	}
 	e.origin.hub.begin(s, state)
 	answer, err := state.negotiate(offer)

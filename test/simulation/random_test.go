@@ -14,7 +14,7 @@ type seededRand uint64
 func (d seededRand) forEvent(about ...string) *rand.Rand {
 	const offset, prime = 14695981039346656037, 1099511628211 // FNV-1a, 64 bit
 	var now [8]byte
-	binary.LittleEndian.PutUint64(now[:], uint64(time.Now().UnixNano())) //nolint:gosec // bits
+	binary.LittleEndian.PutUint64(now[:], uint64(time.Now().UnixNano()))
 	h := uint64(offset)
 	for _, part := range append(about, string(now[:])) {
 		for _, b := range []byte(part) {

@@ -77,8 +77,11 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 	}
 	if c.Static == "" {
 		cfg.Player = a.playerPage()
-	} else if cfg.Static, err = httpstream.StaticFiles(c.Static); err != nil {
-		return err
+	} else {
+		cfg.Static, err = httpstream.StaticFiles(c.Static)
+		if err != nil {
+			return err
+		}
 	}
 	if a.acme != nil {
 		cfg.Challenges = a.acme.Challenges()

@@ -159,7 +159,10 @@ func (a anchors) resolveMapping(entries []*ast.MappingValueNode, line int) (node
 		value.line = key.line
 		if entry.Key.IsMergeKey() {
 			merged = append(merged, value.asList()...)
-		} else if err = mapping.add(value); err != nil {
+			continue
+		}
+		err = mapping.add(value)
+		if err != nil {
 			return mapping, err
 		}
 	}
