@@ -63,6 +63,10 @@ func rules() []rule {
 		{from: "proxy", deny: belowLB, why: "the proxy knows the Balancer, not a backend"},
 		{from: "proxy", except: []string{"proxy/http/httpstream"}, deny: otherProtocol, why: "neither shared code nor another protocol imports a protocol"},
 		{from: "proxy", deny: denies("srsx/proxy/session/routing"), why: "protocols reach the router through proxy.Opener"},
+		{from: "proxy/media", deny: doesIO, why: "a format works on bytes, so that every protocol can use it and its tests need no socket"},
+		{from: "proxy/media", deny: outsideMedia, why: "a format knows nothing of connections, sessions or origins"},
+		{from: "proxy/transport", deny: aboveTransport, why: "a transport carries bytes for all protocols, and decides nothing about sessions"},
+		{from: "proxy/session/failover", deny: doesIO, why: "the change of origins takes events and returns actions, so that tests can generate any order of them"},
 		{from: ".", except: []string{"cluster"}, deny: denies("github.com/hashicorp/raft", "github.com/hashicorp/memberlist"), why: "consensus belongs to cluster"},
 		{from: ".", except: []string{"cmd"}, deny: denies("srsx/cmd"), why: "nothing imports cmd"},
 		{from: ".", deny: forTests, why: "the product does not import its tests"},
@@ -79,6 +83,29 @@ func impure(_ file, imported string) bool {
 		return false
 	}
 	return !within(imported, "encoding") && !within(imported, "hash") && !within(imported, "unicode")
+}
+
+// doesIO reports whether a package opens sockets or files.
+func doesIO(f file, imported string) bool {
+	onlyParses := imported == "net/netip" || imported == "net/url"
+	return !onlyParses && denies("net", "os", "syscall", "crypto/tls", "golang.org/x/sys")(f, imported)
+}
+
+func outsideMedia(_ file, imported string) bool {
+	return within(imported, module) && !within(imported, "srsx/proxy/media")
+}
+
+// aboveTransport reports whether a package belongs to a room that uses transports. Protocols have
+// their own rule.
+func aboveTransport(f file, imported string) bool {
+	switch strings.TrimPrefix(imported, module+"/") {
+	case "proxy/session/identify": // it parses addresses and host names, and knows the trusted proxies
+		return !slices.Contains([]string{"certs", "datagram", "http1", "listen"}, path.Base(f.dir))
+	case "proxy/session/ratelimit": // a listener refuses a client before it has a session
+		return f.dir != "proxy/transport/listen"
+	default:
+		return denies("srsx/proxy/session", "srsx/proxy/origin", "srsx/proxy/edge", "srsx/proxy/admin", "srsx/proxy/web")(f, imported)
+	}
 }
 
 func belowLB(_ file, imported string) bool { return strings.HasPrefix(imported, "srsx/lb/") }
@@ -196,6 +223,15 @@ func TestWrongArrowsAreFound(t *testing.T) {
 		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/local"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/liveness"}},
+		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"net/http"}},
+		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"srsx/lb"}},
+		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"srsx/proxy/transport/relay"}},
+		{name: "proxy/transport/relay/x.go", dir: "proxy/transport/relay", imports: []string{"srsx/proxy/rtmp/wire"}},
+		{name: "proxy/transport/relay/x.go", dir: "proxy/transport/relay", imports: []string{"srsx/proxy/session/identify"}},
+		{name: "proxy/transport/http1/x.go", dir: "proxy/transport/http1", imports: []string{"srsx/proxy/session/ratelimit"}},
+		{name: "proxy/transport/listen/x.go", dir: "proxy/transport/listen", imports: []string{"srsx/proxy/session/access"}},
+		{name: "proxy/session/failover/x.go", dir: "proxy/session/failover", imports: []string{"net"}},
+		{name: "proxy/session/failover/x.go", dir: "proxy/session/failover", imports: []string{"os"}},
 		{name: "lb/x.go", dir: "lb", imports: []string{"github.com/hashicorp/raft"}},
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/test/origintest"}},
 		{name: "cmd/srsx/x.go", dir: "cmd/srsx", imports: []string{"srsx/cluster/clustertest"}},
