@@ -89,8 +89,8 @@ func TestEdgeDisconnectsSlowViewers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer slow.Close()
-	err = slow.(*net.TCPConn).SetReadBuffer(4096)
-	if err != nil { //nolint:errcheck // the type is known
+	err = slow.(*net.TCPConn).SetReadBuffer(4096) //nolint:errcheck // the type is known
+	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())

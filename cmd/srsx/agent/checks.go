@@ -39,7 +39,14 @@ func (a *agent) runDoctor(ctx context.Context) []doctor.Finding {
 func (a *agent) doctorPeers() []doctor.Peer {
 	var peers []doctor.Peer
 	for _, m := range a.members() {
-		peer := doctor.Peer{Name: m.Name, System: m.System, State: m.State, Version: m.Version, Leader: m.Leader, Self: m.Name == a.node}
+		peer := doctor.Peer{
+			Name:    m.Name,
+			System:  m.System,
+			State:   m.State,
+			Version: m.Version,
+			Leader:  m.Leader,
+			Self:    m.Name == a.node,
+		}
 		if a.raft != nil {
 			peer.Cluster = m.Addr
 			peer.Gossip = m.Gossip
@@ -89,13 +96,17 @@ func (a *agent) securityWarnings() []string {
 
 // lacksClusterKey reports whether other hosts can use the cluster ports without a key.
 func (a *agent) lacksClusterKey() bool {
-	return a.raft != nil && !a.raft.Encrypted() && (!isLoopback(a.config.Gossip) || !isLoopback(a.config.Cluster))
+	isReachable := !isLoopback(a.config.Gossip) || !isLoopback(a.config.Cluster)
+	return a.raft != nil && !a.raft.Encrypted() && isReachable
 }
 
 func isLoopback(listener string) bool {
 	host, _, _ := net.SplitHostPort(listener)
 	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || (err == nil && addr.IsLoopback())
+	if err != nil {
+		return host == "localhost"
+	}
+	return addr.IsLoopback()
 }
 
 // systemURL returns the URL at which origins reach the system API.

@@ -70,7 +70,10 @@ func (g *raftGroup) upstreams() []edge.Peer {
 		hosts := other.MediaHosts
 		ports := other.Media
 		peers = append(peers, edge.Peer{Name: other.Name, Endpoints: lb.Endpoints{
-			RTMP: at(hosts.RTMP, ports.RTMP), HTTP: at(hosts.HTTP, ports.HTTP), API: at(hosts.API, ports.API), SRT: at(hosts.SRT, ports.SRT),
+			RTMP: at(hosts.RTMP, ports.RTMP),
+			HTTP: at(hosts.HTTP, ports.HTTP),
+			API:  at(hosts.API, ports.API),
+			SRT:  at(hosts.SRT, ports.SRT),
 		}})
 	}
 	return peers

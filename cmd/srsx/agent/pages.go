@@ -28,7 +28,13 @@ func (a *agent) playerPage() *player.Page {
 		}
 		return strconv.Itoa(int(a.port(flag)))
 	}
-	ports := player.Ports{RTMP: port("rtmp"), HTTP: port("http"), SRT: port("srt"), TLSOnly: a.config.TLSOnly, Hosts: make(map[string]netip.Addr)}
+	ports := player.Ports{
+		RTMP:    port("rtmp"),
+		HTTP:    port("http"),
+		SRT:     port("srt"),
+		TLSOnly: a.config.TLSOnly,
+		Hosts:   make(map[string]netip.Addr),
+	}
 	ports.Edge = a.config.Role != "proxy"
 	if a.config.RTC != "" {
 		ports.API = port("api")

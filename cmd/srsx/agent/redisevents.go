@@ -49,8 +49,11 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 		e.missed[name]++
 	}
 	for _, p := range peers {
-		if _, known := e.missed[p.Name]; !known && (!first || p.ID == e.self) {
-			e.log.InfoContext(ctx, fmt.Sprintf("%s joined; peers alive: %d", p.Name, len(peers)), "event", "peer-joined", "peer", p.Name)
+		_, known := e.missed[p.Name]
+		joinedEarlier := first && p.ID != e.self
+		if !known && !joinedEarlier {
+			text := fmt.Sprintf("%s joined; peers alive: %d", p.Name, len(peers))
+			e.log.InfoContext(ctx, text, "event", "peer-joined", "peer", p.Name)
 		}
 		e.missed[p.Name] = 0
 		if p.Leads && p.ID != e.leader {
@@ -63,7 +66,8 @@ func (e *redisEvents) observe(ctx context.Context, peers []redislog.Peer) {
 	for name, polls := range e.missed {
 		if polls > redisAbsence {
 			delete(e.missed, name)
-			e.log.WarnContext(ctx, fmt.Sprintf("%s failed or stopped; %d of %d peers left", name, len(e.missed), len(e.missed)+1), "event", "peer-failed", "peer", name)
+			text := fmt.Sprintf("%s failed or stopped; %d of %d peers left", name, len(e.missed), len(e.missed)+1)
+			e.log.WarnContext(ctx, text, "event", "peer-failed", "peer", name)
 		}
 	}
 }

@@ -70,10 +70,24 @@ func (a *agent) startHTTP(ctx context.Context, engine *relay.Engine, flvEdge *ed
 		return nil
 	}
 	cfg := httpstream.Config{
-		Opener: a.router, Finder: a.balancer, VHosts: a.vhosts, Trusted: c.Trusted, NodeID: a.dir.NodeID(), Log: a.log,
-		HintKey: signingKey(a.group, "hls hints", a.localKey), Static: player.FS(), Versions: a.admin.Versions(),
-		Engine: engine, Cache: c.CacheSize(), CacheDir: c.EdgeCacheDir, Metrics: hls.NewMetrics(a.registry),
-		Upstream: a.upstreamOpener(), UpstreamQuery: c.UpstreamQuery, Authorize: a.authorizePlayer, Rules: a.guard, Guarded: a.guardsPlaying,
+		Opener:        a.router,
+		Finder:        a.balancer,
+		VHosts:        a.vhosts,
+		Trusted:       c.Trusted,
+		NodeID:        a.dir.NodeID(),
+		Log:           a.log,
+		HintKey:       signingKey(a.group, "hls hints", a.localKey),
+		Static:        player.FS(),
+		Versions:      a.admin.Versions(),
+		Engine:        engine,
+		Cache:         c.CacheSize(),
+		CacheDir:      c.EdgeCacheDir,
+		Metrics:       hls.NewMetrics(a.registry),
+		Upstream:      a.upstreamOpener(),
+		UpstreamQuery: c.UpstreamQuery,
+		Authorize:     a.authorizePlayer,
+		Rules:         a.guard,
+		Guarded:       a.guardsPlaying,
 	}
 	if c.Static == "" {
 		cfg.Player = a.playerPage()

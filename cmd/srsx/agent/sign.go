@@ -41,8 +41,10 @@ func (a *agent) sign(r admin.SignRequest, stream lb.Stream, until time.Time, cal
 		if slices.Contains(a.config.TLSOnly, form.flag) {
 			form.scheme += "s"
 		}
-		if port := a.port(form.flag); port != 0 && (form.flag != "api" || a.config.RTC != "") {
-			signed.Addresses = append(signed.Addresses, admin.Address{Kind: form.kind, URL: form.scheme + "://" + hostPort(hostOf(form.flag), port) + form.rest})
+		lacksMediaPort := form.flag == "api" && a.config.RTC == ""
+		if port := a.port(form.flag); port != 0 && !lacksMediaPort {
+			address := form.scheme + "://" + hostPort(hostOf(form.flag), port) + form.rest
+			signed.Addresses = append(signed.Addresses, admin.Address{Kind: form.kind, URL: address})
 		}
 	}
 	return signed, nil

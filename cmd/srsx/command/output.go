@@ -39,7 +39,10 @@ func WantsJSON(c *cli.Context) bool { return c.String("format") == "json" }
 // release. Scripts get the wide one, whose columns are stable.
 func WantsShort(c *cli.Context) bool {
 	format := c.String("format")
-	return format == "short" || (format == "table" && IsTerminal(c.App.Writer))
+	if format == "table" {
+		return IsTerminal(c.App.Writer)
+	}
+	return format == "short"
 }
 
 // Print prints text or, with -format json, data in the form of an API response.

@@ -111,7 +111,9 @@ func (e AccessRule) read() (rule access.Rule, err error) {
 	rule.Deny = e.Allow == "none"
 	for _, text := range e.Match {
 		text = strings.TrimPrefix(text, "/")
-		if (text != "*" && !strings.Contains(text, "/")) || strings.HasSuffix(text, "/") || strings.ContainsAny(text, "? ") || strings.Contains(text, "//") {
+		lacksApp := text != "*" && !strings.Contains(text, "/")
+		hasEmptyPart := strings.HasSuffix(text, "/") || strings.Contains(text, "//")
+		if lacksApp || hasEmptyPart || strings.ContainsAny(text, "? ") {
 			return rule, errors.New("match: want app/name or vhost/app/name, such as live/*")
 		}
 		rule.Match = append(rule.Match, access.NewPattern(text))

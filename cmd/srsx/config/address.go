@@ -30,7 +30,8 @@ func parseListener(value string) (string, error) {
 	}
 	_, hostErr := netip.ParseAddr(host)
 	number, err := strconv.ParseUint(strings.TrimSpace(port), 10, 16)
-	if err != nil || (host != "" && host != "localhost" && hostErr != nil) {
+	isValidHost := host == "" || host == "localhost" || hostErr == nil
+	if err != nil || !isValidHost {
 		return "", fmt.Errorf("%.64q is not a port, ip:port or off", value)
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(number, 10)), nil
@@ -101,7 +102,8 @@ func (c *Config) Sockets() (sockets []Socket) {
 		number, _ := strconv.ParseUint(port, 10, 16)
 		bound, _ := hostnet.Bound(listener)
 		for _, network := range networks {
-			sockets = append(sockets, Socket{setting, network, netip.AddrPortFrom(cmp.Or(bound, netip.IPv4Unspecified()), uint16(number))})
+			addr := netip.AddrPortFrom(cmp.Or(bound, netip.IPv4Unspecified()), uint16(number))
+			sockets = append(sockets, Socket{setting, network, addr})
 		}
 	}
 	add("-rtmp", c.RTMP, "tcp")
@@ -121,8 +123,9 @@ func (c *Config) Sockets() (sockets []Socket) {
 func (s Socket) overlaps(other Socket) bool {
 	a := s.Addr
 	b := other.Addr
-	return s.Network == other.Network && a.Port() != 0 && a.Port() == b.Port() &&
-		(a == b || a.Addr().IsUnspecified() || b.Addr().IsUnspecified())
+	samePort := s.Network == other.Network && a.Port() != 0 && a.Port() == b.Port()
+	sameAddress := a == b || a.Addr().IsUnspecified() || b.Addr().IsUnspecified()
+	return samePort && sameAddress
 }
 
 func (c *Config) checkSockets() error {

@@ -177,7 +177,14 @@ func (c *Config) CacheSize() int64 {
 
 // Access returns the access rules of the system API for a peer with these host names.
 func (c *Config) Access(hosts ...string) admin.Access {
-	return admin.Access{Token: c.Token, RegisterToken: c.RegisterToken, Tokens: c.tokens, From: c.SystemAllow, Hosts: hosts, Origins: c.originAuth()}
+	return admin.Access{
+		Token:         c.Token,
+		RegisterToken: c.RegisterToken,
+		Tokens:        c.tokens,
+		From:          c.SystemAllow,
+		Hosts:         hosts,
+		Origins:       c.originAuth(),
+	}
 }
 
 // HasTLS reports whether clients can use TLS.

@@ -39,8 +39,10 @@ func unknownKey(key string, allowed []string) error {
 // unknownFileKey also recognizes a variable's name, and a key that has lost its indentation.
 func unknownFileKey(key string) error {
 	for _, s := range Settings[Config]() {
-		switch upper := strings.ToUpper(strings.ReplaceAll(key, "-", "_")); {
-		case s.Env == "" || (s.Env != upper && s.Env != "PROXY_"+upper):
+		upper := strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
+		namesVariable := s.Env == upper || s.Env == "PROXY_"+upper
+		switch {
+		case s.Env == "" || !namesVariable:
 		case s.Flag == "":
 			return fmt.Errorf("unknown key %q; set %s in the environment or in .env", key, s.Env)
 		default:

@@ -110,8 +110,10 @@ func checkQuotes(text string) error {
 // is present is never nil.
 func (f configFile) decode(n node, path string, into reflect.Value) error {
 	f.config.places[path] = f.place(n.line)
+	isList := into.Kind() == reflect.Slice
+	keepsList := isList && n.kind == nullNode && !into.IsNil()
 	switch {
-	case into.Kind() == reflect.Slice && (n.kind != nullNode || into.IsNil()):
+	case isList && !keepsList:
 		return f.decodeList(n, path, into)
 	case n.kind == nullNode:
 		return nil

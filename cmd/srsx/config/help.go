@@ -37,7 +37,8 @@ func Topics() []Topic {
 	topics[0].Settings = make([]Setting, len(mostUsed))
 	current := 0
 	for _, s := range Settings[Config]() {
-		if i := slices.IndexFunc(starts, func(start [2]string) bool { return slices.Contains(strings.Fields(start[1]), s.name()) }); i >= 0 {
+		startsHere := func(start [2]string) bool { return slices.Contains(strings.Fields(start[1]), s.name()) }
+		if i := slices.IndexFunc(starts, startsHere); i >= 0 {
 			current = i
 		}
 		if i := slices.Index(mostUsed, s.name()); i >= 0 {

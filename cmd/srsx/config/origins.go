@@ -105,7 +105,9 @@ func (o Origin) check() error {
 }
 
 func checkTemplate(key, template string) error {
-	if template != "" && (template[0] != '/' || !strings.Contains(template, "{stream}") || strings.ContainsAny(template, "?# ")) {
+	isPath := strings.HasPrefix(template, "/") && !strings.ContainsAny(template, "?# ")
+	isValid := isPath && strings.Contains(template, "{stream}")
+	if template != "" && !isValid {
 		return fmt.Errorf("%s: %q is not a path with {stream} in it", key, template)
 	}
 	return nil

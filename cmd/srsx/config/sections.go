@@ -37,7 +37,15 @@ type Sections struct {
 }
 
 func (s *Sections) byKey() map[string]any {
-	return map[string]any{"vhosts": &s.VHosts, "rules": &s.Rules, "origins": &s.Origins, "limits": &s.Limits, "hooks": &s.Hooks, "tokens": &s.Tokens, "access": &s.AccessRules}
+	return map[string]any{
+		"vhosts":  &s.VHosts,
+		"rules":   &s.Rules,
+		"origins": &s.Origins,
+		"limits":  &s.Limits,
+		"hooks":   &s.Hooks,
+		"tokens":  &s.Tokens,
+		"access":  &s.AccessRules,
+	}
 }
 
 // Rule is an entry of the section "rules".
@@ -100,7 +108,7 @@ func (h Hooks) check() error {
 	for _, key := range slices.Sorted(maps.Keys(urls)) {
 		for i, text := range urls[key] {
 			// The error omits the URL, because its query may contain secrets.
-			if u, err := url.Parse(text); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
+			if !isHTTPURL(text) {
 				return fmt.Errorf("%s[%d]: every URL must start with http:// or https://", key, i)
 			}
 		}
@@ -151,4 +159,12 @@ func (e Token) read() (token admin.Token, err error) {
 		return token, fmt.Errorf("token %w", err)
 	}
 	return token, nil
+}
+
+func isHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || u.Scheme == "https"
 }

@@ -161,7 +161,9 @@ func CheckName(name string) error {
 }
 
 func checkHTTPS(text string) error {
-	if u, err := url.Parse(text); text != "" && (err != nil || u.Scheme != "https") {
+	u, err := url.Parse(text)
+	isHTTPS := err == nil && u.Scheme == "https"
+	if text != "" && !isHTTPS {
 		return fmt.Errorf("%q is not an https:// URL", text)
 	}
 	return nil

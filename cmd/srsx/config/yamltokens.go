@@ -70,12 +70,13 @@ func checkShape(tokens token.Tokens) error {
 	flows := 0         // open brackets
 	for _, t := range tokens {
 		isKey := t.NextType() == token.MappingValueType
+		startsEntry := isKey || t.Type == token.SequenceEntryType
 		switch {
 		case t.Type == token.SequenceStartType || t.Type == token.MappingStartType:
 			flows++
 		case t.Type == token.SequenceEndType || t.Type == token.MappingEndType:
 			flows--
-		case flows == 0 && (isKey || t.Type == token.SequenceEntryType):
+		case flows == 0 && startsEntry:
 			blocks = slices.DeleteFunc(blocks, func(b block) bool { return b.column > t.Position.Column })
 			if len(blocks) == 0 || blocks[len(blocks)-1].column < t.Position.Column {
 				blocks = append(blocks, block{column: t.Position.Column})

@@ -93,7 +93,8 @@ func (c *cutter) write(m edge.Message) {
 	length := time.Duration(int32(m.Timestamp-c.began)) * time.Millisecond
 	back := length < 0 // the publisher's clock was reset
 	due := len(c.open.body) == 0 || back || length >= segmentTime
-	if (due && c.mux.isRandomAccess(m)) || len(c.open.body) > maxSegment {
+	canCut := due && c.mux.isRandomAccess(m)
+	if canCut || len(c.open.body) > maxSegment {
 		if len(c.open.body) > 0 {
 			c.open.length = length
 			if back {

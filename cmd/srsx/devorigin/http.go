@@ -33,7 +33,10 @@ func (o *Origin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveLive writes a header, unless that is nil, and then the stream, with one write for each batch of messages.
-func (o *Origin) serveLive(w http.ResponseWriter, r *http.Request, name string, header func(edge.Tracks) []byte, encode func([]byte, edge.Message) []byte) {
+func (o *Origin) serveLive(
+	w http.ResponseWriter, r *http.Request, name string,
+	header func(edge.Tracks) []byte, encode func([]byte, edge.Message) []byte,
+) {
 	if r.Method == http.MethodHead {
 		return
 	}

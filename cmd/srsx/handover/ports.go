@@ -32,11 +32,11 @@ import (
 const EnvInherited = "SRSX_INHERITED"
 
 const (
-	firstInherited = 3
-	nameSeparator  = ";"
-	linkName       = "link"  // the control connection
-	lockName       = "lock"  // the lock of the data directory
-	tunnelSuffix   = " lane" // after a flag: the tunnel of that UDP port
+	firstInherited  = 3
+	nameSeparator   = ";"
+	controlConnName = "link"  // the control connection
+	lockName        = "lock"  // the lock of the data directory
+	tunnelSuffix    = " lane" // after a flag: the tunnel of that UDP port
 )
 
 // Ports opens the ports of a process so that a successor can inherit them. Open all of them from
@@ -103,7 +103,8 @@ func (p *Ports) ListenUDP(ctx context.Context, flag, addr string) (*datagram.Soc
 	if err != nil {
 		return nil, err
 	}
-	p.controls[name], p.udp[flag] = s.Control, s
+	p.controls[name] = s.Control
+	p.udp[flag] = s
 	return s.Socket, nil
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Predecessor is the new process's handle on the old one.
 type Predecessor struct {
-	link
+	controlConn
 
 	udp     map[string]*sharedSocket
 	mirrors map[uint64]*routing.Mirror // by session id
@@ -26,17 +26,22 @@ type Predecessor struct {
 // then on a failure ends both processes, so do everything else that can fail first. It returns nil
 // if this process was not started by a hot restart.
 func (p *Ports) AwaitPredecessor(ctx context.Context) (*Predecessor, State, error) {
-	if p.inherited[linkName] == nil {
+	if p.inherited[controlConnName] == nil {
 		return nil, State{}, nil
 	}
-	conn, err := net.FileConn(p.inherited[linkName])
+	conn, err := net.FileConn(p.inherited[controlConnName])
 	for _, f := range p.inherited { // duplicated by now, or no longer configured
 		_ = f.Close()
 	}
 	if err != nil {
 		return nil, State{}, fmt.Errorf("%s: %w", EnvInherited, err)
 	}
-	old := &Predecessor{link: newLink(conn), udp: p.udp, mirrors: make(map[uint64]*routing.Mirror), changes: newOutbox[change]()}
+	old := &Predecessor{
+		controlConn: newControlConn(conn),
+		udp:         p.udp,
+		mirrors:     make(map[uint64]*routing.Mirror),
+		changes:     newOutbox[change](),
+	}
 	m, err := old.exchange(ctx, message{Ready: true}, func(m message) bool { return m.State != nil })
 	if err != nil {
 		return nil, State{}, errors.Join(err, conn.Close())

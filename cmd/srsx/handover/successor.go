@@ -18,7 +18,7 @@ import (
 
 // Successor is the old process's handle on the new one.
 type Successor struct {
-	link
+	controlConn
 
 	PID int
 
@@ -67,15 +67,15 @@ func (p *Ports) StartSuccessor(ctx context.Context, cmd *exec.Cmd, lock *os.File
 	return s, nil
 }
 
-// newSuccessor calls start with the files to inherit. They are closed afterwards, or the link
+// newSuccessor calls start with the files to inherit. They are closed afterwards, or the control connection
 // would stay open when the successor dies.
 func (p *Ports) newSuccessor(start func([]*os.File) error) (*Successor, error) {
-	conn, theirs, err := socketPair(linkName)
+	conn, theirs, err := socketPair(controlConnName)
 	if err != nil {
 		return nil, err
 	}
 	s := &Successor{
-		link: newLink(conn), tunnels: make(map[*sharedSocket]net.Conn),
+		controlConn: newControlConn(conn), tunnels: make(map[*sharedSocket]net.Conn),
 		done: make(chan struct{}), pending: make(map[uint64]chan acquireReply), reports: newOutbox[report](),
 		placements: make(map[lb.Stream]lb.Placement), origins: make(map[lb.OriginID]lb.Origin),
 	}
@@ -142,7 +142,8 @@ func (s *Successor) Run(ctx context.Context, router *routing.Router) {
 		case m.Reply != nil:
 			s.mu.Lock()
 			if l := &m.Reply.Lease; l.Placement.Generation > s.placements[l.Placement.Stream].Generation {
-				s.placements[l.Placement.Stream], s.origins[l.Origin.ID] = l.Placement, l.Origin
+				s.placements[l.Placement.Stream] = l.Placement
+				s.origins[l.Origin.ID] = l.Origin
 			}
 			if reply := s.pending[m.Reply.ID]; reply != nil {
 				reply <- *m.Reply // buffered

@@ -39,7 +39,7 @@ func Open(ctx context.Context, version string, env func(string) (string, bool)) 
 	if endpoint == "" || is("OTEL_SDK_DISABLED", "true") || is("OTEL_TRACES_EXPORTER", "none") {
 		return nil, nil // nothing is traced
 	}
-	if u, err := url.Parse(endpoint); err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
+	if !isHTTPURL(endpoint) {
 		return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT is neither http:// nor https://")
 	}
 	for _, name := range []string{"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"} {
@@ -128,4 +128,12 @@ func attributes(list []attribute.KeyValue) []object {
 		encoded = append(encoded, object{"key": string(a.Key), "value": value})
 	}
 	return encoded
+}
+
+func isHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "http" || u.Scheme == "https"
 }

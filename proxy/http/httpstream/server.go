@@ -93,7 +93,13 @@ func NewServer(c Config) *Server {
 func NewSource(c Config) edge.Source { return live.Source{Client: newClient(c)} }
 
 func newClient(c Config) *http1.Client {
-	return &http1.Client{NodeID: c.NodeID, Trusted: c.Trusted, Origins: c.Finder, Guarded: c.Guarded, Timeout: cmp.Or(c.OriginTimeout, 20*time.Second)}
+	return &http1.Client{
+		NodeID:  c.NodeID,
+		Trusted: c.Trusted,
+		Origins: c.Finder,
+		Guarded: c.Guarded,
+		Timeout: cmp.Or(c.OriginTimeout, 20*time.Second),
+	}
 }
 
 // Serve accepts clients until ln is closed, and returns when the last one has left. The end of

@@ -26,7 +26,8 @@ func StaticFiles(folder string) (fs.FS, error) {
 func (s *Server) routeStatic(r *http1.Request) http1.Handler {
 	name := cmp.Or(strings.Trim(r.URL.Path, "/"), ".")
 	isFile := s.isFile(name)
-	if !fs.ValidPath(name) || (!isFile && !s.isFile(path.Join(name, "index.html"))) {
+	exists := isFile || s.isFile(path.Join(name, "index.html"))
+	if !fs.ValidPath(name) || !exists {
 		return standard(r, func(w http.ResponseWriter, _ *http.Request) { errNotFound.Write(w) })
 	}
 	serve := standard(r, http.FileServerFS(s.config.Static).ServeHTTP)

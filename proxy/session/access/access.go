@@ -111,7 +111,14 @@ func (g *Guard) check(r proxy.Request, grace time.Duration) (authenticated bool,
 	if current.isEmpty() {
 		return false, nil
 	}
-	c := check{guard: g, policy: current, request: r, own: identify.Canonical(r.AsWritten()), credentials: credentialsOf(r), grace: grace}
+	c := check{
+		guard:       g,
+		policy:      current,
+		request:     r,
+		own:         identify.Canonical(r.AsWritten()),
+		credentials: credentialsOf(r),
+		grace:       grace,
+	}
 	err = c.run()
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", proxy.ErrForbidden, err)

@@ -119,10 +119,12 @@ func (c *check) allowForm(list *ruleList, ownRule *rule, form lb.Stream) error {
 		return err
 	}
 	r := c.ruleFor(list, form)
-	if r == nil || r == ownRule || (r.Deny && len(r.Match) == 0) {
+	deniesTheRest := r != nil && r.Deny && len(r.Match) == 0
+	if r == nil || r == ownRule || deniesTheRest {
 		return nil
 	}
-	if (isFile || ownRule.selects()) && list.covers(r, c.own) {
+	mayBeCovered := isFile || ownRule.selects()
+	if mayBeCovered && list.covers(r, c.own) {
 		return nil
 	}
 	err := c.pass(list, r, c.own)
@@ -138,7 +140,8 @@ func (c *check) allowEverything() error {
 	r := c.request
 	c.signature = ""
 	for _, publish := range []bool{r.Publish, !r.Publish} {
-		if (publish == r.Publish || r.MayReverse()) && !c.passesAll(c.policy.of(publish)) {
+		isPossible := publish == r.Publish || r.MayReverse()
+		if isPossible && !c.passesAll(c.policy.of(publish)) {
 			return r.Unclear
 		}
 	}
@@ -146,7 +149,10 @@ func (c *check) allowEverything() error {
 }
 
 func (c *check) passesAll(list *ruleList) bool {
-	if len(list.rules) == 0 || (list.direction == playing && c.provesPull(c.own, c.guard.clusterKeys())) {
+	if len(list.rules) == 0 {
+		return true
+	}
+	if list.direction == playing && c.provesPull(c.own, c.guard.clusterKeys()) {
 		return true
 	}
 	for i := range list.rules {

@@ -162,7 +162,8 @@ func (c *check) provesPullFor(r *rule, stream lb.Stream) bool {
 	}
 	search := c.guard.search
 	secret, found := c.signer(stream, search.signers.Keys())
-	found = found && (r.keys[digestOf(secret)] || slices.Contains(r.Secrets, secret))
+	isAccepted := r.keys[digestOf(secret)] || slices.Contains(r.Secrets, secret)
+	found = found && isAccepted
 	if !found && search.allow(c.request.Client.Addr()) {
 		secret, found = c.signer(stream, slices.Concat(r.Secrets, r.Keys))
 	}

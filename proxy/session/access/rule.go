@@ -83,7 +83,8 @@ func (l *ruleList) find(s lb.Stream, accept func(*rule) bool) *rule {
 			if entry.rule >= first {
 				return
 			}
-			if (entry.Matches(short) || entry.Matches(full)) && accept(&l.rules[entry.rule]) {
+			matches := entry.Matches(short) || entry.Matches(full)
+			if matches && accept(&l.rules[entry.rule]) {
 				first = entry.rule
 			}
 		}
@@ -104,7 +105,10 @@ func (l *ruleList) reachable(s lb.Stream) (found []*rule) {
 	const maxRules = 256
 	after := 0
 	for len(found) < maxRules {
-		r := l.find(s, func(r *rule) bool { return r.number > after && (len(r.From) == 0 || len(r.Keys)+len(r.Secrets) > 0) })
+		r := l.find(s, func(r *rule) bool {
+			needsOnlyAddress := len(r.From) > 0 && len(r.Keys)+len(r.Secrets) == 0
+			return r.number > after && !needsOnlyAddress
+		})
 		if r == nil {
 			break
 		}

@@ -94,7 +94,8 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirme
 	case !r.Publish && len(config.OnPlay) > 0:
 		err = h.mayPlay(ctx, config, id, r)
 	}
-	if err == nil || (errors.Is(err, proxy.ErrNoDecision) && config.FailOpen) {
+	failsOpen := config.FailOpen && errors.Is(err, proxy.ErrNoDecision)
+	if err == nil || failsOpen {
 		h.active.Add(1)
 		return err == nil && config.decides(r.Publish), nil
 	}
@@ -104,8 +105,11 @@ func (h *Hooks) Admit(ctx context.Context, id uint64, r proxy.Request) (confirme
 // Decides implements [proxy.Admission].
 func (h *Hooks) Decides(publish bool) bool { return h.config.Load().decides(publish) }
 
-func (c *Config) decides(publish bool) bool {
-	return (publish && len(c.OnPublish) > 0) || (!publish && len(c.OnPlay) > 0)
+func (c *Config) decides(publish bool) bool { //nolint:revive // the direction, not a mode
+	if publish {
+		return len(c.OnPublish) > 0
+	}
+	return len(c.OnPlay) > 0
 }
 
 // mayPlay calls on_play, unless the decision is cached.
@@ -148,7 +152,8 @@ func (h *Hooks) Left(id uint64, r proxy.Request) {
 	if r.Publish {
 		action = "on_unpublish"
 	}
-	if len(h.urlsOf(action)) == 0 || (r.Publish && r.NeverPublished) {
+	neverStarted := r.Publish && r.NeverPublished
+	if len(h.urlsOf(action)) == 0 || neverStarted {
 		return
 	}
 	c := h.callOf(action, id, r)

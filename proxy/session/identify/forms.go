@@ -54,7 +54,8 @@ func isSimple(s lb.Stream) bool {
 func (v VHosts) addFolder(t *Target, folder string) {
 	app, name := splitAfterFirst(folder)
 	onePart := lb.Stream{VHost: t.Written.VHost, App: app, Name: Unescape(name)}
-	if strings.Contains(folder, "/") || (v.isPublished(onePart) && !v.isPublished(t.Stream)) {
+	replacesStream := func() bool { return v.isPublished(onePart) && !v.isPublished(t.Stream) }
+	if strings.Contains(folder, "/") || replacesStream() {
 		t.addForms(app, name)
 	}
 }

@@ -175,7 +175,8 @@ func RevealsAddress(text, origin string) bool {
 		return false
 	}
 	addr, err := netip.ParseAddr(host)
-	if (err != nil && !strings.Contains(host, ".")) || addr.IsLoopback() {
+	isBareName := err != nil && !strings.Contains(host, ".")
+	if isBareName || addr.IsLoopback() {
 		return false
 	}
 	return strings.Contains(text, host)

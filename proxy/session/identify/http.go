@@ -66,7 +66,10 @@ func (a HTTP) read(v VHosts) (Target, error) {
 func (a HTTP) readPath(v VHosts, file string) (Target, error) {
 	ext := mediaExt(file)
 	file = file[:len(file)-len(ext)]
-	if app, _, err := splitStream(file); err == nil && (app == "" || (ext != "" && strings.HasSuffix(file, "/"))) {
+	lacksName := ext != "" && strings.HasSuffix(file, "/")
+	app, _, err := splitStream(file)
+	lacksPart := app == "" || lacksName
+	if err == nil && lacksPart {
 		return Target{}, fmt.Errorf("%w: want /app/name%s", proxy.ErrStreamName, ext)
 	}
 	t, err := Parts{a.Host, file, a.URL.RawQuery}.read(v)
@@ -117,7 +120,8 @@ func (v VHosts) cutFolder(t *Target) {
 	}
 	// An edge pulls FLV by RTMP, which has no such folder.
 	t.Upstream.App = app
-	if isVHost || (t.Stream.VHost == lb.DefaultVHost && v.Of(folder) == lb.DefaultVHost) {
+	bothAreDefault := t.Stream.VHost == lb.DefaultVHost && v.Of(folder) == lb.DefaultVHost
+	if isVHost || bothAreDefault {
 		t.Upstream.VHost = v.upstreamOf(folder)
 	}
 }

@@ -66,7 +66,8 @@ func checkPath(written string) error {
 		}
 		// SRS takes MediaMTX's form of an SRT stream ID for such a name.
 		isAction := strings.HasPrefix(strings.ToLower(part), "read:") || strings.HasPrefix(strings.ToLower(part), "publish:")
-		if isAction || (part != instanceApp && hasReservedWord(part)) {
+		isReserved := part != instanceApp && hasReservedWord(part)
+		if isAction || isReserved {
 			return errWord
 		}
 	}
@@ -142,7 +143,8 @@ func HasPlainKeys(text string, separator byte, keys ...string) bool {
 		isKey := index%2 == 0 && before == separator && after == '=' && !slices.Contains(seen, field)
 		isValue := index%2 == 1 && before == '='
 		isListed := slices.Contains(keys, field)
-		if isListed && (!counted || (!isKey && !isValue)) {
+		hasClearRole := counted && (isKey || isValue)
+		if isListed && !hasClearRole {
 			return false
 		}
 		if afterKey && after == '=' {

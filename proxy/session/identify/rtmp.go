@@ -90,7 +90,8 @@ func (v VHosts) readAppAndName(host, writtenApp, writtenName string) (Target, er
 	// SRS joins the two queries with a second question mark. Before 7.0.72 it gives up on a name
 	// that is no valid URL, and keeps the host.
 	isOneQuery := (appQuery == "" || nameQuery == "") && !strings.ContainsAny(t.Query, "/?")
-	t.vhostInDoubt = queryVHost(t.Query) != "" && (!isOneQuery || !isValidInURL(writtenName))
+	mayBeMisread := !isOneQuery || !isValidInURL(writtenName)
+	t.vhostInDoubt = queryVHost(t.Query) != "" && mayBeMisread
 	return t, nil
 }
 
@@ -182,7 +183,8 @@ func (a StreamURL) read(v VHosts) (Target, error) {
 		t.doubt(errTcURL)
 	}
 	t.addNamesInQuery(written, writtenQuery)
+	hasOddQuery := queryVHost(query) != "" && strings.ContainsAny(writtenQuery, "/?")
 	// Before 7.0.72, SRS keeps the default vhost for a URL that it cannot parse.
-	t.vhostInDoubt = (queryVHost(query) != "" && strings.ContainsAny(writtenQuery, "/?")) || !isValidInURL(rest)
+	t.vhostInDoubt = hasOddQuery || !isValidInURL(rest)
 	return t, nil
 }

@@ -25,7 +25,10 @@ func (v VHosts) addVHosts(t *Target) {
 			t.Unlisted = append(t.Unlisted, canonicalHost(host))
 		}
 	}
-	if len(v.byHost) == 0 || (!t.vhostInDoubt && v.isPlainChoice(t.Host, t.Query)) {
+	if len(v.byHost) == 0 {
+		return
+	}
+	if !t.vhostInDoubt && v.isPlainChoice(t.Host, t.Query) {
 		return
 	}
 	vhosts := []string{lb.DefaultVHost}

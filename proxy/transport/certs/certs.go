@@ -80,10 +80,11 @@ func (s *Store) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	own := slices.Clone(s.loaded)
 	s.mu.Unlock()
 	fits := func(l loaded) bool { return hello.SupportsCertificate(l.cert) == nil }
+	isForACME := func() bool { return len(own) == 0 || s.acme.has(hello.ServerName) }
 	switch i := slices.IndexFunc(own, fits); {
 	case i >= 0:
 		return own[i].cert, nil
-	case s.acme != nil && (len(own) == 0 || s.acme.has(hello.ServerName)):
+	case s.acme != nil && isForACME():
 		return s.acme.certificate(hello)
 	case len(own) > 0:
 		return own[0].cert, nil

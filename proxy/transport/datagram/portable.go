@@ -32,7 +32,13 @@ type Socket struct {
 func New(conn *net.UDPConn, refused func(error)) (*Socket, error) {
 	_ = conn.SetReadBuffer(SocketBuffer)
 	_ = conn.SetWriteBuffer(SocketBuffer)
-	return &Socket{conn: conn, connected: conn.RemoteAddr() != nil, refused: refused, done: make(chan struct{}), started: make(chan struct{})}, nil
+	return &Socket{
+		conn:      conn,
+		connected: conn.RemoteAddr() != nil,
+		refused:   refused,
+		done:      make(chan struct{}),
+		started:   make(chan struct{}),
+	}, nil
 }
 
 // Buffers returns the requested buffer sizes. Only Linux reports the real ones.

@@ -71,8 +71,9 @@ func (o *Sender) Queue(s *Socket, b []byte, to Path) {
 // extendRun adds a datagram to the last run if it fits.
 func (o *Sender) extendRun(b []byte, to Path) bool {
 	last := &o.runs[o.queued-1]
-	if len(b) > last.size || last.total < last.count*last.size || last.count == maxSegments ||
-		last.total+len(b) > maxMessage || last.to != to || !o.to.canSegment.Load() {
+	endsShort := last.total < last.count*last.size // only the last segment may be shorter
+	isFull := last.count == maxSegments || last.total+len(b) > maxMessage
+	if len(b) > last.size || endsShort || isFull || last.to != to || !o.to.canSegment.Load() {
 		return false
 	}
 	last.count++

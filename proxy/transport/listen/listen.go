@@ -75,7 +75,12 @@ func (c Config) limiter() *ratelimit.Limiter {
 		RatePerClient: ratelimit.Limit[float64]{Name: "rate of address", Max: cmp.Or(c.ConnRatePerAddr, 2000)},
 		Burst:         5 * time.Second,
 		OpenByAddr:    true,
-		Exempt:        func(a netip.Addr) bool { return c.Trusted.Contains(a) || (c.Exempt != nil && c.Exempt(a)) },
+		Exempt: func(a netip.Addr) bool {
+			if c.Trusted.Contains(a) {
+				return true
+			}
+			return c.Exempt != nil && c.Exempt(a)
+		},
 	})
 }
 

@@ -95,7 +95,8 @@ func (c *Conn) Watches(event uint32) bool { return c.Events()&event != 0 }
 // Readable reports whether the owner wants to read, and should do so after these events. Errors and
 // hang-ups count as readable.
 func (c *Conn) Readable(events uint32) bool {
-	return c.Watches(unix.EPOLLIN) && (events&^unix.EPOLLOUT != 0 || c.buffered)
+	hasInput := events&^unix.EPOLLOUT != 0 || c.buffered
+	return hasInput && c.Watches(unix.EPOLLIN)
 }
 
 // Read reads into b, which must not be empty. It returns bytes or an error, or neither if nothing has

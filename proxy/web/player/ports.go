@@ -32,7 +32,8 @@ func (p Ports) SeenBy(r *http.Request) Ports {
 	}
 	p.Hosts = maps.Clone(p.Hosts)
 	maps.DeleteFunc(p.Hosts, func(_ string, host netip.Addr) bool {
-		return host == local || (host.IsLoopback() && !local.IsLoopback())
+		isOutOfReach := host.IsLoopback() && !local.IsLoopback()
+		return host == local || isOutOfReach
 	})
 	return p
 }

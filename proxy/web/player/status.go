@@ -85,7 +85,8 @@ func (p *Page) isOwnOrigin(origin string) bool {
 		return false
 	}
 	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	return port == p.Ports.HTTP && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+	isLoopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+	return port == p.Ports.HTTP && isLoopback
 }
 
 func (p *Page) status(r *http.Request, listed bool) status {
@@ -119,7 +120,8 @@ func (p *Page) listLive(s *status, prefix string) {
 	s.More = s.More || total > len(placements)
 	for _, placement := range placements {
 		key := placement.Stream.String()
-		if (!placement.Publishing && !pulled[key]) || slices.ContainsFunc(s.Streams, func(l liveStream) bool { return l.Stream == key }) {
+		isLive := placement.Publishing || pulled[key]
+		if !isLive || slices.ContainsFunc(s.Streams, func(l liveStream) bool { return l.Stream == key }) {
 			continue
 		}
 		if len(s.Streams) == maxListed {
@@ -135,7 +137,8 @@ func (p *Page) listLive(s *status, prefix string) {
 func protocolsOf(origins ...lb.OriginStatus) []string {
 	names := []string{}
 	for _, protocol := range []lb.Protocol{lb.RTMP, lb.HTTP, lb.RTC} {
-		if slices.ContainsFunc(origins, func(o lb.OriginStatus) bool { return o.State != lb.Down && len(o.Endpoints.Of(protocol)) > 0 }) {
+		serves := func(o lb.OriginStatus) bool { return o.State != lb.Down && len(o.Endpoints.Of(protocol)) > 0 }
+		if slices.ContainsFunc(origins, serves) {
 			names = append(names, protocol.String())
 		}
 	}

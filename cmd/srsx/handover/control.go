@@ -97,8 +97,8 @@ func (e endRequest) reason() error {
 	return errors.New(e.Reason)
 }
 
-// link is the control connection. Only one goroutine may receive at a time.
-type link struct {
+// controlConn carries the messages between the two processes. Only one goroutine may receive at a time.
+type controlConn struct {
 	conn    net.Conn
 	in      *json.Decoder
 	backlog []message // received during the handshake, but not part of it
@@ -107,31 +107,31 @@ type link struct {
 	out *json.Encoder
 }
 
-func newLink(conn net.Conn) link {
-	return link{conn: conn, in: json.NewDecoder(conn), out: json.NewEncoder(conn)}
+func newControlConn(conn net.Conn) controlConn {
+	return controlConn{conn: conn, in: json.NewDecoder(conn), out: json.NewEncoder(conn)}
 }
 
-func (l *link) send(m message) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
+func (c *controlConn) send(m message) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.conn.SetWriteDeadline(time.Now().Add(sendTimeout)); err != nil {
 		return err
 	}
-	return l.out.Encode(m)
+	return c.out.Encode(m)
 }
 
-func (l *link) receive(ctx context.Context) (m message, err error) {
-	if len(l.backlog) > 0 {
-		m = l.backlog[0]
-		l.backlog = l.backlog[1:]
+func (c *controlConn) receive(ctx context.Context) (m message, err error) {
+	if len(c.backlog) > 0 {
+		m = c.backlog[0]
+		c.backlog = c.backlog[1:]
 		return m, nil
 	}
-	return l.read(ctx)
+	return c.read(ctx)
 }
 
-func (l *link) read(ctx context.Context) (m message, err error) {
-	defer context.AfterFunc(ctx, func() { _ = l.conn.SetReadDeadline(time.Unix(1, 0)) })()
-	err = l.in.Decode(&m)
+func (c *controlConn) read(ctx context.Context) (m message, err error) {
+	defer context.AfterFunc(ctx, func() { _ = c.conn.SetReadDeadline(time.Unix(1, 0)) })()
+	err = c.in.Decode(&m)
 	if ctx.Err() != nil {
 		return m, context.Cause(ctx)
 	}
@@ -139,24 +139,24 @@ func (l *link) read(ctx context.Context) (m message, err error) {
 }
 
 // exchange is one step of the handshake: it sends m and waits for the expected message.
-func (l *link) exchange(ctx context.Context, m message, expected func(message) bool) (message, error) {
-	if err := l.send(m); err != nil {
+func (c *controlConn) exchange(ctx context.Context, m message, expected func(message) bool) (message, error) {
+	if err := c.send(m); err != nil {
 		return message{}, fmt.Errorf("handover: %w", err)
 	}
-	return l.await(ctx, stepTimeout, expected)
+	return c.await(ctx, stepTimeout, expected)
 }
 
-func (l *link) await(ctx context.Context, timeout time.Duration, expected func(message) bool) (message, error) {
+func (c *controlConn) await(ctx context.Context, timeout time.Duration, expected func(message) bool) (message, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		m, err := l.read(ctx)
+		m, err := c.read(ctx)
 		if err != nil {
 			return m, fmt.Errorf("handover: %w", err)
 		}
 		if expected(m) {
 			return m, nil
 		}
-		l.backlog = append(l.backlog, m)
+		c.backlog = append(c.backlog, m)
 	}
 }
