@@ -47,8 +47,8 @@ func (c *apiCORS) add(w http.ResponseWriter, r *http.Request) {
 		requestedHeaders: r.Header.Get(cors.RequestHeaders),
 		hops:             r.Header.Get(proxy.HopHeader),
 	}
+	shared := r.WithContext(context.WithoutCancel(r.Context())) // other requests wait for the answer
 	policy := c.policies.GetAnonymous(question, func() (http.Header, bool) {
-		shared := r.WithContext(context.WithoutCancel(r.Context()))
 		response, err := c.server.fetchAny(shared, method, versionsPath)
 		maps.DeleteFunc(response.header, func(name string, _ []string) bool { return !cors.IsHeader(name) })
 		return response.header, err == nil

@@ -42,7 +42,7 @@ func repair(tokens token.Tokens) (repaired token.Tokens) {
 		case open[len(open)-1] == token.SequenceStartType && isWordPart(last) && isWordPart(t) && touches(t):
 			last.Type = token.StringType
 			last.Indicator = token.NotIndicator
-			last.Value = last.Value + t.Value
+			last.Value += t.Value
 			continue
 		}
 		repaired.Add(t)
