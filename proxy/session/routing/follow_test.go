@@ -3,6 +3,7 @@ package routing_test
 import (
 	"context"
 	"errors"
+	"io"
 	"fmt"
 	"slices"
 	"strings"
