@@ -127,18 +127,19 @@ fault: ## one fault of chaos, which keeps its harness working
 faults: ## a short form of chaos
 	go test -tags long -count=1 -timeout 10m -parallel 2 ./test/chaos
 
-chaos: simulate mutate ## inject every kind of fault into a cluster; writes docs/reliability.md
+chaos: simulate mutate ## inject every kind of fault into a cluster; writes its tables to test/artifacts
 	go test -tags long -count=1 -timeout 3h -parallel 2 -run 'Faults|Redis' ./test/chaos -v -full -runs $(RUNS)
 
-soak: ## a cluster for an hour, or SOAK=10m; writes docs/reliability.md, and heap profiles to test/artifacts
+soak: ## a cluster for an hour, or SOAK=10m; writes its table and heap profiles to test/artifacts
 	mkdir -p test/artifacts
 	go test -tags long -count=1 -timeout 25h -run TimeGoesBy ./test/chaos -v -artifacts -outputdir test/artifacts -soak $(SOAK)
 
 fuzz: ## every fuzz target for FUZZTIME executions each (500000x)
 	test/tools/fuzz.sh $(FUZZTIME)
 
-bench: build ## the figures of a cluster and of the relays, into docs/performance.md and docs/scale.md, then micro-benchmarks
-	go test -run '^$$' -bench . -timeout 2h ./test/bench -page $(CURDIR)/docs/performance.md -scale-page $(CURDIR)/docs/scale.md
+bench: build ## the figures of a cluster and of the relays, into test/artifacts/figures.txt, then micro-benchmarks
+	mkdir -p test/artifacts
+	set -o pipefail; go test -run '^$$' -bench . -timeout 2h ./test/bench | tee test/artifacts/figures.txt
 	$(MAKE) bench-micro
 
 MICRO := test/artifacts/bench.txt

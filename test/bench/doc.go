@@ -1,7 +1,7 @@
 // Package bench measures a cluster of three local peer processes with durable logs against a
 // plain Raft design. It also compares one peer's media costs with those of other relays.
-// `make bench` prints the results and writes the relay tables into docs/performance.md, and those
-// of large fleets into docs/scale.md.
+// `make bench` prints the tables and saves them in test/artifacts/figures.txt. docs/performance.md
+// and docs/scale.md quote from them.
 //
 // Plain `go test` checks limits on system calls, allocations and memory, which do not depend
 // on the machine.

@@ -93,19 +93,13 @@ func BenchmarkFigures(b *testing.B) {
 		load := loadAverage()
 		tables := len(r.tables)
 		began := time.Now()
-		whole := b.Run(part.name, func(b *testing.B) {
+		b.Run(part.name, func(b *testing.B) {
 			part.measure(b, &r)
 			fmt.Printf("%s took %s\n", part.name, time.Since(began).Round(time.Second))
 			b.ReportMetric(0, "ns/op") // results are in the table
 		})
 		for _, c := range r.tables[tables:] {
 			c.on = machine(load)
-			if *page == "" || !whole { // never write an incomplete table
-				continue
-			}
-			if err := c.write(*page); err != nil {
-				b.Error("not written:", err)
-			}
 		}
 	}
 	r.print()

@@ -3,7 +3,6 @@ package bench
 import (
 	"flag"
 	"fmt"
-	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -11,12 +10,9 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 )
 
-var (
-	scalePage   = flag.String("scale-page", "", "Markdown file into which BenchmarkScale writes its tables")
-	scaleBinary = flag.String("scale-binary", "", "srsx that BenchmarkScale runs as processes; default: this checkout")
-)
+var scaleBinary = flag.String("scale-binary", "", "srsx that BenchmarkScale runs as processes; default: this checkout")
 
-// scaleTable is the result of one experiment. Its title names its marks in the page.
+// scaleTable is the result of one experiment.
 type scaleTable struct {
 	title   string
 	columns []string
@@ -54,29 +50,10 @@ func BenchmarkScale(b *testing.B) {
 			t := &scaleTable{title: experiment.title, columns: []string{"measured"}}
 			load := loadAverage()
 			experiment.measure(b, t)
-			fmt.Printf("\n%s\n\n", t.markdown())
+			fmt.Printf("\n%s\n%s\n\n", t.markdown(), hardware(load))
 			b.ReportMetric(0, "ns/op") // results are in the table
-			if *scalePage == "" || b.Failed() {
-				return
-			}
-			if err := t.write(*scalePage, hardware(load)); err != nil {
-				b.Error("not written:", err)
-			}
 		})
 	}
-}
-
-// write puts the table and a line about the machine between their marks; see [relayTable.write].
-func (t *scaleTable) write(file, on string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	whole, err := between(string(text), "<!-- make bench writes: "+t.title+" -->\n", "<!-- until here -->", t.markdown()+"\n\n"+on)
-	if err != nil {
-		return fmt.Errorf("%s: %w", t.title, err)
-	}
-	return os.WriteFile(file, []byte(whole), 0o644)
 }
 
 // hardware is [machine] without the versions of other relays.

@@ -18,10 +18,10 @@ import (
 func TestMain(m *testing.M) { peertest.Main(m) }
 
 var (
-	full = flag.Bool("full", false, "run every nemesis and write the table of docs/reliability.md")
+	full = flag.Bool("full", false, "run every nemesis and write the tables to test/artifacts")
 	runs = flag.Int("runs", 1, "how often each nemesis runs")
 	srsx = flag.String("srsx", "", "binary to test (default: built from source)")
-	soak = flag.Duration("soak", 0, "run the soak for this long and write its table in docs/reliability.md")
+	soak = flag.Duration("soak", 0, "run the soak for this long and write its table to test/artifacts")
 )
 
 func TestPromisesHoldUnderFaults(t *testing.T) {
@@ -58,14 +58,14 @@ func publish(t *testing.T, reports [][]Report) {
 	if slices.ContainsFunc(reports, func(of []Report) bool { return len(of) == 0 }) {
 		return
 	}
-	if err := writeTable(page(t), "chaos", tableOf(slices.Concat(reports...))); err != nil {
+	if err := writeTable(artifactsDir(t), "chaos", tableOf(slices.Concat(reports...))); err != nil {
 		t.Error(err)
 	}
 }
 
-func page(t *testing.T) string {
+func artifactsDir(t *testing.T) string {
 	t.Helper()
-	return filepath.Join(peertest.Root(t), "docs", "reliability.md")
+	return filepath.Join(peertest.Root(t), "test", "artifacts")
 }
 
 // Without -soak this is only a smoke test of the soak.
@@ -94,7 +94,7 @@ func TestPeersTakeNoMoreAsTimeGoesBy(t *testing.T) {
 			t.Errorf("%s has grown by %.0f %%; want a flat line", what, 100*g)
 		}
 	}
-	if err := writeTable(page(t), "soak", table); err != nil {
+	if err := writeTable(artifactsDir(t), "soak", table); err != nil {
 		t.Error(err)
 	}
 }

@@ -76,7 +76,7 @@ func TestFailOverOfRedisLosesNoStream(t *testing.T) {
 	if conflicts == 0 || counted != conflicts {
 		t.Errorf("%d conflicts counted; want %d, and some", counted, conflicts)
 	} else if *full {
-		if err := writeTable(page(t), "redis", table); err != nil {
+		if err := writeTable(artifactsDir(t), "redis", table); err != nil {
 			t.Error(err)
 		}
 	}

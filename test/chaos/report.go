@@ -1,9 +1,9 @@
 package chaos
 
 import (
-	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 )
@@ -19,22 +19,12 @@ type Report struct {
 	Recovery   time.Duration // from the end of the fault until the cluster converges and media flows
 }
 
-var errNoTable = errors.New("page has no markers for the table")
-
-// writeTable replaces the named table in a page of the documentation.
-func writeTable(page, name, table string) error {
-	begins := "<!-- " + name + " -->\n"
-	ends := "<!-- /" + name + " -->\n"
-	text, err := os.ReadFile(page)
-	if err != nil {
+// writeTable saves a table as NAME.md in dir, which it creates if necessary.
+func writeTable(dir, name, table string) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return err
 	}
-	head, rest, begun := strings.Cut(string(text), begins)
-	_, tail, ended := strings.Cut(rest, ends)
-	if !begun || !ended {
-		return fmt.Errorf("write %s: %w", page, errNoTable)
-	}
-	return os.WriteFile(page, []byte(head+begins+table+ends+tail), 0o600)
+	return os.WriteFile(filepath.Join(dir, name+".md"), []byte(table), 0o600)
 }
 
 // tableOf formats one row per nemesis, in report order. It merges repeated runs.

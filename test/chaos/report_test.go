@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,22 +9,15 @@ import (
 
 func TestTableIsReplaced(t *testing.T) {
 	t.Parallel()
-	page := filepath.Join(t.TempDir(), "page.md")
-	write := func(text string) {
-		if err := os.WriteFile(page, []byte(text), 0o600); err != nil {
+	dir := filepath.Join(t.TempDir(), "artifacts")
+	for _, table := range []string{"an earlier run\n", "new\n"} {
+		if err := writeTable(dir, "chaos", table); err != nil {
 			t.Fatal(err)
 		}
 	}
-	write("before\n<!-- chaos -->\nold\n<!-- /chaos -->\nafter\n")
-	if err := writeTable(page, "chaos", "new\n"); err != nil {
-		t.Fatal(err)
-	}
-	want := "before\n<!-- chaos -->\nnew\n<!-- /chaos -->\nafter\n"
-	if got, err := os.ReadFile(page); err != nil || string(got) != want {
-		t.Errorf("page = %s, %v; want %s", got, err, want)
-	}
-	if err := writeTable(page, "soak", "new\n"); !errors.Is(err, errNoTable) {
-		t.Errorf("writeTable = %v; want %v", err, errNoTable)
+	got, err := os.ReadFile(filepath.Join(dir, "chaos.md"))
+	if err != nil || string(got) != "new\n" {
+		t.Errorf("chaos.md = %q, %v; want the new table", got, err)
 	}
 }
 

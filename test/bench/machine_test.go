@@ -1,8 +1,6 @@
 package bench
 
 import (
-	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,38 +8,6 @@ import (
 	"strings"
 	"time"
 )
-
-var page = flag.String("page", "", "Markdown file into which the tables of relays are written, each between the marks that name it")
-
-// write puts a table, and what it was measured on, between its marks in a page:
-//
-//	<!-- make bench writes: RTMP publish -->
-//	<!-- until here -->
-//
-// The rest of the page stays.
-func (c *relayTable) write(file string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	whole, err := between(string(text), "<!-- make bench writes: "+c.title+" -->\n", "<!-- until here -->", c.table().RenderMarkdown()+"\n\n"+c.on)
-	if err != nil {
-		return fmt.Errorf("%s: %w", c.title, err)
-	}
-	return os.WriteFile(file, []byte(whole), 0o644)
-}
-
-var errNoMarks = errors.New("the page has no marks for it")
-
-// between replaces the text between begin and the next end.
-func between(text, begin, end, part string) (string, error) {
-	before, rest, ok := strings.Cut(text, begin)
-	_, after, ended := strings.Cut(rest, end)
-	if !ok || !ended {
-		return "", errNoMarks
-	}
-	return before + begin + "\n" + part + "\n\n" + end + after, nil
-}
 
 // machine describes the date, hardware, versions and load of a finished run. before is the
 // load average at its start.
