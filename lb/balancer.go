@@ -40,7 +40,7 @@ var (
 )
 
 // Limits caps new origins and placements; zero means no cap. Only the leader's
-// limits apply, and only before a command is proposed (ADR 0028).
+// limits apply, and only before a command is proposed (ADR 0002).
 type Limits struct {
 	Origins            int
 	Placements         int

@@ -108,7 +108,7 @@ func fenced(text, language string) []string {
 
 func TestDocsConfigurationsAreValid(t *testing.T) {
 	t.Parallel()
-	blocks := fenced(readDoc(t, "operations.md")+readDoc(t, "access.md")+readDoc(t, "settings.md"), "yaml")
+	blocks := fenced(readDoc(t, "operations.md")+readDoc(t, "failover.md")+readDoc(t, "access.md")+readDoc(t, "settings.md"), "yaml")
 	if len(blocks) == 0 {
 		t.Fatal("no YAML block found")
 	}

@@ -116,7 +116,7 @@ func TestEveryCommandOfTheDocsIsRun(t *testing.T) {
 	excuses := 0
 	seen := make(map[string]bool)
 	for _, b := range slices.Concat(manual(t, "README.md"), manual(t, operations), manual(t, clusterPage),
-		manual(t, settingsPage), manual(t, "docs/redis.md"), manual(t, "docs/api.md")) {
+		manual(t, settingsPage), manual(t, "docs/failover.md"), manual(t, "docs/redis.md"), manual(t, "docs/api.md")) {
 		switch {
 		case b.excuse != "":
 			excuses++
