@@ -111,7 +111,7 @@ func liveRows(kind loadtest.Kind) (rows []tcpRow) {
 	late.wanted = []target{{limit: 0.5}}
 	row(200, loadtest.Load{Frame: 8333, PerSecond: 30}, cost, late)
 	atOnce := &rows[len(rows)-1]
-	atOnce.name = atOnce.name + ", no tick"
+	atOnce.name += ", no tick"
 	atOnce.flags = []string{"-relay-tick", "0"}
 	row(4, loadtest.Load{Frame: 16384}, cost, tcpFigure{unit: "MB/s", of: megabytes, more: true, wanted: []target{{1.2, nginx}}})
 	return rows

@@ -28,7 +28,7 @@ func tlsLive(kind loadtest.Kind) func(*testing.B, *report) {
 		}
 	}
 	light := row(1000, 0.7) // the full rate saturates two cores
-	light.name = light.name + " at a third of the rate"
+	light.name += " at a third of the rate"
 	light.load.PerSecond = 10
 	return func(b *testing.B, r *report) {
 		site := newTLSSite(b)

@@ -114,8 +114,8 @@ func (s *readings) add(tb testing.TB, l *lane, r reading) {
 	_, p99, _ := quantiles(r.late)
 	s.each = append(s.each, r.used.Seconds()*1e6/float64(r.got))
 	s.late = append(s.late, p99.Seconds()*1000)
-	s.sent = s.sent + r.sent
-	s.lost = s.lost + r.lost
+	s.sent += r.sent
+	s.lost += r.lost
 }
 
 // open starts the relays and connects their clients.
