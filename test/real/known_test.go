@@ -102,18 +102,6 @@ func knownFailures() []knownFailure {
 			return s.is(realorigin.Nginx) && s.moves() && f.by(hls) && f.in(lost) && small
 		},
 	}, {
-		id:      "encoders-peer-stops",
-		name:    "A graceful stop of the encoder's peer cuts viewers at other peers.",
-		origin:  "srs",
-		example: show{deployment: raft, clip: "plain", encoder: rtmp, events: []event{{action: stopPeer, peer: encodersPeer}}},
-		covers:  func(s *show, f fault) bool { return s.has(stopPeer) && f.losesEncoder() && f.in(cuts) },
-	}, {
-		id:      "webrtc-encoder-crash",
-		name:    "With a WebRTC encoder, a crash of the origin at times cuts the viewers of other protocols.",
-		origin:  "srs",
-		example: simple("plain", webRTC, slices.Repeat([]event{{after: 8 * time.Second, action: killOrigin}}, 3)...),
-		covers:  func(s *show, f fault) bool { return s.encoder == webRTC && s.crashes() && f.in(cuts) },
-	}, {
 		id:      "hot-restart-playlist",
 		name:    "A hot restart during a change of origins answers 404 for the playlist.",
 		origin:  "nginx",

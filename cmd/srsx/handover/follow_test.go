@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"context"
 	"io"
 	"sync"
 	"testing"
@@ -67,4 +68,18 @@ func TestOldSessionFollowsItsStream(t *testing.T) {
 	waittest.Eventually(t, "the mirror is gone and the grace runs", func() bool {
 		return len(next.router.Sessions()) == 0 && next.placement(t, "s").Publishing
 	})
+}
+
+func TestReportsAreSentBeforeTheProcessExits(t *testing.T) {
+	t.Parallel()
+	exited, exit := context.WithCancel(t.Context())
+	exit()
+	reports := newOutbox[int]()
+	reports.add(1)
+	<-reports.wake // the exit has won the race with the signal
+	var sent []int
+	reports.run(exited, func(batch []int) { sent = append(sent, batch...) })
+	if len(sent) != 1 {
+		t.Errorf("sent %v; want the queued report", sent)
+	}
 }

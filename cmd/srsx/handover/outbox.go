@@ -31,13 +31,14 @@ func (o *outbox[T]) add(item T) {
 	}
 }
 
-// run calls send with small batches until ctx ends.
+// run calls send with small batches until ctx ends, and then once more with what is left. A process
+// that shuts down reports its lost publishers just before it exits.
 func (o *outbox[T]) run(ctx context.Context, send func([]T)) {
 	const batchSize = 256
-	for {
+	for last := false; !last; {
 		select {
 		case <-ctx.Done():
-			return
+			last = true
 		case <-o.wake:
 		}
 		o.mu.Lock()

@@ -64,3 +64,8 @@ func (c Config) withDefaults() Config {
 	}
 	return c
 }
+
+// maxMediaWait is the longest time that a player waits for media.
+func (c *Config) maxMediaWait() time.Duration {
+	return c.PublisherGrace + c.PlaceTimeout + keyFrameWait
+}

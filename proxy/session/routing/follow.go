@@ -15,6 +15,9 @@ func (s *session) Notify(event lb.Event) {
 	if !s.Request.Movable || s.ctx.Err() != nil {
 		return
 	}
+	if !s.Request.Publish {
+		s.observePublication()
+	}
 	targets := s.Targets()
 	unsettled := len(targets) != 1 || targets.Role(s.Origin().ID) != proxy.Live
 	s.mu.Lock()

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"srsx/lb"
+	"srsx/proxy"
 	"srsx/proxy/session/sessions"
 )
 
@@ -29,6 +31,20 @@ type graces struct {
 type grace struct {
 	lease       lb.Lease
 	credentials sessions.Credentials // of the lost publisher
+}
+
+// deservesGrace reports whether a session that ends with err is a publisher that did not mean to end
+// its stream. An encoder may notice before this peer does that its origin has failed, and hang up.
+func (s *session) deservesGrace(err error) bool {
+	if !s.Request.Publish {
+		return false
+	}
+	if errors.Is(err, proxy.ErrPublisherLost) || errors.Is(err, proxy.ErrShutdown) {
+		return true
+	}
+	_, failedAt := s.upstream.health.status(new(s.Origin()))
+	originFailed := errors.Is(err, proxy.ErrOriginLost) || failedAt.After(s.connected())
+	return originFailed && s.Bytes() > 0
 }
 
 // StartGrace keeps the stream of a lost publisher published for the grace. Call it before the
@@ -78,6 +94,9 @@ func (u *upstream) endGrace(stream lb.Stream, accept func(*grace) bool) {
 // lostPublisher reports whether a player's stream is in its grace, or has just got its publisher
 // back. SRS closes an HTTP player at an unpublish exactly as it does at a kick.
 func (s *session) lostPublisher(ctx context.Context) bool {
+	if s.streamMayReturn(ctx) {
+		return true
+	}
 	if s.Request.Publish || s.Bytes() == 0 || s.upstream.config.PublisherGrace <= 0 {
 		return false
 	}
@@ -130,10 +149,12 @@ func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
 	grace := s.upstream.config.PublisherGrace
 	timeout := s.upstream.config.PlaceTimeout
 	p, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
-	switch lease, _ := s.Lease(); {
-	case waited > grace+timeout+keyFrameWait:
+	lease, _ := s.Lease()
+	seen := s.observePublication()
+	switch {
+	case waited > s.upstream.config.maxMediaWait():
 		return false
-	case p.Publishing:
+	case seen.isPublished(), seen.mayReturn(waited, &s.upstream.config):
 		return true
 	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
 		return waited < grace+timeout

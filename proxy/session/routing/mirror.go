@@ -2,6 +2,7 @@ package routing
 
 import (
 	"context"
+	"errors"
 
 	"srsx/lb"
 	"srsx/proxy"
@@ -95,6 +96,10 @@ func (m *Mirror) Context() context.Context { return m.ctx }
 
 // Close removes the mirror. Call it once.
 func (m *Mirror) Close() {
+	lease, held := m.Lease()
+	if held && m.Request.Publish && errors.Is(context.Cause(m.ctx), proxy.ErrShutdown) {
+		m.router.startGrace(lease, m.Credentials) // this process may exit before the old one reports the loss
+	}
 	m.Cancel(context.Canceled)
 	m.router.release(&m.Entry)
 	m.router.Remove(&m.Entry)

@@ -26,8 +26,8 @@ func (r *Router) monitor(ctx context.Context) {
 	}
 }
 
-// survey returns the origins that sessions are connected to. It also samples the publishers'
-// silence, and notifies the sessions of origins that have failed.
+// survey returns the origins that sessions are connected to. It also samples the sessions'
+// media, and notifies the sessions of origins that have failed.
 func (r *Router) survey() map[healthKey]lb.Origin {
 	inUse := make(map[healthKey]lb.Origin)
 	failed := make(map[healthKey]bool)
@@ -42,8 +42,15 @@ func (r *Router) survey() map[healthKey]lb.Origin {
 		return failed[key]
 	}
 	for _, e := range r.All() {
-		if s, own := e.Owner.(*session); e.Request.Shared || (own && r.config.PullsViaPeers && !e.Request.Publish && !s.dialled.Load()) {
+		if e.Request.Shared {
 			continue
+		}
+		s, isOwn := e.Owner.(*session)
+		if isOwn && !e.Request.Publish {
+			s.sampleMedia(now)
+			if r.config.PullsViaPeers && !s.dialled.Load() {
+				continue
+			}
 		}
 		notify := use(e.Origin())
 		if e.Request.Publish {

@@ -33,9 +33,10 @@ type session struct {
 	dialled   atomic.Bool // the session connects to origins itself
 
 	// Guarded by route.mu.
-	changed   func()  // see Watch
-	unsettled bool    // at the last Notify the session's origin was not its only target
-	outage    *outage // the last one; may be nil
+	changed     func()  // see Watch
+	unsettled   bool    // at the last Notify the session's origin was not its only target
+	outage      *outage // the last one; may be nil
+	publication publication
 }
 
 func (s *session) Context() context.Context { return s.ctx }
@@ -190,7 +191,8 @@ func (s *session) End(err error) {
 		}
 		s.Cancel(context.Canceled)
 		s.leaseMu.Lock() // a Dial in progress may still change the lease
-		if lease, held := s.Lease(); held && errors.Is(err, proxy.ErrPublisherLost) {
+		lease, held := s.Lease()
+		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
 		}
 		s.upstream.release(&s.Entry)
