@@ -35,6 +35,9 @@ var (
 	// ErrRefused, passed to FeedEnded, means that the origin works but has refused the publisher.
 	ErrRefused = errors.New("origin refused the publisher")
 
+	// ErrNothingToProbe, from the health check of a backend, means that an origin has only UDP endpoints.
+	ErrNothingToProbe = errors.New("no TCP endpoint to probe")
+
 	// ErrClosed means that the balancer has been closed.
 	ErrClosed = errors.New("balancer closed")
 )

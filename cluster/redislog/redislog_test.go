@@ -14,6 +14,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/lbtest"
 	"srsx/lb/replicated"
+	"srsx/proxy/origin/health"
 	"srsx/test/proxytest"
 	"srsx/test/redistest"
 	"srsx/test/waittest"
@@ -68,7 +69,7 @@ func joinWith(t *testing.T, c redislog.Config) *peer {
 	t.Helper()
 	p := &peer{log: &proxytest.Log{}}
 	epoch := uint64(time.Now().UnixMilli())
-	p.Balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second})
+	p.Balancer = replicated.New(replicated.Config{Holder: fsm.Holder{Peer: c.ID, Epoch: epoch}, TTL: time.Second, Probe: health.Checker{}.Check})
 	var err error
 	c.Handler = p.Balancer
 	c.Log = slog.New(slog.NewTextHandler(p.log, nil))

@@ -94,7 +94,7 @@ func TestUnprobeableOriginGoesDownOnlyBySilence(t *testing.T) {
 	test := func(w *fixture) {
 		w.watch("a", "1", false)
 		w.mu.Lock()
-		w.dead["a"] = liveness.ErrNothingToProbe
+		w.dead["a"] = lb.ErrNothingToProbe
 		w.mu.Unlock()
 		w.beat("a", 20*time.Second)
 		w.tracker.Suspect("a", "dial timed out")

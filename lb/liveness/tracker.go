@@ -25,6 +25,9 @@ const (
 // Prober returns nil when an origin is alive.
 type Prober func(ctx context.Context, o lb.Origin) error
 
+// NoProbe is a [Prober] that reaches no origin, so that only heartbeats keep one up.
+func NoProbe(context.Context, lb.Origin) error { return lb.ErrNothingToProbe }
+
 // Check probes an origin with a timeout of two seconds.
 func (p Prober) Check(ctx context.Context, o lb.Origin) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -35,7 +38,7 @@ func (p Prober) Check(ctx context.Context, o lb.Origin) error {
 // Config of a [Tracker]. Zero values mean the defaults.
 type Config struct {
 	TTL   time.Duration // silence after which an origin is probed; default 30 s
-	Probe Prober        // default: [Probe]
+	Probe Prober        // default: [NoProbe]
 	// Poll asks the other peers to probe, so that one peer's broken network decides nothing. It
 	// returns nil if they agree that the origin is alive, [ErrInconclusive] if they disagree, and
 	// another error if it is dead. If Poll is nil, the local probe decides.
@@ -77,7 +80,7 @@ func New(propose func(fsm.SetUp), config Config) *Tracker {
 		config.TTL = 30 * time.Second
 	}
 	if config.Probe == nil {
-		config.Probe = Probe
+		config.Probe = NoProbe
 	}
 	return &Tracker{
 		config: config, propose: propose, suspected: make(chan struct{}, 1), watched: make(map[lb.OriginID]*watch),
@@ -267,9 +270,9 @@ func (t *Tracker) evaluate(ctx context.Context, task probeTask) error {
 	}
 	err := t.config.Probe.Check(ctx, task.origin)
 	switch {
-	case (task.contested || task.early) && task.origin.State != lb.Down && errors.Is(err, ErrNothingToProbe):
+	case (task.contested || task.early) && task.origin.State != lb.Down && errors.Is(err, lb.ErrNothingToProbe):
 		return ErrInconclusive // only missing heartbeats can take it down
-	case err == nil, t.config.Poll == nil, errors.Is(err, ErrNothingToProbe):
+	case err == nil, t.config.Poll == nil, errors.Is(err, lb.ErrNothingToProbe):
 		return err
 	}
 	if polled := t.config.Poll(ctx, task.origin); polled != nil {

@@ -23,7 +23,7 @@ type Config struct {
 	Policy fsm.Policy
 	Limits lb.Limits
 	TTL    time.Duration   // silence after which an origin is probed; default 30 s
-	Probe  liveness.Prober // default: liveness.Probe
+	Probe  liveness.Prober // default: liveness.NoProbe
 	Log    *slog.Logger    // default: none
 	// Previous is the state that the previous process saved, or nil. Its holds are
 	// released; inherited sessions take them again.

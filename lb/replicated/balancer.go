@@ -50,7 +50,7 @@ type Config struct {
 	Policy   fsm.Policy
 	Limits   lb.Limits       // enforced while this peer leads
 	TTL      time.Duration   // silence after which an origin is probed; default 30 s
-	Probe    liveness.Prober // default: liveness.Probe
+	Probe    liveness.Prober // default: liveness.NoProbe
 	LeaseTTL time.Duration   // silence after which a peer loses its holds; default 30 s
 	Log      *slog.Logger    // for the state of origins; default: none
 }
@@ -86,7 +86,7 @@ func New(config Config) *Balancer {
 		config.LeaseTTL = 30 * time.Second
 	}
 	if config.Probe == nil {
-		config.Probe = liveness.Probe
+		config.Probe = liveness.NoProbe
 	}
 	b := &Balancer{
 		replica:    newReplica(),

@@ -73,5 +73,5 @@ func (b *Balancer) HandlePoll(ctx context.Context, _ string, request []byte) boo
 	if q.Alive || ctx.Err() != nil { // a canceled probe does not show that it is dead
 		return err == nil
 	}
-	return err != nil && !errors.Is(err, liveness.ErrNothingToProbe)
+	return err != nil && !errors.Is(err, lb.ErrNothingToProbe)
 }

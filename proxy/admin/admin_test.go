@@ -18,6 +18,7 @@ import (
 	"srsx/lb/liveness"
 	"srsx/lb/local"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
@@ -48,7 +49,7 @@ func startWith(t *testing.T, probe liveness.Prober, change func(*admin.Config)) 
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(admin.NewCollector(b))
 	config := admin.Config{
-		Probe:    liveness.Probe,
+		Probe:    health.Checker{}.Check,
 		Balancer: b, Gatherer: registry, Version: "test",
 		Leader: func() string { return "p" },
 		Members: func() []admin.Member {

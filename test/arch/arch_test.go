@@ -125,6 +125,10 @@ func protocol(dir string) string {
 }
 
 func otherProtocol(f file, imported string) bool {
+	// The health check speaks RTMP to origins. The wire is only the format, and knows no sessions.
+	if f.dir == "proxy/origin/health" && imported == module+"/proxy/rtmp/wire" {
+		return false
+	}
 	p := protocol(strings.TrimPrefix(imported, module+"/"))
 	return p != "" && p != protocol(f.dir)
 }
@@ -221,6 +225,7 @@ func TestWrongArrowsAreFound(t *testing.T) {
 		{name: "proxy/x.go", dir: "proxy", imports: []string{"srsx/fsm"}},
 		{name: "proxy/rtmp/x.go", dir: "proxy/rtmp", imports: []string{"srsx/proxy/srt"}},
 		{name: "proxy/edge/x.go", dir: "proxy/edge", imports: []string{"srsx/proxy/rtmp/wire"}},
+		{name: "proxy/origin/health/x.go", dir: "proxy/origin/health", imports: []string{"srsx/proxy/rtmp"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/local"}},
 		{name: "proxy/admin/x.go", dir: "proxy/admin", imports: []string{"srsx/lb/liveness"}},
 		{name: "proxy/media/flv/x.go", dir: "proxy/media/flv", imports: []string{"net/http"}},

@@ -15,6 +15,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
 	"srsx/proxy/transport/listen"
 	"srsx/test/waittest"
@@ -65,7 +66,7 @@ type Fixture struct {
 // New runs a router over origins until the test ends.
 func New(tb testing.TB, config routing.Config, origins ...lb.Origin) *Fixture {
 	tb.Helper()
-	f := &Fixture{Log: &Log{}, Balancer: local.New(local.Config{Peer: "p"})}
+	f := &Fixture{Log: &Log{}, Balancer: local.New(local.Config{Peer: "p", Probe: health.Checker{}.Check})}
 	f.Logger = slog.New(slog.NewTextHandler(f.Log, nil))
 	for _, o := range origins {
 		if err := f.Balancer.Register(context.Background(), lb.Registration{Origin: o}); err != nil {

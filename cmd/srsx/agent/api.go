@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/liveness"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/transport/listen"
 )
 
@@ -69,7 +69,8 @@ func (a *agent) serveHTTP(ctx context.Context, flag string, handler http.Handler
 
 // probeOrigin passes an origin that has no port to probe.
 func probeOrigin(ctx context.Context, o lb.Origin) error {
-	if err := liveness.Probe(ctx, o); !errors.Is(err, liveness.ErrNothingToProbe) {
+	err := health.Checker{}.Check(ctx, o)
+	if !errors.Is(err, lb.ErrNothingToProbe) {
 		return err
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"srsx/lb/local"
 	"srsx/lb/replicated"
 	"srsx/proxy/admin"
+	"srsx/proxy/origin/health"
 )
 
 // balancer is an lb.Balancer whose policy can be reloaded.
@@ -89,7 +90,10 @@ func (a *agent) startsReady() bool { return a.predecessor != nil || a.config.Rea
 
 func (a *agent) openLocal() error {
 	c := a.config
-	cfg := local.Config{Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log}
+	cfg := local.Config{
+		Peer: a.node, Policy: c.Policy(), TTL: c.OriginTTL, Limits: c.Limits.State(), Log: a.log,
+		Probe: health.Checker{}.Check,
+	}
 	if len(a.inherited.Snapshot) > 0 {
 		var err error
 		cfg.Previous, err = fsm.Restore(bytes.NewReader(a.inherited.Snapshot))
@@ -114,6 +118,7 @@ func (a *agent) newReplicated(epoch uint64) *replicated.Balancer {
 	return replicated.New(replicated.Config{
 		Holder: fsm.Holder{Peer: a.dir.NodeID(), Epoch: a.inherited.Epoch},
 		Policy: a.config.Policy(), Limits: a.config.Limits.State(), TTL: a.config.OriginTTL, Log: a.log,
+		Probe: health.Checker{}.Check,
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
@@ -38,7 +39,7 @@ type process struct {
 
 func start(t *testing.T, snapshot []byte) process {
 	t.Helper()
-	config := local.Config{Peer: "p", TTL: time.Hour}
+	config := local.Config{Peer: "p", TTL: time.Hour, Probe: health.Checker{}.Check}
 	if snapshot != nil {
 		state, err := fsm.Restore(bytes.NewReader(snapshot))
 		if err != nil {

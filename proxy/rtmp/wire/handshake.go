@@ -39,21 +39,26 @@ const (
 func Accept(rw io.ReadWriter) error {
 	h, s1, s2 := newHandshake()
 	defer handshakePool.Put(h)
-	if err := readVersion(rw, "C0"); err != nil {
+	err := readVersion(rw, "C0")
+	if err != nil {
 		return err
 	}
-	if _, err := io.ReadFull(rw, s2); err != nil { // S2 echoes C1
+	_, err = io.ReadFull(rw, s2) // S2 echoes C1
+	if err != nil {
 		return fmt.Errorf("read C1: %w", err)
 	}
-	if base, digest := findDigest(h.player, s2); digest != nil {
+	base, digest := findDigest(h.player, s2)
+	if digest != nil {
 		copy(s1[4:8], []byte{4, 5, 0, 1})  // any version but zero
 		copy(digestAt(h.server, s1, base)) // the client looks where it put its own
 		signEcho(s2, digest)
 	}
-	if _, err := rw.Write(h.b[:]); err != nil {
+	_, err = rw.Write(h.b[:])
+	if err != nil {
 		return fmt.Errorf("write S0, S1 and S2: %w", err)
 	}
-	if _, err := io.ReadFull(rw, s1); err != nil {
+	_, err = io.ReadFull(rw, s1)
+	if err != nil {
 		return fmt.Errorf("read C2: %w", err)
 	}
 	return nil // C2 is not checked, because clients echo different things
@@ -61,21 +66,32 @@ func Accept(rw io.ReadWriter) error {
 
 // Connect runs the client side of the simple handshake. The caller sets the deadline.
 func Connect(rw io.ReadWriter) error {
-	h, first, _ := newHandshake()
+	h, s1, _ := newHandshake()
 	defer handshakePool.Put(h)
-	if _, err := rw.Write(h.b[:1+handshakeSize]); err != nil {
-		return fmt.Errorf("write C0 and C1: %w", err)
-	}
-	if err := readVersion(rw, "S0"); err != nil {
+	err := h.greet(rw)
+	if err != nil {
 		return err
 	}
-	if _, err := io.ReadFull(rw, h.b[1:]); err != nil {
+	err = readVersion(rw, "S0")
+	if err != nil {
+		return err
+	}
+	_, err = io.ReadFull(rw, h.b[1:])
+	if err != nil {
 		return fmt.Errorf("read S1 and S2: %w", err)
 	}
-	if _, err := rw.Write(first); err != nil { // C2 echoes S1
+	_, err = rw.Write(s1) // C2 echoes S1
+	if err != nil {
 		return fmt.Errorf("write C2: %w", err)
 	}
 	return nil
+}
+
+// Greet is the first step of [Connect], for a health check that needs only a sign of life.
+func Greet(w io.Writer) error {
+	h, _, _ := newHandshake()
+	defer handshakePool.Put(h)
+	return h.greet(w)
 }
 
 type handshake struct {
@@ -90,15 +106,26 @@ var handshakePool = sync.Pool{New: func() any { //nolint:gochecknoglobals // see
 // newHandshake returns a buffer with the version, a random C1 or S1, and space for an echo.
 func newHandshake() (h *handshake, first, echo []byte) {
 	h, _ = handshakePool.Get().(*handshake)
-	h.b[0], first, echo = version, h.b[1:1+handshakeSize], h.b[1+handshakeSize:]
+	h.b[0] = version
+	first = h.b[1 : 1+handshakeSize]
+	echo = h.b[1+handshakeSize:]
 	clear(first[:8])            // time and version
 	_, _ = rand.Read(first[8:]) // never fails
 	return h, first, echo
 }
 
+func (h *handshake) greet(w io.Writer) error {
+	_, err := w.Write(h.b[:1+handshakeSize])
+	if err != nil {
+		return fmt.Errorf("write C0 and C1: %w", err)
+	}
+	return nil
+}
+
 func readVersion(r io.Reader, name string) error {
 	var b [1]byte
-	if _, err := io.ReadFull(r, b[:]); err != nil {
+	_, err := io.ReadFull(r, b[:])
+	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
 	if b[0] != version {

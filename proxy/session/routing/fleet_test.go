@@ -20,6 +20,7 @@ import (
 	"srsx/lb"
 	"srsx/lb/local"
 	"srsx/proxy"
+	"srsx/proxy/rtmp/wire"
 	"srsx/proxy/session/routing"
 	"srsx/test/proxytest"
 )
@@ -143,14 +144,16 @@ func (f *fleet) dial(_ context.Context, _, addr string) (net.Conn, error) {
 
 // serve answers the handshake, then pings. A pipe keeps the boundaries of writes.
 func (f *fleet) serve(id lb.OriginID, conn net.Conn) {
-	for buf, greeted := make([]byte, 1+2*1536), false; ; greeted = true {
+	if f.faultOf(id) != hang && wire.Accept(conn) != nil {
+		return
+	}
+	buf := make([]byte, 4096)
+	for {
 		n, err := conn.Read(buf)
 		switch {
 		case err != nil:
 			return
 		case f.faultOf(id) == hang, buf[7] == 5: // it sends no acknowledgements
-		case !greeted:
-			_, _ = conn.Write(buf)
 		default:
 			f.mu.Lock()
 			f.pings++

@@ -42,7 +42,7 @@ func (s *session) deservesGrace(err error) bool {
 	if errors.Is(err, proxy.ErrPublisherLost) || errors.Is(err, proxy.ErrShutdown) {
 		return true
 	}
-	_, failedAt := s.upstream.health.status(new(s.Origin()))
+	_, failedAt := s.upstream.health.Status(new(s.Origin()))
 	originFailed := errors.Is(err, proxy.ErrOriginLost) || failedAt.After(s.connected())
 	return originFailed && s.Bytes() > 0
 }

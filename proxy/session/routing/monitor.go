@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"srsx/lb"
+	"srsx/proxy/origin/health"
 )
 
 // monitor does the periodic work of all sessions, so that none needs a timer.
@@ -13,7 +14,7 @@ func (r *Router) monitor(ctx context.Context) {
 	ticker := lb.NewAlignedTicker(cmp.Or(r.config.CheckInterval, time.Second))
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		var inUse map[healthKey]lb.Origin
+		var inUse map[health.Key]lb.Origin
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
@@ -21,21 +22,21 @@ func (r *Router) monitor(ctx context.Context) {
 				inUse = r.survey()
 			}
 		}
-		r.health.watch(ctx, inUse)
+		r.health.Watch(ctx, inUse)
 		r.moves.flush(ctx, r.config.Log)
 	}
 }
 
 // survey returns the origins that sessions are connected to. It also samples the sessions'
 // media, and notifies the sessions of origins that have failed.
-func (r *Router) survey() map[healthKey]lb.Origin {
-	inUse := make(map[healthKey]lb.Origin)
-	failed := make(map[healthKey]bool)
+func (r *Router) survey() map[health.Key]lb.Origin {
+	inUse := make(map[health.Key]lb.Origin)
+	failed := make(map[health.Key]bool)
 	now := time.Now()
 	use := func(o lb.Origin) (hasFailed bool) {
-		key := healthKeyOf(&o)
+		key := health.KeyOf(&o)
 		if _, seen := failed[key]; !seen {
-			_, failedAt := r.health.status(&o)
+			_, failedAt := r.health.Status(&o)
 			inUse[key] = o
 			failed[key] = !failedAt.IsZero()
 		}

@@ -9,6 +9,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/sessions"
 )
 
@@ -60,7 +61,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	s.mu.Lock()
 	s.recovered = time.Now()
 	s.mu.Unlock()
-	if _, failedAt := s.upstream.health.status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
+	if _, failedAt := s.upstream.health.Status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
 		s.record(reason, from)
 	}
 	return nil
@@ -72,7 +73,7 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 		role := s.Targets().Role(from.ID)
 		return role == proxy.Live || role == proxy.Joining
 	}
-	failing, failedAt := s.upstream.health.status(from)
+	failing, failedAt := s.upstream.health.Status(from)
 	if failedAt.After(s.connected()) {
 		return failover, true
 	}
@@ -82,10 +83,10 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 			errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
 			return failover, true
 		}
-		failing, failedAt = s.upstream.health.check(ctx, from)
+		failing, failedAt = s.upstream.health.Check(ctx, from)
 	}
 	now, _ := s.upstream.Balancer().Origin(from.ID)
-	restarted := now.Incarnation != from.Incarnation && now.UpSince.After(s.connected()) && time.Since(now.UpSince) < failureMemory
+	restarted := now.Incarnation != from.Incarnation && now.UpSince.After(s.connected()) && time.Since(now.UpSince) < health.FailureMemory
 	if failing || failedAt.After(s.connected()) || now.State == lb.Down || restarted {
 		return failover, true
 	}
@@ -97,7 +98,7 @@ func (s *session) noteOutage(origin lb.OriginID, now time.Time) (deadline time.T
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o := s.outage
-	continues := o != nil && !o.givenUp && o.origin == origin && o.bytes == s.Bytes() && now.Sub(o.deadline) <= failureMemory
+	continues := o != nil && !o.givenUp && o.origin == origin && o.bytes == s.Bytes() && now.Sub(o.deadline) <= health.FailureMemory
 	if !continues {
 		s.outage = &outage{origin: origin, bytes: s.Bytes(), deadline: now.Add(s.upstream.config.PlaceTimeout)}
 	}
@@ -145,10 +146,10 @@ func (s *session) awaitVerdict(ctx context.Context, origin *lb.Origin) bool {
 	defer cancel()
 	go func() {
 		defer cancel()
-		sleep(undecided, checkDelay)
+		sleep(undecided, health.CheckDelay)
 		s.upstream.awaitFailover(undecided, lease)
 	}()
-	if failing, _ := s.upstream.health.check(undecided, origin); !failing {
+	if failing, _ := s.upstream.health.Check(undecided, origin); !failing {
 		return true
 	}
 	sleep(undecided, recheckInterval)

@@ -76,7 +76,7 @@ func covers(p *lb.Placement, l *lb.Lease) bool {
 
 // isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
 func (r *route) isLost(o *lb.Origin) bool {
-	failing, failedAt := r.upstream.health.status(o)
+	failing, failedAt := r.upstream.health.Status(o)
 	if failedAt.IsZero() {
 		return false
 	}
@@ -92,7 +92,7 @@ func (r *route) isSuperseded(p *lb.Placement, l *lb.Lease) bool {
 	}
 	if r.Request.Publish {
 		now, _ := r.upstream.Balancer().Origin(l.Origin.ID)
-		_, failedAt := r.upstream.health.status(&l.Origin)
+		_, failedAt := r.upstream.health.Status(&l.Origin)
 		return !p.Publishing && (now.State == lb.Down || !failedAt.IsZero())
 	}
 	r.mu.Lock()
@@ -162,6 +162,6 @@ func (u *upstream) originsOf(p *lb.Placement, primary lb.Origin) proxy.Targets {
 }
 
 func (u *upstream) isFailing(o *lb.Origin) bool {
-	failing, _ := u.health.status(o)
+	failing, _ := u.health.Status(o)
 	return failing
 }

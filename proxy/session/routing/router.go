@@ -12,6 +12,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/identify"
 	"srsx/proxy/session/sessions"
 )
@@ -32,13 +33,13 @@ func New(balancer lb.Balancer, config Config) *Router {
 			config:  config,
 			metrics: newMetrics(config.Metrics),
 			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
-			health:  health{dial: config.Dial, byOrigin: make(map[healthKey]*originHealth)},
+			checker: health.Checker{Dial: config.Dial},
 			moves:   moveLog{pending: make(map[moveKey]moveCount)},
 			graces:  graces{byStream: make(map[lb.Stream]*grace)},
 		},
 	}
 	r.SetBalancer(balancer)
-	r.health.suspect = func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) }
+	r.health = health.NewMonitor(r.checker, func(id lb.OriginID, cause error) { r.Balancer().Suspect(id, cause) })
 	r.gate = gate{
 		sessions: config.Limits.ForSessions(), placements: config.Limits.ForPlacements(),
 		rules: config.Access, admission: config.Admission, balancer: r.Balancer,

@@ -45,7 +45,7 @@ func (s *session) Count(in, out int64) {
 	if s.Bytes() == 0 && !s.counted.Swap(true) {
 		trace.SpanFromContext(s.ctx).AddEvent("first byte")
 		if (s.Request.Publish || s.dialled.Load()) && s.upstream.config.CheckInterval > 0 {
-			s.upstream.health.startWatching(context.Background(), new(s.Origin()))
+			s.upstream.health.StartWatching(context.Background(), new(s.Origin()))
 		}
 	}
 	s.Entry.Count(in, out)

@@ -11,6 +11,7 @@ import (
 
 	"srsx/lb"
 	"srsx/proxy"
+	"srsx/proxy/origin/health"
 	"srsx/proxy/session/sessions"
 )
 
@@ -25,7 +26,8 @@ type upstream struct {
 	metrics  *metrics
 	balancer atomic.Pointer[lb.Balancer]
 	ejected  ejections
-	health   health
+	checker  health.Checker
+	health   *health.Monitor
 	moves    moveLog
 	graces   graces
 }
@@ -175,17 +177,9 @@ func (u *upstream) probe(ctx context.Context, key ejectionKey, endpoint string) 
 	defer cancel()
 	probe, ok := u.config.Probes[key.transport]
 	if !ok {
-		probe = u.probeTCP
+		probe = u.checker.CheckPort
 	}
 	if probe(ctx, endpoint) == nil && u.ejected.readmit(key) {
 		u.config.Log.InfoContext(ctx, "origin readmitted", "origin_name", origin.Name(), "origin", key.origin, "protocol", key.transport)
 	}
-}
-
-func (u *upstream) probeTCP(ctx context.Context, endpoint string) error {
-	conn, err := u.config.Dial(ctx, "tcp", endpoint)
-	if err != nil {
-		return err
-	}
-	return conn.Close()
 }

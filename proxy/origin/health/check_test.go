@@ -1,4 +1,4 @@
-package liveness_test
+package health_test
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"srsx/lb"
-	"srsx/lb/liveness"
+	"srsx/proxy/origin/health"
 )
 
 // listen passes each connection to serve and returns the address. Connections stay open until the
@@ -46,7 +46,7 @@ func answerHandshake(conn net.Conn) {
 	}
 }
 
-func TestProbe(t *testing.T) {
+func TestCheck(t *testing.T) {
 	open := listen(t, answerHandshake)
 	full := listen(t, func(conn net.Conn) { _ = conn.Close() })
 	other := listen(t, func(conn net.Conn) { _, _ = io.Copy(io.Discard, conn); _ = conn.Close() })
@@ -89,21 +89,21 @@ func TestProbe(t *testing.T) {
 		"UDP only":                     {lb.Endpoints{SRT: []string{"udp://127.0.0.1:1"}}, "no TCP endpoint to probe"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := liveness.Probe(t.Context(), lb.Origin{Endpoints: c.endpoints})
+			err := health.Checker{}.Check(t.Context(), lb.Origin{Endpoints: c.endpoints})
 			if (err == nil) != (c.says == "") || (err != nil && !strings.HasPrefix(err.Error(), c.says)) {
-				t.Errorf("Probe = %v; want %q", err, c.says)
+				t.Errorf("Check = %v; want %q", err, c.says)
 			}
 		})
 	}
 }
 
 // The kernel accepts connections for a hung process.
-func TestProbeFailsOnHungOrigin(t *testing.T) {
+func TestCheckFailsOnHungOrigin(t *testing.T) {
 	hung := listen(t, func(net.Conn) {})
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	err := liveness.Probe(ctx, lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{hung}}})
+	err := health.Checker{}.Check(ctx, lb.Origin{Endpoints: lb.Endpoints{RTMP: []string{hung}}})
 	if err == nil || !strings.HasPrefix(err.Error(), "probe media port: ") {
-		t.Errorf("Probe = %v; want it dead", err)
+		t.Errorf("Check = %v; want it dead", err)
 	}
 }

@@ -1,0 +1,126 @@
+// Package health checks whether origins work. A [Checker] makes one check, for the balancer's failure
+// detector and for ejected origins. A [Monitor] repeats it for the origins that this peer uses.
+// Neither declares an origin down: only the balancer does.
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy/rtmp/wire"
+)
+
+var errSilentPort = errors.New("it accepts, but answers nothing")
+
+// Checker checks origins. The zero value is ready to use. Each context must have a deadline.
+type Checker struct {
+	// Dial connects to an origin; default: plain TCP.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Check returns nil if an origin accepts a media connection and responds. Accepting is not enough,
+// since the kernel does that for a hung process too. The HTTP API must answer a request; without an
+// API, RTMP must answer a handshake. It returns [lb.ErrNothingToProbe] if all endpoints are UDP.
+func (c Checker) Check(ctx context.Context, o lb.Origin) error {
+	rtmp := firstTCP(o.Endpoints.RTMP)
+	api := firstTCP(o.Endpoints.API)
+	media := cmp.Or(rtmp, firstTCP(o.Endpoints.HTTP, o.Endpoints.RTC))
+	var err error
+	switch {
+	case media == "" && api == "":
+		return lb.ErrNothingToProbe
+	case rtmp != "" && api == "":
+		err = c.checkRTMP(ctx, rtmp)
+	case media != "":
+		err = c.CheckPort(ctx, media)
+	}
+	if err != nil {
+		return fmt.Errorf("probe media port: %w", err)
+	}
+	if api == "" {
+		return nil
+	}
+	err = c.checkAPI(ctx, api)
+	if err != nil {
+		return fmt.Errorf("probe API: %w", err)
+	}
+	return nil
+}
+
+// CheckPort is the first step of Check: it returns nil if a TCP endpoint accepts a connection.
+func (c Checker) CheckPort(ctx context.Context, endpoint string) error {
+	conn, err := c.dial(ctx, "tcp", endpoint)
+	if err != nil {
+		return err
+	}
+	_ = conn.Close()
+	return nil
+}
+
+// checkRTMP starts a handshake and half-closes. An RTMP server replies with S0 (RTMP 1.0 section 5.2);
+// a full server or other software closes. Only silence fails the check.
+func (c Checker) checkRTMP(ctx context.Context, endpoint string) error {
+	conn, err := c.dial(ctx, "tcp", endpoint)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	stop := interruptAtEnd(ctx, conn)
+	defer stop()
+	_ = wire.Greet(conn) // the read fails too
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.CloseWrite()
+	}
+	_, err = conn.Read(make([]byte, 1))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return errSilentPort
+	}
+	return nil
+}
+
+// checkAPI accepts any HTTP status, since the origin need not be SRS.
+func (c Checker) checkAPI(ctx context.Context, endpoint string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+endpoint+"/api/v1/versions", http.NoBody)
+	if err != nil {
+		return err
+	}
+	transport := &http.Transport{DialContext: c.dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 16 << 10}
+	defer transport.CloseIdleConnections()
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+func (c Checker) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	if c.Dial != nil {
+		return c.Dial(ctx, network, addr)
+	}
+	var dialer net.Dialer
+	return dialer.DialContext(ctx, network, addr)
+}
+
+// interruptAtEnd makes reads and writes fail when ctx ends, unless stop is called first.
+func interruptAtEnd(ctx context.Context, conn net.Conn) (stop func() bool) {
+	return context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+}
+
+func firstTCP(lists ...[]string) string {
+	for _, endpoints := range lists {
+		for _, e := range endpoints {
+			if !strings.HasPrefix(e, "udp://") {
+				return strings.TrimPrefix(e, "tcp://")
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,250 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"srsx/lb"
+	"srsx/proxy"
+)
+
+const (
+	// CheckDelay batches the sessions of a dying origin, and lets it close its last socket. A round
+	// starts sooner once the origin has shown a failure.
+	CheckDelay   = 10 * time.Millisecond
+	checkTimeout = 2 * time.Second
+	// FailureMemory is how long a failure explains the end of a connection that is older than it.
+	FailureMemory = 10 * time.Second
+	// maxSetupTime bounds the time that servers give a client from the handshake to connect.
+	maxSetupTime = 65 * time.Second
+)
+
+var errSilentOrigin = errors.New("no answer to a health check")
+
+// Monitor is this peer's own view of the origins that it uses. It tells a failure from a deliberate
+// close. It is safe for concurrent use.
+//
+// Where it can, it keeps one RTMP connection to an origin and pings that, which is cheaper for the
+// origin than a new check.
+type Monitor struct {
+	checker Checker
+	suspect func(lb.OriginID, error)
+
+	mu       sync.Mutex
+	byOrigin map[Key]*originHealth // guarded by mu
+}
+
+// NewMonitor returns a monitor that reports failing origins to suspect.
+func NewMonitor(checker Checker, suspect func(lb.OriginID, error)) *Monitor {
+	return &Monitor{checker: checker, suspect: suspect, byOrigin: make(map[Key]*originHealth)}
+}
+
+// Key names what a [Monitor] checks. It has the endpoint, because a new incarnation may have another
+// address.
+type Key struct {
+	origin   lb.OriginID
+	endpoint string
+}
+
+type originHealth struct {
+	// Guarded by Monitor.mu.
+	next     chan struct{} // closed after the round that has not started yet; may be nil
+	asked    bool          // a session waits for that round
+	rounds   int           // waiting or running
+	watched  bool          // keep conn between rounds
+	failing  bool          // the last round failed
+	failedAt time.Time     // last sign of a failure or restart
+
+	running  chan struct{} // full during a round; guards the fields below
+	conn     *healthConn
+	maxAge   time.Duration // of conn, if the origin drops idle clients; else 0
+	answered bool          // a check has passed
+	greeted  bool          // an RTMP handshake has passed
+}
+
+// KeyOf returns the key of an origin.
+func KeyOf(o *lb.Origin) Key {
+	for _, endpoints := range [][]string{o.Endpoints.RTMP, o.Endpoints.HTTP, o.Endpoints.API} {
+		if len(endpoints) > 0 {
+			return Key{o.ID, endpoints[0]}
+		}
+	}
+	return Key{origin: o.ID}
+}
+
+// Status reports whether the last check failed, and when the last recent failure was.
+func (m *Monitor) Status(o *lb.Origin) (failing bool, failedAt time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if state := m.byOrigin[KeyOf(o)]; state != nil && time.Since(state.failedAt) < FailureMemory {
+		return state.failing, state.failedAt
+	}
+	return false, time.Time{}
+}
+
+// Check returns the status after a round that starts after the call. Callers share rounds. If ctx
+// ends first, the origin counts as failing.
+func (m *Monitor) Check(ctx context.Context, o *lb.Origin) (failing bool, failedAt time.Time) {
+	m.mu.Lock()
+	state := m.scheduleLocked(ctx, o)
+	done := state.next
+	state.asked = true
+	m.mu.Unlock()
+	select {
+	case <-done:
+		return m.Status(o)
+	case <-ctx.Done():
+		return true, time.Now()
+	}
+}
+
+// Watch starts a round for each origin in use, and forgets the others.
+func (m *Monitor) Watch(ctx context.Context, inUse map[Key]lb.Origin) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, state := range m.byOrigin {
+		_, state.watched = inUse[key]
+		if state.watched || state.rounds > 0 {
+			continue
+		}
+		state.closeConn()
+		if time.Since(state.failedAt) > FailureMemory {
+			delete(m.byOrigin, key)
+		}
+	}
+	for _, o := range inUse {
+		m.scheduleLocked(ctx, &o).watched = true
+	}
+}
+
+// StartWatching starts the first round for an origin, so that a restart shows before the next Watch.
+func (m *Monitor) StartWatching(ctx context.Context, o *lb.Origin) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if state := m.byOrigin[KeyOf(o)]; state == nil || !state.watched {
+		m.scheduleLocked(ctx, o).watched = true
+	}
+}
+
+func (m *Monitor) scheduleLocked(ctx context.Context, o *lb.Origin) *originHealth {
+	key := KeyOf(o)
+	state := m.byOrigin[key]
+	if state == nil {
+		state = &originHealth{running: make(chan struct{}, 1)}
+		m.byOrigin[key] = state
+	}
+	if state.next == nil {
+		state.next = make(chan struct{})
+		state.rounds++
+		go m.round(context.WithoutCancel(ctx), new(*o), state, time.Now())
+	}
+	return state
+}
+
+// awaitRound waits until CheckDelay after a round was scheduled, or until the origin shows a failure.
+// The caller has filled state.running.
+func (m *Monitor) awaitRound(state *originHealth, scheduled time.Time) {
+	m.mu.Lock()
+	failed := state.failing && !state.failedAt.Before(scheduled)
+	asked := state.asked
+	m.mu.Unlock()
+	if failed {
+		return
+	}
+	var connClosed <-chan struct{}
+	if asked && state.conn != nil { // a periodic round waits, so that sessions can still ask
+		connClosed = state.conn.closed
+	}
+	select {
+	case <-connClosed:
+	case <-time.After(CheckDelay - time.Since(scheduled)):
+	}
+}
+
+func (m *Monitor) round(ctx context.Context, o *lb.Origin, state *originHealth, scheduled time.Time) {
+	state.running <- struct{}{}
+	defer func() { <-state.running }()
+	m.awaitRound(state, scheduled)
+	m.mu.Lock()
+	defer close(state.next)
+	asked := state.asked
+	state.next = nil
+	state.asked = false
+	m.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	// The balancer's probe takes as long as this one, so they overlap.
+	early := time.AfterFunc(checkTimeout/2, func() { m.suspect(o.ID, errSilentOrigin) })
+	lived, err := m.probe(ctx, o, state)
+	restarted := lived > 0
+	sessionsUnharmed := err == nil && !asked
+	if restarted && sessionsUnharmed && o.Static && lived < maxSetupTime {
+		// Unlike SRS, this origin limits the time before connect.
+		restarted = false
+		state.maxAge = lived * 2 / 3
+	}
+	unreported := early.Stop()
+	if unreported && err != nil && state.answered {
+		var delay time.Duration
+		if asked { // a session that needs the balancer's verdict reports the origin itself
+			delay = proxy.PlayersFirst
+		}
+		time.AfterFunc(delay, func() { m.suspect(o.ID, err) })
+	}
+	state.answered = state.answered || err == nil
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	state.failing = err != nil
+	if state.failing || restarted {
+		state.failedAt = time.Now()
+	}
+	state.rounds--
+	if !state.watched {
+		state.closeConn()
+	}
+}
+
+// probe pings the open connection, or else connects again. lived is the age of a connection that it
+// found broken, or 0.
+func (m *Monitor) probe(ctx context.Context, o *lb.Origin, state *originHealth) (lived time.Duration, err error) {
+	if c := state.conn; c != nil && c.answers.Load() {
+		err = c.ping(ctx)
+		age := time.Since(c.opened)
+		if err != nil {
+			lived = age
+		} else if state.maxAge == 0 || age < state.maxAge {
+			return 0, nil
+		}
+	}
+	state.closeConn()
+	endpoint := KeyOf(o).endpoint
+	if endpoint == "" || ctx.Err() != nil {
+		return lived, err
+	}
+	if !slices.Contains(o.Endpoints.RTMP, endpoint) {
+		return lived, m.checker.CheckPort(ctx, endpoint)
+	}
+	conn, err := m.checker.dial(ctx, "tcp", endpoint)
+	if err != nil {
+		return lived, err
+	}
+	state.conn, err = newHealthConn(ctx, conn)
+	state.greeted = state.greeted || err == nil
+	if state.greeted || ctx.Err() != nil {
+		return lived, err
+	}
+	// The origin is dying, or it never accepts a plain handshake. A second dial tells which.
+	return lived, m.checker.CheckPort(ctx, endpoint)
+}
+
+func (s *originHealth) closeConn() {
+	if s.conn != nil {
+		_ = s.conn.conn.Close()
+		s.conn = nil
+	}
+}
