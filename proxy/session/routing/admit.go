@@ -55,7 +55,8 @@ func (g *gate) leave(id uint64, req proxy.Request, p permit) {
 
 // guards reports whether rules or hooks check publishers, or else players.
 func (g *gate) guards(publish bool) bool {
-	return g.rules.HasRules(publish) || (g.admission != nil && g.admission.Decides(publish))
+	hooksDecide := g.admission != nil && g.admission.Decides(publish)
+	return hooksDecide || g.rules.HasRules(publish)
 }
 
 // addStreamsInUse adds what the placements say about a request whose own stream is not published.

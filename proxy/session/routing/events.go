@@ -9,8 +9,8 @@ import (
 )
 
 // followEvents notifies the sessions that events affect, until the subscription or ctx ends.
-func followEvents(ctx context.Context, u *upstream, table *sessions.Table) {
-	balancer := u.Balancer()
+func followEvents(ctx context.Context, c *connector, table *sessions.Table) {
+	balancer := c.Balancer()
 	events, cancel := balancer.Events()
 	defer cancel()
 	catchUp(balancer, table)
@@ -23,7 +23,7 @@ func followEvents(ctx context.Context, u *upstream, table *sessions.Table) {
 				return
 			}
 			if event.Kind == lb.OriginRemoved || event.Kind == lb.OriginUp {
-				u.ejected.forget(event.Origin)
+				c.ejected.forget(event.Origin)
 			}
 			affected := table.OfStream(event.Stream)
 			if event.Stream.IsZero() {
@@ -31,7 +31,8 @@ func followEvents(ctx context.Context, u *upstream, table *sessions.Table) {
 			}
 			for _, e := range affected {
 				// A shared session follows the one that fetches its stream. A publisher may feed any origin.
-				if !e.Request.Shared && (!event.Stream.IsZero() || e.Request.Publish || e.Origin().ID == event.Origin) {
+				concerned := !event.Stream.IsZero() || e.Request.Publish || e.Origin().ID == event.Origin
+				if concerned && !e.Request.Shared {
 					e.Owner.Notify(event)
 				}
 			}

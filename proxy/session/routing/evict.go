@@ -34,10 +34,10 @@ func credentialsOf(r proxy.Request) sessions.Credentials {
 	return sessions.Credentials(hex.EncodeToString(sum[:16]))
 }
 
-// makeWay ends a silent or lost publisher for an encoder that returns. The origin has not seen the
+// replaceEarlier ends a silent or lost publisher for an encoder that returns. The origin has not seen the
 // newcomer yet, and may refuse it. So the newcomer must have the earlier publisher's credentials,
 // unless this peer has authenticated it.
-func (r *Router) makeWay(ctx context.Context, s *session) {
+func (r *Router) replaceEarlier(ctx context.Context, s *session) {
 	newcomer := s.Credentials
 	if s.permit.authenticated || s.Request.Admitted { // the origin has accepted an admitted one
 		newcomer = sessions.AnyCredentials
@@ -51,7 +51,8 @@ func (r *Router) makeWay(ctx context.Context, s *session) {
 func (r *Router) evictSilent(ctx context.Context, stream lb.Stream, newcomer sessions.Credentials) {
 	ctx, cancel := context.WithTimeout(ctx, sessions.MaxSilence+time.Second)
 	defer cancel()
-	for previous := time.Duration(0); ctx.Err() == nil; sleep(ctx, evictionPoll) {
+	var previous time.Duration
+	for ctx.Err() == nil {
 		silence := r.EvictSilent(stream, newcomer)
 		if silence == 0 && r.config.EvictElsewhere != nil {
 			silence = r.config.EvictElsewhere(ctx, stream, newcomer)
@@ -61,5 +62,6 @@ func (r *Router) evictSilent(ctx context.Context, stream lb.Stream, newcomer ses
 			return
 		}
 		previous = silence
+		sleep(ctx, evictionPoll)
 	}
 }

@@ -44,9 +44,9 @@ func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, e
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	s.dialled.Store(true)
-	conn, err := s.upstream.dialOrigin(ctx, origin, s.Request.Protocol)
+	conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
 	if errors.Is(err, proxy.ErrUnreachable) && ctx.Err() == nil {
-		s.upstream.suspect(origin, s.Request.Protocol, err)
+		s.connector.suspect(origin, s.Request.Protocol, err)
 	}
 	return conn, err
 }
@@ -62,11 +62,11 @@ func (s *session) Joined(origin lb.Origin, err error) {
 		}
 	case !s.Request.Publish:
 	case err == nil:
-		s.upstream.Balancer().FeedStarted(lease, origin.ID)
+		s.connector.Balancer().FeedStarted(lease, origin.ID)
 	case errors.Is(err, proxy.ErrRefused):
-		s.upstream.Balancer().FeedEnded(lease, origin.ID, lb.ErrRefused)
+		s.connector.Balancer().FeedEnded(lease, origin.ID, lb.ErrRefused)
 	default: // operators see the text, which must not have the client's parameters
-		s.upstream.Balancer().FeedEnded(lease, origin.ID, errors.New(proxy.ReasonText(err)))
+		s.connector.Balancer().FeedEnded(lease, origin.ID, errors.New(proxy.ReasonText(err)))
 	}
 }
 
@@ -75,7 +75,7 @@ func (s *session) Left(origin lb.Origin) {
 		if s.switchToCopy(origin.ID) {
 			s.record(planned, origin)
 		}
-		s.upstream.Balancer().FeedEnded(lease, origin.ID, nil)
+		s.connector.Balancer().FeedEnded(lease, origin.ID, nil)
 	}
 }
 
@@ -83,11 +83,11 @@ func (s *session) Left(origin lb.Origin) {
 // no consensus.
 func (s *session) switchToCopy(from lb.OriginID) bool {
 	lease, held := s.Lease()
-	p, primary, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
+	p, primary, placed := s.connector.Balancer().Lookup(s.Request.Stream)
 	if !held || !placed || !covers(&p, &lease) {
 		return false
 	}
-	next, found := s.pickLive(s.upstream.originsOf(&p, primary), from)
+	next, found := s.pickLive(s.connector.originsOf(&p, primary), from)
 	if found {
 		s.SetOrigin(next)
 	}

@@ -42,52 +42,52 @@ func (s *session) deservesGrace(err error) bool {
 	if errors.Is(err, proxy.ErrPublisherLost) || errors.Is(err, proxy.ErrShutdown) {
 		return true
 	}
-	_, failedAt := s.upstream.health.Status(new(s.Origin()))
+	_, failedAt := s.connector.health.Status(new(s.Origin()))
 	originFailed := errors.Is(err, proxy.ErrOriginLost) || failedAt.After(s.connected())
 	return originFailed && s.Bytes() > 0
 }
 
 // StartGrace keeps the stream of a lost publisher published for the grace. Call it before the
 // publisher's lease is released.
-func (u *upstream) StartGrace(lease lb.Lease) { u.startGrace(lease, sessions.AnyCredentials) }
+func (c *connector) StartGrace(lease lb.Lease) { c.startGrace(lease, sessions.AnyCredentials) }
 
-func (u *upstream) startGrace(lease lb.Lease, credentials sessions.Credentials) {
-	balancer := u.Balancer()
+func (c *connector) startGrace(lease lb.Lease, credentials sessions.Credentials) {
+	balancer := c.Balancer()
 	stream := lease.Placement.Stream
 	if successor, handedOver := balancer.(interface{ StartGrace(lb.Lease) }); handedOver {
 		successor.StartGrace(lease)
 		return
 	}
 	p, _, placed := balancer.Lookup(stream)
-	if u.config.PublisherGrace <= 0 || !placed || !covers(&p, &lease) {
+	if c.config.PublisherGrace <= 0 || !placed || !covers(&p, &lease) {
 		return
 	}
 	lease.Placement = p
 	balancer.Inherit(lease)
 	started := &grace{lease, credentials}
-	u.graces.mu.Lock()
-	earlier := u.graces.byStream[stream]
-	u.graces.byStream[stream] = started
-	u.graces.mu.Unlock()
+	c.graces.mu.Lock()
+	earlier := c.graces.byStream[stream]
+	c.graces.byStream[stream] = started
+	c.graces.mu.Unlock()
 	if earlier != nil {
-		u.Balancer().Release(earlier.lease)
+		c.Balancer().Release(earlier.lease)
 	}
-	time.AfterFunc(u.config.PublisherGrace, func() {
-		u.endGrace(stream, func(g *grace) bool { return g == started })
+	time.AfterFunc(c.config.PublisherGrace, func() {
+		c.endGrace(stream, func(g *grace) bool { return g == started })
 	})
 }
 
 // endGrace releases the lease that is held for a stream, if its grace is accepted.
-func (u *upstream) endGrace(stream lb.Stream, accept func(*grace) bool) {
-	u.graces.mu.Lock()
-	current := u.graces.byStream[stream]
+func (c *connector) endGrace(stream lb.Stream, accept func(*grace) bool) {
+	c.graces.mu.Lock()
+	current := c.graces.byStream[stream]
 	ends := current != nil && accept(current)
 	if ends {
-		delete(u.graces.byStream, stream)
+		delete(c.graces.byStream, stream)
 	}
-	u.graces.mu.Unlock()
+	c.graces.mu.Unlock()
 	if ends {
-		u.Balancer().Release(current.lease)
+		c.Balancer().Release(current.lease)
 	}
 }
 
@@ -97,7 +97,7 @@ func (s *session) lostPublisher(ctx context.Context) bool {
 	if s.streamMayReturn(ctx) {
 		return true
 	}
-	if s.Request.Publish || s.Bytes() == 0 || s.upstream.config.PublisherGrace <= 0 {
+	if s.Request.Publish || s.Bytes() == 0 || s.connector.config.PublisherGrace <= 0 {
 		return false
 	}
 	before := time.Now().Add(-time.Second)
@@ -107,7 +107,7 @@ func (s *session) lostPublisher(ctx context.Context) bool {
 	// The publisher's session may end a moment after its upstream, and its mirror later still.
 	for _, delay := range []time.Duration{publisherPoll, 6 * publisherPoll} {
 		sleep(ctx, delay)
-		if p, _, _ := s.upstream.Balancer().Lookup(s.Request.Stream); !p.Publishing || p.Found() || ctx.Err() != nil {
+		if p, _, _ := s.connector.Balancer().Lookup(s.Request.Stream); !p.Publishing || p.Found() || ctx.Err() != nil {
 			return false
 		}
 		if !s.router.hasPublisher(ctx, s.Request.Stream, before) {
@@ -133,9 +133,11 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	go func() {
 		defer cancel()
-		for began := time.Now(); ctx.Err() == nil; {
+		began := time.Now()
+		for ctx.Err() == nil {
 			sleep(ctx, publisherPoll)
-			if !s.expectsMedia(ctx, time.Since(began)) && ctx.Err() == nil {
+			expected := s.expectsMedia(ctx, time.Since(began))
+			if !expected && ctx.Err() == nil {
 				ended()
 				return
 			}
@@ -146,15 +148,15 @@ func (s *session) AwaitPublisher(ended func()) (stop func()) {
 
 // expectsMedia reports whether a player that has waited for some time should go on waiting.
 func (s *session) expectsMedia(ctx context.Context, waited time.Duration) bool {
-	grace := s.upstream.config.PublisherGrace
-	timeout := s.upstream.config.PlaceTimeout
-	p, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
+	grace := s.connector.config.PublisherGrace
+	timeout := s.connector.config.PlaceTimeout
+	p, _, placed := s.connector.Balancer().Lookup(s.Request.Stream)
 	lease, _ := s.Lease()
 	seen := s.observePublication()
 	switch {
-	case waited > s.upstream.config.maxMediaWait():
+	case waited > s.connector.config.maxMediaWait():
 		return false
-	case seen.isPublished(), seen.mayReturn(waited, &s.upstream.config):
+	case seen.isPublished(), seen.mayReturn(waited, &s.connector.config):
 		return true
 	case !placed || !covers(&p, &lease): // the publisher may be on its way to the next origin
 		return waited < grace+timeout

@@ -42,8 +42,11 @@ func (q *question) askAll(ctx context.Context) error {
 	r := q.request
 	hooks := q.gate.admission
 	decides := hooks.Decides(r.Publish)
-	if r.Unclear != nil && (decides || (r.MayReverse() && hooks.Decides(!r.Publish))) {
-		return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream
+	if r.Unclear != nil {
+		decidesReverse := r.MayReverse() && hooks.Decides(!r.Publish)
+		if decides || decidesReverse {
+			return fmt.Errorf("%w: %w", proxy.ErrForbidden, r.Unclear) // no hook can be asked about every stream
+		}
 	}
 	if !r.Admitted {
 		err := q.ask(ctx, r.AsWritten())
@@ -80,8 +83,11 @@ func (q *question) askForms(ctx context.Context) error {
 			continue
 		}
 		err := q.ask(ctx, form)
-		if errors.Is(err, proxy.ErrForbidden) && q.refusesMadeUpName(ctx) {
-			return nil
+		if errors.Is(err, proxy.ErrForbidden) {
+			allowsOnlyListed := q.refusesMadeUpName(ctx)
+			if allowsOnlyListed {
+				return nil
+			}
 		}
 		if err != nil {
 			return asOtherStream(err)

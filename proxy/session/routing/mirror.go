@@ -46,8 +46,11 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	req := proxy.Request{Stream: s.Stream, Kind: s.Kind, Publish: s.Publish, Client: s.Client, Shared: !held, Movable: s.Movable}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	m := &Mirror{
-		route: route{Entry: sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel}, upstream: &r.upstream},
-		ctx:   ctx, router: r, forward: forward,
+		route: route{
+			Entry:     sessions.Entry{ID: s.ID, Request: req, Credentials: s.Credentials, Started: s.Started, Cancel: cancel},
+			connector: &r.connector,
+		},
+		ctx: ctx, router: r, forward: forward,
 	}
 	m.Owner = m
 	m.Count(s.BytesIn, s.BytesOut)
@@ -55,7 +58,8 @@ func (r *Router) Mirror(s Running, forward func(lb.Event)) (*Mirror, error) {
 	if m.takesSlot() {
 		r.gate.sessions.Inherit(s.Client.Addr())
 	}
-	if err := r.Add(&m.Entry); err != nil {
+	err := r.Add(&m.Entry)
+	if err != nil {
 		m.Close()
 		return nil, err
 	}

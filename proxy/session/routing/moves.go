@@ -31,9 +31,9 @@ type moveCount struct {
 
 // record counts that the session has left from for its current origin.
 func (s *session) record(reason string, from lb.Origin) {
-	s.upstream.metrics.moved.WithLabelValues(s.Request.Kind, s.Request.Direction(), reason).Inc()
+	s.connector.metrics.moved.WithLabelValues(s.Request.Kind, s.Request.Direction(), reason).Inc()
 	trace.SpanFromContext(s.ctx).AddEvent("moved: " + reason)
-	l := &s.upstream.moves
+	l := &s.connector.moves
 	key := moveKey{reason, from.Name(), s.Origin().Name()}
 	l.mu.Lock()
 	defer l.mu.Unlock()

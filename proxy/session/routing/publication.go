@@ -29,7 +29,7 @@ func (p publication) isPublished() bool { return p.wasPublished && p.unpublished
 func (s *session) observePublication() publication {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p, primary, _ := s.upstream.Balancer().Lookup(s.Request.Stream)
+	p, primary, _ := s.connector.Balancer().Lookup(s.Request.Stream)
 	seen := &s.publication
 	switch {
 	case p.Publishing:
@@ -91,5 +91,5 @@ func (s *session) streamMayReturn(ctx context.Context) bool {
 			return true
 		}
 	}
-	return seen.mayReturn(0, &s.upstream.config)
+	return seen.mayReturn(0, &s.connector.config)
 }

@@ -61,7 +61,7 @@ func (s *session) Recover(ctx context.Context, from lb.Origin, cause error) erro
 	s.mu.Lock()
 	s.recovered = time.Now()
 	s.mu.Unlock()
-	if _, failedAt := s.upstream.health.Status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
+	if _, failedAt := s.connector.health.Status(&from); first && (!s.isOn(from) || !failedAt.IsZero()) {
 		s.record(reason, from)
 	}
 	return nil
@@ -73,20 +73,22 @@ func (s *session) judge(ctx context.Context, from *lb.Origin, cause error) (reas
 		role := s.Targets().Role(from.ID)
 		return role == proxy.Live || role == proxy.Joining
 	}
-	failing, failedAt := s.upstream.health.Status(from)
+	failing, failedAt := s.connector.health.Status(from)
 	if failedAt.After(s.connected()) {
 		return failover, true
 	}
 	wasWanted := isWanted() // a dead origin may lose its copy and get a new one before it is declared down
 	if wasWanted {
-		if netErr, ok := errors.AsType[net.Error](cause); (ok && netErr.Timeout()) ||
-			errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
+		netErr, isNetErr := errors.AsType[net.Error](cause)
+		timedOut := isNetErr && netErr.Timeout()
+		if timedOut || errors.Is(cause, proxy.ErrOriginLost) || errors.Is(cause, proxy.ErrUnreachable) {
 			return failover, true
 		}
-		failing, failedAt = s.upstream.health.Check(ctx, from)
+		failing, failedAt = s.connector.health.Check(ctx, from)
 	}
-	now, _ := s.upstream.Balancer().Origin(from.ID)
-	restarted := now.Incarnation != from.Incarnation && now.UpSince.After(s.connected()) && time.Since(now.UpSince) < health.FailureMemory
+	now, _ := s.connector.Balancer().Origin(from.ID)
+	justCameUp := now.UpSince.After(s.connected()) && time.Since(now.UpSince) < health.FailureMemory
+	restarted := justCameUp && now.Incarnation != from.Incarnation
 	if failing || failedAt.After(s.connected()) || now.State == lb.Down || restarted {
 		return failover, true
 	}
@@ -100,7 +102,7 @@ func (s *session) noteOutage(origin lb.OriginID, now time.Time) (deadline time.T
 	o := s.outage
 	continues := o != nil && !o.givenUp && o.origin == origin && o.bytes == s.Bytes() && now.Sub(o.deadline) <= health.FailureMemory
 	if !continues {
-		s.outage = &outage{origin: origin, bytes: s.Bytes(), deadline: now.Add(s.upstream.config.PlaceTimeout)}
+		s.outage = &outage{origin: origin, bytes: s.Bytes(), deadline: now.Add(s.connector.config.PlaceTimeout)}
 	}
 	return s.outage.deadline, s.outage != o
 }
@@ -115,12 +117,13 @@ func (s *session) giveUpOutage() {
 // placement, so players meet their publisher.
 func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 	if lease, held := s.Lease(); held && s.Request.Publish && ctx.Err() == nil {
-		s.upstream.Balancer().FeedEnded(lease, from.ID, proxy.ErrOriginLost)
+		s.connector.Balancer().FeedEnded(lease, from.ID, proxy.ErrOriginLost)
 	}
 	for ctx.Err() == nil {
 		switched := s.switchToCopy(from.ID)
-		if (!switched || s.Request.Publish) && s.upstream.isFailing(from) { // see proxy.PlayersFirst
-			s.upstream.Balancer().Suspect(from.ID, errBroken)
+		mustReport := !switched || s.Request.Publish // see proxy.PlayersFirst
+		if mustReport && s.connector.isFailing(from) {
+			s.connector.Balancer().Suspect(from.ID, errBroken)
 		}
 		if switched {
 			return nil
@@ -131,25 +134,30 @@ func (s *session) relocate(ctx context.Context, from *lb.Origin) error {
 			err = s.reacquire(ctx)
 		}
 		s.leaseMu.Unlock()
-		if err != nil || !s.isOn(*from) || s.awaitVerdict(ctx, from) {
+		if err != nil || !s.isOn(*from) {
 			return err
+		}
+		works := s.awaitHealth(ctx, from)
+		if works {
+			return nil
 		}
 	}
 	return proxy.ErrUnreachable
 }
 
-// awaitVerdict reports whether the session's origin works. Otherwise it returns when the placement
+// awaitHealth reports whether the session's origin works. Otherwise it returns when the placement
 // can change, or when another check is due.
-func (s *session) awaitVerdict(ctx context.Context, origin *lb.Origin) bool {
+func (s *session) awaitHealth(ctx context.Context, origin *lb.Origin) bool {
 	lease, _ := s.Lease()
 	undecided, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		defer cancel()
 		sleep(undecided, health.CheckDelay)
-		s.upstream.awaitFailover(undecided, lease)
+		s.connector.awaitFailover(undecided, lease)
 	}()
-	if failing, _ := s.upstream.health.Check(undecided, origin); !failing {
+	failing, _ := s.connector.health.Check(undecided, origin)
+	if !failing {
 		return true
 	}
 	sleep(undecided, recheckInterval)

@@ -14,7 +14,7 @@ import (
 // route compares a session's lease with its stream's placement. Sessions and mirrors share it.
 type route struct {
 	sessions.Entry
-	upstream *upstream
+	connector *connector
 
 	mu        sync.Mutex // guards the fields below, and those that session says
 	recovered time.Time  // last successful Recover
@@ -35,19 +35,20 @@ func (r *route) connected() time.Time {
 func (r *route) Targets() proxy.Targets {
 	lease, _ := r.Lease()
 	own := proxy.Target{Origin: lease.Origin, Role: proxy.Live}
-	p, primary, placed := r.upstream.Balancer().Lookup(r.Request.Stream)
+	p, primary, placed := r.connector.Balancer().Lookup(r.Request.Stream)
 	switch {
 	case r.Request.Shared:
 		return proxy.Targets{own}
 	case !placed || !covers(&p, &lease):
-		if r.isLost(&own.Origin) || (placed && r.isSuperseded(&p, &lease)) {
+		superseded := placed && r.isSuperseded(&p, &lease)
+		if superseded || r.isLost(&own.Origin) {
 			return nil
 		}
 		return proxy.Targets{own}
 	case len(p.Copies) == 0 && primary.ID == own.Origin.ID && !r.isLost(&own.Origin): // the usual case
 		return proxy.Targets{own}
 	}
-	all := r.upstream.originsOf(&p, primary)
+	all := r.connector.originsOf(&p, primary)
 	for i := range all {
 		if all[i].Origin.ID == own.Origin.ID {
 			all[i].Origin = own.Origin // the incarnation that the session is connected to
@@ -59,8 +60,9 @@ func (r *route) Targets() proxy.Targets {
 	}
 	role := all.Role(own.Origin.ID)
 	next, found := r.pickLive(all, own.Origin.ID)
+	hasBetterCopy := found && r.Request.Movable && r.connector.isFailing(&own.Origin)
 	switch {
-	case role == proxy.Gone, found && r.Request.Movable && r.upstream.isFailing(&own.Origin):
+	case role == proxy.Gone, hasBetterCopy:
 		return nil
 	case role == proxy.Leaving && found:
 		return proxy.Targets{{Origin: own.Origin, Role: proxy.Leaving}, {Origin: next, Role: proxy.Joining}}
@@ -76,12 +78,15 @@ func covers(p *lb.Placement, l *lb.Lease) bool {
 
 // isLost needs both the balancer and this peer's own check, so that bookkeeping never cuts media.
 func (r *route) isLost(o *lb.Origin) bool {
-	failing, failedAt := r.upstream.health.Status(o)
+	failing, failedAt := r.connector.health.Status(o)
 	if failedAt.IsZero() {
 		return false
 	}
-	now, known := r.upstream.Balancer().Origin(o.ID)
-	return (failing && (!known || now.State == lb.Down)) || (now.Incarnation != o.Incarnation && failedAt.After(r.connected()))
+	now, known := r.connector.Balancer().Origin(o.ID)
+	declaredDown := !known || now.State == lb.Down
+	dead := failing && declaredDown
+	restarted := now.Incarnation != o.Incarnation && failedAt.After(r.connected())
+	return dead || restarted
 }
 
 // isSuperseded reports whether the session must follow a placement on another origin. Players go
@@ -91,9 +96,10 @@ func (r *route) isSuperseded(p *lb.Placement, l *lb.Lease) bool {
 		return false
 	}
 	if r.Request.Publish {
-		now, _ := r.upstream.Balancer().Origin(l.Origin.ID)
-		_, failedAt := r.upstream.health.Status(&l.Origin)
-		return !p.Publishing && (now.State == lb.Down || !failedAt.IsZero())
+		now, _ := r.connector.Balancer().Origin(l.Origin.ID)
+		_, failedAt := r.connector.health.Status(&l.Origin)
+		hasFailed := now.State == lb.Down || !failedAt.IsZero()
+		return hasFailed && !p.Publishing
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,8 +111,11 @@ func (r *route) pickLive(all proxy.Targets, except lb.OriginID) (lb.Origin, bool
 	var live []int
 	for i := range all {
 		o := &all[i].Origin
-		if all[i].Role == proxy.Live && o.ID != except && o.State != lb.Down && !r.upstream.isFailing(o) &&
-			len(o.Endpoints.Of(r.Request.Protocol)) > 0 {
+		if all[i].Role != proxy.Live || o.ID == except {
+			continue
+		}
+		works := o.State != lb.Down && !r.connector.isFailing(o)
+		if works && len(o.Endpoints.Of(r.Request.Protocol)) > 0 {
 			live = append(live, i)
 		}
 	}
@@ -131,37 +140,39 @@ func (r *route) endIfDisplaced(event lb.Event) {
 	if reason == nil && r.Request.Movable {
 		return
 	}
-	p, _, placed := r.upstream.Balancer().Lookup(r.Request.Stream)
+	p, _, placed := r.connector.Balancer().Lookup(r.Request.Stream)
 	survives := placed && p.Generation == lease.Placement.Generation
+	goesOnElsewhere := r.Request.Movable && survives && p.StateOn(lease.Origin.ID) == lb.Absent
+	offerSent := r.Request.Protocol == lb.RTC && time.Since(r.Started) > time.Second
 	switch {
 	case errors.Is(reason, proxy.ErrMoved) && r.Request.Movable && !r.Request.Publish:
 		r.mu.Lock()
 		r.movedFrom = lease.Placement.Generation
 		r.mu.Unlock()
-	case reason != nil && (!r.Request.Movable || !survives || p.StateOn(lease.Origin.ID) != lb.Absent):
+	case reason != nil && !goesOnElsewhere:
 		r.Cancel(reason)
 	case r.Request.Movable, r.Targets().Role(lease.Origin.ID) == proxy.Live:
-	case survives && !r.upstream.isFailing(&lease.Origin):
+	case survives && !r.connector.isFailing(&lease.Origin):
 		r.Cancel(proxy.ErrMoved)
-	case r.Bytes() > 0, r.Request.Protocol == lb.RTC && time.Since(r.Started) > time.Second:
+	case r.Bytes() > 0, offerSent:
 		// Before media, Dial and Unreachable find another origin, but not for an offer that was sent.
 		r.Cancel(proxy.ErrOriginLost)
 	}
 }
 
 // originsOf lists the origins of a placement, the primary first.
-func (u *upstream) originsOf(p *lb.Placement, primary lb.Origin) proxy.Targets {
+func (c *connector) originsOf(p *lb.Placement, primary lb.Origin) proxy.Targets {
 	all := proxy.Targets{{Origin: primary, Role: proxy.Live}}
 	roles := [...]proxy.Role{lb.Joining: proxy.Joining, lb.Live: proxy.Live, lb.Leaving: proxy.Leaving}
-	for _, c := range p.Copies {
-		if o, known := u.Balancer().Origin(c.Origin); known {
-			all = append(all, proxy.Target{Origin: o.Origin, Role: roles[c.State]})
+	for _, further := range p.Copies {
+		if o, known := c.Balancer().Origin(further.Origin); known {
+			all = append(all, proxy.Target{Origin: o.Origin, Role: roles[further.State]})
 		}
 	}
 	return all
 }
 
-func (u *upstream) isFailing(o *lb.Origin) bool {
-	failing, _ := u.health.Status(o)
+func (c *connector) isFailing(o *lb.Origin) bool {
+	failing, _ := c.health.Status(o)
 	return failing
 }

@@ -20,7 +20,7 @@ import (
 // Router opens sessions and keeps them in its table. It needs [Router.Run].
 type Router struct {
 	*sessions.Table
-	upstream
+	connector
 	gate gate
 }
 
@@ -29,7 +29,7 @@ func New(balancer lb.Balancer, config Config) *Router {
 	config = config.withDefaults()
 	r := &Router{
 		Table: sessions.NewTable(config.Metrics),
-		upstream: upstream{
+		connector: connector{
 			config:  config,
 			metrics: newMetrics(config.Metrics),
 			ejected: ejections{byKey: make(map[ejectionKey]*ejection)},
@@ -57,7 +57,7 @@ func (r *Router) Run(ctx context.Context) error {
 	prober.Go(func() { r.probeEjected(ctx) })
 	prober.Go(func() { r.monitor(ctx) })
 	for ctx.Err() == nil {
-		followEvents(ctx, &r.upstream, r.Table)
+		followEvents(ctx, &r.connector, r.Table)
 		// The subscription was lost or the balancer is closing.
 		select {
 		case <-ctx.Done():
@@ -88,16 +88,21 @@ func (r *Router) Guards(publish bool) bool { return r.gate.guards(publish) }
 // Open implements [proxy.Opener]. Admission and placement share one place timeout.
 func (r *Router) Open(ctx context.Context, req proxy.Request) (proxy.Session, error) {
 	req = identify.Resolve(req, r.Balancer())
-	if stream := req.Stream; req.Kind == "pull" {
+	if req.Kind == "pull" {
+		stream := req.Stream
 		ctx = proxy.WithPullSigner(ctx, func(query string) string { return r.config.Access.SignPull(stream, query) })
 	}
 	ctx, cancel := context.WithCancelCause(startTrace(ctx, r.config.Tracer, req))
 	s := &session{
-		route: route{Entry: sessions.Entry{ID: r.NewID(), Request: req, Credentials: credentialsOf(req), Cancel: cancel}, upstream: &r.upstream},
-		ctx:   ctx, router: r,
+		route: route{
+			Entry:     sessions.Entry{ID: r.NewID(), Request: req, Credentials: credentialsOf(req), Cancel: cancel},
+			connector: &r.connector,
+		},
+		ctx: ctx, router: r,
 	}
 	s.Owner = s
-	if err := r.open(ctx, s); err != nil {
+	err := r.open(ctx, s)
+	if err != nil {
 		cancel(err)
 		endRefusedTrace(ctx, r.config.Access.RedactStream(req.Stream), err)
 		return nil, r.refuse(s.ID, req, err)
@@ -124,7 +129,7 @@ func (r *Router) open(ctx context.Context, s *session) error {
 	s.contested = s.Request.Publish && r.gate.isPublished(s.Request.Stream)
 	err = r.place(ctx, s)
 	if err == nil && s.contested && r.config.PublisherGrace > 0 {
-		r.makeWay(ctx, s)
+		r.replaceEarlier(ctx, s)
 	}
 	if err == nil {
 		s.Started = time.Now()
@@ -143,7 +148,8 @@ func (r *Router) place(ctx context.Context, s *session) error {
 	if s.Request.Shared {
 		return nil
 	}
-	if err := r.gate.admitPlacement(ctx, s.Request); err != nil {
+	err := r.gate.admitPlacement(ctx, s.Request)
+	if err != nil {
 		return err
 	}
 	done := proxy.Step(ctx, "place")

@@ -42,13 +42,22 @@ type session struct {
 func (s *session) Context() context.Context { return s.ctx }
 
 func (s *session) Count(in, out int64) {
-	if s.Bytes() == 0 && !s.counted.Swap(true) {
-		trace.SpanFromContext(s.ctx).AddEvent("first byte")
-		if (s.Request.Publish || s.dialled.Load()) && s.upstream.config.CheckInterval > 0 {
-			s.upstream.health.StartWatching(context.Background(), new(s.Origin()))
-		}
+	if s.Bytes() == 0 {
+		s.noteFirstByte()
 	}
 	s.Entry.Count(in, out)
+}
+
+func (s *session) noteFirstByte() {
+	noted := s.counted.Swap(true)
+	if noted {
+		return
+	}
+	trace.SpanFromContext(s.ctx).AddEvent("first byte")
+	reachesOrigin := s.Request.Publish || s.dialled.Load()
+	if reachesOrigin && s.connector.config.CheckInterval > 0 {
+		s.connector.health.StartWatching(context.Background(), new(s.Origin()))
+	}
 }
 
 func (s *session) Dial(ctx context.Context) (net.Conn, error) {
@@ -58,7 +67,7 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 	for {
 		origin := s.Origin()
 		done := proxy.Step(ctx, "dial")
-		conn, err := s.upstream.dialOrigin(ctx, origin, s.Request.Protocol)
+		conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
 		done(err)
 		if err == nil {
 			return conn, nil
@@ -73,7 +82,8 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 		err = s.reroute(ctx, wait, origin, err)
 		stop()
 		// An origin that is still up may be restarting, so redial it while there is time.
-		if err != nil && (!errors.Is(err, errStillUp) || ctx.Err() != nil) {
+		redial := errors.Is(err, errStillUp) && ctx.Err() == nil
+		if err != nil && !redial {
 			return nil, err
 		}
 	}
@@ -84,12 +94,15 @@ func (s *session) endCause() error { return context.Cause(s.ctx) }
 // bounded limits ctx to the place timeout and the session's lifetime.
 func (s *session) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	own := ctx == s.ctx
-	ctx, cancel := context.WithTimeout(ctx, s.upstream.config.PlaceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.connector.config.PlaceTimeout)
 	if own {
 		return ctx, cancel
 	}
 	stop := context.AfterFunc(s.ctx, cancel)
-	return ctx, func() { stop(); cancel() }
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 func (s *session) Unreachable(ctx context.Context, cause error) error {
@@ -106,7 +119,7 @@ func (s *session) Unreachable(ctx context.Context, cause error) error {
 // reroute returns nil once the session has an origin other than failed. ctx bounds the whole call,
 // and wait bounds the time for the balancer to declare the origin down.
 func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause error) error {
-	s.upstream.suspect(failed, s.Request.Protocol, cause)
+	s.connector.suspect(failed, s.Request.Protocol, cause)
 	unreachable := fmt.Errorf("%w: %w", proxy.ErrUnreachable, cause)
 	if s.Bytes() > 0 && !s.Request.Movable {
 		return unreachable
@@ -116,21 +129,35 @@ func (s *session) reroute(ctx, wait context.Context, failed lb.Origin, cause err
 	if !s.isOn(failed) {
 		return nil // another connection of this session has rerouted it
 	}
-	var err error
-	switch lease, _ := s.Lease(); {
-	case spreads(&s.Request) && s.switchToCopy(failed.ID):
-	case lease.Created && s.Bytes() == 0:
-		err = s.replace(ctx, lease)
-	case s.upstream.awaitFailover(wait, lease):
-		err = s.reacquire(ctx)
-	case ctx.Err() == nil:
-		err = errStillUp
-	}
+	err := s.changeOrigin(ctx, wait, failed.ID)
 	if err != nil {
 		return fmt.Errorf("%w: %w", err, unreachable)
 	}
 	if s.isOn(failed) {
 		return unreachable
+	}
+	return nil
+}
+
+// changeOrigin takes a copy, or else a new placement. The caller holds leaseMu, and must check
+// afterwards which origin the session has.
+func (s *session) changeOrigin(ctx, wait context.Context, failed lb.OriginID) error {
+	lease, _ := s.Lease()
+	if spreads(&s.Request) {
+		switched := s.switchToCopy(failed)
+		if switched {
+			return nil
+		}
+	}
+	if lease.Created && s.Bytes() == 0 {
+		return s.replace(ctx, lease)
+	}
+	failedOver := s.connector.awaitFailover(wait, lease)
+	if failedOver {
+		return s.reacquire(ctx)
+	}
+	if ctx.Err() == nil {
+		return errStillUp
 	}
 	return nil
 }
@@ -146,10 +173,12 @@ func (s *session) replace(ctx context.Context, lease lb.Lease) error {
 	abandoned := lease
 	abandoned.Created = false
 	s.SetLease(abandoned, false)
-	if err := s.upstream.Balancer().Abandon(ctx, lease); err != nil {
+	err := s.connector.Balancer().Abandon(ctx, lease)
+	if err != nil {
 		return fmt.Errorf("abandon placement: %w", err)
 	}
-	if err := s.reacquire(ctx); err != nil {
+	err = s.reacquire(ctx)
+	if err != nil {
 		return err
 	}
 	if s.Origin().ID == lease.Origin.ID {
@@ -160,14 +189,14 @@ func (s *session) replace(ctx context.Context, lease lb.Lease) error {
 
 // reacquire gets the new lease before it releases the old one, so that the stream stays held.
 func (s *session) reacquire(ctx context.Context) error {
-	lease, err := s.upstream.acquire(ctx, s.Request)
+	lease, err := s.connector.acquire(ctx, s.Request)
 	if err != nil {
 		return err
 	}
 	old, held := s.Lease()
 	s.SetLease(lease, true)
 	if held {
-		s.upstream.Balancer().Release(old)
+		s.connector.Balancer().Release(old)
 	}
 	if !s.Request.Movable { // the others follow the newer placement
 		s.endIfMoved()
@@ -178,7 +207,7 @@ func (s *session) reacquire(ctx context.Context) error {
 // endIfMoved catches a move whose event passed before the lease was visible in the table.
 func (s *session) endIfMoved() {
 	lease, held := s.Lease()
-	now, _, placed := s.upstream.Balancer().Lookup(s.Request.Stream)
+	now, _, placed := s.connector.Balancer().Lookup(s.Request.Stream)
 	if held && placed && now.Generation > lease.Placement.Generation && !covers(&now, &lease) {
 		s.endIfDisplaced(lb.Event{Kind: lb.StreamMoved, From: lease.Origin.ID, Generation: now.Generation - 1})
 	}
@@ -195,7 +224,7 @@ func (s *session) End(err error) {
 		if held && s.deservesGrace(err) {
 			s.router.startGrace(lease, s.Credentials)
 		}
-		s.upstream.release(&s.Entry)
+		s.connector.release(&s.Entry)
 		s.leaseMu.Unlock()
 		s.router.finish(s, err)
 	})
