@@ -38,7 +38,7 @@ func (c *cookies) compute(client caller, period int64) uint32 {
 	copy(text[32:], addr[:])
 	binary.BigEndian.PutUint16(text[48:], client.addr.Port())
 	binary.BigEndian.PutUint32(text[50:], client.id)
-	binary.BigEndian.PutUint64(text[54:], uint64(period)) //nolint:gosec // any number will do
+	binary.BigEndian.PutUint64(text[54:], uint64(period))
 	sum := sha256.Sum256(text[:])
 	return binary.BigEndian.Uint32(sum[:])
 }

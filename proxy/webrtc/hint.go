@@ -61,8 +61,8 @@ func (k Secret) sign(r resource, target string, now time.Time) string {
 		b[0] |= ownICEFlag
 	}
 	b = append(b, r.origin[:]...)
-	b = binary.BigEndian.AppendUint32(b, uint32(now.Add(sessionTTL).Unix())) //nolint:gosec // until 2106
-	b = append(b, byte(len(r.id)))                                           //nolint:gosec // ufrags are that short
+	b = binary.BigEndian.AppendUint32(b, uint32(now.Add(sessionTTL).Unix()))
+	b = append(b, byte(len(r.id)))
 	b = append(b, r.id...)
 	b = append(b, r.stream.String()...)
 	return base64.RawURLEncoding.EncodeToString(append(b, k.mac(b, target)...))
@@ -71,7 +71,7 @@ func (k Secret) sign(r resource, target string, now time.Time) string {
 func (k Secret) mac(b []byte, target string) []byte {
 	mac := hmac.New(sha256.New, k[:])
 	_, _ = mac.Write([]byte("srsx resource\x00"))
-	_ = binary.Write(mac, binary.BigEndian, uint32(len(b))) //nolint:gosec // short
+	_ = binary.Write(mac, binary.BigEndian, uint32(len(b)))
 	_, _ = mac.Write(b)
 	_, _ = mac.Write([]byte(target))
 	return mac.Sum(nil)[:macSize]

@@ -125,8 +125,8 @@ func protocol(dir string) string {
 }
 
 func otherProtocol(f file, imported string) bool {
-	// The health check speaks RTMP to origins. The wire is only the format, and knows no sessions.
-	if f.dir == "proxy/origin/health" && imported == module+"/proxy/rtmp/wire" {
+	// The peer itself speaks RTMP to origins, as in health checks. The wire is only the format, and knows no sessions.
+	if within(f.dir, "proxy/origin") && imported == module+"/proxy/rtmp/wire" {
 		return false
 	}
 	p := protocol(strings.TrimPrefix(imported, module+"/"))

@@ -28,6 +28,7 @@ import (
 	"srsx/proxy/edge"
 	"srsx/proxy/http/hls"
 	"srsx/proxy/http/httpstream"
+	"srsx/proxy/origin/srs"
 	"srsx/proxy/panics"
 	"srsx/proxy/session/access"
 	"srsx/proxy/session/hook"
@@ -167,7 +168,7 @@ func (a *agent) openRouter(tracer trace.Tracer) {
 		Probes: map[lb.Protocol]func(context.Context, string) error{lb.SRT: srt.Probe},
 		Tracer: tracer, Access: a.guard, PublishedElsewhere: a.publishedElsewhere,
 		PublisherGrace: c.PublisherGrace, CheckInterval: time.Second, PullsViaPeers: a.pullsViaPeers(),
-		EvictElsewhere: a.evictElsewhere,
+		EvictElsewhere: a.evictElsewhere, BeforeRequest: srs.NewNamer().BeforeRequest,
 	})
 	if a.predecessor != nil {
 		a.predecessor.Mirror(a.router, a.inherited.Sessions)

@@ -34,7 +34,7 @@ func acceptWebSocket(r *http.Request) ([]byte, error) {
 	if r.Method != http.MethodGet || !r.ProtoAtLeast(1, 1) || key == "" || r.Header.Get("Sec-WebSocket-Version") != "13" {
 		return nil, errWebSocket
 	}
-	accept := sha1.Sum([]byte(key + guid)) //nolint:gosec // required by the RFC; it protects nothing
+	accept := sha1.Sum([]byte(key + guid))
 	return []byte("HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: " +
 		base64.StdEncoding.EncodeToString(accept[:]) + "\r\n\r\n"), nil
 }

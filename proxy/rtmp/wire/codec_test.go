@@ -124,7 +124,7 @@ func TestIncompleteMessagesHoldLittleMemory(t *testing.T) {
 	frame := func(size int) []byte {
 		return (&wire.Message{CSID: 6, Type: wire.TypeVideo, Body: make([]byte, size)}).AppendChunks(nil, 128)
 	}
-	input := append(frame(200<<10), frame(2<<10)[:1000]...)
+	input := append(frame(200<<10), frame(2 << 10)[:1000]...)
 	decoders := make([]*wire.Decoder, 500)
 	heap := func() int {
 		runtime.GC()

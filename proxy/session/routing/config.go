@@ -44,6 +44,8 @@ type Config struct {
 	PlaceTimeout time.Duration
 	// Dial connects to an origin; default: TCP with keepalive.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// BeforeRequest runs when a session has connected to an origin by TCP. It must have a timeout. Optional.
+	BeforeRequest func(ctx context.Context, origin lb.Origin, r proxy.Request)
 	// Probes return nil when an ejected endpoint works again. The default is a TCP connect.
 	Probes map[lb.Protocol]func(ctx context.Context, endpoint string) error
 }

@@ -44,7 +44,7 @@ func (s *session) DialOrigin(ctx context.Context, origin lb.Origin) (net.Conn, e
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	s.dialled.Store(true)
-	conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
+	conn, err := s.dial(ctx, origin)
 	if errors.Is(err, proxy.ErrUnreachable) && ctx.Err() == nil {
 		s.connector.suspect(origin, s.Request.Protocol, err)
 	}

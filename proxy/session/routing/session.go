@@ -67,7 +67,7 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 	for {
 		origin := s.Origin()
 		done := proxy.Step(ctx, "dial")
-		conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
+		conn, err := s.dial(ctx, origin)
 		done(err)
 		if err == nil {
 			return conn, nil
@@ -87,6 +87,15 @@ func (s *session) Dial(ctx context.Context) (net.Conn, error) {
 			return nil, err
 		}
 	}
+}
+
+// dial connects to an origin, and prepares that for the session's request.
+func (s *session) dial(ctx context.Context, origin lb.Origin) (net.Conn, error) {
+	conn, err := s.connector.dialOrigin(ctx, origin, s.Request.Protocol)
+	if prepare := s.connector.config.BeforeRequest; err == nil && prepare != nil {
+		prepare(ctx, origin, s.Request)
+	}
+	return conn, err
 }
 
 func (s *session) endCause() error { return context.Cause(s.ctx) }

@@ -84,7 +84,7 @@ func WithStreamID(p []byte, id string) ([]byte, error) {
 	out := h.Append(nil)
 	for _, e := range append(list, extension{extensionStreamID, text}) {
 		out = binary.BigEndian.AppendUint16(out, e.kind)
-		out = binary.BigEndian.AppendUint16(out, uint16(len(e.content)/4)) //nolint:gosec // checked below
+		out = binary.BigEndian.AppendUint16(out, uint16(len(e.content)/4))
 		out = append(out, e.content...)
 	}
 	if len(id) > maxStreamID || len(out) > MaxHandshake {

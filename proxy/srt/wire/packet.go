@@ -56,7 +56,7 @@ func Timestamp(p []byte) uint32 { return binary.BigEndian.Uint32(p[8:]) }
 func SetTimestamp(p []byte, t uint32) { binary.BigEndian.PutUint32(p[8:], t) }
 
 // Micros converts a duration to the unit of timestamps.
-func Micros(d time.Duration) uint32 { return uint32(d.Microseconds()) } //nolint:gosec // it wraps as the clock does
+func Micros(d time.Duration) uint32 { return uint32(d.Microseconds()) }
 
 // AppendControl appends a control packet. The timestamp is in microseconds since the sender's
 // start.

@@ -126,4 +126,3 @@ func (s *fixture) interleave(e *relay.Engine, seed uint64) {
 		}
 	}
 }
-

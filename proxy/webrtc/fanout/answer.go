@@ -89,7 +89,7 @@ func readMedia(d *pionsdp.MediaDescription) media {
 	m := media{MediaDescription: d, kind: kinds}
 	m.mid, _ = d.Attribute("mid")
 	if at := slices.Index([]string{"audio", "video"}, d.MediaName.Media); at >= 0 {
-		m.kind = Kind(at) //nolint:gosec // 0 or 1
+		m.kind = Kind(at)
 	}
 	for _, text := range d.MediaName.Formats {
 		payload, err := strconv.ParseUint(text, 10, 7)

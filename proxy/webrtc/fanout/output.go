@@ -41,7 +41,7 @@ func (o *output) begin(t *track, index uint64) {
 	number := o.next - o.shift
 	if o.track == nil {
 		// Start in the lower half, or early loss could desynchronize the SRTP rollover counter.
-		number = ringStart + rand.Uint64N(1<<15) //nolint:gosec // no secret
+		number = ringStart + rand.Uint64N(1<<15)
 	}
 	o.source = t.source
 	o.next = index
@@ -66,7 +66,7 @@ func (o *output) begin(t *track, index uint64) {
 }
 
 // before reports whether a timestamp is earlier than another.
-func before(a, b uint32) bool { return int32(a-b) < 0 } //nolint:gosec // meant to wrap
+func before(a, b uint32) bool { return int32(a-b) < 0 }
 
 // due paces catch-up: it reports whether to send a packet, given the track's newest timestamp.
 func (o *output) due(stamp, newest uint32) bool {
@@ -85,7 +85,7 @@ func (o *output) stamp(index uint64, stamp uint32) uint32 {
 func (o *output) rewriteHeader(b []byte, index uint64) (ok bool) {
 	payload := o.types[b[1]&127]
 	b[1] = b[1]&0x80 | payload&127
-	binary.BigEndian.PutUint16(b[2:], uint16(index-o.shift)) //nolint:gosec // its lower half
+	binary.BigEndian.PutUint16(b[2:], uint16(index-o.shift))
 	binary.BigEndian.PutUint32(b[4:], o.stamp(index, binary.BigEndian.Uint32(b[4:])))
 	return payload&mappedBit != 0
 }

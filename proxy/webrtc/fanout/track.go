@@ -90,7 +90,7 @@ func (t *track) mapTimestamp(stamp uint32) (mapped uint32, ok bool) {
 
 // extend returns the index closest to near whose low 16 bits are sequence.
 func extend(near uint64, sequence uint16) uint64 {
-	return near + uint64(int64(int16(sequence-uint16(near)))) //nolint:gosec // meant to wrap
+	return near + uint64(int64(int16(sequence-uint16(near))))
 }
 
 // write stores a packet. It reports whether the batch is ready, or the index of a late packet.
@@ -107,8 +107,8 @@ func (t *track) write(b []byte, now time.Time) (ready bool, late uint64) {
 	}
 	t.mu.Lock()
 	slot.index = index
-	slot.data = append(slot.data[:0], 2<<6, b[1])                       // version; marker and type
-	slot.data = binary.BigEndian.AppendUint16(slot.data, uint16(index)) //nolint:gosec // its lower half
+	slot.data = append(slot.data[:0], 2<<6, b[1]) // version; marker and type
+	slot.data = binary.BigEndian.AppendUint16(slot.data, uint16(index))
 	slot.data = binary.BigEndian.AppendUint32(slot.data, head.Timestamp+t.shift)
 	slot.data = binary.BigEndian.AppendUint32(slot.data, t.kind.ssrc())
 	slot.data = append(slot.data, payload...)
@@ -140,18 +140,18 @@ func parse(b []byte) (head rtp.Header, payload []byte, ok bool) {
 // number returns a packet's index. A large jump in sequence or time counts as a new source.
 func (t *track) number(head *rtp.Header, now time.Time) uint64 {
 	index := extend(t.next-1, head.SequenceNumber+t.sequence)
-	jump := int64(index - t.next)                         //nolint:gosec // meant to wrap
-	timeJump := int32(head.Timestamp + t.shift - t.stamp) //nolint:gosec // meant to wrap
+	jump := int64(index - t.next)
+	timeJump := int32(head.Timestamp + t.shift - t.stamp)
 	far := int64(t.clock) * int64(maxLag/time.Second)
 	if !t.newSource && max(jump, -jump) <= ringSize && max(int64(timeJump), -int64(timeJump)) <= far {
 		return index
 	}
 	t.newSource = false
 	t.source++
-	t.sequence = uint16(t.next) - head.SequenceNumber //nolint:gosec // its lower half
+	t.sequence = uint16(t.next) - head.SequenceNumber
 	t.shift = t.stamp - head.Timestamp
 	if !t.lastWrite.IsZero() {
-		t.shift += uint32(now.Sub(t.lastWrite).Seconds() * float64(t.clock)) //nolint:gosec // meant to wrap
+		t.shift += uint32(now.Sub(t.lastWrite).Seconds() * float64(t.clock))
 	}
 	t.key = 0
 	t.sourceStart = now

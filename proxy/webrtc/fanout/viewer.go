@@ -141,7 +141,7 @@ func (v *Viewer) sendLocked(buf *sendBuffer, o *output, data []byte, index uint6
 	o.newest = binary.BigEndian.Uint32(sealed[4:])
 	o.credit = min(o.credit+1, maxCredit)
 	o.packets++
-	o.bytes += uint32(len(data) - headerSize) //nolint:gosec // meant to wrap
+	o.bytes += uint32(len(data) - headerSize)
 }
 
 // report sends a sender report.

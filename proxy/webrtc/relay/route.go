@@ -79,7 +79,7 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 	if _, err := ufragEncoding.Decode(b[:], ufrag); err != nil || b[0]&^publishBit != k.id() {
 		return Route{}, "", false
 	}
-	if int16(binary.BigEndian.Uint16(b[atExpiry:])-steps(now)) < 0 { //nolint:gosec // a difference that wraps
+	if int16(binary.BigEndian.Uint16(b[atExpiry:])-steps(now)) < 0 {
 		return Route{}, "", false
 	}
 	sum := k.sum(b[:atMAC])
@@ -91,7 +91,7 @@ func (k *Key) Read(ufrag []byte, now time.Time) (r Route, password string, ok bo
 	}, password32(sum), true
 }
 
-func steps(t time.Time) uint16 { return uint16(t.Unix() / int64(expiryStep/time.Second)) } //nolint:gosec // wraps on purpose
+func steps(t time.Time) uint16 { return uint16(t.Unix() / int64(expiryStep/time.Second)) }
 
 // id is a 7-bit fingerprint of the key.
 func (k *Key) id() byte {

@@ -63,7 +63,7 @@ func (f *framedConn) queue(b []byte) {
 	if f.closed || len(b) > maxDatagram || len(f.frames)+2+len(b) > maxQueue {
 		return
 	}
-	f.frames = binary.BigEndian.AppendUint16(f.frames, uint16(len(b))) //nolint:gosec // just checked
+	f.frames = binary.BigEndian.AppendUint16(f.frames, uint16(len(b)))
 	f.frames = append(f.frames, b...)
 	f.more.Signal()
 }
