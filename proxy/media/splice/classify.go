@@ -53,7 +53,8 @@ func Classify(m Message) (Kind, Track) {
 	case tsVideo:
 		return Frame, Track{Type: Video}
 	}
-	if m.Type == tsTables || (m.Type == Data && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData"))) {
+	isMetadata := m.Type == Data && bytes.HasPrefix(m.Data, []byte("\x02\x00\x0aonMetaData"))
+	if isMetadata || m.Type == tsTables {
 		return Header, Track{Type: m.Type}
 	}
 	return Frame, Track{Type: m.Type}
@@ -97,6 +98,7 @@ func classifyVideo(b []byte) (Kind, Track) {
 		enhanced       = 0x80      // a fourCC follows
 		framesX        = 3         // codedFrames without a composition time
 		multitrack     = 6
+		avcHeader      = 5 // bytes before the NAL units
 	)
 	tr := Track{Type: Video}
 	if len(b) < 2 {
@@ -113,7 +115,10 @@ func classifyVideo(b []byte) (Kind, Track) {
 			tr.part = packet
 			return Header, tr
 		}
-		isKey = isKey && (packet == codedFrames || packet == framesX)
+		isPicture := packet == codedFrames || packet == framesX
+		isKey = isKey && isPicture
+	case codec == avc && packet == codedFrames:
+		isKey = isKey || hasRecoveryPoint(b[min(avcHeader, len(b)):])
 	case codec == avc, codec == hevc, codec == av1:
 		isKey = isKey && packet == codedFrames // not the end of the sequence
 	default:
@@ -161,7 +166,8 @@ func parseEnhanced(b []byte, multitrack uint8) (packet, id uint8) {
 // enhanced RTMP count as one.
 func CodecOf(m Message) uint8 {
 	const enhanced = 0x80
-	switch first := m.Data[0]; {
+	first := m.Data[0]
+	switch {
 	case m.Type == Audio:
 		return first >> 4
 	case first&enhanced != 0:
@@ -175,16 +181,21 @@ func CodecOf(m Message) uint8 {
 func compositionTime(m Message) uint32 {
 	const avc, hevc, enhanced, limit = 7, 12, 0x80, 1000
 	var ms uint32
-	switch b := m.Data; {
+	b := m.Data
+	switch {
 	case isTS(m):
-		if stamps := stampsOf(payloadOf(b[:tsPacket])); len(stamps) > stampSize {
+		stamps := stampsOf(payloadOf(b[:tsPacket]))
+		if len(stamps) > stampSize {
 			ms = uint32((readStamp(stamps) - readStamp(stamps[stampSize:])) % clockWrap / ticksPerMS)
 		}
 	case m.Type != Video || len(b) < 8:
 	case CodecOf(m) == avc, CodecOf(m) == hevc:
 		ms = binary.BigEndian.Uint32(b[1:]) & 0xffffff
-	case b[0]&0x8f == enhanced|codedFrames && (string(b[1:5]) == "avc1" || string(b[1:5]) == "hvc1"):
-		ms = binary.BigEndian.Uint32(b[4:]) & 0xffffff
+	case b[0]&0x8f == enhanced|codedFrames:
+		fourCC := string(b[1:5])
+		if fourCC == "avc1" || fourCC == "hvc1" {
+			ms = binary.BigEndian.Uint32(b[4:]) & 0xffffff
+		}
 	}
 	if ms > limit { // or negative
 		return 0

@@ -16,6 +16,11 @@ func withModEx(size int, packet byte, rest string) []byte {
 
 func TestClassifyKnowsEveryCodec(t *testing.T) {
 	const audio, video = Audio, Video
+	const ( // NAL units with their lengths
+		delimiter = "\x00\x00\x00\x02\x09\xf0"
+		recovery  = "\x00\x00\x00\x05\x06\x06\x01\xc4\x80"
+		slice     = "\x00\x00\x00\x02\x41\x9a"
+	)
 	for name, test := range map[string]struct {
 		typ  uint8
 		data []byte
@@ -26,6 +31,10 @@ func TestClassifyKnowsEveryCodec(t *testing.T) {
 		"AVC key frame":            {video, []byte{0x17, 1, 0}, KeyFrame, Track{Type: video}},
 		"AVC end":                  {video, []byte{0x17, 2, 0}, Frame, Track{Type: video}},
 		"AVC frame":                {video, []byte{0x27, 1, 0}, Frame, Track{Type: video}},
+		"AVC recovery point":       {video, []byte("\x27\x01\x00\x00\x00" + delimiter + recovery + slice), KeyFrame, Track{Type: video}},
+		"AVC other SEI":            {video, []byte("\x27\x01\x00\x00\x00" + "\x00\x00\x00\x02\x06\x05" + slice), Frame, Track{Type: video}},
+		"AVC SEI after a slice":    {video, []byte("\x27\x01\x00\x00\x00" + slice + recovery), Frame, Track{Type: video}},
+		"AVC unit too long":        {video, []byte("\x27\x01\x00\x00\x00" + "\xff\xff\xff\xff\x09\xf0" + recovery), Frame, Track{Type: video}},
 		"AVC seek":                 {video, []byte{0x57, 0}, Frame, Track{Type: video}},
 		"fourCC seek":              {video, []byte("\xd0avc1\x00"), Frame, Track{Type: video}},
 		"H.263 key frame":          {video, []byte{0x12, 0, 0}, KeyFrame, Track{Type: video}},

@@ -1,6 +1,9 @@
 package splice
 
-import "testing"
+import (
+	"testing"
+	"unsafe"
+)
 
 // picture is frame n of a stream with a key frame each second. Its content repeats after period frames.
 func picture(n, period int, clock uint32) Message {
@@ -47,5 +50,27 @@ func TestNewFeedIsShownAfterTheLastPicture(t *testing.T) {
 	line.Switch()
 	if m, _ := line.Retime(Message{Type: Video, Data: []byte{0x17, 1, 0, 0, 80, 0, 0, 0}}); m.Timestamp+80 != 1200 {
 		t.Errorf("the key frame is shown at %d; want 40 ms after 1160", m.Timestamp+80)
+	}
+}
+
+func TestTimelineIsSmallAndDoesNotAllocate(t *testing.T) {
+	if size := unsafe.Sizeof(Timeline{}); size > 1536 {
+		t.Errorf("a Timeline has %d bytes", size)
+	}
+	for _, ts := range []bool{false, true} {
+		feed := origin{batch: 1}.feed(t, show{picture: looping, sound: changing, gop: 1000, ts: ts, cues: !ts}, 0, 5000)
+		var line Timeline
+		allocations := testing.AllocsPerRun(10, func() {
+			for _, a := range feed {
+				line.Note(a.Message, len(a.Data))
+			}
+			line.Switch()
+			for _, a := range feed {
+				line.Retime(a.Message)
+			}
+		})
+		if allocations > 0 {
+			t.Errorf("%v allocations; MPEG-TS: %v", allocations, ts)
+		}
 	}
 }

@@ -56,7 +56,8 @@ func (c *tsCounters) rewrite(b []byte, shift uint32) {
 		if ticks == 0 {
 			continue
 		}
-		if p[3]&0x20 != 0 && p[4] >= 7 && p[5]&0x10 != 0 {
+		hasPCR := p[3]&0x20 != 0 && p[4] >= 7 && p[5]&0x10 != 0
+		if hasPCR {
 			shiftPCR(p[6:12], ticks)
 		}
 		if startsUnit(p) {
@@ -75,8 +76,8 @@ func shiftPCR(pcr []byte, ticks uint64) {
 	pcr[4] = pcr[4]&0x7f | byte(base&1)<<7
 }
 
-// sumTS is [sumOf] for a PES packet. It leaves out counters and timestamps, which differ between
-// feeds, and reads the end of the frame, since parameter sets fill its start.
+// sumTS returns the sum in the [signature] of a PES packet. It leaves out counters and timestamps,
+// which differ between feeds, and reads the end of the frame, since parameter sets fill its start.
 func sumTS(b []byte) uint32 {
 	var tail [HeadSize]byte
 	free := len(tail)

@@ -62,10 +62,9 @@ func streamsOf(payload []byte) []byte {
 	return table[min(head+int(table[7]&0x0f)<<8+int(table[8]), len(table)):]
 }
 
-// videoPID returns the first video PID in a PMT, or -1, and its stream type.
-func videoPID(payload []byte) (pid int, streamType uint8) {
+// videoPID returns the first video PID among the streams of a PMT, or -1, and its stream type.
+func videoPID(table []byte) (pid int, streamType uint8) {
 	const entry = 5
-	table := streamsOf(payload)
 	for at := 0; at+entry <= len(table); {
 		switch table[at] {
 		case 0x01, 0x02, 0x10, 0x33, streamAVC, streamHEVC: // MPEG-1, MPEG-2, MPEG-4, VVC
@@ -78,6 +77,9 @@ func videoPID(payload []byte) (pid int, streamType uint8) {
 
 // pesHeader is the fixed part of a PES header. Its last byte is the length of the rest.
 const pesHeader = 9
+
+// isVideoPES reads the stream ID of a PES packet (table 2-22).
+func isVideoPES(pes []byte) bool { return len(pes) > 3 && pes[3]&0xf0 == 0xe0 }
 
 // elementaryOf returns a packet's payload without the PES header.
 func elementaryOf(p []byte) []byte {

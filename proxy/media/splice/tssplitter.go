@@ -75,7 +75,7 @@ func (t *TSSplitter) begin(p []byte) {
 		t.pmt = firstProgram(payload)
 	case pid == t.pmt:
 		t.typ = tsTables
-		t.video, t.codec = videoPID(payload)
+		t.video, t.codec = videoPID(streamsOf(payload))
 		if section(payload) != nil {
 			t.missing = 0
 		}
@@ -91,7 +91,11 @@ func (t *TSSplitter) begin(p []byte) {
 
 func (t *TSSplitter) add(p []byte) {
 	t.missing -= len(payloadOf(p))
-	if t.typ == tsVideo && !t.scan.done && t.scan.findsKeyFrame(elementaryOf(p)) {
+	if t.typ != tsVideo || t.scan.done {
+		return
+	}
+	isKey := t.scan.findsKeyFrame(elementaryOf(p))
+	if isKey {
 		t.typ = tsKeyFrame
 	}
 }
@@ -108,8 +112,9 @@ func (t *TSSplitter) startsMessage(p []byte) bool {
 
 func (t *TSSplitter) kindOf(p []byte, pid int) uint8 {
 	randomAccess := p[3]&0x20 != 0 && p[4] > 0 && p[5]&0x40 != 0
+	isBesideVideo := t.video >= 0 && pid != t.video
 	switch {
-	case t.pmt < 0 || (pid != t.video && t.video >= 0):
+	case t.pmt < 0 || isBesideVideo:
 		return tsOther
 	case randomAccess || t.video < 0:
 		return tsKeyFrame

@@ -1,0 +1,139 @@
+package splice
+
+import "testing"
+
+// In each move the next origin gets the show from the key frame at 8 s on.
+func TestMoveFindsTheRightGOP(t *testing.T) {
+	for name, test := range map[string]struct {
+		picture, sound  content
+		oldLag, nextLag int
+		connect         int
+	}{
+		"a slide, next is ahead":           {looping, changing, 100, 0, 7000},
+		"a slide, next is almost a GOP on": {looping, changing, 1900, 0, 7000},
+		"a slide, next is behind":          {looping, changing, 0, 900, 7000},
+		"a slide from a cache":             {looping, changing, 0, 0, 9800},
+		"a slide of x264":                  {alternating, changing, 100, 0, 7000},
+		"silence, next is ahead":           {looping, constant, 300, 0, 7000},
+		"silence, next is behind":          {looping, constant, 0, 300, 7000},
+		"a loop, next is ahead":            {looping, looping, 300, 0, 7000},
+		"a loop from a cache":              {looping, looping, 0, 0, 9500},
+		"no sound, next is ahead":          {looping, absent, 300, 0, 7000},
+		"only sound, next is behind":       {absent, changing, 0, 900, 7000},
+	} {
+		for format, ts := range map[string]bool{"FLV": false, "TS": true} {
+			t.Run(name+"/"+format, func(t *testing.T) {
+				s := show{picture: test.picture, sound: test.sound, gop: 2000, ts: ts, cues: !ts}
+				old := origin{lag: test.oldLag, batch: 1}.feed(t, s, 0, 15_000)
+				next := origin{lag: test.nextLag, batch: 1, cache: true, from: 8000}.feed(t, s, test.connect, 20_000)
+				var p player
+				p.move(old, next, 50)
+				p.wantEachOnce(t, next, Video, Audio, Data)
+				p.wantSteps(t, Video, pictureTime)
+				p.wantSteps(t, Audio, soundTime)
+			})
+		}
+	}
+}
+
+func TestOldFeedMayEndBeforeTheLeadIsComplete(t *testing.T) {
+	s := show{picture: looping, sound: changing, gop: 2000}
+	old := origin{batch: 1}.feed(t, s, 0, 9000)
+	next := origin{lag: 800, batch: 1, from: 8000}.feed(t, s, 7000, 20_000)
+	var p player
+	p.move(old, next, 0)
+	p.wantEachOnce(t, next, Video, Audio)
+}
+
+func TestMoveFindsUnmarkedKeyFrames(t *testing.T) {
+	s := show{picture: changing, sound: changing, gop: 2000, unmarked: true}
+	var p player
+	p.note(arrival{Message: show{}.tag(frame{typ: Video, key: true}, 0)}) // only the first is an IDR picture
+	next := origin{batch: 1, from: 5000}.feed(t, s, 5000, 20_000)
+	p.move(origin{batch: 1}.feed(t, s, 0, 7000), next, 0)
+	p.wantEachOnce(t, next, Video, Audio)
+}
+
+func TestMoveOfASlideBetweenOriginsThatOrderSoundDifferently(t *testing.T) {
+	s := show{picture: looping, sound: changing, gop: 2000}
+	old := origin{batch: 1}.feed(t, s, 0, 9000)
+	s.soundAhead = 60
+	next := origin{batch: 1, from: 8000}.feed(t, s, 7000, 20_000)
+	var p player
+	p.move(old, next, 0)
+	p.wantEachOnce(t, next, Video, Audio)
+}
+
+// playSlide returns a timeline that has played identical key frames until 7.5 s.
+func playSlide(t *testing.T) (*player, show) {
+	t.Helper()
+	s := show{picture: looping, sound: constant, gop: 2000}
+	p := new(player)
+	p.note(origin{batch: 1}.feed(t, s, 0, 7500)...)
+	return p, s
+}
+
+func TestLeadIsOneFrameAsARule(t *testing.T) {
+	s := show{picture: changing, sound: changing, gop: 2000}
+	var p player
+	p.note(origin{batch: 1}.feed(t, s, 0, 7500)...)
+	var lead Lead
+	for _, a := range (origin{batch: 1, cache: true}).feed(t, s, 7500, 9000)[:3] {
+		p.line.Preview(&lead, a.Message)
+	}
+	if !lead.Complete() || !p.line.Reached() {
+		t.Errorf("after two headers and a key frame: complete %v, reached %v", lead.Complete(), p.line.Reached())
+	}
+}
+
+func TestLeadIsBounded(t *testing.T) {
+	for name, m := range map[string]Message{
+		"empty frames":  {Type: Video},
+		"large frames":  {Type: Video, Data: make([]byte, 100_000)},
+		"data messages": {Type: Data},
+	} {
+		p, s := playSlide(t)
+		var lead Lead
+		p.line.Preview(&lead, s.tag(frame{typ: Video, key: true}, 0))
+		for size := 0; !lead.Complete(); size += messageOverhead + len(m.Data) {
+			if size > maxLeadMedia {
+				t.Fatalf("%s: the lead grows beyond %d bytes", name, size)
+			}
+			p.line.Preview(&lead, m)
+		}
+		if !p.line.Reached() {
+			t.Errorf("%s: the lead does not count as a GOP cache", name)
+		}
+	}
+}
+
+func TestLeadDoesNotWaitLongForAFeedThatStaysBehind(t *testing.T) {
+	p, s := playSlide(t)
+	var lead Lead
+	for _, a := range (origin{batch: 1, from: 6000}).feed(t, s, 6000, 6100) {
+		p.line.Preview(&lead, a.Message)
+	}
+	for _, waited := range []uint32{maxFeedLag - 100, maxFeedLag + 100} {
+		p.note(arrival{Message: s.tag(frame{typ: Video}, 7500+waited)})
+		p.line.Preview(&lead, s.tag(frame{typ: Video}, waited))
+		if lead.Complete() != (waited > maxFeedLag) {
+			t.Errorf("after %d ms the lead is complete: %v", waited, lead.Complete())
+		}
+	}
+}
+
+func TestAbandonedMoveDoesNotMisleadALaterSwitch(t *testing.T) {
+	s := show{picture: looping, sound: absent, gop: 2000}
+	old := origin{batch: 1}.feed(t, s, 0, 20_500)
+	const untilMove = 2 + 6100/pictureTime
+	var p player
+	p.note(old[:untilMove]...)
+	var lead Lead
+	for _, a := range (origin{batch: 1, cache: true}).feed(t, s, 6100, 7000) {
+		p.line.Preview(&lead, a.Message)
+	}
+	p.note(old[untilMove:]...)
+	next := origin{batch: 1, cache: true}.feed(t, s, 20_500, 25_000)
+	p.switchTo(next, 20_500)
+	p.wantEachOnce(t, next, Video)
+}
