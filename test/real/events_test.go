@@ -99,6 +99,9 @@ func (p *performance) triggerAtOrigin(a action, id string) {
 		p.command("placement", "move", stream, "-to", ids[to])
 	case hangOrigin:
 		row = hangRow
+		if p.show.oneOrigin {
+			row = onlyHangRow
+		}
 		p.spent[id] = true
 		signal(origin.Process, syscall.SIGSTOP)
 		p.later(hangTime, func() { signal(origin.Process, syscall.SIGCONT) })

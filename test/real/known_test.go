@@ -42,31 +42,6 @@ func (f fault) losesEncoder() bool {
 
 func knownFailures() []knownFailure {
 	return []knownFailure{{
-		id:      "hls-after-early-flv",
-		name:    "SRS 7.0.18: HLS does not start if an HTTP-FLV viewer comes before the encoder.",
-		origin:  "srs-7.0.18",
-		example: show{deployment: onePeer, clip: "plain", encoder: rtmp, early: []protocol{flv}},
-		covers: func(s *show, f fault) bool {
-			return s.origin.Name == "srs-7.0.18" && slices.Contains(s.early, flv) && f.by(hls)
-		},
-		alsoAlone: true,
-	}, {
-		id:      "hls-after-crash",
-		name:    "SRS 7.0.18: HLS does not return after a crash if the stream has an HTTP-FLV viewer.",
-		origin:  "srs-7.0.18",
-		example: simple("plain", srt, event{action: killOrigin}),
-		covers: func(s *show, f fault) bool {
-			return s.origin.Name == "srs-7.0.18" && (s.crashes() || f.losesEncoder()) && f.by(hls) && f.in(pause, cuts)
-		},
-	}, {
-		id:      "identical-key-frames",
-		name:    "A move of a slide or a loop can lose a GOP.",
-		origin:  "srs",
-		example: simple("loop", rtmp, event{action: move}, event{after: 7 * time.Second, action: move}),
-		covers: func(s *show, f fault) bool {
-			return (s.clip == "slide" || s.clip == "loop") && s.moves() && f.in(lost, repeated, pause, drift)
-		},
-	}, {
 		id:      "hls-srt-encoder",
 		name:    "With an SRT encoder, a move repeats sound and damages pictures in HLS.",
 		origin:  "srs",
@@ -82,7 +57,7 @@ func knownFailures() []knownFailure {
 		covers: func(s *show, f fault) bool {
 			noIDR := s.clip == "open-gop" || s.clip == "intra-refresh"
 			changes := s.moves() || s.crashes() || f.losesEncoder()
-			return s.is(realorigin.SRS) && s.encoder == srt && noIDR && changes && !f.by(srt) && !f.in(cuts)
+			return s.is(realorigin.SRS) && s.encoder == srt && noIDR && changes && f.by(hls) && !f.in(cuts)
 		},
 	}, {
 		id:      "hls-sound-only",
@@ -110,25 +85,21 @@ func knownFailures() []knownFailure {
 			return s.has(hotRestart) && (s.moves() || s.crashes()) && f.by(hls) && f.in(cuts)
 		},
 	}, {
-		id:      "only-origin-hangs",
-		name:    "Clients are cut when the only origin hangs, although they would survive without srsx.",
-		origin:  "nginx",
-		example: show{deployment: onePeer, oneOrigin: true, clip: "plain", encoder: rtmp, events: []event{{action: hangOrigin}}},
-		covers:  func(s *show, _ fault) bool { return s.oneOrigin && s.has(hangOrigin) },
-	}, {
 		id:      "mediamtx-cuts",
 		name:    "MediaMTX: a crash, or an encoder that returns, cuts RTMP, SRT and HLS viewers.",
 		origin:  "mediamtx",
 		example: simple("plain", rtmp, event{action: killOrigin}),
 		covers: func(s *show, f fault) bool {
-			return s.is(realorigin.MediaMTX) && (s.crashes() || f.losesEncoder()) && f.by(rtmp, srt, hls) && f.in(cuts)
+			return s.is(realorigin.MediaMTX) && (s.crashes() || f.losesEncoder()) && f.by(hls) && f.in(cuts)
 		},
 	}, {
 		id:      "mediamtx-move",
 		name:    "MediaMTX: a move loses a second, and two segments of HLS.",
 		origin:  "mediamtx",
 		example: simple("plain", rtmp, event{action: move}),
-		covers:  func(s *show, f fault) bool { return s.is(realorigin.MediaMTX) && s.moves() && f.in(lost, pause) },
+		covers: func(s *show, f fault) bool {
+			return s.is(realorigin.MediaMTX) && s.moves() && f.by(hls) && f.in(lost, pause)
+		},
 	}, {
 		id:      "mediamtx-timestamps",
 		name:    "MediaMTX: at a change of origins, the timestamps of SRT and HLS viewers can go back, and some sound is repeated.",

@@ -3,6 +3,7 @@ package real
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +19,7 @@ const (
 	moveRow        = "a drain or a move"
 	crashRow       = "the origin dies or restarts"
 	hangRow        = "the origin hangs"
+	onlyHangRow    = "the only origin hangs for 12 s"
 	encoderRow     = "the encoder reconnects within 2 s, also because its peer ends"
 	udpEncoderRow  = "the peer of an SRT or WebRTC encoder dies"
 	upstreamRow    = "the proxy behind an edge ends"
@@ -56,7 +58,7 @@ func readPromises(t *testing.T) promises {
 			}
 		}
 	}
-	for _, row := range []string{undisturbedRow, moveRow, crashRow, hangRow, encoderRow, udpEncoderRow, upstreamRow, ownPeerRow} {
+	for _, row := range []string{undisturbedRow, moveRow, crashRow, hangRow, onlyHangRow, encoderRow, udpEncoderRow, upstreamRow, ownPeerRow} {
 		for _, by := range []protocol{rtmp, flv, ts, hls, srt, webRTC} {
 			if !cell.MatchString(p[row][by]) {
 				t.Fatalf("%s: row %q has %q for %s; want a cell that matches %s", promisesPage, row, p[row][by], by, cell)
@@ -67,7 +69,9 @@ func readPromises(t *testing.T) promises {
 }
 
 // to returns the sum of what a viewer is promised.
-func (p promises) to(v *viewer, gop time.Duration) (sum limits) {
+func (p promises) to(v *viewer, s *show) (sum limits) {
+	gop := s.gop()
+	isFannedOut := v.place == atEdge || s.bothRoles
 	rows := v.rows
 	if len(rows) == 0 {
 		rows = []string{undisturbedRow}
@@ -76,7 +80,8 @@ func (p promises) to(v *viewer, gop time.Duration) (sum limits) {
 		parts := cell.FindStringSubmatch(p[row][v.protocol])
 		sum.loss += amount(parts[1], gop)
 		sum.pause += amount(parts[2], gop)
-		sum.reconnects = sum.reconnects || parts[3] != ""
+		staysAtEdge := isFannedOut && slices.Contains([]string{moveRow, crashRow, hangRow}, row)
+		sum.reconnects = sum.reconnects || (parts[3] != "" && !staysAtEdge)
 		if parts[4] != "" {
 			sum.rewinds++
 		}

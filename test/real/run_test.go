@@ -106,7 +106,7 @@ func (p *performance) allViewers() []*viewer {
 
 func (p *performance) longestPause() (longest time.Duration) {
 	for _, v := range p.viewers {
-		longest = max(longest, p.promises.to(v, p.gop()).pause)
+		longest = max(longest, p.promises.to(v, p.show).pause)
 	}
 	return longest
 }

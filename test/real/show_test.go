@@ -67,6 +67,7 @@ type show struct {
 	oneOrigin  bool // otherwise a healthy origin is left after all events
 	deployment deployment
 	edge       bool // outside the cluster, in front of all peers
+	bothRoles  bool // the peers run with -role both
 	clip       string
 	encoder    protocol
 	early      []protocol // these viewers connect before the encoder
@@ -150,6 +151,9 @@ func (s *show) String() string {
 	parts := []string{s.origin.Name, string(s.deployment)}
 	if s.edge {
 		parts = append(parts, "an edge")
+	}
+	if s.bothRoles {
+		parts = append(parts, "-role both")
 	}
 	parts = append(parts, fmt.Sprintf("%s by %s", s.clip, s.encoder))
 	if len(s.early) > 0 {

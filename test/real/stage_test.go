@@ -63,7 +63,10 @@ func (s *show) setUp(t *testing.T) *stage {
 			p.options.Config = "role: edge\norigins:\n" + strings.Join(upstreams, "")
 		} else {
 			p.options.Config = "origins:\n" + strings.Join(origins, "")
-			p.options.Flags = flags
+			p.options.Flags = slices.Clone(flags)
+			if s.bothRoles {
+				p.options.Flags = append(p.options.Flags, "-role", "both")
+			}
 		}
 		p.start(t)
 	}

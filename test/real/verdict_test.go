@@ -88,7 +88,7 @@ func (p *performance) faults() (all []fault) {
 const originTolerance = 2
 
 func (p *performance) limits(v *viewer) experience {
-	promised := p.promises.to(v, p.gop())
+	promised := p.promises.to(v, p.show)
 	e := experience{
 		noMedia: 0, repeated: 0, rewinds: float64(promised.rewinds),
 		lost: promised.loss.Seconds(), pause: promised.pause.Seconds(),
