@@ -26,7 +26,18 @@ type playing struct {
 	notices  []*wire.Message // of the end, withheld while the publisher may come back
 }
 
-func (p *playing) fromClient(m *wire.Message) error { return p.broadcast(m) }
+// fromClient answers an edge's probe itself. This peer watches the origins, so the edge need not
+// reconnect while one of them stalls.
+func (p *playing) fromClient(m *wire.Message) error {
+	if !p.start.forEdge || wire.CommandName(m) != probeCommand {
+		return p.broadcast(m)
+	}
+	probe, err := wire.ParseCommand(m)
+	if err == nil {
+		p.toClient.out.Queue(probe.Result(0.0).Message(wire.CSIDCommand))
+	}
+	return err
+}
 
 func (p *playing) fromOrigin(l *leg, m *wire.Message) {
 	switch {

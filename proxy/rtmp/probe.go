@@ -17,13 +17,16 @@ type probe struct {
 	stop    func()
 }
 
-const probeInterval = time.Second
+const (
+	probeCommand  = "getStreamLength"
+	probeInterval = time.Second
+)
 
 func startProbe(conn *wire.Conn) *probe {
 	stopped := make(chan struct{})
 	p := &probe{stop: sync.OnceFunc(func() { close(stopped) })}
 	go func() {
-		command := wire.Command{Name: "getStreamLength", Transaction: 4, Args: []any{""}}
+		command := wire.Command{Name: probeCommand, Transaction: 4, Args: []any{""}}
 		for tick := time.Tick(probeInterval); ; {
 			select {
 			case <-stopped:

@@ -23,7 +23,8 @@ func hardChanges() map[string]map[string]show {
 		},
 		"srs": {
 			"loop":           simple("loop", rtmp, moved, later(moved)),
-			"slide-by-ts":    {deployment: onePeer, edge: true, httpTS: true, clip: "slide", encoder: rtmp, events: []event{moved, later(moved)}},
+			"slide":          simple("slide", rtmp, moved, later(moved)),
+			"loop-by-ts":     {deployment: onePeer, edge: true, httpTS: true, clip: "loop", encoder: rtmp, events: []event{moved, later(moved)}},
 			"open-gop":       simple("open-gop", srt, moved),
 			"srt-encoder":    simple("plain", srt, moved),
 			"webrtc-encoder": simple("plain", webRTC, slices.Repeat([]event{later(killed)}, 3)...),
