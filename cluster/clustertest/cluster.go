@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/disktest"
+	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/test/waittest"
 )
@@ -30,7 +30,7 @@ const multiplier = 4
 type Config struct {
 	Voters, Replicas int
 	// Tune changes the configuration of a peer before each start.
-	Tune func(p *Peer, c *cluster.Config)
+	Tune func(p *Peer, c *node.Config)
 }
 
 // Cluster is a group of peers. Its methods fail the test on error.
@@ -45,14 +45,14 @@ type Cluster struct {
 // Peer is one peer, running or stopped.
 type Peer struct {
 	ID   string
-	Node *cluster.Node // nil while the peer is stopped
+	Node *node.Node // nil while the peer is stopped
 
 	cluster *Cluster
 	host    *host
 	disk    *Disk
 
 	transport raft.Transport
-	tune      func(*cluster.Config) // for the next start
+	tune      func(*node.Config) // for the next start
 }
 
 // Start bootstraps a cluster and waits for a leader. The cluster stops at the end of the test.
@@ -60,10 +60,10 @@ func Start(t testing.TB, config Config) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, config: config, dir: disktest.MemoryDir(t), net: newNetwork()}
 	t.Cleanup(c.close)
-	var servers []cluster.Server
+	var servers []node.Server
 	for i := range config.Voters + config.Replicas {
 		p := c.NewPeer()
-		servers = append(servers, cluster.Server{ID: p.ID, Addr: p.ID, Voter: i < config.Voters})
+		servers = append(servers, node.Server{ID: p.ID, Addr: p.ID, Voter: i < config.Voters})
 	}
 	if err := c.peers[0].Node.Bootstrap(t.Context(), servers); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func (p *Peer) Start() {
 }
 
 // TuneNext changes the configuration for the next start only.
-func (p *Peer) TuneNext(tune func(*cluster.Config)) { p.tune = tune }
+func (p *Peer) TuneNext(tune func(*node.Config)) { p.tune = tune }
 
 // Disk returns the disk of a running peer.
 func (p *Peer) Disk() *Disk { return p.disk }
@@ -112,7 +112,7 @@ func (p *Peer) TryStart() error {
 		Logger: hclog.NewNullLogger(),
 	})
 	p.transport = transport
-	config := cluster.Config{
+	config := node.Config{
 		ID: p.ID, RecoveryDir: p.Dir(), Logs: disk, Stable: disk, Snapshots: disk.Snapshots(),
 		Transport: transport, RPC: p.host, Processes: p.host,
 		Multiplier: multiplier, Stalled: disk.stalls, Fence: p.host.fence,
@@ -124,7 +124,7 @@ func (p *Peer) TryStart() error {
 		p.tune(&config)
 		p.tune = nil
 	}
-	p.Node, err = cluster.Open(context.Background(), config)
+	p.Node, err = node.Open(context.Background(), config)
 	if err != nil {
 		p.host.kill()
 		err = errors.Join(err, transport.Close(), disk.Close())
@@ -153,7 +153,7 @@ func (p *Peer) Stop() {
 func (p *Peer) end(err error) {
 	p.cluster.t.Helper()
 	p.Node = nil
-	if errors.Is(err, cluster.ErrFenced) {
+	if errors.Is(err, node.ErrFenced) {
 		err = nil
 	}
 	err = errors.Join(err, p.disk.Close())

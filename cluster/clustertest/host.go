@@ -13,11 +13,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 )
 
-// host is one process of a peer on the network. It implements raft.StreamLayer, cluster.RPC and
-// cluster.Processes.
+// host is one process of a peer on the network. It implements raft.StreamLayer, node.RPC and
+// node.Processes.
 type host struct {
 	id     string
 	net    *network
@@ -133,7 +133,7 @@ func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) (
 		return nil, err
 	}
 	if target == nil || target.handler(kind) == nil {
-		return nil, fmt.Errorf("%w: call %s: %w", cluster.ErrUnsent, to, syscall.ECONNREFUSED)
+		return nil, fmt.Errorf("%w: call %s: %w", node.ErrUnsent, to, syscall.ECONNREFUSED)
 	}
 	var reply []byte
 	handled := make(chan error, 1)

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"iter"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 	"srsx/cluster/transport/port"
 	"srsx/cluster/transport/rpc"
 )
 
-// RPC kinds. The numbers must never change; those below 64 belong to cluster.Node.
+// RPC kinds. The numbers must never change; those below 64 belong to node.Node.
 const (
 	kindVitals byte = 64
 	kindRing   byte = 65
@@ -22,13 +22,13 @@ const (
 	kindMedia  byte = 67 // opaque messages between media servers
 )
 
-// nodeCalls adapts the RPC exchange for cluster.Node.
+// nodeCalls adapts the RPC exchange for node.Node.
 type nodeCalls struct{ *rpc.Exchange }
 
 func (c nodeCalls) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
 	reply, err := c.Exchange.Call(ctx, port.Target{ID: to}, kind, request)
 	if errors.Is(err, rpc.ErrNotExecuted) {
-		return nil, fmt.Errorf("%w: %w", cluster.ErrUnsent, err)
+		return nil, fmt.Errorf("%w: %w", node.ErrUnsent, err)
 	}
 	return reply, err
 }
@@ -39,7 +39,7 @@ func (c nodeCalls) Handle(kind byte, answer func(ctx context.Context, from strin
 	})
 }
 
-// processes implements cluster.Processes with the port's liveness links.
+// processes implements node.Processes with the port's liveness links.
 type processes struct{ port *port.Port }
 
 func (p processes) AwaitDeath(ctx context.Context, id string) error {

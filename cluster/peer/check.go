@@ -3,12 +3,12 @@ package peer
 import (
 	"cmp"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/cluster/transport/keyring"
 )
 
 // CheckDir validates the text files that [Open] reads from dir. It changes nothing.
-func CheckDir(dir *cluster.DataDir) error {
+func CheckDir(dir *node.DataDir) error {
 	_, ringErr := keyring.Open(dir.Path("keyring"), keyring.Key{})
 	_, idErr := readClusterID(dir)
 	return cmp.Or(ringErr, idErr, dir.CheckRecovery())

@@ -14,9 +14,9 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/durable"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 	"srsx/cluster/textfile"
 	"srsx/fsm"
 )
@@ -28,7 +28,7 @@ const (
 )
 
 // readClusterID returns the saved cluster UUID, or "" for a newcomer.
-func readClusterID(dir *cluster.DataDir) (string, error) {
+func readClusterID(dir *node.DataDir) (string, error) {
 	text, err := textfile.Read(dir.Path(clusterIDFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
@@ -74,7 +74,7 @@ func (p *Peer) loadIdentity(ctx context.Context) (clusterID string, err error) {
 }
 
 // IsMemberDir reports whether dir belongs to a member of a cluster that has not left it.
-func IsMemberDir(dir *cluster.DataDir) bool {
+func IsMemberDir(dir *node.DataDir) bool {
 	if _, err := os.Stat(dir.Path(leftFile)); err == nil {
 		return false
 	}
@@ -83,11 +83,11 @@ func IsMemberDir(dir *cluster.DataDir) bool {
 }
 
 // MarkLeft makes IsMemberDir false until the next Open. A failure only costs a warning at the next start.
-func MarkLeft(dir *cluster.DataDir) { _ = durable.WriteFile(dir.Path(leftFile), nil) }
+func MarkLeft(dir *node.DataDir) { _ = durable.WriteFile(dir.Path(leftFile), nil) }
 
 // observer watches the state for the cluster UUID. It runs under the state's lock and must not block.
 type observer struct {
-	next    cluster.Observer // may be nil
+	next    node.Observer // may be nil
 	founded chan string
 	id      string // last sent on founded
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"syscall"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 )
 
 // conditionError says why a peer cannot place streams or is not ready, and what to do about it.
@@ -49,15 +49,15 @@ func (p *Peer) nameTaken(holder gossip.Member) *conditionError {
 func (p *Peer) Decisive() error {
 	err := p.Node.Decisive()
 	switch refused := p.WriteError(); {
-	case errors.Is(err, cluster.ErrClosed):
+	case errors.Is(err, node.ErrClosed):
 		return err
 	case p.gossip.Removed():
 		return errRemoved
 	case refused != nil:
 		return &conditionError{fmt.Errorf("%s: %w", diskFault(refused), refused), p.diskRemedy()}
-	case errors.Is(err, cluster.ErrFenced):
+	case errors.Is(err, node.ErrFenced):
 		return &conditionError{err, p.diskRemedy()}
-	case errors.Is(err, cluster.ErrHalted):
+	case errors.Is(err, node.ErrHalted):
 		return &conditionError{err, "install the release of the other peers, or restart this one with an empty -data-dir"}
 	case err != nil:
 		return p.whyNoLeader()
@@ -95,13 +95,13 @@ func (p *Peer) whyNoLeader() *conditionError {
 	voters := p.census()
 	if voters.hasMajority() {
 		return &conditionError{
-			fmt.Errorf("%w: no majority of the %d voters has answered yet", cluster.ErrNoLeader, voters.total),
+			fmt.Errorf("%w: no majority of the %d voters has answered yet", node.ErrNoLeader, voters.total),
 			"if this outlasts an election, check srsx members and the -cluster port of each voter",
 		}
 	}
 	missing := strings.Join(voters.missing, ", ")
 	return &conditionError{
-		fmt.Errorf("%w: no majority: %s left, without %s", cluster.ErrNoLeader, voters, missing),
+		fmt.Errorf("%w: no majority: %s left, without %s", node.ErrNoLeader, voters, missing),
 		"start or reconnect " + missing + "; if their data is lost, follow " + p.config.Dir.Path("peers.info"),
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 )
 
 const (
@@ -58,7 +58,7 @@ func (p *Peer) logEvents(ctx context.Context) error {
 			MarkLeft(p.config.Dir)
 			break
 		}
-		if self, _ := p.gossip.Member(p.id); !self.Leaving && !errors.Is(p.Node.Decisive(), cluster.ErrClosed) {
+		if self, _ := p.gossip.Member(p.id); !self.Leaving && !errors.Is(p.Node.Decisive(), node.ErrClosed) {
 			l.checkDisk(ctx, self)
 			l.checkMembers(ctx)
 			l.checkMajority(ctx)
@@ -130,7 +130,7 @@ func (s standing) role() string {
 	return "replica"
 }
 
-func (l *eventLog) checkMember(ctx context.Context, s cluster.Server, voters census) {
+func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census) {
 	m, _ := l.peer.gossip.Member(s.ID)
 	was, known := l.members[s.ID]
 	now := standing{
@@ -168,7 +168,7 @@ func (l *eventLog) checkMajority(ctx context.Context) {
 	p := l.peer
 	why := p.Decisive()
 	since := cmp.Or(p.Status().LeaderlessSince, time.Now())
-	lost := errors.Is(why, errNoWriters) || (errors.Is(why, cluster.ErrNoLeader) && time.Since(since) > p.scale(electionAllowance))
+	lost := errors.Is(why, errNoWriters) || (errors.Is(why, node.ErrNoLeader) && time.Since(since) > p.scale(electionAllowance))
 	switch {
 	case why == nil && !l.outage.IsZero():
 		l.log(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted", "after", time.Since(l.outage).Round(time.Second))

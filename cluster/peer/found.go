@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
+	"srsx/cluster/node"
 )
 
 func (p *Peer) newFounding() *founding.Participant {
@@ -97,13 +97,13 @@ func (p *Peer) foundingView() founding.View {
 
 // bootstrap creates the cluster's log. The lowest ids vote, which includes the founder.
 func (p *Peer) bootstrap(ctx context.Context, proposal founding.Proposal) error {
-	var servers []cluster.Server
+	var servers []node.Server
 	for i, id := range proposal.Peers {
 		addr := p.resolve(id)
 		if addr == "" {
 			return fmt.Errorf("peer %s of the proposal is no longer known", id)
 		}
-		servers = append(servers, cluster.Server{ID: id, Addr: addr, Voter: i < quorum.InitialVoters(len(proposal.Peers))})
+		servers = append(servers, node.Server{ID: id, Addr: addr, Voter: i < quorum.InitialVoters(len(proposal.Peers))})
 	}
 	return p.Bootstrap(ctx, servers)
 }

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/test/proxytest"
 	"srsx/test/waittest"
@@ -43,7 +43,7 @@ type testPeer struct {
 	*Peer
 
 	log     *proxytest.Log
-	dir     *cluster.DataDir
+	dir     *node.DataDir
 	stop    context.CancelFunc
 	ended   chan error // receives Serve's result
 	served  error
@@ -82,9 +82,9 @@ func start(t *testing.T, name string, change func(*Config)) *testPeer {
 	return r
 }
 
-func dataDir(t *testing.T, path string) *cluster.DataDir {
+func dataDir(t *testing.T, path string) *node.DataDir {
 	t.Helper()
-	dir, err := cluster.OpenDataDir(path)
+	dir, err := node.OpenDataDir(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,19 +151,19 @@ func startCluster(t *testing.T, change ...func(*Config)) []*testPeer {
 // votes returns a condition: these are the voters, as the peer knows.
 func (r *testPeer) votes(names ...string) func() bool {
 	slices.Sort(names)
-	return func() bool { return slices.Equal(r.serverNames(func(s cluster.Server) bool { return s.Voter }), names) }
+	return func() bool { return slices.Equal(r.serverNames(func(s node.Server) bool { return s.Voter }), names) }
 }
 
 // replicas returns a condition: these are the members that do not vote.
 func (r *testPeer) replicas(names ...string) func() bool {
 	slices.Sort(names)
 	return func() bool {
-		return slices.Equal(r.serverNames(func(s cluster.Server) bool { return !s.Voter }), names)
+		return slices.Equal(r.serverNames(func(s node.Server) bool { return !s.Voter }), names)
 	}
 }
 
 // serverNames returns the names of members, sorted.
-func (r *testPeer) serverNames(which func(cluster.Server) bool) (names []string) {
+func (r *testPeer) serverNames(which func(node.Server) bool) (names []string) {
 	for _, s := range r.Servers() {
 		if which(s) {
 			names = append(names, r.NameOf(s.ID))

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 var ErrLeaving = errors.New("this peer is about to leave already")
 
 // Leave removes this peer from the cluster permanently and closes Left. On ErrLeaving,
-// cluster.ErrNoLeader or a [*quorum.NeededError] it stays a member. The last member may leave too;
+// node.ErrNoLeader or a [*quorum.NeededError] it stays a member. The last member may leave too;
 // it keeps its data and resumes the cluster if restarted.
 func (p *Peer) Leave(ctx context.Context) error {
 	if !p.leaving.TryLock() {
@@ -51,7 +51,7 @@ func (p *Peer) leaveRaft(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, cluster.ErrNoLeader) {
+	if errors.Is(err, node.ErrNoLeader) {
 		err = fmt.Errorf("%w: the removal cannot be committed; stop this peer instead, and srsx force-leave it when there is a majority", err)
 	}
 	return errors.Join(err, p.setLeaving(false))

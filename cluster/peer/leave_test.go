@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/quorum"
+	"srsx/cluster/node"
 	"srsx/test/waittest"
 )
 
@@ -99,8 +99,8 @@ func TestForceLeaveWorksAtAnyPeer(t *testing.T) {
 	follower := others[0]
 	dead := others[1]
 	requireIs(t, "ForceLeave of itself", follower.ForceLeave(t.Context(), follower.config.Name), ErrSelf)
-	requireIs(t, "ForceLeave of an unknown peer", follower.ForceLeave(t.Context(), "unknown"), cluster.ErrUnknownMember)
-	requireIs(t, "Remove of an unknown peer", leads.Remove(t.Context(), "unknown"), cluster.ErrUnknownMember)
+	requireIs(t, "ForceLeave of an unknown peer", follower.ForceLeave(t.Context(), "unknown"), node.ErrUnknownMember)
+	requireIs(t, "Remove of an unknown peer", leads.Remove(t.Context(), "unknown"), node.ErrUnknownMember)
 	dead.kill(t)
 	if err := follower.ForceLeave(t.Context(), dead.config.Name); err != nil {
 		t.Fatalf("ForceLeave of a dead peer = %v", err)
@@ -144,7 +144,7 @@ func TestLeaveWithoutALeaderSaysWhatToDo(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	err := others[1].Leave(ctx)
-	requireIs(t, "Leave", err, cluster.ErrNoLeader)
+	requireIs(t, "Leave", err, node.ErrNoLeader)
 	if err == nil || !strings.Contains(err.Error(), "force-leave") {
 		t.Errorf("Leave = %v; want what to do instead", err)
 	}

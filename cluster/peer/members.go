@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 	"srsx/cluster/transport/port"
 )
 
@@ -100,7 +100,7 @@ func (p *Peer) lookUp(name string) (gossip.Member, error) {
 	if p.isServer(name) {
 		return gossip.Member{Meta: gossip.Meta{ID: name}}, nil
 	}
-	return gossip.Member{}, cluster.ErrUnknownMember
+	return gossip.Member{}, node.ErrUnknownMember
 }
 
 // find is lookUp for a peer other than this one.
@@ -116,7 +116,7 @@ func (p *Peer) find(name string) (gossip.Member, error) {
 const peersFile = "peers"
 
 // SavedAddrs returns the other members' addresses as saved by the previous run.
-func SavedAddrs(dir *cluster.DataDir) (addrs []netip.Addr) {
+func SavedAddrs(dir *node.DataDir) (addrs []netip.Addr) {
 	members, _ := gossip.ReadMembers(dir.Path(peersFile)) // gossip reports it when it opens
 	for _, m := range members {
 		if m.ID != dir.NodeID() && m.State != gossip.Left && m.Gossip.IsValid() {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/gossip"
+	"srsx/cluster/node"
 	"srsx/cluster/store"
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
@@ -27,7 +27,7 @@ func Open(ctx context.Context, config Config) (*Peer, error) {
 	p := &Peer{
 		config: config, log: config.Log,
 		opened: make(chan struct{}), founded: make(chan string, 1),
-		leadership: make(chan cluster.Leadership, 1), left: make(chan struct{}),
+		leadership: make(chan node.Leadership, 1), left: make(chan struct{}),
 	}
 	if err := p.open(ctx); err != nil {
 		return nil, errors.Join(err, p.closeParts())
@@ -90,7 +90,7 @@ func (p *Peer) openDisk(stalled chan bool) (*store.Store, error) {
 			p.log.Info("disk answers again", "event", "disk-ok", "was", s.Operation, "for", s.Duration)
 			replaceIn(stalled, false)
 		},
-		Logger: cluster.NewRaftLogger(p.log),
+		Logger: node.NewRaftLogger(p.log),
 	})
 }
 
@@ -167,9 +167,9 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 	stream := p.port.Raft()
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream, ServerAddressProvider: stream, MaxPool: 3, Timeout: raftTimeout,
-		MsgpackUseNewTimeFormat: true, Logger: cluster.NewRaftLogger(p.log),
+		MsgpackUseNewTimeFormat: true, Logger: node.NewRaftLogger(p.log),
 	})
-	p.Node, err = cluster.Open(ctx, cluster.Config{
+	p.Node, err = node.Open(ctx, node.Config{
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
@@ -182,7 +182,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 	return err
 }
 
-func (p *Peer) onLeadership(l cluster.Leadership) {
+func (p *Peer) onLeadership(l node.Leadership) {
 	replaceIn(p.leadership, l)
 	p.config.OnLeadership(l)
 }

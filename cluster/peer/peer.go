@@ -14,10 +14,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
+	"srsx/cluster/node"
 	"srsx/cluster/store"
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
@@ -27,11 +27,11 @@ import (
 
 // Config of a [Peer]. Zero values mean the defaults.
 type Config struct {
-	Dir         *cluster.DataDir // required
-	Name        string           // unique in the cluster; required
-	ClusterName string           // peers of another name are ignored; required
-	Version     string           // of the build
-	Epoch       uint64           // of this run
+	Dir         *node.DataDir // required
+	Name        string        // unique in the cluster; required
+	ClusterName string        // peers of another name are ignored; required
+	Version     string        // of the build
+	Epoch       uint64        // of this run
 
 	Listen          string       // host:port of the cluster port; required
 	GossipListen    string       // host:port of gossip; required
@@ -55,11 +55,11 @@ type Config struct {
 	Certificates port.CertificateFiles // empty: none
 
 	Multiplier int // of raft's timeouts
-	Observer   cluster.Observer
+	Observer   node.Observer
 	Answer     func(ctx context.Context, from string, question []byte) ([]byte, error)
 	Witness    func(ctx context.Context, from string, question []byte) bool
-	// OnLeadership reports leader changes; see cluster.Config.
-	OnLeadership func(cluster.Leadership)
+	// OnLeadership reports leader changes; see node.Config.
+	OnLeadership func(node.Leadership)
 	// Vitals returns this peer's statistics for Members.
 	Vitals func() Vitals
 	// Media answers another peer's [Peer.AskOne], with nothing if it has no answer.
@@ -75,7 +75,7 @@ func (c Config) withDefaults() Config {
 	c.maxVersion = cmp.Or(c.maxVersion, fsm.BatchVersion)
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	if c.OnLeadership == nil {
-		c.OnLeadership = func(cluster.Leadership) {}
+		c.OnLeadership = func(node.Leadership) {}
 	}
 	if c.Vitals == nil {
 		c.Vitals = func() Vitals { return Vitals{} }
@@ -87,9 +87,9 @@ func (c Config) withDefaults() Config {
 }
 
 // Peer is a member, or a newcomer waiting to become one. It overrides the membership methods of
-// [cluster.Node] to accept names and protect the majority. It is safe for concurrent use.
+// [node.Node] to accept names and protect the majority. It is safe for concurrent use.
 type Peer struct {
-	*cluster.Node
+	*node.Node
 
 	config Config
 	log    *slog.Logger
@@ -103,7 +103,7 @@ type Peer struct {
 
 	founding   *founding.Participant
 	founded    chan string                       // the cluster UUID, from the observer
-	leadership chan cluster.Leadership           // the newest
+	leadership chan node.Leadership              // the newest
 	reconciler atomic.Pointer[quorum.Reconciler] // while this peer leads
 	versions   atomic.Pointer[cachedVersion]     // see commandVersion
 
@@ -162,12 +162,12 @@ func (p *Peer) inCluster() bool { return len(p.Servers()) > 0 }
 
 // isServer reports whether id is in this peer's Raft configuration.
 func (p *Peer) isServer(id string) bool {
-	return slices.ContainsFunc(p.Servers(), func(s cluster.Server) bool { return s.ID == id })
+	return slices.ContainsFunc(p.Servers(), func(s node.Server) bool { return s.ID == id })
 }
 
 // isVoter is isServer for a server that votes.
 func (p *Peer) isVoter(id string) bool {
-	return slices.ContainsFunc(p.Servers(), func(s cluster.Server) bool { return s.ID == id && s.Voter })
+	return slices.ContainsFunc(p.Servers(), func(s node.Server) bool { return s.ID == id && s.Voter })
 }
 
 // resolve returns a peer's cluster address from gossip, or else from the Raft configuration.

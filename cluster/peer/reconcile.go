@@ -8,10 +8,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
+	"srsx/cluster/node"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 
 // reconcile runs lead during each term in which this peer is the leader.
 func (p *Peer) reconcile(ctx context.Context) error {
-	var leadership cluster.Leadership
+	var leadership node.Leadership
 	for ctx.Err() == nil {
 		term, endTerm := context.WithCancel(ctx)
 		var leading sync.WaitGroup

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
 	"srsx/cluster/internal/async"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
+	"srsx/cluster/node"
 	"srsx/cluster/transport/port"
 	"srsx/cluster/transport/rpc"
 )
@@ -32,7 +32,7 @@ var (
 )
 
 // ForceLeave removes another peer, by name or id, from gossip and Raft. That peer can rejoin only
-// after a restart. Errors match cluster.ErrUnknownMember, ErrSelf, ErrNotMember or
+// after a restart. Errors match node.ErrUnknownMember, ErrSelf, ErrNotMember or
 // [*quorum.NeededError].
 func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	other, err := p.find(name)
@@ -56,7 +56,7 @@ func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 func (p *Peer) Remove(ctx context.Context, name string) error {
 	other, err := p.find(name)
 	if err == nil && !p.isServer(other.ID) {
-		err = cluster.ErrUnknownMember
+		err = node.ErrUnknownMember
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", name, err)
@@ -103,17 +103,17 @@ func (p *Peer) removeOnce(ctx context.Context, r removal) error {
 // as gossip shows it leaving, and sends it no more heartbeats. That may be before the peer has asked.
 func (p *Peer) askVotersToRemove(ctx context.Context, r removal) error {
 	if r.ID != p.id {
-		return cluster.ErrNoLeader
+		return node.ErrNoLeader
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*p.scale(contactTimeout)) // the leader polls the others first
 	defer cancel()
-	voters := slices.DeleteFunc(p.Servers(), func(s cluster.Server) bool { return !s.Voter || s.ID == p.id })
-	for _, err := range async.FanOut(voters, func(s cluster.Server) (string, error) { return s.ID, p.askToRemove(ctx, s.ID, r) }) {
+	voters := slices.DeleteFunc(p.Servers(), func(s node.Server) bool { return !s.Voter || s.ID == p.id })
+	for _, err := range async.FanOut(voters, func(s node.Server) (string, error) { return s.ID, p.askToRemove(ctx, s.ID, r) }) {
 		if err == nil {
 			return nil
 		}
 	}
-	return cluster.ErrNoLeader
+	return node.ErrNoLeader
 }
 
 // removeAsLeader runs on the leader. To remove itself, the leader hands over and the caller retries
@@ -121,7 +121,7 @@ func (p *Peer) askVotersToRemove(ctx context.Context, r removal) error {
 func (p *Peer) removeAsLeader(ctx context.Context, r removal) error {
 	reconciler := p.reconciler.Load()
 	if reconciler == nil {
-		return cluster.ErrNotLeader
+		return node.ErrNotLeader
 	}
 	id := raft.ServerID(r.ID)
 	switch {
@@ -132,7 +132,7 @@ func (p *Peer) removeAsLeader(ctx context.Context, r removal) error {
 		if err := p.TransferLeadership(ctx, ""); err != nil {
 			return err
 		}
-		return cluster.ErrNotLeader
+		return node.ErrNotLeader
 	case r.Gone:
 		return reconciler.Remove(ctx, id, func(ctx context.Context) { p.declareGone(ctx, r.ID) })
 	default:
@@ -200,9 +200,9 @@ func (p *Peer) TransferLeadership(ctx context.Context, name string) error {
 	case other.ID == p.Status().Leader:
 		return nil
 	case p.isServer(other.ID) && !p.isVoter(other.ID):
-		err = fmt.Errorf("%w: it is a replica, and only a voter can lead", cluster.ErrNotFresh)
+		err = fmt.Errorf("%w: it is a replica, and only a voter can lead", node.ErrNotFresh)
 	case other.State == gossip.Failed && p.isServer(other.ID):
-		err = fmt.Errorf("%w: it has failed", cluster.ErrNotFresh)
+		err = fmt.Errorf("%w: it has failed", node.ErrNotFresh)
 	}
 	if err != nil {
 		return fmt.Errorf("transfer leadership to %s: %w", name, err)

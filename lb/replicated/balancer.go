@@ -1,5 +1,5 @@
 // Package replicated implements lb.Balancer on a log that peers share. The [Node]
-// orders the log: by Raft in package cluster, by Redis in cluster/redislog, and in
+// orders the log: by Raft in cluster/node, by Redis in cluster/redislog, and in
 // memory in lb/local.
 //
 // Every peer serves placed streams from its own replica, even without a majority,
@@ -22,7 +22,7 @@ import (
 	"srsx/lb/liveness"
 )
 
-// Node is this peer's access to the shared log; see cluster.Node.
+// Node is this peer's access to the shared log; see node.Node.
 type Node interface {
 	// Propose returns the results of commands once they are committed and
 	// applied on this peer.

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster"
 	"srsx/cluster/clustertest"
+	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/lbtest"
@@ -33,7 +33,7 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 	t.Helper()
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
 	r := &raftPeers{balancers: make(map[string]*replicated.Balancer)}
-	r.Cluster = clustertest.Start(t, clustertest.Config{Voters: n, Tune: func(p *clustertest.Peer, c *cluster.Config) {
+	r.Cluster = clustertest.Start(t, clustertest.Config{Voters: n, Tune: func(p *clustertest.Peer, c *node.Config) {
 		config := replicated.Config{Holder: fsm.Holder{Peer: p.ID, Epoch: uint64(time.Now().UnixNano())}, LeaseTTL: 3 * time.Second, Probe: alwaysAlive}
 		for _, f := range tune {
 			f(p.ID, &config)
@@ -42,7 +42,7 @@ func startCluster(t *testing.T, n int, tune ...func(id string, c *replicated.Con
 		c.Observer = b
 		c.Answer = b.HandleRequest
 		c.Witness = b.HandlePoll
-		c.OnLeadership = func(l cluster.Leadership) { b.SetLeader(l.Established) }
+		c.OnLeadership = func(l node.Leadership) { b.SetLeader(l.Established) }
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.balancers[p.ID] = b

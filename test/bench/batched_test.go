@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/fsm"
 	"srsx/lb"
@@ -25,7 +25,7 @@ type batched struct {
 const leaseTTL = time.Hour
 
 func (b *batched) open(ctx context.Context, o Options) (Server, error) {
-	dir, err := cluster.OpenDataDir(o.Dir)
+	dir, err := node.OpenDataDir(o.Dir)
 	if err != nil {
 		return Server{}, err
 	}
@@ -43,7 +43,7 @@ func (b *batched) open(ctx context.Context, o Options) (Server, error) {
 		Listen: o.Cluster, GossipListen: o.Gossip, Advertise: "127.0.0.1", SystemAddr: o.Cluster,
 		RetryJoin: strings.Split(o.Seeds, ","), Expect: expect,
 		Observer: b.balancer, Answer: b.balancer.HandleRequest,
-		OnLeadership: func(l cluster.Leadership) { b.balancer.SetLeader(l.Established) },
+		OnLeadership: func(l node.Leadership) { b.balancer.SetLeader(l.Established) },
 		Log:          b.log,
 	})
 	if err != nil {

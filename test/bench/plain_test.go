@@ -14,7 +14,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/cluster/transport/keyring"
 	"srsx/cluster/transport/port"
 	"srsx/cluster/transport/rpc"
@@ -41,7 +41,7 @@ type plain struct {
 const kindPlainPlace byte = 100
 
 func (p *plain) open(ctx context.Context, o Options) (Server, error) {
-	dir, err := cluster.OpenDataDir(o.Dir)
+	dir, err := node.OpenDataDir(o.Dir)
 	if err != nil {
 		return Server{}, err
 	}
@@ -65,7 +65,7 @@ func (p *plain) open(ctx context.Context, o Options) (Server, error) {
 	return Server{ID: p.id, Addr: o.Cluster}, p.openRaft(dir, listener.Raft())
 }
 
-func (p *plain) openRaft(dir *cluster.DataDir, stream *port.RaftStream) error {
+func (p *plain) openRaft(dir *node.DataDir, stream *port.RaftStream) error {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(p.id)
 	config.CommitTimeout = 10 * time.Millisecond
@@ -74,7 +74,7 @@ func (p *plain) openRaft(dir *cluster.DataDir, stream *port.RaftStream) error {
 	config.SnapshotInterval = time.Second
 	config.SnapshotThreshold = 8192
 	config.TrailingLogs = 4096
-	config.Logger = cluster.NewRaftLogger(p.log)
+	config.Logger = node.NewRaftLogger(p.log)
 	disk, err := raftboltdb.New(raftboltdb.Options{
 		Path: dir.Path("raft.db"), BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType},
 	})
@@ -87,7 +87,7 @@ func (p *plain) openRaft(dir *cluster.DataDir, stream *port.RaftStream) error {
 	}
 	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: stream, ServerAddressProvider: stream, MaxPool: 3, Timeout: 10 * time.Second,
-		MsgpackUseNewTimeFormat: true, Logger: cluster.NewRaftLogger(p.log),
+		MsgpackUseNewTimeFormat: true, Logger: node.NewRaftLogger(p.log),
 	})
 	p.raft, err = raft.NewRaft(config, p, disk, disk, snapshots, transport)
 	return err

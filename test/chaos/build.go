@@ -77,6 +77,6 @@ func (b *build) write(tb testing.TB, name, text string) (path string) {
 // machine.
 func (b *build) withShortLogs(tb testing.TB) {
 	tb.Helper()
-	source := filepath.Join(peertest.Root(tb), "cluster")
+	source := filepath.Join(peertest.Root(tb), "cluster", "node")
 	b.edit(tb, filepath.Join(source, "config.go"), "defaultSnapshotEntries = 8192", "defaultSnapshotEntries = 256")
 }

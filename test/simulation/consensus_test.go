@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 )
 
 // group is a simulated consensus with only Raft's guarantees: entries stored by a majority are
@@ -27,10 +27,10 @@ type group struct {
 	members map[string]*member // the latest run of each peer, which may be over
 }
 
-// member implements cluster.Consensus for one run of a peer. group.mu guards the fields from term
+// member implements node.Consensus for one run of a peer. group.mu guards the fields from term
 // on.
 type member struct {
-	cluster.Consensus // nil; unused methods panic
+	node.Consensus // nil; unused methods panic
 
 	group     *group
 	host      *host
@@ -85,7 +85,7 @@ func failed(err error) *future {
 
 const termKey = "CurrentTerm" // raft's key
 
-// join starts a member on its existing disk; see cluster.StartConsensus.
+// join starts a member on its existing disk; see node.StartConsensus.
 func (g *group) join(h *host, c *raft.Config, m raft.FSM, logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*member, error) {
 	p := &member{
 		group: g, host: h, stable: stable, snapshots: snapshots, led: c.NotifyCh,

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
@@ -36,7 +36,7 @@ type fleetPeer struct {
 	*fleetHost
 
 	logs     *countingLog
-	node     *cluster.Node
+	node     *node.Node
 	balancer *replicated.Balancer
 	stop     func()
 }
@@ -66,12 +66,12 @@ func startFleet(t *testing.T, peers int, roundTrip time.Duration, multiplier int
 		}
 		return roundTrip / 2
 	}}}
-	var servers []cluster.Server
+	var servers []node.Server
 	for i := range peers {
 		id := fmt.Sprintf("00000000-0000-4000-8000-%012d", i) // as long as a real one
 		f.peers = append(f.peers, &fleetPeer{fleetHost: f.net.add(id, i%fleetRegions)})
 		if i < fleetVoters {
-			servers = append(servers, cluster.Server{ID: id, Addr: id, Voter: true})
+			servers = append(servers, node.Server{ID: id, Addr: id, Voter: true})
 		}
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // some of raft's goroutines exit after a backoff
@@ -92,22 +92,22 @@ func (f *fleet) start(p *fleetPeer, multiplier int) {
 		Holder: fsm.Holder{Peer: p.id, Epoch: 1}, TTL: time.Hour, Probe: func(context.Context, lb.Origin) error { return nil },
 	})
 	logs := &countingLog{InmemCommitTrackingStore: raft.NewInmemCommitTrackingStore()}
-	node, err := cluster.Open(f.t.Context(), cluster.Config{
+	opened, err := node.Open(f.t.Context(), node.Config{
 		ID: p.id, Logs: logs, Stable: logs, Snapshots: raft.NewInmemSnapshotStore(), Transport: p.fleetHost, RPC: p.fleetHost, Processes: p.fleetHost,
-		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l cluster.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Multiplier: multiplier, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	var running sync.WaitGroup
-	running.Go(func() { b.Run(p.life, node) })
+	running.Go(func() { b.Run(p.life, opened) })
 	p.logs = logs
-	p.node = node
+	p.node = opened
 	p.balancer = b
 	p.stop = sync.OnceFunc(func() {
 		p.die()
-		if err := node.Close(); err != nil {
+		if err := opened.Close(); err != nil {
 			f.t.Errorf("close %s: %v", p.id, err)
 		}
 		running.Wait()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 )
 
 // fleetNetwork connects the peers of a [fleet]. It delays and counts messages, and loses none.
@@ -31,10 +31,10 @@ const (
 	raftEntrySize  = 70 // without its data
 )
 
-// fleetHost is a peer's end of the network. It implements cluster.RPC, cluster.Transport and
-// cluster.Processes.
+// fleetHost is a peer's end of the network. It implements node.RPC, node.Transport and
+// node.Processes.
 type fleetHost struct {
-	cluster.Transport // nil: the methods that the cluster never calls
+	node.Transport // nil: the methods that the cluster never calls
 
 	net      *fleetNetwork
 	id       string
@@ -78,7 +78,7 @@ func (h *fleetHost) Call(ctx context.Context, id string, kind byte, request []by
 	registered, _ := to.handlers.Load(kind)
 	answer, ok := registered.(handler)
 	if err := h.carry(to, len(request)); err != nil || !ok {
-		return nil, fmt.Errorf("%w: call %s", cluster.ErrUnsent, id)
+		return nil, fmt.Errorf("%w: call %s", node.ErrUnsent, id)
 	}
 	reply, err := answer(ctx, h.id, request)
 	return reply, errors.Join(err, to.carry(h, len(reply)), ctx.Err())

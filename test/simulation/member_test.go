@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 )
 
 // running returns the member of a peer whose process runs, or nil.
@@ -160,7 +160,7 @@ func (p *member) readSnapshot() (*raft.SnapshotMeta, []byte) {
 	return p.base, image
 }
 
-var _ cluster.Consensus = (*member)(nil)
+var _ node.Consensus = (*member)(nil)
 
 func locked[T any](p *member, at func() T) T {
 	p.group.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 )
 
 // network carries messages between hosts: late, out of order, twice or never.
@@ -144,7 +144,7 @@ func (h *host) send(to, message string, arrive func(at *host)) {
 	}
 }
 
-// Handle implements cluster.RPC.
+// Handle implements node.RPC.
 func (h *host) Handle(kind byte, answer func(ctx context.Context, from string, request []byte) ([]byte, error)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -154,7 +154,7 @@ func (h *host) Handle(kind byte, answer func(ctx context.Context, from string, r
 // callTimeout is when a caller sees a broken connection.
 const callTimeout = 3 * time.Second
 
-// Call implements cluster.RPC. A request runs at most once, possibly after the caller has timed
+// Call implements node.RPC. A request runs at most once, possibly after the caller has timed
 // out.
 func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) ([]byte, error) {
 	type reply struct {
@@ -174,7 +174,7 @@ func (h *host) Call(ctx context.Context, to string, kind byte, request []byte) (
 			return
 		}
 		if at == nil {
-			settle(reply{err: fmt.Errorf("%w: call %s: %w", cluster.ErrUnsent, to, syscall.ECONNREFUSED)})
+			settle(reply{err: fmt.Errorf("%w: call %s: %w", node.ErrUnsent, to, syscall.ECONNREFUSED)})
 			return
 		}
 		payload, err := at.answer(h.id, kind, request)
@@ -204,7 +204,7 @@ func (h *host) answer(from string, kind byte, request []byte) ([]byte, error) {
 	answer := h.handlers[kind]
 	h.mu.Unlock()
 	if answer == nil {
-		return nil, fmt.Errorf("%w: no handler", cluster.ErrUnsent)
+		return nil, fmt.Errorf("%w: no handler", node.ErrUnsent)
 	}
 	ctx, cancel := context.WithTimeout(h.life, callTimeout)
 	defer cancel()

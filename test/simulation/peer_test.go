@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
 	"srsx/lb/replicated"
@@ -30,7 +30,7 @@ func newDisk() disk {
 }
 
 // transport is a placeholder: the simulated consensus does not use it.
-type transport struct{ cluster.Transport }
+type transport struct{ node.Transport }
 
 // peer is one peer, whether it runs or not.
 type peer struct {
@@ -48,7 +48,7 @@ type run struct {
 	peer     *peer
 	holder   fsm.Holder
 	host     *host
-	node     *cluster.Node
+	node     *node.Node
 	balancer *replicated.Balancer
 	router   *routing.Router
 	stop     context.CancelFunc
@@ -78,27 +78,27 @@ func (p *peer) start() {
 		Holder: r.holder, TTL: originTTL, LeaseTTL: leaseTTL, Policy: policy(),
 		Probe: func(ctx context.Context, o lb.Origin) error { return w.origins.probe(ctx, p.id, o.Incarnation) },
 	})
-	node, err := cluster.Open(context.Background(), cluster.Config{
+	opened, err := node.Open(context.Background(), node.Config{
 		ID: p.id, Logs: p.disk.logs, Stable: p.disk.logs, Snapshots: p.disk.snapshots, Transport: transport{}, RPC: r.host,
-		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (cluster.Consensus, error) {
+		Start: func(c *raft.Config, m raft.FSM, l raft.LogStore, s raft.StableStore, sn raft.SnapshotStore, _ raft.Transport) (node.Consensus, error) {
 			return w.group.join(r.host, c, m, l, s, sn)
 		},
 		Observer: &observer{checker: w.checker, peer: p.id, Balancer: r.balancer},
 		Answer:   r.balancer.HandleRequest, Witness: r.balancer.HandlePoll,
-		OnLeadership: func(l cluster.Leadership) { r.balancer.SetLeader(l.Established) },
+		OnLeadership: func(l node.Leadership) { r.balancer.SetLeader(l.Established) },
 	})
 	if err != nil {
 		w.checker.violated("%s does not start: %v", p.id, err)
 		return
 	}
-	r.node = node
+	r.node = opened
 	r.router = routing.New(&audited{r.balancer, w.checker, r}, routing.Config{
 		Dial: w.origins.dialFrom(p.id), PlaceTimeout: placeTimeout,
 		Limits: ratelimit.Limits{PlacementRatePerClient: -1, SessionRatePerClient: -1},
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
-	r.running.Go(func() { r.balancer.Run(ctx, orderedNode{node, w.random, p.id}) })
+	r.running.Go(func() { r.balancer.Run(ctx, orderedNode{opened, w.random, p.id}) })
 	r.running.Go(func() { _ = r.router.Run(ctx) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,7 +131,7 @@ func (p *peer) kill() {
 
 // orderedNode orders a peer's simultaneous requests by the seed.
 type orderedNode struct {
-	*cluster.Node
+	*node.Node
 	random seededRand
 	id     string
 }

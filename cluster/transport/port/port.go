@@ -41,7 +41,7 @@ type Limits struct {
 
 // Config configures a [Port]. NodeID, NodeName and ClusterName are required.
 type Config struct {
-	NodeID      string // UUID, see cluster.DataDir
+	NodeID      string // UUID, see node.DataDir
 	NodeName    string
 	ClusterName string
 	ClusterID   string // UUID; empty until this peer is a member

@@ -18,7 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"golang.org/x/sync/errgroup"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/cmd/srsx/command"
 	"srsx/cmd/srsx/config"
 	"srsx/cmd/srsx/handover"
@@ -52,7 +52,7 @@ type agent struct {
 	logTail  logTail
 	registry *prometheus.Registry
 
-	dir     *cluster.DataDir
+	dir     *node.DataDir
 	node    string
 	address string                      // host at which other peers reach this one
 	certs   *certs.Store                // nil without TLS

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	clusterport "srsx/cluster/transport/port"
 	"srsx/cmd/srsx/command"
@@ -76,7 +76,7 @@ func checkDataDir(c *config.Config) error {
 }
 
 func checkDataFiles(c *config.Config) error {
-	dir, err := cluster.InspectDataDir(c.DataDir)
+	dir, err := node.InspectDataDir(c.DataDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

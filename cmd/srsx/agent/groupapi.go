@@ -7,9 +7,9 @@ import (
 	"io"
 	"slices"
 
-	"srsx/cluster"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
+	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/cluster/redislog"
 	"srsx/cluster/transport/keyring"
@@ -21,13 +21,13 @@ import (
 // apiError wraps an error of a peer group in the lb error that selects the HTTP status.
 func apiError(err error) error {
 	switch {
-	case errors.Is(err, cluster.ErrUnknownMember), errors.Is(err, gossip.ErrUnknownMember), errors.Is(err, keyring.ErrUnknownKey):
+	case errors.Is(err, node.ErrUnknownMember), errors.Is(err, gossip.ErrUnknownMember), errors.Is(err, keyring.ErrUnknownKey):
 		return fmt.Errorf("%w: %w", lb.ErrNotFound, err)
-	case errors.Is(err, cluster.ErrNoLeader), errors.Is(err, cluster.ErrUnknownOutcome), errors.Is(err, cluster.ErrFenced),
-		errors.Is(err, cluster.ErrNotLeader), errors.Is(err, cluster.ErrClosed), errors.Is(err, redislog.ErrUnreachable),
+	case errors.Is(err, node.ErrNoLeader), errors.Is(err, node.ErrUnknownOutcome), errors.Is(err, node.ErrFenced),
+		errors.Is(err, node.ErrNotLeader), errors.Is(err, node.ErrClosed), errors.Is(err, redislog.ErrUnreachable),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, errStopped):
 		return fmt.Errorf("%w: %w", lb.ErrUndecided, err)
-	case errors.Is(err, cluster.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, clusterpeer.ErrKeysDiffer),
+	case errors.Is(err, node.ErrNotFresh), errors.Is(err, keyring.ErrPrimaryKey), errors.Is(err, clusterpeer.ErrKeysDiffer),
 		errors.Is(err, clusterpeer.ErrSelf), errors.Is(err, clusterpeer.ErrNotMember), errors.Is(err, clusterpeer.ErrLeaving),
 		errors.As(err, new(*quorum.NeededError)):
 		return fmt.Errorf("%w: %w", lb.ErrConflict, err)

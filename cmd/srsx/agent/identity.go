@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/cluster/textfile"
 	"srsx/cmd/srsx/config"
 	"srsx/fsm"
@@ -28,9 +28,9 @@ const (
 // openDataDir locks the data directory, or inherits the predecessor's lock.
 func (a *agent) openDataDir() (err error) {
 	if lock := a.ports.Lock(); lock != nil {
-		a.dir, err = cluster.InheritDataDir(a.config.DataDir, lock)
+		a.dir, err = node.InheritDataDir(a.config.DataDir, lock)
 	} else {
-		a.dir, err = cluster.OpenDataDir(a.config.DataDir)
+		a.dir, err = node.OpenDataDir(a.config.DataDir)
 	}
 	if err != nil {
 		return fmt.Errorf("-data-dir: %w", err)

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	"srsx/fsm"
 	"srsx/lb"
 )
@@ -47,7 +47,7 @@ func TestSigningKeyFollowsTheGroupSecret(t *testing.T) {
 // The caller can then retry at another peer.
 func TestStoppingPeerReportsUndecided(t *testing.T) {
 	t.Parallel()
-	for _, why := range []error{errStopped, context.DeadlineExceeded, cluster.ErrClosed} {
+	for _, why := range []error{errStopped, context.DeadlineExceeded, node.ErrClosed} {
 		if err := apiError(fmt.Errorf("wait for entry 7: %w", why)); !errors.Is(err, lb.ErrUndecided) {
 			t.Errorf("%v = %v; want it undecided", why, err)
 		}

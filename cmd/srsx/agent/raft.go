@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"srsx/cluster"
+	"srsx/cluster/node"
 	clusterpeer "srsx/cluster/peer"
 	"srsx/lb"
 	"srsx/lb/replicated"
@@ -31,7 +31,7 @@ func (a *agent) openRaft(ctx context.Context) error {
 		SystemAddr: a.systemAddress(), MediaPorts: a.mediaPorts(), MediaHosts: a.mediaHosts(),
 		Join: c.Join, RetryJoin: c.RetryJoin, Expect: c.BootstrapExpect, NonVoter: c.NonVoter,
 		Key: c.Encrypt, Certificates: c.ClusterCertificates(), Multiplier: c.RaftMultiplier,
-		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l cluster.Leadership) { b.SetLeader(l.Established) },
+		Observer: b, Answer: b.HandleRequest, Witness: b.HandlePoll, OnLeadership: func(l node.Leadership) { b.SetLeader(l.Established) },
 		Vitals: a.vitals, Media: a.answerPeer, StartReady: a.startsReady(), OnClosedPort: a.tellSeed, Log: a.log,
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func (g *raftGroup) members() []admin.Member {
 			Name: known.Name, Addr: known.ClusterAddr, State: known.State.String(), Version: known.Version, System: known.SystemAddr,
 			Gossip: known.Gossip.String(), Streams: known.Streams, Sessions: known.Sessions, Insecure: known.Insecure,
 		}
-		i := slices.IndexFunc(servers, func(s cluster.Server) bool { return s.ID == known.ID })
+		i := slices.IndexFunc(servers, func(s node.Server) bool { return s.ID == known.ID })
 		switch {
 		case known.ID == leader:
 			view.Role = "leader"

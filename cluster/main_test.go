@@ -1,9 +1,0 @@
-package cluster_test
-
-import (
-	"testing"
-
-	"srsx/test/proxytest"
-)
-
-func TestMain(m *testing.M) { proxytest.VerifyMain(m) }

@@ -1,0 +1,18 @@
+package node
+
+import "time"
+
+// AppendRaw appends arbitrary bytes to the leader's log.
+func (n *Node) AppendRaw(entry []byte) error {
+	return n.raft.Apply(entry, time.Second).Error()
+}
+
+// DisableCommitTimeout stops raft from sending the commit index on a timer.
+func DisableCommitTimeout(c *Config) { c.commitTimeout = time.Hour }
+
+// The kinds of requests that tests intercept.
+const (
+	KindEndorse = kindEndorse
+	KindSuspend = kindSuspend
+	KindFetch   = kindFetch
+)

@@ -1,0 +1,104 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A kindFetch request has the replica's term and commit index. The reply has an error or 0, and
+// then the committed entries after that index: term, type and data of each.
+
+const (
+	// fetchWait is how long a parent waits for an entry before it replies with none. The caller
+	// allows twice as long. Config.Multiplier scales it.
+	fetchWait = time.Second
+	// maxFetchBytes ends a reply early. The entry that exceeds it is still included.
+	maxFetchBytes = 1 << 20
+)
+
+var errLaterTerm = errors.New("a later term has begun")
+
+// fetchLoop copies the parent's committed entries into this peer's log until the first error.
+func (n *Node) fetchLoop(ctx context.Context, leader Leadership, parent string) error {
+	for {
+		var last raft.Log
+		if err := n.logs.GetLog(n.raft.CommitIndex(), &last); err != nil {
+			return fmt.Errorf("read the last committed entry: %w", err)
+		}
+		entries, err := n.fetch(ctx, parent, leader.Term, last.Index)
+		if err == nil && len(entries) > 0 {
+			err = n.appendLocally(ctx, leader, &raft.AppendEntriesRequest{
+				PrevLogEntry: last.Index, PrevLogTerm: last.Term, Entries: entries, LeaderCommitIndex: entries[len(entries)-1].Index,
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("fetch the entries after %d: %w", last.Index, err)
+		}
+	}
+}
+
+func (n *Node) fetch(ctx context.Context, parent string, term, after uint64) ([]*raft.Log, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*n.config.scale(fetchWait))
+	defer cancel()
+	reply, err := n.config.RPC.Call(ctx, parent, kindFetch, appendUvarints(nil, term, after))
+	d := &decoder{rest: reply}
+	err = cmp.Or(err, d.remoteErr())
+	if err != nil {
+		return nil, err
+	}
+	var entries []*raft.Log
+	for index := after + 1; len(d.rest) > 0; index++ {
+		entries = append(entries, &raft.Log{Index: index, Term: d.uvarint(), Type: raft.LogType(d.octet()), Data: d.bytes()})
+	}
+	if d.failed {
+		return nil, malformed("entries", parent)
+	}
+	return entries, nil
+}
+
+func (n *Node) handleFetch(ctx context.Context, from string, request []byte) ([]byte, error) {
+	d := &decoder{rest: request}
+	term := d.uvarint()
+	after := d.uvarint()
+	if d.end() != nil {
+		return nil, malformed("request for entries", from)
+	}
+	reply, err := n.committedAfter(ctx, term, after)
+	if err != nil {
+		return appendError(nil, err), nil
+	}
+	return reply, nil
+}
+
+// committedAfter returns a reply with the entries that were committed up to the given term.
+func (n *Node) committedAfter(ctx context.Context, term, after uint64) ([]byte, error) {
+	if err := n.unavailable(); err != nil {
+		return nil, err
+	}
+	// Raft's no-ops and barriers do not end the wait. They go with the reply at its end.
+	waiting, cancel := context.WithTimeout(ctx, n.config.scale(fetchWait))
+	defer cancel()
+	if n.raft.CommitIndex() <= after {
+		if err := n.Await(waiting, after+1); err != nil && waiting.Err() == nil {
+			return nil, err
+		}
+	}
+	committed := n.raft.CommitIndex()
+	if n.raft.CurrentTerm() > term { // read after the commit index, which a later leader may have set
+		return nil, errLaterTerm
+	}
+	reply := []byte{codeNone}
+	for index := after + 1; index <= committed && index-after <= maxAppendEntries && len(reply) < maxFetchBytes; index++ {
+		var entry raft.Log
+		if err := n.logs.GetLog(index, &entry); err != nil {
+			return nil, fmt.Errorf("read entry %d: %w", index, err)
+		}
+		reply = appendBytes(append(appendUvarints(reply, entry.Term), byte(entry.Type)), entry.Data)
+	}
+	return reply, nil
+}

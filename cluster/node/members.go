@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// Server is a member of raft's configuration.
+type Server struct {
+	ID    string
+	Addr  string // must not change: raft 1.8.0 reads it without a lock
+	Voter bool   // otherwise a replica
+}
+
+// Servers returns the members, by the latest configuration in this peer's log.
+func (n *Node) Servers() []Server {
+	members := n.raft.GetConfiguration().Configuration().Servers
+	servers := slices.Grow([]Server(nil), len(members))
+	for _, s := range members {
+		servers = append(servers, Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter})
+	}
+	return servers
+}
+
+// hasSuffrage reports whether id is a member of that kind.
+func (n *Node) hasSuffrage(id string, suffrage raft.ServerSuffrage) bool {
+	return slices.ContainsFunc(n.raft.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
+		return string(s.ID) == id && s.Suffrage == suffrage
+	})
+}
+
+// Bootstrap creates a cluster of servers, which must include this peer as a voter. It returns
+// ErrHasState if the peer has a log or a snapshot.
+func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
+	var c raft.Configuration
+	for _, s := range servers {
+		member := raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Addr)}
+		if !s.Voter {
+			member.Suffrage = raft.Nonvoter
+		}
+		c.Servers = append(c.Servers, member)
+	}
+	err := n.AwaitFuture(ctx, func() raft.Future { return n.raft.BootstrapCluster(c) })
+	if errors.Is(err, raft.ErrCantBootstrap) {
+		err = ErrHasState
+	}
+	if err != nil {
+		return fmt.Errorf("found cluster: %w", err)
+	}
+	return nil
+}
+
+// HasState reports whether this peer has a log, a snapshot or a term.
+func (n *Node) HasState() (bool, error) {
+	return raft.HasExistingState(n.config.Logs, n.config.Stable, n.config.Snapshots)
+}
+
+// Raft gives package quorum access to membership changes.
+func (n *Node) Raft() Consensus { return n.raft }

@@ -1,0 +1,471 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"srsx/cluster/clustertest"
+	"srsx/cluster/node"
+	"srsx/fsm"
+	"srsx/test/waittest"
+)
+
+// countingObserver counts placements and checks the order of entries.
+type countingObserver struct {
+	mu     sync.Mutex
+	index  uint64
+	wrong  []string
+	placed map[string]int
+}
+
+func (l *countingObserver) Applied(state *fsm.State, _ time.Time, results []fsm.Result) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if state.Index() <= l.index {
+		l.wrong = append(l.wrong, fmt.Sprintf("entry %d after %d", state.Index(), l.index))
+	}
+	l.index = state.Index()
+	for _, r := range results {
+		for _, c := range r.Changes {
+			if c.Kind == fsm.Placed {
+				l.placed[c.Stream.Name]++
+			}
+		}
+	}
+}
+
+func (l *countingObserver) Restored(state *fsm.State) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.index = state.Index()
+	clear(l.placed)
+	for p := range state.Placements() {
+		l.placed[p.Stream.Name] = 1
+	}
+}
+
+// observers gives each peer a countingObserver.
+func observers() (byPeer func(id string) *countingObserver, tune func(*clustertest.Peer, *node.Config)) {
+	var mu sync.Mutex
+	all := make(map[string]*countingObserver)
+	byPeer = func(id string) *countingObserver {
+		mu.Lock()
+		defer mu.Unlock()
+		if all[id] == nil {
+			all[id] = &countingObserver{placed: make(map[string]int)}
+		}
+		return all[id]
+	}
+	return byPeer, func(p *clustertest.Peer, c *node.Config) { c.Observer = byPeer(p.ID) }
+}
+
+func TestConcurrentProposalsAreAppliedOnceEverywhere(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		observerOf, tune := observers()
+		c := start(t, clustertest.Config{Voters: 3, Replicas: 1, Tune: tune})
+		propose(t, c.Leader(), putOrigin())
+		const callers, each = 8, 50
+		var running sync.WaitGroup
+		for _, p := range c.Peers() {
+			for caller := range callers {
+				running.Go(func() {
+					for i := range each {
+						name := fmt.Sprintf("%s-%d-%d", p.ID, caller, i)
+						results, err := p.Node.Propose(t.Context(), place(name, p.ID))
+						if err != nil || !results[0].Created || results[0].Placement.Stream.Name != name {
+							t.Errorf("Propose(%s) at %s = %+v, %v; want it created", name, p.ID, results, err)
+						}
+						if known(p, name) != 1 {
+							t.Errorf("%s was acknowledged at %s before it was applied there", name, p.ID)
+						}
+					}
+				})
+			}
+		}
+		running.Wait()
+		c.RequireSame()
+		for _, p := range c.Peers() {
+			l := observerOf(p.ID)
+			if len(l.wrong) > 0 {
+				t.Errorf("%s observed %v", p.ID, l.wrong)
+			}
+			if want := callers * each * len(c.Peers()); len(l.placed) != want {
+				t.Errorf("%s observed %d placements; want %d", p.ID, len(l.placed), want)
+			}
+			for name, times := range l.placed {
+				if times != 1 {
+					t.Errorf("%s observed %d placements of %s", p.ID, times, name)
+				}
+			}
+		}
+	})
+}
+
+func TestRacingPlacementsHaveOneWinner(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		const streams = 100
+		var mu sync.Mutex
+		winners := make(map[string]int)
+		generations := make(map[string][]uint64)
+		var running sync.WaitGroup
+		for _, p := range c.Peers() {
+			running.Go(func() {
+				for i := range streams {
+					name := fmt.Sprintf("contested-%d", i)
+					results, err := p.Node.Propose(t.Context(), place(name, p.ID))
+					if err != nil || results[0].Err != nil {
+						t.Errorf("Propose at %s = %+v, %v", p.ID, results, err)
+						return
+					}
+					mu.Lock()
+					if results[0].Created {
+						winners[name]++
+					}
+					generations[name] = append(generations[name], results[0].Placement.Generation)
+					mu.Unlock()
+				}
+			})
+		}
+		running.Wait()
+		for name, g := range generations {
+			if winners[name] != 1 || len(slices.Compact(g)) != 1 {
+				t.Errorf("%s has %d winners and generations %v; want one", name, winners[name], g)
+			}
+		}
+		c.RequireSame()
+	})
+}
+
+func TestEachCommandGetsItsOwnResult(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		for _, p := range c.Peers() {
+			results, err := p.Node.Propose(testContext(t),
+				place("first-"+p.ID, p.ID),
+				fsm.Forget{Stream: stream("unknown")},
+				place("second-"+p.ID, p.ID),
+				fsm.Ready{ID: "unknown"},
+			)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r := results[0]; r.Err != nil || r.Placement.Stream.Name != "first-"+p.ID {
+				t.Errorf("at %s the first result is %+v", p.ID, r)
+			}
+			if r := results[1]; !errors.Is(r.Err, fsm.ErrUnknownStream) {
+				t.Errorf("at %s the second result is %+v; want ErrUnknownStream", p.ID, r)
+			}
+			if r := results[2]; r.Err != nil || r.Placement.Stream.Name != "second-"+p.ID {
+				t.Errorf("at %s the third result is %+v", p.ID, r)
+			}
+			if r := results[3]; !errors.Is(r.Err, fsm.ErrUnknownOrigin) {
+				t.Errorf("at %s the fourth result is %+v; want ErrUnknownOrigin", p.ID, r)
+			}
+		}
+	})
+}
+
+func TestCallLargerThanAnEntryIsSplit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{
+			Voters: 3, Tune: func(_ *clustertest.Peer, c *node.Config) { c.EntrySize = 1 << 10 },
+		})
+		propose(t, c.Leader(), putOrigin())
+		for _, p := range c.Peers() {
+			names := placeMany(t, p, "many-"+p.ID, 500)
+			if got := known(p, names...); got != len(names) {
+				t.Errorf("%s knows %d of %d", p.ID, got, len(names))
+			}
+			propose(t, p, place(strings.Repeat("x", fsm.MaxPart), p.ID))
+		}
+		c.RequireSame()
+	})
+}
+
+func TestLeaderDeathLosesNothingAcknowledged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		for range 3 {
+			leader := c.WaitLeader()
+			var loads []*load
+			for _, p := range c.Peers() {
+				loads = append(loads, startLoad(t, p, 4))
+			}
+			awaitProgress(t, loads...)
+			leader.Kill()
+			c.ElectFreshest()
+			awaitProgress(t, survivors(c, loads)...)
+			var acked []string
+			for _, l := range loads {
+				l.end()
+				l.requireOnly(t, "unknown", "refused")
+				acked = append(acked, l.acked...)
+			}
+			leader.Start()
+			c.WaitLeader()
+			c.RequireSame()
+			for _, p := range c.Peers() {
+				if got := known(p, acked...); got != len(acked) {
+					t.Errorf("%s knows %d of %d acknowledged placements", p.ID, got, len(acked))
+				}
+			}
+		}
+	})
+}
+
+// awaitProgress waits until each load has more placements acknowledged.
+func awaitProgress(t *testing.T, loads ...*load) {
+	t.Helper()
+	for _, l := range loads {
+		before := l.count()
+		waittest.Eventually(t, "more placements are acknowledged", func() bool { return l.count() > before+50 })
+	}
+}
+
+// survivors returns the loads of running peers.
+func survivors(c *clustertest.Cluster, loads []*load) []*load {
+	var alive []*load
+	for i, l := range loads {
+		if c.Peer(i).Node != nil {
+			alive = append(alive, l)
+		}
+	}
+	return alive
+}
+
+func TestMinorityRefusesAndHeals(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		names := placeMany(t, c.Leader(), "before", 10)
+		leader := c.Leader()
+		c.Partition(leader)
+		others := slices.DeleteFunc(c.Peers(), func(p *clustertest.Peer) bool { return p == leader })
+		c.WaitLeader(others...)
+		names = append(names, placeMany(t, others[0], "majority", 10)...)
+		waittest.Eventually(t, "the minority knows no leader", func() bool { return leader.Node.Status().Leader == "" })
+
+		ctx, cancel := contextFor(t, 300*time.Millisecond)
+		defer cancel()
+		_, err := leader.Node.Propose(ctx, place("minority", leader.ID))
+		if !errors.Is(err, node.ErrNoLeader) {
+			t.Errorf("Propose in a minority = %v; want ErrNoLeader", err)
+		}
+		if err := leader.Node.Barrier(ctx); !errors.Is(err, node.ErrNoLeader) {
+			t.Errorf("Barrier in a minority = %v; want ErrNoLeader", err)
+		}
+		if got := known(leader, "before-3"); got != 1 {
+			t.Error("the minority does not serve what was placed before")
+		}
+		if s := leader.Node.Status(); s.LeaderlessSince.IsZero() || s.Leader != "" {
+			t.Errorf("Status in a minority = %+v; want no leader, and since when", s)
+		}
+
+		c.Heal()
+		c.WaitLeader()
+		c.RequireSame()
+		if got := known(leader, names...); got != len(names) {
+			t.Errorf("the minority knows %d of %d after healing", got, len(names))
+		}
+		if known(leader, "minority") != 0 {
+			t.Error("a refused proposal was applied")
+		}
+	})
+}
+
+func TestNewerCommandsWaitForEveryMember(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var version uint8
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *node.Config) {
+			c.CommonVersion = func() uint8 { return version }
+		}})
+		if _, err := c.Leader().Node.Propose(testContext(t), putOrigin()); !errors.Is(err, node.ErrMixedVersions) {
+			t.Errorf("Propose without a common version = %v; want ErrMixedVersions", err)
+		}
+		version = fsm.BatchVersion
+		propose(t, c.Leader(), putOrigin())
+	})
+}
+
+func TestLogUsesTheVersionThatAllMembersRead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		version := uint8(fsm.FirstVersion)
+		var logs raft.LogStore
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *node.Config) {
+			c.CommonVersion = func() uint8 { return version }
+			logs = c.Logs
+		}})
+		propose(t, c.Leader(), putOrigin())
+		for ; version <= fsm.BatchVersion; version++ {
+			commands := []fsm.Command{place(fmt.Sprint("a", version), "p"), place(fmt.Sprint("b", version), "p")}
+			propose(t, c.Leader(), commands...)
+			last, err := logs.LastIndex()
+			if err != nil {
+				t.Fatal(err)
+			}
+			var entry raft.Log
+			err = logs.GetLog(last, &entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			at, _, err := fsm.DecodeBatch(entry.Data)
+			if want := fsm.AppendBatch(nil, min(version, fsm.RunsVersion), at, commands); err != nil || !bytes.Equal(entry.Data, want) {
+				t.Errorf("with version %d in use the log has %x, %v; want %x", version, entry.Data, err, want)
+			}
+		}
+	})
+}
+
+// Raft sends snapshots to lagging members, which may run an older release.
+func TestSnapshotsKeepTheirVersionUntilANewerCommand(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var snapshots raft.SnapshotStore
+		c := start(t, clustertest.Config{Voters: 1, Tune: func(_ *clustertest.Peer, c *node.Config) {
+			snapshots = c.Snapshots
+		}})
+		propose(t, c.Leader(), putOrigin())
+		want := uint8(fsm.FirstVersion)
+		id := fsm.OriginID("drained")
+		propose(t, c.Leader(), fsm.PutOrigin{Origin: fsm.Origin{ID: id}})
+		for _, command := range []fsm.Command{place("s", "p"), fsm.Evacuate{ID: id}, fsm.Ready{ID: id}} {
+			local := c.Leader().Node
+			propose(t, c.Leader(), command)
+			if err := local.SnapshotNow(testContext(t)); err != nil {
+				t.Fatal(err)
+			}
+			taken := newestSnapshot(t, snapshots)
+			if err := local.RestoreSnapshot(testContext(t), bytes.NewReader(save(t, c.Leader()))); err != nil {
+				t.Fatal(err)
+			}
+			restored := newestSnapshot(t, snapshots)
+			want = max(want, fsm.VersionOf(command))
+			if taken != want || restored != want {
+				t.Errorf("after %T snapshots are of version %d, restored ones of %d; want %d", command, taken, restored, want)
+			}
+		}
+	})
+}
+
+// newestSnapshot returns the version of the snapshot that raft would send.
+func newestSnapshot(t *testing.T, snapshots raft.SnapshotStore) uint8 {
+	t.Helper()
+	all, err := snapshots.List()
+	if err != nil || len(all) == 0 {
+		t.Fatalf("%d snapshots, %v", len(all), err)
+	}
+	_, content, err := snapshots.Open(all[0].ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer content.Close()
+	head := make([]byte, len("srsxsnap")+1)
+	if _, err := io.ReadFull(content, head); err != nil {
+		t.Fatal(err)
+	}
+	return head[len(head)-1]
+}
+
+func TestUnreadableEntryHalts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, clustertest.Config{Voters: 3})
+		propose(t, c.Leader(), putOrigin())
+		names := placeMany(t, c.Leader(), "before", 10)
+		if err := c.Leader().Node.AppendRaw([]byte{fsm.BatchVersion + 1, 0, 0}); err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range c.Peers() {
+			waittest.Eventually(t, "the peer halts", func() bool { return p.Node.Status().Halted != nil })
+			if err := p.Node.Status().Halted; !errors.Is(err, node.ErrHalted) || !errors.Is(err, fsm.ErrVersion) {
+				t.Errorf("%s halted by %v; want ErrHalted for ErrVersion", p.ID, err)
+			}
+			if _, err := p.Node.Propose(testContext(t), place("after", p.ID)); !errors.Is(err, node.ErrHalted) {
+				t.Errorf("Propose at a halted peer = %v; want ErrHalted", err)
+			}
+			if err := p.Node.Barrier(testContext(t)); !errors.Is(err, node.ErrHalted) {
+				t.Errorf("Barrier at a halted peer = %v; want ErrHalted", err)
+			}
+			if err := p.Node.SnapshotNow(testContext(t)); err == nil {
+				t.Error("a halted peer took a snapshot")
+			}
+			if got := known(p, names...); got != len(names) {
+				t.Errorf("%s knows %d of %d placements made before", p.ID, got, len(names))
+			}
+		}
+		c.RequireSame()
+		// The peer halts again after a restart.
+		p := c.Followers()[0]
+		p.Kill()
+		p.Start()
+		waittest.Eventually(t, "the peer halts again", func() bool { return p.Node.Status().Halted != nil })
+		if got := known(p, names...); got != len(names) {
+			t.Errorf("%s knows %d of %d placements after a restart", p.ID, got, len(names))
+		}
+	})
+}
+
+// corruptingLog returns unreadable commands from an index on.
+type corruptingLog struct {
+	raft.LogStore
+	from atomic.Uint64 // index; 0: none
+}
+
+func (m *corruptingLog) GetLog(index uint64, entry *raft.Log) error {
+	err := m.LogStore.GetLog(index, entry)
+	if from := m.from.Load(); from > 0 && index >= from && entry.Type == raft.LogCommand {
+		entry.Data = []byte{fsm.BatchVersion + 1}
+	}
+	return err
+}
+
+func TestHaltedPeerDoesNotLead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var logs corruptingLog
+		c := start(t, clustertest.Config{Voters: 3, Tune: func(p *clustertest.Peer, c *node.Config) {
+			if p.ID == "peer-2" {
+				logs.LogStore = c.Logs
+				c.Logs = &logs
+			}
+		}})
+		propose(t, c.Leader(), putOrigin())
+		c.RequireSame()
+		halted := c.Peer(2)
+		logs.from.Store(1)
+		propose(t, c.Leader(), place("unreadable", "peer"))
+		waittest.Eventually(t, "the peer halts", func() bool { return halted.Node.Status().Halted != nil })
+		if err := c.Leader().Node.TransferLeadership(testContext(t), halted.ID); !errors.Is(err, node.ErrNotFresh) {
+			t.Errorf("TransferLeadership to a halted peer = %v; want ErrNotFresh", err)
+		}
+		c.Elect(halted)
+		waittest.Eventually(t, "a peer that can answer leads", func() bool {
+			l := c.Leader()
+			return l != nil && l != halted
+		})
+		propose(t, c.Leader(), place("after", "peer"))
+	})
+}

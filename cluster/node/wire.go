@@ -1,0 +1,198 @@
+package node
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// The kinds of requests between peers. The numbers never change.
+const (
+	kindPropose   byte = 1  // to the leader: forwarded commands
+	kindAsk       byte = 2  // to the leader: Node.Ask
+	kindReadIndex byte = 3  // to the leader: Node.Barrier
+	kindConfirm   byte = 4  // to each voter: is this term current?
+	kindTransfer  byte = 5  // to the leader: Node.TransferLeadership
+	kindPosition  byte = 6  // to any peer: Node.Position
+	kindEndorse   byte = 7  // to each voter: fast failover
+	kindWitness   byte = 8  // to each voter: Node.Majority
+	kindRestore   byte = 9  // to the leader: Node.RestoreSnapshot
+	kindBackup    byte = 10 // from the leader: fetch a part of a backup
+	// 11 is reserved. Older leaders send it as a commit notice and ignore the refusal.
+	kindSuspend byte = 12 // to the leader: this replica fetches the log from a parent
+	kindFetch   byte = 13 // to a parent: committed entries
+)
+
+func (n *Node) registerHandlers() {
+	n.config.RPC.Handle(kindPropose, n.handlePropose)
+	n.config.RPC.Handle(kindAsk, n.handleAsk)
+	n.config.RPC.Handle(kindReadIndex, n.handleReadIndex)
+	n.config.RPC.Handle(kindConfirm, n.handleConfirm)
+	n.config.RPC.Handle(kindTransfer, n.handleTransfer)
+	n.config.RPC.Handle(kindPosition, n.handlePosition)
+	n.config.RPC.Handle(kindEndorse, n.handleEndorse)
+	n.config.RPC.Handle(kindWitness, n.handleWitness)
+	n.config.RPC.Handle(kindRestore, n.handleRestore)
+	n.config.RPC.Handle(kindBackup, n.handleBackup)
+	n.config.RPC.Handle(kindSuspend, n.handleSuspend)
+	n.config.RPC.Handle(kindFetch, n.handleFetch)
+}
+
+// ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
+var ErrUnsent = errors.New("request not sent")
+
+var errMalformed = errors.New("malformed message")
+
+// wireErrors lists the errors that have a code, which is the position from 1. Only append to it.
+func wireErrors() []error {
+	return []error{
+		ErrNotLeader, ErrNoLeader, ErrUnknownOutcome, ErrClosed, ErrFenced, ErrHalted, ErrMixedVersions,
+		ErrUnknownMember, ErrNotFresh, ErrHasState, ErrTooLarge,
+	}
+}
+
+const (
+	codeNone  byte = 0
+	codeOther byte = 255
+)
+
+// remoteError is an error received from another peer.
+type remoteError struct {
+	matches error // may be nil
+	text    string
+}
+
+func (e *remoteError) Error() string { return e.text }
+func (e *remoteError) Unwrap() error { return e.matches }
+
+// appendError appends a code and, unless err is nil, the text.
+func appendError(b []byte, err error) []byte {
+	if err == nil {
+		return append(b, codeNone)
+	}
+	code := codeOther
+	for i, known := range wireErrors() {
+		if errors.Is(err, known) {
+			code = byte(i + 1)
+			break
+		}
+	}
+	return appendBytes(append(b, code), []byte(err.Error()))
+}
+
+// indexReply is the reply to kindReadIndex and kindRestore.
+func indexReply(index uint64, err error) []byte {
+	if err != nil {
+		return appendError(nil, err)
+	}
+	return appendUvarints([]byte{codeNone}, index)
+}
+
+func appendUvarints(b []byte, values ...uint64) []byte {
+	for _, v := range values {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
+}
+
+func appendBytes(b, data []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
+}
+
+// decoder reads the fields of a message. After the first failure, all reads return zero.
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) fail() {
+	d.rest = nil
+	d.failed = true
+}
+
+func (d *decoder) uvarint() uint64 {
+	v, n := binary.Uvarint(d.rest)
+	if n <= 0 {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[n:]
+	return v
+}
+
+func (d *decoder) octet() byte {
+	if len(d.rest) == 0 {
+		d.fail()
+		return 0
+	}
+	b := d.rest[0]
+	d.rest = d.rest[1:]
+	return b
+}
+
+func (d *decoder) bytes() []byte {
+	n := d.count()
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+func (d *decoder) text() string { return string(d.bytes()) }
+
+// count reads a length, which cannot exceed the remaining bytes.
+func (d *decoder) count() int {
+	n := d.uvarint()
+	if n > uint64(len(d.rest)) {
+		d.fail()
+		return 0
+	}
+	return int(n)
+}
+
+// remoteErr reads the output of appendError.
+func (d *decoder) remoteErr() error {
+	code := d.octet()
+	if d.failed {
+		return errMalformed
+	}
+	if code == codeNone {
+		return nil
+	}
+	e := &remoteError{text: d.text()}
+	if all := wireErrors(); int(code) <= len(all) {
+		e.matches = all[code-1]
+	}
+	return e
+}
+
+// end fails if the message was truncated or has trailing bytes.
+func (d *decoder) end() error {
+	if d.failed || len(d.rest) > 0 {
+		return errMalformed
+	}
+	return nil
+}
+
+// safeToRetry reports whether a request had no effect and another leader may accept it.
+func safeToRetry(err error) bool {
+	for _, e := range []error{ErrNotLeader, ErrNoLeader, ErrClosed, ErrFenced, ErrHalted, ErrUnsent} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+func malformed(kind string, from string) error {
+	return fmt.Errorf("%s from %s: %w", kind, from, errMalformed)
+}
+
+// call sends a request that may change something. Its error matches ErrUnsent or ErrUnknownOutcome.
+func (n *Node) call(ctx context.Context, to string, kind byte, request []byte) (*decoder, error) {
+	reply, err := n.config.RPC.Call(ctx, to, kind, request)
+	if err != nil && !errors.Is(err, ErrUnsent) {
+		err = fmt.Errorf("%w: ask %s: %w", ErrUnknownOutcome, to, err)
+	}
+	return &decoder{rest: reply}, err
+}
