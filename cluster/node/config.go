@@ -45,9 +45,6 @@ type Config struct {
 	Alive func(id string) bool
 	// CommonVersion returns the highest batch version that every member reads.
 	CommonVersion func() uint8
-	// IsOlder reports whether a peer may read fewer versions than this one. All members must learn at
-	// once that it has joined. The default says no.
-	IsOlder func(id string) bool
 
 	// Stalled reports the start and end of a disk stall. The node then calls Fence to cut or
 	// restore raft's connections, so that the others can elect a leader with a working disk.
@@ -155,8 +152,6 @@ func (c Config) name(id string) string {
 	}
 	return cmp.Or(c.NameOf(id), id)
 }
-
-func (c Config) isOlder(id string) bool { return c.IsOlder != nil && c.IsOlder(id) }
 
 func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(c.Multiplier) }
 

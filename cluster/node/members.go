@@ -54,6 +54,22 @@ func (n *Node) Bootstrap(ctx context.Context, servers []Server) error {
 	return nil
 }
 
+// smallCluster is the largest cluster in which every release writes each change of membership to the log.
+const smallCluster = 16
+
+// repeatConfiguration writes the leader's list of members to the log, so that all peers have the same.
+// In a large cluster, the leader of an earlier release delayed its entries for replicas. Its snapshots
+// can therefore have a change that is in no log.
+func (n *Node) repeatConfiguration(ctx context.Context) error {
+	if len(n.Servers()) <= smallCluster {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	// No member has this id, so the entry changes nothing.
+	return n.AwaitFuture(ctx, func() raft.Future { return n.raft.RemoveServer("none", 0, requestTimeout) })
+}
+
 // HasState reports whether this peer has a log, a snapshot or a term.
 func (n *Node) HasState() (bool, error) {
 	return raft.HasExistingState(n.config.Logs, n.config.Stable, n.config.Snapshots)

@@ -26,7 +26,6 @@ type Node struct {
 	leaders   *leaderTracker
 	transfers transfers
 	failover  failover
-	coalescer coalescer
 
 	transport   *retryingTransport
 	suspensions *suspensions              // while this peer leads
@@ -88,7 +87,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 		return nil, err
 	}
 	leaderCh := make(chan bool, 1)
-	logs := &leaderLog{logStore: n.logs, node: n, snapshots: snapshots}
+	logs := &leaderLog{logStore: n.logs, leads: transport.leads, snapshots: snapshots}
 	settings.NotifyCh = leaderCh
 	n.raft, err = config.Start(settings, n.machine, logs, n.stable, snapshots, config.Transport)
 	if err != nil {
@@ -114,11 +113,15 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 }
 
 func (n *Node) maintain(ctx context.Context) {
+	var repeated uint64 // the last term in which this peer repeated the configuration
 	for sleep(ctx, snapshotInterval) {
 		n.Now() // fsm.LogClock needs regular samples
 		n.snapshotIfLarge(ctx)
 		n.stepDownIfHalted(ctx)
-		n.writeCoalesced(ctx)
+		leadership, _ := n.leaders.get()
+		if leadership.Established && leadership.Term != repeated && n.repeatConfiguration(ctx) == nil {
+			repeated = leadership.Term
+		}
 	}
 }
 

@@ -100,6 +100,12 @@ func (t *retryingTransport) alignHeartbeat() {
 	}
 }
 
+// leads reports whether raft has started and is the leader.
+func (t *retryingTransport) leads() bool {
+	r := t.raft.Load()
+	return r != nil && (*r).State() == raft.Leader
+}
+
 // replicatesTo reports whether this peer still leads in term and id is still a member.
 func (t *retryingTransport) replicatesTo(id raft.ServerID, term uint64) bool {
 	r := t.raft.Load()

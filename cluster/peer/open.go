@@ -173,7 +173,7 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
 		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
-		CommonVersion: p.batchVersion, IsOlder: p.isOlder, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
+		CommonVersion: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
 		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Alive: p.isAlive, Log: p.log,
 	})
 	if err != nil {

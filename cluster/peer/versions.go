@@ -37,12 +37,6 @@ func (p *Peer) commandVersion() uint16 {
 	return inUse
 }
 
-// isOlder implements cluster.Config.IsOlder. A peer that gossip does not know counts as older.
-func (p *Peer) isOlder(id string) bool {
-	m, _ := p.gossip.Member(id)
-	return m.Commands < p.config.maxVersion
-}
-
 // batchVersion is commandVersion in the width of a batch header.
 func (p *Peer) batchVersion() uint8 { return uint8(min(p.commandVersion(), math.MaxUint8)) }
 

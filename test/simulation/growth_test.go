@@ -89,8 +89,12 @@ func (f *fleet) measureJoining(measured *figures) {
 	const what = "all but five peers join at once"
 	measured.add(what+", until every peer lists all", "%.0f s", took.Seconds())
 	measured.add(what+", the leader sends; the first replica stores", "%d MB; %d KB", leader.bytes/1e6, stored/1000)
-	const perSecond = 25_000 // bytes of configurations, whatever the size of the fleet
-	f.requireAtMost("bytes a second that a replica stores while the others join", int64(float64(stored)/took.Seconds()), perSecond)
+	const memberSize = 105 // bytes in a list of members, with a share for the other entries
+	var lists int64
+	for members := fleetVoters; members <= len(f.peers); members++ {
+		lists += int64(raftEntrySize + members*memberSize)
+	}
+	f.requireAtMost("bytes that a replica stores while the others join, one list for each", stored, lists)
 }
 
 func (f *fleet) awaitMembers() {

@@ -15,21 +15,14 @@ import (
 	"srsx/test/waittest"
 )
 
-const olderPeer = "older"
-
-// startLarge returns three running voters, and 20 replicas that never run. The leader has just
-// written the configuration, so it coalesces the next change.
-func startLarge(t *testing.T) *clustertest.Cluster {
+// startLarge returns three running voters, and 20 replicas that never run.
+func startLarge(t *testing.T, tune func(*clustertest.Peer, *node.Config)) *clustertest.Cluster {
 	t.Helper()
-	c := start(t, clustertest.Config{Voters: 3, Tune: func(_ *clustertest.Peer, c *node.Config) {
-		c.IsOlder = func(id string) bool { return id == olderPeer }
-	}})
+	c := start(t, clustertest.Config{Voters: 3, Tune: tune})
 	for i := range 20 {
-		if i == 19 {
-			time.Sleep(5 * time.Second)
-		}
 		require(t, addNonvoter(t, c, fmt.Sprint("absent-", i)))
 	}
+	time.Sleep(5 * time.Second) // the leader has done what it does at the start of its term
 	return c
 }
 
@@ -61,56 +54,54 @@ func awaitSameMembers(t *testing.T, c *clustertest.Cluster, want int) {
 	})
 }
 
-func TestChangesOfReplicasShareOneEntry(t *testing.T) {
+func TestEachChangeOfAReplicaIsOneEntry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := startLarge(t)
+		c := startLarge(t, nil)
 		before := configurations(t, c.Leader())
 		for i := range 10 {
-			require(t, addNonvoter(t, c, c.NewPeer().ID))
 			require(t, addNonvoter(t, c, fmt.Sprint("more-", i)))
 			require(t, remove(t, c, fmt.Sprint("absent-", i)))
 		}
-		require(t, c.Leader().Node.SnapshotNow(t.Context())) // raft refuses that after a no-op
-		awaitSameMembers(t, c, 33)
 		time.Sleep(10 * time.Second)
-		if added := configurations(t, c.Followers()[0]) - before; added != 1 {
-			t.Errorf("30 changes have written %d configurations; want 1", added)
+		awaitSameMembers(t, c, 23)
+		if added := configurations(t, c.Followers()[0]) - before; added != 20 {
+			t.Errorf("20 changes have written %d configurations; want 20", added)
 		}
 	})
 }
 
-func TestChangeThatAllMustKnowIsWrittenAtOnce(t *testing.T) {
-	t.Parallel()
-	for name, change := range map[string]func(*testing.T, *clustertest.Cluster) error{
-		"promotion":        func(t *testing.T, c *clustertest.Cluster) error { t.Helper(); return promote(t, c, "absent-0") },
-		"demotion":         func(t *testing.T, c *clustertest.Cluster) error { t.Helper(); return demote(t, c, c.Peer(2).ID) },
-		"a voter leaves":   func(t *testing.T, c *clustertest.Cluster) error { t.Helper(); return remove(t, c, c.Peer(2).ID) },
-		"an older release": func(t *testing.T, c *clustertest.Cluster) error { t.Helper(); return addNonvoter(t, c, olderPeer) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				c := startLarge(t)
-				before := configurations(t, c.Leader())
-				require(t, change(t, c))
-				if added := configurations(t, c.Leader()) - before; added != 1 {
-					t.Errorf("the committed change has written %d configurations; want 1", added)
-				}
-			})
-		})
+// delayingLog imitates the leader of an earlier release, which stored a barrier in place of a change of
+// replicas, and wrote the configuration later.
+type delayingLog struct {
+	raft.CommitTrackingLogStore
+
+	delays *atomic.Bool
+}
+
+func (l delayingLog) StoreLogs(entries []*raft.Log) error {
+	if entry := entries[0]; entry.Type == raft.LogConfiguration && l.delays.Load() {
+		entry.Type = raft.LogBarrier
+		entry.Data = nil
 	}
+	return l.CommitTrackingLogStore.StoreLogs(entries)
 }
 
 // The snapshot has a replica that no log has. The next leader decides whether it is a member.
-func TestMembersAgreeAfterTheLeaderDiesWithUnwrittenChanges(t *testing.T) {
+func TestMembersAgreeAfterAnEarlierReleaseDiesWithUnwrittenChanges(t *testing.T) {
 	t.Parallel()
 	for next, want := range []int{24, 23} {
 		t.Run(fmt.Sprint("peer ", next, " leads next"), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := startLarge(t)
+				var delays atomic.Bool
+				c := startLarge(t, func(_ *clustertest.Peer, c *node.Config) {
+					logs, _ := c.Logs.(raft.CommitTrackingLogStore)
+					c.Logs = delayingLog{logs, &delays}
+				})
+				delays.Store(true)
 				require(t, addNonvoter(t, c, "unwritten"))
+				delays.Store(false)
 				require(t, c.Peer(0).Node.SnapshotNow(t.Context()))
 				synctest.Wait()
 				peers := c.Peers()
@@ -145,7 +136,7 @@ func (l countedLog) StoreLogs(entries []*raft.Log) error {
 func TestNewcomerReplaysNoConfigurationBeforeTheSnapshot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := startLarge(t)
+		c := startLarge(t, nil)
 		require(t, c.Leader().Node.SnapshotNow(t.Context()))
 		var stored atomic.Int64
 		newcomer := c.NewPeer()
