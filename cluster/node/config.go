@@ -136,6 +136,9 @@ func (c Config) withDefaults() Config {
 	if c.Start == nil {
 		c.Start = startRaft
 	}
+	if c.Alive == nil {
+		c.Alive = func(string) bool { return true }
+	}
 	if c.Observer == nil {
 		c.Observer = nopObserver{}
 	}
@@ -152,6 +155,17 @@ func (c Config) name(id string) string {
 	}
 	return cmp.Or(c.NameOf(id), id)
 }
+
+func (c Config) commonVersion() uint8 {
+	if c.CommonVersion == nil {
+		return fsm.BatchVersion
+	}
+	return min(c.CommonVersion(), fsm.BatchVersion)
+}
+
+// entryVersion returns the version of an entry whose commands need no newer one. It stays below
+// fsm.CopiesVersion, so that a rollback is possible until such a command is used.
+func (c Config) entryVersion() uint8 { return min(c.commonVersion(), fsm.RunsVersion) }
 
 func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(c.Multiplier) }
 

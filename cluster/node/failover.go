@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"log/slog"
 	"strconv"
 	"sync"
 	"time"
@@ -31,8 +32,8 @@ const (
 	endorsementTTL = 250 * time.Millisecond
 )
 
-// failover is this peer's state in a fast failover.
-type failover struct {
+// endorsements is this peer's state in a fast failover.
+type endorsements struct {
 	ttl time.Duration
 
 	mu           sync.Mutex
@@ -42,49 +43,50 @@ type failover struct {
 	lastElection time.Time
 }
 
-func (f *failover) noteDead(l Leadership) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.dead = l
+func (e *endorsements) noteDead(l Leadership) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.dead = l
 }
 
-func (f *failover) isDead(id string, term uint64) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.dead.Leader == id && f.dead.Term == term
+func (e *endorsements) isDead(id string, term uint64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.dead.Leader == id && e.dead.Term == term
 }
 
 // endorse reports whether this peer endorses a candidate. It may withdraw its own candidacy for a
 // better one, but never withdraws from another peer before the endorsement expires.
-func (f *failover) endorse(candidate, self candidacy) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (e *endorsements) endorse(candidate, self candidacy) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	now := time.Now()
-	eligible := f.lastElection.IsZero() || now.Sub(f.lastElection) >= failoverCooldown
-	started := !f.lastElection.IsZero() && now.Sub(f.lastElection) < f.ttl
-	switch free := f.endorsed == "" || now.After(f.until); {
+	eligible := e.lastElection.IsZero() || now.Sub(e.lastElection) >= failoverCooldown
+	started := !e.lastElection.IsZero() && now.Sub(e.lastElection) < e.ttl
+	free := e.endorsed == "" || now.After(e.until)
+	switch {
 	case started:
 		return false
 	case candidate.id == self.id && !eligible:
 		return false
 	case candidate.id != self.id && eligible && self.beats(candidate):
 		return false // this peer is the better candidate
-	case !free && f.endorsed != candidate.id && f.endorsed != self.id:
+	case !free && e.endorsed != candidate.id && e.endorsed != self.id:
 		return false
 	}
-	f.endorsed = candidate.id
-	f.until = now.Add(f.ttl)
+	e.endorsed = candidate.id
+	e.until = now.Add(e.ttl)
 	return true
 }
 
 // start reports whether this peer may start its election. If so, it stops endorsing others.
-func (f *failover) start(self string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.endorsed != self {
+func (e *endorsements) start(self string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.endorsed != self {
 		return false
 	}
-	f.lastElection = time.Now()
+	e.lastElection = time.Now()
 	return true
 }
 
@@ -98,24 +100,41 @@ func (s candidacy) beats(o candidacy) bool {
 	return cmp.Or(cmp.Compare(s.term, o.term), cmp.Compare(s.last, o.last), cmp.Compare(o.id, s.id)) > 0
 }
 
-func (n *Node) candidacy() candidacy {
-	term, _ := strconv.ParseUint(n.raft.Stats()["last_log_term"], 10, 64) // raft has no getter
-	return candidacy{id: n.config.ID, term: term, last: n.raft.LastIndex()}
+// failover starts an election when the leader's process dies, and answers the other candidates.
+type failover struct {
+	self   string
+	scale  func(time.Duration) time.Duration
+	nameOf func(id string) string
+	log    *slog.Logger
+
+	raft      Consensus
+	rpc       RPC
+	transport Transport
+	processes Processes // may be nil
+	leaders   *leaderTracker
+
+	endorsements endorsements
+}
+
+func (f *failover) candidacy() candidacy {
+	term, _ := strconv.ParseUint(f.raft.Stats()["last_log_term"], 10, 64) // raft has no getter
+	return candidacy{id: f.self, term: term, last: f.raft.LastIndex()}
 }
 
 // watchLeader starts a fast failover when the leader's process dies. Only voters watch: a replica
 // cannot win, and its endorsements would keep the voters from endorsing each other.
-func (n *Node) watchLeader(ctx context.Context) {
+func (f *failover) watchLeader(ctx context.Context) {
 	for ctx.Err() == nil {
-		leader, changed := n.leaders.get()
+		leader, changed := f.leaders.get()
 		var promoted <-chan time.Time // raft does not report a change of suffrage
-		if !n.hasSuffrage(n.config.ID, raft.Voter) {
-			promoted = time.After(n.untilRenewal())
-		} else if leader.Leader != "" && leader.Leader != n.config.ID {
+		if !hasSuffrage(f.raft, f.self, raft.Voter) {
+			promoted = time.After(untilNext(f.scale(renewInterval)))
+		} else if leader.Leader != "" && leader.Leader != f.self {
 			watch, done := cancelOn(ctx, changed, errLeaderChanged)
-			if n.config.Processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil && n.hasSuffrage(n.config.ID, raft.Voter) {
-				n.failover.noteDead(leader)
-				n.campaign(ctx, leader)
+			died := f.processes.AwaitDeath(watch, leader.Leader) == nil && watch.Err() == nil
+			if died && hasSuffrage(f.raft, f.self, raft.Voter) {
+				f.endorsements.noteDead(leader)
+				f.campaign(ctx, leader)
 			}
 			done()
 		}
@@ -128,21 +147,24 @@ func (n *Node) watchLeader(ctx context.Context) {
 }
 
 // campaign starts an election once a majority endorses this peer, unless another peer wins first.
-func (n *Node) campaign(ctx context.Context, dead Leadership) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.scale(failoverTimeout))
+func (f *failover) campaign(ctx context.Context, dead Leadership) {
+	ctx, cancel := context.WithTimeout(ctx, f.scale(failoverTimeout))
 	defer cancel()
 	term := dead.Term
 	elected := time.Time{}
 	for {
-		if l, _ := n.leaders.get(); l.Leader != "" && (l.Leader != dead.Leader || l.Term > dead.Term) {
+		current, _ := f.leaders.get()
+		newer := current.Leader != dead.Leader || current.Term > dead.Term
+		if current.Leader != "" && newer {
 			return
 		}
-		if t := n.raft.CurrentTerm(); t != term {
+		if t := f.raft.CurrentTerm(); t != term {
 			term = t // another election is running
 			elected = time.Now()
 		}
-		if time.Since(elected) > n.failover.ttl && n.endorsedByMajority(ctx, dead) && n.failover.start(n.config.ID) {
-			n.startElection(ctx, dead)
+		endorsed := time.Since(elected) > f.endorsements.ttl && f.endorsedByMajority(ctx, dead)
+		if endorsed && f.endorsements.start(f.self) {
+			f.startElection(ctx, dead)
 			return
 		}
 		if !sleep(ctx, failoverRetry) {
@@ -151,27 +173,27 @@ func (n *Node) campaign(ctx context.Context, dead Leadership) {
 	}
 }
 
-func (n *Node) endorsedByMajority(ctx context.Context, dead Leadership) bool {
-	self := n.candidacy()
-	if !n.failover.endorse(self, self) {
+func (f *failover) endorsedByMajority(ctx context.Context, dead Leadership) bool {
+	self := f.candidacy()
+	if !f.endorsements.endorse(self, self) {
 		return false
 	}
 	request := binary.AppendUvarint(appendBytes(nil, []byte(dead.Leader)), dead.Term)
 	request = appendUvarints(request, self.term, self.last)
-	ctx, cancel := context.WithTimeout(ctx, n.failover.ttl)
+	ctx, cancel := context.WithTimeout(ctx, f.endorsements.ttl)
 	defer cancel()
-	return n.majority(ctx, func(ctx context.Context, id string) bool {
+	return majority(ctx, f.raft, func(ctx context.Context, id string) bool {
 		switch id {
-		case n.config.ID:
+		case f.self:
 			return true
 		case dead.Leader:
 			return false
 		}
-		return n.askYes(ctx, id, kindEndorse, request)
+		return askYes(ctx, f.rpc, id, kindEndorse, request)
 	}) == nil
 }
 
-func (n *Node) handleEndorse(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (f *failover) handleEndorse(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
 	leader := d.text()
 	term := d.uvarint()
@@ -180,25 +202,33 @@ func (n *Node) handleEndorse(ctx context.Context, from string, request []byte) (
 		return nil, malformed("endorsement request", from)
 	}
 	// The replicas of older releases ask too.
-	return yesOrNo(n.hasSuffrage(from, raft.Voter) && n.sawDeath(ctx, leader, term) && n.failover.endorse(candidate, n.candidacy())), nil
+	if !hasSuffrage(f.raft, from, raft.Voter) || !f.sawDeath(ctx, leader, term) {
+		return yesOrNo(false), nil
+	}
+	return yesOrNo(f.endorsements.endorse(candidate, f.candidacy())), nil
 }
 
 // sawDeath reports whether the leader of term is dead and has no known successor.
-func (n *Node) sawDeath(ctx context.Context, leader string, term uint64) bool {
-	if l, _ := n.leaders.get(); l.Leader != "" && (l.Leader != leader || l.Term != term) {
+func (f *failover) sawDeath(ctx context.Context, leader string, term uint64) bool {
+	current, _ := f.leaders.get()
+	other := current.Leader != leader || current.Term != term
+	if current.Leader != "" && other {
 		return false
 	}
-	return n.failover.isDead(leader, term) || (n.config.Processes != nil && n.config.Processes.Dead(ctx, leader))
+	if f.endorsements.isDead(leader, term) {
+		return true
+	}
+	return f.processes != nil && f.processes.Dead(ctx, leader)
 }
 
-func (n *Node) startElection(ctx context.Context, dead Leadership) {
-	n.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", n.config.name(dead.Leader), "term", dead.Term)
+func (f *failover) startElection(ctx context.Context, dead Leadership) {
+	f.log.InfoContext(ctx, "leader's process has died, starting an election", "leader", f.nameOf(dead.Leader), "term", dead.Term)
 	// TimeoutNow, the message of a leadership transfer, is the only way to make raft start one.
-	self := n.config.Transport.LocalAddr()
-	err := n.config.Transport.TimeoutNow(raft.ServerID(n.config.ID), self, &raft.TimeoutNowRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.config.ID)},
+	self := f.transport.LocalAddr()
+	err := f.transport.TimeoutNow(raft.ServerID(f.self), self, &raft.TimeoutNowRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(f.self)},
 	}, &raft.TimeoutNowResponse{})
 	if err != nil {
-		n.log.WarnContext(ctx, "election not started", "err", err)
+		f.log.WarnContext(ctx, "election not started", "err", err)
 	}
 }

@@ -24,15 +24,15 @@ const (
 var errLaterTerm = errors.New("a later term has begun")
 
 // fetchLoop copies the parent's committed entries into this peer's log until the first error.
-func (n *Node) fetchLoop(ctx context.Context, leader Leadership, parent string) error {
+func (t *treeFollower) fetchLoop(ctx context.Context, leader Leadership, parent string) error {
 	for {
 		var last raft.Log
-		if err := n.logs.GetLog(n.raft.CommitIndex(), &last); err != nil {
+		if err := t.logs.GetLog(t.raft.CommitIndex(), &last); err != nil {
 			return fmt.Errorf("read the last committed entry: %w", err)
 		}
-		entries, err := n.fetch(ctx, parent, leader.Term, last.Index)
+		entries, err := t.fetch(ctx, parent, leader.Term, last.Index)
 		if err == nil && len(entries) > 0 {
-			err = n.appendLocally(ctx, leader, &raft.AppendEntriesRequest{
+			err = t.appendLocally(ctx, leader, &raft.AppendEntriesRequest{
 				PrevLogEntry: last.Index, PrevLogTerm: last.Term, Entries: entries, LeaderCommitIndex: entries[len(entries)-1].Index,
 			})
 		}
@@ -42,10 +42,10 @@ func (n *Node) fetchLoop(ctx context.Context, leader Leadership, parent string) 
 	}
 }
 
-func (n *Node) fetch(ctx context.Context, parent string, term, after uint64) ([]*raft.Log, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*n.config.scale(fetchWait))
+func (t *treeFollower) fetch(ctx context.Context, parent string, term, after uint64) ([]*raft.Log, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*t.scale(fetchWait))
 	defer cancel()
-	reply, err := n.config.RPC.Call(ctx, parent, kindFetch, appendUvarints(nil, term, after))
+	reply, err := t.rpc.Call(ctx, parent, kindFetch, appendUvarints(nil, term, after))
 	d := &decoder{rest: reply}
 	err = cmp.Or(err, d.remoteErr())
 	if err != nil {
@@ -61,14 +61,14 @@ func (n *Node) fetch(ctx context.Context, parent string, term, after uint64) ([]
 	return entries, nil
 }
 
-func (n *Node) handleFetch(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (s *treeServer) handleFetch(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
 	term := d.uvarint()
 	after := d.uvarint()
 	if d.end() != nil {
 		return nil, malformed("request for entries", from)
 	}
-	reply, err := n.committedAfter(ctx, term, after)
+	reply, err := s.committedAfter(ctx, term, after)
 	if err != nil {
 		return appendError(nil, err), nil
 	}
@@ -76,26 +76,26 @@ func (n *Node) handleFetch(ctx context.Context, from string, request []byte) ([]
 }
 
 // committedAfter returns a reply with the entries that were committed up to the given term.
-func (n *Node) committedAfter(ctx context.Context, term, after uint64) ([]byte, error) {
-	if err := n.unavailable(); err != nil {
+func (s *treeServer) committedAfter(ctx context.Context, term, after uint64) ([]byte, error) {
+	if err := s.available.check(); err != nil {
 		return nil, err
 	}
 	// Raft's no-ops and barriers do not end the wait. They go with the reply at its end.
-	waiting, cancel := context.WithTimeout(ctx, n.config.scale(fetchWait))
+	waiting, cancel := context.WithTimeout(ctx, s.scale(fetchWait))
 	defer cancel()
-	if n.raft.CommitIndex() <= after {
-		if err := n.Await(waiting, after+1); err != nil && waiting.Err() == nil {
+	if s.raft.CommitIndex() <= after {
+		if err := s.machine.await(waiting, after+1); err != nil && waiting.Err() == nil {
 			return nil, err
 		}
 	}
-	committed := n.raft.CommitIndex()
-	if n.raft.CurrentTerm() > term { // read after the commit index, which a later leader may have set
+	committed := s.raft.CommitIndex()
+	if s.raft.CurrentTerm() > term { // read after the commit index, which a later leader may have set
 		return nil, errLaterTerm
 	}
 	reply := []byte{codeNone}
 	for index := after + 1; index <= committed && index-after <= maxAppendEntries && len(reply) < maxFetchBytes; index++ {
 		var entry raft.Log
-		if err := n.logs.GetLog(index, &entry); err != nil {
+		if err := s.logs.GetLog(index, &entry); err != nil {
 			return nil, fmt.Errorf("read entry %d: %w", index, err)
 		}
 		reply = appendBytes(append(appendUvarints(reply, entry.Term), byte(entry.Type)), entry.Data)

@@ -56,19 +56,19 @@ func decodeProposals(request []byte) ([]*proposal, error) {
 }
 
 // handlePropose queues a follower's proposals and replies with their locations in the log.
-func (n *Node) handlePropose(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (pr *proposer) handlePropose(ctx context.Context, from string, request []byte) ([]byte, error) {
 	proposals, err := decodeProposals(request)
 	if err != nil {
 		return nil, fmt.Errorf("proposals from %s: %w", from, err)
 	}
-	err = n.mayPropose()
-	if err == nil && !n.isLeader() {
+	err = pr.mayPropose()
+	if err == nil && !pr.leaders.isLeader() {
 		err = ErrNotLeader
 	}
 	if err != nil {
 		failAll(proposals, err)
 	} else {
-		n.queue.put(proposals...)
+		pr.queue.put(proposals...)
 	}
 	var reply []byte
 	for _, p := range proposals {
@@ -83,19 +83,19 @@ func (n *Node) handlePropose(ctx context.Context, from string, request []byte) (
 
 // forward sends a batch to the leader and completes its proposals. It gives up when the leader
 // changes, because the old one may never reply. It calls release when the next batch may go.
-func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, changed <-chan struct{}, release func()) {
+func (pr *proposer) forward(ctx context.Context, batch []*proposal, leader string, changed <-chan struct{}, release func()) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var recorded recorder
-	stopRecording := n.machine.record(&recorded)
-	call, done := cancelOn(ctx, changed, errLeaderChanged)
-	outcomes, last, err := n.sendProposals(call, leader, batch)
+	stopRecording := pr.machine.record(&recorded)
+	sending, done := cancelOn(ctx, changed, errLeaderChanged)
+	outcomes, last, err := pr.sendProposals(sending, leader, batch)
 	done()
 	release()
 	if err != nil {
 		outcomes = slices.Repeat([]outcome{{err: err}}, len(batch))
 	}
-	notApplied := n.Await(ctx, last)
+	notApplied := pr.machine.await(ctx, last)
 	stopRecording()
 	var refused []*proposal
 	for i, p := range batch {
@@ -112,12 +112,12 @@ func (n *Node) forward(ctx context.Context, batch []*proposal, leader string, ch
 		}
 		p.done <- o
 	}
-	n.retry(refused)
+	pr.retry(refused)
 }
 
 // sendProposals returns the location or error of each proposal, and the highest index among them.
-func (n *Node) sendProposals(ctx context.Context, leader string, batch []*proposal) (outcomes []outcome, last uint64, err error) {
-	d, err := n.call(ctx, leader, kindPropose, encodeProposals(batch))
+func (pr *proposer) sendProposals(ctx context.Context, leader string, batch []*proposal) (outcomes []outcome, last uint64, err error) {
+	d, err := call(ctx, pr.rpc, leader, kindPropose, encodeProposals(batch))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -152,9 +152,11 @@ type recordedEntry struct {
 
 func (r *recorder) add(index uint64, results []fsm.Result) {
 	r.entries = append(r.entries, recordedEntry{index, results})
-	for r.count += len(results); r.count > maxRecorded; r.entries = r.entries[1:] {
+	r.count += len(results)
+	for r.count > maxRecorded {
 		r.count -= len(r.entries[0].results)
 		r.entries[0].results = nil
+		r.entries = r.entries[1:]
 	}
 }
 

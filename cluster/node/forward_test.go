@@ -71,17 +71,21 @@ func (r fixedReply) Call(context.Context, string, byte, []byte) ([]byte, error) 
 
 // Older releases send and expect an index and a term before the answer.
 func TestAnswerFormatIsFixed(t *testing.T) {
-	n := &Node{raft: &fakeLeader{}, machine: newTestMachine(), leaders: &leaderTracker{current: Leadership{Leader: "self", Established: true}}}
-	n.config.Answer = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
-	if reply, err := n.handleAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
+	m := newTestMachine()
+	a := &asker{
+		raft: &fakeLeader{}, machine: m, available: &availability{machine: m},
+		leaders: &leaderTracker{current: Leadership{Leader: "self", Established: true}},
+	}
+	a.handler = func(context.Context, string, []byte) ([]byte, error) { return []byte("answer"), nil }
+	if reply, err := a.handleAsk(t.Context(), "follower", nil); err != nil || string(reply) != "\x00\x00\x00answer" {
 		t.Errorf("reply = %q, %v; want three zeros and the answer", reply, err)
 	}
-	n.config.RPC = fixedReply{reply: "\x00\x81\x01\x03answer"}
-	if answer, err := n.ask(t.Context(), "leader", nil); err != nil || string(answer) != "answer" {
+	a.rpc = fixedReply{reply: "\x00\x81\x01\x03answer"}
+	if answer, err := a.send(t.Context(), "leader", nil); err != nil || string(answer) != "answer" {
 		t.Errorf("answer of an older leader = %q, %v", answer, err)
 	}
-	n.config.RPC = fixedReply{reply: "\x00\x01"}
-	if _, err := n.ask(t.Context(), "leader", nil); !errors.Is(err, errMalformed) {
+	a.rpc = fixedReply{reply: "\x00\x01"}
+	if _, err := a.send(t.Context(), "leader", nil); !errors.Is(err, errMalformed) {
 		t.Errorf("truncated answer = %v; want %v", err, errMalformed)
 	}
 }

@@ -40,15 +40,14 @@ func (f *pendingFutures) do(ctx context.Context, call func() error) error {
 	}
 }
 
+// await is do for a request that returns a future.
+func (f *pendingFutures) await(ctx context.Context, request func() raft.Future) error {
+	return f.do(ctx, func() error { return request().Error() })
+}
+
 func (f *pendingFutures) drain() {
 	f.mu.Lock()
 	f.draining = true
 	f.mu.Unlock()
 	f.running.Wait()
-}
-
-// AwaitFuture sends a request to raft and waits for its future or for the end of ctx. Use it for
-// every future, because raft does not answer while its disk hangs or after Close.
-func (n *Node) AwaitFuture(ctx context.Context, request func() raft.Future) error {
-	return n.futures.do(ctx, func() error { return request().Error() })
 }

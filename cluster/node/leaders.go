@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,8 +20,10 @@ type Leadership struct {
 
 // leaderTracker publishes the current Leadership.
 type leaderTracker struct {
-	raft   Consensus
-	fenced *atomic.Bool // a fenced peer knows no leader
+	self      string
+	raft      Consensus
+	available *availability // a fenced peer knows no leader
+	futures   *pendingFutures
 
 	mu          sync.Mutex // guards all below
 	current     Leadership
@@ -53,7 +53,7 @@ func (l *leaderTracker) refresh(established uint64) {
 	_, id := l.raft.LeaderWithID()
 	leads := l.raft.State() == raft.Leader
 	next := Leadership{Term: l.raft.CurrentTerm()}
-	if !l.fenced.Load() {
+	if !l.available.fenced.Load() {
 		next.Leader = string(id)
 		next.Established = leads && l.established == next.Term
 	}
@@ -86,16 +86,18 @@ func (l *leaderTracker) await(ctx context.Context, ok func(Leadership) bool) (Le
 	}
 }
 
-func (n *Node) isLeader() bool {
-	l, _ := n.leaders.get()
-	return l.Leader == n.config.ID
+func (l *leaderTracker) isLeader() bool {
+	current, _ := l.get()
+	return current.Leader == l.self
 }
 
 func hasLeader(l Leadership) bool { return l.Leader != "" }
 
-// watchLeadership refreshes n.leaders. Raft blocks until its notifications are received, so this
+// watch keeps the tracker up to date. Raft blocks until its notifications are received, so this
 // loop must not block and must run until raft shuts down.
-func (n *Node) watchLeadership(ctx context.Context, leaderCh <-chan bool) {
+func (l *leaderTracker) watch(ctx context.Context, leaderCh <-chan bool, down <-chan struct{}) {
+	var establishing sync.WaitGroup
+	defer establishing.Wait()
 	observations := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -105,48 +107,28 @@ func (n *Node) watchLeadership(ctx context.Context, leaderCh <-chan bool) {
 			return false
 		}
 	})
-	n.raft.RegisterObserver(observer)
-	defer n.raft.DeregisterObserver(observer)
+	l.raft.RegisterObserver(observer)
+	defer l.raft.DeregisterObserver(observer)
 	for {
-		n.leaders.refresh(0)
+		l.refresh(0)
 		select {
 		case leads := <-leaderCh:
 			if leads {
-				n.watching.Go(func() { n.establish(ctx) })
+				establishing.Go(func() { l.establish(ctx) })
 			}
 		case <-observations:
-		case <-n.down:
+		case <-down:
 			return
-		}
-	}
-}
-
-// reportLeadership logs each change and calls Config.OnLeadership.
-func (n *Node) reportLeadership(ctx context.Context) {
-	var last Leadership
-	for {
-		l, _, err := n.leaders.await(ctx, func(l Leadership) bool { return l != last })
-		if err != nil {
-			return
-		}
-		last = l
-		level := slog.LevelInfo
-		if l.Leader == "" || (l.Leader == n.config.ID && !l.Established) {
-			level = slog.LevelDebug // the election is not over
-		}
-		n.log.Log(ctx, level, "leadership changed", "leader", n.config.name(l.Leader), "term", l.Term, "established", l.Established)
-		if n.config.OnLeadership != nil {
-			n.config.OnLeadership(l)
 		}
 	}
 }
 
 // establish waits for a barrier in the new term. Until then, the leader's state may be stale.
-func (n *Node) establish(ctx context.Context) {
-	for n.raft.State() == raft.Leader {
-		term := n.raft.CurrentTerm()
-		if n.AwaitFuture(ctx, func() raft.Future { return n.raft.Barrier(requestTimeout) }) == nil {
-			n.leaders.refresh(term)
+func (l *leaderTracker) establish(ctx context.Context) {
+	for l.raft.State() == raft.Leader {
+		term := l.raft.CurrentTerm()
+		if l.futures.await(ctx, func() raft.Future { return l.raft.Barrier(requestTimeout) }) == nil {
+			l.refresh(term)
 			return
 		}
 		if !sleep(ctx, retryPause) {
@@ -163,16 +145,16 @@ const maxRetryPause = 250 * time.Millisecond
 
 // withLeader calls do with the current leader and retries on retryable errors. It starts no attempt
 // after requestTimeout. The context of do also ends when the leader changes.
-func (n *Node) withLeader(ctx context.Context, do func(ctx context.Context, leader string) error, retryable func(error) bool) error {
+func (l *leaderTracker) withLeader(ctx context.Context, do func(ctx context.Context, leader string) error, retryable func(error) bool) error {
 	retrying, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for pause := retryPause; ; pause = min(2*pause, maxRetryPause) {
-		leader, changed, err := n.leaders.await(retrying, hasLeader)
+		leader, changed, err := l.await(retrying, hasLeader)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrNoLeader, context.Cause(retrying))
 		}
-		call, done := cancelOn(ctx, changed, errLeaderChanged)
-		err = do(call, leader.Leader)
+		attempt, done := cancelOn(ctx, changed, errLeaderChanged)
+		err = do(attempt, leader.Leader)
 		done()
 		if err == nil || !retryable(err) {
 			return err
@@ -184,21 +166,22 @@ func (n *Node) withLeader(ctx context.Context, do func(ctx context.Context, lead
 		case <-retrying.Done():
 			return fmt.Errorf("%w: %w", ErrNoLeader, err)
 		}
-		if refused := n.unavailable(); refused != nil {
+		refused := l.available.check()
+		if refused != nil {
 			return refused
 		}
 	}
 }
 
 // awaitEstablished returns the term once this peer is an established leader, or ErrNotLeader.
-func (n *Node) awaitEstablished(ctx context.Context) (term uint64, err error) {
-	l, _, err := n.leaders.await(ctx, func(l Leadership) bool { return l.Established || l.Leader != n.config.ID })
+func (l *leaderTracker) awaitEstablished(ctx context.Context) (term uint64, err error) {
+	current, _, err := l.await(ctx, func(c Leadership) bool { return c.Established || c.Leader != l.self })
 	switch {
 	case err != nil:
 		return 0, err
-	case !l.Established:
+	case !current.Established:
 		return 0, ErrNotLeader
 	default:
-		return l.Term, nil
+		return current.Term, nil
 	}
 }

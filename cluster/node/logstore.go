@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -81,20 +82,20 @@ const saveCommitInterval = 250 * time.Millisecond
 // saveCommitIndex writes the applied index to the stable store after it changes. The log marks an
 // entry as committed only in later entries, so a peer that restarts alone would miss the last ones.
 // The value stays true even after a manual recovery, whose new entries have higher indexes.
-func (n *Node) saveCommitIndex(ctx context.Context) {
-	saved, _ := n.machine.position()
+func (s *logStore) saveCommitIndex(ctx context.Context, m *machine, futures *pendingFutures, log *slog.Logger) {
+	saved, _ := m.position()
 	for {
-		_ = n.Await(ctx, saved+1) // an idle peer sleeps here, a halted one polls
+		_ = m.await(ctx, saved+1) // an idle peer sleeps here, a halted one polls
 		if !sleep(ctx, saveCommitInterval) {
 			return
 		}
-		applied, _ := n.machine.position()
+		applied, _ := m.position()
 		if applied == saved {
 			continue
 		}
-		err := n.futures.do(ctx, func() error { return n.config.Stable.SetUint64([]byte(commitIndexKey), applied) })
+		err := futures.do(ctx, func() error { return s.stable.SetUint64([]byte(commitIndexKey), applied) })
 		if err != nil {
-			n.log.DebugContext(ctx, "saving the commit index failed", "err", err)
+			log.DebugContext(ctx, "saving the commit index failed", "err", err)
 			continue
 		}
 		saved = applied

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +18,8 @@ import (
 type machine struct {
 	observer Observer
 	log      *slog.Logger
-	bytes    atomic.Int64 // size of the entries applied since the last snapshot
+	closing  <-chan struct{} // ends await; may be nil
+	bytes    atomic.Int64    // size of the entries applied since the last snapshot
 
 	mu        sync.RWMutex // guards all below, and the observer's data
 	state     *fsm.State
@@ -97,6 +99,27 @@ func (m *machine) nextChange() <-chan struct{} {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.changed
+}
+
+// await returns when the machine has applied the log up to index.
+func (m *machine) await(ctx context.Context, index uint64) error {
+	for {
+		changed := m.nextChange()
+		applied, halted := m.position()
+		if applied >= index {
+			return nil
+		}
+		if halted != nil {
+			return halted
+		}
+		select {
+		case <-changed:
+		case <-m.closing:
+			return ErrClosed
+		case <-ctx.Done():
+			return fmt.Errorf("wait for entry %d: %w", index, context.Cause(ctx))
+		}
+	}
 }
 
 // Snapshot uses a version that all members read, because raft sends snapshots to lagging members. A

@@ -63,17 +63,17 @@ func TestRecordedResultsAreBounded(t *testing.T) {
 
 func TestAwaitReturnsAtItsIndexOrAtAHalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{machine: newTestMachine()}
+		m := newTestMachine()
 		for index := range uint64(100) {
 			go func() {
-				if err := n.Await(t.Context(), index); (index < 50 && err != nil) || (index >= 50 && !errors.Is(err, ErrHalted)) {
+				if err := m.await(t.Context(), index); (index < 50 && err != nil) || (index >= 50 && !errors.Is(err, ErrHalted)) {
 					t.Errorf("Await(%d) = %v", index, err)
 				}
 			}()
 		}
 		for _, entry := range []*raft.Log{commandEntry(49), {Index: 50}} {
 			synctest.Wait()
-			n.machine.apply(entry)
+			m.apply(entry)
 		}
 		synctest.Wait()
 	})

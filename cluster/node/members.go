@@ -17,8 +17,10 @@ type Server struct {
 }
 
 // Servers returns the members, by the latest configuration in this peer's log.
-func (n *Node) Servers() []Server {
-	members := n.raft.GetConfiguration().Configuration().Servers
+func (n *Node) Servers() []Server { return serversOf(n.raft) }
+
+func serversOf(r Consensus) []Server {
+	members := r.GetConfiguration().Configuration().Servers
 	servers := slices.Grow([]Server(nil), len(members))
 	for _, s := range members {
 		servers = append(servers, Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter})
@@ -27,8 +29,8 @@ func (n *Node) Servers() []Server {
 }
 
 // hasSuffrage reports whether id is a member of that kind.
-func (n *Node) hasSuffrage(id string, suffrage raft.ServerSuffrage) bool {
-	return slices.ContainsFunc(n.raft.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
+func hasSuffrage(r Consensus, id string, suffrage raft.ServerSuffrage) bool {
+	return slices.ContainsFunc(r.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
 		return string(s.ID) == id && s.Suffrage == suffrage
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -12,23 +13,36 @@ import (
 	"srsx/fsm"
 )
 
-// Propose replicates commands and returns their results once a majority has stored them and this
-// peer has applied them. The commands stay together and in order unless they exceed one entry. A
-// follower forwards them, and waits for a leader if necessary.
-//
-// After ErrUnknownOutcome, any of the commands may be applied, now or later. All commands are safe
-// to retry. After any other error, none was applied.
-func (n *Node) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Result, error) {
+// proposer batches commands. It appends them to the log while this peer leads, and otherwise forwards
+// them to the leader.
+type proposer struct {
+	self      string
+	entrySize int
+	version   func() uint8 // see Config.entryVersion
+	now       func() time.Time
+
+	raft      Consensus
+	rpc       RPC
+	machine   *machine
+	leaders   *leaderTracker
+	available *availability
+	futures   *pendingFutures
+
+	queue queue
+}
+
+// propose implements [Node.Propose].
+func (pr *proposer) propose(ctx context.Context, commands []fsm.Command) ([]fsm.Result, error) {
 	if len(commands) == 0 {
 		return nil, nil
 	}
-	if err := n.mayPropose(); err != nil {
+	if err := pr.mayPropose(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	proposals := encode(commands, n.version(), n.config.EntrySize)
-	n.queue.put(proposals...)
+	proposals := encode(commands, pr.version(), pr.entrySize)
+	pr.queue.put(proposals...)
 	results := make([]fsm.Result, 0, len(commands))
 	for i, p := range proposals {
 		o := p.await(ctx)
@@ -36,7 +50,8 @@ func (n *Node) Propose(ctx context.Context, commands ...fsm.Command) ([]fsm.Resu
 			results = append(results, o.results...)
 			continue
 		}
-		if all := withdraw(proposals[i+1:]); i > 0 || !all {
+		allWithdrawn := withdraw(proposals[i+1:])
+		if i > 0 || !allWithdrawn {
 			return nil, fmt.Errorf("%w: after %d of %d commands: %w", ErrUnknownOutcome, len(results), len(commands), o.err)
 		}
 		return nil, o.err
@@ -53,27 +68,14 @@ func withdraw(proposals []*proposal) bool {
 	return all
 }
 
-func (n *Node) mayPropose() error {
-	if err := n.unavailable(); err != nil {
+func (pr *proposer) mayPropose() error {
+	if err := pr.available.check(); err != nil {
 		return err
 	}
-	if n.version() < fsm.FirstVersion {
+	if pr.version() < fsm.FirstVersion {
 		return fmt.Errorf("%w: batches of any version", ErrMixedVersions)
 	}
 	return nil
-}
-
-// version returns the version of an entry whose commands need no newer one. It stays below
-// fsm.CopiesVersion, so that a rollback is possible until such a command is used.
-func (n *Node) version() uint8 { return min(n.CommonVersion(), fsm.RunsVersion) }
-
-// CommonVersion returns the newest version of batches that every member reads. The caller of Propose
-// must not exceed it.
-func (n *Node) CommonVersion() uint8 {
-	if n.config.CommonVersion == nil {
-		return fsm.BatchVersion
-	}
-	return min(n.config.CommonVersion(), fsm.BatchVersion)
 }
 
 // batchEntries is the number of full entries in a batch. They share one disk write.
@@ -83,11 +85,13 @@ const maxBatchesInFlight = 2
 
 // dispatch sends the queued proposals whenever a slot is free. A single caller never waits, and
 // concurrent callers share entries, without a batching timer.
-func (n *Node) dispatch(ctx context.Context) {
+func (pr *proposer) dispatch(ctx context.Context) {
+	var forwarding sync.WaitGroup
+	defer forwarding.Wait()
 	slots := make(chan struct{}, maxBatchesInFlight)
 	for {
 		select {
-		case <-n.queue.ready:
+		case <-pr.queue.ready:
 		case <-ctx.Done():
 			return
 		}
@@ -96,49 +100,50 @@ func (n *Node) dispatch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		leader, changed, err := n.leaders.await(ctx, hasLeader)
+		leader, changed, err := pr.leaders.await(ctx, hasLeader)
 		if err != nil {
 			return
 		}
-		batch := n.queue.take(batchEntries * n.config.EntrySize)
+		batch := pr.queue.take(batchEntries * pr.entrySize)
 		if len(batch) == 0 {
 			<-slots
 			continue
 		}
 		release := func() { <-slots }
-		if leader.Leader == n.config.ID {
-			n.append(batch, release)
+		if leader.Leader == pr.self {
+			pr.append(batch, release)
 			continue
 		}
-		n.running.Go(func() { n.forward(ctx, rejectForwarded(batch), leader.Leader, changed, release) })
+		forwarding.Go(func() { pr.forward(ctx, rejectForwarded(batch), leader.Leader, changed, release) })
 	}
 }
 
 // append submits a batch to raft without waiting. It calls release when raft has answered.
-func (n *Node) append(batch []*proposal, release func()) {
+func (pr *proposer) append(batch []*proposal, release func()) {
 	type submitted struct {
 		proposals []*proposal
 		future    raft.ApplyFuture
 	}
-	at := n.Now()
-	version := n.version()
+	at := pr.now()
+	version := pr.version()
 	var entries []submitted
 	for rest := batch; len(rest) > 0; {
 		var entry []*proposal
-		entry, rest = nextEntry(rest, n.config.EntrySize)
-		entries = append(entries, submitted{entry, n.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
+		entry, rest = nextEntry(rest, pr.entrySize)
+		entries = append(entries, submitted{entry, pr.raft.Apply(encodeEntry(version, at, entry), requestTimeout)})
 	}
-	n.futures.start(func() {
+	pr.futures.start(func() {
 		defer release()
 		var refused []*proposal
 		for _, f := range entries {
-			if err := f.future.Error(); rejectedByRaft(err) {
+			err := f.future.Error()
+			if rejectedByRaft(err) {
 				refused = append(refused, f.proposals...)
 			} else {
 				deliver(f.proposals, f.future, err)
 			}
 		}
-		n.retry(refused)
+		pr.retry(refused)
 	})
 }
 
@@ -148,7 +153,8 @@ func nextEntry(proposals []*proposal, size int) (entry, rest []*proposal) {
 	for i, p := range proposals {
 		size -= len(p.encoded)
 		count -= p.count
-		if (size < 0 || count < 0) && i > 0 {
+		full := size < 0 || count < 0
+		if full && i > 0 {
 			return proposals[:i], proposals[i:]
 		}
 	}
@@ -196,7 +202,7 @@ func deliver(proposals []*proposal, future raft.ApplyFuture, err error) {
 }
 
 // retry queues refused proposals again. Forwarded ones return to their senders.
-func (n *Node) retry(refused []*proposal) {
+func (pr *proposer) retry(refused []*proposal) {
 	if len(refused) == 0 {
 		return
 	}
@@ -204,9 +210,9 @@ func (n *Node) retry(refused []*proposal) {
 	// Raft may not have reported the loss of leadership yet.
 	select {
 	case <-time.After(retryPause):
-	case <-n.closing:
+	case <-pr.available.closing:
 	}
-	n.queue.putBack(own)
+	pr.queue.putBack(own)
 }
 
 // rejectForwarded fails the proposals of other peers and returns the rest.
@@ -217,13 +223,4 @@ func rejectForwarded(proposals []*proposal) []*proposal {
 		}
 		return p.forwarded
 	})
-}
-
-// Now returns the timestamp that this peer would give to a new entry.
-func (n *Node) Now() time.Time {
-	var agreed time.Time
-	n.View(func(s *fsm.State) { agreed = s.Now() })
-	n.paceMu.Lock()
-	defer n.paceMu.Unlock()
-	return n.pace.Now(agreed, time.Now(), time.Since(n.started))
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// recover runs before raft starts.
-func (n *Node) recover(snapshots *readableSnapshots) error {
-	if err := recoverPeers(n.config, n.logs, snapshots); err != nil {
+// recoverNode runs before raft starts.
+func recoverNode(config Config, m *machine, logs *logStore, snapshots *readableSnapshots) error {
+	if err := recoverPeers(config, logs, snapshots); err != nil {
 		return err
 	}
-	if err := undoPartialBootstrap(n.config); err != nil {
+	if err := undoPartialBootstrap(config); err != nil {
 		return err
 	}
-	if err := recoverState(n.machine, n.logs, snapshots); err != nil {
+	if err := recoverState(m, logs, snapshots); err != nil {
 		return fmt.Errorf("recover state: %w", err)
 	}
 	return nil

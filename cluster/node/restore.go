@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,34 +17,50 @@ import (
 	"srsx/fsm"
 )
 
-// RestoreSnapshot replaces the cluster's state, except its identity, with a backup. Any peer may
-// call it. It returns when this peer has the new state, and only ctx bounds the wait. Concurrent
-// proposals have an unknown outcome.
-//
-// After ErrTooLarge, ErrNoLeader or an error of fsm.Restore, nothing has changed.
-func (n *Node) RestoreSnapshot(ctx context.Context, r io.Reader) error {
-	if err := n.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
+// restorer replaces the cluster's state with a backup.
+type restorer struct {
+	self    string
+	maxSize int64        // of a backup, in bytes
+	version func() uint8 // see Config.entryVersion
+	nameOf  func(id string) string
+	log     *slog.Logger
+
+	raft      Consensus
+	rpc       RPC
+	machine   *machine
+	leaders   *leaderTracker
+	available *availability
+	futures   *pendingFutures
+
+	backups    sync.Map // []byte by number, for the leader to fetch
+	lastBackup atomic.Uint64
+	restoring  chan struct{} // semaphore for one restore at a time
+}
+
+// restore implements [Node.RestoreSnapshot].
+func (r *restorer) restore(ctx context.Context, source io.Reader) error {
+	if err := r.available.check(); err != nil && !errors.Is(err, ErrHalted) {
 		return err
 	}
-	state, err := n.readBackup(r)
+	state, err := r.readBackup(source)
 	if err != nil {
 		return err
 	}
-	ctx, done := cancelOn(ctx, n.closing, ErrClosed)
+	ctx, done := cancelOn(ctx, r.available.closing, ErrClosed)
 	defer done()
 	var index uint64
-	err = n.withLeader(ctx, func(ctx context.Context, leader string) (err error) {
-		if leader == n.config.ID {
-			index, err = n.restoreAsLeader(ctx, func() (*fsm.State, error) { return state, nil })
+	err = r.leaders.withLeader(ctx, func(ctx context.Context, leader string) (err error) {
+		if leader == r.self {
+			index, err = r.restoreAsLeader(ctx, func() (*fsm.State, error) { return state, nil })
 		} else {
-			index, err = n.sendBackup(ctx, leader, state)
+			index, err = r.sendBackup(ctx, leader, state)
 		}
 		return err
 	}, safeToRetry)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	err = n.Await(ctx, index)
+	err = r.machine.await(ctx, index)
 	if err != nil {
 		return fmt.Errorf("%w: snapshot restored by the leader, not here: %w", ErrUnknownOutcome, err)
 	}
@@ -49,25 +68,25 @@ func (n *Node) RestoreSnapshot(ctx context.Context, r io.Reader) error {
 }
 
 // readBackup decodes the whole backup first, because raft panics on an unreadable one.
-func (n *Node) readBackup(r io.Reader) (*fsm.State, error) {
-	limited := &io.LimitedReader{R: r, N: n.config.BackupSize + 1}
+func (r *restorer) readBackup(source io.Reader) (*fsm.State, error) {
+	limited := &io.LimitedReader{R: source, N: r.maxSize + 1}
 	state, err := fsm.Restore(limited)
 	if limited.N <= 0 {
-		return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLarge, n.config.BackupSize)
+		return nil, fmt.Errorf("%w: more than %d bytes", ErrTooLarge, r.maxSize)
 	}
 	return state, err
 }
 
 // restoreAsLeader installs the state that read returns. A peer has that state once it has applied
 // the returned index. Restores run one at a time, because each needs memory for two more states.
-func (n *Node) restoreAsLeader(ctx context.Context, read func() (*fsm.State, error)) (index uint64, err error) {
+func (r *restorer) restoreAsLeader(ctx context.Context, read func() (*fsm.State, error)) (index uint64, err error) {
 	select {
-	case n.restoring <- struct{}{}:
-		defer func() { <-n.restoring }()
+	case r.restoring <- struct{}{}:
+		defer func() { <-r.restoring }()
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%w: another snapshot is being restored", ErrNoLeader)
 	}
-	_, err = n.awaitEstablished(ctx)
+	_, err = r.leaders.awaitEstablished(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -75,28 +94,28 @@ func (n *Node) restoreAsLeader(ctx context.Context, read func() (*fsm.State, err
 	if err != nil {
 		return 0, err
 	}
-	n.View(state.MergeLive)
+	r.machine.view(state.MergeLive)
 	// Placements made from now until the restore are lost, but their sessions continue. Their
 	// generations must not be reused.
 	state.SkipTo(state.Sequence() + generationGap)
-	err = n.replaceState(ctx, state)
+	err = r.replaceState(ctx, state)
 	if err != nil {
 		return 0, err
 	}
-	return n.appendEmpty(ctx)
+	return r.appendEmpty(ctx)
 }
 
 // generationGap exceeds the number of commands that can be applied during a restore.
 const generationGap = 1 << 32
 
-func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
+func (r *restorer) replaceState(ctx context.Context, state *fsm.State) error {
 	var backup bytes.Buffer
 	if _, err := state.Snapshot().ForVersion(state.Version()).WriteTo(&backup); err != nil {
 		return err
 	}
 	size := backup.Len()
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: state.Index(), Size: int64(size)}
-	err := n.futures.do(ctx, func() error { return n.raft.Restore(meta, &backup, 0) })
+	err := r.futures.do(ctx, func() error { return r.raft.Restore(meta, &backup, 0) })
 	// Raft also returns ErrNotLeader when it loses leadership after it has read the backup.
 	if rejectedByRaft(err) && backup.Len() == size {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
@@ -108,10 +127,10 @@ func (n *Node) replaceState(ctx context.Context, state *fsm.State) error {
 }
 
 // appendEmpty commits an empty entry. It gives the restored state its index in this log.
-func (n *Node) appendEmpty(ctx context.Context) (index uint64, err error) {
+func (r *restorer) appendEmpty(ctx context.Context) (index uint64, err error) {
 	var entry raft.ApplyFuture
-	err = n.AwaitFuture(ctx, func() raft.Future {
-		entry = n.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
+	err = r.futures.await(ctx, func() raft.Future {
+		entry = r.raft.Apply(fsm.AppendBatchHead(nil, fsm.FirstVersion, time.Now(), 0), requestTimeout)
 		return entry
 	})
 	if err != nil {
@@ -130,16 +149,16 @@ func (n *Node) appendEmpty(ctx context.Context) (index uint64, err error) {
 const backupPart = 256 << 10
 
 // sendBackup asks the leader to fetch and restore a state.
-func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
+func (r *restorer) sendBackup(ctx context.Context, leader string, state *fsm.State) (index uint64, err error) {
 	var backup bytes.Buffer
-	_, err = state.Snapshot().ForVersion(n.version()).WriteTo(&backup)
+	_, err = state.Snapshot().ForVersion(r.version()).WriteTo(&backup)
 	if err != nil {
 		return 0, err
 	}
-	number := n.lastBackup.Add(1)
-	n.backups.Store(number, backup.Bytes())
-	defer n.backups.Delete(number)
-	d, err := n.call(ctx, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
+	number := r.lastBackup.Add(1)
+	r.backups.Store(number, backup.Bytes())
+	defer r.backups.Delete(number)
+	d, err := call(ctx, r.rpc, leader, kindRestore, appendUvarints(nil, number, uint64(backup.Len())))
 	err = cmp.Or(err, d.remoteErr())
 	if err != nil {
 		return 0, err
@@ -151,31 +170,31 @@ func (n *Node) sendBackup(ctx context.Context, leader string, state *fsm.State) 
 	return index, nil
 }
 
-func (n *Node) handleRestore(ctx context.Context, from string, request []byte) ([]byte, error) {
+func (r *restorer) handleRestore(ctx context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
-	b := &remoteBackup{node: n, ctx: ctx, from: from, number: d.uvarint(), size: d.uvarint()}
+	b := &remoteBackup{rpc: r.rpc, ctx: ctx, from: from, number: d.uvarint(), size: d.uvarint()}
 	if d.end() != nil {
 		return nil, malformed("restore", from)
 	}
-	if err := n.unavailable(); err != nil && !errors.Is(err, ErrHalted) {
+	if err := r.available.check(); err != nil && !errors.Is(err, ErrHalted) {
 		return appendError(nil, err), nil
 	}
-	if b.size > uint64(n.config.BackupSize) {
+	if b.size > uint64(r.maxSize) {
 		return appendError(nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, b.size)), nil
 	}
-	n.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", n.config.name(from), "bytes", b.size)
-	index, err := n.restoreAsLeader(ctx, func() (*fsm.State, error) { return n.readBackup(b) })
+	r.log.WarnContext(ctx, "restoring a backup at a peer's request", "peer", r.nameOf(from), "bytes", b.size)
+	index, err := r.restoreAsLeader(ctx, func() (*fsm.State, error) { return r.readBackup(b) })
 	return indexReply(index, err), nil
 }
 
-func (n *Node) handleBackup(_ context.Context, from string, request []byte) ([]byte, error) {
+func (r *restorer) handleBackup(_ context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
 	number := d.uvarint()
 	offset := d.uvarint()
 	if d.end() != nil {
 		return nil, malformed("request for a backup", from)
 	}
-	value, _ := n.backups.Load(number)
+	value, _ := r.backups.Load(number)
 	backup, ok := value.([]byte)
 	if !ok || offset > uint64(len(backup)) {
 		return nil, fmt.Errorf("backup %d is no longer available", number)
@@ -185,7 +204,7 @@ func (n *Node) handleBackup(_ context.Context, from string, request []byte) ([]b
 
 // remoteBackup reads a backup that another peer offers.
 type remoteBackup struct {
-	node         *Node
+	rpc          RPC
 	ctx          context.Context //nolint:containedctx // Read takes no context
 	from         string
 	number, size uint64
@@ -199,7 +218,7 @@ func (b *remoteBackup) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 		request := appendUvarints(nil, b.number, b.offset)
-		part, err := b.node.config.RPC.Call(b.ctx, b.from, kindBackup, request)
+		part, err := b.rpc.Call(b.ctx, b.from, kindBackup, request)
 		if err != nil {
 			return 0, fmt.Errorf("fetch backup from %s: %w", b.from, err)
 		}

@@ -106,11 +106,8 @@ func (s *suspensions) wait(id string, term uint64, closing <-chan struct{}) (rea
 	return current.reached
 }
 
-// KeepDirect makes the leader replicate to these members itself, until the next call. A replica must
-// be among them for a heartbeat interval before it is promoted: raft counts a silent voter against
-// the leader's majority.
-func (n *Node) KeepDirect(ids []string) {
-	s := n.suspensions
+// keepDirect implements [Node.KeepDirect].
+func (s *suspensions) keepDirect(ids []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.direct = ids
@@ -119,7 +116,7 @@ func (n *Node) KeepDirect(ids []string) {
 	}
 }
 
-func (n *Node) handleSuspend(_ context.Context, from string, request []byte) ([]byte, error) {
+func (s *treeServer) handleSuspend(_ context.Context, from string, request []byte) ([]byte, error) {
 	d := &decoder{rest: request}
 	term := d.uvarint()
 	reached := d.uvarint()
@@ -127,43 +124,43 @@ func (n *Node) handleSuspend(_ context.Context, from string, request []byte) ([]
 	if d.end() != nil {
 		return nil, malformed("request for a suspension", from)
 	}
-	committed := n.raft.CommitIndex()
+	committed := s.raft.CommitIndex()
 	reached = min(reached, committed)
 	var err error
 	switch {
-	case n.unavailable() != nil || n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term:
+	case s.available.check() != nil || s.raft.State() != raft.Leader || s.raft.CurrentTerm() != term:
 		err = ErrNotLeader
-	case !n.hasSuffrage(from, raft.Nonvoter):
+	case !hasSuffrage(s.raft, from, raft.Nonvoter):
 		err = errDirect
 	case renews:
-		return appendError(nil, n.suspensions.renew(from, term, reached, committed)), nil
+		return appendError(nil, s.suspensions.renew(from, term, reached, committed)), nil
 	}
-	n.suspensions.end(from, reached)
+	s.suspensions.end(from, reached)
 	return appendError(nil, err), nil
 }
 
 // renewSuspension is the replica's side. It fails if the leader refuses, is silent, or runs a
 // release without the tree.
-func (n *Node) renewSuspension(ctx context.Context, leader Leadership) error {
-	if err := n.unavailable(); err != nil {
+func (t *treeFollower) renewSuspension(ctx context.Context, leader Leadership) error {
+	if err := t.available.check(); err != nil {
 		return err
 	}
-	if err := n.askSuspension(ctx, leader, 1); err != nil {
+	if err := t.askSuspension(ctx, leader, 1); err != nil {
 		return fmt.Errorf("suspend replication: %w", err)
 	}
-	n.renewed.Store(new(time.Now()))
+	t.renewed.Store(new(time.Now()))
 	return nil
 }
 
 // endSuspension spares this replica the wait for suspensionTTL.
-func (n *Node) endSuspension(ctx context.Context, leader Leadership) {
-	_ = n.askSuspension(ctx, leader, 0) // otherwise it expires
-	n.renewed.Store(nil)
+func (t *treeFollower) endSuspension(ctx context.Context, leader Leadership) {
+	_ = t.askSuspension(ctx, leader, 0) // otherwise it expires
+	t.renewed.Store(nil)
 }
 
-func (n *Node) askSuspension(ctx context.Context, leader Leadership, renews uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, n.config.scale(renewInterval))
+func (t *treeFollower) askSuspension(ctx context.Context, leader Leadership, renews uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, t.scale(renewInterval))
 	defer cancel()
-	reply, err := n.config.RPC.Call(ctx, leader.Leader, kindSuspend, appendUvarints(nil, leader.Term, n.raft.CommitIndex(), renews))
+	reply, err := t.rpc.Call(ctx, leader.Leader, kindSuspend, appendUvarints(nil, leader.Term, t.raft.CommitIndex(), renews))
 	return cmp.Or(err, (&decoder{rest: reply}).remoteErr())
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -36,64 +38,87 @@ func parentsOf(id string, replicas []string) []string {
 	return above
 }
 
+// treeFollower is a replica's side of the tree. It takes the place of the leader's replication.
+type treeFollower struct {
+	self   string
+	scale  func(time.Duration) time.Duration
+	alive  func(id string) bool
+	nameOf func(id string) string
+	log    *slog.Logger
+
+	raft      Consensus
+	rpc       RPC
+	transport Transport // without retries
+	logs      raft.LogStore
+	leaders   *leaderTracker
+	available *availability
+	futures   *pendingFutures
+
+	renewed atomic.Pointer[time.Time] // when the leader last renewed this peer's suspension; nil: none
+}
+
+// treeServer answers the replicas in the tree, as their parent or as the leader.
+type treeServer struct {
+	scale func(time.Duration) time.Duration
+
+	raft        Consensus
+	logs        raft.LogStore
+	machine     *machine
+	available   *availability
+	suspensions *suspensions
+}
+
 // parents returns the peers that this one may fetch from.
-func (n *Node) parents() []string {
-	servers := n.raft.GetConfiguration().Configuration().Servers
+func (t *treeFollower) parents() []string {
+	servers := t.raft.GetConfiguration().Configuration().Servers
 	if len(servers) <= treeFanOut {
 		return nil
 	}
 	replicas := make([]string, 0, len(servers))
 	for _, s := range servers {
-		if id := string(s.ID); s.Suffrage != raft.Voter && (n.config.Alive == nil || n.config.Alive(id)) {
+		if id := string(s.ID); s.Suffrage != raft.Voter && t.alive(id) {
 			replicas = append(replicas, id)
 		}
 	}
-	return parentsOf(n.config.ID, replicas)
+	return parentsOf(t.self, replicas)
 }
 
-// untilRenewal returns the time until the next multiple of the interval, at which other periodic
-// work wakes the process too.
-func (n *Node) untilRenewal() time.Duration {
-	interval := n.config.scale(renewInterval)
-	return interval - time.Duration(time.Now().UnixNano())%interval
-}
-
-// followTree fetches the log from a random parent whenever this peer has one, until ctx ends.
-func (n *Node) followTree(ctx context.Context) {
-	for sleep(ctx, n.untilRenewal()) {
-		parents := n.parents()
+// run fetches the log from a random parent whenever this peer has one, until ctx ends.
+func (t *treeFollower) run(ctx context.Context) {
+	for sleep(ctx, untilNext(t.scale(renewInterval))) {
+		parents := t.parents()
 		if len(parents) == 0 {
 			continue
 		}
-		n.leaders.refresh(0) // raft does not report a new term of the same leader
-		leader, changed := n.leaders.get()
+		t.leaders.refresh(0) // raft does not report a new term of the same leader
+		leader, changed := t.leaders.get()
 		if leader.Leader == "" {
 			continue
 		}
 		parent := parents[rand.IntN(len(parents))]
 		term, done := cancelOn(ctx, changed, errLeaderChanged)
-		err := n.followParent(term, leader, parent)
+		err := t.followParent(term, leader, parent)
 		done()
-		n.log.DebugContext(ctx, "the leader replicates to this peer", "parent", n.config.name(parent), "err", err)
+		t.log.DebugContext(ctx, "the leader replicates to this peer", "parent", t.nameOf(parent), "err", err)
 	}
 }
 
 var errOtherLevel = errors.New("the parent is no longer in the level above")
 
 // followParent takes the place of the leader's replication, and returns why that has ended.
-func (n *Node) followParent(ctx context.Context, leader Leadership, parent string) error {
-	if err := n.renewSuspension(ctx, leader); err != nil {
+func (t *treeFollower) followParent(ctx context.Context, leader Leadership, parent string) error {
+	if err := t.renewSuspension(ctx, leader); err != nil {
 		return err
 	}
-	defer n.endSuspension(ctx, leader)
+	defer t.endSuspension(ctx, leader)
 	following, stop := context.WithCancelCause(ctx)
 	var parts sync.WaitGroup
-	parts.Go(func() { stop(n.fetchLoop(following, leader, parent)) })
-	parts.Go(func() { stop(n.heartbeatLoop(following, leader)) })
-	for sleep(following, n.untilRenewal()) {
-		if !slices.Contains(n.parents(), parent) {
+	parts.Go(func() { stop(t.fetchLoop(following, leader, parent)) })
+	parts.Go(func() { stop(t.heartbeatLoop(following, leader)) })
+	for sleep(following, untilNext(t.scale(renewInterval))) {
+		if !slices.Contains(t.parents(), parent) {
 			stop(errOtherLevel)
-		} else if err := n.renewSuspension(following, leader); err != nil {
+		} else if err := t.renewSuspension(following, leader); err != nil {
 			stop(err)
 		}
 	}
@@ -103,13 +128,13 @@ func (n *Node) followParent(ctx context.Context, leader Leadership, parent strin
 }
 
 // heartbeatLoop keeps raft from forgetting the leader. The renewals show that it still leads.
-func (n *Node) heartbeatLoop(ctx context.Context, leader Leadership) error {
-	interval := n.config.scale(heartbeatTimeout) / 2
+func (t *treeFollower) heartbeatLoop(ctx context.Context, leader Leadership) error {
+	interval := t.scale(heartbeatTimeout) / 2
 	for {
-		if err := n.appendLocally(ctx, leader, &raft.AppendEntriesRequest{}); err != nil {
+		if err := t.appendLocally(ctx, leader, &raft.AppendEntriesRequest{}); err != nil {
 			return err
 		}
-		if !sleep(ctx, interval-time.Duration(time.Now().UnixNano())%interval) {
+		if !sleep(ctx, untilNext(interval)) {
 			return context.Cause(ctx)
 		}
 	}
@@ -119,13 +144,12 @@ var errRejected = errors.New("raft rejected the entries")
 
 // appendLocally passes a request to this peer's raft as if the leader had sent it. That is safe for
 // entries that were committed in the leader's term or before, because the leader has them too.
-func (n *Node) appendLocally(ctx context.Context, leader Leadership, req *raft.AppendEntriesRequest) error {
+func (t *treeFollower) appendLocally(ctx context.Context, leader Leadership, req *raft.AppendEntriesRequest) error {
 	req.Term = leader.Term
 	req.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.Leader), Addr: []byte(leader.Leader)}
-	t := n.transport.Transport
-	return n.futures.do(ctx, func() error {
+	return t.futures.do(ctx, func() error {
 		var resp raft.AppendEntriesResponse
-		if err := t.AppendEntries(raft.ServerID(n.config.ID), t.LocalAddr(), req, &resp); err != nil {
+		if err := t.transport.AppendEntries(raft.ServerID(t.self), t.transport.LocalAddr(), req, &resp); err != nil {
 			return fmt.Errorf("append locally: %w", err)
 		}
 		if !resp.Success {

@@ -6,33 +6,41 @@ import (
 	"slices"
 )
 
-// Majority asks all voters, which answer with Config.Witness, and returns nil as soon as a majority
-// says yes. Otherwise it returns ErrNoMajority. ctx should have a deadline.
-func (n *Node) Majority(ctx context.Context, question []byte) error {
-	return n.majority(ctx, func(ctx context.Context, id string) bool {
-		if id == n.config.ID {
-			return n.witness(ctx, id, question)
+// poller asks the voters a question with the answer yes or no, and answers for this peer.
+type poller struct {
+	self    string
+	handler func(ctx context.Context, from string, question []byte) bool // may be nil
+
+	raft Consensus
+	rpc  RPC
+}
+
+// poll implements [Node.Majority].
+func (p *poller) poll(ctx context.Context, question []byte) error {
+	return majority(ctx, p.raft, func(ctx context.Context, id string) bool {
+		if id == p.self {
+			return p.witness(ctx, id, question)
 		}
-		return n.askYes(ctx, id, kindWitness, question)
+		return askYes(ctx, p.rpc, id, kindWitness, question)
 	})
 }
 
 // witness needs no consensus, so a fenced or halted peer answers too.
-func (n *Node) witness(ctx context.Context, from string, question []byte) bool {
-	return n.config.Witness != nil && n.config.Witness(ctx, from, question)
+func (p *poller) witness(ctx context.Context, from string, question []byte) bool {
+	return p.handler != nil && p.handler(ctx, from, question)
 }
 
-func (n *Node) handleWitness(ctx context.Context, from string, question []byte) ([]byte, error) {
-	return yesOrNo(n.witness(ctx, from, question)), nil
+func (p *poller) handleWitness(ctx context.Context, from string, question []byte) ([]byte, error) {
+	return yesOrNo(p.witness(ctx, from, question)), nil
 }
 
-func (n *Node) voters() []Server {
-	return slices.DeleteFunc(n.Servers(), func(s Server) bool { return !s.Voter })
+func votersOf(r Consensus) []Server {
+	return slices.DeleteFunc(serversOf(r), func(s Server) bool { return !s.Voter })
 }
 
 // majority asks all voters in parallel and returns as soon as the result is certain.
-func (n *Node) majority(ctx context.Context, ask func(ctx context.Context, id string) bool) error {
-	voters := n.voters()
+func majority(ctx context.Context, r Consensus, ask func(ctx context.Context, id string) bool) error {
+	voters := votersOf(r)
 	needed := len(voters)/2 + 1
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -61,8 +69,8 @@ func (n *Node) majority(ctx context.Context, ask func(ctx context.Context, id st
 }
 
 // askYes reports whether a peer answers yes.
-func (n *Node) askYes(ctx context.Context, id string, kind byte, request []byte) bool {
-	reply, err := n.config.RPC.Call(ctx, id, kind, request)
+func askYes(ctx context.Context, rpc RPC, id string, kind byte, request []byte) bool {
+	reply, err := rpc.Call(ctx, id, kind, request)
 	return err == nil && len(reply) == 1 && reply[0] == 1
 }
 

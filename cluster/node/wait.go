@@ -54,3 +54,9 @@ func sendLatest[T any](c chan T, v T) {
 	}
 	c <- v
 }
+
+// untilNext returns the time until the next multiple of an interval, at which other periodic work wakes
+// the process too.
+func untilNext(interval time.Duration) time.Duration {
+	return interval - time.Duration(time.Now().UnixNano())%interval
+}

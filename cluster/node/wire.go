@@ -24,21 +24,6 @@ const (
 	kindFetch   byte = 13 // to a parent: committed entries
 )
 
-func (n *Node) registerHandlers() {
-	n.config.RPC.Handle(kindPropose, n.handlePropose)
-	n.config.RPC.Handle(kindAsk, n.handleAsk)
-	n.config.RPC.Handle(kindReadIndex, n.handleReadIndex)
-	n.config.RPC.Handle(kindConfirm, n.handleConfirm)
-	n.config.RPC.Handle(kindTransfer, n.handleTransfer)
-	n.config.RPC.Handle(kindPosition, n.handlePosition)
-	n.config.RPC.Handle(kindEndorse, n.handleEndorse)
-	n.config.RPC.Handle(kindWitness, n.handleWitness)
-	n.config.RPC.Handle(kindRestore, n.handleRestore)
-	n.config.RPC.Handle(kindBackup, n.handleBackup)
-	n.config.RPC.Handle(kindSuspend, n.handleSuspend)
-	n.config.RPC.Handle(kindFetch, n.handleFetch)
-}
-
 // ErrUnsent matches an [RPC] error if the peer cannot have seen the request.
 var ErrUnsent = errors.New("request not sent")
 
@@ -189,8 +174,8 @@ func malformed(kind string, from string) error {
 }
 
 // call sends a request that may change something. Its error matches ErrUnsent or ErrUnknownOutcome.
-func (n *Node) call(ctx context.Context, to string, kind byte, request []byte) (*decoder, error) {
-	reply, err := n.config.RPC.Call(ctx, to, kind, request)
+func call(ctx context.Context, rpc RPC, to string, kind byte, request []byte) (*decoder, error) {
+	reply, err := rpc.Call(ctx, to, kind, request)
 	if err != nil && !errors.Is(err, ErrUnsent) {
 		err = fmt.Errorf("%w: ask %s: %w", ErrUnknownOutcome, to, err)
 	}

@@ -38,7 +38,7 @@ func mutations() map[string]mutation {
 			rules, "released,_an_older_one",
 		},
 		"a consistent read asks the voters": {
-			"cluster/node/read.go", "err := n.confirmTerm(ctx, term); err != nil", "err := ctx.Err(); term == 0 || err != nil",
+			"cluster/node/read.go", "err := r.confirmTerm(ctx, term); err != nil", "err := ctx.Err(); term == 0 || err != nil",
 			simulated(), "consistent read at ",
 		},
 		released: {
