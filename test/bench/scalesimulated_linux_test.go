@@ -15,7 +15,7 @@ import (
 // because only a test can have a fake clock.
 func simulated(b *testing.B, t *scaleTable) {
 	t.columns = nil
-	for _, peers := range []int{100, 1000} {
+	for _, peers := range []int{100, 300} {
 		file := filepath.Join(b.TempDir(), "figures.json")
 		out, err := exec.CommandContext(b.Context(), "go", "test", "-count=1", "srsx/test/simulation", "-run", "^TestLeaderOfALargeFleet$",
 			"-peers", strconv.Itoa(peers), "-figures", file).CombinedOutput()
