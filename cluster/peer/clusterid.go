@@ -1,9 +1,7 @@
 package peer
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -142,22 +140,4 @@ func (p *Peer) setClusterID(id string) error {
 		return err
 	}
 	return p.gossip.UpdateMeta(func(m *gossip.Meta) { m.Cluster = id })
-}
-
-// clusterID returns the UUID in the state, or "" before initCluster.
-func (p *Peer) clusterID() string {
-	var c fsm.Cluster
-	p.View(func(s *fsm.State) { c, _ = s.Cluster() })
-	return c.ID
-}
-
-// initCluster commits a new cluster's UUID and secret. The first leader need not be the founder.
-func (p *Peer) initCluster(ctx context.Context) error {
-	if p.clusterID() != "" {
-		return nil
-	}
-	found := fsm.Found{ID: cmp.Or(p.founding.Status().Proposed, uuid.NewString())}
-	_, _ = rand.Read(found.Secret[:]) // never fails
-	_, err := p.Propose(ctx, found)
-	return err
 }

@@ -1,11 +1,10 @@
 package peer
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"srsx/cluster/membership/gossip"
@@ -31,38 +30,41 @@ var errRemoved = &conditionError{
 	"restart it to rejoin, or stop it if it should stay out",
 }
 
-func (p *Peer) nameTaken(holder gossip.Member) *conditionError {
-	if holder.Gossip == p.gossip.Addr() {
-		return &conditionError{
-			fmt.Errorf("the cluster still lists the previous %s at this address", holder.Name),
-			"wait a few seconds: this peer replaces it",
-		}
-	}
-	return &conditionError{
-		fmt.Errorf("name is taken: the peer at %s is called %s too", holder.Gossip, holder.Name),
-		"if that peer is dead, an empty peer replaces it within seconds; otherwise start this one with another -node",
-	}
+// condition finds out whether this peer has joined and can place streams, and why not.
+type condition struct {
+	self    string
+	config  Config
+	node    *node.Node
+	gossip  *gossip.Gossip
+	members *roster
+	founder *founder
+
+	wasMember bool        // when the peer opened
+	joined    atomic.Bool // see awaitJoined
 }
 
-// Decisive returns nil if this peer can place streams. Otherwise the error gives the root cause,
-// and has a method Remedy() string if an operator can help.
-func (p *Peer) Decisive() error {
-	err := p.Node.Decisive()
-	switch refused := p.WriteError(); {
+// isMember reports whether this peer has joined, in this run or before.
+func (c *condition) isMember() bool { return c.wasMember || c.joined.Load() }
+
+// decisive implements [Peer.Decisive].
+func (c *condition) decisive() error {
+	err := c.node.Decisive()
+	refused := c.node.WriteError()
+	switch {
 	case errors.Is(err, node.ErrClosed):
 		return err
-	case p.gossip.Removed():
+	case c.gossip.Removed():
 		return errRemoved
 	case refused != nil:
-		return &conditionError{fmt.Errorf("%s: %w", diskFault(refused), refused), p.diskRemedy()}
+		return &conditionError{fmt.Errorf("%s: %w", diskFault(refused), refused), c.diskRemedy()}
 	case errors.Is(err, node.ErrFenced):
-		return &conditionError{err, p.diskRemedy()}
+		return &conditionError{err, c.diskRemedy()}
 	case errors.Is(err, node.ErrHalted):
 		return &conditionError{err, "install the release of the other peers, or restart this one with an empty -data-dir"}
 	case err != nil:
-		return p.whyNoLeader()
+		return c.whyNoLeader()
 	}
-	if voters := p.census(); voters.diskFailed && !voters.hasMajority() { // they still follow the leader
+	if voters := c.members.census(); voters.diskFailed && !voters.hasMajority() { // they still follow the leader
 		return &conditionError{
 			fmt.Errorf("%w: %s left", errNoWriters, voters), "check the disks and processes of " + strings.Join(voters.missing, ", "),
 		}
@@ -78,21 +80,21 @@ func diskFault(err error) string {
 	return "disk refuses writes"
 }
 
-func (p *Peer) diskRemedy() string {
-	return "free or repair the disk (df -h " + p.config.Dir.Path(".") + "); the peer then recovers by itself"
+func (c *condition) diskRemedy() string {
+	return "free or repair the disk (df -h " + c.config.Dir.Path(".") + "); the peer then recovers by itself"
 }
 
-func (p *Peer) whyNoLeader() *conditionError {
-	if m, ok := p.gossip.Namesake(); ok && !p.joined.Load() {
-		return p.nameTaken(m)
+func (c *condition) whyNoLeader() *conditionError {
+	if m, ok := c.gossip.Namesake(); ok && !c.joined.Load() {
+		return c.founder.nameTaken(m)
 	}
-	if reason, _ := p.waiting(); reason != "" {
+	if reason, _ := c.founder.waiting(); reason != "" {
 		return &conditionError{
 			errors.New("not in a cluster yet: " + reason),
 			"check -retry-join and -bootstrap-expect, and run srsx doctor on the other peers",
 		}
 	}
-	voters := p.census()
+	voters := c.members.census()
 	if voters.hasMajority() {
 		return &conditionError{
 			fmt.Errorf("%w: no majority of the %d voters has answered yet", node.ErrNoLeader, voters.total),
@@ -102,33 +104,6 @@ func (p *Peer) whyNoLeader() *conditionError {
 	missing := strings.Join(voters.missing, ", ")
 	return &conditionError{
 		fmt.Errorf("%w: no majority: %s left, without %s", node.ErrNoLeader, voters, missing),
-		"start or reconnect " + missing + "; if their data is lost, follow " + p.config.Dir.Path("peers.info"),
+		"start or reconnect " + missing + "; if their data is lost, follow " + c.config.Dir.Path("peers.info"),
 	}
-}
-
-// census counts the voters.
-type census struct {
-	total      int
-	missing    []string // sorted names of those that have failed or cannot write
-	diskFailed bool     // at one of them at least
-}
-
-func (c census) hasMajority() bool { return c.total-len(c.missing) > c.total/2 }
-func (c census) String() string {
-	return fmt.Sprintf("%d of %d voters", c.total-len(c.missing), c.total)
-}
-
-func (p *Peer) census() (c census) {
-	for _, s := range p.Servers() {
-		if !s.Voter {
-			continue
-		}
-		c.total++
-		if m, _ := p.gossip.Member(s.ID); m.State != gossip.Alive || m.DiskFailed {
-			c.missing = append(c.missing, cmp.Or(m.Name, s.Addr))
-			c.diskFailed = c.diskFailed || m.DiskFailed
-		}
-	}
-	slices.Sort(c.missing)
-	return c
 }

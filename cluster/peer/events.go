@@ -34,16 +34,21 @@ func sleepAligned(ctx context.Context) bool {
 // eventLog logs each change of the members, the majority and the disk once, and its end. It
 // compares states, so every peer logs the same events, however it learnt of them.
 type eventLog struct {
-	peer *Peer
+	self      string
+	config    Config
+	node      *node.Node
+	gossip    *gossip.Gossip
+	roster    *roster
+	condition *condition
 
-	members map[string]standing // by id, as last logged
-	joined  time.Time           // when this peer logged that it had joined; zero: not yet
-	outage  time.Time           // start of the logged loss of the majority; zero: none
-	refused time.Time           // when the disk last refused a write; zero: it works
+	members map[string]memberState // by id, as last logged
+	joined  time.Time              // when this peer logged that it had joined; zero: not yet
+	outage  time.Time              // start of the logged loss of the majority; zero: none
+	refused time.Time              // when the disk last refused a write; zero: it works
 }
 
-// standing is what the log has said about a member.
-type standing struct {
+// memberState is what the log has said about a member.
+type memberState struct {
 	epoch                     uint64
 	name                      string
 	listed                    time.Time // when it was first seen in the configuration
@@ -51,14 +56,14 @@ type standing struct {
 	voter, failed, diskFailed bool
 }
 
-func (p *Peer) logEvents(ctx context.Context) error {
-	l := eventLog{peer: p, members: make(map[string]standing)}
+func (l *eventLog) run(ctx context.Context) error {
 	for sleepAligned(ctx) {
-		if p.gossip.Removed() { // gossip has logged it
-			MarkLeft(p.config.Dir)
+		if l.gossip.Removed() { // gossip has logged it
+			MarkLeft(l.config.Dir)
 			break
 		}
-		if self, _ := p.gossip.Member(p.id); !self.Leaving && !errors.Is(p.Node.Decisive(), node.ErrClosed) {
+		self, _ := l.gossip.Member(l.self)
+		if !self.Leaving && !errors.Is(l.node.Decisive(), node.ErrClosed) {
 			l.checkDisk(ctx, self)
 			l.checkMembers(ctx)
 			l.checkMajority(ctx)
@@ -69,34 +74,33 @@ func (p *Peer) logEvents(ctx context.Context) error {
 
 // log writes a sentence for people. The key "event" is for scripts.
 func (l *eventLog) log(ctx context.Context, level slog.Level, event, text string, args ...any) {
-	l.peer.log.With("event", event).Log(ctx, level, text, args...) //nolint:sloglint // see above
+	l.config.Log.With("event", event).Log(ctx, level, text, args...) //nolint:sloglint // see above
 }
 
 // checkDisk also gossips the disk's condition. The store's watchdog logs a stall itself.
 func (l *eventLog) checkDisk(ctx context.Context, self gossip.Member) {
-	p := l.peer
-	switch err := p.WriteError(); {
+	err := l.node.WriteError()
+	switch {
 	case err != nil:
 		if l.refused.IsZero() {
-			l.log(ctx, slog.LevelError, "disk-failed", diskFault(err)+": this peer takes no part in decisions, media goes on", "err", err, "do", p.diskRemedy())
+			l.log(ctx, slog.LevelError, "disk-failed", diskFault(err)+": this peer takes no part in decisions, media goes on", "err", err, "do", l.condition.diskRemedy())
 		}
 		l.refused = time.Now()
 	case !l.refused.IsZero() && time.Since(l.refused) > diskSettling:
 		l.refused = time.Time{}
 		l.log(ctx, slog.LevelInfo, "disk-ok", "disk takes writes again")
 	}
-	if failed := !l.refused.IsZero() || p.Status().Fenced; failed != self.DiskFailed {
-		_ = p.gossip.UpdateMeta(func(m *gossip.Meta) { m.DiskFailed = failed }) // a flag always fits
+	if failed := !l.refused.IsZero() || l.node.Status().Fenced; failed != self.DiskFailed {
+		_ = l.gossip.UpdateMeta(func(m *gossip.Meta) { m.DiskFailed = failed }) // a flag always fits
 	}
 }
 
 func (l *eventLog) checkMembers(ctx context.Context) {
-	p := l.peer
-	if !p.wasMember && !p.joined.Load() {
+	if !l.condition.isMember() {
 		return // the log that it receives contains past configurations
 	}
-	voters := p.census()
-	servers := p.Servers()
+	voters := l.roster.census()
+	servers := l.node.Servers()
 	listed := make(map[string]bool, len(servers))
 	for _, s := range servers {
 		listed[s.ID] = true
@@ -108,7 +112,7 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 		delete(l.members, id)
 		event := "peer-left"
 		text := fmt.Sprintf("%s left the cluster; %s alive", was.name, voters)
-		if slices.ContainsFunc(p.Alive(), func(m gossip.Member) bool { return m.Name == was.name && m.ID != id }) {
+		if slices.ContainsFunc(l.roster.others(), func(m gossip.Member) bool { return m.Name == was.name && m.ID != id }) {
 			event = "peer-replaced"
 			text = was.name + " is replaced by an empty peer of the same name"
 		}
@@ -117,13 +121,13 @@ func (l *eventLog) checkMembers(ctx context.Context) {
 	for _, s := range servers {
 		l.checkMember(ctx, s, voters)
 	}
-	if l.joined.IsZero() && p.joined.Load() {
+	if l.joined.IsZero() && l.condition.joined.Load() {
 		l.joined = time.Now()
-		l.log(ctx, slog.LevelInfo, "joined", fmt.Sprintf("joined the cluster as a %s; %s alive", l.members[p.id].role(), voters))
+		l.log(ctx, slog.LevelInfo, "joined", fmt.Sprintf("joined the cluster as a %s; %s alive", l.members[l.self].role(), voters))
 	}
 }
 
-func (s standing) role() string {
+func (s memberState) role() string {
 	if s.voter {
 		return "voter"
 	}
@@ -131,13 +135,14 @@ func (s standing) role() string {
 }
 
 func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census) {
-	m, _ := l.peer.gossip.Member(s.ID)
+	m, _ := l.gossip.Member(s.ID)
 	was, known := l.members[s.ID]
-	now := standing{
+	now := memberState{
 		name: cmp.Or(m.Name, was.name, s.Addr), listed: cmp.Or(was.listed, time.Now()), met: was.met || m.State == gossip.Alive,
-		epoch: m.Epoch, voter: s.Voter, diskFailed: m.DiskFailed && s.ID != l.peer.id,
+		epoch: m.Epoch, voter: s.Voter, diskFailed: m.DiskFailed && s.ID != l.self,
 	}
-	now.failed = m.State != gossip.Alive && (now.met || time.Since(now.listed) > meetAllowance)
+	expected := now.met || time.Since(now.listed) > meetAllowance
+	now.failed = expected && m.State != gossip.Alive
 	if m.State == gossip.Left {
 		return // its removal follows
 	}
@@ -165,15 +170,15 @@ func (l *eventLog) checkMember(ctx context.Context, s node.Server, voters census
 }
 
 func (l *eventLog) checkMajority(ctx context.Context) {
-	p := l.peer
-	why := p.Decisive()
-	since := cmp.Or(p.Status().LeaderlessSince, time.Now())
-	lost := errors.Is(why, errNoWriters) || (errors.Is(why, node.ErrNoLeader) && time.Since(since) > p.scale(electionAllowance))
+	why := l.condition.decisive()
+	since := cmp.Or(l.node.Status().LeaderlessSince, time.Now())
+	leaderless := errors.Is(why, node.ErrNoLeader) && time.Since(since) > l.config.scale(electionAllowance)
+	lost := leaderless || errors.Is(why, errNoWriters)
 	switch {
 	case why == nil && !l.outage.IsZero():
 		l.log(ctx, slog.LevelInfo, "majority-restored", "majority restored: new streams are accepted", "after", time.Since(l.outage).Round(time.Second))
 		l.outage = time.Time{}
-	case lost && l.outage.IsZero() && (p.wasMember || p.joined.Load()):
+	case lost && l.outage.IsZero() && l.condition.isMember():
 		l.outage = since
 		l.log(ctx, slog.LevelError, "majority-lost", "majority lost: new streams are refused", "do", "srsx doctor names the missing voters; placed streams continue")
 	}

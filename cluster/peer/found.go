@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"srsx/cluster/internal/async"
@@ -10,82 +11,93 @@ import (
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
+	"srsx/cluster/transport/port"
 )
 
-func (p *Peer) newFounding() *founding.Participant {
-	return founding.NewParticipant(founding.Config{
-		Self:  founding.Peer{ID: p.id, Name: p.config.Name, Expect: p.config.Expect, NonVoter: p.config.NonVoter},
-		File:  p.config.Dir.Path(foundingFile),
-		View:  p.foundingView,
-		Send:  func(ctx context.Context, to string, message []byte) error { return p.gossip.Send(ctx, to, message) },
-		Found: p.bootstrap,
-		Log:   p.log,
+// founder brings a newcomer into a cluster: it joins the seeds, or founds a cluster with other newcomers.
+type founder struct {
+	self        string
+	config      Config
+	log         *slog.Logger
+	port        *port.Port
+	members     *roster
+	participant *founding.Participant
+}
+
+// newFounder runs before gossip is open, because gossip delivers the participant's messages.
+func newFounder(config Config, clusterPort *port.Port, members *roster) *founder {
+	f := &founder{self: members.self, config: config, log: config.Log, port: clusterPort, members: members}
+	f.participant = founding.NewParticipant(founding.Config{
+		Self: founding.Peer{ID: f.self, Name: config.Name, Expect: config.Expect, NonVoter: config.NonVoter},
+		File: config.Dir.Path(foundingFile),
+		View: f.foundingView,
+		Send: func(ctx context.Context, to string, message []byte) error {
+			return members.gossip.Send(ctx, to, message)
+		},
+		Found: f.bootstrap,
+		Log:   config.Log,
 	})
+	return f
 }
 
 // callerWait is how long a single peer listens before it founds a cluster. If it replaces a member,
 // a leader or candidate dials its address within that time.
 const callerWait = time.Second
 
-// scale applies Config.Multiplier.
-func (p *Peer) scale(d time.Duration) time.Duration {
-	return d * time.Duration(max(p.config.Multiplier, 1))
-}
-
 // joinOrFound joins the seeds of -join and then runs the founding protocol. A failed join never
 // founds a cluster, and a single peer first looks for an existing one.
-func (p *Peer) joinOrFound(ctx context.Context) error {
-	member := p.mayHaveLog()
-	if err := p.joinFirst(ctx); err != nil {
+func (f *founder) joinOrFound(ctx context.Context) error {
+	member := f.mayHaveLog()
+	if err := f.joinFirst(ctx); err != nil {
 		if !member {
 			return err
 		}
 		// Gossip keeps retrying the saved addresses.
-		p.log.WarnContext(ctx, "no seed answers yet", "err", err)
+		f.log.WarnContext(ctx, "no seed answers yet", "err", err)
 	}
-	if p.config.Expect == 1 && !member {
-		async.Sleep(ctx, p.scale(callerWait))
+	if f.config.Expect == 1 && !member {
+		async.Sleep(ctx, f.config.scale(callerWait))
 		select {
-		case <-p.gossip.Tried():
+		case <-f.members.gossip.Tried():
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	return p.founding.Serve(ctx)
+	return f.participant.Serve(ctx)
 }
 
-func (p *Peer) joinFirst(ctx context.Context) error {
-	if len(p.config.Join) == 0 {
+func (f *founder) joinFirst(ctx context.Context) error {
+	if len(f.config.Join) == 0 {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, p.config.JoinTimeout)
+	limited, cancel := context.WithTimeout(ctx, f.config.JoinTimeout)
 	defer cancel()
-	if err := p.gossip.Join(limited, p.config.Join...); err != nil && ctx.Err() == nil {
+	if err := f.members.gossip.Join(limited, f.config.Join...); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("-join: %w", err)
 	}
 	return nil
 }
 
 // mayHaveLog reports whether this peer is or may have been a member. If so, it must not found.
-func (p *Peer) mayHaveLog() bool {
-	has, err := p.HasState()
-	return has || err != nil || p.inCluster()
+func (f *founder) mayHaveLog() bool {
+	has, err := f.members.node.HasState()
+	return has || err != nil || f.members.inCluster()
 }
 
-func (p *Peer) foundingView() founding.View {
-	v := founding.View{Member: p.mayHaveLog()}
+func (f *founder) foundingView() founding.View {
+	v := founding.View{Member: f.mayHaveLog()}
 	// These two show a running cluster before gossip lets this peer in.
-	if m, ok := p.gossip.Namesake(); ok && m.Cluster != "" {
+	if m, ok := f.members.gossip.Namesake(); ok && m.Cluster != "" {
 		v.Peers = append(v.Peers, founding.Peer{ID: m.ID, Name: m.Name, Cluster: m.Cluster})
-	} else if name, id, ok := p.port.Caller(); ok {
+	} else if name, id, ok := f.port.Caller(); ok {
 		v.Peers = append(v.Peers, founding.Peer{ID: name, Name: name, Cluster: id})
 	}
-	members := p.gossip.Members()
+	members := f.members.gossip.Members()
 	for _, m := range members {
 		if superseded(m, members) {
 			m.Cluster = "" // if that holds for all members, their cluster is gone
 		}
-		if m.ID != p.id {
+		if m.ID != f.self {
 			v.Peers = append(v.Peers, founding.Peer{
 				ID: m.ID, Name: m.Name, Present: m.State == gossip.Alive, Gone: m.State == gossip.Left,
 				Cluster: m.Cluster, Expect: int(m.Expect), NonVoter: m.NonVoter,
@@ -96,26 +108,14 @@ func (p *Peer) foundingView() founding.View {
 }
 
 // bootstrap creates the cluster's log. The lowest ids vote, which includes the founder.
-func (p *Peer) bootstrap(ctx context.Context, proposal founding.Proposal) error {
+func (f *founder) bootstrap(ctx context.Context, proposal founding.Proposal) error {
 	var servers []node.Server
 	for i, id := range proposal.Peers {
-		addr := p.resolve(id)
+		addr := f.members.resolve(id)
 		if addr == "" {
 			return fmt.Errorf("peer %s of the proposal is no longer known", id)
 		}
 		servers = append(servers, node.Server{ID: id, Addr: addr, Voter: i < quorum.InitialVoters(len(proposal.Peers))})
 	}
-	return p.Bootstrap(ctx, servers)
-}
-
-// Join contacts the peers at the given gossip addresses.
-func (p *Peer) Join(ctx context.Context, addrs ...string) error {
-	for _, addr := range addrs {
-		if err := gossip.CheckSeed(addr); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-	defer cancel()
-	return p.gossip.Join(ctx, addrs...)
+	return f.members.node.Bootstrap(ctx, servers)
 }

@@ -41,7 +41,7 @@ func TestDataOfEarlierVersionsIsRead(t *testing.T) {
 			c.Multiplier = 1
 			c.Dir = dataDir(t, filepath.Join(all, "data"))
 		})
-		waittest.Eventually(t, "it leads with the data of "+version, func() bool { return p.reconciler.Load() != nil })
+		waittest.Eventually(t, "it leads with the data of "+version, func() bool { return p.leading.reconciler.Load() != nil })
 		if got := p.describe(); got != string(want) {
 			t.Errorf("%s: state is\n%s\nwant\n%s", version, got, want)
 		}
@@ -69,7 +69,7 @@ func writeGolden(t *testing.T, file string) {
 		c.Expect = 1
 		c.Dir = dataDir(t, from)
 	})
-	waittest.Eventually(t, "it has a name", func() bool { return p.clusterID() != "" })
+	waittest.Eventually(t, "it has a name", func() bool { return p.members.clusterID() != "" })
 	for _, name := range []string{"in the snapshot", "released", "moved", "forgotten"} {
 		place(t, p, name)
 	}

@@ -143,7 +143,7 @@ func startCluster(t *testing.T, change ...func(*Config)) []*testPeer {
 	}
 	for _, p := range peers {
 		waittest.Within(t, slowTimeout, p.config.Name+" knows a, b and c vote", p.votes("a", "b", "c"))
-		waittest.Eventually(t, p.config.Name+" knows the cluster's name", func() bool { return p.clusterID() != "" })
+		waittest.Eventually(t, p.config.Name+" knows the cluster's name", func() bool { return p.members.clusterID() != "" })
 	}
 	return peers
 }
@@ -185,7 +185,7 @@ func leader(t *testing.T, peers ...*testPeer) (leads *testPeer, others []*testPe
 		leads = nil
 		others = nil
 		for _, p := range peers {
-			if p.reconciler.Load() != nil {
+			if p.leading.reconciler.Load() != nil {
 				leads = p
 			} else {
 				others = append(others, p)

@@ -62,7 +62,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 	}
 	for name, outsider := range outsiders {
 		waittest.Eventually(t, "it says why it waits: "+name, outsider.logged("not in a cluster yet"))
-		if outsider.inCluster() || !member.votes("a")() || !member.replicas()() {
+		if outsider.members.inCluster() || !member.votes("a")() || !member.replicas()() {
 			t.Errorf("%s: it knows %v, the member %v; want it out", name, outsider.Servers(), member.Servers())
 		}
 		outsider.kill(t)
@@ -71,7 +71,7 @@ func TestWrongKeyOrClusterNameIsRefused(t *testing.T) {
 		seededBy(member)(c)
 		c.Key = key
 	})
-	waittest.Eventually(t, "one with the key is let in", func() bool { return friend.clusterID() != "" })
+	waittest.Eventually(t, "one with the key is let in", func() bool { return friend.members.clusterID() != "" })
 }
 
 // The state survives a restart on other ports, and a stopped peer leaks nothing.
@@ -89,7 +89,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 	baseline := proxytest.Measure(t)
 	for range 2 {
 		again := start(t, "a", alone)
-		waittest.Eventually(t, "it leads again", func() bool { return again.reconciler.Load() != nil })
+		waittest.Eventually(t, "it leads again", func() bool { return again.leading.reconciler.Load() != nil })
 		if !again.hasStream("one") {
 			t.Error("it does not know what it has written")
 		}
@@ -115,8 +115,8 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 	}))
 	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	b := start(t, "b", reads(2, seededBy(a)))
-	waittest.Eventually(t, "b is a member", func() bool { return a.isServer(b.id) && b.isServer(b.id) })
-	if inUse := b.batchVersion(); inUse != 1 {
+	waittest.Eventually(t, "b is a member", func() bool { return a.members.isServer(b.id) && b.members.isServer(b.id) })
+	if inUse := b.versions.batchVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that a reads", inUse)
 	}
 	a.shutDown(t)
@@ -125,13 +125,13 @@ func TestCommandVersionIsNegotiated(t *testing.T) {
 		c.Dir = dataDir(t, path)
 	}))
 	for _, p := range []*testPeer{a, b} {
-		waittest.Eventually(t, p.config.Name+" writes what both read since a was upgraded", func() bool { return p.batchVersion() == 2 })
+		waittest.Eventually(t, p.config.Name+" writes what both read since a was upgraded", func() bool { return p.versions.batchVersion() == 2 })
 	}
 	old := start(t, "old", reads(1, seededBy(a)))
 	waittest.Eventually(t, "the old one says that it needs a newer release", old.logged("ERROR", "commands up to version 1", "the cluster uses 2"))
 	leads, _ := leader(t, a, b)
 	waittest.Eventually(t, "the leader says so, too", leads.logged("peer is left as it is", "old understands commands up to version 1"))
-	if a.isServer(old.id) || old.inCluster() {
+	if a.members.isServer(old.id) || old.members.inCluster() {
 		t.Error("the old one was let in")
 	}
 	place(t, b, "s")
@@ -156,10 +156,10 @@ func TestAbsentMemberOfAnOlderReleaseCounts(t *testing.T) {
 	if err := b.TransferLeadership(ctx, "b"); err != nil {
 		t.Fatal(err)
 	}
-	waittest.Eventually(t, "b leads", func() bool { return b.reconciler.Load() != nil })
+	waittest.Eventually(t, "b leads", func() bool { return b.leading.reconciler.Load() != nil })
 	a.kill(t)
 	time.Sleep(2 * versionTTL) // let the cache expire
-	if inUse := b.commandVersion(); inUse != 1 {
+	if inUse := b.versions.commandVersion(); inUse != 1 {
 		t.Errorf("version %d in use; want 1, which is all that the absent one reads", inUse)
 	}
 }
@@ -169,10 +169,10 @@ func TestOlderReleaseMayJoinUntilCopiesAreUsed(t *testing.T) {
 	a := start(t, "a", func(c *Config) { c.Expect = 1 })
 	waittest.Eventually(t, "a is a cluster", a.votes("a"))
 	place(t, a, "s")
-	if got := a.requiredVersion(); got > fsm.RunsVersion {
+	if got := a.versions.requiredVersion(); got > fsm.RunsVersion {
 		t.Errorf("a new member needs version %d after an ordinary placement", got)
 	}
-	if _, err := a.Propose(t.Context(), fsm.Evacuate{ID: "o"}); err != nil || a.requiredVersion() != fsm.CopiesVersion {
-		t.Errorf("Propose = %v; a new member then needs version %d, want %d", err, a.requiredVersion(), fsm.CopiesVersion)
+	if _, err := a.Propose(t.Context(), fsm.Evacuate{ID: "o"}); err != nil || a.versions.requiredVersion() != fsm.CopiesVersion {
+		t.Errorf("Propose = %v; a new member then needs version %d, want %d", err, a.versions.requiredVersion(), fsm.CopiesVersion)
 	}
 }

@@ -2,66 +2,29 @@ package peer
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"net/netip"
 	"slices"
-	"sync"
-	"time"
 
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/node"
-	"srsx/cluster/transport/port"
+	"srsx/fsm"
 )
 
-// Vitals are the statistics that a peer reports on request.
-type Vitals struct {
-	Streams  int  // placements in its copy of the state
-	Sessions int  // local media sessions
-	Insecure bool // it has logged security warnings
+// roster is what this peer knows about the others, from gossip and from the Raft configuration. The
+// port and the node need it before they are open, so Open sets gossip and node as it goes.
+type roster struct {
+	self   string
+	gossip *gossip.Gossip
+	node   *node.Node
+	opened chan struct{} // closed when node is set
 }
 
-// Member is one peer as this one sees it.
-type Member struct {
-	gossip.Member
-
-	Vitals // zero when it did not answer
-}
-
-const vitalsTimeout = 500 * time.Millisecond
-
-// Members returns all peers, this one included, ordered by name.
-func (p *Peer) Members(ctx context.Context) []Member {
-	ctx, cancel := context.WithTimeout(ctx, vitalsTimeout)
-	defer cancel()
-	known := p.Known()
-	members := make([]Member, len(known))
-	var asking sync.WaitGroup
-	for i, m := range known {
-		members[i].Member = m
-		switch {
-		case m.ID == p.id:
-			members[i].Vitals = p.config.Vitals()
-		case m.State == gossip.Alive:
-			asking.Go(func() {
-				answer, err := p.calls.Call(ctx, port.Target{ID: m.ID}, kindVitals, nil)
-				if err == nil {
-					_ = json.Unmarshal(answer, &members[i].Vitals) // best effort across versions
-				}
-			})
-		}
-	}
-	asking.Wait()
-	return members
-}
-
-// Known returns the holder of each name that gossip knows, ordered by name, without calling them.
-// A name passes to a replacement when the former holder has left.
-func (p *Peer) Known() []gossip.Member {
+// known implements [Peer.Known].
+func (r *roster) known() []gossip.Member {
 	rank := func(m gossip.Member) int {
-		return slices.Index([]bool{m.ID == p.id, p.isServer(m.ID), m.State == gossip.Failed, m.State == gossip.Alive, true}, true)
+		return slices.Index([]bool{m.ID == r.self, r.isServer(m.ID), m.State == gossip.Failed, m.State == gossip.Alive, true}, true)
 	}
-	members := p.gossip.Members()
+	members := r.gossip.Members()
 	slices.SortStableFunc(members, func(a, b gossip.Member) int {
 		if a.Name != b.Name {
 			return cmp.Compare(a.Name, b.Name)
@@ -71,45 +34,95 @@ func (p *Peer) Known() []gossip.Member {
 	return slices.CompactFunc(members, func(a, b gossip.Member) bool { return a.Name == b.Name })
 }
 
-// Alive returns the other live peers according to gossip.
-func (p *Peer) Alive() []gossip.Member {
-	return slices.DeleteFunc(p.gossip.Members(), func(m gossip.Member) bool { return m.ID == p.id || m.State != gossip.Alive })
+// others implements [Peer.Alive].
+func (r *roster) others() []gossip.Member {
+	return slices.DeleteFunc(r.gossip.Members(), func(m gossip.Member) bool { return m.ID == r.self || m.State != gossip.Alive })
 }
 
-// NameOf returns the name of the member with an id, or "".
-func (p *Peer) NameOf(id string) string {
-	m, _ := p.gossip.Member(id)
+// nameOf implements [Peer.NameOf].
+func (r *roster) nameOf(id string) string {
+	m, _ := r.gossip.Member(id)
 	return m.Name
 }
 
-func (p *Peer) isAlive(id string) bool {
-	m, _ := p.gossip.Member(id)
+func (r *roster) isAlive(id string) bool {
+	m, _ := r.gossip.Member(id)
 	return m.State == gossip.Alive
 }
 
 // lookUp finds a peer by name or id, in gossip or else in the Raft configuration.
-func (p *Peer) lookUp(name string) (gossip.Member, error) {
-	for _, m := range p.Known() {
+func (r *roster) lookUp(name string) (gossip.Member, error) {
+	for _, m := range r.known() {
 		if m.Name == name {
 			return m, nil
 		}
 	}
-	if m, ok := p.gossip.Member(name); ok {
+	if m, ok := r.gossip.Member(name); ok {
 		return m, nil
 	}
-	if p.isServer(name) {
+	if r.isServer(name) {
 		return gossip.Member{Meta: gossip.Meta{ID: name}}, nil
 	}
 	return gossip.Member{}, node.ErrUnknownMember
 }
 
 // find is lookUp for a peer other than this one.
-func (p *Peer) find(name string) (gossip.Member, error) {
-	m, err := p.lookUp(name)
-	if err == nil && m.ID == p.id {
+func (r *roster) find(name string) (gossip.Member, error) {
+	m, err := r.lookUp(name)
+	if err == nil && m.ID == r.self {
 		err = ErrSelf
 	}
 	return m, err
+}
+
+// inCluster reports whether this peer has a Raft configuration.
+func (r *roster) inCluster() bool { return len(r.node.Servers()) > 0 }
+
+// isServer reports whether id is in this peer's Raft configuration.
+func (r *roster) isServer(id string) bool {
+	return slices.ContainsFunc(r.node.Servers(), func(s node.Server) bool { return s.ID == id })
+}
+
+// isVoter is isServer for a server that votes.
+func (r *roster) isVoter(id string) bool {
+	return slices.ContainsFunc(r.node.Servers(), func(s node.Server) bool { return s.ID == id && s.Voter })
+}
+
+// resolve returns a peer's cluster address from gossip, or else from the Raft configuration.
+func (r *roster) resolve(id string) string {
+	if m, ok := r.gossip.Member(id); ok {
+		return m.ClusterAddr
+	}
+	select {
+	case <-r.opened:
+	default:
+		return ""
+	}
+	for _, s := range r.node.Servers() {
+		if s.ID == id {
+			return s.Addr
+		}
+	}
+	return ""
+}
+
+// awaitsName reports whether m must stay out of Raft because its name still has another holder.
+func (r *roster) awaitsName(m gossip.Member, members []gossip.Member) bool {
+	taken := slices.ContainsFunc(members, func(o gossip.Member) bool {
+		if o.Name != m.Name || o.ID == m.ID {
+			return false
+		}
+		cameFirst := o.State != gossip.Left && m.Cluster == ""
+		return cameFirst || r.isServer(o.ID)
+	})
+	return taken && !r.isServer(m.ID)
+}
+
+// clusterID returns the UUID in the state, or "" before initCluster.
+func (r *roster) clusterID() string {
+	var c fsm.Cluster
+	r.node.View(func(s *fsm.State) { c, _ = s.Cluster() })
+	return c.ID
 }
 
 // peersFile is where gossip keeps the members for the next start.

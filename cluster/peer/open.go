@@ -26,8 +26,7 @@ func Open(ctx context.Context, config Config) (*Peer, error) {
 	config = config.withDefaults()
 	p := &Peer{
 		config: config, log: config.Log,
-		opened: make(chan struct{}), founded: make(chan string, 1),
-		leadership: make(chan node.Leadership, 1), left: make(chan struct{}),
+		founded: make(chan string, 1), leadership: make(chan node.Leadership, 1),
 	}
 	if err := p.open(ctx); err != nil {
 		return nil, errors.Join(err, p.closeParts())
@@ -49,22 +48,54 @@ func (p *Peer) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	p.members = &roster{self: p.id, opened: make(chan struct{})}
+	p.versions = &versions{newest: p.config.maxVersion, members: p.members}
 	err = p.openPort(ctx, clusterID)
 	if err != nil {
 		return err
 	}
-	p.founding = p.newFounding()
+	p.founder = newFounder(p.config, p.port, p.members)
 	err = p.openGossip(ctx, clusterID)
 	if err != nil {
 		return err
 	}
+	p.members.gossip = p.gossip
 	err = p.openNode(ctx, stalled)
 	if err != nil {
 		return err
 	}
-	p.wasMember = p.isServer(p.id)
-	close(p.opened)
+	p.members.node = p.Node
+	close(p.members.opened)
+	p.assemble()
 	return nil
+}
+
+// assemble makes the parts that need the node, and lets them answer the other peers.
+func (p *Peer) assemble() {
+	c := p.config
+	p.condition = &condition{
+		self: p.id, config: c, node: p.Node, gossip: p.gossip, members: p.members, founder: p.founder,
+		wasMember: p.members.isServer(p.id),
+	}
+	p.leading = &leading{
+		self: p.id, scale: c.scale, log: p.log, node: p.Node, gossip: p.gossip, port: p.port,
+		members: p.members, versions: p.versions, founding: p.founder.participant, leadership: p.leadership,
+	}
+	p.remover = &remover{
+		self: p.id, dir: c.Dir, scale: c.scale, log: p.log, node: p.Node, gossip: p.gossip, calls: p.calls,
+		members: p.members, leading: p.leading, left: make(chan struct{}),
+	}
+	p.keys = &keys{self: p.id, log: p.log, ring: p.ring, gossip: p.gossip, calls: p.calls}
+	p.media = &mediaCalls{self: p.id, handler: c.Media, gossip: p.gossip, calls: p.calls}
+	p.events = &eventLog{
+		self: p.id, config: c, node: p.Node, gossip: p.gossip, roster: p.members, condition: p.condition,
+		members: make(map[string]memberState),
+	}
+
+	p.calls.Handle(kindVitals, p.answerVitals)
+	p.calls.Handle(kindRing, p.keys.answerRing)
+	p.calls.Handle(kindRemove, p.remover.answerRemove)
+	p.calls.Handle(kindMedia, p.media.answer)
 }
 
 func (p *Peer) openRing() (*keyring.Ring, error) {
@@ -113,13 +144,12 @@ func (p *Peer) openPort(ctx context.Context, clusterID string) (err error) {
 	}
 	p.port, err = port.Listen(ctx, p.config.Listen, port.Config{
 		NodeID: p.id, NodeName: p.config.Name, ClusterName: p.config.ClusterName, ClusterID: clusterID,
-		Keys: p.ring, Certs: certificates, Resolve: p.resolve, Log: p.log,
+		Keys: p.ring, Certs: certificates, Resolve: p.members.resolve, Log: p.log,
 	})
 	if err != nil {
 		return fmt.Errorf("-cluster: %w", err)
 	}
 	p.calls = rpc.New(p.port, rpc.Config{Log: p.log})
-	p.serveCalls()
 	return nil
 }
 
@@ -135,8 +165,9 @@ func (p *Peer) openGossip(ctx context.Context, clusterID string) (err error) {
 			Expect: uint16(min(max(p.config.Expect, 0), math.MaxUint16)), NonVoter: p.config.NonVoter,
 			Media: p.config.MediaPorts, MediaHosts: p.config.MediaHosts, KeepsVisits: true,
 		},
-		Label: p.config.ClusterName, Listen: p.config.GossipListen, Encryption: p.encryption(), Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
-		Seeds: p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founding.Deliver,
+		Label: p.config.ClusterName, Listen: p.config.GossipListen, Encryption: encryptionOf(p.ring),
+		Advertise: cmp.Or(p.config.GossipAdvertise, p.config.Advertise),
+		Seeds:     p.config.RetryJoin, PeersFile: p.config.Dir.Path(peersFile), OnMessage: p.founder.participant.Deliver,
 		OnClosedPort: p.config.OnClosedPort, Log: p.log,
 	})
 	if err != nil {
@@ -172,9 +203,11 @@ func (p *Peer) openNode(ctx context.Context, stalled <-chan bool) (err error) {
 	p.Node, err = node.Open(ctx, node.Config{
 		ID: p.id, RecoveryDir: p.config.Dir.Path("."),
 		Logs: p.disk, Stable: p.disk, Snapshots: p.disk.Snapshots(), Transport: transport, RPC: nodeCalls{p.calls},
-		Observer: &observer{next: p.config.Observer, founded: p.founded}, Answer: p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
-		CommonVersion: p.batchVersion, Stalled: stalled, Fence: stream.SetFenced, Processes: processes{p.port},
-		Multiplier: p.config.Multiplier, NameOf: p.NameOf, Alive: p.isAlive, Log: p.log,
+		Observer: &observer{next: p.config.Observer, founded: p.founded},
+		Answer:   p.config.Answer, Witness: p.config.Witness, OnLeadership: p.onLeadership,
+		CommonVersion: p.versions.batchVersion, Stalled: stalled,
+		Fence: stream.SetFenced, Processes: processes{p.port},
+		Multiplier: p.config.Multiplier, NameOf: p.members.nameOf, Alive: p.members.isAlive, Log: p.log,
 	})
 	if err != nil {
 		_ = transport.Close()

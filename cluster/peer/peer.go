@@ -7,16 +7,11 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
-	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
 	"srsx/cluster/store"
 	"srsx/cluster/transport/keyring"
@@ -86,8 +81,12 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// scale applies Multiplier.
+func (c Config) scale(d time.Duration) time.Duration { return d * time.Duration(max(c.Multiplier, 1)) }
+
 // Peer is a member, or a newcomer waiting to become one. It overrides the membership methods of
-// [node.Node] to accept names and protect the majority. It is safe for concurrent use.
+// [node.Node] to accept names and protect the majority. It opens and closes its parts, and api.go
+// passes the calls on to them. It is safe for concurrent use.
 type Peer struct {
 	*node.Node
 
@@ -99,36 +98,32 @@ type Peer struct {
 	port   *port.Port
 	calls  *rpc.Exchange
 	gossip *gossip.Gossip
-	opened chan struct{} // closed when Node is set
 
-	founding   *founding.Participant
-	founded    chan string                       // the cluster UUID, from the observer
-	leadership chan node.Leadership              // the newest
-	reconciler atomic.Pointer[quorum.Reconciler] // while this peer leads
-	versions   atomic.Pointer[cachedVersion]     // see commandVersion
+	founded    chan string          // the cluster UUID, from the observer
+	leadership chan node.Leadership // the newest, from the node
 
-	wasMember bool        // when it opened
-	joined    atomic.Bool // see awaitJoined
-	rekeying  sync.Mutex  // keeps the ring and gossip in step
-
-	leaving sync.Mutex    // held by Leave
-	left    chan struct{} // see Left
+	members   *roster
+	versions  *versions
+	founder   *founder
+	condition *condition
+	leading   *leading
+	remover   *remover
+	keys      *keys
+	media     *mediaCalls
+	events    *eventLog
 }
 
 // Serve runs until ctx ends or a component fails.
 func (p *Peer) Serve(ctx context.Context) error {
 	working, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		p.port.Serve, p.gossip.Serve, p.joinOrFound, p.followClusterID, p.reconcile, p.explainWaiting,
-		p.awaitJoined, p.logEvents,
+		p.port.Serve, p.gossip.Serve, p.founder.joinOrFound, p.followClusterID, p.leading.reconcile,
+		p.founder.explainWaiting, p.condition.awaitJoined, p.events.run,
 	} {
 		working.Go(func() error { return part(ctx) })
 	}
 	return working.Wait()
 }
-
-// Left is closed after Leave succeeds.
-func (p *Peer) Left() <-chan struct{} { return p.left }
 
 // Shutdown transfers leadership, if held, and closes the peer, which stays a member. Serve must run
 // during the transfer and be stopped afterwards.
@@ -155,35 +150,4 @@ func (p *Peer) closeParts() error {
 		errs = append(errs, p.disk.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// inCluster reports whether this peer has a Raft configuration.
-func (p *Peer) inCluster() bool { return len(p.Servers()) > 0 }
-
-// isServer reports whether id is in this peer's Raft configuration.
-func (p *Peer) isServer(id string) bool {
-	return slices.ContainsFunc(p.Servers(), func(s node.Server) bool { return s.ID == id })
-}
-
-// isVoter is isServer for a server that votes.
-func (p *Peer) isVoter(id string) bool {
-	return slices.ContainsFunc(p.Servers(), func(s node.Server) bool { return s.ID == id && s.Voter })
-}
-
-// resolve returns a peer's cluster address from gossip, or else from the Raft configuration.
-func (p *Peer) resolve(id string) string {
-	if m, ok := p.gossip.Member(id); ok {
-		return m.ClusterAddr
-	}
-	select {
-	case <-p.opened:
-	default:
-		return ""
-	}
-	for _, s := range p.Servers() {
-		if s.ID == id {
-			return s.Addr
-		}
-	}
-	return ""
 }

@@ -13,38 +13,40 @@ import (
 
 const joinedInterval = 100 * time.Millisecond
 
-// Ready returns nil once this peer has joined, so that a rolling replacement may take the next
-// one, and an error again if it is removed. It ignores later outages; see [Peer.Decisive].
-func (p *Peer) Ready() error {
+// ready implements [Peer.Ready].
+func (c *condition) ready() error {
 	switch {
-	case p.gossip.Removed():
+	case c.gossip.Removed():
 		return errRemoved
-	case p.joined.Load(), p.wasMember && (p.config.StartReady || p.startedAlone()):
+	case c.joined.Load():
+		return nil
+	case c.wasMember && c.config.StartReady, c.wasMember && c.startedAlone():
 		return nil
 	}
-	return cmp.Or(p.Decisive(), errors.New("joining the cluster: this peer is catching up, or waits to become a voter"))
+	return cmp.Or(c.decisive(), errors.New("joining the cluster: this peer is catching up, or waits to become a voter"))
 }
 
 // startedAlone reports whether too few voters run. A former member then serves what it knows, and
 // must not hold up the start of the others.
-func (p *Peer) startedAlone() bool {
+func (c *condition) startedAlone() bool {
 	select {
-	case <-p.gossip.Tried():
-		return p.Status().Leader == "" && !p.census().hasMajority()
+	case <-c.gossip.Tried():
+		return c.node.Status().Leader == "" && !c.members.census().hasMajority()
 	default:
 		return false
 	}
 }
 
-// awaitJoined sets p.joined when this peer has its role and all committed entries.
-func (p *Peer) awaitJoined(ctx context.Context) error {
+// awaitJoined sets joined when this peer has its role and all committed entries.
+func (c *condition) awaitJoined(ctx context.Context) error {
 	for async.Sleep(ctx, joinedInterval) {
-		if self, _ := p.gossip.Member(p.id); self.Cluster == "" || p.Node.Decisive() != nil || !p.hasRole(ctx) {
+		self, _ := c.gossip.Member(c.self)
+		if self.Cluster == "" || c.node.Decisive() != nil || !c.hasRole(ctx) {
 			continue
 		}
-		last := p.Status().Last // includes the configuration, which takes effect before its commit
-		if p.Barrier(ctx) == nil && p.Status().Committed >= last && p.hasRole(ctx) {
-			p.joined.Store(true)
+		last := c.node.Status().Last // includes the configuration, which takes effect before its commit
+		if c.node.Barrier(ctx) == nil && c.node.Status().Committed >= last && c.hasRole(ctx) {
+			c.joined.Store(true)
 			break
 		}
 	}
@@ -52,15 +54,17 @@ func (p *Peer) awaitJoined(ctx context.Context) error {
 }
 
 // hasRole reports whether this peer is a voter, or a replica that the cluster does not need as one.
-func (p *Peer) hasRole(ctx context.Context) bool {
-	if member := p.isServer(p.id); !member || p.config.NonVoter || p.isVoter(p.id) {
+func (c *condition) hasRole(ctx context.Context) bool {
+	member := c.members.isServer(c.self)
+	if !member || c.config.NonVoter || c.members.isVoter(c.self) {
 		return member
 	}
 	voters := 0
 	replicas := 0
-	for _, s := range p.Servers() {
-		switch m, _ := p.gossip.Member(s.ID); {
-		case s.Voter && !p.wasMember && !p.answers(ctx, s.ID):
+	for _, s := range c.node.Servers() {
+		m, _ := c.gossip.Member(s.ID)
+		switch {
+		case s.Voter && !c.wasMember && !c.answers(ctx, s.ID):
 			return false // a replica will take its vote
 		case s.Voter:
 			voters++
@@ -71,9 +75,9 @@ func (p *Peer) hasRole(ctx context.Context) bool {
 	return voters >= quorum.InitialVoters(voters+replicas)
 }
 
-func (p *Peer) answers(ctx context.Context, id string) bool {
-	ctx, cancel := context.WithTimeout(ctx, p.scale(contactTimeout))
+func (c *condition) answers(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.config.scale(contactTimeout))
 	defer cancel()
-	_, err := p.Position(ctx, id)
+	_, err := c.node.Position(ctx, id)
 	return err == nil
 }

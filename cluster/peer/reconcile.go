@@ -1,17 +1,25 @@
 package peer
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"srsx/cluster/internal/async"
+	"srsx/cluster/membership/founding"
 	"srsx/cluster/membership/gossip"
 	"srsx/cluster/membership/quorum"
 	"srsx/cluster/node"
+	"srsx/cluster/transport/port"
+	"srsx/fsm"
 )
 
 const (
@@ -19,55 +27,87 @@ const (
 	contactTimeout = time.Second
 )
 
+// leading is the work of this peer while it leads: it initializes a new cluster, and keeps the Raft
+// configuration in line with gossip.
+type leading struct {
+	self       string
+	scale      func(time.Duration) time.Duration
+	log        *slog.Logger
+	node       *node.Node
+	gossip     *gossip.Gossip
+	port       *port.Port
+	members    *roster
+	versions   *versions
+	founding   *founding.Participant
+	leadership <-chan node.Leadership // the newest
+
+	reconciler atomic.Pointer[quorum.Reconciler] // nil unless this peer leads
+}
+
 // reconcile runs lead during each term in which this peer is the leader.
-func (p *Peer) reconcile(ctx context.Context) error {
+func (l *leading) reconcile(ctx context.Context) error {
 	var leadership node.Leadership
 	for ctx.Err() == nil {
 		term, endTerm := context.WithCancel(ctx)
-		var leading sync.WaitGroup
+		var running sync.WaitGroup
 		if leadership.Established {
-			leading.Go(func() { p.lead(term) })
+			running.Go(func() { l.lead(term) })
 		}
 		select {
-		case leadership = <-p.leadership:
+		case leadership = <-l.leadership:
 		case <-ctx.Done():
 		}
 		endTerm()
-		leading.Wait()
+		running.Wait()
 	}
 	return nil
 }
 
 // lead initializes a new cluster and then manages its membership until ctx ends.
-func (p *Peer) lead(ctx context.Context) {
-	for err := p.initCluster(ctx); err != nil; err = p.initCluster(ctx) {
-		p.log.WarnContext(ctx, "cannot commit the cluster id", "err", err)
+func (l *leading) lead(ctx context.Context) {
+	for {
+		err := l.initCluster(ctx)
+		if err == nil {
+			break
+		}
+		l.log.WarnContext(ctx, "cannot commit the cluster id", "err", err)
 		if !async.Sleep(ctx, initPause) {
 			return
 		}
 	}
 	reconciler := quorum.NewReconciler(quorum.Config{
-		Self: raft.ServerID(p.id), Raft: p.Raft(), Await: p.AwaitFuture,
-		Cluster: p.clusterID, Commands: p.requiredVersion,
-		Peers: p.quorumPeers, Contacts: p.contacts, Changed: p.gossip.Changed(), Log: p.log,
+		Self: raft.ServerID(l.self), Raft: l.node.Raft(), Await: l.node.AwaitFuture,
+		Cluster: l.members.clusterID, Commands: l.versions.requiredVersion,
+		Peers: l.quorumPeers, Contacts: l.contacts, Changed: l.gossip.Changed(), Log: l.log,
 	})
-	p.reconciler.Store(reconciler)
-	defer p.reconciler.Store(nil)
+	l.reconciler.Store(reconciler)
+	defer l.reconciler.Store(nil)
 	var replacing sync.WaitGroup
 	defer replacing.Wait()
-	replacing.Go(func() { p.replaceDead(ctx) })
+	replacing.Go(func() { l.replaceDead(ctx) })
 	reconciler.Run(ctx)
 }
 
-func (p *Peer) quorumPeers() []quorum.Peer {
+// initCluster commits a new cluster's UUID and secret. The first leader need not be the founder.
+func (l *leading) initCluster(ctx context.Context) error {
+	if l.members.clusterID() != "" {
+		return nil
+	}
+	found := fsm.Found{ID: cmp.Or(l.founding.Status().Proposed, uuid.NewString())}
+	_, _ = rand.Read(found.Secret[:]) // never fails
+	_, err := l.node.Propose(ctx, found)
+	return err
+}
+
+func (l *leading) quorumPeers() []quorum.Peer {
 	var peers []quorum.Peer
-	members := p.gossip.Members()
+	members := l.gossip.Members()
 	namesakes := make(map[string][]gossip.Member, len(members))
 	for _, m := range members {
 		namesakes[m.Name] = append(namesakes[m.Name], m)
 	}
 	for _, m := range members {
-		if p.awaitsName(m, namesakes[m.Name]) {
+		if l.members.awaitsName(m, namesakes[m.Name]) {
 			continue
 		}
 		peers = append(peers, quorum.Peer{
@@ -81,19 +121,19 @@ func (p *Peer) quorumPeers() []quorum.Peer {
 
 // contacts polls servers for their log positions. Any of them may be promoted, so the leader
 // replicates to them itself.
-func (p *Peer) contacts(ctx context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
+func (l *leading) contacts(ctx context.Context, c raft.Configuration) map[raft.ServerID]quorum.Contact {
 	ids := make([]string, len(c.Servers))
 	for i, s := range c.Servers {
 		ids[i] = string(s.ID)
 	}
-	p.KeepDirect(ids)
+	l.node.KeepDirect(ids)
 	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	return maps.Collect(async.FanOut(c.Servers, func(s raft.Server) (raft.ServerID, quorum.Contact) {
-		if string(s.ID) == p.id {
+		if string(s.ID) == l.self {
 			return s.ID, quorum.Contact{}
 		}
-		position, err := p.Position(ctx, string(s.ID))
+		position, err := l.node.Position(ctx, string(s.ID))
 		return s.ID, quorum.Contact{Answered: err == nil && position.Healthy, Term: position.Term, LastIndex: position.Last}
 	}))
 }

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -31,20 +33,34 @@ var (
 	ErrNotMember = errors.New("this peer is in no cluster: ask one that is")
 )
 
-// ForceLeave removes another peer, by name or id, from gossip and Raft. That peer can rejoin only
-// after a restart. Errors match node.ErrUnknownMember, ErrSelf, ErrNotMember or
-// [*quorum.NeededError].
-func (p *Peer) ForceLeave(ctx context.Context, name string) error {
-	other, err := p.find(name)
-	if err == nil && p.isServer(other.ID) {
-		return p.forceRemove(ctx, name, other.ID)
+// remover takes this peer or another out of the cluster, by asking the leader.
+type remover struct {
+	self    string
+	dir     *node.DataDir
+	scale   func(time.Duration) time.Duration
+	log     *slog.Logger
+	node    *node.Node
+	gossip  *gossip.Gossip
+	calls   *rpc.Exchange
+	members *roster
+	leading *leading
+
+	leaving sync.Mutex    // held by leave
+	left    chan struct{} // see Peer.Left
+}
+
+// forceLeave implements [Peer.ForceLeave].
+func (rm *remover) forceLeave(ctx context.Context, name string) error {
+	other, err := rm.members.find(name)
+	if err == nil && rm.members.isServer(other.ID) {
+		return rm.forceRemove(ctx, name, other.ID)
 	}
 	switch {
 	case err != nil:
-	case other.Cluster != "" && !p.inCluster():
+	case other.Cluster != "" && !rm.members.inCluster():
 		err = ErrNotMember
 	default:
-		err = p.gossip.ForceLeave(ctx, other.ID)
+		err = rm.gossip.ForceLeave(ctx, other.ID)
 	}
 	if err != nil {
 		return fmt.Errorf("force-leave %s: %w", name, err)
@@ -52,22 +68,22 @@ func (p *Peer) ForceLeave(ctx context.Context, name string) error {
 	return nil
 }
 
-// Remove is like ForceLeave, but the peer must be in the Raft configuration.
-func (p *Peer) Remove(ctx context.Context, name string) error {
-	other, err := p.find(name)
-	if err == nil && !p.isServer(other.ID) {
+// removeServer implements [Peer.Remove].
+func (rm *remover) removeServer(ctx context.Context, name string) error {
+	other, err := rm.members.find(name)
+	if err == nil && !rm.members.isServer(other.ID) {
 		err = node.ErrUnknownMember
 	}
 	if err != nil {
 		return fmt.Errorf("remove %s: %w", name, err)
 	}
-	return p.forceRemove(ctx, name, other.ID)
+	return rm.forceRemove(ctx, name, other.ID)
 }
 
-func (p *Peer) forceRemove(ctx context.Context, name, id string) error {
+func (rm *remover) forceRemove(ctx context.Context, name, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	if err := p.remove(ctx, removal{ID: id, Gone: true}); err != nil {
+	if err := rm.remove(ctx, removal{ID: id, Gone: true}); err != nil {
 		return fmt.Errorf("remove %s: %w", name, err)
 	}
 	return nil
@@ -81,34 +97,35 @@ type removal struct {
 
 // remove asks the leader until ctx ends. If the majority needs the peer, a forced removal fails
 // at once, while a voluntary one waits for a replacement.
-func (p *Peer) remove(ctx context.Context, r removal) error {
+func (rm *remover) remove(ctx context.Context, r removal) error {
 	return async.Retry(ctx, removePause, func() (bool, error) {
-		err := p.removeOnce(ctx, r)
+		err := rm.removeOnce(ctx, r)
 		return !r.Gone || !errors.As(err, new(*quorum.NeededError)), err
 	})
 }
 
-func (p *Peer) removeOnce(ctx context.Context, r removal) error {
-	switch leader := p.Status().Leader; leader {
+func (rm *remover) removeOnce(ctx context.Context, r removal) error {
+	switch leader := rm.node.Status().Leader; leader {
 	case "":
-		return p.askVotersToRemove(ctx, r)
-	case p.id:
-		return p.removeAsLeader(ctx, r)
+		return rm.askVotersToRemove(ctx, r)
+	case rm.self:
+		return rm.removeAsLeader(ctx, r)
 	default:
-		return p.askToRemove(ctx, leader, r)
+		return rm.askToRemove(ctx, leader, r)
 	}
 }
 
 // askVotersToRemove reaches a leader that this peer does not know. The leader removes a peer as soon
 // as gossip shows it leaving, and sends it no more heartbeats. That may be before the peer has asked.
-func (p *Peer) askVotersToRemove(ctx context.Context, r removal) error {
-	if r.ID != p.id {
+func (rm *remover) askVotersToRemove(ctx context.Context, r removal) error {
+	if r.ID != rm.self {
 		return node.ErrNoLeader
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*p.scale(contactTimeout)) // the leader polls the others first
+	ctx, cancel := context.WithTimeout(ctx, 2*rm.scale(contactTimeout)) // the leader polls the others first
 	defer cancel()
-	voters := slices.DeleteFunc(p.Servers(), func(s node.Server) bool { return !s.Voter || s.ID == p.id })
-	for _, err := range async.FanOut(voters, func(s node.Server) (string, error) { return s.ID, p.askToRemove(ctx, s.ID, r) }) {
+	voters := slices.DeleteFunc(rm.node.Servers(), func(s node.Server) bool { return !s.Voter || s.ID == rm.self })
+	ask := func(s node.Server) (string, error) { return s.ID, rm.askToRemove(ctx, s.ID, r) }
+	for _, err := range async.FanOut(voters, ask) {
 		if err == nil {
 			return nil
 		}
@@ -118,42 +135,35 @@ func (p *Peer) askVotersToRemove(ctx context.Context, r removal) error {
 
 // removeAsLeader runs on the leader. To remove itself, the leader hands over and the caller retries
 // with the successor.
-func (p *Peer) removeAsLeader(ctx context.Context, r removal) error {
-	reconciler := p.reconciler.Load()
+func (rm *remover) removeAsLeader(ctx context.Context, r removal) error {
+	reconciler := rm.leading.reconciler.Load()
 	if reconciler == nil {
 		return node.ErrNotLeader
 	}
 	id := raft.ServerID(r.ID)
 	switch {
-	case r.ID == p.id:
+	case r.ID == rm.self:
 		if err := reconciler.MayLeave(ctx, id); err != nil {
 			return err
 		}
-		if err := p.TransferLeadership(ctx, ""); err != nil {
+		if err := rm.node.TransferLeadership(ctx, ""); err != nil {
 			return err
 		}
 		return node.ErrNotLeader
 	case r.Gone:
-		return reconciler.Remove(ctx, id, func(ctx context.Context) { p.declareGone(ctx, r.ID) })
+		return reconciler.Remove(ctx, id, func(ctx context.Context) { rm.leading.declareGone(ctx, r.ID) })
 	default:
-		if err := p.awaitLeaving(ctx, r.ID); err != nil {
+		if err := rm.awaitLeaving(ctx, r.ID); err != nil {
 			return err
 		}
 		return reconciler.Remove(ctx, id, func(context.Context) {})
 	}
 }
 
-// declareGone marks a peer as departed in gossip, so that the leader does not add it again.
-func (p *Peer) declareGone(ctx context.Context, id string) {
-	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
-	defer cancel()
-	_ = p.gossip.ForceLeave(ctx, id) // fails only if gossip does not know the peer
-}
-
 // awaitLeaving waits until gossip shows the peer leaving, or it would be added again.
-func (p *Peer) awaitLeaving(ctx context.Context, id string) error {
+func (rm *remover) awaitLeaving(ctx context.Context, id string) error {
 	for {
-		if m, _ := p.gossip.Member(id); m.Leaving || m.State == gossip.Left {
+		if m, _ := rm.gossip.Member(id); m.Leaving || m.State == gossip.Left {
 			return nil
 		}
 		if !async.Sleep(ctx, gossipPause) {
@@ -165,47 +175,26 @@ func (p *Peer) awaitLeaving(ctx context.Context, id string) error {
 // codeNeeded is the RPC code of a [quorum.NeededError].
 const codeNeeded = rpc.FirstCode
 
-func (p *Peer) askToRemove(ctx context.Context, leader string, r removal) error {
+func (rm *remover) askToRemove(ctx context.Context, leader string, r removal) error {
 	request, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	_, err = p.calls.Call(ctx, port.Target{ID: leader}, kindRemove, request)
+	_, err = rm.calls.Call(ctx, port.Target{ID: leader}, kindRemove, request)
 	if refused, ok := errors.AsType[*rpc.CallError](err); ok && refused.Code == codeNeeded {
 		return &quorum.NeededError{Reason: refused.Text}
 	}
 	return err
 }
 
-func (p *Peer) answerRemove(ctx context.Context, _ port.Peer, request []byte) ([]byte, error) {
+func (rm *remover) answerRemove(ctx context.Context, _ port.Peer, request []byte) ([]byte, error) {
 	var r removal
 	if err := json.Unmarshal(request, &r); err != nil {
 		return nil, err
 	}
-	err := p.removeAsLeader(ctx, r)
+	err := rm.removeAsLeader(ctx, r)
 	if needed, ok := errors.AsType[*quorum.NeededError](err); ok {
 		err = &rpc.CallError{Code: codeNeeded, Text: needed.Reason}
 	}
 	return nil, err
-}
-
-// TransferLeadership hands over to a peer by name or id, or to the best one if name is empty.
-func (p *Peer) TransferLeadership(ctx context.Context, name string) error {
-	if name == "" {
-		return p.Node.TransferLeadership(ctx, "")
-	}
-	other, err := p.lookUp(name)
-	switch {
-	case err != nil:
-	case other.ID == p.Status().Leader:
-		return nil
-	case p.isServer(other.ID) && !p.isVoter(other.ID):
-		err = fmt.Errorf("%w: it is a replica, and only a voter can lead", node.ErrNotFresh)
-	case other.State == gossip.Failed && p.isServer(other.ID):
-		err = fmt.Errorf("%w: it has failed", node.ErrNotFresh)
-	}
-	if err != nil {
-		return fmt.Errorf("transfer leadership to %s: %w", name, err)
-	}
-	return p.Node.TransferLeadership(ctx, other.ID)
 }

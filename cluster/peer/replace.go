@@ -22,31 +22,31 @@ func superseded(m gossip.Member, members []gossip.Member) bool {
 		slices.ContainsFunc(members, func(o gossip.Member) bool { return o.Name == m.Name && o.State == gossip.Alive })
 }
 
-// awaitsName reports whether m must stay out of Raft because its name still has another holder.
-func (p *Peer) awaitsName(m gossip.Member, members []gossip.Member) bool {
-	return slices.ContainsFunc(members, func(o gossip.Member) bool {
-		return o.Name == m.Name && o.ID != m.ID && (p.isServer(o.ID) || (o.State != gossip.Left && m.Cluster == ""))
-	}) && !p.isServer(m.ID)
-}
-
 // replaceDead declares superseded members gone, until ctx ends. It runs on the leader, whose
 // reconciler then removes them.
-func (p *Peer) replaceDead(ctx context.Context) {
+func (l *leading) replaceDead(ctx context.Context) {
 	for sleepAligned(ctx) {
-		members := p.gossip.Members()
+		members := l.gossip.Members()
 		for _, m := range members {
-			if superseded(m, members) && p.confirmDead(ctx, m) && ctx.Err() == nil {
-				p.declareGone(ctx, m.ID)
+			if superseded(m, members) && l.confirmDead(ctx, m) && ctx.Err() == nil {
+				l.declareGone(ctx, m.ID)
 			}
 		}
 	}
 }
 
 // confirmDead probes the cluster port, because gossip also fails a peer whose gossip port is blocked.
-func (p *Peer) confirmDead(ctx context.Context, m gossip.Member) bool {
-	err := p.port.Probe(ctx, port.Target{ID: m.ID})
+func (l *leading) confirmDead(ctx context.Context, m gossip.Member) bool {
+	err := l.port.Probe(ctx, port.Target{ID: m.ID})
 	if errors.Is(err, port.ErrProcessDied) || errors.Is(err, port.ErrWrongNode) {
 		return true
 	}
-	return err != nil && !errors.Is(err, port.ErrUntrusted) && time.Since(m.Since) > p.scale(replaceSilentAfter)
+	return err != nil && !errors.Is(err, port.ErrUntrusted) && time.Since(m.Since) > l.scale(replaceSilentAfter)
+}
+
+// declareGone marks a peer as departed in gossip, so that the leader does not add it again.
+func (l *leading) declareGone(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
+	defer cancel()
+	_ = l.gossip.ForceLeave(ctx, id) // fails only if gossip does not know the peer
 }

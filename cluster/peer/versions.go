@@ -2,6 +2,7 @@ package peer
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"srsx/cluster/membership/quorum"
@@ -19,30 +20,37 @@ type cachedVersion struct {
 	inUse uint16
 }
 
+// versions finds the versions of commands that the cluster may use.
+type versions struct {
+	newest  uint16 // that this peer supports
+	members *roster
+	cached  atomic.Pointer[cachedVersion]
+}
+
 // commandVersion returns the newest command version that all Raft members support.
-func (p *Peer) commandVersion() uint16 {
+func (v *versions) commandVersion() uint16 {
 	now := time.Now()
-	if l := p.versions.Load(); l != nil && now.Sub(l.at) < versionTTL {
+	if l := v.cached.Load(); l != nil && now.Sub(l.at) < versionTTL {
 		return l.inUse
 	}
-	members := p.Raft().GetConfiguration().Configuration()
+	members := v.members.node.Raft().GetConfiguration().Configuration()
 	known := make([]quorum.Peer, 0, len(members.Servers))
 	for _, s := range members.Servers {
-		if m, ok := p.gossip.Member(string(s.ID)); ok {
+		if m, ok := v.members.gossip.Member(string(s.ID)); ok {
 			known = append(known, quorum.Peer{ID: s.ID, Commands: m.Commands})
 		}
 	}
-	inUse := quorum.CommandVersion(members, known, p.config.maxVersion, oldestCommands)
-	p.versions.Store(&cachedVersion{now, inUse})
+	inUse := quorum.CommandVersion(members, known, v.newest, oldestCommands)
+	v.cached.Store(&cachedVersion{now, inUse})
 	return inUse
 }
 
 // batchVersion is commandVersion in the width of a batch header.
-func (p *Peer) batchVersion() uint8 { return uint8(min(p.commandVersion(), math.MaxUint8)) }
+func (v *versions) batchVersion() uint8 { return uint8(min(v.commandVersion(), math.MaxUint8)) }
 
 // requiredVersion returns the command version that a new member must support. A release without
 // copies may join until the cluster has used one of their commands.
-func (p *Peer) requiredVersion() (version uint16) {
-	p.View(func(s *fsm.State) { version = uint16(s.Version()) })
-	return max(version, min(p.commandVersion(), fsm.RunsVersion))
+func (v *versions) requiredVersion() (version uint16) {
+	v.members.node.View(func(s *fsm.State) { version = uint16(s.Version()) })
+	return max(version, min(v.commandVersion(), fsm.RunsVersion))
 }

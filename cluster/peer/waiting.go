@@ -18,15 +18,15 @@ const (
 )
 
 // explainWaiting periodically logs why this peer is not in a cluster.
-func (p *Peer) explainWaiting(ctx context.Context) error {
-	for pause := waitingDelay + p.scale(callerWait); async.Sleep(ctx, pause); pause = waitingInterval {
-		reason, misconfigured := p.waiting()
+func (f *founder) explainWaiting(ctx context.Context) error {
+	for pause := waitingDelay + f.config.scale(callerWait); async.Sleep(ctx, pause); pause = waitingInterval {
+		reason, misconfigured := f.waiting()
 		level := slog.LevelWarn
 		if misconfigured {
 			level = slog.LevelError
 		}
 		if reason != "" {
-			p.log.Log(ctx, level, "not in a cluster yet", "reason", reason)
+			f.log.Log(ctx, level, "not in a cluster yet", "reason", reason)
 		}
 	}
 	return nil
@@ -34,45 +34,58 @@ func (p *Peer) explainWaiting(ctx context.Context) error {
 
 // waiting explains why this peer is not in a cluster, or returns "". misconfigured means that an
 // operator has to act.
-func (p *Peer) waiting() (reason string, misconfigured bool) {
-	if p.inCluster() {
+func (f *founder) waiting() (reason string, misconfigured bool) {
+	if f.members.inCluster() {
 		return "", false
 	}
-	if m, ok := p.gossip.Namesake(); ok {
-		taken := p.nameTaken(m)
+	if m, ok := f.members.gossip.Namesake(); ok {
+		taken := f.nameTaken(m)
 		return taken.Error() + "; " + taken.Remedy(), false
 	}
-	status := p.founding.Status()
+	status := f.participant.Status()
 	reason = status.Waiting
 	misconfigured = status.Misconfigured
 	switch {
 	case reason != "":
-	case p.mayHaveLog():
+	case f.mayHaveLog():
 		reason = "let into a cluster, and waiting for its leader to send the log"
 	default:
 		reason = "looking for a cluster"
 	}
 	reasons := []string{reason}
-	if old := p.outdated(); old != "" {
+	if old := f.outdated(); old != "" {
 		reasons = append(reasons, old)
 		misconfigured = true
 	}
-	if apart := p.gossip.Why(); apart != "" {
+	if apart := f.members.gossip.Why(); apart != "" {
 		reasons = append(reasons, apart)
 	}
 	return strings.Join(reasons, "; "), misconfigured
 }
 
+func (f *founder) nameTaken(holder gossip.Member) *conditionError {
+	if holder.Gossip == f.members.gossip.Addr() {
+		return &conditionError{
+			fmt.Errorf("the cluster still lists the previous %s at this address", holder.Name),
+			"wait a few seconds: this peer replaces it",
+		}
+	}
+	return &conditionError{
+		fmt.Errorf("name is taken: the peer at %s is called %s too", holder.Gossip, holder.Name),
+		"if that peer is dead, an empty peer replaces it within seconds; otherwise start this one with another -node",
+	}
+}
+
 // outdated returns a message if the cluster uses commands too new for this release.
-func (p *Peer) outdated() string {
+func (f *founder) outdated() string {
 	inUse := uint16(math.MaxUint16)
-	for _, m := range p.gossip.Members() {
-		if m.ID != p.id && m.Cluster != "" && m.State != gossip.Left {
+	for _, m := range f.members.gossip.Members() {
+		if m.ID != f.self && m.Cluster != "" && m.State != gossip.Left {
 			inUse = min(inUse, m.Commands)
 		}
 	}
-	if inUse == math.MaxUint16 || inUse <= p.config.maxVersion {
+	if inUse == math.MaxUint16 || inUse <= f.config.maxVersion {
 		return ""
 	}
-	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release", p.config.maxVersion, inUse)
+	return fmt.Sprintf("this release reads commands up to version %d, and the cluster uses %d: it needs a newer release", f.config.maxVersion, inUse)
 }
