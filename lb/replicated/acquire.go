@@ -107,7 +107,7 @@ func (b *Balancer) release(ctx context.Context, l *lb.Lease) (generation uint64,
 	remaining, counted := b.removeSession(l)
 	switch {
 	case counted && l.Publish && remaining.publishers == 0:
-		b.reconciler.markUnpublished(l.Placement.Stream, remaining.generation)
+		b.reconciler.put(l.Placement.Stream, remaining.generation)
 	case counted && remaining.count == 0:
 		b.reconciler.mark(l.Placement.Stream)
 	default:

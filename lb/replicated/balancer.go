@@ -62,8 +62,8 @@ type Balancer struct {
 	config     Config
 	batcher    *batcher
 	reconciler *reconciler
-	mover      *mover
-	feeds      *feedReports
+	mover      *workQueue[lb.Stream, struct{}]
+	feeds      *workQueue[feed, fsm.Command] // the latest report of each feed, until it is in the log
 	heartbeats *heartbeats
 	former     formerHolders
 	originLog  originLog
@@ -93,8 +93,8 @@ func New(config Config) *Balancer {
 		config:     config,
 		batcher:    newBatcher(),
 		reconciler: newReconciler(),
-		mover:      newMover(),
-		feeds:      newFeedReports(),
+		mover:      newWorkQueue[lb.Stream, struct{}](),
+		feeds:      newWorkQueue[feed, fsm.Command](),
 		heartbeats: newHeartbeats(),
 		originLog:  originLog{changed: make(chan struct{}, 1)},
 		leadership: make(chan bool, 1),

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"srsx/fsm"
@@ -25,33 +24,6 @@ type feed struct {
 
 func (f feed) compare(o feed) int {
 	return cmp.Or(f.stream.Compare(o.stream), cmp.Compare(f.origin, o.origin))
-}
-
-// feedReports holds the latest report of each feed until it is in the log.
-type feedReports struct {
-	wake chan struct{}
-
-	mu      sync.Mutex
-	pending map[feed]fsm.Command
-}
-
-func newFeedReports() *feedReports {
-	return &feedReports{wake: make(chan struct{}, 1), pending: make(map[feed]fsm.Command)}
-}
-
-func (r *feedReports) put(f feed, report fsm.Command) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.pending[f] = report
-	signal(r.wake)
-}
-
-// takeInto moves the reports to a map, where they replace older ones.
-func (r *feedReports) takeInto(unsent map[feed]fsm.Command) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	maps.Copy(unsent, r.pending)
-	clear(r.pending)
 }
 
 // FeedStarted implements lb.Balancer.
@@ -82,18 +54,21 @@ func (b *Balancer) copiedTo(l *lb.Lease, id lb.OriginID) (lb.Placement, bool) {
 	return p, current && len(p.Copies) > 0 && p.StateOn(id) != lb.Absent
 }
 
+// feedLoop proposes the latest report of each feed.
 func (b *Balancer) feedLoop(ctx context.Context, node Node) {
-	unsent := make(map[feed]fsm.Command)
 	for wait(ctx, b, b.feeds.wake) {
-		b.feeds.takeInto(unsent)
+		reports, _ := b.feeds.take()
 		var commands []fsm.Command
-		for _, f := range slices.SortedFunc(maps.Keys(unsent), feed.compare) {
-			commands = append(commands, unsent[f])
+		for _, f := range slices.SortedFunc(maps.Keys(reports), feed.compare) {
+			commands = append(commands, reports[f])
 		}
-		if len(commands) == 0 || b.proposeCorrections(ctx, node, commands) == nil {
-			clear(unsent)
-		} else if wait(ctx, b, time.After(reconcileBackoff)) {
-			signal(b.feeds.wake)
+		if len(commands) == 0 {
+			continue
+		}
+		err := b.proposeCorrections(ctx, node, commands)
+		if err != nil {
+			b.feeds.putBack(reports)
+			wait(ctx, b, time.After(reconcileBackoff))
 		}
 	}
 }

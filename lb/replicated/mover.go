@@ -5,7 +5,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"srsx/fsm"
@@ -18,47 +17,6 @@ const (
 	// contestTime is how long a publisher may be a second one that the origin is about to refuse.
 	contestTime = 2 * time.Second
 )
-
-// mover is the work queue of the loop that gets this peer's publishers their copies and moves.
-// Only this peer knows whether they are movable, so the log need not record that.
-type mover struct {
-	wake chan struct{}
-
-	mu       sync.Mutex
-	dirty    map[lb.Stream]bool
-	allDirty bool
-}
-
-func newMover() *mover { return &mover{wake: make(chan struct{}, 1), dirty: make(map[lb.Stream]bool)} }
-
-func (m *mover) mark(s lb.Stream) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.dirty[s] = true
-	signal(m.wake)
-}
-
-func (m *mover) markAll() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.allDirty = true
-	signal(m.wake)
-}
-
-// take empties the queue and returns its streams in order.
-func (m *mover) take(all func() []lb.Stream) []lb.Stream {
-	m.mu.Lock()
-	streams := slices.Collect(maps.Keys(m.dirty))
-	allDirty := m.allDirty
-	m.dirty = make(map[lb.Stream]bool)
-	m.allDirty = false
-	m.mu.Unlock()
-	if allDirty {
-		streams = all()
-	}
-	slices.SortFunc(streams, lb.Stream.Compare)
-	return streams
-}
 
 // checkMove queues the streams that may need a copy or a move after an applied change.
 func (b *Balancer) checkMove(change fsm.Change) {
@@ -91,9 +49,16 @@ func (pass *movePass) hasSpare(p *lb.Placement) bool {
 	return slices.ContainsFunc(pass.origins, func(o lb.Origin) bool { return o.State == lb.Up && p.StateOn(o.ID) == lb.Absent })
 }
 
+// moveLoop is the mover. It gets this peer's publishers their copies and moves. Only this peer knows
+// whether they are movable, so the log need not record that.
 func (b *Balancer) moveLoop(ctx context.Context, node Node) {
 	for wait(ctx, b, b.mover.wake) {
-		streams := b.mover.take(b.streamsInUse)
+		queued, all := b.mover.take()
+		streams := slices.Collect(maps.Keys(queued))
+		if all {
+			streams = b.streamsInUse()
+		}
+		slices.SortFunc(streams, lb.Stream.Compare)
 		pass := movePass{origins: b.snapshot.Load().Origins()}
 		for _, s := range streams {
 			if settled := b.planMove(&pass, s); !settled {

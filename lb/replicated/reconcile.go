@@ -1,7 +1,6 @@
 package replicated
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -20,75 +19,25 @@ const (
 	endingsTimeout = 10 * time.Second
 )
 
-// reconciler is the work queue of the loop that makes this peer's holds in the
+// reconciler is the state of the loop that makes this peer's holds in the
 // replicated state match its sessions.
 type reconciler struct {
-	wake chan struct{}
+	// The value of a stream is the generation whose last local publisher has left, or 0. A pass
+	// cannot infer that, because the state does not record which peer publishes.
+	*workQueue[lb.Stream, uint64]
+
 	pass sync.Mutex // held during a pass, so that its commands stay in order
 
-	mu       sync.Mutex
-	dirty    map[lb.Stream]uint64 // to the generation whose last local publisher left, or 0
-	allDirty bool
-	pinned   map[lb.Stream]int
-	blocked  map[lb.OriginID]map[lb.Stream]bool // reclaims that have not succeeded yet
+	mu      sync.Mutex // guards all below
+	pinned  map[lb.Stream]int
+	blocked map[lb.OriginID]map[lb.Stream]bool // reclaims that have not succeeded yet
 }
 
 func newReconciler() *reconciler {
 	return &reconciler{
-		wake:    make(chan struct{}, 1),
-		dirty:   make(map[lb.Stream]uint64),
-		pinned:  make(map[lb.Stream]int),
-		blocked: make(map[lb.OriginID]map[lb.Stream]bool),
-	}
-}
-
-// mark queues a stream for the next pass.
-func (r *reconciler) mark(s lb.Stream) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.markLocked(s, 0)
-}
-
-// markLocked keeps an unpublished generation that is already queued.
-func (r *reconciler) markLocked(s lb.Stream, unpublished uint64) {
-	r.dirty[s] = cmp.Or(r.dirty[s], unpublished)
-	signal(r.wake)
-}
-
-// markUnpublished queues a stream whose last local publisher has left. A pass cannot
-// infer that, because the state does not record which peer publishes.
-func (r *reconciler) markUnpublished(s lb.Stream, generation uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.dirty[s] = generation
-	signal(r.wake)
-}
-
-// markAll queues every stream on which this peer has a session or a hold.
-func (r *reconciler) markAll() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.allDirty = true
-	signal(r.wake)
-}
-
-func (r *reconciler) take() (dirty map[lb.Stream]uint64, all bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.dirty) > 0 || r.allDirty {
-		dirty = r.dirty
-		all = r.allDirty
-		r.dirty = make(map[lb.Stream]uint64)
-		r.allDirty = false
-	}
-	return dirty, all
-}
-
-func (r *reconciler) requeue(dirty map[lb.Stream]uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for s, unpublished := range dirty {
-		r.markLocked(s, unpublished)
+		workQueue: newWorkQueue[lb.Stream, uint64](),
+		pinned:    make(map[lb.Stream]int),
+		blocked:   make(map[lb.OriginID]map[lb.Stream]bool),
 	}
 }
 
@@ -135,7 +84,7 @@ func (r *reconciler) retryAll() {
 	defer r.mu.Unlock()
 	for _, streams := range r.blocked {
 		for s := range streams {
-			r.markLocked(s, 0)
+			r.mark(s)
 		}
 	}
 	clear(r.blocked)
@@ -147,7 +96,7 @@ func (r *reconciler) retryOne(origin lb.OriginID) {
 	defer r.mu.Unlock()
 	for s := range r.blocked[origin] {
 		delete(r.blocked[origin], s)
-		r.markLocked(s, 0)
+		r.mark(s)
 		return
 	}
 }
@@ -214,7 +163,7 @@ func (b *Balancer) reconcile(ctx context.Context, node Node) error {
 	}
 	for chunk := range slices.Chunk(commands, reconcileBatch) {
 		if err := b.proposeCorrections(ctx, node, chunk); err != nil {
-			b.reconciler.requeue(dirty)
+			b.reconciler.putBack(dirty)
 			return err
 		}
 	}
