@@ -18,7 +18,7 @@ const (
 )
 
 // Acquire implements lb.Balancer. A stream on a live origin is served immediately,
-// even without a majority.
+// even without a majority; needsHoldFirst has the exception.
 func (b *Balancer) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	var backoff time.Duration
 	var previous error
@@ -72,6 +72,10 @@ func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
 	if err := b.addSession(w, l); err != nil {
 		return err
 	}
+	if b.needsHoldFirst(l) {
+		b.removeSession(l)
+		return errNotPlaced
+	}
 	held := slices.Contains(l.Placement.Holders, b.config.Holder) || (w.Indirect && len(l.Placement.Holders) > 0)
 	if !held || (w.Publish && !l.Placement.Publishing) {
 		b.reconciler.mark(w.Stream)
@@ -80,6 +84,13 @@ func (b *Balancer) acquirePlaced(w lb.Want, l *lb.Lease) error {
 		b.mover.mark(w.Stream)
 	}
 	return nil
+}
+
+// needsHoldFirst reports whether a session must wait until the leader has recorded its hold. A placement
+// without holders may have expired in an entry that this peer has not applied yet. The reconciler then
+// places the stream again, but a draining origin refuses that. Without a leader, the session starts anyway.
+func (b *Balancer) needsHoldFirst(l *lb.Lease) bool {
+	return len(l.Placement.Holders) == 0 && l.Origin.State == lb.Draining && b.Decisive() == nil
 }
 
 func (b *Balancer) acquireNew(ctx context.Context, w lb.Want, l *lb.Lease) error {

@@ -258,6 +258,49 @@ func TestLostHoldIsReclaimed(t *testing.T) {
 	})
 }
 
+// idleOnDrainingOrigin returns a placement without holders on an origin that drains.
+func idleOnDrainingOrigin(t *testing.T, all []*peer) lb.Placement {
+	t.Helper()
+	l := acquire(t, all[0], want("s"))
+	if err := all[0].Drain(t.Context(), l.Origin.ID, time.Time{}); err != nil {
+		t.Fatal(err)
+	}
+	all[0].Release(l)
+	waittest.Eventually(t, "released", func() bool { return len(holders(all[2], l.Placement.Stream)) == 0 })
+	return l.Placement
+}
+
+// The draining origin would refuse the reclaim, and the session would have no placement.
+func TestLaggingPeerStartsNoSessionOnAnExpiredPlacementOfADrainingOrigin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		idle := idleOnDrainingOrigin(t, all)
+		all[2].disconnect()
+		waittest.Within(t, 2*fsm.ReleaseAfter, "expired", func() bool {
+			_, _, placed := all[0].Lookup(idle.Stream)
+			return !placed
+		})
+		all[2].reconnectLagging()
+		l := acquire(t, all[2], want("s"))
+		if p, _, _ := all[0].Lookup(idle.Stream); l.Origin.ID == idle.Origin || p.Generation != l.Placement.Generation {
+			t.Errorf("the session is on %+v; want the leader's %+v, on another origin", l.Placement, p)
+		}
+	})
+}
+
+func TestIdlePlacementOfADrainingOriginIsServedWithAndWithoutALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := threePeers(t)
+		idle := idleOnDrainingOrigin(t, all)
+		all[2].disconnect()
+		for _, p := range []*peer{all[2], all[1]} {
+			if l := acquire(t, p, want("s")); l.Placement.Generation != idle.Generation {
+				t.Errorf("the session is on %+v; want %+v", l.Placement, idle)
+			}
+		}
+	})
+}
+
 // The cluster loses an origin that has sessions. Its next heartbeat registers it again.
 func TestStreamIsReclaimedWhenOriginReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -67,6 +67,8 @@ type lease struct {
 	lb.Lease
 	at    *run
 	since time.Time
+	// mayLoseHold means that a fault may keep the peer from recording its hold before the placement expires.
+	mayLoseHold bool
 }
 
 // settled reports whether the hold should be replicated by now.
@@ -229,6 +231,9 @@ func (a *audited) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 		a.checker.refused(a.run, w, began, err)
 		return l, err
 	}
+	// The peer could see the risk and ask the leader, so no fault excuses it.
+	avoidable := l.Origin.State == lb.Draining && len(l.Placement.Holders) == 0 && a.Decisive() == nil
+	mayLoseHold := !avoidable && !a.checker.world.healthy()
 	copies := 0
 	ck := a.checker
 	ck.mu.Lock()
@@ -240,7 +245,7 @@ func (a *audited) Acquire(ctx context.Context, w lb.Want) (lb.Lease, error) {
 	ck.mu.Lock()
 	defer ck.mu.Unlock()
 	ck.counts.sessions++
-	ck.leases[&lease{l, a.run, time.Now()}] = true
+	ck.leases[&lease{l, a.run, time.Now(), mayLoseHold}] = true
 	ck.world.logf("%s: session on %s, generation %d, publish %v", a.run.peer.id, w.Stream.Name, l.Placement.Generation, w.Publish)
 	switch {
 	case made == nil:

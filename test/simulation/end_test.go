@@ -32,7 +32,7 @@ func (ck *checker) unheld() (found []string) {
 		p, _, ok := l.at.balancer.Lookup(s)
 		origin, _ := l.at.balancer.Origin(l.Origin.ID)
 		switch {
-		case !ok && origin.State == fsm.Draining: // a draining origin takes no stream, even one that it serves
+		case !ok && origin.State == fsm.Draining && l.mayLoseHold: // a draining origin refuses the reclaim
 		case !ok:
 			found = append(found, fmt.Sprintf("%s is not placed, though a session at %s is on it", s, l.at.peer.id))
 		case p.Origin != l.Origin.ID || !slices.Contains(p.Holders, l.at.holder):
